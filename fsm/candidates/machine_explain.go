@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/machinemark"
 )
 
 // Verdict is the reason why a machine has no candidate.
@@ -168,7 +169,7 @@ func (e *machineExplainer) isUnrelatedPool(top tree.Provider) bool {
 	if top.UUID() == e.request.Below {
 		return false
 	}
-	if !top.HasTrait(sharingTrait) || top.HasTrait("COMPUTE_NODE") || top.HasTrait("CUSTOM_HOST") || v.to-v.from > 1 {
+	if !top.HasTrait(sharingTrait) || machinemark.IsMarked(top.HasTrait) || v.to-v.from > 1 {
 		return false
 	}
 	for _, class := range v.classes {

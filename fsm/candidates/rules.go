@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/machinemark"
 )
 
 // Rules determine which providers may serve a request together.
@@ -30,11 +31,10 @@ const (
 	Tree    = "tree"
 )
 
-// Either of two traits marks a machine: Nova sets the first on its hosts, and this
-// project's documentation used to recommend the second.
+// The traits that mark a machine.
 const (
-	computeNodeTrait = "COMPUTE_NODE"
-	customHostTrait  = "CUSTOM_HOST"
+	computeNodeTrait = machinemark.ComputeNode
+	customHostTrait  = machinemark.CustomHost
 )
 
 // PerClass returns the request under PerClass rules, for versions that support no

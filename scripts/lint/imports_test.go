@@ -80,7 +80,7 @@ var rules = []rule{
 	},
 	{
 		relPath:    "fsm",
-		only:       []string{module + "/fsm", module + "/internal/gpu"},
+		only:       []string{module + "/fsm", module + "/internal/gpu", module + "/internal/machinemark"},
 		onlyReason: pure + "it knows the domain alone",
 		forbidden: map[string]string{
 			"crypto/rand":               pure + "randomness is stamped by the proposer",
@@ -103,8 +103,13 @@ var rules = []rule{
 	},
 	{
 		relPath:    "fsm/candidates",
-		only:       []string{module + "/fsm/tree", module + "/fsm/candidates", module + "/internal/gpu"},
+		only:       []string{module + "/fsm/tree", module + "/fsm/candidates", module + "/internal/gpu", module + "/internal/machinemark"},
 		onlyReason: "the search is a function of a tree.State and a request",
+	},
+	{
+		relPath:    "internal/machinemark",
+		only:       []string{},
+		onlyReason: "the state machine imports it",
 	},
 	{
 		relPath:    "internal/gpu",

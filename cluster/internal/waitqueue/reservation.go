@@ -9,6 +9,7 @@ import (
 
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/machinemark"
 )
 
 // A reservation is a set of resources on which a claim will fit once their current claims have ended.
@@ -222,7 +223,7 @@ func machineOf(p tree.Provider, below tree.UUID) (machine, scope tree.Provider) 
 	return machine, machine
 }
 
-func isMachine(p tree.Provider) bool { return p.HasTrait("COMPUTE_NODE") || p.HasTrait("CUSTOM_HOST") }
+func isMachine(p tree.Provider) bool { return machinemark.IsMarked(p.HasTrait) }
 
 // interchangeable reports whether a request can use b in place of a: they agree in every trait and
 // aggregate that it names. So a claim for one model of GPU does not reserve a machine's other models.

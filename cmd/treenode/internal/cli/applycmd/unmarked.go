@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
+	"github.com/treenode/treenode/internal/machinemark"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -60,5 +61,5 @@ func (f *Farm) isMarked(id string) bool {
 
 // isMachine reports whether traits mark a provider as one machine.
 func isMachine(traits []string) bool {
-	return slices.Contains(traits, "COMPUTE_NODE") || slices.Contains(traits, "CUSTOM_HOST")
+	return machinemark.IsMarked(func(name string) bool { return slices.Contains(traits, name) })
 }
