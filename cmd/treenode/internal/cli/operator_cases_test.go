@@ -91,6 +91,7 @@ func TestWhatOperatorsRead(t *testing.T) {
 		{"claim release job", "--name job"},
 		{"inventory put n1 PGPU=4", "treenode inventory put n1 PGPU=2" + endpoint + "\n"},
 		{"aggregate add n1 elsewhere", "treenode aggregate create elsewhere" + endpoint + "\n"},
+		{"claim new --find PGPU=2 --name two", "treenode run --claim two" + endpoint + " -- COMMAND\n"},
 		{"cordon -- -n2", "done"},
 		{"uncordon -- -n2", "treenode cordon" + endpoint + " -- -n2\n"},
 	} {

@@ -134,7 +134,7 @@ func printRunHints(ctx context.Context, s *remote.Session, out io.Writer, consum
 		if machines != previous {
 			fmt.Fprintf(&b, "The GPUs are on %s. To use them there:\n", treeview.Printable(machines))
 		}
-		fmt.Fprintf(&b, "  treenode run --claim %s -- COMMAND\n", render.ShellQuote(cmp.Or(details.Hold.Name, consumer)))
+		fmt.Fprintf(&b, "  %s\n", s.WithConnection("treenode run --claim "+render.ShellQuote(cmp.Or(details.Hold.Name, consumer))+" -- COMMAND"))
 		previous = machines
 	}
 	if more := len(consumers) - maxRunHints; more > 0 && b.Len() > 0 {
