@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/internal/slowtest"
@@ -32,6 +33,26 @@ func TestFarmRoundTrip(t *testing.T) {
 	succeed(t, other, "apply", "-f", applied(t, file))
 	if again := succeed(t, other, "farm"); again != file {
 		t.Errorf("%s\nbecomes\n%s", file, again)
+	}
+}
+
+// The file depends on the providers alone, not on the order in which their traits were created. That
+// of an empty cluster can be read too.
+func TestFarmOfEqualClusters(t *testing.T) {
+	var files []string
+	for _, traits := range [][]string{{"CUSTOM_A", "CUSTOM_B"}, {"CUSTOM_B", "CUSTOM_A"}} {
+		n := clienttest.New(t)
+		if out := succeed(t, n, "apply", "-f", applied(t, succeed(t, n, "farm"))); !strings.HasPrefix(out, "Nothing to change: ") {
+			t.Errorf("an empty cluster: %s", out)
+		}
+		for _, trait := range traits {
+			succeed(t, n, "trait", "create", trait)
+		}
+		succeed(t, n, "apply", "-f", applied(t, "providers: [{name: h, traits: [CUSTOM_A, CUSTOM_B]}]"))
+		files = append(files, succeed(t, n, "farm"))
+	}
+	if files[0] != files[1] {
+		t.Errorf("%s\ndiffers from\n%s", files[0], files[1])
 	}
 }
 

@@ -2,6 +2,7 @@ package applycmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"runtime/debug"
@@ -135,7 +136,13 @@ func loadFarm(ctx context.Context, s *remote.Session, a applyFlags) (*Farm, *pla
 		a.paths = []string{""} // Read reports the missing flag
 	}
 	for _, path := range a.paths {
-		if err := f.Read(path); err != nil {
+		err := f.Read(path)
+		if errors.Is(err, errNoProviders) { // that is what "treenode farm" writes for an empty cluster
+			if page, listErr := s.ProvidersPage(ctx, client.ProviderFilter{}, 1, ""); listErr == nil && len(page.Providers) == 0 {
+				continue
+			}
+		}
+		if err != nil {
 			return nil, nil, err
 		}
 	}

@@ -2,12 +2,14 @@ package applycmd
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"os"
 	"runtime/debug"
 
 	"github.com/treenode/treenode/cluster/input/document"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/foreignfile"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -38,6 +40,8 @@ type inventorySpec struct {
 	Value document.Value
 }
 
+var errNoProviders = errors.New("providers: at least one is required")
+
 // Read adds the providers of the file at path.
 func (f *Farm) Read(path string) error {
 	name := fileName(path)
@@ -53,13 +57,13 @@ func (f *Farm) Read(path string) error {
 	if !streamed {
 		f.Providers = f.Providers[:before]
 		if err = f.readWhole(name, content); err != nil {
-			if hint := describeForeignFile(name, content); hint != "" {
+			if hint := foreignfile.Describe(name, content); hint != "" {
 				return cmdutil.Usagef("%s: %s", name, hint)
 			}
 		}
 	}
 	if err == nil && len(f.Providers) == before {
-		return cmdutil.Usagef("%s: providers: at least one is required", name)
+		return cmdutil.Usagef("%s: %w", name, errNoProviders)
 	}
 	return err
 }

@@ -220,9 +220,10 @@ func mappingNode(key string, value *yaml.Node) *yaml.Node {
 	return &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{textNode(key), value}}
 }
 
+// stringsNode returns a sorted list, so that equal farms give equal files.
 func stringsNode(all []string) *yaml.Node {
 	list := &yaml.Node{Kind: yaml.SequenceNode}
-	for _, one := range all {
+	for _, one := range slices.Sorted(slices.Values(all)) {
 		list.Content = append(list.Content, textNode(one))
 	}
 	return list

@@ -1,4 +1,4 @@
-package applycmd
+package foreignfile
 
 import (
 	"errors"
@@ -37,9 +37,9 @@ var (
 	opsKey       = lazyregexp.New(`(?m)^ops\s*:|^\s*\{?\s*"ops"\s*:`)
 )
 
-// describeForeignFile names the format of a file that was written for another tool, and says what
+// Describe names the format of a file that was written for another tool, and says what
 // to do instead. It returns "" if content may be a provider file with a mistake.
-func describeForeignFile(name string, content []byte) string {
+func Describe(name string, content []byte) string {
 	const maxSniffBytes = 64 << 10
 	text, err := input.Text(name, content)
 	if errors.Is(err, input.ErrWorkbook) {
