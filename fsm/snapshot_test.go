@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"testing"
 	"testing/iotest"
 
@@ -317,7 +318,7 @@ func TestReadSnapshotBeside(t *testing.T) {
 	for i := range b {
 		bad := bytes.Clone(b)
 		bad[i] ^= 1
-		if _, err := ReadSnapshotBeside(bytes.NewReader(bad), runTask); !errors.Is(err, ErrSnapshot) {
+		if _, err := ReadSnapshotBeside(bytes.NewReader(bad), runTask); !errors.Is(err, ErrSnapshot) || strings.Count(err.Error(), ErrSnapshot.Error()) != 1 {
 			t.Errorf("byte %d was altered: %v", i, err)
 		}
 	}

@@ -22,7 +22,9 @@ func ReadSnapshotBeside(from io.Reader, runTask tree.Beside) (*View, error) {
 	r := &recordReader{bytes: newChunkReader(from, runTask), owners: map[string]string{}}
 	v, err := r.snapshot()
 	r.bytes.waitHash()
-	if err != nil {
+	if errors.Is(err, ErrSnapshot) { // from the checksum
+		return nil, err
+	} else if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
 	return v, nil
