@@ -181,6 +181,9 @@ func (s *hoursScan) result() (HoursResult, error) {
 		s.sums[key] = micros / float64(time.Hour/time.Microsecond)
 	}
 	for _, g := range slices.Backward(s.gaps) {
+		if g.Truncated && g.To.Equal(since) {
+			continue // what the line omits matters only for the time before it
+		}
 		if !g.To.Before(since) && !g.From.After(s.q.Until) {
 			result.Gaps = append(result.Gaps, g)
 		}

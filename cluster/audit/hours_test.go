@@ -225,6 +225,17 @@ func TestHoursOfTruncatedChanges(t *testing.T) {
 	l.check(l.query(0, 5), "0-5 gap 3-3 gap 4-4: bob A100=100, eva H100=200")
 }
 
+func TestHoursOfTruncatedFirstChange(t *testing.T) {
+	l := newHoursLab(t)
+	var claims []tree.Op
+	for i := range byte(100) {
+		claims = append(claims, claimGPUs(i+1, "eva", "h100", 1))
+	}
+	l.at(1, claims...)
+	l.at(2, releaseClaim(100))
+	l.check(l.query(1, 3), "1-3: eva H100=199")
+}
+
 func TestHoursOfABrokenLog(t *testing.T) {
 	l := newHoursLab(t)
 	l.at(1, claimGPUs(1, "eva", "h100", 1))
