@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -448,6 +449,33 @@ func TestRunOnExistingClaim(t *testing.T) {
 	b.do("claim release set-2")
 	b.start("--find PGPU=1 --name job").awaitStart()
 	b.expect("--claim job", runcmd.ExitFailed, "belongs to a running job")
+}
+
+func TestRunOnExistingClaimRecordsJob(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	b := newGPUBox(t, "claim new --find PGPU=1 --for 4h --name notebook")
+	idle := b.hold("notebook").Details
+	host, err := os.Hostname()
+	if err != nil || idle == nil {
+		t.Fatal(idle, err)
+	}
+	j := b.start("--claim notebook").awaitStart()
+	d := b.hold("notebook").Details
+	if d.Host != host || d.PID == 0 || d.Command != "sh" || !d.StartedAt.Equal(idle.StartedAt) {
+		t.Errorf("the details are %+v, and were %+v", d, idle)
+	}
+	for line, want := range map[string]string{
+		"status": "sh [notebook]", "status -o json": fmt.Sprintf(`"pid": %d`, d.PID), "claim show notebook": fmt.Sprintf("%d on %s", d.PID, host),
+	} {
+		if out := b.do(line); !strings.Contains(out, want) {
+			t.Errorf("%s lacks %q:\n%s", line, want, out)
+		}
+	}
+	j.finish().awaitExit(cmdutil.ExitOK)
+	if d := b.hold("notebook").Details; d == nil || *d != *idle {
+		t.Errorf("after the job, the details are %+v, want %+v", d, idle)
+	}
 }
 
 func TestRunOnWrongMachine(t *testing.T) {
