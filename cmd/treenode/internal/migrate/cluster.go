@@ -164,7 +164,7 @@ func (r *clusterReader) read(ctx context.Context) error {
 	if err := r.providers(ctx); err != nil {
 		return err
 	}
-	if err := r.consumers(ctx); err != nil {
+	if err := r.consumers(ctx, known.Third); err != nil {
 		return err
 	}
 	after, err := r.c.Digest(ctx)
@@ -225,7 +225,7 @@ func (r *clusterReader) providers(ctx context.Context) error {
 	})
 }
 
-func (r *clusterReader) consumers(ctx context.Context) error {
+func (r *clusterReader) consumers(ctx context.Context, withStarts bool) error {
 	count := 0
 	return eachPage(ctx, func(ctx context.Context, after string) (wire.Consumers, string, error) {
 		page, err := r.c.ConsumersPage(ctx, pageSize, after)
@@ -235,7 +235,7 @@ func (r *clusterReader) consumers(ctx context.Context) error {
 			return err
 		}
 		for _, c := range page.Consumers {
-			if err := r.dst.consumer(consumerOf(c)); err != nil {
+			if err := r.dst.consumer(consumerOf(c, withStarts)); err != nil {
 				return err
 			}
 		}
@@ -301,11 +301,15 @@ func providerOf(p wire.Provider) Provider {
 }
 
 // consumerOf converts c, clearing the placeholders that the API shows for unset
-// fields.
-func consumerOf(c wire.Consumer) Consumer {
+// fields. With withStarts, a claim that ends keeps its start, from which a limit on
+// its duration counts. That needs version 3, and is no reason to choose it.
+func consumerOf(c wire.Consumer, withStarts bool) Consumer {
 	out := Consumer{
 		UUID: c.UUID, Project: c.Project, User: c.User, Type: c.Type, Generation: c.Generation, Allocations: c.Allocations,
 		Until: c.Until, LeaseSeconds: c.LeaseSeconds, Details: c.Details,
+	}
+	if withStarts && c.Details == nil && (c.Until != nil || c.LeaseSeconds != 0) {
+		out.Details = &wire.ConsumerDetails{StartedAt: c.CreatedAt}
 	}
 	for _, part := range []struct {
 		name  string
