@@ -156,8 +156,11 @@ func sendClaim(ctx context.Context, s *remote.Session, claim wire.ConsumerClaim,
 	if err := render.Names(s.Cmd.OutOrStdout(), []string{"consumer " + claim.UUID}); err != nil {
 		return err
 	}
+	if result.DryRun && s.Cmd.Name() == "new" {
+		return showDryRun(ctx, s, result)
+	}
 	hasGPU := slices.ContainsFunc(claim.Allocations, func(a wire.Allocation) bool { return devicelock.HasGPU(a.Resources) })
-	if hasGPU && s.Cmd.Name() == "new" && !result.DryRun {
+	if hasGPU && s.Cmd.Name() == "new" {
 		if err := printRunHints(ctx, s, s.Cmd.OutOrStdout(), []string{claim.UUID}); err != nil {
 			return err
 		}

@@ -59,8 +59,11 @@ func findAndClaim(ctx context.Context, s *remote.Session, q *search.ClaimFlags, 
 		}
 		fmt.Fprintln(s.Cmd.OutOrStdout())
 	}
-	if err != nil || s.Format != "table" || result.DryRun {
+	if err != nil || s.Format != "table" {
 		return s.ShowResult(result, err)
+	}
+	if result.DryRun {
+		return showDryRun(ctx, s, result)
 	}
 	s.StopProgress()
 	if err := printChosen(s.Cmd.OutOrStdout(), result.Chosen); err != nil {
@@ -77,6 +80,18 @@ func findAndClaim(ctx context.Context, s *remote.Session, q *search.ClaimFlags, 
 	}
 	result.Changes, result.MoreChanges = nil, 0 // already shown in the table
 	return s.ShowResult(result, nil)
+}
+
+// showDryRun prints the dry run of a new claim, and the reservations that it ignored.
+func showDryRun(ctx context.Context, s *remote.Session, result wire.Result) error {
+	if err := s.ShowResult(result, nil); err != nil {
+		return err
+	}
+	var providers []string
+	for _, change := range result.Changes {
+		providers = append(providers, change.Provider)
+	}
+	return render.Notes(s.Cmd.OutOrStdout(), s.ReservationNotes(ctx, providers))
 }
 
 func printChosen(out io.Writer, all []wire.Chosen) error {

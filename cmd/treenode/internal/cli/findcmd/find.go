@@ -18,6 +18,9 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
+// defaultLimit is the number of results without --limit.
+const defaultLimit = 10
+
 // errNothingFits is returned after printing an empty result.
 var errNothingFits = errors.New("nothing fits")
 
@@ -58,6 +61,9 @@ func NewFind() *cobra.Command {
 				if err := printCandidates(out, found, query.After == nil); err != nil || len(found.Candidates) == 0 {
 					return err
 				}
+				if query.After == nil {
+					return s.PrintObstacles(ctx, out, found.Candidates)
+				}
 				return search.PrintWhatIfNote(out, query.After, after)
 			})
 			if err == nil && found.Exceeds != nil {
@@ -72,7 +78,7 @@ func NewFind() *cobra.Command {
 	q.Add(cmd.Flags())
 	cmd.Flags().StringVar(&prefer, "prefer", "", "pack: list the fullest machines first; spread: the emptiest")
 	cmdutil.CompleteFlag(cmd, "prefer", "pack", "spread")
-	cmd.Flags().IntVar(&limit, "limit", 10, "maximum number of results")
+	cmd.Flags().IntVar(&limit, "limit", defaultLimit, "maximum number of results")
 	search.AddProjectFlag(cmd, &project)
 	search.AddAfterFlag(cmd, &after)
 	return remote.AddFlags(cmd)

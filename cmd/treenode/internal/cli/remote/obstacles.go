@@ -1,0 +1,87 @@
+package remote
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+const (
+	// obstaclesTimeout limits the requests for one kind of note. The queue needs a leader, and a stale
+	// search does not.
+	obstaclesTimeout = 2 * time.Second
+	// maxReservedChecked limits the reserved machines whose providers are fetched.
+	maxReservedChecked = 10
+)
+
+// PrintObstacles prints notes on what a search ignores, but a claim of its candidates does not:
+// reservations, and the caller's limits. It omits what it cannot read.
+func (s *Session) PrintObstacles(ctx context.Context, out io.Writer, candidates []wire.Candidate) error {
+	if len(candidates) == 0 {
+		return nil
+	}
+	var providers []string
+	for _, c := range candidates {
+		for _, a := range c.Allocations {
+			providers = append(providers, a.Provider)
+		}
+	}
+	return render.Notes(out, append(s.ReservationNotes(ctx, providers), s.userLimitNotes(ctx, candidates[0])...))
+}
+
+// ReservationNotes returns a line for each reserved machine that has one of the providers, given by
+// UUID. It omits what it cannot read.
+func (s *Session) ReservationNotes(ctx context.Context, providers []string) []string {
+	ctx, cancel := context.WithTimeout(ctx, obstaclesTimeout)
+	defer cancel()
+	queue, err := s.Queue(ctx, client.OwnerFilter{})
+	if err != nil {
+		return nil
+	}
+	var checked, notes []string
+	for _, c := range queue.Claims {
+		if c.Machine == "" || slices.Contains(checked, c.Machine) || len(checked) == maxReservedChecked {
+			continue
+		}
+		checked = append(checked, c.Machine)
+		machine, err := s.Subtree(ctx, c.Machine)
+		if err == nil && slices.ContainsFunc(machine.Providers, func(p wire.Provider) bool { return slices.Contains(providers, p.UUID) }) {
+			notes = append(notes, treeview.Printable(c.Machine)+" is reserved for a waiting claim, so a claim there may be refused or wait.")
+		}
+	}
+	return notes
+}
+
+// userLimitNotes returns a line for each of the caller's limits that a claim of c would exceed. Only
+// the role user always claims under the caller's name, so other callers get none.
+func (s *Session) userLimitNotes(ctx context.Context, c wire.Candidate) []string {
+	ctx, cancel := context.WithTimeout(ctx, obstaclesTimeout)
+	defer cancel()
+	caller, err := s.WhoAmI(ctx)
+	if err != nil || caller.User == "" || !slices.ContainsFunc(caller.Roles, func(role string) bool { return strings.EqualFold(role, "user") }) {
+		return nil
+	}
+	limits, err := s.UserLimits(ctx, caller.User)
+	if err != nil {
+		return nil
+	}
+	var notes []string
+	for _, l := range limits {
+		var amount int64
+		for _, a := range c.Allocations {
+			amount += a.Resources[l.ResourceClass]
+		}
+		if left := max(0, l.Limit-l.Used); amount > left {
+			notes = append(notes, fmt.Sprintf("your limit allows %d more of %s, not %d: you hold %d and may hold %d.", left, l.ResourceClass, amount, l.Used, l.Limit))
+		}
+	}
+	return notes
+}
