@@ -2,6 +2,7 @@ package wire
 
 import (
 	"cmp"
+	"strings"
 	"time"
 )
 
@@ -46,17 +47,21 @@ func (d *ConsumerDetails) Person(user string) string {
 
 // Label returns what to call a claim in front of people: its name, or else its person and command, as
 // in "eva: python train.py". Without a command, the start of the UUID tells a person's claims apart. A
-// claim without name and details, such as a server of Nova, is known by its UUID. d may be nil.
+// claim without name and details is known by its UUID if its user is unknown or a Keystone ID, as for
+// a server of Nova. d may be nil.
 func (d *ConsumerDetails) Label(uuid, name, user string) string {
-	if name != "" || d == nil {
+	person := cmp.Or(d.Person(user), unknownUser)
+	if name != "" || d == nil && (person == unknownUser || isID(person)) {
 		return cmp.Or(name, uuid)
 	}
-	person := cmp.Or(d.Person(user), unknownUser)
-	if d.Command != "" {
+	if d != nil && d.Command != "" {
 		return person + ": " + d.Command
 	}
 	return person + " (" + uuid[:min(len(uuid), 8)] + ")"
 }
+
+// isID reports whether user is a hexadecimal ID, which tells people no more than the claim's UUID.
+func isID(user string) bool { return len(user) >= 32 && strings.Trim(user, "0123456789abcdef-") == "" }
 
 // Person returns the consumer's user; see ConsumerDetails.Person.
 func (c *Consumer) Person() string { return c.Details.Person(c.User) }

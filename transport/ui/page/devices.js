@@ -1,6 +1,6 @@
 // The devices of hosts as boxes: each GPU, and who has it.
 
-import { amount, link, natural, number, sum } from './dom.js';
+import { amount, labelOf, link, natural, number, sum } from './dom.js';
 import { shorter } from './groups.js';
 
 // So many boxes in one are a picture still.
@@ -61,7 +61,7 @@ export function heldBy(devices) {
 
 // nameOf is what a holder is called. Most of OpenStack's have only a UUID, whose beginning tells them
 // apart.
-export const nameOf = (holder) => holder.name || holder.consumer.slice(0, 8) + '…';
+export const nameOf = (holder) => labelOf(holder, holder.consumer) || holder.consumer.slice(0, 8) + '…';
 
 // holders are links to the first of those who hold something.
 export function holders(all) {

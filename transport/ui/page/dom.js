@@ -157,3 +157,13 @@ export function address(view, parameters = {}) {
   }
   return `#/${view}${query.size ? '?' + query : ''}`;
 }
+
+// personOf returns the user of a claim or, if that is unknown, its login name.
+export const personOf = ({ user, details }) => (user && user !== 'unknown' ? user : details?.login || 'unknown');
+
+// labelOf names a claim as wire.ConsumerDetails.Label does, but returns '' in place of the UUID.
+export function labelOf(claim, uuid) {
+  const { name = '', details } = claim, person = personOf(claim);
+  if (name || (!details && /^(unknown|[0-9a-f-]{32,})$/.test(person))) return name;
+  return details?.command ? `${person}: ${details.command}` : `${person} (${uuid.slice(0, 8)})`;
+}

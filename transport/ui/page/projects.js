@@ -1,6 +1,6 @@
 // Who has it: projects with what they hold, then the claims of one.
 
-import { h, address, ago, amount, amounts, ends, link, number, plural, table, update } from './dom.js';
+import { h, address, ago, amount, amounts, ends, labelOf, link, number, personOf, plural, table, update } from './dom.js';
 import { ask, keep, Refused } from './api.js';
 
 const page = 200;
@@ -78,8 +78,8 @@ export function holdings(consumers, projects = false) {
   });
   const classes = commonest(sums), ending = consumers.some((c) => c.until || c.lease_seconds);
   return table(['Consumer', ...classes.map((c) => '>' + c), ...(projects ? ['Project'] : []), 'User', 'Type', 'Since', ...(ending ? ['Ends'] : [])], consumers.map((c, i) => [
-    link('projects', { consumer: c.uuid }, c.name || c.uuid), ...classes.map((cls) => (sums[i][cls] ? amount(cls, sums[i][cls]) : '')),
-    ...(projects ? [link('projects', { project: c.project }, c.project)] : []), c.user, c.type, ago(c.created_at), ...(ending ? [ends(c)] : []),
+    link('projects', { consumer: c.uuid }, labelOf(c, c.uuid) || c.uuid), ...classes.map((cls) => (sums[i][cls] ? amount(cls, sums[i][cls]) : '')),
+    ...(projects ? [link('projects', { project: c.project }, c.project)] : []), personOf(c), c.type, ago(c.created_at), ...(ending ? [ends(c)] : []),
   ]));
 }
 
@@ -95,9 +95,9 @@ async function one(place, name, signal) {
   const { consumer: c, index } = await consumerOf(name, signal);
   const names = await Promise.all(c.allocations.map((a) => ask('providers/' + a.provider, { signal }).then((p) => p.provider.name)));
   update(place,
-    h('p', { class: 'crumbs' }, link('projects', {}, 'all'), ' / ', link('projects', { project: c.project }, c.project), ' / ', c.name || c.uuid),
+    h('p', { class: 'crumbs' }, link('projects', {}, 'all'), ' / ', link('projects', { project: c.project }, c.project), ' / ', labelOf(c, c.uuid) || c.uuid),
     h('h1', {}, c.name || 'Consumer', ' ', h('small', {}, h('code', {}, c.uuid))),
-    h('p', {}, `${c.type} of user ${c.user}, claimed `, ago(c.created_at), `, on ${plural(c.allocations.length, 'provider')}`, c.until || c.lease_seconds ? ['; it ends ', ends(c)] : ''),
+    h('p', {}, `${c.type} of user ${personOf(c)}, claimed `, ago(c.created_at), `, on ${plural(c.allocations.length, 'provider')}`, c.until || c.lease_seconds ? ['; it ends ', ends(c)] : ''),
     table(['Provider', 'Holds'], c.allocations.map((a, i) => [link('capacity', { at: names[i] }, names[i]), amounts(a.resources)])),
     h('p', {}, link('changes', { target: c.uuid }, 'What happened to it')));
   return { index, about: { consumer: c.uuid } };

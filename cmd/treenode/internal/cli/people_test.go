@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"encoding/json"
 	"net/http"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 // lab runs commands as people with the role user, or as the administrator for the name "".
@@ -117,6 +119,115 @@ func TestClaimsShowPersonAndCommand(t *testing.T) {
 	copied.expect("", "import --file "+file, 0)
 	copied.expect("", "claim show "+job, 0, "user eva", "4242 on gpu-1")
 	copied.expect("", "limit list", 0, "every user VCPU - 0", "eva VCPU 0 0")
+}
+
+// claimByAPI claims one VCPU for an hour, without name and details.
+func (l *lab) claimByAPI(uuid, user string) *client.Client {
+	l.t.Helper()
+	c, err := client.New([]string{l.store.URL})
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	l.t.Cleanup(func() { c.Close() })
+	claim := client.ConsumerClaim{UUID: uuid, User: user, Allocations: []client.Allocation{{Provider: "node1_NUMA0", Resources: map[string]int64{"VCPU": 1}}}}
+	_, err = c.Txn(l.t.Context(), wire.Txn{Ops: []wire.Op{
+		{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{claim}}}, {Hold: &wire.HoldConsumer{Consumer: uuid, ForSeconds: 3600}},
+	}})
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	return c
+}
+
+// newSmallLab returns a lab whose only provider has three VCPUs.
+func newSmallLab(t *testing.T) *lab {
+	l := &lab{t: t, store: clienttest.New(t)}
+	l.expect("", "provider create node1_NUMA0", 0)
+	l.expect("", "inventory set node1_NUMA0 VCPU=3", 0)
+	return l
+}
+
+func TestClaimsWithoutCommandShowPerson(t *testing.T) {
+	l := newSmallLab(t)
+	const byAPI, server = "c0000000-0000-4000-8000-00000000000a", "d0000000-0000-4000-8000-00000000000b"
+	l.claimByAPI(byAPI, "eva")
+	l.claimByAPI(server, "8f3a1c0de4b94c7a9d2e5f6071829abc")
+	byCommand := strings.Fields(l.expect("", "claim new node1_NUMA0:VCPU=1 --user bob --for 1h", 0))[1]
+	for _, line := range []string{"claim list", "tree", "drain node1_NUMA0 --dry-run", "why VCPU=3"} {
+		if out := l.expect("", line, 0, "eva (c0000000)", "bob ("+byCommand[:8]+")"); strings.Contains(out, byAPI) || strings.Contains(out, byCommand) {
+			t.Errorf("%s shows a UUID:\n%s", line, out)
+		}
+	}
+	l.expect("", "claim list", 0, server, "--uuids")
+	l.expect("", "claim list --uuids", 0, byAPI, byCommand)
+	if out := l.expect("", "why VCPU=3 -o json", 0, byAPI); strings.Contains(out, "eva") {
+		t.Errorf("the JSON has the user of a claim without details:\n%s", out)
+	}
+}
+
+func TestImportKeepsStartWithoutDetails(t *testing.T) {
+	l := newSmallLab(t)
+	const id = "c0000000-0000-4000-8000-00000000000a"
+	source := l.claimByAPI(id, "eva")
+	if out := l.expect("", "export", 0, `"version":2`); strings.Contains(out, "started_at") {
+		t.Errorf("version 2 has a start:\n%s", out)
+	}
+	l.expect("", "limit set --every-user duration=2h", 0)
+	file := filepath.Join(t.TempDir(), "export.jsonl")
+	l.expect("", "export "+file, 0)
+	copied := &lab{t: t, store: clienttest.New(t)}
+	copied.expect("", "import --file "+file, 0)
+	want, err := source.Consumer(t.Context(), id)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got wire.Consumer
+	if err := json.Unmarshal([]byte(copied.expect("", "claim show -o json "+id, 0)), &got); err != nil {
+		t.Fatal(err)
+	}
+	if !got.CreatedAt.Equal(want.CreatedAt) || got.Details != nil {
+		t.Errorf("the copy began at %v and has the details %v, want %v and none", got.CreatedAt, got.Details, want.CreatedAt)
+	}
+}
+
+func TestSearchesNoteUserLimits(t *testing.T) {
+	l := newLab(t)
+	l.expect("", "limit set --every-user VCPU=2,duration=2h", 0)
+	l.expect("ida", "claim new node1_NUMA0:VCPU=1 --for 1h", 0)
+	for _, command := range []string{"find", "why"} {
+		l.expect("ida", command+" VCPU=2", 0, "your limit allows 1 more of VCPU, not 2")
+		for _, c := range [][2]string{{"ida", " VCPU=1"}, {"ida", " VCPU=2 -o json"}, {"bob", " VCPU=2"}, {"", " VCPU=3"}} {
+			if out := l.expect(c[0], command+c[1], 0); strings.Contains(out, "your limit") {
+				t.Errorf("%s%s as %q:\n%s", command, c[1], c[0], out)
+			}
+		}
+	}
+}
+
+func TestSearchesNoteReservations(t *testing.T) {
+	l := newLab(t)
+	for _, line := range []string{
+		"provider create big", "provider create big-gpus --parent big", "inventory set big-gpus PGPU=2", "provider create small", "inventory set small PGPU=1",
+	} {
+		l.expect("", line, 0)
+	}
+	queue := wire.Queue{Claims: []wire.QueuedClaim{{ID: "a1"}, {ID: "a2", Machine: "big"}}}
+	l.store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/v1/queue" {
+			store.ServeHTTP(w, r)
+		} else if err := json.NewEncoder(w).Encode(queue); err != nil {
+			t.Error(err)
+		}
+	})
+	const note = "big is reserved for a waiting claim"
+	for _, line := range []string{"find PGPU=1", "why PGPU=1", "claim new --dry-run --find PGPU=2", "claim new --dry-run big-gpus:PGPU=1"} {
+		l.expect("", line, 0, note)
+	}
+	for _, line := range []string{"find PGPU=1 --below small", "find PGPU=1 -o json", "claim new --dry-run small:PGPU=1"} {
+		if out := l.expect("", line, 0); strings.Contains(out, note) {
+			t.Errorf("%s:\n%s", line, out)
+		}
+	}
 }
 
 func TestTokenNewWarnsOfUnknownRoles(t *testing.T) {

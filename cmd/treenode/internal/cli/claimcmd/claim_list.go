@@ -81,8 +81,8 @@ func claimList() *cobra.Command {
 				if err := remote.PrintClaims(out, list, names, filter, uuids); err != nil {
 					return err
 				}
-				if !uuids && slices.ContainsFunc(list, func(c wire.Consumer) bool { return c.Name == "" && remote.HasCommand(&c) }) {
-					render.Linef(out, "\nTo extend or release a job that has no name, get its UUID with --uuids.")
+				if !uuids && slices.ContainsFunc(list, func(c wire.Consumer) bool { return c.Name == "" && c.Label() != c.UUID }) {
+					render.Linef(out, "\nTo extend or release a claim that has no name, get its UUID with --uuids.")
 				}
 				if ok {
 					render.Linef(out, "\nThis list has only your project's claims that end. The role user sees all claims.")

@@ -52,6 +52,7 @@ func NewWhy() *cobra.Command {
 				return err
 			}
 			return s.Show(resp, func(out io.Writer) error {
+				addUsers(ctx, s, resp.Nearest)
 				if err := search.PrintExplanation(out, resp, search.PlaceNoun(query)); err != nil {
 					return err
 				}
@@ -59,6 +60,11 @@ func NewWhy() *cobra.Command {
 					fmt.Fprintf(out, "\nBut %s.\n", treeview.Printable(search.ExceedsText(resp.Exceeds)))
 				} else if resp.Found > 0 {
 					fmt.Fprintf(out, "\nTo see where:\n  %s\n", search.CommandLine(s.Cmd, "find", args))
+				}
+				if resp.Found > 0 && query.After == nil {
+					query.Limit = defaultLimit
+					found, _ := s.Find(ctx, query) // only for the notes
+					return s.PrintObstacles(ctx, out, found.Candidates)
 				}
 				return search.PrintWhatIfNote(out, query.After, after)
 			})
@@ -69,6 +75,30 @@ func NewWhy() *cobra.Command {
 	search.AddProjectFlag(cmd, &project)
 	search.AddAfterFlag(cmd, &after)
 	return remote.AddFlags(cmd)
+}
+
+// maxUserLookups limits the requests of addUsers.
+const maxUserLookups = 30
+
+// addUsers looks up the users of holders without name and details, which an explanation omits. A
+// holder that cannot be read keeps its UUID.
+func addUsers(ctx context.Context, s *remote.Session, misses []wire.Miss) {
+	users := map[string]string{}
+	for _, miss := range misses {
+		for _, lack := range miss.Lacks {
+			for i := range lack.Holders {
+				h := &lack.Holders[i]
+				if h.Name != "" || h.Details != nil {
+					continue
+				}
+				if _, known := users[h.Consumer]; !known && len(users) < maxUserLookups {
+					c, _ := s.Consumer(ctx, h.Consumer)
+					users[h.Consumer] = c.User
+				}
+				h.User = users[h.Consumer]
+			}
+		}
+	}
 }
 
 // explainUnmet explains past requests that found no candidates.

@@ -121,7 +121,8 @@ func treeHolders(ctx context.Context, s *remote.Session, providers []wire.Provid
 	}
 	holders := map[treeview.Inventory][]string{}
 	for _, c := range claims {
-		if !remote.HasCommand(&c) && (c.Details == nil || c.Until == nil) {
+		hasCommand := c.Details != nil && c.Details.Command != ""
+		if !hasCommand && (c.Until == nil || c.Label() == c.UUID) {
 			continue // lasting claims, such as servers, would crowd the tree
 		}
 		for _, a := range c.Allocations {

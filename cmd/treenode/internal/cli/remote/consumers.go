@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"cmp"
 	"context"
 	"io"
 	"maps"
@@ -48,19 +47,20 @@ func (s *Session) ListConsumers(ctx context.Context, filter client.ConsumerFilte
 func PrintClaims(out io.Writer, list []wire.Consumer, names NameIndex, filter client.ConsumerFilter, uuids bool) error {
 	var rows [][]string
 	now, anyExpires := time.Now(), false
+	shortIDs := map[string]bool{}
 	for _, c := range list {
+		if c.Name == "" && (c.Details == nil || c.Details.Command == "") {
+			uuids = uuids || shortIDs[c.Label()] // UUIDs that are not random can begin alike
+			shortIDs[c.Label()] = true
+		}
 		ends := EndText(&c, now)
 		anyExpires = anyExpires || ends != ""
-		label := cmp.Or(c.Name, c.UUID) // which other commands take; the user has a column
-		if HasCommand(&c) {
-			label = c.Label()
-		}
 		for _, a := range c.Allocations {
 			claimed := AllocationText(a)
 			if filter.Provider == "" {
 				claimed = names.Name(a.Provider) + ":" + claimed
 			}
-			rows = append(rows, []string{label, c.UUID, c.Project, c.Person(), c.Type, ends, claimed})
+			rows = append(rows, []string{c.Label(), c.UUID, c.Project, c.Person(), c.Type, ends, claimed})
 		}
 	}
 	var wide []string
@@ -71,15 +71,12 @@ func PrintClaims(out io.Writer, list []wire.Consumer, names NameIndex, filter cl
 			wide = append(wide, column)
 		}
 	}
-	err := render.Table(out, []string{"consumer", "uuid", "project", "user", "type", "ends", "claims"}, rows, wide...)
+	err := render.Table(render.NoWrap(out, out), []string{"consumer", "uuid", "project", "user", "type", "ends", "claims"}, rows, wide...)
 	if err == nil && slices.ContainsFunc(list, func(c wire.Consumer) bool { return c.GraceUntil != nil }) {
 		_, err = io.WriteString(out, "\ngrace: extra time after an outage, in which the claim could not be extended.\n")
 	}
 	return err
 }
-
-// HasCommand reports whether a command is recorded for the claim.
-func HasCommand(c *wire.Consumer) bool { return c.Details != nil && c.Details.Command != "" }
 
 // LookupConsumer reads a consumer. Project members may read only their project's holds, so if the
 // read is forbidden it falls back to the hold. It then also returns the provider names, which
