@@ -35,7 +35,8 @@ import (
 //     site that was moved as a whole continues with its data.
 //   - A non-voter needs no clearance, because no majority depends on its data. If it
 //     was demoted while it was down and too few of its former peers are left, it
-//     relies on the leader's word for that.
+//     relies on the leader's word for that. A suspect does not: until entries arrive, it
+//     could form a majority of its outdated configuration with a peer that lags.
 //
 // A rollback that another member reports is treated as corruption (see
 // cluster.Supervise).
@@ -227,6 +228,9 @@ func (r *Roster) requestClearance() (state string, err error) {
 	case t.rollback != "":
 		return "", &datadir.DamageError{Path: r.DataDir, Reason: "it is an older copy of itself: " + t.rollback, Forgotten: true}
 	case t.responded < t.voters/2 && r.clearance.demoted.Load():
+		if len(r.clearance.copiedFiles) > 0 {
+			return "it was demoted, and its directory was copied or restored since it last ran; start it with an empty directory, and with current members in --join", nil
+		}
 		r.grantClearance()
 		return "", nil
 	case t.responded < t.voters/2:

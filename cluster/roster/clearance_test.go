@@ -1,6 +1,8 @@
 package roster
 
 import (
+	"context"
+	"net"
 	"strings"
 	"testing"
 
@@ -38,18 +40,67 @@ func TestClearanceWithoutEntries(t *testing.T) {
 	if !original.clearance.isGranted() {
 		t.Fatal("the original is not cleared")
 	}
-	// A real copy made this soon could have the same creation time as the original.
-	record := original.clearance.record
-	identity := record.Traces["."]
-	identity.Born++
-	identity.Inode++
-	record.Traces["."] = identity
-	if err := record.Save(dir); err != nil {
-		t.Fatal(err)
-	}
+	markAsCopy(t, original)
 	r := start(dir)
 	reason, err := r.requestClearance()
 	if r.clearance.isGranted() || err != nil || !strings.Contains(reason, "start it with an empty directory") {
 		t.Errorf("the copy: cleared %v, reason %q, error %v", r.clearance.isGranted(), reason, err)
+	}
+}
+
+// markAsCopy makes the directory of a cleared server look like a copy at its next start. A real
+// copy made this soon could have the same creation time as the original.
+func markAsCopy(t *testing.T, r *Roster) {
+	t.Helper()
+	record := r.clearance.record
+	identity := record.Traces["."]
+	identity.Born++
+	identity.Inode++
+	record.Traces["."] = identity
+	if err := record.Save(r.DataDir); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// loneVoter is one of three voters according to its log. The other two are down.
+type loneVoter struct{ emptyLog }
+
+func (loneVoter) IsSelf(s raft.Server) bool        { return s.ID == "n0@a" }
+func (loneVoter) Remembers(c *witness.Claim) error { c.LastIndex = 1; return nil }
+
+func (loneVoter) Servers() ([]raft.Server, error) {
+	return []raft.Server{{ID: "n0@a", Address: "n0"}, {ID: "n1@b", Address: "n1"}, {ID: "n2@c", Address: "n2"}}, nil
+}
+
+func (loneVoter) Call(context.Context, string, peer.Verb, []byte) ([]byte, error) {
+	return nil, net.ErrClosed
+}
+
+// The leader's notice of a demotion clears a server, unless its directory is a copy.
+func TestClearanceAfterDemotion(t *testing.T) {
+	dir := t.TempDir()
+	returnDemoted := func() (r *Roster, reason string) {
+		t.Helper()
+		r = New(Config{Replica: loneVoter{}, Network: loneVoter{}, Self: "n0@a", DataDir: dir, Log: hclog.NewNullLogger()})
+		if err := r.OpenSeat(true); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := r.requestClearance(); err != nil || r.clearance.isGranted() {
+			t.Fatalf("before the notice: cleared %v, error %v", r.clearance.isGranted(), err)
+		}
+		r.NoteDemoted()
+		reason, err := r.requestClearance()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return r, reason
+	}
+	original, reason := returnDemoted()
+	if !original.clearance.isGranted() {
+		t.Fatalf("the original is not cleared: %s", reason)
+	}
+	markAsCopy(t, original)
+	if r, reason := returnDemoted(); r.clearance.isGranted() || !strings.Contains(reason, "with an empty directory") {
+		t.Errorf("the copy: cleared %v, reason %q", r.clearance.isGranted(), reason)
 	}
 }
