@@ -96,6 +96,17 @@ func (f novaFlavor) question() (wire.Question, error) {
 	return query, nil
 }
 
+// usesColumn reports whether column is RAM or VCPUs, and no extra spec takes precedence over it.
+func (f novaFlavor) usesColumn(column string) bool {
+	classes, isAmount := map[string][]string{"RAM": {"MEMORY_MB"}, "VCPUs": {"VCPU", "PCPU"}}[column]
+	for key := range f.Specs {
+		if parts := specKey.FindStringSubmatch(key); parts != nil && parts[1] == "resources" && slices.Contains(classes, parts[3]) {
+			return false
+		}
+	}
+	return isAmount
+}
+
 // placementQuery encodes q as a Placement query string, so that it is evaluated with Placement's
 // semantics, as Nova's request would be.
 func placementQuery(q wire.Question) string {

@@ -48,6 +48,11 @@ func (f flavor) question() (wire.Question, error) {
 // Read reads a list of flavors in treenode's format or as the openstack command prints them. The
 // list may be at the top level or under the key "flavors".
 func Read(cmd *cobra.Command, path string) (names []string, questions []wire.Question, err error) {
+	return read(cmd, path, false)
+}
+
+// read implements Read. If allowEmpty is set, an empty RAM or VCPUs column counts as 0.
+func read(cmd *cobra.Command, path string, allowEmpty bool) (names []string, questions []wire.Question, err error) {
 	file, err := cmdutil.ReadDocument(cmd, path, maxFileBytes)
 	if err != nil {
 		return nil, nil, err
@@ -66,7 +71,7 @@ func Read(cmd *cobra.Command, path string) (names []string, questions []wire.Que
 		return nil, nil, cmdutil.Usagef("%w", file.Refuse("there are %d flavors; the maximum is %d", len(list), wire.FitQuestionsMax))
 	}
 	for _, one := range list {
-		name, question, err := readFlavor(one)
+		name, question, err := readFlavor(one, allowEmpty)
 		if err != nil {
 			return nil, nil, cmdutil.Usagef("%w", err)
 		}
@@ -75,14 +80,14 @@ func Read(cmd *cobra.Command, path string) (names []string, questions []wire.Que
 	return names, questions, nil
 }
 
-func readFlavor(v document.Value) (name string, q wire.Question, err error) {
+func readFlavor(v document.Value, allowEmpty bool) (name string, q wire.Question, err error) {
 	keys, err := v.Keys()
 	if err != nil {
 		return "", q, err
 	}
 	for key := range keys {
 		if slices.Contains([]string{"Name", "RAM", "VCPUs"}, key) {
-			return readNovaFlavor(v)
+			return readNovaFlavor(v, allowEmpty)
 		}
 	}
 	var f flavor
@@ -122,7 +127,7 @@ func resemblesNovaColumn(key string) bool {
 
 // readNovaFlavor reads a flavor printed by the openstack command. It rejects output made without
 // --long: that lacks the extra specs, so the counts would be too high.
-func readNovaFlavor(v document.Value) (name string, q wire.Question, err error) {
+func readNovaFlavor(v document.Value, allowEmpty bool) (name string, q wire.Question, err error) {
 	var f struct {
 		Name        string         `yaml:"Name"`
 		RAM         int64          `yaml:"RAM"`
@@ -149,14 +154,8 @@ func readNovaFlavor(v document.Value) (name string, q wire.Question, err error) 
 		return "", q, v.Refuse("a flavor needs a Name or an ID")
 	}
 	long := f.ID == "" && f.Public.Empty() // a hand-written flavor needs no --long
-	for key, value := range keys {
+	for key := range keys {
 		long = long || key == "Properties"
-		if (key == "RAM" || key == "VCPUs") && value.Empty() { // reading it as 0 would overstate the count
-			return "", q, value.Refuse("a whole number is needed")
-		}
-	}
-	if !long {
-		return "", q, v.Refuse("flavor %q has no Properties: list the flavors with --long", f.Name)
 	}
 	nova := novaFlavor{VCPUs: f.VCPUs, RAM: f.RAM, Disk: f.Disk, Ephemeral: f.Ephemeral}
 	if text, _ := f.Swap.Text(); text != "" {
@@ -166,6 +165,15 @@ func readNovaFlavor(v document.Value) (name string, q wire.Question, err error) 
 	}
 	if nova.Specs, err = parseExtraSpecs(f.Properties); err != nil {
 		return "", q, err
+	}
+	for key, value := range keys {
+		// Reading an empty amount as 0 would overstate the count.
+		if value.Empty() && !allowEmpty && nova.usesColumn(key) {
+			return "", q, value.Refuse("a whole number is needed")
+		}
+	}
+	if !long {
+		return "", q, v.Refuse("flavor %q has no Properties: list the flavors with --long", f.Name)
 	}
 	if q, err = nova.question(); err != nil {
 		return "", q, v.Refuse("flavor %q: %w", f.Name, err)
@@ -182,19 +190,20 @@ func Loader(cmd *cobra.Command, path string) (func() ([]api.Flavor, error), erro
 	if path == "" {
 		return nil, nil //nolint:nilnil // no flavors file
 	}
-	read := func() ([]api.Flavor, error) { return readServerFlavors(cmd, path) }
-	first, err := read()
+	load := func() ([]api.Flavor, error) { return readServerFlavors(cmd, path) }
+	first, err := load()
 	if err != nil {
 		return nil, err
 	}
 	if path == "-" { // standard input can be read only once
 		return func() ([]api.Flavor, error) { return first, nil }, nil
 	}
-	return read, nil
+	return load, nil
 }
 
 func readServerFlavors(cmd *cobra.Command, path string) ([]api.Flavor, error) {
-	names, questions, err := Read(cmd, path)
+	// Earlier versions accept empty amounts, and a node must still start after an upgrade.
+	names, questions, err := read(cmd, path, true)
 	if err != nil {
 		return nil, fmt.Errorf("flavors-file: %w", err)
 	}
