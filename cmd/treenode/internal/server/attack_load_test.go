@@ -124,25 +124,22 @@ func (l *load) idleGap(t *testing.T) time.Duration {
 	return gap
 }
 
-// watchStalls returns a function that stops watching, and returns the longest time for
-// which the whole process did not run. An idle period is too short to reveal such stalls.
-// Delays below maxGap do not count, because the load of an attack could cause them.
-func watchStalls(t *testing.T) func() time.Duration {
+// watchStalls returns a function that stops watching, and reports whether the whole
+// process did not run for maxGap or longer. An idle period is too short to reveal such stalls.
+func watchStalls(t *testing.T) func() bool {
 	ctx, stop := context.WithCancel(t.Context())
-	result := make(chan time.Duration, 1)
+	result := make(chan bool, 1)
 	go func() {
-		var longest time.Duration
+		stalled := false
 		for last := time.Now(); ctx.Err() == nil; {
 			time.Sleep(writePause) // the period that is measured
 			now := time.Now()
-			if delay := now.Sub(last); delay >= maxGap {
-				longest = max(longest, delay)
-			}
+			stalled = stalled || now.Sub(last) >= maxGap
 			last = now
 		}
-		result <- longest
+		result <- stalled
 	}()
-	return func() time.Duration {
+	return func() bool {
 		stop()
 		return <-result
 	}

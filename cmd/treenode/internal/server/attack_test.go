@@ -213,10 +213,10 @@ func (b *attackEnv) runAttacks(attacks []attack) {
 		tries := 0
 		for deadline := time.Now().Add(testTimeout); ; still = clients.idleGap(t) {
 			b.selectLeader()
-			start, longestStall := time.Now(), watchStalls(t)
+			start, stopWatching := time.Now(), watchStalls(t)
 			observed, err := a.run(b)
 			gap, failed := clients.since(t, start)
-			allowed := max(maxGap, 4*still, 4*longestStall())
+			allowed, stalled := max(maxGap, 4*still), stopWatching()
 			t.Logf("%-52s | %-76s | %v", a.name, observed, gap.Round(time.Millisecond))
 			last := time.Now().After(deadline)
 			if err != nil && (last || !errors.Is(err, errTooSlow)) {
@@ -226,7 +226,8 @@ func (b *attackEnv) runAttacks(attacks []attack) {
 			if err == nil && gap <= allowed && len(failed) == 0 {
 				break
 			}
-			if err == nil {
+			// A try with a stall proves nothing: either the machine or the attack caused it.
+			if err == nil && (!stalled || last) {
 				tries++
 			}
 			if tries == attackTries {
