@@ -13,7 +13,7 @@ import (
 type abilities struct {
 	network, wires, disk, trace string // why each class is unsupported; "" if it is supported
 	previous                    string // likewise for faults that need an earlier version
-	help                        string // of "treenode serve"
+	help                        string // "treenode help serve", which explains every flag
 }
 
 func detectAbilities(o options) abilities {
@@ -22,11 +22,11 @@ func detectAbilities(o options) abilities {
 		a.network = "plain processes were requested"
 		a.wires = a.network
 	}
-	help, err := exec.Command(o.treenode, "serve", "--help").Output() //nolint:gosec // the program that was asked for
+	help, err := exec.Command(o.treenode, "help", "serve").Output() //nolint:gosec // the program that was asked for
 	if err == nil {
 		a.help = string(help)
 	}
-	help, err = exec.Command(o.previous, "serve", "--help").Output() //nolint:gosec // likewise
+	help, err = exec.Command(o.previous, "help", "serve").Output() //nolint:gosec // likewise
 	a.previous = previousUnsupportedReason(o, string(help))
 	if o.previous != "" && err != nil {
 		a.previous = fmt.Sprintf("the previous program does not run: %v", err)
