@@ -125,7 +125,9 @@ func results(printed string) string {
 		if kind != 0 && kind != line[0] {
 			b.WriteByte('\n')
 		}
-		kind = line[0]
+		if kind = line[0]; kind == '|' {
+			line = formatRow(line)
+		}
 		b.WriteString(line)
 	}
 	return b.String()
