@@ -42,13 +42,16 @@ func TestFarmOfEqualClusters(t *testing.T) {
 	var files []string
 	for _, traits := range [][]string{{"CUSTOM_A", "CUSTOM_B"}, {"CUSTOM_B", "CUSTOM_A"}} {
 		n := clienttest.New(t)
-		if out := succeed(t, n, "apply", "-f", applied(t, succeed(t, n, "farm"))); !strings.HasPrefix(out, "Nothing to change: ") {
+		empty := applied(t, succeed(t, n, "farm"))
+		if out := succeed(t, n, "apply", "-f", empty); !strings.HasPrefix(out, "Nothing to change: ") {
 			t.Errorf("an empty cluster: %s", out)
 		}
 		for _, trait := range traits {
 			succeed(t, n, "trait", "create", trait)
 		}
-		succeed(t, n, "apply", "-f", applied(t, "providers: [{name: h, traits: [CUSTOM_A, CUSTOM_B]}]"))
+		for range 2 { // the second time, the cluster is not empty
+			succeed(t, n, "apply", "-f", empty, "-f", applied(t, "providers: [{name: h, traits: [CUSTOM_A, CUSTOM_B]}]"))
+		}
 		files = append(files, succeed(t, n, "farm"))
 	}
 	if files[0] != files[1] {

@@ -2,7 +2,6 @@ package applycmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"runtime/debug"
@@ -135,16 +134,8 @@ func loadFarm(ctx context.Context, s *remote.Session, a applyFlags) (*Farm, *pla
 	if len(a.paths) == 0 {
 		a.paths = []string{""} // Read reports the missing flag
 	}
-	for _, path := range a.paths {
-		err := f.Read(path)
-		if errors.Is(err, errNoProviders) { // that is what "treenode farm" writes for an empty cluster
-			if page, listErr := s.ProvidersPage(ctx, client.ProviderFilter{}, 1, ""); listErr == nil && len(page.Providers) == 0 {
-				continue
-			}
-		}
-		if err != nil {
-			return nil, nil, err
-		}
+	if err := f.readAll(ctx, a.paths); err != nil {
+		return nil, nil, err
 	}
 	if err := f.reconcile(ctx); err != nil {
 		return nil, nil, err

@@ -2,11 +2,13 @@ package applycmd
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"os"
 	"runtime/debug"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/input/document"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/foreignfile"
@@ -41,6 +43,23 @@ type inventorySpec struct {
 }
 
 var errNoProviders = errors.New("providers: at least one is required")
+
+// readAll adds the providers of all files. Listing none at all is a mistake, unless the cluster has
+// none either: that is what "treenode farm" writes then.
+func (f *Farm) readAll(ctx context.Context, paths []string) (err error) {
+	for _, path := range paths {
+		if err = f.Read(path); err != nil && !errors.Is(err, errNoProviders) {
+			return err
+		}
+	}
+	if len(f.Providers) > 0 {
+		return nil
+	}
+	if page, listErr := f.Session.ProvidersPage(ctx, client.ProviderFilter{}, 1, ""); listErr != nil || len(page.Providers) == 0 {
+		return listErr
+	}
+	return err
+}
 
 // Read adds the providers of the file at path.
 func (f *Farm) Read(path string) error {
