@@ -190,6 +190,34 @@ func TestImportKeepsStartWithoutDetails(t *testing.T) {
 	}
 }
 
+func TestImportOfUserLimitsIntoOldVersionWritesNothing(t *testing.T) {
+	l := newSmallLab(t)
+	l.expect("", "limit set --every-user duration=2h", 0)
+	file := filepath.Join(t.TempDir(), "export.jsonl")
+	l.expect("", "export "+file, 0)
+	old := &lab{t: t, store: clienttest.New(t)}
+	old.store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/user-limits" {
+			r.URL.Path = "/v1/unknown"
+		}
+		store.ServeHTTP(w, r)
+	})
+	old.expect("", "import --file "+file, cmdutil.ExitRejected, "nothing was written", "upgrade the target first")
+	old.expect("", "provider show node1_NUMA0", cmdutil.ExitRejected)
+}
+
+func TestWhyShowsPersonAtProjectLimit(t *testing.T) {
+	l := newSmallLab(t)
+	const id = "c0000000-0000-4000-8000-00000000000a"
+	c := l.claimByAPI(id, "eva")
+	claim := client.ConsumerClaim{UUID: id, User: "eva", Project: "ml", Allocations: []client.Allocation{{Provider: "node1_NUMA0", Resources: map[string]int64{"VCPU": 1}}}}
+	if _, err := c.Claim(t.Context(), claim); err != nil {
+		t.Fatal(err)
+	}
+	l.expect("", "limit set ml VCPU=1", 0)
+	l.expect("", "why VCPU=1 --project ml", 0, "1 by eva (c0000000)")
+}
+
 func TestSearchesNoteUserLimits(t *testing.T) {
 	l := newLab(t)
 	l.expect("", "limit set --every-user VCPU=2,duration=2h", 0)
@@ -201,6 +229,15 @@ func TestSearchesNoteUserLimits(t *testing.T) {
 				t.Errorf("%s%s as %q:\n%s", command, c[1], c[0], out)
 			}
 		}
+	}
+	// An administrator's claims are not made under the user's name.
+	l.store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		r.Header.Set("X-Auth-Token", "ida:vision")
+		r.Header.Set("X-Roles", "user,admin")
+		store.ServeHTTP(w, r)
+	})
+	if out := l.expect("", "find VCPU=2", 0); strings.Contains(out, "your limit") {
+		t.Errorf("as user and admin:\n%s", out)
 	}
 }
 

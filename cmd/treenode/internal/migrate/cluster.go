@@ -40,6 +40,8 @@ type Known struct {
 	Limits []Limit
 	// UserLimits are the limits of users.
 	UserLimits []UserLimit
+	// LacksUserLimits means that the cluster's version does not have limits of users.
+	LacksUserLimits bool
 }
 
 // MovedError means that the cluster changed during every attempt to read it.
@@ -154,7 +156,8 @@ func (r *clusterReader) read(ctx context.Context) error {
 		return err
 	}
 	known.Second = known.Second || len(known.Limits) > 0
-	if known.UserLimits, err = r.userLimits(ctx); err != nil {
+	known.UserLimits, err = r.userLimits(ctx)
+	if known.LacksUserLimits = client.CodeOf(err) == wire.CodeNotFound; err != nil && !known.LacksUserLimits {
 		return err
 	}
 	known.Third = known.Third || len(known.UserLimits)+before.Details > 0

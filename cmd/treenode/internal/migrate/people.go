@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -23,12 +22,9 @@ func (l UserLimit) sameKey(o UserLimit) bool {
 	return l.User == o.User && l.ResourceClass == o.ResourceClass
 }
 
-// userLimits reads all user limits, in order. An older cluster has none.
+// userLimits reads all user limits, in order.
 func (r *clusterReader) userLimits(ctx context.Context) ([]UserLimit, error) {
 	limits, err := r.c.UserLimits(ctx, "")
-	if client.CodeOf(err) == wire.CodeNotFound {
-		return nil, nil
-	}
 	var all []UserLimit
 	for _, l := range limits {
 		all = append(all, UserLimit{l.User, l.ResourceClass, l.Limit})

@@ -91,7 +91,7 @@ func showDryRun(ctx context.Context, s *remote.Session, result wire.Result) erro
 	for _, change := range result.Changes {
 		providers = append(providers, change.Provider)
 	}
-	return render.Notes(s.Cmd.OutOrStdout(), s.ReservationNotes(ctx, providers))
+	return render.Notes(s.Cmd.OutOrStdout(), search.ReservationNotes(ctx, s, providers))
 }
 
 func printChosen(out io.Writer, all []wire.Chosen) error {

@@ -3,7 +3,6 @@ package claimcmd
 import (
 	"context"
 	"io"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
-	"github.com/treenode/treenode/transport/wire"
 )
 
 // consumerList is the JSON output for a list of consumers.
@@ -80,9 +78,6 @@ func claimList() *cobra.Command {
 			return s.Show(shown, func(out io.Writer) error {
 				if err := remote.PrintClaims(out, list, names, filter, uuids); err != nil {
 					return err
-				}
-				if !uuids && slices.ContainsFunc(list, func(c wire.Consumer) bool { return c.Name == "" && c.Label() != c.UUID }) {
-					render.Linef(out, "\nTo extend or release a claim that has no name, get its UUID with --uuids.")
 				}
 				if ok {
 					render.Linef(out, "\nThis list has only your project's claims that end. The role user sees all claims.")

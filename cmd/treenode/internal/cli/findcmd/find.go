@@ -62,7 +62,7 @@ func NewFind() *cobra.Command {
 					return err
 				}
 				if query.After == nil {
-					return s.PrintObstacles(ctx, out, found.Candidates)
+					return search.PrintObstacles(ctx, s, out, found.Candidates)
 				}
 				return search.PrintWhatIfNote(out, query.After, after)
 			})

@@ -52,7 +52,7 @@ func NewWhy() *cobra.Command {
 				return err
 			}
 			return s.Show(resp, func(out io.Writer) error {
-				addUsers(ctx, s, resp.Nearest)
+				addUsers(ctx, s, resp)
 				if err := search.PrintExplanation(out, resp, search.PlaceNoun(query)); err != nil {
 					return err
 				}
@@ -64,7 +64,7 @@ func NewWhy() *cobra.Command {
 				if resp.Found > 0 && query.After == nil {
 					query.Limit = defaultLimit
 					found, _ := s.Find(ctx, query) // only for the notes
-					return s.PrintObstacles(ctx, out, found.Candidates)
+					return search.PrintObstacles(ctx, s, out, found.Candidates)
 				}
 				return search.PrintWhatIfNote(out, query.After, after)
 			})
@@ -82,22 +82,28 @@ const maxUserLookups = 30
 
 // addUsers looks up the users of holders without name and details, which an explanation omits. A
 // holder that cannot be read keeps its UUID.
-func addUsers(ctx context.Context, s *remote.Session, misses []wire.Miss) {
+func addUsers(ctx context.Context, s *remote.Session, e wire.Explanation) {
 	users := map[string]string{}
-	for _, miss := range misses {
-		for _, lack := range miss.Lacks {
-			for i := range lack.Holders {
-				h := &lack.Holders[i]
-				if h.Name != "" || h.Details != nil {
-					continue
-				}
-				if _, known := users[h.Consumer]; !known && len(users) < maxUserLookups {
-					c, _ := s.Consumer(ctx, h.Consumer)
-					users[h.Consumer] = c.User
-				}
-				h.User = users[h.Consumer]
+	add := func(holders []wire.Holder) {
+		for i := range holders {
+			h := &holders[i]
+			if h.Name != "" || h.Details != nil {
+				continue
 			}
+			if _, known := users[h.Consumer]; !known && len(users) < maxUserLookups {
+				c, _ := s.Consumer(ctx, h.Consumer)
+				users[h.Consumer] = c.User
+			}
+			h.User = users[h.Consumer]
 		}
+	}
+	for _, miss := range e.Nearest {
+		for _, lack := range miss.Lacks {
+			add(lack.Holders)
+		}
+	}
+	if e.Exceeds != nil {
+		add(e.Exceeds.Holders)
 	}
 }
 

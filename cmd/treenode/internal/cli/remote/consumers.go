@@ -75,6 +75,12 @@ func PrintClaims(out io.Writer, list []wire.Consumer, names NameIndex, filter cl
 	if err == nil && slices.ContainsFunc(list, func(c wire.Consumer) bool { return c.GraceUntil != nil }) {
 		_, err = io.WriteString(out, "\ngrace: extra time after an outage, in which the claim could not be extended.\n")
 	}
+	if page, ok := out.(*render.Page); ok && page.Wide {
+		uuids = true
+	}
+	if err == nil && !uuids && slices.ContainsFunc(list, func(c wire.Consumer) bool { return c.Name == "" && c.Label() != c.UUID }) {
+		_, err = io.WriteString(out, "\nTo extend or release a claim that has no name, get its UUID with \"claim list --uuids\".\n")
+	}
 	return err
 }
 

@@ -1,4 +1,4 @@
-package remote
+package search
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
@@ -24,7 +25,7 @@ const (
 
 // PrintObstacles prints notes on what a search ignores, but a claim of its candidates does not:
 // reservations, and the caller's limits. It omits what it cannot read.
-func (s *Session) PrintObstacles(ctx context.Context, out io.Writer, candidates []wire.Candidate) error {
+func PrintObstacles(ctx context.Context, s *remote.Session, out io.Writer, candidates []wire.Candidate) error {
 	if len(candidates) == 0 {
 		return nil
 	}
@@ -34,12 +35,12 @@ func (s *Session) PrintObstacles(ctx context.Context, out io.Writer, candidates 
 			providers = append(providers, a.Provider)
 		}
 	}
-	return render.Notes(out, append(s.ReservationNotes(ctx, providers), s.userLimitNotes(ctx, candidates[0])...))
+	return render.Notes(out, append(ReservationNotes(ctx, s, providers), userLimitNotes(ctx, s, candidates[0])...))
 }
 
 // ReservationNotes returns a line for each reserved machine that has one of the providers, given by
 // UUID. It omits what it cannot read.
-func (s *Session) ReservationNotes(ctx context.Context, providers []string) []string {
+func ReservationNotes(ctx context.Context, s *remote.Session, providers []string) []string {
 	ctx, cancel := context.WithTimeout(ctx, obstaclesTimeout)
 	defer cancel()
 	queue, err := s.Queue(ctx, client.OwnerFilter{})
@@ -54,19 +55,22 @@ func (s *Session) ReservationNotes(ctx context.Context, providers []string) []st
 		checked = append(checked, c.Machine)
 		machine, err := s.Subtree(ctx, c.Machine)
 		if err == nil && slices.ContainsFunc(machine.Providers, func(p wire.Provider) bool { return slices.Contains(providers, p.UUID) }) {
-			notes = append(notes, treeview.Printable(c.Machine)+" is reserved for a waiting claim, so a claim there may be refused or wait.")
+			notes = append(notes, treeview.Printable(c.Machine)+" is reserved for a waiting claim: a claim of what that one needs may be refused or wait.")
 		}
 	}
 	return notes
 }
 
 // userLimitNotes returns a line for each of the caller's limits that a claim of c would exceed. Only
-// the role user always claims under the caller's name, so other callers get none.
-func (s *Session) userLimitNotes(ctx context.Context, c wire.Candidate) []string {
+// the role user always claims under the caller's name, so callers with other or wider roles get none.
+func userLimitNotes(ctx context.Context, s *remote.Session, c wire.Candidate) []string {
 	ctx, cancel := context.WithTimeout(ctx, obstaclesTimeout)
 	defer cancel()
 	caller, err := s.WhoAmI(ctx)
-	if err != nil || caller.User == "" || !slices.ContainsFunc(caller.Roles, func(role string) bool { return strings.EqualFold(role, "user") }) {
+	hasRole := func(name string) bool {
+		return slices.ContainsFunc(caller.Roles, func(role string) bool { return strings.EqualFold(role, name) })
+	}
+	if err != nil || caller.User == "" || !hasRole("user") || hasRole("admin") || hasRole("service") {
 		return nil
 	}
 	limits, err := s.UserLimits(ctx, caller.User)
