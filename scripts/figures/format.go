@@ -9,10 +9,10 @@ import (
 
 var (
 	goDuration = regexp.MustCompile(`^(\d+(\.\d+)?(h|m|s|ms|µs))+$`)
-	longNumber = regexp.MustCompile(`^(\d+)(\d{3}(,\d{3})*(x|/s)?)$`)
+	longNumber = regexp.MustCompile(`^(\(?\d+)(\d{3}(,\d{3})*(x|/s)?)$`)
 )
 
-// formatRow makes the numbers in a table row uniform, whichever program printed it: durations have
+// formatRow makes the numbers in a table row or note uniform, whichever program printed it: durations have
 // three digits, and large numbers have commas.
 func formatRow(row string) string {
 	words := strings.Split(row, " ")

@@ -125,10 +125,8 @@ func results(printed string) string {
 		if kind != 0 && kind != line[0] {
 			b.WriteByte('\n')
 		}
-		if kind = line[0]; kind == '|' {
-			line = formatRow(line)
-		}
-		b.WriteString(line)
+		kind = line[0]
+		b.WriteString(formatRow(line))
 	}
 	return b.String()
 }

@@ -37,7 +37,7 @@ func measureDistance(ctx context.Context, w workload) (failed error) {
 	if err := f.grow(ctx, wideProviders); err != nil {
 		return err
 	}
-	printHeader("round trip", "claim, at the leader", "claim, at another node", "linearizable read, at another", "stale read", fmt.Sprintf("claims/s, %d clients", distanceClients))
+	printHeader("round trip", "claim, at the leader", "claim, at another node", "linearizable read, at another", "stale read", fmt.Sprintf("small claims/s, %d clients", distanceClients))
 	for _, roundTrip := range distances {
 		if err := cluster.Shape(stage.Wire{Delay: roundTrip / 2}); err != nil {
 			return err

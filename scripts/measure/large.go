@@ -126,7 +126,7 @@ func measureLarge(ctx context.Context, w workload) (failed error) {
 			if err != nil {
 				return err
 			}
-			what := fmt.Sprintf("%s: claims, %d client", size, clients)
+			what := fmt.Sprintf("%s: small claims, %d client", size, clients)
 			if clients > 1 {
 				what += "s"
 			}
@@ -265,7 +265,7 @@ func (f *forest) claimDuringSnapshots(ctx context.Context, cluster *stage.Cluste
 		}
 		latencies, withoutCPUStalls := withoutStalls(requests[i], nil), withoutStalls(requests[i], stalls)
 		undisturbed := withoutStalls(requests[i], slices.Concat(stalls, slow))
-		printRow(fmt.Sprintf("%s: claims, %d clients", what, largeClients),
+		printRow(fmt.Sprintf("%s: small claims, %d clients", what, largeClients),
 			fmt.Sprintf("%.0f/s, p50 %v, p99 %v", float64(len(latencies))/spent[i].Seconds(), percentile(latencies, 0.5), percentile(latencies, 0.99)))
 		printRow(what+": slowest claim", percentile(latencies, 1))
 		fmt.Printf("%s, for %v: slowest claim without CPU stalls %v, without CPU or disk stalls %v\n",
