@@ -7,6 +7,7 @@ import (
 
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/machinemark"
 	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -115,7 +116,7 @@ func (c *call) ofOtherUser(claim tree.Consumer) bool {
 func machineOf(p tree.Provider) tree.Provider {
 	machine := p.Root()
 	for ancestor, ok := p, true; ok; ancestor, ok = ancestor.Parent() {
-		if ancestor.HasTrait("COMPUTE_NODE") || ancestor.HasTrait("CUSTOM_HOST") {
+		if machinemark.IsMarked(ancestor.HasTrait) {
 			machine = ancestor
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/machinemark"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -172,7 +173,7 @@ func machineTraitsOf(s *tree.State) machineTraits {
 		}
 		return math.MaxUint32 // matches no trait
 	}
-	return machineTraits{machine: number("COMPUTE_NODE"), host: number("CUSTOM_HOST"), numaNode: number("HW_NUMA_ROOT")}
+	return machineTraits{machine: number(machinemark.ComputeNode), host: number(machinemark.CustomHost), numaNode: number("HW_NUMA_ROOT")}
 }
 
 // isPlace reports whether p only groups other providers: it has children but no inventory, and is not a

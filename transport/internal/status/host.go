@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/machinemark"
 )
 
 // hostFinder finds the machine that a GPU belongs to.
@@ -23,7 +24,7 @@ func newHostFinder(s *tree.State) hostFinder {
 		}
 		return known
 	}
-	return hostFinder{numbers("COMPUTE_NODE", "CUSTOM_HOST"), numbers("HW_NUMA_ROOT"), map[uint32]bool{}}
+	return hostFinder{numbers(machinemark.ComputeNode, machinemark.CustomHost), numbers("HW_NUMA_ROOT"), map[uint32]bool{}}
 }
 
 func (f hostFinder) isMarked(p tree.Provider) bool {

@@ -13,6 +13,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/internal/machinemark"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -160,7 +161,7 @@ func otherMachineOf(ctx context.Context, s *remote.Session, candidate wire.Candi
 			if err != nil || p.UUID == below || p.Name == below {
 				return ""
 			}
-			if slices.Contains(p.Traits, "COMPUTE_NODE") || slices.Contains(p.Traits, "CUSTOM_HOST") {
+			if machinemark.IsMarked(func(name string) bool { return slices.Contains(p.Traits, name) }) {
 				marked = p.Name
 			}
 			id, top = p.Parent, p.Name
