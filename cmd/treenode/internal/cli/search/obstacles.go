@@ -55,7 +55,7 @@ func ReservationNotes(ctx context.Context, s *remote.Session, providers []string
 		checked = append(checked, c.Machine)
 		machine, err := s.Subtree(ctx, c.Machine)
 		if err == nil && slices.ContainsFunc(machine.Providers, func(p wire.Provider) bool { return slices.Contains(providers, p.UUID) }) {
-			notes = append(notes, treeview.Printable(c.Machine)+" is reserved for a waiting claim: a claim of what that one needs may be refused or wait.")
+			notes = append(notes, treeview.Printable(c.Machine)+" is reserved for a waiting claim: claims for the same resources may be refused or have to wait.")
 		}
 	}
 	return notes
