@@ -53,6 +53,9 @@ func TestFarmOfEqualClusters(t *testing.T) {
 			succeed(t, n, "apply", "-f", empty, "-f", applied(t, "providers: [{name: h, traits: [CUSTOM_A, CUSTOM_B]}]"))
 		}
 		files = append(files, succeed(t, n, "farm"))
+		if errs := fails(t, n, cmdutil.ExitUsage, "apply", "-f", empty, "-f", applied(t, "providers: [{name: h}]"), "--prune", "--yes"); !strings.Contains(errs, "at least one") {
+			t.Errorf("an empty file with --prune: %s", errs)
+		}
 	}
 	if files[0] != files[1] {
 		t.Errorf("%s\ndiffers from\n%s", files[0], files[1])

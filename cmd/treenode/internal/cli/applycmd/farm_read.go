@@ -44,21 +44,25 @@ type inventorySpec struct {
 
 var errNoProviders = errors.New("providers: at least one is required")
 
-// readAll adds the providers of all files. Listing none at all is a mistake, unless the cluster has
-// none either: that is what "treenode farm" writes then.
-func (f *Farm) readAll(ctx context.Context, paths []string) (err error) {
+// readAll adds the providers of all files. A file that lists none is accepted if the cluster has none
+// either, because "treenode farm" writes such a file then. Beside other files it is harmless too,
+// unless --prune would remove what it should have listed.
+func (f *Farm) readAll(ctx context.Context, paths []string) error {
+	var emptyErr error
 	for _, path := range paths {
-		if err = f.Read(path); err != nil && !errors.Is(err, errNoProviders) {
+		if err := f.Read(path); errors.Is(err, errNoProviders) {
+			emptyErr = err
+		} else if err != nil {
 			return err
 		}
 	}
-	if len(f.Providers) > 0 {
+	if emptyErr == nil || len(f.Providers) > 0 && !f.prune {
 		return nil
 	}
-	if page, listErr := f.Session.ProvidersPage(ctx, client.ProviderFilter{}, 1, ""); listErr != nil || len(page.Providers) == 0 {
-		return listErr
+	if page, err := f.Session.ProvidersPage(ctx, client.ProviderFilter{}, 1, ""); err != nil || len(page.Providers) == 0 {
+		return err
 	}
-	return err
+	return emptyErr
 }
 
 // Read adds the providers of the file at path.
