@@ -20,16 +20,17 @@ const (
 
 // ClaimInTurn is like ClaimFound, but waits in the cluster's queue if there is no room: for at
 // most wait or, if wait is negative, until the context ends. Claims for the same resources are
-// served in order of arrival, also after a change of leader, and machines are reserved so that
-// small claims cannot starve a large one. A claim that can never fit is rejected at once.
+// served in the cluster's order, by arrival or by their users' recent GPU time, also after a change of
+// leader. Machines are reserved so that small claims cannot starve a large one; a claim whose
+// ForSeconds cannot delay a reservation may use them. A claim that can never fit is rejected at once.
 //
 // If wait is 0, the claim bypasses the queue and takes what is free, unless f.Ticket is
 // TicketNew.
 //
-// If told is not nil, it is called every few seconds with the reason for the wait. When the wait
+// If onWaiting is not nil, it is called every few seconds with the reason for the wait. When the wait
 // is over, the error is that of ClaimFound. One call makes at most one claim. If a response is
 // lost and the cluster stays unreachable, the error is of kind unknown and has the request id to
-// retry with.
+// retry with. WithFollowRestore makes an exception for a leased claim, which may be made again.
 func (c *Client) ClaimInTurn(ctx context.Context, f wire.FindClaim, wait time.Duration, onWaiting func(wire.Waiting)) (wire.Result, error) {
 	result, _, err := c.claimInTurn(ctx, f, wait, onWaiting)
 	return result, err
@@ -74,6 +75,13 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 		switch {
 		case !ok:
 			return result, sent, err
+		case e.Code == wire.CodeClusterMismatch && settingsOf(ctx).followRestore && wait > 0:
+			// The request id stays: the backup may have its result.
+			c.renewer.followRestore(c)
+			unknown, e = nil, errorf(wire.CodeNotReady, "", "the cluster was replaced")
+		case f.LeaseSeconds != 0 && settingsOf(ctx).followRestore && !fixedID && wait > 0 && e.IsUnknown() && e.Status == wire.StatusOf(wire.CodeRequestIDExpired):
+			// The cluster has forgotten the ID. A lease that it may have got ends by itself, so start anew.
+			unknown, retryID, e = nil, "", errorf(wire.CodeNotReady, "", "the cluster no longer knows the outcome of the request")
 		case e.IsUnknown():
 			unknown = e
 		case unknown != nil && (e.IsNotApplied() || e.Status == http.StatusUnauthorized || e.Status == http.StatusForbidden):

@@ -39,8 +39,11 @@ type Client struct {
 	clusterID atomic.Pointer[string] // the pinned cluster ID; nil before the first response
 	index     atomic.Uint64
 	clock     atomic.Pointer[clusterClock] // nil while the local clock is good enough
+	timeSeen  atomic.Pointer[clusterClock] // from the last response with wire.HeaderTime
 
 	renewer *renewer
+
+	secretKey func() string // random; see secretFor
 }
 
 // New returns a client for the cluster at the given endpoints. An endpoint is
@@ -59,6 +62,7 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 		userAgent:      defaultUserAgent,
 		hedges:         make(chan struct{}, maxHedges),
 		renewer:        newRenewer(),
+		secretKey:      newSecretKey(),
 	}
 	for _, o := range opts {
 		if err := o(c); err != nil {

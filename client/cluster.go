@@ -1,9 +1,12 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/treenode/treenode/transport/wire"
@@ -45,26 +48,25 @@ func (c *Client) Metrics(ctx context.Context) ([]byte, error) {
 	return text, err
 }
 
-// AddMember adds a node to the cluster. An error of kind unknown has no request ID;
-// call Members to see what happened.
+// AddMember adds a node to the cluster. After an error of kind unknown, call Members
+// to see what happened, or repeat the call if it had an ID from WithRequestID.
 func (c *Client) AddMember(ctx context.Context, m wire.AddMember) error {
-	return c.changeMembers(ctx, http.MethodPost, path("cluster", "members"), m)
+	return c.sendOnce(ctx, http.MethodPost, path("cluster", "members"), m, nil)
 }
 
-// RemoveMember removes a node, given by node ID or Raft ID, from the cluster. An error
-// of kind unknown has no request ID; call Members to see what happened.
+// RemoveMember removes a node, given by node ID or Raft ID, from the cluster. For
+// errors of kind unknown, see AddMember.
 func (c *Client) RemoveMember(ctx context.Context, id string) error {
 	if err := need("id", id); err != nil {
 		return err
 	}
-	return c.changeMembers(ctx, http.MethodDelete, path("cluster", "members", id), nil)
+	return c.sendOnce(ctx, http.MethodDelete, path("cluster", "members", id), nil, nil)
 }
 
 // TransferLeadership transfers leadership to a member or, if to is empty, to the most
-// up-to-date voter. An error of kind unknown has no request ID; call Cluster to see
-// the current leader.
+// up-to-date voter. For errors of kind unknown, see AddMember.
 func (c *Client) TransferLeadership(ctx context.Context, to string) error {
-	return c.changeMembers(ctx, http.MethodPost, path("cluster", "transfer"), wire.Transfer{To: to})
+	return c.sendOnce(ctx, http.MethodPost, path("cluster", "transfer"), wire.Transfer{To: to}, nil)
 }
 
 // LogLevels returns one node's log levels; WithEndpoint selects the node.
@@ -89,13 +91,31 @@ func (c *Client) SetLogLevel(ctx context.Context, l wire.SetLogLevel) (wire.LogL
 // MakeJoinToken creates a token that lets one new node join. Its lifetime must be
 // between one minute and 30 days. If node is not empty, only the node with that ID can
 // use it. The secret in Token cannot be retrieved again.
+//
+// With an error of kind unknown, only Token is set. It works if the write was applied; to repeat the
+// write, see WithNewToken.
 func (c *Client) MakeJoinToken(ctx context.Context, node string, life time.Duration) (wire.MadeJoinToken, error) {
 	var made wire.MadeJoinToken
-	body, err := encode(wire.MakeJoinToken{Node: node, LifeSeconds: int64(life / time.Second)})
+	s := settingsOf(ctx)
+	id, _, err := c.requestIDFor(s)
 	if err != nil {
 		return made, err
 	}
-	err = c.send(ctx, request{effect: unrepeatable, method: http.MethodPost, path: path("cluster", "join-tokens"), body: body}, &made)
+	secret := c.secretFor(id)
+	route, body := path("cluster", "join-tokens"), wire.MakeJoinToken{
+		Node: node, LifeSeconds: int64(life / time.Second), Token: cmp.Or(s.newToken, fmt.Sprintf("tnj-%x-%x", secret[:8], secret[8:40])),
+	}
+	if !strings.HasPrefix(body.Token, "tnj-") {
+		return made, errBadNewToken()
+	}
+	err = c.sendOnce(ctx, http.MethodPost, route, body, &made)
+	if rejectedField(err, "token") != nil && s.newToken == "" { // a node of an older version, which ignores the ID too
+		body.Token = ""
+		err = c.sendOnce(ctx, http.MethodPost, route, body, &made)
+	}
+	if mayBeApplied(err) {
+		made = wire.MadeJoinToken{Token: body.Token}
+	}
 	return made, err
 }
 
@@ -112,13 +132,5 @@ func (c *Client) RevokeJoinToken(ctx context.Context, id string) error {
 	if err := need("id", id); err != nil {
 		return err
 	}
-	return c.changeMembers(ctx, http.MethodDelete, path("cluster", "join-tokens", id), nil)
-}
-
-func (c *Client) changeMembers(ctx context.Context, method, route string, body any) error {
-	b, err := encode(body)
-	if err != nil {
-		return err
-	}
-	return c.send(ctx, request{effect: unrepeatable, method: method, path: route, body: b}, nil)
+	return c.sendOnce(ctx, http.MethodDelete, path("cluster", "join-tokens", id), nil, nil)
 }

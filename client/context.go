@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"crypto/sha256"
 	"slices"
 	"time"
 
@@ -12,13 +13,15 @@ import (
 
 // settings holds the per-call options that the With functions store in a context.
 type settings struct {
-	requestID   string
-	consistency wire.Consistency
-	minIndex    uint64
-	endpoint    string
-	dryRun      bool
-	changes     bool
-	distinct    bool
+	requestID     string
+	newToken      string
+	consistency   wire.Consistency
+	minIndex      uint64
+	endpoint      string
+	dryRun        bool
+	changes       bool
+	distinct      bool
+	followRestore bool
 }
 
 type settingsKey struct{}
@@ -37,7 +40,10 @@ func with(ctx context.Context, update func(*settings)) context.Context {
 // WithRequestID sets the request ID for a write made with the returned context. The ID
 // must be a UUID of version 7 or 8, such as that of an *Error of kind unknown. It
 // identifies one write: the cluster rejects the same ID with a different body
-// (CodeRequestIDReused).
+// (CodeRequestIDReused). An empty ID restores the default, a new ID for each call.
+//
+// For a write that returns a new token, see also WithNewToken. Heartbeats, renewals and
+// SetLogLevel need no ID, and ignore it.
 //
 // An error of kind not applied covers only the attempts of that call. It says nothing
 // about an earlier call with the same ID.
@@ -58,10 +64,20 @@ func WithMinIndex(ctx context.Context, index uint64) context.Context {
 }
 
 // WithDryRun makes writes change nothing. Each returns the result that it would have
-// now, including Result.Changes, or the error that it would fail with. Clusters of the
-// first release reject dry runs.
+// now, including Result.Changes, or the error that it would fail with. A write that cannot
+// be previewed is rejected with CodeInvalid, and is not sent: changes of members, join
+// tokens and log levels, heartbeats, CancelWaiting, Hold, RenewHolds and the methods of
+// Held. Clusters of the first release reject all dry runs.
 func WithDryRun(ctx context.Context) context.Context {
 	return with(ctx, func(s *settings) { s.dryRun = true })
+}
+
+// refuseDryRun returns an error if ctx asks for a dry run.
+func refuseDryRun(ctx context.Context) error {
+	if settingsOf(ctx).dryRun {
+		return errorf(wire.CodeInvalid, wire.ParamDryRun, "this call has no dry run; nothing was changed")
+	}
+	return nil
 }
 
 // WithChanges makes writes list each changed value in Result.Changes. Nodes of the
@@ -75,6 +91,14 @@ func WithChanges(ctx context.Context) context.Context {
 // typographic quotes. Nodes of the first releases accept such names.
 func WithDistinctNames(ctx context.Context) context.Context {
 	return with(ctx, func(s *settings) { s.distinct = true })
+}
+
+// WithFollowRestore lets a claim go on waiting, in its place, if the endpoints begin to
+// answer as another cluster, as they do after a restore. The Client then switches to
+// that cluster, for all of its calls. A leased claim also waits on if the cluster has
+// forgotten the outcome of its request; a claim that it may have got ends with its lease.
+func WithFollowRestore(ctx context.Context) context.Context {
+	return with(ctx, func(s *settings) { s.followRestore = true })
 }
 
 // WithEndpoint sends every attempt to one endpoint, in a form that New accepts, even
@@ -134,6 +158,14 @@ func (c *Client) requestIDFor(s settings) (id string, given bool, err error) {
 		return "", true, errorf(wire.CodeInvalid, "request_id", "request id %q is not a UUID of version 7 or 8", s.requestID)
 	}
 	return parsed, true, nil
+}
+
+// derivedRequestID returns the ID of the second write of a call whose ID is id. It has
+// the same time and version.
+func derivedRequestID(id string) string {
+	derived, sum := uuid.MustParse(id), sha256.Sum256([]byte(id))
+	copy(derived[9:], sum[:])
+	return derived.String()
 }
 
 func checkConsistency(level wire.Consistency) *Error {

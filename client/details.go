@@ -23,15 +23,7 @@ func (c *Client) retryWithoutDetails(ctx context.Context, r request, body any, r
 	if !ok || first.Code != wire.CodeInvalid || !strings.Contains(first.Message, `no field "details"`) {
 		return err
 	}
-	if r.body, err = encode(withoutDetails(body)); err != nil {
-		return err
-	}
-	err = c.sendWrite(ctx, r, result)
-	if second, ok := errors.AsType[*Error](err); ok && second.IsNotApplied() && first.Attempts > 1 {
-		// A newer node may have executed an earlier attempt of the first request.
-		return (&call{request: r, attempts: first.Attempts + second.Attempts}).unknownError(err)
-	}
-	return err
+	return c.resend(ctx, r, withoutDetails(body), result, first)
 }
 
 // withoutDetails returns a copy of a request body without the details of its claims.

@@ -53,15 +53,17 @@
 // preconditions check the generation of each provider that it changes or removes,
 // the parent of each that it moves or removes, and the absence of each that it
 // creates. If one fails, nothing is applied, and the *ConflictError lists every
-// affected provider.
+// affected provider. Every claim raises a generation: on a farm that is in use, commit
+// with IgnoreClaims.
 //
 // # Known limits
 //
 //   - Backup and membership changes use one endpoint at a time, so an endpoint that
 //     hangs delays them by WithAttemptTimeout.
-//   - Membership changes have no request ID. They are retried only while they are
-//     certainly not applied. An unknown outcome is returned at once; call Members
-//     to see what happened.
+//   - Changes of members and join tokens, and CancelWaiting, have a request ID only
+//     with WithRequestID, and nodes of earlier releases ignore it. They are retried
+//     only while they are certainly not applied. An unknown outcome is returned at
+//     once; repeat the call with its ID, or call Members to see what happened.
 //   - A write that is canceled after its batch was formed has an unknown outcome.
 //   - Nodes of earlier releases do not return the Treenode-Echo header. If a faulty
 //     proxy in front of them repeats the response to a read or a batch after the
@@ -75,7 +77,8 @@
 //     the same scheme as the endpoint that reported it. A custom http.Client that
 //     adds credentials sends them there too.
 //   - A client is pinned to one cluster. A cluster restored from a backup has a new
-//     ID, so its nodes are rejected (CodeClusterMismatch). Create a new client.
+//     ID, so its nodes are rejected (CodeClusterMismatch). A call fails with that
+//     code if most endpoints are such nodes and no other responds. Create a new client.
 //   - Each page of a list is a separate read, so providers that are created or
 //     removed in between may be missed. With stale reads, a later page may reflect
 //     an older state after a failover.

@@ -93,6 +93,18 @@ func (s *endpoints) lookup(u string) *endpoint {
 	return nil
 }
 
+// configured returns the URLs that were given to New.
+func (s *endpoints) configured() (urls []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, e := range s.all {
+		if !e.discovered {
+			urls = append(urls, e.url)
+		}
+	}
+	return urls
+}
+
 // pin returns an endpoint for one call with WithEndpoint. The call's results do
 // not affect which endpoint other calls prefer.
 func (s *endpoints) pin(u string) *endpoint {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/treenode/treenode/transport/wire"
@@ -22,6 +24,13 @@ func (c *Client) Heartbeat(ctx context.Context, provider string, every time.Dura
 func (c *Client) HeartbeatWithUsage(ctx context.Context, provider string, every time.Duration, gpus []GPUSample) (HeartbeatAnswer, error) {
 	if len(gpus) > 0 {
 		resp, err := c.heartbeat(ctx, provider, every, &wire.HostUsage{GPUs: gpus})
+		if e, ok := errors.AsType[*Error](err); ok && strings.HasPrefix(e.Field, "usage.") && strings.HasSuffix(e.Field, "_seconds") {
+			gpus = slices.Clone(gpus) // an older node takes the rest
+			for i := range gpus {
+				gpus[i].IdleSeconds, gpus[i].DriverSeconds = 0, 0
+			}
+			resp, err = c.heartbeat(ctx, provider, every, &wire.HostUsage{GPUs: gpus})
+		}
 		if e, ok := errors.AsType[*Error](err); !ok || e.Field != "usage" {
 			return resp, err
 		}

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/treenode/treenode/transport/wire"
@@ -24,6 +23,11 @@ type HoldOptions struct {
 	// waits until the context ends. Even with 0, the claim takes nothing that is reserved for a
 	// waiting one, unless BypassQueue is set.
 	Wait time.Duration
+	// For, if positive, tells the queue how long the holder will work, and Grace how long it then needs to
+	// stop. A claim that will end in time may use what is reserved for a waiting one. The time starts
+	// with Held.SetEnd, which the holder must call with at most For. While a member of the cluster runs
+	// a version without this, Hold fails with CodeInvalid.
+	For, Grace time.Duration
 	// BypassQueue lets a claim with a Wait of 0 take whatever is free, as ClaimFound does.
 	BypassQueue bool
 	// Waiting, if not nil, is called every few seconds with what the claim waits for.
@@ -37,7 +41,7 @@ type HoldOptions struct {
 	//     another consumer has the resources.
 	//   - If the endpoints answer as another cluster, as they do after a restore, the Client
 	//     switches to that cluster, for all of its calls. It claims again what the backup
-	//     lacks.
+	//     lacks, or goes on waiting.
 	//   - At the hold's end only Expired closes. Renewals go on until Release, so the holder has
 	//     time to stop.
 	Persistent bool
@@ -56,8 +60,16 @@ type Held struct {
 	lost    chan struct{}
 	expired chan struct{}
 
-	// writeMu is held while the claim is released, reclaimed or given a new end.
-	writeMu sync.Mutex
+	// ticket is the last place in the queue that the claim had, if it waited.
+	ticket string
+	// granted describes the claim as it was made, with its providers in the subtree of below. It is nil
+	// if the node did not send that.
+	granted *ClaimDetails
+	below   string
+
+	// writing is a lock that is held while the claim is released, reclaimed or given a new end. It is
+	// a channel, because waiting for a mutex would stop the clock of a testing/synctest bubble.
+	writing chan struct{}
 
 	// The remaining fields are guarded by renewer.mu. Times are readings of renewer.now.
 	chosen     wire.Chosen
@@ -67,9 +79,15 @@ type Held struct {
 	renewed    time.Duration // when the last successful renewal was sent
 	index      uint64        // log index at which the claim was last seen intact
 	end        time.Duration // when the holder must stop; 0 for never
+	declared   time.Duration // the end that the queue was told, until SetEnd; 0 for none
+	latest     time.Duration // end of the user's longest duration; 0 for none
+	grace      time.Duration // how long the holder needs to stop
+	until      time.Time     // the stored end from which end was last taken
+	latestAt   time.Time     // the stored time from which latest was last taken
 	endUnsaved bool          // the store lacks the end, or the lease
 	restored   bool          // the cluster was replaced since the last confirmation
 	unclaimed  bool          // the store has no such claim
+	resumable  bool          // it has a record of the expired lease instead
 	repairing  bool          // a call of repair is running
 	reported   wire.Code     // of the last error passed to Unconfirmed
 	isExpired  bool
@@ -79,7 +97,7 @@ type Held struct {
 
 func (c *Client) newHeld(o HoldOptions, chosen wire.Chosen, renewed time.Duration, index uint64) *Held {
 	return &Held{
-		c: c, opts: o, lost: make(chan struct{}), expired: make(chan struct{}),
+		c: c, opts: o, lost: make(chan struct{}), expired: make(chan struct{}), writing: make(chan struct{}, 1),
 		chosen: chosen, lease: o.Lease, fenced: o.Fenced, renewed: renewed, index: index,
 	}
 }
@@ -109,6 +127,9 @@ func (c *Client) newHeld(o HoldOptions, chosen wire.Chosen, renewed time.Duratio
 // the resources for up to a quarter of a second before Lost closes, while another holder may have
 // them. See Fence.
 func (c *Client) Hold(ctx context.Context, f wire.FindClaim, o HoldOptions) (*Held, error) {
+	if err := refuseDryRun(ctx); err != nil {
+		return nil, err
+	}
 	if o.Lease == 0 {
 		o.Lease = defaultLease
 	}
@@ -118,7 +139,10 @@ func (c *Client) Hold(ctx context.Context, f wire.FindClaim, o HoldOptions) (*He
 	case f.Count > 1 || len(f.Consumers) > 1:
 		return nil, errorf(wire.CodeInvalid, "count", "a hold is for one consumer")
 	}
-	f.LeaseSeconds, f.ForSeconds = int64(o.Lease/time.Second), 0
+	f.LeaseSeconds, f.ForSeconds, f.GraceSeconds = int64(o.Lease/time.Second), wholeSeconds(o.For), wholeSeconds(o.Grace)
+	if o.Persistent {
+		ctx = WithFollowRestore(ctx)
+	}
 	for start := c.renewer.now(); ; {
 		wait := o.Wait
 		if wait > 0 {
@@ -127,7 +151,12 @@ func (c *Client) Hold(ctx context.Context, f wire.FindClaim, o HoldOptions) (*He
 		if wait == 0 && f.Ticket == "" && (o.Wait != 0 || !o.BypassQueue) {
 			f.Ticket = wire.TicketNew // do not take what is reserved for the queue
 		}
-		result, sent, err := c.claimInTurn(ctx, f, wait, o.Waiting)
+		ticket := f.Ticket
+		result, sent, err := c.claimInTurn(ctx, f, wait, func(w wire.Waiting) {
+			if ticket = w.Ticket; o.Waiting != nil {
+				o.Waiting(w)
+			}
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -136,14 +165,32 @@ func (c *Client) Hold(ctx context.Context, f wire.FindClaim, o HoldOptions) (*He
 		}
 		h := c.newHeld(o, result.Chosen[0], sent, result.Index)
 		h.owner = wire.ConsumerClaim{Project: f.Project, User: f.User, Type: f.Type, Details: f.Details}
+		h.ticket, h.granted, h.below = ticket, result.Claim, f.Question.Below
 		if limit := h.chosen.ForSeconds; limit > 0 {
 			h.end = c.renewer.now() + time.Duration(limit)*time.Second
+			h.latest = h.end
+		}
+		if o.For > 0 {
+			h.declared = c.renewer.now() + o.For
+		}
+		if result.Claim != nil && result.Claim.Hold.Latest != nil {
+			h.latestAt = *result.Claim.Hold.Latest
 		}
 		ownID := settingsOf(ctx).requestID != ""
 		if ownID && result.Replayed {
 			h.renewed -= o.Lease // an earlier call sent the request, at an unknown time
 		}
-		switch alive, err := h.confirm(ctx); {
+		alive, err := h.confirm(ctx)
+		for err != nil && ctx.Err() == nil && (o.Wait < 0 || c.renewer.now()-start < o.Wait) {
+			if o.Persistent && CodeOf(err) == wire.CodeClusterMismatch {
+				c.renewer.followRestore(c)
+				h.index = 0
+			} else if IsRejected(err) {
+				break
+			}
+			alive, err = h.confirm(ctx) // neither an outage nor a restore ends a wait
+		}
+		switch f.Ticket = ticket; {
 		case err != nil:
 			return nil, err
 		case alive:
@@ -153,6 +200,11 @@ func (c *Client) Hold(ctx context.Context, f wire.FindClaim, o HoldOptions) (*He
 			return nil, errorf(wire.CodeConsumerNotFound, "", "the claim that this request id made has already ended")
 		}
 	}
+}
+
+// wholeSeconds rounds a duration up, to at most the longest that a claim may last.
+func wholeSeconds(d time.Duration) int64 {
+	return int64((min(max(d, 0), wire.ForSecondsMax*time.Second) + time.Second - 1) / time.Second)
 }
 
 // confirm reports whether a new claim still exists. It renews the claim if a renewal is already
@@ -208,7 +260,7 @@ func (h *Held) safeLease() time.Duration { return h.lease - h.lease/leaseMargin 
 func (h *Held) Lost() <-chan struct{} { return h.lost }
 
 // Expired is closed at the hold's end, if it has one: from SetEnd, Client.ExtendHold or its user's
-// longest duration.
+// longest duration. See also SetGrace.
 func (h *Held) Expired() <-chan struct{} { return h.expired }
 
 // Err returns why the hold was lost. It is nil before that, and after Release. The error is of
@@ -226,6 +278,15 @@ func (h *Held) Chosen() wire.Chosen {
 	return h.chosen
 }
 
+// Describe is like Client.DescribeClaim, for use right after Hold. If below is that of the hold's
+// question, it usually needs no request, and describes the claim as it was made.
+func (h *Held) Describe(ctx context.Context, below string) (ClaimDetails, error) {
+	if h.granted != nil && below == h.below {
+		return *h.granted, nil
+	}
+	return h.c.DescribeClaim(ctx, h.Chosen().Consumer, below)
+}
+
 // Fence returns a number that grows with every claim in the cluster: of two holders of one
 // provider, the later has the greater fence. A service that remembers the greatest fence and
 // rejects lower ones is safe from a holder that resumes after its lease.
@@ -233,8 +294,9 @@ func (h *Held) Fence() uint64 { return h.Chosen().Fence }
 
 // SetFenced changes HoldOptions.Fenced, for callers that can only tell from the claim whether
 // something else keeps two holders apart. A fenced hold survives failed renewals: Lost closes
-// only when the store reports a loss. If the lease ran out, the client first claims the same
-// resources again, and Lost closes if another consumer has them.
+// only when the store reports a loss. If the lease ran out, the client resumes the claim,
+// whatever the cordons, limits and reservations, and Lost closes if another consumer has the
+// resources.
 func (h *Held) SetFenced(fenced bool) {
 	h.c.renewer.mu.Lock()
 	defer h.c.renewer.mu.Unlock()
@@ -245,20 +307,27 @@ func (h *Held) SetFenced(fenced bool) {
 // move it. The end applies even if SetEnd returns an error; the client then retries the write
 // after each renewal. The error has the code CodeInvalid if a member of the cluster runs a
 // version that can't store both a lease and an end. With CodeLimitExceeded, d is beyond the user's
-// longest duration, and the earlier end stays.
+// longest duration, and the earlier end stays. So it does with CodeCapacityExceeded, which means that
+// the claim got reserved resources because of HoldOptions.For, and would end too late.
 func (h *Held) SetEnd(ctx context.Context, d time.Duration) error {
+	if err := refuseDryRun(ctx); err != nil {
+		return err
+	}
 	if d <= 0 || h.watched {
 		return errorf(wire.CodeInvalid, "for", "an end needs a positive duration and a leased claim")
 	}
-	h.writeMu.Lock()
-	defer h.writeMu.Unlock()
+	h.writing <- struct{}{}
+	defer func() { <-h.writing }()
 	r := h.c.renewer
 	r.mu.Lock()
 	earlier := h.end
-	h.end, h.endUnsaved = r.now()+d, true
+	if h.declared != 0 && (earlier == 0 || h.declared < earlier) {
+		earlier = h.declared
+	}
+	h.end, h.declared, h.endUnsaved = r.now()+d, 0, true
 	r.mu.Unlock()
 	err := h.saveEnd(ctx)
-	if CodeOf(err) == wire.CodeLimitExceeded && earlier != 0 {
+	if code := CodeOf(err); (code == wire.CodeLimitExceeded || code == wire.CodeCapacityExceeded) && earlier != 0 {
 		r.mu.Lock()
 		h.end = min(h.end, earlier)
 		r.mu.Unlock()
@@ -269,14 +338,17 @@ func (h *Held) SetEnd(ctx context.Context, d time.Duration) error {
 // Release releases what is left of the claim, and closes Lost. If it fails, the store ends the
 // claim after its lease.
 func (h *Held) Release(ctx context.Context) error {
+	if err := refuseDryRun(ctx); err != nil {
+		return err
+	}
 	r := h.c.renewer
 	r.mu.Lock()
 	r.finish(h, nil)
 	r.mu.Unlock()
-	h.writeMu.Lock() // wait for a reclaim in flight
-	defer h.writeMu.Unlock()
+	h.writing <- struct{}{} // wait for a reclaim in flight
+	defer func() { <-h.writing }()
 	r.mu.Lock()
-	unclaimed, lost := h.unclaimed, h.err != nil
+	unclaimed, lost := h.unclaimed, h.err != nil && !h.resumable
 	r.mu.Unlock()
 	if h.watched || unclaimed && lost {
 		return nil

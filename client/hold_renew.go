@@ -111,7 +111,7 @@ func (r *renewer) check(lastErr error, failedAt time.Duration) (due bool) {
 			r.finish(h, h.unconfirmedError(silence, lastErr))
 			continue
 		}
-		if h.end != 0 && now >= h.end {
+		if end := h.expiry(); end != 0 && now >= end {
 			h.expire()
 		}
 		due = due || !h.done && silence >= h.renewInterval(now) && now-failedAt >= h.backoff(silence, lastErr)
@@ -122,7 +122,7 @@ func (r *renewer) check(lastErr error, failedAt time.Duration) (due bool) {
 // renewInterval returns the time between two renewals. The caller holds renewer.mu.
 func (h *Held) renewInterval(now time.Duration) time.Duration {
 	switch {
-	case h.end != 0 && !h.isExpired && h.end-now <= 2*watchInterval:
+	case h.expiry() != 0 && !h.isExpired && h.expiry()-now <= 2*watchInterval:
 		return 0 // so that a late extension is not missed
 	case h.watched:
 		return watchInterval
@@ -205,15 +205,10 @@ func (r *renewer) renewBatch(ctx context.Context, c *Client, holds []*Held, time
 func (r *renewer) renewalFailed(c *Client, holds []*Held, err error) {
 	follow := CodeOf(err) == wire.CodeClusterMismatch && slices.ContainsFunc(holds, func(h *Held) bool { return h.opts.Persistent })
 	if follow {
-		c.clusterID.Store(nil)
-		c.index.Store(0)
-		c.clock.Store(nil)
+		r.followRestore(c)
 	}
 	for _, h := range holds {
 		r.mu.Lock()
-		if follow {
-			h.restored, h.index = true, 0
-		}
 		var reason error
 		if silence := r.now() - h.renewed; IsRejected(err) {
 			reason = err
@@ -225,6 +220,18 @@ func (r *renewer) renewalFailed(c *Client, holds []*Held, err error) {
 			h.report(reason)
 		}
 	}
+}
+
+// followRestore switches the client, with its holds, to the cluster that now answers at its endpoints.
+func (r *renewer) followRestore(c *Client) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for h := range r.holds {
+		h.restored, h.index = true, 0
+	}
+	c.clusterID.Store(nil)
+	c.index.Store(0)
+	c.clock.Store(nil)
 }
 
 // report passes a change of status to HoldOptions.Unconfirmed.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -24,6 +25,9 @@ type claimState struct {
 	// now is the cluster's time. It is zero if the node reported only whether there is a lease.
 	now  time.Time
 	hold *wire.Hold // nil if the claim does not exist, or now is zero
+	// resumable and resumableFrom are as in wire.RenewedHolds.
+	resumable     bool
+	resumableFrom uint64
 }
 
 // claimStates indexes a response by consumer.
@@ -37,7 +41,7 @@ func claimStates(resp wire.RenewedHolds) func(consumer string) claimState {
 		holds[resp.Holds[i].Consumer] = &resp.Holds[i]
 	}
 	return func(id string) claimState {
-		return claimState{index: resp.Index, leased: !gone[id], now: resp.Time, hold: holds[id]}
+		return claimState{index: resp.Index, leased: !gone[id], now: resp.Time, hold: holds[id], resumable: slices.Contains(resp.Resumable, id), resumableFrom: resp.ResumableFrom}
 	}
 }
 
@@ -75,7 +79,7 @@ func (h *Held) update(ctx context.Context, s claimState, sent time.Duration) {
 // adopt takes over the fence, lease and end of an intact claim. The caller holds renewer.mu.
 func (h *Held) adopt(s claimState) {
 	hold, restored := s.hold, h.restored
-	h.index, h.unclaimed, h.restored = s.index, false, false
+	h.index, h.unclaimed, h.resumable, h.restored = s.index, false, false, false
 	if hold.Fence != 0 {
 		h.chosen.Fence = hold.Fence
 	}
@@ -85,16 +89,29 @@ func (h *Held) adopt(s claimState) {
 	if hold.LeaseSeconds != 0 {
 		h.lease = time.Duration(hold.LeaseSeconds) * time.Second
 	}
+	if hold.Latest != nil {
+		// As for the end, a time that differs only because the server's clock has jumped is ignored.
+		latest, moved := max(1, h.c.renewer.now()+hold.Latest.Sub(s.now)), !hold.Latest.Equal(h.latestAt)
+		if h.latestAt = *hold.Latest; h.latest == 0 || moved && (latest-h.latest).Abs() > endTolerance {
+			h.latest = latest
+		}
+	} else if s.resumableFrom != 0 || hold.Until != nil && !hold.Until.Equal(h.until) && h.c.renewer.now()+hold.Until.Sub(s.now) > h.latest+endTolerance {
+		h.latest = 0 // the limit is gone; an older node shows that only by a later end
+	}
 	if restored && h.end != 0 {
 		h.endUnsaved = true // the backup may predate an extension
 	}
 	if hold.Until == nil && h.watched {
 		h.end, h.endUnsaved = 0, false
 	}
-	if hold.Until == nil || h.endUnsaved {
+	if hold.Until == nil || h.endUnsaved || h.declared != 0 {
 		return
 	}
-	if end := max(1, h.c.renewer.now()+cmp.Or(hold.GraceUntil, hold.Until).Sub(s.now)); h.end == 0 || (end-h.end).Abs() > endTolerance {
+	// If the same end is suddenly nearer or further, a server has started with a wrong clock. The store
+	// does not release a leased claim at its end, so the holder can go by its own clock.
+	timeJumped := hold.LeaseSeconds != 0 && hold.Until.Equal(h.until)
+	h.until = *hold.Until
+	if end := max(1, h.c.renewer.now()+cmp.Or(hold.GraceUntil, hold.Until).Sub(s.now)); h.end == 0 || (end-h.end).Abs() > endTolerance && !timeJumped {
 		h.end = end
 	}
 	// An end that was set without a lease replaced the lease. Put the lease back, so that the
@@ -121,24 +138,36 @@ func missingProviders(want, have []wire.ChosenAllocation) []string {
 // resources again.
 func (h *Held) repair(ctx context.Context, s claimState, confirmed bool) {
 	r := h.c.renewer
-	h.writeMu.Lock()
-	defer h.writeMu.Unlock()
+	h.writing <- struct{}{}
+	defer func() { <-h.writing }()
 	defer func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		h.repairing = false
 	}()
 	r.mu.Lock()
-	done, unclaimed, unsaved := h.done, h.unclaimed, h.endUnsaved
+	done, unsaved := h.done, h.endUnsaved
+	// A record that has disappeared may have been released, even if the fence is too old to tell.
+	retry := h.unclaimed && s.hold == nil && !h.endedOnPurpose(s) && (s.resumable || !h.resumable)
+	h.resumable = s.resumable
 	r.mu.Unlock()
 	switch {
 	case done:
 	case confirmed && unsaved:
 		_ = h.saveEnd(ctx) // retried after the next renewal
 	case confirmed:
-	case unclaimed && s.hold == nil || h.judgeLoss(ctx, s):
+	case !retry && !h.judgeLoss(ctx, s):
+	case s.resumable:
+		h.resume()
+	default:
 		h.reclaim()
 	}
+}
+
+// endedOnPurpose reports whether the store knows that a leased claim is gone for another reason than
+// its lease. The caller holds renewer.mu.
+func (h *Held) endedOnPurpose(s claimState) bool {
+	return s.hold == nil && !s.resumable && !h.watched && !h.restored && s.resumableFrom != 0 && h.chosen.Fence >= s.resumableFrom
 }
 
 // judgeLoss finds out why a claim is gone or has shrunk. It ends the hold, unless the claim
@@ -163,7 +192,7 @@ func (h *Held) judgeLoss(ctx context.Context, s claimState) (reclaim bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	h.unclaimed = s.hold == nil
-	expired := loss != nil && loss.Expired
+	expired, onPurpose := loss == nil && s.resumable || loss != nil && loss.Expired, h.endedOnPurpose(s)
 	var reason string
 	switch {
 	case s.hold != nil:
@@ -173,6 +202,10 @@ func (h *Held) judgeLoss(ctx context.Context, s claimState) (reclaim bool) {
 	case expired && h.watched:
 		h.expire()
 		reason = "the claim has reached its end"
+	case onPurpose && expired && h.isExpired:
+		reason = "the claim has reached its end"
+	case onPurpose && (loss == nil || expired):
+		reason = fmt.Sprintf("the claim of consumer %s is gone: somebody released it", consumer)
 	case h.fenced && (expired || loss == nil && mayHaveExpired):
 		return true
 	case expired:
@@ -214,7 +247,7 @@ func (h *Held) storedEnd() wire.HoldRequest {
 	return end
 }
 
-// saveEnd writes the lease and the end to the store. The caller holds h.writeMu.
+// saveEnd writes the lease and the end to the store. The caller holds h.writing.
 func (h *Held) saveEnd(ctx context.Context) error {
 	r := h.c.renewer
 	r.mu.Lock()
@@ -231,12 +264,24 @@ func (h *Held) saveEnd(ctx context.Context) error {
 	return err
 }
 
-// reclaim claims the same resources again after the store has released them. The caller holds
-// h.writeMu.
+// resume restores the claim from the store's record of its expired lease. The caller holds h.writing.
+func (h *Held) resume() {
+	ctx, cancel := context.WithTimeout(context.Background(), maxRenewTimeout) // see reclaim
+	defer cancel()
+	sent := h.c.renewer.now()
+	result, err := h.c.mutate(ctx, http.MethodPost, path("consumers", h.Chosen().Consumer, "resume"), nil, nil)
+	if code := CodeOf(err); code == wire.CodeConsumerNotFound || code == wire.CodeConflict {
+		return // released, or resumed by an earlier attempt; the next renewal tells which
+	}
+	h.reclaimed(result, sent, err)
+}
+
+// reclaim makes a new claim for the same resources, if the store has no record from which to resume.
+// The caller holds h.writing.
 func (h *Held) reclaim() {
 	r := h.c.renewer
 	r.mu.Lock()
-	claim, chosen, end, fenced := h.owner, h.chosen, h.storedEnd(), h.fenced
+	claim, chosen, end := h.owner, h.chosen, h.storedEnd()
 	r.mu.Unlock()
 	claim.UUID = chosen.Consumer
 	for _, a := range chosen.Allocations {
@@ -252,13 +297,28 @@ func (h *Held) reclaim() {
 		end.ForSeconds = 0 // a member can't store both, or the rounded end is beyond the user's longest duration
 		result, err = h.c.Txn(ctx, reclaimTxn(claim, end, chosen.Name))
 	}
+	if CodeOf(err) == wire.CodeForbidden && claim.Project != "" { // the user may have moved to another project
+		claim.Project = ""
+		result, err = h.c.Txn(ctx, reclaimTxn(claim, end, chosen.Name))
+	}
 	if CodeOf(err) == wire.CodeDuplicateName { // another consumer has the name now, and keeps it
 		result, err = h.c.Txn(ctx, reclaimTxn(claim, end, ""))
 	}
+	h.reclaimed(result, sent, err)
+}
+
+// reclaimed handles the outcome of resume or reclaim, whose request was sent at the given time.
+func (h *Held) reclaimed(result wire.Result, sent time.Duration, err error) {
+	r := h.c.renewer
+	r.mu.Lock()
+	fenced := h.fenced
 	if err == nil {
-		r.mu.Lock()
-		h.unclaimed, h.restored, h.renewed, h.index, h.chosen.Fence = false, false, sent, result.Index, result.Revision
-		r.mu.Unlock()
+		h.endUnsaved = h.endUnsaved || h.restored && h.resumable && h.end != 0 // the backup may predate an extension
+		h.unclaimed, h.resumable, h.restored = false, false, false
+		h.renewed, h.index, h.chosen.Fence = sent, result.Index, result.Revision
+	}
+	r.mu.Unlock()
+	if err == nil {
 		h.report(nil)
 		return
 	}

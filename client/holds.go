@@ -50,6 +50,7 @@ func (c *Client) HoldOf(ctx context.Context, consumer, below string) (wire.Hold,
 //	Machines     map[string]string
 //	OtherUser    bool
 //	TokenExpires time.Time
+//	Unclaimed    []Unclaimed
 type ClaimDetails = wire.HoldAnswer
 
 // DescribeClaim is like HoldOf, but returns more details, and also finds a claim without an end.

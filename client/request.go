@@ -33,6 +33,14 @@ type request struct {
 	rawQuery string // encoded parameters; call.run appends query to them
 	body     []byte // JSON, or nil
 
+	// bodyFor, if not nil, gives mutateAs a body that depends on the request ID.
+	bodyFor func(requestID string) any
+
+	// token, if not empty, is sent instead of the client's.
+	token string
+	// onToken, if not nil, is told the token of each attempt. The request must not be hedged.
+	onToken func(string)
+
 	requestID string
 	// reusedID is true if an earlier call may have sent the request ID.
 	reusedID bool
@@ -49,6 +57,9 @@ type request struct {
 	batchable bool
 	// distinctNames asks the node to reject confusable names.
 	distinctNames bool
+	// allowedInDryRun marks a read, or a write that tells the node of a dry run. Under WithDryRun,
+	// no other request is sent unless its method is GET.
+	allowedInDryRun bool
 	// anyCluster accepts responses from nodes of other clusters.
 	anyCluster bool
 }
@@ -110,7 +121,7 @@ func (c *Client) setConsistency(ctx context.Context, r *request) error {
 	if level == wire.Session {
 		r.rawQuery += "&" + wire.ParamIndex + "=" + strconv.FormatUint(max(c.Index(), s.minIndex), 10)
 	}
-	r.effect = repeatable
+	r.effect, r.allowedInDryRun = repeatable, true
 	return nil
 }
 
@@ -127,16 +138,31 @@ func (c *Client) mutateAs(ctx context.Context, r request, body any) (wire.Result
 	if err != nil {
 		return result, err
 	}
-	if r.body, err = encode(body); err != nil {
-		return result, err
+	sendWithID := func(id string) (err error) {
+		if r.bodyFor != nil {
+			body = r.bodyFor(id)
+		}
+		if r.body, err = encode(body); err != nil {
+			return err
+		}
+		r.requestID, r.reusedID = id, reused
+		return c.sendWrite(ctx, r, &result)
 	}
-	r.requestID, r.reusedID = id, reused
-	err = c.sendWrite(ctx, r, &result)
+	err = sendWithID(id)
 	if rejected, ok := errors.AsType[*Error](err); ok && !reused && rejected.WireError.Kind == wire.Rejected && rejected.WireError.ClusterTime != 0 {
 		// The cluster rejected the ID's timestamp and executed nothing.
 		c.clock.Store(&clusterClock{time.Now(), rejected.WireError.ClusterTime})
-		if r.requestID, err = c.newRequestID(); err == nil {
-			err = c.sendWrite(ctx, r, &result)
+		if id, err = c.newRequestID(); err == nil {
+			err = sendWithID(id)
+		}
+	}
+	if txn, ok := body.(wire.Txn); ok && err != nil {
+		if rejected := rejectedField(err, ".provider_has"); rejected != nil {
+			// A node of an older version does not know the precondition. While it is a member, the
+			// others use the fallbacks too, so both requests are the same command.
+			if older, ok := withFallbacks(txn); ok {
+				body, err = older, c.resend(ctx, r, older, &result, rejected)
+			}
 		}
 	}
 	if err != nil {
@@ -148,10 +174,48 @@ func (c *Client) mutateAs(ctx context.Context, r request, body any) (wire.Result
 	return result, nil
 }
 
+// sendOnce sends a write that is not a transaction. It has a request ID only if the context has one,
+// because the node then needs the log, and such writes also serve to repair a cluster. It is not
+// retried after an unknown outcome, because nodes of older versions ignore the ID.
+func (c *Client) sendOnce(ctx context.Context, method, route string, body, out any) (err error) {
+	r := request{effect: unrepeatable, method: method, path: route}
+	if s := settingsOf(ctx); s.requestID != "" {
+		if r.requestID, r.reusedID, err = c.requestIDFor(s); err != nil {
+			return err
+		}
+	}
+	if r.body, err = encode(body); err != nil {
+		return err
+	}
+	return c.send(ctx, r, out)
+}
+
+// rejectedField returns err if it rejects a field whose path ends in suffix as invalid, or else nil.
+func rejectedField(err error, suffix string) *Error {
+	if e, ok := errors.AsType[*Error](err); ok && e.Code == wire.CodeInvalid && strings.HasSuffix(e.Field, suffix) {
+		return e
+	}
+	return nil
+}
+
+// resend repeats a write with the same request ID and a body for older nodes, after one of them
+// responded with first.
+func (c *Client) resend(ctx context.Context, r request, body any, result *wire.Result, first *Error) (err error) {
+	if r.body, err = encode(body); err != nil {
+		return err
+	}
+	err = c.sendWrite(ctx, r, result)
+	if second, ok := errors.AsType[*Error](err); ok && second.IsNotApplied() && first.Attempts > 1 {
+		// A newer node may have executed an earlier attempt of the first request.
+		return (&call{request: r, attempts: first.Attempts + second.Attempts}).unknownError(err)
+	}
+	return err
+}
+
 // sendWrite sends a write with the options in the context.
 func (c *Client) sendWrite(ctx context.Context, r request, result *wire.Result) error {
 	s, baseQuery := settingsOf(ctx), r.query
-	r.distinctNames = s.distinct
+	r.distinctNames, r.allowedInDryRun = s.distinct, true
 	if !s.dryRun && !s.changes {
 		return c.send(ctx, r, result)
 	}

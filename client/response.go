@@ -73,6 +73,9 @@ func (c *Client) classify(ctx context.Context, e *endpoint, r *request, res *res
 		f = malformedResponse(r, res, err)
 	} else {
 		c.observeResponse(res.index, out)
+		if res.timeMillis != 0 {
+			c.timeSeen.Store(&clusterClock{time.Now(), res.timeMillis})
+		}
 		c.endpoints.markHealthy(e, res.leader, time.Now())
 		return nil
 	}
@@ -131,7 +134,7 @@ func (c *Client) transportFailure(ctx context.Context, e *endpoint, r *request, 
 	if !errors.Is(context.Cause(ctx), context.Canceled) { // a cancellation is not the endpoint's fault
 		c.endpoints.markFailed(e, time.Now())
 	}
-	f := &failure{cause: res.err, failover: true, err: &wire.Error{Kind: wire.NotApplied, Code: wire.CodeNotReady, Message: "no response"}}
+	f := &failure{cause: res.err, failover: true, err: &wire.Error{Kind: wire.NotApplied, Code: wire.CodeNotReady, Message: res.withObstacle("no response")}}
 	if errors.Is(res.err, errWrongResponse) {
 		f.err.Message = "no matching response (is a proxy caching or repeating responses?)"
 	}
@@ -159,6 +162,7 @@ func (c *Client) errorResponse(e *endpoint, r *request, res *result) *failure {
 	var body wire.ErrorBody
 	if decode(res.body, &body) != nil || body.Error == nil || body.Error.Kind == "" {
 		f = foreignError(r, res)
+		f.err.Message = res.withObstacle(f.err.Message)
 	} else {
 		f = nodeError(body.Error)
 	}

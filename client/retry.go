@@ -1,8 +1,11 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -88,6 +91,11 @@ func (k *call) run(ctx context.Context, cancel context.CancelFunc) error {
 	defer cancel()
 	defer k.holdHedges(0)
 	c, r := k.client, &k.request
+	if r.method != http.MethodGet && !r.allowedInDryRun {
+		if err := refuseDryRun(ctx); err != nil {
+			return err
+		}
+	}
 	if address := settingsOf(ctx).endpoint; address != "" {
 		u, err := parseEndpoint(address, c.scheme())
 		if err != nil {
@@ -224,7 +232,10 @@ func (k *call) execute(ctx context.Context, a *attempt) {
 	if token, err := k.client.tokenFor(ctx, a.endpoint.url); err != nil {
 		a.result = result{err: tokenError{err}}
 	} else {
-		a.result = k.client.batchOrSend(ctx, a, &k.request, token)
+		if k.request.onToken != nil {
+			k.request.onToken(token)
+		}
+		a.result = k.client.batchOrSend(ctx, a, &k.request, cmp.Or(k.request.token, token))
 	}
 	k.finished <- a
 }
@@ -301,10 +312,37 @@ func (k *call) recordFailure(ctx context.Context, f *failure) error {
 		return k.newError(f.err, f.cause)
 	}
 	k.retryable = k.retryable || !f.permanent
-	if !k.retryable && !k.maybeApplied && len(k.running) == 0 && k.triedAll() {
+	switch {
+	case len(k.running) > 0 || !k.triedAll():
+	case k.maybeApplied && k.clusterReplaced(): // nobody is left who knows the outcome
+		return k.unknownError(f.cause)
+	case k.maybeApplied:
+	case !k.retryable:
 		return k.newError(f.err, f.cause)
+	case k.clusterReplaced():
+		return k.mismatchError()
 	}
 	return nil
+}
+
+// clusterReplaced reports whether most of the configured endpoints belong to another cluster, and the
+// rest have not responded. After a restore, a node that stays down must not hide that.
+func (k *call) clusterReplaced() bool {
+	configured, others := k.client.endpoints.configured(), 0
+	for _, f := range k.failures {
+		switch mismatch := f.err.Code == wire.CodeClusterMismatch; {
+		case mismatch && slices.Contains(configured, f.endpoint):
+			others++
+		case !mismatch && f.status != 0:
+			return false
+		}
+	}
+	return 2*others > len(configured)
+}
+
+func (k *call) mismatchError() error {
+	k.last = k.mismatch
+	return k.newError(k.mismatch.err, k.mismatch.cause)
 }
 
 // backoff returns the delay after a failure. There is none if the response named
@@ -338,6 +376,9 @@ func (k *call) contextError(cause error) error {
 	if k.maybeApplied {
 		return k.unknownError(cause)
 	}
+	if errors.Is(cause, context.DeadlineExceeded) && k.clusterReplaced() {
+		return k.mismatchError()
+	}
 	e := &wire.Error{
 		Kind: wire.NotApplied, Code: wire.CodeDeadline, RequestID: k.request.requestID,
 		Message: "the context ended before the request could be sent",
@@ -357,7 +398,7 @@ func (k *call) contextError(cause error) error {
 // unknownError returns the error of a call that may have been executed.
 func (k *call) unknownError(cause error) error {
 	advice := "retry with the same request id"
-	if k.request.effect == unrepeatable {
+	if k.request.effect == unrepeatable && k.request.requestID == "" {
 		advice = "list the members before trying again"
 	}
 	e := &wire.Error{

@@ -44,6 +44,8 @@ type StatusFilter struct {
 	Hosts []string
 	// Free selects only what is free.
 	Free bool
+	// Idle selects only claimed GPUs that have done no work for at least 15 minutes.
+	Idle bool
 	// Limit is the maximum number of hosts; 0 means DefaultStatusHosts.
 	Limit int
 }
@@ -59,6 +61,9 @@ func (c *Client) Status(ctx context.Context, f StatusFilter) (wire.Status, error
 	if f.Free {
 		q.Set("free", "true")
 	}
+	if f.Idle {
+		q.Set("idle", "true")
+	}
 	var resp wire.Status
 	r, send := request{effect: repeatable, method: http.MethodGet, path: path("status"), query: q}, c.read
 	if settingsOf(ctx).consistency == "" && c.consistency == wire.Linearizable {
@@ -68,7 +73,7 @@ func (c *Client) Status(ctx context.Context, f StatusFilter) (wire.Status, error
 	return resp, err
 }
 
-// Queue returns the waiting claims in order of arrival. After a change of leader, it takes a few
+// Queue returns the waiting claims in the queue's order. After a change of leader, it takes a few
 // seconds until all of them are listed again.
 func (c *Client) Queue(ctx context.Context, f OwnerFilter) (wire.Queue, error) {
 	var resp wire.Queue
@@ -78,12 +83,12 @@ func (c *Client) Queue(ctx context.Context, f OwnerFilter) (wire.Queue, error) {
 
 // CancelWaiting removes the claim with a QueuedClaim.ID from the queue, and returns it. The call that
 // waits for the claim fails with CodeCanceled. If no such claim waits, perhaps because it was just
-// served, the error has CodeConsumerNotFound.
+// served, the error has CodeConsumerNotFound. A repetition with the same request ID returns only the ID.
 func (c *Client) CancelWaiting(ctx context.Context, id string) (wire.QueuedClaim, error) {
 	var resp wire.QueuedClaim
 	if err := need("id", id); err != nil {
 		return resp, err
 	}
-	err := c.send(ctx, request{effect: unrepeatable, method: http.MethodDelete, path: path("queue", id)}, &resp)
+	err := c.sendOnce(ctx, http.MethodDelete, path("queue", id), nil, &resp)
 	return resp, err
 }

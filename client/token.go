@@ -68,6 +68,16 @@ func (c *Client) tokenFor(ctx context.Context, endpoint string) (string, error) 
 	if err := c.checkTokenTarget(endpoint); err != nil {
 		return "", err
 	}
+	return c.currentToken(ctx)
+}
+
+// stillHasToken reports whether the client is known to have the token that it sent earlier.
+func (c *Client) stillHasToken(ctx context.Context, sent string) bool {
+	token, err := c.currentToken(ctx)
+	return err == nil && token != "" && token == sent
+}
+
+func (c *Client) currentToken(ctx context.Context) (string, error) {
 	if c.tokenSource == nil {
 		return c.staticToken, nil
 	}

@@ -54,12 +54,15 @@ type result struct {
 
 	// From the response header.
 	index           uint64
+	timeMillis      int64
 	leader, cluster string
 	retryAfter      string
 	location        string // the target of a redirect
 
 	// err is set if there is no complete response.
 	err error
+	// obstacle names what may stand between the client and the node, if the node did not respond.
+	obstacle string
 	// maybeSent is false only if the request certainly did not reach the peer.
 	maybeSent bool
 	// replayed is true if net/http sent the request again by itself. The response
@@ -96,7 +99,7 @@ func (c *Client) roundTrip(ctx context.Context, a *attempt, r *request, token st
 		if conns > 0 && (silent || isTimeout(ctx, err)) {
 			c.dropConnections(pool, httpClient)
 		}
-		return result{err: causeOr(ctx, err), maybeSent: conns > 0 || !traced}
+		return result{err: causeOr(ctx, err), maybeSent: conns > 0 || !traced, obstacle: obstacleTo(httpClient, req, traced && conns == 0 && isUnanswered(ctx, err))}
 	}
 	defer resp.Body.Close() //nolint:errcheck // the body has been read or is not needed
 
@@ -111,6 +114,9 @@ func (c *Client) roundTrip(ctx context.Context, a *attempt, r *request, token st
 	effective, requests := effectiveResponse(req, resp) //nolint:bodyclose // resp, or closed by net/http
 	res = parseHeader(effective)
 	res.maybeSent, res.replayed = true, conns > requests
+	if res.status/100 != 2 && res.cluster == "" {
+		res.obstacle = obstacleTo(httpClient, req, false)
+	}
 	if effective != resp {
 		return res
 	}
@@ -242,6 +248,9 @@ func parseHeader(resp *http.Response) result {
 	}
 	if index := h.Get(wire.HeaderIndex); index != "" {
 		res.index, _ = strconv.ParseUint(index, 10, 64) // a malformed index counts as none
+	}
+	if millis := h.Get(wire.HeaderTime); millis != "" {
+		res.timeMillis, _ = strconv.ParseInt(millis, 10, 64) // likewise
 	}
 	if res.status/100 == 3 {
 		if target, err := resp.Location(); err == nil {

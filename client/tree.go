@@ -29,6 +29,8 @@ type Tree struct {
 	now         *forest
 	loaded      *forest
 	generations map[string]uint64
+	// used has what was claimed at the load, for the inventories that had claims.
+	used map[inventoryKey]int64
 	// version counts local changes.
 	version uint64
 	pending *pending
@@ -36,9 +38,11 @@ type Tree struct {
 	recentInventories []map[string]wire.Inventory
 }
 
+type inventoryKey struct{ provider, class string }
+
 // NewTree returns a Tree without providers.
 func NewTree(c *Client) *Tree {
-	return &Tree{client: c, now: newForest(), loaded: newForest(), generations: map[string]uint64{}}
+	return &Tree{client: c, now: newForest(), loaded: newForest(), generations: map[string]uint64{}, used: map[inventoryKey]int64{}}
 }
 
 // LoadTree returns a Tree with the whole tree that the provider belongs to.
@@ -153,6 +157,11 @@ func (t *Tree) addLoaded(resp wire.Providers) error {
 		t.now.put(r)
 		t.loaded.put(r)
 		t.generations[r.uuid] = resp.Providers[i].Generation
+		for class, inventory := range resp.Providers[i].Inventories {
+			if inventory.Used > 0 {
+				t.used[inventoryKey{r.uuid, class}] = inventory.Used
+			}
+		}
 	}
 	return nil
 }

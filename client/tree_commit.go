@@ -28,7 +28,13 @@ type pending struct {
 // The next Commit first sends it again, which reveals its outcome and never executes
 // it twice. If it was executed and the Tree has changed since, those changes follow in
 // a second transaction. To give up instead, discard the Tree and load a new one.
+//
+// With WithDryRun, the Tree keeps its changes for a later Commit. A dry run is rejected
+// while the outcome of an earlier Commit is unknown.
 func (t *Tree) Commit(ctx context.Context, opts ...CommitOption) (wire.Result, error) {
+	if settingsOf(ctx).dryRun {
+		return t.preview(ctx, opts)
+	}
 	var result wire.Result
 	pendingID := ""
 	if p := t.pending; p != nil {
@@ -64,6 +70,19 @@ func (t *Tree) Commit(ctx context.Context, opts ...CommitOption) (wire.Result, e
 	}
 	t.committed(next, result)
 	return result, nil
+}
+
+// preview sends the local changes as a dry run. It does not modify the Tree.
+func (t *Tree) preview(ctx context.Context, opts []CommitOption) (wire.Result, error) {
+	if t.pending != nil {
+		return wire.Result{}, errorf(wire.CodeInvalid, wire.ParamDryRun, "the outcome of a commit is not known: commit again before a dry run")
+	}
+	p := t.buildPlan(opts)
+	if len(p.txn.Ops) == 0 {
+		return wire.Result{}, nil
+	}
+	result, err := t.client.Txn(ctx, p.txn)
+	return result, p.toConflictError(err)
 }
 
 // resolvePending resends a transaction with an unknown outcome. The transaction
@@ -106,7 +125,11 @@ func (t *Tree) committed(p *plan, result wire.Result) {
 		}
 	}
 	for _, u := range p.touched {
-		if g, ok := reported[u]; ok {
+		g, ok := reported[u]
+		if loaded, had := t.generations[u]; had && p.increments != nil {
+			ok = ok && g == loaded+p.increments[u] // no generation was guarded
+		}
+		if ok {
 			generations[u] = g
 		}
 	}

@@ -3,6 +3,8 @@ package client
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/treenode/treenode/transport/wire"
@@ -13,7 +15,7 @@ type ConflictReason string
 
 // The reasons of a conflict.
 const (
-	ConflictChanged ConflictReason = "changed" // its generation differs
+	ConflictChanged ConflictReason = "changed" // its generation differs or, with IgnoreClaims, a guarded part
 	ConflictMissing ConflictReason = "missing" // it no longer exists
 	ConflictMoved   ConflictReason = "moved"   // it has another parent
 	ConflictRenamed ConflictReason = "renamed" // it has another name
@@ -76,9 +78,12 @@ func (d *differ) guard(moved, renamed, created []*record) {
 		if !d.changed[old.uuid] {
 			continue
 		}
-		add(guard{old.uuid, old.name, ConflictChanged}, wire.Precondition{
-			ProviderGeneration: &wire.ProviderGeneration{Provider: old.uuid, Generation: d.generations[old.uuid]},
-		})
+		generation := &wire.ProviderGeneration{Provider: old.uuid, Generation: d.generations[old.uuid]}
+		unchanged := wire.Precondition{ProviderGeneration: generation}
+		if d.options.ignoreClaims {
+			unchanged = wire.Precondition{ProviderHas: d.changedParts(old, generation)}
+		}
+		add(guard{old.uuid, old.name, ConflictChanged}, unchanged)
 		if _, exists := d.now.records[old.uuid]; !exists {
 			d.guardParent(add, old)
 		} else {
@@ -92,10 +97,15 @@ func (d *differ) guard(moved, renamed, created []*record) {
 	// name.
 	for _, r := range renamed {
 		old := d.old.records[r.uuid]
-		if _, isUUID := canonicalUUID(old.name); !isUUID {
-			add(guard{old.uuid, old.name, ConflictRenamed}, wire.Precondition{
-				ProviderGeneration: &wire.ProviderGeneration{Provider: old.name, Generation: d.generations[old.uuid]},
-			})
+		g, generation := guard{old.uuid, old.name, ConflictRenamed}, &wire.ProviderGeneration{Provider: old.name, Generation: d.generations[old.uuid]}
+		switch _, isUUID := canonicalUUID(old.name); {
+		case d.options.ignoreClaims:
+			if isUUID {
+				generation.Provider = old.uuid
+			}
+			add(g, wire.Precondition{ProviderHas: &wire.ProviderHas{Provider: old.uuid, Name: old.name, Fallback: generation}})
+		case !isUUID:
+			add(g, wire.Precondition{ProviderGeneration: generation})
 		}
 	}
 	for _, r := range created {
@@ -107,6 +117,59 @@ func (d *differ) guard(moved, renamed, created []*record) {
 			add(guard{r.uuid, r.name, ConflictExists}, wire.Precondition{ProviderAbsent: &byName})
 		}
 	}
+}
+
+// changedParts returns the condition that the parts of a provider which the transaction
+// changes are still as in old.
+func (d *differ) changedParts(old *record, fallback *wire.ProviderGeneration) *wire.ProviderHas {
+	has := &wire.ProviderHas{Provider: old.uuid, Fallback: fallback}
+	now, remains := d.now.records[old.uuid]
+	if !remains || !slices.Equal(old.traits, now.traits) {
+		has.Traits = append([]string{}, old.traits...)
+	}
+	if !remains || !slices.Equal(old.aggregates, now.aggregates) {
+		has.Aggregates = append([]string{}, old.aggregates...)
+	}
+	if !remains || !maps.Equal(old.devices, now.devices) {
+		has.Resources = map[string][]wire.Device{}
+		maps.Copy(has.Resources, old.devices.wire())
+	}
+	if !remains {
+		has.Name, has.Inventories = old.name, map[string]wire.Inventory{}
+		maps.Copy(has.Inventories, old.inventories)
+	} else if !maps.Equal(old.inventories, now.inventories) {
+		d.changedInventories(has, old, now)
+	}
+	return has
+}
+
+// changedInventories adds the classes whose inventories differ between old and now.
+func (d *differ) changedInventories(has *wire.ProviderHas, old, now *record) {
+	has.Inventories, has.MaxUsed = map[string]wire.Inventory{}, map[string]int64{}
+	for class := range now.inventories {
+		if _, had := old.inventories[class]; !had {
+			has.Classes = append(has.Classes, class)
+		}
+	}
+	for class, was := range old.inventories {
+		is, remains := now.inventories[class]
+		if remains && is == was {
+			continue
+		}
+		has.Classes, has.Inventories[class] = append(has.Classes, class), was
+		// The store lets an inventory shrink below its usage, because hardware fails. The
+		// caller can have meant that only for the claims that existed at the load.
+		if remains && capacityOf(is) < capacityOf(was) {
+			has.MaxUsed[class] = max(capacityOf(is), d.used[inventoryKey{old.uuid, class}])
+		}
+	}
+	slices.Sort(has.Classes)
+}
+
+// capacityOf returns how much can be claimed of an inventory whose defaults are set.
+func capacityOf(i wire.Inventory) int64 {
+	const limit = 1 << 62 // a huge ratio must not overflow
+	return int64(min(float64(i.Total-i.Reserved)*i.AllocationRatio, limit))
 }
 
 func (d *differ) guardParent(add func(guard, wire.Precondition), old *record) {
@@ -135,6 +198,9 @@ func (p *plan) toConflictError(err error) error {
 			at[g.uuid] = i
 			found.Conflicts = append(found.Conflicts, ProviderConflict{Name: g.name, UUID: g.uuid})
 		}
+		if has := p.txn.Preconditions[c.Precondition].ProviderHas; has != nil && c.Want != nil {
+			c.Want = &has.Fallback.Generation // the server reports none for a missing provider
+		}
 		found.Conflicts[i].add(g.reason, c)
 	}
 	if len(found.Conflicts) == 0 {
@@ -150,7 +216,7 @@ func (p *ProviderConflict) add(reason ConflictReason, c wire.Conflict) {
 	}
 	if reason == ConflictChanged {
 		p.Want, p.Have = c.Want, c.Have
-		if c.Have == nil {
+		if c.Want != nil && c.Have == nil {
 			reason = ConflictMissing
 		}
 	}

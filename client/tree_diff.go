@@ -11,12 +11,27 @@ import (
 // CommitOption changes what Diff returns and Commit sends.
 type CommitOption func(*commitOptions)
 
-type commitOptions struct{ createMissing bool }
+type commitOptions struct{ createMissing, ignoreClaims bool }
 
 // CreateMissing makes the transaction create the custom resource classes and traits
 // (CUSTOM_...) that it starts to use. Existing ones are left unchanged.
 func CreateMissing() CommitOption {
 	return func(o *commitOptions) { o.createMissing = true }
+}
+
+// IgnoreClaims guards what the transaction changes instead of generations, which every
+// claim and release raises. It is then a conflict only if another client has changed
+// the same part of a provider: its name, parent, traits, aggregates, devices, or its
+// inventory of one class. A provider that is removed must be unchanged in all of them.
+//
+// Claims stay safe. Nothing that is in use can be removed, and an inventory does not
+// shrink below its usage if that has grown since the load.
+//
+// A cluster with members of an older version checks generations all the same. The
+// Tree does not learn of the changes that the commit tolerated, so a later Commit
+// without this option reports them as conflicts.
+func IgnoreClaims() CommitOption {
+	return func(o *commitOptions) { o.ignoreClaims = true }
 }
 
 // Diff returns the transaction that Commit would send. Its operations turn the loaded
@@ -33,7 +48,10 @@ type plan struct {
 	// touched lists the remaining providers whose generations are taken from the
 	// result: those that were changed, and thus guarded, and those that were created.
 	touched []string
-	after   *forest // the state after the transaction
+	// increments, with IgnoreClaims, has how much the transaction itself raises the
+	// generation of each loaded provider.
+	increments map[string]uint64
+	after      *forest // the state after the transaction
 }
 
 type guard struct {
@@ -46,6 +64,7 @@ type guard struct {
 type differ struct {
 	old, now    *forest
 	generations map[string]uint64
+	used        map[inventoryKey]int64
 	options     commitOptions
 
 	plan    plan
@@ -62,9 +81,12 @@ func (t *Tree) diff(opts []CommitOption) *plan {
 
 // buildPlan returns a plan without the resulting state.
 func (t *Tree) buildPlan(opts []CommitOption) *plan {
-	d := &differ{old: t.loaded, now: t.now, generations: t.generations, wanted: map[string]bool{}, changed: map[string]bool{}}
+	d := &differ{old: t.loaded, now: t.now, generations: t.generations, used: t.used, wanted: map[string]bool{}, changed: map[string]bool{}}
 	for _, o := range opts {
 		o(&d.options)
+	}
+	if d.options.ignoreClaims {
+		d.plan.increments = map[string]uint64{}
 	}
 
 	var renamed, moved, created []*record
@@ -225,6 +247,9 @@ func (d *differ) contents(r *record) {
 	d.devices(old, r)
 	if had && len(d.plan.txn.Ops) > before {
 		d.changed[r.uuid] = true
+		if d.options.ignoreClaims {
+			d.plan.increments[r.uuid] = uint64(len(d.plan.txn.Ops[before:]))
+		}
 	}
 }
 

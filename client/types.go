@@ -131,6 +131,7 @@ type Digest = wire.Digest
 //	Consumers    []Generation
 //	OutOfService []Outage
 //	Chosen       []Chosen
+//	Claim        *HoldAnswer
 //	Waiting      *Waiting
 type Result = wire.Result
 
@@ -155,6 +156,10 @@ type Generation = wire.Generation
 //	Error             string
 //	Trouble           string
 //	Certificates      []Certificate
+//	QueueOrder        string
+//	Demoted           bool
+//	Replaced          *Replacement
+//	Invited           bool
 type Member = wire.Member
 
 // Certificate describes a certificate that a node uses.
@@ -166,23 +171,26 @@ type Certificate = wire.Certificate
 
 // Cluster describes the cluster as one node sees it.
 //
-//	ClusterID     string
-//	NodeID        string
-//	State         string
-//	LeaderID      string
-//	LeaderAPI     string
-//	Term          uint64
-//	Commit        uint64
-//	Applied       uint64
-//	Trouble       string
-//	Failures      int
-//	Members       []Member
-//	Encryption    *Encryption
-//	OtherClusters []OtherCluster
-//	SilentHosts   *SilentHosts
-//	Lately        []Happening
-//	SetAside      []string
-//	Findings      []Finding
+//	ClusterID        string
+//	NodeID           string
+//	State            string
+//	LeaderID         string
+//	LeaderAPI        string
+//	Term             uint64
+//	Commit           uint64
+//	Applied          uint64
+//	Trouble          string
+//	Failures         int
+//	Members          []Member
+//	Encryption       *Encryption
+//	OtherClusters    []OtherCluster
+//	SilentHosts      *SilentHosts
+//	Lately           []Happening
+//	SetAside         []string
+//	TimeOffsetMillis *int64
+//	Invited          bool
+//	Agents           []AgentVersion
+//	Findings         []Finding
 type Cluster = wire.Cluster
 
 // Encryption describes what the responding node encrypts in its data directory.
@@ -241,6 +249,7 @@ type JoinTokens = wire.JoinTokens
 //
 //	Node        string
 //	LifeSeconds int64
+//	Token       string
 type MakeJoinToken = wire.MakeJoinToken
 
 // MadeJoinToken is a new token with its secret, which the joining node needs. The
@@ -423,14 +432,6 @@ type Change = wire.Change
 //	NodeID    string
 type OtherCluster = wire.OtherCluster
 
-// SilentHosts are hosts whose agents have missed their heartbeats.
-//
-//	Count     int
-//	Of        int
-//	Since     time.Time
-//	InService bool
-type SilentHosts = wire.SilentHosts
-
 // Happening is a recent event on a node, or a group of similar events.
 //
 //	Kind  string
@@ -577,8 +578,10 @@ type StandardNames = wire.StandardNames
 //	Together     string
 //	LeaseSeconds int64
 //	ForSeconds   int64
+//	GraceSeconds int64
 //	WaitSeconds  int64
 //	Ticket       string
+//	Within       []string
 //	Details      *ConsumerDetails
 type FindClaim = wire.FindClaim
 
@@ -768,6 +771,7 @@ type OverviewOutage = wire.OverviewOutage
 //	User         string
 //	Until        *time.Time
 //	GraceUntil   *time.Time
+//	Latest       *time.Time
 //	LeaseSeconds int64
 //	Fence        uint64
 //	Allocations  []ChosenAllocation
@@ -787,12 +791,3 @@ type HoldRequest = wire.HoldRequest
 //	ForSeconds   int64
 //	LeaseSeconds int64
 type HoldConsumer = wire.HoldConsumer
-
-// RenewedHolds reports the renewed claims, and the consumers that no longer have a lease.
-//
-//	Gone   []string
-//	Index  uint64
-//	Time   time.Time
-//	Holds  []Hold
-//	Losses []HoldLoss
-type RenewedHolds = wire.RenewedHolds

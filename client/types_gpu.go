@@ -7,9 +7,10 @@ import "github.com/treenode/treenode/transport/wire"
 // minimum nominal memory of each. With a Count of 0, the other fields apply to the PGPU
 // in the Question's groups.
 //
-//	Count     int64
-//	Model     string
-//	MemoryMiB int64
+//	Count        int64
+//	Model        string
+//	MemoryMiB    int64
+//	ModelPattern bool
 type GPUs = wire.GPUs
 
 // GPUModel counts the usable GPUs of one model, such as "H100 80GB".

@@ -28,12 +28,20 @@ type LimitExceeded = wire.LimitExceeded
 
 // Waiting is what a claim waits for; see ClaimInTurn.
 //
-//	Ticket  string
-//	Ahead   int64
-//	Cause   string
-//	Machine string
-//	Exceeds *LimitExceeded
+//	Ticket         string
+//	Ahead          int64
+//	Cause          string
+//	Machine        string
+//	Exceeds        *LimitExceeded
+//	Withheld       *WithheldDevice
+//	Reason         string
+//	Obstacle       *Obstacle
+//	ExpectedStart  *time.Time
+//	FitsForSeconds int64
 type Waiting = wire.Waiting
+
+// FindClaimWithinMax limits FindClaim.Within.
+const FindClaimWithinMax = wire.FindClaimWithinMax
 
 // FindClaimWaitMax is the most seconds that a FindClaim may wait.
 const FindClaimWaitMax = wire.FindClaimWaitMax

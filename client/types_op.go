@@ -58,6 +58,7 @@ type Op = wire.Op
 //	ProviderGeneration *ProviderGeneration
 //	ProviderAbsent     *string
 //	ProviderParent     *ProviderParent
+//	ProviderHas        *ProviderHas
 //	ConsumerGeneration *ConsumerGeneration
 //	ConsumerAbsent     *string
 //	StateRevision      *uint64
@@ -75,6 +76,22 @@ type ProviderGeneration = wire.ProviderGeneration
 //	Provider string
 //	Parent   string
 type ProviderParent = wire.ProviderParent
+
+// ProviderHas holds while the provider exists and each part that is not nil is exactly
+// as given. Classes restricts the comparison of Inventories. Claims affect only
+// MaxUsed. A cluster with members of an older version checks Fallback instead, and
+// rejects the transaction if there is none.
+//
+//	Provider    string
+//	Name        string
+//	Inventories map[string]Inventory
+//	Classes     []string
+//	Traits      []string
+//	Aggregates  []string
+//	Resources   map[string][]Device
+//	MaxUsed     map[string]int64
+//	Fallback    *ProviderGeneration
+type ProviderHas = wire.ProviderHas
 
 // ConsumerGeneration holds while the consumer exists with that generation.
 //
@@ -165,7 +182,8 @@ type Claim = wire.Claim
 
 // ConsumerClaim is what one consumer claims; without allocations the consumer
 // is released. Project, user and type are needed for a new consumer only (they
-// default to "unknown", the type to "INSTANCE").
+// default to "unknown", the type to "INSTANCE"). A stored user is the default
+// user. Users and members claim as themselves, for their project.
 //
 //	UUID        string
 //	Project     string

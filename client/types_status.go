@@ -9,12 +9,14 @@ import "github.com/treenode/treenode/transport/wire"
 //	Caller       string
 //	Stale        bool
 //	LeaderError  string
+//	Warnings     []string
 //	Summary      StatusSummary
 //	Hosts        []HostStatus
 //	OmittedHosts int64
 //	Pools        []PoolStatus
 //	OmittedPools int64
 //	Queue        Queue
+//	Unclaimed    []Unclaimed
 type Status = wire.Status
 
 // StatusSummary counts the GPUs of a Status.
@@ -29,6 +31,7 @@ type StatusSummary = wire.StatusSummary
 //	Model        string
 //	Total        int64
 //	Free         int64
+//	Reserved     int64
 //	Claimed      int64
 //	Unclaimed    int64
 //	OutOfService int64
@@ -50,16 +53,18 @@ type HostStatus = wire.HostStatus
 
 // GPUStatus describes a GPU, or a part of a provider with several.
 //
-//	Provider  string
-//	Name      string
-//	Index     string
-//	Model     string
-//	MemoryMiB int64
-//	Count     int64
-//	State     string
-//	Reason    string
-//	Holder    *StatusHolder
-//	Usage     *GPUUsage
+//	Provider    string
+//	Name        string
+//	Index       string
+//	Model       string
+//	MemoryMiB   int64
+//	Count       int64
+//	State       string
+//	Reason      string
+//	Holder      *StatusHolder
+//	Unclaimed   *[]StatusHolder
+//	Reservation *Reservation
+//	Usage       *GPUUsage
 type GPUStatus = wire.GPUStatus
 
 // StatusHolder is a claim, or a process without one.
@@ -72,15 +77,18 @@ type GPUStatus = wire.GPUStatus
 //	PID          int64
 //	Since        time.Time
 //	Until        *time.Time
+//	GraceUntil   *time.Time
 //	LeaseSeconds int64
 type StatusHolder = wire.StatusHolder
 
 // GPUUsage is the latest measurement of a GPU.
 //
-//	MemoryMiB   int64
-//	Utilization *int64
-//	At          time.Time
-//	Stale       bool
+//	MemoryMiB     int64
+//	Utilization   *int64
+//	At            time.Time
+//	Stale         bool
+//	IdleSince     *time.Time
+//	DriverSeconds int64
 type GPUUsage = wire.GPUUsage
 
 // PoolStatus describes a shared pool, such as licences.
@@ -90,6 +98,7 @@ type GPUUsage = wire.GPUUsage
 //	ResourceClass string
 //	Capacity      int64
 //	Used          int64
+//	Reserved      int64
 //	Reason        string
 //	Shares        []PoolShare
 //	More          bool
@@ -103,23 +112,31 @@ type PoolShare = wire.PoolShare
 
 // Queue lists waiting claims.
 //
-//	Claims  []QueuedClaim
-//	Omitted int64
+//	Order      string
+//	Incomplete bool
+//	Claims     []QueuedClaim
+//	Omitted    int64
 type Queue = wire.Queue
 
 // QueuedClaim is a claim that waits.
 //
-//	ID        string
-//	Position  int64
-//	Since     time.Time
-//	Name      string
-//	Project   string
-//	User      string
-//	Command   string
-//	Resources map[string]int64
-//	Cause     string
-//	Machine   string
-//	Exceeds   *LimitExceeded
+//	ID             string
+//	Position       int64
+//	Since          time.Time
+//	Name           string
+//	Project        string
+//	User           string
+//	Command        string
+//	Resources      map[string]int64
+//	Below          string
+//	Model          string
+//	RecentGPUHours *float64
+//	Cause          string
+//	Machine        string
+//	Exceeds        *LimitExceeded
+//	Reason         string
+//	Obstacle       *Obstacle
+//	ExpectedStart  *time.Time
 type QueuedClaim = wire.QueuedClaim
 
 // HostUsage holds the measurements of a host's GPUs.
@@ -129,14 +146,17 @@ type HostUsage = wire.HostUsage
 
 // GPUSample is a measurement of one GPU; see HeartbeatWithUsage.
 //
-//	Provider    string
-//	MemoryMiB   int64
-//	Utilization *int64
+//	Provider      string
+//	MemoryMiB     int64
+//	Utilization   *int64
+//	IdleSeconds   int64
+//	DriverSeconds int64
 type GPUSample = wire.GPUSample
 
 // Values of GPUStatus.State.
 const (
 	GPUFree         = wire.GPUFree
+	GPUReserved     = wire.GPUReserved
 	GPUClaimed      = wire.GPUClaimed
 	GPUUnclaimed    = wire.GPUUnclaimed
 	GPUOutOfService = wire.GPUOutOfService
@@ -150,3 +170,51 @@ const (
 	MaxHeartbeatGPUs   = wire.MaxHeartbeatGPUs
 	MaxSampleMiB       = wire.MaxSampleMiB
 )
+
+// Replacement describes a member whose place another one has taken.
+//
+//	By               string
+//	RemovalInSeconds int64
+type Replacement = wire.Replacement
+
+// Reservation names the waiting claim for which a GPU is kept.
+//
+//	ID            string
+//	User          string
+//	ExpectedStart *time.Time
+type Reservation = wire.Reservation
+
+// Obstacle is a provider that must return to service before a waiting claim can fit.
+//
+//	Name   string
+//	Reason string
+type Obstacle = wire.Obstacle
+
+// Values of Waiting.Reason.
+const (
+	BecauseRoom         = wire.BecauseRoom
+	BecauseTurn         = wire.BecauseTurn
+	BecauseLimit        = wire.BecauseLimit
+	BecauseOutOfService = wire.BecauseOutOfService
+)
+
+// The orders of the queue.
+const (
+	OrderArrival = wire.OrderArrival
+	OrderFair    = wire.OrderFair
+)
+
+// AgentVersion lists the hosts whose agents run one version.
+//
+//	Version string
+//	Count   int
+//	Hosts   []string
+type AgentVersion = wire.AgentVersion
+
+// SilentHosts are hosts whose agents have missed their heartbeats.
+//
+//	Count     int
+//	Of        int
+//	Since     time.Time
+//	InService bool
+type SilentHosts = wire.SilentHosts

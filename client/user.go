@@ -1,7 +1,9 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 
@@ -47,18 +49,55 @@ type NewUser struct {
 
 // AddUser stores a user in the cluster and returns their token, which cannot be read again: the cluster
 // receives only its hash. It fails with CodeUserExists if the name is taken, also by a token file or a
-// client certificate.
+// client certificate. A dry run returns no token.
+//
+// An error of kind unknown comes with the token, which works if the write was applied. To find out, or
+// to apply it, repeat the call; see WithNewToken.
 //
 // Only administrators manage users, and only on nodes with --auth tokens. Changes are not applied
 // (CodeNotReady) while any member runs a version without stored users.
 func (c *Client) AddUser(ctx context.Context, u NewUser) (token string, err error) {
-	token = usertoken.New()
-	body := wire.AddUser{Name: u.Name, Project: u.Project, System: u.System, Roles: u.Roles, TokenName: u.TokenName, TokenSHA256: usertoken.Hash(token)}
-	if _, err := c.changeUser(ctx, http.MethodPost, path("users"), nil, body); err != nil {
-		return "", err
-	}
-	return token, nil
+	token, _, err = c.storeToken(ctx, u.Name, http.MethodPost, path("users"), func(hash string) any {
+		return wire.AddUser{Name: u.Name, Project: u.Project, System: u.System, Roles: u.Roles, TokenName: u.TokenName, TokenSHA256: hash}
+	})
+	return token, err
 }
+
+// storeToken sends a write that stores a new token of a user, given its hash. It returns the token, unless
+// the write certainly did not store it, and the request ID that it used.
+func (c *Client) storeToken(ctx context.Context, user, method, route string, body func(hash string) any) (token, requestID string, err error) {
+	s := settingsOf(ctx)
+	if s.newToken != "" && !usertoken.WellFormed(s.newToken) {
+		return "", "", errBadNewToken()
+	}
+	_, err = c.mutateAs(ctx, request{effect: deduplicated, method: method, path: route, bodyFor: func(id string) any {
+		token, requestID = c.newUserToken(ctx, id), id
+		return body(usertoken.Hash(token))
+	}}, nil)
+	if s.dryRun {
+		return "", requestID, err
+	}
+	// An earlier attempt or call may have replaced the very token that the repetition was sent with.
+	if e, ok := errors.AsType[*Error](err); ok && e.Status == http.StatusUnauthorized && (e.IsUnknown() || s.requestID != "") {
+		var who Identity
+		probeErr := c.send(ctx, request{effect: repeatable, method: http.MethodGet, path: path("whoami"), token: token}, &who)
+		if probeErr == nil && who.User == user {
+			err = nil
+		}
+	}
+	if err != nil && !mayBeApplied(err) {
+		token = ""
+	}
+	return token, requestID, err
+}
+
+// newUserToken returns the token that the write with a request ID stores.
+func (c *Client) newUserToken(ctx context.Context, requestID string) string {
+	return cmp.Or(settingsOf(ctx).newToken, usertoken.FromSecret([32]byte(c.secretFor(requestID))))
+}
+
+// mayBeApplied reports whether a write that failed with err may have taken effect.
+func mayBeApplied(err error) bool { return IsUnknown(err) || IsInternal(err) }
 
 // UpdateUser changes a user's project and roles. An empty argument leaves the value as it is.
 func (c *Client) UpdateUser(ctx context.Context, user, project string, roles []string) (wire.Result, error) {
@@ -69,32 +108,41 @@ func (c *Client) UpdateUser(ctx context.Context, user, project string, roles []s
 }
 
 // IssueToken gives a user a new token with the given name, or "default" if that is empty. An earlier
-// token of that name stops working, except to renew the claims that exist now.
+// token of that name stops working, except to renew, resume and release the leased claims that exist now.
+// For unknown outcomes, see AddUser. A repetition succeeds even if the first attempt has replaced the
+// caller's own token.
 func (c *Client) IssueToken(ctx context.Context, user, name string) (token string, err error) {
 	if err := need("user", user); err != nil {
 		return "", err
 	}
-	if name == "" {
-		name = wire.DefaultTokenName
-	}
-	token = usertoken.New()
-	body := wire.PutUserToken{TokenSHA256: usertoken.Hash(token)}
-	if _, err := c.changeUser(ctx, http.MethodPut, path("users", user, "tokens", name), nil, body); err != nil {
-		return "", err
-	}
-	return token, nil
+	token, _, err = c.issueToken(ctx, user, cmp.Or(name, wire.DefaultTokenName))
+	return token, err
+}
+
+func (c *Client) issueToken(ctx context.Context, user, name string) (token, requestID string, err error) {
+	return c.storeToken(ctx, user, http.MethodPut, path("users", user, "tokens", name), func(hash string) any {
+		return wire.PutUserToken{TokenSHA256: hash}
+	})
 }
 
 // IssueAgentToken creates or renews the credential of the agent on a host, which covers only the
-// provider of that name and its descendants. The host's previous token stops working.
+// provider of that name and its descendants. The host's previous token stops working. For unknown
+// outcomes, see AddUser.
 func (c *Client) IssueAgentToken(ctx context.Context, host string) (token string, err error) {
 	if err := need("host", host); err != nil {
 		return "", err
 	}
 	name := usertoken.AgentName(host)
-	token, err = c.IssueToken(ctx, name, "")
-	if CodeOf(err) == wire.CodeUserNotFound {
-		return c.AddUser(ctx, NewUser{Name: name, Roles: []string{"agent"}})
+	token, id, err := c.issueToken(ctx, name, wire.DefaultTokenName)
+	if CodeOf(err) != wire.CodeUserNotFound {
+		return token, err
+	}
+	// A repetition with the same ID gets the same rejection, and so repeats this write too.
+	// Both writes have the same token, so the caller need not know which of them had an unknown outcome.
+	ctx = WithNewToken(ctx, c.newUserToken(ctx, id))
+	token, err = c.AddUser(WithRequestID(ctx, derivedRequestID(id)), NewUser{Name: name, Roles: []string{"agent"}})
+	if e, ok := errors.AsType[*Error](err); ok && e.RequestID != "" {
+		e.RequestID = id
 	}
 	return token, err
 }

@@ -110,11 +110,14 @@ func (w *watch) follow(ctx context.Context) error {
 		readErr = w.read(body)
 		return nil // the events so far are valid, however the connection ended
 	}}
+	var sent string
+	r.onToken = func(token string) { sent = token }
 	if err := w.c.sendUntil(ctx, r, nil); err != nil {
 		return err
 	}
-	// The token may have expired. The next attempt shows whether there is a new one.
-	if e, ok := errors.AsType[*Error](readErr); ok && e.Code != wire.CodeUnauthenticated {
+	// A rejected token may have a successor. Without one, another attempt could not succeed, and the limit
+	// on wrong credentials might hide the rejection for any length of time.
+	if e, ok := errors.AsType[*Error](readErr); ok && (e.Code != wire.CodeUnauthenticated || w.c.stillHasToken(ctx, sent)) {
 		return e
 	}
 	return nil

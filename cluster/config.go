@@ -83,6 +83,9 @@ type Config struct {
 	// disables checkpoints.
 	CheckpointInterval time.Duration
 	CheckpointEntries  uint64
+	// FairQueue makes this node, while it leads, serve the waiting claims of the user with the least recent
+	// GPU time first. Otherwise it serves them in order of arrival. All nodes should agree.
+	FairQueue bool
 	// DiskReserve is the free disk space, in bytes, reserved for writes that a cluster member cannot
 	// avoid. With less, the node transfers leadership and proposes nothing. The default is 5% of the
 	// file system, up to 256 MiB.
@@ -158,7 +161,7 @@ func (c *Config) validate() error {
 		{&c.Timing.Heartbeat, &def.Heartbeat}, {&c.Timing.Election, &def.Election}, {&c.Timing.Lease, &def.Lease},
 		{&c.Timing.Commit, &def.Commit}, {&c.Timing.Stall, &def.Stall}, {&c.Timing.Request, &def.Request},
 		{&c.Timing.Close, &def.Close}, {&c.Timing.Scrub, &def.Scrub}, {&c.Timing.Restart, &def.Restart},
-		{&c.Timing.Tie, &def.Tie},
+		{&c.Timing.Tie, &def.Tie}, {&c.Timing.Removal, &def.Removal},
 	} {
 		if *t.value <= 0 {
 			*t.value = *t.def

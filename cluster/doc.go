@@ -37,8 +37,8 @@
 //   - Queued commands are batched into one log entry, or into one call to the leader
 //     (package propose).
 //   - Entries carry the cluster's own time, which advances by monotonic clocks. Wall
-//     clocks that are wrong or jump have no effect, even if all of them do (package
-//     roster).
+//     clocks that are wrong or jump have no effect, even if all of them do, and a wrong
+//     clock at boot is corrected afterwards (package roster).
 //   - A leader begins its term with an empty entry, and serves reads once it has applied
 //     that entry (leader.go).
 //   - A server's Raft ID combines its node ID with the instance ID of its data directory.
@@ -73,7 +73,8 @@
 //
 // The context passed to Propose identifies who requested the change (package propose).
 // This origin accompanies the command to the leader and into the log, but is not part of
-// the command: a repeated request ID gets the original result, regardless of who sends it.
+// the command: a repeated request ID gets the original result, whichever token its user
+// sends. From fsm.LevelLab on, the state machine checks the origin too; see tree.Caller.
 //
 // The caller of Propose checks the policy of its own node. A leader with Config.Authorize
 // also checks forwarded changes against its own policy, which therefore applies even if
@@ -122,9 +123,10 @@
 // same wrong state on most voters, that state counts as correct. After an upgrade there
 // are no checkpoints until each member has been seen with a version that supports them.
 //
-// If all nodes restart while most of their clocks are ahead, the cluster's time stays
-// ahead until the clocks catch up. Results recorded before the restart then appear older
-// than they are and may be evicted, so a client that retries such a request gets an
+// If all nodes restart while most of their clocks are ahead, the cluster's time is
+// ahead until they are corrected, and stays so if that takes more than an hour.
+// Results recorded before the restart then appear older than they are and may be
+// evicted, so a client that retries such a request gets an
 // "unknown outcome" error. If a member does not report its clock yet, the leader assumes
 // that it equals its own.
 //

@@ -111,6 +111,7 @@ var mutations = []tree.Op{
 	tree.CordonProvider{Provider: tree.ByName("child"), Reason: "fan"},
 	tree.UncordonProvider{Provider: tree.ByName("other")},
 	tree.SetHold{Consumer: id(22), Lease: 60},
+	tree.SetHoldTerms{Consumer: id(22), HoldTerms: tree.HoldTerms{Grace: 10}},
 	tree.EndHolds{Holds: []tree.EndedHold{{Consumer: id(22), Revision: 1}}},
 	tree.SetLimit{Project: "p", Class: "VCPU", Amount: 2},
 	tree.SetDetails{Consumer: id(20), Details: tree.Details{Login: "eva"}},
@@ -119,6 +120,7 @@ var mutations = []tree.Op{
 	tree.UpdateUser{Name: "ann", Project: "p"},
 	tree.SetUserToken{User: "ann", Token: "ci", Hash: tree.TokenHash{3}},
 	tree.RemoveUser{Name: "ann"},
+	tree.SetUnclaimed{Host: tree.ByName("root"), Uses: []tree.UnclaimedUse{{PID: 7}}},
 	tree.SetPulses{Pulses: []tree.PulseOf{{Provider: id(1), Pulse: tree.Pulse{Every: 60}}}},
 }
 
@@ -141,6 +143,7 @@ func steps(t *testing.T, op tree.Op) int {
 
 func TestMutationsCoverEveryKind(t *testing.T) {
 	seen := map[string]bool{"tree.FoundUsers": true} // it cannot be undone, and has the steps of AddUser
+	seen["tree.Resume"] = true                       // it needs an earlier expiry; package tree breaks each of its steps
 	for _, op := range mutations {
 		seen[fmt.Sprintf("%T", op)] = true
 	}

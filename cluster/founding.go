@@ -8,6 +8,9 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
+// HasStoredUsers reports whether this node's data has stored users. It needs no leader.
+func (n *Node) HasStoredUsers() bool { return n.replica.HasStoredUsers() }
+
 // storeFoundingUsers stores Config.FoundingUsers unless the cluster has a stored administrator. It runs on
 // the leader, and retries until ctx ends. See tree.FoundUsers for why it takes effect only once.
 func (n *Node) storeFoundingUsers(ctx context.Context) {
@@ -18,7 +21,9 @@ func (n *Node) storeFoundingUsers(ctx context.Context) {
 			n.log.Info("stored the founding users", "users", len(users))
 			return
 		}
-		n.log.Warn("cannot store the founding users yet", "error", err, "again", backoff)
+		if backoff == gate.Pause {
+			n.log.Warn("cannot store the founding users yet; will retry", "error", err)
+		}
 		select {
 		case <-ctx.Done():
 			return

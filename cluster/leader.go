@@ -12,6 +12,7 @@ import (
 func (n *Node) leaderTasks() []func(context.Context) {
 	return []func(context.Context){
 		n.roster.KeepTime,
+		func(ctx context.Context) { n.roster.CorrectTime(ctx, n.gate.Level, n.gate.Write) },
 		n.upgradeCluster,
 		n.storeFoundingUsers,
 		n.checkpoints.Run,
@@ -53,10 +54,15 @@ func (n *Node) commitFirstEntry(ctx context.Context) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	first, err := n.replica.Append(fsm.EncodeBatch(at, nil))()
+	entry := fsm.EncodeBatch(at, nil)
+	if n.roster.Resuming() && n.gate.Level() >= fsm.LevelLab {
+		entry = fsm.EncodeResume(at)
+	}
+	first, err := n.replica.Append(entry)()
 	if err != nil {
 		return 0, err
 	}
+	n.roster.Resumed()
 	if n.replica.View().Tree.Revision() == 0 {
 		n.gate.BeginByNewest(ctx)
 	}

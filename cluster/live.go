@@ -14,12 +14,22 @@ type (
 	LiveResponse = live.Response
 	// Sample is one measurement of a GPU.
 	Sample = live.Sample
+	// Agent is the version of a host's agent.
+	Agent = live.Agent
 	// QueueItem describes a waiting claim.
 	QueueItem = waitqueue.Item
 	// Owner selects claims by person.
 	Owner = waitqueue.Owner
 	// Cancellation asks to end the wait of a claim.
 	Cancellation = waitqueue.Cancellation
+	// Refusal reports that the holder of a new claim can't use some of its devices.
+	Refusal = waitqueue.Refusal
+	// Withheld is a device that the queue gives to nobody.
+	Withheld = waitqueue.Withheld
+	// Reserved is something free that the queue keeps for a waiting claim.
+	Reserved = waitqueue.Reserved
+	// QueueHosts selects the waiting claims that may use some machines.
+	QueueHosts = waitqueue.Hosts
 )
 
 // Live makes one attempt to have the leader serve req. It writes nothing to the log. An error is an

@@ -157,6 +157,12 @@ func (n *Node) MakeJoinToken(ctx context.Context, node string, ttl time.Duration
 	return n.membership.MakeJoinToken(ctx, node, ttl)
 }
 
+// AddJoinToken is like MakeJoinToken for a text that the caller chose. If that token exists, it is
+// returned unchanged.
+func (n *Node) AddJoinToken(ctx context.Context, text, node string, ttl time.Duration) (JoinToken, error) {
+	return n.membership.AddJoinToken(ctx, text, node, ttl)
+}
+
 // RevokeJoinToken deletes a token. A node that has already joined with it remains a member.
 func (n *Node) RevokeJoinToken(ctx context.Context, id string) error {
 	return n.membership.RevokeJoinToken(ctx, id)

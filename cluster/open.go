@@ -50,6 +50,9 @@ func open(config Config) (_ *Node, err error) {
 		return nil, errs.New(errs.Invalid, err, "data directory %s: cannot move the restored or recovered files into place", config.DataDir)
 	}
 	id, err := datadir.Open(config.DataDir, config.NodeID)
+	if err == nil {
+		id, err = datadir.RenewUnusedCopy(config.DataDir, id)
+	}
 	if err != nil {
 		return nil, errs.OfDirectory(err)
 	}
@@ -87,6 +90,7 @@ func open(config Config) (_ *Node, err error) {
 	n.roster = roster.New(roster.Config{
 		Replica: n.replica, Owner: n.owner, Self: n.raftID, DataDir: config.DataDir, Network: config.Network, Log: n.log,
 		Observe: config.observe, Hello: n.hello, APIURL: config.APIURL, Join: config.Join, Clock: config.Clock, LookUpHost: config.LookUpHost,
+		RemoveAfter: config.Timing.Removal, ConfigurationIndex: n.replica.ConfigurationIndex,
 	})
 	if err := n.roster.OpenSeat(hasLog); err != nil {
 		return nil, errs.New(errs.Invalid, err, "data directory %s", config.DataDir)
@@ -113,7 +117,7 @@ func open(config Config) (_ *Node, err error) {
 	n.proposer = propose.New(propose.Config{
 		Replica: n.replica, Gate: n.gate, Others: n.roster, NodeID: config.NodeID, Newest: config.Level, Timeout: config.Timing.Request,
 		Observe: config.observe, Authorize: config.Authorize, Tracer: config.Tracer, Lack: n.disk.Lack,
-		WaitApplied: n.replica.Wait, ReadIndex: n.quorum.Index,
+		WaitApplied: n.replica.Wait, ReadIndex: n.quorum.Index, FairQueue: config.FairQueue,
 	})
 	n.holds = holds.New(holds.Config{
 		Replica: n.replica, Others: n.roster, Confirm: n.quorum.Confirm, Write: n.appendLocal, Heartbeat: n.writeHeartbeat,
@@ -127,6 +131,7 @@ func open(config Config) (_ *Node, err error) {
 		Hello: n.hello,
 		Read:  func(ctx context.Context) (*View, error) { return n.Read(ctx, Linearizable, 0) },
 		Asker: userFromContext, HasRoom: n.disk.Answer, LastContact: n.replica.LastContact, OnDemoted: n.roster.NoteDemoted,
+		RemoveAfter: config.Timing.Removal,
 	})
 	n.checkpoints = checkpoint.New(checkpoint.Config{
 		Replica: n.replica, Self: n.raftID, Log: n.log, Call: n.roster.Call, Write: n.gate.Write, Observe: config.observe,

@@ -79,12 +79,15 @@ func TestOriginsReachTheLogFromEveryNode(t *testing.T) {
 		n.propose(own)
 		want[own.RequestID.String()] = nil
 	}
-	// A retry by another user gets the original result.
+	// A retry by the same user gets the original result, and another user's is refused.
 	again := createRoot(t, "again")
 	first := leader.mustProposeAs(operator, again)
-	o := operator
-	o.User = "u2"
+	o, other := operator, operator
+	o.Project, other.User = "p2", "u2"
 	for _, n := range nodes {
+		if r, err := n.Propose(cluster.WithOrigin(t.Context(), other), again); err != nil || r.Refused == nil || r.Refused.Code != tree.CodeRequestIDReused {
+			t.Errorf("%s: got %+v, %v for another user, want request_id_reused", n.config.NodeID, r, err)
+		}
 		if r := n.mustProposeAs(o, again); !r.Replayed || r.Index != first.Index {
 			t.Errorf("%s: %+v, want a replay of %d", n.config.NodeID, r, first.Index)
 		}

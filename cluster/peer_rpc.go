@@ -6,6 +6,7 @@ import (
 
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/cluster/quorum"
+	"github.com/treenode/treenode/cluster/signal"
 	"github.com/treenode/treenode/fsm"
 )
 
@@ -32,6 +33,9 @@ func (n *Node) HandlePeer(ctx context.Context, verb peer.Verb, body []byte) ([]b
 	case peer.VerbTerm:
 		if string(body) != n.raftID {
 			return nil, &peer.Error{Code: peer.CodeRefused, Message: "this is server " + n.raftID + ", not " + string(body)}
+		}
+		if !signal.Closed(n.roster.Seated()) { // its term may be one from before a rollback
+			return nil, &peer.Error{Code: peer.CodeNotReady, Message: "this server does not vote yet"}
 		}
 		return quorum.EncodeIndex(n.replica.CurrentTerm()), nil
 	case peer.VerbReadIndex:
@@ -70,6 +74,6 @@ func (n *Node) hello() peer.Hello {
 		Term: n.replica.CurrentTerm(), Last: n.replica.LastIndex(), Applied: n.replica.View().Index,
 		Level: n.config.Level, Clock: n.config.Clock().UnixMicro(), Time: int64(now), Start: n.roster.Start(),
 		Trouble: n.trouble(), Leaving: n.membership.IsLeaving(), Yields: n.membership.StaysFor() == "", NeedsToken: n.config.RequireJoinToken,
-		Unseated: n.roster.Waiting() != "", Certificates: n.config.Certificates(),
+		Unseated: !signal.Closed(n.roster.Seated()), Certificates: n.config.Certificates(), FairQueue: n.config.FairQueue,
 	}
 }

@@ -28,7 +28,9 @@ func (n *Node) addStandardNames(ctx context.Context) {
 			n.log.Info("added standard names of newer releases", "classes", missing.Classes, "traits", missing.Traits)
 			return
 		}
-		n.log.Warn("cannot add standard names of newer releases yet", "error", err, "again", backoff)
+		if backoff == gate.Pause {
+			n.log.Warn("cannot add standard names of newer releases yet; will retry", "error", err)
+		}
 		select {
 		case <-ctx.Done():
 			return

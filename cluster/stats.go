@@ -9,6 +9,7 @@ import (
 	"github.com/treenode/treenode/cluster/checkpoint"
 	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/cluster/disk"
+	"github.com/treenode/treenode/cluster/internal/replacement"
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/cluster/propose"
 	"github.com/treenode/treenode/cluster/replica"
@@ -25,6 +26,9 @@ type Stats struct {
 	FirstLog, LastLog uint64
 	// Voters and NonVoters count the servers in the Raft configuration.
 	Voters, NonVoters int
+	// Replaced and Demoted count the non-voters that lost their vote while they were unreachable, with
+	// and without a successor.
+	Replaced, Demoted int
 	// Followers is the leader's view of the other members. It is nil on other nodes.
 	Followers []Follower
 	// Proposing counts the commands in active Propose calls. Of these, Queued wait to be appended to
@@ -40,6 +44,8 @@ type Stats struct {
 	WaitingBytes int64
 	// GPUSamples is the number of GPUs of which this node received a measurement as the leader.
 	GPUSamples int
+	// IdleGPUs is the number of claimed GPUs that have done no work for at least 15 minutes, on the leader.
+	IdleGPUs int
 	// Snapshot is the newest snapshot that this process has written or found.
 	Snapshot SnapshotStats
 	// Checkpoint is the newest checkpoint that this process has applied.
@@ -79,7 +85,7 @@ func (n *Node) Stats() Stats {
 		Status: n.Status(), LastLog: n.replica.LastIndex(), FirstLog: n.replica.FirstIndex(),
 		Proposing: proposals.Proposing, Queued: proposals.Queued, Forwarding: proposals.Forwarding, QueueMax: propose.QueueMax,
 		ProposingBytes: proposals.ProposingBytes, QueuedBytes: proposals.QueuedBytes, ForwardingBytes: proposals.ForwardingBytes, QueueBytesMax: propose.QueueBytesMax,
-		Waiting: proposals.Waiting, WaitingBytes: proposals.WaitingBytes, GPUSamples: n.live.Samples(),
+		Waiting: proposals.Waiting, WaitingBytes: proposals.WaitingBytes, GPUSamples: n.live.Samples(), IdleGPUs: n.live.IdleGPUs(),
 		Disk: n.disk.Stats(),
 	}
 	s.Snapshot = n.replica.NewestSnapshot()
@@ -88,12 +94,12 @@ func (n *Node) Stats() Stats {
 	if err != nil {
 		return s
 	}
-	isLeader := n.replica.State() == raft.Leader
+	isLeader, records := n.replica.State() == raft.Leader, replacement.Decode(n.replica.View().JoinTokens())
 	for _, server := range servers {
 		if server.Suffrage == raft.Voter {
 			s.Voters++
 		} else {
-			s.NonVoters++
+			s.countNonVoter(records[string(server.ID)])
 		}
 		if isLeader && !n.replica.IsSelf(server) {
 			s.Followers = append(s.Followers, n.follower(server, s.Term, s.LastLog))
@@ -103,6 +109,15 @@ func (n *Node) Stats() Stats {
 		s.Clocks = n.roster.Clocks()
 	}
 	return s
+}
+
+func (s *Stats) countNonVoter(r replacement.Record) {
+	s.NonVoters++
+	if r.State == replacement.Replaced {
+		s.Replaced++
+	} else if r.LostVote() {
+		s.Demoted++
+	}
 }
 
 func (n *Node) follower(server raft.Server, term, last uint64) Follower {

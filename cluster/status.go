@@ -50,6 +50,8 @@ type Status struct {
 	// directories in its data directory.
 	Lately   []Happening
 	SetAside []string
+	// TimeOffset is how far the cluster time is ahead of this node's clock; nil while it is unknown.
+	TimeOffset *time.Duration
 	// Encryption is nil if the node has no keys.
 	Encryption *Encryption
 }
@@ -81,6 +83,9 @@ func (n *Node) Status() Status {
 	s.LeaderID = peer.NodeOf(string(n.replica.LeaderID()))
 	s.LeaderAPI = n.LeaderAPI()
 	s.Trouble = n.trouble()
+	if now, known := n.roster.Time(); known {
+		s.TimeOffset = new(time.UnixMicro(int64(now)).Sub(n.config.Clock()))
+	}
 	return s
 }
 

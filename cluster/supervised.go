@@ -187,6 +187,15 @@ func (s *Supervised) MakeJoinToken(ctx context.Context, node string, ttl time.Du
 	return n.MakeJoinToken(ctx, node, ttl)
 }
 
+// AddJoinToken calls [Node.AddJoinToken] on the active node.
+func (s *Supervised) AddJoinToken(ctx context.Context, text, node string, ttl time.Duration) (JoinToken, error) {
+	n, err := s.serving()
+	if err != nil {
+		return JoinToken{}, err
+	}
+	return n.AddJoinToken(ctx, text, node, ttl)
+}
+
 // RevokeJoinToken calls [Node.RevokeJoinToken] on the active node.
 func (s *Supervised) RevokeJoinToken(ctx context.Context, id string) error {
 	return s.do(func(n *Node) error { return n.RevokeJoinToken(ctx, id) })

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"math"
 	"runtime"
 	"testing"
 
@@ -196,4 +197,30 @@ func heapInUse() float64 {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return float64(m.HeapAlloc)
+}
+
+// BenchmarkApplyClaimOfUser shows what the check of a stored user's account adds to a claim. One command
+// in each entry is the worst case, because an entry's callers are decoded once.
+func BenchmarkApplyClaimOfUser(b *testing.B) {
+	for _, level := range []int{LevelOwnHolds, LevelLab} {
+		b.Run(fmt.Sprintf("level=%d", level), func(b *testing.B) {
+			j := newTestLog(b, nil)
+			j.level(level)
+			origin := &Origin{User: "ann", Project: "ml", Action: tree.Action(tree.Claim{}), Token: tree.TokenHash{1}, Roles: "admin"}
+			cpus := inventory("VCPU")
+			cpus.Total = math.MaxInt32
+			j.mustApply(
+				tree.AddUser{Name: "ann", Project: "ml", Roles: []string{"admin"}, Token: "t", Hash: origin.Token},
+				tree.CreateProvider{UUID: uuid(1), Name: "host"}, tree.PutInventories{Provider: tree.ByName("host"), Inventories: []tree.InventoryOf{cpus}},
+			)
+			b.ReportAllocs()
+			for n := 0; b.Loop(); n++ {
+				command := j.command(tree.Claim{Consumers: []tree.ConsumerClaim{claim(1_000_000+n, "host", "VCPU", 1)}})
+				j.index++
+				if results, err := j.m.Apply(j.index, EncodeOrigins(j.at, [][]byte{command}, []*Origin{origin})); err != nil || results[0].Refused != nil {
+					b.Fatalf("got %+v, %v, want a claim", results, err)
+				}
+			}
+		})
+	}
 }

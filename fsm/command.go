@@ -88,6 +88,22 @@ func fingerprintOf(command []byte) fingerprint {
 	return fingerprint(sum[:16])
 }
 
+// userMask returns what is combined with the fingerprints of a user's commands, so that the same request
+// ID and command from another user count as a different request. It is zero without a user.
+func userMask(user string) fingerprint {
+	if user == "" {
+		return fingerprint{}
+	}
+	return fingerprintOf([]byte(user))
+}
+
+func (f fingerprint) xor(mask fingerprint) fingerprint {
+	for i := range f {
+		f[i] ^= mask[i]
+	}
+	return f
+}
+
 // Result is the outcome of a command.
 type Result struct {
 	// Index is the log index of the entry that executed the command. For a replay it is that of the

@@ -80,15 +80,18 @@
 //	   after 6ad4155
 //
 // Logs contain entries of level 5 since badf218, and of level 6 since ab146f6. Level 7
-// and tree.RulesThird were added after 6ad4155, and level 8 after c0e6fce.
+// and tree.RulesThird were added after 6ad4155, level 8 after c0e6fce, and level 9 after 66a29ee.
 //
 // # Origins
 //
-// A batch may record the caller of each command (origin.go), for readers of the log.
-// Origins never affect the state, results or deduplication: the same request ID with
-// the same command is the same change, regardless of who retries it. An unreadable
-// origin is treated as absent and does not halt the machine. An origin with a client
-// address or global request ID requires LevelRules.
+// A batch may record the caller of each command (origin.go). An origin with a client
+// address or global request ID requires LevelRules, and one with a token LevelLab.
+//
+// Before tree.RulesFifth, origins are only for readers of the log, and an unreadable one
+// is treated as absent. From then on, the origin is the transaction's tree.Caller, and
+// the request ID belongs to its user: the same ID and command are the same change,
+// whichever token, project and roles that user retries it with. A rejection of the
+// caller is not stored.
 //
 // # Known limits
 //
@@ -97,7 +100,7 @@
 // evicted first, so a caller whose clock is hours ahead and who sends more IDs than fit
 // evicts those of other callers.
 //
-// Log time never goes back. Under tree.RulesFirst, an entry stamped far in the future
+// Only a KindSetTime entry sets log time back. Under tree.RulesFirst, an entry stamped far in the future
 // makes all callers' IDs expire until their clocks catch up. A proposer must therefore
 // not trust a single clock; package cluster does not.
 package fsm

@@ -25,8 +25,8 @@ const (
 	// KindCheckpoint holds the proposer's time, the index of a mark, and the digest that a majority of
 	// voters computed there. It changes nothing, but a node with a different digest halts.
 	KindCheckpoint EntryKind = 3
-	// KindOrigins is a batch that also records each command's caller. Origins do not affect the state,
-	// results or deduplication. See origin.go.
+	// KindOrigins is a batch that also records each command's caller. Origins affect results and
+	// deduplication only from tree.RulesFifth on. See origin.go.
 	KindOrigins EntryKind = 4
 	// KindJoinToken holds the proposer's time and a change to a join token. It does not affect the
 	// tree. See jointoken.go.
@@ -38,6 +38,12 @@ const (
 	// KindGiveUp holds the proposer's time and the ID of another cluster. If this cluster is empty, it
 	// retires in favor of that one. See giveup.go.
 	KindGiveUp EntryKind = 7
+	// KindResume holds the proposer's time, which it took from the clocks because all voters had
+	// restarted. It is the first entry of its term. See settime.go.
+	KindResume EntryKind = 8
+	// KindSetTime holds a corrected time and a tree.Shift. It is the only entry that can set the log's
+	// time back. It has one result. See settime.go.
+	KindSetTime EntryKind = 9
 )
 
 // String returns the kind's name.
@@ -57,6 +63,10 @@ func (k EntryKind) String() string {
 		return "level"
 	case KindGiveUp:
 		return "give up"
+	case KindResume:
+		return "resume"
+	case KindSetTime:
+		return "set time"
 	}
 	return fmt.Sprintf("kind %d", uint8(k))
 }
@@ -77,7 +87,10 @@ type Entry struct {
 	Level uint64
 	// GiveUpFor is the id of the other cluster.
 	GiveUpFor string
+	// Shift is the correction made by a KindSetTime entry.
+	Shift tree.Shift
 
+	secret  [16]byte // of a KindLevel entry; see TicketKey
 	callers [][]byte // encoded, deduplicated callers to which origins refer
 	origins []originRef
 }
@@ -141,7 +154,7 @@ func (c *codec) entry(e *Entry) {
 	case format != entryFormat:
 		c.fail(fmt.Errorf("unknown entry format %d", format))
 		return
-	case e.Kind == 0 || e.Kind > KindGiveUp:
+	case e.Kind == 0 || e.Kind > KindSetTime:
 		c.fail(fmt.Errorf("unknown kind of entry %d", uint8(e.Kind)))
 		return
 	}
@@ -149,7 +162,7 @@ func (c *codec) entry(e *Entry) {
 	switch e.Kind {
 	case KindBatch:
 		list(c, &e.Commands, (*codec).bytes)
-	case KindMark:
+	case KindMark, KindResume:
 	case KindCheckpoint:
 		c.uint64(&e.Marked)
 		c.fixed(e.Digest[:])
@@ -163,7 +176,12 @@ func (c *codec) entry(e *Entry) {
 		if c.err == nil && (e.Level < LevelGenerations || e.Level > Level) {
 			c.fail(fmt.Errorf("unknown level %d", e.Level))
 		}
+		c.levelSecret(e)
 	case KindGiveUp:
 		c.string(&e.GiveUpFor)
+	case KindSetTime:
+		c.time(&e.Shift.By)
+		c.time(&e.Shift.Since)
+		c.uint64(&e.Shift.Revision)
 	}
 }

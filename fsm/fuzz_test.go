@@ -81,7 +81,7 @@ func encodeEntry(e Entry) []byte {
 		return EncodeMark(e.At)
 	case KindCheckpoint:
 		return EncodeCheckpoint(e.At, e.Marked, e.Digest)
-	case KindOrigins, KindJoinToken, KindLevel, KindGiveUp:
+	case KindOrigins, KindJoinToken, KindLevel, KindGiveUp, KindResume, KindSetTime:
 		c := &codec{}
 		c.entry(&e)
 		return c.buf

@@ -123,6 +123,11 @@ func goldenOps() []tree.Op {
 		tree.UpdateUser{Name: "ann", Project: "vision", Roles: []string{"member"}},
 		tree.SetUserToken{User: "ann", Token: "ci", Hash: tree.TokenHash{4}},
 		tree.RemoveUser{Name: "ann", Release: true},
+		tree.Resume{Consumer: uuid(20)},
+		tree.SetUnclaimed{Host: ref(1, "host"), Uses: []tree.UnclaimedUse{
+			{Job: true, Consumer: uuid(20), PID: 4242, User: "eva", Command: "python", Providers: []tree.UUID{uuid(2)}, Since: start},
+		}},
+		tree.SetHoldTerms{Consumer: uuid(20), HoldTerms: tree.HoldTerms{Grace: 10, Backfill: true}},
 	}
 }
 
@@ -177,7 +182,7 @@ func TestGolden(t *testing.T) {
 	for name, p := range preconditions() {
 		want := checked(t, "precondition_"+name, roundTrip(t, p, (*codec).precondition))
 		var back tree.Precondition
-		if err := decodeAll(want, &back, (*codec).precondition); err != nil || back != p {
+		if err := decodeAll(want, &back, (*codec).precondition); err != nil || !reflect.DeepEqual(back, p) {
 			t.Errorf("%s is read as %+v, %v", name, back, err)
 		}
 	}
@@ -202,6 +207,10 @@ func TestGolden(t *testing.T) {
 	if back, err := DecodeEntry(origins); err != nil || !reflect.DeepEqual(originsOf(t, back), goldenOrigins()) {
 		t.Errorf("the origins are read as %+v, %v", back, err)
 	}
+	stored := checked(t, "entry_origins_stored", EncodeOrigins(start, append(commands, commands[0]), storedOrigins()))
+	if back, err := DecodeEntry(stored); err != nil || !reflect.DeepEqual(originsOf(t, back), storedOrigins()) {
+		t.Errorf("the origins of stored users are read as %+v, %v", back, err)
+	}
 	clients := checked(t, "entry_origins_clients", EncodeOrigins(start, append(commands, commands[0]), clientOrigins()))
 	if back, err := DecodeEntry(clients); err != nil || !reflect.DeepEqual(originsOf(t, back), clientOrigins()) {
 		t.Errorf("the origins with clients are read as %+v, %v", back, err)
@@ -221,6 +230,15 @@ func TestGolden(t *testing.T) {
 	if back, err := DecodeEntry(giveUp); err != nil || !reflect.DeepEqual(back, Entry{Kind: KindGiveUp, At: start, GiveUpFor: "0190b3a4"}) {
 		t.Errorf("the entry that gives up is read as %+v, %v", back, err)
 	}
+	resume := checked(t, "entry_resume", EncodeResume(start))
+	if back, err := DecodeEntry(resume); err != nil || !reflect.DeepEqual(back, Entry{Kind: KindResume, At: start}) {
+		t.Errorf("the entry that resumes is read as %+v, %v", back, err)
+	}
+	shift := tree.Shift{By: -minute, Since: start + minute, Revision: 7}
+	setTime := checked(t, "entry_set_time", EncodeSetTime(start, shift))
+	if back, err := DecodeEntry(setTime); err != nil || !reflect.DeepEqual(back, Entry{Kind: KindSetTime, At: start, Shift: shift}) {
+		t.Errorf("the entry that sets the time is read as %+v, %v", back, err)
+	}
 	for name, r := range goldenResults() {
 		want := checked(t, name, r.Encode())
 		if back, err := DecodeResult(want); err != nil || !reflect.DeepEqual(back, r) {
@@ -228,7 +246,7 @@ func TestGolden(t *testing.T) {
 		}
 	}
 
-	for suffix, small := range map[string]*View{"": smallView(t), "_rules": smallViewSecondRules(t), "_names": smallViewWithNames(t), "_cordons": smallViewWithCordons(t), "_people": smallViewWithPeople(t), "_users": smallViewWithUsers(t), "_limits": smallViewWithLimits(t), "_pulses": smallViewWithPulses(t)} {
+	for suffix, small := range map[string]*View{"": smallView(t), "_rules": smallViewSecondRules(t), "_names": smallViewWithNames(t), "_cordons": smallViewWithCordons(t), "_people": smallViewWithPeople(t), "_users": smallViewWithUsers(t), "_jobs": smallViewWithJobs(t), "_limits": smallViewWithLimits(t), "_pulses": smallViewWithPulses(t)} {
 		want := checked(t, "snapshot"+suffix, snapshot(t, small))
 		v, err := ReadSnapshot(bytes.NewReader(want))
 		if err != nil {

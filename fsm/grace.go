@@ -75,12 +75,16 @@ func (v *View) gapNearExpiry(now tree.Time) tree.Time {
 
 // gracesAt returns the grace periods after an entry with the given time, sorted by descending end. An
 // earlier one is kept only if it ends after the new one, so all began within maxGrace and the list is
-// short.
-func (v *View) gracesAt(now tree.Time) []grace {
+// short. If the time was resumed from the clocks, the whole gap counts: they may be wrong by that much, so
+// a hold that looks almost over needs the same protection as one that looks overdue.
+func (v *View) gracesAt(now tree.Time, resumed bool) []grace {
 	if now-v.logTime < maxIdleGap+minOutage { // most entries can skip the scan of all holds
 		return v.graces
 	}
-	outage := v.gapNearExpiry(now) - maxIdleGap
+	outage := now - v.logTime - maxIdleGap
+	if !resumed {
+		outage = v.gapNearExpiry(now) - maxIdleGap
+	}
 	if outage < minOutage {
 		return v.graces
 	}

@@ -21,6 +21,8 @@ type history struct {
 	uuids int
 	// commands are in the order of the log, each with its entry's time.
 	commands []logged
+	// missing lists the kinds that have not been accepted yet as a command of their own.
+	missing []opKind
 }
 
 type logged struct {
@@ -34,6 +36,11 @@ func newHistory(t testing.TB, r *rand.Rand, n, level int) *history {
 	if _, err := h.m.Apply(1, EncodeLevel(start, level)); err != nil {
 		t.Fatal(err)
 	}
+	for _, op := range Ops() {
+		if kind := kindOf(op); h.canHappen(kind) {
+			h.missing = append(h.missing, kind)
+		}
+	}
 	for len(h.commands) < n {
 		switch k := r.Intn(100); {
 		case k == 0: // an idle period, so results expire
@@ -45,8 +52,12 @@ func newHistory(t testing.TB, r *rand.Rand, n, level int) *history {
 		}
 		l := h.next(t)
 		h.commands = append(h.commands, l)
-		if _, err := h.m.Apply(uint64(len(h.commands)+1), EncodeBatch(l.at, [][]byte{l.command})); err != nil {
+		results, err := h.m.Apply(uint64(len(h.commands)+1), EncodeBatch(l.at, [][]byte{l.command}))
+		if err != nil {
 			t.Fatal(err)
+		}
+		if results[0].Refused == nil {
+			h.missing = slices.DeleteFunc(h.missing, func(kind opKind) bool { return kind == l.kind })
 		}
 	}
 	return h
@@ -70,6 +81,10 @@ func (h *history) next(t testing.TB) logged {
 	op := h.op()
 	l.kind = kindOf(op)
 	x.Ops = append(x.Ops, op)
+	if claim, ok := op.(tree.Claim); ok && h.level >= LevelLab && len(claim.Consumers) > 0 && h.r.Intn(2) == 0 {
+		x.Ops = append(x.Ops, tree.SetHold{Consumer: claim.Consumers[0].Consumer, Lease: 30})
+		l.kind = 0
+	}
 	for h.r.Intn(5) == 0 {
 		x.Ops = append(x.Ops, h.op())
 		l.kind = 0
@@ -84,6 +99,11 @@ func (h *history) next(t testing.TB) logged {
 	}
 	l.command = encoded(t, id, x)
 	return l
+}
+
+// canHappen is false for the operations that need a hold, in histories that make none.
+func (h *history) canHappen(kind opKind) bool {
+	return h.level >= LevelLab || kind != kindOf(tree.Resume{}) && kind != kindOf(tree.SetHoldTerms{})
 }
 
 func pick[T any](r *rand.Rand, list ...T) T { return list[r.Intn(len(list))] }
@@ -228,6 +248,8 @@ func (h *history) op() tree.Op {
 	kind := opKind(1 + h.r.Intn(len(opCodecs)-1)) //nolint:gosec // a short table
 	if h.r.Intn(3) == 0 {
 		kind = pick[opKind](h.r, 1, 6, 12, 12, 12, 12, 13)
+	} else if len(h.missing) > 0 && h.r.Intn(4) == 0 { // some kinds are seldom accepted
+		kind = pick(h.r, h.missing...)
 	}
 	switch kind {
 	case 1:
@@ -315,6 +337,27 @@ func (h *history) op() tree.Op {
 	case 28:
 		return tree.SetPulses{Pulses: some(h, 2, func() tree.PulseOf {
 			return tree.PulseOf{Provider: h.provider().UUID, Pulse: tree.Pulse{Every: pick(h.r, uint32(0), 60), SilentSince: pick(h.r, start, 0)}}
+		})}
+	case 36:
+		if r, ok := choose(h.r, h.m.View().Tree.ExpiredClaims()); ok {
+			return tree.Resume{Consumer: r.Consumer}
+		}
+		// Let a lease expire, which chance alone seldom does.
+		for consumer, hold := range h.m.View().Tree.Holds(tree.UUID{}) {
+			if hold.Lease != 0 {
+				return tree.EndHolds{Holds: []tree.EndedHold{{Consumer: consumer, Revision: hold.Revision}}}
+			}
+		}
+		return tree.Resume{Consumer: h.consumer()}
+	case 38:
+		terms := tree.SetHoldTerms{Consumer: h.consumer(), HoldTerms: tree.HoldTerms{Grace: pick(h.r, uint32(0), 10), Backfill: h.r.Intn(2) == 0}}
+		if r, ok := choose(h.r, h.m.View().Tree.HoldRecords()); ok {
+			terms.Consumer = r.Consumer
+		}
+		return terms
+	case 37:
+		return tree.SetUnclaimed{Host: h.provider(), Uses: some(h, 2, func() tree.UnclaimedUse {
+			return tree.UnclaimedUse{Job: true, Consumer: h.consumer(), Providers: []tree.UUID{h.provider().UUID}}
 		})}
 	default:
 		panic("a kind that histories do not know")

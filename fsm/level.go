@@ -24,8 +24,11 @@ const (
 	// LevelOwnHolds adds tree.RulesFourth, the preconditions tree.OwnHolds, tree.OwnClaims and
 	// tree.OwnHost, tree.SetDetails, tree.SetUserLimit and the operations on stored users.
 	LevelOwnHolds = 8
+	// LevelLab adds KindResume and KindSetTime entries, tree.RulesFifth, the precondition tree.ProviderHas,
+	// tree.Resume, tree.SetUnclaimed, tree.SetHoldTerms, and tokens in origins.
+	LevelLab = 9
 	// Level is the highest level that this binary supports.
-	Level = LevelOwnHolds
+	Level = LevelLab
 )
 
 // levels lists the highest entry, operation and precondition kind of each level. A new kind needs a new
@@ -45,6 +48,7 @@ var levels = [...]struct {
 	LevelRules:       {KindGiveUp, 22, tree.ProviderParent, tree.RulesSecond},
 	LevelCordons:     {KindGiveUp, 28, tree.BeyondLimits, tree.RulesThird},
 	LevelOwnHolds:    {KindGiveUp, 35, tree.OwnHost, tree.RulesFourth},
+	LevelLab:         {KindSetTime, 38, tree.ProviderHas, tree.RulesFifth},
 }
 
 // LevelOf returns the level required to read a log entry of a known kind. It does not inspect batches,
@@ -66,6 +70,8 @@ func LevelOf(entry []byte) int {
 func (v *View) Level() int {
 	level := LevelFirst
 	switch {
+	case v.hasJobs():
+		level = LevelLab
 	case v.hasPeople():
 		level = LevelOwnHolds
 	case v.Tree.NumCordons()+v.Tree.NumHolds()+v.Tree.NumLimits()+v.Tree.NumPulses() > 0:

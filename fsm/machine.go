@@ -67,23 +67,44 @@ func (m *Machine) Apply(index uint64, entry []byte) (results []Result, err error
 	copied := *old
 	next := &copied
 	next.Index, next.logTime = index, max(e.At, old.logTime)
-	next.graces = old.gracesAt(next.logTime)
+	next.graces = old.gracesAt(next.logTime, e.Kind == KindResume)
 	switch e.Kind {
 	case KindJoinToken:
 		next.joinTokens = changeJoinTokens(old.joinTokens, e.JoinToken, next.logTime)
 	case KindGiveUp:
 		next.giveUp(e.GiveUpFor)
-	case KindBatch, KindMark, KindCheckpoint, KindOrigins, KindLevel:
+	case KindResume:
+		next.addResume(resume{at: next.logTime, step: next.logTime - old.logTime, since: next.logTime, revision: old.Tree.Revision()})
+	case KindLevel:
+		next.setTicketKey(e.secret)
+	case KindBatch, KindMark, KindCheckpoint, KindOrigins, KindSetTime:
 	}
 	if len(e.Commands) > 0 {
 		next.requests, next.clusterRequests = old.requests.edit(), old.clusterRequests.edit()
 	}
 	results = make([]Result, len(e.Commands))
 	batch := old.Tree.Next(&m.batchMemory)
+	var requesters []requester
+	if len(e.callers) > 0 && old.Tree.Rules() >= tree.RulesFifth {
+		if requesters, err = e.requesters(); err != nil {
+			return nil, m.halt(haltAt(index, entry, err.Error(), ""))
+		}
+	}
 	for i, command := range e.Commands {
-		if err := m.execute(next, batch, command, &results[i]); err != nil {
+		var from requester
+		if requesters != nil {
+			from = requesters[e.origins[i].caller]
+		}
+		if err := m.execute(next, batch, command, from, &results[i]); err != nil {
 			return nil, m.halt(haltAt(index, entry, fmt.Sprintf("command %d: %v", i, err), ""))
 		}
+	}
+	if e.Kind == KindSetTime {
+		r, err := next.setTime(old, &e, batch)
+		if err != nil {
+			return nil, m.halt(haltAt(index, entry, err.Error(), ""))
+		}
+		results = append(results, r)
 	}
 	next.Tree = batch.State()
 	if e.Kind == KindLevel && levels[e.Level].rules > next.Tree.Rules() {
@@ -94,13 +115,17 @@ func (m *Machine) Apply(index uint64, entry []byte) (results []Result, err error
 }
 
 // execute runs one command in the batch and stores its result in the unpublished view v.
-func (m *Machine) execute(v *View, batch *tree.Batch, command []byte, r *Result) error {
+func (m *Machine) execute(v *View, batch *tree.Batch, command []byte, from requester, r *Result) error {
 	cmd, err := m.decoder.decode(command)
 	if err != nil {
 		return err
 	}
-	fp := fingerprintOf(command)
+	cmd.Txn.Caller = from.caller
+	fp := fingerprintOf(command).xor(from.mask)
 	stored, replay, rejected := v.find(cmd.RequestID, fp)
+	if rejected != nil && rejected.Code == tree.CodeRequestIDReused { // it may have been stored without a user
+		stored, replay, rejected = v.find(cmd.RequestID, fp.xor(from.mask))
+	}
 	if rejected != nil {
 		*r = Result{Index: v.Index, Revision: batch.Revision(), Refused: rejected}
 		return nil
@@ -120,6 +145,9 @@ func (m *Machine) execute(v *View, batch *tree.Batch, command []byte, r *Result)
 		return err
 	}
 	r.Revision, r.Touched = batch.Revision(), batch.Touched()
+	if r.Refused != nil && r.Refused.Code.OfCaller() {
+		return nil
+	}
 	v.storeResult(&m.encoder, storedResult{id: cmd.RequestID, fingerprint: fp, index: r.Index, revision: r.Revision}, r)
 	return nil
 }

@@ -157,6 +157,12 @@ var opCodecs = [...]opCodec{
 	33: newOpCodec((*codec).updateUser),
 	34: newOpCodec((*codec).setUserToken),
 	35: newOpCodec((*codec).removeUser),
+	36: newOpCodec(func(c *codec, o *tree.Resume) { c.uuid(&o.Consumer) }), // LevelLab
+	37: newOpCodec(func(c *codec, o *tree.SetUnclaimed) { // LevelLab
+		c.ref(&o.Host)
+		list(c, &o.Uses, (*codec).unclaimedUse)
+	}),
+	38: newOpCodec((*codec).holdTerms), // LevelLab
 }
 
 func (c *codec) inventory(i *tree.InventoryOf) {
@@ -278,8 +284,32 @@ func (c *codec) precondition(p *tree.Precondition) {
 	case tree.OwnHolds, tree.OwnClaims:
 		c.string(&p.Project)
 		c.string(&p.User)
+	case tree.ProviderHas:
+		c.ref(&p.Provider)
+		c.expectation(&p.Has)
 	default:
 		c.fail(fmt.Errorf("unknown kind of precondition %d", p.Kind))
+	}
+}
+
+// expectation writes nil like an empty expectation, which means the same.
+func (c *codec) expectation(v **tree.Expectation) {
+	e := *v
+	if c.decoding || e == nil {
+		e = new(tree.Expectation)
+	}
+	c.string(&e.Name)
+	optional(c, &e.Inventories, (*codec).inventory)
+	list(c, &e.Classes, (*codec).string)
+	optional(c, &e.Traits, (*codec).string)
+	optional(c, &e.Aggregates, (*codec).uuid)
+	optional(c, &e.Resources, (*codec).device)
+	list(c, &e.MaxUsed, func(c *codec, b *tree.UsageBound) {
+		c.string(&b.Class)
+		c.int64(&b.Amount)
+	})
+	if c.decoding {
+		*v = e
 	}
 }
 

@@ -56,7 +56,8 @@ func TestEveryOpRoundTrips(t *testing.T) {
 
 // TestOpSamplesRoundTrip uses realistic operations.
 func TestOpSamplesRoundTrip(t *testing.T) {
-	seen := map[reflect.Type]bool{}
+	// The seeded state has older rules, which keep nothing to resume. TestGolden has a sample.
+	seen := map[reflect.Type]bool{reflect.TypeFor[tree.Resume](): true}
 	for _, d := range opSamples() {
 		roundTrip(t, d.op, (*codec).op)
 		seen[reflect.TypeOf(d.op)] = true
@@ -193,6 +194,14 @@ func preconditions() map[string]tree.Precondition {
 		"own_claims":          {Kind: tree.OwnClaims, Project: "ml", User: "eva"},
 		"own_holds":           {Kind: tree.OwnHolds, Project: "ml", User: "eva"},
 		"own_host":            {Kind: tree.OwnHost, Provider: tree.ByName("host")},
+		"provider_has": {Kind: tree.ProviderHas, Provider: provider, Has: &tree.Expectation{
+			Name:        "host",
+			Inventories: &[]tree.InventoryOf{{Class: "VCPU", Inventory: tree.Inventory{Total: 64, Reserved: 2, MinUnit: 1, MaxUnit: 32, StepSize: 4, Ratio: tree.One}}},
+			Classes:     []string{"VCPU", "PGPU"},
+			Traits:      &[]string{"CUSTOM_FAST"},
+			Aggregates:  new([]tree.UUID),
+			MaxUsed:     []tree.UsageBound{{Class: "VCPU", Amount: 8}},
+		}},
 	}
 }
 

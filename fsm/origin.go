@@ -3,6 +3,7 @@ package fsm
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/treenode/treenode/fsm/tree"
 )
@@ -19,6 +20,19 @@ type Origin struct {
 	// Client is the request's source address. GlobalRequest is the caller's correlation ID, shared by
 	// related requests. Reading either requires LevelRules.
 	Client, GlobalRequest string
+	// Token identifies the token of a stored user, and Roles lists their roles, separated by commas.
+	// Reading either requires LevelLab. Like every token hash, Token must not be shown.
+	Token tree.TokenHash
+	Roles string
+}
+
+// Caller returns the origin as package tree checks it.
+func (o *Origin) Caller() *tree.Caller {
+	c := &tree.Caller{User: o.User, Project: o.Project, Action: o.Action, Token: o.Token}
+	if o.Roles != "" {
+		c.Roles = strings.Split(o.Roles, ",")
+	}
+	return c
 }
 
 // Maximum lengths of an origin's fields, in bytes.
@@ -27,6 +41,7 @@ const (
 	maxOriginActionLen  = 128
 	maxOriginRequestLen = 128
 	maxOriginClientLen  = 64
+	maxOriginRolesLen   = 2048
 )
 
 // Check returns an error that names a field that is too long.
@@ -38,6 +53,7 @@ func (o *Origin) Check() error {
 		{"user", o.User, maxOriginIDLen}, {"project", o.Project, maxOriginIDLen},
 		{"action", o.Action, maxOriginActionLen}, {"request", o.Request, maxOriginRequestLen},
 		{"client", o.Client, maxOriginClientLen}, {"global request", o.GlobalRequest, maxOriginRequestLen},
+		{"roles", o.Roles, maxOriginRolesLen},
 	} {
 		if len(f.value) > f.limit {
 			return fmt.Errorf("%s has %d bytes, the limit is %d", f.name, len(f.value), f.limit)
@@ -48,24 +64,34 @@ func (o *Origin) Check() error {
 
 // Size returns an approximate upper bound on the origin's encoded size.
 func (o *Origin) Size() int {
-	return len(o.User) + len(o.Project) + len(o.Action) + len(o.Request) + len(o.Client) + len(o.GlobalRequest) + 16
+	size := len(o.User) + len(o.Project) + len(o.Action) + len(o.Request) + len(o.Client) + len(o.GlobalRequest) + 16
+	if o.form() == originFormStored {
+		size += len(o.Token) + len(o.Roles) + 2
+	}
+	return size
 }
 
 // After its commands, a KindOrigins entry lists the distinct callers, since a batch usually has few.
 // Then follow, for each command, the caller's number (from 1, or 0 for none) and the request ID.
 //
-// The machine treats a caller as opaque bytes that start with a form number. An unknown form makes the
-// origin unreadable, but has no other effect.
+// A caller's bytes start with a form number. Before tree.RulesFifth the machine ignores them, so an
+// unknown form only makes the origin unreadable. From then on it gives each transaction its caller, and
+// halts on an unknown form.
 
 // The encodings of a caller. originFormClient adds the client address, and encodes the request as two
-// length-prefixed IDs. It is used only if Client or GlobalRequest is set.
+// length-prefixed IDs. It is used only if Client or GlobalRequest is set. originFormStored adds Token
+// and Roles to that.
 const (
 	originFormBasic  = 1
 	originFormClient = 2
+	originFormStored = 3
 )
 
 func (o *Origin) form() uint8 {
-	if o.Client == "" && o.GlobalRequest == "" {
+	switch {
+	case o.Token != tree.TokenHash{}:
+		return originFormStored
+	case o.Client == "" && o.GlobalRequest == "":
 		return originFormBasic
 	}
 	return originFormClient
@@ -117,7 +143,7 @@ func EncodeOrigins(at tree.Time, commands [][]byte, origins []*Origin) []byte {
 			numbers[key] = number
 		}
 		request := []byte(o.Request)
-		if key.form == originFormClient {
+		if key.form != originFormBasic {
 			c := &codec{}
 			c.requestIDs(o)
 			request = c.buf
@@ -156,12 +182,34 @@ func (e *Entry) Origin(command int) (Origin, bool, error) {
 	return o, true, nil
 }
 
+// A requester is the caller of a command, with the mask that ties request IDs to their user. It is zero
+// for a command without a caller.
+type requester struct {
+	caller *tree.Caller
+	mask   fingerprint
+}
+
+// requesters decodes the entry's callers. The result is indexed by originRef.caller.
+func (e *Entry) requesters() ([]requester, error) {
+	all := make([]requester, len(e.callers)+1)
+	for i, encoded := range e.callers {
+		var o Origin
+		c := &codec{buf: encoded, decoding: true}
+		c.caller(&o, new(uint8))
+		if err := c.end(); err != nil {
+			return nil, fmt.Errorf("caller %d: %w", i+1, err)
+		}
+		all[i+1] = requester{o.Caller(), userMask(o.User)}
+	}
+	return all, nil
+}
+
 var errOriginForm = errors.New("the origin has a form that this program does not know")
 
 // caller encodes or decodes an origin without its request IDs.
 func (c *codec) caller(o *Origin, form *uint8) {
 	c.uint8(form)
-	if c.err == nil && *form != originFormBasic && *form != originFormClient {
+	if c.err == nil && (*form < originFormBasic || *form > originFormStored) {
 		c.fail(errOriginForm)
 		return
 	}
@@ -169,12 +217,16 @@ func (c *codec) caller(o *Origin, form *uint8) {
 	c.string(&o.Project)
 	c.bool(&o.System)
 	c.string(&o.Action)
-	if *form == originFormClient {
+	if *form != originFormBasic {
 		c.string(&o.Client)
+	}
+	if *form == originFormStored {
+		c.fixed(o.Token[:])
+		c.string(&o.Roles)
 	}
 }
 
-// requestIDs encodes or decodes the request IDs of originFormClient.
+// requestIDs encodes or decodes the request IDs of the forms after originFormBasic.
 func (c *codec) requestIDs(o *Origin) {
 	c.string(&o.Request)
 	c.string(&o.GlobalRequest)

@@ -3,6 +3,8 @@ package fsm
 import (
 	"bytes"
 	"reflect"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -86,7 +88,7 @@ func TestOriginsWithClients(t *testing.T) {
 	}
 }
 
-// Origins affect neither the state, the results, nor the request table.
+// Before RulesFifth, origins affect neither the state, the results, nor the request table.
 func TestOriginsChangeNothing(t *testing.T) {
 	with, without := New(nil), New(nil)
 	commands := [][]byte{
@@ -110,11 +112,11 @@ func TestOriginsChangeNothing(t *testing.T) {
 	}
 }
 
-// An unknown origin form affects only that origin. A malformed entry fails to decode.
+// Before RulesFifth, an unknown origin form affects only that origin. A malformed entry fails to decode.
 func TestUnreadableOrigins(t *testing.T) {
 	command := encoded(t, requestID(start, 1), txn(tree.CreateTrait{Trait: "CUSTOM_A"}))
 	later := EncodeOrigins(start, [][]byte{command}, []*Origin{{User: "somebody"}})
-	later = bytes.Replace(later, []byte("\x01\x08somebody"), []byte("\x03\x08somebody"), 1)
+	later = bytes.Replace(later, []byte("\x01\x08somebody"), []byte("\x04\x08somebody"), 1)
 	e, err := DecodeEntry(later)
 	if err != nil {
 		t.Fatal(err)
@@ -124,6 +126,11 @@ func TestUnreadableOrigins(t *testing.T) {
 	}
 	if results, err := New(nil).Apply(1, later); err != nil || len(results) != 1 || results[0].Refused != nil {
 		t.Errorf("it was applied as %+v, %v", results, err)
+	}
+	j := newTestLog(t, nil)
+	j.level(LevelLab)
+	if _, err := j.m.Apply(j.m.View().Index+1, later); err == nil {
+		t.Error("under RulesFifth it was applied, want a halt")
 	}
 	for what, bad := range map[string]*Entry{
 		"no origin of a command": {Kind: KindOrigins, At: start, Commands: [][]byte{command}},
@@ -168,4 +175,36 @@ func FuzzDecodeOrigin(f *testing.F) {
 			}
 		})
 	})
+}
+
+func storedOrigins() []*Origin {
+	ann := Origin{User: "ann", Project: "ml", Action: tree.WriteOwnClaims, Request: "req-1", Client: "192.0.2.7", Token: tree.TokenHash{1, 31: 2}, Roles: "user,reader"}
+	return []*Origin{&ann, nil, {User: "root", System: true, Token: tree.TokenHash{3}, Roles: "admin"}, &ann}
+}
+
+// A request ID from before the upgrade has no user, and a later one has.
+func TestRequestIDsBelongToUsersFromLevel9(t *testing.T) {
+	j := newTestLog(t, nil)
+	send := func(user string, commands ...[]byte) Result {
+		t.Helper()
+		j.index++
+		results, err := j.m.Apply(j.index, EncodeOrigins(start, commands, slices.Repeat([]*Origin{{User: user}}, len(commands))))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return results[0]
+	}
+	for n, level := range []int{LevelOwnHolds, LevelLab} {
+		j.level(level)
+		id, q := requestID(start, 100+n), Question{1}
+		command := encoded(t, id, txn(tree.CreateTrait{Trait: "CUSTOM_" + strconv.Itoa(n)}))
+		send("ann", command, q.Note(id, command))
+		j.level(LevelLab)
+		for user, want := range map[string]bool{"ann": true, "bob": level < LevelLab} {
+			asked, _, err := j.m.View().For(user).Asked(id, q)
+			if err != nil || asked.Replayed != want || j.m.View().For(user).Executed(id, command) != want || send(user, command).Replayed != want {
+				t.Errorf("a request of level %d, repeated by %s: got %+v, %v, want replayed = %v", level, user, asked, err, want)
+			}
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 
@@ -57,6 +58,17 @@ func (q Question) Note(id tree.UUID, choice []byte) []byte {
 // IsNote reports whether the command is a marker, the only kind of command without operations.
 func (cmd *Command) IsNote() bool { return len(cmd.Txn.Ops) == 0 }
 
+// For returns the view in which Asked, Executed and HasReceipt also find the requests of the given user. From
+// tree.RulesFifth on, a request ID belongs to the user in its command's origin.
+func (v *View) For(user string) *View {
+	if user == "" {
+		return v
+	}
+	personal := *v
+	personal.userMask = userMask(user)
+	return &personal
+}
+
 // Asked looks up a scheduling request. It returns either its result, which may be a rejection of the
 // ID, or the ID to use for the next attempt. If next equals id, the choice must be proposed together
 // with its Note.
@@ -71,11 +83,16 @@ func (v *View) Asked(id tree.UUID, q Question) (result *Result, next tree.UUID, 
 	case stored == nil:
 		return nil, id, nil
 	}
-	marker, rejected := v.lookup(q.markerID(id, stored.fingerprint))
+	marker, rejected := v.lookup(q.markerID(id, stored.fingerprint.xor(v.userMask)))
+	if marker == nil && v.userMask != (fingerprint{}) { // it may have been stored without a user
+		plain, e := v.lookup(q.markerID(id, stored.fingerprint))
+		marker, rejected = plain, cmp.Or(rejected, e)
+	}
 	switch {
+	case marker != nil:
 	case rejected != nil:
 		return reject(rejected)
-	case marker == nil:
+	default:
 		return reject(errIDReused(id))
 	}
 	for attempt := uint64(1); ; attempt++ {
@@ -97,7 +114,17 @@ func (v *View) Asked(id tree.UUID, q Question) (result *Result, next tree.UUID, 
 // that proposing it again only replays the result.
 func (v *View) Executed(id tree.UUID, encoded []byte) bool {
 	stored, _ := v.lookup(id)
-	return stored != nil && stored.fingerprint == fingerprintOf(encoded)
+	if stored == nil {
+		return false
+	}
+	fp := fingerprintOf(encoded)
+	return stored.fingerprint == fp || stored.fingerprint == fp.xor(v.userMask)
+}
+
+// Unused reports whether no command has been executed under the request ID, and one still can be.
+func (v *View) Unused(id tree.UUID) bool {
+	stored, rejected := v.lookup(id)
+	return stored == nil && rejected == nil
 }
 
 // lookup returns the stored result of an ID regardless of its fingerprint, or a rejection of the ID. It

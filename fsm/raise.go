@@ -32,7 +32,7 @@ func (v *View) Raised(r Raise) (*View, error) {
 	}
 	next := &View{
 		Index:    add("the index", v.Index, r.Index),
-		requests: v.requests, clusterRequests: v.clusterRequests, logTime: v.logTime,
+		requests: v.requests, clusterRequests: v.clusterRequests, logTime: v.logTime, ticketKey: v.ticketKey,
 	}
 	var err error
 	next.Tree, err = v.Tree.Renumbered(add("the revision", v.Tree.Revision(), r.Index), func(what string, g tree.Generation) uint64 {

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"compress/gzip"
 	"encoding/binary"
+	"errors"
+	"flag"
 	"io"
 	"os"
 	"testing"
@@ -65,11 +67,70 @@ func TestReleasedLog(t *testing.T) {
 			}
 		}
 	})
-	t.Run("6ad4155", func(t *testing.T) {
-		if refused := testReleasedLog(t, "6ad4155", tree.RulesSecond); len(refused) < 20 {
-			t.Errorf("refusals of %d codes only", len(refused))
+	for commit, rules := range laterReleases {
+		t.Run(commit, func(t *testing.T) {
+			if refused := testReleasedLog(t, commit, rules); len(refused) < 20 {
+				t.Errorf("refusals of %d codes only", len(refused))
+			}
+		})
+	}
+}
+
+// laterReleases holds the newest rules of each release after the first.
+var laterReleases = map[string]tree.Rules{"6ad4155": tree.RulesSecond, "c0e6fce": tree.RulesThird, "66a29ee": tree.RulesFourth}
+
+func TestLastReleaseHasFixtures(t *testing.T) {
+	named, err := os.ReadFile("../scripts/last-release")
+	if err != nil {
+		t.Fatal(err)
+	}
+	commit := string(bytes.TrimSpace(named))
+	if _, ok := laterReleases[commit]; !ok {
+		t.Errorf("no log and snapshot of release %s are tested; see CONTRIBUTING.md", commit)
+	}
+}
+
+var recordTo = flag.String("record-release", "", "write this version's log and snapshot to testdata/released, under this `name`")
+
+// TestRecordRelease writes the fixtures of a release. It never overwrites any.
+func TestRecordRelease(t *testing.T) {
+	if *recordTo == "" {
+		t.Skip("needs -record-release")
+	}
+	m, index := New(nil), uint64(0)
+	var log []byte
+	number := func(n int) { log = binary.AppendUvarint(log, uint64(n)) } //nolint:gosec // a length
+	apply := func(entry []byte) {
+		index++
+		results, err := m.Apply(index, entry)
+		if err != nil {
+			t.Fatal(err)
 		}
-	})
+		number(len(entry))
+		log = append(log, entry...)
+		number(len(results))
+		for _, r := range results {
+			number(len(r.Encode()))
+			log = append(log, r.Encode()...)
+		}
+		digest := m.View().Digest()
+		log = append(log, digest[:]...)
+	}
+	apply(EncodeLevel(start, Level))
+	for _, l := range newHistory(t, random(t), 2500, Level).commands {
+		apply(EncodeBatch(l.at, [][]byte{l.command}))
+	}
+	for kind, content := range map[string][]byte{".log": log, ".snapshot": snapshot(t, m.View())} {
+		f, err := os.OpenFile("testdata/released/"+*recordTo+kind+".gz", os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		if err != nil {
+			t.Fatal(err)
+		}
+		z := gzip.NewWriter(f)
+		_, err = z.Write(content)
+		if err := errors.Join(err, z.Close(), f.Close()); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 func testReleasedLog(t *testing.T, commit string, rules tree.Rules) (refused map[tree.Code]bool) {

@@ -62,7 +62,7 @@ func withoutIndex(results []Result) []string {
 // batching. Digests and results must match.
 func TestReplay(t *testing.T) {
 	slowtest.Skip(t)
-	for name, level := range map[string]int{"first rules": LevelGenerations, "second rules": LevelRules, "third rules": LevelCordons, "fourth rules": LevelOwnHolds} {
+	for name, level := range map[string]int{"first rules": LevelGenerations, "second rules": LevelRules, "third rules": LevelCordons, "fourth rules": LevelOwnHolds, "fifth rules": LevelLab} {
 		t.Run(name, func(t *testing.T) { testReplay(t, level) })
 	}
 }
@@ -139,7 +139,7 @@ func (h *history) wantVaried(t *testing.T, results []Result) {
 	t.Logf("happened %v, refused %v, replayed %d, codes %v", happened, refused, replayed, codes)
 	// Every seed exceeds these minimums by a wide margin.
 	for kind := range opKind(len(opCodecs)) { //nolint:gosec // a short table
-		if happened[kind] == 0 {
+		if happened[kind] == 0 && h.canHappen(kind) {
 			t.Errorf("kind %d never happened", kind)
 		}
 	}

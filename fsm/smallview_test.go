@@ -177,3 +177,35 @@ func smallViewWithUsers(t testing.TB) *View {
 	v.Tree = state
 	return v
 }
+
+// smallViewWithJobs is smallViewWithUsers with an expired lease, whose job an agent reports, and a
+// backfilled claim of a GPU.
+func smallViewWithJobs(t testing.TB) *View {
+	t.Helper()
+	v := smallViewWithUsers(t)
+	var host tree.Provider
+	var allocation tree.AllocationOf
+	for c := range v.Tree.Consumers(tree.UUID{}) {
+		a := c.Allocations()[0]
+		host, allocation = a.Provider, tree.AllocationOf{Provider: tree.ByUUID(a.Provider.UUID()), Class: a.Class, Amount: a.Amount}
+	}
+	job, short, gpu := uuid(900), uuid(901), tree.ByUUID(uuid(902))
+	state, _, err := v.Tree.WithRules(tree.RulesFifth).Apply(start+6, tree.Txn{Ops: []tree.Op{
+		tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: job, Project: "ml", Allocations: []tree.AllocationOf{allocation}}}},
+		tree.SetHold{Consumer: job, Lease: 30}, tree.SetName{Of: tree.OfConsumer, UUID: job, Name: "job"},
+		tree.SetDetails{Consumer: job, Details: tree.Details{Login: "eva", PID: 7}},
+		tree.SetHoldTerms{Consumer: job, HoldTerms: tree.HoldTerms{Grace: 10}},
+		tree.AddStandardNames{Classes: tree.StandardResourceClasses()},
+		tree.CreateProvider{UUID: gpu.UUID, Name: "spare GPU"},
+		tree.SetInventories{Provider: gpu, Inventories: []tree.InventoryOf{{Class: "PGPU", Inventory: tree.Inventory{Total: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, Ratio: tree.One}}}},
+		tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: short, Project: "ml", User: "eva", Allocations: []tree.AllocationOf{{Provider: gpu, Class: "PGPU", Amount: 1}}}}},
+		tree.SetHold{Consumer: short, For: 60_000_000}, tree.SetHoldTerms{Consumer: short, HoldTerms: tree.HoldTerms{Backfill: true}},
+		tree.EndHolds{Holds: []tree.EndedHold{{Consumer: job, Revision: v.Tree.Revision() + 1}}},
+		tree.SetUnclaimed{Host: tree.ByUUID(host.UUID()), Uses: []tree.UnclaimedUse{{Job: true, PID: 7, User: "eva", Providers: []tree.UUID{host.UUID()}}}},
+	}}, nil)
+	if err != nil || state.NumExpiredClaims() != 1 || state.NumGPUTimes() != 1 {
+		t.Fatalf("want one expired lease and one GPU time: %v", err)
+	}
+	v.Tree = state
+	return v
+}

@@ -29,6 +29,9 @@ const (
 	snapshotCordons = 5
 	// snapshotPeople adds details of consumers, limits of users and stored users; see snapshotpeople.go.
 	snapshotPeople = 6
+	// snapshotJobs adds expired leases, processes without a claim, terms of holds, GPU times and the TicketKey;
+	// see snapshotjobs.go.
+	snapshotJobs = 7
 
 	recordHeader   = 1
 	recordClass    = 2
@@ -58,6 +61,11 @@ const (
 	recordUser         = 21
 	recordRevokedToken = 22
 	recordFooterPeople = 32
+	// From version snapshotJobs on, which has the same footer.
+	recordExpiredClaim = 23
+	recordUnclaimed    = 24
+	recordHoldTerms    = 25
+	recordGPUTime      = 26
 )
 
 // ErrSnapshot is wrapped by every error about a snapshot's content.
@@ -72,6 +80,7 @@ type snapshotHeader struct {
 
 	clusterFloor tree.UUID
 	givenUpFor   string
+	ticketKey    TicketKey
 }
 
 func (c *codec) header(h *snapshotHeader) {
@@ -129,6 +138,7 @@ var snapshotFormats = [...]snapshotFormat{
 	snapshotNames:   {(*codec).headerWithNames, (*codec).storedResultWithTime, (*codec).countsWithNames, recordFooterNames},
 	snapshotCordons: {(*codec).headerWithNames, (*codec).storedResultWithTime, (*codec).countsWithCordons, recordFooterCordons},
 	snapshotPeople:  {(*codec).headerWithNames, (*codec).storedResultWithTime, (*codec).countsOfAll, recordFooterPeople},
+	snapshotJobs:    {(*codec).headerWithJobs, (*codec).storedResultWithTime, (*codec).countsOfAll, recordFooterPeople},
 }
 
 func (c *codec) meta(m *tree.Meta) {
@@ -145,6 +155,8 @@ func (c *codec) digestedMeta(m *tree.Meta) {
 	if m.Rules != tree.RulesFirst {
 		c.rules(&m.Rules)
 	}
+	// ResumableFrom is left out. No transaction depends on it, and a restored state with its counters
+	// lowered again must have the archive's digest.
 }
 
 func (c *codec) term(t *tree.TermRecord) {
@@ -348,6 +360,8 @@ func (v *View) WriteSnapshotDigest(to io.Writer) ([sha256.Size]byte, error) {
 // snapshotVersion returns the oldest format version that can represent the view.
 func (v *View) snapshotVersion() uint8 {
 	switch {
+	case v.hasJobs():
+		return snapshotJobs
 	case v.hasPeople():
 		return snapshotPeople
 	case v.Tree.NumCordons()+v.Tree.NumHolds()+v.Tree.NumLimits()+v.Tree.NumPulses() > 0:
@@ -369,7 +383,7 @@ func (v *View) writeSnapshot(to io.Writer, digest hash.Hash) error {
 	format := snapshotFormats[version]
 	w.buf = append(append(w.buf, snapshotMagic...), version)
 	put(w, recordHeader, &snapshotHeader{
-		v.Index, v.logTime, v.Tree.Meta(), v.requests.floor, v.joinTokens, v.clusterRequests.floor, v.givenUpFor,
+		v.Index, v.logTime, v.Tree.Meta(), v.requests.floor, v.joinTokens, v.clusterRequests.floor, v.givenUpFor, v.ticketKey,
 	}, format.header)
 	w.withDigest(digest, func() { w.records(v.Tree) })
 	v.requests.byID.All(func(_ tree.UUID, a *storedResult) bool { return put(w, recordResult, a, format.result) })
@@ -381,6 +395,7 @@ func (v *View) writeSnapshot(to io.Writer, digest hash.Hash) error {
 	w.withDigest(digest, func() { w.limits(v.Tree) })
 	w.withDigest(digest, func() { w.pulses(v.Tree) })
 	w.withDigest(digest, func() { w.people(v.Tree) })
+	w.withDigest(digest, func() { w.jobs(v.Tree) })
 	put(w, format.footer, &w.counts, format.counts)
 	w.flush()
 	if w.err == nil {
@@ -448,6 +463,7 @@ func (v *View) DigestThrough(to io.Writer) ([sha256.Size]byte, error) {
 	w.limits(v.Tree)
 	w.pulses(v.Tree)
 	w.people(v.Tree)
+	w.jobs(v.Tree)
 	w.flush()
 	return [sha256.Size]byte(w.sum.Sum(nil)), w.err
 }

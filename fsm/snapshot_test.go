@@ -27,16 +27,20 @@ func wantSameView(t testing.TB, want, have *View) {
 
 func TestRecordsRoundTrip(t *testing.T) {
 	later := filled[tree.Meta](t)
+	roundTrip(t, snapshotHeader{1000, start, later, uuid(7), nil, uuid(8), "other", TicketKey{[16]byte{1}, start}}, (*codec).headerWithJobs)
+	roundTrip(t, filled[tree.ExpiredClaim](t), (*codec).expiredClaim)
+	roundTrip(t, filled[tree.UnclaimedRecord](t), (*codec).unclaimedRecord)
+	later.ResumableFrom = 0 // older headers lack it
 	first := later
 	first.Rules = tree.RulesFirst
 	roundTrip(t, first, (*codec).meta)
 	roundTrip(t, filled[tree.TermRecord](t), (*codec).term)
 	roundTrip(t, filled[tree.ProviderRecord](t), (*codec).provider)
 	roundTrip(t, filled[tree.ConsumerRecord](t), (*codec).consumer)
-	roundTrip(t, snapshotHeader{1000, start, first, uuid(7), nil, tree.UUID{}, ""}, (*codec).header)
+	roundTrip(t, snapshotHeader{1000, start, first, uuid(7), nil, tree.UUID{}, "", TicketKey{}}, (*codec).header)
 	tokens := []JoinToken{{ID: "a", Hash: [32]byte{0: 1, 31: 2}, Node: "n4", By: "ann", Made: start, Expires: start + 1, UsedBy: "n4@x", Used: start + 2}}
-	roundTrip(t, snapshotHeader{1000, start, first, uuid(7), tokens, tree.UUID{}, ""}, (*codec).headerWithTokens)
-	roundTrip(t, snapshotHeader{1000, start, later, uuid(7), tokens, uuid(8), "other"}, (*codec).headerWithRules)
+	roundTrip(t, snapshotHeader{1000, start, first, uuid(7), tokens, tree.UUID{}, "", TicketKey{}}, (*codec).headerWithTokens)
+	roundTrip(t, snapshotHeader{1000, start, later, uuid(7), tokens, uuid(8), "other", TicketKey{}}, (*codec).headerWithRules)
 	roundTrip(t, storedResult{id: uuid(1), fingerprint: fingerprint{0: 1, 15: 2}, index: 3000, revision: 4000, outcome: []byte("outcome")}, (*codec).storedResult)
 	roundTrip(t, recordCounts{0, 1, 2, 300, 4, 5, 6}, (*codec).counts)
 }

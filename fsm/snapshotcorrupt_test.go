@@ -281,8 +281,8 @@ func TestNotASnapshot(t *testing.T) {
 	m := New(nil)
 	good := snapshot(t, smallView(t))
 	version := bytes.Clone(good[:len(good)-sha256.Size])
-	version[len(snapshotMagic)] = snapshotPeople + 1
-	wantCorrupt(t, m, withChecksum(version), "it has format version 7, this program reads up to 6")
+	version[len(snapshotMagic)] = snapshotJobs + 1
+	wantCorrupt(t, m, withChecksum(version), "it has format version 8, this program reads up to 7")
 	version[len(snapshotMagic)] = 0
 	wantCorrupt(t, m, withChecksum(version), "format version 0")
 	wantCorrupt(t, m, nil, "")

@@ -70,7 +70,7 @@ func (r *recordReader) snapshot() (*View, error) {
 	b := tree.NewBuilder(h.meta, r.bytes.runTask)
 	v := &View{
 		Index: h.index, logTime: h.logTime, requests: newRequestTable(), clusterRequests: newRequestTable(),
-		joinTokens: h.tokens, givenUpFor: h.givenUpFor,
+		joinTokens: h.tokens, givenUpFor: h.givenUpFor, ticketKey: h.ticketKey,
 	}
 	if err := checkJoinTokens(h.tokens, version); err != nil {
 		return nil, err
@@ -210,6 +210,8 @@ func (r *recordReader) add(b *tree.Builder, v *View) error {
 			return err
 		}
 		b.AddLimit(l)
+	case recordExpiredClaim, recordUnclaimed, recordHoldTerms, recordGPUTime:
+		return r.addJobs(b)
 	default:
 		return r.addPeople(b)
 	}

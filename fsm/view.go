@@ -14,8 +14,12 @@ type View struct {
 	clusterRequests requestTable // version 8 IDs (cluster time); empty under tree.RulesFirst
 	logTime         tree.Time
 	joinTokens      []JoinToken // sorted by id; never changed
+	ticketKey       TicketKey
 	givenUpFor      string
-	graces          []grace // never changed
+	graces          []grace  // never changed
+	resumes         []resume // oldest first; never changed
+	timeSet         TimeSet
+	userMask        fingerprint // see For
 }
 
 // Remembered returns the number and total size of the results stored for retries.

@@ -8,4 +8,6 @@
 // A login has two encodings. [Login.Line] is one line of text that an administrator
 // sends to a user. [Login.Save] writes a file that only its owner can read. Both
 // contain the token.
+//
+// A user may be logged in to several clusters. [Load] returns the latest login, and [LoadAll] all.
 package login

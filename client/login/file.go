@@ -1,6 +1,8 @@
 package login
 
 import (
+	"bytes"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,7 +11,9 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"syscall"
+	"unicode/utf16"
 
 	"github.com/treenode/treenode/internal/atomicfile"
 )
@@ -30,7 +34,7 @@ func Path() (string, error) {
 	return filepath.Join(dir, "treenode", "login.json"), nil
 }
 
-// Load reads the stored login. It returns [ErrNotLoggedIn] if there is none, or if the
+// Load reads the latest stored login. It returns [ErrNotLoggedIn] if there is none, or if the
 // process has no configuration directory that it may enter, as is usual for services. It
 // rejects a file that other users can access.
 func Load() (Login, error) {
@@ -38,6 +42,10 @@ func Load() (Login, error) {
 	if err != nil {
 		return Login{}, ErrNotLoggedIn
 	}
+	return read(path)
+}
+
+func read(path string) (Login, error) {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.ENOTDIR):
@@ -52,8 +60,12 @@ func Load() (Login, error) {
 		return Login{}, err
 	}
 	defer f.Close() //nolint:errcheck // only read
+	text, err := io.ReadAll(io.LimitReader(f, 4*MaxBytes))
+	if err != nil {
+		return Login{}, err
+	}
 	var l Login
-	if err = json.NewDecoder(io.LimitReader(f, 2*MaxBytes)).Decode(&l); err == nil {
+	if err = json.NewDecoder(strings.NewReader(toUTF8(text))).Decode(&l); err == nil {
 		err = l.check()
 	}
 	if err != nil {
@@ -62,7 +74,26 @@ func Load() (Login, error) {
 	return l, nil
 }
 
-// Save atomically replaces the stored login. The file has mode 0600.
+// toUTF8 decodes a file that an editor has saved with a byte order mark, or as UTF-16.
+func toUTF8(text []byte) string {
+	var order binary.ByteOrder
+	switch {
+	case bytes.HasPrefix(text, []byte("\xff\xfe")), bytes.HasPrefix(text, []byte("{\x00")):
+		order = binary.LittleEndian
+	case bytes.HasPrefix(text, []byte("\xfe\xff")), bytes.HasPrefix(text, []byte("\x00{")):
+		order = binary.BigEndian
+	default:
+		return strings.TrimPrefix(string(text), "\ufeff")
+	}
+	units := make([]uint16, len(text)/2)
+	for i := range units {
+		units[i] = order.Uint16(text[2*i:])
+	}
+	return strings.TrimPrefix(string(utf16.Decode(units)), "\ufeff")
+}
+
+// Save atomically makes l the latest login. It replaces a login to the same cluster, and keeps those to
+// others: see [LoadAll]. The file has mode 0600.
 func (l Login) Save() error {
 	if err := l.check(); err != nil {
 		return fmt.Errorf("login: %w", err)
@@ -70,6 +101,19 @@ func (l Login) Save() error {
 	path, err := Path()
 	if err != nil {
 		return err
+	}
+	if err := l.keepLatest(path); err != nil {
+		return err
+	}
+	if err := l.write(path); err != nil {
+		return err
+	}
+	return l.removeOthers()
+}
+
+func (l Login) write(path string) error {
+	if err := l.check(); err != nil {
+		return fmt.Errorf("login: %w", err)
 	}
 	text, err := json.MarshalIndent(l, "", "  ")
 	if err != nil {
@@ -88,11 +132,17 @@ func (l Login) Save() error {
 	return errors.Join(err, f.Abort())
 }
 
-// Forget removes the stored login, or returns [ErrNotLoggedIn]. The token stays valid.
+// Forget removes the latest login, or returns [ErrNotLoggedIn]. The token stays valid, and logins to other
+// clusters stay stored.
 func Forget() error {
 	path, err := Path()
 	if err != nil {
 		return ErrNotLoggedIn
+	}
+	if latest, err := read(path); err == nil {
+		if err := latest.removeOthers(); err != nil {
+			return err
+		}
 	}
 	if err = os.Remove(path); errors.Is(err, fs.ErrNotExist) {
 		return ErrNotLoggedIn

@@ -10,7 +10,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"unicode"
+
+	"github.com/treenode/treenode/internal/mailtext"
 )
 
 // A line is "treenode-login-1.PAYLOAD.CHECKSUM". The payload is unpadded base64url of
@@ -55,23 +56,49 @@ func (l Login) Line() (string, error) {
 	return line, nil
 }
 
-// Parse decodes the first login line in text. It ignores the text around the line, and
-// the line breaks, indentation and quote marks that mail programs insert. Its errors
-// never contain the token.
+// maxStarts limits how many occurrences of linePrefix Parse tries.
+const maxStarts = 100
+
+var errVersion = errors.New("the login line has a format that this version of treenode does not know: upgrade it")
+
+// Parse decodes the first intact login line in text. It ignores the text around the line, and what mail
+// programs, chats and editors do to it: line breaks, indentation, quote marks, quoted-printable, HTML and
+// UTF-16. Its errors never contain the token.
 func Parse(text string) (Login, error) {
 	if len(text) > MaxBytes {
 		return Login{}, fmt.Errorf("this is not a login line: it has more than %d bytes", MaxBytes)
 	}
-	_, rest, found := strings.Cut(strings.Map(dropWrapping, text), linePrefix)
-	if !found {
+	failure := ErrNoLine
+	for _, reading := range mailtext.Readings(text, "._-") {
+		for range maxStarts {
+			var found bool
+			if _, reading, found = strings.Cut(reading, linePrefix); !found {
+				break
+			}
+			l, err := parseRest(reading)
+			switch {
+			case err == nil:
+				return l, nil
+			case errors.Is(err, ErrNoLine):
+			case errors.Is(failure, ErrNoLine), errors.Is(failure, errVersion):
+				failure = err
+			}
+		}
+	}
+	return Login{}, failure
+}
+
+// parseRest decodes what follows linePrefix.
+func parseRest(rest string) (Login, error) {
+	parts := strings.SplitN(rest, ".", 3)
+	if strings.Trim(parts[0], "0123456789") != "" { // the name of a file, for example
 		return Login{}, ErrNoLine
 	}
-	parts := strings.SplitN(rest, ".", 3)
 	if len(parts) < 3 || len(parts[2]) < checksumLength {
 		return Login{}, ErrTruncated
 	}
 	if parts[0] != lineVersion {
-		return Login{}, errors.New("the login line has a format that this version of treenode does not know: upgrade it")
+		return Login{}, errVersion
 	}
 	payload, err := base64.RawURLEncoding.DecodeString(parts[1])
 	if err != nil || checksum(parts[1]) != parts[2][:checksumLength] {
@@ -93,15 +120,6 @@ func Parse(text string) (Login, error) {
 		return Login{}, fmt.Errorf("login line: %w", err)
 	}
 	return l, nil
-}
-
-// dropWrapping is a strings.Map function that drops white space, quote marks, the "=" of
-// quoted-printable line breaks, and invisible characters such as soft hyphens.
-func dropWrapping(r rune) rune {
-	if unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) || strings.ContainsRune(">|=", r) {
-		return -1
-	}
-	return r
 }
 
 func checksum(encoded string) string {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
@@ -48,6 +49,11 @@ func TestParseUndoesWrapping(t *testing.T) {
 		"quoted":           "> > " + wrap(line, 60, "\n> > "),
 		"quoted-printable": wrap(line, 75, "=\r\n"),
 		"zero-width":       wrap(line, 30, "\u200b"),
+		"UTF-16":           "\xff\xfe" + wrap(line+"\r\n", 1, "\x00") + "\x00",
+		"after a name":     "The file treenode-login-ann.txt, or treenode-login-2.txt, has this line.\n" + line,
+		"after a part":     line[:80] + "...\nSorry, again: " + line,
+		"escaped":          strings.ReplaceAll(wrap(line, 60, "=20\r\n"), ".", "=2E"),
+		"HTML":             "<p>&gt; " + wrap(line, 60, "<br>\n&gt;&nbsp;") + "</p>",
 		"in a mail":        "Hi Ann. Paste this:\n\n`" + line + "`\n\nBye.\n",
 	} {
 		if got, err := Parse(text); err != nil || !reflect.DeepEqual(got, want) {
@@ -125,6 +131,46 @@ func TestStoredLogin(t *testing.T) {
 	}
 	if err := Forget(); !errors.Is(err, ErrNotLoggedIn) {
 		t.Errorf("second Forget: %v", err)
+	}
+}
+
+func TestStoredLoginSavedByAnEditor(t *testing.T) {
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	path, _ := Path()
+	os.MkdirAll(filepath.Dir(path), 0o700)
+	const text = `{"endpoints": ["a:1"], "token": "t"}`
+	for _, saved := range []string{text, "\ufeff" + text, "\xff\xfe" + wrap(text, 1, "\x00") + "\x00", "\xfe\xff\x00" + wrap(text, 1, "\x00")} {
+		os.WriteFile(path, []byte(saved), 0o600)
+		if l, err := Load(); err != nil || l.Token != "t" {
+			t.Errorf("%.8q: got %v, %v; want the token t", saved, l, err)
+		}
+	}
+}
+
+func TestLoginsToSeveralClusters(t *testing.T) {
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	at := func(endpoint, token string) Login { return Login{Endpoints: []string{endpoint}, Token: token} }
+	for i, step := range []struct {
+		do   func() error
+		want string
+	}{
+		{at("a:1", "a1").Save, "a1"},
+		{at("b:1", "b1").Save, "b1 a1"},
+		{at("b:1", "b2").Save, "b2 a1"},
+		{func() error { return at("moved:1", "a2").Replace(at("a:1", "")) }, "b2 a2"},
+		{at("moved:1", "a3").Save, "a3 b2"},
+		{Forget, "b2"},
+		{ForgetOthers, ""},
+	} {
+		err := step.do()
+		all, loadErr := LoadAll()
+		var tokens []string
+		for _, l := range all {
+			tokens = append(tokens, l.Token)
+		}
+		if got := strings.Join(tokens, " "); err != nil || loadErr != nil || got != step.want {
+			t.Fatalf("step %d: got %q, %v, %v; want %q", i, got, err, loadErr, step.want)
+		}
 	}
 }
 

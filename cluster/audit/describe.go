@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/treenode/treenode/cluster/internal/replacement"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 )
@@ -41,7 +42,13 @@ func (e *Entry) Records() ([]Record, error) {
 		return nil, err
 	}
 	if entry.Kind == fsm.KindJoinToken {
+		if replacement.IsRecord(entry.JoinToken.Token.ID) { // the change of members has its own record
+			return nil, nil
+		}
 		return []Record{e.joinTokenRecord(entry)}, nil
+	}
+	if entry.Kind == fsm.KindSetTime {
+		return []Record{e.setTimeRecord(entry)}, nil
 	}
 	all := make([]Record, len(entry.Commands))
 	for i, command := range entry.Commands {
@@ -62,8 +69,8 @@ func (e *Entry) Records() ([]Record, error) {
 		}
 		result := e.Results[i]
 		switch {
-		case cmd.IsNote(): // a note belongs to the preceding claim
-			r.Ops = []string{fsm.NoteName}
+		case cmd.IsNote(): // a marker belongs to another request, and its rejection means nothing
+			r.Ops = []string{cmd.MarkerName()}
 		case result.Refused != nil:
 			r.Outcome = result.Refused.Code.String()
 		}

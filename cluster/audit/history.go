@@ -74,7 +74,7 @@ func History(ctx context.Context, dir string, q HistoryQuery) (Page, error) {
 		case Change:
 			return r.Outcome == Applied && !r.Replayed && !r.Time.Before(q.Since) &&
 				(r.partial() || named(r) || slices.ContainsFunc(r.Changes, func(v Value) bool { return about(&v) }))
-		case Members, JoinToken, Request, Begin, Through, Torn:
+		case Members, JoinToken, Request, Begin, Through, Torn, more:
 		}
 		return false
 	}})

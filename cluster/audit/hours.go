@@ -75,7 +75,8 @@ type HoursGap struct {
 //
 // It starts from the state and undoes the recorded changes, newest first. So it needs no record of a
 // claim's start, reads only the period, and its memory depends on the claims that existed at one time.
-// After a gap it reads on beyond the period, to find the claims that ended in the gap.
+// After a gap it reads on beyond the period, to find the claims that ended in the gap. A restore
+// is such a gap: the files of the earlier cluster count too.
 //
 // The error is ErrTooManyGroups, or as for Search.
 func Hours(ctx context.Context, dir string, q HoursQuery) (HoursResult, error) {
@@ -84,13 +85,15 @@ func Hours(ctx context.Context, dir string, q HoursQuery) (HoursResult, error) {
 	}
 	s := hoursScan{ledger: newLedger(q), oldest: q.Now, hints: [][]byte{
 		[]byte(`"` + q.Class + `"`), []byte(`"field":"user"`), []byte(`"field":"project"`), []byte(`"field":"login"`), []byte(moreChanges),
+		[]byte(setTimeOp),
 	}}
 	if err := s.addState(ctx); err != nil {
 		return HoursResult{}, err
 	}
-	if _, err := runSearch(ctx, dir, filter{visit: s.visit}); err != nil {
+	if _, err := runSearch(ctx, dir, filter{visit: s.visit, replaced: s.replaced}); err != nil {
 		return HoursResult{}, err
 	}
+	s.undoLarge()
 	return s.result()
 }
 
@@ -99,7 +102,8 @@ type hoursScan struct {
 	*ledger
 	// hints are substrings for skipping lines cheaply: a line that lists changed values concerns the
 	// ledger only if it contains one of them.
-	hints [][]byte
+	hints       [][]byte
+	corrections corrections
 	// started is set once the scan has skipped the lines that are newer than the query's state.
 	started bool
 	// oldest is the time of the last change visited.
@@ -107,10 +111,54 @@ type hoursScan struct {
 	// inGap is set if the scan has passed a gap, but not yet the change before it.
 	inGap   bool
 	stopped bool
+	// large is the last change visited, if its line is incomplete. parts are the lines with all its
+	// values that were visited since, last first.
+	large *Record
+	parts [][]Value
+}
+
+// replaced passes from the first line of a cluster to the last of the one before it.
+func (s *hoursScan) replaced() {
+	s.undoLarge()
+	s.started, s.inGap = true, true
+	s.passRestore(s.oldest)
+}
+
+// addPart processes a line of kind more. It ignores those of other commands, which a crash can leave.
+func (s *hoursScan) addPart(line []byte) error {
+	if s.large == nil {
+		return nil
+	}
+	r, _, _, err := parseLine(line)
+	if err != nil || r.Index != s.large.Index || r.Command != s.large.Command || r.Part == nil || r.Part[0] != r.Part[1]-len(s.parts) {
+		return err
+	}
+	if s.parts = append(s.parts, r.Changes); r.Part[0] == 1 {
+		slices.Reverse(s.parts)
+		s.undo(slices.Concat(s.parts...), s.oldest)
+		s.large, s.parts = nil, nil
+	}
+	return nil
+}
+
+// undoLarge undoes what is known of a change that has no further lines, as an older version wrote it.
+func (s *hoursScan) undoLarge() {
+	if s.large == nil {
+		return
+	}
+	if s.large.lacksAllocations() {
+		s.gaps = append(s.gaps, HoursGap{From: s.oldest, To: s.oldest, Truncated: true})
+	}
+	s.undo(s.large.Changes, s.oldest)
+	s.large, s.parts = nil, nil
 }
 
 // visit processes one line, and reports whether the scan is done.
 func (s *hoursScan) visit(line []byte) (done bool, err error) {
+	if isKind(line, more) {
+		return false, s.addPart(line)
+	}
+	s.undoLarge()
 	at, isChange := changeTime(line)
 	var r Record
 	if !isChange || !s.started || s.mustParse(line) {
@@ -128,7 +176,7 @@ func (s *hoursScan) visit(line []byte) (done bool, err error) {
 		!s.q.Deadline.IsZero() && time.Now().After(s.q.Deadline); s.stopped {
 		return true, nil
 	}
-	at = earlier(at, s.oldest) // a restore can set the log's time back
+	at = earlier(s.corrections.pass(&r, at), s.oldest) // a restore can set the log's time back
 	if s.inGap {
 		s.gaps = append(s.gaps, HoursGap{From: at, To: s.oldest})
 	}
@@ -136,10 +184,11 @@ func (s *hoursScan) visit(line []byte) (done bool, err error) {
 	if at.Before(s.q.Since) && len(s.gaps) == 0 {
 		return true, nil
 	}
-	if r.Outcome == Applied && !r.Replayed {
-		if r.lacksAllocations() {
-			s.gaps = append(s.gaps, HoursGap{From: at, To: at, Truncated: true})
-		}
+	switch {
+	case r.Outcome != Applied || r.Replayed:
+	case r.MoreChanges > 0 || r.lacksAllocations():
+		s.large = new(r)
+	default:
 		s.undo(r.Changes, at)
 	}
 	return false, nil
@@ -153,7 +202,7 @@ func (s *hoursScan) mustParse(line []byte) bool {
 
 // changeTime returns the time of a line of kind Change, without parsing the rest of the line.
 func changeTime(line []byte) (at time.Time, ok bool) {
-	if len(line) < linePrefixLen || !bytes.HasPrefix(line[linePrefixLen:], []byte(`"kind":"`+Change+`"`)) {
+	if !isKind(line, Change) {
 		return at, false
 	}
 	_, rest, _ := bytes.Cut(line, []byte(`"time":"`))

@@ -24,6 +24,12 @@ type ledger struct {
 	entries int
 	// gaps are those passed so far, newest first.
 	gaps []HoursGap
+	// beginnings are the allocations that were made last in the scan. reclaimed has those that were made
+	// soon after the last restore that it has passed.
+	beginnings []beginning
+	reclaimed  map[allocationKey]time.Time
+	// periods are the times without a claim whose start the scan has not passed yet.
+	periods map[allocationKey]period
 	// sums are amount × microseconds. They are exact up to 2^53, which is 285 years of one GPU.
 	sums map[HoursKey]float64
 }
@@ -54,11 +60,14 @@ type ledgerModel struct {
 }
 
 func newLedger(q HoursQuery) *ledger {
-	return &ledger{q: q, claims: map[string]*ledgerClaim{}, models: map[string]*ledgerModel{}, sums: map[HoursKey]float64{}}
+	return &ledger{
+		q: q, claims: map[string]*ledgerClaim{}, models: map[string]*ledgerModel{}, periods: map[allocationKey]period{}, sums: map[HoursKey]float64{},
+	}
 }
 
 // addState adds the claims that still run.
 func (l *ledger) addState(ctx context.Context) error {
+	l.addRunningUnclaimed()
 	for consumer := range l.q.State.ConsumersAmong(&tree.Choice{Class: l.q.Class}, tree.UUID{}) {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -128,6 +137,8 @@ func (l *ledger) ownerField(v *Value) *string {
 // undo moves the ledger to just before a command, which changed the values at the given time. It first
 // counts everything after the command, with the owners and models of that time.
 func (l *ledger) undo(values []Value, at time.Time) {
+	l.addUnclaimed(values)
+	l.assignRevived(values, at)
 	for i := range values {
 		if v := &values[i]; v.Kind == string(tree.ChangedAllocation) && v.Class == l.q.Class {
 			l.undoAllocation(v, at)
@@ -152,7 +163,25 @@ func (l *ledger) undo(values []Value, at time.Time) {
 	}
 }
 
+// assignRevived counts the claims that a command releases, but that existed again after a gap, as those in a
+// backup do. The command's own values say that they have no owner afterwards.
+func (l *ledger) assignRevived(values []Value, at time.Time) {
+	if len(l.gaps) == 0 {
+		return
+	}
+	for i := range values {
+		v := &values[i]
+		released := v.Kind == string(tree.ChangedAllocation) && v.Class == l.q.Class && v.After == ""
+		if c := l.claims[v.Consumer]; released && c != nil && c.holdings[v.Provider].amount != 0 && cmp.Or(c.user, c.login, c.project) != "" {
+			l.splitClaim(c, at)
+		}
+	}
+}
+
 func (l *ledger) undoAllocation(v *Value, at time.Time) {
+	if v.After == "" {
+		delete(l.periods, allocationKey{v.Consumer, v.Provider})
+	}
 	before, _ := strconv.ParseInt(v.Before, 10, 64) // 0 if empty
 	after, _ := strconv.ParseInt(v.After, 10, 64)
 	c := l.claim(v.Consumer)
@@ -161,8 +190,11 @@ func (l *ledger) undoAllocation(v *Value, at time.Time) {
 	} else { // it changed again in a gap
 		l.count(c, v.Provider, h.amount, later(at, l.knownSince(h)), h.end)
 		if len(l.gaps) > 0 {
-			l.count(c, v.Provider, after, at, l.gaps[len(l.gaps)-1].From)
+			l.count(c, v.Provider, after, at, l.knownUntil(v))
 		}
+	}
+	if before == 0 {
+		l.noteBeginning(v, at)
 	}
 	l.setHolding(c, v.Provider, holding{amount: before, end: at, gaps: len(l.gaps)})
 }

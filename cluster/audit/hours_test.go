@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -196,7 +197,75 @@ func TestHoursAfterRestore(t *testing.T) {
 	cluster = "new"
 	l.catchUp()
 	l.at(10, claimGPUs(2, "bob", "a100", 1))
-	l.check(l.query(0, 30), "10-30: bob A100=20, eva H100=20")
+	l.check(l.query(0, 30), "0-30 gap 1-10: bob A100=20, eva H100=29")
+}
+
+// The backup lacks the end of one claim, and two others. The job of one of those is still running.
+func TestHoursOfClaimsAfterTheBackup(t *testing.T) {
+	cluster := "old"
+	l := newHoursLab(t, func(o *Options) { o.Cluster = func() string { return cluster } })
+	l.at(1, claimGPUs(1, "ended", "h100", 1))
+	backup, err := l.m.View().Raised(fsm.Raise{Index: 1000})
+	var snapshot bytes.Buffer
+	if err != nil || backup.WriteSnapshot(&snapshot) != nil {
+		t.Fatal("no backup:", err)
+	}
+	l.at(2, claimGPUs(2, "short", "h100", 1), claimGPUs(3, "runs", "h100", 1))
+	l.at(4, releaseClaim(1), releaseClaim(2))
+	l.sum(l.query(0, 4))
+	if cluster, l.m = "new", fsm.New(nil); l.m.Restore(&snapshot) != nil {
+		t.Fatal("the backup can't be restored")
+	}
+	l.catchUp()
+	l.at(10, releaseClaim(1), claimGPUs(3, "runs", "h100", 1))
+	l.check(l.query(0, 12), "0-12 gap 4-10: ended H100=3, runs H100=10, short H100=2")
+}
+
+// The backup has a claim that ended later, and the record of a job that resumed later.
+func TestHoursOfOutdatedClaimsInABackup(t *testing.T) {
+	cluster := "old"
+	l := newHoursLab(t, func(o *Options) { o.Cluster = func() string { return cluster } })
+	job := tree.UUID{2}
+	l.at(1, claimGPUs(1, "ended", "h100", 1), claimGPUs(2, "resumes", "h100", 1), tree.SetHold{Consumer: job, Lease: 30})
+	l.at(2, tree.EndHolds{Holds: []tree.EndedHold{{Consumer: job, Revision: l.m.View().Tree.Revision()}}})
+	backup, err := l.m.View().Raised(fsm.Raise{Index: 1000})
+	var snapshot bytes.Buffer
+	if err != nil || backup.WriteSnapshot(&snapshot) != nil {
+		t.Fatal("no backup:", err)
+	}
+	l.at(3, tree.Resume{Consumer: job})
+	l.at(4, releaseClaim(1))
+	l.sum(l.query(0, 4))
+	if cluster, l.m = "new", fsm.New(nil); l.m.Restore(&snapshot) != nil {
+		t.Fatal("the backup can't be restored")
+	}
+	l.catchUp()
+	l.at(8, claimGPUs(3, "other", "a100", 0))
+	l.at(10, tree.Resume{Consumer: job})
+	l.at(11, releaseClaim(1))
+	l.check(l.query(0, 12), "0-12 gap 4-8: ended H100=6, resumes H100=11")
+}
+
+func TestHoursOfJobsWithoutAClaim(t *testing.T) {
+	l := newHoursLab(t)
+	var ended tree.EndHolds
+	for i, user := range []string{"resumes", "ends", "runs", "died"} {
+		consumer := tree.UUID{byte(i + 1)}
+		l.at(1, claimGPUs(consumer[0], user, "h100", 1), tree.SetHold{Consumer: consumer, Lease: 30})
+		ended.Holds = append(ended.Holds, tree.EndedHold{Consumer: consumer, Revision: l.m.View().Tree.Revision()})
+	}
+	report := func(consumers ...byte) tree.Op {
+		op := tree.SetUnclaimed{Host: tree.ByName("h100")}
+		for _, c := range consumers {
+			op.Uses = append(op.Uses, tree.UnclaimedUse{Job: true, Consumer: tree.UUID{c}})
+		}
+		return op
+	}
+	l.at(2, ended)
+	l.at(3, report(1, 2, 3))
+	l.at(4, tree.Resume{Consumer: tree.UUID{1}})
+	l.at(5, report(3))
+	l.check(l.query(0, 8), "0-8: died H100=1, ends H100=4, resumes H100=7, runs H100=7")
 }
 
 func TestHoursAcrossAGap(t *testing.T) {
@@ -222,6 +291,24 @@ func TestHoursOfTruncatedChanges(t *testing.T) {
 	}
 	l.at(3, all)
 	l.at(4, claims...)
+	l.check(l.query(0, 5), "0-5: bob A100=100, eva H100=200")
+	if _, err := Verify(l.dir); err != nil {
+		t.Error(err)
+	}
+	if page, err := Search(t.Context(), l.dir, Query{Limit: 1000}); err != nil || slices.ContainsFunc(page.Records, func(r Record) bool { return r.Kind == more }) {
+		t.Errorf("a search returns lines of kind more, or fails: %v", err)
+	}
+
+	// An older version wrote no such lines.
+	path := filepath.Join(l.dir, fileName(1))
+	text, err := os.ReadFile(path) //nolint:gosec // the test's own
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines := slices.DeleteFunc(slices.Collect(bytes.Lines(text)), func(line []byte) bool { return isKind(line, more) })
+	if err := os.WriteFile(path, slices.Concat(lines...), 0o600); err != nil { //nolint:gosec // the test's own
+		t.Fatal(err)
+	}
 	l.check(l.query(0, 5), "0-5 gap 3-3 gap 4-4: bob A100=100, eva H100=200")
 }
 

@@ -43,7 +43,7 @@ func (q *Query) Wants(r *Record) bool {
 		if q.User != "" {
 			return false
 		}
-	case Begin, Through, Torn:
+	case Begin, Through, Torn, more:
 		return false
 	}
 	if !q.Since.IsZero() && r.Time.Before(q.Since) {

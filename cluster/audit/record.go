@@ -82,6 +82,8 @@ type Record struct {
 	// that did not fit.
 	Changes     []Value `json:"changes,omitempty"`
 	MoreChanges int     `json:"more_changes,omitempty"`
+	// Part numbers a line that lists further changes, and says how many there are.
+	Part *[2]int `json:"part,omitempty"`
 	// Did lists the actions on the object that History was asked about. It is not
 	// stored.
 	Did []string `json:"-"`
@@ -210,6 +212,7 @@ func (r *Record) position() position {
 		p.commands++
 	case Begin, Torn:
 		p.complete = r.Command == 0
+	case more: // the command's own line follows
 	case Members, JoinToken, Gap, Through, Rewound, Request:
 		p.complete = true
 	}

@@ -81,6 +81,9 @@ type filter struct {
 	// visit, if set, gets every line unparsed, until it reports that it is done. The other fields
 	// and the limits of a page then do not apply.
 	visit func(line []byte) (done bool, err error)
+	// replaced, if set, makes the search go on into the files of earlier clusters. It is called between
+	// the lines of two clusters.
+	replaced func()
 }
 
 // With more than maxHints terms, lines are parsed without a substring check first.
@@ -162,6 +165,10 @@ func (s *search) searchFile(path string) error {
 	}
 	if s.cluster == "" {
 		s.cluster = header.Cluster
+	}
+	if header.Cluster != s.cluster && s.replaced != nil {
+		s.cluster = header.Cluster
+		s.replaced()
 	}
 	if s.done = header.Cluster != s.cluster; s.done {
 		return nil
@@ -283,7 +290,7 @@ func (s *search) scanLines(b []byte) error {
 			continue
 		}
 		oldest := len(b) == 0 // always parse this one, to learn how far the search has got
-		if !oldest && !s.mayMatch(line) {
+		if isKind(line, more) || !oldest && !s.mayMatch(line) {
 			continue
 		}
 		r, _, _, err := parseLine(line)

@@ -104,7 +104,7 @@ func (r *Report) add(l *Line) {
 		if !rec.Time.IsZero() { // changes of the members have no time
 			r.From, r.To = cmp.Or(r.From, rec.Time), rec.Time
 		}
-	case Through, Request:
+	case Through, Request, more:
 	}
 	r.to = rec.Index
 }

@@ -334,6 +334,13 @@ func (w *Writer) appendEntry(e *Entry) error {
 		if at := w.tail.pos; e.Index < at.index || e.Index == at.index && (at.complete || i < at.commands) {
 			continue // already written before the restart
 		}
+		if records[i].Kind == Change {
+			for _, part := range moreRecords(&records[i], e.Results[i].Touched) {
+				if err := w.append(&part); err != nil {
+					return err
+				}
+			}
+		}
 		if err := w.append(&records[i]); err != nil {
 			return err
 		}

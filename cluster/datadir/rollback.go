@@ -67,3 +67,24 @@ func ReadHeard(dir string) (Heard, error) {
 
 // Save replaces the file durably.
 func (h Heard) Save(dir string) error { return save(filepath.Join(dir, HeardFile), &h) }
+
+// RenewUnusedCopy gives a new instance ID to a directory that was copied before it
+// belonged to a cluster, and returns the identity to use. The copy holds no data, but
+// the original may have voted under the old ID since.
+func RenewUnusedCopy(dir string, id Identity) (Identity, error) {
+	seat, err := ReadSeat(dir)
+	if id.ClusterID != "" || err != nil {
+		return id, nil //nolint:nilerr // the start reports a corrupt seat.json
+	}
+	now, err := Look(dir)
+	if err != nil || len(seat.Traces.Moved(now)) == 0 {
+		return id, err
+	}
+	if id.Instance, err = NewInstance(); err != nil {
+		return id, err
+	}
+	if err := id.Save(dir); err != nil {
+		return id, err
+	}
+	return id, Seat{}.Save(dir)
+}

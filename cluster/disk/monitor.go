@@ -60,6 +60,8 @@ type Room struct {
 	space atomic.Pointer[Space]
 	// transferring is set during a leadership transfer because of a slow disk.
 	transferring atomic.Bool
+	// obstacle is the last warning about a transfer, until the disk is healthy. Only Watch uses it.
+	obstacle string
 }
 
 var errTransferring = errors.New("its disk is slow, and it hands leadership over")
@@ -116,8 +118,13 @@ func (r *Room) Watch() {
 		case spaceErr == nil && previous != nil:
 			r.Log.Info("there is room on the disk again")
 		}
+		slow := r.Flushes.Slow() > 0
+		if r.obstacle != "" && spaceErr == nil && !slow {
+			if r.obstacle = ""; previous == nil {
+				r.Log.Info("the disk is fast again")
+			}
+		}
 		if r.State() == raft.Leader {
-			slow := r.Flushes.Slow() > 0
 			if spaceErr != nil && time.Since(lastAttempt) >= fullTransferInterval || slow && time.Since(lastAttempt) >= slowTransferInterval {
 				r.transferLeadership(slow && spaceErr == nil)
 				lastAttempt = time.Now()
@@ -142,10 +149,10 @@ func (r *Room) poll(wasLow bool) *Error {
 func (r *Room) transferLeadership(needFast bool) {
 	to, ok := r.findVoterWithSpace(needFast)
 	if r.spaceElsewhere.Store(ok); !ok && needFast {
-		r.Log.Warn("this node's disk is slow, and no other voter's is better; it goes on leading")
+		r.warnOnce("this node's disk is slow, and no other voter's is better; it goes on leading")
 		return
 	} else if !ok {
-		r.Log.Warn("no other voter has room either; this node goes on leading, for reads")
+		r.warnOnce("no other voter has room either; this node goes on leading, for reads")
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), peer.ChangeTimeout)
@@ -160,7 +167,15 @@ func (r *Room) transferLeadership(needFast bool) {
 		err = r.HandTo(ctx, to)
 	}
 	if err != nil {
-		r.Log.Warn("leadership could not be handed over, though the disk has too little room or is slow: it is tried again", "to", to.ID, "error", err)
+		r.warnOnce("leadership could not be handed over, though the disk has too little room or is slow: it is tried again", "to", to.ID, "error", err)
+	}
+}
+
+// warnOnce logs why leadership stays here, unless that is what it logged last.
+func (r *Room) warnOnce(message string, args ...any) {
+	if message != r.obstacle {
+		r.obstacle = message
+		r.Log.Warn(message, args...)
 	}
 }
 

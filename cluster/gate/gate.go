@@ -2,6 +2,7 @@ package gate
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -169,10 +170,10 @@ func (g *Gate) raise(level int, entry func(tree.Time) []byte, done chan<- struct
 	}
 }
 
-// targetLevels lists the levels that a leader tries to raise the log to, highest first. The second is
-// a fallback: it enables version 3 of the state machine's rules even if some member does not support
+// targetLevels lists the levels that a leader tries to raise the log to, highest first. The others are
+// fallbacks: each enables its version of the state machine's rules even if some member does not support
 // the newest level.
-var targetLevels = [...]int{fsm.Level, fsm.LevelCordons}
+var targetLevels = [...]int{fsm.Level, fsm.LevelOwnHolds, fsm.LevelCordons}
 
 // KeepNewest raises the log to this version's level as soon as every member supports it, so that the
 // state machine uses its newest rules. It retries until it succeeds or ctx ends.
@@ -206,7 +207,7 @@ func (g *Gate) raiseToNewest(ctx context.Context) (firstErr error) {
 			continue
 		}
 		attempt, cancel := context.WithTimeout(ctx, raiseTimeout)
-		_, err := g.Write(attempt, level, func(at tree.Time) []byte { return fsm.EncodeLevel(at, level) })
+		_, err := g.Write(attempt, level, func(at tree.Time) []byte { return levelEntry(at, level) })
 		cancel()
 		if err == nil {
 			break
@@ -233,7 +234,7 @@ func (g *Gate) BeginByNewest(ctx context.Context) {
 		if g.checkSupported(ctx, level) != nil {
 			continue
 		}
-		if _, err := g.Append(fsm.EncodeLevel(at, level))(); err != nil {
+		if _, err := g.Append(levelEntry(at, level))(); err != nil {
 			g.Log.Debug("the new cluster starts with the older rules", "reason", err)
 		}
 		return
@@ -251,7 +252,7 @@ func (g *Gate) CommandRead(ctx context.Context, cmd fsm.Command, encoded []byte)
 	if level == fsm.LevelFirst || g.Level() >= level {
 		return nil
 	}
-	_, err := g.Write(ctx, level, func(at tree.Time) []byte { return fsm.EncodeLevel(at, level) })
+	_, err := g.Write(ctx, level, func(at tree.Time) []byte { return levelEntry(at, level) })
 	var e *errs.Error
 	if errors.As(err, &e) && e.Code == errs.OutcomeUnknown {
 		// Only the level entry's outcome is unknown. The command was not proposed, so it can be
@@ -295,4 +296,11 @@ func (g *Gate) WriteLocked(ctx context.Context, level int, entry func(at tree.Ti
 	}
 	applied, err := g.Append(entry(at))()
 	return applied.Index, err
+}
+
+// levelEntry returns the entry that raises the log to a level.
+func levelEntry(at tree.Time, level int) []byte {
+	var secret [16]byte
+	_, _ = rand.Read(secret[:]) // it never fails
+	return fsm.EncodeLevelWithSecret(at, level, secret)
 }

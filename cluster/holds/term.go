@@ -63,7 +63,7 @@ func (t *term) findExpired(v *fsm.View, at tree.Time) expired {
 		if responsive && now > last.renewedAt+time.Duration(h.Lease)*time.Second {
 			o.holds = append(o.holds, tree.EndedHold{Consumer: consumer, Revision: h.Revision})
 			o.byLease++
-		} else if v.Tree.Overdue(consumer, h, at) {
+		} else if v.Tree.Overdue(consumer, h, at) && !v.JustResumed(at) {
 			o.holds = append(o.holds, tree.EndedHold{Consumer: consumer, Revision: h.Revision})
 			o.byTime++
 		}

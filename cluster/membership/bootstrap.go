@@ -35,6 +35,9 @@ const discoveryInterval = 150 * time.Millisecond
 // Every step can be repeated, even by a node that was killed, has changed its
 // address or has lost its directory.
 func (m *Membership) Form() {
+	if !m.awaitClearance() {
+		return
+	}
 	tick := time.NewTicker(discoveryInterval)
 	defer tick.Stop()
 	for !m.Settled() {
@@ -139,7 +142,13 @@ func (m *Membership) requestJoin(ctx context.Context, p peer.Hello) string {
 	if err := m.setCluster(p.ClusterID, pledgedTo); err != nil {
 		return err.Error()
 	}
-	if err := m.Roster.Ask(ctx, p.Peer, peer.VerbJoin, joinRequest{m.Self, m.Network.Addr(), m.NonVoter, m.Replaces, m.JoinToken}); err != nil {
+	request := joinRequest{RaftID: m.Self, Peer: m.Network.Addr(), NonVoter: m.NonVoter, Replaces: m.Replaces, Token: m.JoinToken}
+	// peers.json stays behind when the rest of a directory is quarantined.
+	if known, err := datadir.ReadPeers(m.DataDir); err == nil && known.ClusterID == p.ClusterID && !m.idTaken {
+		request.Rebuilt = known.RaftID != m.Self && peer.NodeOf(known.RaftID) == m.NodeID
+	}
+	if err := m.Roster.Ask(ctx, p.Peer, peer.VerbJoin, request); err != nil {
+		m.idTaken = m.idTaken || errs.CodeIn(err) == errs.MemberExists
 		if errs.CodeIn(err) == errs.ClusterMismatch { // that cluster has dissolved; any other will do
 			err = errors.Join(err, m.setCluster("", ""))
 		}
@@ -255,10 +264,7 @@ func (m *Membership) bootstrap(ctx context.Context, group []peer.Hello) error {
 // Announce reports this member's address to the cluster if it differs from the one
 // in the configuration, because the node was restarted with a new address.
 func (m *Membership) Announce() {
-	select {
-	// Wait for clearance, so that a node on a copied directory cannot take over the member's address.
-	case <-m.Roster.Seated():
-	case <-m.Replica.Stopped():
+	if !m.awaitClearance() {
 		return
 	}
 	for range signal.Every(discoveryInterval, m.Replica.Stopped()) {
@@ -269,6 +275,17 @@ func (m *Membership) Announce() {
 		if err = m.announceOnce(); err != nil {
 			m.Log.Info("the cluster does not know this node's new address yet", "address", m.Network.Addr(), "reason", err)
 		}
+	}
+}
+
+// awaitClearance waits until this server may vote, so that a node on a copied
+// directory cannot take over a member's address. It returns false if the node stops.
+func (m *Membership) awaitClearance() bool {
+	select {
+	case <-m.Roster.Seated():
+		return true
+	case <-m.Replica.Stopped():
+		return false
 	}
 }
 

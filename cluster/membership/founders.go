@@ -4,9 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/hashicorp/raft"
-
-	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/fsm"
 )
@@ -40,21 +37,4 @@ func (m *Membership) revokeExemption(ctx context.Context, id string) {
 	if _, err := m.proposeJoinToken(ctx, joinTokenRequest{Op: fsm.JoinTokenRevoke, Token: fsm.JoinToken{ID: id}}); err != nil {
 		m.Log.Warn("a node may join without a token for some days more", "note", id, "reason", err)
 	}
-}
-
-// replaceAbsent removes the member that a new node replaces. That member must be
-// down. The caller must be the leader and hold the gate's lock.
-func (m *Membership) replaceAbsent(ctx context.Context, replaces, by string, servers []raft.Server) error {
-	for _, s := range servers {
-		if replaces == "" || peer.NodeOf(string(s.ID)) != replaces {
-			continue
-		}
-		s.Address = m.Replica.Place(s)
-		if _, err := m.Roster.Greet(ctx, string(s.Address)); err == nil {
-			return errs.New(errs.MemberExists, nil, "node %s is to replace %s, which still answers: stop that first", by, replaces)
-		}
-		m.Log.Info("a new member takes the place of one that is down", "old", s.ID, "new", by)
-		return m.Replica.RemoveServer(s.ID)
-	}
-	return nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/cluster/internal/replacement"
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/cluster/retry"
 	"github.com/treenode/treenode/cluster/roster"
@@ -74,23 +75,39 @@ func CheckJoinToken(text string) error {
 // node restricts it to that node ID. The returned text is the secret to give to the
 // node, and is not stored. The creator is taken from the origin in ctx.
 func (m *Membership) MakeJoinToken(ctx context.Context, node string, ttl time.Duration) (token JoinToken, text string, err error) {
-	if node != "" && datadir.CheckNodeID(node) != nil {
-		return JoinToken{}, "", errs.New(errs.Invalid, nil, "node: %q is not the id of a node", node)
-	}
-	if ttl < minJoinTokenTTL || ttl > maxJoinTokenTTL {
-		return JoinToken{}, "", errs.New(errs.Invalid, nil, "expires: %v; a join token lives from %v to %v", ttl, minJoinTokenTTL, maxJoinTokenTTL)
-	}
 	var random [8 + 32]byte
 	if _, err := rand.Read(random[:]); err != nil {
 		return JoinToken{}, "", errs.New(errs.Internal, err, "no randomness")
 	}
-	id, secret := hex.EncodeToString(random[:8]), hex.EncodeToString(random[8:])
-	created := fsm.JoinToken{ID: id, Hash: sha256.Sum256([]byte(secret)), Node: node, By: m.Asker(ctx)}
-	token, err = m.changeJoinTokenWithRetry(ctx, joinTokenRequest{Op: fsm.JoinTokenMake, Token: created, Life: ttl})
-	if err != nil {
+	text = "tnj-" + hex.EncodeToString(random[:8]) + "-" + hex.EncodeToString(random[8:])
+	if token, err = m.AddJoinToken(ctx, text, node, ttl); err != nil {
 		return JoinToken{}, "", err
 	}
-	return token, "tnj-" + id + "-" + secret, nil
+	return token, text, nil
+}
+
+// AddJoinToken is like MakeJoinToken for a text that the caller chose. If that token
+// exists, it is returned unchanged.
+func (m *Membership) AddJoinToken(ctx context.Context, text, node string, ttl time.Duration) (JoinToken, error) {
+	if node != "" && datadir.CheckNodeID(node) != nil {
+		return JoinToken{}, errs.New(errs.Invalid, nil, "node: %q is not the id of a node", node)
+	}
+	if ttl < minJoinTokenTTL || ttl > maxJoinTokenTTL {
+		return JoinToken{}, errs.New(errs.Invalid, nil, "expires: %v; a join token lives from %v to %v", ttl, minJoinTokenTTL, maxJoinTokenTTL)
+	}
+	id, hash, ok := parseJoinToken(text)
+	if !ok {
+		return JoinToken{}, CheckJoinToken(text)
+	}
+	created := fsm.JoinToken{ID: id, Hash: hash, Node: node, By: m.Asker(ctx)}
+	token, err := m.changeJoinTokenWithRetry(ctx, joinTokenRequest{Op: fsm.JoinTokenMake, Token: created, Life: ttl})
+	if err != nil {
+		return JoinToken{}, err
+	}
+	if stored, found := m.Replica.View().JoinToken(id); found && stored.Hash != hash {
+		return JoinToken{}, errs.New(errs.Invalid, nil, "another join token has the id %s", id)
+	}
+	return token, nil
 }
 
 // RevokeJoinToken deletes a token. A node that has already joined with it remains a
@@ -109,7 +126,7 @@ func (m *Membership) JoinTokens(ctx context.Context) ([]JoinToken, error) {
 	}
 	list := []JoinToken{}
 	for _, t := range v.JoinTokens() {
-		if !strings.HasPrefix(t.ID, demotionPrefix) {
+		if !replacement.IsRecord(t.ID) {
 			list = append(list, publicJoinToken(t))
 		}
 	}

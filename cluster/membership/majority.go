@@ -107,16 +107,16 @@ func (m *Membership) notifyDemoted(ctx context.Context, s raft.Server) error {
 	if err != nil || h.RaftID != string(s.ID) || !h.Unseated {
 		return nil //nolint:nilerr // it is down, and is asked again later
 	}
-	// Under the lock, the configuration of an established leader is committed.
+	// Under the lock, the configuration of an established leader is committed. A deposed
+	// leader would not know of a later promotion.
 	m.Gate.Lock()
 	servers, err := m.Replica.Servers()
-	term := m.Replica.Leads()
-	m.Gate.Unlock()
-	if err != nil || term == nil || !slices.Contains(servers, s) {
-		return err
+	listed := slices.Contains(servers, s)
+	if listed {
+		err = m.checkQuorumWithout(ctx, servers, s.ID)
 	}
-	// A deposed leader would not know of a later promotion.
-	if err := m.Quorum.Without(ctx, term, servers, string(s.ID)); err != nil {
+	m.Gate.Unlock()
+	if err != nil || !listed {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, peer.HelloTimeout)

@@ -16,9 +16,8 @@ import (
 )
 
 // AddMember adds the server at addr to the cluster as a non-voter, to be promoted
-// once it has caught up. Adding an existing member has no effect. If a member has
-// the same node ID and address but has lost its directory, the new server replaces
-// it.
+// once it has caught up. Adding an existing member has no effect. The new server
+// takes the place of a member that is gone and had the same address.
 //
 // The member's own Config.NonVoter decides whether it is ever promoted. If voter is
 // false, a server without that setting is rejected.
@@ -80,52 +79,30 @@ func (m *Membership) admit(ctx context.Context, j joinRequest, authorized bool) 
 	if err != nil {
 		return err
 	}
-	for _, s := range servers {
-		authorized = authorized || peer.NodeOf(string(s.ID)) == nodeID
-		switch {
-		case string(s.ID) == raftID && string(s.Address) == addr:
-			return nil
-		case string(s.ID) == raftID:
-			// The server has moved, as its response at the new address has just
-			// shown.
-		case peer.NodeOf(string(s.ID)) == nodeID && string(s.Address) == addr:
-			l := m.Replica.Leads()
-			if l == nil {
-				return errs.New(errs.NoLeader, nil, "this node does not lead, or not yet surely")
-			}
-			if err := m.Quorum.Without(ctx, l, servers, string(s.ID)); err != nil {
-				return err
-			}
-			m.allowRejoin(ctx, nodeID)
-			m.Log.Warn("replacing a server whose data directory is gone", "old", s.ID, "new", raftID)
-			if err := m.Replica.RemoveServer(s.ID); err != nil {
-				return err
-			}
-		case peer.NodeOf(string(s.ID)) == nodeID:
-			return errs.New(errs.MemberExists, nil, "node id %s belongs to server %s at %s; remove that or choose another id",
-				nodeID, s.ID, s.Address)
-		case string(s.Address) == addr:
-			return errs.New(errs.MemberExists, nil, "address %s belongs to server %s; remove that first", addr, s.ID)
-		}
+	if slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == raftID && string(s.Address) == addr }) {
+		return nil
 	}
-	if len(servers) >= MembersMax {
-		return errs.New(errs.Invalid, nil, "a cluster has %d members at most", MembersMax)
+	// A member that only changed its address or its directory is already counted.
+	isNew := !slices.ContainsFunc(servers, func(s raft.Server) bool { return peer.NodeOf(string(s.ID)) == nodeID })
+	displaced, err := m.findDisplaced(ctx, j, servers, isNew)
+	if err != nil {
+		return err
 	}
-	if !authorized && !m.hasExemption(fsm.ReturnID(nodeID)) && !m.isFounder(raftID, len(servers)) {
+	if isNew && !authorized && !m.hasExemption(fsm.ReturnID(nodeID)) && !m.isFounder(raftID, len(servers)) {
 		if err := m.useJoinToken(ctx, raftID, j.Token); err != nil {
 			m.logRejectedJoin(raftID, addr, err)
 			return err
 		}
 	}
-	if err := m.replaceAbsent(ctx, j.Replaces, nodeID, servers); err != nil {
-		return err
+	for _, old := range displaced {
+		if err := m.displace(ctx, old, j); err != nil {
+			return err
+		}
 	}
 	m.Log.Info("adding a member", "server", raftID, "peer", addr)
 	if err := m.Replica.AddNonvoter(raftID, addr); err != nil {
 		return err
 	}
-	// A member that only changed its address is already counted.
-	isNew := !slices.ContainsFunc(servers, func(s raft.Server) bool { return peer.NodeOf(string(s.ID)) == nodeID })
 	if isNew && len(servers)+1 >= m.founderCount() {
 		m.revokeExemption(ctx, fsm.FoundersID)
 	}

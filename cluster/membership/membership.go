@@ -94,6 +94,9 @@ type Config struct {
 	// LastContact returns when a server last responded to Raft during this node's
 	// term as leader, if it has. If it is nil, unreachable voters are never demoted.
 	LastContact func(id raft.ServerID) (at time.Time, heard bool)
+	// RemoveAfter is how long a replaced member may stay away. If it is zero, none is
+	// removed.
+	RemoveAfter time.Duration
 	// OnDemoted is called when the leader reports that this server is a non-voter.
 	// Optional.
 	OnDemoted func()
@@ -105,6 +108,9 @@ type Membership struct {
 	forming         atomic.Pointer[string] // why there is no configuration yet
 	foreign         foreignClusters
 	rejectionLogged map[string]time.Time // time of the last log message, by Raft ID
+	// idTaken is set once Form has been refused in favor of a member. This node must not
+	// take that member's place when it next restarts.
+	idTaken bool
 }
 
 // New returns the Membership of a node.

@@ -1,31 +1,22 @@
 package membership
 
 import (
+	"cmp"
 	"context"
-	"crypto/rand"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/treenode/treenode/cluster/errs"
-	"github.com/treenode/treenode/cluster/replica"
-	"github.com/treenode/treenode/fsm"
-	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/cluster/internal/replacement"
+	"github.com/treenode/treenode/cluster/roster"
+	"github.com/treenode/treenode/cluster/signal"
 )
 
-// If machines are replaced one by one, the old ones must stop counting towards the
-// majority. So a member that is about to be promoted takes the vote of a voter that
-// is unreachable: the leader demotes that voter first. These are two ordinary Raft
-// configuration changes, and a new leader continues after either of them. At most
-// one voter is demoted for each promotion, so a failure alone changes nothing.
-//
-// A demoted member is promoted again when it returns, like any other non-voter. If
-// it stays away, it is removed. A node that is configured as a non-voter never is,
-// and a member that is down cannot be asked which kind it is. The demotion is
-// therefore recorded in the state, as a join token that admits nobody: every
-// version can store that, so it also works during an upgrade.
+// The leader promotes every non-voter that has caught up and is not configured as a
+// non-voter. Around that, it carries out what package replacement decides. Each
+// demotion and promotion is an ordinary Raft configuration change, and a new leader
+// continues after any of them.
 
 const (
 	// promoteInterval is how often the leader checks for members to promote.
@@ -35,180 +26,211 @@ const (
 	maxPromotionLag = 256
 	// demoteAfter is how long a voter must be unreachable to lose its vote.
 	demoteAfter = time.Second
-	// removeAfter is how long a demoted member may stay unreachable.
-	removeAfter = 24 * time.Hour
-	// removalGrace is how long a new leader waits before it removes a member, in
-	// case the whole site is just starting.
-	removalGrace = 5 * time.Minute
-
-	// demotionPrefix, followed by a Raft ID, is the ID of a demotion record.
-	demotionPrefix = "demoted-"
-	// demotionTTL is long enough for a record to outlast any shutdown of the cluster.
-	demotionTTL = 10 * 365 * 24 * time.Hour
+	// absenceSteps is in how many steps the time until a removal is recorded. A change
+	// of leader loses at most one of them.
+	absenceSteps = 144
 )
 
 // promoter holds the state of TendMembers for one term.
 type promoter struct {
 	*Membership
 	termStart time.Time
+	// uncounted holds, for each replaced member, the start of the part of its absence
+	// that is not in its record yet.
+	uncounted map[raft.ServerID]time.Time
+	// levelIndex holds, by level, an index at which the log had reached it.
+	levelIndex map[int]uint64
 }
 
-// TendMembers promotes non-voters that have caught up, in place of unreachable
-// voters if there are any, and removes demoted members that do not return. It runs
-// while this node is the leader.
+// TendMembers promotes non-voters that have caught up, demotes unreachable voters that
+// the cluster is better off without, and removes replaced members that do not return.
+// It runs while this node is the leader.
 func (m *Membership) TendMembers(ctx context.Context) {
-	p := promoter{m, time.Now()}
-	m.pollMembers(ctx, promoteInterval, func(s raft.Server, _ []raft.Server) {
+	p := promoter{m, time.Now(), map[raft.ServerID]time.Time{}, map[int]uint64{}}
+	lastLogged := ""
+	for range signal.Every(promoteInterval, ctx.Done()) {
+		err := p.tend(ctx)
 		switch {
-		case m.Replica.IsSelf(s): // once per round
-			p.dropObsoleteRecords(ctx)
-		case s.Suffrage == raft.Voter:
-		case p.silence(s) < demoteAfter: // otherwise a query would only delay the others
-			p.promote(ctx, s)
-		case p.isAbandoned(s):
-			m.Log.Warn("removing a demoted member that has been unreachable for a day", "server", s.ID)
-			if err := m.removeMember(ctx, string(s.ID)); err != nil {
-				m.Log.Warn("a member could not be removed yet", "server", s.ID, "error", err)
-			}
+		case err == nil:
+			lastLogged = ""
+		case ctx.Err() == nil && err.Error() != lastLogged:
+			lastLogged = err.Error()
+			m.Log.Warn("a change of the members will be retried", "error", err)
 		}
-	})
+	}
 }
 
-// silence returns how long s has not responded to Raft, at most since the start of
-// the term.
-func (p promoter) silence(s raft.Server) time.Duration {
-	if p.LastContact == nil {
+// tend runs one round, and returns its first error. One member's error does not hold
+// up the others.
+func (p promoter) tend(ctx context.Context) error {
+	firstErr := p.perform(ctx, replacement.Cluster.Tidy)
+	c, err := p.observe()
+	if err != nil {
+		return err
+	}
+	for _, s := range c.Servers {
+		if s.Suffrage == raft.Voter {
+			delete(p.uncounted, s.ID)
+			continue
+		}
+		firstErr = cmp.Or(firstErr, p.countAbsence(ctx, c, s))
+		if !slices.Contains(c.Lost, s.ID) { // otherwise a query would only delay the others
+			firstErr = cmp.Or(firstErr, p.promote(ctx, s))
+		}
+	}
+	return cmp.Or(firstErr, p.perform(ctx, replacement.Cluster.Shrink))
+}
+
+// silence returns how long a member has not responded to Raft, at most since the start
+// of the term.
+func (p promoter) silence(id raft.ServerID) time.Duration {
+	if p.LastContact == nil || string(id) == p.Self {
 		return 0
 	}
-	if at, heard := p.LastContact(s.ID); heard {
+	if at, heard := p.LastContact(id); heard {
 		return time.Since(at)
 	}
 	return time.Since(p.termStart)
 }
 
+// observe returns the members, their records, and which of them are lost.
+func (p promoter) observe() (replacement.Cluster, error) {
+	c, err := p.replacements()
+	for _, s := range c.Servers {
+		if p.silence(s.ID) >= demoteAfter {
+			c.Lost = append(c.Lost, s.ID)
+		}
+	}
+	slices.SortStableFunc(c.Lost, func(a, b raft.ServerID) int { return cmp.Compare(p.silence(b), p.silence(a)) })
+	return c, err
+}
+
+// perform carries out the step that plan returns, if there is one.
+func (p promoter) perform(ctx context.Context, plan func(replacement.Cluster) replacement.Step) error {
+	c, err := p.observe()
+	if err != nil {
+		return err
+	}
+	step := plan(c)
+	if step.IsZero() {
+		return nil
+	}
+	var absent map[raft.ServerID]string
+	if len(step.Demote) > 0 {
+		absent = p.Roster.Absent(ctx, c.Servers, p.Replica.LastIndex())
+	}
+	p.Gate.Lock()
+	defer p.Gate.Unlock()
+	if c, err = p.observeConfirmed(absent); err != nil || ctx.Err() != nil {
+		return err
+	}
+	return p.takeStep(ctx, c, plan(c))
+}
+
+// observeConfirmed is like observe, but a voter is lost only if it is also in absent.
+// A voter that is merely slow to respond to Raft thus keeps its vote.
+func (p promoter) observeConfirmed(absent map[raft.ServerID]string) (replacement.Cluster, error) {
+	c, err := p.observe()
+	for _, s := range c.Servers {
+		if _, down := absent[s.ID]; s.Suffrage == raft.Voter && !down {
+			c.Lost = slices.DeleteFunc(c.Lost, func(id raft.ServerID) bool { return id == s.ID })
+		}
+	}
+	return c, err
+}
+
 // mayVote asks s whether it has caught up and is configured to vote.
-func (p promoter) mayVote(ctx context.Context, s raft.Server) bool {
+func (p promoter) mayVote(ctx context.Context, s raft.Server) (bool, error) {
 	h, err := p.Roster.Greet(ctx, string(s.Address))
 	switch {
 	case err != nil || h.RaftID != string(s.ID):
-		return false
+		return false, nil //nolint:nilerr // it is down, and is asked again later
 	case h.NonVoter:
-		p.dropRecord(ctx, demotionPrefix+string(s.ID)) // from now on it may be away for any time
-		return false
+		return false, p.perform(ctx, func(c replacement.Cluster) replacement.Step { return c.ForNonVoter(s.ID) })
 	}
-	return !h.Unseated && h.Applied > 0 && h.Applied+maxPromotionLag >= p.Replica.CommitIndex()
+	// The level may have been raised while a replaced member was away. A member that is only
+	// configured to report a lower one shows that by applying the entries.
+	level := p.Gate.Level()
+	if p.levelIndex[level] == 0 {
+		p.levelIndex[level] = p.Replica.CommitIndex()
+	}
+	readsLog := roster.LevelOf(h) >= level || h.Applied >= p.levelIndex[level]
+	return !h.Unseated && readsLog && h.Applied > 0 && h.Applied+maxPromotionLag >= p.Replica.CommitIndex(), nil
 }
 
-func (p promoter) promote(ctx context.Context, s raft.Server) {
-	if !p.mayVote(ctx, s) {
-		return
+func (p promoter) promote(ctx context.Context, s raft.Server) error {
+	if ok, err := p.mayVote(ctx, s); !ok {
+		return err
 	}
-	lost, found := p.findLostVoter(ctx)
-	if found && !p.mayVote(ctx, s) { // during the wait, s may have stopped or restarted as a non-voter
-		return
+	absent := p.awaitLostVoters(ctx)
+	if len(absent) > 0 { // during the wait, s may have stopped or restarted as a non-voter
+		if ok, err := p.mayVote(ctx, s); !ok {
+			return err
+		}
 	}
 	p.Gate.Lock()
 	defer p.Gate.Unlock()
 	// Meanwhile s may have failed, moved or been removed. AddVoter would add it again.
-	servers, err := p.Replica.Servers()
-	if err != nil || ctx.Err() != nil || !slices.Contains(servers, s) || p.silence(s) >= demoteAfter {
-		return
-	}
-	if found && slices.Contains(servers, lost) && p.silence(lost) >= demoteAfter {
-		if err := p.demoteLost(ctx, lost, servers); err != nil {
-			p.Log.Warn("an unreachable voter could not be demoted yet", "server", lost.ID, "error", err)
-			return
-		}
-		p.Log.Warn("demoted an unreachable voter; it votes again if it returns within a day", "server", lost.ID, "successor", s.ID)
-	}
-	if err := p.Replica.AddVoter(s); err != nil {
-		p.Log.Warn("a member could not be promoted yet", "server", s.ID, "error", err)
-		return
-	}
-	p.Log.Info("promoted a member to voter", "server", s.ID)
-}
-
-// findLostVoter returns the absent voter that has been silent longest. If that is
-// less than demoteAfter, as it always is for a new leader, it waits for the rest of
-// that time, so that the caller can tell whether the voter is lost.
-func (p promoter) findLostVoter(ctx context.Context) (lost raft.Server, found bool) {
-	servers, err := p.Replica.Servers()
-	if err != nil {
-		return lost, false
-	}
-	absent := p.Roster.Absent(ctx, servers, p.Replica.LastIndex())
-	for _, s := range servers {
-		if _, down := absent[s.ID]; down && (!found || p.silence(s) > p.silence(lost)) {
-			lost, found = s, true
-		}
-	}
-	if found {
-		select {
-		case <-time.After(demoteAfter - p.silence(lost)):
-		case <-ctx.Done():
-		}
-	}
-	return lost, found
-}
-
-// demoteLost records the demotion of a voter and performs it. The caller must hold
-// the gate's lock.
-func (p promoter) demoteLost(ctx context.Context, lost raft.Server, servers []raft.Server) error {
-	term := p.Replica.Leads()
-	if term == nil {
-		return replica.ErrNotLeader
-	}
-	// Raft counts a configuration before it is committed. Without this check, a leader
-	// that is cut off could shrink the majority until it needs nobody else.
-	if err := p.Quorum.Without(ctx, term, servers, string(lost.ID)); err != nil {
+	c, err := p.observeConfirmed(absent)
+	if err != nil || ctx.Err() != nil || !slices.Contains(c.Servers, s) || slices.Contains(c.Lost, s.ID) {
 		return err
 	}
-	record := fsm.JoinToken{ID: demotionPrefix + string(lost.ID)}
-	_, err := rand.Read(record.Hash[:]) // a hash with no known secret
-	if err == nil {
-		_, err = p.proposeJoinToken(ctx, joinTokenRequest{Op: fsm.JoinTokenMake, Token: record, Life: demotionTTL})
+	if err := p.takeStep(ctx, c, c.BeforePromotion(s.ID)); err != nil {
+		return err
 	}
-	if err != nil { // keeping a majority matters more
-		p.Log.Warn("a demoted member will not be removed automatically", "server", lost.ID, "reason", err)
+	if err := p.Replica.AddVoter(s); err != nil {
+		return err
 	}
-	return p.Replica.DemoteVoter(lost.ID)
+	p.Log.Info("promoted a member to voter", "server", s.ID)
+	return nil
 }
 
-// isAbandoned reports whether s was demoted and has been unreachable for removeAfter.
-func (p promoter) isAbandoned(s raft.Server) bool {
-	record, demoted := p.Replica.View().JoinToken(demotionPrefix + string(s.ID))
-	now, err := p.Roster.Stamp()
-	if !demoted || err != nil || now < record.Made+tree.Time(removeAfter.Microseconds()) {
-		return false
+// awaitLostVoters returns the voters that are absent. If none of them has been silent
+// for demoteAfter, as with a new leader, it waits for the rest of that time, so that
+// the caller can tell whether one is lost.
+func (p promoter) awaitLostVoters(ctx context.Context) map[raft.ServerID]string {
+	servers, err := p.Replica.Servers()
+	if err != nil {
+		return nil
 	}
-	if _, heard := p.LastContact(s.ID); heard {
-		return p.silence(s) >= removeAfter
+	absent := p.Roster.Absent(ctx, servers, p.Replica.LastIndex())
+	if len(absent) == 0 {
+		return nil
 	}
-	return p.silence(s) >= removalGrace
+	longest := time.Duration(0)
+	for id := range absent {
+		longest = max(longest, p.silence(id))
+	}
+	select {
+	case <-time.After(demoteAfter - longest):
+	case <-ctx.Done():
+	}
+	return absent
 }
 
-// dropObsoleteRecords deletes the demotion records of servers that vote again or
-// have been removed, by whichever leader.
-func (p promoter) dropObsoleteRecords(ctx context.Context) {
-	for _, record := range p.Replica.View().JoinTokens() {
-		id, isDemotion := strings.CutPrefix(record.ID, demotionPrefix)
-		if !isDemotion {
-			continue
-		}
-		s, _, err := p.Replica.LookUp(id)
-		if errs.CodeIn(err) == errs.MemberNotFound || err == nil && s.Suffrage == raft.Voter {
-			p.dropRecord(ctx, record.ID)
-		}
+// countAbsence adds to the recorded absence of a replaced member, and removes the member
+// once that reaches RemoveAfter. It counts only time that this leader has seen pass, so
+// neither a clock step nor a shutdown brings the removal closer.
+func (p promoter) countAbsence(ctx context.Context, c replacement.Cluster, s raft.Server) error {
+	since, counting := p.uncounted[s.ID]
+	r := c.Records[string(s.ID)]
+	switch {
+	case !c.IsRemovable(s.ID) || p.RemoveAfter <= 0:
+		delete(p.uncounted, s.ID)
+		return nil
+	case !counting:
+		p.uncounted[s.ID] = time.Now()
+		return nil
+	case time.Since(since) < p.RemoveAfter/absenceSteps:
+		return nil
 	}
-}
-
-func (p promoter) dropRecord(ctx context.Context, id string) {
-	if _, found := p.Replica.View().JoinToken(id); !found {
-		return
+	elapsed := time.Since(since)
+	p.uncounted[s.ID] = time.Now()
+	if h, err := p.Roster.Greet(ctx, string(s.Address)); p.silence(s.ID) < elapsed || err == nil && h.RaftID == string(s.ID) {
+		r.Absent = 0 // it was there, although it could not be promoted
+	} else if r.Absent += elapsed.Truncate(time.Millisecond); r.Absent >= p.RemoveAfter {
+		p.Log.Warn("removing a replaced member that has not returned", "server", s.ID, "absent", r.Absent)
+		return p.removeMember(ctx, string(s.ID))
 	}
-	p.Gate.Lock()
-	defer p.Gate.Unlock()
-	if _, err := p.proposeJoinToken(ctx, joinTokenRequest{Op: fsm.JoinTokenRevoke, Token: fsm.JoinToken{ID: id}}); err != nil {
-		p.Log.Debug("a demotion record could not be deleted yet", "record", id, "error", err)
-	}
+	return p.updateRecord(s.ID, r)
 }

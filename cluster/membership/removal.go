@@ -75,6 +75,13 @@ func (m *Membership) removeMember(ctx context.Context, id string) error {
 	m.Log.Info("removing a member", "server", s.ID)
 	m.revokeExemption(ctx, fsm.FoundersID)
 	m.revokeExemption(ctx, fsm.ReturnID(peer.NodeOf(string(s.ID))))
+	c, err := m.replacements()
+	if err != nil {
+		return err
+	}
+	if err := m.takeStep(ctx, c, c.BeforeRemoval(s.ID)); err != nil {
+		return err
+	}
 	if err := m.Replica.RemoveServer(s.ID); err != nil {
 		return err
 	}
@@ -100,15 +107,11 @@ func (m *Membership) confirmDispensable(ctx context.Context, id string) error {
 	if forwarded, err := m.forwardToLeader(ctx, peer.VerbAdmin, roster.Admin{Op: "spare", ID: id}); forwarded {
 		return err
 	}
-	l := m.Replica.Leads()
-	if l == nil {
-		return errs.New(errs.NoLeader, nil, "this node does not lead, or not yet surely")
-	}
 	servers, err := m.Replica.Servers()
 	if err != nil {
 		return err
 	}
-	return m.Quorum.Without(ctx, l, servers, id)
+	return m.checkQuorumWithout(ctx, servers, raft.ServerID(id))
 }
 
 // LeftOut reports whether this node has seen a configuration from which it was

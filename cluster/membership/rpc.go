@@ -23,6 +23,9 @@ type joinRequest struct {
 	NonVoter bool   `json:"nonvoter"`
 	Replaces string `json:"replaces,omitempty"` // node ID of a member that is down and is to be replaced
 	Token    string `json:"token,omitempty"`    // see jointoken.go; never logged
+	// Rebuilt means that the node was a member with an earlier directory, so it is not
+	// a second node that was given a member's ID by mistake.
+	Rebuilt bool `json:"rebuilt,omitempty"`
 }
 
 // adminRequest is a membership operation for the leader.

@@ -111,7 +111,7 @@ func describeCommand(e *LogEntry, data []byte) {
 			c.Ops = append(c.Ops, tree.Summary(op))
 		}
 		if cmd.IsNote() {
-			c.Ops = []string{fsm.NoteName}
+			c.Ops = []string{cmd.MarkerName()}
 		}
 		if o, known, err := entry.Origin(i); err == nil && known {
 			c.Origin = &LogOrigin{o.User, o.Project, o.System, o.Action, o.Request, o.Client, o.GlobalRequest}

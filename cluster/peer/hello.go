@@ -41,6 +41,8 @@ type Hello struct {
 	// Certificates lists the certificates that the node uses. Older versions omit
 	// it.
 	Certificates []Certificate `json:"certificates,omitempty"`
+	// FairQueue reports whether the node serves waiting claims in the fair order.
+	FairQueue bool `json:"fair_queue,omitempty"`
 }
 
 // Certificate describes a certificate that a node uses.

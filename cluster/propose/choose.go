@@ -73,6 +73,7 @@ func (pr *Proposer) Choose(ctx context.Context, q Question) (fsm.Result, error) 
 	if err != nil {
 		return fsm.Result{}, errs.New(errs.Invalid, err, "invalid request origin")
 	}
+	q.User = from.user()
 	return pr.instrument(ctx, func(Span) (fsm.Result, error) {
 		return retry.UntilDone(ctx, pr, pr.Timeout, func(ctx context.Context) (fsm.Result, error) {
 			return pr.chooseOnce(ctx, &q, from)
@@ -312,7 +313,7 @@ type chooseMessage struct {
 // command returns the question's command without any allocations. The command that is finally proposed
 // has the same operations and preconditions, plus the caller's restriction.
 func (q *Question) command() fsm.Command {
-	return fsm.Command{RequestID: q.RequestID, Txn: q.txn(tree.Claim{Consumers: q.Choice.Consumers})}
+	return fsm.Command{RequestID: q.RequestID, Txn: txnOf(&q.Choice, tree.Claim{Consumers: q.Choice.Consumers})}
 }
 
 func (q *Question) marshal(from *source) ([]byte, error) {
@@ -350,6 +351,8 @@ func unmarshalQuestion(body []byte) (q *Question, claim fsm.Command, from *sourc
 			q.Choice.Names = append(q.Choice.Names, o.Name)
 		case tree.SetHold:
 			q.Choice.For, q.Choice.Lease = o.For, o.Lease
+		case tree.SetHoldTerms:
+			q.Choice.Terms = o.HoldTerms
 		case tree.SetDetails:
 			q.Choice.Details = o.Details
 		}
@@ -358,6 +361,7 @@ func unmarshalQuestion(body []byte) (q *Question, claim fsm.Command, from *sourc
 		return nil, claim, nil, errors.New("the scheduling request has operations that this version does not support")
 	}
 	from, err = decodeSource(msg.Source)
+	q.User = from.user()
 	return q, claim, from, err
 }
 

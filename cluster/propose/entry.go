@@ -59,19 +59,22 @@ func (pr *Proposer) encodeEntry(batch []*proposal) ([]byte, error) {
 	}
 	commands := make([][]byte, 0, len(batch))
 	origins := make([]*fsm.Origin, 0, len(batch))
-	hasOrigin := false
+	hasOrigin, checked := false, pr.logChecksCallers()
 	for _, p := range batch {
 		var origin *fsm.Origin
 		if p.source != nil {
 			origin, hasOrigin = &p.source.logged, true
+			if !checked {
+				origin = p.source.withoutToken()
+			}
 		}
 		commands, origins = append(commands, p.command), append(origins, origin)
 		if p.note != nil {
 			commands, origins = append(commands, p.note), append(origins, origin)
 		}
 	}
-	withOrigins := false
-	if hasOrigin {
+	withOrigins := hasOrigin && checked
+	if hasOrigin && !checked {
 		var err error
 		if withOrigins, err = pr.originsSupported(); err != nil {
 			return nil, err

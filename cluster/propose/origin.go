@@ -1,6 +1,7 @@
 package propose
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -15,7 +16,7 @@ import (
 
 // Origin identifies who requested a change. It accompanies the command to the leader, which authorizes
 // the change again, and into the log, from which every node writes its audit log. It is not part of the
-// command: the same request ID and body are the same change, regardless of who retries it.
+// command: the same request ID and body are the same change, whichever token its user retries it with.
 type Origin struct {
 	// User and Project are the caller's IDs, and Roles its roles. A system-scoped request has System
 	// set and no project.
@@ -31,6 +32,9 @@ type Origin struct {
 	// Client is the address that the request came from. GlobalRequest is the ID supplied by the sender
 	// to correlate the logs of several services.
 	Client, GlobalRequest string
+	// Token identifies the token of a stored user. The change takes effect only if the user still has
+	// that token, Project and Roles; see tree.Caller.
+	Token tree.TokenHash
 }
 
 // Limits on an origin; fsm.Origin limits the fields stored in the log. An overlong request ID is
@@ -60,10 +64,14 @@ func OriginOf(ctx context.Context) (Origin, bool) {
 
 // Logged returns the fields that are stored in the Raft log and the audit log.
 func (o Origin) Logged() fsm.Origin {
-	return fsm.Origin{
+	logged := fsm.Origin{
 		User: o.User, Project: o.Project, System: o.System, Action: o.Action, Request: Cut(o.Request, maxRequestIDBytes),
 		Client: o.Client, GlobalRequest: o.GlobalRequest,
 	}
+	if o.Token != (tree.TokenHash{}) {
+		logged.Token, logged.Roles = o.Token, strings.Join(o.Roles, ",")
+	}
+	return logged
 }
 
 // source is a validated Origin: the fields stored in the log, plus those that are only sent to the
@@ -128,9 +136,24 @@ func (s *source) origin() Origin {
 	return Origin{
 		User: s.logged.User, Project: s.logged.Project, Roles: s.roles,
 		System: s.logged.System, Action: s.logged.Action, Request: s.logged.Request,
-		Attributes: s.attributes,
-		Client:     s.logged.Client, GlobalRequest: s.logged.GlobalRequest,
+		Attributes: s.attributes, Token: s.logged.Token,
+		Client: s.logged.Client, GlobalRequest: s.logged.GlobalRequest,
 	}
+}
+
+// user returns the caller's name, or "" for nil.
+func (s *source) user() string {
+	if s == nil {
+		return ""
+	}
+	return s.logged.User
+}
+
+// withoutToken returns the logged origin in a form that members before fsm.LevelLab can read.
+func (s *source) withoutToken() *fsm.Origin {
+	logged := s.logged
+	logged.Token, logged.Roles = tree.TokenHash{}, ""
+	return &logged
 }
 
 // size returns an approximate upper bound of the size encoded by appendSource.
@@ -154,13 +177,19 @@ var errTruncatedOrigin = errors.New("truncated origin")
 // sees a role that matches no policy rule.
 const attributePrefix = "\x00"
 
+// tokenPrefix marks Origin.Token in that list. A leader that predates it sees an attribute.
+const tokenPrefix = attributePrefix + "\x00token="
+
 // appendSource appends the peer encoding of s: the logged origin, the roles and the attributes, each
 // prefixed with a 4-byte length. A nil source appends nothing.
 func appendSource(b []byte, s *source) []byte {
 	if s == nil {
 		return b
 	}
-	b = appendLengthPrefixed(b, s.logged.Encode())
+	b = appendLengthPrefixed(b, s.withoutToken().Encode())
+	if s.logged.Token != (tree.TokenHash{}) {
+		b = appendLengthPrefixed(b, append([]byte(tokenPrefix), s.logged.Token[:]...))
+	}
 	for _, r := range s.roles {
 		b = appendLengthPrefixed(b, []byte(r))
 	}
@@ -195,12 +224,15 @@ func decodeSource(b []byte) (*source, error) {
 			return nil, errTruncatedOrigin
 		}
 		rest = after
-		if attribute, ok := strings.CutPrefix(string(role), attributePrefix); ok {
+		if token, ok := bytes.CutPrefix(role, []byte(tokenPrefix)); ok && len(token) == len(s.logged.Token) {
+			s.logged.Token = tree.TokenHash(token)
+		} else if attribute, ok := strings.CutPrefix(string(role), attributePrefix); ok {
 			s.attributes = append(s.attributes, attribute)
 		} else {
 			s.roles = append(s.roles, attribute)
 		}
 	}
+	s.logged = s.origin().Logged()
 	return s, s.check()
 }
 
@@ -209,7 +241,13 @@ func (pr *Proposer) authorize(s *source, cmd fsm.Command) error {
 	if pr.Config.Authorize == nil || s == nil {
 		return nil
 	}
+	if pr.logChecksCallers() {
+		cmd.Txn.Caller = s.logged.Caller()
+	}
 	if err := pr.Config.Authorize(s.origin(), cmd); err != nil {
+		if cmd.Txn.Caller == nil && pr.Leads() == nil { // the sender may know a newer level
+			return errs.New(errs.NoLeader, nil, "this node is not the confirmed leader")
+		}
 		return errs.New(errs.Forbidden, err, "denied by the leader's policy")
 	}
 	return nil
@@ -220,3 +258,6 @@ func (pr *Proposer) authorize(s *source, cmd fsm.Command) error {
 func (pr *Proposer) originsSupported() (bool, error) {
 	return pr.Reads(fsm.LevelOrigins, func(at tree.Time) []byte { return fsm.EncodeOrigins(at, nil, nil) })
 }
+
+// logChecksCallers reports whether the state machine checks the caller of each command from now on.
+func (pr *Proposer) logChecksCallers() bool { return pr.View().Tree.Rules() >= tree.RulesFifth }

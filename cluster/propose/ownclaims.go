@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/cluster/internal/waitqueue"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 )
@@ -42,18 +43,27 @@ func resultOf(err error) (fsm.Result, error) {
 }
 
 // checkReservations returns an *unloggedRejection if cmd must not be proposed. It never rejects a
-// retry of a command that may have been proposed.
-func (pr *Proposer) checkReservations(ctx context.Context, cmd fsm.Command, encoded []byte) error {
-	claims, hash := claimsIn(cmd.Txn), sha256.Sum256(encoded)
-	if _, retry := pr.admitted.get(hash); retry || len(claims) == 0 || pr.View().Executed(cmd.RequestID, encoded) {
+// retry of a command that may have been proposed. With bypass, the caller may take what is reserved, and
+// only extensions of backfilled claims are checked.
+func (pr *Proposer) checkReservations(ctx context.Context, cmd fsm.Command, encoded []byte, bypass bool) error {
+	var claims []tree.ConsumerClaim
+	if !bypass {
+		claims = claimsIn(cmd.Txn)
+	}
+	view := pr.View()
+	if len(claims) == 0 && !waitqueue.ChangesBackfill(view.Tree, cmd.Txn) {
 		return nil
 	}
-	if len(claims) > 1 || !pr.isReclaim(cmd.Txn, &claims[0]) {
+	hash := sha256.Sum256(encoded)
+	if _, retry := pr.admitted.get(hash); retry || !view.Unused(cmd.RequestID) {
+		return nil
+	}
+	if len(claims) != 1 || !pr.isReclaim(cmd.Txn, &claims[0]) {
 		queue := pr.queue.Load()
 		if queue == nil {
 			return errs.New(errs.NoLeader, nil, "this node is not the confirmed leader")
 		}
-		rejected, err := queue.Admit(ctx, cmd.Txn)
+		rejected, err := queue.Admit(ctx, cmd.Txn, bypass)
 		if err != nil {
 			return err
 		}
@@ -100,8 +110,12 @@ type expiredLease struct {
 
 // NoteExpiring records the leased claims that op is about to end. Their jobs may still be running,
 // for example behind a network partition, so claiming the same resources again is not a new claim.
+// It is needed only while old members keep the state from having such records; see tree.Resume.
 func (pr *Proposer) NoteExpiring(op tree.EndHolds) {
 	s, now := pr.View().Tree, pr.Now()
+	if s.Rules() >= tree.RulesFifth {
+		return
+	}
 	for _, ended := range op.Holds {
 		hold, _ := s.HoldOf(ended.Consumer)
 		claim, ok := s.FindConsumer(ended.Consumer)

@@ -63,6 +63,8 @@ type Config struct {
 	// ReadIndex confirms leadership with a majority. If it is nil, a deposed leader may report that a
 	// claim is still waiting.
 	ReadIndex func(context.Context) (uint64, error)
+	// FairQueue selects the fair order for the wait queue.
+	FairQueue bool
 }
 
 // Proposer submits commands to the log, directly on the leader and by forwarding on a follower.

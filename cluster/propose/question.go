@@ -3,6 +3,7 @@ package propose
 import (
 	"errors"
 
+	"github.com/treenode/treenode/cluster/internal/waitqueue"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
@@ -17,6 +18,8 @@ type Question struct {
 	Print fsm.Question
 	// Choice describes what to search for. Provider names must already be resolved.
 	Choice candidates.Choice
+	// User is the user of the request's origin, to whom RequestID belongs. Choose sets it.
+	User string
 
 	wait *waitParams // nil if the request does not use the wait queue
 }
@@ -36,7 +39,7 @@ type Chosen struct {
 // the same chooser for consecutive questions. Any error other than candidates.ErrTooHard indicates a
 // bug.
 func (q *Question) On(v *fsm.View, s *tree.State, at tree.Time, steps int, chooser *candidates.Chooser) (Chosen, error) {
-	previous, id, err := v.Asked(q.RequestID, q.Print)
+	previous, id, err := v.For(q.User).Asked(q.RequestID, q.Print)
 	if previous != nil || err != nil {
 		return Chosen{Answer: previous}, err
 	}
@@ -44,12 +47,13 @@ func (q *Question) On(v *fsm.View, s *tree.State, at tree.Time, steps int, choos
 		return Chosen{Answer: &fsm.Result{Index: v.Index, Revision: v.Tree.Revision(), Refused: rejected}}, nil
 	}
 	c := q.Choice
+	waitqueue.Shorten(&c, s)
 	if limit := c.Request.MaxSteps; steps > 0 && (limit == 0 || limit > steps) {
 		c.Request.MaxSteps = steps
 	}
 	claim, next, err := chooser.Choose(s, at, &c)
 	if err == nil {
-		return Chosen{Command: fsm.Command{RequestID: id, Txn: q.txn(claim)}, State: next}, nil
+		return Chosen{Command: fsm.Command{RequestID: id, Txn: txnOf(&c, claim)}, State: next}, nil
 	}
 	refused := &tree.Error{Code: tree.CodeInvalid, Op: -1, Message: err.Error()}
 	var invalid *candidates.Error
@@ -64,9 +68,9 @@ func (q *Question) On(v *fsm.View, s *tree.State, at tree.Time, steps int, choos
 	return Chosen{Answer: &fsm.Result{Index: v.Index, Revision: v.Tree.Revision(), Refused: refused}}, nil
 }
 
-// txn returns the transaction that executes claim, provided that none of its consumers exists yet.
-func (q *Question) txn(claim tree.Claim) tree.Txn {
-	txn := tree.Txn{Ops: q.Choice.Ops(claim, 0)}
+// txnOf returns the transaction that executes a claim of a choice, provided that none of its consumers exists yet.
+func txnOf(c *candidates.Choice, claim tree.Claim) tree.Txn {
+	txn := tree.Txn{Ops: c.Ops(claim, 0)}
 	for i := range claim.Consumers {
 		txn.Preconditions = append(txn.Preconditions, tree.Precondition{Kind: tree.ConsumerAbsent, Consumer: claim.Consumers[i].Consumer})
 	}
@@ -86,7 +90,7 @@ func (q *Question) Note(c *Chosen, encoded []byte) []byte {
 // again. If a retry cannot succeed because a consumer's name is now in use, Question.On detects that
 // before searching.
 //
-// Exceeding the project's limit is final, because no other choice would avoid it.
+// An exceeded limit and a changed account are final, because no other choice would avoid them.
 func Overtaken(r *fsm.Result) bool {
-	return r.Refused != nil && r.Refused.Code != tree.CodeGivenUp && r.Refused.Code != tree.CodeLimitExceeded
+	return r.Refused != nil && r.Refused.Code != tree.CodeGivenUp && r.Refused.Code != tree.CodeLimitExceeded && !r.Refused.Code.OfCaller()
 }

@@ -37,6 +37,9 @@ type Turn struct {
 	// For is how much longer the client is willing to wait. If it is 0, the claim succeeds only if the
 	// queue can serve it immediately.
 	For time.Duration
+	// Within, if not nil, lists the claims of the jobs that the client runs in. The caller must have checked
+	// that they are the client's. It is a pointer so that Turn stays comparable.
+	Within *[]tree.UUID
 }
 
 // Waiting is the response to a request whose claim still waits.
@@ -49,7 +52,8 @@ type waitParams struct {
 	Timeout time.Duration    `json:"Within"`
 	Last    bool             `json:"Last"`
 	// NoWait makes a leader without this field reject the request, instead of misjudging it.
-	NoWait bool `json:"NoWait,omitzero"`
+	NoWait bool        `json:"NoWait,omitzero"`
+	Within []tree.UUID `json:"Outer,omitzero"`
 }
 
 // stillWaiting is the error of an attempt that ended with a Waiting response.
@@ -77,6 +81,7 @@ func (pr *Proposer) ChooseInTurn(ctx context.Context, q Question, t Turn) (fsm.R
 	if err != nil {
 		return fsm.Result{}, nil, errs.New(errs.Invalid, err, "invalid request origin")
 	}
+	q.User = from.user()
 	ctx, cancel := retry.WithDeadline(ctx, pr.Timeout)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
@@ -94,9 +99,15 @@ func (pr *Proposer) ChooseInTurn(ctx context.Context, q Question, t Turn) (fsm.R
 	mayBeProposed := false
 	o, err := retry.UntilDone(ctx, pr, pr.Timeout, func(ctx context.Context) (outcome, error) {
 		q.wait = &waitParams{Ticket: ticket, Timeout: max(0, time.Until(end)), Last: t.For <= timeout, NoWait: t.For <= 0}
+		if t.Within != nil {
+			q.wait.Within = *t.Within
+		}
 		result, err := pr.poll(ctx, &q, from)
 		if w, ok := errors.AsType[*stillWaiting](err); ok {
-			return outcome{waiting: &Waiting{Ticket: w.Ticket, Ahead: w.Ahead, Cause: queue.Cause(w.Cause), Machine: w.Machine, Limit: w.Limit, CanceledBy: w.CanceledBy}}, nil
+			return outcome{waiting: &Waiting{
+				Ticket: w.Ticket, Ahead: w.Ahead, Cause: queue.Cause(w.Cause), Machine: w.Machine, Limit: w.Limit, CanceledBy: w.CanceledBy, Withheld: w.Withheld,
+				Outlook: w.Outlook,
+			}}, nil
 		}
 		if e, ok := errors.AsType[*errs.Error](err); ok {
 			mayBeProposed = mayBeProposed || e.Code == errs.OutcomeUnknown
@@ -149,7 +160,7 @@ func (pr *Proposer) delayCheckIn(ctx context.Context, q *Question, w waitqueue.W
 	ctx, cancel := context.WithTimeout(ctx, maxDelay)
 	defer cancel()
 	var checked uint64 // the last revision that lacked capacity
-	for delay := time.Duration(w.Ahead+1) * pollDelayPerClaim; ; {
+	for delay := time.Duration(w.Ahead-w.MayPass+1) * pollDelayPerClaim; ; {
 		select {
 		case <-time.After(delay):
 		case <-ctx.Done():
@@ -181,7 +192,7 @@ func (q *Question) lacksCapacity(view *fsm.View, at tree.Time) bool {
 
 // KeepQueue serves the waiting claims until ctx, the context of this node's term, ends.
 func (pr *Proposer) KeepQueue(ctx context.Context) {
-	q := waitqueue.New(waitqueue.Config{View: pr.View, WaitApplied: pr.WaitApplied, Now: pr.Now})
+	q := waitqueue.New(waitqueue.Config{View: pr.View, WaitApplied: pr.WaitApplied, Now: pr.Now, Fair: pr.FairQueue})
 	pr.queue.Store(q)
 	defer pr.queue.CompareAndSwap(q, nil)
 	q.Run(ctx)
@@ -200,7 +211,7 @@ func (pr *Proposer) waitAsLeader(ctx context.Context, q *Question, from *source)
 	question := *q
 	req := &chooseRequest{ctx: context.WithoutCancel(ctx), question: &question, source: from}
 	result, waiting, err := current.Wait(ctx, waitqueue.Request{
-		ID: q.RequestID, Fingerprint: q.Print, Claim: waitqueue.NewClaim(&question.Choice),
+		ID: q.RequestID, Fingerprint: q.Print, User: q.User, Claim: waitqueue.NewClaim(&question.Choice, q.wait.Within...),
 		Ticket: q.wait.Ticket, Timeout: min(q.wait.Timeout, waitqueue.PollTimeout), Last: q.wait.Last, NoWait: q.wait.NoWait,
 		Choose: func(in waitqueue.Input) (waitqueue.Decision, error) { return pr.decide(req, in) },
 	})
@@ -219,7 +230,9 @@ func (pr *Proposer) waitAsLeader(ctx context.Context, q *Question, from *source)
 
 // decide makes a choice for the queue.
 func (pr *Proposer) decide(req *chooseRequest, in waitqueue.Input) (waitqueue.Decision, error) {
-	chosen, err := req.question.On(in.View, in.State, in.At, in.MaxSteps, in.Chooser)
+	q := *req.question
+	q.Choice.Terms.Backfill = in.Backfill
+	chosen, err := q.On(in.View, in.State, in.At, in.MaxSteps, in.Chooser)
 	if err != nil || chosen.Answer != nil {
 		return waitqueue.Decision{Result: chosen.Answer}, err
 	}

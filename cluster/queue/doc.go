@@ -2,14 +2,12 @@
 // wait queue to callers that drive one themselves; a node uses only its types. A Queue has no
 // goroutine, no clock and no lock.
 //
-// It exposes the scheduler of a node's wait queue to callers that drive one themselves; a node
-// uses only its types. A Queue has no goroutine, no clock and no lock.
-//
 // # Guarantees
 //
 //   - Claims for the same resources are served in the order of their tickets.
 //   - The first claim of each kind that finds no room reserves the machines that it needs, if the
-//     claims in its way end by themselves.
+//     claims in its way end by themselves. A later claim may use them if its declared end cannot
+//     delay the first.
 //   - Within a project, a later claim cannot use the part of a limit that an earlier one needs.
 //     A claim that its limit blocks reserves no machine.
 //   - A claim that can never be served is rejected at once.

@@ -113,7 +113,7 @@ func (q *Queue) Landed(p *Place) { p.entry.Skip = false }
 // Waiting returns why an entry's claim is still waiting.
 func (q *Queue) Waiting(p *Place) Waiting {
 	w := q.scheduler.Status(p.entry)
-	return Waiting{Ticket: w.Ticket, Ahead: w.Ahead, Cause: Cause(w.Cause), Machine: w.Machine, Limit: w.Limit}
+	return Waiting{Ticket: w.Ticket, Ahead: w.Ahead, Cause: Cause(w.Cause), Machine: w.Machine, Limit: w.Limit, Outlook: w.Outlook}
 }
 
 // Turn is a decision of Serve: either to propose a claim, with the providers that its last call of On

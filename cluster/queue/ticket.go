@@ -48,4 +48,13 @@ type Waiting struct {
 	Limit *tree.BeyondLimit
 	// CanceledBy is the user who canceled the claim, if known.
 	CanceledBy string
+	// Withheld, if not nil, is a device that the claim could get if it had not been refused.
+	Withheld *Withheld
+	Outlook
 }
+
+// Outlook says more about a wait than its Cause.
+type Outlook = waitqueue.Outlook
+
+// Withheld is a device that the queue gives to nobody, because a job had to refuse it.
+type Withheld = waitqueue.Withheld

@@ -16,11 +16,15 @@ import (
 type quietLogger struct {
 	hclog.Logger
 	stopped <-chan struct{}
+	repeats *repeats
 }
 
 // Quiet wraps log for use by hashicorp/raft and its transport, lowering the level
-// of errors that need no action. stopped is closed when the node stops.
-func Quiet(log hclog.Logger, stopped <-chan struct{}) hclog.Logger { return quietLogger{log, stopped} }
+// of errors that need no action, and of repeated messages about a lasting condition.
+// stopped is closed when the node stops.
+func Quiet(log hclog.Logger, stopped <-chan struct{}) hclog.Logger {
+	return quietLogger{log, stopped, &repeats{log: log, stopped: stopped, active: map[condition]*repetition{}}}
+}
 
 // peerMessages concern calls to and from other nodes, whose availability is already
 // shown in the node's status.
@@ -74,25 +78,34 @@ func (l quietLogger) levelOf(msg string, args []any) hclog.Level {
 // Error implements hclog.Logger.
 func (l quietLogger) Error(msg string, args ...any) { l.Log(hclog.Error, msg, args...) }
 
+// Warn implements hclog.Logger.
+func (l quietLogger) Warn(msg string, args ...any) { l.Log(hclog.Warn, msg, args...) }
+
+// Info implements hclog.Logger.
+func (l quietLogger) Info(msg string, args ...any) { l.Log(hclog.Info, msg, args...) }
+
 // Log implements hclog.Logger.
 func (l quietLogger) Log(level hclog.Level, msg string, args ...any) {
 	if level == hclog.Error {
 		level = l.levelOf(msg, args)
+	}
+	if (level == hclog.Info || level == hclog.Warn) && l.repeats.isRepeat(msg, args) {
+		level = hclog.Debug
 	}
 	l.Logger.Log(level, msg, args...)
 }
 
 // With implements hclog.Logger.
 func (l quietLogger) With(args ...any) hclog.Logger {
-	return quietLogger{l.Logger.With(args...), l.stopped}
+	return quietLogger{l.Logger.With(args...), l.stopped, l.repeats}
 }
 
 // Named implements hclog.Logger.
 func (l quietLogger) Named(name string) hclog.Logger {
-	return quietLogger{l.Logger.Named(name), l.stopped}
+	return quietLogger{l.Logger.Named(name), l.stopped, l.repeats}
 }
 
 // ResetNamed implements hclog.Logger.
 func (l quietLogger) ResetNamed(name string) hclog.Logger {
-	return quietLogger{l.Logger.ResetNamed(name), l.stopped}
+	return quietLogger{l.Logger.ResetNamed(name), l.stopped, l.repeats}
 }

@@ -8,8 +8,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -64,9 +68,39 @@ func TestLibraryMessagesExist(t *testing.T) {
 		}
 		source.Write(b)
 	}
-	for _, text := range append(append([]string{snapshotDeferredPrefix}, peerMessages...), electionMessages...) {
+	for _, text := range slices.Concat([]string{snapshotDeferredPrefix}, peerMessages, electionMessages, retryMessages) {
 		if !strings.Contains(source.String(), `"`+text) {
 			t.Errorf("hashicorp/raft has no text %q", text)
 		}
 	}
+}
+
+func TestLastingConditionIsLoggedAtStartAndEnd(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var out bytes.Buffer
+		var mu sync.Mutex // a timer writes the end of a condition
+		log := Quiet(hclog.New(&hclog.LoggerOptions{Output: &out, Mutex: &mu}), nil)
+		want := func(starts, ends int) {
+			t.Helper()
+			synctest.Wait()
+			mu.Lock()
+			defer mu.Unlock()
+			if text := out.String(); strings.Count(text, "[WARN]") != starts || strings.Count(text, "no longer occurs") != ends {
+				t.Fatalf("got this log, want %d warnings and %d ends:\n%s", starts, ends, text)
+			}
+		}
+		for i := range 300 {
+			for _, peer := range []string{"n2", "n3"} {
+				log.Error("failed to heartbeat to", "peer", peer, "error", fmt.Errorf("attempt %d", i))
+			}
+			time.Sleep(time.Second)
+		}
+		want(2, 0)
+		time.Sleep(repeatPause)
+		want(2, 2)
+		log.Error("failed to heartbeat to", "peer", "n2")
+		time.Sleep(repeatPause)
+		want(3, 2)
+	})
 }

@@ -44,6 +44,9 @@ type Timing struct {
 	// Tie is how long to wait for the remaining voters to break a tie, once two
 	// checkpoint digests differ.
 	Tie time.Duration
+	// Removal is how long a member that has been replaced may stay away before it is
+	// removed. Only time with a leader counts.
+	Removal time.Duration
 }
 
 // DefaultTiming returns values that suit a local network. The lease equals the
@@ -55,6 +58,7 @@ func DefaultTiming() Timing {
 	return Timing{
 		Heartbeat: 400 * time.Millisecond, Election: 400 * time.Millisecond, Lease: 400 * time.Millisecond,
 		Commit: 100 * time.Millisecond, Stall: 5 * time.Second, Scrub: time.Hour, Restart: time.Second, Request: 10 * time.Second, Close: 5 * time.Second, Tie: 5 * time.Second,
+		Removal: 24 * time.Hour,
 	}
 }
 

@@ -33,6 +33,27 @@ func (r *Replica) Configured() ([]raft.Server, error) {
 	return slices.Clone(future.Configuration().Servers), nil
 }
 
+// ConfigurationIndex returns the index of the entry that made the latest configuration.
+// It may read the whole log since the newest snapshot.
+func (r *Replica) ConfigurationIndex() (uint64, error) {
+	snapshots, err := r.snapshots.List()
+	if err != nil {
+		return 0, err
+	}
+	var newest raft.SnapshotMeta
+	if len(snapshots) > 0 {
+		newest = *snapshots[0]
+	}
+	index, err := r.store.LastIndex()
+	for ; err == nil && index > newest.Index; index-- {
+		var l raft.Log
+		if err = r.store.GetLog(index, &l); err == nil && l.Type == raft.LogConfiguration {
+			return index, nil
+		}
+	}
+	return newest.ConfigurationIndex, err
+}
+
 // IsMember reports whether this node has a configuration.
 func (r *Replica) IsMember() bool {
 	servers, err := r.Servers()

@@ -64,7 +64,8 @@ func (r *Replica) ShortenStart(ctx context.Context) {
 		replayBytes := r.logged.Load() - r.loggedAtLastSnapshot.Load()
 		return replayBytes > minReplayBytes && replayBytes*replayCostFactor > uint64(max(r.snapshots.Newest().Bytes, 0))
 	}
-	if r.Usable() != nil || !worthwhile() {
+	// A restart soon after a boot may be one to set the clock, and only the log says how to follow it.
+	if r.Usable() != nil || !worthwhile() || r.machine.View().MayShiftFarBack() {
 		return
 	}
 	r.unthrottleOnce.Do(func() { close(r.unthrottled) })

@@ -93,18 +93,18 @@ func (r *Replica) CaughtUp(ctx context.Context, index uint64) (*fsm.View, error)
 // NewestTime returns the time of this node's newest entry, including entries that
 // are not yet applied after a start.
 func (r *Replica) NewestTime() tree.Time {
-	newest := r.machine.View().LogTime()
+	view := r.machine.View()
 	first, last := r.store.Range()
-	for index := last; index >= first && index > 0; index-- {
+	for index := last; index >= first && index > view.Index; index-- {
 		var l raft.Log
 		if r.store.GetLog(index, &l) != nil {
 			break // the store reports its own failures
 		}
 		if e, err := fsm.DecodeEntry(l.Data); l.Type == raft.LogCommand && err == nil {
-			return max(newest, e.At)
+			return e.At // the view's time may be later, and have been set back since
 		}
 	}
-	return newest
+	return view.LogTime()
 }
 
 // RemembersNow is like Remembers, for a running node. It returns when the node

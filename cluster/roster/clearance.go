@@ -1,6 +1,7 @@
 package roster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -10,11 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/treenode/treenode/cluster/datadir"
-	"github.com/treenode/treenode/cluster/errs"
-	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/cluster/replica"
 	"github.com/treenode/treenode/cluster/signal"
 	"github.com/treenode/treenode/cluster/witness"
@@ -24,19 +21,24 @@ import (
 // may have been rolled back to an older copy (see package witness). Until then it
 // does not vote, campaign or accept entries, but it does serve stale reads.
 //
+// The directory may be of any age, so its own configuration does not decide who is
+// asked, or whether anybody is: see survey.
+//
 //   - Enough other voters must respond to form a majority with this server; without
-//     them nothing could be committed anyway. None of them may have a record of a
-//     later state of this server.
+//     them nothing could be committed anyway. This holds for a non-voter too, which
+//     may have voted since. No respondent may have a record of a later state of this
+//     server, or a later configuration without it.
+//   - A server that was demoted while it was down, and reaches too few members, relies
+//     on the leader's word that no majority depends on its data.
 //   - A server whose file identities show that its directory was copied is suspect.
-//     It waits until a majority without any suspect has a leader. That leader then
-//     rebuilds it under a new Raft ID, as after corruption, because the leader
-//     still counts what the old ID acknowledged. If too many directories were
-//     copied for such a majority to exist, all voters must respond instead, so a
-//     site that was moved as a whole continues with its data.
-//   - A non-voter needs no clearance, because no majority depends on its data. If it
-//     was demoted while it was down and too few of its former peers are left, it
-//     relies on the leader's word for that. A suspect does not: until entries arrive, it
-//     could form a majority of its outdated configuration with a peer that lags.
+//     It waits until a majority without it has a leader. That leader then rebuilds it
+//     under a new Raft ID, as after corruption, because the leader still counts what
+//     the old ID acknowledged.
+//   - If too many directories were copied for such a majority to exist, a suspect
+//     continues with its data, so that a site can be moved as a whole. All voters must
+//     respond, none may know a later configuration, and the join addresses must rule
+//     out that the cluster has moved on to other members: see mayHideLaterMembers.
+//     A sole voter must also hear from its non-voters, which it may have promoted since.
 //
 // A rollback that another member reports is treated as corruption (see
 // cluster.Supervise).
@@ -53,16 +55,22 @@ const (
 	// is not a member. It is longer than a leader without followers stays in
 	// office.
 	removalConfirmDelay = 3 * time.Second
+	// soleCopyDelay is how long the copy of a sole voter waits for reports from members
+	// that it does not know.
+	soleCopyDelay = 2 * reportInterval
 )
 
 // clearance tracks whether this server may vote.
 type clearance struct {
 	claim       witness.Claim // the directory's state at startup
 	copiedFiles []string      // files whose identity shows that they were copied
+	opened      time.Time
 	record      datadir.Seat
 	peers       witness.Records
 
-	removedSince time.Time // when a leader first reported removal; used only by KeepSeat
+	// Used only by KeepSeat:
+	removedSince time.Time // when a leader first reported removal
+	originalAddr string    // where the original of this copied directory was seen running
 
 	granted    chan struct{}
 	once       sync.Once
@@ -74,7 +82,7 @@ type clearance struct {
 // isRemoved reports whether, according to the leader, this server was removed from
 // the cluster while it could not be notified. A single response is not enough: it
 // may reflect an uncommitted removal that is lost with its leader.
-func (s *clearance) isRemoved(t reportSummary) bool {
+func (s *clearance) isRemoved(t evidence) bool {
 	switch {
 	case !t.removed:
 		s.removedSince = time.Time{}
@@ -125,7 +133,7 @@ func (r *Roster) OpenSeat(hasLog bool) error {
 	if err := record.Save(r.DataDir); err != nil {
 		return err
 	}
-	s.record = record
+	s.record, s.opened = record, time.Now()
 	heard, err := datadir.ReadHeard(r.DataDir)
 	if err != nil {
 		r.Log.Warn("the note of what the other members had can't be read: they are asked again", "error", err)
@@ -138,7 +146,7 @@ func (r *Roster) OpenSeat(hasLog bool) error {
 	}
 	// A server that stopped between its first vote and its first entry knows no voters
 	// to ask, and would wait for clearance forever.
-	if !hasLog || s.claim.LastIndex == 0 && len(s.copiedFiles) == 0 {
+	if (!hasLog || s.claim.LastIndex == 0) && len(s.copiedFiles) == 0 {
 		r.grantClearance() // without a log there is nothing to roll back
 	}
 	return nil
@@ -189,6 +197,7 @@ func (r *Roster) KeepSeat() {
 	}
 	if len(r.clearance.copiedFiles) > 0 {
 		r.Log.Warn("this directory was moved or copied, and nothing in it is missing as far as the other members know", "changed", r.clearance.copiedFiles)
+		r.TellLast(context.Background()) // the others have not recorded this start yet
 	}
 	tick := time.NewTicker(reportInterval)
 	defer tick.Stop()
@@ -205,70 +214,84 @@ func (r *Roster) KeepSeat() {
 	}
 }
 
-// requestClearance queries the other voters once, and returns what this server is
+// requestClearance queries the other nodes once, and returns what this server is
 // still waiting for. The error is a *datadir.DamageError if the directory must not
 // be used, or replica.ErrRemoved.
 func (r *Roster) requestClearance() (state string, err error) {
 	servers, err := r.Servers()
-	if err == nil && len(servers) == 0 && len(r.clearance.copiedFiles) > 0 {
-		return "its directory is a copy from before its first log entry, and holds no data; start it with an empty directory", nil
+	if err != nil {
+		return "", nil //nolint:nilerr // the node is stopping
 	}
-	if err != nil || !slices.ContainsFunc(servers, func(s raft.Server) bool { return r.IsSelf(s) && s.Suffrage == raft.Voter }) {
-		if err == nil && len(servers) > 0 { // a non-voter's acknowledgements are not counted
-			r.grantClearance()
-		}
-		return "", nil
+	c, s := &r.clearance, r.survey(servers)
+	copied, joined := len(c.copiedFiles) > 0, slices.ContainsFunc(servers, r.IsSelf)
+	if copied {
+		// A copy must not take over as soon as its original restarts.
+		c.originalAddr = cmp.Or(c.originalAddr, s.duplicateAddr)
 	}
-	t := r.reportToVoters(context.Background(), servers, r.clearance.claim)
-	switch {
-	case r.clearance.isRemoved(t):
+	removalConfirmed := c.isRemoved(s.evidence)
+	switch original := cmp.Or(c.originalAddr, s.duplicateAddr); {
+	case original != "":
+		return "server " + r.Self + " runs at " + original + ", and this is a copy of its directory; give this node an empty directory and a node id of its own", nil
+	case s.rollback != "":
+		return "", r.outdatedError("it is an older copy of itself: " + s.rollback)
+	case joined && s.isSuperseded(r.Self, r.Network.Addr(), copied):
+		return "", r.outdatedError("it is an older copy of itself: its node has been rebuilt since")
+	case joined && removalConfirmed:
 		return "", replica.ErrRemoved
-	case t.duplicateAddr != "":
-		return "server " + r.Self + " runs at " + t.duplicateAddr + ", and this is a copy of its directory; give this node an empty directory and a node id of its own", nil
-	case t.rollback != "":
-		return "", &datadir.DamageError{Path: r.DataDir, Reason: "it is an older copy of itself: " + t.rollback, Forgotten: true}
-	case t.responded < t.voters/2 && r.clearance.demoted.Load():
-		if len(r.clearance.copiedFiles) > 0 {
-			return "it was demoted, and its directory was copied or restored since it last ran; start it with an empty directory, and with current members in --join", nil
-		}
-		r.grantClearance()
-		return "", nil
-	case t.responded < t.voters/2:
-		return fmt.Sprintf("it has to hear from %d of the other voters whether its directory is up to date; silent: %s",
-			t.voters/2, strings.Join(t.unreachable, ", ")), nil
-	case len(r.clearance.copiedFiles) == 0:
+	case joined && (s.removed || !c.claim.Trusted && !slices.ContainsFunc(s.latest, r.IsSelf)):
+		return "other members no longer list it; it waits for a majority of the others to have a leader, which knows whether it was removed", nil
+	case copied:
+		return r.clearCopy(s)
+	}
+	latest := s.tally(s.latest, r.Self)
+	// A server that is still joining may have only an early part of the log, whose
+	// voters are gone. It does not vote until a leader has sent it the rest.
+	if !joined || c.demoted.Load() || s.tally(s.own, r.Self).isEnough() || latest.isEnough() {
 		r.grantClearance()
 		return "", nil
 	}
-	why := "its directory was copied or put back since it ran last (" + strings.Join(r.clearance.copiedFiles, ", ") + ")"
-	// This server counts as a suspect too.
-	if t.voters-t.suspects-1 > t.voters/2 {
-		if err := r.checkClusterSurvivesWithoutSelf(servers); err != nil {
-			return why + "; it waits for a majority of the others to have a leader, to be filled by that: " + err.Error(), nil
-		}
-		return "", &datadir.DamageError{Path: r.DataDir, Reason: why + ", and may lack what it confirmed", Forgotten: true}
-	}
-	if len(t.unreachable) > 0 {
-		return why + ", as were others'; all voters have to answer; silent: " + strings.Join(t.unreachable, ", "), nil
-	}
-	r.grantClearance()
-	return "", nil
+	return fmt.Sprintf("it has to hear from %d of the other voters whether its directory is up to date; silent: %s",
+		latest.needed(), strings.Join(latest.unreachable, ", ")), nil
 }
 
-// checkClusterSurvivesWithoutSelf returns nil if the leader, queried through any other member,
-// confirms that the cluster can continue without this server.
-func (r *Roster) checkClusterSurvivesWithoutSelf(servers []raft.Server) error {
-	err := error(errs.New(errs.NoLeader, nil, "no other member answers"))
-	for _, s := range servers {
-		if r.IsSelf(s) {
-			continue
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), 2*peer.HelloTimeout)
-		err = r.Ask(ctx, string(s.Address), peer.VerbAdmin, Admin{Op: "spare", ID: r.Self})
-		cancel()
-		if err == nil {
-			return nil
-		}
+// clearCopy continues requestClearance for a suspect.
+func (r *Roster) clearCopy(s *survey) (state string, err error) {
+	const lastResort = "; if the others are lost for good, see treenode trust"
+	why := "its directory was copied or put back since it ran last (" + strings.Join(r.clearance.copiedFiles, ", ") + ")"
+	t := s.tally(s.own, r.Self)
+	mustRebuild := s.outdated || t.others()-t.suspects > t.voters/2 || !slices.ContainsFunc(s.own, r.IsSelf)
+	switch {
+	case len(s.respondents) == 0 && r.clearance.demoted.Load():
+		return "it was demoted, and its directory was copied or restored since it last ran; start it with an empty directory, and with current members in --join", nil
+	case mustRebuild:
+	case len(t.unreachable) > 0:
+		state = ", and too few other voters are known to be intact; all voters have to answer; silent: " + strings.Join(t.unreachable, ", ")
+	case s.mayHideLaterMembers(t.voters):
+		state = ", and the cluster may have other members by now; more --join addresses have to answer, or be taken out if they are of former members; silent: " +
+			strings.Join(s.joinSilent, ", ")
+	case t.others() == 0 && len(s.silentMembers(r.Self)) > 0:
+		state = ", and its non-voters may vote by now, so all voters have to answer; if one has moved, name it in --join; silent: " + strings.Join(s.silentMembers(r.Self), ", ")
+	case t.voters == 1 && time.Since(r.clearance.opened) < soleCopyDelay:
+		return "", nil
+	default:
+		r.grantClearance()
+		return "", nil
 	}
-	return err
+	if err = r.confirmDispensable(s); err == nil {
+		return "", r.outdatedError(why + ", and may lack what it confirmed")
+	}
+	return why + cmp.Or(state, "; it waits for a majority of the others to have a leader, to be filled by that: "+err.Error()) + lastResort, nil
+}
+
+// mayHideLaterMembers reports whether the cluster may have continued at the silent
+// join addresses, with members that none of the respondents knows. A single voter
+// could add those without anybody else, so it needs every address. Otherwise a
+// minority may be silent, because join lists often still name former members.
+func (s *survey) mayHideLaterMembers(voters int) bool {
+	silent := len(s.joinSilent)
+	return silent > 0 && (voters == 1 || s.joinAnswered == 0 || silent > len(s.respondents))
+}
+
+func (r *Roster) outdatedError(reason string) error {
+	return &datadir.DamageError{Path: r.DataDir, Reason: reason, Forgotten: true}
 }

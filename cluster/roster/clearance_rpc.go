@@ -6,13 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/cluster/replica"
 	"github.com/treenode/treenode/cluster/witness"
@@ -20,6 +18,43 @@ import (
 
 // This file implements peer.VerbSeat, with which servers report their state to each
 // other.
+
+// clearanceRequest is a server's report of its state.
+type clearanceRequest struct {
+	witness.Claim
+	// Waiting means that the caller is not cleared yet, and wants clearanceResponse.Log.
+	Waiting bool `json:"waits,omitempty"`
+	// Copied means that the caller is a suspect. Its report is checked but not recorded,
+	// because the original would then look like the older copy.
+	Copied bool `json:"copied,omitempty"`
+	// ConfigurationIndex is the index of a configuration in which the caller votes. It is
+	// sent only after a response with Unlisted.
+	ConfigurationIndex uint64 `json:"configuration_index,omitempty"`
+}
+
+// logSummary describes the end of a server's log, and the configuration there.
+type logSummary struct {
+	Term    uint64          `json:"term"`
+	Index   uint64          `json:"index"`
+	Members []memberSummary `json:"members"`
+}
+
+type memberSummary struct {
+	RaftID string `json:"raft_id"`
+	Peer   string `json:"peer"`
+	Voter  bool   `json:"voter"`
+}
+
+func (l *logSummary) servers() []raft.Server {
+	servers := make([]raft.Server, len(l.Members))
+	for i, m := range l.Members {
+		servers[i] = raft.Server{ID: raft.ServerID(m.RaftID), Address: raft.ServerAddress(m.Peer), Suffrage: raft.Nonvoter}
+		if m.Voter {
+			servers[i].Suffrage = raft.Voter
+		}
+	}
+	return servers
+}
 
 // clearanceResponse is the response to a server that requests clearance or reports
 // its state.
@@ -41,68 +76,86 @@ type clearanceResponse struct {
 	// Removed means that the responder is the leader and the caller is no longer a
 	// member.
 	Removed bool `json:"removed,omitempty"`
+	// Unlisted means that the responder's configuration lacks the caller.
+	Unlisted bool `json:"unlisted,omitempty"`
+	// Log is set for a caller that waits for clearance. Older versions omit it.
+	Log *logSummary `json:"log,omitempty"`
 }
 
 // reportSummary aggregates the responses of the other voters.
 type reportSummary struct {
-	voters, responded, suspects, waiting int
-	unreachable                          []string
-	rollback, duplicateAddr              string
-	removed                              bool
+	asked, responded, waiting int
+	evidence
+}
+
+// evidence is what responses hold against this server.
+type evidence struct {
+	rollback, duplicateAddr string
+	removed                 bool
+}
+
+func (e *evidence) addEvidence(a *clearanceResponse) {
+	e.removed = e.removed || a.Removed
+	e.rollback, e.duplicateAddr = cmp.Or(e.rollback, a.Rollback), cmp.Or(e.duplicateAddr, a.DuplicateAddr)
 }
 
 // reportToVoters sends this server's state to all other voters and aggregates their
 // responses.
 func (r *Roster) reportToVoters(ctx context.Context, servers []raft.Server, c witness.Claim) reportSummary {
-	body, err := json.Marshal(c)
-	if err != nil {
-		panic(err) // a Claim always encodes
-	}
 	ctx, cancel := context.WithTimeout(ctx, peer.HelloTimeout)
 	defer cancel()
-	responses, failures := make([]*clearanceResponse, len(servers)), make([]error, len(servers))
+	responses := make([]*clearanceResponse, len(servers))
 	var t reportSummary
 	var wg sync.WaitGroup
 	for i, s := range servers {
-		if s.Suffrage != raft.Voter {
+		if s.Suffrage != raft.Voter || r.IsSelf(s) {
 			continue
 		}
-		if t.voters++; r.IsSelf(s) {
-			continue
-		}
-		wg.Go(func() { responses[i], failures[i] = r.reportTo(ctx, s, body) })
+		t.asked++
+		wg.Go(func() { responses[i], _ = r.reportTo(ctx, string(s.Address), clearanceRequest{Claim: c}) }) // nil if it is down
 	}
 	wg.Wait()
-	for i, s := range servers {
-		switch a := responses[i]; {
-		case s.Suffrage != raft.Voter || r.IsSelf(s):
-		case a == nil:
-			name := peer.NodeOf(string(s.ID))
-			if strings.Contains(failures[i].Error(), "certificate") { // name the cause: the node may be up, with intact data
-				name += " (a certificate is not taken)"
-			}
-			t.unreachable = append(t.unreachable, name)
-		default:
-			t.responded++
-			if a.Suspect {
-				t.suspects++
-			}
-			r.adoptLeaderTime(a.Time)
-			if a.Waiting {
-				t.waiting++
-			}
-			t.removed = t.removed || a.Removed
-			t.rollback, t.duplicateAddr = cmp.Or(t.rollback, a.Rollback), cmp.Or(t.duplicateAddr, a.DuplicateAddr)
+	for _, a := range responses {
+		if a == nil {
+			continue
 		}
+		t.responded++
+		if a.Waiting {
+			t.waiting++
+		}
+		t.addEvidence(a)
+		r.adoptLeaderTime(a.Time)
 	}
 	return t
 }
 
-// reportTo sends claim to one server, and returns an error if it does not respond.
+// reportTo is like sendReport. If the server does not list this voter, it lets the server
+// check whether its configuration is the older one, so that an old copy of a directory
+// cannot declare the later members removed.
+func (r *Roster) reportTo(ctx context.Context, addr string, report clearanceRequest) (*clearanceResponse, error) {
+	a, err := r.sendReport(ctx, addr, report)
+	if err != nil || !a.Unlisted || r.ConfigurationIndex == nil {
+		return a, err
+	}
+	servers, err := r.Servers()
+	if err != nil || !slices.ContainsFunc(servers, func(s raft.Server) bool { return r.IsSelf(s) && s.Suffrage == raft.Voter }) {
+		return a, err // the entry that added a non-voter may have been lost with its leader
+	}
+	if report.ConfigurationIndex, err = r.ConfigurationIndex(); err != nil {
+		return nil, err
+	}
+	return r.sendReport(ctx, addr, report)
+}
+
+// sendReport sends a report to the server at addr, and returns an error if it does not respond.
 // A server that predates VerbSeat, or that no longer regards this one as a member,
 // has no record of it, so its rejection counts as an empty response.
-func (r *Roster) reportTo(ctx context.Context, s raft.Server, claim []byte) (*clearanceResponse, error) {
-	b, err := r.Call(ctx, string(s.Address), peer.VerbSeat, claim)
+func (r *Roster) sendReport(ctx context.Context, addr string, report clearanceRequest) (*clearanceResponse, error) {
+	body, err := json.Marshal(report)
+	if err != nil {
+		return nil, err
+	}
+	b, err := r.Call(ctx, addr, peer.VerbSeat, body)
 	var rejected *peer.Error
 	if errors.As(err, &rejected) && (rejected.Code == peer.CodeBadRequest || rejected.Code == peer.CodeRefused) {
 		return &clearanceResponse{}, nil
@@ -138,11 +191,11 @@ func (r *Roster) reportProgress() error {
 			return nil //nolint:nilerr // the log store reports its own failures
 		}
 		t := r.reportToVoters(context.Background(), servers, c)
-		if r.clearance.isRemoved(t) {
+		if r.clearance.isRemoved(t.evidence) {
 			return replica.ErrRemoved
 		}
 		if t.rollback == "" {
-			if t.responded == t.voters-1 && t.waiting == 0 {
+			if t.responded == t.asked && t.waiting == 0 {
 				r.clearance.allCleared.Store(true)
 			}
 			return nil
@@ -150,7 +203,7 @@ func (r *Roster) reportProgress() error {
 		// The log can be shorter for a moment while a leader replaces its tail, so
 		// check twice.
 		if retried {
-			return &datadir.DamageError{Path: r.DataDir, Reason: "it was put back while the node ran: " + t.rollback, Forgotten: true}
+			return r.outdatedError("it was put back while the node ran: " + t.rollback)
 		}
 		select {
 		case <-r.Stopped():
@@ -160,7 +213,8 @@ func (r *Roster) reportProgress() error {
 	}
 }
 
-// TellLast reports this server's final state to the others before a clean shutdown.
+// TellLast reports this server's latest state to the other voters at once, if it is cleared.
+// It is called before a clean shutdown, and after the clearance of a copy.
 func (r *Roster) TellLast(ctx context.Context) {
 	servers, err := r.Servers()
 	c := r.clearance.claim
@@ -172,34 +226,84 @@ func (r *Roster) TellLast(ctx context.Context) {
 
 // AnswerSeat handles peer.VerbSeat.
 func (r *Roster) AnswerSeat(ctx context.Context, body []byte) ([]byte, error) {
-	var c witness.Claim
-	if err := json.Unmarshal(body, &c); err != nil {
+	var request clearanceRequest
+	if err := json.Unmarshal(body, &request); err != nil {
 		return nil, &peer.Error{Code: peer.CodeBadRequest, Message: err.Error()}
 	}
+	c := request.Claim
 	if rejected := SpeaksFor(ctx, peer.NodeOf(c.Server)); rejected != nil {
 		return nil, rejected
 	}
-	if servers, err := r.Servers(); err != nil || !slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == c.Server }) {
-		// Keep no records of non-members.
-		return json.Marshal(clearanceResponse{Removed: err == nil && r.Leads() != nil})
+	a := clearanceResponse{Suspect: len(r.clearance.copiedFiles) > 0 && !r.clearance.allCleared.Load(), Waiting: !r.clearance.isGranted()}
+	servers, err := r.Servers()
+	if err == nil && request.Waiting {
+		a.Log, err = r.summarizeLog(servers)
+	}
+	if err != nil {
+		return nil, &peer.Error{Code: peer.CodeNotReady, Message: err.Error()}
+	}
+	if !slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == c.Server }) {
+		return r.answerUnlisted(request, servers, a) // keep no records of non-members
 	}
 	// If a directory and its copy are both started, the one that is already running
 	// wins.
-	if known, ok := r.clearance.peers.Of(c.Server); ok && known.Nonce != c.Nonce && known.Peer != c.Peer {
+	known, hasRecord := r.clearance.peers.Of(c.Server)
+	if hasRecord && known.Nonce != c.Nonce && known.Peer != c.Peer {
 		if h, err := r.GreetNode(ctx, known.Peer, peer.NodeOf(c.Server)); err == nil && h.RaftID == c.Server && h.Start == known.Nonce {
 			return json.Marshal(clearanceResponse{DuplicateAddr: known.Peer})
 		}
 	}
-	rollback, err := r.clearance.peers.Tell(c)
+	var rollback *witness.Forgotten
+	if !request.Copied {
+		rollback, err = r.clearance.peers.Tell(c)
+	} else if hasRecord {
+		rollback = witness.Compare(known, c)
+	}
 	if err != nil {
 		return nil, &peer.Error{Code: peer.CodeNotReady, Message: "what server " + c.Server + " has could not be written down: " + err.Error()}
 	}
-	a := clearanceResponse{Suspect: len(r.clearance.copiedFiles) > 0 && !r.clearance.allCleared.Load(), Waiting: !r.clearance.isGranted()}
 	if rollback != nil {
 		a.Rollback = rollback.Error()
 	}
-	if now, ok := r.time.now(); ok && r.Leads() != nil {
+	if now, ok := r.Time(); ok && r.Leads() != nil {
 		a.Time = int64(now)
 	}
 	return json.Marshal(a)
+}
+
+// answerUnlisted completes the response a for a caller that is not among servers. The caller
+// has been removed, unless it has a later configuration. A follower may simply lag. A sole
+// voter makes every change itself, so it has been rolled back, and stops.
+func (r *Roster) answerUnlisted(request clearanceRequest, servers []raft.Server, a clearanceResponse) ([]byte, error) {
+	a.Unlisted, a.Removed = true, r.Leads() != nil
+	if request.ConfigurationIndex == 0 || r.ConfigurationIndex == nil {
+		return json.Marshal(a)
+	}
+	own, err := r.ConfigurationIndex()
+	if err != nil {
+		return nil, &peer.Error{Code: peer.CodeNotReady, Message: err.Error()}
+	}
+	if own >= request.ConfigurationIndex {
+		return json.Marshal(a)
+	}
+	if len(servers) == 0 || slices.ContainsFunc(servers, func(s raft.Server) bool { return s.Suffrage == raft.Voter && !r.IsSelf(s) }) {
+		a.Removed, a.Log = false, &logSummary{}
+		return json.Marshal(a)
+	}
+	err = r.outdatedError("it is an older copy of itself, from before node " + peer.NodeOf(request.Server) + " joined; its --join must name " + request.Peer +
+		". To keep this copy instead, stop the later members for good, and see treenode trust")
+	go r.Stop(err)
+	return nil, &peer.Error{Code: peer.CodeNotReady, Message: err.Error()}
+}
+
+func (r *Roster) summarizeLog(servers []raft.Server) (*logSummary, error) {
+	var own witness.Claim
+	if err := r.RemembersNow(&own); err != nil {
+		return nil, err
+	}
+	l := &logSummary{Term: own.LastTerm, Index: own.LastIndex}
+	for _, s := range servers {
+		l.Members = append(l.Members, memberSummary{string(s.ID), string(s.Address), s.Suffrage == raft.Voter})
+	}
+	return l, nil
 }

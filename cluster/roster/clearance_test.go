@@ -43,7 +43,7 @@ func TestClearanceWithoutEntries(t *testing.T) {
 	markAsCopy(t, original)
 	r := start(dir)
 	reason, err := r.requestClearance()
-	if r.clearance.isGranted() || err != nil || !strings.Contains(reason, "start it with an empty directory") {
+	if r.clearance.isGranted() || err != nil || !strings.Contains(reason, "treenode trust") {
 		t.Errorf("the copy: cleared %v, reason %q, error %v", r.clearance.isGranted(), reason, err)
 	}
 }
@@ -102,5 +102,25 @@ func TestClearanceAfterDemotion(t *testing.T) {
 	markAsCopy(t, original)
 	if r, reason := returnDemoted(); r.clearance.isGranted() || !strings.Contains(reason, "with an empty directory") {
 		t.Errorf("the copy: cleared %v, reason %q", r.clearance.isGranted(), reason)
+	}
+}
+
+// nonVoter is the non-voter of a cluster whose only voter is down.
+type nonVoter struct{ loneVoter }
+
+func (nonVoter) RemembersNow(*witness.Claim) error { return nil }
+
+func (nonVoter) Servers() ([]raft.Server, error) {
+	return []raft.Server{{ID: "n0@a", Address: "n0", Suffrage: raft.Nonvoter}, {ID: "n1@b", Address: "n1"}}, nil
+}
+
+// A non-voter must hear from every voter before it regards all as cleared.
+func TestNonVoterAwaitsAllVoters(t *testing.T) {
+	r := New(Config{Replica: nonVoter{}, Network: nonVoter{}, Self: "n0@a", DataDir: t.TempDir(), Log: hclog.NewNullLogger()})
+	if err := r.OpenSeat(true); err != nil {
+		t.Fatal(err)
+	}
+	if err := r.reportProgress(); err != nil || r.clearance.allCleared.Load() {
+		t.Errorf("got all cleared %t and error %v, want neither", r.clearance.allCleared.Load(), err)
 	}
 }

@@ -12,6 +12,9 @@ func TestJSONGolden(t *testing.T) {
 		"result":      callResult{},
 		"admin":       Admin{},
 		"clearance":   clearanceResponse{},
+		"report":      clearanceRequest{},
+		"log":         logSummary{},
+		"member":      memberSummary{},
 		"hello":       peer.Hello{},
 		"certificate": peer.Certificate{},
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/cluster/internal/replacement"
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/fsm"
 )
@@ -36,6 +37,16 @@ type Member struct {
 	Error       string // why it did not respond
 	// Certificates lists the certificates that the member uses, if it reports them.
 	Certificates []peer.Certificate
+	// FairQueue is set if the member serves waiting claims in the fair order.
+	FairQueue bool
+	// Demoted means that the member lost its vote because it was unreachable. It votes
+	// again when it returns.
+	Demoted bool
+	// Replaced means that a demoted member has a successor, whose node ID is Successor
+	// if it is known. The member is removed if it stays away for another RemovalIn.
+	Replaced  bool
+	Successor string
+	RemovalIn time.Duration
 }
 
 // Members queries the status of every server in the configuration. Servers that do
@@ -45,13 +56,19 @@ func (r *Roster) Members(ctx context.Context) ([]Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	leaderID := r.LeaderID()
+	leaderID, records := r.LeaderID(), replacement.Decode(r.View().JoinTokens())
 	members := make([]Member, len(servers))
 	var wg sync.WaitGroup
 	for i, s := range servers {
 		members[i] = Member{
 			RaftID: string(s.ID), NodeID: peer.NodeOf(string(s.ID)), Peer: string(s.Address),
 			Voter: s.Suffrage == raft.Voter, Leader: s.ID == leaderID,
+		}
+		if record := records[string(s.ID)]; s.Suffrage != raft.Voter && record.LostVote() {
+			m := &members[i]
+			if m.Demoted, m.Replaced = true, record.State == replacement.Replaced; m.Replaced {
+				m.Successor, m.RemovalIn = peer.NodeOf(record.Successor), max(0, r.RemoveAfter-record.Absent)
+			}
 		}
 		wg.Go(func() { r.fillStatus(ctx, &members[i]) })
 	}
@@ -77,7 +94,7 @@ func (r *Roster) fillStatus(ctx context.Context, m *Member) {
 		m.Error = "server " + h.RaftID + " answers at its address"
 	default:
 		m.Healthy, m.API, m.Applied, m.Version, m.Trouble = true, h.API, h.Applied, h.Version, h.Trouble
-		m.Certificates = h.Certificates
+		m.Certificates, m.FairQueue = h.Certificates, h.FairQueue
 		r.apis.Store(m.RaftID, h.API)
 		if h.Clock != 0 {
 			// Assume that the member read its clock halfway through the round trip.
@@ -89,15 +106,21 @@ func (r *Roster) fillStatus(ctx context.Context, m *Member) {
 
 // AllRead returns nil if every other member reports that it can read entries up to
 // level. An unreachable member is an error, because it may have been downgraded.
+// A replaced member is exempt while it is away. If it returns, it is promoted only once it
+// has read the log.
 func (r *Roster) AllRead(ctx context.Context, level int) error {
 	servers, err := r.Servers()
 	if err != nil {
 		return err
 	}
+	records := replacement.Decode(r.View().JoinTokens())
+	isReplaced := func(s raft.Server) bool {
+		return s.Suffrage != raft.Voter && records[string(s.ID)].State == replacement.Replaced
+	}
 	var problems []string // list them all, for the operator who upgrades them
 	for i, g := range r.helloEach(ctx, servers) {
 		switch s := servers[i]; {
-		case r.IsSelf(s):
+		case r.IsSelf(s), isReplaced(s) && g.RaftID != string(s.ID):
 		case g.err != nil:
 			problems = append(problems, fmt.Sprintf("whether member %s reads entries of level %d is not known: %v", s.ID, level, g.err))
 		case g.RaftID != string(s.ID):

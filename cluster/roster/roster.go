@@ -57,6 +57,11 @@ type Config struct {
 	Join       []string
 	Clock      func() time.Time
 	LookUpHost func(ctx context.Context, host string) ([]string, error)
+	// RemoveAfter is how long a replaced member may stay away.
+	RemoveAfter time.Duration
+	// ConfigurationIndex returns the index of the latest configuration, and may be slow.
+	// Without it, a server that was removed cannot be told from one that joined later.
+	ConfigurationIndex func() (uint64, error)
 }
 
 // Roster queries the other members and holds what this node knows about them.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/treenode/treenode/cluster/event"
 	"github.com/treenode/treenode/cluster/peer"
+	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 )
 
@@ -31,6 +32,7 @@ func (*fakeVoters) MemberAt(string) string    { return "" }
 
 func (*fakeVoters) Place(s raft.Server) raft.ServerAddress { return s.Address }
 
+func (*fakeVoters) View() *fsm.View        { return fsm.New(nil).View() }
 func (*fakeVoters) NewestTime() tree.Time  { return 0 }
 func (*fakeVoters) Raft() raft.StreamLayer { return nil }
 

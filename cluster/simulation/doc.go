@@ -32,6 +32,12 @@
 //
 // TestLoneClusters starts single-node clusters and then gives them each other's addresses.
 //
+// # Members and copies
+//
+// TestMachinesReplacedOneByOne replaces machines in either order. TestCopiesAmidMemberChanges mixes
+// every change of membership with directories that are put back from any earlier time, at the same or
+// a new address.
+//
 // # Waiting clients
 //
 // TestWaitingClients adds the HTTP API and the real client, whose ClaimInTurn and Hold compete
@@ -49,6 +55,7 @@
 // A seed reproduces the plan of a history, not every step: hashicorp/raft randomizes its
 // timeouts from its own source, and the Go scheduler orders the runnable goroutines.
 //
-// Disks are reliable here, clocks agree except in TestHolders, and nodes stop by Close.
-// scripts/faults covers power cuts, corruption, pauses and clock skew.
+// Disks are reliable here, clocks are right except in TestHolders and clock_test.go, and
+// nodes stop by Close. scripts/faults covers power cuts, corruption, pauses and
+// clock skew.
 package simulation

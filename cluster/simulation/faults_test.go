@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	"github.com/treenode/treenode/internal/simnet"
 )
 
 // fault disrupts the cluster for a while. It need not undo its effects.
@@ -23,11 +25,11 @@ var faults = []fault{
 	{"delayed responses, then partition", 3, func(h *history, random *rand.Rand) {
 		leader, lag := h.leader(random), between(random, 300*time.Millisecond, 500*time.Millisecond)
 		h.logf("lag: %s gets all %v later", leader.config.NodeID, lag)
-		h.network.setLag(leader.addr(), lag)
+		h.network.SetLag(leader.addr(), lag)
 		time.Sleep(between(random, 300*time.Millisecond, 2*time.Second))
 		h.isolate(leader, true, false)
 		h.watchForDualLeaders(between(random, time.Second, 3*time.Second))
-		h.network.setLag(leader.addr(), 0)
+		h.network.SetLag(leader.addr(), 0)
 	}},
 	// Another node is asked to campaign immediately, and the leader learns of its election late.
 	{"transfer with a lagging leader", 4, func(h *history, random *rand.Rand) {
@@ -37,7 +39,7 @@ var faults = []fault{
 			return
 		}
 		h.logf("lag: %s gets all %v later, and hands over to %s", leader.config.NodeID, lag, to)
-		h.network.setLag(leader.addr(), lag)
+		h.network.SetLag(leader.addr(), lag)
 		var transferring sync.WaitGroup
 		transferring.Go(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
@@ -46,7 +48,7 @@ var faults = []fault{
 		})
 		h.watchForDualLeaders(between(random, time.Second, 2*time.Second))
 		transferring.Wait()
-		h.network.setLag(leader.addr(), 0)
+		h.network.SetLag(leader.addr(), 0)
 	}},
 	{"cut a node off", 2, func(h *history, random *rand.Rand) {
 		h.isolate(h.anyNode(random), true, true)
@@ -67,7 +69,7 @@ var faults = []fault{
 			side[a] = random.IntN(2) == 0
 		}
 		h.logf("cut: sides %v", side)
-		h.network.setPartitions(h.addresses(), func(from, to string) bool { return side[from] != side[to] })
+		h.network.SetPartitions(h.addresses(), func(from, to string) bool { return side[from] != side[to] })
 		time.Sleep(between(random, 500*time.Millisecond, 4*time.Second))
 	}},
 	{"bridge", 2, func(h *history, random *rand.Rand) {
@@ -77,7 +79,7 @@ var faults = []fault{
 			side[a] = i%2 == 0
 		}
 		h.logf("cut: all but over %s", bridge)
-		h.network.setPartitions(h.addresses(), func(from, to string) bool {
+		h.network.SetPartitions(h.addresses(), func(from, to string) bool {
 			return side[from] != side[to] && from != bridge && to != bridge
 		})
 		time.Sleep(between(random, 500*time.Millisecond, 4*time.Second))
@@ -92,17 +94,17 @@ var faults = []fault{
 	}},
 	{"reset streams", 2, func(h *history, random *rand.Rand) {
 		for range 1 + random.IntN(5) {
-			h.network.resetStreams(h.anyNode(random).addr())
+			h.network.ResetStreams(h.anyNode(random).addr())
 			time.Sleep(between(random, time.Millisecond, 300*time.Millisecond))
 		}
 	}},
 	{"unreliable network", 4, func(h *history, random *rand.Rand) {
-		w := netConditions{
-			maxDelay: between(random, 0, 300*time.Millisecond),
-			loss:     random.Float64() * 0.3, duplicate: random.Float64() * 0.5,
+		w := simnet.Conditions{
+			MaxDelay: between(random, 0, 300*time.Millisecond),
+			Loss:     random.Float64() * 0.3, Duplicate: random.Float64() * 0.5,
 		}
 		h.logf("network conditions: %+v", w)
-		h.network.setConditions(w)
+		h.network.SetConditions(w)
 		time.Sleep(between(random, time.Second, 4*time.Second))
 	}},
 	{"restart the leader", 3, func(h *history, random *rand.Rand) { h.restart(random, h.leader(random)) }},
@@ -138,7 +140,7 @@ func (h *history) inject() {
 	for _, f := range faults {
 		weights += f.weight
 	}
-	h.network.setConditions(netConditions{maxDelay: 5 * time.Millisecond, duplicate: 0.05})
+	h.network.SetConditions(simnet.Conditions{MaxDelay: 5 * time.Millisecond, Duplicate: 0.05})
 	for until := time.Now().Add(faultDuration); time.Now().Before(until); {
 		roll := random.IntN(weights)
 		for _, f := range faults {
@@ -152,7 +154,7 @@ func (h *history) inject() {
 		// Sometimes skip healing, so that two faults overlap.
 		if random.IntN(3) > 0 {
 			h.heal()
-			h.network.setConditions(netConditions{maxDelay: 5 * time.Millisecond, duplicate: 0.05})
+			h.network.SetConditions(simnet.Conditions{MaxDelay: 5 * time.Millisecond, Duplicate: 0.05})
 			time.Sleep(between(random, 50*time.Millisecond, 2*time.Second))
 		}
 	}
@@ -177,7 +179,7 @@ func (h *history) watchForDualLeaders(d time.Duration) {
 
 func (h *history) heal() {
 	h.logf("links restored")
-	h.network.setPartitions(nil, nil)
+	h.network.SetPartitions(nil, nil)
 }
 
 func (h *history) anyNode(random *rand.Rand) *simNode { return h.nodes[random.IntN(len(h.nodes))] }
@@ -195,7 +197,7 @@ func (h *history) leader(random *rand.Rand) *simNode {
 // isolate drops a node's outgoing traffic, incoming traffic, or both.
 func (h *history) isolate(s *simNode, sends, receives bool) {
 	h.logf("cut: %s sends %t, gets %t", s.config.NodeID, !sends, !receives)
-	h.network.setPartitions(h.addresses(), func(from, to string) bool {
+	h.network.SetPartitions(h.addresses(), func(from, to string) bool {
 		return sends && from == s.addr() || receives && to == s.addr()
 	})
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/treenode/treenode/cluster/logstore"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/simnet"
 )
 
 const (
@@ -37,7 +38,7 @@ const (
 type history struct {
 	t       *testing.T
 	seed    uint64
-	network *network
+	network *simnet.Network
 	nodes   []*simNode
 	record  record
 	start   time.Time
@@ -109,7 +110,7 @@ func (h *history) random(stream uint64) *rand.Rand {
 // newHistory configures a cluster from the seed.
 func newHistory(t *testing.T, seed uint64, dir string) *history {
 	h := &history{
-		t: t, seed: seed, network: newNetwork(seed), start: time.Now(),
+		t: t, seed: seed, network: simnet.New(seed), start: time.Now(),
 		leaders: map[uint64]string{}, faults: map[string]int{},
 	}
 	random := h.random(2)
@@ -149,7 +150,7 @@ func (h *history) addresses() []string {
 
 func (s *simNode) open() {
 	config := s.config
-	config.Network = s.h.network.listen(s.addr())
+	config.Network = s.h.network.ListenPeer(s.addr())
 	node, err := cluster.Open(config)
 	if err != nil {
 		s.h.t.Errorf("%s does not open: %v", s.config.NodeID, err)
@@ -248,8 +249,8 @@ func (h *history) begin() (*cluster.View, bool) {
 // end heals all faults, resolves unknown outcomes and compares the nodes.
 func (h *history) end(first *cluster.View) {
 	random := h.random(4)
-	h.network.setPartitions(nil, nil)
-	h.network.setConditions(netConditions{})
+	h.network.SetPartitions(nil, nil)
+	h.network.SetConditions(simnet.Conditions{})
 	for _, s := range h.nodes {
 		if s.node.Load() == nil {
 			s.open()
@@ -319,7 +320,7 @@ func (h *history) run() (s simStats) {
 	}
 	h.inject()
 	h.healing.Store(true)
-	h.network.setPartitions(nil, nil)
+	h.network.SetPartitions(nil, nil)
 	working.Wait()
 	h.end(first)
 	until.Store(first.Index)
@@ -332,9 +333,8 @@ func (h *history) run() (s simStats) {
 	}
 	s.histories, s.writes, s.reads = 1, len(h.record.writes), len(h.record.reads)
 	s.elections, s.virtual, s.faults, s.dualLeaders = len(h.leaders), time.Since(h.start), h.faults, h.dualLeaders
-	h.network.mu.Lock() // nodes still call each other
-	s.calls, s.lost, s.duplicated, s.reset = h.network.counts.calls, h.network.counts.lost, h.network.counts.duplicated, h.network.counts.reset
-	h.network.mu.Unlock()
+	counts := h.network.Counts()
+	s.calls, s.lost, s.duplicated, s.reset = counts.Calls, counts.Lost, counts.Duplicated, counts.Reset
 	for _, n := range h.nodes {
 		if node := n.node.Load(); node != nil {
 			s.terms = max(s.terms, int(node.Status().Term)) //nolint:gosec // small

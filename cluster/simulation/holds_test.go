@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/simnet"
 	"github.com/treenode/treenode/internal/slowtest"
 )
 
@@ -82,7 +83,7 @@ func (h *history) runHolders() {
 		switch random.IntN(3) {
 		case 0:
 			h.logf("nobody leads for long")
-			h.network.setPartitions(h.addresses(), func(string, string) bool { return true })
+			h.network.SetPartitions(h.addresses(), func(string, string) bool { return true })
 			time.Sleep(between(random, time.Minute, 5*time.Minute))
 			h.heal()
 		case 1:
@@ -95,7 +96,7 @@ func (h *history) runHolders() {
 			h.logf("the clocks jump")
 		}
 	}
-	h.network.setConditions(netConditions{})
+	h.network.SetConditions(simnet.Conditions{})
 	if !h.awaitReady() {
 		close(done)
 		living.Wait()

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -15,21 +16,25 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/simnet"
 	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // soloNode is a supervised node that can be started alone and given join addresses later.
 type soloNode struct {
 	t       *testing.T
-	network *network
+	network *simnet.Network
 	config  cluster.Config
 	node    *cluster.Supervised
+	address string   // overrides the default
+	copies  []string // of its directory
 }
 
-func (l *soloNode) addr() string { return l.config.NodeID + ":1" }
+func (l *soloNode) addr() string { return cmp.Or(l.address, l.config.NodeID+":1") }
 
 func (l *soloNode) open() {
-	node, err := cluster.Supervise(l.config, func() (peer.Network, error) { return l.network.listen(l.addr()), nil }, "")
+	addr := l.addr()
+	node, err := cluster.Supervise(l.config, func() (peer.Network, error) { return l.network.ListenPeer(addr), nil }, "")
 	if err != nil {
 		l.t.Errorf("%s does not open: %v", l.config.NodeID, err)
 		return
@@ -76,7 +81,7 @@ func TestLoneClusters(t *testing.T) {
 
 func runLoneClusters(t *testing.T, seed uint64, dir string) {
 	random := rand.New(rand.NewPCG(seed, 11)) //nolint:gosec // the simulation must be reproducible
-	net := newNetwork(seed)
+	net := simnet.New(seed)
 	nodes := make([]*soloNode, 2+random.IntN(2))
 	for i := range nodes {
 		id := fmt.Sprintf("n%d", i+1)
@@ -110,7 +115,7 @@ func runLoneClusters(t *testing.T, seed uint64, dir string) {
 			}
 		}
 	}
-	net.setConditions(netConditions{maxDelay: 50 * time.Millisecond, duplicate: 0.05})
+	net.SetConditions(simnet.Conditions{MaxDelay: 50 * time.Millisecond, Duplicate: 0.05})
 	for _, i := range random.Perm(len(nodes)) {
 		nodes[i].open()
 		time.Sleep(between(random, 0, 2*time.Second))

@@ -17,6 +17,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/queue"
+	"github.com/treenode/treenode/internal/simnet"
 	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -210,7 +211,7 @@ func TestLostResponseThenOutage(t *testing.T) {
 				resp, err := s.deliver(r)
 				if err == nil && downUntil.IsZero() {
 					downUntil, _ = time.Now().Add(20*time.Second), resp.Body.Close()
-					return nil, errLost
+					return nil, simnet.ErrLost
 				}
 				return resp, err
 			}, nil, client.WithTimeout(2*time.Second))
@@ -421,7 +422,7 @@ func TestWaitThatEndsDuringElection(t *testing.T) {
 		_, follower := s.leaderAndFollower()
 		c := s.newClient(s.deliver, []*simNode{follower})
 		defer c.Close()
-		s.network.setPartitions(s.addresses(), func(from, to string) bool { return from != to })
+		s.network.SetPartitions(s.addresses(), func(from, to string) bool { return from != to })
 		time.Sleep(2 * time.Second)
 		time.AfterFunc(time.Second, s.heal)
 		if _, err := c.ClaimInTurn(s.t.Context(), gpus(1), time.Second, nil); err != nil {

@@ -15,14 +15,18 @@ import (
 	"github.com/treenode/treenode/cluster/logstore"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/simnet"
 	"github.com/treenode/treenode/internal/slowtest"
 )
+
+// removeAfter is how long a replaced member may stay away here. A day of heartbeats would take minutes.
+const removeAfter = 2 * time.Minute
 
 // scalingGroup is a cluster whose machines come and go. Every new one has a new name.
 type scalingGroup struct {
 	t       *testing.T
 	dir     string
-	network *network
+	network *simnet.Network
 	random  *rand.Rand
 	level   int
 	nodes   []*soloNode // including those that are down
@@ -35,7 +39,7 @@ func runScalingGroup(t *testing.T, seed uint64, size, level int, f func(g *scali
 	t.Parallel()
 	dir := dataDir(t)
 	synctest.Test(t, func(t *testing.T) {
-		g := &scalingGroup{t: t, dir: dir, network: newNetwork(seed), level: level, random: rand.New(rand.NewPCG(seed, 46))} //nolint:gosec // reproducible
+		g := &scalingGroup{t: t, dir: dir, network: simnet.New(seed), level: level, random: rand.New(rand.NewPCG(seed, 46))} //nolint:gosec // reproducible
 		defer func() {
 			for _, n := range g.nodes {
 				n.close()
@@ -49,6 +53,7 @@ func runScalingGroup(t *testing.T, seed uint64, size, level int, f func(g *scali
 			n.config.Join = g.addresses()
 			n.open()
 		}
+		g.awaitOwnRoles() // a write needs only a majority, so a founder could still be without a log
 		g.write()
 		f(g)
 	})
@@ -59,6 +64,7 @@ func (g *scalingGroup) add() *soloNode {
 	id := fmt.Sprintf("n%d", len(g.nodes)+1)
 	n := &soloNode{t: g.t, network: g.network, config: cluster.Config{
 		NodeID: id, DataDir: filepath.Join(g.dir, id), Version: "simulated", RaftLog: logstore.EngineBolt, DiskReserve: 1, Level: g.level,
+		Timing:     cluster.Timing{Removal: removeAfter},
 		LookUpHost: func(_ context.Context, host string) ([]string, error) { return []string{host}, nil },
 	}}
 	for _, other := range g.running() {
@@ -93,13 +99,19 @@ func (g *scalingGroup) write() {
 		if err != nil {
 			return err
 		}
-		for _, name := range g.written {
-			if _, found := view.Tree.Find(tree.ByName(name)); !found {
-				g.t.Errorf("provider %s is lost", name)
-			}
-		}
+		g.checkWritten(n, view)
 		return nil
 	})
+}
+
+// checkWritten checks that a linearizable view has every acknowledged write.
+func (g *scalingGroup) checkWritten(n *soloNode, view *cluster.View) {
+	g.t.Helper()
+	for _, name := range g.written {
+		if _, found := view.Tree.Find(tree.ByName(name)); !found {
+			g.t.Fatalf("provider %s is lost on %s", name, n.config.NodeID)
+		}
+	}
 }
 
 // awaitRoles waits until all running nodes see the given members. Non-voters are in parentheses.
@@ -123,6 +135,25 @@ func (g *scalingGroup) awaitRoles(want string) {
 	})
 }
 
+// member returns a node's entry among the members, from a view that has all committed changes.
+func (g *scalingGroup) member(n *soloNode) (found cluster.Member) {
+	g.t.Helper()
+	eventually(g.t, n.config.NodeID+" is listed", func(ctx context.Context) error {
+		node := g.running()[0].node
+		if err := node.Ready(ctx); err != nil {
+			return err
+		}
+		members, err := node.Members(ctx)
+		i := slices.IndexFunc(members, func(m cluster.Member) bool { return m.NodeID == n.config.NodeID })
+		if i < 0 {
+			return fmt.Errorf("members %v, error %w", members, err)
+		}
+		found = members[i]
+		return nil
+	})
+	return found
+}
+
 func memberLabel(id string, voter bool) string {
 	if voter {
 		return id
@@ -130,7 +161,7 @@ func memberLabel(id string, voter bool) string {
 	return "(" + id + ")"
 }
 
-// shutDownFor stops all nodes for d, which takes no CPU time, and then lets them run for six minutes.
+// shutDownFor stops all nodes for d, which takes no CPU time.
 func (g *scalingGroup) shutDownFor(d time.Duration) {
 	nodes := g.running()
 	for _, n := range nodes {
@@ -141,32 +172,43 @@ func (g *scalingGroup) shutDownFor(d time.Duration) {
 		n.open()
 	}
 	g.write()
-	time.Sleep(6 * time.Minute)
 }
 
-// Random machines, including leaders, are replaced with and without a pause, while messages are delayed
+// Random machines, including leaders, are replaced in either order, with and without a pause, while messages are delayed
 // and leadership moves. The number of voters stays the same, also at the log level of the last release.
 func TestMachinesReplacedOneByOne(t *testing.T) {
+	forEachSeed(t, func(t *testing.T, seed uint64) {
+		runScalingGroup(t, seed, []int{3, 3, 5}[seed%3], []int{0, fsm.Level - 1}[seed%2], replaceOneByOne)
+	})
+}
+
+// forEachSeed runs f as a subtest for each of -simulation.histories seeds.
+func forEachSeed(t *testing.T, f func(t *testing.T, seed uint64)) {
 	first := *seed
 	if first == 0 {
 		first = uint64(time.Now().UnixNano()) //nolint:gosec // any seed will do
 	}
 	t.Logf("seeds from %d", first)
 	for i := range uint64(*histories) { //nolint:gosec // a small count
-		seed := first + i
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			runScalingGroup(t, seed, []int{3, 3, 5}[seed%3], []int{0, fsm.Level - 1}[seed%2], replaceOneByOne)
-		})
+		t.Run(fmt.Sprint(first+i), func(t *testing.T) { f(t, first+i) })
 	}
 }
 
 func replaceOneByOne(g *scalingGroup) {
-	g.network.setConditions(netConditions{maxDelay: 20 * time.Millisecond, duplicate: 0.05})
+	g.network.SetConditions(simnet.Conditions{MaxDelay: 20 * time.Millisecond, Duplicate: 0.05})
 	for range 4 {
 		running := g.running()
-		running[g.random.IntN(len(running))].close()
-		time.Sleep(time.Duration(g.random.IntN(2)) * 2 * time.Second)
-		g.add().open()
+		old, pause := g.pick(running), time.Duration(g.random.IntN(2))*2*time.Second
+		if g.random.IntN(2) == 0 {
+			old.close()
+			time.Sleep(pause)
+			g.add().open()
+		} else {
+			g.add().open()
+			g.awaitOwnRoles()
+			time.Sleep(pause)
+			old.close()
+		}
 		time.Sleep(between(g.random, 0, 1500*time.Millisecond))
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		_ = g.running()[0].node.TransferLeadership(ctx, "") // there may be no leader yet
@@ -177,6 +219,9 @@ func replaceOneByOne(g *scalingGroup) {
 		}
 		g.awaitRoles(strings.Join(want, " "))
 		g.write()
+		if m, want := g.member(old), g.nodes[len(g.nodes)-1].config.NodeID; !m.Replaced || m.Successor != want {
+			g.t.Errorf("%s: replaced %t by %q, want by %s", m.NodeID, m.Replaced, m.Successor, want)
+		}
 	}
 }
 
@@ -211,7 +256,7 @@ func TestDemotedMemberReturns(t *testing.T) {
 
 		n3.close()
 		n4.close()
-		g.shutDownFor(48 * time.Hour)
+		time.Sleep(removeAfter + 10*time.Second)
 		g.awaitRoles("n1 n2 (n3) (n4) n5 n6") // configured non-voters are never removed
 	})
 }
@@ -252,20 +297,140 @@ func TestNewcomerRestartsAsNonVoter(t *testing.T) {
 	})
 }
 
-// The day after which a demoted member is removed counts across restarts and leaders.
-func TestDemotedMemberIsRemoved(t *testing.T) {
+// Only time that a leader has seen pass counts towards a removal. It adds up across restarts.
+func TestReplacedMemberIsRemoved(t *testing.T) {
 	runScalingGroup(t, 1, 3, 0, func(g *scalingGroup) {
 		g.nodes[2].close()
 		g.add().open()
 		g.awaitRoles("n1 n2 (n3) n4")
-		g.shutDownFor(23 * time.Hour)
-		g.awaitRoles("n1 n2 (n3) n4")
-		g.shutDownFor(time.Hour)
-		g.awaitRoles("n1 n2 n4")
+		time.Sleep(removeAfter / 2)
+		if s := g.nodes[0].node.Stats(); s.Demoted != 0 || s.Replaced != 1 {
+			g.t.Errorf("got %d demoted and %d replaced members, want 0 and 1", s.Demoted, s.Replaced)
+		}
+		g.shutDownFor(48 * time.Hour) // to the nodes, the same as a step of all clocks
+		time.Sleep(removeAfter / 4)
+		if got := g.member(g.nodes[2]).RemovalIn; got < removeAfter/5 || got > removeAfter/3 {
+			g.t.Errorf("n3 is to be removed in %v, want about %v", got, removeAfter/4)
+		}
+		time.Sleep(removeAfter / 3)
+		if members, err := g.nodes[0].node.Members(g.t.Context()); err != nil || len(members) != 3 {
+			g.t.Errorf("got %d members and error %v, want 3", len(members), err)
+		}
 		view, err := g.nodes[0].node.Read(g.t.Context(), cluster.Linearizable, 0)
 		if err != nil || len(view.JoinTokens()) > 0 {
-			g.t.Errorf("the record of the demotion is not deleted: %v", err)
+			g.t.Errorf("the record of the replacement is not deleted: %v", err)
 		}
+	})
+}
+
+// One of four voters loses its vote while it is down. Without a successor it is never removed.
+func TestMemberWithoutSuccessorStays(t *testing.T) {
+	runScalingGroup(t, 1, 4, 0, func(g *scalingGroup) {
+		n4 := g.nodes[3]
+		n4.close()
+		time.Sleep(removeAfter + 10*time.Second)
+		g.awaitRoles("n1 n2 n3 (n4)")
+		if m := g.member(n4); !m.Demoted || m.Replaced {
+			g.t.Errorf("n4: demoted %t, replaced %t; want only demoted", m.Demoted, m.Replaced)
+		}
+		if s := g.nodes[0].node.Stats(); s.Demoted != 1 || s.Replaced != 0 {
+			g.t.Errorf("got %d demoted and %d replaced members, want 1 and 0", s.Demoted, s.Replaced)
+		}
+		n4.open()
+		g.awaitRoles("n1 n2 n3 n4")
+	})
+}
+
+// A node that is rebuilt takes its own place, not that of another member that is down.
+func TestRebuiltNodeIsNoSuccessor(t *testing.T) {
+	runScalingGroup(t, 1, 5, 0, func(g *scalingGroup) {
+		n4, n5 := g.nodes[3], g.nodes[4]
+		n5.close()
+		n4.close()
+		g.moveAway(n4)
+		time.Sleep(5 * time.Second)
+		g.open(n4)
+		time.Sleep(10 * time.Second)
+		if m := g.member(n5); m.Replaced {
+			g.t.Errorf("n5 is replaced by %s", m.Successor)
+		}
+		n5.open()
+		g.awaitRoles("n1 n2 n3 n4 n5")
+	})
+}
+
+// All new machines start before the first old one stops.
+func TestMachinesReplacedAsBatch(t *testing.T) {
+	runScalingGroup(t, 1, 3, 0, func(g *scalingGroup) {
+		for range 3 {
+			g.add().open()
+		}
+		g.awaitOwnRoles()
+		for _, n := range g.nodes[:3] {
+			n.close()
+			time.Sleep(5 * time.Second)
+		}
+		g.awaitRoles("(n1) (n2) (n3) n4 n5 n6")
+		g.nodes[3].close()
+		g.write()
+	})
+}
+
+// A replaced member does not keep the log at its level. If it was only configured for that level, it
+// votes again when it returns.
+func TestReplacedMemberBlocksNoLevel(t *testing.T) {
+	runScalingGroup(t, 1, 3, fsm.Level-1, func(g *scalingGroup) {
+		n3 := g.nodes[2]
+		n3.close()
+		g.add().open()
+		g.awaitRoles("n1 n2 (n3) n4")
+		for _, n := range g.running() {
+			n.close()
+			n.config.Level = fsm.Level
+			n.open()
+			g.awaitOwnRoles()
+		}
+		eventually(g.t, "the log has the newest level", func(ctx context.Context) error {
+			view, err := g.nodes[0].node.Read(ctx, cluster.Linearizable, 0)
+			if err == nil && view.Level() < fsm.Level {
+				err = fmt.Errorf("level %d", view.Level())
+			}
+			return err
+		})
+		n3.open()
+		g.awaitRoles("n1 n2 n3 n4")
+	})
+}
+
+// A member that goes down before the log has reached any level is replaced like any other.
+func TestReplacedBeforeFirstLevel(t *testing.T) {
+	runScalingGroup(t, 1, 3, fsm.LevelFirst, func(g *scalingGroup) {
+		g.nodes[2].close()
+		for _, n := range g.running() {
+			n.close()
+			n.config.Level = fsm.Level
+			n.open()
+		}
+		g.level = fsm.Level
+		g.add().open()
+		g.awaitRoles("n1 n2 (n3) n4")
+		if m := g.member(g.nodes[2]); !m.Replaced {
+			g.t.Errorf("n3 is not replaced: %+v", m)
+		}
+	})
+}
+
+// A newcomer gets the address of a member that an earlier newcomer has replaced.
+func TestReplacedMemberBlocksNoAddress(t *testing.T) {
+	runScalingGroup(t, 1, 3, 0, func(g *scalingGroup) {
+		g.nodes[2].close()
+		g.add().open()
+		g.awaitRoles("n1 n2 (n3) n4")
+		g.nodes[1].close()
+		n5 := g.add()
+		n5.address = g.nodes[2].addr()
+		n5.open()
+		g.awaitRoles("n1 (n2) n4 n5")
 	})
 }
 
@@ -279,7 +444,7 @@ func TestMinorityDemotesNobody(t *testing.T) {
 		eventually(g.t, "n1 leads", func(ctx context.Context) error { return n1.node.TransferLeadership(ctx, "n1") })
 		n4.close()
 		minority := []string{n1.addr(), n4.addr()}
-		g.network.setPartitions(g.addresses(), func(from, to string) bool {
+		g.network.SetPartitions(g.addresses(), func(from, to string) bool {
 			return slices.Contains(minority, from) != slices.Contains(minority, to)
 		})
 		n4.config.NonVoter = false
@@ -289,7 +454,7 @@ func TestMinorityDemotesNobody(t *testing.T) {
 			g.t.Error("the minority accepted a write")
 		}
 		g.awaitRoles("n1 n2 n3 (n4)")
-		g.network.setPartitions(nil, nil)
+		g.network.SetPartitions(nil, nil)
 		g.awaitRoles("n1 n2 n3 n4")
 		g.write()
 	})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/logstore"
+	"github.com/treenode/treenode/internal/simnet"
 	"github.com/treenode/treenode/internal/slowtest"
 )
 
@@ -22,7 +23,7 @@ func TestTransferToUnreachableNode(t *testing.T) {
 	dir := dataDir(t)
 	synctest.Test(t, func(t *testing.T) {
 		random := rand.New(rand.NewPCG(1, 1)) //nolint:gosec // the simulation must be reproducible
-		net := newNetwork(1)
+		net := simnet.New(1)
 		nodes := make([]*soloNode, 3)
 		var addresses []string
 		for i := range nodes {
@@ -57,7 +58,7 @@ func TestTransferToUnreachableNode(t *testing.T) {
 		}
 		eventually(t, "n1 leads", leads)
 
-		net.setPartitions(addresses, func(from, to string) bool { return from == gone.addr() || to == gone.addr() })
+		net.SetPartitions(addresses, func(from, to string) bool { return from == gone.addr() || to == gone.addr() })
 		for i := range 4 { // initially that node's log is up to date
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			if err := old.node.TransferLeadership(ctx, gone.config.NodeID); err == nil {
@@ -68,9 +69,9 @@ func TestTransferToUnreachableNode(t *testing.T) {
 				t.Errorf("the leader takes nothing after it could not hand over, %d times", i+1)
 			}
 		}
-		net.setPartitions(addresses, func(from, to string) bool { return from == old.addr() || to == old.addr() })
+		net.SetPartitions(addresses, func(from, to string) bool { return from == old.addr() || to == old.addr() })
 		eventually(t, "another one leads", func(ctx context.Context) error { return nodes[2].node.TransferLeadership(ctx, "n3") })
-		net.setPartitions(nil, nil)
+		net.SetPartitions(nil, nil)
 		eventually(t, "n1 leads again", leads)
 		if !old.createProvider(random, "again") {
 			t.Error("the leader takes nothing")

@@ -19,7 +19,9 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/clustertest"
+	"github.com/treenode/treenode/cluster/internal/waitqueue"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/simnet"
 	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -127,7 +129,7 @@ func (h *waitingHistory) run() {
 	})
 	h.inject()
 	h.heal()
-	h.network.setConditions(netConditions{maxDelay: 5 * time.Millisecond, duplicate: 0.05})
+	h.network.SetConditions(simnet.Conditions{MaxDelay: 5 * time.Millisecond, Duplicate: 0.05})
 	h.awaitReady()
 	h.mu.Lock()
 	h.healthySince = time.Now()
@@ -158,9 +160,9 @@ func (h *waitingHistory) run() {
 	}
 }
 
-// checkMemory checks that nothing is left of the waiting claims once their clients are gone.
+// checkMemory checks that nothing is left of the waiting claims once their clients can no longer return.
 func (h *waitingHistory) checkMemory() {
-	time.Sleep(2 * time.Minute)
+	time.Sleep(waitqueue.KeepPlaceFor + 2*time.Minute)
 	for _, s := range h.nodes {
 		if stats := s.node.Load().Stats(); stats.Waiting != 0 || stats.WaitingBytes != 0 || stats.ProposingBytes != 0 {
 			h.t.Errorf("%s still has %d waiting claims of %d bytes, and %d bytes of proposals", s.config.NodeID, stats.Waiting, stats.WaitingBytes, stats.ProposingBytes)
@@ -222,7 +224,7 @@ func (h *waitingHistory) unreliable(random *rand.Rand, resumed *atomic.Pointer[t
 			resumed.Store(new(downUntil))
 			mu.Unlock()
 		}
-		return nil, errLost
+		return nil, simnet.ErrLost
 	}
 }
 

@@ -3,6 +3,7 @@ package storetest
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/treenode/treenode/cluster"
@@ -61,6 +62,19 @@ func (n *Node) MakeJoinToken(_ context.Context, node string, ttl time.Duration) 
 	made := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	token := cluster.JoinToken{ID: "0123", Node: node, Made: made, Expires: made.Add(ttl)}
 	return token, "tnj-0123-secret", n.recordCall("make a join token for " + node)
+}
+
+// AddJoinToken records the call, and adds the token to Tokens.
+func (n *Node) AddJoinToken(ctx context.Context, text, node string, ttl time.Duration) (cluster.JoinToken, error) {
+	token, _, err := n.MakeJoinToken(ctx, node, ttl)
+	if err != nil {
+		return cluster.JoinToken{}, err
+	}
+	token.ID, _, _ = strings.Cut(strings.TrimPrefix(text, "tnj-"), "-")
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.Tokens = append(n.Tokens, token)
+	return token, nil
 }
 
 // RevokeJoinToken only records the call; see Calls.

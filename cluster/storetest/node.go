@@ -129,21 +129,29 @@ func (n *Node) Propose(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if err := n.leaderError(); err != nil {
 		return fsm.Result{}, err
 	}
-	var origin *fsm.Origin
+	return n.apply(c, originOf(ctx), func([]byte) []byte { return nil })
+}
+
+// originOf returns the origin that a leader would log, or nil.
+func originOf(ctx context.Context) *fsm.Origin {
 	if o, ok := cluster.OriginOf(ctx); ok {
-		origin = new(o.Logged())
+		return new(o.Logged())
 	}
-	return n.apply(c, origin, func([]byte) []byte { return nil })
+	return nil
 }
 
 // Choose selects providers for q and claims them.
-func (n *Node) Choose(_ context.Context, q cluster.Question) (fsm.Result, error) {
+func (n *Node) Choose(ctx context.Context, q cluster.Question) (fsm.Result, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if err := n.leaderError(); err != nil {
 		return fsm.Result{}, err
 	}
 	view := n.machine.View()
+	origin := originOf(ctx)
+	if origin != nil {
+		q.User = origin.User
+	}
 	chosen, err := q.On(view, view.Tree, n.Now(), 0, new(candidates.Chooser))
 	if err != nil {
 		return fsm.Result{}, &cluster.Error{Code: cluster.CodeDeadline, Message: err.Error()}
@@ -151,7 +159,7 @@ func (n *Node) Choose(_ context.Context, q cluster.Question) (fsm.Result, error)
 	if chosen.Answer != nil {
 		return *chosen.Answer, nil
 	}
-	return n.apply(chosen.Command, nil, func(encoded []byte) []byte { return q.Note(&chosen, encoded) })
+	return n.apply(chosen.Command, origin, func(encoded []byte) []byte { return q.Note(&chosen, encoded) })
 }
 
 // Renew reports which consumers have no leased claim. Leases never expire on their own; see EndHolds.

@@ -5,7 +5,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
+	"slices"
 
 	"github.com/treenode/treenode/fsm/tree"
 )
@@ -24,6 +26,8 @@ type Choice struct {
 	// are zero, the claims do not expire.
 	For   int64
 	Lease uint32
+	// Terms, if not zero, are those of each claim's hold.
+	Terms tree.HoldTerms
 	// Details, if not empty, are recorded for each consumer.
 	Details tree.Details
 	// Level, if not empty, is a trait that marks one level of the trees, such as
@@ -41,6 +45,9 @@ func (c *Choice) Ops(claim tree.Claim, from int) []tree.Op {
 	for i := range claim.Consumers {
 		if c.For != 0 || c.Lease != 0 {
 			ops = append(ops, tree.SetHold{Consumer: claim.Consumers[i].Consumer, For: c.For, Lease: c.Lease})
+		}
+		if c.Terms != (tree.HoldTerms{}) {
+			ops = append(ops, tree.SetHoldTerms{Consumer: claim.Consumers[i].Consumer, HoldTerms: c.Terms})
 		}
 		if c.Details != (tree.Details{}) {
 			ops = append(ops, tree.SetDetails{Consumer: claim.Consumers[i].Consumer, Details: c.Details})
@@ -149,6 +156,11 @@ type choiceBuilder struct {
 	state     *tree.State // includes the claims so far
 	claim     tree.Claim
 	stepsLeft int // 0 for no limit
+	// shared counts the allocations that share a GPU with another job.
+	shared int
+	// perArea is the number of consumers below each provider of the level, largest
+	// first. Only placeEvenly sets it.
+	perArea []int
 
 	// lastAllocations is what the previous consumer received for lastRequest.
 	lastAllocations []tree.AllocationOf
@@ -201,7 +213,7 @@ func (p *choiceBuilder) findFirst(r *Request, found *Candidate) (bool, error) {
 
 // placeNext places the next consumer, and reports whether it fit.
 func (p *choiceBuilder) placeNext(r *Request) (bool, error) {
-	if p.lastRequest == r && r.Prefer != Spread {
+	if p.lastRequest == r && r.Prefer != Spread && p.sharedAmong(p.lastAllocations) == 0 {
 		// A search would return the same candidate: no earlier candidate has gained
 		// capacity, and for Pack this one has only become better.
 		if ok, err := p.tryClaim(p.lastAllocations); ok || err != nil {
@@ -238,6 +250,7 @@ func (p *choiceBuilder) tryClaim(allocations []tree.AllocationOf) (bool, error) 
 		}
 		return false, err
 	}
+	p.shared += p.sharedAmong(allocations)
 	p.state, p.claim.Consumers = next, append(p.claim.Consumers, consumer)
 	return true, p.spend(claimSteps)
 }
@@ -259,30 +272,45 @@ func (p *choiceBuilder) placeEvenly() error {
 	if err != nil {
 		return err
 	}
+	counts := make(map[*Request]int, len(areas))
+	for _, r := range areas {
+		counts[r] = 0
+	}
 	for len(areas) > 0 && p.remaining() > 0 {
-		kept := areas[:0]
-		for _, r := range areas {
-			if p.remaining() == 0 {
-				return nil
-			}
-			ok, err := p.placeNext(r)
-			if err != nil {
-				return err
-			}
-			if ok {
-				kept = append(kept, r)
-			}
+		if areas, err = p.placeRound(areas, counts); err != nil {
+			return err
 		}
-		areas = kept
 	}
 	if p.remaining() > 0 {
 		return p.noRoomError(nil, &p.choice.Request)
 	}
+	p.perArea = slices.Sorted(maps.Values(counts))
+	slices.Reverse(p.perArea)
 	return nil
 }
 
+// placeRound places at most one consumer in each area, counts it, and returns the areas
+// that took one. Areas with idle GPUs come first, because the consumers may not last the round.
+func (p *choiceBuilder) placeRound(areas []*Request, counts map[*Request]int) (kept []*Request, err error) {
+	first := len(areas)
+	for i := 0; i < len(areas) && p.remaining() > 0; i++ {
+		before := *p
+		switch ok, err := p.placeNext(areas[i]); {
+		case err != nil:
+			return nil, err
+		case ok && i < first && p.shared > before.shared:
+			before.stepsLeft = p.stepsLeft
+			*p, areas = before, append(areas, areas[i])
+		case ok:
+			kept = append(kept, areas[i])
+			counts[areas[i]]++
+		}
+	}
+	return kept, nil
+}
+
 // placeTogether places all consumers below the first provider of the level that has
-// capacity for them.
+// capacity for them, and of several, below one where they share the fewest GPUs.
 func (p *choiceBuilder) placeTogether() error {
 	areas, err := p.areaRequests("together")
 	if err != nil {
@@ -290,6 +318,7 @@ func (p *choiceBuilder) placeTogether() error {
 	}
 	bestErr := p.noRoomError(nil, &p.choice.Request)
 	chosen := -1
+	var best *choiceBuilder
 	for _, r := range areas {
 		try := choiceBuilder{choice: p.choice, at: p.at, state: p.state, stepsLeft: p.stepsLeft}
 		ok := true
@@ -298,16 +327,21 @@ func (p *choiceBuilder) placeTogether() error {
 				return err
 			}
 		}
-		if ok {
-			*p = try
-			return nil
-		}
 		p.stepsLeft = try.stepsLeft
-		if n := len(try.claim.Consumers); n > chosen {
+		if ok && (best == nil || try.shared < best.shared) {
+			if best = &try; try.shared == 0 {
+				break
+			}
+		} else if n := len(try.claim.Consumers); n > chosen {
 			chosen, bestErr = n, try.noRoomError(nil, r)
 		}
 	}
-	return bestErr
+	if best == nil {
+		return bestErr
+	}
+	best.stepsLeft = p.stepsLeft
+	*p = *best
+	return nil
 }
 
 // areaRequests returns one request for the subtree of each provider of the level.

@@ -86,7 +86,9 @@
 // Under machine rules, a request for several GPUs never gets MIG instances, and a
 // machine's GPUs are tried one group at a time: the smallest model first, and linked
 // GPUs before others (gpu_select.go). Models are mixed last, and never with
-// GPUs.OneModel, which also orders the machines in this way (gpu_order.go).
+// GPUs.OneModel, which also orders the machines in this way (gpu_order.go). If
+// an allocation ratio lets jobs share GPUs, sharing less comes before all of these
+// preferences (gpu_share.go). TestGPUChoicesAgainstBruteForce checks the results.
 //
 // # Random choice
 //

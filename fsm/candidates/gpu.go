@@ -12,9 +12,13 @@ import (
 )
 
 // GPUs restricts the providers that supply a request's PGPU. The zero value accepts
-// every GPU that programs on its host can use. Its JSON is part of the peer protocol.
+// every GPU that programs on its host can use. Under machine rules, a provider supplies
+// no more PGPU than it has devices, whatever its allocation ratio. The JSON of GPUs is
+// part of the peer protocol.
 type GPUs struct {
 	// Model has words that must all be whole words of the model's name, in any case.
+	// "!h100" forbids a name, "a100|h100" accepts either, and commas separate conditions.
+	// A GPU of unknown model never matches.
 	Model string `json:"Model,omitzero"`
 	// MemoryMiB is the minimum nominal memory of each GPU.
 	MemoryMiB int64 `json:"MemoryMiB,omitzero"`
@@ -28,6 +32,8 @@ type GPUs struct {
 	several  bool
 	only     *gpuModel
 	excluded []gpuModel
+	// mostFree prefers the GPUs with the most free shares to those with the fewest jobs.
+	mostFree bool
 }
 
 // maxModelBytes limits GPUs.Model.
@@ -42,8 +48,8 @@ func (r *Request) checkGPUs() *Error {
 	case g == nil:
 	case len(g.Model) > maxModelBytes:
 		return invalid("gpus.model", "the model is longer than %d bytes", maxModelBytes)
-	case g.Model != "" && len(gpu.Words(g.Model)) == 0:
-		return invalid("gpus.model", "the model needs a letter or a digit, as in a100")
+	case g.Model != "" && gpu.CheckPattern(g.Model) != nil:
+		return invalid("gpus.model", "%v", gpu.CheckPattern(g.Model))
 	case g.MemoryMiB < 0 || g.MemoryMiB > maxAmount:
 		return invalid("gpus.memory_mib", "the memory must be from 0 to %d MiB", maxAmount)
 	case g.OneModel && (r.Rules != OneMachine || slices.ContainsFunc(r.Groups, inSuffixedGroup)):

@@ -9,19 +9,21 @@ import (
 
 // This file orders machines for GPUs.OneModel. Ranking them would mean examining
 // all of them. Instead, the search makes one pass for each size of GPU, and each
-// pass takes its machines from the index of a trait.
+// pass takes its machines from the index of a trait. The first round of passes accepts
+// only idle GPUs. Each further round accepts the least load that the last one rejected.
 
 // gpuPass restricts a pass over the machines to GPUs of one size.
 type gpuPass struct {
-	gib    int64 // 0 for GPUs of unknown size
-	linked bool
+	gib     int64 // 0 for GPUs of unknown size
+	linked  bool
+	maxLoad gpuLoad
 	// sources are sets of providers. Each includes all GPUs that the pass accepts. The
 	// first is a single index.
 	sources [][]tree.Index
 }
 
 // passes lists the passes in order of preference.
-func (g *gpuPlan) passes() []gpuPass {
+func (g *gpuPlan) passes(maxLoad gpuLoad) []gpuPass {
 	var sizes []gpuPass
 	var links []tree.Index
 	for i := range g.traits {
@@ -39,11 +41,12 @@ func (g *gpuPlan) passes() []gpuPass {
 		if pass.gib*1024 < g.MemoryMiB || g.only != nil && pass.gib != g.only.gib {
 			continue
 		}
+		pass.maxLoad = maxLoad
 		if g.Model != "" {
 			pass.sources = append(pass.sources, g.matchingModels(pass.gib))
 		}
 		if links != nil {
-			all = append(all, gpuPass{pass.gib, true, append(slices.Clip(pass.sources), links)})
+			all = append(all, gpuPass{pass.gib, true, maxLoad, append(slices.Clip(pass.sources), links)})
 		}
 		all = append(all, pass)
 	}
@@ -124,7 +127,7 @@ func totalLen(parts []tree.Index) int {
 // byGPUSize returns an iterator over the machines of each pass in turn. It restricts
 // the view to the current pass, and skips machines that had a candidate before.
 func (l *machineSearch) byGPUSize() func() (tree.Provider, bool) {
-	passes := l.plan.gpus.passes()
+	passes := l.plan.gpus.passes(0)
 	none := func() (tree.Provider, bool) { return tree.Provider{}, false }
 	next := none
 	return func() (tree.Provider, bool) {
@@ -133,6 +136,9 @@ func (l *machineSearch) byGPUSize() func() (tree.Provider, bool) {
 				return top, true
 			}
 			next = none
+			if len(passes) == 0 && l.view.nextLoad > 0 {
+				passes, l.view.nextLoad = l.plan.gpus.passes(l.view.nextLoad), 0
+			}
 			if len(passes) == 0 {
 				l.view.pass = nil
 				return tree.Provider{}, false

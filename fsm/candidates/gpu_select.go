@@ -14,6 +14,7 @@ type gpuNode struct {
 	nodeIdx int32
 	model   gpuModel
 	link    gpuLink
+	load    gpuLoad
 }
 
 // gpuLink identifies linked GPUs. It is zero for a GPU without links.
@@ -34,10 +35,10 @@ func (g *gpuGroup) contains(n *gpuNode) bool {
 	return n.model == g.model && (g.anyLink || n.link == g.link)
 }
 
-// addGPUTest makes the machines' views prefer some GPUs to others, if the state
-// tells GPUs apart. The test exists already if one model is required.
+// addGPUTest makes the machines' views prefer some GPUs to others, if the request
+// or the state tells GPUs apart. The test exists already if one model is required.
 func (m *machinePlan) addGPUTest() {
-	if m.gpus == nil || m.gpuTest >= 0 || len(m.gpus.traits) == 0 {
+	if m.gpus == nil || m.gpuTest >= 0 || len(m.gpus.traits) == 0 && m.request.GPUs == nil {
 		return
 	}
 	anyGPU := &gpuFilter{plan: m.gpus, accepts: func(*gpuDevice) bool { return true }}
@@ -67,6 +68,7 @@ func (v *machineView) loadGPUs() {
 		}
 		v.gpuNodes = append(v.gpuNodes, n)
 	}
+	v.weighGPUs()
 }
 
 // hostOf returns the nearest node at or above a node that is marked as a machine,
@@ -141,6 +143,9 @@ func (v *machineView) preferredGPUs() []gpuGroup {
 
 // bestWithGPUs is bestCandidate for a view that tells GPUs apart.
 func (v *machineView) bestWithGPUs(c *Candidate) bool {
+	if len(v.loadedGPUs) > 0 {
+		return v.bestWithSharedGPUs(c)
+	}
 	found := slices.ContainsFunc(v.preferredGPUs(), func(g gpuGroup) bool {
 		v.selectGPUs(&g)
 		return v.descend(c)

@@ -25,6 +25,8 @@ type machineView struct {
 	// gpuNodes is set if the plan has a gpuTest. pass, if not nil, restricts them further.
 	gpuNodes []gpuNode
 	pass     *gpuPass
+	// nextLoad is the least load for which a pass has rejected a machine, or 0.
+	nextLoad gpuLoad
 
 	// The following fields are scratch space, reused for the next machine.
 	childWalker   tree.Kin
@@ -38,6 +40,7 @@ type machineView struct {
 	trial         []grant
 	chosen        []grant
 	gpuGroups     []gpuGroup
+	loadedGPUs    []gpuNode
 
 	// allSlots is the search space for candidates with one provider per class, and
 	// suffixedSlots is the one for the suffixed groups alone.
@@ -192,6 +195,9 @@ func (v *machineView) examine() {
 			r, present := s.provider.RoomOf(v.classes[c].number)
 			if taken != nil {
 				r.Free -= taken[c]
+			}
+			if r.Capacity > 1 && v.countsDevices(c) {
+				r.MaxUnit = min(r.MaxUnit, devicesOf(s.provider))
 			}
 			v.supplies[i*nc+c] = newSupply(r, present)
 		}

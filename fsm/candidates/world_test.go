@@ -2,6 +2,7 @@ package candidates
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -26,6 +27,7 @@ type testProvider struct {
 type testInventory struct {
 	class                                         string
 	total, reserved, minUnit, maxUnit, step, used int64
+	ratio                                         int64 // 0 means 1
 }
 
 func (w world) find(name string) *testProvider {
@@ -95,7 +97,7 @@ func (w world) state(t testing.TB) *tree.State {
 		for _, i := range p.inventories {
 			ops = append(ops, classOp(i.class)...)
 			list = append(list, tree.InventoryOf{Class: i.class, Inventory: tree.Inventory{
-				Total: i.total, Reserved: i.reserved, MinUnit: max(1, i.minUnit), MaxUnit: cmpOr(i.maxUnit, maxAmount), StepSize: max(1, i.step), Ratio: tree.One,
+				Total: i.total, Reserved: i.reserved, MinUnit: max(1, i.minUnit), MaxUnit: cmpOr(i.maxUnit, maxAmount), StepSize: max(1, i.step), Ratio: tree.Ratio(math.Float64bits(float64(max(1, i.ratio)))),
 			}})
 			if i.used > 0 {
 				held = append(held, tree.AllocationOf{Provider: ref, Class: i.class, Amount: i.used})

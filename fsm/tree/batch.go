@@ -1,6 +1,9 @@
 package tree
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Batch applies a sequence of transactions and produces one state at the end. Each transaction is
 // atomic, as with State.Apply.
@@ -22,10 +25,8 @@ type Batch struct {
 	authoritative bool
 	// nameRemoved is set if a release removed a consumer's name.
 	nameRemoved bool
-	// ownHoldsChecks are the OwnHolds preconditions of the current transaction.
-	ownHoldsChecks []Precondition
-	// ownHostChecks are the hosts of its OwnHost preconditions.
-	ownHostChecks []string
+	// confined are the callers for whom the result of the current transaction must be checked.
+	confined []*Caller
 }
 
 // maxNameStateAge is the number of claims and releases after which nameState is rebuilt.
@@ -81,38 +82,57 @@ func (b *Batch) Touched() *Touched { return b.last }
 // changed. Apply panics if an operation on the shared draft fails after its first write, because that
 // cannot be undone.
 func (b *Batch) Apply(at Time, txn Txn, hook StepHook) (Effect, error) {
-	b.last, b.lookups, b.ignoreLimits, b.ownHoldsChecks, b.ownHostChecks = nil, b.lookups[:0], false, nil, nil
-	if err := b.checkPreconditions(txn.Preconditions); err != nil {
+	b.last, b.lookups, b.ignoreLimits, b.confined, b.caller = nil, b.lookups[:0], false, nil, txn.Caller
+	if err := b.checkRequest(&txn); err != nil {
 		return Effect{}, err
 	}
 	if len(txn.Ops) == 0 {
 		return Effect{}, invalid("ops", "a transaction needs at least one operation")
 	}
-	if hook == nil && b.ownHoldsChecks == nil && b.ownHostChecks == nil && len(txn.Ops) == 1 && validatesBeforeWriting(txn.Ops[0]) {
+	if hook == nil && b.confined == nil && len(txn.Ops) == 1 && validatesBeforeWriting(txn.Ops[0]) {
 		return b.applyShared(at, txn.Ops[0])
 	}
 	b.freeze() // the new draft copies on write, so b's tables stay intact
 	next := &State{tables: *b.tables}
-	d := &draft{tables: &next.tables, base: b.tables, nextRevision: b.revision + 1, at: at, hook: hook, ignoreLimits: b.ignoreLimits, Memory: &Memory{}}
+	d := &draft{
+		tables: &next.tables, base: b.tables, nextRevision: b.revision + 1, at: at, hook: hook, Memory: &Memory{},
+		ignoreLimits: b.ignoreLimits, caller: txn.Caller, imports: txn.Caller != nil && importsClaims(&txn),
+	}
 	for i, op := range txn.Ops {
 		d.op = i
 		if err := op.apply(d); err != nil {
 			return Effect{}, withOpIndex(err, i)
 		}
 	}
-	for _, host := range b.ownHostChecks {
-		if err := d.checkOwnHost(host); err != nil {
-			return Effect{}, err
+	for _, c := range b.confined {
+		if e := d.checkResult(c); e != nil {
+			return Effect{}, e
 		}
 	}
-	for i := range b.ownHoldsChecks {
-		if err := d.checkOwnHolds(&b.ownHoldsChecks[i]); err != nil {
-			return Effect{}, err
-		}
-	}
-	if err := d.limitDurations(b.ownHoldsChecks != nil); err != nil {
+	if err := d.limitDurations(slices.ContainsFunc(b.confined, (*Caller).Confined)); err != nil {
 		return Effect{}, err
 	}
+	return b.commit(next, d), nil
+}
+
+// checkRequest checks the caller and the preconditions of a transaction.
+func (b *Batch) checkRequest(txn *Txn) error {
+	c := txn.Caller
+	if c == nil {
+		return b.checkPreconditions(txn.Preconditions)
+	}
+	if e := b.checkAccount(txn); e != nil {
+		return e
+	}
+	if !c.Confined() && c.Action != WriteOwnHost {
+		return b.checkPreconditions(txn.Preconditions)
+	}
+	b.confined = append(b.confined, c)
+	return b.confineRequest(txn)
+}
+
+// commit makes next, whose tables the draft d has written, the batch's state.
+func (b *Batch) commit(next *State, d *draft) Effect {
 	b.next, b.tables = next, &next.tables
 	b.freeze() // later writes must not modify the name state
 	b.revision++
@@ -122,7 +142,7 @@ func (b *Batch) Apply(at Time, txn Txn, hook StepHook) (Effect, error) {
 	b.lastFull.names = b.nameView
 	var effect Effect
 	b.last, effect = d.finishWrites(prevNames, b.nameView)
-	return effect, nil
+	return effect
 }
 
 // applyShared executes an operation on the batch's own draft.

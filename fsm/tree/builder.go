@@ -60,7 +60,7 @@ func NewBuilder(m Meta, runTask Beside) *Builder {
 	t := newTables()
 	t.classes, t.traits = newVocabulary(nil), newVocabulary(nil)
 	t.nextProvider, t.classes.next, t.traits.next = m.NextProvider, m.NextClass, m.NextTrait
-	t.rules = m.Rules
+	t.rules, t.resumableFrom = m.Rules, m.ResumableFrom
 	e := &persistent.Edit{}
 	return &Builder{
 		s: &State{tables: t, revision: m.Revision}, runTask: runTask, edit: e,
@@ -218,12 +218,13 @@ func (b *Builder) Build() (*State, error) {
 	b.addCordons()
 	b.addLimits()
 	b.addUserLimits()
+	b.s.startGPUTimes()
 	if err := cmp.Or(b.err, b.indexErr); err != nil {
 		return nil, err
 	}
 	for _, check := range []func() error{
 		b.s.checkVocabularies, b.s.checkTombstones, b.s.checkNames, b.s.checkCordons, b.s.checkHolds, b.s.checkLimits, b.s.checkPulses,
-		b.s.checkDetails, b.s.checkUserLimits, b.s.checkUsers, func() error { return usageErr },
+		b.s.checkDetails, b.s.checkUserLimits, b.s.checkUsers, b.s.checkGPUTimes, func() error { return usageErr },
 	} {
 		if err := check(); err != nil {
 			return nil, fmt.Errorf("state invariant: %w", err)

@@ -58,6 +58,10 @@ const (
 	ChangedCordon ChangeKind = "cordon"
 	// ChangedSilence is the RFC 3339 time since which a provider's agent has missed its heartbeats.
 	ChangedSilence ChangeKind = "silence"
+	// ChangedUnclaimed has the field process for a process without a claim that appears on a host, or
+	// disappears. With a Consumer it is a period in which a job ran after its lease had expired: the
+	// fields from and until (RFC 3339), user and project, and then an amount for each allocation.
+	ChangedUnclaimed ChangeKind = "unclaimed"
 	// ChangedConsumer has the fields name, project, user, type and generation, and the hold fields
 	// until (RFC 3339) and lease_seconds.
 	// Its details are the fields login, host, pid and command.
@@ -105,6 +109,9 @@ func (t *Touched) Changes() iter.Seq[Change] {
 		}
 		for _, p := range slices.SortedFunc(slices.Values(all.pulses), func(a, b write[uint32, Pulse]) int { return cmp.Compare(a.key, b.key) }) {
 			w.silence(p.key, p.before, p.after)
+		}
+		for _, c := range all.unclaimed {
+			w.emit(c)
 		}
 		for _, l := range slices.SortedFunc(slices.Values(all.limits), func(a, b write[limitKey, int64]) int {
 			return cmp.Or(cmp.Compare(a.key.project, b.key.project), cmp.Compare(a.key.class, b.key.class))

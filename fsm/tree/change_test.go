@@ -306,6 +306,8 @@ func TestChangesReplayToNextState(t *testing.T) {
 				}
 				followed++
 				have, want := facts(p.before), facts(p.after)
+				// Processes without a claim, and the time that they ran, are not among the facts.
+				changes = slices.DeleteFunc(changes, func(c Change) bool { return c.Kind == ChangedUnclaimed })
 				wrong := replayChanges(have, changes)
 				if len(wrong) > 0 || !maps.Equal(have, want) {
 					t.Fatalf("seed %d: %+v\nwith changes %v\ndoes not fit: %v\nleads to %v\nwant %v", seed, p.txn, changes, wrong, have, want)

@@ -7,7 +7,7 @@ type Claim struct {
 }
 
 // ConsumerClaim is one consumer's part of a claim. An empty Project, User or Type keeps the value of an
-// existing consumer.
+// existing consumer. For a new one, see Caller.SetOwner.
 type ConsumerClaim struct {
 	Consumer    UUID
 	Project     string
@@ -41,7 +41,7 @@ func (o Claim) apply(d *draft) error {
 	if len(o.Consumers) == 0 {
 		return invalid("consumers", "at least one consumer is needed")
 	}
-	plan, err := d.planClaim(o.Consumers)
+	plan, err := d.planClaim(d.withOwners(o.Consumers))
 	if err != nil {
 		return err
 	}
@@ -63,8 +63,8 @@ func (o Claim) apply(d *draft) error {
 	return d.renewFences(plan.consumers)
 }
 
-// Release removes all allocations of the consumers; each must have some.
-// No generation changes.
+// Release removes all allocations of the consumers; each must have some, or an ExpiredClaim, which is
+// removed instead. No generation changes.
 type Release struct {
 	Consumers []UUID
 }
@@ -91,11 +91,27 @@ func (o Release) apply(d *draft) error {
 	if len(o.Consumers) == 0 {
 		return invalid("consumers", "at least one consumer is needed")
 	}
-	claims := make([]ConsumerClaim, len(o.Consumers))
-	for i, uuid := range o.Consumers {
-		claims[i].Consumer = uuid
+	claims := make([]ConsumerClaim, 0, len(o.Consumers))
+	var expired []UUID
+	for _, uuid := range o.Consumers {
+		if _, ok := d.expired.get(uuid); ok {
+			expired = append(expired, uuid)
+		} else {
+			claims = append(claims, ConsumerClaim{Consumer: uuid})
+		}
 	}
-	return d.release(claims)
+	if err := d.release(claims); err != nil {
+		return err
+	}
+	for _, uuid := range expired {
+		if r, ok := d.expired.get(uuid); ok {
+			d.releasedLog = append(d.releasedLog, r)
+		}
+		if err := d.dropExpired(uuid); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // release deletes the consumers in claims, which must list no allocations.

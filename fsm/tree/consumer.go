@@ -181,6 +181,9 @@ func (d *draft) writeConsumer(c consumerPlan) error {
 		if err := d.dropTombstone(&d.deletedConsumers, c.uuid); err != nil {
 			return err
 		}
+		if err := d.dropExpired(c.uuid); err != nil {
+			return err
+		}
 	}
 	for i, a := range c.next.allocations {
 		if i > 0 && c.next.allocations[i-1].provider == a.provider {

@@ -18,8 +18,14 @@ type draft struct {
 
 	// ignoreLimits disables the limits of projects and users; see BeyondLimits.
 	ignoreLimits bool
+	// caller is that of the transaction, or nil. imports is the result of importsClaims.
+	caller  *Caller
+	imports bool
 
 	created []UUID
+	// resumed is what Resume wrote, and reportedHosts are the hosts of SetUnclaimed.
+	resumed       []resumption
+	reportedHosts []*provider
 	*Memory
 
 	// writesOnce is set if each provider and consumer is written at most once.
@@ -43,6 +49,9 @@ type Memory struct {
 	detailsLog   []write[UUID, Details]
 	userLimitLog []write[userClass, int64]
 	userLog      []write[string, User]
+	expiredLog   []*ExpiredClaim // those that were removed
+	releasedLog  []*ExpiredClaim // those that Release removed
+	unclaimedLog []Change
 
 	// lookups caches the consumers that the preconditions read. It is valid until the first write.
 	lookups []consumerPlan
@@ -68,7 +77,7 @@ func (m *Memory) forBatch() *Memory {
 func (d *draft) begin(at Time) {
 	d.at, d.changed, d.created = at, false, nil
 	d.providerLog, d.consumerLog, d.nameLog, d.holdLog = d.providerLog[:0], d.consumerLog[:0], d.nameLog[:0], d.holdLog[:0]
-	d.pulseLog, d.detailsLog = d.pulseLog[:0], d.detailsLog[:0]
+	d.pulseLog, d.detailsLog, d.expiredLog, d.releasedLog, d.unclaimedLog = d.pulseLog[:0], d.detailsLog[:0], nil, nil, nil
 }
 
 func (d *draft) step(name string) error {

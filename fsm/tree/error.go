@@ -43,12 +43,15 @@ const (
 	CodeClaimWithoutEnd Code = 27
 	// CodeLimitExceeded rejects a claim that would take a project over its limit.
 	CodeLimitExceeded Code = 28
-	// CodeForbidden rejects a result that the OwnHolds, OwnClaims or OwnHost precondition does not allow.
+	// CodeForbidden rejects what a confined Caller, or the precondition OwnHolds, OwnClaims or OwnHost, does not allow.
 	CodeForbidden Code = 29
 	// CodeUserNotFound also rejects the removal of a token that a user does not have.
 	CodeUserNotFound      Code = 30
 	CodeUserExists        Code = 31
 	CodeLastAdministrator Code = 32
+	// CodeTokenRevoked and CodeAccountChanged reject a Caller who is no longer as they were authorized.
+	CodeTokenRevoked   Code = 33
+	CodeAccountChanged Code = 34
 )
 
 var codeNames = [...]string{
@@ -84,6 +87,8 @@ var codeNames = [...]string{
 	CodeUserNotFound:      "user_not_found",
 	CodeUserExists:        "user_exists",
 	CodeLastAdministrator: "last_administrator",
+	CodeTokenRevoked:      "unauthenticated",
+	CodeAccountChanged:    "not_ready",
 }
 
 // String returns the code's name on the wire.
@@ -93,6 +98,10 @@ func (c Code) String() string {
 	}
 	return fmt.Sprintf("code_%d", uint16(c))
 }
+
+// OfCaller reports whether the code rejects the caller and not the transaction. Such a rejection is not
+// stored under the request ID, so the user can repeat the request with their present account.
+func (c Code) OfCaller() bool { return c == CodeTokenRevoked || c == CodeAccountChanged }
 
 // Codes returns every code there is.
 func Codes() []Code {

@@ -73,6 +73,10 @@ var faultCases = []struct {
 	{"set user limits", []Op{SetUserLimit{EveryUser, "VCPU", 9}, SetUserLimit{"ann", DurationClass, 90}, Release{[]UUID{testUUID(guest)}}}},
 	{"set details", []Op{SetDetails{Consumer: testUUID(guest), Details: Details{Login: "eva"}}, Release{[]UUID{testUUID(guest)}}}},
 	{"silence", []Op{SetPulses{[]PulseOf{pulse(1, 60, 0), pulse(1, 60, 5), pulse(3, 60, 5)}}, RemoveProvider{Provider: ByName("numa1")}}},
+	{"resume", []Op{
+		claimOp(absent, alloc("numa1", "VCPU", 1)), lease(absent, 30), SetHoldTerms{testUUID(absent), HoldTerms{Grace: 10}},
+		EndHolds{[]EndedHold{{testUUID(absent), 2}}}, SetUnclaimed{ByName("host"), []UnclaimedUse{{Job: true, Providers: []UUID{testUUID(3)}}}}, Resume{testUUID(absent)},
+	}},
 	{"all that a machine needs", []Op{
 		CreateResourceClass{"CUSTOM_GPU"}, CreateTrait{"CUSTOM_X"},
 		create(9, "x", "numa1"), setInventories("x", inv("CUSTOM_GPU", 4)),
@@ -83,6 +87,15 @@ var faultCases = []struct {
 		Release{[]UUID{testUUID(guest), testUUID(tunnel)}}, RemoveProvider{ByName("host"), true}, RemoveProvider{ByName("storage"), true},
 		RemoveTrait{"CUSTOM_RACK"}, RemoveResourceClass{"CUSTOM_PORT"},
 	}},
+}
+
+// sampleFor returns the sample state, with rules under which the operations can succeed.
+func sampleFor(t *testing.T, ops []Op) *State {
+	t.Helper()
+	if _, resumes := ops[len(ops)-1].(Resume); resumes {
+		return sample(t).WithRules(RulesFifth)
+	}
+	return sample(t)
 }
 
 func highGeneration(n int) Generation { return Generation{testUUID(n), 1000} }
@@ -101,7 +114,8 @@ func TestEveryStepFailsOnce(t *testing.T) {
 			delete(missing, kind)
 		}
 		t.Run(c.name, func(t *testing.T) {
-			want, wantEffect := apply(t, sample(t), c.ops...)
+			s := sampleFor(t, c.ops)
+			want, wantEffect := apply(t, s, c.ops...)
 			type step struct {
 				op   int
 				name string
@@ -111,7 +125,6 @@ func TestEveryStepFailsOnce(t *testing.T) {
 				steps = append(steps, step{op, name})
 				return nil
 			}
-			s := sample(t)
 			if _, _, err := s.Apply(now, Txn{Ops: c.ops}, count); err != nil {
 				t.Fatal(err)
 			}
@@ -185,7 +198,7 @@ func TestStepHookRejection(t *testing.T) {
 // Every write calls the hook: a transaction never has more writes than steps.
 func TestNoChangeWithoutAStep(t *testing.T) {
 	for _, c := range faultCases {
-		s, steps := sample(t), 0
+		s, steps := sampleFor(t, c.ops), 0
 		next, _, err := s.Apply(now, Txn{Ops: c.ops}, func(int, string) error { steps++; return nil })
 		if err != nil {
 			t.Fatal(err)

@@ -245,6 +245,12 @@ func dump(s *State) string {
 	for r := range s.HoldRecords() {
 		fmt.Fprintf(&b, "hold %+v\n", r)
 	}
+	for r := range s.ExpiredClaims() {
+		fmt.Fprintf(&b, "expired %+v\n", r)
+	}
+	for r := range s.UnclaimedRecords() {
+		fmt.Fprintf(&b, "unclaimed %+v\n", r)
+	}
 	for r := range s.PulseRecords() {
 		fmt.Fprintf(&b, "pulse %+v\n", r)
 	}

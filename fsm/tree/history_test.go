@@ -170,6 +170,9 @@ func TestHistoriesCoverAllOpsAndCodes(t *testing.T) {
 	accepted, refusedKinds, codes := map[string]int{}, map[string]int{}, map[Code]int{}
 	for seed := range uint64(4) {
 		c, s := newGenerator(seed+1), New()
+		if seed == 3 { // single operations make no lease that could expire
+			s = expiredJob(t)
+		}
 		for i := range 2000 {
 			c.setState(s)
 			op := c.op()

@@ -21,6 +21,7 @@ type Hold struct {
 	// Revision is the revision at which the allocations or the hold were last set. EndHolds uses it to
 	// skip a hold that has changed since.
 	Revision uint64
+	HoldTerms
 }
 
 // The limits of holds.
@@ -100,7 +101,7 @@ func (o SetHold) apply(d *draft) error {
 	}
 	old, known := d.holds.get(o.Consumer)
 	if known {
-		next.Fence = old.Fence
+		next.Fence, next.HoldTerms = old.Fence, old.HoldTerms
 	}
 	if err := d.step("put hold"); err != nil {
 		return err
@@ -150,7 +151,8 @@ func (d *draft) renewFences(consumers []consumerPlan) error {
 
 // EndHolds releases expired claims. A claim is released if its hold still has the given revision and
 // either has a lease or is past its end in log time. Other claims were changed in the meantime and are
-// skipped, so the operation is never rejected. Only the leader proposes it.
+// skipped, so the operation is never rejected. Only the leader proposes it. From RulesFifth on, a
+// leased claim leaves an ExpiredClaim.
 type EndHolds struct {
 	Holds []EndedHold
 }
@@ -186,6 +188,9 @@ func (o EndHolds) apply(d *draft) error {
 		if !known || hold.Revision != h.Revision || hold.Lease == 0 && hold.Until > d.at {
 			continue
 		}
+		if err := d.recordExpiry(h.Consumer, hold); err != nil {
+			return err
+		}
 		if err := d.dropHold(h.Consumer); err != nil { // so that a duplicate entry is skipped
 			return err
 		}
@@ -194,7 +199,10 @@ func (o EndHolds) apply(d *draft) error {
 	if len(expired) == 0 {
 		return nil
 	}
-	return d.release(expired)
+	if err := d.release(expired); err != nil {
+		return err
+	}
+	return d.pruneExpired()
 }
 
 // Hold returns the consumer's hold, or false if the claim is permanent.

@@ -55,7 +55,7 @@ func (m *model) claim(claims []ConsumerClaim, count bool, set map[UUID]map[strin
 			return code
 		}
 	}
-	if m.rules >= RulesSecond {
+	if m.rules >= RulesSecond && !m.resuming {
 		uses := m.uses()
 		for _, c := range claims {
 			for _, a := range c.Allocations {
@@ -141,7 +141,12 @@ func (m *model) release(consumers []UUID) Code {
 	}
 	var claims []ConsumerClaim
 	for _, uuid := range consumers {
-		claims = append(claims, ConsumerClaim{Consumer: uuid})
+		if _, expired := m.expired[uuid]; !expired {
+			claims = append(claims, ConsumerClaim{Consumer: uuid})
+		}
+	}
+	for _, uuid := range consumers {
+		delete(m.expired, uuid)
 	}
 	return m.claim(claims, false, nil)
 }
@@ -183,5 +188,31 @@ func (m *model) reshape(o Reshape) Code {
 			return code
 		}
 	}
+	return 0
+}
+
+type modelExpired struct {
+	modelConsumer
+	hold Hold
+	name string
+}
+
+func (m *model) resume(uuid UUID) Code {
+	e, ok := m.expired[uuid]
+	if !ok {
+		return CodeConsumerNotFound
+	}
+	claim := ConsumerClaim{Consumer: uuid, Project: e.project, User: e.user, Type: e.kind}
+	for _, a := range e.allocations {
+		claim.Allocations = append(claim.Allocations, AllocationOf{ByUUID(a.provider), a.class, a.amount})
+	}
+	m.resuming = true
+	code := m.claim([]ConsumerClaim{claim}, true, nil)
+	if m.resuming = false; code != 0 {
+		return code
+	}
+	m.consumers[uuid].created, m.consumers[uuid].details = e.created, e.details
+	m.ends[uuid] = Hold{Until: e.hold.Until, Lease: e.hold.Lease, Fence: m.revision + 1, Revision: m.revision + 1, HoldTerms: e.hold.HoldTerms}
+	m.setName(SetName{OfConsumer, uuid, e.name}) // rejected if the name is taken
 	return 0
 }

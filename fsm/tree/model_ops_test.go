@@ -104,8 +104,14 @@ func (m *model) execute(op Op) Code {
 		})
 	case SetHold:
 		return m.setHold(o)
+	case SetHoldTerms:
+		return m.setHoldTerms(o)
 	case EndHolds:
 		return m.endHolds(o)
+	case Resume:
+		return m.resume(o.Consumer)
+	case SetUnclaimed: // it affects no other operation
+		return m.withProvider(o.Host, func(*modelProvider) Code { return 0 })
 	case SetPulses:
 		for _, p := range o.Pulses {
 			switch {
@@ -156,8 +162,21 @@ func (m *model) setHold(o SetHold) Code {
 		h.Until = m.at + Time(o.For)
 	}
 	if old, ok := m.ends[o.Consumer]; ok {
-		h.Fence = old.Fence
+		h.Fence, h.HoldTerms = old.Fence, old.HoldTerms
 	}
+	m.ends[o.Consumer] = h
+	return 0
+}
+
+func (m *model) setHoldTerms(o SetHoldTerms) Code {
+	h, ends := m.ends[o.Consumer]
+	if o.Grace > maxHold/second {
+		return CodeInvalid
+	}
+	if !ends {
+		return CodeConsumerNotFound
+	}
+	h.HoldTerms = o.HoldTerms
 	m.ends[o.Consumer] = h
 	return 0
 }
@@ -165,7 +184,11 @@ func (m *model) setHold(o SetHold) Code {
 func (m *model) endHolds(o EndHolds) Code {
 	for _, e := range o.Holds {
 		if h, ok := m.ends[e.Consumer]; ok && h.Revision == e.Revision && (h.Lease != 0 || h.Until <= m.at) {
+			expired := modelExpired{*m.consumers[e.Consumer], h, m.names[OfConsumer][e.Consumer]}
 			m.release([]UUID{e.Consumer})
+			if h.Lease != 0 && m.rules >= RulesFifth {
+				m.expired[e.Consumer] = expired
+			}
 			delete(m.ends, e.Consumer)
 		}
 	}

@@ -42,7 +42,7 @@ func (m *model) userUsage() map[modelUserLimit]int64 {
 func (m *model) exceedsUserLimit(before map[modelUserLimit]int64) bool {
 	for l, used := range m.userUsage() {
 		limit, ok := m.userLimits[l]
-		if !ok {
+		if !ok && (m.roles[l.user] != "admin" || m.rules < RulesFifth) {
 			limit, ok = m.userLimits[modelUserLimit{EveryUser, l.class}]
 		}
 		if ok && l.user != "" && used > before[l] && used > limit {

@@ -25,13 +25,16 @@ type model struct {
 	// names holds the names of aggregates and consumers.
 	names map[NameOf]map[UUID]string
 	ends  map[UUID]Hold // of claims
-	base  *model        // before the transaction
+	// expired holds the claims whose lease ran out. resuming is set while one is made again.
+	expired  map[UUID]modelExpired
+	resuming bool
+	base     *model // before the transaction
 	// limits are the project limits, enforced unless beyond is set.
 	limits     map[modelLimit]int64
 	userLimits map[modelUserLimit]int64
 	pulses     map[UUID]Pulse
 	beyond     bool
-	// revoked holds the users who lost a token while they had claims.
+	// revoked holds the users who lost a token that the state remembers.
 	revoked map[string]bool
 	// roles and tokens are those of the stored users.
 	roles  map[string]string
@@ -93,7 +96,8 @@ func (m *model) clone() *model {
 	c.ends, c.base = maps.Clone(m.ends), m
 	c.names = map[NameOf]map[UUID]string{OfAggregate: maps.Clone(m.names[OfAggregate]), OfConsumer: maps.Clone(m.names[OfConsumer])}
 	c.limits, c.pulses = maps.Clone(m.limits), maps.Clone(m.pulses)
-	c.userLimits = maps.Clone(m.userLimits)
+	c.userLimits, c.expired = maps.Clone(m.userLimits), map[UUID]modelExpired{}
+	maps.Copy(c.expired, m.expired)
 	c.roles, c.tokens, c.revoked = maps.Clone(m.roles), maps.Clone(m.tokens), maps.Clone(m.revoked)
 	c.providers, c.consumers = map[UUID]*modelProvider{}, map[UUID]*modelConsumer{}
 	for uuid, p := range m.providers {
@@ -130,6 +134,7 @@ func (m *model) apply(at Time, txn Txn) (*model, Code, int) {
 			next.updateTombstones(before, raises)
 		}
 		maps.DeleteFunc(next.names[OfConsumer], func(uuid UUID, _ string) bool { return next.consumers[uuid] == nil })
+		maps.DeleteFunc(next.expired, func(uuid UUID, _ modelExpired) bool { return next.consumers[uuid] != nil })
 		maps.DeleteFunc(next.pulses, func(uuid UUID, _ Pulse) bool { return next.providers[uuid] == nil })
 		maps.DeleteFunc(next.ends, func(uuid UUID, _ Hold) bool { return next.consumers[uuid] == nil })
 	}
@@ -194,6 +199,9 @@ func (m *model) holds(c Precondition) bool {
 	case ConsumerAbsent:
 		return k == nil
 	case ConsumerHeld:
+		if e, ok := m.expired[c.Consumer]; ok {
+			return e.project == c.Project
+		}
 		_, ends := m.ends[c.Consumer]
 		return k != nil && ends && k.project == c.Project
 	case BeyondLimits, OwnHolds, OwnClaims, OwnHost: // no conditions on the state before
@@ -204,6 +212,8 @@ func (m *model) holds(c Precondition) bool {
 		}
 		parent := m.find(c.Parent)
 		return parent != nil && parent.uuid == p.parent
+	case ProviderHas:
+		panic("the model does not generate ProviderHas; see TestProviderHas")
 	}
 	return false
 }

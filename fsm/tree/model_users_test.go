@@ -36,7 +36,7 @@ func (m *model) changeUser(op Op) Code {
 	}
 	code := m.writeUser(op)
 	for t, hash := range tokens {
-		if owners[t.user] && m.tokens[t] != hash {
+		if (owners[t.user] || m.rules >= RulesFifth) && m.tokens[t] != hash {
 			m.revoked[t.user] = true
 		}
 	}
@@ -80,11 +80,13 @@ func (m *model) writeUser(op Op) Code {
 		}
 	case RemoveUser:
 		owned := slices.DeleteFunc(slices.SortedFunc(maps.Keys(m.consumers), compareUUID), func(u UUID) bool { return m.consumers[u].user != o.Name })
-		if m.roles[o.Name] == "" && (!o.Release || len(owned) == 0 || !m.revoked[o.Name]) {
+		expired := slices.ContainsFunc(slices.Collect(maps.Values(m.expired)), func(e modelExpired) bool { return e.user == o.Name })
+		if m.roles[o.Name] == "" && (!o.Release || len(owned) == 0 && !expired || !m.revoked[o.Name]) {
 			return CodeUserNotFound
 		}
 		delete(m.roles, o.Name)
 		maps.DeleteFunc(m.tokens, func(t modelToken, _ TokenHash) bool { return t.user == o.Name })
+		maps.DeleteFunc(m.expired, func(_ UUID, e modelExpired) bool { return o.Release && e.user == o.Name })
 		if o.Release && len(owned) > 0 {
 			return m.execute(Release{owned})
 		}

@@ -149,6 +149,8 @@ func (d *draft) updateOwners(uuid UUID, old, next *consumer) error {
 	d.charge(next, 1)
 	d.chargeUser(old, -1)
 	d.chargeUser(next, 1)
+	d.chargeGPUTime(old, -1)
+	d.chargeGPUTime(next, 1)
 	if old != nil && next != nil && old.owner.same(next.owner) {
 		d.updateHolding(next, 1) // add first, so that totals do not drop to zero in between
 		d.updateHolding(old, -1)

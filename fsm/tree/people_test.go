@@ -62,7 +62,7 @@ func TestOwnClaims(t *testing.T) {
 			Release{[]UUID{id}}, holdOp(consumer, 5, 0), claimAs("ml", "eva", consumer, 1),
 			SetName{OfConsumer, id, "x"}, SetDetails{Consumer: id, Details: Details{Login: "x"}},
 		} {
-			if _, e := applyAfter(t, s, 0, Txn{eva, []Op{op}}); allowed != (e == nil) || e != nil && e.Code != CodeForbidden {
+			if _, e := applyAfter(t, s, 0, Txn{Preconditions: eva, Ops: []Op{op}}); allowed != (e == nil) || e != nil && e.Code != CodeForbidden {
 				t.Errorf("%s: got %v, want allowed = %v", Summary(op), e, allowed)
 			}
 		}
@@ -76,7 +76,7 @@ func TestUserLimits(t *testing.T) {
 	_, e = applyAfter(t, s, 0, Txn{Ops: []Op{claimAs("b", "bob", 111, 2)}})
 	equal(t, "the default", *e.Limit, BeyondLimit{User: "bob", Class: "VCPU", Limit: 1, More: 2})
 	mustApply(t, s, claimAs("b", "ann", 111, 1), claimAs("b", "", 112, 2))
-	if _, e := applyAfter(t, s, 0, Txn{[]Precondition{{Kind: BeyondLimits}}, []Op{claimAs("b", "bob", 111, 2)}}); e != nil {
+	if _, e := applyAfter(t, s, 0, Txn{Preconditions: []Precondition{{Kind: BeyondLimits}}, Ops: []Op{claimAs("b", "bob", 111, 2)}}); e != nil {
 		t.Errorf("with BeyondLimits: %v", e)
 	}
 	equal(t, "ann's", s.UserLimitsOf("ann"), []UserLimit{{"ann", "VCPU", 2, 1, false}})
@@ -108,7 +108,7 @@ func TestLongestDuration(t *testing.T) {
 		{"a claim from before the limit is extended", []Op{holdOp(old, 961, 0)}, old, 0},
 		{"a colleague's long claim is taken over", []Op{claimAs("ml", "ann", colleagues, 1)}, colleagues, 0},
 	} {
-		next, e := applyAfter(t, s, 40, Txn{ann, c.ops})
+		next, e := applyAfter(t, s, 40, Txn{Preconditions: ann, Ops: c.ops})
 		if e != nil {
 			if c.until != 0 || e.Code != CodeLimitExceeded || e.Limit.Class != DurationClass {
 				t.Errorf("%s: %v", c.name, e)
@@ -124,4 +124,18 @@ func TestLongestDuration(t *testing.T) {
 	equal(t, "a job's end", h.Until, now+100*second)
 	equal(t, "overdue while it may stop", s.Overdue(testUUID(leased), h, now+190*second), false)
 	equal(t, "overdue after that", s.Overdue(testUUID(leased), h, now+191*second), true)
+}
+
+func TestCallerMustKeepTheAccount(t *testing.T) {
+	ann := &Caller{User: "ann", Project: "ml", Action: WriteOwnClaims, Token: TokenHash{1}, Roles: []string{"user"}}
+	s := mustApply(t, sample(t).WithRules(RulesFifth), AddUser{"ann", "ml", []string{"user"}, "t", ann.Token}, claimAs("ml", "ann", 110, 1), holdOp(110, 0, 60))
+	for want, change := range map[Code]Op{CodeTokenRevoked: SetUserToken{"ann", "t", TokenHash{2}}, CodeAccountChanged: UpdateUser{Name: "ann", Project: "web"}} {
+		changed := mustApply(t, s, change)
+		if _, e := applyAfter(t, changed, 1, Txn{Ops: []Op{holdOp(110, 60, 0)}, Caller: ann}); e == nil || e.Code != want {
+			t.Errorf("an extension after %s: got %v, want %v", change.Kind(), e, want)
+		}
+		if _, e := applyAfter(t, changed, 1, Txn{Ops: []Op{Release{[]UUID{testUUID(110)}}}, Caller: ann}); e != nil {
+			t.Errorf("the release of a job after %s: got %v, want success", change.Kind(), e)
+		}
+	}
 }

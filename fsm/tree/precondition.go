@@ -16,6 +16,8 @@ type Precondition struct {
 	// caller.
 	Project string
 	User    string
+	// Has is what ProviderHas expects.
+	Has *Expectation
 }
 
 // PreconditionKind selects what a Precondition checks.
@@ -29,13 +31,14 @@ const (
 	ConsumerAbsent     PreconditionKind = 4 // no such Consumer
 	StateRevision      PreconditionKind = 5 // the whole state is at revision Value
 	ProviderParent     PreconditionKind = 6 // Provider exists and is a child of Parent
-	ConsumerHeld       PreconditionKind = 7 // Consumer belongs to Project and has a hold
+	ConsumerHeld       PreconditionKind = 7 // Consumer belongs to Project and has a hold or an ExpiredClaim
 	// BeyondLimits always holds: the transaction may take projects above their limits.
 	BeyondLimits PreconditionKind = 8
 	// OwnHolds is a condition on the result, checked after the last operation (CodeForbidden).
 	// Every consumer that the transaction changes was absent or a hold of Project, and is absent
 	// or a hold of Project afterwards. If its allocations were written, it belongs to User, and
-	// has gained nothing that an operator has cordoned.
+	// has gained nothing that an operator has cordoned. From RulesFifth on, Txn.Caller replaces it,
+	// OwnClaims and OwnHost.
 	OwnHolds PreconditionKind = 9
 	// OwnClaims is OwnHolds, and also requires that every changed consumer that existed belonged to User.
 	OwnClaims PreconditionKind = 10
@@ -43,6 +46,9 @@ const (
 	// is on the host Provider.Name, before and after. The host keeps its name and parent, or is created as
 	// a root. New names start with the host's, and no operator's cordon is set or lifted.
 	OwnHost PreconditionKind = 11
+	// ProviderHas requires that Provider exists and matches Has. Unlike a generation, that does not
+	// depend on claims or on the parts that Has omits.
+	ProviderHas PreconditionKind = 12
 )
 
 func (b *Batch) checkPreconditions(conditions []Precondition) error {
@@ -57,10 +63,20 @@ func (b *Batch) checkPreconditions(conditions []Precondition) error {
 	if conflicts == nil {
 		return nil
 	}
-	e := reject(CodeConflict, "%d of %d preconditions did not hold: %s", len(conflicts), len(conditions), conflicts[0])
+	e := reject(CodeConflict, "%d of %d preconditions did not hold: %s", len(conflicts), len(conditions), b.explain(conditions, conflicts[0]))
 	e.Conflicts = conflicts
 	e.Provider, e.Consumer = conflicts[0].Provider, conflicts[0].Consumer
 	return e
+}
+
+// explain describes the conflict of one of the conditions.
+func (b *Batch) explain(conditions []Precondition, conflict Conflict) string {
+	if c := &conditions[conflict.Precondition]; c.Kind == ProviderHas {
+		if p, ok := b.find(c.Provider); ok {
+			return "provider " + conflict.Provider + " has " + b.difference(p, c.Has) + " than expected"
+		}
+	}
+	return conflict.String()
 }
 
 // evaluate reports whether the condition holds, and returns the conflict if not. Names are formatted
@@ -71,16 +87,20 @@ func (b *Batch) evaluate(c *Precondition) (Conflict, bool) {
 		return Conflict{Want: c.Value, Have: b.revision}, b.revision == c.Value
 	case ConsumerGeneration, ConsumerAbsent, ConsumerHeld:
 		return b.evaluateConsumer(c)
-	case ProviderGeneration, ProviderAbsent, ProviderParent:
+	case ProviderGeneration, ProviderAbsent, ProviderParent, ProviderHas:
 		return b.evaluateProvider(c)
 	case BeyondLimits:
 		b.ignoreLimits = true
 		return Conflict{}, true
 	case OwnHost:
-		b.ownHostChecks = append(b.ownHostChecks, c.Provider.Name)
+		b.confined = append(b.confined, &Caller{User: agentPrefix + c.Provider.Name, Action: WriteOwnHost, precondition: true})
 		return Conflict{}, true
 	case OwnHolds, OwnClaims:
-		b.ownHoldsChecks = append(b.ownHoldsChecks, *c)
+		caller := &Caller{User: c.User, Project: c.Project, Action: WriteHolds, precondition: true}
+		if c.Kind == OwnClaims {
+			caller.Action = WriteOwnClaims
+		}
+		b.confined = append(b.confined, caller)
 		return Conflict{}, true
 	}
 	return Conflict{Want: c.Value, Structural: true}, false // an unknown kind never holds
@@ -97,6 +117,9 @@ func (b *Batch) evaluateConsumer(c *Precondition) (Conflict, bool) {
 		}
 		conflict.Structural = true
 	case !ok:
+		if r, expired := b.expired.get(c.Consumer); expired && c.Kind == ConsumerHeld && r.Project == c.Project {
+			return Conflict{}, true
+		}
 		conflict.Missing = true
 	case c.Kind == ConsumerHeld:
 		if _, ends := b.tables.holds.get(c.Consumer); ends && existing.owner.project == c.Project {
@@ -134,6 +157,11 @@ func (b *Batch) evaluateProvider(c *Precondition) (Conflict, bool) {
 			}
 		}
 		if ok && p.parent == wantParent {
+			return Conflict{}, true
+		}
+		conflict.Structural = true
+	case c.Kind == ProviderHas:
+		if b.difference(p, c.Has) == "" {
 			return Conflict{}, true
 		}
 		conflict.Structural = true

@@ -267,6 +267,11 @@ func (d *draft) removeProvider(field string, p *provider) error {
 	if err := d.replaceCordon(p, empty, nil); err != nil {
 		return err
 	}
+	if _, reported := d.unclaimed.get(p.number); reported {
+		if err := d.setUnclaimed(p, nil); err != nil {
+			return err
+		}
+	}
 	if err := d.setPulse(p.number, Pulse{}); err != nil {
 		return err
 	}

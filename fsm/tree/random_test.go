@@ -272,7 +272,18 @@ func (c *generator) change() ChangeMode { return pick(c, Set, Add, Remove) }
 func (c *generator) generation(of UUID) Generation { return Generation{of, uint64(c.IntN(20))} }
 
 func (c *generator) op() Op {
-	switch c.IntN(41) {
+	switch c.IntN(44) {
+	case 43:
+		return SetHoldTerms{c.endedHold().Consumer, HoldTerms{Grace: pick[uint32](c, 0, 10, 1<<31), Backfill: c.rarely(2)}}
+	case 41:
+		for r := range c.s.ExpiredClaims() {
+			return Resume{r.Consumer}
+		}
+		return Resume{c.consumer()}
+	case 42:
+		return SetUnclaimed{ByUUID(c.uuid()), some(c, 2, func() UnclaimedUse {
+			return UnclaimedUse{Job: c.rarely(2), PID: pick[uint32](c, 0, 7), Providers: some(c, 2, c.uuid)}
+		})}
 	case 0, 1, 2, 3:
 		return CreateProvider{c.newUUID(), c.newName(), c.parent()}
 	case 4:

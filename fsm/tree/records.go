@@ -12,6 +12,8 @@ type Meta struct {
 	NextClass    uint32
 	NextTrait    uint32
 	Rules        Rules
+	// ResumableFrom is State.ResumableFrom, or 0 if no record was ever missing.
+	ResumableFrom uint64
 }
 
 // TermRecord is a resource class or a trait.
@@ -72,7 +74,7 @@ type GoneRecord struct {
 
 // Meta returns what the state holds besides its records.
 func (s *State) Meta() Meta {
-	return Meta{s.revision, s.nextProvider, s.classes.next, s.traits.next, s.rules}
+	return Meta{s.revision, s.nextProvider, s.classes.next, s.traits.next, s.rules, s.resumableFrom}
 }
 
 // ClassRecords are the resource classes by number.
@@ -160,6 +162,9 @@ func (g *tombstones) records() iter.Seq[GoneRecord] {
 func (s *State) Renumbered(revision uint64, generation func(what string, of Generation) uint64) (*State, error) {
 	meta := s.Meta()
 	meta.Revision = revision
+	if s.rules >= RulesFifth && revision > s.revision {
+		meta.ResumableFrom = revision + 1 // the state lacks the leases that expired after it
+	}
 	b := NewBuilder(meta, InTurn)
 	for r := range s.ClassRecords() {
 		b.AddClass(r)
@@ -215,6 +220,15 @@ func (s *State) Renumbered(revision uint64, generation func(what string, of Gene
 	}
 	for r := range s.RevokedTokens() {
 		b.AddRevokedToken(r)
+	}
+	for r := range s.ExpiredClaims() {
+		b.AddExpiredClaim(r)
+	}
+	for r := range s.UnclaimedRecords() {
+		b.AddUnclaimed(r)
+	}
+	for r := range s.GPUTimeRecords() {
+		b.AddGPUTime(r)
 	}
 	return b.Build()
 }

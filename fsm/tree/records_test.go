@@ -25,6 +25,9 @@ type records struct {
 	pulses                       []PulseRecord
 	users                        []User
 	revoked                      []RevokedToken
+	expired                      []ExpiredClaim
+	unclaimed                    []UnclaimedRecord
+	gpuTimes                     []GPUTimeRecord
 }
 
 func recordsOf(s *State) *records {
@@ -35,6 +38,7 @@ func recordsOf(s *State) *records {
 		holds: slices.Collect(s.HoldRecords()), limits: slices.Collect(s.LimitRecords()),
 		userLimits: slices.Collect(s.UserLimitRecords()), details: slices.Collect(s.DetailsRecords()),
 		pulses: slices.Collect(s.PulseRecords()), users: slices.Collect(s.Users()), revoked: slices.Collect(s.RevokedTokens()),
+		expired: slices.Collect(s.ExpiredClaims()), unclaimed: slices.Collect(s.UnclaimedRecords()), gpuTimes: slices.Collect(s.GPUTimeRecords()),
 	}
 	for p := range s.ProviderRecords() {
 		p.Inventories, p.Devices = slices.Clone(p.Inventories), slices.Clone(p.Devices)
@@ -70,6 +74,15 @@ func (r *records) build() (*State, error) {
 	}
 	for _, n := range r.names {
 		b.AddName(n)
+	}
+	for _, e := range r.expired {
+		b.AddExpiredClaim(e)
+	}
+	for _, u := range r.unclaimed {
+		b.AddUnclaimed(u)
+	}
+	for _, g := range r.gpuTimes {
+		b.AddGPUTime(g)
 	}
 	for _, c := range r.cordons {
 		b.AddCordon(c)

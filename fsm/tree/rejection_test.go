@@ -15,9 +15,10 @@ type rejectionCase struct {
 func TestRejections(t *testing.T) {
 	met := map[Code]bool{
 		CodeConflict:     true,                                                    // precondition_test.go
-		CodeForbidden:    true,                                                    // ownholds_test.go
+		CodeForbidden:    true,                                                    // confine_test.go
 		CodeFault:        true,                                                    // fault_test.go
 		CodeUserNotFound: true, CodeUserExists: true, CodeLastAdministrator: true, // user_test.go
+		CodeTokenRevoked: true, CodeAccountChanged: true, // people_test.go
 		// Package fsm returns these.
 		CodeRequestIDReused: true, CodeRequestIDExpired: true, CodeRequestIDInFuture: true, CodeGivenUp: true,
 	}
@@ -82,5 +83,5 @@ func TestCodes(t *testing.T) {
 	}
 	equal(t, "an unknown code", Code(999).String(), "code_999")
 	equal(t, "code zero", Code(0).String(), "code_0")
-	equal(t, "codes", len(seen), 32)
+	equal(t, "codes", len(seen), 34)
 }

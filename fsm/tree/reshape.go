@@ -71,7 +71,7 @@ func (o Reshape) apply(d *draft) error {
 		}
 	}
 	if len(o.Consumers) > 0 {
-		plan, err := d.planClaim(o.Consumers)
+		plan, err := d.planClaim(d.withOwners(o.Consumers))
 		if err != nil {
 			return err
 		}

@@ -16,8 +16,11 @@ const (
 	RulesThird Rules = 2
 	// RulesFourth let a hold have both a lease and an end time.
 	RulesFourth Rules = 3
+	// RulesFifth keep an ExpiredClaim of each lease that runs out and each user's recent GPU time, and check
+	// the Caller of a transaction.
+	RulesFifth Rules = 4
 	// RulesNewest is the newest version that this binary supports.
-	RulesNewest = RulesFourth
+	RulesNewest = RulesFifth
 )
 
 // Rules returns the version of the semantics that the state uses.
@@ -27,5 +30,10 @@ func (s *State) Rules() Rules { return s.rules }
 func (s *State) WithRules(r Rules) *State {
 	next := &State{tables: s.tables, revision: s.revision}
 	next.rules = r
+	if s.rules < RulesFifth && r >= RulesFifth && s.revision > 0 {
+		next.resumableFrom = s.revision + 1 // earlier leases may have expired without a record
+	}
+	next.startGPUTimes()
+	next.freeze()
 	return next
 }

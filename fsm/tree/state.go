@@ -34,8 +34,14 @@ type tables struct {
 	holds  table[UUID, Hold]    // by consumer
 	pulses table[uint32, Pulse] // of providers with an agent
 
+	expired   table[UUID, *ExpiredClaim]    // by consumer
+	unclaimed table[uint32, []UnclaimedUse] // by host
+	// resumableFrom is above the fence of every expired lease that has no record; see ResumableFrom.
+	resumableFrom uint64
+
 	details    table[UUID, *Details] // by consumer
 	userLimits table[userClass, int64]
+	gpuTimes   table[string, *GPUTimeRecord] // by user
 
 	users         table[string, *User]         // by name
 	revokedTokens table[string, *RevokedToken] // by hash
@@ -98,6 +104,7 @@ func newTables() tables {
 		users:         newTable[string, *User](searchOrdered),
 		usersByToken:  newTable[string, *User](searchOrdered),
 		revokedTokens: newTable[string, *RevokedToken](searchOrdered),
+		unclaimed:     newTable[uint32, []UnclaimedUse](searchOrdered),
 		userLimits:    newTable(searchUserClass),
 		ledgers:       ledgers{line: persistent.NewLine()},
 	}
@@ -109,8 +116,9 @@ func newTables() tables {
 func (t *tables) dropConsumers() {
 	t.consumers, t.deletedConsumers = persistent.NewLedger[UUID, *consumer](SearchUUID, SearchUUID), newTombstones()
 	t.claims, t.holdings = persistent.NewLedger(searchClaim[struct{}], searchClaim), newTable(searchOwner)
-	t.holds = newTable[UUID, Hold](SearchUUID)
+	t.holds, t.expired = newTable[UUID, Hold](SearchUUID), newTable[UUID, *ExpiredClaim](SearchUUID)
 	t.details, t.userUsage = newTable[UUID, *Details](SearchUUID), newTable(searchUserClass)
+	t.gpuTimes = newTable[string, *GPUTimeRecord](searchOrdered)
 }
 
 // freeze marks every table as shared, so that the next write copies it.
@@ -119,9 +127,9 @@ func (t *tables) freeze() {
 	t.traits.freeze()
 	t.providers.edit, t.byUUID.edit, t.holdings.edit, t.holds.edit, t.quotas.edit = nil, nil, nil, nil, nil
 	t.ledgers.edit, t.ledgers.permanent = nil, false
-	t.silent.edit, t.pulses.edit = nil, nil
+	t.silent.edit, t.pulses.edit, t.expired.edit, t.unclaimed.edit = nil, nil, nil, nil
 	t.users.edit, t.usersByToken.edit, t.revokedTokens.edit = nil, nil, nil
-	t.details.edit, t.userLimits.edit, t.userUsage.edit = nil, nil, nil
+	t.details.edit, t.userLimits.edit, t.userUsage.edit, t.gpuTimes.edit = nil, nil, nil, nil
 	t.deletedProviders.freeze()
 	t.deletedConsumers.freeze()
 	t.aggregateNames.freeze()

@@ -25,3 +25,9 @@ func (t Time) rfc3339() string {
 	}
 	return fmt.Sprintf("%04d-%02d-%02dT%02d:%02d:%02dZ", year, month, dayOf+1, rest/3600, rest/60%60, rest%60)
 }
+
+// rfc3339Micros is like rfc3339, with microseconds.
+func (t Time) rfc3339Micros() string {
+	whole := t.rfc3339()
+	return fmt.Sprintf("%s.%06dZ", whole[:len(whole)-1], int64(t)%second)
+}

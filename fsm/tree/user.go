@@ -20,8 +20,9 @@ const (
 	maxUserRoles     = 16
 	maxIdentifierLen = 64 // of the name of a person, role or token
 
-	adminRole = "admin"
-	agentRole = "agent"
+	adminRole   = "admin"
+	serviceRole = "service"
+	agentRole   = "agent"
 	// agentPrefix and a host's name make the name of the host's agent.
 	agentPrefix = "agent:"
 )
@@ -57,7 +58,11 @@ func (u *User) Host() string {
 
 // isAdministrator reports whether the user has the role admin and can log in. u may be nil.
 func (u *User) isAdministrator() bool {
-	return u != nil && len(u.Tokens) > 0 && slices.ContainsFunc(u.Roles, func(r string) bool { return strings.EqualFold(r, adminRole) })
+	return u != nil && len(u.Tokens) > 0 && u.hasRole(adminRole)
+}
+
+func (u *User) hasRole(role string) bool {
+	return slices.ContainsFunc(u.Roles, func(r string) bool { return strings.EqualFold(r, role) })
 }
 
 func (u *User) findToken(name string) (int, bool) {
@@ -96,7 +101,7 @@ func (u *User) check() *Error {
 // checkName also ensures that agents, and only they, have the role agent, and nothing else.
 func (u *User) checkName() *Error {
 	if !strings.HasPrefix(u.Name, agentPrefix) {
-		if slices.ContainsFunc(u.Roles, func(r string) bool { return strings.EqualFold(r, agentRole) }) {
+		if u.hasRole(agentRole) {
 			return invalid("roles", "the role %s is only for users named %sHOST", agentRole, agentPrefix)
 		}
 		return checkIdentifier("name", "a user's name", u.Name)

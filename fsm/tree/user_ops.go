@@ -28,6 +28,15 @@ func (o AddUser) targets(visit visitor) { visit.user(o.Name) }
 func (o AddUser) summary() string { return o.Name + " as " + strings.Join(o.Roles, ",") }
 
 func (o AddUser) apply(d *draft) error {
+	if _, exists := d.users.get(o.Name); !exists && d.rules >= RulesFifth {
+		if err := d.checkNotAPart(o.Name); err != nil {
+			return err
+		}
+	}
+	return o.add(d)
+}
+
+func (o AddUser) add(d *draft) error {
 	if _, exists := d.users.get(o.Name); exists {
 		return reject(CodeUserExists, "user %s already exists", o.Name).withField("name")
 	}
@@ -65,7 +74,7 @@ func (o FoundUsers) apply(d *draft) error {
 		if _, exists := d.users.get(u.Name); exists {
 			continue
 		}
-		if err := u.apply(d); err != nil {
+		if err := u.add(d); err != nil {
 			return err
 		}
 	}
@@ -168,8 +177,11 @@ func (o RemoveUser) apply(d *draft) error {
 	switch {
 	case err == nil:
 		err = d.putUser(old, nil)
-	case len(claims) > 0 && d.hasRevokedToken(o.Name): // not for users of token files or Keystone
+	case (len(claims) > 0 || o.Release && d.hasExpired(o.Name)) && d.hasRevokedToken(o.Name): // not for users of token files or Keystone
 		err = nil
+	}
+	if err == nil && o.Release {
+		err = d.dropExpiredOf(o.Name)
 	}
 	if err != nil || len(claims) == 0 {
 		return err

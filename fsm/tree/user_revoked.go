@@ -8,9 +8,10 @@ import (
 // maxRevokedTokens limits the revoked tokens that are remembered. The oldest is dropped first.
 const maxRevokedTokens = 4096
 
-// RevokedToken is a token that was removed or replaced while its user had claims. Running jobs know only
-// that token. It is remembered so that they can go on renewing those claims, and learn when one is
-// released. Without it they could not tell a release from an outage, and would keep running.
+// RevokedToken is a person's token that was removed or replaced; before RulesFifth, only while they had
+// claims. Running jobs know only that token. It is remembered so that they can renew, resume and release
+// their claims, and learn when one is released. Without it they could not tell a release from an outage,
+// and would keep running.
 type RevokedToken struct {
 	Hash          TokenHash
 	User, Project string
@@ -20,7 +21,8 @@ type RevokedToken struct {
 
 // rememberRevoked records the tokens of old that no user has any more.
 func (d *draft) rememberRevoked(old *User) {
-	if len(d.consumersOf(old.Name, 1)) == 0 {
+	// A person without claims may still have a job that has not heard of its release.
+	if (d.rules < RulesFifth || old.Host() != "") && len(d.consumersOf(old.Name, 1)) == 0 {
 		return
 	}
 	for _, t := range old.Tokens {

@@ -15,7 +15,7 @@ import (
 
 const (
 	// EveryUser is the user name of a default limit, which applies to each user without a limit of
-	// their own. Consumers without a user have no limits.
+	// their own, except stored administrators and services. Consumers without a user have no limits.
 	EveryUser = "*"
 	// DurationClass is the class name of the limit on a claim's duration, in seconds. Resource class
 	// names are upper case, so it cannot collide with one.
@@ -141,7 +141,14 @@ func (t *tables) userLimit(k userClass) (int64, bool) {
 	if limit, ok := t.userLimits.get(k); ok {
 		return limit, true
 	}
-	return t.userLimits.get(userClass{k.class, EveryUser})
+	limit, ok := t.userLimits.get(userClass{k.class, EveryUser})
+	return limit, ok && !t.exemptFromDefaults(k.user)
+}
+
+// exemptFromDefaults reports whether the limits of EveryUser spare a user: a stored administrator or service.
+func (t *tables) exemptFromDefaults(user string) bool {
+	u, stored := t.users.get(user)
+	return stored && t.rules >= RulesFifth && (u.hasRole(adminRole) || u.hasRole(serviceRole))
 }
 
 // setUserLimit sets or removes a limit. Usage is tracked for all users of a class while any of them
@@ -272,7 +279,7 @@ func (s *State) UserLimitsOf(user string) []UserLimit {
 			return user, k.user == user
 		}
 		_, overridden := s.userLimits.get(userClass{k.class, user})
-		return user, user == EveryUser || !overridden
+		return user, user == EveryUser || !overridden && !s.exemptFromDefaults(user)
 	})
 }
 

@@ -7,7 +7,10 @@ import (
 
 // A user's longest duration counts from the start of each expiring claim:
 //
-//   - An end beyond it is rejected, unless the claim already had that end or a later one.
+//   - An end beyond it is rejected, unless the claim already had that end or a later one. A claim to
+//     which a confined caller adds resources loses that exception.
+//   - A confined caller can't pass resources from their claim to a newer one, which would start the
+//     duration anew while others wait.
 //   - A leased claim without an end gets the latest one allowed, at which its holder must stop.
 //   - The leader ends a leased claim whose holder does not stop; see Overdue.
 //
@@ -23,13 +26,18 @@ func (d *draft) limitDurations(takeovers bool) error {
 	if d.userLimits.len() == 0 || d.ignoreLimits {
 		return nil
 	}
+	if d.confined() {
+		if err := d.checkRestarts(); err != nil {
+			return err
+		}
+	}
 	for _, w := range d.holdLog { // does not visit what limitDuration appends
 		if err := d.limitDuration(w.key); err != nil {
 			return err
 		}
 	}
 	for _, w := range d.consumerLog {
-		if takeovers && w.before != nil && w.after != nil && w.before.owner.user != w.after.owner.user {
+		if takeovers && w.before != nil && w.after != nil && (w.before.owner.user != w.after.owner.user || d.grows(w.key)) {
 			if err := d.limitDuration(w.key); err != nil {
 				return err
 			}
@@ -38,9 +46,54 @@ func (d *draft) limitDurations(takeovers bool) error {
 	return nil
 }
 
+func (d *draft) confined() bool { return d.caller != nil && d.caller.Confined() }
+
+// grows reports whether a confined caller has added resources to a claim that existed.
+func (d *draft) grows(uuid UUID) bool {
+	before, existed := d.base.consumer(uuid)
+	after, _ := d.consumer(uuid)
+	return d.confined() && existed && len(gains(before, after)) > 0
+}
+
+// checkRestarts rejects a result in which a claim of the caller has gained what an older one of theirs
+// has lost.
+func (d *draft) checkRestarts() error {
+	seconds, limited := d.userLimit(userClass{durationClass, d.caller.User})
+	if !limited {
+		return nil
+	}
+	lostSince, gained := map[pair]Time{}, map[pair]Time{} // the earliest and the latest start
+	var order []allocation
+	for _, uuid := range d.writtenConsumers() {
+		before, _ := d.base.consumer(uuid)
+		after, _ := d.consumer(uuid)
+		lost, won := gains(after, before), gains(before, after)
+		if before != nil && after != nil && before.created != after.created {
+			lost, won = before.allocations, after.allocations
+		}
+		for _, a := range lost {
+			if since, seen := lostSince[pairOf(a.provider, a.class)]; before.owner.user == d.caller.User && (!seen || before.created < since) {
+				lostSince[pairOf(a.provider, a.class)] = before.created
+			}
+		}
+		for _, a := range won {
+			gained[pairOf(a.provider, a.class)] = max(gained[pairOf(a.provider, a.class)], after.created)
+		}
+		order = append(order, won...)
+	}
+	for _, a := range order {
+		if since, lost := lostSince[pairOf(a.provider, a.class)]; lost && since < gained[pairOf(a.provider, a.class)] {
+			p := d.record(a.provider)
+			return reject(CodeForbidden, "a claim of user %s may last %s, so you may not pass provider %s on to a newer claim; release it, and then claim again",
+				d.caller.User, formatSeconds(seconds), p.name).withProvider(p)
+		}
+	}
+	return nil
+}
+
 func (d *draft) limitDuration(uuid UUID) error {
 	hold, ok := d.holds.get(uuid)
-	if !ok {
+	if !ok || d.onlyResumed(uuid) {
 		return nil
 	}
 	c, _ := d.consumer(uuid)
@@ -49,12 +102,17 @@ func (d *draft) limitDuration(uuid UUID) error {
 		return nil
 	}
 	latest := c.created + Time(seconds*second)
-	if old, existed := d.base.consumer(uuid); existed && old.owner.user == c.owner.user {
+	grows := d.grows(uuid)
+	if old, existed := d.base.consumer(uuid); existed && old.owner.user == c.owner.user && !grows {
 		granted, _ := d.base.holds.get(uuid)
 		latest = max(latest, granted.Until)
 	}
-	if hold.Until > latest {
+	if hold.Until > latest || grows && d.at > latest {
 		e := durationExceeded(c.owner.user, seconds, (int64(d.at-c.created)+second-1)/second, int64(hold.Until-d.at)/second)
+		if grows {
+			e.Limit.More = max(0, e.Limit.More)
+			e.Message = "a claim of user " + c.owner.user + " may last " + formatSeconds(seconds) + ", and this one lasts longer, so it can't grow; make a new claim"
+		}
 		e.Consumer = uuid.String()
 		return e
 	}
@@ -108,16 +166,37 @@ func (s *State) BeyondDuration(user string, duration int64) *Error {
 }
 
 // Overdue reports whether a leased claim has outlasted both its end and its user's longest duration by
-// more time than its holder needs to stop.
+// more time than its holder needs to stop. A claim that got in by backfill is overdue that long after its
+// declared end, because another claim waits for that.
 func (s *State) Overdue(consumer UUID, h Hold, at Time) bool {
-	at -= Time(h.Lease)*second + stopAllowance
-	if s.userLimits.len() == 0 || h.Until == 0 || at <= h.Until {
+	if s.userLimits.len() == 0 && !h.Backfill || h.Until == 0 {
 		return false
 	}
 	c, ok := s.consumer(consumer)
-	if !ok {
-		return false
+	return ok && s.overdue(c.owner.user, c.created, h, at)
+}
+
+func (t *tables) overdue(user string, started Time, h Hold, at Time) bool {
+	latest := t.latestStop(user, started, h)
+	if end := h.Until + Time(h.Grace)*second; h.Backfill && h.Until != 0 && (latest == 0 || end < latest) {
+		latest = end
 	}
-	seconds, limited := s.userLimit(userClass{durationClass, c.owner.user})
-	return limited && at > c.created+Time(seconds*second)
+	return latest != 0 && at > latest+Time(h.Lease)*second+stopAllowance
+}
+
+// LatestStop returns when the holder of a leased claim must have stopped because of its user's longest
+// duration, or 0 if that does not apply.
+func (c Consumer) LatestStop() Time {
+	if h, _ := c.Hold(); h.Lease != 0 {
+		return c.s.latestStop(c.User(), c.CreatedAt(), h)
+	}
+	return 0
+}
+
+func (t *tables) latestStop(user string, started Time, h Hold) Time {
+	seconds, limited := t.userLimit(userClass{durationClass, user})
+	if !limited || h.Until == 0 {
+		return 0
+	}
+	return max(h.Until, started+Time(seconds*second))
 }

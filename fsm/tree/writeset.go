@@ -38,6 +38,8 @@ type writeSet struct {
 	details    []write[UUID, Details]
 	userLimits []write[userClass, int64]
 	users      []write[string, User]
+	unclaimed  []Change
+	released   []*ExpiredClaim
 }
 
 func (t *Touched) writes() writeSet {
@@ -88,6 +90,22 @@ func (t *Touched) Consumers() iter.Seq2[Consumer, Consumer] {
 	}
 }
 
+// ReleasedExpired returns the records of expired leases that a Release removed. The caller must not modify
+// them.
+func (t *Touched) ReleasedExpired() []*ExpiredClaim { return t.writes().released }
+
+// Unclaimed returns the changes of the kind ChangedUnclaimed. The caller must not modify them.
+func (t *Touched) Unclaimed() []Change { return t.writes().unclaimed }
+
+// FindProvider returns a provider as it is after the transaction, or as it was if that removed it. Only its
+// name and parents are current.
+func (t *Touched) FindProvider(id UUID) (Provider, bool) {
+	if p, ok := t.cur.Find(ByUUID(id)); ok {
+		return p, true
+	}
+	return t.prev.Find(ByUUID(id))
+}
+
 // Exists is false for the missing version of a created or removed provider; see Touched.Providers.
 func (p Provider) Exists() bool { return p.r != nil }
 
@@ -100,15 +118,16 @@ func (t *Touched) Rules() Rules { return t.cur.rules }
 // finishWrites returns the transaction's write set and effect, with each record listed once.
 func (d *draft) finishWrites(prev, cur *State) (*Touched, Effect) {
 	t := &Touched{prev: prev, cur: cur}
-	all := writeSet{d.providerLog, d.consumerLog, d.nameLog, d.holdLog, d.limitLog, d.pulseLog, d.detailsLog, d.userLimitLog, d.userLog}
-	if len(all.providers) > 1 || len(all.consumers) > 1 || len(all.names)+len(all.holds)+len(all.limits)+len(all.pulses)+len(all.details)+len(all.userLimits)+len(all.users) > 0 {
+	all := writeSet{d.providerLog, d.consumerLog, d.nameLog, d.holdLog, d.limitLog, d.pulseLog, d.detailsLog, d.userLimitLog, d.userLog, d.unclaimedLog, d.releasedLog}
+	if len(all.providers) > 1 || len(all.consumers) > 1 || len(all.names)+len(all.holds)+len(all.limits)+len(all.pulses)+len(all.details)+len(all.userLimits)+len(all.users) > 0 ||
+		len(d.expiredLog)+len(all.unclaimed) > 0 {
 		coalesceProviders, coalesceConsumers := coalesce[uint32, provider], coalesce[UUID, consumer]
 		if d.writesOnce {
 			coalesceProviders, coalesceConsumers = coalesceUnique, coalesceUnique
 		}
 		all = writeSet{
 			coalesceProviders(d.providerLog), coalesceConsumers(d.consumerLog), coalesce(d.nameLog), coalesce(d.holdLog), coalesce(d.limitLog), coalesce(d.pulseLog),
-			coalesce(d.detailsLog), coalesce(d.userLimitLog), coalesce(d.userLog),
+			coalesce(d.detailsLog), coalesce(d.userLimitLog), coalesce(d.userLog), d.unclaimedLog, d.releasedLog,
 		}
 		t.all = new(all)
 	}

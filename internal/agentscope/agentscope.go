@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
@@ -12,7 +12,6 @@ import (
 const IDClass = "CUSTOM_HARDWARE_ID"
 
 var (
-	classes   = []string{"VCPU", "PCPU", "MEMORY_MB", "DISK_GB", "PGPU", "VGPU", "FPGA", "PCI_DEVICE", "SRIOV_NET_VF", IDClass, gpu.RecordClass}
 	hugePages = lazyregexp.New(`^CUSTOM_HUGEPAGES_[0-9]+KB$`)
 
 	traits   = []string{"HW_NUMA_ROOT", "HW_NIC_SRIOV", "HW_NIC_OFFLOAD_RDMA", "STORAGE_DISK_SSD", "STORAGE_DISK_HDD"}
@@ -26,21 +25,16 @@ func IsHugePages(class string) bool { return hugePages.MatchString(class) }
 func IsPCIModel(trait string) bool { return pciModel.MatchString(trait) }
 
 // OwnsClass reports whether the agent manages the inventories and devices of class.
-func OwnsClass(class string) bool { return slices.Contains(classes, class) || IsHugePages(class) }
+func OwnsClass(class string) bool { return tree.IsHardwareClass(class) }
 
 // OwnsTrait reports whether the agent manages trait on every provider.
 func OwnsTrait(trait string) bool {
 	return strings.HasPrefix(trait, "HW_ARCH_") || strings.HasPrefix(trait, "HW_CPU_") || slices.Contains(traits, trait) || IsPCIModel(trait)
 }
 
-// MayChangeTrait is OwnsTrait, plus the traits that the agent shares with the operator.
-func MayChangeTrait(trait string) bool {
-	return OwnsTrait(trait) || gpu.IsTrait(trait) || trait == "COMPUTE_NODE"
-}
-
 // IdentifiesMachine reports whether a device of IDClass identifies a machine, unlike the agent's notes,
 // which many hosts have in common.
 func IdentifiesMachine(identifier string) bool {
 	kind, _, _ := strings.Cut(identifier, ":")
-	return slices.Contains([]string{"host", "board", "net", "serial", "disk"}, kind)
+	return slices.Contains([]string{"host", "board", "net", "serial", "disk", "gpu"}, kind)
 }

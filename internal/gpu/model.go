@@ -1,6 +1,7 @@
 package gpu
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,11 +22,40 @@ func splitWords(name string) []string {
 	})
 }
 
-// Matches reports whether every word of text is a whole word of the model's name,
+// CheckPattern returns an error if Matches could misread a pattern.
+func CheckPattern(pattern string) error {
+	for term := range strings.SplitSeq(pattern, ",") {
+		names, negated := strings.CutPrefix(strings.TrimSpace(term), "!")
+		if strings.Contains(names, "!") || negated && strings.Contains(names, "|") {
+			return fmt.Errorf("%q is ambiguous: ! forbids one name, and commas separate conditions, as in !h100,!a100", term)
+		}
+		for name := range strings.SplitSeq(names, "|") {
+			if len(Words(name)) == 0 {
+				return fmt.Errorf("%q has a name with no letter or digit; write a word of the GPU's name, such as a100", pattern)
+			}
+		}
+	}
+	return nil
+}
+
+// Matches reports whether the GPU meets all of a pattern's conditions, which commas
+// separate. A condition is NAME, !NAME or NAME|NAME.
+//
+// A GPU has a NAME if each of its words is a whole word of the model's name,
 // in any case: "a100" matches "NVIDIA A100-SXM4-80GB", and "a10" does not. A size
 // such as "80GB" also matches the nominal memory, so a GPU matches its own ShortName.
 // A MIG instance does not match the size of its card.
-func (f Facts) Matches(text string) bool {
+func (f Facts) Matches(pattern string) bool {
+	for term := range strings.SplitSeq(pattern, ",") {
+		names, negated := strings.CutPrefix(strings.TrimSpace(term), "!")
+		if slices.ContainsFunc(strings.Split(names, "|"), f.hasName) == negated {
+			return false
+		}
+	}
+	return true
+}
+
+func (f Facts) hasName(text string) bool {
 	have, gib := Words(f.Model), f.NominalGiB()
 	for _, word := range Words(text) {
 		size := parseSize(word)

@@ -3,6 +3,7 @@ package usertoken
 import (
 	"crypto/rand"
 	"crypto/sha256"
+	"encoding/base32"
 	"encoding/hex"
 	"errors"
 	"strings"
@@ -13,6 +14,18 @@ const Prefix = "tnu_"
 
 // New returns a random token.
 func New() string { return Prefix + strings.ToLower(rand.Text()+rand.Text()) }
+
+// FromSecret returns the token for 32 bytes that nobody can predict.
+func FromSecret(secret [32]byte) string {
+	return Prefix + strings.ToLower(base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(secret[:]))
+}
+
+// WellFormed reports whether token has the form of the results of New and FromSecret.
+func WellFormed(token string) bool {
+	const secretLength = 52
+	secret, ok := strings.CutPrefix(token, Prefix)
+	return ok && len(secret) == secretLength && strings.Trim(secret, "abcdefghijklmnopqrstuvwxyz234567") == ""
+}
 
 // Sum returns the hash under which a token is stored.
 func Sum(token string) [sha256.Size]byte { return sha256.Sum256([]byte(token)) }

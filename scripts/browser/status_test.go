@@ -180,7 +180,7 @@ func TestStatusAsUser(t *testing.T) {
 	b.sees("Sign in", "login line")
 	b.becomes(`String(document.body.innerText.includes('openstack'))`, "false")
 	b.do(chromedp.SendKeys(chromedp.CSS(`#token`), l.user+"\r"))
-	b.sees("4 of 8 GPUs free", "H100 80GB", "python train.py", "61 GiB, 99%", "6 of 10 free", "gpu-1 is reserved for this job")
+	b.sees("0 of 8 GPUs free", "4 reserved", "for ida", "H100 80GB", "python train.py", "61 GiB, 99%", "6 of 10 free", "gpu-1 is reserved for this job")
 	b.screenshot("status-1")
 
 	for n := 1; n < 40; n++ {

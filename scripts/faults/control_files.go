@@ -49,6 +49,9 @@ func (o *options) buildMissing(ctx context.Context, dir string) error {
 		if o.previous, err = stage.Previous(ctx, o.repository, o.previous, o.out); err != nil {
 			return err
 		}
+		if o.entryLevel, err = stage.Level(ctx, o.previous); err != nil {
+			return err
+		}
 	}
 	needsFailpoints := len(o.faults) == 0
 	for _, name := range o.faults {

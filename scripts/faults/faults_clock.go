@@ -143,6 +143,10 @@ func restartInWrongTime(ctx context.Context, r *run, record recordFunc) error {
 		return err
 	}
 	r.markHealed()
+	// One correction for this start, one when the clocks are reset, and one if a late entry undoes either.
+	for range 3 {
+		r.rec.ExpectTimeCorrection()
+	}
 	if err := r.start(r.fleet.Members()...); err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ func memberFaults() []fault {
 		{name: "grow-shrink", summary: "two nodes join, then any two are removed", spare: 2, inject: growShrink},
 		{name: "change-members", summary: "members removed and replaced at random while others are down", spare: 1, flag: "exit-when-removed",
 			bounds: rebuildBounds, inject: changeMembers},
-		{name: "replace-machines", summary: "two machines are lost in turn, and new ones with other names join; the old ones are not removed", spare: 2,
+		{name: "replace-machines", summary: "two machines are lost in turn, before or after new ones with other names join; the old ones are not removed", spare: 2,
 			bounds: rebuildBounds, inject: replaceMachines},
 		{name: "snapshot-install", summary: "a node that was down for 4 to 8 s gets a snapshot, as the log is short", flag: "snapshot-threshold",
 			args: []string{"--snapshot-threshold", "200"}, inject: installSnapshot},
@@ -227,7 +227,13 @@ func replaceMachines(ctx context.Context, r *run, record recordFunc) error {
 	var lost []int
 	for _, next := range fresh {
 		old := r.pickNodes(r.fleet.Members(), 1)[0]
-		b := record(false, "%s is lost, and %s joins", r.fleet.Name(old), r.fleet.Name(next))
+		newFirst := r.rng.IntN(2) == 0
+		if newFirst {
+			if err := r.rejoin(ctx, next, ""); err != nil {
+				return err
+			}
+		}
+		b := record(false, "%s is lost, and replaced by %s; the new one first: %t", r.fleet.Name(old), r.fleet.Name(next), newFirst)
 		if err := r.fleet.Kill(old); err != nil {
 			return err
 		}
@@ -237,13 +243,18 @@ func replaceMachines(ctx context.Context, r *run, record recordFunc) error {
 			return err
 		}
 		r.markHealed()
-		if err := r.rejoin(ctx, next, ""); err != nil {
+		if !newFirst {
+			if err := r.rejoin(ctx, next, ""); err != nil {
+				return err
+			}
+		}
+		err := stage.Until(ctx, stage.WaitTimeout, func() error {
+			m, err := r.memberOf(ctx, old, "")
+			if err == nil && m.Role == "voter" {
+				err = fmt.Errorf("%s still votes after %s has replaced it", r.fleet.Name(old), r.fleet.Name(next))
+			}
 			return err
-		}
-		m, err := r.memberOf(ctx, old, "")
-		if err == nil && m.Role == "voter" {
-			err = fmt.Errorf("%s still votes after %s has replaced it", r.fleet.Name(old), r.fleet.Name(next))
-		}
+		})
 		if err != nil {
 			return &unhealthyError{err}
 		}

@@ -71,15 +71,15 @@ func TestRollbackEnv(t *testing.T) {
 	}
 }
 
-// A bare -previous means the newest tag.
-func TestWithTag(t *testing.T) {
+// A bare -previous means the last release.
+func TestWithRelease(t *testing.T) {
 	for args, want := range map[string]string{
 		"-runs 1":              "-runs 1",
 		"-previous v1 -runs 1": "-previous v1 -runs 1",
-		"-previous -runs 1":    "-previous " + stage.NewestTag + " -runs 1",
-		"-runs 1 --previous":   "-runs 1 --previous " + stage.NewestTag,
+		"-previous -runs 1":    "-previous " + stage.LastRelease + " -runs 1",
+		"-runs 1 --previous":   "-runs 1 --previous " + stage.LastRelease,
 	} {
-		if got := strings.Join(withTag(strings.Fields(args)), " "); got != want {
+		if got := strings.Join(withRelease(strings.Fields(args)), " "); got != want {
 			t.Errorf("%s: %s, want %s", args, got, want)
 		}
 	}

@@ -82,7 +82,7 @@ type options struct {
 	keep         bool
 	loopback     bool
 	previous     string
-	entryLevel   int
+	entryLevel   int // of previous
 	repository   string
 	list         bool
 	output       string
@@ -123,12 +123,11 @@ func parse(args []string, out io.Writer) (options, error) {
 	flags.StringVar(&o.out, "out", "../../dist/faults", "`directory` for logs and reports")
 	flags.BoolVar(&o.keep, "keep", false, "also keep the files of runs that passed")
 	flags.BoolVar(&o.loopback, "loopback", false, "use plain processes on loopback, even if network namespaces are available")
-	flags.StringVar(&o.previous, "previous", "", "an earlier `version`, for faults that mix both: a program or a git ref; the newest tag if none is given")
-	flags.IntVar(&o.entryLevel, "entry-level", 2, "newest `level` of log entries that the earlier version reads (its treenode version)")
+	flags.StringVar(&o.previous, "previous", "", "an earlier `version`, for faults that mix both: a program or a git ref; the last release if none is given")
 	flags.StringVar(&o.repository, "repository", "../..", "the project's `directory`, to build the program")
 	flags.BoolVar(&o.list, "list", false, "list the faults, and whether they can be injected here")
 	flags.StringVar(&o.output, "o", "text", "output `format`: text, json (one object per run, then the statistics) or markdown (the table)")
-	if err := flags.Parse(withTag(args)); err != nil {
+	if err := flags.Parse(withRelease(args)); err != nil {
 		return o, err
 	}
 	if o.sum = flags.Args(); *summing && len(o.sum) == 0 {
@@ -184,13 +183,13 @@ func parse(args []string, out io.Writer) (options, error) {
 	return o, nil
 }
 
-// withTag gives a bare -previous the newest tag as its value.
-func withTag(args []string) []string {
+// withRelease gives a bare -previous the last release as its value.
+func withRelease(args []string) []string {
 	i := slices.IndexFunc(args, func(a string) bool { return a == "-previous" || a == "--previous" })
 	if i < 0 || i+1 < len(args) && !strings.HasPrefix(args[i+1], "-") {
 		return args
 	}
-	return slices.Insert(slices.Clone(args), i+1, stage.NewestTag)
+	return slices.Insert(slices.Clone(args), i+1, stage.LastRelease)
 }
 
 func main() { os.Exit(runMain(os.Args[1:], os.Stdout, os.Stderr)) }

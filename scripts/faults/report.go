@@ -159,7 +159,7 @@ func (p plan) reproCommand() string {
 		command += " -mix"
 	}
 	if slices.ContainsFunc(p.Faults, func(name string) bool { return faultNamed(name).older != nil }) {
-		command += fmt.Sprintf(" -previous %s -entry-level %d", p.previous, p.entryLevel)
+		command += " -previous " + p.previous
 	}
 	return command
 }

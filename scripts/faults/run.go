@@ -54,6 +54,8 @@ func (p *plan) clients() int {
 
 // run is the state of a run in progress.
 type run struct {
+	// copies lists the copies of each node's data directory.
+	copies map[int][]string
 	plan
 	fleet   *stage.Cluster
 	rng     *rand.Rand

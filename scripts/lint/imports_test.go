@@ -259,7 +259,7 @@ var rules = []rule{
 		relPath: "client",
 		except:  []string{"client/clienttest", "client/internal/exampleserver"},
 		only: []string{
-			module + "/client", module + "/transport/wire", module + "/internal/usertoken", module + "/internal/atomicfile",
+			module + "/client", module + "/transport/wire", module + "/internal/usertoken", module + "/internal/atomicfile", module + "/internal/mailtext",
 			"github.com/google/uuid", "github.com/segmentio/encoding/json", "golang.org/x/sys/unix",
 		},
 		onlyReason: serverDep,
@@ -287,7 +287,7 @@ var rules = []rule{
 // of the lines before its own.
 var nodeLayers = [][]string{
 	{"cluster/signal", "cluster/errs", "cluster/event"},
-	{"cluster/retry", "cluster/internal/waitqueue"},
+	{"cluster/retry", "cluster/internal/waitqueue", "cluster/internal/replacement"},
 	{"cluster/replica"},
 	{"cluster/checkpoint", "cluster/quorum", "cluster/roster"},
 	{"cluster/disk", "cluster/gate"},

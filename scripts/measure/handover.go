@@ -22,6 +22,8 @@ const (
 	// each tool runs them. The tools take turns, so that a busy moment affects all of them.
 	handoverJobs   = 30
 	handoverRounds = 3
+	// handoverUsers is the number of users among whom the Go client's callers are divided.
+	handoverUsers = 100
 	// queueJoinDelay is the time that waiters get to reach the queue.
 	queueJoinDelay = 3 * time.Second
 	// jobScript appends the times of its start and its end, in microseconds, to the file $0.
@@ -31,7 +33,7 @@ const (
 // measureHandover measures how long a GPU is idle between two holders. It compares "treenode run" with
 // "etcdctl lock" and flock, and measures the Go client at several queue lengths.
 func measureHandover(ctx context.Context, w workload) (failed error) {
-	cluster, err := w.start(ctx)
+	cluster, err := w.start(ctx, "--queue-order", "fair")
 	if err != nil {
 		return err
 	}
@@ -139,7 +141,9 @@ func claimGaps(ctx context.Context, c *client.Client, waiters int) ([]time.Durat
 	defer callers.Wait()
 	defer cancel(nil)
 	served := make(chan client.Result, 1) // only one caller at a time has the GPU
-	wait := func() {
+	wait := func(user string) {
+		claim := claim
+		claim.User = user
 		if result, err := c.ClaimInTurn(waiting, claim, -1, nil); err != nil {
 			cancel(err)
 		} else {
@@ -149,7 +153,7 @@ func claimGaps(ctx context.Context, c *client.Client, waiters int) ([]time.Durat
 	for i := range waiters {
 		callers.Go(func() {
 			time.Sleep(queueJoinDelay * time.Duration(i) / time.Duration(waiters))
-			wait()
+			wait(fmt.Sprint("user", i%handoverUsers))
 		})
 	}
 	time.Sleep(queueJoinDelay + time.Second)
@@ -165,7 +169,8 @@ func claimGaps(ctx context.Context, c *client.Client, waiters int) ([]time.Durat
 			return nil, context.Cause(waiting)
 		}
 		gaps = append(gaps, time.Since(start))
-		callers.Go(wait)
+		user := fmt.Sprint("user", len(gaps)%handoverUsers)
+		callers.Go(func() { wait(user) })
 	}
 	cancel(nil)
 	callers.Wait()

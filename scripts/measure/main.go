@@ -113,12 +113,12 @@ func cpuModel() string {
 
 // start starts a cluster with one spare node. Its data is removed with the command's temporary
 // directory.
-func (w workload) start(ctx context.Context) (*stage.Cluster, error) {
+func (w workload) start(ctx context.Context, args ...string) (*stage.Cluster, error) {
 	dir, err := os.MkdirTemp(w.dir, "")
 	if err != nil {
 		return nil, err
 	}
-	return stage.StartCluster(ctx, stage.Config{Program: w.binary, Dir: dir, Nodes: w.nodes, Spare: 1, Loopback: true})
+	return stage.StartCluster(ctx, stage.Config{Program: w.binary, Dir: dir, Nodes: w.nodes, Spare: 1, Loopback: true, Args: args})
 }
 
 // residentKB returns a process's resident memory.

@@ -122,6 +122,17 @@ func mutations() []mutation {
 			test:   target{"./cluster", "TestLostResponseIsNotSuccess"},
 		},
 		{
+			name: "boot-clock",
+			bug:  "the time taken from a wrong clock at boot is never corrected",
+			edits: []edit{{
+				file: "cluster/leader.go",
+				old:  "entry = fsm.EncodeResume(at)",
+				new:  "entry = fsm.EncodeBatch(at, nil)",
+			}},
+			whyNoFaults: "the campaign does not check when timed claims end",
+			test:        target{"./cluster/simulation", "TestWrongClockAtBoot"},
+		},
+		{
 			name: "one-clock",
 			bug:  "a leader stamps entries by its own clock alone",
 			edits: []edit{{
@@ -137,11 +148,78 @@ func mutations() []mutation {
 			bug:  "a server votes immediately after its directory was restored from an old copy",
 			edits: []edit{{
 				file: "cluster/roster/clearance.go",
-				old:  "\tif !hasLog || s.claim.LastIndex == 0 && len(s.copiedFiles) == 0 {\n",
+				old:  "\tif (!hasLog || s.claim.LastIndex == 0) && len(s.copiedFiles) == 0 {\n",
 				new:  "\tif hasLog || !hasLog {\n",
 			}},
 			faults: []string{"old-directory"},
 			test:   target{"./cluster", "TestRolledBackMemberCannotFormMajority"},
+		},
+		{
+			name: "nonvoter-copy-votes",
+			bug:  "a copy from a server's time as a non-voter is cleared without a check",
+			edits: []edit{{
+				file: "cluster/roster/clearance.go",
+				old:  "\tc, s := &r.clearance, r.survey(servers)\n",
+				new: "\tif slices.ContainsFunc(servers, r.IsSelf) && (&survey{}).tally(servers, r.Self).others() == (&survey{}).tally(servers, \"\").others() {\n" +
+					"\t\tr.grantClearance()\n\t\treturn \"\", nil\n\t}\n\tc, s := &r.clearance, r.survey(servers)\n",
+			}},
+			faults: []string{"any-old-directory"},
+			test:   target{"./cluster/simulation", "TestCopyOfNonVoter"},
+		},
+		{
+			name: "copy-ignores-join",
+			bug:  "a copied directory asks only the members that it knows itself",
+			edits: []edit{{
+				file: "cluster/roster/survey.go",
+				old:  "range r.Join {",
+				new:  "range r.Join[:0] {",
+			}},
+			whyNoFaults: "the campaign's clusters start with three voters, so every copy knows members that check it",
+			test:        target{"./cluster/simulation", "TestCopiesOfFormerCluster"},
+		},
+		{
+			name: "lost-voter-keeps-vote",
+			bug:  "a machine that stops after its successor has joined keeps its vote",
+			edits: []edit{{
+				file: "cluster/internal/replacement/plan.go",
+				old:  "if len(lost) < count || voters-count < minVoters {",
+				new:  "if len(lost) < count || voters > 0 {",
+			}},
+			faults: []string{"replace-machines"},
+			test:   target{"./cluster/simulation", "TestMachinesReplacedAsBatch"},
+		},
+		{
+			name: "replaced-keeps-address",
+			bug:  "a member that was replaced keeps a newcomer from using its address",
+			edits: []edit{{
+				file: "cluster/membership/replacement.go",
+				old:  "if !succeeds && r.State != replacement.Replaced || m.responds(ctx, s) {",
+				new:  "if !succeeds || s.Suffrage != raft.Voter {",
+			}},
+			whyNoFaults: "the campaign's nodes never share an address",
+			test:        target{"./cluster/simulation", "TestReplacedMemberBlocksNoAddress"},
+		},
+		{
+			name: "replaced-blocks-level",
+			bug:  "a member that was replaced keeps the log at its level",
+			edits: []edit{{
+				file: "cluster/roster/members.go",
+				old:  "return s.Suffrage != raft.Voter && records[string(s.ID)].State == replacement.Replaced",
+				new:  "return s.ID == \"\" && records[string(s.ID)].State == replacement.Replaced",
+			}},
+			whyNoFaults: "the campaign replaces no machine during an upgrade",
+			test:        target{"./cluster/simulation", "TestReplacedMemberBlocksNoLevel"},
+		},
+		{
+			name: "removal-by-cluster-time",
+			bug:  "a step of the clocks shortens the time until a replaced member is removed",
+			edits: []edit{{
+				file: "cluster/membership/promotion.go",
+				old:  "r.Absent += elapsed.Truncate(time.Millisecond);",
+				new:  "r.Absent = time.Duration(c.Now-r.Since) * time.Microsecond;",
+			}},
+			whyNoFaults: "the campaign removes replaced members itself",
+			test:        target{"./cluster/simulation", "TestReplacedMemberIsRemoved"},
 		},
 		{
 			name: "session-does-not-wait",
@@ -188,7 +266,7 @@ func mutations() []mutation {
 			bug:  "a state's digest covers its counters and none of its records",
 			edits: []edit{{
 				file: "fsm/snapshot.go",
-				old:  "\tw.records(v.Tree)\n\tw.tombstones(v.Tree)\n\tw.names(v.Tree)\n\tw.cordons(v.Tree)\n\tw.holds(v.Tree)\n\tw.limits(v.Tree)\n\tw.pulses(v.Tree)\n\tw.people(v.Tree)\n\tw.flush()\n\treturn ",
+				old:  "\tw.records(v.Tree)\n\tw.tombstones(v.Tree)\n\tw.names(v.Tree)\n\tw.cordons(v.Tree)\n\tw.holds(v.Tree)\n\tw.limits(v.Tree)\n\tw.pulses(v.Tree)\n\tw.people(v.Tree)\n\tw.jobs(v.Tree)\n\tw.flush()\n\treturn ",
 				new:  "\tw.flush()\n\treturn ",
 			}},
 			whyNoFaults: "the digests of equal states stay equal, and no fault makes states differ",
@@ -261,5 +339,5 @@ func mutations() []mutation {
 			faults: []string{"transfer-leader"},
 			test:   target{"./fsm/tree", "TestClaimGenerations"},
 		},
-	}, queueMutations()...)
+	}, append(queueMutations(), labMutations()...)...)
 }

@@ -78,6 +78,10 @@ bootstrap_expect: 3
 # allow listening on non-loopback addresses without TLS or authentication
 #insecure_listen: false
 
+# order of waiting claims: arrival, or fair, which serves the user with the
+# least recent GPU time first; use the same on every node
+#queue_order: arrival
+
 # how long a request may take
 #request_timeout: 10s
 

@@ -35,11 +35,8 @@ func Program(ctx context.Context, given, dir string) (string, error) {
 	return built, Build(ctx, ".", built)
 }
 
-// NewestTag is the ref that makes Previous use the newest tag.
-const NewestTag = "newest"
-
-// errNoTag means that there is no earlier version to compare with.
-var errNoTag = errors.New("there is no tag yet: name a git ref or a program")
+// LastRelease is the ref that makes Previous use the release that scripts/last-release names.
+const LastRelease = "last-release"
 
 // Previous returns the path of an earlier version's binary. ref is either a binary or a git ref, which
 // is built and cached in cacheDir.
@@ -47,12 +44,12 @@ func Previous(ctx context.Context, tree, ref, cacheDir string) (string, error) {
 	if info, err := os.Stat(ref); err == nil && info.Mode().IsRegular() {
 		return filepath.Abs(ref)
 	}
-	if ref == NewestTag {
-		tag, err := git(ctx, tree, "describe", "--tags", "--abbrev=0")
+	if ref == LastRelease {
+		named, err := os.ReadFile(filepath.Join(tree, "scripts", "last-release"))
 		if err != nil {
-			return "", errNoTag
+			return "", err
 		}
-		ref = tag
+		ref = strings.TrimSpace(string(named))
 	}
 	commit, err := git(ctx, tree, "rev-parse", "--verify", "--short", ref+"^{commit}")
 	if err != nil {
@@ -62,10 +59,24 @@ func Previous(ctx context.Context, tree, ref, cacheDir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if _, err := os.Stat(program); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(program); !errors.Is(err, fs.ErrNotExist) { //nolint:gosec // named after a commit, in our own cache
 		return program, err
 	}
 	return program, buildCommit(ctx, tree, commit, program)
+}
+
+// Level returns the newest level of log entries that a program reads, as its version command prints it.
+func Level(ctx context.Context, program string) (int, error) {
+	out, err := exec.CommandContext(ctx, program, "version").Output()
+	if err != nil {
+		return 0, fmt.Errorf("%s version: %w", program, err)
+	}
+	var level int
+	_, rest, _ := strings.Cut(string(out), "log entries up to level ")
+	if _, err := fmt.Sscan(rest, &level); err != nil {
+		return 0, fmt.Errorf("%s version prints no log level: %q", program, out)
+	}
+	return level, nil
 }
 
 // buildCommit builds a commit in a temporary directory.

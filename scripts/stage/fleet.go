@@ -38,7 +38,7 @@ type ExitError struct {
 
 func (e *ExitError) Error() string { return fmt.Sprintf("%s ended with exit code %d", e.Node, e.Code) }
 
-// Fleet controls the nodes of a cluster, numbered from 0. A stopped node keeps its address. Only Name,
+// Fleet controls the nodes of a cluster, numbered from 0. A stopped node keeps its endpoint. Only Name,
 // Endpoint, Running, Exited, PID, Kill and Stop are safe for concurrent use.
 type Fleet interface {
 	// Can returns nil or an *UnsupportedError.
@@ -76,6 +76,9 @@ type Fleet interface {
 	Resume(node int) error
 	// Wipe deletes a stopped node's data directory.
 	Wipe(node int) error
+	// Move gives a stopped node another peer port. The other nodes get it as a join address at their
+	// next start.
+	Move(node int) error
 
 	// Cut drops what one node sends to another, in this direction only.
 	Cut(from, to int) error

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -285,6 +287,22 @@ func (p *Processes) Wipe(node int) error {
 		return fmt.Errorf("%s is running", p.Name(node))
 	}
 	return os.RemoveAll(p.DataDir(node))
+}
+
+// Move implements Fleet.
+func (p *Processes) Move(node int) error {
+	n := p.nodes[node]
+	host, _, err := net.SplitHostPort(n.Peer)
+	if err != nil {
+		return err
+	}
+	ports, err := local.FreePorts(1)
+	if err != nil {
+		return err
+	}
+	n.Peer = net.JoinHostPort(host, strconv.Itoa(ports[0]))
+	n.Join[node] = n.Peer // all nodes share the slice
+	return nil
 }
 
 // Cut implements Fleet.

@@ -45,6 +45,8 @@ type Config struct {
 	MetricsForAll bool
 	// Version is the version of the binary. It is recorded in backup archives.
 	Version string
+	// Invited is as in wire.Cluster.
+	Invited bool
 	// Ending is closed at shutdown to end all watches. Nil means never.
 	Ending <-chan struct{}
 	// Memory limits the memory that large requests and responses hold. Nil means a limiter with the
@@ -100,6 +102,8 @@ type server struct {
 	// backupSlots is a semaphore for backups.
 	backupSlots chan struct{}
 	version     string
+	invited     bool
+	warnings    warningCache
 	// auditDir holds the audit log. auditSlot allows one search of it at a time.
 	auditDir  string
 	auditSlot chan struct{}
@@ -122,9 +126,9 @@ func newServer(node Node, c Config) *server {
 		mux: http.NewServeMux(), now: time.Now, newRequestID: node.RequestID,
 		maxTreeSize: maxTreeProviders, maxNames: maxNames,
 		watchSlots: make(chan struct{}, maxWatches), hub: newWatchHub(node), pacer: newWatchPacer(), shutdown: c.Ending,
-		searchSlots: newSearchSlots(c.SearchesMax), dryRunSlots: make(chan struct{}, maxDryRuns), backupSlots: make(chan struct{}, maxBackups), version: c.Version, levels: c.LogLevels, memory: c.Memory,
+		searchSlots: newSearchSlots(c.SearchesMax), dryRunSlots: make(chan struct{}, maxDryRuns), backupSlots: make(chan struct{}, maxBackups), version: c.Version, invited: c.Invited, levels: c.LogLevels, memory: c.Memory,
 		auditDir: c.AuditDir, auditSlot: make(chan struct{}, 1), hoursSlot: make(chan struct{}, 1),
-		workers: newWorkerPool(), batchActions: []string{policy.WriteHolds, policy.WriteOwnClaims, policy.OwnHost},
+		workers: newWorkerPool(), batchActions: []string{policy.WriteHolds, policy.WriteOwnClaims, policy.WriteOwnJobs, policy.OwnHost},
 		otherUsers: c.OtherUsers, unmet: c.Unmet, flavors: flavorCounts{read: c.Flavors, latest: wire.FlavorFittings{Flavors: []wire.FlavorFitting{}}},
 	}
 	if s.unmet == nil {
@@ -164,7 +168,7 @@ func newServer(node Node, c Config) *server {
 		if r.batchable && !slices.Contains(s.batchActions, r.action) {
 			s.batchActions = append(s.batchActions, r.action)
 		}
-		s.mux.Handle(r.method+" "+r.path, routeHandler{s, r})
+		s.mux.Handle(r.method+" "+r.path, routeHandler{s, &r})
 	}
 	if c.Flavors != nil {
 		go s.runFlavorCounts()
@@ -316,7 +320,7 @@ func (w *muxWriter) noRouteError(r *http.Request) *wire.Error {
 // routeHandler serves one route.
 type routeHandler struct {
 	s *server
-	route
+	*route
 }
 
 // ServeHTTP implements http.Handler. The mux calls it with a *muxWriter.
@@ -340,18 +344,19 @@ func (b routeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		b.handler(b.s).ServeHTTP(out, r)
 		return
 	}
-	c := &call{s: b.s, r: r, out: out, action: action}
+	c := &call{s: b.s, r: r, out: out, route: b.route, action: action}
 	defer func() {
 		if c.releaseBody != nil {
 			c.releaseBody()
 		}
 	}()
-	resp, err := c.serve(b.route)
+	resp, err := c.serve(*b.route)
 	if err == nil {
 		status := http.StatusOK
 		if b.created {
 			status = http.StatusCreated
 		}
+		c.setTimeHeader(b.route, resp)
 		err = out.send(status, resp)
 	}
 	if err == nil {

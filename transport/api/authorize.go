@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 
 	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/origin"
@@ -41,40 +43,146 @@ func forbidden(action string) *wire.Error {
 	return reject(wire.CodeForbidden, "", "the policy does not allow %s to you", action)
 }
 
-// authorizeTxn checks each operation against the policy, since a transaction may contain any.
-func (c *call) authorizeTxn(txn *tree.Txn) error {
-	i, action := Denied(c.s.policy, c.out.identity, c.action, txn)
-	if action == "" {
+// allowedAction returns the widest action by which the policy opens the route to a caller.
+func (r *route) allowedAction(p *policy.Policy, id auth.Identity) (action string, ok bool) {
+	switch {
+	case r.action == "" || p.Allows(r.action, id, ""):
+		return r.action, true
+	case r.allowsHolds && p.Allows(policy.WriteHolds, id, ""):
+		return policy.WriteHolds, true
+	case r.allowsHolds && p.Allows(policy.WriteOwnClaims, id, ""):
+		return policy.WriteOwnClaims, true
+	case r.allowsAgents && p.Allows(policy.OwnHost, id, ""):
+		return policy.OwnHost, true
+	case r.ownAction != "" && p.Allows(r.ownAction, id, ""):
+		return r.ownAction, true
+	case r.allowsJobs && p.Allows(policy.WriteOwnJobs, id, ""):
+		return policy.WriteOwnJobs, true
+	}
+	return policy.WriteHolds, false
+}
+
+// forbiddenFor returns the error for a caller who may not use the route. If it concerns the role user,
+// it says which role would work.
+func (r *route) forbiddenFor(p *policy.Policy, id auth.Identity) *wire.Error {
+	if !id.Revoked.IsZero() {
+		return fromTree(tree.RevokedTokenError())
+	}
+	if host := id.Host(); host != "" {
+		return notOwnHostError(host)
+	}
+	e, isUser := forbidden(r.action), id.HasRole(policy.RoleUser)
+	allows := func(role string) bool {
+		id.Roles = []string{role}
+		action, ok := r.allowedAction(p, id)
+		return ok && action != policy.WriteOwnJobs
+	}
+	switch {
+	case isUser && r.allowsHolds && id.Project == "":
+		e.Message += "; a claim needs a token with a project"
+	case isUser && allows("admin"):
+		e.Message += "; ask an administrator"
+	case !isUser && len(id.Roles) > 0 && allows(policy.RoleUser):
+		e.Message += "; a token with the role user may do this"
+	}
+	return e
+}
+
+// caller returns the caller as the state machine sees them.
+func (c *call) caller() *tree.Caller { return callerOf(&c.out.identity, c.action) }
+
+func callerOf(id *auth.Identity, action string) *tree.Caller {
+	return &tree.Caller{User: id.User, Project: id.Project, Action: action, Token: id.Token, Roles: id.Roles}
+}
+
+// isRestricted reports whether the state decides what the caller may change.
+func isRestricted(caller *tree.Caller) bool {
+	return caller.Confined() || caller.Action == policy.OwnHost
+}
+
+// refreshIdentity authorizes a stored user again, because a body can take long to arrive. The state
+// machine has the last word on a transaction, but other requests do not reach it.
+func (c *call) refreshIdentity(r *route) error {
+	id := &c.out.identity
+	if r.body == nil || !c.caller().Stored() || !id.Revoked.IsZero() {
 		return nil
 	}
-	apiErr := forbidden(action)
-	if c.confined() {
-		apiErr = c.holdsOnlyError(action, txn, i)
+	view, err := c.s.node.Read(c.r.Context(), cluster.Stale, 0)
+	if err != nil {
+		return err
 	}
-	if c.action == policy.OwnHost {
-		apiErr = notOwnHostError(c.out.identity.Host())
+	if u, valid := view.Tree.UserByToken(id.Token); !valid {
+		id.Revoked = c.s.now()
+	} else if u.Project != id.Project || !slices.Equal(u.Roles, id.Roles) {
+		id.Project, id.Roles, id.System = u.Project, u.Roles, u.Project == ""
+	} else {
+		return nil
+	}
+	action, ok := r.allowedAction(c.s.policy, *id)
+	if !ok {
+		return r.forbiddenFor(c.s.policy, *id)
+	}
+	c.action = action
+	return nil
+}
+
+// read returns a state in which the caller still has the account with which they were authorized. The
+// node may have been behind then, and have caught up only for this read.
+func (c *call) read(ctx context.Context, level cluster.Level, index uint64) (*fsm.View, error) {
+	view, err := c.s.node.Read(ctx, level, index)
+	if err != nil {
+		return nil, err
+	}
+	if rejected := view.Tree.CheckCaller(c.caller()); rejected != nil && c.out.identity.Revoked.IsZero() {
+		return nil, fromTree(rejected)
+	}
+	return view, nil
+}
+
+// authorizeTxn checks each operation against the policy, since a transaction may contain any. It returns
+// the transaction as it must be proposed.
+func (c *call) authorizeTxn(txn tree.Txn) (tree.Txn, error) {
+	caller := c.caller()
+	if isRestricted(caller) {
+		view, err := c.s.node.Read(c.r.Context(), cluster.Stale, 0)
+		if err != nil {
+			return txn, err
+		}
+		txn.Caller = caller
+		if c.action == policy.WriteOwnJobs && (view.Tree.Rules() < tree.RulesFifth || view.Unused(c.requestID) && !view.Tree.ChangesOnlyOwnJobs(&txn)) {
+			return txn, c.route.forbiddenFor(c.s.policy, c.out.identity) // so that a revoked token can't fill the log
+		}
+		if view.Tree.Rules() < tree.RulesFifth {
+			txn = c.pinned(txn)
+		}
+	}
+	i, action := Denied(c.s.policy, c.out.identity, c.action, &txn)
+	if action == "" {
+		return txn, nil
+	}
+	apiErr := forbidden(action)
+	if host := caller.Host(); host != "" {
+		apiErr = notOwnHostError(host)
+	} else if caller.Confined() {
+		apiErr = c.holdsOnlyError(action, faultyField(caller, &txn, i))
 	}
 	apiErr.Op = &i
-	return apiErr
+	return txn, apiErr
 }
 
 // Denied returns the index and action of the first operation that the policy does not allow to id. The
 // action is empty if all are allowed. Each operation needs the same action as the route that performs
 // it alone. checked is the action of the request's route, which the caller has already verified. If it
-// is policy.WriteHolds or policy.WriteOwnClaims, the transaction may change only holds of id's project.
+// confines the caller, and txn has no Caller, its preconditions must enforce that.
 func Denied(p *policy.Policy, id auth.Identity, checked string, txn *tree.Txn) (op int, action string) {
-	if checked == policy.OwnHost {
-		return deniedToAgent(id.Host(), txn)
-	}
-	if isConfined(checked) {
-		i, ok := ownHolds(id, txn)
-		if ok {
-			return 0, ""
+	if caller := callerOf(&id, checked); isRestricted(caller) {
+		if i := slices.IndexFunc(txn.Ops, func(op tree.Op) bool { return !caller.MaySend(op) }); i >= 0 {
+			return i, tree.Action(txn.Ops[i])
 		}
-		if len(txn.Ops) == 0 {
-			return 0, policy.WriteConsumers
+		if txn.Caller == nil {
+			return deniedBeforeLevel9(caller, txn)
 		}
-		return i, tree.Action(txn.Ops[i])
+		return 0, ""
 	}
 	for i, op := range txn.Ops {
 		action := tree.Action(op)

@@ -178,7 +178,7 @@ func TestEveryOperationHasARule(t *testing.T) {
 		"remove_resource_class": policy.WriteVocabulary, "create_trait": policy.WriteVocabulary, "remove_trait": policy.WriteVocabulary,
 		"raise_generations": policy.WriteGenerations, "add_standard_names": policy.WriteStandardNames,
 		"cordon": policy.WriteCordons, "uncordon": policy.WriteCordons,
-		"hold": policy.WriteConsumers, "end_holds": policy.WriteConsumers,
+		"hold": policy.WriteConsumers, "end_holds": policy.WriteConsumers, "resume": policy.WriteConsumers, "hold_terms": policy.WriteConsumers,
 		"add_user": policy.WriteUsers, "found_users": policy.WriteUsers, "update_user": policy.WriteUsers,
 		"set_user_token": policy.WriteUsers, "remove_user": policy.WriteUsers,
 		"set_limit": policy.WriteLimits, "set_user_limit": policy.WriteLimits, "set_details": policy.WriteConsumers, "silence": policy.WriteProviders,

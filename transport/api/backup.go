@@ -61,7 +61,7 @@ func (c *call) backup() (response, error) {
 	return response{mediaType: archive.MediaType, direct: func() error {
 		defer func() { <-c.s.backupSlots }()
 		start := time.Now()
-		err := archive.Write(&throttledWriter{w: c.out, control: http.NewResponseController(c.out)}, h, view)
+		err := archive.Write(&throttledWriter{w: c.out, control: http.NewResponseController(c.out), caller: c.newRecheck()}, h, view)
 		if err != nil {
 			c.s.log.Warn("backup aborted", "index", h.Index, "after", time.Since(start), "error", err)
 			return err
@@ -84,13 +84,18 @@ func consistencyOf(l cluster.Level) wire.Consistency {
 }
 
 // throttledWriter writes a long response with a new deadline for each chunk, and pauses between chunks.
+// It fails once the caller has lost the right to the response.
 type throttledWriter struct {
 	w       io.Writer
 	control *http.ResponseController
+	caller  *recheck
 }
 
 // Write implements io.Writer.
 func (s *throttledWriter) Write(b []byte) (int, error) {
+	if err := s.caller.authorize(); err != nil {
+		return 0, err
+	}
 	start := time.Now()
 	// The error is ignored: a writer that is not a connection needs no deadline.
 	_ = s.control.SetWriteDeadline(start.Add(backupChunkTimeout))

@@ -25,6 +25,7 @@ type call struct {
 	s              *server
 	r              *http.Request
 	out            *responseWriter
+	route          *route
 	query          url.Values
 	placementQuery string // for routes with rawQuery: the query without the consistency parameters
 	bodyBytes      []byte
@@ -36,7 +37,8 @@ type call struct {
 
 // serve parses the request ID, query and body, and runs the route's handler.
 func (c *call) serve(r route) (response, error) {
-	if r.mutates {
+	once := r.repeated != nil && (c.r.Header.Values(wire.HeaderRequestID) != nil || c.caller().Stored())
+	if r.mutates || once {
 		if err := c.parseRequestID(); err != nil {
 			return response{}, err
 		}
@@ -46,6 +48,12 @@ func (c *call) serve(r route) (response, error) {
 	}
 	if err := c.loadBody(r); err != nil {
 		return response{}, err
+	}
+	if err := c.refreshIdentity(c.route); err != nil {
+		return response{}, err
+	}
+	if once {
+		return c.serveOnce(r)
 	}
 	return r.serve(c)
 }
@@ -233,7 +241,7 @@ func (c *call) view() (*fsm.View, error) {
 	if err != nil {
 		return nil, err
 	}
-	view, err := c.s.node.Read(c.r.Context(), level, index)
+	view, err := c.read(c.r.Context(), level, index)
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ import (
 // succeed and should be retried.
 func (c *call) findRejection(req *findRequest, attempt findAttempt) error {
 	rejected := fromTree(attempt.result.Refused)
-	if c.markRequestIDError(rejected) || rejected.Code == wire.CodeClusterGivenUp {
+	if c.markRequestIDError(rejected) || rejected.Code == wire.CodeClusterGivenUp || attempt.result.Refused.Code.OfCaller() {
 		return rejected
 	}
 	return c.explainNoChoice(req, attempt.choice)

@@ -27,6 +27,7 @@ type findRequest struct {
 	dryRun         bool
 	withChanges    bool
 	waitUntil      time.Time
+	within         []tree.UUID
 }
 
 // findAttempt is the outcome of one attempt to find and claim.
@@ -68,7 +69,7 @@ func (c *call) findClaim(f wire.FindClaim) (response, error) {
 	return response{}, reject(wire.CodeBusy, "", "the claim conflicted with concurrent changes %d times", maxFindAttempts)
 }
 
-// parseFind validates and authorizes a request. It reads no state.
+// parseFind validates and authorizes a request.
 func (c *call) parseFind(f wire.FindClaim) (*findRequest, error) {
 	req := &findRequest{FindClaim: f, waitUntil: c.s.now().Add(time.Duration(f.WaitSeconds) * time.Second)}
 	var err error
@@ -103,6 +104,13 @@ func (c *call) parseFind(f wire.FindClaim) (*findRequest, error) {
 	if f.WaitSeconds < 0 || f.WaitSeconds > wire.FindClaimWaitMax {
 		return nil, reject(wire.CodeInvalid, "find.wait_seconds", "a claim waits up to %d seconds", wire.FindClaimWaitMax)
 	}
+	if len(f.Within) > wire.FindClaimWithinMax {
+		return nil, reject(wire.CodeInvalid, "find.within", "at most %d claims can be named", wire.FindClaimWithinMax)
+	}
+	var rejected *wire.Error
+	if req.within, rejected = parseUUIDList("find.within", f.Within); rejected != nil {
+		return nil, rejected
+	}
 	if req.Question.After != nil {
 		return nil, reject(wire.CodeInvalid, "find.question.after", "a claim can't use after: apply the change first")
 	}
@@ -114,7 +122,7 @@ func (c *call) parseFind(f wire.FindClaim) (*findRequest, error) {
 func (c *call) attemptFind(req *findRequest) (findAttempt, error) {
 	// Names must be resolved in the current state. Without names, only the leader's state matters.
 	level := cluster.Stale
-	if req.dryRun || usesNames(req.Question) {
+	if req.dryRun || usesNames(req.Question) || declaresJob(req.FindClaim) {
 		level = cluster.Linearizable
 	}
 	view, err := c.s.node.Read(c.r.Context(), level, 0)
@@ -137,7 +145,7 @@ func (c *call) attemptFind(req *findRequest) (findAttempt, error) {
 	case req.dryRun:
 		attempt.result, err = c.dryRunChoice(view, choice)
 	case req.WaitSeconds > 0 || req.Ticket != "":
-		attempt.result, attempt.waiting, err = c.chooseInQueue(req, choice)
+		attempt.result, attempt.waiting, err = c.chooseInQueue(view.Tree, req, choice)
 	default:
 		attempt.result, err = c.s.node.Choose(c.originContext(), c.leaderQuestion(req, choice))
 	}
@@ -151,7 +159,7 @@ func (c *call) leaderQuestion(req *findRequest, choice *candidates.Choice) clust
 
 // previousSuccess returns the result of this request if it has already succeeded in view, or nil.
 func (c *call) previousSuccess(view *fsm.View, req *findRequest) *fsm.Result {
-	result, _, err := view.Asked(c.requestID, req.fingerprint)
+	result, _, err := view.For(c.out.identity.User).Asked(c.requestID, req.fingerprint)
 	if err != nil || result == nil || result.Refused != nil {
 		return nil
 	}
@@ -203,6 +211,16 @@ func (c *call) claimants(f wire.FindClaim) ([]tree.ConsumerClaim, error) {
 	case count < len(f.Consumers):
 		return nil, reject(wire.CodeInvalid, "count", "count is %d, but there are %d consumers", count, len(f.Consumers))
 	}
+	caller := c.caller()
+	if caller.Stored() && !caller.Confined() {
+		view, err := c.s.node.Read(c.r.Context(), cluster.Stale, 0)
+		if err != nil {
+			return nil, err
+		}
+		if view.Tree.Rules() < tree.RulesFifth { // the limits of every user would apply to an administrator
+			caller = &tree.Caller{}
+		}
+	}
 	all := make([]tree.ConsumerClaim, count)
 	for i := range all {
 		claim := tree.ConsumerClaim{Project: f.Project, User: f.User, Type: f.Type}
@@ -214,9 +232,7 @@ func (c *call) claimants(f wire.FindClaim) ([]tree.ConsumerClaim, error) {
 		} else {
 			claim.Consumer = uuidSource{requestID: c.requestID}.derive("consumer %d", i)
 		}
-		if c.confined() {
-			setDefaultOwner(c.out.identity, &claim)
-		}
+		caller.SetOwner(&claim)
 		all[i] = claim
 	}
 	return all, nil
@@ -247,17 +263,32 @@ func choiceOf(s *tree.State, f wire.FindClaim, consumers []tree.ConsumerClaim) (
 	if err != nil {
 		return nil, prefixErrorField("question", err)
 	}
-	end, rejected := findClaimEnd(f.ForSeconds, f.LeaseSeconds)
+	end, rejected := holdEnd(f.ForSeconds, f.LeaseSeconds)
 	if rejected != nil {
 		return nil, rejected
 	}
+	switch {
+	case f.GraceSeconds < 0 || f.GraceSeconds > wire.ForSecondsMax:
+		return nil, reject(wire.CodeInvalid, "grace_seconds", "%d; a grace period may last up to 10 years", f.GraceSeconds)
+	case f.GraceSeconds != 0 && end.Lease == 0:
+		return nil, reject(wire.CodeInvalid, "grace_seconds", "only a claim with lease_seconds has a grace period")
+	case s.Rules() < tree.RulesFifth && declaresJob(f):
+		return nil, reject(wire.CodeInvalid, "lease_seconds",
+			"a leased claim can have for_seconds, grace_seconds or within once all members of the cluster are upgraded")
+	}
 	choice := &candidates.Choice{
 		Request: *request, Level: f.Spread, Consumers: consumers, Names: consumerNames(f.Name, len(consumers)), For: end.For, Lease: end.Lease,
+		Terms: tree.HoldTerms{Grace: uint32(f.GraceSeconds)},
 	}
 	if f.Together != "" {
 		choice.Level, choice.Together = f.Together, true
 	}
 	return choice, nil
+}
+
+// declaresJob reports whether a claim has fields that need tree.RulesFifth.
+func declaresJob(f wire.FindClaim) bool {
+	return f.ForSeconds != 0 && f.LeaseSeconds != 0 || f.GraceSeconds != 0 || len(f.Within) > 0
 }
 
 // dryRunChoice runs the search and the claim locally, without proposing anything.
@@ -286,9 +317,12 @@ func (c *call) addChosen(resp *wire.Result, claimants []tree.ConsumerClaim, q wi
 		if consumer, ok := view.Tree.FindConsumer(claim.Consumer); ok {
 			if end, ends := consumer.Hold(); ends {
 				chosen.Fence = end.Fence
-				if end.Lease != 0 && end.Until != 0 {
-					chosen.ForSeconds = max(1, int64(timeOf(end.Until).Sub(timeOf(c.s.node.Now())).Round(time.Second)/time.Second))
+				if latest := consumer.LatestStop(); latest != 0 {
+					chosen.ForSeconds = max(1, int64(timeOf(latest).Sub(timeOf(c.s.node.Now())).Round(time.Second)/time.Second))
 				}
+			}
+			if end, _ := consumer.Hold(); end.Lease != 0 && len(claimants) == 1 {
+				resp.Claim = c.describeGranted(view, consumer, q.Below)
 			}
 			var providers []tree.Provider
 			chosen.Allocations = showChosen(consumer)
@@ -302,6 +336,20 @@ func (c *call) addChosen(resp *wire.Result, claimants []tree.ConsumerClaim, q wi
 		resp.Chosen = append(resp.Chosen, chosen)
 	}
 	return nil
+}
+
+// describeGranted describes a new claim as getHold would, so that its holder needs no further request.
+// It returns nil if below no longer exists.
+func (c *call) describeGranted(view *fsm.View, consumer tree.Consumer, below string) *wire.HoldAnswer {
+	include := anyProvider
+	if below != "" {
+		top, ok := view.Tree.Find(tree.ParseRef(below))
+		if !ok {
+			return nil
+		}
+		include = top.Area().Has
+	}
+	return new(c.describeHold(view, consumer, include))
 }
 
 // showChosen returns a consumer's allocations, grouped by provider.

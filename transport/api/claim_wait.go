@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/treenode/treenode/cluster"
@@ -10,13 +11,22 @@ import (
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/transport/internal/status"
+	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // chooseInQueue submits a claim to the leader's wait queue. It returns a non-nil Waiting if the
 // client should send the request again, and otherwise the final result or error.
-func (c *call) chooseInQueue(req *findRequest, choice *candidates.Choice) (fsm.Result, *cluster.Waiting, error) {
+func (c *call) chooseInQueue(s *tree.State, req *findRequest, choice *candidates.Choice) (fsm.Result, *cluster.Waiting, error) {
 	turn := turnOf(req.FindClaim, req.waitUntil.Sub(c.s.now()))
+	within := slices.DeleteFunc(slices.Clone(req.within), func(id tree.UUID) bool {
+		outer, ok := s.FindConsumer(id)
+		return !ok || c.caller().Confined() && outer.User() != c.caller().User
+	})
+	if len(within) > 0 {
+		turn.Within = &within
+	}
 	result, waiting, err := c.s.node.ChooseInTurn(c.originContext(), c.leaderQuestion(req, choice), turn)
 	if waiting == nil {
 		return result, nil, err
@@ -46,9 +56,17 @@ func (c *call) waitingResponse(w *cluster.Waiting) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	resp := &wire.Waiting{Ticket: w.Ticket, Ahead: int64(w.Ahead), Cause: string(w.Cause)}
+	resp := &wire.Waiting{Ticket: w.Ticket, Ahead: int64(w.Ahead), Cause: string(w.Cause), ExpectedStart: expectedStart(w.Start), FitsForSeconds: w.FitsFor}
+	if resp.Reason, resp.Obstacle = waitReason(view.Tree, w); !c.s.policy.Allows(policy.ReadProviders, c.out.identity, "") {
+		resp.Obstacle = nil
+	}
 	if machine, ok := view.Tree.Find(tree.ByUUID(w.Machine)); ok {
 		resp.Machine = machine.Name()
+	}
+	if d := w.Withheld; d != nil {
+		if device, ok := view.Tree.Find(tree.ByUUID(d.Provider)); ok {
+			resp.Withheld = &wire.WithheldDevice{Name: device.Name(), Reason: d.Reason}
+		}
 	}
 	if w.Limit != nil {
 		rejected := fromTree(&tree.Error{Code: tree.CodeLimitExceeded, Limit: w.Limit})
@@ -56,6 +74,32 @@ func (c *call) waitingResponse(w *cluster.Waiting) (response, error) {
 		resp.Exceeds = rejected.Limit
 	}
 	return response{body: wire.Result{State: stateOf(view), RequestID: c.requestID.String(), Waiting: resp}}, nil
+}
+
+// waitReason returns the Reason and the Obstacle of a wait. A provider that is out of service comes before a
+// limit, because the claim would wait for it in any case.
+func waitReason(s *tree.State, w *cluster.Waiting) (string, *wire.Obstacle) {
+	if p, ok := s.Find(tree.ByUUID(w.Obstacle)); ok && s.Service().Out(p) {
+		return wire.BecauseOutOfService, &wire.Obstacle{Name: p.Name(), Reason: status.DescribeOutage(s, p)}
+	}
+	switch {
+	case w.Cause == queue.ForLimit && !w.Reserved:
+		return wire.BecauseLimit, nil
+	case w.Cause != queue.ForRoom || w.Reserved:
+		return wire.BecauseTurn, nil
+	case w.Withheld != nil:
+		if p, ok := s.Find(tree.ByUUID(w.Withheld.Provider)); ok {
+			return wire.BecauseOutOfService, &wire.Obstacle{Name: p.Name(), Reason: w.Withheld.Reason}
+		}
+	}
+	return wire.BecauseRoom, nil
+}
+
+func expectedStart(t tree.Time) *time.Time {
+	if t == 0 {
+		return nil
+	}
+	return new(timeOf(t))
 }
 
 // needsLastRequest reports whether a wait ran out before the queue evaluated its claim, as during
@@ -87,8 +131,13 @@ func (c *call) endWait(req *findRequest, choice *candidates.Choice, w *cluster.W
 		reason = fmt.Sprintf("earlier claims of user %s wait for what is left of their limit on %s", excerpt(w.Limit.User), w.Limit.Class)
 	case w.Limit != nil:
 		reason = fmt.Sprintf("earlier claims of project %s wait for what is left of its limit on %s", excerpt(w.Limit.Project), w.Limit.Class)
+	case w.Withheld != nil:
+		reason = "a job had to refuse what is free: " + w.Withheld.Reason
 	case w.Ahead > 0:
 		reason = fmt.Sprintf("what is free is reserved for earlier claims (%d waiting)", w.Ahead)
+	}
+	if w.FitsFor > 0 {
+		reason += fmt.Sprintf("; only a claim that ends within %v, with its grace period, may use it", time.Duration(w.FitsFor+req.GraceSeconds)*time.Second)
 	}
 	return fsm.Result{}, reject(wire.CodeNothingFits, "find", "%s", reason)
 }

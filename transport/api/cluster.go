@@ -1,8 +1,10 @@
 package api
 
 import (
+	"context"
 	"encoding/hex"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/treenode/treenode/cluster"
@@ -27,7 +29,7 @@ func (c *call) digest() (response, error) {
 
 func (c *call) cluster() (response, error) {
 	resp := showStatus(c.s.node.Status())
-	if resp.Trouble == "" {
+	if resp.Invited = c.s.invited; resp.Trouble == "" {
 		resp.Trouble = c.s.policy.Trouble()
 	}
 	withMembers, err := c.boolParam("members")
@@ -40,11 +42,14 @@ func (c *call) cluster() (response, error) {
 			return response{}, err
 		}
 		for _, m := range members {
-			resp.Members = append(resp.Members, showMember(m))
+			member := showMember(m)
+			member.Invited = resp.Invited
+			resp.Members = append(resp.Members, member)
 		}
+		resp.Agents = c.agentVersions()
 		resp.Findings = diagnosis.Of(resp, time.Now())
 	} else if resp.Trouble != "" { // a failed node can't query the other members
-		diagnosis.Trouble(resp.NodeID, resp.Trouble, (*diagnosis.Findings)(&resp.Findings))
+		diagnosis.TroubleOf(wire.Member{ID: resp.NodeID, Trouble: resp.Trouble, Invited: resp.Invited}, (*diagnosis.Findings)(&resp.Findings))
 	}
 	return response{body: resp}, nil
 }
@@ -54,6 +59,9 @@ func showStatus(s cluster.Status) wire.Cluster {
 		ClusterID: s.ClusterID, NodeID: s.NodeID, State: s.State, LeaderID: s.LeaderID, LeaderAPI: s.LeaderAPI,
 		Term: s.Term, Commit: s.Commit, Applied: s.Applied, Trouble: s.Trouble, Failures: s.Failures,
 		Encryption: showEncryption(s.Encryption), SetAside: s.SetAside,
+	}
+	if s.TimeOffset != nil {
+		status.TimeOffsetMillis = new(s.TimeOffset.Milliseconds())
 	}
 	for _, o := range s.OtherClusters {
 		status.OtherClusters = append(status.OtherClusters, wire.OtherCluster{ClusterID: o.ClusterID, Peer: o.Peer, NodeID: o.NodeID})
@@ -89,7 +97,13 @@ func showMember(m cluster.Member) wire.Member {
 	}
 	member := wire.Member{
 		ID: m.NodeID, RaftID: m.RaftID, Peer: m.Peer, API: m.API, Role: role, Leader: m.Leader,
-		Healthy: m.Healthy, Applied: m.Applied, Version: m.Version, Error: m.Error, Trouble: m.Trouble,
+		Healthy: m.Healthy, Applied: m.Applied, Version: m.Version, Error: m.Error, Trouble: m.Trouble, Demoted: m.Demoted,
+	}
+	if m.FairQueue {
+		member.QueueOrder = wire.OrderFair
+	}
+	if m.Replaced {
+		member.Replaced = &wire.Replacement{By: m.Successor, RemovalInSeconds: int64(m.RemovalIn / time.Second)}
 	}
 	if m.ClockOffset != nil {
 		millis := m.ClockOffset.Milliseconds()
@@ -109,6 +123,8 @@ func (c *call) clusterResponse(err error) (response, error) {
 	}
 	return response{body: showStatus(c.s.node.Status())}, nil
 }
+
+func (c *call) clusterAgain() (response, error) { return c.clusterResponse(nil) }
 
 func (c *call) addMember() (response, error) {
 	var body wire.AddMember
@@ -155,7 +171,50 @@ func (c *call) makeJoinToken() (response, error) {
 	if body.LifeSeconds <= 0 || body.LifeSeconds > math.MaxInt32 {
 		return response{}, reject(wire.CodeInvalid, "life_seconds", "%d; a token lives from a minute to 30 days", body.LifeSeconds)
 	}
-	token, secret, err := c.s.node.MakeJoinToken(c.originContext(), body.Node, time.Duration(body.LifeSeconds)*time.Second)
+	life := time.Duration(body.LifeSeconds) * time.Second
+	if body.Token == "" {
+		return c.joinTokenResponse(c.s.node.MakeJoinToken(c.originContext(), body.Node, life))
+	}
+	node, ok := c.s.node.(joinTokenAdder)
+	if !ok {
+		return response{}, reject(wire.CodeInvalid, "token", "this node does not accept a token that the caller chose")
+	}
+	token, err := node.AddJoinToken(c.originContext(), body.Token, body.Node, life)
+	return c.joinTokenResponse(token, body.Token, err)
+}
+
+// joinTokenAdder is implemented by nodes that store a join token of the caller's choice.
+type joinTokenAdder interface {
+	AddJoinToken(ctx context.Context, text, node string, life time.Duration) (cluster.JoinToken, error)
+}
+
+var (
+	_ joinTokenAdder = (*cluster.Node)(nil)
+	_ joinTokenAdder = (*cluster.Supervised)(nil)
+)
+
+// joinTokenAgain responds to a repeated request for a join token.
+func (c *call) joinTokenAgain() (response, error) {
+	var body wire.MakeJoinToken
+	if err := c.decode(&body); err != nil {
+		return response{}, err
+	}
+	if body.Token == "" {
+		return response{}, reject(wire.CodeRequestIDReused, wire.HeaderRequestID, "this request has made a token, whose secret cannot be shown again")
+	}
+	tokens, err := c.s.node.JoinTokens(c.r.Context())
+	if err != nil {
+		return response{}, err
+	}
+	for _, t := range tokens {
+		if strings.Contains(body.Token, "-"+t.ID+"-") {
+			return c.joinTokenResponse(t, body.Token, nil)
+		}
+	}
+	return response{}, reject(wire.CodeMemberNotFound, "token", "this request has made a token, which has since been revoked")
+}
+
+func (c *call) joinTokenResponse(token cluster.JoinToken, secret string, err error) (response, error) {
 	if err != nil {
 		return response{}, err
 	}

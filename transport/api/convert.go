@@ -103,6 +103,8 @@ func convertPrecondition(p wire.Precondition) (tree.Precondition, *wire.Error) {
 	case p.ProviderParent != nil:
 		converted = tree.Precondition{Kind: tree.ProviderParent, Parent: tree.ParseRef(p.ProviderParent.Parent)}
 		converted.Provider, err = requireRef("provider", p.ProviderParent.Provider)
+	case p.ProviderHas != nil:
+		converted, err = convertProviderHas(p.ProviderHas)
 	case p.ConsumerGeneration != nil:
 		converted = tree.Precondition{Kind: tree.ConsumerGeneration, Value: p.ConsumerGeneration.Generation}
 		converted.Consumer, err = parseUUID("consumer", p.ConsumerGeneration.Consumer)

@@ -127,7 +127,8 @@ func TestEveryOperationConverts(t *testing.T) {
 		}
 		known[f.name] = true
 	}
-	known["end_holds"], known["silence"] = true, true // for leaders only
+	known["end_holds"], known["silence"], known["hold_terms"] = true, true, true // for leaders only
+	known["resume"], known["set_unclaimed"] = true, true                         // they have routes of their own
 	for _, op := range fsm.Ops() {
 		// Operations on users have routes of their own, so that no transaction or import carries them.
 		if want := tree.Action(op) != policy.WriteUsers; known[op.Kind()] != want {
@@ -148,6 +149,10 @@ func TestEveryPreconditionConverts(t *testing.T) {
 		{wire.Precondition{ProviderAbsent: new("a")}, tree.Precondition{Kind: tree.ProviderAbsent, Provider: tree.ByName("a")}},
 		{wire.Precondition{ProviderParent: &wire.ProviderParent{Provider: "a", Parent: "b"}},
 			tree.Precondition{Kind: tree.ProviderParent, Provider: tree.ByName("a"), Parent: tree.ByName("b")}},
+		{wire.Precondition{ProviderHas: &wire.ProviderHas{Provider: "a", Traits: []string{}, MaxUsed: map[string]int64{"VCPU": 2}}},
+			tree.Precondition{Kind: tree.ProviderHas, Provider: tree.ByName("a"), Has: &tree.Expectation{
+				Traits: &[]string{}, MaxUsed: []tree.UsageBound{{Class: "VCPU", Amount: 2}},
+			}}},
 		{wire.Precondition{ProviderParent: &wire.ProviderParent{Provider: "a"}},
 			tree.Precondition{Kind: tree.ProviderParent, Provider: tree.ByName("a")}},
 		{wire.Precondition{ConsumerGeneration: &wire.ConsumerGeneration{Consumer: consumer, Generation: 3}},
@@ -155,12 +160,12 @@ func TestEveryPreconditionConverts(t *testing.T) {
 		{wire.Precondition{ConsumerAbsent: new(consumer)}, tree.Precondition{Kind: tree.ConsumerAbsent, Consumer: id}},
 		{wire.Precondition{StateRevision: new(uint64(9))}, tree.Precondition{Kind: tree.StateRevision, Value: 9}},
 	} {
-		if got, rejected := convertPrecondition(c.given); rejected != nil || got != c.want {
+		if got, rejected := convertPrecondition(c.given); rejected != nil || !reflect.DeepEqual(got, c.want) {
 			t.Errorf("got %+v, %v; want %+v", got, rejected, c.want)
 		}
 	}
-	if n := len(fieldsOf(reflect.TypeFor[wire.Precondition]())); n != 6 {
-		t.Errorf("the wire has %d preconditions, this test 6", n)
+	if n := len(fieldsOf(reflect.TypeFor[wire.Precondition]())); n != 7 {
+		t.Errorf("the wire has %d preconditions, this test 7", n)
 	}
 }
 

@@ -211,6 +211,6 @@ func (c *call) heartbeat() (response, error) {
 	if err := c.s.node.Beat(c.r.Context(), cluster.Beat{Provider: p.UUID(), Every: uint32(body.EverySeconds)}); err != nil {
 		return response{}, err
 	}
-	c.reportSamples(samples)
+	c.reportSamples(samples, c.callingAgent(p, uint32(body.EverySeconds)))
 	return response{body: wire.HeartbeatAnswer{State: stateOf(view), OutOfService: showOutage(view.Tree.Service(), p)}}, nil
 }

@@ -81,10 +81,13 @@ func claimDetailOps(t wire.Txn) ([]tree.Op, *wire.Error) {
 
 // upgraded reports whether all members support log level 8. The response "no" is linearizable, so a
 // retry never gets it after an earlier attempt got "yes".
-func (c *call) upgraded() (bool, error) {
+func (c *call) upgraded() (bool, error) { return c.usesRules(tree.RulesFourth) }
+
+// usesRules is like upgraded for the log level that introduced the given rules.
+func (c *call) usesRules(rules tree.Rules) (bool, error) {
 	for _, level := range [...]cluster.Level{cluster.Stale, cluster.Linearizable} {
 		view, err := c.s.node.Read(c.r.Context(), level, 0)
-		if err != nil || view.Tree.Rules() >= tree.RulesFourth {
+		if err != nil || view.Tree.Rules() >= rules {
 			return err == nil, err
 		}
 	}
@@ -113,7 +116,7 @@ func (c *call) proposeWithDetails(propose func(tree.Txn) (fsm.Result, error), tx
 		return fsm.Result{}, err
 	}
 	if upgraded {
-		result, err := propose(tree.Txn{Preconditions: txn.Preconditions, Ops: slices.Concat(txn.Ops, details)})
+		result, err := propose(tree.Txn{Preconditions: txn.Preconditions, Ops: slices.Concat(txn.Ops, details), Caller: txn.Caller})
 		// The ID looks reused if the request's first attempt came before the upgrade.
 		if err != nil || result.Refused == nil || result.Refused.Code != tree.CodeRequestIDReused {
 			return result, err

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"slices"
+
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
@@ -29,7 +31,12 @@ func (c *call) dryRun(txn tree.Txn) (fsm.Result, error) {
 	}
 	result := fsm.Result{Index: view.Index, Revision: view.Tree.Revision()}
 	batch := view.Tree.Batch()
-	effect, err := batch.Apply(c.s.node.Now(), c.restricted(txn), nil)
+	if caller := c.caller(); view.Tree.Rules() >= tree.RulesFifth {
+		txn.Caller = caller
+	} else if caller.Confined() { // as the leader would propose it
+		txn.Preconditions = append(slices.Clip(txn.Preconditions), caller.AsPrecondition())
+	}
+	effect, err := batch.Apply(c.s.node.Now(), txn, nil)
 	if err != nil {
 		rejected, ok := err.(*tree.Error) //nolint:errorlint // rejections are never wrapped
 		if !ok {
@@ -55,7 +62,7 @@ func (c *call) addChanges(resp *wire.Result, result fsm.Result) {
 	// A caller who may write claims but not read them must not see them here. Callers with
 	// policy.WriteHolds change only their project's holds, which they may see.
 	rights := c.s.rightsOf(c.out.identity)
-	rights.consumers = rights.consumers || c.confined()
+	rights.consumers = rights.consumers || c.caller().Confined()
 	for change := range touched.Changes() {
 		if !rights.canSee(showChange(change)) {
 			continue

@@ -6,7 +6,6 @@ import (
 
 	"github.com/treenode/treenode/cluster/audit"
 	"github.com/treenode/treenode/fsm/tree"
-	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -18,7 +17,7 @@ const maxOwnHistoryRecords = 10_000
 func (c *call) ownHistory(s *tree.State, q audit.HistoryQuery) (audit.Page, error) {
 	limit, after := q.Limit, q.After
 	q.Limit, q.After = wire.PageAuditMax, ""
-	filter := ownerFilter{caller: c.out.identity, state: s, owners: map[string]claimOwner{}}
+	filter := ownerFilter{caller: c.caller(), state: s, owners: map[string]claimOwner{}}
 	var own []audit.Record
 	for read := 0; read < maxOwnHistoryRecords; {
 		page, err := audit.History(c.r.Context(), c.s.auditDir, q)
@@ -61,7 +60,7 @@ func (c *call) ownHistorySubject(s *tree.State, subject string) (string, error) 
 		id, _ = tree.ParseUUID(name)
 	}
 	if claim, ok := s.FindConsumer(id); ok {
-		own = own && claimOwner{claim.Project(), claim.User()}.is(c.out.identity)
+		own = own && c.caller().Owns(claim.Project(), claim.User())
 	} else if _, current := historyQuery(s, subject); current != nil {
 		own = false
 	}
@@ -73,13 +72,9 @@ func (c *call) ownHistorySubject(s *tree.State, subject string) (string, error) 
 
 type claimOwner struct{ project, user string }
 
-func (o claimOwner) is(id auth.Identity) bool {
-	return o.user != "" && o == claimOwner{id.Project, id.User}
-}
-
 // ownerFilter follows the owners of consumers back in time, through records that come newest first.
 type ownerFilter struct {
-	caller auth.Identity
+	caller *tree.Caller
 	state  *tree.State
 	owners map[string]claimOwner // by consumer UUID, before the last record
 }
@@ -122,5 +117,5 @@ func (f *ownerFilter) ownedDuring(r *audit.Record, consumer string) bool {
 		}
 	}
 	f.owners[consumer] = before
-	return before.is(f.caller) || after.is(f.caller)
+	return f.caller.Owns(before.project, before.user) || f.caller.Owns(after.project, after.user)
 }

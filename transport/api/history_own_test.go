@@ -5,7 +5,6 @@ import (
 
 	"github.com/treenode/treenode/cluster/audit"
 	"github.com/treenode/treenode/fsm/tree"
-	"github.com/treenode/treenode/transport/auth"
 )
 
 // A user sees a UUID's history only for the time in which the claim was theirs.
@@ -21,7 +20,7 @@ func TestOwnerFilter(t *testing.T) {
 		return []audit.Value{change(consumer, "project", "ml", ""), change(consumer, "user", user, "")}
 	}
 	extended := []audit.Value{change(id, "until", "a", "b")}
-	f := ownerFilter{caller: auth.Identity{User: "ann", Project: "ml"}, state: tree.New(), owners: map[string]claimOwner{}}
+	f := ownerFilter{caller: &tree.Caller{User: "ann", Project: "ml"}, state: tree.New(), owners: map[string]claimOwner{}}
 	for _, c := range []struct { // newest first
 		name    string
 		changes []audit.Value

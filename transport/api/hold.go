@@ -8,6 +8,7 @@ import (
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/machinemark"
+	"github.com/treenode/treenode/transport/internal/status"
 	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -20,7 +21,8 @@ func holdRoutes() []route {
 		readRoute("/v1/holds", wire.HoldsAnswer{}, (*call).listHolds, "project", "user", "limit", "after").orHolds(),
 		readRoute("/v1/consumers/{uuid}/hold", wire.HoldAnswer{}, (*call).getHold, "below", "endless").orHolds(),
 		writeRoute(http.MethodPut, "/v1/consumers/{uuid}/hold", wire.HoldRequest{}, (*call).extendHold).orHolds(),
-		{method: http.MethodPost, path: "/v1/holds/renew", body: wire.RenewRequest{}, response: wire.RenewedHolds{}, serve: (*call).renewHolds, allowsHolds: true},
+		writeRoute(http.MethodPost, "/v1/consumers/{uuid}/resume", nil, (*call).resumeHold).orJobs(),
+		{method: http.MethodPost, path: "/v1/holds/renew", body: wire.RenewRequest{}, response: wire.RenewedHolds{}, serve: (*call).renewHolds, allowsHolds: true, allowsJobs: true},
 	}
 }
 
@@ -61,7 +63,7 @@ func (c *call) getHold() (response, error) {
 		_, exists = consumer.Hold()
 	}
 	switch {
-	case c.confined() && (!exists || !c.maySeeClaim(consumer)):
+	case c.caller().Confined() && (!exists || !c.maySeeClaim(consumer)):
 		return response{}, forbidden(policy.ReadConsumers)
 	case !exists && endless:
 		return response{}, reject(wire.CodeConsumerNotFound, "uuid", "%s has no claim", excerpt(ref))
@@ -76,6 +78,11 @@ func (c *call) getHold() (response, error) {
 		}
 		include = top.Area().Has
 	}
+	return response{body: c.describeHold(view, consumer, include)}, nil
+}
+
+// describeHold returns a claim with those of its providers that include selects.
+func (c *call) describeHold(view *fsm.View, consumer tree.Consumer, include func(tree.Provider) bool) wire.HoldAnswer {
 	resp := wire.HoldAnswer{
 		State: stateOf(view), Hold: showHoldWithGrace(view, consumer), Providers: []wire.Provider{}, Machines: map[string]string{},
 		OtherUser: c.ofOtherUser(consumer), TokenExpires: c.out.identity.Expires,
@@ -91,17 +98,14 @@ func (c *call) getHold() (response, error) {
 			resp.Providers = append(resp.Providers, show(a.Provider))
 		}
 	}
-	return response{body: resp}, nil
-}
-
-// maySeeClaim reports whether the caller may read a claim. A caller who only has
-// policy.WriteHolds sees the holds of their project, and their own claims without an end.
-func (c *call) maySeeClaim(claim tree.Consumer) bool {
-	if !c.confined() {
-		return true
+	resp.Unclaimed = status.UnclaimedBeside(view.Tree, consumer)
+	if !c.s.policy.Allows(policy.ReadConsumers, c.out.identity, "") {
+		for i := range resp.Unclaimed { // keep what any user of the machine can see
+			h := &resp.Unclaimed[i].Holder
+			*h = wire.StatusHolder{PID: h.PID, Since: h.Since}
+		}
 	}
-	_, ends := claim.Hold()
-	return claim.Project() == c.out.identity.Project && (ends || claim.User() == c.out.identity.User)
+	return resp
 }
 
 // ofOtherUser reports whether a claim names a user other than the caller. Without
@@ -123,14 +127,11 @@ func machineOf(p tree.Provider) tree.Provider {
 	return machine
 }
 
-// listHolds lists holds. A caller who only has policy.WriteHolds sees only those of their project.
+// listHolds lists holds. A confined caller sees only their own and their project's.
 func (c *call) listHolds() (response, error) {
-	project, user := c.query.Get("project"), c.query.Get("user")
-	if ownProject := c.out.identity.Project; c.confined() {
-		if ownProject == "" || project != "" && project != ownProject {
-			return response{}, forbidden(policy.ReadConsumers)
-		}
-		project = ownProject
+	project, user, caller := c.query.Get("project"), c.query.Get("user"), c.caller()
+	if caller.Confined() && project != "" && project != caller.Project {
+		return response{}, forbidden(policy.ReadConsumers)
 	}
 	limit, err := c.limitParam(wire.PageConsumersMax)
 	if err != nil {
@@ -147,7 +148,7 @@ func (c *call) listHolds() (response, error) {
 	all := func(yield func(wire.Hold) bool) {
 		for consumer := range view.Tree.Holds(after) {
 			consumer, exists := view.Tree.FindConsumer(consumer)
-			if exists && !yield(showHoldWithGrace(view, consumer)) {
+			if exists && c.maySeeClaim(consumer) && !yield(showHoldWithGrace(view, consumer)) {
 				return
 			}
 		}
@@ -162,8 +163,8 @@ func (c *call) listHolds() (response, error) {
 	if more {
 		next = found[len(found)-1].Consumer
 	}
-	if c.confined() {
-		return response{body: wire.HoldsAnswer{State: stateOf(view), Holds: append([]wire.Hold{}, found...), Next: next, OnlyProject: project}}, nil
+	if caller.Confined() {
+		return response{body: wire.HoldsAnswer{State: stateOf(view), Holds: append([]wire.Hold{}, found...), Next: next, OnlyProject: caller.Project}}, nil
 	}
 	return listResponse(stateOf(view), "holds", found, func(h wire.Hold) wire.Hold { return h }, next), nil
 }
@@ -173,6 +174,7 @@ func showHold(c tree.Consumer) wire.Hold {
 	hold.Project, hold.User, _ = ownerOrDefault(c.Project(), c.User(), "")
 	if h, ends := c.Hold(); ends {
 		hold.Until, hold.LeaseSeconds, hold.Fence = untilOf(h), int64(h.Lease), h.Fence
+		hold.Latest = untilOf(tree.Hold{Until: c.LatestStop()})
 	}
 	return hold
 }
@@ -193,16 +195,6 @@ func convertHold(o wire.HoldConsumer) (tree.Op, *wire.Error) {
 	}
 	converted.Consumer, err = optionalUUID("consumer", o.Consumer) // package tree rejects a zero UUID
 	return converted, err
-}
-
-// findClaimEnd is like holdEnd for a claim whose providers the store chooses. Such a claim can't have
-// both a lease and a duration: it may wait in the queue, and a holder's time counts from when it
-// starts.
-func findClaimEnd(forSeconds, leaseSeconds int64) (tree.SetHold, *wire.Error) {
-	if forSeconds != 0 && leaseSeconds != 0 {
-		return tree.SetHold{}, reject(wire.CodeInvalid, "lease_seconds", "for_seconds and lease_seconds can't be combined")
-	}
-	return holdEnd(forSeconds, leaseSeconds)
 }
 
 // holdEnd converts the end of a claim to the state's units. With neither value, it has no end.

@@ -14,7 +14,6 @@ import (
 	"github.com/treenode/treenode/cluster/feed"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
-	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -36,7 +35,7 @@ func (c *call) renewHolds() (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	resp := wire.RenewedHolds{Gone: []string{}}
+	resp, caller := wire.RenewedHolds{Gone: []string{}}, c.caller()
 	requested := make(map[tree.UUID]bool, len(req.Consumers))
 	allowed := make([]tree.UUID, 0, len(req.Consumers))
 	for i, text := range req.Consumers {
@@ -46,7 +45,7 @@ func (c *call) renewHolds() (response, error) {
 		}
 		requested[id] = true
 		// A claim that this node has not applied yet is passed on: the leader knows if it exists.
-		if claim, ok := local.Tree.FindConsumer(id); ok && c.offLimits(claim) {
+		if claim, ok := local.Tree.FindConsumer(id); ok && !local.Tree.Reaches(caller, claim) {
 			resp.Gone = append(resp.Gone, text)
 		} else {
 			allowed = append(allowed, id)
@@ -76,30 +75,21 @@ func (c *call) renewHolds() (response, error) {
 	}
 	resp.Time = timeOf(c.s.node.Now())
 	for _, id := range allowed {
-		if claim, ok := view.Tree.FindConsumer(id); ok && c.maySeeClaim(claim) && !c.offLimits(claim) {
+		if claim, ok := view.Tree.FindConsumer(id); ok && c.maySeeClaim(claim) && view.Tree.Reaches(caller, claim) {
 			resp.Holds = append(resp.Holds, showHoldWithGrace(view, claim))
 		}
 	}
+	c.addResumable(&resp, view.Tree, allowed)
 	if req.LossesAfter != nil {
-		resp.Losses, err = c.losses(requested, min(*req.LossesAfter, view.Index), view.Index)
+		resp.Losses, err = c.losses(view.Tree, requested, min(*req.LossesAfter, view.Index), view.Index)
 	}
 	return response{body: resp}, err
-}
-
-// offLimits reports whether the caller is confined to a project or user other than the claim's, or
-// has a revoked token that predates the claim.
-func (c *call) offLimits(claim tree.Consumer) bool {
-	id := &c.out.identity
-	if !id.Revoked.IsZero() && (claim.User() != id.User || timeOf(claim.CreatedAt()).After(id.Revoked)) {
-		return true
-	}
-	return c.confined() && claim.Project() != id.Project || c.action == policy.WriteOwnClaims && claim.User() != id.User
 }
 
 // losses returns, for each consumer, the last change between two log indexes that took resources
 // from it. A user's change takes precedence over a later expiry, after which the holder would
 // claim everything again. It only finds changes that are still in the node's feed.
-func (c *call) losses(consumers map[tree.UUID]bool, after, through uint64) ([]wire.HoldLoss, error) {
+func (c *call) losses(s *tree.State, consumers map[tree.UUID]bool, after, through uint64) ([]wire.HoldLoss, error) {
 	// Skip the indexes that the feed has dropped.
 	after += uint64(sort.Search(int(through-after), func(i int) bool { //nolint:gosec // log indexes fit an int
 		_, err := c.s.node.Changes(after + uint64(i)) //nolint:gosec // not negative
@@ -115,7 +105,7 @@ func (c *call) losses(consumers map[tree.UUID]bool, after, through uint64) ([]wi
 			return nil, err
 		}
 		for i := range page.Entries {
-			if err := c.addLosses(found, consumers, &page.Entries[i]); err != nil {
+			if err := c.addLosses(s, found, consumers, &page.Entries[i]); err != nil {
 				return nil, err
 			}
 		}
@@ -131,27 +121,39 @@ func (c *call) losses(consumers map[tree.UUID]bool, after, through uint64) ([]wi
 }
 
 // addLosses records what one log entry took from the consumers.
-func (c *call) addLosses(found map[tree.UUID]wire.HoldLoss, consumers map[tree.UUID]bool, e *feed.Entry) error {
+func (c *call) addLosses(s *tree.State, found map[tree.UUID]wire.HoldLoss, consumers map[tree.UUID]bool, e *feed.Entry) error {
 	for i := range e.Results {
 		if e.Results[i].Touched == nil {
 			continue
 		}
-		for before, after := range e.Results[i].Touched.Consumers() {
-			if !before.Exists() || !consumers[before.UUID()] || c.offLimits(before) || !shrunk(before, after) {
-				continue
-			}
+		for _, consumer := range c.losers(s, e.Results[i].Touched, consumers) {
 			loss, err := lossOf(e.Data, i)
 			if err != nil {
 				return err
 			}
-			if _, earlier := found[before.UUID()]; earlier && loss.Expired {
+			if _, earlier := found[consumer]; earlier && loss.Expired {
 				continue
 			}
-			loss.Consumer = before.UUID().String()
-			found[before.UUID()] = loss
+			loss.Consumer = consumer.String()
+			found[consumer] = loss
 		}
 	}
 	return nil
+}
+
+// losers returns those of the consumers from which a command took resources, or the right to resume.
+func (c *call) losers(s *tree.State, t *tree.Touched, consumers map[tree.UUID]bool) (all []tree.UUID) {
+	for before, after := range t.Consumers() {
+		if before.Exists() && consumers[before.UUID()] && s.Reaches(c.caller(), before) && shrunk(before, after) {
+			all = append(all, before.UUID())
+		}
+	}
+	for _, r := range t.ReleasedExpired() {
+		if consumers[r.Consumer] && s.MayResume(c.caller(), r) {
+			all = append(all, r.Consumer)
+		}
+	}
+	return all
 }
 
 // shrunk reports whether a change took any resource from a claim, or gave the claim to another

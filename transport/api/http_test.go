@@ -253,7 +253,7 @@ func TestPanicMidResponseClosesConnection(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newTestServer(t, newNode(), Config{})
-			s.mux.Handle("GET /half", routeHandler{s, route{method: "GET", path: "/half", serve: func(*call) (response, error) {
+			s.mux.Handle("GET /half", routeHandler{s, &route{method: "GET", path: "/half", serve: func(*call) (response, error) {
 				return response{stream: func(w io.Writer) error {
 					if _, err := w.Write(make([]byte, 1<<20)); err != nil {
 						return err

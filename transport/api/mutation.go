@@ -5,7 +5,6 @@ import (
 
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
-	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -46,19 +45,12 @@ func (c *call) mutate(t wire.Txn, rewriteField func(*wire.Error) *wire.Error) (r
 		details, rejected = claimDetailOps(t)
 	}
 	if rejected == nil {
-		if c.confined() {
-			pinHolds(c.out.identity, &txn)
-		}
-		c.pinHost(&txn)
-		if err := c.authorizeTxn(&txn); err != nil {
+		txn, err := c.authorizeTxn(txn)
+		if err != nil {
 			return response{}, err
 		}
 		if err := c.requireOwnClaimsSupport(); err != nil {
 			return response{}, err
-		}
-		if c.action == policy.WriteOwnClaims {
-			// Every member supports the restriction, so add it here and not only on the leader.
-			txn = c.restricted(txn)
 		}
 		if err := c.checkConfusableNames(t); err != nil {
 			if apiErr, ok := errors.AsType[*wire.Error](err); ok && rewriteField != nil {
@@ -79,7 +71,9 @@ func (c *call) mutate(t wire.Txn, rewriteField func(*wire.Error) *wire.Error) (r
 		if dryRun {
 			propose = c.dryRun
 		}
-		result, err := c.proposeWithDetails(propose, txn, details)
+		result, err := c.proposeOrResume(txn, dryRun, func() (fsm.Result, error) {
+			return c.proposeWithDetails(c.withFallbacks(propose, t.Preconditions), txn, details)
+		})
 		if err != nil {
 			return response{}, err
 		}
@@ -92,7 +86,7 @@ func (c *call) mutate(t wire.Txn, rewriteField func(*wire.Error) *wire.Error) (r
 			}
 			return response{body: resp}, nil
 		}
-		if rejected = c.notOwnHoldError(&txn, &result); rejected != nil {
+		if rejected = c.confinedError(c.pinViolation(&txn, &result)); rejected != nil {
 			return response{}, rejected
 		}
 		rejected = fromTree(result.Refused)
@@ -103,6 +97,42 @@ func (c *call) mutate(t wire.Txn, rewriteField func(*wire.Error) *wire.Error) (r
 		rejected = rewriteField(rejected)
 	}
 	return response{}, rejected
+}
+
+// mutateTreeOp is like mutate for an operation that has no form in wire.Txn.
+func (c *call) mutateTreeOp(op tree.Op) (response, error) {
+	txn, err := c.authorizeTxn(tree.Txn{Ops: []tree.Op{op}})
+	if err != nil {
+		return response{}, err
+	}
+	dryRun, err := c.boolParam(wire.ParamDryRun)
+	if err != nil {
+		return response{}, err
+	}
+	withChanges, err := c.boolParam(wire.ParamChanges)
+	if err != nil {
+		return response{}, err
+	}
+	propose := c.propose
+	if dryRun {
+		propose = c.dryRun
+	}
+	result, err := propose(txn)
+	if err != nil {
+		return response{}, err
+	}
+	c.setIndexHeader(result.Index)
+	if result.Refused != nil {
+		rejected := fromTree(result.Refused)
+		rejected.Op = nil
+		c.markRequestIDError(rejected)
+		return response{}, rejected
+	}
+	resp := c.result(result)
+	if resp.DryRun = dryRun; dryRun || withChanges {
+		c.addChanges(&resp, result)
+	}
+	return response{body: resp}, nil
 }
 
 // markRequestIDError reports whether an error concerns the request ID. If so, it sets the error's field
@@ -123,7 +153,12 @@ func (c *call) propose(txn tree.Txn) (fsm.Result, error) {
 	cmd := fsm.Command{RequestID: c.requestID, Txn: txn}
 	result, err := c.s.node.Propose(c.originContext(), cmd)
 	if err != nil {
-		err = c.explainOldLeader(cmd, err)
+		return result, c.explainOldLeader(cmd, err)
+	}
+	// The ID looks reused if the request's first attempt came before the upgrade.
+	if txn.Caller != nil && result.Refused != nil && result.Refused.Code == tree.CodeRequestIDReused {
+		cmd.Txn = c.pinned(txn)
+		return c.s.node.Propose(c.originContext(), cmd)
 	}
 	return result, err
 }

@@ -162,7 +162,7 @@ func checkOperation(t *testing.T, d document, r route, o operation) {
 	}
 	same("path parameters", path, wildcards)
 	var headers []string
-	if r.mutates {
+	if r.mutates || r.repeated != nil {
 		headers = []string{wire.HeaderRequestID}
 	}
 	same("headers", header, headers)

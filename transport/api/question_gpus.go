@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
@@ -49,6 +50,9 @@ func addGPUCount(q wire.Question) (wire.Question, error) {
 func gpusOf(s *tree.State, g wire.GPUs) (*candidates.GPUs, error) {
 	if s.Rules() < tree.RulesFourth {
 		return nil, reject(wire.CodeInvalid, "gpus", "GPUs can be requested in this way once all members of the cluster are upgraded; until then, ask for %s", gpu.Class)
+	}
+	if s.Rules() < tree.RulesFifth && strings.ContainsAny(g.Model, "!|") {
+		return nil, reject(wire.CodeInvalid, "gpus.model", "a model can have ! and | once all members of the cluster are upgraded; until then, name one model")
 	}
 	return &candidates.GPUs{Model: g.Model, MemoryMiB: g.MemoryMiB, OneModel: g.Count > 0}, nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/cluster/queue"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
@@ -37,9 +38,10 @@ func (c *call) live(ctx context.Context, req cluster.LiveRequest) (cluster.LiveR
 // statusRoutes show who has what and who waits, and cancel waiting claims.
 func statusRoutes() []route {
 	return []route{
-		readRoute("/v1/status", wire.Status{}, (*call).status, "host", "user", "mine", "login", "free", "limit"),
+		readRoute("/v1/status", wire.Status{}, (*call).status, "host", "user", "mine", "login", "free", "idle", "limit"),
 		{method: http.MethodGet, path: "/v1/queue", query: []string{"user", "mine", "login", "limit"}, response: wire.Queue{}, serve: (*call).listQueue},
-		{method: http.MethodDelete, path: "/v1/queue/{id}", audited: true, ownAction: policy.WriteOwnClaims, response: wire.QueuedClaim{}, serve: (*call).cancelWaiting},
+		{method: http.MethodPost, path: "/v1/queue/refusals", body: wire.RefusalRequest{}, response: wire.RefusalAnswer{}, serve: (*call).refuseDevices, allowsHolds: true, allowsJobs: true},
+		{method: http.MethodDelete, path: "/v1/queue/{id}", audited: true, ownAction: policy.WriteOwnClaims, response: wire.QueuedClaim{}, serve: (*call).cancelWaiting, repeated: (*call).canceledAgain},
 	}
 }
 
@@ -69,7 +71,7 @@ func (c *call) listQueue() (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	view, err := c.s.node.Read(c.r.Context(), cluster.Linearizable, 0) // also waits for a leader
+	view, err := c.read(c.r.Context(), cluster.Linearizable, 0) // also waits for a leader
 	if err != nil {
 		return response{}, err
 	}
@@ -77,14 +79,20 @@ func (c *call) listQueue() (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	return response{body: showQueue(view.Tree, live)}, nil
+	resp := showQueue(view.Tree, live)
+	if !c.s.policy.Allows(policy.ReadProviders, c.out.identity, "") {
+		for i := range resp.Claims {
+			resp.Claims[i].Obstacle = nil
+		}
+	}
+	return response{body: resp}, nil
 }
 
 func (c *call) cancelWaiting() (response, error) {
 	if !c.s.policy.Allows(policy.ReadConsumers, c.out.identity, "") { // the response, and an error, name the claim's user
 		return response{}, forbidden(policy.ReadConsumers)
 	}
-	view, err := c.s.node.Read(c.r.Context(), cluster.Linearizable, 0)
+	view, err := c.read(c.r.Context(), cluster.Linearizable, 0)
 	if err != nil {
 		return response{}, err
 	}
@@ -100,7 +108,14 @@ func (c *call) cancelWaiting() (response, error) {
 	if live.Canceled == nil {
 		return response{}, reject(wire.CodeConsumerNotFound, "", "no claim with the ID %q is waiting; it may have been served or canceled", excerpt(id))
 	}
-	return response{body: showQueued(view.Tree, live.Canceled)}, nil
+	canceled := showQueued(view.Tree, live.Canceled)
+	canceled.Obstacle = nil // the caller may not be allowed to read providers
+	return response{body: canceled}, nil
+}
+
+// canceledAgain responds to a repeated cancellation. The queue no longer knows the claim.
+func (c *call) canceledAgain() (response, error) {
+	return response{body: wire.QueuedClaim{ID: excerpt(c.r.PathValue("id")), Resources: map[string]int64{}}}, nil
 }
 
 // canceledError is the rejection of a waiting claim that somebody canceled.
@@ -112,9 +127,15 @@ func canceledError(by string) *wire.Error {
 }
 
 func showQueue(s *tree.State, live cluster.LiveResponse) wire.Queue {
-	q := wire.Queue{Claims: make([]wire.QueuedClaim, len(live.Queue)), Omitted: int64(live.Waiting - len(live.Queue))}
+	q := wire.Queue{Claims: make([]wire.QueuedClaim, len(live.Queue)), Omitted: int64(live.Waiting - len(live.Queue)), Incomplete: live.Incomplete}
 	for i := range live.Queue {
 		q.Claims[i] = showQueued(s, &live.Queue[i])
+		if live.Fair {
+			q.Claims[i].RecentGPUHours = new(float64(live.Queue[i].GPUTime) / float64(time.Hour.Microseconds()))
+		}
+	}
+	if live.Fair {
+		q.Order = wire.OrderFair
 	}
 	return q
 }
@@ -123,6 +144,11 @@ func showQueued(s *tree.State, item *cluster.QueueItem) wire.QueuedClaim {
 	claim := wire.QueuedClaim{
 		ID: item.ID, Position: int64(item.Position), Since: timeOf(item.Since), Name: item.Name, Project: item.Project,
 		User: (&wire.ConsumerDetails{Login: item.Login}).Person(item.User), Command: item.Command, Resources: map[string]int64{}, Cause: string(item.Cause),
+		Model: item.Model, ExpectedStart: expectedStart(item.Start),
+	}
+	claim.Reason, claim.Obstacle = waitReason(s, &cluster.Waiting{Cause: queue.Cause(item.Cause), Withheld: item.Withheld, Outlook: item.Outlook})
+	if below, ok := s.Find(tree.ByUUID(item.Below)); ok {
+		claim.Below = below.Name()
 	}
 	for _, r := range item.Amounts {
 		claim.Resources[r.Class] = r.Amount

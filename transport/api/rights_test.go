@@ -112,6 +112,10 @@ var routeRights = map[string]string{
 	"DELETE /v1/consumers/{uuid}":                  writers + owner,
 	"GET /v1/consumers/{uuid}/hold":                viewers + owner,
 	"PUT /v1/consumers/{uuid}/hold":                writers + owner,
+	"POST /v1/consumers/{uuid}/resume":             writers + members, // the claim has not expired
+	"POST /v1/queue/refusals":                      writers + members,
+	"PUT /v1/providers/{p}/unclaimed":              writers + agent,
+	"GET /v1/unclaimed":                            viewers,
 	"GET /v1/holds":                                readers + members,
 	"POST /v1/holds/renew":                         writers + members,
 	"GET /v1/candidates":                           viewers,

@@ -33,10 +33,15 @@ type route struct {
 	// audited is set if requests must be audited explicitly, because they have no Raft log entry.
 	audited bool
 	serve   func(*call) (response, error)
+	// repeated is set for a write that is not a transaction. It gives the response if the request's
+	// ID shows that it is done already; see serveOnce.
+	repeated func(*call) (response, error)
 	// action is the policy action that the route requires. Empty means that the route is public.
 	action string
 	// allowsHolds also admits callers who only have policy.WriteHolds or policy.WriteOwnClaims.
 	allowsHolds bool
+	// allowsJobs also admits callers who only have policy.WriteOwnJobs.
+	allowsJobs bool
 	// allowsAgents also admits callers with policy.OwnHost; see agentRoutes.
 	allowsAgents bool
 	// anyCaller marks a route without an action that still needs authentication.
@@ -85,6 +90,7 @@ func routes() []route {
 		withActions(policy.ReadCluster, policy.WriteCluster, clusterRoutes()),
 		withActions(policy.ReadCluster, policy.WriteCluster, nodeRoutes()),
 		withActions(policy.Backup, policy.Backup, backupRoutes()),
+		unclaimedRoutes(),
 		userRoutes(),
 		auditRoutes(),
 		watchRoutes(),
@@ -198,10 +204,10 @@ func consumerRoutes() []route {
 		readRoute("/v1/consumers", wire.Consumers{}, (*call).listConsumers, append([]string{"below"}, consumerParams...)...),
 		objectRoute("/v1/consumers/{uuid}", wire.ConsumerAnswer{}, (*call).getConsumer),
 		writeRoute("PUT", "/v1/consumers/{uuid}", wire.PutConsumer{}, (*call).putConsumer),
-		writeRoute("DELETE", "/v1/consumers/{uuid}", nil, (*call).deleteConsumer).orHolds(),
+		writeRoute("DELETE", "/v1/consumers/{uuid}", nil, (*call).deleteConsumer).orJobs(),
 		writeRoute("POST", "/v1/claims", wire.ClaimRequest{}, (*call).claim).orHolds(),
 		writeRoute("POST", "/v1/reshape", wire.Reshape{}, (*call).reshape).withAction(policy.Reshape),
-		writeRoute("POST", "/v1/txn", wire.Txn{}, (*call).transact).withAction(policy.Transact).orHolds(),
+		writeRoute("POST", "/v1/txn", wire.Txn{}, (*call).transact).withAction(policy.Transact).orJobs(),
 	}
 }
 
@@ -209,12 +215,12 @@ func clusterRoutes() []route {
 	return []route{
 		readRoute("/v1/digest", wire.Digest{}, (*call).digest),
 		{method: "GET", path: "/v1/cluster", query: []string{"members"}, response: wire.Cluster{}, serve: (*call).cluster},
-		{method: "POST", path: "/v1/cluster/members", audited: true, body: wire.AddMember{}, response: wire.Cluster{}, serve: (*call).addMember},
-		{method: "DELETE", path: "/v1/cluster/members/{id}", audited: true, response: wire.Cluster{}, serve: (*call).removeMember},
-		{method: "POST", path: "/v1/cluster/transfer", audited: true, body: wire.Transfer{}, response: wire.Cluster{}, serve: (*call).transfer},
+		{method: "POST", path: "/v1/cluster/members", audited: true, body: wire.AddMember{}, response: wire.Cluster{}, serve: (*call).addMember, repeated: (*call).clusterAgain},
+		{method: "DELETE", path: "/v1/cluster/members/{id}", audited: true, response: wire.Cluster{}, serve: (*call).removeMember, repeated: (*call).clusterAgain},
+		{method: "POST", path: "/v1/cluster/transfer", audited: true, body: wire.Transfer{}, response: wire.Cluster{}, serve: (*call).transfer, repeated: (*call).clusterAgain},
 		{method: "GET", path: "/v1/cluster/join-tokens", action: policy.WriteCluster, response: wire.JoinTokens{}, serve: (*call).listJoinTokens},
-		{method: "POST", path: "/v1/cluster/join-tokens", body: wire.MakeJoinToken{}, response: wire.MadeJoinToken{}, serve: (*call).makeJoinToken},
-		{method: "DELETE", path: "/v1/cluster/join-tokens/{id}", response: wire.Cluster{}, serve: (*call).revokeJoinToken},
+		{method: "POST", path: "/v1/cluster/join-tokens", body: wire.MakeJoinToken{}, response: wire.MadeJoinToken{}, serve: (*call).makeJoinToken, repeated: (*call).joinTokenAgain},
+		{method: "DELETE", path: "/v1/cluster/join-tokens/{id}", response: wire.Cluster{}, serve: (*call).revokeJoinToken, repeated: (*call).clusterAgain},
 	}
 }
 

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"math"
 	"path"
 	"strings"
 
@@ -40,26 +41,41 @@ func (c *call) status() (response, error) {
 	if err != nil {
 		return response{}, err
 	}
+	ctx, cancel := context.WithTimeout(c.r.Context(), leaderTimeout)
+	defer cancel()
+	stale := leaderErr != nil
+	var live cluster.LiveResponse
+	if leaderErr == nil {
+		hosts := cluster.QueueHosts{Patterns: filter.Patterns}
+		for _, p := range filter.Below {
+			hosts.Below = append(hosts.Below, p.UUID())
+		}
+		live, leaderErr = c.live(ctx, cluster.LiveRequest{Withheld: true, Idle: filter.Idle, Owner: owner, Hosts: hosts, QueueLimit: maxStatusWaiting})
+	}
+	filter.Withheld, filter.Reserved = live.Withheld, live.Reserved
+	filter.Samples, filter.Now = live.Usage, c.s.node.Now()
 	release, err := c.acquireSearchSlot()
 	if err != nil {
 		return response{}, err
 	}
 	resp := status.Build(view.Tree, filter)
 	release()
-	resp.State, resp.Caller, resp.Stale = stateOf(view), c.out.identity.User, leaderErr != nil
+	resp.State, resp.Caller, resp.Stale = stateOf(view), c.out.identity.User, stale
 
 	gpus := status.Providers(resp)
-	var live cluster.LiveResponse
-	if leaderErr == nil {
+	var measured cluster.LiveResponse
+	if leaderErr == nil && len(gpus) > 0 {
 		ctx, cancel := context.WithTimeout(c.r.Context(), leaderTimeout)
 		defer cancel()
-		live, leaderErr = c.live(ctx, cluster.LiveRequest{UsageOf: gpus, Owner: owner, QueueLimit: maxStatusWaiting})
+		measured, leaderErr = c.live(ctx, cluster.LiveRequest{UsageOf: gpus})
 	}
 	if leaderErr != nil {
 		resp.LeaderError = wireError(leaderErr).Message
 	}
 	resp.Now, resp.Queue = timeOf(c.s.node.Now()), showQueue(view.Tree, live)
-	status.AddUsage(resp, view.Tree, live.Usage)
+	resp.Warnings = c.warnings()
+	status.AddGrace(resp, view)
+	status.AddUsage(resp, view.Tree, measured.Usage)
 	return c.compressed(resp, statusEntryBytes*len(gpus)), nil
 }
 
@@ -72,7 +88,7 @@ func (c *call) viewOrStale() (view *fsm.View, leaderErr, err error) {
 	}
 	ctx, cancel := context.WithTimeout(c.r.Context(), leaderTimeout)
 	defer cancel()
-	if view, err = c.s.node.Read(ctx, cluster.Linearizable, 0); err != nil {
+	if view, err = c.read(ctx, cluster.Linearizable, 0); err != nil {
 		if code := wireError(err).Code; code != wire.CodeNoLeader && code != wire.CodeDeadline {
 			return nil, nil, err
 		}
@@ -94,6 +110,12 @@ func (c *call) statusFilter(view *fsm.View, owner cluster.Owner) (f status.Filte
 	}
 	if f.Free, err = c.boolParam("free"); err != nil {
 		return f, err
+	}
+	if f.Idle, err = c.boolParam("idle"); err != nil {
+		return f, err
+	}
+	if f.Free && f.Idle {
+		return f, reject(wire.CodeInvalid, "idle", "only what is claimed can be idle")
 	}
 	if f.Free && owner != (cluster.Owner{}) {
 		return f, reject(wire.CodeInvalid, "free", "what is free has no user")
@@ -135,6 +157,7 @@ func parseSamples(s *tree.State, host tree.Provider, usage *wire.HostUsage) ([]c
 		field := fmt.Sprintf("usage.gpus[%d].", i)
 		id, rejected := parseUUID(field+"provider", g.Provider)
 		sample := cluster.Sample{Provider: id, MemoryMiB: g.MemoryMiB, Utilization: -1}
+		sample.IdleSeconds, sample.DriverSeconds = clampSeconds(g.IdleSeconds), clampSeconds(g.DriverSeconds)
 		switch {
 		case rejected != nil:
 			return nil, rejected
@@ -153,15 +176,18 @@ func parseSamples(s *tree.State, host tree.Provider, usage *wire.HostUsage) ([]c
 	return samples, nil
 }
 
-// reportSamples passes measurements to the leader. A failure must not fail the heartbeat, which the
-// leader already has. Users see its effect: the status shows the age of the last sample.
-func (c *call) reportSamples(samples []cluster.Sample) {
-	if len(samples) == 0 {
+// clampSeconds limits a duration in a sample. A client would take a rejection for that of an older node.
+func clampSeconds(n int64) uint32 { return uint32(min(max(n, 0), math.MaxUint32)) }
+
+// reportSamples passes measurements and the agent's version to the leader. A failure must not fail the
+// heartbeat, which the leader already has. Users see its effect: the status shows the age of the last sample.
+func (c *call) reportSamples(samples []cluster.Sample, agent *cluster.Agent) {
+	if len(samples) == 0 && agent == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(c.r.Context(), leaderTimeout)
 	defer cancel()
-	if _, err := c.live(ctx, cluster.LiveRequest{Report: samples}); err != nil {
+	if _, err := c.live(ctx, cluster.LiveRequest{Report: samples, Agent: agent}); err != nil {
 		c.s.log.Debug("the leader did not take the GPU samples", "error", err)
 	}
 }

@@ -72,7 +72,7 @@ func (c *call) addUser() (response, error) {
 	case !body.System && !slices.Contains(op.Roles, policy.RoleAgent):
 		op.Project = cmp.Or(op.Project, defaultProject)
 	}
-	return c.mutateUser(op)
+	return c.mutateTreeOp(op)
 }
 
 func (c *call) updateUser() (response, error) {
@@ -83,7 +83,7 @@ func (c *call) updateUser() (response, error) {
 	if body.Project == "" && len(body.Roles) == 0 {
 		return response{}, reject(wire.CodeInvalid, "", "project, roles or both are needed")
 	}
-	return c.mutateUser(tree.UpdateUser{Name: c.r.PathValue("user"), Project: body.Project, Roles: body.Roles})
+	return c.mutateTreeOp(tree.UpdateUser{Name: c.r.PathValue("user"), Project: body.Project, Roles: body.Roles})
 }
 
 func (c *call) removeUser() (response, error) {
@@ -95,17 +95,24 @@ func (c *call) removeUser() (response, error) {
 		return response{}, forbidden(policy.WriteConsumers)
 	}
 	op := tree.RemoveUser{Name: c.r.PathValue("user"), Release: release}
-	if c.query.Get(wire.ParamDryRun) != "true" {
+	dryRun, err := c.boolParam(wire.ParamDryRun)
+	if err != nil {
+		return response{}, err
+	}
+	if !dryRun {
 		if err := c.cancelWaitingClaims(op); err != nil {
 			return response{}, err
 		}
 	}
-	return c.mutateUser(op)
+	return c.mutateTreeOp(op)
 }
 
-// cancelWaitingClaims takes a user's claims out of the queue, unless the removal is going to be rejected.
-// It must come first, or they could be given what the removal releases.
+// cancelWaitingClaims takes a user's claims out of the queue, unless the removal is going to be rejected
+// or replayed. It must come first, or they could be given what the removal releases.
 func (c *call) cancelWaitingClaims(op tree.RemoveUser) error {
+	if view, err := c.s.node.Read(c.r.Context(), cluster.Linearizable, 0); err != nil || !view.Unused(c.requestID) {
+		return err
+	}
 	if trial, err := c.dryRun(tree.Txn{Ops: []tree.Op{op}}); err != nil || trial.Refused != nil {
 		return err
 	}
@@ -127,11 +134,11 @@ func (c *call) putUserToken() (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	return c.mutateUser(tree.SetUserToken{User: c.r.PathValue("user"), Token: c.r.PathValue("token"), Hash: hash})
+	return c.mutateTreeOp(tree.SetUserToken{User: c.r.PathValue("user"), Token: c.r.PathValue("token"), Hash: hash})
 }
 
 func (c *call) revokeUserToken() (response, error) {
-	return c.mutateUser(tree.SetUserToken{User: c.r.PathValue("user"), Token: c.r.PathValue("token")})
+	return c.mutateTreeOp(tree.SetUserToken{User: c.r.PathValue("user"), Token: c.r.PathValue("token")})
 }
 
 // newTokenHash parses the hash of a token that is to be stored. It fails on a node that would not accept
@@ -145,36 +152,4 @@ func (c *call) newTokenHash(text string) (tree.TokenHash, error) {
 		return hash, reject(wire.CodeInvalid, "token_sha256", "token_sha256 %v", err)
 	}
 	return hash, nil
-}
-
-// mutateUser proposes one operation on a user.
-func (c *call) mutateUser(op tree.Op) (response, error) {
-	dryRun, err := c.boolParam(wire.ParamDryRun)
-	if err != nil {
-		return response{}, err
-	}
-	withChanges, err := c.boolParam(wire.ParamChanges)
-	if err != nil {
-		return response{}, err
-	}
-	propose := c.propose
-	if dryRun {
-		propose = c.dryRun
-	}
-	result, err := propose(tree.Txn{Ops: []tree.Op{op}})
-	if err != nil {
-		return response{}, err
-	}
-	c.setIndexHeader(result.Index)
-	if result.Refused != nil {
-		rejected := fromTree(result.Refused)
-		rejected.Op = nil
-		c.markRequestIDError(rejected)
-		return response{}, rejected
-	}
-	resp := c.result(result)
-	if resp.DryRun = dryRun; withChanges || dryRun {
-		c.addChanges(&resp, result)
-	}
-	return response{body: resp}, nil
 }

@@ -26,8 +26,7 @@ const (
 	watchChunkTimeout = 10 * time.Second
 	// watchChunkBytes is the size of one write to a watch that is catching up.
 	watchChunkBytes = 128 << 10
-	// maxCatchUpTime is how long a watch that is behind sends before it checks for changed rights and
-	// for shutdown.
+	// maxCatchUpTime is how long a watch that is behind sends before it checks for shutdown.
 	maxCatchUpTime = time.Second
 
 	mediaTypeJSONLines = "application/jsonl"
@@ -47,8 +46,11 @@ type watcher struct {
 	format    watchFormat
 	sentIndex uint64        // last log index sent; not updated while sub is set
 	sub       *subscription // nil while catching up
-	// rightsCheckedAt is when the caller's rights were last checked.
-	rightsCheckedAt time.Time
+	caller    *recheck
+	// midEvent is set if the last write may have ended inside an event.
+	midEvent bool
+	// ending is set once the caller may no longer watch. Only the reason is still written.
+	ending bool
 	// leaderlessTicks counts consecutive progress ticks without a known leader.
 	leaderlessTicks int
 	conn            *http.ResponseController
@@ -57,7 +59,7 @@ type watcher struct {
 
 // watch streams the changes after a cursor.
 func (c *call) watch() (response, error) {
-	w := &watcher{c: c, rightsCheckedAt: c.s.now(), conn: http.NewResponseController(c.out)}
+	w := &watcher{c: c, caller: c.newRecheck(), conn: http.NewResponseController(c.out)}
 	w.format.clusterID, w.format.sse = c.s.node.Status().ClusterID, strings.Contains(c.r.Header.Get("Accept"), mediaTypeSSE)
 	view, err := c.s.node.Read(c.r.Context(), cluster.Linearizable, 0)
 	if err != nil {
@@ -100,7 +102,14 @@ func (c *call) watch() (response, error) {
 	}
 	return response{mediaType: media, direct: func() error {
 		defer func() { <-c.s.watchSlots }()
-		return w.run()
+		for {
+			switch err := w.run(); {
+			case errors.Is(err, errRightsLost):
+				return nil
+			case !errors.Is(err, errFewerRights):
+				return err
+			}
+		}
 	}}, nil
 }
 
@@ -136,9 +145,9 @@ func (w *watcher) run() error {
 		return err
 	}
 	for {
-		if w.c.s.now().Sub(w.rightsCheckedAt) >= rightsCheckInterval {
-			if err := w.refreshRights(); err != nil {
-				return w.write(wire.Event{Error: wireError(err)})
+		if w.caller.due() {
+			if err := w.checkRights(); err != nil {
+				return err
 			}
 		}
 		var ready <-chan struct{}
@@ -213,11 +222,13 @@ func (w *watcher) catchUp(page feed.Page) error {
 			filled = 0
 		}
 	}
-	w.sentIndex = reached
-	if !matched {
-		return nil
+	if matched {
+		if err := w.send(chunk[:filled]); err != nil {
+			return err
+		}
 	}
-	return w.send(chunk[:filled])
+	w.sentIndex = reached
+	return nil
 }
 
 // catchUpBuffers holds the buffers of catchUp, which under load runs thousands of times a second.
@@ -228,11 +239,15 @@ func (w *watcher) sendPending() error {
 	if w.sub == nil {
 		return nil
 	}
-	chunks, index, closed := w.sub.drain()
-	if closed {
-		w.sub, w.sentIndex = nil, index
+	queued := w.sub.drain()
+	if queued.closed {
+		w.sub, w.sentIndex = nil, queued.closedAt
 	}
-	return w.send(chunks...)
+	err := w.send(queued.chunks...)
+	if errors.Is(err, errFewerRights) {
+		w.sentIndex = queued.after
+	}
+	return err
 }
 
 // sendProgress sends the current cursor, unless events are pending.
@@ -282,6 +297,7 @@ func (w *watcher) send(chunks ...[]byte) error {
 	if err := w.writeChunks(chunks...); err != nil {
 		return err
 	}
+	w.midEvent = false
 	if err := w.conn.Flush(); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return err
 	}
@@ -289,9 +305,9 @@ func (w *watcher) send(chunks ...[]byte) error {
 }
 
 // writeChunks writes the chunks. Unless they are small, each write waits for its turn. It then has at
-// least watchChunkTimeout.
+// least watchChunkTimeout. The caller's rights are checked first, and again after each wait.
 func (w *watcher) writeChunks(chunks ...[]byte) error {
-	size := 0
+	size, checked := 0, false
 	for _, chunk := range chunks {
 		size += len(chunk)
 	}
@@ -301,6 +317,13 @@ func (w *watcher) writeChunks(chunks ...[]byte) error {
 			rest = rest[len(chunk):]
 			if size > maxUnpacedBytes {
 				w.c.s.pacer.wait(len(chunk), w.c.out.clientGone)
+				checked = false
+			}
+			if !checked && !w.ending {
+				if err := w.checkRights(); err != nil {
+					return err
+				}
+				checked = true
 			}
 			if now := time.Now(); now.Sub(w.deadlineSetAt) > watchChunkTimeout/10 {
 				// The error is ignored: a writer that is not a connection needs no deadline.
@@ -310,6 +333,7 @@ func (w *watcher) writeChunks(chunks ...[]byte) error {
 			if _, err := w.c.out.Write(chunk); err != nil {
 				return err
 			}
+			w.midEvent = true
 		}
 	}
 	return nil

@@ -176,7 +176,31 @@ func (f *eventFilter) matchesTouched(t *tree.Touched) bool {
 			return true
 		}
 	}
-	return false
+	return len(f.matchingUnclaimed(t)) > 0
+}
+
+// matchingUnclaimed returns the watched hosts whose processes without a claim have changed, and the watched
+// consumers whose time without a claim was counted. Neither needs to have been written.
+func (f *eventFilter) matchingUnclaimed(t *tree.Touched) (ids []tree.UUID) {
+	subtree, project := eventFilter{below: f.below}, ""
+	for _, c := range t.Unclaimed() {
+		switch c.Field {
+		case "from": // begins a period, whose project precedes its amounts
+			project = ""
+		case "project":
+			project = c.After
+		case "process":
+			if host, ok := t.FindProvider(c.Provider); ok && f.matchesProvider(host) {
+				ids = append(ids, c.Provider)
+			}
+		case "amount":
+			p, ok := t.FindProvider(c.Provider)
+			if f.matchesOwner(c.Consumer, project) && (f.below.IsZero() || ok && subtree.matchesProvider(p)) {
+				ids = append(ids, c.Consumer)
+			}
+		}
+	}
+	return ids
 }
 
 // addObjects adds the changed objects that match the filter to event, and returns their UUIDs. An
@@ -216,6 +240,9 @@ func (f *eventFilter) addObjects(event *wire.Event, t *tree.Touched) uuidSet {
 	if !f.consumers {
 		return matched
 	}
+	for _, id := range f.matchingUnclaimed(t) {
+		matched[id.String()] = true
+	}
 	for before, after := range t.Consumers() {
 		switch matchedBefore, matchesNow := f.matchesConsumer(before), f.matchesConsumer(after); {
 		case matchesNow:
@@ -252,7 +279,7 @@ func (f *eventFilter) matchesProvider(p tree.Provider) bool {
 
 // matchesConsumer reports whether c is in the scope of the watch.
 func (f *eventFilter) matchesConsumer(c tree.Consumer) bool {
-	if !c.Exists() || f.project != "" && c.Project() != f.project || !f.consumer.IsZero() && c.UUID() != f.consumer {
+	if !c.Exists() || !f.matchesOwner(c.UUID(), c.Project()) {
 		return false
 	}
 	if f.below.IsZero() {
@@ -260,6 +287,11 @@ func (f *eventFilter) matchesConsumer(c tree.Consumer) bool {
 	}
 	subtree := eventFilter{below: f.below}
 	return slices.ContainsFunc(c.Allocations(), func(a tree.Allocation) bool { return subtree.matchesProvider(a.Provider) })
+}
+
+// matchesOwner reports whether a consumer passes the watch's filters for a consumer and a project.
+func (f *eventFilter) matchesOwner(consumer tree.UUID, project string) bool {
+	return (f.project == "" || project == f.project) && (f.consumer.IsZero() || consumer == f.consumer)
 }
 
 // kindSet is a bit set of change kinds. The empty set matches all kinds.
@@ -271,7 +303,7 @@ var kindNames = []string{
 	string(tree.ChangedProvider), string(tree.ChangedInventory), string(tree.ChangedTrait), string(tree.ChangedAggregate),
 	string(tree.ChangedDevice), string(tree.ChangedMetadata), string(tree.ChangedConsumer), string(tree.ChangedAllocation),
 	string(tree.ChangedCordon), string(tree.ChangedLimit), string(tree.ChangedSilence), string(tree.ChangedUserLimit),
-	string(tree.ChangedUser),
+	string(tree.ChangedUser), string(tree.ChangedUnclaimed),
 }
 
 // parseKinds parses a comma-separated list of kinds.

@@ -123,3 +123,45 @@ func TestWatchAheadOfTheLog(t *testing.T) {
 		}
 	}
 }
+
+// An agent's report writes neither a provider nor a consumer.
+func TestScopedWatchReportsUnclaimedUse(t *testing.T) {
+	const job, other = "0a3e3a52-0000-4000-8000-0000000000c1", "0a3e3a52-0000-4000-8000-0000000000c2"
+	node := newNode()
+	s := newTestServer(t, node, Config{})
+	send := func(method, path, body string) {
+		t.Helper()
+		if status, text := doRequest(t, s, method, path, body); status >= 300 {
+			t.Fatalf("%s %s: got %d %s, want success", method, path, status, text)
+		}
+	}
+	for _, provider := range []string{`{"name": "rack"}`, `{"name": "host", "parent": "rack"}`, `{"name": "elsewhere"}`} {
+		send("POST", "/v1/providers", provider)
+	}
+	send("PUT", "/v1/providers/host/inventories", `{"inventories": {"VCPU": {"total": 8}}}`)
+	send("POST", "/v1/txn", `{"ops": [
+		{"claim": {"consumers": [{"uuid": "`+job+`", "project": "web", "allocations": [{"provider": "host", "resources": {"VCPU": 2}}]}]}},
+		{"hold": {"consumer": "`+job+`", "lease_seconds": 30}}]}`)
+	if err := node.EndHolds(); err != nil {
+		t.Fatal(err)
+	}
+	send("PUT", "/v1/providers/host/unclaimed", `{"uses": [{"job": true, "pid": 7, "consumer": "`+job+`"}]}`)
+	send("PUT", "/v1/providers/host/unclaimed", `{"uses": []}`)
+
+	const period = "from until project amount"
+	for scope, want := range map[string]string{
+		"below=rack": "process " + period + " process", "below=elsewhere": "",
+		"project=web": period, "project=db": "", "project=web&below=elsewhere": "",
+		"consumer=" + job: period, "consumer=" + other: "",
+	} {
+		var got []string
+		for _, record := range watchChanges(t, s, "after=0&kinds=unclaimed&"+scope) {
+			for _, c := range record.Changes {
+				got = append(got, c.Field)
+			}
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%s: got the fields %q, want %q", scope, got, want)
+		}
+	}
+}

@@ -72,6 +72,8 @@ type subscription struct {
 	mu     sync.Mutex
 	chunks [][]byte // shared between subscriptions; read-only
 	bytes  int
+	// queuedAfter is the log index before that of the first chunk's first event.
+	queuedAfter uint64
 	// closed means that nothing more is queued. All events up to the log index closedAt were.
 	closed   bool
 	closedAt uint64
@@ -276,9 +278,10 @@ func (h *watchHub) matchingGroups(e *watchEntry) []*watchGroup {
 // enqueue queues a round's events, skipping those that the watch already has. It returns false if the
 // queue is full.
 func (s *subscription) enqueue(encoded []byte, ends []entryEnd) bool {
-	skip := 0
+	skip, first := 0, uint64(0)
 	for _, e := range ends {
 		if e.index > s.startIndex {
+			first = e.index
 			break
 		}
 		skip = e.offset
@@ -290,6 +293,9 @@ func (s *subscription) enqueue(encoded []byte, ends []entryEnd) bool {
 	defer s.mu.Unlock()
 	if len(s.chunks) > 0 && s.bytes+len(encoded) > maxQueuedBytes {
 		return false
+	}
+	if len(s.chunks) == 0 {
+		s.queuedAfter = first - 1
 	}
 	s.chunks, s.bytes = append(s.chunks, encoded), s.bytes+len(encoded)
 	s.wake()
@@ -315,14 +321,27 @@ func (s *subscription) close(index uint64) bool {
 	return true
 }
 
-// drain removes and returns the queued chunks. If closed is true, they are the last ones and cover the
-// log up to index.
-func (s *subscription) drain() (chunks [][]byte, index uint64, closed bool) {
+// backlog is what a subscription had queued.
+type backlog struct {
+	chunks [][]byte
+	// after is the log index from which the feed has the same events again. It is set if there are chunks,
+	// or closed is true.
+	after uint64
+	// If closed is true, the chunks are the last ones and cover the log up to closedAt.
+	closed   bool
+	closedAt uint64
+}
+
+// drain removes and returns the queued chunks.
+func (s *subscription) drain() backlog {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	chunks = s.chunks
+	b := backlog{chunks: s.chunks, after: s.queuedAfter, closed: s.closed, closedAt: s.closedAt}
+	if len(s.chunks) == 0 {
+		b.after = s.closedAt
+	}
 	s.chunks, s.bytes = nil, 0
-	return chunks, s.closedAt, s.closed
+	return b
 }
 
 // progress returns the log index up to which the watch has received everything. It returns false if

@@ -13,6 +13,7 @@ import (
 
 	"github.com/treenode/treenode/cluster/feed"
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/transport/policy"
 )
 
 // Watches with a backlog share the node's bandwidth, however long it was idle. A small write does not wait
@@ -20,10 +21,12 @@ import (
 func TestWatchesShareBandwidth(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const watches, chunks = 10, 10
-		s := &server{pacer: &watchPacer{bytesPerSecond: watches * chunks * watchChunkBytes}}
+		s := newTestServer(t, newNode(), Config{})
+		s.pacer = &watchPacer{bytesPerSecond: watches * chunks * watchChunkBytes}
 		send := func(n int) {
 			received := httptest.NewRecorder()
-			w := &watcher{c: &call{s: s, out: &responseWriter{ResponseWriter: received}}, conn: http.NewResponseController(received)}
+			c := &call{s: s, r: httptest.NewRequest(http.MethodGet, "/v1/watch", nil), out: &responseWriter{ResponseWriter: received}, action: policy.ReadProviders}
+			w := &watcher{c: c, caller: c.newRecheck(), conn: http.NewResponseController(received)}
 			if err := w.send(make([]byte, n)); err != nil || received.Body.Len() != n {
 				t.Errorf("%d of %d bytes were sent: %v", received.Body.Len(), n, err)
 			}

@@ -1,20 +1,14 @@
 package api
 
 import (
-	"context"
+	"cmp"
 	"errors"
-	"net/http"
-	"time"
 
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
 )
-
-// rightsCheckInterval is how often a watch authenticates and authorizes its caller again, because
-// tokens expire and policies change.
-const rightsCheckInterval = 5 * time.Second
 
 // rights are what the policy lets the caller of a watch see.
 type rights struct{ consumers, vocabulary, audit, users bool }
@@ -33,35 +27,49 @@ func (r rights) canSee(c wire.Change) bool {
 		return r.vocabulary
 	case string(tree.ChangedUser):
 		return r.users
+	case string(tree.ChangedUnclaimed): // as for GET /v1/unclaimed
+		return r.consumers
 	}
 	return c.Consumer == "" || r.consumers
 }
 
-// refreshRights updates the watch's rights, and returns an error if the caller may no longer watch. If
-// the authenticator is unavailable, the previous rights stay in effect.
-func (w *watcher) refreshRights() error {
-	w.rightsCheckedAt = w.c.s.now()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(w.c.r.Context()), w.c.s.timeout)
-	defer cancel()
-	id, err := w.c.s.auth.Authenticate(w.c.r.WithContext(ctx))
-	var authErr *auth.Error
-	if errors.As(err, &authErr) && authErr.Status != http.StatusUnauthorized {
-		return nil
+// includes reports whether r has every right of other.
+func (r rights) includes(other rights) bool {
+	return (r.consumers || !other.consumers) && (r.vocabulary || !other.vocabulary) && (r.audit || !other.audit) && (r.users || !other.users)
+}
+
+var (
+	// errRightsLost ends a watch.
+	errRightsLost = errors.New("the caller of the watch has lost a right")
+	// errFewerRights means that events which are already encoded must not be sent. The watch reads them
+	// again from its sentIndex.
+	errFewerRights = errors.New("the caller of the watch may see less")
+)
+
+// checkRights precedes each write, and updates the watch's rights. If the caller may no longer watch, it
+// tells them why and returns errRightsLost. In the middle of an event, the loss of any right ends the watch
+// without a word, and the client resumes from its cursor.
+func (w *watcher) checkRights() error {
+	f, err := &w.format.filter, w.caller.authorize()
+	before, current := f.rights, w.c.s.rightsOf(w.caller.id)
+	if err == nil && (f.project != "" || !f.consumer.IsZero()) && !current.consumers {
+		err = forbidden(policy.ReadConsumers)
 	}
-	if err != nil {
-		return authError(err, http.Header{})
-	}
-	if !w.c.s.policy.Allows(w.c.action, id, "") {
-		return forbidden(w.c.action)
-	}
-	f, current := &w.format.filter, w.c.s.rightsOf(id)
-	if f.rights == current {
+	if err == nil && current == before {
 		return nil
 	}
 	w.unsubscribe() // it subscribes again, in the group for its new rights
 	f.rights = current
-	if (f.project != "" || !f.consumer.IsZero()) && !f.consumers {
-		return forbidden(policy.ReadConsumers)
+	switch {
+	case err == nil && current.includes(before):
+		return nil
+	case w.midEvent:
+		return errRightsLost
+	case err != nil:
+		w.ending = true
+		return cmp.Or(w.write(wire.Event{Error: wireError(err)}), errRightsLost)
+	case w.sub != nil:
+		w.sub, w.sentIndex = nil, w.sub.drain().after
 	}
-	return nil
+	return errFewerRights
 }

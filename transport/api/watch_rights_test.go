@@ -10,6 +10,7 @@ import (
 
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/policy"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 // Events contain only what the policy lets the caller see, and are omitted if that is nothing.
@@ -73,5 +74,14 @@ func TestWatchEndsWithItsToken(t *testing.T) {
 	}
 	if _, resp := doRequest(t, s, "GET", "/v1/watch", ""); !strings.Contains(resp, `"code":"unauthenticated"`) {
 		t.Errorf("%s", resp)
+	}
+}
+
+func TestProcessesNeedTheRightToReadClaims(t *testing.T) {
+	process := wire.Change{Kind: "unclaimed", Field: "process", After: "eva (pid 7, python)"}
+	for _, may := range []bool{false, true} {
+		if got := (rights{consumers: may}).canSee(process); got != may {
+			t.Errorf("a caller who may read claims (%v) sees the process: got %v, want %v", may, got, may)
+		}
 	}
 }

@@ -45,7 +45,7 @@ func (c *call) applyWhatIf(s *tree.State, t wire.Txn) (*tree.State, error) {
 	if rejected != nil {
 		return nil, prefixField("after", rejected)
 	}
-	if err := c.authorizeTxn(&txn); err != nil {
+	if _, err := c.authorizeTxn(txn); err != nil {
 		return nil, err
 	}
 	c.setCordonAuthor(txn.Ops)

@@ -106,7 +106,7 @@ func (a *Attempts) remoteFor(prefix netip.Prefix) *remote {
 // Begin returns an *Error with status 429 if the request's address has failed too often. Call it before
 // checking the credentials.
 func (a *Attempts) Begin(r *http.Request) error {
-	if a == nil {
+	if a == nil || IsRecheck(r) {
 		return nil
 	}
 	now := a.now()
@@ -125,7 +125,7 @@ func (a *Attempts) Begin(r *http.Request) error {
 // Failed records that a request had bad credentials. It reports whether the caller should log the
 // failure: at most once per credential, and subject to a rate limit.
 func (a *Attempts) Failed(r *http.Request, credentials string) bool {
-	if a == nil {
+	if a == nil || IsRecheck(r) {
 		return false
 	}
 	now, key, isNew := a.now(), a.digest.Of(credentials), false

@@ -25,8 +25,10 @@ type Identity struct {
 	Method string
 	// Expires is when the caller's token expires; zero if it never does, or that is unknown.
 	Expires time.Time
-	// Revoked, if not zero, is when the caller's token was revoked. Such a caller can only renew
-	// their claims from before that time.
+	// Token is the SHA-256 of a stored user's token, and zero for all others. It must not be shown.
+	Token [32]byte
+	// Revoked, if not zero, is when the caller's token was revoked. Such a caller can only renew,
+	// resume and release their jobs from before that time.
 	Revoked time.Time
 }
 

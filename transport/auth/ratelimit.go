@@ -48,7 +48,7 @@ func NewLimited(next Authenticator, perSecond float64, burst int) (*Limited, err
 // Authenticate implements Authenticator. A principal over its limit gets status 429.
 func (l *Limited) Authenticate(r *http.Request) (Identity, error) {
 	id, err := l.next.Authenticate(r)
-	if err != nil {
+	if err != nil || IsRecheck(r) {
 		return id, err
 	}
 	bucket := &l.requests
@@ -78,6 +78,9 @@ func (b *budget) take(id Identity, now time.Time) error {
 	scope := ""
 	if id.System {
 		scope = "system"
+	}
+	if !id.Revoked.IsZero() { // a stolen token must not use up its user's budget
+		scope = "revoked"
 	}
 	key := strings.Join([]string{id.User, id.Project, id.Domain, scope}, "\x00")
 	limiter, ok := b.principals.Get(key)

@@ -127,3 +127,6 @@ func (a *API) Hosts() []string { return namesOf(a.files.value().pair.Leaf) }
 
 // Ends returns the expiry time of the current certificate.
 func (a *API) Ends() time.Time { return a.files.value().pair.Leaf.NotAfter }
+
+// Issuer returns the common name of the CA that has signed the certificate.
+func (a *API) Issuer() string { return a.files.value().pair.Leaf.Issuer.CommonName }

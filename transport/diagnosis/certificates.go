@@ -11,7 +11,7 @@ import (
 )
 
 // certExpiryWarning is how long before its expiry a certificate causes a warning.
-const certExpiryWarning = 21 * 24 * time.Hour
+const certExpiryWarning = 30 * 24 * time.Hour
 
 // Certificates checks the expiry of the certificates that a member reports.
 func Certificates(m wire.Member, now time.Time, f *Findings) {
@@ -41,6 +41,9 @@ func Certificate(m wire.Member, c wire.Certificate, now time.Time, f *Findings) 
 // renewalAdvice explains how to issue new certificates for a node, covering the
 // hosts of its current ones.
 func renewalAdvice(m wire.Member) string {
+	if m.Invited {
+		return inviteAdvice(m.ID) + ": the node reads its new certificates without a restart"
+	}
 	host, _, err := net.SplitHostPort(m.Peer)
 	if err != nil {
 		host = m.ID
@@ -60,4 +63,14 @@ func renewalAdvice(m wire.Member) string {
 // certificate, either its own or that of the querying node.
 func hasCertificateError(m wire.Member) bool {
 	return !m.Healthy && (strings.Contains(m.Error, "certificate") || strings.Contains(m.Error, "x509"))
+}
+
+// inviteAdvice explains how to give a node of a cluster that "treenode init" has made all that it needs.
+func inviteAdvice(name string) string {
+	return fmt.Sprintf("where the cluster's CA keys are, run `treenode invite %s | ssh %[1]s sudo treenode join`", name)
+}
+
+// addNodeAdvice is inviteAdvice for a machine that is not a member.
+func addNodeAdvice(name, address string) string {
+	return fmt.Sprintf("where the cluster's CA keys are, run `treenode invite %s --node %s | ssh %[1]s sudo treenode join`", name, address)
 }

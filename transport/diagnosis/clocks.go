@@ -16,20 +16,12 @@ const skewWarning, skewFailure = time.Second, time.Minute
 // is blamed whichever node was queried. Of two clocks that differ, it blames the
 // one that is ahead.
 func checkClocks(queriedID string, members []wire.Member, f *Findings) {
-	var offsets []int64 // relative to the queried node's clock
-	for _, m := range members {
-		if m.ClockOffsetMillis != nil {
-			offsets = append(offsets, *m.ClockOffsetMillis)
-		} else if m.ID == queriedID {
-			offsets = append(offsets, 0)
-		}
-	}
-	slices.Sort(offsets)
+	median := medianClock(queriedID, members)
 	for _, m := range members {
 		if m.ClockOffsetMillis == nil {
 			continue
 		}
-		offset := time.Duration(*m.ClockOffsetMillis-offsets[(len(offsets)-1)/2]) * time.Millisecond
+		offset := time.Duration(*m.ClockOffsetMillis-median) * time.Millisecond
 		found := offset.Abs().String() + " ahead of most clocks"
 		if offset < 0 {
 			found = offset.Abs().String() + " behind most clocks"
@@ -42,5 +34,46 @@ func checkClocks(queriedID string, members []wire.Member, f *Findings) {
 		default:
 			f.OK("clock", m.ID, "%v from most clocks", offset.Abs())
 		}
+	}
+}
+
+// medianClock returns how far the median clock is ahead of the queried node's, in
+// milliseconds.
+func medianClock(queriedID string, members []wire.Member) int64 {
+	var offsets []int64
+	for _, m := range members {
+		if m.ClockOffsetMillis != nil {
+			offsets = append(offsets, *m.ClockOffsetMillis)
+		} else if m.ID == queriedID {
+			offsets = append(offsets, 0)
+		}
+	}
+	if len(offsets) == 0 {
+		return 0
+	}
+	slices.Sort(offsets)
+	return offsets[(len(offsets)-1)/2]
+}
+
+// timeWarning is how far the cluster time may be from the median clock. The cluster
+// removes a smaller difference within a minute.
+const timeWarning = 5 * time.Second
+
+// checkClusterTime compares the cluster time with the median clock. Clocks that agree
+// with each other, as a single server's always does, may still be far from it. It adds
+// no finding if all is well, so a healthy cluster has the findings that scripts know.
+func checkClusterTime(c wire.Cluster, f *Findings) {
+	if c.TimeOffsetMillis == nil {
+		return
+	}
+	const effect = ": claims last as long as asked, but dates differ from the clocks"
+	offset := time.Duration(*c.TimeOffsetMillis-medianClock(c.NodeID, c.Members)) * time.Millisecond
+	switch amount := offset.Abs().Round(time.Second).String(); {
+	case offset > timeWarning:
+		f.Bad(wire.FindingWarn, "time", "", "cluster time is "+amount+" ahead of the clocks"+effect,
+			"if the clocks are wrong, set them; otherwise see docs/trouble.md, \"A wrong clock\"")
+	case offset < -timeWarning:
+		f.Bad(wire.FindingWarn, "time", "", "cluster time is "+amount+" behind the clocks"+effect,
+			"if the clocks are wrong, set them; otherwise cluster time follows them within five minutes, once all nodes support log level 9")
 	}
 }

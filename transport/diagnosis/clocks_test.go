@@ -71,3 +71,27 @@ func TestSilentHosts(t *testing.T) {
 		}
 	}
 }
+
+func TestClusterTime(t *testing.T) {
+	const hour = 3_600_000
+	for _, c := range []struct {
+		name   string
+		offset int64   // of the cluster time from n1's clock
+		clocks []int64 // likewise
+		want   string
+	}{
+		{"single server, ahead", 8 * hour, []int64{0}, "warn: cluster time is 8h0m0s ahead"},
+		{"behind", -hour, []int64{0, 0, 0}, "warn: cluster time is 1h0m0s behind"},
+		{"only the queried clock is wrong", hour, []int64{0, hour, hour}, ""},
+	} {
+		status := wire.Cluster{NodeID: "n1", TimeOffsetMillis: &c.offset}
+		for i := range c.clocks {
+			status.Members = append(status.Members, wire.Member{ClockOffsetMillis: &c.clocks[i]})
+		}
+		var f Findings
+		checkClusterTime(status, &f)
+		if len(f) != min(1, len(c.want)) || len(f) == 1 && !strings.HasPrefix(f[0].Verdict+": "+f[0].Found, c.want) {
+			t.Errorf("%s: got %+v, want %q", c.name, f, c.want)
+		}
+	}
+}

@@ -43,11 +43,11 @@ func Of(c wire.Cluster, now time.Time) Findings {
 			m.Trouble, own = own, ""
 		}
 		if m.Trouble != "" {
-			Trouble(m.ID, m.Trouble, &f)
+			TroubleOf(m, &f)
 		}
 	}
 	if own != "" {
-		Trouble(c.NodeID, own, &f)
+		TroubleOf(wire.Member{ID: c.NodeID, Trouble: own, Invited: c.Invited}, &f)
 	}
 	Lately(c.NodeID, c, &f)
 	return f
@@ -61,8 +61,11 @@ func Cluster(c wire.Cluster, f *Findings) {
 	}
 	checkLeader(c, f)
 	checkQuorum(c.Members, f)
-	checkVersions(c.Members, f)
+	checkWrites(c.Members, f)
+	checkVersions(c, f)
+	checkQueueOrder(c.Members, f)
 	checkClocks(c.NodeID, c.Members, f)
+	checkClusterTime(c, f)
 }
 
 // checkLeader checks that there is a leader.
@@ -77,60 +80,57 @@ func checkLeader(c wire.Cluster, f *Findings) {
 
 // checkQuorum checks how many more voters may fail.
 func checkQuorum(members []wire.Member, f *Findings) {
-	voters, healthy, certError := 0, 0, false
-	var unreachable []string
+	voters, healthy, waiting, certError := 0, 0, 0, false
+	var missing []string
 	for _, m := range members {
 		if m.Role != "voter" {
 			continue
 		}
 		voters++
-		if m.Healthy {
+		switch {
+		case !m.Healthy:
+			missing = append(missing, m.ID)
+		case strings.Contains(m.Trouble, waitingPhrase):
+			missing, waiting = append(missing, m.ID), waiting+1
+		default:
 			healthy++
-		} else {
-			unreachable = append(unreachable, m.ID)
 		}
 		certError = certError || hasCertificateError(m)
 	}
 	majority := voters/2 + 1
 	found := fmt.Sprintf("%d of %d voters answer, a majority is %d", healthy, voters, majority)
+	if waiting > 0 {
+		found = fmt.Sprintf("%d of %d voters answer, but only %d may vote now, a majority is %d", healthy+waiting, voters, healthy, majority)
+	}
 	switch {
 	case healthy < majority && certError:
 		f.Bad(wire.FindingFail, "quorum", "", found, "renew the certificates, as is said of each node: nothing is lost")
+	case healthy < majority && waiting > 0:
+		f.Bad(wire.FindingFail, "quorum", "", found, "see the findings for "+strings.Join(missing, ", ")+": a node that waits says what it needs")
 	case healthy < majority:
 		f.Bad(wire.FindingFail, "quorum", "", found,
-			"bring back "+strings.Join(unreachable, ", ")+"; see the findings for each: nothing is lost. Only if their disks are lost for good, see docs/backup.md, \"Most nodes are lost for good\"")
+			"bring back "+strings.Join(missing, ", ")+"; see the findings for each: nothing is lost. Only if their disks are lost for good, see docs/backup.md, \"Most nodes are lost for good\"")
+	case voters == 1 && members[0].Invited:
+		f.Bad(wire.FindingWarn, "quorum", "", "one voter: the cluster is as safe as its disk", "add two nodes: for each, "+addNodeAdvice("NAME", "ADDRESS"))
 	case voters == 1:
 		f.Bad(wire.FindingWarn, "quorum", "", "one voter: the cluster is as safe as its disk", "start two more nodes with --join")
 	case voters%2 == 0 && healthy == voters:
 		f.Bad(wire.FindingWarn, "quorum", "", fmt.Sprintf("%d voters survive as many failures as %d", voters, voters-1), "add a voter or remove one")
 	case healthy == majority:
 		f.Bad(wire.FindingWarn, "quorum", "", found+": none more may fail",
-			"bring back "+strings.Join(unreachable, ", ")+"; see its findings. If its machine is lost, see docs/operations.md, \"Replace a node\"")
+			"bring back "+strings.Join(missing, ", ")+"; see its findings. If its machine is lost, see docs/operations.md, \"Replace a node\"")
 	default:
 		f.OK("quorum", "", "%s: %d may fail", found, healthy-majority)
 	}
 }
 
-// checkVersions warns if the members run different versions.
-func checkVersions(members []wire.Member, f *Findings) {
-	var versions []string
-	for _, m := range members {
-		if m.Version != "" {
-			versions = append(versions, m.Version)
-		}
-	}
-	slices.Sort(versions)
-	switch versions = slices.Compact(versions); {
-	case len(versions) > 1:
-		f.Bad(wire.FindingWarn, "versions", "", "mixed: "+strings.Join(versions, ", "),
-			"finish the upgrade: until then, features that the older version can't read stay off")
-	case len(versions) == 1:
-		f.OK("versions", "", "%s everywhere", versions[0])
-	}
-}
-
 // Member checks that a member is reachable and keeps up with the commit index.
 func Member(m wire.Member, commit uint64, f *Findings) {
+	if m.Replaced != nil && !m.Healthy {
+		f.Bad(wire.FindingWarn, "member", m.ID, "no answer from "+m.Peer+": "+Demotion(m),
+			"if its machine is gone, do nothing, or remove it now: `treenode cluster remove "+m.ID+"`. Otherwise start it: it then votes again")
+		return
+	}
 	if hasCertificateError(m) {
 		f.Bad(wire.FindingFail, "member", m.ID, "no connection to "+m.Peer+": "+m.Error, renewalAdvice(m))
 		return
@@ -140,9 +140,16 @@ func Member(m wire.Member, commit uint64, f *Findings) {
 		if !strings.Contains(m.Error, "refused") { // the process may be hung and not stopped
 			start = "if its machine is up, start it again there: `systemctl restart treenode`"
 		}
-		f.Bad(wire.FindingFail, "member", m.ID, "no answer from "+m.Peer+": "+m.Error,
-			start+". If that does not help, see what it says itself, here or in its log (journalctl -u treenode), and look at the network to "+m.Peer)
+		found := "no answer from " + m.Peer + ": " + m.Error
+		fix := start + ". If that does not help, see what it says itself, here or in its log (journalctl -u treenode), and look at the network to " + m.Peer
+		if m.Demoted {
+			found, fix = found+"; "+Demotion(m), fix+". If its machine is gone, remove it: `treenode cluster remove "+m.ID+"`"
+		}
+		f.Bad(wire.FindingFail, "member", m.ID, found, fix)
 		return
+	}
+	if m.Demoted {
+		f.Bad(wire.FindingWarn, "member", m.ID, "it is back, but has no vote yet", "it votes again once it has caught up. If it runs an older version, upgrade it")
 	}
 	if m.Applied+maxLag < commit {
 		f.Bad(wire.FindingWarn, "lag", m.ID, fmt.Sprintf("%d entries behind", commit-m.Applied),
@@ -150,6 +157,35 @@ func Member(m wire.Member, commit uint64, f *Findings) {
 	} else {
 		f.OK("lag", m.ID, "applied to %d", m.Applied)
 	}
+}
+
+// IsConnectionFailure reports whether a member is unreachable because no connection to its peer port
+// came about, as opposed to a certificate or an identity that was rejected.
+func IsConnectionFailure(m wire.Member) bool {
+	return !m.Healthy && !hasCertificateError(m) && slices.ContainsFunc([]string{"dial tcp", "timeout", "deadline exceeded"}, func(phrase string) bool {
+		return strings.Contains(m.Error, phrase)
+	})
+}
+
+// Demotion describes why a member has lost its vote and what happens next. It returns ""
+// for any other member.
+func Demotion(m wire.Member) string {
+	switch {
+	case !m.Demoted:
+		return ""
+	case m.Replaced == nil:
+		return "it has no vote until it returns, and is not removed automatically"
+	}
+	by := ""
+	if m.Replaced.By != "" {
+		by = " by " + m.Replaced.By
+	}
+	minutes := int(max(1, (m.Replaced.RemovalInSeconds+59)/60))
+	left := pluralize(minutes, "minute")
+	if minutes > 90 {
+		left = pluralize((minutes+30)/60, "hour")
+	}
+	return "it was replaced" + by + ", and will be removed in about " + left + " unless it returns"
 }
 
 // Lately checks a node's events of the last day, its quarantined data, and what

@@ -91,3 +91,40 @@ func TestOf(t *testing.T) {
 		}
 	}
 }
+
+// A voter that waits for clearance does not count towards the majority.
+func TestQuorumWithWaitingVoters(t *testing.T) {
+	for waiting, want := range []string{wire.FindingOK, wire.FindingWarn, wire.FindingFail} {
+		members := slices.Repeat([]wire.Member{{ID: "n1", Role: "voter", Healthy: true}}, 3)
+		for i := range waiting {
+			members[i].ID, members[i].Trouble = "n2", "it does not vote yet: its directory was copied"
+		}
+		var f Findings
+		if checkQuorum(members, &f); f[0].Verdict != want || strings.Contains(f[0].Fix, "n2") != (waiting > 0) {
+			t.Errorf("%d of 3 voters wait: got %+v, want %s, and advice that names them", waiting, f, want)
+		}
+	}
+}
+
+// A replaced member is no failure, and the finding says when it will be removed. A member without a
+// successor still is one.
+func TestDemotedMembers(t *testing.T) {
+	for _, c := range []struct {
+		replaced       *wire.Replacement
+		verdict, found string
+	}{
+		{&wire.Replacement{By: "n4", RemovalInSeconds: 85800}, wire.FindingWarn, "replaced by n4, and will be removed in about 24 hours"},
+		{&wire.Replacement{RemovalInSeconds: 600}, wire.FindingWarn, "replaced, and will be removed in about 10 minutes"},
+		{nil, wire.FindingFail, "is not removed automatically"},
+	} {
+		var f Findings
+		Member(wire.Member{ID: "n3", Role: "nonvoter", Demoted: true, Replaced: c.replaced}, 0, &f)
+		if len(f) != 1 || f[0].Verdict != c.verdict || !strings.Contains(f[0].Found, c.found) || !strings.Contains(f[0].Fix, "treenode cluster remove n3") {
+			t.Errorf("got %+v, want verdict %s with %q", f, c.verdict, c.found)
+		}
+	}
+	var f Findings
+	if Member(wire.Member{ID: "n3", Role: "nonvoter", Healthy: true, Demoted: true}, 0, &f); f[0].Verdict != wire.FindingWarn {
+		t.Errorf("a member that is back without a vote: got %+v, want a warning", f)
+	}
+}

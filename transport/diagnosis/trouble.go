@@ -1,6 +1,8 @@
 package diagnosis
 
 import (
+	"cmp"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -19,10 +21,10 @@ type remedy struct {
 
 // remedies is in order of priority: the first match wins.
 var remedies = []remedy{
-	{[]string{"audit: "},
-		"fix the reported problem, or free some space: the node can't run without its audit log, and restarts automatically (see docs/audit.md, \"When it can't be written\")"},
 	{[]string{"the file system is read-only", "read-only file system"},
 		"the kernel does this after an error (dmesg): stop the node, unmount, fsck, mount, start it (see docs/disks.md, \"Full and read-only disks\")"},
+	{[]string{"audit: "},
+		"fix the reported problem, or free some space: the node can't run without its audit log, and restarts automatically (see docs/audit.md, \"When it can't be written\")"},
 	{[]string{"disk full", "no space left on device", "disk quota exceeded"},
 		"free some space, or enlarge the file system: the node resumes automatically. In its data directory only damaged-* and replaced-by-* may be deleted (see docs/disks.md, \"Full and read-only disks\")"},
 	{[]string{"was deleted or unmounted while the node ran"},
@@ -45,7 +47,7 @@ var remedies = []remedy{
 		"stop this copy. To have one more node, start it with an empty data directory and a --node-id of its own (see docs/disks.md, \"Directories that were copied\")"},
 	{[]string{"(a certificate is not taken)"},
 		"renew the certificates of the silent nodes: nothing is lost (see docs/certificates.md, \"Renew a certificate\")"},
-	{[]string{"all voters have to answer"},
+	{[]string{"all voters have to answer", "more --join addresses have to answer"},
 		"start the silent nodes. " + trustAdvice},
 	{[]string{"for a majority of the others to have a leader"},
 		"start the other nodes, or fix the network between their peer ports: this node is then rebuilt from them. " + trustAdvice},
@@ -97,28 +99,65 @@ const emptyClusterPhrase = "its own cluster ha"
 // and that it is trying to join another. Such a node holds no claims.
 func HasNothing(trouble string) bool { return strings.Contains(trouble, emptyClusterPhrase) }
 
+// waitingPhrase occurs in the message of a node that waits for clearance to vote.
+const waitingPhrase = "it does not vote yet"
+
 // rollbackPhrase occurs in the message about a data directory that was rolled back.
 const rollbackPhrase = "may not be used"
 
 func isRollback(cause string) bool { return strings.Contains(cause, rollbackPhrase) }
 
 // RemedyFor returns advice for the fault that a node reports.
-func RemedyFor(trouble string) string {
+func RemedyFor(trouble string) string { return remedyFor(trouble).fix }
+
+func remedyFor(trouble string) remedy {
 	for _, r := range remedies {
 		for _, phrase := range r.phrases {
 			if strings.Contains(trouble, phrase) {
-				return r.fix
+				return r
 			}
 		}
 	}
-	return "its log says more (journalctl -u treenode); docs/trouble.md lists common problems"
+	return remedy{[]string{""}, "its log says more (journalctl -u treenode); docs/trouble.md lists common problems"}
 }
 
 // Trouble adds the fault that a node reports, with advice. It adds no duplicate if
 // the node was queried more than once.
 func Trouble(node, trouble string, f *Findings) {
-	finding := wire.Finding{Check: "trouble", About: node, Verdict: wire.FindingWarn, Found: trouble, Fix: RemedyFor(trouble)}
-	if !slices.Contains(*f, finding) {
+	TroubleOf(wire.Member{ID: node, Trouble: trouble}, f)
+}
+
+// TroubleOf is like Trouble for m.Trouble. Its advice fits the way in which the cluster was set up.
+func TroubleOf(m wire.Member, f *Findings) {
+	finding := wire.Finding{Check: "trouble", About: m.ID, Verdict: wire.FindingWarn, Found: m.Trouble, Fix: RemedyFor(m.Trouble)}
+	if m.Invited {
+		finding.Fix = cmp.Or(invitedRemedy(m), finding.Fix)
+	}
+	if !slices.ContainsFunc(*f, func(o wire.Finding) bool { return o.Check == finding.Check && o.About == m.ID && o.Found == m.Trouble }) {
 		*f = append(*f, finding)
 	}
+}
+
+// invitedRemedy returns the advice that differs if "treenode join" owns the node's certificates and
+// options, or "".
+func invitedRemedy(m wire.Member) string {
+	address := "ADDRESS"
+	if u, err := url.Parse(m.API); err == nil && u.Host != "" {
+		address = u.Host
+	}
+	switch remedyFor(m.Trouble).phrases[0] {
+	case "(a certificate is not taken)":
+		return "renew the certificates of the silent nodes, and nothing is lost: for each, " + inviteAdvice("NAME")
+	case "its peer certificate has ended":
+		return "before restarting anything, " + inviteAdvice(m.ID)
+	case "has no join token":
+		return "it needs a new invitation: " + addNodeAdvice(m.ID, address)
+	case "it belongs to no cluster yet":
+		return "let the other nodes join: for each, " + inviteAdvice("NAME") + ". If they have, a firewall may block their peer ports (see docs/install.md, \"Firewalls\")"
+	case "removed from the cluster":
+		return "if that was intended, run `sudo treenode leave` there. Otherwise, " + addNodeAdvice(m.ID, address)
+	case "this is a copy of its directory":
+		return "stop this copy. To have one more node, use a machine without such a copy: " + addNodeAdvice("NAME", "ADDRESS")
+	}
+	return ""
 }

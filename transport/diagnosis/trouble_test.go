@@ -37,6 +37,7 @@ func TestTroubleRemedies(t *testing.T) {
 		{&logstore.StallError{Path: "/data/wal", Op: logstore.OpStoreLogs, After: 5 * time.Second}, "a restart does not help"},
 		{&audit.WriteError{Path: "/audit/1", Err: syscall.EIO}, "docs/audit.md"},
 		{&audit.WriteError{Path: "/audit/1", Err: syscall.ENOSPC}, "docs/audit.md"},
+		{&audit.WriteError{Path: "/audit/1", Err: syscall.EROFS}, "fsck"},
 		{&datadir.DamageError{Path: "/data/wal", Index: 7, Reason: "checksum"}, "leave its data directory alone"},
 		{&logstore.CorruptError{Path: "/data/wal", Index: 7, Reason: "checksum"}, "leave its data directory alone"},
 		{&datadir.DamageError{Path: "/data", Reason: "an older copy", Forgotten: true}, "nothing is wrong with its disk"},
@@ -108,6 +109,9 @@ func TestRemediesAreUpToDate(t *testing.T) {
 	}
 	if !strings.Contains(source.String(), emptyClusterPhrase+"d nothing") || !strings.Contains(source.String(), emptyClusterPhrase+"s nothing") {
 		t.Errorf("no node says %q any more", emptyClusterPhrase)
+	}
+	if !strings.Contains(source.String(), `"`+waitingPhrase+": ") {
+		t.Errorf("no node says %q any more", waitingPhrase)
 	}
 	for _, r := range remedies {
 		for _, phrase := range r.phrases {

@@ -85,7 +85,7 @@ type fullSource struct{ fakeSource }
 func (f fullSource) Stats() cluster.Stats {
 	return cluster.Stats{
 		Status: f.status,
-		Voters: 2, NonVoters: 1, FirstLog: 3, LastLog: 44, Proposing: 5, Queued: 1, Forwarding: 2, QueueMax: 100,
+		Voters: 2, NonVoters: 1, Replaced: 1, FirstLog: 3, LastLog: 44, Proposing: 5, Queued: 1, Forwarding: 2, QueueMax: 100,
 		Followers: []cluster.Follower{
 			{NodeID: "n2", Heard: true, Match: 40, Lag: 4, Silent: time.Second},
 			{NodeID: "n2", Lag: 44}, // the server that it replaces
@@ -184,6 +184,7 @@ func TestAllDocumentedSeriesExported(t *testing.T) {
 		`treenode_checkpoints_total{outcome="differing"} 1`, `treenode_checkpoints_total{outcome="none"} 1`, `treenode_scrubs_total{outcome="damaged"} 1`,
 		`treenode_log_operation_duration_seconds_count{operation="StoreLogs"} 1`,
 		`treenode_follower_lag_entries{peer="n2"} 4`, `treenode_follower_heard{peer="n3"} 0`, `treenode_clock_offset_seconds{peer="n2"} -1`,
+		`treenode_members_demoted{replaced="true"} 1`, `treenode_members_demoted{replaced="false"} 0`,
 		`treenode_members{role="voter"} 2`, `treenode_queue_length{queue="forward"} 2`, `treenode_node_down{cause="disk"} 0`,
 		`treenode_snapshot_last_timestamp_seconds 1000`, `treenode_checkpoint_last_timestamp_seconds 2000`, `treenode_disk_free_bytes 7`,
 		`treenode_inventory_capacity{resource_class="VCPU"} 16`, `treenode_inventory_reserved{resource_class="VCPU"} 2`, `treenode_inventory_used{resource_class="VCPU"} 0`,

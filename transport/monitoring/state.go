@@ -46,16 +46,17 @@ type stateCollector struct {
 	classes classSums
 
 	term, commit, applied, firstLog, lastLog, isLeader, hasLeader, raftState, members scrapeGauge
-	lag, match, heard, sinceContact                                                   scrapeGauge
+	demoted, lag, match, heard, sinceContact                                          scrapeGauge
 	pending, queued, maxQueue, queuedBytes, maxQueueBytes                             scrapeGauge
 	snapshotIndex, snapshotBytes, snapshotAt, checkpointIndex, checkpointAt           scrapeGauge
 	free, total, reserve, diskLow, readOnly, clock                                    scrapeGauge
 	down, failures                                                                    scrapeGauge
+	expiredClaims, unclaimedHosts                                                     scrapeGauge
 	providers, consumers, cordons, holds, allocations, revision, index                scrapeGauge
 	answers, maxAnswers, answerBytes, maxAnswerBytes                                  scrapeGauge
 	capacity, used, reserved, capacityAge                                             scrapeGauge
 	expiry                                                                            scrapeGauge
-	limits, userLimits, users, samples, waiting                                       scrapeGauge
+	limits, userLimits, users, samples, idle, waiting                                 scrapeGauge
 }
 
 func newStateCollector(f *families, m *Metrics) *stateCollector {
@@ -71,6 +72,7 @@ func newStateCollector(f *families, m *Metrics) *stateCollector {
 		hasLeader: f.scrapeGauge("treenode_raft_has_leader", "1 while the node knows a leader."),
 		raftState: f.scrapeGauge("treenode_raft_state", "1 for the state that the node is in: leader, follower, candidate, shutdown or down.", "state"),
 		members:   f.scrapeGauge("treenode_members", "Members of the cluster's configuration, by role: voter or nonvoter.", "role"),
+		demoted:   f.scrapeGauge("treenode_members_demoted", "Members that lost their vote while they were unreachable, by whether another has replaced them: true or false.", "replaced"),
 
 		lag:          f.scrapeGauge("treenode_follower_lag_entries", "Entries of the leader's log that a member is not known to have; on the leader.", "peer"),
 		match:        f.scrapeGauge("treenode_follower_match_index", "Last index up to which a member is known to have the leader's log; on the leader.", "peer"),
@@ -99,13 +101,15 @@ func newStateCollector(f *families, m *Metrics) *stateCollector {
 		down:     f.scrapeGauge("treenode_node_down", "1 while the process runs but its node does not: by cause, damage, disk, diverged, removed or other.", "cause"),
 		failures: f.scrapeGauge("treenode_node_consecutive_failures", "Failures of the node in a row, those of earlier processes included; 0 once it has been ready for a while."),
 
-		providers:   f.scrapeGauge("treenode_providers", "Resource providers in the node's state."),
-		consumers:   f.scrapeGauge("treenode_consumers", "Consumers with allocations in the node's state."),
-		holds:       f.scrapeGauge("treenode_holds", "Claims that end by themselves in the node's state."),
-		cordons:     f.scrapeGauge("treenode_cordons", "Resource providers with a cordon of their own in the node's state."),
-		allocations: f.scrapeGauge("treenode_allocations", "Pairs of a consumer and a provider that it has allocations on, in the node's state."),
-		revision:    f.scrapeGauge("treenode_state_revision", "Accepted mutations that led to the node's state."),
-		index:       f.scrapeGauge("treenode_state_index", "Log index that the node's state shows."),
+		providers:      f.scrapeGauge("treenode_providers", "Resource providers in the node's state."),
+		consumers:      f.scrapeGauge("treenode_consumers", "Consumers with allocations in the node's state."),
+		expiredClaims:  f.scrapeGauge("treenode_expired_claims", "Records of expired leases, from which jobs can resume, in the node's state."),
+		unclaimedHosts: f.scrapeGauge("treenode_hosts_with_unclaimed_use", "Hosts whose agent reports a process without a claim, in the node's state."),
+		holds:          f.scrapeGauge("treenode_holds", "Claims that end by themselves in the node's state."),
+		cordons:        f.scrapeGauge("treenode_cordons", "Resource providers with a cordon of their own in the node's state."),
+		allocations:    f.scrapeGauge("treenode_allocations", "Pairs of a consumer and a provider that it has allocations on, in the node's state."),
+		revision:       f.scrapeGauge("treenode_state_revision", "Accepted mutations that led to the node's state."),
+		index:          f.scrapeGauge("treenode_state_index", "Log index that the node's state shows."),
 
 		answers:        f.scrapeGauge("treenode_remembered_answers", "Answers that are remembered for requests that come again."),
 		maxAnswers:     f.scrapeGauge("treenode_remembered_answers_max", "Answers that are remembered at most; older ones are forgotten."),
@@ -124,6 +128,7 @@ func newStateCollector(f *families, m *Metrics) *stateCollector {
 		userLimits: f.scrapeGauge("treenode_user_limits", "Limits of users, including defaults, in the node's state."),
 		users:      f.scrapeGauge("treenode_users", "Stored users, including the agents of hosts, in the node's state."),
 		samples:    f.scrapeGauge("treenode_gpus_measured", "GPUs whose memory and utilization an agent has reported; on the leader."),
+		idle:       f.scrapeGauge("treenode_gpus_idle", "Claimed GPUs that have done no work for at least 15 minutes; on the leader."),
 		waiting:    f.scrapeGauge("treenode_claims_waiting", "Claims that wait for room; on the leader."),
 	}
 }
@@ -179,6 +184,8 @@ func (c *stateCollector) collectStats(out chan<- prometheus.Metric, s cluster.St
 	c.lastLog.send(out, float64(s.LastLog))
 	c.members.send(out, float64(s.Voters), "voter")
 	c.members.send(out, float64(s.NonVoters), "nonvoter")
+	c.demoted.send(out, float64(s.Replaced), "true")
+	c.demoted.send(out, float64(s.Demoted), "false")
 	for _, f := range dedupeFollowers(s.Followers) {
 		c.lag.send(out, float64(f.Lag), f.NodeID)
 		c.match.send(out, float64(f.Match), f.NodeID)
@@ -193,6 +200,7 @@ func (c *stateCollector) collectStats(out chan<- prometheus.Metric, s cluster.St
 	c.pending.send(out, float64(s.Proposing))
 	c.waiting.send(out, float64(s.Waiting))
 	c.samples.send(out, float64(s.GPUSamples))
+	c.idle.send(out, float64(s.IdleGPUs))
 	c.queued.send(out, float64(s.Queued), "propose")
 	c.queued.send(out, float64(s.Forwarding), "forward")
 	c.maxQueue.send(out, float64(s.QueueMax), "propose")
@@ -220,6 +228,8 @@ func (c *stateCollector) collectView(out chan<- prometheus.Metric, view *fsm.Vie
 	c.consumers.send(out, float64(view.Tree.NumConsumers()))
 	c.cordons.send(out, float64(view.Tree.NumCordons()))
 	c.holds.send(out, float64(view.Tree.NumHolds()))
+	c.expiredClaims.send(out, float64(view.Tree.NumExpiredClaims()))
+	c.unclaimedHosts.send(out, float64(view.Tree.NumUnclaimedHosts()))
 	c.limits.send(out, float64(view.Tree.NumLimits()))
 	c.userLimits.send(out, float64(view.Tree.NumUserLimits()))
 	c.users.send(out, float64(view.Tree.NumUsers()))

@@ -13,7 +13,7 @@ import (
 // action that allowed the request, and the ID that the API assigned to it.
 func Of(r *http.Request, id auth.Identity, action, requestID string) cluster.Origin {
 	return cluster.Origin{
-		User: id.User, Project: id.Project, Roles: id.Roles, System: id.System, Attributes: id.Attributes,
+		User: id.User, Project: id.Project, Roles: id.Roles, System: id.System, Attributes: id.Attributes, Token: id.Token,
 		Action: action, Request: requestID, Client: Client(r), GlobalRequest: GlobalRequest(r),
 	}
 }

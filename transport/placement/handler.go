@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -266,6 +267,9 @@ func (c *call) serve() *apiError {
 			c.node.NoteRequest(origin.Of(c.r, c.identity, c.action, c.requestID), c.r.Method+" "+c.r.URL.EscapedPath(), string(wire.CodeForbidden))
 		}
 		return newAPIError(http.StatusForbidden, "Policy does not allow %s to be performed.", r.policy)
+	case c.r.Method != http.MethodGet && c.r.URL.RawQuery != "" && asksForDryRun(c.r):
+		// Placement ignores the parameters of a write, but this caller expects no effect.
+		return badRequest("this API has no dry run; nothing was changed")
 	}
 	return c.run(r)
 }
@@ -447,4 +451,12 @@ func (c *call) replyJSON(status int, body any) *apiError {
 func (c *call) replyEmpty(status int) *apiError {
 	c.writeResponse(status, "", nil)
 	return nil
+}
+
+// asksForDryRun reports whether r has the parameter dry_run with any value but false.
+func asksForDryRun(r *http.Request) bool {
+	return slices.ContainsFunc(r.URL.Query()[wire.ParamDryRun], func(value string) bool {
+		dry, err := strconv.ParseBool(value)
+		return dry || err != nil
+	})
 }

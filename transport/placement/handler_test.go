@@ -257,3 +257,14 @@ func TestBodyTooLarge(t *testing.T) {
 		wantStatus(t, http.StatusRequestEntityTooLarge, r, body)
 	}
 }
+
+func TestDryRunIsRefused(t *testing.T) {
+	node := storetest.New()
+	r, body := send(t, "POST", serve(t, node, Config{})+"/resource_providers?dry_run=true", "1.20", `{"name":"a"}`)
+	wantStatus(t, 400, r, body)
+	if n := node.View().Tree.NumProviders(); n != 0 {
+		t.Errorf("got %d providers, want none", n)
+	}
+	r, body = send(t, "POST", serve(t, node, Config{})+"/resource_providers?dry_run=false", "1.20", `{"name":"a"}`)
+	wantStatus(t, 200, r, body)
+}

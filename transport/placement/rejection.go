@@ -36,8 +36,10 @@ func rejectionError(e *tree.Error) *apiError {
 		f := newAPIError(http.StatusServiceUnavailable, "Nothing was changed. The cluster refused the id that this node gave the request: %s", e.Message)
 		f.retryAfter = clusterRetryAfter
 		return f
-	case tree.CodeGivenUp:
-		// This node will join the other cluster, and then serve requests for it.
+	case tree.CodeTokenRevoked:
+		return newAPIError(http.StatusUnauthorized, "%s", e.Message)
+	case tree.CodeGivenUp, tree.CodeAccountChanged:
+		// This node will join the other cluster, or authorize a retry with the new account.
 		f := newAPIError(http.StatusServiceUnavailable, "Nothing was changed: %s", e.Message)
 		f.retryAfter = clusterRetryAfter
 		return f

@@ -66,7 +66,9 @@ func claimOf(generation string) string {
 // only if the client is at fault, 404 only if something does not exist, and so on.
 func allowedStatuses(c tree.Code) []int {
 	switch name := c.String(); {
-	case strings.HasPrefix(name, "request_id_"), c == tree.CodeGivenUp:
+	case c == tree.CodeTokenRevoked:
+		return []int{http.StatusUnauthorized}
+	case strings.HasPrefix(name, "request_id_"), c == tree.CodeGivenUp, c == tree.CodeAccountChanged:
 		return []int{http.StatusServiceUnavailable}
 	case strings.HasSuffix(name, "_not_found"): // missing in the path, in the body, or as an inventory
 		return []int{http.StatusNotFound, http.StatusBadRequest, http.StatusConflict}

@@ -185,6 +185,12 @@ func (p *Policy) Allows(action string, id auth.Identity, project string) bool {
 	if (id.Host() != "") != (action == OwnHost) {
 		return false
 	}
+	if action == WriteOwnJobs {
+		return id.Token != [32]byte{}
+	}
+	if !id.Revoked.IsZero() {
+		return false
+	}
 	if id.System && !strings.HasPrefix(action, "treenode:") { // Placement's rules are project-scoped
 		return false
 	}

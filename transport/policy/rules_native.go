@@ -22,8 +22,11 @@ const (
 	// WriteOwnClaims is WriteHolds for the caller's own claims only. It does not allow taking what is
 	// reserved for a waiting claim.
 	WriteOwnClaims = "treenode:holds:own"
-	Reshape        = "treenode:reshape"
-	Transact       = "treenode:txn"
+	// WriteOwnJobs renews, resumes and releases the caller's own leased claims. It is not a rule: every
+	// stored person has it, even with a revoked token.
+	WriteOwnJobs = "treenode:jobs:own"
+	Reshape      = "treenode:reshape"
+	Transact     = "treenode:txn"
 	// WriteGenerations raises generations, which are otherwise assigned by the server.
 	WriteGenerations = "treenode:generations:write"
 	// ReadCluster reads the members, their status and the state digest.

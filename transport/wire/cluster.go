@@ -20,6 +20,30 @@ type Member struct {
 	Trouble           string `json:"trouble,omitempty"` // fault reported by the member itself
 	// Certificates lists the member's TLS certificates, if it reported them.
 	Certificates []Certificate `json:"certificates,omitempty"`
+	// QueueOrder is OrderFair if the member serves waiting claims in that order, and empty otherwise.
+	QueueOrder string `json:"queue_order,omitempty"`
+	// Demoted means that it lost its vote because it was unreachable. It votes again when it
+	// returns.
+	Demoted bool `json:"demoted,omitempty"`
+	// Replaced is set if a demoted member has a successor.
+	Replaced *Replacement `json:"replaced,omitempty"`
+	// Invited is as in Cluster.
+	Invited bool `json:"invited,omitempty"`
+}
+
+// AgentVersion lists the hosts whose agents run one version.
+type AgentVersion struct {
+	Version string   `json:"version"`
+	Count   int      `json:"count"`
+	Hosts   []string `json:"hosts"` // the first 20 by name
+}
+
+// Replacement describes a member whose place another one has taken.
+type Replacement struct {
+	By string `json:"by,omitempty"` // the successor's node ID, if it is known
+	// RemovalInSeconds is how much longer the member may stay away before it is removed. Only time
+	// with a leader counts.
+	RemovalInSeconds int64 `json:"removal_in_seconds"`
 }
 
 // Certificate describes a TLS certificate that a node uses. Ends is its expiry time.
@@ -53,6 +77,15 @@ type Cluster struct {
 	Lately []Happening `json:"lately,omitempty"`
 	// SetAside lists the corrupt directories quarantined in the node's data directory.
 	SetAside []string `json:"set_aside,omitempty"`
+	// TimeOffsetMillis is how far the cluster time is ahead of the responding node's clock, in
+	// milliseconds. It is nil while the node does not know the cluster time.
+	TimeOffsetMillis *int64 `json:"time_offset_millis,omitempty"`
+	// Invited is set if "treenode init" has made the cluster. Its machines get certificates and join
+	// tokens from "treenode invite".
+	Invited bool `json:"invited,omitempty"`
+	// Agents has the versions of the agents whose heartbeats the leader has received. It is set only with
+	// Members.
+	Agents []AgentVersion `json:"agents,omitempty"`
 	// Findings holds health check results with suggested fixes. If Members is set they cover the whole
 	// cluster; otherwise they cover only this node, and only if it has a fault.
 	Findings []Finding `json:"findings,omitempty"`

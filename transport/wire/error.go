@@ -50,7 +50,7 @@ const (
 	CodeAmountInvalid     Code = "amount_invalid"    // violates min_unit, max_unit or step_size
 	CodeConsumerNotFound  Code = "consumer_not_found"
 	CodeConflict          Code = "conflict"             // a precondition failed
-	CodeRequestIDReused   Code = "request_id_reused"    // same ID, different body
+	CodeRequestIDReused   Code = "request_id_reused"    // same ID, different body or user
 	CodeRequestIDExpired  Code = "request_id_expired"   // older than the deduplication window
 	CodeRequestIDInFuture Code = "request_id_in_future" // the ID's timestamp is far ahead of the leader's clock
 	CodeManagedByNova     Code = "managed_by_nova"      // Nova manages this host's service status and ignores cordons

@@ -3,7 +3,7 @@ package wire
 import "time"
 
 // Status is the response to GET /v1/status: who has which GPU and which share of a pool, and who
-// waits. The request's filters restrict every part, but only those by person restrict the queue.
+// waits. The request's filters restrict every part, but the one for what is free leaves the queue as it is.
 type Status struct {
 	State
 	// Now is the cluster's time. Compute durations from it, not from the local clock.
@@ -14,6 +14,9 @@ type Status struct {
 	Stale bool `json:"stale,omitempty"`
 	// LeaderError says why the queue and the usage of GPUs are missing. Only the leader has them.
 	LeaderError string `json:"leader_error,omitempty"`
+	// Warnings describe what stops the cluster or soon will: full disks, and certificates that expire within
+	// 30 days.
+	Warnings []string `json:"warnings,omitempty"`
 
 	// Summary also counts the hosts beyond the limit.
 	Summary StatusSummary `json:"summary"`
@@ -23,6 +26,8 @@ type Status struct {
 	Pools        []PoolStatus `json:"pools"`
 	OmittedPools int64        `json:"omitted_pools,omitempty"`
 	Queue        Queue        `json:"queue"`
+	// Unclaimed lists the jobs that run without a claim and use no GPU.
+	Unclaimed []Unclaimed `json:"unclaimed,omitempty"`
 }
 
 // The default and the largest number of hosts in a Status.
@@ -45,6 +50,7 @@ type ModelCount struct {
 	Model        string `json:"model"` // empty if unknown
 	Total        int64  `json:"total"`
 	Free         int64  `json:"free"`
+	Reserved     int64  `json:"reserved,omitempty"`
 	Claimed      int64  `json:"claimed"`
 	Unclaimed    int64  `json:"unclaimed"`
 	OutOfService int64  `json:"out_of_service"`
@@ -83,19 +89,42 @@ type GPUStatus struct {
 	Reason string `json:"reason,omitempty"`
 	// Holder is set for GPUClaimed and GPUUnclaimed.
 	Holder *StatusHolder `json:"holder,omitempty"`
+	// Unclaimed lists the processes without a claim that use the GPU beside Holder. Usage includes them.
+	// It is nil if there are none, and a pointer so that GPUStatus stays comparable.
+	Unclaimed *[]StatusHolder `json:"unclaimed,omitempty"`
+	// Reservation is set for GPUReserved.
+	Reservation *Reservation `json:"reservation,omitempty"`
 	// Usage is absent if nothing was measured since the holder started.
 	Usage *GPUUsage `json:"usage,omitempty"`
+}
+
+// Others returns the list of g.Unclaimed.
+func (g GPUStatus) Others() []StatusHolder {
+	if g.Unclaimed == nil {
+		return nil
+	}
+	return *g.Unclaimed
 }
 
 // Values of GPUStatus.State.
 const (
 	GPUFree         = "free"
+	GPUReserved     = "reserved" // it is idle, but kept for a waiting claim
 	GPUClaimed      = "claimed"
 	GPUUnclaimed    = "unclaimed" // a process uses it without a claim
 	GPUOutOfService = "out_of_service"
 )
 
-// StatusHolder is a claim or, if Consumer is empty, a process without one.
+// Reservation names the waiting claim for which something is kept.
+type Reservation struct {
+	// ID and User are as in QueuedClaim.
+	ID   string `json:"id"`
+	User string `json:"user,omitempty"`
+	// ExpectedStart is as in Waiting.
+	ExpectedStart *time.Time `json:"expected_start,omitempty"`
+}
+
+// StatusHolder is a claim or, if Consumer is empty, a process without one. See also Unclaimed.
 type StatusHolder struct {
 	Consumer string `json:"consumer,omitempty"` // UUID
 	Name     string `json:"name,omitempty"`
@@ -106,8 +135,9 @@ type StatusHolder struct {
 	PID     int64  `json:"pid,omitempty"`
 	// Since is when the claim began, or when the agent noticed the process.
 	Since time.Time `json:"since"`
-	// Until and LeaseSeconds are as in Hold.
+	// Until, GraceUntil and LeaseSeconds are as in Hold.
 	Until        *time.Time `json:"until,omitempty"`
+	GraceUntil   *time.Time `json:"grace_until,omitempty"`
 	LeaseSeconds int64      `json:"lease_seconds,omitempty"`
 }
 
@@ -117,8 +147,14 @@ type GPUUsage struct {
 	// Utilization is in percent. It is absent if the driver does not report it.
 	Utilization *int64    `json:"utilization,omitempty"`
 	At          time.Time `json:"at"`
-	// Stale is set if the measurement is older than two heartbeats, or than two minutes.
+	// Stale is set if the measurement is older than two heartbeats, or than two minutes, plus the time
+	// that a slow driver needs.
 	Stale bool `json:"stale,omitempty"`
+	// IdleSince is set if the GPU is claimed, and has done no work for at least 15 minutes. It is never
+	// before the start of the claim.
+	IdleSince *time.Time `json:"idle_since,omitempty"`
+	// DriverSeconds is how long the driver took to respond, if it is slow.
+	DriverSeconds int64 `json:"driver_seconds,omitempty"`
 }
 
 // PoolStatus describes one class of a provider that belongs to no machine, such as licences.
@@ -128,6 +164,8 @@ type PoolStatus struct {
 	ResourceClass string `json:"resource_class"`
 	Capacity      int64  `json:"capacity"`
 	Used          int64  `json:"used"`
+	// Reserved is how much of the rest is kept for waiting claims.
+	Reserved int64 `json:"reserved,omitempty"`
 	// Reason says why the pool is out of service, if it is.
 	Reason string      `json:"reason,omitempty"`
 	Shares []PoolShare `json:"shares"`

@@ -1,5 +1,7 @@
 package wire
 
+import "time"
+
 // ClaimRequest is the body of POST /v1/claims. Exactly one field must be set.
 type ClaimRequest struct {
 	// Consumers lists explicit allocations, as in Claim.
@@ -33,8 +35,11 @@ type FindClaim struct {
 	Together string `json:"together,omitempty"`
 	// LeaseSeconds (5 to 600) ends each claim if it is not renewed for that long. ForSeconds (at most
 	// 10 years) ends it after a fixed time. If neither is set, the claim lasts until it is released.
+	// With both, the holder must stop by itself after ForSeconds, or after its user's longest duration if
+	// that is shorter; see Hold. GraceSeconds is how long it then needs to stop.
 	LeaseSeconds int64 `json:"lease_seconds,omitempty"`
 	ForSeconds   int64 `json:"for_seconds,omitempty"`
+	GraceSeconds int64 `json:"grace_seconds,omitempty"`
 	// WaitSeconds is how long the claim may wait in the queue, after earlier claims, if nothing fits.
 	// The server still responds within seconds. If Result.Waiting is set, send the request again with
 	// its ticket, a new request ID and the remaining time.
@@ -42,6 +47,9 @@ type FindClaim struct {
 	// Ticket identifies the claim's queue position, and comes from an earlier response. With a ticket
 	// and no WaitSeconds, the claim succeeds only if it is its turn now; see TicketNew.
 	Ticket string `json:"ticket,omitempty"`
+	// Within lists the UUIDs of the claims of the jobs that the caller runs in. They can't end while it waits,
+	// so it may use what is reserved for claims that wait for them. Other users' claims are ignored.
+	Within []string `json:"within,omitempty"`
 	// Details are recorded for each consumer. Their StartedAt is ignored.
 	Details *ConsumerDetails `json:"details,omitempty"`
 }
@@ -50,13 +58,17 @@ type FindClaim struct {
 // wait, but it does not take resources reserved for waiting claims either.
 const TicketNew = "new"
 
+// FindClaimWithinMax limits FindClaim.Within.
+const FindClaimWithinMax = 32
+
 // FindClaimWaitMax is the largest WaitSeconds.
 const FindClaimWaitMax = 366 * 24 * 60 * 60
 
-// Waiting describes a queued claim. Its queue position is kept for ten seconds after the response.
+// Waiting describes a queued claim. Its ticket keeps its queue position for ten minutes, and what is
+// reserved for it for ten seconds.
 type Waiting struct {
 	Ticket string `json:"ticket"`
-	// Ahead is the number of earlier claims that may compete for the same resources.
+	// Ahead is the number of claims before this one that may compete for the same resources.
 	Ahead int64 `json:"ahead"`
 	// Cause is one of the WaitingFor constants. Future versions may add values.
 	Cause string `json:"cause"`
@@ -64,7 +76,32 @@ type Waiting struct {
 	Machine string `json:"machine,omitempty"`
 	// Exceeds is the exceeded project limit, for WaitingForLimit.
 	Exceeds *LimitExceeded `json:"exceeds,omitempty"`
+	// Withheld is a device that the claim could get if a job had not had to refuse it.
+	Withheld *WithheldDevice `json:"withheld,omitempty"`
+	// Reason is more exact than Cause. It is one of the Because constants; future versions may add values.
+	Reason string `json:"reason,omitempty"`
+	// Obstacle is what must return to service, for BecauseOutOfService.
+	Obstacle *Obstacle `json:"obstacle,omitempty"`
+	// ExpectedStart is when the declared ends of the running claims leave room for this one. It is set only
+	// for a claim with a reservation. In the fair order, another user's claim may still go first.
+	ExpectedStart *time.Time `json:"expected_start,omitempty"`
+	// FitsForSeconds is the longest ForSeconds with which the claim would start now, or 0.
+	FitsForSeconds int64 `json:"fits_for_seconds,omitempty"`
 }
+
+// Obstacle is a provider that is out of service or withheld.
+type Obstacle struct {
+	Name   string `json:"name"`
+	Reason string `json:"reason"`
+}
+
+// Values of Waiting.Reason.
+const (
+	BecauseRoom         = "room"           // not enough is free
+	BecauseTurn         = "turn"           // what is free goes to claims before this one
+	BecauseLimit        = "limit"          // its user or project holds too much
+	BecauseOutOfService = "out_of_service" // it needs a provider that is cordoned, broken, silent or withheld
+)
 
 // Values of Waiting.Cause.
 const (

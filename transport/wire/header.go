@@ -13,6 +13,9 @@ const (
 	HeaderEcho = "Treenode-Echo"
 	// HeaderIndex is a response header with the log index of the state that the response reflects.
 	HeaderIndex = "Treenode-Index"
+	// HeaderTime is a response header with the cluster time in Unix milliseconds. It accompanies
+	// consumers, holds, the overview and lists of changes.
+	HeaderTime = "Treenode-Time"
 	// HeaderLeader is a response header with the URL of the leader's API, if known.
 	HeaderLeader = "Treenode-Leader"
 	// HeaderCluster carries a cluster ID. In responses, including those of the Placement API, it

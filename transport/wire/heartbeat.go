@@ -29,6 +29,11 @@ type GPUSample struct {
 	MemoryMiB int64  `json:"memory_mib"`
 	// Utilization is in percent, or nil if unknown.
 	Utilization *int64 `json:"utilization,omitempty"`
+	// IdleSeconds is how long the GPU has done no work. The sender counts it, so a new leader knows it
+	// with the next heartbeat.
+	IdleSeconds int64 `json:"idle_seconds,omitempty"`
+	// DriverSeconds is how long the driver took to respond, if it is slow.
+	DriverSeconds int64 `json:"driver_seconds,omitempty"`
 }
 
 // HeartbeatSecondsMax is the maximum heartbeat interval: one day.

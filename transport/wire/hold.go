@@ -17,6 +17,9 @@ type Hold struct {
 	// GraceUntil is set if the claim was given a grace period after a cluster outage during which it
 	// could not be extended. The claim then expires at this later time.
 	GraceUntil *time.Time `json:"grace_until,omitempty"`
+	// Latest is set for a leased claim whose user has a longest duration. The holder must have stopped
+	// by then, including any time that it takes to stop.
+	Latest *time.Time `json:"latest,omitempty"`
 	// LeaseSeconds is how long the claim lasts without a renewal.
 	LeaseSeconds int64 `json:"lease_seconds,omitempty"`
 	// Fence is a fencing token: the revision at which the claim was made. Of two claims that held the
@@ -39,6 +42,8 @@ type HoldAnswer struct {
 	OtherUser bool `json:"other_user,omitempty"`
 	// TokenExpires is when the caller's token expires, if it does. Renewals fail after that.
 	TokenExpires time.Time `json:"token_expires,omitzero"`
+	// Unclaimed lists the processes that use the claimed devices and do not belong to the claim.
+	Unclaimed []Unclaimed `json:"unclaimed,omitempty"`
 }
 
 // Limits on lease and claim durations.
@@ -98,6 +103,12 @@ type RenewedHolds struct {
 	// Losses holds the last change that took resources from each claim, if the node still has a record
 	// of it. An expiry is reported only if it is the first such change. See RenewRequest.LossesAfter.
 	Losses []HoldLoss `json:"losses,omitempty"`
+	// Resumable lists the consumers in Gone whose lease has expired, and which can be resumed with
+	// POST /v1/consumers/{c}/resume.
+	Resumable []string `json:"resumable,omitempty"`
+	// ResumableFrom, if not zero, is the lowest fence from which Resumable is complete. A leased claim
+	// with such a fence that neither exists nor is resumable was ended on purpose.
+	ResumableFrom uint64 `json:"resumable_from,omitempty"`
 }
 
 // HoldLoss is a change that took some or all resources from a claim.

@@ -23,6 +23,9 @@ type JoinTokens struct {
 type MakeJoinToken struct {
 	Node        string `json:"node,omitempty"` // the only node ID allowed to use it
 	LifeSeconds int64  `json:"life_seconds"`   // lifetime, from 60 seconds to 30 days
+	// Token, if set, is stored instead of a random token: "tnj-", 16 random hexadecimal digits, a dash
+	// and 64 more. Only with it can a repeated request return the same token.
+	Token string `json:"token,omitempty"`
 }
 
 // MadeJoinToken is a newly created token. Token is the secret to start the new node with; the server

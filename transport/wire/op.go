@@ -51,6 +51,7 @@ type Precondition struct {
 	ProviderGeneration *ProviderGeneration `json:"provider_generation,omitempty"`
 	ProviderAbsent     *string             `json:"provider_absent,omitempty"`
 	ProviderParent     *ProviderParent     `json:"provider_parent,omitempty"`
+	ProviderHas        *ProviderHas        `json:"provider_has,omitempty"`
 	ConsumerGeneration *ConsumerGeneration `json:"consumer_generation,omitempty"`
 	ConsumerAbsent     *string             `json:"consumer_absent,omitempty"`
 	StateRevision      *uint64             `json:"state_revision,omitempty"`
@@ -66,6 +67,26 @@ type ProviderGeneration struct {
 type ProviderParent struct {
 	Provider string `json:"provider"`
 	Parent   string `json:"parent"`
+}
+
+// ProviderHas requires that the provider exists, and that each part that is given is exactly as given.
+// A nil list or map is not compared, while an empty one requires that the provider has none. Unlike a
+// generation, the condition is not affected by claims, except through MaxUsed.
+//
+// It needs log level 9. Below that, it is rejected with CodeInvalid unless it has a Fallback.
+type ProviderHas struct {
+	Provider    string               `json:"provider"`
+	Name        string               `json:"name,omitempty"`
+	Inventories map[string]Inventory `json:"inventories,omitzero"`
+	// Classes, if not empty, restricts the comparison of Inventories to these classes.
+	Classes    []string            `json:"classes,omitempty"`
+	Traits     []string            `json:"traits,omitzero"`
+	Aggregates []string            `json:"aggregates,omitzero"`
+	Resources  map[string][]Device `json:"resources,omitzero"`
+	// MaxUsed is the most that may be claimed, by class.
+	MaxUsed map[string]int64 `json:"max_used,omitempty"`
+	// Fallback, if set, is required instead by a cluster below log level 9.
+	Fallback *ProviderGeneration `json:"fallback,omitempty"`
 }
 
 // ConsumerGeneration requires that the consumer exists and has the given generation.
@@ -156,7 +177,7 @@ type Claim struct {
 
 // ConsumerClaim holds one consumer's allocations. Empty Allocations release the consumer. Project, User
 // and Type are needed only for a new consumer; the first two default to "unknown", and Type to
-// "INSTANCE".
+// "INSTANCE". A stored user is the default User. Users and members claim as themselves, for their project.
 type ConsumerClaim struct {
 	UUID        string       `json:"uuid"`
 	Project     string       `json:"project,omitempty"`

@@ -202,6 +202,9 @@ type Result struct {
 	// Chosen lists the allocations of each consumer of a FindClaim. In a replayed result it lists their
 	// current allocations.
 	Chosen []Chosen `json:"chosen,omitempty"`
+	// Claim describes the leased claim of a FindClaim for one consumer. Its providers are those in the
+	// subtree of the question's Below.
+	Claim *HoldAnswer `json:"claim,omitempty"`
 	// Waiting is set if a FindClaim with WaitSeconds is still queued. Nothing has been claimed.
 	Waiting *Waiting `json:"waiting,omitempty"`
 }

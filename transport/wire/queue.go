@@ -6,7 +6,7 @@ import "time"
 type QueuedClaim struct {
 	// ID names the claim in DELETE /v1/queue/{id}.
 	ID string `json:"id"`
-	// Position counts from 1, in order of arrival. A claim waits only for earlier claims that compete
+	// Position counts from 1, in the queue's order. A claim waits only for those before it that compete
 	// for the same resources.
 	Position int64     `json:"position,omitempty"`
 	Since    time.Time `json:"since"`
@@ -17,18 +17,73 @@ type QueuedClaim struct {
 	Command string `json:"command,omitempty"`
 	// Resources are the amounts for all of the claim's consumers.
 	Resources map[string]int64 `json:"resources"`
-	// Cause, Machine and Exceeds are as in Waiting.
-	Cause   string         `json:"cause"`
-	Machine string         `json:"machine,omitempty"`
-	Exceeds *LimitExceeded `json:"exceeds,omitempty"`
+	// Below names the provider, usually a host, that the claim is limited to, and Model the GPUs' model.
+	Below string `json:"below,omitempty"`
+	Model string `json:"model,omitempty"`
+	// RecentGPUHours decides the fair order, and is absent in any other. It is the time for which the user
+	// has held GPUs, halved every seven days.
+	RecentGPUHours *float64 `json:"recent_gpu_hours,omitempty"`
+	// The remaining fields are as in Waiting. ExpectedStart is also set for claims without a reservation, near
+	// the front of the queue, if the declared ends of all claims in their way allow that.
+	Cause         string         `json:"cause"`
+	Machine       string         `json:"machine,omitempty"`
+	Exceeds       *LimitExceeded `json:"exceeds,omitempty"`
+	Reason        string         `json:"reason,omitempty"`
+	Obstacle      *Obstacle      `json:"obstacle,omitempty"`
+	ExpectedStart *time.Time     `json:"expected_start,omitempty"`
 }
 
-// Queue lists waiting claims in order of arrival.
+// The orders of the queue.
+const (
+	OrderArrival = "arrival"
+	OrderFair    = "fair" // the user with the least recent GPU time first, and then by arrival
+)
+
+// Queue lists waiting claims in the order in which they are served.
 type Queue struct {
-	Claims []QueuedClaim `json:"claims"`
+	// Order is OrderFair, or empty for the order of arrival.
+	Order string `json:"order,omitempty"`
+	// Incomplete is set for a few seconds after a change of leader, while the waiting clients return.
+	Incomplete bool          `json:"incomplete,omitempty"`
+	Claims     []QueuedClaim `json:"claims"`
 	// Omitted is the number of further claims beyond the limit.
 	Omitted int64 `json:"omitted,omitempty"`
 }
 
 // MaxQueueLimit is the largest limit of GET /v1/queue. The queue is never longer.
 const MaxQueueLimit = 12288
+
+// RefusalRequest is the body of POST /v1/queue/refusals. Unless Free is set, it refuses the claim.
+type RefusalRequest struct {
+	// Consumer is the UUID of the claim that got the devices.
+	Consumer string `json:"consumer"`
+	// Ticket is the last that the claim had, if it waited.
+	Ticket string `json:"ticket,omitempty"`
+	// Devices are those that the holder can't use. The queue gives them to nobody for two heartbeats of
+	// their host. The holder must release the claim afterwards.
+	Devices []RefusedDevice `json:"devices,omitempty"`
+	// Free lists the UUIDs of refused devices that have become usable.
+	Free []string `json:"free,omitempty"`
+}
+
+// RefusedDevice is a claimed device that is broken, or that another process uses.
+type RefusedDevice struct {
+	Provider string `json:"provider"` // UUID
+	// Reason is shown to other users. It is cut to 255 bytes.
+	Reason string `json:"reason"`
+}
+
+// MaxRefusedDevices limits each list of a RefusalRequest.
+const MaxRefusedDevices = 1024
+
+// RefusalAnswer is the response to a RefusalRequest.
+type RefusalAnswer struct {
+	// Ticket is the place in the queue that the claim had. It is set if the claim was refused.
+	Ticket string `json:"ticket,omitempty"`
+}
+
+// WithheldDevice is a device that the queue gives to nobody, because a job had to refuse it.
+type WithheldDevice struct {
+	Name   string `json:"name"`
+	Reason string `json:"reason"`
+}

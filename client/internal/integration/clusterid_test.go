@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -53,5 +54,25 @@ func TestClientIsPinnedToOneCluster(t *testing.T) {
 	}
 	if n := other.Node.View().Tree.NumProviders() + first.Node.View().Tree.NumProviders(); n != 2 {
 		t.Errorf("%d providers, want 2", n)
+	}
+}
+
+// After a restore, a node that stays down must not hide that the cluster was replaced.
+func TestReplacedClusterWithNodeDown(t *testing.T) {
+	t.Parallel()
+	a, b := clienttest.New(t), clienttest.New(t)
+	a.Node.Cluster, b.Node.Cluster = "first", "first"
+	down := httptest.NewServer(nil)
+	down.Close()
+	c, err := client.New([]string{a.URL, b.URL, down.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Traits(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	a.Node.Cluster, b.Node.Cluster = "restored", "restored"
+	if _, err := c.Traits(t.Context()); client.CodeOf(err) != wire.CodeClusterMismatch {
+		t.Errorf("got %v, want %s", err, wire.CodeClusterMismatch)
 	}
 }

@@ -5,7 +5,10 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"maps"
 	"net/http"
+	"net/http/httptest"
+	"reflect"
 	"strings"
 	"sync"
 	"testing"
@@ -568,5 +571,166 @@ func TestFencedHoldReducedDuringOutage(t *testing.T) {
 			t.Error("the holder claimed again")
 		}
 		ok(t, h.Release(t.Context()))
+	})
+}
+
+// expire lets the leases of all holds run out during an outage, calls meanwhile, and ends the outage.
+func (r *renewing) expire(t *testing.T, meanwhile func()) {
+	t.Helper()
+	r.fail(says(wire.CodeNoLeader))
+	time.Sleep(35 * time.Second)
+	ok(t, r.nodes[0].EndHolds())
+	meanwhile()
+	r.fail(nil)
+	time.Sleep(10 * time.Second)
+}
+
+func TestExpiredHoldResumes(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		f := gpus(2)
+		f.Project, f.User, f.Details = "lab", "eva", &wire.ConsumerDetails{Login: "eva"}
+		h := must(c.Hold(t.Context(), f, client.HoldOptions{Fenced: true}))(t)
+		ok(t, h.SetEnd(t.Context(), time.Hour))
+		before := must(c.Consumer(t.Context(), h.Chosen().Consumer))(t)
+		r.expire(t, func() { must(c.SetLimit(t.Context(), "lab", "PGPU", 1))(t) })
+		if isLost(h) {
+			t.Fatal(h.Err())
+		}
+		after := must(c.Consumer(t.Context(), h.Chosen().Consumer))(t)
+		if !after.Until.Equal(*before.Until) || !after.Details.StartedAt.Equal(before.Details.StartedAt) {
+			t.Errorf("the claim lasts from %v to %v, want %v to %v", after.Details.StartedAt, after.Until, before.Details.StartedAt, before.Until)
+		}
+
+		r.expire(t, func() { must(c.Release(t.Context(), h.Chosen().Consumer))(t) })
+		if !isLost(h) || client.CodeOf(h.Err()) != wire.CodeConsumerNotFound || r.has(h.Chosen().Consumer) {
+			t.Errorf("after the expired claim was released, the hold's error is %v; want it lost, and not claimed again", h.Err())
+		}
+	})
+}
+
+// After an upgrade, a restore or a week, ResumableFrom is above the fences of running jobs.
+func TestReleaseStopsAnOldJobThatCannotResume(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		h := must(c.Hold(t.Context(), gpus(3), client.HoldOptions{Fenced: true, Persistent: true}))(t)
+		var other wire.Result
+		r.expire(t, func() { other = must(c.ClaimFound(t.Context(), gpus(1)))(t) })
+		r.fail(func(store http.Handler, w http.ResponseWriter, q *http.Request) {
+			recorded := httptest.NewRecorder()
+			store.ServeHTTP(recorded, q)
+			maps.Copy(w.Header(), recorded.Header())
+			w.Header().Del("Content-Length")
+			_, _ = io.WriteString(w, strings.Replace(recorded.Body.String(), `"resumable_from":`, `"resumable_from":1000`, 1))
+		})
+		if isLost(h) {
+			t.Fatal(h.Err())
+		}
+		must(c.Release(t.Context(), h.Chosen().Consumer, other.Chosen[0].Consumer))(t)
+		time.Sleep(time.Minute)
+		if !isLost(h) || r.has(h.Chosen().Consumer) {
+			t.Errorf("the hold's error is %v; want it lost, and not claimed again", h.Err())
+		}
+		ok(t, h.Release(t.Context()))
+	})
+}
+
+// An older client makes an expired claim again with a transaction.
+func TestReclaimOfAnOlderClientResumes(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		const consumer = "0190b3a4-0000-7000-8000-000000000001"
+		gpu := must(c.Provider(t.Context(), "gpu-1"))(t)
+		txn := wire.Txn{Ops: []wire.Op{
+			{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{{
+				UUID: consumer, Project: "lab", User: "eva", Allocations: []wire.Allocation{{Provider: gpu.UUID, Resources: map[string]int64{"PGPU": 1}}},
+			}}}},
+			{Hold: &wire.HoldConsumer{Consumer: consumer, LeaseSeconds: 30}},
+		}}
+		must(c.Txn(t.Context(), txn))(t)
+		r.expire(t, func() { must(c.SetLimit(t.Context(), "lab", "PGPU", 0))(t) })
+		first := must(c.Txn(t.Context(), txn))(t)
+		if again := must(c.Txn(client.WithRequestID(t.Context(), first.RequestID), txn))(t); !again.Replayed {
+			t.Error("a retry was executed again")
+		}
+		r.expire(t, func() { must(c.Release(t.Context(), consumer))(t) })
+		if _, err := c.Txn(t.Context(), txn); client.CodeOf(err) != wire.CodeLimitExceeded {
+			t.Errorf("after a release: got %v, want limit_exceeded", err)
+		}
+	})
+}
+
+// A program that always uses the same consumer gets the lease and the end that it asks for.
+func TestNewClaimOfAnExpiredConsumerDoesNotResume(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		const consumer = "0190b3a4-0000-7000-8000-000000000001"
+		gpu := must(c.Provider(t.Context(), "gpu-1"))(t)
+		for _, step := range []struct {
+			lease, seconds int64
+			resumes        bool
+		}{{30, 600, false}, {30, 555, true}, {30, 7200, false}, {30, 0, false}, {20, 0, false}, {20, 0, true}, {20, 600, false}} {
+			must(c.Txn(t.Context(), wire.Txn{Ops: []wire.Op{
+				{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{{
+					UUID: consumer, Project: "lab", User: "eva", Allocations: []wire.Allocation{{Provider: gpu.UUID, Resources: map[string]int64{"PGPU": 1}}},
+				}}}},
+				{Hold: &wire.HoldConsumer{Consumer: consumer, LeaseSeconds: step.lease, ForSeconds: step.seconds}},
+			}}))(t)
+			start := must(c.Consumer(t.Context(), consumer))(t).CreatedAt
+			if resumed := time.Since(start) > 10*time.Second; resumed != step.resumes {
+				t.Errorf("%+v: the claim began %v ago", step, time.Since(start))
+			}
+			r.expire(t, func() {})
+		}
+	})
+}
+
+func TestGraceFitsBeforeTheLongestDuration(t *testing.T) {
+	holding(t, func(t *testing.T, _ *renewing, c *client.Client) {
+		must(c.SetUserLimit(t.Context(), "eva", "duration", 60))(t)
+		f := gpus(1)
+		f.User = "eva"
+		start := time.Now()
+		h := must(c.Hold(t.Context(), f, client.HoldOptions{Persistent: true}))(t)
+		ok(t, h.SetEnd(t.Context(), 50*time.Second))
+		h.SetGrace(20 * time.Second)
+		<-h.Expired()
+		if left, _ := h.TimeLeft(); time.Since(start).Round(time.Second) != 40*time.Second || left.Round(time.Second) != 20*time.Second {
+			t.Errorf("the hold expired after %v with %v left, want 40s and 20s", time.Since(start), left)
+		}
+		ok(t, h.Release(t.Context()))
+	})
+}
+
+func TestGrantDescribesTheClaim(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		f := gpus(2)
+		f.Question.Below = "host"
+		h := must(c.Hold(t.Context(), f, client.HoldOptions{}))(t)
+		want := must(c.DescribeClaim(t.Context(), h.Chosen().Consumer, "host"))(t)
+		r.nodes[0].Always(says(wire.CodeForbidden))
+		if got := must(h.Describe(t.Context(), "host"))(t); !reflect.DeepEqual(got, want) || len(got.Providers) != 2 {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+		r.nodes[0].Always(r.serve)
+		ok(t, h.Release(t.Context()))
+	})
+}
+
+func TestRefusalOutlastsAnOutage(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		h := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{Lease: 5 * time.Minute, Wait: time.Hour}))(t)
+		back := time.Now().Add(time.Minute)
+		r.nodes[0].Always(func(store http.Handler, w http.ResponseWriter, q *http.Request) {
+			switch {
+			case time.Now().Before(back):
+				says(wire.CodeNoLeader)(store, w, q)
+			case q.URL.Path == "/v1/queue/refusals": // this store has no queue
+				w.Header().Set("Content-Type", "application/json")
+				_, _ = io.WriteString(w, `{"ticket": "first"}`)
+			default:
+				store.ServeHTTP(w, q)
+			}
+		})
+		refusal := must(h.Refuse(t.Context(), []client.RefusedDevice{{Provider: h.Chosen().Allocations[0].Provider}}))(t)
+		if !refusal.Withheld || refusal.Ticket != "first" || r.has(h.Chosen().Consumer) {
+			t.Errorf("got %+v, want the ticket, the device withheld and the claim released", refusal)
+		}
 	})
 }

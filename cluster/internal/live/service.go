@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"math"
 
 	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/internal/waitqueue"
@@ -22,11 +23,21 @@ type Request struct {
 	Report []Sample `json:"Report,omitzero"`
 	// UsageOf asks for the latest samples of providers.
 	UsageOf []tree.UUID `json:"UsageOf,omitzero"`
-	// QueueLimit, if positive, asks for up to that many waiting claims of Owner.
+	// Idle asks for the samples of claimed GPUs that are idle, instead of UsageOf.
+	Idle bool `json:"Idle,omitzero"`
+	// QueueLimit, if positive, asks for up to that many waiting claims of Owner that may use Hosts.
 	QueueLimit int             `json:"QueueLimit,omitzero"`
 	Owner      waitqueue.Owner `json:"Owner,omitzero"`
+	Hosts      waitqueue.Hosts `json:"Hosts,omitzero"`
 	// Cancel ends the wait of a claim. The caller must have checked the policy.
 	Cancel *waitqueue.Cancellation `json:"Cancel,omitzero"`
+	// Refusal withholds devices from the queue, or frees them. The caller must have checked the policy.
+	Refusal *waitqueue.Refusal `json:"Refusal,omitzero"`
+	// Withheld asks for the withheld devices, and for what is reserved.
+	Withheld bool `json:"Withheld,omitzero"`
+	// Agent records the version of a host's agent. Agents asks for those versions.
+	Agent  *Agent `json:"Agent,omitzero"`
+	Agents bool   `json:"Agents,omitzero"`
 }
 
 // Response is the leader's response to a Request. Its JSON is part of the peer protocol.
@@ -37,6 +48,16 @@ type Response struct {
 	Waiting int `json:"Waiting,omitzero"`
 	// Canceled is nil if the claim was not in the queue.
 	Canceled *waitqueue.Item `json:"Canceled,omitzero"`
+	// Refused confirms Request.Refusal, which an older leader ignores. Ticket is the holder's place.
+	Refused  bool                 `json:"Refused,omitzero"`
+	Ticket   string               `json:"Ticket,omitzero"`
+	Withheld []waitqueue.Withheld `json:"Withheld,omitzero"`
+	Agents   []AgentVersion       `json:"Agents,omitzero"`
+	Reserved []waitqueue.Reserved `json:"Reserved,omitzero"`
+	// Fair is set if Queue is in the fair order.
+	Fair bool `json:"Fair,omitzero"`
+	// Incomplete is set while a new leader waits for the clients of the queue to return.
+	Incomplete bool `json:"Incomplete,omitzero"`
 }
 
 // Config holds what a Service needs of its node.
@@ -54,6 +75,7 @@ type Config struct {
 type Service struct {
 	config  Config
 	samples samples
+	agents  agents
 }
 
 // New returns the Service of a node.
@@ -61,6 +83,14 @@ func New(c Config) *Service { return &Service{config: c} }
 
 // Samples returns the number of providers of which this node has a sample.
 func (s *Service) Samples() int { return s.samples.len() }
+
+// IdleGPUs returns the number of claimed GPUs that are idle, or 0 unless this node is the leader.
+func (s *Service) IdleGPUs() int {
+	if s.config.Queue() == nil {
+		return 0
+	}
+	return len(s.samples.idle(s.config.View().Tree, s.config.Now(), math.MaxInt))
+}
 
 // Do makes one attempt to have the leader serve req. An error is an *errs.Error; its code is
 // errs.NotReady if the leader's version is too old.
@@ -101,15 +131,46 @@ func (s *Service) serve(ctx context.Context, req Request) (resp Response, err er
 	}
 	if len(req.Report) > 0 {
 		s.samples.put(s.config.View().Tree, s.config.Now(), req.Report)
+		measured := make([]tree.UUID, len(req.Report))
+		for i, sample := range req.Report {
+			measured[i] = sample.Provider
+		}
+		if err := queue.Measured(ctx, measured); err != nil {
+			return resp, err
+		}
 	}
 	resp.Usage = s.samples.get(req.UsageOf[:min(len(req.UsageOf), MaxProviders)])
+	if req.Idle {
+		resp.Usage = s.samples.idle(s.config.View().Tree, s.config.Now(), MaxProviders)
+	}
+	if req.Agent != nil {
+		s.agents.put(s.config.View().Tree, *req.Agent)
+	}
+	if req.Agents {
+		resp.Agents = s.agents.byVersion(s.config.View().Tree)
+	}
 	if req.Cancel != nil {
 		if resp.Canceled, err = queue.Cancel(ctx, *req.Cancel); err != nil {
 			return resp, err
 		}
 	}
+	if req.Refusal != nil {
+		if resp.Ticket, err = queue.Refuse(ctx, *req.Refusal); err != nil {
+			return resp, err
+		}
+		resp.Refused = true
+	}
+	if req.Withheld {
+		if resp.Withheld, err = queue.Withheld(ctx); err != nil {
+			return resp, err
+		}
+		if resp.Reserved, err = queue.Reserved(ctx); err != nil {
+			return resp, err
+		}
+	}
 	if req.QueueLimit > 0 {
-		resp.Queue, resp.Waiting, err = queue.List(ctx, req.Owner, req.QueueLimit)
+		resp.Fair, resp.Incomplete = queue.Fair(), queue.Rebuilt() != nil
+		resp.Queue, resp.Waiting, err = queue.List(ctx, req.Owner, req.Hosts, req.QueueLimit)
 	}
 	return resp, err
 }

@@ -50,6 +50,10 @@ func TestSamplesAreLimitedToExistingProviders(t *testing.T) {
 	if got := s.get([]tree.UUID{a, b}); len(got) != 1 || got[0].Provider != b {
 		t.Errorf("after a's sample expired: %+v", got)
 	}
+	s.put(state, 5, []Sample{{Provider: a}})
+	if got := s.get([]tree.UUID{a, b}); len(got) != 1 || got[0].Provider != a {
+		t.Errorf("after the time was set back: got %+v, want only a's sample", got)
+	}
 	s.put(empty, later+tree.Time(pruneInterval.Microseconds()), nil)
 	if s.len() != 0 {
 		t.Errorf("%d samples of removed providers", s.len())
@@ -61,4 +65,40 @@ func TestPeerJSON(t *testing.T) {
 		"Request": Request{}, "Response": Response{}, "Sample": Sample{},
 		"Owner": waitqueue.Owner{}, "Cancellation": waitqueue.Cancellation{}, "Item": waitqueue.Item{},
 	})
+}
+
+func TestIdleSamples(t *testing.T) {
+	t.Parallel()
+	const minute = tree.Time(60e6)
+	const claimedAt = 1000 * minute
+	claimed, free := tree.UUID{1}, tree.UUID{2}
+	inventories := []tree.InventoryOf{{Class: "PGPU", Inventory: tree.Inventory{Total: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, Ratio: tree.One}}}
+	state, _, err := fsm.New(nil).View().Tree.Apply(claimedAt, tree.Txn{Ops: []tree.Op{
+		tree.CreateProvider{UUID: claimed, Name: "a"}, tree.CreateProvider{UUID: free, Name: "b"},
+		tree.SetInventories{Provider: tree.ByUUID(claimed), Inventories: inventories},
+		tree.Claim{Consumers: []tree.ConsumerClaim{{
+			Consumer: tree.UUID{3}, Project: "p", User: "u", Allocations: []tree.AllocationOf{{Provider: tree.ByUUID(claimed), Class: "PGPU", Amount: 1}},
+		}}},
+	}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct {
+		name           string
+		idleMinutes    uint32
+		claimAge, late tree.Time
+		want           int
+	}{
+		{"idle", 15, 60, 1, 1},
+		{"worked recently", 14, 60, 1, 0},
+		{"idle mostly before the claim", 180, 14, 1, 0},
+		{"old sample", 180, 180, 11, 0},
+	} {
+		var s samples // as on a new leader
+		at := claimedAt + tt.claimAge*minute
+		s.put(state, at, []Sample{{Provider: claimed, IdleSeconds: tt.idleMinutes * 60}, {Provider: free, IdleSeconds: tt.idleMinutes * 60}})
+		if got := s.idle(state, at+tt.late*minute, MaxProviders); len(got) != tt.want {
+			t.Errorf("%s: got %+v, want %d samples", tt.name, got, tt.want)
+		}
+	}
 }

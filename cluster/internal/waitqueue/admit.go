@@ -11,21 +11,23 @@ import (
 
 // An admission is a call of [Queue.Admit] that waits for the next round.
 type admission struct {
-	txn  tree.Txn
-	done chan *tree.Error // buffered
+	txn    tree.Txn
+	bypass bool
+	done   chan *tree.Error // buffered
 }
 
 // Admit checks a transaction that names its providers against the queue. It returns a rejection if
-// the transaction would take what a waiting claim gets or has reserved, or if it fails anyway.
+// the transaction would extend a claim that got in by backfill beyond a reservation, or if it fails anyway.
+// Without bypass, it also rejects one that would take what a waiting claim gets or has reserved.
 //
 // The check is part of a round that starts after the call, so it also protects what was released
 // a moment ago. The caller must not propose a rejected transaction, whatever the reason: by the
 // time it is applied, a release may have freed reserved resources for it.
-func (q *Queue) Admit(ctx context.Context, txn tree.Txn) (*tree.Error, error) {
+func (q *Queue) Admit(ctx context.Context, txn tree.Txn, bypass bool) (*tree.Error, error) {
 	if err := q.Rebuilt(); err != nil || q.Len() == 0 {
 		return nil, err
 	}
-	a := admission{txn, make(chan *tree.Error, 1)}
+	a := admission{txn, bypass, make(chan *tree.Error, 1)}
 	events := q.events
 	for {
 		select {
@@ -50,34 +52,37 @@ func (q *Queue) Rebuilt() error {
 	return nil
 }
 
-// decideAdmissions responds to the calls of Admit. base is the state before a round, and reserved
-// the state with the round's choices and reservations.
-func (q *Queue) decideAdmissions(base, reserved *tree.State, at tree.Time) {
+// decideAdmissions responds to the calls of Admit, at the end of a round.
+func (q *Queue) decideAdmissions(r *round) {
 	for _, a := range q.admissions {
-		a.done <- admit(base, reserved, at, a.txn)
+		a.done <- r.decide(a)
 	}
 	q.admissions = nil
 }
 
-func admit(base, reserved *tree.State, at tree.Time, txn tree.Txn) *tree.Error {
-	if rejected := rejectionOf(base, at, txn); rejected != nil {
+func (r *round) decide(a admission) *tree.Error {
+	next, rejected := outcomeOf(r.base, r.at, a.txn)
+	if rejected != nil {
+		return rejected
+	}
+	if rejected = r.checkExtensions(a.txn, next); rejected != nil || a.bypass {
 		return rejected
 	}
 	// Omit the preconditions. They hold on base, and those about generations would fail on a
 	// hypothetical state.
-	rejected := rejectionOf(reserved, at, tree.Txn{Ops: txn.Ops})
+	_, rejected = outcomeOf(r.state, r.at, tree.Txn{Ops: a.txn.Ops})
 	if rejected == nil || rejected.Code != tree.CodeCapacityExceeded {
 		return rejected
 	}
 	id, _ := tree.ParseUUID(rejected.Provider)
-	provider, _ := base.Find(tree.ByUUID(id))
+	provider, _ := r.base.Find(tree.ByUUID(id))
 	rejected.Code = tree.CodeForbidden
 	rejected.Message = fmt.Sprintf("what is free on %s is reserved for a waiting claim; to wait for your turn, use --find with --wait", provider.Name())
 	return rejected
 }
 
-func rejectionOf(s *tree.State, at tree.Time, txn tree.Txn) *tree.Error {
-	_, _, err := s.Apply(at, txn, nil)
+func outcomeOf(s *tree.State, at tree.Time, txn tree.Txn) (*tree.State, *tree.Error) {
+	next, _, err := s.Apply(at, txn, nil)
 	rejected, _ := errors.AsType[*tree.Error](err)
-	return rejected
+	return next, rejected
 }

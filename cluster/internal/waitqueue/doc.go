@@ -10,15 +10,31 @@
 //
 // # Order
 //
-//   - Claims for the same resources are served in the order of their tickets.
-//   - The first claim of each shape that finds no room reserves the machines that it needs, if
-//     the claims in its way end by themselves. Later claims cannot take what is reserved.
+//   - Claims for the same resources are served in the order of their tickets. With [Config.Fair], the
+//     user with the least recent GPU time goes first; "earlier" and "later" then refer to that order.
+//   - The first claim of each shape that finds no room reserves the machines that will have room first,
+//     if the claims in its way end by themselves. It keeps only as much as it needs. In the fair order,
+//     claims that compete for the same machines share one reservation.
+//   - Later claims cannot take what is reserved, unless they cannot delay the reservation; see
+//     backfill.go.
 //   - A later claim cannot use the part of a project's or user's limit that an earlier one needs.
-//     A claim that its limit blocks reserves no machine.
-//   - A claim that would not fit even on idle machines is rejected.
+//     A claim that its limit blocks reserves no machine, and one that no release can help takes no part
+//     of a limit.
+//   - A claim that would not fit even on idle machines is rejected, also if the hardware changes while
+//     it waits.
 //
 // Claims that do not wait, such as Placement's, bypass the queue and its reservations, unless
 // the caller checks them with [Queue.Admit].
+//
+// # Places
+//
+// A client that is absent for [ExpireAfter] leaves the queue, and reserves nothing. Its ticket keeps
+// its rank for [KeepPlaceFor]. For as long, a new leader believes the arrival times in tickets
+// from before its term, once each, if they are signed with the cluster's [fsm.TicketKey].
+//
+// A client that can't use a device of its new claim calls [Queue.Refuse], releases the claim and
+// returns with its rank. The device is withheld from all waiting claims until the client reports
+// it free, its host's agent cordons it, or two heartbeats have passed.
 //
 // # At most one claim per wait
 //

@@ -21,6 +21,8 @@ type farm struct {
 	state     *tree.State
 	scheduler *Scheduler
 	now       time.Time
+	at        tree.Time // the cluster's time
+	last      *round
 	claims    map[*Entry]*testClaim
 	permanent map[tree.UUID]bool // consumers whose claims do not end
 	arrivals  int
@@ -33,10 +35,13 @@ type farm struct {
 // newFarm has machines m1, m2 and so on, with the given number of GPUs each.
 func newFarm(t testing.TB, machines, gpus int) *farm {
 	t.Helper()
-	f := &farm{t: t, state: tree.New(), now: time.Unix(1_000, 0), permanent: map[tree.UUID]bool{}, claims: map[*Entry]*testClaim{}}
+	f := &farm{
+		t: t, state: tree.New().WithRules(tree.RulesNewest), now: time.Unix(1_000, 0), at: 1,
+		permanent: map[tree.UUID]bool{}, claims: map[*Entry]*testClaim{},
+	}
 	for m := 1; m <= machines; m++ {
 		name := fmt.Sprintf("m%d", m)
-		ops := []tree.Op{tree.CreateProvider{UUID: num(m), Name: name}}
+		ops := []tree.Op{tree.CreateProvider{UUID: num(m), Name: name}, tree.ChangeTraits{Provider: tree.ByName(name), Traits: []string{"COMPUTE_NODE"}}}
 		for g := range gpus {
 			card := fmt.Sprintf("%s-gpu%d", name, g)
 			ops = append(ops, tree.CreateProvider{UUID: num(10_000 + 10*m + g), Name: card, Parent: tree.ByName(name)},
@@ -54,7 +59,7 @@ func inventory(class string, total int64) []tree.InventoryOf {
 
 func (f *farm) apply(ops ...tree.Op) {
 	f.t.Helper()
-	next, _, err := f.state.Apply(1, tree.Txn{Ops: ops}, nil)
+	next, _, err := f.state.Apply(f.at, tree.Txn{Ops: ops}, nil)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -67,6 +72,7 @@ type testClaim struct {
 	hard     bool // its search needs more than quickSteps
 	ops      []tree.Op
 	rejected bool
+	within   []tree.UUID
 }
 
 type option func(*testClaim)
@@ -82,6 +88,11 @@ func project(name string) option {
 		}
 	}
 }
+
+func by(user string) option { return func(c *testClaim) { c.choice.Consumers[0].User = user } }
+
+// lasts declares the duration of a job.
+func lasts(d time.Duration) option { return func(c *testClaim) { c.choice.For = d.Microseconds() } }
 
 func count(n int) option {
 	return func(c *testClaim) {
@@ -129,7 +140,7 @@ func (f *farm) newClaim(name string, gpus int64, options ...option) *testClaim {
 func (f *farm) join(name string, gpus int64, options ...option) *Entry {
 	f.t.Helper()
 	c := f.newClaim(name, gpus, options...)
-	e, err := f.scheduler.Add(Ticket{Since: tree.Time(f.arrivals)}, NewClaim(&c.choice))
+	e, err := f.scheduler.Add(Ticket{Since: tree.Time(f.arrivals)}, NewClaim(&c.choice, c.within...))
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -142,14 +153,16 @@ func (f *farm) Choose(e *Entry, s *tree.State, maxSteps int) (*tree.State, *tree
 	if f.searches++; c.hard && maxSteps != 0 {
 		return nil, nil, candidates.ErrTooHard
 	}
-	placed, next, err := candidates.Choose(s, 1, &c.choice)
+	choice := c.choice
+	choice.Terms.Backfill = e.backfill
+	placed, next, err := candidates.Choose(s, f.at, &choice)
 	if _, ok := errors.AsType[*candidates.NoRoom](err); ok {
 		return nil, &tree.Error{Code: tree.CodeCapacityExceeded}, nil
 	}
 	if rejected, ok := errors.AsType[*tree.Error](err); ok {
 		return nil, rejected, nil
 	}
-	c.ops = c.choice.Ops(placed, 0)
+	c.ops = choice.Ops(placed, 0)
 	return next, nil, err
 }
 
@@ -164,7 +177,7 @@ func (f *farm) Reject(e *Entry, _ *tree.Error, _ error) {
 func (f *farm) serve() string {
 	f.t.Helper()
 	f.decided = nil
-	f.scheduler.Round(f.state, 1, f)
+	f.last = f.scheduler.round(f.state, f.at, f)
 	var names []string
 	for _, e := range f.decided {
 		if c := f.claims[e]; c.rejected {
@@ -186,17 +199,25 @@ func (f *farm) want(what, got, want string) {
 	}
 }
 
-// release ends the first consumer of the claim with a name.
-func (f *farm) release(name string) {
+// consumer returns the first consumer of the claim with a name.
+func (f *farm) consumer(name string) tree.UUID {
 	f.t.Helper()
 	for _, c := range f.claims {
 		if c.name == name {
-			f.apply(tree.Release{Consumers: []tree.UUID{c.choice.Consumers[0].Consumer}})
-			return
+			return c.choice.Consumers[0].Consumer
 		}
 	}
 	f.t.Fatalf("no claim is called %s", name)
+	return tree.UUID{}
 }
+
+func (f *farm) release(name string) {
+	f.t.Helper()
+	f.apply(tree.Release{Consumers: []tree.UUID{f.consumer(name)}})
+}
+
+// pass lets time pass.
+func (f *farm) pass(d time.Duration) { f.now, f.at = f.now.Add(d), f.at+tree.Time(d.Microseconds()) }
 
 // BenchmarkRound measures a round in which nothing fits.
 func BenchmarkRound(b *testing.B) {

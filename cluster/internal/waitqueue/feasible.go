@@ -1,7 +1,7 @@
 package waitqueue
 
 import (
-	"errors"
+	"time"
 
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
@@ -11,18 +11,73 @@ import (
 // claim for several consumers is only compared with the total capacity.
 const maxCopiedProviders = 250_000
 
-// neverFits reports whether an entry's claim is known not to fit even if nothing were claimed
-// and everything were in service.
-func (r *round) neverFits(e *Entry) (never bool) {
+// A verdict says whether waiting can help the claims of a shape.
+type verdict struct {
+	checked  time.Time // zero if the verdict is not known
+	took     time.Duration
+	revision uint64
+
+	// never is set if the shape would not fit even if nothing were claimed and everything were in service.
+	never bool
+	// helpless is set if it would not fit after all timed and leased claims have ended. obstacle is then a
+	// provider whose return to service would help, or zero.
+	helpless bool
+	obstacle tree.UUID
+}
+
+// judge returns the verdict on an entry's shape. It follows changes of the hardware within about a second,
+// so that a waiter and an identical new request get the same.
+func (r *round) judge(e *Entry) *verdict {
 	sh := e.group.shape
-	if sh.feasible {
-		return false
+	v, t := &sh.verdict, &r.replans
+	switch {
+	case sh.reserved != nil && sh.blockedIn == r.rounds:
+		*v = verdict{checked: r.now(), revision: r.revision}
+		return v
+	case v.checked.IsZero() || v.never && v.revision != r.revision:
+		*v, t = verdict{}, &r.firstPlans
+	case v.revision == r.revision || r.now().Sub(v.checked) < max(replanAfter, 100*v.took):
+		return v
 	}
-	r.throttled(&r.firstPlans, func() {
-		never = !feasible(r.base, r.at, e.claim)
-		sh.feasible, sh.checked = !never, r.now()
-	})
-	return never
+	if took, ran := r.throttled(t, func() {
+		_, err := r.place(e.claim, r.base)
+		if *v = (verdict{helpless: isNoRoom(err)}); err != nil {
+			v.never, v.obstacle = !feasible(r.base, r.at, e.claim), obstacleOf(r.base, e.claim)
+		}
+	}); ran {
+		v.checked, v.took, v.revision = r.now(), took, r.revision
+	}
+	return v
+}
+
+// obstacleOf returns a provider that is out of service, on the machine that comes closest to fitting a claim
+// but for that. It returns zero if there is none.
+func obstacleOf(s *tree.State, c *Claim) tree.UUID {
+	service := s.Service()
+	if service.Full() {
+		return tree.UUID{}
+	}
+	explained, err := candidates.Explain(s, &c.search(planSteps).Request)
+	if err != nil {
+		return tree.UUID{}
+	}
+	for _, miss := range explained.Nearest {
+		if miss.Verdict != candidates.OutOfService {
+			continue
+		}
+		providers := miss.Top.Subtree()
+		for _, lack := range miss.Lacks {
+			providers = append(append(providers, lack.Provider), lack.Among...)
+		}
+		for _, p := range providers {
+			if p.Exists() && c.wantsClassOf(p) {
+				if outage, out := service.Outage(p); out {
+					return outage.Provider.UUID()
+				}
+			}
+		}
+	}
+	return tree.UUID{}
 }
 
 // feasible reports whether c could fit on idle machines. It tries the cheap tests first, and returns
@@ -33,7 +88,7 @@ func feasible(s *tree.State, at tree.Time, c *Claim) bool {
 			return false
 		}
 	}
-	choice := c.search()
+	choice := c.search(planSteps)
 	choice.Request.Avoid = nil // avoided providers become usable again
 	if choice.Request.Rules != candidates.PerClass {
 		e, err := candidates.Explain(s, &choice.Request)
@@ -56,8 +111,7 @@ func feasible(s *tree.State, at tree.Time, c *Claim) bool {
 		return true
 	}
 	_, _, err = candidates.Choose(idle, at, choice)
-	_, noRoom := errors.AsType[*candidates.NoRoom](err)
-	return !noRoom
+	return !isNoRoom(err)
 }
 
 // hasCapacity reports whether all providers together have an amount.

@@ -31,6 +31,9 @@ func (s *idSet) has(id tree.UUID) bool {
 
 // expire forgets the older generation if the newer one is old or large.
 func (s *idSet) expire(now tree.Time) {
+	if now < s.started { // the cluster time was set back
+		s.started, s.horizon = now, min(s.horizon, now)
+	}
 	if now-s.started < idSetPeriod && len(s.current) < maxIDsPerPeriod {
 		return
 	}

@@ -15,23 +15,39 @@ const (
 
 	// PollTimeout is the longest time for which one request stays open.
 	PollTimeout = 5 * time.Second
-	// ExpireAfter is how long a place is kept after the client's last request has ended.
+	// ExpireAfter is how long a client stays in the queue after its last request has ended.
 	ExpireAfter = 10 * time.Second
+	// KeepPlaceFor is how long its ticket keeps its rank after that. It is the ten minutes that users are
+	// promised, and time for the client to notice that the connection is back.
+	KeepPlaceFor = 11 * time.Minute
+	// maxPlaces limits the ranks that are kept for clients outside the queue.
+	maxPlaces = 4 * MaxTotal
 	// reconnectGrace is how long free resources are held back for a client whose connection broke. The
 	// client was probably interrupted, so the next in line should not wait for ExpireAfter.
 	reconnectGrace = 2 * time.Second
 	// RebuildFor is how long a new leader waits for clients to reconnect before it serves the queue.
 	RebuildFor = 6 * time.Second
-	// ticketTrustPeriod is how long a new leader accepts the arrival times in tickets that it did not
-	// issue. It covers the time that the Go client takes to give up on a frozen leader.
-	ticketTrustPeriod = 12 * time.Second
+	// unsignedTrustPeriod is how long a new leader accepts the arrival times in unsigned tickets. It covers
+	// the time that the Go client takes to give up on a frozen leader.
+	unsignedTrustPeriod = 12 * time.Second
+
+	// refuseWithin is how long after its start a claim can be refused.
+	refuseWithin = 2 * time.Minute
+	// refusedReservationFor is how long a refused claim stays reserved for its holder.
+	refusedReservationFor = 5 * time.Minute
+	// unwatchedRefusalFor is how long a device is withheld if its host has no agent, or once the client
+	// that refused it has left the queue.
+	unwatchedRefusalFor = 10 * time.Second
+	// maxWithheld limits the withheld devices.
+	maxWithheld = 1024
 
 	// quickSteps limits a search that may run in every round, to about 10 ms.
 	quickSteps = 200_000
 	// planSteps limits each search for a reservation.
 	planSteps = 10 * quickSteps
-	// replanAfter is the shortest time between two checks of a reservation, unless an earlier
-	// one has changed.
+	// quickPlan is the longest that a plan may take and still be repeated after every change.
+	quickPlan = 5 * time.Millisecond
+	// replanAfter is the shortest time between two looks at a claim for which nothing could be reserved.
 	replanAfter = time.Second
 )
 

@@ -27,6 +27,8 @@ type Config struct {
 	WaitApplied func(ctx context.Context, index uint64) error
 	// Now returns the cluster's time.
 	Now func() tree.Time
+	// Fair serves the user with the least recent GPU time first, instead of the earliest ticket.
+	Fair bool
 }
 
 // Queue is the wait queue of one leader's term. Its methods are safe for concurrent use.
@@ -35,6 +37,7 @@ type Queue struct {
 	events        chan func() // unbuffered, so that no event is lost when the queue stops
 	stopped       chan struct{}
 	length, bytes atomic.Int64
+	forecast      atomic.Pointer[forecast] // the latest that has run
 
 	// The remaining fields belong to the goroutine of Run.
 	scheduler  *Scheduler
@@ -42,13 +45,21 @@ type Queue struct {
 	byTicket   map[tree.UUID]*waiter // keyed by both the issued ticket's id and waiter.origin
 	byRequest  map[tree.UUID]*waiter // by the id of the open request
 	proposed   []*waiter             // in the order of their proposals
+	heldBack   []*waiter             // chosen in the latest round, but not proposed yet
 	due        []*call               // timed out, and waiting for their first round
 	admissions []admission           // waiting for the next round
 	// spent holds the ids that must not lead to another claim: those of requests that got a Waiting
-	// response, and those of tickets that were served.
+	// response.
 	spent idSet
+	// voided holds the ids of the trusted tickets whose wait is over, while tickets are trusted.
+	voided map[tree.UUID]bool
 	// canceled holds the tickets of recently canceled claims, by their id.
 	canceled map[tree.UUID]canceledTicket
+	places   places
+	// withheld holds the refused devices by provider. returning holds, by consumer, the refused claims
+	// whose holder is not back in the queue yet.
+	withheld  map[tree.UUID]*withholding
+	returning map[tree.UUID]*refusal
 
 	start       time.Time
 	startedAt   tree.Time
@@ -69,9 +80,11 @@ func New(c Config) *Queue {
 		config: c, events: make(chan func()), stopped: make(chan struct{}),
 		scheduler: NewScheduler(time.Now, hasHold),
 		waiters:   map[*Entry]*waiter{}, byTicket: map[tree.UUID]*waiter{}, byRequest: map[tree.UUID]*waiter{},
-		canceled: map[tree.UUID]canceledTicket{},
-		spent:    idSet{started: now}, start: time.Now(), startedAt: now, firstTerm: c.View().Tree.Revision() == 0,
+		voided: map[tree.UUID]bool{}, canceled: map[tree.UUID]canceledTicket{},
+		withheld: map[tree.UUID]*withholding{}, returning: map[tree.UUID]*refusal{},
+		spent: idSet{started: now}, start: time.Now(), startedAt: now, firstTerm: c.View().Tree.Revision() == 0,
 	}
+	q.scheduler.fair = c.Fair
 	if !q.firstTerm {
 		q.spent.horizon = now
 	}
@@ -86,7 +99,7 @@ func hasHold(s *tree.State, consumer tree.UUID) bool {
 // Len returns the number of waiting claims.
 func (q *Queue) Len() int { return int(q.length.Load()) }
 
-// Bytes returns the approximate memory of the queue. It is 0 two minutes after the last request.
+// Bytes returns the approximate memory of the queue. It is 0 once the last place has expired.
 func (q *Queue) Bytes() int64 { return q.bytes.Load() }
 
 // Run serves the queue until ctx ends, and then fails all open requests.
@@ -113,7 +126,7 @@ func (q *Queue) Run(ctx context.Context) {
 			q.serve(ctx)
 			q.throttle.charge(start, time.Now())
 		}
-		ids := len(q.byTicket) + len(q.byRequest) + len(q.spent.current) + len(q.spent.previous)
+		ids := len(q.byTicket) + len(q.byRequest) + len(q.spent.current) + len(q.spent.previous) + len(q.places.byTicket)
 		q.bytes.Store(int64(q.scheduler.total.bytes + ids*len(tree.UUID{})))
 		q.length.Store(int64(len(q.waiters)))
 	}
@@ -144,7 +157,7 @@ func (q *Queue) watch(ctx context.Context, view *fsm.View) {
 	}(q.watched)
 }
 
-// sweep expires the places of clients that have not come back.
+// sweep takes clients out of the queue that have not come back, and expires what is remembered.
 func (q *Queue) sweep() {
 	now := time.Now()
 	for _, w := range q.waiters {
@@ -153,11 +166,19 @@ func (q *Queue) sweep() {
 		}
 		if now.After(w.expires) {
 			q.remove(w)
+			q.places.add(w.place())
 		} else {
 			w.updateSkip(now)
 		}
 	}
+	s := q.config.View().Tree
+	q.places.expire(s, now)
+	q.expireRefusals(s, now)
+	if !q.trustsTickets() {
+		clear(q.voided)
+	}
 	q.spent.expire(q.config.Now())
+	q.redateArrivals()
 	maps.DeleteFunc(q.canceled, func(_ tree.UUID, c canceledTicket) bool { return now.After(c.expires) })
 	q.dirty = q.dirty || len(q.waiters) > 0
 }

@@ -12,9 +12,10 @@ import (
 
 // Request is one poll of a waiting client.
 type Request struct {
-	// ID and Fingerprint identify the request. A duplicate matches in both.
+	// ID, Fingerprint and User identify the request. A duplicate matches in all three.
 	ID          tree.UUID
 	Fingerprint fsm.Question
+	User        string
 	Claim       *Claim
 	// Ticket is from an earlier response. In a first request it has the request's id.
 	Ticket Ticket
@@ -37,6 +38,9 @@ type Input struct {
 	At       tree.Time
 	MaxSteps int // 0 leaves the request's own limit
 	Chooser  *candidates.Chooser
+	// Backfill is set if State includes reserved resources, which the claim may use because of its end. The
+	// claim must record that in its tree.HoldTerms.
+	Backfill bool
 }
 
 // Decision is the result of Request.Choose.

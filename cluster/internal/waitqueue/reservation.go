@@ -1,69 +1,296 @@
 package waitqueue
 
 import (
-	"errors"
-	"iter"
-	"maps"
 	"math"
 	"slices"
 
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
-	"github.com/treenode/treenode/internal/machinemark"
 )
 
 // A reservation is a set of resources on which a claim will fit once their current claims have ended.
 // It is applied only to a round's hypothetical state, where it hides those resources from later
 // entries.
 type reservation struct {
-	serial  uint64    // higher for each new reservation
-	machine tree.UUID // the first machine that lacked room
+	serial  uint64    // changes when the reservation moves
+	machine tree.UUID // the first machine that lacks room
 	parts   []*part
+	// refused is the claim from which the reservation was made, if it was not planned.
+	refused *refusal
+	// behind is set if the claim also needs what earlier ones have reserved. It reserves what they leave.
+	behind bool
+
+	// The remaining fields describe the latest round in which the reservation was in force.
+	round uint64
+	owner *Entry
+	// lacking are the parts without room, and idle is what is free but kept for the owner.
+	lacking []*part
+	idle    []amount
+	// substitute is false if other providers than the planned ones have turned out not to do.
+	substitute bool
+	// backfillUntil is the earliest time at which there may be room: that by the declared ends, if all
+	// other timed and leased claims ended now. certain is the time at which declared ends guarantee room.
+	backfillUntil, certain tree.Time
+	// stuck is set if there will be no room before a nested claim has been served.
+	stuck bool
 }
 
-// A part is what a reservation needs of one class on one machine, or in one shared pool.
-type part struct {
-	machine tree.UUID
-	class   string
-	amounts map[tree.UUID]int64 // by provider
-	// usable are all providers there that could supply the class. While the amounts are not
-	// free, all of them are reserved, since any may become free first.
-	usable []tree.UUID
-}
-
-// reserve hides from later entries what e needs. An entry keeps its reservation for as long as
-// that is valid: one that moved from machine to machine might never be fulfilled.
+// reserve hides from later entries what e needs.
 func (r *round) reserve(e *Entry) {
-	sh := e.group.shape
-	isNew, below := sh.owner != e, e.claim.choice.Request.Below
-	// Replan sooner if the earlier reservations have changed: e must reserve what they freed before
-	// later entries can take it.
-	earlier, wait := r.reserved.competing(below), max(replanAfter, 100*sh.planTook)
-	if earlier != sh.plannedAfter {
-		wait = 10 * sh.planTook
+	if !r.keepRefused(e) {
+		r.replan(e)
 	}
-	if isNew || r.now().Sub(sh.planned) >= wait {
-		t := &r.replans
-		if isNew {
-			t, sh.reserved = &r.firstPlans, nil
-		}
-		took, ran := r.throttled(t, func() {
-			if sh.reserved == nil || !r.valid(sh.reserved) {
-				sh.reserved = r.plan(e.claim)
-			}
-		})
-		if ran {
-			sh.owner, sh.planned, sh.planTook, sh.plannedAfter = e, r.now(), took, earlier
-		}
-	}
-	if sh.reserved == nil {
+	res := e.group.shape.reserved
+	if res == nil || r.yields(e, res) {
 		return
 	}
-	sh.feasible = true
-	r.reserved.add(below, sh.reserved)
-	for _, p := range sh.reserved.parts {
-		r.state = apply(r.state, r.at, p.hide(r.state)...)
+	res.round, res.owner, r.inForce = r.rounds, e, append(r.inForce, res)
+	r.reserved.add(e.claim.below(), res)
+	r.enforce(res)
+}
+
+// enforce hides a reservation in the round's state, and notes what it keeps idle and when it will have room.
+func (r *round) enforce(res *reservation) {
+	supplies := make([][]int64, len(res.parts))
+	res.substitute = false // if all parts had room with substitutes, the claim would not be waiting
+	for i, p := range res.parts {
+		supplies[i] = p.supply(r.state)
+		res.substitute = res.substitute || p.match(supplies[i], true) == nil
 	}
+	var hidden []amount
+	res.lacking, res.idle = nil, nil
+	for i, p := range res.parts {
+		taken := p.match(supplies[i], res.substitute)
+		if taken == nil {
+			res.lacking = append(res.lacking, p)
+		}
+		for k, id := range p.usable {
+			free, all := supplies[i][k], int64(math.MaxInt64)
+			if taken != nil {
+				free, all = taken[k], taken[k]
+			} else if free > p.most[k] { // such as the other shares of an idle GPU
+				free, all = p.most[k], p.most[k]
+			}
+			if all > 0 {
+				hidden = append(hidden, amount{id, p.class, all})
+			}
+			if free > 0 {
+				res.idle = append(res.idle, amount{id, p.class, free})
+			}
+		}
+	}
+	if len(res.lacking) > 0 {
+		res.machine = res.lacking[0].machine
+	}
+	r.setTimes(res)
+	if len(res.idle) > 0 {
+		r.idle = append(r.idle, res)
+	}
+	r.state = hide(r.state, r.at, hidden)
+	r.changes++
+}
+
+// setTimes sets the times of a reservation that is about to be hidden.
+func (r *round) setTimes(res *reservation) {
+	s := r.stateFor(res)
+	res.backfillUntil, res.certain, res.stuck = 0, r.certain(res, res.substitute), false
+	for _, p := range res.lacking {
+		res.backfillUntil = max(res.backfillUntil, p.roomAt(s, p.mightSuffice, func(c tree.Consumer) tree.Time { return r.endOf(c, r.at) }))
+	}
+	if len(r.outer) > 0 {
+		res.stuck = never == res.roomAt(s, res.substitute, func(c tree.Consumer) tree.Time {
+			if r.outer[c.UUID()] {
+				return never
+			}
+			return r.endOf(c, r.at)
+		})
+	}
+	if res.behind { // it can't start before one of those that it waits for has
+		soonest := never
+		for _, earlier := range r.inForce[:slices.Index(r.inForce, res)] {
+			if earlier.overlaps(res) {
+				soonest, res.stuck = min(soonest, earlier.backfillUntil), res.stuck || earlier.stuck
+			}
+		}
+		res.backfillUntil = max(res.backfillUntil, soonest)
+	}
+	if res.backfillUntil == never || r.base.Rules() < tree.RulesFifth { // older members can't record a backfill
+		res.backfillUntil = 0
+	}
+}
+
+// stateFor returns the state on which a reservation was planned.
+func (r *round) stateFor(res *reservation) *tree.State {
+	if res.behind {
+		return r.open
+	}
+	return r.state
+}
+
+func (res *reservation) overlaps(o *reservation) bool {
+	return slices.ContainsFunc(res.parts, func(a *part) bool {
+		return slices.ContainsFunc(o.parts, func(b *part) bool { return a.machine == b.machine && a.class == b.class })
+	})
+}
+
+// certain returns the time at which declared ends guarantee room for a reservation, or never.
+func (r *round) certain(res *reservation, substitute bool) tree.Time {
+	if res.behind {
+		return never
+	}
+	return res.roomAt(r.state, substitute, func(c tree.Consumer) tree.Time { return r.endOf(c, never) })
+}
+
+func (res *reservation) roomAt(s *tree.State, substitute bool, endOf func(tree.Consumer) tree.Time) (at tree.Time) {
+	for _, p := range res.parts {
+		at = max(at, p.roomAt(s, func(supply []int64) bool { return p.match(supply, substitute) != nil }, endOf))
+	}
+	return at
+}
+
+// endOf returns when a claim ends, or undeclared if it has only a lease.
+func (r *round) endOf(c tree.Consumer, undeclared tree.Time) tree.Time {
+	switch hold, _ := c.Hold(); {
+	case !r.ends(r.state, c.UUID()):
+		return never
+	case hold.Until == 0:
+		return undeclared
+	default:
+		return max(r.at, c.DeclaredEnd(hold))
+	}
+}
+
+// yields reports whether an entry does without its reservation in this round. In the fair order, claims
+// that compete for the same machines have one reservation, that of the first: with one for each size of
+// claim, several machines would drain while light users wait.
+func (r *round) yields(e *Entry, res *reservation) bool {
+	if !r.fair || res.refused != nil || e.claim.isOnOneMachine(r.base) {
+		return false
+	}
+	for _, first := range r.roaming {
+		competes := slices.ContainsFunc(first.lacking, func(p *part) bool { return e.claim.wants(p.class) })
+		if competes && first.machine != res.machine && r.couldUse(e, first.machine) && r.couldUse(first.owner, res.machine) {
+			return true
+		}
+	}
+	r.roaming = append(r.roaming, res)
+	return false
+}
+
+// couldUse reports whether an entry's request would fit on a machine if that were idle.
+func (r *round) couldUse(e *Entry, machine tree.UUID) bool {
+	sh := e.group.shape
+	fits, known := sh.machines[machine]
+	if known {
+		return fits
+	}
+	request := e.claim.search(quickSteps).Request
+	if p, _ := r.base.Find(tree.ByUUID(machine)); request.Below.IsZero() || slices.Contains(pathOf(p), request.Below) {
+		request.Below = machine
+		explained, err := candidates.Explain(r.base, &request)
+		fits = err == nil && explained.Found+explained.Taken > 0
+	}
+	if sh.machines == nil {
+		sh.machines = map[tree.UUID]bool{}
+	}
+	sh.machines[machine] = fits
+	return fits
+}
+
+// keepRefused reserves the claim that e's client had to refuse, and reports whether it still may. No
+// plan would do that, because nothing says when the refused devices will be free.
+func (r *round) keepRefused(e *Entry) bool {
+	sh, refused := e.group.shape, e.refusal
+	if refused == nil || !r.now().Before(refused.reservedUntil) ||
+		slices.ContainsFunc(refused.allocations, func(a tree.AllocationOf) bool { _, ok := r.state.Find(a.Provider); return !ok }) {
+		if sh.reserved != nil && sh.reserved.refused != nil {
+			sh.owner, sh.reserved = nil, nil
+		}
+		return false
+	}
+	if sh.reserved == nil || sh.reserved.refused != refused {
+		res := r.newReservation(e.claim, tree.Claim{Consumers: []tree.ConsumerClaim{{Allocations: refused.allocations}}})
+		if res.refused = refused; res.machine.IsZero() {
+			res.machine = res.parts[0].machine
+		}
+		sh.owner, sh.reserved = e, res
+	}
+	return true
+}
+
+// replan makes or checks the reservation of e's shape, if that is due.
+func (r *round) replan(e *Entry) {
+	sh := e.group.shape
+	// Replan soon if the earlier reservations have changed: e must reserve what they freed before
+	// later entries can take it.
+	basis := planBasis{r.reserved.competing(e.claim.below()), r.version(e.claim)}
+	elapsed, t := r.now().Sub(sh.planned), &r.replans
+	switch {
+	case sh.owner == nil:
+		t = &r.firstPlans
+	case sh.planTook > quickPlan && elapsed < 10*sh.planTook:
+		sh.owner = e
+		return
+	case basis != sh.basis:
+	case sh.reserved == nil && elapsed >= max(replanAfter, 100*sh.planTook):
+	case sh.reserved == nil || r.valid(sh.reserved):
+		sh.owner = e
+		return
+	}
+	had := sh.reserved != nil
+	took, ran := r.throttled(t, func() { sh.reserved = r.nextReservation(e.claim, sh.reserved) })
+	if had && sh.reserved == nil {
+		sh.verdict = verdict{}
+	}
+	if ran {
+		sh.planned, sh.planTook, sh.basis = r.now(), took, basis
+		clear(sh.machines)
+	}
+	if ran || sh.owner != nil {
+		sh.owner = e
+	}
+}
+
+// A planBasis changes when what a plan depends on does.
+type planBasis struct{ earlier, version uint64 }
+
+// version returns a number that changes with the providers and claims that matter to a claim.
+func (r *round) version(c *Claim) (sum uint64) {
+	if !c.isOnOneMachine(r.base) {
+		return r.revision
+	}
+	below, _ := r.base.Find(tree.ByUUID(c.below()))
+	for _, p := range below.Subtree() {
+		sum = 31*sum + p.Generation() + 1
+	}
+	return sum
+}
+
+// nextReservation returns the reservation that follows old, which may be nil. In order of arrival, a claim
+// stays on its machine unless declared ends guarantee room sooner elsewhere, so that it never has to wait
+// for a later claim. In the fair order, which lets later claims go first anyway, it takes the best machine.
+func (r *round) nextReservation(c *Claim, old *reservation) *reservation {
+	var next *reservation
+	placed, err := r.place(c, r.state)
+	behind := isNoRoom(err) && r.state != r.open
+	if behind {
+		placed, err = r.place(c, r.open)
+	}
+	if err == nil {
+		next = r.newReservation(c, placed)
+		if next.behind = behind; next.machine.IsZero() {
+			next = nil
+		}
+	}
+	switch {
+	case old == nil || isNoRoom(err) || !r.valid(old):
+		return next
+	case next == nil || !r.fair && !old.behind && !behind && r.certain(old, true) <= r.certain(next, true):
+		return old
+	case slices.EqualFunc(old.parts, next.parts, func(a, b *part) bool { return a.machine == b.machine }):
+		next.serial = old.serial
+	}
+	return next
 }
 
 // checksums sums the serial numbers of a round's reservations, to notice when they change.
@@ -89,228 +316,13 @@ func (c *checksums) competing(below tree.UUID) uint64 {
 	return c.byBelow[below] + c.byBelow[tree.UUID{}]
 }
 
-// plan returns a reservation for a claim that does not fit now, or nil if it would not fit even after
-// all timed and leased claims have ended. It prefers the machines with the smallest shortfall.
-func (r *round) plan(c *Claim) *reservation {
-	choice := c.search()
-	choice.Request.Prefer = 0 // any candidate will do, and ranking them is slow
-	_, _, err := candidates.Choose(r.state, r.at, choice)
-	noRoom, ok := errors.AsType[*candidates.NoRoom](err)
-	if !ok {
-		return nil
-	}
-	explained, err := candidates.Explain(noRoom.State, &noRoom.Request)
-	if err != nil {
-		return nil
-	}
-	later, tried := r.state, 0
-	for _, miss := range explained.Nearest {
-		if miss.Verdict == candidates.OutOfService || miss.Verdict == candidates.Never {
-			continue
-		}
-		tried++
-		providers := miss.Top.Subtree()
-		for _, lack := range miss.Lacks {
-			providers = append(providers, lack.Among...)
-		}
-		later = r.release(later, consumersOf(providers))
-		if placed, _, err := candidates.Choose(later, r.at, choice); err == nil {
-			return r.newReservation(c, placed)
-		} else if errors.Is(err, candidates.ErrTooHard) {
-			return nil
-		}
-	}
-	if choice.Request.Rules == candidates.OneMachine && len(choice.Consumers) == 1 && choice.Level == "" && tried >= explained.Taken {
-		return nil // no other machine could have room
-	}
-	later = r.release(later, func(yield func(tree.UUID) bool) {
-		for consumer := range r.state.Holds(tree.UUID{}) {
-			if !yield(consumer) {
-				return
-			}
-		}
-	})
-	placed, _, err := candidates.Choose(later, r.at, choice)
-	if err != nil {
-		return nil
-	}
-	return r.newReservation(c, placed)
-}
-
-func consumersOf(providers []tree.Provider) iter.Seq[tree.UUID] {
-	set := map[tree.UUID]bool{}
-	for _, p := range providers {
-		for c := range p.Claims(tree.UUID{}) {
-			set[c.UUID()] = true
-		}
-	}
-	return maps.Keys(set)
-}
-
-// release returns s with the given consumers released, if their claims are timed or leased.
-func (r *round) release(s *tree.State, consumers iter.Seq[tree.UUID]) *tree.State {
-	const perRelease = 1000 // below the limit of one operation
-	var ending []tree.UUID
-	for consumer := range consumers {
-		if _, ok := s.FindConsumer(consumer); ok && r.ends(s, consumer) {
-			ending = append(ending, consumer)
-		}
-	}
-	for chunk := range slices.Chunk(ending, perRelease) {
-		s = apply(s, r.at, tree.Release{Consumers: chunk})
-	}
-	return s
-}
-
-func (r *round) newReservation(c *Claim, placed tree.Claim) *reservation {
-	type key struct {
-		machine tree.UUID
-		class   string
-	}
-	r.reservations++
-	res, parts := &reservation{serial: r.reservations}, map[key]*part{}
-	request := &c.choice.Request
-	for _, consumer := range placed.Consumers {
-		for _, a := range consumer.Allocations {
-			provider, _ := r.state.Find(a.Provider)
-			machine, scope := machineOf(provider, request.Below)
-			p := parts[key{machine.UUID(), a.Class}]
-			if p == nil {
-				p = &part{machine: machine.UUID(), class: a.Class, amounts: map[tree.UUID]int64{}}
-				parts[key{p.machine, p.class}], res.parts = p, append(res.parts, p)
-			}
-			p.amounts[provider.UUID()] += a.Amount
-			if slices.Contains(p.usable, provider.UUID()) {
-				continue
-			}
-			substitutes := candidates.Substitutes(r.state, request, a.Class, provider)
-			for _, other := range scope.Subtree() {
-				if other.HasClass(a.Class) && substitutes(other) && interchangeable(provider, other, request) && !slices.Contains(p.usable, other.UUID()) {
-					p.usable = append(p.usable, other.UUID())
-				}
-			}
-		}
-	}
-	if i := slices.IndexFunc(res.parts, func(p *part) bool { return !p.free(r.state) }); i >= 0 {
-		res.machine = res.parts[i].machine
-	}
-	return res
-}
-
-// machineOf returns the machine of a provider: the topmost provider above it that is marked as
-// one, or else its root. A pool that stands above machines, or beside them, counts as its own
-// machine. The scope is the machine, or the provider below if that is only a part of it.
-func machineOf(p tree.Provider, below tree.UUID) (machine, scope tree.Provider) {
-	for at, ok := p, true; ok; at, ok = at.Parent() {
-		if at.UUID() == below {
-			scope = at
-		}
-		if isMachine(at) {
-			machine = at
-		}
-	}
-	if !machine.Exists() {
-		machine = p
-		for at, ok := p.Parent(); ok && !slices.ContainsFunc(at.Subtree(), isMachine); at, ok = at.Parent() {
-			machine = at
-		}
-	}
-	for at, ok := scope, scope.Exists(); ok; at, ok = at.Parent() {
-		if at.UUID() == machine.UUID() {
-			return machine, scope
-		}
-	}
-	return machine, machine
-}
-
-func isMachine(p tree.Provider) bool { return machinemark.IsMarked(p.HasTrait) }
-
-// interchangeable reports whether a request can use b in place of a: they agree in every trait and
-// aggregate that it names. So a claim for one model of GPU does not reserve a machine's other models.
-func interchangeable(a, b tree.Provider, request *candidates.Request) bool {
-	traitDiffers := func(trait string) bool { return a.HasTrait(trait) != b.HasTrait(trait) }
-	aggregateDiffers := func(aggregate tree.UUID) bool { return a.InAggregate(aggregate) != b.InAggregate(aggregate) }
-	return !slices.Contains(request.Avoid, b.UUID()) && !slices.ContainsFunc(request.Groups, func(g candidates.Group) bool {
-		return slices.ContainsFunc(slices.Concat(g.Required...), traitDiffers) || slices.ContainsFunc(g.Forbidden, traitDiffers) ||
-			slices.ContainsFunc(slices.Concat(g.MemberOf...), aggregateDiffers) || slices.ContainsFunc(g.NotMember, aggregateDiffers)
-	})
-}
-
 // valid reports whether a reservation will still be fulfilled by waiting. One whose parts are
 // all free is not valid: the claim does not fit there, or it would have been served.
 func (r *round) valid(res *reservation) bool {
-	service, waits := r.state.Service(), false
-	for _, p := range res.parts {
-		for id, amount := range p.amounts {
-			provider, ok := r.state.Find(tree.ByUUID(id))
-			if !ok || service.Out(provider) {
-				return false
-			}
-			inventory, _ := provider.Inventory(p.class)
-			missing := amount - (inventory.Capacity() - inventory.Used)
-			if missing <= 0 {
-				continue
-			}
-			if waits = true; !r.willFree(provider, p.class, missing) {
-				return false
-			}
-		}
+	endOf := func(c tree.Consumer) tree.Time { return r.endOf(c, 1) } // any time but 0 and never will do
+	at := res.roomAt(r.state, false, endOf)
+	if res.behind {
+		return at == never && res.roomAt(r.open, false, endOf) != never
 	}
-	return waits
-}
-
-// willFree reports whether timed and leased claims hold at least the given amount of a provider.
-func (r *round) willFree(p tree.Provider, class string, amount int64) bool {
-	for c := range p.Claims(tree.UUID{}) {
-		if !r.ends(r.state, c.UUID()) {
-			continue
-		}
-		for _, a := range c.Allocations() {
-			if a.Class == class && a.Provider.UUID() == p.UUID() {
-				amount -= a.Amount
-			}
-		}
-		if amount <= 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// free reports whether all amounts of the part could be claimed now.
-func (p *part) free(s *tree.State) bool {
-	for id, amount := range p.amounts {
-		provider, ok := s.Find(tree.ByUUID(id))
-		if !ok {
-			return false
-		}
-		if inventory, _ := provider.Inventory(p.class); inventory.Capacity()-inventory.Used < amount {
-			return false
-		}
-	}
-	return true
-}
-
-// hide returns the operations that make the part unavailable in s. They lower the capacity, so
-// that the part stays hidden when a later plan supposes that claims have ended.
-func (p *part) hide(s *tree.State) (ops []tree.Op) {
-	free := p.free(s)
-	for _, id := range p.usable {
-		provider, ok := s.Find(tree.ByUUID(id))
-		if !ok || free && p.amounts[id] == 0 {
-			continue
-		}
-		usage, ok := provider.Inventory(p.class)
-		if !ok || usage.Capacity() == 0 {
-			continue
-		}
-		inventory := usage.Inventory
-		inventory.Reserved = inventory.Total
-		if free {
-			units := int64(math.Ceil(float64(p.amounts[id]) / usage.Ratio.Float64()))
-			inventory.Reserved = min(usage.Reserved+units, usage.Total)
-		}
-		ops = append(ops, tree.PutInventories{Provider: tree.ByUUID(id), Mode: tree.UpdateOnly, Inventories: []tree.InventoryOf{{Class: p.class, Inventory: inventory}}})
-	}
-	return ops
+	return at != 0 && at != never
 }

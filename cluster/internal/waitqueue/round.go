@@ -3,6 +3,7 @@ package waitqueue
 import (
 	"container/heap"
 	"errors"
+	"maps"
 	"time"
 
 	"github.com/treenode/treenode/fsm/candidates"
@@ -28,96 +29,156 @@ type round struct {
 	handler Handler
 	at      tree.Time
 	base    *tree.State // at the start of the round
-	state   *tree.State // with the earlier entries' choices and reservations
-	// reserved identifies the reservations in state.
-	reserved checksums
+	open    *tree.State // with the earlier entries' choices, and without what is unavailable
+	state   *tree.State // open, without what the earlier entries have reserved
+	// revision changes with base.
+	revision uint64
+	// reserved identifies the reservations in state. idle are those that keep something free, and roaming
+	// those that another machine could replace.
+	reserved      checksums
+	idle, roaming []*reservation
+	// outer holds the claims of the jobs whose nested claims wait.
+	outer map[tree.UUID]bool
 	// needed is how much of each project and user limit is set aside for earlier entries that still
-	// wait.
-	needed map[limitKey]int64
+	// wait. stuck is how much of that is for entries that can't start before a nested claim has.
+	needed, stuck map[limitKey]int64
+	// outerShares is how much of each limit the outer claims use.
+	// endingShares is the same for all timed and leased claims; it is nil until it is needed.
+	outerShares, endingShares map[limitKey]int64
+	// fair is set if the round is in the fair order, which needs GPU times.
+	fair bool
 }
 
-// limitKey identifies a limit. It has either a project or a user.
-type limitKey struct{ project, user, class string }
+// Round evaluates the entries in the scheduler's order. The state must include the choices that are
+// proposed but not yet applied, and at is the cluster's time.
+func (s *Scheduler) Round(state *tree.State, at tree.Time, h Handler) { s.round(state, at, h) }
 
-// Round evaluates the entries in ticket order. The state must include the choices that are
-// proposed but not yet applied, and at is the cluster's time. Round returns the state with the
-// round's choices, in which the reserved resources are unavailable.
-func (s *Scheduler) Round(state *tree.State, at tree.Time, h Handler) *tree.State {
+func (s *Scheduler) round(state *tree.State, at tree.Time, h Handler) *round {
 	s.rounds++
-	r := round{Scheduler: s, handler: h, at: at, base: state, state: state, needed: map[limitKey]int64{}}
+	s.changes++
+	s.inForce, s.roundAt = nil, at
+	r := &round{
+		Scheduler: s, handler: h, at: at, base: state, open: state, revision: 2 * state.Revision(), fair: s.fair && state.Rules() >= tree.RulesFifth,
+		outer: map[tree.UUID]bool{}, needed: map[limitKey]int64{}, stuck: map[limitKey]int64{}, outerShares: map[limitKey]int64{},
+	}
+	if s.tentative {
+		r.revision++
+	}
+	maps.Copy(r.needed, s.setAside)
+	for _, a := range s.unavailable {
+		r.open = hide(r.open, at, []amount{a})
+	}
+	r.state = r.open
+	if r.fair {
+		for name, u := range s.users {
+			u.gpuTime = state.GPUTime(name, at)
+		}
+	}
 	pending := make(cursors, 0, len(s.groups))
 	for _, g := range s.groups {
 		if c := skip(g.entries); len(c) > 0 {
 			pending = append(pending, c)
+			for _, id := range c[0].claim.within {
+				r.addOuter(id)
+			}
 		}
 	}
 	heap.Init(&pending)
 	for len(pending) > 0 {
-		var rest []*Entry
-		if r.evaluate(pending[0]) {
-			rest = skip(pending[0][1:])
-		}
-		if len(rest) > 0 {
+		if rest := skip(r.evaluate(pending[0])); len(rest) > 0 {
 			pending[0] = rest
 			heap.Fix(&pending, 0)
 		} else {
 			heap.Pop(&pending)
 		}
 	}
-	return r.state
+	return r
 }
 
-// evaluate accepts, rejects or blocks entries[0]. The other entries are the rest of its group. It
-// reports whether the round should evaluate them too.
-func (r *round) evaluate(entries []*Entry) bool {
+// addOuter notes the claim of a job whose nested claim waits.
+func (r *round) addOuter(id tree.UUID) {
+	c, ok := r.base.FindConsumer(id)
+	if !ok || r.outer[id] {
+		return
+	}
+	r.outer[id] = true
+	addShares(r.outerShares, c)
+}
+
+// evaluate accepts, rejects or blocks entries[0]. The other entries are the rest of its group. It returns
+// those that the round should still evaluate.
+func (r *round) evaluate(entries []*Entry) []*Entry {
 	e := entries[0]
-	g, sh := e.group, e.group.shape
-	g.cause, g.limit = ForTurn, nil
-	if rejected := r.base.BeyondDuration(e.claim.user, e.claim.choice.For); rejected != nil {
+	g := e.group
+	if g.blockedIn == r.rounds { // e is short enough to pass the first of its group
+		if r.blockedByLimit(e.claim) != nil {
+			return nil
+		}
+		r.tryReserved(e)
+		return r.nextShort(entries[1:])
+	}
+	g.cause, g.limit, g.outlook, g.gapUntil = ForTurn, nil, Outlook{}, 0
+	if rejected := r.base.BeyondDuration(e.claim.user, e.claim.choice.For); rejected != nil && e.claim.choice.Lease == 0 {
 		r.handler.Reject(e, rejected, nil) // the others of its group may have other durations
-		return true
+		return entries[1:]
 	}
 	if rejected := r.aboveLimit(e.claim); rejected != nil {
 		r.rejectAll(entries, rejected)
-		return false
+		return nil
 	}
 	if g.limit = r.blockedByLimit(e.claim); g.limit != nil {
-		g.cause = ForLimit
-		r.chargeLimits(e.claim, g.limit.User == "") // a user at their limit must not stop the project
-	} else {
-		if sh.blockedIn != r.rounds {
-			if r.try(e) {
-				return true
-			}
-			sh.blockedIn = r.rounds
-			r.reserve(e)
-		}
-		if !sh.undecided {
-			g.cause = ForRoom
-		}
-		// Without a reservation the claim may wait for long, for example for a machine that is
-		// out of service, and must not stop the rest of its project.
-		if sh.reserved != nil {
-			r.chargeLimits(e.claim, true)
-		}
+		g.cause, g.outlook.Reserved = ForLimit, g.limit.Used+g.limit.More-r.setAsideFor(e.claim, keyOf(g.limit)) <= g.limit.Limit
+	} else if r.tryRoom(e) {
+		return entries[1:]
 	}
-	if r.neverFits(e) {
+	g.blockedIn = r.rounds
+	v := r.judge(e)
+	g.outlook.Obstacle = v.obstacle
+	switch res := g.shape.reserved; {
+	case v.never:
 		r.rejectAll(entries, &tree.Error{Code: tree.CodeCapacityExceeded, Op: -1, Message: "the claim would not fit even on idle machines"})
+	case v.helpless: // it may wait for long, and must not stop the rest of its project
+	case g.limit != nil:
+		r.waitForLimit(e.claim, g.limit)
+	default:
+		if res != nil && res.round == r.rounds && (!res.behind || len(res.idle) > 0) {
+			r.chargeLimits(e.claim, true, res.stuck)
+		}
+		return r.nextShort(entries[1:])
+	}
+	return nil
+}
+
+// tryRoom accepts or rejects an entry that is within its limits. Otherwise it notes why the entry waits,
+// reserves what it needs, and returns false.
+func (r *round) tryRoom(e *Entry) bool {
+	g, sh := e.group, e.group.shape
+	first := sh.blockedIn != r.rounds
+	if first && r.try(e, r.state) || !sh.undecided && r.tryReserved(e) {
+		return true
+	}
+	if !sh.undecided {
+		gap := r.gapOf(e)
+		g.cause, g.outlook.Reserved, g.gapUntil = ForRoom, len(gap.reservations) > 0, gap.until
+	}
+	if first {
+		sh.blockedIn = r.rounds
+		r.reserve(e)
 	}
 	return false
 }
 
-// try accepts or rejects an entry, or returns false if the entry has to wait for room.
-func (r *round) try(e *Entry) bool {
+// try accepts or rejects an entry, or returns false if s has no room for it.
+func (r *round) try(e *Entry, s *tree.State) bool {
 	sh := e.group.shape
-	next, rejected, err := r.handler.Choose(e, r.state, quickSteps)
+	next, rejected, err := r.handler.Choose(e, s, quickSteps)
 	sh.undecided = false
 	if errors.Is(err, candidates.ErrTooHard) {
 		start := r.now()
 		if sh.undecided = start.Before(sh.nextSearch) || !r.searches.ready(start); sh.undecided {
 			return false
 		}
-		next, rejected, err = r.handler.Choose(e, r.state, 0)
+		next, rejected, err = r.handler.Choose(e, s, 0)
 		end := r.now()
 		r.searches.charge(start, end)
 		if next == nil {
@@ -128,11 +189,11 @@ func (r *round) try(e *Entry) bool {
 	case err != nil:
 		r.handler.Reject(e, nil, err)
 	case rejected == nil:
-		r.state, sh.feasible = next, true
+		r.take(e, s, next)
 		r.handler.Accept(e)
 	case rejected.Code == tree.CodeCapacityExceeded || rejected.Code == tree.CodeLimitExceeded:
 		return false
-	case r.state == r.base:
+	case s == r.base:
 		r.handler.Reject(e, rejected, nil)
 	default:
 		// The conflict, such as a duplicate name, may be with a hypothetical choice. Reject the entry
@@ -148,50 +209,6 @@ func (r *round) rejectAll(entries []*Entry, rejected *tree.Error) {
 	for _, e := range entries {
 		if !e.Skip {
 			r.handler.Reject(e, rejected, nil)
-		}
-	}
-}
-
-// aboveLimit returns the rejection of a claim that exceeds a limit all by itself.
-func (r *round) aboveLimit(c *Claim) *tree.Error {
-	for _, res := range c.amounts {
-		if rejected := r.base.Beyond(c.project, res.Class, res.Amount); rejected != nil && res.Amount > rejected.Limit.Limit {
-			return rejected
-		}
-		if rejected := r.base.BeyondUser(c.user, res.Class, res.Amount); rejected != nil && res.Amount > rejected.Limit.Limit {
-			return rejected
-		}
-	}
-	return nil
-}
-
-// blockedByLimit returns the limit that leaves no room for a claim after the earlier ones.
-func (r *round) blockedByLimit(c *Claim) *tree.BeyondLimit {
-	for _, res := range c.amounts {
-		if rejected := r.state.BeyondUser(c.user, res.Class, res.Amount+r.needed[limitKey{user: c.user, class: res.Class}]); rejected != nil {
-			return rejected.Limit
-		}
-	}
-	for _, res := range c.amounts {
-		if rejected := r.state.Beyond(c.project, res.Class, res.Amount+r.needed[limitKey{project: c.project, class: res.Class}]); rejected != nil {
-			return rejected.Limit
-		}
-	}
-	return nil
-}
-
-// chargeLimits sets aside the part of its user's limits, and optionally of its project's, that a
-// waiting claim needs, so that later claims cannot use it.
-func (r *round) chargeLimits(c *Claim, project bool) {
-	if r.state.NumLimits()+r.state.NumUserLimits() == 0 {
-		return
-	}
-	for _, res := range c.amounts {
-		if c.user != "" {
-			r.needed[limitKey{user: c.user, class: res.Class}] += res.Amount
-		}
-		if project {
-			r.needed[limitKey{project: c.project, class: res.Class}] += res.Amount
 		}
 	}
 }
@@ -216,14 +233,14 @@ func skip(entries []*Entry) []*Entry {
 	return entries
 }
 
-// cursors is a heap of the remaining entries of each group, ordered by their first ticket.
+// cursors is a heap of the remaining entries of each group, ordered by the first of them.
 type cursors [][]*Entry
 
 // Len implements heap.Interface.
 func (c cursors) Len() int { return len(c) }
 
 // Less implements heap.Interface.
-func (c cursors) Less(i, j int) bool { return c[i][0].ticket.compare(c[j][0].ticket) < 0 }
+func (c cursors) Less(i, j int) bool { return c[i][0].compare(c[j][0]) < 0 }
 
 // Swap implements heap.Interface.
 func (c cursors) Swap(i, j int) { c[i], c[j] = c[j], c[i] }

@@ -1,6 +1,7 @@
 package waitqueue
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -21,18 +22,38 @@ type Entry struct {
 	ticket Ticket
 	claim  *Claim
 	group  *group // nil once the entry is removed
+	// refusal is the last claim that the entry's client had to refuse, or nil.
+	refusal *refusal
+	// backfill is set while the handler chooses among reserved resources.
+	backfill bool
 }
 
-// A group is the entries of one shape, project and user. If the first of them cannot be served,
-// neither can the others, so the cost of a round depends on the number of groups and not on the
-// number of entries.
+// compare orders two entries of the scheduler.
+func (e *Entry) compare(o *Entry) int {
+	return cmp.Or(cmp.Compare(e.group.user.gpuTime, o.group.user.gpuTime), e.ticket.compare(o.ticket))
+}
+
+// A group is the entries of one shape, project and user, within the same jobs. If the first of them cannot
+// be served, neither can the others, except by backfill. So the cost of a round depends on the number of
+// groups and not on the number of entries.
 type group struct {
 	shape   *shape
+	user    *user
 	entries []*Entry // in ticket order; never empty
 
-	// cause and limit are why the group was blocked in the latest round that evaluated it.
-	cause Cause
-	limit *tree.BeyondLimit
+	// These say why the group was blocked in the latest round that evaluated it.
+	blockedIn uint64
+	cause     Cause
+	limit     *tree.BeyondLimit
+	outlook   Outlook
+	gapUntil  tree.Time
+}
+
+// A user has waiting claims.
+type user struct {
+	groups int
+	// gpuTime is the user's recent GPU time in the latest round. It is 0 in order of arrival.
+	gpuTime int64
 }
 
 // A shape is what the scheduler knows about all claims for the same resources.
@@ -43,23 +64,32 @@ type shape struct {
 	undecided  bool      // the search in that round gave up, so the shape might fit
 	nextSearch time.Time // earliest time for a search longer than quickSteps
 
-	feasible bool      // a claim of this shape is known to fit on idle machines
-	checked  time.Time // when that was found
+	verdict verdict
+	gap     gap
 
-	owner    *Entry       // the first entry that found no room
+	owner    *Entry       // the first entry that found no room; nil before the first plan
 	reserved *reservation // for owner; nil if none is possible
 
-	planned      time.Time // when reserved was last made or checked
-	planTook     time.Duration
-	plannedAfter uint64 // the checksum of the earlier reservations at that time
+	planned  time.Time // when reserved was last made or checked
+	planTook time.Duration
+	basis    planBasis
+	// machines caches couldUse until the next plan.
+	machines map[tree.UUID]bool
 }
 
 type groupKey struct {
 	shape         [sha256.Size]byte
 	project, user string
+	within        tree.UUID // the innermost job
 }
 
-func (c *Claim) groupKey() groupKey { return groupKey{c.shape, c.project, c.user} }
+func (c *Claim) groupKey() groupKey {
+	key := groupKey{shape: c.shape, project: c.project, user: c.user}
+	if len(c.within) > 0 {
+		key.within = c.within[len(c.within)-1]
+	}
+	return key
+}
 
 // usage is what some entries take of the queue's limits.
 type usage struct{ claims, bytes int }
@@ -68,22 +98,47 @@ type usage struct{ claims, bytes int }
 type Scheduler struct {
 	now  func() time.Time
 	ends func(*tree.State, tree.UUID) bool
+	// fair orders the entries by their users' recent GPU time, and only then by ticket.
+	fair bool
 
 	groups   map[groupKey]*group
 	shapes   map[[sha256.Size]byte]*shape
+	users    map[string]*user
 	total    usage
 	projects map[string]usage
 
+	// unavailable is what no entry may get in the next round.
+	unavailable []amount
+	// setAside is how much of each limit no entry may use in the next round.
+	setAside map[limitKey]int64
+
+	// endless caches endlessShare.
+	endless      map[limitKey]int64
+	endlessSince time.Time
+
+	// tentative is set if the state of the next round includes proposals, which may still fail.
+	tentative bool
+
+	// inForce are the reservations of the latest round, in their order, and roundAt is its time.
+	inForce []*reservation
+	roundAt tree.Time
+
 	rounds, reservations uint64 // running counts
+	// entryChanges counts the entries that were added or removed.
+	entryChanges uint64
+	// changes counts the rounds, and the choices and reservations in them.
+	changes uint64
 
 	// Each kind of expensive work has its own throttle, so that replanning cannot delay first plans.
 	searches, firstPlans, replans throttle
 }
 
-// NewScheduler returns an empty scheduler. The function ends reports whether a consumer's claim
-// ends by itself.
+// NewScheduler returns an empty scheduler that serves in order of arrival. The function ends reports
+// whether a consumer's claim ends by itself.
 func NewScheduler(now func() time.Time, ends func(s *tree.State, consumer tree.UUID) bool) *Scheduler {
-	return &Scheduler{now: now, ends: ends, groups: map[groupKey]*group{}, shapes: map[[sha256.Size]byte]*shape{}, projects: map[string]usage{}}
+	return &Scheduler{
+		now: now, ends: ends, groups: map[groupKey]*group{}, shapes: map[[sha256.Size]byte]*shape{}, users: map[string]*user{}, projects: map[string]usage{},
+	}
 }
 
 // Len returns the number of entries.
@@ -133,15 +188,24 @@ func (s *Scheduler) insert(e *Entry) {
 		if s.shapes[c.shape] == nil {
 			s.shapes[c.shape] = &shape{}
 		}
-		g = &group{shape: s.shapes[c.shape], cause: ForTurn}
+		if s.users[c.user] == nil {
+			s.users[c.user] = &user{}
+		}
+		g = &group{shape: s.shapes[c.shape], user: s.users[c.user], cause: ForTurn}
 		g.shape.groups++
+		g.user.groups++
 		s.groups[key] = g
-	}
-	if sh := g.shape; sh.reserved == nil && s.now().Sub(sh.checked) >= replanAfter {
-		sh.feasible = false // machines may have been removed since
 	}
 	g.entries, e.group = slices.Insert(g.entries, g.before(e.ticket), e), g
 	s.count(c, 1)
+}
+
+// setTicket gives an entry another ticket. It must not be called during a round.
+func (s *Scheduler) setTicket(e *Entry, t Ticket) {
+	g := e.group
+	i := g.before(e.ticket)
+	g.entries, e.ticket = slices.Delete(g.entries, i, i+1), t
+	g.entries = slices.Insert(g.entries, g.before(t), e)
 }
 
 // Remove takes an entry out. It does nothing if the entry is not in the scheduler, and must not
@@ -164,9 +228,13 @@ func (s *Scheduler) Remove(e *Entry) {
 	if g.shape.groups--; g.shape.groups == 0 {
 		delete(s.shapes, e.claim.shape)
 	}
+	if g.user.groups--; g.user.groups == 0 {
+		delete(s.users, e.claim.user)
+	}
 }
 
 func (s *Scheduler) count(c *Claim, sign int) {
+	s.entryChanges++
 	s.total = usage{s.total.claims + sign, s.total.bytes + sign*c.size}
 	project := s.projects[c.project]
 	s.projects[c.project] = usage{project.claims + sign, project.bytes + sign*c.size}
@@ -181,26 +249,44 @@ func (g *group) before(t Ticket) int {
 	return i
 }
 
-// cause returns the fields of Waiting that say why an entry waits.
-func (e *Entry) cause() (_ Cause, machine tree.UUID, _ *tree.BeyondLimit) {
+// explain returns the fields of Waiting that say why an entry waits, as of the last round.
+func (s *Scheduler) explain(e *Entry) Waiting {
 	g := e.group
 	if g == nil || e.Skip {
-		return ForTurn, machine, nil
+		return Waiting{Cause: ForTurn}
 	}
-	if sh := g.shape; sh.owner == e && sh.reserved != nil && g.cause == ForRoom {
-		machine = sh.reserved.machine
+	w := Waiting{Cause: g.cause, Limit: g.limit, Outlook: g.outlook}
+	if res := g.shape.reserved; res != nil && res.round == s.rounds && res.owner == e && !res.behind {
+		if w.Machine = res.machine; res.certain != never && !res.stuck {
+			w.Start = res.certain
+		}
 	}
-	return g.cause, machine, g.limit
+	if g.gapUntil != 0 {
+		w.FitsFor = max(0, (int64(g.gapUntil-s.roundAt)-e.claim.grace())/time.Second.Microseconds())
+	}
+	return w
 }
 
 // Status returns what an entry waits for, as of the last round.
 func (s *Scheduler) Status(e *Entry) Waiting {
-	w := Waiting{Ticket: e.ticket.String()}
-	w.Cause, w.Machine, w.Limit = e.cause()
+	w := s.explain(e)
+	w.Ticket = e.ticket.String()
+	var gpuTime int64
+	if e.group != nil {
+		gpuTime = e.group.user.gpuTime
+	}
 	for _, g := range s.groups {
-		if (g.cause != ForLimit || e.claim.isUnder(g.limit)) && g.entries[0].claim.competes(e.claim) {
+		if g.user.gpuTime > gpuTime || g.cause == ForLimit && !e.claim.isUnder(g.limit) || !g.entries[0].claim.competes(e.claim) {
+			continue
+		}
+		if g.user.gpuTime < gpuTime {
+			w.Ahead += len(g.entries)
+		} else {
 			w.Ahead += g.before(e.ticket)
 		}
+	}
+	if s.fair && e.group != nil { // users with similar GPU times take turns
+		w.MayPass = max(0, w.Ahead-e.group.before(e.ticket)*len(s.users))
 	}
 	return w
 }

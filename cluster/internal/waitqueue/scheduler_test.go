@@ -211,8 +211,8 @@ func TestReservationLeavesSpareCapacity(t *testing.T) {
 	f.apply(tree.SetInventories{Provider: tree.ByName("m1"), Inventories: inventory("VCPU", 8)})
 	f.join("first", 1)
 	f.join("waits", 1, also("VCPU", 4))
-	f.join("too many processors", 0, also("VCPU", 5))
 	f.join("few processors", 0, also("VCPU", 4))
+	f.join("one too many", 0, also("VCPU", 1))
 	f.want("at first", f.serve(), "first few processors")
 	f.release("first")
 	f.want("after the first has ended", f.serve(), "waits")
@@ -282,16 +282,15 @@ func TestOrderWithinLimit(t *testing.T) {
 
 // A user at their limit waits in their own order, and delays nobody else in the project.
 func TestUserLimits(t *testing.T) {
-	user := func(name string) option { return func(c *testClaim) { c.choice.Consumers[0].User = name } }
 	f := newFarm(t, 1, 8)
 	f.apply(tree.SetLimit{Project: "p", Class: gpu, Amount: 4}, tree.SetUserLimit{User: tree.EveryUser, Class: gpu, Amount: 2})
 	f.apply(tree.SetUserLimit{User: "bob", Class: tree.DurationClass, Amount: 60})
-	f.join("a", 1, user("ann"))
-	large := f.join("large", 2, user("ann"))
-	f.join("late", 1, user("ann"))
-	f.join("too large", 3, user("ann"))
-	f.join("too long", 2, user("bob"), func(c *testClaim) { c.choice.Lease, c.choice.For = 0, 61_000_000 })
-	f.join("b", 2, user("bob"))
+	f.join("a", 1, by("ann"))
+	large := f.join("large", 2, by("ann"))
+	f.join("late", 1, by("ann"))
+	f.join("too large", 3, by("ann"))
+	f.join("too long", 2, by("bob"), func(c *testClaim) { c.choice.Lease, c.choice.For = 0, 61_000_000 })
+	f.join("b", 2, by("bob"))
 	f.want("at first", f.serve(), "a -too large -too long b")
 	if w := f.scheduler.Status(large); w.Cause != ForLimit || w.Limit.User != "ann" {
 		t.Errorf("the large claim waits for %+v", w)

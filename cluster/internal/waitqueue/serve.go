@@ -24,7 +24,9 @@ func (q *Queue) serve(ctx context.Context) {
 	view, at := q.config.View(), q.config.Now()
 	h := &roundHandler{Queue: q, ctx: ctx, input: Input{View: view, At: at, Chooser: new(candidates.Chooser)}}
 	base := q.withProposals(view.Tree, at)
-	q.decideAdmissions(base, q.scheduler.Round(base, at, h), at)
+	q.scheduler.unavailable, q.scheduler.setAside = q.refusedAmounts(), q.refusedShares(base)
+	q.scheduler.tentative, q.heldBack = len(q.proposed) > 0, nil
+	q.decideAdmissions(q.scheduler.round(base, at, h))
 	for _, f := range h.deferred {
 		f()
 	}
@@ -56,7 +58,7 @@ type roundHandler struct {
 // Choose implements Handler.
 func (h *roundHandler) Choose(e *Entry, s *tree.State, maxSteps int) (next *tree.State, rejected *tree.Error, err error) {
 	w, in := h.waiters[e], h.input
-	in.State, in.MaxSteps = s, maxSteps
+	in.State, in.MaxSteps, in.Backfill = s, maxSteps, e.backfill
 	w.decision, err = w.request.Choose(in)
 	next, w.decision.Next = w.decision.Next, nil // a waiter must not keep an old state alive
 	switch result := w.decision.Result; {
@@ -75,6 +77,7 @@ func (h *roundHandler) Accept(e *Entry) {
 	w := h.waiters[e]
 	hasLastCall := slices.ContainsFunc(w.calls, func(c *call) bool { return c.NoWait || c.Last && c.due })
 	if len(w.calls) == 0 || h.rebuilding() && !hasLastCall {
+		w.decided, h.heldBack = true, append(h.heldBack, w)
 		return
 	}
 	wait, err := w.decision.Propose()
@@ -98,6 +101,7 @@ func (h *roundHandler) Reject(e *Entry, rejected *tree.Error, err error) {
 	case errors.Is(err, errExecuted):
 		r.result = *w.decision.Result
 	case len(w.calls) == 0:
+		w.decided = true
 		return // no request is open; the next one is evaluated afresh
 	case errors.Is(err, candidates.ErrTooHard):
 		r.err = errs.New(errs.Deadline, err, "the search for a place exceeded its limit")
@@ -121,6 +125,11 @@ func (q *Queue) complete(w *waiter, result fsm.Result, err error) {
 	q.proposed, w.inFlight, q.dirty = slices.Delete(q.proposed, i, i+1), false, true
 	if err == nil && (result.Refused == nil || result.Refused.Code == tree.CodeGivenUp) {
 		q.finish(w, response{result: result})
+		return
+	}
+	if err == nil && result.Refused.Code.OfCaller() { // the client may return with its new account
+		q.respond(w, response{result: result})
+		q.await(w, reconnectGrace)
 		return
 	}
 	// Unless the proposal failed, another change was faster: the next round chooses again.

@@ -3,14 +3,20 @@ package waitqueue
 import (
 	"bytes"
 	"cmp"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Ticket is a place in the queue. The earlier ticket is served first.
+// Ticket is a place in the queue. The earlier ticket is served first; in the fair order, only among
+// claims of users with the same recent GPU time.
 type Ticket struct {
 	// Since is the cluster's time when the client arrived.
 	Since tree.Time `json:"Since"`
@@ -30,6 +36,28 @@ func ParseTicket(text string) (Ticket, error) {
 		return Ticket{}, fmt.Errorf("%q is no ticket of an earlier answer", text[:min(len(text), 80)])
 	}
 	return Ticket{tree.Time(n), u}, nil
+}
+
+// signatureBytes is how much of a ticket's ID is its signature. The rest is random.
+const signatureBytes = 8
+
+// newTicket returns a signed ticket for an arrival time.
+func newTicket(key fsm.TicketKey, since tree.Time) Ticket {
+	t := Ticket{Since: since}
+	_, _ = rand.Read(t.ID[signatureBytes:]) // it never fails
+	copy(t.ID[:], t.signature(key))
+	return t
+}
+
+func (t Ticket) signature(key fsm.TicketKey) []byte {
+	mac := hmac.New(sha256.New, key.Secret[:])
+	mac.Write(strconv.AppendInt(slices.Clone(t.ID[signatureBytes:]), int64(t.Since), 10))
+	return mac.Sum(nil)[:signatureBytes]
+}
+
+// signedWith reports whether a leader with the key has issued the ticket.
+func (t Ticket) signedWith(key fsm.TicketKey) bool {
+	return hmac.Equal(t.ID[:signatureBytes], t.signature(key))
 }
 
 func (t Ticket) compare(o Ticket) int {
@@ -52,13 +80,31 @@ const (
 // protocol.
 type Waiting struct {
 	Ticket string `json:"Ticket"`
-	// Ahead is the number of earlier claims that may compete for the same resources.
-	Ahead int   `json:"Ahead"`
-	Cause Cause `json:"Cause"`
+	// Ahead is the number of claims before this one that may compete for the same resources.
+	Ahead int `json:"Ahead"`
+	// MayPass is how many of them it may soon pass, in the fair order.
+	MayPass int   `json:"MayPass,omitzero"`
+	Cause   Cause `json:"Cause"`
 	// Machine is a machine that is reserved for the claim, or zero.
 	Machine tree.UUID `json:"Machine"`
 	// Limit is the project's limit, if Cause is ForLimit.
 	Limit *tree.BeyondLimit `json:"Limit"`
+	// Withheld is a device that the claim could get if it had not been refused, or nil.
+	Withheld *Withheld `json:"Withheld,omitzero"`
 	// CanceledBy is the user who canceled the claim, if known.
 	CanceledBy string `json:"CanceledBy,omitzero"`
+	Outlook
+}
+
+// Outlook says more about a wait than its Cause. Its JSON is part of the peer protocol.
+type Outlook struct {
+	// Reserved is set if enough is free for the claim, or left of its limit, but kept for claims before it.
+	Reserved bool `json:"Reserved,omitzero"`
+	// Obstacle is a provider that must return to service before the claim can fit, or zero.
+	Obstacle tree.UUID `json:"Obstacle,omitzero"`
+	// Start is when declared ends guarantee room for the claim's reservation, or 0. In an Item, it is also
+	// forecast for claims without one.
+	Start tree.Time `json:"Start,omitzero"`
+	// FitsFor is the longest duration, in seconds, with which the claim would start now, or 0.
+	FitsFor int64 `json:"FitsFor,omitzero"`
 }

@@ -4,8 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/google/uuid"
-
 	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/fsm/tree"
 )
@@ -24,8 +22,8 @@ type waiter struct {
 	origin  tree.UUID // the id of the ticket that the client arrived with
 	firstID tree.UUID // the request id that the client arrived with
 
-	// request is the latest executable request. Between two polls, rounds still evaluate it, so that
-	// the resources it would get are held back for the client.
+	// request is the latest executable request, or the first that a new leader gets. Between two polls,
+	// rounds still evaluate it, so that the resources it would get are held back for the client.
 	request Request
 	calls   []*call // the open copies of request
 
@@ -33,7 +31,8 @@ type waiter struct {
 	inFlight  bool     // decision is proposed and has no result yet
 	conflicts int      // number of choices rejected because of concurrent writes
 
-	// These apply while there are no calls.
+	// These apply while there are no calls. decided is set if a round has accepted or rejected the claim.
+	decided                bool
 	keepRoomUntil, expires time.Time
 }
 
@@ -43,6 +42,8 @@ func (w *waiter) updateSkip(now time.Time) {
 
 // join attaches a new call to its waiter, or responds to it.
 func (q *Queue) join(c *call) {
+	known := q.byTicket[c.Ticket.ID]
+	repeats := known != nil && !known.entry.Skip && !known.decided && known.entry.claim.sameAs(c.Claim)
 	w, r := q.admit(c)
 	if r != nil {
 		c.done <- *r
@@ -53,13 +54,17 @@ func (q *Queue) join(c *call) {
 	}
 	c.waiter, c.round, w.calls = w, q.rounds, append(w.calls, c)
 	q.byRequest[c.ID] = w
+	if r := w.entry.refusal; r != nil {
+		delete(q.returning, r.consumer)
+	}
 	w.updateSkip(time.Now())
-	q.dirty = true
+	// Thousands of clients poll all the time, and a round would only repeat the last.
+	w.decided, q.dirty = false, q.dirty || !repeats || w != known
 }
 
 // admit returns the waiter to which a call can be attached, or else the response to the call.
 func (q *Queue) admit(c *call) (*waiter, *response) {
-	result, _, err := q.config.View().Asked(c.ID, c.Fingerprint)
+	result, _, err := q.config.View().For(c.User).Asked(c.ID, c.Fingerprint)
 	switch {
 	case err != nil:
 		return nil, &response{err: errs.New(errs.Internal, err, "the request's earlier result cannot be read")}
@@ -74,7 +79,7 @@ func (q *Queue) admit(c *call) (*waiter, *response) {
 	}
 	if w := q.byRequest[c.ID]; w != nil {
 		switch {
-		case w.request.Fingerprint != c.Fingerprint || w.entry.claim.project != c.Claim.project:
+		case w.request.Fingerprint != c.Fingerprint || w.request.User != c.User || w.entry.claim.owner() != c.Claim.owner():
 			return nil, &response{result: q.rejection(&tree.Error{Code: tree.CodeRequestIDReused, Op: -1, Message: "request id " + c.ID.String() + " is in use by another request"})}
 		case len(w.calls) >= maxDuplicates:
 			return nil, &response{err: errs.New(errs.OutcomeUnknown, nil, "%d copies of this request are waiting already", maxDuplicates)}
@@ -82,7 +87,7 @@ func (q *Queue) admit(c *call) (*waiter, *response) {
 		return w, nil
 	}
 	w := q.byTicket[c.Ticket.ID]
-	if w == nil || w.entry.claim.project != c.Claim.project {
+	if w == nil || w.entry.claim.owner() != c.Claim.owner() {
 		if w, err = q.add(c); err != nil {
 			return nil, &response{err: errs.New(errs.Busy, nil, "%v", err)}
 		}
@@ -90,6 +95,11 @@ func (q *Queue) admit(c *call) (*waiter, *response) {
 	switch {
 	case !q.executable(c, w):
 		w.expires = time.Now().Add(ExpireAfter)
+		if q.rebuilding() && w.request.Choose == nil && w.entry.ticket.Since < q.startedAt {
+			// The client waited under an earlier leader, so it keeps its room as between any two polls.
+			w.request = c.Request
+			q.await(w, ExpireAfter)
+		}
 		return nil, q.waitingResponse(w, c.ID)
 	case w.inFlight:
 		return nil, &response{err: errs.New(errs.Busy, nil, "an earlier request with this ticket is being served")}
@@ -98,6 +108,9 @@ func (q *Queue) admit(c *call) (*waiter, *response) {
 	}
 	if err := q.scheduler.Replace(w.entry, c.Claim); err != nil {
 		return nil, &response{err: errs.New(errs.Busy, nil, "%v", err)}
+	}
+	if c.Ticket.ID == w.entry.ticket.ID {
+		q.signAgain(w)
 	}
 	return w, nil
 }
@@ -125,21 +138,27 @@ func (q *Queue) executable(c *call, w *waiter) bool {
 	return createdAt >= q.spent.horizon && createdAt <= q.config.Now()+maxClockSkew
 }
 
-// add creates a waiter for a call whose ticket is not in the queue. Only a new leader trusts the
-// arrival time in the ticket.
+// add creates a waiter for a call whose ticket is not in the queue. The client gets the rank that
+// the queue has kept for the ticket, if any.
 func (q *Queue) add(c *call) (*waiter, error) {
-	id, err := uuid.NewRandom()
-	if err != nil {
-		return nil, err
-	}
+	q.redateArrivals()
 	q.lastArrival = max(q.config.Now(), q.lastArrival+1)
-	ticket := Ticket{Since: q.lastArrival, ID: tree.UUID(id)}
-	if q.trustsTickets() && c.Ticket.Since < q.startedAt && !q.spent.has(c.Ticket.ID) {
-		ticket.Since = c.Ticket.Since
+	view, since := q.config.View(), q.lastArrival
+	kept := q.places.byTicket[c.Ticket.ID]
+	returns := kept != nil && kept.owner == c.Claim.owner() && kept.open(view.Tree)
+	if returns {
+		since = kept.ticket.Since
+	} else if kept == nil && q.trusts(c.Ticket) {
+		since = c.Ticket.Since
 	}
+	ticket := newTicket(view.TicketKey(), since)
 	entry, err := q.scheduler.Add(ticket, c.Claim)
 	if err != nil {
 		return nil, err
+	}
+	if returns {
+		entry.refusal = kept.refusal
+		q.places.remove(kept)
 	}
 	entry.Skip = true // until a call is attached
 	w := &waiter{entry: entry, origin: c.Ticket.ID, firstID: c.ID}
@@ -150,11 +169,24 @@ func (q *Queue) add(c *call) (*waiter, error) {
 	return w, nil
 }
 
-func (q *Queue) trustsTickets() bool { return !q.firstTerm && time.Since(q.start) < ticketTrustPeriod }
+// trustsTickets reports whether clients of an earlier leader may still return.
+func (q *Queue) trustsTickets() bool { return !q.firstTerm && time.Since(q.start) < KeepPlaceFor }
 
-// remove gives up the place of a waiter that has no calls and no proposal.
+// trusts reports whether the queue accepts the arrival time in a ticket that it did not issue. One without
+// a signature may be from an older version, and is accepted only around an upgrade or a change of leader.
+func (q *Queue) trusts(t Ticket) bool {
+	if !q.trustsTickets() || t.Since >= q.startedAt || q.voided[t.ID] || len(q.voided) >= 2*maxPlaces {
+		return false
+	}
+	key := q.config.View().TicketKey()
+	upgrading := key.Secret == [16]byte{} || int64(q.config.Now()-key.UnsignedUntil) < KeepPlaceFor.Microseconds()
+	return t.signedWith(key) || upgrading || time.Since(q.start) < unsignedTrustPeriod
+}
+
+// remove takes a waiter out of the queue that has no calls and no proposal.
 func (q *Queue) remove(w *waiter) {
 	q.dirty = q.dirty || !w.entry.Skip // the resources held back for it are free again
+	q.stopWatching(w.entry.refusal)
 	q.scheduler.Remove(w.entry)
 	delete(q.waiters, w.entry)
 	delete(q.byTicket, w.entry.ticket.ID)
@@ -167,11 +199,11 @@ func (q *Queue) remove(w *waiter) {
 func (q *Queue) finish(w *waiter, r response) {
 	q.respond(w, r)
 	q.remove(w)
-	if q.trustsTickets() {
-		q.spent.add(w.entry.ticket.ID)
-		if w.origin != w.firstID { // do not spend the first request's id, which the client may retry
-			q.spent.add(w.origin)
-		}
+	if r.err == nil && r.result.Index != 0 && r.result.Refused == nil {
+		q.keepServedPlace(w)
+	}
+	if q.trustsTickets() && w.entry.ticket.Since < q.startedAt { // its rank is from an earlier leader
+		q.voided[w.entry.ticket.ID], q.voided[w.origin] = true, true
 	}
 }
 
@@ -190,6 +222,9 @@ func (q *Queue) respond(w *waiter, r response) {
 func (q *Queue) waitingResponse(w *waiter, requestID tree.UUID) *response {
 	q.spent.add(requestID)
 	status := q.scheduler.Status(w.entry)
+	if status.Cause == ForRoom && len(q.withheld) > 0 {
+		status.Withheld = q.withheldFrom(w.entry.claim)
+	}
 	return &response{waiting: &status}
 }
 

@@ -22,6 +22,7 @@ const (
 	Reshape       Kind = "reshape"        // changes inventories and claims together
 	WritePair     Kind = "write-pair"     // writes both halves of the pair, optionally with a precondition
 	WriteBulk     Kind = "write-stuff"    // adds and removes 400 kB of devices in one transaction
+	CorrectTime   Kind = "correct-time"   // the cluster's own change; it takes a revision, and alters only times
 	ReadProviders Kind = "read-providers" // reads all providers
 	ReadTree      Kind = "read-tree"      // reads the tree of one root
 	ReadConsumers Kind = "read-consumers" // reads all consumers

@@ -69,6 +69,7 @@ func (s *State) Apply(kind Kind, a *Args) (rejection string) {
 		rejection = next.writePair(a.Total, a.Generation)
 	case WriteBulk: // each of its two operations increments the generation
 		next.Providers[Bulk].Generation += 2
+	case CorrectTime:
 	default:
 		panic("not a write: " + kind)
 	}

@@ -30,6 +30,13 @@ func (r *Recorder) add(o *check.Op) {
 	r.ops = append(r.ops, o)
 }
 
+// ExpectTimeCorrection records that the cluster may correct its time once from now on. No client learns
+// whether it does, so the outcome is unknown.
+func (r *Recorder) ExpectTimeCorrection() {
+	now := r.Now()
+	r.add(&check.Op{Kind: check.CorrectTime, Call: now, Return: now, Outcome: check.Unknown})
+}
+
 // maxKeptMessages caps the error messages kept per list.
 const maxKeptMessages = 20
 

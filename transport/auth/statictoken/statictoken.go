@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -236,4 +237,14 @@ func (a *Authenticator) HasUser(name string) bool {
 		}
 	}
 	return false
+}
+
+// Names returns the users and the projects of the file's tokens, sorted.
+func (a *Authenticator) Names() (users, projects []string) {
+	for _, e := range a.current().entries {
+		users, projects = append(users, e.identity.User), append(projects, e.identity.Project)
+	}
+	slices.Sort(users)
+	slices.Sort(projects)
+	return slices.Compact(users), slices.Compact(projects)
 }

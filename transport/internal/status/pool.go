@@ -30,12 +30,18 @@ func (b *builder) pools() (pools []wire.PoolStatus, omitted int64) {
 	pools = []wire.PoolStatus{}
 	for _, p := range providers {
 		for _, inventory := range p.Inventories() {
-			if inventory.Class == gpu.Class || b.Free && (inventory.Used >= inventory.Capacity() || b.service.Out(p)) {
+			var reserved int64
+			for _, r := range b.reserved[p.UUID()] {
+				if r.Class == inventory.Class {
+					reserved = max(0, min(reserved+r.Amount, inventory.Capacity()-inventory.Used))
+				}
+			}
+			if inventory.Class == gpu.Class || b.Free && (inventory.Used+reserved >= inventory.Capacity() || b.service.Out(p)) {
 				continue
 			}
 			pool := wire.PoolStatus{
 				Provider: p.UUID().String(), Name: p.Name(), ResourceClass: inventory.Class,
-				Capacity: inventory.Capacity(), Used: inventory.Used, Reason: b.outageOf(p), Shares: []wire.PoolShare{},
+				Capacity: inventory.Capacity(), Used: inventory.Used, Reserved: reserved, Reason: outageOf(b.service, p), Shares: []wire.PoolShare{},
 			}
 			if !b.Free && inventory.Used > 0 {
 				b.addShares(&pool, p)

@@ -2,6 +2,7 @@ package status
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/treenode/treenode/cluster"
@@ -14,19 +15,23 @@ import (
 type share struct {
 	state  string
 	amount int64
-	// consumer is set for wire.GPUClaimed; process and since for wire.GPUUnclaimed.
+	// consumer is set for wire.GPUClaimed, and process for wire.GPUUnclaimed.
 	consumer tree.Consumer
-	process  gpu.Process
-	since    tree.Time
+	process  *process
+	// reserved is set for wire.GPUReserved.
+	reserved *cluster.Reserved
+	// others are processes without a claim that no share of their own shows.
+	others []*process
 }
 
 // appendShares appends the shares of p that the filter selects.
 func (b *builder) appendShares(shares []share, p tree.Provider) []share {
 	inventory, _ := p.Inventory(gpu.Class)
+	rest, others := b.restOf(p, inventory.Capacity(), inventory.Used, inventory.Total)
 	if inventory.Used > 0 && !b.Free {
 		onlyGPUs := countClasses(p) == 1
 		for c := range p.Claims(tree.UUID{}) {
-			if !b.owns(c) {
+			if !b.owns(c) && !slices.ContainsFunc(others, b.selectsProcess) || b.Idle && !b.leavesIdle(c, p) {
 				continue
 			}
 			amount := int64(1)
@@ -34,25 +39,45 @@ func (b *builder) appendShares(shares []share, p tree.Provider) []share {
 				amount = amountOf(c, p, gpu.Class)
 			}
 			if amount > 0 {
-				shares = append(shares, share{state: wire.GPUClaimed, amount: amount, consumer: c})
+				shares, others = append(shares, share{state: wire.GPUClaimed, amount: amount, consumer: c, others: others}), nil
 			}
 		}
 	}
-	rest := share{state: wire.GPUFree, amount: inventory.Capacity() - inventory.Used}
-	if inventory.Capacity() == 0 && inventory.Used == 0 {
-		rest = share{state: wire.GPUOutOfService, amount: inventory.Total}
+	for _, r := range b.reserved[p.UUID()] {
+		if amount := min(r.Amount, rest.amount); r.Class == gpu.Class && rest.state == wire.GPUFree && amount > 0 {
+			if rest.amount -= amount; !b.Free && !b.Idle && b.Owner.Matches(r.User, r.Login) {
+				shares = append(shares, share{state: wire.GPUReserved, amount: amount, reserved: r})
+			}
+		}
 	}
-	if b.service.Out(p) || p.HasTrait(gpu.TraitUnusable) {
-		rest.state = wire.GPUOutOfService
-	}
-	if process, ok := unclaimedProcess(p.Cordon()); ok {
-		rest.state, rest.process, rest.since = wire.GPUUnclaimed, process, p.Cordon().Since
-	}
-	switch {
-	case rest.amount <= 0, b.Free && rest.state != wire.GPUFree, !b.Owner.Matches("", rest.process.User):
+	selected := b.Owner == cluster.Owner{} || rest.process != nil && slices.ContainsFunc(append([]*process{rest.process}, rest.others...), b.selectsProcess)
+	if rest.amount <= 0 || b.Idle || b.Free && rest.state != wire.GPUFree || !selected {
 		return shares
 	}
 	return append(shares, rest)
+}
+
+// restOf returns the share of p that no claim has. If there is none, it also returns the processes that
+// use p without a claim.
+func (b *builder) restOf(p tree.Provider, capacity, used, total int64) (rest share, others []*process) {
+	rest = share{state: wire.GPUFree, amount: capacity - used}
+	if capacity == 0 && used == 0 {
+		rest = share{state: wire.GPUOutOfService, amount: total}
+	}
+	if b.service.Out(p) || p.HasTrait(gpu.TraitUnusable) || b.withheld[p.UUID()] != "" {
+		rest.state = wire.GPUOutOfService
+	}
+	processes := b.processes[p.Number()]
+	if rest.amount <= 0 {
+		return rest, processes
+	}
+	if len(processes) > 0 {
+		rest.state, rest.process, rest.others = wire.GPUUnclaimed, processes[0], processes[1:]
+	} else if named := cordonedFor(p); named != nil {
+		named.host = b.hosts.hostOf(p)
+		rest.state, rest.process = wire.GPUUnclaimed, named
+	}
+	return rest, nil
 }
 
 func (b *builder) owns(c tree.Consumer) bool {
@@ -89,12 +114,14 @@ func (s *share) addTo(count *wire.ModelCount, users map[string]int64) {
 	switch s.state {
 	case wire.GPUFree:
 		count.Free += s.amount
+	case wire.GPUReserved:
+		count.Reserved += s.amount
 	case wire.GPUClaimed:
 		count.Claimed += s.amount
 		users[s.consumer.Person()] += s.amount
 	case wire.GPUUnclaimed:
 		count.Unclaimed += s.amount
-		users[s.process.User] += s.amount
+		users[s.process.holder.User] += s.amount
 	default:
 		count.OutOfService += s.amount
 	}
@@ -105,9 +132,32 @@ func (s *share) holder() *wire.StatusHolder {
 	case wire.GPUClaimed:
 		return new(holderOf(s.consumer))
 	case wire.GPUUnclaimed:
-		return &wire.StatusHolder{User: s.process.User, Command: s.process.Program, PID: int64(s.process.PID), Since: timeOf(s.since)}
+		return new(s.process.statusHolder())
 	}
 	return nil
+}
+
+func (s *share) reservation() *wire.Reservation {
+	r := s.reserved
+	if r == nil {
+		return nil
+	}
+	shown := &wire.Reservation{ID: r.ID, User: (&wire.ConsumerDetails{Login: r.Login}).Person(r.User)}
+	if r.Start != 0 {
+		shown.ExpectedStart = new(timeOf(r.Start))
+	}
+	return shown
+}
+
+func (s *share) othersHolders() *[]wire.StatusHolder {
+	if len(s.others) == 0 {
+		return nil
+	}
+	var holders []wire.StatusHolder
+	for _, p := range s.others {
+		holders = append(holders, p.statusHolder())
+	}
+	return &holders
 }
 
 func holderOf(c tree.Consumer) wire.StatusHolder {
@@ -128,15 +178,24 @@ func holderOf(c tree.Consumer) wire.StatusHolder {
 func (b *builder) reason(p tree.Provider, s *share, facts gpu.Facts) string {
 	switch s.state {
 	case wire.GPUClaimed:
-		return b.outageOf(p)
+		return outageOf(b.service, p)
 	case wire.GPUOutOfService:
-		return cmp.Or(b.outageOf(p), facts.Unusable, "its inventory is reserved")
+		return cmp.Or(outageOf(b.service, p), facts.Unusable, b.withheld[p.UUID()], "its inventory is reserved")
 	}
 	return ""
 }
 
-func (b *builder) outageOf(p tree.Provider) string {
-	outage, out := b.service.Outage(p)
+// DescribeOutage says why a provider is out of service, for a claim that waits for it.
+func DescribeOutage(s *tree.State, p tree.Provider) string {
+	service := s.Service()
+	if outage, _ := service.Outage(p); outage.Cordon != nil && outage.Cordon.Reason != "" && !strings.HasPrefix(outage.Cordon.Reason, tree.AgentReason) {
+		return "cordoned: " + outage.Cordon.Reason
+	}
+	return outageOf(service, p)
+}
+
+func outageOf(service tree.Service, p tree.Provider) string {
+	outage, out := service.Outage(p)
 	switch {
 	case !out:
 		return ""

@@ -29,6 +29,14 @@ type Filter struct {
 	Owner    cluster.Owner
 	Free     bool
 	MaxHosts int
+	// Idle selects the claims that leave a GPU idle at the time Now, according to Samples.
+	Idle    bool
+	Samples []cluster.Sample
+	Now     tree.Time
+	// Withheld are devices to show as out of service, because a job had to refuse them.
+	Withheld []cluster.Withheld
+	// Reserved is what the queue keeps for waiting claims.
+	Reserved []cluster.Reserved
 }
 
 func (f *Filter) selects(p, host tree.Provider) bool {
@@ -56,6 +64,11 @@ type builder struct {
 	hosts   hostFinder
 	// models caches the names of models by the traits that determine them.
 	models map[[2]string]string
+	// processes are those without a claim, by provider number.
+	processes map[uint32][]*process
+	withheld  map[tree.UUID]string
+	reserved  map[tree.UUID][]*cluster.Reserved
+	samples   map[tree.UUID]cluster.Sample
 }
 
 // host is a machine with the providers of its selected GPUs.
@@ -67,15 +80,27 @@ type host struct {
 // Build returns the hosts, pools and summary of a status.
 func Build(s *tree.State, f Filter) *wire.Status {
 	b := &builder{Filter: f, state: s, service: s.Service(), hosts: newHostFinder(s), models: map[[2]string]string{}}
+	processes := reported(s)
+	b.processes, b.withheld = byDevice(processes), reasonsOf(f.Withheld)
+	b.reserved = map[tree.UUID][]*cluster.Reserved{}
+	for i, r := range f.Reserved {
+		b.reserved[r.Provider] = append(b.reserved[r.Provider], &f.Reserved[i])
+	}
+	b.samples = make(map[tree.UUID]cluster.Sample, len(f.Samples))
+	for _, sample := range f.Samples {
+		b.samples[sample.Provider] = sample
+	}
 	hosts, summary := b.countGPUs()
 	slices.SortFunc(hosts, func(a, b *host) int { return compareNames(a.Name(), b.Name()) })
-	status := &wire.Status{Summary: summary, Hosts: []wire.HostStatus{}}
+	status := &wire.Status{Summary: summary, Hosts: []wire.HostStatus{}, Unclaimed: b.jobsWithoutGPUs(processes)}
 	for entriesLeft := maxEntries; len(status.Hosts) < min(len(hosts), f.MaxHosts) && entriesLeft > 0; {
 		h := b.describeHost(hosts[len(status.Hosts)], entriesLeft)
 		status.Hosts, entriesLeft = append(status.Hosts, h), entriesLeft-len(h.GPUs)
 	}
 	status.OmittedHosts = int64(len(hosts) - len(status.Hosts))
-	status.Pools, status.OmittedPools = b.pools()
+	if !f.Idle {
+		status.Pools, status.OmittedPools = b.pools()
+	}
 	return status
 }
 
@@ -135,7 +160,8 @@ func (b *builder) describeHost(h *host, limit int) wire.HostStatus {
 			status.GPUs = append(status.GPUs, wire.GPUStatus{
 				Provider: p.UUID().String(), Name: p.Name(), Index: cmp.Or(facts.Index, shortName(p.Name(), h.Name())),
 				Model: b.modelOf(p), MemoryMiB: cmp.Or(facts.MemoryMiB, facts.NominalGiB()<<10),
-				Count: s.amount, State: s.state, Reason: b.reason(p, &s, facts), Holder: s.holder(),
+				Count: s.amount, State: s.state, Reason: b.reason(p, &s, facts), Holder: s.holder(), Unclaimed: s.othersHolders(),
+				Reservation: s.reservation(),
 			})
 		}
 	}

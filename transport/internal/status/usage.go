@@ -14,7 +14,16 @@ const (
 	maxSampleAge = 2 * time.Minute
 	// sampleDelay allows for the time that an agent needs to read its machine.
 	sampleDelay = 5 * time.Second
+	// An agent may call a slow driver driverCalls times for one sample, for up to maxDriverSeconds each.
+	driverCalls      = 3
+	maxDriverSeconds = 120
 )
+
+// leavesIdle reports whether a consumer's GPU is idle.
+func (b *builder) leavesIdle(c tree.Consumer, p tree.Provider) bool {
+	_, idle := b.samples[p.UUID()].IdleSince(c.CreatedAt(), b.Now)
+	return idle
+}
 
 // Providers returns the providers of the GPUs in a status.
 func Providers(status *wire.Status) []tree.UUID {
@@ -48,7 +57,13 @@ func AddUsage(status *wire.Status, s *tree.State, samples []cluster.Sample) {
 			if !ok || g.State == wire.GPUClaimed && at.Before(g.Holder.Since) { // the sample predates the current claim
 				continue
 			}
-			g.Usage = &wire.GPUUsage{MemoryMiB: sample.MemoryMiB, At: at, Stale: status.Now.Sub(at) > maxAge}
+			reading := driverCalls * time.Duration(min(sample.DriverSeconds, maxDriverSeconds)) * time.Second
+			g.Usage = &wire.GPUUsage{MemoryMiB: sample.MemoryMiB, At: at, Stale: status.Now.Sub(at) > maxAge+reading, DriverSeconds: int64(sample.DriverSeconds)}
+			if g.State == wire.GPUClaimed {
+				if since, idle := sample.IdleSince(tree.Time(g.Holder.Since.UnixMicro()), tree.Time(status.Now.UnixMicro())); idle {
+					g.Usage.IdleSince = new(timeOf(since))
+				}
+			}
 			if sample.Utilization >= 0 {
 				g.Usage.Utilization = &sample.Utilization
 			}

@@ -1,5 +1,7 @@
 // The native API of the node that served this page, asked with the reader's own token.
 
+import { setClusterTime } from './dom.js';
+
 const root = new URL('../v1/', document.baseURI);
 const kept = 'treenode-token'; // in this tab's own storage, which ends with the tab
 
@@ -53,6 +55,8 @@ async function send(path, { query, body, signal }) {
       signal: signal ? AbortSignal.any([signal, hangs.signal]) : hangs.signal,
     }).catch((error) => unreachable(error, signal)).finally(() => clearTimeout(timer));
     if (answer.ok) {
+      const time = Number(answer.headers.get('Treenode-Time'));
+      if (time) setClusterTime(time);
       if (shows) tell(old ? 'old' : '', old ? oldFor : '');
       return answer;
     }

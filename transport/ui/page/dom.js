@@ -81,6 +81,11 @@ export function amount(cls, n) {
 // amounts are those of several classes.
 export const amounts = (resources) => Object.entries(resources).sort().map(([cls, n]) => `${cls} ${amount(cls, n)}`).join(', ');
 
+// The store's times are in cluster time, which may be far from this machine's clock.
+let clusterAhead = 0;
+const clusterNow = () => Date.now() + clusterAhead;
+export function setClusterTime(millis) { clusterAhead = millis - Date.now(); }
+
 // ago tells a time as people remember it; the time itself is beside it.
 export function ago(time) {
   const then = new Date(time);
@@ -88,21 +93,21 @@ export function ago(time) {
 }
 
 // ends tells when a claim ends by itself; nothing for one that does not.
-export function ends({ until, lease_seconds: lease }) {
+export function ends({ until, grace_until: grace, lease_seconds: lease }) {
   if (!until) return lease ? 'with its holder' : '';
-  const then = new Date(until);
+  const then = new Date(grace || until);
   return h('time', { class: 'end', datetime: then.toISOString(), title: then.toLocaleString() }, left(then));
 }
 
 function left(then) {
-  const minutes = Math.max(0, Math.round((then - Date.now()) / 60000));
+  const minutes = Math.max(0, Math.round((then - clusterNow()) / 60000));
   if (minutes < 60) return `in ${minutes} min`;
   if (minutes < 1440) return `in ${Math.floor(minutes / 60)} h ${minutes % 60} min`;
   return `in ${Math.floor(minutes / 1440)} d ${Math.floor((minutes % 1440) / 60)} h`;
 }
 
 function since(then) {
-  const seconds = Math.max(0, Math.round((Date.now() - then) / 1000));
+  const seconds = Math.max(0, Math.round((clusterNow() - then) / 1000));
   if (seconds < 10) return 'just now';
   if (seconds < 60) return `${10 * Math.floor(seconds / 10)} s ago`;
   if (seconds < 3600) return `${Math.floor(seconds / 60)} min ago`;

@@ -11,7 +11,7 @@ const maxRoomyHosts = 6;
 const colours = 8;
 
 export async function draw(place, parameters, signal) {
-  const query = Object.fromEntries(['host', 'user', 'mine', 'free'].map((key) => [key, parameters.get(key) || '']));
+  const query = Object.fromEntries(['host', 'user', 'mine', 'free', 'idle'].map((key) => [key, parameters.get(key) || '']));
   const to = (changed) => address('status', { ...query, ...changed });
   const head = h('div'), filters = h('nav', { class: 'filters', 'aria-label': 'Filters' }), hosts = h('div', { class: 'hosts' });
   const waiting = h('section', { class: 'waiting' }), pools = h('section', { class: 'pools' }), hours = h('section', { class: 'hours' });
@@ -47,23 +47,24 @@ export async function draw(place, parameters, signal) {
   }, signal);
 }
 
-function heading({ summary }, { user, mine, free }) {
+function heading({ summary }, { user, mine, free, idle }) {
   const total = sum(summary.models.map((m) => m.total)), where = ` on ${plural(summary.hosts, 'host')}`;
-  const count = user || mine || free ? plural(total, free ? 'free GPU' : 'GPU') : `${number(sum(summary.models.map((m) => m.free)))} of ${plural(total, 'GPU')} free`;
+  const count = user || mine || free || idle ? plural(total, free ? 'free GPU' : idle ? 'idle GPU' : 'GPU') : `${number(sum(summary.models.map((m) => m.free)))} of ${plural(total, 'GPU')} free`;
   return h('h1', {}, 'Status ', total ? h('small', {}, count + where) : '');
 }
 
 function filterLinks({ caller }, query, to) {
-  const none = { user: '', mine: '', free: '' };
+  const none = { user: '', mine: '', free: '', idle: '' };
   const choice = (title, current, changed) => h('a', { href: to({ ...none, ...changed }), 'aria-current': current ? 'true' : null }, title);
   return [
-    choice('All', !query.user && !query.mine && !query.free), choice('Free', query.free, { free: true }),
+    choice('All', !query.user && !query.mine && !query.free && !query.idle), choice('Free', query.free, { free: true }),
+    choice('Idle', query.idle, { idle: true }),
     caller && choice('Mine', query.mine, { mine: true }), query.user && choice(query.user, true, { user: query.user }),
   ];
 }
 
 function modelCard(m) {
-  const rest = [m.unclaimed && `${number(m.unclaimed)} without a claim`, m.out_of_service && `${number(m.out_of_service)} out of service`].filter(Boolean);
+  const rest = [m.reserved && `${number(m.reserved)} reserved`, m.unclaimed && `${number(m.unclaimed)} without a claim`, m.out_of_service && `${number(m.out_of_service)} out of service`].filter(Boolean);
   return h('div', { class: 'model' }, h('strong', {}, m.model || 'Unknown model'), ' ', h('span', {}, `${number(m.free)} of ${number(m.total)} free`),
     h('meter', { max: Math.max(m.total, 1), value: m.total - m.free, 'aria-hidden': 'true' }), h('small', {}, [`${number(m.claimed)} claimed`, ...rest].join(' · ')));
 }
@@ -73,6 +74,7 @@ function notes(status, query) {
   return [
     status.leader_error && h('p', { class: 'trouble' }, status.stale ? 'This may be out of date. ' : '', `The waiting list and the GPUs' load are missing: ${status.leader_error}.`),
     status.omitted_hosts && h('p', { class: 'hint' }, `These are the first ${status.hosts.length} of ${plural(status.summary.hosts, 'host')}. Enter a host, a rack or a pattern to see others.`),
+    ...(status.unclaimed || []).map(({ host, holder }) => h('p', { class: 'trouble' }, `A job of ${holder.user || 'an unknown user'} runs on ${host} without a claim: `, h('bdi', {}, processLabel(holder)))),
     !status.hosts.length && h('p', {}, filtered ? 'No GPU matches.' : ['There are no GPUs yet. ', h('code', {}, 'treenode agent'), ' publishes those of a host.']),
   ];
 }
@@ -92,15 +94,19 @@ function tile(g, now, to) {
   const { holder } = g;
   const index = g.index && g.count === 1 ? g.index : `${g.count}× ${g.index || ''}`;
   const title = h('div', { class: 'device' }, h('a', { href: address('capacity', { at: g.name }), title: g.name }, index), ' ', line('span', null, g.model || ''));
+  if (g.reservation) {
+    return h('li', { class: 'gpu kept' }, title, h('b', {}, 'reserved'), line('div', 'reason', `for ${g.reservation.user || 'a waiting job'}${startOf(g.reservation, now)}`));
+  }
   if (!holder) {
     return h('li', { class: 'gpu ' + g.state }, title, h('b', {}, g.state === 'free' ? 'free' : 'out of service'), g.reason && line('div', 'reason', g.reason));
   }
-  const command = holder.consumer ? label(holder) : `${holder.command || 'process'} (pid ${holder.pid})`;
-  return h('li', { class: `gpu ${g.state} ${colourOf(holder.user)}`, title: endOf(holder, now) }, title,
+  const claimed = g.state !== 'unclaimed', command = claimed ? label(holder) : processLabel(holder), ends = claimed ? endOf(holder, now) : 'no claim';
+  return h('li', { class: `gpu ${g.state} ${colourOf(holder.user)}`, title: ends }, title,
     h('div', { class: 'who' }, holder.user ? h('a', { href: to({ user: holder.user, mine: '', free: '' }), title: holder.user }, holder.user) : h('b', {}, 'unknown'),
       ' ', h('span', { title: `running since ${new Date(holder.since).toLocaleString()}` }, duration(now - new Date(holder.since)))),
-    h('div', { class: 'command', title: command }, holder.consumer ? link('projects', { consumer: holder.consumer }, command || 'claim') : h('bdi', {}, command)),
-    h('div', { class: 'ends' }, endOf(holder, now)),
+    h('div', { class: 'command', title: command }, claimed ? link('projects', { consumer: holder.consumer }, command || 'claim') : h('bdi', {}, command)),
+    h('div', { class: 'ends' }, ends),
+    (g.unclaimed || []).map((other) => line('div', 'reason', `also, without a claim: ${other.user || 'unknown'}, ${processLabel(other)}`)),
     g.reason && line('div', 'reason', 'out of service: ' + g.reason),
     g.usage && load(g, now));
 }
@@ -110,18 +116,23 @@ const line = (element, cls, text) => h(element, { class: cls, title: text }, tex
 
 const label = ({ name, command }) => (name && command ? `${command} [${name}]` : command || name || '');
 
+const processLabel = (holder) => `${label(holder) || 'process'} (pid ${holder.pid})`;
+
 function load({ usage, memory_mib: total }, now) {
   const memory = usage.memory_mib < 1024 ? `${usage.memory_mib} MiB` : `${Math.round(usage.memory_mib / 1024)} GiB`;
-  const text = memory + (usage.utilization === undefined ? '' : `, ${usage.utilization}%`) + (usage.stale ? ` (${duration(now - new Date(usage.at))} ago)` : '');
-  return h('div', { class: usage.stale ? 'load stale' : 'load', title: 'Memory in use, and utilization' }, text,
+  const work = usage.idle_since ? `, idle ${duration(now - new Date(usage.idle_since))}` : usage.utilization === undefined ? '' : `, ${usage.utilization}%`;
+  const text = memory + work + (usage.stale ? ` (${duration(now - new Date(usage.at))} ago)` : '');
+  return h('div', { class: usage.stale ? 'load stale' : usage.idle_since ? 'load idle' : 'load', title: 'Memory in use, and utilization' }, text,
     total && h('meter', { max: total, value: usage.memory_mib, 'aria-hidden': 'true' }));
 }
 
 function endOf(holder, now) {
-  if (!holder.consumer) return 'no claim';
+  if (holder.grace_until) return `ends in ${duration(new Date(holder.grace_until) - now)} (grace)`;
   if (holder.until) return `ends in ${duration(new Date(holder.until) - now)}`;
   return holder.lease_seconds ? 'ends on exit' : 'no end';
 }
+
+const startOf = ({ expected_start: start }, now) => (start ? `, starts in ${duration(new Date(start) - now)}` : '');
 
 // duration formats milliseconds as the command line does: 45s, 12m, 2h10m, 3d4h.
 function duration(millis) {
@@ -141,17 +152,21 @@ function colourOf(user = '') {
 
 function waitingList({ queue, leader_error: missing, now }) {
   if (missing) return [];
-  const wants = ({ PGPU: gpus, ...others }) => [gpus && plural(gpus, 'GPU'), ...Object.entries(others).sort().map(([cls, n]) => `${cls} ${amount(cls, n)}`)].filter(Boolean).join(', ');
+  const wants = ({ resources: { PGPU: gpus, ...others }, model, below }) => [gpus && plural(gpus, 'GPU') + (model ? ` (${model})` : ''),
+    ...Object.entries(others).sort().map(([cls, n]) => `${cls} ${amount(cls, n)}`)].filter(Boolean).join(', ') + (below ? ` on ${below}` : '');
+  const used = (hours) => (queue.order === 'fair' ? [hours.toFixed(hours < 10 ? 2 : 0)] : []);
   const cause = (c) => {
-    if (c.exceeds) return `over a limit of ${c.exceeds.limit} ${c.exceeds.resource_class}`;
+    if (c.obstacle) return `${c.obstacle.name} is out of service (${c.obstacle.reason})`;
+    if (c.exceeds) return `${c.reason === 'turn' ? 'waits for its turn at' : 'over'} a limit of ${c.exceeds.limit} ${c.exceeds.resource_class}`;
     if (c.machine) return `${c.machine} is reserved for this job`;
-    return c.cause === 'room' ? 'not enough is free' : 'waits for its turn';
+    return c.cause === 'room' && c.reason !== 'turn' ? 'not enough is free' : 'waits for its turn';
   };
   if (!queue.claims.length) return [h('h2', {}, 'Waiting ', h('small', {}, 'nobody'))];
   return [
     h('h2', {}, 'Waiting ', h('small', {}, 'To cancel: ', h('code', {}, 'treenode claim release ID'))),
-    table(['>#', 'User', 'Wants', 'Waited', 'Why', 'Command', 'ID'], queue.claims.map((c) => [
-      c.position, h('b', {}, c.user || 'unknown'), wants(c.resources), duration(new Date(now) - new Date(c.since)), cause(c), h('bdi', {}, label(c)), h('code', {}, c.id),
+    table(['>#', 'User', ...(queue.order === 'fair' ? ['>Recent GPU-hours'] : []), 'Wants', 'Waited', 'Why', 'Command', 'ID'], queue.claims.map((c) => [
+      c.position, h('b', {}, c.user || 'unknown'), ...used(c.recent_gpu_hours), h('bdi', {}, wants(c)), duration(new Date(now) - new Date(c.since)),
+      h('bdi', {}, cause(c) + startOf(c, new Date(now))), h('bdi', {}, label(c)), h('code', {}, c.id),
     ])),
     queue.omitted && h('p', { class: 'hint' }, `and ${number(queue.omitted)} more`),
   ];
@@ -165,7 +180,8 @@ function poolList({ pools, omitted_pools: omitted, now }) {
     h('h2', {}, 'Shared pools'),
     pools.map((p) => h('div', { class: 'pool' },
       h('div', { class: 'name' }, link('capacity', { at: p.name }, p.name), h('small', {}, p.resource_class),
-        h('span', {}, p.reason ? `out of service: ${p.reason}` : `${amount(p.resource_class, Math.max(0, p.capacity - p.used))} of ${amount(p.resource_class, p.capacity)} free`)),
+        h('span', {}, p.reason ? `out of service: ${p.reason}` : `${amount(p.resource_class, Math.max(0, p.capacity - p.used - (p.reserved || 0)))} of ${amount(p.resource_class, p.capacity)} free`,
+          p.reserved ? `, ${amount(p.resource_class, p.reserved)} reserved` : '')),
       h('meter', { max: Math.max(p.capacity, 1), value: p.used, 'aria-hidden': 'true' }),
       h('ul', {}, p.shares.map((s) => share(p.resource_class, s)), p.more && h('li', { class: 'hint' }, 'and more')))),
     omitted && h('p', { class: 'hint' }, `and ${plural(omitted, 'more pool')}`),

@@ -1,6 +1,9 @@
 // Package agent publishes a host's hardware as a tree of resource providers and
 // keeps it up to date.
 //
+// Run is the agent's loop; docs/architecture.md shows its states. It reaches the
+// operating system only through System, so it also runs in virtual time.
+//
 // Publish compares the machine with the host's tree in the cluster, and sends the
 // difference as one transaction. The transaction is guarded against concurrent
 // changes. After a conflict, Publish reloads the tree and retries.
@@ -10,7 +13,8 @@
 // The agent owns the following, and sets them to match the machine:
 //
 //   - the parents of the host's providers, which it identifies by UUID, but the
-//     parent of the host itself only if hardware.Options.Parent is set;
+//     parent of the host itself only if hardware.Options.Parent is set, and nothing
+//     of another host that an operator has put below it;
 //   - the totals and named devices of the classes VCPU, PCPU, MEMORY_MB, DISK_GB,
 //     PGPU, VGPU, FPGA, PCI_DEVICE, SRIOV_NET_VF and CUSTOM_HUGEPAGES_<n>KB;
 //   - a part of `reserved`: memory in huge pages, and CPUs and memory that are
@@ -40,6 +44,12 @@
 // and its hardware. If these disagree, Publish changes nothing and returns a
 // *HostError, unless hardware.Options.Adopt is set.
 //
+// If another host has a UUID that this machine derives, the agent uses a substitute,
+// which differs in the first eight digits. It then finds its host by name and by the
+// identifier "host:<derived UUID>". A provider that lists that identifier, or this
+// machine's hardware, cannot be told from a clone: before the first publication it
+// causes an error that names it, and afterwards it is ignored.
+//
 // A device is identified by its serial number or a similar ID, in any slot, and
 // otherwise by its slot and model. A NUMA node is identified by the devices under
 // it that are still in their old slots, and otherwise by its number. Providers from
@@ -48,9 +58,11 @@
 // # Missing hardware
 //
 // The agent removes a provider that it created once the hardware is gone, unless
-// the provider has claims, operator settings, or an operator's provider under it.
-// In those cases the agent keeps it, takes it out of service and adds a note to the
-// Report.
+// the provider has claims, operator settings, an operator's provider under it, or an
+// operator's cordon on it or between it and the host. In those cases the agent keeps
+// it, takes it out of service and adds a note to the Report. Hardware that moves away
+// from below such a cordon keeps its parent until the cordon is lifted. The cluster
+// requires both of an agent's token, and would refuse the whole transaction.
 //
 // A missing device gets a cordon with the reason "missing from the machine", which
 // the agent lifts when the device returns. The agent never replaces or lifts an
@@ -68,9 +80,10 @@
 //
 // # GPUs
 //
-// A GPU on which a process computes is cordoned if it has no claim and no running job
-// holds its lock. The reason names the process, and the cordon is lifted when the
-// last such process has ended.
+// A GPU is cordoned while something uses it without a claim of its own: a process on
+// an unclaimed GPU, a process that is older than the GPU's claims and another user's,
+// a job that has lost its claim, or any holder of an unclaimed GPU's lock. The reason
+// names the process. Run also reports these to the cluster, with jobs that have no GPU.
 //
 // If nvidia-smi fails, the published facts and MIG instances stay as they are.
 //
@@ -95,7 +108,10 @@
 //   - If an operator cordons a provider just as the agent lifts its own cordon, the
 //     operator's is lifted, unless the agent's credential covers only its host.
 //   - A provider that was moved out of the host's tree is not found. The conflict
-//     error names it.
+//     error names it. If it was also renamed, and is on another host or beyond the
+//     token's rights, the hardware is published again.
+//   - If an operator cordons a provider just as the agent removes or moves one below
+//     it, that Publish may be forbidden. The next one succeeds.
 //   - The first publication of a host must fit into one request
 //     (wire.BodyBytesMax), however many devices it has.
 package agent

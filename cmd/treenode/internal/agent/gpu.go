@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/transport/wire"
@@ -66,7 +65,7 @@ func (p *plan) completeGPUs() {
 			facts.Unusable = ""
 		}
 		// Only nvidia-smi can tell that a fault which it reported is over.
-		if w.gpu.Incomplete && facts.Unusable == "" && (old.Index != "" || old.Unusable == hardware.LostGPU) {
+		if w.gpu.Incomplete && facts.Unusable == "" && (old.Index != "" || old.Unusable == hardware.LostGPU || old.Unusable == hardware.UnlistedGPU) {
 			facts.Unusable = old.Unusable
 		}
 		if w.gpu.LinkUnknown {
@@ -88,7 +87,7 @@ func (p *plan) completeGPUs() {
 func (p *plan) keepInstances(card *component) bool {
 	found := false
 	for _, k := range p.partsOf(card) {
-		if k.Cordon != nil && k.Cordon.Reason == reasonMissing || reservedByAgent(k.ProviderData) {
+		if k.Cordon != nil && k.Cordon.Reason == reasonMissing || reservedByAgent(k.ProviderData) || strings.Contains(k.part, goneSeparator) {
 			continue
 		}
 		facts, suffix := storedFacts(k.ProviderData), partSuffix(k.part)
@@ -162,51 +161,6 @@ func (p *plan) previousLayoutInUse(card *component) (string, error) {
 		}
 	}
 	return "", nil
-}
-
-// withholdUnclaimed takes GPUs out of service that a process uses without a claim.
-func (p *plan) withholdUnclaimed() error {
-	for _, w := range p.components {
-		if w.gpu == nil || w.gpu.Unusable != "" || w.outOfService != "" {
-			continue
-		}
-		processes := slices.Clone(w.gpu.Processes)
-		named, wasCordoned := namedProcess(w)
-		if wasCordoned && w.gpu.Incomplete && p.machine.Running(named.PID) {
-			processes = []gpu.Process{named}
-		}
-		if len(processes) == 0 {
-			continue
-		}
-		if w.stored != nil {
-			if used, err := p.usedOf(w.UUID, gpu.Class); err != nil {
-				return err
-			} else if used > 0 || p.runDir != "" && devicelock.Dir(p.runDir).HeldByJob(w.UUID) {
-				continue // after an outage, a job has its lock before it has its claim again
-			}
-		}
-		// Drop processes that have exited since the machine was read: their job may have released its
-		// claim. Keep those with an unknown user, which the agent cannot see and so cannot check.
-		processes = slices.DeleteFunc(processes, func(q gpu.Process) bool { return q.User != "" && !p.machine.Running(q.PID) })
-		if len(processes) == 0 {
-			continue
-		}
-		// Keep the cordon's reason unchanged as long as the process that it names is running.
-		if !wasCordoned || !slices.ContainsFunc(processes, func(q gpu.Process) bool { return q.PID == named.PID }) {
-			named = processes[0]
-		}
-		w.outOfService = wire.AgentReason + named.UnclaimedReason()
-		p.addNote("%s is out of service: it is %s", w.Name, named.UnclaimedReason())
-	}
-	return nil
-}
-
-// namedProcess returns the process for which the agent has cordoned w, if any.
-func namedProcess(w *component) (gpu.Process, bool) {
-	if w.stored == nil || !byAgent(w.stored.Cordon) {
-		return gpu.Process{}, false
-	}
-	return gpu.ParseUnclaimed(strings.TrimPrefix(w.stored.Cordon.Reason, wire.AgentReason))
 }
 
 // offeredGPUs returns the detected GPUs that have a PGPU, by provider UUID.

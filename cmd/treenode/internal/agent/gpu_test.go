@@ -152,13 +152,14 @@ func TestProcessWithoutClaim(t *testing.T) {
 	if _, err := os.Stat("/proc/locks"); err != nil {
 		t.Skip(err)
 	}
-	// A job that lost its claim in an outage still has its lock.
+	// A lock keeps jobs off the GPU, even if nothing computes on it.
 	noError(t, devicelock.Dir(o.RunDir).Publish(r.UUID, r.Providers, true))
 	locks := must(devicelock.Dir(o.RunDir).Locks([]devicelock.Device{{Provider: card.UUID, Amount: 1, Capacity: 1}}))(t)
 	defer locks.Close()
 	must(locks.TryLock())(t)
-	expectPublish(t, c, withProcesses(self), o, 0, 0, 0)
+	expectOffered(t, c, gpuMachine(), o, 0)
 	locks.Unlock()
+	expectOffered(t, c, gpuMachine(), o, 1)
 	expectOffered(t, c, withProcesses(self), o, 0)
 
 	must(c.Cordon(t.Context(), cardName, "fan broken"))(t)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/google/uuid"
@@ -16,6 +17,9 @@ import (
 // ErrNotCovered means that the agent may not read the provider that stands for this machine.
 var ErrNotCovered = errors.New("the token does not cover the host that has this machine's name, machine-id or hardware")
 
+// ErrNameNotCovered means that the agent may not read the provider that has this machine's name.
+var ErrNameNotCovered = errors.New("the token does not cover the provider that has this machine's name")
+
 // HostError means that the cluster has a host that may or may not be this machine.
 // Nothing was changed. Set hardware.Options.Adopt to declare that it is this machine.
 type HostError struct {
@@ -26,7 +30,7 @@ type HostError struct {
 	SameIdentity, SameName, SameHardware bool
 	// Machine is a short fingerprint that distinguishes this machine from others.
 	Machine string
-	// Taken means that the conflicting provider cannot be adopted.
+	// Taken means that the conflicting provider belongs to another host, and is not to be adopted.
 	Taken bool
 	// Why explains why the two may be different hosts.
 	Why string
@@ -44,7 +48,7 @@ func checkIdentity(self wire.PopulateProvider, current client.ProviderData, foun
 		Host: self.Name, Name: current.Name, UUID: current.UUID, Machine: fingerprint(self),
 		SameIdentity: current.UUID == self.UUID, SameName: current.Name == self.Name,
 	}
-	owner := valueOf(idsOf(current.Resources), hardware.KindHost)
+	owner := hostID(current.Resources)
 	ownedByUs := owner == self.UUID || owner == "" && current.UUID == self.UUID
 	switch {
 	case !ownedByUs && e.SameIdentity:
@@ -95,54 +99,103 @@ func sameMachine(a, b []string) bool {
 	return len(board[0]) == 0 || len(board[1]) == 0 || intersects(board[0], board[1])
 }
 
-// findHost searches by name and hardware for a host whose UUID is not in the
-// cluster. The host may have been adopted, or published under another machine-id.
-// It returns "" for a new host.
-func findHost(ctx context.Context, c *client.Client, self wire.PopulateProvider, o hardware.Options) (string, error) {
-	named, err := c.Provider(ctx, self.Name)
-	if err == nil {
-		return named.UUID, nil
+// findHost returns the provider that stands, or may stand, for this machine, if that is not simply the
+// one with its UUID and name. The host may have been renamed, adopted, or published under another
+// machine-id or a substitute UUID. The result is zero for a new host.
+func findHost(ctx context.Context, c *client.Client, self wire.PopulateProvider, o hardware.Options) (wire.Provider, error) {
+	named, namedErr := c.Provider(ctx, self.Name)
+	code := client.CodeOf(namedErr)
+	switch {
+	case namedErr == nil && hostID(named.Resources) == self.UUID:
+		return named, nil // whatever other providers list
+	case namedErr != nil && code != wire.CodeProviderNotFound && code != wire.CodeForbidden:
+		return wire.Provider{}, namedErr
 	}
-	if client.CodeOf(err) != wire.CodeProviderNotFound {
-		return "", err
+	switch holder, err := findByUUID(ctx, c, self.UUID); {
+	case err != nil || holder.UUID != "":
+		return holder, err
+	case code == wire.CodeForbidden:
+		return wire.Provider{}, fmt.Errorf("%w: provider %s: %w", ErrNameNotCovered, self.Name, namedErr)
+	case namedErr == nil:
+		return named, nil
 	}
 	ids := idsOf(self.Resources)
 	for _, id := range ids {
-		kind, _, _ := strings.Cut(id, ":")
-		if kind != hardware.KindHost && o.Identity != "" { // an explicit identity declares a separate host
+		isHostID := kindOf(id) == hardware.KindHost
+		if !isHostID && o.Identity != "" { // an explicit identity declares a separate host
 			continue
 		}
-		for p, err := range c.Providers(ctx, client.ProviderFilter{ResourceClass: hardware.ClassID, Device: id}) {
-			if code := client.CodeOf(err); code == wire.CodeClassNotFound || code == wire.CodeInvalid {
-				return "", nil // no host lists identifiers, or the server is too old to search by them
-			}
-			if err != nil {
-				return "", err
-			}
-			if stored := idsOf(p.Resources); valueOf(stored, hardware.KindHost) != "" && (kind == hardware.KindHost || sameMachine(ids, stored)) {
-				return p.UUID, nil
-			}
+		p, err := findByIdentifier(ctx, c, id, func(p wire.Provider) bool {
+			return hostID(p.Resources) != "" && (isHostID || sameMachine(ids, idsOf(p.Resources)))
+		})
+		if err != nil || p.UUID != "" {
+			return p, err
 		}
 	}
-	return "", nil
+	return wire.Provider{}, nil
+}
+
+// findByUUID returns the provider that has the machine's derived UUID, unless it belongs to another host
+// and does not list this machine's identity.
+func findByUUID(ctx context.Context, c *client.Client, id string) (wire.Provider, error) {
+	holder, err := c.Provider(ctx, id)
+	switch code := client.CodeOf(err); {
+	case code == wire.CodeProviderNotFound:
+		return wire.Provider{}, nil
+	case code == wire.CodeForbidden:
+		return findByIdentifier(ctx, c, hardware.KindHost+":"+id, func(p wire.Provider) bool { return p.UUID == id })
+	case err != nil || hostID(holder.Resources) == id:
+		return holder, err
+	}
+	if taken, err := usedByOtherHost(ctx, c, id); err != nil || taken {
+		return wire.Provider{}, err
+	}
+	return holder, nil // published by an agent that recorded no identifiers
+}
+
+// findByIdentifier returns the first provider that lists a hardware identifier and is accepted, or zero.
+func findByIdentifier(ctx context.Context, c *client.Client, id string, accept func(wire.Provider) bool) (wire.Provider, error) {
+	for p, err := range c.Providers(ctx, client.ProviderFilter{ResourceClass: hardware.ClassID, Device: id}) {
+		if code := client.CodeOf(err); code == wire.CodeClassNotFound || code == wire.CodeInvalid {
+			break // no host lists identifiers, or the server is too old to search by them
+		}
+		if err != nil || accept(p) {
+			return p, err
+		}
+	}
+	return wire.Provider{}, nil
+}
+
+// loadTree is like loadHost, but does not check the host's identity.
+func loadTree(ctx context.Context, c *client.Client, self wire.PopulateProvider, o hardware.Options) (*client.Tree, string, error) {
+	t := client.NewTree(c)
+	err := t.LoadSubtree(ctx, self.UUID)
+	if err == nil {
+		if current, err := t.Data(self.UUID); err != nil || current.Name == self.Name {
+			return t, self.UUID, err
+		}
+	} else if code := client.CodeOf(err); code != wire.CodeProviderNotFound && code != wire.CodeForbidden {
+		return nil, "", err
+	}
+	t = client.NewTree(c)
+	found, err := findHost(ctx, c, self, o)
+	if err != nil || found.UUID == "" {
+		return t, "", err
+	}
+	if err = t.LoadSubtree(ctx, found.UUID); client.CodeOf(err) == wire.CodeForbidden {
+		ids := idsOf(self.Resources)
+		shared := slices.DeleteFunc(idsOf(found.Resources), func(id string) bool { return !slices.Contains(ids, id) })
+		err = fmt.Errorf("%w: provider %s (%s) lists %s: %w", ErrNotCovered, found.Name, found.UUID, strings.Join(shared, ", "), err)
+	}
+	return t, found.UUID, err
 }
 
 // loadHost returns the host's current tree and its UUID in the cluster. The UUID is
 // empty for a new host.
 func loadHost(ctx context.Context, c *client.Client, wanted []wire.PopulateProvider, o hardware.Options) (*client.Tree, string, error) {
-	t, root := client.NewTree(c), wanted[0].UUID
-	err := t.LoadSubtree(ctx, root)
-	if client.CodeOf(err) == wire.CodeProviderNotFound {
-		if root, err = findHost(ctx, c, wanted[0], o); root == "" || err != nil {
-			return t, "", err
-		}
-		err = t.LoadSubtree(ctx, root)
-	}
-	if client.CodeOf(err) == wire.CodeForbidden {
-		return nil, "", fmt.Errorf("%w: provider %s: %w", ErrNotCovered, root, err)
-	}
-	if err != nil {
-		return nil, "", err
+	t, root, err := loadTree(ctx, c, wanted[0], o)
+	if err != nil || root == "" {
+		return t, "", err
 	}
 	current, err := t.Data(root)
 	if err != nil {
@@ -151,25 +204,24 @@ func loadHost(ctx context.Context, c *client.Client, wanted []wire.PopulateProvi
 	if o.Adopt {
 		return t, root, checkNameFree(ctx, c, wanted[0], current)
 	}
-	var found, stored []string
-	for _, w := range wanted {
-		found = append(found, idsOf(w.Resources)...)
-	}
-	all, err := t.UUIDs(root)
+	stored, err := storedIDs(t, root)
 	if err != nil {
 		return nil, "", err
 	}
-	for _, id := range all {
-		part, err := t.Data(id)
+	e := checkIdentity(wanted[0], current, allIDs(wanted), stored)
+	if e == nil {
+		return t, root, nil
+	}
+	if e.SameName && hostID(current.Resources) == "" {
+		host, err := enclosingHost(ctx, c, current.Parent)
 		if err != nil {
 			return nil, "", err
 		}
-		stored = append(stored, idsOf(part.Resources)...)
+		if host != "" && strings.HasPrefix(current.Name, host+"_") {
+			e.Taken, e.Why = true, "it has that name, but is a part of host "+host+". One of the two needs another name"
+		}
 	}
-	if e := checkIdentity(wanted[0], current, found, stored); e != nil {
-		return nil, "", e
-	}
-	return t, root, nil
+	return nil, "", e
 }
 
 // checkNameFree returns a *HostError if another provider has the name that the

@@ -119,12 +119,14 @@ func (p *plan) matchComponents() error {
 	}
 	_, hasVersion := noteOf(hostProvider, agentVersionNote)
 	p.legacy = !hasVersion
-	for _, id := range all[1:] {
+	p.below = map[string]client.ProviderData{}
+	for _, id := range all[1:] { // parents come first
 		current, err := p.tree.Data(id)
 		if err != nil {
 			return err
 		}
-		if k := p.asAgentProvider(hostProvider.Name, current); k != nil {
+		p.below[id] = current
+		if k := p.asAgentProvider(hostProvider.Name, current); k != nil && !p.onNestedHost(current) {
 			p.stored = append(p.stored, k)
 		}
 	}
@@ -135,7 +137,7 @@ func (p *plan) matchComponents() error {
 	adopted := p.root != p.wanted[0].UUID
 	hasWWN := func(w *component) bool { return valueOf(idsOf(w.Resources), hardware.KindDisk) != "" }
 	// A disk with a world wide name has a UUID derived from it.
-	p.match(func(w *component, k *storedProvider) bool { return hasWWN(w) && w.UUID == k.UUID })
+	p.match(func(w *component, k *storedProvider) bool { return hasWWN(w) && sameOrigin(w.UUID, k.UUID) })
 	p.match(func(w *component, k *storedProvider) bool {
 		return !w.isNode() && w.part == k.part && w.compatibleWith(k) && (adopted || !hasWWN(w))
 	})
@@ -157,7 +159,7 @@ func (p *plan) asAgentProvider(hostName string, current client.ProviderData) *st
 	}
 	location := locationOf(current)
 	for _, w := range p.components {
-		if location == "" && w.UUID == current.UUID {
+		if location == "" && sameOrigin(w.UUID, current.UUID) {
 			location = w.part
 		}
 	}
@@ -230,6 +232,9 @@ func (p *plan) storedNodeOf(node *component) string {
 		if w.Parent != node.UUID || w.stored == nil || w.stored.part != w.part {
 			continue
 		}
+		if _, moved := noteOf(w.stored.ProviderData, movedNote); moved {
+			continue
+		}
 		parent := w.stored.Parent
 		if !slices.ContainsFunc(p.stored, func(k *storedProvider) bool { return k.UUID == parent && k.isNode() }) {
 			continue
@@ -244,10 +249,12 @@ func (p *plan) storedNodeOf(node *component) string {
 
 // assignUUIDs gives each component the UUID of its stored provider, or an unused
 // one.
-func (p *plan) assignUUIDs() {
+func (p *plan) assignUUIDs() (err error) {
 	final := map[string]string{p.wanted[0].UUID: p.root}
 	if p.root == "" {
-		final[p.wanted[0].UUID] = p.wanted[0].UUID
+		if final[p.wanted[0].UUID], err = p.unusedUUID(p.wanted[0].UUID); err != nil {
+			return err
+		}
 	}
 	for _, w := range p.components {
 		id := w.UUID
@@ -260,6 +267,9 @@ func (p *plan) assignUUIDs() {
 			for p.tree.Exists(id) { // taken by the previous hardware at this location
 				id = uuid.NewSHA1(uuid.MustParse(id), []byte(strings.Join(append(idsOf(w.Resources), w.Traits...), " "))).String()
 			}
+			if id, err = p.unusedUUID(id); err != nil {
+				return err
+			}
 		}
 		final[w.UUID] = id
 	}
@@ -267,4 +277,5 @@ func (p *plan) assignUUIDs() {
 	for _, w := range p.components {
 		w.UUID, w.Parent = final[w.UUID], final[w.Parent]
 	}
+	return nil
 }

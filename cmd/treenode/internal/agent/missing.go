@@ -18,12 +18,11 @@ func (p *plan) retainedProviders() ([]wire.PopulateProvider, error) {
 	if err != nil {
 		return nil, err
 	}
-	names := map[string]bool{}
+	hasRetainedChild := map[string]bool{}
 	for _, w := range p.components {
-		names[w.Name] = true
+		hasRetainedChild[w.Parent] = true // see postponeMoves
 	}
 	var list []wire.PopulateProvider
-	hasRetainedChild := map[string]bool{}
 	// Visit children first, because the parent of a retained provider is retained
 	// too.
 	for _, id := range slices.Backward(all[1:]) {
@@ -45,15 +44,6 @@ func (p *plan) retainedProviders() ([]wire.PopulateProvider, error) {
 			if !keep {
 				continue
 			}
-			// The name must follow a rename of the host, so that the provider is
-			// still recognised. It gets a suffix if other hardware now has its
-			// location.
-			if location, _, _ := strings.Cut(k.part, goneSeparator); !k.renamed {
-				retained.Name = p.wanted[0].Name + "_" + location
-				if names[retained.Name] {
-					retained.Name += goneSeparator + id[:8]
-				}
-			}
 			if err := p.disableMissing(k, &retained); err != nil {
 				return nil, err
 			}
@@ -61,7 +51,31 @@ func (p *plan) retainedProviders() ([]wire.PopulateProvider, error) {
 		hasRetainedChild[current.Parent] = true
 		list = append(list, retained)
 	}
+	p.nameMissing(list)
 	return list, nil
+}
+
+// nameMissing makes the names of missing hardware follow a rename of the host, so that the providers are
+// still recognised. A name gets a suffix if other hardware, present or missing, has its location.
+func (p *plan) nameMissing(retained []wire.PopulateProvider) {
+	taken := map[string]bool{}
+	for _, w := range p.components {
+		taken[w.Name] = true
+	}
+	for _, suffixed := range []bool{false, true} { // a provider without a suffix has the first choice
+		for _, k := range p.stored {
+			location, _, hasSuffix := strings.Cut(k.part, goneSeparator)
+			i := slices.IndexFunc(retained, func(g wire.PopulateProvider) bool { return g.UUID == k.UUID })
+			if i < 0 || k.renamed || hasSuffix != suffixed {
+				continue
+			}
+			name := p.wanted[0].Name + "_" + location
+			if taken[name] {
+				name += goneSeparator + k.UUID[:8]
+			}
+			retained[i].Name, taken[name] = name, true
+		}
+	}
 }
 
 // disableMissing takes missing hardware out of service. A device is cordoned. A
@@ -119,11 +133,13 @@ func (p *plan) shouldRetain(k *storedProvider, hasRetainedChild bool) (bool, err
 		}
 	}
 	customized, err := p.hasOperatorData(k)
-	switch {
+	switch cordoned := p.cordonedAncestor(k.UUID); {
 	case err != nil || inUse:
 		return true, err
 	case k.Cordon != nil && !byAgent(k.Cordon):
 		p.addNote("%s is gone from the machine, and stays while it is cordoned", k.Name)
+	case cordoned != "":
+		p.addNote("%s is gone from the machine, and stays while %s is cordoned", k.Name, cordoned)
 	case hasRetainedChild:
 		p.addNote("%s is gone from the machine, and stays for what hangs below it", k.Name)
 	case customized:

@@ -21,6 +21,9 @@ const (
 	// gpuTraitsNote lists, as metadata, the GPU traits that the agent wrote. It has a
 	// kind that older agents know, so they do not take it for a hardware identifier.
 	gpuTraitsNote = noteAgentVersion + ":gpu_traits"
+	// movedNote is on a provider whose parent is no longer the one that it has in the machine; see
+	// postponeMoves.
+	movedNote = noteAgentVersion + ":moved"
 	// noteLocation records the hardware location of a provider that an operator
 	// renamed.
 	noteLocation = "place"
@@ -63,10 +66,10 @@ func locationOf(current client.ProviderData) string {
 }
 
 // writeNotes replaces the notes in w's devices with those it needs now, plus extra.
-// It leaves gpuTraitsNote, which completeGPUs writes.
+// It leaves gpuTraitsNote and movedNote, which completeGPUs and postponeMoves write.
 func (p *plan) writeNotes(w *wire.PopulateProvider, extra ...string) {
 	ids := slices.DeleteFunc(slices.Clone(w.Resources[hardware.ClassID]), func(d wire.Device) bool {
-		return isNote(d.Identifier) && d.Identifier != gpuTraitsNote
+		return isNote(d.Identifier) && d.Identifier != gpuTraitsNote && d.Identifier != movedNote
 	})
 	for _, id := range extra {
 		ids = append(ids, wire.Device{Identifier: id})
@@ -86,6 +89,9 @@ func (p *plan) writeNotes(w *wire.PopulateProvider, extra ...string) {
 	if len(ids) == 0 {
 		delete(w.Resources, hardware.ClassID)
 		return
+	}
+	if w.Resources == nil {
+		w.Resources = map[string][]wire.Device{}
 	}
 	w.Resources[hardware.ClassID] = ids
 }

@@ -19,13 +19,18 @@ type plan struct {
 	client     *client.Client
 	tree       *client.Tree
 	machine    *hardware.Machine
-	runDir     string
+	system     System
 	root       string // the host's UUID in the cluster; empty for a new host
 	parent     string // the UUID of the host's parent; empty for a root
 	wanted     []wire.PopulateProvider
 	components []*component // the entries of wanted, except the host
 	stored     []*storedProvider
 	notes      []string
+	// below has all stored descendants of the host, by UUID.
+	below map[string]client.ProviderData
+	// checkUUIDs means that the cluster is asked whether the UUID of each new provider is free. That
+	// takes a request each, so it is done only after a failed attempt.
+	checkUUIDs bool
 	// used caches the claimed amounts by provider and class. It is loaded on first
 	// use.
 	used map[string]map[string]int64
@@ -39,6 +44,7 @@ type plan struct {
 	// noCordons means that the agent cannot add cordons.
 	noCordons bool
 	cordons   cordonChanges
+	unclaimed unclaimed
 }
 
 // desiredProviders returns the host's desired tree: the detected hardware, followed
@@ -49,7 +55,10 @@ func (p *plan) desiredProviders() ([]wire.PopulateProvider, error) {
 		return nil, err
 	}
 	p.completeGPUs()
-	p.assignUUIDs()
+	if err := p.assignUUIDs(); err != nil {
+		return nil, err
+	}
+	p.postponeMoves()
 	if err := p.withholdRepartitioned(); err != nil {
 		return nil, err
 	}
@@ -60,7 +69,7 @@ func (p *plan) desiredProviders() ([]wire.PopulateProvider, error) {
 	if err := p.withholdAmbiguous(retained); err != nil {
 		return nil, err
 	}
-	if err := p.withholdUnclaimed(); err != nil {
+	if err := p.findUnclaimed(); err != nil {
 		return nil, err
 	}
 	p.planCordons()

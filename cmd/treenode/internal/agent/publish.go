@@ -32,6 +32,8 @@ type Report struct {
 	Providers []string
 	// GPUs has the current memory use and processes of each GPU, by provider UUID.
 	GPUs map[string]*hardware.GPUDevice
+
+	unclaimed unclaimed
 }
 
 // Nothing reports whether there was nothing to change.
@@ -51,6 +53,11 @@ func (r Report) String() string {
 // applied. Retrying is safe after any error, and so are concurrent calls for the
 // same host.
 func Publish(ctx context.Context, c *client.Client, m *hardware.Machine, o hardware.Options) (Report, error) {
+	return publish(ctx, c, m, o, LocalSystem(m.Root(), o.RunDir, 0), func(Report) {})
+}
+
+// publish implements Publish. It calls committed before it lifts cordons.
+func publish(ctx context.Context, c *client.Client, m *hardware.Machine, o hardware.Options, system System, committed func(Report)) (Report, error) {
 	wanted, err := m.Providers(o)
 	if err != nil {
 		return Report{}, err
@@ -59,7 +66,7 @@ func Publish(ctx context.Context, c *client.Client, m *hardware.Machine, o hardw
 	noCordons := false
 	for {
 		report.Attempts++
-		t, cordons, err := prepare(ctx, c, m, wanted, o, noCordons, &report)
+		t, cordons, err := prepare(ctx, c, m, wanted, o, system, noCordons, &report)
 		if err != nil {
 			return Report{}, err
 		}
@@ -81,6 +88,7 @@ func Publish(ctx context.Context, c *client.Client, m *hardware.Machine, o hardw
 			if _, err := (cordonChanges{add: cordons.addNew}).applyCordons(ctx, c, &report); err != nil {
 				return report, err
 			}
+			committed(report)
 			err = cordons.applyUncordons(ctx, c, &report)
 			return report, err
 		}
@@ -104,7 +112,7 @@ func isConflict(err error) bool {
 
 // prepare returns the desired tree, ready to commit, with the cordons to add before
 // the commit and to lift after it.
-func prepare(ctx context.Context, c *client.Client, m *hardware.Machine, wanted []wire.PopulateProvider, o hardware.Options, noCordons bool, report *Report) (*client.Tree, cordonChanges, error) {
+func prepare(ctx context.Context, c *client.Client, m *hardware.Machine, wanted []wire.PopulateProvider, o hardware.Options, system System, noCordons bool, report *Report) (*client.Tree, cordonChanges, error) {
 	t, root, err := loadHost(ctx, c, wanted, o)
 	if err != nil {
 		return nil, cordonChanges{}, err
@@ -113,7 +121,8 @@ func prepare(ctx context.Context, c *client.Client, m *hardware.Machine, wanted 
 	if err != nil {
 		return nil, cordonChanges{}, err
 	}
-	p := &plan{ctx: ctx, client: c, tree: t, machine: m, runDir: o.RunDir, root: root, parent: parent, wanted: slices.Clone(wanted), noCordons: noCordons}
+	p := &plan{ctx: ctx, client: c, tree: t, machine: m, system: system, root: root, parent: parent, wanted: slices.Clone(wanted), noCordons: noCordons}
+	p.checkUUIDs = report.Attempts > 1
 	list, err := p.desiredProviders()
 	if err != nil {
 		return nil, cordonChanges{}, err
@@ -122,6 +131,7 @@ func prepare(ctx context.Context, c *client.Client, m *hardware.Machine, wanted 
 		return nil, cordonChanges{}, err
 	}
 	report.Notes, report.UUID, report.GPUs = slices.Concat(m.GPUNotes, p.notes), list[0].UUID, p.offeredGPUs()
+	report.unclaimed = p.unclaimed
 	report.count(t.Diff(client.CreateMissing()), p.cordons.providers())
 	return t, p.cordons, nil
 }

@@ -82,6 +82,7 @@ func TestDidYouMean(t *testing.T) {
 		{"undo", cmdutil.ExitUsage, "treenode history NAME"},
 		{"inventory put node1 VCPU=8 ratio=2", cmdutil.ExitUsage, "with a comma: VCPU=8,ratio=2"},
 		{"apply farm.yaml", cmdutil.ExitUsage, "did you mean -f farm.yaml?"},
+		{"import lab.jsonl", cmdutil.ExitUsage, "did you mean --file lab.jsonl?"},
 		{"delete node1", cmdutil.ExitUsage, "treenode claim release node1"},
 		{"claim release node1", cmdutil.ExitRejected, "treenode claim list"},
 		{"inventory put node1 RAM=1", cmdutil.ExitRejected, "\nDid you mean MEMORY_MB?"},

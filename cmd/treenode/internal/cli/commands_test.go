@@ -257,7 +257,8 @@ func TestDigest(t *testing.T) {
 func TestClusterTokenNew(t *testing.T) {
 	n := clienttest.New(t)
 	out, errs, code := run(t, "", "cluster", "token", "make", "--node", "n4", "--expires", "10m", "--endpoint", n.URL)
-	if code != cmdutil.ExitOK || out != "tnj-0123-secret\n" || !strings.Contains(errs, "0123") || strings.Contains(errs, "secret") {
+	parts := strings.Split(strings.TrimSuffix(out, "\n"), "-")
+	if code != cmdutil.ExitOK || len(parts) != 3 || parts[0] != "tnj" || !strings.Contains(errs, parts[1]) || strings.Contains(errs, parts[2]) {
 		t.Errorf("exit code %d: %q, %q", code, out, errs)
 	}
 	if calls := n.Node.Calls(); len(calls) != 1 || calls[0] != "make a join token for n4" {

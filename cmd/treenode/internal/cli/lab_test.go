@@ -60,7 +60,7 @@ func newTestLab(t *testing.T) *testLab {
 		node, err := server.Start(server.Config{
 			NodeID: fmt.Sprint("n", i+1), DataDir: t.TempDir(), AuditDir: t.TempDir(), Listen: "127.0.0.1:0", PeerListen: peer,
 			BootstrapExpect: len(peers), Join: peers, Authenticated: true, StoredUsers: &server.StoredUsers{FoundingFile: founders},
-			RequestTimeout: time.Minute, Version: "test", Logger: hclog.NewNullLogger(),
+			RequestTimeout: time.Minute, Version: "test", Logger: hclog.NewNullLogger(), FairQueue: true,
 		})
 		if err != nil {
 			t.Fatal(err)

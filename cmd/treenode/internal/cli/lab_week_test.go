@@ -54,7 +54,7 @@ func TestWeekInALab(t *testing.T) {
 
 	// Wednesday: ida waits for all of gpu-1, and someone uses gpu-3 without a claim.
 	pretraining := l.startJob("ida", "gpu-1", "pretrain.sh", "--gpus", "8").awaitOutput("aiting")
-	waiting := []string{header, evaRow, "gpu-1 4-7 H100 80GB free*", "Waiting:", "1 ida 8 GPUs * gpu-1 is reserved for this job*"}
+	waiting := []string{header, evaRow, "gpu-1 4-7 H100 80GB reserved for ida", "Waiting*", "1 ida * 8 GPUs on gpu-1 * gpu-1 is reserved for this job*"}
 	awaitReservation := func() {
 		pretraining.await("the reservation", func() bool { return strings.Contains(l.do("bob", "status"), "is reserved") })
 		l.expect("bob", "status gpu-1", waiting...)
@@ -63,7 +63,7 @@ func TestWeekInALab(t *testing.T) {
 	l.expectRefusal("bob", "claim new --gpus 1 --model h100 --for 1h", "wait")
 	l.hosts["gpu-3"].cards[1].Processes = nvsmitest.Process(os.Getpid(), "C", "/tmp/mine\u009b2J", -1)
 	l.runAgent("gpu-3")
-	l.expect("eva", "status gpu-3", header, "gpu-3 0 RTX 4090 24GB free", "gpu-3 1 RTX 4090 24GB * no claim * mine*2J (pid *)", "Waiting:", waiting[4])
+	l.expect("eva", "status gpu-3", header, "gpu-3 0 RTX 4090 24GB free", "gpu-3 1 RTX 4090 24GB * no claim * mine*2J (pid *)")
 
 	// Thursday: bob extends his claim. He cannot end eva's job, nor ida's wait.
 	l.do("bob", "claim", "extend", "notebook", "--for", "48h")

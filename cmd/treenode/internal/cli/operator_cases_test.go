@@ -137,8 +137,13 @@ func TestUndoWithFormerFile(t *testing.T) {
 		if _, errs, code := run(t, c.file, strings.Fields("apply -f - --endpoint "+n.URL+" "+c.flags)...); code != cmdutil.ExitOK {
 			t.Fatal(errs)
 		}
-		names := strings.NewReplacer("providers:", "", "children:", "", "- name:", "").Replace(succeed(t, n, "farm"))
-		if got := strings.Join(strings.Fields(names), " "); got != c.want {
+		var names []string
+		for line := range strings.Lines(succeed(t, n, "farm")) {
+			if name, ok := strings.CutPrefix(strings.TrimSpace(line), "- name: "); ok {
+				names = append(names, name)
+			}
+		}
+		if got := strings.Join(names, " "); got != c.want {
 			t.Errorf("%q %s leaves %s, want %s", c.file, c.flags, got, c.want)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/treenode/treenode/internal/slowtest"
 )
 
-// If root restores into the node user's directory, that user can read the files.
+// If root restores, recovers or trusts the node user's directory, that user can read the files.
 func TestRestoreByRoot(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -28,7 +28,9 @@ func TestRestoreByRoot(t *testing.T) {
 	if err := os.Chown(at, 4711, 4712); err != nil {
 		t.Fatal(err)
 	}
-	for _, args := range [][]string{{"restore", path, "--node-id", "n1", "--data-dir", at}, {"recover", "--data-dir", at, "--accept-data-loss"}} {
+	for _, args := range [][]string{
+		{"restore", path, "--node-id", "n1", "--data-dir", at}, {"recover", "--data-dir", at, "--accept-data-loss"}, {"trust", "--data-dir", at, "--accept-data-loss"},
+	} {
 		out, errs, code := run(t, "", args...)
 		if code != cmdutil.ExitOK || strings.Contains(out, "chown") {
 			t.Fatalf("exit code %d\n%s%s", code, out, errs)

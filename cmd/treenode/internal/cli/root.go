@@ -20,6 +20,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/datacmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/farmcmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/findcmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/migratecmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/providercmd"
@@ -29,15 +30,18 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/setupcmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/statuscmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/usercmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
 )
 
 // Main runs the command line and returns the exit code.
 func Main(args []string, in io.Reader, out, stderr io.Writer) int {
 	ctx, root := context.Background(), lightRoot(args)
 	if root == nil {
-		var stop context.CancelFunc
-		ctx, stop = signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
-		defer stop()
+		if !job.IsSupervisor() { // a supervisor handles signals itself
+			var stop context.CancelFunc
+			ctx, stop = signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+			defer stop()
+		}
 		root = newRoot()
 	}
 	root.SetArgs(args)
@@ -107,7 +111,7 @@ func newRoot() *cobra.Command {
 	root := newEmptyRoot()
 	root.AddCommand(servecmd.NewServe(), certcmd.NewCert(), servecmd.NewDev(), benchcmd.NewBench(), datacmd.NewInspect(), datacmd.NewRestore(), datacmd.NewRecover(), datacmd.NewTrust(), newVersion(), newMan())
 	root.AddCommand(auditcmd.NewAudit(), certcmd.NewToken(), newConnection())
-	root.AddCommand(setupcmd.NewInit(), setupcmd.NewInvite(), setupcmd.NewJoin(), setupcmd.NewLogin())
+	root.AddCommand(setupcmd.NewInit(), setupcmd.NewInvite(), setupcmd.NewJoin(), setupcmd.NewUpgrade(), setupcmd.NewLeave(), setupcmd.NewLogin())
 	root.AddCommand(clientCommands()...)
 	addAliases(root)
 	root.AddCommand(verbFirstCommands()...)
@@ -138,7 +142,7 @@ func clientCommands() []*cobra.Command {
 	return []*cobra.Command{
 		statuscmd.NewStatus(), providercmd.NewTree(), providercmd.NewProvider(), providercmd.NewInventory(), providercmd.NewTrait(), providercmd.NewClass(), providercmd.NewAggregate(), providercmd.NewDevice(),
 		claimcmd.NewClaim(), runcmd.NewRun(), providercmd.NewCordon(), providercmd.NewUncordon(), providercmd.NewDrain(), providercmd.NewTxn(), providercmd.NewReshape(), clustercmd.NewCluster(), clustercmd.NewHealth(), agentcmd.NewAgent(), datacmd.NewBackup(),
-		applycmd.NewApply(), applycmd.NewDiff(), applycmd.NewFarm(), clustercmd.NewDoctor(), clustercmd.NewTop(), auditcmd.NewWatch(), auditcmd.NewHistory(), findcmd.NewFind(), findcmd.NewWhy(), findcmd.NewFit(), claimcmd.NewUsage(), claimcmd.NewLimit(),
+		applycmd.NewApply(), applycmd.NewDiff(), farmcmd.NewFarm(), clustercmd.NewDoctor(), clustercmd.NewTop(), auditcmd.NewWatch(), auditcmd.NewHistory(), findcmd.NewFind(), findcmd.NewWhy(), findcmd.NewFit(), claimcmd.NewUsage(), claimcmd.NewLimit(),
 		migratecmd.NewImport(), migratecmd.NewExport(), usercmd.NewUser(),
 	}
 }

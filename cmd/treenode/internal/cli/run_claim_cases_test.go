@@ -262,15 +262,20 @@ func TestRunWarnsOfTokenExpiry(t *testing.T) {
 	t.Parallel()
 	b := newGPUBox(t)
 	b.store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodGet || !strings.HasSuffix(r.URL.Path, "/hold") {
+		if r.Method == http.MethodGet && strings.HasSuffix(r.URL.Path, "/hold") {
+			t.Errorf("got GET %s, want no read after the grant", r.URL.Path)
+		}
+		if !strings.HasSuffix(r.URL.Path, "/claims") {
 			store.ServeHTTP(w, r)
 			return
 		}
 		recorded := httptest.NewRecorder()
 		store.ServeHTTP(recorded, r)
-		var resp wire.HoldAnswer
+		var resp wire.Result
 		err := json.Unmarshal(recorded.Body.Bytes(), &resp)
-		resp.TokenExpires = time.Now().Add(2 * time.Hour)
+		if resp.Claim != nil {
+			resp.Claim.TokenExpires = time.Now().Add(2 * time.Hour)
+		}
 		if err := errors.Join(err, json.NewEncoder(w).Encode(resp)); err != nil {
 			t.Error(err)
 		}
@@ -382,7 +387,7 @@ func TestRunInsideJob(t *testing.T) {
 	b.expect("--claim outer", runcmd.ExitFailed, "inside a job")
 }
 
-// The free GPU is reserved for a claim that waits for the enclosing job.
+// The free GPU is reserved for a claim that waits for the enclosing job, in a cluster that is too old to know that.
 func TestRunInsideJobBypassesReservation(t *testing.T) {
 	slowtest.Skip(t)
 	b := newGPUBox(t, "claim new gpu-0:PGPU=1 --for 1h --name outer")
@@ -394,6 +399,11 @@ func TestRunInsideJobBypassesReservation(t *testing.T) {
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
+		if bytes.Contains(body, []byte(`"within"`)) {
+			w.WriteHeader(http.StatusBadRequest)
+			_, _ = io.WriteString(w, `{"error": {"kind": "rejected", "code": "invalid", "message": "unknown field", "field": "find.within"}}`)
+			return
+		}
 		waiting := wire.Result{Waiting: &wire.Waiting{Ticket: "second", Ahead: 1, Cause: wire.WaitingForRoom}}
 		if err := errors.Join(err, json.NewEncoder(w).Encode(waiting)); err != nil {
 			t.Log(err) // the client has left

@@ -59,7 +59,7 @@ func TestRun(t *testing.T) {
 		{"--find PGPU=3 --wait 0", ``, runcmd.ExitNoRoom, "", "nothing_fits"},
 		{"--find PGPU=1,VCPU", ``, runcmd.ExitFailed, "", "CLASS=AMOUNT"},
 		{"--find PGPU=1 --lease 1h", ``, runcmd.ExitFailed, "", "lease"},
-		{"--find PGPU=1 --run-dir /no/such", ``, runcmd.ExitFailed, "", "treenode agent"},
+		{"--find PGPU=1 --run-dir /no/such --wait 100ms", ``, runcmd.ExitFailed, "", "treenode agent"},
 		{"--no-such-flag", ``, runcmd.ExitFailed, "", "no-such-flag"},
 	} {
 		args := append([]string{"run", "--run-dir", dir}, strings.Fields(c.flags)...)

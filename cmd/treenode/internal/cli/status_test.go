@@ -76,3 +76,17 @@ func TestReleaseCancelsWaitingClaims(t *testing.T) {
 		t.Errorf("%d claims were canceled:\n%s", node.canceled.Load(), out)
 	}
 }
+
+// Without authentication, a person's claims are known by their login name.
+func TestReleaseMineWithoutAuthentication(t *testing.T) {
+	n, _ := withGPUs(t)
+	for _, flags := range []string{"--name mine --for 1h", "--name endless", "--name other --for 1h --user admin"} {
+		succeed(t, n, strings.Fields("claim new --find VCPU=1 "+flags)...)
+	}
+	if out := succeed(t, n, "claim", "release", "--mine"); !strings.Contains(out, "released 1 claim") {
+		t.Errorf("got %q, want one claim released", out)
+	}
+	if out := succeed(t, n, "claim", "list"); strings.Contains(out, "mine") || claims(t, n) != 2 {
+		t.Errorf("want only the claims endless and other:\n%s", out)
+	}
+}

@@ -1,7 +1,6 @@
 package devicelock
 
 import (
-	"context"
 	"errors"
 	"os"
 	"os/exec"
@@ -82,16 +81,11 @@ func TestInheritedLock(t *testing.T) {
 	if who := Holders(cardUUID); locked || !strings.Contains(who, "(sleep)") || strings.Contains(who, "devicelock.test") {
 		t.Errorf("locked: %v; %q is named", locked, who)
 	}
-	ended, cancel := context.WithCancel(t.Context())
-	cancel()
-	if busy, err := second.Lock(ended); len(busy) != 1 || err != nil {
-		t.Errorf("with an ended context: %v, %v", busy, err)
-	}
 	if err := child.Process.Kill(); err != nil {
 		t.Error(err)
 	}
 	_ = child.Wait() // it was killed
-	if busy, err := second.Lock(t.Context()); len(busy) != 0 || err != nil {
+	if busy, err := second.TryLock(); len(busy) != 0 || err != nil {
 		t.Errorf("%v, %v", busy, err)
 	}
 }

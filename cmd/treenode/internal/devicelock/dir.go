@@ -62,7 +62,7 @@ func (d Dir) Publish(host string, providers []string, locks bool) error {
 		if err := createDir(d.path(locksDir)); err != nil {
 			return err
 		}
-		for _, id := range providers {
+		for _, id := range append([]string{JobMark.Provider}, providers...) {
 			if err := createFile(d.path(locksDir, id)); err != nil {
 				return err
 			}
@@ -76,15 +76,34 @@ func (d Dir) Publish(host string, providers []string, locks bool) error {
 	if current, err := d.Host(); err == nil && current == host {
 		return nil
 	}
-	// The rename is atomic, so a reader never sees a partial file.
-	tempPath := d.path(hostFile + ".new")
-	if err := os.WriteFile(tempPath, []byte(host+"\n"), 0o600); err != nil {
+	return d.WriteFile(hostFile, []byte(host+"\n"))
+}
+
+// Withdraw undoes Publish and PublishCluster, and WriteFile for the given names. It removes the directory
+// unless that has other files.
+func (d Dir) Withdraw(names ...string) error {
+	for _, name := range append([]string{hostFile, clusterFile, disabledFile, locksDir}, names...) {
+		if err := os.RemoveAll(d.path(name)); err != nil {
+			return err
+		}
+	}
+	_ = os.Remove(string(d)) // it fails if other files remain
+	return nil
+}
+
+// WriteFile replaces a world-readable file in the directory. A reader never sees a partial file.
+func (d Dir) WriteFile(name string, data []byte) error {
+	if err := createDir(string(d)); err != nil {
+		return err
+	}
+	tempPath := d.path(name + ".new")
+	if err := os.WriteFile(tempPath, data, 0o600); err != nil {
 		return err
 	}
 	if err := os.Chmod(tempPath, 0o644); err != nil { //nolint:gosec // world-readable regardless of the umask
 		return err
 	}
-	return os.Rename(tempPath, d.path(hostFile))
+	return os.Rename(tempPath, d.path(name))
 }
 
 // createDir creates a world-readable directory, unless it exists.

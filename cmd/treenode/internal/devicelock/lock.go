@@ -1,23 +1,17 @@
 package devicelock
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"slices"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-const (
-	// lockRetryInterval is how often a busy lock is tried again.
-	lockRetryInterval = 50 * time.Millisecond
-	// minDescriptor is above the descriptors that shells and scripts use by number.
-	minDescriptor = 100
-)
+// minDescriptor is above the descriptors that shells and scripts use by number.
+const minDescriptor = 100
 
 // ErrNoLocks means that the machine has no locks.
 var ErrNoLocks = errors.New("this machine has no locks for its devices")
@@ -106,21 +100,6 @@ func (l *Locks) TryLock() (busy []Device, err error) {
 		l.Unlock()
 	}
 	return busy, nil
-}
-
-// Lock is TryLock, repeated until it succeeds or the context ends. It tries at least once, and
-// returns the devices that were busy at the last attempt.
-func (l *Locks) Lock(ctx context.Context) (busy []Device, err error) {
-	for {
-		if busy, err = l.TryLock(); err != nil || len(busy) == 0 {
-			return busy, err
-		}
-		select {
-		case <-time.After(lockRetryInterval):
-		case <-ctx.Done():
-			return busy, nil
-		}
-	}
 }
 
 func tryLock(descriptor int, device Device) (bool, error) {

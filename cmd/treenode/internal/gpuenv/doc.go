@@ -3,5 +3,6 @@
 //
 // An index is valid only for the process that reads it, because a container numbers
 // its own GPUs from 0. So indices come from the driver just before the job starts, and
-// UUIDs replace them if there is any doubt.
+// UUIDs replace them if there is any doubt. If the driver is too slow, the agent's last
+// reading takes its place.
 package gpuenv

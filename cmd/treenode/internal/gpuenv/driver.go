@@ -1,11 +1,13 @@
 package gpuenv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi"
@@ -18,21 +20,58 @@ const notListed = "the driver does not list it here; it may have been repartitio
 type Driver struct {
 	Root hardware.Root
 	SMI  nvsmi.Runner
+	// RunDir has the agent's hardware.Record, if it is not empty.
+	RunDir string
+}
+
+const (
+	// maxReadingAge is the age up to which the agent's reading replaces one's own.
+	maxReadingAge = 10 * time.Minute
+	// briefTimeout is for a driver that was too slow when the agent last asked. It is fast again while
+	// some process keeps the cards initialized.
+	briefTimeout = 2 * time.Second
+)
+
+// query runs nvidia-smi. If that takes too long, it returns the agent's reading and sets byAgent. The
+// error is then nil if the agent, too, found the driver slow but working.
+func (d *Driver) query(ctx context.Context, last *hardware.NVIDIAReading) (report nvsmi.Report, byAgent bool, err error) {
+	recent := last != nil && time.Since(last.At).Abs() <= maxReadingAge
+	slow := recent && len(last.Report.Cards) > 0 && last.Took >= nvsmi.DefaultTimeout
+	if slow {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, briefTimeout, nvsmi.ErrTimeout)
+		defer cancel()
+	}
+	report, err = d.SMI.Query(ctx)
+	switch {
+	case errors.Is(err, nvsmi.ErrNotInstalled):
+		return report, false, nil
+	case !recent || !errors.Is(err, nvsmi.ErrTimeout):
+		return report, false, err
+	case slow:
+		return last.Report, true, nil
+	}
+	return last.Report, true, err
 }
 
 // Check returns the GPUs with the index, processes and faults that their driver
-// reports now. If nvidia-smi fails, Check also returns its error, and the GPUs can
+// reports now or, if it is too slow, reported to the agent. If nvidia-smi fails,
+// Check also returns its error, and the GPUs can
 // still be used by UUID.
 func (d *Driver) Check(ctx context.Context, gpus []GPU) (_ []GPU, err error) {
 	gpus = slices.Clone(gpus)
 	has := func(v vendor) bool {
 		return slices.ContainsFunc(gpus, func(g GPU) bool { return g.vendor == v && !g.simulated })
 	}
+	var record hardware.Record
+	var recordErr error
+	if has(nvidia) || has(amd) {
+		record, recordErr = hardware.ReadRecord(d.RunDir)
+	}
 	var report nvsmi.Report
+	var byAgent bool
 	if has(nvidia) {
-		if report, err = d.SMI.Query(ctx); errors.Is(err, nvsmi.ErrNotInstalled) {
-			err = nil
-		}
+		report, byAgent, err = d.query(ctx, record.NVIDIA)
 	}
 	var kfd map[string][]*hardware.GPUDevice
 	if has(amd) {
@@ -47,18 +86,23 @@ func (d *Driver) Check(ctx context.Context, gpus []GPU) (_ []GPU, err error) {
 			g.indexCertain = g.index != "" && g.facts.Part != gpu.MIG
 		case g.vendor == nvidia:
 			d.checkNVIDIA(g, report)
+			g.indexCertain = g.indexCertain && !d.Root.HasMPSDaemon() && (!byAgent || !d.Root.HidesCards(report))
+			if byAgent { // such as the previous job's
+				g.Processes = slices.DeleteFunc(g.Processes, func(p gpu.Process) bool { return !d.Root.Running(p.PID) })
+			}
 		case g.vendor == amd:
 			checkAMD(g, kfd)
 		}
-		if g.shared {
+		if g.Processes = record.Ignored.Remove(g.Processes); g.Shared {
 			g.Processes = nil // on a shared GPU, they may belong to other claims
 		}
 	}
-	return gpus, err
+	return gpus, cmp.Or(err, recordErr)
 }
 
 func (d *Driver) checkNVIDIA(g *GPU, report nvsmi.Report) {
-	if address, _, _ := strings.Cut(g.location, "/"); address != "" && slices.Contains(report.Lost, address) {
+	address, _, _ := strings.Cut(g.location, "/")
+	if address != "" && slices.Contains(report.Lost, address) {
 		g.Unusable = hardware.LostGPU
 		return
 	}
@@ -71,6 +115,10 @@ func (d *Driver) checkNVIDIA(g *GPU, report nvsmi.Report) {
 			}
 			return
 		}
+		if address != "" && card.Address == address && card.Unusable != "" && (card.UUID == "" || g.facts.Part == gpu.MIG) {
+			g.Unusable = card.Unusable // a broken card may list neither its UUID nor its instances
+			return
+		}
 		for _, instance := range card.Instances {
 			if instance.UUID == g.uuid {
 				g.Unusable, g.Processes = card.Unusable, d.Root.ComputeProcesses(instance.Processes)
@@ -81,7 +129,7 @@ func (d *Driver) checkNVIDIA(g *GPU, report nvsmi.Report) {
 	// A GPU without a published index was never seen by nvidia-smi, so its absence
 	// proves nothing.
 	if len(report.Cards) > 0 && g.facts.Index != "" {
-		g.Unusable = notListed
+		g.Unusable, g.UsableByOthers = notListed, true
 	}
 }
 
@@ -94,7 +142,7 @@ func checkAMD(g *GPU, kfd map[string][]*hardware.GPUDevice) {
 		}
 	}
 	if len(kfd) > 0 && g.facts.Index != "" {
-		g.Unusable = notListed
+		g.Unusable, g.UsableByOthers = notListed, true
 	}
 }
 

@@ -26,13 +26,16 @@ type GPU struct {
 	Name     string
 	// Unusable is why a job cannot run on it; empty if it can.
 	Unusable string
+	// UsableByOthers is set if Unusable may apply only to this job, such as one in a container.
+	UsableByOthers bool
 	// Processes are the compute processes on the GPU. Driver.Check fills them in, unless jobs share
 	// the GPU.
 	Processes []gpu.Process
+	// Shared is set if an allocation ratio lets other jobs use the GPU too.
+	Shared bool
 
 	vendor    vendor
 	facts     gpu.Facts
-	shared    bool
 	simulated bool   // an example GPU that does not physically exist
 	location  string // as in hardware.GPUDevice
 	uuid      string // as the vendor's libraries write it; empty if it has none
@@ -42,13 +45,13 @@ type GPU struct {
 	indexCertain bool
 }
 
-// Problem returns why a new job must not start on the GPU, or "".
+// Problem returns why a new job must not start on the GPU, as in "not usable: it is in MIG mode", or "".
 func (g GPU) Problem() string {
 	switch {
 	case g.Unusable != "":
-		return g.Name + " is not usable: " + g.Unusable
+		return "not usable: " + g.Unusable
 	case len(g.Processes) > 0:
-		return g.Name + " is " + g.Processes[0].UnclaimedReason()
+		return g.Processes[0].UnclaimedReason()
 	}
 	return ""
 }
@@ -79,7 +82,7 @@ func RejectCombinedMIG(gpus []GPU) {
 	for i := range gpus {
 		if g := &gpus[i]; len(gpus) > 1 && g.facts.Part == gpu.MIG {
 			g.facts.Unusable = "a MIG instance can't be combined with other GPUs"
-			g.Unusable = g.facts.Unusable
+			g.Unusable, g.UsableByOthers = g.facts.Unusable, true
 		}
 	}
 }
@@ -111,7 +114,7 @@ func newGPU(c devicelock.Claimed) (GPU, error) {
 		g.location = device.Identifier
 	}
 	if device, ok := c.Device(); ok {
-		g.shared = device.Amount < device.Capacity
+		g.Shared = device.Amount < device.Capacity
 	}
 	g.Unusable, g.index = g.facts.Unusable, g.facts.Index
 	if slices.ContainsFunc(c.Traits, func(t string) bool { return strings.HasPrefix(t, "CUSTOM_PCI_1002_") }) {
@@ -165,7 +168,7 @@ func Environ(env []string, gpus []GPU, naming Naming) ([]string, error) {
 	for _, g := range gpus {
 		switch {
 		case g.Unusable != "":
-			return nil, errors.New(g.Problem())
+			return nil, errors.New(g.Name + " is " + g.Problem())
 		case g.vendor == gaudi:
 			modules = append(modules, g.index)
 			continue

@@ -1,10 +1,12 @@
 package gpuenv
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
@@ -38,7 +40,7 @@ func prepare(t *testing.T, d *Driver, naming Naming, all ...devicelock.Claimed) 
 	gpus, _ = d.Check(t.Context(), gpus)
 	for _, g := range gpus {
 		if g.Problem() != "" {
-			return g.Problem()
+			return g.Name + " is " + g.Problem()
 		}
 	}
 	inherited := "CUDA_VISIBLE_DEVICES=7 NVIDIA_VISIBLE_DEVICES=all ROCR_VISIBLE_DEVICES=7 HIP_VISIBLE_DEVICES=7 GPU_DEVICE_ORDINAL=7 A=1"
@@ -95,7 +97,7 @@ func TestRejectCombinedMIG(t *testing.T) {
 
 func TestCheckNVIDIA(t *testing.T) {
 	fake := nvsmitest.New(t)
-	d := &Driver{Root: "/", SMI: nvsmi.Runner{Program: fake.Program}}
+	d := &Driver{Root: hardware.Root(t.TempDir()), SMI: nvsmi.Runner{Program: fake.Program}}
 	expect := func(c devicelock.Claimed, naming Naming, want string) {
 		t.Helper()
 		if got := prepare(t, d, naming, c); !strings.Contains(got, want) {
@@ -107,6 +109,9 @@ func TestCheckNVIDIA(t *testing.T) {
 	fake.Set(first, second)
 	expect(mine, Auto, "CUDA=1 CUDA_DEVICE_ORDER=PCI_BUS_ID") // as in a container, not the published index
 	expect(mine, UUIDs, "CUDA=GPU-b")
+	first.Processes = nvsmitest.Process(os.Getpid(), "C", "/usr/bin/nvidia-cuda-mps-server", -1)
+	fake.Set(first, second)
+	expect(mine, Auto, "CUDA=GPU-b")
 	fake.Set(first)
 	expect(mine, Auto, "does not list it")
 	expect(claimed("gpu:GPU-b", "5", gpu.TraitSimulated), Auto, "CUDA=5")
@@ -148,6 +153,61 @@ func TestCheckAMD(t *testing.T) {
 		}
 		if got := prepare(t, d, Auto, claimed("gpu:1f", "5", traitAMD)); !strings.Contains(got, step.want) {
 			t.Errorf("with %s: got %q, want %q", step.path, got, step.want)
+		}
+	}
+}
+
+func TestSlowDriverUsesAgentsReading(t *testing.T) {
+	program := filepath.Join(t.TempDir(), "nvidia-smi")
+	if err := os.WriteFile(program, []byte("#!/bin/sh\nexec sleep 1000\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	const exited = 1<<22 + 1 // above the largest PID
+	uses := func(pid int, name string) func(*hardware.NVIDIAReading, string) {
+		return func(r *hardware.NVIDIAReading, _ string) {
+			r.Report.Cards[1].Processes = []nvsmi.Process{{PID: pid, Type: "C", Name: name}}
+		}
+	}
+	creates := func(path string) func(*hardware.NVIDIAReading, string) {
+		return func(_ *hardware.NVIDIAReading, root string) {
+			if err := os.MkdirAll(filepath.Join(root, path), 0o700); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	for _, tt := range []struct {
+		name   string
+		change func(r *hardware.NVIDIAReading, root string)
+		want   string
+	}{
+		{"all is well", func(*hardware.NVIDIAReading, string) {}, "CUDA=1 "},
+		{"a process", uses(os.Getpid(), "train"), "in use without a claim"},
+		{"a process that has exited", uses(exited, "train"), "CUDA=1 "},
+		{"an ignored program", uses(os.Getpid(), "ollama"), "CUDA=1 "},
+		{"a failed reading", func(r *hardware.NVIDIAReading, _ string) { r.Report.Cards = nil }, "CUDA=GPU-b"},
+		{"an old reading", func(r *hardware.NVIDIAReading, _ string) { r.At = r.At.Add(-time.Hour) }, "CUDA=GPU-b"},
+		{"another card is lost", func(r *hardware.NVIDIAReading, _ string) { r.Report.Lost = []string{"0000:03:00.0"} }, "CUDA=GPU-b"},
+		{"its card is lost", func(r *hardware.NVIDIAReading, _ string) {
+			r.Report.Cards[1].UUID, r.Report.Cards[1].Unusable = "", nvsmi.LostGPU
+		}, "does not respond"},
+		{"a container with one card", creates("dev/nvidia1"), "CUDA=GPU-b"},
+		{"an MPS daemon", creates("tmp/nvidia-mps/control"), "CUDA=GPU-b"},
+	} {
+		dir := t.TempDir()
+		reading := &hardware.NVIDIAReading{At: time.Now(), Took: 20 * time.Second, Report: nvsmi.Report{Cards: []nvsmi.Card{
+			{Address: "0000:01:00.0", UUID: "GPU-a"}, {Index: 1, Address: "0000:02:00.0", UUID: "GPU-b"},
+		}}}
+		tt.change(reading, dir)
+		data, err := json.Marshal(hardware.Record{Ignored: hardware.Programs{"ollama"}, NVIDIA: reading})
+		if err == nil {
+			err = devicelock.Dir(dir).WriteFile(hardware.RecordFile, data)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		d := &Driver{Root: hardware.Root(dir), RunDir: dir, SMI: nvsmi.Runner{Program: program, Timeout: time.Millisecond}}
+		if got := prepare(t, d, Auto, claimed("gpu:GPU-b", "1")); !strings.Contains(got, tt.want) {
+			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
 		}
 	}
 }

@@ -117,7 +117,7 @@ func (r Root) addKFDProcesses(nodes []kfdNode) {
 		}
 		for _, node := range nodes {
 			if bytes, _ := r.number(dir+"/vram_"+node.gpuID, 0, math.MaxInt64); hasQueue[node.gpuID] || bytes >= minKFDProcessBytes {
-				node.Processes = append(node.Processes, r.describeProcess(pid, "", bytes>>20))
+				node.Processes = desktopPrograms.Remove(append(node.Processes, r.describeProcess(pid, "", bytes>>20)))
 				node.UsedMiB += bytes >> 20
 			}
 		}
@@ -160,16 +160,30 @@ func (r *scanner) readAMD(d *PCIDevice, kfd map[string][]*GPUDevice) {
 	}
 }
 
-// instinctModels names AMD's server cards by device ID. Their product_name, if they
-// have one, may describe the board and not the model.
-var instinctModels = map[uint16]string{
-	0x738c: "MI100", 0x7408: "MI250X", 0x740c: "MI250X/MI250", 0x740f: "MI210", 0x74a0: "MI300A", 0x74a1: "MI300X", 0x74a5: "MI325X",
+// amdServerModels names AMD's server cards by device ID. Their product_name, if they
+// have one, may describe the board and not the model. A virtual function (VF), which is
+// what a virtual machine sees, has an ID of its own and no product_name.
+var amdServerModels = map[uint16]string{
+	0x738c: "Instinct MI100", 0x738e: "Instinct MI100",
+	0x7408: "Instinct MI250X",
+	0x740c: "Instinct MI250X/MI250",
+	0x740f: "Instinct MI210", 0x7410: "Instinct MI210 VF",
+	0x74a0: "Instinct MI300A",
+	0x74a1: "Instinct MI300X", 0x74b5: "Instinct MI300X VF",
+	0x74a2: "Instinct MI308X", 0x74b6: "Instinct MI308X VF",
+	0x74a5: "Instinct MI325X", 0x74b9: "Instinct MI325X VF",
+	0x74a8: "Instinct MI308X HF", 0x74bc: "Instinct MI308X HF VF",
+	0x74a9: "Instinct MI300X HF", 0x74bd: "Instinct MI300X HF VF",
+	0x75a0: "Instinct MI350X", 0x75b0: "Instinct MI350X VF",
+	0x75a3: "Instinct MI355X", 0x75b3: "Instinct MI355X VF",
+	0x73ae: "Radeon Pro V620 VF",
+	0x7461: "Radeon Pro V710 VF",
 }
 
 // amdModel returns a card's name. Consumer cards have it only in libdrm's table.
 func (r *scanner) amdModel(d *PCIDevice) string {
-	if model, ok := instinctModels[d.Device]; ok {
-		return "AMD Instinct " + model
+	if model, ok := amdServerModels[d.Device]; ok {
+		return "AMD " + model
 	}
 	dir := path.Join(pciDir, d.Address)
 	if name, err := r.root.text(dir + "/product_name"); err == nil && len(gpu.Words(name)) > 0 {

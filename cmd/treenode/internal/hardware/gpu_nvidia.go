@@ -2,11 +2,13 @@ package hardware
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi"
 	"github.com/treenode/treenode/internal/gpu"
@@ -15,7 +17,10 @@ import (
 const nvidiaDir = "/proc/driver/nvidia"
 
 // LostGPU is why a card is unusable after nvidia-smi has lost contact with it.
-const LostGPU = "it does not respond; it may have fallen off the bus"
+const LostGPU = nvsmi.LostGPU
+
+// UnlistedGPU is why a card is unusable if nvidia-smi omits it, as when the driver cannot initialize it.
+const UnlistedGPU = "nvidia-smi does not list it"
 
 // readNVIDIA reads what /proc knows about a card. That is enough to use it by UUID.
 func (r *scanner) readNVIDIA(d *PCIDevice) {
@@ -57,9 +62,14 @@ func (r *scanner) queryNVIDIA() {
 	if r.smi == nil || len(cards) == 0 {
 		return
 	}
+	start := time.Now()
 	report, err := r.smi.Query(r.ctx)
+	r.NVIDIA = newNVIDIAReading(report, time.Since(start))
 	if err == nil && !slices.ContainsFunc(report.Cards, func(c nvsmi.Card) bool { return cards[c.Address] != nil }) {
 		err = fmt.Errorf("nvidia-smi lists none of the cards in %s", nvidiaDir)
+	}
+	if errors.Is(err, nvsmi.ErrTimeout) || r.NVIDIA.Took >= SlowDriver {
+		r.noteGPU("nvidia-smi is slow, as it is without persistence mode: enable the service nvidia-persistenced")
 	}
 	if err != nil {
 		r.noteGPU("%v: the memory, links, MIG instances and processes of NVIDIA's GPUs were not read", err)
@@ -84,7 +94,7 @@ func (r *scanner) addReport(cards map[string]*PCIDevice, report nvsmi.Report) {
 		}
 	}
 	for _, d := range cards {
-		d.GPU.Unusable, d.GPU.Incomplete, d.GPU.LinkUnknown = "nvidia-smi does not list it", false, err != nil
+		d.GPU.Unusable, d.GPU.Incomplete, d.GPU.LinkUnknown = UnlistedGPU, false, err != nil
 	}
 	for _, card := range report.Cards {
 		d, index := cards[card.Address], card.Index
@@ -96,6 +106,9 @@ func (r *scanner) addReport(cards map[string]*PCIDevice, report nvsmi.Report) {
 		g.Model, g.Index, g.Unusable = cmp.Or(card.Model, g.Model), strconv.Itoa(index), card.Unusable
 		g.Link = 1 + slices.IndexFunc(groups, func(group []int) bool { return slices.Contains(group, index) })
 		g.MemoryMiB, g.UsedMiB, g.Utilization = card.MemoryMiB, card.UsedMiB, card.Utilization
+		if card.Unified {
+			g.MemoryMiB = r.MemoryKB / 1024
+		}
 		g.Processes = r.root.ComputeProcesses(card.Processes)
 		if !card.MIG || g.Unusable != "" {
 			continue
@@ -139,5 +152,5 @@ func (r Root) ComputeProcesses(all []nvsmi.Process) []gpu.Process {
 			list = append(list, r.describeProcess(p.PID, p.Name, p.MemoryMiB))
 		}
 	}
-	return sortedByPID(list)
+	return sortedByPID(desktopPrograms.Remove(list))
 }

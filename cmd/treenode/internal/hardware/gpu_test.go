@@ -157,3 +157,30 @@ func TestAMD(t *testing.T) {
 		"06:00.0|AMD Radeon RX 6700 XT|16384|5|0|",
 		"08:00.0||0||0|it is bound to radeon, not to amdgpu")
 }
+
+func TestUnifiedMemoryAndIgnoredPrograms(t *testing.T) {
+	var processes string
+	for _, name := range []string{"/usr/libexec/gnome-remote-desktop-daemon", "gnome-remote-de", "/opt/obs-studio --token secret", "python"} {
+		processes += nvsmitest.Process(os.Getpid(), "C", name, -1)
+	}
+	fake := nvsmitest.New(t, nvsmitest.Card{Address: "0000:21:00.0", UUID: "GPU-21", Model: "NVIDIA GB10", MemoryMiB: -1, Processes: processes})
+	m, err := Sample(t.Context(), withoutPCI(t).withCard("21", "10de:2e12", "nvidia").write(t), &nvsmi.Runner{Program: fake.Program})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.Ignore(Programs{"obs*", "py"})
+	checkGPUs(t, m, fmt.Sprintf("21:00.0|NVIDIA GB10|%d|0|0||python", m.MemoryKB/1024))
+	if text := fmt.Sprint(m.NVIDIA); strings.Contains(text, "secret") {
+		t.Errorf("got the reading %s, want no arguments in it", text)
+	}
+	for _, pattern := range []string{"", "/usr/bin/obs", "obs --x", "["} {
+		if (Programs{pattern}).Check() == nil {
+			t.Errorf("%q: got no error, want one", pattern)
+		}
+	}
+}
+
+func TestAMDVirtualFunction(t *testing.T) {
+	f := withoutPCI(t).withCard("03", "1002:74b5", "amdgpu").withKFDNode(1, 0x300, 0xa, 0)
+	checkGPUs(t, f.read(t), "03:00.0|AMD Instinct MI300X VF|16384|0|0|")
+}

@@ -38,6 +38,8 @@ type Machine struct {
 	GPUNotes []string
 	// NVIDIADriver is the version that nvidia-smi reports, if it ran.
 	NVIDIADriver string
+	// NVIDIA is nil unless nvidia-smi was asked.
+	NVIDIA *NVIDIAReading
 
 	root Root
 

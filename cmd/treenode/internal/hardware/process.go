@@ -8,6 +8,7 @@ import (
 	"os/user"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -43,7 +44,10 @@ func (r Root) processStatus(pid int) map[string]string {
 }
 
 // Running reports whether a process is visible and has not exited.
-func (m *Machine) Running(pid int) bool { return cmp.Or(m.root, "/").processStatus(pid) != nil }
+func (r Root) Running(pid int) bool { return r.processStatus(pid) != nil }
+
+// Root returns the directory from which the machine was read.
+func (m *Machine) Root() Root { return cmp.Or(m.root, "/") }
 
 // describeProcess adds the user to what a driver reports. The program is the driver's
 // name for it, or else the kernel's.
@@ -97,4 +101,56 @@ func userName(id string) string {
 func sortedByPID(list []gpu.Process) []gpu.Process {
 	slices.SortFunc(list, func(a, b gpu.Process) int { return cmp.Compare(a.PID, b.PID) })
 	return list
+}
+
+// Process describes a running process.
+type Process struct {
+	gpu.Process
+	Parent int
+	// OwnPID is the PID that the process itself sees, which differs in a container.
+	OwnPID int
+	// Started is zero if it is unknown.
+	Started time.Time
+}
+
+// clockTick is the unit of times in /proc. Linux has the same on all architectures that Go supports.
+const clockTick = 10 * time.Millisecond
+
+// Process returns a process, unless it is hidden or has exited.
+func (r Root) Process(pid int) (Process, bool) {
+	status := r.processStatus(pid)
+	if status == nil {
+		return Process{}, false
+	}
+	p := Process{Process: r.describeProcess(pid, "", 0), OwnPID: pid, Started: r.Started(pid)}
+	p.Parent, _ = strconv.Atoi(status["PPid"]) // 0 if it is unknown
+	if pids := strings.Fields(status["NSpid"]); len(pids) > 1 {
+		p.OwnPID, _ = strconv.Atoi(pids[len(pids)-1])
+	}
+	return p, true
+}
+
+// Started returns when a process started, or the zero time if that is unknown.
+func (r Root) Started(pid int) time.Time {
+	stat, err := r.text(fmt.Sprintf("/proc/%d/stat", pid))
+	if err != nil && r != "/" { // as in processStatus
+		return Root("/").Started(pid)
+	}
+	// The start is field 22. Field 2 is the name, in parentheses, and can hold any character.
+	fields := strings.Fields(stat[strings.LastIndex(stat, ")")+1:])
+	uptime, _ := r.text("/proc/uptime")
+	var ticks int64
+	var seconds float64
+	if len(fields) < 20 {
+		return time.Time{}
+	} else if _, err := fmt.Sscan(fields[19]+" "+uptime, &ticks, &seconds); err != nil {
+		return time.Time{}
+	}
+	return time.Now().Add(time.Duration(ticks)*clockTick - time.Duration(seconds*float64(time.Second)))
+}
+
+// HasArgument reports whether a process has the given argument.
+func (r Root) HasArgument(pid int, argument string) bool {
+	text, _ := r.text(fmt.Sprintf("/proc/%d/cmdline", pid)) // a hidden process has none
+	return strings.Contains(text, "\x00"+argument+"\x00")
 }

@@ -60,9 +60,6 @@ func TestNamesAreStandard(t *testing.T) {
 	for _, vendor := range consoleVendors {
 		delete(found, vendor)
 	}
-	for _, model := range instinctModels {
-		delete(found, model)
-	}
 	delete(found, "Z") // a process's state
 	for name := range found {
 		if !known[name] {

@@ -30,6 +30,12 @@
 // initializes a package as soon as its imports are ready, so this one imports only packages that
 // are ready early: not fmt, strings, os/exec or golang.org/x/sys/unix. A test checks the order.
 //
+// # Threads
+//
+// A sweep has hundreds of waiting jobs, and their threads count towards "ulimit -u". So both Go processes
+// use one processor, no goroutine waits in a system call, and the supervisor catches no signal until the
+// wait is over. A waiting job has at most 12 threads; see limitThreads.
+//
 // # Differences from a plain shell line
 //
 //   - $! is the PID of the front. SIGSTOP and real-time signals to it do not reach the command;

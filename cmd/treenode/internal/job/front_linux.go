@@ -18,6 +18,7 @@ type front struct {
 	sentinel   *sentinel
 	signals    chan os.Signal
 	children   chan os.Signal
+	waited     chan struct{} // closed when the command is about to start
 	// spared are child processes that existed before this program was executed, such as the tee in ">
 	// >(tee log)". They are not part of the job, and are never signaled.
 	spared []process
@@ -32,8 +33,9 @@ type front struct {
 // ends. It takes over the signals, descriptors and children of the process, which must exit with the
 // returned code. If SIGINT ended the job, the process dies of SIGINT instead.
 func Front(args []string) int {
+	runtime.GOMAXPROCS(1)  // further processors would only add threads
 	runtime.LockOSThread() // the sentinel dies with the thread that forked it
-	f := &front{signals: make(chan os.Signal, signalBuffer), children: make(chan os.Signal, 1)}
+	f := &front{signals: make(chan os.Signal, signalBuffer), children: make(chan os.Signal, 1), waited: make(chan struct{})}
 	if err := f.start(args); err != nil {
 		_, _ = os.Stderr.WriteString(messagePrefix + "cannot start the job's supervisor: " + err.Error() + "\n")
 		return CodeFailed
@@ -67,6 +69,7 @@ func (f *front) start(args []string) (err error) {
 	signal.Notify(f.children, syscall.SIGCHLD)
 	f.messages = f.link.messages()
 	closeInherited()
+	limitThreads(maxFrontThreads, f.waited)
 	return nil
 }
 
@@ -115,6 +118,7 @@ func (f *front) handle(m message, open bool) {
 	case msgStarting:
 		f.active, f.lostGrace = true, time.Duration(m.value)
 		f.link.send(msgProceed, 0)
+		close(f.waited)
 	case msgStarted:
 		f.command = int(m.value)
 		catch(f.signals, stopSignals...)

@@ -6,13 +6,11 @@ import (
 	"syscall"
 )
 
-// Names of the helper processes, as ps shows them. They do not contain "treenode", so that "pkill
-// treenode" reaches only the front. The sentinel would mistake that signal for one sent to the process
-// group, and the supervisor must survive to end the job.
-const (
-	supervisorName = "tn-supervisor"
-	sentinelName   = "tn-sentinel"
-)
+// sentinelName is the sentinel's name; see SupervisorName.
+const sentinelName = "tn-sentinel"
+
+// procsVariable sets how many threads of a Go program run at once.
+const procsVariable = "GOMAXPROCS"
 
 // frontLink is the link to the front if this process is a supervisor.
 var frontLink *link
@@ -27,8 +25,9 @@ func init() {
 		return
 	}
 	switch {
-	case os.Args[0] == supervisorName:
+	case os.Args[0] == SupervisorName:
 		frontLink = becomeSupervisor(os.Args[1])
+		restoreProcsVariable(os.Args[2:])
 		args, err := frontLink.receiveArgs()
 		if err != nil {
 			syscall.Exit(CodeFailed) // the front has died
@@ -52,14 +51,25 @@ func startSupervisor() (int, *link, error) {
 		closeDescriptor(pair[0])
 		return 0, nil, os.NewSyscallError("fcntl", errno)
 	}
-	const self = "/proc/self/exe"                                                       // still this program after an upgrade has replaced its file
-	pid, err := syscall.ForkExec(self, []string{supervisorName, strconv.Itoa(pair[1])}, //nolint:gosec // this program
+	// With one processor from its start, the supervisor has as few threads on a large machine as on a
+	// small one. The caller's value, which the command must get, becomes an argument.
+	args := []string{SupervisorName, strconv.Itoa(pair[1])}
+	if value, set := os.LookupEnv(procsVariable); set {
+		args = append(args, value)
+	}
+	if err := os.Setenv(procsVariable, "1"); err != nil {
+		closeDescriptor(pair[0])
+		return 0, nil, err
+	}
+	const self = "/proc/self/exe"            // still this program after an upgrade has replaced its file
+	pid, err := syscall.ForkExec(self, args, //nolint:gosec // this program
 		&syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, 1, 2}})
 	if err != nil {
 		closeDescriptor(pair[0])
 		return 0, nil, &os.PathError{Op: "exec", Path: self, Err: err}
 	}
-	return pid, &link{fd: pair[0]}, nil
+	l, err := newLink(pair[0])
+	return pid, l, err
 }
 
 // becomeSupervisor names this process and returns its link to the front.
@@ -69,6 +79,20 @@ func becomeSupervisor(descriptor string) *link {
 		syscall.Exit(CodeFailed)
 	}
 	syscall.CloseOnExec(fd)
-	setProcessName(&append([]byte(supervisorName), 0)[0])
-	return &link{fd: fd}
+	setProcessName(&append([]byte(SupervisorName), 0)[0])
+	l, err := newLink(fd)
+	if err != nil {
+		syscall.Exit(CodeFailed)
+	}
+	return l
+}
+
+// restoreProcsVariable sets procsVariable to the only element of saved, or unsets it if there is none.
+// Neither can fail, because the name is valid and the value was a C string.
+func restoreProcsVariable(saved []string) {
+	if len(saved) == 0 {
+		_ = os.Unsetenv(procsVariable)
+	} else {
+		_ = os.Setenv(procsVariable, saved[0])
+	}
 }

@@ -8,6 +8,7 @@ import (
 
 // Exit codes other than the command's own.
 const (
+	CodeNoRoom      = 122
 	CodeLost        = 123
 	CodeExpired     = 124 // as timeout(1)
 	CodeFailed      = 125
@@ -17,19 +18,38 @@ const (
 	CodeSignal = 128
 )
 
-// Claim is a job's permission to run.
-type Claim interface {
-	// LockDescriptors returns the descriptors of the locks that must outlive the job.
-	LockDescriptors() []int
+// Variables that describe a job to its command.
+const (
+	ProvidersVariable = "TREENODE_PROVIDERS"
+	ConsumerVariable  = "TREENODE_CONSUMER"
+	FenceVariable     = "TREENODE_FENCE"
+	// OuterVariable lists the consumers of the jobs around a nested job, separated by commas.
+	OuterVariable = "TREENODE_OUTER_CONSUMERS"
+)
+
+// SupervisorName is the supervisor's name, as ps shows it. The helper processes' names do not contain
+// "treenode", so that "pkill treenode" reaches only the front. The sentinel would mistake that signal for
+// one sent to the process group, and the supervisor must survive to end the job.
+const SupervisorName = "tn-supervisor"
+
+// Control connects a job's processes to the holder of its claim.
+type Control struct {
+	// Locks are the descriptors of the locks that must outlive the job.
+	Locks []int
+	// OrphanGrace is the time between SIGTERM and SIGKILL if the supervisor dies.
+	OrphanGrace time.Duration
 	// Started is called once, when the command has started.
-	Started()
-	// Lost is closed when the job must stop within LostGrace.
-	Lost() <-chan struct{}
-	LostReason() string
-	LostGrace() time.Duration
-	// Expired is closed when the job's time is over.
-	Expired() <-chan struct{}
-	ExpiredReason() string
+	Started func()
+	// Stops end the job. If it is ending already, a Stop can only shorten the grace period.
+	Stops <-chan Stop
+}
+
+// Stop is a request to end a job.
+type Stop struct {
+	Result Result
+	Reason string
+	// Grace is the time between SIGTERM and SIGKILL.
+	Grace time.Duration
 }
 
 // Command describes what to run.

@@ -28,7 +28,7 @@ func Supervise(ctx context.Context) (*Supervisor, context.Context) { return &Sup
 func (*Supervisor) Stderr() io.Writer { return os.Stderr }
 
 // Run fails.
-func (*Supervisor) Run(Command, Claim) (Result, error) { return Result{}, errors.ErrUnsupported }
+func (*Supervisor) Run(Command, Control) (Result, error) { return Result{}, errors.ErrUnsupported }
 
 // Close does nothing.
 func (*Supervisor) Close() {}

@@ -49,8 +49,30 @@ func (m message) signal() syscall.Signal { return syscall.Signal(m.value) }
 
 // link is one end of a socket pair. One goroutine may send while another receives.
 type link struct {
-	fd         int
+	conn       syscall.RawConn
 	controlBuf []byte // receives descriptors
+}
+
+// newLink takes over a socket. It waits in Go's poller, so that a receive occupies no thread.
+func newLink(fd int) (*link, error) {
+	if err := syscall.SetNonblock(fd, true); err != nil {
+		return nil, os.NewSyscallError("fcntl", err)
+	}
+	conn, err := os.NewFile(uintptr(fd), "link").SyscallConn()
+	return &link{conn: conn}, err
+}
+
+// whenReady calls a system call through wait, which is the Read or Write of a connection, until the call
+// does not have to wait.
+func whenReady(wait func(func(uintptr) bool) error, call func(fd int) (int, error)) (n int, err error) {
+	waitErr := wait(func(fd uintptr) bool {
+		n, err = call(int(fd))
+		return !errors.Is(err, syscall.EAGAIN)
+	})
+	if waitErr != nil {
+		return 0, waitErr
+	}
+	return n, err
 }
 
 func socketPair() ([2]int, error) {
@@ -138,7 +160,7 @@ func (l *link) receive() (message, error) {
 
 func (l *link) write(b, rights []byte) {
 	for len(b) > 0 {
-		n, err := syscall.SendmsgN(l.fd, b, rights, nil, syscall.MSG_NOSIGNAL)
+		n, err := whenReady(l.conn.Write, func(fd int) (int, error) { return syscall.SendmsgN(fd, b, rights, nil, syscall.MSG_NOSIGNAL) })
 		if errors.Is(err, syscall.EINTR) {
 			continue
 		} else if err != nil {
@@ -154,7 +176,10 @@ func (l *link) read(b []byte) error {
 		l.controlBuf = make([]byte, syscall.CmsgSpace(4*maxMessageDescriptors))
 	}
 	for len(b) > 0 {
-		n, _, _, _, err := syscall.Recvmsg(l.fd, b, l.controlBuf, syscall.MSG_CMSG_CLOEXEC)
+		n, err := whenReady(l.conn.Read, func(fd int) (int, error) {
+			n, _, _, _, err := syscall.Recvmsg(fd, b, l.controlBuf, syscall.MSG_CMSG_CLOEXEC)
+			return n, err
+		})
 		switch {
 		case errors.Is(err, syscall.EINTR):
 		case err != nil:

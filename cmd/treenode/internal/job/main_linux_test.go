@@ -53,16 +53,17 @@ func init() {
 	}
 }
 
-// fileClaim is lost or expires when a file of that name appears.
-type fileClaim struct{}
-
-func (fileClaim) LockDescriptors() []int   { return nil }
-func (fileClaim) Started()                 {}
-func (fileClaim) Lost() <-chan struct{}    { return appears("lost") }
-func (fileClaim) LostReason() string       { return "lost" }
-func (fileClaim) LostGrace() time.Duration { return 100 * time.Millisecond }
-func (fileClaim) Expired() <-chan struct{} { return appears("expired") }
-func (fileClaim) ExpiredReason() string    { return "expired" }
+// fileControl stops the job when a file named "lost" or "expired" appears.
+func fileControl(grace time.Duration) job.Control {
+	lostGrace, stops := min(grace, 100*time.Millisecond), make(chan job.Stop)
+	stopAt := func(name string, result job.Result, grace time.Duration) {
+		<-appears(name)
+		stops <- job.Stop{Result: result, Reason: name, Grace: grace}
+	}
+	go stopAt("lost", job.Result{Cause: job.Lost, Code: job.CodeLost}, lostGrace)
+	go stopAt("expired", job.Result{Cause: job.Expired, Code: job.CodeExpired}, grace)
+	return job.Control{OrphanGrace: lostGrace, Started: func() {}, Stops: stops}
+}
 
 func appears(name string) <-chan struct{} {
 	appeared := make(chan struct{})
@@ -88,7 +89,7 @@ func supervise(args []string) int {
 	if err != nil {
 		grace = 10 * patience
 	}
-	result, err := s.Run(job.Command{Args: args, Env: os.Environ(), Grace: grace}, fileClaim{})
+	result, err := s.Run(job.Command{Args: args, Env: os.Environ(), Grace: grace}, fileControl(grace))
 	var notStarted *job.StartError
 	if errors.As(err, &notStarted) {
 		return notStarted.Code

@@ -40,7 +40,8 @@ func forkSentinel() (int, *link, error) {
 		closeDescriptor(pair[0])
 		return 0, nil, os.NewSyscallError("clone", errno)
 	}
-	return int(pid), &link{fd: pair[0]}, nil
+	l, err := newLink(pair[0])
+	return int(pid), l, err
 }
 
 // commandLineMemory returns the memory in which the kernel passed the arguments, to which os.Args

@@ -24,7 +24,7 @@ const (
 
 var errFrontDied = errors.New("run was killed before the command started")
 
-// Supervisor runs one job. Its methods must be called from one goroutine.
+// Supervisor runs one job. Its methods must not be called concurrently.
 type Supervisor struct {
 	out      *messageWriter
 	front    int
@@ -61,8 +61,11 @@ func Supervise(ctx context.Context) (*Supervisor, context.Context) {
 	}
 	s.term.out = s.out
 	keepIgnoredSignals()
-	catch(s.signals, endSignals...)
-	catch(s.signals, syscall.SIGPIPE) // losing the reader of the messages must not kill it
+	// Catching a signal costs up to three threads, so do that only once the wait is over. The front
+	// forwards the signals that end it.
+	for _, sig := range survivedSignals() {
+		signal.Ignore(sig)
+	}
 	waiting, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	s.waiting = waiting
 	go func() {
@@ -71,28 +74,24 @@ func Supervise(ctx context.Context) (*Supervisor, context.Context) {
 			cancel(err)
 		}
 	}()
+	limitThreads(maxSupervisorThreads, s.watched)
 	return s, waiting
 }
 
+// survivedSignals returns the signals that must not kill the supervisor. SIGPIPE means only that the
+// messages have lost their reader.
+func survivedSignals() []syscall.Signal { return append(slices.Clone(endSignals), syscall.SIGPIPE) }
+
 // watchWait returns nil when the command may start, or the reason why it must not.
 func (s *Supervisor) watchWait() error {
-	for {
-		var sig syscall.Signal
-		select {
-		case got := <-s.signals:
-			sig = number(got)
-		case m, open := <-s.messages:
-			if !open {
-				return errFrontDied
-			} else if m.kind == msgProceed {
-				return nil
-			}
-			sig = m.signal()
-		}
-		if slices.Contains(endSignals, sig) {
-			return &SignalError{sig}
+	for m := range s.messages {
+		if m.kind == msgProceed {
+			return nil
+		} else if slices.Contains(endSignals, m.signal()) {
+			return &SignalError{m.signal()}
 		}
 	}
+	return errFrontDied
 }
 
 // Stderr returns the writer for messages. Once the command has started, writes do not block.
@@ -100,22 +99,20 @@ func (s *Supervisor) Stderr() io.Writer { return s.out }
 
 // Run starts the command, and returns when it and all its descendants have exited. The error is a
 // *StartError, or the cause of the context from Supervise. Run reaps every child of this process.
-func (s *Supervisor) Run(c Command, claim Claim) (Result, error) {
+func (s *Supervisor) Run(c Command, control Control) (Result, error) {
 	// The command gets its parent-death signal when the thread that started it exits.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	lostGrace := min(c.Grace, claim.LostGrace())
-	frontLink.sendLocks(claim.LockDescriptors())
-	frontLink.send(msgStarting, int64(lostGrace))
+	frontLink.sendLocks(control.Locks)
+	frontLink.send(msgStarting, int64(control.OrphanGrace))
 	defer frontLink.send(msgOver, 0)
 	children := make(chan os.Signal, 1)
 	signal.Notify(children, syscall.SIGCHLD)
 	if err := s.start(c); err != nil {
 		return Result{}, err
 	}
-	claim.Started()
+	control.Started()
 
-	lost, expired := claim.Lost(), claim.Expired()
 	for reap(s.reaped) {
 		select {
 		case <-children:
@@ -123,12 +120,8 @@ func (s *Supervisor) Run(c Command, claim Claim) (Result, error) {
 			s.handle(m, open)
 		case <-s.wakeDue():
 			s.wakeFront()
-		case <-lost:
-			lost = nil
-			s.stop(Result{Lost, CodeLost}, claim.LostReason(), lostGrace)
-		case <-expired:
-			expired = nil
-			s.stop(Result{Expired, CodeExpired}, claim.ExpiredReason(), c.Grace)
+		case stop := <-control.Stops:
+			s.stop(stop.Result, stop.Reason, stop.Grace)
 		case <-s.delay:
 			s.term.terminate(c.Grace)
 		case <-s.term.due():
@@ -147,7 +140,8 @@ func (s *Supervisor) start(c Command) (err error) {
 	if syscall.Getpgrp() == s.front {
 		s.leader = s.front
 	}
-	catch(s.signals, stopSignals...)
+	// Unlike ignored signals, caught ones have their default action in the command.
+	catch(s.signals, append(survivedSignals(), stopSignals...)...)
 	<-s.watched
 	if err := context.Cause(s.waiting); err != nil {
 		return err

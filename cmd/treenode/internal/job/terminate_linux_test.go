@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -155,4 +156,27 @@ func TestHelpersDoNotShowTheCommand(t *testing.T) {
 		}
 		return named == 2
 	})
+}
+
+func TestWaitingJobHasFewThreads(t *testing.T) {
+	t.Parallel()
+	s := script(t, true, `NO_ROOM=1 GOMAXPROCS=64 exec $RUN true`)
+	s.expect("waiting")
+	s.await("three processes with at most 12 threads", func() bool {
+		processes, threads := s.processes(), 0
+		for _, pid := range processes {
+			n, _ := strconv.Atoi(procStatus(pid, "Threads"))
+			threads += n
+		}
+		return len(processes) == 3 && threads <= 12
+	})
+}
+
+// The supervisor runs with a value of its own.
+func TestCommandGetsCallersGOMAXPROCS(t *testing.T) {
+	t.Parallel()
+	s := script(t, true, `show='echo "<${GOMAXPROCS-unset}>"'; $RUN sh -c "$show"; GOMAXPROCS=7 $RUN sh -c "$show"; GOMAXPROCS= $RUN sh -c "$show"`)
+	s.expect("<unset>")
+	s.expect("<7>")
+	s.expect("<>")
 }

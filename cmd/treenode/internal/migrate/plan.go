@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/wire"
@@ -380,6 +381,11 @@ func (p *planner) claimOps(c Consumer) []wire.Op {
 		}
 		before = append(before, wire.Op{PutInventories: &wire.ChangeInventories{Provider: a.Provider, Inventories: wide}})
 		after = append(after, wire.Op{PutInventories: &wire.ChangeInventories{Provider: a.Provider, Inventories: exact}})
+	}
+	if c.User == "" && c.Details == nil && !p.known.LacksUserLimits {
+		// A claim with a start keeps its owner; any other would get the importing user. A start that is
+		// not in the past changes nothing else.
+		c.Details = &wire.ConsumerDetails{StartedAt: time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)}
 	}
 	claim := wire.Op{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{{
 		UUID: c.UUID, Project: c.Project, User: c.User, Type: c.Type, Allocations: c.Allocations, Details: c.Details,

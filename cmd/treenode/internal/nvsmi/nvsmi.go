@@ -15,14 +15,20 @@ import (
 )
 
 const (
-	// DefaultTimeout is enough for eight cards that the driver must first initialize.
+	// DefaultTimeout is for callers that keep a person waiting.
 	DefaultTimeout = 8 * time.Second
+	// LongTimeout is enough for a driver that must first initialize every card, as it does
+	// without persistence mode. That takes up to 3 seconds for each.
+	LongTimeout = 2 * time.Minute
 	// maxOutputBytes allows for 64 cards with long lists of supported clocks.
 	maxOutputBytes = 16 << 20
 )
 
 // ErrNotInstalled means that there is no nvidia-smi in PATH.
 var ErrNotInstalled = errors.New("nvidia-smi is not installed")
+
+// ErrTimeout means that nvidia-smi is slow, or hangs.
+var ErrTimeout = errors.New("nvidia-smi did not finish")
 
 // Runner runs nvidia-smi. The zero value is ready to use. It is not safe for
 // concurrent use.
@@ -74,7 +80,7 @@ func (r *Runner) Links(ctx context.Context) ([][]int, error) {
 
 func (r *Runner) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	timeout := cmp.Or(r.Timeout, DefaultTimeout)
-	return context.WithTimeoutCause(ctx, timeout, fmt.Errorf("nvidia-smi did not finish within %v", timeout))
+	return context.WithTimeoutCause(ctx, timeout, fmt.Errorf("%w within %v", ErrTimeout, timeout))
 }
 
 // output returns nvidia-smi's standard output, which also carries its errors. The
@@ -85,7 +91,7 @@ func (r *Runner) output(ctx context.Context, args ...string) (string, error) {
 		select {
 		case <-r.done:
 		default:
-			return "", errors.New("an earlier nvidia-smi still hangs")
+			return "", fmt.Errorf("%w: an earlier one still hangs", ErrTimeout)
 		}
 	}
 	program, err := exec.LookPath(cmp.Or(r.Program, "nvidia-smi"))

@@ -48,7 +48,7 @@ func TestParseReportToleratesOddOutput(t *testing.T) {
 		{Address: "0000:3b:00.0", UUID: "GPU-aa", Model: "Tesla T4", Utilization: 42, Usage: Usage{
 			MemoryMiB: 15360, UsedMiB: 7, Processes: []Process{{PID: 12, Type: "C", Name: "a&b </gpu> \uFFFD\uFFFD"}},
 		}},
-		{Index: 2, Address: "000f:01:00.0", UUID: "GPU-bb", Model: "NVIDIA GB10", Utilization: -1, Unusable: "its compute mode is Prohibited"},
+		{Index: 2, Address: "000f:01:00.0", UUID: "GPU-bb", Model: "NVIDIA GB10", Unified: true, Utilization: -1, Unusable: "its compute mode is Prohibited"},
 	}}
 	if got, err := ParseReport(oddReport); err != nil || !reflect.DeepEqual(got, want) || got.IndicesAreCUDAs() {
 		t.Errorf("got %+v, %v\nwant %+v", got, err, want)
@@ -64,15 +64,68 @@ func TestParseReportToleratesOddOutput(t *testing.T) {
 	}
 }
 
-func TestCardThatRequiresReset(t *testing.T) {
-	for _, element := range []string{
-		"<performance_state>GPU requires reset</performance_state>",
-		"<mig_mode><current_mig>[GPU requires reset]</current_mig></mig_mode>",
-		"<gpu_recovery_action>Drain and Reset</gpu_recovery_action>",
+func TestBrokenCards(t *testing.T) {
+	const deprecated = "Requested functionality has been deprecated"
+	fabric := func(state, status, health string) string {
+		return "<fabric><state>" + state + "</state><status>" + status + "</status><health>" + health + "</health></fabric>"
+	}
+	reset := func(required, drain string) string {
+		return "<gpu_reset_status><reset_required>" + required + "</reset_required><drain_and_reset_recommended>" + drain + "</drain_and_reset_recommended></gpu_reset_status>"
+	}
+	for _, tt := range []struct{ elements, want string }{
+		{"<clocks><sm_clock>GPU is lost</sm_clock></clocks>", "does not respond"},
+		{"<performance_state>GPU requires reset</performance_state>", "requires a reset"},
+		{"<mig_mode><current_mig>[GPU requires reset]</current_mig></mig_mode>", "requires a reset"},
+		{reset("Yes", "No"), "requires a reset"},
+		{reset("No", "Yes"), "Drain and Reset"},
+		{"<gpu_recovery_action>Drain P2P</gpu_recovery_action>", "Drain P2P"},
+		{"<gpu_recovery_action>Reboot</gpu_recovery_action>", "Reboot"},
+		{"<performance_state>Unknown Error</performance_state><temperature><gpu_temp>Unknown Error</gpu_temp></temperature>", "cannot read"},
+		{fabric("In Progress", "N/A", ""), "has not joined"},
+		{fabric("Completed", "Insufficient Resources", ""), "has failed: Insufficient Resources"},
+		{fabric("Completed", "Success", "<summary>Unhealthy</summary>"), "unhealthy"},
+
+		{fabric("Completed", "Success", "<route_unhealthy>True</route_unhealthy>"), ""},
+		{reset(deprecated, deprecated) + "<gpu_recovery_action>None</gpu_recovery_action>", ""},
+		{reset("No", "N/A") + fabric("N/A", "N/A", ""), ""},
+		{fabric("Completed", "Success", "<summary>Limited Capacity</summary><bandwidth>Degraded</bandwidth>"), ""},
+		{fabric("Completed", "Not Supported", ""), ""},
+		{fabric("Completed", "NVML_SUCCESS", ""), ""},
+		{fabric("Function Not Found", "Function Not Found", ""), ""},
+		{fabric("Unknown Error", "Unknown Error", ""), ""},
+		{"<temperature><gpu_temp>Unknown Error</gpu_temp></temperature>", ""},
+		{"<processes>" + nvsmitest.Process(5, "C", "GPU is lost", -1) + "</processes>", ""},
 	} {
-		report, err := ParseReport(`<nvidia_smi_log><gpu id="0000:01:00.0"><uuid>GPU-a</uuid>` + element + "</gpu></nvidia_smi_log>")
-		if err != nil || report.Cards[0].Unusable == "" {
-			t.Errorf("%s: %+v, %v", element, report, err)
+		report, err := ParseReport(`<nvidia_smi_log><gpu id="0000:01:00.0"><uuid>GPU-a</uuid>` + tt.elements + "</gpu></nvidia_smi_log>")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := report.Cards[0].Unusable; !strings.Contains(got, tt.want) || tt.want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", tt.elements, got, tt.want)
+		}
+	}
+}
+
+func TestComputeInstancesShareMemory(t *testing.T) {
+	var devices string
+	for _, id := range []string{"2", "2", "5"} {
+		devices += "<mig_device><gpu_instance_id>" + id + "</gpu_instance_id><fb_memory_usage><total>40192 MiB</total></fb_memory_usage></mig_device>"
+	}
+	const list = "GPU 0: A100\n MIG 1c.3g.40gb Device 0: (UUID: MIG-a)\n MIG 2c.3g.40gb Device 1: (UUID: MIG-b)\n MIG 1c.4g.40gb Device 2: (UUID: MIG-c)\n"
+	for devices, want := range map[string][]int64{
+		devices: {13 << 10, 26 << 10, 40192},
+		"None":  {13 << 10, 26 << 10, 10 << 10}, // without privileges, the last one may have siblings
+	} {
+		report, err := ParseReport("<nvidia_smi_log><gpu><mig_devices>" + devices + "</mig_devices></gpu></nvidia_smi_log>")
+		if err := errors.Join(err, report.AddInstances(list)); err != nil {
+			t.Fatal(err)
+		}
+		var got []int64
+		for _, instance := range report.Cards[0].Instances {
+			got = append(got, instance.MemoryMiB)
+		}
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("got %v MiB, want %v", got, want)
 		}
 	}
 }

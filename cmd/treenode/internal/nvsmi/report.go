@@ -28,6 +28,8 @@ type Card struct {
 	Usage
 	// Utilization is in percent; -1 if unknown.
 	Utilization int
+	// Unified is set if the card has no memory of its own, and uses the host's.
+	Unified bool
 	// Unusable is why the card runs no programs; empty if it does.
 	Unusable string
 	// MIG is set if the card is in MIG mode. Only its instances then run programs.
@@ -40,7 +42,11 @@ type Instance struct {
 	Index   int    // within the card
 	UUID    string // set by AddInstances, as is Profile
 	Profile string // such as "1g.20gb"
+	// Usage.MemoryMiB is only the instance's share, if it is one of several compute
+	// instances in a GPU instance.
 	Usage
+
+	siblings int // the compute instances of its GPU instance, including itself; 0 if unknown
 }
 
 // Usage is the memory and the processes of a card or an instance.
@@ -67,15 +73,24 @@ func (p Process) Computes() bool {
 	if strings.Contains(p.Type, "G") {
 		return strings.Contains(p.Type, "C") && p.MemoryMiB >= minMixedMiB
 	}
-	return path.Base(p.Name) != "nvidia-cuda-mps-server"
+	return path.Base(p.Name) != mpsServer
+}
+
+const mpsServer = "nvidia-cuda-mps-server"
+
+// isMPS reports whether the process is an MPS server or one of its clients.
+func (p Process) isMPS() bool {
+	return path.Base(p.Name) == mpsServer || strings.HasPrefix(p.Type, "M")
 }
 
 // IndicesAreCUDAs reports whether CUDA, with CUDA_DEVICE_ORDER=PCI_BUS_ID, is certain
 // to number the cards as nvidia-smi does. It may skip a card that is lost, broken or
-// in MIG mode.
+// in MIG mode, and an MPS server numbers only the cards that it was given.
 func (r Report) IndicesAreCUDAs() bool {
 	return len(r.Cards) > 0 && len(r.Lost) == 0 &&
-		!slices.ContainsFunc(r.Cards, func(c Card) bool { return c.MIG || c.Unusable != "" }) &&
+		!slices.ContainsFunc(r.Cards, func(c Card) bool {
+			return c.MIG || c.Unusable != "" || slices.ContainsFunc(c.Processes, Process.isMPS)
+		}) &&
 		slices.IsSortedFunc(r.Cards, func(a, b Card) int { return compareAddresses(a.Address, b.Address) })
 }
 
@@ -99,14 +114,15 @@ type (
 		Cards         []xmlCard `xml:"gpu"`
 	}
 	xmlCard struct {
+		xmlHealth
+		Text           string        `xml:",innerxml"`
 		Address        string        `xml:"id,attr"`
 		Model          string        `xml:"product_name"`
 		UUID           string        `xml:"uuid"`
 		MIG            string        `xml:"mig_mode>current_mig"`
 		Virtualization string        `xml:"gpu_virtualization_mode>virtualization_mode"`
 		ComputeMode    string        `xml:"compute_mode"`
-		Recovery       string        `xml:"gpu_recovery_action"`
-		State          string        `xml:"performance_state"`
+		Addressing     string        `xml:"addressing_mode"`
 		Utilization    string        `xml:"utilization>gpu_util"`
 		Memory         xmlMemory     `xml:"fb_memory_usage"`
 		Instances      []xmlInstance `xml:"mig_devices>mig_device"`
@@ -201,23 +217,31 @@ func (c xmlCard) convert() Card {
 	if id := strings.TrimSpace(c.UUID); uuidPattern.MatchString(id) {
 		card.UUID = id
 	}
-	if model := strings.TrimSpace(c.Model); model != "N/A" && model != "Unknown Error" {
+	if model := strings.TrimSpace(c.Model); isValue(model) && model != unknownError && !strings.Contains(model, "GPU is lost") && !strings.Contains(model, "requires reset") {
 		card.Model = model
 	}
-	switch recovery := strings.TrimSpace(c.Recovery); {
+	// A GB10 reports no memory. Its address translation tells it from a card that hides its size.
+	card.Unified = !isValue(c.Memory.Total) && !card.MIG && (strings.Contains(card.Model, "GB10") || strings.TrimSpace(c.Addressing) == "ATS")
+	switch fault := c.fault(); {
+	case fault != "":
+		card.Unusable = fault
 	case card.UUID == "":
 		card.Unusable = "nvidia-smi reports no UUID"
 	case strings.HasPrefix(strings.ToLower(strings.TrimSpace(c.Virtualization)), "host v"):
 		card.Unusable = "the driver keeps it for vGPUs"
 	case strings.TrimSpace(c.ComputeMode) == "Prohibited":
 		card.Unusable = "its compute mode is Prohibited"
-	case strings.Contains(c.State+c.MIG, "requires reset"): // any value that cannot be read says so
-		card.Unusable = "it requires a reset"
-	case strings.HasSuffix(recovery, "Reset") || strings.HasSuffix(recovery, "Reboot"):
-		card.Unusable = "the driver asks for a recovery action: " + recovery
+	}
+	siblings := map[int64]int{} // by GPU instance
+	for _, instance := range c.Instances {
+		if id := parseNumber(instance.GPU, -1); id >= 0 {
+			siblings[id]++
+		}
 	}
 	for i, instance := range c.Instances {
-		card.Instances = append(card.Instances, Instance{Index: int(parseNumber(instance.Index, int64(i))), Usage: instance.Memory.convert()})
+		card.Instances = append(card.Instances, Instance{
+			Index: int(parseNumber(instance.Index, int64(i))), Usage: instance.Memory.convert(), siblings: siblings[parseNumber(instance.GPU, -1)],
+		})
 	}
 	for _, p := range c.Processes {
 		usage := &card.Usage // also for a process whose instance this user may not see
@@ -228,6 +252,11 @@ func (c xmlCard) convert() Card {
 			usage.Processes = append(usage.Processes, Process{
 				PID: int(pid), Type: strings.TrimSpace(p.Type), Name: strings.TrimSpace(p.Name), MemoryMiB: parseNumber(p.Memory, 0),
 			})
+		}
+	}
+	if card.Unified && card.UsedMiB == 0 {
+		for _, p := range card.Processes {
+			card.UsedMiB += p.MemoryMiB
 		}
 	}
 	return card
@@ -260,6 +289,7 @@ var (
 	listedCard     = lazyregexp.New(`^\s*GPU\s+(\d+):`)
 	listedInstance = lazyregexp.New(`^\s*MIG\s+(\S+)\s+Device\s+(\d+):\s*\(UUID:\s*(MIG-[^\s)]+)\)`)
 	profileMemory  = lazyregexp.New(`\.(\d+)gb`)
+	profileSlices  = lazyregexp.New(`^(\d+)c\.(\d+)g\.`)
 )
 
 // AddInstances adds the UUIDs and profiles of MIG instances from the output of
@@ -280,16 +310,31 @@ func (r *Report) AddInstances(out string) error {
 	for i, c := range r.Cards {
 		instances := listed[c.Index]
 		for j := range instances {
-			instance := &instances[j]
+			instance, siblings := &instances[j], 0
 			if k := slices.IndexFunc(c.Instances, func(in Instance) bool { return in.Index == instance.Index }); k >= 0 {
-				instance.Usage = c.Instances[k].Usage
+				instance.Usage, siblings = c.Instances[k].Usage, c.Instances[k].siblings
 			}
 			// An unprivileged user may not see the memory.
 			if match := profileMemory.FindStringSubmatch(instance.Profile); match != nil && instance.MemoryMiB == 0 {
 				instance.MemoryMiB = parseNumber(match[1], 0) * 1024
 			}
+			instance.MemoryMiB = memoryShare(instance.MemoryMiB, instance.Profile, siblings)
 		}
 		r.Cards[i].Instances = instances
 	}
 	return nil
+}
+
+// memoryShare returns a compute instance's part of the memory of its GPU instance. The
+// driver reports all of it for each, although they share it. "1c.3g.40gb" gets a third.
+// The result is in whole GiB, because searches round up.
+func memoryShare(mib int64, profile string, siblings int) int64 {
+	own, all := int64(1), int64(max(1, siblings))
+	if match := profileSlices.FindStringSubmatch(profile); match != nil && siblings != 1 {
+		own, all = parseNumber(match[1], 1), parseNumber(match[2], 1)
+	}
+	if own >= all {
+		return mib
+	}
+	return mib * own / all / 1024 * 1024
 }

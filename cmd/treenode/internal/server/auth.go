@@ -43,10 +43,12 @@ func (c Config) authorize() func(cluster.Origin, fsm.Command) error {
 	}
 	return func(o cluster.Origin, cmd fsm.Command) error {
 		id := auth.Identity{
-			User: o.User, Project: o.Project, Roles: o.Roles, System: o.System, Attributes: o.Attributes,
+			User: o.User, Project: o.Project, Roles: o.Roles, System: o.System, Attributes: o.Attributes, Token: o.Token,
 		}
-		if err := c.storedTokens.checkExists(id); err != nil {
-			return err
+		if cmd.Txn.Caller == nil { // otherwise the state machine checks the account
+			if err := c.storedTokens.checkExists(id); err != nil {
+				return err
+			}
 		}
 		denied := ""
 		if !rules.Allows(o.Action, id, "") {

@@ -110,9 +110,12 @@ func newHandlers(node *cluster.Supervised, c Config, metrics *monitoring.Metrics
 	native := api.New(node, api.Config{
 		RequestTimeout: c.RequestTimeout, Metrics: metrics, Logger: c.Logger.Named("api"), Version: c.Version,
 		OtherUsers: c.StoredUsers.otherUsers(), Auth: nativeAuth, Policy: c.Policy, MetricsForAll: c.MetricsForAll, LogLevels: c.LogLevels, Memory: memory,
-		AuditDir: c.AuditDir, Ending: c.stopping, Flavors: c.Flavors, Unmet: unmetLog, SearchesMax: c.SearchesMax,
+		AuditDir: c.AuditDir, Ending: c.stopping, Flavors: c.Flavors, Unmet: unmetLog, SearchesMax: c.SearchesMax, Invited: c.invited,
 	})
 	h := &handlers{native: native, placement: placementAPI, proxies: c.TrustedProxies}
+	if c.AuthByDefault {
+		h.native, h.placement = refuseWithUsers(node, h.native), refuseWithUsers(node, h.placement)
+	}
 	if c.Page {
 		h.page = ui.Handler()
 	}

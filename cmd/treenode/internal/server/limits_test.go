@@ -81,6 +81,7 @@ func limits() [][2]string {
 		{"login, host and command of a claim", formatCount(tree.MaxDetailBytes) + " bytes each"},
 		{"waiting claims of a project", formatCount(c.WaitingPerProject) + " or " + formatSize(c.WaitingBytesPerProject)},
 		{"waiting claims", formatCount(c.Waiting) + " or " + formatSize(c.WaitingBytes)},
+		{"users whose recent GPU time is kept", formatCount(tree.MaxGPUTimes) + ", and all who hold a GPU"},
 		{"hosts in a status", formatCount(wire.MaxStatusHosts)},
 		{"GPUs in a heartbeat", formatCount(wire.MaxHeartbeatGPUs)},
 		{"a claim with an end", "1 second to " + formatCount(wire.ForSecondsMax/(366*24*3600)) + " years"},

@@ -64,7 +64,11 @@ func (c Config) checkListeners() error {
 // listenAPI opens the API listener, with TLS if tlsCerts is not nil.
 func listenAPI(c Config, tlsCerts *certs.API) (net.Listener, error) {
 	log := c.Logger
-	l, err := net.Listen("tcp", c.Listen)
+	listen := func(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
+	if c.Simulated != nil {
+		listen = c.Simulated.ListenAPI
+	}
+	l, err := listen(c.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("listen: %w", err)
 	}

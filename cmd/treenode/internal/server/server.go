@@ -17,6 +17,7 @@ import (
 	"github.com/treenode/treenode/cluster/logstore"
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/fsm/candidates"
+	"github.com/treenode/treenode/internal/founding"
 	"github.com/treenode/treenode/transport/api"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/bareanswer"
@@ -98,6 +99,8 @@ type Config struct {
 	// CheckpointInterval is how often the nodes' states are compared; see
 	// cluster.Config. A negative value disables it.
 	CheckpointInterval time.Duration
+	// FairQueue is cluster.Config.FairQueue.
+	FairQueue bool
 	// EntryLevel is the newest log entry level to use; see cluster.Config.Level. 0
 	// means no limit.
 	EntryLevel int
@@ -126,6 +129,11 @@ type Config struct {
 	// StoredUsers, if not nil, also accepts the users that the cluster stores. Auth then handles all other
 	// credentials, and nil accepts none.
 	StoredUsers *StoredUsers
+	// AuthByDefault means that Auth is nil only because nobody chose. The node then refuses to serve
+	// data that has stored users.
+	AuthByDefault bool
+	// invited is set by Start if the node's certificate comes from "treenode init".
+	invited bool
 	// storedTokens is set by Start if there are StoredUsers.
 	storedTokens *storedTokens
 	// Limit, if not nil, wraps each API's authenticator to limit request rates.
@@ -154,6 +162,17 @@ type Config struct {
 	LogLevels api.LogLevels
 	// Tracing records request spans. Nil disables tracing. The server closes it.
 	Tracing *tracing.Tracing
+	// Simulated replaces the operating system's network and clock, for tests. It is nil otherwise.
+	Simulated *Simulated
+}
+
+// Simulated is the environment of a server in a simulation.
+type Simulated struct {
+	// ListenAPI and ListenPeer open the two ports, at Config.Listen and Config.PeerListen.
+	ListenAPI  func(addr string) (net.Listener, error)
+	ListenPeer func(addr string) peer.Network
+	// Adjust changes the node's configuration, such as its clock, before it opens.
+	Adjust func(*cluster.Config)
 }
 
 // Server is a running node with its listeners.
@@ -192,9 +211,11 @@ func Start(c Config) (*Server, error) {
 	if c.Policy == nil {
 		c.Policy = policy.Default()
 	}
-	foundingUsers, err := c.StoredUsers.foundingUsers()
-	if err != nil {
-		return nil, fmt.Errorf("auth-founding-file: %w", err)
+	foundingUsers, foundingErr := c.StoredUsers.foundingUsers()
+	if foundingErr != nil {
+		if foundingErr = fmt.Errorf("auth-founding-file: %w", foundingErr); !mayIgnoreFoundingError(&c, foundingErr) {
+			return nil, foundingErr
+		}
 	}
 	if u := c.StoredUsers; u != nil {
 		c.storedTokens = &storedTokens{next: c.Auth, attempts: u.Attempts, hasFoundingUsers: len(foundingUsers) > 0, log: c.Logger.Named("users")}
@@ -208,6 +229,7 @@ func Start(c Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.invited = apiCerts != nil && founding.IsInitAuthority(apiCerts.Issuer())
 	ownCerts := func() []peer.Certificate { return certificatesOf(apiCerts, peerCerts) }
 	metrics.WatchCertificates(ownCerts)
 	listener, err := listenAPI(c, apiCerts)
@@ -232,11 +254,12 @@ func Start(c Config) (*Server, error) {
 	s.http.RegisterOnShutdown(sync.OnceFunc(func() { close(c.stopping) }))
 	s.plain = plain.Listen(s.http, listener, c.RequestTimeout, apis.allowsFastPath)
 	go s.serve(bareanswer.Install(s.http, s.plain, apis.badLengthHandler))
-	s.node, err = cluster.Supervise(cluster.Config{
+	nodeConfig := cluster.Config{
 		NodeID: c.NodeID, DataDir: c.DataDir, BootstrapExpect: c.BootstrapExpect, Join: c.Join,
 		NonVoter: c.NonVoter, Replaces: c.Replaces, RaftLog: logstore.Engine(c.RaftLog), APIURL: s.url, Version: c.Version, Logger: c.Logger,
 		Timing: cluster.Timing{Request: c.RequestTimeout, Scrub: c.ScrubInterval}, CheckpointInterval: c.CheckpointInterval,
 		Level:             c.EntryLevel,
+		FairQueue:         c.FairQueue,
 		SnapshotThreshold: c.SnapshotThreshold,
 		DiskReserve:       c.DiskReserve,
 		AuditDir:          c.AuditDir, AuditFileBytes: c.AuditFileBytes, AuditFiles: c.AuditFiles, AuditSpare: c.AuditSpare,
@@ -245,9 +268,18 @@ func Start(c Config) (*Server, error) {
 		Keys:      keys.ringOrNil(),
 		Authorize: c.authorize(), Certificates: ownCerts, FoundingUsers: foundingUsers,
 		JoinToken: joinToken, RequireJoinToken: c.RequireJoinToken && c.PeerTLS.Given(),
-	}, newPeerPort(c, peerCerts).listen, lastCrash)
+	}
+	listenPeer := newPeerPort(c, peerCerts).listen
+	if sim := c.Simulated; sim != nil {
+		sim.Adjust(&nodeConfig)
+		listenPeer = func() (peer.Network, error) { return sim.ListenPeer(c.PeerListen), nil }
+	}
+	s.node, err = cluster.Supervise(nodeConfig, listenPeer, lastCrash)
 	if err != nil {
 		return nil, errors.Join(err, s.http.Close())
+	}
+	if n := s.node.Node(); c.AuthByDefault && n != nil && n.HasStoredUsers() {
+		return nil, errors.Join(errUsersWithoutAuth, s.node.Close(), s.http.Close())
 	}
 	if c.storedTokens != nil {
 		c.storedTokens.node.Store(s.node)
@@ -266,9 +298,19 @@ func Start(c Config) (*Server, error) {
 		}
 	}
 	apis.apis.Store(handler)
-	go s.watch()
 	watchCtx, stop := context.WithCancel(context.Background())
 	s.stopWatching = stop
+	go s.watch(watchCtx.Done())
+	if c.AuthByDefault {
+		go s.watchForUsers(watchCtx)
+	}
+	if foundingErr != nil {
+		go func() {
+			if c.storedTokens.needsFoundingUsers(watchCtx) {
+				s.fail(foundingErr)
+			}
+		}()
+	}
 	watchCerts(watchCtx, c.certPollInterval, apiCerts, peerCerts)
 	if keys != nil {
 		go keys.watch(watchCtx.Done())
@@ -284,10 +326,13 @@ func (s *Server) serve(l net.Listener) {
 	}
 }
 
-// watch fails the server once the node has failed permanently.
-func (s *Server) watch() {
-	<-s.node.Failed()
-	s.fail(s.node.Failure())
+// watch fails the server once the node has failed permanently, unless stop is closed first.
+func (s *Server) watch(stop <-chan struct{}) {
+	select {
+	case <-s.node.Failed():
+		s.fail(s.node.Failure())
+	case <-stop:
+	}
 }
 
 func (s *Server) fail(err error) {

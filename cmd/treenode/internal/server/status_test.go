@@ -80,9 +80,10 @@ func TestStatusOnThreeNodes(t *testing.T) {
 	for node := range lab.servers { // two of them are followers
 		memory := int64(1000 + node)
 		await(connect((node+1)%3, "ida/user"), "the sample", func(s wire.Status) bool {
-			must(connect(node, "root/admin").HeartbeatWithUsage(ctx, "gpu-1", time.Minute, []wire.GPUSample{{Provider: gpu, MemoryMiB: memory}}))
+			must(connect(node, "root/admin").HeartbeatWithUsage(ctx, "gpu-1", time.Minute, []wire.GPUSample{{Provider: gpu, MemoryMiB: memory, IdleSeconds: 7200, DriverSeconds: 12}}))
 			g := s.Hosts[0].GPUs[0]
-			return g.Holder.User == "eva" && g.Holder.Command == "python train.py" && g.Usage != nil && g.Usage.MemoryMiB == memory && !g.Usage.Stale
+			return g.Holder.User == "eva" && g.Holder.Command == "python train.py" && g.Usage != nil && g.Usage.MemoryMiB == memory && !g.Usage.Stale &&
+				g.Usage.DriverSeconds == 12 && g.Usage.IdleSince == nil // the claim is too young to be idle
 		})
 
 		ended := make(chan error, 1)

@@ -12,12 +12,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/treenode/treenode/cluster"
-	"github.com/treenode/treenode/cluster/input/document"
 	"github.com/treenode/treenode/fsm/tree"
-	"github.com/treenode/treenode/internal/founding"
 	"github.com/treenode/treenode/internal/usertoken"
 	"github.com/treenode/treenode/transport/auth"
-	"github.com/treenode/treenode/transport/wire"
 )
 
 // StoredUsers makes a node accept the tokens of the users that the cluster stores.
@@ -41,52 +38,6 @@ func (u *StoredUsers) otherUsers() func(string) string {
 	return u.OtherUsers
 }
 
-const maxFoundingFileBytes = 8 << 20
-
-// foundingUsers reads the founding file, and checks it as the state machine will.
-func (u *StoredUsers) foundingUsers() ([]tree.AddUser, error) {
-	if u == nil || u.FoundingFile == "" {
-		return nil, nil
-	}
-	text, err := auth.ReadPrivate(u.FoundingFile, maxFoundingFileBytes)
-	if err != nil {
-		return nil, err
-	}
-	doc, err := document.Read(u.FoundingFile, text, document.Private())
-	if err != nil {
-		return nil, err
-	}
-	var items []document.Value
-	if err := doc.Into(&items); err != nil {
-		return nil, err
-	}
-	users, state := make([]tree.AddUser, len(items)), tree.New()
-	for i, item := range items {
-		var c founding.Credential
-		if err := item.Into(&c); err != nil {
-			return nil, err
-		}
-		hash, err := usertoken.ParseHash(c.TokenHash)
-		if err != nil {
-			return nil, item.Refuse("token_sha256: %w", err)
-		}
-		if c.Host != "" && c.Name != usertoken.AgentName(c.Host) {
-			return nil, item.Refuse("name: the agent of that host must be named %s", usertoken.AgentName(c.Host))
-		}
-		if source := u.otherUsers()(c.Name); source != "" {
-			return nil, item.Refuse("name: %s is used by %s", c.Name, source)
-		}
-		users[i] = tree.AddUser{Name: c.Name, Project: c.Project, Roles: c.Roles, Token: wire.DefaultTokenName, Hash: hash}
-		if state, _, err = state.Apply(0, tree.Txn{Ops: []tree.Op{users[i]}}, nil); err != nil {
-			return nil, item.Refuse("%w", err)
-		}
-	}
-	if !state.HasAdministrator() {
-		return nil, doc.Refuse("no user has the role admin")
-	}
-	return users, nil
-}
-
 const (
 	methodStoredToken = "stored token"
 	// storedUserAttribute marks the identity of a stored user, so that the leader can check again
@@ -94,7 +45,7 @@ const (
 	storedUserAttribute = "stored_user"
 	// confirmTimeout limits the wait for an up-to-date state before a token is rejected.
 	confirmTimeout = 3 * time.Second
-	renewPath      = "/v1/holds/renew"
+	tokenNotValid  = "the token is not valid: it may have been replaced, or its user removed"
 )
 
 var storedUserAttributes = []string{storedUserAttribute + "=True"}
@@ -125,6 +76,9 @@ func (a *storedTokens) Authenticate(r *http.Request) (auth.Identity, error) {
 		if id, ok := identify(state, hash, r); ok {
 			return id, nil
 		}
+		if auth.IsRecheck(r) { // this node had the token, so it needs no leader to know that it is gone
+			return auth.Identity{}, invalidToken(tokenNotValid)
+		}
 	}
 	if err := a.attempts.Begin(r); err != nil {
 		return auth.Identity{}, err
@@ -145,7 +99,7 @@ func (a *storedTokens) Authenticate(r *http.Request) (auth.Identity, error) {
 	if a.attempts.Failed(r, token) {
 		a.log.Warn("rejected a request with an invalid token", "from", r.RemoteAddr)
 	}
-	return auth.Identity{}, invalidToken("the token is not valid: it may have been replaced, or its user removed")
+	return auth.Identity{}, invalidToken(tokenNotValid)
 }
 
 // localState returns the node's current state, or nil. A node that is down has none, but must still tell
@@ -177,24 +131,26 @@ func (a *storedTokens) read(ctx context.Context, level cluster.Level) (*tree.Sta
 	return view.Tree, nil
 }
 
-// identify returns the identity that has the token. A revoked token is accepted only for renewing claims;
-// see tree.RevokedToken.
+// identify returns the identity that has the token. A revoked token is accepted only for changes through
+// the native API, whose policy leaves it nothing but its user's jobs; see tree.RevokedToken.
 func identify(s *tree.State, hash tree.TokenHash, r *http.Request) (auth.Identity, bool) {
 	if u, ok := s.UserByToken(hash); ok {
 		return auth.Identity{
 			User: u.Name, Project: u.Project, Roles: u.Roles, System: u.Project == "", Method: methodStoredToken, Attributes: storedUserAttributes,
+			Token: hash,
 		}, true
 	}
-	if t, ok := s.FindRevokedToken(hash); ok && r.Method == http.MethodPost && r.URL.Path == renewPath {
+	if t, ok := s.FindRevokedToken(hash); ok && (r.Method == http.MethodPost || r.Method == http.MethodDelete) && strings.HasPrefix(r.URL.Path, "/v1/") {
 		return auth.Identity{
 			User: t.User, Project: t.Project, Roles: t.Roles, System: t.Project == "", Method: methodStoredToken, Revoked: time.UnixMicro(int64(t.At)),
+			Token: hash,
 		}, true
 	}
 	return auth.Identity{}, false
 }
 
-// checkExists returns an error if id is a stored user who has been removed. The leader calls it, because the
-// node that forwards a change may not have applied the removal yet. a may be nil.
+// checkExists returns an error if id is a stored user who has been removed. Before log level 9 the leader
+// calls it, because the node that forwards a change may not have applied the removal yet. a may be nil.
 func (a *storedTokens) checkExists(id auth.Identity) error {
 	if a == nil || id.Attribute(storedUserAttribute) == "" {
 		return nil

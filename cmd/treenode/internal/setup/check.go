@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
-	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -36,15 +36,31 @@ func (in *Installation) Check(ctx context.Context) error {
 		if err := in.checkData(); err != nil {
 			return err
 		}
+		if err := in.checkAddress(ctx); err != nil {
+			return err
+		}
+	}
+	if err := in.fitToCluster(ctx); err != nil {
+		return err
+	}
+	if err := in.keepAgentToken(ctx); err != nil {
+		return err
+	}
+	if inv = in.Invitation; inv.Node != nil {
 		files, settings := in.nodeConfig(inv)
 		options, err := mergeSettings(in.nodeOptions(), settings, ": ")
 		if err != nil {
 			return err
 		}
-		in.nodeFiles = slices.Concat(files, []file{{path: in.nodeOptions(), content: options}})
-		if err := in.checkAddress(ctx); err != nil {
-			return err
+		if old := in.previous; old == nil || old.Node == nil || old.Node.QueueOrder == "" {
+			options = withInitialOption(options, setting{"queue_order", inv.Node.QueueOrder})
 		}
+		if in.CheckOptions != nil {
+			if err := in.CheckOptions(in.nodeOptions(), options); err != nil {
+				return fmt.Errorf("the node could not read its options once join has added its own, one to a line: %w", err)
+			}
+		}
+		in.nodeFiles = slices.Concat(files, []file{{path: in.nodeOptions(), content: options}})
 	}
 	files, settings := in.agentConfig(inv)
 	if in.Root != "" && in.Root != "/" {
@@ -59,17 +75,11 @@ func (in *Installation) Check(ctx context.Context) error {
 }
 
 // checkPrevious compares the invitation with the one that is installed.
-func (in *Installation) checkPrevious() error {
-	f, err := os.Open(in.invitation())
-	if errors.Is(err, fs.ErrNotExist) {
+func (in *Installation) checkPrevious() (err error) {
+	if in.previous, err = in.installedInvitation(); errors.Is(err, ErrNotJoined) {
 		return nil
-	}
-	if err != nil {
+	} else if err != nil {
 		return err
-	}
-	defer f.Close() //nolint:errcheck // only read
-	if in.previous, err = ReadInvitation(f); err != nil {
-		return fmt.Errorf("%s: %w", in.invitation(), err)
 	}
 	switch old, inv := in.previous, in.Invitation; {
 	case old.CA != inv.CA:
@@ -84,11 +94,17 @@ func (in *Installation) checkPrevious() error {
 }
 
 func (in *Installation) howToLeave() string {
-	if in.dir != "" {
+	leave := "sudo treenode leave"
+	switch {
+	case in.dir != "":
 		return "Use another --dir."
+	case in.previous == nil && !exists(in.keptCA()): // it was set up by hand
+		return fmt.Sprintf("To give that up, run \"systemctl disable --now %s %s\", and move %s, %s and %s away.",
+			nodeService.name, agentService.name, in.Data, in.NodeConfig, in.AgentConfig)
+	case in.Invitation.Node != nil && exists(filepath.Join(in.Data, datadir.IdentityFile)):
+		return "To give that up and delete its data, run: " + leave + " --delete-data"
 	}
-	return fmt.Sprintf("To give that up, run \"systemctl disable --now %s %s\", and move %s, %s and %s away.",
-		nodeService.name, agentService.name, in.Data, in.NodeConfig, in.AgentConfig)
+	return "To give that up, run: " + leave
 }
 
 // checkData rejects a data directory of another node. The installed peer CA identifies the
@@ -101,8 +117,11 @@ func (in *Installation) checkData() error {
 	if err != nil {
 		return err
 	}
-	ca, err := os.ReadFile(in.nodeFile(peerCAName + ".crt"))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	ca, err := readIfExists(in.nodeFile(peerCAName + ".crt"))
+	if err == nil && ca == nil {
+		ca, err = readIfExists(in.keptCA())
+	}
+	if err != nil {
 		return err
 	}
 	if string(ca) != in.Invitation.Node.PeerCA {
@@ -149,22 +168,33 @@ func tryListen(ctx context.Context, host string, port int) error {
 	return l.Close()
 }
 
-// checkCluster makes sure that a new machine can use the running cluster. Founding nodes
-// have no cluster yet, and a renewal must work while the cluster is down.
+// checkCluster makes sure that the machine can use the running cluster. Founding nodes have no cluster
+// yet, and a renewal must work while the cluster is down.
 func (in *Installation) checkCluster(ctx context.Context) error {
 	inv := in.Invitation
-	others := slices.DeleteFunc(slices.Clone(inv.Nodes), func(n Node) bool { return n.Name == inv.Name })
-	if in.previous != nil || inv.isFounder() || len(others) == 0 {
+	hasData := inv.Node != nil && in.hasData() // the cluster may have no leader until this node runs
+	if hasData && in.previous != nil && in.previous.AgentToken == inv.AgentToken {
 		return nil
 	}
-	err := checkAgentToken(ctx, inv, Endpoints(others))
-	switch {
-	case client.CodeOf(err) == wire.CodeUnauthenticated:
+	endpoints := in.cluster.endpoints
+	if !in.cluster.exists() {
+		endpoints = Endpoints(withoutNode(inv.Nodes, inv.Name))
+		if in.previous != nil || inv.Founds() || len(endpoints) == 0 {
+			return nil
+		}
+	}
+	err := checkAgentToken(ctx, inv, endpoints)
+	switch rejected := client.CodeOf(err) == wire.CodeUnauthenticated; {
+	case err != nil && in.previous != nil && (!rejected || in.previous.AgentToken == inv.AgentToken):
+		return nil
+	case hasData && isUnavailable(err):
+		return nil
+	case rejected:
 		return fmt.Errorf("the cluster rejects the invitation's token, which was revoked or replaced: invite %s again", inv.Name)
 	case err != nil:
-		return fmt.Errorf("the cluster at %s can't be used from this machine: %w", strings.Join(Endpoints(others), ","), err)
+		return fmt.Errorf("the cluster at %s can't be used from this machine: %w", strings.Join(endpoints, ","), err)
 	}
-	return nil
+	return in.checkHardware(ctx, endpoints)
 }
 
 // running reports whether this installation's node, or its foreground process, runs.

@@ -13,10 +13,12 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client/login"
+	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cluster/wholefile"
 	"github.com/treenode/treenode/internal/founding"
 	"github.com/treenode/treenode/internal/usertoken"
 	"github.com/treenode/treenode/transport/certs"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 // Files of a cluster's directory. The CAs have the names that "treenode cert --dir" expects.
@@ -29,6 +31,8 @@ const (
 	APICAFile = apiCAName + ".crt"
 	// AdminLoginFile holds the first administrator's login line.
 	AdminLoginFile = "admin.login"
+	// incompleteFile exists while Create writes the others, none of which is in use yet.
+	incompleteFile = "incomplete"
 )
 
 const (
@@ -45,15 +49,21 @@ type Cluster struct {
 	Admin string `json:"admin"`
 	Nodes []Node `json:"nodes"`
 	// Founding holds the hashes that the founding nodes bring into the cluster. It is
-	// cleared when a node is added: from then on, a node that has lost its data must join
+	// cleared when a node is added or removed: from then on, a node that has lost its data must join
 	// the others and never found a cluster.
 	Founding []founding.Credential `json:"founding,omitempty"`
 	Machines map[string]Machine    `json:"machines"`
+	// QueueOrder is the order of waiting claims that each new node starts with. It is empty for a cluster
+	// of an earlier version, which keeps the default of "treenode serve".
+	QueueOrder string `json:"queue_order,omitempty"`
 
 	dir           string
 	peerCA, apiCA certs.Pair
-	peerCRL       []byte // nil until a certificate is revoked
-	adminToken    string // known only after NewCluster
+	peerCRL       []byte   // nil until a certificate is revoked
+	adminToken    string   // known only after NewCluster
+	answered      bool     // see Answered
+	confirmed     bool     // a leader has listed the members
+	opened        []string // the nodes' endpoints as OpenCluster found them
 	lock          *os.File
 }
 
@@ -62,10 +72,18 @@ type Machine struct {
 	// AgentToken is kept so that a new invitation does not lock out the running agent,
 	// and can be written while the cluster is down.
 	AgentToken string `json:"agent_token"`
+	// PendingToken is an agent's token whose request had an unknown outcome. The next
+	// invitation uses it if the cluster accepts it.
+	PendingToken string `json:"pending_token,omitempty"`
 	// Invited is the time of the latest invitation, or zero.
 	Invited time.Time `json:"invited,omitzero"`
-	// Replaces is the lost node whose place this one takes.
+	// Replaces is the lost node whose place this one takes, until it has done so.
 	Replaces string `json:"replaces,omitempty"`
+	// MemberOf is the ID of the cluster that last listed the node as a member. A restored cluster has
+	// another ID, so a node that it lacks was not removed from it.
+	MemberOf string `json:"member_of,omitempty"`
+	// MovedFrom is the API address that the node had before it was invited to another one.
+	MovedFrom string `json:"moved_from,omitempty"`
 	// PeerCerts are the unexpired peer certificates of the node, in PEM. They are revoked
 	// when it is replaced.
 	PeerCerts []string `json:"peer_certs,omitempty"`
@@ -82,7 +100,7 @@ func NewCluster(admin string, nodes []Node) (c *Cluster, err error) {
 	if err := checkNodes(nodes); err != nil {
 		return nil, err
 	}
-	c = &Cluster{Admin: admin, Nodes: nodes, Machines: map[string]Machine{}, adminToken: usertoken.New()}
+	c = &Cluster{Admin: admin, Nodes: nodes, Machines: map[string]Machine{}, QueueOrder: wire.OrderFair, adminToken: usertoken.New()}
 	c.Founding = []founding.Credential{founding.Admin(admin, c.adminToken)}
 	for _, n := range nodes {
 		token := usertoken.New()
@@ -98,54 +116,86 @@ func NewCluster(admin string, nodes []Node) (c *Cluster, err error) {
 	return c, err
 }
 
-// AdminLogin returns the first administrator's login. It is valid only after NewCluster.
-func (c *Cluster) AdminLogin() login.Login {
-	return login.Login{Endpoints: Endpoints(c.Nodes), CA: c.CA(), User: c.Admin, Token: c.adminToken}
-}
-
 // CA returns the API's CA certificate in PEM.
 func (c *Cluster) CA() string { return string(c.apiCA.Cert) }
 
-// Create writes a new cluster to dir, completely or not at all. dir must be missing or empty.
+// Create writes a new cluster to dir, completely or not at all. dir must be missing or empty, or hold
+// what an interrupted Create has left.
 func (c *Cluster) Create(dir string) (err error) {
 	line, err := c.AdminLogin().Line()
 	if err != nil {
 		return err
-	}
-	if entries, _ := os.ReadDir(dir); len(entries) > 0 {
-		return fmt.Errorf("%s is not empty, and holds no %s", dir, clusterFile)
 	}
 	var changes undoLog
 	defer func() { err = changes.undoOnError(err) }()
 	if err := changes.mkdir(dir, 0o700, noGroup); err != nil {
 		return err
 	}
-	// The record comes last, because it marks the directory as complete.
+	lock, err := lockCluster(dir)
+	if err != nil {
+		return err
+	}
+	defer lock.Close() //nolint:errcheck // only locked
+	c.dir = dir
+	marker := filepath.Join(dir, incompleteFile)
+	if _, err := os.Stat(filepath.Join(dir, clusterFile)); err == nil {
+		changes = nil // the directory is the other command's
+		return fmt.Errorf("another command has just created a cluster in %s", dir)
+	}
+	if _, err := os.Stat(marker); err == nil {
+		if err := c.removeFiles(); err != nil {
+			return err
+		}
+	}
+	if entries, _ := os.ReadDir(dir); len(entries) > 0 {
+		return fmt.Errorf("%s is not empty, and holds no %s. Move it away, or name another directory with --ca-dir", dir, clusterFile)
+	}
+	changes.add(c.removeFiles)
 	for _, f := range []struct {
 		name    string
 		content []byte
 	}{
+		{incompleteFile, nil},
 		{peerCAName + ".key", c.peerCA.Key}, {peerCAName + ".crt", c.peerCA.Cert},
-		{apiCAName + ".key", c.apiCA.Key}, {APICAFile, c.apiCA.Cert},
-		{AdminLoginFile, []byte(line + "\n")}, {clusterFile, c.record()},
+		{apiCAName + ".key", c.apiCA.Key}, {APICAFile, c.apiCA.Cert}, {AdminLoginFile, []byte(line + "\n")},
 	} {
-		path := filepath.Join(dir, f.name)
-		if err := wholefile.Create(path, f.content); err != nil {
+		if err := wholefile.Create(filepath.Join(dir, f.name), f.content); err != nil {
 			return err
 		}
-		changes.add(func() error { return os.Remove(path) })
 	}
-	c.dir = dir
-	return nil
+	// The record comes last, because it marks the directory as complete.
+	if err := wholefile.Write(filepath.Join(dir, clusterFile), c.record()); err != nil {
+		return err
+	}
+	return os.Remove(marker)
 }
 
 // Remove deletes the files that Create wrote, and the directory if it is then empty.
-func (c *Cluster) Remove() (err error) {
-	for _, name := range []string{clusterFile, AdminLoginFile, APICAFile, apiCAName + ".key", peerCAName + ".crt", peerCAName + ".key"} {
-		err = errors.Join(err, os.Remove(filepath.Join(c.dir, name)))
-	}
+func (c *Cluster) Remove() error {
+	err := c.removeFiles()
 	_ = os.Remove(c.dir) // it may be a mount point
 	return err
+}
+
+func (c *Cluster) removeFiles() error {
+	for _, name := range []string{
+		clusterFile, clusterFile + ".new", AdminLoginFile, APICAFile, apiCAName + ".key", peerCAName + ".crt", peerCAName + ".key", incompleteFile,
+	} {
+		if err := os.Remove(filepath.Join(c.dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// lockCluster locks a cluster's directory until the file is closed.
+func lockCluster(dir string) (*os.File, error) {
+	f, err := os.Open(dir)
+	if err == nil {
+		// Some network file systems can't lock a directory. Only concurrent commands need it.
+		_ = syscall.Flock(int(f.Fd()), syscall.LOCK_EX)
+	}
+	return f, err
 }
 
 // OpenCluster reads the cluster in dir, and locks it against other processes until Close.
@@ -155,7 +205,7 @@ func OpenCluster(dir string) (_ *Cluster, err error) {
 		return nil, fmt.Errorf("%w in %s", ErrNoCluster, dir)
 	}
 	c := &Cluster{dir: dir}
-	if c.lock, err = os.Open(dir); err != nil {
+	if c.lock, err = lockCluster(dir); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -163,10 +213,11 @@ func OpenCluster(dir string) (_ *Cluster, err error) {
 			c.Close()
 		}
 	}()
-	// Some network file systems can't lock a directory. Only concurrent invitations need it.
-	_ = syscall.Flock(int(c.lock.Fd()), syscall.LOCK_EX)
 	text, err := os.ReadFile(path)
 	if err != nil {
+		return nil, err
+	}
+	if text, err = input.Text(path, text); err != nil {
 		return nil, err
 	}
 	if err = json.Unmarshal(text, c); err == nil {
@@ -178,6 +229,7 @@ func OpenCluster(dir string) (_ *Cluster, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
+	c.opened = Endpoints(c.Nodes)
 	if c.peerCA, err = readPair(filepath.Join(dir, peerCAName)); err != nil {
 		return nil, err
 	}
@@ -196,11 +248,19 @@ func (c *Cluster) Close() { _ = c.lock.Close() }
 // Save stores the changes that Invite made.
 func (c *Cluster) Save() error {
 	if c.peerCRL != nil {
-		if err := wholefile.Write(filepath.Join(c.dir, peerCRLFile), c.peerCRL); err != nil {
+		if err := c.write(peerCRLFile, c.peerCRL); err != nil {
 			return err
 		}
 	}
-	return wholefile.Write(filepath.Join(c.dir, clusterFile), c.record())
+	// A copy of the directory that lacks the record must not look like an interrupted Create.
+	if err := os.Remove(filepath.Join(c.dir, incompleteFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return c.write(clusterFile, c.record())
+}
+
+func (c *Cluster) write(name string, content []byte) error {
+	return file{filepath.Join(c.dir, name), content, 0o600, noGroup}.place()
 }
 
 func (c *Cluster) record() []byte {

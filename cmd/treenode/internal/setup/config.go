@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/internal/founding"
 )
 
@@ -61,7 +62,7 @@ func (l Layout) nodeConfig(inv *Invitation) ([]file, []setting) {
 		peers = append(peers, strconv.Quote(n.Peer()))
 	}
 	var expect, credentials, replaces string
-	if inv.isFounder() {
+	if inv.Founds() {
 		expect, credentials = strconv.Itoa(len(inv.Nodes)), string(founding.Marshal(secrets.Founding))
 	}
 	if secrets.Replaces != "" {
@@ -98,8 +99,7 @@ func (l Layout) agentConfig(inv *Invitation) ([]file, []setting) {
 		{"TREENODE_CACERT", ca},
 		{"TREENODE_TOKEN_FILE", token},
 		{"TREENODE_HOST_NAME", inv.Name},
-		// Unlike the machine-id, this survives a reinstallation and differs between clones.
-		{"TREENODE_IDENTITY", inv.Name + "-" + checksum([]byte(inv.CA))[:12]},
+		{"TREENODE_IDENTITY", inv.hostOptions().Identity},
 	}
 }
 
@@ -111,36 +111,72 @@ const (
 	packageDefault = "bootstrap_expect: 3"
 )
 
-// mergeSettings returns the content of the file at path with settings in join's block. It
-// fails if the operator has set one of the keys. separator is ": " or "=".
-func mergeSettings(path string, settings []setting, separator string) ([]byte, error) {
-	old, err := os.ReadFile(path)
+// isMarker reports whether a line is blockBegin or blockEnd, whatever an editor has done to its blanks and
+// to the text after the colon.
+func isMarker(line, marker string) bool {
+	line, _, _ = strings.Cut(line, ":")
+	marker, _, _ = strings.Cut(marker, ":")
+	return strings.Join(strings.Fields(line), "") == strings.Join(strings.Fields(marker), "")
+}
+
+// readOptions returns the lines of a file as UTF-8 without line ends. A missing file has none.
+func readOptions(path string) ([]string, error) {
+	content, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	block := blockBegin + "\n"
-	for _, s := range settings {
-		if s.value != "" {
-			block += s.key + separator + s.value + "\n"
+	text, err := input.Text(path, content)
+	if err != nil || len(text) == 0 {
+		return nil, err
+	}
+	return strings.Split(strings.TrimSuffix(string(text), "\n"), "\n"), nil
+}
+
+// indentOf returns the indentation of the first YAML key, which all others need too.
+func indentOf(lines []string) string {
+	for _, line := range lines {
+		if text := strings.TrimSpace(line); text != "" && text != "---" && !strings.HasPrefix(text, "#") {
+			return line[:len(line)-len(strings.TrimLeft(line, " "))]
 		}
 	}
-	block += blockEnd + "\n"
+	return ""
+}
+
+// mergeSettings returns the content of the file at path with settings in join's block, as UTF-8. It
+// fails if the operator has set one of the keys. separator is ": " or "=".
+func mergeSettings(path string, settings []setting, separator string) ([]byte, error) {
+	lines, err := readOptions(path)
+	if err != nil {
+		return nil, err
+	}
+	indent := ""
+	if separator != "=" {
+		indent = indentOf(lines)
+	}
+	block := indent + blockBegin + "\n"
+	for _, s := range settings {
+		if s.value != "" {
+			block += indent + s.key + separator + s.value + "\n"
+		}
+	}
+	block += indent + blockEnd + "\n"
 	var text strings.Builder
-	inBlock, number := false, 0
-	for line := range strings.Lines(string(old)) {
-		number++
-		line = strings.TrimRight(line, "\r\n")
-		key, _, _ := strings.Cut(line, separator[:1])
+	var byHand error // a missing marker is the better explanation
+	inBlock := false
+	for i, line := range lines {
+		key := keyOf(line, separator[:1])
 		switch {
-		case line == blockBegin:
+		case isMarker(line, blockBegin):
 			text.WriteString(block)
 			inBlock, block = true, ""
 		case inBlock:
-			inBlock = line != blockEnd
-		case line == packageDefault:
+			inBlock = !isMarker(line, blockEnd)
+		case isMarker(line, blockEnd):
+			return nil, fmt.Errorf("%s:%d: this line ends join's settings, but the line %q before them is missing", path, i+1, blockBegin)
+		case strings.TrimSpace(line) == packageDefault:
 			text.WriteString("#" + line + "\n")
-		case slices.ContainsFunc(settings, func(s setting) bool { return s.key == key }):
-			return nil, fmt.Errorf("%s:%d: %s is set by hand, and join sets it too. If this machine is no longer part of that setup, remove the line", path, number, key)
+		case byHand == nil && slices.ContainsFunc(settings, func(s setting) bool { return s.key == key }):
+			byHand = fmt.Errorf("%s:%d: %s is set by hand, and join sets it too. If this machine is no longer part of that setup, remove the line", path, i+1, key)
 		default:
 			text.WriteString(line + "\n")
 		}
@@ -148,5 +184,21 @@ func mergeSettings(path string, settings []setting, separator string) ([]byte, e
 	if inBlock {
 		return nil, fmt.Errorf("%s: the line %q is missing", path, blockEnd)
 	}
-	return []byte(text.String() + block), nil
+	return []byte(text.String() + block), byHand
+}
+
+// withInitialOption appends an option to the node's, unless it is empty or they have it. The line is
+// outside join's block, so the operator may change or remove it.
+func withInitialOption(options []byte, s setting) []byte {
+	lines := strings.Split(string(options), "\n")
+	if s.value == "" || slices.ContainsFunc(lines, func(line string) bool { return keyOf(line, ":") == s.key }) {
+		return options
+	}
+	return fmt.Appendf(options, "%s%s: %s\n", indentOf(lines), s.key, s.value)
+}
+
+// keyOf returns the text of a line before the separator, without blanks and quotes.
+func keyOf(line, separator string) string {
+	key, _, _ := strings.Cut(line, separator)
+	return strings.Trim(key, " \t\"'")
 }

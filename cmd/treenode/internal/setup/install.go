@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"time"
 )
 
 // Installation puts one invitation onto this machine. Call Check, then Install.
@@ -19,11 +20,21 @@ type Installation struct {
 	Invitation *Invitation
 	// Root, unless it is "" or "/", is where the agent finds /proc, /sys and /etc.
 	Root string
+	// FilesOnly is set if neither systemd nor RunForeground will start what is installed.
+	FilesOnly bool
+	// ListenFor is how long a founding node waits for calls from a cluster that its invitation does not
+	// know. Zero skips the check.
+	ListenFor time.Duration
+	// CheckOptions, unless it is nil, returns an error if the node can't read text as its configuration file.
+	CheckOptions func(path string, text []byte) error
 	// Report prints a line of progress.
 	Report func(format string, args ...any)
 
 	dir      string      // empty for the system's directories and systemd
 	previous *Invitation // installed before; nil if none
+	cluster  discovery   // what Check has found at the nodes
+	// removedData is the instance ID of data from before the node was removed, or "".
+	removedData string
 	// The files to write. The last one in each list is the service's configuration file.
 	nodeFiles, agentFiles []file
 }
@@ -61,15 +72,21 @@ func CheckSystem(ctx context.Context, dir string) error {
 }
 
 // Install writes the files. With systemd, it also creates the users and the units, and
-// starts the services. After an error, the machine is as it was before.
+// starts the services. After an error other than an *UnfinishedError, the machine is as it was before.
 func (in *Installation) Install(ctx context.Context) (err error) {
 	var changes undoLog
 	defer func() { err = changes.undoOnError(err) }()
+	if err := in.setRemovedDataAside(ctx, &changes); err != nil {
+		return err
+	}
 	if in.dir == "" {
 		return in.installServices(ctx, &changes)
 	}
 	// Other users must be able to reach the run directory.
 	if err := changes.mkdir(in.Run, 0o755, noGroup); err != nil {
+		return err
+	}
+	if err := in.makeNodeDirs(&changes); err != nil {
 		return err
 	}
 	restart := false
@@ -84,6 +101,23 @@ func (in *Installation) Install(ctx context.Context) (err error) {
 		in.Report("The options changed: restart the join that runs in %s to use them.", in.dir)
 	}
 	return in.recordInvitation(&changes)
+}
+
+// makeNodeDirs creates the node's directories for the user who has installed the agent, if root makes
+// the machine a node.
+func (in *Installation) makeNodeDirs(changes *undoLog) error {
+	if in.previous == nil || in.previous.Node != nil || in.Invitation.Node == nil {
+		return nil
+	}
+	for _, dir := range []string{in.NodeConfig, in.nodeFile("")} {
+		if err := changes.mkdir(dir, 0o700, noGroup); err != nil {
+			return err
+		}
+		if err := os.Lchown(dir, ownerForRoot(in.AgentConfig), -1); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (in *Installation) recordInvitation(changes *undoLog) error {

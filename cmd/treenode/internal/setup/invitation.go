@@ -4,18 +4,25 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"crypto/x509"
+	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/cluster/input"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/internal/founding"
+	"github.com/treenode/treenode/internal/lazyregexp"
+	"github.com/treenode/treenode/internal/mailtext"
 	"github.com/treenode/treenode/transport/auth"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 // An invitation is JSON in one PEM block, whose headers have a version and a checksum.
@@ -34,6 +41,9 @@ type Invitation struct {
 	// CA is the API's CA certificate.
 	CA         string `json:"ca"`
 	AgentToken string `json:"agent_token"`
+	// Unconfirmed is set if Nodes or AgentToken come only from the CA directory, which may be an old copy.
+	// A node's AgentToken may then be empty.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 	// Node is nil for a machine that runs only an agent.
 	Node *NodeSecrets `json:"node,omitempty"`
 }
@@ -51,6 +61,8 @@ type NodeSecrets struct {
 	Founding  []founding.Credential `json:"founding,omitempty"`
 	JoinToken string                `json:"join_token,omitempty"`
 	Replaces  string                `json:"replaces,omitempty"`
+	// QueueOrder is that of Cluster.
+	QueueOrder string `json:"queue_order,omitempty"`
 }
 
 // Self returns the invited node. It is the zero Node for a machine that is not one.
@@ -59,10 +71,17 @@ func (inv *Invitation) Self() Node {
 	return n
 }
 
-func (inv *Invitation) isFounder() bool { return inv.Node != nil && len(inv.Node.Founding) > 0 }
+// Founds reports whether the invited node founds a cluster with the other nodes, unless it finds one.
+func (inv *Invitation) Founds() bool { return inv.Node != nil && len(inv.Node.Founding) > 0 }
 
 func (inv *Invitation) agentLogin() login.Login {
 	return login.Login{Endpoints: Endpoints(inv.Nodes), CA: inv.CA, Token: inv.AgentToken}
+}
+
+// hostOptions returns the name and identity under which the agent publishes the machine. Unlike the
+// machine-id, the identity survives a reinstallation and differs between clones.
+func (inv *Invitation) hostOptions() hardware.Options {
+	return hardware.Options{HostName: inv.Name, Identity: inv.Name + "-" + checksum([]byte(inv.CA))[:12]}
 }
 
 // Encode returns the invitation as text.
@@ -77,44 +96,72 @@ func checksum(payload []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// ReadInvitation decodes and validates an invitation. Its errors never quote a secret.
+// ReadInvitation decodes and validates an invitation, also after mail, a chat or an editor has changed its
+// form. Its errors never quote a secret.
 func ReadInvitation(r io.Reader) (*Invitation, error) {
 	text, err := io.ReadAll(io.LimitReader(r, maxInvitationBytes+1))
 	if err != nil {
 		return nil, err
 	}
-	begin := []byte("-----BEGIN " + invitationType)
-	start := bytes.Index(text, begin)
-	_, lineErr := login.Parse(string(text))
 	switch {
 	case len(bytes.TrimSpace(text)) == 0:
 		return nil, errors.New("there is no invitation: the input is empty. Check whether \"treenode invite\" failed")
 	case len(text) > maxInvitationBytes:
 		return nil, fmt.Errorf("this is not an invitation: it has more than %d bytes", maxInvitationBytes)
-	case start < 0 && lineErr != nil:
-		return nil, errors.New("this is not an invitation, or its start is missing: \"treenode invite\" writes one")
-	case start < 0:
-		return nil, errors.New("this is a login line, not an invitation: give it to \"treenode login\"")
-	case bytes.Count(text, begin) > 1:
-		return nil, errors.New("the input has several invitations: give each machine its own")
-	case !bytes.Contains(text, []byte("-----END "+invitationType+"-----")):
-		return nil, fmt.Errorf("the invitation is truncated: it ends after %d bytes, before its END line. Copy it again", len(text))
 	}
-	block, _ := pem.Decode(text[start:])
-	if block == nil || block.Headers["SHA-256"] != checksum(block.Bytes) {
-		return nil, errors.New("the invitation was changed on its way, or a part is missing: its checksum is wrong. Copy it again")
+	var payload []byte
+	for _, reading := range mailtext.Readings(string(text), "+/") {
+		if payload, err = payloadOf(reading); err == nil || errors.Is(err, errInvitationVersion) {
+			break
+		}
 	}
-	if block.Headers["Version"] != invitationVersion {
-		return nil, errors.New("the invitation has a format that this version of treenode does not know: upgrade it")
+	if errors.Is(err, errNoInvitation) {
+		if _, lineErr := login.Parse(string(text)); lineErr == nil {
+			return nil, errors.New("this is a login line, not an invitation: give it to \"treenode login\"")
+		}
+	}
+	if err != nil {
+		return nil, err
 	}
 	inv := new(Invitation)
-	if err = json.Unmarshal(block.Bytes, inv); err == nil {
+	if err = json.Unmarshal(payload, inv); err == nil {
 		err = inv.check()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("invitation: %w", err)
 	}
 	return inv, nil
+}
+
+var (
+	errNoInvitation      = errors.New("this is not an invitation, or its start is missing: \"treenode invite\" writes one")
+	errInvitationVersion = errors.New("the invitation has a format that this version of treenode does not know: upgrade it")
+	// blockPattern matches the rest of a PEM block's headers, and its content.
+	blockPattern = lazyregexp.New(`SHA256([0-9a-f]{64})Version([0-9]+)(.*)`)
+)
+
+// payloadOf returns the JSON of the invitation in a text that has only the characters of base64.
+func payloadOf(text string) ([]byte, error) {
+	const begin, end = "BEGINTREENODEINVITATIONMachine", "ENDTREENODEINVITATION"
+	_, rest, found := strings.Cut(text, begin)
+	block, _, complete := strings.Cut(rest, end)
+	switch {
+	case !found:
+		return nil, errNoInvitation
+	case strings.Count(text, begin) > max(1, strings.Count(text, begin+block+end)): // a mail may have one as text and as HTML
+		return nil, errors.New("the input has several invitations: give each machine its own")
+	case !complete:
+		return nil, errors.New("the invitation is truncated: it ends before its END line. Copy it again")
+	}
+	if parts := blockPattern.FindStringSubmatch(block); parts != nil {
+		if parts[2] != invitationVersion {
+			return nil, errInvitationVersion
+		}
+		if payload, err := base64.RawStdEncoding.DecodeString(parts[3]); err == nil && checksum(payload) == parts[1] {
+			return payload, nil
+		}
+	}
+	return nil, errors.New("the invitation was changed on its way, or a part is missing: its checksum is wrong. Copy it again")
 }
 
 // check validates every value that is written into a configuration file.
@@ -125,7 +172,7 @@ func (inv *Invitation) check() error {
 	if err := checkNodes(inv.Nodes); err != nil {
 		return fmt.Errorf("nodes: %w", err)
 	}
-	if !auth.Plausible(inv.AgentToken) {
+	if onlyCertificates := inv.AgentToken == "" && inv.Unconfirmed && inv.Node != nil; !onlyCertificates && !auth.Plausible(inv.AgentToken) {
 		return errors.New("agent_token: it is not a token")
 	}
 	if _, isNode := findNode(inv.Nodes, inv.Name); isNode != (inv.Node != nil) {
@@ -135,6 +182,9 @@ func (inv *Invitation) check() error {
 		if err := CheckName(inv.Node.Replaces); err != nil {
 			return fmt.Errorf("replaces: %w", err)
 		}
+	}
+	if inv.Node != nil && !slices.Contains([]string{"", wire.OrderArrival, wire.OrderFair}, inv.Node.QueueOrder) {
+		return fmt.Errorf("queue_order: %q is neither %s nor %s", inv.Node.QueueOrder, wire.OrderArrival, wire.OrderFair)
 	}
 	_, err := inv.certificates()
 	return err

@@ -5,12 +5,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cluster/input"
+	"github.com/treenode/treenode/client/login"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
+	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/internal/confusable"
+	"github.com/treenode/treenode/internal/usertoken"
 	"github.com/treenode/treenode/transport/certs"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -29,144 +34,184 @@ type InviteRequest struct {
 	Node *Node
 	// Replace names a lost node whose place the new node takes.
 	Replace string
-	// Connect returns an administrator's client. It is not called for the first
-	// invitation of a founding node.
-	Connect func() (*client.Client, error)
+	// Endpoints are further places to look for the cluster, whose nodes the record may not know.
+	Endpoints []string
+	// Connect returns an administrator's client. It is nil for a cluster that was just created.
+	Connect func(endpoints []string) (*client.Client, error)
 	// Warn reports a problem that does not prevent the invitation.
 	Warn func(message string)
+	// Flags is appended to the invite commands that messages advise. It is empty or starts with a space.
+	Flags string
+
+	waited bool // see inviteOnceRunning
 }
 
-// Invite returns an invitation with new certificates, and updates the record in memory.
-// A machine that is already known can be invited while the cluster is down, so that
-// expired certificates can be renewed.
+// command returns an invite command for advice.
+func (r InviteRequest) command(args ...string) string {
+	return "treenode invite " + strings.Join(args, " ") + r.Flags
+}
+
+// Invite learns the cluster's members if it responds, and returns an invitation with new certificates.
+// It updates the record in memory. A machine that is already known can be invited while the cluster is
+// down, so that expired certificates can be renewed. After an error of kind unknown, the record may hold
+// a pending token, and should be saved too.
 func (c *Cluster) Invite(ctx context.Context, r InviteRequest) (*Invitation, error) {
 	if err := CheckName(r.Name); err != nil {
 		return nil, err
 	}
-	// The first invitation of a founding node comes before there is a cluster to ask.
-	m := c.Machines[r.Name]
-	founding := m.AgentToken != "" && m.Invited.IsZero() && c.Founding != nil
-	if !founding {
-		c.dropRemovedNodes(ctx, r)
-	}
-	nodes, err := c.nodesAfter(r)
+	found, ms, err := c.learn(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	_, wasNode := findNode(c.Nodes, r.Name)
+	c.answered, c.confirmed = found.exists(), ms.current
+	if other, found := confusable.Alike(r.Name, slices.Sorted(maps.Keys(c.Machines))); found && !r.waited {
+		r.Warn(confusable.Describe("machine", r.Name, other))
+	}
+	nodes, err := c.nodesAfter(r, &ms)
+	if err != nil {
+		return nil, err
+	}
+	m := c.Machines[r.Name]
+	before, wasNode := findNode(c.Nodes, r.Name)
 	node, isNode := findNode(nodes, r.Name)
 	added := isNode && !wasNode
-	if added {
+	if old, _ := findMember(ms.members, m.Replaces); added || old.Healthy || r.Replace != "" {
 		m.Replaces = r.Replace
 	}
-	inv := &Invitation{Name: r.Name, Issued: time.Now().UTC(), Nodes: nodes, CA: c.CA(), AgentToken: m.AgentToken}
+	inv := &Invitation{
+		Name: r.Name, Issued: time.Now().UTC(), Nodes: withoutNode(nodes, m.Replaces), CA: c.CA(), AgentToken: cmp.Or(m.PendingToken, m.AgentToken),
+	}
 	if isNode {
 		if inv.Node, err = c.nodeSecrets(node); err != nil {
 			return nil, err
 		}
-		if !added {
+		if !added && !found.exists() {
 			inv.Node.Founding = c.Founding
 		}
 	}
-	switch {
-	case added || m.AgentToken == "":
-		if err := c.issueTokens(ctx, r, inv, m.Replaces); err != nil {
+	inv.Unconfirmed = !ms.current
+	switch lacksToken := added || m.AgentToken == ""; {
+	case lacksToken && wasNode && !found.exists(): // only its certificates are renewed
+	case lacksToken && !found.exists() && !r.waited:
+		return c.inviteOnceRunning(ctx, r)
+	case lacksToken:
+		if !found.exists() {
+			found.endpoints = Endpoints(c.Nodes)
+		}
+		err := c.issueTokens(ctx, r, inv, m.Replaces, found.endpoints)
+		// Only a leader issues tokens, and the cluster may have none until this node has new certificates.
+		if isNode && r.Replace == "" && !ms.current && isUnavailable(err) && ctx.Err() == nil {
+			inv.AgentToken, inv.Node.JoinToken = "", ""
+		} else if err != nil {
 			return nil, err
 		}
-	case !founding:
-		ctx, cancel := context.WithTimeout(ctx, optionalCallTimeout)
+	case found.exists():
+		ctx, cancel := context.WithTimeout(ctx, membersTimeout)
 		defer cancel()
-		if err := c.issueTokens(ctx, r, inv, m.Replaces); err != nil {
+		if err := c.issueTokens(ctx, r, inv, m.Replaces, found.endpoints); err != nil && inv.AgentToken == "" {
+			return nil, err
+		} else if _, isMember := findMember(ms.members, r.Name); err != nil && isNode && ms.current && !isMember {
+			return nil, err // the node could not join without a token
+		} else if err != nil {
+			inv.Unconfirmed = true
 			r.Warn(fmt.Sprintf("the cluster could not be asked (%s), so the agent's token is reused unchecked", cmp.Or(string(client.CodeOf(err)), err.Error())))
 		}
 	}
-	if added && r.Replace != "" {
-		if err := c.revoke(r.Replace); err != nil {
-			return nil, err
-		}
+	if added || isNode && inv.Node.JoinToken != "" && m.MemberOf == ms.clusterID {
+		c.Founding, m.MemberOf = nil, ""
+		c.cancelReplacement(r.Name) // that was an earlier node of this name
 	}
-	if added {
-		c.Founding = nil
-		for name, other := range c.Machines {
-			if other.Replaces == r.Name { // that was an earlier node of this name
-				other.Replaces = ""
-				c.Machines[name] = other
-			}
-		}
+	if wasNode && node != before {
+		m.MovedFrom = cmp.Or(m.MovedFrom, before.API())
 	}
 	if isNode {
 		inv.Node.PeerCRL = string(c.peerCRL)
 		m.PeerCerts = append(slices.DeleteFunc(m.PeerCerts, isExpired), inv.Node.PeerCert)
 	}
-	m.AgentToken, m.Invited = inv.AgentToken, inv.Issued
+	if m.Invited = inv.Issued; inv.AgentToken != "" {
+		m.AgentToken, m.PendingToken = inv.AgentToken, ""
+	}
 	c.Nodes, c.Machines[r.Name] = nodes, m
 	return inv, nil
 }
 
-// revoke adds a node's peer certificates to the revocation list.
-func (c *Cluster) revoke(name string) error {
-	m := c.Machines[name]
-	if len(m.PeerCerts) == 0 {
-		return nil
-	}
-	revoked, err := input.Certificates(clusterFile, []byte(strings.Join(m.PeerCerts, "")))
-	if err != nil {
-		return err
-	}
-	ca, err := certs.LoadAuthority(c.peerCA)
-	if err != nil {
-		return err
-	}
-	list, err := ca.Revoke(c.peerCRL, revoked, ca.Ends())
-	if err != nil {
-		return err
-	}
-	m.PeerCerts, m.Replaces = nil, ""
-	c.peerCRL, c.Machines[name] = list, m
-	return nil
+// isUnavailable reports whether the cluster has neither applied nor rejected a request.
+func isUnavailable(err error) bool {
+	var failed *client.Error
+	return errors.As(err, &failed) && !failed.IsRejected() && !client.IsUnknown(err)
 }
 
-func isExpired(certPEM string) bool {
-	all, err := input.Certificates(clusterFile, []byte(certPEM))
-	return err == nil && time.Now().After(all[0].NotAfter)
+// inviteOnceRunning waits for a cluster that may be starting, and begins again, so that no machine is
+// invited without the members being known.
+func (c *Cluster) inviteOnceRunning(ctx context.Context, r InviteRequest) (*Invitation, error) {
+	admin, err := r.Connect(Endpoints(c.Nodes))
+	if err != nil {
+		return nil, err
+	}
+	defer admin.Close()
+	if _, err := admin.Users(ctx); err != nil {
+		return nil, err
+	}
+	r.waited = true
+	return c.Invite(ctx, r)
 }
 
-// nodesAfter returns the nodes with the request's changes.
-func (c *Cluster) nodesAfter(r InviteRequest) ([]Node, error) {
-	nodes := slices.Clone(c.Nodes)
-	_, wasNode := findNode(nodes, r.Name)
+// Answered reports whether a node of the cluster responded to the latest Invite.
+func (c *Cluster) Answered() bool { return c.answered }
+
+// cancelReplacement keeps the certificates of the named node from being revoked by a successor.
+func (c *Cluster) cancelReplacement(old string) {
+	for name, m := range c.Machines {
+		if m.Replaces == old {
+			m.Replaces = ""
+			c.Machines[name] = m
+		}
+	}
+}
+
+// nodesAfter returns the nodes with the request's changes. A replaced node stays until the cluster has
+// removed it.
+func (c *Cluster) nodesAfter(r InviteRequest, ms *membership) ([]Node, error) {
+	_, wasNode := findNode(c.Nodes, r.Name)
 	if r.Replace != "" && !(wasNode && c.Machines[r.Name].Replaces == r.Replace) { // unless repeated
-		_, found := findNode(nodes, r.Replace)
+		_, found := findNode(c.Nodes, r.Replace)
 		switch {
 		case r.Replace == r.Name:
 			return nil, fmt.Errorf("replace: to reinstall %s at its address, invite it without --replace", r.Name)
 		case r.Node == nil:
 			return nil, errors.New("replace: it needs --node with the new machine's address")
-		case wasNode:
+		case wasNode && (c.Machines[r.Name].MemberOf != "" || !ms.current):
 			return nil, fmt.Errorf("replace: %s is already a node", r.Name)
 		case !found:
 			return nil, fmt.Errorf("replace: %s is not a node of this cluster", r.Replace)
 		}
-		nodes = slices.DeleteFunc(nodes, func(n Node) bool { return n.Name == r.Replace })
+	}
+	// The cluster would refuse the new node.
+	if old, _ := findMember(ms.members, r.Replace); old.Healthy {
+		return nil, fmt.Errorf("replace: %s is still running. Stop it first, or leave out --replace and run \"treenode cluster remove %[1]s\" later", r.Replace)
 	}
 	if r.Node == nil {
-		return nodes, nil
+		member, isMember := findMember(ms.members, r.Name)
+		switch {
+		case wasNode:
+		case isMember:
+			return nil, fmt.Errorf("%s is a member that was set up by hand, at %s. An invitation needs --node with its API's address, and moves its peer port to the next one", r.Name, member.Peer)
+		case ms.hasToken(fsm.ReturnID(r.Name)):
+			return nil, fmt.Errorf("%s was a node before the restore, and %s lacks its address: %s", r.Name, clusterFile, r.command(r.Name, "--node", "ADDRESS"))
+		}
+		return c.Nodes, nil
 	}
 	if old, _ := findNode(c.Nodes, r.Replace); old.Peer() == r.Node.Peer() {
 		return nil, fmt.Errorf("replace: %s has that address; to reinstall it, invite %s itself", old.Name, old.Name)
 	}
-	if wasNode {
-		nodes[slices.IndexFunc(nodes, func(n Node) bool { return n.Name == r.Name })] = *r.Node
-	} else {
-		nodes = append(nodes, *r.Node)
-	}
+	nodes := withNode(c.Nodes, *r.Node)
 	return nodes, checkNodes(nodes)
 }
 
 // issueTokens asks the cluster for the tokens that the machine lacks: a join token if it
 // is to be a node and is not a member, and an agent token if it has no valid one.
-func (c *Cluster) issueTokens(ctx context.Context, r InviteRequest, inv *Invitation, replaces string) error {
-	admin, err := r.Connect()
+func (c *Cluster) issueTokens(ctx context.Context, r InviteRequest, inv *Invitation, replaces string, endpoints []string) error {
+	admin, err := r.Connect(endpoints)
 	if err != nil {
 		return err
 	}
@@ -177,33 +222,123 @@ func (c *Cluster) issueTokens(ctx context.Context, r InviteRequest, inv *Invitat
 			return err
 		}
 		if _, isMember := findMember(status.Members, inv.Name); !isMember {
-			// The cluster would refuse the new node, and later invitations would revoke a working one.
-			if old, _ := findMember(status.Members, replaces); old.Healthy {
-				return fmt.Errorf("replace: %s is still running. Stop it first, or leave out --replace and run \"treenode cluster remove %[1]s\" later", replaces)
-			}
 			made, err := admin.MakeJoinToken(ctx, inv.Name, JoinTokenLifetime)
 			if err != nil {
 				return err
 			}
-			inv.Node.JoinToken, inv.Node.Replaces, inv.Node.Founding = made.Token, replaces, nil
+			inv.Node.JoinToken, inv.Node.Founding = made.Token, nil
+			if _, remains := findMember(status.Members, replaces); remains {
+				inv.Node.Replaces = replaces
+			}
 		}
 	}
-	if inv.AgentToken != "" {
-		if err := checkAgentToken(ctx, inv, Endpoints(c.Nodes)); client.CodeOf(err) != wire.CodeUnauthenticated {
+	return c.ensureAgentToken(ctx, r, inv, admin, endpoints)
+}
+
+// ensureAgentToken gives the invitation a token that the cluster accepts. After an error, the
+// invitation has no token that the cluster is known to reject.
+func (c *Cluster) ensureAgentToken(ctx context.Context, r InviteRequest, inv *Invitation, admin *client.Client, endpoints []string) error {
+	m := c.Machines[inv.Name]
+	for _, inv.AgentToken = range []string{m.PendingToken, m.AgentToken} {
+		if inv.AgentToken == "" {
+			continue
+		}
+		if err := checkAgentToken(ctx, inv, endpoints); client.CodeOf(err) != wire.CodeUnauthenticated {
 			return err
 		}
 	}
-	token, err := admin.IssueAgentToken(ctx, inv.Name)
+	inv.AgentToken = ""
+	users, err := admin.Users(ctx)
+	if err != nil {
+		return err
+	}
+	// Another copy of the directory has invited the machine, whose agent must keep working.
+	name, err := furtherTokenName(ctx, inv, admin, users)
+	if err != nil {
+		return err
+	}
+	var token string
+	if name != "" {
+		token, err = admin.IssueToken(ctx, usertoken.AgentName(inv.Name), name)
+	} else if token, err = admin.IssueAgentToken(ctx, inv.Name); err == nil {
+		c.warnAboutAgents(r, users)
+	}
 	if err == nil {
 		inv.AgentToken = token
+	} else if token != "" {
+		m.PendingToken = token
+		c.Machines[inv.Name] = m
 	}
 	return err
+}
+
+// maxFurtherTokens limits the tokens that an agent has besides its default one.
+const maxFurtherTokens = 4
+
+// furtherTokenName returns the name for another token of an agent that join has installed, and otherwise "".
+// If all names are taken, it returns that of the oldest token.
+func furtherTokenName(ctx context.Context, inv *Invitation, admin *client.Client, users []client.User) (string, error) {
+	i := slices.IndexFunc(users, func(u client.User) bool { return u.Host == inv.Name })
+	if i < 0 {
+		return "", nil
+	}
+	host, err := admin.Provider(ctx, inv.Name)
+	if client.CodeOf(err) == wire.CodeProviderNotFound {
+		return "", nil
+	} else if err != nil {
+		return "", err
+	}
+	joined, err := new(hardware.Machine).Providers(inv.hostOptions())
+	if err != nil || joined[0].UUID != host.UUID {
+		return "", err
+	}
+	var oldest wire.UserToken
+	for n := range maxFurtherTokens {
+		name := fmt.Sprintf("invite-%d", n+1)
+		at := slices.IndexFunc(users[i].Tokens, func(t wire.UserToken) bool { return t.Name == name })
+		if at < 0 {
+			return name, nil
+		}
+		if t := users[i].Tokens[at]; n == 0 || t.IssuedAt.Before(oldest.IssuedAt) {
+			oldest = t
+		}
+	}
+	return oldest.Name, nil
+}
+
+// warnAboutAgents warns about the agents that got their tokens in another way. users are the
+// cluster's from before the invited machine got its new token.
+func (c *Cluster) warnAboutAgents(r InviteRequest, users []client.User) {
+	var hosts []string
+	for i := range users {
+		u := &users[i]
+		if _, invited := c.Machines[u.Host]; !invited {
+			hosts = append(hosts, u.Host)
+		}
+		for _, t := range u.Tokens {
+			switch {
+			case u.Host != r.Name:
+			case t.Name == client.DefaultTokenName:
+				r.Warn(fmt.Sprintf("this replaces the token of %s: an agent that has the old one stops working until its machine joins again", u.Name))
+			default:
+				r.Warn(fmt.Sprintf("the token %s of %s stays valid; to remove it: treenode user remove %[2]s --token-name %[1]s", t.Name, u.Name))
+			}
+		}
+	}
+	if other, found := confusable.Alike(r.Name, hosts); found {
+		r.Warn(confusable.Describe("machine", r.Name, other))
+	}
 }
 
 // checkAgentToken returns nil if the cluster at endpoints accepts the invitation's token.
 func checkAgentToken(ctx context.Context, inv *Invitation, endpoints []string) error {
 	l := inv.agentLogin()
 	l.Endpoints = endpoints
+	return checkLogin(ctx, l)
+}
+
+// checkLogin returns nil if the login's cluster accepts its token.
+func checkLogin(ctx context.Context, l login.Login) error {
 	c, err := l.NewClient()
 	if err != nil {
 		return err
@@ -238,6 +373,6 @@ func (c *Cluster) nodeSecrets(n Node) (*NodeSecrets, error) {
 	}
 	return &NodeSecrets{
 		PeerCA: string(c.peerCA.Cert), PeerCert: string(peer.Cert), PeerKey: string(peer.Key),
-		APICert: string(server.Cert), APIKey: string(server.Key),
+		APICert: string(server.Cert), APIKey: string(server.Key), QueueOrder: c.QueueOrder,
 	}, nil
 }

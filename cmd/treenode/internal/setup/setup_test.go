@@ -45,10 +45,10 @@ func newTestCluster(t testing.TB, nodes ...Node) *Cluster {
 
 var errClusterDown = errors.New("the cluster is down")
 
-func clusterDown() (*client.Client, error) { return nil, errClusterDown }
+func clusterDown([]string) (*client.Client, error) { return nil, errClusterDown }
 
 func mustInvite(t testing.TB, c *Cluster, name string) *Invitation {
-	inv, err := c.Invite(t.Context(), InviteRequest{Name: name, Connect: clusterDown, Warn: func(string) {}})
+	inv, err := c.Invite(t.Context(), InviteRequest{Name: name, Warn: func(string) {}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,20 +134,25 @@ func TestInvitationHoldsOnlyItsMachinesSecrets(t *testing.T) {
 }
 
 func TestInviteWhileClusterIsDown(t *testing.T) {
-	c := newTestCluster(t, Node{"a", "10.0.0.1", 8778})
-	first, second := mustInvite(t, c, "a"), mustInvite(t, c, "a")
+	a := freeNode(t, "a")
+	c := newTestCluster(t, a)
+	first := mustInvite(t, c, "a")
+	second, err := c.Invite(t.Context(), InviteRequest{Name: "a", Connect: clusterDown})
+	if err != nil {
+		t.Fatal(err)
+	}
 	if first.AgentToken != second.AgentToken || first.Node.PeerCert == second.Node.PeerCert {
 		t.Error("a renewal must keep the token and replace the certificates")
 	}
 	before := string(c.record())
-	b := &Node{"b", "10.0.0.2", 8778}
+	b := &Node{"b", "127.0.0.2", 8778}
 	for want, r := range map[string]InviteRequest{
 		"is down":           {Name: "b"},
 		"cluster is down":   {Name: "b", Node: b},
 		"needs --node":      {Name: "b", Replace: "a"},
 		"x is not a node":   {Name: "b", Node: b, Replace: "x"},
 		"without --replace": {Name: "a", Replace: "a"},
-		"has that address":  {Name: "b", Node: &Node{"b", "10.0.0.1", 8778}, Replace: "a"},
+		"has that address":  {Name: "b", Node: &Node{"b", a.Host, a.Port}, Replace: "a"},
 	} {
 		r.Connect = clusterDown
 		_, err := c.Invite(t.Context(), r)
@@ -176,7 +181,7 @@ func TestReadInvitationRejectsBadInput(t *testing.T) {
 		"truncated":         text[:len(text)/2],
 		"start is missing":  text[100:],
 		"checksum is wrong": strings.Join(lines[:10], "") + strings.Join(lines[11:], ""),
-		"several":           text + text,
+		"several":           text + string(mustInvite(t, c, "a").Encode()),
 		"a login line":      line,
 		"upgrade":           strings.Replace(text, "Version: 1", "Version: 2", 1),
 		"more than":         strings.Repeat("x", maxInvitationBytes+1),

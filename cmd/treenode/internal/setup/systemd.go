@@ -1,9 +1,7 @@
 package setup
 
 import (
-	"bytes"
 	"context"
-	"embed"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,11 +15,6 @@ import (
 
 	"github.com/treenode/treenode/cluster/datadir"
 )
-
-// units are also the ones that the Debian package installs.
-//
-//go:embed units/*.service
-var units embed.FS
 
 const (
 	unitDir        = "/etc/systemd/system"
@@ -41,16 +34,12 @@ var (
 )
 
 // installServices installs and starts the node, if the machine is one, and then the agent.
-func (in *Installation) installServices(ctx context.Context, changes *undoLog) error {
-	// These run after the files are restored.
-	var restarted []service
-	changes.add(func() error {
-		err := undoCommand(ctx, "systemctl", "daemon-reload")()
-		for _, s := range restarted {
-			err = errors.Join(err, undoCommand(ctx, "systemctl", "restart", s.name)())
-		}
+func (in *Installation) installServices(ctx context.Context, changes *undoLog) (err error) {
+	d, err := in.deploy(ctx, changes, in.joinsWithPackage())
+	if err != nil {
 		return err
-	})
+	}
+	defer func() { err = d.abort(err) }()
 	for _, s := range []service{nodeService, agentService} {
 		files := in.agentFiles
 		if s == nodeService {
@@ -72,24 +61,15 @@ func (in *Installation) installServices(ctx context.Context, changes *undoLog) e
 		if err != nil {
 			return err
 		}
-		unitChanged, err := in.installUnit(ctx, changes, s)
-		if err != nil {
+		if err := d.start(ctx, s, changed); err != nil {
 			return err
 		}
-		active := s.is(ctx, "active")
-		if active && !changed && !unitChanged {
-			in.Report("The service %s runs already.", s.name)
-			continue
-		}
-		if active {
-			restarted = append(restarted, s)
-		} else {
-			changes.add(undoCommand(ctx, "systemctl", "stop", s.name))
-		}
-		if _, err := command(ctx, "systemctl", "restart", s.name); err != nil {
-			return fmt.Errorf("the service %s did not start: %w%s", s.name, err, s.journal(ctx))
-		}
-		in.Report("Started the service %s.", s.name)
+	}
+	if err := d.finish(); err != nil {
+		return err
+	}
+	if d.postponed != nil {
+		in.Report("%v", d.postponed)
 	}
 	return in.recordInvitation(changes)
 }
@@ -112,57 +92,6 @@ func (in *Installation) makeStateDirs(changes *undoLog, owner account) error {
 		}
 	}
 	return nil
-}
-
-// installUnit enables a service. Unless the package provides the unit, it writes the unit
-// first, and copies this program to where the service may run it.
-func (in *Installation) installUnit(ctx context.Context, changes *undoLog, s service) (changed bool, err error) {
-	name := s.name + ".service"
-	if _, err := os.Stat(filepath.Join(packageUnitDir, name)); err != nil {
-		program, err := in.installProgram(changes)
-		if err != nil {
-			return false, err
-		}
-		text, err := units.ReadFile("units/" + name)
-		if err != nil {
-			return false, err
-		}
-		text = bytes.ReplaceAll(text, []byte(packageProgram+" "), []byte(program+" "))
-		if changed, err = changes.write(file{filepath.Join(unitDir, name), text, 0o644, noGroup}); err != nil {
-			return false, err
-		}
-		if _, err := command(ctx, "systemctl", "daemon-reload"); err != nil {
-			return false, err
-		}
-	}
-	if s.is(ctx, "enabled") {
-		return changed, nil
-	}
-	if _, err = command(ctx, "systemctl", "enable", s.name); err == nil {
-		changes.add(undoCommand(ctx, "systemctl", "disable", s.name))
-	}
-	return changed, err
-}
-
-// installProgram returns the program's path for a unit. Services can't run it from a home
-// directory, and must not run a file that an ordinary user can replace.
-func (in *Installation) installProgram(changes *undoLog) (string, error) {
-	self, err := os.Executable()
-	if err != nil || self == packageProgram {
-		return self, err
-	}
-	content, err := os.ReadFile(self)
-	if err != nil {
-		return "", err
-	}
-	if err := changes.mkdir(filepath.Dir(localProgram), 0o755, noGroup); err != nil {
-		return "", err
-	}
-	changed, err := changes.write(file{localProgram, content, 0o755, 0})
-	if changed {
-		in.Report("Copied the program to %s.", localProgram)
-	}
-	return localProgram, err
 }
 
 // ensureUser creates the service's user and group unless they exist.
@@ -247,4 +176,12 @@ func undoCommand(ctx context.Context, name string, args ...string) func() error 
 		_, err := command(ctx, name, args...)
 		return err
 	}
+}
+
+// AgentInstalled reports whether this machine has the agent's service, which starts at boot.
+func AgentInstalled() bool {
+	return slices.ContainsFunc([]string{unitDir, packageUnitDir}, func(dir string) bool {
+		_, err := os.Stat(filepath.Join(dir, agentService.name+".service"))
+		return err == nil
+	})
 }

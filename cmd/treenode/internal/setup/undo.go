@@ -114,8 +114,27 @@ func (f file) place() error {
 		return err
 	}
 	_, err = w.Write(f.content)
-	if err = errors.Join(err, w.Chown(-1, f.group), w.Chmod(f.mode)); err == nil {
+	if err = errors.Join(err, w.Chown(f.owner(), f.group), w.Chmod(f.mode)); err == nil {
 		err = w.Place()
 	}
 	return errors.Join(err, w.Drop())
+}
+
+// owner returns the user that the file is given to, or -1 for this process's. A private file that root
+// writes belongs to the owner of its directory, who could not read it otherwise.
+func (f file) owner() int {
+	if f.group != noGroup || f.mode&0o077 != 0 {
+		return -1
+	}
+	return ownerForRoot(filepath.Dir(f.path))
+}
+
+// ownerForRoot returns the owner of path if this process is root's, and otherwise -1.
+func ownerForRoot(path string) int {
+	if info, err := os.Stat(path); err == nil && os.Geteuid() == 0 {
+		if stat, ok := info.Sys().(*syscall.Stat_t); ok {
+			return int(stat.Uid)
+		}
+	}
+	return -1
 }

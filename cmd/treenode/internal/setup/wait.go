@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -47,7 +49,7 @@ func (in *Installation) Wait(ctx context.Context) (missing []Node, err error) {
 			return err
 		})
 		if err != nil {
-			return nil, fmt.Errorf("the node is installed and keeps trying, but: %w%s", err, in.journal(ctx, nodeService))
+			return nil, fmt.Errorf("the node is installed and keeps trying, but: %w%s%s", err, in.portAdvice(ctx), in.journal(ctx, nodeService))
 		}
 		if len(missing) > 0 {
 			return missing, nil
@@ -79,6 +81,30 @@ func (in *Installation) checkPublished(ctx context.Context, agent *client.Client
 	return Brief(err)
 }
 
+// portAdvice names the ports that may keep a node from becoming ready, after a newline. It returns "" if the
+// node has no peers.
+func (in *Installation) portAdvice(ctx context.Context) string {
+	nodes := in.Invitation.Nodes
+	if len(nodes) == 1 {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), probeTimeout)
+	defer cancel()
+	closed := make([]string, len(nodes))
+	var wg sync.WaitGroup
+	for i, n := range nodes {
+		wg.Go(func() {
+			if conn, err := new(net.Dialer).DialContext(ctx, "tcp", n.Peer()); err != nil {
+				closed[i] = fmt.Sprintf("\nThe peer port of %s, %s, is closed: its node does not run, or a firewall blocks it.", n.Name, n.Peer())
+			} else {
+				_ = conn.Close() // nothing was sent
+			}
+		})
+	}
+	wg.Wait()
+	return strings.Join(closed, "") + fmt.Sprintf("\nThis machine's firewall must let the other nodes reach TCP port %d.", in.Invitation.Self().Port+1)
+}
+
 func (in *Installation) journal(ctx context.Context, s service) string {
 	if in.dir != "" {
 		return ""
@@ -89,7 +115,7 @@ func (in *Installation) journal(ctx context.Context, s service) string {
 // missingFounders returns the founding nodes that do not respond, as long as this node
 // belongs to no cluster.
 func (in *Installation) missingFounders(ctx context.Context, web *http.Client) []Node {
-	if id, err := datadir.ReadAny(in.Data); !in.Invitation.isFounder() || err != nil || id.ClusterID != "" {
+	if id, err := datadir.ReadAny(in.Data); !in.Invitation.Founds() || err != nil || id.ClusterID != "" {
 		return nil
 	}
 	nodes := slices.Clone(in.Invitation.Nodes)

@@ -1,7 +1,6 @@
 package agentcmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,25 +22,25 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-const (
-	minInterval = time.Second
-	// maxRetryDelay is the longest pause after a failure.
-	maxRetryDelay = 10 * time.Second
-)
+const minInterval = time.Second
 
 type agentOptions struct {
-	hardware.Options
-	root     string
-	interval time.Duration
-	once     bool
-	dryRun   bool
-	smi      *nvsmi.Runner
-	noLocks  bool
+	agent.Config
+	root   string
+	dryRun bool
+}
+
+func (o *agentOptions) system() agent.System {
+	timeout := nvsmi.LongTimeout
+	if o.Once && !o.dryRun {
+		timeout = nvsmi.DefaultTimeout
+	}
+	return agent.LocalSystem(hardware.Root(o.root), o.RunDir, timeout)
 }
 
 // NewAgent returns the "agent" command.
 func NewAgent() *cobra.Command {
-	o := agentOptions{smi: new(nvsmi.Runner)}
+	var o agentOptions
 	cmd := &cobra.Command{
 		Use:   "agent",
 		Short: "Publish this host's hardware as a tree, and keep it up to date",
@@ -54,7 +53,8 @@ func NewAgent() *cobra.Command {
 			"remove it, it is not added again.\n\n" +
 			"Each GPU gets its model, memory and links as CUSTOM_GPU_* traits, from /proc, /sys and nvidia-smi. MIG\n" +
 			"instances and AMD partitions replace their card. A GPU that a process uses without a claim is cordoned\n" +
-			"until the process ends. --dry-run shows what the agent has read.\n\n" +
+			"until the process ends, and so is that of a job that has lost its claim. --dry-run shows what the agent\n" +
+			"has read.\n\n" +
 			"If the cluster misses three heartbeats, the host is silent: it gets no new claims until a\n" +
 			"minute after the next heartbeat. A host that was published with --once never counts as silent. If a device is\n" +
 			"gone, the agent removes it. If it is in use, or you gave it anything, the agent cordons it until it is\n" +
@@ -65,14 +65,18 @@ func NewAgent() *cobra.Command {
 		Example: "  treenode agent --endpoint 10.0.0.1:8778,10.0.0.2:8778\n  treenode agent --once --parent rack1\n" +
 			"  treenode agent --once --adopt                # this host was reinstalled or renamed\n" +
 			"  treenode agent --identity rack3-slot7        # its machine-id is that of another host\n" +
+			"  treenode agent --ignore-program ollama,obs   # these don't block their GPU\n" +
 			"  treenode agent --dry-run",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if runtime.GOOS != "linux" && o.root == "/" {
 				return cmdutil.Usagef("the agent needs Linux: it reads the hardware from /proc and /sys")
 			}
-			if o.interval < minInterval {
-				return cmdutil.Usagef("interval: %v is less than %v", o.interval, minInterval)
+			if o.Interval < minInterval {
+				return cmdutil.Usagef("interval: %v is less than %v", o.Interval, minInterval)
+			}
+			if err := o.Ignored.Check(); err != nil {
+				return cmdutil.Usagef("ignore-program: %w", err)
 			}
 			s, err := remote.Connect(cmd)
 			if err != nil {
@@ -82,121 +86,71 @@ func NewAgent() *cobra.Command {
 			if o.dryRun {
 				return printDryRun(s, o)
 			}
+			if err := nameCluster(s, o.RunDir); err != nil {
+				return err
+			}
 			return publish(cmd.Context(), s, o)
 		},
 	}
 	f := cmd.Flags()
-	f.BoolVar(&o.once, "once", false, "publish once and exit")
-	f.DurationVar(&o.interval, "interval", time.Minute, "how often to read the hardware")
+	f.BoolVar(&o.Once, "once", false, "publish once and exit")
+	f.DurationVar(&o.Interval, "interval", time.Minute, "how often to read the hardware")
 	f.StringVar(&o.HostName, "host-name", "", "name of the host's provider (default: the host's name)")
 	f.StringVar(&o.Parent, "parent", "", "parent of the host's provider (default: the one it has; a new host is a root)")
 	f.StringVar(&o.Identity, "identity", "", "text that identifies this host (default: its machine-id)")
 	f.BoolVar(&o.Adopt, "adopt", false, "take over the provider that the cluster has for this host, even if it looks like another machine's")
 	f.StringVar(&o.root, "root", "/", "directory in which to find /proc, /sys and /etc")
+	f.StringSliceVar((*[]string)(&o.Ignored), "ignore-program", nil, "`names` or patterns of programs that may use a GPU without a claim; \"treenode run\" ignores them too")
 	addRunDirFlags(f, &o)
 	f.BoolVar(&o.dryRun, "dry-run", false, "only print what would be published, and details of each GPU")
 	return remote.AddFlags(cmd)
 }
 
+// nameCluster records the cluster in the run directory, so that "treenode run" can choose among a user's
+// logins even while the cluster is down.
+func nameCluster(s *remote.Session, runDir string) error {
+	c, err := s.MachineCluster()
+	if err == nil && runDir != "" {
+		_ = devicelock.Dir(runDir).PublishCluster(c) // the first pass reports a directory that can't be written
+	}
+	return err
+}
+
 // publish publishes once or until the context ends.
 func publish(ctx context.Context, s *remote.Session, o agentOptions) error {
-	printed, hostUUID := "", ""
-	for {
-		report, err := publishOnce(ctx, s, o)
-		if ctx.Err() != nil {
-			return nil // stopped; a transaction in flight is applied completely or not at all
-		}
-		var option *hardware.OptionError
-		if errors.As(err, &option) {
-			return cmdutil.Usagef("%w", err)
-		}
+	o.Reconnect = func() (*client.Client, error) {
+		fresh, err := remote.Connect(s.Cmd)
 		if err != nil {
-			err = explainHostConflict(s, err)
+			return nil, err
 		}
-		if o.once && err != nil {
-			return err
-		}
-		if client.CodeOf(err) == wire.CodeClusterMismatch {
-			// The cluster was replaced, for example by a restore. The next pass
-			// publishes the host in the new one.
-			fresh, connectErr := remote.Connect(s.Cmd)
-			if connectErr != nil {
-				return connectErr
-			}
-			s.Close()
-			s.Client = fresh.Client
-		}
-		if hostUUID = cmp.Or(report.UUID, hostUUID); hostUUID != "" {
-			heartbeat(ctx, s, hostUUID, o, samplesOf(report))
-		}
-		pause := o.interval
-		if err != nil {
-			pause = min(pause, maxRetryDelay)
-			fmt.Fprintln(s.Cmd.ErrOrStderr(), "treenode:", err)
-			printed = ""
-		} else if text := fmt.Sprint(report, report.Notes); text != printed {
-			if err := printReport(s, report); err != nil {
-				return err
+		s.Close()
+		s.Client = fresh.Client
+		return s.Client, nil
+	}
+	printed, problems := "", problemLog{out: s.Cmd.ErrOrStderr()}
+	err := agent.Run(ctx, s.Client, o.Config, o.system(), agent.Events{
+		Published: func(report agent.Report) error {
+			problems.endPass()
+			text := fmt.Sprint(report, report.Notes)
+			if text == printed {
+				return nil
 			}
 			printed = text
-		}
-		if err == nil {
-			o.Adopt = false // --adopt applies only until the first success
-		}
-		if o.once {
-			return nil
-		}
-		timer := time.NewTimer(pause)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
-			return nil
-		}
+			return printReport(s, report)
+		},
+		Failed: func(err error) {
+			printed = ""
+			problems.add(explainHostConflict(s, err))
+			problems.endPass()
+		},
+		NotReported: problems.add,
+	})
+	if _, ok := errors.AsType[*hardware.OptionError](err); ok {
+		return cmdutil.Usagef("%w", err)
+	} else if err != nil {
+		return explainHostConflict(s, err)
 	}
-}
-
-// samplesOf returns the measurements of the GPUs in a report. It leaves out what cannot be right,
-// because the cluster would reject the whole heartbeat.
-func samplesOf(r agent.Report) []wire.GPUSample {
-	var samples []wire.GPUSample
-	for provider, g := range r.GPUs {
-		measured := g.UsedMiB > 0 || g.Utilization >= 0
-		if g.Incomplete || !measured || g.UsedMiB < 0 || g.UsedMiB > wire.MaxSampleMiB || len(samples) == wire.MaxHeartbeatGPUs {
-			continue
-		}
-		sample := wire.GPUSample{Provider: provider, MemoryMiB: g.UsedMiB}
-		if g.Utilization >= 0 && g.Utilization <= 100 {
-			sample.Utilization = new(int64(g.Utilization))
-		}
-		samples = append(samples, sample)
-	}
-	return samples
-}
-
-// heartbeat sends a heartbeat with the interval until the next one, or 0 with --once. A stopping
-// agent sends no final heartbeat, because the host may be shutting down.
-func heartbeat(ctx context.Context, s *remote.Session, host string, o agentOptions, samples []wire.GPUSample) {
-	every := o.interval
-	if o.once {
-		every = 0
-	}
-	_, err := s.HeartbeatWithUsage(ctx, host, every, samples)
-	if err != nil && ctx.Err() == nil && client.CodeOf(err) != wire.CodeNotFound { // an older node has no such route
-		fmt.Fprintln(s.Cmd.ErrOrStderr(), "treenode: heartbeat failed:", err)
-	}
-}
-
-func publishOnce(ctx context.Context, s *remote.Session, o agentOptions) (agent.Report, error) {
-	m, err := hardware.Sample(ctx, hardware.Root(o.root), o.smi)
-	if err != nil {
-		return agent.Report{}, err
-	}
-	report, err := agent.Publish(ctx, s.Client, m, o.Options)
-	if err == nil {
-		report.Notes = append(report.Notes, o.writeRunDir(report)...)
-	}
-	return report, err
+	return nil
 }
 
 // printReport prints a report: a line of text, or of JSON.
@@ -224,10 +178,13 @@ func printReport(s *remote.Session, r agent.Report) error {
 
 // printDryRun prints the host's tree without contacting the cluster.
 func printDryRun(s *remote.Session, o agentOptions) error {
-	m, err := hardware.Sample(s.Cmd.Context(), hardware.Root(o.root), o.smi)
-	if err != nil {
+	s.StopProgress()
+	stop := render.Progress(s.Cmd.ErrOrStderr(), "waiting for the GPUs' driver")
+	m, err := o.system().Driver.Sample(s.Cmd.Context())
+	if stop(); err != nil {
 		return err
 	}
+	m.Ignore(o.Ignored)
 	for _, note := range m.Notes {
 		fmt.Fprintln(s.Cmd.ErrOrStderr(), "note:", treeview.Printable(note))
 	}
@@ -257,15 +214,6 @@ func printDryRun(s *remote.Session, o agentOptions) error {
 // addRunDirFlags adds the flags for the run directory.
 func addRunDirFlags(f *pflag.FlagSet, o *agentOptions) {
 	f.StringVar(&o.RunDir, "run-dir", devicelock.Default, "directory that tells \"treenode run\" which provider this host is")
-	f.BoolVar(&o.noLocks, "no-locks", false, "create no device locks for \"treenode run\", because other software such as Nova "+
+	f.BoolVar(&o.NoLocks, "no-locks", false, "create no device locks for \"treenode run\", because other software such as Nova "+
 		"also uses the devices")
-}
-
-// writeRunDir writes the run directory. A failure is only a note, because the hardware has been
-// published.
-func (o *agentOptions) writeRunDir(r agent.Report) []string {
-	if err := devicelock.Dir(o.RunDir).Publish(r.UUID, r.Providers, !o.noLocks); err != nil {
-		return []string{fmt.Sprintf("\"treenode run\" will not know which provider this host is: %v", err)}
-	}
-	return nil
 }

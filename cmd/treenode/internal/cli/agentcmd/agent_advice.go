@@ -8,13 +8,21 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/agent"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 )
 
 // explainHostConflict adds ready-to-run commands to an error about a host identity conflict.
 func explainHostConflict(s *remote.Session, err error) error {
 	if errors.Is(err, agent.ErrNotCovered) {
-		return fmt.Errorf("%w\nA cloned machine needs a machine-id of its own. If this one was renamed, run the agent once with --adopt and an administrator's token", err)
+		return &remote.MessageError{Err: err, Text: treeview.Printable(err.Error()) +
+			"\nA cloned machine needs a machine-id of its own. If this one was renamed, run the agent once with --adopt and an administrator's token." +
+			"\nIf that provider lists what is not its own, an administrator can find its host (treenode tree PROVIDER), revoke that host's token" +
+			" (treenode user remove agent:HOST), and remove the identifier (treenode device remove PROVIDER " + hardware.ClassID + ":IDENTIFIER)." +
+			"\nOr start this agent with --identity and a text of your choice, now and at every later start."}
+	}
+	if errors.Is(err, agent.ErrNameNotCovered) {
+		return fmt.Errorf("%w\nIf that provider is this machine, use the token of its agent. Otherwise an administrator can rename it, or invite this machine under another name", err)
 	}
 	var e *agent.HostError
 	if !errors.As(err, &e) {

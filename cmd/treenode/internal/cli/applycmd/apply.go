@@ -52,7 +52,7 @@ func NewApply() *cobra.Command {
 	}
 	cmdutil.AddFilesFlag(cmd, &a.paths)
 	cmd.Flags().BoolVar(&a.prune, "prune", false, "also remove what the file omits from its providers and their subtrees")
-	cmd.Flags().BoolVar(&a.yes, "yes", false, "do not ask before removing anything")
+	cmd.Flags().BoolVar(&a.yes, "yes", false, "do not ask before removing or resetting anything")
 	return remote.AddFlags(remote.AddMutationFlags(cmd))
 }
 
@@ -150,7 +150,7 @@ func loadFarm(ctx context.Context, s *remote.Session, a applyFlags) (*Farm, *pla
 	if err != nil {
 		return nil, nil, err
 	}
-	txn := f.tree.Diff(client.CreateMissing())
+	txn := f.tree.Diff(client.CreateMissing(), client.IgnoreClaims())
 	shareInventories(txn.Ops)
 	named := make([]wire.Op, len(f.newAggregates))
 	for i, name := range f.newAggregates {
@@ -237,9 +237,9 @@ func printKept(s *remote.Session, f *Farm) error {
 	return render.Notes(s.Cmd.OutOrStdout(), notes)
 }
 
-// confirmRemoval shows a dry run and asks for confirmation, if p removes anything.
+// confirmRemoval shows a dry run and asks for confirmation, if p removes or resets anything.
 func confirmRemoval(ctx context.Context, s *remote.Session, p *plan) error {
-	if !slices.ContainsFunc(p.all.Ops, isRemoval) {
+	if !p.farm.resets && !slices.ContainsFunc(p.all.Ops, isRemoval) {
 		return nil
 	}
 	if !render.IsTerminal(s.Cmd.OutOrStdout()) {

@@ -5,18 +5,37 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // commit makes the change. If it has several steps, the cluster checks all of them before the first
 // is made. Each step is atomic, and an interrupted command can be rerun.
+//
+// A rerun plans again from the current state, so its transactions may differ from the first run's.
+// Steps therefore never have the user's request ID, and the printed command omits it. That is safe: if
+// an earlier transaction is still in flight, the preconditions let only one of the two take effect.
 func (p *plan) commit(ctx context.Context, s *remote.Session) (wire.Result, error) {
 	if p.steps == nil {
-		return sendTxn(ctx, s, p.all)
+		result, err := sendTxn(ctx, s, p.all)
+		if isExpiredID(err) { // the rest of a change that was interrupted long ago
+			s.StopProgress()
+			fmt.Fprintln(s.Cmd.ErrOrStderr(), "The request id has expired; applying what differs now with a new one.")
+			result, err = sendTxn(withoutRequestID(ctx), s, p.all)
+		}
+		if client.IsUnknown(err) {
+			s.PartialResult = "The change may or may not have been applied. Run the command again; it skips what is already done:" + rerunLine(s)
+		} else if client.CodeOf(err) == wire.CodeRequestIDReused {
+			s.PartialResult = "Nothing was changed: the file or the cluster has changed since this request id was used. To apply what differs now:" + rerunLine(s)
+		}
+		return result, err
 	}
+	ctx = withoutRequestID(ctx) // each step is a separate request
 	if _, err := p.check(ctx, s); err != nil {
 		return wire.Result{}, err
 	}
@@ -24,30 +43,50 @@ func (p *plan) commit(ctx context.Context, s *remote.Session) (wire.Result, erro
 	for i := range p.steps {
 		result, err := sendTxn(ctx, s, p.txn(&p.steps[i]))
 		if err != nil {
-			next := "run the command again to apply the rest."
+			done, next := strconv.Itoa(i), "run the command again to apply the rest:"
 			if client.IsRejected(err) {
-				next = "the cluster has changed since the check. Resolve the conflict, then run the command again to apply the rest."
+				next = "the cluster has changed since the check. Resolve the conflict, then " + next
+			} else if client.IsUnknown(err) {
+				done += " or " + strconv.Itoa(i+1)
 			}
-			if i > 0 {
-				s.PartialResult = fmt.Sprintf("%d of %d steps are done, and no machine is partly changed; %s", i, len(p.steps), next)
+			if i > 0 || client.IsUnknown(err) {
+				s.PartialResult = fmt.Sprintf("%s of %d steps are done, and no machine is partly changed; %s%s", done, len(p.steps), next, rerunLine(s))
 			}
 			return result, err
 		}
 		total = p.addResults(total, result)
 		s.StopProgress()
 		fmt.Fprintf(s.Cmd.ErrOrStderr(), "Step %d of %d is done.\n", i+1, len(p.steps))
-		if ctx, err = withNewRequestID(ctx); err != nil { // each step is a separate request
-			return total, err
-		}
 	}
 	return total, nil
+}
+
+// isExpiredID reports whether the cluster rejected the request ID as too old.
+func isExpiredID(err error) bool {
+	e, ok := errors.AsType[*client.Error](err)
+	// The client reports the rejection of an expired ID as an unknown outcome.
+	return ok && e.IsUnknown() && e.Attempts == 1 && e.Status == wire.StatusOf(wire.CodeRequestIDExpired)
+}
+
+// rerunLine returns the current command, without its request ID, as an indented line to append to a message.
+func rerunLine(s *remote.Session) string {
+	id := " --request-id " + render.ShellQuote(s.Cmd.Flag("request-id").Value.String())
+	line := "\n  " + strings.Replace(s.CommandLine(), id, "", 1)
+	if paths, err := s.Cmd.Flags().GetStringArray("file"); err == nil && slices.Contains(paths, "-") {
+		line += "\nGive it the same standard input."
+	}
+	return line
 }
 
 // check sends the whole change as a dry run, and returns what would change.
 func (p *plan) check(ctx context.Context, s *remote.Session) (wire.Result, error) {
 	ctx = client.WithDryRun(ctx)
 	if p.steps == nil {
-		return sendTxn(ctx, s, p.all)
+		result, err := sendTxn(ctx, s, p.all)
+		if client.IsUnknown(err) {
+			s.PartialResult = "Nothing was changed."
+		}
+		return result, err
 	}
 	var total wire.Result
 	defined := map[int]bool{}
@@ -68,10 +107,7 @@ func (p *plan) check(ctx context.Context, s *remote.Session) (wire.Result, error
 // only the step's own changes. It adds the step's definitions to defined, which holds those of the
 // earlier steps.
 func (p *plan) checkStep(ctx context.Context, s *remote.Session, i int, defined map[int]bool) (wire.Result, error) {
-	ctx, err := withNewRequestID(ctx)
-	if err != nil {
-		return wire.Result{}, err
-	}
+	ctx = withoutRequestID(ctx)
 	own, earlier := p.steps[i], step{}
 	if i > 0 {
 		earlier = step{ops: p.trunk.ops, additions: p.trunk.additions, definitions: slices.Clone(p.trunk.definitions)}
@@ -98,9 +134,6 @@ func (p *plan) checkStep(ctx context.Context, s *remote.Session, i int, defined 
 		return result, err
 	}
 	if len(base.Ops) > 0 {
-		if ctx, err = withNewRequestID(ctx); err != nil {
-			return result, err
-		}
 		repeated, err := sendTxn(ctx, s, base)
 		if err != nil {
 			return result, err
@@ -161,13 +194,8 @@ func sendTxn(ctx context.Context, s *remote.Session, txn wire.Txn) (wire.Result,
 	return result, err
 }
 
-func withNewRequestID(ctx context.Context) (context.Context, error) {
-	id, err := client.NewRequestID()
-	if err != nil {
-		return ctx, err
-	}
-	return client.WithRequestID(ctx, id), nil
-}
+// withoutRequestID returns a context in which each request gets a new ID.
+func withoutRequestID(ctx context.Context) context.Context { return client.WithRequestID(ctx, "") }
 
 // providerOf returns the UUID of the provider that o creates or changes, or "" if there is none.
 func providerOf(o *wire.Op) string {

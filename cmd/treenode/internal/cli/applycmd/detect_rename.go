@@ -7,11 +7,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
@@ -178,7 +176,7 @@ func (f *Farm) checkRenamedHost(ctx context.Context, p *providerSpec, d client.P
 		return nil
 	}
 	for _, o := range similar {
-		if f.adoptsChildrenOf(p, o) || f.hadName(ctx, o.UUID, d.Name) {
+		if f.adoptsChildrenOf(p, o) || slices.Contains(f.formerNames(ctx, o.UUID), d.Name) {
 			return f.duplicateError(p, "this provider was renamed to "+o.Name, o.Name,
 				"Write "+treeview.Printable(o.Name)+" in the file, or restore the old name:\n  "+f.renameCommand(o.Name, d.Name, "--children"))
 		}
@@ -253,24 +251,6 @@ func (f *Farm) listsSiblings(d client.ProviderData) bool {
 		sibling, err := f.tree.Data(p.id)
 		return err == nil && !p.isNew && sibling.Parent == d.Parent && sameAmounts(sibling.Inventories, d.Inventories)
 	})
-}
-
-// hadName reports whether the audit log shows that a provider once had name. It returns false if
-// the log cannot be read.
-func (f *Farm) hadName(ctx context.Context, id, name string) bool {
-	ctx, cancel := context.WithTimeout(ctx, remote.AdviceTimeout)
-	defer cancel()
-	for r, err := range f.Session.History(ctx, id, time.Time{}) {
-		if err != nil {
-			return false
-		}
-		for _, c := range r.Changes {
-			if c.Kind == "provider" && c.Field == "name" && c.Provider == id && c.Before == name {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // checkSerialNumbers rejects a new provider whose serial number another provider has.

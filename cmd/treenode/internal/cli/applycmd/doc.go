@@ -1,3 +1,3 @@
-// Package applycmd implements the commands that manage providers from a file: apply,
-// diff and farm.
+// Package applycmd implements the commands that manage providers from a file: apply
+// and diff.
 package applycmd

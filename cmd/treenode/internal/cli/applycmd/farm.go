@@ -1,6 +1,7 @@
 package applycmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -19,6 +20,8 @@ type Farm struct {
 	Session *remote.Session
 	tree    *client.Tree
 	prune   bool
+	// resets is true if --prune returns something to its default, which no operation shows as a removal.
+	resets bool
 
 	// missing caches references that were not found. existing, if not nil, has the names and UUIDs
 	// of all providers.
@@ -34,6 +37,8 @@ type Farm struct {
 	// that --prune deletes, both by UUID.
 	oldNames map[string]string
 	removed  map[string]removedProvider
+	// displaced lists the providers whose names the file gives to others.
+	displaced []displacement
 	// Lines for the report: kept is what only --prune would remove, unspecified is what the file
 	// has no section for, and notes are likely mistakes.
 	kept, unspecified, notes []string
@@ -52,6 +57,14 @@ func (f *Farm) reconcile(ctx context.Context) error {
 			if err := f.load(ctx, p.Parent); err != nil {
 				return err
 			}
+		}
+	}
+	if f.prune {
+		if err := f.matchRenamed(ctx); err != nil {
+			return err
+		}
+		if err := f.freeNames(ctx); err != nil {
+			return err
 		}
 	}
 	// A provider may appear in the file before its parent.
@@ -81,6 +94,9 @@ func (f *Farm) reconcile(ctx context.Context) error {
 		p.Inventories, p.Traits = nil, nil // the tree has them now
 	}
 	if err := f.pruneUnlisted(); err != nil {
+		return err
+	}
+	if err := f.checkDisplaced(); err != nil {
 		return err
 	}
 	return f.detectRenames(ctx)
@@ -159,7 +175,7 @@ func (f *Farm) createOrMove(p *providerSpec) error {
 		if err != nil {
 			return fail(err)
 		}
-		p.id, p.oldParent, f.oldNames[data.UUID] = data.UUID, data.Parent, data.Name
+		p.id, p.oldParent, f.oldNames[data.UUID] = data.UUID, data.Parent, cmp.Or(f.oldNames[data.UUID], data.Name)
 		if data.Name != p.Name {
 			if err := f.checkNewName(p); err != nil {
 				return err
@@ -170,6 +186,11 @@ func (f *Farm) createOrMove(p *providerSpec) error {
 		}
 		if p.Parent != "" {
 			if err := f.tree.Move(p.id, p.Parent); err != nil {
+				return fail(err)
+			}
+		} else if p.isRoot && data.Parent != "" && f.prune {
+			f.resets = true
+			if err := f.tree.Move(p.id, ""); err != nil {
 				return fail(err)
 			}
 		}
@@ -191,7 +212,11 @@ func (f *Farm) applyAttributes(ctx context.Context, p *providerSpec) error {
 		f.unspecified = append(f.unspecified, p.Name+" cordoned: "+current.Cordon.Reason)
 	}
 	if p.Parent == "" && current.Parent != "" {
-		f.unspecified = append(f.unspecified, p.Name+" has the parent "+f.nameOf(current.Parent))
+		list := &f.unspecified
+		if p.isRoot {
+			list = &f.kept
+		}
+		*list = append(*list, p.Name+" has the parent "+f.nameOf(current.Parent))
 	}
 	inventories := map[string]wire.Inventory{}
 	for _, given := range p.Inventories {
@@ -199,9 +224,9 @@ func (f *Farm) applyAttributes(ctx context.Context, p *providerSpec) error {
 		if inventories[class], err = cmdutil.ParseInventory(class, value, current.Inventories[class], f.prune); err != nil {
 			return cmdutil.Usagef("%w", err)
 		}
-		if current, exists := current.Inventories[class]; exists && !f.prune {
+		if current, exists := current.Inventories[class]; exists {
 			for _, field := range unlistedFields(class, value, current) {
-				f.kept = append(f.kept, p.Name+" "+field)
+				f.keepOrReset(p.Name + " " + field)
 			}
 		}
 	}
@@ -322,7 +347,7 @@ func (f *Farm) remove(subtree []string) error {
 		if err != nil {
 			return err
 		}
-		f.removed[id] = removedProvider{d.Name, d.Parent, isMachine(d.Traits)}
+		f.removed[id] = removedProvider{cmp.Or(f.oldNames[id], d.Name), d.Parent, isMachine(d.Traits)}
 	}
 	return f.tree.Remove(subtree[0])
 }

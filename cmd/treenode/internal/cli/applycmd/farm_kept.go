@@ -23,13 +23,17 @@ func abbreviateList(all []string) string {
 }
 
 // unlistedFields returns the non-default inventory fields that the file omits. They were set by
-// hand, and are kept.
+// hand, and only --prune resets them.
 func unlistedFields(class string, given document.Value, i wire.Inventory) []string {
-	listed := map[string]bool{}
+	listed, noRatio := map[string]bool{}, false
 	if _, single := given.Text(); !single {
 		if keys, err := given.Keys(); err == nil {
 			for key, value := range keys {
 				listed[key] = !value.Empty()
+				if key == "no_ratio" && listed[key] {
+					// The value false says something only about a ratio of 0.
+					listed[key] = value.Into(&noRatio) == nil && (noRatio || i.AllocationRatio == 0)
+				}
 			}
 		}
 	}
@@ -57,17 +61,25 @@ func deviceNames(all map[string][]wire.Device) []string {
 	return list
 }
 
+// keepOrReset records a value that the file omits: --prune resets it, and otherwise it is kept.
+func (f *Farm) keepOrReset(what string) {
+	if f.prune {
+		f.resets = true
+	} else {
+		f.kept = append(f.kept, what)
+	}
+}
+
 // keepMetadata preserves device metadata that the file omits, unless --prune is set.
 func (f *Farm) keepMetadata(p *providerSpec, current map[string][]wire.Device) {
-	if f.prune {
-		return
-	}
 	for class, devices := range p.Resources {
 		for i, d := range devices {
 			at := slices.IndexFunc(current[class], func(h wire.Device) bool { return h.Identifier == d.Identifier })
 			if d.Metadata == "" && at >= 0 && current[class][at].Metadata != "" {
-				devices[i].Metadata = current[class][at].Metadata
-				f.kept = append(f.kept, p.Name+" metadata of device "+render.Device(class, devices[i]))
+				f.keepOrReset(p.Name + " metadata of device " + render.Device(class, current[class][at]))
+				if !f.prune {
+					devices[i] = current[class][at]
+				}
 			}
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"os"
-	"runtime/debug"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/input/document"
@@ -22,6 +21,7 @@ const MaxFileBytes = 512 << 20
 // providerSpec is one provider of the file. It keeps as little of the parsed file as possible.
 type providerSpec struct {
 	UUID, Name, Parent string
+	isRoot             bool // the key parent is there, and empty
 	// These are nil if the file has no such key.
 	Inventories []inventorySpec
 	Traits      []string
@@ -73,7 +73,7 @@ func (f *Farm) Read(path string) error {
 		return err
 	}
 	if len(content) > 1<<20 {
-		favorMemory()
+		cmdutil.FavorMemory()
 	}
 	before := len(f.Providers)
 	streamed, err := document.StreamList(name, content, "providers", func(v document.Value) error { return f.add(v, nil) })
@@ -89,14 +89,6 @@ func (f *Farm) Read(path string) error {
 		return cmdutil.Usagef("%s: %w", name, errNoProviders)
 	}
 	return err
-}
-
-// favorMemory makes the garbage collector run more often, unless the user has configured it. By
-// default the heap grows to twice the live data.
-func favorMemory() {
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(30)
-	}
 }
 
 func (f *Farm) readContent(path string) ([]byte, error) {
@@ -161,7 +153,7 @@ func (f *Farm) add(at document.Value, parent *providerSpec) error {
 	var entry struct {
 		UUID        string                   `yaml:"uuid"`
 		Name        string                   `yaml:"name"`
-		Parent      string                   `yaml:"parent"`
+		Parent      *string                  `yaml:"parent"`
 		Inventories document.Value           `yaml:"inventories"`
 		Traits      []string                 `yaml:"traits"`
 		Aggregates  []string                 `yaml:"aggregates"`
@@ -179,8 +171,11 @@ func (f *Farm) add(at document.Value, parent *providerSpec) error {
 		return cmdutil.Usagef("%w", err)
 	}
 	p := &providerSpec{
-		UUID: entry.UUID, Name: entry.Name, Parent: entry.Parent,
+		UUID: entry.UUID, Name: entry.Name,
 		Traits: entry.Traits, Aggregates: entry.Aggregates, Resources: entry.Resources, source: at.Position(),
+	}
+	if entry.Parent != nil {
+		p.Parent, p.isRoot = *entry.Parent, *entry.Parent == "" && parent == nil
 	}
 	if !entry.Inventories.Empty() {
 		classes, err := entry.Inventories.Keys()

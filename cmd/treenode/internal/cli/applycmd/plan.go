@@ -104,14 +104,16 @@ type planner struct {
 	nodes       map[string]*planNode
 	trunkNode   planNode       // represents the trunk's group
 	definitions map[string]int // the operation that defines each class, trait and aggregate
+	guardBytes  map[int]int    // for the first operation on each provider, the size of its preconditions
 }
 
 // newPlan divides all and additions into steps of at most limit, if necessary.
 func (f *Farm) newPlan(all wire.Txn, additions []*addition, limit size) (*plan, error) {
 	p := &planner{plan: &plan{farm: f, all: all, additions: additions, removedLast: map[string]bool{}}, limit: limit, nodes: map[string]*planNode{}, definitions: map[string]int{}}
+	p.measureGuards()
 	var total size
 	for i := range all.Ops {
-		total = total.plus(sizeOf(&all.Ops[i]))
+		total = total.plus(sizeOf(&all.Ops[i])).plus(size{bytes: p.guardBytes[i]})
 		if key := definedBy(&all.Ops[i]); key != "" {
 			p.definitions[key] = i
 		}
@@ -128,6 +130,23 @@ func (f *Farm) newPlan(all wire.Txn, additions []*addition, limit size) (*plan, 
 	p.groupSubtrees()
 	p.groupDependencies()
 	return p.plan, p.fillSteps()
+}
+
+// measureGuards sets p.guardBytes.
+func (p *planner) measureGuards() {
+	byProvider := map[string]int{}
+	for _, c := range p.all.Preconditions {
+		if c.ProviderHas != nil {
+			byProvider[c.ProviderHas.Provider] += guardBytes(c.ProviderHas)
+		}
+	}
+	p.guardBytes = make(map[int]int, len(byProvider))
+	for i := range p.all.Ops {
+		if id := providerOf(&p.all.Ops[i]); byProvider[id] > 0 {
+			p.guardBytes[i] = byProvider[id]
+			delete(byProvider, id)
+		}
+	}
 }
 
 // node returns the node for a provider's UUID, or nil for "".
@@ -151,7 +170,7 @@ func (p *planner) addNode(id, parent string, machine bool) *planNode {
 
 // stepOf returns a step with only operation i and the definitions that it needs.
 func (p *planner) stepOf(i int) step {
-	s := step{ops: []int{i}}
+	s := step{ops: []int{i}, size: size{bytes: p.guardBytes[i]}}
 	p.account(&s, &p.all.Ops[i])
 	return s
 }
@@ -250,8 +269,8 @@ func (p *planner) collectGroups() []*step {
 		}
 		return group.step
 	}
-	// A provider's preconditions go with its first operation, which changes its generation. They
-	// name it by UUID, by its old name or, if it must be absent, by its new name.
+	// A provider's preconditions go with its first operation, which changes what they check. They
+	// name it by UUID or, if it must be absent, by its new name.
 	byRef, byNewName := map[string]*step{}, map[string]*step{}
 	for i := range p.all.Ops {
 		o := &p.all.Ops[i]
@@ -270,8 +289,6 @@ func (p *planner) collectGroups() []*step {
 		}
 		if o.CreateProvider != nil {
 			byNewName[o.CreateProvider.Name] = target
-		} else if o.RenameProvider != nil {
-			byRef[p.farm.oldNames[id]] = target
 		}
 	}
 	for _, a := range p.additions {
@@ -281,8 +298,8 @@ func (p *planner) collectGroups() []*step {
 	for i, c := range p.all.Preconditions {
 		var target *step
 		switch {
-		case c.ProviderGeneration != nil:
-			target = byRef[c.ProviderGeneration.Provider]
+		case c.ProviderHas != nil:
+			target = byRef[c.ProviderHas.Provider]
 		case c.ProviderParent != nil:
 			target = byRef[c.ProviderParent.Provider]
 		case c.ProviderAbsent != nil:

@@ -10,15 +10,14 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// sizeOf returns an upper estimate of the packed size of o with its preconditions.
+// Upper estimates of packed sizes, without the text of strings.
+const opBytes, inventoryBytes, stringBytes = 96, 40, 8
+
+// sizeOf returns an upper estimate of the packed size of o with its preconditions, except for
+// what guardBytes counts.
 func sizeOf(o *wire.Op) size {
-	const opBytes, inventoryBytes, stringBytes = 96, 40, 8
 	bytes := opBytes + 2*len(newNameIn(o))
-	count := func(all []string) {
-		for _, s := range all {
-			bytes += stringBytes + len(s)
-		}
-	}
+	count := func(all []string) { bytes += stringsBytes(all) }
 	count(usedBy(o))
 	resources := o.AddResources
 	switch {
@@ -36,13 +35,35 @@ func sizeOf(o *wire.Op) size {
 		resources = o.RemoveResources
 	}
 	if resources != nil {
-		for class, devices := range resources.Resources {
-			for _, d := range devices {
-				bytes += stringBytes + len(class) + len(d.Identifier) + len(d.Metadata)
-			}
-		}
+		bytes += devicesBytes(resources.Resources)
 	}
 	return size{1, bytes + len(definedBy(o))}
+}
+
+// guardBytes returns an upper estimate of the packed size of a precondition.
+func guardBytes(has *wire.ProviderHas) int {
+	const fixedBytes = 32
+	bytes := fixedBytes + len(has.Name) + stringsBytes(has.Traits) + stringsBytes(has.Aggregates) + devicesBytes(has.Resources)
+	for class := range has.Inventories {
+		bytes += inventoryBytes + stringBytes + len(class)
+	}
+	return bytes + 2*stringsBytes(has.Classes) // each may be in MaxUsed too
+}
+
+func stringsBytes(all []string) (bytes int) {
+	for _, s := range all {
+		bytes += stringBytes + len(s)
+	}
+	return bytes
+}
+
+func devicesBytes(all map[string][]wire.Device) (bytes int) {
+	for class, devices := range all {
+		for _, d := range devices {
+			bytes += stringBytes + len(class) + len(d.Identifier) + len(d.Metadata)
+		}
+	}
+	return bytes
 }
 
 // traitKey distinguishes a trait from a class of the same name.

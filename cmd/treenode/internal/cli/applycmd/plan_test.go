@@ -17,6 +17,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/farmcmd"
 	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -42,7 +43,7 @@ func mustApply(t *testing.T, endpoint, file string, args ...string) {
 
 func currentFarm(t *testing.T, endpoint string) string {
 	t.Helper()
-	out, err := execute(t, NewFarm(), endpoint, "")
+	out, err := execute(t, farmcmd.NewFarm(), endpoint, "")
 	if err != nil {
 		t.Fatal(err)
 	}

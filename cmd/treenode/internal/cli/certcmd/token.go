@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/internal/confusable"
 	"github.com/treenode/treenode/transport/auth/statictoken"
 	"github.com/treenode/treenode/transport/policy"
 )
@@ -67,7 +68,7 @@ func newTokenNew() *cobra.Command {
 		Short: "Create a token and its entry for the tokens file",
 		Long: "Create a token and its entry for serve --auth-tokens-file. The token is shown only once; the entry holds its " +
 			"hash. With --file, the entry is appended to that file, which is created if missing. A running node picks it up " +
-			"within a second.\n\n" + rolesHelp,
+			"within a second. A file to which you redirect the output gets mode 0600.\n\n" + rolesHelp,
 		Example: "  treenode token new --user ann --project vision --roles user --file tokens.yaml\n" +
 			"  treenode token new --user nova --project service --roles service --file tokens.yaml\n" +
 			"  treenode token new --user watch --system --roles reader --lifetime 8760h",
@@ -79,15 +80,25 @@ func newTokenNew() *cobra.Command {
 				return err
 			}
 			b.warnOfRoles(cmd.ErrOrStderr())
+			out, stderr := cmd.OutOrStdout(), cmd.ErrOrStderr()
+			render.MakePrivate(out, stderr)
 			if file != "" {
-				if err := appendEntry(file, e); err != nil {
+				err := appendEntry(file, e, func(stored *statictoken.Authenticator) error {
+					b.warnOfNames(stderr, stored)
+					_, err := fmt.Fprintln(out, token)
+					return err
+				})
+				if err != nil {
 					return cmdutil.Usagef("file: %w", err)
 				}
-				fmt.Fprintln(cmd.OutOrStdout(), token)
 				return nil
 			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "Token (shown only once): %s\nEntry for the tokens file:\n", token)
-			return WriteTokenEntry(cmd.OutOrStdout(), e)
+			b.warnOfNames(stderr, nil)
+			render.MakePrivate(stderr, stderr)
+			if _, err := fmt.Fprintf(stderr, "Token (shown only once): %s\nEntry for the tokens file:\n", token); err != nil {
+				return err
+			}
+			return WriteTokenEntry(out, e)
 		},
 	}
 	b.add(cmd)
@@ -119,6 +130,8 @@ func newTokenHash() *cobra.Command {
 				return err
 			}
 			b.warnOfRoles(cmd.ErrOrStderr())
+			b.warnOfNames(cmd.ErrOrStderr(), nil)
+			render.MakePrivate(cmd.OutOrStdout(), cmd.ErrOrStderr())
 			return WriteTokenEntry(cmd.OutOrStdout(), e)
 		},
 	}
@@ -158,4 +171,20 @@ func (b *identityFlags) warnOfRoles(w io.Writer) {
 			render.Linef(w, "warning: the role %s can claim only with --project", role)
 		}
 	}
+}
+
+// warnOfNames warns if the user or the project looks like another one in the tokens file, which may be
+// nil, or like its own plain spelling.
+func (b *identityFlags) warnOfNames(w io.Writer, file *statictoken.Authenticator) {
+	var users, projects []string
+	if file != nil {
+		users, projects = file.Names()
+	}
+	warn := func(kind, name string, known []string) {
+		if other, found := confusable.Alike(name, append(known, confusable.NormalizeName(name))); found {
+			render.Linef(w, "warning: %s", confusable.Describe(kind, name, other))
+		}
+	}
+	warn("user", b.user, users)
+	warn("project", b.project, projects)
 }

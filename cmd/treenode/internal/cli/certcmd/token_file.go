@@ -18,9 +18,10 @@ const maxTokensFileBytes = 8 << 20
 // firstEntry matches the start of the first list entry and captures its indentation.
 var firstEntry = lazyregexp.New(`(?m)^\x{feff}?( *)- `)
 
-// appendEntry appends e to a tokens file without changing the existing bytes. If the result does
-// not load, it restores the file and returns the reason.
-func appendEntry(path string, e statictoken.Entry) error {
+// appendEntry appends e to a tokens file without changing the existing bytes. It then calls deliver
+// with the loaded file. If the result does not load or deliver fails, it restores the file and returns the
+// reason, so that no entry remains whose token nobody has.
+func appendEntry(path string, e statictoken.Entry, deliver func(*statictoken.Authenticator) error) error {
 	before, err := auth.ReadPrivate(path, maxTokensFileBytes)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -42,7 +43,7 @@ func appendEntry(path string, e statictoken.Entry) error {
 	if err := statictoken.Check(path, append(bytes.Clone(before), addition...)); err != nil {
 		return fmt.Errorf("cannot append the entry; the file is unchanged: %w", err)
 	}
-	return appendTo(path, int64(len(before)), addition)
+	return appendTo(path, int64(len(before)), addition, deliver)
 }
 
 func indentLines(text, indent []byte) []byte {
@@ -53,9 +54,9 @@ func indentLines(text, indent []byte) []byte {
 	return all
 }
 
-// appendTo writes addition at offset size. It truncates the file back to size if the write fails or
-// the file then does not load.
-func appendTo(path string, size int64, addition []byte) error {
+// appendTo writes addition at offset size. It truncates the file back to size if the write fails,
+// the file then does not load, or deliver fails.
+func appendTo(path string, size int64, addition []byte, deliver func(*statictoken.Authenticator) error) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
@@ -64,8 +65,12 @@ func appendTo(path string, size int64, addition []byte) error {
 	if err == nil {
 		err = f.Sync()
 	}
+	var loaded *statictoken.Authenticator
 	if err == nil {
-		_, err = statictoken.Open(path, nil, nil)
+		loaded, err = statictoken.Open(path, nil, nil)
+	}
+	if err == nil {
+		err = deliver(loaded)
 	}
 	if err != nil {
 		err = errors.Join(err, f.Truncate(size))

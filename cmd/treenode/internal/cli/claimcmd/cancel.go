@@ -48,6 +48,7 @@ func cancelWaiting(ctx context.Context, s *remote.Session, refs []string, notFou
 	verb := "would cancel"
 	if s.Cmd.Flag("dry-run").Value.String() != "true" {
 		verb = "canceled"
+		ctx := client.WithRequestID(ctx, "") // one ID cannot serve several claims, and a canceled one is not found again
 		for i := range claims {
 			if _, err = s.CancelWaiting(ctx, claims[i].ID); err != nil {
 				claims = claims[:i]

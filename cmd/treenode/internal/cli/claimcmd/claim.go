@@ -220,7 +220,7 @@ func claimShow() *cobra.Command {
 				if c.Name != "" {
 					rows = slices.Insert(rows, 1, []string{"name", c.Name})
 				}
-				if ends := remote.EndText(&c, time.Now()); ends != "" {
+				if ends := remote.EndText(&c, s.Now()); ends != "" {
 					rows = append(rows, []string{"ends", ends})
 				}
 				if d := c.Details; d != nil && d.Command != "" {
@@ -238,20 +238,31 @@ func claimShow() *cobra.Command {
 }
 
 func claimRelease() *cobra.Command {
-	return remote.AddMutationFlags(&cobra.Command{
-		Use:     "release CONSUMER...",
-		Short:   "Release everything that consumers have claimed, or cancel waiting claims",
-		Example: "  treenode claim release 6f9619ff-8b86-4011-b42d-00c04fc964ff",
-		Args:    cobra.MinimumNArgs(1),
+	var person personFlags
+	cmd := &cobra.Command{
+		Use:   "release [CONSUMER...]",
+		Short: "Release everything that consumers have claimed, or cancel waiting claims",
+		Long: "Release the claims of consumers, by UUID or name, or cancel waiting claims, by their ID in \"treenode status\". " +
+			"A job whose claim is released is stopped.\n\n" +
+			"--mine cancels all your waiting claims, and releases all your jobs and timed claims. It spares claims without an end.",
+		Example: "  treenode claim release 6f9619ff-8b86-4011-b42d-00c04fc964ff\n  treenode claim release --mine --waiting    # running jobs go on\n" +
+			"  treenode claim release --user ann --dry-run",
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+			if err := person.check(s, args); err != nil {
+				return err
+			}
+			if person.given() {
+				return releaseAll(ctx, s, person)
+			}
 			s.RetryCommand = []string{"treenode", "claim", "release"}
 			refs := slices.Clone(args)
 			for i, ref := range args {
 				uuid, err := consumerUUID(ctx, s, ref)
 				if code := client.CodeOf(err); code == wire.CodeConsumerNotFound || code == wire.CodeInvalid { // no consumer has that name
-					return cancelWaiting(ctx, s, refs, err)
-				}
-				if err != nil {
+					if uuid = expiredJob(ctx, s, ref); uuid == "" {
+						return cancelWaiting(ctx, s, refs, err)
+					}
+				} else if err != nil {
 					return err
 				}
 				args[i] = uuid
@@ -259,5 +270,26 @@ func claimRelease() *cobra.Command {
 			s.RetryCommand = append(s.RetryCommand, args...)
 			return s.ShowResult(s.Release(ctx, args...))
 		}),
-	})
+	}
+	cmd.Flags().BoolVar(&person.mine, "mine", false, "all your jobs, timed claims and waiting claims")
+	cmd.Flags().StringVar(&person.user, "user", "", "all those of this user; for administrators")
+	cmd.Flags().BoolVar(&person.waiting, "waiting", false, "with --mine or --user, only the waiting claims")
+	return remote.AddMutationFlags(cmd)
+}
+
+// expiredJob returns the consumer of the job with that name that runs after its lease has expired. It
+// returns "" unless it finds exactly one.
+func expiredJob(ctx context.Context, s *remote.Session, name string) string {
+	all, _ := s.ListUnclaimed(ctx, "") // if that fails, the caller reports that there is no such claim
+	uuid := ""
+	for _, u := range all {
+		if u.Holder.Name != name || name == "" {
+			continue
+		}
+		if uuid != "" && uuid != u.Holder.Consumer {
+			return ""
+		}
+		uuid = u.Holder.Consumer
+	}
+	return uuid
 }

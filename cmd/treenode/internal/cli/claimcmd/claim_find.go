@@ -36,7 +36,6 @@ func findAndClaim(ctx context.Context, s *remote.Session, q *search.ClaimFlags, 
 	if wait < 0 {
 		return cmdutil.Usagef("wait: %v must not be negative", wait)
 	}
-	lastStatus := ""
 	claim := wire.FindClaim{
 		Question: query, Count: int64(q.Count), Name: name, Project: owner.Project, User: owner.User, Type: owner.Type, Spread: q.Spread, Together: q.Together,
 		ForSeconds: forSeconds, Details: cmdutil.LoginDetails(),
@@ -44,13 +43,15 @@ func findAndClaim(ctx context.Context, s *remote.Session, q *search.ClaimFlags, 
 	if err := s.ResolveTermsIn(ctx, &claim); err != nil {
 		return err
 	}
-	result, err := s.ClaimInTurn(ctx, claim, wait, func(w wire.Waiting) {
-		if text := search.WaitingText(w); text != lastStatus {
-			s.StopProgress()
-			lastStatus = text
-			fmt.Fprintln(s.Cmd.ErrOrStderr(), treeview.Printable(text))
-		}
+	printer := search.NewWaitPrinter(ctx, s, func(text string) {
+		s.StopProgress()
+		fmt.Fprintln(s.Cmd.ErrOrStderr(), treeview.Printable(text))
 	})
+	if wait == 0 { // the error explains an outage
+		printer.Stop()
+	}
+	result, err := s.ClaimInTurn(client.WithFollowRestore(ctx), claim, wait, func(w wire.Waiting) { printer.Update(ctx, w) })
+	printer.Stop()
 	var rejection *client.Error
 	if errors.As(err, &rejection) && rejection.Explanation != nil && s.Format == "table" {
 		s.StopProgress()
@@ -59,6 +60,7 @@ func findAndClaim(ctx context.Context, s *remote.Session, q *search.ClaimFlags, 
 		}
 		fmt.Fprintln(s.Cmd.OutOrStdout())
 	}
+	search.WarnIfUneven(ctx, s, claim, &result)
 	if err != nil || s.Format != "table" {
 		return s.ShowResult(result, err)
 	}

@@ -76,11 +76,11 @@ func claimList() *cobra.Command {
 				shown.Consumers[i] = names.WithNames(c)
 			}
 			return s.Show(shown, func(out io.Writer) error {
-				if err := remote.PrintClaims(out, list, names, filter, uuids); err != nil {
+				if err := s.PrintClaims(out, list, names, filter, uuids); err != nil {
 					return err
 				}
 				if ok {
-					render.Linef(out, "\nThis list has only your project's claims that end. The role user sees all claims.")
+					render.Linef(out, "\nThis list has only your own and your project's claims that end. The role user sees all claims.")
 				}
 				if !more {
 					return nil

@@ -101,6 +101,7 @@ func limitSet() *cobra.Command {
 			var ops []wire.Op
 			for _, item := range quantity.Split(strings.Join(args, ",")) {
 				word, text, ok := strings.Cut(item, "=")
+				word, text = strings.TrimSpace(word), strings.TrimSpace(text)
 				if !ok || word == "" {
 					return cmdutil.Usagef("%q is not of the form CLASS=AMOUNT, such as PGPU=10", item)
 				}

@@ -11,6 +11,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -111,6 +112,9 @@ func conditionOf(m wire.Member, commit uint64, findings ...wire.Finding) string 
 	var problems []string
 	if !m.Healthy {
 		problems = append(problems, "no answer from "+m.Peer+": "+m.Error)
+		if m.Demoted {
+			problems = append(problems, diagnosis.Demotion(m))
+		}
 	}
 	if m.Trouble != "" {
 		problems = append(problems, m.Trouble)
@@ -152,6 +156,9 @@ func clusterMembers() *cobra.Command {
 						health = "no answer"
 						if m.Error != "" {
 							health += ": " + m.Error
+						}
+						if m.Demoted {
+							health += "; " + diagnosis.Demotion(m)
 						}
 					}
 					rows = append(rows, []string{m.ID, role, render.Number(m.Applied), render.OrDash(m.API), m.Peer, m.RaftID, render.OrDash(m.Version), health})

@@ -2,6 +2,7 @@ package clustercmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -28,20 +29,28 @@ func clusterTokenNew() *cobra.Command {
 		Use:   "new",
 		Short: "Create a token that lets one new node join",
 		Long: "Create a token that admits one new node, and print it; it can't be shown again. Start the new node\n" +
-			"with --join and --join-token-file.",
-		Example: "  treenode cluster token new --node n4 | install -m 0600 /dev/stdin n4.token\n" +
+			"with --join and --join-token-file. A file to which you redirect the token gets mode 0600.",
+		Example: "  treenode cluster token new --node n4 > n4.token\n" +
 			"  treenode cluster token new --expires 10m -o json",
 		Args: cobra.NoArgs,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
 			token, err := s.MakeJoinToken(ctx, node, lifetime)
-			if err != nil {
+			if token.Token == "" {
 				return err
 			}
-			return s.Show(token, func(out io.Writer) error {
-				fmt.Fprintf(s.Cmd.ErrOrStderr(), "join token %s, valid until %s\n", token.ID, token.Expires.Format(time.RFC3339))
+			s.StopProgress()
+			render.MakePrivate(s.Cmd.OutOrStdout(), s.Cmd.ErrOrStderr())
+			if err != nil {
+				s.PartialResult = "The token that was printed may or may not have been stored. It is safe to make another: an unused one expires.\n" +
+					"To check, run:\n  " + s.WithConnection("treenode cluster token list")
+			}
+			return errors.Join(err, s.Show(token, func(out io.Writer) error {
+				if err == nil {
+					fmt.Fprintf(s.Cmd.ErrOrStderr(), "join token %s, valid until %s\n", token.ID, token.Expires.Format(time.RFC3339))
+				}
 				_, err := fmt.Fprintln(out, token.Token)
 				return err
-			})
+			}))
 		}),
 	}
 	cmd.Flags().StringVar(&node, "node", "", "only this node may use it")

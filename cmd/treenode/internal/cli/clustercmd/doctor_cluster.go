@@ -36,6 +36,10 @@ func withCheckTimeout(ctx context.Context, s *remote.Session, fallback time.Dura
 // and checks each member.
 func checkCluster(ctx context.Context, s *remote.Session, f *findings) {
 	all := queryEndpoints(ctx, s)
+	invited := s.TrustsInitAuthority() // older nodes don't say so themselves
+	for i := range all {
+		all[i].status.Invited = all[i].status.Invited || invited
+	}
 	ctx, c, err := fetchMembers(ctx, s, all)
 	if err != nil {
 		found, fix := diagnoseConnection(err, s.Addresses...)
@@ -48,27 +52,58 @@ func checkCluster(ctx context.Context, s *remote.Session, f *findings) {
 				found, fix = "no responding node is ready", "see the findings for each node"
 			}
 		}
+		fix = cmp.Or(s.CredentialHint(s.Probe(ctx)), fix)
 		f.Bad(verdictFail, "cluster", "", cmp.Or(found, "no node answers: "+err.Error()),
 			cmp.Or(fix, "check the nodes: is the process running (systemctl status treenode), is --endpoint right, is a firewall "+
 				"in the way"))
 		return
 	}
 	f.OK("cluster", c.ClusterID, "%s answers, term %d, committed to %d", c.NodeID, c.Term, c.Commit)
-	checkEndpoints(all, c, f)
+	for i := range c.Members {
+		c.Members[i].Invited = c.Invited || invited
+	}
+	checkEndpoints(all, c, s.UsesLoginEndpoints(), f)
 	diagnosis.Cluster(c, f)
 	if len(c.Members) == 0 {
 		return
 	}
 	var reached []memberDigest
 	for _, m := range c.Members {
-		diagnosis.Member(m, c.Commit, f)
+		if !checkPeerPort(ctx, s, m, f) {
+			diagnosis.Member(m, c.Commit, f)
+		}
 		diagnosis.Certificates(m, time.Now(), f)
 		if m.API != "" && checkNode(ctx, s, m, f) {
 			reached = append(reached, memberDigest{ID: m.ID, API: m.API})
 		}
 	}
 	checkDigests(ctx, s, reached, f)
+	if c.LeaderID != "" {
+		reqCtx, cancel := withCheckTimeout(ctx, s, doctorTimeout)
+		defer cancel()
+		// An older node has no status, and some roles may not read it. Other checks report a failing cluster.
+		if status, err := s.Status(reqCtx, client.StatusFilter{Limit: wire.MaxStatusHosts}); err == nil {
+			diagnosis.SlowDrivers(status.Hosts, f)
+		}
+	}
 	checkNames(ctx, s, f)
+}
+
+// checkPeerPort reports a member that runs, but that the other nodes can't connect to. It returns false for
+// any other member.
+func checkPeerPort(ctx context.Context, s *remote.Session, m wire.Member, f *findings) bool {
+	if m.Healthy || m.Demoted || m.API == "" || !diagnosis.IsConnectionFailure(m) {
+		return false
+	}
+	ctx, cancel := withCheckTimeout(client.WithEndpoint(ctx, m.API), s, doctorTimeout)
+	defer cancel()
+	if status, err := s.Cluster(ctx); err != nil || status.NodeID != m.ID || status.State == "down" {
+		return false
+	}
+	_, port, _ := net.SplitHostPort(m.Peer)
+	f.Bad(verdictFail, "member", m.ID, "it runs, but the other nodes can't connect to "+m.Peer+": "+m.Error,
+		"open TCP port "+port+" for the other nodes in its firewall and in the network between them (see docs/install.md, \"Firewalls\")")
+	return true
 }
 
 // checkNode queries a member directly and reports whether it responds. A member that its peers
@@ -79,6 +114,7 @@ func checkNode(ctx context.Context, s *remote.Session, m wire.Member, f *finding
 	status, err := s.Cluster(reqCtx)
 	if !m.Healthy {
 		if err == nil && status.NodeID == m.ID && !isEndpoint(s, m.API) {
+			status.Invited = m.Invited
 			reportDown(status, f)
 		}
 		return false
@@ -89,9 +125,10 @@ func checkNode(ctx context.Context, s *remote.Session, m wire.Member, f *finding
 		f.Bad(verdictFail, "api", m.ID, "the other nodes reach it, but from here "+found, fix)
 	case err != nil:
 		f.Bad(verdictFail, "api", m.ID, m.API+" is unreachable from here: "+err.Error(),
-			"clients that use this address fail too: check --listen, --advertise and the network in between")
+			"clients that use this address fail too: a firewall must let them reach that port; check also --listen and --advertise")
 	case status.Trouble != "":
-		diagnosis.Trouble(m.ID, status.Trouble, f)
+		m.Trouble = status.Trouble
+		diagnosis.TroubleOf(m, f)
 	default:
 		f.OK("api", m.ID, "%s answers", m.API)
 	}

@@ -31,7 +31,7 @@ func diagnoseConnection(err error, endpoints ...string) (found, fix string) {
 		certificate, _, _ = strings.Cut(certificate, "; then ")
 		if strings.Contains(certificate, "has expired") {
 			return "the certificate is not trusted: " + certificate,
-				"a node or proxy is running there; renew its certificate (see docs/certificates.md, \"Renew a certificate\"), or set this machine's clock"
+				"a node or proxy is running there; renew its certificate (see docs/certificates.md, \"Renew a certificate\"; in a cluster made by init, invite the node again), or set this machine's clock"
 		}
 		return "the certificate is not trusted: " + certificate,
 			"a node or proxy is running there; pass --cacert with the CA of its certificate, or create one that names the " +

@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -85,7 +87,7 @@ func fetchMembers(ctx context.Context, s *remote.Session, all []endpointStatus) 
 }
 
 // checkEndpoints checks that every endpoint responds and belongs to the cluster c.
-func checkEndpoints(all []endpointStatus, c wire.Cluster, f *findings) {
+func checkEndpoints(all []endpointStatus, c wire.Cluster, fromLogin bool, f *findings) {
 	matching := 0
 	for _, e := range all {
 		found, fix := diagnoseConnection(e.err, e.url)
@@ -93,11 +95,11 @@ func checkEndpoints(all []endpointStatus, c wire.Cluster, f *findings) {
 		case found != "":
 			f.Bad(verdictFail, "endpoint", e.url, found, fix)
 		case e.err != nil:
-			f.Bad(verdictWarn, "endpoint", e.url, "no answer: "+e.err.Error(), "check that node, or remove it from --endpoint")
+			f.Bad(verdictWarn, "endpoint", e.url, "no answer: "+e.err.Error(), silentEndpointAdvice(e.url, c.Members, fromLogin))
 		case e.status.State == "down": // only the node itself knows why
 			reportDown(e.status, f)
 		case !e.isMember() && (e.status.Trouble != "" || !slices.ContainsFunc(c.Members, func(m wire.Member) bool { return m.ID == e.status.NodeID })):
-			diagnosis.Trouble(e.status.NodeID, cmp.Or(e.status.Trouble, notJoined), f)
+			diagnosis.TroubleOf(wire.Member{ID: e.status.NodeID, API: e.url, Trouble: cmp.Or(e.status.Trouble, notJoined), Invited: e.status.Invited}, f)
 		case e.status.ClusterID != c.ClusterID && diagnosis.HasNothing(e.status.Trouble):
 			diagnosis.Trouble(e.status.NodeID, e.status.Trouble, f)
 		case e.status.ClusterID != c.ClusterID:
@@ -112,12 +114,27 @@ func checkEndpoints(all []endpointStatus, c wire.Cluster, f *findings) {
 	}
 }
 
+// silentEndpointAdvice returns the fix for an endpoint that does not respond.
+func silentEndpointAdvice(endpoint string, members []wire.Member, fromLogin bool) string {
+	if !fromLogin {
+		return "check that node, or remove it from --endpoint"
+	}
+	var current []string
+	for _, m := range members {
+		if m.API == "" || m.API == endpoint {
+			return "see the findings for each node"
+		}
+		current = append(current, strings.TrimPrefix(m.API, "https://"))
+	}
+	return "no member has this address. Update your login: `treenode login --set-endpoints " + render.ShellQuote(strings.Join(current, ",")) + "`"
+}
+
 // notJoined is the fallback reason for an older node, which reports none.
 const notJoined = "it belongs to no cluster yet"
 
 // reportDown adds a finding with the reason that a down node gives.
 func reportDown(status wire.Cluster, f *findings) {
-	diagnosis.Trouble(status.NodeID, cmp.Or(status.Trouble, "it is starting"), f)
+	diagnosis.TroubleOf(wire.Member{ID: status.NodeID, Trouble: cmp.Or(status.Trouble, "it is starting"), Invited: status.Invited}, f)
 }
 
 // diagnoseAuth returns a finding and a fix if err is an authentication or authorization error.
@@ -126,12 +143,12 @@ func diagnoseAuth(err error) (found, fix string) {
 	if !errors.As(err, &failed) || failed.WireError == nil {
 		return "", ""
 	}
+	const token = "a token that has the role admin, or reader with system scope (see docs/access.md)"
 	switch failed.Code {
 	case wire.CodeUnauthenticated:
-		return "it is running, but requires authentication: " + failed.Message, "pass --token-file with a token that has the role admin " +
-			"or reader (see docs/access.md)"
+		return "it is running, but requires authentication: " + failed.Message, "log in (treenode login), or pass --token-file with " + token
 	case wire.CodeForbidden:
-		return "it is running, but denies access: " + failed.Message, "use a token that has the role admin or reader (see docs/access.md)"
+		return "it is running, but denies access: " + failed.Message, "use " + token
 	default:
 		return "", ""
 	}

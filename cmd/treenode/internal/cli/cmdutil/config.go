@@ -79,6 +79,11 @@ func ApplyConfigFile(cmd *cobra.Command, path string) error {
 	if err != nil {
 		return Usagef("config: %w", err)
 	}
+	return ApplyConfig(cmd, path, text)
+}
+
+// ApplyConfig is like ApplyConfigFile, for a file with the given text.
+func ApplyConfig(cmd *cobra.Command, path string, text []byte) error {
 	doc, err := document.Read(path, text)
 	if err != nil {
 		return Usagef("config: %w", err)

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/auth/keystone"
 )
@@ -71,11 +72,10 @@ const TokenVariable = EnvPrefix + "TOKEN"
 
 // Variables that "treenode run" sets for a job.
 const (
-	ProvidersVariable = EnvPrefix + "PROVIDERS"
-	ConsumerVariable  = EnvPrefix + "CONSUMER"
-	FenceVariable     = EnvPrefix + "FENCE"
-	// OuterVariable lists the consumers of the jobs around a nested job, separated by commas.
-	OuterVariable = EnvPrefix + "OUTER_CONSUMERS"
+	ProvidersVariable = job.ProvidersVariable
+	ConsumerVariable  = job.ConsumerVariable
+	FenceVariable     = job.FenceVariable
+	OuterVariable     = job.OuterVariable
 )
 
 // IsJobVariable reports whether a variable was set by "treenode run" to describe a job. Such a variable

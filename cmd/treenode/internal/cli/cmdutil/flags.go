@@ -13,8 +13,8 @@ import (
 // AddOwnerFlags adds --project, --user and --type to cmd.
 func AddOwnerFlags(cmd *cobra.Command, claim *wire.ConsumerClaim) {
 	f := cmd.Flags()
-	f.StringVar(&claim.Project, "project", "", "project of the consumer (default: unchanged; unknown for a new one)")
-	f.StringVar(&claim.User, "user", "", "user of the consumer (default: unchanged; unknown for a new one)")
+	f.StringVar(&claim.Project, "project", "", "project of the consumer (default: unchanged; for a new one yours, or unknown if you are an administrator)")
+	f.StringVar(&claim.User, "user", "", "user of the consumer (default: unchanged; for a new one you, if the cluster stores your account)")
 	f.StringVar(&claim.Type, "type", "", "type of the consumer (default: unchanged; INSTANCE for a new one)")
 }
 

@@ -146,7 +146,11 @@ func ArgsError(cmd *cobra.Command, args []string, err error) error {
 	case len(args) < len(required):
 		return Usagef("%s is missing: %s %s", required[len(args)], cmd.CommandPath(), form)
 	case maxArgs >= 0 && len(args) > maxArgs && cmd.Flags().Lookup("file") != nil && !cmd.Flags().Changed("file") && !strings.Contains(args[maxArgs], "="):
-		return Usagef("unexpected argument %q; did you mean -f %s?", args[maxArgs], render.ShellQuote(args[maxArgs]))
+		flag := "--file"
+		if cmd.Flags().ShorthandLookup("f") != nil {
+			flag = "-f"
+		}
+		return Usagef("unexpected argument %q; did you mean %s %s?", args[maxArgs], flag, render.ShellQuote(args[maxArgs]))
 	case maxArgs >= 0 && len(args) > maxArgs && cmd.Flags().Lookup("below") != nil && !cmd.Flags().Changed("below"):
 		return Usagef("unexpected argument %q; did you mean --below %s?", args[maxArgs], render.ShellQuote(args[maxArgs]))
 	case maxArgs >= 0 && len(args) > maxArgs:

@@ -45,6 +45,10 @@ func NewTrust() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			// A node that cannot read the note would not know that it is trusted.
+			if _, err := cmdutil.OwnerOf(dir).Restore(dir); err != nil {
+				return err
+			}
 			return s.Show(result, func(out io.Writer) error {
 				pairs := [][]string{{"directory", result.DataDir}, {"node", result.RaftID}, {"it did not vote because", result.Reason}, {"now", "it votes after its next start"}}
 				if result.Reason == "" {

@@ -40,6 +40,8 @@ type drain struct {
 	release bool
 	yes     bool
 	wait    time.Duration // 0 means no limit
+	// released is set once --release has taken effect.
+	released bool
 }
 
 // drainResult is the JSON output of drain.
@@ -47,6 +49,8 @@ type drainResult struct {
 	Provider string `json:"provider"`
 	// Holders are the consumers at the start, with their allocations in the subtree.
 	Holders []remote.NamedConsumer `json:"holders"`
+	// Unclaimed are the processes that ran there without a claim at the start.
+	Unclaimed []wire.Unclaimed `json:"unclaimed,omitempty"`
 	// Released lists the consumers whose claims this command released.
 	Released []string `json:"released"`
 	DryRun   bool     `json:"dry_run,omitempty"`
@@ -60,7 +64,8 @@ func NewDrain() *cobra.Command {
 		Short: "Cordon a provider and wait until it has no claims",
 		Long: "Cordon a provider, list the claims on its subtree, and wait until there are\n" +
 			"none. treenode can't stop the programs that use them: stop them, or wait until\n" +
-			"they exit. Ctrl-C stops waiting and leaves the provider cordoned.\n\n" +
+			"they exit. Ctrl-C stops waiting and leaves the provider cordoned. It also\n" +
+			"waits for the jobs and GPU processes that the agent reports without a claim.\n\n" +
 			"If programs exited without releasing their claims, add --release. The command\n" +
 			"asks for confirmation, waits for --wait, and releases what is left, except\n" +
 			"claims made after the confirmation. This stops jobs under \"treenode run\"; the\n" +
@@ -98,24 +103,24 @@ func (d *drain) run(ctx context.Context) error {
 	if _, err := d.s.Cordon(ctx, d.id, d.reason); err != nil {
 		return err
 	}
-	first, err := d.holders(ctx)
+	first, err := d.occupants(ctx)
 	if err != nil {
 		return err
 	}
 	var providers []string
-	for _, c := range first {
+	for _, c := range first.claims {
 		providers = append(providers, remote.ProvidersOf(c)...)
 	}
 	names := d.s.LookupNames(ctx, nil, providers...)
-	done := drainResult{Provider: d.name, Holders: make([]remote.NamedConsumer, len(first)), Released: []string{}}
-	for i, c := range first {
+	done := drainResult{Provider: d.name, Holders: make([]remote.NamedConsumer, len(first.claims)), Unclaimed: first.unclaimed, Released: []string{}}
+	for i, c := range first.claims {
 		done.Holders[i] = names.WithNames(c)
 	}
 	done.DryRun, _ = d.s.Cmd.Flags().GetBool("dry-run")
 	if err := d.printHolders(first, names, done.DryRun); err != nil {
 		return err
 	}
-	if len(first) > 0 && !done.DryRun {
+	if !first.empty() && !done.DryRun {
 		if err := d.waitAndRelease(ctx, first, &done); err != nil {
 			return err
 		}
@@ -129,15 +134,8 @@ func (d *drain) run(ctx context.Context) error {
 	})
 }
 
-// holders returns the consumers with allocations in the provider's subtree, and only those
-// allocations.
-func (d *drain) holders(ctx context.Context) ([]wire.Consumer, error) {
-	list, _, err := d.s.ListConsumers(ctx, client.ConsumerFilter{Below: d.id}, 0)
-	return list, err
-}
-
 // printHolders prints the holders if the output format is a table.
-func (d *drain) printHolders(holders []wire.Consumer, names remote.NameIndex, dry bool) error {
+func (d *drain) printHolders(holders occupants, names remote.NameIndex, dry bool) error {
 	if d.s.Format != remote.Formats[0] {
 		return nil
 	}
@@ -146,15 +144,23 @@ func (d *drain) printHolders(holders []wire.Consumer, names remote.NameIndex, dr
 		if dry {
 			state = "would be out of service; nothing was changed"
 		}
-		if _, err := fmt.Fprintf(out, "%s %s.\n", treeview.Printable(d.name), state); err != nil || len(holders) == 0 {
+		if _, err := fmt.Fprintf(out, "%s %s.\n", treeview.Printable(d.name), state); err != nil {
 			return err
 		}
-		return remote.PrintClaims(out, holders, names, client.ConsumerFilter{Below: d.name}, false)
+		for _, u := range holders.unclaimed {
+			if _, err := fmt.Fprintf(out, "%s.\n", describeUnclaimed(u)); err != nil {
+				return err
+			}
+		}
+		if len(holders.claims) == 0 {
+			return nil
+		}
+		return d.s.PrintClaims(out, holders.claims, names, client.ConsumerFilter{Below: d.name}, false)
 	})
 }
 
 // waitAndRelease waits until there are no holders and, with --release, releases those that remain.
-func (d *drain) waitAndRelease(ctx context.Context, first []wire.Consumer, done *drainResult) error {
+func (d *drain) waitAndRelease(ctx context.Context, first occupants, done *drainResult) error {
 	if d.release && !d.yes {
 		if !render.IsTerminal(d.s.Cmd.OutOrStdout()) {
 			return cmdutil.Usagef("release: no terminal to ask for confirmation: add --yes. %s is cordoned", d.name)
@@ -163,14 +169,14 @@ func (d *drain) waitAndRelease(ctx context.Context, first []wire.Consumer, done 
 			return &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: fmt.Errorf("nothing was released; %s is cordoned", d.name)}
 		}
 	}
-	left, err := d.awaitEmpty(ctx, first)
-	if err != nil || len(left) == 0 {
+	left, err := d.awaitEmpty(ctx, first, d.wait)
+	if err != nil || left.empty() {
 		return err
 	}
 	if d.release {
 		var stopping []stoppingHolder
-		for _, c := range left {
-			if !slices.ContainsFunc(first, func(f wire.Consumer) bool { return f.UUID == c.UUID }) {
+		for _, c := range left.claims {
+			if !first.has(c.UUID) {
 				continue // not covered by the confirmation
 			}
 			before, hasRest, err := d.releaseSubtree(ctx, c.UUID)
@@ -182,22 +188,29 @@ func (d *drain) waitAndRelease(ctx context.Context, first []wire.Consumer, done 
 			}
 			done.Released = append(done.Released, c.UUID)
 		}
+		if err := d.releaseExpired(ctx, left, first, done); err != nil {
+			return err
+		}
 		if err := d.awaitStopped(ctx, stopping); err != nil {
 			return err
 		}
-		if left, err = d.holders(ctx); err != nil || len(left) == 0 {
+		d.released = true
+		if left, err = d.occupants(ctx); err == nil && left.onlyJobs() {
+			left, err = d.awaitEmpty(ctx, left, reportDelay)
+		}
+		if err != nil || left.empty() {
 			return err
 		}
 	}
-	return &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: fmt.Errorf("%s; %s stays cordoned", describeHolders(left), d.name)}
+	return &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: fmt.Errorf("%s; %s stays cordoned", left, d.name)}
 }
 
-// awaitEmpty polls until there are no holders or --wait expires, and returns the remaining holders.
-func (d *drain) awaitEmpty(ctx context.Context, left []wire.Consumer) ([]wire.Consumer, error) {
+// awaitEmpty polls until there are no occupants or wait, unless it is 0, is over. It returns those that remain.
+func (d *drain) awaitEmpty(ctx context.Context, left occupants, wait time.Duration) (occupants, error) {
 	waitCtx := ctx
-	if d.wait > 0 {
+	if wait > 0 {
 		var cancel context.CancelFunc
-		waitCtx, cancel = context.WithTimeout(ctx, d.wait)
+		waitCtx, cancel = context.WithTimeout(ctx, wait)
 		defer cancel()
 	}
 	d.s.StopProgress()
@@ -205,34 +218,34 @@ func (d *drain) awaitEmpty(ctx context.Context, left []wire.Consumer) ([]wire.Co
 	var status atomic.Pointer[string]
 	status.Store(new(string))
 	defer render.ProgressFunc(stderr, func() string { return *status.Load() })()
-	for len(left) > 0 {
-		text := describeHolders(left)
+	for !left.empty() {
+		text := left.String()
 		if text != *status.Load() && !render.IsTerminal(stderr) && d.s.Format == remote.Formats[0] {
 			render.Linef(stderr, "%s", text)
 		}
 		status.Store(&text)
 		start := time.Now()
-		now, err := d.holders(ctx)
+		now, err := d.occupants(ctx)
 		switch {
 		case ctx.Err() != nil:
 			err = &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: fmt.Errorf("%s; %s stays cordoned", text, d.name)}
 		case err == nil:
 			left = now
 		}
-		if err == nil && len(left) > 0 {
+		if err == nil && !left.empty() {
 			select {
 			case <-waitCtx.Done():
 			case <-time.After(max(drainPollInterval, drainPollBackoff*time.Since(start))):
 			}
 		}
 		if err != nil {
-			return nil, err
+			return left, err
 		}
 		if ctx.Err() == nil && waitCtx.Err() != nil {
-			return d.holders(ctx)
+			return d.occupants(ctx)
 		}
 	}
-	return nil, nil
+	return left, nil
 }
 
 // describeHolders returns a status line that names the first few holders.

@@ -56,6 +56,7 @@ var TxnPreconditions = []txnPart{
 	{"provider_generation", "the provider has not changed since you read it", "{provider: host-1, generation: 2}"},
 	{"provider_absent", "no provider has this name", "host-2"},
 	{"provider_parent", "the provider is a direct child of this parent", "{provider: host-1, parent: rack-1}"},
+	{"provider_has", "these parts of the provider are exactly as given, whatever is claimed", "{provider: host-1, traits: []}"},
 	{"consumer_generation", "the consumer has not changed since you read it", "\n    consumer: " + exampleConsumer + "\n    generation: 1"},
 	{"consumer_absent", "the consumer claims nothing", "0190b3a4-0000-7000-8000-000000000002"},
 	{"state_revision", "nothing has changed since this revision", "5"},

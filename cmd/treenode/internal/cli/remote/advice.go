@@ -34,7 +34,7 @@ func (s *Session) advice(e *client.WireError) string {
 	isMutation := s.Cmd.Flags().Lookup("request-id") != nil
 	switch e.Code {
 	case wire.CodeProviderNotFound:
-		return s.Suggest(e.Provider, ProviderNames)
+		return cmp.Or(s.otherClusterHint(), s.Suggest(e.Provider, ProviderNames))
 	case wire.CodeClassNotFound:
 		if other := cmdutil.ClassAliases[strings.ToUpper(name)]; other != "" {
 			return "Did you mean " + other + "?"

@@ -16,6 +16,7 @@ import (
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cluster/input/document"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/reload"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -94,6 +95,8 @@ type Session struct {
 	terms map[string]*terms
 	// target is what flags, variables and the stored login say about the cluster.
 	target Target
+	// Options are those of Client.
+	Options []client.Option
 }
 
 // Run adapts run to a cobra RunE that connects to the cluster first.
@@ -173,7 +176,7 @@ func connect(cmd *cobra.Command, newHTTPClient func(*tls.Config, []string) *http
 	if len(token) > 0 {
 		target.storedToken = ""
 	} else if target.storedToken != "" {
-		token = []client.Option{client.WithToken(target.storedToken)}
+		token = []client.Option{client.WithTokenSource(reload.LoginToken(target.login))}
 	}
 	if inCloud && !endpointGiven(cmd) {
 		if endpoints, err = cloud.Find(cmd, timeout, endpoints); err != nil {
@@ -200,11 +203,15 @@ func connect(cmd *cobra.Command, newHTTPClient func(*tls.Config, []string) *http
 	} else if tlsConfig != nil {
 		options = append(options, client.WithTLSSource(target.tlsSource(cmd)))
 	}
-	c, err := client.New(endpoints, append(options, token...)...)
+	options = append(options, token...)
+	c, err := client.New(endpoints, options...)
 	if err != nil {
 		return nil, cmdutil.Usagef("endpoint: %w", err)
 	}
-	return &Session{Client: c, Cmd: cmd, Addresses: endpoints, Cloud: cloud, Format: format, Wide: wide, StopProgress: func() {}, Names: map[string]string{}, target: target}, nil
+	return &Session{
+		Client: c, Cmd: cmd, Addresses: endpoints, Cloud: cloud, Format: format, Wide: wide, StopProgress: func() {}, Names: map[string]string{},
+		target: target, Options: options,
+	}, nil
 }
 
 // endpointGiven reports whether a flag or the environment sets the endpoints.

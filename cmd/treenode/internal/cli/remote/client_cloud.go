@@ -190,7 +190,7 @@ func (s *Session) tokenHint() string {
 	if s.UsesLogin() {
 		return "The cluster rejects the token of your login. Ask an administrator for a new line, and run \"treenode login\"."
 	}
-	return "A token comes from \"treenode login\", --token-file or $" + cmdutil.TokenVariable + ". For Keystone, name a cloud in " +
+	return "You are not logged in to this cluster, or your token is not valid.\nA token comes from \"treenode login\", --token-file or $" + cmdutil.TokenVariable + ". For Keystone, name a cloud in " +
 		"clouds.yaml with --os-cloud\n" +
 		"or $OS_CLOUD, or set $OS_AUTH_URL, $OS_USERNAME and so on, as for the openstack command."
 }

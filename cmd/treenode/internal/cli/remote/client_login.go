@@ -11,6 +11,7 @@ import (
 
 	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/reload"
 )
 
 // Target is the cluster that a command connects to.
@@ -21,6 +22,8 @@ type Target struct {
 	storedCA string
 	// storedToken is the stored login's token, if it may be sent to Endpoints.
 	storedToken string
+	// login is the stored login that storedToken is from.
+	login login.Login
 	// storedEndpoints is set if Endpoints are those of the stored login.
 	storedEndpoints bool
 }
@@ -34,7 +37,7 @@ func FindTarget(cmd *cobra.Command, useLogin bool) (t Target, err error) {
 	if t.TLS, err = TLSConfig(cmd); err != nil || !useLogin {
 		return t, err
 	}
-	stored, err := login.Load()
+	stored, err := t.chooseLogin(cmd.Context(), endpointGiven(cmd))
 	switch {
 	case errors.Is(err, login.ErrNotLoggedIn), err != nil && endpointGiven(cmd):
 		return t, nil
@@ -53,11 +56,10 @@ func (t *Target) applyLogin(stored login.Login) error {
 	if err != nil {
 		return err
 	}
-	bare := func(e string) string { return strings.TrimRight(strings.TrimPrefix(e, "https://"), "/") }
 	known, plain := true, false
 	for _, e := range t.Endpoints {
-		known = known && slices.ContainsFunc(stored.Endpoints, func(s string) bool { return bare(s) == bare(e) })
-		plain = plain || strings.Contains(bare(e), "://")
+		known = known && sharesEndpoint(stored.Endpoints, []string{e})
+		plain = plain || strings.Contains(bareEndpoint(e), "://")
 	}
 	if known && t.TLS == nil {
 		t.TLS = config
@@ -68,7 +70,7 @@ func (t *Target) applyLogin(stored login.Login) error {
 	sameCA := t.TLS != nil && t.TLS.RootCAs.Equal(config.RootCAs)
 	// A client certificate names a user, as a token does.
 	if sameCA && t.TLS.GetClientCertificate == nil && (known || stored.CA != "" && !plain) {
-		t.storedToken = stored.Token
+		t.storedToken, t.login = stored.Token, stored
 	}
 	return nil
 }
@@ -79,16 +81,16 @@ func (t Target) tlsSource(cmd *cobra.Command) func() (*tls.Config, error) {
 	if path, _ := cmd.Flags().GetString("cacert"); path == "" || t.storedToken != "" {
 		return func() (*tls.Config, error) { return t.TLS, nil }
 	}
-	return reloading(t.TLS, func() (*tls.Config, error) { return TLSConfig(cmd) })
+	return reload.Value(t.TLS, func() (*tls.Config, error) { return TLSConfig(cmd) })
 }
 
-// LoginLine returns the line with which a user logs in to the session's cluster.
-func (s *Session) LoginLine(user, token string) (string, error) {
+// Login returns a user's login to the session's cluster.
+func (s *Session) Login(user, token string) (login.Login, error) {
 	l := login.Login{CA: s.target.storedCA, User: user, Token: token}
 	if path, _ := s.Cmd.Flags().GetString("cacert"); path != "" {
 		ca, err := cmdutil.ReadSmallFile(path, 1<<20)
 		if err != nil {
-			return "", cmdutil.Usagef("cacert: %w", err)
+			return l, cmdutil.Usagef("cacert: %w", err)
 		}
 		l.CA = string(ca)
 	}
@@ -98,7 +100,7 @@ func (s *Session) LoginLine(user, token string) (string, error) {
 		}
 		l.Endpoints = append(l.Endpoints, e)
 	}
-	return l.Line()
+	return l, nil
 }
 
 // UsesLogin reports whether the session sends the stored login's token.

@@ -9,6 +9,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/reload"
 	"github.com/treenode/treenode/transport/auth"
 )
 
@@ -44,7 +45,7 @@ func tokenOptions(cmd *cobra.Command) ([]client.Option, error) {
 	}
 	options := []client.Option{client.WithToken(token)}
 	if path != "" {
-		current := reloading(token, read)
+		current := reload.Value(token, read)
 		options = []client.Option{client.WithTokenSource(func(context.Context) (string, error) { return current() })}
 	}
 	if allowHTTP {

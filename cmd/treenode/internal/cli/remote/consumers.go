@@ -44,9 +44,9 @@ func (s *Session) ListConsumers(ctx context.Context, filter client.ConsumerFilte
 
 // PrintClaims prints one row per consumer and provider. Columns that the filter fixes appear only
 // with -o wide.
-func PrintClaims(out io.Writer, list []wire.Consumer, names NameIndex, filter client.ConsumerFilter, uuids bool) error {
+func (s *Session) PrintClaims(out io.Writer, list []wire.Consumer, names NameIndex, filter client.ConsumerFilter, uuids bool) error {
 	var rows [][]string
-	now, anyExpires := time.Now(), false
+	now, anyExpires := s.Now(), false
 	shortIDs := map[string]bool{}
 	for _, c := range list {
 		if c.Name == "" && (c.Details == nil || c.Details.Command == "") {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -36,10 +37,10 @@ func (s *Session) ExplainError(err error) error {
 	}
 	e := failed.WireError
 	var b strings.Builder
-	why := s.diagnoseUnavailable(failed)
+	why, hint := s.diagnoseUnavailable(failed)
 	b.WriteString(why)
 	if why != "" && e.Kind == wire.NotApplied { // the per-node status is the whole explanation
-		fmt.Fprintf(&b, "%s after %d attempts%s\n%s", e.Code, failed.Attempts, s.endpointHint(why), cmp.Or(s.PartialResult, safeToRetry))
+		fmt.Fprintf(&b, "%s after %d attempts%s\n%s", e.Code, failed.Attempts, hint, cmp.Or(s.PartialResult, safeToRetry))
 		return &MessageError{b.String(), err}
 	}
 	provider := s.nameOf(e.Provider)
@@ -91,6 +92,9 @@ func (s *Session) ExplainError(err error) error {
 	}
 	if e.Code == wire.CodeUnauthenticated {
 		b.WriteString("\n" + s.tokenHint())
+	}
+	if b.WriteString(hint); failed.Status == http.StatusBadRequest && strings.Contains(e.Message, speaksHTTPS) {
+		b.WriteString("\n" + noLoginForEndpoint)
 	}
 	if advice := s.advice(e); advice != "" {
 		b.WriteString("\n" + s.withConnectionInHints(advice))

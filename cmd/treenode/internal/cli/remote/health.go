@@ -19,22 +19,36 @@ const (
 
 // CheckReady returns nil if the node reports that it is ready.
 func CheckReady(ctx context.Context, c *http.Client, url string) error {
+	_, err := checkReady(ctx, c, url)
+	return err
+}
+
+// checkReady is like CheckReady, and also returns the warning of a node that is ready.
+func checkReady(ctx context.Context, c *http.Client, url string) (warning string, _ error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 	if err != nil {
-		return err
+		return "", err
 	}
 	resp, err := c.Do(r)
 	if err != nil {
-		return fmt.Errorf(notReady+"%w", err)
+		return "", fmt.Errorf(notReady+"%w", err)
 	}
 	defer resp.Body.Close() //nolint:errcheck // the body is only read
-	if resp.StatusCode == http.StatusOK {
-		return nil
-	}
 	var ready wire.Ready
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxHealthBytes))
-	if err != nil || json.Unmarshal(body, &ready) != nil || ready.Reason == "" {
-		return fmt.Errorf(notReady+"status %d", resp.StatusCode)
+	if err != nil || json.Unmarshal(body, &ready) != nil {
+		ready.Reason = ""
 	}
-	return errors.New(notReady + treeview.Printable(ready.Reason))
+	switch {
+	case resp.StatusCode == http.StatusOK:
+		return treeview.Printable(ready.Reason), nil
+	case ready.Reason == "":
+		return "", statusError(resp.StatusCode)
+	}
+	return "", errors.New(notReady + treeview.Printable(ready.Reason))
 }
+
+// statusError is the HTTP status of a response that gives no reason, and so is not a node's usual one.
+type statusError int
+
+func (e statusError) Error() string { return fmt.Sprintf(notReady+"status %d", int(e)) }

@@ -111,6 +111,11 @@ func (t *terms) resolve(ctx context.Context, s *Session, w string) {
 	}
 }
 
+// OwnerNames returns the projects or users (wire.ByProject, wire.ByUser) in use, as far as they can be read.
+func (s *Session) OwnerNames(ctx context.Context, by string) []string {
+	return ownerLister(by)(ctx, s, nil)
+}
+
 // ownerLister returns a NameLister for the projects, users or types of consumers.
 func ownerLister(by string) NameLister {
 	return func(ctx context.Context, s *Session, _ []string) []string {

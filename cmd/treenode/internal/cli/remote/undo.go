@@ -25,7 +25,7 @@ func (s *Session) undoHint(result *wire.Result) string {
 	if first.Kind == "cordon" {
 		return s.undoCordons(result.Changes)
 	}
-	if line := undoReleases(result.Changes, time.Now()); line != "" {
+	if line := undoReleases(result.Changes, s.Now()); line != "" {
 		return "To undo it:\n  " + s.WithConnection(line) + "\n"
 	}
 	for i := range result.Changes {
@@ -100,7 +100,7 @@ func (s *Session) undoClaim(ctx context.Context, changes []wire.Change) string {
 			flags = append(flags, "--"+c.Field, c.Before)
 		}
 	}
-	switch remaining := remainingDuration(changes, time.Now()); {
+	switch remaining := remainingDuration(changes, s.Now()); {
 	case remaining < 0:
 		return ""
 	case remaining > 0:

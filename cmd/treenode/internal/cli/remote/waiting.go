@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
@@ -31,7 +30,9 @@ type ProbeResult []nodeProbe
 
 type nodeProbe struct {
 	endpoint string
-	err      error // nil if the node is ready
+	warning  string   // of a node that is ready
+	proxy    *url.URL // nil for a direct connection
+	err      error    // nil if the node is ready
 }
 
 // responded reports whether the node sent any response.
@@ -46,13 +47,19 @@ func (s *Session) Probe(ctx context.Context) ProbeResult {
 	defer cancel()
 	tlsConfig := s.target.TLS
 	httpClient := HTTPClient(tlsConfig)
+	if tlsConfig != nil {
+		defer httpClient.CloseIdleConnections()
+	}
 	all := make(ProbeResult, len(s.Addresses))
 	var wg sync.WaitGroup
 	for i, e := range s.Addresses {
 		if !strings.Contains(e, "://") {
 			e = Scheme(tlsConfig) + "://" + e
 		}
-		wg.Go(func() { all[i] = nodeProbe{e, CheckReady(ctx, httpClient, strings.TrimRight(e, "/")+"/readyz")} })
+		wg.Go(func() {
+			all[i] = nodeProbe{endpoint: e, proxy: proxyFor(e)}
+			all[i].warning, all[i].err = checkReady(ctx, httpClient, strings.TrimRight(e, "/")+"/readyz")
+		})
 	}
 	wg.Wait()
 	return all
@@ -60,7 +67,14 @@ func (s *Session) Probe(ctx context.Context) ProbeResult {
 
 // allRefused reports whether every endpoint refused the connection.
 func (l ProbeResult) allRefused() bool {
-	return len(l) > 0 && !slices.ContainsFunc(l, func(n nodeProbe) bool { return !errors.Is(n.err, syscall.ECONNREFUSED) })
+	return l.all(nodeProbe.refused)
+}
+
+func (l nodeProbe) refused() bool { return l.proxy == nil && errors.Is(l.err, syscall.ECONNREFUSED) }
+
+// all reports whether there are probes, and f is true for each.
+func (l ProbeResult) all(f func(nodeProbe) bool) bool {
+	return len(l) > 0 && !slices.ContainsFunc(l, func(n nodeProbe) bool { return !f(n) })
 }
 
 // nodeUnresponsive is the Cause if the only endpoint does not respond.
@@ -85,6 +99,10 @@ func (l ProbeResult) Cause() string {
 	switch {
 	case len(l) == 0:
 		return ""
+	case l.all(nodeProbe.failedAtProxy):
+		return "no node is reached through the proxy " + l[0].proxy.Host
+	case responding == 0 && slices.ContainsFunc(l, nodeProbe.untrusted):
+		return "the node's certificate is not trusted"
 	case responding == 0 && len(l) == 1:
 		return nodeUnresponsive
 	case responding == 0:
@@ -161,32 +179,25 @@ func (s *Session) startProgress() (stop func()) {
 }
 
 // diagnoseUnavailable probes the nodes to explain why a request got no definite response. It
-// returns a summary and one line per node, or "" if the probe finds no cause.
-func (s *Session) diagnoseUnavailable(failed *client.Error) string {
+// returns a summary with one line per node, and advice after a newline. Both are "" if the probe finds
+// no cause.
+func (s *Session) diagnoseUnavailable(failed *client.Error) (why, hint string) {
 	switch failed.Code {
 	case wire.CodeNoLeader, wire.CodeNotReady, wire.CodeDeadline, wire.CodeOutcomeUnknown:
 	default:
-		return ""
+		return "", ""
 	}
 	if s.Client == nil {
-		return ""
+		return "", ""
 	}
 	// Probe even after an interrupt: the user wants to know what the command was waiting for.
 	l := s.Probe(context.WithoutCancel(s.Cmd.Context()))
 	cause := l.Cause()
 	if cause == "" {
-		return ""
+		return "", ""
 	}
-	return cause + l.Details() + "\n  "
-}
-
-// endpointHint explains how to set the endpoint if the default one does not respond.
-func (s *Session) endpointHint(why string) string {
-	if s.target.storedEndpoints && strings.HasPrefix(why, nodeUnresponsive) {
-		return "\nThese endpoints are those of your login: see \"treenode login --status\"."
+	if hint = s.hint(l); hint != "" {
+		hint = "\n" + hint
 	}
-	if endpointGiven(s.Cmd) || !strings.HasPrefix(why, nodeUnresponsive) {
-		return ""
-	}
-	return "\nNeither --endpoint nor " + cmdutil.EndpointsVariable + " is set. To start a local cluster: treenode dev"
+	return cause + l.Details() + "\n  ", hint
 }

@@ -57,6 +57,12 @@ func ChangeLine(c *wire.Change, names map[string]string) string {
 		words = append(words, "consumer", c.Consumer, c.Field, value)
 	case "allocation":
 		words = append(words, c.Name, c.Class, value, "for", named(c.Consumer))
+	case "unclaimed":
+		if c.Consumer == "" {
+			words = append(words, c.Name, "runs without a claim:", value)
+			break
+		}
+		words = append(words, named(c.Consumer), "ran without a claim:", cmp.Or(strings.TrimSpace(c.Name+" "+c.Class), c.Field), value)
 	case "aggregate":
 		words = append(words, c.Name, "aggregate", named(cmp.Or(c.After, c.Before)))
 	default:

@@ -18,8 +18,9 @@ import (
 // Page is a writer for human-readable output, with table layout options.
 type Page struct {
 	io.Writer
-	Wide   bool // show all columns and never wrap
-	noWrap bool // keep each table row on one line
+	Wide          bool // show all columns and never wrap
+	noWrap        bool // keep each table row on one line
+	width, height int  // set by Watch
 	// Hints, if not nil, adds the user's connection flags to the commands in a text.
 	Hints func(text string) string
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -42,12 +43,12 @@ func Watch(ctx context.Context, in io.Reader, out io.Writer, interval time.Durat
 		if failure != nil {
 			fmt.Fprintf(&b, "not up to date: %s\n\n", treeview.Printable(failure.Error()))
 		}
-		if err := draw(&b); err != nil {
-			return err
-		}
 		width, height := 0, 0
 		if f, ok := out.(*os.File); ok {
 			width, height, _ = term.GetSize(int(f.Fd())) // without a size, nothing is cut
+		}
+		if err := draw(&Page{Writer: &b, width: width, height: max(0, height-1-strings.Count(b.String(), "\n"))}); err != nil {
+			return err
 		}
 		fmt.Fprint(out, "\x1b[H"+fitScreen(b.String(), width, height)+"\x1b[J")
 		select {
@@ -57,6 +58,21 @@ func Watch(ctx context.Context, in io.Reader, out io.Writer, interval time.Durat
 		}
 	}
 	return nil
+}
+
+// Room returns the columns and lines that a drawing on out should fit into; 0 means no limit. Only Watch
+// limits the lines. If out is no terminal, $COLUMNS gives the width, as under watch(1).
+func Room(out io.Writer) (width, height int) {
+	if page, ok := out.(*Page); ok && page.width > 0 {
+		return page.width, page.height
+	}
+	if f, ok := unwrapPage(out).(*os.File); ok {
+		if width, _, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
+			return width, 0
+		}
+	}
+	width, _ = strconv.Atoi(os.Getenv("COLUMNS")) // 0 if it is no number
+	return max(0, width), 0
 }
 
 // waitForQuit returns when q or Ctrl-C is typed. A read of a terminal cannot be canceled, so it may

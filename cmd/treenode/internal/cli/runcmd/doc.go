@@ -1,3 +1,3 @@
-// Package runcmd implements the run command, which claims resources, runs a job with
-// them, and releases them.
+// Package runcmd implements the run command: its flags and messages, and the real machine on which
+// package lifecycle runs the job.
 package runcmd

@@ -12,14 +12,16 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
-	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
+	"github.com/treenode/treenode/cmd/treenode/internal/setup"
 )
 
 // Exit codes of "treenode run" itself. Package job defines those for a command that cannot be
 // started; any other code is the command's.
 const (
-	ExitNoRoom  = 122
+	ExitNoRoom  = job.CodeNoRoom
 	ExitLost    = job.CodeLost
 	ExitTimeout = job.CodeExpired
 	ExitFailed  = job.CodeFailed // any other error
@@ -27,6 +29,10 @@ const (
 
 // defaultGrace is the time between SIGTERM and SIGKILL.
 const defaultGrace = 10 * time.Second
+
+// unexpectedAgentWait is how long a job without --wait waits for an agent that is not installed as a
+// service. Such a machine may well have none.
+const unexpectedAgentWait = 10 * time.Second
 
 // ExitError carries the command's exit code. It is not printed.
 type ExitError struct{ Code int }
@@ -78,11 +84,6 @@ func MapError(cmd *cobra.Command, err error) error {
 	return &cmdutil.CodeError{Code: ExitFailed, Err: err}
 }
 
-// warn prints a message to standard error. Standard output belongs to the command.
-func warn(s *remote.Session, format string, args ...any) {
-	fmt.Fprintln(s.Cmd.ErrOrStderr(), "treenode:", treeview.Printable(fmt.Sprintf(format, args...)))
-}
-
 // supervise claims, runs the job, and releases. It runs in the supervisor process.
 func supervise(cmd *cobra.Command, flags claimFlags, command job.Command) error {
 	if command.Grace < 0 {
@@ -90,6 +91,10 @@ func supervise(cmd *cobra.Command, flags claimFlags, command job.Command) error 
 	}
 	supervisor, waitCtx := job.Supervise(cmd.Context())
 	defer supervisor.Close()
+	waitCtx, err := withMachineLogin(waitCtx, &flags, cmd.Flags().Changed("wait"))
+	if err != nil {
+		return startFailure(waitCtx, err)
+	}
 	cmd.SetContext(waitCtx)
 	cmd.SetErr(supervisor.Stderr())
 	s, err := remote.Connect(cmd)
@@ -97,24 +102,59 @@ func supervise(cmd *cobra.Command, flags claimFlags, command job.Command) error 
 		return startFailure(waitCtx, err)
 	}
 	defer s.Close()
-	flags.details = cmdutil.JobDetails(os.Getppid(), command.Args) // the parent is the front process, which the user started
-	claim, err := acquire(waitCtx, s, flags)
+	if err := s.CheckMachineLogin(waitCtx); err != nil {
+		return startFailure(waitCtx, err)
+	}
+	wait := search.NewWaitPrinter(waitCtx, s, func(text string) { warn(s, "%s", text) })
+	defer wait.Stop()
+	spec, err := newSpec(waitCtx, s, &flags, command)
 	if err != nil {
 		return startFailure(waitCtx, err)
 	}
-	defer claim.Release()
-
-	command.Env = (&exec.Cmd{Env: claim.Env()}).Environ() // the last value of a variable wins
-	result, err := supervisor.Run(command, printableClaim{claim})
+	report := &reporter{session: s, flags: &flags, wait: wait}
+	result, err := lifecycle.Run(waitCtx, s.Client, spec, thisMachine(flags.dir, supervisor), report.events())
 	switch {
 	case err != nil:
-		return startFailure(waitCtx, err)
+		return startFailure(waitCtx, report.explain(waitCtx, err))
 	case result.Cause == job.Lost:
 		return &cmdutil.CodeError{Code: result.Code, Err: errors.New("the claim was lost, and the command was stopped")}
 	case result.Cause == job.Expired:
 		return &cmdutil.CodeError{Code: result.Code, Err: errors.New("the command was stopped at its time limit")}
 	}
 	return &ExitError{result.Code}
+}
+
+// newSpec returns the job that the flags describe.
+func newSpec(ctx context.Context, s *remote.Session, o *claimFlags, command job.Command) (spec lifecycle.Spec, err error) {
+	if err := o.resolve(s.Cmd); err != nil {
+		return spec, err
+	}
+	spec = lifecycle.Spec{
+		Claim: o.existing, Below: o.query.Below, Anywhere: o.anywhere,
+		ExampleHost: func(ctx context.Context) string { return simulatedHost(ctx, s, o) },
+		Lease:       o.lease, For: o.maxDuration, Wait: o.wait, Grace: command.Grace,
+		FixedToken: !tokenIsReplaceable(s),
+		Args:       command.Args, Naming: o.naming(), Outer: outerConsumers(),
+		Env:     (&exec.Cmd{Env: os.Environ()}).Environ(),       // the last value of a variable wins
+		Details: cmdutil.JobDetails(os.Getppid(), command.Args), // the parent is the front process, which the user started
+	}
+	if o.wait < 0 && !setup.AgentInstalled() {
+		spec.AgentWait = unexpectedAgentWait
+	}
+	if o.existing != "" {
+		return spec, nil
+	}
+	if spec.Request, err = o.request(); err != nil {
+		return spec, err
+	}
+	err = s.ResolveTermsIn(ctx, &spec.Request)
+	return spec, err
+}
+
+// tokenIsReplaceable reports whether the session picks up a new token by itself.
+func tokenIsReplaceable(s *remote.Session) bool {
+	path, _ := s.Cmd.Flags().GetString("token-file")
+	return path != "" || s.UsesLogin() || s.Cloud != nil
 }
 
 // startFailure returns the error, with its exit code, for a command that was not started.
@@ -131,10 +171,3 @@ func startFailure(waitCtx context.Context, err error) error {
 	}
 	return err
 }
-
-// printableClaim escapes a claim's reasons, which can quote other users.
-type printableClaim struct{ *jobClaim }
-
-func (c printableClaim) LostReason() string { return treeview.Printable(c.jobClaim.LostReason()) }
-
-func (c printableClaim) ExpiredReason() string { return treeview.Printable(c.jobClaim.ExpiredReason()) }

@@ -25,9 +25,23 @@ type GPUFlags struct {
 var gpuFlagNames = []string{"gpus", "model", "gpu-memory"}
 
 func (g *GPUFlags) add(f *pflag.FlagSet) {
-	f.StringVar(&g.GPUs, "gpus", "", "this `number` of GPUs, all of one model: the smallest that qualify, linked if possible")
-	f.StringVar(&g.Model, "model", "", "only GPUs whose name has these whole `words`, such as a100 or \"rtx 4090\"")
+	f.StringVar(&g.GPUs, "gpus", "", "this `number` of different GPUs, all of one model: the smallest that qualify, linked if possible")
+	f.Var((*modelFlag)(&g.Model), "model", "only GPUs whose name has these whole `words`, such as a100 or \"rtx 4090\"; with ! and | as for --trait")
 	f.StringVar(&g.GPUMemory, "gpu-memory", "", "only GPUs with at least this `size` of memory each, such as 40GiB")
+}
+
+// modelFlag collects the conditions of a repeated --model, as --trait does.
+type modelFlag string
+
+func (m *modelFlag) String() string { return string(*m) }
+func (*modelFlag) Type() string     { return "string" }
+
+func (m *modelFlag) Set(text string) error {
+	if *m != "" {
+		text = string(*m) + "," + text
+	}
+	*m = modelFlag(text)
+	return nil
 }
 
 // AsksForGPUs reports whether any of the flags is given.
@@ -51,8 +65,8 @@ func (g *GPUFlags) addTo(q *wire.Question) (err error) {
 		return nil
 	}
 	q.GPUs = &wire.GPUs{Model: g.Model}
-	if g.Model != "" && len(gpu.Words(g.Model)) == 0 {
-		return cmdutil.Usagef("model: %q has no letter or digit; write a word of the GPU's name, such as a100", g.Model)
+	if err := gpu.CheckPattern(g.Model); g.Model != "" && err != nil {
+		return cmdutil.Usagef("model: %w", err)
 	}
 	if g.GPUMemory != "" {
 		if q.GPUs.MemoryMiB, err = parseGPUMemory(g.GPUMemory); err != nil {
@@ -118,6 +132,9 @@ func gpuShortfallText(l wire.Lack, c wire.Condition) string {
 	case "gpu_usable":
 		return strings.Replace(gpus, "GPU", "usable GPU", 1)
 	case "gpu_model":
+		if strings.Contains(c.Detail, ",") && !strings.ContainsAny(c.Detail, "!|") {
+			return fmt.Sprintf("%s of model %s (that is one model with all these names; for either, write '%s')", gpus, c.Detail, strings.ReplaceAll(c.Detail, ",", "|"))
+		}
 		return gpus + " of model " + c.Detail
 	case "gpu_memory":
 		return gpus + " with " + c.Detail

@@ -3,11 +3,13 @@ package search
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -41,14 +43,42 @@ func WaitingText(w wire.Waiting) string {
 	text := fmt.Sprintf("waiting, %d before you", w.Ahead)
 	switch {
 	case w.Cause == client.WaitingForCluster:
-		text = "waiting for the cluster"
+		text = waitingForCluster
+	case w.Obstacle != nil && w.Withheld == nil:
+		text = treeview.Printable(fmt.Sprintf("waiting: %s is out of service (%s)", w.Obstacle.Name, w.Obstacle.Reason))
+	case w.Reason == wire.BecauseOutOfService && w.Withheld == nil:
+		text = "waiting: what you need is out of service"
 	case w.Exceeds != nil:
 		text = "waiting: " + ExceedsText(w.Exceeds)
 		if w.Ahead > 0 {
 			text += fmt.Sprintf("; %d before you", w.Ahead)
 		}
+	case w.Withheld != nil:
+		text += "; " + treeview.Printable(w.Withheld.Name+" is withheld: "+w.Withheld.Reason)
 	case w.Machine != "":
 		text += "; " + w.Machine + " is reserved for you until enough is free there"
+	case w.Cause == wire.WaitingForRoom && w.Reason == wire.BecauseTurn:
+		text += "; what is free is reserved for them"
+	}
+	if w.ExpectedStart != nil {
+		text += "; expected start " + w.ExpectedStart.Local().Format("Mon Jan 2 15:04")
 	}
 	return text
+}
+
+// ShorterText says which --for would let a waiting claim start now. It returns "" if none would. The
+// duration leaves time to type the command again.
+func ShorterText(w wire.Waiting) string {
+	longest := time.Duration(w.FitsForSeconds) * time.Second
+	longest -= min(longest/4, time.Minute)
+	for _, unit := range []time.Duration{time.Hour, time.Minute, time.Second} {
+		if longest >= 10*unit || unit == time.Second {
+			longest = longest.Truncate(unit)
+			break
+		}
+	}
+	if longest == 0 {
+		return ""
+	}
+	return "with --for " + render.Duration(longest) + " or less, it would start now"
 }

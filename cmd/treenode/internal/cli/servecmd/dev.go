@@ -1,6 +1,7 @@
 package servecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/cmd/treenode/local"
 	"github.com/treenode/treenode/transport/ui"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 const (
@@ -138,6 +140,7 @@ func devCluster(o devOptions, portsExplicit bool, stderr io.Writer) (*local.Clus
 	}
 	options := local.Options{
 		Binary: binary, Dir: dir, Nodes: o.nodes, BasePort: o.basePort,
+		Env:    []string{"TREENODE_QUEUE_ORDER=" + cmp.Or(os.Getenv("TREENODE_QUEUE_ORDER"), wire.OrderFair)},
 		ArgsOf: func(id string) []string { return []string{"--default-audit-dir", filepath.Join(dir, id, "audit")} },
 	}
 	if o.verbose {

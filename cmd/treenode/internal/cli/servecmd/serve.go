@@ -20,6 +20,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/loglevel"
 	"github.com/treenode/treenode/cmd/treenode/internal/server"
 	"github.com/treenode/treenode/transport/forwarded"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 // Range of --request-head-kib. The minimum fits a Keystone token; the maximum limits memory per
@@ -43,6 +44,7 @@ func NewServe() *cobra.Command {
 	var reserveMiB, headerKiB uint64
 	var exitWhenRemoved bool
 	var proxies []string
+	var queueOrder string
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run one node",
@@ -116,11 +118,15 @@ func NewServe() *cobra.Command {
 			if err := a.apply(&c, logger); err != nil {
 				return err
 			}
+			c.AuthByDefault = !cmd.Flags().Changed("auth")
 			if c.EncryptionKeys, err = cmdutil.KeysFromEnvironment(c.EncryptionKeyFile); err != nil {
 				return err
 			}
 			if err := auditOpts.apply(cmd.Flags(), &c); err != nil {
 				return err
+			}
+			if c.FairQueue = queueOrder == wire.OrderFair; !c.FairQueue && queueOrder != wire.OrderArrival {
+				return cmdutil.Usagef("queue-order: %q is neither %s nor %s", queueOrder, wire.OrderArrival, wire.OrderFair)
 			}
 			if c.CheckpointInterval <= 0 {
 				c.CheckpointInterval = -1
@@ -149,6 +155,8 @@ func NewServe() *cobra.Command {
 		"of the file system, at most 256)")
 	addTLSFlags(f, &c)
 	f.BoolVar(&c.Insecure, "insecure-listen", false, "allow listening on non-loopback addresses without TLS or authentication")
+	f.StringVar(&queueOrder, "queue-order", wire.OrderArrival, "order of waiting claims: arrival, or fair, which serves the user with the "+
+		"least recent GPU time first; use the same on every node")
 	f.DurationVar(&c.RequestTimeout, "request-timeout", cluster.DefaultTiming().Request, "how long a request may take")
 	f.IntVar(&c.ConnectionsPerAddress, "connections-per-address", server.ConnectionsPerAddress, "maximum concurrent API connections per "+
 		"client address, except loopback and --trusted-proxies; 0 for no limit")

@@ -17,6 +17,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/setup"
+	"github.com/treenode/treenode/internal/confusable"
 )
 
 type initOptions struct {
@@ -71,7 +72,7 @@ func (o *initOptions) run(cmd *cobra.Command) error {
 	}
 	var exists bool
 	err = invoker.Do(func() (err error) {
-		exists, err = o.describeExisting(cmd.OutOrStdout(), nodes)
+		exists, err = o.describeExisting(cmd.OutOrStdout(), nodes, cmd.Flags().Changed("ca-dir"))
 		return err
 	})
 	if exists || err != nil {
@@ -120,6 +121,7 @@ func (o *initOptions) parseNodes(cmd *cobra.Command) (nodes []setup.Node, err er
 			return nil, cmdutil.Usagef("%s: it is for a single server, without --node", flag)
 		}
 	}
+	var names []string
 	for _, text := range o.nodes {
 		name, address, ok := strings.Cut(text, "=")
 		if !ok {
@@ -129,7 +131,10 @@ func (o *initOptions) parseNodes(cmd *cobra.Command) (nodes []setup.Node, err er
 		if err != nil {
 			return nil, cmdutil.Usagef("node %s: %w", text, err)
 		}
-		nodes = append(nodes, n)
+		if other, found := confusable.Alike(name, names); found {
+			render.Linef(cmd.ErrOrStderr(), "warning: %s", confusable.Describe("node", name, other))
+		}
+		nodes, names = append(nodes, n), append(names, name)
 	}
 	return nodes, nil
 }
@@ -167,11 +172,18 @@ func (o *initOptions) initSingle(cmd *cobra.Command, invoker setup.Invoker, admi
 	if err != nil {
 		return err
 	}
-	if err := invoker.Do(func() error { return o.create(c) }); err != nil {
+	restoreLogin := login.Forget
+	err = invoker.Do(func() error {
+		if previous, err := login.Load(); err == nil {
+			restoreLogin = func() error { return errors.Join(login.Forget(), previous.Save()) }
+		}
+		return o.create(c)
+	})
+	if err != nil {
 		return err
 	}
 	if err := install(ctx, in); err != nil {
-		return errors.Join(err, invoker.Do(func() error { return errors.Join(c.Remove(), login.Forget()) }))
+		return errors.Join(err, invoker.Do(func() error { return errors.Join(c.Remove(), restoreLogin()) }))
 	}
 	render.Linef(out, "You are logged in as the administrator %s. Add people with \"treenode user add NAME --project PROJECT\".", admin)
 	render.Linef(out, "The cluster's CA keys are in %s. Whoever reads them controls the cluster, so move that\n"+
@@ -180,16 +192,16 @@ func (o *initOptions) initSingle(cmd *cobra.Command, invoker setup.Invoker, admi
 }
 
 // describeExisting prints the cluster that the CA directory belongs to, if any. Otherwise it returns
-// an error if a login is stored, because replacing it could lose the only copy of a token.
-func (o *initOptions) describeExisting(out io.Writer, wanted []setup.Node) (exists bool, err error) {
+// an error if a login is stored and the directory was not named: the keys may only have been moved.
+func (o *initOptions) describeExisting(out io.Writer, wanted []setup.Node, dirGiven bool) (exists bool, err error) {
 	stored, loginErr := login.Load()
 	c, err := setup.OpenCluster(o.caDir)
 	switch {
-	case errors.Is(err, setup.ErrNoCluster) && errors.Is(loginErr, login.ErrNotLoggedIn):
+	case errors.Is(err, setup.ErrNoCluster) && (errors.Is(loginErr, login.ErrNotLoggedIn) || loginErr == nil && dirGiven):
 		return false, nil
 	case errors.Is(err, setup.ErrNoCluster) && loginErr == nil:
 		return false, cmdutil.Usagef("you are logged in to a cluster already, as %v, whose CA keys are not in %s. Nothing was changed.\n"+
-			"To create another cluster, run \"treenode login --forget\" first", stored, o.caDir)
+			"To create another cluster, repeat the command with --ca-dir %s. Your login stays stored", stored, o.caDir, render.ShellQuote(o.caDir))
 	case errors.Is(err, setup.ErrNoCluster):
 		return false, loginErr
 	case err != nil:

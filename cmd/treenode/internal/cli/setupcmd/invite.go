@@ -3,6 +3,8 @@ package setupcmd
 import (
 	"errors"
 	"fmt"
+	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/login"
@@ -17,11 +20,14 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/setup"
-	"github.com/treenode/treenode/internal/usertoken"
 	"github.com/treenode/treenode/transport/wire"
 )
 
-type inviteOptions struct{ node, replace, caDir string }
+type inviteOptions struct {
+	node, replace, caDir string
+	revoke               bool
+	flags                string // for the invite commands that are advised
+}
 
 // NewInvite returns the "invite" command.
 func NewInvite() *cobra.Command {
@@ -34,40 +40,50 @@ func NewInvite() *cobra.Command {
 			"A machine named in \"treenode init\" becomes a node and runs an agent. Any other runs only an agent, unless you\n" +
 			"give --node; the cluster must be running for both. A new node must join within a day.\n\n" +
 			"Invite a machine again to renew its certificates, which last a year, and its list of nodes. That also works\n" +
-			"while the cluster is down.",
+			"while the cluster is down. A file to which you redirect the invitation gets mode 0600.\n\n" +
+			"If the cluster responds, invite learns its members first, so any copy of the CA directory will do. It looks\n" +
+			"for the cluster at the recorded nodes, at those of your login, and at --endpoint.",
 		Example: "  treenode invite gpu-1 | ssh gpu-1 sudo treenode join\n" +
 			"  treenode invite gpu-4 > gpu-4.invitation                 # if sudo asks for a password\n" +
-			"  treenode invite gpu-5 --node 10.0.0.5 --replace gpu-2    # a node in place of a lost one",
+			"  treenode invite gpu-5 --node 10.0.0.5 --replace gpu-2    # a node in place of a lost one\n" +
+			"  treenode invite gpu-2 --revoke                           # it was stolen",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd, args[0]) },
 	}
 	cmd.Flags().StringVar(&o.node, "node", "", "make the machine a node at this ADDRESS or ADDRESS:PORT, or change a node's address")
 	cmd.Flags().StringVar(&o.replace, "replace", "", "with --node: the lost node whose place it takes")
+	cmd.Flags().BoolVar(&o.revoke, "revoke", false, "write no invitation: remove the machine from the cluster, and revoke its certificates and tokens")
+	cmd.MarkFlagsMutuallyExclusive("revoke", "node")
+	cmd.MarkFlagsMutuallyExclusive("revoke", "replace")
 	addCADirFlag(cmd, &o.caDir)
 	return remote.AddFlags(cmd)
 }
 
 func (o *inviteOptions) run(cmd *cobra.Command, name string) (err error) {
-	out, stderr := cmd.OutOrStdout(), cmd.ErrOrStderr()
+	stderr := cmd.ErrOrStderr()
 	if err := setup.CheckName(name); err != nil {
 		return cmdutil.Usagef("%w", err)
 	}
-	if render.IsTerminal(out) {
-		return cmdutil.Usagef("an invitation holds secrets, and is not written to a terminal. Use one of:\n"+
-			"  treenode invite %[1]s | ssh %[1]s sudo treenode join\n  treenode invite %[1]s > %[1]s.invitation", name)
+	if o.caDir != "" {
+		o.flags = " --ca-dir " + render.ShellQuote(o.caDir)
+	} else if o.caDir, err = setup.DefaultDir(); err != nil {
+		return err
 	}
-	req := setup.InviteRequest{Name: name, Replace: o.replace, Warn: func(message string) { render.Linef(stderr, "warning: %s", message) }}
+	req := setup.InviteRequest{Name: name, Replace: o.replace, Flags: o.flags, Warn: func(message string) { render.Linef(stderr, "warning: %s", message) }}
+	typed := name
 	if o.node != "" {
 		n, err := setup.ParseNode(name, strings.TrimPrefix(o.node, name+"="))
 		if err != nil {
 			return cmdutil.Usagef("node: %w", err)
 		}
-		req.Node = &n
+		req.Node, typed = &n, typed+" --node "+render.ShellQuote(o.node)
 	}
-	if o.caDir == "" {
-		if o.caDir, err = setup.DefaultDir(); err != nil {
-			return err
-		}
+	if o.replace != "" {
+		typed += " --replace " + render.ShellQuote(o.replace)
+	}
+	if render.IsTerminal(cmd.OutOrStdout()) && !o.revoke {
+		return cmdutil.Usagef("an invitation holds secrets, and is not written to a terminal. Use one of:\n"+
+			"  treenode invite %[2]s | ssh %[1]s sudo treenode join\n  treenode invite %[2]s > %[1]s.invitation", name, typed+o.flags)
 	}
 	c, err := setup.OpenCluster(o.caDir)
 	if errors.Is(err, setup.ErrNoCluster) {
@@ -77,22 +93,37 @@ func (o *inviteOptions) run(cmd *cobra.Command, name string) (err error) {
 		return err
 	}
 	defer c.Close()
-	before := c.Nodes
-	req.Connect = func() (*client.Client, error) { return o.connect(cmd, before) }
+	own, _ := ownLogin(c)
+	req.Endpoints = own.Endpoints
+	if cmd.Flags().Changed("endpoint") {
+		if req.Endpoints, err = remote.Endpoints(cmd); err != nil {
+			return err
+		}
+	}
+	req.Connect = func(endpoints []string) (*client.Client, error) { return o.connect(cmd, endpoints) }
+	if o.revoke {
+		return o.runRevoke(cmd, c, req)
+	}
+	return o.invite(cmd, c, req)
+}
+
+// invite writes the invitation, and says what it will do and what is left to do.
+func (o *inviteOptions) invite(cmd *cobra.Command, c *setup.Cluster, req setup.InviteRequest) error {
+	out, stderr, name, before := cmd.OutOrStdout(), cmd.ErrOrStderr(), req.Name, c.Nodes
 	stop := render.Progress(stderr, "asking the cluster")
 	inv, err := c.Invite(cmd.Context(), req)
 	stop()
+	if client.IsUnknown(err) {
+		return errors.Join(fmt.Errorf("%w\nNo invitation was written. Run the command again: it keeps the agent's token if the cluster has stored it",
+			setup.Brief(err)), c.Save())
+	}
 	if err != nil {
-		return o.explain(err, name, before)
+		return o.explain(err, name, before, c.Answered())
 	}
 	if err := c.Save(); err != nil {
 		return err
 	}
-	if f, ok := out.(*os.File); ok {
-		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() && f.Chmod(0o600) != nil {
-			req.Warn("other users may be able to read the invitation's file")
-		}
-	}
+	render.MakePrivate(out, stderr)
 	if _, err := out.Write(inv.Encode()); err != nil {
 		return err
 	}
@@ -101,26 +132,69 @@ func (o *inviteOptions) run(cmd *cobra.Command, name string) (err error) {
 	} else {
 		render.Linef(stderr, "Invited %s as a node at %s. Its certificates expire on %s.", name, inv.Self().API(), inv.Expires().Format(time.DateOnly))
 	}
+	const elsewhere = "If the cluster runs on other nodes, name one with --endpoint, and invite again."
+	switch nodes := strings.Join(setup.Endpoints(inv.Nodes), ","); {
+	case c.Answered():
+	case inv.Founds():
+		render.Linef(stderr, "No cluster answers at %s. Unless those nodes have data, this invitation founds a new cluster.\n%s", nodes, elsewhere)
+	default:
+		render.Linef(stderr, "No cluster answers at %s. This invitation renews %s as recorded, and founds no cluster.\n%s", nodes, name, elsewhere)
+	}
+	if inv.AgentToken == "" {
+		render.Linef(stderr, "Without a leader, no token can be issued: this invitation only renews the certificates of %s, which must have joined as a node before.", name)
+	}
 	if o.replace != "" {
-		render.Linef(stderr, "New invitations revoke the peer certificates of %s. To revoke its agent's token too:\n  treenode user remove %s", o.replace, usertoken.AgentName(o.replace))
+		render.Linef(stderr, "Once %s has joined, new invitations revoke the peer certificates of %s. If it was stolen, revoke them and its agent's token now:\n"+
+			"  treenode invite %[2]s --revoke%s", name, o.replace, o.flags)
 	}
-	if slices.Equal(before, c.Nodes) {
-		return nil
+	dropped := slices.ContainsFunc(before, func(n setup.Node) bool { return !slices.Contains(c.Nodes, n) })
+	if dropped || inv.AgentToken != "" && req.Node != nil && !slices.Contains(before, *req.Node) {
+		others := slices.DeleteFunc(joinedMachines(c), func(other string) bool { return other == name || other == o.replace })
+		lead := "Once " + name + " has joined, give the other machines the new list:"
+		if inv.Founds() {
+			lead = "The cluster forms only after the nodes that have joined get the new list too:"
+		}
+		o.adviseInvitations(stderr, lead, others, inv.Nodes)
 	}
-	return updateEndpoints(cmd, c)
+	return updateLogins(cmd, c, before)
 }
 
-// connect returns a client for the cluster of the CA directory. The stored login supplies
+// runRevoke locks a machine out, as far as the cluster can be reached.
+func (o *inviteOptions) runRevoke(cmd *cobra.Command, c *setup.Cluster, req setup.InviteRequest) error {
+	stderr, before := cmd.ErrOrStderr(), c.Nodes
+	stop := render.Progress(stderr, "asking the cluster")
+	wasNode, err := c.Revoke(cmd.Context(), req)
+	stop()
+	if errors.Is(err, setup.ErrUnknownMachine) {
+		return cmdutil.Usagef("%w", err)
+	}
+	if saveErr := c.Save(); saveErr != nil {
+		return errors.Join(err, saveErr)
+	}
+	if err != nil {
+		return fmt.Errorf("%s is not locked out yet: %w\nRun this again when that is solved: treenode invite %[1]s --revoke%[3]s", req.Name, setup.Brief(err), o.flags)
+	}
+	render.Linef(stderr, "Revoked %s: the cluster accepts it neither as a node nor as an agent. Its host stays. To remove that too:\n"+
+		"  treenode provider remove %[1]s --subtree", req.Name)
+	if wasNode {
+		o.adviseInvitations(stderr, "Give the other machines the new list now, with the revoked certificates:", joinedMachines(c), c.Nodes)
+	}
+	return updateLogins(cmd, c, before)
+}
+
+// connect returns a client for the cluster of the CA directory. A stored login supplies
 // the token only if it has the same CA.
-func (o *inviteOptions) connect(cmd *cobra.Command, nodes []setup.Node) (*client.Client, error) {
+func (o *inviteOptions) connect(cmd *cobra.Command, endpoints []string) (*client.Client, error) {
 	f := cmd.Flags()
 	if err := f.Set("cacert", filepath.Join(o.caDir, setup.APICAFile)); err != nil {
 		return nil, err
 	}
-	if !f.Changed("endpoint") {
-		if err := f.Set("endpoint", strings.Join(setup.Endpoints(nodes), ",")); err != nil {
+	flag := f.Lookup("endpoint")
+	if list, ok := flag.Value.(pflag.SliceValue); ok {
+		if err := list.Replace(endpoints); err != nil {
 			return nil, err
 		}
+		flag.Changed = true
 	}
 	s, err := remote.Connect(cmd)
 	if err != nil {
@@ -130,34 +204,98 @@ func (o *inviteOptions) connect(cmd *cobra.Command, nodes []setup.Node) (*client
 }
 
 // explain adds advice to an error of Invite.
-func (o *inviteOptions) explain(err error, name string, nodes []setup.Node) error {
+func (o *inviteOptions) explain(err error, name string, nodes []setup.Node, answered bool) error {
 	var failed *client.Error
 	err = setup.Brief(err)
 	switch {
 	case !errors.As(err, &failed):
 		return cmdutil.Usagef("%w", err)
 	case failed.Code == wire.CodeUnauthenticated, failed.Code == wire.CodeForbidden:
-		return fmt.Errorf("inviting %s needs an administrator's login: %w\nTo log in as the first administrator: treenode login < %s%s",
-			name, err, render.ShellQuote(filepath.Join(o.caDir, setup.AdminLoginFile)), remote.OverriddenLoginHint())
+		path := filepath.Join(o.caDir, setup.AdminLoginFile)
+		advice := "To log in as the first administrator: treenode login < " + render.ShellQuote(path)
+		if _, statErr := os.Stat(path); statErr != nil { // a second administrator's copy has none
+			advice = "Ask an administrator for a login line with the role admin."
+		}
+		return fmt.Errorf("inviting %s needs an administrator's login: %w\n%s%s", name, err, advice, remote.OverriddenLoginHint())
 	case failed.IsRejected():
 		return err
+	case answered:
+		return fmt.Errorf("%s can be invited only while the cluster has a leader: %w\nIf it is a node that needs new certificates: treenode invite %[1]s --node ADDRESS%[3]s", name, err, o.flags)
 	}
 	var names []string
 	for _, n := range nodes {
 		names = append(names, n.Name)
 	}
-	return fmt.Errorf("%s can be invited only while the cluster runs: %w\nIn a new cluster, let %s join first", name, err, strings.Join(names, ", "))
+	return fmt.Errorf("%s can be invited only while the cluster runs: %w\nIn a new cluster, let %s join first. If their certificates have expired, invite them first", name, err, strings.Join(names, ", "))
 }
 
-// updateEndpoints stores the new node list in the user's own login, and prints how other users can
-// update theirs.
-func updateEndpoints(cmd *cobra.Command, c *setup.Cluster) error {
-	endpoints := setup.Endpoints(c.Nodes)
-	render.Linef(cmd.ErrOrStderr(), "The list of nodes has changed. Once they have joined, invite the other machines again, and tell users to run:\n"+
-		"  treenode login --set-endpoints %s", strings.Join(endpoints, ","))
-	if stored, err := login.Load(); err == nil && stored.CA == c.CA() {
-		stored.Endpoints = endpoints
-		return stored.Save()
+// adviseInvitations prints how machines and users learn a changed list of nodes.
+func (o *inviteOptions) adviseInvitations(stderr io.Writer, lead string, machines []string, nodes []setup.Node) {
+	render.Linef(stderr, "The list of nodes has changed.")
+	if len(machines) > 0 {
+		render.Linef(stderr, "%s%s", lead, inviteCommands(machines, o.flags))
 	}
-	return nil
+	render.Linef(stderr, "Tell users to run:\n  treenode login --set-endpoints %s", render.ShellQuote(strings.Join(setup.Endpoints(nodes), ",")))
+}
+
+// inviteCommands returns the commands that invite machines again, each after a newline.
+func inviteCommands(names []string, flags string) string {
+	var b strings.Builder
+	for _, name := range names {
+		fmt.Fprintf(&b, "\n  treenode invite %s%s | ssh %[1]s sudo treenode join", name, flags)
+	}
+	return b.String()
+}
+
+// joinedMachines returns the machines that are members or have a valid invitation, nodes first.
+func joinedMachines(c *setup.Cluster) (names []string) {
+	for _, n := range c.Nodes {
+		if m := c.Machines[n.Name]; m.MemberOf != "" || !m.Invited.IsZero() {
+			names = append(names, n.Name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Machines)) {
+		// A former node may be lost, or belong to somebody else by now.
+		if m := c.Machines[name]; !m.Invited.IsZero() && len(m.PeerCerts) == 0 && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func otherNodes(inv *setup.Invitation) (names []string) {
+	for _, n := range inv.Nodes {
+		if n.Name != inv.Name {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// ownLogin returns the user's login to the cluster.
+func ownLogin(c *setup.Cluster) (login.Login, bool) {
+	all, _ := login.LoadAll() // a command that needs an unreadable one reports it
+	if i := slices.IndexFunc(all, func(l login.Login) bool { return l.CA == c.CA() }); i >= 0 {
+		return all[i], true
+	}
+	return login.Login{}, false
+}
+
+// updateLogins stores the recorded nodes in the first administrator's login and, if they have changed,
+// in the user's own.
+func updateLogins(cmd *cobra.Command, c *setup.Cluster, before []setup.Node) error {
+	changed := !slices.Equal(before, c.Nodes)
+	if !changed && !c.Answered() {
+		return nil
+	}
+	own, found := ownLogin(c)
+	if err := c.UpdateAdminLogin(cmd.Context(), own); err != nil {
+		render.Linef(cmd.ErrOrStderr(), "warning: %s can't be updated: %v", setup.AdminLoginFile, err)
+	}
+	if !changed || !found {
+		return nil
+	}
+	next := own
+	next.Endpoints = c.UpdatedEndpoints(own.Endpoints)
+	return next.Replace(own)
 }

@@ -23,8 +23,12 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 )
 
-// checkTimeout limits the checks that use the network before anything is installed.
-const checkTimeout = 15 * time.Second
+const (
+	// checkTimeout limits the checks that use the network before anything is installed.
+	checkTimeout = 30 * time.Second
+	// listenTime is several times the interval at which nodes call a member that is down.
+	listenTime = 2 * time.Second
+)
 
 // machineOptions are the flags that control the installation on this machine.
 type machineOptions struct {
@@ -43,7 +47,8 @@ func NewJoin() *cobra.Command {
 			"treenode-agent, wait until they work, and report the GPUs. Without the Debian package, join also creates the\n" +
 			"services' users and units, and copies itself to /usr/local/bin. It needs Linux, root and systemd.\n\n" +
 			"It is safe to repeat, keeps the options that you added, and never overwrites another cluster's data. If a\n" +
-			"check fails or a service does not start, the machine stays as it was.\n\n" +
+			"check fails or a service does not start, the machine stays as it was. Run with a new program, it\n" +
+			"also does what \"treenode upgrade\" does. \"treenode leave\" undoes it.\n\n" +
 			"With --dir and --foreground, it keeps everything below one directory and runs until SIGTERM, without root or\n" +
 			"systemd. With --dir alone it only writes the files, which renews the certificates of a running node.",
 		Example: "  ssh gpu-1 sudo treenode join < gpu-1.invitation\n" +
@@ -106,7 +111,16 @@ func (o *machineOptions) prepare(cmd *cobra.Command, inv *setup.Invitation) (*se
 	if in.Root, err = filepath.Abs(o.root); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), min(o.timeout, checkTimeout))
+	in.FilesOnly = o.dir != "" && !o.foreground
+	if serve, _, err := cmd.Root().Find([]string{"serve"}); err == nil {
+		in.CheckOptions = func(path string, text []byte) error {
+			return errors.Join(serve.ParseFlags(nil), cmdutil.ApplyConfig(serve, path, text))
+		}
+	}
+	if cmd.Name() != "init" { // whose CAs are new
+		in.ListenFor = listenTime
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), in.ListenFor+min(o.timeout, checkTimeout))
 	defer cancel()
 	defer render.Progress(cmd.ErrOrStderr(), "checking the invitation")()
 	if o.foreground {
@@ -116,11 +130,11 @@ func (o *machineOptions) prepare(cmd *cobra.Command, inv *setup.Invitation) (*se
 		err = in.Check(ctx)
 	}
 	if errors.As(err, new(*setup.AddressError)) {
-		fix := "treenode invite " + inv.Name + " --node"
+		fix := fmt.Sprintf("treenode invite %s --node ADDRESS[:PORT] | ssh %[1]s sudo treenode join", inv.Name)
 		if cmd.Name() == "init" {
-			fix = "treenode init --address"
+			fix = "sudo treenode init --address ADDRESS[:PORT]"
 		}
-		return nil, fmt.Errorf("%w\nNothing was changed. To give the node another address or port: %s ADDRESS[:PORT]", err, fix)
+		return nil, fmt.Errorf("%w\nNothing was changed. To give the node another address or port: %s", err, fix)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w\nNothing was changed", err)
@@ -129,10 +143,11 @@ func (o *machineOptions) prepare(cmd *cobra.Command, inv *setup.Invitation) (*se
 }
 
 func install(ctx context.Context, in *setup.Installation) error {
-	if err := in.Install(ctx); err != nil {
-		return fmt.Errorf("the installation failed and was rolled back: %w", err)
+	err := in.Install(ctx)
+	if err == nil || errors.As(err, new(*setup.UnfinishedError)) {
+		return err
 	}
-	return nil
+	return fmt.Errorf("the installation failed and was rolled back: %w", err)
 }
 
 // finish prints the result of an installation. If systemd does not run the processes, it runs them in
@@ -162,6 +177,9 @@ func (o *machineOptions) waitAndReport(ctx context.Context, in *setup.Installati
 	defer cancel()
 	missing, err := in.Wait(ctx)
 	switch {
+	case err != nil && in.Unfounded():
+		return fmt.Errorf("%w\nIf a node's address was corrected, the nodes that joined before still have the old one. At the administrator's computer, run:%s",
+			err, inviteCommands(otherNodes(inv), ""))
 	case err != nil:
 		return err
 	case len(missing) > 0:
@@ -169,7 +187,7 @@ func (o *machineOptions) waitAndReport(ctx context.Context, in *setup.Installati
 		for _, n := range missing {
 			names = append(names, n.Name+" ("+n.API()+")")
 		}
-		in.Report("%s is waiting for the other nodes: %s. The cluster starts once they have joined.", inv.Name, strings.Join(names, ", "))
+		in.Report("%s is waiting for the other nodes: %s. The cluster starts once they have joined. If they have, a firewall blocks their ports.", inv.Name, strings.Join(names, ", "))
 	case inv.Node != nil:
 		in.Report("%s has joined as a node, at %s, and runs an agent.", inv.Name, inv.Self().API())
 	default:

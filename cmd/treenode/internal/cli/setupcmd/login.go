@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -36,7 +38,9 @@ func NewLogin() *cobra.Command {
 		Long: "Read the line of \"treenode user add\" from a prompt or standard input, try it, and store the cluster's\n" +
 			"endpoints, its CA and your token in your configuration directory, where only you can read them. The line may\n" +
 			"have been wrapped by a mail program.\n\n" +
-			"All commands then use this login. Flags and variables, including OS_CLOUD and OS_AUTH_URL, take precedence.\n" +
+			"Logins to other clusters stay stored. \"treenode run\" uses the one for the machine's cluster. Other commands use\n" +
+			"the latest, or the one that has the node of --endpoint.\n\n" +
+			"Flags and variables, including OS_CLOUD and OS_AUTH_URL, take precedence.\n" +
 			"The token is never sent to a server with another CA.",
 		Example: "  treenode login\n  treenode login < ci.login\n  treenode login --status",
 		// The usual error about arguments would repeat the secret.
@@ -51,7 +55,7 @@ func NewLogin() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.BoolVar(&o.status, "status", false, "show who and where you are, and whether the cluster accepts the login")
-	f.BoolVar(&o.forget, "forget", false, "log out: delete the stored login")
+	f.BoolVar(&o.forget, "forget", false, "log out: delete the latest login; repeat it to delete those to other clusters")
 	f.StringSliceVar(&o.endpoints, "set-endpoints", nil, "change the stored login's nodes to these, comma-separated")
 	f.DurationVar(&o.timeout, "timeout", 10*time.Second, "how long to try to reach the cluster")
 	f.StringP("output", "o", remote.Formats[0], strings.Join(remote.Formats, ", "))
@@ -71,21 +75,18 @@ func (o *loginOptions) run(cmd *cobra.Command) error {
 	case o.forget:
 		return forget(cmd.OutOrStdout())
 	}
-	l, err := login.Load()
-	previous := l
-	if !o.status && len(o.endpoints) == 0 {
+	var l, previous login.Login
+	all, _ := login.LoadAll() // logging in replaces an unreadable file
+	switch {
+	case len(o.endpoints) > 0:
+		l, previous, err = o.withEndpoints(all, func(ca string, endpoints []string) bool { return setup.Answers(cmd.Context(), ca, endpoints) })
+	case o.status:
+		l, err = login.Load()
+	default:
 		l, err = readLogin(cmd)
 	}
 	if err != nil {
 		return err
-	}
-	if len(o.endpoints) > 0 {
-		l.Endpoints = o.endpoints
-		for _, e := range l.Endpoints {
-			if strings.HasPrefix(e, "http://") || l.CA == "" {
-				return cmdutil.Usagef("set-endpoints: only the login's own CA can prove that %s is the same cluster: ask for a new login line", e)
-			}
-		}
 	}
 	who, err := o.verify(cmd, l)
 	if err != nil {
@@ -94,22 +95,64 @@ func (o *loginOptions) run(cmd *cobra.Command) error {
 		}
 		return fmt.Errorf("%w\nNothing was stored", err)
 	}
-	if !o.status {
-		if err := l.Save(); err != nil {
-			return err
-		}
-		if previous.Token != "" && previous.Token != l.Token {
-			render.Linef(cmd.ErrOrStderr(), "This replaces your login as %v.", previous)
+	switch {
+	case len(o.endpoints) > 0:
+		err = l.Replace(previous)
+	case !o.status:
+		err = l.Save()
+	}
+	if err != nil {
+		return err
+	}
+	for _, other := range all {
+		switch {
+		case other.Token == l.Token:
+		case !other.SameCluster(l):
+			render.Linef(cmd.ErrOrStderr(), "You are also logged in as %v, for \"treenode run\" on that cluster's machines.", other)
+		case !o.status:
+			render.Linef(cmd.ErrOrStderr(), "This replaces your login as %v. Logging in does not revoke the earlier token.", other)
 		}
 	}
 	return showLogin(cmd, format, l, who)
+}
+
+// withEndpoints returns a stored login with the new endpoints, and as it was. Of several logins, it prefers
+// those whose CA answers there. It then chooses one that has one of the endpoints, and otherwise the latest.
+func (o *loginOptions) withEndpoints(all []login.Login, answers func(ca string, endpoints []string) bool) (next, old login.Login, err error) {
+	var endpoints []string
+	for _, e := range o.endpoints {
+		if n, err := setup.ParseNode("node", e); err == nil && !strings.HasSuffix(e, ":"+strconv.Itoa(n.Port)) {
+			e = n.API() // with the default port, as in "init --node"
+		}
+		endpoints = append(endpoints, e)
+	}
+	i := -1
+	if len(all) > 1 {
+		if proven := slices.DeleteFunc(slices.Clone(all), func(l login.Login) bool { return !answers(l.CA, endpoints) }); len(proven) > 0 {
+			all, i = proven, 0
+		}
+	}
+	i = max(i, slices.IndexFunc(all, func(l login.Login) bool { return l.SameCluster(login.Login{CA: l.CA, Endpoints: endpoints}) }))
+	if i >= 0 {
+		old = all[i]
+	} else if old, err = login.Load(); err != nil {
+		return next, old, err
+	}
+	for _, e := range endpoints {
+		if strings.HasPrefix(e, "http://") || old.CA == "" {
+			return next, old, cmdutil.Usagef("set-endpoints: only the login's own CA can prove that %s is the same cluster: ask for a new login line", e)
+		}
+	}
+	next = old
+	next.Endpoints = endpoints
+	return next, old, nil
 }
 
 // verify asks the cluster who the login's token belongs to.
 func (o *loginOptions) verify(cmd *cobra.Command, l login.Login) (client.Identity, error) {
 	c, err := l.NewClient(client.WithUserAgent("treenode/" + cmdutil.Version))
 	if err != nil {
-		return client.Identity{}, cmdutil.Usagef("%w", err)
+		return client.Identity{}, cmdutil.Usagef("%w", setup.Brief(err))
 	}
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(cmd.Context(), o.timeout)
@@ -153,14 +196,23 @@ func showLogin(cmd *cobra.Command, format string, l login.Login, who client.Iden
 	})
 }
 
+// forget deletes the latest login or, if there is none, those to other clusters.
 func forget(out io.Writer) error {
-	switch err := login.Forget(); {
+	err := login.Forget()
+	others, unreadable := login.LoadAll()
+	if errors.Is(err, login.ErrNotLoggedIn) && (len(others) > 0 || unreadable != nil) {
+		others, err = nil, login.ForgetOthers()
+	}
+	switch {
 	case errors.Is(err, login.ErrNotLoggedIn):
 		render.Linef(out, "You were not logged in.")
 	case err != nil:
 		return err
 	default:
 		render.Linef(out, "Logged out. The token stays valid until an administrator replaces or removes it.")
+	}
+	for _, l := range others {
+		render.Linef(out, "You are still logged in as %v. To log out there too: treenode login --forget", l)
 	}
 	return nil
 }

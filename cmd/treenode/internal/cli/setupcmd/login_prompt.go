@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -47,30 +48,73 @@ func readLogin(cmd *cobra.Command) (login.Login, error) {
 	return l, nil
 }
 
+// pauseTime is how long a terminal must be silent for a paste to count as complete.
+const pauseTime = time.Second
+
 // readPasted reads from a terminal in raw mode until it has a complete login line, which may have been
-// wrapped. An empty line ends the input.
+// wrapped or be part of a mail. An empty line gives up. Except after Ctrl-C, it returns only after a pause,
+// because the shell would get the rest of a paste, run it, and save it in its history.
 func readPasted(in io.Reader, prompt io.Writer) (login.Login, error) {
+	done := make(chan struct{})
+	defer close(done)
+	chunks := readChunks(in, done)
 	var text []byte
-	buffer, prompted := make([]byte, 4096), false
+	var l login.Login
+	var pause <-chan time.Time
+	err, giveUp := login.ErrNoLine, false
 	for {
-		n, err := in.Read(buffer)
-		chunk := buffer[:n]
-		if bytes.IndexByte(chunk, ctrlC) >= 0 {
-			return login.Login{}, errors.New("interrupted")
-		}
-		emptyLine := string(chunk) == "\r" && (len(text) == 0 || text[len(text)-1] == '\r')
-		text = append(text, chunk...)
-		last := err != nil || emptyLine || bytes.IndexByte(chunk, ctrlD) >= 0 || len(text) > login.MaxBytes
-		if !last && !bytes.ContainsAny(chunk, "\r\n") {
-			continue
-		}
-		l, err := login.Parse(string(text))
-		if last || !errors.Is(err, login.ErrTruncated) {
-			return l, err
-		}
-		if !prompted {
-			fmt.Fprint(prompt, "\r\nThe line goes on. Paste the rest, or press Enter to give up: ")
-			prompted = true
+		select {
+		case chunk, open := <-chunks:
+			if !open {
+				return l, err
+			}
+			if bytes.IndexByte(chunk, ctrlC) >= 0 {
+				return login.Login{}, errors.New("interrupted")
+			}
+			emptyLine := len(bytes.Trim(chunk, "\r\n")) == 0 && (len(text) == 0 || bytes.ContainsAny(text[len(text)-1:], "\r\n"))
+			giveUp = emptyLine || bytes.IndexByte(chunk, ctrlD) >= 0
+			text = append(text, chunk...)
+			text = text[max(0, len(text)-login.MaxBytes):]
+			if err != nil {
+				l, err = login.Parse(string(text))
+			}
+			pause = time.After(pauseTime)
+		case <-pause:
+			switch {
+			case giveUp:
+				return l, err
+			case !bytes.ContainsAny(text, "\r\n"): // Enter is still to come
+			case errors.Is(err, login.ErrTruncated):
+				fmt.Fprint(prompt, "\r\nThe line goes on. Paste the rest, or press Enter to give up: ")
+			case errors.Is(err, login.ErrNoLine):
+				fmt.Fprint(prompt, "\r\nThat has no login line. Paste it, or press Enter to give up: ")
+			default:
+				return l, err
+			}
 		}
 	}
+}
+
+// readChunks sends the result of each read until in fails or done is closed. A read that is under way then
+// still takes what comes next, until the process exits.
+func readChunks(in io.Reader, done <-chan struct{}) <-chan []byte {
+	chunks := make(chan []byte)
+	go func() {
+		defer close(chunks)
+		for {
+			buffer := make([]byte, 4096)
+			n, err := in.Read(buffer)
+			if n > 0 {
+				select {
+				case chunks <- buffer[:n]:
+				case <-done:
+					return
+				}
+			}
+			if err != nil {
+				return
+			}
+		}
+	}()
+	return chunks
 }

@@ -3,7 +3,6 @@ package statuscmd
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,7 +11,6 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
-	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -20,23 +18,39 @@ import (
 type screen struct {
 	*wire.Status
 	filter client.StatusFilter
-	wide   bool
+	layout
+}
+
+// layout describes the output. A width or height of 0 means no limit.
+type layout struct {
+	wide          bool
+	width, height int
 }
 
 // format returns the text of a status that was requested with the filter.
-func format(status *wire.Status, filter client.StatusFilter, wide bool) string {
-	s := screen{status, filter, wide}
-	sections := []string{s.gpus(), s.summary(), s.pools(), s.waiting(), s.notes()}
-	if len(s.Hosts) == 0 && (len(s.Pools) == 0 || s.filter.Free) {
-		sections[0] = s.emptyMessage() + "\n"
+func format(status *wire.Status, filter client.StatusFilter, l layout) string {
+	if l.wide {
+		l.width = 0
 	}
-	return strings.Join(slices.DeleteFunc(sections, func(text string) bool { return text == "" }), "\n")
+	s := screen{status, filter, l}
+	gpus := s.gpus()
+	if len(s.Hosts) == 0 && (len(s.Pools) == 0 || s.filter.Free) {
+		gpus = s.emptyMessage() + "\n"
+	}
+	join := func(sections ...string) string {
+		return strings.Join(slices.DeleteFunc(sections, func(text string) bool { return text == "" }), "\n")
+	}
+	return fitLines(join(gpus, s.summary(), s.unclaimed(), s.pools()), join(s.waiting(), s.notes()), l.height)
 }
 
 func (s screen) emptyMessage() string {
 	switch f := s.filter; {
 	case f.Free:
 		return "No GPU is free."
+	case f.Idle && s.LeaderError != "":
+		return "It is not known which GPUs are idle."
+	case f.Idle:
+		return "No claimed GPU is idle."
 	case f.Mine:
 		return "You have no GPU and no share of a pool."
 	case f.User != "":
@@ -50,7 +64,7 @@ func (s screen) emptyMessage() string {
 // summaryOnly reports whether the hosts are too many to list, and the user asked for no particular ones.
 func (s screen) summaryOnly() bool {
 	f := s.filter
-	return s.OmittedHosts > 0 && f.Limit == 0 && len(f.Hosts) == 0 && !f.Free && f.OwnerFilter == client.OwnerFilter{}
+	return s.OmittedHosts > 0 && f.Limit == 0 && len(f.Hosts) == 0 && !f.Free && !f.Idle && f.OwnerFilter == client.OwnerFilter{}
 }
 
 func (s screen) gpus() string {
@@ -64,12 +78,16 @@ func (s screen) gpus() string {
 	for _, h := range s.Hosts {
 		for _, g := range group(h.GPUs) {
 			rows = append(rows, append([]string{h.Name, s.gpuCell(g), render.OrDash(g[0].Model)}, s.stateCells(g)...))
+			for _, other := range g[0].Others() {
+				rows = append(rows, slices.Concat(
+					[]string{h.Name, s.gpuCell(g), render.OrDash(g[0].Model)}, s.holderCells(&other, false), []string{s.usage(g)}, s.claimCells(&other, false)))
+			}
 		}
 		if h.Omitted > 0 {
 			rows = append(rows, []string{h.Name, fmt.Sprintf("and %d more", h.Omitted)})
 		}
 	}
-	return table(rows)
+	return s.table(rows)
 }
 
 // group collects the GPUs that share a row, in the order of each row's first GPU.
@@ -77,13 +95,21 @@ func group(gpus []wire.GPUStatus) [][]wire.GPUStatus {
 	type key struct {
 		model, state, reason, consumer string
 		pid                            int64
+		others                         string
+		idle                           bool
 	}
 	var groups [][]wire.GPUStatus
 	rowOf := map[key]int{}
 	for _, g := range gpus {
-		k := key{model: g.Model, state: g.State, reason: g.Reason}
+		k := key{model: g.Model, state: g.State, reason: g.Reason, idle: g.Usage != nil && g.Usage.IdleSince != nil}
 		if g.Holder != nil {
 			k.consumer, k.pid = g.Holder.Consumer, g.Holder.PID
+		}
+		if g.Reservation != nil {
+			k.consumer = g.Reservation.ID
+		}
+		for _, other := range g.Others() {
+			k.others += strconv.FormatInt(other.PID, 10) + " "
 		}
 		row, ok := rowOf[k]
 		if !ok {
@@ -136,11 +162,17 @@ func (s screen) stateCells(gpus []wire.GPUStatus) []string {
 	g := gpus[0]
 	switch {
 	case g.Holder != nil:
-		cells := slices.Concat(s.holderCells(g.Holder), []string{s.usage(gpus)}, s.claimCells(g.Holder))
+		claimed, usage := g.State != wire.GPUUnclaimed, s.usage(gpus)
+		if claimed && len(g.Others()) > 0 {
+			usage = "-" // the measurement is of the whole GPU, and goes with the other process
+		}
+		cells := slices.Concat(s.holderCells(g.Holder, claimed), []string{usage}, s.claimCells(g.Holder, claimed))
 		if g.Reason != "" {
-			cells[len(cells)-1] += " (out of service: " + g.Reason + ")"
+			cells = append(cells, "(out of service: "+g.Reason+")")
 		}
 		return cells
+	case g.Reservation != nil:
+		return []string{"reserved for " + cmp.Or(g.Reservation.User, "a waiting job") + s.expected(g.Reservation.ExpectedStart)}
 	case g.State == wire.GPUOutOfService:
 		return []string{"out of service: " + g.Reason}
 	}
@@ -148,11 +180,13 @@ func (s screen) stateCells(gpus []wire.GPUStatus) []string {
 }
 
 // holderCells returns USER, RUNNING and ENDS.
-func (s screen) holderCells(h *wire.StatusHolder) []string {
+func (s screen) holderCells(h *wire.StatusHolder, claimed bool) []string {
 	ends := "never"
 	switch {
-	case h.Consumer == "":
+	case !claimed:
 		ends = "no claim"
+	case h.GraceUntil != nil && h.GraceUntil.After(s.Now):
+		ends = "in " + duration(h.GraceUntil.Sub(s.Now)) + " (grace)"
 	case h.Until != nil && h.Until.After(s.Now):
 		ends = "in " + duration(h.Until.Sub(s.Now))
 	case h.Until != nil:
@@ -171,9 +205,9 @@ func (s screen) claimHeader() []string {
 }
 
 // claimCells returns the cells below claimHeader.
-func (s screen) claimCells(h *wire.StatusHolder) []string {
+func (s screen) claimCells(h *wire.StatusHolder, claimed bool) []string {
 	command := label(h.Name, h.Command)
-	if h.PID != 0 && (h.Consumer == "" || s.wide) {
+	if h.PID != 0 && (!claimed || s.wide) {
 		command = strings.TrimSpace(fmt.Sprintf("%s (pid %d)", command, h.PID))
 	}
 	if s.wide {
@@ -189,10 +223,11 @@ func label(name, command string) string {
 	return cmp.Or(command, name)
 }
 
-// usage returns the mean memory and utilization per GPU, and the age of the oldest stale measurement.
+// usage returns the mean memory and utilization per GPU, and the age of the oldest stale measurement. For
+// idle GPUs, the shortest idle time replaces the utilization.
 func (s screen) usage(gpus []wire.GPUStatus) string {
 	var memory, measured, utilization, utilized int64
-	var age time.Duration
+	var age, idle time.Duration
 	for _, g := range gpus {
 		if g.Usage == nil {
 			continue
@@ -200,6 +235,9 @@ func (s screen) usage(gpus []wire.GPUStatus) string {
 		memory, measured = memory+g.Usage.MemoryMiB, measured+1
 		if u := g.Usage.Utilization; u != nil {
 			utilization, utilized = utilization+*u, utilized+1
+		}
+		if since := g.Usage.IdleSince; since != nil {
+			idle = min(cmp.Or(idle, s.Now.Sub(*since)), s.Now.Sub(*since))
 		}
 		if g.Usage.Stale {
 			age = max(age, s.Now.Sub(g.Usage.At))
@@ -212,7 +250,9 @@ func (s screen) usage(gpus []wire.GPUStatus) string {
 	if memory/measured < 1024 {
 		text = fmt.Sprintf("%d MiB", memory/measured)
 	}
-	if utilized > 0 {
+	if idle > 0 {
+		text += ", idle " + duration(idle)
+	} else if utilized > 0 {
 		text += fmt.Sprintf(", %d%%", (utilization+utilized/2)/utilized)
 	}
 	if age > 0 {
@@ -234,21 +274,34 @@ func (s screen) summary() string {
 	if s.OmittedHosts == 0 {
 		return ""
 	}
-	rows := [][]string{{"MODEL", "GPUS", "FREE", "CLAIMED", "NO CLAIM", "OUT OF SERVICE"}}
+	rows := [][]string{{"MODEL", "GPUS", "FREE", "RESERVED", "CLAIMED", "NO CLAIM", "OUT OF SERVICE"}}
 	for _, m := range s.Summary.Models {
 		rows = append(rows, []string{
-			cmp.Or(m.Model, "unknown"), render.Number(m.Total), render.Number(m.Free), render.Number(m.Claimed), render.Number(m.Unclaimed), render.Number(m.OutOfService),
+			cmp.Or(m.Model, "unknown"), render.Number(m.Total), render.Number(m.Free), render.Number(m.Reserved), render.Number(m.Claimed),
+			render.Number(m.Unclaimed), render.Number(m.OutOfService),
 		})
 	}
-	text := table(rows)
+	text := s.table(rows)
 	if len(s.Summary.Users) > 0 {
 		rows = [][]string{{"TOP USERS", "GPUS"}}
 		for _, u := range s.Summary.Users {
 			rows = append(rows, []string{cmp.Or(u.User, "unknown"), render.Number(u.GPUs)})
 		}
-		text += "\n" + table(rows)
+		text += "\n" + s.table(rows)
 	}
 	return text
+}
+
+// unclaimed lists the jobs without a claim that use no GPU.
+func (s screen) unclaimed() string {
+	if len(s.Unclaimed) == 0 {
+		return ""
+	}
+	rows := [][]string{append([]string{"HOST", "USER", "RUNNING", "ENDS"}, s.claimHeader()...)}
+	for _, u := range s.Unclaimed {
+		rows = append(rows, slices.Concat([]string{u.Host}, s.holderCells(&u.Holder, false), s.claimCells(&u.Holder, false)))
+	}
+	return "Other jobs without a claim:\n" + s.table(rows)
 }
 
 func (s screen) pools() string {
@@ -267,7 +320,7 @@ func (s screen) pools() string {
 		listed := int64(0)
 		for _, share := range p.Shares {
 			listed += share.Amount
-			add(render.Number(share.Amount), append(s.holderCells(&share.Holder), s.claimCells(&share.Holder)...)...)
+			add(render.Number(share.Amount), append(s.holderCells(&share.Holder, true), s.claimCells(&share.Holder, true)...)...)
 		}
 		everyone := s.filter.OwnerFilter == client.OwnerFilter{}
 		if p.More && everyone {
@@ -275,7 +328,10 @@ func (s screen) pools() string {
 		} else if p.More {
 			add("", "and more claims")
 		}
-		if free := fmt.Sprintf("%d of %d", max(0, p.Capacity-p.Used), p.Capacity); everyone && p.Reason != "" {
+		if p.Reserved > 0 && everyone && !s.filter.Free {
+			add(render.Number(p.Reserved), "reserved for waiting jobs")
+		}
+		if free := fmt.Sprintf("%d of %d", max(0, p.Capacity-p.Used-p.Reserved), p.Capacity); everyone && p.Reason != "" {
 			add(free, "out of service: "+p.Reason)
 		} else if everyone {
 			add(free, "free")
@@ -284,47 +340,7 @@ func (s screen) pools() string {
 	if s.OmittedPools > 0 {
 		rows = append(rows, []string{"and " + render.Count(s.OmittedPools, "more pool")})
 	}
-	return table(rows)
-}
-
-func (s screen) waiting() string {
-	if len(s.Queue.Claims) == 0 {
-		return ""
-	}
-	var rows [][]string
-	for _, c := range s.Queue.Claims {
-		rows = append(rows, []string{
-			render.Number(c.Position), cmp.Or(c.User, "unknown"), amounts(c.Resources), duration(s.Now.Sub(c.Since)),
-			cause(&c), label(c.Name, c.Command), "ID " + c.ID,
-		})
-	}
-	if s.Queue.Omitted > 0 {
-		rows = append(rows, []string{fmt.Sprintf("and %d more", s.Queue.Omitted)})
-	}
-	return "Waiting:\n" + table(rows)
-}
-
-// amounts formats what a claim waits for, GPUs first.
-func amounts(resources map[string]int64) string {
-	var parts []string
-	others := maps.Clone(resources)
-	if n, ok := others[gpu.Class]; ok {
-		parts = append(parts, render.Count(n, "GPU"))
-		delete(others, gpu.Class)
-	}
-	return strings.Join(append(parts, render.AmountList(others)...), ", ")
-}
-
-func cause(c *wire.QueuedClaim) string {
-	switch {
-	case c.Exceeds != nil:
-		return fmt.Sprintf("over a limit of %d %s", c.Exceeds.Limit.Limit, c.Exceeds.ResourceClass)
-	case c.Machine != "":
-		return c.Machine + " is reserved for this job"
-	case c.Cause == wire.WaitingForRoom:
-		return "not enough is free"
-	}
-	return "waits for its turn"
+	return s.table(rows)
 }
 
 func (s screen) notes() string {

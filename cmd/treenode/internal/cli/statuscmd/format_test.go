@@ -1,10 +1,13 @@
 package statuscmd
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/jedib0t/go-pretty/v6/text"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/transport/wire"
@@ -49,7 +52,7 @@ licences  MATLAB  6 of 10  free
 Waiting:
 1  ida  8 GPUs  12m  gpu-1 is reserved for this job  ID hp2k8w0c4f
 `
-	if got := format(lab(), client.StatusFilter{}, false); got != want {
+	if got := format(lab(), client.StatusFilter{}, layout{}); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
@@ -58,7 +61,7 @@ func TestFormatDegraded(t *testing.T) {
 	s := lab()
 	s.Hosts[0].GPUs[1].Usage = &wire.GPUUsage{MemoryMiB: 61 << 10, At: now.Add(-7 * time.Minute), Stale: true}
 	s.Stale, s.LeaderError = true, "no leader responds"
-	got := format(s, client.StatusFilter{}, false)
+	got := format(s, client.StatusFilter{}, layout{})
 	for _, want := range []string{"61 GiB, 97% (7m ago)", "may be out of date", "are missing: no leader responds"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is missing in\n%s", want, got)
@@ -69,10 +72,10 @@ func TestFormatDegraded(t *testing.T) {
 func TestFormatLargeFarm(t *testing.T) {
 	s := lab()
 	s.OmittedHosts, s.Summary = 98, wire.StatusSummary{Hosts: 100, Models: []wire.ModelCount{{Model: "L40S", Total: 800, Free: 800}}}
-	if got := format(s, client.StatusFilter{}, false); strings.Contains(got, "H100") || !strings.Contains(got, "L40S") || !strings.Contains(got, "100 hosts are too many") {
+	if got := format(s, client.StatusFilter{}, layout{}); strings.Contains(got, "H100") || !strings.Contains(got, "L40S") || !strings.Contains(got, "100 hosts are too many") {
 		t.Errorf("without a filter:\n%s", got)
 	}
-	if got := format(s, client.StatusFilter{Hosts: []string{"gpu-*"}}, false); !strings.Contains(got, "H100") || !strings.Contains(got, "2 of 100 hosts") {
+	if got := format(s, client.StatusFilter{Hosts: []string{"gpu-*"}}, layout{}); !strings.Contains(got, "H100") || !strings.Contains(got, "2 of 100 hosts") {
 		t.Errorf("with a filter:\n%s", got)
 	}
 }
@@ -88,7 +91,7 @@ func TestFormatEscapesUserText(t *testing.T) {
 		*field = text
 	}
 	s.OmittedHosts, s.Summary.Users = 1, []wire.UserCount{{User: text}}
-	got := format(s, client.StatusFilter{Limit: 2}, true) + format(&wire.Status{}, client.StatusFilter{OwnerFilter: client.OwnerFilter{User: text}}, false)
+	got := format(s, client.StatusFilter{Limit: 2}, layout{wide: true}) + format(&wire.Status{}, client.StatusFilter{OwnerFilter: client.OwnerFilter{User: text}}, layout{})
 	if strings.ContainsAny(got, "\x1b\r\u202e\u009b") || strings.Contains(got, "\nb") {
 		t.Errorf("%q", got)
 	}
@@ -101,5 +104,49 @@ func TestIndices(t *testing.T) {
 	}
 	if got := indices(append(gpus, wire.GPUStatus{Count: 2})); got != "0-1,3,4:0-1,5-7,2x" {
 		t.Error(got)
+	}
+}
+
+func TestFormatFitsWidth(t *testing.T) {
+	t.Parallel()
+	s := lab()
+	s.Hosts[0].GPUs[3].Usage = &wire.GPUUsage{MemoryMiB: 9 << 10, Utilization: new(int64), IdleSince: new(now.Add(-2 * time.Hour))}
+	s.Hosts[0].GPUs[3].Holder.Command = "python train.py --epochs 100"
+	const want = `HOST   GPU  MODEL      USER  ENDS      IN USE
+gpu-1  0-2  H100 80GB  eva   in 1h50m  61 GiB, 97%
+gpu-1  3    H100 80GB  eva   in 1h50m  9 GiB, idle 2h
+gpu-1  4    H100 80GB  bob   no claim  12 GiB, 0%
+gpu-1  5-7  H100 80GB  free
+gpu-2  0-7  A100 40GB  out of service: fan broken
+`
+	if got := format(s, client.StatusFilter{}, layout{width: 60}); !strings.HasPrefix(got, want) {
+		t.Errorf("got\n%s\nwant it to start with\n%s", got, want)
+	}
+	if got := format(s, client.StatusFilter{}, layout{width: 80}); !strings.Contains(got, "python train.py…") {
+		t.Errorf("got\n%s\nwant the command cut at 80 columns", got)
+	}
+	s.Hosts[0].Name, s.Hosts[1].GPUs[0].Reason = strings.Repeat("node.", 12), strings.Repeat("故障", 40)
+	for width := 1; width <= 130; width++ {
+		got := format(s, client.StatusFilter{}, layout{width: width})
+		for line := range strings.SplitSeq(got, "\n") {
+			if text.StringWidth(line) > width && line != "Waiting:" {
+				t.Fatalf("got the line %q, want at most %d columns", line, width)
+			}
+		}
+		if width >= 60 && (!strings.Contains(got, "eva") || !strings.Contains(got, "idle 2h") || !strings.Contains(got, "is reserved")) {
+			t.Fatalf("got\n%s\nwant the user, the idle time and the reason for waiting at %d columns", got, width)
+		}
+	}
+}
+
+func TestWatchKeepsQueueVisible(t *testing.T) {
+	t.Parallel()
+	for _, waiters := range []int{1, 40} {
+		s := lab()
+		s.Hosts, s.Queue.Claims = slices.Repeat(s.Hosts, 20), slices.Repeat(s.Queue.Claims, waiters)
+		got := format(s, client.StatusFilter{}, layout{width: 80, height: 23})
+		if strings.Count(got, "\n") != 23 || !strings.Contains(got, "eva") || !strings.Contains(got, "Waiting:\n1  ida") {
+			t.Errorf("got\n%s\nwant 23 lines with GPUs and the queue", got)
+		}
 	}
 }

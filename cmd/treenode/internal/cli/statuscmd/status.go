@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os/user"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -37,7 +38,7 @@ func NewStatus() *cobra.Command {
 			"IN USE is what the host's agent last measured; an old measurement shows its age. To cancel a waiting\n" +
 			"claim, pass its ID to \"treenode claim release\". For the cluster's nodes, see \"treenode cluster status\".",
 		Example: "  treenode status\n  treenode status gpu-1 'a100-*'\n  treenode status --mine -o wide    # with the claims' UUIDs\n" +
-			"  treenode status --free --watch",
+			"  treenode status --free --watch\n  treenode status --idle            # forgotten claims",
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, hosts []string) error {
 			o.filter.Hosts = hosts
 			return o.run(ctx, s)
@@ -47,6 +48,7 @@ func NewStatus() *cobra.Command {
 	f.StringVar(&o.filter.User, "user", "", "only what this user has or waits for")
 	f.BoolVar(&o.filter.Mine, "mine", false, "only what you have or wait for")
 	f.BoolVar(&o.filter.Free, "free", false, "only what is free")
+	f.BoolVar(&o.filter.Idle, "idle", false, "only claimed GPUs that have done no work for at least 15 minutes")
 	f.IntVar(&o.filter.Limit, "limit", 0, fmt.Sprintf("list this many hosts, up to %d (default: %d, or a summary)", wire.MaxStatusHosts, wire.DefaultStatusHosts))
 	f.BoolVarP(&o.watch, "watch", "w", false, "refresh until you type q or Ctrl-C")
 	f.DurationVar(&o.interval, "every", 2*time.Second, "time between two refreshes")
@@ -57,6 +59,8 @@ func (o *options) check() error {
 	switch f := o.filter; {
 	case f.Mine && f.User != "", f.Free && (f.Mine || f.User != ""):
 		return cmdutil.Usagef("use only one of --user, --mine and --free")
+	case f.Free && f.Idle:
+		return cmdutil.Usagef("use only one of --free and --idle")
 	case f.Limit < 0 || f.Limit > wire.MaxStatusHosts:
 		return cmdutil.Usagef("limit: %d is not from 1 to %d", f.Limit, wire.MaxStatusHosts)
 	case o.interval < minInterval:
@@ -86,7 +90,11 @@ func (o *options) run(ctx context.Context, s *remote.Session) error {
 		return err
 	}
 	draw := func(out io.Writer) error {
-		_, err := io.WriteString(out, render.Hint(out, format(&status, o.filter, s.Wide || s.Format == "wide")))
+		l, warnings := layout{wide: s.Wide || s.Format == "wide"}, formatWarnings(status.Warnings)
+		if l.width, l.height = render.Room(out); l.height > 0 {
+			l.height = max(1, l.height-strings.Count(warnings, "\n"))
+		}
+		_, err := io.WriteString(out, render.Hint(out, format(&status, o.filter, l)+warnings))
 		return err
 	}
 	if err := refresh(ctx); err != nil {

@@ -3,6 +3,7 @@ package usercmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -40,8 +41,10 @@ func newAdd() *cobra.Command {
 		Short: "Add a user, or issue a token, and print the line for \"treenode login\"",
 		Long: "Add a user, and print the line that they paste into \"treenode login\". The line contains their token: send it\n" +
 			"as you would a password. It cannot be shown again.\n\n" +
-			"For an existing user, --new-token replaces a token, and --ci or --token-name adds another one. Jobs that were\n" +
-			"started with a replaced token can finish.",
+			"For an existing user, --ci or --token-name adds another token. --new-token replaces the token of that name, and\n" +
+			"is refused if there is none. Jobs that were started with a replaced token can finish.\n\n" +
+			"If the outcome is unknown (exit code 5), the token is printed all the same. Run the command again to finish, even\n" +
+			"if it has replaced your own token. A file to which you redirect the output gets mode 0600.",
 		Example: "  treenode user add ann --project vision\n  treenode user add bob --roles admin\n" +
 			"  treenode user add ann --new-token\n  treenode user add ann --ci\n" +
 			"  treenode user add prometheus --roles reader --system --ci",
@@ -66,22 +69,45 @@ func newAdd() *cobra.Command {
 func add(ctx context.Context, s *remote.Session, o addOptions) error {
 	if o.ci {
 		o.TokenName = cmp.Or(o.TokenName, "ci")
-	} else if _, err := s.LoginLine(o.Name, usertoken.New()); err != nil {
+	} else if _, err := loginLine(s, o.Name, usertoken.New(), nil); err != nil {
 		// Fail before creating a token that could not be printed.
 		return err
 	}
 	o.TokenName = cmp.Or(o.TokenName, wire.DefaultTokenName)
 	warnAboutRoles(s, o.Roles)
-	token, err := issue(ctx, s, o)
+	pending, err := loadPending(s, o.Name, o.TokenName)
 	if err != nil {
 		return err
+	}
+	token, err := issue(ctx, s, o, pending)
+	if token == "" {
+		return err
+	}
+	if err != nil {
+		s.PartialResult = "The change may or may not have been applied. If it was, the token that was printed works.\n" + pending.advice(s)
+		var endpoints []string
+		if stored, ok := s.StoredLogin(); ok {
+			endpoints = stored.Endpoints
+		}
+		return errors.Join(err, show(s, o, token, endpoints))
 	}
 	if o.newToken {
 		updateOwnLogin(ctx, s, o.Name, token)
 	}
+	if err := show(s, o, token, nil); err != nil {
+		return fmt.Errorf("the token was stored, but cannot be printed: %w\n%s", err, pending.advice(s))
+	}
+	return pending.remove()
+}
+
+// show prints a token. Its login line names the given endpoints before those of the session, which is
+// for when the latter have stopped responding.
+func show(s *remote.Session, o addOptions, token string, endpoints []string) (err error) {
+	s.StopProgress()
+	render.MakePrivate(s.Cmd.OutOrStdout(), s.Cmd.ErrOrStderr())
 	result := issuedToken{User: o.Name, TokenName: o.TokenName, Token: token}
 	if !o.ci {
-		if result.LoginLine, err = s.LoginLine(o.Name, token); err != nil {
+		if result.LoginLine, err = loginLine(s, o.Name, token, endpoints); err != nil {
 			return err
 		}
 	}
@@ -96,25 +122,13 @@ func add(ctx context.Context, s *remote.Session, o addOptions) error {
 	})
 }
 
-// issue adds the user, or gives an existing one a token. It replaces a token only if asked to.
-func issue(ctx context.Context, s *remote.Session, o addOptions) (token string, err error) {
-	users, err := s.Users(ctx)
+// loginLine returns the line with which a user logs in to the session's cluster, with further endpoints.
+func loginLine(s *remote.Session, user, token string, endpoints []string) (string, error) {
+	l, err := s.Login(user, token)
 	if err != nil {
 		return "", err
 	}
-	i := slices.IndexFunc(users, func(u client.User) bool { return u.Name == o.Name })
-	switch {
-	case i < 0 && o.newToken:
-		return "", cmdutil.Usagef("new-token: there is no user %s; leave it out to add one", render.ShellQuote(o.Name))
-	case i < 0:
-		return s.AddUser(ctx, o.NewUser)
-	}
-	u, name := users[i], render.ShellQuote(o.Name)
-	if o.Project != "" && o.Project != u.Project || o.Roles != nil && !slices.Equal(o.Roles, u.Roles) || o.System && !u.System {
-		return "", fmt.Errorf("user %s already exists with other roles or another project; to change them: treenode user set %s --help", name, name)
-	}
-	if !o.newToken && slices.ContainsFunc(u.Tokens, func(t client.UserToken) bool { return t.Name == o.TokenName }) {
-		return "", fmt.Errorf("user %s already exists and has the token %q; to replace it, add --new-token", name, o.TokenName)
-	}
-	return s.IssueToken(ctx, o.Name, o.TokenName)
+	others := slices.DeleteFunc(l.Endpoints, func(e string) bool { return slices.Contains(endpoints, e) })
+	l.Endpoints = slices.Concat(endpoints, others)
+	return l.Line()
 }

@@ -6,27 +6,39 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/setup"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // updateOwnLogin stores a user's new token if it has replaced the token of the stored login. The
 // only administrator could otherwise lock themselves out.
 func updateOwnLogin(ctx context.Context, s *remote.Session, user, token string) {
-	stored, err := login.Load()
-	if err != nil || !s.UsesLogin() || stored.User != user {
-		return
-	}
+	stored, isOwn := s.StoredLogin()
+	isOwn = isOwn && stored.User == user
 	// A node authenticates with its own state. The first read makes it catch up.
-	if _, err = s.Users(ctx); err == nil {
+	_, err := s.Users(client.WithConsistency(ctx, wire.Linearizable))
+	if err == nil {
 		_, err = s.WhoAmI(ctx)
 	}
-	if client.CodeOf(err) != wire.CodeUnauthenticated {
-		return
+	switch replaced := client.CodeOf(err) == wire.CodeUnauthenticated; {
+	case replaced && isOwn:
+		replaceLogin(s, stored, token)
+	case replaced:
+		note(s, "The token with which you ran this command no longer works. Put the new one in its place.")
+	case err != nil && isOwn:
+		note(s, "warning: your stored login may have the old token. If it stops working, log in with the new one.")
 	}
+}
+
+func replaceLogin(s *remote.Session, stored login.Login, token string) {
+	old := stored.Token
 	stored.Token = token
-	if err := stored.Save(); err != nil {
+	if err := stored.Replace(stored); err != nil {
 		note(s, "warning: your stored login has the old token, and can't be updated: %v", err)
 		return
 	}
 	note(s, "Your stored login now uses the new token.")
+	if err := setup.ReplaceAdminLogin(old, stored); err != nil {
+		note(s, "warning: %s has the old token, and can't be updated: %v", setup.AdminLoginFile, err)
+	}
 }

@@ -79,6 +79,13 @@ func newSet() *cobra.Command {
 				return cmdutil.Usagef("--roles, --project or both are needed")
 			}
 			warnAboutRoles(s, roles)
+			if project != "" {
+				advice, cancel := context.WithTimeout(ctx, remote.AdviceTimeout)
+				users, _ := s.Users(advice) // the change itself reports why the cluster can't be asked
+				others := slices.DeleteFunc(users, func(u client.User) bool { return u.Name == args[0] })
+				printNotes(s, projectWarnings(advice, s, project, others))
+				cancel()
+			}
 			return s.ShowResult(s.UpdateUser(ctx, args[0], project, roles))
 		}),
 	})

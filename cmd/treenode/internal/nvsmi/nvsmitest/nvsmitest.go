@@ -11,7 +11,8 @@ import (
 // Card describes a card of the fake.
 type Card struct {
 	Address, Model, UUID string
-	MemoryMiB            int
+	// MemoryMiB is reported as N/A if it is negative.
+	MemoryMiB int
 	// Processes holds XML from Process.
 	Processes string
 	// Instances holds the UUIDs of MIG instances with the profile 1g.10gb. Instance i
@@ -55,6 +56,10 @@ func (f *Fake) Set(cards ...Card) {
 	var xml, list, topo strings.Builder
 	for i, c := range cards {
 		mode, instances := "Disabled", ""
+		memory := "N/A"
+		if c.MemoryMiB >= 0 {
+			memory = fmt.Sprintf("%d MiB", c.MemoryMiB)
+		}
 		fmt.Fprintf(&list, "GPU %d: %s (UUID: %s)\n", i, c.Model, c.UUID)
 		for j, id := range c.Instances {
 			mode = "Enabled"
@@ -63,8 +68,8 @@ func (f *Fake) Set(cards ...Card) {
 				"<fb_memory_usage><total>9728 MiB</total></fb_memory_usage></mig_device>\n", j, j+7)
 		}
 		fmt.Fprintf(&xml, "<gpu id=\"0000%s\"><product_name>%s</product_name><uuid>%s</uuid><mig_mode><current_mig>%s</current_mig></mig_mode>\n"+
-			"<mig_devices>%s</mig_devices><fb_memory_usage><total>%d MiB</total><used>5 MiB</used></fb_memory_usage>\n<processes>%s</processes></gpu>\n",
-			strings.ToUpper(c.Address), c.Model, c.UUID, mode, instances, c.MemoryMiB, c.Processes)
+			"<mig_devices>%s</mig_devices><fb_memory_usage><total>%s</total><used>5 MiB</used></fb_memory_usage>\n<processes>%s</processes></gpu>\n",
+			strings.ToUpper(c.Address), c.Model, c.UUID, mode, instances, memory, c.Processes)
 		fmt.Fprintf(&topo, "GPU%d", i)
 		for j, other := range cards {
 			switch {

@@ -1,0 +1,77 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// keepPlaceFor is how long the cluster keeps the place of a client that it can't hear from.
+const keepPlaceFor = 10 * time.Minute
+
+// Refusal is the result of Held.Refuse.
+type Refusal struct {
+	// Ticket is the claim's place in the queue. Pass it as FindClaim.Ticket to wait on.
+	Ticket string
+	// Withheld reports that the queue gives the devices to nobody for now. Otherwise the cluster is
+	// too old for that, or was not reached, and the next question should avoid them.
+	Withheld bool
+
+	c        *Client
+	consumer string
+}
+
+// Refuse releases a new claim because some of its devices are broken or used by another process.
+// The holder keeps its place in the queue and, for five minutes, what was reserved for it.
+//
+// The devices are withheld from all waiting claims for two heartbeats of their host, in which its
+// agent can take them out of service, or until Refusal.Withdraw. During an outage, Refuse retries
+// for as long as the hold could wait. The release is tried even if the context has ended. The error is
+// that of Release, and the Refusal is valid in spite of it.
+func (h *Held) Refuse(ctx context.Context, devices []RefusedDevice) (Refusal, error) {
+	if err := refuseDryRun(ctx); err != nil {
+		return Refusal{}, err
+	}
+	r := Refusal{Ticket: h.ticket, c: h.c, consumer: h.Chosen().Consumer}
+	// Withhold the devices first, or the release would pass them to the next in line.
+	req := wire.RefusalRequest{Consumer: r.consumer, Ticket: h.ticket, Devices: devices}
+	start := h.c.renewer.now()
+	resp, err := h.c.postRefusal(ctx, req)
+	// Without the refusal the place is lost, so a holder that may wait also waits for the cluster.
+	patience := keepPlaceFor
+	if h.opts.Wait >= 0 {
+		patience = min(patience, h.opts.Wait)
+	}
+	for err != nil && !IsRejected(err) && h.c.renewer.now()-start < patience && pause(ctx, waitRetryDelay) {
+		resp, err = h.c.postRefusal(ctx, req)
+	}
+	if r.Withheld = err == nil && len(devices) > 0; resp.Ticket != "" {
+		r.Ticket = resp.Ticket
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxRenewTimeout)
+	defer cancel()
+	return r, h.Release(ctx)
+}
+
+// Withdraw reports that refused devices, given by UUID, are usable again.
+func (r Refusal) Withdraw(ctx context.Context, providers ...string) error {
+	if err := refuseDryRun(ctx); err != nil || !r.Withheld || len(providers) == 0 {
+		return err
+	}
+	_, err := r.c.postRefusal(ctx, wire.RefusalRequest{Consumer: r.consumer, Free: providers})
+	return err
+}
+
+func (c *Client) postRefusal(ctx context.Context, req wire.RefusalRequest) (wire.RefusalAnswer, error) {
+	var resp wire.RefusalAnswer
+	body, err := encode(req)
+	if err != nil {
+		return resp, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxRenewTimeout)
+	defer cancel()
+	err = c.send(ctx, request{effect: repeatable, method: http.MethodPost, path: path("queue", "refusals"), body: body}, &resp)
+	return resp, err
+}

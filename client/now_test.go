@@ -1,0 +1,58 @@
+package client
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/treenode/treenode/transport/wire"
+)
+
+func TestNowFollowsTheCluster(t *testing.T) {
+	theirs := time.Date(2001, 2, 3, 4, 5, 6, 0, time.UTC)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set(wire.HeaderTime, strconv.FormatInt(theirs.UnixMilli(), 10))
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = w.Write([]byte("{}"))
+	}))
+	defer server.Close()
+	c, err := New([]string{server.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	start := time.Now()
+	if _, err := c.Consumer(t.Context(), "cccccccc-0000-4000-8000-000000000001"); err != nil {
+		t.Fatal(err)
+	}
+	if got := c.Now(); got.Before(theirs) || got.Sub(theirs) > time.Since(start) {
+		t.Errorf("Now is %v, want %v", got, theirs)
+	}
+}
+
+// A job's end moves when the stored end does, but not when only the cluster time jumps.
+func TestHeldIgnoresTimeJump(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, start := &Held{c: &Client{renewer: &renewer{start: time.Now(), clock: func() time.Duration { return 0 }}}}, time.Now()
+		for _, step := range []struct {
+			name             string
+			now, until, want time.Duration
+		}{
+			{"first renewal", 0, 4 * time.Hour, 4 * time.Hour},
+			{"boot with a clock that is ahead", 8 * time.Hour, 4 * time.Hour, 4 * time.Hour},
+			{"correction", 0, 4 * time.Hour, 4 * time.Hour},
+			{"boot with a clock that is behind", -8 * time.Hour, 4 * time.Hour, 4 * time.Hour},
+			{"second correction", 0, 4 * time.Hour, 4 * time.Hour},
+			{"extended", 0, 5 * time.Hour, 5 * time.Hour},
+			{"shortened", 0, time.Hour, time.Hour},
+		} {
+			h.adopt(claimState{now: start.Add(step.now), hold: &wire.Hold{LeaseSeconds: 30, Until: new(start.Add(step.until))}})
+			if h.end != step.want {
+				t.Errorf("%s: the job ends after %v, want %v", step.name, h.end, step.want)
+			}
+		}
+	})
+}

@@ -1,0 +1,35 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"syscall"
+)
+
+// obstacleTo names what may have kept req from its node, or returns "". unanswered means that the attempt
+// to connect got no answer.
+func obstacleTo(c *http.Client, req *http.Request, unanswered bool) string {
+	if t, ok := c.Transport.(*http.Transport); ok && t.Proxy != nil {
+		if proxy, err := t.Proxy(req); err == nil && proxy != nil {
+			return "through the proxy " + proxy.Host + "; to connect directly, add " + req.URL.Hostname() + " to no_proxy"
+		}
+	}
+	if unanswered {
+		return "no connection: the node is off or hangs, or a firewall blocks its port"
+	}
+	return ""
+}
+
+// isUnanswered reports whether a connection failed as it does if packets are dropped or prohibited.
+func isUnanswered(ctx context.Context, err error) bool {
+	return isTimeout(ctx, err) || errors.Is(err, syscall.EHOSTUNREACH)
+}
+
+// withObstacle adds the result's obstacle to a message.
+func (res *result) withObstacle(message string) string {
+	if res.obstacle == "" {
+		return message
+	}
+	return message + " (" + res.obstacle + ")"
+}

@@ -1,0 +1,118 @@
+package audit
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// This file counts the time for which jobs ran without a claim: after their lease had expired, or while
+// a restored cluster lacked their claim.
+
+// reclaimWithin is how soon after a restore a claim must be made again to count as having run meanwhile.
+const reclaimWithin = 15 * time.Minute
+
+// addRunningUnclaimed adds the jobs that agents report now.
+func (l *ledger) addRunningUnclaimed() {
+	for r := range l.q.State.ExpiredClaims() {
+		c := &ledgerClaim{user: r.Person(), project: r.Project}
+		until := l.q.State.RunsUntil(&r, tree.Time(l.q.Now.UnixMicro()))
+		for _, a := range r.Allocations {
+			if a.Class == l.q.Class {
+				key := allocationKey{r.Consumer.String(), a.Provider.UUID.String()}
+				l.countPeriod(c, key, a.Amount, time.UnixMicro(int64(r.Counted)), time.UnixMicro(int64(until)))
+			}
+		}
+		l.assign(c)
+	}
+}
+
+// addUnclaimed adds the periods among a command's values; see tree.ChangedUnclaimed.
+func (l *ledger) addUnclaimed(values []Value) {
+	var (
+		c           ledgerClaim
+		from, until time.Time
+	)
+	for i := range values {
+		v := &values[i]
+		if v.Kind != string(tree.ChangedUnclaimed) {
+			continue
+		}
+		switch v.Field { // the line's checksum vouches for the formats
+		case "from":
+			c = ledgerClaim{}
+			from, _ = time.Parse(time.RFC3339, v.After)
+		case "until":
+			until, _ = time.Parse(time.RFC3339, v.After)
+		case "user":
+			c.user = v.After
+		case "project":
+			c.project = v.After
+		case "amount":
+			if amount, _ := strconv.ParseInt(v.After, 10, 64); v.Class == l.q.Class {
+				l.countPeriod(&c, allocationKey{v.Consumer, v.Provider}, amount, from, until)
+				l.assign(&c)
+			}
+		}
+	}
+}
+
+// A period is a time for which a job used an allocation without a claim.
+type period struct {
+	from, until time.Time
+	// gaps is len(ledger.gaps) when the period was counted.
+	gaps int
+}
+
+// countPeriod counts a period. If a backup has the job's record, both the restored cluster and its
+// predecessor report a period with the same start. Only the predecessor knows what happened until the restore.
+func (l *ledger) countPeriod(c *ledgerClaim, key allocationKey, amount int64, from, until time.Time) {
+	if p, ok := l.periods[key]; ok && p.from.Equal(from) && p.gaps < len(l.gaps) {
+		l.count(c, key.provider, -amount, from, earlier(p.until, l.gaps[p.gaps].To))
+		delete(l.periods, key)
+	}
+	l.count(c, key.provider, amount, from, until)
+	if until.After(from) && len(l.periods) < maxHoursEntries {
+		l.periods[key] = period{from, until, len(l.gaps)}
+	}
+}
+
+type allocationKey struct{ consumer, provider string }
+
+// A beginning is when an allocation was made.
+type beginning struct {
+	allocationKey
+	at time.Time
+}
+
+// noteBeginning remembers an allocation while it could be among the first of a restored cluster.
+func (l *ledger) noteBeginning(v *Value, at time.Time) {
+	for len(l.beginnings) > 0 && (l.beginnings[0].at.Sub(at) > reclaimWithin || len(l.beginnings) >= maxHoursEntries) {
+		l.beginnings = l.beginnings[1:]
+	}
+	l.beginnings = append(l.beginnings, beginning{allocationKey{v.Consumer, v.Provider}, at})
+}
+
+// passRestore moves the ledger from the start of a restored cluster to the end of its predecessor.
+func (l *ledger) passRestore(start time.Time) {
+	l.reclaimed = make(map[allocationKey]time.Time, len(l.beginnings))
+	for _, b := range l.beginnings {
+		if p, ok := l.periods[b.allocationKey]; ok { // the restored cluster has counted the time from then on
+			b.at = earlier(b.at, later(p.from, start))
+		}
+		l.reclaimed[b.allocationKey] = b.at
+	}
+	l.beginnings = nil
+}
+
+// knownUntil returns until when an allocation is known to have lasted whose end is missing because of a
+// gap. A job whose claim was not in the backup has run until it made the claim again.
+func (l *ledger) knownUntil(v *Value) time.Time {
+	key := allocationKey{v.Consumer, v.Provider}
+	if at, ok := l.reclaimed[key]; ok {
+		delete(l.reclaimed, key)
+		return at
+	}
+	return l.gaps[len(l.gaps)-1].From
+}

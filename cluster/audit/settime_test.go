@@ -1,0 +1,34 @@
+package audit
+
+import (
+	"testing"
+
+	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// setTime corrects the log's time from one hour to another. It has been wrong since the given hour.
+func (l *hoursLab) setTime(since, from, to int) {
+	l.t.Helper()
+	at := func(n int) tree.Time { return tree.Time(hour(n).UnixMicro()) }
+	e := Entry{Index: l.m.View().Index + 1, Term: 1, Data: fsm.EncodeSetTime(at(to), tree.Shift{By: at(to) - at(from), Since: at(since), Revision: 2})}
+	var err error
+	if e.Results, err = l.m.Apply(e.Index, e.Data); err != nil {
+		l.t.Fatal(err)
+	}
+	if err := l.w.Add(e); err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+// Claims that begin or end while the time is wrong count for as long as they ran.
+func TestHoursAcrossCorrection(t *testing.T) {
+	for _, wrong := range []int{2, 10, 50} { // the time at the boot in hour 10
+		l := newHoursLab(t)
+		l.at(1, claimGPUs(1, "eva", "h100", 1))
+		l.at(wrong, claimGPUs(2, "bob", "a100", 1), tree.SetHold{Consumer: tree.UUID{2}, For: 3600e6})
+		l.at(wrong+1, releaseClaim(1))
+		l.setTime(wrong, wrong+2, 12)
+		l.check(l.query(0, 13), "0-13: bob A100=3, eva H100=10")
+	}
+}

@@ -1,0 +1,354 @@
+package waitqueue
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// inBothOrders runs a test on a new farm for each order.
+func inBothOrders(t *testing.T, machines, gpus int, test func(*testing.T, *farm)) {
+	t.Helper()
+	for name, fair := range map[string]bool{"arrival": false, "fair": true} {
+		t.Run(name, func(t *testing.T) {
+			f := newFarm(t, machines, gpus)
+			f.scheduler.fair = fair
+			test(t, f)
+		})
+	}
+}
+
+func grace(seconds uint32) option { return func(c *testClaim) { c.choice.Terms.Grace = seconds } }
+
+func (f *farm) inside(job string) option {
+	return func(c *testClaim) { c.within = append(c.within, f.consumer(job)) }
+}
+
+// extend reports whether the queue lets a job end after d, or without an end if d is 0.
+func (f *farm) extend(job string, d time.Duration) bool {
+	f.t.Helper()
+	f.want("before the extension", f.serve(), "")
+	txn := tree.Txn{Ops: []tree.Op{tree.SetHold{Consumer: f.consumer(job), For: d.Microseconds(), Lease: 30}}}
+	if ChangesBackfill(f.state, txn) && f.last.decide(admission{txn: txn, bypass: true}) != nil {
+		return false
+	}
+	f.apply(txn.Ops...)
+	return true
+}
+
+func TestBackfillEndsInTime(t *testing.T) {
+	inBothOrders(t, 1, 8, func(t *testing.T, f *farm) {
+		f.join("long", 1, lasts(time.Hour), grace(60))
+		large := f.join("large", 8)
+		endless := f.join("endless", 1, grace(10))
+		f.join("too long", 1, lasts(62*time.Minute))
+		f.join("too slow to stop", 1, lasts(time.Hour), grace(61))
+		f.join("just in time", 1, lasts(time.Hour), grace(60))
+		f.join("short", 6, lasts(time.Minute))
+		f.join("no room left", 1, lasts(time.Minute))
+		f.want("who is served", f.serve(), "long just in time short")
+		f.release("short")
+		f.want("after the short one", f.serve(), "no room left")
+		if w := f.scheduler.Status(large); w.Start != 1+tree.Time(61*time.Minute.Microseconds()) || w.Reserved {
+			t.Errorf("the large claim waits with %+v, want a start after 61 minutes", w)
+		}
+		if w := f.scheduler.Status(endless); !w.Reserved || w.FitsFor != 61*60-10 || w.Start != 0 {
+			t.Errorf("the claim without an end waits with %+v, want it to fit for 61 minutes less its grace", w)
+		}
+	})
+}
+
+// A job without an end may finish at any moment, so nothing can be said to end before it.
+func TestNoBackfillBehindUndeclaredEnds(t *testing.T) {
+	inBothOrders(t, 1, 4, func(t *testing.T, f *farm) {
+		f.join("a", 1)
+		f.join("b", 1, lasts(time.Hour))
+		waiter := f.join("three", 3)
+		f.join("short", 1, lasts(time.Second))
+		f.want("who is served", f.serve(), "a b")
+		if w := f.scheduler.Status(waiter); w.Start != 1+tree.Time(time.Hour.Microseconds()) {
+			t.Errorf("got %+v, want a start after an hour at the latest", w)
+		}
+	})
+}
+
+func TestNoBackfillWithOldMembers(t *testing.T) {
+	f := newFarm(t, 1, 2)
+	f.state = f.state.WithRules(tree.RulesFourth)
+	f.join("long", 1, lasts(time.Hour))
+	f.join("large", 2)
+	f.join("short", 1, lasts(time.Second))
+	f.want("who is served", f.serve(), "long")
+}
+
+func TestLongestDurationIsADeclaredEnd(t *testing.T) {
+	f := newFarm(t, 1, 2)
+	f.apply(tree.SetUserLimit{User: "ann", Class: tree.DurationClass, Amount: 600})
+	f.join("long", 1, lasts(time.Hour))
+	f.join("large", 2)
+	f.join("limited", 1, by("ann"))
+	f.want("who is served", f.serve(), "long limited")
+}
+
+func TestExtensionOfBackfill(t *testing.T) {
+	inBothOrders(t, 1, 4, func(t *testing.T, f *farm) {
+		f.join("long", 1, lasts(time.Hour))
+		f.join("early", 1, lasts(time.Minute))
+		large := f.join("large", 4)
+		f.join("short", 1, lasts(time.Minute), grace(60))
+		f.want("who is served", f.serve(), "long early short")
+		for _, c := range []struct {
+			job  string
+			d    time.Duration
+			want bool
+		}{
+			{"short", time.Hour, false}, {"short", 0, false}, {"short", 59 * time.Minute, true}, {"short", time.Minute, true},
+			{"early", 2 * time.Hour, true}, {"short", 119 * time.Minute, true}, {"short", 2 * time.Hour, false},
+		} {
+			if got := f.extend(c.job, c.d); got != c.want {
+				t.Errorf("extending %s to %v is allowed: %t, want %t", c.job, c.d, got, c.want)
+			}
+		}
+		f.scheduler.Remove(large)
+		if !f.extend("short", 5*time.Hour) {
+			t.Error("an extension is rejected although nobody waits")
+		}
+	})
+}
+
+func TestReservesMachineWithRoomFirst(t *testing.T) {
+	inBothOrders(t, 14, 4, func(t *testing.T, f *farm) {
+		for m := 1; m < 14; m++ {
+			f.join(fmt.Sprint("month", m), 1, below(m), lasts(720*time.Hour))
+		}
+		for i := range 4 {
+			f.join(fmt.Sprint("hours", i), 1, below(14), lasts(time.Duration(1+i)*time.Hour))
+		}
+		large := f.join("large", 4)
+		f.serve()
+		if w := f.scheduler.Status(large); w.Machine != num(14) {
+			t.Errorf("got %+v, want the full machine, which empties first", w)
+		}
+		f.extend("month5", time.Hour)
+		f.serve()
+		if w := f.scheduler.Status(large); w.Machine != num(5) {
+			t.Errorf("got %+v, want the machine whose claim was shortened", w)
+		}
+	})
+}
+
+func TestWaiterForCPUsKeepsOneGPU(t *testing.T) {
+	inBothOrders(t, 1, 4, func(t *testing.T, f *farm) {
+		f.apply(tree.SetInventories{Provider: tree.ByName("m1"), Inventories: inventory("VCPU", 4)})
+		f.join("first", 1, also("VCPU", 2))
+		f.join("waits", 1, also("VCPU", 4))
+		for _, name := range []string{"a", "b", "c"} {
+			f.join(name, 1)
+		}
+		f.want("at first", f.serve(), "first a b")
+		f.release("a")
+		f.want("after a has ended", f.serve(), "c")
+		f.release("first")
+		f.want("after the first has ended", f.serve(), "waits")
+	})
+}
+
+func TestHelplessWaiterTakesNoLimit(t *testing.T) {
+	inBothOrders(t, 2, 2, func(t *testing.T, f *farm) {
+		f.apply(tree.SetLimit{Project: "p", Class: gpu, Amount: 2})
+		f.join("running", 1, below(2))
+		f.serve()
+		f.apply(tree.CordonProvider{Provider: tree.ByName("m1-gpu1"), Reason: "fan"})
+		stuck := f.join("cordoned", 2, below(1))
+		f.join("late", 1, below(2))
+		f.want("who is served", f.serve(), "late")
+		if w := f.scheduler.Status(stuck); w.Obstacle != num(10_011) {
+			t.Errorf("got %+v, want the cordoned GPU as the obstacle", w)
+		}
+	})
+}
+
+func TestWaiterIsJudgedAgainWhenHardwareChanges(t *testing.T) {
+	inBothOrders(t, 1, 3, func(_ *testing.T, f *farm) {
+		f.join("running", 1)
+		f.join("first", 3)
+		f.join("second", 3, also("VCPU", 1))
+		f.apply(tree.SetInventories{Provider: tree.ByName("m1"), Inventories: inventory("VCPU", 4)})
+		f.want("at first", f.serve(), "running")
+		f.apply(tree.RemoveProvider{Provider: tree.ByName("m1-gpu2")})
+		f.pass(replanAfter)
+		f.want("without the third GPU", f.serve(), "-first -second")
+	})
+}
+
+func TestNestedClaimPassesWhatWaitsForItsJob(t *testing.T) {
+	inBothOrders(t, 1, 1, func(_ *testing.T, f *farm) {
+		f.apply(tree.SetInventories{Provider: tree.ByName("m1"), Inventories: inventory("VCPU", 4)}, tree.SetLimit{Project: "p", Class: gpu, Amount: 1})
+		f.join("outer", 0, also("VCPU", 2))
+		f.join("waits for the outer job", 1, also("VCPU", 4))
+		f.join("late", 1)
+		f.want("at first", f.serve(), "outer")
+		f.join("inner", 1, f.inside("outer"))
+		f.want("with the nested claim", f.serve(), "inner")
+	})
+}
+
+func TestNestedClaimWaitsForOtherReservations(t *testing.T) {
+	inBothOrders(t, 1, 4, func(_ *testing.T, f *farm) {
+		f.join("other", 2)
+		f.join("outer", 1)
+		f.join("two", 2)
+		f.want("at first", f.serve(), "other outer")
+		f.join("inner", 1, f.inside("outer"))
+		f.want("with the nested claim", f.serve(), "")
+		f.release("other")
+		f.want("after the other has ended", f.serve(), "two inner")
+	})
+}
+
+// Each reservation waits for a job whose nested claim needs the other reservation.
+func TestCrossedNestedClaims(t *testing.T) {
+	inBothOrders(t, 2, 2, func(_ *testing.T, f *farm) {
+		for m := 1; m <= 2; m++ {
+			f.join(fmt.Sprint("outer", m), 1, below(m))
+			f.join(fmt.Sprint("whole", m), 2, below(m))
+		}
+		f.serve()
+		f.join("inner1", 1, below(2), f.inside("outer1"))
+		f.want("while the second job can end", f.serve(), "")
+		f.join("inner2", 1, below(1), f.inside("outer2"))
+		f.want("when neither can", f.serve(), "inner1 inner2")
+	})
+}
+
+func TestForecast(t *testing.T) {
+	inBothOrders(t, 1, 2, func(t *testing.T, f *farm) {
+		f.join("running", 2, lasts(time.Hour))
+		f.serve()
+		entries := []*Entry{
+			f.join("a", 1, lasts(2*time.Hour)), f.join("whole", 2, lasts(time.Hour)), f.join("fills the gap", 1, lasts(time.Hour)),
+			f.join("endless", 2), f.join("unknown", 1),
+		}
+		f.serve()
+		got := f.scheduler.forecast(entries, f.state, f.at)
+		got.run(time.Now().Add(time.Hour))
+		for i, hours := range []tree.Time{1, 3, 1, 4, 0} {
+			if start := got.starts[entries[i].ticket]; start/tree.Time(time.Hour.Microseconds()) != hours {
+				t.Errorf("%s starts at %d, want after %d hours", f.claims[entries[i]].name, start, hours)
+			}
+		}
+	})
+}
+
+// The large claim needs the GPU that is kept for the small one too, so it reserves the others.
+func TestLargeClaimBehindSmallReservation(t *testing.T) {
+	inBothOrders(t, 1, 8, func(_ *testing.T, f *farm) {
+		f.apply(tree.SetInventories{Provider: tree.ByName("m1"), Inventories: inventory("VCPU", 8)})
+		f.join("first", 0, also("VCPU", 2), lasts(time.Hour))
+		f.join("small", 1, also("VCPU", 8))
+		f.join("large", 8)
+		f.join("month", 1, lasts(720*time.Hour))
+		f.join("short", 1, lasts(time.Minute))
+		f.want("at first", f.serve(), "first short")
+		for _, step := range [][2]string{{"first", "small"}, {"short", ""}, {"small", "large"}, {"large", "month"}} {
+			f.release(step[0])
+			f.want("after "+step[0], f.serve(), step[1])
+		}
+	})
+}
+
+func TestWaiterKeepsOneShareOfSharedGPU(t *testing.T) {
+	f := newFarm(t, 1, 1)
+	shared := inventory(gpu, 1)
+	shared[0].Ratio = tree.RatioOf(4)
+	f.apply(tree.SetInventories{Provider: tree.ByName("m1-gpu0"), Inventories: shared}, tree.SetInventories{Provider: tree.ByName("m1"), Inventories: inventory("VCPU", 4)})
+	f.join("first", 0, also("VCPU", 2))
+	f.join("waits", 1, also("VCPU", 4))
+	for _, name := range []string{"a", "b", "c", "d"} {
+		f.join(name, 1)
+	}
+	f.want("at first", f.serve(), "first a b c")
+	f.release("first")
+	f.want("after the first has ended", f.serve(), "waits")
+}
+
+// A nested claim passes a claim that waits for a limit only if the outer job's share is in that one's way.
+func TestNestedClaimsAndLimits(t *testing.T) {
+	for outerGPUs, want := range []string{"large", "inner2"} {
+		inBothOrders(t, 1, 8, func(t *testing.T, f *farm) {
+			f.apply(tree.SetInventories{Provider: tree.ByName("m1"), Inventories: inventory("VCPU", 8)},
+				tree.SetLimit{Project: "p", Class: gpu, Amount: int64(2 + outerGPUs)})
+			f.join("outer", int64(outerGPUs), also("VCPU", 1))
+			f.serve()
+			f.join("inner0", 1, f.inside("outer"))
+			f.join("inner1", 1, f.inside("outer"))
+			f.join("large", int64(2+outerGPUs))
+			f.join("inner2", 1, f.inside("outer"))
+			late := f.join("late", 1)
+			f.want("at first", f.serve(), "inner0 inner1")
+			f.release("inner0")
+			got := f.serve()
+			if w := f.scheduler.Status(late); w.Cause != ForLimit || w.Reserved != (outerGPUs == 0) {
+				t.Errorf("the last claim waits with %+v, want its turn at the limit only while some of that is left", w)
+			}
+			f.release("inner1")
+			f.want("next", got+f.serve(), want)
+		})
+	}
+}
+
+// A claim for two GPUs can use only one share of an idle card.
+func TestReservationKeepsOneShareOfEachGPU(t *testing.T) {
+	t.Parallel()
+	inBothOrders(t, 1, 2, func(t *testing.T, f *farm) {
+		shared := inventory(gpu, 1)
+		shared[0].Ratio = tree.RatioOf(3)
+		f.apply(tree.SetInventories{Provider: tree.ByName("m1-gpu1"), Inventories: shared})
+		f.join("whole card", 1, lasts(time.Hour))
+		f.want("at first", f.serve(), "whole card")
+		f.join("pair", 2, oneModel(""))
+		for _, name := range []string{"a", "b", "c"} {
+			f.join(name, 1)
+		}
+		f.want("beside the reservation", f.serve(), "a b")
+		f.release("a")
+		f.want("after one of those", f.serve(), "c")
+		f.release("whole card")
+		f.want("once both cards have room", f.serve(), "pair")
+	})
+}
+
+func TestBackfillOnSharedGPU(t *testing.T) {
+	t.Parallel()
+	inBothOrders(t, 1, 2, func(t *testing.T, f *farm) {
+		shared := inventory(gpu, 1)
+		shared[0].Ratio = tree.RatioOf(2)
+		f.apply(tree.SetInventories{Provider: tree.ByName("m1-gpu1"), Inventories: shared})
+		f.join("whole card", 1, lasts(time.Hour))
+		f.join("pair", 2, oneModel(""))
+		f.join("short", 1, lasts(time.Minute))
+		f.join("also short", 1, lasts(time.Minute))
+		f.want("who is served", f.serve(), "whole card short also short")
+	})
+}
+
+func TestLimitThatEndlessClaimsUse(t *testing.T) {
+	inBothOrders(t, 1, 8, func(_ *testing.T, f *farm) {
+		f.apply(tree.SetLimit{Project: "p", Class: gpu, Amount: 4})
+		f.join("endless", 1)
+		f.join("outer", 1)
+		f.serve()
+		f.permanent[f.consumer("endless")] = true
+		hopeless := f.join("hopeless", 4)
+		f.join("late", 1)
+		f.want("behind a claim that no end can help", f.serve(), "late")
+		f.scheduler.Remove(hopeless)
+		f.release("late")
+		f.join("waits for the outer job", 3)
+		f.join("later", 1)
+		f.join("inner", 1, f.inside("outer"))
+		f.want("behind a claim that needs the outer job's share", f.serve(), "inner")
+	})
+}

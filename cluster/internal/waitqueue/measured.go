@@ -1,0 +1,26 @@
+package waitqueue
+
+import (
+	"context"
+	"time"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// Measured reports that an agent has just looked at devices, and cordoned those in use. That ends the
+// refusals that nobody watches, instead of leaving a free device withheld until they lapse.
+func (q *Queue) Measured(ctx context.Context, devices []tree.UUID) error {
+	return q.do(ctx, func() {
+		for _, id := range devices {
+			w := q.withheld[id]
+			if w == nil || time.Until(w.expires) > unwatchedRefusalFor {
+				continue
+			}
+			// A refusal that has always been shorter is meant to last for two heartbeats.
+			if p, ok := q.config.View().Tree.Find(tree.ByUUID(id)); ok && withholdFor(p) >= unwatchedRefusalFor {
+				delete(q.withheld, id)
+				q.dirty = true
+			}
+		}
+	})
+}

@@ -1,0 +1,101 @@
+package waitqueue
+
+import (
+	"time"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// A place is the rank of a client that is not in the queue, but may return with its ticket: it has been
+// absent for ExpireAfter, or it was served and may never get to use its claim. A place reserves nothing
+// and does not count towards the limits of the queue.
+type place struct {
+	ticket Ticket
+	// origin is the id of an earlier ticket, which the client has if a response was lost.
+	origin  tree.UUID
+	owner   ticketOwner
+	expires time.Time
+	// consumer is the leased claim that the client got, if it was served.
+	consumer tree.UUID
+	// refusal is the client's latest, if it has refused a claim.
+	refusal *refusal
+}
+
+// A ticketOwner is who may use a ticket: the claim's user, in any project, or else its project.
+type ticketOwner struct{ project, user string }
+
+func ownerOf(project, user string) ticketOwner {
+	if user != "" {
+		return ticketOwner{user: user}
+	}
+	return ticketOwner{project: project}
+}
+
+func (c *Claim) owner() ticketOwner { return ownerOf(c.project, c.user) }
+
+// places holds at most maxPlaces. The zero value is ready for use.
+type places struct {
+	byTicket   map[tree.UUID]*place // keyed by both the ticket's id and the origin
+	byConsumer map[tree.UUID]*place
+}
+
+func (ps *places) add(p *place) {
+	if ps.byTicket == nil {
+		ps.byTicket, ps.byConsumer = map[tree.UUID]*place{}, map[tree.UUID]*place{}
+	}
+	// Claims that were served must not displace clients that still wait.
+	if len(ps.byTicket) >= 2*maxPlaces || !p.consumer.IsZero() && len(ps.byConsumer) >= maxPlaces/2 {
+		return
+	}
+	ps.byTicket[p.ticket.ID] = p
+	if !p.origin.IsZero() && ps.byTicket[p.origin] == nil {
+		ps.byTicket[p.origin] = p
+	}
+	if !p.consumer.IsZero() {
+		ps.byConsumer[p.consumer] = p
+	}
+}
+
+func (ps *places) remove(p *place) {
+	for _, id := range [...]tree.UUID{p.ticket.ID, p.origin} {
+		if ps.byTicket[id] == p {
+			delete(ps.byTicket, id)
+		}
+	}
+	if ps.byConsumer[p.consumer] == p {
+		delete(ps.byConsumer, p.consumer)
+	}
+}
+
+// expire forgets the places to which nobody can return.
+func (ps *places) expire(s *tree.State, now time.Time) {
+	for _, p := range ps.byTicket {
+		if now.After(p.expires) || !p.open(s) && !hasHold(s, p.consumer) {
+			ps.remove(p)
+		}
+	}
+}
+
+// open reports whether the client may return now. One that was served may if it has refused its claim,
+// or if the lease ran out, as it does when the response is lost.
+func (p *place) open(s *tree.State) bool {
+	if p.consumer.IsZero() || p.refusal != nil && p.refusal.consumer == p.consumer {
+		return true
+	}
+	_, expired := s.ExpiredClaim(p.consumer)
+	return expired
+}
+
+// place returns the rank of a waiter that is leaving the queue.
+func (w *waiter) place() *place {
+	return &place{ticket: w.entry.ticket, origin: w.origin, owner: w.entry.claim.owner(), expires: time.Now().Add(KeepPlaceFor), refusal: w.entry.refusal}
+}
+
+// keepServedPlace remembers the rank of a waiter that has got a leased claim.
+func (q *Queue) keepServedPlace(w *waiter) {
+	if choice := w.entry.claim.choice; choice.Lease != 0 && len(choice.Consumers) == 1 {
+		p := w.place()
+		p.consumer = choice.Consumers[0].Consumer
+		q.places.add(p)
+	}
+}

@@ -1,0 +1,135 @@
+package providercmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// reportDelay is how long an agent may go on reporting a job that has stopped, at its default interval.
+const reportDelay = 2 * time.Minute
+
+// occupants are what drain waits for.
+type occupants struct {
+	// claims are the consumers with allocations in the provider's subtree, with only those allocations.
+	claims []wire.Consumer
+	// unclaimed are the processes that run there without a claim.
+	unclaimed []wire.Unclaimed
+}
+
+func (o occupants) empty() bool { return len(o.claims)+len(o.unclaimed) == 0 }
+
+// has reports whether a consumer is among the occupants, with or without its claim.
+func (o occupants) has(consumer string) bool {
+	return slices.ContainsFunc(o.claims, func(c wire.Consumer) bool { return c.UUID == consumer }) ||
+		slices.ContainsFunc(o.unclaimed, func(u wire.Unclaimed) bool { return u.Holder.Consumer == consumer })
+}
+
+// onlyJobs reports whether there are occupants, and all are jobs without a claim.
+func (o occupants) onlyJobs() bool {
+	return !o.empty() && len(o.claims) == 0 && !slices.ContainsFunc(o.unclaimed, func(u wire.Unclaimed) bool { return !u.Job })
+}
+
+// withoutStaleReports omits the processes that only a silent agent's last report names. If the machine is
+// dead, nothing would ever remove them.
+func (o occupants) withoutStaleReports() occupants {
+	o.unclaimed = slices.DeleteFunc(slices.Clone(o.unclaimed), func(u wire.Unclaimed) bool { return u.Unconfirmed && u.Holder.Consumer == "" })
+	return o
+}
+
+// occupants returns what uses the provider's subtree.
+func (d *drain) occupants(ctx context.Context) (o occupants, err error) {
+	// A job can lose or resume its claim between two reads, so an empty result needs a third.
+	filter := client.ConsumerFilter{Below: d.id}
+	if o.claims, _, err = d.s.ListConsumers(ctx, filter, 0); err != nil {
+		return o, err
+	}
+	if o.unclaimed, err = d.s.ListUnclaimed(ctx, d.id); client.CodeOf(err) == wire.CodeNotReady {
+		o.unclaimed, err = d.unclaimedOfOlderNode(ctx) // if it is down instead, the next read fails
+	}
+	if d.released {
+		o = o.withoutStaleReports()
+	}
+	if err == nil && o.empty() {
+		o.claims, _, err = d.s.ListConsumers(ctx, filter, 0)
+	}
+	return o, err
+}
+
+// unclaimedOfOlderNode returns the processes that the status shows on GPUs without a claim. It does not say
+// whether their agent is silent, so they do not count after a release.
+func (d *drain) unclaimedOfOlderNode(ctx context.Context) ([]wire.Unclaimed, error) {
+	if d.released {
+		return nil, nil
+	}
+	status, err := d.s.Status(ctx, client.StatusFilter{Hosts: []string{d.id}, Limit: wire.MaxStatusHosts})
+	if client.IsRejected(err) { // it has no status either, or none for this caller
+		return nil, nil
+	}
+	return unclaimedIn(status), err
+}
+
+// unclaimedIn returns each process once that a status shows on a GPU without a claim.
+func unclaimedIn(status wire.Status) (all []wire.Unclaimed) {
+	for _, host := range status.Hosts {
+		byPID := map[int64]int{}
+		for _, g := range host.GPUs {
+			if g.State != wire.GPUUnclaimed || g.Holder == nil {
+				continue
+			}
+			i, seen := byPID[g.Holder.PID]
+			if !seen {
+				i, byPID[g.Holder.PID] = len(all), len(all)
+				all = append(all, wire.Unclaimed{Host: host.Name, Holder: *g.Holder})
+			}
+			all[i].Providers = append(all[i].Providers, g.Provider)
+		}
+	}
+	return all
+}
+
+// String returns a status line that names the first few occupants.
+func (o occupants) String() string {
+	var parts []string
+	if len(o.claims) > 0 {
+		parts = append(parts, describeHolders(o.claims))
+	}
+	for _, u := range o.unclaimed[:min(len(o.unclaimed), maxHoldersNamed)] {
+		parts = append(parts, describeUnclaimed(u))
+	}
+	if more := len(o.unclaimed) - maxHoldersNamed; more > 0 {
+		parts = append(parts, fmt.Sprintf("%d more run without a claim", more))
+	}
+	return strings.Join(parts, "; ")
+}
+
+func describeUnclaimed(u wire.Unclaimed) string {
+	h := u.Holder
+	who := fmt.Sprintf("%s of %s (pid %d)", cmp.Or(h.Name, h.Command, "a process"), cmp.Or(h.User, "an unknown user"), h.PID)
+	if u.Unconfirmed {
+		return treeview.Printable(who + " may still run without a claim: no recent report from the agent of " + u.Host)
+	}
+	return treeview.Printable(who + " runs on " + u.Host + " without a claim")
+}
+
+// releaseExpired keeps the confirmed jobs whose lease has expired from resuming, which stops them.
+func (d *drain) releaseExpired(ctx context.Context, left, confirmed occupants, done *drainResult) error {
+	for _, u := range left.unclaimed {
+		consumer := u.Holder.Consumer
+		if consumer == "" || !confirmed.has(consumer) || slices.Contains(done.Released, consumer) {
+			continue
+		}
+		if _, err := d.s.Release(ctx, consumer); err != nil && client.CodeOf(err) != wire.CodeConsumerNotFound {
+			return err
+		}
+		done.Released = append(done.Released, consumer)
+	}
+	return nil
+}

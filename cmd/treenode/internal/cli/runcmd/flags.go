@@ -1,0 +1,158 @@
+package runcmd
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/cmd/treenode/internal/gpuenv"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// claimHelp is the part of the help of "treenode run" that describes the claim.
+const claimHelp = "Wait until the resources are free on this machine, claim them, run the command,\n" +
+	"and release them when it exits for any reason. If this machine dies, the claim\n" +
+	"is released after --lease. With --claim, use a claim that you made with\n" +
+	"\"treenode claim new\", and keep it afterwards.\n\n" +
+	"If a process uses a claimed GPU without a claim, run releases that GPU and\n" +
+	"takes another.\n\n" +
+	"The command sees only its own GPUs, through CUDA_VISIBLE_DEVICES or\n" +
+	"ROCR_VISIBLE_DEVICES. It also gets TREENODE_PROVIDERS (comma-separated names),\n" +
+	"TREENODE_CONSUMER and TREENODE_FENCE. If any part of the claim is released, the\n" +
+	"command gets SIGTERM and soon after SIGKILL. \"treenode claim extend\" changes\n" +
+	"its time limit.\n\n" +
+	"\"treenode agent\" must run on this machine to identify its provider. Without the\n" +
+	"agent, name the provider with --below."
+
+const runExamples = "  treenode run --gpus 2 -- python train.py\n" +
+	"  treenode run --gpus 1 --model a100 --gpu-memory 40GiB -- jupyter lab\n" +
+	"  treenode run --gpus 1 --find VCPU=8 --wait 10m --for 4h --name eva -- jupyter lab\n" +
+	"  treenode run --claim eva-notebook -- python evaluate.py\n" +
+	"  treenode run --anywhere --find CUSTOM_LICENCE=1 -- make synthesis"
+
+const defaultLease = 30 * time.Second
+
+// claimFlags are the flags of "treenode run" that describe the claim.
+type claimFlags struct {
+	query             search.ClaimFlags
+	owner             wire.ConsumerClaim
+	name              string
+	existing          string
+	lease             time.Duration
+	maxDuration, wait time.Duration
+	anywhere          bool
+	dir               string
+	gpuIDs            string
+}
+
+func (o *claimFlags) add(cmd *cobra.Command) {
+	cmdutil.AddOwnerFlags(cmd, &o.owner)
+	o.query.Add(cmd)
+	f := cmd.Flags()
+	for _, name := range []string{"count", "spread", "together"} {
+		f.Lookup(name).Hidden = true // they apply only to multiple consumers
+	}
+	f.Lookup("find").Usage = "what the command needs: CLASS=AMOUNT[,CLASS=AMOUNT]..."
+	f.StringVar(&o.existing, "claim", "", "instead of --find: use your existing claim on this machine, and do not release it")
+	f.StringVar(&o.name, "name", "", "unique name for the claim")
+	f.DurationVar(&o.lease, "lease", defaultLease, "how long this machine may be unreachable before the claim is released")
+	f.DurationVar(&o.maxDuration, "for", 0, "stop the command after this long (default: never)")
+	f.DurationVar(&o.wait, "wait", 0, "how long to wait for resources and locks; 0 to fail at once (default: no limit)")
+	f.BoolVar(&o.anywhere, "anywhere", false, "claim on any machine, without locks; for licences and similar, not for GPUs")
+	f.StringVar(&o.gpuIDs, "gpu-ids", "", "name GPUs in the command's variables by index or uuid (default: index with --gpus, if that is unambiguous)")
+	cmdutil.CompleteFlag(cmd, "gpu-ids", gpuIDsIndex, gpuIDsUUID)
+	f.StringVar(&o.dir, "run-dir", devicelock.Default, "directory in which the agent records this machine's provider")
+	for _, name := range []string{"for", "wait"} {
+		f.Lookup(name).DefValue = "" // the usage text states the default
+	}
+}
+
+// resolve checks the flags, and fills in the defaults that depend on other flags.
+func (o *claimFlags) resolve(cmd *cobra.Command) error {
+	switch {
+	case o.gpuIDs != "" && o.gpuIDs != gpuIDsIndex && o.gpuIDs != gpuIDsUUID:
+		return cmdutil.Usagef("--gpu-ids: %q is neither %s nor %s", o.gpuIDs, gpuIDsIndex, gpuIDsUUID)
+	case o.existing != "":
+		if err := rejectNewClaimFlags(cmd); err != nil {
+			return err
+		}
+		// drain derives a job's time to stop from its lease. An existing claim has none, so use the
+		// default that drain assumes.
+		o.lease = defaultLease
+	case o.query.Find == "" && len(o.query.Groups) == 0 && !o.query.AsksForGPUs():
+		return cmdutil.Usagef("nothing to claim: give --gpus N, --find CLASS=AMOUNT, or --claim NAME")
+	case o.query.Count != 1 || o.query.Spread != "" || o.query.Together != "":
+		return cmdutil.Usagef("a command has one claim. For several machines, use \"treenode claim new --count\", and \"treenode run --claim\" on each")
+	case o.anywhere && o.query.Below != "":
+		return cmdutil.Usagef("--anywhere and --below cannot be combined")
+	}
+	if !cmd.Flags().Changed("wait") {
+		o.wait = -1
+	}
+	return nil
+}
+
+// rejectNewClaimFlags returns an error if a flag that describes a new claim is given with --claim.
+func rejectNewClaimFlags(cmd *cobra.Command) (err error) {
+	scratchCmd := new(cobra.Command)
+	new(claimFlags).add(scratchCmd)
+	scratchCmd.Flags().VisitAll(func(flag *pflag.Flag) {
+		switch flag.Name {
+		case "claim", "below", "for", "wait", "run-dir", "gpu-ids":
+		case "project", "user", "type", "lease": // often set for all commands by a variable
+		default:
+			if err == nil && cmd.Flags().Changed(flag.Name) {
+				err = cmdutil.Usagef("--%s describes a new claim, and can't be combined with --claim", flag.Name)
+			}
+		}
+	})
+	return err
+}
+
+// request returns the new claim that the flags describe.
+func (o *claimFlags) request() (wire.FindClaim, error) {
+	var amounts []string
+	if o.query.Find != "" {
+		amounts = []string{o.query.Find}
+	}
+	q, err := o.query.Question(amounts)
+	q.Prefer = o.query.Prefer
+	if q.GPUs == nil && search.HasPGPU(q) {
+		q.GPUs = &wire.GPUs{} // an empty GPUs filter excludes unusable GPUs
+	}
+	return wire.FindClaim{Question: q, Name: o.name, Project: o.owner.Project, User: o.owner.User, Type: o.owner.Type}, err
+}
+
+// The values of --gpu-ids.
+const (
+	gpuIDsIndex = "index"
+	gpuIDsUUID  = "uuid"
+)
+
+// naming returns how the command's variables name its GPUs.
+func (o *claimFlags) naming() gpuenv.Naming {
+	switch {
+	case o.gpuIDs == gpuIDsIndex:
+		return gpuenv.Indices
+	case o.gpuIDs == "" && o.query.AsksForGPUs():
+		return gpuenv.Auto
+	}
+	return gpuenv.UUIDs
+}
+
+// outerConsumers returns the consumers of the jobs that this process runs in.
+func outerConsumers() []string {
+	if !cmdutil.IsJobVariable(cmdutil.ConsumerVariable) {
+		return nil
+	}
+	all := strings.FieldsFunc(os.Getenv(cmdutil.OuterVariable)+","+os.Getenv(cmdutil.ConsumerVariable), func(r rune) bool { return r == ',' })
+	slices.Sort(all)
+	return slices.Compact(all)
+}

@@ -1,0 +1,50 @@
+package runcmd
+
+import (
+	"context"
+	"time"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/cmd/treenode/internal/gpuenv"
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
+	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
+	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi"
+)
+
+// thisMachine returns the real operating system.
+func thisMachine(dir string, supervisor *job.Supervisor) lifecycle.Machine {
+	return lifecycle.Machine{Dir: runDir{devicelock.Dir(dir)}, Driver: &driver{runDir: dir}, Processes: supervisor, Clock: wallClock{}}
+}
+
+type runDir struct{ devicelock.Dir }
+
+func (d runDir) Open(devices []devicelock.Device) (lifecycle.Locks, error) {
+	locks, err := d.Locks(devices)
+	if err != nil {
+		return nil, err
+	}
+	return locks, nil
+}
+
+func (runDir) Holders(provider string) string { return devicelock.Holders(provider) }
+
+// driver is the real driver. Its nvidia-smi does not become part of the job.
+type driver struct {
+	runDir  string
+	current *gpuenv.Driver
+}
+
+func (d *driver) Check(ctx context.Context, gpus []gpuenv.GPU) ([]gpuenv.GPU, error) {
+	if d.current == nil {
+		d.current = &gpuenv.Driver{Root: "/", SMI: nvsmi.Runner{Sibling: true}, RunDir: d.runDir}
+	}
+	gpus, err := d.current.Check(ctx, gpus)
+	if ctx.Err() != nil {
+		d.current = nil // or the next check would take the canceled nvidia-smi for one that hangs
+	}
+	return gpus, err
+}
+
+type wallClock struct{}
+
+func (wallClock) Now() time.Time { return time.Now() }

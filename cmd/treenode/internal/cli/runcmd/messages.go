@@ -1,0 +1,162 @@
+package runcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
+	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file tells the user what a job does.
+
+// assumedJobLength is the length assumed for a job without --for, when warning about token expiry.
+const assumedJobLength = 7 * 24 * time.Hour
+
+// reporter prints the events of a job to standard error. Standard output belongs to the command.
+type reporter struct {
+	session   *remote.Session
+	flags     *claimFlags
+	wait      *search.WaitPrinter
+	suggested bool
+}
+
+func (c *reporter) events() lifecycle.Events {
+	return lifecycle.Events{
+		Waiting: c.waiting, Acquired: c.acquired, Unconfirmed: c.reportUnconfirmed,
+		Warn: func(text string) { warn(c.session, "%s", text) },
+	}
+}
+
+func warn(s *remote.Session, format string, args ...any) {
+	fmt.Fprintln(s.Cmd.ErrOrStderr(), "treenode:", treeview.Printable(fmt.Sprintf(format, args...)))
+}
+
+// waiting reports what the job waits for.
+func (c *reporter) waiting(ctx context.Context, q wire.Question, status wire.Waiting) {
+	c.wait.Update(ctx, status)
+	if status.Cause == wire.WaitingForRoom {
+		c.suggestMachines(ctx, q)
+	}
+}
+
+// suggestMachines prints, once, other machines that have enough free.
+func (c *reporter) suggestMachines(ctx context.Context, q wire.Question) {
+	if c.suggested || c.flags.anywhere || c.session.Format != "table" {
+		return
+	}
+	c.suggested = true
+	if names := machinesWithCapacity(ctx, c.session, q); len(names) > 0 {
+		warn(c.session, "other machines have room now: %s", strings.Join(names, ", "))
+	}
+}
+
+// explain converts an error of lifecycle.Run to the error and exit code of "treenode run".
+func (c *reporter) explain(ctx context.Context, err error) error {
+	s := c.session
+	if e, ok := errors.AsType[*lifecycle.DurationError](err); ok {
+		longest := render.Duration(e.Longest)
+		return fmt.Errorf("a claim of user %s may last %s: use --for %s or less, or leave it out", e.User, longest, longest)
+	}
+	if e, ok := errors.AsType[*lifecycle.ElsewhereError](err); ok {
+		return fmt.Errorf("the claim %s is on %s, not on this machine: run the command there", c.flags.existing, search.MachineNames(e.Details, e.Allocations))
+	}
+	if errors.Is(err, lifecycle.ErrNoHost) {
+		return cmdutil.Usagef("%w: %s has no file \"host\". Start \"treenode agent\" on it, or name its provider with --below", err, c.flags.dir)
+	}
+	e, ok := errors.AsType[*lifecycle.Error](err)
+	if !ok {
+		return s.ExplainError(err)
+	}
+	if e.Question != nil {
+		if rejection, ok := errors.AsType[*client.Error](e.Err); ok && rejection.Explanation != nil && s.Format == "table" {
+			if err := search.PrintExplanation(s.Cmd.ErrOrStderr(), *rejection.Explanation, search.PlaceNoun(*e.Question)); err != nil {
+				return err
+			}
+		}
+		if client.CodeOf(e.Err) != wire.CodeLimitExceeded {
+			c.suggestMachines(ctx, *e.Question)
+		}
+	}
+	return &cmdutil.CodeError{Code: e.Code, Err: s.ExplainError(e.Err)}
+}
+
+// acquired reports the claim with which the command starts.
+func (c *reporter) acquired(g lifecycle.Grant) {
+	c.wait.Stop()
+	c.warnAtStart(g)
+	longest := time.Duration(g.Chosen.ForSeconds) * time.Second
+	if longest > 0 && (c.flags.maxDuration <= 0 || c.flags.maxDuration > longest+time.Minute) {
+		warn(c.session, "the command will be stopped after %s, the longest that your claims may last; that includes --grace", render.Duration(longest))
+	}
+	if slices.ContainsFunc(g.Details.Providers, func(p wire.Provider) bool { return slices.Contains(p.Traits, gpu.TraitSimulated) }) {
+		warn(c.session, "these GPUs are simulated: the command runs on this machine, with the variables that real ones would get")
+	}
+	warn(c.session, "got %s", strings.Join(lifecycle.AllocationNames(g.Chosen.Allocations), " "))
+}
+
+// warnAtStart warns about conditions that could stop the job later.
+func (c *reporter) warnAtStart(g lifecycle.Grant) {
+	s, o := c.session, c.flags
+	switch remote := g.RemoteGPUs; {
+	case len(remote) > 0 && g.Host == "":
+		warn(s, "warning: the GPUs are on %s; if that is not this machine, the command can't use them", search.MachineNames(g.Details, remote))
+	case len(remote) > 0:
+		warn(s, "warning: the GPUs are on %s, not on this machine: a command that runs here can't use them", search.MachineNames(g.Details, remote))
+	case len(g.Unprotected) > 0 && o.existing == "":
+		warn(s, "warning: no lock protects %s, so an outage of the cluster will stop the command after %v",
+			strings.Join(lifecycle.AllocationNames(g.Unprotected), ", "), (o.lease - o.lease/6).Round(time.Second))
+	}
+
+	length := assumedJobLength
+	if until := g.Details.Hold.Until; o.existing != "" && until != nil {
+		length = until.Sub(g.At)
+		if o.maxDuration > 0 {
+			length = min(length, o.maxDuration)
+		}
+	} else if o.maxDuration > 0 {
+		length = o.maxDuration
+	}
+	if expires := g.Details.TokenExpires; !expires.IsZero() && expires.Sub(g.At) < length {
+		warn(s, "warning: your token expires in %s; if the command still runs then, its claim can't be renewed. %s", render.Duration(expires.Sub(g.At)), c.tokenAdvice())
+	}
+}
+
+func (c *reporter) tokenAdvice() string {
+	if path, _ := c.session.Cmd.Flags().GetString("token-file"); path != "" {
+		return "Put a new token into " + path
+	}
+	if c.session.UsesLogin() {
+		return "Log in again with a new token: the job picks it up"
+	}
+	return "With --token-file, you can replace the token while a command runs"
+}
+
+// reportUnconfirmed reports that the job runs without a confirmed claim or, if err is nil, that the
+// claim is confirmed again.
+func (c *reporter) reportUnconfirmed(err error) {
+	s := c.session
+	switch code := client.CodeOf(err); {
+	case err == nil:
+		warn(s, "the cluster has confirmed the claim again")
+	case code == wire.CodeUnauthenticated:
+		warn(s, "warning: the cluster rejects your token, which may have expired; still trying to keep the claim. %s", c.tokenAdvice())
+	case code == wire.CodeClusterMismatch:
+		warn(s, "warning: the cluster was restored or replaced; trying to get the claim back")
+	case code == wire.CodeDeadline:
+		warn(s, "warning: the cluster has not confirmed the claim for %v; the command keeps running, and treenode keeps trying", c.flags.lease)
+	default:
+		warn(s, "warning: %s; the command keeps running, and treenode keeps trying", lifecycle.ErrorText(err))
+	}
+}

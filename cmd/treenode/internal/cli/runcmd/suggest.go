@@ -1,0 +1,96 @@
+package runcmd
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/internal/machinemark"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file finds other machines to suggest to a waiting job.
+
+const (
+	// suggestTimeout limits the search for other machines, which is only a hint.
+	suggestTimeout = 2 * time.Second
+	// maxSuggested is how many machines the hint names.
+	maxSuggested = 5
+)
+
+// machinesWithCapacity returns a few machines outside q.Below on which q fits without reserved GPUs. It
+// returns none if the caller may not read providers, or the search fails.
+func machinesWithCapacity(ctx context.Context, s *remote.Session, q wire.Question) []string {
+	ctx, cancel := context.WithTimeout(ctx, suggestTimeout)
+	defer cancel()
+	q.Avoid = slices.Clone(q.Avoid)
+	for {
+		names := findMachines(ctx, s, q)
+		if len(names) == 0 {
+			return nil
+		}
+		status, err := s.Status(ctx, client.StatusFilter{Hosts: names})
+		if err != nil && !client.IsRejected(err) { // a caller who may not read it, or an old node, still gets the hint
+			return nil
+		}
+		avoided := len(q.Avoid)
+		for _, host := range status.Hosts {
+			for _, g := range host.GPUs {
+				if g.State == wire.GPUReserved && !slices.Contains(q.Avoid, g.Provider) {
+					q.Avoid = append(q.Avoid, g.Provider)
+				}
+			}
+		}
+		if len(q.Avoid) == avoided {
+			return names
+		}
+	}
+}
+
+// findMachines returns a few machines outside q.Below on which q fits.
+func findMachines(ctx context.Context, s *remote.Session, q wire.Question) []string {
+	below := q.Below
+	// With a preference, the first candidates are on different machines.
+	q.Below, q.Prefer, q.Limit = "", "spread", maxSuggested+1
+	found, err := s.Client.Find(ctx, q)
+	if err != nil {
+		return nil
+	}
+	var names []string
+	for _, candidate := range found.Candidates {
+		name := otherMachineOf(ctx, s, candidate, below)
+		if name != "" && !slices.Contains(names, name) && len(names) < maxSuggested {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// otherMachineOf returns the name of a candidate's machine, or "" if it is in the subtree of
+// below, or can't be read.
+func otherMachineOf(ctx context.Context, s *remote.Session, candidate wire.Candidate, below string) string {
+	root := ""
+	for _, a := range candidate.Allocations {
+		marked, top := "", ""
+		for id := a.Provider; id != ""; {
+			p, err := s.Provider(ctx, id)
+			if err != nil || p.UUID == below || p.Name == below {
+				return ""
+			}
+			if machinemark.IsMarked(func(name string) bool { return slices.Contains(p.Traits, name) }) {
+				marked = p.Name
+			}
+			id, top = p.Parent, p.Name
+		}
+		if marked != "" {
+			return marked
+		}
+		if root == "" || devicelock.HasGPU(a.Resources) {
+			root = top
+		}
+	}
+	return root
+}

@@ -1,0 +1,64 @@
+package search
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+func TestRepeatedModelAddsConditions(t *testing.T) {
+	t.Parallel()
+	var q Flags
+	f := pflag.NewFlagSet("", pflag.ContinueOnError)
+	q.Add(f)
+	if err := f.Parse([]string{"--model", "!h100", "--model", "a100|t4"}); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := q.Question(nil); err != nil || got.GPUs.Model != "!h100,a100|t4" {
+		t.Errorf("got %+v, %v; want both conditions", got.GPUs, err)
+	}
+}
+
+func TestModelsWithCommaGetAdvice(t *testing.T) {
+	t.Parallel()
+	if got := gpuShortfallText(wire.Lack{}, wire.Condition{Kind: "gpu_model", Detail: "h100,a100"}); !strings.Contains(got, "'h100|a100'") {
+		t.Errorf("got %q, want the form with |", got)
+	}
+}
+
+func TestUnevenSpread(t *testing.T) {
+	t.Parallel()
+	c, err := client.New([]string{clienttest.New(t).URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	var farm []wire.PopulateProvider
+	for _, rack := range []string{"r1", "r2"} {
+		farm = append(farm, wire.PopulateProvider{Name: rack, Traits: []string{"CUSTOM_RACK"}}, wire.PopulateProvider{Name: rack + "-host", Parent: rack})
+	}
+	if _, err := c.CreateTrait(t.Context(), "CUSTOM_RACK"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Populate(t.Context(), farm...); err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct{ below, second, want string }{
+		{"", "r2-host", ""},
+		{"", "r1-host", "there is no room to spread the claims evenly: r1 has 2, and r2 has 0"},
+		{"r1", "r1-host", ""},
+	} {
+		chosen := providersByConsumer(&wire.Result{DryRun: true, Changes: []wire.Change{
+			{Kind: "allocation", Consumer: "a", Provider: "r1-host"}, {Kind: "allocation", Consumer: "b", Provider: tt.second},
+		}})
+		counts, err := countByArea(t.Context(), c, wire.FindClaim{Question: wire.Question{Below: tt.below}, Spread: "rack"}, chosen)
+		if got := unevenText(counts); err != nil || got != tt.want {
+			t.Errorf("%+v: got %q, %v", tt, got, err)
+		}
+	}
+}

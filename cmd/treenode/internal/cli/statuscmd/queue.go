@@ -1,0 +1,93 @@
+package statuscmd
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// waiting lists the queue.
+func (s screen) waiting() string {
+	if len(s.Queue.Claims) == 0 {
+		return ""
+	}
+	var rows [][]string
+	for i := range s.Queue.Claims {
+		c := &s.Queue.Claims[i]
+		why, start := cause(c)+s.expected(c.ExpectedStart), ""
+		if s.width > 0 { // in a column of its own, the start outlasts the end of a long cause
+			why, start = cause(c), strings.TrimPrefix(s.expected(c.ExpectedStart), ", ")
+		}
+		rows = append(rows, []string{
+			render.Number(c.Position), cmp.Or(c.User, "unknown"), gpuHours(c.RecentGPUHours), wants(c), duration(s.Now.Sub(c.Since)),
+			why, start, label(c.Name, c.Command), "ID " + c.ID,
+		})
+	}
+	if s.Queue.Omitted > 0 {
+		rows = append(rows, []string{fmt.Sprintf("and %d more", s.Queue.Omitted)})
+	}
+	text := s.layOut([]string{"PLACE", "USER", "HOURS", "WANTS", "WAITED", "WHY", "START", "COMMAND", "ID"}, rows, "COMMAND,HOURS,WAITED,ID")
+	if s.Queue.Order == wire.OrderFair {
+		return "Waiting, fewest recent GPU-hours first:\n" + text
+	}
+	return "Waiting:\n" + text
+}
+
+// gpuHours formats a user's recent GPU-hours, with enough digits to tell light users apart.
+func gpuHours(hours *float64) string {
+	switch {
+	case hours == nil:
+		return ""
+	case *hours < 10:
+		return fmt.Sprintf("%.2f GPU-h", *hours)
+	}
+	return fmt.Sprintf("%.0f GPU-h", *hours)
+}
+
+// wants formats what a claim waits for, GPUs first, and where.
+func wants(c *wire.QueuedClaim) string {
+	var parts []string
+	others := maps.Clone(c.Resources)
+	if n, ok := others[gpu.Class]; ok {
+		parts = append(parts, render.Count(n, "GPU"))
+		if delete(others, gpu.Class); c.Model != "" {
+			parts[0] += " (" + c.Model + ")"
+		}
+	}
+	text := strings.Join(slices.Concat(parts, render.AmountList(others)), ", ")
+	if c.Below != "" {
+		text += " on " + c.Below
+	}
+	return text
+}
+
+func cause(c *wire.QueuedClaim) string {
+	switch {
+	case c.Obstacle != nil:
+		return fmt.Sprintf("%s is out of service (%s)", c.Obstacle.Name, c.Obstacle.Reason)
+	case c.Exceeds != nil && c.Reason == wire.BecauseTurn:
+		return fmt.Sprintf("waits for its turn at a limit of %d %s", c.Exceeds.Limit.Limit, c.Exceeds.ResourceClass)
+	case c.Exceeds != nil:
+		return fmt.Sprintf("over a limit of %d %s", c.Exceeds.Limit.Limit, c.Exceeds.ResourceClass)
+	case c.Machine != "":
+		return c.Machine + " is reserved for this job"
+	case c.Cause == wire.WaitingForRoom && c.Reason != wire.BecauseTurn:
+		return "not enough is free"
+	}
+	return "waits for its turn"
+}
+
+// expected formats an expected start, to follow other text. It returns "" for nil.
+func (s screen) expected(start *time.Time) string {
+	if start == nil {
+		return ""
+	}
+	return ", starts in " + duration(start.Sub(s.Now))
+}

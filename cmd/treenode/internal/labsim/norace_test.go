@@ -1,0 +1,5 @@
+//go:build !race
+
+package labsim
+
+const underRace = false

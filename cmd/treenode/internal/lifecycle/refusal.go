@@ -1,0 +1,171 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/cmd/treenode/internal/gpuenv"
+)
+
+// This file gives back a new claim whose devices the job cannot use, and watches those devices.
+//
+// The queue withholds a refused device from all waiting jobs, so only the job that refused it asks the
+// driver about it. If the cluster is too old for that, or other jobs could use the device, the job's
+// requests avoid it instead.
+
+const (
+	// lockProbeInterval is how often a waiting job checks the locks that it found busy.
+	lockProbeInterval = 100 * time.Millisecond
+	// withheldProbeTime is how long a job asks the driver about a withheld GPU. It is two heartbeats at
+	// the agent's default interval. By then the agent has cordoned the GPU, or the queue offers it again.
+	withheldProbeTime = 2 * time.Minute
+)
+
+var errDeviceFree = errors.New("an avoided device has become free")
+
+// refusedDevice is a device that the job has given back. Either lock or gpu is set.
+type refusedDevice struct {
+	provider, name string
+	// reason follows "NAME is ".
+	reason string
+	lock   *devicelock.Device // the lock was busy
+	gpu    *gpuenv.GPU        // the driver reported a problem
+	at     time.Time
+	// refusal is set if the queue withholds the device.
+	refusal *client.Refusal
+}
+
+// refuse gives back the claim because of busy locks and r.rejected. The job keeps its place in the queue.
+func (r *runner) refuse(ctx context.Context, busy []devicelock.Device) {
+	devices := r.refusedDevices(busy)
+	// A GPU that the driver does not list may be gone, or only hidden from this job. If the queue offers it
+	// again, the agent has not confirmed the first refusal, so leave it to other jobs.
+	q := &r.queue
+	forAll := func(d refusedDevice) bool {
+		return d.gpu == nil || !d.gpu.UsableByOthers || !slices.Contains(q.doubted, d.provider)
+	}
+	var withhold []client.RefusedDevice
+	var problems []string
+	for _, d := range devices {
+		if problems = append(problems, d.name+" is "+d.reason); forAll(d) {
+			withhold = append(withhold, client.RefusedDevice{Provider: d.provider, Reason: d.reason})
+		}
+	}
+	var refusal client.Refusal
+	r.giveBack(func(context.Context) (err error) { // it is part of the wait, so it may take longer than a release
+		attempt := ctx
+		if r.Wait >= 0 {
+			var cancel context.CancelFunc
+			attempt, cancel = context.WithTimeout(ctx, max(r.remainingWait(), optionalTimeout))
+			defer cancel()
+		}
+		refusal, err = r.held.Refuse(attempt, withhold)
+		return err
+	})
+	for _, d := range devices {
+		if refusal.Withheld && forAll(d) {
+			d.refusal = &refusal
+			if d.gpu != nil && d.gpu.UsableByOthers {
+				q.doubted = append(q.doubted, d.provider)
+			}
+		}
+		q.refused = append(slices.DeleteFunc(q.refused, func(old refusedDevice) bool { return old.provider == d.provider }), d)
+	}
+	if text := strings.Join(problems, ", "); text != "" && text != q.refusedText {
+		q.refusedText = text
+		r.warn("%s; looking for another device", text)
+	}
+	// Later requests may be cancelled midway. With a fixed consumer UUID, a conflict shows that a
+	// cancelled request did make a claim.
+	r.Request.Consumers, r.Request.Ticket = []string{uuid.NewString()}, refusal.Ticket
+}
+
+// refusedDevices lists the devices of the claim that the job cannot use. A busy lock takes precedence: a
+// process on a GPU usually belongs to the lock's holder, and a lock is cheaper to watch.
+func (r *runner) refusedDevices(busy []devicelock.Device) (devices []refusedDevice) {
+	for _, a := range r.location.details.Hold.Allocations {
+		d := refusedDevice{provider: a.Provider, name: a.Name, at: time.Now()}
+		if i := slices.IndexFunc(busy, func(b devicelock.Device) bool { return b.Provider == a.Provider }); i >= 0 {
+			d.lock, d.reason = &busy[i], "in use by "+r.machine.Dir.Holders(a.Provider)
+		} else if i := slices.IndexFunc(r.rejected, func(g gpuenv.GPU) bool { return g.Provider == a.Provider }); i >= 0 {
+			d.gpu, d.reason = &r.rejected[i], r.rejected[i].Problem()
+		} else {
+			continue
+		}
+		devices = append(devices, d)
+	}
+	return devices
+}
+
+// watchRefused removes devices from r.queue.refused as they become free. It tells the queue about a
+// withheld one, and calls retry for any other. The caller must not use r.queue.refused until it has
+// called stop.
+func (r *runner) watchRefused(ctx context.Context, retry func()) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		q, checked := &r.queue, time.Now()
+		for len(q.refused) > 0 && pause(ctx, lockProbeInterval) {
+			free := r.freeLocks()
+			if newest := q.refused[len(q.refused)-1]; time.Since(checked) >= backoff(newest.at) {
+				free, checked = append(free, r.freeGPUs(ctx)...), time.Now()
+			}
+			q.refused = slices.DeleteFunc(q.refused, func(d refusedDevice) bool {
+				switch {
+				case !slices.Contains(free, d.provider):
+					return d.refusal != nil && d.gpu != nil && time.Since(d.at) > withheldProbeTime
+				case d.refusal == nil:
+					retry()
+				default:
+					attempt, cancel := context.WithTimeout(ctx, optionalTimeout)
+					defer cancel()
+					_ = d.refusal.Withdraw(attempt, d.provider) // the refusal lapses by itself
+				}
+				return true
+			})
+		}
+	}()
+	return func() {
+		cancel()
+		<-done
+	}
+}
+
+// freeLocks returns the refused providers whose locks are no longer busy. After an error a lock counts as
+// free, so that the next claim meets the error and reports it.
+func (r *runner) freeLocks() (free []string) {
+	for _, d := range r.queue.refused {
+		if d.lock != nil && !isBusy(r.machine.Dir, *d.lock) {
+			free = append(free, d.provider)
+		}
+	}
+	return free
+}
+
+// freeGPUs returns the refused providers for which the driver no longer reports a problem.
+func (r *runner) freeGPUs(ctx context.Context) (free []string) {
+	var gpus []gpuenv.GPU
+	for _, d := range r.queue.refused {
+		if d.gpu != nil {
+			gpus = append(gpus, *d.gpu)
+		}
+	}
+	if len(gpus) == 0 {
+		return nil
+	}
+	gpus, err := r.machine.Driver.Check(ctx, gpus)
+	for _, g := range gpus {
+		if err == nil && g.Problem() == "" {
+			free = append(free, g.Provider)
+		}
+	}
+	return free
+}

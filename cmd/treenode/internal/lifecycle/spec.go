@@ -1,0 +1,114 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/gpuenv"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// Spec describes a job.
+type Spec struct {
+	// Request is the new claim to make. Run sets its Details and its question's Below.
+	Request wire.FindClaim
+	// Claim, if not empty, names an existing claim to use instead. Run does not release it.
+	Claim string
+	// Below names the provider to claim below. The default is this machine's, unless Anywhere is set.
+	Below string
+	// Anywhere claims on any machine, takes no locks and hides no GPUs.
+	Anywhere bool
+	// ExampleHost, if not nil, returns a provider to use as Below if the cluster does not know this
+	// machine, or "".
+	ExampleHost func(context.Context) string
+
+	Lease time.Duration
+	// For limits the command's running time, unless it is 0.
+	For time.Duration
+	// Wait limits the time until the command starts, unless it is negative.
+	Wait time.Duration
+	// AgentWait, if positive, also limits the wait for the machine's agent.
+	AgentWait time.Duration
+	// Grace is the time between SIGTERM and SIGKILL.
+	Grace time.Duration
+	// FixedToken is set if nobody can replace the client's token. A rejection then ends the wait.
+	FixedToken bool
+
+	Args   []string
+	Env    []string
+	Naming gpuenv.Naming
+	// Outer are the consumers of the jobs that this one runs in.
+	Outer []string
+	// Details describe the job to other users. They may be nil.
+	Details *wire.ConsumerDetails
+}
+
+// Events are called as a job proceeds. Each may be nil.
+type Events struct {
+	// Entered is called with each new state.
+	Entered func(State)
+	// Waiting is called every few seconds with what the request waits for.
+	Waiting func(context.Context, wire.Question, wire.Waiting)
+	// Acquired is called just before the command starts.
+	Acquired func(Grant)
+	// Unconfirmed is client.HoldOptions.Unconfirmed. It may be called concurrently with the others.
+	Unconfirmed func(error)
+	// Warn is called with a message for the user, which can quote other users.
+	Warn func(text string)
+}
+
+// Grant describes the claim with which a command starts.
+type Grant struct {
+	Chosen  wire.Chosen
+	Details client.ClaimDetails
+	// Host is this machine's provider, or "" if it is unknown.
+	Host string
+	// RemoteGPUs are the claimed GPUs that are not on this machine.
+	RemoteGPUs []wire.ChosenAllocation
+	// Unprotected are the allocations that no lock covers, although this machine has locks.
+	Unprotected []wire.ChosenAllocation
+	// At is the time of the start, by Machine.Clock.
+	At time.Time
+}
+
+// ErrNoHost means that no agent has recorded which provider this machine is.
+var ErrNoHost = errors.New("cannot tell which provider this machine is")
+
+var errLost = errors.New("the claim was lost before the command started")
+
+// Error is a failure that has an exit code of its own: job.CodeNoRoom or job.CodeLost.
+type Error struct {
+	Code int
+	Err  error
+	// Question is the request's, if the cluster rejected it.
+	Question *wire.Question
+}
+
+// Error implements error.
+func (e *Error) Error() string { return e.Err.Error() }
+
+// Unwrap returns the cause.
+func (e *Error) Unwrap() error { return e.Err }
+
+// DurationError reports that Spec.For is above the user's duration limit.
+type DurationError struct {
+	User    string
+	Longest time.Duration
+}
+
+// Error implements error.
+func (e *DurationError) Error() string {
+	return fmt.Sprintf("a claim of user %s may last %v", e.User, e.Longest)
+}
+
+// ElsewhereError reports that Spec.Claim has allocations that this machine cannot use.
+type ElsewhereError struct {
+	Details     client.ClaimDetails
+	Allocations []wire.ChosenAllocation
+}
+
+// Error implements error.
+func (e *ElsewhereError) Error() string { return "the claim is not on this machine" }

@@ -1,0 +1,35 @@
+package lifecycle
+
+// State is a stage in the life of a job.
+type State string
+
+// The states of a job.
+const (
+	// Preparing finds out which provider this machine is, and rejects a request that could never start.
+	Preparing State = "preparing"
+	// Waiting waits in the cluster's queue for a new claim.
+	Waiting State = "waiting"
+	// Checking has a new claim. It asks the driver about the devices, and takes their locks.
+	Checking State = "checking"
+	// Locking waits for the locks of an existing claim.
+	Locking State = "locking"
+	// Running has started the command, or is about to.
+	Running State = "running"
+	// Stopping has sent SIGTERM, because the claim is lost or the time is over.
+	Stopping State = "stopping"
+	// Releasing has no process left. It gives back the locks and the claim, if it has any.
+	Releasing State = "releasing"
+	// Done holds nothing.
+	Done State = "done"
+)
+
+// transitions lists the states that can follow each state.
+var transitions = map[State][]State{
+	Preparing: {Waiting, Locking, Releasing},
+	Waiting:   {Checking, Preparing, Releasing},
+	Checking:  {Running, Waiting, Releasing},
+	Locking:   {Running, Preparing, Releasing},
+	Running:   {Stopping, Releasing},
+	Stopping:  {Releasing},
+	Releasing: {Done},
+}

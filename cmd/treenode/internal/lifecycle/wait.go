@@ -1,0 +1,213 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file waits for a new claim.
+
+const (
+	// optionalTimeout limits a request on which the job does not depend.
+	optionalTimeout = 2 * time.Second
+	// The pause between two attempts grows from the first of these to the second; see backoff.
+	minBackoff = 2 * time.Second
+	maxBackoff = 30 * time.Second
+)
+
+// queueState is the state of a job's wait for resources. It outlives the claims that the job refuses.
+type queueState struct {
+	// nested is set if an enclosing job holds a device.
+	nested bool
+	// undeclared is set if the cluster is too old to be told the job's duration and enclosing jobs.
+	undeclared bool
+	// accepted is set once the cluster has queued or granted a request.
+	accepted bool
+	// unauthenticated is when the cluster began to reject the job's token; zero if it does not.
+	unauthenticated time.Time
+	// refused are the devices that the job has given back, oldest first, until they are free. refusedText
+	// describes the latest ones.
+	refused     []refusedDevice
+	refusedText string
+	// doubted are the providers that were withheld for a problem that only this job may have.
+	doubted []string
+}
+
+// backoff returns the pause before the next look at a problem that began at the given time.
+func backoff(began time.Time) time.Duration {
+	return min(max(time.Since(began)/8, minBackoff), maxBackoff)
+}
+
+// isOutage reports whether err is that of a request which the cluster has not decided.
+func isOutage(err error) bool {
+	e, ok := errors.AsType[*client.Error](err)
+	return ok && (e.IsNotApplied() || e.IsUnknown())
+}
+
+// checkDuration rejects a For above the user's duration limit, before the job starts to wait. It
+// uses a dry run of a timed claim, which needs no more permission than claiming.
+func (r *runner) checkDuration(ctx context.Context) error {
+	if r.For <= 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(client.WithDryRun(ctx), optionalTimeout)
+	defer cancel()
+	request := r.Request
+	request.ForSeconds = min(wire.ForSecondsMax, int64((r.For+time.Second-1)/time.Second))
+	_, err := r.client.ClaimFound(ctx, request)
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Limit != nil && e.Limit.ResourceClass == wire.DurationClass {
+		return &DurationError{User: e.Limit.User, Longest: time.Duration(e.Limit.Limit.Limit) * time.Second}
+	}
+	return nil // the real request reports any other problem
+}
+
+// wait does the work of Waiting.
+func (r *runner) wait(ctx context.Context) (State, error) {
+	for {
+		held, retry, err := r.holdAvoiding(ctx)
+		switch rejection, _ := errors.AsType[*client.Error](err); {
+		case err == nil:
+			r.held, r.queue.accepted = held, true
+			return Checking, nil
+		case ctx.Err() != nil:
+			return "", err
+		case retry:
+		case r.declares() && client.CodeOf(err) == wire.CodeInvalid:
+			r.queue.undeclared = true
+		case rejectsUsableOnly(r.Request.Question, rejection):
+			r.Request.Question.GPUs = nil
+		case client.CodeOf(err) == wire.CodeConflict && len(r.Request.Consumers) > 0:
+			// An earlier, cancelled request made the claim after all. Release it.
+			_, err := r.client.Release(ctx, r.Request.Consumers...)
+			if err != nil && client.CodeOf(err) != wire.CodeConsumerNotFound && !r.pauseAfter(ctx, err) {
+				return "", err
+			}
+		case r.queue.accepted && r.pauseAfter(ctx, err):
+		default:
+			return "", r.noRoom(err)
+		}
+	}
+}
+
+// declares reports whether the job's requests tell the queue what older versions do not accept.
+func (r *runner) declares() bool {
+	return !r.queue.undeclared && (r.For > 0 || len(r.Outer) > 0 && r.Wait != 0)
+}
+
+// pauseAfter pauses, and reports true, if a job that has a place in the queue should keep it after err. As
+// a running job does, it outlasts an outage, and a rejected token that its user can still replace.
+func (r *runner) pauseAfter(ctx context.Context, err error) bool {
+	q, delay := &r.queue, minBackoff
+	switch {
+	case r.remainingWait() == 0:
+		return false
+	case client.CodeOf(err) == wire.CodeUnauthenticated && !r.FixedToken:
+		if q.unauthenticated.IsZero() {
+			q.unauthenticated = time.Now()
+			r.warn("warning: the cluster rejects your token; still waiting, in case you replace it")
+		}
+		delay = backoff(q.unauthenticated)
+	case !isOutage(err):
+		return false
+	}
+	wait, cancel := r.waitContext(ctx)
+	defer cancel()
+	pause(wait, delay)
+	return ctx.Err() == nil
+}
+
+// holdAvoiding requests a claim without the refused devices. It gives up, and asks for a retry, as soon
+// as one that the request avoids is free.
+func (r *runner) holdAvoiding(ctx context.Context) (_ *client.Held, retry bool, _ error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	options := client.HoldOptions{Lease: r.Lease, Wait: r.remainingWait(), Persistent: true, Unconfirmed: r.events.Unconfirmed}
+	// A request that does not wait avoids withheld devices too, so that it can never get one twice.
+	request, immediate := r.Request, r.Request
+	request.Question.Avoid, immediate.Question.Avoid = slices.Clip(request.Question.Avoid), slices.Clip(request.Question.Avoid)
+	if r.declares() && r.For > 0 {
+		options.For, options.Grace = r.For, r.Grace
+	}
+	if r.declares() && r.Wait != 0 {
+		request.Within = r.Outer[max(0, len(r.Outer)-wire.FindClaimWithinMax):]
+	}
+	unusable := false
+	for _, d := range r.queue.refused {
+		immediate.Question.Avoid = append(immediate.Question.Avoid, d.provider)
+		if d.refusal == nil || options.Wait == 0 {
+			request.Question.Avoid = append(request.Question.Avoid, d.provider)
+		}
+		unusable = unusable || d.gpu != nil && d.gpu.Unusable != ""
+	}
+	defer r.watchRefused(ctx, func() { cancel(errDeviceFree) })()
+	var (
+		bypassed  *client.Held
+		bypassErr error
+	)
+	waiting := options
+	waiting.Waiting = func(status wire.Waiting) {
+		// With these causes, no earlier request can still make a claim.
+		if r.queue.nested && r.queue.undeclared && (status.Cause == wire.WaitingForRoom || status.Cause == wire.WaitingForLimit) {
+			if bypassed, bypassErr = r.bypassQueue(ctx, immediate, options); bypassed != nil || bypassErr != nil {
+				cancel(nil)
+				return
+			}
+		}
+		r.progress(ctx, status)
+	}
+	held, err := r.client.Hold(ctx, request, waiting)
+	if bypassed != nil || bypassErr != nil {
+		held, err = bypassed, bypassErr
+	}
+	if len(request.Question.Avoid) > len(r.Request.Question.Avoid) && !r.declares() && client.CodeOf(err) == wire.CodeInvalid {
+		// A member of the cluster is too old to avoid providers, so wait for the locks here.
+		if unusable { // waiting would not help
+			return nil, false, &Error{Code: job.CodeNoRoom, Err: fmt.Errorf("%s. The cluster can choose another GPU once all its members are upgraded", r.queue.refusedText)}
+		}
+		wait, stop := r.waitContext(ctx)
+		defer stop()
+		<-wait.Done()
+		err = &Error{Code: job.CodeNoRoom, Err: errors.New(r.queue.refusedText)}
+	}
+	return held, errors.Is(context.Cause(ctx), errDeviceFree), err
+}
+
+// progress reports what the job waits for.
+func (r *runner) progress(ctx context.Context, status wire.Waiting) {
+	if status.Ticket != "" {
+		r.Request.Ticket = status.Ticket // a retry keeps the place in the queue
+	}
+	if status.Cause != client.WaitingForCluster {
+		r.queue.accepted, r.queue.unauthenticated = true, time.Time{}
+	}
+	if r.For <= 0 { // the queue was not told the grace period
+		status.FitsForSeconds = max(0, status.FitsForSeconds-int64((r.Grace+time.Second-1)/time.Second))
+	}
+	if r.events.Waiting != nil {
+		r.events.Waiting(ctx, r.Request.Question, status)
+	}
+}
+
+// noRoom gives the error of a claim its exit code.
+func (r *runner) noRoom(err error) error {
+	switch code := client.CodeOf(err); {
+	case code != wire.CodeNothingFits && code != wire.CodeLimitExceeded:
+		return err
+	case code == wire.CodeNothingFits && len(r.queue.refused) > 0:
+		err = fmt.Errorf("%s, and nothing else is free", r.queue.refusedText)
+	}
+	return &Error{Code: job.CodeNoRoom, Err: err, Question: &r.Request.Question}
+}
+
+// rejectsUsableOnly reports whether q may have been rejected only because the cluster is too old to
+// exclude unusable GPUs. If so, the user set no GPU filter, and q can be sent again without one.
+func rejectsUsableOnly(q wire.Question, rejection *client.Error) bool {
+	return rejection != nil && rejection.Code == wire.CodeInvalid && q.GPUs != nil && *q.GPUs == wire.GPUs{}
+}

@@ -1,0 +1,240 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+)
+
+// deployment makes the services run one program: the package's, or a copy of this one. Both join and
+// upgrade use it.
+type deployment struct {
+	*Installation
+	changes *undoLog
+	program string
+	// programChanged is set if this deployment has replaced the file.
+	programChanged bool
+	// leftLocal is set once a unit no longer runs localProgram.
+	leftLocal bool
+	// final is set once the node may have run the new program; see abort.
+	final bool
+	// postponed says why the node was not restarted, or is nil.
+	postponed *PostponedError
+	// Undoing must reenable and restart these services, after their files are restored.
+	reenabled, restarted []service
+}
+
+// UnfinishedError means that a step failed after the node had got the new program. Nothing was undone.
+type UnfinishedError struct{ cause error }
+
+func (e *UnfinishedError) Error() string {
+	return "the node keeps the new program, but the upgrade is not finished: " + e.cause.Error() + "\nCorrect the cause, and run the command again"
+}
+
+func (e *UnfinishedError) Unwrap() error { return e.cause }
+
+// abort returns the error with which the deployment ends. Once the node has run the new program, it keeps
+// the changes from being undone: the log may have entries that the old program can't read.
+func (d *deployment) abort(cause error) error {
+	if cause == nil || !d.final {
+		return cause
+	}
+	*d.changes = nil
+	return &UnfinishedError{cause}
+}
+
+// runsAsPackage reports whether this process is the package's program.
+func runsAsPackage() bool {
+	self, err := os.Executable()
+	return err == nil && self == packageProgram
+}
+
+// joinsWithPackage reports whether join leaves the services to the package's program.
+func (in *Installation) joinsWithPackage() bool {
+	if runsAsPackage() {
+		return true
+	}
+	unit, _ := os.ReadFile(agentService.ownUnit()) // start reports an error
+	if !packageInstalled() || bytes.Contains(unit, []byte("="+localProgram+" ")) {
+		return false
+	}
+	in.Report("The services run the package's %s, not this program. To switch to this one, run it with \"upgrade\".", packageProgram)
+	return true
+}
+
+// deploy begins a deployment. Without the package, it copies this program: services can't run it from a
+// home directory, and must not run a file that an ordinary user can replace.
+func (in *Installation) deploy(ctx context.Context, changes *undoLog, withPackage bool) (*deployment, error) {
+	d := &deployment{Installation: in, changes: changes, program: packageProgram}
+	changes.add(func() error {
+		err := undoCommand(ctx, "systemctl", "daemon-reload")()
+		for _, s := range d.reenabled {
+			err = errors.Join(err, undoCommand(ctx, "systemctl", "reenable", s.name)())
+		}
+		for _, s := range d.restarted {
+			err = errors.Join(err, undoCommand(ctx, "systemctl", "restart", s.name)())
+		}
+		return err
+	})
+	if withPackage {
+		return d, nil
+	}
+	d.program = localProgram
+	content, err := os.ReadFile("/proc/self/exe")
+	if err != nil {
+		return nil, err
+	}
+	if err := changes.mkdir(filepath.Dir(localProgram), 0o755, noGroup); err != nil {
+		return nil, err
+	}
+	if _, err := os.Readlink(localProgram); err == nil { // see finish
+		if _, err := changes.remove(localProgram); err != nil {
+			return nil, err
+		}
+	}
+	d.programChanged, err = changes.write(file{path: localProgram, content: content, mode: 0o755})
+	if d.programChanged {
+		in.Report("Copied the program to %s.", localProgram)
+	}
+	return d, err
+}
+
+// installUnit makes the service's unit run the program, and reports whether that changed it.
+func (d *deployment) installUnit(ctx context.Context, s service, keepEdits bool) (changed bool, err error) {
+	current, err := readIfExists(s.ownUnit())
+	if err != nil {
+		return false, err
+	}
+	base := current
+	if !keepEdits {
+		base = nil
+	}
+	next, err := s.nextUnit(base, d.program)
+	if err != nil || bytes.Equal(next, current) {
+		return false, err
+	}
+	if isEdited(next) {
+		d.Report("Kept your changes in %s. It gets no updates; \"systemctl edit %s\" avoids that.", s.ownUnit(), s.name)
+	}
+	// The link that enables a service names the unit's file.
+	relink := (next == nil || current == nil) && s.is(ctx, "enabled")
+	if next == nil {
+		_, err = d.changes.remove(s.ownUnit())
+	} else {
+		_, err = d.changes.write(file{path: s.ownUnit(), content: next, mode: 0o644, group: noGroup})
+	}
+	if err != nil {
+		return false, err
+	}
+	d.leftLocal = d.leftLocal || d.program == packageProgram && bytes.Contains(current, []byte("="+localProgram+" "))
+	if _, err = command(ctx, "systemctl", "daemon-reload"); err == nil && relink {
+		d.reenabled = append(d.reenabled, s)
+		_, err = command(ctx, "systemctl", "reenable", s.name)
+	}
+	return true, err
+}
+
+// start installs, enables and starts a service. It restarts one that runs with other options or another
+// program.
+func (d *deployment) start(ctx context.Context, s service, optionsChanged bool) error {
+	unitChanged, err := d.installUnit(ctx, s, d.previous != nil)
+	if err != nil {
+		return err
+	}
+	if !s.is(ctx, "enabled") {
+		if _, err := command(ctx, "systemctl", "enable", s.name); err != nil {
+			return err
+		}
+		d.changes.add(undoCommand(ctx, "systemctl", "disable", s.name))
+	}
+	switch {
+	case !s.is(ctx, "active"):
+		d.changes.add(undoCommand(ctx, "systemctl", "stop", s.name))
+	case d.runsOtherProgram(ctx, s):
+		return d.restartForUpgrade(ctx, s)
+	case optionsChanged || unitChanged: // not postponed, because new options may be what ends an outage
+		d.restarted = append(d.restarted, s)
+	default:
+		d.Report("The service %s runs already.", s.name)
+		return nil
+	}
+	err = s.restart(ctx)
+	if replaced := d.programChanged && (d.previous != nil || d.Invitation == nil); replaced && s == nodeService && (err == nil || ctx.Err() != nil) {
+		d.final = true // a stopped node has started with another program
+	}
+	if err != nil {
+		return err
+	}
+	d.Report("Started the service %s.", s.name)
+	return nil
+}
+
+// runsOtherProgram reports whether the process of an active service is not the program, for example
+// because its file has been replaced since it started.
+func (d *deployment) runsOtherProgram(ctx context.Context, s service) bool {
+	pid, pidErr := command(ctx, "systemctl", "show", "--property=MainPID", "--value", s.name)
+	running, runningErr := os.Readlink("/proc/" + pid + "/exe")
+	wanted, wantedErr := filepath.EvalSymlinks(d.program)
+	if errors.Join(pidErr, runningErr, wantedErr) != nil {
+		return d.programChanged || d.leftLocal || d.program == packageProgram && d.Invitation == nil
+	}
+	return running != wanted
+}
+
+// restartForUpgrade restarts an active service, unless it is a node that the cluster can't spare now.
+func (d *deployment) restartForUpgrade(ctx context.Context, s service) error {
+	if s == nodeService {
+		peers, err := d.surveyPeers(ctx)
+		if err != nil {
+			d.postponed = &PostponedError{fmt.Sprintf("the other nodes can't be asked: %v", err)}
+		} else {
+			d.postponed = peers.postponeRestart()
+		}
+		if d.postponed != nil {
+			return nil
+		}
+	}
+	d.restarted = append(d.restarted, s)
+	err := s.restart(ctx)
+	if s == nodeService && (err == nil || ctx.Err() != nil) { // systemd completes an interrupted restart
+		d.final = true
+	}
+	if err != nil {
+		return err
+	}
+	d.Report("Restarted the service %s with %s.", s.name, d.program)
+	return nil
+}
+
+func (s service) restart(ctx context.Context) error {
+	if _, err := command(ctx, "systemctl", "restart", s.name); err != nil {
+		return fmt.Errorf("the service %s did not start: %w%s", s.name, err, s.journal(ctx))
+	}
+	return nil
+}
+
+// finish replaces the copy that the services have run with a link to the package's program. The copy
+// comes first in PATH, and scripts may name it.
+func (d *deployment) finish() error {
+	if d.program != packageProgram {
+		return nil
+	}
+	if !d.leftLocal {
+		if info, err := os.Lstat(localProgram); err == nil && info.Mode().IsRegular() {
+			d.Report("%s hides the package's program from users. To remove it: sudo rm %[1]s", localProgram)
+		}
+		return nil
+	}
+	if _, err := d.changes.remove(localProgram); err != nil {
+		return err
+	}
+	if err := os.Symlink(packageProgram, localProgram); err != nil {
+		return err
+	}
+	d.changes.add(func() error { return os.Remove(localProgram) })
+	d.Report("The services now use the package. %s is a link to %s.", localProgram, packageProgram)
+	return nil
+}

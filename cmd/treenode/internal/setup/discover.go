@@ -1,0 +1,69 @@
+package setup
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+
+	"github.com/treenode/treenode/client/login"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// publicPath needs no token, and its response names the node's cluster.
+const publicPath = "/healthz"
+
+// discovery is what the nodes at some endpoints reveal without a token.
+type discovery struct {
+	// clusterID is empty unless one of the nodes belongs to a cluster.
+	clusterID string
+	// endpoints are those of the nodes that belong to a cluster.
+	endpoints []string
+}
+
+func (d discovery) exists() bool { return d.clusterID != "" }
+
+// Answers reports whether one of the endpoints has a cluster's node with a certificate of ca. It sends no token.
+func Answers(ctx context.Context, ca string, endpoints []string) bool {
+	d, err := discover(ctx, ca, endpoints, http.ProxyFromEnvironment)
+	return err == nil && d.exists()
+}
+
+// discover asks each endpoint once whether it has a node with a certificate of ca that belongs to a
+// cluster. Unlike a client, it does not wait for nodes to start. proxy may be nil.
+func discover(ctx context.Context, ca string, endpoints []string, proxy func(*http.Request) (*url.URL, error)) (d discovery, err error) {
+	config, err := login.Login{CA: ca}.TLSConfig()
+	if err != nil {
+		return d, err
+	}
+	web := &http.Client{Timeout: optionalCallTimeout, Transport: &http.Transport{TLSClientConfig: config, Proxy: proxy}}
+	defer web.CloseIdleConnections()
+	ids := make([]string, len(endpoints))
+	var wg sync.WaitGroup
+	for i, e := range endpoints {
+		wg.Go(func() { ids[i] = clusterAt(ctx, web, e) })
+	}
+	wg.Wait()
+	for i, id := range ids {
+		if id != "" {
+			d.clusterID, d.endpoints = id, append(d.endpoints, endpoints[i])
+		}
+	}
+	return d, nil
+}
+
+// clusterAt returns the ID of the cluster at an endpoint, or "" if none responds there.
+func clusterAt(ctx context.Context, web *http.Client, endpoint string) string {
+	base := "https://" + strings.TrimRight(strings.TrimPrefix(endpoint, "https://"), "/")
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, base+publicPath, http.NoBody)
+	if err != nil {
+		return ""
+	}
+	resp, err := web.Do(req)
+	if err != nil {
+		return ""
+	}
+	defer resp.Body.Close() //nolint:errcheck // only read
+	return resp.Header.Get(wire.HeaderCluster)
+}

@@ -1,0 +1,201 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/treenode/treenode/cluster/datadir"
+	"github.com/treenode/treenode/cluster/input/document"
+	"github.com/treenode/treenode/cluster/peer"
+	"github.com/treenode/treenode/cluster/roster"
+	"github.com/treenode/treenode/transport/certs"
+	"github.com/treenode/treenode/transport/raftnet"
+)
+
+// maxLag is how many entries a member may be behind and count as caught up.
+const maxLag = 1000
+
+var errNotMember = errors.New("it is not a member")
+
+// peerSurvey is what the members say about themselves. It is asked over the peer port with the node's own
+// certificate, because root has no login on the machine, and the agent's token can't read the cluster.
+type peerSurvey struct {
+	self   peerState
+	others []peerState // without those that are known not to vote
+	// dispensable is set if the leader has confirmed that a majority follows it without this node.
+	dispensable bool
+}
+
+// peerState is a member's response. err is set if there is none.
+type peerState struct {
+	name string
+	peer.Hello
+	err error
+}
+
+// surveyPeers asks the members that the node's data directory lists. The survey is empty if it lists none.
+func (l Layout) surveyPeers(ctx context.Context) (peerSurvey, error) {
+	listed, err := datadir.ReadPeers(l.Data)
+	if err != nil || len(listed.Members) == 0 {
+		return peerSurvey{}, err
+	}
+	network, err := l.dialAsNode(peer.NodeOf(listed.RaftID))
+	if err != nil {
+		return peerSurvey{}, err
+	}
+	defer network.Close() //nolint:errcheck // it has only asked
+	network.SetClusterID(listed.ClusterID)
+	caller := roster.NewCaller(network, func(string) string { return "" })
+	all := make([]peerState, len(listed.Members))
+	var wg sync.WaitGroup
+	for i, m := range listed.Members {
+		wg.Go(func() {
+			p := peerState{name: peer.NodeOf(m.RaftID)}
+			if p.Hello, p.err = caller.GreetNode(ctx, m.Peer, p.name); p.err == nil && p.RaftID != m.RaftID {
+				p.err = fmt.Errorf("%s answers at its address", p.RaftID)
+			}
+			all[i] = p
+		})
+	}
+	wg.Wait()
+	s := peerSurvey{self: peerState{name: peer.NodeOf(listed.RaftID), err: errNotMember}}
+	asked := ""
+	for i, p := range all {
+		if listed.Members[i].RaftID == listed.RaftID {
+			s.self = p
+			continue
+		}
+		if p.err == nil {
+			asked = listed.Members[i].Peer
+		}
+		if !p.NonVoter {
+			s.others = append(s.others, p)
+		}
+	}
+	if asked != "" {
+		ctx, cancel := context.WithTimeout(ctx, peer.ChangeTimeout)
+		defer cancel()
+		s.dispensable = caller.Ask(ctx, asked, peer.VerbAdmin, roster.Admin{Op: "spare", ID: listed.RaftID}) == nil
+	}
+	return s, nil
+}
+
+// peerFiles returns the peer certificates that the node's options name, or the variables that its unit reads.
+func (l Layout) peerFiles() (files certs.PeerFiles, _ error) {
+	text, err := readIfExists(l.nodeOptions())
+	if err != nil {
+		return files, err
+	}
+	doc, err := document.Read(l.nodeOptions(), text)
+	if err != nil {
+		return files, err
+	}
+	keys, err := doc.Keys()
+	if err != nil {
+		return files, err
+	}
+	paths := map[string]*string{"peer_ca": &files.CA, "peer_cert": &files.Cert, "peer_key": &files.Key}
+	for key, value := range keys {
+		if path := paths[key]; path != nil && !value.Empty() {
+			if err := value.Into(path); err != nil {
+				return files, err
+			}
+		}
+	}
+	variables, err := readOptions(filepath.Join(l.NodeConfig, "environment"))
+	for _, line := range variables {
+		name, ok := strings.CutPrefix(keyOf(line, "="), "TREENODE_")
+		_, value, _ := strings.Cut(line, "=")
+		if path := paths[strings.ToLower(name)]; ok && path != nil {
+			*path = cmp.Or(strings.Trim(value, " \t\"'"), *path)
+		}
+	}
+	return files, err
+}
+
+// dialAsNode returns a peer network with the node's certificates. It handles no calls.
+func (l Layout) dialAsNode(name string) (*raftnet.Net, error) {
+	files, err := l.peerFiles()
+	if err != nil {
+		return nil, err
+	}
+	config := raftnet.Config{Listen: "127.0.0.1:0"}
+	if files.Given() {
+		own, err := certs.OpenPeer(name, files, hclog.NewNullLogger())
+		if err != nil {
+			return nil, err
+		}
+		config.ServerTLS, config.ClientTLS, config.PeerName = own.ServerTLS(), own.ClientTLS(), certs.PeerName
+	}
+	return raftnet.Listen(config)
+}
+
+// trouble says why a member does not count as up, or returns "".
+func (s peerSurvey) trouble(p peerState) string {
+	newest := s.self.Applied
+	for _, other := range s.others {
+		newest = max(newest, other.Applied)
+	}
+	switch {
+	case p.err != nil:
+		return "is down"
+	case p.Unseated || !p.Member:
+		return "does not vote yet"
+	case p.Applied+maxLag < newest:
+		return "is catching up"
+	}
+	return ""
+}
+
+// absent describes the other members that are not up.
+func (s peerSurvey) absent() (all []string) {
+	for _, p := range s.others {
+		if why := s.trouble(p); why != "" {
+			all = append(all, p.name+" "+why)
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// postponeRestart returns nil if the node may restart now. Of one or two voters, none can ever be spared,
+// so waiting would not help.
+func (s peerSurvey) postponeRestart() *PostponedError {
+	absent := s.absent()
+	// The list of members does not say who votes. But if two others are a majority, nobody else has a vote.
+	responding := 0
+	for _, p := range s.others {
+		if p.err == nil {
+			responding++
+		}
+	}
+	onlyNonVotersAbsent := s.dispensable && responding <= 2 && responding+len(absent) == len(s.others)
+	if len(absent) == 0 || len(s.others) < 2 || s.self.NonVoter || onlyNonVotersAbsent {
+		return nil
+	}
+	return &PostponedError{strings.Join(absent, ", ")}
+}
+
+// checkCaughtUp returns nil if the node is up, so that another one may restart.
+func (l Layout) checkCaughtUp(ctx context.Context) error {
+	s, err := l.surveyPeers(ctx)
+	switch why := s.trouble(s.self); {
+	case err != nil || s.self.name == "":
+		return err
+	case why != "":
+		return fmt.Errorf("it %s", why)
+	case s.self.Applied+maxLag < s.self.Last:
+		return errors.New("it is catching up")
+	case len(s.others) >= 2 && !s.dispensable:
+		return errors.New("the other nodes have no leader")
+	}
+	return nil
+}

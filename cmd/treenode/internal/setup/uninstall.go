@@ -1,0 +1,240 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
+)
+
+// stop ends the node and the agent, and keeps them from starting at the next boot.
+func (d *departure) stop(ctx context.Context) error {
+	if d.dir != "" {
+		return d.stopForeground(ctx)
+	}
+	for _, s := range []service{agentService, nodeService} {
+		if s == nodeService && !d.hasNode || !exists(s.ownUnit()) && !packageInstalled() {
+			continue
+		}
+		if _, err := command(ctx, "systemctl", "stop", s.name); err != nil {
+			return err
+		}
+		if s.is(ctx, "enabled") {
+			if _, err := command(ctx, "systemctl", "disable", s.name); err != nil {
+				return err
+			}
+			d.Report("Stopped and disabled the service %s.", s.name)
+		}
+	}
+	return nil
+}
+
+// stopForeground ends the join that holds the lock of the installation's directory, if there is one.
+func (in *Installation) stopForeground(ctx context.Context) error {
+	if !in.running(ctx) {
+		return nil
+	}
+	dir, err := filepath.EvalSymlinks(in.dir)
+	if err != nil {
+		return err
+	}
+	stillRuns := fmt.Errorf("a join runs in %s: stop it, and run leave again", in.dir)
+	descriptors, _ := filepath.Glob("/proc/[0-9]*/fd/*") // the pattern is valid
+	for _, path := range descriptors {
+		if target, _ := os.Readlink(path); target != dir {
+			continue
+		}
+		info, _ := os.ReadFile(strings.Replace(path, "/fd/", "/fdinfo/", 1))
+		pid, _ := strconv.Atoi(strings.Split(path, "/")[2])
+		if !strings.Contains(string(info), "FLOCK") || pid == os.Getpid() || syscall.Kill(pid, syscall.SIGTERM) != nil {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(ctx, undoTimeout)
+		defer cancel() //nolint:gocritic // the loop ends here
+		return poll(ctx, func() error {
+			if in.running(ctx) {
+				return stillRuns
+			}
+			return nil
+		})
+	}
+	return stillRuns
+}
+
+// uninstall removes what join has written. It keeps the operator's own options and files. The invitation
+// goes last, so that an interrupted call can be repeated.
+func (d *departure) uninstall(ctx context.Context) error {
+	in := d.Installation
+	if d.hasNode && exists(in.Data) {
+		// A disk that is too full for the mark does not prevent deleting the data.
+		if err := in.markData(); err != nil && !d.request.DeleteData {
+			return err
+		}
+	}
+	initial := ""
+	if secrets := in.Invitation.Node; secrets != nil && secrets.QueueOrder != "" {
+		initial = "queue_order: " + secrets.QueueOrder
+	}
+	if err := errors.Join(removeBlock(in.nodeOptions(), initial), removeBlock(in.agentOptions(), "")); err != nil {
+		return err
+	}
+	paths := []string{in.agentFile(APICAFile), in.agentFile("token")}
+	if d.hasNode || exists(in.keptCA()) && !exists(in.nodeOptions()) {
+		if in.dir == "" {
+			paths = append(paths, nodeService.ownUnit())
+		}
+		paths = append(paths, in.nodeFile("join.token"), in.nodeFile("founding.json"), in.nodeFile(peerCRLFile),
+			in.nodeFile("api.key"), in.nodeFile("api.crt"), in.nodeFile("peer.key"), in.nodeFile("peer.crt"), in.nodeFile(peerCAName+".crt"))
+	}
+	if in.dir == "" {
+		paths = append(paths, in.Run, agentService.ownUnit())
+	} else if err := devicelock.Dir(in.Run).Withdraw(hardware.RecordFile); err != nil { // it may be older than the join
+		return err
+	}
+	for _, path := range paths {
+		if err := os.RemoveAll(path); err != nil {
+			return err
+		}
+	}
+	if in.dir == "" {
+		if _, err := command(ctx, "systemctl", "daemon-reload"); err != nil {
+			return err
+		}
+	}
+	in.removeUser(ctx, agentService)
+	if d.request.DeleteData && (d.hasNode || exists(in.keptCA())) {
+		if err := in.deleteData(ctx); err != nil {
+			return err
+		}
+	} else if exists(in.keptCA()) {
+		in.Report("Kept the data in %s and the audit in %s. To delete them, run leave again with --delete-data.", in.Data, in.Audit)
+	}
+	if err := os.Remove(in.invitation()); err != nil {
+		return err
+	}
+	for _, dir := range []string{in.nodeFile(""), in.NodeConfig, in.AgentConfig} {
+		if os.Remove(dir) != nil && exists(dir) && (in.dir != "" || !packageInstalled()) {
+			in.Report("Kept your own files in %s.", dir)
+		}
+	}
+	switch {
+	case in.dir != "":
+	case packageInstalled():
+		in.Report("The package stays. To remove it: sudo apt remove treenode")
+	case exists(localProgram):
+		in.Report("The program stays. To remove it: sudo rm %s", localProgram)
+	}
+	return nil
+}
+
+// hasBlock reports whether the lines of a configuration file have join's settings.
+func hasBlock(lines []string) bool {
+	return slices.ContainsFunc(lines, func(line string) bool { return isMarker(line, blockBegin) })
+}
+
+// removeBlock undoes mergeSettings. It also removes the line initial, and then a file that has nothing else.
+func removeBlock(path, initial string) error {
+	lines, err := readOptions(path)
+	if err != nil || !hasBlock(lines) {
+		return err
+	}
+	var text strings.Builder
+	inBlock := false
+	for _, line := range lines {
+		switch {
+		case inBlock || isMarker(line, blockBegin):
+			inBlock = !isMarker(line, blockEnd)
+		case strings.HasPrefix(line, "#") && strings.TrimSpace(line[1:]) == packageDefault:
+			text.WriteString(line[1:] + "\n") // without it, the package's node would found a cluster by itself
+		case initial == "" || strings.TrimSpace(line) != initial:
+			text.WriteString(line + "\n")
+		}
+	}
+	if inBlock {
+		return fmt.Errorf("%s: the line %q is missing", path, blockEnd)
+	}
+	if strings.TrimSpace(text.String()) == "" {
+		return os.Remove(path)
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	next := file{path: path, content: []byte(text.String()), mode: info.Mode().Perm(), group: noGroup}
+	if owner, ok := info.Sys().(*syscall.Stat_t); ok {
+		next.group = int(owner.Gid)
+	}
+	return next.place()
+}
+
+// removeUser removes a service's user, unless it is the package's. A user that remains has no rights
+// left, so a failure only leaves a command to the administrator.
+func (in *Installation) removeUser(ctx context.Context, s service) {
+	if in.dir != "" || packageInstalled() {
+		return
+	}
+	if a, err := lookupAccount(ctx, s.name); err != nil || a.home != s.home {
+		return // join has made no such user
+	}
+	if _, err := command(ctx, "userdel", s.name); err != nil {
+		in.Report("The user %s stays (%v). To remove it: sudo userdel %[1]s", s.name, err)
+	}
+}
+
+// keptCA returns the path at which Leave keeps the peer CA, which tells join whose data that is.
+func (l Layout) keptCA() string { return filepath.Join(l.Data, peerCAName+".crt") }
+
+// markData writes keptCA.
+func (in *Installation) markData() error {
+	ca, err := readIfExists(in.nodeFile(peerCAName + ".crt"))
+	if secrets := in.Invitation.Node; secrets != nil {
+		ca, err = []byte(secrets.PeerCA), nil
+	}
+	if err != nil {
+		return err
+	}
+	return file{path: in.keptCA(), content: ca, mode: 0o644, group: noGroup}.place()
+}
+
+// deleteData deletes the node's data and audit, and then the user who owned them. keptCA goes last, so that
+// an interrupted call can be repeated.
+func (in *Installation) deleteData(ctx context.Context) error {
+	dirs := []string{in.Audit, in.Data}
+	if in.dir == "" {
+		if nodeService.is(ctx, "active") { // somebody has set up a node on the data that an earlier leave kept
+			return fmt.Errorf("the service %s uses the data in %s: stop it, or run leave without --delete-data", nodeService.name, in.Data)
+		}
+		dirs[0] = filepath.Dir(in.Audit)
+	}
+	for _, dir := range dirs {
+		entries, err := os.ReadDir(dir)
+		if errors.Is(err, os.ErrNotExist) {
+			continue
+		}
+		for _, e := range entries {
+			if path := filepath.Join(dir, e.Name()); path != in.keptCA() {
+				err = errors.Join(err, os.RemoveAll(path))
+			}
+		}
+		if err == nil && dir == in.Data {
+			err = os.RemoveAll(in.keptCA())
+		}
+		if err != nil {
+			return err
+		}
+		if len(entries) > 0 {
+			in.Report("Deleted everything in %s.", dir)
+		}
+		_ = os.Remove(dir) // it may be a mount point
+	}
+	in.removeUser(ctx, nodeService)
+	return nil
+}

@@ -1,0 +1,102 @@
+package fsm
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+const wrongBy = 8 * 60 * minute
+
+// entry appends an entry that has no commands.
+func (j *testLog) entry(b []byte) {
+	j.t.Helper()
+	j.index++
+	if _, err := j.m.Apply(j.index, b); err != nil {
+		j.t.Fatal(err)
+	}
+}
+
+func claimOf(n int, amount int64) tree.Op {
+	allocations := []tree.AllocationOf{{Provider: tree.ByName("host"), Class: "VCPU", Amount: amount}}
+	return tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: uuid(n), Allocations: allocations}}}
+}
+
+// resumedAhead returns a log with claims 101 and 102 for a day, which then resumes wrongBy ahead.
+func resumedAhead(t *testing.T) *testLog {
+	j := newTestLog(t, nil)
+	j.level(LevelLab)
+	j.mustApply(tree.CreateProvider{UUID: uuid(1), Name: "host"}, tree.SetInventories{Provider: tree.ByName("host"), Inventories: []tree.InventoryOf{inventory("VCPU")}})
+	for _, n := range []int{101, 102} {
+		j.mustApply(claimOf(n, 1), tree.SetHold{Consumer: uuid(n), For: int64(24 * 60 * minute)})
+	}
+	j.at += wrongBy
+	j.entry(EncodeResume(j.at))
+	return j
+}
+
+// A node that started from a snapshot, and so knows of no resume, reaches the same state.
+func TestSetTime(t *testing.T) {
+	j := resumedAhead(t)
+	j.mustApply(claimOf(102, 2))
+	j.mustApply(claimOf(103, 1), tree.SetHold{Consumer: uuid(103), For: int64(minute)})
+	before, restored := j.m.View(), New(nil)
+	if err := restored.Restore(bytes.NewReader(snapshot(t, before))); err != nil {
+		t.Fatal(err)
+	}
+	clock := j.at - wrongBy
+	shift, ok := before.ShiftBack(j.at, clock)
+	if !ok {
+		t.Fatal("the step can't be taken back")
+	}
+	j.entry(EncodeSetTime(clock, shift))
+	if _, err := restored.Apply(j.index, EncodeSetTime(clock, shift)); err != nil {
+		t.Fatal(err)
+	}
+	after := j.m.View()
+	if got, want := restored.View().Digest(), after.Digest(); got != want {
+		t.Errorf("digest after a snapshot %x, want %x", got, want)
+	}
+	if got := after.LogTime(); got != clock {
+		t.Errorf("log time %d, want %d", got, clock)
+	}
+	for n, by := range map[int]tree.Time{101: 0, 102: 0, 103: -wrongBy} {
+		want, _ := before.Tree.HoldOf(uuid(n))
+		want.Until += by
+		if got, _ := after.Tree.HoldOf(uuid(n)); got != want {
+			t.Errorf("hold %d is %+v, want %+v", n, got, want)
+		}
+	}
+	if _, ok := after.ShiftBack(clock, clock-minute); ok {
+		t.Error("the step can be taken back twice")
+	}
+
+	// An entry that was stamped before the correction undoes it, until the next one.
+	j.mustApply(claimOf(104, 1), tree.SetHold{Consumer: uuid(104), For: int64(minute)})
+	j.entry(EncodeSetTime(clock, j.m.View().ShiftLate(clock)))
+	for n := 103; n <= 104; n++ {
+		if got, _ := j.m.View().Tree.HoldOf(uuid(n)); got.Until != clock+minute {
+			t.Errorf("after a late entry, hold %d ends at %d, want %d", n, got.Until, clock+minute)
+		}
+	}
+	if err := j.m.View().Tree.Check(); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestShiftBackRefusals(t *testing.T) {
+	j := resumedAhead(t)
+	v := *j.m.View()
+	if _, ok := v.ShiftBack(j.at, j.at-wrongBy-minute); ok {
+		t.Error("the time may go back further than it stepped")
+	}
+	late := j.at + RequestWindow + second
+	if _, ok := v.ShiftBack(late, late-wrongBy); ok {
+		t.Error("the time may go back more than an hour after the step")
+	}
+	v.clusterRequests.floor = clusterID(j.at-minute, 1)
+	if _, ok := v.ShiftBack(j.at, j.at-wrongBy); ok {
+		t.Error("the time may go back to where all request IDs are expired")
+	}
+}

@@ -1,0 +1,303 @@
+package tree
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+	"strconv"
+)
+
+// UnclaimedUse is a process that, according to its host's agent, runs without a claim of its own.
+type UnclaimedUse struct {
+	// Job is set for a job that has lost its claim. Consumer is that claim, if known.
+	Job           bool
+	Consumer      UUID
+	PID           uint32
+	User, Command string
+	// Providers are the devices that it uses.
+	Providers []UUID
+	// Since is when it was first reported. SetUnclaimed ignores it.
+	Since Time
+}
+
+const (
+	// MaxUnclaimedUses limits the report of one host.
+	MaxUnclaimedUses = 256
+	// settleAfter is how old an expiry must be for a report to show that its job is absent. An agent
+	// omits a job whose claim still existed when it looked.
+	settleAfter = 5 * second
+)
+
+// SetUnclaimed replaces the list of processes that run on a host without a claim. It omits jobs whose
+// claim exists, and providers that are not on the host. A job that matches an ExpiredClaim gets its
+// Consumer, and the time for which it runs counts as that claim's.
+type SetUnclaimed struct {
+	Host Ref
+	Uses []UnclaimedUse
+}
+
+// Kind implements Op.
+func (SetUnclaimed) Kind() string { return "set_unclaimed" }
+
+func (SetUnclaimed) action() string { return writeProviders }
+
+func (o SetUnclaimed) targets(visit visitor) { visit.provider(o.Host) }
+
+func (o SetUnclaimed) summary() string {
+	return o.Host.String() + ", " + formatCount(len(o.Uses), "processes")
+}
+
+func (o SetUnclaimed) apply(d *draft) error {
+	if len(o.Uses) > MaxUnclaimedUses {
+		return invalid("uses", "there are %d processes, the limit is %d", len(o.Uses), MaxUnclaimedUses)
+	}
+	for i, u := range o.Uses {
+		if (Details{Login: u.User, Command: u.Command}).Check() != nil {
+			return invalid(indexed("uses", i), "user and command must be valid UTF-8 without NUL, of at most %d bytes", MaxDetailBytes)
+		}
+	}
+	host, err := d.requireProvider("host", o.Host)
+	if err != nil {
+		return err
+	}
+	d.reportedHosts = append(d.reportedHosts, host)
+	return d.setUnclaimed(host, o.Uses)
+}
+
+// IsNews reports whether the operation would change the state, or be rejected.
+func (o SetUnclaimed) IsNews(s *State, at Time) bool {
+	next := s.tables
+	d := &draft{tables: &next, base: &s.tables, at: at, Memory: &Memory{}}
+	return o.apply(d) != nil || d.changed
+}
+
+func (d *draft) setUnclaimed(host *provider, reported []UnclaimedUse) error {
+	old, _ := d.unclaimed.get(host.number)
+	records := d.expiredOn(host)
+	var uses []UnclaimedUse
+	for _, u := range reported {
+		if _, claimed := d.consumer(u.Consumer); claimed {
+			continue
+		}
+		u.Providers = slices.DeleteFunc(slices.Clone(u.Providers), func(id UUID) bool { return !d.isBelow(id, host) })
+		if r, expired := d.expired.get(u.Consumer); expired && !slices.Contains(records, r) {
+			u.Consumer = UUID{} // or draining this host would release another host's job
+		}
+		if u.Job && u.Consumer.IsZero() {
+			u.Consumer = u.bestMatch(records)
+		}
+		u.Since = d.at
+		if i := slices.IndexFunc(old, func(o UnclaimedUse) bool { return o.PID == u.PID && o.User == u.User }); i >= 0 {
+			u.Since = old[i].Since
+		}
+		uses = append(uses, u)
+	}
+	for _, r := range records {
+		running := slices.ContainsFunc(uses, func(u UnclaimedUse) bool { return u.Job && u.Consumer == r.Consumer })
+		next := *r
+		switch {
+		case running && r.RunsOn.IsZero():
+			next.RunsOn, next.Absent = host.uuid, false
+		case !running && r.RunsOn == host.uuid:
+			next.RunsOn, next.Absent, next.Counted = UUID{}, true, d.runsUntil(r, d.at)
+			d.countUse(r, next.Counted)
+		case !running && r.RunsOn.IsZero() && !r.Absent && d.at-r.Expired >= settleAfter:
+			next.Absent = true
+		default:
+			continue
+		}
+		if err := d.putExpired(&next); err != nil {
+			return err
+		}
+	}
+	return d.putUses(host, uses)
+}
+
+// expiredOn returns the records that have an allocation on the host, or whose job runs there.
+func (t *tables) expiredOn(host *provider) (records []*ExpiredClaim) {
+	if t.expired.len() == 0 {
+		return nil
+	}
+	subtree := map[UUID]bool{}
+	for pending := []uint32{host.number}; len(pending) > 0; pending = pending[1:] {
+		subtree[t.record(pending[0]).uuid] = true
+		eachSecond(&t.children, pending[0], func(child uint32) bool { pending = append(pending, child); return true })
+	}
+	t.expired.ascend(UUID{}, func(_ UUID, r *ExpiredClaim) bool {
+		if r.RunsOn == host.uuid || slices.ContainsFunc(r.Allocations, func(a AllocationOf) bool { return subtree[a.Provider.UUID] }) {
+			records = append(records, r)
+		}
+		return true
+	})
+	return records
+}
+
+func (t *tables) isBelow(id UUID, top *provider) bool {
+	p, ok := t.find(ByUUID(id))
+	for ok && p.number != top.number {
+		p, ok = t.providers.get(p.parent)
+	}
+	return ok
+}
+
+// bestMatch returns the consumer of the record that belongs to a job, or zero. The process ID decides
+// if it can. Otherwise it is the latest record for one of the job's devices, unless that record's job
+// is known to have ended.
+func (u *UnclaimedUse) bestMatch(records []*ExpiredClaim) UUID {
+	best := &ExpiredClaim{}
+	bestRank := 0
+	for _, r := range records {
+		rank := 0
+		switch sharesDevice := slices.ContainsFunc(r.Allocations, func(a AllocationOf) bool { return slices.Contains(u.Providers, a.Provider.UUID) }); {
+		case u.PID != 0 && u.PID == r.Details.PID && (sharesDevice || len(u.Providers) == 0):
+			rank = 3
+		case u.PID != 0 && r.Details.PID != 0 && u.User != "" && r.Details.Login != "" && u.User != r.Details.Login:
+			continue // another person's job, whose claim a restore may have brought back
+		case sharesDevice && !r.RunsOn.IsZero():
+			rank = 2
+		case sharesDevice && !r.Absent:
+			rank = 1
+		default:
+			continue
+		}
+		if rank > bestRank || rank == bestRank && r.Expired > best.Expired {
+			best, bestRank = r, rank
+		}
+	}
+	return best.Consumer
+}
+
+// putUses stores a host's list, if it has changed.
+func (d *draft) putUses(host *provider, uses []UnclaimedUse) error {
+	old, _ := d.unclaimed.get(host.number)
+	if slices.EqualFunc(old, uses, func(a, b UnclaimedUse) bool {
+		return a.Job == b.Job && a.Consumer == b.Consumer && a.describe() == b.describe() && slices.Equal(a.Providers, b.Providers)
+	}) {
+		return nil
+	}
+	if err := d.step("put unclaimed"); err != nil {
+		return err
+	}
+	if len(uses) == 0 {
+		d.unclaimed.delete(host.number)
+	} else {
+		d.unclaimed.set(host.number, uses)
+	}
+	lacks := func(list []UnclaimedUse, text string) bool {
+		return !slices.ContainsFunc(list, func(u UnclaimedUse) bool { return u.describe() == text })
+	}
+	for _, u := range old {
+		if text := u.describe(); lacks(uses, text) {
+			d.unclaimedLog = append(d.unclaimedLog, Change{Kind: ChangedUnclaimed, Provider: host.uuid, Name: host.name, Field: "process", Before: text})
+		}
+	}
+	for _, u := range uses {
+		if text := u.describe(); lacks(old, text) {
+			d.unclaimedLog = append(d.unclaimedLog, Change{Kind: ChangedUnclaimed, Provider: host.uuid, Name: host.name, Field: "process", After: text})
+		}
+	}
+	return nil
+}
+
+// describe names the process, as in "eva (pid 4711, python)".
+func (u UnclaimedUse) describe() string {
+	return fmt.Sprintf("%s (pid %d, %s)", u.User, u.PID, u.Command)
+}
+
+// dropUsesOf removes a record's job from its host's list.
+func (d *draft) dropUsesOf(r *ExpiredClaim) error {
+	host, ok := d.find(ByUUID(r.RunsOn))
+	if !ok {
+		return nil
+	}
+	uses, _ := d.unclaimed.get(host.number)
+	return d.putUses(host, slices.DeleteFunc(slices.Clone(uses), func(u UnclaimedUse) bool { return u.Consumer == r.Consumer }))
+}
+
+// runsUntil returns the time up to which a record's job is known to have run.
+func (t *tables) runsUntil(r *ExpiredClaim, now Time) Time {
+	host, ok := t.find(ByUUID(r.RunsOn))
+	if !ok {
+		return r.Counted
+	}
+	if pulse, _ := t.pulses.get(host.number); pulse.SilentSince != 0 {
+		now = min(now, pulse.SilentSince)
+	}
+	return max(now, r.Counted)
+}
+
+// RunsUntil returns the time up to which the job of a record is known to have run. It is r.Counted
+// unless an agent reports the job.
+func (s *State) RunsUntil(r *ExpiredClaim, now Time) Time { return s.runsUntil(r, now) }
+
+// countUse reports that a record's job used its resources from r.Counted until the given time.
+func (d *draft) countUse(r *ExpiredClaim, until Time) {
+	if until <= r.Counted {
+		return
+	}
+	add := func(c Change, field, value string) {
+		if c.Kind, c.Consumer, c.Field, c.After = ChangedUnclaimed, r.Consumer, field, value; value != "" {
+			d.unclaimedLog = append(d.unclaimedLog, c)
+		}
+	}
+	add(Change{}, "from", r.Counted.rfc3339Micros())
+	add(Change{}, "until", until.rfc3339Micros())
+	add(Change{}, "user", r.Person())
+	add(Change{}, "project", r.Project)
+	for _, a := range r.Allocations {
+		c := Change{Provider: a.Provider.UUID, Class: a.Class}
+		if p, ok := d.find(a.Provider); ok {
+			c.Name = p.name
+		}
+		add(c, "amount", strconv.FormatInt(a.Amount, 10))
+	}
+}
+
+// Person returns the claim's user or, if it has none, its login name.
+func (r *ExpiredClaim) Person() string {
+	if r.User != "" {
+		return r.User
+	}
+	return r.Details.Login
+}
+
+// NumUnclaimedHosts returns the number of hosts with a process that has no claim.
+func (s *State) NumUnclaimedHosts() int { return s.unclaimed.len() }
+
+// Unclaimed iterates over the hosts that have processes without a claim, in order of creation. The
+// caller must not modify the lists.
+func (s *State) Unclaimed() iter.Seq2[Provider, []UnclaimedUse] {
+	return func(yield func(Provider, []UnclaimedUse) bool) {
+		s.unclaimed.ascend(0, func(host uint32, uses []UnclaimedUse) bool { return yield(Provider{s, s.record(host)}, uses) })
+	}
+}
+
+// UnclaimedRecord is one host's list in a snapshot.
+type UnclaimedRecord struct {
+	Host uint32
+	Uses []UnclaimedUse
+}
+
+// UnclaimedRecords iterates over the lists by provider number.
+func (s *State) UnclaimedRecords() iter.Seq[UnclaimedRecord] {
+	return func(yield func(UnclaimedRecord) bool) {
+		s.unclaimed.ascend(0, func(host uint32, uses []UnclaimedUse) bool { return yield(UnclaimedRecord{host, uses}) })
+	}
+}
+
+// AddUnclaimed adds a host's list.
+func (b *Builder) AddUnclaimed(r UnclaimedRecord) {
+	if _, twice := b.s.unclaimed.get(r.Host); twice {
+		b.fail("provider %d has two lists of processes", r.Host)
+	}
+	b.s.unclaimed.set(r.Host, r.Uses)
+}
+
+func (s *State) checkUnclaimed() error {
+	for r := range s.UnclaimedRecords() {
+		if _, exists := s.providers.get(r.Host); !exists || len(r.Uses) == 0 || len(r.Uses) > MaxUnclaimedUses {
+			return fmt.Errorf("provider %d has an invalid list of %d processes", r.Host, len(r.Uses))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,149 @@
+package main
+
+// labMutations each break a promise of docs/reliability.md.
+func labMutations() []mutation {
+	const noJobs = "it runs neither jobs nor agents"
+	const noAccounts = "it has no stored users"
+	lab := target{"./cmd/treenode/internal/labsim", "TestLab"}
+	return []mutation{
+		{
+			name: "release-undone",
+			bug:  "Durable: a job with locks takes the release of its claim for an expiry, and claims again",
+			edits: []edit{{
+				file: "client/hold_state.go",
+				old:  "\tcase h.restored && (!h.watched || !h.isExpired) && (loss == nil || expired):\n",
+				new:  "\tcase h.fenced && !h.watched, h.restored && (!h.watched || !h.isExpired) && (loss == nil || expired):\n",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "busy-device-taken",
+			bug:  "Exclusive: a job trusts its claim, and starts although the lock is busy or a process is on the GPU",
+			edits: []edit{
+				{
+					file: "cmd/treenode/internal/lifecycle/locks.go",
+					old:  "\tcase err != nil || len(busy)+len(r.rejected) == 0:\n",
+					new:  "\tcase err != nil || len(r.rejected) == 0:\n",
+				},
+				{
+					file: "cmd/treenode/internal/gpuenv/gpuenv.go",
+					old:  "case len(g.Processes) > 0:",
+					new:  "case len(g.Processes) < 0:",
+				},
+			},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "leftover-not-reported",
+			bug:  "Accurate: the agent takes every process on a claimed GPU for that claim's",
+			edits: []edit{{
+				file: "cmd/treenode/internal/agent/unclaimed.go",
+				old:  "return c.mayBeOf(q.User) || !c.beganAfter(started) }",
+				new:  "return true }",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "fair-order-ignored",
+			bug:  "Served: the fair order goes by arrival",
+			edits: []edit{{
+				file: "cluster/internal/waitqueue/round.go",
+				old:  "u.gpuTime = state.GPUTime(name, at)",
+				new:  "u.gpuTime = min(0, state.GPUTime(name, at))",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "any-end-backfills",
+			bug:  "Served: a job with any declared end may use reserved GPUs",
+			edits: []edit{{
+				file: "cluster/internal/waitqueue/reservation.go",
+				old:  "\t\tres.backfillUntil = 0\n\t}\n",
+				new:  "\t\tres.backfillUntil = 0\n\t} else {\n\t\tres.backfillUntil = never - 1\n\t}\n",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "grace-cut-short",
+			bug:  "Undisturbed: SIGTERM comes at the end of a claim, which leaves no time for the grace period",
+			edits: []edit{{
+				file: "cmd/treenode/internal/lifecycle/grace.go",
+				old:  "r.held.SetGrace(r.Grace + min(graceMargin, (total-r.Grace)/2))",
+				new:  "r.held.SetGrace(0)",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "lease-restarted",
+			bug:  "Freed: every change in the cluster starts all leases anew",
+			edits: []edit{{
+				file: "cluster/holds/term.go",
+				old:  "\t\tif !known || last.revision != h.Revision {\n\t\t\tlast = lease{revision: h.Revision, renewedAt: now}\n",
+				new:  "\t\tif !known || last.revision != v.Tree.Revision() {\n\t\t\tlast = lease{revision: v.Tree.Revision(), renewedAt: now}\n",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "ticket-dropped",
+			bug:  "Place kept: a job that refuses a device goes to the end of the queue",
+			edits: []edit{{
+				file: "cmd/treenode/internal/lifecycle/refusal.go",
+				old:  "[]string{uuid.NewString()}, refusal.Ticket",
+				new:  "[]string{uuid.NewString()}, \"\"",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "account-not-checked",
+			bug:  "Authorized: a request that was authorized takes effect after its token or role was revoked",
+			edits: []edit{{
+				file: "fsm/tree/caller.go",
+				old:  "e != nil && !t.changesOnlyOwnJobs(txn) {",
+				new:  "e != nil && len(txn.Ops) == 0 {",
+			}},
+			whyNoFaults: noAccounts,
+			test:        lab,
+		},
+		{
+			name: "owner-needs-project",
+			bug:  "Undisturbed: people who move to another project lose the rights to their claims",
+			edits: []edit{{
+				file: "fsm/tree/caller.go",
+				old:  "(project == ownProject || c.Stored())",
+				new:  "(project == ownProject || project == c.Project)",
+			}},
+			whyNoFaults: noAccounts,
+			test:        lab,
+		},
+		{
+			name: "removal-not-judged",
+			bug:  "Authorized: an agent wipes an operator's settings by removing a provider and creating it again",
+			edits: []edit{{
+				file: "fsm/tree/confine_host.go",
+				old:  "; !had.equal(&has) {",
+				new:  "; before != nil && after != nil && !had.equal(&has) {",
+			}},
+			whyNoFaults: noAccounts,
+			test:        lab,
+		},
+		{
+			name: "old-token-forgotten",
+			bug:  "Undisturbed: a job can no longer renew its claim once its user is removed or has a new token",
+			edits: []edit{{
+				file: "fsm/tree/user_revoked.go",
+				old:  "\t\td.revokedTokens.set(key, &RevokedToken{t.Hash, old.Name, old.Project, old.Roles, d.at})\n",
+				new:  "",
+			}},
+			whyNoFaults: noAccounts,
+			test:        lab,
+		},
+	}
+}

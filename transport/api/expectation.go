@@ -1,0 +1,99 @@
+package api
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/transport/policy"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+func convertProviderHas(in *wire.ProviderHas) (tree.Precondition, *wire.Error) {
+	ref, err := requireRef("provider", in.Provider)
+	if err != nil {
+		return tree.Precondition{}, err
+	}
+	if in.Fallback != nil {
+		if _, err := requireRef("fallback.provider", in.Fallback.Provider); err != nil {
+			return tree.Precondition{}, err
+		}
+	}
+	if len(in.Classes) > 0 && in.Inventories == nil {
+		return tree.Precondition{}, reject(wire.CodeInvalid, "classes", "classes restricts the comparison of inventories, which is missing")
+	}
+	has := &tree.Expectation{Name: in.Name, Classes: in.Classes}
+	if in.Inventories != nil {
+		has.Inventories = new(inventoriesOf(in.Inventories))
+	}
+	if in.Traits != nil {
+		has.Traits = &in.Traits
+	}
+	if in.Aggregates != nil {
+		aggregates, err := aggregatesOf(in.Aggregates)
+		if err != nil {
+			return tree.Precondition{}, err
+		}
+		has.Aggregates = &aggregates
+	}
+	if in.Resources != nil {
+		has.Resources = new(devicesOf(in.Resources))
+	}
+	for _, class := range slices.Sorted(maps.Keys(in.MaxUsed)) {
+		if in.MaxUsed[class] < 0 {
+			return tree.Precondition{}, reject(wire.CodeInvalid, "max_used."+class, "the amount must not be negative")
+		}
+		has.MaxUsed = append(has.MaxUsed, tree.UsageBound{Class: class, Amount: in.MaxUsed[class]})
+	}
+	return tree.Precondition{Kind: tree.ProviderHas, Provider: ref, Has: has}, nil
+}
+
+type proposeFunc = func(tree.Txn) (fsm.Result, error)
+
+// withFallbacks wraps propose, so that it replaces each provider_has by its fallback while old members
+// are present. given must be the source of the transaction's first preconditions.
+func (c *call) withFallbacks(propose proposeFunc, given []wire.Precondition) proposeFunc {
+	if !slices.ContainsFunc(given, func(p wire.Precondition) bool { return p.ProviderHas != nil }) {
+		return propose
+	}
+	return func(txn tree.Txn) (fsm.Result, error) {
+		// Whether the condition holds reveals the provider's contents.
+		if !c.s.policy.Allows(policy.ReadProviders, c.out.identity, "") {
+			return fsm.Result{}, reject(wire.CodeForbidden, "preconditions", "provider_has needs the right %s", policy.ReadProviders)
+		}
+		supported, err := c.usesRules(tree.RulesFifth)
+		if err != nil {
+			return fsm.Result{}, err
+		}
+		older, noFallback := replaceByFallbacks(txn, given)
+		if supported {
+			result, err := propose(txn)
+			// The ID looks reused if the request's first attempt came before the upgrade.
+			if err != nil || noFallback != nil || result.Refused == nil || result.Refused.Code != tree.CodeRequestIDReused {
+				return result, err
+			}
+		}
+		if noFallback != nil {
+			return fsm.Result{}, noFallback
+		}
+		return propose(older)
+	}
+}
+
+func replaceByFallbacks(txn tree.Txn, given []wire.Precondition) (tree.Txn, *wire.Error) {
+	txn.Preconditions = slices.Clone(txn.Preconditions)
+	for i, p := range given {
+		if p.ProviderHas == nil {
+			continue
+		}
+		fallback := p.ProviderHas.Fallback
+		if fallback == nil {
+			return txn, reject(wire.CodeInvalid, fmt.Sprintf("preconditions[%d].provider_has", i),
+				"provider_has needs log level %d: upgrade all members first, or give a fallback", fsm.LevelLab)
+		}
+		txn.Preconditions[i] = tree.Precondition{Kind: tree.ProviderGeneration, Provider: tree.ParseRef(fallback.Provider), Value: fallback.Generation}
+	}
+	return txn, nil
+}

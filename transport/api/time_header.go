@@ -1,0 +1,20 @@
+package api
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// setTimeHeader adds the cluster time to a response that may show when a claim ends. Other responses
+// do without, because they include the most frequent ones.
+func (c *call) setTimeHeader(r *route, resp response) {
+	result, _ := resp.body.(wire.Result)
+	showsClaims := r.method == http.MethodGet &&
+		(strings.HasPrefix(r.path, "/v1/consumers") || r.path == "/v1/holds" || r.path == "/v1/overview")
+	if !c.out.batched && (showsClaims || len(result.Changes) > 0) {
+		c.out.Header().Set(wire.HeaderTime, strconv.FormatInt(int64(c.s.node.Now())/1000, 10))
+	}
+}

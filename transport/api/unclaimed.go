@@ -1,0 +1,92 @@
+package api
+
+import (
+	"fmt"
+	"math"
+	"net/http"
+
+	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/transport/internal/status"
+	"github.com/treenode/treenode/transport/policy"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// unclaimedRoutes report and list the processes that run without a claim.
+func unclaimedRoutes() []route {
+	report := writeRoute(http.MethodPut, providerPath+"/unclaimed", wire.UnclaimedReport{}, (*call).reportUnclaimed).withAction(policy.WriteProviders)
+	report.batchable = false
+	return []route{report, readRoute("/v1/unclaimed", wire.UnclaimedAnswer{}, (*call).listUnclaimed, "below").withAction(policy.ReadConsumers)}
+}
+
+// reportUnclaimed stores an agent's report. Agents send it with every heartbeat, so it proposes nothing
+// unless the report is news.
+func (c *call) reportUnclaimed() (response, error) {
+	var body wire.UnclaimedReport
+	if err := c.decode(&body); err != nil {
+		return response{}, err
+	}
+	uses, rejected := parseUses(body.Uses)
+	if rejected != nil {
+		return response{}, rejected
+	}
+	if err := c.requireJobRecords(); err != nil {
+		return response{}, err
+	}
+	view, host, err := c.provider()
+	if err != nil {
+		return response{}, err
+	}
+	op := tree.SetUnclaimed{Host: tree.ByUUID(host.UUID()), Uses: uses}
+	if !op.IsNews(view.Tree, c.s.node.Now()) {
+		c.setIndexHeader(view.Index)
+		resp := c.result(fsm.Result{Index: view.Index, Revision: view.Tree.Revision()})
+		resp.DryRun, err = c.boolParam(wire.ParamDryRun)
+		return response{body: resp}, err
+	}
+	return c.mutateTreeOp(op)
+}
+
+func parseUses(in []wire.UnclaimedUse) ([]tree.UnclaimedUse, *wire.Error) {
+	if len(in) > wire.MaxUnclaimedUses {
+		return nil, reject(wire.CodeInvalid, "uses", "there are %d processes, the limit is %d", len(in), wire.MaxUnclaimedUses)
+	}
+	uses := make([]tree.UnclaimedUse, len(in))
+	for i, u := range in {
+		field := fmt.Sprintf("uses[%d].", i)
+		switch {
+		case u.PID < 0 || u.PID > math.MaxUint32:
+			return nil, reject(wire.CodeInvalid, field+"pid", "%d is not a process ID", u.PID)
+		case len(u.Providers) > wire.MaxHeartbeatGPUs:
+			return nil, reject(wire.CodeInvalid, field+"providers", "there are %d providers, the limit is %d", len(u.Providers), wire.MaxHeartbeatGPUs)
+		}
+		// One odd process must not keep the others from being reported.
+		uses[i] = tree.UnclaimedUse{Job: u.Job, PID: uint32(u.PID), User: shortText(u.User), Command: shortText(u.Command)}
+		var rejected *wire.Error
+		if uses[i].Consumer, rejected = optionalUUID(field+"consumer", u.Consumer); rejected != nil {
+			return nil, rejected
+		}
+		if uses[i].Providers, rejected = parseUUIDList(field+"providers", u.Providers); rejected != nil {
+			return nil, rejected
+		}
+	}
+	return uses, nil
+}
+
+func (c *call) listUnclaimed() (response, error) {
+	view, err := c.view()
+	if err != nil {
+		return response{}, err
+	}
+	var filter status.Filter
+	if below := c.query.Get("below"); below != "" {
+		top, err := findProvider(view, "below", below)
+		if err != nil {
+			return response{}, err
+		}
+		filter.Below = []tree.Provider{top}
+	}
+	all := status.ListUnclaimed(view.Tree, c.s.node.Now(), filter)
+	listed := min(len(all), wire.MaxUnclaimedListed)
+	return response{body: wire.UnclaimedAnswer{State: stateOf(view), Unclaimed: all[:listed], Omitted: int64(len(all) - listed)}}, nil
+}

@@ -1,0 +1,27 @@
+package diagnosis
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// checkQueueOrder warns if the order of waiting claims depends on which member leads.
+func checkQueueOrder(members []wire.Member, f *Findings) {
+	var fair, arrival []string
+	for _, m := range members {
+		switch {
+		case !m.Healthy:
+		case m.QueueOrder == wire.OrderFair:
+			fair = append(fair, m.ID)
+		default:
+			arrival = append(arrival, m.ID)
+		}
+	}
+	if len(fair) > 0 && len(arrival) > 0 {
+		f.Bad(wire.FindingWarn, "queue order", "",
+			fmt.Sprintf("fair on %s, arrival on %s: the order changes with the leader", strings.Join(fair, ", "), strings.Join(arrival, ", ")),
+			"give every node the same --queue-order (queue_order in /etc/treenode/treenode.yaml), and restart one at a time; see docs/claims.md, \"Who goes first\"")
+	}
+}
