@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"iter"
 	"net/http"
@@ -29,11 +30,22 @@ type WatchOptions struct {
 	Kinds []string
 	// Objects includes the complete providers and consumers in each event.
 	Objects bool
+	// OnConnection, if not nil, is told whether changes can arrive. A watch starts
+	// disconnected. OnConnection receives nil when the watch has connected, before the
+	// first event of that connection. It receives an *Error when the connection is lost,
+	// and again each time that connecting has failed for the client's timeout. The watch
+	// keeps trying, and misses no change.
+	//
+	// A connection counts as lost after six seconds of silence, or when its node has had
+	// no leader for up to six seconds. OnConnection runs on the goroutine that iterates,
+	// between events. An error that ends the iteration is only yielded.
+	OnConnection func(err error)
 }
 
 // Watch yields changes as they happen. Each is yielded once and in order, even across
 // lost connections and leader changes. Events without a Change report the cluster's
-// progress in their Cursor.
+// progress in their Cursor. While no node responds, Watch keeps trying; set
+// OnConnection to learn of that.
 //
 // Iteration stops when the context ends or after an error. CodeChangesGone means that
 // changes were missed: list again, and watch from the index of that response.
@@ -48,10 +60,12 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[wire.Event
 			case ctx.Err() != nil:
 				yield(wire.Event{}, context.Cause(ctx))
 				return
-			case err != nil && !IsNotApplied(err):
+			case !IsNotApplied(err):
 				yield(wire.Event{}, err)
 				return
-			case !pause(ctx, watchRetryDelay):
+			}
+			w.report(err)
+			if !pause(ctx, watchRetryDelay) {
 				yield(wire.Event{}, context.Cause(ctx))
 				return
 			}
@@ -62,8 +76,8 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[wire.Event
 // watchRetryDelay is the delay before a watch reconnects.
 const watchRetryDelay = 100 * time.Millisecond
 
-// watchIdleTimeout is how long a watch may receive nothing, even if the attempt
-// timeout is shorter. A healthy node reports its progress every three seconds.
+// watchIdleTimeout is how long a watch may receive nothing, whatever the attempt
+// timeout. A healthy node reports its progress every three seconds.
 const watchIdleTimeout = 6 * time.Second
 
 // watch holds the state of Watch.
@@ -81,7 +95,18 @@ type watch struct {
 // errWatchStopped ends a stream after the caller has stopped iterating.
 var errWatchStopped = errors.New("the caller stopped the watch")
 
-// follow yields changes until the connection is lost.
+// errWatchSilent ends a connection after watchIdleTimeout.
+var errWatchSilent = fmt.Errorf("%w: the watch received nothing for %v", errAttemptTimeout, watchIdleTimeout)
+
+// report tells the caller that the watch is connected, or why it is not.
+func (w *watch) report(err error) {
+	if w.o.OnConnection != nil {
+		w.o.OnConnection(err)
+	}
+}
+
+// follow connects, yields changes until the connection is lost, and returns why it
+// ended. An error of kind not applied means that another connection may succeed.
 func (w *watch) follow(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -107,12 +132,20 @@ func (w *watch) follow(ctx context.Context) error {
 	var readErr error
 	r := request{method: http.MethodGet, path: path("watch"), query: q, effect: repeatable, streamIdleTimeout: watchIdleTimeout, stream: func(body io.Reader) error {
 		stopTimer()
-		readErr = w.read(body)
+		silence := time.AfterFunc(watchIdleTimeout, func() { cancel(errWatchSilent) })
+		defer silence.Stop()
+		readErr = w.read(&silenceReader{body, silence})
+		if errors.Is(context.Cause(ctx), errWatchSilent) {
+			return errWatchSilent
+		}
 		return nil // the events so far are valid, however the connection ended
 	}}
 	var sent string
 	r.onToken = func(token string) { sent = token }
 	if err := w.c.sendUntil(ctx, r, nil); err != nil {
+		if e, ok := errors.AsType[*Error](err); ok && errors.Is(err, errWatchSilent) {
+			w.avoid(e.Endpoint)
+		}
 		return err
 	}
 	// A rejected token may have a successor. Without one, another attempt could not succeed, and the limit
@@ -120,7 +153,33 @@ func (w *watch) follow(ctx context.Context) error {
 	if e, ok := errors.AsType[*Error](readErr); ok && (e.Code != wire.CodeUnauthenticated || w.c.stillHasToken(ctx, sent)) {
 		return e
 	}
-	return nil
+	lost := errorf(wire.CodeNotReady, "", "the watch lost its connection")
+	lost.cause = readErr
+	return lost
+}
+
+// avoid makes the next attempts prefer other endpoints to a silent one.
+func (w *watch) avoid(address string) {
+	all := w.c.endpoints
+	all.mu.Lock()
+	e := all.lookup(address)
+	all.mu.Unlock()
+	if e != nil {
+		all.markFailed(e, time.Now())
+	}
+}
+
+// silenceReader runs a timer of watchIdleTimeout during each read. The time that the
+// caller spends on an event does not count.
+type silenceReader struct {
+	r     io.Reader
+	timer *time.Timer
+}
+
+func (s *silenceReader) Read(b []byte) (int, error) {
+	s.timer.Reset(watchIdleTimeout)
+	defer s.timer.Stop()
+	return s.r.Read(b)
 }
 
 // resolveNames replaces names with UUIDs, because the objects may have been renamed or
@@ -148,13 +207,16 @@ func (w *watch) resolveNames(ctx context.Context) error {
 
 func (w *watch) read(body io.Reader) error {
 	d := json.NewDecoder(body) // it buffers its input
-	for {
+	for first := true; ; first = false {
 		var e wire.Event
 		if err := d.Decode(&e); err != nil {
 			return err // the connection is lost
 		}
 		if e.Error != nil {
 			return &Error{WireError: e.Error}
+		}
+		if first {
+			w.report(nil)
 		}
 		if change := e.Change; change != nil {
 			if change.Index < w.index || change.Index == w.index && change.Command <= w.command {
