@@ -29,6 +29,10 @@ var sections = []section{
 	{"Run a cluster", []string{"dev", "init", "invite", "join", "cluster", "doctor"}},
 }
 
+// exitCodes describes the exit codes of every command that names none of its own.
+const exitCodes = "Exit codes: 0 done, 1 failed, 2 wrong usage, 3 rejected by the cluster,\n" +
+	"4 not applied (try again), 5 outcome unknown (try again with the same\n--request-id), 70 internal failure."
+
 // rareCommands are the subcommands that --help only names.
 var rareCommands = map[string][]string{
 	"treenode provider": {"populate"},
@@ -38,6 +42,12 @@ var rareCommands = map[string][]string{
 
 // flagSections groups the common flags of commands that have many.
 var flagSections = map[string][]section{
+	"treenode run": {
+		{"What to claim", []string{"gpus", "model", "gpu-memory", "find", "anywhere", "claim"}},
+		{"Time", []string{"wait", "for", "grace", "lease"}},
+		{"Name and owner", []string{"name", "project", "user", "type"}},
+		{"This machine", []string{"gpu-ids", "below", "run-dir"}},
+	},
 	"treenode serve": {
 		{"Start", []string{"config", "node-id", "data-dir", "listen", "peer-listen", "bootstrap-expect", "join", "join-token-file", "nonvoter", "insecure-listen"}},
 		{"TLS", []string{"tls-cert", "tls-key", "tls-client-ca", "peer-ca", "peer-cert", "peer-key", "peer-crl"}},
@@ -149,8 +159,7 @@ func usageText(cmd *cobra.Command, width int, all bool) string {
 		fmt.Fprintf(&b, "\nExamples:\n%s\n", cmd.Example)
 	}
 	if !cmd.HasParent() {
-		b.WriteString("\nExit codes: 0 done, 1 failed, 2 wrong usage, 3 rejected by the cluster,\n" +
-			"4 not applied (try again), 5 outcome unknown (try again with the same\n--request-id), 70 internal failure.\n")
+		b.WriteString("\n" + exitCodes + "\n")
 	}
 	b.WriteString(commandsText(cmd, width, all))
 	b.WriteString(flagsText(cmd, width, all))
@@ -212,23 +221,34 @@ func moreCommandsText(all []*cobra.Command, helpCommand string, width int) strin
 	return "\nMore (\"" + helpCommand + "\" explains them):\n" + wrapWords(names, width)
 }
 
-// flagsText describes a command's own flags, and names the connection flags.
-func flagsText(cmd *cobra.Command, width int, all bool) string {
+// splitFlags returns the visible flags that a command's help describes, and the names of its
+// connection flags, which the connection topic describes.
+func splitFlags(cmd *cobra.Command) (own *pflag.FlagSet, connection []string) {
 	common := connectionFlags()
 	connects := cmd.Flags().Lookup("consistency") != nil || cmd.InheritedFlags().Lookup("consistency") != nil
-	own := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
-	var others []string
+	own = pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
 	sort := func(f *pflag.Flag) {
 		switch {
 		case f.Hidden:
 		case connects && cmd.Name() != "connection" && f.Name != "output" && (common.Lookup(f.Name) != nil || f.Name == "request-id"):
-			others = append(others, "--"+f.Name)
+			connection = append(connection, "--"+f.Name)
 		default:
-			own.AddFlag(f)
+			shown := *f
+			if shown.DefValue == "0s" {
+				shown.DefValue = "" // pflag omits a zero default only for its own duration type
+			}
+			own.AddFlag(&shown)
 		}
 	}
 	cmd.LocalFlags().VisitAll(sort)
 	cmd.InheritedFlags().VisitAll(sort)
+	slices.Sort(connection)
+	return own, connection
+}
+
+// flagsText describes a command's own flags, and names the connection flags.
+func flagsText(cmd *cobra.Command, width int, all bool) string {
+	own, connection := splitFlags(cmd)
 	text := ""
 	if parts := flagSections[cmd.CommandPath()]; parts != nil {
 		text, own = sectionedFlagsText(parts, own, width, all)
@@ -236,9 +256,8 @@ func flagsText(cmd *cobra.Command, width int, all bool) string {
 	if own.HasFlags() {
 		text += "\nFlags:\n" + own.FlagUsagesWrapped(width)
 	}
-	if len(others) > 0 {
-		slices.Sort(others)
-		text += "\nConnection (see \"treenode help connection\"):\n" + wrapWords(others, width)
+	if len(connection) > 0 {
+		text += "\nConnection (see \"treenode help connection\"):\n" + wrapWords(connection, width)
 	}
 	return text
 }

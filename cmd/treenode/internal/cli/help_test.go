@@ -111,6 +111,22 @@ func TestShortHelp(t *testing.T) {
 	}
 }
 
+// The help of run lists its common flags in groups, and names the others.
+func TestRunHelpGroupsFlags(t *testing.T) {
+	cmd, _, err := newRoot().Find([]string{"run"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := usageText(cmd, 80, false)
+	rest := got
+	for _, want := range []string{"\nWhat to claim:\n      --gpus ", "\nTime:\n      --wait ", "\nName and owner:\n", "\nThis machine:\n", "\nMore (", " --trait"} {
+		var found bool
+		if _, rest, found = strings.Cut(rest, want); !found {
+			t.Fatalf("the help lacks %q, or has it out of order:\n%s", want, got)
+		}
+	}
+}
+
 // The shell completes flag values and names from the cluster.
 func TestCompletion(t *testing.T) {
 	slowtest.Skip(t)

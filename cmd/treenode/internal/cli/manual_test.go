@@ -39,7 +39,7 @@ func commandLinesIn(page string) []string {
 // unknownWords returns the commands and flags in line that do not exist. It ignores placeholders in
 // capitals and "…".
 func unknownWords(line string) []string {
-	cmd, rest, err := newRoot().Find(strings.Fields(line))
+	cmd, rest, err := completeRoot().Find(strings.Fields(line))
 	first, _, _ := strings.Cut(line, " ")
 	if err != nil || cmd.Parent() == nil && first != strings.ToUpper(first) && !strings.HasPrefix(first, "-") {
 		return []string{first}
@@ -79,6 +79,9 @@ func TestManualNamesWhatThereIs(t *testing.T) {
 	})
 	lines := 0
 	for _, path := range append(pages, "../../../../README.md") {
+		if path == referencePage {
+			continue // generated from the commands
+		}
 		text, err := os.ReadFile(path) //nolint:gosec // this repository's pages
 		if err != nil {
 			t.Fatal(err)

@@ -81,9 +81,8 @@ func newEmptyRoot() *cobra.Command {
 		Short: "A replicated store of resource provider trees",
 		Long: "treenode keeps track of who uses which host, GPU or licence, and gives nothing out twice. Several nodes " +
 			"hold the same data, so that one can fail.",
-		Example: "  treenode dev --example gpu-farm    # try it: three nodes on this machine\n" +
-			"  treenode tree                      # what there is, and how full it is\n" +
-			"  treenode find PGPU=2               # where two GPUs are free, and how to claim them",
+		Example: "  treenode status                             # who has which GPU, who waits\n" +
+			"  treenode run --gpus 2 -- python train.py    # wait for two GPUs, and use them",
 		Version:       cmdutil.Version,
 		SilenceErrors: true,
 		SilenceUsage:  true,

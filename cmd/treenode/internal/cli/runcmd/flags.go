@@ -59,8 +59,14 @@ func (o *claimFlags) add(cmd *cobra.Command) {
 	for _, name := range []string{"count", "spread", "together"} {
 		f.Lookup(name).Hidden = true // they apply only to multiple consumers
 	}
-	f.Lookup("find").Usage = "what the command needs: CLASS=AMOUNT[,CLASS=AMOUNT]..."
-	f.StringVar(&o.existing, "claim", "", "instead of --find: use your existing claim on this machine, and do not release it")
+	// The shared descriptions are written for "treenode claim", which also changes existing claims.
+	f.Lookup("gpus").Usage = "`number` of GPUs, all of one model; run prefers the smallest that qualify, and linked ones"
+	f.Lookup("find").Usage = "other resources that the command needs: CLASS=AMOUNT[,CLASS=AMOUNT]..."
+	f.Lookup("below").Usage = "claim only in this provider's subtree (default: this machine, as the agent has recorded it)"
+	f.Lookup("project").Usage = "project of the claim (default: yours, or unknown if you are an administrator)"
+	f.Lookup("user").Usage = "user of the claim (default: you, if the cluster stores your account)"
+	f.Lookup("type").Usage = "consumer type of the claim (default: INSTANCE)"
+	f.StringVar(&o.existing, "claim", "", "use a claim that you already have on this machine, and keep it afterwards")
 	f.StringVar(&o.name, "name", "", "unique name for the claim")
 	f.DurationVar(&o.lease, "lease", defaultLease, "how long this machine may be unreachable before the claim is released")
 	f.DurationVar(&o.maxDuration, "for", 0, "stop the command after this long (default: never)")
