@@ -1,8 +1,9 @@
 package client
 
 import (
+	"bufio"
+	"compress/gzip"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -80,6 +81,9 @@ const watchRetryDelay = 100 * time.Millisecond
 // timeout. A healthy node reports its progress every three seconds.
 const watchIdleTimeout = 6 * time.Second
 
+// watchBufferBytes is the size of a read from a watch's connection.
+const watchBufferBytes = 16 << 10
+
 // watch holds the state of Watch.
 type watch struct {
 	c       *Client
@@ -142,7 +146,13 @@ func (w *watch) follow(ctx context.Context) error {
 	}}
 	var sent string
 	r.onToken = func(token string) { sent = token }
-	if err := w.c.sendUntil(ctx, r, nil); err != nil {
+	q.Set("compress", "gzip")
+	err := w.c.sendUntil(ctx, r, nil)
+	if rejectedField(err, "compress") != nil { // by an older node
+		q.Del("compress")
+		err = w.c.sendUntil(ctx, r, nil)
+	}
+	if err != nil {
 		if e, ok := errors.AsType[*Error](err); ok && errors.Is(err, errWatchSilent) {
 			w.avoid(e.Endpoint)
 		}
@@ -205,12 +215,35 @@ func (w *watch) resolveNames(ctx context.Context) error {
 	return nil
 }
 
+// decompressed returns the lines of a stream. It goes by the first byte, because a proxy
+// or the caller's http.Client may already have decompressed them.
+func decompressed(body io.Reader) (*bufio.Reader, error) {
+	const gzipMagic = 0x1f
+	buffered := bufio.NewReaderSize(body, watchBufferBytes)
+	if first, err := buffered.Peek(1); err != nil || first[0] != gzipMagic {
+		return buffered, err
+	}
+	z, err := gzip.NewReader(buffered)
+	if err != nil {
+		return nil, err
+	}
+	return bufio.NewReader(z), nil
+}
+
+// read yields the events of a stream, and returns why it ended.
 func (w *watch) read(body io.Reader) error {
-	d := json.NewDecoder(body) // it buffers its input
+	lines, err := decompressed(body)
+	if err != nil {
+		return err
+	}
 	for first := true; ; first = false {
-		var e wire.Event
-		if err := d.Decode(&e); err != nil {
+		line, err := lines.ReadBytes('\n')
+		if err != nil {
 			return err // the connection is lost
+		}
+		var e wire.Event
+		if err := decode(line, &e); err != nil {
+			return err
 		}
 		if e.Error != nil {
 			return &Error{WireError: e.Error}

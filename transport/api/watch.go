@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"net/http"
+	"sort"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/treenode/treenode/cluster"
@@ -24,8 +24,8 @@ const (
 	// watchChunkTimeout limits the time to write one chunk. A slower client is disconnected and can
 	// resume from its last cursor.
 	watchChunkTimeout = 10 * time.Second
-	// watchChunkBytes is the size of one write to a watch that is catching up.
-	watchChunkBytes = 128 << 10
+	// watchChunkBytes is the most that one write to a watch carries.
+	watchChunkBytes = 64 << 10
 	// maxCatchUpTime is how long a watch that is behind sends before it checks for shutdown.
 	maxCatchUpTime = time.Second
 
@@ -35,7 +35,7 @@ const (
 
 func watchRoutes() []route {
 	return []route{{
-		method: http.MethodGet, path: "/v1/watch", query: []string{"after", "below", "project", "consumer", "kinds", "objects"},
+		method: http.MethodGet, path: "/v1/watch", query: []string{"after", "below", "project", "consumer", "kinds", "objects", "compress"},
 		action: policy.ReadProviders, response: wire.Event{}, streams: true, serve: (*call).watch,
 	}}
 }
@@ -47,6 +47,8 @@ type watcher struct {
 	sentIndex uint64        // last log index sent; not updated while sub is set
 	sub       *subscription // nil while catching up
 	caller    *recheck
+	gzip      bool
+	share     watchShare
 	// midEvent is set if the last write may have ended inside an event.
 	midEvent bool
 	// ending is set once the caller may no longer watch. Only the reason is still written.
@@ -67,6 +69,12 @@ func (c *call) watch() (response, error) {
 	}
 	if w.format.filter, err = c.eventFilter(view); err != nil {
 		return response{}, err
+	}
+	// Accept-Encoding does not turn compression on: many HTTP libraries send it unasked, and some of
+	// them hold back what they decompress.
+	compress := c.query.Get("compress")
+	if w.gzip = compress == "gzip"; !w.gzip && compress != "" {
+		return response{}, reject(wire.CodeInvalid, "compress", "%q is not supported; use gzip", excerpt(compress))
 	}
 	after := c.query.Get("after")
 	if after == "" {
@@ -100,8 +108,16 @@ func (c *call) watch() (response, error) {
 	default:
 		return response{}, reject(wire.CodeBusy, "", "this node already has %d watches", cap(c.s.watchSlots))
 	}
+	if w.gzip {
+		c.out.Header().Set("Content-Encoding", "gzip")
+	}
 	return response{mediaType: media, direct: func() error {
 		defer func() { <-c.s.watchSlots }()
+		if w.gzip {
+			if _, err := c.out.Write(gzipHeader); err != nil {
+				return err
+			}
+		}
 		for {
 			switch err := w.run(); {
 			case errors.Is(err, errRightsLost):
@@ -150,7 +166,6 @@ func (w *watcher) run() error {
 				return err
 			}
 		}
-		var ready <-chan struct{}
 		if w.sub == nil {
 			page, err := w.c.s.node.Changes(w.sentIndex)
 			if err != nil {
@@ -159,7 +174,7 @@ func (w *watcher) run() error {
 			if err := w.catchUp(page); err != nil {
 				return err
 			}
-			if ready = page.More; ready == nil || w.sentIndex < page.Reached {
+			if w.sub == nil {
 				// Under load a watch may never catch up.
 				if time.Since(start) > maxCatchUpTime {
 					select {
@@ -170,13 +185,9 @@ func (w *watcher) run() error {
 				}
 				continue
 			}
-			w.sub = w.c.s.hub.subscribe(w.format, w.sentIndex, page.Applied)
-		}
-		if w.sub != nil {
-			ready = w.sub.ready
 		}
 		select {
-		case <-ready:
+		case <-w.sub.ready:
 			if err := w.sendPending(); err != nil {
 				return err
 			}
@@ -195,46 +206,48 @@ func (w *watcher) run() error {
 	}
 }
 
-// catchUp sends a page of changes to a watch that is not subscribed yet. It stops early after
-// maxCatchUpTime.
+// catchUp sends changes of a page to a watch that is not subscribed, and subscribes it if it then has all
+// that the hub has delivered. It stops early after maxCatchUpTime.
 func (w *watcher) catchUp(page feed.Page) error {
-	chunk := catchUpBuffers.Get().(*[watchChunkBytes]byte) //nolint:errcheck // the pool holds nothing else
-	defer catchUpBuffers.Put(chunk)
-	filled, reached, start, matched := 0, page.Reached, time.Now(), false
-	for i := range page.Entries {
-		if i > 0 && time.Since(start) > maxCatchUpTime {
-			reached = page.Entries[i-1].Index
-			break
+	// The watch stops where its group is, so that it can share the group's next segment.
+	goal := page.Applied
+	if delivered, ok := w.c.s.hub.position(w.format); ok {
+		goal = min(goal, delivered)
+	}
+	entries := page.Entries
+	for start := time.Now(); w.sentIndex < min(goal, page.Reached); {
+		end := min(goal, page.Reached)
+		if len(entries) > 0 {
+			aligned := (entries[0].Index + segmentEntries - 1) / segmentEntries * segmentEntries
+			if min(aligned, goal) > page.Reached && len(entries) < len(page.Entries) {
+				return nil // the next page has the whole segment
+			}
+			end = min(end, aligned)
 		}
-		encoded, err := w.c.s.eventCache.encode(w.format, &page.Entries[i])
+		n := sort.Search(len(entries), func(i int) bool { return entries[i].Index > end })
+		seg, covered, err := w.c.s.eventCache.encode(w.format, entries[:n])
 		if err != nil {
 			return err
 		}
-		matched = matched || len(encoded) > 0
-		for len(encoded) > 0 {
-			n := copy(chunk[filled:], encoded)
-			if encoded, filled = encoded[n:], filled+n; filled < len(chunk) {
-				break
-			}
-			if err := w.writeChunks(chunk[:]); err != nil {
+		if len(seg.plain) > 0 {
+			if err := w.send(seg); err != nil {
 				return err
 			}
-			filled = 0
+		}
+		if covered < n {
+			end = entries[covered-1].Index
+		}
+		if w.sentIndex, entries = end, entries[covered:]; time.Since(start) > maxCatchUpTime {
+			return nil
 		}
 	}
-	if matched {
-		if err := w.send(chunk[:filled]); err != nil {
-			return err
-		}
+	if w.sentIndex >= goal {
+		w.sub = w.c.s.hub.subscribe(w.format, w.sentIndex, page.Applied)
 	}
-	w.sentIndex = reached
 	return nil
 }
 
-// catchUpBuffers holds the buffers of catchUp, which under load runs thousands of times a second.
-var catchUpBuffers = sync.Pool{New: func() any { return new([watchChunkBytes]byte) }}
-
-// sendPending sends the subscription's queued chunks, and drops the subscription if it is closed.
+// sendPending sends the subscription's queued segments, and drops the subscription if it is closed.
 func (w *watcher) sendPending() error {
 	if w.sub == nil {
 		return nil
@@ -243,7 +256,7 @@ func (w *watcher) sendPending() error {
 	if queued.closed {
 		w.sub, w.sentIndex = nil, queued.closedAt
 	}
-	err := w.send(queued.chunks...)
+	err := w.send(queued.segments...)
 	if errors.Is(err, errFewerRights) {
 		w.sentIndex = queued.after
 	}
@@ -274,7 +287,7 @@ func (w *watcher) isolated() bool {
 	return w.leaderlessTicks > 1
 }
 
-// unsubscribe leaves the hub. Queued chunks remain for sendPending.
+// unsubscribe leaves the hub. Queued segments remain for sendPending.
 func (w *watcher) unsubscribe() {
 	if w.sub != nil {
 		w.c.s.hub.unsubscribe(w.sub)
@@ -286,15 +299,15 @@ func (w *watcher) write(e wire.Event) error {
 	if err := w.format.encodeEvent(&b, e); err != nil {
 		return err
 	}
-	return w.send(b.Bytes())
+	return w.send(&segment{plain: b.Bytes()})
 }
 
-// send writes the chunks and flushes.
-func (w *watcher) send(chunks ...[]byte) error {
-	if len(chunks) == 0 {
+// send writes the segments and flushes.
+func (w *watcher) send(segments ...*segment) error {
+	if len(segments) == 0 {
 		return nil
 	}
-	if err := w.writeChunks(chunks...); err != nil {
+	if err := w.writeSegments(segments); err != nil {
 		return err
 	}
 	w.midEvent = false
@@ -304,19 +317,24 @@ func (w *watcher) send(chunks ...[]byte) error {
 	return nil
 }
 
-// writeChunks writes the chunks. Unless they are small, each write waits for its turn. It then has at
-// least watchChunkTimeout. The caller's rights are checked first, and again after each wait.
-func (w *watcher) writeChunks(chunks ...[]byte) error {
+// writeSegments writes the segments in chunks. Unless the segments are small, each chunk waits for the
+// pacer. It then has at least watchChunkTimeout. The caller's rights are checked first, and again after
+// each wait.
+func (w *watcher) writeSegments(segments []*segment) error {
 	size, checked := 0, false
-	for _, chunk := range chunks {
-		size += len(chunk)
+	for _, seg := range segments {
+		size += len(seg.plain)
 	}
-	for _, rest := range chunks {
+	for _, seg := range segments {
+		rest := seg.plain
+		if w.gzip {
+			rest = seg.compressed()
+		}
 		for len(rest) > 0 {
 			chunk := rest[:min(len(rest), watchChunkBytes)]
 			rest = rest[len(chunk):]
 			if size > maxUnpacedBytes {
-				w.c.s.pacer.wait(len(chunk), w.c.out.clientGone)
+				w.c.s.pacer.wait(&w.share, len(w.c.s.watchSlots), len(chunk), w.c.out.clientGone)
 				checked = false
 			}
 			if !checked && !w.ending {

@@ -14,12 +14,12 @@ func TestEventCache(t *testing.T) {
 	converted := 0
 	get := func(index uint64, size int) {
 		t.Helper()
-		text, err := resp.get(cacheKey{index: index}, func() ([]byte, error) {
+		cached := resp.get(cacheKey{first: index}, func(c *cacheEntry) {
 			converted++
-			return bytes.Repeat([]byte("x"), size), nil
+			c.plain = bytes.Repeat([]byte("x"), size)
 		})
-		if err != nil || len(text) != size {
-			t.Fatalf("entry %d: %d bytes, %v, want %d", index, len(text), err, size)
+		if len(cached.plain) != size {
+			t.Fatalf("entry %d: %d bytes, want %d", index, len(cached.plain), size)
 		}
 	}
 	for _, c := range []struct{ size, converted int }{{0, 1}, {maxCacheEntryBytes, 1}, {maxCacheEntryBytes + 1, 2}} {
@@ -36,7 +36,7 @@ func TestEventCache(t *testing.T) {
 		}
 		kept := 0
 		for _, item := range resp.entries {
-			kept += len(item.data)
+			kept += len(item.plain)
 		}
 		if kept != resp.bytes || kept > maxCacheBytes || len(resp.order) > maxCacheEntries || len(resp.entries) > len(resp.order) {
 			t.Errorf("after texts of %d bytes: %d kept, %d counted, %d of %d", size, kept, resp.bytes, len(resp.entries), len(resp.order))

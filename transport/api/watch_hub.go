@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"slices"
+	"sort"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,36 +12,40 @@ import (
 )
 
 const (
-	// pausePerWatch is how long the hub pauses after a round, per watch that it woke. Changes during
-	// the pause are sent together. A write to a watch costs about a fifth of this.
+	// pausePerWatch is how long a group collects changes after a delivery, per watch that it woke. A
+	// write to a watch costs about a fifth of this. The hub pauses as long per group that it woke.
 	pausePerWatch = 100 * time.Microsecond
-	// maxPauseFactor and maxBusyPause limit how far the pause grows under load; see hubPause.
+	// maxPauseFactor limits how far a pause grows under load, and so do maxGroupPause and maxHubPause; see
+	// watchPause. The hub's pause is the shorter one, because it delays every watch.
 	maxPauseFactor = 8
-	maxBusyPause   = 250 * time.Millisecond
+	maxGroupPause  = 250 * time.Millisecond
+	maxHubPause    = 25 * time.Millisecond
 	// maxRoundEntries is roughly the most log entries that a round reads from the feed.
 	maxRoundEntries = 2048
-	// minHubPause is the shortest pause that is worth a timer.
-	minHubPause = time.Millisecond
-	// maxRoundBytes ends a round of encoding. maxQueuedBytes limits the queue of a slow reader; a
-	// single chunk is always accepted.
+	// minPause is the shortest pause that is worth a timer.
+	minPause = time.Millisecond
+	// maxRoundBytes ends a round of encoding, and a group's pause. maxQueuedBytes limits the queue of a
+	// slow reader; a single segment is always accepted.
 	maxRoundBytes  = 1 << 20
 	maxQueuedBytes = 128 << 10
 )
 
 // watchHub delivers changes to the watches that are up to date. One goroutine follows the feed, encodes
 // each change once per format, and wakes only the watches that it affects. The goroutine runs only
-// while there are subscribers.
+// while there are subscribers. Each group of equal watches has its own pause between deliveries, so a
+// large group does not delay a small one.
 //
 // A watch that is behind reads the feed itself and subscribes once it has caught up.
 type watchHub struct {
 	node Node
-	// delivered is the log index up to which all events have been queued. It advances only after they
-	// are queued.
-	delivered atomic.Uint64
+	// encoded is the log index up to which all events are queued, or pending in their groups. It changes
+	// only under mu.
+	encoded atomic.Uint64
 
 	mu         sync.Mutex
 	groups     map[watchFormat]*watchGroup
 	byInterest map[interest][]*watchGroup
+	pending    []*watchGroup // the groups that have pending events
 	// stop is closed when the last subscriber leaves. It is nil while there is none.
 	stop chan struct{}
 }
@@ -51,9 +56,12 @@ type watchGroup struct {
 	subs   []*subscription
 	// lastMatched is the last log index for which matchingGroups returned this group.
 	lastMatched uint64
-	// The encoded events of the current round, and the offset at which each log entry ends.
-	encoded bytes.Buffer
+	// The pending events, the offset at which each log entry ends, and the number of their commands.
+	pending bytes.Buffer
 	ends    []entryEnd
+	changes int
+	// pausedUntil is the earliest time of the next delivery.
+	pausedUntil time.Time
 }
 
 type entryEnd struct {
@@ -69,10 +77,10 @@ type subscription struct {
 	startIndex uint64
 	ready      chan struct{} // capacity 1
 
-	mu     sync.Mutex
-	chunks [][]byte // shared between subscriptions; read-only
-	bytes  int
-	// queuedAfter is the log index before that of the first chunk's first event.
+	mu       sync.Mutex
+	segments []*segment
+	bytes    int
+	// queuedAfter is the log index before that of the first segment's first event.
 	queuedAfter uint64
 	// closed means that nothing more is queued. All events up to the log index closedAt were.
 	closed   bool
@@ -83,6 +91,24 @@ func newWatchHub(node Node) *watchHub {
 	return &watchHub{node: node, groups: map[watchFormat]*watchGroup{}, byInterest: map[interest][]*watchGroup{}}
 }
 
+// delivered returns the log index up to which the events of g have been queued. g may be nil. The caller
+// must hold h.mu.
+func (h *watchHub) delivered(g *watchGroup) uint64 {
+	if g != nil && len(g.ends) > 0 {
+		return g.ends[0].index - 1
+	}
+	return h.encoded.Load()
+}
+
+// position returns the log index up to which the watches with the format f have been served. It returns
+// false if there are none.
+func (h *watchHub) position(f watchFormat) (uint64, bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	g := h.groups[f]
+	return h.delivered(g), g != nil
+}
+
 // subscribe adds a watch that has everything up to the index sent; applied is the node's applied index.
 // It returns nil if the hub is already past sent, so that the watch must catch up first.
 func (h *watchHub) subscribe(f watchFormat, sent, applied uint64) *subscription {
@@ -90,10 +116,10 @@ func (h *watchHub) subscribe(f watchFormat, sent, applied uint64) *subscription 
 	defer h.mu.Unlock()
 	switch {
 	case h.stop == nil:
-		h.delivered.Store(min(sent, applied))
+		h.encoded.Store(min(sent, applied))
 		h.stop = make(chan struct{})
 		go h.run(h.stop)
-	case h.delivered.Load() > sent:
+	case h.delivered(h.groups[f]) > sent:
 		return nil
 	}
 	g := h.groups[f]
@@ -107,16 +133,16 @@ func (h *watchHub) subscribe(f watchFormat, sent, applied uint64) *subscription 
 	return s
 }
 
-// unsubscribe closes a subscription. Its queued chunks can still be drained.
+// unsubscribe closes a subscription. Its queued segments can still be drained.
 func (h *watchHub) unsubscribe(s *subscription) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.remove(s, h.delivered.Load())
+	h.remove(s)
 }
 
-// remove closes a subscription that has received everything up to index. The caller must hold h.mu.
-func (h *watchHub) remove(s *subscription, index uint64) {
-	if !s.close(max(index, s.startIndex)) {
+// remove closes a subscription. The caller must hold h.mu.
+func (h *watchHub) remove(s *subscription) {
+	if !s.close(max(h.delivered(s.group), s.startIndex)) {
 		return
 	}
 	g := s.group
@@ -138,33 +164,41 @@ func (h *watchHub) remove(s *subscription, index uint64) {
 	}
 	if len(h.groups) == 0 {
 		close(h.stop)
-		h.stop = nil
+		h.stop, h.pending = nil, nil
 	}
 }
 
 // run delivers changes until stop is closed.
 func (h *watchHub) run(stop <-chan struct{}) {
 	// Poll as well, because a node that has failed reports it only when queried.
-	poll, pause := time.NewTicker(progressInterval), time.NewTimer(0)
+	poll, timer := time.NewTicker(progressInterval), time.NewTimer(0)
 	defer poll.Stop()
-	defer pause.Stop()
+	defer timer.Stop()
 	for {
 		start := time.Now()
 		page, err := h.readRound()
-		woken, caughtUp := h.deliver(stop, page, err)
-		if remaining := hubPause(woken, page, caughtUp) - time.Since(start); remaining > minHubPause {
-			pause.Reset(remaining)
+		r := h.deliver(stop, page, err)
+		changes := 0 // a hub that is behind pauses as little as it can
+		for i := 0; r.caughtUp && i < len(page.Entries); i++ {
+			changes += len(page.Entries[i].Results)
+		}
+		if remaining := watchPause(r.groups, changes, maxHubPause) - time.Since(start); remaining > minPause {
+			timer.Reset(remaining)
 			select {
-			case <-pause.C:
+			case <-timer.C:
 			case <-stop:
 				return
 			}
 		}
-		if !caughtUp {
+		if !r.caughtUp {
 			continue
+		}
+		if timer.Stop(); !r.next.IsZero() {
+			timer.Reset(time.Until(r.next))
 		}
 		select {
 		case <-page.More:
+		case <-timer.C:
 		case <-poll.C:
 		case <-stop:
 			return
@@ -174,7 +208,7 @@ func (h *watchHub) run(stop <-chan struct{}) {
 
 // readRound returns the changes that have not been delivered, joining several pages of the feed.
 func (h *watchHub) readRound() (feed.Page, error) {
-	page, err := h.node.Changes(h.delivered.Load())
+	page, err := h.node.Changes(h.encoded.Load())
 	for err == nil && page.More == nil && len(page.Entries) < maxRoundEntries {
 		earlier := page.Entries
 		page, err = h.node.Changes(page.Reached)
@@ -183,80 +217,106 @@ func (h *watchHub) readRound() (feed.Page, error) {
 	return page, err
 }
 
-// hubPause returns the pause after a round. Many changes in a round mean that writers are busy. The pause
-// then grows, so that each write to a watch carries more events. It depends on this round alone, so the
-// first lone change after the load restores the short pause.
-func hubPause(woken int, page feed.Page, caughtUp bool) time.Duration {
+// watchPause returns the pause after a delivery. Many changes in it mean that writers are busy. The pause
+// then grows up to limit, so that each write to a watch carries more events. It depends on this delivery
+// alone, so the first lone change after the load restores the short pause.
+func watchPause(woken, changes int, limit time.Duration) time.Duration {
 	pause := time.Duration(woken) * pausePerWatch
-	if !caughtUp {
-		return pause
-	}
-	changes := 0
-	for i := range page.Entries {
-		changes += len(page.Entries[i].Results)
-	}
-	return max(pause, min(pause*time.Duration(min(changes/2, maxPauseFactor)), maxBusyPause))
+	return max(pause, min(pause*time.Duration(min(changes/2, maxPauseFactor)), limit))
 }
 
-// deliver queues the events of a page. It returns the number of watches woken, and whether the hub has
-// caught up with the feed.
-func (h *watchHub) deliver(stop <-chan struct{}, page feed.Page, err error) (woken int, caughtUp bool) {
+// hubRound is the result of deliver.
+type hubRound struct {
+	groups   int       // how many were woken
+	caughtUp bool      // the feed has no further changes
+	next     time.Time // when the first pause of a group with pending events ends, or zero
+}
+
+// deliver encodes the events of a page, and queues those of the groups that are not pausing.
+func (h *watchHub) deliver(stop <-chan struct{}, page feed.Page, err error) hubRound {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.stop != stop {
-		return 0, true // all subscribers of this goroutine have left
+		return hubRound{caughtUp: true} // all subscribers of this goroutine have left
 	}
-	var round []*watchGroup
 	reached := page.Reached
 	if err == nil {
-		round, reached, err = h.encodePage(page)
+		reached, err = h.encodePage(page)
 	}
 	if err != nil { // each watch gets the error when it reads the feed itself
 		for _, g := range h.groups {
 			for _, s := range slices.Backward(g.subs) {
-				h.remove(s, h.delivered.Load())
+				h.remove(s)
 			}
 		}
-		return 0, true
+		return hubRound{caughtUp: true}
 	}
-	for _, g := range round {
-		woken += len(g.subs)
-		encoded, ends := g.encoded.Bytes(), g.ends
-		g.encoded, g.ends = bytes.Buffer{}, nil
-		for _, s := range slices.Backward(g.subs) {
-			if !s.enqueue(encoded, ends) {
-				h.remove(s, h.delivered.Load()) // too slow; it catches up on its own
+	h.encoded.Store(reached)
+	r, now, pending := hubRound{caughtUp: page.More != nil && reached == page.Reached}, time.Now(), h.pending
+	h.pending = nil
+	for _, g := range pending {
+		switch {
+		case len(g.subs) == 0:
+		case g.pausedUntil.Sub(now) <= minPause || g.pending.Len() > maxRoundBytes:
+			r.groups++
+			h.flush(g, now)
+		default:
+			if h.pending = append(h.pending, g); r.next.IsZero() || g.pausedUntil.Before(r.next) {
+				r.next = g.pausedUntil
 			}
 		}
 	}
-	h.delivered.Store(reached)
-	return woken, page.More != nil && reached == page.Reached
+	return r
 }
 
-// encodePage encodes the entries of a page for the groups that they affect. It returns those groups and
+// flush queues the pending events of a group and starts its pause. The caller must hold h.mu.
+func (h *watchHub) flush(g *watchGroup, now time.Time) {
+	// A watch that subscribed during the pause already has the first events.
+	byOffset := map[int]*segment{}
+	for _, s := range slices.Backward(g.subs) {
+		first := sort.Search(len(g.ends), func(i int) bool { return g.ends[i].index > s.startIndex })
+		if first == len(g.ends) {
+			continue
+		}
+		offset := 0
+		if first > 0 {
+			offset = g.ends[first-1].offset
+		}
+		if byOffset[offset] == nil {
+			byOffset[offset] = &segment{plain: g.pending.Bytes()[offset:]}
+		}
+		if !s.enqueue(byOffset[offset], g.ends[first].index-1) {
+			h.remove(s) // too slow; it catches up on its own
+		}
+	}
+	g.pausedUntil = now.Add(watchPause(len(g.subs), g.changes, maxGroupPause))
+	g.pending, g.ends, g.changes = bytes.Buffer{}, nil, 0
+}
+
+// encodePage adds the entries of a page to the pending events of the groups that they affect. It returns
 // the last log index that it covered.
-func (h *watchHub) encodePage(page feed.Page) (round []*watchGroup, reached uint64, err error) {
+func (h *watchHub) encodePage(page feed.Page) (reached uint64, err error) {
 	size := 0
 	for i := range page.Entries {
 		if size > maxRoundBytes {
-			return round, page.Entries[i-1].Index, nil
+			return page.Entries[i-1].Index, nil
 		}
 		e := &watchEntry{Entry: &page.Entries[i]}
 		for _, g := range h.matchingGroups(e) {
-			before := g.encoded.Len()
-			if err := g.format.encodeEntry(&g.encoded, e); err != nil {
-				return nil, 0, err
+			before := g.pending.Len()
+			if err := g.format.encodeEntry(&g.pending, e); err != nil {
+				return 0, err
 			}
-			if g.encoded.Len() == before {
+			if g.pending.Len() == before {
 				continue
 			}
-			if size += g.encoded.Len() - before; before == 0 {
-				round = append(round, g)
+			if size += g.pending.Len() - before; before == 0 {
+				h.pending = append(h.pending, g)
 			}
-			g.ends = append(g.ends, entryEnd{e.Index, g.encoded.Len()})
+			g.ends, g.changes = append(g.ends, entryEnd{e.Index, g.pending.Len()}), g.changes+len(e.Results)
 		}
 	}
-	return round, page.Reached, nil
+	return page.Reached, nil
 }
 
 // matchingGroups returns the groups that a log entry may affect.
@@ -275,29 +335,17 @@ func (h *watchHub) matchingGroups(e *watchEntry) []*watchGroup {
 	return all
 }
 
-// enqueue queues a round's events, skipping those that the watch already has. It returns false if the
-// queue is full.
-func (s *subscription) enqueue(encoded []byte, ends []entryEnd) bool {
-	skip, first := 0, uint64(0)
-	for _, e := range ends {
-		if e.index > s.startIndex {
-			first = e.index
-			break
-		}
-		skip = e.offset
-	}
-	if encoded = encoded[skip:]; len(encoded) == 0 {
-		return true
-	}
+// enqueue queues a segment whose events follow the log index after. It returns false if the queue is full.
+func (s *subscription) enqueue(seg *segment, after uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.chunks) > 0 && s.bytes+len(encoded) > maxQueuedBytes {
+	if len(s.segments) > 0 && s.bytes+len(seg.plain) > maxQueuedBytes {
 		return false
 	}
-	if len(s.chunks) == 0 {
-		s.queuedAfter = first - 1
+	if len(s.segments) == 0 {
+		s.queuedAfter = after
 	}
-	s.chunks, s.bytes = append(s.chunks, encoded), s.bytes+len(encoded)
+	s.segments, s.bytes = append(s.segments, seg), s.bytes+len(seg.plain)
 	s.wake()
 	return true
 }
@@ -323,32 +371,35 @@ func (s *subscription) close(index uint64) bool {
 
 // backlog is what a subscription had queued.
 type backlog struct {
-	chunks [][]byte
-	// after is the log index from which the feed has the same events again. It is set if there are chunks,
+	segments []*segment
+	// after is the log index from which the feed has the same events again. It is set if there are segments,
 	// or closed is true.
 	after uint64
-	// If closed is true, the chunks are the last ones and cover the log up to closedAt.
+	// If closed is true, the segments are the last ones and cover the log up to closedAt.
 	closed   bool
 	closedAt uint64
 }
 
-// drain removes and returns the queued chunks.
+// drain removes and returns the queued segments.
 func (s *subscription) drain() backlog {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	b := backlog{chunks: s.chunks, after: s.queuedAfter, closed: s.closed, closedAt: s.closedAt}
-	if len(s.chunks) == 0 {
+	b := backlog{segments: s.segments, after: s.queuedAfter, closed: s.closed, closedAt: s.closedAt}
+	if len(s.segments) == 0 {
 		b.after = s.closedAt
 	}
-	s.chunks, s.bytes = nil, 0
+	s.segments, s.bytes = nil, 0
 	return b
 }
 
-// progress returns the log index up to which the watch has received everything. It returns false if
-// chunks are queued or the subscription is closed.
+// progress returns the log index up to which the watch has received everything. It returns false if it
+// has events to come, or if the subscription is closed.
 func (h *watchHub) progress(s *subscription) (uint64, bool) {
-	index := h.delivered.Load() // load first: everything up to this index is already queued
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return max(index, s.startIndex), len(s.chunks) == 0 && !s.closed
+	ends := s.group.ends
+	pending := len(ends) > 0 && ends[len(ends)-1].index > s.startIndex
+	return max(h.encoded.Load(), s.startIndex), !pending && len(s.segments) == 0 && !s.closed
 }

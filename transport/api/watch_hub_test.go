@@ -2,9 +2,12 @@ package api
 
 import (
 	"bytes"
+	"compress/gzip"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
@@ -66,8 +69,17 @@ func (r *watchClient) read(t *testing.T) (first string, changes []string) {
 	t.Helper()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	marked := 0
-	for line := range strings.Lines(r.text.String()) {
+	marked, text := 0, r.text.Bytes()
+	if strings.Contains(r.query, "compress=gzip") {
+		z, err := gzip.NewReader(bytes.NewReader(text))
+		if err == nil {
+			text, err = io.ReadAll(z)
+		}
+		if !errors.Is(err, io.ErrUnexpectedEOF) {
+			t.Fatalf("%s: got %v, want a gzip stream without an end", r.query, err)
+		}
+	}
+	for line := range strings.Lines(string(text)) {
 		var e wire.Event
 		if err := json.Unmarshal([]byte(line), &e); err != nil {
 			t.Fatalf("%s: %v in %q", r.query, err, line)
@@ -116,7 +128,7 @@ func TestHubMatchesCatchUp(t *testing.T) {
 		queries := []string{
 			"", "objects=true", "below=rack-0", "below=rack-1&objects=true", "below=host-2", "below=leaf-11", "project=web", "project=web&objects=true",
 			"consumer=" + consumer(1), "below=rack-0&project=web", "below=host-1&consumer=" + consumer(2) + "&objects=true", "after=3", "after=9&below=host-0",
-			"kinds=allocation", "below=rack-0&kinds=inventory,provider&objects=true",
+			"compress=gzip", "compress=gzip&after=3&objects=true", "compress=gzip&project=web", "kinds=allocation", "below=rack-0&kinds=inventory,provider&objects=true",
 		}
 		var readers []*watchClient
 		for range 700 {
@@ -131,7 +143,10 @@ func TestHubMatchesCatchUp(t *testing.T) {
 			case 3:
 				change("DELETE", "/v1/consumers/"+consumer(random.IntN(5)), "")
 			case 4:
-				readers = append(readers, startWatch(t, s, queries[random.IntN(len(queries))]))
+				query := queries[random.IntN(len(queries))]
+				for range 1 + random.IntN(50)/49*30 { // some groups are large enough to pause
+					readers = append(readers, startWatch(t, s, query))
+				}
 			case 5:
 				time.Sleep(time.Duration(random.IntN(int(progressInterval)))) // fake time of the synctest bubble
 			case 6:
@@ -155,7 +170,9 @@ func TestHubMatchesCatchUp(t *testing.T) {
 		for _, r := range readers {
 			first, live := r.read(t)
 			q := strings.Split(r.query, "&")
-			q = append(slices.DeleteFunc(q, func(part string) bool { return part == "" || strings.HasPrefix(part, "after=") }), "after="+first)
+			q = append(slices.DeleteFunc(q, func(part string) bool {
+				return part == "" || part == "compress=gzip" || strings.HasPrefix(part, "after=")
+			}), "after="+first)
 			again := &watchClient{query: strings.Join(q, "&")}
 			_, text := doRequest(t, later, "GET", "/v1/watch?"+again.query, "")
 			again.text.WriteString(text)
@@ -206,6 +223,34 @@ func TestHubDropsSlowReader(t *testing.T) {
 		}
 		quick.leave()
 		slow.leave()
+	})
+}
+
+// A compressed watch has the same events in fewer bytes, whether it follows or catches up.
+func TestCompressedWatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newTestServer(t, newNode(), Config{Ending: make(chan struct{})})
+		plain, live := startWatch(t, s, ""), startWatch(t, s, "compress=gzip")
+		synctest.Wait()
+		const changes = 300 // more than a page of the feed
+		for i := range changes {
+			doRequest(t, s, "POST", "/v1/providers", fmt.Sprintf(`{"name": "host-%d"}`, i))
+		}
+		late := startWatch(t, s, "compress=gzip&after=0")
+		time.Sleep(time.Second)
+		synctest.Wait()
+		_, want := plain.read(t)
+		for _, r := range []*watchClient{live, late} {
+			if _, got := r.read(t); len(got) != changes || !slices.Equal(got, want) || r.header.Get("Content-Encoding") != "gzip" {
+				t.Errorf("%s: got %d changes with the header %v, want the %d of the plain watch in gzip", r.query, len(got), r.header, len(want))
+			}
+		}
+		if got, limit := late.text.Len(), plain.text.Len()/3; got > limit {
+			t.Errorf("got %d compressed bytes, want at most %d", got, limit)
+		}
+		if status, body := doRequest(t, s, "GET", "/v1/watch?compress=zip", ""); status != http.StatusBadRequest {
+			t.Errorf("an unknown compression: got %d %s, want 400", status, body)
+		}
 	})
 }
 

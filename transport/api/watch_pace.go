@@ -2,6 +2,8 @@ package api
 
 import (
 	"runtime"
+	"slices"
+	"sort"
 	"sync"
 	"time"
 )
@@ -10,47 +12,82 @@ const (
 	// watchBytesPerCPU limits the bytes per second that a node sends to all its watches together, for
 	// each CPU. Sending that much takes about a twentieth of the CPU.
 	watchBytesPerCPU = 64 << 20
-	// maxUnpacedBytes is the most that a watch sends at once without waiting for its turn, so that lone
-	// changes and narrow watches never queue behind a backlog. The hub's pause limits such writes.
+	// maxUnpacedBytes is the most bytes of events that a watch sends at once without asking the pacer. The
+	// hub's pauses limit such writes.
 	maxUnpacedBytes = 4 << 10
 	// pacerSlack is how much unused time the pacer makes up for, because timers fire late.
 	pacerSlack = 5 * time.Millisecond
+	// maxShareDebt limits how long a watch ranks lower for having used bandwidth that others left idle.
+	maxShareDebt = time.Second
 )
 
-// watchPacer shares a bandwidth between all watches of a node, in order of arrival. If the watches need
-// more, they fall behind, and writers do not slow down further. It also spreads the writes of a round
-// over time, so that requests and Raft do not wait for the scheduler behind a thousand of them.
+// watchPacer shares a bandwidth between all watches of a node, by bytes. If the watches need more, the
+// widest fall behind, and writers do not slow down further. It also spreads the writes of a round over
+// time, so that requests and Raft do not wait for the scheduler behind a thousand of them.
+//
+// It uses virtual clock scheduling: each write is due when it would end if its watch had an equal share
+// of the bandwidth, and the write that is due first goes next. A watch that needs less than its share
+// therefore passes those that need more.
 type watchPacer struct {
 	bytesPerSecond int64
 
 	mu   sync.Mutex
-	next time.Time // when the bandwidth reserved so far is used up
+	next time.Time // when the bandwidth granted so far is used up
+	// waiting is sorted by due time, and has at most one write of each watch. While it is not empty, a
+	// timer for dispatch is running.
+	waiting []*pacedWrite
 }
 
+type pacedWrite struct {
+	due     time.Time
+	cost    time.Duration // at the whole bandwidth
+	granted chan struct{}
+}
+
+// watchShare is the virtual clock of one watch.
+type watchShare struct{ due time.Time }
+
 func newWatchPacer() *watchPacer {
-	// Each watch has at most one reservation. With the rate of two CPUs, maxWatches of them wait four
-	// seconds, which is less than the idle timeout of clients.
+	// With the rate of two CPUs, one chunk for each of maxWatches takes two seconds, which is well below
+	// the idle timeout of clients.
 	return &watchPacer{bytesPerSecond: int64(max(2, runtime.GOMAXPROCS(0))) * watchBytesPerCPU}
 }
 
-// wait blocks until n bytes may be sent, or until cancel is closed.
-func (p *watchPacer) wait(n int, cancel <-chan struct{}) {
-	if delay := p.reserve(time.Now(), n); delay > 0 {
-		select {
-		case <-time.After(delay):
-		case <-cancel:
-		}
+// wait blocks until one of the given number of watches may send n bytes, or until cancel is closed.
+func (p *watchPacer) wait(share *watchShare, watches, n int, cancel <-chan struct{}) {
+	now, cost := time.Now(), time.Duration(int64(n)*int64(time.Second)/p.bytesPerSecond)
+	debt := min(max(share.due.Sub(now), 0), maxShareDebt)
+	share.due = now.Add(debt + cost*time.Duration(max(watches, 1)))
+	w := &pacedWrite{due: share.due, cost: cost, granted: make(chan struct{})}
+
+	p.mu.Lock()
+	at := sort.Search(len(p.waiting), func(i int) bool { return p.waiting[i].due.After(w.due) })
+	if p.waiting = slices.Insert(p.waiting, at, w); len(p.waiting) == 1 {
+		p.dispatch()
+	}
+	p.mu.Unlock()
+	select {
+	case <-w.granted:
+	case <-cancel:
 	}
 }
 
-// reserve returns how long to wait before sending n bytes.
-func (p *watchPacer) reserve(now time.Time, n int) time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+// dispatch grants the writes for which there is bandwidth, and starts a timer for the rest. The caller
+// must hold p.mu.
+func (p *watchPacer) dispatch() {
+	now, granted := time.Now(), 0
 	if earliest := now.Add(-pacerSlack); p.next.Before(earliest) {
 		p.next = earliest
 	}
-	wait := max(0, p.next.Sub(now))
-	p.next = p.next.Add(time.Duration(int64(n) * int64(time.Second) / p.bytesPerSecond))
-	return wait
+	for ; granted < len(p.waiting) && !p.next.After(now); granted++ {
+		p.next = p.next.Add(p.waiting[granted].cost)
+		close(p.waiting[granted].granted)
+	}
+	if p.waiting = slices.Delete(p.waiting, 0, granted); len(p.waiting) > 0 {
+		time.AfterFunc(p.next.Sub(now), func() {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.dispatch()
+		})
+	}
 }

@@ -11,8 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/treenode/treenode/cluster/feed"
-	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/transport/policy"
 )
 
@@ -27,7 +25,7 @@ func TestWatchesShareBandwidth(t *testing.T) {
 			received := httptest.NewRecorder()
 			c := &call{s: s, r: httptest.NewRequest(http.MethodGet, "/v1/watch", nil), out: &responseWriter{ResponseWriter: received}, action: policy.ReadProviders}
 			w := &watcher{c: c, caller: c.newRecheck(), conn: http.NewResponseController(received)}
-			if err := w.send(make([]byte, n)); err != nil || received.Body.Len() != n {
+			if err := w.send(&segment{plain: make([]byte, n)}); err != nil || received.Body.Len() != n {
 				t.Errorf("%d of %d bytes were sent: %v", received.Body.Len(), n, err)
 			}
 		}
@@ -50,22 +48,75 @@ func TestWatchesShareBandwidth(t *testing.T) {
 	})
 }
 
-func TestHubPause(t *testing.T) {
+// A watch that needs less than an equal share passes the watches that have a backlog.
+func TestNarrowWatchPassesWideOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const wide = 100
+		p := &watchPacer{bytesPerSecond: wide * watchChunkBytes} // a round of the wide ones takes a second
+		var all sync.WaitGroup
+		for range wide {
+			all.Go(func() {
+				var share watchShare
+				for range 10 {
+					p.wait(&share, wide+1, watchChunkBytes, nil)
+				}
+			})
+		}
+		var share watchShare
+		for range 80 {
+			time.Sleep(100 * time.Millisecond)
+			start := time.Now()
+			if p.wait(&share, wide+1, watchChunkBytes/16, nil); time.Since(start) > time.Second/16 {
+				t.Errorf("the narrow watch waited %v, want at most the 1/16 s of its share", time.Since(start))
+			}
+		}
+		all.Wait()
+	})
+}
+
+// The pause of a large group does not delay other watches.
+func TestGroupsPauseSeparately(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newTestServer(t, newNode(), Config{Ending: make(chan struct{})})
+		var wide *watchClient
+		for range 100 {
+			wide = startWatch(t, s, "")
+		}
+		narrow := startWatch(t, s, "kinds=provider")
+		for i := range 3 {
+			synctest.Wait()
+			doRequest(t, s, "POST", "/v1/providers", fmt.Sprintf(`{"name": "host-%d"}`, i))
+		}
+		check := func(name string, r *watchClient, want int) {
+			t.Helper()
+			synctest.Wait()
+			if _, got := r.read(t); len(got) != want {
+				t.Errorf("%s has %d changes, want %d", name, len(got), want)
+			}
+		}
+		check("the narrow watch", narrow, 3)
+		check("a wide watch in its pause", wide, 1)
+		joined, resumed := startWatch(t, s, ""), startWatch(t, s, "after=2")
+		time.Sleep(100 * pausePerWatch)
+		check("a wide watch after its pause", wide, 3)
+		check("a watch that started in the pause", joined, 0)
+		check("a watch that resumed in the pause", resumed, 1)
+	})
+}
+
+func TestWatchPause(t *testing.T) {
 	for _, c := range []struct {
 		name           string
 		woken, changes int
-		caughtUp       bool
 		want           time.Duration
 	}{
-		{"a lone change", 300, 1, true, 30 * time.Millisecond},
-		{"some load", 300, 8, true, 120 * time.Millisecond},
-		{"full load", 1000, 1000, true, maxBusyPause},
-		{"full load, one watch", 1, 1000, true, 800 * time.Microsecond},
-		{"the hub is behind", 300, 1000, false, 30 * time.Millisecond},
-		{"the most watches", 4000, 1000, true, 400 * time.Millisecond},
+		{"a lone change", 300, 1, 30 * time.Millisecond},
+		{"some load", 300, 8, 120 * time.Millisecond},
+		{"full load", 1000, 1000, maxGroupPause},
+		{"full load, one watch", 1, 1000, 800 * time.Microsecond},
+		{"the most watches", 4000, 1000, 400 * time.Millisecond},
 	} {
-		page := feed.Page{Entries: []feed.Entry{{Results: make([]fsm.Result, c.changes)}}}
-		if got := hubPause(c.woken, page, c.caughtUp); got != c.want {
+		if got := watchPause(c.woken, c.changes, maxGroupPause); got != c.want {
 			t.Errorf("%s: the pause is %v, want %v", c.name, got, c.want)
 		}
 	}
