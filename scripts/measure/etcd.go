@@ -17,7 +17,6 @@ import (
 // etcdCluster is a running etcd.
 type etcdCluster struct {
 	endpoints []string // client URLs
-	pids      []int
 	stop      func()
 }
 
@@ -47,7 +46,6 @@ func startEtcd(ctx context.Context, w workload, program string) (*etcdCluster, e
 			c.stop()
 			return nil, fmt.Errorf("%w; Debian has it in etcd-server and etcd-client", err)
 		}
-		c.pids = append(c.pids, cmd.Process.Pid)
 		members.Go(func() { _ = cmd.Wait() })
 	}
 	probe := http.Client{Timeout: stage.RequestTimeout}

@@ -1,240 +1,234 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
-
-	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/scripts/stage"
 )
 
 const (
-	watchersChanges = 30
-	watchersPause   = 100 * time.Millisecond // between two changes
-	watchersClients = 16                     // clients that claim
-	// watchersProviders has a host, and a project, for each of 1,000 watchers.
 	watchersProviders = 1000 * largeTree
+	// watchersClients write without pause under full load. pacedClients write at a given rate; they are more,
+	// so that slow responses do not limit the rate.
+	watchersClients = 16
+	pacedClients    = 64
+	// maxWatcherLag is how far watchers that keep up may lag.
+	maxWatcherLag = time.Second
+	// The search for the highest rate doubles firstRate until a trial fails, and then halves the gap.
+	firstRate, rateBisections = 125, 3
+	// narrowInterval is the time between two writes for the narrow watcher. narrowTimeout limits the wait for
+	// the last one.
+	narrowInterval, narrowTimeout = 20 * time.Millisecond, 10 * time.Second
+	// narrowName is the project, or the key, of the narrow watcher.
+	narrowName = "narrow"
 )
 
-// watchScenario describes watchers that each watch a part, so that one of them sees a given change.
-type watchScenario struct {
-	what  string
-	watch func(f *forest, i int) client.WatchOptions
+// watchedStore is a running cluster of treenode or etcd.
+type watchedStore struct {
+	name      string // a key of watchReaders
+	endpoints []string
+	// write makes change i, which the narrow watcher sees if narrow is true. It returns the log index or
+	// revision.
+	write func(ctx context.Context, i int64, narrow bool) (uint64, error)
 }
 
-var watchScenarios = []watchScenario{
-	{"a project each", func(_ *forest, i int) client.WatchOptions {
-		return client.WatchOptions{Project: fmt.Sprintf("%032x", i)}
-	}},
-	{"a host each", func(f *forest, i int) client.WatchOptions {
-		return client.WatchOptions{Below: f.providers[i*largeTree%len(f.providers)]}
-	}},
+// watchFigures are the results for one store.
+type watchFigures struct {
+	followedRate       int
+	narrowLag          time.Duration
+	unwatched, watched int // writes per second under full load
 }
 
-// measureWatchers measures how long a change takes to reach all its watchers, and how much they slow down
-// writers.
+// measureWatchers measures how many writes watchers of everything can follow, and what they cost others.
 func measureWatchers(ctx context.Context, w workload) error {
-	printHeader("store", "watchers of", "writes/s", "rate kept", "CPU time of all nodes per write", "lone change reaches all, p50", "all caught up after the load")
-	if err := treenodeWatchers(ctx, w); err != nil || w.etcd == "none" {
-		return err
-	}
-	return etcdWatchers(ctx, w)
-}
-
-func treenodeWatchers(ctx context.Context, w workload) (failed error) {
-	cluster, err := w.start(ctx)
+	own, err := treenodeWatchers(ctx, w)
 	if err != nil {
 		return err
+	}
+	header, all := []any{"measure", "treenode"}, []watchFigures{own}
+	if w.etcd != "none" {
+		version, figures, err := etcdWatchers(ctx, w)
+		if err != nil {
+			return err
+		}
+		header, all = append(header, "etcd "+version), append(all, figures)
+	}
+	rate := []any{fmt.Sprintf("highest write rate at which %d watchers of everything stay within one second", w.watchers)}
+	lag, kept := []any{"lag of a narrow watcher beside them, under full load, p99"}, []any{"writers' rate beside them"}
+	for _, f := range all {
+		rate, lag = append(rate, fmt.Sprintf("%d/s", f.followedRate)), append(lag, f.narrowLag.Round(time.Millisecond))
+		kept = append(kept, fmt.Sprintf("%d%% (%d of %d/s)", 100*f.watched/max(f.unwatched, 1), f.watched, f.unwatched))
+	}
+	printHeader(header...)
+	printRow(rate...)
+	printRow(lag...)
+	printRow(kept...)
+	return nil
+}
+
+func treenodeWatchers(ctx context.Context, w workload) (_ watchFigures, failed error) {
+	cluster, err := w.start(ctx)
+	if err != nil {
+		return watchFigures{}, err
 	}
 	defer func() { failed = errors.Join(failed, cluster.End(ctx)) }()
 	f := &forest{c: cluster.Client, aggregate: uuid.NewString()}
 	if err := f.grow(ctx, watchersProviders); err != nil {
-		return err
+		return watchFigures{}, err
 	}
-	s := &watchedStore{name: "treenode", write: func(ctx context.Context, i int64) (uint64, error) {
-		result, err := f.c.Claim(ctx, f.newClaim(int(i)*7919))
+	s := &watchedStore{name: "treenode", write: func(ctx context.Context, i int64, narrow bool) (uint64, error) {
+		claim := f.newClaim(int(i) * 7919)
+		if narrow {
+			claim.Project = narrowName
+		}
+		result, err := f.c.Claim(ctx, claim)
+		return result.Index, err
+	}}
+	for _, n := range cluster.Members() {
+		s.endpoints = append(s.endpoints, cluster.Endpoint(n))
+	}
+	return s.measure(ctx, w)
+}
+
+func (s *watchedStore) measure(ctx context.Context, w workload) (f watchFigures, err error) {
+	if f.unwatched, _, err = s.writeFully(ctx, w); err != nil {
+		return f, err
+	}
+	if f.watched, f.narrowLag, err = s.measureFullLoad(ctx, w); err != nil {
+		return f, err
+	}
+	f.followedRate, err = highestRate(func(rate int) (bool, error) { return s.keepsUp(ctx, w, rate) })
+	return f, err
+}
+
+// highestRate returns the highest rate that passed the trial, or 0.
+func highestRate(trial func(rate int) (bool, error)) (int, error) {
+	passed, failed := 0, 0
+	for rate, bisections := firstRate, 0; bisections <= rateBisections; {
+		ok, err := trial(rate)
 		if err != nil {
 			return 0, err
 		}
-		return result.Index, nil
-	}}
-	for _, n := range cluster.Members() {
-		s.endpoints, s.pids = append(s.endpoints, cluster.Endpoint(n)), append(s.pids, cluster.PID(n))
+		if ok {
+			passed = rate
+		} else {
+			failed = rate
+		}
+		if rate *= 2; failed > 0 {
+			rate, bisections = (passed+failed)/2, bisections+1
+		}
 	}
-	unwatched, err := s.measureUnwatched(ctx, w)
+	return passed, nil
+}
+
+// keepsUp writes at a rate, and reports whether the store reached it and every write reached every watcher
+// within maxWatcherLag.
+func (s *watchedStore) keepsUp(ctx context.Context, w workload, rate int) (_ bool, failed error) {
+	p, err := startWatcherProcess(ctx, s.name, "", w.watchers, s.endpoints)
 	if err != nil {
-		return err
+		return false, err
 	}
-	for _, a := range []struct{ reader, what string }{{"stream", "everything"}, {"client", "everything, decoded"}} {
-		if w.watch != "" && w.watch != a.what {
-			continue
-		}
-		if err := s.measureWatched(ctx, w, a.reader, a.what, unwatched); err != nil {
-			return err
-		}
-	}
-	for _, a := range watchScenarios {
-		if w.watch != "" && w.watch != a.what {
-			continue
-		}
-		c, err := a.startWatchers(ctx, f, cluster, w.watchers)
-		if err != nil {
-			return err
-		}
-		rate, cpu, _, err := s.measureWrites(ctx, w)
-		var p50 time.Duration
-		if err == nil {
-			p50, err = c.measureLatency(ctx, f)
-		}
-		printRow(s.name, a.what, rate, share(rate, unwatched), cpu, p50, "")
-		if err := errors.Join(err, c.stop()); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// cpuTime returns the user and system CPU time of the processes.
-func cpuTime(pids []int) (all time.Duration) {
-	const tick = time.Second / 100 // USER_HZ, the same on every architecture
-	for _, pid := range pids {
-		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-		if err != nil {
-			continue
-		}
-		// The command name, in parentheses, may contain anything. The state, field 3, follows it.
-		fields := bytes.Fields(b[bytes.LastIndexByte(b, ')')+1:])
-		for _, field := range fields[14-3 : 16-3] {
-			if ticks, err := strconv.Atoi(string(field)); err == nil {
-				all += time.Duration(ticks) * tick
-			}
-		}
-	}
-	return all
-}
-
-// watcherGroup is a set of running watchers.
-type watcherGroup struct {
-	stop func() error
-	// counting is off under heavy load, when it would cost more than what it measures.
-	counting atomic.Bool
-
-	mu     sync.Mutex
-	all    map[uint64]time.Time // when its watcher saw the index
-	notify chan struct{}
-}
-
-// startWatchers starts n watchers, spread over the nodes, and returns when all are watching.
-func (a *watchScenario) startWatchers(ctx context.Context, f *forest, cluster *stage.Cluster, n int) (*watcherGroup, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	var wait sync.WaitGroup
-	c := &watcherGroup{all: map[uint64]time.Time{}, notify: make(chan struct{}, 1)}
-	failures := make(chan error, n)
-	c.stop = func() error {
-		cancel()
-		wait.Wait()
-		select {
-		case err := <-failures:
-			return err
-		default:
-			return nil
-		}
-	}
-	members, began := cluster.Members(), make(chan struct{}, n)
-	for i := range n {
-		wait.Go(func() {
-			there := false
-			nodeCtx := client.WithEndpoint(ctx, cluster.Endpoint(members[i%len(members)]))
-			for e, err := range f.c.Watch(nodeCtx, a.watch(f, i)) {
-				if err != nil {
-					if ctx.Err() == nil {
-						failures <- err
-						cancel()
-					}
+	defer func() { failed = errors.Join(failed, p.stop()) }()
+	var next atomic.Int64
+	var acks timeline
+	var clients sync.WaitGroup
+	start, failures := time.Now(), make([]error, pacedClients)
+	for c := range failures {
+		clients.Go(func() {
+			for failures[c] == nil && time.Since(start) < w.duration {
+				i := next.Add(1)
+				due := time.Duration(i) * time.Second / time.Duration(rate)
+				if due > w.duration {
 					return
 				}
-				if !there {
-					there = true
-					began <- struct{}{}
-				}
-				if e.Change != nil && c.counting.Load() {
-					c.recordSeen(e.Change.Index)
-				}
+				time.Sleep(due - time.Since(start))
+				var position uint64
+				position, failures[c] = s.write(ctx, i, false)
+				acks.add(position, time.Now())
 			}
 		})
 	}
-	timeout := time.After(stage.WaitTimeout)
-	for i := range n {
+	clients.Wait()
+	if err := errors.Join(failures...); err != nil {
+		return false, err
+	}
+	reached := float64(len(acks.points)) / time.Since(start).Seconds()
+	lag := percentile(p.lags(acks.points, maxWatcherLag), 1)
+	fmt.Fprintf(os.Stderr, "%s: %.0f of %d writes/s, largest lag %v\n", s.name, reached, rate, lag.Round(time.Millisecond))
+	return reached >= 0.95*float64(rate) && lag < maxWatcherLag, nil
+}
+
+// measureFullLoad returns the writers' rate beside the watchers of everything, and the p99 of a narrow
+// watcher's lag.
+func (s *watchedStore) measureFullLoad(ctx context.Context, w workload) (rate int, lag time.Duration, failed error) {
+	wide, err := startWatcherProcess(ctx, s.name, "", w.watchers, s.endpoints)
+	if err != nil {
+		return 0, 0, err
+	}
+	defer func() { failed = errors.Join(failed, wide.stop()) }()
+	narrow, err := startWatcherProcess(ctx, s.name, narrowName, len(s.endpoints), s.endpoints) // one on each node
+	if err != nil {
+		return 0, 0, err
+	}
+	defer func() { failed = errors.Join(failed, narrow.stop()) }()
+	rate, acks, err := s.writeFully(ctx, w)
+	if err != nil {
+		return 0, 0, err
+	}
+	return rate, percentile(narrow.lags(acks, narrowTimeout), 0.99), nil
+}
+
+// writeFully writes as fast as the store allows. It returns the rate, and the writes for the narrow watcher.
+func (s *watchedStore) writeFully(ctx context.Context, w workload) (int, []point, error) {
+	var acks timeline
+	narrowDue := time.NewTicker(narrowInterval)
+	defer narrowDue.Stop()
+	latencies, elapsed, err := runLoad(ctx, watchersClients, w.duration, func(i int64) error {
 		select {
-		case <-began:
-		case <-ctx.Done():
-			return nil, errors.Join(ctx.Err(), c.stop())
-		case <-timeout:
-			return nil, errors.Join(fmt.Errorf("only %d of %d watch after %v", i, n, stage.WaitTimeout), c.stop())
+		case <-narrowDue.C:
+			position, err := s.write(ctx, i, true)
+			acks.add(position, time.Now())
+			return err
+		default:
+			_, err := s.write(ctx, i, false)
+			return err
 		}
-	}
-	return c, nil
+	})
+	return int(float64(len(latencies)) / elapsed.Seconds()), acks.points, err
 }
 
-func (c *watcherGroup) recordSeen(index uint64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.all[index] = time.Now()
-	select {
-	case c.notify <- struct{}{}:
-	default:
-	}
+// point is a log index or revision, and when it was reached.
+type point struct {
+	position uint64
+	at       time.Time
 }
 
-// waitSeen waits until a watcher has seen the change.
-func (c *watcherGroup) waitSeen(ctx context.Context, index uint64) (time.Time, error) {
-	timeout := time.After(stage.WaitTimeout)
-	for {
-		c.mu.Lock()
-		when, all := c.all[index]
-		c.mu.Unlock()
-		if all {
-			return when, nil
-		}
-		select {
-		case <-c.notify:
-		case <-timeout:
-			return when, fmt.Errorf("no watcher has seen the change at %d after %v", index, stage.WaitTimeout)
-		case <-ctx.Done():
-			return when, ctx.Err()
-		}
-	}
+// timeline collects points from several goroutines.
+type timeline struct {
+	mu     sync.Mutex
+	points []point
 }
 
-// measureLatency makes changes one at a time and returns how long they take to reach their watcher.
-func (c *watcherGroup) measureLatency(ctx context.Context, f *forest) (p50 time.Duration, err error) {
-	c.counting.Store(true)
-	var seen []time.Duration
-	for i := range watchersChanges + 1 {
-		began := time.Now()
-		result, err := f.c.Claim(ctx, f.newClaim(i*7919))
-		if err != nil {
-			return 0, err
-		}
-		when, err := c.waitSeen(ctx, result.Index)
-		if err != nil {
-			return 0, err
-		}
-		if i > 0 { // the first change includes catching up
-			seen = append(seen, when.Sub(began))
-		}
-		time.Sleep(watchersPause)
+func (t *timeline) add(position uint64, at time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.points = append(t.points, point{position, at})
+}
+
+// reached returns when the position was first reached.
+func (t *timeline) reached(position uint64) (time.Time, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	i := slices.IndexFunc(t.points, func(p point) bool { return p.position >= position })
+	if i < 0 {
+		return time.Time{}, false
 	}
-	slices.Sort(seen)
-	return percentile(seen, 0.5), nil
+	return t.points[i].at, true
 }

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"path/filepath"
 	"slices"
 )
 
@@ -21,24 +20,27 @@ const (
 	etcdValueBytes = 256 // as in scripts/etcd-load
 )
 
-// etcdWatchers prints etcd's rows of the table of watchers.
-func etcdWatchers(ctx context.Context, w workload) error {
-	program := w.etcd
-	if program == "" { // the version that scripts/side-by-side-etcd measures
-		program = filepath.Join(w.dir, "etcd")
-		build := command(ctx, nil, "go", "build", "-C", "scripts/etcd-load", "-o", program, "go.etcd.io/etcd/server/v3")
-		if out, err := build.CombinedOutput(); err != nil {
-			return fmt.Errorf("building etcd: %w: %s", err, out)
-		}
+// etcdWatchers returns etcd's version and figures.
+func etcdWatchers(ctx context.Context, w workload) (version string, _ watchFigures, _ error) {
+	out, err := command(ctx, nil, w.etcd, "--version").Output()
+	if err == nil {
+		_, err = fmt.Sscanf(string(out), "etcd Version: %s", &version)
 	}
-	etcd, err := startEtcd(ctx, w, program)
 	if err != nil {
-		return err
+		return "", watchFigures{}, fmt.Errorf("%s --version: %w; Debian has etcd in etcd-server", w.etcd, err)
+	}
+	etcd, err := startEtcd(ctx, w, w.etcd)
+	if err != nil {
+		return "", watchFigures{}, err
 	}
 	defer etcd.stop()
 	c, value := newGRPCClient(), make([]byte, etcdValueBytes)
-	s := &watchedStore{name: "etcd", endpoints: etcd.endpoints, pids: etcd.pids, write: func(ctx context.Context, i int64) (uint64, error) {
-		put := slices.Concat(protoBytes(1, fmt.Appendf(nil, "key-%012d", i*7919%etcdKeys)), protoBytes(2, value))
+	s := &watchedStore{name: "etcd", endpoints: etcd.endpoints, write: func(ctx context.Context, i int64, narrow bool) (uint64, error) {
+		key := fmt.Appendf(nil, "key-%012d", i*7919%etcdKeys)
+		if narrow {
+			key = []byte(narrowName)
+		}
+		put := slices.Concat(protoBytes(1, key), protoBytes(2, value))
 		body, err := callGRPC(ctx, c, etcd.endpoints[int(i)%len(etcd.endpoints)]+"/etcdserverpb.KV/Put", bytes.NewReader(grpcFrame(put)))
 		if err != nil {
 			return 0, err
@@ -51,19 +53,19 @@ func etcdWatchers(ctx context.Context, w workload) error {
 		_, err = io.Copy(io.Discard, body)
 		return headerRevision(message), err
 	}}
-	unwatched, err := s.measureUnwatched(ctx, w)
-	if err != nil {
-		return err
-	}
-	return s.measureWatched(ctx, w, "etcd", "everything", unwatched)
+	figures, err := s.measure(ctx, w)
+	return version, figures, err
 }
 
 // readEtcdStream receives all events on a connection of its own, but parses only the revision of the
 // last event in each message.
-func readEtcdStream(endpoint string, reached func(uint64)) error {
+func readEtcdStream(endpoint, key string, reached func(uint64)) error {
 	create := protoBytes(1, slices.Concat(protoBytes(1, []byte{0}), protoBytes(2, []byte{0}))) // all keys
-	open, end := io.Pipe()                                                                     // the request must not end
-	defer end.Close()                                                                          //nolint:errcheck // a pipe
+	if key != "" {
+		create = protoBytes(1, protoBytes(1, []byte(key)))
+	}
+	open, end := io.Pipe() // the request must not end
+	defer end.Close()      //nolint:errcheck // a pipe
 	body, err := callGRPC(context.Background(), newGRPCClient(), endpoint+"/etcdserverpb.Watch/Watch", io.MultiReader(bytes.NewReader(grpcFrame(create)), open))
 	if err != nil {
 		return err
