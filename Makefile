@@ -24,6 +24,6 @@ lint:
 	.ci/run gofmt vet shell api lint
 	$(GO) test ./scripts/lint
 
-# Run every check, as CI does. Some steps need root or Docker.
+# Run the checks that CI runs for every change. Some steps need root or Docker.
 ci:
 	.ci/run

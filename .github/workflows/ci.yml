@@ -4,30 +4,41 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
 
 permissions:
   contents: read
 
 # A new push to a pull request cancels the run of the previous one.
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
   ci:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 90 || 360 }}
+    env:
+      SIZE: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 'nightly' || '' }}
     steps:
       - uses: actions/checkout@v4
         with:
           # The api, bench, upgrade and faults steps compare with earlier commits.
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-go@v5
-        with:
-          go-version-file: go.mod
-          cache-dependency-path: '**/go.sum'
-      - run: .ci/run
+      # The steps install Debian's packages, and GitHub has no Debian runner. They also create
+      # namespaces, mount disks and call containers on the host's ports, which a job's own container cannot.
+      - name: Run the checks on Debian
+        run: |
+          docker run --rm --init --privileged --network host --shm-size 10g \
+            --volume /var/run/docker.sock:/var/run/docker.sock --volume "$PWD:$PWD" --workdir "$PWD" \
+            --env CI=true --env SIZE golang:1.26-bookworm bash -ec '
+              apt-get update -q
+              apt-get install -q -y --no-install-recommends docker.io docker-compose systemd
+              git config --global --add safe.directory "$PWD"
+              .ci/run $SIZE'
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
