@@ -149,7 +149,7 @@ func open(config Config) (_ *Node, err error) {
 	}
 	n.writers.Go(n.membership.KeepPeers)
 	go n.disk.Watch()
-	go n.pruneQuarantined()
+	n.writers.Go(n.pruneQuarantined)
 	switch {
 	case n.membership.Settled():
 		n.membership.Settle()
@@ -228,4 +228,5 @@ func (n *Node) awaitWriters() {
 		n.gate.Wait()
 	}
 	n.writers.Wait()
+	n.owner.Close() // Form may be waiting for a peer, and would write node.json afterwards
 }

@@ -1,13 +1,20 @@
 package datadir
 
-import "sync"
+import (
+	"errors"
+	"sync"
+)
+
+// errOwnerClosed is returned for a change of the identity after [Owner.Close].
+var errOwnerClosed = errors.New("the node has stopped")
 
 // Owner holds the identity of a running server, and is the only writer of its
 // node.json. It is safe for concurrent use.
 type Owner struct {
-	dir string
-	mu  sync.Mutex
-	id  Identity
+	dir    string
+	mu     sync.Mutex
+	id     Identity
+	closed bool
 }
 
 // NewOwner returns the Owner of dir, given the identity that Open returned.
@@ -35,7 +42,7 @@ func (o *Owner) Change(change func(*Identity) error) error {
 	if err := change(&next); err != nil || next == o.id {
 		return err
 	}
-	if err := next.Save(o.dir); err != nil {
+	if err := o.save(next); err != nil {
 		return err
 	}
 	o.id = next
@@ -51,7 +58,23 @@ func (o *Owner) Settle() error {
 		return nil
 	}
 	o.id.Joining = false
-	return o.id.Save(o.dir)
+	return o.save(o.id)
+}
+
+// save writes id to node.json. o.mu must be held.
+func (o *Owner) save(id Identity) error {
+	if o.closed {
+		return errOwnerClosed
+	}
+	return id.Save(o.dir)
+}
+
+// Close waits for a write in progress, and makes all later writes fail. The directory
+// may then get another identity, which a goroutine of the stopped node must not replace.
+func (o *Owner) Close() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.closed = true
 }
 
 // Check verifies that node.json still matches this server.

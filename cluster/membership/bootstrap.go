@@ -194,7 +194,7 @@ func (m *Membership) Settled() bool {
 // Settle records that this node has joined. If the write fails, the next start
 // repeats it.
 func (m *Membership) Settle() {
-	if err := m.Owner.Settle(); err != nil {
+	if err := m.Owner.Settle(); err != nil && !signal.Closed(m.Replica.Stopped()) {
 		m.Log.Warn("that this node was taken in can't be noted yet", "error", err)
 	}
 }
