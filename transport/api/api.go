@@ -358,6 +358,9 @@ func (b routeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		c.setTimeHeader(b.route, resp)
 		err = out.send(status, resp)
+		if err != nil && (b.mutates || b.isBatch) && wireError(err).Kind == wire.NotApplied {
+			err = reject(wire.CodeOutcomeUnknown, "", "the node has no memory for the response now; retry with the same request id")
+		}
 	}
 	if err == nil {
 		if b.audited {

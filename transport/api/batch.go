@@ -10,9 +10,11 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/transport/policy"
+	"github.com/treenode/treenode/transport/underway"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -22,6 +24,10 @@ func batchRoutes() []route {
 		body: wire.Together{}, response: wire.TogetherAnswers{}, serve: (*call).batch,
 	}}
 }
+
+// maxBatchLargeBytes limits the sum of the large responses in a batch. With the small ones, a batch's
+// response stays below the 64 MiB that clients accept.
+const maxBatchLargeBytes = 63<<20 - wire.TogetherMax*underway.Uncounted
 
 // batch serves a batch. Each call follows the rules of its own route and has its own request
 // ID; the calls share only the caller's identity.
@@ -42,6 +48,14 @@ func (c *call) batch() (response, error) {
 	responses := make([]batchRecorder, len(req.Calls))
 	var wg sync.WaitGroup
 	var proposals cluster.Company
+	// A call whose response does not fit fails alone, and can be retried. The first one always fits.
+	var largeBytes atomic.Int64
+	reserve := func(n int) (release func(), ok bool) {
+		if n > underway.Uncounted && largeBytes.Add(int64(n)) > max(int64(n), maxBatchLargeBytes) {
+			return nil, false
+		}
+		return c.out.reserve(n)
+	}
 	tasks := make([]func(), len(req.Calls)) // register all calls before the first one starts
 	for i := range req.Calls {
 		ctx, done := c.r.Context(), func() {}
@@ -51,7 +65,7 @@ func (c *call) batch() (response, error) {
 		tasks[i] = func() {
 			defer wg.Done()
 			defer done()
-			c.serveBatched(ctx, &req.Calls[i], i > 0, &responses[i])
+			c.serveBatched(ctx, &req.Calls[i], i > 0, reserve, &responses[i])
 		}
 	}
 	wg.Add(len(req.Calls))
@@ -71,9 +85,9 @@ func (c *call) batch() (response, error) {
 
 // serveBatched serves one call of a batch. The batch itself counts as the first call, so only further
 // calls are authenticated and counted again.
-func (c *call) serveBatched(ctx context.Context, batched *wire.TogetherCall, authenticate bool, into *batchRecorder) {
+func (c *call) serveBatched(ctx context.Context, batched *wire.TogetherCall, authenticate bool, reserve func(int) (func(), bool), into *batchRecorder) {
 	out := &responseWriter{
-		ResponseWriter: into, clientGone: c.out.clientGone, byProxy: c.out.byProxy, reserve: c.out.reserve, identity: c.out.identity, batched: true,
+		ResponseWriter: into, clientGone: c.out.clientGone, byProxy: c.out.byProxy, reserve: reserve, identity: c.out.identity, batched: true,
 	}
 	defer func() {
 		if recover() != nil { // already logged; discard the partial response
