@@ -23,7 +23,7 @@ type AuditFilter struct {
 // Audit iterates over the audit log of one node, newest first; WithEndpoint selects
 // the node. It requires administrator rights. A node without an audit log returns
 // not_found. Iteration stops after the first error.
-func (c *Client) Audit(ctx context.Context, filter AuditFilter) iter.Seq2[wire.AuditRecord, error] {
+func (c *Client) Audit(ctx context.Context, filter AuditFilter) iter.Seq2[AuditRecord, error] {
 	return pages(func(after string) ([]wire.AuditRecord, string, error) {
 		page, err := c.AuditPage(ctx, filter, 0, after)
 		return page.Records, page.Next, err
@@ -34,7 +34,7 @@ func (c *Client) Audit(ctx context.Context, filter AuditFilter) iter.Seq2[wire.A
 // after to the previous page's Next, or leave it empty for the first page. A page can
 // be empty and still have a Next, because a node scans only part of its log per
 // request.
-func (c *Client) AuditPage(ctx context.Context, filter AuditFilter, limit int, after string) (wire.Audit, error) {
+func (c *Client) AuditPage(ctx context.Context, filter AuditFilter, limit int, after string) (Audit, error) {
 	var resp wire.Audit
 	query := url.Values{}
 	for name, value := range map[string]string{"target": filter.Target, "user": filter.User} {
@@ -57,7 +57,7 @@ func (c *Client) AuditPage(ctx context.Context, filter AuditFilter, limit int, a
 // back it goes. Objects that were renamed or removed are also found by their former
 // names. Like Audit, it reads the audit log of one node. Iteration stops after the
 // first error.
-func (c *Client) History(ctx context.Context, of string, since time.Time) iter.Seq2[wire.AuditRecord, error] {
+func (c *Client) History(ctx context.Context, of string, since time.Time) iter.Seq2[AuditRecord, error] {
 	return pages(func(after string) ([]wire.AuditRecord, string, error) {
 		page, err := c.HistoryPage(ctx, of, since, 0, after)
 		return page.Records, page.Next, err
@@ -66,7 +66,7 @@ func (c *Client) History(ctx context.Context, of string, since time.Time) iter.S
 
 // HistoryPage returns one page of History, in the same way as AuditPage. The page also
 // reports how far back the node's records go.
-func (c *Client) HistoryPage(ctx context.Context, of string, since time.Time, limit int, after string) (wire.History, error) {
+func (c *Client) HistoryPage(ctx context.Context, of string, since time.Time, limit int, after string) (History, error) {
 	var resp wire.History
 	query := url.Values{"of": {of}}
 	if !since.IsZero() {

@@ -2,15 +2,10 @@ package client
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"time"
 )
-
-// errCallTimeout is the cause when a stream does not start within the client's
-// timeout.
-var errCallTimeout = errors.New("the call took too long")
 
 // Backup writes an archive of the whole state to w. The archive is a snapshot of one
 // node at one index, and writes continue meanwhile; see WithConsistency and

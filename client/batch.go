@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/bits"
 	"net/http"
@@ -39,6 +40,10 @@ const (
 	maxBatchBytes = 60 << 10
 	// maxBatchedBodyBytes is the largest request body that is batched.
 	maxBatchedBodyBytes = 8 << 10
+	// maxBatchedResponseBytes is the largest response of an object whose next read is batched.
+	maxBatchedResponseBytes = 64 << 10
+	// maxLargePaths limits how many objects with a larger response are remembered.
+	maxLargePaths = 1024
 	// callOverheadBytes estimates the size of a call without its path and body.
 	callOverheadBytes = 120
 
@@ -64,6 +69,9 @@ type batcher struct {
 	mu            sync.Mutex
 	queues        map[batchKey]*batchQueue // only those with calls or senders
 	disabledUntil time.Time
+	// largePaths holds the reads whose last response was large. They are sent singly, so that
+	// other calls do not wait for their transfer.
+	largePaths map[string]bool
 }
 
 // batchQueue holds the calls with one key. batcher.mu guards its fields.
@@ -83,7 +91,7 @@ type batchedCall struct {
 
 	done     chan struct{} // closed after the fields below are set
 	result   result
-	fallback bool // the endpoint rejected the batch as a whole
+	fallback bool // the batch failed as a whole, and the call may succeed alone
 }
 
 // batch is a request in flight.
@@ -95,7 +103,7 @@ type batch struct {
 }
 
 // batchOrSend sends r, as part of a batch if many similar calls are in flight.
-func (c *Client) batchOrSend(ctx context.Context, a *attempt, r *request, token string) result {
+func (c *Client) batchOrSend(ctx context.Context, a *attempt, r *request, token string) (res result) {
 	e, b := a.endpoint, &a.endpoint.batcher
 	timeout := c.serverTimeout(ctx)
 	if !c.batching || !r.batchable || len(r.body) > maxBatchedBodyBytes || timeout < minBatchTimeout {
@@ -107,8 +115,16 @@ func (c *Client) batchOrSend(ctx context.Context, a *attempt, r *request, token 
 	}
 
 	b.mu.Lock()
+	large := r.effect == repeatable && b.largePaths[r.path]
+	if r.effect == repeatable {
+		defer func() {
+			if res.status/100 == 2 && res.err == nil && large != (len(res.body) > maxBatchedResponseBytes) {
+				b.setLarge(r.path, !large)
+			}
+		}()
+	}
 	q := b.queue(key)
-	if q.senders == 0 && q.unbatched < maxUnbatched || a.start.Before(b.disabledUntil) {
+	if q.senders == 0 && q.unbatched < maxUnbatched || large || a.start.at.Before(b.disabledUntil) {
 		q.unbatched++
 		b.mu.Unlock()
 		defer b.finishUnbatched(q)
@@ -127,9 +143,23 @@ func (c *Client) batchOrSend(ctx context.Context, a *attempt, r *request, token 
 	if !call.fallback {
 		return call.result
 	}
-	res := c.roundTrip(ctx, a, r, token, c.serverTimeout(ctx))
+	// A write keeps its request ID, so it is not executed again if the batch has executed it.
+	res = c.roundTrip(ctx, a, r, token, c.serverTimeout(ctx))
 	res.replayed = res.replayed || call.result.replayed
 	return res
+}
+
+func (b *batcher) setLarge(path string, large bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !large {
+		delete(b.largePaths, path)
+		return
+	}
+	if b.largePaths == nil || len(b.largePaths) >= maxLargePaths {
+		b.largePaths = map[string]bool{}
+	}
+	b.largePaths[path] = true
 }
 
 // queue returns the queue for key. The caller holds b.mu.
@@ -305,6 +335,10 @@ func (c *Client) sendBatch(e *endpoint, b *batch, token string) {
 	var parts wire.TogetherAnswers
 	fallback := false
 	switch {
+	case errors.Is(res.err, errResponseTooLarge), res.err == nil && res.status/100 == 5 && res.cluster != "":
+		// The response was too large for this client, or for the node's memory. The node may
+		// have executed the calls, whatever it reports.
+		fallback, res.replayed = true, true
 	case res.err != nil:
 	case res.status/100 == 2:
 		parts.Answers = make([]wire.TogetherAnswer, 0, len(b.calls))

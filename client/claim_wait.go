@@ -31,7 +31,7 @@ const (
 // is over, the error is that of ClaimFound. One call makes at most one claim. If a response is
 // lost and the cluster stays unreachable, the error is of kind unknown and has the request id to
 // retry with. WithFollowRestore makes an exception for a leased claim, which may be made again.
-func (c *Client) ClaimInTurn(ctx context.Context, f wire.FindClaim, wait time.Duration, onWaiting func(wire.Waiting)) (wire.Result, error) {
+func (c *Client) ClaimInTurn(ctx context.Context, f FindClaim, wait time.Duration, onWaiting func(Waiting)) (Result, error) {
 	result, _, err := c.claimInTurn(ctx, f, wait, onWaiting)
 	return result, err
 }
@@ -87,13 +87,16 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 		case unknown != nil && (e.IsNotApplied() || e.Status == http.StatusUnauthorized || e.Status == http.StatusForbidden):
 			err = unknown // this error says nothing about the earlier attempt
 		}
-		if !worthRetrying(e) || !time.Now().Before(deadline) || ctx.Err() != nil {
+		if e.IsRejected() && !IsUnknown(err) {
 			return result, sent, err
+		}
+		if !worthRetrying(e) || !time.Now().Before(deadline) || ctx.Err() != nil {
+			return result, sent, withContextErr(ctx, err)
 		}
 		retryID = cmp.Or(retryID, e.RequestID)
 		progress(wire.Waiting{Ticket: f.Ticket, Cause: WaitingForCluster})
 		if !pause(ctx, min(waitRetryDelay, time.Until(deadline))) {
-			return result, sent, err
+			return result, sent, withContextErr(ctx, err)
 		}
 	}
 }

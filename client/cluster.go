@@ -14,7 +14,7 @@ import (
 
 // Digest returns the SHA-256 of one node's state; WithEndpoint selects the node. Nodes
 // that have applied the same index have the same digest.
-func (c *Client) Digest(ctx context.Context) (wire.Digest, error) {
+func (c *Client) Digest(ctx context.Context) (Digest, error) {
 	var resp wire.Digest
 	err := c.get(ctx, path("digest"), nil, &resp)
 	return resp, err
@@ -23,12 +23,12 @@ func (c *Client) Digest(ctx context.Context) (wire.Digest, error) {
 // Cluster returns one node's view of the cluster. The node does not contact the
 // others, so Members is empty. With WithEndpoint, the node may belong to a cluster
 // other than the client's; the response has its cluster ID.
-func (c *Client) Cluster(ctx context.Context) (wire.Cluster, error) {
+func (c *Client) Cluster(ctx context.Context) (Cluster, error) {
 	return c.cluster(ctx, nil)
 }
 
 // Members is like Cluster, but also queries the status of every member.
-func (c *Client) Members(ctx context.Context) (wire.Cluster, error) {
+func (c *Client) Members(ctx context.Context) (Cluster, error) {
 	return c.cluster(ctx, url.Values{"members": {"true"}})
 }
 
@@ -50,7 +50,7 @@ func (c *Client) Metrics(ctx context.Context) ([]byte, error) {
 
 // AddMember adds a node to the cluster. After an error of kind unknown, call Members
 // to see what happened, or repeat the call if it had an ID from WithRequestID.
-func (c *Client) AddMember(ctx context.Context, m wire.AddMember) error {
+func (c *Client) AddMember(ctx context.Context, m AddMember) error {
 	return c.sendOnce(ctx, http.MethodPost, path("cluster", "members"), m, nil)
 }
 
@@ -70,7 +70,7 @@ func (c *Client) TransferLeadership(ctx context.Context, to string) error {
 }
 
 // LogLevels returns one node's log levels; WithEndpoint selects the node.
-func (c *Client) LogLevels(ctx context.Context) (wire.LogLevels, error) {
+func (c *Client) LogLevels(ctx context.Context) (LogLevels, error) {
 	var resp wire.LogLevels
 	err := c.send(ctx, request{effect: repeatable, method: http.MethodGet, path: path("node", "log-level")}, &resp)
 	return resp, err
@@ -78,7 +78,7 @@ func (c *Client) LogLevels(ctx context.Context) (wire.LogLevels, error) {
 
 // SetLogLevel changes one node's log level until its process exits; WithEndpoint
 // selects the node. The call is idempotent.
-func (c *Client) SetLogLevel(ctx context.Context, l wire.SetLogLevel) (wire.LogLevels, error) {
+func (c *Client) SetLogLevel(ctx context.Context, l SetLogLevel) (LogLevels, error) {
 	var resp wire.LogLevels
 	b, err := encode(l)
 	if err != nil {
@@ -94,7 +94,7 @@ func (c *Client) SetLogLevel(ctx context.Context, l wire.SetLogLevel) (wire.LogL
 //
 // With an error of kind unknown, only Token is set. It works if the write was applied; to repeat the
 // write, see WithNewToken.
-func (c *Client) MakeJoinToken(ctx context.Context, node string, life time.Duration) (wire.MadeJoinToken, error) {
+func (c *Client) MakeJoinToken(ctx context.Context, node string, life time.Duration) (MadeJoinToken, error) {
 	var made wire.MadeJoinToken
 	s := settingsOf(ctx)
 	id, _, err := c.requestIDFor(s)
@@ -120,7 +120,7 @@ func (c *Client) MakeJoinToken(ctx context.Context, node string, life time.Durat
 }
 
 // JoinTokens lists the join tokens. Used and expired tokens are listed for a week.
-func (c *Client) JoinTokens(ctx context.Context) (wire.JoinTokens, error) {
+func (c *Client) JoinTokens(ctx context.Context) (JoinTokens, error) {
 	var resp wire.JoinTokens
 	err := c.send(ctx, request{effect: repeatable, method: http.MethodGet, path: path("cluster", "join-tokens")}, &resp)
 	return resp, err

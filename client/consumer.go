@@ -9,20 +9,24 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Consumer returns a consumer and its allocations. A consumer without allocations does
-// not exist (CodeConsumerNotFound).
-func (c *Client) Consumer(ctx context.Context, consumer string) (wire.Consumer, error) {
+// Consumer returns a consumer, given by UUID or name, and its allocations. A consumer
+// without allocations does not exist. The error then matches ErrNotFound; its code is
+// CodeConsumerNotFound for a UUID, and CodeInvalid for a name.
+func (c *Client) Consumer(ctx context.Context, consumer string) (Consumer, error) {
 	var resp wire.ConsumerAnswer
 	if err := need("consumer", consumer); err != nil {
 		return resp.Consumer, err
 	}
 	err := c.getObject(ctx, path("consumers", consumer), &resp)
+	if e := rejectedField(err, "uuid"); e != nil { // nodes take an unknown name for a malformed UUID
+		e.alsoCode = wire.CodeConsumerNotFound
+	}
 	return resp.Consumer, err
 }
 
 // Allocations iterates over the consumers that have allocations on the provider. Each
 // consumer lists only its allocations there. Iteration stops after the first error.
-func (c *Client) Allocations(ctx context.Context, provider string) iter.Seq2[wire.Consumer, error] {
+func (c *Client) Allocations(ctx context.Context, provider string) iter.Seq2[Consumer, error] {
 	return pages(func(after string) ([]wire.Consumer, string, error) {
 		page, err := c.AllocationsPage(ctx, provider, 0, after)
 		return page.Consumers, page.Next, err
@@ -31,7 +35,7 @@ func (c *Client) Allocations(ctx context.Context, provider string) iter.Seq2[wir
 
 // AllocationsPage returns one page of Allocations: at most limit consumers (0 means
 // the server's default), starting after the cursor after.
-func (c *Client) AllocationsPage(ctx context.Context, provider string, limit int, after string) (wire.Consumers, error) {
+func (c *Client) AllocationsPage(ctx context.Context, provider string, limit int, after string) (Consumers, error) {
 	var resp wire.Consumers
 	if err := need("provider", provider); err != nil {
 		return resp, err
@@ -46,7 +50,7 @@ func (c *Client) AllocationsPage(ctx context.Context, provider string, limit int
 
 // Consumers iterates over all consumers in UUID order. Iteration stops after the first
 // error.
-func (c *Client) Consumers(ctx context.Context) iter.Seq2[wire.Consumer, error] {
+func (c *Client) Consumers(ctx context.Context) iter.Seq2[Consumer, error] {
 	return pages(func(after string) ([]wire.Consumer, string, error) {
 		page, err := c.ConsumersPage(ctx, 0, after)
 		return page.Consumers, page.Next, err
@@ -55,7 +59,7 @@ func (c *Client) Consumers(ctx context.Context) iter.Seq2[wire.Consumer, error] 
 
 // ConsumersPage returns one page of Consumers: at most limit consumers (0 means the
 // server's default), starting after the cursor after.
-func (c *Client) ConsumersPage(ctx context.Context, limit int, after string) (wire.Consumers, error) {
+func (c *Client) ConsumersPage(ctx context.Context, limit int, after string) (Consumers, error) {
 	var resp wire.Consumers
 	q := url.Values{}
 	if err := page(q, limit, after); err != nil {
@@ -78,7 +82,7 @@ type ConsumerFilter struct {
 // ConsumersOf iterates over the matching consumers in UUID order. Iteration stops
 // after the first error. Clusters of the first release support only the Provider
 // filter.
-func (c *Client) ConsumersOf(ctx context.Context, filter ConsumerFilter) iter.Seq2[wire.Consumer, error] {
+func (c *Client) ConsumersOf(ctx context.Context, filter ConsumerFilter) iter.Seq2[Consumer, error] {
 	return pages(func(after string) ([]wire.Consumer, string, error) {
 		page, err := c.ConsumersOfPage(ctx, filter, 0, after)
 		return page.Consumers, page.Next, err
@@ -87,7 +91,7 @@ func (c *Client) ConsumersOf(ctx context.Context, filter ConsumerFilter) iter.Se
 
 // ConsumersOfPage returns one page of ConsumersOf: at most limit consumers (0 means
 // the server's default), starting after the cursor after.
-func (c *Client) ConsumersOfPage(ctx context.Context, filter ConsumerFilter, limit int, after string) (wire.Consumers, error) {
+func (c *Client) ConsumersOfPage(ctx context.Context, filter ConsumerFilter, limit int, after string) (Consumers, error) {
 	var resp wire.Consumers
 	if filter.Provider != "" && filter.Below != "" {
 		return resp, errorf(wire.CodeInvalid, "below", "below cannot be combined with a provider")
@@ -111,25 +115,25 @@ func (c *Client) ConsumersOfPage(ctx context.Context, filter ConsumerFilter, lim
 	return resp, err
 }
 
-// PutConsumer replaces the allocations of one consumer. An empty list releases the
-// consumer.
-func (c *Client) PutConsumer(ctx context.Context, consumer string, claim wire.PutConsumer) (wire.Result, error) {
+// PutConsumer replaces the allocations of one consumer, given by UUID. An empty list
+// releases the consumer.
+func (c *Client) PutConsumer(ctx context.Context, consumer string, claim PutConsumer) (Result, error) {
 	if err := need("consumer", consumer); err != nil {
 		return wire.Result{}, err
 	}
 	return c.mutate(ctx, http.MethodPut, path("consumers", consumer), nil, claim)
 }
 
-// DeleteConsumer removes a consumer and all its allocations.
-func (c *Client) DeleteConsumer(ctx context.Context, consumer string) (wire.Result, error) {
+// DeleteConsumer removes a consumer, given by UUID, and all its allocations.
+func (c *Client) DeleteConsumer(ctx context.Context, consumer string) (Result, error) {
 	if err := need("consumer", consumer); err != nil {
 		return wire.Result{}, err
 	}
 	return c.mutate(ctx, http.MethodDelete, path("consumers", consumer), nil, nil)
 }
 
-// Claim atomically replaces the allocations of the given consumers.
-func (c *Client) Claim(ctx context.Context, claims ...wire.ConsumerClaim) (wire.Result, error) {
+// Claim atomically replaces the allocations of the given consumers, each named by UUID.
+func (c *Client) Claim(ctx context.Context, claims ...ConsumerClaim) (Result, error) {
 	return c.mutate(ctx, http.MethodPost, path("claims"), nil, wire.Claim{Consumers: claims})
 }
 
@@ -144,12 +148,13 @@ func (c *Client) Claim(ctx context.Context, claims ...wire.ConsumerClaim) (wire.
 //		Question: client.Question{Groups: []client.Group{{Resources: map[string]int64{"VCPU": 2}}}},
 //		Count:    20, Spread: "rack",
 //	})
-func (c *Client) ClaimFound(ctx context.Context, f wire.FindClaim) (wire.Result, error) {
+func (c *Client) ClaimFound(ctx context.Context, f FindClaim) (Result, error) {
 	// A search can be slow, so it is not batched.
 	return c.mutateAs(ctx, request{effect: deduplicated, method: http.MethodPost, path: path("claims")}, wire.ClaimRequest{Find: &f})
 }
 
-// Release atomically removes all allocations of the given consumers.
-func (c *Client) Release(ctx context.Context, consumers ...string) (wire.Result, error) {
+// Release atomically removes all allocations of the consumers, given by UUID. For a name,
+// get the UUID from Consumer.
+func (c *Client) Release(ctx context.Context, consumers ...string) (Result, error) {
 	return c.Txn(ctx, wire.Txn{Ops: []wire.Op{{Release: &wire.Release{Consumers: consumers}}}})
 }

@@ -22,6 +22,7 @@ type settings struct {
 	changes       bool
 	distinct      bool
 	followRestore bool
+	position      *ListPosition
 }
 
 type settingsKey struct{}
@@ -52,7 +53,7 @@ func WithRequestID(ctx context.Context, id string) context.Context {
 }
 
 // WithConsistency sets the consistency level for reads made with the returned context.
-func WithConsistency(ctx context.Context, level wire.Consistency) context.Context {
+func WithConsistency(ctx context.Context, level Consistency) context.Context {
 	return with(ctx, func(s *settings) { s.consistency = level })
 }
 

@@ -16,20 +16,20 @@ import (
 //
 // Providers that Nova manages are rejected (CodeManagedByNova). The call is not
 // applied (CodeNotReady) while any member runs a version without cordons.
-func (c *Client) Cordon(ctx context.Context, provider, reason string) (wire.Result, error) {
+func (c *Client) Cordon(ctx context.Context, provider, reason string) (Result, error) {
 	return c.change(ctx, http.MethodPut, provider, "cordon", wire.CordonRequest{Reason: reason})
 }
 
 // Uncordon removes a provider's own cordon, if it has one. The provider remains out of
 // service while any ancestor is; see Provider.OutOfService.
-func (c *Client) Uncordon(ctx context.Context, provider string) (wire.Result, error) {
+func (c *Client) Uncordon(ctx context.Context, provider string) (Result, error) {
 	return c.change(ctx, http.MethodDelete, provider, "cordon", nil)
 }
 
 // Outages iterates over the providers that are cordoned or disabled by Nova, in order
 // of creation. Their descendants are also out of service, but are not listed.
 // Iteration stops after the first error.
-func (c *Client) Outages(ctx context.Context) iter.Seq2[wire.Outage, error] {
+func (c *Client) Outages(ctx context.Context) iter.Seq2[Outage, error] {
 	return pages(func(after string) ([]wire.Outage, string, error) {
 		q := url.Values{}
 		if err := page(q, 0, after); err != nil {

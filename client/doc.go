@@ -1,12 +1,52 @@
-// Package client is the Go client for a treenode cluster. It has one method for
-// each route of the native API, transactions, and Tree, a local copy of a provider
-// tree that is edited and then committed atomically.
+// Package client is the Go client for a treenode cluster, which stores trees of
+// resource providers (hosts, GPUs) and the claims of consumers on them.
 //
-// The types and constants that the methods use, such as Provider, Claim and
-// CodeConflict, are aliases of those in package transport/wire.
+//	c, err := client.New([]string{"node1:8778", "node2:8778", "node3:8778"})
+//	if err != nil {
+//		return err
+//	}
+//	defer c.Close()
+//
+//	twoCPUs := client.Question{Groups: []client.Group{{Resources: map[string]int64{"VCPU": 2}}}}
+//	claimed, err := c.ClaimFound(ctx, client.FindClaim{Question: twoCPUs})
+//	if err != nil {
+//		return err // errors.Is(err, client.ErrNothingFits) if there is no room
+//	}
+//	defer c.Release(ctx, claimed.Chosen[0].Consumer)
+//
+// # Where to start
+//
+//   - Connect: [New], with [WithTLS] and [WithToken]. Package client/login reads the
+//     login of the command line.
+//   - Claim: [Client.ClaimFound] finds and claims atomically, [Client.ClaimInTurn] waits
+//     for room, and [Client.Hold] keeps a claim only while the program lives.
+//     [Client.Find] and [Client.Claim] leave the choice to the caller.
+//   - Read: [Client.Provider], [Client.Consumer], and iterators such as
+//     [Client.Providers] and [Client.ConsumersOf].
+//   - Change providers: [Client.LoadTree] and [Tree.Commit], or [Client.Txn].
+//   - Follow changes: [Mirror] keeps a local copy, and [Client.Watch] yields events.
+//     [WithListPosition] starts a watch where a listing ended.
+//   - Test: package client/clienttest has a store that runs in the test's process.
+//
+// A program needs no other import. Types such as [Provider] are aliases of those in
+// package transport/wire, so wire.Provider and client.Provider are the same type.
+//
+// # Errors
+//
+// Test the cause with errors.Is and [ErrNotFound], [ErrConflict], [ErrNothingFits] and
+// the like, or with context.DeadlineExceeded and context.Canceled. A failed write also
+// has an outcome: [ErrRejected], [ErrNotApplied] or [ErrOutcomeUnknown]. A write whose
+// context ended may still have been executed, so test for ErrOutcomeUnknown first.
 //
 // To make a change exactly once, create a request ID, give each try a deadline, and
-// retry with that ID while the outcome is unknown. See the example for IsUnknown.
+// retry with that ID while the outcome is unknown. See the example for [IsUnknown].
+//
+// # Names
+//
+// A provider is given by UUID or name everywhere. Reads also accept the name of a
+// consumer or an aggregate. Writes and [Tree] need its UUID, so that a retry means the
+// same object even if the name has moved. [Client.Consumer] and [Client.Aggregates]
+// return the UUID for a name.
 //
 // # Guarantees
 //
@@ -16,7 +56,8 @@
 //   - Every mutation has a request ID, a version 7 UUID that is generated once per
 //     call (or set by WithRequestID) and sent with every attempt. The cluster
 //     executes each ID once, however often it is sent.
-//   - Every error is, or wraps, an *Error, whose kind gives the outcome. Rejected:
+//   - Every error of a request is, or wraps, an *Error, whose kind gives the outcome.
+//     (Watches and Mirror return the context's error itself when it ends.) Rejected:
 //     the request was not executed and is not retried. Not applied: no attempt of
 //     this call was executed, so a retry is safe. Unknown: it may have been or may
 //     still be executed; retry only with the request ID in the error. Internal: a
@@ -30,8 +71,10 @@
 //   - The client tracks the highest log index in any response. Session reads
 //     reflect at least that index, and thus everything that this client has written
 //     or read. WithConsistency and WithMinIndex override this per call.
-//   - A call never returns the response to another request, and after a timeout the
-//     client replaces its idle connections to that endpoint.
+//   - A call never returns the response to another request.
+//   - If an endpoint stops responding, the client replaces its idle connections to it.
+//     One caller's deadline, cancellation or slow reading does not close the
+//     connections of others, or move them away from an endpoint that serves them.
 //   - Responses are limited to 64 MiB. A request body over BodyBytesMax is rejected
 //     before it is sent.
 //
@@ -44,7 +87,9 @@
 // WithBatching. Calls are similar if they have the same token and about the same
 // timeout, and are all writes or all single-object reads at one consistency level. A
 // call waits at most 20 ms for an earlier batch. Lists, searches, waiting claims,
-// renewals and heartbeats are never batched.
+// renewals and heartbeats are never batched, nor is the read of an object whose last
+// response had more than 64 KiB. If the response to a batch is too large, its calls are
+// sent again singly, each write with its request ID.
 //
 // # Tree
 //

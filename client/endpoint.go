@@ -28,6 +28,7 @@ type endpoint struct {
 	discovered bool
 	pool       *connPool
 	batcher    batcher
+	successes  stallDetector
 
 	// Guarded by endpoints.mu.
 	failures      int

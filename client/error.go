@@ -1,12 +1,71 @@
 package client
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/treenode/treenode/transport/wire"
 )
+
+// The outcomes of a failed call, for errors.Is. An *Error matches at most one of them;
+// one of kind Internal matches none.
+//
+// A call that its context ended also matches the context's error and cause. A write may
+// then still have been executed, so test for ErrOutcomeUnknown first.
+var (
+	ErrRejected       error = &sentinel{text: "rejected", kind: Rejected}       // not executed; change the request
+	ErrNotApplied     error = &sentinel{text: "not applied", kind: NotApplied}  // not executed; a retry may succeed
+	ErrOutcomeUnknown error = &sentinel{text: "outcome unknown", kind: Unknown} // possibly executed; retry with Error.RequestID
+)
+
+// The common causes of a failed call, for errors.Is. CodeOf returns the exact code, and
+// errors.As with an *Error gives the details.
+var (
+	// ErrNotFound means that a provider, consumer, inventory, resource class, trait,
+	// member or user does not exist. It does not match CodeNotFound, a missing route.
+	ErrNotFound = newSentinel("not found", CodeProviderNotFound, CodeConsumerNotFound, CodeInventoryNotFound,
+		CodeClassNotFound, CodeTraitNotFound, CodeMemberNotFound, CodeUserNotFound)
+	// ErrExists means that the object exists already, or that its name is taken.
+	ErrExists = newSentinel("already exists", CodeProviderExists, CodeDuplicateName, CodeInventoryExists,
+		CodeClassExists, CodeTraitExists, CodeMemberExists, CodeUserExists)
+	// ErrInUse means that an object cannot be removed while others depend on it.
+	ErrInUse = newSentinel("in use", CodeProviderInUse, CodeProviderHasChild, CodeInventoryInUse, CodeClassInUse, CodeTraitInUse)
+	// ErrConflict means that a precondition did not hold: read again, and then retry.
+	ErrConflict = newSentinel("conflict", CodeConflict)
+	// ErrCapacityExceeded means that a provider named in a claim has too little left.
+	ErrCapacityExceeded = newSentinel("capacity exceeded", CodeCapacityExceeded)
+	// ErrNothingFits means that no free capacity matches a query; see Error.Explanation.
+	ErrNothingFits = newSentinel("nothing fits", CodeNothingFits)
+	// ErrLimitExceeded means that a project or user would exceed a limit; see Error.Limit.
+	ErrLimitExceeded = newSentinel("limit exceeded", CodeLimitExceeded)
+	// ErrInvalid means that a value is not allowed; see Error.Field.
+	ErrInvalid = newSentinel("invalid request", CodeInvalid, CodeMalformed, CodeAmountInvalid)
+	// ErrTooLarge means that a request or its response is over a limit.
+	ErrTooLarge = newSentinel("too large", CodeTooLarge)
+	// ErrUnauthenticated means that the token is missing, wrong or expired.
+	ErrUnauthenticated = newSentinel("unauthenticated", CodeUnauthenticated)
+	// ErrForbidden means that the policy denies the request to this caller.
+	ErrForbidden = newSentinel("forbidden", CodeForbidden)
+	// ErrNoLeader means that the cluster had no leader until the call ended.
+	ErrNoLeader = newSentinel("no leader", CodeNoLeader)
+	// ErrChangesGone means that a watch cannot resume from its cursor: list again.
+	ErrChangesGone = newSentinel("changes gone", CodeChangesGone)
+)
+
+// sentinel is a target for errors.Is. It stands for a kind or for some codes.
+type sentinel struct {
+	text  string
+	kind  Kind
+	codes []Code
+}
+
+func newSentinel(text string, codes ...Code) error { return &sentinel{text: text, codes: codes} }
+
+// Error implements error.
+func (s *sentinel) Error() string { return "treenode: " + s.text }
 
 // WireError holds the kind, code and message of an *Error, and the objects that it
 // concerns.
@@ -18,7 +77,8 @@ type WireError = wire.Error
 // for a retry.
 //
 // Error wraps the *WireError and the underlying cause, if any, such as a network error
-// or the context's error.
+// or the context's error. With errors.Is, it matches ErrNotFound, ErrOutcomeUnknown and
+// the like by its own kind and code, never by those of its cause.
 type Error struct {
 	*WireError // never nil
 	// Status is the HTTP status of the last response, or 0 if there was none.
@@ -29,6 +89,8 @@ type Error struct {
 	Attempts int
 
 	cause error
+	// alsoCode is a second code for Is, if programs rely on a Code that is less precise.
+	alsoCode Code
 }
 
 // Error implements error. It omits the cause and the endpoint if the message already
@@ -52,7 +114,69 @@ func (e *Error) Unwrap() []error {
 	if e.cause == nil {
 		return []error{e.WireError}
 	}
+	_, nested := errors.AsType[*Error](e.cause)
+	if _, isSentinel := errors.AsType[*sentinel](e.cause); nested || isSentinel {
+		return []error{e.WireError, otherCall{e.cause}}
+	}
 	return []error{e.WireError, e.cause}
+}
+
+// Is reports whether target is one of this package's Err variables, and stands for the
+// kind or code of e.
+func (e *Error) Is(target error) bool {
+	s, ok := target.(*sentinel)
+	return ok && (s.kind != "" && s.kind == e.Kind || slices.Contains(s.codes, e.Code) || slices.Contains(s.codes, e.alsoCode))
+}
+
+// otherCall is a cause that holds the error of another call, as the context of an errgroup
+// does. It hides that call's outcome, which says nothing about this call.
+type otherCall struct{ error }
+
+// Is is for errors.Is.
+func (o otherCall) Is(target error) bool {
+	_, isSentinel := target.(*sentinel)
+	return !isSentinel && errors.Is(o.error, target)
+}
+
+// As is for errors.As.
+func (o otherCall) As(target any) bool {
+	_, isConflict := target.(**ConflictError)
+	return !isConflict && errors.As(o.error, target)
+}
+
+// errCallTimeout is the cause when a stream does not start within the client's timeout.
+var errCallTimeout = fmt.Errorf("the call took too long: %w", context.DeadlineExceeded)
+
+// contextErr returns an error that matches both the error and the cause of ctx, or nil if
+// ctx has not ended.
+func contextErr(ctx context.Context) error {
+	err := ctx.Err()
+	if err == nil {
+		return nil
+	}
+	cause := context.Cause(ctx)
+	if errors.Is(cause, err) || errors.Is(cause, errCallTimeout) {
+		return cause
+	}
+	return fmt.Errorf("%w: %w", err, cause)
+}
+
+// withContextErr makes the *Error of a call that ctx has ended match the context's error.
+// The kind, code and request ID stay.
+func withContextErr(ctx context.Context, err error) error {
+	e, ok := err.(*Error) //nolint:errorlint // a copy would lose a wrapper
+	ended := contextErr(ctx)
+	if !ok || ended == nil {
+		return err
+	}
+	e = new(*e)
+	switch {
+	case e.cause == nil, errors.Is(ended, e.cause):
+		e.cause = ended
+	case !errors.Is(e.cause, ctx.Err()) || !errors.Is(e.cause, context.Cause(ctx)):
+		e.cause = fmt.Errorf("%w; %w", e.cause, ended)
+	}
+	return e
 }
 
 // IsRejected reports whether the request was rejected permanently.

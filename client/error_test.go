@@ -45,3 +45,27 @@ func TestErrorText(t *testing.T) {
 		}
 	}
 }
+
+func TestErrorsIs(t *testing.T) {
+	outcomes := map[Kind]error{Rejected: ErrRejected, NotApplied: ErrNotApplied, Unknown: ErrOutcomeUnknown}
+	suffixes := map[string]error{
+		"_not_found": ErrNotFound, "_exists": ErrExists, "_in_use": ErrInUse, "conflict": ErrConflict,
+		"capacity_exceeded": ErrCapacityExceeded, "nothing_fits": ErrNothingFits, "limit_exceeded": ErrLimitExceeded,
+		"invalid": ErrInvalid, "too_large": ErrTooLarge, "unauthenticated": ErrUnauthenticated, "forbidden": ErrForbidden,
+		"no_leader": ErrNoLeader, "changes_gone": ErrChangesGone,
+	}
+	others := map[Code]error{CodeDuplicateName: ErrExists, CodeProviderHasChild: ErrInUse, CodeMalformed: ErrInvalid}
+	for _, code := range wire.Codes() {
+		err := fmt.Errorf("wrapped: %w", &ConflictError{err: errorf(code, "", "")})
+		for kind, target := range outcomes {
+			if got, want := errors.Is(err, target), kind == wire.KindOf(code); got != want {
+				t.Errorf("errors.Is(%s, %v) = %v, want %v", code, target, got, want)
+			}
+		}
+		for suffix, target := range suffixes {
+			if got, want := errors.Is(err, target), strings.HasSuffix(string(code), suffix) || errors.Is(others[code], target); got != want {
+				t.Errorf("errors.Is(%s, %v) = %v, want %v", code, target, got, want)
+			}
+		}
+	}
+}

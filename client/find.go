@@ -14,13 +14,13 @@ import (
 // Find returns the candidates that satisfy a query, which may be none. Use
 // Candidate.Claim to claim one:
 //
-//	found, err := c.Find(ctx, wire.Question{Groups: []wire.Group{{Resources: map[string]int64{"VCPU": 2}}}})
+//	found, err := c.Find(ctx, client.Question{Groups: []client.Group{{Resources: map[string]int64{"VCPU": 2}}}})
 //	…
 //	_, err = c.Claim(ctx, found.Candidates[0].Claim(consumer))
 //
 // If another client claims the resources first, the claim is rejected with
 // CodeCapacityExceeded; try the next candidate.
-func (c *Client) Find(ctx context.Context, q wire.Question) (wire.Candidates, error) {
+func (c *Client) Find(ctx context.Context, q Question) (Candidates, error) {
 	var resp wire.Candidates
 	err := c.postQuery(ctx, "candidates", q, &resp)
 	return resp, err
@@ -37,7 +37,7 @@ func (c *Client) postQuery(ctx context.Context, route string, q, resp any) error
 
 // Explain reports why a query has no candidates: the effect of each condition, which
 // single change would help, and which providers come closest.
-func (c *Client) Explain(ctx context.Context, q wire.Question) (wire.Explanation, error) {
+func (c *Client) Explain(ctx context.Context, q Question) (Explanation, error) {
 	var resp wire.Explanation
 	err := c.postQuery(ctx, "explain", q, &resp)
 	return resp, err
@@ -50,7 +50,7 @@ const unmetTimeout = 5 * time.Second
 // newest first. It returns those of one request, given by its own ID or its global
 // request ID, or all if request is empty. If some nodes cannot be reached, it returns
 // the results of the others together with an error that names them.
-func (c *Client) Unmet(ctx context.Context, request string) ([]wire.UnmetQuestion, error) {
+func (c *Client) Unmet(ctx context.Context, request string) ([]UnmetQuestion, error) {
 	members, err := c.Members(ctx)
 	if err != nil {
 		return nil, err
@@ -84,12 +84,12 @@ func (c *Client) unmetAt(ctx context.Context, endpoint string, q url.Values, res
 
 // Fit reports how many times each query could be satisfied if nothing else were
 // claimed.
-func (c *Client) Fit(ctx context.Context, questions ...wire.Question) (wire.Fittings, error) {
+func (c *Client) Fit(ctx context.Context, questions ...Question) (Fittings, error) {
 	return c.FitAfter(ctx, nil, questions...)
 }
 
 // FitAfter is like Fit, but assumes a hypothetical change, which may be nil.
-func (c *Client) FitAfter(ctx context.Context, change *wire.Txn, questions ...wire.Question) (wire.Fittings, error) {
+func (c *Client) FitAfter(ctx context.Context, change *Txn, questions ...Question) (Fittings, error) {
 	var resp wire.Fittings
 	err := c.postQuery(ctx, "fit", wire.Fit{Questions: questions, After: change}, &resp)
 	return resp, err
@@ -97,7 +97,7 @@ func (c *Client) FitAfter(ctx context.Context, change *wire.Txn, questions ...wi
 
 // FlavorFits reports how many more instances fit of each flavor that is configured on
 // the responding node.
-func (c *Client) FlavorFits(ctx context.Context) (wire.FlavorFittings, error) {
+func (c *Client) FlavorFits(ctx context.Context) (FlavorFittings, error) {
 	var resp wire.FlavorFittings
 	err := c.send(ctx, request{effect: repeatable, method: http.MethodGet, path: path("fit")}, &resp)
 	return resp, err
@@ -105,7 +105,7 @@ func (c *Client) FlavorFits(ctx context.Context) (wire.FlavorFittings, error) {
 
 // Usage returns allocation totals. Its cost grows with the number of projects, users
 // and types or, if it is restricted to a subtree, with the number of consumers there.
-func (c *Client) Usage(ctx context.Context, q wire.UsageQuery) (wire.Usages, error) {
+func (c *Client) Usage(ctx context.Context, q UsageQuery) (Usages, error) {
 	var resp wire.Usages
 	err := c.postQuery(ctx, "usage", q, &resp)
 	return resp, err

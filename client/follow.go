@@ -54,23 +54,16 @@ type follower struct {
 func (f *follower) follow(ctx context.Context) error {
 	// Each page is a separate read. The watch repeats the changes in between, so the
 	// list is consistent once the watch reaches the index of the last page.
-	listed, from, to := map[string]wire.Consumer{}, uint64(0), uint64(0)
-	for after := ""; ; {
-		page, err := f.c.ConsumersPage(ctx, 0, after)
+	var position ListPosition
+	listed := map[string]wire.Consumer{}
+	for consumer, err := range f.c.Consumers(WithListPosition(ctx, &position)) {
 		if err != nil {
 			return err
 		}
-		if from == 0 {
-			from = page.Index
-		}
-		for i := range page.Consumers {
-			listed[page.Consumers[i].UUID] = page.Consumers[i]
-		}
-		if to, after = max(to, page.Index), page.Next; after == "" {
-			break
-		}
+		listed[consumer.UUID] = consumer
 	}
-	for e, err := range f.c.Watch(ctx, WatchOptions{After: strconv.FormatUint(from, 10), Objects: true}) {
+	_, to := position.Indexes()
+	for e, err := range f.c.Watch(ctx, WatchOptions{After: position.Cursor(), Objects: true}) {
 		if err != nil {
 			return err
 		}
@@ -102,7 +95,7 @@ func (f *follower) follow(ctx context.Context) error {
 			return nil
 		}
 	}
-	return context.Cause(ctx)
+	return contextErr(ctx)
 }
 
 // compare yields the differences between listed and the known consumers.

@@ -126,7 +126,7 @@ func (c *Client) newHeld(o HoldOptions, chosen wire.Chosen, renewed time.Duratio
 // A process that is suspended for longer than its lease can't notice. After it resumes, it uses
 // the resources for up to a quarter of a second before Lost closes, while another holder may have
 // them. See Fence.
-func (c *Client) Hold(ctx context.Context, f wire.FindClaim, o HoldOptions) (*Held, error) {
+func (c *Client) Hold(ctx context.Context, f FindClaim, o HoldOptions) (*Held, error) {
 	if err := refuseDryRun(ctx); err != nil {
 		return nil, err
 	}
@@ -228,7 +228,7 @@ func (h *Held) confirm(ctx context.Context) (alive bool, err error) {
 		case now()-h.renewed < h.safeLease():
 			return true, nil
 		case IsRejected(err) || now()-start >= h.lease || !pause(ctx, tickInterval):
-			return false, err
+			return false, withContextErr(ctx, err)
 		}
 	}
 	return true, nil
@@ -238,7 +238,7 @@ func (h *Held) confirm(ctx context.Context) (alive bool, err error) {
 // checks the claim every second. Lost closes if any part of the claim is taken away, and Expired
 // at its end. An outage does not close Lost, because the store keeps such a claim without
 // renewals. Release only stops the checks, and leaves the claim. Of the options, only Fenced,
-// Persistent and Unconfirmed apply.
+// Persistent and Unconfirmed apply. If claim names no consumer by UUID, Lost is closed at once.
 func (c *Client) WatchClaim(claim ClaimDetails, o HoldOptions) *Held {
 	o.Lease = defaultLease
 	hold := claim.Hold
@@ -246,6 +246,11 @@ func (c *Client) WatchClaim(claim ClaimDetails, o HoldOptions) *Held {
 	// The first check is due at once: it tells the end by the cluster's time.
 	h := c.newHeld(o, chosen, c.renewer.now()-watchInterval, claim.Index)
 	h.watched, h.owner = true, wire.ConsumerClaim{Project: hold.Project, User: hold.User, Details: hold.Details}
+	if _, ok := canonicalUUID(hold.Consumer); !ok { // the node would reject the renewals of all holds
+		h.done, h.err = true, errorf(wire.CodeInvalid, "consumer", "the claim's consumer %q is not a UUID", hold.Consumer)
+		close(h.lost)
+		return h
+	}
 	c.renewer.add(h)
 	return h
 }
@@ -272,7 +277,7 @@ func (h *Held) Err() error {
 }
 
 // Chosen returns the consumer and its allocations.
-func (h *Held) Chosen() wire.Chosen {
+func (h *Held) Chosen() Chosen {
 	h.c.renewer.mu.Lock()
 	defer h.c.renewer.mu.Unlock()
 	return h.chosen

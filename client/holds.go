@@ -17,7 +17,7 @@ type HoldQuery struct {
 
 // Holds iterates over the claims that end by themselves, ordered by UUID, one page at a time.
 // It stops after the first error.
-func (c *Client) Holds(ctx context.Context, query HoldQuery) iter.Seq2[wire.Hold, error] {
+func (c *Client) Holds(ctx context.Context, query HoldQuery) iter.Seq2[Hold, error] {
 	return pages(func(after string) ([]wire.Hold, string, error) {
 		q := url.Values{}
 		if query.Project != "" {
@@ -37,7 +37,7 @@ func (c *Client) Holds(ctx context.Context, query HoldQuery) iter.Seq2[wire.Hold
 
 // HoldOf returns a claim that ends by itself, by the consumer's UUID or name. It also returns the
 // claimed providers in the subtree of below, or all of them if below is empty.
-func (c *Client) HoldOf(ctx context.Context, consumer, below string) (wire.Hold, []wire.Provider, error) {
+func (c *Client) HoldOf(ctx context.Context, consumer, below string) (Hold, []Provider, error) {
 	resp, err := c.getHold(ctx, consumer, below, url.Values{})
 	return resp.Hold, resp.Providers, err
 }
@@ -54,6 +54,7 @@ func (c *Client) HoldOf(ctx context.Context, consumer, below string) (wire.Hold,
 type ClaimDetails = wire.HoldAnswer
 
 // DescribeClaim is like HoldOf, but returns more details, and also finds a claim without an end.
+// The consumer is given by UUID or name.
 func (c *Client) DescribeClaim(ctx context.Context, consumer, below string) (ClaimDetails, error) {
 	resp, err := c.getHold(ctx, consumer, below, url.Values{})
 	if code := CodeOf(err); code != wire.CodeConsumerNotFound && code != wire.CodeForbidden {
@@ -78,9 +79,10 @@ func (c *Client) getHold(ctx context.Context, consumer, below string, q url.Valu
 	return resp, err
 }
 
-// ExtendHold replaces the end of a claim that ends by itself. The new end may be earlier. To move
-// the end of a leased claim and keep its lease, set both fields of end.
-func (c *Client) ExtendHold(ctx context.Context, consumer string, end wire.HoldRequest) (wire.Result, error) {
+// ExtendHold replaces the end of a claim that ends by itself, given by its consumer's UUID. The new
+// end may be earlier. To move the end of a leased claim and keep its lease, set
+// both fields of end.
+func (c *Client) ExtendHold(ctx context.Context, consumer string, end HoldRequest) (Result, error) {
 	if err := need("consumer", consumer); err != nil {
 		return wire.Result{}, err
 	}
@@ -97,7 +99,7 @@ type HoldLoss = wire.HoldLoss
 
 // RenewHolds renews the leases of up to RenewMax consumers, given by UUID. Each has its full
 // lease again, except those that the response lists as gone.
-func (c *Client) RenewHolds(ctx context.Context, consumers []string) (wire.RenewedHolds, error) {
+func (c *Client) RenewHolds(ctx context.Context, consumers []string) (RenewedHolds, error) {
 	return c.renewHolds(ctx, wire.RenewRequest{Consumers: consumers})
 }
 

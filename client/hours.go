@@ -26,7 +26,7 @@ type HoursQuery struct {
 // UsageHours returns amount × time for a period, including claims that still run. It is summed from
 // the audit log of one node, which WithEndpoint selects; a node without one returns not_found. Check
 // the result's Since and Gaps for what it covers.
-func (c *Client) UsageHours(ctx context.Context, q HoursQuery) (wire.UsageHours, error) {
+func (c *Client) UsageHours(ctx context.Context, q HoursQuery) (UsageHours, error) {
 	var resp wire.UsageHours
 	query := url.Values{}
 	for name, value := range map[string]string{"by": strings.Join(q.By, ","), "user": q.User, "project": q.Project, "resource_class": q.ResourceClass} {

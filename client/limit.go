@@ -16,12 +16,12 @@ import (
 //
 // The call is not applied (CodeNotReady) while any member runs a version without
 // limits.
-func (c *Client) SetLimit(ctx context.Context, project, resourceClass string, limit int64) (wire.Result, error) {
+func (c *Client) SetLimit(ctx context.Context, project, resourceClass string, limit int64) (Result, error) {
 	return c.changeLimit(ctx, http.MethodPut, project, resourceClass, wire.LimitRequest{Limit: limit})
 }
 
 // RemoveLimit removes a limit, if it exists.
-func (c *Client) RemoveLimit(ctx context.Context, project, resourceClass string) (wire.Result, error) {
+func (c *Client) RemoveLimit(ctx context.Context, project, resourceClass string) (Result, error) {
 	return c.changeLimit(ctx, http.MethodDelete, project, resourceClass, nil)
 }
 
@@ -37,7 +37,7 @@ func (c *Client) changeLimit(ctx context.Context, method, project, class string,
 
 // Limits iterates over the limits and current usage of one project, or of all projects
 // if project is empty. Iteration stops after the first error.
-func (c *Client) Limits(ctx context.Context, project string) iter.Seq2[wire.Limit, error] {
+func (c *Client) Limits(ctx context.Context, project string) iter.Seq2[Limit, error] {
 	return pages(func(after string) ([]wire.Limit, string, error) {
 		q := url.Values{}
 		if project != "" {
@@ -60,12 +60,12 @@ func (c *Client) Limits(ctx context.Context, project string) iter.Seq2[wire.Limi
 // expires at that time.
 //
 // The call is not applied (CodeNotReady) while any member runs a version without user limits.
-func (c *Client) SetUserLimit(ctx context.Context, user, resourceClass string, limit int64) (wire.Result, error) {
+func (c *Client) SetUserLimit(ctx context.Context, user, resourceClass string, limit int64) (Result, error) {
 	return c.changeUserLimit(ctx, http.MethodPut, user, resourceClass, wire.LimitRequest{Limit: limit})
 }
 
 // RemoveUserLimit removes a user's limit, if it exists. The default then applies to the user.
-func (c *Client) RemoveUserLimit(ctx context.Context, user, resourceClass string) (wire.Result, error) {
+func (c *Client) RemoveUserLimit(ctx context.Context, user, resourceClass string) (Result, error) {
 	return c.changeUserLimit(ctx, http.MethodDelete, user, resourceClass, nil)
 }
 
@@ -81,7 +81,7 @@ func (c *Client) changeUserLimit(ctx context.Context, method, user, class string
 
 // UserLimits returns the limits that apply to a user, including defaults, or all user limits if user
 // is empty. A node of an older version responds with CodeNotFound.
-func (c *Client) UserLimits(ctx context.Context, user string) ([]wire.UserLimit, error) {
+func (c *Client) UserLimits(ctx context.Context, user string) ([]UserLimit, error) {
 	q := url.Values{}
 	if user != "" {
 		q.Set("user", user)

@@ -186,7 +186,7 @@ func (m *Mirror) Wait(ctx context.Context, index uint64) error {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return context.Cause(ctx)
+			return contextErr(ctx)
 		}
 	}
 }

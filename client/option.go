@@ -100,7 +100,7 @@ func WithBackoff(minDelay, maxDelay time.Duration) Option {
 
 // WithDefaultConsistency sets the consistency of reads whose context has none
 // from WithConsistency. The default is wire.Linearizable.
-func WithDefaultConsistency(level wire.Consistency) Option {
+func WithDefaultConsistency(level Consistency) Option {
 	return func(c *Client) *Error {
 		if err := checkConsistency(level); err != nil {
 			return err

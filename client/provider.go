@@ -5,6 +5,7 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 
 	"github.com/treenode/treenode/transport/wire"
@@ -22,7 +23,7 @@ type ProviderFilter struct {
 	Traits        []string // with all of these traits
 	ResourceClass string   // with an inventory or device of the class
 	Device        string   // has a named device with this identifier; older servers reject it
-	MemberOf      string   // in the aggregate
+	MemberOf      string   // in the aggregate with this UUID or name
 }
 
 func (f ProviderFilter) query() url.Values {
@@ -44,7 +45,7 @@ func (f ProviderFilter) query() url.Values {
 }
 
 // Provider returns one provider.
-func (c *Client) Provider(ctx context.Context, provider string) (wire.Provider, error) {
+func (c *Client) Provider(ctx context.Context, provider string) (Provider, error) {
 	var resp wire.ProviderAnswer
 	if err := need("provider", provider); err != nil {
 		return resp.Provider, err
@@ -54,8 +55,9 @@ func (c *Client) Provider(ctx context.Context, provider string) (wire.Provider, 
 }
 
 // Providers iterates over the matching providers in order of creation. Iteration stops
-// after the first error. Each new iteration sends new requests.
-func (c *Client) Providers(ctx context.Context, filter ProviderFilter) iter.Seq2[wire.Provider, error] {
+// after the first error. Each new iteration sends new requests. To watch from the end of
+// the listing, see WithListPosition.
+func (c *Client) Providers(ctx context.Context, filter ProviderFilter) iter.Seq2[Provider, error] {
 	return pages(func(after string) ([]wire.Provider, string, error) {
 		page, err := c.ProvidersPage(ctx, filter, 0, after)
 		return page.Providers, page.Next, err
@@ -65,8 +67,14 @@ func (c *Client) Providers(ctx context.Context, filter ProviderFilter) iter.Seq2
 // ProvidersPage returns at most limit matching providers (0 means the server's
 // default). Set after to the previous page's Next, or leave it empty for the first
 // page.
-func (c *Client) ProvidersPage(ctx context.Context, filter ProviderFilter, limit int, after string) (wire.Providers, error) {
+func (c *Client) ProvidersPage(ctx context.Context, filter ProviderFilter, limit int, after string) (Providers, error) {
 	var resp wire.Providers
+	if filter.MemberOf != "" {
+		var err error
+		if filter.MemberOf, err = c.aggregateUUID(ctx, "member_of", filter.MemberOf); err != nil {
+			return resp, err
+		}
+	}
 	q := filter.query()
 	if err := page(q, limit, after); err != nil {
 		return resp, err
@@ -77,7 +85,7 @@ func (c *Client) ProvidersPage(ctx context.Context, filter ProviderFilter, limit
 
 // Overview reports the utilization of each tree or, if below names a provider, of the
 // subtree of each of its children.
-func (c *Client) Overview(ctx context.Context, below string) (wire.Overview, error) {
+func (c *Client) Overview(ctx context.Context, below string) (Overview, error) {
 	var resp wire.Overview
 	q := url.Values{}
 	if below != "" {
@@ -90,14 +98,14 @@ func (c *Client) Overview(ctx context.Context, below string) (wire.Overview, err
 // Devices lists the devices of one class in the given providers' subtrees, with the
 // consumers that hold them. It lists none for a provider with more than
 // OverviewDevicesMax devices.
-func (c *Client) Devices(ctx context.Context, class string, of ...string) (wire.OverviewDevices, error) {
+func (c *Client) Devices(ctx context.Context, class string, of ...string) (OverviewDevices, error) {
 	var resp wire.OverviewDevices
 	err := c.postQuery(ctx, "overview", wire.OverviewQuery{Of: of, Class: class}, &resp)
 	return resp, err
 }
 
 // Roots iterates over the roots of all trees, like Providers.
-func (c *Client) Roots(ctx context.Context) iter.Seq2[wire.Provider, error] {
+func (c *Client) Roots(ctx context.Context) iter.Seq2[Provider, error] {
 	return pages(func(after string) ([]wire.Provider, string, error) {
 		page, err := c.RootsPage(ctx, 0, after)
 		return page.Providers, page.Next, err
@@ -105,7 +113,7 @@ func (c *Client) Roots(ctx context.Context) iter.Seq2[wire.Provider, error] {
 }
 
 // RootsPage returns one page of Roots, like ProvidersPage.
-func (c *Client) RootsPage(ctx context.Context, limit int, after string) (wire.Providers, error) {
+func (c *Client) RootsPage(ctx context.Context, limit int, after string) (Providers, error) {
 	var resp wire.Providers
 	q := url.Values{}
 	if err := page(q, limit, after); err != nil {
@@ -117,13 +125,13 @@ func (c *Client) RootsPage(ctx context.Context, limit int, after string) (wire.P
 
 // Tree returns a consistent snapshot of the whole tree that contains the provider,
 // parents before children.
-func (c *Client) Tree(ctx context.Context, provider string) (wire.Providers, error) {
+func (c *Client) Tree(ctx context.Context, provider string) (Providers, error) {
 	return c.treeOf(ctx, provider, "tree")
 }
 
 // Subtree returns a consistent snapshot of the provider and its descendants, parents
 // before children.
-func (c *Client) Subtree(ctx context.Context, provider string) (wire.Providers, error) {
+func (c *Client) Subtree(ctx context.Context, provider string) (Providers, error) {
 	return c.treeOf(ctx, provider, "subtree")
 }
 
@@ -138,12 +146,12 @@ func (c *Client) treeOf(ctx context.Context, provider, which string) (wire.Provi
 
 // CreateProvider adds a root, or a child if Parent is set. If UUID is empty, the
 // server generates one and returns it in Result.Created.
-func (c *Client) CreateProvider(ctx context.Context, p wire.CreateProvider) (wire.Result, error) {
+func (c *Client) CreateProvider(ctx context.Context, p CreateProvider) (Result, error) {
 	return c.mutate(ctx, http.MethodPost, path("providers"), nil, p)
 }
 
 // UpdateProvider renames or moves a provider, or both at once.
-func (c *Client) UpdateProvider(ctx context.Context, provider string, change wire.PatchProvider) (wire.Result, error) {
+func (c *Client) UpdateProvider(ctx context.Context, provider string, change PatchProvider) (Result, error) {
 	if err := need("provider", provider); err != nil {
 		return wire.Result{}, err
 	}
@@ -151,13 +159,13 @@ func (c *Client) UpdateProvider(ctx context.Context, provider string, change wir
 }
 
 // RenameProvider gives a provider a new name.
-func (c *Client) RenameProvider(ctx context.Context, provider, name string) (wire.Result, error) {
+func (c *Client) RenameProvider(ctx context.Context, provider, name string) (Result, error) {
 	return c.UpdateProvider(ctx, provider, wire.PatchProvider{Name: &name})
 }
 
 // MoveProvider moves a provider and its subtree under parent, or makes it a root if
 // parent is empty.
-func (c *Client) MoveProvider(ctx context.Context, provider, parent string) (wire.Result, error) {
+func (c *Client) MoveProvider(ctx context.Context, provider, parent string) (Result, error) {
 	change := wire.PatchProvider{Parent: wire.Null[string]()}
 	if parent != "" {
 		change.Parent = wire.Value(parent)
@@ -166,13 +174,13 @@ func (c *Client) MoveProvider(ctx context.Context, provider, parent string) (wir
 }
 
 // RemoveProvider removes a provider that has no children and no allocations.
-func (c *Client) RemoveProvider(ctx context.Context, provider string) (wire.Result, error) {
+func (c *Client) RemoveProvider(ctx context.Context, provider string) (Result, error) {
 	return c.removeProvider(ctx, provider, nil)
 }
 
 // RemoveSubtree removes a provider and all its descendants; none of them may
 // have allocations.
-func (c *Client) RemoveSubtree(ctx context.Context, provider string) (wire.Result, error) {
+func (c *Client) RemoveSubtree(ctx context.Context, provider string) (Result, error) {
 	return c.removeProvider(ctx, provider, url.Values{"subtree": {"true"}})
 }
 
@@ -183,11 +191,19 @@ func (c *Client) removeProvider(ctx context.Context, provider string, q url.Valu
 	return c.mutate(ctx, http.MethodDelete, path("providers", provider), q, nil)
 }
 
-// Changed reports whether parts of a provider differ from the given values.
-func (c *Client) Changed(ctx context.Context, provider string, q wire.ChangedQuery) (wire.ChangedAnswer, error) {
+// Changed reports whether parts of a provider differ from the given values. Aggregates
+// are given by UUID or name.
+func (c *Client) Changed(ctx context.Context, provider string, q ChangedQuery) (ChangedAnswer, error) {
 	var resp wire.ChangedAnswer
 	if err := need("provider", provider); err != nil {
 		return resp, err
+	}
+	q.Aggregates = slices.Clone(q.Aggregates)
+	for i, aggregate := range q.Aggregates {
+		var err error
+		if q.Aggregates[i], err = c.aggregateUUID(ctx, indexed("aggregates", i), aggregate); err != nil {
+			return resp, err
+		}
 	}
 	body, err := encode(q)
 	if err != nil {

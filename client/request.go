@@ -45,6 +45,9 @@ type request struct {
 	// reusedID is true if an earlier call may have sent the request ID.
 	reusedID bool
 
+	// position, if not nil, records the index of a successful read.
+	position *ListPosition
+
 	// stream, if not nil, consumes the body of a successful response.
 	stream func(io.Reader) error
 	// streamIdleTimeout is how long a healthy stream may send nothing.
@@ -121,7 +124,7 @@ func (c *Client) setConsistency(ctx context.Context, r *request) error {
 	if level == wire.Session {
 		r.rawQuery += "&" + wire.ParamIndex + "=" + strconv.FormatUint(max(c.Index(), s.minIndex), 10)
 	}
-	r.effect, r.allowedInDryRun = repeatable, true
+	r.effect, r.allowedInDryRun, r.position = repeatable, true, s.position
 	return nil
 }
 

@@ -56,10 +56,11 @@ func (f *failure) summary() string {
 
 // classify interprets the result of an attempt and updates the endpoint's health.
 // On success, it decodes the body into out and returns nil.
-func (c *Client) classify(ctx context.Context, e *endpoint, r *request, res *result, out any) *failure {
+func (c *Client) classify(ctx context.Context, a *attempt, r *request, out any) *failure {
+	e, res := a.endpoint, &a.result
 	var f *failure
 	if res.err != nil {
-		f = c.transportFailure(ctx, e, r, res)
+		f = c.transportFailure(ctx, a, r)
 	} else if own := c.acceptCluster(r, res); own != "" {
 		c.endpoints.markFailed(e, time.Now())
 		f = &failure{status: res.status, failover: true, permanent: true, err: &wire.Error{
@@ -67,12 +68,17 @@ func (c *Client) classify(ctx context.Context, e *endpoint, r *request, res *res
 			Message: fmt.Sprintf("the endpoint belongs to cluster %s, this client stays with cluster %s", res.cluster, own),
 		}}
 	} else if res.status/100 != 2 {
-		f = c.errorResponse(e, r, res)
+		f = c.errorResponse(a, r)
 	} else if err := decodeInto(res.body, out); err != nil {
 		c.endpoints.markFailed(e, time.Now())
 		f = malformedResponse(r, res, err)
 	} else {
-		c.observeResponse(res.index, out)
+		index, hasIndex := indexOf(res, out)
+		c.observe(max(index, res.index))
+		if hasIndex && r.position != nil {
+			r.position.record(index)
+		}
+		e.successes.progress.Add(1)
 		if res.timeMillis != 0 {
 			c.timeSeen.Store(&clusterClock{time.Now(), res.timeMillis})
 		}
@@ -108,7 +114,8 @@ func decodeInto(body []byte, out any) error {
 }
 
 // transportFailure classifies an attempt that has no complete response.
-func (c *Client) transportFailure(ctx context.Context, e *endpoint, r *request, res *result) *failure {
+func (c *Client) transportFailure(ctx context.Context, a *attempt, r *request) *failure {
+	e, res := a.endpoint, &a.result
 	if err, ok := errors.AsType[tokenError](res.err); ok {
 		if rejected, ok := errors.AsType[*Error](err.error); ok { // this endpoint must not see the token
 			c.endpoints.markFailed(e, time.Now())
@@ -131,7 +138,8 @@ func (c *Client) transportFailure(ctx context.Context, e *endpoint, r *request, 
 		}}
 	}
 
-	if !errors.Is(context.Cause(ctx), context.Canceled) { // a cancellation is not the endpoint's fault
+	// A cancellation is not the endpoint's fault, and a deadline only if it serves nobody else.
+	if ctx.Err() == nil || deadlinePassed(ctx) && e.successes.gaveUp(a.start) {
 		c.endpoints.markFailed(e, time.Now())
 	}
 	f := &failure{cause: res.err, failover: true, err: &wire.Error{Kind: wire.NotApplied, Code: wire.CodeNotReady, Message: res.withObstacle("no response")}}
@@ -157,7 +165,8 @@ func malformedResponse(r *request, res *result, cause error) *failure {
 }
 
 // errorResponse classifies a response with an error status.
-func (c *Client) errorResponse(e *endpoint, r *request, res *result) *failure {
+func (c *Client) errorResponse(a *attempt, r *request) *failure {
+	e, res := a.endpoint, &a.result
 	var f *failure
 	var body wire.ErrorBody
 	if decode(res.body, &body) != nil || body.Error == nil || body.Error.Kind == "" {
@@ -181,6 +190,8 @@ func (c *Client) errorResponse(e *endpoint, r *request, res *result) *failure {
 		f.leader = c.endpoints.markHealthy(e, leader, now)
 	case f.permanent:
 		c.endpoints.markFailed(e, now)
+	case res.shortDeadline && (f.err.Code == wire.CodeDeadline || f.err.Code == wire.CodeOutcomeUnknown) && !e.successes.gaveUp(a.start):
+		// The node ran out of this caller's time, which says nothing about its health.
 	default: // the node cannot serve requests, but it may know the leader
 		f.leader = c.endpoints.markHealthy(e, leader, now)
 		c.endpoints.markFailed(e, now)
@@ -260,35 +271,36 @@ func excerpt(b []byte) string {
 	return strings.ToValidUTF8(string(b[:min(len(b), maxExcerptBytes)]), "?")
 }
 
-// observeResponse records the log index from a response's header and body.
-func (c *Client) observeResponse(index uint64, out any) {
-	c.observe(index)
+// indexOf returns the log index of a response, from its body or else from its header. It
+// reports false if the response has none.
+func indexOf(res *result, out any) (uint64, bool) {
 	switch a := out.(type) {
 	case *wire.Result:
-		c.observe(a.Index)
+		return a.Index, true
 	case *wire.Providers:
-		c.observe(a.Index)
+		return a.Index, true
 	case *wire.ProviderAnswer:
-		c.observe(a.Index)
+		return a.Index, true
 	case *wire.Consumers:
-		c.observe(a.Index)
+		return a.Index, true
 	case *wire.InventoriesAnswer:
-		c.observe(a.Index)
+		return a.Index, true
 	case *wire.TraitsAnswer:
-		c.observe(a.Index)
+		return a.Index, true
 	case *wire.AggregatesAnswer:
-		c.observe(a.Index)
+		return a.Index, true
 	case *wire.ResourcesAnswer:
-		c.observe(a.Index)
+		return a.Index, true
 	case *wire.ConsumerAnswer:
-		c.observe(a.Index)
+		return a.Index, true
 	case *wire.Names:
-		c.observe(a.Index)
+		return a.Index, true
 	case *wire.ChangedAnswer:
-		c.observe(a.Index)
+		return a.Index, true
 	case *wire.SharingAnswer:
-		c.observe(a.Index)
+		return a.Index, true
 	case *wire.Digest:
-		c.observe(a.Index)
+		return a.Index, true
 	}
+	return res.index, res.hasIndex
 }

@@ -77,7 +77,7 @@ type call struct {
 // attempt is one try at one endpoint.
 type attempt struct {
 	endpoint   *endpoint
-	start      time.Time
+	start      mark        // of endpoint.successes
 	penalized  bool        // the endpoint was marked as failed for being slow
 	responding atomic.Bool // the response header has arrived
 	result     result
@@ -104,7 +104,7 @@ func (k *call) run(ctx context.Context, cancel context.CancelFunc) error {
 		k.pinned, r.batchable = c.endpoints.pin(u), false
 	}
 	if ctx.Err() != nil {
-		return k.contextError(context.Cause(ctx))
+		return k.contextError(ctx)
 	}
 	if len(r.query) > 0 {
 		r.rawQuery = strings.TrimPrefix(r.rawQuery+"&"+r.query.Encode(), "&")
@@ -146,19 +146,21 @@ func (k *call) loop(ctx context.Context) error {
 		case a != nil:
 			k.running = slices.DeleteFunc(k.running, func(other *attempt) bool { return other == a })
 			k.holdHedges(len(k.running) - 1)
-			f := k.client.classify(ctx, a.endpoint, &k.request, &a.result, k.out)
+			f := k.client.classify(ctx, a, &k.request, k.out)
 			if f == nil {
 				return nil
 			}
-			if err := k.recordFailure(ctx, f); err != nil {
+			if err := k.recordFailure(ctx, f); IsRejected(err) {
 				return err
+			} else if err != nil {
+				return withContextErr(ctx, err)
 			}
 			delay = k.backoff(f.leader)
 		case ctx.Err() == nil:
 			delay = k.startAttempt(ctx)
 		}
 		if ctx.Err() != nil && len(k.running) == 0 {
-			return k.contextError(context.Cause(ctx))
+			return k.contextError(ctx)
 		}
 	}
 }
@@ -216,12 +218,12 @@ func (k *call) newAttempt() *attempt {
 		return nil
 	}
 	for _, a := range k.running {
-		if !a.penalized && now.Sub(a.start) >= k.client.hedgeDelay() {
+		if !a.penalized && now.Sub(a.start.at) >= k.client.hedgeDelay() && !a.endpoint.successes.progressedSince(a.start) {
 			a.penalized = true
 			k.client.endpoints.markFailed(a.endpoint, now)
 		}
 	}
-	a := &attempt{endpoint: e, start: now}
+	a := &attempt{endpoint: e, start: e.successes.mark(now)}
 	k.running, k.tried = append(k.running, a), append(k.tried, e)
 	k.attempts++
 	return a
@@ -372,12 +374,13 @@ func (k *call) mostInformative() *failure {
 }
 
 // contextError returns the error of a call whose context ended.
-func (k *call) contextError(cause error) error {
+func (k *call) contextError(ctx context.Context) error {
+	cause := contextErr(ctx)
 	if k.maybeApplied {
 		return k.unknownError(cause)
 	}
 	if errors.Is(cause, context.DeadlineExceeded) && k.clusterReplaced() {
-		return k.mismatchError()
+		return withContextErr(ctx, k.mismatchError())
 	}
 	e := &wire.Error{
 		Kind: wire.NotApplied, Code: wire.CodeDeadline, RequestID: k.request.requestID,

@@ -53,7 +53,7 @@ type StatusFilter struct {
 // Status returns who has which GPU and which share of a pool, and who waits. If the cluster has no
 // leader, it returns what one node knows, unless ctx demands a consistency; see Status.Stale and
 // Status.LeaderError.
-func (c *Client) Status(ctx context.Context, f StatusFilter) (wire.Status, error) {
+func (c *Client) Status(ctx context.Context, f StatusFilter) (Status, error) {
 	q := f.query(f.Limit)
 	if len(f.Hosts) > 0 {
 		q["host"] = f.Hosts
@@ -75,7 +75,7 @@ func (c *Client) Status(ctx context.Context, f StatusFilter) (wire.Status, error
 
 // Queue returns the waiting claims in the queue's order. After a change of leader, it takes a few
 // seconds until all of them are listed again.
-func (c *Client) Queue(ctx context.Context, f OwnerFilter) (wire.Queue, error) {
+func (c *Client) Queue(ctx context.Context, f OwnerFilter) (Queue, error) {
 	var resp wire.Queue
 	err := c.send(ctx, request{effect: repeatable, method: http.MethodGet, path: path("queue"), query: f.query(wire.MaxQueueLimit)}, &resp)
 	return resp, err
@@ -84,7 +84,7 @@ func (c *Client) Queue(ctx context.Context, f OwnerFilter) (wire.Queue, error) {
 // CancelWaiting removes the claim with a QueuedClaim.ID from the queue, and returns it. The call that
 // waits for the claim fails with CodeCanceled. If no such claim waits, perhaps because it was just
 // served, the error has CodeConsumerNotFound. A repetition with the same request ID returns only the ID.
-func (c *Client) CancelWaiting(ctx context.Context, id string) (wire.QueuedClaim, error) {
+func (c *Client) CancelWaiting(ctx context.Context, id string) (QueuedClaim, error) {
 	var resp wire.QueuedClaim
 	if err := need("id", id); err != nil {
 		return resp, err

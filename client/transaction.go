@@ -11,7 +11,7 @@ import (
 // Txn atomically executes the operations in order if all preconditions hold. Otherwise
 // the transaction is rejected with CodeConflict, and Error.Conflicts lists every
 // failed precondition.
-func (c *Client) Txn(ctx context.Context, txn wire.Txn) (wire.Result, error) {
+func (c *Client) Txn(ctx context.Context, txn Txn) (Result, error) {
 	if len(txn.Ops) > wire.OpsPerTxnMax {
 		return wire.Result{}, errorf(wire.CodeTooLarge, "ops", "the transaction has %d operations; at most %d are taken", len(txn.Ops), wire.OpsPerTxnMax)
 	}
@@ -36,13 +36,13 @@ func withFallbacks(txn wire.Txn) (wire.Txn, bool) {
 
 // Reshape atomically replaces the inventories of some providers and the allocations of
 // some consumers, so that inventory in use can move between providers.
-func (c *Client) Reshape(ctx context.Context, r wire.Reshape) (wire.Result, error) {
+func (c *Client) Reshape(ctx context.Context, r Reshape) (Result, error) {
 	return c.mutate(ctx, http.MethodPost, path("reshape"), nil, r)
 }
 
 // Populate adds or replaces providers, which may be given in any order. It removes
 // those descendants of the given providers that are not given themselves. Each parent
 // must exist or be given; otherwise the error (CodeOrphan) names the orphans.
-func (c *Client) Populate(ctx context.Context, providers ...wire.PopulateProvider) (wire.Result, error) {
+func (c *Client) Populate(ctx context.Context, providers ...PopulateProvider) (Result, error) {
 	return c.mutate(ctx, http.MethodPost, path("populate"), nil, wire.Populate{Providers: providers})
 }

@@ -54,6 +54,7 @@ type result struct {
 
 	// From the response header.
 	index           uint64
+	hasIndex        bool
 	timeMillis      int64
 	leader, cluster string
 	retryAfter      string
@@ -65,14 +66,17 @@ type result struct {
 	obstacle string
 	// maybeSent is false only if the request certainly did not reach the peer.
 	maybeSent bool
-	// replayed is true if net/http sent the request again by itself. The response
-	// then says nothing about the first copy.
+	// replayed is true if the request was sent twice, by net/http or after a batch. The
+	// response then says nothing about the first copy.
 	replayed bool
+	// shortDeadline is true if a caller's deadline shortened the node's time to respond.
+	shortDeadline bool
 }
 
 // roundTrip sends one HTTP request and reads the response. It asks the node to
 // respond within serverTimeout.
 func (c *Client) roundTrip(ctx context.Context, a *attempt, r *request, token string, serverTimeout time.Duration) (res result) {
+	caller := ctx
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	timer := time.AfterFunc(c.attemptTimeout, func() { cancel(errAttemptTimeout) })
@@ -89,14 +93,25 @@ func (c *Client) roundTrip(ctx context.Context, a *attempt, r *request, token st
 	pool := a.endpoint.pool
 	httpClient := pool.client.Load()
 	req.Close = pool.retireNext.Swap(false)
-	start, responses := time.Now(), pool.responses.Load()
+	start := pool.responses.mark(time.Now())
 	resp, err := httpClient.Do(req)
 	conn, conns, traced := tracker.state()
 	if err != nil {
-		// An attempt that loses to a hedged one is canceled. That counts as a
-		// timeout unless other responses show that the endpoint is merely slow.
-		silent := ctx.Err() != nil && !r.longPoll && time.Since(start) >= c.hedgeDelay() && pool.responses.Load() == responses
-		if conns > 0 && (silent || isTimeout(ctx, err)) {
+		var suspect bool // other idle connections may be dead too
+		switch slow := time.Since(start.at) >= c.hedgeDelay(); {
+		case conns == 0:
+		case caller.Err() == nil:
+			suspect = isTimeout(ctx, err)
+		case deadlinePassed(caller):
+			// The node was asked to respond earlier. If it serves other requests, only a long
+			// wait on a connection that had been idle for as long points to the network.
+			suspect = pool.responses.gaveUp(start) || slow && tracker.idleTime() >= c.hedgeDelay()
+		default:
+			// An attempt that loses to a hedged one is canceled. That counts as a
+			// timeout unless other responses show that the endpoint is merely slow.
+			suspect = slow && !r.longPoll && !pool.responses.progressedSince(start)
+		}
+		if suspect {
 			c.dropConnections(pool, httpClient)
 		}
 		return result{err: causeOr(ctx, err), maybeSent: conns > 0 || !traced, obstacle: obstacleTo(httpClient, req, traced && conns == 0 && isUnanswered(ctx, err))}
@@ -110,10 +125,11 @@ func (c *Client) roundTrip(ctx context.Context, a *attempt, r *request, token st
 		return result{err: errWrongResponse, maybeSent: true}
 	}
 	a.responding.Store(true)
-	pool.responses.Add(1)
+	pool.responses.progress.Add(1)
 	effective, requests := effectiveResponse(req, resp) //nolint:bodyclose // resp, or closed by net/http
 	res = parseHeader(effective)
 	res.maybeSent, res.replayed = true, conns > requests
+	res.shortDeadline = serverTimeout < c.serverTimeout(context.Background())
 	if res.status/100 != 2 && res.cluster == "" {
 		res.obstacle = obstacleTo(httpClient, req, false)
 	}
@@ -122,9 +138,8 @@ func (c *Client) roundTrip(ctx context.Context, a *attempt, r *request, token st
 	}
 
 	// The timeout limits each pause in the body, not the whole transfer.
-	idleTimeout := max(c.attemptTimeout, r.streamIdleTimeout)
-	timer.Reset(idleTimeout)
-	body := &progressReader{r: resp.Body, timer: timer, timeout: idleTimeout}
+	timer.Stop()
+	body := &progressReader{r: resp.Body, timer: timer, timeout: max(c.attemptTimeout, r.streamIdleTimeout)}
 	if r.stream == nil || res.status/100 != 2 {
 		if res.body, err = readBody(body, resp.ContentLength); err != nil {
 			res.err = causeOr(ctx, err)
@@ -134,19 +149,24 @@ func (c *Client) roundTrip(ctx context.Context, a *attempt, r *request, token st
 			res.err = streamError{causeOr(ctx, err)}
 		}
 	}
-	if body.err != nil && isTimeout(ctx, body.err) {
+	// This connection has responded, so the caller's own deadline is no sign of a fault.
+	if body.err != nil && caller.Err() == nil && isTimeout(ctx, body.err) {
 		c.dropConnections(pool, httpClient)
 	}
 	return res
 }
 
-// isTimeout reports whether a request with context ctx failed with err because time
-// ran out, also by a limit of the caller's http.Client.
+// isTimeout reports whether a request with context ctx failed with err because of the
+// attempt timeout, or a limit of the caller's http.Client.
 func isTimeout(ctx context.Context, err error) bool {
 	netErr, ok := errors.AsType[net.Error](err)
-	cause := context.Cause(ctx)
-	return ok && netErr.Timeout() || errors.Is(ctx.Err(), context.DeadlineExceeded) ||
-		errors.Is(cause, context.DeadlineExceeded) || errors.Is(cause, errAttemptTimeout)
+	return ok && netErr.Timeout() || errors.Is(context.Cause(ctx), errAttemptTimeout)
+}
+
+// deadlinePassed reports whether ctx ended because time ran out. Batches and streams pass
+// that on as the cause of a cancellation.
+func deadlinePassed(ctx context.Context) bool {
+	return errors.Is(ctx.Err(), context.DeadlineExceeded) || errors.Is(context.Cause(ctx), context.DeadlineExceeded)
 }
 
 // effectiveResponse returns the last response to a request with the method of req,
@@ -247,7 +267,9 @@ func parseHeader(resp *http.Response) result {
 		retryAfter: h.Get("Retry-After"),
 	}
 	if index := h.Get(wire.HeaderIndex); index != "" {
-		res.index, _ = strconv.ParseUint(index, 10, 64) // a malformed index counts as none
+		if n, err := strconv.ParseUint(index, 10, 64); err == nil { // a malformed index counts as none
+			res.index, res.hasIndex = n, true
+		}
 	}
 	if millis := h.Get(wire.HeaderTime); millis != "" {
 		res.timeMillis, _ = strconv.ParseInt(millis, 10, 64) // likewise
@@ -281,7 +303,8 @@ func readBody(body io.Reader, length int64) ([]byte, error) {
 	return buf.Bytes(), nil
 }
 
-// progressReader restarts a timer whenever data arrives.
+// progressReader runs a timer during each read. The time that its caller takes between
+// reads is not the endpoint's fault.
 type progressReader struct {
 	r       io.Reader
 	timer   *time.Timer
@@ -290,10 +313,10 @@ type progressReader struct {
 }
 
 func (p *progressReader) Read(b []byte) (int, error) {
+	p.timer.Reset(p.timeout)
 	n, err := p.r.Read(b)
-	if n > 0 && err == nil {
-		p.timer.Reset(p.timeout)
-	} else if err != io.EOF {
+	p.timer.Stop()
+	if err != io.EOF {
 		p.err = err
 	}
 	return n, err
@@ -311,9 +334,10 @@ type connTracker struct {
 	abort context.CancelCauseFunc
 
 	mu     sync.Mutex
-	traced bool     // the transport is known to call httptrace hooks
-	conns  int      // more than one if the request was replayed
-	conn   net.Conn // the connection of the latest attempt
+	traced bool          // the transport is known to call httptrace hooks
+	conns  int           // more than one if the request was replayed
+	conn   net.Conn      // the connection of the latest attempt
+	idle   time.Duration // how long conn had been idle
 }
 
 func (t *connTracker) attach(ctx context.Context) context.Context {
@@ -333,7 +357,13 @@ func (t *connTracker) gotConn(info httptrace.GotConnInfo) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.conns++
-	t.conn = info.Conn
+	t.conn, t.idle = info.Conn, info.IdleTime
+}
+
+func (t *connTracker) idleTime() time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.idle
 }
 
 func (t *connTracker) state() (conn net.Conn, conns int, traced bool) {
@@ -345,7 +375,7 @@ func (t *connTracker) state() (conn net.Conn, conns int, traced bool) {
 // connPool holds the connections to one endpoint.
 type connPool struct {
 	client    atomic.Pointer[http.Client]
-	responses atomic.Uint64 // received so far
+	responses stallDetector
 	// retireNext makes the next request the last one on its connection.
 	retireNext atomic.Bool
 	// forwardsIDs is true once a response has repeated the ID of its request.

@@ -31,7 +31,7 @@ type pending struct {
 //
 // With WithDryRun, the Tree keeps its changes for a later Commit. A dry run is rejected
 // while the outcome of an earlier Commit is unknown.
-func (t *Tree) Commit(ctx context.Context, opts ...CommitOption) (wire.Result, error) {
+func (t *Tree) Commit(ctx context.Context, opts ...CommitOption) (Result, error) {
 	if settingsOf(ctx).dryRun {
 		return t.preview(ctx, opts)
 	}

@@ -24,7 +24,7 @@ func (t *Tree) HasInventory(provider string, classes ...string) (bool, error) {
 
 // InventoryChanged reports whether the given inventories, with defaults applied,
 // differ from the provider's.
-func (t *Tree) InventoryChanged(provider string, inventories map[string]wire.Inventory) (bool, error) {
+func (t *Tree) InventoryChanged(provider string, inventories map[string]Inventory) (bool, error) {
 	r, err := t.now.need("provider", provider)
 	if err != nil {
 		return false, err
@@ -37,12 +37,12 @@ func (t *Tree) InventoryChanged(provider string, inventories map[string]wire.Inv
 }
 
 // SetInventory replaces all inventories of a provider, by class.
-func (t *Tree) SetInventory(provider string, inventories map[string]wire.Inventory) error {
+func (t *Tree) SetInventory(provider string, inventories map[string]Inventory) error {
 	return t.changeInventory(provider, inventories, func(_, given map[string]wire.Inventory) map[string]wire.Inventory { return given })
 }
 
 // PutInventory adds or updates the given inventories, and keeps the others.
-func (t *Tree) PutInventory(provider string, inventories map[string]wire.Inventory) error {
+func (t *Tree) PutInventory(provider string, inventories map[string]Inventory) error {
 	return t.changeInventory(provider, inventories, func(have, given map[string]wire.Inventory) map[string]wire.Inventory {
 		merged := maps.Clone(have)
 		maps.Copy(merged, given)
@@ -139,7 +139,7 @@ func (t *Tree) changeTraits(provider string, traits []string, combine func(have,
 }
 
 // HasAggregates reports whether a provider belongs to all the aggregates or, if none
-// are given, to any aggregate.
+// are given, to any aggregate. Aggregates are given by UUID.
 func (t *Tree) HasAggregates(provider string, aggregates ...string) (bool, error) {
 	r, given, err := t.aggregates(provider, aggregates)
 	if err != nil {
@@ -149,6 +149,7 @@ func (t *Tree) HasAggregates(provider string, aggregates ...string) (bool, error
 }
 
 // AggregatesChanged reports whether the given aggregates differ from the provider's.
+// Aggregates are given by UUID.
 func (t *Tree) AggregatesChanged(provider string, aggregates []string) (bool, error) {
 	r, given, err := t.aggregates(provider, aggregates)
 	if err != nil {
@@ -162,13 +163,13 @@ func (t *Tree) SetAggregates(provider string, aggregates ...string) error {
 	return t.changeAggregates(provider, aggregates, func(_, given []string) []string { return given })
 }
 
-// AddAggregates adds a provider to aggregates.
+// AddAggregates adds a provider to aggregates. Aggregates are given by UUID.
 func (t *Tree) AddAggregates(provider string, aggregates ...string) error {
 	return t.changeAggregates(provider, aggregates, union)
 }
 
 // RemoveAggregates removes a provider from aggregates, and ignores those that it does
-// not belong to.
+// not belong to. Aggregates are given by UUID.
 func (t *Tree) RemoveAggregates(provider string, aggregates ...string) error {
 	return t.changeAggregates(provider, aggregates, without)
 }
@@ -211,7 +212,7 @@ func (t *Tree) HasResources(provider string, classes ...string) (bool, error) {
 
 // ResourcesChanged reports whether the given devices or their metadata differ from the
 // provider's.
-func (t *Tree) ResourcesChanged(provider string, resources map[string][]wire.Device) (bool, error) {
+func (t *Tree) ResourcesChanged(provider string, resources map[string][]Device) (bool, error) {
 	r, given, err := t.resources(provider, resources)
 	if err != nil {
 		return false, err
@@ -220,12 +221,12 @@ func (t *Tree) ResourcesChanged(provider string, resources map[string][]wire.Dev
 }
 
 // SetResources replaces all named devices of a provider, by class.
-func (t *Tree) SetResources(provider string, resources map[string][]wire.Device) error {
+func (t *Tree) SetResources(provider string, resources map[string][]Device) error {
 	return t.changeResources(provider, resources, func(_, given devices) devices { return given })
 }
 
 // AddResources adds named devices. If a device exists, its metadata is replaced.
-func (t *Tree) AddResources(provider string, resources map[string][]wire.Device) error {
+func (t *Tree) AddResources(provider string, resources map[string][]Device) error {
 	return t.changeResources(provider, resources, func(have, given devices) devices {
 		merged := maps.Clone(have)
 		maps.Copy(merged, given)
@@ -235,7 +236,7 @@ func (t *Tree) AddResources(provider string, resources map[string][]wire.Device)
 
 // RemoveResources removes named devices regardless of their metadata, and ignores
 // those that do not exist.
-func (t *Tree) RemoveResources(provider string, resources map[string][]wire.Device) error {
+func (t *Tree) RemoveResources(provider string, resources map[string][]Device) error {
 	return t.changeResources(provider, resources, func(have, given devices) devices {
 		left := maps.Clone(have)
 		maps.DeleteFunc(left, func(d device, _ string) bool {

@@ -21,7 +21,7 @@ func (t *Tree) NewChild(name, parent string) (string, error) {
 
 // Create adds a provider, which is a root if p.Parent is empty. It returns p.UUID, or
 // a generated UUID if that is empty.
-func (t *Tree) Create(p wire.CreateProvider) (string, error) {
+func (t *Tree) Create(p CreateProvider) (string, error) {
 	r := &record{name: p.Name, inventories: map[string]wire.Inventory{}, devices: devices{}}
 	if p.Parent != "" {
 		parent, err := t.now.need("parent", p.Parent)

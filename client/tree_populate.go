@@ -12,7 +12,7 @@ import (
 // unchanged; a non-nil field replaces the old value, even if it is empty. It removes
 // those descendants of the given providers that are not given themselves. Each parent
 // must be given or be in the Tree; otherwise the error (CodeOrphan) names the orphans.
-func (t *Tree) Populate(providers ...wire.PopulateProvider) error {
+func (t *Tree) Populate(providers ...PopulateProvider) error {
 	if len(providers) == 0 {
 		return errorf(wire.CodeInvalid, "providers", "at least one provider is needed")
 	}

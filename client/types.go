@@ -32,7 +32,7 @@ type InventoryUsage = wire.InventoryUsage
 //	Metadata   string
 type Device = wire.Device
 
-// Provider is the complete state of one provider.
+// Provider is the complete state of one provider. Aggregates are UUIDs.
 //
 //	UUID           string
 //	Name           string
@@ -99,7 +99,7 @@ type Consumers = wire.Consumers
 type Names = wire.Names
 
 // ChangedQuery compares parts of a provider with the given values. Absent parts are
-// ignored.
+// ignored. Aggregates are UUIDs or names.
 //
 //	Inventories map[string]Inventory
 //	Traits      []string
@@ -273,13 +273,13 @@ type Aggregate = wire.Aggregate
 //	Next       string
 type Aggregates = wire.Aggregates
 
-// NameAggregate gives an aggregate a name.
+// NameAggregate gives an aggregate a name. Aggregate is a UUID.
 //
 //	Aggregate string
 //	Name      string
 type NameAggregate = wire.NameAggregate
 
-// NameConsumer gives a consumer a name.
+// NameConsumer gives a consumer a name. Consumer is a UUID.
 //
 //	Consumer string
 //	Name     string
@@ -306,7 +306,8 @@ type NameConsumer = wire.NameConsumer
 type Question = wire.Question
 
 // Group lists the requirements that one provider must meet. In the unnamed group, each
-// class may come from a different provider of the tree.
+// class may come from a different provider of the tree. Aggregates are given by UUID or
+// name.
 //
 //	Name          string
 //	Resources     map[string]int64
@@ -510,7 +511,8 @@ type Miss = wire.Miss
 //	MoreHolders int64
 type Lack = wire.Lack
 
-// Holder is a consumer and its allocation of one class on one provider.
+// Holder is a consumer and its allocation of one class on one provider. Consumer is a
+// UUID.
 //
 //	Consumer string
 //	Name     string
@@ -565,7 +567,7 @@ type Fitting = wire.Fitting
 type StandardNames = wire.StandardNames
 
 // FindClaim finds and claims resources that satisfy a Question, once for each of
-// several new consumers. It is atomic.
+// several new consumers. It is atomic. Consumers are UUIDs.
 //
 //	Question     Question
 //	Count        int64
@@ -763,7 +765,7 @@ type HeartbeatAnswer = wire.HeartbeatAnswer
 type OverviewOutage = wire.OverviewOutage
 
 // Hold is a claim that ends by itself: at a set time, or once its holder has been silent for
-// its lease.
+// its lease. Consumer is a UUID.
 //
 //	Consumer     string
 //	Name         string
@@ -785,7 +787,7 @@ type Hold = wire.Hold
 type HoldRequest = wire.HoldRequest
 
 // HoldConsumer sets the end of a claim in the same transaction, or changes that of an
-// existing claim.
+// existing claim. Consumer is a UUID.
 //
 //	Consumer     string
 //	ForSeconds   int64

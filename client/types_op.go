@@ -80,7 +80,7 @@ type ProviderParent = wire.ProviderParent
 // ProviderHas holds while the provider exists and each part that is not nil is exactly
 // as given. Classes restricts the comparison of Inventories. Claims affect only
 // MaxUsed. A cluster with members of an older version checks Fallback instead, and
-// rejects the transaction if there is none.
+// rejects the transaction if there is none. Aggregates are UUIDs.
 //
 //	Provider    string
 //	Name        string
@@ -93,7 +93,8 @@ type ProviderParent = wire.ProviderParent
 //	Fallback    *ProviderGeneration
 type ProviderHas = wire.ProviderHas
 
-// ConsumerGeneration holds while the consumer exists with that generation.
+// ConsumerGeneration holds while the consumer exists with that generation. Consumer is a
+// UUID.
 //
 //	Consumer   string
 //	Generation uint64
@@ -133,7 +134,7 @@ type MoveProvider = wire.MoveProvider
 type Populate = wire.Populate
 
 // PopulateProvider is one provider of a Populate. A nil field is left unchanged; a
-// non-nil field replaces the old value, even if it is empty.
+// non-nil field replaces the old value, even if it is empty. Aggregates are UUIDs.
 //
 //	UUID        string
 //	Name        string
@@ -163,7 +164,7 @@ type RemoveInventories = wire.RemoveInventories
 //	Traits   []string
 type ChangeTraits = wire.ChangeTraits
 
-// ChangeAggregates sets, adds or removes aggregates.
+// ChangeAggregates sets, adds or removes aggregates. Aggregates are UUIDs.
 //
 //	Provider   string
 //	Aggregates []string
@@ -199,7 +200,7 @@ type ConsumerClaim = wire.ConsumerClaim
 //	Resources map[string]int64
 type Allocation = wire.Allocation
 
-// Release removes all allocations of the consumers.
+// Release removes all allocations of the consumers. Consumers are UUIDs.
 //
 //	Consumers []string
 type Release = wire.Release

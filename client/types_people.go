@@ -11,7 +11,7 @@ import "github.com/treenode/treenode/transport/wire"
 //	StartedAt time.Time
 type ConsumerDetails = wire.ConsumerDetails
 
-// SetDetails replaces a consumer's details in a transaction.
+// SetDetails replaces a consumer's details in a transaction. Consumer is a UUID.
 //
 //	Consumer string
 //	Details  ConsumerDetails

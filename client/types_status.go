@@ -67,7 +67,7 @@ type HostStatus = wire.HostStatus
 //	Usage       *GPUUsage
 type GPUStatus = wire.GPUStatus
 
-// StatusHolder is a claim, or a process without one.
+// StatusHolder is a claim, or a process without one. Consumer is a UUID.
 //
 //	Consumer     string
 //	Name         string

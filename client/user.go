@@ -100,7 +100,7 @@ func (c *Client) newUserToken(ctx context.Context, requestID string) string {
 func mayBeApplied(err error) bool { return IsUnknown(err) || IsInternal(err) }
 
 // UpdateUser changes a user's project and roles. An empty argument leaves the value as it is.
-func (c *Client) UpdateUser(ctx context.Context, user, project string, roles []string) (wire.Result, error) {
+func (c *Client) UpdateUser(ctx context.Context, user, project string, roles []string) (Result, error) {
 	if err := need("user", user); err != nil {
 		return wire.Result{}, err
 	}
@@ -148,7 +148,7 @@ func (c *Client) IssueAgentToken(ctx context.Context, host string) (token string
 }
 
 // RevokeToken removes one of a user's tokens.
-func (c *Client) RevokeToken(ctx context.Context, user, name string) (wire.Result, error) {
+func (c *Client) RevokeToken(ctx context.Context, user, name string) (Result, error) {
 	if err := need("user", user); err != nil {
 		return wire.Result{}, err
 	}
@@ -161,7 +161,7 @@ func (c *Client) RevokeToken(ctx context.Context, user, name string) (wire.Resul
 // RemoveUser removes a user and their tokens. With release, the same transaction ends all their claims.
 // Without it, their running jobs can renew those claims until a later call with release ends them. The
 // last administrator cannot be removed (CodeLastAdministrator).
-func (c *Client) RemoveUser(ctx context.Context, user string, release bool) (wire.Result, error) {
+func (c *Client) RemoveUser(ctx context.Context, user string, release bool) (Result, error) {
 	if err := need("user", user); err != nil {
 		return wire.Result{}, err
 	}

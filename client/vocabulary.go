@@ -15,12 +15,12 @@ func (c *Client) ResourceClasses(ctx context.Context) ([]string, error) {
 
 // CreateResourceClass adds a custom resource class, whose name must start with
 // CUSTOM_. It does nothing if the class exists.
-func (c *Client) CreateResourceClass(ctx context.Context, name string) (wire.Result, error) {
+func (c *Client) CreateResourceClass(ctx context.Context, name string) (Result, error) {
 	return c.name(ctx, http.MethodPut, "resource-classes", name)
 }
 
 // RemoveResourceClass removes a custom resource class that is not in use.
-func (c *Client) RemoveResourceClass(ctx context.Context, name string) (wire.Result, error) {
+func (c *Client) RemoveResourceClass(ctx context.Context, name string) (Result, error) {
 	return c.name(ctx, http.MethodDelete, "resource-classes", name)
 }
 
@@ -31,12 +31,12 @@ func (c *Client) Traits(ctx context.Context) ([]string, error) {
 
 // CreateTrait adds a custom trait, whose name must start with CUSTOM_. It does nothing
 // if the trait exists.
-func (c *Client) CreateTrait(ctx context.Context, name string) (wire.Result, error) {
+func (c *Client) CreateTrait(ctx context.Context, name string) (Result, error) {
 	return c.name(ctx, http.MethodPut, "traits", name)
 }
 
 // RemoveTrait removes a custom trait that no provider has.
-func (c *Client) RemoveTrait(ctx context.Context, name string) (wire.Result, error) {
+func (c *Client) RemoveTrait(ctx context.Context, name string) (Result, error) {
 	return c.name(ctx, http.MethodDelete, "traits", name)
 }
 

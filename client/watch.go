@@ -59,7 +59,7 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[wire.Event
 			case w.stopped:
 				return
 			case ctx.Err() != nil:
-				yield(wire.Event{}, context.Cause(ctx))
+				yield(wire.Event{}, contextErr(ctx))
 				return
 			case !IsNotApplied(err):
 				yield(wire.Event{}, err)
@@ -67,7 +67,7 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[wire.Event
 			}
 			w.report(err)
 			if !pause(ctx, watchRetryDelay) {
-				yield(wire.Event{}, context.Cause(ctx))
+				yield(wire.Event{}, contextErr(ctx))
 				return
 			}
 		}
@@ -139,7 +139,7 @@ func (w *watch) follow(ctx context.Context) error {
 		silence := time.AfterFunc(watchIdleTimeout, func() { cancel(errWatchSilent) })
 		defer silence.Stop()
 		readErr = w.read(&silenceReader{body, silence})
-		if errors.Is(context.Cause(ctx), errWatchSilent) {
+		if errors.Is(contextErr(ctx), errWatchSilent) {
 			return errWatchSilent
 		}
 		return nil // the events so far are valid, however the connection ended

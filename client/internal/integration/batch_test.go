@@ -132,3 +132,21 @@ func TestTokensDoNotShareBatches(t *testing.T) {
 		}
 	}
 }
+
+// The calls were executed, so each write must get its first result when it is sent singly.
+func TestBatchWithoutResponseIsSentSingly(t *testing.T) {
+	for name, f := range map[string]fault{
+		"too large": func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+			store.ServeHTTP(httptest.NewRecorder(), r)
+			w.Header().Set("Content-Length", strconv.Itoa(65<<20))
+		},
+		"node lacks memory": func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+			executed := httptest.NewRecorder()
+			store.ServeHTTP(executed, r)
+			w.Header().Set(wire.HeaderCluster, executed.Header().Get(wire.HeaderCluster))
+			says(wire.CodeBusy)(store, w, r)
+		},
+	} {
+		t.Run(name, func(t *testing.T) { createAndRead(t, newBatchNode(t, api.Config{}, f).client, "p", 50) })
+	}
+}
