@@ -51,7 +51,7 @@ func claimNew() *cobra.Command {
 			claimSyntax + "\n\n" +
 			"With --find or --gpus, treenode chooses the providers, for all --count consumers or none. The flags are those " +
 			"of \"treenode find\". If nothing fits, the command explains why, as \"treenode why\" does. With --wait, it " +
-			"queues for resources, in order of arrival.",
+			"waits for its turn in the queue.",
 		Example: "  treenode claim new node1_NUMA0:VCPU=2,MEMORY_MB=4GiB --name train-7 --project web\n" +
 			"  treenode claim new --find VCPU=2,MEMORY_MB=4GiB --count 20 --spread rack\n" +
 			"  treenode claim new --gpus 2 --model h100 --count 2 --name train-8 --wait 10m\n" +
