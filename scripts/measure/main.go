@@ -24,6 +24,7 @@ type workload struct {
 	providers int
 	consumers int
 	watchers  int
+	gzip      bool
 	etcd      string
 	target    string
 }
@@ -46,6 +47,7 @@ func run() error {
 	flag.IntVar(&w.providers, "providers", 100_000, "how many providers large has")
 	flag.IntVar(&w.consumers, "consumers", 10_000, "how many consumers wide changes at once")
 	flag.IntVar(&w.watchers, "watchers", 1000, "how many watch at once, over all nodes")
+	flag.BoolVar(&w.gzip, "gzip", false, "whether the watchers of treenode ask for compression")
 	flag.StringVar(&w.binary, "program", "", "a treenode to measure (default: that of this tree)")
 	flag.StringVar(&w.etcd, "etcd", "etcd", "the etcd that watchers compares with, or none")
 	flag.StringVar(&w.target, "target", "", "endpoints of a cluster that runs, for wide; it is written to")

@@ -9,6 +9,7 @@ import (
 	"io"
 	"math"
 	"net/http"
+	"net/url"
 	"os"
 	"os/exec"
 	"slices"
@@ -34,7 +35,13 @@ var errWatchLost = errors.New("the changes are gone")
 // watchReaders watch one project or key at an endpoint, or everything if only is empty. They report each
 // position that they reach. The first report means that the watch has started.
 var watchReaders = map[string]func(endpoint, only string, reached func(uint64)) error{
-	"treenode": readStream, "etcd": readEtcdStream,
+	"treenode": func(endpoint, only string, reached func(uint64)) error {
+		return readStream(endpoint, url.Values{}, only, reached)
+	},
+	"treenode-gzip": func(endpoint, only string, reached func(uint64)) error {
+		return readStream(endpoint, url.Values{"compress": {"gzip"}}, only, reached)
+	},
+	"etcd": readEtcdStream,
 }
 
 // watcherProcess is a child process that runs runWatchers. In this process, the writers would wait
@@ -80,15 +87,20 @@ func startWatcherProcess(ctx context.Context, store, only string, n int, endpoin
 	return p, nil
 }
 
-// await returns when all watchers reached position. If they have not by the deadline, it returns the
-// current time and false.
+// await returns when all watchers reached position. If they have not by the deadline or the end of the
+// process, it returns the current time and false.
 func (p *watcherProcess) await(position uint64, deadline time.Time) (time.Time, bool) {
-	for ; ; time.Sleep(sampleInterval) {
+	for {
 		if at, ok := p.slowest.reached(position); ok {
 			return at, true
 		}
 		if now := time.Now(); now.After(deadline) {
 			return now, false
+		}
+		select {
+		case <-p.ended:
+			return time.Now(), false
+		case <-time.After(sampleInterval):
 		}
 	}
 }
@@ -153,9 +165,12 @@ func runWatchers(args []string) error {
 	}
 }
 
-// readStream receives and decompresses all events, but parses only their cursors.
-func readStream(endpoint, project string, reached func(uint64)) error {
-	resp, err := http.Get(endpoint + "/v1/watch?compress=gzip&project=" + project) //nolint:gosec // a node that this program started
+// readStream receives all events, but parses only their cursors.
+func readStream(endpoint string, query url.Values, project string, reached func(uint64)) error {
+	if project != "" {
+		query.Set("project", project)
+	}
+	resp, err := http.Get(endpoint + "/v1/watch?" + query.Encode()) //nolint:gosec // a node that this program started
 	if err != nil {
 		return err
 	}
@@ -163,7 +178,7 @@ func readStream(endpoint, project string, reached func(uint64)) error {
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("watch: %s", resp.Status)
 	}
-	for lines := bufio.NewReaderSize(resp.Body, 32<<10); ; { // net/http decompresses
+	for lines := bufio.NewReaderSize(resp.Body, 64<<10); ; { // net/http decompresses
 		line, err := lines.ReadSlice('\n')
 		if err != nil {
 			return err

@@ -10,8 +10,8 @@ import (
 
 const (
 	// watchBytesPerCPU limits the bytes per second that a node sends to all its watches together, for
-	// each CPU. Sending that much takes about a twentieth of the CPU.
-	watchBytesPerCPU = 64 << 20
+	// each CPU. Sending that much takes less than a tenth of the CPU.
+	watchBytesPerCPU = 96 << 20
 	// maxUnpacedBytes is the most bytes of events that a watch sends at once without asking the pacer. The
 	// hub's pauses limit such writes.
 	maxUnpacedBytes = 4 << 10
@@ -48,7 +48,7 @@ type pacedWrite struct {
 type watchShare struct{ due time.Time }
 
 func newWatchPacer() *watchPacer {
-	// With the rate of two CPUs, one chunk for each of maxWatches takes two seconds, which is well below
+	// With the rate of two CPUs, one chunk for each of maxWatches takes under two seconds, which is well below
 	// the idle timeout of clients.
 	return &watchPacer{bytesPerSecond: int64(max(2, runtime.GOMAXPROCS(0))) * watchBytesPerCPU}
 }
