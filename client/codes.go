@@ -165,3 +165,18 @@ const (
 
 // HeartbeatSecondsMax is the longest allowed interval between a host's heartbeats.
 const HeartbeatSecondsMax = wire.HeartbeatSecondsMax
+
+// Reason distinguishes failures that share a Code. Read it with Error.Why.
+type Reason = wire.Reason
+
+// Values of Reason; see [wire.Reason].
+const (
+	ReasonUnknownField        = wire.ReasonUnknownField
+	ReasonUnknownRoute        = wire.ReasonUnknownRoute
+	ReasonNotUUID             = wire.ReasonNotUUID
+	ReasonInvalidName         = wire.ReasonInvalidName
+	ReasonMisspelled          = wire.ReasonMisspelled
+	ReasonReserved            = wire.ReasonReserved
+	ReasonCertificateRequired = wire.ReasonCertificateRequired
+	ReasonTLSRequired         = wire.ReasonTLSRequired
+)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -20,7 +19,10 @@ func (c *Client) SetDetails(ctx context.Context, consumer string, details wire.C
 // drop the details too, so both requests are the same command.
 func (c *Client) retryWithoutDetails(ctx context.Context, r request, body any, result *wire.Result, err error) error {
 	first, ok := errors.AsType[*Error](err)
-	if !ok || first.Code != wire.CodeInvalid || !strings.Contains(first.Message, `no field "details"`) {
+	if !ok {
+		return err
+	}
+	if reason, field := first.Why(); reason != wire.ReasonUnknownField || field != "details" {
 		return err
 	}
 	return c.resend(ctx, r, withoutDetails(body), result, first)

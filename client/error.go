@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"slices"
@@ -90,7 +91,8 @@ type Error struct {
 
 	cause error
 	// alsoCode is a second code for Is, if programs rely on a Code that is less precise.
-	alsoCode Code
+	alsoCode    Code
+	lastAttempt error // why the last attempt failed, if the context then ended
 }
 
 // Error implements error. It omits the cause and the endpoint if the message already
@@ -177,6 +179,15 @@ func withContextErr(ctx context.Context, err error) error {
 		e.cause = fmt.Errorf("%w; %w", e.cause, ended)
 	}
 	return e
+}
+
+// As lets errors.As find the TLS error of the last attempt, even if the call ended with its context.
+func (e *Error) As(target any) bool {
+	switch target.(type) {
+	case **tls.CertificateVerificationError, *tls.RecordHeaderError:
+		return errors.As(e.lastAttempt, target)
+	}
+	return false
 }
 
 // IsRejected reports whether the request was rejected permanently.

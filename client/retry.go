@@ -386,7 +386,9 @@ func (k *call) contextError(ctx context.Context) error {
 		Kind: wire.NotApplied, Code: wire.CodeDeadline, RequestID: k.request.requestID,
 		Message: "the context ended before the request could be sent",
 	}
+	var lastAttempt error
 	if f := k.mostInformative(); f != nil {
+		lastAttempt = f.cause
 		e.Message = f.summary() + "; then the context ended"
 		if k.mismatch != nil && k.mismatch != f {
 			e.Message += "; left out: " + k.mismatch.summary()
@@ -395,7 +397,9 @@ func (k *call) contextError(ctx context.Context) error {
 			e.Code, e.Leader = f.err.Code, f.err.Leader
 		}
 	}
-	return k.newError(e, cause)
+	err := k.newError(e, cause)
+	err.lastAttempt = lastAttempt
+	return err
 }
 
 // unknownError returns the error of a call that may have been executed.
@@ -414,7 +418,7 @@ func (k *call) unknownError(cause error) error {
 	return k.newError(e, cause)
 }
 
-func (k *call) newError(e *wire.Error, cause error) error {
+func (k *call) newError(e *wire.Error, cause error) *Error {
 	err := &Error{WireError: e, Attempts: k.attempts, cause: cause}
 	if k.last != nil {
 		err.Status, err.Endpoint = k.last.status, k.last.endpoint

@@ -155,6 +155,8 @@ type Generation = wire.Generation
 //	ClockOffsetMillis *int64
 //	Error             string
 //	Trouble           string
+//	ErrorCode         string
+//	TroubleCode       string
 //	Certificates      []Certificate
 //	QueueOrder        string
 //	Demoted           bool
@@ -182,6 +184,7 @@ type Certificate = wire.Certificate
 //	Trouble          string
 //	Failures         int
 //	Members          []Member
+//	TroubleCode      string
 //	Encryption       *Encryption
 //	OtherClusters    []OtherCluster
 //	SilentHosts      *SilentHosts
@@ -440,6 +443,7 @@ type OtherCluster = wire.OtherCluster
 //	Count int
 //	First time.Time
 //	Last  time.Time
+//	Code  string
 type Happening = wire.Happening
 
 // Null returns a field that is present and null.

@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cluster/failpoint"
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/cluster/roster"
+	"github.com/treenode/treenode/internal/fault"
 )
 
 // A node with a corrupt directory rejoins as a new server with an empty directory, and
@@ -73,6 +74,8 @@ func (c *Config) afterQuarantineStep(name string) error {
 	return c.quarantineHook(name)
 }
 
+var errOnlyCopy = fault.Mark(fault.OnlyCopy, errs.New(errs.NotReady, nil, "no other member is known that could have another copy"))
+
 // requestRebuild asks the other members to confirm that the cluster has a majority without this server,
 // and returns the cluster ID.
 func (c *Config) requestRebuild(ctx context.Context, listen func() (peer.Network, error)) (clusterID string, err error) {
@@ -93,7 +96,7 @@ func (c *Config) requestRebuild(ctx context.Context, listen func() (peer.Network
 	slices.Sort(addrs)
 	addrs = slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool { return addr == network.Addr() })
 	if len(addrs) == 0 {
-		return "", errs.New(errs.NotReady, nil, "no other member is known that could have another copy")
+		return "", errOnlyCopy
 	}
 	if selfID == "" {
 		selfID = c.NodeID // the leader also accepts a node ID

@@ -12,6 +12,7 @@ import (
 	"github.com/treenode/treenode/cluster/event"
 	"github.com/treenode/treenode/cluster/propose"
 	"github.com/treenode/treenode/cluster/signal"
+	"github.com/treenode/treenode/internal/fault"
 )
 
 // A supervised node retains its notable events of the last day, across restarts, so that an on-call
@@ -52,7 +53,9 @@ type recentEvents struct {
 func (r *recentEvents) record(kind, message string) { r.recordN(kind, message, 1) }
 
 // recordN adds count identical events.
-func (r *recentEvents) recordN(kind, message string, count int) {
+func (r *recentEvents) recordN(kind, message string, count int) { r.add(kind, "", message, count) }
+
+func (r *recentEvents) add(kind string, code fault.Code, message string, count int) {
 	now := time.Now().UTC()
 	message = propose.Cut(message, maxEventMessageBytes)
 	r.mu.Lock()
@@ -64,7 +67,7 @@ func (r *recentEvents) recordN(kind, message string, count int) {
 			return
 		}
 	}
-	r.events = append(r.events, Happening{Kind: kind, What: message, First: now, Last: now, Count: count})
+	r.events = append(r.events, Happening{Kind: kind, What: message, Code: string(code), First: now, Last: now, Count: count})
 	r.events = r.events[max(0, len(r.events)-maxRecentEvents):]
 }
 
@@ -74,9 +77,9 @@ func (r *recentEvents) observe(e event.Event) {
 	case event.Leader:
 		r.record(HappenedElection, "a leader was elected")
 	case event.Aside:
-		r.record(HappenedDamage, fmt.Sprintf("quarantined, to be rebuilt from the other members: %v", e.Err))
+		r.add(HappenedDamage, faultOf(e.Err), fmt.Sprintf("quarantined, to be rebuilt from the other members: %v", e.Err), 1)
 	case event.Failure:
-		r.record(HappenedFailure, fmt.Sprint(e.Err))
+		r.add(HappenedFailure, faultOf(e.Err), fmt.Sprint(e.Err), 1)
 	case event.Silence:
 		if e.Count > 0 {
 			r.recordN(HappenedSilence, "claims expired because their holders missed heartbeats", e.Count)

@@ -11,6 +11,7 @@ import (
 	"github.com/treenode/treenode/cluster/membership"
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/internal/fault"
 )
 
 // Level is the consistency level of a read.
@@ -41,6 +42,8 @@ type Status struct {
 	// none. Failures counts consecutive failures.
 	Trouble  string
 	Failures int
+	// TroubleCode classifies Trouble for programs.
+	TroubleCode string
 	// OtherClusters lists different clusters found at the join addresses. The node keeps serving its
 	// own cluster.
 	OtherClusters []OtherCluster
@@ -82,7 +85,8 @@ func (n *Node) Status() Status {
 	}
 	s.LeaderID = peer.NodeOf(string(n.replica.LeaderID()))
 	s.LeaderAPI = n.LeaderAPI()
-	s.Trouble = n.trouble()
+	trouble := n.trouble()
+	s.Trouble, s.TroubleCode = trouble.Message, string(trouble.Code)
 	if now, known := n.roster.Time(); known {
 		s.TimeOffset = new(time.UnixMicro(int64(now)).Sub(n.config.Clock()))
 	}
@@ -92,31 +96,38 @@ func (n *Node) Status() Status {
 // LeaderAPI returns the URL of the leader's API, or "" if it is unknown.
 func (n *Node) LeaderAPI() string { return n.roster.LeaderAPI(string(n.replica.LeaderID())) }
 
-// trouble describes this node's most important fault, or returns "". It does not contact
-// other nodes. Package diagnosis matches these messages, also across versions.
-func (n *Node) trouble() string {
-	if reason := n.disk.Trouble(); reason != "" {
-		return reason
+// trouble describes this node's most important fault, if it has one. It does not contact other nodes.
+// Released programs match phrases of these messages: see package fault.
+func (n *Node) trouble() fault.Fault {
+	if err := n.disk.Fault(); err != nil {
+		return fault.Fault{Code: faultOf(err), Message: err.Error()}
 	}
 	// Report an expired certificate first: it may be the cause of the conditions below.
 	for _, c := range n.config.Certificates() {
 		if c.Use == "peer" && c.Ends.Before(n.config.Clock()) {
-			return "its peer certificate has ended, at " + c.Ends.UTC().Format(time.RFC3339) + ": it can't connect to the others again"
+			return fault.Fault{Code: fault.CertificateExpired, Message: "its peer certificate has ended: it expired at " + c.Ends.UTC().Format(time.RFC3339) + ", so the node cannot open new connections to other nodes"}
 		}
 	}
-	if reason := n.roster.Waiting(); reason != "" {
-		return "it does not vote yet: " + reason
+	if err := n.roster.WaitError(); err != nil {
+		return fault.Fault{Code: fault.Marked(err), Message: "it does not vote yet: " + err.Error()}
 	}
 	if state := n.membership.Forming(); state != "" {
-		return "it belongs to no cluster yet: " + state
+		code := fault.NotJoined
+		if n.membership.LacksJoinToken() {
+			code = fault.JoinToken
+		}
+		return fault.Fault{Code: code, Message: "it belongs to no cluster yet: " + state}
 	}
 	if n.membership.StillVotes() {
-		return "it is started with --nonvoter, and still votes: the leader takes its vote once a majority of the others answers"
+		return fault.Fault{Code: fault.StillVotes, Message: "it was started with --nonvoter, and still votes: the leader will demote it once a majority of the other voters responds"}
 	}
 	if id := n.replica.View().GivenUpFor(); id != "" {
-		return dissolvedMessage(id)
+		return fault.Fault{Code: fault.Dissolved, Message: dissolvedMessage(id)}
 	}
-	return n.membership.HeldBack()
+	if reason := n.membership.HeldBack(); reason != "" {
+		return fault.Fault{Code: fault.JoinBlocked, Message: reason}
+	}
+	return fault.Fault{}
 }
 
 func stateName(s raft.RaftState) string {

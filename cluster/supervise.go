@@ -17,6 +17,7 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/cluster/replica"
 	"github.com/treenode/treenode/cluster/signal"
+	"github.com/treenode/treenode/internal/fault"
 )
 
 // repairRetryInterval is the delay between attempts to repair the cause of a failure.
@@ -92,7 +93,7 @@ func Supervise(config Config, listen func() (peer.Network, error), lastCrash str
 	backoff := s.loadStartHistory(lastCrash)
 	var node *Node
 	if backoff > 0 {
-		err = errors.Join(errors.New(s.starts.Cause), network.Close())
+		err = errors.Join(fault.Mark(fault.Parse("", s.starts.Cause), errors.New(s.starts.Cause)), network.Close())
 	} else if node, err = Open(s.config); err != nil && datadir.DamageIn(err) == nil && !(used && disk.IsCause(err)) {
 		return nil, err
 	}
@@ -239,6 +240,8 @@ func (s *Supervised) awaitStable(node *Node, stable chan<- struct{}) {
 	}
 }
 
+var errDiskHung = fault.Mark(fault.DiskHung, errors.New("waiting for a call that hangs in the disk"))
+
 // closeFailedNode waits until a failed node has shut down completely, including any hung disk call. It
 // returns false if Close is called first.
 func (s *Supervised) closeFailedNode(node *Node, cause error) bool {
@@ -262,7 +265,7 @@ func (s *Supervised) closeFailedNode(node *Node, cause error) bool {
 				s.config.Logger.Warn("the failed node does not stop; abandoning it")
 				return true
 			}
-			s.setTrouble(cause, "waiting for a call that hangs in the disk")
+			s.setBlocked(cause, errDiskHung.Error(), errDiskHung)
 		}
 	}
 }
@@ -308,7 +311,7 @@ func (s *Supervised) reopen(cause error, backoff time.Duration) (*Node, error) {
 		if err == nil {
 			break
 		}
-		s.setTrouble(cause, err.Error())
+		s.setBlocked(cause, err.Error(), err)
 		if !s.sleep(interval) {
 			return nil, nil
 		}

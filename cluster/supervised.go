@@ -152,7 +152,7 @@ func (s *Supervised) Status() Status {
 	status.Encryption = s.config.encryption()
 	status.Lately, status.SetAside = s.recent.list()
 	if t != nil && status.Trouble == "" {
-		status.Trouble = t.Cause
+		status.Trouble, status.TroubleCode = t.Cause, string(t.code)
 		if t.State != "" {
 			status.Trouble += " (" + t.State + ")"
 		}

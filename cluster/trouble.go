@@ -1,10 +1,12 @@
 package cluster
 
 import (
+	"errors"
 	"time"
 
 	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/internal/fault"
 )
 
 // Trouble describes the current or most recent fault of a supervised node.
@@ -16,15 +18,19 @@ type Trouble struct {
 	Failures int
 	Since    time.Time
 	err      error
+	code     fault.Code
 }
 
 // setTrouble publishes a fault and its recovery state, and logs them if they changed.
-func (s *Supervised) setTrouble(cause error, state string) {
+func (s *Supervised) setTrouble(cause error, state string) { s.setBlocked(cause, state, nil) }
+
+// setBlocked is like setTrouble. If obstacle is not nil, it prevents the recovery, and counts for the code.
+func (s *Supervised) setBlocked(cause error, state string, obstacle error) {
 	prev := s.trouble.Load()
 	if damage := datadir.DamageIn(cause); damage != nil {
 		cause = damage // names the file and the position
 	}
-	next := &Trouble{Cause: cause.Error(), State: state, Failures: s.starts.Failures, Since: time.Now(), err: cause}
+	next := &Trouble{Cause: cause.Error(), State: state, Failures: s.starts.Failures, Since: time.Now(), err: cause, code: faultOf(errors.Join(obstacle, cause))}
 	if prev != nil && prev.Cause == next.Cause && prev.State != "" {
 		next.Since = prev.Since
 		if prev.State == next.State {

@@ -155,7 +155,7 @@ func (c *codec) entry(e *Entry) {
 		c.fail(fmt.Errorf("unknown entry format %d", format))
 		return
 	case e.Kind == 0 || e.Kind > KindSetTime:
-		c.fail(fmt.Errorf("unknown kind of entry %d", uint8(e.Kind)))
+		c.fail(formatErrorf("unknown kind of entry %d", uint8(e.Kind)))
 		return
 	}
 	c.time(&e.At)
@@ -174,7 +174,7 @@ func (c *codec) entry(e *Entry) {
 	case KindLevel:
 		c.uint64(&e.Level)
 		if c.err == nil && (e.Level < LevelGenerations || e.Level > Level) {
-			c.fail(fmt.Errorf("unknown level %d", e.Level))
+			c.fail(formatErrorf("unknown level %d", e.Level))
 		}
 		c.levelSecret(e)
 	case KindGiveUp:

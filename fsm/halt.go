@@ -3,6 +3,7 @@ package fsm
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 )
 
@@ -16,7 +17,7 @@ type Halt struct {
 	// Cause describes the failure. Stack is the stack trace of a panic.
 	Cause string
 	Stack string
-	// Err is the cause of a Machine.Stop.
+	// Err is the cause of a Machine.Stop, or ErrUnknownFormat.
 	Err error
 }
 
@@ -28,8 +29,18 @@ func (h *Halt) Error() string {
 	return fmt.Sprintf("state machine halted at index %d (entry sha256 %s): %s", h.Index, h.Hash, h.Cause)
 }
 
-// Unwrap returns the cause of a Machine.Stop.
+// Unwrap returns h.Err.
 func (h *Halt) Unwrap() error { return h.Err }
+
+// ErrUnknownFormat matches the error for an entry or a snapshot that only a newer version can read.
+var ErrUnknownFormat = errors.New("the data needs a newer version of treenode")
+
+type formatError string
+
+func formatErrorf(format string, args ...any) error { return formatError(fmt.Sprintf(format, args...)) }
+
+func (e formatError) Error() string        { return string(e) }
+func (e formatError) Is(target error) bool { return target == ErrUnknownFormat }
 
 func haltAt(index uint64, entry []byte, cause, stack string) *Halt {
 	sum := sha256.Sum256(entry)

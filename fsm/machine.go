@@ -62,7 +62,11 @@ func (m *Machine) Apply(index uint64, entry []byte) (results []Result, err error
 	}
 	e, err := DecodeEntry(entry)
 	if err != nil {
-		return nil, m.halt(haltAt(index, entry, err.Error(), ""))
+		h := haltAt(index, entry, err.Error(), "")
+		if errors.Is(err, ErrUnknownFormat) {
+			h.Err = ErrUnknownFormat
+		}
+		return nil, m.halt(h)
 	}
 	copied := *old
 	next := &copied

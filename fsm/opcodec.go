@@ -248,7 +248,7 @@ func (c *codec) op(op *tree.Op) {
 	}
 	c.uint8((*uint8)(&kind))
 	if kind == 0 || int(kind) >= len(opCodecs) {
-		c.fail(fmt.Errorf("unknown kind of operation %d", kind))
+		c.fail(formatErrorf("unknown kind of operation %d", kind))
 		return
 	}
 	walked := opCodecs[kind].walk(c, *op)
@@ -288,7 +288,7 @@ func (c *codec) precondition(p *tree.Precondition) {
 		c.ref(&p.Provider)
 		c.expectation(&p.Has)
 	default:
-		c.fail(fmt.Errorf("unknown kind of precondition %d", p.Kind))
+		c.fail(formatErrorf("unknown kind of precondition %d", p.Kind))
 	}
 }
 

@@ -57,7 +57,7 @@ func (r *recordReader) snapshot() (*View, error) {
 	}
 	version := int(start[len(snapshotMagic)])
 	if version < snapshotVersion || version >= len(snapshotFormats) {
-		return nil, fmt.Errorf("it has format version %d, this program reads up to %d", version, len(snapshotFormats)-1)
+		return nil, formatErrorf("it has format version %d, this program reads up to %d", version, len(snapshotFormats)-1)
 	}
 	r.format = snapshotFormats[version]
 	var h snapshotHeader

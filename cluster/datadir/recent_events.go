@@ -25,6 +25,8 @@ type Happening struct {
 	First time.Time `json:"first"` // the first of Count occurrences
 	Last  time.Time `json:"last"`
 	Count int       `json:"count"`
+	// Code classifies a failure. It is not stored, because released versions reject a file with unknown fields.
+	Code string `json:"-"`
 }
 
 func (l *Lately) envelopeFields() (*int, int, *string) { return &l.Format, 1, &l.Sum }

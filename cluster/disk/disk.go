@@ -32,6 +32,8 @@ type Error struct {
 	Path   string
 	Reason string
 	Err    error // the underlying error, if any
+	// ReadOnly means that the file system is mounted read-only.
+	ReadOnly bool
 }
 
 // Error implements error.
@@ -93,7 +95,7 @@ func (d Disk) spaceError(space Space, wasLow bool) *Error {
 	need := d.reserve(space)
 	switch {
 	case space.ReadOnly:
-		return &Error{Path: d.Dir, Reason: "the file system is read-only"}
+		return &Error{Path: d.Dir, Reason: "the file system is read-only", ReadOnly: true}
 	case wasLow && space.Free < need+need/2:
 		return &Error{Path: d.Dir, Reason: fmt.Sprintf("%d MiB are free, %d MiB are needed to go on", space.Free>>20, (need+need/2)>>20)}
 	case space.Free < need:

@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/cluster/roster"
 	"github.com/treenode/treenode/cluster/signal"
+	"github.com/treenode/treenode/internal/fault"
 )
 
 const (
@@ -227,11 +228,19 @@ func (r *Room) Answer(raftID string, needFast bool) error {
 
 // Trouble describes what is wrong with the disk, or returns "" if it is healthy.
 func (r *Room) Trouble() string {
-	if spaceErr := r.spaceErr.Load(); spaceErr != nil {
-		return spaceErr.Error()
-	}
-	if took := r.Flushes.Slow(); took > 0 {
-		return fmt.Sprintf("the disk of %s is slow: a flush takes %v", r.Dir, took.Round(100*time.Millisecond))
+	if err := r.Fault(); err != nil {
+		return err.Error()
 	}
 	return ""
+}
+
+// Fault is like Trouble, but returns an error that can be classified, or nil.
+func (r *Room) Fault() error {
+	if spaceErr := r.spaceErr.Load(); spaceErr != nil {
+		return spaceErr
+	}
+	if took := r.Flushes.Slow(); took > 0 {
+		return fault.Mark(fault.DiskSlow, fmt.Errorf("the disk of %s is slow: a flush takes %v", r.Dir, took.Round(100*time.Millisecond)))
+	}
+	return nil
 }

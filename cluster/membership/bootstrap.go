@@ -65,6 +65,7 @@ func (m *Membership) formOnce() string {
 	if p, ok := m.memberToJoin(peers, problem == ""); ok {
 		return m.requestJoin(ctx, p)
 	}
+	m.tokenRejected.Store(false)
 	if m.BootstrapExpect == 0 || m.Joining() {
 		return "no member of a cluster answers at the join addresses" + problem
 	}
@@ -147,7 +148,9 @@ func (m *Membership) requestJoin(ctx context.Context, p peer.Hello) string {
 	if known, err := datadir.ReadPeers(m.DataDir); err == nil && known.ClusterID == p.ClusterID && !m.idTaken {
 		request.Rebuilt = known.RaftID != m.Self && peer.NodeOf(known.RaftID) == m.NodeID
 	}
-	if err := m.Roster.Ask(ctx, p.Peer, peer.VerbJoin, request); err != nil {
+	err := m.Roster.Ask(ctx, p.Peer, peer.VerbJoin, request)
+	m.tokenRejected.Store(errs.CodeIn(err) == errs.Forbidden)
+	if err != nil {
 		m.idTaken = m.idTaken || errs.CodeIn(err) == errs.MemberExists
 		if errs.CodeIn(err) == errs.ClusterMismatch { // that cluster has dissolved; any other will do
 			err = errors.Join(err, m.setCluster("", ""))
@@ -330,6 +333,9 @@ func (m *Membership) announceOnce() error {
 func (m *Membership) BootstrapAlone() error {
 	return m.bootstrap(context.Background(), []peer.Hello{m.Hello()})
 }
+
+// LacksJoinToken reports whether the cluster rejected this node's last request to join because of its join token.
+func (m *Membership) LacksJoinToken() bool { return m.tokenRejected.Load() }
 
 // Forming returns the reason why the node has no configuration yet, or "" if it has
 // one.

@@ -118,12 +118,9 @@ func (m *Membership) findForeignMembers() (members []peer.Hello, allResponded bo
 		}
 	}
 	for addr, err := range problems {
-		// Members that predate LevelRules reject calls from other clusters, but
-		// name their own in the error.
 		var rejected *peer.Error
-		var id string
 		if errors.As(err, &rejected) && rejected.Code == peer.CodeOtherCluster {
-			if _, err := fmt.Sscanf(rejected.Message, "this node belongs to cluster %q", &id); err == nil {
+			if id, ok := clusterInRejection(rejected.Message); ok {
 				found = append(found, OtherCluster{ClusterID: id, Peer: addr})
 			}
 		}

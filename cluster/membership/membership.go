@@ -106,6 +106,7 @@ type Config struct {
 type Membership struct {
 	Config
 	forming         atomic.Pointer[string] // why there is no configuration yet
+	tokenRejected   atomic.Bool            // the last request to join failed for want of a valid join token
 	foreign         foreignClusters
 	rejectionLogged map[string]time.Time // time of the last log message, by Raft ID
 	// idTaken is set once Form has been refused in favor of a member. This node must not

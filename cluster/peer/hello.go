@@ -27,6 +27,8 @@ type Hello struct {
 	Start string `json:"start"` // distinguishes processes running on copies of one directory; empty from older versions
 	// Trouble describes the node's current fault. It is empty if none is known.
 	Trouble string `json:"trouble,omitempty"`
+	// TroubleCode classifies Trouble. Older versions omit it.
+	TroubleCode string `json:"trouble_code,omitempty"`
 	// Leaving reports whether the node's cluster has dissolved to join another one,
 	// or may be about to.
 	Leaving bool `json:"leaving"`

@@ -10,6 +10,7 @@ import (
 	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/event"
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/internal/fault"
 )
 
 // Reasons for a node to stop, other than a failure of one of its components.
@@ -17,7 +18,7 @@ var (
 	ErrRemoved = errors.New("this node was removed from the cluster")
 	ErrClosed  = errors.New("the node was closed")
 
-	errTransferHangs = errors.New("a hand-over of leadership hangs")
+	errTransferHangs = fault.Mark(fault.TransferHung, errors.New("a hand-over of leadership hangs"))
 )
 
 // Stop stops the node with the given cause. It closes the peer port first, because

@@ -3,6 +3,7 @@ package roster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/treenode/treenode/cluster/replica"
 	"github.com/treenode/treenode/cluster/signal"
 	"github.com/treenode/treenode/cluster/witness"
+	"github.com/treenode/treenode/internal/fault"
 )
 
 // After each start, a server needs clearance to vote, because its data directory
@@ -74,9 +76,9 @@ type clearance struct {
 
 	granted    chan struct{}
 	once       sync.Once
-	waitReason atomic.Pointer[string] // why clearance is not granted yet
-	allCleared atomic.Bool            // all voters have been cleared since this start
-	demoted    atomic.Bool            // the leader has reported that this server is a non-voter
+	waitReason atomic.Pointer[fault.Fault] // why clearance is not granted yet
+	allCleared atomic.Bool                 // all voters have been cleared since this start
+	demoted    atomic.Bool                 // the leader has reported that this server is a non-voter
 }
 
 // isRemoved reports whether, according to the leader, this server was removed from
@@ -101,10 +103,18 @@ func (r *Roster) Seated() <-chan struct{} { return r.clearance.granted }
 // Waiting returns the reason why this server may not vote yet, or "" if there is
 // none.
 func (r *Roster) Waiting() string {
-	if why := r.clearance.waitReason.Load(); why != nil && !r.clearance.isGranted() {
-		return *why
+	if err := r.WaitError(); err != nil {
+		return err.Error()
 	}
 	return ""
+}
+
+// WaitError is like Waiting, but returns an error that can be classified, or nil.
+func (r *Roster) WaitError() error {
+	if why := r.clearance.waitReason.Load(); why != nil && why.Code != "" && !r.clearance.isGranted() {
+		return fault.Mark(why.Code, errors.New(why.Message))
+	}
+	return nil
 }
 
 // Start returns a nonce that identifies this start of the server.
@@ -183,10 +193,10 @@ func (r *Roster) KeepSeat() {
 			r.Stop(err)
 			return
 		}
-		if state != lastLogged && state != "" {
-			r.Log.Info("this server does not vote yet", "reason", state)
+		if state.Message != lastLogged && state.Message != "" {
+			r.Log.Info("this server does not vote yet", "reason", state.Message)
 		}
-		lastLogged = state
+		lastLogged = state.Message
 		r.clearance.waitReason.Store(&state)
 		select {
 		case <-r.clearance.granted:
@@ -217,10 +227,10 @@ func (r *Roster) KeepSeat() {
 // requestClearance queries the other nodes once, and returns what this server is
 // still waiting for. The error is a *datadir.DamageError if the directory must not
 // be used, or replica.ErrRemoved.
-func (r *Roster) requestClearance() (state string, err error) {
+func (r *Roster) requestClearance() (_ fault.Fault, err error) {
 	servers, err := r.Servers()
 	if err != nil {
-		return "", nil //nolint:nilerr // the node is stopping
+		return fault.Fault{}, nil //nolint:nilerr // the node is stopping
 	}
 	c, s := &r.clearance, r.survey(servers)
 	copied, joined := len(c.copiedFiles) > 0, slices.ContainsFunc(servers, r.IsSelf)
@@ -231,15 +241,15 @@ func (r *Roster) requestClearance() (state string, err error) {
 	removalConfirmed := c.isRemoved(s.evidence)
 	switch original := cmp.Or(c.originalAddr, s.duplicateAddr); {
 	case original != "":
-		return "server " + r.Self + " runs at " + original + ", and this is a copy of its directory; give this node an empty directory and a node id of its own", nil
+		return fault.Fault{Code: fault.Duplicate, Message: "server " + r.Self + " runs at " + original + ", and this is a copy of its directory; give this node an empty directory and a node id of its own"}, nil
 	case s.rollback != "":
-		return "", r.outdatedError("it is an older copy of itself: " + s.rollback)
+		return fault.Fault{}, r.outdatedError("it is an older copy of itself: " + s.rollback)
 	case joined && s.isSuperseded(r.Self, r.Network.Addr(), copied):
-		return "", r.outdatedError("it is an older copy of itself: its node has been rebuilt since")
+		return fault.Fault{}, r.outdatedError("it is an older copy of itself: its node has been rebuilt since")
 	case joined && removalConfirmed:
-		return "", replica.ErrRemoved
+		return fault.Fault{}, replica.ErrRemoved
 	case joined && (s.removed || !c.claim.Trusted && !slices.ContainsFunc(s.latest, r.IsSelf)):
-		return "other members no longer list it; it waits for a majority of the others to have a leader, which knows whether it was removed", nil
+		return fault.Fault{Code: fault.AwaitLeader, Message: "other members no longer list it; it waits for a majority of the others to have a leader, which knows whether it was removed"}, nil
 	case copied:
 		return r.clearCopy(s)
 	}
@@ -248,23 +258,26 @@ func (r *Roster) requestClearance() (state string, err error) {
 	// voters are gone. It does not vote until a leader has sent it the rest.
 	if !joined || c.demoted.Load() || s.tally(s.own, r.Self).isEnough() || latest.isEnough() {
 		r.grantClearance()
-		return "", nil
+		return fault.Fault{}, nil
 	}
-	return fmt.Sprintf("it has to hear from %d of the other voters whether its directory is up to date; silent: %s",
-		latest.needed(), strings.Join(latest.unreachable, ", ")), nil
+	return fault.Fault{Code: latest.waitCode(fault.AwaitVoters), Message: fmt.Sprintf("it has to hear from %d of the other voters whether its directory is up to date; silent: %s",
+		latest.needed(), strings.Join(latest.unreachable, ", "))}, nil
 }
 
 // clearCopy continues requestClearance for a suspect.
-func (r *Roster) clearCopy(s *survey) (state string, err error) {
+func (r *Roster) clearCopy(s *survey) (_ fault.Fault, err error) {
 	const lastResort = "; if the others are lost for good, see treenode trust"
 	why := "its directory was copied or put back since it ran last (" + strings.Join(r.clearance.copiedFiles, ", ") + ")"
 	t := s.tally(s.own, r.Self)
+	state, code := "", fault.AwaitAllVoters
 	mustRebuild := s.outdated || t.others()-t.suspects > t.voters/2 || !slices.ContainsFunc(s.own, r.IsSelf)
 	switch {
 	case len(s.respondents) == 0 && r.clearance.demoted.Load():
-		return "it was demoted, and its directory was copied or restored since it last ran; start it with an empty directory, and with current members in --join", nil
+		return fault.Fault{Code: fault.AwaitRebuild, Message: "it was demoted, and its directory was copied or restored since it last ran; start it with an empty directory, and with current members in --join"}, nil
 	case mustRebuild:
+		code = fault.AwaitLeader
 	case len(t.unreachable) > 0:
+		code = t.waitCode(code)
 		state = ", and too few other voters are known to be intact; all voters have to answer; silent: " + strings.Join(t.unreachable, ", ")
 	case s.mayHideLaterMembers(t.voters):
 		state = ", and the cluster may have other members by now; more --join addresses have to answer, or be taken out if they are of former members; silent: " +
@@ -272,15 +285,15 @@ func (r *Roster) clearCopy(s *survey) (state string, err error) {
 	case t.others() == 0 && len(s.silentMembers(r.Self)) > 0:
 		state = ", and its non-voters may vote by now, so all voters have to answer; if one has moved, name it in --join; silent: " + strings.Join(s.silentMembers(r.Self), ", ")
 	case t.voters == 1 && time.Since(r.clearance.opened) < soleCopyDelay:
-		return "", nil
+		return fault.Fault{}, nil
 	default:
 		r.grantClearance()
-		return "", nil
+		return fault.Fault{}, nil
 	}
 	if err = r.confirmDispensable(s); err == nil {
-		return "", r.outdatedError(why + ", and may lack what it confirmed")
+		return fault.Fault{}, r.outdatedError(why + ", and may lack what it confirmed")
 	}
-	return why + cmp.Or(state, "; it waits for a majority of the others to have a leader, to be filled by that: "+err.Error()) + lastResort, nil
+	return fault.Fault{Code: code, Message: why + cmp.Or(state, "; it waits for a majority of the others to have a leader, to be filled by that: "+err.Error()) + lastResort}, nil
 }
 
 // mayHideLaterMembers reports whether the cluster may have continued at the silent

@@ -43,7 +43,7 @@ func TestClearanceWithoutEntries(t *testing.T) {
 	markAsCopy(t, original)
 	r := start(dir)
 	reason, err := r.requestClearance()
-	if r.clearance.isGranted() || err != nil || !strings.Contains(reason, "treenode trust") {
+	if r.clearance.isGranted() || err != nil || !strings.Contains(reason.Message, "treenode trust") {
 		t.Errorf("the copy: cleared %v, reason %q, error %v", r.clearance.isGranted(), reason, err)
 	}
 }
@@ -89,11 +89,11 @@ func TestClearanceAfterDemotion(t *testing.T) {
 			t.Fatalf("before the notice: cleared %v, error %v", r.clearance.isGranted(), err)
 		}
 		r.NoteDemoted()
-		reason, err := r.requestClearance()
+		wait, err := r.requestClearance()
 		if err != nil {
 			t.Fatal(err)
 		}
-		return r, reason
+		return r, wait.Message
 	}
 	original, reason := returnDemoted()
 	if !original.clearance.isGranted() {

@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cluster/internal/replacement"
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/internal/fault"
 )
 
 // Member describes one server in the Raft configuration.
@@ -30,6 +31,8 @@ type Member struct {
 	Version string
 	// Trouble is the fault that the member reports, or empty if there is none.
 	Trouble string
+	// TroubleCode and ErrorCode classify Trouble and Error for programs. Older members send no TroubleCode.
+	TroubleCode, ErrorCode string
 	// ClockOffset is how far the member's wall clock is ahead of this node's,
 	// accurate to within the round-trip time. It is nil if the member does not
 	// report its clock.
@@ -89,12 +92,12 @@ func (r *Roster) fillStatus(ctx context.Context, m *Member) {
 	}
 	switch {
 	case err != nil:
-		m.Error = err.Error()
+		m.Error, m.ErrorCode = err.Error(), string(fault.OfConnection(err))
 	case h.RaftID != m.RaftID:
-		m.Error = "server " + h.RaftID + " answers at its address"
+		m.Error, m.ErrorCode = "a different server, "+h.RaftID+", responds at its address", string(fault.Other)
 	default:
 		m.Healthy, m.API, m.Applied, m.Version, m.Trouble = true, h.API, h.Applied, h.Version, h.Trouble
-		m.Certificates, m.FairQueue = h.Certificates, h.FairQueue
+		m.TroubleCode, m.Certificates, m.FairQueue = h.TroubleCode, h.Certificates, h.FairQueue
 		r.apis.Store(m.RaftID, h.API)
 		if h.Clock != 0 {
 			// Assume that the member read its clock halfway through the round trip.

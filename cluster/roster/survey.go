@@ -7,12 +7,12 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/treenode/treenode/cluster/peer"
+	"github.com/treenode/treenode/internal/fault"
 )
 
 // maxSurveyRounds limits how often a survey continues with the addresses of a later
@@ -163,6 +163,15 @@ type tally struct {
 	voters              int // including this server, if it votes
 	responded, suspects int
 	unreachable         []string
+	certificateRejected bool // a certificate is the reason why some voter is unreachable
+}
+
+// waitCode returns code, unless the wait for the unreachable voters is due to a certificate.
+func (t tally) waitCode(code fault.Code) fault.Code {
+	if t.certificateRejected {
+		return fault.AwaitCertificate
+	}
+	return code
 }
 
 func (t tally) others() int { return t.responded + len(t.unreachable) }
@@ -184,7 +193,8 @@ func (s *survey) tally(servers []raft.Server, self string) (t tally) {
 		case string(voter.ID) == self:
 		case !responded:
 			name := peer.NodeOf(string(voter.ID))
-			if err := s.failures[string(voter.Address)]; err != nil && strings.Contains(err.Error(), "certificate") {
+			if err := s.failures[string(voter.Address)]; err != nil && fault.OfConnection(err) == fault.CertificateRejected {
+				t.certificateRejected = true
 				name += " (a certificate is not taken)" // name the cause: the node may be up, with intact data
 			}
 			t.unreachable = append(t.unreachable, name)

@@ -194,7 +194,7 @@ var rules = []rule{
 	{
 		relPath: "transport/raftnet",
 		only: []string{
-			module + "/transport/raftnet", module + "/cluster/peer",
+			module + "/transport/raftnet", module + "/cluster/peer", module + "/internal/fault",
 			"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft", "golang.org/x/sys",
 		},
 		onlyReason: "the peer port carries calls and streams, whatever a node says in them",
@@ -225,7 +225,7 @@ var rules = []rule{
 	},
 	{
 		relPath:    "transport/diagnosis",
-		only:       []string{module + "/transport/wire"},
+		only:       []string{module + "/transport/wire", module + "/internal/fault"},
 		onlyReason: "it judges what a node tells, wherever that is read",
 	},
 	{
@@ -252,7 +252,7 @@ var rules = []rule{
 	},
 	{
 		relPath:    "transport/certs",
-		only:       []string{module + "/transport/certs", module + "/cluster/input", "github.com/hashicorp/go-hclog"},
+		only:       []string{module + "/transport/certs", module + "/cluster/input", module + "/internal/fault", "github.com/hashicorp/go-hclog"},
 		onlyReason: "who is let in depends on certificates and nothing else",
 	},
 	{

@@ -314,7 +314,7 @@ func (w *muxWriter) noRouteError(r *http.Request) *wire.Error {
 		w.out.Header().Set("Allow", allow)
 		return reject(wire.CodeMethodNotAllowed, "", "%s has the methods %s", excerpt(r.URL.Path), allow)
 	}
-	return reject(wire.CodeNotFound, "", "there is no route %s", excerpt(r.URL.Path))
+	return withReason(reject(wire.CodeNotFound, "", "there is no route %s", excerpt(r.URL.Path)), wire.ReasonUnknownRoute, r.URL.Path)
 }
 
 // routeHandler serves one route.

@@ -30,7 +30,11 @@ func authError(err error, h http.Header) *wire.Error {
 	}
 	switch authErr.Status {
 	case http.StatusUnauthorized:
-		return reject(wire.CodeUnauthenticated, "", "%s", authErr.Message)
+		e := reject(wire.CodeUnauthenticated, "", "%s", authErr.Message)
+		if authErr.NeedsCertificate {
+			e.Reason = wire.ReasonCertificateRequired
+		}
+		return e
 	case http.StatusTooManyRequests:
 		return reject(wire.CodeRateLimited, "", "%s", authErr.Message)
 	case http.StatusServiceUnavailable:

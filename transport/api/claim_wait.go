@@ -124,7 +124,7 @@ func (c *call) endWait(req *findRequest, choice *candidates.Choice, w *cluster.W
 	if result := c.previousSuccess(view, req); result != nil {
 		return *result, nil
 	}
-	reason := "there was no room in time"
+	reason, code := "there was no room in time", wire.Reason("")
 	switch {
 	case explained != nil:
 	case w.Limit != nil && w.Limit.User != "":
@@ -134,10 +134,10 @@ func (c *call) endWait(req *findRequest, choice *candidates.Choice, w *cluster.W
 	case w.Withheld != nil:
 		reason = "a job had to refuse what is free: " + w.Withheld.Reason
 	case w.Ahead > 0:
-		reason = fmt.Sprintf("what is free is reserved for earlier claims (%d waiting)", w.Ahead)
+		reason, code = fmt.Sprintf("what is free is reserved for earlier claims (%d waiting)", w.Ahead), wire.ReasonReserved
 	}
 	if w.FitsFor > 0 {
 		reason += fmt.Sprintf("; only a claim that ends within %v, with its grace period, may use it", time.Duration(w.FitsFor+req.GraceSeconds)*time.Second)
 	}
-	return fsm.Result{}, reject(wire.CodeNothingFits, "find", "%s", reason)
+	return fsm.Result{}, withReason(reject(wire.CodeNothingFits, "find", "%s", reason), code, "")
 }

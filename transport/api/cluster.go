@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/internal/fault"
 	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -30,7 +31,9 @@ func (c *call) digest() (response, error) {
 func (c *call) cluster() (response, error) {
 	resp := showStatus(c.s.node.Status())
 	if resp.Invited = c.s.invited; resp.Trouble == "" {
-		resp.Trouble = c.s.policy.Trouble()
+		if resp.Trouble = c.s.policy.Trouble(); resp.Trouble != "" {
+			resp.TroubleCode = string(fault.PolicyInvalid)
+		}
 	}
 	withMembers, err := c.boolParam("members")
 	if err != nil {
@@ -49,7 +52,7 @@ func (c *call) cluster() (response, error) {
 		resp.Agents = c.agentVersions()
 		resp.Findings = diagnosis.Of(resp, time.Now())
 	} else if resp.Trouble != "" { // a failed node can't query the other members
-		diagnosis.TroubleOf(wire.Member{ID: resp.NodeID, Trouble: resp.Trouble, Invited: resp.Invited}, (*diagnosis.Findings)(&resp.Findings))
+		diagnosis.TroubleOf(wire.Member{ID: resp.NodeID, Trouble: resp.Trouble, TroubleCode: resp.TroubleCode, Invited: resp.Invited}, (*diagnosis.Findings)(&resp.Findings))
 	}
 	return response{body: resp}, nil
 }
@@ -57,7 +60,7 @@ func (c *call) cluster() (response, error) {
 func showStatus(s cluster.Status) wire.Cluster {
 	status := wire.Cluster{
 		ClusterID: s.ClusterID, NodeID: s.NodeID, State: s.State, LeaderID: s.LeaderID, LeaderAPI: s.LeaderAPI,
-		Term: s.Term, Commit: s.Commit, Applied: s.Applied, Trouble: s.Trouble, Failures: s.Failures,
+		Term: s.Term, Commit: s.Commit, Applied: s.Applied, Trouble: s.Trouble, TroubleCode: s.TroubleCode, Failures: s.Failures,
 		Encryption: showEncryption(s.Encryption), SetAside: s.SetAside,
 	}
 	if s.TimeOffset != nil {
@@ -70,7 +73,7 @@ func showStatus(s cluster.Status) wire.Cluster {
 		status.SilentHosts = &wire.SilentHosts{Count: q.Hosts, Of: q.Of, Since: q.Since, InService: q.InService}
 	}
 	for _, h := range s.Lately {
-		status.Lately = append(status.Lately, wire.Happening{Kind: h.Kind, What: h.What, Count: h.Count, First: h.First, Last: h.Last})
+		status.Lately = append(status.Lately, wire.Happening{Kind: h.Kind, What: h.What, Code: h.Code, Count: h.Count, First: h.First, Last: h.Last})
 	}
 	return status
 }
@@ -97,7 +100,8 @@ func showMember(m cluster.Member) wire.Member {
 	}
 	member := wire.Member{
 		ID: m.NodeID, RaftID: m.RaftID, Peer: m.Peer, API: m.API, Role: role, Leader: m.Leader,
-		Healthy: m.Healthy, Applied: m.Applied, Version: m.Version, Error: m.Error, Trouble: m.Trouble, Demoted: m.Demoted,
+		Healthy: m.Healthy, Applied: m.Applied, Version: m.Version, Demoted: m.Demoted,
+		Error: m.Error, ErrorCode: m.ErrorCode, Trouble: m.Trouble, TroubleCode: m.TroubleCode,
 	}
 	if m.FairQueue {
 		member.QueueOrder = wire.OrderFair

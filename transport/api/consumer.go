@@ -35,7 +35,7 @@ func resolveConsumerFilter(s *tree.State, f consumerFilter) (*tree.Choice, error
 		Projects: matching(f.project, unknownOwner), Users: matching(f.user, unknownOwner), Types: matching(f.kind, defaultType),
 	}}
 	if f.class != "" && !s.HasResourceClass(f.class) {
-		return nil, reject(wire.CodeClassNotFound, "resource_class", "no resource class %q%s", excerpt(f.class), didYouMean(f.class, s.ClassRecords()))
+		return nil, unknownTerm(wire.CodeClassNotFound, "resource_class", f.class, didYouMean(f.class, s.ClassRecords()))
 	}
 	if f.below != "" {
 		top, err := providerUUID(s, "below", f.below)

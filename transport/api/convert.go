@@ -127,7 +127,7 @@ func requireRef(field, s string) (tree.Ref, *wire.Error) {
 func parseUUID(field, s string) (tree.UUID, *wire.Error) {
 	u, ok := tree.ParseUUID(s)
 	if !ok {
-		return tree.UUID{}, reject(wire.CodeInvalid, field, "%q is not a UUID", excerpt(s))
+		return tree.UUID{}, withReason(reject(wire.CodeInvalid, field, "%q is not a UUID", excerpt(s)), wire.ReasonNotUUID, s)
 	}
 	if u.IsZero() {
 		return tree.UUID{}, reject(wire.CodeInvalid, field, "the UUID must not be zero")

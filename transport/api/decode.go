@@ -152,7 +152,7 @@ func (d *decoder) object(fields []field, v reflect.Value) *wire.Error {
 		d.enter(pathElement{name: key})
 		switch {
 		case i < 0:
-			return d.errorf("there is no field %q here%s", excerpt(key), suggestField(fields, key))
+			return withReason(d.errorf("there is no field %q here%s", excerpt(key), suggestField(fields, key)), wire.ReasonUnknownField, key)
 		case seen[i]:
 			return reject(wire.CodeMalformed, d.fieldPath(), "the field is given twice")
 		}

@@ -32,7 +32,7 @@ func (c *call) devices() (response, error) {
 	}
 	class, ok := view.Tree.ClassNumber(q.Class)
 	if !ok {
-		return response{}, reject(wire.CodeClassNotFound, "class", "no resource class %q%s", excerpt(q.Class), didYouMean(q.Class, view.Tree.ClassRecords()))
+		return response{}, unknownTerm(wire.CodeClassNotFound, "class", q.Class, didYouMean(q.Class, view.Tree.ClassRecords()))
 	}
 	service := view.Tree.Service()
 	resp := &wire.OverviewDevices{State: stateOf(view), Devices: []wire.OverviewDevice{}}

@@ -15,6 +15,24 @@ func reject(code wire.Code, field, format string, args ...any) *wire.Error {
 	return &wire.Error{Kind: wire.KindOf(code), Code: code, Message: fmt.Sprintf(format, args...), Field: field}
 }
 
+// withReason sets the reason and the rejected value of e, and returns e.
+func withReason(e *wire.Error, reason wire.Reason, value string) *wire.Error {
+	e.Reason, e.Value = reason, excerpt(value)
+	return e
+}
+
+// unknownTerm rejects the name of a resource class or a trait. suggestion is a result of didYouMean.
+func unknownTerm(code wire.Code, field, name, suggestion string) *wire.Error {
+	kind, reason := "resource class", wire.ReasonMisspelled
+	if code == wire.CodeTraitNotFound {
+		kind = "trait"
+	}
+	if suggestion == "" {
+		reason = ""
+	}
+	return withReason(reject(code, field, "no %s %q%s", kind, excerpt(name), suggestion), reason, name)
+}
+
 // wireError converts err to the error that the client receives. An error of an unknown type is a bug,
 // and its text is withheld because it could contain anything.
 func wireError(err error) *wire.Error {
@@ -42,6 +60,7 @@ func fromTree(e *tree.Error) *wire.Error {
 	}
 	apiErr := reject(code, e.Field, "%s", e.Message)
 	apiErr.Provider, apiErr.Consumer = e.Provider, e.Consumer
+	apiErr.Reason, apiErr.Value = apiErr.Why() // the state stores a rejection with its code and message only
 	if e.Op >= 0 {
 		apiErr.Op = &e.Op
 	}

@@ -212,13 +212,13 @@ func invalidSearchError(s *tree.State, r *candidates.Request, err error) error {
 	}
 	switch e.Code {
 	case candidates.CodeUnknownClass:
-		return reject(wire.CodeClassNotFound, field, "no resource class %q%s", excerpt(e.Value), didYouMean(e.Value, s.ClassRecords()))
+		return unknownTerm(wire.CodeClassNotFound, field, e.Value, didYouMean(e.Value, s.ClassRecords()))
 	case candidates.CodeUnknownTrait:
 		hint := didYouMean(e.Value, s.TraitRecords())
 		if hint == "" && !strings.Contains(field, "[") { // a level may omit the CUSTOM_ prefix
 			hint = didYouMean("CUSTOM_"+strings.ToUpper(e.Value), s.TraitRecords())
 		}
-		return reject(wire.CodeTraitNotFound, field, "no trait %q%s", excerpt(e.Value), hint)
+		return unknownTerm(wire.CodeTraitNotFound, field, e.Value, hint)
 	case candidates.CodeInvalid, candidates.CodeConsumerExists:
 	}
 	return reject(wire.CodeInvalid, strings.Replace(field, "root_required", "root_traits", 1), "%s", e.Message)

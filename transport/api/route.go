@@ -1,12 +1,12 @@
 package api
 
 import (
-	"cmp"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
 
+	"github.com/treenode/treenode/internal/fault"
 	"github.com/treenode/treenode/transport/monitoring"
 	"github.com/treenode/treenode/transport/openapi"
 	"github.com/treenode/treenode/transport/policy"
@@ -230,9 +230,12 @@ func monitoringRoutes() []route {
 		{method: "GET", path: "/openapi.json", action: policy.ReadDescription, handler: func(*server) http.Handler { return openapi.Handler() }},
 		{method: "GET", path: "/healthz", response: wire.Ready{}, handler: func(*server) http.Handler { return monitoring.Live() }},
 		{method: "GET", path: "/readyz", response: wire.Ready{}, handler: func(s *server) http.Handler {
-			return monitoring.Ready(s.node.Ready, func() string {
+			return monitoring.ReadyWithCode(s.node.Ready, func() (warning, code string) {
 				status := s.node.Status()
-				return cmp.Or(status.Elsewhere(), status.Trouble)
+				if warning := status.Elsewhere(); warning != "" {
+					return warning, string(fault.Other)
+				}
+				return status.Trouble, status.TroubleCode
 			})
 		}},
 		{method: "GET", path: "/metrics", action: policy.ReadMetrics, handler: func(s *server) http.Handler { return s.metrics.Handler() }},

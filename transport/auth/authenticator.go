@@ -23,6 +23,8 @@ type Error struct {
 	Message string
 	// Challenge is the value of the WWW-Authenticate response header, if any.
 	Challenge string
+	// NeedsCertificate means that only a client certificate can identify the caller.
+	NeedsCertificate bool
 	// RetryAfter, if positive, is how long the client should wait before retrying.
 	RetryAfter time.Duration
 	// Err is the cause, for the log only.

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/treenode/treenode/cluster/input"
+	"github.com/treenode/treenode/internal/fault"
 )
 
 const (
@@ -123,6 +124,14 @@ var (
 // verify checks a certificate chain, leaf first, and returns the node ID that it
 // proves.
 func (s *peerState) verify(chain []*x509.Certificate, now time.Time) (string, error) {
+	id, err := s.verifyChain(chain, now)
+	if err != nil {
+		return "", fault.Mark(fault.CertificateRejected, err)
+	}
+	return id, nil
+}
+
+func (s *peerState) verifyChain(chain []*x509.Certificate, now time.Time) (string, error) {
 	if len(chain) == 0 {
 		return "", errNoCertificate
 	}

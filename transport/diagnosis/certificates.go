@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/treenode/treenode/internal/fault"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -62,7 +63,7 @@ func renewalAdvice(m wire.Member) string {
 // hasCertificateError reports whether a member is unreachable because of a
 // certificate, either its own or that of the querying node.
 func hasCertificateError(m wire.Member) bool {
-	return !m.Healthy && (strings.Contains(m.Error, "certificate") || strings.Contains(m.Error, "x509"))
+	return !m.Healthy && fault.ParseConnection(m.ErrorCode, m.Error) == fault.CertificateRejected
 }
 
 // inviteAdvice explains how to give a node of a cluster that "treenode init" has made all that it needs.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/treenode/treenode/internal/fault"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -40,14 +41,14 @@ func Of(c wire.Cluster, now time.Time) Findings {
 		Member(m, c.Commit, &f)
 		Certificates(m, now, &f)
 		if m.ID == c.NodeID && own != "" {
-			m.Trouble, own = own, ""
+			m.Trouble, m.TroubleCode, own = own, c.TroubleCode, ""
 		}
 		if m.Trouble != "" {
 			TroubleOf(m, &f)
 		}
 	}
 	if own != "" {
-		TroubleOf(wire.Member{ID: c.NodeID, Trouble: own, Invited: c.Invited}, &f)
+		TroubleOf(wire.Member{ID: c.NodeID, Trouble: own, TroubleCode: c.TroubleCode, Invited: c.Invited}, &f)
 	}
 	Lately(c.NodeID, c, &f)
 	return f
@@ -90,7 +91,7 @@ func checkQuorum(members []wire.Member, f *Findings) {
 		switch {
 		case !m.Healthy:
 			missing = append(missing, m.ID)
-		case strings.Contains(m.Trouble, waitingPhrase):
+		case fault.IsWaiting(m.TroubleCode, m.Trouble):
 			missing, waiting = append(missing, m.ID), waiting+1
 		default:
 			healthy++
@@ -137,7 +138,7 @@ func Member(m wire.Member, commit uint64, f *Findings) {
 	}
 	if !m.Healthy {
 		start := "start it there: `systemctl start treenode`"
-		if !strings.Contains(m.Error, "refused") { // the process may be hung and not stopped
+		if fault.ParseConnection(m.ErrorCode, m.Error) != fault.ConnectionRefused { // the process may be hung and not stopped
 			start = "if its machine is up, start it again there: `systemctl restart treenode`"
 		}
 		found := "no answer from " + m.Peer + ": " + m.Error
@@ -162,9 +163,8 @@ func Member(m wire.Member, commit uint64, f *Findings) {
 // IsConnectionFailure reports whether a member is unreachable because no connection to its peer port
 // came about, as opposed to a certificate or an identity that was rejected.
 func IsConnectionFailure(m wire.Member) bool {
-	return !m.Healthy && !hasCertificateError(m) && slices.ContainsFunc([]string{"dial tcp", "timeout", "deadline exceeded"}, func(phrase string) bool {
-		return strings.Contains(m.Error, phrase)
-	})
+	code := fault.ParseConnection(m.ErrorCode, m.Error)
+	return !m.Healthy && (code == fault.ConnectionRefused || code == fault.Unreachable)
 }
 
 // Demotion describes why a member has lost its vote and what happens next. It returns ""
@@ -197,13 +197,13 @@ func Lately(node string, c wire.Cluster, f *Findings) {
 			"find out which of the two your services use, and stop the nodes of the other (see docs/trouble.md, \"Two clusters\")")
 	}
 	if len(c.SetAside) > 0 {
-		var causes []string
+		var causes []fault.Code
 		for _, h := range c.Lately {
 			if h.Kind == "damage" {
-				causes = append(causes, h.What)
+				causes = append(causes, fault.Parse(h.Code, h.What))
 			}
 		}
-		found, fix := Aside(c.SetAside, causes)
+		found, fix := aside(c.SetAside, causes)
 		f.Bad(wire.FindingWarn, "damage", node, found, fix)
 	}
 	counts := map[string]int{}
@@ -215,9 +215,9 @@ func Lately(node string, c wire.Cluster, f *Findings) {
 		}
 		switch h.Kind {
 		case "failure":
-			f.Bad(wire.FindingWarn, "lately", node, h.What+" ("+when+")", "it recovered automatically. To prevent a recurrence: "+RemedyFor(h.What))
+			f.Bad(wire.FindingWarn, "lately", node, h.What+" ("+when+")", "it recovered automatically. To prevent a recurrence: "+Remedy(h.Code, h.What))
 		case "damage":
-			f.Bad(wire.FindingWarn, "lately", node, h.What+" ("+when+")", RemedyFor(h.What))
+			f.Bad(wire.FindingWarn, "lately", node, h.What+" ("+when+")", Remedy(h.Code, h.What))
 		case "silence": // a job that died is not a fault of the cluster
 			if time.Since(h.Last) < time.Hour {
 				f.OK("holds", node, "%s ended since %s because nobody renewed them", pluralize(h.Count, "claim"), h.First.UTC().Format("15:04 UTC"))
@@ -237,8 +237,16 @@ func Lately(node string, c wire.Cluster, f *Findings) {
 // the causes that it recorded. It does not blame the disk for a rollback to an old
 // copy.
 func Aside(directories, causes []string) (found, fix string) {
-	rolledBack := slices.ContainsFunc(causes, isRollback)
-	corrupt := slices.ContainsFunc(causes, func(cause string) bool { return !isRollback(cause) })
+	codes := make([]fault.Code, len(causes))
+	for i, cause := range causes {
+		codes[i] = fault.Parse("", cause)
+	}
+	return aside(directories, codes)
+}
+
+func aside(directories []string, causes []fault.Code) (found, fix string) {
+	rolledBack := slices.Contains(causes, fault.RolledBack)
+	corrupt := slices.ContainsFunc(causes, func(cause fault.Code) bool { return cause != fault.RolledBack })
 	names := strings.Join(directories, ", ")
 	const remove = "remove these directories when you don't need them"
 	switch {

@@ -1,11 +1,12 @@
 package diagnosis
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/cluster/logstore"
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/internal/fault"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -59,10 +61,10 @@ func TestTroubleRemedies(t *testing.T) {
 	}
 }
 
-// untestedPhrases lists the remedies that no process test exercises, with the
+// untestedRemedies lists the remedies that no process test exercises, with the
 // reason.
-var untestedPhrases = map[string]string{
-	"unknown level ": "it takes an older program",
+var untestedRemedies = map[fault.Code]string{
+	fault.NewerFormat: "it takes an older program",
 }
 
 // Each remedy has a test that causes the fault and follows the advice.
@@ -79,51 +81,36 @@ func TestRemediesHaveProcessTests(t *testing.T) {
 		}
 		source.Write(text)
 	}
-	for _, r := range remedies {
-		if !slices.ContainsFunc(r.phrases, func(phrase string) bool {
-			return untestedPhrases[phrase] != "" || strings.Contains(source.String(), `"`+phrase)
-		}) {
-			t.Errorf("no test causes %q and does what is advised", r.phrases)
+	tested := map[fault.Code]bool{}
+	for _, literal := range regexp.MustCompile(`"(\\.|[^"\\\n])*"`).FindAllString(source.String(), -1) {
+		code := fault.Parse("", literal)
+		tested[cmp.Or(sameRemedy[code], code)] = true
+	}
+	for code := range remedies {
+		if !tested[code] && untestedRemedies[code] == "" {
+			t.Errorf("no test causes %q and does what is advised", code)
 		}
 	}
 }
 
-// The source still contains each remedy's phrases, and the pages and sections that
-// it cites exist.
+// The advice follows the code, whatever the message says.
+func TestRemedyFollowsCode(t *testing.T) {
+	var f Findings
+	TroubleOf(wire.Member{ID: "n2", Trouble: "/srv/disk full/wal: reworded", TroubleCode: string(fault.Corrupt)}, &f)
+	if want := remedies[fault.Corrupt]; len(f) != 1 || f[0].Fix != want {
+		t.Errorf("got %+v, want the advice %q", f, want)
+	}
+}
+
+// The pages and sections that the remedies cite exist.
 func TestRemediesAreUpToDate(t *testing.T) {
 	root := filepath.Join("..", "..")
-	system := []string{"no space left on device", "disk quota exceeded", "read-only file system", "address already in use", "permission denied", "panic: ", "fatal error: ", "SIGSEGV: ", "SIGBUS: ", "SIGABRT: "}
-	var source strings.Builder
-	for _, dir := range []string{"cluster", "fsm", "transport/policy"} {
-		err := filepath.WalkDir(filepath.Join(root, dir), func(path string, _ fs.DirEntry, err error) error {
-			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
-				return err
-			}
-			text, err := os.ReadFile(path) //nolint:gosec // this repository's sources
-			source.Write(text)
-			return err
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	if !strings.Contains(source.String(), emptyClusterPhrase+"d nothing") || !strings.Contains(source.String(), emptyClusterPhrase+"s nothing") {
-		t.Errorf("no node says %q any more", emptyClusterPhrase)
-	}
-	if !strings.Contains(source.String(), `"`+waitingPhrase+": ") {
-		t.Errorf("no node says %q any more", waitingPhrase)
-	}
-	for _, r := range remedies {
-		for _, phrase := range r.phrases {
-			if !strings.Contains(source.String()+strings.Join(system, "\n"), phrase) {
-				t.Errorf("no node says %q any more", phrase)
-			}
-		}
-		_, named, found := strings.Cut(r.fix, "docs/")
+	for code, fix := range remedies {
+		_, named, found := strings.Cut(fix, "docs/")
 		page, section, _ := strings.Cut(strings.TrimSuffix(named, ")"), ", ")
 		text, err := os.ReadFile(filepath.Join(root, "docs", page)) //nolint:gosec // this repository's pages
 		if !found || err != nil || !strings.Contains(string(text), "\n## "+strings.Trim(section, `"`)) && !strings.Contains(string(text), "\n### "+strings.Trim(section, `"`)) {
-			t.Errorf("no page %q with section %q for %q: %v", page, section, r.phrases, err)
+			t.Errorf("no page %q with section %q for %q: %v", page, section, code, err)
 		}
 	}
 }

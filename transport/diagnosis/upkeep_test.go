@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/treenode/treenode/internal/fault"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -66,15 +67,15 @@ func TestWarnings(t *testing.T) {
 // join owns the certificates, the join token and the list of nodes, so no advice may set them by hand.
 func TestInvitedClusterGetsNoManualAdvice(t *testing.T) {
 	t.Parallel()
-	for _, r := range remedies {
-		if slices.Contains([]string{"it can't join the other one", "has given itself up for cluster"}, r.phrases[0]) {
+	for code := range remedies {
+		if code == fault.JoinBlocked || code == fault.Dissolved {
 			continue // only a node that was started by hand founds a cluster of its own
 		}
-		m := wire.Member{ID: "n1", Role: "voter", Healthy: true, Invited: true, Trouble: r.phrases[0], Certificates: []wire.Certificate{{Use: "api"}}}
+		m := wire.Member{ID: "n1", Role: "voter", Healthy: true, Invited: true, Trouble: "a fault", TroubleCode: string(code), Certificates: []wire.Certificate{{Use: "api"}}}
 		for _, f := range Of(wire.Cluster{NodeID: "n1", LeaderID: "n1", Invited: true, Members: []wire.Member{m}}, time.Now()) {
 			for _, manual := range []string{"treenode cert", "--join", "--node-id", "token new", "docs/certificates.md"} {
 				if strings.Contains(f.Fix, manual) {
-					t.Errorf("%s: got advice %q, want none with %q", r.phrases[0], f.Fix, manual)
+					t.Errorf("%s: got advice %q, want none with %q", code, f.Fix, manual)
 				}
 			}
 		}

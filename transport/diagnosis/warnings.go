@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/treenode/treenode/internal/fault"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -30,8 +31,9 @@ func Warnings(members []wire.Member, now time.Time) (all []string) {
 	return all
 }
 
-// IsDiskFull reports whether a node's fault is that its disk is too full for changes, or read-only.
-func IsDiskFull(trouble string) bool { return strings.HasPrefix(trouble, "disk full") }
+// IsDiskFull reports whether a node's fault is that its disk is too full for changes, or read-only. It
+// is for nodes that send no code.
+func IsDiskFull(trouble string) bool { return fault.IsDiskFull("", trouble) }
 
 // fullVoters returns the responding voters if all of their disks are full. As long as one has space, it
 // leads, and the others follow on their reserve.
@@ -40,7 +42,7 @@ func fullVoters(members []wire.Member) (full []wire.Member) {
 		if m.Role != "voter" || !m.Healthy && !m.Leader { // a leader that responds late may have space
 			continue
 		}
-		if !IsDiskFull(m.Trouble) {
+		if !fault.IsDiskFull(m.TroubleCode, m.Trouble) {
 			return nil
 		}
 		full = append(full, m)
@@ -59,6 +61,6 @@ func noWrites(full []wire.Member) string {
 // checkWrites fails if no disk takes changes. It adds no finding otherwise.
 func checkWrites(members []wire.Member, f *Findings) {
 	if full := fullVoters(members); len(full) > 0 {
-		f.Bad(wire.FindingFail, "writes", "", noWrites(full), RemedyFor(full[0].Trouble))
+		f.Bad(wire.FindingFail, "writes", "", noWrites(full), Remedy(full[0].TroubleCode, full[0].Trouble))
 	}
 }

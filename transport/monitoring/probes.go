@@ -24,6 +24,14 @@ const readyTimeout = 800 * time.Millisecond
 // returns nil, and otherwise with 503 and the error; within a second, if check
 // honors its context. If note is not nil, a 200 response includes its result.
 func Ready(check func(context.Context) error, note func() string) http.Handler {
+	if note == nil {
+		return ReadyWithCode(check, nil)
+	}
+	return ReadyWithCode(check, func() (string, string) { return note(), "" })
+}
+
+// ReadyWithCode is like Ready, but note also returns the code of its warning.
+func ReadyWithCode(check func(context.Context) error, note func() (warning, code string)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
 		defer cancel()
@@ -33,7 +41,7 @@ func Ready(check func(context.Context) error, note func() string) http.Handler {
 		}
 		ready := wire.Ready{Status: "ok"}
 		if note != nil {
-			ready.Reason = note()
+			ready.Reason, ready.TroubleCode = note()
 		}
 		respond(w, http.StatusOK, ready)
 	})

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/treenode/treenode/internal/fault"
 )
 
 // errNotPeerCert reports a certificate that does not name a node.
-var errNotPeerCert = errors.New("the certificate is not a peer's")
+var errNotPeerCert = fault.Mark(fault.CertificateRejected, errors.New("the certificate is not a peer's"))
 
 // adoptTLS switches a connection to TLS after the TLS handshake. If peers are
 // authenticated, it records the peer's node ID, and fails if want is set and

@@ -18,6 +18,9 @@ type Member struct {
 	ClockOffsetMillis *int64 `json:"clock_offset_millis,omitempty"`
 	Error             string `json:"error,omitempty"`   // why it did not respond
 	Trouble           string `json:"trouble,omitempty"` // fault reported by the member itself
+	// ErrorCode and TroubleCode classify Error and Trouble for programs. Older versions omit them.
+	ErrorCode   string `json:"error_code,omitempty"`
+	TroubleCode string `json:"trouble_code,omitempty"`
 	// Certificates lists the member's TLS certificates, if it reported them.
 	Certificates []Certificate `json:"certificates,omitempty"`
 	// QueueOrder is OrderFair if the member serves waiting claims in that order, and empty otherwise.
@@ -66,6 +69,8 @@ type Cluster struct {
 	Trouble   string   `json:"trouble,omitempty"`  // current or recent fault, and how it is being handled
 	Failures  int      `json:"failures,omitempty"` // number of consecutive failures
 	Members   []Member `json:"members,omitempty"`
+	// TroubleCode classifies Trouble for programs. Older versions omit it.
+	TroubleCode string `json:"trouble_code,omitempty"`
 	// Encryption is nil if the node has no encryption keys.
 	Encryption *Encryption `json:"encryption,omitempty"`
 	// OtherClusters lists foreign clusters found at the node's join addresses.
@@ -132,6 +137,8 @@ type Happening struct {
 	Count int       `json:"count"`
 	First time.Time `json:"first"`
 	Last  time.Time `json:"last"`
+	// Code is the Cluster.TroubleCode of a failure. It is empty for events from before the node's last start.
+	Code string `json:"code,omitempty"`
 }
 
 // Encryption describes encryption at rest in the responding node's data directory.
@@ -172,4 +179,6 @@ type SetLogLevel struct {
 type Ready struct {
 	Status string `json:"status"`           // "ok" or "unavailable"
 	Reason string `json:"reason,omitempty"` // why the node is not ready, or a warning if it is
+	// TroubleCode classifies a warning, as in Cluster.
+	TroubleCode string `json:"trouble_code,omitempty"`
 }

@@ -93,11 +93,30 @@ const (
 	CodeInternal Code = "internal" // a bug in the serving code
 )
 
+// Reason distinguishes failures that share a Code. Most errors have none.
+type Reason string
+
+// Values of Error.Reason.
+const (
+	ReasonUnknownField        Reason = "unknown_field"        // the node does not know the JSON field in Error.Value
+	ReasonUnknownRoute        Reason = "unknown_route"        // the node does not know the path in Error.Value
+	ReasonNotUUID             Reason = "not_uuid"             // Error.Value must be a UUID
+	ReasonInvalidName         Reason = "invalid_name"         // Error.Value is not a valid name for a class or a trait
+	ReasonMisspelled          Reason = "misspelled"           // Error.Value does not exist, and the message suggests similar names
+	ReasonReserved            Reason = "reserved"             // the free resources are reserved for waiting claims
+	ReasonCertificateRequired Reason = "certificate_required" // the node identifies callers only by client certificates
+	ReasonTLSRequired         Reason = "tls_required"         // plain HTTP was sent to a TLS port
+)
+
 // Error describes a failed request. The response body wraps it as {"error": …}.
 type Error struct {
 	Kind    Kind   `json:"kind"`
 	Code    Code   `json:"code"`
 	Message string `json:"message"`
+	// Reason refines Code, and Value is the rejected name or text. Older nodes omit both, so read them
+	// through Why.
+	Reason Reason `json:"reason,omitempty"`
+	Value  string `json:"value,omitempty"`
 	// Field is the path of the offending field in the request, such as
 	// "ops[3].set_inventories.inventories.VCPU.total".
 	Field string `json:"field,omitempty"`

@@ -104,7 +104,9 @@ func (a *Authenticator) Authenticate(r *http.Request) (auth.Identity, error) {
 	if a.next != nil {
 		return a.next.Authenticate(r)
 	}
-	return auth.Identity{}, auth.Unauthenticated("a client certificate that maps to a user is required", "")
+	err := auth.Unauthenticated("a client certificate that maps to a user is required", "")
+	err.NeedsCertificate = true
+	return auth.Identity{}, err
 }
 
 // identityOf returns the identity mapped to c. URIs are more specific than the common name, so they

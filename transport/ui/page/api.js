@@ -15,6 +15,7 @@ export class Refused extends Error {
     super(error.message || `the node answered ${status}`);
     this.status = status;
     this.code = error.code;
+    this.value = error.value;
   }
 }
 
@@ -63,7 +64,7 @@ async function send(path, { query, body, signal }) {
     const said = (await answer.json().catch(() => ({}))).error || {};
     if (answer.status === 401) {
       const challenge = answer.headers.get('WWW-Authenticate') || '';
-      if (!challenge && /certificate/.test(said.message)) {
+      if (said.reason === 'certificate_required') {
         throw new Refused(401, { message: 'This cluster identifies you by a client certificate. Import yours into the browser, and reload the page.' });
       }
       sessionStorage.setItem(keptMode, challenge.startsWith('Keystone') ? 'keystone' : 'tokens');

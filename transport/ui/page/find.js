@@ -28,7 +28,7 @@ export async function draw(place, parameters, signal) {
       return { index };
     } catch (error) {
       if (!error.code || error.status >= 500) throw error;
-      const unmarked = error.code === 'trait_not_found' && parameters.get('in_one') === 'rack' && error.message.includes('"rack"');
+      const unmarked = error.code === 'trait_not_found' && parameters.get('in_one') === 'rack' && error.value === 'rack';
       update(answer, h('div', { class: 'trouble', role: 'alert' }, unmarked
         ? [h('p', {}, 'No provider is marked as a rack. To mark one, such as rack-1:'), commands('treenode trait create CUSTOM_RACK', 'treenode trait add rack-1 CUSTOM_RACK')]
         : h('p', {}, error.message)));

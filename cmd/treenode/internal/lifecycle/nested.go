@@ -121,7 +121,7 @@ func (r *runner) bypassQueue(ctx context.Context, request wire.FindClaim, o clie
 	request.Ticket, o.Wait, o.BypassQueue = "", 0, true
 	held, err := r.client.Hold(ctx, request, o)
 	if e, ok := errors.AsType[*client.Error](err); ok && !e.IsUnknown() {
-		if e.Code == wire.CodeNothingFits && strings.Contains(e.Message, "reserved") { // the role user cannot bypass the queue
+		if reason, _ := e.Why(); reason == wire.ReasonReserved { // the role user cannot bypass the queue
 			return nil, errNestedWait("a claim that waits for it has reserved the rest")
 		}
 		return nil, nil //nolint:nilnil // the waiting request reports any lasting problem

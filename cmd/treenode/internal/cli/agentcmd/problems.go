@@ -19,8 +19,7 @@ type problemLog struct {
 func (p *problemLog) add(err error) {
 	key := err.Error()
 	if e, ok := errors.AsType[*client.Error](err); ok && !e.IsRejected() { // its text counts attempts
-		step, _, _ := strings.Cut(key, "treenode: ")
-		key = step + string(e.Code)
+		key = strings.Replace(key, e.Error(), string(e.Code), 1)
 	}
 	if !slices.Contains(p.previous, key) && !slices.Contains(p.current, key) {
 		fmt.Fprintln(p.out, "treenode:", err)

@@ -8,7 +8,6 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/wire"
@@ -20,8 +19,8 @@ func (f *Farm) providerError(p *providerSpec, err error) error {
 	e, ok := errors.AsType[*client.Error](err)
 	if ok {
 		why = e.Message
-		if name := remote.QuotedName.FindStringSubmatch(why); name != nil && e.Code == wire.CodeInvalid && strings.Contains(why, "A-Z") {
-			why += "; did you mean " + f.Session.SuggestTerm(name[1]) + "?"
+		if reason, name := e.Why(); reason == wire.ReasonInvalidName && name != "" {
+			why += "; did you mean " + f.Session.SuggestTerm(name) + "?"
 		}
 	}
 	if e != nil {

@@ -127,7 +127,7 @@ func checkNode(ctx context.Context, s *remote.Session, m wire.Member, f *finding
 		f.Bad(verdictFail, "api", m.ID, m.API+" is unreachable from here: "+err.Error(),
 			"clients that use this address fail too: a firewall must let them reach that port; check also --listen and --advertise")
 	case status.Trouble != "":
-		m.Trouble = status.Trouble
+		m.Trouble, m.TroubleCode = status.Trouble, status.TroubleCode
 		diagnosis.TroubleOf(m, f)
 	default:
 		f.OK("api", m.ID, "%s answers", m.API)

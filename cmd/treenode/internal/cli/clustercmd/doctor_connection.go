@@ -2,16 +2,12 @@ package clustercmd
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"net/http"
 	"net/url"
-	"strings"
-)
 
-// The crypto/tls messages for an untrusted certificate and for a peer that does not speak TLS.
-var (
-	notVerified = (&tls.CertificateVerificationError{Err: errors.New("")}).Error()
-	notTLS      = "first record does not look like a TLS handshake"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 // diagnoseConnection returns a finding and a fix if a node may be running but is unreachable
@@ -23,22 +19,23 @@ func diagnoseConnection(err error, endpoints ...string) (found, fix string) {
 	if found, fix := diagnoseAuth(err); found != "" {
 		return found, fix
 	}
-	// The client includes the last attempt's error only as text.
-	_, certificate, untrusted := strings.Cut(err.Error(), notVerified)
-	switch {
-	case untrusted:
-		certificate, _, _ = strings.Cut(certificate, " from http")
-		certificate, _, _ = strings.Cut(certificate, "; then ")
-		if strings.Contains(certificate, "has expired") {
+	var reason wire.Reason
+	if e, ok := errors.AsType[*wire.Error](err); ok {
+		reason, _ = e.Why()
+	}
+	switch untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); {
+	case ok:
+		certificate := untrusted.Err.Error()
+		if invalid, ok := errors.AsType[x509.CertificateInvalidError](untrusted); ok && invalid.Reason == x509.Expired {
 			return "the certificate is not trusted: " + certificate,
 				"a node or proxy is running there; renew its certificate (see docs/certificates.md, \"Renew a certificate\"; in a cluster made by init, invite the node again), or set this machine's clock"
 		}
 		return "the certificate is not trusted: " + certificate,
 			"a node or proxy is running there; pass --cacert with the CA of its certificate, or create one that names the " +
 				"address (treenode cert)"
-	case strings.Contains(err.Error(), "This port speaks HTTPS"):
+	case reason == wire.ReasonTLSRequired:
 		return "the server uses TLS", "a node is running there; pass --cacert with the CA of its certificate, or use https://"
-	case strings.Contains(err.Error(), notTLS):
+	case errors.As(err, new(tls.RecordHeaderError)), errors.Is(err, http.ErrSchemeMismatch):
 		return "the server does not use TLS", "a node or proxy is running there; use http://, or give it a certificate"
 	}
 	for _, e := range endpoints {

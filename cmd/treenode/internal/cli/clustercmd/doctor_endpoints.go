@@ -11,6 +11,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/internal/fault"
 	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -99,9 +100,9 @@ func checkEndpoints(all []endpointStatus, c wire.Cluster, fromLogin bool, f *fin
 		case e.status.State == "down": // only the node itself knows why
 			reportDown(e.status, f)
 		case !e.isMember() && (e.status.Trouble != "" || !slices.ContainsFunc(c.Members, func(m wire.Member) bool { return m.ID == e.status.NodeID })):
-			diagnosis.TroubleOf(wire.Member{ID: e.status.NodeID, API: e.url, Trouble: cmp.Or(e.status.Trouble, notJoined), Invited: e.status.Invited}, f)
-		case e.status.ClusterID != c.ClusterID && diagnosis.HasNothing(e.status.Trouble):
-			diagnosis.Trouble(e.status.NodeID, e.status.Trouble, f)
+			diagnosis.TroubleOf(wire.Member{ID: e.status.NodeID, API: e.url, Trouble: cmp.Or(e.status.Trouble, notJoined), TroubleCode: e.status.TroubleCode, Invited: e.status.Invited}, f)
+		case e.status.ClusterID != c.ClusterID && fault.IsEmptyCluster(e.status.TroubleCode, e.status.Trouble):
+			diagnosis.TroubleOf(wire.Member{ID: e.status.NodeID, Trouble: e.status.Trouble, TroubleCode: e.status.TroubleCode}, f)
 		case e.status.ClusterID != c.ClusterID:
 			f.Bad(verdictFail, "endpoint", e.url, "it belongs to another cluster, "+e.status.ClusterID+": the two do not share claims",
 				"find out which of the two your services use, and stop the nodes of the other (see docs/trouble.md, \"Two clusters\")")
@@ -134,7 +135,7 @@ const notJoined = "it belongs to no cluster yet"
 
 // reportDown adds a finding with the reason that a down node gives.
 func reportDown(status wire.Cluster, f *findings) {
-	diagnosis.TroubleOf(wire.Member{ID: status.NodeID, Trouble: cmp.Or(status.Trouble, "it is starting"), Invited: status.Invited}, f)
+	diagnosis.TroubleOf(wire.Member{ID: status.NodeID, Trouble: cmp.Or(status.Trouble, "it is starting"), TroubleCode: status.TroubleCode, Invited: status.Invited}, f)
 }
 
 // diagnoseAuth returns a finding and a fix if err is an authentication or authorization error.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/datadir"
+	"github.com/treenode/treenode/internal/fault"
 	"github.com/treenode/treenode/transport/diagnosis"
 )
 
@@ -47,7 +48,11 @@ func checkFailureMarkers(dir string, f *findings) {
 	case err != nil:
 		f.Bad(verdictFail, "divergence", dir, "the node halted, and does not start: "+err.Error(), "see docs/disks.md, \"A node that halted\"")
 	case d != nil:
-		f.Bad(verdictFail, "divergence", dir, "the node halted, and does not start: "+d.Error(), diagnosis.RemedyFor(d.Error()))
+		code := fault.Halted
+		if d.Agreed == (datadir.Digest{}) {
+			code = fault.NoMajority
+		}
+		f.Bad(verdictFail, "divergence", dir, "the node halted, and does not start: "+d.Error(), diagnosis.Remedy(string(code), d.Error()))
 	}
 	quarantined, err := filepath.Glob(filepath.Join(dir, "damaged-*"))
 	if err == nil && len(quarantined) > 0 {

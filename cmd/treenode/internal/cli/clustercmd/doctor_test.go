@@ -1,7 +1,9 @@
 package clustercmd
 
 import (
-	"errors"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -51,13 +53,13 @@ func TestCheckDirectory(t *testing.T) {
 }
 
 func TestDiagnoseConnection(t *testing.T) {
-	for problems, want := range map[string]string{
-		notVerified + "x509: certificate has expired or is not yet valid: it is later; then the context ended": "renew its certificate",
-		notVerified + "x509: certificate signed by unknown authority":                                          "pass --cacert",
-		`status 400 without an error of treenode's: "This port speaks HTTPS.\n"`:                               "pass --cacert",
-		notTLS: "use http://",
+	for problems, want := range map[error]string{
+		&tls.CertificateVerificationError{Err: x509.CertificateInvalidError{Reason: x509.Expired}}: "renew its certificate",
+		&tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}}:                       "pass --cacert",
+		&wire.Error{Message: `status 400: "This port speaks HTTPS.\n"`}:                            "pass --cacert",
+		tls.RecordHeaderError{}: "use http://",
 	} {
-		if found, fix := diagnoseConnection(errors.New(problems)); found == "" || strings.Contains(found, "context") || !strings.Contains(fix, want) {
+		if found, fix := diagnoseConnection(fmt.Errorf("%w; then the context ended", problems)); found == "" || strings.Contains(found, "context") || !strings.Contains(fix, want) {
 			t.Errorf("%s: %q, %q, want %q", problems, found, fix, want)
 		}
 	}

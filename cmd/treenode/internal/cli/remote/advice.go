@@ -17,20 +17,14 @@ import (
 // AdviceTimeout limits the extra lookups that are made only to improve a message.
 const AdviceTimeout = 2 * time.Second
 
-// QuotedName matches a quoted name in a server error.
-var QuotedName = lazyregexp.New(`"([^"]+)"`)
-
 // advice returns a hint on what to do about a rejected request, or "". It only suggests: a
 // misspelled name is never corrected automatically.
 func (s *Session) advice(e *client.WireError) string {
-	if strings.Contains(e.Message, "did you mean") {
+	reason, name := e.Why()
+	if reason == wire.ReasonMisspelled {
 		return "" // the server already made a suggestion
 	}
 	forProvider := func(words string) string { return render.ShellCommand(words, []string{s.nameOf(e.Provider)}) }
-	name := ""
-	if found := QuotedName.FindStringSubmatch(e.Message); found != nil {
-		name = found[1]
-	}
 	isMutation := s.Cmd.Flags().Lookup("request-id") != nil
 	switch e.Code {
 	case wire.CodeProviderNotFound:
@@ -43,17 +37,17 @@ func (s *Session) advice(e *client.WireError) string {
 	case wire.CodeTraitNotFound:
 		return s.suggestOrCreate(name, TraitNames, "trait", isMutation)
 	case wire.CodeInvalid:
-		if strings.Contains(e.Message, "CUSTOM_[") {
+		if reason == wire.ReasonInvalidName {
 			return "Did you mean " + customName(name) + "?"
 		}
 		if name, ok := s.unknownConsumer(e); ok {
 			return cmp.Or(s.Suggest(name, ConsumerNames), "To list them: treenode claim list")
 		}
-		if strings.HasPrefix(e.Message, "there is no field") && s.Cmd.Flags().Lookup("file") == nil { // the field came from this command, not from the user
+		if reason == wire.ReasonUnknownField && s.Cmd.Flags().Lookup("file") == nil { // the field came from this command, not from the user
 			return "The node runs an older version of treenode that does not support this."
 		}
 	case wire.CodeNotFound:
-		if strings.HasPrefix(e.Message, "there is no route /v1/") {
+		if reason == wire.ReasonUnknownRoute && strings.HasPrefix(name, "/v1/") {
 			return "The node runs an older version of treenode: upgrade the nodes to use this command."
 		}
 	case wire.CodeChangesGone:
@@ -107,11 +101,8 @@ func (s *Session) advice(e *client.WireError) string {
 
 // unknownConsumer returns the name in e if e means that no consumer has that name.
 func (s *Session) unknownConsumer(e *client.WireError) (name string, ok bool) {
-	found := QuotedName.FindStringSubmatch(e.Message)
-	if found == nil || e.Code != wire.CodeInvalid || !strings.HasSuffix(e.Message, "is not a UUID") || !strings.HasPrefix(s.Cmd.CommandPath(), "treenode claim ") {
-		return "", false
-	}
-	return found[1], true
+	reason, name := e.Why()
+	return name, reason == wire.ReasonNotUUID && name != "" && s.Cmd.HasParent() && s.Cmd.Parent().Name() == "claim"
 }
 
 // Suggest returns a "Did you mean" hint with the names closest to word, or "".

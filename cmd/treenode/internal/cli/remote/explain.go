@@ -93,7 +93,8 @@ func (s *Session) ExplainError(err error) error {
 	if e.Code == wire.CodeUnauthenticated {
 		b.WriteString("\n" + s.tokenHint())
 	}
-	if b.WriteString(hint); failed.Status == http.StatusBadRequest && strings.Contains(e.Message, speaksHTTPS) {
+	b.WriteString(hint)
+	if reason, _ := e.Why(); failed.Status == http.StatusBadRequest && reason == wire.ReasonTLSRequired {
 		b.WriteString("\n" + noLoginForEndpoint)
 	}
 	if advice := s.advice(e); advice != "" {

@@ -24,14 +24,14 @@ func CheckReady(ctx context.Context, c *http.Client, url string) error {
 }
 
 // checkReady is like CheckReady, and also returns the warning of a node that is ready.
-func checkReady(ctx context.Context, c *http.Client, url string) (warning string, _ error) {
+func checkReady(ctx context.Context, c *http.Client, url string) (wire.Ready, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 	if err != nil {
-		return "", err
+		return wire.Ready{}, err
 	}
 	resp, err := c.Do(r)
 	if err != nil {
-		return "", fmt.Errorf(notReady+"%w", err)
+		return wire.Ready{}, fmt.Errorf(notReady+"%w", err)
 	}
 	defer resp.Body.Close() //nolint:errcheck // the body is only read
 	var ready wire.Ready
@@ -41,11 +41,11 @@ func checkReady(ctx context.Context, c *http.Client, url string) (warning string
 	}
 	switch {
 	case resp.StatusCode == http.StatusOK:
-		return treeview.Printable(ready.Reason), nil
+		return ready, nil
 	case ready.Reason == "":
-		return "", statusError(resp.StatusCode)
+		return wire.Ready{}, statusError(resp.StatusCode)
 	}
-	return "", errors.New(notReady + treeview.Printable(ready.Reason))
+	return wire.Ready{}, errors.New(notReady + treeview.Printable(ready.Reason))
 }
 
 // statusError is the HTTP status of a response that gives no reason, and so is not a node's usual one.

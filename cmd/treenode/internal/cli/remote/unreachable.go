@@ -17,15 +17,13 @@ import (
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/internal/fault"
 	"github.com/treenode/treenode/internal/founding"
-	"github.com/treenode/treenode/transport/diagnosis"
 )
 
 // This file finds out why a cluster can't be used, and what to do about it.
 
 const (
-	// speaksHTTPS is in the body with which a TLS port responds to plain HTTP. That response has no code.
-	speaksHTTPS        = "This port speaks HTTPS"
 	askForLogin        = "Ask an administrator for a login line, and run \"treenode login\"."
 	noLoginForEndpoint = "The node uses TLS, and you are not logged in to a cluster at this address. " + askForLogin + " Or pass --cacert."
 )
@@ -143,7 +141,7 @@ func (s *Session) Outage(ctx context.Context) string {
 	if cause := l.Cause(); cause != "" {
 		return strings.TrimSuffix(cause+". "+strings.ReplaceAll(s.hint(l), "\n", " "), ". ")
 	}
-	if l.all(func(n nodeProbe) bool { return n.err != nil || diagnosis.IsDiskFull(n.warning) }) {
+	if l.all(func(n nodeProbe) bool { return n.err != nil || fault.IsDiskFull(n.ready.TroubleCode, n.ready.Reason) }) {
 		return "it accepts no changes, because its disk is full or read-only. An administrator finds the remedy with \"treenode doctor\"."
 	}
 	return ""

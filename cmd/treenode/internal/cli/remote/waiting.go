@@ -30,9 +30,9 @@ type ProbeResult []nodeProbe
 
 type nodeProbe struct {
 	endpoint string
-	warning  string   // of a node that is ready
-	proxy    *url.URL // nil for a direct connection
-	err      error    // nil if the node is ready
+	ready    wire.Ready // the response of a node that is ready
+	proxy    *url.URL   // nil for a direct connection
+	err      error      // nil if the node is ready
 }
 
 // responded reports whether the node sent any response.
@@ -58,7 +58,7 @@ func (s *Session) Probe(ctx context.Context) ProbeResult {
 		}
 		wg.Go(func() {
 			all[i] = nodeProbe{endpoint: e, proxy: proxyFor(e)}
-			all[i].warning, all[i].err = checkReady(ctx, httpClient, strings.TrimRight(e, "/")+"/readyz")
+			all[i].ready, all[i].err = checkReady(ctx, httpClient, strings.TrimRight(e, "/")+"/readyz")
 		})
 	}
 	wg.Wait()

@@ -1,0 +1,37 @@
+package wire
+
+import "strings"
+
+// Three kinds of errors have no Reason, and a text that never changes: those of released nodes, rejections
+// that the state stores with a request ID, and the plain response of a TLS port to HTTP. Released programs
+// look for the same phrases, so newer nodes keep them in their messages. Add no phrase here.
+
+// Why returns e.Reason and e.Value. If the sender gave neither, it derives them from the message.
+func (e *Error) Why() (reason Reason, value string) {
+	if e.Reason != "" || e.Value != "" {
+		return e.Reason, e.Value
+	}
+	if parts := strings.SplitN(e.Message, `"`, 3); len(parts) == 3 {
+		value = parts[1]
+	}
+	has := func(phrase string) bool { return strings.Contains(e.Message, phrase) }
+	switch {
+	case e.Code == CodeInvalid && has("no field "):
+		return ReasonUnknownField, value
+	case e.Code == CodeInvalid && strings.HasSuffix(e.Message, "is not a UUID"):
+		return ReasonNotUUID, value
+	case e.Code == CodeInvalid && has("A-Z"):
+		return ReasonInvalidName, value
+	case e.Code == CodeNotFound && has("there is no route "):
+		return ReasonUnknownRoute, e.Message[strings.Index(e.Message, "route ")+len("route "):]
+	case e.Code == CodeNothingFits && has("reserved"):
+		return ReasonReserved, ""
+	case has("did you mean"):
+		return ReasonMisspelled, value
+	case e.Code == CodeClassNotFound, e.Code == CodeTraitNotFound, e.Code == CodeDuplicateName:
+		return "", value
+	case has("This port speaks HTTPS"):
+		return ReasonTLSRequired, ""
+	}
+	return "", ""
+}

@@ -1,0 +1,25 @@
+package wire
+
+import "testing"
+
+func TestWhy(t *testing.T) {
+	for _, c := range []struct {
+		err    Error
+		reason Reason
+		value  string
+	}{
+		{Error{Code: CodeInvalid, Message: `"x" is not a UUID`, Reason: ReasonUnknownField, Value: "y"}, ReasonUnknownField, "y"},
+		{Error{Code: CodeInvalid, Message: `there is no field "details" here; did you mean "detail"?`}, ReasonUnknownField, "details"},
+		{Error{Code: CodeInvalid, Message: `"job" is not a UUID`}, ReasonNotUUID, "job"},
+		{Error{Code: CodeInvalid, Message: `"gpu" is neither a standard name nor of the form CUSTOM_[A-Z0-9_]+`}, ReasonInvalidName, "gpu"},
+		{Error{Code: CodeNotFound, Message: "there is no route /v1/queue"}, ReasonUnknownRoute, "/v1/queue"},
+		{Error{Code: CodeNothingFits, Message: "what is free is reserved for earlier claims (1 waiting)"}, ReasonReserved, ""},
+		{Error{Code: CodeClassNotFound, Message: `no resource class "VCP"; did you mean VCPU?`}, ReasonMisspelled, "VCP"},
+		{Error{Code: CodeTraitNotFound, Message: `no trait "X"`}, "", "X"},
+		{Error{Code: CodeForbidden, Message: `"reserved" is forbidden`}, "", ""},
+	} {
+		if reason, value := c.err.Why(); reason != c.reason || value != c.value {
+			t.Errorf("Why of %v = %q, %q; want %q, %q", &c.err, reason, value, c.reason, c.value)
+		}
+	}
+}
