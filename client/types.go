@@ -460,6 +460,7 @@ func Value[T any](v T) Nullable[T] { return wire.Value(v) }
 //	RemovedProviders []string
 //	Consumers        []Consumer
 //	RemovedConsumers []string
+//	Relist           bool
 //	Error            *Error
 type Event = wire.Event
 

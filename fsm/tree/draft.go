@@ -15,6 +15,8 @@ type draft struct {
 	op           int
 	// changed is set by the first change.
 	changed bool
+	// affectsUnwritten is described at Touched.AffectsUnwritten.
+	affectsUnwritten bool
 
 	// ignoreLimits disables the limits of projects and users; see BeyondLimits.
 	ignoreLimits bool

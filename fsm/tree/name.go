@@ -73,6 +73,9 @@ func (o SetName) apply(d *draft) error {
 		return e
 	}
 	n := d.namesOf(o.Of)
+	if was, _ := n.byUUID.get(o.UUID); o.Of == OfAggregate && was != o.Name {
+		d.affectsUnwritten = true
+	}
 	if o.Name == "" {
 		return d.removeName(o.Of, o.UUID)
 	}

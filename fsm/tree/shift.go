@@ -23,7 +23,7 @@ func (s Shift) Of(t Time) Time {
 func (b *Batch) ShiftTimes(at Time, s Shift) (Effect, error) {
 	b.freeze() // the draft copies on write, so b's tables stay intact
 	next := &State{tables: *b.tables}
-	d := &draft{tables: &next.tables, base: b.tables, nextRevision: b.revision + 1, at: at, Memory: &Memory{}}
+	d := &draft{tables: &next.tables, base: b.tables, nextRevision: b.revision + 1, at: at, Memory: &Memory{}, affectsUnwritten: true}
 	if err := s.shiftRecords(d); err != nil {
 		return Effect{}, err
 	}

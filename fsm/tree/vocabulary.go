@@ -165,6 +165,7 @@ func (o RenameResourceClass) apply(d *draft) error {
 		return err
 	}
 	d.classes.byName.set(o.NewName, number)
+	d.affectsUnwritten = true
 	return nil
 }
 

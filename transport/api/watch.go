@@ -35,7 +35,7 @@ const (
 
 func watchRoutes() []route {
 	return []route{{
-		method: http.MethodGet, path: "/v1/watch", query: []string{"after", "below", "project", "consumer", "kinds", "objects", "compress"},
+		method: http.MethodGet, path: "/v1/watch", query: []string{"after", "below", "project", "consumer", "kinds", "objects", "compress", "mirror"},
 		action: policy.ReadProviders, response: wire.Event{}, streams: true, serve: (*call).watch,
 	}}
 }
@@ -49,6 +49,9 @@ type watcher struct {
 	caller    *recheck
 	gzip      bool
 	share     watchShare
+	// owesMark is set until a mirror has been told that it has reached requestIndex.
+	owesMark     bool
+	requestIndex uint64
 	// midEvent is set if the last write may have ended inside an event.
 	midEvent bool
 	// ending is set once the caller may no longer watch. Only the reason is still written.
@@ -80,7 +83,7 @@ func (c *call) watch() (response, error) {
 	if after == "" {
 		after = c.r.Header.Get("Last-Event-Id") // sent by browsers when they reconnect
 	}
-	w.sentIndex = view.Index
+	w.sentIndex, w.requestIndex, w.owesMark = view.Index, view.Index, w.format.filter.mirror != ""
 	if after != "" {
 		if w.sentIndex, err = w.parseCursor(after); err != nil {
 			return response{}, err
@@ -174,6 +177,9 @@ func (w *watcher) run() error {
 			if err := w.catchUp(page); err != nil {
 				return err
 			}
+			if err := w.markCaughtUp(); err != nil {
+				return err
+			}
 			if w.sub == nil {
 				// Under load a watch may never catch up.
 				if time.Since(start) > maxCatchUpTime {
@@ -212,6 +218,9 @@ func (w *watcher) catchUp(page feed.Page) error {
 	// The watch stops where its group is, so that it can share the group's next segment.
 	goal := page.Applied
 	if delivered, ok := w.c.s.hub.position(w.format); ok {
+		if w.owesMark { // a mirror does not wait for the group
+			delivered = max(delivered, w.requestIndex)
+		}
 		goal = min(goal, delivered)
 	}
 	entries := page.Entries

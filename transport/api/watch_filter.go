@@ -21,6 +21,7 @@ type eventFilter struct {
 	kinds    kindSet
 	// objects adds complete providers and consumers to events, not only the changed values.
 	objects bool
+	mirror  mirrorMode
 	rights
 }
 
@@ -30,6 +31,10 @@ func (c *call) eventFilter(view *fsm.View) (eventFilter, error) {
 	if f.objects, err = c.boolParam("objects"); err != nil {
 		return f, err
 	}
+	if f.mirror, err = c.mirrorParam(); err != nil {
+		return f, err
+	}
+	f.objects = f.objects || f.mirror != ""
 	if f.kinds, err = parseKinds(c.query.Get("kinds")); err != nil {
 		return f, err
 	}
@@ -47,7 +52,7 @@ func (c *call) eventFilter(view *fsm.View) (eventFilter, error) {
 		}
 	}
 	f.rights = c.s.rightsOf(c.out.identity)
-	if (f.project != "" || !f.consumer.IsZero()) && !f.consumers {
+	if f.needsConsumers() && !f.consumers {
 		return f, forbidden(policy.ReadConsumers)
 	}
 	return f, nil
@@ -106,6 +111,7 @@ func (f *eventFilter) events(e *watchEntry) ([]wire.Event, error) {
 		r := records[i]
 		event := wire.Event{Change: &r}
 		matched, total := f.addObjects(&event, e.Results[i].Touched), len(r.Changes)
+		f.completeForMirror(&event, e.Results[i].Touched, matched)
 		if r.MoreChanges > 0 {
 			total += r.MoreChanges
 			r.Changes, r.MoreChanges = matched.visibleChanges(f, e.Results[i].Touched)
@@ -117,7 +123,7 @@ func (f *eventFilter) events(e *watchEntry) ([]wire.Event, error) {
 		}
 		// Omit the event if the caller may see none of its changes, unless it carries objects.
 		objectCount := len(event.Providers) + len(event.RemovedProviders) + len(event.Consumers) + len(event.RemovedConsumers)
-		if total > 0 && len(r.Changes) == 0 && (objectCount == 0 || !f.objects) && !f.audit {
+		if total > 0 && len(r.Changes) == 0 && (objectCount == 0 || !f.objects) && !f.audit && !event.Relist {
 			continue
 		}
 		if !f.audit {
@@ -163,6 +169,9 @@ func (t uuidSet) isVisible(f *eventFilter, c wire.Change) bool {
 
 // matchesTouched reports whether the filter matches any changed provider or consumer.
 func (f *eventFilter) matchesTouched(t *tree.Touched) bool {
+	if f.matchesMirror(t) {
+		return true
+	}
 	for before, after := range t.Providers() {
 		if f.matchesProvider(before) || f.matchesProvider(after) {
 			return true

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"maps"
 	"slices"
 	"sort"
 	"sync"
@@ -323,6 +324,9 @@ func (h *watchHub) encodePage(page feed.Page) (reached uint64, err error) {
 func (h *watchHub) matchingGroups(e *watchEntry) []*watchGroup {
 	var all []*watchGroup
 	for i := range e.Results {
+		if e.Results[i].Touched.AffectsUnwritten() { // every mirror must hear of it
+			return slices.Collect(maps.Values(h.groups))
+		}
 		for key := range interests(e.Results[i].Touched) {
 			for _, g := range h.byInterest[key] {
 				if g.lastMatched != e.Index {

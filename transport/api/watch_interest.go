@@ -38,21 +38,32 @@ func interests(t *tree.Touched) iter.Seq[interest] {
 			}
 		}
 		for before, after := range t.Consumers() {
-			for _, c := range [...]tree.Consumer{before, after} {
-				if !c.Exists() {
-					continue
-				}
-				if !yield(interest{consumer: c.UUID()}) || !yield(interest{project: c.Project()}) {
-					return
-				}
-				for _, a := range c.Allocations() {
-					if !yieldAncestors(a.Provider, yield) {
-						return
-					}
-				}
+			if !yieldConsumer(before, yield) || !yieldConsumer(after, yield) {
+				return
+			}
+		}
+		for c := range t.AnnotatedConsumers() {
+			if !yieldConsumer(c, yield) {
+				return
 			}
 		}
 	}
+}
+
+// yieldConsumer yields the keys of c, its project and the subtrees in which it has allocations.
+func yieldConsumer(c tree.Consumer, yield func(interest) bool) bool {
+	if !c.Exists() {
+		return true
+	}
+	if !yield(interest{consumer: c.UUID()}) || !yield(interest{project: c.Project()}) {
+		return false
+	}
+	for _, a := range c.Allocations() {
+		if !yieldAncestors(a.Provider, yield) {
+			return false
+		}
+	}
+	return true
 }
 
 // yieldAncestors yields the subtree keys of p and its ancestors.

@@ -52,7 +52,7 @@ var (
 func (w *watcher) checkRights() error {
 	f, err := &w.format.filter, w.caller.authorize()
 	before, current := f.rights, w.c.s.rightsOf(w.caller.id)
-	if err == nil && (f.project != "" || !f.consumer.IsZero()) && !current.consumers {
+	if err == nil && f.needsConsumers() && !current.consumers {
 		err = forbidden(policy.ReadConsumers)
 	}
 	if err == nil && current == before {

@@ -49,6 +49,12 @@ func TestWatchShowsWhatIsAllowed(t *testing.T) {
 	if status, body := doRequest(t, s, "GET", "/v1/watch?project=hidden", "", auth.TokenHeader, "watcher"); status != 403 {
 		t.Errorf("a project's consumers: %d %s", status, body)
 	}
+	for query, want := range map[string]int{"mirror=consumers": 403, "mirror=providers": 200, "mirror=all": 400, "mirror=providers&kinds=trait": 400} {
+		status, body := doRequest(t, s, "GET", "/v1/watch?after=0&"+query, "", auth.TokenHeader, "watcher")
+		if status != want || strings.Contains(body, "0000000000c1") {
+			t.Errorf("%s: %d %s, want %d and no consumer", query, status, body, want)
+		}
+	}
 }
 
 // expiringAuth authenticates a caller whose token expires.

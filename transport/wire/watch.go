@@ -16,6 +16,9 @@ type Event struct {
 	RemovedProviders []string   `json:"removed_providers,omitempty"`
 	Consumers        []Consumer `json:"consumers,omitempty"`
 	RemovedConsumers []string   `json:"removed_consumers,omitempty"`
+	// Relist is set, in a watch with the parameter mirror, if the change also affects objects that the
+	// event does not list, as the renaming of a resource class does.
+	Relist bool `json:"relist,omitempty"`
 	// Error is set on the last line of a stream that cannot continue.
 	Error *Error `json:"error,omitempty"`
 }

@@ -1,0 +1,79 @@
+package api
+
+import (
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// mirrorMode is the parameter mirror of a watch. Such a watch receives all that its client needs to keep an
+// exact copy of providers, or of consumers too:
+//
+//   - each event has whole objects, consumers with their names, holds and details;
+//   - a change of only those values is an event too;
+//   - an event that cannot list the objects that it affects has Relist set;
+//   - a mark follows as soon as the changes from before the request have been sent;
+//   - a mirror of consumers ends if its caller may not read them, instead of omitting them.
+type mirrorMode string
+
+const (
+	mirrorProviders mirrorMode = "providers"
+	mirrorConsumers mirrorMode = "consumers"
+)
+
+func (c *call) mirrorParam() (mirrorMode, error) {
+	switch mode := mirrorMode(c.query.Get("mirror")); {
+	case mode != "" && mode != mirrorProviders && mode != mirrorConsumers:
+		return "", reject(wire.CodeInvalid, "mirror", "%q is neither %s nor %s", excerpt(string(mode)), mirrorProviders, mirrorConsumers)
+	case mode != "" && c.query.Get("kinds") != "":
+		return "", reject(wire.CodeInvalid, "kinds", "kinds can't be combined with mirror, which needs every change")
+	default:
+		return mode, nil
+	}
+}
+
+// needsConsumers reports whether only a caller who may read consumers may have the watch.
+func (f *eventFilter) needsConsumers() bool {
+	return f.project != "" || !f.consumer.IsZero() || f.mirror == mirrorConsumers
+}
+
+// mustRelist reports whether a mirror cannot follow a command by its objects.
+func (f *eventFilter) mustRelist(t *tree.Touched) bool { return f.mirror != "" && t.AffectsUnwritten() }
+
+// matchesMirror reports whether a command that wrote nothing in a mirror's scope concerns it anyway.
+func (f *eventFilter) matchesMirror(t *tree.Touched) bool {
+	if f.mirror == mirrorConsumers {
+		for c := range t.AnnotatedConsumers() {
+			if f.matchesConsumer(c) {
+				return true
+			}
+		}
+	}
+	return f.mustRelist(t)
+}
+
+// completeForMirror replaces the consumers of an event with what a mirror needs.
+func (f *eventFilter) completeForMirror(event *wire.Event, t *tree.Touched, matched uuidSet) {
+	switch event.Relist = f.mustRelist(t); f.mirror {
+	case mirrorProviders:
+		event.Consumers, event.RemovedConsumers = nil, nil
+	case mirrorConsumers:
+		event.Consumers = event.Consumers[:0]
+		for c := range t.CurrentConsumers() {
+			if f.matchesConsumer(c) {
+				event.Consumers, matched[c.UUID().String()] = append(event.Consumers, showConsumer(c, anyProvider)), true
+			}
+		}
+	}
+}
+
+// markCaughtUp sends a mirror one mark, once it has every change from before its request.
+func (w *watcher) markCaughtUp() error {
+	if !w.owesMark || w.sentIndex < w.requestIndex {
+		return nil
+	}
+	if err := w.write(wire.Event{Cursor: w.format.cursor(w.sentIndex)}); err != nil {
+		return err
+	}
+	w.owesMark = false
+	return nil
+}
