@@ -1,160 +1,183 @@
 package client
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
+	"time"
 
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Mirror is a local copy of providers for programs that read them very often. Run
-// keeps it up to date. It is safe for concurrent use.
+// MirrorOptions selects what a Mirror holds, and whom it tells of changes.
 //
-// A Mirror shows a past state of the cluster, nearly the same one for all providers,
-// and lags by the time that changes take to arrive. Use it to find candidates; a claim
-// then verifies them.
+// The handlers are optional. They run one at a time on the goroutine of Run, in the
+// order of the changes. When a handler runs, the mirror has its change, and perhaps
+// later ones. A handler may call any method of the Mirror but Run, and must not modify
+// its arguments.
+//
+// A slow handler does not delay the mirror. While more than 16,384 calls are pending,
+// further changes of one object are merged into one call.
+type MirrorOptions struct {
+	// Providers and Consumers select the objects. At least one must be set.
+	Providers, Consumers bool
+	// Below restricts the mirror to the subtree of a provider, given by UUID or name,
+	// and to the consumers that have allocations there. Each consumer lists only those
+	// allocations. The mirror follows that provider through renames and becomes empty
+	// if it is removed. It does not follow another provider that takes the name.
+	Below string
+	// Project restricts the consumers to those of one project.
+	Project string
+
+	// OnProvider and OnConsumer receive each object before and after a change. before
+	// is nil if the object enters the mirror, and after is nil if it leaves. The first
+	// listing is reported as additions, and a later one as its differences. Changes in
+	// one log entry, or between two listings, count as one.
+	OnProvider func(before, after *wire.Provider)
+	OnConsumer func(before, after *wire.Consumer)
+	// OnSync receives nil when the mirror gets in sync, after the calls for the changes
+	// that took it there. It receives the reason when the mirror becomes stale; see
+	// Mirror.Err. It is not told that Run ends.
+	OnSync func(err error)
+}
+
+// Mirror is a local copy of providers and consumers for programs that read them very
+// often, or react to their changes. Run keeps it up to date. It is safe for concurrent
+// use. Callers must not modify the maps and slices of the objects that it returns.
+//
+// A Mirror equals the state of the cluster at its Index, and lags by the time that
+// changes take to arrive. Use it to find candidates; a claim then verifies them. It
+// omits Provider.OutOfService and Consumer.GraceUntil, which change without a change
+// of their object.
+//
+// Nodes of earlier releases send less. With them, Wait can take three seconds for a
+// write that does not concern the mirror, and a change of a claim with an end or with
+// details costs a new listing. A mirror of a subtree then also misses the renaming of
+// a consumer, aggregate or resource class, and a claim's new end or details, until its
+// next listing. It lists again when it reaches an upgraded node.
 type Mirror struct {
-	c     *Client
-	below string // a UUID after the first listing
+	c       *Client
+	opts    MirrorOptions
+	calls   *callQueue
+	overdue chan struct{} // tells Run that a caller of Wait has waited for waitGrace
 
-	mu        sync.RWMutex
-	providers map[string]wire.Provider // by UUID
-	names     map[string]string        // UUID by name
-	// seen holds the log index at which each provider was last updated.
-	seen    map[string]uint64
-	index   uint64
-	failed  error         // why Run ended
-	changed chan struct{} // closed at each change
+	// root is opts.Below, and its UUID once rootFound is set. Only Run uses them.
+	root      string
+	rootFound bool
+
+	mu sync.RWMutex
+	// state is nil before the first listing. Only Run writes it.
+	state   *mirrorState
+	running bool
+	failed  error // why Run ended
+	stale   error
+	// reported is set once stale is more than the initial value.
+	reported bool
+	// staleTimer runs while it is uncertain whether changes can arrive.
+	staleTimer *time.Timer
+	wanted     uint64        // the highest index that was reported on overdue
+	changed    chan struct{} // closed at each change
 }
 
-// NewMirror returns an empty mirror of a provider's subtree, or of all providers if
-// below is empty. The mirror follows that provider through renames and becomes empty
-// if it is removed. It does not follow another provider that takes the name.
+// MirrorSnapshot is the content of a Mirror at one log index.
+type MirrorSnapshot struct {
+	Index     uint64
+	Providers []wire.Provider // sorted by name
+	Consumers []wire.Consumer // sorted by UUID
+}
+
+// waitGrace is how long Wait expects a write to arrive as an event. After that the
+// mirror asks how far the log has got, which takes a new connection.
+const waitGrace = 20 * time.Millisecond
+
+// NewMirror returns an empty mirror of the providers in a subtree, or of all providers
+// if below is empty. See MirrorOptions.Below.
 func NewMirror(c *Client, below string) *Mirror {
-	return &Mirror{c: c, below: below, changed: make(chan struct{})}
+	return NewMirrorOf(c, MirrorOptions{Providers: true, Below: below})
 }
 
-// Run lists the providers and then applies their changes until the context ends. If
-// changes were missed, it lists them again. It returns the context's error, or an
-// error that retrying cannot fix.
-func (m *Mirror) Run(ctx context.Context) error {
-	m.setErr(nil)
-	err := m.run(ctx)
-	m.setErr(err)
-	return err
-}
-
-// setErr records why Run ended, or nil when it starts, and wakes the waiters.
-func (m *Mirror) setErr(err error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.failed = err
-	m.notify()
-}
-
-func (m *Mirror) run(ctx context.Context) error {
-	for {
-		if err := m.list(ctx); err != nil {
-			return err
-		}
-		for e, err := range m.c.Watch(ctx, WatchOptions{After: strconv.FormatUint(m.Index(), 10), Below: m.below, Objects: true}) {
-			if failed, ok := errors.AsType[*Error](err); ok && failed.Code == wire.CodeChangesGone {
-				break
-			}
-			if err != nil {
-				return err
-			}
-			m.apply(e)
-		}
+// NewMirrorOf returns an empty mirror. Run rejects invalid options.
+func NewMirrorOf(c *Client, o MirrorOptions) *Mirror {
+	return &Mirror{
+		c: c, opts: o, root: o.Below, calls: newCallQueue(), overdue: make(chan struct{}, 1),
+		stale: errNotListed(), changed: make(chan struct{}),
 	}
 }
 
-// list replaces the mirror's contents with a new listing.
-func (m *Mirror) list(ctx context.Context) error {
-	providers, seen, index := map[string]wire.Provider{}, map[string]uint64{}, uint64(0)
-	apply := func(page wire.Providers) {
-		if index == 0 {
-			index = page.Index // later pages are newer; the watch supplies the changes in between
-		}
-		for _, p := range page.Providers {
-			p.OutOfService = nil // changes to ancestors would not update it; use Cordon instead
-			providers[p.UUID], seen[p.UUID] = p, page.Index
-		}
+func errNotListed() error { return errorf(wire.CodeNotReady, "", "the mirror is not in sync yet") }
+
+func (o *MirrorOptions) check() error {
+	switch {
+	case !o.Providers && !o.Consumers:
+		return errorf(wire.CodeInvalid, "providers", "a mirror needs Providers, Consumers or both")
+	case !o.Providers && o.OnProvider != nil:
+		return errorf(wire.CodeInvalid, "providers", "OnProvider needs Providers")
+	case !o.Consumers && (o.OnConsumer != nil || o.Project != ""):
+		return errorf(wire.CodeInvalid, "consumers", "OnConsumer and Project need Consumers")
 	}
-	if m.below != "" {
-		page, err := m.c.Subtree(ctx, m.below)
-		if CodeOf(err) == wire.CodeProviderNotFound && m.Index() > 0 { // the provider has been removed
-			page, err = m.c.ProvidersPage(ctx, ProviderFilter{}, 1, "")
-			page.Providers = nil
-		}
-		if err != nil {
-			return err
-		}
-		if len(page.Providers) > 0 {
-			m.below = page.Providers[0].UUID // follow it through renames
-		}
-		apply(page)
-	} else {
-		for after := ""; ; {
-			page, err := m.c.ProvidersPage(ctx, ProviderFilter{}, 0, after)
-			if err != nil {
-				return err
-			}
-			apply(page)
-			if after = page.Next; after == "" {
-				break
-			}
-		}
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.providers, m.seen, m.index, m.names = providers, seen, index, map[string]string{}
-	for u, p := range providers {
-		m.names[p.Name] = u
-	}
-	m.notify()
 	return nil
 }
 
-// apply updates the mirror with an event.
-func (m *Mirror) apply(e wire.Event) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	index := m.index
-	if e.Change != nil {
-		index = e.Change.Index
-	} else {
-		index = max(index, cursorIndex(e.Cursor))
+// Run lists the objects, applies their changes and calls the handlers until the context
+// ends. It outlasts outages and leader changes. If changes were missed, it lists again
+// with the client's backoff.
+//
+// Run returns the context's error, or an error that retrying cannot fix, such as
+// CodeForbidden. After a restore that is CodeClusterMismatch, unless the context comes
+// from WithFollowRestore: the mirror then lists the restored cluster, and its Index may
+// go back. A handler's panic stops the mirror and continues in the caller of Run.
+//
+// After Run has returned, the mirror keeps its content, and Run may be called again.
+func (m *Mirror) Run(ctx context.Context) error {
+	if !m.start() {
+		return errorf(wire.CodeInvalid, "", "the mirror is already running")
 	}
-	for _, p := range e.Providers {
-		if m.seen[p.UUID] <= index { // a listing may have returned a newer version
-			m.drop(p.UUID)
-			m.providers[p.UUID], m.names[p.Name], m.seen[p.UUID] = p, p.UUID, index
-		}
+	var err error = errorf(wire.CodeInternal, "", "a handler of the mirror did not return")
+	defer func() { m.stop(err) }()
+	if invalid := m.opts.check(); invalid != nil {
+		err = invalid
+		return err
 	}
-	for _, u := range e.RemovedProviders {
-		if m.seen[u] <= index {
-			m.drop(u)
-		}
-	}
-	if m.index = index; e.Cursor != "" || e.Change != nil {
-		m.notify()
-	}
+	ctx, cancel := context.WithCancel(ctx)
+	var syncErr error
+	done := make(chan struct{})
+	defer func() { cancel(); <-done }()
+	go func() {
+		defer close(done)
+		syncErr = (&mirrorSync{m: m}).run(ctx)
+		m.setFailed(syncErr) // a handler may be in Wait
+	}()
+	m.calls.run(ctx, done)
+	<-done
+	err = syncErr
+	return err
 }
 
-func (m *Mirror) drop(u string) {
-	if old, ok := m.providers[u]; ok {
-		if m.names[old.Name] == u {
-			delete(m.names, old.Name)
-		}
-		delete(m.providers, u)
-		delete(m.seen, u)
+func (m *Mirror) start() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.running {
+		return false
 	}
+	m.running, m.failed, m.stale, m.reported = true, nil, errNotListed(), false
+	return true
+}
+
+func (m *Mirror) stop(err error) {
+	m.setFailed(err)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.running = false
+}
+
+// setFailed records why the mirror is no longer updated, and wakes the waiters.
+func (m *Mirror) setFailed(err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.failed = err
+	m.stopStaleTimer()
+	m.notify()
 }
 
 func (m *Mirror) notify() {
@@ -162,51 +185,116 @@ func (m *Mirror) notify() {
 	m.changed = make(chan struct{})
 }
 
+// Err returns nil while the mirror is in sync: it has caught up, and changes can arrive.
+// Otherwise it says why the mirror is stale: it has not been listed yet, has lost its
+// connection, has missed changes, or Run has ended. A silent node, or one without a
+// leader, is noticed within six seconds. A stale mirror still equals the cluster's
+// state at its Index.
+func (m *Mirror) Err() error {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return cmp.Or(m.failed, m.stale)
+}
+
 // Index returns the log index that the mirror has reached, or 0 before the first
 // listing.
 func (m *Mirror) Index() uint64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.index
+	if m.state == nil {
+		return 0
+	}
+	return m.state.index
 }
 
-// Wait blocks until the mirror has reached index, for example that of a Result. With
-// 0, it waits for the first listing. If Run ends first, Wait returns its error.
+// Wait blocks until the mirror shows every write up to index, for example that of a
+// Result. The write need not concern the mirror. With 0, Wait blocks until the mirror
+// is first in sync. It does not wait for the handlers.
+//
+// If Run ends first, Wait returns its error. If the client switches to a restored
+// cluster first, Wait fails with CodeClusterMismatch, because index has lost its meaning.
 func (m *Mirror) Wait(ctx context.Context, index uint64) error {
+	cluster := m.c.pinnedCluster()
+	var grace <-chan time.Time
 	for {
 		m.mu.RLock()
-		reached, failed, changed := m.index >= index && m.providers != nil, m.failed, m.changed
+		s, failed, changed := m.state, m.failed, m.changed
+		reached := s != nil && s.index >= index && (index == 0 || sameCluster(s.cluster, cluster))
 		m.mu.RUnlock()
-		if reached {
+		switch {
+		case reached:
 			return nil
-		}
-		if failed != nil {
+		case failed != nil:
 			return failed
+		case index > 0 && !sameCluster(cluster, m.c.pinnedCluster()):
+			return errorf(wire.CodeClusterMismatch, "", "the cluster was replaced before the mirror reached index %d", index)
+		case index > 0 && grace == nil:
+			grace = time.After(waitGrace)
 		}
 		select {
 		case <-changed:
+		case <-grace:
+			m.request(index)
 		case <-ctx.Done():
 			return contextErr(ctx)
 		}
 	}
 }
 
-// Provider returns a provider by UUID or name. The caller must not modify its maps and
-// slices.
+// request asks Run to find out whether the log has reached index.
+func (m *Mirror) request(index uint64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.wanted = max(m.wanted, index)
+	select {
+	case m.overdue <- struct{}{}:
+	default: // a request is pending
+	}
+}
+
+// Provider returns a provider by UUID or name.
 func (m *Mirror) Provider(provider string) (wire.Provider, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	if p, ok := m.providers[provider]; ok {
-		return p, true
+	if m.state == nil || !m.opts.Providers {
+		return wire.Provider{}, false
 	}
-	p, ok := m.providers[m.names[provider]]
-	return p, ok
+	return m.state.providers.find(provider)
 }
 
-// Providers returns all providers, sorted by name. The caller must not modify their
-// maps and slices.
-func (m *Mirror) Providers() []wire.Provider {
+// Consumer returns a consumer by UUID or name.
+func (m *Mirror) Consumer(consumer string) (wire.Consumer, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return slices.SortedFunc(maps.Values(m.providers), func(a, b wire.Provider) int { return strings.Compare(a.Name, b.Name) })
+	if m.state == nil {
+		return wire.Consumer{}, false
+	}
+	return m.state.consumers.find(consumer)
+}
+
+// Providers returns all providers, sorted by name.
+func (m *Mirror) Providers() []wire.Provider { return m.snapshot(true, false).Providers }
+
+// Consumers returns all consumers, sorted by UUID.
+func (m *Mirror) Consumers() []wire.Consumer { return m.snapshot(false, true).Consumers }
+
+// Snapshot returns the providers and consumers of one index. Separate calls of the other
+// methods may see different indexes.
+func (m *Mirror) Snapshot() MirrorSnapshot { return m.snapshot(true, true) }
+
+func (m *Mirror) snapshot(providers, consumers bool) (s MirrorSnapshot) {
+	m.mu.RLock()
+	if m.state != nil {
+		s.Index = m.state.index
+		if providers && m.opts.Providers {
+			s.Providers = m.state.providers.values()
+		}
+		if consumers {
+			s.Consumers = m.state.consumers.values()
+		}
+	}
+	m.mu.RUnlock()
+	slices.SortFunc(s.Providers, func(a, b wire.Provider) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(s.Consumers, func(a, b wire.Consumer) int { return cmp.Compare(a.UUID, b.UUID) })
+	return s
 }

@@ -41,6 +41,9 @@ type WatchOptions struct {
 	// no leader for up to six seconds. OnConnection runs on the goroutine that iterates,
 	// between events. An error that ends the iteration is only yielded.
 	OnConnection func(err error)
+
+	// mirror is the query parameter of that name, which nodes of earlier releases reject.
+	mirror string
 }
 
 // Watch yields changes as they happen. Each is yielded once and in order, even across
@@ -125,6 +128,7 @@ func (w *watch) follow(ctx context.Context) error {
 	q := url.Values{}
 	for name, value := range map[string]string{
 		"after": w.o.After, "below": w.o.Below, "project": w.o.Project, "consumer": w.o.Consumer, "kinds": strings.Join(w.o.Kinds, ","),
+		"mirror": w.o.mirror,
 	} {
 		if value != "" {
 			q.Set(name, value)

@@ -128,6 +128,9 @@ func (s *Store) RoundTrip(r *http.Request) (*http.Response, error) {
 	if "http://"+r.URL.Host != s.URL {
 		return nil, errors.New("no such host")
 	}
+	if r.URL.Path == "/v1/watch" {
+		return s.stream(served)
+	}
 	w := httptest.NewRecorder()
 	aborted := s.aborts(w, served)
 	if err := r.Context().Err(); err != nil {
