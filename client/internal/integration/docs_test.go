@@ -1,0 +1,70 @@
+package integration
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/treenode/treenode/internal/slowtest"
+)
+
+// pageImports are the packages that the page's functions may use.
+var pageImports = []string{
+	"context", "crypto/tls", "crypto/x509", "errors", "log", "testing", "time", "github.com/treenode/treenode/client",
+	"github.com/treenode/treenode/client/clienttest", "github.com/treenode/treenode/client/login",
+}
+
+// TestGoPage compiles the code of docs/go.md as one package, together with a test that calls it, and runs it.
+func TestGoPage(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	page := string(checked[[]byte](t)(os.ReadFile("../../../docs/go.md")))
+	driver := string(checked[[]byte](t)(os.ReadFile("testdata/page_test.go.txt")))
+	files := map[string]string{"page_test.go": driver}
+	for i, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(page, -1) {
+		code := block[1]
+		if name := regexp.MustCompile(`(?m)^func (\w+)`).FindStringSubmatch(code); name == nil || !strings.HasPrefix(name[1], "Test") && !strings.Contains(driver, name[1]+"(") {
+			t.Errorf("testdata/page_test.go.txt does not call this code:\n%s", code)
+		}
+		if !strings.HasPrefix(code, "package ") {
+			header := "package main\n"
+			for _, imported := range pageImports {
+				if regexp.MustCompile(`\b` + path.Base(imported) + `\.[A-Z]`).MatchString(code) {
+					header += fmt.Sprintf("import %q\n", imported)
+				}
+			}
+			code = header + code
+		}
+		files[fmt.Sprintf("block%d_test.go", i+1)] = code
+	}
+
+	// With an overlay the package is part of this module, so its dependencies are not compiled again.
+	dir, pkg := t.TempDir(), checked[string](t)(filepath.Abs("page"))
+	write := func(name string, content []byte) string {
+		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return filepath.Join(dir, name)
+	}
+	replace := map[string]string{}
+	for name, code := range files {
+		replace[filepath.Join(pkg, name)] = write(name, []byte(code))
+	}
+	overlay := write("overlay.json", checked[[]byte](t)(json.Marshal(map[string]map[string]string{"Replace": replace})))
+	program := filepath.Join(dir, "page.test")
+	if out, err := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", program, pkg).CombinedOutput(); err != nil {
+		t.Fatalf("the page does not compile: %v\n%s", err, out)
+	}
+	out, err := exec.CommandContext(t.Context(), program, "-test.v", "-test.timeout=3m").CombinedOutput()
+	for _, want := range []string{"claimed on host-1", "PASS: TestPage", "PASS: TestClaimOnce"} {
+		if err != nil || !strings.Contains(string(out), want) {
+			t.Fatalf("%v; want %q in:\n%s", err, want, out)
+		}
+	}
+}
