@@ -7,6 +7,17 @@ func labMutations() []mutation {
 	lab := target{"./cmd/treenode/internal/labsim", "TestLab"}
 	return []mutation{
 		{
+			name: "mirror-misses-moved-claims",
+			bug:  "Accurate: a mirror of a subtree lacks the claims on a provider that moves in",
+			edits: []edit{{
+				file: "client/mirror_state.go",
+				old:  "p.UUID) == nil && movesClaims(&p) {",
+				new:  "p.UUID) == nil && movesClaims(nil) {",
+			}},
+			whyNoFaults: "it runs no mirror",
+			test:        lab,
+		},
+		{
 			name: "release-undone",
 			bug:  "Durable: a job with locks takes the release of its claim for an expiry, and claims again",
 			edits: []edit{{

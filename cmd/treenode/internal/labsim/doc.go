@@ -17,6 +17,8 @@
 // compared with the accounts that the administrator stored. Random transactions of people and agents are
 // judged by the states just before and after them, if nothing else changed in between.
 //
+// In a third of the histories, mirrors of the client are compared with the nodes' states at their indexes.
+//
 // A failure prints the seed, the promise, and the shortest list of events that was found to break it in the
 // same way. The summary counts how often each event met each kind of thing in flight.
 //

@@ -94,6 +94,11 @@ func TestLab(t *testing.T) {
 			t.Errorf("%s: want more than a tenth of each", by)
 		}
 	}
+	compared, unknown := total[countMirrored], total[countMirrorUnknown]
+	t.Logf("mirrors were compared with the store %d times, %d of them during a fault; %d times the state was not recorded", compared, total[countMirroredFault], unknown)
+	if n >= defaultHistories && compared <= unknown {
+		t.Error("want most comparisons of mirrors to find their state")
+	}
 	table, never := meetings(total)
 	t.Logf("how often each event met each kind of thing in flight:\n%s", table)
 	if n >= coveringHistories && len(never) > 0 {
@@ -125,7 +130,7 @@ func meetings(total counts) (table string, never []string) {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "\t"+strings.Join(kinds, "\t"))
-	for _, e := range slices.Concat(events, accessEvents, queueEvents) {
+	for _, e := range slices.Concat(events, accessEvents, queueEvents, mirrorEvents) {
 		fmt.Fprint(w, e.name)
 		for _, kind := range kinds {
 			key := meeting(e.name, kind)

@@ -42,6 +42,7 @@ func newPlan(seed uint64) plan {
 	p.fair = seed%2 == 1
 	p.addAccessSteps()
 	p.addQueueStep()
+	p.addMirrorStep()
 	slices.SortStableFunc(p.steps, func(a, b step) int { return cmp.Compare(a.at, b.at) })
 	return p
 }
