@@ -21,7 +21,7 @@ func commandFindings(document, content string) []string {
 		words := strings.TrimSpace(line)
 		if kind, fence := strings.CutPrefix(words, "```"); fence {
 			inside = !inside
-			plain = inside && kind != "console" && kind != "sh" && !strings.HasPrefix(kind, "sh ")
+			plain = inside && kind != "console" && kind != "go" && kind != "sh" && !strings.HasPrefix(kind, "sh ")
 			continue
 		}
 		if plain && command.MatchString(words) && !strings.Contains(words, "…") {
@@ -57,6 +57,7 @@ func TestCommands(t *testing.T) {
 }
 
 func TestCommandFindings(t *testing.T) {
+	wantFindings(t, commandFindings("a.md", "```go\ngo f()\n```\n"), nil)
 	wantFindings(t, commandFindings("a.md", "```\ntreenode tree\n```\n```sh\ntreenode tree\n```\n"), []string{"a.md:2"})
 	wantFindings(t, commandFindings("a.md", "treenode tree\n```console\n$ treenode tree\n```\n```\ntreenode serve … --x\n```\n"), nil)
 }
