@@ -335,7 +335,7 @@ func (c *Client) sendBatch(e *endpoint, b *batch, token string) {
 	var parts wire.TogetherAnswers
 	fallback := false
 	switch {
-	case errors.Is(res.err, errResponseTooLarge), res.err == nil && res.status/100 == 5 && res.cluster != "":
+	case errors.Is(res.err, errResponseTooLarge), res.err == nil && res.status/100 == 5 && res.cluster != "" && !turnedAway(res.body):
 		// The response was too large for this client, or for the node's memory. The node may
 		// have executed the calls, whatever it reports.
 		fallback, res.replayed = true, true
@@ -367,6 +367,13 @@ func (c *Client) sendBatch(e *endpoint, b *batch, token string) {
 			}
 		}
 	}
+}
+
+// turnedAway reports whether a node's error proves that it executed no call of a batch.
+// CodeBusy does not: older nodes also report it when they lack memory for the response.
+func turnedAway(body []byte) bool {
+	var b wire.ErrorBody
+	return decode(body, &b) == nil && b.Error != nil && b.Error.Kind == wire.NotApplied && b.Error.Code != wire.CodeBusy
 }
 
 // size estimates the number of bytes that r adds to a batch.

@@ -26,7 +26,8 @@ func WithListPosition(ctx context.Context, p *ListPosition) context.Context {
 
 // Cursor returns the value for WatchOptions.After: the position of the oldest read.
 // Each page is a separate read, so the watch may repeat changes that later pages
-// already showed. Cursor returns "" if no read has succeeded.
+// already showed. Cursor returns "" if no read has succeeded, and a watch then starts
+// now. To wait for an object that may not exist yet, list it: an empty list has a position.
 func (p *ListPosition) Cursor() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()

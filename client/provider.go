@@ -58,10 +58,18 @@ func (c *Client) Provider(ctx context.Context, provider string) (Provider, error
 // after the first error. Each new iteration sends new requests. To watch from the end of
 // the listing, see WithListPosition.
 func (c *Client) Providers(ctx context.Context, filter ProviderFilter) iter.Seq2[Provider, error] {
-	return pages(func(after string) ([]wire.Provider, string, error) {
-		page, err := c.ProvidersPage(ctx, filter, 0, after)
-		return page.Providers, page.Next, err
-	})
+	return func(yield func(Provider, error) bool) {
+		resolved := filter // all pages list the same aggregate, even if its name moves
+		var err error
+		if resolved.MemberOf, err = c.aggregateUUID(ctx, "member_of", filter.MemberOf); err != nil {
+			yield(Provider{}, err)
+			return
+		}
+		pages(func(after string) ([]wire.Provider, string, error) {
+			page, err := c.ProvidersPage(ctx, resolved, 0, after)
+			return page.Providers, page.Next, err
+		})(yield)
+	}
 }
 
 // ProvidersPage returns at most limit matching providers (0 means the server's

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptrace"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -17,6 +18,7 @@ import (
 
 // sharedNode responds at once, except to requests for "slow", which hang, and for "short", which
 // run out of the node's time. A backup sends three bytes, and then hangs if stalls is set.
+// A watch sends nothing.
 type sharedNode struct {
 	idle   time.Duration // of each connection
 	stalls bool
@@ -38,6 +40,10 @@ func (n *sharedNode) RoundTrip(r *http.Request) (*http.Response, error) {
 		resp.Body = io.NopCloser(strings.NewReader(`{"error":{"kind":"not_applied","code":"deadline"}}`))
 	case "/v1/providers/large":
 		resp.Body = io.NopCloser(strings.NewReader("{}" + strings.Repeat(" ", maxBatchedResponseBytes)))
+	case "/v1/watch":
+		body, w := io.Pipe()
+		context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })
+		resp.Body = body
 	case "/v1/backup":
 		body, w := io.Pipe()
 		context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })
@@ -117,6 +123,78 @@ func TestOneCallerDoesNotAffectOthers(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// Whatever silenced a watch may have cut the idle connections too, and HTTP/2 would use the same one again.
+func TestSilentWatchReplacesConnections(t *testing.T) {
+	for _, attemptTimeout := range []time.Duration{time.Second, watchIdleTimeout, defaultAttemptTimeout} {
+		synctest.Test(t, func(t *testing.T) {
+			node := &sharedNode{}
+			c, err := New([]string{"node:1"}, WithHTTPClient(&http.Client{Transport: node}), WithAttemptTimeout(attemptTimeout))
+			if err != nil {
+				t.Fatal(err)
+			}
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			for range c.Watch(ctx, WatchOptions{OnConnection: func(error) { cancel() }}) {
+			}
+			if drops, avoids := node.closed.Load() > 0, c.endpoints.current.failures > 0; !drops || !avoids {
+				t.Errorf("attempt timeout %v: connections dropped: %v, endpoint avoided: %v; want both", attemptTimeout, drops, avoids)
+			}
+		})
+	}
+}
+
+// A node that turns a batch away has executed none of its calls. Older nodes also report busy afterwards.
+func TestOutcomeOfFailedBatch(t *testing.T) {
+	for code, wantUnknown := range map[Code]bool{wire.CodeAuthUnavailable: false, wire.CodeNotReady: false, wire.CodeBusy: true} {
+		synctest.Test(t, func(t *testing.T) {
+			c, err := New([]string{"node:1"}, WithBatching(true), WithHTTPClient(&http.Client{Transport: roundTripFunc(func(*http.Request) (*http.Response, error) {
+				time.Sleep(time.Millisecond)
+				return &http.Response{
+					StatusCode: http.StatusServiceUnavailable, ContentLength: -1, Header: http.Header{http.CanonicalHeaderKey(wire.HeaderCluster): {"c"}},
+					Body: io.NopCloser(strings.NewReader(`{"error":{"kind":"not_applied","code":"` + string(code) + `"}}`)),
+				}, nil
+			})}), WithTimeout(time.Second))
+			if err != nil {
+				t.Fatal(err)
+			}
+			const writes = 3 * maxUnbatched
+			errs, unknown := startWrites(t.Context(), c, "a", writes), 0
+			for range writes {
+				if !IsNotApplied(<-errs) {
+					unknown++
+				}
+			}
+			if (unknown > 0) != wantUnknown {
+				t.Errorf("%s: %d writes have an unknown outcome, want some: %v", code, unknown, wantUnknown)
+			}
+		})
+	}
+}
+
+func TestListingResolvesAggregateOnce(t *testing.T) {
+	lookups, pages := 0, 0
+	c, err := New([]string{"node:1"}, WithHTTPClient(&http.Client{Transport: roundTripFunc(func(r *http.Request) (*http.Response, error) {
+		body := `{"providers":[]}`
+		if r.URL.Path == "/v1/aggregates" {
+			lookups, body = lookups+1, `{"aggregates":[{"uuid":"00000000-0000-4000-8000-000000000001"}]}`
+		} else if pages++; pages < 3 {
+			body = `{"providers":[{}],"next":"` + strconv.Itoa(pages) + `"}`
+		}
+		return &http.Response{StatusCode: http.StatusOK, ContentLength: -1, Body: io.NopCloser(strings.NewReader(body))}, nil
+	})}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, err := range c.Providers(t.Context(), ProviderFilter{MemberOf: "pool"}) {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if lookups != 1 || pages != 3 {
+		t.Errorf("got %d lookups for %d pages, want 1 for 3", lookups, pages)
 	}
 }
 

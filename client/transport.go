@@ -149,8 +149,9 @@ func (c *Client) roundTrip(ctx context.Context, a *attempt, r *request, token st
 			res.err = streamError{causeOr(ctx, err)}
 		}
 	}
-	// This connection has responded, so the caller's own deadline is no sign of a fault.
-	if body.err != nil && caller.Err() == nil && isTimeout(ctx, body.err) {
+	// This connection has responded, so the caller's own deadline is no sign of a fault. A stream
+	// that ends its context for silence gives errAttemptTimeout as the cause.
+	if body.err != nil && (caller.Err() == nil || errors.Is(context.Cause(caller), errAttemptTimeout)) && isTimeout(ctx, body.err) {
 		c.dropConnections(pool, httpClient)
 	}
 	return res

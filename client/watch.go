@@ -138,7 +138,8 @@ func (w *watch) follow(ctx context.Context) error {
 		q.Set("objects", "true")
 	}
 	var readErr error
-	r := request{method: http.MethodGet, path: path("watch"), query: q, effect: repeatable, streamIdleTimeout: watchIdleTimeout, stream: func(body io.Reader) error {
+	// The transport's limit on silence is the longer one, so that the timer below always ends the connection.
+	r := request{method: http.MethodGet, path: path("watch"), query: q, effect: repeatable, streamIdleTimeout: 2 * watchIdleTimeout, stream: func(body io.Reader) error {
 		stopTimer()
 		silence := time.AfterFunc(watchIdleTimeout, func() { cancel(errWatchSilent) })
 		defer silence.Stop()

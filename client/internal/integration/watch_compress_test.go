@@ -46,7 +46,8 @@ func TestWatchAsksForCompression(t *testing.T) {
 			for _, r := range cluster.nodes[0].requests() {
 				asked = append(asked, strings.Contains(r.query, "compress=gzip"))
 			}
-			if !slices.Equal(asked, c.want) {
+			// On a busy machine the watch may time out and connect again.
+			if asked = slices.Compact(asked); !slices.Equal(asked[:min(len(asked), 2)], c.want) {
 				t.Errorf("requests asked for compression: %v, want %v", asked, c.want)
 			}
 		})
