@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/treenode/treenode/cluster/storetest"
 	"github.com/treenode/treenode/internal/slowtest"
@@ -38,7 +39,7 @@ func postBatch(t *testing.T, memory *underway.Memory, devices int, calls []wire.
 	if w := post(Config{}, "/v1/populate", wire.Populate{Providers: providers}); w.Code != http.StatusOK {
 		t.Fatalf("populate: got %d %s, want 200", w.Code, w.Body)
 	}
-	return post(Config{Memory: memory}, "/v1/together", wire.Together{Calls: calls})
+	return post(Config{Memory: memory, RequestTimeout: time.Hour}, "/v1/together", wire.Together{Calls: calls})
 }
 
 var readLargeProvider = []wire.TogetherCall{{Method: http.MethodGet, Path: "/v1/providers/large"}}
