@@ -78,7 +78,7 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 		case e.Code == wire.CodeClusterMismatch && settingsOf(ctx).followRestore && wait > 0:
 			// The request id stays: the backup may have its result.
 			c.renewer.followRestore(c)
-			unknown, e = nil, errorf(wire.CodeNotReady, "", "the cluster was replaced")
+			unknown, e = nil, errorf(wire.CodeNotReady, "", "the cluster was restored or replaced while the claim was waiting")
 		case f.LeaseSeconds != 0 && settingsOf(ctx).followRestore && !fixedID && wait > 0 && e.IsUnknown() && e.Status == wire.StatusOf(wire.CodeRequestIDExpired):
 			// The cluster has forgotten the ID. A lease that it may have got ends by itself, so start anew.
 			unknown, retryID, e = nil, "", errorf(wire.CodeNotReady, "", "the cluster no longer knows the outcome of the request")

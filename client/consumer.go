@@ -94,7 +94,7 @@ func (c *Client) ConsumersOf(ctx context.Context, filter ConsumerFilter) iter.Se
 func (c *Client) ConsumersOfPage(ctx context.Context, filter ConsumerFilter, limit int, after string) (Consumers, error) {
 	var resp wire.Consumers
 	if filter.Provider != "" && filter.Below != "" {
-		return resp, errorf(wire.CodeInvalid, "below", "below cannot be combined with a provider")
+		return resp, errorf(wire.CodeInvalid, "below", "a filter cannot have both Below and a provider")
 	}
 	q := url.Values{}
 	for key, value := range map[string]string{

@@ -76,7 +76,7 @@ func WithDryRun(ctx context.Context) context.Context {
 // refuseDryRun returns an error if ctx asks for a dry run.
 func refuseDryRun(ctx context.Context) error {
 	if settingsOf(ctx).dryRun {
-		return errorf(wire.CodeInvalid, wire.ParamDryRun, "this call has no dry run; nothing was changed")
+		return errorf(wire.CodeInvalid, wire.ParamDryRun, "this call does not support dry runs; nothing was changed")
 	}
 	return nil
 }
@@ -117,7 +117,7 @@ func NewRequestID() (string, error) {
 	id, err := uuid.NewV7()
 	if err != nil {
 		return "", &Error{WireError: &wire.Error{
-			Kind: wire.NotApplied, Code: wire.CodeNotReady, Message: "no randomness for a request id",
+			Kind: wire.NotApplied, Code: wire.CodeNotReady, Message: "cannot generate a request id: no random numbers are available",
 		}, cause: err}
 	}
 	return id.String(), nil

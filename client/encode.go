@@ -27,7 +27,7 @@ func encode(body any) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case len(b) > wire.BodyBytesMax:
-		return nil, errorf(wire.CodeTooLarge, "", "the request has %d bytes; at most %d are taken", len(b), wire.BodyBytesMax)
+		return nil, errorf(wire.CodeTooLarge, "", "the request has %d bytes, more than the limit of %d; split it", len(b), wire.BodyBytesMax)
 	}
 	return b, nil
 }

@@ -68,7 +68,7 @@ func parseEndpoint(s, scheme string) (string, *Error) {
 	case u.Hostname() == "":
 		return bad("endpoint has no host")
 	case u.User != nil:
-		return bad("endpoint must not hold a user or password")
+		return bad("endpoint must not contain a user name or password")
 	case u.RawQuery != "" || u.ForceQuery || u.Fragment != "":
 		return bad("endpoint must not have a query or fragment")
 	}

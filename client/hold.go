@@ -135,9 +135,9 @@ func (c *Client) Hold(ctx context.Context, f FindClaim, o HoldOptions) (*Held, e
 	}
 	switch {
 	case o.Lease < minLease || o.Lease > maxLease || o.Lease%time.Second != 0:
-		return nil, errorf(wire.CodeInvalid, "lease", "lease %v is not a number of whole seconds from %v to %v", o.Lease, minLease, maxLease)
+		return nil, errorf(wire.CodeInvalid, "lease", "the lease is %v; it must be a whole number of seconds from %v to %v", o.Lease, minLease, maxLease)
 	case f.Count > 1 || len(f.Consumers) > 1:
-		return nil, errorf(wire.CodeInvalid, "count", "a hold is for one consumer")
+		return nil, errorf(wire.CodeInvalid, "count", "Hold takes exactly one consumer")
 	}
 	f.LeaseSeconds, f.ForSeconds, f.GraceSeconds = int64(o.Lease/time.Second), wholeSeconds(o.For), wholeSeconds(o.Grace)
 	if o.Persistent {
@@ -161,7 +161,7 @@ func (c *Client) Hold(ctx context.Context, f FindClaim, o HoldOptions) (*Held, e
 			return nil, err
 		}
 		if len(result.Chosen) != 1 {
-			return nil, errorf(wire.CodeInternal, "", "the response to a claim has %d consumers", len(result.Chosen))
+			return nil, errorf(wire.CodeInternal, "", "the response to the claim lists %d consumers instead of one", len(result.Chosen))
 		}
 		h := c.newHeld(o, result.Chosen[0], sent, result.Index)
 		h.owner = wire.ConsumerClaim{Project: f.Project, User: f.User, Type: f.Type, Details: f.Details}
@@ -197,7 +197,7 @@ func (c *Client) Hold(ctx context.Context, f FindClaim, o HoldOptions) (*Held, e
 			c.renewer.add(h)
 			return h, nil
 		case ownID: // claiming again would execute the caller's request twice
-			return nil, errorf(wire.CodeConsumerNotFound, "", "the claim that this request id made has already ended")
+			return nil, errorf(wire.CodeConsumerNotFound, "", "the claim that was made with this request id has already ended")
 		}
 	}
 }
@@ -319,7 +319,7 @@ func (h *Held) SetEnd(ctx context.Context, d time.Duration) error {
 		return err
 	}
 	if d <= 0 || h.watched {
-		return errorf(wire.CodeInvalid, "for", "an end needs a positive duration and a leased claim")
+		return errorf(wire.CodeInvalid, "for", "a time limit needs a positive duration and a claim with a lease")
 	}
 	h.writing <- struct{}{}
 	defer func() { <-h.writing }()

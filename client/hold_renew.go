@@ -152,12 +152,12 @@ func (h *Held) expire() {
 	h.isExpired = true
 	close(h.expired)
 	if !h.opts.Persistent {
-		h.c.renewer.finish(h, errorf(wire.CodeDeadline, "", "the hold has reached its end"))
+		h.c.renewer.finish(h, errorf(wire.CodeDeadline, "", "the claim has reached its time limit"))
 	}
 }
 
 func (h *Held) unconfirmedError(silence time.Duration, cause error) *Error {
-	e := errorf(wire.CodeDeadline, "", "the store has not confirmed the hold for %v of its lease of %v", silence.Round(time.Second/10), h.lease)
+	e := errorf(wire.CodeDeadline, "", "the cluster has not confirmed the claim for %v; its lease is %v", silence.Round(time.Second/10), h.lease)
 	e.cause = cause
 	return e
 }

@@ -322,7 +322,7 @@ func (h *Held) reclaimed(result wire.Result, sent time.Duration, err error) {
 		h.report(nil)
 		return
 	}
-	e := errorf(CodeOf(err), "", "the store no longer has the claim, and it can't be made again")
+	e := errorf(CodeOf(err), "", "the claim no longer exists in the cluster, and cannot be made again")
 	e.cause = err
 	// Only a fenced holder may go on while another consumer has the resources.
 	if !IsRejected(err) || CodeOf(err) == wire.CodeUnauthenticated || h.opts.Persistent && fenced {

@@ -128,7 +128,7 @@ func WithTimeout(d time.Duration) Option {
 func WithAttemptTimeout(d time.Duration) Option {
 	return func(c *Client) *Error {
 		if d <= 0 {
-			return errorf(wire.CodeInvalid, "attempt_timeout", "attempt timeout %v is not above 0", d)
+			return errorf(wire.CodeInvalid, "attempt_timeout", "the attempt timeout is %v; it must be greater than 0", d)
 		}
 		c.attemptTimeout = d
 		return nil

@@ -65,7 +65,7 @@ func (c *Client) classify(ctx context.Context, a *attempt, r *request, out any) 
 		c.endpoints.markFailed(e, time.Now())
 		f = &failure{status: res.status, failover: true, permanent: true, err: &wire.Error{
 			Kind: wire.Rejected, Code: wire.CodeClusterMismatch,
-			Message: fmt.Sprintf("the endpoint belongs to cluster %s, this client stays with cluster %s", res.cluster, own),
+			Message: fmt.Sprintf("the endpoint belongs to cluster %s, but this client is bound to cluster %s", res.cluster, own),
 		}}
 	} else if res.status/100 != 2 {
 		f = c.errorResponse(a, r)
@@ -121,7 +121,7 @@ func (c *Client) transportFailure(ctx context.Context, a *attempt, r *request) *
 			c.endpoints.markFailed(e, time.Now())
 			return &failure{err: rejected.WireError, failover: true, permanent: true}
 		}
-		return &failure{cause: err.error, err: &wire.Error{Kind: wire.NotApplied, Code: wire.CodeAuthUnavailable, Message: "there is no token"}}
+		return &failure{cause: err.error, err: &wire.Error{Kind: wire.NotApplied, Code: wire.CodeAuthUnavailable, Message: "cannot get a token"}}
 	}
 	if err, ok := errors.AsType[requestError](res.err); ok {
 		return &failure{cause: err.error, final: true, err: &wire.Error{Kind: wire.Internal, Code: wire.CodeInternal, Message: "cannot build the request"}}
@@ -129,7 +129,7 @@ func (c *Client) transportFailure(ctx context.Context, a *attempt, r *request) *
 	if err, ok := errors.AsType[streamError](res.err); ok {
 		// The caller has consumed part of the body, so a retry would repeat it.
 		return &failure{cause: err.error, status: res.status, final: true, err: &wire.Error{
-			Kind: wire.NotApplied, Code: wire.CodeNotReady, Message: "the answer broke off",
+			Kind: wire.NotApplied, Code: wire.CodeNotReady, Message: "the response was cut off",
 		}}
 	}
 	if errors.Is(res.err, errResponseTooLarge) {
@@ -234,7 +234,7 @@ func isAuthoritative(code wire.Code) bool {
 // status below 500 means that the request was not forwarded.
 func foreignError(r *request, res *result) *failure {
 	f := &failure{failover: true, permanent: true, err: &wire.Error{
-		Message: fmt.Sprintf("status %d%s without an error of treenode's: %q", res.status, redirectNote(res), excerpt(res.body)),
+		Message: fmt.Sprintf("status %d%s, with a body that is not a treenode error: %q", res.status, redirectNote(res), excerpt(res.body)),
 	}}
 	switch {
 	case res.status/100 == 3 && res.location != "":

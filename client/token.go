@@ -60,7 +60,7 @@ func (c *Client) checkTokenTarget(endpoint string) *Error {
 	if u, err := url.Parse(endpoint); err == nil && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()) {
 		return nil
 	}
-	return errorf(wire.CodeInvalid, "endpoint", "the token would go to %s unencrypted: use https, or allow it", endpoint)
+	return errorf(wire.CodeInvalid, "endpoint", "refusing to send the token to %s unencrypted: use https, or explicitly allow tokens over http", endpoint)
 }
 
 // tokenFor returns the token for an attempt at endpoint, or "" if the client has none.

@@ -13,7 +13,7 @@ import (
 // failed precondition.
 func (c *Client) Txn(ctx context.Context, txn Txn) (Result, error) {
 	if len(txn.Ops) > wire.OpsPerTxnMax {
-		return wire.Result{}, errorf(wire.CodeTooLarge, "ops", "the transaction has %d operations; at most %d are taken", len(txn.Ops), wire.OpsPerTxnMax)
+		return wire.Result{}, errorf(wire.CodeTooLarge, "ops", "the transaction has %d operations, more than the limit of %d; split it", len(txn.Ops), wire.OpsPerTxnMax)
 	}
 	return c.mutate(ctx, http.MethodPost, path("txn"), nil, txn)
 }

@@ -36,7 +36,7 @@ const (
 var (
 	errAttemptTimeout   = errors.New("the endpoint took too long to respond")
 	errResponseTooLarge = fmt.Errorf("the response is larger than %d bytes", maxResponseBytes)
-	errWrongResponse    = errors.New("the peer sent the response to another request")
+	errWrongResponse    = errors.New("the server sent a response that belongs to another request")
 	errReplay           = errors.New("the HTTP/2 stream was reset")
 )
 

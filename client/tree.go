@@ -120,7 +120,7 @@ func (t *Tree) LoadPaged(ctx context.Context, provider string) error {
 
 func (t *Tree) checkNoPendingCommit() error {
 	if t.pending != nil {
-		return errorf(wire.CodeInvalid, "provider", "the outcome of a commit is not known: commit again before loading more")
+		return errorf(wire.CodeInvalid, "provider", "the outcome of the last commit is unknown: commit again before loading more providers")
 	}
 	return nil
 }
@@ -145,7 +145,7 @@ func (t *Tree) addLoaded(resp wire.Providers) error {
 		if _, ok := t.now.records[r.parent]; !ok && i > 0 && !seen[r.parent] && r.parent != "" || named[r.name] {
 			return &Error{WireError: &wire.Error{
 				Kind: wire.Internal, Code: wire.CodeInternal, Provider: r.uuid,
-				Message: "the server listed a provider before its parent, or a name twice",
+				Message: "invalid response: the server listed a provider before its parent, or a name twice",
 			}}
 		}
 		seen[r.uuid], named[r.name], records[i] = true, true, r

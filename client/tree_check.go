@@ -64,7 +64,7 @@ func checkName(field, name string) *Error {
 func checkTerm(field, name string) *Error {
 	bad := func(r rune) bool { return r != '_' && (r < 'A' || r > 'Z') && (r < '0' || r > '9') }
 	if name == "" || len(name) > maxTermBytes || strings.ContainsFunc(name, bad) {
-		return errorf(wire.CodeInvalid, field, "%q is no valid name: it may have A-Z, 0-9 and _, at most %d of them", name, maxTermBytes)
+		return errorf(wire.CodeInvalid, field, "%q is not a valid name: use only A-Z, 0-9 and _, and at most %d characters", name, maxTermBytes)
 	}
 	return nil
 }

@@ -75,7 +75,7 @@ func (t *Tree) Commit(ctx context.Context, opts ...CommitOption) (Result, error)
 // preview sends the local changes as a dry run. It does not modify the Tree.
 func (t *Tree) preview(ctx context.Context, opts []CommitOption) (wire.Result, error) {
 	if t.pending != nil {
-		return wire.Result{}, errorf(wire.CodeInvalid, wire.ParamDryRun, "the outcome of a commit is not known: commit again before a dry run")
+		return wire.Result{}, errorf(wire.CodeInvalid, wire.ParamDryRun, "the outcome of the last commit is unknown: commit again before a dry run")
 	}
 	p := t.buildPlan(opts)
 	if len(p.txn.Ops) == 0 {
@@ -101,7 +101,7 @@ func (t *Tree) resolvePending(ctx context.Context, p *pending) (wire.Result, err
 	// Even if this call was not applied, the earlier one may have been.
 	if e, ok := errors.AsType[*Error](err); ok && !e.IsUnknown() {
 		wireErr := *e.WireError
-		wireErr.Message = fmt.Sprintf("an earlier commit may have been executed, and this one could not find out: %s: %s", wireErr.Code, wireErr.Message)
+		wireErr.Message = fmt.Sprintf("an earlier commit may have been applied, and this attempt could not determine its outcome: %s: %s", wireErr.Code, wireErr.Message)
 		wireErr.Kind, wireErr.Code, wireErr.RequestID = wire.Unknown, wire.CodeOutcomeUnknown, p.requestID
 		unknown := *e
 		unknown.WireError = &wireErr

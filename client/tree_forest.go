@@ -186,7 +186,7 @@ func (f *forest) newUUID(field, given string) (string, *Error) {
 		u, err := uuid.NewRandom()
 		if err != nil {
 			return "", &Error{WireError: &wire.Error{
-				Kind: wire.NotApplied, Code: wire.CodeNotReady, Message: "no randomness for a UUID",
+				Kind: wire.NotApplied, Code: wire.CodeNotReady, Message: "cannot generate a UUID: no random numbers are available",
 			}, cause: err}
 		}
 		return u.String(), nil

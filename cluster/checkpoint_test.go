@@ -234,7 +234,7 @@ func TestMarksWaitForOldMembers(t *testing.T) {
 	if err := old.Close(); err != nil {
 		t.Fatal(err)
 	}
-	refused("is not known")
+	refused("cannot tell whether")
 	if now := leader.Status(); now.Applied != before.Applied && now.Term == before.Term {
 		t.Errorf("the log went from %d to %d", before.Applied, now.Applied)
 	}

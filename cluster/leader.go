@@ -36,7 +36,7 @@ func (n *Node) beginTerm(ctx context.Context) {
 			}
 			return
 		}
-		n.log.Debug("the term's first entry is not committed yet", "term", term, "error", err)
+		n.log.Debug("the new leader has not committed its first entry yet", "term", term, "error", err)
 		select {
 		case <-ctx.Done():
 		case <-time.After(10 * time.Millisecond):

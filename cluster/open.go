@@ -98,7 +98,7 @@ func open(config Config) (_ *Node, err error) {
 	if id.ClusterID != "" {
 		config.Network.SetClusterID(id.ClusterID)
 	} else if hasLog {
-		return nil, errs.New(errs.Invalid, nil, "%s has a log but its %s names no cluster", config.DataDir, datadir.IdentityFile)
+		return nil, errs.New(errs.Invalid, nil, "%s has a log, but its %s has no cluster id", config.DataDir, datadir.IdentityFile)
 	}
 	err = n.owner.Change(func(id *datadir.Identity) error {
 		id.Logged, id.Format = true, datadir.Format(config.Keys != nil)

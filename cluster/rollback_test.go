@@ -77,7 +77,7 @@ func TestRolledBackMemberCannotFormMajority(t *testing.T) {
 	nodes[1].restoreCopy(old, false)
 	nodes[1].open()
 	nodes[2].open()
-	nodes[1].awaitTrouble("copied or put back", "waits for a majority")
+	nodes[1].awaitTrouble("copied or restored", "waits for a majority")
 	// Long enough for elections, if there were any.
 	for until := time.Now().Add(3 * time.Second); time.Now().Before(until); time.Sleep(50 * time.Millisecond) {
 		if s := nodes[2].Status(); s.LeaderID != "" {
@@ -180,7 +180,7 @@ func TestTrustedDirectory(t *testing.T) {
 	nodes[1].copyTo(old)
 	nodes[1].restoreCopy(old, false)
 	nodes[1].open()
-	nodes[1].awaitTrouble("copied or put back")
+	nodes[1].awaitTrouble("copied or restored")
 	nodes[1].stop()
 	if _, err := offline.TrustDirectory(nodes[1].config.DataDir); err != nil {
 		t.Fatal(err)

@@ -25,11 +25,11 @@ func (n *Node) addStandardNames(ctx context.Context) {
 		}
 		err := n.proposeInternal(ctx, missing)
 		if err == nil {
-			n.log.Info("added standard names of newer releases", "classes", missing.Classes, "traits", missing.Traits)
+			n.log.Info("added standard traits and resource classes of newer releases", "classes", missing.Classes, "traits", missing.Traits)
 			return
 		}
 		if backoff == gate.Pause {
-			n.log.Warn("cannot add standard names of newer releases yet; will retry", "error", err)
+			n.log.Warn("cannot add standard traits and resource classes of newer releases yet; will retry", "error", err)
 		}
 		select {
 		case <-ctx.Done():

@@ -163,14 +163,14 @@ func (n *Node) Ready(ctx context.Context) error {
 		return errs.New(errs.NotReady, nil, "%s", dissolvedMessage(v.GivenUpFor()))
 	}
 	if err != nil && n.membership.LeftOut() {
-		return errs.New(errs.NotReady, err, "the cluster has removed this server, %s: an empty data directory lets the node join again", n.raftID)
+		return errs.New(errs.NotReady, err, "the cluster has removed this server, %s: to join again, start the node with an empty data directory", n.raftID)
 	}
 	return err
 }
 
 // dissolvedMessage describes a node whose empty cluster dissolved in order to join clusterID.
 func dissolvedMessage(clusterID string) string {
-	return "its own cluster had nothing and has given itself up for cluster " + clusterID + ", which the node joins if it is started with --join"
+	return "its own cluster had nothing stored and is dissolved: it has given itself up for cluster " + clusterID + ". Start the node with --join to join that cluster"
 }
 
 // Elsewhere returns a warning if the join addresses lead to a different cluster, and "" otherwise.
@@ -178,5 +178,5 @@ func (s Status) Elsewhere() string {
 	if len(s.OtherClusters) == 0 {
 		return ""
 	}
-	return "the join addresses lead to another cluster: " + membership.Describe(s.OtherClusters) + "; this node serves its own, " + s.ClusterID
+	return "the join addresses lead to another cluster: " + membership.Describe(s.OtherClusters) + "; this node keeps serving its own cluster, " + s.ClusterID
 }

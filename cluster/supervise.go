@@ -347,7 +347,7 @@ func (s *Supervised) repair(cause error) error {
 		// A deleted directory may have been deleted on purpose, so the node stays down until its
 		// process is restarted.
 		if err := datadir.Lost(s.config.DataDir); err != nil {
-			return errors.New("it does not serve until its process is restarted")
+			return errors.New("the node stays down until its process is restarted")
 		}
 		if err := s.config.disk().Try(); err != nil {
 			return err

@@ -39,7 +39,7 @@ func (s *Supervised) setBlocked(cause error, state string, obstacle error) {
 	}
 	s.trouble.Store(next)
 	if state != "" && !errs.IsGivenUp(cause) {
-		s.config.Logger.Warn("the node does not serve", "cause", next.Cause, "state", state)
+		s.config.Logger.Warn("the node is not serving requests", "cause", next.Cause, "state", state)
 	}
 }
 
@@ -51,6 +51,6 @@ func (s *Supervised) markRecovered() {
 		next := *prev
 		next.State = ""
 		s.trouble.Store(&next)
-		s.config.Logger.Info("the node is open again", "after", prev.Cause)
+		s.config.Logger.Info("the node is running again", "after", prev.Cause)
 	}
 }

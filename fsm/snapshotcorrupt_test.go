@@ -217,7 +217,7 @@ func TestSnapshotInvalidRecords(t *testing.T) {
 		{"answer below the floor", func(all []record) []record {
 			edit(t, &all[0], (*codec).header, func(h *snapshotHeader) { h.floor = requestID(start, 0) })
 			return all
-		}, "forgotten"},
+		}, "have expired"},
 		{"byte behind a record", func(all []record) []record {
 			i := at(all, recordTrait, 0)
 			all[i].body = append(bytes.Clone(all[i].body), 0)

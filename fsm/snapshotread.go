@@ -227,7 +227,7 @@ func (r *recordReader) addResult(to *requestTable) error {
 		return err
 	}
 	if bytes.Compare(a.id[:], to.floor[:]) <= 0 {
-		return fmt.Errorf("request id %s is remembered, but all up to %s are forgotten", a.id, to.floor)
+		return fmt.Errorf("request id %s is stored, although all ids up to %s have expired", a.id, to.floor)
 	}
 	if _, err := a.result(); err != nil {
 		return fmt.Errorf("answer to %s: %w", a.id, err)
@@ -244,7 +244,7 @@ func (r *recordReader) addResult(to *requestTable) error {
 // checkOrder rejects a key that is not greater than the previous key of the same record kind.
 func (r *recordReader) checkOrder(key []byte) error {
 	if r.keyKind == r.kind && bytes.Compare(key, r.key) <= 0 {
-		return fmt.Errorf("record kind %d: key %x after %x", r.kind, key, r.key)
+		return fmt.Errorf("record kind %d: key %x is out of order after %x", r.kind, key, r.key)
 	}
 	r.keyKind, r.key = r.kind, append(r.key[:0], key...)
 	return nil
@@ -285,7 +285,7 @@ func (r *recordReader) size() (uint64, error) {
 
 func decode[T any](r *recordReader, kind uint8, v *T, fields func(*codec, *T)) error {
 	if r.kind != kind {
-		return fmt.Errorf("record kind %d where %d belongs", r.kind, kind)
+		return fmt.Errorf("found record kind %d, expected %d", r.kind, kind)
 	}
 	c := &r.codec
 	*c = codec{buf: r.body, decoding: true}

@@ -41,7 +41,7 @@ func (s *SnapshotSum) Check() error {
 	case string(s.header) != snapshotMagic:
 		return fmt.Errorf("%w: it does not begin like one", ErrSnapshot)
 	case !bytes.Equal(s.tail, s.sum.Sum(nil)):
-		return fmt.Errorf("%w: its SHA-256 is not the one it ends with", ErrSnapshot)
+		return fmt.Errorf("%w: its SHA-256 checksum does not match its contents", ErrSnapshot)
 	}
 	return nil
 }

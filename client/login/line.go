@@ -32,7 +32,7 @@ var (
 	// ErrTruncated means that the text has only the start of a line.
 	ErrTruncated = errors.New("the login line is incomplete: if a mail program wrapped it, paste all of its lines")
 	// ErrCorrupt means that the line's checksum is wrong.
-	ErrCorrupt = errors.New("the login line was changed on its way, or a part is missing: its checksum is wrong; copy it again")
+	ErrCorrupt = errors.New("the login line is incomplete or was altered: its checksum is wrong; copy it again")
 )
 
 // Line encodes the login as one line of printable ASCII, without a newline.

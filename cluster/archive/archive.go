@@ -34,7 +34,7 @@ const MediaType = "application/vnd.treenode.archive"
 var ErrDamaged = errors.New("the archive is damaged, or not an archive")
 
 // ErrVersion is wrapped by the error for an archive with an unknown format version.
-var ErrVersion = errors.New("the archive has a format that this program does not read")
+var ErrVersion = errors.New("this version of treenode cannot read the archive's format")
 
 // Header describes the contents of an archive. Times and names are informational;
 // the values that matter are checked against the state.

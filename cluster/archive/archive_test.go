@@ -134,7 +134,7 @@ func TestHeaderMustMatchState(t *testing.T) {
 		if err := Write(&b, wrong, v); err != nil {
 			t.Fatal(err)
 		}
-		if _, _, err := Read(&b); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "it says that its state has the "+what) {
+		if _, _, err := Read(&b); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "its metadata gives the "+what) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
@@ -152,7 +152,7 @@ func TestFooterMustMatchState(t *testing.T) {
 	if _, err := Verify(bytes.NewReader(wrong)); err != nil {
 		t.Errorf("the sums fit: %v", err)
 	}
-	if _, v, err := Read(bytes.NewReader(wrong)); v != nil || !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "digest 000") {
+	if _, v, err := Read(bytes.NewReader(wrong)); v != nil || !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "digest as 000") {
 		t.Errorf("another digest: %v", err)
 	}
 }

@@ -75,7 +75,7 @@ func (c Content) check(v *fsm.View) error {
 		{"digest", c.Digest, hex.EncodeToString(digest[:])},
 	} {
 		if f.declared != f.actual {
-			return fmt.Errorf("it says that its state has the %s %s, and that has %s", f.what, f.declared, f.actual)
+			return fmt.Errorf("its metadata gives the %s as %s, but its state has %s", f.what, f.declared, f.actual)
 		}
 	}
 	return nil
@@ -194,7 +194,7 @@ func (r *reader) readArchive(readSnapshot func(snapshot io.Reader) error) (Conte
 		return c, err
 	}
 	if !bytes.Equal(want, have) {
-		return c, errors.New("its SHA-256 is not the one that it ends with")
+		return c, errors.New("the SHA-256 checksum does not match the contents")
 	}
 	c.Bytes = r.bytes
 	switch _, err := r.in.ReadByte(); {

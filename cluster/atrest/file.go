@@ -23,7 +23,7 @@ func ReadFile(path string) (_ *Keys, err error) {
 	case !info.Mode().IsRegular():
 		return nil, fmt.Errorf("%s is not a regular file", path)
 	case info.Mode().Perm()&0o077 != 0 && !(info.Mode().Perm() == 0o440 && isOwnedByRoot(info)):
-		return nil, fmt.Errorf("%s has mode %04o, others can get at the keys: run chmod 0600 %s", path, info.Mode().Perm(), path)
+		return nil, fmt.Errorf("%s has mode %04o, so other users can access the keys: run chmod 0600 %s", path, info.Mode().Perm(), path)
 	}
 	text, err := io.ReadAll(io.LimitReader(f, TextLenMax+1))
 	if err != nil {

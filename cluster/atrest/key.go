@@ -53,7 +53,7 @@ type Key struct {
 // newKey creates a key from a secret of KeyLen random bytes.
 func newKey(name string, secret []byte) (*Key, error) {
 	if len(secret) != KeyLen {
-		return nil, fmt.Errorf("a key has %d bytes, not %d", KeyLen, len(secret))
+		return nil, fmt.Errorf("a key must have %d bytes, not %d", KeyLen, len(secret))
 	}
 	k := &Key{ref: Ref{Name: name}}
 	k.derive = func(salt []byte, purpose string, length int) ([]byte, error) {
@@ -102,9 +102,9 @@ func (e *MissingKeyError) Error() string {
 	if e.Path != "" {
 		subject = e.Path
 	}
-	s := fmt.Sprintf("%s is encrypted with key %s, which is not among the keys given", subject, strings.Join(names, " and "))
+	s := fmt.Sprintf("%s is encrypted with key %s, which is not among the configured keys", subject, strings.Join(names, " and "))
 	if e.NoKeys {
-		s = fmt.Sprintf("%s is encrypted with key %s, and no keys are given", subject, strings.Join(names, " and "))
+		s = fmt.Sprintf("%s is encrypted with key %s, but no keys are configured", subject, strings.Join(names, " and "))
 	}
 	return s + "; it is not damaged"
 }

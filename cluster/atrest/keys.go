@@ -58,7 +58,7 @@ func Parse(text []byte) (*Keys, error) {
 			case item == plainKeyword && !plain && len(k.all) == 0:
 				plain = true
 			case item == plainKeyword:
-				return nil, fmt.Errorf("line %d: %q can be the first only", number, plainKeyword)
+				return nil, fmt.Errorf("line %d: %q is allowed only as the first entry", number, plainKeyword)
 			default:
 				if err := k.add(item); err != nil {
 					return nil, fmt.Errorf("line %d: %w", number, err)
@@ -70,7 +70,7 @@ func Parse(text []byte) (*Keys, error) {
 		return nil, err
 	}
 	if len(k.all) == 0 && !plain {
-		return nil, errors.New("there is no key")
+		return nil, errors.New("the key file contains no key")
 	}
 	if !plain {
 		k.active = k.all[0]
@@ -86,9 +86,9 @@ func (k *Keys) add(item string) error {
 	name, encoded, found := strings.Cut(item, ":")
 	switch {
 	case !found:
-		return errors.New("it is not of the form name:base64")
+		return errors.New("the line must have the form name:base64")
 	case !namePattern.MatchString(name) || name == plainKeyword:
-		return fmt.Errorf("the name of a key has letters, digits, dot, dash and underscore, at most %d, and is not %q", NameLenMax, plainKeyword)
+		return fmt.Errorf("a key's name must consist of at most %d letters, digits, dots, dashes and underscores, and must not be %q", NameLenMax, plainKeyword)
 	case len(k.all) == KeysMax:
 		return fmt.Errorf("there are more than %d keys", KeysMax)
 	}
@@ -107,7 +107,7 @@ func (k *Keys) add(item string) error {
 	}
 	for _, other := range k.all {
 		if other.ref.Name == name || other.ref.ID == key.ref.ID {
-			return fmt.Errorf("key %q is there twice, or another name for %q", name, other.ref.Name)
+			return fmt.Errorf("key %q is listed twice, or has the same value as %q", name, other.ref.Name)
 		}
 	}
 	k.all = append(k.all, key)

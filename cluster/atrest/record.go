@@ -9,7 +9,7 @@ import (
 
 // ErrForged reports sealed data that fails authentication although its key is
 // available: it was modified, moved or truncated.
-var ErrForged = errors.New("it is not what was encrypted")
+var ErrForged = errors.New("decryption failed: the data was altered")
 
 const (
 	tagLen = 16

@@ -34,7 +34,7 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // errHeader reports a corrupt header.
-var errHeader = errors.New("the header of what is encrypted is damaged")
+var errHeader = errors.New("the encryption header is damaged")
 
 // chunkCipher seals or opens the chunks of a stream in order.
 type chunkCipher struct {
@@ -154,7 +154,7 @@ func StreamHead(header []byte) (ref Ref, size int, sealed bool, err error) {
 		return Ref{}, 0, true, errHeader
 	}
 	if v := header[len(streamMagic)]; v != streamVersion {
-		return Ref{}, 0, true, fmt.Errorf("what is encrypted has format %d, this program reads %d", v, streamVersion)
+		return Ref{}, 0, true, fmt.Errorf("the encrypted data has format %d, but this program reads format %d", v, streamVersion)
 	}
 	id := ID(header[len(streamMagic)+1:][:IDLen])
 	return Ref{Name: string(header[fixedHeaderLen : fixedHeaderLen+name]), ID: id}, size, true, nil
@@ -200,7 +200,7 @@ func NewReader(r io.Reader, keys *Keys, context string) (*Reader, error) {
 	case err != nil:
 		return nil, err
 	case !sealed:
-		return nil, errors.New("it is not encrypted")
+		return nil, errors.New("the data is not encrypted")
 	}
 	if err := keys.Need("", ref); err != nil {
 		return nil, err

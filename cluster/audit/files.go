@@ -123,10 +123,10 @@ func parseTail(path string, f io.ReaderAt, size int64) (t chainTail, err error) 
 		err = errMalformed
 	}
 	if err != nil {
-		return chainTail{}, &DamageError{Path: path, Reason: "its first line can't be read", Err: err}
+		return chainTail{}, &DamageError{Path: path, Reason: "cannot parse the file's first line", Err: err}
 	}
 	if t.header.Format != lineFormat {
-		return chainTail{}, &DamageError{Path: path, Reason: fmt.Sprintf("its format is %d, this program knows %d", t.header.Format, lineFormat)}
+		return chainTail{}, &DamageError{Path: path, Reason: fmt.Sprintf("the file has format %d, but this program reads format %d", t.header.Format, lineFormat)}
 	}
 	// Read two full lines and a torn one, so that the buffer has two newlines.
 	end := make([]byte, min(size, 3*maxLine))
@@ -135,7 +135,7 @@ func parseTail(path string, f io.ReaderAt, size int64) (t chainTail, err error) 
 	}
 	completeLen := bytes.LastIndexByte(end, '\n') + 1
 	if completeLen == 0 {
-		return chainTail{}, &DamageError{Path: path, Reason: "it does not end with a whole line"}
+		return chainTail{}, &DamageError{Path: path, Reason: "the file ends with an incomplete line"}
 	}
 	t.torn = int64(len(end) - completeLen)
 	t.size = size - t.torn
@@ -144,7 +144,7 @@ func parseTail(path string, f io.ReaderAt, size int64) (t chainTail, err error) 
 	if err != nil {
 		return chainTail{}, &DamageError{
 			Path: path, Err: err,
-			Reason: "its last line can't be read; see treenode audit verify, and move the directory away to begin a new audit",
+			Reason: "cannot parse the file's last line; check it with treenode audit verify, and move the directory away to start a new audit log",
 		}
 	}
 	t.last, t.recordedPos = hashLine(last), r.position()

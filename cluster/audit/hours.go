@@ -21,7 +21,7 @@ const (
 )
 
 // ErrTooManyGroups reports that a result of Hours would have too many sums.
-var ErrTooManyGroups = errors.New("there are more than 100,000 sums")
+var ErrTooManyGroups = errors.New("the result has more than 100,000 groups")
 
 // HoursQuery selects what Hours sums.
 type HoursQuery struct {

@@ -41,13 +41,13 @@ func (e *BrokenError) Error() string {
 func (e *BrokenError) Unwrap() error { return e.Reason }
 
 var (
-	errNoBeginLine      = errors.New("the file does not begin with the line that every file begins with")
-	errMisplacedBegin   = errors.New("a line that only begins a file is in the middle of one")
-	errFileName         = errors.New("it is the beginning of another file")
-	errMissingFile      = errors.New("the file that it continues is missing or another one")
-	errUnterminatedLine = errors.New("the line has no end, and there is a file after this one")
-	errLineTooLong      = fmt.Errorf("it is longer than %d bytes", maxLine)
-	errIndexDecreased   = errors.New("its index is lower than that of the line before, and nothing says why")
+	errNoBeginLine      = errors.New("the file does not start with a header line")
+	errMisplacedBegin   = errors.New("a header line appears in the middle of the file")
+	errFileName         = errors.New("the header line belongs to another file")
+	errMissingFile      = errors.New("the preceding audit file is missing or was replaced")
+	errUnterminatedLine = errors.New("the last line is incomplete, although a newer file follows")
+	errLineTooLong      = fmt.Errorf("the line is longer than %d bytes", maxLine)
+	errIndexDecreased   = errors.New("the line's index is lower than that of the previous line, and no record explains why")
 )
 
 // walker verifies a chain line by line.
@@ -140,7 +140,7 @@ func (w *walker) verifyNext(l *Line, b []byte) error {
 	case r.Kind == Begin && r.File != l.File:
 		return errFileName
 	case r.Kind == Begin && r.Format != lineFormat:
-		return fmt.Errorf("its format is %d, this program knows %d", r.Format, lineFormat)
+		return fmt.Errorf("the file has format %d, but this program reads format %d", r.Format, lineFormat)
 	case r.Kind == Begin && w.started && r.Continues != w.file:
 		return errMissingFile
 	case r.Kind == Begin && !w.started && r.Continues == "" && prev != lineHash{}:

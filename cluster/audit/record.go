@@ -166,9 +166,9 @@ func appendLine(b []byte, prev lineHash, r *Record) ([]byte, lineHash, error) {
 
 // The ways in which a line can be corrupt.
 var (
-	errMalformed   = errors.New("it is not a line of an audit")
-	errChecksum    = errors.New("it was changed: it does not have its own checksum")
-	errBrokenChain = errors.New("it does not follow the line before: a line was changed, taken out, put in or moved")
+	errMalformed   = errors.New("the line is not an audit record")
+	errChecksum    = errors.New("the line was changed: its checksum does not match")
+	errBrokenChain = errors.New("the line does not follow from the previous one: a line was changed, removed, inserted or moved")
 )
 
 // parseLine parses a line without its newline. content is the part that is

@@ -51,7 +51,7 @@ type CursorError struct{ Text string }
 
 // Error implements error.
 func (e *CursorError) Error() string {
-	return fmt.Sprintf("%q is not the \"next\" of an earlier page", e.Text)
+	return fmt.Sprintf("%q is not a valid page cursor: use the \"next\" value of the previous page", e.Text)
 }
 
 func parseCursor(text string) (p cursor, err error) {

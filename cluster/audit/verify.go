@@ -130,13 +130,13 @@ type Comparison struct {
 	Difference *Difference `json:"difference,omitempty"`
 }
 
-var errClusters = errors.New("they belong to different clusters")
+var errClusters = errors.New("the audit logs belong to different clusters")
 
 // Compare compares two audit logs, given their reports from Verify. It starts at
 // the most recent rewind or change of cluster.
 func Compare(a, b Report) (Comparison, error) {
 	if a.Broken != nil || b.Broken != nil {
-		return Comparison{}, errors.New("a chain that is broken can't be compared")
+		return Comparison{}, errors.New("cannot compare an audit log whose hash chain is broken")
 	}
 	if a.Cluster != b.Cluster {
 		return Comparison{}, errClusters

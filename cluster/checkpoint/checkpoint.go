@@ -102,7 +102,7 @@ func (k *Checker) Last() Stats {
 	return Stats{}
 }
 
-var errNoMajority = errors.New("too few voters gave a digest")
+var errNoMajority = errors.New("too few voters reported a state digest")
 
 // Run takes checkpoints until ctx is canceled, which happens when leadership ends.
 func (k *Checker) Run(ctx context.Context) {
@@ -176,7 +176,7 @@ func (k *Checker) checkpoint(ctx context.Context) (Checkpoint, int, error) {
 			})
 			return c, countDiffering(votes, c.Digest), err
 		case ctx.Err() != nil:
-			return Checkpoint{}, 0, errs.New(errs.Deadline, ctx.Err(), "the digests did not come in time")
+			return Checkpoint{}, 0, errs.New(errs.Deadline, ctx.Err(), "timed out waiting for the voters' state digests")
 		case !differ(votes):
 			return Checkpoint{}, 0, errs.New(errs.NotReady, err, "no checkpoint at index %d", markIndex)
 		case missing == 0:
@@ -240,7 +240,7 @@ func (k *Checker) collect(ctx context.Context, markIndex uint64) (Digest, map[st
 		select {
 		case b := <-results:
 			if b.err != nil {
-				k.Log.Debug("a voter has no digest", "server", b.server, "index", markIndex, "reason", b.err)
+				k.Log.Debug("a voter did not report a state digest", "server", b.server, "index", markIndex, "reason", b.err)
 				continue
 			}
 			votes[b.server] = b.digest
@@ -334,7 +334,7 @@ func (k *Checker) sendHalt(s raft.Server, markIndex uint64, votes map[string]Dig
 			return
 		}
 	}
-	k.Log.Warn("a member could not be told to halt", "server", s.ID, "error", err)
+	k.Log.Warn("cannot tell a diverged member to halt", "server", s.ID, "error", err)
 }
 
 func (k *Checker) callDigest(ctx context.Context, addr string, req digestRequest) (digestResponse, error) {
@@ -348,7 +348,7 @@ func (k *Checker) callDigest(ctx context.Context, addr string, req digestRequest
 	}
 	var a digestResponse
 	if err := json.Unmarshal(b, &a); err != nil {
-		return digestResponse{}, fmt.Errorf("the answer can't be read: %w", err)
+		return digestResponse{}, fmt.Errorf("cannot decode the response: %w", err)
 	}
 	return a, nil
 }

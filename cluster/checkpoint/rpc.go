@@ -30,7 +30,7 @@ type digestResponse struct {
 	Digest  Digest `json:"digest,omitzero"`
 }
 
-var errNoMark = errors.New("this node has no digest of that index")
+var errNoMark = errors.New("this node has no state digest for that index")
 
 // Answer handles peer.VerbDigest.
 func (k *Checker) Answer(ctx context.Context, body []byte) ([]byte, error) {
@@ -73,7 +73,7 @@ func (k *Checker) handleHalt(req digestRequest) ([]byte, error) {
 		}
 	}
 	if !differ(votes) {
-		return nil, &peer.Error{Code: peer.CodeRefused, Message: "no digest is another than this node's"}
+		return nil, &peer.Error{Code: peer.CodeRefused, Message: "none of the reported digests differs from this node's"}
 	}
 	d := &Divergence{Index: req.Marked, Own: own, Voters: votes}
 	stop := k.Diverge(d)

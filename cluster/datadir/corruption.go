@@ -100,7 +100,7 @@ func ReadMark(dir string) (*Mark, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil
 	case errors.As(err, new(*DamageError)):
-		return &Mark{Path: path, Reason: "it does not have its checksum; something in its directory was damaged before", Found: time.Now().UTC()}, nil
+		return &Mark{Path: path, Reason: "its checksum does not match; it marks earlier damage in this directory", Found: time.Now().UTC()}, nil
 	case err != nil:
 		return nil, err
 	}

@@ -28,7 +28,7 @@ func (d Digest) MarshalText() ([]byte, error) { return []byte(d.String()), nil }
 func (d *Digest) UnmarshalText(text []byte) error {
 	b, err := hex.DecodeString(string(text))
 	if err != nil || len(b) != len(d) {
-		return fmt.Errorf("a digest is %d hexadecimal digits", 2*len(d))
+		return fmt.Errorf("a digest must have %d hexadecimal digits", 2*len(d))
 	}
 	copy(d[:], b)
 	return nil

@@ -76,7 +76,7 @@ var nodeIDPattern = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 // CheckNodeID returns an error if id is not a valid node ID.
 func CheckNodeID(id string) error {
 	if !nodeIDPattern.MatchString(id) {
-		return fail(nil, "node id %q: letters, digits, dot, dash and underscore, 1 to 64 of them", id)
+		return fail(nil, "invalid node id %q: use 1 to 64 letters, digits, dots, dashes and underscores", id)
 	}
 	return nil
 }
@@ -85,7 +85,7 @@ func CheckNodeID(id string) error {
 // the node.
 func Open(dir, nodeID string) (Identity, error) {
 	if err := os.MkdirAll(dir, dirMode); err != nil {
-		return Identity{}, fail(err, "data directory %s can't be made", dir)
+		return Identity{}, fail(err, "cannot create data directory %s", dir)
 	}
 	id, err := Read(dir, nodeID)
 	switch {
@@ -109,7 +109,7 @@ func initialize(dir, nodeID string) (Identity, error) {
 	}
 	for _, e := range entries {
 		if e.Name() == BoltFile || e.Name() == WALDir || e.Name() == SnapshotDir {
-			return Identity{}, fail(&DamageError{Path: filepath.Join(dir, IdentityFile), Reason: "it is missing beside " + e.Name()}, "data directory %s is damaged, or not a data directory", dir)
+			return Identity{}, fail(&DamageError{Path: filepath.Join(dir, IdentityFile), Reason: "the file is missing, although the directory contains " + e.Name()}, "data directory %s is damaged, or not a data directory", dir)
 		}
 	}
 	instance, err := NewInstance()
@@ -133,7 +133,7 @@ func NewInstance() (string, error) {
 func Read(dir, nodeID string) (Identity, error) {
 	id, err := ReadAny(dir)
 	if err == nil && id.NodeID != nodeID {
-		return Identity{}, fail(nil, "data directory %s belongs to node %q, this is node %q", dir, id.NodeID, nodeID)
+		return Identity{}, fail(nil, "data directory %s belongs to node %q, but this is node %q", dir, id.NodeID, nodeID)
 	}
 	return id, err
 }
@@ -153,9 +153,9 @@ func ReadAny(dir string) (Identity, error) {
 	id.Sum = ""
 	switch {
 	case err != nil || id.Instance == "":
-		return Identity{}, fail(&DamageError{Path: path, Reason: "it is not the description of a data directory", Err: err}, "data directory %s", dir)
+		return Identity{}, fail(&DamageError{Path: path, Reason: "the file does not describe a data directory", Err: err}, "data directory %s", dir)
 	case sum != "" && sum != checksum(&id), sum == "" && !hasOnlyKnownFields(b):
-		return Identity{}, fail(&DamageError{Path: path, Reason: "it does not have its checksum"}, "data directory %s", dir)
+		return Identity{}, fail(&DamageError{Path: path, Reason: "its checksum does not match"}, "data directory %s", dir)
 	case id.Format != FormatPlain && id.Format != FormatEncrypted:
 		return Identity{}, fail(nil, "%s has format %d, this program reads %d and %d", path, id.Format, FormatPlain, FormatEncrypted)
 	}
@@ -184,7 +184,7 @@ func Check(dir, nodeID, raftID string) error {
 		}
 		return &DamageError{Path: path, Reason: "it can't be read", Err: err}
 	case id.RaftID() != raftID:
-		return &DamageError{Path: path, Reason: "it is that of another server"}
+		return &DamageError{Path: path, Reason: "the file belongs to another server"}
 	}
 	return nil
 }

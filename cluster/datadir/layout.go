@@ -39,7 +39,7 @@ func LogAt(dir string, engine logstore.Engine) (string, logstore.Engine, error) 
 		path := filepath.Join(dir, existing.name)
 		switch _, err := os.Lstat(path); {
 		case err == nil && engine != "" && engine != existing.engine:
-			return "", "", fail(nil, "%s is a log of kind %s, not %s; a log is not converted: let the node join with a new data directory", path, existing.engine, engine)
+			return "", "", fail(nil, "%s is a log of kind %s, not %s; logs cannot be converted, so let the node join with an empty data directory", path, existing.engine, engine)
 		case err == nil:
 			return path, existing.engine, nil
 		case !errors.Is(err, fs.ErrNotExist):

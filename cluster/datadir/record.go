@@ -54,7 +54,7 @@ func load(path string, r record) error {
 		return &DamageError{Path: path, Reason: "it is not JSON", Err: err}
 	}
 	if format, want, sum := r.envelopeFields(); *format != want || *sum != checksum(r) {
-		return &DamageError{Path: path, Reason: "it does not have its checksum"}
+		return &DamageError{Path: path, Reason: "its checksum does not match"}
 	}
 	return nil
 }

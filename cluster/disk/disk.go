@@ -97,7 +97,7 @@ func (d Disk) spaceError(space Space, wasLow bool) *Error {
 	case space.ReadOnly:
 		return &Error{Path: d.Dir, Reason: "the file system is read-only", ReadOnly: true}
 	case wasLow && space.Free < need+need/2:
-		return &Error{Path: d.Dir, Reason: fmt.Sprintf("%d MiB are free, %d MiB are needed to go on", space.Free>>20, (need+need/2)>>20)}
+		return &Error{Path: d.Dir, Reason: fmt.Sprintf("%d MiB are free, and %d MiB are needed to resume writing", space.Free>>20, (need+need/2)>>20)}
 	case space.Free < need:
 		return &Error{Path: d.Dir, Reason: fmt.Sprintf("%d MiB are free, %d MiB must stay free", space.Free>>20, need>>20)}
 	}

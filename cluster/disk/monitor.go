@@ -65,7 +65,7 @@ type Room struct {
 	obstacle string
 }
 
-var errTransferring = errors.New("its disk is slow, and it hands leadership over")
+var errTransferring = errors.New("this node's disk is slow; transferring leadership")
 
 // Stats describes the file system of the data directory.
 type Stats struct {
@@ -115,9 +115,9 @@ func (r *Room) Watch() {
 		r.spaceErr.Store(spaceErr)
 		switch {
 		case spaceErr != nil && previous == nil:
-			r.Log.Error("this node takes no writes until there is room on the disk", "cause", spaceErr)
+			r.Log.Error("this node rejects writes until there is free space on the disk", "cause", spaceErr)
 		case spaceErr == nil && previous != nil:
-			r.Log.Info("there is room on the disk again")
+			r.Log.Info("the disk has enough free space again")
 		}
 		slow := r.Flushes.Slow() > 0
 		if r.obstacle != "" && spaceErr == nil && !slow {
@@ -150,10 +150,10 @@ func (r *Room) poll(wasLow bool) *Error {
 func (r *Room) transferLeadership(needFast bool) {
 	to, ok := r.findVoterWithSpace(needFast)
 	if r.spaceElsewhere.Store(ok); !ok && needFast {
-		r.warnOnce("this node's disk is slow, and no other voter's is better; it goes on leading")
+		r.warnOnce("this node's disk is slow, but no other voter has a faster one; it remains the leader")
 		return
 	} else if !ok {
-		r.warnOnce("no other voter has room either; this node goes on leading, for reads")
+		r.warnOnce("all voters are low on disk space; this node remains the leader and serves only reads")
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), peer.ChangeTimeout)
@@ -168,7 +168,7 @@ func (r *Room) transferLeadership(needFast bool) {
 		err = r.HandTo(ctx, to)
 	}
 	if err != nil {
-		r.warnOnce("leadership could not be handed over, though the disk has too little room or is slow: it is tried again", "to", to.ID, "error", err)
+		r.warnOnce("cannot transfer leadership away from this node's full or slow disk; will retry", "to", to.ID, "error", err)
 	}
 }
 
@@ -218,7 +218,7 @@ func (r *Room) Answer(raftID string, needFast bool) error {
 		return errs.New(errs.Invalid, nil, "this is server %s", r.Self)
 	}
 	if spaceErr := r.spaceErr.Load(); spaceErr != nil {
-		return errs.New(errs.NotReady, spaceErr, "node %s takes no writes", r.NodeID)
+		return errs.New(errs.NotReady, spaceErr, "node %s does not accept writes", r.NodeID)
 	}
 	if needFast && r.Flushes.Slow() > 0 {
 		return errs.New(errs.NotReady, nil, "the disk of node %s is slow", r.NodeID)

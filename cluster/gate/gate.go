@@ -186,7 +186,7 @@ func (g *Gate) KeepNewest(ctx context.Context) {
 		}
 		if err.Error() != lastLogged {
 			lastLogged = err.Error()
-			g.Log.Info("the state machine uses its older rules until all members support the newest format level", "level", fsm.Level, "reason", err)
+			g.Log.Info("newer features stay off until all members support the newest log format level", "level", fsm.Level, "reason", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -235,7 +235,7 @@ func (g *Gate) BeginByNewest(ctx context.Context) {
 			continue
 		}
 		if _, err := g.Append(levelEntry(at, level))(); err != nil {
-			g.Log.Debug("the new cluster starts with the older rules", "reason", err)
+			g.Log.Debug("the new cluster starts at an older log format level", "reason", err)
 		}
 		return
 	}
@@ -285,7 +285,7 @@ func (g *Gate) Write(ctx context.Context, level int, entry func(at tree.Time) []
 // WriteLocked is like Write, for a caller that has called Lock.
 func (g *Gate) WriteLocked(ctx context.Context, level int, entry func(at tree.Time) []byte) (uint64, error) {
 	if g.Leads() == nil {
-		return 0, errs.New(errs.NoLeader, nil, "this node does not lead")
+		return 0, errs.New(errs.NoLeader, nil, "this node is not the leader")
 	}
 	if err := g.checkSupported(ctx, level); err != nil {
 		return 0, err

@@ -105,7 +105,7 @@ func (k *Keeper) renewAsLeader(ctx context.Context, s keepalives) (Renewed, erro
 	}
 	defer k.unlock()
 	if k.term == nil || k.term.ctx.Err() != nil {
-		return Renewed{}, errs.New(errs.NoLeader, nil, "this node is not an established leader")
+		return Renewed{}, errs.New(errs.NoLeader, nil, "this node is not the leader, or has not confirmed its leadership yet")
 	}
 	k.term.recordHeartbeats(s.beats)
 	view := k.View()

@@ -20,7 +20,7 @@ func Certificates(name string, content []byte) ([]*x509.Certificate, error) {
 	certs := make([]*x509.Certificate, len(blocks))
 	for i, b := range blocks {
 		if b.Type != blockCertificate {
-			return nil, b.Refuse("it holds a %q; only certificates belong there", b.Type)
+			return nil, b.Refuse("the file contains a %q, but must contain only certificates", b.Type)
 		}
 		if certs[i], err = x509.ParseCertificate(b.Bytes); err != nil {
 			return nil, b.Refuse("%w", err)
@@ -61,7 +61,7 @@ func checkUnencrypted(name string, content []byte) error {
 	}
 	for _, b := range blocks {
 		if b.Type == "ENCRYPTED PRIVATE KEY" || b.Headers["DEK-Info"] != "" || strings.Contains(b.Headers["Proc-Type"], "ENCRYPTED") {
-			return b.Refuse("the key has a passphrase, which nobody can type here: \"openssl pkey -in %s -out NEW.key\" takes it off", name)
+			return b.Refuse("the key is protected by a passphrase, which is not supported: remove it with \"openssl pkey -in %s -out NEW.key\"", name)
 		}
 	}
 	return nil

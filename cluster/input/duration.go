@@ -57,7 +57,7 @@ func Duration(text string) (time.Duration, error) {
 			unit, known = durationUnits[strings.ToLower(part[2])]
 		}
 		if !known {
-			return 0, invalid(fmt.Sprintf(": %s is no unit of time", part[2]))
+			return 0, invalid(fmt.Sprintf(": %s is not a unit of time", part[2]))
 		}
 		n, err := parseNumber(part[1], true)
 		if err != nil {

@@ -89,7 +89,7 @@ func parseUnsigned(text string, ratio bool) (Number, error) {
 		if truncate == "" {
 			truncate = "0"
 		}
-		return Number{}, fmt.Errorf("it can be read as %s%s%s or as %s.%s%s: leave out the point, or write a digit more or less behind it",
+		return Number{}, fmt.Errorf("it could mean %s%s%s or %s.%s%s: omit the point, or write more or fewer than three decimals",
 			integer, fraction, unit, integer, truncate, unit)
 	}
 	value, ok := new(big.Rat).SetString("0" + integer + "." + fraction + "0")
@@ -118,7 +118,7 @@ func commaError(text string) error {
 		return errNotNumber
 	}
 	if len(fraction) == 3 && len(integer) <= 3 && integer != "0" {
-		return fmt.Errorf("it can be read as %s%s%s or as %s.%s%s: write one of them", integer, fraction, unit, integer, fraction, unit)
+		return fmt.Errorf("it could mean %s%s%s or %s.%s%s: write one of these", integer, fraction, unit, integer, fraction, unit)
 	}
 	return fmt.Errorf("the comma parts thousands only; write %s.%s%s", integer, fraction, unit)
 }

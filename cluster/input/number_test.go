@@ -18,7 +18,7 @@ func TestWhole(t *testing.T) {
 		}
 	}
 	for text, wantErr := range map[string]string{
-		"": "", "x": "", "8x": "", "nan": "", "inf": "", "1,00": "write 1.00", "1,5": "write 1.5", "0,500": "write 0.500", "012,345": "", "1.000": "1000 or as 1.0",
+		"": "", "x": "", "8x": "", "nan": "", "inf": "", "1,00": "write 1.00", "1,5": "write 1.5", "0,500": "write 0.500", "012,345": "", "1.000": "1000 or 1.0",
 		"1.234.567": "", "1,234_567": "", "2.5": "", "1e99": "too large", "9223372036854775808": "too large", ".": "", "--1": "", "+-1": "", "1e": "",
 		strings.Repeat("9", 1000): "",
 	} {
@@ -51,7 +51,7 @@ func TestDuration(t *testing.T) {
 		}
 	}
 	for text, wantErr := range map[string]string{
-		"": "such as", "90": "write 90s", "5M": "no unit of time", "1,5h": "write 1.5", "7 dogs": "dogs", "h": "", "1h 5": "", "999999y": "too long", "1mo": "mo",
+		"": "such as", "90": "write 90s", "5M": "not a unit of time", "1,5h": "write 1.5", "7 dogs": "dogs", "h": "", "1h 5": "", "999999y": "too long", "1mo": "mo",
 	} {
 		if got, err := input.Duration(text); err == nil || !strings.Contains(err.Error(), wantErr) {
 			t.Errorf("%q: %v, %v; want %q", text, got, err, wantErr)

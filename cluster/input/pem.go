@@ -62,7 +62,7 @@ func PEM(name string, content []byte) ([]Block, error) {
 		boundary := boundaryPattern.FindStringSubmatch(line)
 		switch {
 		case boundary == nil && corruptBoundaryPattern.MatchString(line):
-			return nil, errorAt(name, lineNum, "the line that begins or ends a block is damaged: %q", truncate(line))
+			return nil, errorAt(name, lineNum, "a PEM BEGIN or END line is damaged: %q", truncate(line))
 		case boundary == nil && current == nil:
 			continue
 		case boundary == nil:
@@ -72,9 +72,9 @@ func PEM(name string, content []byte) ([]Block, error) {
 			current = &Block{File: name, Line: lineNum, Block: &pem.Block{Type: boundary[2]}}
 			lines.Reset()
 		case current == nil:
-			return nil, errorAt(name, lineNum, "a block ends that has not begun")
+			return nil, errorAt(name, lineNum, "a PEM END line has no matching BEGIN line")
 		case boundary[2] != current.Type:
-			return nil, errorAt(name, lineNum, "a %s ends, and a %s has begun", boundary[2], current.Type)
+			return nil, errorAt(name, lineNum, "the END line is for a %s, but the BEGIN line is for a %s", boundary[2], current.Type)
 		}
 		fmt.Fprintln(&lines, line)
 		if boundary == nil || boundary[1] == "BEGIN" {
@@ -89,7 +89,7 @@ func PEM(name string, content []byte) ([]Block, error) {
 		return nil, current.Refuse("the block has no end")
 	}
 	if len(blocks) == 0 {
-		return nil, errorAt(name, 0, "it is not a PEM file: no block begins in it")
+		return nil, errorAt(name, 0, "it is not a PEM file: it has no BEGIN line")
 	}
 	return blocks, nil
 }

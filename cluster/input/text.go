@@ -41,7 +41,7 @@ func Text(name string, content []byte) ([]byte, error) {
 		return nil, errorAt(name, lineAt(text, offset), "a character is neither UTF-8 nor UTF-16: save the file as UTF-8")
 	}
 	if offset := bytes.IndexByte(text, 0); offset >= 0 {
-		return nil, errorAt(name, lineAt(text, offset), "a zero byte is no text")
+		return nil, errorAt(name, lineAt(text, offset), "the file contains a zero byte, so it is not a text file")
 	}
 	return text, nil
 }
@@ -63,7 +63,7 @@ func decode(content []byte) ([]byte, error) {
 	return text, nil
 }
 
-var errTruncatedUTF16 = errors.New("it looks like UTF-16 and breaks off within a character")
+var errTruncatedUTF16 = errors.New("the file looks like UTF-16, but ends in the middle of a character")
 
 // fromUTF16 decodes content that starts with a UTF-16 byte-order mark or with an
 // ASCII character encoded in UTF-16. It returns other content unchanged.

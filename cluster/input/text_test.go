@@ -43,8 +43,8 @@ func TestText(t *testing.T) {
 	}
 	for content, want := range map[string]string{
 		"a\nk\xe4se\n":                   "f:2: a character is neither UTF-8 nor UTF-16",
-		"ab\n\x00":                       "f:2: a zero byte",
-		encodeUTF16LE("\ufeffab") + "\n": "f: it looks like UTF-16 and breaks off",
+		"ab\n\x00":                       "f:2: the file contains a zero byte",
+		encodeUTF16LE("\ufeffab") + "\n": "f: the file looks like UTF-16, but ends",
 	} {
 		_, err := input.Text("f", []byte(content))
 		var inputErr *input.Error

@@ -34,7 +34,7 @@ func Secret(name string, content []byte) (string, error) {
 	case secret == "":
 		return "", errorAt(name, 0, "it is empty")
 	case strings.Contains(secret, "\n"):
-		return "", errorAt(name, 0, "it has several lines, and one secret is needed")
+		return "", errorAt(name, 0, "it has several lines, but must contain a single secret")
 	}
 	return secret, nil
 }

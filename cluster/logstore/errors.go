@@ -112,5 +112,5 @@ type KeyError struct {
 
 // Error implements error.
 func (e *KeyError) Error() string {
-	return fmt.Sprintf("log store %s: stable key refused: %s", e.Path, e.Reason)
+	return fmt.Sprintf("log store %s: invalid key for a stable value: %s", e.Path, e.Reason)
 }

@@ -26,7 +26,7 @@ func (s *Store) loadHeader() error {
 	sealed, err := s.inner.Get(headerKey)
 	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		if s.last != 0 {
-			return &CorruptError{Path: s.path, Key: string(headerKey), Reason: "the file has entries but not this record"}
+			return &CorruptError{Path: s.path, Key: string(headerKey), Reason: "the file has log entries, but this record is missing"}
 		}
 		if err := s.inner.Set(headerKey, sealValue(headerKey, encodeKeys(nil))); err != nil {
 			return &OpenError{Path: s.path, Err: err}
@@ -57,13 +57,13 @@ func encodeKeys(keys []string) []byte {
 
 func decodeKeys(b []byte) (keys []string, reason string) {
 	if len(b) < 2 {
-		return nil, "the list of keys is cut off"
+		return nil, "the list of keys is truncated"
 	}
 	n := int(binary.BigEndian.Uint16(b))
 	b = b[2:]
 	for range n {
 		if len(b) == 0 || len(b) < 1+int(b[0]) {
-			return nil, "the list of keys is cut off"
+			return nil, "the list of keys is truncated"
 		}
 		keys = append(keys, string(b[1:1+int(b[0])]))
 		b = b[1+int(b[0]):]
@@ -83,7 +83,7 @@ func (s *Store) checkKey(key []byte) error {
 	case len(key) > maxStableKeyLen:
 		reason = fmt.Sprintf("it has %d bytes, more than %d", len(key), maxStableKeyLen)
 	case string(key) == string(headerKey), string(key) == string(usageKey):
-		reason = "the store uses it itself"
+		reason = "the key is reserved for the log store"
 	case len(s.keys) >= maxStableKeys && !slices.Contains(s.keys, string(key)):
 		reason = fmt.Sprintf("there are %d keys already", len(s.keys))
 	}

@@ -123,7 +123,7 @@ func (s *Store) loadUsage() error {
 	switch {
 	case errors.Is(err, raftboltdb.ErrKeyNotFound):
 		if slices.Contains(s.keys, string(usageKey)) {
-			return &CorruptError{Path: s.path, Key: string(usageKey), Reason: "it was set once and is missing"}
+			return &CorruptError{Path: s.path, Key: string(usageKey), Reason: "the value was stored earlier, but is now missing"}
 		}
 		return nil
 	case err != nil:
@@ -176,7 +176,7 @@ func decodeUsage(b []byte) (u keyUsage, reason string) {
 	const fixed = 8 + 8 + atrest.IDLen + 1
 	for len(b) > 0 {
 		if len(b) < fixed || len(b)-fixed < int(b[fixed-1]) || b[fixed-1] > atrest.NameLenMax {
-			return nil, fmt.Sprintf("the list of encryption keys is cut off after %d", len(u))
+			return nil, fmt.Sprintf("the list of encryption keys is truncated after %d keys", len(u))
 		}
 		r := keyRange{from: binary.BigEndian.Uint64(b), to: binary.BigEndian.Uint64(b[8:])}
 		r.ref.ID = atrest.ID(b[16:][:atrest.IDLen])

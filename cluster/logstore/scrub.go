@@ -99,7 +99,7 @@ func (s *Store) scrubStructure(ctx context.Context) error {
 		case errors.As(err, &corrupt):
 			return s.watch.reportCorrupt(corrupt)
 		default:
-			return s.watch.reportCorrupt(&CorruptError{Path: s.path, Reason: "its structure can't be read", Err: err})
+			return s.watch.reportCorrupt(&CorruptError{Path: s.path, Reason: "cannot read the database structure", Err: err})
 		}
 		select {
 		case <-ctx.Done():

@@ -92,7 +92,7 @@ func sealContext(index uint64, b []byte) []byte {
 func verifyLog(index uint64, outer *raft.Log) (reason string) {
 	switch {
 	case outer.Index != index:
-		return fmt.Sprintf("the record says that it is entry %d", outer.Index)
+		return fmt.Sprintf("the record is labeled as entry %d", outer.Index)
 	case len(outer.Extensions) != 1 || outer.Extensions[0] != formatVersion:
 		return fmt.Sprintf("format version %v is not %d", outer.Extensions, formatVersion)
 	case outer.Term != outerTerm || outer.Type != outerType ||
@@ -106,7 +106,7 @@ func verifyLog(index uint64, outer *raft.Log) (reason string) {
 		return fmt.Sprintf("checksum %08x does not match %08x", got, want)
 	}
 	if b[sealFlags]&^(flagAppendedAt|flagEncrypted) != 0 {
-		return "the record's header is of another format"
+		return "the record's header has a different format"
 	}
 	return ""
 }
@@ -128,12 +128,12 @@ func openLog(outer *raft.Log, l *raft.Log, keys *atrest.Keys) (reason string, mi
 		}
 		var err error
 		if rest, err = key.Open(rest, sealContext(outer.Index, b)); err != nil {
-			return fmt.Sprintf("it does not decrypt with its key %v", key), missing
+			return fmt.Sprintf("the record cannot be decrypted with its key %v", key), missing
 		}
 	}
 	extensionsLen := uint64(binary.BigEndian.Uint32(b[sealExtensions:]))
 	if extensionsLen > uint64(len(rest)) {
-		return "the record's header is of another format", missing
+		return "the record's header has a different format", missing
 	}
 	*l = raft.Log{
 		Index:      outer.Index,

@@ -70,7 +70,7 @@ func (s *Store) get(op Op, key []byte) ([]byte, error) {
 		}
 		return value, nil
 	case missing:
-		return nil, s.reportCorruptKey(key, "it was set once and is missing", nil)
+		return nil, s.reportCorruptKey(key, "the value was stored earlier, but is now missing", nil)
 	case errors.Is(err, raftboltdb.ErrKeyNotFound):
 		return nil, raftboltdb.ErrKeyNotFound
 	case s.closed.Load():
@@ -117,7 +117,7 @@ func (s *Store) GetUint64(key []byte) (uint64, error) {
 		return 0, err
 	}
 	if len(value) != 8 {
-		return 0, &KeyError{Path: s.path, Reason: fmt.Sprintf("the value of %q has %d bytes, a number has 8", key, len(value))}
+		return 0, &KeyError{Path: s.path, Reason: fmt.Sprintf("the value of %q has %d bytes, but a number needs 8", key, len(value))}
 	}
 	return binary.BigEndian.Uint64(value), nil
 }

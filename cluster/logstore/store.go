@@ -263,7 +263,7 @@ func (s *Store) recheckEntry(index uint64, l *raft.Log) error {
 		return poison // the failed write may have been a deletion
 	}
 	first, last := s.Range()
-	return fmt.Errorf("it is missing between %d and %d", first, last)
+	return fmt.Errorf("the entry is missing, although the log has entries %d to %d", first, last)
 }
 
 // StoreLog implements raft.LogStore.
@@ -329,7 +329,7 @@ func (s *Store) DeleteRange(lo, hi uint64) error {
 		lo, hi := max(lo, first), min(hi, last)
 		if lo > first && hi < last {
 			return nil, &OrderError{Path: s.path, Op: OpDeleteRange,
-				Reason: fmt.Sprintf("removing %d to %d leaves a gap in %d to %d", lo, hi, first, last)}
+				Reason: fmt.Sprintf("removing entries %d to %d would leave a gap in the log, which has entries %d to %d", lo, hi, first, last)}
 		}
 		return func() error {
 			failpoint.Reach(failpoint.TrimBefore)

@@ -153,7 +153,7 @@ func (w *walInner) checkEnd() error {
 		if segment := w.segmentFor(last + 1); segment != "" {
 			path = segment // the segment that held the entry, or the last remaining one
 		}
-		return &CorruptError{Path: path, Index: last + 1, Reason: fmt.Sprintf("the log ends before it, entries up to %d were on disk", known)}
+		return &CorruptError{Path: path, Index: last + 1, Reason: fmt.Sprintf("the log ends before this entry, although entries up to %d had been written to disk", known)}
 	}
 	return inspectTail(w.path, last)
 }
@@ -266,7 +266,7 @@ func (w *walInner) inspectOpen() error {
 	path := w.stableFile()
 	f, err := os.Open(path)
 	if err != nil {
-		return &CorruptError{Path: path, Reason: "it can't be opened again", Err: err}
+		return &CorruptError{Path: path, Reason: "the log cannot be reopened", Err: err}
 	}
 	defer f.Close() //nolint:errcheck // opened for reading only
 	return inspectFile(f, path, walBuckets)

@@ -75,7 +75,7 @@ func (w *pageWalker) page(id uint64, depth int, lo, hi []byte, visit func(elemen
 		return err
 	}
 	if depth > maxTreeDepth {
-		return w.corrupt(id, "it is more than %d pages deep", maxTreeDepth)
+		return w.corrupt(id, "the database tree is more than %d pages deep", maxTreeDepth)
 	}
 	if binary.NativeEndian.Uint16(p.data[8:]) == pageLeaf {
 		return w.leaf(p, lo, hi, visit)
@@ -102,7 +102,7 @@ func (w *pageWalker) page(id uint64, depth int, lo, hi []byte, visit func(elemen
 // load reads the beginning of a page, and marks the page as in use.
 func (w *pageWalker) load(id uint64) (page, error) {
 	if id < 2 || id >= w.meta.pagesEnd {
-		return page{}, w.corrupt(id, "it is outside of the file's %d pages", w.meta.pagesEnd)
+		return page{}, w.corrupt(id, "the page is outside the file's %d pages", w.meta.pagesEnd)
 	}
 	data := make([]byte, w.meta.pageSize)
 	at := id * w.meta.pageSize
@@ -110,18 +110,18 @@ func (w *pageWalker) load(id uint64) (page, error) {
 		return page{}, &CorruptError{Path: w.path, Reason: fmt.Sprintf("page %d can't be read", id), Err: err}
 	}
 	if own := binary.NativeEndian.Uint64(data); own != id {
-		return page{}, w.corrupt(id, "it says that it is page %d", own)
+		return page{}, w.corrupt(id, "the page is labeled as page %d", own)
 	}
 	if flags := binary.NativeEndian.Uint16(data[8:]); flags != pageBranch && flags != pageLeaf {
-		return page{}, w.corrupt(id, "its kind is %#x, neither branch nor leaf", flags)
+		return page{}, w.corrupt(id, "the page has type %#x, which is neither branch nor leaf", flags)
 	}
 	span := 1 + uint64(binary.NativeEndian.Uint32(data[12:]))
 	if span > w.meta.pagesEnd-id {
-		return page{}, w.corrupt(id, "it spans %d pages, beyond the file's %d", span, w.meta.pagesEnd)
+		return page{}, w.corrupt(id, "the page spans %d pages, and extends beyond the file's %d", span, w.meta.pagesEnd)
 	}
 	for i := range span {
 		if w.seen[id+i] {
-			return page{}, w.corrupt(id+i, "it is in use twice")
+			return page{}, w.corrupt(id+i, "the page is referenced twice")
 		}
 		w.seen[id+i] = true
 	}
@@ -131,7 +131,7 @@ func (w *pageWalker) load(id uint64) (page, error) {
 // read returns n bytes at offset within a page.
 func (w *pageWalker) read(p page, offset, n uint64) ([]byte, error) {
 	if offset > p.size || n > p.size-offset {
-		return nil, w.corrupt(p.id, "an element reaches beyond its end")
+		return nil, w.corrupt(p.id, "an element extends beyond the end of the page")
 	}
 	if offset+n <= uint64(len(p.data)) {
 		return p.data[offset : offset+n], nil
@@ -157,13 +157,13 @@ func (w *pageWalker) branch(p page) (keys [][]byte, children []uint64, err error
 		return nil, nil, err
 	}
 	if len(array) == 0 {
-		return nil, nil, w.corrupt(p.id, "it is a branch without children")
+		return nil, nil, w.corrupt(p.id, "the branch page has no children")
 	}
 	for at := 0; at < len(array); at += elementLen {
 		position := binary.NativeEndian.Uint32(array[at:])
 		keyLen := uint64(binary.NativeEndian.Uint32(array[at+4:]))
 		if pageHeaderLen+uint64(at)+uint64(position) != next {
-			return nil, nil, w.corrupt(p.id, "element %d is not where the one before ends", at/elementLen)
+			return nil, nil, w.corrupt(p.id, "element %d does not start where the previous one ends", at/elementLen)
 		}
 		key, err := w.read(p, next, keyLen)
 		if err != nil {
@@ -189,7 +189,7 @@ func (w *pageWalker) leaf(p page, lo, hi []byte, visit func(element) error) erro
 		keyLen := uint64(binary.NativeEndian.Uint32(array[at+8:]))
 		valueLen := uint64(binary.NativeEndian.Uint32(array[at+12:]))
 		if pageHeaderLen+uint64(at)+uint64(position) != next || flags&^elementBucket != 0 {
-			return w.corrupt(p.id, "element %d is not where the one before ends", at/elementLen)
+			return w.corrupt(p.id, "element %d does not start where the previous one ends", at/elementLen)
 		}
 		key, err := w.read(p, next, keyLen)
 		if err != nil {
@@ -197,7 +197,7 @@ func (w *pageWalker) leaf(p page, lo, hi []byte, visit func(element) error) erro
 		}
 		next += keyLen
 		if next > p.size || valueLen > p.size-next {
-			return w.corrupt(p.id, "a value reaches beyond its end")
+			return w.corrupt(p.id, "a value extends beyond the end of the page")
 		}
 		keys = append(keys, key)
 		found = append(found, element{key: key, bucket: flags == elementBucket, offset: p.offset + next, size: valueLen})
@@ -235,7 +235,7 @@ func (w *pageWalker) bucket(e element) error {
 	case !e.bucket:
 		return &CorruptError{Path: w.path, Reason: fmt.Sprintf("%q is no bucket", name)}
 	case !known:
-		return &CorruptError{Path: w.path, Reason: fmt.Sprintf("there is a bucket %q", name)}
+		return &CorruptError{Path: w.path, Reason: fmt.Sprintf("unexpected bucket %q", name)}
 	}
 	visit := func(e element) error { return visitor(w, e) }
 	var b [bucketLen + pageHeaderLen]byte
@@ -256,11 +256,11 @@ func (w *pageWalker) bucket(e element) error {
 // logEntry checks that the log's keys are consecutive indexes.
 func (w *pageWalker) logEntry(e element) error {
 	if e.bucket || len(e.key) != 8 {
-		return &CorruptError{Path: w.path, Reason: fmt.Sprintf("the log has an index of %d bytes", len(e.key))}
+		return &CorruptError{Path: w.path, Reason: fmt.Sprintf("a log entry's key has an invalid length of %d bytes", len(e.key))}
 	}
 	index := binary.BigEndian.Uint64(e.key)
 	if index == 0 || w.last != 0 && index != w.last+1 {
-		return &CorruptError{Path: w.path, Index: w.last + 1, Reason: fmt.Sprintf("it is missing, entry %d is next", index)}
+		return &CorruptError{Path: w.path, Index: w.last + 1, Reason: fmt.Sprintf("the entry is missing; the next one is %d", index)}
 	}
 	w.last = index
 	return nil
@@ -268,7 +268,7 @@ func (w *pageWalker) logEntry(e element) error {
 
 func (w *pageWalker) stableValue(e element) error {
 	if e.bucket {
-		return &CorruptError{Path: w.path, Reason: "the stable values have a bucket among them"}
+		return &CorruptError{Path: w.path, Reason: "unexpected bucket among the stable values"}
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ func (l *segmentList) Load(dir string) (types.PersistentState, error) {
 	}
 	if sealed == nil {
 		if len(state.Segments) > 0 || state.NextSegmentID > 0 {
-			return state, l.corrupt("there are segments, but no checksum of their list")
+			return state, l.corrupt("the checksum of the segment list is missing")
 		}
 		return state, nil
 	}
@@ -57,7 +57,7 @@ func (l *segmentList) Load(dir string) (types.PersistentState, error) {
 	case len(sums) != 8:
 		return state, l.corrupt(fmt.Sprintf("it has %d bytes", len(sums)))
 	case binary.BigEndian.Uint32(sums) != l.current && binary.BigEndian.Uint32(sums[4:]) != l.current:
-		return state, l.corrupt("the list of segments does not have its checksum")
+		return state, l.corrupt("the checksum of the segment list does not match")
 	}
 	return state, nil
 }

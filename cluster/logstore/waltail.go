@@ -54,7 +54,7 @@ func inspectTail(dir string, last uint64) error {
 	}
 	end, known := endOfLog(b, base, last)
 	if later := laterEntry(b[end:], last); later > 0 {
-		return &CorruptError{Path: path, Index: last + 1, Reason: fmt.Sprintf("the log ends before it, and goes on with entry %d", later)}
+		return &CorruptError{Path: path, Index: last + 1, Reason: fmt.Sprintf("the entry is missing; the log continues with entry %d", later)}
 	}
 	if !known || len(bytes.TrimLeft(b[end:], "\x00")) == 0 || b[end] == frameIndex {
 		return nil // nothing follows, or the segment is full and its index follows

@@ -76,10 +76,10 @@ func (m *Membership) formOnce() string {
 			continue
 		}
 		if p.Member {
-			return fmt.Sprintf("the cluster of node %s may give itself up for another one", p.NodeID)
+			return fmt.Sprintf("the cluster of node %s may dissolve to join another one", p.NodeID)
 		}
 		if p.Expect != m.BootstrapExpect {
-			return fmt.Sprintf("node %s expects %d nodes, this one %d", p.NodeID, p.Expect, m.BootstrapExpect)
+			return fmt.Sprintf("node %s has --bootstrap-expect %d, but this node has %d", p.NodeID, p.Expect, m.BootstrapExpect)
 		}
 		group = append(group, p)
 	}
@@ -93,7 +93,7 @@ func (m *Membership) formOnce() string {
 	case len(group) != m.BootstrapExpect:
 		return fmt.Sprintf("%d of %d nodes have been found%s", len(group), m.BootstrapExpect, problem)
 	case group[0].RaftID != m.Self:
-		return fmt.Sprintf("node %s is to begin", group[0].NodeID)
+		return fmt.Sprintf("waiting for node %s to bootstrap the cluster", group[0].NodeID)
 	}
 	if err := m.bootstrap(ctx, group); err != nil {
 		return err.Error()
@@ -198,7 +198,7 @@ func (m *Membership) Settled() bool {
 // repeats it.
 func (m *Membership) Settle() {
 	if err := m.Owner.Settle(); err != nil && !signal.Closed(m.Replica.Stopped()) {
-		m.Log.Warn("that this node was taken in can't be noted yet", "error", err)
+		m.Log.Warn("cannot record yet that this node has joined", "error", err)
 	}
 }
 
@@ -218,10 +218,10 @@ func (m *Membership) pledgeActive(id datadir.Identity) bool {
 func (m *Membership) handlePledge(p pledgeRequest) error {
 	id := m.Owner.Identity()
 	if p.ClusterID == "" || p.From == "" {
-		return errs.New(errs.Invalid, nil, "a pledge needs a cluster id and a sender")
+		return errs.New(errs.Invalid, nil, "a bootstrap promise needs a cluster id and a sender")
 	}
 	if id.ClusterID != "" && id.ClusterID != p.ClusterID && id.PledgedTo != p.From && m.pledgeActive(id) {
-		return errs.New(errs.ClusterMismatch, nil, "node %s is pledged to the cluster that %s begins", m.NodeID, id.PledgedTo)
+		return errs.New(errs.ClusterMismatch, nil, "node %s has already promised to join the cluster that %s is bootstrapping", m.NodeID, id.PledgedTo)
 	}
 	return m.setCluster(p.ClusterID, p.From)
 }
@@ -246,7 +246,7 @@ func (m *Membership) bootstrap(ctx context.Context, group []peer.Hello) error {
 	}
 	id := m.Owner.Identity()
 	if m.pledgeActive(id) {
-		return errs.New(errs.ClusterMismatch, nil, "this node is pledged to the cluster that %s begins", id.PledgedTo)
+		return errs.New(errs.ClusterMismatch, nil, "this node has already promised to join the cluster that %s is bootstrapping", id.PledgedTo)
 	}
 	if err := m.setCluster(clusterID, self); err != nil {
 		return err
@@ -255,7 +255,7 @@ func (m *Membership) bootstrap(ctx context.Context, group []peer.Hello) error {
 	for i, p := range group {
 		if p.RaftID != m.Self {
 			if err := m.Roster.Ask(ctx, p.Peer, peer.VerbPledge, pledgeRequest{clusterID, self, m.NodeID}); err != nil {
-				return fmt.Errorf("node %s gives no pledge: %w", p.NodeID, err)
+				return fmt.Errorf("node %s did not agree to join the new cluster: %w", p.NodeID, err)
 			}
 		}
 		servers[i] = raft.Server{ID: raft.ServerID(p.RaftID), Address: raft.ServerAddress(p.Peer)}

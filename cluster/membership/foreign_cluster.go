@@ -137,7 +137,7 @@ func (m *Membership) findForeignMembers() (members []peer.Hello, allResponded bo
 		if len(found) == 0 {
 			return members, len(problems) == 0
 		}
-		m.Log.Warn("the join addresses lead to another cluster; this one goes on by itself", "other", Describe(found), "own", m.Owner.ClusterID(), "reason", reason)
+		m.Log.Warn("the join addresses lead to another cluster; this cluster keeps running separately", "other", Describe(found), "own", m.Owner.ClusterID(), "reason", reason)
 	}
 	return members, len(problems) == 0
 }
@@ -150,7 +150,7 @@ func (m *Membership) setBlockedReason(err error) {
 		m.foreign.blockedReason.Store(nil)
 		return
 	}
-	reason := "its own cluster has nothing, and it can't join the other one: " + err.Error()
+	reason := "its own cluster has nothing stored, but it can't join the other one: " + err.Error()
 	if m.foreign.blockedReason.Store(&reason); previous == nil || *previous != reason {
 		m.Log.Info("this node does not join another cluster yet", "reason", err)
 	}
@@ -185,7 +185,7 @@ func (m *Membership) StaysFor() string {
 	v := m.Replica.View()
 	switch {
 	case len(m.Join) == 0:
-		return "it was not told to join others"
+		return "it has no join addresses"
 	case err != nil || m.Replica.Leads() == nil && len(servers) == 1:
 		return "it has no leader yet"
 	case len(servers) != 1:
@@ -262,7 +262,7 @@ func (m *Membership) dissolve(to peer.Hello) error {
 		m.foreign.leaving.Store(nil) // another change was committed first
 	}
 	if err == nil && m.Replica.View().GivenUpFor() != "" {
-		m.Log.Info("this node's own cluster has nothing and gives itself up, to join another one", "own", m.Owner.ClusterID(), "other", to.ClusterID, "at", to.Peer)
+		m.Log.Info("this node's cluster is empty; dissolving it to join another one", "own", m.Owner.ClusterID(), "other", to.ClusterID, "at", to.Peer)
 	}
 	return err
 }
@@ -275,13 +275,13 @@ func (m *Membership) checkJoinable(to peer.Hello) error {
 	case err != nil:
 		return err
 	case h.ClusterID != to.ClusterID || h.Leaving:
-		return errs.New(errs.NotReady, nil, "cluster %s may give itself up, too", to.ClusterID)
+		return errs.New(errs.NotReady, nil, "cluster %s may also be about to dissolve", to.ClusterID)
 	case h.NodeID == m.NodeID:
-		return errs.New(errs.MemberExists, nil, "the node at %s has the id %s as well", h.Peer, h.NodeID)
+		return errs.New(errs.MemberExists, nil, "the node at %s has the same id, %s", h.Peer, h.NodeID)
 	case h.NeedsToken && m.JoinToken == "":
-		return errs.New(errs.Forbidden, nil, "node %s lets nobody in without a join token (treenode cluster token new)", h.NodeID)
+		return errs.New(errs.Forbidden, nil, "node %s requires a join token (create one with treenode cluster token new)", h.NodeID)
 	case roster.LevelOf(h) > m.Level:
-		return errs.New(errs.NotReady, nil, "node %s (version %s) writes entries that this one may not read; upgrade this one first", h.NodeID, h.Version)
+		return errs.New(errs.NotReady, nil, "node %s (version %s) writes entries that this node may be unable to read; upgrade this node first", h.NodeID, h.Version)
 	}
 	return nil
 }

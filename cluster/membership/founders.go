@@ -35,6 +35,6 @@ func (m *Membership) revokeExemption(ctx context.Context, id string) {
 		return
 	}
 	if _, err := m.proposeJoinToken(ctx, joinTokenRequest{Op: fsm.JoinTokenRevoke, Token: fsm.JoinToken{ID: id}}); err != nil {
-		m.Log.Warn("a node may join without a token for some days more", "note", id, "reason", err)
+		m.Log.Warn("a node may still join without a token for a few days", "note", id, "reason", err)
 	}
 }

@@ -66,7 +66,7 @@ func parseJoinToken(text string) (id string, hash [sha256.Size]byte, ok bool) {
 // error does not quote text.
 func CheckJoinToken(text string) error {
 	if _, _, ok := parseJoinToken(text); !ok {
-		return errs.New(errs.Invalid, nil, "it is not a join token: those are tnj-, 16 hexadecimal digits, a dash and 64 more")
+		return errs.New(errs.Invalid, nil, "it is not a join token: a join token consists of tnj-, 16 hexadecimal digits, a dash and 64 more digits")
 	}
 	return nil
 }
@@ -90,10 +90,10 @@ func (m *Membership) MakeJoinToken(ctx context.Context, node string, ttl time.Du
 // exists, it is returned unchanged.
 func (m *Membership) AddJoinToken(ctx context.Context, text, node string, ttl time.Duration) (JoinToken, error) {
 	if node != "" && datadir.CheckNodeID(node) != nil {
-		return JoinToken{}, errs.New(errs.Invalid, nil, "node: %q is not the id of a node", node)
+		return JoinToken{}, errs.New(errs.Invalid, nil, "node: %q is not a valid node id", node)
 	}
 	if ttl < minJoinTokenTTL || ttl > maxJoinTokenTTL {
-		return JoinToken{}, errs.New(errs.Invalid, nil, "expires: %v; a join token lives from %v to %v", ttl, minJoinTokenTTL, maxJoinTokenTTL)
+		return JoinToken{}, errs.New(errs.Invalid, nil, "expires: %v is out of range; a join token's lifetime must be from %v to %v", ttl, minJoinTokenTTL, maxJoinTokenTTL)
 	}
 	id, hash, ok := parseJoinToken(text)
 	if !ok {
@@ -233,7 +233,7 @@ func (m *Membership) allowRejoin(ctx context.Context, node string) {
 		})
 	}
 	if err != nil {
-		m.Log.Warn("if this leader ends just now, the node that is being replaced will need a join token", "node", node, "reason", err)
+		m.Log.Warn("if the leader fails now, the node that is being replaced will need a join token", "node", node, "reason", err)
 	}
 }
 
@@ -268,7 +268,7 @@ func (m *Membership) useJoinToken(ctx context.Context, raftID, text string) erro
 	case t.Hash != hash:
 		return errs.New(errs.Forbidden, nil, "the secret of join token %s is wrong", id)
 	case now >= t.Expires:
-		return errs.New(errs.Forbidden, nil, "join token %s has ended at %s", id, timeOf(t.Expires).Format(time.RFC3339))
+		return errs.New(errs.Forbidden, nil, "join token %s expired at %s", id, timeOf(t.Expires).Format(time.RFC3339))
 	case t.Node != "" && t.Node != node:
 		return errs.New(errs.Forbidden, nil, "join token %s is for node %s, not %s", id, t.Node, node)
 	case t.UsedBy != "" && t.UsedBy != raftID:
@@ -281,7 +281,7 @@ func (m *Membership) useJoinToken(ctx context.Context, raftID, text string) erro
 		return err
 	}
 	if t, _ := v.JoinToken(id); t.UsedBy != raftID {
-		return errs.New(errs.Forbidden, nil, "join token %s ended or was revoked meanwhile", id)
+		return errs.New(errs.Forbidden, nil, "join token %s expired or was revoked during the request", id)
 	}
 	m.Log.Info("a join token was used", "token", id, "server", raftID)
 	return nil

@@ -53,7 +53,7 @@ func (m *Membership) checkMajorityWithout(ctx context.Context, voter raft.Server
 	slices.Sort(why)
 	node := peer.NodeOf(string(voter.ID))
 	return errs.New(errs.LastVoter, nil,
-		"the cluster needs %s while others are down: without it, %d of %d voters would answer, which is no majority. Down: %s. Start %s first. What is lost for good, remove first (treenode cluster remove %s), then %s",
+		"the cluster needs %s while others are down: without it, only %d of %d voters would respond, which is not a majority. Down: %s. Start %s first. If a node is permanently lost, remove it first (treenode cluster remove %s), then %s",
 		node, remaining-len(absent), remaining, strings.Join(why, "; "), strings.Join(down, " and "), down[0], node)
 }
 
@@ -65,13 +65,13 @@ func (m *Membership) TakeVotes(ctx context.Context) {
 	m.pollMembers(ctx, demoteInterval, func(s raft.Server, all []raft.Server) {
 		if s.Suffrage != raft.Voter {
 			if err := m.notifyDemoted(ctx, s); err != nil {
-				m.Log.Debug("a member could not be told of its demotion yet", "server", s.ID, "error", err)
+				m.Log.Debug("cannot notify a member of its demotion yet", "server", s.ID, "error", err)
 			}
 			return
 		}
 		if err := m.demote(ctx, s, all); err != nil && err.Error() != lastLogged {
 			lastLogged = err.Error()
-			m.Log.Warn("a member still votes, although it is started with --nonvoter", "server", s.ID, "reason", err)
+			m.Log.Warn("a member still votes, although it was started with --nonvoter", "server", s.ID, "reason", err)
 		}
 	})
 }
@@ -95,7 +95,7 @@ func (m *Membership) demote(ctx context.Context, s raft.Server, servers []raft.S
 	if err := m.Replica.DemoteVoter(s.ID); err != nil {
 		return err
 	}
-	m.Log.Info("took the vote of a member that is started with --nonvoter", "server", s.ID)
+	m.Log.Info("demoted a member that was started with --nonvoter", "server", s.ID)
 	return nil
 }
 

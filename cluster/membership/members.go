@@ -68,7 +68,7 @@ func (m *Membership) admit(ctx context.Context, j joinRequest, authorized bool) 
 	case h.ClusterID != "" && h.ClusterID != m.Owner.ClusterID():
 		return errs.New(errs.Invalid, nil, "node %s belongs to another cluster, %s", nodeID, h.ClusterID)
 	case h.RaftID != raftID:
-		return errs.New(errs.Invalid, nil, "server %s answers at %s, not %s", h.RaftID, addr, raftID)
+		return errs.New(errs.Invalid, nil, "the address belongs to server %s (at %s), not to %s", h.RaftID, addr, raftID)
 	case !voter && !h.NonVoter:
 		return errs.New(errs.Invalid, nil, "server %s would become a voter; start it as a non-voter", raftID)
 	case roster.LevelOf(h) < m.Gate.Level():
@@ -119,7 +119,7 @@ func (m *Membership) logRejectedJoin(raftID, addr string, reason error) {
 		m.rejectionLogged = map[string]time.Time{}
 	}
 	m.rejectionLogged[raftID] = time.Now()
-	m.Log.Warn("a node may not join", "server", raftID, "peer", addr, "reason", reason)
+	m.Log.Warn("rejected a node's request to join", "server", raftID, "peer", addr, "reason", reason)
 }
 
 // pollMembers periodically calls visit for each member until ctx is canceled, which

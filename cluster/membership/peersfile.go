@@ -13,7 +13,7 @@ import (
 func (m *Membership) KeepPeers() {
 	saved, err := datadir.ReadPeers(m.DataDir)
 	if err != nil {
-		m.Log.Warn("the list of peers is made anew", "error", err)
+		m.Log.Warn("recreating the list of peers", "error", err)
 	}
 	for {
 		current := datadir.Peers{ClusterID: m.Owner.ClusterID(), RaftID: m.Self}
@@ -22,7 +22,7 @@ func (m *Membership) KeepPeers() {
 			saved.Format, saved.Sum = 0, "" // ignore these in the comparison
 			if !reflect.DeepEqual(current, saved) {
 				if err := current.Save(m.DataDir); err != nil {
-					m.Log.Warn("the list of peers could not be kept", "error", err)
+					m.Log.Warn("cannot save the list of peers", "error", err)
 				} else {
 					saved = current
 				}

@@ -55,7 +55,7 @@ func (m *Membership) TendMembers(ctx context.Context) {
 			lastLogged = ""
 		case ctx.Err() == nil && err.Error() != lastLogged:
 			lastLogged = err.Error()
-			m.Log.Warn("a change of the members will be retried", "error", err)
+			m.Log.Warn("a membership change failed; will retry", "error", err)
 		}
 	}
 }

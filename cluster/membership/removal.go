@@ -65,7 +65,7 @@ func (m *Membership) removeMember(ctx context.Context, id string) error {
 		return err
 	}
 	if s.Suffrage == raft.Voter && voters == 1 {
-		return errs.New(errs.LastVoter, nil, "%s is the last voter; removing it would end the cluster", s.ID)
+		return errs.New(errs.LastVoter, nil, "%s is the last voter, and cannot be removed", s.ID)
 	}
 	if s.Suffrage == raft.Voter {
 		if err := m.checkMajorityWithout(ctx, s); err != nil {
@@ -92,7 +92,7 @@ func (m *Membership) removeMember(ctx context.Context, id string) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), peer.HelloTimeout)
 		defer cancel()
 		if err := m.Roster.Ask(ctx, string(s.Address), peer.VerbAdmin, roster.Admin{Op: "removed", ID: string(s.ID)}); err != nil {
-			m.Log.Warn("the removed server could not be told", "server", s.ID, "error", err)
+			m.Log.Warn("cannot notify the removed server", "server", s.ID, "error", err)
 		}
 	}
 	return nil

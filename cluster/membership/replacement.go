@@ -50,7 +50,7 @@ func (m *Membership) takeStep(ctx context.Context, c replacement.Cluster, step r
 func (m *Membership) checkQuorumWithout(ctx context.Context, servers []raft.Server, id raft.ServerID) error {
 	term := m.Replica.Leads()
 	if term == nil {
-		return errs.New(errs.NoLeader, replica.ErrNotLeader, "this node does not lead, or not yet surely")
+		return errs.New(errs.NoLeader, replica.ErrNotLeader, "this node is not the leader, or has not confirmed its leadership yet")
 	}
 	return m.Quorum.Without(ctx, term, servers, string(id))
 }
@@ -111,7 +111,7 @@ func (m *Membership) findDisplaced(ctx context.Context, j joinRequest, servers [
 		case node == nodeID && sameAddr: // it has lost its directory
 		case node == nodeID:
 			if !j.Rebuilt && r.State != replacement.Replaced || m.responds(ctx, s) {
-				return nil, errs.New(errs.MemberExists, nil, "node id %s belongs to server %s at %s; remove that or choose another id", nodeID, s.ID, s.Address)
+				return nil, errs.New(errs.MemberExists, nil, "node id %s belongs to server %s at %s; remove that server or choose another id", nodeID, s.ID, s.Address)
 			}
 		case node == j.Replaces:
 			if m.responds(ctx, s) {
@@ -119,7 +119,7 @@ func (m *Membership) findDisplaced(ctx context.Context, j joinRequest, servers [
 			}
 		case sameAddr:
 			if !succeeds && r.State != replacement.Replaced || m.responds(ctx, s) {
-				return nil, errs.New(errs.MemberExists, nil, "address %s belongs to server %s; remove that first", j.Peer, s.ID)
+				return nil, errs.New(errs.MemberExists, nil, "address %s belongs to server %s; remove that server first", j.Peer, s.ID)
 			}
 		default:
 			continue
@@ -134,7 +134,7 @@ func (m *Membership) findDisplaced(ctx context.Context, j joinRequest, servers [
 			return []raft.Server{s}, nil
 		}
 	}
-	return nil, errs.New(errs.Invalid, nil, "a cluster has %d members at most", MembersMax)
+	return nil, errs.New(errs.Invalid, nil, "a cluster can have at most %d members", MembersMax)
 }
 
 // responds reports whether a member is running, at whichever address it was found.
@@ -163,6 +163,6 @@ func (m *Membership) displace(ctx context.Context, old raft.Server, j joinReques
 			return err
 		}
 	}
-	m.Log.Warn("a new server takes the place of a member that is gone", "old", old.ID, "new", j.RaftID)
+	m.Log.Warn("a new server replaces an unreachable member", "old", old.ID, "new", j.RaftID)
 	return m.Replica.RemoveServer(old.ID)
 }

@@ -60,7 +60,7 @@ func (m *Membership) transfer(ctx context.Context, id string) error {
 		err = m.Replica.HandTo(ctx, s)
 	}
 	if err != nil {
-		return errs.New(errs.Busy, err, "leadership was not handed over")
+		return errs.New(errs.Busy, err, "cannot transfer leadership")
 	}
 	return nil
 }

@@ -149,7 +149,7 @@ func (c *Comparison) compareStates(dirs [2]*Directory, mismatch uint64) error {
 		from = max(from, index)
 	}
 	if from > to {
-		c.addNote("there is no index that both directories can show a state of: %d at the earliest, %d at the latest", from, to)
+		c.addNote("the directories have no index in common at which to compare their states: one starts at %d, and the other ends at %d", from, to)
 		return nil
 	}
 	// Replay each to the first common index, and then both together.
@@ -169,7 +169,7 @@ func (c *Comparison) compareStates(dirs [2]*Directory, mismatch uint64) error {
 	if begin.differ() {
 		c.setStateMismatch(begin)
 		if from > 0 {
-			c.addNote("they may have parted earlier: %d is the first index that both can show the state of", from)
+			c.addNote("they may have diverged earlier: %d is the first index at which both states are available", from)
 		}
 		return nil
 	}
@@ -192,7 +192,7 @@ func (c *Comparison) compareStates(dirs [2]*Directory, mismatch uint64) error {
 	c.setStateMismatch(first)
 	for _, d := range dirs {
 		if s := d.validSnapshotAt(first.index); s != nil {
-			c.addNote("%s has a snapshot at index %d (%s), which counts there, not what its entries lead to", d.Path, first.index, s.meta.ID)
+			c.addNote("%s has a snapshot at index %d (%s), which is used instead of replaying its entries", d.Path, first.index, s.meta.ID)
 		}
 	}
 	return nil
@@ -247,11 +247,11 @@ func (c *Comparison) explainEntryMismatch(dirs [2]*Directory) error {
 		}
 	}
 	if c.Index > committed {
-		c.addNote("entries up to %d are known to be committed, this one is not: an entry that its leader could not commit "+
+		c.addNote("entries up to %d are known to be committed, but this one is not: an entry that its leader could not commit "+
 			"is no fault, and is replaced when the node starts", committed)
 		return nil
 	}
-	c.addNote("entries up to %d are known to be committed: logs must not differ there", committed)
+	c.addNote("entries up to %d are known to be committed, so the logs must not differ there", committed)
 	return nil
 }
 

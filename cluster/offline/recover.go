@@ -58,14 +58,14 @@ func (d *Directory) Recover(r Recovery) (_ Founded, err error) {
 	report := d.Report()
 	switch {
 	case d.diverged != nil:
-		return Founded{}, fail(cluster.CodeHalted, d.diverged, "the state in %s is not what most members had; remove %s only if no other member is left",
+		return Founded{}, fail(cluster.CodeHalted, d.diverged, "the state in %s differs from that of most members; remove %s only if no other member is left",
 			d.Path, filepath.Join(d.Path, datadir.DivergedFile))
 	case len(report.Damage) > 0:
 		return Founded{}, fail(cluster.CodeInternal, nil, "%s is damaged: %s", d.Path, report.Damage[0])
 	case len(report.Contradictions) > 0:
 		return Founded{}, fail(cluster.CodeInternal, nil, "%s contradicts itself: %s", d.Path, report.Contradictions[0])
 	case d.identity.ClusterID == "" || len(report.Members) == 0:
-		return Founded{}, fail(cluster.CodeInvalid, nil, "%s is of a node that belongs to no cluster yet", d.Path)
+		return Founded{}, fail(cluster.CodeInvalid, nil, "%s belongs to a node that has not joined a cluster yet", d.Path)
 	}
 	v, err := d.Last()
 	if err != nil {

@@ -117,7 +117,7 @@ func Restore(r Restoration) (Founded, error) {
 func (f newCluster) create(raise fsm.Raise) (Founded, error) {
 	var err error
 	if f.view, err = f.view.Raised(raise); err != nil {
-		return Founded{}, fail(cluster.CodeInvalid, err, "the state can't be raised")
+		return Founded{}, fail(cluster.CodeInvalid, err, "cannot raise the generations and revision of the state")
 	}
 	if f.view, err = f.withJoinExemptions(); err != nil {
 		return Founded{}, fail(cluster.CodeInternal, err, "no randomness")
@@ -129,7 +129,7 @@ func (f newCluster) create(raise fsm.Raise) (Founded, error) {
 		founded.Replaced, err = datadir.PlaceFounded(f.dataDir)
 	}
 	if err != nil {
-		return Founded{}, fail(cluster.CodeInvalid, err, "data directory %s can't be made", f.dataDir)
+		return Founded{}, fail(cluster.CodeInvalid, err, "cannot create data directory %s", f.dataDir)
 	}
 	return founded, nil
 }
@@ -146,7 +146,7 @@ func checkEmpty(dir string) (missing bool, err error) {
 	}
 	for _, e := range entries {
 		if e.Name() != "lost+found" && e.Name() != datadir.FoundingDir {
-			return false, fail(cluster.CodeInvalid, nil, "data directory %s is not empty: it has %s; nothing is restored over it", dir, filepath.Join(dir, e.Name()))
+			return false, fail(cluster.CodeInvalid, nil, "data directory %s is not empty: it has %s; restore into an empty directory", dir, filepath.Join(dir, e.Name()))
 		}
 	}
 	return false, nil

@@ -127,7 +127,7 @@ func (b *batcher) await(ctx context.Context, p *proposal) (fsm.Result, error) {
 		return res.result, res.err
 	case <-ctx.Done():
 		if b.withdraw(p) {
-			return fsm.Result{}, errs.New(errs.Deadline, ctx.Err(), "the command was not proposed in time")
+			return fsm.Result{}, errs.New(errs.Deadline, ctx.Err(), "timed out before the command was proposed")
 		}
 		return fsm.Result{}, errs.New(errs.OutcomeUnknown, ctx.Err(), "the command was proposed, but its result did not arrive in time")
 	case <-b.stopped:

@@ -128,7 +128,7 @@ func (pr *Proposer) awaitChoice(ctx context.Context, req *chooseRequest) (fsm.Re
 		code = errs.Stopping
 	}
 	if req.taken.CompareAndSwap(false, true) {
-		return fsm.Result{}, errs.New(code, ctx.Err(), "no providers were chosen yet")
+		return fsm.Result{}, errs.New(code, ctx.Err(), "timed out before providers were chosen")
 	}
 	return fsm.Result{}, errs.New(errs.OutcomeUnknown, ctx.Err(), "the claim may have been proposed, but its result did not arrive in time")
 }

@@ -21,7 +21,7 @@ const (
 )
 
 // ErrFull is the error of Join if the queue, or the project's share of it, is full.
-var ErrFull = errors.New("as many claims are waiting as may")
+var ErrFull = errors.New("the queue of waiting claims is full")
 
 // Claim is what a client waits for.
 type Claim interface {

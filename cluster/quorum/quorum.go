@@ -123,7 +123,7 @@ func (q *Quorum) Confirm(ctx context.Context) error {
 // Answer handles peer.VerbReadIndex.
 func (q *Quorum) Answer(ctx context.Context) ([]byte, error) {
 	if _, self, _ := q.Leader(); !self {
-		return nil, &peer.Error{Code: peer.CodeNotLeader, Message: "this node does not lead"}
+		return nil, &peer.Error{Code: peer.CodeNotLeader, Message: "this node is not the leader"}
 	}
 	index, err := q.rounds.join(ctx)
 	if err != nil {
@@ -139,7 +139,7 @@ func (q *Quorum) Without(ctx context.Context, l *replica.Term, servers []raft.Se
 	defer cancel()
 	agreed, voters := q.countFollowers(ctx, l, servers, excluded)
 	if agreed <= voters/2 || q.Leads() != l {
-		return errs.New(errs.NotReady, nil, "%d of %d voters are there without %s; that is no majority, and its copy may be needed", agreed, voters, excluded)
+		return errs.New(errs.NotReady, nil, "only %d of %d voters are available without %s; that is not a majority, so its data may still be needed", agreed, voters, excluded)
 	}
 	return nil
 }
@@ -149,7 +149,7 @@ func EncodeIndex(index uint64) []byte { return binary.BigEndian.AppendUint64(nil
 
 func decodeIndex(b []byte) (uint64, error) {
 	if len(b) != 8 {
-		return 0, &peer.Error{Code: peer.CodeBadRequest, Message: "an index has 8 bytes"}
+		return 0, &peer.Error{Code: peer.CodeBadRequest, Message: "an index must have 8 bytes"}
 	}
 	return binary.BigEndian.Uint64(b), nil
 }

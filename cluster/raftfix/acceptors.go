@@ -60,7 +60,7 @@ func (a *peerMux) Accept() (net.Conn, error) {
 		}
 		named, ok := conn.(peer.NamedStream)
 		if !ok {
-			return nil, errors.Join(errors.New("a stream without a name was accepted"), conn.Close())
+			return nil, errors.Join(errors.New("accepted a peer connection that does not identify its node"), conn.Close())
 		}
 		p := a.acquire(named.PeerName())
 		select {
@@ -128,7 +128,7 @@ func (p *peerLayer) forward() {
 			return
 		}
 		if sender := senderOf(rpc); sender != p.name {
-			p.mux.log.Warn("a peer's message was refused: it claims to be another's", "peer", p.name, "claimed", sender)
+			p.mux.log.Warn("rejected a peer's message that was sent in another node's name", "peer", p.name, "claimed", sender)
 			rpc.Respond(nil, errors.New("node "+p.name+" may not speak for node "+sender))
 			continue
 		}

@@ -29,7 +29,7 @@ var (
 	errOldSnapshot = errors.New("the snapshot ends before the log of this server begins")
 	// ErrLogReplaced stops a node whose log conflicted with the leader's snapshot
 	// and was deleted. Raft must restart to see the log's new end.
-	ErrLogReplaced = errors.New("a snapshot of the leader has replaced a log that differed from it")
+	ErrLogReplaced = errors.New("replaced a conflicting log with the leader's snapshot")
 )
 
 // snapshotStore wraps the snapshot store that Raft uses.
@@ -89,7 +89,7 @@ type localSink struct {
 // Close implements io.Closer.
 func (o localSink) Close() error {
 	if base := o.log.base.Load().index; base > o.index {
-		return errors.Join(fmt.Errorf("the snapshot at %d is older than the one at %d that came meanwhile", o.index, base), o.Cancel())
+		return errors.Join(fmt.Errorf("the snapshot at index %d is older than the one at index %d, which arrived in the meantime", o.index, base), o.Cancel())
 	}
 	return o.SnapshotSink.Close()
 }

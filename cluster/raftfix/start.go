@@ -20,7 +20,7 @@ type Storage struct {
 }
 
 // ErrNoStart reports that hashicorp/raft failed to start.
-var ErrNoStart = errors.New("raft does not start")
+var ErrNoStart = errors.New("cannot start Raft")
 
 // Start is like raft.NewRaft, but wraps the storage with this package's
 // workarounds.

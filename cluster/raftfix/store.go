@@ -12,7 +12,7 @@ import (
 
 // errMayNotVote is returned to Raft when it tries to record a vote that it must not
 // cast.
-var errMayNotVote = errors.New("this server is in no configuration yet, it casts no votes")
+var errMayNotVote = errors.New("this server is not a member of a cluster yet, so it does not vote")
 
 // store wraps the log and stable store that Raft uses. The process must outlive
 // Raft, so if Raft would panic on a storage failure, store stops the node and exits

@@ -79,9 +79,9 @@ func (r *Replica) Bootstrap(servers []raft.Server) error {
 func raftError(err error) *errs.Error {
 	switch {
 	case errors.Is(err, raft.ErrNotLeader):
-		return errs.New(errs.NoLeader, err, "this node does not lead")
+		return errs.New(errs.NoLeader, err, "this node is not the leader")
 	case errors.Is(err, raft.ErrLeadershipTransferInProgress):
-		return errs.New(errs.NoLeader, err, "leadership is being handed over")
+		return errs.New(errs.NoLeader, err, "leadership is being transferred")
 	case errors.Is(err, raft.ErrEnqueueTimeout):
 		return errs.New(errs.Busy, err, "the leader is busy")
 	}

@@ -34,9 +34,9 @@ func (r *Replica) openAudit() error {
 	if r.config.AuditSpare {
 		r.audit = audit.OpenSpare(r.config.AuditDir, o, func(err error) {
 			if err != nil {
-				r.log.Warn("the audit can't be written, and lacks changes; the node tries again", "error", err)
+				r.log.Warn("cannot write the audit log, so changes are missing from it; will retry", "error", err)
 			} else {
-				r.log.Info("the audit can be written again; a gap in it says what is missing")
+				r.log.Info("the audit log is writable again; a gap record shows which changes are missing")
 			}
 		})
 		return nil

@@ -113,7 +113,7 @@ func runAsync(task func()) (wait func()) {
 func (r *Replica) classifyRestoreError(err error) error {
 	found := r.snapshots.Scrub(context.Background())
 	if found == nil {
-		found = errs.New(errs.Internal, err, "a snapshot in %s can't be restored, though it is what was written", filepath.Join(r.config.DataDir, datadir.SnapshotDir))
+		found = errs.New(errs.Internal, err, "cannot restore a snapshot in %s, although its checksum is correct", filepath.Join(r.config.DataDir, datadir.SnapshotDir))
 		r.Stop(found)
 	}
 	return found

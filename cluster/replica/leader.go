@@ -18,7 +18,7 @@ import (
 type Term struct{ Number uint64 }
 
 // ErrNotLeader is returned by operations that require confirmed leadership.
-var ErrNotLeader = errors.New("this node does not lead, or not yet surely")
+var ErrNotLeader = errors.New("this node is not the leader, or has not confirmed its leadership yet")
 
 // Leads returns the current term if this node's leadership is confirmed, and
 // otherwise nil.

@@ -44,7 +44,7 @@ func (r *Replica) snapshotBySize() {
 			continue
 		}
 		if err := r.Snapshot(); err != nil && r.Usable() == nil {
-			r.log.Warn("a snapshot will be tried again", "error", err)
+			r.log.Warn("cannot take a snapshot; will retry", "error", err)
 		}
 	}
 }
@@ -78,7 +78,7 @@ func (r *Replica) ShortenStart(ctx context.Context) {
 		err = ctx.Err()
 	}
 	if err != nil {
-		r.log.Warn("the next start executes more of the log again: no snapshot was written at the end", "error", err)
+		r.log.Warn("no snapshot was written at shutdown, so the next start replays more of the log", "error", err)
 	}
 }
 

@@ -58,7 +58,7 @@ func (r *Replica) HandToAny(ctx context.Context, servers []raft.Server) error {
 		}
 	}
 	if best == nil {
-		return errs.New(errs.Busy, nil, "no other voter is there that has all of the log")
+		return errs.New(errs.Busy, nil, "no other voter has the complete log")
 	}
 	return r.HandTo(ctx, *best)
 }
@@ -67,7 +67,7 @@ func (r *Replica) HandToAny(ctx context.Context, servers []raft.Server) error {
 func (r *Replica) HandTo(ctx context.Context, to raft.Server) error {
 	term := r.raft.CurrentTerm()
 	if known, _ := r.followers.Of(term, to.ID); known.Match < r.failedTransfers.requiredIndex(term, to.ID) {
-		return errs.New(errs.Busy, nil, "server %s does not have all of the log, and did not take over before", to.ID)
+		return errs.New(errs.Busy, nil, "server %s does not have the complete log, and an earlier transfer of leadership to it failed", to.ID)
 	}
 	err := r.awaitTransfer(ctx, r.raft.LeadershipTransferToServer(to.ID, to.Address))
 	if err != nil {
@@ -89,7 +89,7 @@ func (r *Replica) awaitTransfer(ctx context.Context, future raft.Future) error {
 		go func() {
 			select {
 			case err := <-done:
-				r.log.Debug("a hand-over that nobody waited for ended", "error", err)
+				r.log.Debug("a leadership transfer finished after its caller stopped waiting", "error", err)
 			case <-r.stopped:
 			case <-time.After(2 * r.config.Timing.Election):
 				r.Stop(errTransferHangs)

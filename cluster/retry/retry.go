@@ -93,11 +93,11 @@ func CallError(err error) *errs.Error {
 	if errors.As(err, &peerErr) {
 		switch peerErr.Code {
 		case peer.CodeNotLeader, peer.CodeNotReady, peer.CodeOtherCluster:
-			return errs.New(errs.NoLeader, err, "the node that was thought to lead does not")
+			return errs.New(errs.NoLeader, err, "the node that received the request is no longer the leader")
 		case peer.CodeBusy:
 			return errs.New(errs.Busy, err, "the leader is busy")
 		case peer.CodeTooLarge:
-			return errs.New(errs.TooLarge, err, "the leader refused the size")
+			return errs.New(errs.TooLarge, err, "the leader rejected the request as too large")
 		case peer.CodeForbidden:
 			return &errs.Error{Code: errs.Forbidden, Message: peerErr.Message}
 		case peer.CodeNotRead:

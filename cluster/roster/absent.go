@@ -24,7 +24,7 @@ func (r *Roster) Absent(ctx context.Context, servers []raft.Server, last uint64)
 		case g.err != nil:
 			absent[s.ID] = g.err.Error()
 		case g.RaftID != string(s.ID):
-			absent[s.ID] = "server " + g.RaftID + " answers in its place"
+			absent[s.ID] = "a different server, " + g.RaftID + ", responds at its address"
 		case g.Unseated:
 			absent[s.ID] = "it does not vote yet"
 		case g.Last+maxVoterLag < last:

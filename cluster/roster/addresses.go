@@ -54,7 +54,7 @@ func (r *Roster) findMissing() {
 			continue
 		}
 		if r.Found(missing[i], h.Peer) {
-			r.Log.Info("a member was found at another address than the configuration has", "server", h.RaftID, "address", h.Peer)
+			r.Log.Info("a member responds at an address that differs from the cluster's configuration", "server", h.RaftID, "address", h.Peer)
 		}
 	}
 }

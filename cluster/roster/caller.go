@@ -76,7 +76,7 @@ func (a Caller) Ask(ctx context.Context, addr string, verb peer.Verb, request an
 	}
 	var v callResult
 	if err := json.Unmarshal(b, &v); err != nil {
-		return errs.New(errs.OutcomeUnknown, err, "the peer's answer can't be read")
+		return errs.New(errs.OutcomeUnknown, err, "cannot decode the peer's response")
 	}
 	if v.Code != "" {
 		return errs.New(v.Code, nil, "%s", v.Message)

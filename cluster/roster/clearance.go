@@ -126,7 +126,7 @@ func (r *Roster) OpenSeat(hasLog bool) error {
 	s := &r.clearance
 	record, err := datadir.ReadSeat(r.DataDir)
 	if err != nil {
-		r.Log.Warn("the note about this directory is damaged: it can't be told whether it was copied", "error", err)
+		r.Log.Warn("the record that detects copies of this directory is damaged: cannot tell whether it was copied", "error", err)
 	}
 	now, err := datadir.Look(r.DataDir)
 	if err != nil {
@@ -146,7 +146,7 @@ func (r *Roster) OpenSeat(hasLog bool) error {
 	s.record, s.opened = record, time.Now()
 	heard, err := datadir.ReadHeard(r.DataDir)
 	if err != nil {
-		r.Log.Warn("the note of what the other members had can't be read: they are asked again", "error", err)
+		r.Log.Warn("cannot read the record of the other members' progress; asking them again", "error", err)
 	}
 	s.peers.Load(heard.Servers)
 	s.peers.Save = func(all []witness.Claim) error { return datadir.Heard{Servers: all}.Save(r.DataDir) }
@@ -177,7 +177,7 @@ func (r *Roster) grantClearance() {
 			err = s.record.Save(r.DataDir)
 		}
 		if err != nil { // the next start checks again
-			r.Log.Warn("the note about this directory could not be written: the next start makes it", "error", err)
+			r.Log.Warn("cannot write the record that detects copies of this directory; will retry at the next start", "error", err)
 		}
 		close(s.granted)
 	})
@@ -206,7 +206,7 @@ func (r *Roster) KeepSeat() {
 		}
 	}
 	if len(r.clearance.copiedFiles) > 0 {
-		r.Log.Warn("this directory was moved or copied, and nothing in it is missing as far as the other members know", "changed", r.clearance.copiedFiles)
+		r.Log.Warn("this directory was moved or copied; according to the other members, no data is missing", "changed", r.clearance.copiedFiles)
 		r.TellLast(context.Background()) // the others have not recorded this start yet
 	}
 	tick := time.NewTicker(reportInterval)
@@ -243,13 +243,13 @@ func (r *Roster) requestClearance() (_ fault.Fault, err error) {
 	case original != "":
 		return fault.Fault{Code: fault.Duplicate, Message: "server " + r.Self + " runs at " + original + ", and this is a copy of its directory; give this node an empty directory and a node id of its own"}, nil
 	case s.rollback != "":
-		return fault.Fault{}, r.outdatedError("it is an older copy of itself: " + s.rollback)
+		return fault.Fault{}, r.outdatedError("it is an older copy of the data directory: " + s.rollback)
 	case joined && s.isSuperseded(r.Self, r.Network.Addr(), copied):
-		return fault.Fault{}, r.outdatedError("it is an older copy of itself: its node has been rebuilt since")
+		return fault.Fault{}, r.outdatedError("it is an older copy of the data directory: its node has been rebuilt since")
 	case joined && removalConfirmed:
 		return fault.Fault{}, replica.ErrRemoved
 	case joined && (s.removed || !c.claim.Trusted && !slices.ContainsFunc(s.latest, r.IsSelf)):
-		return fault.Fault{Code: fault.AwaitLeader, Message: "other members no longer list it; it waits for a majority of the others to have a leader, which knows whether it was removed"}, nil
+		return fault.Fault{Code: fault.AwaitLeader, Message: "other members no longer list it; to learn whether it was removed, it waits for a majority of the others to have a leader"}, nil
 	case copied:
 		return r.clearCopy(s)
 	}
@@ -260,14 +260,14 @@ func (r *Roster) requestClearance() (_ fault.Fault, err error) {
 		r.grantClearance()
 		return fault.Fault{}, nil
 	}
-	return fault.Fault{Code: latest.waitCode(fault.AwaitVoters), Message: fmt.Sprintf("it has to hear from %d of the other voters whether its directory is up to date; silent: %s",
+	return fault.Fault{Code: latest.waitCode(fault.AwaitVoters), Message: fmt.Sprintf("it must learn from %d of the other voters whether its directory is up to date; silent: %s",
 		latest.needed(), strings.Join(latest.unreachable, ", "))}, nil
 }
 
 // clearCopy continues requestClearance for a suspect.
 func (r *Roster) clearCopy(s *survey) (_ fault.Fault, err error) {
 	const lastResort = "; if the others are lost for good, see treenode trust"
-	why := "its directory was copied or put back since it ran last (" + strings.Join(r.clearance.copiedFiles, ", ") + ")"
+	why := "its directory was copied or restored since it last ran (" + strings.Join(r.clearance.copiedFiles, ", ") + ")"
 	t := s.tally(s.own, r.Self)
 	state, code := "", fault.AwaitAllVoters
 	mustRebuild := s.outdated || t.others()-t.suspects > t.voters/2 || !slices.ContainsFunc(s.own, r.IsSelf)
@@ -280,7 +280,7 @@ func (r *Roster) clearCopy(s *survey) (_ fault.Fault, err error) {
 		code = t.waitCode(code)
 		state = ", and too few other voters are known to be intact; all voters have to answer; silent: " + strings.Join(t.unreachable, ", ")
 	case s.mayHideLaterMembers(t.voters):
-		state = ", and the cluster may have other members by now; more --join addresses have to answer, or be taken out if they are of former members; silent: " +
+		state = ", and the cluster may have gained members since; more --join addresses have to answer (remove those of former members); silent: " +
 			strings.Join(s.joinSilent, ", ")
 	case t.others() == 0 && len(s.silentMembers(r.Self)) > 0:
 		state = ", and its non-voters may vote by now, so all voters have to answer; if one has moved, name it in --join; silent: " + strings.Join(s.silentMembers(r.Self), ", ")
@@ -291,9 +291,9 @@ func (r *Roster) clearCopy(s *survey) (_ fault.Fault, err error) {
 		return fault.Fault{}, nil
 	}
 	if err = r.confirmDispensable(s); err == nil {
-		return fault.Fault{}, r.outdatedError(why + ", and may lack what it confirmed")
+		return fault.Fault{}, r.outdatedError(why + ", and may lack entries that it had acknowledged")
 	}
-	return fault.Fault{Code: code, Message: why + cmp.Or(state, "; it waits for a majority of the others to have a leader, to be filled by that: "+err.Error()) + lastResort}, nil
+	return fault.Fault{Code: code, Message: why + cmp.Or(state, "; it waits for a majority of the others to have a leader, from which it will be rebuilt: "+err.Error()) + lastResort}, nil
 }
 
 // mayHideLaterMembers reports whether the cluster may have continued at the silent

@@ -183,7 +183,7 @@ func (r *Roster) reportProgress() error {
 		members[i] = string(s.ID)
 	}
 	if err := r.clearance.peers.Keep(members); err != nil {
-		r.Log.Warn("the note of what the other members have could not be written", "error", err)
+		r.Log.Warn("cannot write the record of the other members' progress", "error", err)
 	}
 	for retried := false; ; retried = true {
 		c := r.clearance.claim
@@ -203,7 +203,7 @@ func (r *Roster) reportProgress() error {
 		// The log can be shorter for a moment while a leader replaces its tail, so
 		// check twice.
 		if retried {
-			return r.outdatedError("it was put back while the node ran: " + t.rollback)
+			return r.outdatedError("the data directory was rolled back while the node ran: " + t.rollback)
 		}
 		select {
 		case <-r.Stopped():
@@ -260,7 +260,7 @@ func (r *Roster) AnswerSeat(ctx context.Context, body []byte) ([]byte, error) {
 		rollback = witness.Compare(known, c)
 	}
 	if err != nil {
-		return nil, &peer.Error{Code: peer.CodeNotReady, Message: "what server " + c.Server + " has could not be written down: " + err.Error()}
+		return nil, &peer.Error{Code: peer.CodeNotReady, Message: "cannot record the progress of server " + c.Server + ": " + err.Error()}
 	}
 	if rollback != nil {
 		a.Rollback = rollback.Error()
@@ -290,8 +290,8 @@ func (r *Roster) answerUnlisted(request clearanceRequest, servers []raft.Server,
 		a.Removed, a.Log = false, &logSummary{}
 		return json.Marshal(a)
 	}
-	err = r.outdatedError("it is an older copy of itself, from before node " + peer.NodeOf(request.Server) + " joined; its --join must name " + request.Peer +
-		". To keep this copy instead, stop the later members for good, and see treenode trust")
+	err = r.outdatedError("it is an older copy of the data directory, from before node " + peer.NodeOf(request.Server) + " joined; its --join must name " + request.Peer +
+		". To keep this copy instead, stop the later members permanently, and see treenode trust")
 	go r.Stop(err)
 	return nil, &peer.Error{Code: peer.CodeNotReady, Message: err.Error()}
 }

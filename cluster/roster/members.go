@@ -125,7 +125,7 @@ func (r *Roster) AllRead(ctx context.Context, level int) error {
 		switch s := servers[i]; {
 		case r.IsSelf(s), isReplaced(s) && g.RaftID != string(s.ID):
 		case g.err != nil:
-			problems = append(problems, fmt.Sprintf("whether member %s reads entries of level %d is not known: %v", s.ID, level, g.err))
+			problems = append(problems, fmt.Sprintf("cannot tell whether member %s reads entries of level %d: %v", s.ID, level, g.err))
 		case g.RaftID != string(s.ID):
 			problems = append(problems, fmt.Sprintf("server %s answers at the address of member %s", g.RaftID, s.ID))
 		case LevelOf(g.Hello) < level:

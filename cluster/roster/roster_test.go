@@ -71,7 +71,7 @@ func testAllRead(t *testing.T) {
 	}{
 		{"all do", newTestRoster(&peer.Hello{Level: 7}, &peer.Hello{Level: 8}), ""},
 		{"one does not", newTestRoster(&peer.Hello{Level: 7}, &peer.Hello{Level: 6, Version: "0.1"}), "member n2@a (version 0.1) does not read entries of level 7"},
-		{"one is silent", newTestRoster(&peer.Hello{Level: 7}, nil), "whether member n2@a reads entries of level 7 is not known"},
+		{"one is silent", newTestRoster(&peer.Hello{Level: 7}, nil), "cannot tell whether member n2@a reads entries of level 7"},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		err := c.r.AllRead(ctx, 7)

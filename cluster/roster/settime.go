@@ -52,7 +52,7 @@ func (r *Roster) CorrectTime(ctx context.Context, level func() int, write WriteE
 			err = r.setTime(ctx, view.ShiftForward(now, now+offset, now-tree.Time(waited.Microseconds())), write)
 		}
 		if err != nil && ctx.Err() == nil && !failing {
-			r.Log.Warn("cannot set the cluster time to the clocks; will retry", "error", err)
+			r.Log.Warn("cannot adjust the cluster time to the nodes' clocks; will retry", "error", err)
 		}
 		failing = err != nil
 	}
@@ -73,7 +73,7 @@ func (r *Roster) setTime(ctx context.Context, shift tree.Shift, write WriteEntry
 	}
 	_, err := write(ctx, fsm.LevelLab, func(at tree.Time) []byte { return fsm.EncodeSetTime(at+shift.By-back, shift) })
 	if err == nil {
-		r.Log.Warn("set the cluster time to the clocks", "by", duration(shift.By).Round(time.Second))
+		r.Log.Warn("adjusted the cluster time to the nodes' clocks", "by", duration(shift.By).Round(time.Second))
 	}
 	return err
 }

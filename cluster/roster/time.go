@@ -195,7 +195,7 @@ func (r *Roster) Clocks() map[string]time.Duration { return r.time.voterSkews() 
 func (r *Roster) Stamp() (tree.Time, error) {
 	_, now, ok := r.time.now(r.View().LastTimeSet())
 	if !ok {
-		return 0, errs.New(errs.NoLeader, nil, "this node does not know yet what time the cluster has")
+		return 0, errs.New(errs.NoLeader, nil, "this node does not know the cluster time yet")
 	}
 	return now, nil
 }
@@ -286,7 +286,7 @@ func (r *Roster) AgreeOnTime(ctx context.Context, urgent bool) error {
 		}
 	}
 	if len(clocks) <= voters/2 {
-		return errs.New(errs.NotReady, nil, "%d of %d voters told the time, that is no majority", len(clocks), voters)
+		return errs.New(errs.NotReady, nil, "only %d of %d voters reported their time, which is not a majority", len(clocks), voters)
 	}
 	slices.Sort(clocks)
 	median := clocks[(len(clocks)-1)/2]
@@ -337,7 +337,7 @@ func (r *Roster) sampleClock(ctx context.Context, s raft.Server, start time.Time
 func (r *Roster) KeepTime(ctx context.Context) {
 	for range signal.Every(clockSyncInterval, ctx.Done()) {
 		if err := r.AgreeOnTime(ctx, false); err != nil && ctx.Err() == nil {
-			r.Log.Debug("the clocks were not compared", "reason", err)
+			r.Log.Debug("cannot compare the nodes' clocks", "reason", err)
 		}
 	}
 }

@@ -29,7 +29,7 @@ func (s *Store) checkMeta(id string, writeMissing bool) error {
 	}
 	var meta raft.SnapshotMeta
 	if err := json.Unmarshal(b, &meta); err != nil || meta.ID != id {
-		return s.corruptionError(id, metaFile, "it does not describe its snapshot", err)
+		return s.corruptionError(id, metaFile, "the metadata does not match the snapshot", err)
 	}
 	sum := sha256.Sum256(b)
 	want := hex.EncodeToString(sum[:]) + "\n"
@@ -43,7 +43,7 @@ func (s *Store) checkMeta(id string, writeMissing bool) error {
 	case err != nil:
 		return s.corruptionError(id, metaSumFile, "it can't be read", err)
 	case string(got) != want:
-		return s.corruptionError(id, metaFile, "its SHA-256 is not the one of its seal", nil)
+		return s.corruptionError(id, metaFile, "its SHA-256 differs from the recorded checksum", nil)
 	}
 	return nil
 }
@@ -67,7 +67,7 @@ func (s *Store) checkState(ctx context.Context, id string) error {
 		switch {
 		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 			if err := sum.Check(); err != nil {
-				return s.corruptionError(id, StateFile, "its content is not what was written", err)
+				return s.corruptionError(id, StateFile, "its content has changed since it was written", err)
 			}
 			return nil
 		case err != nil:

@@ -79,7 +79,7 @@ func (s *Store) decrypt(meta *raft.SnapshotMeta, r io.ReadCloser) (*raft.Snapsho
 	}
 	if decrypter, ok := state.(*atrest.Reader); err == nil && ok {
 		if meta.Size, ok = decrypter.PlainSize(info.Size()); !ok {
-			err = s.corruptionError(meta.ID, StateFile, "it is cut off", nil)
+			err = s.corruptionError(meta.ID, StateFile, "it is truncated", nil)
 		}
 	}
 	if err == nil {

@@ -199,7 +199,7 @@ func (s *Store) report(d *datadir.DamageError) *datadir.DamageError {
 // it was listed.
 func (s *Store) reportUnlessOutdated(id string, err error) error {
 	if s.outdated(id) {
-		return fmt.Errorf("snapshot %s was removed for newer ones", id)
+		return fmt.Errorf("snapshot %s was removed because newer ones exist", id)
 	}
 	var d *datadir.DamageError
 	if errors.As(err, &d) {
@@ -250,7 +250,7 @@ func (s *Store) Cover(log raft.LogStore) error {
 		return err
 	}
 	if len(list) == 0 || list[0].Index+1 < first {
-		return &datadir.DamageError{Path: s.dir, Index: first - 1, Reason: fmt.Sprintf("no snapshot reaches up to the log, which begins at %d", first)}
+		return &datadir.DamageError{Path: s.dir, Index: first - 1, Reason: fmt.Sprintf("no snapshot covers the entries before the log, which begins at %d", first)}
 	}
 	return nil
 }

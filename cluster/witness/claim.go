@@ -35,9 +35,9 @@ type Forgotten struct {
 // Error implements error.
 func (f *Forgotten) Error() string {
 	if !f.Known.sameStart(f.Claimed) && f.Claimed.Starts <= f.Known.Starts {
-		return fmt.Sprintf("server %s was started %d times, and its directory knows of %d", f.Known.Server, f.Known.Starts, f.Claimed.Starts-1)
+		return fmt.Sprintf("server %s has been started %d times, but its directory records only %d starts", f.Known.Server, f.Known.Starts, f.Claimed.Starts-1)
 	}
-	return fmt.Sprintf("server %s had entry %d of term %d, in term %d, and its directory ends with entry %d of term %d, in term %d", f.Known.Server,
+	return fmt.Sprintf("server %s had stored entry %d of term %d (during term %d), but its directory ends with entry %d of term %d (during term %d)", f.Known.Server,
 		f.Known.LastIndex, f.Known.LastTerm, f.Known.Term, f.Claimed.LastIndex, f.Claimed.LastTerm, f.Claimed.Term)
 }
 

@@ -67,7 +67,7 @@ const claimSteps = 16
 
 // ErrTooHard means that the search reached Request.MaxSteps. A solution may still
 // exist.
-var ErrTooHard = errors.New("the search was given up")
+var ErrTooHard = errors.New("the search exceeded its step limit")
 
 // NoRoom is the error for a valid Choice that does not fit.
 type NoRoom struct {
@@ -230,7 +230,7 @@ func (p *choiceBuilder) placeNext(r *Request) (bool, error) {
 		allocations[i] = tree.AllocationOf{Provider: tree.ByUUID(a.Provider.UUID()), Class: a.Class, Amount: a.Amount}
 	}
 	if ok, err = p.tryClaim(allocations); err == nil && !ok {
-		err = fmt.Errorf("%v can't be claimed, though it was found", allocations)
+		err = fmt.Errorf("%v can't be claimed, although the search selected it", allocations)
 	}
 	p.lastAllocations, p.lastRequest = allocations, r
 	return ok, err
@@ -367,7 +367,7 @@ func (p *choiceBuilder) areaRequests(field string) ([]*Request, error) {
 		all = append(all, &r)
 	}
 	if len(all) == 0 {
-		return nil, invalid(field, "no provider has the trait %s there", c.Level)
+		return nil, invalid(field, "no provider in the searched tree has the trait %s", c.Level)
 	}
 	first := c.Consumers[0].Consumer
 	at := int(binary.BigEndian.Uint64(first[8:]) % uint64(len(all))) //nolint:gosec // below their number

@@ -155,9 +155,9 @@ func (r *Request) check() *Error {
 	case r.Limit < 0:
 		return invalid("limit", "the limit must not be negative")
 	case r.MaxGenerated < 0:
-		return invalid("max_generated", "the bound must not be negative")
+		return invalid("max_generated", "the search's step limit must not be negative")
 	case r.MaxSteps < 0:
-		return invalid("max_steps", "the bound must not be negative")
+		return invalid("max_steps", "the search's step limit must not be negative")
 	case r.Prefer > Spread:
 		return invalid("prefer", "there is no such preference")
 	}
@@ -198,12 +198,12 @@ func (g *Group) check(i int) *Error {
 	}
 	for j, choice := range g.Required {
 		if len(choice) == 0 {
-			return invalid(fmt.Sprintf("groups[%d].required[%d]", i, j), "a choice without traits")
+			return invalid(fmt.Sprintf("groups[%d].required[%d]", i, j), "a list of alternative traits is empty")
 		}
 	}
 	for j, choice := range g.MemberOf {
 		if len(choice) == 0 {
-			return invalid(fmt.Sprintf("groups[%d].member_of[%d]", i, j), "a choice without aggregates")
+			return invalid(fmt.Sprintf("groups[%d].member_of[%d]", i, j), "a list of alternative aggregates is empty")
 		}
 	}
 	return nil

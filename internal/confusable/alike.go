@@ -45,5 +45,5 @@ func skeleton(name string) string {
 
 // Describe returns the text of a warning about a result of Alike. kind is a noun such as "user".
 func Describe(kind, name, other string) string {
-	return fmt.Sprintf("the %s %+q looks like %+q, but they count as two", kind, name, other)
+	return fmt.Sprintf("the %s %+q looks like %+q, but they are different names", kind, name, other)
 }

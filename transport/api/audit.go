@@ -65,7 +65,7 @@ func auditError(err error) error {
 	case errors.As(err, &cursor):
 		return reject(wire.CodeInvalid, "after", "%v", err)
 	case errors.As(err, &broken):
-		return reject(wire.CodeInternal, "", "the audit is broken: %v; see treenode audit verify", err)
+		return reject(wire.CodeInternal, "", "the audit log is broken: %v; check it with treenode audit verify", err)
 	}
 	return err
 }

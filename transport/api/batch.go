@@ -43,7 +43,7 @@ func (c *call) batch() (response, error) {
 	case n == 0:
 		return response{}, reject(wire.CodeInvalid, "calls", "at least one call is needed")
 	case n > wire.TogetherMax:
-		return response{}, reject(wire.CodeTooLarge, "calls", "%d calls are more than %d", n, wire.TogetherMax)
+		return response{}, reject(wire.CodeTooLarge, "calls", "the batch has %d calls, more than the limit of %d", n, wire.TogetherMax)
 	}
 	responses := make([]batchRecorder, len(req.Calls))
 	var wg sync.WaitGroup
@@ -96,7 +96,7 @@ func (c *call) serveBatched(ctx context.Context, batched *wire.TogetherCall, aut
 	}()
 	target, err := url.ParseRequestURI(batched.Path)
 	if err != nil || !strings.HasPrefix(batched.Path, "/v1/") {
-		c.s.fail(out, reject(wire.CodeInvalid, "path", "a path below /v1 is needed, with its query, not %q", excerpt(batched.Path)))
+		c.s.fail(out, reject(wire.CodeInvalid, "path", "the path must start with /v1/ and may have a query; got %q", excerpt(batched.Path)))
 		return
 	}
 	if batched.Timeout > 0 {

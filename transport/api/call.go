@@ -190,7 +190,7 @@ func (c *call) readBody() ([]byte, error) {
 		}
 		var ok bool
 		if c.releaseBody, ok = c.s.memory.TakeBody(c.r, n); !ok {
-			return nil, reject(wire.CodeBusy, "", "too many large requests are under way")
+			return nil, reject(wire.CodeBusy, "", "too many large requests are in progress; try again")
 		}
 		var rest []byte
 		rest, err = io.ReadAll(io.LimitReader(c.r.Body, int64(wire.BodyBytesMax+1-len(body))))
@@ -266,14 +266,14 @@ func (c *call) consistency() (cluster.Level, uint64, error) {
 		return cluster.Session, index, nil
 	case wire.Stale, wire.Linearizable, "":
 		if text != "" {
-			return 0, 0, reject(wire.CodeInvalid, wire.ParamIndex, "an index goes with consistency=session only")
+			return 0, 0, reject(wire.CodeInvalid, wire.ParamIndex, "an index can be given only with consistency=session")
 		}
 		if level == wire.Stale {
 			return cluster.Stale, 0, nil
 		}
 		return cluster.Linearizable, 0, nil
 	default:
-		return 0, 0, reject(wire.CodeInvalid, wire.ParamConsistency, "stale, session or linearizable is needed, not %q", excerpt(string(level)))
+		return 0, 0, reject(wire.CodeInvalid, wire.ParamConsistency, "the consistency must be stale, session or linearizable, not %q", excerpt(string(level)))
 	}
 }
 

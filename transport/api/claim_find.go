@@ -102,7 +102,7 @@ func (c *call) parseFind(f wire.FindClaim) (*findRequest, error) {
 		return nil, prefixErrorField("find.question", err)
 	}
 	if f.WaitSeconds < 0 || f.WaitSeconds > wire.FindClaimWaitMax {
-		return nil, reject(wire.CodeInvalid, "find.wait_seconds", "a claim waits up to %d seconds", wire.FindClaimWaitMax)
+		return nil, reject(wire.CodeInvalid, "find.wait_seconds", "a claim can wait for at most %d seconds", wire.FindClaimWaitMax)
 	}
 	if len(f.Within) > wire.FindClaimWithinMax {
 		return nil, reject(wire.CodeInvalid, "find.within", "at most %d claims can be named", wire.FindClaimWithinMax)
@@ -112,7 +112,7 @@ func (c *call) parseFind(f wire.FindClaim) (*findRequest, error) {
 		return nil, rejected
 	}
 	if req.Question.After != nil {
-		return nil, reject(wire.CodeInvalid, "find.question.after", "a claim can't use after: apply the change first")
+		return nil, reject(wire.CodeInvalid, "find.question.after", "a claim can't have the field \"after\": apply the change first")
 	}
 	return req, nil
 }
@@ -269,12 +269,12 @@ func choiceOf(s *tree.State, f wire.FindClaim, consumers []tree.ConsumerClaim) (
 	}
 	switch {
 	case f.GraceSeconds < 0 || f.GraceSeconds > wire.ForSecondsMax:
-		return nil, reject(wire.CodeInvalid, "grace_seconds", "%d; a grace period may last up to 10 years", f.GraceSeconds)
+		return nil, reject(wire.CodeInvalid, "grace_seconds", "the grace period is %d seconds; it must be from 0 to 10 years", f.GraceSeconds)
 	case f.GraceSeconds != 0 && end.Lease == 0:
 		return nil, reject(wire.CodeInvalid, "grace_seconds", "only a claim with lease_seconds has a grace period")
 	case s.Rules() < tree.RulesFifth && declaresJob(f):
 		return nil, reject(wire.CodeInvalid, "lease_seconds",
-			"a leased claim can have for_seconds, grace_seconds or within once all members of the cluster are upgraded")
+			"for_seconds, grace_seconds and within can be used with a lease only after all members of the cluster are upgraded")
 	}
 	choice := &candidates.Choice{
 		Request: *request, Level: f.Spread, Consumers: consumers, Names: consumerNames(f.Name, len(consumers)), For: end.For, Lease: end.Lease,

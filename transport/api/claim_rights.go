@@ -88,7 +88,7 @@ func (c *call) confinedError(e *tree.Error) *wire.Error {
 	case e.Code != tree.CodeConsumerNotFound && (!refused || e.Field != tree.FieldOtherClaim):
 		return nil
 	case !mayRead:
-		return reject(wire.CodeForbidden, "", "the policy does not allow %s to you, and your project has no claim here that ends by itself", policy.WriteConsumers)
+		return reject(wire.CodeForbidden, "", "the policy does not allow %s to you, and your project has no expiring claim here", policy.WriteConsumers)
 	}
 	apiErr := fromTree(e)
 	apiErr.Field, apiErr.Op = "", nil

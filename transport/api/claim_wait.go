@@ -128,11 +128,11 @@ func (c *call) endWait(req *findRequest, choice *candidates.Choice, w *cluster.W
 	switch {
 	case explained != nil:
 	case w.Limit != nil && w.Limit.User != "":
-		reason = fmt.Sprintf("earlier claims of user %s wait for what is left of their limit on %s", excerpt(w.Limit.User), w.Limit.Class)
+		reason = fmt.Sprintf("earlier claims of user %s are waiting for the rest of their limit on %s", excerpt(w.Limit.User), w.Limit.Class)
 	case w.Limit != nil:
-		reason = fmt.Sprintf("earlier claims of project %s wait for what is left of its limit on %s", excerpt(w.Limit.Project), w.Limit.Class)
+		reason = fmt.Sprintf("earlier claims of project %s are waiting for the rest of its limit on %s", excerpt(w.Limit.Project), w.Limit.Class)
 	case w.Withheld != nil:
-		reason = "a job had to refuse what is free: " + w.Withheld.Reason
+		reason = "a job found the free resources unusable: " + w.Withheld.Reason
 	case w.Ahead > 0:
 		reason, code = fmt.Sprintf("what is free is reserved for earlier claims (%d waiting)", w.Ahead), wire.ReasonReserved
 	}

@@ -173,7 +173,7 @@ func (c *call) makeJoinToken() (response, error) {
 		return response{}, err
 	}
 	if body.LifeSeconds <= 0 || body.LifeSeconds > math.MaxInt32 {
-		return response{}, reject(wire.CodeInvalid, "life_seconds", "%d; a token lives from a minute to 30 days", body.LifeSeconds)
+		return response{}, reject(wire.CodeInvalid, "life_seconds", "the lifetime is %d seconds; it must be from a minute to 30 days", body.LifeSeconds)
 	}
 	life := time.Duration(body.LifeSeconds) * time.Second
 	if body.Token == "" {
@@ -204,7 +204,7 @@ func (c *call) joinTokenAgain() (response, error) {
 		return response{}, err
 	}
 	if body.Token == "" {
-		return response{}, reject(wire.CodeRequestIDReused, wire.HeaderRequestID, "this request has made a token, whose secret cannot be shown again")
+		return response{}, reject(wire.CodeRequestIDReused, wire.HeaderRequestID, "this request has already created a token, whose secret cannot be shown again")
 	}
 	tokens, err := c.s.node.JoinTokens(c.r.Context())
 	if err != nil {
@@ -215,7 +215,7 @@ func (c *call) joinTokenAgain() (response, error) {
 			return c.joinTokenResponse(t, body.Token, nil)
 		}
 	}
-	return response{}, reject(wire.CodeMemberNotFound, "token", "this request has made a token, which has since been revoked")
+	return response{}, reject(wire.CodeMemberNotFound, "token", "this request has already created a token, which has since been revoked")
 }
 
 func (c *call) joinTokenResponse(token cluster.JoinToken, secret string, err error) (response, error) {

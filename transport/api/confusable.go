@@ -111,5 +111,5 @@ func describeDifference(name, other string) string {
 	case norm.NFC.String(name) == norm.NFC.String(other):
 		return "accented letters are composed differently"
 	}
-	return "quotes, dashes, blanks or characters without a width"
+	return "quotes, dashes, spaces or zero-width characters"
 }

@@ -150,7 +150,7 @@ func (c *call) putConsumer() (response, error) {
 		if bodyID, rejected := parseUUID("uuid", body.UUID); rejected != nil {
 			return response{}, rejected
 		} else if bodyID != u {
-			return response{}, reject(wire.CodeInvalid, "uuid", "the body is about consumer %s, the path about %s", bodyID, u)
+			return response{}, reject(wire.CodeInvalid, "uuid", "the body names consumer %s, but the path names %s", bodyID, u)
 		}
 	}
 	t := wire.Txn{Ops: []wire.Op{{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{{

@@ -53,7 +53,7 @@ func convertCordon(o wire.CordonProvider) (tree.Op, *wire.Error) {
 			return op, reject(wire.CodeInvalid, "since", "the time is before 1970")
 		}
 	case o.By != "":
-		return op, reject(wire.CodeInvalid, "by", "by defaults to the caller and can only be set together with since")
+		return op, reject(wire.CodeInvalid, "by", "\"by\" defaults to the caller, and can be set only together with \"since\"")
 	}
 	return op, nil
 }

@@ -32,7 +32,7 @@ func checkWellFormed(body []byte) *wire.Error {
 		return malformed("%v", err)
 	}
 	if i := loneSurrogate(body); i >= 0 {
-		return malformed("at byte %d: half of a UTF-16 pair is not a character", i)
+		return malformed("at byte %d: an unpaired UTF-16 surrogate is not a valid character", i)
 	}
 	return nil
 }

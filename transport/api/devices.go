@@ -24,7 +24,7 @@ func (c *call) devices() (response, error) {
 		return response{}, err
 	}
 	if len(q.Of) > wire.OverviewOfMax {
-		return response{}, reject(wire.CodeTooLarge, "of", "%d providers, at most %d can be requested at once", len(q.Of), wire.OverviewOfMax)
+		return response{}, reject(wire.CodeTooLarge, "of", "%d providers were requested; the limit is %d", len(q.Of), wire.OverviewOfMax)
 	}
 	view, err := c.view()
 	if err != nil {

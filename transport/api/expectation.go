@@ -22,7 +22,7 @@ func convertProviderHas(in *wire.ProviderHas) (tree.Precondition, *wire.Error) {
 		}
 	}
 	if len(in.Classes) > 0 && in.Inventories == nil {
-		return tree.Precondition{}, reject(wire.CodeInvalid, "classes", "classes restricts the comparison of inventories, which is missing")
+		return tree.Precondition{}, reject(wire.CodeInvalid, "classes", "\"classes\" can be used only together with \"inventories\"")
 	}
 	has := &tree.Expectation{Name: in.Name, Classes: in.Classes}
 	if in.Inventories != nil {

@@ -20,11 +20,11 @@ func (c *call) fit() (response, error) {
 		return response{}, err
 	}
 	if len(body.Questions) > wire.FitQuestionsMax {
-		return response{}, reject(wire.CodeTooLarge, "questions", "%d questions; the limit is %d", len(body.Questions), wire.FitQuestionsMax)
+		return response{}, reject(wire.CodeTooLarge, "questions", "the request has %d questions; the limit is %d", len(body.Questions), wire.FitQuestionsMax)
 	}
 	for i, q := range body.Questions {
 		if q.After != nil {
-			return response{}, reject(wire.CodeInvalid, fmt.Sprintf("questions[%d].after", i), "after must be set at the top level, where it applies to all questions")
+			return response{}, reject(wire.CodeInvalid, fmt.Sprintf("questions[%d].after", i), "\"after\" must be set at the top level, where it applies to all questions")
 		}
 	}
 	scope, err := c.beginQuery(body.After)

@@ -34,13 +34,13 @@ func (c *call) ownHistory(s *tree.State, q audit.HistoryQuery) (audit.Page, erro
 		}
 	}
 	if q.Gone && q.Since.IsZero() && !slices.ContainsFunc(own, func(r audit.Record) bool { return r.Kind == audit.Change }) {
-		return audit.Page{}, reject(wire.CodeForbidden, "of", "this node knows no such claim of yours, and you may read only the history of your own claims")
+		return audit.Page{}, reject(wire.CodeForbidden, "of", "this node has no record of such a claim of yours, and you may read only the history of your own claims")
 	}
 	cursor := func(r *audit.Record) string { return fmt.Sprintf("%s-%d-%d", r.Kind, r.Index, r.Command) }
 	if after != "" {
 		i := slices.IndexFunc(own, func(r audit.Record) bool { return cursor(&r) == after })
 		if i < 0 {
-			return audit.Page{}, reject(wire.CodeInvalid, "after", "%q is not the \"next\" of an earlier page", excerpt(after))
+			return audit.Page{}, reject(wire.CodeInvalid, "after", "%q is not a valid page cursor: use the \"next\" value of the previous page", excerpt(after))
 		}
 		own = own[i+1:]
 	}

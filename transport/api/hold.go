@@ -68,7 +68,7 @@ func (c *call) getHold() (response, error) {
 	case !exists && endless:
 		return response{}, reject(wire.CodeConsumerNotFound, "uuid", "%s has no claim", excerpt(ref))
 	case !exists:
-		return response{}, reject(wire.CodeConsumerNotFound, "uuid", "%s has no claim that ends by itself", excerpt(ref))
+		return response{}, reject(wire.CodeConsumerNotFound, "uuid", "%s has no claim with an expiry or a lease", excerpt(ref))
 	}
 	include := anyProvider
 	if below := c.query.Get("below"); below != "" {
@@ -201,9 +201,9 @@ func convertHold(o wire.HoldConsumer) (tree.Op, *wire.Error) {
 func holdEnd(forSeconds, leaseSeconds int64) (tree.SetHold, *wire.Error) {
 	switch {
 	case forSeconds < 0 || forSeconds > wire.ForSecondsMax:
-		return tree.SetHold{}, reject(wire.CodeInvalid, "for_seconds", "%d; a claim may last from 1 second to 10 years", forSeconds)
+		return tree.SetHold{}, reject(wire.CodeInvalid, "for_seconds", "the duration is %d seconds; a claim may last from 1 second to 10 years", forSeconds)
 	case leaseSeconds < 0 || leaseSeconds != 0 && leaseSeconds < wire.LeaseSecondsMin || leaseSeconds > wire.LeaseSecondsMax:
-		return tree.SetHold{}, reject(wire.CodeInvalid, "lease_seconds", "%d; a lease is from %d to %d seconds", leaseSeconds, wire.LeaseSecondsMin, wire.LeaseSecondsMax)
+		return tree.SetHold{}, reject(wire.CodeInvalid, "lease_seconds", "the lease is %d seconds; it must be from %d to %d seconds", leaseSeconds, wire.LeaseSecondsMin, wire.LeaseSecondsMax)
 	}
 	return tree.SetHold{For: forSeconds * microsPerSecond, Lease: uint32(leaseSeconds)}, nil
 }

@@ -29,7 +29,7 @@ func (c *call) renewHolds() (response, error) {
 		return response{}, err
 	}
 	if len(req.Consumers) > wire.RenewMax {
-		return response{}, reject(wire.CodeTooLarge, "consumers", "%d consumers; at most %d can be renewed at once", len(req.Consumers), wire.RenewMax)
+		return response{}, reject(wire.CodeTooLarge, "consumers", "%d consumers were given; at most %d can be renewed at once", len(req.Consumers), wire.RenewMax)
 	}
 	local, err := c.s.node.Read(c.r.Context(), cluster.Stale, 0)
 	if err != nil {

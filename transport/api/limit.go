@@ -63,7 +63,7 @@ func (c *call) listLimits() (response, error) {
 	if after := c.query.Get("after"); after != "" {
 		slash := strings.LastIndexByte(after, '/')
 		if slash < 0 {
-			return response{}, reject(wire.CodeInvalid, "after", "%q is not the \"next\" of an earlier page", excerpt(after))
+			return response{}, reject(wire.CodeInvalid, "after", "%q is not a valid page cursor: use the \"next\" value of the previous page", excerpt(after))
 		}
 		project, class = after[:slash], after[slash+1:]
 	}

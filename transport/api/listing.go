@@ -45,7 +45,7 @@ func (c *call) providerCursor() (uint32, error) {
 	}
 	n, err := strconv.ParseUint(text, 10, 32)
 	if err != nil {
-		return 0, reject(wire.CodeInvalid, "after", "%q is not the \"next\" of an earlier page", excerpt(text))
+		return 0, reject(wire.CodeInvalid, "after", "%q is not a valid page cursor: use the \"next\" value of the previous page", excerpt(text))
 	}
 	return uint32(n), nil
 }
@@ -226,7 +226,7 @@ func (c *call) subtreeResponse(top func(tree.Provider) tree.Provider) (response,
 	all := top(p).Subtree()
 	if len(all) > c.s.maxTreeSize {
 		return response{}, reject(wire.CodeTooLarge, "provider",
-			"%d providers are below %s, the limit of one answer is %d; list them with in_tree, page by page, or ask for smaller subtrees",
+			"%d providers are below %s, but one response can have at most %d; list them page by page with in_tree, or request smaller subtrees",
 			len(all), top(p).Name(), c.s.maxTreeSize)
 	}
 	return listResponse(stateOf(view), "providers", all, showProviderWithOutage(view.Tree.Service()), ""), nil

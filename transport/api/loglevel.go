@@ -19,7 +19,9 @@ type LogLevels interface {
 // fixedLevels implements LogLevels for a node whose levels can't be changed.
 type fixedLevels struct{}
 
-func (fixedLevels) Set(string, string) error { return errors.New("level: it can't be changed here") }
+func (fixedLevels) Set(string, string) error {
+	return errors.New("level: this node does not support changing its log level")
+}
 
 func (fixedLevels) All() (string, map[string]string) { return "info", map[string]string{} }
 

@@ -70,7 +70,7 @@ func requestOf(s *tree.State, q wire.Question) (*candidates.Request, error) {
 	case "spread":
 		r.Prefer = candidates.Spread
 	default:
-		return nil, reject(wire.CodeInvalid, "prefer", "pack or spread is needed, not %q", excerpt(q.Prefer))
+		return nil, reject(wire.CodeInvalid, "prefer", "the preference must be pack or spread, not %q", excerpt(q.Prefer))
 	}
 	var err error
 	if r.Below, err = providerUUID(s, "below", q.Below); err != nil {
@@ -105,9 +105,9 @@ const maxAvoid = 256
 func avoidedProviders(s *tree.State, names []string) ([]tree.UUID, error) {
 	switch {
 	case len(names) > maxAvoid:
-		return nil, reject(wire.CodeTooLarge, "avoid", "%d providers; at most %d can be avoided", len(names), maxAvoid)
+		return nil, reject(wire.CodeTooLarge, "avoid", "%d providers were given; at most %d can be avoided", len(names), maxAvoid)
 	case len(names) > 0 && s.Rules() < tree.RulesFourth: // an older leader would reject the question
-		return nil, reject(wire.CodeInvalid, "avoid", "providers can be avoided once all members of the cluster are upgraded")
+		return nil, reject(wire.CodeInvalid, "avoid", "providers can be avoided only after all members of the cluster are upgraded")
 	}
 	var ids []tree.UUID
 	for i, name := range names {

@@ -26,7 +26,7 @@ func addGPUCount(q wire.Question) (wire.Question, error) {
 	case count > 0 && q.Query != "":
 		return q, reject(wire.CodeInvalid, "gpus.count", "count can't be combined with query")
 	case count == 0 && *q.GPUs != wire.GPUs{} && !slices.ContainsFunc(q.Groups, hasGPUs):
-		return q, reject(wire.CodeInvalid, "gpus.count", "count is needed, or %s in a group", gpu.Class)
+		return q, reject(wire.CodeInvalid, "gpus.count", "give count, or request %s in a group", gpu.Class)
 	case count == 0:
 		return q, nil
 	}

@@ -55,7 +55,7 @@ func (c *call) ownerParams() (cluster.Owner, error) {
 	case mine && user != "":
 		return cluster.Owner{}, reject(wire.CodeInvalid, "mine", "mine and user can't be combined")
 	case mine && c.out.identity.User == "" && login == "":
-		return cluster.Owner{}, reject(wire.CodeInvalid, "mine", "the request has no user; pass login too")
+		return cluster.Owner{}, reject(wire.CodeInvalid, "mine", "the request is not authenticated as a user, so it must also have the parameter login")
 	case mine:
 		user = c.out.identity.User
 	}

@@ -64,7 +64,7 @@ func (c *call) storeReceipt(outcome fsm.Receipt, request [32]byte) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.originContext()), receiptTimeout)
 	defer cancel()
 	if _, err := c.s.node.Propose(ctx, outcome.Command(c.requestID, request)); err != nil {
-		c.s.log.Warn("the outcome of a request was not recorded, so a repetition would run it again", "request_id", c.out.requestID, "error", err)
+		c.s.log.Warn("cannot record the outcome of a request; a retry would run it again", "request_id", c.out.requestID, "error", err)
 	}
 }
 

@@ -115,7 +115,7 @@ func (r *responseWriter) reserveMemory(bytes int) (release func(), err error) {
 	}
 	release, ok := r.reserve(bytes)
 	if !ok {
-		return nil, reject(wire.CodeBusy, "", "too much memory is held by responses to slow clients")
+		return nil, reject(wire.CodeBusy, "", "responses to slow clients use too much memory; try again")
 	}
 	return release, nil
 }

@@ -115,10 +115,10 @@ func (c *call) statusFilter(view *fsm.View, owner cluster.Owner) (f status.Filte
 		return f, err
 	}
 	if f.Free && f.Idle {
-		return f, reject(wire.CodeInvalid, "idle", "only what is claimed can be idle")
+		return f, reject(wire.CodeInvalid, "idle", "idle and free can't be combined: only claimed GPUs can be idle")
 	}
 	if f.Free && owner != (cluster.Owner{}) {
-		return f, reject(wire.CodeInvalid, "free", "what is free has no user")
+		return f, reject(wire.CodeInvalid, "free", "free can't be combined with a user: free GPUs have none")
 	}
 	if len(c.query["host"]) > maxHostFilters {
 		return f, reject(wire.CodeInvalid, "host", "at most %d hosts can be named; use a pattern such as gpu-*", maxHostFilters)
@@ -188,6 +188,6 @@ func (c *call) reportSamples(samples []cluster.Sample, agent *cluster.Agent) {
 	ctx, cancel := context.WithTimeout(c.r.Context(), leaderTimeout)
 	defer cancel()
 	if _, err := c.live(ctx, cluster.LiveRequest{Report: samples, Agent: agent}); err != nil {
-		c.s.log.Debug("the leader did not take the GPU samples", "error", err)
+		c.s.log.Debug("the leader did not accept the GPU samples", "error", err)
 	}
 }

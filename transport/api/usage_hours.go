@@ -34,7 +34,7 @@ func usageHoursRoute() route {
 func (c *call) usageHours() (response, error) {
 	if c.s.auditDir == "" {
 		return response{}, reject(wire.CodeNotFound, "",
-			"hours are summed from the audit log, and this node keeps none; an administrator turns it on with \"treenode serve --audit-dir\"")
+			"hours are computed from the audit log, which this node does not keep; an administrator can turn it on with \"treenode serve --audit-dir\"")
 	}
 	by := strings.Split(cmp.Or(c.query.Get("by"), wire.ByUser), ",")
 	q, err := c.hoursQuery(by)
@@ -115,7 +115,7 @@ func (c *call) sumHours(q audit.HoursQuery) (result audit.HoursResult, err error
 	case c.s.hoursSlot <- struct{}{}:
 		defer func() { <-c.s.hoursSlot }()
 	case <-time.After(hoursSlotTimeout):
-		return result, reject(wire.CodeBusy, "", "another sum of hours is running")
+		return result, reject(wire.CodeBusy, "", "another query for hours is running; try again")
 	}
 	view, err := c.view()
 	if err != nil {

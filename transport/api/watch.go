@@ -96,7 +96,7 @@ func (c *call) watch() (response, error) {
 	// The linearizable read covers every index that any node has sent. A watch from a later index would
 	// silently miss all changes until the log reached it.
 	if lastIndex := max(view.Index, page.Applied); w.sentIndex > lastIndex {
-		return response{}, reject(wire.CodeChangesGone, "after", "the log has %d entries, not %d: the index belongs to another cluster; list again", lastIndex, w.sentIndex)
+		return response{}, reject(wire.CodeChangesGone, "after", "the log has only %d entries, not %d, so the index belongs to another cluster; list again", lastIndex, w.sentIndex)
 	}
 	c.out.Header().Set("X-Accel-Buffering", "no") // otherwise nginx and similar proxies buffer the events
 	media := mediaTypeJSONLines
@@ -151,7 +151,7 @@ func (w *watcher) parseCursor(text string) (uint64, error) {
 // feedError converts feed.ErrGone to an API error. Other errors are returned unchanged.
 func feedError(err error) error {
 	if errors.Is(err, feed.ErrGone) {
-		return reject(wire.CodeChangesGone, "after", "some changes since then are not kept any more: list again")
+		return reject(wire.CodeChangesGone, "after", "some changes since then are no longer retained: list again")
 	}
 	return err
 }

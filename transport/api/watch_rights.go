@@ -40,10 +40,10 @@ func (r rights) includes(other rights) bool {
 
 var (
 	// errRightsLost ends a watch.
-	errRightsLost = errors.New("the caller of the watch has lost a right")
+	errRightsLost = errors.New("the watch ended because its caller has lost a permission")
 	// errFewerRights means that events which are already encoded must not be sent. The watch reads them
 	// again from its sentIndex.
-	errFewerRights = errors.New("the caller of the watch may see less")
+	errFewerRights = errors.New("the watch ended because its caller's read permissions were reduced")
 )
 
 // checkRights precedes each write, and updates the watch's rights. If the caller may no longer watch, it

@@ -95,7 +95,7 @@ func (b *budget) take(id Identity, now time.Time) error {
 	}
 	missing := math.Max(0, 1-limiter.TokensAt(now))
 	return &Error{
-		Status: http.StatusTooManyRequests, Message: "too many requests came from you",
+		Status: http.StatusTooManyRequests, Message: "you have sent too many requests; slow down",
 		RetryAfter: max(time.Duration(missing/float64(b.limit)*float64(time.Second)), time.Millisecond),
 	}
 }

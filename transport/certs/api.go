@@ -54,7 +54,7 @@ func OpenAPI(f APIFiles, log hclog.Logger) (*API, error) {
 		return nil, err
 	}
 	if f.Cert == "" {
-		return nil, errors.New(flagTLSCert + ": it is needed where " + flagTLSClientCA + " is given")
+		return nil, errors.New(flagTLSCert + ": required if " + flagTLSClientCA + " is set")
 	}
 	files, err := newReloader([]file{cert, key, {flagTLSClientCA, f.ClientCA}}, log, func(c contents) (apiState, error) { return loadAPI(f, c) })
 	if err != nil {
@@ -72,7 +72,7 @@ func loadAPI(f APIFiles, c contents) (apiState, error) {
 		return apiState{}, fmt.Errorf("%s: %s is a certificate for the peer port", flagTLSCert, f.Cert)
 	}
 	if u := pair.Leaf.ExtKeyUsage; len(u) > 0 && !slices.Contains(u, x509.ExtKeyUsageServerAuth) && !slices.Contains(u, x509.ExtKeyUsageAny) {
-		return apiState{}, fmt.Errorf("%s: %s is not a server's certificate by its key usages", flagTLSCert, f.Cert)
+		return apiState{}, fmt.Errorf("%s: %s lacks the key usage for server authentication", flagTLSCert, f.Cert)
 	}
 	config := &tls.Config{
 		MinVersion: tls.VersionTLS12, CipherSuites: cipherSuites, Certificates: []tls.Certificate{*pair},
@@ -94,7 +94,7 @@ func loadAPI(f APIFiles, c contents) (apiState, error) {
 
 // errPeerAtAPI rejects a peer certificate that is used as a client certificate, so
 // that stealing a node's key does not grant a client's rights.
-var errPeerAtAPI = errors.New("a peer certificate is not good for the API")
+var errPeerAtAPI = errors.New("a peer certificate cannot be used for the API")
 
 func rejectPeerCerts(s tls.ConnectionState) error {
 	for _, c := range s.PeerCertificates[:min(1, len(s.PeerCertificates))] {

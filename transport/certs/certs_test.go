@@ -266,7 +266,7 @@ func TestAPIRejectsBadClientCertificates(t *testing.T) {
 		"good":       {client(own), ""},
 		"another CA": {client(must(t)(untrustedCA.NewClient("ops", nil, inAnHour()))), "x509"},
 		"expired":    {client(must(t)(ca.NewClient("ops", nil, time.Now().Add(-time.Minute)))), "expired"},
-		"a peer's":   {client(must(t)(peers.NewPeer("n1", inAnHour()))), "not good for the API"},
+		"a peer's":   {client(must(t)(peers.NewPeer("n1", inAnHour()))), "cannot be used for the API"},
 		"a server's": {client(server), "x509"},
 		"TLS 1.1":    {&tls.Config{RootCAs: trusted, ServerName: "api.example", MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11}, "version"},
 		"CBC": {&tls.Config{
@@ -344,7 +344,7 @@ func TestOpenErrors(t *testing.T) {
 		"another CA's":     {with(func(f *PeerFiles) { f.CA = put(otherPair.Cert) }), []string{"peer-cert: ", "unknown authority"}},
 		"a client's":       {peerFiles(t, caPair.Cert, client), []string{"peer-cert: ", "not a peer's"}},
 		"another node's":   {peerFiles(t, caPair.Cert, must(t)(ca.NewPeer("n2", inAnHour()))), []string{"peer-cert: ", `"n2"`, `"n1"`}},
-		"a foreign CRL":    {with(func(f *PeerFiles) { f.CRL = put(list) }), []string{"peer-crl: ", "the-file", "none of the CAs"}},
+		"a foreign CRL":    {with(func(f *PeerFiles) { f.CRL = put(list) }), []string{"peer-crl: ", "the-file", "any of the CAs"}},
 		"a CRL that isn't": {with(func(f *PeerFiles) { f.CRL = put([]byte("x")) }), []string{"peer-crl: "}},
 		"too large":        {with(func(f *PeerFiles) { f.CA = put(make([]byte, maxFileBytes+1)) }), []string{"peer-ca: ", "bytes"}},
 	} {

@@ -61,7 +61,7 @@ func (a *Authority) Ends() time.Time { return a.cert.NotAfter }
 // NewPeer issues the certificate for a node's peer port.
 func (a *Authority) NewPeer(nodeID string, until time.Time) (Pair, error) {
 	if !nodeIDPattern.MatchString(nodeID) {
-		return Pair{}, fmt.Errorf("node id %q: letters, digits, dot, dash and underscore, 1 to 64 of them", nodeID)
+		return Pair{}, fmt.Errorf("invalid node id %q: use 1 to 64 letters, digits, dots, dashes and underscores", nodeID)
 	}
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: nodeID}, NotAfter: until,
@@ -98,7 +98,7 @@ func (a *Authority) NewServer(name string, hosts []string, until time.Time) (Pai
 // subject.
 func (a *Authority) NewClient(name string, organizations []string, until time.Time) (Pair, error) {
 	if name == "" || len(name) > 64 {
-		return Pair{}, fmt.Errorf("a client's name has 1 to 64 characters, %q has %d", name, len(name))
+		return Pair{}, fmt.Errorf("a client's name must have 1 to 64 characters, but %q has %d", name, len(name))
 	}
 	return sign(&x509.Certificate{
 		Subject: pkix.Name{CommonName: name, Organization: organizations}, NotAfter: until,

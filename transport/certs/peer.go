@@ -53,7 +53,7 @@ func OpenPeer(nodeID string, f PeerFiles, log hclog.Logger) (*Peer, error) {
 		return nil, err
 	}
 	if f.Cert == "" {
-		return nil, errors.New(flagPeerCert + ": it is needed where " + flagPeerCRL + " is given")
+		return nil, errors.New(flagPeerCert + ": required if " + flagPeerCRL + " is set")
 	}
 	files, err := newReloader(append(all, file{flagPeerCRL, f.CRL}), log, func(c contents) (peerState, error) { return loadPeer(nodeID, f, c) })
 	if err != nil {
@@ -87,7 +87,7 @@ func loadPeer(nodeID string, f PeerFiles, c contents) (peerState, error) {
 	}
 	id, err := s.verify(chain, clampToValidity(pair.Leaf, time.Now()))
 	if err == nil && id != nodeID {
-		err = fmt.Errorf("it is node %q's, and this is node %q", id, nodeID)
+		err = fmt.Errorf("the certificate belongs to node %q, but this is node %q", id, nodeID)
 	}
 	if err != nil {
 		return peerState{}, fmt.Errorf("%s: %s: %w", flagPeerCert, f.Cert, err)
@@ -116,9 +116,9 @@ func clampToValidity(c *x509.Certificate, now time.Time) time.Time {
 
 var (
 	errNotPeerCert   = errors.New("the certificate is not a peer's: it has no URI " + peerScheme + "://" + peerHost + "/<node id>")
-	errNoNodeID      = errors.New("the peer certificate does not name one node")
+	errNoNodeID      = errors.New("the peer certificate must name exactly one node")
 	errUsages        = errors.New("a peer certificate needs the key usages of a server and of a client")
-	errNoCertificate = errors.New("the peer has given no certificate")
+	errNoCertificate = errors.New("the peer presented no certificate")
 )
 
 // verify checks a certificate chain, leaf first, and returns the node ID that it

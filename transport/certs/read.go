@@ -44,7 +44,7 @@ func parseAuthorities(path string, b []byte) ([]*x509.Certificate, error) {
 	}
 	for _, c := range all {
 		if !c.IsCA {
-			return nil, fmt.Errorf("%s: the certificate %q in it is not a CA's", path, c.Subject)
+			return nil, fmt.Errorf("%s: the certificate %q in it is not a CA certificate", path, c.Subject)
 		}
 	}
 	return all, nil
@@ -75,7 +75,7 @@ func parseRevoked(path string, b []byte, authorities []*x509.Certificate) (map[c
 	revoked := map[certID]bool{}
 	for _, list := range lists {
 		if !signedByAny(list, authorities) {
-			return nil, fmt.Errorf("%s: the list of %q is signed by none of the CAs", path, list.Issuer)
+			return nil, fmt.Errorf("%s: the revocation list of %q is not signed by any of the CAs", path, list.Issuer)
 		}
 		for _, e := range list.RevokedCertificateEntries {
 			revoked[certID{string(list.RawIssuer), e.SerialNumber.String()}] = true
@@ -96,7 +96,7 @@ func parseCRLs(path string, b []byte) ([]*x509.RevocationList, error) {
 	lists := make([]*x509.RevocationList, len(blocks))
 	for i, block := range blocks {
 		if block.Type != blockCRL {
-			return nil, block.Refuse("it holds a %q; only revocation lists belong there", block.Type)
+			return nil, block.Refuse("the file contains a %q, but must contain only revocation lists", block.Type)
 		}
 		if lists[i], err = x509.ParseRevocationList(block.Bytes); err != nil {
 			return nil, block.Refuse("%w", err)

@@ -151,7 +151,7 @@ func (w *reloader[T]) warnAboutValidity(now time.Time) {
 	case now.After(cert.Leaf.NotAfter):
 		w.log.Error("the certificate has ended", "file", path, "ended", cert.Leaf.NotAfter)
 	case now.Before(cert.Leaf.NotBefore):
-		w.log.Error("the certificate has not begun", "file", path, "begins", cert.Leaf.NotBefore)
+		w.log.Error("the certificate is not valid yet", "file", path, "begins", cert.Leaf.NotBefore)
 	case cert.Leaf.NotAfter.Sub(now) < expiryWarning:
 		w.log.Warn("the certificate ends soon", "file", path, "ends", cert.Leaf.NotAfter)
 	default:
@@ -180,7 +180,7 @@ func requireAllOrNone(files ...file) error {
 		if f.path != "" {
 			given++
 		} else {
-			missing = append(missing, fmt.Errorf("%s: it is needed where %s is given", f.flag, otherGivenFlag(f.flag, files)))
+			missing = append(missing, fmt.Errorf("%s: required if %s is set", f.flag, otherGivenFlag(f.flag, files)))
 		}
 	}
 	if given == 0 {

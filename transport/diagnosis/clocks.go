@@ -28,7 +28,7 @@ func checkClocks(queriedID string, members []wire.Member, f *Findings) {
 		}
 		switch {
 		case offset.Abs() > skewFailure:
-			f.Bad(wire.FindingFail, "clock", m.ID, found, "set it: run chrony or systemd-timesyncd on all nodes")
+			f.Bad(wire.FindingFail, "clock", m.ID, found, "correct the clock: run chrony or systemd-timesyncd on all nodes")
 		case offset.Abs() > skewWarning:
 			f.Bad(wire.FindingWarn, "clock", m.ID, found, "run chrony or systemd-timesyncd on all nodes")
 		default:

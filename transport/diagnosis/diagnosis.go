@@ -57,7 +57,7 @@ func Of(c wire.Cluster, now time.Time) Findings {
 // Cluster checks the leader, the quorum, and the members' versions and clocks.
 func Cluster(c wire.Cluster, f *Findings) {
 	if len(c.Members) == 0 { // the node has not joined; its Trouble field explains why
-		f.Bad(wire.FindingFail, "leader", c.NodeID, "this node belongs to no cluster yet", "see what it says itself; ask a node of the cluster with --endpoint")
+		f.Bad(wire.FindingFail, "leader", c.NodeID, "this node belongs to no cluster yet", "see the problem that this node reports; to check the cluster, pass one of its nodes with --endpoint")
 		return
 	}
 	checkLeader(c, f)
@@ -105,9 +105,9 @@ func checkQuorum(members []wire.Member, f *Findings) {
 	}
 	switch {
 	case healthy < majority && certError:
-		f.Bad(wire.FindingFail, "quorum", "", found, "renew the certificates, as is said of each node: nothing is lost")
+		f.Bad(wire.FindingFail, "quorum", "", found, "renew the certificates as the findings for each node describe: nothing is lost")
 	case healthy < majority && waiting > 0:
-		f.Bad(wire.FindingFail, "quorum", "", found, "see the findings for "+strings.Join(missing, ", ")+": a node that waits says what it needs")
+		f.Bad(wire.FindingFail, "quorum", "", found, "see the findings for "+strings.Join(missing, ", ")+": they say what each node is waiting for")
 	case healthy < majority:
 		f.Bad(wire.FindingFail, "quorum", "", found,
 			"bring back "+strings.Join(missing, ", ")+"; see the findings for each: nothing is lost. Only if their disks are lost for good, see docs/backup.md, \"Most nodes are lost for good\"")
@@ -118,7 +118,7 @@ func checkQuorum(members []wire.Member, f *Findings) {
 	case voters%2 == 0 && healthy == voters:
 		f.Bad(wire.FindingWarn, "quorum", "", fmt.Sprintf("%d voters survive as many failures as %d", voters, voters-1), "add a voter or remove one")
 	case healthy == majority:
-		f.Bad(wire.FindingWarn, "quorum", "", found+": none more may fail",
+		f.Bad(wire.FindingWarn, "quorum", "", found+": one more failure would stop the cluster",
 			"bring back "+strings.Join(missing, ", ")+"; see its findings. If its machine is lost, see docs/operations.md, \"Replace a node\"")
 	default:
 		f.OK("quorum", "", "%s: %d may fail", found, healthy-majority)
@@ -142,7 +142,7 @@ func Member(m wire.Member, commit uint64, f *Findings) {
 			start = "if its machine is up, start it again there: `systemctl restart treenode`"
 		}
 		found := "no answer from " + m.Peer + ": " + m.Error
-		fix := start + ". If that does not help, see what it says itself, here or in its log (journalctl -u treenode), and look at the network to " + m.Peer
+		fix := start + ". If that does not help, see the problem that it reports, here or in its log (journalctl -u treenode), and check the network to " + m.Peer
 		if m.Demoted {
 			found, fix = found+"; "+Demotion(m), fix+". If its machine is gone, remove it: `treenode cluster remove "+m.ID+"`"
 		}
@@ -154,7 +154,7 @@ func Member(m wire.Member, commit uint64, f *Findings) {
 	}
 	if m.Applied+maxLag < commit {
 		f.Bad(wire.FindingWarn, "lag", m.ID, fmt.Sprintf("%d entries behind", commit-m.Applied),
-			"if it does not shrink, its disk, CPU or network is slower than the others': run `treenode doctor --data-dir /var/lib/treenode` there")
+			"if the lag does not shrink, the node's disk, CPU or network is slower than the others': run `treenode doctor --data-dir /var/lib/treenode` there")
 	} else {
 		f.OK("lag", m.ID, "applied to %d", m.Applied)
 	}
@@ -193,7 +193,7 @@ func Demotion(m wire.Member) string {
 func Lately(node string, c wire.Cluster, f *Findings) {
 	checkHosts(c.SilentHosts, f)
 	for _, o := range c.OtherClusters {
-		f.Bad(wire.FindingFail, "clusters", node, "it was told to join cluster "+o.ClusterID+" at "+o.Peer+", and serves its own, "+c.ClusterID+": what is claimed there is not claimed here",
+		f.Bad(wire.FindingFail, "clusters", node, "it is configured to join cluster "+o.ClusterID+" at "+o.Peer+", but serves its own, "+c.ClusterID+": the two do not share claims",
 			"find out which of the two your services use, and stop the nodes of the other (see docs/trouble.md, \"Two clusters\")")
 	}
 	if len(c.SetAside) > 0 {
@@ -251,12 +251,12 @@ func aside(directories []string, causes []fault.Code) (found, fix string) {
 	const remove = "remove these directories when you don't need them"
 	switch {
 	case corrupt:
-		return "damaged data lies in its data directory: " + names,
+		return "its data directory contains quarantined damaged data: " + names,
 			"the node was rebuilt from the others; look at its disk (SMART, the kernel's log), then " + remove
 	case rolledBack:
-		return "an old copy of its data was put back, and lies in its data directory: " + names,
+		return "an old copy of its data was put back, and is now quarantined in its data directory: " + names,
 			"the node was rebuilt from the others, and its disk is fine; " + remove
 	}
-	return "data that was damaged or out of date lies in its data directory: " + names,
+	return "its data directory contains quarantined data that was damaged or out of date: " + names,
 		"the node was rebuilt from the others; if its log reports corruption, look at its disk (SMART, the kernel's log). Then " + remove
 }

@@ -11,7 +11,7 @@ import (
 
 // remedies has the fix for each kind of fault.
 var remedies = map[fault.Code]string{
-	fault.DiskReadOnly:       "the kernel does this after an error (dmesg): stop the node, unmount, fsck, mount, start it (see docs/disks.md, \"Full and read-only disks\")",
+	fault.DiskReadOnly:       "the kernel makes a file system read-only after an error (see dmesg): stop the node, unmount the file system, run fsck, mount it, and start the node (see docs/disks.md, \"Full and read-only disks\")",
 	fault.AuditFailed:        "fix the reported problem, or free some space: the node can't run without its audit log, and restarts automatically (see docs/audit.md, \"When it can't be written\")",
 	fault.DiskFull:           "free some space, or enlarge the file system: the node resumes automatically. In its data directory only damaged-* and replaced-by-* may be deleted (see docs/disks.md, \"Full and read-only disks\")",
 	fault.DirectoryLost:      "mount it, if it was unmounted. Then `systemctl restart treenode`: an empty directory is rebuilt from the other nodes (see docs/disks.md, \"A directory that was deleted\")",
@@ -22,15 +22,15 @@ var remedies = map[fault.Code]string{
 	fault.Corrupt:            "leave its data directory alone, and bring missing nodes back: it is rebuilt from the others once they have a leader without it. Then look at its disk: dmesg, smartctl (see docs/disks.md, \"Damage\")",
 	fault.DiskHung:           "look at dmesg, the controller and the network to the storage; a restart does not help. The node resumes once the disk responds (see docs/disks.md, \"Full and read-only disks\")",
 	fault.WriteFailed:        "look at dmesg and smartctl: the node resumes once the disk accepts writes. If it keeps failing, replace the disk and start the node with an empty data directory: it is rebuilt from the others (see docs/disks.md)",
-	fault.Duplicate:          "stop this copy. To have one more node, start it with an empty data directory and a --node-id of its own (see docs/disks.md, \"Directories that were copied\")",
+	fault.Duplicate:          "stop this copy. To add a node, start it with an empty data directory and a --node-id of its own (see docs/disks.md, \"Directories that were copied\")",
 	fault.AwaitCertificate:   "renew the certificates of the silent nodes: nothing is lost (see docs/certificates.md, \"Renew a certificate\")",
 	fault.AwaitAllVoters:     "start the silent nodes. " + trustAdvice,
 	fault.AwaitLeader:        "start the other nodes, or fix the network between their peer ports: this node is then rebuilt from them. " + trustAdvice,
 	fault.AwaitVoters:        "start the silent nodes, or fix the network to their peer ports: it then resumes voting automatically. If they are lost for good, see docs/backup.md, \"Most nodes are lost for good\"",
-	fault.JoinToken:          "make one with `treenode cluster token new`, put it into the file that its --join-token-file names (mode 0600), and start it again (see docs/certificates.md, \"Join tokens\")",
+	fault.JoinToken:          "create a join token with `treenode cluster token new`, put it into the file that the node's --join-token-file names (mode 0600), and start the node again (see docs/certificates.md, \"Join tokens\")",
 	fault.NotJoined:          "start the other nodes, or correct its --join; --bootstrap-expect has to be the same on all new nodes (see docs/install.md)",
 	fault.CertificateExpired: "issue a new one before restarting anything: the node reads it at once (see docs/certificates.md, \"Renew a certificate\")",
-	fault.StillVotes:         "start the members that are down: it then loses its vote by itself. If it is to vote, start it without --nonvoter (see docs/operations.md, \"Add a node\")",
+	fault.StillVotes:         "start the members that are down: this node then loses its vote automatically. If it should vote, start it without --nonvoter (see docs/operations.md, \"Add a node\")",
 	fault.JoinBlocked:        "remove the cause: a join token is made by `treenode cluster token new` there, and named by --join-token-file; a taken node id needs another --node-id, a newer cluster an upgrade of this node first (see docs/trouble.md, \"Two clusters\")",
 	fault.Dissolved:          "start it with --join and the peer address of a node of that cluster (see docs/trouble.md, \"Two clusters\")",
 	fault.PolicyInvalid:      "fix that file: it takes effect within two seconds, without a restart (see docs/access.md, \"Rules of your own\")",
@@ -60,7 +60,7 @@ func RemedyFor(trouble string) string { return Remedy("", trouble) }
 // Remedy returns advice for the fault that a node reports. The message counts only if code is empty.
 func Remedy(code, message string) string {
 	c := fault.Parse(code, message)
-	return cmp.Or(remedies[cmp.Or(sameRemedy[c], c)], "its log says more (journalctl -u treenode); docs/trouble.md lists common problems")
+	return cmp.Or(remedies[cmp.Or(sameRemedy[c], c)], "see the node's log for details (journalctl -u treenode); docs/trouble.md lists common problems")
 }
 
 // sameRemedy maps a fault to another one with the same fix.
@@ -102,7 +102,7 @@ func invitedRemedy(m wire.Member) string {
 	case fault.Removed:
 		return "if that was intended, run `sudo treenode leave` there. Otherwise, " + addNodeAdvice(m.ID, address)
 	case fault.Duplicate:
-		return "stop this copy. To have one more node, use a machine without such a copy: " + addNodeAdvice("NAME", "ADDRESS")
+		return "stop this copy. To add a node, use a machine without such a copy: " + addNodeAdvice("NAME", "ADDRESS")
 	default:
 		return ""
 	}

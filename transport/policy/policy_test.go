@@ -275,7 +275,7 @@ func TestPolicyFiles(t *testing.T) {
 	}
 	for file, want := range map[string]string{
 		"  " + list + ": '@'\n" + traits + ": '!'\n":    "policy-file: line 2: it belongs to nothing above",
-		list + ": '@'\n---\n" + traits + ": '!'\n":      "policy-file: line 2: there must be one document only",
+		list + ": '@'\n---\n" + traits + ": '!'\n":      "policy-file: line 2: a second YAML document begins here",
 		traits + ": '@'\n" + list + ": !\n":             "policy-file: line 2: ! needs quotes",
 		traits + ": '@'\n" + list + ": false\n":         "policy-file: line 2: " + list + ": must be a string or a list",
 		traits + ": '@'\n" + list + ": 'role:a role:b'": "policy-file: line 2: " + list + ": ",

@@ -20,7 +20,7 @@ func (n *Net) accept() {
 				return
 			}
 			delay = min(max(2*delay, minAcceptDelay), maxAcceptDelay)
-			n.rejections.warn(rejectAcceptError, "peer connections can't be accepted", "error", err)
+			n.rejections.warn(rejectAcceptError, "cannot accept peer connections", "error", err)
 			select {
 			case <-n.ctx.Done():
 				return
@@ -136,7 +136,7 @@ func (n *Net) handshakeFailed(l *trackedConn, err error) {
 	switch {
 	case errors.Is(err, errNoData), n.isClosed():
 	case errors.Is(err, errNotProtocol):
-		n.logRejection(rejectNotProtocol, l, "it does not speak the peer protocol")
+		n.logRejection(rejectNotProtocol, l, "the other side does not speak the peer protocol")
 	default:
 		n.logRejection(rejectHandshake, l, oneLine(err.Error()))
 	}

@@ -65,7 +65,7 @@ func (n *Net) clientHandshake(ctx context.Context, l *trackedConn, addr, server,
 		return err
 	}
 	if k == kindRaft && *n.clusterID.Load() != id {
-		return errors.New("this node has changed its cluster")
+		return errors.New("this node now belongs to another cluster")
 	}
 	return nil
 }

@@ -122,18 +122,18 @@ func appendHandshakeReply(b []byte, rejected *peer.Error) []byte {
 func readHandshakeReply(r io.Reader) error {
 	var header [handshakeReplyLen]byte
 	if _, err := io.ReadFull(r, header[:]); err != nil {
-		return fmt.Errorf("no answer to the greeting: %w", err)
+		return fmt.Errorf("no response to the peer handshake: %w", err)
 	}
 	if !bytes.Equal(header[:len(magic)], []byte(magic)) {
-		return fmt.Errorf("the answer to the greeting is %w", errNotProtocol)
+		return fmt.Errorf("the response to the peer handshake is %w", errNotProtocol)
 	}
 	status, messageLen := header[len(magic)+1], int(binary.BigEndian.Uint16(header[len(magic)+2:]))
 	if messageLen > maxMessageLen {
-		return fmt.Errorf("the answer to the greeting has a message of %d bytes: %w", messageLen, errNotProtocol)
+		return fmt.Errorf("the response to the peer handshake has a message of %d bytes: %w", messageLen, errNotProtocol)
 	}
 	message := make([]byte, messageLen)
 	if _, err := io.ReadFull(r, message); err != nil {
-		return fmt.Errorf("no answer to the greeting: %w", err)
+		return fmt.Errorf("no response to the peer handshake: %w", err)
 	}
 	if status != statusOK {
 		return &peer.Error{Code: peer.Code(status), Message: printable(message)}
@@ -151,7 +151,7 @@ func admit(own, theirs string, k kind, verb peer.Verb) *peer.Error {
 	case k == kindRaft && own == "":
 		return rejection(peer.CodeNotReady, "this node does not belong to a cluster yet")
 	case k == kindRaft && theirs == "":
-		return rejection(peer.CodeRefused, "a Raft stream has to name its cluster")
+		return rejection(peer.CodeRefused, "a Raft connection must name its cluster")
 	case k == kindRaft, verb == 0, verb.BeforeMembership():
 		return nil
 	case own == "":

@@ -128,19 +128,19 @@ func (s *session) acquireSlot(h requestHeader) *peer.Error {
 		return rejected
 	}
 	if h.verb == 0 {
-		return rejection(peer.CodeBadRequest, "there is no call 0")
+		return rejection(peer.CodeBadRequest, "0 is not a valid call number")
 	}
 	if s.n.handler.Load() == nil {
 		return rejection(peer.CodeNotReady, "this node does not serve yet")
 	}
 	if !s.n.slotsFor(h.verb).tryAcquire() {
 		s.n.counters.busy.Add(1)
-		return rejection(peer.CodeBusy, "this node is answering %d calls already", s.n.limits.CallsMax)
+		return rejection(peer.CodeBusy, "this node is already handling %d calls", s.n.limits.CallsMax)
 	}
 	if s.n.callBytes.Add(int64(h.bodyLen)) > int64(s.n.limits.CallBytesInFlightMax) {
 		s.releaseSlot(h)
 		s.n.counters.busy.Add(1)
-		return rejection(peer.CodeBusy, "the calls that this node is answering have %d bytes already", s.n.limits.CallBytesInFlightMax)
+		return rejection(peer.CodeBusy, "the calls in progress on this node already use %d bytes", s.n.limits.CallBytesInFlightMax)
 	}
 	return nil
 }
@@ -194,7 +194,7 @@ func (s *session) invoke(req request) (body []byte, rejected *peer.Error) {
 	body, err := (*s.n.handler.Load()).HandlePeer(ctx, req.verb, req.body)
 	switch {
 	case err == nil && len(body) > peer.CallBytesMax:
-		return nil, rejection(peer.CodeInternal, "the answer of %d bytes is over the limit of %d", len(body), peer.CallBytesMax)
+		return nil, rejection(peer.CodeInternal, "the response of %d bytes is over the limit of %d", len(body), peer.CallBytesMax)
 	case err == nil:
 		return body, nil
 	case errors.As(err, &rejected) && rejected.Code != statusOK:

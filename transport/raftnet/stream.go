@@ -29,7 +29,7 @@ func (s *streamLayer) deliver(l *trackedConn) {
 		l.abort()
 	case <-timeout.C:
 		l.abort()
-		s.n.logRejection(rejectOther, l, "Raft does not take streams")
+		s.n.logRejection(rejectOther, l, "Raft is not accepting connections")
 	}
 }
 

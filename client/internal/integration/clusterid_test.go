@@ -49,7 +49,7 @@ func TestClientIsPinnedToOneCluster(t *testing.T) {
 	first.Node.Cluster = "other"
 	err = create("three")
 	if client.CodeOf(err) != wire.CodeClusterMismatch || !client.IsRejected(err) ||
-		!strings.Contains(err.Error(), "belongs to cluster other, this client stays with cluster first") {
+		!strings.Contains(err.Error(), "belongs to cluster other, but this client is bound to cluster first") {
 		t.Errorf("error %v", err)
 	}
 	if n := other.Node.View().Tree.NumProviders() + first.Node.View().Tree.NumProviders(); n != 2 {

@@ -51,7 +51,7 @@ func (v Value) decode(dst reflect.Value) error {
 		return nil
 	}
 	if v.Empty() {
-		return v.Refuse("it has no value; %s is needed%s", describeType(dst.Type()), emptyHint(dst.Type()))
+		return v.Refuse("the value is missing; %s is needed%s", describeType(dst.Type()), emptyHint(dst.Type()))
 	}
 	if dst.Type() == timeType {
 		return v.decodeTime(dst)
@@ -70,7 +70,7 @@ func (v Value) decode(dst reflect.Value) error {
 	case reflect.Slice:
 		list, ok := v.List()
 		if !ok {
-			return v.Refuse("a list is needed: each of its entries begins with \"- \", or all are within [ ]")
+			return v.Refuse("a list is needed: begin each entry with \"- \", or put all entries within [ ]")
 		}
 		dst.Set(reflect.MakeSlice(dst.Type(), len(list), len(list)))
 		for i, elem := range list {
@@ -103,7 +103,7 @@ func (v Value) decodeMap(dst reflect.Value) error {
 func (v Value) decodeStruct(dst reflect.Value, ignore func(key string) bool) error {
 	fields := fieldsOf(dst.Type())
 	if _, isList := v.List(); isList {
-		return v.Refuse("keys with values are needed, not a list; known are %s", namesOf(fields))
+		return v.Refuse("keys with values are needed, not a list; valid keys are %s", namesOf(fields))
 	}
 	keys, err := v.Keys()
 	if err != nil {
@@ -133,7 +133,7 @@ func (v Value) decodeStruct(dst reflect.Value, ignore func(key string) bool) err
 	}
 	for i, f := range fields {
 		if t := dst.Type().Field(f.index).Type; f.required && !seen[i] {
-			return Value{doc: v.doc, node: v.node, entry: keyPath(v.entry, f.name), line: v.line}.Refuse("it is missing; %s is needed%s", describeType(t), emptyHint(t))
+			return Value{doc: v.doc, node: v.node, entry: keyPath(v.entry, f.name), line: v.line}.Refuse("the key is missing; %s is needed%s", describeType(t), emptyHint(t))
 		}
 	}
 	return nil
@@ -141,9 +141,9 @@ func (v Value) decodeStruct(dst reflect.Value, ignore func(key string) bool) err
 
 func (v Value) unknownKeyError(key string, fields []field) error {
 	if strings.ContainsFunc(key, func(r rune) bool { return r != ' ' && unicode.IsSpace(r) }) {
-		return v.Refuse("unknown key %q: a space in it is a word processor's (U+00A0 or the like), and has to be an ordinary one", key)
+		return v.Refuse("unknown key %q: it contains a non-breaking or other special space (such as U+00A0); use an ordinary space", key)
 	}
-	return v.Refuse("unknown key %q; known are %s", key, namesOf(fields))
+	return v.Refuse("unknown key %q; valid keys are %s", key, namesOf(fields))
 }
 
 // field describes a struct field that a file can set.
@@ -258,9 +258,9 @@ func describeType(t reflect.Type) string {
 func emptyHint(t reflect.Type) string {
 	switch t.Kind() { //nolint:exhaustive // only these can be empty
 	case reflect.Slice:
-		return "; [] says that none is meant"
+		return "; write [] for an empty list"
 	case reflect.Map:
-		return "; {} says that none is meant"
+		return "; write {} for an empty map"
 	}
 	return ""
 }

@@ -65,7 +65,7 @@ func Read(name string, content []byte, options ...Option) (Value, error) {
 	}
 	if node := FromJSON(text); node != nil {
 		if line := loneSurrogate(text); line > 0 {
-			return Value{}, d.errorAt(line, "", "half of a UTF-16 pair is not a character")
+			return Value{}, d.errorAt(line, "", "an escape sequence is an unpaired UTF-16 surrogate, which is not a valid character")
 		}
 		return Value{doc: d, node: node, line: node.Line}, nil
 	}
@@ -78,7 +78,7 @@ func Read(name string, content []byte, options ...Option) (Value, error) {
 		switch {
 		case isNull(node.Content[0]):
 		case v.node != nil:
-			return Value{}, d.errorAt(node.Line, "", "there must be one document only, and another one begins here")
+			return Value{}, d.errorAt(node.Line, "", "a second YAML document begins here, but only one is allowed")
 		default:
 			v.node, v.line = node.Content[0], node.Content[0].Line
 		}
@@ -118,7 +118,7 @@ var clearerMessages = map[string]string{
 	"mapping values are not allowed in this context":               "a key can't stand here: the line is indented wrongly, or a value with \": \" in it needs quotes",
 }
 
-const tabMessage = "a tab: YAML is indented with spaces only"
+const tabMessage = "the line is indented with a tab: YAML allows only spaces"
 
 // iniPattern matches a line of an INI file, a format that many services use for
 // settings.
@@ -127,11 +127,11 @@ var iniPattern = lazyregexp.New(`(?m)^(\[[\w.:-]+\][ \t]*$|[\w-]+[ \t]*=[ \t]*\S
 // tabularPattern matches a line of CSV, TSV or an ASCII table.
 var tabularPattern = lazyregexp.New(`^(\+-+[-+]*\+|("[^"]*"|[\w .:-]+)([,;\t]("[^"]*"|[\w .:-]*))+)(\s|$)`)
 
-const tabularMessage = "these are columns, as spreadsheets and tables have them: YAML or JSON is needed, which many commands write with \"-f json\" or \"-o json\""
+const tabularMessage = "this looks like a table or spreadsheet, but YAML or JSON is needed; many commands write JSON with \"-f json\" or \"-o json\""
 
 const iniMessage = "this is the form of an INI file: write \"key: value\" in place of \"key = value\", and no [section]"
 
-const commentMessage = "a comment begins with #, and in JSON there are none"
+const commentMessage = "invalid comment: YAML comments begin with #, and JSON allows none"
 
 // slashCommentPattern matches a // or /* comment on its own line, or after JSON punctuation.
 var slashCommentPattern = lazyregexp.New(`(?m)(^|[,{}\[\]"][ \t])[ \t]*(//|/\*)`)
@@ -155,10 +155,10 @@ var commonMistakes = []struct {
 	msg     string
 }{
 	{lazyregexp.New(`^ *\t`), tabMessage},
-	{lazyregexp.New("^ *(```|~~~)"), "the fence around the text was copied with it: leave it out"},
+	{lazyregexp.New("^ *(```|~~~)"), "the text contains a Markdown code fence: remove that line"},
 	{lazyregexp.New(`^"[^"]*"[,;\t]"`), tabularMessage},
 	{lazyregexp.New(`^\s*(//|/\*)`), commentMessage},
-	{lazyregexp.New(`^ *(- *)?([\w-]+:)?[\x{a0}\x{2000}-\x{200b}\x{202f}\x{3000}]`), "a space in it is a word processor's (U+00A0 or the like), and has to be an ordinary one"},
+	{lazyregexp.New(`^ *(- *)?([\w-]+:)?[\x{a0}\x{2000}-\x{200b}\x{202f}\x{3000}]`), "the line contains a non-breaking or other special space (such as U+00A0); use an ordinary space"},
 }
 
 // mistakeInLine returns the message from commonMistakes for the given line, or "".

@@ -95,7 +95,7 @@ func (v Value) pairs(depth int) ([]pair, error) {
 		return nil, v.Refuse("keys with values are needed%s", v.notMapHint())
 	}
 	if depth > maxMergeDepth {
-		return nil, v.Refuse("too many merge keys are within each other")
+		return nil, v.Refuse("merge keys are nested too deeply")
 	}
 	all, merged, seen := make([]pair, 0, len(n.Content)/2), []*yaml.Node(nil), make(map[string]bool, len(n.Content)/2)
 	for i := 0; i+1 < len(n.Content); i += 2 {
@@ -147,7 +147,7 @@ func isSplitNumber(prev, key, value *yaml.Node) bool {
 func isDigit(b byte) bool { return '0' <= b && b <= '9' }
 
 func (v Value) splitNumberError(prev *yaml.Node) error {
-	const why = "within { } a comma ends a value: leave it out of the number, or put the number into quotes"
+	const why = "within { } a comma ends a value: remove it from the number, or put the number in quotes"
 	if v.doc.private {
 		return v.Refuse(why)
 	}
@@ -167,7 +167,7 @@ func (v Value) notMapHint() string {
 	case tabularPattern.MatchString(v.node.Value):
 		return ": " + tabularMessage
 	case missingSpacePattern.MatchString(v.node.Value):
-		return ": a colon and a space belong between them"
+		return ": separate the key and the value with a colon and a space"
 	}
 	return ""
 }

@@ -38,7 +38,7 @@ func (q *Queue) Admit(ctx context.Context, txn tree.Txn, bypass bool) (*tree.Err
 		case <-q.stopped:
 			return nil, errs.New(errs.NoLeader, nil, "this node is no longer the leader")
 		case <-ctx.Done():
-			return nil, errs.New(errs.Deadline, ctx.Err(), "the claim was not compared with the queue in time")
+			return nil, errs.New(errs.Deadline, ctx.Err(), "timed out checking the claim against the queue of waiting claims")
 		}
 	}
 }
@@ -47,7 +47,7 @@ func (q *Queue) Admit(ctx context.Context, txn tree.Txn, bypass bool) (*tree.Err
 // leader may not have reconnected yet.
 func (q *Queue) Rebuilt() error {
 	if q.rebuilding() {
-		return errs.New(errs.Busy, nil, "the new leader does not know yet what is reserved for waiting claims")
+		return errs.New(errs.Busy, nil, "the new leader does not know yet which resources are reserved for waiting claims; try again")
 	}
 	return nil
 }

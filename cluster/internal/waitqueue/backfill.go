@@ -203,7 +203,7 @@ func (r *round) checkExtensions(txn tree.Txn, next *tree.State) *tree.Error {
 		}
 		left := time.Duration(max(0, latest-r.at-(before.DeclaredEnd(old)-old.Until))) * time.Microsecond
 		return &tree.Error{Code: tree.CodeCapacityExceeded, Op: i, Field: "for_seconds", Consumer: set.Consumer.String(), Message: fmt.Sprintf(
-			"the claim was started early because it would end in time for a waiting claim; it may last at most %v more", left.Truncate(time.Second))}
+			"the claim was allowed to start early because it would end before a waiting claim needs its resources; it may last at most %v more", left.Truncate(time.Second))}
 	}
 	return nil
 }

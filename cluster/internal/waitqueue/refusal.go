@@ -77,7 +77,7 @@ func (q *Queue) refuse(r Refusal) (ticket string, _ error) {
 	s, now := q.config.View().Tree, time.Now()
 	refused, started := refusalOf(s, r.Consumer, q.config.Now())
 	if refused == nil || !r.allows(refused) {
-		return "", errs.New(errs.Forbidden, nil, "you have no leased claim %s that is new enough to be refused", r.Consumer)
+		return "", errs.New(errs.Forbidden, nil, "claim %s cannot be refused: you have no recently granted leased claim with that UUID", r.Consumer)
 	}
 	p := q.places.byConsumer[r.Consumer]
 	if p == nil {

@@ -80,7 +80,7 @@ func (q *Queue) Wait(ctx context.Context, req Request) (fsm.Result, *Waiting, er
 	case <-q.stopped:
 		return fsm.Result{}, nil, errs.New(errs.NoLeader, nil, "this node is no longer the leader")
 	case <-ctx.Done():
-		return fsm.Result{}, nil, errs.New(errs.Deadline, ctx.Err(), "the request was not queued in time")
+		return fsm.Result{}, nil, errs.New(errs.Deadline, ctx.Err(), "timed out adding the request to the queue")
 	}
 	// From here on the queue responds, at the latest when it stops.
 	timer := time.NewTimer(req.Timeout)

@@ -104,7 +104,7 @@ func (h *roundHandler) Reject(e *Entry, rejected *tree.Error, err error) {
 		w.decided = true
 		return // no request is open; the next one is evaluated afresh
 	case errors.Is(err, candidates.ErrTooHard):
-		r.err = errs.New(errs.Deadline, err, "the search for a place exceeded its limit")
+		r.err = errs.New(errs.Deadline, err, "the search for free resources exceeded its limit")
 	case err != nil:
 		r.err = errs.New(errs.Internal, err, "the claim cannot be evaluated")
 	default:
@@ -134,7 +134,7 @@ func (q *Queue) complete(w *waiter, result fsm.Result, err error) {
 	}
 	// Unless the proposal failed, another change was faster: the next round chooses again.
 	if w.conflicts++; err == nil && w.conflicts >= maxConflicts {
-		err = errs.New(errs.Busy, nil, "other changes were faster %d times", maxConflicts)
+		err = errs.New(errs.Busy, nil, "the claim conflicted with concurrent changes %d times", maxConflicts)
 	}
 	if err != nil || len(w.calls) == 0 {
 		q.respond(w, response{err: err})

@@ -33,7 +33,7 @@ func ParseTicket(text string) (Ticket, error) {
 	n, err := strconv.ParseInt(since, 10, 64)
 	u, ok := tree.ParseUUID(id)
 	if err != nil || n < 0 || !ok {
-		return Ticket{}, fmt.Errorf("%q is no ticket of an earlier answer", text[:min(len(text), 80)])
+		return Ticket{}, fmt.Errorf("%q is not a valid ticket: use the ticket from an earlier response, or omit it", text[:min(len(text), 80)])
 	}
 	return Ticket{tree.Time(n), u}, nil
 }

@@ -102,7 +102,7 @@ func (q *Queue) admit(c *call) (*waiter, *response) {
 		}
 		return nil, q.waitingResponse(w, c.ID)
 	case w.inFlight:
-		return nil, &response{err: errs.New(errs.Busy, nil, "an earlier request with this ticket is being served")}
+		return nil, &response{err: errs.New(errs.Busy, nil, "an earlier request with this ticket is still being processed")}
 	case len(w.calls) > 0: // the client has given up on its earlier request
 		q.respondWaiting(w)
 	}
@@ -282,10 +282,10 @@ func (q *Queue) cancel(c *call, cause error) {
 	}
 	c.waiter, w.calls = nil, slices.DeleteFunc(w.calls, func(o *call) bool { return o == c })
 	if w.inFlight || len(w.calls) > 0 {
-		c.done <- response{err: errs.New(errs.OutcomeUnknown, cause, "the claim may still be made")}
+		c.done <- response{err: errs.New(errs.OutcomeUnknown, cause, "the outcome is unknown: the claim may still be granted")}
 		return
 	}
-	c.done <- response{err: errs.New(errs.Deadline, cause, "the claim was still waiting")}
+	c.done <- response{err: errs.New(errs.Deadline, cause, "the claim was still waiting in the queue")}
 	if c.NoWait {
 		q.finish(w, response{})
 		return

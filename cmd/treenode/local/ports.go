@@ -65,7 +65,7 @@ func loadPorts(o Options) ([]int, error) {
 	}
 	var ports []int
 	if err := json.Unmarshal(b, &ports); err != nil || len(ports) != 2*o.Nodes {
-		return nil, fmt.Errorf("%s: not the ports of %d nodes; was the directory made for another number of them?", path, o.Nodes)
+		return nil, fmt.Errorf("%s does not list the ports of %d nodes; was the directory created for a different number of nodes?", path, o.Nodes)
 	}
 	return ports, nil
 }

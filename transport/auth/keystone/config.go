@@ -91,10 +91,10 @@ const (
 
 // unsupportedKeys maps the keystone_authtoken keys that are not supported to the reason.
 var unsupportedKeys = map[string]string{
-	"memcached_servers":           "the cache is in this process; memcached is not supported",
-	"memcache_security_strategy":  "the cache is in this process; memcached is not supported",
-	"memcache_secret_key":         "the cache is in this process; memcached is not supported",
-	"cache":                       "the cache is in this process",
+	"memcached_servers":           "tokens are cached in this process; memcached is not supported",
+	"memcache_security_strategy":  "tokens are cached in this process; memcached is not supported",
+	"memcache_secret_key":         "tokens are cached in this process; memcached is not supported",
+	"cache":                       "tokens are cached in this process",
 	"insecure":                    "Keystone's certificate is always verified; set its CA with cafile",
 	"delay_auth_decision":         "requests without a valid token are always rejected",
 	"include_service_catalog":     "the catalog is never requested",

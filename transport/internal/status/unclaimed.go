@@ -194,7 +194,7 @@ func (b *builder) jobsWithoutGPUs(all []*process) (list []wire.Unclaimed) {
 func reasonsOf(withheld []cluster.Withheld) map[tree.UUID]string {
 	reasons := make(map[tree.UUID]string, len(withheld))
 	for _, w := range withheld {
-		reasons[w.Provider] = cmp.Or(w.Reason, "a job had to refuse it")
+		reasons[w.Provider] = cmp.Or(w.Reason, "a job found it unusable")
 	}
 	return reasons
 }

@@ -105,7 +105,7 @@ func TestVanishedDeviceStaysBelowCordon(t *testing.T) {
 	expectPublish(t, c, m, o, numProviders, 0, 0)
 	must(l.admin.Cordon(t.Context(), "node1_NUMA0", "riser burnt"))(t)
 	m.PCI = m.PCI[1:]
-	expectNote(t, expectPublish(t, c, m, o, 0, 1, 0), gpuName+" is gone from the machine, and stays while node1_NUMA0 is cordoned")
+	expectNote(t, expectPublish(t, c, m, o, 0, 1, 0), gpuName+" is gone from the machine; its provider stays while node1_NUMA0 is cordoned")
 	if got := l.provider(gpuName).Cordon; got == nil || got.Reason != reasonMissing {
 		t.Errorf("got the cordon %+v, want %q", got, reasonMissing)
 	}

@@ -19,7 +19,7 @@ func (l *loop) reportUnclaimed(ctx context.Context, r Report) {
 	defer cancel()
 	err := l.client.ReportUnclaimed(attempt, r.UUID, r.unclaimed.uses)
 	if err != nil && ctx.Err() == nil && client.CodeOf(err) != wire.CodeNotReady { // a member is too old
-		l.events.NotReported(fmt.Errorf("processes without a claim were not reported: %w", err))
+		l.events.NotReported(fmt.Errorf("cannot report the processes that run without a claim: %w", err))
 	}
 }
 

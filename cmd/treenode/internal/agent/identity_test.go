@@ -149,7 +149,7 @@ func TestCardWithoutSerial(t *testing.T) {
 	// The bus is renumbered: both cards move to new addresses.
 	m.PCI[0].Address, m.PCI[2].Address = free.Address, "0000:3e:00.0"
 	report := expectPublish(t, c, m, hardware.Options{}, 0, 2, 0)
-	if text := strings.Join(report.Notes, "\n"); !strings.Contains(text, "3e_00_0 is not offered") || !strings.Contains(text, "3d_00_0 is offered no further") {
+	if text := strings.Join(report.Notes, "\n"); !strings.Contains(text, "3e_00_0 is not offered") || !strings.Contains(text, "3d_00_0 is no longer offered") {
 		t.Errorf("notes %q", report.Notes)
 	}
 	expectPublish(t, c, m, hardware.Options{}, 0, 0, 0)

@@ -128,7 +128,7 @@ func (p *plan) shouldRetain(k *storedProvider, hasRetainedChild bool) (bool, err
 		}
 		if used > 0 {
 			p.recordDisplaced(class, used, i)
-			p.addNote("%s is gone from the machine, and stays while it is in use (%d of %s)", k.Name, used, class)
+			p.addNote("%s is gone from the machine; its provider stays while it is in use (%d of %s)", k.Name, used, class)
 			inUse = true
 		}
 	}
@@ -137,13 +137,13 @@ func (p *plan) shouldRetain(k *storedProvider, hasRetainedChild bool) (bool, err
 	case err != nil || inUse:
 		return true, err
 	case k.Cordon != nil && !byAgent(k.Cordon):
-		p.addNote("%s is gone from the machine, and stays while it is cordoned", k.Name)
+		p.addNote("%s is gone from the machine; its provider stays while it is cordoned", k.Name)
 	case cordoned != "":
-		p.addNote("%s is gone from the machine, and stays while %s is cordoned", k.Name, cordoned)
+		p.addNote("%s is gone from the machine; its provider stays while %s is cordoned", k.Name, cordoned)
 	case hasRetainedChild:
-		p.addNote("%s is gone from the machine, and stays for what hangs below it", k.Name)
+		p.addNote("%s is gone from the machine; its provider stays because it has child providers", k.Name)
 	case customized:
-		p.addNote("%s is gone from the machine, and stays with what operators gave it. If it will not be back, remove its provider", k.Name)
+		p.addNote("%s is gone from the machine; its provider stays because operators have added to it. If the device will not be back, remove its provider", k.Name)
 	default:
 		return false, nil
 	}
@@ -180,7 +180,7 @@ func (p *plan) withholdAmbiguous(retained []wire.PopulateProvider) error {
 		}
 		omitted[w.UUID] = true
 		moved[model(w.Traits, w.Inventories)] = true
-		p.addNote("%s is not offered: it may be %s, which is gone, and in use or out of service. Once it is neither, this one is", w.Name, other.Name)
+		p.addNote("%s is not offered: it may be the same device as %s, which is gone but still in use or out of service. It is offered once that has ended", w.Name, other.Name)
 		return true
 	})
 	for _, w := range p.components {
@@ -188,7 +188,7 @@ func (p *plan) withholdAmbiguous(retained []wire.PopulateProvider) error {
 			continue
 		}
 		if other := possibleMatch(w); other != nil && moved[model(w.Traits, w.Inventories)] && !w.matchedByID {
-			p.addNote("%s is offered no further: it may be %s, which is gone, and in use or out of service", w.Name, other.Name)
+			p.addNote("%s is no longer offered: it may be the same device as %s, which is gone but still in use or out of service", w.Name, other.Name)
 			w.outOfService = reasonAmbiguous + other.Name
 		}
 	}

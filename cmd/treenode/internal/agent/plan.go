@@ -190,7 +190,7 @@ func (p *plan) mergeInventories(w wire.PopulateProvider, current client.Provider
 		}
 		switch {
 		case used > 0:
-			p.addNote("%s of %s is gone from the machine, and stays while it is in use (%d)", class, current.Name, used)
+			p.addNote("%s of %s is gone from the machine; its inventory stays while it is in use (%d)", class, current.Name, used)
 			p.recordDisplaced(class, used, old)
 		case !settings.customized(old):
 			continue
@@ -219,7 +219,7 @@ func (p *plan) usedOf(id, class string) (int64, error) {
 		return 0, err
 	}
 	if resp.Next != "" {
-		return 0, errors.New("the host's tree has more providers than one answer holds")
+		return 0, errors.New("the host's tree has more providers than fit in one response")
 	}
 	p.used = map[string]map[string]int64{}
 	for _, provider := range resp.Providers {

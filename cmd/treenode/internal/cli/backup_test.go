@@ -101,7 +101,7 @@ func TestBackupFails(t *testing.T) {
 		code int
 		want string
 	}{
-		"cut off": {whole[:len(whole)-1], true, cmdutil.ExitNotApplied, "broke off"}, "short": {whole[:len(whole)-1], false, cmdutil.ExitFailure, "before its end"},
+		"cut off": {whole[:len(whole)-1], true, cmdutil.ExitNotApplied, "was cut off"}, "short": {whole[:len(whole)-1], false, cmdutil.ExitFailure, "before its end"},
 		"flipped": {string(flipped), false, cmdutil.ExitFailure, "damaged"}, "something else": {"{}", false, cmdutil.ExitFailure, "not an archive"},
 	} {
 		n.Always(serve(c.body, c.cut))

@@ -36,7 +36,7 @@ func TestConfigurationFiles(t *testing.T) {
 		want          map[string]string
 	}{
 		{"indented.yaml", "indented.yaml:4: it belongs to nothing above", nil},
-		{"two-documents.yaml", "two-documents.yaml:2: there must be one document only", nil},
+		{"two-documents.yaml", "two-documents.yaml:2: a second YAML document begins here", nil},
 		{"empty-values.yaml", "", map[string]string{"node-id": "n7", "listen": "127.0.0.1:8778", "audit-dir": "", "incomplete-project": "", "join": "[]"}},
 		{"as-typed.yaml", "", map[string]string{
 			"node-id": "2.30", "incomplete-user": "0042", "incomplete-project": "1e3", "advertise": "no", "insecure-listen": "true", "disk-reserve": "64",

@@ -12,14 +12,14 @@ import (
 func TestStrictTxn(t *testing.T) {
 	slowtest.Skip(t)
 	for _, c := range []struct{ name, text, want string }{
-		{"unknown key", "ops:\n- create_provider:\n    name: a\n    colour: red\n", `f.yaml:4: ops[0].create_provider: unknown key "colour"; known are name, parent, uuid`},
+		{"unknown key", "ops:\n- create_provider:\n    name: a\n    colour: red\n", `f.yaml:4: ops[0].create_provider: unknown key "colour"; valid keys are name, parent, uuid`},
 		{"unknown operation", "ops:\n- paint: {}\n", `f.yaml:2: ops[0]: unknown key "paint"`},
-		{"unknown top key", "operations: []\n", `f.yaml:1: unknown key "operations"; known are ops, preconditions`},
+		{"unknown top key", "operations: []\n", `f.yaml:1: unknown key "operations"; valid keys are ops, preconditions`},
 		{"wrong case", "Ops: []\n", `unknown key "Ops"`},
 		{"two operations", "ops:\n- create_trait: {name: A}\n  remove_trait: {name: B}\n", "f.yaml:2: ops[0]: exactly one operation is needed, not 2"},
 		{"no operation", "ops:\n- {}\n", "f.yaml:2: ops[0]: exactly one operation is needed, not 0"},
-		{"empty operation", "ops:\n- create_trait:\n", "f.yaml:2: ops[0].create_trait: it has no value"},
-		{"null operation", "ops: [null]\n", "f.yaml:1: ops[0]: it has no value"},
+		{"empty operation", "ops:\n- create_trait:\n", "f.yaml:2: ops[0].create_trait: the value is missing"},
+		{"null operation", "ops: [null]\n", "f.yaml:1: ops[0]: the value is missing"},
 		{"two preconditions", "preconditions: [{provider_absent: a, consumer_absent: b}]\nops: []", "f.yaml:1: preconditions[0]: exactly one precondition is needed, not 2"},
 		{"twice", "ops: []\nops: []\n", `f.yaml:2: key "ops" is given twice`},
 		{"class twice", "ops:\n- put_inventories:\n    provider: a\n    inventories:\n      VCPU: {total: 1}\n      VCPU: {total: 2}\n", `f.yaml:6: ops[0].put_inventories.inventories: key "VCPU" is given twice`},
@@ -30,7 +30,7 @@ func TestStrictTxn(t *testing.T) {
 		{"fraction", "ops:\n- put_inventories: {provider: a, inventories: {VCPU: {total: 1.5}}}\n", `this class is counted in whole numbers`},
 		{"not a bool", "ops:\n- remove_provider: {provider: a, subtree: maybe}\n", `subtree: true or false is needed, not "maybe"`},
 		{"negative generation", "preconditions: [{state_revision: -1}]\nops: []", `a whole number that is not negative is needed, not "-1"`},
-		{"two documents", "ops: []\n---\nops: []\n", "one document only"},
+		{"two documents", "ops: []\n---\nops: []\n", "only one is allowed"},
 		{"empty", "", "the file is empty"},
 		{"only a comment", "# nothing\n", "the file is empty"},
 		{"broken", "ops: [\n", "f.yaml:1: did not find"},
@@ -135,9 +135,9 @@ func TestTxnFiles(t *testing.T) {
 	n := furnished(t)
 	before := succeed(t, n, "tree", "--traits", "-o", "json") + succeed(t, n, "claim", "show", consumer, "-o", "json")
 	for file, want := range map[string]string{
-		"list-commented-out.yaml":       "list-commented-out.yaml:5: ops[0].set_traits.traits: it has no value; a list is needed; [] says that none is meant",
-		"claim-commented-out.yaml":      "claim-commented-out.yaml:4: ops[0].claim.consumers[0].allocations: it is missing; a list is needed",
-		"generation-of-a-template.yaml": "generation-of-a-template.yaml:3: preconditions[0].provider_generation.generation: it has no value; a whole number",
+		"list-commented-out.yaml":       "list-commented-out.yaml:5: ops[0].set_traits.traits: the value is missing; a list is needed; write [] for an empty list",
+		"claim-commented-out.yaml":      "claim-commented-out.yaml:4: ops[0].claim.consumers[0].allocations: the key is missing; a list is needed",
+		"generation-of-a-template.yaml": "generation-of-a-template.yaml:3: preconditions[0].provider_generation.generation: the value is missing; a whole number",
 	} {
 		if errs := fails(t, n, cmdutil.ExitUsage, "txn", "-f", savedFile(file)); !strings.Contains(errs, want) {
 			t.Errorf("%s: %s, want %q", file, errs, want)

@@ -51,14 +51,14 @@ func TestLenientInput(t *testing.T) {
 		{"an INI file", "txn -f", "[DEFAULT]\nops = 1\n", "!INI file"},
 		{"a compressed file", "diff -f", "\x1f\x8b\x08\x00\x00", "!unpack it first, with gunzip"},
 		{"a spreadsheet", "diff -f", "name,VCPU\nhost-1,8\n", "!farm.yaml: this looks like a spreadsheet"},
-		{"a spreadsheet with quotes", "fit -f", "\"ID\",\"Name\",\"RAM\"\n\"1\",\"m1\",512\n", "!farm.yaml:1: these are columns"},
-		{"a drawn table", "fit -f", "+----+------+\n| ID | Name |\n+----+------+\n", "!these are columns"},
+		{"a spreadsheet with quotes", "fit -f", "\"ID\",\"Name\",\"RAM\"\n\"1\",\"m1\",512\n", "!farm.yaml:1: this looks like a table"},
+		{"a drawn table", "fit -f", "+----+------+\n| ID | Name |\n+----+------+\n", "!looks like a table"},
 		{"a listing", "diff -f", "providers:\n- {name: a, generation: 7}\n", "!treenode farm"},
-		{"a list in place of keys", "txn -f", "- create_provider: {name: a}\n", "!known are ops, preconditions"},
+		{"a list in place of keys", "txn -f", "- create_provider: {name: a}\n", "!valid keys are ops, preconditions"},
 		{"a blank behind a trait", "diff -f", "providers: [{name: big, traits: ['compute_node ']}]", "+ big trait COMPUTE_NODE"},
 		{"what there can't be", "diff -f", farm + "VCPU: {total: 8, reserved: 9}\n", "!farm.yaml:4: providers[0].inventories.VCPU: reserved is 9"},
 		{"what the cluster refuses", "diff -f", "providers:\n- {name: c}\n- {name: \"Ku\\u0308hlraum 3\"}\n", "!in: "},
-		{"two documents", "fit -f", "flavors: [{name: a, resources: VCPU=1}]\n---\nflavors: []\n", "!one document only"},
+		{"two documents", "fit -f", "flavors: [{name: a, resources: VCPU=1}]\n---\nflavors: []\n", "!only one is allowed"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			args := append(strings.Fields(c.args), applied(t, c.text))

@@ -14,7 +14,7 @@ import (
 const minDescriptor = 100
 
 // ErrNoLocks means that the machine has no locks.
-var ErrNoLocks = errors.New("this machine has no locks for its devices")
+var ErrNoLocks = errors.New("this machine has no lock files for its devices")
 
 // Device is a job's share of one device.
 type Device struct {

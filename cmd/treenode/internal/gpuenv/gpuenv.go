@@ -173,7 +173,7 @@ func Environ(env []string, gpus []GPU, naming Naming) ([]string, error) {
 			modules = append(modules, g.index)
 			continue
 		case maker != otherVendor && g.vendor != maker:
-			return nil, errors.New("GPUs of two makers were claimed: no program sees both and nothing else")
+			return nil, errors.New("the claim has GPUs of two vendors, and a program cannot be restricted to such a set")
 		case naming == Indices && (g.index == "" || g.facts.Part == gpu.MIG):
 			return nil, fmt.Errorf("%s has no index that programs know it by; use UUIDs", g.Name)
 		}

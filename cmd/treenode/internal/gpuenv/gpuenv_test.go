@@ -70,7 +70,7 @@ func TestEnvironWithoutDriver(t *testing.T) {
 		{list{claimed("gpu:MIG-a", "0:1", gpu.TraitMIG)}, Indices, "card has no index"},
 		{list{claimed("gpu:0x1f", "2", traitAMD), claimed("", "5", traitAMD)}, Auto, "A=1 ROCR=GPU-1f,5 HIP=0,1"},
 		{list{claimed("gpu:1f", "2", traitAMD)}, Indices, "A=1 ROCR=2 HIP=0"},
-		{list{claimed("gpu:1f", "", traitAMD), claimed("gpu:GPU-a", "")}, UUIDs, "GPUs of two makers"},
+		{list{claimed("gpu:1f", "", traitAMD), claimed("gpu:GPU-a", "")}, UUIDs, "the claim has GPUs of two vendors"},
 		{list{several}, UUIDs, "card has 4 GPUs"},
 		{list{claimed("", "")}, UUIDs, "card has no UUID"},
 		{list{claimed("gpu:1f", "", "CUSTOM_PCI_8086_0BD5")}, UUIDs, "card has no UUID"},

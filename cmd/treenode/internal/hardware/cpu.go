@@ -41,7 +41,7 @@ func (r *scanner) readCPUs() *FileError {
 	}
 	isolated, err := r.root.cpuList(cpuDir + "isolated")
 	if err != nil && !isNotExist(err) {
-		r.note("%v: no CPU counts as isolated", err)
+		r.note("%v: assuming that no CPU is isolated", err)
 	}
 	for _, id := range online {
 		_, isIsolated := slices.BinarySearch(isolated, id)

@@ -56,7 +56,7 @@ func (r *scanner) readDisks() {
 		return
 	}
 	if len(names) > maxDisks {
-		r.note("%s: only the first %d of %d block devices are looked at", blockDir, maxDisks, len(names))
+		r.note("%s: only the first %d of %d block devices are examined", blockDir, maxDisks, len(names))
 		names = names[:maxDisks]
 	}
 	nameByWWID := map[string]string{}
@@ -65,7 +65,7 @@ func (r *scanner) readDisks() {
 			continue
 		}
 		if !diskNamePattern.MatchString(name) {
-			r.note("%s: %.60q is no disk name; left out", blockDir, name)
+			r.note("%s: %.60q is not a valid disk name; left out", blockDir, name)
 			continue
 		}
 		disk, ok := r.readDisk(name)
@@ -73,7 +73,7 @@ func (r *scanner) readDisks() {
 			continue
 		}
 		if other, duplicate := nameByWWID[disk.wwid]; duplicate && disk.wwid != "" {
-			r.note("%s/%s: the same disk as %s by another path", blockDir, name, other)
+			r.note("%s/%s: this is another path to the disk %s", blockDir, name, other)
 			continue
 		}
 		nameByWWID[disk.wwid] = name
@@ -111,7 +111,7 @@ func (r *scanner) readDisk(name string) (disk Disk, ok bool) {
 	rotational, err := r.root.number(dir+"/queue/rotational", 0, 1)
 	switch {
 	case err != nil:
-		r.note("%v: whether it is an SSD is unknown", err)
+		r.note("%v: cannot tell whether the disk is an SSD", err)
 	case rotational == 1:
 		disk.Media = HDD
 	default:
@@ -145,11 +145,11 @@ func (r *scanner) localDevicePath(name, sysPath string) (string, bool) {
 				return controller, true
 			}
 		}
-		r.note("%s/%s: a disk over the network; left out", blockDir, name)
+		r.note("%s/%s: the disk is attached over the network; left out", blockDir, name)
 		return "", false
 	}
 	if strings.HasPrefix(sysPath, "/sys/devices/virtual/nvme-fabrics/") || remotePattern.MatchString(sysPath) {
-		r.note("%s/%s: a disk over the network or USB; left out", blockDir, name)
+		r.note("%s/%s: the disk is attached over the network or USB; left out", blockDir, name)
 		return "", false
 	}
 	return sysPath, !strings.HasPrefix(sysPath, "/sys/devices/virtual/")

@@ -161,7 +161,7 @@ func (r *scanner) readGPUs() {
 			d.GPU.Unusable, d.Parts = "it is split into virtual functions, for virtual machines", nil
 		}
 		if d.GPU != nil && d.GPU.Unusable != "" && len(d.Parts) == 0 {
-			r.noteGPU("GPU %s (%04x:%04x) is not for \"treenode run\": %s", d.Address, d.Vendor, d.Device, d.GPU.Unusable)
+			r.noteGPU("GPU %s (%04x:%04x) cannot be used by \"treenode run\": %s", d.Address, d.Vendor, d.Device, d.GPU.Unusable)
 		}
 	}
 }

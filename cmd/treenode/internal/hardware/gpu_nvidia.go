@@ -69,7 +69,7 @@ func (r *scanner) queryNVIDIA() {
 		err = fmt.Errorf("nvidia-smi lists none of the cards in %s", nvidiaDir)
 	}
 	if errors.Is(err, nvsmi.ErrTimeout) || r.NVIDIA.Took >= SlowDriver {
-		r.noteGPU("nvidia-smi is slow, as it is without persistence mode: enable the service nvidia-persistenced")
+		r.noteGPU("nvidia-smi is slow, which usually means that persistence mode is off: enable the service nvidia-persistenced")
 	}
 	if err != nil {
 		r.noteGPU("%v: the memory, links, MIG instances and processes of NVIDIA's GPUs were not read", err)

@@ -18,9 +18,9 @@ func (r *scanner) readMachineID() {
 	id, err := r.root.text(machineIDFile)
 	switch {
 	case err != nil:
-		r.note("%v: UUIDs derive from the host name", err)
+		r.note("%v: provider UUIDs are derived from the host name instead", err)
 	case len(id) != 32 || strings.Trim(id, "0123456789abcdef") != "" || strings.Trim(id, "0") == "":
-		r.note("%s: no machine-id is set: UUIDs derive from the host name", machineIDFile)
+		r.note("%s: no machine-id is set: provider UUIDs are derived from the host name instead", machineIDFile)
 	default:
 		r.seed = seedOf("machine-id", id)
 	}

@@ -47,7 +47,7 @@ func (r *scanner) readNodes() *FileError {
 		}
 		for _, cpu := range node.CPUs {
 			if other, taken := nodeOf[cpu]; taken {
-				return fileError(fmt.Sprintf("%s/node%d/cpulist", nodeDir, id), fmt.Errorf("CPU %d is in node %d too", cpu, other))
+				return fileError(fmt.Sprintf("%s/node%d/cpulist", nodeDir, id), fmt.Errorf("CPU %d also belongs to NUMA node %d", cpu, other))
 			}
 			nodeOf[cpu] = id
 		}
@@ -61,10 +61,10 @@ func (r *scanner) readNodes() *FileError {
 	r.Nodes = nodes
 	unassigned := slices.DeleteFunc(r.cpuIDs(), func(cpu int) bool { _, has := nodeOf[cpu]; return has })
 	if len(unassigned) == len(r.CPUs) {
-		return fileError(nodeDir, errors.New("no node has a CPU"))
+		return fileError(nodeDir, errors.New("no NUMA node has a CPU"))
 	}
 	if len(unassigned) > 0 {
-		r.note("%s: CPUs %s are in no node and are left out", nodeDir, joinCPUs(unassigned))
+		r.note("%s: CPUs %s are in no NUMA node and are left out", nodeDir, joinCPUs(unassigned))
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ func (r *scanner) validateNode(device string, node int) int {
 		return node
 	}
 	if len(r.Nodes) > 0 {
-		r.note("%s: NUMA node %d has neither CPUs nor memory; it hangs below the host", device, node)
+		r.note("%s: NUMA node %d has neither CPUs nor memory; its devices are placed directly below the host", device, node)
 	}
 	return noNode
 }

@@ -72,13 +72,13 @@ func (r *scanner) readPCI() {
 		return
 	}
 	if len(names) > maxPCIDevices {
-		r.note("%s: only the first %d of %d devices are looked at", pciDir, maxPCIDevices, len(names))
+		r.note("%s: only the first %d of %d devices are examined", pciDir, maxPCIDevices, len(names))
 		names = names[:maxPCIDevices]
 	}
 	virtual := map[string][]PCIFunction{} // by the address of the physical function
 	for _, name := range names {
 		if !pciAddress.MatchString(name) {
-			r.note("%s: %q is no PCI address; left out", pciDir, name)
+			r.note("%s: %q is not a PCI address; left out", pciDir, name)
 			continue
 		}
 		function, err := r.readPCIFunction(name)
@@ -173,7 +173,7 @@ func (r *scanner) addPCI(f PCIFunction, kind PCIKind) {
 	dir := path.Join(pciDir, f.Address)
 	total, err := r.root.number(dir+"/sriov_totalvfs", 0, maxVFs)
 	if err != nil && !isNotExist(err) {
-		r.note("%v: taken as not capable of SR-IOV", err)
+		r.note("%v: assuming that the device does not support SR-IOV", err)
 	}
 	if kind == NIC && total == 0 { // the host needs this NIC itself
 		return
@@ -198,7 +198,7 @@ func (r *scanner) numaNode(dir string) int {
 	node, err := r.root.number(dir+"/numa_node", noNode, maxCPUID)
 	if err != nil {
 		if !isNotExist(err) {
-			r.note("%v: the device hangs below the host", err)
+			r.note("%v: the device is placed directly below the host", err)
 		}
 		return noNode
 	}
@@ -216,9 +216,9 @@ func (r *scanner) addVFs(d *PCIDevice, vfs []PCIFunction) {
 	number, err := r.root.number(file, 0, maxVFs)
 	switch {
 	case err != nil:
-		r.note("%v: the %d virtual functions seen count", err, len(vfs))
+		r.note("%v: using the %d virtual functions that were found", err, len(vfs))
 	case int(number) != len(vfs):
-		r.note("%s: %d virtual functions are enabled, but %d are seen; these count", file, number, len(vfs))
+		r.note("%s: %d virtual functions are enabled, but %d were found; using those found", file, number, len(vfs))
 	case number == 0 && d.Kind == NIC:
 		r.note("%s: none of its %d virtual functions is enabled", file, d.TotalVFs)
 	}

@@ -157,7 +157,7 @@ func (r Root) resolve(path string) (string, *FileError) {
 	}
 	rel, err := filepath.Rel(base, full)
 	if err != nil || rel == ".." || strings.HasPrefix(rel, "../") {
-		return "", fileError(path, errors.New("the link leads out of the root"))
+		return "", fileError(path, errors.New("the symbolic link points outside the root directory"))
 	}
 	return "/" + rel, nil
 }

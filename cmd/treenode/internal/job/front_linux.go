@@ -185,7 +185,7 @@ func (f *front) exitCode() int {
 	out := &messageWriter{out: os.Stderr}
 	out.unblock()
 	defer out.flush()
-	out.print("the job's supervisor has died; the claim ends with its lease")
+	out.print("the job's supervisor has died; the claim is released when its lease expires")
 	f.sentinel.signal(syscall.SIGKILL)
 	awaitChild(f.sentinel.pid)
 	f.sentinel.pid = 0

@@ -20,7 +20,7 @@ import (
 func (r *runner) prepareGPUs(ctx context.Context, claimed []devicelock.Claimed) error {
 	gpus, err := gpuenv.FromClaim(claimed)
 	if err != nil {
-		return fmt.Errorf("the command could not tell its GPUs from others: %w. \"treenode agent\" publishes each GPU as a provider with its UUID", err)
+		return fmt.Errorf("cannot restrict the command to its GPUs: %w. \"treenode agent\" publishes each GPU as a provider with its UUID", err)
 	}
 	if len(r.location.remoteGPUs()) == 0 {
 		if gpus, err = r.machine.Driver.Check(ctx, gpus); ctx.Err() != nil {

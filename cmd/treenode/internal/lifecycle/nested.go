@@ -122,7 +122,7 @@ func (r *runner) bypassQueue(ctx context.Context, request wire.FindClaim, o clie
 	held, err := r.client.Hold(ctx, request, o)
 	if e, ok := errors.AsType[*client.Error](err); ok && !e.IsUnknown() {
 		if reason, _ := e.Why(); reason == wire.ReasonReserved { // the role user cannot bypass the queue
-			return nil, errNestedWait("a claim that waits for it has reserved the rest")
+			return nil, errNestedWait("the remaining resources are reserved for a claim that waits for that job")
 		}
 		return nil, nil //nolint:nilnil // the waiting request reports any lasting problem
 	}

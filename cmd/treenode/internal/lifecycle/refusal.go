@@ -28,7 +28,7 @@ const (
 	withheldProbeTime = 2 * time.Minute
 )
 
-var errDeviceFree = errors.New("an avoided device has become free")
+var errDeviceFree = errors.New("a device that was skipped earlier has become free")
 
 // refusedDevice is a device that the job has given back. Either lock or gpu is set.
 type refusedDevice struct {

@@ -186,7 +186,7 @@ func (r *runner) giveBack(release func(context.Context) error) {
 	case client.IsRejected(err):
 		r.warn("the claim was not released: %s", ErrorText(err))
 	default:
-		r.warn("the cluster is not responding: it releases the claim in %v", r.Lease)
+		r.warn("the cluster is not responding: it will release the claim automatically in %v", r.Lease)
 	}
 	r.held = nil
 }

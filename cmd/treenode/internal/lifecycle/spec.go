@@ -101,7 +101,7 @@ type DurationError struct {
 
 // Error implements error.
 func (e *DurationError) Error() string {
-	return fmt.Sprintf("a claim of user %s may last %v", e.User, e.Longest)
+	return fmt.Sprintf("a claim of user %s may last at most %v", e.User, e.Longest)
 }
 
 // ElsewhereError reports that Spec.Claim has allocations that this machine cannot use.

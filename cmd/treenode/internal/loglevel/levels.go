@@ -65,7 +65,7 @@ func (l *Levels) Set(subsystem, level string) error {
 	if subsystem != "" {
 		subLevel, ok := l.bySubsystem[subsystem]
 		if !ok {
-			return fmt.Errorf("subsystem: there is no %q", subsystem)
+			return fmt.Errorf("subsystem: %q is not a known subsystem", subsystem)
 		}
 		subLevel.Store(int32(parsed))
 		return nil

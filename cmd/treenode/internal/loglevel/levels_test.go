@@ -66,7 +66,7 @@ func TestSetErrors(t *testing.T) {
 	log, levels, _ := newTestLogger(t)
 	log.Named("raft")
 	for _, c := range []struct{ subsystem, level, want string }{
-		{"", "loud", `level: "loud"`}, {"", "off", `level: "off"`}, {"", "", `level: ""`}, {"paper", "debug", `subsystem: there is no "paper"`},
+		{"", "loud", `level: "loud"`}, {"", "off", `level: "off"`}, {"", "", `level: ""`}, {"paper", "debug", `subsystem: "paper" is not a known subsystem`},
 	} {
 		if err := levels.Set(c.subsystem, c.level); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%q %q: %v, want %s", c.subsystem, c.level, err, c.want)

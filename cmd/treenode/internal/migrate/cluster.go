@@ -49,7 +49,7 @@ type MovedError struct{ From, To uint64 }
 
 // Error implements error.
 func (e *MovedError) Error() string {
-	return fmt.Sprintf("the cluster changes while it is read (revision %d became %d, %d times in a row): try again when less is written",
+	return fmt.Sprintf("the cluster keeps changing while it is read (revision %d became %d, %d times in a row): try again when there are fewer writes",
 		e.From, e.To, maxReadAttempts)
 }
 

@@ -204,8 +204,8 @@ func TestObstaclesAreFoundFirst(t *testing.T) {
 	known := migrate.Known{ResourceClasses: []string{"VCPU", "DISK_GB"}}
 	_, err := migrate.NewPlan(source, &migrate.Contents{}, known, migrate.PlanOptions{})
 	for _, part := range []string{
-		"new class, which is no resource class", "an inventory of DISK_GB that no service",
-		"hw-new, which is no trait", `two providers "h"`, "has CUSTOM_gold, which is no trait", "tells can't be", "holds PGPU of provider",
+		"new class, which is not a valid resource class", "an invalid inventory of DISK_GB",
+		"hw-new, which is not a valid trait", `two providers named "h"`, "has CUSTOM_gold, which is not a valid trait", "tells can't be", "holds PGPU of provider",
 	} {
 		wantPart(t, err, part)
 	}

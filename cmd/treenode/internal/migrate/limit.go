@@ -87,7 +87,7 @@ func (r *streamReader) limit(l Limit) error {
 		return fmt.Errorf("there is a limit, which version %d of the format does not have", r.version)
 	}
 	if l.Project == "" || l.ResourceClass == "" || l.Limit < 0 {
-		return fmt.Errorf("the limit of project %q for class %q can't be", excerpt(l.Project), excerpt(l.ResourceClass))
+		return fmt.Errorf("the limit of project %q for class %q is invalid", excerpt(l.Project), excerpt(l.ResourceClass))
 	}
 	r.contents.Limits = append(r.contents.Limits, l)
 	return r.checkUnique("limit", l.ResourceClass+" of "+l.Project)

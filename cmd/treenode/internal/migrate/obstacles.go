@@ -13,7 +13,7 @@ func (o PlanOptions) Refuse(target *Contents) error {
 	if o.Resume || o.Merge || o.Prune || target.Empty() {
 		return nil
 	}
-	return fmt.Errorf("the target is not empty: it has %s; --resume goes on with an import that was interrupted, "+
+	return fmt.Errorf("the target is not empty: it has %s; --resume continues an import that was interrupted, "+
 		"--merge adds to what is there, --prune makes it equal to the source", target.Counts())
 }
 
@@ -32,21 +32,21 @@ func (p *planner) obstacles() Obstacles {
 	names := map[string]string{}
 	for _, item := range p.source.Providers {
 		if other, taken := names[item.Name]; taken {
-			report("the source has two providers %q: %s and %s", item.Name, other, item.UUID)
+			report("the source has two providers named %q: %s and %s", item.Name, other, item.UUID)
 		}
 		names[item.Name] = item.UUID
 		for _, class := range slices.Sorted(maps.Keys(item.Inventories)) {
 			if !classes[class] || hasInvalidChars(class) {
-				report("provider %q has %s, which is no resource class's name", item.Name, class)
+				report("provider %q has %s, which is not a valid resource class name", item.Name, class)
 			}
 			i := item.Inventories[class]
 			if i.Total < 1 || i.Reserved < 0 || i.Reserved > i.Total || i.MinUnit < 1 || i.MaxUnit < 1 || i.StepSize < 1 || i.AllocationRatio < 0 {
-				report("provider %q has an inventory of %s that no service should have let in: %s", item.Name, class, formatValue(i))
+				report("provider %q has an invalid inventory of %s: %s", item.Name, class, formatValue(i))
 			}
 		}
 		for _, trait := range item.Traits {
 			if !traits[trait] || hasInvalidChars(trait) {
-				report("provider %q has %s, which is no trait's name", item.Name, trait)
+				report("provider %q has %s, which is not a valid trait name", item.Name, trait)
 			}
 		}
 		if have, ok := p.targetByName[item.Name]; ok && have.UUID != item.UUID {
@@ -79,7 +79,7 @@ func (p *planner) extras() Obstacles {
 			if d.Name != "" {
 				name = fmt.Sprintf("%q (%s)", d.Name, d.ID)
 			}
-			found = append(found, fmt.Sprintf("the target has %s %s, the source has not: --merge keeps such, --prune removes it", d.Kind, name))
+			found = append(found, fmt.Sprintf("the target has %s %s, but the source does not: use --merge to keep it, or --prune to remove it", d.Kind, name))
 		}
 	}
 	return found

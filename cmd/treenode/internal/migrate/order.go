@@ -98,10 +98,10 @@ func (o *topoSorter) finish() error {
 	parents := slices.SortedFunc(maps.Keys(o.waitingByParent), func(a, b uuid.UUID) int { return bytes.Compare(a[:], b[:]) })
 	for _, parent := range parents {
 		if !waiting[parent] {
-			return fmt.Errorf("provider %s hangs below %s, which is not there", o.deferred[o.waitingByParent[parent].first].uuid, parent)
+			return fmt.Errorf("provider %s has the parent %s, which does not exist", o.deferred[o.waitingByParent[parent].first].uuid, parent)
 		}
 	}
-	return fmt.Errorf("provider %s hangs below itself", o.deferred[o.waitingByParent[parents[0]].first].uuid)
+	return fmt.Errorf("provider %s is its own ancestor", o.deferred[o.waitingByParent[parents[0]].first].uuid)
 }
 
 // uuidSet is a hash set of UUIDs other than uuid.Nil. If sized correctly it uses 20

@@ -65,9 +65,9 @@ func TestMissingOrCyclicParents(t *testing.T) {
 		providers []Provider
 		part      string
 	}{
-		{[]Provider{{UUID: a}, {UUID: b, Parent: c}}, "provider " + b + " hangs below " + c + ", which is not there"},
-		{[]Provider{{UUID: a, Parent: b}, {UUID: b, Parent: a}, {UUID: c}}, "hangs below itself"},
-		{[]Provider{{UUID: a, Parent: a}}, "provider " + a + " hangs below itself"},
+		{[]Provider{{UUID: a}, {UUID: b, Parent: c}}, "provider " + b + " has the parent " + c + ", which does not exist"},
+		{[]Provider{{UUID: a, Parent: b}, {UUID: b, Parent: a}, {UUID: c}}, "is its own ancestor"},
+		{[]Provider{{UUID: a, Parent: a}}, "provider " + a + " is its own ancestor"},
 		{[]Provider{{UUID: "x"}}, "not a UUID"},
 	} {
 		if _, err := parentsFirst(test.providers); err == nil || !strings.Contains(err.Error(), test.part) {

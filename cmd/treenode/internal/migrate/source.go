@@ -134,7 +134,7 @@ func (s *Source) negotiate(ctx context.Context) error {
 		return err
 	}
 	if len(root.Versions) == 0 {
-		return fmt.Errorf("%s is not a Placement service: its root names no version", s.base)
+		return fmt.Errorf("%s is not a Placement service: its root document lists no API version", s.base)
 	}
 	major, minor, _ := strings.Cut(root.Versions[0].Max, ".")
 	newest, err := strconv.Atoi(minor)
@@ -142,7 +142,7 @@ func (s *Source) negotiate(ctx context.Context) error {
 		return fmt.Errorf("%s: its newest version %q is not 1.N", s.base, excerpt(root.Versions[0].Max))
 	}
 	if newest < minMicroversion {
-		return fmt.Errorf("%s speaks Placement 1.%d at most; reading everything takes 1.%d (the Stein release)", s.base, newest, minMicroversion)
+		return fmt.Errorf("%s supports Placement only up to 1.%d; the import needs 1.%d (the Stein release)", s.base, newest, minMicroversion)
 	}
 	s.minor = min(newest, maxMicroversion)
 	return nil
@@ -198,7 +198,7 @@ func (s *Source) get(ctx context.Context, path string, out any) error {
 	}
 }
 
-var errBadResponse = errors.New("the answer is not what Placement says")
+var errBadResponse = errors.New("the response is not a valid Placement response")
 
 func (s *Source) getOnce(ctx context.Context, path string, out any) error {
 	rawURL := s.base + path

@@ -426,7 +426,7 @@ type orderedAllocations []wire.Allocation
 func (o *orderedAllocations) UnmarshalJSON(b []byte) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {
-		return fmt.Errorf("allocations are no object: %w", err)
+		return fmt.Errorf("the allocations are not a JSON object: %w", err)
 	}
 	*o = nil
 	for d.More() {

@@ -125,7 +125,7 @@ func TestSourceIsOlder(t *testing.T) {
 			t.Errorf("%+v", c)
 		}
 	}
-	for version, part := range map[string]string{"1.27": "1.27 at most", "2.1": "is not 1.N", "": "is not 1.N"} {
+	for version, part := range map[string]string{"1.27": "only up to 1.27", "2.1": "is not 1.N", "": "is not 1.N"} {
 		newest.Store(version)
 		_, err := migrate.OpenSource(context.Background(), migrate.SourceConfig{URL: from.URL, Auth: migrate.StaticToken("admin")})
 		wantPart(t, err, part)

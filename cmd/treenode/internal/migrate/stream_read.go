@@ -79,7 +79,7 @@ func (r *streamReader) nextLine() ([]byte, error) {
 	for {
 		piece, err := r.src.ReadSlice('\n')
 		if len(text)+len(piece) > maxLineBytes {
-			return nil, &LineError{r.lineNum, fmt.Errorf("it is longer than %d bytes", maxLineBytes)}
+			return nil, &LineError{r.lineNum, fmt.Errorf("the line is longer than %d bytes", maxLineBytes)}
 		}
 		text = append(text, piece...)
 		if r.lineNum == 1 {
@@ -115,7 +115,7 @@ func (r *streamReader) parseLine(text []byte, sum string) error {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&l); err != nil {
-		return fmt.Errorf("not a line of this format: %w", err)
+		return fmt.Errorf("the line is not a valid export record: %w", err)
 	}
 	if rest := bytes.TrimSpace(text[d.InputOffset():]); len(rest) > 0 {
 		return errors.New("more than one JSON value")
@@ -123,11 +123,11 @@ func (r *streamReader) parseLine(text []byte, sum string) error {
 	p := l.section()
 	switch {
 	case p == 0:
-		return errors.New("it should be exactly one of header, resource_class, trait, provider, consumer, limit, user_limit, footer")
+		return errors.New("the line must have exactly one of header, resource_class, trait, provider, consumer, limit, user_limit, footer")
 	case r.section == 0 && p != sectionHeader:
 		return errors.New("the first line should be a header")
 	case p < r.section || p == r.section && p == sectionHeader:
-		return errors.New("it is out of order: header, resource classes, traits, providers, consumers, limits, user limits, footer")
+		return errors.New("the line is out of order; the order is header, resource classes, traits, providers, consumers, limits, user limits, footer")
 	}
 	r.section = p
 	return r.addLine(l, sum)
@@ -137,12 +137,12 @@ func (r *streamReader) parseLine(text []byte, sum string) error {
 // re-encoded. The footer's checksum covers the original bytes, so such a line is
 // rejected and not repaired.
 func checkNotReencoded(text []byte) error {
-	const advice = "; take the file as \"treenode export\" wrote it"
+	const advice = "; use the file exactly as \"treenode export\" wrote it"
 	switch {
 	case bytes.IndexByte(text, 0) >= 0:
 		return errors.New("the file was saved anew, in UTF-16" + advice)
 	case bytes.HasPrefix(text, []byte("\ufeff")):
-		return errors.New("the file was saved anew, with a byte-order mark in front" + advice)
+		return errors.New("a byte-order mark was added to the file" + advice)
 	case bytes.HasSuffix(text, []byte("\r\n")):
 		return errors.New("the file was saved anew, with the line ends of Windows (CRLF)" + advice)
 	}
@@ -157,10 +157,10 @@ func checkFormat(text []byte) error {
 		} `json:"header"`
 	}
 	if err := json.Unmarshal(text, &l); err != nil || l.Header == nil || l.Header.Format != formatName {
-		return fmt.Errorf("this is no export of treenode: the first line should be a header of format %q", formatName)
+		return fmt.Errorf("this is not a treenode export: the first line should be a header of format %q", formatName)
 	}
 	if l.Header.Version < formatVersion || l.Header.Version > formatVersion3 {
-		return fmt.Errorf("the export has version %d of its format, this program reads version %d to %d", l.Header.Version, formatVersion, formatVersion3)
+		return fmt.Errorf("the export has format version %d, but this program reads versions %d to %d", l.Header.Version, formatVersion, formatVersion3)
 	}
 	return nil
 }
@@ -189,9 +189,9 @@ func (r *streamReader) addLine(l line, sum string) error {
 	want := Footer{len(c.ResourceClasses), len(c.Traits), len(c.Providers), len(c.Consumers), len(c.Limits), len(c.UserLimits), sum}
 	if have := *l.Footer; have != want {
 		if have.SHA256 = want.SHA256; have != want {
-			return fmt.Errorf("the footer counts other lines than there are: %s", c.Counts())
+			return fmt.Errorf("the counts in the footer do not match the lines of the file: %s", c.Counts())
 		}
-		return errors.New("the lines are not those that were written: their SHA-256 is another one than the footer's")
+		return errors.New("the file was changed after the export: its SHA-256 differs from the one in the footer")
 	}
 	return nil
 }
@@ -219,7 +219,7 @@ func (r *streamReader) provider(p Provider) error {
 		return err
 	}
 	if p.Parent != "" && !r.seen[kindProvider+" "+p.Parent] {
-		return fmt.Errorf("provider %s hangs below %s, which did not come before it", p.UUID, excerpt(p.Parent))
+		return fmt.Errorf("provider %s has the parent %s, which is not listed before it", p.UUID, excerpt(p.Parent))
 	}
 	for _, a := range p.Aggregates {
 		if err := checkCanonicalUUID("aggregates", a); err != nil {
@@ -252,10 +252,10 @@ func (r *streamReader) consumer(c Consumer) error {
 		return fmt.Errorf("consumer %s has no allocations", c.UUID)
 	}
 	if c.expires() && r.version < formatVersion2 {
-		return fmt.Errorf("the claim of consumer %s ends by itself, which version %d of the format does not have", c.UUID, r.version)
+		return fmt.Errorf("the claim of consumer %s has an expiry, which version %d of the format does not support", c.UUID, r.version)
 	}
 	if c.Until != nil && c.LeaseSeconds != 0 && r.version < formatVersion3 || c.LeaseSeconds < 0 || c.LeaseSeconds > wire.LeaseSecondsMax {
-		return fmt.Errorf("consumer %s has an end that can't be", c.UUID)
+		return fmt.Errorf("consumer %s has an invalid expiry", c.UUID)
 	}
 	if c.Details != nil && r.version < formatVersion3 {
 		return fmt.Errorf("consumer %s has details, which version %d of the format does not have", c.UUID, r.version)
@@ -263,7 +263,7 @@ func (r *streamReader) consumer(c Consumer) error {
 	seenProviders := map[string]bool{}
 	for _, a := range c.Allocations {
 		if !r.seen[kindProvider+" "+a.Provider] {
-			return fmt.Errorf("consumer %s holds something of provider %s, which is not there", c.UUID, excerpt(a.Provider))
+			return fmt.Errorf("consumer %s has an allocation on provider %s, which is not in the file", c.UUID, excerpt(a.Provider))
 		}
 		if seenProviders[a.Provider] {
 			return fmt.Errorf("consumer %s has two allocations of provider %s", c.UUID, a.Provider)
@@ -275,7 +275,7 @@ func (r *streamReader) consumer(c Consumer) error {
 			}
 		}
 		if len(a.Resources) == 0 {
-			return fmt.Errorf("consumer %s has an allocation of nothing", c.UUID)
+			return fmt.Errorf("consumer %s has an empty allocation", c.UUID)
 		}
 	}
 	r.contents.Consumers = append(r.contents.Consumers, c)

@@ -228,7 +228,7 @@ func (c xmlCard) convert() Card {
 	case card.UUID == "":
 		card.Unusable = "nvidia-smi reports no UUID"
 	case strings.HasPrefix(strings.ToLower(strings.TrimSpace(c.Virtualization)), "host v"):
-		card.Unusable = "the driver keeps it for vGPUs"
+		card.Unusable = "the driver reserves it for vGPUs"
 	case strings.TrimSpace(c.ComputeMode) == "Prohibited":
 		card.Unusable = "its compute mode is Prohibited"
 	}

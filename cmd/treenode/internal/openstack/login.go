@@ -126,7 +126,7 @@ func (l *Login) logIn(ctx context.Context, h *http.Client) error {
 		return err
 	}
 	if l.token = header.Get("X-Subject-Token"); l.token == "" {
-		return fmt.Errorf("keystone: %s gave no token", l.url)
+		return fmt.Errorf("keystone: %s did not return a token", l.url)
 	}
 	l.noEndpointReason = fmt.Sprintf("the catalogue of %s has no %s endpoint of type %s", l.url, l.endpointInterface, serviceType)
 	if l.region != "" {
@@ -192,7 +192,7 @@ func (l *Login) doJSON(ctx context.Context, h *http.Client, method, path string,
 		return nil, &Error{l.url + path, resp.StatusCode, errorDetail(resp.Body)}
 	}
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxResponseBytes)).Decode(out); err != nil {
-		return nil, fmt.Errorf("keystone: the answer of %s%s is not the JSON expected", l.url, path)
+		return nil, fmt.Errorf("keystone: the response of %s%s is not the expected JSON", l.url, path)
 	}
 	return resp.Header, nil
 }

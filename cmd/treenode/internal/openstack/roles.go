@@ -17,7 +17,7 @@ type Lacking struct{ User, Project string }
 
 // Messages about the missing service role.
 const (
-	reshapeFailure = "nova-compute ends when it next has to reshape (403), since the rule placement:reshaper:reshape allows the role service only"
+	reshapeFailure = "nova-compute will exit the next time it has to reshape (403), because the rule placement:reshaper:reshape allows only the role service"
 	// Reminder is the general warning to show if Unserving cannot check the roles.
 	Reminder = "Nova's user (username in the section [placement] of nova.conf) needs the role service besides admin: without it " +
 		reshapeFailure + ". To give it: openstack role add --project service --user nova service"

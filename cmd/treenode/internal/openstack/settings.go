@@ -96,7 +96,7 @@ func unquotingGetenv(getenv func(string) string) func(string) string {
 func (s settings) login() (*Login, error) {
 	authURL := strings.TrimRight(s.get("auth_url"), "/")
 	if authURL == "" && s.get("profile") != "" {
-		return nil, fmt.Errorf("%s: profile %s is not supported: write its auth_url and the rest into the cloud", s.source, s.get("profile"))
+		return nil, fmt.Errorf("%s: profile %s is not supported: put its auth_url and other settings directly into the cloud's entry", s.source, s.get("profile"))
 	}
 	if authURL == "" {
 		return nil, s.missingError("auth_url")
@@ -161,7 +161,7 @@ func (s settings) identity() (identity map[string]any, scoped bool, err error) {
 		}
 		return withMethod("token", map[string]any{"id": token}), true, nil
 	case kind != "" && kind != "password":
-		return nil, false, fmt.Errorf("auth_type %s is not supported: password, v3applicationcredential and token are", s.get("auth_type"))
+		return nil, false, fmt.Errorf("auth_type %s is not supported: use password, v3applicationcredential or token", s.get("auth_type"))
 	}
 	user, err := s.reference("username", "user_id", "user_domain")
 	if err != nil {

@@ -90,10 +90,10 @@ func (u unit) convert(class, text string, n input.Number) (*big.Rat, error) {
 	if u.family == bytes {
 		if len(key) == 1 && strings.Contains("kmgtp", key) {
 			letter := strings.ToUpper(key)
-			return nil, fmt.Errorf("%s=%s can be read in two ways: write %s%siB (of 1024) or %s%sB (of 1000)", class, text, amount, letter, amount, letter)
+			return nil, fmt.Errorf("%s=%s is ambiguous: write %s%siB (powers of 1024) or %s%sB (powers of 1000)", class, text, amount, letter, amount, letter)
 		}
 		if strings.HasSuffix(n.Unit, "b") && n.Unit != key {
-			return nil, fmt.Errorf("%s=%s: a small b stands for bits; write %s%sB", class, text, amount, strings.TrimSuffix(n.Unit, "b"))
+			return nil, fmt.Errorf("%s=%s: a lowercase b means bits; write %s%sB", class, text, amount, strings.TrimSuffix(n.Unit, "b"))
 		}
 	}
 	size, known := unitSizes[u.family][key]
@@ -126,7 +126,7 @@ func (u unit) fractionHint(amount *big.Rat) string {
 	next := new(big.Int).Add(integer, big.NewInt(1))
 	if u.family == unitless {
 		if integer.Sign() == 0 {
-			return fmt.Sprintf("this class is counted in whole numbers, and the least is %s. To let several share one, raise the allocation ratio", next)
+			return fmt.Sprintf("this class is counted in whole numbers, and the minimum is %s. To let several claims share one unit, raise the allocation ratio", next)
 		}
 		return fmt.Sprintf("this class is counted in whole numbers; write %s or %s", integer, next)
 	}

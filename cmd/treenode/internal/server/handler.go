@@ -96,7 +96,7 @@ func newHandlers(node *cluster.Supervised, c Config, metrics *monitoring.Metrics
 		return nil, err
 	}
 	memory, unmetLog := underway.New(0), &unmet.Log{Failed: func(err error) {
-		c.Logger.Named("placement").Error("a question without an answer was not explained", "error", err)
+		c.Logger.Named("placement").Error("cannot explain why a search found no candidates", "error", err)
 	}}
 	placementAPI, err := placement.New(node, placement.Config{
 		RequestTimeout: c.RequestTimeout, Auth: placementAuth, Policy: c.Policy, Origins: c.CORSOrigins, Prefix: placementPrefix,

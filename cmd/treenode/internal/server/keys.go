@@ -87,11 +87,11 @@ func (k *keyManager) read() {
 	case err == nil:
 		k.lastError = ""
 		if !same {
-			k.log.Info("the encryption keys were exchanged", "active", next.ActiveRef().String(), "keys", len(next.Refs()))
+			k.log.Info("the encryption keys were reloaded", "active", next.ActiveRef().String(), "keys", len(next.Refs()))
 		}
 	case err.Error() != k.lastError:
 		k.lastError = err.Error()
-		k.log.Error("the encryption keys stay those that they were: the file is not taken", "error", err)
+		k.log.Error("cannot load the changed key file; the previous encryption keys stay in use", "error", err)
 	}
 }
 
@@ -101,7 +101,7 @@ func (k *keyManager) logUnneeded() {
 	for _, ref := range current.Refs() {
 		needed := slices.Contains(used, ref) || ref == current.ActiveRef()
 		if k.needed[ref] && !needed {
-			k.log.Info("nothing needs this encryption key any more: it may be removed", "key", ref.String())
+			k.log.Info("no data needs this encryption key any more: it may be removed", "key", ref.String())
 		}
 		k.needed[ref] = needed
 	}

@@ -99,7 +99,7 @@ func TestKeyFileReload(t *testing.T) {
 	s.Reload()
 	want(`treenode_encryption_key_active key="k2"|1`, `treenode_encryption_key_active key="k1"|0`, `treenode_encryption_key_in_use key="k1"|1`, `treenode_encryption_keys_refused |0`)
 	shut()
-	for _, text := range []string{"stay those that they were", "were exchanged"} {
+	for _, text := range []string{"previous encryption keys stay in use", "were reloaded"} {
 		if !strings.Contains(output(), text) {
 			t.Errorf("%q was not said: %s", text, output())
 		}

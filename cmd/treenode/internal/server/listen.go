@@ -39,7 +39,7 @@ func checkListen(flag, addr string, missing []string, c Config) error {
 		return nil
 	case c.Insecure:
 		if c.Logger != nil {
-			c.Logger.Warn("whoever reaches this listener can read and change everything", "flag", flag, "address", addr, "without", strings.Join(missing, "; "))
+			c.Logger.Warn("anyone who can reach this listener can read and change everything", "flag", flag, "address", addr, "without", strings.Join(missing, "; "))
 		}
 		return nil
 	}
@@ -74,7 +74,7 @@ func listenAPI(c Config, tlsCerts *certs.API) (net.Listener, error) {
 	}
 	allowed := connectionLimit()
 	if allowed < maxConnections {
-		log.Info("the API takes fewer connections than it could: the process may not have more files open", "connections", allowed, "instead_of", maxConnections)
+		log.Info("the limit on open files reduces the number of connections that the API accepts", "connections", allowed, "instead_of", maxConnections)
 	}
 	// Three quarters, so that one address can never take every connection.
 	perSourceCap := max(allowed*3/4, 1)

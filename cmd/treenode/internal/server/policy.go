@@ -45,10 +45,10 @@ func (p policyWatcher) reload(force bool) {
 
 func (p policyWatcher) logUnknownRules() {
 	if unknown := p.policy.Unknown(); len(unknown) > 0 {
-		p.log.Warn("the policy file has rules that nothing asks for", "rules", unknown)
+		p.log.Warn("the policy file defines rules that are never used", "rules", unknown)
 	}
 	if undefined := p.policy.Undefined(); len(undefined) > 0 {
-		p.log.Warn("the policy file names rules that are defined nowhere: whoever needs one is refused", "rules", undefined)
+		p.log.Warn("the policy file refers to undefined rules; requests that depend on them are denied", "rules", undefined)
 	}
 }
 

@@ -22,7 +22,7 @@ func checkPprof(addr string) error {
 		return nil
 	}
 	if local, err := isLoopback("pprof", addr); err != nil || !local {
-		return fmt.Errorf("pprof: %q is not host:port of loopback, and profiles are for this machine only", addr)
+		return fmt.Errorf("pprof: %q must be a loopback host:port, because profiles are served only to this machine", addr)
 	}
 	return nil
 }
@@ -45,7 +45,7 @@ func servePprof(addr string, logger hclog.Logger) (*http.Server, error) {
 	}
 	go func() {
 		if err := s.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
-			logger.Error("profiles are served no more", "error", err)
+			logger.Error("the profiling listener has stopped", "error", err)
 		}
 	}()
 	return s, nil

@@ -285,7 +285,7 @@ func Start(c Config) (*Server, error) {
 		c.storedTokens.node.Store(s.node)
 	}
 	if err := recordCrashes(c.DataDir); err != nil {
-		c.Logger.Warn("the cause of a crash would not be kept", "error", err)
+		c.Logger.Warn("cannot set up the crash log; the cause of a crash will not be recorded", "error", err)
 	}
 	metrics.Watch(s.node)
 	handler, err := newHandlers(s.node, c, metrics)

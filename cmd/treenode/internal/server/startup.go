@@ -19,7 +19,7 @@ import (
 // delegates to the APIs.
 type startupHandler struct{ apis atomic.Pointer[handlers] }
 
-var errStarting = errors.New("not_ready: the node is starting: it reads its snapshot and its log")
+var errStarting = errors.New("not_ready: the node is starting: it is reading its snapshot and its log")
 
 // ServeHTTP implements http.Handler.
 func (o *startupHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {

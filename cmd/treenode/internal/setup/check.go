@@ -99,12 +99,12 @@ func (in *Installation) howToLeave() string {
 	case in.dir != "":
 		return "Use another --dir."
 	case in.previous == nil && !exists(in.keptCA()): // it was set up by hand
-		return fmt.Sprintf("To give that up, run \"systemctl disable --now %s %s\", and move %s, %s and %s away.",
+		return fmt.Sprintf("To leave it, run \"systemctl disable --now %s %s\", and move %s, %s and %s away.",
 			nodeService.name, agentService.name, in.Data, in.NodeConfig, in.AgentConfig)
 	case in.Invitation.Node != nil && exists(filepath.Join(in.Data, datadir.IdentityFile)):
-		return "To give that up and delete its data, run: " + leave + " --delete-data"
+		return "To leave it and delete its data, run: " + leave + " --delete-data"
 	}
-	return "To give that up, run: " + leave
+	return "To leave it, run: " + leave
 }
 
 // checkData rejects a data directory of another node. The installed peer CA identifies the
@@ -142,7 +142,7 @@ func (in *Installation) checkAddress(ctx context.Context) error {
 		return &AddressError{fmt.Errorf("the address of %s can't be resolved: %w", self.Name, err)}
 	}
 	if !slices.ContainsFunc(addresses, func(a string) bool { return tryListen(ctx, a, 0) == nil }) {
-		return &AddressError{fmt.Errorf("the node %s is to listen at %s, but this machine has no such address (it has %s)",
+		return &AddressError{fmt.Errorf("the node %s should listen at %s, but this machine has no such address (it has %s)",
 			self.Name, self.Host, cmp.Or(strings.Join(localAddresses(""), ", "), "only loopback"))}
 	}
 	if in.previous != nil && in.previous.Self().Port == self.Port && in.running(ctx) {

@@ -64,15 +64,15 @@ func (in *Installation) fitToCluster(ctx context.Context) (err error) {
 	case inv.Founds() && (isMember || in.cluster.exists()):
 		inv.Node.Founding, inv.Nodes = nil, known
 		if !isMember {
-			in.Report("The cluster exists, so %s joins it and founds none.", inv.Name)
+			in.Report("The cluster already exists, so %s joins it instead of creating one.", inv.Name)
 		}
 	case inv.Founds() && grown:
 		inv.Node.Founding, inv.Nodes = nil, known
-		in.Report("The installed invitation names more nodes, so %s waits for them and founds no cluster. If their data is lost too, restore a backup.", inv.Name)
+		in.Report("The installed invitation names more nodes, so %s waits for them instead of creating a cluster. If their data is lost too, restore a backup.", inv.Name)
 	case inv.Founds() && !in.running(ctx):
 		return in.listenForCluster(ctx)
 	case !inv.Founds() && !isMember && len(inv.Nodes) == 1:
-		in.Report("%s is the cluster's only node, and has no data. It founds no new cluster: restore a backup.", inv.Name)
+		in.Report("%s is the cluster's only node, and has no data. It will not create a new cluster: restore a backup.", inv.Name)
 	}
 	return nil
 }
@@ -102,7 +102,7 @@ func (in *Installation) keepAgentToken(ctx context.Context) error {
 			return nil
 		}
 	}
-	in.Report("The invitation has no token that the cluster has confirmed, so the agent keeps its own.")
+	in.Report("The cluster has not confirmed the invitation's token, so the agent keeps its current one.")
 	inv.AgentToken = installed
 	return nil
 }

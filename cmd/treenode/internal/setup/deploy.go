@@ -189,7 +189,7 @@ func (d *deployment) restartForUpgrade(ctx context.Context, s service) error {
 	if s == nodeService {
 		peers, err := d.surveyPeers(ctx)
 		if err != nil {
-			d.postponed = &PostponedError{fmt.Sprintf("the other nodes can't be asked: %v", err)}
+			d.postponed = &PostponedError{fmt.Sprintf("cannot query the other nodes: %v", err)}
 		} else {
 			d.postponed = peers.postponeRestart()
 		}

@@ -59,7 +59,7 @@ func CheckSystem(ctx context.Context, dir string) error {
 	const alternative = "With --dir DIR --foreground, it needs neither root nor systemd"
 	switch {
 	case runtime.GOOS != "linux":
-		return errors.New("a machine of a cluster needs Linux. On this system, \"treenode init --node\", \"invite\" and the client commands work")
+		return errors.New("only a Linux machine can join a cluster. On this system, you can use \"treenode init --node\", \"invite\" and the client commands")
 	case dir != "":
 		return nil
 	case os.Geteuid() != 0:

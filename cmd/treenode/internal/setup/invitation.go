@@ -161,7 +161,7 @@ func payloadOf(text string) ([]byte, error) {
 			return payload, nil
 		}
 	}
-	return nil, errors.New("the invitation was changed on its way, or a part is missing: its checksum is wrong. Copy it again")
+	return nil, errors.New("the invitation is incomplete or was altered: its checksum is wrong. Copy it again")
 }
 
 // check validates every value that is written into a configuration file.

@@ -114,7 +114,7 @@ func (c *Cluster) Invite(ctx context.Context, r InviteRequest) (*Invitation, err
 			return nil, err // the node could not join without a token
 		} else if err != nil {
 			inv.Unconfirmed = true
-			r.Warn(fmt.Sprintf("the cluster could not be asked (%s), so the agent's token is reused unchecked", cmp.Or(string(client.CodeOf(err)), err.Error())))
+			r.Warn(fmt.Sprintf("cannot query the cluster (%s), so the agent's token is reused without checking it", cmp.Or(string(client.CodeOf(err)), err.Error())))
 		}
 	}
 	if added || isNode && inv.Node.JoinToken != "" && m.MemberOf == ms.clusterID {
@@ -195,7 +195,7 @@ func (c *Cluster) nodesAfter(r InviteRequest, ms *membership) ([]Node, error) {
 		switch {
 		case wasNode:
 		case isMember:
-			return nil, fmt.Errorf("%s is a member that was set up by hand, at %s. An invitation needs --node with its API's address, and moves its peer port to the next one", r.Name, member.Peer)
+			return nil, fmt.Errorf("%s is a member that was set up manually, at %s. To invite it, pass --node with its API address; its peer port then becomes the API port plus 1", r.Name, member.Peer)
 		case ms.hasToken(fsm.ReturnID(r.Name)):
 			return nil, fmt.Errorf("%s was a node before the restore, and %s lacks its address: %s", r.Name, clusterFile, r.command(r.Name, "--node", "ADDRESS"))
 		}

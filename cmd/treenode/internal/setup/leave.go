@@ -85,7 +85,7 @@ func Leave(ctx context.Context, r LeaveRequest) (remaining []string, err error) 
 		return nil, err
 	}
 	if d.unsurveyed != nil && !r.Force && !d.worksWithoutNode(ctx) {
-		return nil, &RefusalError{fmt.Errorf("the other nodes can't be asked: %w\n%s", d.unsurveyed, forceAdvice)}
+		return nil, &RefusalError{fmt.Errorf("cannot query the other nodes: %w\n%s", d.unsurveyed, forceAdvice)}
 	}
 	if d.admin = d.connectAdmin(ctx); d.admin != nil {
 		defer d.admin.Close()
@@ -100,7 +100,7 @@ func Leave(ctx context.Context, r LeaveRequest) (remaining []string, err error) 
 	return d.remaining, d.uninstall(ctx)
 }
 
-const forceAdvice = "If the cluster is given up, add --force"
+const forceAdvice = "If you are shutting down the whole cluster, add --force"
 
 func (in *Installation) refuseForJobs(jobs string) error {
 	return &RefusalError{fmt.Errorf("jobs run on this machine: %s\nTo let them end and start no others: treenode drain %s", jobs, in.Invitation.Name)}

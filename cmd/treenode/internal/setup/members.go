@@ -108,7 +108,7 @@ func (c *Cluster) checkNotRevoked(r InviteRequest, ms *membership) error {
 	for _, successor := range c.Machines {
 		old, _ := findMember(ms.members, successor.Replaces)
 		if m := c.Machines[old.ID]; old.Healthy && old.ID != r.Name && c.peerCRL != nil && len(m.PeerCerts) == 0 && !m.Invited.IsZero() {
-			return fmt.Errorf("%s works, but --replace has revoked its certificates, and new invitations would cut it off. Renew it first:\n  %s | ssh %[1]s sudo treenode join", old.ID, r.command(old.ID))
+			return fmt.Errorf("%s is working, but --replace has revoked its certificates, so new invitations would disconnect it. Renew its certificates first:\n  %s | ssh %[1]s sudo treenode join", old.ID, r.command(old.ID))
 		}
 	}
 	return nil
@@ -133,7 +133,7 @@ func (c *Cluster) addMembers(r InviteRequest, ms *membership) {
 				return !isMember && checkNodes([]Node{other, n}) != nil
 			})
 			if err := checkNodes(nodes); err != nil {
-				r.Warn(fmt.Sprintf("the member %s is not recorded: %v", n.Name, err))
+				r.Warn(fmt.Sprintf("cannot record the member %s: %v", n.Name, err))
 				continue
 			}
 			c.Nodes, m.MovedFrom = nodes, ""

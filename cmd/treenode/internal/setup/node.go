@@ -52,7 +52,7 @@ func (n Node) isLoopback() bool { return net.ParseIP(n.listenHost()).IsLoopback(
 // CheckName returns an error unless name can name a machine.
 func CheckName(name string) error {
 	if !namePattern.MatchString(name) {
-		return fmt.Errorf("%q can't name a machine: use 1 to 64 letters, digits, dots, dashes and underscores", name)
+		return fmt.Errorf("%q is not a valid machine name: use 1 to 64 letters, digits, dots, dashes and underscores", name)
 	}
 	return nil
 }
@@ -88,7 +88,7 @@ func (n Node) check() error {
 // checkNodes returns an error if the nodes can't be members of one cluster.
 func checkNodes(nodes []Node) error {
 	if len(nodes) == 0 {
-		return errors.New("a cluster needs a node")
+		return errors.New("a cluster needs at least one node")
 	}
 	for i, n := range nodes {
 		if err := n.check(); err != nil {

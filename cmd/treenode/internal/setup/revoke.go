@@ -37,7 +37,7 @@ func (c *Cluster) Revoke(ctx context.Context, r InviteRequest) (wasNode bool, er
 	}
 	wasNode = isNode || isMember || len(m.PeerCerts) > 0
 	if wasNode && m.Invited.IsZero() {
-		r.Warn(fmt.Sprintf("this directory knows no valid certificate of %s. If another copy has invited it, run the command with that copy too", r.Name))
+		r.Warn(fmt.Sprintf("this directory has no record of a valid certificate of %s. If the machine was invited from another copy of the directory, run the command with that copy too", r.Name))
 	}
 	if err := c.revokeCertificates(r.Name); err != nil {
 		return wasNode, err

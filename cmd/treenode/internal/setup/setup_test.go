@@ -189,7 +189,7 @@ func TestReadInvitationRejectsBadInput(t *testing.T) {
 		_, err := ReadInvitation(strings.NewReader(bad))
 		wantError(t, err, want)
 	}
-	wantError(t, injected.check(), "can't name a machine")
+	wantError(t, injected.check(), "is not a valid machine name")
 	wantError(t, inv.checkDates(time.Now().Add(-time.Hour)), "clock")
 	wantError(t, inv.checkDates(time.Now().Add(certLifetime+time.Hour)), "invite a again")
 }

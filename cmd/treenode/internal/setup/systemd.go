@@ -142,7 +142,7 @@ func lookupAccount(ctx context.Context, user string) (account, error) {
 	}
 	fields := strings.Split(out, ":")
 	if len(fields) < 7 {
-		return account{}, fmt.Errorf("getent passwd %s: %q is not an entry", user, out)
+		return account{}, fmt.Errorf("getent passwd %s: cannot parse the output %q", user, out)
 	}
 	uid, uidErr := strconv.Atoi(fields[2])
 	gid, gidErr := strconv.Atoi(fields[3])

@@ -179,7 +179,7 @@ func printReport(s *remote.Session, r agent.Report) error {
 // printDryRun prints the host's tree without contacting the cluster.
 func printDryRun(s *remote.Session, o agentOptions) error {
 	s.StopProgress()
-	stop := render.Progress(s.Cmd.ErrOrStderr(), "waiting for the GPUs' driver")
+	stop := render.Progress(s.Cmd.ErrOrStderr(), "waiting for the GPU driver")
 	m, err := o.system().Driver.Sample(s.Cmd.Context())
 	if stop(); err != nil {
 		return err

@@ -25,7 +25,7 @@ func (p *plan) commit(ctx context.Context, s *remote.Session) (wire.Result, erro
 		result, err := sendTxn(ctx, s, p.all)
 		if isExpiredID(err) { // the rest of a change that was interrupted long ago
 			s.StopProgress()
-			fmt.Fprintln(s.Cmd.ErrOrStderr(), "The request id has expired; applying what differs now with a new one.")
+			fmt.Fprintln(s.Cmd.ErrOrStderr(), "The request id has expired; applying the remaining differences with a new one.")
 			result, err = sendTxn(withoutRequestID(ctx), s, p.all)
 		}
 		if client.IsUnknown(err) {

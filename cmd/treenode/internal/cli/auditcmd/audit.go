@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	errBrokenAudit  = errors.New("the audit is broken")
+	errBrokenAudit  = errors.New("the audit log failed verification")
 	errAuditsDiffer = errors.New("the audits differ")
 )
 
@@ -155,7 +155,7 @@ func auditPairs(r *audit.Report) [][]string {
 		pairs = append(pairs, []string{"rewound", fmt.Sprintf("%d times: later entries replaced earlier ones", r.Rewound)})
 	}
 	if r.Unfinished {
-		pairs = append(pairs, []string{"unfinished", "the last line is being written, or torn"})
+		pairs = append(pairs, []string{"unfinished", "the last line is incomplete: it is being written, or a crash cut it off"})
 	}
 	verdict := "intact: every line follows from the previous one"
 	if b := r.Broken; b != nil {

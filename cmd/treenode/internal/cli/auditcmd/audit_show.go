@@ -219,7 +219,7 @@ func auditRow(r *wire.AuditRecord) []string {
 // describeMarker describes a record that is not a change, such as a gap.
 func describeMarker(r *wire.AuditRecord) string {
 	if len(r.Gap) == 2 {
-		return fmt.Sprintf("gap: %d to %d came as a snapshot", r.Gap[0], r.Gap[1])
+		return fmt.Sprintf("gap: entries %d to %d arrived in a snapshot, and were not recorded", r.Gap[0], r.Gap[1])
 	}
 	return r.Kind
 }

@@ -137,7 +137,7 @@ func historyRow(r *wire.AuditRecord) []string {
 func coverageNote(subject string, h *wire.History, since time.Time) string {
 	switch {
 	case h.KnownSince.IsZero():
-		return "Node " + h.Node + " knows of no change yet."
+		return "Node " + h.Node + " has not recorded any change yet."
 	case h.Next != "":
 		return "There are earlier changes: --last 0 shows all."
 	case since.After(h.KnownSince) && len(h.Records) == 0:

@@ -80,7 +80,7 @@ func claimList() *cobra.Command {
 					return err
 				}
 				if ok {
-					render.Linef(out, "\nThis list has only your own and your project's claims that end. The role user sees all claims.")
+					render.Linef(out, "\nThis list shows only those of your own and your project's claims that have an end. The role user sees all claims.")
 				}
 				if !more {
 					return nil

@@ -62,7 +62,7 @@ func claimExtend() *cobra.Command {
 			}
 			result, err := s.ExtendHold(ctx, consumer, wire.HoldRequest{ForSeconds: seconds, LeaseSeconds: hold.LeaseSeconds})
 			if rejection, ok := errors.AsType[*client.Error](err); ok && rejection.Code == wire.CodeInvalid && hold.LeaseSeconds != 0 {
-				rejection.Field, rejection.Message = "", "the end of a running job can be moved once all members of the cluster are upgraded"
+				rejection.Field, rejection.Message = "", "a running job's time limit can be changed only after all members of the cluster are upgraded"
 			}
 			return s.ShowResult(result, err)
 		}),

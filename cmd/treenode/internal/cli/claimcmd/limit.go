@@ -45,7 +45,7 @@ func (o *limitOwner) addFlags(cmd *cobra.Command) {
 func (o *limitOwner) parse(ctx context.Context, s *remote.Session, args []string) ([]string, error) {
 	switch forUser := s.Cmd.Flags().Changed("user"); {
 	case forUser && o.everyUser:
-		return nil, cmdutil.Usagef("--user and --every-user: give one of them")
+		return nil, cmdutil.Usagef("use only one of --user and --every-user")
 	case forUser && o.user == "":
 		return nil, cmdutil.Usagef("user: the name is empty")
 	case forUser:
@@ -71,7 +71,7 @@ func (o *limitOwner) class(ctx context.Context, s *remote.Session, word string) 
 	if class := s.ResolveTerms(ctx, "class", []string{word})[0]; class != word {
 		return class, nil // a class CUSTOM_DURATION exists, and takes precedence
 	}
-	return "", cmdutil.Usagef("a duration is a limit of users: use --user NAME or --every-user in place of the project")
+	return "", cmdutil.Usagef("a duration limit applies only to users: use --user NAME or --every-user instead of the project")
 }
 
 // op returns the operation that sets a limit, or removes it if limit is nil.
@@ -244,7 +244,7 @@ func (o *limitOwner) warning(ctx context.Context, s *remote.Session) string {
 	}
 	switch {
 	case client.IsRejected(err):
-		return "warning: " + owner + " holds nothing, and without an audit the cluster may never have seen it; check the spelling"
+		return "warning: " + owner + " has no claims, and there is no audit log to show whether it ever had any; check the spelling"
 	case err == nil && !seen:
 		return "warning: the cluster has never seen a claim of " + owner + "; check the spelling"
 	}

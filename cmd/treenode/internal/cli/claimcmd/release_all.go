@@ -50,7 +50,7 @@ func (f personFlags) check(s *remote.Session, args []string) error {
 	case f.mine && f.user != "":
 		return cmdutil.Usagef("use only one of --mine and --user")
 	case f.given() && len(args) > 0:
-		return cmdutil.Usagef("--mine and --user select the claims; name none")
+		return cmdutil.Usagef("claims cannot be named together with --mine or --user")
 	case f.given() && s.Cmd.Flags().Changed("request-id"):
 		return cmdutil.Usagef("--mine and --user send several requests, so they take no --request-id; repeat the command if it fails")
 	case !f.given() && f.waiting:

@@ -38,7 +38,7 @@ func checkGrouping(by []string, hours bool) error {
 	for i, part := range by {
 		switch {
 		case part == wire.ByModel && !hours:
-			return cmdutil.Usagef("by: model is for GPU-hours; add --since 30d")
+			return cmdutil.Usagef("by: model applies only to GPU-hours; add --since 30d")
 		case !slices.Contains(parts, part):
 			return cmdutil.Usagef("by: %q is not one of %s", part, strings.Join(parts, ", "))
 		case slices.Contains(by[:i], part):

@@ -124,7 +124,7 @@ func hoursNotes(resp *wire.UsageHours) string {
 	case wire.HoursAuditStart:
 		render.Linef(&b, "Note: the audit of node %s has nothing before %s.", node, localTime(resp.Since))
 	case wire.HoursReadLimit:
-		render.Linef(&b, "Note: node %s reached a limit, and read its audit back only to %s.", node, localTime(resp.Since))
+		render.Linef(&b, "Note: node %s reached a read limit, so its audit log was read back only to %s.", node, localTime(resp.Since))
 	}
 	if len(resp.Gaps) > 0 {
 		render.Linef(&b, "Note: the sums may be too low, because the audit of node %s has %s:", node, render.Count(int64(len(resp.Gaps)), "gap"))

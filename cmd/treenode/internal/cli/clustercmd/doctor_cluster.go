@@ -125,7 +125,7 @@ func checkNode(ctx context.Context, s *remote.Session, m wire.Member, f *finding
 		f.Bad(verdictFail, "api", m.ID, "the other nodes reach it, but from here "+found, fix)
 	case err != nil:
 		f.Bad(verdictFail, "api", m.ID, m.API+" is unreachable from here: "+err.Error(),
-			"clients that use this address fail too: a firewall must let them reach that port; check also --listen and --advertise")
+			"clients that use this address will fail too: open that port in the firewall, and check --listen and --advertise")
 	case status.Trouble != "":
 		m.Trouble, m.TroubleCode = status.Trouble, status.TroubleCode
 		diagnosis.TroubleOf(m, f)

@@ -92,7 +92,7 @@ func checkFreeSpace(dir string, f *findings) {
 	}
 	free := float64(s.Free) / float64(s.Total)
 	found := fmt.Sprintf("%d MiB free, %.0f %%", s.Free>>20, 100*free)
-	fix := "free some space, or give the node a larger disk: with too little it gives up leadership and accepts no writes"
+	fix := "free some space, or give the node a larger disk: when space runs low, the node gives up leadership and rejects writes"
 	switch {
 	case free < freeSpaceFail:
 		f.Bad(verdictFail, "room", dir, found, fix)
@@ -114,7 +114,7 @@ func checkSyncLatency(dir string, f *findings) {
 	slices.Sort(took)
 	median, slow := took[len(took)/2], took[len(took)*99/100-1]
 	found := fmt.Sprintf("a flush of 4 KiB takes %v, 1 in 100 %v", median.Round(10*time.Microsecond), slow.Round(10*time.Microsecond))
-	fix := "every write waits for it on a majority: use a disk with power-loss protection, and keep other load off it"
+	fix := "every write waits for a flush on a majority of the nodes: use a disk with power-loss protection, and keep other load off it"
 	switch {
 	case slow > syncFailLatency:
 		f.Bad(verdictFail, "disk", dir, found, fix)

@@ -135,7 +135,7 @@ func download(ctx context.Context, s *remote.Session, to io.Writer) (archive.Con
 	}()
 	counter := &countingWriter{to: to, bytes: &bytes}
 	c, err := archive.Verify(io.TeeReader(from, counter))
-	_ = from.CloseWithError(errors.New("the reader has stopped")) // never fails
+	_ = from.CloseWithError(errors.New("the program that reads the archive has stopped")) // never fails
 	downloadErr := <-received
 	var clientErr *client.Error
 	switch {

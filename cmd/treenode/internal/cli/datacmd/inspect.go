@@ -21,7 +21,7 @@ import (
 
 var (
 	errDirectoriesDiffer = errors.New("the directories differ")
-	errInconsistent      = errors.New("the directory contradicts itself")
+	errInconsistent      = errors.New("the directory's contents are inconsistent")
 	errInvariant         = errors.New("the state breaks an invariant")
 	errCorrupt           = errors.New("the directory is damaged")
 )

@@ -51,7 +51,7 @@ func (n *newClusterFlags) raise(f *pflag.FlagSet, taken time.Time) (fsm.Raise, e
 	case !f.Changed("generation-step"):
 		return offline.RaiseSince(taken, time.Now()), nil
 	case n.generationStep == 0:
-		return fsm.Raise{}, cmdutil.Usagef("generation-step: 0 would let clients write with generations from the old cluster")
+		return fsm.Raise{}, cmdutil.Usagef("generation-step: must not be 0, which would let clients write with generations from the old cluster")
 	case n.generationStep > 1<<53/offline.RaiseIndexFactor:
 		return fsm.Raise{}, cmdutil.Usagef("generation-step: %d is too large for JSON numbers", n.generationStep)
 	}

@@ -41,7 +41,7 @@ func NewFit() *cobra.Command {
 		Args: cobra.ArbitraryArgs,
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
 			if path == "-" && after == "-" {
-				return cmdutil.Usagef("after: -f already reads standard input")
+				return cmdutil.Usagef("after: cannot read standard input, because -f already reads it")
 			}
 			names, questions, err := flavorsToFit(s.Cmd, &q, path, args)
 			if err != nil {

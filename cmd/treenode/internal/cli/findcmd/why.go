@@ -138,7 +138,7 @@ func explainUnmet(ctx context.Context, s *remote.Session, request string) error 
 		return nil
 	})
 	if err == nil && len(found) == 0 {
-		return fmt.Errorf("no node has a record of request %s finding no candidates", render.OrDash(request))
+		return fmt.Errorf("no node has a record that request %s found no candidates", render.OrDash(request))
 	}
 	return err
 }

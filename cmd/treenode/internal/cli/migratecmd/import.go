@@ -114,7 +114,7 @@ func (o *importer) run(cmd *cobra.Command) error {
 		return err
 	}
 	if read.Unsettled != "" && !o.live {
-		return fmt.Errorf("the source is still changing: pass %d found new or changed: %s; stop its clients, or accept it with --live",
+		return fmt.Errorf("the source is still changing: pass %d found these new or changed: %s; stop its clients, or use --live to import anyway",
 			read.Passes, read.Unsettled)
 	}
 	if o.verify {
@@ -181,7 +181,7 @@ func printImported(out io.Writer, r importResult) error {
 		text = raised + fmt.Sprintf("nothing was written (transactions: %d)\n", r.Transactions)
 	}
 	if len(r.StandardNames) > 0 {
-		text += "standard names of a newer release that the cluster did not know: " + strings.Join(r.StandardNames, ", ") + "\n"
+		text += "standard traits and classes of a newer release that the cluster did not know: " + strings.Join(r.StandardNames, ", ") + "\n"
 	}
 	if len(r.WithoutEnd) > 0 {
 		text += "these leased claims were imported without their leases, and stay until you release them: " + strings.Join(r.WithoutEnd, " ") + "\n"

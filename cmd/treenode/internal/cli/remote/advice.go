@@ -78,7 +78,7 @@ func (s *Session) advice(e *client.WireError) string {
 		switch l := e.Limit; {
 		case l == nil:
 		case l.ResourceClass == wire.DurationClass && l.Used >= l.Limit.Limit:
-			return "Its time is used up: make a new claim."
+			return "The claim has reached its maximum duration: make a new claim."
 		case l.ResourceClass == wire.DurationClass:
 			left := time.Duration(l.Limit.Limit-l.Used) * time.Second
 			if l.Used > 0 && left > 2*time.Minute { // time passes until the next try

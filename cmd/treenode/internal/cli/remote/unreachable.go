@@ -80,7 +80,7 @@ func (s *Session) CredentialHint(l ProbeResult) string {
 	switch {
 	case slices.ContainsFunc(l, func(n nodeProbe) bool { return n.err == nil }):
 	case s.target.storedCA != "" && slices.ContainsFunc(l, nodeProbe.hasOtherCA):
-		return "Your login is for another cluster than the one at this address, which may have been set up anew. " + askForLogin
+		return "Your login is for another cluster than the one at this address; the cluster may have been set up again. " + askForLogin
 	case slices.ContainsFunc(l, nodeProbe.expired) && s.TrustsInitAuthority():
 		return "A node's certificate has expired, unless this machine's clock is wrong. For each node, an administrator has to run " +
 			"`treenode invite NAME | ssh NAME sudo treenode join`."
@@ -142,7 +142,7 @@ func (s *Session) Outage(ctx context.Context) string {
 		return strings.TrimSuffix(cause+". "+strings.ReplaceAll(s.hint(l), "\n", " "), ". ")
 	}
 	if l.all(func(n nodeProbe) bool { return n.err != nil || fault.IsDiskFull(n.ready.TroubleCode, n.ready.Reason) }) {
-		return "it accepts no changes, because its disk is full or read-only. An administrator finds the remedy with \"treenode doctor\"."
+		return "it accepts no changes, because its disk is full or read-only. An administrator can run \"treenode doctor\" for advice."
 	}
 	return ""
 }

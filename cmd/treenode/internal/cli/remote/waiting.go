@@ -100,7 +100,7 @@ func (l ProbeResult) Cause() string {
 	case len(l) == 0:
 		return ""
 	case l.all(nodeProbe.failedAtProxy):
-		return "no node is reached through the proxy " + l[0].proxy.Host
+		return "no node can be reached through the proxy " + l[0].proxy.Host
 	case responding == 0 && slices.ContainsFunc(l, nodeProbe.untrusted):
 		return "the node's certificate is not trusted"
 	case responding == 0 && len(l) == 1:

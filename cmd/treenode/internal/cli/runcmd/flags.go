@@ -95,7 +95,7 @@ func (o *claimFlags) resolve(cmd *cobra.Command) error {
 	case o.query.Find == "" && len(o.query.Groups) == 0 && !o.query.AsksForGPUs():
 		return cmdutil.Usagef("nothing to claim: give --gpus N, --find CLASS=AMOUNT, or --claim NAME")
 	case o.query.Count != 1 || o.query.Spread != "" || o.query.Together != "":
-		return cmdutil.Usagef("a command has one claim. For several machines, use \"treenode claim new --count\", and \"treenode run --claim\" on each")
+		return cmdutil.Usagef("a command can have only one claim. For several machines, use \"treenode claim new --count\", and \"treenode run --claim\" on each")
 	case o.anywhere && o.query.Below != "":
 		return cmdutil.Usagef("--anywhere and --below cannot be combined")
 	}

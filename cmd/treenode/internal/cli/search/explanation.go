@@ -26,7 +26,7 @@ func PrintExplanation(out io.Writer, e wire.Explanation, unit string) error {
 		fmt.Fprintf(&b, "Nothing fits in any of %s.\n\n", render.Count(e.Trees, unit))
 	}
 	if e.Cut {
-		b.WriteString("The search hit its limit: the counts are too low.\n\n")
+		b.WriteString("The search hit its limit, so the counts may be too low.\n\n")
 	}
 	if _, err := io.WriteString(out, b.String()); err != nil || e.Trees == 0 {
 		return err

@@ -43,7 +43,7 @@ func AppendApart(lines []string, apart *wire.Apart) []string {
 	if n := len(apart.Branches); n > 2 {
 		plural = render.Number(n)
 	}
-	return appendOnce(lines, fmt.Sprintf("no machine is marked in %s, so this may span %s: %s", apart.In, plural, MarkCommand(apart.Branches)))
+	return appendOnce(lines, fmt.Sprintf("no provider in %s is marked as a machine, so this may span %s: %s", apart.In, plural, MarkCommand(apart.Branches)))
 }
 
 func appendOnce(lines []string, line string) []string {

@@ -60,7 +60,7 @@ func printVerdicts(out io.Writer, e wire.Explanation, unit string) error {
 		}
 	}
 	if e.Cut {
-		if _, err := io.WriteString(out, "The search hit its limit: the counts are too low.\n"); err != nil {
+		if _, err := io.WriteString(out, "The search hit its limit, so the counts may be too low.\n"); err != nil {
 			return err
 		}
 	}

@@ -205,7 +205,7 @@ func restoreOwnership(owner *cmdutil.Owner, dir string, log hclog.Logger) {
 		return
 	}
 	if _, err := owner.Restore(dir); err != nil {
-		log.Warn("a service may be unable to use the directory", "cause", err)
+		log.Warn("the service may be unable to use the data directory", "cause", err)
 	}
 }
 

@@ -105,7 +105,7 @@ func (a *authFlags) setAuthenticator(c *server.Config, log hclog.Logger) error {
 			return cmdutil.Usagef("auth-keystone-file: %w", err)
 		}
 		if config.Plain() {
-			log.Warn("auth_url is http: this node's password and all tokens go to Keystone unencrypted", "auth_url", config.AuthURL)
+			log.Warn("auth_url uses http: this node's password and all tokens are sent to Keystone unencrypted", "auth_url", config.AuthURL)
 		}
 		if c.Auth, err = keystone.New(config, attempts, log.Named("keystone")); err != nil {
 			return cmdutil.Usagef("auth-keystone-file: %w", err)

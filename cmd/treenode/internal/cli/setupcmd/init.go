@@ -83,7 +83,7 @@ func (o *initOptions) run(cmd *cobra.Command) error {
 		admin = "admin"
 	}
 	if setup.CheckName(admin) != nil {
-		return cmdutil.Usagef("admin: %q is not 1 to 64 letters, digits, dots, dashes and underscores", admin)
+		return cmdutil.Usagef("admin: %q must be 1 to 64 letters, digits, dots, dashes and underscores", admin)
 	}
 	if len(nodes) == 0 {
 		return o.initSingle(cmd, invoker, admin)
@@ -99,7 +99,7 @@ func (o *initOptions) run(cmd *cobra.Command) error {
 	render.Linef(out, "Created the cluster's CAs in %s. Keep a copy: every invitation needs them.", o.caDir)
 	render.Linef(out, "You are logged in as the administrator %s.", admin)
 	if len(nodes)%2 == 0 {
-		render.Linef(out, "Note: %d nodes survive no more failures than %d.", len(nodes), len(nodes)-1)
+		render.Linef(out, "Note: %d nodes tolerate no more failures than %d nodes do.", len(nodes), len(nodes)-1)
 	}
 	render.Linef(out, "\nNext, let each node join, and then any other machine in the same way:")
 	for _, n := range nodes {
@@ -118,7 +118,7 @@ func (o *initOptions) inviteCommand(cmd *cobra.Command, name string) string {
 func (o *initOptions) parseNodes(cmd *cobra.Command) (nodes []setup.Node, err error) {
 	for _, flag := range []string{"address", "dir", "foreground"} {
 		if len(o.nodes) > 0 && cmd.Flags().Changed(flag) {
-			return nil, cmdutil.Usagef("%s: it is for a single server, without --node", flag)
+			return nil, cmdutil.Usagef("%s: this flag is for a single server, and cannot be combined with --node", flag)
 		}
 	}
 	var names []string

@@ -138,7 +138,7 @@ func (o *inviteOptions) invite(cmd *cobra.Command, c *setup.Cluster, req setup.I
 	case inv.Founds():
 		render.Linef(stderr, "No cluster answers at %s. Unless those nodes have data, this invitation founds a new cluster.\n%s", nodes, elsewhere)
 	default:
-		render.Linef(stderr, "No cluster answers at %s. This invitation renews %s as recorded, and founds no cluster.\n%s", nodes, name, elsewhere)
+		render.Linef(stderr, "No cluster answers at %s. This invitation renews %s from the local records, and does not create a cluster.\n%s", nodes, name, elsewhere)
 	}
 	if inv.AgentToken == "" {
 		render.Linef(stderr, "Without a leader, no token can be issued: this invitation only renews the certificates of %s, which must have joined as a node before.", name)
@@ -150,9 +150,9 @@ func (o *inviteOptions) invite(cmd *cobra.Command, c *setup.Cluster, req setup.I
 	dropped := slices.ContainsFunc(before, func(n setup.Node) bool { return !slices.Contains(c.Nodes, n) })
 	if dropped || inv.AgentToken != "" && req.Node != nil && !slices.Contains(before, *req.Node) {
 		others := slices.DeleteFunc(joinedMachines(c), func(other string) bool { return other == name || other == o.replace })
-		lead := "Once " + name + " has joined, give the other machines the new list:"
+		lead := "Once " + name + " has joined, give the other machines the new list of nodes:"
 		if inv.Founds() {
-			lead = "The cluster forms only after the nodes that have joined get the new list too:"
+			lead = "The cluster forms only after the nodes that have already joined get the new list of nodes too:"
 		}
 		o.adviseInvitations(stderr, lead, others, inv.Nodes)
 	}
@@ -177,7 +177,7 @@ func (o *inviteOptions) runRevoke(cmd *cobra.Command, c *setup.Cluster, req setu
 	render.Linef(stderr, "Revoked %s: the cluster accepts it neither as a node nor as an agent. Its host stays. To remove that too:\n"+
 		"  treenode provider remove %[1]s --subtree", req.Name)
 	if wasNode {
-		o.adviseInvitations(stderr, "Give the other machines the new list now, with the revoked certificates:", joinedMachines(c), c.Nodes)
+		o.adviseInvitations(stderr, "Now give the other machines the new list of nodes and revoked certificates:", joinedMachines(c), c.Nodes)
 	}
 	return updateLogins(cmd, c, before)
 }

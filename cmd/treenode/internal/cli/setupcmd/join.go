@@ -94,7 +94,7 @@ func (o *machineOptions) check(ctx context.Context) error {
 	case o.dir == "" && o.foreground:
 		return cmdutil.Usagef("foreground: it needs --dir")
 	case o.timeout <= 0:
-		return cmdutil.Usagef("timeout: %v is not above 0", o.timeout)
+		return cmdutil.Usagef("timeout: %v must be greater than 0", o.timeout)
 	}
 	if err := setup.CheckSystem(ctx, o.dir); err != nil {
 		return cmdutil.Usagef("%w", err)

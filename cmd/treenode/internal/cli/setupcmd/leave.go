@@ -53,7 +53,7 @@ func leave(cmd *cobra.Command, r setup.LeaveRequest) error {
 		return err
 	})
 	if err != nil {
-		render.Linef(cmd.ErrOrStderr(), "warning: a login is not used: %v", err)
+		render.Linef(cmd.ErrOrStderr(), "warning: ignoring a stored login: %v", err)
 	}
 	r.Report = func(format string, args ...any) { render.Linef(out, format, args...) }
 	r.Report("Checking that this machine can leave.")

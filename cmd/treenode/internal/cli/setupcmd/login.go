@@ -69,7 +69,7 @@ func (o *loginOptions) run(cmd *cobra.Command) error {
 	case err != nil:
 		return err
 	case o.timeout <= 0:
-		return cmdutil.Usagef("timeout: %v is not above 0", o.timeout)
+		return cmdutil.Usagef("timeout: %v must be greater than 0", o.timeout)
 	case o.status && o.forget, len(o.endpoints) > 0 && (o.status || o.forget):
 		return cmdutil.Usagef("give only one of --status, --forget and --set-endpoints")
 	case o.forget:
@@ -140,7 +140,7 @@ func (o *loginOptions) withEndpoints(all []login.Login, answers func(ca string, 
 	}
 	for _, e := range endpoints {
 		if strings.HasPrefix(e, "http://") || old.CA == "" {
-			return next, old, cmdutil.Usagef("set-endpoints: only the login's own CA can prove that %s is the same cluster: ask for a new login line", e)
+			return next, old, cmdutil.Usagef("set-endpoints: your login has no CA with which to verify that %s is the same cluster: ask for a new login line", e)
 		}
 	}
 	next = old
@@ -174,7 +174,7 @@ func showLogin(cmd *cobra.Command, format string, l login.Login, who client.Iden
 		return err
 	}
 	if overrides := remote.LoginOverrides(); len(overrides) > 0 {
-		render.Linef(cmd.ErrOrStderr(), "Note: in this shell, the login gives way to %s.", strings.Join(overrides, ", "))
+		render.Linef(cmd.ErrOrStderr(), "Note: in this shell, the login is overridden by %s.", strings.Join(overrides, ", "))
 	}
 	status := struct {
 		client.Identity

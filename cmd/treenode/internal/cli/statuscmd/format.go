@@ -350,7 +350,7 @@ func (s screen) notes() string {
 		if s.summaryOnly() {
 			start = fmt.Sprintf("%d hosts are too many to list.", s.Summary.Hosts)
 		}
-		lines = append(lines, start+" Name hosts, a rack or a pattern, or use --mine, --user, --free or --limit:",
+		lines = append(lines, start+" To select some, name hosts, a rack or a pattern, or use --mine, --user, --free or --limit:",
 			"  "+render.ShellCommand("treenode status", []string{s.Hosts[0].Name}))
 	}
 	if s.Stale {

@@ -15,5 +15,5 @@ func formatWarnings(warnings []string) string {
 	for _, w := range warnings {
 		b.WriteString("\nwarning: " + treeview.Printable(w))
 	}
-	return b.String() + "\nAn administrator finds the remedy with \"treenode doctor\".\n"
+	return b.String() + "\nAn administrator can run \"treenode doctor\" for advice.\n"
 }

@@ -56,7 +56,7 @@ func loadPending(s *remote.Session, user, tokenName string) (*pendingToken, erro
 		err = json.Unmarshal(text, &p.pendingRequest)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the token of an earlier run cannot be read: %w; to do without it, remove %s", err, p.path)
+		return nil, fmt.Errorf("the token of an earlier run cannot be read: %w; to continue without it, remove %s", err, p.path)
 	}
 	return p, nil
 }

@@ -76,7 +76,7 @@ func newSet() *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
 			if project == "" && len(roles) == 0 {
-				return cmdutil.Usagef("--roles, --project or both are needed")
+				return cmdutil.Usagef("give --roles, --project or both")
 			}
 			warnAboutRoles(s, roles)
 			if project != "" {
