@@ -27,7 +27,7 @@ func (r *Replica) Stop(cause error) {
 	r.stopOnce.Do(func() {
 		r.cause = cause
 		if err := r.config.Network.Close(); err != nil {
-			r.log.Warn("closing the peer port", "error", err)
+			r.log.Warn("cannot close the peer port", "error", err)
 		}
 		if d := datadir.DamageIn(cause); d != nil {
 			if err := datadir.LeaveMark(r.config.DataDir, d); err != nil {
@@ -133,7 +133,7 @@ func (r *Replica) Halt(index uint64, cause error) { r.Stop(r.machine.Stop(index,
 func (r *Replica) stopDiverged(halt *fsm.Halt, d *datadir.Divergence) {
 	r.observe(event.Event{Kind: event.Divergence, Err: d})
 	if err := r.config.Network.Close(); err != nil {
-		r.log.Warn("closing the peer port", "error", err)
+		r.log.Warn("cannot close the peer port", "error", err)
 	}
 	saved := make(chan error, 1)
 	go func() { saved <- d.Save(r.config.DataDir) }()

@@ -155,7 +155,7 @@ func (r *Request) check() *Error {
 	case r.Limit < 0:
 		return invalid("limit", "the limit must not be negative")
 	case r.MaxGenerated < 0:
-		return invalid("max_generated", "the search's step limit must not be negative")
+		return invalid("max_generated", "the limit on generated candidates must not be negative")
 	case r.MaxSteps < 0:
 		return invalid("max_steps", "the search's step limit must not be negative")
 	case r.Prefer > Spread:

@@ -84,7 +84,7 @@ func (p *planner) setLimits() {
 
 func (r *streamReader) limit(l Limit) error {
 	if r.version < formatVersion2 {
-		return fmt.Errorf("there is a limit, which version %d of the format does not have", r.version)
+		return fmt.Errorf("the export has a limit, which version %d of the format does not support", r.version)
 	}
 	if l.Project == "" || l.ResourceClass == "" || l.Limit < 0 {
 		return fmt.Errorf("the limit of project %q for class %q is invalid", excerpt(l.Project), excerpt(l.ResourceClass))

@@ -34,7 +34,7 @@ func (r *clusterReader) userLimits(ctx context.Context) ([]UserLimit, error) {
 
 func (r *streamReader) userLimit(l UserLimit) error {
 	if r.version < formatVersion3 {
-		return fmt.Errorf("there is a user limit, which version %d of the format does not have", r.version)
+		return fmt.Errorf("the export has a user limit, which version %d of the format does not support", r.version)
 	}
 	if l.User == "" || l.ResourceClass == "" || l.Limit < 0 {
 		return fmt.Errorf("the limit of user %q for class %q is invalid", excerpt(l.User), excerpt(l.ResourceClass))

@@ -94,7 +94,7 @@ func (r *streamReader) nextLine() ([]byte, error) {
 		case errors.Is(err, io.EOF) && bytes.HasPrefix(text, []byte(`{"footer":`)) && json.Valid(text):
 			return text, nil // an editor removed the final newline
 		case errors.Is(err, io.EOF):
-			return nil, &LineError{r.lineNum, errors.New("the stream breaks off: a footer should end it")}
+			return nil, &LineError{r.lineNum, errors.New("the export is incomplete: it breaks off before its footer")}
 		default:
 			return nil, err
 		}

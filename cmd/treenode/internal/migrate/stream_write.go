@@ -188,7 +188,7 @@ func (w *streamWriter) encode(l line) ([]byte, error) {
 		return nil, err
 	}
 	if w.lines++; w.buf.Len() > maxLineBytes || w.lines > maxLines {
-		return nil, fmt.Errorf("line %d has %d bytes: over the limits of the format, %d bytes and %d lines",
+		return nil, fmt.Errorf("line %d has %d bytes, but an export can have at most %d bytes per line and %d lines",
 			w.lines, w.buf.Len(), maxLineBytes, maxLines)
 	}
 	return w.buf.Bytes(), nil

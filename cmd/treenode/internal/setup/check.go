@@ -57,7 +57,7 @@ func (in *Installation) Check(ctx context.Context) error {
 		}
 		if in.CheckOptions != nil {
 			if err := in.CheckOptions(in.nodeOptions(), options); err != nil {
-				return fmt.Errorf("the node could not read its options once join has added its own, one to a line: %w", err)
+				return fmt.Errorf("with the lines that join adds to the file, the node could not read its options; write one option per line: %w", err)
 			}
 		}
 		in.nodeFiles = slices.Concat(files, []file{{path: in.nodeOptions(), content: options}})
