@@ -75,7 +75,7 @@ func TestApplyInvalidFiles(t *testing.T) {
 	n := furnished(t)
 	for _, c := range []struct{ text, wantText string }{
 		{"providers:\n- name: a\n  inventories:\n    VCPU: 0.5\n", "farm.yaml:4: "},
-		{"providers:\n- name: a\n  inventories: {MEMORY_MB: 64G}\n", "64GiB (of 1024)"},
+		{"providers:\n- name: a\n  inventories: {MEMORY_MB: 64G}\n", "64GiB (powers of 1024)"},
 		{"providers:\n- name: a\n- name: b\n  parent: nowhere\n", "farm.yaml:3: "},
 		{"providers:\n- name: a\n- name: a\n", "twice"},
 		{"providers:\n- name: a\n  traits: [COMPUTE_NODE]\n  children:\n  - {name: b, parent: c}\n", "farm.yaml:5: "},
@@ -84,7 +84,7 @@ func TestApplyInvalidFiles(t *testing.T) {
 		{"providers:\n- {name: a, traits: [silver]}\n", "did you mean CUSTOM_SILVER?"},
 		{"providers:\n- name: a\n  inventories: {VCPU: 64cores}\n", "VCPU=64cores: this class has no unit; write 64"},
 		{"providers:\n- name: “a”\n", "typographic quotes"},
-		{"providers:\n- name: a\n\tparent: node1\n", "farm.yaml:3: a tab"},
+		{"providers:\n- name: a\n\tparent: node1\n", "farm.yaml:3: the line is indented with a tab"},
 	} {
 		if errs := fails(t, n, cmdutil.ExitUsage, "apply", "-f", applied(t, c.text)); !strings.Contains(errs, c.wantText) {
 			t.Errorf("%q is not in:\n%s", c.wantText, errs)

@@ -44,7 +44,7 @@ func TestExitCodes(t *testing.T) {
 		{"inventory put p VCPU=64cores", cmdutil.ExitUsage, "VCPU=64cores: this class has no unit; write 64"},
 		{"claim new p:VCPU=2,MEMORY_MB=", cmdutil.ExitUsage, `MEMORY_MB: "" is not an amount`},
 		{"inventory put p VCPU=x", cmdutil.ExitUsage, `VCPU: "x" is not an amount: write a number such as 8`},
-		{"inventory put p MEMORY_MB=64G", cmdutil.ExitUsage, "64GiB (of 1024) or 64GB (of 1000)"},
+		{"inventory put p MEMORY_MB=64G", cmdutil.ExitUsage, "64GiB (powers of 1024) or 64GB (powers of 1000)"},
 		{"inventory put p VCPU=1,colour=2", cmdutil.ExitUsage, "reserved, min, max, step, ratio"},
 		{"inventory put p VCPU=1,min=2,min_unit=3", cmdutil.ExitUsage, "twice"},
 		{"inventory put p VCPU=1 VCPU=2", cmdutil.ExitUsage, "twice"},
