@@ -174,6 +174,17 @@ func (w *watcher) run() error {
 			if err != nil {
 				return w.write(wire.Event{Error: wireError(feedError(err))})
 			}
+			if w.feedLags(page) {
+				select {
+				case <-page.More:
+				case <-ticker.C: // a node that has failed reports it only when queried
+				case <-w.c.out.clientGone:
+					return nil
+				case <-w.c.s.shutdown:
+					return nil
+				}
+				continue
+			}
 			if err := w.catchUp(page); err != nil {
 				return err
 			}

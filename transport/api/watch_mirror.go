@@ -1,6 +1,7 @@
 package api
 
 import (
+	"github.com/treenode/treenode/cluster/feed"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -64,6 +65,12 @@ func (f *eventFilter) completeForMirror(event *wire.Event, t *tree.Touched, matc
 			}
 		}
 	}
+}
+
+// feedLags reports whether a mirror needs changes that the feed does not have yet. A read sees an entry a
+// moment before the feed does. A mirror that subscribed then would get its mark only with the next tick.
+func (w *watcher) feedLags(page feed.Page) bool {
+	return w.owesMark && page.More != nil && page.Reached < w.requestIndex
 }
 
 // markCaughtUp sends a mirror one mark, once it has every change from before its request.
