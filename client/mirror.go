@@ -214,12 +214,14 @@ func (m *Mirror) Index() uint64 {
 // If Run ends first, Wait returns its error. If the client switches to a restored
 // cluster first, Wait fails with CodeClusterMismatch, because index has lost its meaning.
 func (m *Mirror) Wait(ctx context.Context, index uint64) error {
-	cluster := m.c.pinnedCluster()
+	var cluster string // the one that index belongs to
 	var grace <-chan time.Time
 	for {
 		m.mu.RLock()
 		s, failed, changed := m.state, m.failed, m.changed
-		reached := s != nil && s.index >= index && (index == 0 || sameCluster(s.cluster, cluster))
+		// While the client switches clusters, it has none, and the mirror still shows the old one.
+		cluster = cmp.Or(cluster, m.c.pinnedCluster())
+		reached := s != nil && s.index >= index && (index == 0 || s.cluster == "" || s.cluster == cluster)
 		m.mu.RUnlock()
 		switch {
 		case reached:

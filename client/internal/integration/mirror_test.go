@@ -361,6 +361,25 @@ func TestMirrorAfterRestore(t *testing.T) {
 	})
 }
 
+// The old cluster's index is the higher one, but says nothing about a write to the restored cluster.
+func TestMirrorWaitWhileClientSwitchesClusters(t *testing.T) {
+	inMirrorTest(t, func(t *mirrorTest) {
+		m := t.start(client.WithFollowRestore(t.Context()), client.MirrorOptions{Providers: true})
+		restored := clienttest.InMemory()
+		restored.Node.Cluster = "restored"
+		writer := checked[*client.Client](t.T)(client.New([]string{restored.URL}, client.WithHTTPClient(&http.Client{Transport: restored})))
+		index := t.index(writer.CreateProvider(t.Context(), wire.CreateProvider{Name: "new"}))
+		restored.LoseLeader() // so that the mirror cannot list it yet
+		t.reconnect(func(*http.Request) http.RoundTripper { return restored })
+		time.Sleep(time.Second)
+		time.AfterFunc(time.Second, restored.Lead)
+		t.wait(m, index)
+		if _, ok := m.Provider("new"); !ok {
+			t.Errorf("Wait returned at %+v, want the provider of the restored cluster", m.Snapshot())
+		}
+	})
+}
+
 func TestMirrorRunErrors(t *testing.T) {
 	inMirrorTest(t, func(t *mirrorTest) {
 		for _, o := range []client.MirrorOptions{{}, {Providers: true, Project: "p"}} {
