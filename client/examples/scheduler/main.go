@@ -86,13 +86,13 @@ func (s *scheduler) place(ctx context.Context, name string, cpus int64) error {
 		}
 		if host := s.choose(cpus); host != "" {
 			result, err := s.claim(ctx, id, host, cpus)
-			switch client.CodeOf(err) {
-			case "":
+			switch {
+			case err == nil:
 				fmt.Println(name, host)
 				return s.farm.Wait(ctx, result.Index) // so that the next choice counts this task
-			case client.CodeConflict:
+			case errors.Is(err, client.ErrConflict):
 				return nil // another copy was faster
-			case client.CodeCapacityExceeded, client.CodeProviderNotFound: // the mirror is behind
+			case errors.Is(err, client.ErrCapacityExceeded), errors.Is(err, client.ErrNotFound): // the mirror is behind
 			default:
 				return err
 			}
