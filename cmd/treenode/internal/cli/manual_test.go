@@ -71,7 +71,7 @@ func TestManualNamesWhatThereIs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	flags := map[string]bool{"--help": true, "--os-system-scope": true} // the openstack command's
+	flags := map[string]bool{"--help": true, "--os-system-scope": true, "--compressed": true} // openstack's and curl's
 	walk(newRoot(), func(cmd *cobra.Command) {
 		for word := range strings.FieldsSeq(cmd.Flags().FlagUsages()) {
 			flags[word] = true
