@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"io"
@@ -10,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/storetest"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
@@ -398,5 +401,35 @@ func TestAgentLeavesWhatIsNotHardware(t *testing.T) {
 		}
 		l.want(c.want, "agent:box", "POST /v1/txn?dry_run=true", txnOf(c.agent))
 		l.txn(c.want, "agent:box", c.agent)
+	}
+}
+
+// staleOnlyNode serves only stale reads.
+type staleOnlyNode struct{ *storetest.Node }
+
+func (n staleOnlyNode) Read(ctx context.Context, level cluster.Level, index uint64) (*fsm.View, error) {
+	if level != cluster.Stale {
+		return nil, errs.New(errs.NoLeader, nil, "no leader")
+	}
+	return n.Node.Read(ctx, level, index)
+}
+
+// earlierAccount authenticates everybody as one identity.
+type earlierAccount auth.Identity
+
+func (a earlierAccount) Authenticate(*http.Request) (auth.Identity, error) {
+	return auth.Identity(a), nil
+}
+
+// A node that is behind must not end a waiting job for roles that its user no longer has.
+func TestEarlierRolesForbidNothing(t *testing.T) {
+	l := newStoredLab(t)
+	l.want(403, "ann", "POST /v1/populate", `{}`)
+	guest := earlierAccount{User: "ann", Project: "vision", Roles: []string{"guest"}, Token: tokenHash("ann")}
+	for code, node := range map[wire.Code]Node{wire.CodeNotReady: l.node, wire.CodeAuthUnavailable: staleOnlyNode{l.node}} {
+		l.s = newTestServer(t, node, Config{Auth: guest})
+		if got := l.want(503, "ann", "GET /v1/providers", ""); !strings.Contains(got, string(code)) {
+			t.Errorf("got %s, want the code %s", got, code)
+		}
 	}
 }

@@ -378,6 +378,7 @@ func (b routeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // fail sends an error response. It audits failures of audited routes, and writes that the policy denied
 // to an authenticated user.
 func (b routeHandler) fail(out *responseWriter, r *http.Request, action string, err error) {
+	err = b.s.confirmForbidden(r.Context(), &out.identity, err)
 	code := wireError(err).Code
 	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
 	if b.audited || code == wire.CodeForbidden && !isRead && out.identity.User != "" {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm"
@@ -45,6 +46,28 @@ func authError(err error, h http.Header) *wire.Error {
 
 func forbidden(action string) *wire.Error {
 	return reject(wire.CodeForbidden, "", "the policy does not allow %s to you", action)
+}
+
+// confirmTimeout limits the wait for an up-to-date state in confirmForbidden.
+const confirmTimeout = 3 * time.Second
+
+// confirmForbidden returns err, unless it forbids a stored user something by an account that may be out of
+// date. A rejection is final, and a node that is behind or replays its log knows only earlier roles.
+func (s *server) confirmForbidden(ctx context.Context, id *auth.Identity, err error) error {
+	caller := callerOf(id, "")
+	if wireError(err).Code != wire.CodeForbidden || !caller.Stored() || !id.Revoked.IsZero() {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	view, readErr := s.node.Read(ctx, cluster.Linearizable, 0)
+	if readErr != nil {
+		return reject(wire.CodeAuthUnavailable, "", "your rights cannot be verified until the cluster has a leader and this node has caught up")
+	}
+	if changed := view.Tree.CheckCaller(caller); changed != nil {
+		return fromTree(changed)
+	}
+	return err
 }
 
 // allowedAction returns the widest action by which the policy opens the route to a caller.
