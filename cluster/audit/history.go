@@ -166,7 +166,7 @@ func (r *Record) expiryReasons(values []Value) []string {
 		case v.Field == "lease_seconds":
 			reason = "silent for " + v.Before + "s"
 		case v.Field == "until" && !leased[v.Consumer]:
-			reason = "its time limit was reached"
+			reason = "its time was over"
 		}
 		if reason != "" && !slices.Contains(all, reason) {
 			all = append(all, reason)

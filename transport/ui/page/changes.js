@@ -88,7 +88,7 @@ function claimsOf(changes, over) {
   }
   for (const v of over ? changes : []) {
     if (v.field === 'lease_seconds') why.set(v.consumer, `: silent for ${v.before} s`);
-    if (v.field === 'until') why.set(v.consumer, ': its time limit was reached');
+    if (v.field === 'until') why.set(v.consumer, ': its time was over');
   }
   const claims = Map.groupBy(changes.filter((v) => v.kind === 'allocation'), (v) => `${v.consumer} ${v.provider}`);
   const alike = Map.groupBy(claims.values(), (all) => [all[0].consumer, ...all.map((v) => `${v.class} ${v.before} ${v.after}`)].join());
