@@ -433,3 +433,23 @@ func TestEarlierRolesForbidNothing(t *testing.T) {
 		}
 	}
 }
+
+// outcomeRecorder records the outcomes of audited requests.
+type outcomeRecorder struct {
+	staleOnlyNode
+	outcomes []string
+}
+
+func (n *outcomeRecorder) NoteRequest(_ cluster.Origin, _, outcome string) {
+	n.outcomes = append(n.outcomes, outcome)
+}
+
+func TestDeniedWriteIsAuditedWithoutLeader(t *testing.T) {
+	l := newStoredLab(t)
+	node := &outcomeRecorder{staleOnlyNode: staleOnlyNode{l.node}}
+	l.s = newTestServer(t, node, Config{Auth: l})
+	l.want(503, "ann", "POST /v1/populate", `{}`)
+	if got, want := strings.Join(node.outcomes, " "), string(wire.CodeAuthUnavailable); got != want {
+		t.Errorf("audited outcomes: got %q, want %q", got, want)
+	}
+}

@@ -378,10 +378,11 @@ func (b routeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // fail sends an error response. It audits failures of audited routes, and writes that the policy denied
 // to an authenticated user.
 func (b routeHandler) fail(out *responseWriter, r *http.Request, action string, err error) {
+	denied := wireError(err).Code == wire.CodeForbidden // audited even if it cannot be confirmed
 	err = b.s.confirmForbidden(r.Context(), &out.identity, err)
 	code := wireError(err).Code
 	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
-	if b.audited || code == wire.CodeForbidden && !isRead && out.identity.User != "" {
+	if b.audited || denied && !isRead && out.identity.User != "" {
 		b.recordAudit(out, r, action, string(code))
 	}
 	b.s.fail(out, err)
