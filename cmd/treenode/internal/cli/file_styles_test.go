@@ -23,6 +23,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/providercmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/servecmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -279,7 +280,7 @@ var savedFiles = map[string]struct {
 			}}}
 		},
 		func(path string) (any, error) {
-			f := &applycmd.Farm{Session: &remote.Session{Cmd: applycmd.NewApply()}}
+			f := &applycmd.Farm{Session: &session.Session{Conn: remote.Conn{Cmd: applycmd.NewApply()}}}
 			if err := f.Read(path); err != nil {
 				return nil, err
 			}

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 )
 
 // section is a titled group of commands or flags in --help.
@@ -59,7 +59,7 @@ var flagSections = map[string][]section{
 
 // newConnection returns the help topic on the flags shared by all client commands.
 func newConnection() *cobra.Command {
-	return remote.AddFlags(&cobra.Command{
+	return session.AddFlags(&cobra.Command{
 		Use:   "connection",
 		Short: "How commands find the cluster and authenticate",
 		Long: "Commands that talk to a cluster use what \"treenode login\" has stored. These flags and their variables take\n" +
@@ -76,7 +76,7 @@ func newConnection() *cobra.Command {
 // connectionFlags returns the flags that the connection topic describes. --output is also shown
 // with each command.
 func connectionFlags() *pflag.FlagSet {
-	return remote.AddFlags(&cobra.Command{}).PersistentFlags()
+	return session.AddFlags(&cobra.Command{}).PersistentFlags()
 }
 
 // newHelp returns "treenode help", which describes every command and flag. --help only names the

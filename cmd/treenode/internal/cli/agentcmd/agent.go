@@ -13,8 +13,8 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/agent"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi"
@@ -78,7 +78,7 @@ func NewAgent() *cobra.Command {
 			if err := o.Ignored.Check(); err != nil {
 				return cmdutil.Usagef("ignore-program: %w", err)
 			}
-			s, err := remote.Connect(cmd)
+			s, err := session.Connect(cmd)
 			if err != nil {
 				return err
 			}
@@ -103,12 +103,12 @@ func NewAgent() *cobra.Command {
 	f.StringSliceVar((*[]string)(&o.Ignored), "ignore-program", nil, "`names` or patterns of programs that may use a GPU without a claim; \"treenode run\" ignores them too")
 	addRunDirFlags(f, &o)
 	f.BoolVar(&o.dryRun, "dry-run", false, "only print what would be published, and details of each GPU")
-	return remote.AddFlags(cmd)
+	return session.AddFlags(cmd)
 }
 
 // nameCluster records the cluster in the run directory, so that "treenode run" can choose among a user's
 // logins even while the cluster is down.
-func nameCluster(s *remote.Session, runDir string) error {
+func nameCluster(s *session.Session, runDir string) error {
 	c, err := s.MachineCluster()
 	if err == nil && runDir != "" {
 		_ = devicelock.Dir(runDir).PublishCluster(c) // the first pass reports a directory that can't be written
@@ -117,9 +117,9 @@ func nameCluster(s *remote.Session, runDir string) error {
 }
 
 // publish publishes once or until the context ends.
-func publish(ctx context.Context, s *remote.Session, o agentOptions) error {
+func publish(ctx context.Context, s *session.Session, o agentOptions) error {
 	o.Reconnect = func() (*client.Client, error) {
-		fresh, err := remote.Connect(s.Cmd)
+		fresh, err := session.Connect(s.Cmd)
 		if err != nil {
 			return nil, err
 		}
@@ -154,7 +154,7 @@ func publish(ctx context.Context, s *remote.Session, o agentOptions) error {
 }
 
 // printReport prints a report: a line of text, or of JSON.
-func printReport(s *remote.Session, r agent.Report) error {
+func printReport(s *session.Session, r agent.Report) error {
 	for _, note := range r.Notes {
 		fmt.Fprintln(s.Cmd.ErrOrStderr(), "note:", treeview.Printable(note))
 	}
@@ -177,7 +177,7 @@ func printReport(s *remote.Session, r agent.Report) error {
 }
 
 // printDryRun prints the host's tree without contacting the cluster.
-func printDryRun(s *remote.Session, o agentOptions) error {
+func printDryRun(s *session.Session, o agentOptions) error {
 	s.StopProgress()
 	stop := render.Progress(s.Cmd.ErrOrStderr(), "waiting for the GPU driver")
 	m, err := o.system().Driver.Sample(s.Cmd.Context())

@@ -7,15 +7,15 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/agent"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 )
 
 // explainHostConflict adds ready-to-run commands to an error about a host identity conflict.
-func explainHostConflict(s *remote.Session, err error) error {
+func explainHostConflict(s *session.Session, err error) error {
 	if errors.Is(err, agent.ErrNotCovered) {
-		return &remote.MessageError{Err: err, Text: treeview.Printable(err.Error()) +
+		return &cmdutil.MessageError{Err: err, Text: treeview.Printable(err.Error()) +
 			"\nA cloned machine needs a machine-id of its own. If this one was renamed, run the agent once with --adopt and an administrator's token." +
 			"\nIf that provider lists what is not its own, an administrator can find its host (treenode tree PROVIDER), revoke that host's token" +
 			" (treenode user remove agent:HOST), and remove the identifier (treenode device remove PROVIDER " + hardware.ClassID + ":IDENTIFIER)." +
@@ -48,5 +48,5 @@ func explainHostConflict(s *remote.Session, err error) error {
 	if e.SameIdentity {
 		b.WriteString("\nor give it a machine-id of its own (man machine-id), which other programs need too.")
 	}
-	return &cmdutil.CodeError{Code: cmdutil.ExitRejected, Err: &remote.MessageError{Text: b.String(), Err: err}}
+	return &cmdutil.CodeError{Code: cmdutil.ExitRejected, Err: &cmdutil.MessageError{Text: b.String(), Err: err}}
 }

@@ -12,8 +12,8 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -48,12 +48,12 @@ func NewApply() *cobra.Command {
 			"interruption every host is complete or untouched, and running the command again applies the rest.\n\n" + farmFileHelp,
 		Example: "  treenode apply -f farm.yaml\n  treenode apply -f farm.yaml --prune\n  generate | treenode apply -f - --dry-run",
 		Args:    cobra.NoArgs,
-		RunE:    remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error { return apply(ctx, s, a) }),
+		RunE:    session.Run(func(ctx context.Context, s *session.Session, _ []string) error { return apply(ctx, s, a) }),
 	}
 	cmdutil.AddFilesFlag(cmd, &a.paths)
 	cmd.Flags().BoolVar(&a.prune, "prune", false, "also remove what the file omits from its providers and their subtrees")
 	cmd.Flags().BoolVar(&a.yes, "yes", false, "do not ask before removing or resetting anything")
-	return remote.AddFlags(remote.AddMutationFlags(cmd))
+	return session.AddFlags(session.AddMutationFlags(cmd))
 }
 
 // NewDiff returns the "diff" command.
@@ -66,16 +66,16 @@ func NewDiff() *cobra.Command {
 		Example: "  treenode diff -f farm.yaml\n  treenode diff -f farm.yaml --prune      # and what it would remove\n" +
 			"  treenode diff -f farm.yaml --exit-code  # 1 if there is a difference",
 		Args: cobra.NoArgs,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error { return diff(ctx, s, a) }),
+		RunE: session.Run(func(ctx context.Context, s *session.Session, _ []string) error { return diff(ctx, s, a) }),
 	}
 	cmdutil.AddFilesFlag(cmd, &a.paths)
 	cmd.Flags().BoolVar(&a.prune, "prune", false, "also show what --prune would remove")
 	cmd.Flags().BoolVar(&a.exitCode, "exit-code", false, "exit with code 1 if there is a difference")
-	return remote.AddFlags(cmd)
+	return session.AddFlags(cmd)
 }
 
 // apply changes the cluster to match the files.
-func apply(ctx context.Context, s *remote.Session, a applyFlags) error {
+func apply(ctx context.Context, s *session.Session, a applyFlags) error {
 	f, p, err := loadFarm(ctx, s, a)
 	if err != nil {
 		return err
@@ -105,7 +105,7 @@ func apply(ctx context.Context, s *remote.Session, a applyFlags) error {
 	return printKept(s, f)
 }
 
-func diff(ctx context.Context, s *remote.Session, a applyFlags) error {
+func diff(ctx context.Context, s *session.Session, a applyFlags) error {
 	f, p, err := loadFarm(ctx, s, a)
 	if err != nil {
 		return err
@@ -128,7 +128,7 @@ func diff(ctx context.Context, s *remote.Session, a applyFlags) error {
 }
 
 // loadFarm reads the files and returns the plan that makes the cluster match them.
-func loadFarm(ctx context.Context, s *remote.Session, a applyFlags) (*Farm, *plan, error) {
+func loadFarm(ctx context.Context, s *session.Session, a applyFlags) (*Farm, *plan, error) {
 	f := &Farm{Session: s, tree: client.NewTree(s.Client), prune: a.prune, inFile: map[string]bool{}, aggregates: map[string]string{},
 		oldNames: map[string]string{}, missing: map[string]bool{}, removed: map[string]removedProvider{}}
 	if len(a.paths) == 0 {
@@ -181,7 +181,7 @@ func fileName(path string) string {
 }
 
 // printUnchanged reports that the file changes nothing.
-func printUnchanged(s *remote.Session, f *Farm) error {
+func printUnchanged(s *session.Session, f *Farm) error {
 	err := s.Show(wire.Result{}, func(out io.Writer) error {
 		text := "Nothing to change: the cluster matches the file.\n"
 		if len(f.kept)+len(f.unspecified) > 0 {
@@ -200,7 +200,7 @@ func printUnchanged(s *remote.Session, f *Farm) error {
 const maxKeptListed = 10
 
 // printKept lists what the cluster has and the file does not name.
-func printKept(s *remote.Session, f *Farm) error {
+func printKept(s *session.Session, f *Farm) error {
 	if s.Format != "table" {
 		return nil
 	}
@@ -238,7 +238,7 @@ func printKept(s *remote.Session, f *Farm) error {
 }
 
 // confirmRemoval shows a dry run and asks for confirmation, if p removes or resets anything.
-func confirmRemoval(ctx context.Context, s *remote.Session, p *plan) error {
+func confirmRemoval(ctx context.Context, s *session.Session, p *plan) error {
 	if !p.farm.resets && !slices.ContainsFunc(p.all.Ops, isRemoval) {
 		return nil
 	}

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -20,7 +20,7 @@ import (
 // A rerun plans again from the current state, so its transactions may differ from the first run's.
 // Steps therefore never have the user's request ID, and the printed command omits it. That is safe: if
 // an earlier transaction is still in flight, the preconditions let only one of the two take effect.
-func (p *plan) commit(ctx context.Context, s *remote.Session) (wire.Result, error) {
+func (p *plan) commit(ctx context.Context, s *session.Session) (wire.Result, error) {
 	if p.steps == nil {
 		result, err := sendTxn(ctx, s, p.all)
 		if isExpiredID(err) { // the rest of a change that was interrupted long ago
@@ -69,7 +69,7 @@ func isExpiredID(err error) bool {
 }
 
 // rerunLine returns the current command, without its request ID, as an indented line to append to a message.
-func rerunLine(s *remote.Session) string {
+func rerunLine(s *session.Session) string {
 	id := " --request-id " + render.ShellQuote(s.Cmd.Flag("request-id").Value.String())
 	line := "\n  " + strings.Replace(s.CommandLine(), id, "", 1)
 	if paths, err := s.Cmd.Flags().GetStringArray("file"); err == nil && slices.Contains(paths, "-") {
@@ -79,7 +79,7 @@ func rerunLine(s *remote.Session) string {
 }
 
 // check sends the whole change as a dry run, and returns what would change.
-func (p *plan) check(ctx context.Context, s *remote.Session) (wire.Result, error) {
+func (p *plan) check(ctx context.Context, s *session.Session) (wire.Result, error) {
 	ctx = client.WithDryRun(ctx)
 	if p.steps == nil {
 		result, err := sendTxn(ctx, s, p.all)
@@ -106,7 +106,7 @@ func (p *plan) check(ctx context.Context, s *remote.Session) (wire.Result, error
 // checkStep sends step i as a dry run, after the earlier operations that it depends on, and returns
 // only the step's own changes. It adds the step's definitions to defined, which holds those of the
 // earlier steps.
-func (p *plan) checkStep(ctx context.Context, s *remote.Session, i int, defined map[int]bool) (wire.Result, error) {
+func (p *plan) checkStep(ctx context.Context, s *session.Session, i int, defined map[int]bool) (wire.Result, error) {
 	ctx = withoutRequestID(ctx)
 	own, earlier := p.steps[i], step{}
 	if i > 0 {
@@ -183,7 +183,7 @@ func (p *plan) addResults(total, next wire.Result) wire.Result {
 }
 
 // sendTxn sends txn and, if it is rejected, records the file position of the failing operation.
-func sendTxn(ctx context.Context, s *remote.Session, txn wire.Txn) (wire.Result, error) {
+func sendTxn(ctx context.Context, s *session.Session, txn wire.Txn) (wire.Result, error) {
 	result, err := s.Txn(ctx, txn)
 	if e, ok := errors.AsType[*client.Error](err); ok && s.Locate != nil {
 		var i int

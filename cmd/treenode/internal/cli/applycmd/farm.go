@@ -11,13 +11,13 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // Farm applies the providers of a file to a local copy of the cluster's trees.
 type Farm struct {
-	Session *remote.Session
+	Session *session.Session
 	tree    *client.Tree
 	prune   bool
 	// resets is true if --prune returns something to its default, which no operation shows as a removal.
@@ -112,10 +112,10 @@ func (p *providerSpec) ref() string {
 // resolveTerms replaces the file's spellings of classes and traits with their real names.
 func (f *Farm) resolveTerms(ctx context.Context, p *providerSpec) error {
 	if p.Traits != nil {
-		p.Traits = f.Session.ResolveTerms(ctx, "trait", p.Traits)
+		p.Traits = f.Session.Terms.Resolve(ctx, "trait", p.Traits)
 	}
 	for i, given := range p.Inventories {
-		resolved := f.Session.ResolveTerms(ctx, "class", []string{given.Class})[0]
+		resolved := f.Session.Terms.Resolve(ctx, "class", []string{given.Class})[0]
 		if resolved == given.Class {
 			continue
 		}
@@ -124,7 +124,7 @@ func (f *Farm) resolveTerms(ctx context.Context, p *providerSpec) error {
 		}
 		p.Inventories[i].Class = resolved
 	}
-	if err := f.Session.ResolveTermsIn(ctx, &p.Resources); err != nil {
+	if err := f.Session.Terms.ResolveIn(ctx, &p.Resources); err != nil {
 		return cmdutil.Usagef("%w", p.source.Refuse("%w", err))
 	}
 	return nil

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 )
 
@@ -65,7 +65,7 @@ func (f *Farm) matchRenamed(ctx context.Context) error {
 
 // formerNames returns a provider's earlier names, as far as the audit log can be read.
 func (f *Farm) formerNames(ctx context.Context, id string) (names []string) {
-	ctx, cancel := context.WithTimeout(ctx, remote.AdviceTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lookup.Timeout)
 	defer cancel()
 	for r, err := range f.Session.History(ctx, id, time.Time{}) {
 		if err != nil {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/treenode/treenode/cluster/audit"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/api"
 )
 
@@ -35,8 +35,8 @@ func NewAudit() *cobra.Command {
 
 // addOutputFlag adds --output to an offline command.
 func addOutputFlag(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().StringP("output", "o", remote.Formats[0], strings.Join(remote.Formats, ", "))
-	cmdutil.CompleteFlag(cmd, "output", remote.Formats...)
+	cmd.Flags().StringP("output", "o", session.Formats[0], strings.Join(session.Formats, ", "))
+	cmdutil.CompleteFlag(cmd, "output", session.Formats...)
 	return cmd
 }
 
@@ -67,12 +67,14 @@ func newAuditVerify() *cobra.Command {
 }
 
 // offlineSession returns a session without a cluster connection.
-func offlineSession(cmd *cobra.Command) (*remote.Session, error) {
-	format, err := cmdutil.OneOf(cmd, "output", remote.Formats)
+func offlineSession(cmd *cobra.Command) (*session.Session, error) {
+	format, err := cmdutil.OneOf(cmd, "output", session.Formats)
 	if err != nil {
 		return nil, err
 	}
-	return &remote.Session{Cmd: cmd, Format: format, StopProgress: render.Progress(cmd.ErrOrStderr(), "reading the audit")}, nil
+	s := session.Offline(cmd, format)
+	s.StopProgress = render.Progress(cmd.ErrOrStderr(), "reading the audit")
+	return s, nil
 }
 
 // VerifyResult is the output of "treenode audit verify".
@@ -81,7 +83,7 @@ type VerifyResult struct {
 	Comparison *audit.Comparison `json:"comparison,omitempty"`
 }
 
-func verifyAudits(s *remote.Session, dirs []string) error {
+func verifyAudits(s *session.Session, dirs []string) error {
 	var v VerifyResult
 	broken := false
 	for _, dir := range dirs {

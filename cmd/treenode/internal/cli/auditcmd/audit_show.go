@@ -14,8 +14,8 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/audit"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/api"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -33,7 +33,7 @@ func newAuditShow() *cobra.Command {
 	var f client.AuditFilter
 	var since string
 	var last int
-	cmd := remote.AddFlags(&cobra.Command{
+	cmd := session.AddFlags(&cobra.Command{
 		Use:   "show [DIR]",
 		Short: "List changes with their author, old and new values, and outcome",
 		Long: "List the changes in an audit log, newest last: from a node of the cluster, or\n" +
@@ -49,7 +49,7 @@ func newAuditShow() *cobra.Command {
 				return err
 			}
 			if len(args) == 0 {
-				return remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+				return session.Run(func(ctx context.Context, s *session.Session, _ []string) error {
 					return showRemoteAudit(ctx, s, f, last)
 				})(cmd, args)
 			}
@@ -70,7 +70,7 @@ func newAuditShow() *cobra.Command {
 }
 
 // showRemoteAudit prints the audit log of the first node that keeps one.
-func showRemoteAudit(ctx context.Context, s *remote.Session, f client.AuditFilter, last int) error {
+func showRemoteAudit(ctx context.Context, s *session.Session, f client.AuditFilter, last int) error {
 	var records []wire.AuditRecord
 	err := callAuditNode(ctx, s, func(ctx context.Context) (err error) {
 		records, err = lastRecords(last, func(limit int, after string) ([]wire.AuditRecord, string, error) {
@@ -86,7 +86,7 @@ func showRemoteAudit(ctx context.Context, s *remote.Session, f client.AuditFilte
 }
 
 // callAuditNode tries call on each node in turn until it finds one that keeps an audit log.
-func callAuditNode(ctx context.Context, s *remote.Session, call func(context.Context) error) error {
+func callAuditNode(ctx context.Context, s *session.Session, call func(context.Context) error) error {
 	err := call(ctx)
 	for _, endpoint := range s.Endpoints() {
 		if client.CodeOf(err) != wire.CodeNotFound {
@@ -117,7 +117,7 @@ func lastRecords(last int, read func(limit int, after string) ([]wire.AuditRecor
 	}
 }
 
-func showLocalAudit(s *remote.Session, dir string, f client.AuditFilter, last int) error {
+func showLocalAudit(s *session.Session, dir string, f client.AuditFilter, last int) error {
 	q := audit.Query{Target: f.Target, User: f.User, Since: f.Since}
 	records := []wire.AuditRecord{}
 	var failed error
@@ -148,12 +148,12 @@ func showLocalAudit(s *remote.Session, dir string, f client.AuditFilter, last in
 }
 
 // showRecords prints records. In a table, each is followed by its changes.
-func showRecords(s *remote.Session, records []wire.AuditRecord) error {
+func showRecords(s *session.Session, records []wire.AuditRecord) error {
 	header := []string{"INDEX", "TIME", "USER", "PROJECT", "OPERATION", "TARGETS", "OUTCOME", "CLIENT", "REQUEST"}
 	return s.Show(records, func(out io.Writer) error { return printRecords(s, out, header, auditRow, records) })
 }
 
-func printRecords(s *remote.Session, out io.Writer, header []string, row func(*wire.AuditRecord) []string, records []wire.AuditRecord) error {
+func printRecords(s *session.Session, out io.Writer, header []string, row func(*wire.AuditRecord) []string, records []wire.AuditRecord) error {
 	rows := make([][]string, len(records))
 	for i := range records {
 		rows[i] = row(&records[i])

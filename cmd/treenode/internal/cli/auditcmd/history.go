@@ -12,8 +12,9 @@ import (
 
 	"github.com/treenode/treenode/cluster/audit"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -21,7 +22,7 @@ import (
 func NewHistory() *cobra.Command {
 	var since string
 	var last int
-	cmd := remote.AddFlags(&cobra.Command{
+	cmd := session.AddFlags(&cobra.Command{
 		Use:   "history PROVIDER|CONSUMER|PROJECT",
 		Short: "Show who claimed, resized, moved or removed something",
 		Long: "Show who changed a provider, a consumer or a project's consumers, with old and\n" +
@@ -35,7 +36,7 @@ func NewHistory() *cobra.Command {
 			"  treenode history 5f0c2a9e-1c7d-4d1e-9a51-0e6f3c8b2d10 -o json\n" +
 			"  treenode history project:web --last 0",
 		Args: cobra.ExactArgs(1),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			if args[0] == "" {
 				return cmdutil.Usagef("the name must not be empty")
 			}
@@ -51,7 +52,7 @@ func NewHistory() *cobra.Command {
 	return cmd
 }
 
-func showHistory(ctx context.Context, s *remote.Session, subject string, since time.Time, last int) error {
+func showHistory(ctx context.Context, s *session.Session, subject string, since time.Time, last int) error {
 	var resp wire.History
 	err := callAuditNode(ctx, s, func(ctx context.Context) error {
 		records, err := lastRecords(last, func(limit int, after string) ([]wire.AuditRecord, string, error) {
@@ -89,7 +90,7 @@ func isDefiniteChange(r wire.AuditRecord) bool {
 }
 
 // printUnknownSubject reports that no object has, or is known to have had, the requested name.
-func printUnknownSubject(s *remote.Session, out io.Writer, subject string, h *wire.History, since time.Time) error {
+func printUnknownSubject(s *session.Session, out io.Writer, subject string, h *wire.History, since time.Time) error {
 	text := fmt.Sprintf("No provider, consumer or project named %s has existed since %s", subject, render.Timestamp(since))
 	if !since.After(h.KnownSince) {
 		text = fmt.Sprintf("No provider, consumer or project named %s has existed since %s (index %d), where the audit of node "+
@@ -100,7 +101,7 @@ func printUnknownSubject(s *remote.Session, out io.Writer, subject string, h *wi
 	if uncertain := len(h.Records); uncertain > 0 {
 		text += fmt.Sprintf("The audit log is incomplete for %d changes and gaps since then: -o json lists them.\n", uncertain)
 	}
-	if near := s.Suggest(subject, remote.ProviderNames); near != "" {
+	if near := s.Suggest(subject, lookup.ProviderNames); near != "" {
 		text += near + "\n"
 	}
 	_, err := io.WriteString(out, text)

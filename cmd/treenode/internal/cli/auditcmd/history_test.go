@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -18,7 +18,7 @@ func TestRecordsHaveNames(t *testing.T) {
 		}},
 	}
 	var out strings.Builder
-	if err := printRecords(&remote.Session{}, &out, []string{"WHAT"}, func(*wire.AuditRecord) []string { return []string{"claimed"} }, records); err != nil {
+	if err := printRecords(&session.Session{}, &out, []string{"WHAT"}, func(*wire.AuditRecord) []string { return []string{"claimed"} }, records); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"+ host VCPU 2 for train-7\n", "+ host aggregate farm\n"} {

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -32,7 +32,7 @@ func NewWatch() *cobra.Command {
 			"aggregate_name.",
 		Example: "  treenode watch\n  treenode watch --below rack-3 --kinds inventory,trait\n  treenode watch --project web -o json",
 		Args:    cobra.NoArgs,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, _ []string) error {
 			s.StopProgress()
 			stalls := newStallReporter(ctx, s)
 			defer stalls.stop()
@@ -65,10 +65,10 @@ func NewWatch() *cobra.Command {
 	f.StringVar(&o.Consumer, "consumer", "", "only this consumer, by UUID or name")
 	f.StringSliceVar(&o.Kinds, "kinds", nil, "only values of these kinds, such as inventory,allocation")
 	f.BoolVar(&o.Objects, "objects", false, "with -o json: include whole providers and consumers")
-	return remote.AddFlags(cmd)
+	return session.AddFlags(cmd)
 }
 
-func printEvent(s *remote.Session, e *wire.Event) error {
+func printEvent(s *session.Session, e *wire.Event) error {
 	out := s.Cmd.OutOrStdout()
 	switch s.Format {
 	case "yaml":

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 )
 
 const (
@@ -20,7 +20,7 @@ const (
 
 // stallReporter reports once why a watch receives nothing, and again when it resumes.
 type stallReporter struct {
-	s     *remote.Session
+	s     *session.Session
 	ctx   context.Context //nolint:containedctx // the command's context
 	timer *time.Timer
 
@@ -31,7 +31,7 @@ type stallReporter struct {
 	ready bool
 }
 
-func newStallReporter(ctx context.Context, s *remote.Session) *stallReporter {
+func newStallReporter(ctx context.Context, s *session.Session) *stallReporter {
 	w := &stallReporter{s: s, ctx: ctx}
 	w.mu.Lock()
 	defer w.mu.Unlock()

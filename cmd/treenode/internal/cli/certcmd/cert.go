@@ -17,8 +17,8 @@ import (
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cluster/wholefile"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/certs"
 )
 
@@ -244,7 +244,7 @@ func newCertShow() *cobra.Command {
 		Example: "  treenode cert show certs/n1/peer.crt\n  treenode cert show /etc/treenode/api.crt -o json",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			format, err := cmdutil.OneOf(cmd, "output", remote.Formats)
+			format, err := cmdutil.OneOf(cmd, "output", session.Formats)
 			if err != nil {
 				return err
 			}
@@ -262,12 +262,12 @@ func newCertShow() *cobra.Command {
 					all = append(all, certInfo{name, d})
 				}
 			}
-			s := remote.Session{Cmd: cmd, Format: format, StopProgress: func() {}}
+			s := session.Offline(cmd, format)
 			return s.Show(all, func(out io.Writer) error { return printCerts(out, all) })
 		},
 	}
-	cmd.Flags().StringP("output", "o", remote.Formats[0], strings.Join(remote.Formats, ", "))
-	cmdutil.CompleteFlag(cmd, "output", remote.Formats...)
+	cmd.Flags().StringP("output", "o", session.Formats[0], strings.Join(session.Formats, ", "))
+	cmdutil.CompleteFlag(cmd, "output", session.Formats...)
 	return cmd
 }
 

@@ -7,15 +7,15 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // cancelWaiting is the fallback of "claim release" if a reference names no consumer; notFound is that
 // error. If all references are IDs or names of waiting claims, it cancels those claims.
-func cancelWaiting(ctx context.Context, s *remote.Session, refs []string, notFound error) error {
+func cancelWaiting(ctx context.Context, s *session.Session, refs []string, notFound error) error {
 	queue, err := s.Queue(ctx, client.OwnerFilter{})
 	if err != nil { // the node is too old, or the caller may not see the queue
 		return notFound

@@ -13,9 +13,10 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/quantity"
 	"github.com/treenode/treenode/transport/wire"
@@ -26,7 +27,7 @@ const claimSyntax = "Each claim is PROVIDER:CLASS=AMOUNT, with more CLASS=AMOUNT
 
 // NewClaim returns the "claim" command.
 func NewClaim() *cobra.Command {
-	return remote.AddFlags(cmdutil.Group(&cobra.Command{
+	return session.AddFlags(cmdutil.Group(&cobra.Command{
 		Use:   "claim",
 		Short: "Claim resources for consumers, show and release them",
 		Long:  "Claim resources for consumers, show and release them. CONSUMER is a UUID or a name.\n\n" + claimSyntax,
@@ -58,7 +59,7 @@ func claimNew() *cobra.Command {
 			"  treenode claim new --gpus 1 --gpu-memory 40GiB --for 4h --name eva-notebook",
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: completion.Providers(0, 0, ":"),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			forSeconds, err := forFlagSeconds(s.Cmd, end)
 			if err != nil {
 				return err
@@ -86,7 +87,7 @@ func claimNew() *cobra.Command {
 	cmd.Flags().DurationVar(&wait, "wait", 0, "with --find: how long to wait for free resources, such as 10m (default: do not wait)")
 	addForFlag(cmd, &end, "never")
 	cmd.Flags().StringVar(&name, "name", "", "unique name for the consumer; with --count, NAME-1, NAME-2 and so on")
-	return remote.AddMutationFlags(cmd)
+	return session.AddMutationFlags(cmd)
 }
 
 func claimReplace() *cobra.Command {
@@ -101,7 +102,7 @@ func claimReplace() *cobra.Command {
 			"    node1_disk_sda:DISK_GB=20",
 		Args:              cobra.MinimumNArgs(2),
 		ValidArgsFunction: completion.Providers(1, 0, ":"),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			forSeconds, err := forFlagSeconds(s.Cmd, end)
 			if err != nil {
 				return err
@@ -116,10 +117,10 @@ func claimReplace() *cobra.Command {
 	cmdutil.AddOwnerFlags(cmd, &claim)
 	addForFlag(cmd, &end, "unchanged; never for a new claim")
 	cmd.Flags().StringVar(&name, "name", "", "unique name for the consumer (default: unchanged)")
-	return remote.AddMutationFlags(cmd)
+	return session.AddMutationFlags(cmd)
 }
 
-func sendClaim(ctx context.Context, s *remote.Session, claim wire.ConsumerClaim, name string, forSeconds int64, args []string) error {
+func sendClaim(ctx context.Context, s *session.Session, claim wire.ConsumerClaim, name string, forSeconds int64, args []string) error {
 	claim.Details = cmdutil.LoginDetails()
 	for _, arg := range args {
 		a, err := parseAllocation(arg)
@@ -148,7 +149,7 @@ func sendClaim(ctx context.Context, s *remote.Session, claim wire.ConsumerClaim,
 	shown := struct {
 		Consumer string `json:"consumer"`
 		wire.Result
-	}{claim.UUID, remote.WithoutDetails(result)}
+	}{claim.UUID, render.WithoutDetails(result)}
 	if s.Format != "table" {
 		return s.Show(shown, nil)
 	}
@@ -201,13 +202,13 @@ func claimShow() *cobra.Command {
 		Short:   "Show what a consumer claims",
 		Example: "  treenode claim show 6f9619ff-8b86-4011-b42d-00c04fc964ff",
 		Args:    cobra.ExactArgs(1),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
-			c, names, err := s.LookupConsumer(ctx, args[0])
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
+			c, names, err := lookup.Consumer(ctx, s.Client, args[0])
 			if err != nil {
 				return err
 			}
 			if names == nil {
-				names = s.LookupNames(ctx, nil, remote.ProvidersOf(c)...)
+				names = lookup.Names(ctx, s.Client, nil, lookup.ProvidersOf(c)...)
 			}
 			return s.Show(names.WithNames(c), func(out io.Writer) error {
 				rows := [][]string{
@@ -220,20 +221,20 @@ func claimShow() *cobra.Command {
 				if c.Name != "" {
 					rows = slices.Insert(rows, 1, []string{"name", c.Name})
 				}
-				if ends := remote.EndText(&c, s.Now()); ends != "" {
+				if ends := render.EndText(&c, s.Now()); ends != "" {
 					rows = append(rows, []string{"ends", ends})
 				}
 				if d := c.Details; d != nil && d.Command != "" {
 					rows = append(rows, []string{"command", d.Command}, []string{"process", render.Number(d.PID) + " on " + d.Host})
 				}
 				for _, a := range c.Allocations {
-					rows = append(rows, []string{"claim", names.Label(a.Provider, uuids) + ":" + remote.AllocationText(a)})
+					rows = append(rows, []string{"claim", names.Label(a.Provider, uuids) + ":" + render.Amounts(a.Resources)})
 				}
 				return render.Pairs(out, rows)
 			})
 		}),
 	}
-	remote.AddUUIDsFlag(cmd, &uuids)
+	session.AddUUIDsFlag(cmd, &uuids)
 	return cmd
 }
 
@@ -247,7 +248,7 @@ func claimRelease() *cobra.Command {
 			"--mine cancels all your waiting claims, and releases all your jobs and timed claims. It spares claims without an end.",
 		Example: "  treenode claim release 6f9619ff-8b86-4011-b42d-00c04fc964ff\n  treenode claim release --mine --waiting    # running jobs go on\n" +
 			"  treenode claim release --user ann --dry-run",
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			if err := person.check(s, args); err != nil {
 				return err
 			}
@@ -274,12 +275,12 @@ func claimRelease() *cobra.Command {
 	cmd.Flags().BoolVar(&person.mine, "mine", false, "all your jobs, timed claims and waiting claims")
 	cmd.Flags().StringVar(&person.user, "user", "", "all those of this user; for administrators")
 	cmd.Flags().BoolVar(&person.waiting, "waiting", false, "with --mine or --user, only the waiting claims")
-	return remote.AddMutationFlags(cmd)
+	return session.AddMutationFlags(cmd)
 }
 
 // expiredJob returns the consumer of the job with that name that runs after its lease has expired. It
 // returns "" unless it finds exactly one.
-func expiredJob(ctx context.Context, s *remote.Session, name string) string {
+func expiredJob(ctx context.Context, s *session.Session, name string) string {
 	all, _ := s.ListUnclaimed(ctx, "") // if that fails, the caller reports that there is no such claim
 	uuid := ""
 	for _, u := range all {

@@ -12,15 +12,15 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // findAndClaim lets the server choose the providers for a claim.
-func findAndClaim(ctx context.Context, s *remote.Session, q *search.ClaimFlags, owner wire.ConsumerClaim, name string, forSeconds int64, wait time.Duration) error {
+func findAndClaim(ctx context.Context, s *session.Session, q *search.ClaimFlags, owner wire.ConsumerClaim, name string, forSeconds int64, wait time.Duration) error {
 	var args []string
 	if q.Find != "" {
 		args = []string{q.Find}
@@ -40,7 +40,7 @@ func findAndClaim(ctx context.Context, s *remote.Session, q *search.ClaimFlags, 
 		Question: query, Count: int64(q.Count), Name: name, Project: owner.Project, User: owner.User, Type: owner.Type, Spread: q.Spread, Together: q.Together,
 		ForSeconds: forSeconds, Details: cmdutil.LoginDetails(),
 	}
-	if err := s.ResolveTermsIn(ctx, &claim); err != nil {
+	if err := s.Terms.ResolveIn(ctx, &claim); err != nil {
 		return err
 	}
 	printer := search.NewWaitPrinter(ctx, s, func(text string) {
@@ -85,7 +85,7 @@ func findAndClaim(ctx context.Context, s *remote.Session, q *search.ClaimFlags, 
 }
 
 // showDryRun prints the dry run of a new claim, and the reservations that it ignored.
-func showDryRun(ctx context.Context, s *remote.Session, result wire.Result) error {
+func showDryRun(ctx context.Context, s *session.Session, result wire.Result) error {
 	if err := s.ShowResult(result, nil); err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ const maxRunHints = 16
 
 // printRunHints prints, for new claims of GPUs, which machine they are on and the command that
 // uses them. It skips a claim that it can't read: the claim was made all the same.
-func printRunHints(ctx context.Context, s *remote.Session, out io.Writer, consumers []string) error {
+func printRunHints(ctx context.Context, s *session.Session, out io.Writer, consumers []string) error {
 	var b strings.Builder
 	previous := ""
 	for _, consumer := range consumers[:min(len(consumers), maxRunHints)] {

@@ -9,13 +9,14 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 )
 
 // consumerList is the JSON output for a list of consumers.
 type consumerList struct {
-	Consumers []remote.NamedConsumer `json:"consumers"`
+	Consumers []lookup.NamedConsumer `json:"consumers"`
 }
 
 func claimList() *cobra.Command {
@@ -30,7 +31,7 @@ func claimList() *cobra.Command {
 		Example:           "  treenode claim list\n  treenode claim list node1_NUMA0\n  treenode claim list --below rack-3 --class PGPU\n  treenode claim list --project web",
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: completion.OneProvider,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			if len(args) == 1 {
 				filter.Provider = args[0]
 			}
@@ -40,10 +41,10 @@ func claimList() *cobra.Command {
 			if limit < 0 {
 				return cmdutil.Usagef("limit: %d is negative", limit)
 			}
-			if err := s.ResolveTermsIn(ctx, &filter); err != nil {
+			if err := s.Terms.ResolveIn(ctx, &filter); err != nil {
 				return err
 			}
-			list, more, err := s.ListConsumers(ctx, filter, limit)
+			list, more, err := lookup.Consumers(ctx, s.Client, filter, limit)
 			own, known, ok := ownHolds(ctx, s, filter, err)
 			if ok {
 				list, more = own, limit > 0 && len(own) > limit
@@ -55,23 +56,23 @@ func claimList() *cobra.Command {
 			}
 			var providers []string
 			for _, c := range list {
-				providers = append(providers, remote.ProvidersOf(c)...)
+				providers = append(providers, lookup.ProvidersOf(c)...)
 			}
 			if len(list) == 0 && filter.Provider != "" && s.Format == "table" {
 				// The provider may be a rack, so try its subtree.
 				filter.Provider, filter.Below = "", filter.Provider
-				if list, more, err = s.ListConsumers(ctx, filter, limit); err != nil {
+				if list, more, err = lookup.Consumers(ctx, s.Client, filter, limit); err != nil {
 					return err
 				}
 				for _, c := range list {
-					providers = append(providers, remote.ProvidersOf(c)...)
+					providers = append(providers, lookup.ProvidersOf(c)...)
 				}
 			}
 			names := known
 			if names == nil {
-				names = s.LookupNames(ctx, nil, providers...)
+				names = lookup.Names(ctx, s.Client, nil, providers...)
 			}
-			shown := consumerList{make([]remote.NamedConsumer, len(list))}
+			shown := consumerList{make([]lookup.NamedConsumer, len(list))}
 			for i, c := range list {
 				shown.Consumers[i] = names.WithNames(c)
 			}
@@ -93,6 +94,6 @@ func claimList() *cobra.Command {
 	f := cmd.Flags()
 	addConsumerFilterFlags(f, &filter.Project, &filter.User, &filter.Type, &filter.ResourceClass, &filter.Below)
 	f.IntVar(&limit, "limit", 0, "maximum number of consumers to show (default: all)")
-	remote.AddUUIDsFlag(cmd, &uuids)
+	session.AddUUIDsFlag(cmd, &uuids)
 	return cmd
 }

@@ -10,8 +10,9 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -42,7 +43,7 @@ func claimExtend() *cobra.Command {
 			"because its holder relies on that.",
 		Example: "  treenode claim extend eva-notebook --for 2h",
 		Args:    cobra.ExactArgs(1),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			seconds, err := forFlagSeconds(s.Cmd, end)
 			if err != nil {
 				return err
@@ -68,32 +69,32 @@ func claimExtend() *cobra.Command {
 		}),
 	}
 	addForFlag(cmd, &end, "none; required")
-	return remote.AddMutationFlags(cmd)
+	return session.AddMutationFlags(cmd)
 }
 
 // consumerUUID resolves a consumer name or UUID to a UUID. Changes always use the UUID, because the
 // name may belong to another consumer by the time of a retry.
-func consumerUUID(ctx context.Context, s *remote.Session, ref string) (string, error) {
+func consumerUUID(ctx context.Context, s *session.Session, ref string) (string, error) {
 	if _, err := uuid.Parse(ref); err == nil {
 		return ref, nil
 	}
-	found, _, err := s.LookupConsumer(ctx, ref)
+	found, _, err := lookup.Consumer(ctx, s.Client, ref)
 	s.Names[found.UUID] = ref
 	return found.UUID, err
 }
 
 // ownHolds lists the holds that a project member may see, after listing consumers was forbidden. It
 // returns false if that fails too, or if the filter uses more than project and user.
-func ownHolds(ctx context.Context, s *remote.Session, filter client.ConsumerFilter, rejection error) ([]wire.Consumer, remote.NameIndex, bool) {
+func ownHolds(ctx context.Context, s *session.Session, filter client.ConsumerFilter, rejection error) ([]wire.Consumer, lookup.NameIndex, bool) {
 	if client.CodeOf(rejection) != wire.CodeForbidden || filter != (client.ConsumerFilter{Project: filter.Project, User: filter.User}) {
 		return nil, nil, false
 	}
-	list, names := []wire.Consumer{}, remote.NameIndex{}
+	list, names := []wire.Consumer{}, lookup.NameIndex{}
 	for h, err := range s.Holds(ctx, client.HoldQuery{Project: filter.Project, User: filter.User}) {
 		if err != nil {
 			return nil, nil, false
 		}
-		list = append(list, remote.ConsumerWithHold(h))
+		list = append(list, lookup.ConsumerWithHold(h))
 		for _, a := range h.Allocations {
 			names[a.Provider] = a.Name
 		}

@@ -13,14 +13,15 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/quantity"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // NewLimit returns the "limit" command.
 func NewLimit() *cobra.Command {
-	return remote.AddFlags(cmdutil.Group(&cobra.Command{
+	return session.AddFlags(cmdutil.Group(&cobra.Command{
 		Use:   "limit",
 		Short: "Limit how much a project or a user may hold",
 		Long: "Limit how much of a class a project or a user may hold, and how long a user's claims may last. Claims beyond\n" +
@@ -42,33 +43,33 @@ func (o *limitOwner) addFlags(cmd *cobra.Command) {
 }
 
 // parse takes the project from args unless a flag names a user, and returns the other arguments.
-func (o *limitOwner) parse(ctx context.Context, s *remote.Session, args []string) ([]string, error) {
+func (o *limitOwner) parse(ctx context.Context, s *session.Session, args []string) ([]string, error) {
 	switch forUser := s.Cmd.Flags().Changed("user"); {
 	case forUser && o.everyUser:
 		return nil, cmdutil.Usagef("use only one of --user and --every-user")
 	case forUser && o.user == "":
 		return nil, cmdutil.Usagef("user: the name is empty")
 	case forUser:
-		o.user = s.ResolveTerms(ctx, "user", []string{o.user})[0]
+		o.user = s.Terms.Resolve(ctx, "user", []string{o.user})[0]
 	case o.everyUser:
 		o.user = wire.EveryUser
 	case len(args) < 2:
 		return nil, cmdutil.Usagef("a PROJECT, --user NAME or --every-user is needed before the classes")
 	default:
-		o.project, args = s.ResolveTerms(ctx, "project", args[:1])[0], args[1:]
+		o.project, args = s.Terms.Resolve(ctx, "project", args[:1])[0], args[1:]
 	}
 	return args, nil
 }
 
 // class returns the resource class that a word means, or wire.DurationClass.
-func (o *limitOwner) class(ctx context.Context, s *remote.Session, word string) (string, error) {
+func (o *limitOwner) class(ctx context.Context, s *session.Session, word string) (string, error) {
 	switch {
 	case !strings.EqualFold(word, wire.DurationClass):
-		return s.ResolveTerms(ctx, "class", []string{strings.ToUpper(word)})[0], nil
+		return s.Terms.Resolve(ctx, "class", []string{strings.ToUpper(word)})[0], nil
 	case o.user != "":
 		return wire.DurationClass, nil
 	}
-	if class := s.ResolveTerms(ctx, "class", []string{word})[0]; class != word {
+	if class := s.Terms.Resolve(ctx, "class", []string{word})[0]; class != word {
 		return class, nil // a class CUSTOM_DURATION exists, and takes precedence
 	}
 	return "", cmdutil.Usagef("a duration limit applies only to users: use --user NAME or --every-user instead of the project")
@@ -93,7 +94,7 @@ func limitSet() *cobra.Command {
 			"limits \"claim extend\", and stops jobs of \"treenode run\".",
 		Example: "  treenode limit set ml PGPU=10,MEMORY_MB=2TiB\n  treenode limit set --every-user PGPU=2,duration=48h\n  treenode limit set --user ann PGPU=4",
 		Args:    cobra.MinimumNArgs(1),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			args, err := owner.parse(ctx, s, args)
 			if err != nil {
 				return err
@@ -124,7 +125,7 @@ func limitSet() *cobra.Command {
 		}),
 	}
 	owner.addFlags(cmd)
-	return remote.AddMutationFlags(cmd)
+	return session.AddMutationFlags(cmd)
 }
 
 // parseLimit parses an amount of a class, or a duration in seconds.
@@ -154,7 +155,7 @@ func limitRemove() *cobra.Command {
 		Long:    "Remove limits of a project or a user. The default for every user then applies to that user.",
 		Example: "  treenode limit remove ml PGPU\n  treenode limit remove --user ann PGPU duration",
 		Args:    cobra.MinimumNArgs(1),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			args, err := owner.parse(ctx, s, args)
 			if err != nil {
 				return err
@@ -171,12 +172,12 @@ func limitRemove() *cobra.Command {
 		}),
 	}
 	owner.addFlags(cmd)
-	return remote.AddMutationFlags(cmd)
+	return session.AddMutationFlags(cmd)
 }
 
 // changeLimits applies the operations atomically. A single one uses its own route, which does not need
 // the right to make transactions.
-func changeLimits(ctx context.Context, s *remote.Session, ops []wire.Op) error {
+func changeLimits(ctx context.Context, s *session.Session, ops []wire.Op) error {
 	var result wire.Result
 	var err error
 	switch project, user := ops[0].SetLimit, ops[0].SetUserLimit; {
@@ -211,11 +212,11 @@ const auditSample = 100
 
 // warning returns a warning if the cluster has never seen the owner: as a stored user, in a claim, or in
 // the audit of the responding node. Limits do not count, or a misspelled name would be known the second time.
-func (o *limitOwner) warning(ctx context.Context, s *remote.Session) string {
+func (o *limitOwner) warning(ctx context.Context, s *session.Session) string {
 	if o.user == wire.EveryUser {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(ctx, remote.AdviceTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lookup.Timeout)
 	defer cancel()
 	claims, err := s.ConsumersOfPage(ctx, client.ConsumerFilter{Project: o.project, User: o.user}, 1, "")
 	if err != nil || len(claims.Consumers) > 0 {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -26,14 +26,14 @@ func limitList() *cobra.Command {
 			"or with --users or --user those of users.",
 		Example: "  treenode limit list\n  treenode limit list ml\n  treenode limit list --user ann",
 		Args:    cobra.MaximumNArgs(1),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			if user == "" && !users {
-				return listLimits(ctx, s, strings.Join(s.ResolveTerms(ctx, "project", args), ""))
+				return listLimits(ctx, s, strings.Join(s.Terms.Resolve(ctx, "project", args), ""))
 			}
 			if len(args) > 0 {
 				return cmdutil.Usagef("the limits of users count across all projects: leave out %q", args[0])
 			}
-			limits, err := s.UserLimits(ctx, s.ResolveTerms(ctx, "user", []string{user})[0])
+			limits, err := s.UserLimits(ctx, s.Terms.Resolve(ctx, "user", []string{user})[0])
 			if err != nil {
 				return explainOldNode(err)
 			}
@@ -47,7 +47,7 @@ func limitList() *cobra.Command {
 }
 
 // listLimits shows the limits of one project, or of all. In the second case, a table of users follows.
-func listLimits(ctx context.Context, s *remote.Session, project string) error {
+func listLimits(ctx context.Context, s *session.Session, project string) error {
 	limits := []wire.Limit{}
 	for l, err := range s.Limits(ctx, project) {
 		if err != nil {

@@ -12,8 +12,8 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -45,7 +45,7 @@ type releasedAll struct {
 
 func (f personFlags) given() bool { return f.mine || f.user != "" }
 
-func (f personFlags) check(s *remote.Session, args []string) error {
+func (f personFlags) check(s *session.Session, args []string) error {
 	switch {
 	case f.mine && f.user != "":
 		return cmdutil.Usagef("use only one of --mine and --user")
@@ -63,7 +63,7 @@ func (f personFlags) check(s *remote.Session, args []string) error {
 
 // releaseAll cancels a person's waiting claims and, unless only those are wanted, releases the claims that
 // end by themselves. It cancels first, so that nothing of theirs starts on what is released.
-func releaseAll(ctx context.Context, s *remote.Session, f personFlags) error {
+func releaseAll(ctx context.Context, s *session.Session, f personFlags) error {
 	who, err := f.owner(ctx, s)
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func releaseAll(ctx context.Context, s *remote.Session, f personFlags) error {
 
 // owner returns whose claims to end. A user's name selects claims without a user too, by their login
 // name, as in "treenode status". A caller with a user owns no such claims.
-func (f personFlags) owner(ctx context.Context, s *remote.Session) (client.OwnerFilter, error) {
+func (f personFlags) owner(ctx context.Context, s *session.Session) (client.OwnerFilter, error) {
 	if !f.mine {
 		return client.OwnerFilter{User: f.user, Login: f.user}, nil
 	}
@@ -117,7 +117,7 @@ func (f personFlags) owner(ctx context.Context, s *remote.Session) (client.Owner
 	return client.OwnerFilter{}, cmdutil.Usagef("cannot tell who you are; use --user")
 }
 
-func (r *releasedAll) cancelWaiting(ctx context.Context, s *remote.Session, who client.OwnerFilter) error {
+func (r *releasedAll) cancelWaiting(ctx context.Context, s *session.Session, who client.OwnerFilter) error {
 	queue, err := s.Queue(ctx, who)
 	for err == nil && queue.Incomplete {
 		time.Sleep(time.Second / 2)
@@ -149,7 +149,7 @@ func (r *releasedAll) cancelWaiting(ctx context.Context, s *remote.Session, who 
 	return err
 }
 
-func (r *releasedAll) releaseClaims(ctx context.Context, s *remote.Session, who client.OwnerFilter) error {
+func (r *releasedAll) releaseClaims(ctx context.Context, s *session.Session, who client.OwnerFilter) error {
 	consumers, err := claimsOf(ctx, s, who)
 	if err != nil {
 		return err
@@ -164,7 +164,7 @@ func (r *releasedAll) releaseClaims(ctx context.Context, s *remote.Session, who 
 }
 
 // release releases consumers, except those that have ended meanwhile.
-func (r *releasedAll) release(ctx context.Context, s *remote.Session, consumers []string) error {
+func (r *releasedAll) release(ctx context.Context, s *session.Session, consumers []string) error {
 	_, err := s.Release(ctx, consumers...)
 	switch {
 	case err == nil:
@@ -180,7 +180,7 @@ func (r *releasedAll) release(ctx context.Context, s *remote.Session, consumers 
 
 // claimsOf returns the consumers of a person's claims that end by themselves, and of their jobs whose lease
 // has run out.
-func claimsOf(ctx context.Context, s *remote.Session, who client.OwnerFilter) (consumers []string, _ error) {
+func claimsOf(ctx context.Context, s *session.Session, who client.OwnerFilter) (consumers []string, _ error) {
 	query := client.HoldQuery{User: who.User}
 	if who.Login != "" {
 		query.User = ""

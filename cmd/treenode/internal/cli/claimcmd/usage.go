@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -65,8 +65,8 @@ func NewUsage() *cobra.Command {
 			"  treenode usage --by type --project web -o json\n  treenode usage --since 30d --by user\n" +
 			"  treenode usage --since 2026-01-01 --until 2026-02-01 --by project,model -o csv",
 		Args:        cobra.NoArgs,
-		Annotations: map[string]string{remote.FormatCSV: ""},
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+		Annotations: map[string]string{session.FormatCSV: ""},
+		RunE: session.Run(func(ctx context.Context, s *session.Session, _ []string) error {
 			hours := s.Cmd.Flags().Changed("since")
 			if !hours && s.Cmd.Flags().Changed("until") {
 				return cmdutil.Usagef("until: --since is required with it")
@@ -91,7 +91,7 @@ func NewUsage() *cobra.Command {
 			}
 			return s.Show(resp, func(out io.Writer) error {
 				table, notes := plainTable, out
-				if s.Format == remote.FormatCSV {
+				if s.Format == session.FormatCSV {
 					table, notes = render.CSV, s.Cmd.ErrOrStderr()
 				}
 				header, rows := usageTable(q, resp)
@@ -114,7 +114,7 @@ func NewUsage() *cobra.Command {
 	f.IntVar(&limit, "limit", 1000, "maximum number of rows")
 	search.AddAfterFlag(cmd, &after)
 	cmdutil.CompleteFlag(cmd, "by", append(slices.Clone(usageParts), wire.ByModel)...)
-	return remote.AddFlags(cmd)
+	return session.AddFlags(cmd)
 }
 
 func plainTable(out io.Writer, header []string, rows [][]string) error {

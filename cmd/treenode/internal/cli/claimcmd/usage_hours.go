@@ -11,8 +11,8 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/transport/wire"
@@ -25,7 +25,7 @@ const maxGapsShown = 5
 var hoursParts = []string{wire.ByUser, wire.ByProject, wire.ByModel}
 
 // showHours implements "usage --since".
-func showHours(ctx context.Context, s *remote.Session, filter wire.UsageQuery, since, until string) error {
+func showHours(ctx context.Context, s *session.Session, filter wire.UsageQuery, since, until string) error {
 	for _, flag := range []string{"type", "below", "after"} {
 		if s.Cmd.Flags().Changed(flag) {
 			return cmdutil.Usagef("%s: cannot be combined with --since", flag)
@@ -49,7 +49,7 @@ func showHours(ctx context.Context, s *remote.Session, filter wire.UsageQuery, s
 		return err
 	}
 	return s.Show(resp, func(out io.Writer) error {
-		if s.Format == remote.FormatCSV {
+		if s.Format == session.FormatCSV {
 			return printHoursCSV(out, s.Cmd.ErrOrStderr(), &resp)
 		}
 		return printHours(out, &resp)

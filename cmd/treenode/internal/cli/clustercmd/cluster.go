@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -20,7 +20,7 @@ const maxNormalLag = 1000
 
 // NewCluster returns the "cluster" command.
 func NewCluster() *cobra.Command {
-	return remote.AddFlags(cmdutil.Group(&cobra.Command{
+	return session.AddFlags(cmdutil.Group(&cobra.Command{
 		Use:     "cluster",
 		Short:   "Inspect the cluster and manage its members",
 		Example: "  treenode cluster status\n  treenode cluster remove n3",
@@ -35,7 +35,7 @@ func clusterStatus() *cobra.Command {
 			"node, which queries the others.",
 		Example: "  treenode cluster status\n  treenode cluster status --endpoint 10.0.0.2:8778 -o json",
 		Args:    cobra.NoArgs,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, _ []string) error {
 			// A node that is down or has not joined knows only its own problem, not the members.
 			// Use it only if no other endpoint knows more.
 			all := queryEndpoints(ctx, s)
@@ -140,7 +140,7 @@ func clusterMembers() *cobra.Command {
 		Short:   "List the members and their health",
 		Example: "  treenode cluster members",
 		Args:    cobra.NoArgs,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, _ []string) error {
 			c, err := s.Members(ctx)
 			if err != nil {
 				return err
@@ -179,7 +179,7 @@ func clusterAdd() *cobra.Command {
 			"--join add themselves.",
 		Example: "  treenode cluster add n4@0190d5b0 10.0.0.4:8779\n  treenode cluster add n4@0190d5b0 10.0.0.4:8779 --nonvoter",
 		Args:    cobra.ExactArgs(2),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			m.RaftID, m.Peer = args[0], args[1]
 			return showDone(s, s.AddMember(ctx, m), "added %s", args[0])
 		}),
@@ -194,7 +194,7 @@ func clusterRemove() *cobra.Command {
 		Short:   "Remove a node, by its node id or Raft id",
 		Example: "  treenode cluster remove n3",
 		Args:    cobra.ExactArgs(1),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			return showDone(s, s.RemoveMember(ctx, args[0]), "removed %s", args[0])
 		}),
 	}
@@ -206,7 +206,7 @@ func clusterTransfer() *cobra.Command {
 		Short:   "Transfer leadership to another member",
 		Example: "  treenode cluster transfer\n  treenode cluster transfer n2",
 		Args:    cobra.MaximumNArgs(1),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			to := ""
 			if len(args) == 1 {
 				to = args[0]
@@ -217,7 +217,7 @@ func clusterTransfer() *cobra.Command {
 }
 
 // showDone prints a confirmation of a cluster change, or returns err.
-func showDone(s *remote.Session, err error, format string, args ...any) error {
+func showDone(s *session.Session, err error, format string, args ...any) error {
 	if err != nil {
 		return err
 	}

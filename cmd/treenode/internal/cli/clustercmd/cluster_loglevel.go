@@ -12,8 +12,8 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/loglevel"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -41,7 +41,7 @@ func clusterLogLevel() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&subsystem, "subsystem", "", "only this subsystem: "+strings.Join(subsystems, ", ")+" (default: everything)")
 	cmdutil.CompleteFlag(cmd, "subsystem", subsystems...)
-	cmd.RunE = remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+	cmd.RunE = session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 		if len(args) == 1 {
 			if _, err := loglevel.Parse(args[0]); err != nil {
 				return cmdutil.Usagef("%w", err)
@@ -70,7 +70,7 @@ func clusterLogLevel() *cobra.Command {
 }
 
 // logLevels reads or sets the levels of one node.
-func logLevels(ctx context.Context, s *remote.Session, subsystem string, args []string) (wire.LogLevels, error) {
+func logLevels(ctx context.Context, s *session.Session, subsystem string, args []string) (wire.LogLevels, error) {
 	if len(args) == 0 {
 		return s.LogLevels(ctx)
 	}

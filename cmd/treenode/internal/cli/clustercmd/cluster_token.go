@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 )
 
 func clusterToken() *cobra.Command {
@@ -33,7 +33,7 @@ func clusterTokenNew() *cobra.Command {
 		Example: "  treenode cluster token new --node n4 > n4.token\n" +
 			"  treenode cluster token new --expires 10m -o json",
 		Args: cobra.NoArgs,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, _ []string) error {
 			token, err := s.MakeJoinToken(ctx, node, lifetime)
 			if token.Token == "" {
 				return err
@@ -64,7 +64,7 @@ func clusterTokenList() *cobra.Command {
 		Short:   "List join tokens; used and expired ones are kept for a week",
 		Example: "  treenode cluster token list",
 		Args:    cobra.NoArgs,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, _ []string) error {
 			list, err := s.JoinTokens(ctx)
 			if err != nil {
 				return err
@@ -90,7 +90,7 @@ func clusterTokenRevoke() *cobra.Command {
 		Short:   "Revoke a token; a node that has joined with it stays",
 		Example: "  treenode cluster token revoke 0123456789abcdef",
 		Args:    cobra.ExactArgs(1),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			return showDone(s, s.RevokeJoinToken(ctx, args[0]), "revoked %s", args[0])
 		}),
 	}

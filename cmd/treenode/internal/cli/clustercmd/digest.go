@@ -12,8 +12,8 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -42,7 +42,7 @@ func clusterDigest() *cobra.Command {
 			"differ, and 4 if not all could be compared.",
 		Example: "  treenode cluster digest",
 		Args:    cobra.NoArgs,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, _ []string) error {
 			newest, err := s.Digest(client.WithConsistency(ctx, wire.Linearizable))
 			if err != nil {
 				return err
@@ -79,7 +79,7 @@ func clusterDigest() *cobra.Command {
 
 // compareDigests polls the members until all that respond are at the same index, or two digests
 // conflict. It returns nil if all members have the same state.
-func compareDigests(ctx context.Context, s *remote.Session, index uint64, members []memberDigest) error {
+func compareDigests(ctx context.Context, s *session.Session, index uint64, members []memberDigest) error {
 	seen := map[uint64]string{} // digest by index
 	for range maxDigestRounds {
 		var wait sync.WaitGroup
@@ -118,7 +118,7 @@ func compareDigests(ctx context.Context, s *remote.Session, index uint64, member
 		"writes; try again")}
 }
 
-func fetchDigest(ctx context.Context, s *remote.Session, index uint64, m *memberDigest) {
+func fetchDigest(ctx context.Context, s *session.Session, index uint64, m *memberDigest) {
 	ctx, cancel := context.WithTimeout(ctx, digestTimeout)
 	defer cancel()
 	ctx = client.WithMinIndex(client.WithConsistency(client.WithEndpoint(ctx, m.API), wire.Session), index)

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -43,7 +43,7 @@ func NewDoctor() *cobra.Command {
 			"  treenode doctor --data-dir /var/lib/treenode\n" +
 			"  treenode doctor -o json",
 		Args: cobra.NoArgs,
-		RunE: remote.RunWithHTTP(doctorHTTPClient, func(ctx context.Context, s *remote.Session, _ []string) error {
+		RunE: session.RunWithHTTP(doctorHTTPClient, func(ctx context.Context, s *session.Session, _ []string) error {
 			var f findings
 			checkCluster(ctx, s, &f)
 			checkRoles(ctx, s, &f)
@@ -66,7 +66,7 @@ func NewDoctor() *cobra.Command {
 		}),
 	}
 	cmd.Flags().StringVar(&dataDir, "data-dir", "", "data directory of the node on this machine, which may be running")
-	return remote.AddFlags(cmd)
+	return session.AddFlags(cmd)
 }
 
 // printFindings prints one line per finding, followed by its fix if there is one.

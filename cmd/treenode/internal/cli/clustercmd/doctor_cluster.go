@@ -12,8 +12,8 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
@@ -24,7 +24,7 @@ import (
 const doctorTimeout = 3 * time.Second
 
 // withCheckTimeout limits ctx to --timeout if the user has set it, and to fallback otherwise.
-func withCheckTimeout(ctx context.Context, s *remote.Session, fallback time.Duration) (context.Context, context.CancelFunc) {
+func withCheckTimeout(ctx context.Context, s *session.Session, fallback time.Duration) (context.Context, context.CancelFunc) {
 	flags := s.Cmd.Flags()
 	if timeout, err := flags.GetDuration("timeout"); err == nil && flags.Changed("timeout") {
 		return context.WithTimeout(ctx, timeout)
@@ -34,7 +34,7 @@ func withCheckTimeout(ctx context.Context, s *remote.Session, fallback time.Dura
 
 // checkCluster queries every endpoint, gets the members of the cluster that most of them belong to,
 // and checks each member.
-func checkCluster(ctx context.Context, s *remote.Session, f *findings) {
+func checkCluster(ctx context.Context, s *session.Session, f *findings) {
 	all := queryEndpoints(ctx, s)
 	invited := s.TrustsInitAuthority() // older nodes don't say so themselves
 	for i := range all {
@@ -91,7 +91,7 @@ func checkCluster(ctx context.Context, s *remote.Session, f *findings) {
 
 // checkPeerPort reports a member that runs, but that the other nodes can't connect to. It returns false for
 // any other member.
-func checkPeerPort(ctx context.Context, s *remote.Session, m wire.Member, f *findings) bool {
+func checkPeerPort(ctx context.Context, s *session.Session, m wire.Member, f *findings) bool {
 	if m.Healthy || m.Demoted || m.API == "" || !diagnosis.IsConnectionFailure(m) {
 		return false
 	}
@@ -108,7 +108,7 @@ func checkPeerPort(ctx context.Context, s *remote.Session, m wire.Member, f *fin
 
 // checkNode queries a member directly and reports whether it responds. A member that its peers
 // cannot reach may still be able to report why.
-func checkNode(ctx context.Context, s *remote.Session, m wire.Member, f *findings) bool {
+func checkNode(ctx context.Context, s *session.Session, m wire.Member, f *findings) bool {
 	reqCtx, cancel := withCheckTimeout(client.WithEndpoint(ctx, m.API), s, doctorTimeout)
 	defer cancel()
 	status, err := s.Cluster(reqCtx)
@@ -141,11 +141,11 @@ func checkNode(ctx context.Context, s *remote.Session, m wire.Member, f *finding
 
 // isEndpoint reports whether api is one of the command's endpoints, which have been queried
 // already.
-func isEndpoint(s *remote.Session, api string) bool { return slices.Contains(s.Addresses, api) }
+func isEndpoint(s *session.Session, api string) bool { return slices.Contains(s.Addresses, api) }
 
 // checkCertificates checks the certificates of an older node that does not report them, using its
 // metrics and a TLS handshake.
-func checkCertificates(ctx context.Context, s *remote.Session, m wire.Member, f *findings) {
+func checkCertificates(ctx context.Context, s *session.Session, m wire.Member, f *findings) {
 	if text, err := s.Metrics(ctx); err == nil {
 		for _, found := range expiryMetric.FindAllSubmatch(text, -1) {
 			if seconds, err := strconv.ParseFloat(string(found[2]), 64); err == nil && string(found[1]) != "api" {
@@ -176,7 +176,7 @@ func checkCertificates(ctx context.Context, s *remote.Session, m wire.Member, f 
 var expiryMetric = lazyregexp.New(`(?m)^treenode_certificate_expiry_timestamp_seconds\{use="([a-z]+)"\} (\S+)$`)
 
 // checkDigests compares the members' states at one index.
-func checkDigests(ctx context.Context, s *remote.Session, members []memberDigest, f *findings) {
+func checkDigests(ctx context.Context, s *session.Session, members []memberDigest, f *findings) {
 	if len(members) == 0 {
 		return // already reported
 	}
@@ -200,7 +200,7 @@ func checkDigests(ctx context.Context, s *remote.Session, members []memberDigest
 
 // checkRoles checks that Nova's user has all the roles that Nova needs. It runs only if the command
 // authenticated with Keystone.
-func checkRoles(ctx context.Context, s *remote.Session, f *findings) {
+func checkRoles(ctx context.Context, s *session.Session, f *findings) {
 	if !s.Cloud.Authenticated() {
 		return
 	}

@@ -9,8 +9,8 @@ import (
 	"sync"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/internal/fault"
 	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
@@ -30,7 +30,7 @@ func (e *endpointStatus) isMember() bool {
 }
 
 // queryEndpoints fetches the status of all endpoints concurrently.
-func queryEndpoints(ctx context.Context, s *remote.Session) []endpointStatus {
+func queryEndpoints(ctx context.Context, s *session.Session) []endpointStatus {
 	all := make([]endpointStatus, len(s.Addresses))
 	var wg sync.WaitGroup
 	for i, url := range s.Addresses {
@@ -77,7 +77,7 @@ func majorityEndpoint(all []endpointStatus) *endpointStatus {
 
 // fetchMembers returns the members of the cluster that most endpoints belong to, and a context
 // pinned to the node it used. If there is no such cluster, it uses any node that responds.
-func fetchMembers(ctx context.Context, s *remote.Session, all []endpointStatus) (context.Context, wire.Cluster, error) {
+func fetchMembers(ctx context.Context, s *session.Session, all []endpointStatus) (context.Context, wire.Cluster, error) {
 	if best := majorityEndpoint(all); best != nil {
 		ctx = client.WithEndpoint(ctx, best.url)
 	}

@@ -9,14 +9,14 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/migrate"
 )
 
 // checkNames warns about root names that differ only in case or spaces, which people and
 // case-insensitive databases confuse.
-func checkNames(ctx context.Context, s *remote.Session, f *findings) {
+func checkNames(ctx context.Context, s *session.Session, f *findings) {
 	reqCtx, cancel := withCheckTimeout(ctx, s, 3*doctorTimeout)
 	defer cancel()
 	var names []string

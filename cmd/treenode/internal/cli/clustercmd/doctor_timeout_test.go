@@ -9,6 +9,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -24,18 +25,18 @@ func (hangingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestDoctorTimeout(t *testing.T) {
 	const endpoint = "http://node.test:80"
 	for name, check := range map[string]struct {
-		run       func(context.Context, *remote.Session)
+		run       func(context.Context, *session.Session)
 		byDefault time.Duration
 	}{
-		"endpoints": {func(ctx context.Context, s *remote.Session) { queryEndpoints(ctx, s) }, 3 * time.Second},
-		"members":   {func(ctx context.Context, s *remote.Session) { _, _, _ = fetchMembers(ctx, s, nil) }, 3 * time.Second},
-		"node": {func(ctx context.Context, s *remote.Session) {
+		"endpoints": {func(ctx context.Context, s *session.Session) { queryEndpoints(ctx, s) }, 3 * time.Second},
+		"members":   {func(ctx context.Context, s *session.Session) { _, _, _ = fetchMembers(ctx, s, nil) }, 3 * time.Second},
+		"node": {func(ctx context.Context, s *session.Session) {
 			checkNode(ctx, s, wire.Member{API: endpoint}, &findings{})
 		}, 3 * time.Second},
-		"digests": {func(ctx context.Context, s *remote.Session) {
+		"digests": {func(ctx context.Context, s *session.Session) {
 			checkDigests(ctx, s, []memberDigest{{API: endpoint}}, &findings{})
 		}, 6 * time.Second},
-		"names": {func(ctx context.Context, s *remote.Session) { checkNames(ctx, s, &findings{}) }, 9 * time.Second},
+		"names": {func(ctx context.Context, s *session.Session) { checkNames(ctx, s, &findings{}) }, 9 * time.Second},
 	} {
 		// 30s is the flag's default, and applies only if it is given.
 		for flag, want := range map[string]time.Duration{"": check.byDefault, "--timeout=1s": time.Second, "--timeout=30s": 30 * time.Second} {
@@ -51,7 +52,7 @@ func TestDoctorTimeout(t *testing.T) {
 					}
 					defer c.Close()
 					start := time.Now()
-					check.run(t.Context(), &remote.Session{Client: c, Cmd: cmd, Addresses: []string{endpoint}})
+					check.run(t.Context(), &session.Session{Conn: remote.Conn{Client: c, Cmd: cmd, Addresses: []string{endpoint}}})
 					if got := time.Since(start); got != want {
 						t.Errorf("gave up after %v, want %v", got, want)
 					}

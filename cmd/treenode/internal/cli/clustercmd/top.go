@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 )
 
 const minTopInterval = 200 * time.Millisecond
@@ -28,7 +28,7 @@ func NewTop() *cobra.Command {
 			"exits. It reads the first 5,000 providers every ten seconds.",
 		Example: "  treenode top\n  treenode top --every 5s\n  treenode top --once -o json",
 		Args:    cobra.NoArgs,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, _ []string) error {
 			if every < minTopInterval {
 				return cmdutil.Usagef("every: %v is below %v", every, minTopInterval)
 			}
@@ -36,7 +36,7 @@ func NewTop() *cobra.Command {
 			if err := w.sample(ctx); err != nil {
 				return err
 			}
-			if !render.IsTerminal(s.Cmd.OutOrStdout()) || once || s.Format != remote.Formats[0] {
+			if !render.IsTerminal(s.Cmd.OutOrStdout()) || once || s.Format != session.Formats[0] {
 				if err := sleep(ctx, every); err != nil {
 					return err
 				}
@@ -51,5 +51,5 @@ func NewTop() *cobra.Command {
 	}
 	cmd.Flags().DurationVar(&every, "every", 2*time.Second, "refresh interval")
 	cmd.Flags().BoolVar(&once, "once", false, "print once and exit")
-	return remote.AddFlags(cmd)
+	return session.AddFlags(cmd)
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -33,7 +33,7 @@ const (
 
 // topSampler holds the state of "treenode top" between samples.
 type topSampler struct {
-	s      *remote.Session
+	s      *session.Session
 	at     time.Time
 	nodes  map[string]counters // by node ID, at the last sample
 	latest TopSample

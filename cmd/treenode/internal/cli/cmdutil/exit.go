@@ -61,3 +61,13 @@ func ExitCode(err error) int {
 
 // ExitCorrupt is the exit code of inspect if a data directory has unreadable files.
 const ExitCorrupt = 3
+
+// MessageError wraps an error and replaces its message.
+type MessageError struct {
+	Text string
+	Err  error
+}
+
+func (e *MessageError) Error() string { return e.Text }
+
+func (e *MessageError) Unwrap() error { return e.Err }

@@ -6,42 +6,51 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/wire"
 )
 
+const (
+	// timeout is how long a shell waits for names.
+	timeout = time.Second
+	// maxCompletions limits how many names are offered to the shell.
+	maxCompletions = 1000
+)
+
 // argCompletions maps command paths to the completion of their arguments.
 func argCompletions() map[string]cobra.CompletionFunc {
-	consumer := fromCluster("", remote.ConsumerNames)
+	consumer := fromCluster("", lookup.ConsumerNames)
 	return map[string]cobra.CompletionFunc{
-		"inventory put":     firstThen(OneProvider, fromCluster("=", remote.ClassNames)),
-		"inventory replace": firstThen(OneProvider, fromCluster("=", remote.ClassNames)),
+		"inventory put":     firstThen(OneProvider, fromCluster("=", lookup.ClassNames)),
+		"inventory replace": firstThen(OneProvider, fromCluster("=", lookup.ClassNames)),
 		"inventory remove":  firstThen(OneProvider, fromCluster("", ofProvider(func(p wire.Provider) []string { return slices.Sorted(maps.Keys(p.Inventories)) }))),
-		"trait replace":     firstThen(OneProvider, fromCluster("", remote.TraitNames)),
-		"trait add":         firstThen(OneProvider, fromCluster("", remote.TraitNames)),
+		"trait replace":     firstThen(OneProvider, fromCluster("", lookup.TraitNames)),
+		"trait add":         firstThen(OneProvider, fromCluster("", lookup.TraitNames)),
 		"trait remove":      firstThen(OneProvider, fromCluster("", ofProvider(func(p wire.Provider) []string { return p.Traits }))),
-		"trait delete":      fromCluster("", customOnly(remote.TraitNames)),
-		"class delete":      fromCluster("", customOnly(remote.ClassNames)),
+		"trait delete":      fromCluster("", customOnly(lookup.TraitNames)),
+		"class delete":      fromCluster("", customOnly(lookup.ClassNames)),
 		"aggregate replace": firstThen(OneProvider, fromCluster("", aggregateNames)),
 		"aggregate add":     firstThen(OneProvider, fromCluster("", aggregateNames)),
 		"aggregate remove":  firstThen(OneProvider, fromCluster("", ofProvider(aggregatesOf))),
-		"device replace":    firstThen(OneProvider, fromCluster(":", remote.ClassNames)),
-		"device add":        firstThen(OneProvider, fromCluster(":", remote.ClassNames)),
+		"device replace":    firstThen(OneProvider, fromCluster(":", lookup.ClassNames)),
+		"device add":        firstThen(OneProvider, fromCluster(":", lookup.ClassNames)),
 		"device remove":     firstThen(OneProvider, fromCluster("", ofProvider(devicesOf))),
 		"claim new":         completeAllocation,
 		"claim replace":     firstThen(consumer, completeAllocation),
 		"claim show":        consumer,
-		"status":            fromCluster("", remote.ProviderNames),
+		"status":            fromCluster("", lookup.ProviderNames),
 		"claim release":     consumer,
-		"find":              fromCluster("=", remote.ClassNames),
-		"why":               fromCluster("=", remote.ClassNames),
+		"find":              fromCluster("=", lookup.ClassNames),
+		"why":               fromCluster("=", lookup.ClassNames),
 		"user set":          fromCluster("", userNames),
 		"user remove":       fromCluster("", userNames),
 		"cluster remove":    fromCluster("", memberIDs),
@@ -56,7 +65,7 @@ func flagCompletions() map[string]cobra.CompletionFunc {
 	}
 	return map[string]cobra.CompletionFunc{
 		"parent": provider, "in-tree": provider, "below": provider,
-		"class": fromCluster("", remote.ClassNames), "trait": fromCluster("", remote.TraitNames), "member-of": fromCluster("", aggregateNames),
+		"class": fromCluster("", lookup.ClassNames), "trait": fromCluster("", lookup.TraitNames), "member-of": fromCluster("", aggregateNames),
 	}
 }
 
@@ -109,7 +118,7 @@ func Providers(from, to int, suffix string) cobra.CompletionFunc {
 		if len(args) < from || to > 0 && len(args) >= to || suffix != "" && strings.Contains(prefix, suffix) {
 			return nil, directive(suffix)
 		}
-		return fromCluster(suffix, remote.ProviderNames)(cmd, args, prefix)
+		return fromCluster(suffix, lookup.ProviderNames)(cmd, args, prefix)
 	}
 }
 
@@ -125,21 +134,21 @@ func directive(suffix string) cobra.ShellCompDirective {
 
 // fromCluster completes an argument with the matching names from list, followed by suffix. If the
 // cluster is unreachable it offers nothing, since a shell cannot show an error.
-func fromCluster(suffix string, list remote.NameLister) cobra.CompletionFunc {
+func fromCluster(suffix string, list lookup.NameLister) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		if cmdutil.ApplyEnvironment(cmd) != nil { // completion skips PersistentPreRunE
 			return nil, directive(suffix)
 		}
-		s, err := remote.Connect(cmd)
+		s, err := session.Connect(cmd)
 		if err != nil {
 			return nil, directive(suffix)
 		}
 		defer s.Close()
-		ctx, cancel := context.WithTimeout(client.WithConsistency(cmd.Context(), wire.Stale), remote.CompletionTimeout)
+		ctx, cancel := context.WithTimeout(client.WithConsistency(cmd.Context(), wire.Stale), timeout)
 		defer cancel()
 		var found []cobra.Completion
-		for _, name := range list(ctx, s, args) {
-			if strings.HasPrefix(name, prefix) && !slices.Contains(args, name) && len(found) < remote.MaxCompletions {
+		for _, name := range list(ctx, s.Client, args) {
+			if strings.HasPrefix(name, prefix) && !slices.Contains(args, name) && len(found) < maxCompletions {
 				found = append(found, name+suffix)
 			}
 		}
@@ -162,11 +171,11 @@ func firstThen(one, others cobra.CompletionFunc) cobra.CompletionFunc {
 func completeAllocation(cmd *cobra.Command, args []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	colon := strings.LastIndexByte(prefix, ':')
 	if colon < 0 {
-		return fromCluster(":", remote.ProviderNames)(cmd, nil, prefix)
+		return fromCluster(":", lookup.ProviderNames)(cmd, nil, prefix)
 	}
 	provider, at := prefix[:colon], max(colon, strings.LastIndexByte(prefix, ','))+1
-	return fromCluster("=", func(ctx context.Context, s *remote.Session, _ []string) []string {
-		p, err := s.Provider(ctx, provider)
+	return fromCluster("=", func(ctx context.Context, c *client.Client, _ []string) []string {
+		p, err := c.Provider(ctx, provider)
 		if err != nil {
 			return nil
 		}
@@ -180,21 +189,21 @@ func completeAllocation(cmd *cobra.Command, args []string, prefix string) ([]cob
 	})(cmd, nil, prefix)
 }
 
-func memberIDs(ctx context.Context, s *remote.Session, _ []string) []string {
-	c, err := s.Members(ctx)
+func memberIDs(ctx context.Context, c *client.Client, _ []string) []string {
+	cluster, err := c.Members(ctx)
 	if err != nil {
 		return nil
 	}
-	all := make([]string, len(c.Members))
-	for i, m := range c.Members {
+	all := make([]string, len(cluster.Members))
+	for i, m := range cluster.Members {
 		all[i] = m.ID
 	}
 	return all
 }
 
-func aggregateNames(ctx context.Context, s *remote.Session, _ []string) []string {
+func aggregateNames(ctx context.Context, c *client.Client, _ []string) []string {
 	var all []string
-	for a, err := range s.Aggregates(ctx, "") {
+	for a, err := range c.Aggregates(ctx, "") {
 		if err != nil {
 			break
 		}
@@ -204,17 +213,17 @@ func aggregateNames(ctx context.Context, s *remote.Session, _ []string) []string
 }
 
 // customOnly filters a NameLister to CUSTOM_ names.
-func customOnly(all remote.NameLister) remote.NameLister {
-	return func(ctx context.Context, s *remote.Session, args []string) []string {
-		return slices.DeleteFunc(all(ctx, s, args), func(name string) bool { return !strings.HasPrefix(name, "CUSTOM_") })
+func customOnly(all lookup.NameLister) lookup.NameLister {
+	return func(ctx context.Context, c *client.Client, args []string) []string {
+		return slices.DeleteFunc(all(ctx, c, args), func(name string) bool { return !strings.HasPrefix(name, "CUSTOM_") })
 	}
 }
 
 // ofProvider returns a NameLister that reads the provider named by the first argument, and lists the
 // names that part extracts from it.
-func ofProvider(part func(wire.Provider) []string) remote.NameLister {
-	return func(ctx context.Context, s *remote.Session, args []string) []string {
-		p, err := s.Provider(ctx, args[0])
+func ofProvider(part func(wire.Provider) []string) lookup.NameLister {
+	return func(ctx context.Context, c *client.Client, args []string) []string {
+		p, err := c.Provider(ctx, args[0])
 		if err != nil {
 			return nil
 		}
@@ -241,8 +250,8 @@ func aggregatesOf(p wire.Provider) []string {
 }
 
 // userNames lists the stored users.
-func userNames(ctx context.Context, s *remote.Session, _ []string) []string {
-	users, _ := s.Users(ctx) // a failed lookup completes nothing
+func userNames(ctx context.Context, c *client.Client, _ []string) []string {
+	users, _ := c.Users(ctx) // a failed lookup completes nothing
 	names := make([]string, len(users))
 	for i := range users {
 		names[i] = users[i].Name

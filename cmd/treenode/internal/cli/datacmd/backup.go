@@ -15,8 +15,8 @@ import (
 	"github.com/treenode/treenode/cluster/archive"
 	"github.com/treenode/treenode/cluster/wholefile"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 )
 
 // standardStream is the file name that means standard input or output.
@@ -31,7 +31,7 @@ type BackupResult struct {
 // NewBackup returns the "backup" command.
 func NewBackup() *cobra.Command {
 	var force bool
-	cmd := remote.AddFlags(&cobra.Command{
+	cmd := session.AddFlags(&cobra.Command{
 		Use:   "backup FILE",
 		Short: "Write an archive of the whole state",
 		Long: "Write the whole state to a file, from any node, while clients keep writing. The\n" +
@@ -49,7 +49,7 @@ func NewBackup() *cobra.Command {
 			"  treenode backup --consistency stale --endpoint 10.0.0.2:8778 rescue.archive",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := remote.Connect(cmd)
+			s, err := session.Connect(cmd)
 			if err != nil {
 				return err
 			}
@@ -64,7 +64,7 @@ func NewBackup() *cobra.Command {
 	return cmd
 }
 
-func backupToStream(ctx context.Context, s *remote.Session) error {
+func backupToStream(ctx context.Context, s *session.Session) error {
 	out := s.Cmd.OutOrStdout()
 	if render.IsTerminal(out) {
 		return cmdutil.Usagef("refusing to write an archive to a terminal: name a file, or use a pipe")
@@ -78,7 +78,7 @@ func backupToStream(ctx context.Context, s *remote.Session) error {
 }
 
 // backupToFile writes the archive atomically: path appears only once it is complete and synced.
-func backupToFile(ctx context.Context, s *remote.Session, path string, force bool) (err error) {
+func backupToFile(ctx context.Context, s *session.Session, path string, force bool) (err error) {
 	if err := checkOverwrite(path, force); err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func checkOverwrite(path string, force bool) error {
 }
 
 // download streams an archive to a writer, verifying its checksums on the way.
-func download(ctx context.Context, s *remote.Session, to io.Writer) (archive.Content, error) {
+func download(ctx context.Context, s *session.Session, to io.Writer) (archive.Content, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var bytes atomic.Int64
@@ -166,7 +166,7 @@ func (k *countingWriter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-func showArchive(s *remote.Session, a BackupResult) error {
+func showArchive(s *session.Session, a BackupResult) error {
 	return s.Show(a, func(out io.Writer) error { return render.Pairs(out, a.pairs()) })
 }
 

@@ -15,8 +15,8 @@ import (
 	"github.com/treenode/treenode/cluster/logstore"
 	"github.com/treenode/treenode/cluster/offline"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 )
 
 var (
@@ -52,11 +52,11 @@ func NewInspect() *cobra.Command {
 			"  treenode inspect monday.archive",
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			format, err := cmdutil.OneOf(cmd, "output", remote.Formats)
+			format, err := cmdutil.OneOf(cmd, "output", session.Formats)
 			if err != nil {
 				return err
 			}
-			s := &remote.Session{Cmd: cmd, Format: format, StopProgress: func() {}}
+			s := session.Offline(cmd, format)
 			if args[0] == standardStream || isFile(args[0]) {
 				if entries != "" || len(args) == 2 {
 					return cmdutil.Usagef("%s is not a directory: an archive cannot be compared, and has no entries", args[0])
@@ -83,8 +83,8 @@ func NewInspect() *cobra.Command {
 	f := cmd.Flags()
 	cmdutil.AddKeyFileFlag(f, &keyFile)
 	f.StringVar(&entries, "entries", "", "list log entries FROM:TO, inclusive; either end may be omitted")
-	f.StringP("output", "o", remote.Formats[0], strings.Join(remote.Formats, ", "))
-	cmdutil.CompleteFlag(cmd, "output", remote.Formats...)
+	f.StringP("output", "o", session.Formats[0], strings.Join(session.Formats, ", "))
+	cmdutil.CompleteFlag(cmd, "output", session.Formats...)
 	return cmd
 }
 
@@ -101,7 +101,7 @@ func withDirectory(path string, keys *atrest.Keys, f func(*offline.Directory) er
 	return offlineError(err)
 }
 
-func inspectDirectory(s *remote.Session, d *offline.Directory) error {
+func inspectDirectory(s *session.Session, d *offline.Directory) error {
 	r := d.Report()
 	if err := s.Show(r, func(out io.Writer) error { return printDirectory(out, r) }); err != nil {
 		return err
@@ -204,7 +204,7 @@ func voteText(r offline.DirectoryReport) string {
 	return fmt.Sprintf("%s in term %d", r.Vote, r.VoteTerm)
 }
 
-func compareDirectories(s *remote.Session, a, b *offline.Directory) error {
+func compareDirectories(s *session.Session, a, b *offline.Directory) error {
 	c, err := offline.CompareDirectories(a, b)
 	if err != nil {
 		return err

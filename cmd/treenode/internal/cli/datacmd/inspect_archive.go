@@ -10,8 +10,8 @@ import (
 	"github.com/treenode/treenode/cluster/archive"
 	"github.com/treenode/treenode/cluster/offline"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/fsm"
 )
 
@@ -29,7 +29,7 @@ func isFile(path string) bool {
 }
 
 // inspectArchive reads all of an archive and checks the state in it.
-func inspectArchive(s *remote.Session, path string) error {
+func inspectArchive(s *session.Session, path string) error {
 	c, v, err := readArchive(s, path)
 	if err != nil {
 		return err
@@ -47,7 +47,7 @@ func inspectArchive(s *remote.Session, path string) error {
 
 // readArchive reads an archive from a file, or from standard input, and gives
 // errors their exit codes.
-func readArchive(s *remote.Session, path string) (archive.Content, *fsm.View, error) {
+func readArchive(s *session.Session, path string) (archive.Content, *fsm.View, error) {
 	from := s.Cmd.InOrStdin()
 	if path != standardStream {
 		f, err := os.Open(path)

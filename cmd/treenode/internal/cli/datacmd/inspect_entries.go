@@ -10,14 +10,14 @@ import (
 
 	"github.com/treenode/treenode/cluster/offline"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 )
 
 // listEntries streams log entries, because a log may not fit in memory. JSON output has one entry
 // per line.
-func listEntries(s *remote.Session, d *offline.Directory, wanted string) error {
+func listEntries(s *session.Session, d *offline.Directory, wanted string) error {
 	from, to, err := parseRange(wanted)
 	if err != nil {
 		return err

@@ -9,8 +9,8 @@ import (
 
 	"github.com/treenode/treenode/cluster/offline"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 )
 
 // survivor describes the data of the remaining member of a lost cluster.
@@ -79,7 +79,7 @@ func NewRecover() *cobra.Command {
 	return cmd
 }
 
-func recoverDirectory(s *remote.Session, d *offline.Directory, n newClusterFlags, accept bool) error {
+func recoverDirectory(s *session.Session, d *offline.Directory, n newClusterFlags, accept bool) error {
 	r := d.Report()
 	if err := reportError(r); err != nil {
 		return fmt.Errorf("%s: %w; see treenode inspect", n.dataDir, err)

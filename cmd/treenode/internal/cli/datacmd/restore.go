@@ -15,8 +15,8 @@ import (
 	"github.com/treenode/treenode/cluster/logstore"
 	"github.com/treenode/treenode/cluster/offline"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/fsm"
 )
 
@@ -34,8 +34,8 @@ func (n *newClusterFlags) add(cmd *cobra.Command, dir string) {
 		"raised %d times as much (default: %d, plus %d per second since the data was written)",
 		offline.RaiseIndexFactor, offline.RaiseLeast, offline.RaisePerSecond))
 	cmdutil.AddKeyFileFlag(f, &n.keyFile)
-	f.StringP("output", "o", remote.Formats[0], strings.Join(remote.Formats, ", "))
-	cmdutil.CompleteFlag(cmd, "output", remote.Formats...)
+	f.StringP("output", "o", session.Formats[0], strings.Join(session.Formats, ", "))
+	cmdutil.CompleteFlag(cmd, "output", session.Formats...)
 }
 
 func defaultAdvertise(cmd *cobra.Command) string {
@@ -139,16 +139,16 @@ func NewRestore() *cobra.Command {
 }
 
 // offlineSession returns a session without a cluster connection.
-func offlineSession(cmd *cobra.Command) (*remote.Session, error) {
-	format, err := cmdutil.OneOf(cmd, "output", remote.Formats)
+func offlineSession(cmd *cobra.Command) (*session.Session, error) {
+	format, err := cmdutil.OneOf(cmd, "output", session.Formats)
 	if err != nil {
 		return nil, err
 	}
-	return &remote.Session{Cmd: cmd, Format: format, StopProgress: func() {}}, nil
+	return session.Offline(cmd, format), nil
 }
 
 // withWriteProgress calls do and shows the bytes reported through *progress.
-func withWriteProgress[T any](s *remote.Session, progress *func(int64), do func() (T, error)) (T, error) {
+func withWriteProgress[T any](s *session.Session, progress *func(int64), do func() (T, error)) (T, error) {
 	var bytes atomic.Int64
 	*progress = func(n int64) { bytes.Add(n) }
 	stopProgress := render.ProgressFunc(s.Cmd.ErrOrStderr(), func() string { return "writing: " + sizeText(bytes.Load()) })
@@ -170,7 +170,7 @@ func offlineError(err error) error {
 	return err
 }
 
-func showRestored(s *remote.Session, r RestoreResult, advice string) error {
+func showRestored(s *session.Session, r RestoreResult, advice string) error {
 	return s.Show(r, func(out io.Writer) error {
 		return render.Pairs(out, append(append([][]string{
 			{"archive", fmt.Sprintf("%s, taken %s", r.Archive.File, r.Archive.Time.Format(time.RFC3339))},

@@ -8,8 +8,8 @@ import (
 
 	"github.com/treenode/treenode/cluster/offline"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 )
 
 // NewTrust returns the "trust" command.
@@ -60,7 +60,7 @@ func NewTrust() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&dir, "data-dir", "", "data directory of the stopped node")
 	cmd.Flags().BoolVar(&accept, "accept-data-loss", false, "accept losing the writes that no remaining directory has")
-	cmd.Flags().StringP("output", "o", remote.Formats[0], strings.Join(remote.Formats, ", "))
-	cmdutil.CompleteFlag(cmd, "output", remote.Formats...)
+	cmd.Flags().StringP("output", "o", session.Formats[0], strings.Join(session.Formats, ", "))
+	cmdutil.CompleteFlag(cmd, "output", session.Formats...)
 	return cmd
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -36,7 +36,7 @@ func NewFarm() *cobra.Command {
 		Example:           "  treenode farm\n  treenode farm --uuids > old.yaml\n  treenode farm rack-1 | treenode diff -f -",
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: completion.OneProvider,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			cmdutil.FavorMemory()
 			roots, err := fetchEntries(ctx, s, args, withUUIDs)
 			if err != nil {
@@ -52,7 +52,7 @@ func NewFarm() *cobra.Command {
 		}),
 	}
 	cmd.Flags().BoolVar(&withUUIDs, "uuids", false, "also write each provider's UUID")
-	return remote.AddFlags(cmd)
+	return session.AddFlags(cmd)
 }
 
 // entry is a provider, already encoded in the output format. That takes a small fraction of the
@@ -91,7 +91,7 @@ func newEntry(p wire.Provider, format string, withUUID bool) (*entry, error) {
 }
 
 // fetchEntries returns all trees, or the subtree that args names. Siblings are sorted by name.
-func fetchEntries(ctx context.Context, s *remote.Session, args []string, withUUIDs bool) ([]*entry, error) {
+func fetchEntries(ctx context.Context, s *session.Session, args []string, withUUIDs bool) ([]*entry, error) {
 	providers := s.Providers(ctx, client.ProviderFilter{})
 	if len(args) == 1 {
 		resp, err := s.Subtree(ctx, args[0])

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -41,7 +41,7 @@ func NewFind() *cobra.Command {
 			"  treenode find VCPU=2,MEMORY_MB=4GiB --below rack-1 --prefer spread\n" +
 			"  treenode find VCPU=8 --group gpu:PGPU=1,CUSTOM_GPU_MEMORY_80GB",
 		Args: cobra.ArbitraryArgs,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			query, err := q.Question(args)
 			if err != nil {
 				return err
@@ -81,7 +81,7 @@ func NewFind() *cobra.Command {
 	cmd.Flags().IntVar(&limit, "limit", defaultLimit, "maximum number of results")
 	search.AddProjectFlag(cmd, &project)
 	search.AddAfterFlag(cmd, &after)
-	return remote.AddFlags(cmd)
+	return session.AddFlags(cmd)
 }
 
 // printCandidates prints the candidates and, if claimable is true, the command that claims the

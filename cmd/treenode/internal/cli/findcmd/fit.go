@@ -10,9 +10,9 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/flavorfile"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -39,7 +39,7 @@ func NewFit() *cobra.Command {
 		Example: "  treenode fit VCPU=2,MEMORY_MB=4GiB\n  treenode fit --gpus 8\n  treenode fit -f flavors.yaml\n  openstack flavor list --all --long -f json | treenode fit -f -\n" +
 			"  treenode fit -f flavors.yaml --below rack-1\n  treenode fit -f flavors.yaml --after new-rack.yaml",
 		Args: cobra.ArbitraryArgs,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			if path == "-" && after == "-" {
 				return cmdutil.Usagef("after: cannot read standard input, because -f already reads it")
 			}
@@ -83,14 +83,14 @@ func NewFit() *cobra.Command {
 	q.Add(cmd.Flags())
 	search.AddProjectFlag(cmd, &project)
 	search.AddAfterFlag(cmd, &after)
-	return remote.AddFlags(cmd)
+	return session.AddFlags(cmd)
 }
 
 // fitBatchSize is the number of queries per request. With 10,000 hosts a batch takes under a
 // second, so a long list neither times out nor delays other clients.
 const fitBatchSize = 50
 
-func fitInBatches(ctx context.Context, s *remote.Session, change *wire.Txn, questions []wire.Question) (wire.Fittings, error) {
+func fitInBatches(ctx context.Context, s *session.Session, change *wire.Txn, questions []wire.Question) (wire.Fittings, error) {
 	var all wire.Fittings
 	for batch := range slices.Chunk(questions, fitBatchSize) {
 		resp, err := s.FitAfter(ctx, change, batch...)

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -32,7 +32,7 @@ func NewWhy() *cobra.Command {
 			"  treenode why --gpus 4 --model a100\n" +
 			"  treenode why --request req-3c1d2a60-9a3e-4a53-b6ba-5b8f5e3a2c11",
 		Args: cobra.ArbitraryArgs,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			if s.Cmd.Flags().Changed("request") {
 				if len(args) > 0 || q.AsksForGPUs() || s.Cmd.Flags().Changed("after") {
 					return cmdutil.Usagef("--request cannot be combined with a query")
@@ -74,7 +74,7 @@ func NewWhy() *cobra.Command {
 	cmd.Flags().StringVar(&request, "request", "", "id of a request that found no candidates; empty for all that are kept")
 	search.AddProjectFlag(cmd, &project)
 	search.AddAfterFlag(cmd, &after)
-	return remote.AddFlags(cmd)
+	return session.AddFlags(cmd)
 }
 
 // maxUserLookups limits the requests of addUsers.
@@ -82,7 +82,7 @@ const maxUserLookups = 30
 
 // addUsers looks up the users of holders without name and details, which an explanation omits. A
 // holder that cannot be read keeps its UUID.
-func addUsers(ctx context.Context, s *remote.Session, e wire.Explanation) {
+func addUsers(ctx context.Context, s *session.Session, e wire.Explanation) {
 	users := map[string]string{}
 	add := func(holders []wire.Holder) {
 		for i := range holders {
@@ -108,7 +108,7 @@ func addUsers(ctx context.Context, s *remote.Session, e wire.Explanation) {
 }
 
 // explainUnmet explains past requests that found no candidates.
-func explainUnmet(ctx context.Context, s *remote.Session, request string) error {
+func explainUnmet(ctx context.Context, s *session.Session, request string) error {
 	found, err := s.Unmet(ctx, request)
 	if err != nil && len(found) == 0 {
 		return err

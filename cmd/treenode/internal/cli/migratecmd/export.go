@@ -12,8 +12,8 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/wholefile"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/migrate"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -36,7 +36,7 @@ func NewExport() *cobra.Command {
 		Args:    cobra.MaximumNArgs(1),
 		RunE:    exportTo,
 	}
-	return remote.AddFlags(cmd)
+	return session.AddFlags(cmd)
 }
 
 func exportTo(cmd *cobra.Command, args []string) error {
@@ -84,7 +84,7 @@ func (nopCloser) Close() error { return nil }
 // export writes to the writer that begin returns. It calls begin again to restart if the cluster
 // changed.
 func export(cmd *cobra.Command, begin func() (io.Writer, error)) error {
-	s, err := remote.Connect(cmd)
+	s, err := session.Connect(cmd)
 	if err != nil {
 		return err
 	}

@@ -13,8 +13,8 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/migrate"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -25,7 +25,7 @@ type importer struct {
 	migrate.PlanOptions
 	verify, dryRun, live bool
 
-	s      *remote.Session
+	s      *session.Session
 	status atomic.Pointer[string] // what the progress line shows
 }
 
@@ -66,7 +66,7 @@ func NewImport() *cobra.Command {
 	f.BoolVar(&o.NoGenerations, "ignore-generations", false, "do not copy or compare generations, for a source that is still "+
 		"being written; restart the clients afterwards")
 	f.BoolVar(&o.dryRun, "dry-run", false, "print what would be done without writing")
-	return remote.AddFlags(cmd)
+	return session.AddFlags(cmd)
 }
 
 func (o *importer) run(cmd *cobra.Command) error {
@@ -91,7 +91,7 @@ func (o *importer) run(cmd *cobra.Command) error {
 	case o.concurrency < 1 || o.concurrency > 64:
 		return cmdutil.Usagef("from-concurrency: %d is not from 1 to 64", o.concurrency)
 	}
-	s, err := remote.Connect(cmd)
+	s, err := session.Connect(cmd)
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (o *importer) write(ctx context.Context, read migrate.Read, plan *migrate.P
 	if !o.dryRun {
 		if err := plan.Apply(ctx, o.s.Client, o.setStatus); err != nil {
 			o.s.StopProgress()
-			return &remote.MessageError{Text: err.Error() + "\nWhat was written stays. Run the same command with --resume to continue.", Err: err}
+			return &cmdutil.MessageError{Text: err.Error() + "\nWhat was written stays. Run the same command with --resume to continue.", Err: err}
 		}
 		written, _, at, err := migrate.ReadCluster(ctx, o.s.Client, o.setStatus)
 		if err != nil {

@@ -12,14 +12,14 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // NewAggregate returns the "aggregate" command.
 func NewAggregate() *cobra.Command {
-	return remote.AddFlags(cmdutil.Group(&cobra.Command{
+	return session.AddFlags(cmdutil.Group(&cobra.Command{
 		Use:   "aggregate",
 		Short: "Group providers, such as those that share licences",
 		Long: "List and change the aggregates of providers. An aggregate is a group of providers: one with the\n" +
@@ -39,7 +39,7 @@ func aggregateList() *cobra.Command {
 		Example:           "  treenode aggregate list\n  treenode aggregate list node1",
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: completion.OneProvider,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			if len(args) == 1 {
 				p, err := s.Provider(ctx, args[0])
 				if err != nil {
@@ -74,12 +74,12 @@ func aggregateList() *cobra.Command {
 }
 
 func aggregateCreate() *cobra.Command {
-	return remote.AddMutationFlags(&cobra.Command{
+	return session.AddMutationFlags(&cobra.Command{
 		Use:     "create NAME",
 		Short:   "Create a named aggregate",
 		Example: "  treenode aggregate create farm",
 		Args:    cobra.ExactArgs(1),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			id, err := uuid.NewRandom()
 			if err != nil {
 				return err
@@ -101,12 +101,12 @@ func aggregateCreate() *cobra.Command {
 }
 
 func aggregateRename() *cobra.Command {
-	return remote.AddMutationFlags(&cobra.Command{
+	return session.AddMutationFlags(&cobra.Command{
 		Use:     "rename AGGREGATE NAME",
 		Short:   "Name or rename an aggregate",
 		Example: "  treenode aggregate rename 6f9619ff-8b86-4011-b42d-00c04fc964ff farm",
 		Args:    cobra.ExactArgs(2),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			found, err := resolveAggregates(ctx, s, args[:1])
 			if err != nil {
 				return err
@@ -117,7 +117,7 @@ func aggregateRename() *cobra.Command {
 }
 
 // resolveAggregates converts aggregate names or UUIDs to UUIDs.
-func resolveAggregates(ctx context.Context, s *remote.Session, refs []string) ([]string, error) {
+func resolveAggregates(ctx context.Context, s *session.Session, refs []string) ([]string, error) {
 	uuids := make([]string, len(refs))
 	for i, ref := range refs {
 		if _, err := uuid.Parse(ref); err == nil {
@@ -138,7 +138,7 @@ func resolveAggregates(ctx context.Context, s *remote.Session, refs []string) ([
 }
 
 // unknownAggregateError returns the error for an unknown aggregate name, with a suggestion.
-func unknownAggregateError(ctx context.Context, s *remote.Session, ref string) error {
+func unknownAggregateError(ctx context.Context, s *session.Session, ref string) error {
 	var names []string
 	for a, err := range s.Aggregates(ctx, "") {
 		if err != nil {

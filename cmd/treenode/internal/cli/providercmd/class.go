@@ -7,13 +7,13 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // NewClass returns the "class" command.
 func NewClass() *cobra.Command {
-	return remote.AddFlags(cmdutil.Group(&cobra.Command{
+	return session.AddFlags(cmdutil.Group(&cobra.Command{
 		Use:     "class",
 		Short:   "List, create and delete resource classes",
 		Example: "  treenode class list --custom\n  treenode class create CUSTOM_LICENCE",
@@ -30,7 +30,7 @@ func classList() *cobra.Command {
 		Short:   "List all resource classes",
 		Example: "  treenode class list\n  treenode class list --custom",
 		Args:    cobra.NoArgs,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, _ []string) error {
 			names, err := s.ResourceClasses(ctx)
 			return showNames(s, names, custom, err)
 		}),

@@ -6,14 +6,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // NewCordon returns the "cordon" command.
 func NewCordon() *cobra.Command {
 	var reason string
-	cmd := remote.AddFlags(&cobra.Command{
+	cmd := session.AddFlags(&cobra.Command{
 		Use:   "cordon PROVIDER...",
 		Short: "Take hosts, racks or single devices out of service",
 		Long: "Take providers and their subtrees out of service. Searches skip them, and\n" +
@@ -25,17 +25,17 @@ func NewCordon() *cobra.Command {
 			"  treenode cordon rack-1 --dry-run",
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: completion.Providers(0, 0, ""),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			return s.ShowResult(setCordon(ctx, s, args, reason))
 		}),
 	})
 	cmd.Flags().StringVar(&reason, "reason", "", "reason shown to other users; if omitted, an existing cordon keeps its reason")
-	return remote.AddMutationFlags(cmd)
+	return session.AddMutationFlags(cmd)
 }
 
 // NewUncordon returns the "uncordon" command.
 func NewUncordon() *cobra.Command {
-	return remote.AddMutationFlags(remote.AddFlags(&cobra.Command{
+	return session.AddMutationFlags(session.AddFlags(&cobra.Command{
 		Use:   "uncordon PROVIDER...",
 		Short: "Put hosts, racks or single devices back into service",
 		Long: "Put providers back into service. The command warns if one stays out of service because an ancestor " +
@@ -43,7 +43,7 @@ func NewUncordon() *cobra.Command {
 		Example:           "  treenode uncordon gpu-0\n  treenode uncordon host-1 host-2",
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: completion.Providers(0, 0, ""),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			if len(args) == 1 {
 				return s.ShowResult(s.Uncordon(ctx, args[0]))
 			}
@@ -58,7 +58,7 @@ func NewUncordon() *cobra.Command {
 }
 
 // setCordon cordons all the providers atomically.
-func setCordon(ctx context.Context, s *remote.Session, names []string, reason string) (wire.Result, error) {
+func setCordon(ctx context.Context, s *session.Session, names []string, reason string) (wire.Result, error) {
 	if len(names) == 1 { // needs no permission for transactions
 		return s.Cordon(ctx, names[0], reason)
 	}

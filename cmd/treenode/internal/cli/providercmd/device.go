@@ -12,8 +12,8 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -21,7 +21,7 @@ const deviceSyntax = "Each device is CLASS:IDENTIFIER or CLASS:IDENTIFIER=METADA
 
 // NewDevice returns the "device" command.
 func NewDevice() *cobra.Command {
-	return remote.AddFlags(cmdutil.Group(&cobra.Command{
+	return session.AddFlags(cmdutil.Group(&cobra.Command{
 		Use:     "device",
 		Short:   "List and change the named devices of providers",
 		Long:    "List and change the named devices of providers.\n\n" + deviceSyntax,
@@ -39,7 +39,7 @@ func deviceList() *cobra.Command {
 		Example:           "  treenode device list node1",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completion.OneProvider,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			p, err := s.Provider(ctx, args[0])
 			if err != nil {
 				return err
@@ -78,7 +78,7 @@ func deviceChange(verb, short string, change func(*client.Client, context.Contex
 		Args:              cobra.MinimumNArgs(minArgs),
 		ValidArgsFunction: completion.OneProvider,
 	}
-	cmd.RunE = remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+	cmd.RunE = session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 		devices := map[string][]wire.Device{}
 		for _, arg := range args[1:] {
 			class, rest, ok := strings.Cut(arg, ":")
@@ -88,11 +88,11 @@ func deviceChange(verb, short string, change func(*client.Client, context.Contex
 			}
 			devices[class] = append(devices[class], wire.Device{Identifier: identifier, Metadata: metadata})
 		}
-		if err := s.ResolveTermsIn(ctx, &devices); err != nil {
+		if err := s.Terms.ResolveIn(ctx, &devices); err != nil {
 			return err
 		}
 		return s.ShowResult(change(s.Client, ctx, args[0], devices, ifGeneration(cmd, generation)...))
 	})
 	addGenerationFlag(cmd, &generation)
-	return remote.AddMutationFlags(cmd)
+	return session.AddMutationFlags(cmd)
 }

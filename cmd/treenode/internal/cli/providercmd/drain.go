@@ -14,8 +14,9 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -33,7 +34,7 @@ const (
 
 // drain is one run of the command.
 type drain struct {
-	s       *remote.Session
+	s       *session.Session
 	id      string // the provider's UUID, which survives a rename
 	name    string
 	reason  string
@@ -48,7 +49,7 @@ type drain struct {
 type drainResult struct {
 	Provider string `json:"provider"`
 	// Holders are the consumers at the start, with their allocations in the subtree.
-	Holders []remote.NamedConsumer `json:"holders"`
+	Holders []lookup.NamedConsumer `json:"holders"`
 	// Unclaimed are the processes that ran there without a claim at the start.
 	Unclaimed []wire.Unclaimed `json:"unclaimed,omitempty"`
 	// Released lists the consumers whose claims this command released.
@@ -59,7 +60,7 @@ type drainResult struct {
 // NewDrain returns the "drain" command.
 func NewDrain() *cobra.Command {
 	d := drain{}
-	cmd := remote.AddFlags(&cobra.Command{
+	cmd := session.AddFlags(&cobra.Command{
 		Use:   "drain PROVIDER",
 		Short: "Cordon a provider and wait until it has no claims",
 		Long: "Cordon a provider, list the claims on its subtree, and wait until there are\n" +
@@ -74,7 +75,7 @@ func NewDrain() *cobra.Command {
 			"  treenode drain gpu-0 --release --wait 10m",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completion.OneProvider,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			d.s, d.name = s, args[0]
 			if d.wait < 0 {
 				return cmdutil.Usagef("wait: %v is negative", d.wait)
@@ -109,10 +110,10 @@ func (d *drain) run(ctx context.Context) error {
 	}
 	var providers []string
 	for _, c := range first.claims {
-		providers = append(providers, remote.ProvidersOf(c)...)
+		providers = append(providers, lookup.ProvidersOf(c)...)
 	}
-	names := d.s.LookupNames(ctx, nil, providers...)
-	done := drainResult{Provider: d.name, Holders: make([]remote.NamedConsumer, len(first.claims)), Unclaimed: first.unclaimed, Released: []string{}}
+	names := lookup.Names(ctx, d.s.Client, nil, providers...)
+	done := drainResult{Provider: d.name, Holders: make([]lookup.NamedConsumer, len(first.claims)), Unclaimed: first.unclaimed, Released: []string{}}
 	for i, c := range first.claims {
 		done.Holders[i] = names.WithNames(c)
 	}
@@ -135,8 +136,8 @@ func (d *drain) run(ctx context.Context) error {
 }
 
 // printHolders prints the holders if the output format is a table.
-func (d *drain) printHolders(holders occupants, names remote.NameIndex, dry bool) error {
-	if d.s.Format != remote.Formats[0] {
+func (d *drain) printHolders(holders occupants, names lookup.NameIndex, dry bool) error {
+	if d.s.Format != session.Formats[0] {
 		return nil
 	}
 	return d.s.Show(nil, func(out io.Writer) error {
@@ -220,7 +221,7 @@ func (d *drain) awaitEmpty(ctx context.Context, left occupants, wait time.Durati
 	defer render.ProgressFunc(stderr, func() string { return *status.Load() })()
 	for !left.empty() {
 		text := left.String()
-		if text != *status.Load() && !render.IsTerminal(stderr) && d.s.Format == remote.Formats[0] {
+		if text != *status.Load() && !render.IsTerminal(stderr) && d.s.Format == session.Formats[0] {
 			render.Linef(stderr, "%s", text)
 		}
 		status.Store(&text)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -48,7 +49,7 @@ func (o occupants) withoutStaleReports() occupants {
 func (d *drain) occupants(ctx context.Context) (o occupants, err error) {
 	// A job can lose or resume its claim between two reads, so an empty result needs a third.
 	filter := client.ConsumerFilter{Below: d.id}
-	if o.claims, _, err = d.s.ListConsumers(ctx, filter, 0); err != nil {
+	if o.claims, _, err = lookup.Consumers(ctx, d.s.Client, filter, 0); err != nil {
 		return o, err
 	}
 	if o.unclaimed, err = d.s.ListUnclaimed(ctx, d.id); client.CodeOf(err) == wire.CodeNotReady {
@@ -58,7 +59,7 @@ func (d *drain) occupants(ctx context.Context) (o occupants, err error) {
 		o = o.withoutStaleReports()
 	}
 	if err == nil && o.empty() {
-		o.claims, _, err = d.s.ListConsumers(ctx, filter, 0)
+		o.claims, _, err = lookup.Consumers(ctx, d.s.Client, filter, 0)
 	}
 	return o, err
 }

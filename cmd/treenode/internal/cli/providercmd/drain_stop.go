@@ -8,8 +8,8 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
@@ -53,7 +53,7 @@ func newStoppingHolder(before wire.Consumer, hasRest bool) (stoppingHolder, bool
 // awaitStopped returns once each holder has stopped or its lease has run out.
 func (d *drain) awaitStopped(ctx context.Context, holders []stoppingHolder) error {
 	for _, h := range holders {
-		if left := time.Until(h.deadline); left > 0 && d.s.Format == remote.Formats[0] {
+		if left := time.Until(h.deadline); left > 0 && d.s.Format == session.Formats[0] {
 			render.Linef(d.s.Cmd.ErrOrStderr(), "waiting up to %s for the programs of %s to stop", render.Duration(left), treeview.Printable(h.name))
 		}
 		if err := d.awaitHolder(ctx, h); ctx.Err() != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/quantity"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -25,7 +25,7 @@ const inventorySyntax = "Each inventory is CLASS=TOTAL, optionally followed by r
 
 // NewInventory returns the "inventory" command.
 func NewInventory() *cobra.Command {
-	return remote.AddFlags(cmdutil.Group(&cobra.Command{
+	return session.AddFlags(cmdutil.Group(&cobra.Command{
 		Use:     "inventory",
 		Short:   "List and change the inventories of providers",
 		Long:    "List and change the inventories of providers.\n\n" + inventorySyntax,
@@ -40,7 +40,7 @@ func inventoryList() *cobra.Command {
 		Example:           "  treenode inventory list node1",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completion.OneProvider,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			p, err := s.Provider(ctx, args[0])
 			if err != nil {
 				return err
@@ -83,12 +83,12 @@ func inventoryChange(all bool) *cobra.Command {
 	var generation uint64
 	cmd.Args = cobra.MinimumNArgs(2)
 	cmd.ValidArgsFunction = completion.OneProvider
-	cmd.RunE = remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+	cmd.RunE = session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 		inventories, err := parseInventories(args[1:])
 		if err != nil {
 			return err
 		}
-		if err := s.ResolveTermsIn(ctx, &inventories); err != nil {
+		if err := s.Terms.ResolveIn(ctx, &inventories); err != nil {
 			return err
 		}
 		change := s.PutInventories
@@ -98,7 +98,7 @@ func inventoryChange(all bool) *cobra.Command {
 		return s.ShowResult(change(ctx, args[0], inventories, ifGeneration(cmd, generation)...))
 	})
 	addGenerationFlag(cmd, &generation)
-	return remote.AddMutationFlags(cmd)
+	return session.AddMutationFlags(cmd)
 }
 
 func inventoryRemove() *cobra.Command {
@@ -111,18 +111,18 @@ func inventoryRemove() *cobra.Command {
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: completion.OneProvider,
 	}
-	cmd.RunE = remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+	cmd.RunE = session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 		if all == (len(args) > 1) {
 			return cmdutil.Usagef("specify either classes or --all")
 		}
 		if all {
 			return s.ShowResult(s.RemoveAllInventories(ctx, args[0], ifGeneration(cmd, generation)...))
 		}
-		return s.ShowResult(s.RemoveInventories(ctx, args[0], s.ResolveTerms(ctx, "class", args[1:]), ifGeneration(cmd, generation)...))
+		return s.ShowResult(s.RemoveInventories(ctx, args[0], s.Terms.Resolve(ctx, "class", args[1:]), ifGeneration(cmd, generation)...))
 	})
 	cmd.Flags().BoolVar(&all, "all", false, "remove all inventories")
 	addGenerationFlag(cmd, &generation)
-	return remote.AddMutationFlags(cmd)
+	return session.AddMutationFlags(cmd)
 }
 
 func addGenerationFlag(cmd *cobra.Command, generation *uint64) {

@@ -14,14 +14,15 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // NewProvider returns the "provider" command.
 func NewProvider() *cobra.Command {
-	return remote.AddFlags(cmdutil.Group(&cobra.Command{
+	return session.AddFlags(cmdutil.Group(&cobra.Command{
 		Use:   "provider",
 		Short: "List, show and change resource providers",
 		Long:  "List, show and change resource providers. PROVIDER is a name or a UUID.",
@@ -38,7 +39,7 @@ func providerListCommand() *cobra.Command {
 		Short:   "List providers",
 		Example: "  treenode provider list\n  treenode provider list --roots\n  treenode provider list --class VCPU --trait HW_CPU_X86_AVX512F",
 		Args:    cobra.NoArgs,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, _ []string) error {
 			if filter.MemberOf != "" {
 				found, err := resolveAggregates(ctx, s, []string{filter.MemberOf})
 				if err != nil {
@@ -54,12 +55,12 @@ func providerListCommand() *cobra.Command {
 			for i, p := range list {
 				parents[i] = p.Parent
 			}
-			names := s.LookupNames(ctx, list, parents...)
+			names := lookup.Names(ctx, s.Client, list, parents...)
 			shown := struct {
-				Providers []remote.NamedProvider `json:"providers"`
-			}{make([]remote.NamedProvider, len(list))}
+				Providers []lookup.NamedProvider `json:"providers"`
+			}{make([]lookup.NamedProvider, len(list))}
 			for i, p := range list {
-				shown.Providers[i] = remote.NamedProvider{Provider: p, ParentName: names[p.Parent]}
+				shown.Providers[i] = lookup.NamedProvider{Provider: p, ParentName: names[p.Parent]}
 			}
 			return s.Show(shown, func(out io.Writer) error {
 				rows := make([][]string, len(list))
@@ -89,7 +90,7 @@ func providerListCommand() *cobra.Command {
 	f.StringVar(&filter.ResourceClass, "class", "", "only providers with this resource class")
 	f.StringVar(&filter.Device, "device", "", "only providers with this device identifier, such as a serial number (see \"treenode device list\")")
 	f.StringVar(&filter.MemberOf, "member-of", "", "only providers in this aggregate")
-	remote.AddUUIDsFlag(cmd, &uuids)
+	session.AddUUIDsFlag(cmd, &uuids)
 	return cmd
 }
 
@@ -101,20 +102,20 @@ func providerShow() *cobra.Command {
 		Example:           "  treenode provider show node1\n  treenode provider show node1 -o yaml",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completion.OneProvider,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			p, err := s.Provider(ctx, args[0])
 			if err != nil {
 				return err
 			}
-			names := s.LookupNames(ctx, []wire.Provider{p}, p.Parent, p.Root)
-			return s.Show(remote.NamedProvider{Provider: p, ParentName: names[p.Parent]}, func(out io.Writer) error { return printProvider(out, p, names, uuids) })
+			names := lookup.Names(ctx, s.Client, []wire.Provider{p}, p.Parent, p.Root)
+			return s.Show(lookup.NamedProvider{Provider: p, ParentName: names[p.Parent]}, func(out io.Writer) error { return printProvider(out, p, names, uuids) })
 		}),
 	}
-	remote.AddUUIDsFlag(cmd, &uuids)
+	session.AddUUIDsFlag(cmd, &uuids)
 	return cmd
 }
 
-func printProvider(out io.Writer, p wire.Provider, names remote.NameIndex, uuids bool) error {
+func printProvider(out io.Writer, p wire.Provider, names lookup.NameIndex, uuids bool) error {
 	rows := [][]string{
 		{"name", p.Name}, {"uuid", p.UUID}, {"parent", render.OrDash(names.Label(p.Parent, uuids))}, {"root", names.Label(p.Root, uuids)}, {"generation", render.Number(p.Generation)},
 		{"created", p.CreatedAt.Format(time.RFC3339)}, {"updated", p.UpdatedAt.Format(time.RFC3339)},
@@ -154,14 +155,14 @@ func providerCreate() *cobra.Command {
 		Example: "  treenode provider create rack1\n  treenode provider create node1 --parent rack1\n" +
 			"  treenode provider create node2 --uuid 6f9619ff-8b86-4011-b42d-00c04fc964ff",
 		Args: cobra.ExactArgs(1),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			p.Name = args[0]
 			return s.ShowResult(s.CreateProvider(ctx, p))
 		}),
 	}
 	cmd.Flags().StringVar(&p.UUID, "uuid", "", "UUID of the provider (default: a new one)")
 	cmd.Flags().StringVar(&p.Parent, "parent", "", "UUID or name of the parent (default: a root)")
-	return remote.AddMutationFlags(cmd)
+	return session.AddMutationFlags(cmd)
 }
 
 func providerRename() *cobra.Command {
@@ -172,7 +173,7 @@ func providerRename() *cobra.Command {
 		Example:           "  treenode provider rename node1 node1-old\n  treenode provider rename node1 node7 --children   # and node1_NUMA0 becomes node7_NUMA0",
 		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: completion.OneProvider,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			if !children {
 				return s.ShowResult(s.RenameProvider(ctx, args[0], args[1]))
 			}
@@ -187,7 +188,7 @@ func providerRename() *cobra.Command {
 		}),
 	}
 	cmd.Flags().BoolVar(&children, "children", false, "also rename descendants whose names start with the old name")
-	return remote.AddMutationFlags(cmd)
+	return session.AddMutationFlags(cmd)
 }
 
 // renameWithChildren renames a provider and the descendants whose names start with its name:
@@ -227,7 +228,7 @@ func providerMove() *cobra.Command {
 		Example:           "  treenode provider move node1 --parent rack2\n  treenode provider move node1 --to-root",
 		Args:              cobra.RangeArgs(1, 2),
 		ValidArgsFunction: completion.Providers(0, 2, ""),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			hasParent := cmd.Flags().Changed("parent")
 			if len(args) == 2 && !hasParent { // the parent may be a positional argument
 				parent, hasParent = args[1], true
@@ -245,7 +246,7 @@ func providerMove() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&parent, "parent", "", "UUID or name of the parent")
 	cmd.Flags().BoolVar(&root, "to-root", false, "make it a root")
-	return remote.AddMutationFlags(cmd)
+	return session.AddMutationFlags(cmd)
 }
 
 func providerRemove() *cobra.Command {
@@ -256,7 +257,7 @@ func providerRemove() *cobra.Command {
 		Example:           "  treenode provider remove node1_disk_sda\n  treenode provider remove node1 --subtree",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completion.OneProvider,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			if subtree {
 				return s.ShowResult(s.RemoveSubtree(ctx, args[0]))
 			}
@@ -264,7 +265,7 @@ func providerRemove() *cobra.Command {
 		}),
 	}
 	cmd.Flags().BoolVar(&subtree, "subtree", false, "also remove its descendants")
-	return remote.AddMutationFlags(cmd)
+	return session.AddMutationFlags(cmd)
 }
 
 func providerPopulate() *cobra.Command {
@@ -285,7 +286,7 @@ func providerPopulate() *cobra.Command {
 			"      VCPU: {total: 8, allocation_ratio: 4}",
 		Example: "  treenode provider populate -f node1.yaml\n  cat node1.json | treenode provider populate -f -",
 		Args:    cobra.NoArgs,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, _ []string) error {
 			var body wire.Populate
 			if err := s.ReadFile(path, &body); err != nil {
 				return err
@@ -297,5 +298,5 @@ func providerPopulate() *cobra.Command {
 		}),
 	}
 	cmdutil.AddFileFlag(cmd, &path)
-	return remote.AddMutationFlags(cmd)
+	return session.AddMutationFlags(cmd)
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -25,7 +25,7 @@ type nameList struct {
 
 // NewTrait returns the "trait" command.
 func NewTrait() *cobra.Command {
-	return remote.AddFlags(cmdutil.Group(&cobra.Command{
+	return session.AddFlags(cmdutil.Group(&cobra.Command{
 		Use:     "trait",
 		Short:   "Manage traits and assign them to providers",
 		Example: "  treenode trait list node1\n  treenode trait create CUSTOM_GOLD\n  treenode trait add node1 CUSTOM_GOLD",
@@ -53,7 +53,7 @@ func traitAdd() *cobra.Command {
 		if n == 1 || n == len(args) || cmd.Flags().Changed("if-generation") {
 			return runSingle(cmd, args)
 		}
-		return remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		return session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			var txn wire.Txn
 			for _, p := range args[:n] {
 				txn.Ops = append(txn.Ops, wire.Op{AddTraits: &wire.ChangeTraits{Provider: p, Traits: args[n:]}})
@@ -74,7 +74,7 @@ func traitList() *cobra.Command {
 		Example:           "  treenode trait list --custom\n  treenode trait list node1",
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: completion.OneProvider,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			if len(args) == 0 {
 				names, err := s.Traits(ctx)
 				return showNames(s, names, custom, err)
@@ -91,7 +91,7 @@ func addCustomFlag(cmd *cobra.Command, custom *bool) {
 	cmd.Flags().BoolVar(custom, "custom", false, "only custom names")
 }
 
-func showNames(s *remote.Session, names []string, custom bool, err error) error {
+func showNames(s *session.Session, names []string, custom bool, err error) error {
 	if err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func membershipCommand(kind, verb, short string, change func(*client.Client, con
 		Args:              cobra.MinimumNArgs(minArgs),
 		ValidArgsFunction: completion.OneProvider,
 	}
-	cmd.RunE = remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+	cmd.RunE = session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 		values := args[1:]
 		if kind == "aggregate" {
 			var err error
@@ -131,12 +131,12 @@ func membershipCommand(kind, verb, short string, change func(*client.Client, con
 				return err
 			}
 		} else {
-			values = s.ResolveTerms(ctx, "trait", values)
+			values = s.Terms.Resolve(ctx, "trait", values)
 		}
 		return s.ShowResult(change(s.Client, ctx, args[0], values, ifGeneration(cmd, generation)...))
 	})
 	addGenerationFlag(cmd, &generation)
-	return remote.AddMutationFlags(cmd)
+	return session.AddMutationFlags(cmd)
 }
 
 // createNameCommand returns the command that creates a trait or class.
@@ -145,7 +145,7 @@ func createNameCommand(kind, custom, standard string, create func(*client.Client
 		fmt.Sprintf("treenode %s create %s\n  treenode %[1]s create --standard %[3]s", kind, custom, standard), nil)
 	isStandard := cmd.Flags().Bool("standard", false, "add NAME as a standard name from a newer OpenStack release; "+
 		"administrators only, and permanent: standard names can't be deleted")
-	cmd.RunE = remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+	cmd.RunE = session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 		if !*isStandard {
 			return s.ShowResult(create(s.Client, ctx, args[0]))
 		}
@@ -157,12 +157,12 @@ func createNameCommand(kind, custom, standard string, create func(*client.Client
 
 // nameCommand returns a command that calls change with the name of a trait or class.
 func nameCommand(use, short, example string, change func(*client.Client, context.Context, string) (wire.Result, error)) *cobra.Command {
-	return remote.AddMutationFlags(&cobra.Command{
+	return session.AddMutationFlags(&cobra.Command{
 		Use:     use,
 		Short:   short,
 		Example: "  " + example,
 		Args:    cobra.ExactArgs(1),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			return s.ShowResult(change(s.Client, ctx, args[0]))
 		}),
 	})

@@ -10,8 +10,9 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -37,7 +38,7 @@ func NewTree() *cobra.Command {
 			"  treenode tree -o json",
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: completion.OneProvider,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			list, err := fetchTree(ctx, s, args, whole)
 			if err != nil {
 				return err
@@ -68,10 +69,10 @@ func NewTree() *cobra.Command {
 	f.BoolVar(&o.UUIDs, "uuids", false, "show the UUIDs")
 	f.BoolVar(&o.Generations, "generations", false, "show the generations")
 	f.BoolVar(&o.ASCII, "ascii", false, "use only ASCII characters")
-	return remote.AddFlags(cmd)
+	return session.AddFlags(cmd)
 }
 
-func fetchTree(ctx context.Context, s *remote.Session, args []string, whole bool) ([]wire.Provider, error) {
+func fetchTree(ctx context.Context, s *session.Session, args []string, whole bool) ([]wire.Provider, error) {
 	if len(args) == 0 {
 		if whole {
 			return nil, cmdutil.Usagef("whole: PROVIDER is required")
@@ -87,7 +88,7 @@ func fetchTree(ctx context.Context, s *remote.Session, args []string, whole bool
 }
 
 // listProviders fetches all pages. The result is never nil.
-func listProviders(ctx context.Context, s *remote.Session, filter client.ProviderFilter) ([]wire.Provider, error) {
+func listProviders(ctx context.Context, s *session.Session, filter client.ProviderFilter) ([]wire.Provider, error) {
 	list := []wire.Provider{}
 	for p, err := range s.Providers(ctx, filter) {
 		if err != nil {
@@ -103,7 +104,7 @@ const maxTreeClaims = 5000
 
 // treeHolders returns the labels of jobs and timed claims in the subtree of below, or anywhere if
 // below is empty. It returns nil if the caller may not read claims, or there are too many.
-func treeHolders(ctx context.Context, s *remote.Session, providers []wire.Provider, below string) map[treeview.Inventory][]string {
+func treeHolders(ctx context.Context, s *session.Session, providers []wire.Provider, below string) map[treeview.Inventory][]string {
 	inUse := func(p wire.Provider) bool {
 		for _, inventory := range p.Inventories {
 			if inventory.Used > 0 {
@@ -115,7 +116,7 @@ func treeHolders(ctx context.Context, s *remote.Session, providers []wire.Provid
 	if !slices.ContainsFunc(providers, inUse) {
 		return nil
 	}
-	claims, more, err := s.ListConsumers(ctx, client.ConsumerFilter{Below: below}, maxTreeClaims)
+	claims, more, err := lookup.Consumers(ctx, s.Client, client.ConsumerFilter{Below: below}, maxTreeClaims)
 	if err != nil || more {
 		return nil
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -19,7 +19,7 @@ func NewTxn() *cobra.Command {
 		Long:    txnHelp(),
 		Example: "  treenode txn -f change.yaml\n  generate | treenode txn -f - -o json",
 		Args:    cobra.NoArgs,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, _ []string) error {
 			var txn wire.Txn
 			if err := s.ReadFile(path, &txn); err != nil {
 				return err
@@ -31,7 +31,7 @@ func NewTxn() *cobra.Command {
 		}),
 	}
 	cmdutil.AddFileFlag(cmd, &path)
-	return remote.AddFlags(remote.AddMutationFlags(cmd))
+	return session.AddFlags(session.AddMutationFlags(cmd))
 }
 
 // NewReshape returns the "reshape" command.
@@ -47,7 +47,7 @@ func NewReshape() *cobra.Command {
 			"      resources: {VCPU: 2}",
 		Example: "  treenode reshape -f numa.yaml\n  cat numa.json | treenode reshape -f -",
 		Args:    cobra.NoArgs,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, _ []string) error {
 			var body wire.Reshape
 			if err := s.ReadFile(path, &body); err != nil {
 				return err
@@ -59,5 +59,5 @@ func NewReshape() *cobra.Command {
 		}),
 	}
 	cmdutil.AddFileFlag(cmd, &path)
-	return remote.AddFlags(remote.AddMutationFlags(cmd))
+	return session.AddFlags(session.AddMutationFlags(cmd))
 }

@@ -14,18 +14,21 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/internal/fault"
 	"github.com/treenode/treenode/internal/founding"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 // This file finds out why a cluster can't be used, and what to do about it.
 
 const (
-	askForLogin        = "Ask an administrator for a login line, and run \"treenode login\"."
-	noLoginForEndpoint = "The node uses TLS, and you are not logged in to a cluster at this address. " + askForLogin + " Or pass --cacert."
+	askForLogin = "Ask an administrator for a login line, and run \"treenode login\"."
+	// NoLoginForEndpoint is the advice for a plain HTTP request to a node that uses TLS.
+	NoLoginForEndpoint = "The node uses TLS, and you are not logged in to a cluster at this address. " + askForLogin + " Or pass --cacert."
 )
 
 // proxyFor returns the proxy that the environment sets for an endpoint, or nil.
@@ -58,44 +61,44 @@ func (l nodeProbe) unanswered() bool {
 	return ok && netErr.Timeout() || errors.Is(l.err, syscall.EHOSTUNREACH)
 }
 
-// UsesLoginEndpoints reports whether the session's endpoints are those of the stored login.
-func (s *Session) UsesLoginEndpoints() bool { return s.target.storedEndpoints }
+// UsesLoginEndpoints reports whether the connection's endpoints are those of the stored login.
+func (c *Conn) UsesLoginEndpoints() bool { return c.target.storedEndpoints }
 
-// TrustsInitAuthority reports whether the session's CA is one that "treenode init" has made.
-func (s *Session) TrustsInitAuthority() bool {
-	l, err := s.Login("", "")
+// TrustsInitAuthority reports whether the connection's CA is one that "treenode init" has made.
+func (c *Conn) TrustsInitAuthority() bool {
+	l, err := c.Login("", "")
 	if err != nil || l.CA == "" {
 		return false
 	}
-	all, _ := input.Certificates("ca", []byte(l.CA)) // the session was made from it
-	return slices.ContainsFunc(all, func(c *x509.Certificate) bool { return founding.IsInitAuthority(c.Subject.CommonName) })
+	all, _ := input.Certificates("ca", []byte(l.CA)) // the connection was made from it
+	return slices.ContainsFunc(all, func(cert *x509.Certificate) bool { return founding.IsInitAuthority(cert.Subject.CommonName) })
 }
 
 // CredentialHint returns advice if the probe failed because of the user's login or a node's certificate, and
 // otherwise "".
-func (s *Session) CredentialHint(l ProbeResult) string {
+func (c *Conn) CredentialHint(l ProbeResult) string {
 	wantsTLS := func(n nodeProbe) bool {
-		return s.target.TLS == nil && errors.Is(n.err, statusError(http.StatusBadRequest))
+		return c.target.TLS == nil && errors.Is(n.err, statusError(http.StatusBadRequest))
 	}
 	switch {
 	case slices.ContainsFunc(l, func(n nodeProbe) bool { return n.err == nil }):
-	case s.target.storedCA != "" && slices.ContainsFunc(l, nodeProbe.hasOtherCA):
+	case c.target.storedCA != "" && slices.ContainsFunc(l, nodeProbe.hasOtherCA):
 		return "Your login is for another cluster than the one at this address; the cluster may have been set up again. " + askForLogin
-	case slices.ContainsFunc(l, nodeProbe.expired) && s.TrustsInitAuthority():
+	case slices.ContainsFunc(l, nodeProbe.expired) && c.TrustsInitAuthority():
 		return "A node's certificate has expired, unless this machine's clock is wrong. For each node, an administrator has to run " +
 			"`treenode invite NAME | ssh NAME sudo treenode join`."
 	case l.all(wantsTLS):
-		return noLoginForEndpoint
-	case !endpointGiven(s.Cmd) && !s.target.storedEndpoints && s.Cloud == nil && l.all(nodeProbe.refused):
+		return NoLoginForEndpoint
+	case !endpointGiven(c.Cmd) && !c.target.storedEndpoints && c.Cloud == nil && l.all(nodeProbe.refused):
 		return "You are not logged in, and neither --endpoint nor " + cmdutil.EndpointsVariable + " is set. " + askForLogin
 	}
 	return ""
 }
 
 // hint returns advice for a probe that found no ready node, or "".
-func (s *Session) hint(l ProbeResult) string {
-	if hint := s.CredentialHint(l); hint != "" {
-		if l.all(nodeProbe.refused) && !s.machineHasAgent() {
+func (c *Conn) hint(l ProbeResult) string {
+	if hint := c.CredentialHint(l); hint != "" {
+		if l.all(nodeProbe.refused) && !c.machineHasAgent() {
 			hint += "\nTo start a local cluster: treenode dev"
 		}
 		return hint
@@ -118,16 +121,16 @@ func (s *Session) hint(l ProbeResult) string {
 	default:
 		return ""
 	}
-	if s.target.storedEndpoints {
+	if c.target.storedEndpoints {
 		hint += "\nThese endpoints are those of your login: see \"treenode login --status\"."
 	}
 	return hint
 }
 
 // machineHasAgent reports whether an agent has published this machine, which then has a cluster already.
-func (s *Session) machineHasAgent() bool {
+func (c *Conn) machineHasAgent() bool {
 	dir := cmp.Or(os.Getenv(cmdutil.EnvPrefix+"RUN_DIR"), devicelock.Default)
-	if f := s.Cmd.Flags().Lookup("run-dir"); f != nil {
+	if f := c.Cmd.Flags().Lookup("run-dir"); f != nil {
 		dir = f.Value.String()
 	}
 	host, _ := devicelock.Dir(dir).Host() // an unreadable file counts as none
@@ -136,10 +139,10 @@ func (s *Session) machineHasAgent() bool {
 
 // Outage returns one line on why the cluster takes no claims, with advice. It is "" if a probe finds no
 // cause.
-func (s *Session) Outage(ctx context.Context) string {
-	l := s.Probe(ctx)
+func (c *Conn) Outage(ctx context.Context) string {
+	l := c.Probe(ctx)
 	if cause := l.Cause(); cause != "" {
-		return strings.TrimSuffix(cause+". "+strings.ReplaceAll(s.hint(l), "\n", " "), ". ")
+		return strings.TrimSuffix(cause+". "+strings.ReplaceAll(c.hint(l), "\n", " "), ". ")
 	}
 	if l.all(func(n nodeProbe) bool { return n.err != nil || fault.IsDiskFull(n.ready.TroubleCode, n.ready.Reason) }) {
 		return "it accepts no changes, because its disk is full or read-only. An administrator can run \"treenode doctor\" for advice."
@@ -147,25 +150,49 @@ func (s *Session) Outage(ctx context.Context) string {
 	return ""
 }
 
-// otherClusterHint returns advice if the context names the machine's cluster, and the session is for another
+// OtherClusterHint returns advice if the context names the machine's cluster, and the connection is for another
 // one because the user has no login to that. Otherwise it returns "".
-func (s *Session) otherClusterHint() string {
-	c, ok := s.Cmd.Context().Value(machineClusterKey{}).(devicelock.Cluster)
-	if !ok || len(c.CAs) == 0 || endpointGiven(s.Cmd) || s.Cloud != nil || fitToCluster(s.target.login, c) > 0 {
+func (c *Conn) OtherClusterHint() string {
+	machine, ok := c.Cmd.Context().Value(machineClusterKey{}).(devicelock.Cluster)
+	if !ok || len(machine.CAs) == 0 || endpointGiven(c.Cmd) || c.Cloud != nil || fitToCluster(c.target.login, machine) > 0 {
 		return ""
 	}
-	hint := "You are not logged in to this machine's cluster, at " + strings.Join(c.Endpoints, ",") + ". "
-	if s.UsesLogin() {
+	hint := "You are not logged in to this machine's cluster, at " + strings.Join(machine.Endpoints, ",") + ". "
+	if c.UsesLogin() {
 		hint += "Your login is for another cluster. "
 	}
 	return hint + askForLogin
 }
 
 // CheckMachineLogin returns an error if waiting can't help a job: the user has no login to the machine's
-// cluster, and the cluster that the session has instead is not available.
-func (s *Session) CheckMachineLogin(ctx context.Context) error {
-	if hint := s.otherClusterHint(); hint != "" && s.Probe(ctx).all(nodeProbe.refused) {
+// cluster, and the cluster that the connection has instead is not available.
+func (c *Conn) CheckMachineLogin(ctx context.Context) error {
+	if hint := c.OtherClusterHint(); hint != "" && c.Probe(ctx).all(nodeProbe.refused) {
 		return cmdutil.Usagef("%s", hint)
 	}
 	return nil
+}
+
+// DiagnoseUnavailable probes the nodes to explain why a request got no definite response. It
+// returns a summary with one line per node, and advice after a newline. Both are "" if the probe finds
+// no cause.
+func (c *Conn) DiagnoseUnavailable(failed *client.Error) (why, hint string) {
+	switch failed.Code {
+	case wire.CodeNoLeader, wire.CodeNotReady, wire.CodeDeadline, wire.CodeOutcomeUnknown:
+	default:
+		return "", ""
+	}
+	if c.Client == nil {
+		return "", ""
+	}
+	// Probe even after an interrupt: the user wants to know what the command was waiting for.
+	l := c.Probe(context.WithoutCancel(c.Cmd.Context()))
+	cause := l.Cause()
+	if cause == "" {
+		return "", ""
+	}
+	if hint = c.hint(l); hint != "" {
+		hint = "\n" + hint
+	}
+	return cause + l.Details() + "\n  ", hint
 }

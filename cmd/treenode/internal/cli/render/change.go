@@ -3,6 +3,7 @@ package render
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -109,4 +110,16 @@ func userLimitWords(c *wire.Change, value string) []string {
 		}
 	}
 	return append([]string{"limit of", owner + ":", c.Class}, words...)
+}
+
+// WithoutDetails returns a result without the changes to claims' details, unless it has no others. They
+// would only lengthen the list, and move the elements that scripts read. The history has them.
+func WithoutDetails(result wire.Result) wire.Result {
+	others := slices.DeleteFunc(slices.Clone(result.Changes), func(c wire.Change) bool {
+		return c.Kind == "consumer" && slices.Contains([]string{"login", "host", "pid", "command"}, c.Field)
+	})
+	if len(others) > 0 {
+		result.Changes = others
+	}
+	return result
 }

@@ -166,3 +166,37 @@ func Count(n int64, noun string) string {
 	}
 	return Number(n) + " " + noun + "s"
 }
+
+// ExactDuration is like Duration but exact to the second. Duration can be off by half an hour.
+func ExactDuration(d time.Duration) string {
+	const day = 24 * time.Hour
+	d = d.Round(time.Second)
+	text := ""
+	for _, part := range []struct {
+		unit time.Duration
+		name string
+	}{{day, "d"}, {time.Hour, "h"}, {time.Minute, "m"}, {time.Second, "s"}} {
+		if d >= part.unit {
+			text += Number(int64(d/part.unit)) + part.name
+		}
+		d %= part.unit
+	}
+	return text
+}
+
+// EndText describes when a claim ends: "in 3h10m", "with its holder", or "" for never.
+func EndText(c *wire.Consumer, now time.Time) string {
+	if c.GraceUntil != nil {
+		return EndText(&wire.Consumer{Until: c.GraceUntil}, now) + " (grace)"
+	}
+	switch {
+	case c.LeaseSeconds != 0 && c.Until == nil:
+		return "with its holder"
+	case c.Until == nil:
+		return ""
+	}
+	if left := c.Until.Sub(now); left > 0 {
+		return "in " + Duration(left)
+	}
+	return "now"
+}

@@ -10,9 +10,9 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/gpu"
@@ -26,7 +26,7 @@ const assumedJobLength = 7 * 24 * time.Hour
 
 // reporter prints the events of a job to standard error. Standard output belongs to the command.
 type reporter struct {
-	session   *remote.Session
+	session   *session.Session
 	flags     *claimFlags
 	wait      *search.WaitPrinter
 	suggested bool
@@ -39,7 +39,7 @@ func (c *reporter) events() lifecycle.Events {
 	}
 }
 
-func warn(s *remote.Session, format string, args ...any) {
+func warn(s *session.Session, format string, args ...any) {
 	fmt.Fprintln(s.Cmd.ErrOrStderr(), "treenode:", treeview.Printable(fmt.Sprintf(format, args...)))
 }
 

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/setup"
@@ -69,7 +69,7 @@ func NewRun() *cobra.Command {
 	o.add(cmd)
 	cmd.Flags().DurationVar(&grace, "grace", defaultGrace, "time between SIGTERM and SIGKILL when the job is stopped; a lost claim allows at most a twelfth of --lease")
 	cmd.Flags().SetInterspersed(false) // flags after the command belong to the command
-	return remote.AddFlags(cmd)
+	return session.AddFlags(cmd)
 }
 
 // MapError gives errors of "treenode run" exit codes that are unlikely to clash with the command's.
@@ -97,7 +97,7 @@ func supervise(cmd *cobra.Command, flags claimFlags, command job.Command) error 
 	}
 	cmd.SetContext(waitCtx)
 	cmd.SetErr(supervisor.Stderr())
-	s, err := remote.Connect(cmd)
+	s, err := session.Connect(cmd)
 	if err != nil {
 		return startFailure(waitCtx, err)
 	}
@@ -125,7 +125,7 @@ func supervise(cmd *cobra.Command, flags claimFlags, command job.Command) error 
 }
 
 // newSpec returns the job that the flags describe.
-func newSpec(ctx context.Context, s *remote.Session, o *claimFlags, command job.Command) (spec lifecycle.Spec, err error) {
+func newSpec(ctx context.Context, s *session.Session, o *claimFlags, command job.Command) (spec lifecycle.Spec, err error) {
 	if err := o.resolve(s.Cmd); err != nil {
 		return spec, err
 	}
@@ -147,12 +147,12 @@ func newSpec(ctx context.Context, s *remote.Session, o *claimFlags, command job.
 	if spec.Request, err = o.request(); err != nil {
 		return spec, err
 	}
-	err = s.ResolveTermsIn(ctx, &spec.Request)
+	err = s.Terms.ResolveIn(ctx, &spec.Request)
 	return spec, err
 }
 
 // tokenIsReplaceable reports whether the session picks up a new token by itself.
-func tokenIsReplaceable(s *remote.Session) bool {
+func tokenIsReplaceable(s *session.Session) bool {
 	path, _ := s.Cmd.Flags().GetString("token-file")
 	return path != "" || s.UsesLogin() || s.Cloud != nil
 }

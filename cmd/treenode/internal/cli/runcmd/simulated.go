@@ -4,14 +4,14 @@ import (
 	"context"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/internal/gpu"
 )
 
 // simulatedHost picks a host of "treenode dev --example" to use as this machine if it has no agent:
 // the one where the job fits best or, failing that, comes closest. It returns "" if the cluster has no
 // simulated GPUs, or the request fails.
-func simulatedHost(ctx context.Context, s *remote.Session, o *claimFlags) string {
+func simulatedHost(ctx context.Context, s *session.Session, o *claimFlags) string {
 	ctx, cancel := context.WithTimeout(ctx, suggestTimeout)
 	defer cancel()
 	hostOf := map[string]string{} // by simulated GPU, and by its host
@@ -37,7 +37,7 @@ func simulatedHost(ctx context.Context, s *remote.Session, o *claimFlags) string
 
 // likelyProviders returns the providers that the job has or could get, best first. It returns none
 // after an error, which the claim then reports.
-func likelyProviders(ctx context.Context, s *remote.Session, o *claimFlags) (providers []string) {
+func likelyProviders(ctx context.Context, s *session.Session, o *claimFlags) (providers []string) {
 	if o.existing != "" {
 		details, _ := s.DescribeClaim(ctx, o.existing, "")
 		for _, a := range details.Hold.Allocations {
@@ -46,7 +46,7 @@ func likelyProviders(ctx context.Context, s *remote.Session, o *claimFlags) (pro
 		return providers
 	}
 	request, err := o.request()
-	if err != nil || s.ResolveTermsIn(ctx, &request) != nil {
+	if err != nil || s.Terms.ResolveIn(ctx, &request) != nil {
 		return nil
 	}
 	found, _ := s.Client.Find(ctx, request.Question)

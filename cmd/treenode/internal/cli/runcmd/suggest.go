@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/internal/machinemark"
 	"github.com/treenode/treenode/transport/wire"
@@ -23,7 +23,7 @@ const (
 
 // machinesWithCapacity returns a few machines outside q.Below on which q fits without reserved GPUs. It
 // returns none if the caller may not read providers, or the search fails.
-func machinesWithCapacity(ctx context.Context, s *remote.Session, q wire.Question) []string {
+func machinesWithCapacity(ctx context.Context, s *session.Session, q wire.Question) []string {
 	ctx, cancel := context.WithTimeout(ctx, suggestTimeout)
 	defer cancel()
 	q.Avoid = slices.Clone(q.Avoid)
@@ -51,7 +51,7 @@ func machinesWithCapacity(ctx context.Context, s *remote.Session, q wire.Questio
 }
 
 // findMachines returns a few machines outside q.Below on which q fits.
-func findMachines(ctx context.Context, s *remote.Session, q wire.Question) []string {
+func findMachines(ctx context.Context, s *session.Session, q wire.Question) []string {
 	below := q.Below
 	// With a preference, the first candidates are on different machines.
 	q.Below, q.Prefer, q.Limit = "", "spread", maxSuggested+1
@@ -71,7 +71,7 @@ func findMachines(ctx context.Context, s *remote.Session, q wire.Question) []str
 
 // otherMachineOf returns the name of a candidate's machine, or "" if it is in the subtree of
 // below, or can't be read.
-func otherMachineOf(ctx context.Context, s *remote.Session, candidate wire.Candidate, below string) string {
+func otherMachineOf(ctx context.Context, s *session.Session, candidate wire.Candidate, below string) string {
 	root := ""
 	for _, a := range candidate.Allocations {
 		marked, top := "", ""

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -25,7 +25,7 @@ const (
 
 // PrintObstacles prints notes on what a search ignores, but a claim of its candidates does not:
 // reservations, and the caller's limits. It omits what it cannot read.
-func PrintObstacles(ctx context.Context, s *remote.Session, out io.Writer, candidates []wire.Candidate) error {
+func PrintObstacles(ctx context.Context, s *session.Session, out io.Writer, candidates []wire.Candidate) error {
 	if len(candidates) == 0 {
 		return nil
 	}
@@ -40,7 +40,7 @@ func PrintObstacles(ctx context.Context, s *remote.Session, out io.Writer, candi
 
 // ReservationNotes returns a line for each reserved machine that has one of the providers, given by
 // UUID. It omits what it cannot read.
-func ReservationNotes(ctx context.Context, s *remote.Session, providers []string) []string {
+func ReservationNotes(ctx context.Context, s *session.Session, providers []string) []string {
 	ctx, cancel := context.WithTimeout(ctx, obstaclesTimeout)
 	defer cancel()
 	queue, err := s.Queue(ctx, client.OwnerFilter{})
@@ -63,7 +63,7 @@ func ReservationNotes(ctx context.Context, s *remote.Session, providers []string
 
 // userLimitNotes returns a line for each of the caller's limits that a claim of c would exceed. Only
 // the role user always claims under the caller's name, so callers with other or wider roles get none.
-func userLimitNotes(ctx context.Context, s *remote.Session, c wire.Candidate) []string {
+func userLimitNotes(ctx context.Context, s *session.Session, c wire.Candidate) []string {
 	ctx, cancel := context.WithTimeout(ctx, obstaclesTimeout)
 	defer cancel()
 	caller, err := s.WhoAmI(ctx)

@@ -9,13 +9,13 @@ import (
 	"strings"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // WarnIfUneven prints a warning if there was no room to spread a claim's consumers evenly.
-func WarnIfUneven(ctx context.Context, s *remote.Session, claim wire.FindClaim, result *wire.Result) {
+func WarnIfUneven(ctx context.Context, s *session.Session, claim wire.FindClaim, result *wire.Result) {
 	if claim.Spread == "" || claim.Count < 2 {
 		return
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -16,7 +16,7 @@ const firstOutageProbe = 3 * time.Second
 
 // WaitPrinter prints what a claim waits for, whenever that changes. It is safe for concurrent use.
 type WaitPrinter struct {
-	session *remote.Session
+	session *session.Session
 	print   func(text string)
 	// Stop must be called when the wait is over. It may be called again.
 	Stop func()
@@ -28,7 +28,7 @@ type WaitPrinter struct {
 }
 
 // NewWaitPrinter returns a WaitPrinter for a claim that is about to be sent.
-func NewWaitPrinter(ctx context.Context, s *remote.Session, printLine func(text string)) *WaitPrinter {
+func NewWaitPrinter(ctx context.Context, s *session.Session, printLine func(text string)) *WaitPrinter {
 	ctx, cancel := context.WithCancel(ctx)
 	p := &WaitPrinter{session: s, print: printLine}
 	timer := time.AfterFunc(firstOutageProbe, func() {

@@ -19,6 +19,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/setup"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -56,7 +57,7 @@ func NewInvite() *cobra.Command {
 	cmd.MarkFlagsMutuallyExclusive("revoke", "node")
 	cmd.MarkFlagsMutuallyExclusive("revoke", "replace")
 	addCADirFlag(cmd, &o.caDir)
-	return remote.AddFlags(cmd)
+	return session.AddFlags(cmd)
 }
 
 func (o *inviteOptions) run(cmd *cobra.Command, name string) (err error) {
@@ -196,7 +197,7 @@ func (o *inviteOptions) connect(cmd *cobra.Command, endpoints []string) (*client
 		}
 		flag.Changed = true
 	}
-	s, err := remote.Connect(cmd)
+	s, err := session.Connect(cmd)
 	if err != nil {
 		return nil, err
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/setup"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
@@ -58,13 +59,13 @@ func NewLogin() *cobra.Command {
 	f.BoolVar(&o.forget, "forget", false, "log out: delete the latest login; repeat it to delete those to other clusters")
 	f.StringSliceVar(&o.endpoints, "set-endpoints", nil, "change the stored login's nodes to these, comma-separated")
 	f.DurationVar(&o.timeout, "timeout", 10*time.Second, "how long to try to reach the cluster")
-	f.StringP("output", "o", remote.Formats[0], strings.Join(remote.Formats, ", "))
-	cmdutil.CompleteFlag(cmd, "output", remote.Formats...)
+	f.StringP("output", "o", session.Formats[0], strings.Join(session.Formats, ", "))
+	cmdutil.CompleteFlag(cmd, "output", session.Formats...)
 	return cmd
 }
 
 func (o *loginOptions) run(cmd *cobra.Command) error {
-	format, err := cmdutil.OneOf(cmd, "output", remote.Formats)
+	format, err := cmdutil.OneOf(cmd, "output", session.Formats)
 	switch {
 	case err != nil:
 		return err
@@ -182,9 +183,9 @@ func showLogin(cmd *cobra.Command, format string, l login.Login, who client.Iden
 		File      string   `json:"file"`
 	}{who, l.Endpoints, path}
 	if format == "wide" {
-		format = remote.Formats[0]
+		format = session.Formats[0]
 	}
-	s := remote.Session{Cmd: cmd, Format: format, StopProgress: func() {}}
+	s := session.Offline(cmd, format)
 	return s.Show(status, func(out io.Writer) error {
 		return render.Pairs(out, [][]string{
 			{"logged in as", treeview.Printable(who.User)},

@@ -13,8 +13,8 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -39,7 +39,7 @@ func NewStatus() *cobra.Command {
 			"claim, pass its ID to \"treenode claim release\". For the cluster's nodes, see \"treenode cluster status\".",
 		Example: "  treenode status\n  treenode status gpu-1 'a100-*'\n  treenode status --mine -o wide    # with the claims' UUIDs\n" +
 			"  treenode status --free --watch\n  treenode status --idle            # forgotten claims",
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, hosts []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, hosts []string) error {
 			o.filter.Hosts = hosts
 			return o.run(ctx, s)
 		}),
@@ -52,7 +52,7 @@ func NewStatus() *cobra.Command {
 	f.IntVar(&o.filter.Limit, "limit", 0, fmt.Sprintf("list this many hosts, up to %d (default: %d, or a summary)", wire.MaxStatusHosts, wire.DefaultStatusHosts))
 	f.BoolVarP(&o.watch, "watch", "w", false, "refresh until you type q or Ctrl-C")
 	f.DurationVar(&o.interval, "every", 2*time.Second, "time between two refreshes")
-	return remote.AddFlags(cmd)
+	return session.AddFlags(cmd)
 }
 
 func (o *options) check() error {
@@ -69,7 +69,7 @@ func (o *options) check() error {
 	return nil
 }
 
-func (o *options) run(ctx context.Context, s *remote.Session) error {
+func (o *options) run(ctx context.Context, s *session.Session) error {
 	if err := o.check(); err != nil {
 		return err
 	}

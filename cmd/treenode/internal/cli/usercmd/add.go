@@ -13,8 +13,8 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/internal/usertoken"
 	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
@@ -49,7 +49,7 @@ func newAdd() *cobra.Command {
 			"  treenode user add ann --new-token\n  treenode user add ann --ci\n" +
 			"  treenode user add prometheus --roles reader --system --ci",
 		Args: cobra.ExactArgs(1),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			o.Name = args[0]
 			return add(ctx, s, o)
 		}),
@@ -66,7 +66,7 @@ func newAdd() *cobra.Command {
 	return cmd
 }
 
-func add(ctx context.Context, s *remote.Session, o addOptions) error {
+func add(ctx context.Context, s *session.Session, o addOptions) error {
 	if o.ci {
 		o.TokenName = cmp.Or(o.TokenName, "ci")
 	} else if _, err := loginLine(s, o.Name, usertoken.New(), nil); err != nil {
@@ -102,7 +102,7 @@ func add(ctx context.Context, s *remote.Session, o addOptions) error {
 
 // show prints a token. Its login line names the given endpoints before those of the session, which is
 // for when the latter have stopped responding.
-func show(s *remote.Session, o addOptions, token string, endpoints []string) (err error) {
+func show(s *session.Session, o addOptions, token string, endpoints []string) (err error) {
 	s.StopProgress()
 	render.MakePrivate(s.Cmd.OutOrStdout(), s.Cmd.ErrOrStderr())
 	result := issuedToken{User: o.Name, TokenName: o.TokenName, Token: token}
@@ -123,7 +123,7 @@ func show(s *remote.Session, o addOptions, token string, endpoints []string) (er
 }
 
 // loginLine returns the line with which a user logs in to the session's cluster, with further endpoints.
-func loginLine(s *remote.Session, user, token string, endpoints []string) (string, error) {
+func loginLine(s *session.Session, user, token string, endpoints []string) (string, error) {
 	l, err := s.Login(user, token)
 	if err != nil {
 		return "", err

@@ -9,15 +9,15 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/internal/usertoken"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // issue adds the user, or gives an existing one a token, or finishes an earlier run that did so. It
 // replaces a token only if asked to. It returns a token and an error if the outcome is unknown.
-func issue(ctx context.Context, s *remote.Session, o addOptions, pending *pendingToken) (token string, err error) {
+func issue(ctx context.Context, s *session.Session, o addOptions, pending *pendingToken) (token string, err error) {
 	users, listErr := s.Users(ctx)
 	lockedOut := client.CodeOf(listErr) == wire.CodeUnauthenticated
 	applied := false
@@ -82,7 +82,7 @@ func writeNew(ctx context.Context, pending *pendingToken, write tokenWrite) (str
 // repeat sends an earlier run's request again, so that its first copy has no effect if it arrives late.
 // It returns neither token nor error if that request is over: it has expired, it was another one, or its
 // token was stored and has since been revoked.
-func repeat(ctx context.Context, s *remote.Session, user string, pending *pendingToken, write tokenWrite) (string, error) {
+func repeat(ctx context.Context, s *session.Session, user string, pending *pendingToken, write tokenWrite) (string, error) {
 	token, err := write(client.WithNewToken(client.WithRequestID(ctx, pending.RequestID), pending.Token))
 	if failed, ok := errors.AsType[*client.Error](err); ok && (failed.IsRejected() || failed.Status == wire.StatusOf(wire.CodeRequestIDExpired)) {
 		return "", nil
@@ -132,7 +132,7 @@ func tokenNames(user *client.User) (names []string) {
 }
 
 // accepts reports whether the session's cluster takes a token for that of the user.
-func accepts(ctx context.Context, s *remote.Session, user, token string) (bool, error) {
+func accepts(ctx context.Context, s *session.Session, user, token string) (bool, error) {
 	c, err := client.New(s.Addresses, append(slices.Clip(s.Options), client.WithToken(token))...)
 	if err != nil {
 		return false, err

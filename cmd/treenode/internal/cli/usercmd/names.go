@@ -9,8 +9,9 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/confusable"
 	"github.com/treenode/treenode/transport/wire"
@@ -20,7 +21,7 @@ import (
 const maxClaimsNamed = 10
 
 // notesOnAdding returns what the caller of "user add" may not expect. user is nil for a new one.
-func notesOnAdding(ctx context.Context, s *remote.Session, o addOptions, user *client.User, users []client.User) []string {
+func notesOnAdding(ctx context.Context, s *session.Session, o addOptions, user *client.User, users []client.User) []string {
 	if user != nil {
 		others := slices.DeleteFunc(tokenNames(user), func(name string) bool { return name == o.TokenName })
 		notes := alikeWarning("token", o.TokenName, others)
@@ -30,13 +31,13 @@ func notesOnAdding(ctx context.Context, s *remote.Session, o addOptions, user *c
 		return notes
 	}
 	inherited := inheritance(ctx, s, o.Name)
-	ctx, cancel := context.WithTimeout(ctx, remote.AdviceTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lookup.Timeout)
 	defer cancel()
 	return slices.Concat(inherited, userWarnings(ctx, s, o.Name, users), projectWarnings(ctx, s, o.Project, users))
 }
 
 // userWarnings compares a new user's name with those that have tokens, claims or limits.
-func userWarnings(ctx context.Context, s *remote.Session, name string, users []client.User) []string {
+func userWarnings(ctx context.Context, s *session.Session, name string, users []client.User) []string {
 	var known []string
 	for i := range users {
 		known = append(known, users[i].Name)
@@ -45,11 +46,11 @@ func userWarnings(ctx context.Context, s *remote.Session, name string, users []c
 	for _, l := range limits {
 		known = append(known, l.User)
 	}
-	return alikeWarning("user", name, append(known, s.OwnerNames(ctx, wire.ByUser)...))
+	return alikeWarning("user", name, append(known, lookup.OwnerNames(wire.ByUser)(ctx, s.Client, nil)...))
 }
 
 // projectWarnings compares a project with those that have users, claims or limits. It may be empty.
-func projectWarnings(ctx context.Context, s *remote.Session, project string, users []client.User) []string {
+func projectWarnings(ctx context.Context, s *session.Session, project string, users []client.User) []string {
 	if project == "" {
 		return nil
 	}
@@ -57,7 +58,7 @@ func projectWarnings(ctx context.Context, s *remote.Session, project string, use
 	for i := range users {
 		known = append(known, users[i].Project)
 	}
-	warnings := alikeWarning("project", project, append(known, s.OwnerNames(ctx, wire.ByProject)...))
+	warnings := alikeWarning("project", project, append(known, lookup.OwnerNames(wire.ByProject)(ctx, s.Client, nil)...))
 	if plain := confusable.NormalizeName(project); warnings == nil && plain != project {
 		return []string{fmt.Sprintf("warning: the project %+q has blanks at an end, or characters that are hard to see or type; it is not the same as %+q", project, plain)}
 	}
@@ -72,7 +73,7 @@ func alikeWarning(kind, name string, known []string) []string {
 }
 
 // inheritance describes the claims and limits that a name already has, as that of a removed user may.
-func inheritance(ctx context.Context, s *remote.Session, name string) (notes []string) {
+func inheritance(ctx context.Context, s *session.Session, name string) (notes []string) {
 	page, err := s.ConsumersOfPage(ctx, client.ConsumerFilter{User: name}, maxClaimsNamed, "")
 	var limits []wire.UserLimit
 	if err == nil {
@@ -108,7 +109,7 @@ func inheritance(ctx context.Context, s *remote.Session, name string) (notes []s
 	return notes
 }
 
-func printNotes(s *remote.Session, notes []string) {
+func printNotes(s *session.Session, notes []string) {
 	for _, text := range notes {
 		note(s, "%s", text)
 	}

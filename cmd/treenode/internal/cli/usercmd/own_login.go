@@ -5,14 +5,14 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/login"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/setup"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // updateOwnLogin stores a user's new token if it has replaced the token of the stored login. The
 // only administrator could otherwise lock themselves out.
-func updateOwnLogin(ctx context.Context, s *remote.Session, user, token string) {
+func updateOwnLogin(ctx context.Context, s *session.Session, user, token string) {
 	stored, isOwn := s.StoredLogin()
 	isOwn = isOwn && stored.User == user
 	// A node authenticates with its own state. The first read makes it catch up.
@@ -30,7 +30,7 @@ func updateOwnLogin(ctx context.Context, s *remote.Session, user, token string) 
 	}
 }
 
-func replaceLogin(s *remote.Session, stored login.Login, token string) {
+func replaceLogin(s *session.Session, stored login.Login, token string) {
 	old := stored.Token
 	stored.Token = token
 	if err := stored.Replace(stored); err != nil {

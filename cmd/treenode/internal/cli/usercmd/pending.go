@@ -13,7 +13,7 @@ import (
 
 	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/cluster/wholefile"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/auth"
 )
 
@@ -36,7 +36,7 @@ type pendingToken struct {
 
 // loadPending returns what an earlier run left for a user's token. As with a stored login, the CA
 // identifies the cluster or, without one, the endpoints do.
-func loadPending(s *remote.Session, user, tokenName string) (*pendingToken, error) {
+func loadPending(s *session.Session, user, tokenName string) (*pendingToken, error) {
 	cluster, err := s.Login(user, "")
 	if err != nil {
 		return nil, err
@@ -89,7 +89,7 @@ func (p *pendingToken) remove() error {
 }
 
 // advice says how to finish the command.
-func (p *pendingToken) advice(s *remote.Session) string {
+func (p *pendingToken) advice(s *session.Session) string {
 	if p.notKept != nil {
 		return fmt.Sprintf("No copy of the token could be kept (%v). To see whether it was stored, run:\n  %s", p.notKept, s.WithConnection("treenode user list"))
 	}

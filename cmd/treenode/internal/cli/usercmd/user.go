@@ -12,14 +12,15 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/policy"
 )
 
 // NewUser returns the "user" command.
 func NewUser() *cobra.Command {
-	return remote.AddFlags(cmdutil.Group(&cobra.Command{
+	return session.AddFlags(cmdutil.Group(&cobra.Command{
 		Use:   "user",
 		Short: "Add, list and remove users",
 		Long: "Manage the users that the cluster stores. Only administrators may, and the nodes must run with --auth tokens.\n" +
@@ -35,7 +36,7 @@ func newList() *cobra.Command {
 		Long:    "List the stored users, including the agents of hosts. Users of token files and client certificates are not shown.",
 		Example: "  treenode user list\n  treenode user list -o json",
 		Args:    cobra.NoArgs,
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, _ []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, _ []string) error {
 			users, err := s.Users(ctx)
 			if err != nil {
 				return err
@@ -68,19 +69,19 @@ func userRow(u *client.User) []string {
 func newSet() *cobra.Command {
 	var project string
 	var roles []string
-	cmd := remote.AddMutationFlags(&cobra.Command{
+	cmd := session.AddMutationFlags(&cobra.Command{
 		Use:     "set NAME",
 		Short:   "Change a user's roles or project",
 		Long:    "Change a user's roles or project. Their tokens stay valid, and their claims stay in the old project.",
 		Example: "  treenode user set ann --roles admin\n  treenode user set ann --project speech",
 		Args:    cobra.ExactArgs(1),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			if project == "" && len(roles) == 0 {
 				return cmdutil.Usagef("give --roles, --project or both")
 			}
 			warnAboutRoles(s, roles)
 			if project != "" {
-				advice, cancel := context.WithTimeout(ctx, remote.AdviceTimeout)
+				advice, cancel := context.WithTimeout(ctx, lookup.Timeout)
 				users, _ := s.Users(advice) // the change itself reports why the cluster can't be asked
 				others := slices.DeleteFunc(users, func(u client.User) bool { return u.Name == args[0] })
 				printNotes(s, projectWarnings(advice, s, project, others))
@@ -97,7 +98,7 @@ func newSet() *cobra.Command {
 
 // warnAboutRoles warns about unknown roles, which are probably typos. They are not errors, because a
 // policy file may define more roles.
-func warnAboutRoles(s *remote.Session, roles []string) {
+func warnAboutRoles(s *session.Session, roles []string) {
 	for _, role := range roles {
 		if role != policy.RoleAgent && !slices.Contains(policy.Roles(), strings.ToLower(role)) {
 			note(s, "warning: the role %q allows nothing unless a policy file names it; the built-in roles are %s", role, strings.Join(policy.Roles(), ", "))
@@ -106,7 +107,7 @@ func warnAboutRoles(s *remote.Session, roles []string) {
 }
 
 // note prints a message to standard error, so that it does not mix with a token on standard output.
-func note(s *remote.Session, format string, args ...any) {
+func note(s *session.Session, format string, args ...any) {
 	s.StopProgress()
 	fmt.Fprintf(s.Cmd.ErrOrStderr(), format+"\n", args...)
 }
@@ -114,7 +115,7 @@ func note(s *remote.Session, format string, args ...any) {
 func newRemove() *cobra.Command {
 	var release bool
 	var tokenName string
-	cmd := remote.AddMutationFlags(&cobra.Command{
+	cmd := session.AddMutationFlags(&cobra.Command{
 		Use:   "remove NAME",
 		Short: "Remove a user, or one of their tokens",
 		Long: "Remove a user. Their tokens stop working on every node, their open watches end within seconds, and their\n" +
@@ -123,7 +124,7 @@ func newRemove() *cobra.Command {
 			"exit code 123. That also works after the user was removed. The last administrator cannot be removed.",
 		Example: "  treenode user remove ann\n  treenode user remove ann --release\n  treenode user remove ann --token-name ci",
 		Args:    cobra.ExactArgs(1),
-		RunE: remote.Run(func(ctx context.Context, s *remote.Session, args []string) error {
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			if s.Cmd.Flags().Changed("token-name") {
 				return s.ShowResult(s.RevokeToken(ctx, args[0], tokenName))
 			}
@@ -145,7 +146,7 @@ func newRemove() *cobra.Command {
 
 // noteRemainingClaims tells the caller if a removed user still has claims. It ignores errors: the
 // removal has succeeded, and the caller may have removed themselves.
-func noteRemainingClaims(ctx context.Context, s *remote.Session, user string) {
+func noteRemainingClaims(ctx context.Context, s *session.Session, user string) {
 	for _, err := range s.ConsumersOf(ctx, client.ConsumerFilter{User: user}) {
 		if err == nil {
 			note(s, "%s still has claims, and running jobs keep theirs until they end.\n"+

@@ -84,18 +84,18 @@ func (t Target) tlsSource(cmd *cobra.Command) func() (*tls.Config, error) {
 	return reload.Value(t.TLS, func() (*tls.Config, error) { return TLSConfig(cmd) })
 }
 
-// Login returns a user's login to the session's cluster.
-func (s *Session) Login(user, token string) (login.Login, error) {
-	l := login.Login{CA: s.target.storedCA, User: user, Token: token}
-	if path, _ := s.Cmd.Flags().GetString("cacert"); path != "" {
+// Login returns a user's login to the connection's cluster.
+func (c *Conn) Login(user, token string) (login.Login, error) {
+	l := login.Login{CA: c.target.storedCA, User: user, Token: token}
+	if path, _ := c.Cmd.Flags().GetString("cacert"); path != "" {
 		ca, err := cmdutil.ReadSmallFile(path, 1<<20)
 		if err != nil {
 			return l, cmdutil.Usagef("cacert: %w", err)
 		}
 		l.CA = string(ca)
 	}
-	for _, e := range s.Addresses {
-		if s.target.TLS == nil && !strings.Contains(e, "://") {
+	for _, e := range c.Addresses {
+		if c.target.TLS == nil && !strings.Contains(e, "://") {
 			e = "http://" + e // in a login, host:port means https
 		}
 		l.Endpoints = append(l.Endpoints, e)
@@ -103,8 +103,8 @@ func (s *Session) Login(user, token string) (login.Login, error) {
 	return l, nil
 }
 
-// UsesLogin reports whether the session sends the stored login's token.
-func (s *Session) UsesLogin() bool { return s.target.storedToken != "" }
+// UsesLogin reports whether the connection sends the stored login's token.
+func (c *Conn) UsesLogin() bool { return c.target.storedToken != "" }
 
 // OverriddenLoginHint returns a newline and a sentence if a login is stored and variables take
 // precedence over it, and otherwise "".

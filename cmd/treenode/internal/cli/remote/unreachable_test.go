@@ -37,7 +37,7 @@ func TestHintNamesTheCause(t *testing.T) {
 		{"prohibited", loggedIn, nodeProbe{err: failed(syscall.EHOSTUNREACH)}, "a firewall blocks port 8778", "proxy"},
 	} {
 		c.probe.endpoint = "https://10.0.0.1:8778"
-		s, l := &Session{Cmd: AddFlags(&cobra.Command{Use: "tree"}), target: c.target}, ProbeResult{c.probe}
+		s, l := &Conn{Cmd: AddFlags(&cobra.Command{Use: "tree"}), target: c.target}, ProbeResult{c.probe}
 		if got := l.Cause() + "\n" + s.hint(l); !strings.Contains(got, c.want) || strings.Contains(got, c.avoid) {
 			t.Errorf("%s: got %q, want %q and not %q", c.name, got, c.want, c.avoid)
 		}

@@ -11,19 +11,12 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
-const (
-	// probeTimeout limits a readiness probe.
-	probeTimeout  = 1500 * time.Millisecond
-	probeInterval = time.Second
-	// firstProbeDelay is how long a request may take before the nodes are probed.
-	firstProbeDelay = 300 * time.Millisecond
-)
+// probeTimeout limits a readiness probe.
+const probeTimeout = 1500 * time.Millisecond
 
 // ProbeResult holds the readiness of each of the command's endpoints.
 type ProbeResult []nodeProbe
@@ -42,17 +35,17 @@ func (l nodeProbe) responded() bool {
 }
 
 // Probe checks the readiness of all endpoints concurrently.
-func (s *Session) Probe(ctx context.Context) ProbeResult {
+func (c *Conn) Probe(ctx context.Context) ProbeResult {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	tlsConfig := s.target.TLS
+	tlsConfig := c.target.TLS
 	httpClient := HTTPClient(tlsConfig)
 	if tlsConfig != nil {
 		defer httpClient.CloseIdleConnections()
 	}
-	all := make(ProbeResult, len(s.Addresses))
+	all := make(ProbeResult, len(c.Addresses))
 	var wg sync.WaitGroup
-	for i, e := range s.Addresses {
+	for i, e := range c.Addresses {
 		if !strings.Contains(e, "://") {
 			e = Scheme(tlsConfig) + "://" + e
 		}
@@ -65,8 +58,8 @@ func (s *Session) Probe(ctx context.Context) ProbeResult {
 	return all
 }
 
-// allRefused reports whether every endpoint refused the connection.
-func (l ProbeResult) allRefused() bool {
+// AllRefused reports whether every endpoint refused the connection.
+func (l ProbeResult) AllRefused() bool {
 	return l.all(nodeProbe.refused)
 }
 
@@ -133,71 +126,4 @@ func (l ProbeResult) Details() string {
 		fmt.Fprintf(&b, "\n  %s: %s", n.endpoint, treeview.Printable(why))
 	}
 	return b.String()
-}
-
-// startProgress shows on a terminal what the command is waiting for.
-func (s *Session) startProgress() (stop func()) {
-	var mu sync.Mutex
-	what := "waiting for the cluster"
-	ctx, cancel := context.WithCancel(s.Cmd.Context())
-	end := render.ProgressFunc(s.Cmd.ErrOrStderr(), func() string {
-		mu.Lock()
-		defer mu.Unlock()
-		return what
-	})
-	isTerminal := render.IsTerminal(s.Cmd.ErrOrStderr())
-	if !isTerminal && s.Format != Formats[0] { // scripts get only the final error
-		cancel()
-		return end
-	}
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		for wait := firstProbeDelay; ; wait = probeInterval {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(wait):
-			}
-			if !isTerminal {
-				if l := s.Probe(ctx); l.allRefused() && ctx.Err() == nil {
-					fmt.Fprintf(s.Cmd.ErrOrStderr(), "%s refuses connections; retrying until --timeout\n", strings.Join(s.Addresses, ", "))
-				}
-				return
-			}
-			if cause := s.Probe(ctx).Cause(); cause != "" && ctx.Err() == nil {
-				mu.Lock()
-				what = "waiting: " + cause
-				mu.Unlock()
-			}
-		}
-	})
-	return func() {
-		cancel()
-		wg.Wait()
-		end()
-	}
-}
-
-// diagnoseUnavailable probes the nodes to explain why a request got no definite response. It
-// returns a summary with one line per node, and advice after a newline. Both are "" if the probe finds
-// no cause.
-func (s *Session) diagnoseUnavailable(failed *client.Error) (why, hint string) {
-	switch failed.Code {
-	case wire.CodeNoLeader, wire.CodeNotReady, wire.CodeDeadline, wire.CodeOutcomeUnknown:
-	default:
-		return "", ""
-	}
-	if s.Client == nil {
-		return "", ""
-	}
-	// Probe even after an interrupt: the user wants to know what the command was waiting for.
-	l := s.Probe(context.WithoutCancel(s.Cmd.Context()))
-	cause := l.Cause()
-	if cause == "" {
-		return "", ""
-	}
-	if hint = s.hint(l); hint != "" {
-		hint = "\n" + hint
-	}
-	return cause + l.Details() + "\n  ", hint
 }

@@ -1,4 +1,4 @@
-package remote
+package session
 
 import (
 	"bytes"
@@ -91,4 +91,24 @@ func mergeAllocations(claim *wire.ConsumerClaim) *wire.ConsumerClaim {
 	}
 	claim.Allocations = all
 	return claim
+}
+
+// remainingDuration returns the duration for re-creating a released claim: the time it had left, or
+// an hour if it had a lease, whose holder is now gone. The result is 0 if the claim had no end, and
+// negative if it has expired.
+func remainingDuration(changes []wire.Change, now time.Time) time.Duration {
+	for i := range changes {
+		switch c := &changes[i]; {
+		case c.Kind != "consumer" || c.Before == "":
+		case c.Field == "lease_seconds":
+			return time.Hour
+		case c.Field == "until":
+			until, err := time.Parse(time.RFC3339, c.Before)
+			if left := until.Sub(now); err == nil && left >= time.Second {
+				return left
+			}
+			return -1
+		}
+	}
+	return 0
 }

@@ -1,4 +1,4 @@
-package remote
+package session
 
 import (
 	"cmp"
@@ -7,15 +7,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/uuid"
+
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/wire"
 )
-
-// AdviceTimeout limits the extra lookups that are made only to improve a message.
-const AdviceTimeout = 2 * time.Second
 
 // advice returns a hint on what to do about a rejected request, or "". It only suggests: a
 // misspelled name is never corrected automatically.
@@ -28,20 +28,20 @@ func (s *Session) advice(e *client.WireError) string {
 	isMutation := s.Cmd.Flags().Lookup("request-id") != nil
 	switch e.Code {
 	case wire.CodeProviderNotFound:
-		return cmp.Or(s.otherClusterHint(), s.Suggest(e.Provider, ProviderNames))
+		return cmp.Or(s.OtherClusterHint(), s.Suggest(e.Provider, lookup.ProviderNames))
 	case wire.CodeClassNotFound:
 		if other := cmdutil.ClassAliases[strings.ToUpper(name)]; other != "" {
 			return "Did you mean " + other + "?"
 		}
-		return s.suggestOrCreate(name, ClassNames, "class", isMutation)
+		return s.suggestOrCreate(name, lookup.ClassNames, "class", isMutation)
 	case wire.CodeTraitNotFound:
-		return s.suggestOrCreate(name, TraitNames, "trait", isMutation)
+		return s.suggestOrCreate(name, lookup.TraitNames, "trait", isMutation)
 	case wire.CodeInvalid:
 		if reason == wire.ReasonInvalidName {
 			return "Did you mean " + customName(name) + "?"
 		}
 		if name, ok := s.unknownConsumer(e); ok {
-			return cmp.Or(s.Suggest(name, ConsumerNames), "To list them: treenode claim list")
+			return cmp.Or(s.Suggest(name, lookup.ConsumerNames), "To list them: treenode claim list")
 		}
 		if reason == wire.ReasonUnknownField && s.Cmd.Flags().Lookup("file") == nil { // the field came from this command, not from the user
 			return "The node runs an older version of treenode that does not support this."
@@ -84,7 +84,7 @@ func (s *Session) advice(e *client.WireError) string {
 			if l.Used > 0 && left > 2*time.Minute { // time passes until the next try
 				left = (left - time.Minute).Truncate(time.Minute)
 			}
-			return "Use --for " + exactDuration(left) + " or less."
+			return "Use --for " + render.ExactDuration(left) + " or less."
 		case len(l.Holders) > 0 && l.User != "":
 			return "Who holds it: treenode claim list --user " + render.ShellQuote(l.User) + " --class " + l.ResourceClass
 		case len(l.Holders) > 0:
@@ -106,10 +106,10 @@ func (s *Session) unknownConsumer(e *client.WireError) (name string, ok bool) {
 }
 
 // Suggest returns a "Did you mean" hint with the names closest to word, or "".
-func (s *Session) Suggest(word string, list NameLister) string {
-	ctx, cancel := context.WithTimeout(client.WithConsistency(s.Cmd.Context(), wire.Stale), AdviceTimeout)
+func (s *Session) Suggest(word string, list lookup.NameLister) string {
+	ctx, cancel := context.WithTimeout(client.WithConsistency(s.Cmd.Context(), wire.Stale), lookup.Timeout)
 	defer cancel()
-	text := cmdutil.DidYouMean(cmdutil.Nearest(word, list(ctx, s, nil)))
+	text := cmdutil.DidYouMean(cmdutil.Nearest(word, list(ctx, s.Client, nil)))
 	if text == "" {
 		return ""
 	}
@@ -119,10 +119,10 @@ func (s *Session) Suggest(word string, list NameLister) string {
 // SuggestTerm returns the existing class or trait that word probably means, or else word as a
 // custom name.
 func (s *Session) SuggestTerm(word string) string {
-	ctx, cancel := context.WithTimeout(client.WithConsistency(s.Cmd.Context(), wire.Stale), AdviceTimeout)
+	ctx, cancel := context.WithTimeout(client.WithConsistency(s.Cmd.Context(), wire.Stale), lookup.Timeout)
 	defer cancel()
 	upper := strings.ToUpper(word)
-	if slices.Contains(ClassNames(ctx, s, nil), upper) || slices.Contains(TraitNames(ctx, s, nil), upper) {
+	if slices.Contains(lookup.ClassNames(ctx, s.Client, nil), upper) || slices.Contains(lookup.TraitNames(ctx, s.Client, nil), upper) {
 		return upper
 	}
 	return customName(word)
@@ -130,7 +130,7 @@ func (s *Session) SuggestTerm(word string) string {
 
 // suggestOrCreate is like Suggest, but for a mutation it falls back to a hint on creating the class
 // or trait.
-func (s *Session) suggestOrCreate(word string, list NameLister, kind string, isMutation bool) string {
+func (s *Session) suggestOrCreate(word string, list lookup.NameLister, kind string, isMutation bool) string {
 	if near := s.Suggest(word, list); near != "" || word == "" || !isMutation || s.Cmd.Name() == "delete" {
 		return near
 	}
@@ -142,4 +142,14 @@ var invalidNameChars = lazyregexp.New(`[^A-Z0-9_]+`)
 // customName converts name to a valid CUSTOM_ name.
 func customName(name string) string {
 	return "CUSTOM_" + invalidNameChars.ReplaceAllString(strings.TrimPrefix(strings.ToUpper(name), "CUSTOM_"), "_")
+}
+
+// nameOf resolves a provider reference to a name for use in a message.
+func (s *Session) nameOf(provider string) string {
+	if _, err := uuid.Parse(provider); err != nil {
+		return provider // already a name
+	}
+	ctx, cancel := context.WithTimeout(s.Cmd.Context(), lookup.Timeout)
+	defer cancel()
+	return lookup.Names(ctx, s.Client, nil, provider).Name(provider)
 }

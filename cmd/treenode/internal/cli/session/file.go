@@ -1,4 +1,4 @@
-package remote
+package session
 
 import "github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 

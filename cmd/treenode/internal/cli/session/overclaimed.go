@@ -1,4 +1,4 @@
-package remote
+package session
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -24,10 +25,10 @@ func (s *Session) overclaimWarning(result *wire.Result) string {
 			reduced[c.Provider][c.Class] = true
 		}
 	}
-	if len(reduced) == 0 || len(reduced) > maxIndividualLookups {
+	if len(reduced) == 0 || len(reduced) > lookup.MaxIndividual {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(s.Cmd.Context(), AdviceTimeout)
+	ctx, cancel := context.WithTimeout(s.Cmd.Context(), lookup.Timeout)
 	defer cancel()
 	var b strings.Builder
 	for _, id := range slices.Sorted(maps.Keys(reduced)) {

@@ -35,13 +35,13 @@ func TestStoredLoginPrecedence(t *testing.T) {
 	if err := (login.Login{Endpoints: []string{"a:1", "b:1"}, CA: string(own), Token: "secret"}).Save(); err != nil {
 		t.Fatal(err)
 	}
-	connect := func(t *testing.T, args string) (*Session, error) {
+	connect := func(t *testing.T, args string) (*Conn, error) {
 		cmd := AddFlags(&cobra.Command{})
 		cmd.SetContext(t.Context())
 		if err := cmd.ParseFlags(strings.Fields(args)); err != nil {
 			t.Fatal(err)
 		}
-		return Connect(cmd)
+		return Connect(cmd, nil)
 	}
 	for _, c := range []struct {
 		args, variable, value, endpoints string
@@ -84,7 +84,7 @@ func TestStoredLoginPrecedence(t *testing.T) {
 		if err := add.ParseFlags(nil); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Connect(add); err == nil || !strings.Contains(err.Error(), "unset OS_CLOUD") {
+		if _, err := Connect(add, nil); err == nil || !strings.Contains(err.Error(), "unset OS_CLOUD") {
 			t.Errorf("got %v, want no fallback to the default endpoint", err)
 		}
 	})

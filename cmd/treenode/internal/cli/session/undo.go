@@ -1,4 +1,4 @@
-package remote
+package session
 
 import (
 	"context"
@@ -6,9 +6,9 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/wire"
@@ -41,7 +41,7 @@ func (s *Session) undoHint(result *wire.Result) string {
 	if !lost {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(s.Cmd.Context(), AdviceTimeout)
+	ctx, cancel := context.WithTimeout(s.Cmd.Context(), lookup.Timeout)
 	defer cancel()
 	line := s.undoClaim(ctx, result.Changes)
 	if first.Kind == "inventory" {
@@ -74,7 +74,7 @@ func (s *Session) undoCordons(changes []wire.Change) string {
 // undoClaim returns the command that restores a consumer's previous allocations.
 func (s *Session) undoClaim(ctx context.Context, changes []wire.Change) string {
 	id := changes[0].Consumer
-	current, names, err := s.LookupConsumer(ctx, id)
+	current, names, err := lookup.Consumer(ctx, s.Client, id)
 	if e, ok := errors.AsType[*client.Error](err); err != nil && (!ok || e.Code != wire.CodeConsumerNotFound && e.Code != wire.CodeForbidden) {
 		return "" // the change succeeded; the hint is optional
 	}
@@ -104,7 +104,7 @@ func (s *Session) undoClaim(ctx context.Context, changes []wire.Change) string {
 	case remaining < 0:
 		return ""
 	case remaining > 0:
-		flags = append(flags, "--for", exactDuration(remaining))
+		flags = append(flags, "--for", render.ExactDuration(remaining))
 	}
 	args := []string{id}
 	for _, name := range slices.Sorted(maps.Keys(previous)) {
@@ -113,24 +113,6 @@ func (s *Session) undoClaim(ctx context.Context, changes []wire.Change) string {
 		}
 	}
 	return render.ShellCommand("treenode claim replace", args, flags...)
-}
-
-// exactDuration is like render.Duration but exact to the second. render.Duration can be off by half
-// an hour.
-func exactDuration(d time.Duration) string {
-	const day = 24 * time.Hour
-	d = d.Round(time.Second)
-	text := ""
-	for _, part := range []struct {
-		unit time.Duration
-		name string
-	}{{day, "d"}, {time.Hour, "h"}, {time.Minute, "m"}, {time.Second, "s"}} {
-		if d >= part.unit {
-			text += render.Number(int64(d/part.unit)) + part.name
-		}
-		d %= part.unit
-	}
-	return text
 }
 
 // undoInventories returns the command that restores changed or removed inventories.

@@ -123,7 +123,7 @@ func (c *Cloud) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	token, err := c.authenticate(r, cached)
 	if err != nil {
-		return resp, nil //nolint:nilerr // return the 401; ExplainError reports c.err
+		return resp, nil //nolint:nilerr // return the 401; TokenHint reports c.err
 	}
 	retry := r
 	if r.GetBody != nil {
@@ -178,16 +178,16 @@ func (c *Cloud) maySendToken(u *url.URL) bool {
 // Authenticated reports whether a token was obtained from Keystone.
 func (c *Cloud) Authenticated() bool { return c != nil && c.cachedToken() != "" }
 
-// tokenHint returns the advice for an unauthenticated request.
-func (s *Session) tokenHint() string {
-	if s.Cloud != nil {
-		s.Cloud.mu.Lock()
-		defer s.Cloud.mu.Unlock()
-		if s.Cloud.err != nil {
-			return "Could not get a Keystone token: " + s.Cloud.err.Error() + OverriddenLoginHint()
+// TokenHint returns the advice for an unauthenticated request.
+func (c *Conn) TokenHint() string {
+	if c.Cloud != nil {
+		c.Cloud.mu.Lock()
+		defer c.Cloud.mu.Unlock()
+		if c.Cloud.err != nil {
+			return "Could not get a Keystone token: " + c.Cloud.err.Error() + OverriddenLoginHint()
 		}
 	}
-	if s.UsesLogin() {
+	if c.UsesLogin() {
 		return "The cluster rejects the token of your login. Ask an administrator for a new line, and run \"treenode login\"."
 	}
 	return "You are not logged in to this cluster, or your token is not valid.\nA token comes from \"treenode login\", --token-file or $" + cmdutil.TokenVariable + ". For Keystone, name a cloud in " +

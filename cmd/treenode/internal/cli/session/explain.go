@@ -1,4 +1,4 @@
-package remote
+package session
 
 import (
 	"cmp"
@@ -11,20 +11,12 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
-
-// MessageError wraps an error and replaces its message.
-type MessageError struct {
-	Text string
-	Err  error
-}
-
-func (e *MessageError) Error() string { return e.Text }
-
-func (e *MessageError) Unwrap() error { return e.Err }
 
 const safeToRetry = "Nothing was changed; it is safe to try again."
 
@@ -37,11 +29,11 @@ func (s *Session) ExplainError(err error) error {
 	}
 	e := failed.WireError
 	var b strings.Builder
-	why, hint := s.diagnoseUnavailable(failed)
+	why, hint := s.DiagnoseUnavailable(failed)
 	b.WriteString(why)
 	if why != "" && e.Kind == wire.NotApplied { // the per-node status is the whole explanation
 		fmt.Fprintf(&b, "%s after %d attempts%s\n%s", e.Code, failed.Attempts, hint, cmp.Or(s.PartialResult, safeToRetry))
-		return &MessageError{b.String(), err}
+		return &cmdutil.MessageError{Text: b.String(), Err: err}
 	}
 	provider := s.nameOf(e.Provider)
 	message := e.Message
@@ -91,14 +83,14 @@ func (s *Session) ExplainError(err error) error {
 		line("request id", e.RequestID)
 	}
 	if e.Code == wire.CodeUnauthenticated {
-		b.WriteString("\n" + s.tokenHint())
+		b.WriteString("\n" + s.TokenHint())
 	}
 	b.WriteString(hint)
 	if reason, _ := e.Why(); failed.Status == http.StatusBadRequest && reason == wire.ReasonTLSRequired {
-		b.WriteString("\n" + noLoginForEndpoint)
+		b.WriteString("\n" + remote.NoLoginForEndpoint)
 	}
 	if advice := s.advice(e); advice != "" {
-		b.WriteString("\n" + s.withConnectionInHints(advice))
+		b.WriteString("\n" + s.WithConnectionInHints(advice))
 	}
 	switch {
 	case s.PartialResult != "":
@@ -113,7 +105,7 @@ func (s *Session) ExplainError(err error) error {
 	case e.Kind == wire.Unknown:
 		b.WriteString("\nThe change may or may not have been applied. To check, run:\n  " + s.WithConnection("treenode cluster members"))
 	}
-	return &MessageError{b.String(), err}
+	return &cmdutil.MessageError{Text: b.String(), Err: err}
 }
 
 // causeOf returns the underlying error, unless the server's message already includes it.

@@ -1,4 +1,4 @@
-package remote
+package session
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -25,7 +26,7 @@ func (s *Session) ChangeNames(changes []wire.Change) map[string]string {
 	if !slices.ContainsFunc(changes, func(c wire.Change) bool { return c.Kind == "aggregate" && names[cmp.Or(c.After, c.Before)] == "" }) {
 		return names
 	}
-	ctx, cancel := context.WithTimeout(s.Cmd.Context(), AdviceTimeout)
+	ctx, cancel := context.WithTimeout(s.Cmd.Context(), lookup.Timeout)
 	defer cancel()
 	seen := 0
 	for a, err := range s.Aggregates(ctx, "") {
@@ -47,7 +48,7 @@ func (s *Session) Show(value any, printText func(out io.Writer) error) error {
 	case "yaml":
 		return render.YAML(out, value)
 	default:
-		return printText(&render.Page{Writer: out, Wide: s.Wide || s.Format == "wide", Hints: s.withConnectionInHints})
+		return printText(&render.Page{Writer: out, Wide: s.Wide || s.Format == "wide", Hints: s.WithConnectionInHints})
 	}
 }
 
@@ -56,7 +57,7 @@ func (s *Session) ShowResult(result wire.Result, err error) error {
 	if err != nil {
 		return err
 	}
-	shown := WithoutDetails(result)
+	shown := render.WithoutDetails(result)
 	return s.Show(shown, func(out io.Writer) error {
 		var b strings.Builder
 		if result.DryRun {
@@ -90,16 +91,4 @@ func (s *Session) ShowResult(result wire.Result, err error) error {
 		_, err := io.WriteString(out, b.String())
 		return err
 	})
-}
-
-// WithoutDetails returns a result without the changes to claims' details, unless it has no others. They
-// would only lengthen the list, and move the elements that scripts read. The history has them.
-func WithoutDetails(result wire.Result) wire.Result {
-	others := slices.DeleteFunc(slices.Clone(result.Changes), func(c wire.Change) bool {
-		return c.Kind == "consumer" && slices.Contains([]string{"login", "host", "pid", "command"}, c.Field)
-	})
-	if len(others) > 0 {
-		result.Changes = others
-	}
-	return result
 }

@@ -19,9 +19,9 @@ func WithMachineCluster(ctx context.Context, c devicelock.Cluster) context.Conte
 	return context.WithValue(ctx, machineClusterKey{}, c)
 }
 
-// MachineCluster describes the session's cluster for WithMachineCluster.
-func (s *Session) MachineCluster() (devicelock.Cluster, error) {
-	l, err := s.Login("", "")
+// MachineCluster describes the connection's cluster for WithMachineCluster.
+func (c *Conn) MachineCluster() (devicelock.Cluster, error) {
+	l, err := c.Login("", "")
 	return devicelock.Cluster{Endpoints: l.Endpoints, CAs: fingerprints(l.CA)}, err
 }
 
@@ -93,5 +93,5 @@ func fingerprints(text string) (all []string) {
 	return all
 }
 
-// StoredLogin returns the stored login whose token the session sends, if it uses one.
-func (s *Session) StoredLogin() (login.Login, bool) { return s.target.login, s.UsesLogin() }
+// StoredLogin returns the stored login whose token the connection sends, if it uses one.
+func (c *Conn) StoredLogin() (login.Login, bool) { return c.target.login, c.UsesLogin() }

@@ -1,18 +1,15 @@
-package remote
+package lookup
 
 import (
 	"context"
-
-	"github.com/google/uuid"
-	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// maxIndividualLookups is the most providers to fetch one by one. For more, all providers are
+// MaxIndividual is the most providers to fetch one by one. For more, all providers are
 // listed.
-const maxIndividualLookups = 20
+const MaxIndividual = 20
 
 // NameIndex maps provider UUIDs to names.
 type NameIndex map[string]string
@@ -33,14 +30,9 @@ func (b NameIndex) Label(id string, uuids bool) string {
 	return b.Name(id)
 }
 
-// AddUUIDsFlag adds --uuids to cmd.
-func AddUUIDsFlag(cmd *cobra.Command, uuids *bool) {
-	cmd.Flags().BoolVar(uuids, "uuids", false, "also show UUIDs")
-}
-
-// LookupNames returns the names of the known providers and fetches those of uuids. It omits
+// Names returns the names of the known providers and fetches those of uuids. It omits
 // providers that were deleted or that the caller may not read.
-func (s *Session) LookupNames(ctx context.Context, known []wire.Provider, uuids ...string) NameIndex {
+func Names(ctx context.Context, c *client.Client, known []wire.Provider, uuids ...string) NameIndex {
 	b := NameIndex{}
 	for _, p := range known {
 		b[p.UUID] = p.Name
@@ -51,8 +43,8 @@ func (s *Session) LookupNames(ctx context.Context, known []wire.Provider, uuids 
 			missing[id] = true
 		}
 	}
-	if len(missing) > maxIndividualLookups {
-		for p, err := range s.Providers(ctx, client.ProviderFilter{}) {
+	if len(missing) > MaxIndividual {
+		for p, err := range c.Providers(ctx, client.ProviderFilter{}) {
 			if err != nil {
 				break
 			}
@@ -61,7 +53,7 @@ func (s *Session) LookupNames(ctx context.Context, known []wire.Provider, uuids 
 		return b
 	}
 	for id := range missing {
-		if p, err := s.Provider(ctx, id); err == nil {
+		if p, err := c.Provider(ctx, id); err == nil {
 			b[id] = p.Name
 		}
 	}
@@ -102,14 +94,4 @@ func ProvidersOf(c wire.Consumer) []string {
 		uuids[i] = a.Provider
 	}
 	return uuids
-}
-
-// nameOf resolves a provider reference to a name for use in a message.
-func (s *Session) nameOf(provider string) string {
-	if _, err := uuid.Parse(provider); err != nil {
-		return provider // already a name
-	}
-	ctx, cancel := context.WithTimeout(s.Cmd.Context(), AdviceTimeout)
-	defer cancel()
-	return s.LookupNames(ctx, nil, provider).Name(provider)
 }

@@ -18,17 +18,17 @@ var connectionFlags = []string{"endpoint", "cacert", "cert", "key", "token-file"
 
 // WithConnection adds the connection flags that the user typed to a treenode command line, so that
 // it reaches the same cluster when pasted.
-func (s *Session) WithConnection(command string) string {
-	flags := typedConnectionFlags(s.Cmd)
+func (c *Conn) WithConnection(command string) string {
+	flags := typedConnectionFlags(c.Cmd)
 	// Flags must precede the "--" that ends them. Within quotes, it is part of a name.
 	for i, quote := 0, byte(0); i < len(command); i++ {
-		switch c := command[i]; {
-		case c == '\\' && quote != '\'':
+		switch char := command[i]; {
+		case char == '\\' && quote != '\'':
 			i++
-		case c == '\'' && quote != 0:
+		case char == '\'' && quote != 0:
 			quote = 0
-		case c == '\'':
-			if quote = c; i > 0 && command[i-1] == '$' {
+		case char == '\'':
+			if quote = char; i > 0 && command[i-1] == '$' {
 				quote = '$'
 			}
 		case quote == 0 && strings.HasPrefix(command[i:], " -- "):
@@ -66,12 +66,12 @@ func typedConnectionFlags(cmd *cobra.Command) string {
 // commandInText matches the start of a command that is on its own line or follows a colon.
 var commandInText = lazyregexp.New(`(^ *|: )treenode [a-z]`)
 
-// withConnectionInHints applies WithConnection to the lines of text that end in a command.
-func (s *Session) withConnectionInHints(text string) string {
+// WithConnectionInHints applies WithConnection to the lines of text that end in a command.
+func (c *Conn) WithConnectionInHints(text string) string {
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
 		if at := commandInText.FindStringSubmatchIndex(line); at != nil {
-			lines[i] = line[:at[0]] + s.WithConnection(line[at[0]:])
+			lines[i] = line[:at[0]] + c.WithConnection(line[at[0]:])
 		}
 	}
 	return strings.Join(lines, "\n")

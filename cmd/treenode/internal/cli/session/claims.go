@@ -1,0 +1,53 @@
+package session
+
+import (
+	"io"
+	"slices"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// PrintClaims prints one row per consumer and provider. Columns that the filter fixes appear only
+// with -o wide.
+func (s *Session) PrintClaims(out io.Writer, list []wire.Consumer, names lookup.NameIndex, filter client.ConsumerFilter, uuids bool) error {
+	var rows [][]string
+	now, anyExpires := s.Now(), false
+	shortIDs := map[string]bool{}
+	for _, c := range list {
+		if c.Name == "" && (c.Details == nil || c.Details.Command == "") {
+			uuids = uuids || shortIDs[c.Label()] // UUIDs that are not random can begin alike
+			shortIDs[c.Label()] = true
+		}
+		ends := render.EndText(&c, now)
+		anyExpires = anyExpires || ends != ""
+		for _, a := range c.Allocations {
+			claimed := render.Amounts(a.Resources)
+			if filter.Provider == "" {
+				claimed = names.Name(a.Provider) + ":" + claimed
+			}
+			rows = append(rows, []string{c.Label(), c.UUID, c.Project, c.Person(), c.Type, ends, claimed})
+		}
+	}
+	var wide []string
+	for column, hidden := range map[string]bool{
+		"uuid": !uuids, "project": filter.Project != "", "user": filter.User != "", "type": filter.Type != "", "ends": !anyExpires,
+	} {
+		if hidden {
+			wide = append(wide, column)
+		}
+	}
+	err := render.Table(render.NoWrap(out, out), []string{"consumer", "uuid", "project", "user", "type", "ends", "claims"}, rows, wide...)
+	if err == nil && slices.ContainsFunc(list, func(c wire.Consumer) bool { return c.GraceUntil != nil }) {
+		_, err = io.WriteString(out, "\ngrace: extra time after an outage, in which the claim could not be extended.\n")
+	}
+	if page, ok := out.(*render.Page); ok && page.Wide {
+		uuids = true
+	}
+	if err == nil && !uuids && slices.ContainsFunc(list, func(c wire.Consumer) bool { return c.Name == "" && c.Label() != c.UUID }) {
+		_, err = io.WriteString(out, "\nTo extend or release a claim that has no name, get its UUID with \"claim list --uuids\".\n")
+	}
+	return err
+}
