@@ -269,19 +269,6 @@ func (s *server) leaderFor(out *responseWriter) string {
 	return s.node.LeaderAPI()
 }
 
-// checkClusterID sets the cluster ID header of the response and rejects a request that is meant for
-// another cluster.
-func checkClusterID(clusterID string, r *http.Request, out http.Header) *wire.Error {
-	if clusterID == "" {
-		return nil
-	}
-	out.Set(wire.HeaderCluster, clusterID)
-	if requested := r.Header.Get(wire.HeaderCluster); requested != "" && requested != clusterID {
-		return reject(wire.CodeClusterMismatch, wire.HeaderCluster, "this node belongs to cluster %s, not to %s", clusterID, excerpt(requested))
-	}
-	return nil
-}
-
 // muxWriter is the http.ResponseWriter passed to the mux. A matched route writes to out instead.
 // Without a match, the mux writes a plain-text 404 or 405, or redirects to a cleaned path, which would
 // turn a POST into a GET. muxWriter discards that output.

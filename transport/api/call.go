@@ -49,6 +49,9 @@ func (c *call) serve(r route) (response, error) {
 	if err := c.loadBody(r); err != nil {
 		return response{}, err
 	}
+	if err := c.awaitClusterID(); err != nil {
+		return response{}, err
+	}
 	if err := c.refreshIdentity(c.route); err != nil {
 		return response{}, err
 	}

@@ -50,6 +50,8 @@ type route struct {
 	ownAction string
 	// handler, if set, is used instead of serve.
 	handler func(*server) http.Handler
+	// aboutNode is set if the route works on a node that has no cluster.
+	aboutNode bool
 	// streams is set if the response is written in chunks, each with its own deadline.
 	streams bool
 	// batchable allows the route in a batch. isBatch marks the batch route itself, which has no action
@@ -214,7 +216,7 @@ func consumerRoutes() []route {
 func clusterRoutes() []route {
 	return []route{
 		readRoute("/v1/digest", wire.Digest{}, (*call).digest),
-		{method: "GET", path: "/v1/cluster", query: []string{"members"}, response: wire.Cluster{}, serve: (*call).cluster},
+		{method: "GET", path: "/v1/cluster", query: []string{"members"}, aboutNode: true, response: wire.Cluster{}, serve: (*call).cluster},
 		{method: "POST", path: "/v1/cluster/members", audited: true, body: wire.AddMember{}, response: wire.Cluster{}, serve: (*call).addMember, repeated: (*call).clusterAgain},
 		{method: "DELETE", path: "/v1/cluster/members/{id}", audited: true, response: wire.Cluster{}, serve: (*call).removeMember, repeated: (*call).clusterAgain},
 		{method: "POST", path: "/v1/cluster/transfer", audited: true, body: wire.Transfer{}, response: wire.Cluster{}, serve: (*call).transfer, repeated: (*call).clusterAgain},
