@@ -63,7 +63,8 @@ func (f *follower) follow(ctx context.Context) error {
 		listed[consumer.UUID] = consumer
 	}
 	_, to := position.Indexes()
-	for e, err := range f.c.Watch(ctx, WatchOptions{After: position.Cursor(), Objects: true}) {
+	// A plain watch would omit the consumers without an error if the caller lost the right to read them.
+	for e, err := range f.c.Watch(ctx, WatchOptions{After: position.Cursor(), Objects: true, mirror: "consumers", mirrorOptional: true}) {
 		if err != nil {
 			return err
 		}
@@ -86,7 +87,7 @@ func (f *follower) follow(ctx context.Context) error {
 			}
 		}
 		for i := range e.Consumers {
-			f.emit(e.Consumers[i].UUID, e.Consumers[i], e.Change.Time)
+			f.update(e.Consumers[i], e.Change.Time)
 		}
 		for _, u := range e.RemovedConsumers {
 			f.emit(u, wire.Consumer{}, e.Change.Time)
@@ -105,10 +106,15 @@ func (f *follower) compare(listed map[string]wire.Consumer) {
 			f.emit(u, wire.Consumer{}, time.Now())
 		}
 	}
-	for u, is := range listed {
-		if was, there := f.known[u]; !there || was.Generation != is.Generation || !was.UpdatedAt.Equal(is.UpdatedAt) {
-			f.emit(u, is, is.UpdatedAt)
-		}
+	for _, is := range listed {
+		f.update(is, is.UpdatedAt)
+	}
+}
+
+// update yields a consumer if it is new or was written. A new name or end alone is not a write.
+func (f *follower) update(is wire.Consumer, at time.Time) {
+	if was, there := f.known[is.UUID]; !there || was.Generation != is.Generation || !was.UpdatedAt.Equal(is.UpdatedAt) {
+		f.emit(is.UUID, is, at)
 	}
 }
 

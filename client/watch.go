@@ -44,6 +44,8 @@ type WatchOptions struct {
 
 	// mirror is the query parameter of that name, which nodes of earlier releases reject.
 	mirror string
+	// mirrorOptional makes the watch do without mirror on such a node.
+	mirrorOptional bool
 }
 
 // Watch yields changes as they happen. Each is yielded once and in order, even across
@@ -112,6 +114,18 @@ func (w *watch) report(err error) {
 	}
 }
 
+// dropUnsupported removes from q an optional parameter that an older node has rejected with err, and
+// reports whether there was one.
+func (w *watch) dropUnsupported(q url.Values, err error) bool {
+	for name, optional := range map[string]bool{"compress": true, "mirror": w.o.mirrorOptional} {
+		if optional && q.Has(name) && rejectedField(err, name) != nil {
+			q.Del(name)
+			return true
+		}
+	}
+	return false
+}
+
 // follow connects, yields changes until the connection is lost, and returns why it
 // ended. An error of kind not applied means that another connection may succeed.
 func (w *watch) follow(ctx context.Context) error {
@@ -153,8 +167,7 @@ func (w *watch) follow(ctx context.Context) error {
 	r.onToken = func(token string) { sent = token }
 	q.Set("compress", "gzip")
 	err := w.c.sendUntil(ctx, r, nil)
-	if rejectedField(err, "compress") != nil { // by an older node
-		q.Del("compress")
+	for w.dropUnsupported(q, err) {
 		err = w.c.sendUntil(ctx, r, nil)
 	}
 	if err != nil {

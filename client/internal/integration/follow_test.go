@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -87,6 +88,51 @@ func TestFollowConsumers(t *testing.T) {
 	}
 	if step != len(steps) {
 		t.Errorf("it ended in step %d", step)
+	}
+}
+
+// Only a watch with mirror=consumers ends when its caller may no longer read them.
+func TestFollowConsumersLosesRight(t *testing.T) {
+	inMirrorTest(t, func(t *mirrorTest) {
+		t.reconnect(func(r *http.Request) http.RoundTripper {
+			if r.URL.Query().Get("mirror") != "consumers" {
+				return nil
+			}
+			return storeThatRefuses(wire.CodeForbidden)
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		var last error
+		for _, last = range t.reader.FollowConsumers(ctx) {
+			continue
+		}
+		if client.CodeOf(last) != wire.CodeForbidden {
+			t.Errorf("got %v, want %s", last, wire.CodeForbidden)
+		}
+	})
+}
+
+// Old and new nodes give the same changes, although only new ones report a new name.
+func TestFollowConsumersOmitsNames(t *testing.T) {
+	for _, intercept := range []func(*http.Request) http.RoundTripper{nil, oldNode} {
+		inMirrorTest(t, func(t *mirrorTest) {
+			t.reconnect(intercept)
+			t.txn(claimOn(job1, "p", "a"))
+			var got []string
+			for change, err := range t.reader.FollowConsumers(t.Context()) {
+				if err != nil {
+					t.Fatal(err)
+				}
+				if got = append(got, change.Consumer); len(got) == 2 {
+					break
+				}
+				t.txn(wire.Op{NameConsumer: &wire.NameConsumer{Consumer: job1, Name: "train"}})
+				t.txn(claimOn(job2, "p", "a"))
+			}
+			if want := []string{job1, job2}; !slices.Equal(got, want) {
+				t.Errorf("got changes of %v, want %v", got, want)
+			}
+		})
 	}
 }
 
