@@ -187,6 +187,18 @@ func TestPruneFollowsTheSource(t *testing.T) {
 	wantEqual(t, source, target, exact)
 }
 
+func TestZeroUUIDIsAnObstacle(t *testing.T) {
+	const zero = "00000000-0000-0000-0000-000000000000"
+	source := &migrate.Contents{
+		Providers: []migrate.Provider{{UUID: zero, Name: "a"}, {UUID: uuidOf(hosts, 1), Name: "b", Aggregates: []string{zero}}},
+		Consumers: []migrate.Consumer{{UUID: zero}},
+	}
+	_, err := migrate.NewPlan(source, &migrate.Contents{}, migrate.Known{}, migrate.PlanOptions{})
+	for _, part := range []string{`provider "a" has the all-zero UUID`, `provider "b" is in an aggregate with the all-zero UUID`, "a consumer has the all-zero UUID"} {
+		wantPart(t, err, part)
+	}
+}
+
 func TestObstaclesAreFoundFirst(t *testing.T) {
 	provider := migrate.Provider{UUID: uuidOf(hosts, 1), Name: "h", Inventories: map[string]migrate.Inventory{
 		"VCPU":      {Total: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, AllocationRatio: 1},

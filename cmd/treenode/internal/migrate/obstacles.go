@@ -7,6 +7,9 @@ import (
 	"strings"
 )
 
+// zeroUUID is a valid UUID in Placement, but means "none" in treenode.
+const zeroUUID = "00000000-0000-0000-0000-000000000000"
+
 // Refuse returns an error if the options do not allow writing to target because it
 // is not empty.
 func (o PlanOptions) Refuse(target *Contents) error {
@@ -35,6 +38,12 @@ func (p *planner) obstacles() Obstacles {
 			report("the source has two providers named %q: %s and %s", item.Name, other, item.UUID)
 		}
 		names[item.Name] = item.UUID
+		if item.UUID == zeroUUID {
+			report("provider %q has the all-zero UUID, which treenode does not accept: recreate it with another UUID", item.Name)
+		}
+		if slices.Contains(item.Aggregates, zeroUUID) {
+			report("provider %q is in an aggregate with the all-zero UUID, which treenode does not accept: remove it from that aggregate", item.Name)
+		}
 		for _, class := range slices.Sorted(maps.Keys(item.Inventories)) {
 			if !classes[class] || hasInvalidChars(class) {
 				report("provider %q has %s, which is not a valid resource class name", item.Name, class)
@@ -56,6 +65,9 @@ func (p *planner) obstacles() Obstacles {
 		}
 	}
 	for _, c := range p.source.Consumers {
+		if c.UUID == zeroUUID {
+			report("a consumer has the all-zero UUID, which treenode does not accept: move its allocations to another consumer, or delete them")
+		}
 		for _, a := range c.Allocations {
 			for _, class := range slices.Sorted(maps.Keys(a.Resources)) {
 				if _, ok := p.sourceProviders[a.Provider].Inventories[class]; !ok {
