@@ -76,6 +76,9 @@ func TestWatchFormats(t *testing.T) {
 	if !strings.HasPrefix(events, "id: c1:1\nevent: mark\ndata: {") || !strings.Contains(events, "\n\nid: c1:2\nevent: change\ndata: {") {
 		t.Errorf("%s", events)
 	}
+	if _, resumed := doRequest(t, s, "GET", "/v1/watch?after=0", "", "Accept", "text/event-stream", "Last-Event-Id", "c1:1"); resumed != events {
+		t.Errorf("with after and Last-Event-Id, got\n%s\nwant\n%s", resumed, events)
+	}
 	for query, want := range map[string]string{
 		"after=other:1": "changes_gone", "after=x": "invalid", "below=nowhere": "provider_not_found", "consumer=x": "invalid",
 	} {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"net/http"
 	"sort"
@@ -65,11 +66,12 @@ type watcher struct {
 // watch streams the changes after a cursor.
 func (c *call) watch() (response, error) {
 	w := &watcher{c: c, caller: c.newRecheck(), conn: http.NewResponseController(c.out)}
-	w.format.clusterID, w.format.sse = c.s.node.Status().ClusterID, strings.Contains(c.r.Header.Get("Accept"), mediaTypeSSE)
 	view, err := c.s.node.Read(c.r.Context(), cluster.Linearizable, 0)
 	if err != nil {
 		return response{}, err
 	}
+	// A new node may have joined its cluster only during the read.
+	w.format.clusterID, w.format.sse = c.s.node.Status().ClusterID, strings.Contains(c.r.Header.Get("Accept"), mediaTypeSSE)
 	if w.format.filter, err = c.eventFilter(view); err != nil {
 		return response{}, err
 	}
@@ -79,10 +81,7 @@ func (c *call) watch() (response, error) {
 	if w.gzip = compress == "gzip"; !w.gzip && compress != "" {
 		return response{}, reject(wire.CodeInvalid, "compress", "%q is not supported; use gzip", excerpt(compress))
 	}
-	after := c.query.Get("after")
-	if after == "" {
-		after = c.r.Header.Get("Last-Event-Id") // sent by browsers when they reconnect
-	}
+	after := c.watchStart()
 	w.sentIndex, w.requestIndex, w.owesMark = view.Index, view.Index, w.format.filter.mirror != ""
 	if after != "" {
 		if w.sentIndex, err = w.parseCursor(after); err != nil {
@@ -130,6 +129,12 @@ func (c *call) watch() (response, error) {
 			}
 		}
 	}}, nil
+}
+
+// watchStart returns the cursor that a watch starts after, or "" for now. A browser reconnects to the
+// same URL, and adds the cursor that it has reached as Last-Event-Id.
+func (c *call) watchStart() string {
+	return cmp.Or(c.r.Header.Get("Last-Event-Id"), c.query.Get("after"))
 }
 
 // parseCursor parses a cursor, or the plain index from a list response.

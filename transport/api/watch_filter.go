@@ -65,7 +65,7 @@ func (c *call) resolveWatchRoot(view *fsm.View, below string) (tree.UUID, error)
 	if err == nil {
 		return p.UUID(), nil
 	}
-	if id, isUUID := tree.ParseUUID(below); isUUID && c.query.Get("after") != "" {
+	if id, isUUID := tree.ParseUUID(below); isUUID && c.watchStart() != "" {
 		return id, nil
 	}
 	return tree.UUID{}, err
