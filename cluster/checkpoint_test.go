@@ -230,7 +230,7 @@ func TestMarksWaitForOldMembers(t *testing.T) {
 			t.Errorf("the checkpoint ends with %v, want one that names %s and says %q", err, old.Status().RaftID, why)
 		}
 	}
-	refused("(version old) does not read entries of level 2")
+	refused("(version old) does not support log format level 2")
 	if err := old.Close(); err != nil {
 		t.Fatal(err)
 	}

@@ -285,14 +285,14 @@ func TestNewChoiceFeaturesWaitForOldMembers(t *testing.T) {
 	for i, n := range nodes {
 		_, err := n.Choose(t.Context(), named(i))
 		expectCode(t, err, cluster.CodeNotReady)
-		if !strings.Contains(err.Error(), "(version old) does not read entries of level 6") {
+		if !strings.Contains(err.Error(), "(version old) does not support log format level 6") {
 			t.Errorf("%s: %v, want one that names the old member", n.config.NodeID, err)
 		}
 		ends := vcpuQuestion(t, 1, 1)
 		ends.Choice.Lease = 30
 		_, err = n.Choose(t.Context(), ends)
 		expectCode(t, err, cluster.CodeNotReady)
-		if !strings.Contains(err.Error(), "(version old) does not read entries of level 7") {
+		if !strings.Contains(err.Error(), "(version old) does not support log format level 7") {
 			t.Errorf("%s: %v, want one that names the old member", n.config.NodeID, err)
 		}
 		if r := n.choose(vcpuQuestion(t, 1, 1)); r.Refused != nil {

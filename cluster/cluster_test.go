@@ -127,7 +127,7 @@ func TestLogEngineCannotChange(t *testing.T) {
 			other = logstore.EngineBolt
 		}
 		n.config.RaftLog = other
-		if err := n.tryOpen(); err == nil || !strings.Contains(err.Error(), "is a log of kind "+string(log)) {
+		if err := n.tryOpen(); err == nil || !strings.Contains(err.Error(), "is a Raft log of type "+string(log)) {
 			t.Errorf("opened as %s: %v", other, err)
 		}
 		n.config.RaftLog = "paper"

@@ -143,7 +143,7 @@ func (c *Config) validate() error {
 	case c.BootstrapExpect < 0 || c.BootstrapExpect > membership.MembersMax:
 		return errs.New(errs.Invalid, nil, "bootstrap-expect is %d; it must be from 0 to %d", c.BootstrapExpect, membership.MembersMax)
 	case c.RaftLog != "" && c.RaftLog != logstore.EngineBolt && c.RaftLog != logstore.EngineWAL:
-		return errs.New(errs.Invalid, nil, "raft-log %q is not one of %s, %s", c.RaftLog, logstore.EngineWAL, logstore.EngineBolt)
+		return errs.New(errs.Invalid, nil, "raft-log is %q; it must be %s or %s", c.RaftLog, logstore.EngineWAL, logstore.EngineBolt)
 	case c.SnapshotThreshold > maxSnapshotThreshold:
 		return errs.New(errs.Invalid, nil, "snapshot-threshold is %d; it must be at most %d", c.SnapshotThreshold, maxSnapshotThreshold)
 	case c.Level < 0 || c.Level > fsm.Level:
@@ -151,7 +151,7 @@ func (c *Config) validate() error {
 	case c.AuditFileBytes < 0 || c.AuditFiles < 0:
 		return errs.New(errs.Invalid, nil, "audit file size (%d bytes) and file count (%d) must be positive", c.AuditFileBytes, c.AuditFiles)
 	case c.BootstrapExpect > 1 && len(c.Join) == 0 && !c.hasIdentity(): // an existing member knows its peers
-		return errs.New(errs.Invalid, nil, "bootstrap-expect %d needs join addresses of the other nodes", c.BootstrapExpect)
+		return errs.New(errs.Invalid, nil, "bootstrap-expect is %d, so --join must list the addresses of the other nodes", c.BootstrapExpect)
 	}
 	if c.Certificates == nil {
 		c.Certificates = func() []peer.Certificate { return nil }

@@ -82,7 +82,7 @@ func TestCrashLoopOfProcesses(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer node.Close()
-	node.awaitTrouble(crash, "next start")
+	node.awaitTrouble(crash, "restarts in")
 	if s := node.Status(); s.State != "down" || s.Failures < 2 {
 		t.Errorf("it does not back off: %+v", s)
 	}

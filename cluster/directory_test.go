@@ -403,17 +403,17 @@ func TestEntriesThatDiffer(t *testing.T) {
 			t.Errorf("side %d shows %+v", i, e)
 		}
 	}
-	if notes := strings.Join(have.Notes, "\n"); !strings.Contains(notes, "this one is not") {
+	if notes := strings.Join(have.Notes, "\n"); !strings.Contains(notes, "the differing entry comes later") {
 		t.Errorf("notes %s", notes)
 	}
 	replaceEntry(t, dirs[1], index, forge)
 	have = compareDirectories(t, dirs[0], dirs[1])
-	if have.Part != offline.PartEntry || have.Index != index || !strings.Contains(strings.Join(have.Notes, "\n"), "must not differ") {
+	if have.Part != offline.PartEntry || have.Index != index || !strings.Contains(strings.Join(have.Notes, "\n"), "is a real fault") {
 		t.Errorf("they part at %d, compared as %+v", index, have)
 	}
 	// The checkpoint in its own log contradicts the forged one.
 	r := openDirectory(t, dirs[1]).Report()
-	if len(r.Contradictions) != 1 || !strings.Contains(r.Contradictions[0], fmt.Sprintf("the state at %d ", c.Marked)) {
+	if len(r.Contradictions) != 1 || !strings.Contains(r.Contradictions[0], fmt.Sprintf("the state at index %d ", c.Marked)) {
 		t.Errorf("%q", r.Contradictions)
 	}
 }

@@ -18,11 +18,11 @@ func (n *Node) storeFoundingUsers(ctx context.Context) {
 	for backoff := gate.Pause; len(users) > 0 && !n.replica.View().Tree.HasAdministrator(); backoff = min(2*backoff, gate.PauseMax) {
 		err := n.proposeInternal(ctx, tree.FoundUsers{Users: users})
 		if err == nil {
-			n.log.Info("stored the founding users", "users", len(users))
+			n.log.Info("stored the cluster's initial users", "users", len(users))
 			return
 		}
 		if backoff == gate.Pause {
-			n.log.Warn("cannot store the founding users yet; will retry", "error", err)
+			n.log.Warn("cannot store the cluster's initial users yet; will retry", "error", err)
 		}
 		select {
 		case <-ctx.Done():

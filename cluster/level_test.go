@@ -57,7 +57,7 @@ func TestRulesWaitForOldMembers(t *testing.T) {
 	}
 	// An operation of the newest level is not applied, and the error explains why.
 	cordon := command(t, tree.CordonProvider{Provider: tree.ByName("early n1")})
-	if _, err := leader.Propose(t.Context(), cordon); err == nil || !strings.Contains(err.Error(), "(version old) does not read entries of level 7") {
+	if _, err := leader.Propose(t.Context(), cordon); err == nil || !strings.Contains(err.Error(), "(version old) does not support log format level 7") {
 		t.Errorf("a cordon beside an old member: %v", err)
 	}
 	if err := old.Close(); err != nil {
@@ -131,7 +131,7 @@ func TestNewOperationsWaitForOldMembers(t *testing.T) {
 	for _, n := range nodes { // the old node represents one that forwards without checking
 		var e *cluster.Error
 		if _, err := n.Propose(t.Context(), raise()); !errors.As(err, &e) || e.Code != cluster.CodeNotReady ||
-			!strings.Contains(err.Error(), "(version old) does not read entries of level 5") {
+			!strings.Contains(err.Error(), "(version old) does not support log format level 5") {
 			t.Errorf("%s: %v, want one that names the old member", n.config.NodeID, err)
 		}
 		n.propose(createRoot(t, "of "+n.config.NodeID)) // other operations still work

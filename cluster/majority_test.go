@@ -96,7 +96,7 @@ func TestReplaceInOneStep(t *testing.T) {
 	_, fourth.config.JoinToken = left[0].token("n4", time.Hour)
 	fourth.config.Replaces = lost.config.NodeID
 	fourth.open()
-	fourth.awaitRefused("still answers")
+	fourth.awaitRefused("still running")
 	if err := lost.Close(); err != nil {
 		t.Fatal(err)
 	}

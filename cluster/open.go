@@ -44,7 +44,7 @@ func open(config Config) (_ *Node, err error) {
 		return nil, errs.New(errs.Invalid, err, "data directory %s can't be read", config.DataDir)
 	}
 	if corruptionMark != nil {
-		return nil, errs.New(errs.Invalid, corruptionMark.Damage(), "data directory %s cannot be used while it contains %s", config.DataDir, datadir.MarkFile)
+		return nil, errs.New(errs.Invalid, corruptionMark.Damage(), "data directory %s cannot be used while it contains the damage marker %s", config.DataDir, datadir.MarkFile)
 	}
 	if _, err := datadir.FinishFounding(config.DataDir); err != nil {
 		return nil, errs.New(errs.Invalid, err, "data directory %s: cannot move the restored or recovered files into place", config.DataDir)
@@ -98,7 +98,7 @@ func open(config Config) (_ *Node, err error) {
 	if id.ClusterID != "" {
 		config.Network.SetClusterID(id.ClusterID)
 	} else if hasLog {
-		return nil, errs.New(errs.Invalid, nil, "%s has a log, but its %s has no cluster id", config.DataDir, datadir.IdentityFile)
+		return nil, errs.New(errs.Invalid, nil, "data directory %s has a Raft log, but its %s has no cluster id", config.DataDir, datadir.IdentityFile)
 	}
 	err = n.owner.Change(func(id *datadir.Identity) error {
 		id.Logged, id.Format = true, datadir.Format(config.Keys != nil)
@@ -186,12 +186,12 @@ func checkNotDiverged(dir string) error {
 	case err != nil:
 		return errs.OfDirectory(err)
 	case d != nil:
-		advice := "then start it with an empty one"
+		advice := "then start this node with an empty data directory"
 		if d.Agreed == (datadir.Digest{}) { // no majority, so this node's state may be the correct one
-			advice = "and decide which is right; leave all of them as they are until then"
+			advice = "and decide which state is right; change none of the directories until then"
 		}
 		return errs.New(errs.Halted, d, "this node halted and will not start: compare its data directory with another node's (treenode inspect), "+
-			advice+"; or remove %s to start it as it is", filepath.Join(dir, datadir.DivergedFile))
+			advice+"; or remove %s to start the node with its current state", filepath.Join(dir, datadir.DivergedFile))
 	}
 	return nil
 }

@@ -210,7 +210,7 @@ func TestLeaderAuthorizesAgain(t *testing.T) {
 			t.Errorf("%s: what was denied was remembered", n.config.NodeID)
 		}
 		// Omitting the origin does not bypass the policy.
-		forbidden(t.Context(), "has no origin")
+		forbidden(t.Context(), "does not identify its caller")
 	}
 }
 

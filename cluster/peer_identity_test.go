@@ -156,14 +156,14 @@ func TestStolenKey(t *testing.T) {
 	// A non-member with a valid certificate.
 	wantRefused(t, "a stranger forwards", callLeader(stranger, peer.VerbForward, ""), "n9 is not a member")
 	wantRefused(t, "a stranger removes a member", callLeader(stranger, peer.VerbAdmin, map[string]string{"op": "remove", "id": "n3"}), "n9 is not a member")
-	wantRefused(t, "a stranger brings n3", callLeader(stranger, peer.VerbJoin, map[string]string{"raft_id": "n3@x", "peer": stranger.Addr()}), "may not ask for node n3")
+	wantRefused(t, "a stranger brings n3", callLeader(stranger, peer.VerbJoin, map[string]string{"raft_id": "n3@x", "peer": stranger.Addr()}), "may not send a join request for node n3")
 	// A member may relay another node's request, but that node must respond at its address.
 	err := callLeader(stolen, peer.VerbJoin, map[string]any{"raft_id": "n4@x", "peer": stolen.Addr()})
 	if err == nil || !strings.Contains(err.Error(), `node "n2" answers there, not "n4"`) {
 		t.Errorf("n2 joins as n4: %v", err)
 	}
-	wantRefused(t, "n2 begins as n1", call(stolen, nodes[2], peer.VerbPledge, map[string]string{"cluster_id": "x", "from": stolen.Addr(), "node": "n1"}), "may not speak for node n1")
-	wantRefused(t, "n3 begins with n1", call(dialWithKey(t, status.ClusterID, as("n3")), nodes[0], peer.VerbPledge, map[string]string{"cluster_id": "x", "from": stolen.Addr(), "node": "n3"}), "the lowest id does")
+	wantRefused(t, "n2 begins as n1", call(stolen, nodes[2], peer.VerbPledge, map[string]string{"cluster_id": "x", "from": stolen.Addr(), "node": "n1"}), "in the name of node n1")
+	wantRefused(t, "n3 begins with n1", call(dialWithKey(t, status.ClusterID, as("n3")), nodes[0], peer.VerbPledge, map[string]string{"cluster_id": "x", "from": stolen.Addr(), "node": "n3"}), "the lowest id may")
 	if members, err := nodes[0].Members(t.Context()); err != nil || len(members) != 3 {
 		t.Error(members, err)
 	}
@@ -180,11 +180,11 @@ func TestStolenKey(t *testing.T) {
 	for _, claimed := range []string{status.RaftID, "n1@" + strings.Repeat("0", 8), "n9@1", ""} {
 		term := victim.Status().Term
 		vote := &raft.RequestVoteRequest{RPCHeader: header(claimed), Term: term + 1000, LastLogIndex: 1 << 40, LastLogTerm: term + 1000, LeadershipTransfer: true}
-		if err := transport.RequestVote(to, target, vote, &raft.RequestVoteResponse{}); err == nil || !strings.Contains(err.Error(), "may not speak for") {
+		if err := transport.RequestVote(to, target, vote, &raft.RequestVoteResponse{}); err == nil || !strings.Contains(err.Error(), "in the name of") {
 			t.Errorf("a vote for %q: %v", claimed, err)
 		}
 		entries := &raft.AppendEntriesRequest{RPCHeader: header(claimed), Term: term + 1000}
-		if err := transport.AppendEntries(to, target, entries, &raft.AppendEntriesResponse{}); err == nil || !strings.Contains(err.Error(), "may not speak for") {
+		if err := transport.AppendEntries(to, target, entries, &raft.AppendEntriesResponse{}); err == nil || !strings.Contains(err.Error(), "in the name of") {
 			t.Errorf("entries of %q: %v", claimed, err)
 		}
 	}
@@ -248,7 +248,7 @@ func TestForgedHello(t *testing.T) {
 	victim.open()
 	await(t, "the forger is seen through", func(ctx context.Context) error {
 		err := victim.Ready(ctx)
-		if err != nil && strings.Contains(err.Error(), "node n9 at "+forger.Addr()+" says that it is server n2@1") {
+		if err != nil && strings.Contains(err.Error(), "node n9 at "+forger.Addr()+", but claims to be server n2@1") {
 			return nil
 		}
 		return fmt.Errorf("not ready: %w", err)

@@ -122,7 +122,7 @@ func (c *Config) requestRebuild(ctx context.Context, listen func() (peer.Network
 		}
 		failures = append(failures, fmt.Errorf("node %s at %s: %w", hello.NodeID, addr, err))
 	}
-	return "", errs.New(errs.NotReady, errors.Join(failures...), "the others can't rebuild this node now")
+	return "", errs.New(errs.NotReady, errors.Join(failures...), "the other members cannot rebuild this node's data right now")
 }
 
 // pruneQuarantined waits until this node has recovered, then deletes old quarantined directories.

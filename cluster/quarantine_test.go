@@ -243,7 +243,7 @@ func TestCorruptMajorityStaysDown(t *testing.T) {
 	}
 	check := func(k *supervisedNode) {
 		t.Helper()
-		k.awaitTrouble(".wal", "at index", "can't rebuild")
+		k.awaitTrouble(".wal", "at index", "cannot rebuild")
 		if err := k.Ready(t.Context()); err == nil || !strings.Contains(err.Error(), ".wal") {
 			t.Errorf("%s is ready, or does not say why not: %v", k.config.NodeID, err)
 		}

@@ -77,7 +77,7 @@ func (r *recentEvents) observe(e event.Event) {
 	case event.Leader:
 		r.record(HappenedElection, "a leader was elected")
 	case event.Aside:
-		r.add(HappenedDamage, faultOf(e.Err), fmt.Sprintf("quarantined, to be rebuilt from the other members: %v", e.Err), 1)
+		r.add(HappenedDamage, faultOf(e.Err), fmt.Sprintf("the data directory was quarantined, and will be rebuilt from the other members: %v", e.Err), 1)
 	case event.Failure:
 		r.add(HappenedFailure, faultOf(e.Err), fmt.Sprint(e.Err), 1)
 	case event.Silence:

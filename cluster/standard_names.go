@@ -43,7 +43,7 @@ func (n *Node) addStandardNames(ctx context.Context) {
 // is not the leader. Propose would forward it to a new leader, which may have newer heartbeats.
 func (n *Node) appendLocal(op tree.Op) error {
 	if n.gate.Level() < fsm.LevelCordons { // upgradeCluster raises the level
-		return errs.New(errs.NotReady, nil, "not every member supports entries of level %d yet", fsm.LevelCordons)
+		return errs.New(errs.NotReady, nil, "not every member supports log format level %d yet", fsm.LevelCordons)
 	}
 	id, err := n.RequestID()
 	if err != nil {

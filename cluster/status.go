@@ -119,7 +119,7 @@ func (n *Node) trouble() fault.Fault {
 		return fault.Fault{Code: code, Message: "it belongs to no cluster yet: " + state}
 	}
 	if n.membership.StillVotes() {
-		return fault.Fault{Code: fault.StillVotes, Message: "it was started with --nonvoter, and still votes: the leader will demote it once a majority of the other voters responds"}
+		return fault.Fault{Code: fault.StillVotes, Message: "the node was started with --nonvoter and still votes: the leader will demote it once a majority of the other voters responds"}
 	}
 	if id := n.replica.View().GivenUpFor(); id != "" {
 		return fault.Fault{Code: fault.Dissolved, Message: dissolvedMessage(id)}
@@ -170,7 +170,7 @@ func (n *Node) Ready(ctx context.Context) error {
 
 // dissolvedMessage describes a node whose empty cluster dissolved in order to join clusterID.
 func dissolvedMessage(clusterID string) string {
-	return "its own cluster had nothing stored and is dissolved: it has given itself up for cluster " + clusterID + ". Start the node with --join to join that cluster"
+	return "its own cluster had no data, and was dissolved so that the node can join another: it has given itself up for cluster " + clusterID + ". Restart the node with --join addresses of that cluster"
 }
 
 // Elsewhere returns a warning if the join addresses lead to a different cluster, and "" otherwise.
@@ -178,5 +178,5 @@ func (s Status) Elsewhere() string {
 	if len(s.OtherClusters) == 0 {
 		return ""
 	}
-	return "the join addresses lead to another cluster: " + membership.Describe(s.OtherClusters) + "; this node keeps serving its own cluster, " + s.ClusterID
+	return "the --join addresses lead to another cluster: " + membership.Describe(s.OtherClusters) + "; this node keeps serving its own cluster, " + s.ClusterID
 }

@@ -120,7 +120,7 @@ func (c *Config) hasIdentity() bool {
 func (s *Supervised) loadStartHistory(lastCrash string) (backoff time.Duration) {
 	starts, err := datadir.ReadStarts(s.config.DataDir)
 	if err != nil {
-		s.config.Logger.Warn("cannot read the start history", "error", err)
+		s.config.Logger.Warn("cannot read the record of earlier starts in the data directory", "error", err)
 	}
 	s.starts = starts
 	if starts.Running {
@@ -136,7 +136,7 @@ func (s *Supervised) loadStartHistory(lastCrash string) (backoff time.Duration) 
 		return 0
 	}
 	backoff = s.starts.Pause(s.config.Timing.Restart) - max(0, time.Since(s.starts.At))
-	s.config.Logger.Warn("recent starts on this directory failed", "times", s.starts.Failures, "cause", s.starts.Cause, "pause", max(0, backoff))
+	s.config.Logger.Warn("the node's recent starts with this data directory failed", "times", s.starts.Failures, "cause", s.starts.Cause, "pause", max(0, backoff))
 	return backoff
 }
 
@@ -253,7 +253,7 @@ func (s *Supervised) closeFailedNode(node *Node, cause error) bool {
 				s.setTrouble(cause, "")
 			}
 			if err != nil {
-				s.config.Logger.Debug("closing the failed node", "error", err)
+				s.config.Logger.Debug("error while closing the failed node", "error", err)
 			}
 			return true
 		case <-s.closing:
@@ -262,7 +262,7 @@ func (s *Supervised) closeFailedNode(node *Node, cause error) bool {
 			if waited && datadir.DamageIn(cause) != nil {
 				// Raft may have hit the corruption while holding a lock. Abandoning the node is safe:
 				// its network is closed and its files will be moved away.
-				s.config.Logger.Warn("the failed node does not stop; abandoning it")
+				s.config.Logger.Warn("the failed node did not shut down in time; continuing with the repair of its data directory")
 				return true
 			}
 			s.setBlocked(cause, errDiskHung.Error(), errDiskHung)
@@ -293,7 +293,7 @@ func (s *Supervised) recordFailure(cause error) {
 func (s *Supervised) saveStartHistory(running bool) {
 	s.starts.Running = running
 	if err := s.starts.Save(s.config.DataDir); err != nil {
-		s.config.Logger.Debug("cannot write the start history", "error", err)
+		s.config.Logger.Debug("cannot write the record of starts in the data directory", "error", err)
 	}
 }
 
@@ -301,7 +301,7 @@ func (s *Supervised) saveStartHistory(running bool) {
 // called first.
 func (s *Supervised) reopen(cause error, backoff time.Duration) (*Node, error) {
 	if backoff > 0 {
-		s.setTrouble(cause, fmt.Sprintf("the next start is in %v, after %d failures", backoff.Round(time.Millisecond), s.starts.Failures))
+		s.setTrouble(cause, fmt.Sprintf("the node restarts in %v, after %d failures", backoff.Round(time.Millisecond), s.starts.Failures))
 		if !s.sleep(backoff) {
 			return nil, nil
 		}

@@ -134,7 +134,7 @@ func TestHeaderMustMatchState(t *testing.T) {
 		if err := Write(&b, wrong, v); err != nil {
 			t.Fatal(err)
 		}
-		if _, _, err := Read(&b); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "its metadata gives the "+what) {
+		if _, _, err := Read(&b); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "metadata gives the "+what) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}

@@ -75,7 +75,7 @@ func (c Content) check(v *fsm.View) error {
 		{"digest", c.Digest, hex.EncodeToString(digest[:])},
 	} {
 		if f.declared != f.actual {
-			return fmt.Errorf("its metadata gives the %s as %s, but its state has %s", f.what, f.declared, f.actual)
+			return fmt.Errorf("the archive's metadata gives the %s as %s, but its state has %s", f.what, f.declared, f.actual)
 		}
 	}
 	return nil
@@ -116,7 +116,7 @@ func (r *reader) classify(err error) error {
 	case r.sourceErr != nil:
 		return fmt.Errorf("reading the archive: %w", r.sourceErr)
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return fmt.Errorf("%w: it ends after %d bytes, before its end", ErrDamaged, r.bytes)
+		return fmt.Errorf("%w: it is truncated after %d bytes", ErrDamaged, r.bytes)
 	}
 	return fmt.Errorf("%w: %w", ErrDamaged, err)
 }
@@ -135,7 +135,7 @@ func (r *reader) readLength(what string, limit uint32) (uint32, error) {
 	}
 	n := binary.BigEndian.Uint32(b[:])
 	if n > limit {
-		return 0, fmt.Errorf("its %s has %d bytes, over the limit of %d", what, n, limit)
+		return 0, fmt.Errorf("the archive's %s has %d bytes, over the limit of %d", what, n, limit)
 	}
 	return n, nil
 }
@@ -150,7 +150,7 @@ func (r *reader) readJSON(what string, into any) error {
 		return err
 	}
 	if err := json.Unmarshal(b, into); err != nil {
-		return fmt.Errorf("its %s can't be read: %w", what, err)
+		return fmt.Errorf("cannot parse the archive's %s: %w", what, err)
 	}
 	return nil
 }
@@ -164,7 +164,7 @@ func (r *reader) readArchive(readSnapshot func(snapshot io.Reader) error) (Conte
 		return c, err
 	}
 	if !Is(prefix) {
-		return c, errors.New("it does not begin as one")
+		return c, errors.New("the file does not start with an archive header")
 	}
 	if err := r.readFull(prefix[len(magic):]); err != nil {
 		return c, err
@@ -180,13 +180,13 @@ func (r *reader) readArchive(readSnapshot func(snapshot io.Reader) error) (Conte
 		return c, err
 	}
 	if !p.ended {
-		return c, errors.New("bytes follow the snapshot's end")
+		return c, errors.New("there is unexpected data after the end of the snapshot")
 	}
 	if err := r.readJSON("footer", &c.Footer); err != nil {
 		return c, err
 	}
 	if c.SnapshotBytes != p.bytes {
-		return c, fmt.Errorf("its snapshot has %d bytes, and its footer says %d", p.bytes, c.SnapshotBytes)
+		return c, fmt.Errorf("the snapshot has %d bytes, but the archive's footer says %d", p.bytes, c.SnapshotBytes)
 	}
 	want := r.sum.Sum(nil)
 	have := make([]byte, sha256.Size)
@@ -199,7 +199,7 @@ func (r *reader) readArchive(readSnapshot func(snapshot io.Reader) error) (Conte
 	c.Bytes = r.bytes
 	switch _, err := r.in.ReadByte(); {
 	case err == nil:
-		return c, errors.New("bytes follow its end")
+		return c, errors.New("there is unexpected data after the end of the archive")
 	case !errors.Is(err, io.EOF):
 		return c, err
 	}

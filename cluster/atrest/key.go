@@ -106,5 +106,5 @@ func (e *MissingKeyError) Error() string {
 	if e.NoKeys {
 		s = fmt.Sprintf("%s is encrypted with key %s, but no keys are configured", subject, strings.Join(names, " and "))
 	}
-	return s + "; it is not damaged"
+	return s + "; the data is intact, and needs only that key"
 }

@@ -99,7 +99,7 @@ func (k *Keys) add(item string) error {
 		displayName = "with a long name"
 	}
 	if err != nil {
-		return fmt.Errorf("key %s is not base64", displayName) // the decoder's error could reveal part of the secret
+		return fmt.Errorf("key %s is not valid base64", displayName) // the decoder's error could reveal part of the secret
 	}
 	key, err := newKey(name, secret)
 	if err != nil {

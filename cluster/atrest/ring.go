@@ -75,7 +75,7 @@ func (r *Ring) Replace(next *Keys) error {
 	defer r.mu.Unlock()
 	current := r.keys.Load()
 	if active := current.Active(); active != nil && next.Find(active.ref.ID) == nil {
-		return fmt.Errorf("the active key %v is missing from the file: to change it, put a new key before it, and keep the old one until nothing needs it", active.ref)
+		return fmt.Errorf("the active key %v is missing from the key file: to change keys, add the new key as the first line, and keep the old key until no data needs it", active.ref)
 	}
 	for user, keysInUse := range r.users {
 		if err := next.Need(user, keysInUse()...); err != nil {

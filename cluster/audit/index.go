@@ -50,7 +50,7 @@ var (
 	indexNamePattern = lazyregexp.New(`^audit-[0-9]{6,12}\.index$`)
 	castagnoli       = crc32.MakeTable(crc32.Castagnoli)
 
-	errBadIndex = errors.New("the index does not belong to this audit file")
+	errBadIndex = errors.New("the search index does not belong to this audit file")
 )
 
 func indexFileName(number int) string { return fmt.Sprintf("audit-%06d.index", number) }

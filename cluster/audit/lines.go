@@ -47,7 +47,7 @@ var (
 	errMissingFile      = errors.New("the preceding audit file is missing or was replaced")
 	errUnterminatedLine = errors.New("the last line is incomplete, although a newer file follows")
 	errLineTooLong      = fmt.Errorf("the line is longer than %d bytes", maxLine)
-	errIndexDecreased   = errors.New("the line's index is lower than that of the previous line, and no record explains why")
+	errIndexDecreased   = errors.New("the line's Raft index is lower than that of the previous line, and no record explains why")
 )
 
 // walker verifies a chain line by line.

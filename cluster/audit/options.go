@@ -39,6 +39,6 @@ func (e *WriteError) Unwrap() error { return e.Err }
 
 var (
 	errStalled = errors.New("the disk hangs")
-	errBehind  = errors.New("a write has failed, so the latest changes are missing")
-	errClosed  = errors.New("the writer is closed")
+	errBehind  = errors.New("an earlier write failed, so the latest changes are missing from the audit log")
+	errClosed  = errors.New("the audit log is closed")
 )

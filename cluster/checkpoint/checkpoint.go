@@ -334,7 +334,7 @@ func (k *Checker) sendHalt(s raft.Server, markIndex uint64, votes map[string]Dig
 			return
 		}
 	}
-	k.Log.Warn("cannot tell a diverged member to halt", "server", s.ID, "error", err)
+	k.Log.Warn("cannot send the order to halt to a member whose state has diverged", "server", s.ID, "error", err)
 }
 
 func (k *Checker) callDigest(ctx context.Context, addr string, req digestRequest) (digestResponse, error) {

@@ -39,7 +39,7 @@ func (k *Checker) Answer(ctx context.Context, body []byte) ([]byte, error) {
 		return nil, &peer.Error{Code: peer.CodeBadRequest, Message: err.Error()}
 	}
 	if req.Server != k.Self {
-		return nil, &peer.Error{Code: peer.CodeRefused, Message: fmt.Sprintf("this is server %s, not %s", k.Self, req.Server)}
+		return nil, &peer.Error{Code: peer.CodeRefused, Message: fmt.Sprintf("the request reached the wrong server: this is %s, not %s", k.Self, req.Server)}
 	}
 	if len(req.Halt) > 0 {
 		return k.handleHalt(req)
@@ -73,7 +73,7 @@ func (k *Checker) handleHalt(req digestRequest) ([]byte, error) {
 		}
 	}
 	if !differ(votes) {
-		return nil, &peer.Error{Code: peer.CodeRefused, Message: "none of the reported digests differs from this node's"}
+		return nil, &peer.Error{Code: peer.CodeRefused, Message: "refusing to halt: all reported state digests match this node's"}
 	}
 	d := &Divergence{Index: req.Marked, Own: own, Voters: votes}
 	stop := k.Diverge(d)

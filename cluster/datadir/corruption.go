@@ -100,7 +100,7 @@ func ReadMark(dir string) (*Mark, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil
 	case errors.As(err, new(*DamageError)):
-		return &Mark{Path: path, Reason: "its checksum does not match; it marks earlier damage in this directory", Found: time.Now().UTC()}, nil
+		return &Mark{Path: path, Reason: "this file records earlier damage to the data directory, and its own checksum does not match", Found: time.Now().UTC()}, nil
 	case err != nil:
 		return nil, err
 	}

@@ -124,7 +124,7 @@ func initialize(dir, nodeID string) (Identity, error) {
 func NewInstance() (string, error) {
 	random, err := uuid.NewRandom()
 	if err != nil {
-		return "", fail(err, "no randomness")
+		return "", fail(err, "cannot generate random bytes")
 	}
 	return random.String()[:8], nil
 }
@@ -153,11 +153,11 @@ func ReadAny(dir string) (Identity, error) {
 	id.Sum = ""
 	switch {
 	case err != nil || id.Instance == "":
-		return Identity{}, fail(&DamageError{Path: path, Reason: "the file does not describe a data directory", Err: err}, "data directory %s", dir)
+		return Identity{}, fail(&DamageError{Path: path, Reason: "the file is not a valid identity file of a data directory", Err: err}, "data directory %s", dir)
 	case sum != "" && sum != checksum(&id), sum == "" && !hasOnlyKnownFields(b):
-		return Identity{}, fail(&DamageError{Path: path, Reason: "its checksum does not match"}, "data directory %s", dir)
+		return Identity{}, fail(&DamageError{Path: path, Reason: "the file's checksum does not match its content"}, "data directory %s", dir)
 	case id.Format != FormatPlain && id.Format != FormatEncrypted:
-		return Identity{}, fail(nil, "%s has format %d, this program reads %d and %d", path, id.Format, FormatPlain, FormatEncrypted)
+		return Identity{}, fail(nil, "%s has format %d, but this program reads only formats %d and %d", path, id.Format, FormatPlain, FormatEncrypted)
 	}
 	return id, nil
 }
@@ -177,12 +177,12 @@ func Check(dir, nodeID, raftID string) error {
 	id, err := Read(dir, nodeID)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return &DamageError{Path: path, Reason: "it is missing"}
+		return &DamageError{Path: path, Reason: "the file is missing"}
 	case err != nil:
 		if corruption := DamageIn(err); corruption != nil {
 			return corruption
 		}
-		return &DamageError{Path: path, Reason: "it can't be read", Err: err}
+		return &DamageError{Path: path, Reason: "the file can't be read", Err: err}
 	case id.RaftID() != raftID:
 		return &DamageError{Path: path, Reason: "the file belongs to another server"}
 	}

@@ -38,11 +38,11 @@ func CheckLogIsThere(path string, engine logstore.Engine, id Identity) error {
 	}
 	switch info, err := os.Stat(file); {
 	case errors.Is(err, fs.ErrNotExist):
-		return &DamageError{Path: file, Reason: "it is missing"}
+		return &DamageError{Path: file, Reason: "the file is missing"}
 	case err != nil:
 		return err
 	case info.Size() == 0:
-		return &DamageError{Path: file, Reason: "it is empty"}
+		return &DamageError{Path: file, Reason: "the file is empty"}
 	}
 	return nil
 }

@@ -51,10 +51,10 @@ func load(path string, r record) error {
 		return err
 	}
 	if err := json.Unmarshal(b, r); err != nil {
-		return &DamageError{Path: path, Reason: "it is not JSON", Err: err}
+		return &DamageError{Path: path, Reason: "the file is not valid JSON", Err: err}
 	}
 	if format, want, sum := r.envelopeFields(); *format != want || *sum != checksum(r) {
-		return &DamageError{Path: path, Reason: "its checksum does not match"}
+		return &DamageError{Path: path, Reason: "the file's checksum does not match its content"}
 	}
 	return nil
 }

@@ -99,7 +99,7 @@ func (d Disk) spaceError(space Space, wasLow bool) *Error {
 	case wasLow && space.Free < need+need/2:
 		return &Error{Path: d.Dir, Reason: fmt.Sprintf("%d MiB are free, and %d MiB are needed to resume writing", space.Free>>20, (need+need/2)>>20)}
 	case space.Free < need:
-		return &Error{Path: d.Dir, Reason: fmt.Sprintf("%d MiB are free, %d MiB must stay free", space.Free>>20, need>>20)}
+		return &Error{Path: d.Dir, Reason: fmt.Sprintf("only %d MiB are free, but at least %d MiB must stay free", space.Free>>20, need>>20)}
 	}
 	return nil
 }
@@ -116,7 +116,7 @@ func (d Disk) Try() error {
 		err = os.Remove(path)
 	}
 	if err != nil && IsFull(err) {
-		err = &Error{Path: d.Dir, Reason: "it takes no writes yet", Err: err}
+		err = &Error{Path: d.Dir, Reason: "a test write still fails", Err: err}
 	}
 	return err
 }

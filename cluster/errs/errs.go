@@ -111,7 +111,7 @@ type GivenUp struct{ ClusterID string }
 
 // Error implements error.
 func (g *GivenUp) Error() string {
-	return "this node's cluster was empty and is dissolved: it has given itself up for cluster " + g.ClusterID
+	return "this node's cluster had no data, and was dissolved so that the node can join another: it has given itself up for cluster " + g.ClusterID
 }
 
 // IsGivenUp reports whether err wraps a *GivenUp.

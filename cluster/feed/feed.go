@@ -22,7 +22,7 @@ const (
 const maxPageEntries = 256
 
 // ErrGone means that some of the requested changes are no longer retained.
-var ErrGone = errors.New("the changes after that index are no longer retained")
+var ErrGone = errors.New("the changes after the requested index are no longer retained")
 
 // Entry is a log entry with the results of its commands.
 type Entry = audit.Entry

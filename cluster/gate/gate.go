@@ -132,7 +132,7 @@ func (g *Gate) Reads(level int, entry func(tree.Time) []byte) (bool, error) {
 	}
 	term := g.Leads()
 	if term == nil {
-		return false, errs.New(errs.NoLeader, replica.ErrNotLeader, "it is not yet known whether all members support this entry")
+		return false, errs.New(errs.NoLeader, replica.ErrNotLeader, "cannot tell yet whether all members support the log format that this change needs; try again")
 	}
 	g.mu.Lock()
 	first := g.term != term.Number || g.level != level
@@ -257,7 +257,7 @@ func (g *Gate) CommandRead(ctx context.Context, cmd fsm.Command, encoded []byte)
 	if errors.As(err, &e) && e.Code == errs.OutcomeUnknown {
 		// Only the level entry's outcome is unknown. The command was not proposed, so it can be
 		// retried.
-		return errs.New(errs.NoLeader, e, "it is not yet known whether all members support this entry")
+		return errs.New(errs.NoLeader, e, "cannot tell yet whether all members support the log format that this change needs; try again")
 	}
 	return err
 }
@@ -269,7 +269,7 @@ func (g *Gate) checkSupported(ctx context.Context, level int) error {
 		return nil
 	}
 	if g.Config.Newest < level {
-		return errs.New(errs.NotReady, nil, "this node is configured not to use entries of level %d", level)
+		return errs.New(errs.NotReady, nil, "this change needs log format level %d, but this node is configured to use an older level", level)
 	}
 	return g.Members.AllRead(ctx, level)
 }

@@ -75,7 +75,7 @@ func (k *Keeper) sendToLeader(ctx context.Context, s keepalives) (Renewed, error
 		return Renewed{}, errs.New(errs.NoLeader, err, "the leader did not accept the renewal")
 	}
 	if len(resp) < 8 {
-		return Renewed{}, errs.New(errs.Internal, nil, "the leader's response has only %d bytes", len(resp))
+		return Renewed{}, errs.New(errs.Internal, nil, "the leader's response is truncated: it has only %d bytes", len(resp))
 	}
 	gone, err := readIDs(resp[8:])
 	return Renewed{gone, binary.BigEndian.Uint64(resp)}, err

@@ -20,7 +20,7 @@ func Certificates(name string, content []byte) ([]*x509.Certificate, error) {
 	certs := make([]*x509.Certificate, len(blocks))
 	for i, b := range blocks {
 		if b.Type != blockCertificate {
-			return nil, b.Refuse("the file contains a %q, but must contain only certificates", b.Type)
+			return nil, b.Refuse("the file contains a PEM block of type %q, but must contain only certificates", b.Type)
 		}
 		if certs[i], err = x509.ParseCertificate(b.Bytes); err != nil {
 			return nil, b.Refuse("%w", err)

@@ -70,7 +70,7 @@ func Duration(text string) (time.Duration, error) {
 		integer.Neg(integer)
 	}
 	if !integer.IsInt64() {
-		return 0, invalid(": it is too long")
+		return 0, invalid(": the duration is too long")
 	}
 	return time.Duration(integer.Int64()), nil
 }

@@ -18,7 +18,7 @@ type Number struct {
 
 // errNotNumber is for input that does not resemble a number. Other errors suggest a
 // correction.
-var errNotNumber = errors.New("it is no number")
+var errNotNumber = errors.New("the value is not a number")
 
 // IsNoNumber reports whether an error from ParseNumber means only that the input is
 // not a number, and so has no hint worth showing.
@@ -89,7 +89,7 @@ func parseUnsigned(text string, ratio bool) (Number, error) {
 		if truncate == "" {
 			truncate = "0"
 		}
-		return Number{}, fmt.Errorf("it could mean %s%s%s or %s.%s%s: omit the point, or write more or fewer than three decimals",
+		return Number{}, fmt.Errorf("the number is ambiguous, and could mean %s%s%s or %s.%s%s: omit the point, or use a number of decimals other than three",
 			integer, fraction, unit, integer, truncate, unit)
 	}
 	value, ok := new(big.Rat).SetString("0" + integer + "." + fraction + "0")
@@ -118,9 +118,9 @@ func commaError(text string) error {
 		return errNotNumber
 	}
 	if len(fraction) == 3 && len(integer) <= 3 && integer != "0" {
-		return fmt.Errorf("it could mean %s%s%s or %s.%s%s: write one of these", integer, fraction, unit, integer, fraction, unit)
+		return fmt.Errorf("the number is ambiguous: write either %s%s%s or %s.%s%s", integer, fraction, unit, integer, fraction, unit)
 	}
-	return fmt.Errorf("the comma parts thousands only; write %s.%s%s", integer, fraction, unit)
+	return fmt.Errorf("a comma can only separate thousands; for a decimal number, write %s.%s%s", integer, fraction, unit)
 }
 
 func onlyDigits(text string) string {
@@ -153,7 +153,7 @@ func hasUniformSeparator(digits string) bool {
 func Whole(text string) (int64, error) {
 	integer, err := parseInteger(text, "a whole number")
 	if err == nil && !integer.IsInt64() {
-		err = fmt.Errorf("a whole number is needed, not %q: it is too large", text)
+		err = fmt.Errorf("a whole number is needed, but %q is too large", text)
 	}
 	if err != nil {
 		return 0, err

@@ -41,14 +41,14 @@ var (
 // line, is an error and is never skipped.
 func PEM(name string, content []byte) ([]Block, error) {
 	if len(content) > 1 && content[0] == 0x30 && content[1] >= 0x80 {
-		return nil, errorAt(name, 0, "it is DER, and PEM is needed: openssl x509 -inform DER turns a certificate into it")
+		return nil, errorAt(name, 0, "the file is in DER format, but PEM is needed: convert a certificate with \"openssl x509 -inform DER\"")
 	}
 	text, err := decode(content) // text between blocks may be in any code page
 	if err != nil {
 		return nil, errorAt(name, 0, "%w", err)
 	}
 	if bytes.IndexByte(text, 0) >= 0 {
-		return nil, errorAt(name, 0, "it is not a PEM file: it is binary")
+		return nil, errorAt(name, 0, "this is a binary file, not a PEM file")
 	}
 	text = bytes.ReplaceAll(text, []byte(bom), nil)
 	text = joinedBlocksPattern.ReplaceAll(text, []byte("$1\n$2"))
@@ -67,7 +67,7 @@ func PEM(name string, content []byte) ([]Block, error) {
 			continue
 		case boundary == nil:
 		case boundary[1] == "BEGIN" && current != nil:
-			return nil, current.Refuse("the block has no end: another one begins in line %d", lineNum)
+			return nil, current.Refuse("the PEM block has no END line before the next BEGIN in line %d", lineNum)
 		case boundary[1] == "BEGIN":
 			current = &Block{File: name, Line: lineNum, Block: &pem.Block{Type: boundary[2]}}
 			lines.Reset()
@@ -81,15 +81,15 @@ func PEM(name string, content []byte) ([]Block, error) {
 			continue
 		}
 		if current.Block, _ = pem.Decode([]byte(lines.String())); current.Block == nil {
-			return nil, current.Refuse("the %s can't be read: its lines are damaged", boundary[2])
+			return nil, current.Refuse("cannot decode the %s block: its content is not valid PEM", boundary[2])
 		}
 		blocks, current = append(blocks, *current), nil
 	}
 	if current != nil {
-		return nil, current.Refuse("the block has no end")
+		return nil, current.Refuse("the PEM block has no END line")
 	}
 	if len(blocks) == 0 {
-		return nil, errorAt(name, 0, "it is not a PEM file: it has no BEGIN line")
+		return nil, errorAt(name, 0, "this is not a PEM file: it has no BEGIN line")
 	}
 	return blocks, nil
 }

@@ -70,10 +70,10 @@ func TestPEMErrors(t *testing.T) {
 		"typeset dashes":       {a + strings.Replace(b, "-----BEGIN", "———BEGIN", 1), "damaged"},
 		"lower case":           {a + strings.Replace(b, "BEGIN", "Begin", 1), "damaged"},
 		"no first line":        {a + b[strings.Index(b, "\n")+1:], "a PEM END line has no matching BEGIN line"},
-		"no last line":         {a[:strings.Index(a, "-----END")] + b, "f:1: the block has no end"},
-		"cut off":              {a + b[:len(b)/2], "the block has no end"},
+		"no last line":         {a[:strings.Index(a, "-----END")] + b, "f:1: the PEM block has no END line"},
+		"cut off":              {a + b[:len(b)/2], "the PEM block has no END line"},
 		"another end":          {a + strings.Replace(b, "END CERTIFICATE", "END X509 CRL", 1), "the END line is for a X509 CRL"},
-		"a strange character":  {a + strings.Replace(b, "M", "?", 1), "its lines are damaged"},
+		"a strange character":  {a + strings.Replace(b, "M", "?", 1), "its content is not valid PEM"},
 		"a letter missing":     {a + strings.Replace(b, "\nM", "\n", 1), ""},
 		"a key":                {a + key, `"PRIVATE KEY", but must contain only certificates`},
 		"nothing":              {"", "f: it is not a PEM file"},
@@ -86,7 +86,7 @@ func TestPEMErrors(t *testing.T) {
 		}
 	}
 	block, _ := pem.Decode([]byte(a))
-	if _, err := input.Certificates("f", block.Bytes); err == nil || !strings.Contains(err.Error(), "it is DER") {
+	if _, err := input.Certificates("f", block.Bytes); err == nil || !strings.Contains(err.Error(), "is in DER format") {
 		t.Errorf("DER: %v", err)
 	}
 }

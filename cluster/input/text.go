@@ -14,7 +14,7 @@ import (
 const bom = "\ufeff"
 
 // ErrWorkbook is the cause of Text's error for a spreadsheet in a binary format.
-var ErrWorkbook = errors.New("it is a spreadsheet workbook; a text file is needed")
+var ErrWorkbook = errors.New("the file is a spreadsheet workbook, but a text file is needed")
 
 // Text returns content as UTF-8, with "\n" line endings and no byte-order mark at
 // the start of any line. The file name is used in errors.
@@ -23,7 +23,7 @@ func Text(name string, content []byte) ([]byte, error) {
 		return nil, errorAt(name, 0, "%w", ErrWorkbook)
 	}
 	if tool := CompressedBy(content); tool != "" {
-		return nil, errorAt(name, 0, "it is compressed: unpack it first, with %s", tool)
+		return nil, errorAt(name, 0, "the file is compressed: unpack it first, with %s", tool)
 	}
 	text, err := decode(content)
 	if err != nil {
@@ -38,7 +38,7 @@ func Text(name string, content []byte) ([]byte, error) {
 			}
 			offset += size
 		}
-		return nil, errorAt(name, lineAt(text, offset), "a character is neither UTF-8 nor UTF-16: save the file as UTF-8")
+		return nil, errorAt(name, lineAt(text, offset), "the file is neither valid UTF-8 nor UTF-16: save it as UTF-8")
 	}
 	if offset := bytes.IndexByte(text, 0); offset >= 0 {
 		return nil, errorAt(name, lineAt(text, offset), "the file contains a zero byte, so it is not a text file")

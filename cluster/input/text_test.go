@@ -42,7 +42,7 @@ func TestText(t *testing.T) {
 		}
 	}
 	for content, want := range map[string]string{
-		"a\nk\xe4se\n":                   "f:2: a character is neither UTF-8 nor UTF-16",
+		"a\nk\xe4se\n":                   "f:2: the file is neither valid UTF-8 nor UTF-16",
 		"ab\n\x00":                       "f:2: the file contains a zero byte",
 		encodeUTF16LE("\ufeffab") + "\n": "f: the file looks like UTF-16, but ends",
 	} {
@@ -60,7 +60,7 @@ func TestSecret(t *testing.T) {
 			t.Errorf("%q: %q, %v", content, got, err)
 		}
 	}
-	for content, want := range map[string]string{"": "f: it is empty", " \n\ufeff": "f: it is empty", "s3cret\ns3cret": "f: it has several lines"} {
+	for content, want := range map[string]string{"": "f: the value is empty", " \n\ufeff": "f: the value is empty", "s3cret\ns3cret": "f: the value has several lines"} {
 		if _, err := input.Secret("f", []byte(content)); err == nil || !strings.HasPrefix(err.Error(), want) || strings.Contains(err.Error(), "s3cret") {
 			t.Errorf("%q: %v, want %q", content, err, want)
 		}

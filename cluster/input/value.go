@@ -32,9 +32,9 @@ func Secret(name string, content []byte) (string, error) {
 	secret := Trim(string(text))
 	switch {
 	case secret == "":
-		return "", errorAt(name, 0, "it is empty")
+		return "", errorAt(name, 0, "the value is empty")
 	case strings.Contains(secret, "\n"):
-		return "", errorAt(name, 0, "it has several lines, but must contain a single secret")
+		return "", errorAt(name, 0, "the value has several lines, but must be a single secret")
 	}
 	return secret, nil
 }

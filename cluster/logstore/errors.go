@@ -84,7 +84,7 @@ type WriteError struct {
 
 // Error implements error.
 func (e *WriteError) Error() string {
-	return fmt.Sprintf("log store %s: %s failed, no more writes: %v", e.Path, e.Op, e.Err)
+	return fmt.Sprintf("log store %s: %s failed, so the store accepts no more writes: %v", e.Path, e.Op, e.Err)
 }
 
 // Unwrap returns the cause.

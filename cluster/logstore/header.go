@@ -26,7 +26,7 @@ func (s *Store) loadHeader() error {
 	sealed, err := s.inner.Get(headerKey)
 	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		if s.last != 0 {
-			return &CorruptError{Path: s.path, Key: string(headerKey), Reason: "the file has log entries, but this record is missing"}
+			return &CorruptError{Path: s.path, Key: string(headerKey), Reason: "the file has log entries, but its header record is missing"}
 		}
 		if err := s.inner.Set(headerKey, sealValue(headerKey, encodeKeys(nil))); err != nil {
 			return &OpenError{Path: s.path, Err: err}
@@ -79,13 +79,13 @@ func (s *Store) checkKey(key []byte) error {
 	reason := ""
 	switch {
 	case len(key) == 0:
-		reason = "it is empty"
+		reason = "the key is empty"
 	case len(key) > maxStableKeyLen:
-		reason = fmt.Sprintf("it has %d bytes, more than %d", len(key), maxStableKeyLen)
+		reason = fmt.Sprintf("the key has %d bytes, the limit is %d", len(key), maxStableKeyLen)
 	case string(key) == string(headerKey), string(key) == string(usageKey):
 		reason = "the key is reserved for the log store"
 	case len(s.keys) >= maxStableKeys && !slices.Contains(s.keys, string(key)):
-		reason = fmt.Sprintf("there are %d keys already", len(s.keys))
+		reason = fmt.Sprintf("the store already has the maximum of %d keys", len(s.keys))
 	}
 	if reason != "" {
 		return &KeyError{Path: s.path, Reason: reason}

@@ -68,7 +68,7 @@ func openFile(path string) (*raftboltdb.BoltStore, error) {
 	case err != nil && !created:
 		return nil, err
 	case err == nil && !info.Mode().IsRegular():
-		return nil, errors.New("it is not a regular file")
+		return nil, errors.New("the path is not a regular file")
 	case err == nil && info.Mode().Perm()&0o077 != 0:
 		if err := os.Chmod(path, fileMode); err != nil {
 			return nil, err

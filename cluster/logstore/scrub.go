@@ -28,7 +28,7 @@ func (s *Store) Scrub(ctx context.Context, visit func(index uint64) error) error
 	for _, key := range append([]string{string(headerKey)}, s.stableKeys()...) {
 		if _, err := s.get(OpScrub, []byte(key)); err != nil {
 			if errors.Is(err, raftboltdb.ErrKeyNotFound) { // the header is the only key that is not listed
-				err = s.reportCorruptKey([]byte(key), "it is missing", nil)
+				err = s.reportCorruptKey([]byte(key), "the header record is missing", nil)
 			}
 			return err
 		}

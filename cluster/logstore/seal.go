@@ -94,19 +94,19 @@ func verifyLog(index uint64, outer *raft.Log) (reason string) {
 	case outer.Index != index:
 		return fmt.Sprintf("the record is labeled as entry %d", outer.Index)
 	case len(outer.Extensions) != 1 || outer.Extensions[0] != formatVersion:
-		return fmt.Sprintf("format version %v is not %d", outer.Extensions, formatVersion)
+		return fmt.Sprintf("the record has format version %v, expected %d", outer.Extensions, formatVersion)
 	case outer.Term != outerTerm || outer.Type != outerType ||
 		outer.AppendedAt != outerAppendedAt: // not Equal, which ignores the zone and spare bits
 		return "the record's envelope is damaged"
 	case len(outer.Data) < sealHeaderLen:
-		return fmt.Sprintf("the record has %d bytes, fewer than its header", len(outer.Data))
+		return fmt.Sprintf("the record is truncated: its %d bytes are too few for a header", len(outer.Data))
 	}
 	b := outer.Data
 	if want, got := binary.BigEndian.Uint32(b), entryChecksum(index, b[sealFlags:]); want != got {
-		return fmt.Sprintf("checksum %08x does not match %08x", got, want)
+		return fmt.Sprintf("the record's checksum is %08x, expected %08x", got, want)
 	}
 	if b[sealFlags]&^(flagAppendedAt|flagEncrypted) != 0 {
-		return "the record's header has a different format"
+		return "the record's header has an unexpected format"
 	}
 	return ""
 }
@@ -133,7 +133,7 @@ func openLog(outer *raft.Log, l *raft.Log, keys *atrest.Keys) (reason string, mi
 	}
 	extensionsLen := uint64(binary.BigEndian.Uint32(b[sealExtensions:]))
 	if extensionsLen > uint64(len(rest)) {
-		return "the record's header has a different format", missing
+		return "the record's header has an unexpected format", missing
 	}
 	*l = raft.Log{
 		Index:      outer.Index,
@@ -169,13 +169,13 @@ func sealValue(key, value []byte) []byte {
 
 func openValue(key, b []byte) (value []byte, reason string) {
 	if len(b) < valueHeaderLen {
-		return nil, fmt.Sprintf("the record has %d bytes, fewer than its header", len(b))
+		return nil, fmt.Sprintf("the record is truncated: its %d bytes are too few for a header", len(b))
 	}
 	if want, got := binary.BigEndian.Uint32(b[1:]), valueChecksum(key, b); want != got {
-		return nil, fmt.Sprintf("checksum %08x does not match %08x", got, want)
+		return nil, fmt.Sprintf("the record's checksum is %08x, expected %08x", got, want)
 	}
 	if b[0] != formatVersion {
-		return nil, fmt.Sprintf("format version %d is not %d", b[0], formatVersion)
+		return nil, fmt.Sprintf("the record has format version %d, expected %d", b[0], formatVersion)
 	}
 	return b[valueHeaderLen:], ""
 }

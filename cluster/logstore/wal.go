@@ -67,7 +67,7 @@ func openWAL(path string, segmentBytes int) (Inner, error) {
 	case err != nil:
 		return nil, err
 	case !info.IsDir():
-		return nil, errors.New("it is not a directory")
+		return nil, errors.New("the path is not a directory")
 	case info.Mode().Perm()&0o077 != 0:
 		if err := os.Chmod(path, dirMode); err != nil {
 			return nil, err
@@ -117,7 +117,7 @@ func checkNoSegments(path string) error {
 	if err != nil || found == nil {
 		return err
 	}
-	return &CorruptError{Path: path, Reason: "there are segments that " + metadb.FileName + " does not list"}
+	return &CorruptError{Path: path, Reason: "the directory contains log segments that " + metadb.FileName + " does not list"}
 }
 
 func (w *walInner) open(segmentBytes int) (err error) {
@@ -137,7 +137,7 @@ func (w *walInner) checkEnd() error {
 	default:
 		value, reason := openValue(floorKey, sealed)
 		if reason == "" && len(value) != 8 {
-			reason = fmt.Sprintf("it has %d bytes", len(value))
+			reason = fmt.Sprintf("the value has %d bytes, expected 8", len(value))
 		}
 		if reason != "" {
 			return &CorruptError{Path: w.stableFile(), Key: string(floorKey), Reason: reason}

@@ -233,7 +233,7 @@ func (w *pageWalker) bucket(e element) error {
 	visitor, known := w.buckets[name]
 	switch {
 	case !e.bucket:
-		return &CorruptError{Path: w.path, Reason: fmt.Sprintf("%q is no bucket", name)}
+		return &CorruptError{Path: w.path, Reason: fmt.Sprintf("the database entry %q is not a bucket", name)}
 	case !known:
 		return &CorruptError{Path: w.path, Reason: fmt.Sprintf("unexpected bucket %q", name)}
 	}
@@ -241,14 +241,14 @@ func (w *pageWalker) bucket(e element) error {
 	var b [bucketLen + pageHeaderLen]byte
 	header := b[:min(uint64(len(b)), e.size)]
 	if err := readAt(w.f, header, e.offset); err != nil || len(header) < bucketLen {
-		return &CorruptError{Path: w.path, Reason: fmt.Sprintf("bucket %q has %d bytes", name, e.size), Err: err}
+		return &CorruptError{Path: w.path, Reason: fmt.Sprintf("cannot read the header of bucket %q (%d bytes)", name, e.size), Err: err}
 	}
 	root := binary.NativeEndian.Uint64(header)
 	if root != 0 {
 		return w.tree(root, visit)
 	}
 	if len(header) < len(b) || binary.NativeEndian.Uint16(b[bucketLen+8:]) != pageLeaf {
-		return &CorruptError{Path: w.path, Reason: fmt.Sprintf("bucket %q has no page", name)}
+		return &CorruptError{Path: w.path, Reason: fmt.Sprintf("bucket %q has neither a root page nor a valid inline page", name)}
 	}
 	return w.leaf(page{offset: e.offset + bucketLen, size: e.size - bucketLen, data: b[bucketLen:]}, nil, nil, visit)
 }

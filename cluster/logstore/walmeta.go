@@ -55,7 +55,7 @@ func (l *segmentList) Load(dir string) (types.PersistentState, error) {
 	case reason != "":
 		return state, l.corrupt(reason)
 	case len(sums) != 8:
-		return state, l.corrupt(fmt.Sprintf("it has %d bytes", len(sums)))
+		return state, l.corrupt(fmt.Sprintf("the checksum record of the segment list has %d bytes, expected 8", len(sums)))
 	case binary.BigEndian.Uint32(sums) != l.current && binary.BigEndian.Uint32(sums[4:]) != l.current:
 		return state, l.corrupt("the checksum of the segment list does not match")
 	}

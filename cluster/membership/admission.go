@@ -30,7 +30,7 @@ func (m *Membership) authorizeJoin(ctx context.Context, j joinRequest) *peer.Err
 	if !ok || caller == peer.NodeOf(j.RaftID) || m.Replica.HasMember(caller) {
 		return nil
 	}
-	return &peer.Error{Code: peer.CodeRefused, Message: "node " + caller + " may not ask for node " + peer.NodeOf(j.RaftID) + " to join"}
+	return &peer.Error{Code: peer.CodeRefused, Message: "node " + caller + " is not a member, so it may not send a join request for node " + peer.NodeOf(j.RaftID) + ""}
 }
 
 // authorizePledge rejects a pledge request that names a node other than the caller. It also rejects a
@@ -44,7 +44,7 @@ func (m *Membership) authorizePledge(ctx context.Context, p pledgeRequest) *peer
 		return rejected
 	}
 	if caller >= m.NodeID {
-		return &peer.Error{Code: peer.CodeRefused, Message: "node " + caller + " does not begin a cluster with node " + m.NodeID + ": the lowest id does"}
+		return &peer.Error{Code: peer.CodeRefused, Message: "node " + caller + " may not bootstrap a cluster with node " + m.NodeID + ": only the node with the lowest id may"}
 	}
 	return nil
 }

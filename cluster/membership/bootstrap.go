@@ -43,7 +43,7 @@ func (m *Membership) Form() {
 	for !m.Settled() {
 		state := m.formOnce()
 		if old := m.forming.Swap(&state); old == nil || *old != state {
-			m.Log.Info("waiting for a cluster", "state", state)
+			m.Log.Info("waiting to join or form a cluster", "state", state)
 		}
 		select {
 		case <-m.Replica.Stopped():
@@ -67,16 +67,16 @@ func (m *Membership) formOnce() string {
 	}
 	m.tokenRejected.Store(false)
 	if m.BootstrapExpect == 0 || m.Joining() {
-		return "no member of a cluster answers at the join addresses" + problem
+		return "no cluster member responds at the --join addresses" + problem
 	}
 	group := []peer.Hello{m.Hello()}
 	for _, p := range peers {
 		if own := m.Owner.ClusterID(); own != "" && p.ClusterID != "" && p.ClusterID != own {
-			problem += fmt.Sprintf("; node %s belongs to cluster %s, this one to %s", p.NodeID, p.ClusterID, own)
+			problem += fmt.Sprintf("; node %s belongs to cluster %s, but this node belongs to cluster %s", p.NodeID, p.ClusterID, own)
 			continue
 		}
 		if p.Member {
-			return fmt.Sprintf("the cluster of node %s may dissolve to join another one", p.NodeID)
+			return fmt.Sprintf("waiting for node %s, whose empty cluster may be about to dissolve and join another cluster", p.NodeID)
 		}
 		if p.Expect != m.BootstrapExpect {
 			return fmt.Sprintf("node %s has --bootstrap-expect %d, but this node has %d", p.NodeID, p.Expect, m.BootstrapExpect)
@@ -86,12 +86,12 @@ func (m *Membership) formOnce() string {
 	slices.SortFunc(group, roster.CompareHello)
 	for i := 1; i < len(group); i++ {
 		if group[i].NodeID == group[i-1].NodeID {
-			return fmt.Sprintf("two nodes, at %s and %s, have the id %q", group[i-1].Peer, group[i].Peer, group[i].NodeID)
+			return fmt.Sprintf("two nodes, at %s and %s, have the same node id %q", group[i-1].Peer, group[i].Peer, group[i].NodeID)
 		}
 	}
 	switch {
 	case len(group) != m.BootstrapExpect:
-		return fmt.Sprintf("%d of %d nodes have been found%s", len(group), m.BootstrapExpect, problem)
+		return fmt.Sprintf("found %d of the %d nodes that --bootstrap-expect requires%s", len(group), m.BootstrapExpect, problem)
 	case group[0].RaftID != m.Self:
 		return fmt.Sprintf("waiting for node %s to bootstrap the cluster", group[0].NodeID)
 	}
@@ -155,7 +155,7 @@ func (m *Membership) requestJoin(ctx context.Context, p peer.Hello) string {
 		if errs.CodeIn(err) == errs.ClusterMismatch { // that cluster has dissolved; any other will do
 			err = errors.Join(err, m.setCluster("", ""))
 		}
-		return "asked to join: " + err.Error()
+		return "the request to join failed: " + err.Error()
 	}
 	return "joining; waiting for the leader"
 }
@@ -198,7 +198,7 @@ func (m *Membership) Settled() bool {
 // repeats it.
 func (m *Membership) Settle() {
 	if err := m.Owner.Settle(); err != nil && !signal.Closed(m.Replica.Stopped()) {
-		m.Log.Warn("cannot record yet that this node has joined", "error", err)
+		m.Log.Warn("cannot record in the data directory that this node has joined; will retry at the next start", "error", err)
 	}
 }
 
@@ -218,7 +218,7 @@ func (m *Membership) pledgeActive(id datadir.Identity) bool {
 func (m *Membership) handlePledge(p pledgeRequest) error {
 	id := m.Owner.Identity()
 	if p.ClusterID == "" || p.From == "" {
-		return errs.New(errs.Invalid, nil, "a bootstrap promise needs a cluster id and a sender")
+		return errs.New(errs.Invalid, nil, "the request to join a new cluster lacks the cluster id or the sender")
 	}
 	if id.ClusterID != "" && id.ClusterID != p.ClusterID && id.PledgedTo != p.From && m.pledgeActive(id) {
 		return errs.New(errs.ClusterMismatch, nil, "node %s has already promised to join the cluster that %s is bootstrapping", m.NodeID, id.PledgedTo)
@@ -240,7 +240,7 @@ func (m *Membership) bootstrap(ctx context.Context, group []peer.Hello) error {
 	if clusterID == "" {
 		random, err := uuid.NewRandom()
 		if err != nil {
-			return errs.New(errs.Internal, err, "no randomness")
+			return errs.New(errs.Internal, err, "cannot generate random bytes")
 		}
 		clusterID = random.String()
 	}

@@ -137,7 +137,7 @@ func (m *Membership) findForeignMembers() (members []peer.Hello, allResponded bo
 		if len(found) == 0 {
 			return members, len(problems) == 0
 		}
-		m.Log.Warn("the join addresses lead to another cluster; this cluster keeps running separately", "other", Describe(found), "own", m.Owner.ClusterID(), "reason", reason)
+		m.Log.Warn("the --join addresses lead to another cluster; this node stays in its own cluster", "other", Describe(found), "own", m.Owner.ClusterID(), "reason", reason)
 	}
 	return members, len(problems) == 0
 }
@@ -150,9 +150,9 @@ func (m *Membership) setBlockedReason(err error) {
 		m.foreign.blockedReason.Store(nil)
 		return
 	}
-	reason := "its own cluster has nothing stored, but it can't join the other one: " + err.Error()
+	reason := "its own cluster has no data, but it can't join the other one: " + err.Error()
 	if m.foreign.blockedReason.Store(&reason); previous == nil || *previous != reason {
-		m.Log.Info("this node does not join another cluster yet", "reason", err)
+		m.Log.Info("this node's cluster is empty, but the node cannot join the other cluster yet", "reason", err)
 	}
 }
 
@@ -185,15 +185,15 @@ func (m *Membership) StaysFor() string {
 	v := m.Replica.View()
 	switch {
 	case len(m.Join) == 0:
-		return "it has no join addresses"
+		return "this node has no --join addresses"
 	case err != nil || m.Replica.Leads() == nil && len(servers) == 1:
-		return "it has no leader yet"
+		return "this node's cluster has no leader yet"
 	case len(servers) != 1:
-		return fmt.Sprintf("it has %d members", len(servers))
+		return fmt.Sprintf("this node's cluster has %d members", len(servers))
 	case !v.Tree.Empty():
-		return "it has data"
+		return "this node's cluster has data"
 	case v.Tree.Rules() < tree.RulesSecond:
-		return fmt.Sprintf("its log has no entries of level %d yet", fsm.LevelRules)
+		return fmt.Sprintf("this node's log has not reached format level %d yet", fsm.LevelRules)
 	}
 	return ""
 }
@@ -275,9 +275,9 @@ func (m *Membership) checkJoinable(to peer.Hello) error {
 	case err != nil:
 		return err
 	case h.ClusterID != to.ClusterID || h.Leaving:
-		return errs.New(errs.NotReady, nil, "cluster %s may also be about to dissolve", to.ClusterID)
+		return errs.New(errs.NotReady, nil, "the other cluster, %s, may also be about to dissolve", to.ClusterID)
 	case h.NodeID == m.NodeID:
-		return errs.New(errs.MemberExists, nil, "the node at %s has the same id, %s", h.Peer, h.NodeID)
+		return errs.New(errs.MemberExists, nil, "the node at %s has the same node id as this one, %s", h.Peer, h.NodeID)
 	case h.NeedsToken && m.JoinToken == "":
 		return errs.New(errs.Forbidden, nil, "node %s requires a join token (create one with treenode cluster token new)", h.NodeID)
 	case roster.LevelOf(h) > m.Level:

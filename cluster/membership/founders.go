@@ -35,6 +35,6 @@ func (m *Membership) revokeExemption(ctx context.Context, id string) {
 		return
 	}
 	if _, err := m.proposeJoinToken(ctx, joinTokenRequest{Op: fsm.JoinTokenRevoke, Token: fsm.JoinToken{ID: id}}); err != nil {
-		m.Log.Warn("a node may still join without a token for a few days", "note", id, "reason", err)
+		m.Log.Warn("cannot revoke a temporary exemption from join tokens; a node may still join without a token for a few days", "note", id, "reason", err)
 	}
 }

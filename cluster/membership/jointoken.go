@@ -66,7 +66,7 @@ func parseJoinToken(text string) (id string, hash [sha256.Size]byte, ok bool) {
 // error does not quote text.
 func CheckJoinToken(text string) error {
 	if _, _, ok := parseJoinToken(text); !ok {
-		return errs.New(errs.Invalid, nil, "it is not a join token: a join token consists of tnj-, 16 hexadecimal digits, a dash and 64 more digits")
+		return errs.New(errs.Invalid, nil, "this is not a join token: a join token consists of tnj-, 16 hexadecimal digits, a dash and 64 more digits")
 	}
 	return nil
 }
@@ -77,7 +77,7 @@ func CheckJoinToken(text string) error {
 func (m *Membership) MakeJoinToken(ctx context.Context, node string, ttl time.Duration) (token JoinToken, text string, err error) {
 	var random [8 + 32]byte
 	if _, err := rand.Read(random[:]); err != nil {
-		return JoinToken{}, "", errs.New(errs.Internal, err, "no randomness")
+		return JoinToken{}, "", errs.New(errs.Internal, err, "cannot generate random bytes")
 	}
 	text = "tnj-" + hex.EncodeToString(random[:8]) + "-" + hex.EncodeToString(random[8:])
 	if token, err = m.AddJoinToken(ctx, text, node, ttl); err != nil {
@@ -196,7 +196,7 @@ func (m *Membership) changeJoinToken(ctx context.Context, r joinTokenRequest) (J
 func createdJoinToken(v *fsm.View, id string) (JoinToken, error) {
 	t, found := v.JoinToken(id)
 	if !found {
-		return JoinToken{}, errs.New(errs.Invalid, nil, "there are %d join tokens already: revoke some", fsm.JoinTokensMax)
+		return JoinToken{}, errs.New(errs.Invalid, nil, "the cluster already has the maximum of %d join tokens: revoke some first", fsm.JoinTokensMax)
 	}
 	return publicJoinToken(t), nil
 }
@@ -233,7 +233,7 @@ func (m *Membership) allowRejoin(ctx context.Context, node string) {
 		})
 	}
 	if err != nil {
-		m.Log.Warn("if the leader fails now, the node that is being replaced will need a join token", "node", node, "reason", err)
+		m.Log.Warn("cannot store the permission for a replaced node to rejoin; if the leader fails now, that node will need a join token", "node", node, "reason", err)
 	}
 }
 
@@ -251,7 +251,7 @@ func (m *Membership) hasExemption(id string) bool {
 func (m *Membership) useJoinToken(ctx context.Context, raftID, text string) error {
 	node := peer.NodeOf(raftID)
 	if text == "" {
-		return errs.New(errs.Forbidden, nil, "node %s is new to this cluster and has no join token (treenode cluster token new)", node)
+		return errs.New(errs.Forbidden, nil, "node %s is new to this cluster and has no join token: create one with \"treenode cluster token new\"", node)
 	}
 	id, hash, ok := parseJoinToken(text)
 	if !ok {
@@ -272,7 +272,7 @@ func (m *Membership) useJoinToken(ctx context.Context, raftID, text string) erro
 	case t.Node != "" && t.Node != node:
 		return errs.New(errs.Forbidden, nil, "join token %s is for node %s, not %s", id, t.Node, node)
 	case t.UsedBy != "" && t.UsedBy != raftID:
-		return errs.New(errs.Forbidden, nil, "join token %s was used by server %s", id, t.UsedBy)
+		return errs.New(errs.Forbidden, nil, "join token %s was already used by server %s", id, t.UsedBy)
 	case t.UsedBy == raftID:
 		return nil
 	}

@@ -53,7 +53,7 @@ func (m *Membership) checkMajorityWithout(ctx context.Context, voter raft.Server
 	slices.Sort(why)
 	node := peer.NodeOf(string(voter.ID))
 	return errs.New(errs.LastVoter, nil,
-		"the cluster needs %s while others are down: without it, only %d of %d voters would respond, which is not a majority. Down: %s. Start %s first. If a node is permanently lost, remove it first (treenode cluster remove %s), then %s",
+		"the cluster needs %s while other nodes are down: without it, only %d of %d voters would respond, which is not a majority. Down: %s. Start %s first. If a node is permanently lost, run \"treenode cluster remove %s\" before you remove %s",
 		node, remaining-len(absent), remaining, strings.Join(why, "; "), strings.Join(down, " and "), down[0], node)
 }
 
@@ -65,7 +65,7 @@ func (m *Membership) TakeVotes(ctx context.Context) {
 	m.pollMembers(ctx, demoteInterval, func(s raft.Server, all []raft.Server) {
 		if s.Suffrage != raft.Voter {
 			if err := m.notifyDemoted(ctx, s); err != nil {
-				m.Log.Debug("cannot notify a member of its demotion yet", "server", s.ID, "error", err)
+				m.Log.Debug("cannot yet notify a member that it was demoted to a non-voter", "server", s.ID, "error", err)
 			}
 			return
 		}

@@ -55,7 +55,7 @@ func (m *Membership) admit(ctx context.Context, j joinRequest, authorized bool) 
 	m.Gate.Lock()
 	defer m.Gate.Unlock()
 	if datadir.CheckNodeID(nodeID) != nil || nodeID == raftID {
-		return errs.New(errs.Invalid, nil, "%q is not the id of a server: node id, @, instance", raftID)
+		return errs.New(errs.Invalid, nil, "%q is not a valid server id: it must have the form NODE@INSTANCE", raftID)
 	}
 	// If the network authenticates peers, this proves that the server belongs to
 	// the node. The request itself does not, because it may have been forwarded.
@@ -64,15 +64,15 @@ func (m *Membership) admit(ctx context.Context, j joinRequest, authorized bool) 
 	case err != nil:
 		return errs.New(errs.Invalid, err, "server %s can't be reached at %s", raftID, addr)
 	case m.Replica.View().GivenUpFor() != "":
-		return errs.New(errs.ClusterMismatch, nil, "this cluster has given itself up for cluster %s", m.Replica.View().GivenUpFor())
+		return errs.New(errs.ClusterMismatch, nil, "this cluster was empty and has been dissolved; its node is joining cluster %s", m.Replica.View().GivenUpFor())
 	case h.ClusterID != "" && h.ClusterID != m.Owner.ClusterID():
 		return errs.New(errs.Invalid, nil, "node %s belongs to another cluster, %s", nodeID, h.ClusterID)
 	case h.RaftID != raftID:
 		return errs.New(errs.Invalid, nil, "the address belongs to server %s (at %s), not to %s", h.RaftID, addr, raftID)
 	case !voter && !h.NonVoter:
-		return errs.New(errs.Invalid, nil, "server %s would become a voter; start it as a non-voter", raftID)
+		return errs.New(errs.Invalid, nil, "cannot add server %s as a non-voter: start it with --nonvoter first", raftID)
 	case roster.LevelOf(h) < m.Gate.Level():
-		return errs.New(errs.Invalid, nil, "server %s (version %s) reads entries up to level %d, this cluster's log has level %d; upgrade it first",
+		return errs.New(errs.Invalid, nil, "server %s (version %s) supports log format levels up to %d, but this cluster uses level %d; upgrade it first",
 			raftID, h.Version, roster.LevelOf(h), m.Gate.Level())
 	}
 	servers, err := m.Replica.Configured()

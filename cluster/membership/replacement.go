@@ -75,7 +75,7 @@ func (m *Membership) storeRecord(id raft.ServerID, r replacement.Record) error {
 			return err
 		}
 		if _, err := rand.Read(change.Token.Hash[:]); err != nil { // a hash with no known secret
-			return errs.New(errs.Internal, err, "no randomness")
+			return errs.New(errs.Internal, err, "cannot generate random bytes")
 		}
 		if _, err := m.Gate.Append(fsm.EncodeJoinToken(at, change))(); err != nil {
 			return err
@@ -115,7 +115,7 @@ func (m *Membership) findDisplaced(ctx context.Context, j joinRequest, servers [
 			}
 		case node == j.Replaces:
 			if m.responds(ctx, s) {
-				return nil, errs.New(errs.MemberExists, nil, "node %s is to replace %s, which still answers: stop that first", nodeID, node)
+				return nil, errs.New(errs.MemberExists, nil, "node %s cannot replace %s, which is still running: stop the old node first", nodeID, node)
 			}
 		case sameAddr:
 			if !succeeds && r.State != replacement.Replaced || m.responds(ctx, s) {

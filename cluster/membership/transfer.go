@@ -26,7 +26,7 @@ func (m *Membership) HandOver(ctx context.Context) error {
 	if alone {
 		return nil
 	}
-	return errs.Wrap("hand leadership over", m.Replica.HandToAny(ctx, servers))
+	return errs.Wrap("transferring leadership", m.Replica.HandToAny(ctx, servers))
 }
 
 // TransferLeadership transfers leadership to the server with the given Raft ID or

@@ -104,7 +104,7 @@ func (c *Comparison) addNote(format string, args ...any) {
 func (c *Comparison) compareEntries(dirs [2]*Directory) (uint64, error) {
 	from, to := max(dirs[0].first, dirs[1].first), min(dirs[0].last, dirs[1].last)
 	if to == 0 || from > to {
-		c.addNote("the logs have no entry in common: only states can be compared")
+		c.addNote("the two logs have no entry in common, so only the states are compared")
 		return 0, nil
 	}
 	c.EntriesFrom, c.EntriesTo = from, to
@@ -169,7 +169,7 @@ func (c *Comparison) compareStates(dirs [2]*Directory, mismatch uint64) error {
 	if begin.differ() {
 		c.setStateMismatch(begin)
 		if from > 0 {
-			c.addNote("they may have diverged earlier: %d is the first index at which both states are available", from)
+			c.addNote("the states may have diverged earlier: %d is the first index at which both are available", from)
 		}
 		return nil
 	}
@@ -247,11 +247,11 @@ func (c *Comparison) explainEntryMismatch(dirs [2]*Directory) error {
 		}
 	}
 	if c.Index > committed {
-		c.addNote("entries up to %d are known to be committed, but this one is not: an entry that its leader could not commit "+
-			"is no fault, and is replaced when the node starts", committed)
+		c.addNote("entries up to %d are known to be committed, and the differing entry comes later: "+
+			"this is harmless if it was never committed, because the node then replaces it when it starts", committed)
 		return nil
 	}
-	c.addNote("entries up to %d are known to be committed, so the logs must not differ there", committed)
+	c.addNote("entries up to %d are known to be committed, so this difference between the logs is a real fault", committed)
 	return nil
 }
 
@@ -263,8 +263,8 @@ func (c *Comparison) explainHalts(dirs [2]*Directory) {
 		switch {
 		case h == nil:
 		case c.Same || c.Index > h.Index:
-			c.addNote("%s halted because its state at index %d had digest %v; what is in its directory does not lead there: "+
-				"the difference was in the memory of that process, or in the program it ran", d.Path, h.Index, h.Own)
+			c.addNote("%s halted because its state at index %d had digest %v, but its stored data does not reproduce that difference: "+
+				"the cause was in the memory of that process, or in the program it ran", d.Path, h.Index, h.Own)
 		default:
 			c.addNote("%s halted because its state at index %d had digest %v", d.Path, h.Index, h.Own)
 		}

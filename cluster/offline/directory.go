@@ -66,7 +66,7 @@ func fail(code cluster.Code, err error, format string, args ...any) *cluster.Err
 func OpenDirectory(path string, keys *atrest.Keys) (*Directory, error) {
 	d := &Directory{Path: path, keys: keys}
 	if datadir.HalfFounded(path) {
-		return nil, fail(cluster.CodeInvalid, nil, "the last step of restoring or recovering %s was interrupted: start the node on it once to finish that step", path)
+		return nil, fail(cluster.CodeInvalid, nil, "the last step of restoring or recovering %s was interrupted: start the node once with this directory to finish that step", path)
 	}
 	var err error
 	if d.identity, err = datadir.ReadAny(path); err != nil {
@@ -168,10 +168,10 @@ func (s *directorySnapshot) read() (*fsm.View, error) {
 		return nil, err
 	}
 	if !bytes.Equal(sum.Sum(nil), s.meta.CRC) {
-		return nil, errors.New("its CRC-64 does not match meta.json, so Raft would reject it")
+		return nil, errors.New("the snapshot's CRC-64 does not match meta.json, so Raft would reject it")
 	}
 	if v.Index > s.meta.Index {
-		return nil, fmt.Errorf("its state is at index %d, but meta.json says %d", v.Index, s.meta.Index)
+		return nil, fmt.Errorf("the snapshot's state is at index %d, but meta.json says %d", v.Index, s.meta.Index)
 	}
 	return v, nil
 }

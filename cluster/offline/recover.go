@@ -58,7 +58,7 @@ func (d *Directory) Recover(r Recovery) (_ Founded, err error) {
 	report := d.Report()
 	switch {
 	case d.diverged != nil:
-		return Founded{}, fail(cluster.CodeHalted, d.diverged, "the state in %s differs from that of most members; remove %s only if no other member is left",
+		return Founded{}, fail(cluster.CodeHalted, d.diverged, "the state in %s differs from that of most members; recover from another member, or if none is left, remove %s and try again",
 			d.Path, filepath.Join(d.Path, datadir.DivergedFile))
 	case len(report.Damage) > 0:
 		return Founded{}, fail(cluster.CodeInternal, nil, "%s is damaged: %s", d.Path, report.Damage[0])

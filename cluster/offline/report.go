@@ -226,7 +226,7 @@ func (d *Directory) stateReport(r *DirectoryReport) error {
 		if s := d.validSnapshotAt(i); s != nil && l != nil {
 			if replayed := d.applyOne(before, l); replayed != nil && replayed.Digest() != next.Digest() {
 				r.Contradictions = append(r.Contradictions, fmt.Sprintf(
-					"snapshot %s (index %d) has digest %v, but the entries before it lead to %v", s.meta.ID, i, datadir.Digest(next.Digest()), datadir.Digest(replayed.Digest())))
+					"snapshot %s (index %d) has digest %v, but replaying the log up to that index gives %v", s.meta.ID, i, datadir.Digest(next.Digest()), datadir.Digest(replayed.Digest())))
 			}
 		}
 		if _, wanted := marked[i]; wanted {
@@ -282,7 +282,7 @@ func (d *Directory) compareCheckpoints(r *DirectoryReport, marked map[uint64]*fs
 	}
 	c := known[sort.Search(len(known)-1, func(i int) bool { return differs(known[i]) })]
 	r.Contradictions = append(r.Contradictions, fmt.Sprintf(
-		"the checkpoint at index %d says that the state at %d has digest %v, but the entries lead to %v", c.Index, c.Marked, c.Digest, c.Own))
+		"the checkpoint at index %d says that the state at index %d has digest %v, but replaying the log gives %v", c.Index, c.Marked, c.Digest, c.Own))
 }
 
 // StateOf summarizes a state and checks all its invariants.

@@ -96,7 +96,7 @@ func Restore(r Restoration) (Founded, error) {
 	case r.DataDir == "":
 		return Founded{}, fail(cluster.CodeInvalid, nil, "a data directory is needed")
 	case r.RaftLog != logstore.EngineBolt && r.RaftLog != logstore.EngineWAL:
-		return Founded{}, fail(cluster.CodeInvalid, nil, "raft-log %q is not one of %s, %s", r.RaftLog, logstore.EngineWAL, logstore.EngineBolt)
+		return Founded{}, fail(cluster.CodeInvalid, nil, "raft-log is %q; it must be %s or %s", r.RaftLog, logstore.EngineWAL, logstore.EngineBolt)
 	case err != nil:
 		return Founded{}, fail(cluster.CodeInvalid, nil, "advertise: %q is not host:port", r.Advertise)
 	}
@@ -117,7 +117,7 @@ func Restore(r Restoration) (Founded, error) {
 func (f newCluster) create(raise fsm.Raise) (Founded, error) {
 	var err error
 	if f.view, err = f.view.Raised(raise); err != nil {
-		return Founded{}, fail(cluster.CodeInvalid, err, "cannot raise the generations and revision of the state")
+		return Founded{}, fail(cluster.CodeInvalid, err, "cannot increase the generations and the revision of the restored state")
 	}
 	if f.view, err = f.withJoinExemptions(); err != nil {
 		return Founded{}, fail(cluster.CodeInternal, err, "no randomness")
@@ -146,7 +146,7 @@ func checkEmpty(dir string) (missing bool, err error) {
 	}
 	for _, e := range entries {
 		if e.Name() != "lost+found" && e.Name() != datadir.FoundingDir {
-			return false, fail(cluster.CodeInvalid, nil, "data directory %s is not empty: it has %s; restore into an empty directory", dir, filepath.Join(dir, e.Name()))
+			return false, fail(cluster.CodeInvalid, nil, "data directory %s is not empty: it contains %s; restore into an empty directory", dir, filepath.Join(dir, e.Name()))
 		}
 	}
 	return false, nil

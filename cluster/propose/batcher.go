@@ -77,7 +77,7 @@ func (b *batcher) enqueue(ctx context.Context, command, note []byte, from *sourc
 	default:
 	}
 	if !b.queuedBytes.reserve(p.size()) {
-		return nil, errs.New(errs.Busy, nil, "queued commands use %d bytes, the limit is %d", b.queuedBytes.used.Load(), QueueBytesMax)
+		return nil, errs.New(errs.Busy, nil, "the node is busy: queued commands use %d bytes, the limit is %d", b.queuedBytes.used.Load(), QueueBytesMax)
 	}
 	p.group = markArrived(ctx)
 	select {
@@ -86,7 +86,7 @@ func (b *batcher) enqueue(ctx context.Context, command, note []byte, from *sourc
 		return p, nil
 	default:
 		b.queuedBytes.release(p.size())
-		return nil, errs.New(errs.Busy, nil, "%d commands are already queued", QueueMax)
+		return nil, errs.New(errs.Busy, nil, "the node is busy: %d commands are already queued", QueueMax)
 	}
 }
 

@@ -66,12 +66,12 @@ func (req *chooseRequest) finish(result fsm.Result, err error) {
 func (pr *Proposer) Choose(ctx context.Context, q Question) (fsm.Result, error) {
 	size := bytesPerConsumer * len(q.Choice.Consumers)
 	if !pr.normalBudget.reserve(size) {
-		return fsm.Result{}, errs.New(errs.Busy, nil, "commands in flight use %d bytes, the limit is %d", pr.normalBudget.used.Load(), pr.normalBudget.limit)
+		return fsm.Result{}, errs.New(errs.Busy, nil, "the node is busy: commands in progress use %d bytes, the limit is %d", pr.normalBudget.used.Load(), pr.normalBudget.limit)
 	}
 	defer pr.normalBudget.release(size)
 	from, err := pr.sourceFromContext(ctx)
 	if err != nil {
-		return fsm.Result{}, errs.New(errs.Invalid, err, "invalid request origin")
+		return fsm.Result{}, errs.New(errs.Invalid, err, "the caller's identity is invalid")
 	}
 	q.User = from.user()
 	return pr.instrument(ctx, func(Span) (fsm.Result, error) {
@@ -240,7 +240,7 @@ func (pr *Proposer) chooseBatch(group []*chooseRequest, pending []*choiceBatch, 
 			select {
 			case slowQueue <- req:
 			default:
-				req.finish(fsm.Result{}, errs.New(errs.Deadline, err, "the search exceeded its limit"))
+				req.finish(fsm.Result{}, errs.New(errs.Deadline, err, "the search for free resources exceeded its limit"))
 			}
 		case err != nil:
 			req.finish(fsm.Result{}, errs.New(errs.Internal, err, "cannot evaluate the scheduling request"))
@@ -414,7 +414,7 @@ func (pr *Proposer) AnswerChoose(ctx context.Context, body []byte) ([]byte, erro
 		return nil, &peer.Error{Code: peer.CodeBadRequest, Message: err.Error()}
 	}
 	if from == nil && pr.Config.Authorize != nil {
-		return nil, &peer.Error{Code: peer.CodeForbidden, Message: "the change has no origin; use the same authentication settings on every node"}
+		return nil, &peer.Error{Code: peer.CodeForbidden, Message: "the forwarded change does not identify its caller; use the same authentication settings on every node"}
 	}
 	if err := pr.authorize(from, claim); err != nil {
 		return appendResult(nil, fsm.Result{}, err), nil

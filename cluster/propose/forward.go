@@ -109,7 +109,7 @@ func (pr *Proposer) chooseFormat(ctx context.Context, leader string, batch []*pr
 	if cached == nil || cached.raftID != string(id) || cached.level < fsm.LevelOrigins && time.Since(cached.checkedAt) > levelRecheckInterval {
 		hello, err := pr.Greet(ctx, leader)
 		if err == nil && hello.RaftID != string(id) {
-			err = fmt.Errorf("found server %s at %s", hello.RaftID, leader)
+			err = fmt.Errorf("a different server, %s, responds at the leader's address %s", hello.RaftID, leader)
 		}
 		if err != nil {
 			return formatCommands, errs.New(errs.NoLeader, err, "cannot query the log format level of leader %s", id)
@@ -132,7 +132,7 @@ func checkForwarded(f forwardedCommand) (fsm.Command, *source, error) {
 	}
 	from, err := decodeSource(f.origin)
 	if err != nil {
-		return fsm.Command{}, nil, &peer.Error{Code: peer.CodeBadRequest, Message: fmt.Sprintf("cannot decode the command's origin: %v", err)}
+		return fsm.Command{}, nil, &peer.Error{Code: peer.CodeBadRequest, Message: fmt.Sprintf("cannot decode the caller's identity in the forwarded command: %v", err)}
 	}
 	return cmd, from, nil
 }
@@ -153,7 +153,7 @@ func (pr *Proposer) enqueueForwarded(ctx context.Context, f forwardedCommand, fo
 			legacySender = !supported
 		}
 		if !legacySender {
-			err := errs.New(errs.Forbidden, nil, "the change has no origin; use the same authentication settings on every node")
+			err := errs.New(errs.Forbidden, nil, "the forwarded change does not identify its caller; use the same authentication settings on every node")
 			if format == formatCommands { // older senders do not know CodeForbidden
 				return nil, &peer.Error{Code: peer.CodeRefused, Message: err.Error()}
 			}

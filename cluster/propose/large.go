@@ -37,7 +37,7 @@ func (pr *Proposer) encode(cmd fsm.Command) (command []byte, size int, err error
 		return unpacked, len(unpacked), nil
 	}
 	if pr.Level() < fsm.LevelRules { // some member may not support packed commands
-		return nil, 0, errs.New(errs.TooLarge, nil, "the command has %d bytes, the limit is %d; split it", len(unpacked), CommandBytesMax)
+		return nil, 0, errs.New(errs.TooLarge, nil, "the command has %d bytes, the limit is %d; split it into smaller transactions", len(unpacked), CommandBytesMax)
 	}
 	packed, err := cmd.Pack()
 	if err != nil {
@@ -56,7 +56,7 @@ func checkSize(command []byte) error {
 		limit = PackedBytesMax
 	}
 	if len(command) > limit {
-		return errs.New(errs.TooLarge, nil, "the command has %d bytes, the limit is %d; split it", len(command), limit)
+		return errs.New(errs.TooLarge, nil, "the command has %d bytes, the limit is %d; split it into smaller transactions", len(command), limit)
 	}
 	return nil
 }

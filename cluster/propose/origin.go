@@ -100,22 +100,22 @@ func (s *source) check() error {
 		return err
 	}
 	if len(s.roles) > maxRoles {
-		return fmt.Errorf("there are %d roles, the limit is %d", len(s.roles), maxRoles)
+		return fmt.Errorf("the caller has %d roles, the limit is %d", len(s.roles), maxRoles)
 	}
 	for _, r := range s.roles {
 		if len(r) > maxRoleBytes {
-			return fmt.Errorf("a role has %d bytes, the limit is %d", len(r), maxRoleBytes)
+			return fmt.Errorf("a role name has %d bytes, the limit is %d", len(r), maxRoleBytes)
 		}
 		if strings.HasPrefix(r, attributePrefix) {
-			return errors.New("a role begins with a zero byte")
+			return errors.New("a role name begins with a zero byte")
 		}
 	}
 	if len(s.attributes) > maxRoles {
-		return fmt.Errorf("there are %d attributes, the limit is %d", len(s.attributes), maxRoles)
+		return fmt.Errorf("the caller has %d attributes, the limit is %d", len(s.attributes), maxRoles)
 	}
 	for _, a := range s.attributes {
 		if len(a) > maxAttributeBytes {
-			return fmt.Errorf("an attribute has %d bytes, the limit is %d", len(a), maxAttributeBytes)
+			return fmt.Errorf("an attribute of the caller has %d bytes, the limit is %d", len(a), maxAttributeBytes)
 		}
 	}
 	return nil
@@ -171,7 +171,7 @@ func (s *source) size() int {
 	return size
 }
 
-var errTruncatedOrigin = errors.New("truncated origin")
+var errTruncatedOrigin = errors.New("the encoded identity of the caller is truncated")
 
 // attributePrefix marks an attribute in the encoded list of roles. A leader that predates attributes
 // sees a role that matches no policy rule.

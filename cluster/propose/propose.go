@@ -46,12 +46,12 @@ func (pr *Proposer) proposeUntilDone(ctx context.Context, cmd fsm.Command, span 
 	}
 	budget := pr.budgetFor(command)
 	if !budget.reserve(size) {
-		return fsm.Result{}, errs.New(errs.Busy, nil, "commands in flight use %d bytes, the limit is %d", budget.used.Load(), budget.limit)
+		return fsm.Result{}, errs.New(errs.Busy, nil, "the node is busy: commands in progress use %d bytes, the limit is %d", budget.used.Load(), budget.limit)
 	}
 	defer budget.release(size)
 	from, err := pr.sourceFromContext(ctx)
 	if err != nil {
-		return fsm.Result{}, errs.New(errs.Invalid, err, "invalid request origin")
+		return fsm.Result{}, errs.New(errs.Invalid, err, "the caller's identity is invalid")
 	}
 	return retry.UntilDone(withSpan(ctx, span), pr, pr.Timeout, func(ctx context.Context) (fsm.Result, error) {
 		return pr.proposeOnce(ctx, cmd, command, from)

@@ -74,12 +74,12 @@ func (pr *Proposer) ChooseInTurn(ctx context.Context, q Question, t Turn) (fsm.R
 	}
 	size := bytesPerConsumer * len(q.Choice.Consumers)
 	if !pr.waitingBudget.reserve(size) {
-		return fsm.Result{}, nil, errs.New(errs.Busy, nil, "the waiting claims at this node have %d bytes, the limit is %d", pr.waitingBudget.used.Load(), pr.waitingBudget.limit)
+		return fsm.Result{}, nil, errs.New(errs.Busy, nil, "too many claims are waiting at this node: they use %d bytes, the limit is %d", pr.waitingBudget.used.Load(), pr.waitingBudget.limit)
 	}
 	defer pr.waitingBudget.release(size)
 	from, err := pr.sourceFromContext(ctx)
 	if err != nil {
-		return fsm.Result{}, nil, errs.New(errs.Invalid, err, "invalid request origin")
+		return fsm.Result{}, nil, errs.New(errs.Invalid, err, "the caller's identity is invalid")
 	}
 	q.User = from.user()
 	ctx, cancel := retry.WithDeadline(ctx, pr.Timeout)

@@ -139,7 +139,7 @@ func (q *Quorum) Without(ctx context.Context, l *replica.Term, servers []raft.Se
 	defer cancel()
 	agreed, voters := q.countFollowers(ctx, l, servers, excluded)
 	if agreed <= voters/2 || q.Leads() != l {
-		return errs.New(errs.NotReady, nil, "only %d of %d voters are available without %s; that is not a majority, so its data may still be needed", agreed, voters, excluded)
+		return errs.New(errs.NotReady, nil, "only %d of %d voters are available without %s; that is not a majority, so that node's data may still be needed", agreed, voters, excluded)
 	}
 	return nil
 }
@@ -149,7 +149,7 @@ func EncodeIndex(index uint64) []byte { return binary.BigEndian.AppendUint64(nil
 
 func decodeIndex(b []byte) (uint64, error) {
 	if len(b) != 8 {
-		return 0, &peer.Error{Code: peer.CodeBadRequest, Message: "an index must have 8 bytes"}
+		return 0, &peer.Error{Code: peer.CodeBadRequest, Message: "the log index in the peer's message is not 8 bytes long"}
 	}
 	return binary.BigEndian.Uint64(b), nil
 }

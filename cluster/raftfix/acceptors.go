@@ -129,7 +129,7 @@ func (p *peerLayer) forward() {
 		}
 		if sender := senderOf(rpc); sender != p.name {
 			p.mux.log.Warn("rejected a peer's message that was sent in another node's name", "peer", p.name, "claimed", sender)
-			rpc.Respond(nil, errors.New("node "+p.name+" may not speak for node "+sender))
+			rpc.Respond(nil, errors.New("node "+p.name+" may not send messages in the name of node "+sender))
 			continue
 		}
 		select {

@@ -26,7 +26,7 @@ type position struct{ index, term uint64 }
 var (
 	// errOldSnapshot rejects a leader's snapshot that would leave a gap before the
 	// log.
-	errOldSnapshot = errors.New("the snapshot ends before the log of this server begins")
+	errOldSnapshot = errors.New("the leader's snapshot is too old: it ends before the first entry of this server's log")
 	// ErrLogReplaced stops a node whose log conflicted with the leader's snapshot
 	// and was deleted. Raft must restart to see the log's new end.
 	ErrLogReplaced = errors.New("replaced a conflicting log with the leader's snapshot")

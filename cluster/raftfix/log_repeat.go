@@ -85,6 +85,6 @@ func (r *repeats) checkEnd(c condition) {
 	}
 	delete(r.active, c)
 	if seen.count > 1 {
-		r.log.Info("no longer occurs: "+c.message, "about", c.about, "times", seen.count, "last", seen.last)
+		r.log.Info("this message has stopped repeating: "+c.message, "about", c.about, "times", seen.count, "last", seen.last)
 	}
 }

@@ -86,7 +86,7 @@ func TestLastingConditionIsLoggedAtStartAndEnd(t *testing.T) {
 			synctest.Wait()
 			mu.Lock()
 			defer mu.Unlock()
-			if text := out.String(); strings.Count(text, "[WARN]") != starts || strings.Count(text, "no longer occurs") != ends {
+			if text := out.String(); strings.Count(text, "[WARN]") != starts || strings.Count(text, "has stopped repeating") != ends {
 				t.Fatalf("got this log, want %d warnings and %d ends:\n%s", starts, ends, text)
 			}
 		}

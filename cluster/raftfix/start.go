@@ -46,7 +46,7 @@ func start(c *raft.Config, machine raft.FSM, s *store, snaps raft.SnapshotStore,
 	o, ok := <-done
 	switch {
 	case !ok:
-		return nil, fmt.Errorf("%w: the log failed", ErrNoStart)
+		return nil, fmt.Errorf("%w: the log store failed", ErrNoStart)
 	case o.err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrNoStart, o.err)
 	}

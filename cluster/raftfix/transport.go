@@ -184,7 +184,7 @@ func (t Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, 
 	return t.NetworkTransport.InstallSnapshot(id, t.hooks.target(id, target), args, resp, data)
 }
 
-var errTimeoutNowExpired = errors.New("the follower did not confirm that it takes over leadership")
+var errTimeoutNowExpired = errors.New("the follower did not confirm the leadership transfer in time")
 
 // TimeoutNow implements raft.Transport, with the timeout Hooks.HandOver. Raft
 // accepts no commands until this call returns, even after it has abandoned the

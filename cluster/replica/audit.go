@@ -123,5 +123,5 @@ func (r *Replica) syncAudit(index uint64) error {
 	if r.audit == nil {
 		return nil
 	}
-	return errs.Wrap("the audit", r.audit.Sync(index))
+	return errs.Wrap("flushing the audit log", r.audit.Sync(index))
 }

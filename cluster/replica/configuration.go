@@ -28,7 +28,7 @@ func (r *Replica) Servers() ([]raft.Server, error) {
 func (r *Replica) Configured() ([]raft.Server, error) {
 	future := r.raft.GetConfiguration()
 	if err := future.Error(); err != nil {
-		return nil, errs.New(errs.NotReady, err, "no configuration")
+		return nil, errs.New(errs.NotReady, err, "cannot read the list of cluster members")
 	}
 	return slices.Clone(future.Configuration().Servers), nil
 }

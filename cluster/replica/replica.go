@@ -164,7 +164,7 @@ func (r *Replica) Open() (hasLog bool, err error) {
 	}
 	cached, err := raft.NewLogCache(logCacheEntries, r.store)
 	if err != nil {
-		return false, errs.New(errs.Internal, err, "log cache")
+		return false, errs.New(errs.Internal, err, "cannot create the log cache")
 	}
 	r.ahead = logstore.NewAhead(cached, r.leadsOtherVoters)
 	if err := raftfix.BeginAgain(raftfix.Storage{Log: r.store, Stable: r.store, Snapshots: r.snapshots}); err != nil {

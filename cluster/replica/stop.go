@@ -31,7 +31,7 @@ func (r *Replica) Stop(cause error) {
 		}
 		if d := datadir.DamageIn(cause); d != nil {
 			if err := datadir.LeaveMark(r.config.DataDir, d); err != nil {
-				r.log.Warn("cannot record the damage for the next start", "error", err)
+				r.log.Warn("cannot mark the data directory as damaged for the next start", "error", err)
 			}
 		}
 		if !errors.Is(cause, ErrClosed) {
@@ -140,10 +140,10 @@ func (r *Replica) stopDiverged(halt *fsm.Halt, d *datadir.Divergence) {
 	select {
 	case err := <-saved:
 		if err != nil {
-			r.log.Error("cannot record the divergence in the data directory", "error", err)
+			r.log.Error("cannot record in the data directory that this node's state has diverged", "error", err)
 		}
 	case <-time.After(r.config.Timing.Stall):
-		r.log.Error("cannot record the divergence in the data directory", "error", "the disk hangs")
+		r.log.Error("cannot record in the data directory that this node's state has diverged", "error", "the disk hangs")
 	}
 	r.Stop(halt)
 }

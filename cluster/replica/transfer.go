@@ -58,7 +58,7 @@ func (r *Replica) HandToAny(ctx context.Context, servers []raft.Server) error {
 		}
 	}
 	if best == nil {
-		return errs.New(errs.Busy, nil, "no other voter has the complete log")
+		return errs.New(errs.Busy, nil, "cannot transfer leadership: no other voter has the complete log")
 	}
 	return r.HandTo(ctx, *best)
 }

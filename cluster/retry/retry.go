@@ -51,7 +51,7 @@ func UntilDone[T any](ctx context.Context, n Node, timeout time.Duration, attemp
 		}
 		if !retriable || ctx.Err() != nil {
 			if maybeApplied && e.Code != errs.OutcomeUnknown {
-				e = errs.New(errs.OutcomeUnknown, e, "an attempt may have succeeded")
+				e = errs.New(errs.OutcomeUnknown, e, "the outcome is unknown: an earlier attempt may have succeeded")
 			}
 			var zero T
 			return zero, e

@@ -55,7 +55,7 @@ func (a Caller) GreetNode(ctx context.Context, addr, nodeID string) (peer.Hello,
 		err = json.Unmarshal(b, &h)
 	}
 	if err == nil && identity.Name != "" && (h.NodeID != identity.Name || peer.NodeOf(h.RaftID) != identity.Name) {
-		err = errs.New(errs.Invalid, nil, "node %s at %s says that it is server %s of node %s", identity.Name, addr, h.RaftID, h.NodeID)
+		err = errs.New(errs.Invalid, nil, "the peer authenticated as node %s at %s, but claims to be server %s of node %s", identity.Name, addr, h.RaftID, h.NodeID)
 	}
 	if err != nil {
 		return peer.Hello{}, err
@@ -68,7 +68,7 @@ func (a Caller) GreetNode(ctx context.Context, addr, nodeID string) (peer.Hello,
 func (a Caller) Ask(ctx context.Context, addr string, verb peer.Verb, request any) error {
 	body, err := json.Marshal(request)
 	if err != nil {
-		return errs.New(errs.Internal, err, "request can't be encoded")
+		return errs.New(errs.Internal, err, "cannot encode the request to the peer")
 	}
 	b, err := a.Call(ctx, addr, verb, body)
 	if err != nil {
@@ -122,7 +122,7 @@ type Admin struct {
 // nodeID.
 func SpeaksFor(ctx context.Context, nodeID string) *peer.Error {
 	if authenticated, ok := peer.Name(ctx); ok && authenticated != nodeID {
-		return &peer.Error{Code: peer.CodeRefused, Message: "node " + authenticated + " may not speak for node " + nodeID}
+		return &peer.Error{Code: peer.CodeRefused, Message: "node " + authenticated + " may not send requests in the name of node " + nodeID}
 	}
 	return nil
 }

@@ -126,7 +126,7 @@ func (r *Roster) OpenSeat(hasLog bool) error {
 	s := &r.clearance
 	record, err := datadir.ReadSeat(r.DataDir)
 	if err != nil {
-		r.Log.Warn("the record that detects copies of this directory is damaged: cannot tell whether it was copied", "error", err)
+		r.Log.Warn("cannot tell whether this data directory was copied: the file that detects copies is damaged", "error", err)
 	}
 	now, err := datadir.Look(r.DataDir)
 	if err != nil {
@@ -146,7 +146,7 @@ func (r *Roster) OpenSeat(hasLog bool) error {
 	s.record, s.opened = record, time.Now()
 	heard, err := datadir.ReadHeard(r.DataDir)
 	if err != nil {
-		r.Log.Warn("cannot read the record of the other members' progress; asking them again", "error", err)
+		r.Log.Warn("cannot read the file that records the other members' log positions; asking the members again", "error", err)
 	}
 	s.peers.Load(heard.Servers)
 	s.peers.Save = func(all []witness.Claim) error { return datadir.Heard{Servers: all}.Save(r.DataDir) }
@@ -177,7 +177,7 @@ func (r *Roster) grantClearance() {
 			err = s.record.Save(r.DataDir)
 		}
 		if err != nil { // the next start checks again
-			r.Log.Warn("cannot write the record that detects copies of this directory; will retry at the next start", "error", err)
+			r.Log.Warn("cannot write the file that detects copies of this data directory; will retry at the next start", "error", err)
 		}
 		close(s.granted)
 	})
@@ -241,15 +241,15 @@ func (r *Roster) requestClearance() (_ fault.Fault, err error) {
 	removalConfirmed := c.isRemoved(s.evidence)
 	switch original := cmp.Or(c.originalAddr, s.duplicateAddr); {
 	case original != "":
-		return fault.Fault{Code: fault.Duplicate, Message: "server " + r.Self + " runs at " + original + ", and this is a copy of its directory; give this node an empty directory and a node id of its own"}, nil
+		return fault.Fault{Code: fault.Duplicate, Message: "server " + r.Self + " is already running at " + original + ", and this is a copy of its directory; give this node an empty data directory and a different node id"}, nil
 	case s.rollback != "":
-		return fault.Fault{}, r.outdatedError("it is an older copy of the data directory: " + s.rollback)
+		return fault.Fault{}, r.outdatedError("this is an older copy of the data directory: " + s.rollback)
 	case joined && s.isSuperseded(r.Self, r.Network.Addr(), copied):
-		return fault.Fault{}, r.outdatedError("it is an older copy of the data directory: its node has been rebuilt since")
+		return fault.Fault{}, r.outdatedError("this is an older copy of the data directory: the node has been rebuilt since the copy was made")
 	case joined && removalConfirmed:
 		return fault.Fault{}, replica.ErrRemoved
 	case joined && (s.removed || !c.claim.Trusted && !slices.ContainsFunc(s.latest, r.IsSelf)):
-		return fault.Fault{Code: fault.AwaitLeader, Message: "other members no longer list it; to learn whether it was removed, it waits for a majority of the others to have a leader"}, nil
+		return fault.Fault{Code: fault.AwaitLeader, Message: "other members no longer list this node; to learn whether it was removed, it waits for a majority of the others to have a leader"}, nil
 	case copied:
 		return r.clearCopy(s)
 	}
@@ -260,30 +260,30 @@ func (r *Roster) requestClearance() (_ fault.Fault, err error) {
 		r.grantClearance()
 		return fault.Fault{}, nil
 	}
-	return fault.Fault{Code: latest.waitCode(fault.AwaitVoters), Message: fmt.Sprintf("it must learn from %d of the other voters whether its directory is up to date; silent: %s",
+	return fault.Fault{Code: latest.waitCode(fault.AwaitVoters), Message: fmt.Sprintf("the node must learn from %d of the other voters whether its directory is up to date; no response from: %s",
 		latest.needed(), strings.Join(latest.unreachable, ", "))}, nil
 }
 
 // clearCopy continues requestClearance for a suspect.
 func (r *Roster) clearCopy(s *survey) (_ fault.Fault, err error) {
-	const lastResort = "; if the others are lost for good, see treenode trust"
-	why := "its directory was copied or restored since it last ran (" + strings.Join(r.clearance.copiedFiles, ", ") + ")"
+	const lastResort = "; if the other nodes are permanently lost, see \"treenode trust --help\""
+	why := "the node's data directory was copied or restored since it last ran (" + strings.Join(r.clearance.copiedFiles, ", ") + ")"
 	t := s.tally(s.own, r.Self)
 	state, code := "", fault.AwaitAllVoters
 	mustRebuild := s.outdated || t.others()-t.suspects > t.voters/2 || !slices.ContainsFunc(s.own, r.IsSelf)
 	switch {
 	case len(s.respondents) == 0 && r.clearance.demoted.Load():
-		return fault.Fault{Code: fault.AwaitRebuild, Message: "it was demoted, and its directory was copied or restored since it last ran; start it with an empty directory, and with current members in --join"}, nil
+		return fault.Fault{Code: fault.AwaitRebuild, Message: "the node was demoted to a non-voter, and its data directory was copied or restored since it last ran; start it with an empty data directory, and list current members in --join"}, nil
 	case mustRebuild:
 		code = fault.AwaitLeader
 	case len(t.unreachable) > 0:
 		code = t.waitCode(code)
-		state = ", and too few other voters are known to be intact; all voters have to answer; silent: " + strings.Join(t.unreachable, ", ")
+		state = ", and too few other voters are known to have intact data, so all voters have to answer; no response from: " + strings.Join(t.unreachable, ", ")
 	case s.mayHideLaterMembers(t.voters):
-		state = ", and the cluster may have gained members since; more --join addresses have to answer (remove those of former members); silent: " +
+		state = ", and the cluster may have gained members since then; more --join addresses have to answer (remove the addresses of former members); no response from: " +
 			strings.Join(s.joinSilent, ", ")
 	case t.others() == 0 && len(s.silentMembers(r.Self)) > 0:
-		state = ", and its non-voters may vote by now, so all voters have to answer; if one has moved, name it in --join; silent: " + strings.Join(s.silentMembers(r.Self), ", ")
+		state = ", and non-voters may have become voters since then, so all voters have to answer; if a node has moved, add its new address to --join; no response from: " + strings.Join(s.silentMembers(r.Self), ", ")
 	case t.voters == 1 && time.Since(r.clearance.opened) < soleCopyDelay:
 		return fault.Fault{}, nil
 	default:
@@ -291,9 +291,9 @@ func (r *Roster) clearCopy(s *survey) (_ fault.Fault, err error) {
 		return fault.Fault{}, nil
 	}
 	if err = r.confirmDispensable(s); err == nil {
-		return fault.Fault{}, r.outdatedError(why + ", and may lack entries that it had acknowledged")
+		return fault.Fault{}, r.outdatedError(why + ", and may lack log entries that the node had acknowledged")
 	}
-	return fault.Fault{Code: code, Message: why + cmp.Or(state, "; it waits for a majority of the others to have a leader, from which it will be rebuilt: "+err.Error()) + lastResort}, nil
+	return fault.Fault{Code: code, Message: why + cmp.Or(state, "; the node waits for a majority of the others to have a leader, and will then be rebuilt from that leader: "+err.Error()) + lastResort}, nil
 }
 
 // mayHideLaterMembers reports whether the cluster may have continued at the silent

@@ -183,7 +183,7 @@ func (r *Roster) reportProgress() error {
 		members[i] = string(s.ID)
 	}
 	if err := r.clearance.peers.Keep(members); err != nil {
-		r.Log.Warn("cannot write the record of the other members' progress", "error", err)
+		r.Log.Warn("cannot write the file that records the other members' log positions", "error", err)
 	}
 	for retried := false; ; retried = true {
 		c := r.clearance.claim
@@ -260,7 +260,7 @@ func (r *Roster) AnswerSeat(ctx context.Context, body []byte) ([]byte, error) {
 		rollback = witness.Compare(known, c)
 	}
 	if err != nil {
-		return nil, &peer.Error{Code: peer.CodeNotReady, Message: "cannot record the progress of server " + c.Server + ": " + err.Error()}
+		return nil, &peer.Error{Code: peer.CodeNotReady, Message: "cannot record the log position of server " + c.Server + ": " + err.Error()}
 	}
 	if rollback != nil {
 		a.Rollback = rollback.Error()
@@ -290,8 +290,8 @@ func (r *Roster) answerUnlisted(request clearanceRequest, servers []raft.Server,
 		a.Removed, a.Log = false, &logSummary{}
 		return json.Marshal(a)
 	}
-	err = r.outdatedError("it is an older copy of the data directory, from before node " + peer.NodeOf(request.Server) + " joined; its --join must name " + request.Peer +
-		". To keep this copy instead, stop the later members permanently, and see treenode trust")
+	err = r.outdatedError("this is an older copy of the data directory, from before node " + peer.NodeOf(request.Server) + " joined; to rebuild this node, its --join must include " + request.Peer +
+		". To keep this copy instead, permanently stop the members that joined later, and see \"treenode trust --help\"")
 	go r.Stop(err)
 	return nil, &peer.Error{Code: peer.CodeNotReady, Message: err.Error()}
 }

@@ -125,11 +125,11 @@ func (r *Roster) AllRead(ctx context.Context, level int) error {
 		switch s := servers[i]; {
 		case r.IsSelf(s), isReplaced(s) && g.RaftID != string(s.ID):
 		case g.err != nil:
-			problems = append(problems, fmt.Sprintf("cannot tell whether member %s reads entries of level %d: %v", s.ID, level, g.err))
+			problems = append(problems, fmt.Sprintf("cannot tell whether member %s supports log format level %d: %v", s.ID, level, g.err))
 		case g.RaftID != string(s.ID):
-			problems = append(problems, fmt.Sprintf("server %s answers at the address of member %s", g.RaftID, s.ID))
+			problems = append(problems, fmt.Sprintf("a different server, %s, responds at the address of member %s", g.RaftID, s.ID))
 		case LevelOf(g.Hello) < level:
-			problems = append(problems, fmt.Sprintf("member %s (version %s) does not read entries of level %d: upgrade it first", s.ID, g.Version, level))
+			problems = append(problems, fmt.Sprintf("member %s (version %s) does not support log format level %d: upgrade it first", s.ID, g.Version, level))
 		}
 	}
 	if len(problems) == 0 {

@@ -70,8 +70,8 @@ func testAllRead(t *testing.T) {
 		want string // in the error; empty for none
 	}{
 		{"all do", newTestRoster(&peer.Hello{Level: 7}, &peer.Hello{Level: 8}), ""},
-		{"one does not", newTestRoster(&peer.Hello{Level: 7}, &peer.Hello{Level: 6, Version: "0.1"}), "member n2@a (version 0.1) does not read entries of level 7"},
-		{"one is silent", newTestRoster(&peer.Hello{Level: 7}, nil), "cannot tell whether member n2@a reads entries of level 7"},
+		{"one does not", newTestRoster(&peer.Hello{Level: 7}, &peer.Hello{Level: 6, Version: "0.1"}), "member n2@a (version 0.1) does not support log format level 7"},
+		{"one is silent", newTestRoster(&peer.Hello{Level: 7}, nil), "cannot tell whether member n2@a supports log format level 7"},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		err := c.r.AllRead(ctx, 7)

@@ -243,7 +243,7 @@ func (s *survey) isSuperseded(self, addr string, copied bool) bool {
 }
 
 // errNoRespondent means that no other member could be asked.
-var errNoRespondent = errors.New("no other member answers")
+var errNoRespondent = errors.New("no other member responds")
 
 // confirmDispensable returns nil if the leader, queried through any respondent,
 // confirms that the cluster can continue without this server.

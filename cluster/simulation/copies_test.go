@@ -387,7 +387,7 @@ func TestCopyOfFounderWithoutAddresses(t *testing.T) {
 		for range 3 {
 			g.tryWrite(n1)
 		}
-		g.awaitTrouble(n1, "older copy", "--join must name")
+		g.awaitTrouble(n1, "older copy", "--join must include")
 		n1.close()
 		g.open(n1)
 		g.awaitOwnRoles()

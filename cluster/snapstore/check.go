@@ -25,7 +25,7 @@ import (
 func (s *Store) checkMeta(id string, writeMissing bool) error {
 	b, err := os.ReadFile(s.path(id, metaFile))
 	if err != nil {
-		return s.corruptionError(id, metaFile, "it can't be read", err)
+		return s.corruptionError(id, metaFile, "the file can't be read", err)
 	}
 	var meta raft.SnapshotMeta
 	if err := json.Unmarshal(b, &meta); err != nil || meta.ID != id {
@@ -41,9 +41,9 @@ func (s *Store) checkMeta(id string, writeMissing bool) error {
 		}
 		return nil
 	case err != nil:
-		return s.corruptionError(id, metaSumFile, "it can't be read", err)
+		return s.corruptionError(id, metaSumFile, "the file can't be read", err)
 	case string(got) != want:
-		return s.corruptionError(id, metaFile, "its SHA-256 differs from the recorded checksum", nil)
+		return s.corruptionError(id, metaFile, "the file's SHA-256 differs from the recorded checksum", nil)
 	}
 	return nil
 }
@@ -55,7 +55,7 @@ func (s *Store) checkState(ctx context.Context, id string) error {
 	case errors.As(err, new(*atrest.MissingKeyError)):
 		return err
 	case err != nil:
-		return s.corruptionError(id, StateFile, "it can't be read", err)
+		return s.corruptionError(id, StateFile, "the file can't be read", err)
 	}
 	defer f.Close() //nolint:errcheck // opened for reading only
 	sum, chunk := fsm.NewSnapshotSum(), make([]byte, scrubChunkBytes)
@@ -67,11 +67,11 @@ func (s *Store) checkState(ctx context.Context, id string) error {
 		switch {
 		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 			if err := sum.Check(); err != nil {
-				return s.corruptionError(id, StateFile, "its content has changed since it was written", err)
+				return s.corruptionError(id, StateFile, "the file's content has changed since it was written", err)
 			}
 			return nil
 		case err != nil:
-			return s.corruptionError(id, StateFile, "it can't be read", err)
+			return s.corruptionError(id, StateFile, "the file can't be read", err)
 		}
 		select {
 		case <-throttle.C:

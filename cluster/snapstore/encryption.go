@@ -63,7 +63,7 @@ func (s *Store) checkKey(id string) error {
 	path := s.path(id, StateFile)
 	ref, err := StateKey(path)
 	if err != nil {
-		return s.corruptionError(id, StateFile, "it can't be read", err)
+		return s.corruptionError(id, StateFile, "the file can't be read", err)
 	}
 	return s.keys.Keys().Need(path, ref)
 }
@@ -79,7 +79,7 @@ func (s *Store) decrypt(meta *raft.SnapshotMeta, r io.ReadCloser) (*raft.Snapsho
 	}
 	if decrypter, ok := state.(*atrest.Reader); err == nil && ok {
 		if meta.Size, ok = decrypter.PlainSize(info.Size()); !ok {
-			err = s.corruptionError(meta.ID, StateFile, "it is truncated", nil)
+			err = s.corruptionError(meta.ID, StateFile, "the file is truncated", nil)
 		}
 	}
 	if err == nil {
@@ -92,7 +92,7 @@ func (s *Store) decrypt(meta *raft.SnapshotMeta, r io.ReadCloser) (*raft.Snapsho
 	case errors.Is(err, fs.ErrNotExist) && s.outdated(meta.ID):
 		return nil, nil, errors.Join(err, r.Close())
 	default:
-		err = s.corruptionError(meta.ID, StateFile, "it can't be opened", err)
+		err = s.corruptionError(meta.ID, StateFile, "the file can't be opened", err)
 	}
 	s.failed(err)
 	return nil, nil, errors.Join(err, r.Close())

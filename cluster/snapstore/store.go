@@ -216,7 +216,7 @@ func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	}
 	meta, r, err := s.FileSnapshotStore.Open(id)
 	if err != nil {
-		return nil, nil, s.reportUnlessOutdated(id, s.corruptionError(id, StateFile, "it can't be opened", err))
+		return nil, nil, s.reportUnlessOutdated(id, s.corruptionError(id, StateFile, "the file can't be opened", err))
 	}
 	return s.decrypt(meta, r)
 }

@@ -37,7 +37,7 @@ func (f *Forgotten) Error() string {
 	if !f.Known.sameStart(f.Claimed) && f.Claimed.Starts <= f.Known.Starts {
 		return fmt.Sprintf("server %s has been started %d times, but its directory records only %d starts", f.Known.Server, f.Known.Starts, f.Claimed.Starts-1)
 	}
-	return fmt.Sprintf("server %s had stored entry %d of term %d (during term %d), but its directory ends with entry %d of term %d (during term %d)", f.Known.Server,
+	return fmt.Sprintf("server %s had stored entry %d of term %d (current term %d), but its data directory now ends at entry %d of term %d (current term %d)", f.Known.Server,
 		f.Known.LastIndex, f.Known.LastTerm, f.Known.Term, f.Claimed.LastIndex, f.Claimed.LastTerm, f.Claimed.Term)
 }
 

@@ -27,7 +27,7 @@ func CheckPattern(pattern string) error {
 	for term := range strings.SplitSeq(pattern, ",") {
 		names, negated := strings.CutPrefix(strings.TrimSpace(term), "!")
 		if strings.Contains(names, "!") || negated && strings.Contains(names, "|") {
-			return fmt.Errorf("%q is ambiguous: ! forbids one name, and commas separate conditions, as in !h100,!a100", term)
+			return fmt.Errorf("%q is ambiguous: ! applies to a single name; to exclude several, separate them with commas, as in !h100,!a100", term)
 		}
 		for name := range strings.SplitSeq(names, "|") {
 			if len(Words(name)) == 0 {

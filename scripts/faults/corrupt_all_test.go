@@ -70,7 +70,7 @@ func TestDamageOfAllCopies(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				if !strings.Contains(c.Trouble, ".wal") || !strings.Contains(c.Trouble, "at index") || !strings.Contains(c.Trouble, "can't rebuild") {
+				if !strings.Contains(c.Trouble, ".wal") || !strings.Contains(c.Trouble, "at index") || !strings.Contains(c.Trouble, "cannot rebuild") {
 					return fmt.Errorf("%s says %q", nodes.Name(n), c.Trouble)
 				}
 			}

@@ -274,7 +274,7 @@ func TestPolicyFiles(t *testing.T) {
 		}
 	}
 	for file, want := range map[string]string{
-		"  " + list + ": '@'\n" + traits + ": '!'\n":    "policy-file: line 2: it belongs to nothing above",
+		"  " + list + ": '@'\n" + traits + ": '!'\n":    "policy-file: line 2: unexpected text after the end of the document",
 		list + ": '@'\n---\n" + traits + ": '!'\n":      "policy-file: line 2: a second YAML document begins here",
 		traits + ": '@'\n" + list + ": !\n":             "policy-file: line 2: ! needs quotes",
 		traits + ": '@'\n" + list + ": false\n":         "policy-file: line 2: " + list + ": must be a string or a list",

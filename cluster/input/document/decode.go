@@ -103,7 +103,7 @@ func (v Value) decodeMap(dst reflect.Value) error {
 func (v Value) decodeStruct(dst reflect.Value, ignore func(key string) bool) error {
 	fields := fieldsOf(dst.Type())
 	if _, isList := v.List(); isList {
-		return v.Refuse("keys with values are needed, not a list; valid keys are %s", namesOf(fields))
+		return v.Refuse("expected \"key: value\" pairs, not a list; valid keys are %s", namesOf(fields))
 	}
 	keys, err := v.Keys()
 	if err != nil {
@@ -204,7 +204,7 @@ func (v Value) decodeScalar(dst reflect.Value) error {
 	case reflect.Float64:
 		return parseAndSet(v, dst, input.Ratio, text, dst.SetFloat)
 	default:
-		return fmt.Errorf("no reader for %s", dst.Type()) // a programming error: add a case for the type
+		return fmt.Errorf("cannot decode a value of Go type %s", dst.Type()) // a programming error: add a case for the type
 	}
 }
 
@@ -239,7 +239,7 @@ func describeType(t reflect.Type) string {
 		if t == timeType {
 			return "a time"
 		}
-		return "a map of keys"
+		return "a map of keys and values"
 	case reflect.Slice:
 		return "a list"
 	case reflect.String:

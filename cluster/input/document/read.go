@@ -111,11 +111,11 @@ var yamlErrorPrefix = lazyregexp.New(`^yaml: (line \d+: )?`)
 
 // clearerMessages replaces unhelpful messages from the YAML library.
 var clearerMessages = map[string]string{
-	"did not find expected <document start>":                       "it belongs to nothing above: the first line is indented more, or a document has ended",
-	"found character that cannot start any token":                  "a value can't begin with this character without quotes",
+	"did not find expected <document start>":                       "unexpected text after the end of the document: check whether this line is indented less than the first line",
+	"found character that cannot start any token":                  "a value that begins with this character must be in quotes",
 	"found a tab character that violates indentation":              tabMessage,
 	"found a tab character where an indentation space is expected": tabMessage,
-	"mapping values are not allowed in this context":               "a key can't stand here: the line is indented wrongly, or a value with \": \" in it needs quotes",
+	"mapping values are not allowed in this context":               "a key is not allowed here: check the line's indentation, and put quotes around a value that contains \": \"",
 }
 
 const tabMessage = "the line is indented with a tab: YAML allows only spaces"
@@ -129,7 +129,7 @@ var tabularPattern = lazyregexp.New(`^(\+-+[-+]*\+|("[^"]*"|[\w .:-]+)([,;\t]("[
 
 const tabularMessage = "this looks like a table or spreadsheet, but YAML or JSON is needed; many commands write JSON with \"-f json\" or \"-o json\""
 
-const iniMessage = "this is the form of an INI file: write \"key: value\" in place of \"key = value\", and no [section]"
+const iniMessage = "this looks like an INI file, but YAML is needed: write \"key: value\" instead of \"key = value\", and remove [section] lines"
 
 const commentMessage = "invalid comment: YAML comments begin with #, and JSON allows none"
 

@@ -92,7 +92,7 @@ const maxMergeDepth = 32
 func (v Value) pairs(depth int) ([]pair, error) {
 	n := v.node
 	if n.Kind != yaml.MappingNode {
-		return nil, v.Refuse("keys with values are needed%s", v.notMapHint())
+		return nil, v.Refuse("expected \"key: value\" pairs%s", v.notMapHint())
 	}
 	if depth > maxMergeDepth {
 		return nil, v.Refuse("merge keys are nested too deeply")
@@ -147,7 +147,7 @@ func isSplitNumber(prev, key, value *yaml.Node) bool {
 func isDigit(b byte) bool { return '0' <= b && b <= '9' }
 
 func (v Value) splitNumberError(prev *yaml.Node) error {
-	const why = "within { } a comma ends a value: remove it from the number, or put the number in quotes"
+	const why = "inside { }, a comma separates values: remove the comma from the number, or put the number in quotes"
 	if v.doc.private {
 		return v.Refuse(why)
 	}

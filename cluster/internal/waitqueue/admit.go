@@ -77,7 +77,7 @@ func (r *round) decide(a admission) *tree.Error {
 	id, _ := tree.ParseUUID(rejected.Provider)
 	provider, _ := r.base.Find(tree.ByUUID(id))
 	rejected.Code = tree.CodeForbidden
-	rejected.Message = fmt.Sprintf("what is free on %s is reserved for a waiting claim; to wait for your turn, use --find with --wait", provider.Name())
+	rejected.Message = fmt.Sprintf("the free resources of %s are reserved for a waiting claim; to wait for your turn, use --find with --wait", provider.Name())
 	return rejected
 }
 

@@ -243,7 +243,7 @@ func (q *Queue) cancelWaiter(c Cancellation) (_ *Item, err error) {
 			continue
 		}
 		if len(q.canceled) >= maxCancellations {
-			return nil, errs.New(errs.Busy, nil, "too many claims were canceled in the last %v", cancellationTTL)
+			return nil, errs.New(errs.Busy, nil, "too many waiting claims were canceled in the last %v; try again later", cancellationTTL)
 		}
 		ticket := canceledTicket{c.By, time.Now().Add(cancellationTTL)}
 		q.canceled[w.entry.ticket.ID] = ticket
@@ -270,6 +270,6 @@ func (q *Queue) do(ctx context.Context, f func()) error {
 	case <-q.stopped:
 		return errs.New(errs.NoLeader, nil, "this node is no longer the leader")
 	case <-ctx.Done():
-		return errs.New(errs.Deadline, ctx.Err(), "the queue did not respond in time")
+		return errs.New(errs.Deadline, ctx.Err(), "the queue of waiting claims did not respond in time")
 	}
 }

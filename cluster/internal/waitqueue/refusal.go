@@ -77,7 +77,7 @@ func (q *Queue) refuse(r Refusal) (ticket string, _ error) {
 	s, now := q.config.View().Tree, time.Now()
 	refused, started := refusalOf(s, r.Consumer, q.config.Now())
 	if refused == nil || !r.allows(refused) {
-		return "", errs.New(errs.Forbidden, nil, "claim %s cannot be refused: you have no recently granted leased claim with that UUID", r.Consumer)
+		return "", errs.New(errs.Forbidden, nil, "cannot hand claim %s back to the queue: it must be your own claim, have a lease, and have been granted recently", r.Consumer)
 	}
 	p := q.places.byConsumer[r.Consumer]
 	if p == nil {

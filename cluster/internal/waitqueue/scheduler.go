@@ -173,9 +173,9 @@ func (s *Scheduler) admit(c *Claim, more usage) error {
 	project := s.projects[c.project]
 	switch {
 	case project.claims+more.claims > MaxPerProject || project.bytes+more.bytes > MaxBytesPerProject:
-		return fmt.Errorf("%w: the project has %d waiting claims of %d bytes; its limits are %d and %d", ErrFull, project.claims, project.bytes, MaxPerProject, MaxBytesPerProject)
+		return fmt.Errorf("%w: the project has %d waiting claims that use %d bytes; the limit per project is %d claims or %d bytes", ErrFull, project.claims, project.bytes, MaxPerProject, MaxBytesPerProject)
 	case s.total.claims+more.claims > MaxTotal || s.total.bytes+more.bytes > MaxBytes:
-		return fmt.Errorf("%w: it has %d claims of %d bytes; its limits are %d and %d", ErrFull, s.total.claims, s.total.bytes, MaxTotal, MaxBytes)
+		return fmt.Errorf("%w: %d claims are waiting and use %d bytes; the limit is %d claims or %d bytes", ErrFull, s.total.claims, s.total.bytes, MaxTotal, MaxBytes)
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ import (
 const maxConflicts = 16
 
 // errExecuted stops the evaluation of a request that already has its claim.
-var errExecuted = errors.New("the request was executed")
+var errExecuted = errors.New("the request has already been executed")
 
 // serve runs one round on the current state, and proposes the claims whose turn it is.
 func (q *Queue) serve(ctx context.Context) {

@@ -67,7 +67,7 @@ func (q *Queue) admit(c *call) (*waiter, *response) {
 	result, _, err := q.config.View().For(c.User).Asked(c.ID, c.Fingerprint)
 	switch {
 	case err != nil:
-		return nil, &response{err: errs.New(errs.Internal, err, "the request's earlier result cannot be read")}
+		return nil, &response{err: errs.New(errs.Internal, err, "cannot read the stored result of an earlier attempt of this request")}
 	case result != nil:
 		if w := q.byTicket[c.Ticket.ID]; w != nil && result.Refused == nil && w.request.ID == c.ID && !w.inFlight {
 			q.finish(w, response{result: *result}) // the proposal's outcome was unknown
@@ -264,7 +264,7 @@ func (q *Queue) respondDue() {
 		case w.inFlight:
 			return false
 		case c.NoWait && w.entry.group.cause == ForTurn:
-			q.finish(w, response{err: errs.New(errs.Busy, nil, "the queue could not evaluate the claim yet")})
+			q.finish(w, response{err: errs.New(errs.Busy, nil, "the request ended before the queue could check whether the claim fits")})
 		case c.Last:
 			q.finish(w, *q.waitingResponse(w, c.ID))
 		default:
@@ -285,7 +285,7 @@ func (q *Queue) cancel(c *call, cause error) {
 		c.done <- response{err: errs.New(errs.OutcomeUnknown, cause, "the outcome is unknown: the claim may still be granted")}
 		return
 	}
-	c.done <- response{err: errs.New(errs.Deadline, cause, "the claim was still waiting in the queue")}
+	c.done <- response{err: errs.New(errs.Deadline, cause, "the request ended while the claim was still waiting in the queue")}
 	if c.NoWait {
 		q.finish(w, response{})
 		return

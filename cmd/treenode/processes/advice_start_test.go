@@ -90,8 +90,8 @@ func TestAdviceOnStarts(t *testing.T) {
 		agreed                   datadir.Digest
 		found, inLog, fromDoctor string
 	}{
-		{datadir.Digest{}, "no digest has a majority", "leave all of them as they are", "leave all data directories as they are"},
-		{datadir.Digest{1}, "has digest", "then start it with an empty one", "then start the node with an empty one"},
+		{datadir.Digest{}, "no digest has a majority", "change none of the directories", "leave all data directories as they are"},
+		{datadir.Digest{1}, "has digest", "then start this node with an empty data directory", "then start the node with an empty one"},
 	} {
 		if err := (&datadir.Divergence{Index: 7, Agreed: c.agreed}).Save(n3.Dir); err != nil {
 			t.Fatal(err)

@@ -193,7 +193,7 @@ func TestInviteFollowsTheMembers(t *testing.T) {
 	l.must("ops", "treenode invite c >/dev/null; treenode cluster remove c", "")
 	l.wantVoters("a", "b")
 	out = l.must("ops", "treenode invite c >/dev/null", "Invited c to run an agent")
-	_, command, _ := strings.Cut(out, "To make it one again: ")
+	_, command, _ := strings.Cut(out, "To add it as a node again: ")
 	command, _, _ = strings.Cut(command, "\n")
 	l.invite("ops", command, "c", "Its old data is in")
 	l.wantVoters("a", "b", "c")
@@ -214,13 +214,13 @@ func TestJoinKnowsTheHardware(t *testing.T) {
 	l.stop("box")
 	l.must("root", "rm -r box/join", "")
 
-	out := l.invite("ops", "treenode invite box", "other", "which is another machine")
+	out := l.invite("ops", "treenode invite box", "other", "which is a different machine")
 	l.must("root", "test ! -e other/join", "")
 	replace := l.advised(out, "provider remove")[0]
 
 	out = l.invite("ops", "treenode invite box.example", "box", "knows this machine as box")
 	l.must("root", "test ! -e box/join", "")
-	l.must("root", "treenode join --dir box/join --root box/files <invitation", "must not be started")
+	l.must("root", "treenode join --dir box/join --root box/files <invitation", "do not start an agent")
 	l.invite("ops", "treenode invite box.example", "box", "Nothing was changed")
 	l.must("root", "rm -r box/join", "")
 	l.follow("ops", out, "invite")
@@ -266,6 +266,6 @@ func TestLoginsToTwoClusters(t *testing.T) {
 
 	// Options that the node could not read stop a renewal.
 	l.must("one-admin", "treenode invite one >invitation; echo '{ui: false}' >one/join/node/treenode.yaml", "")
-	l.must("root", "! treenode join --dir one/join <invitation", "could not read its options")
+	l.must("root", "! treenode join --dir one/join <invitation", "could not read its configuration file")
 	l.must("root", "wc -l <one/join/node/treenode.yaml | grep -x 1", "")
 }

@@ -45,7 +45,7 @@ func TestLoadRejectsInvalidConfig(t *testing.T) {
 	const full = minimalConfig + "password: pa55w0rd\n"
 	for text, part := range map[string]string{
 		"":                                                   "auth_url",
-		"- a":                                                "keys with values are needed",
+		"- a":                                                "expected \"key: value\" pairs",
 		minimalConfig:                                        "password: required",
 		full + "memcached_servers: a:1":                      "memcached is not supported",
 		full + "insecure: true":                              "insecure",

@@ -122,7 +122,7 @@ func TestMovedDeviceStaysBelowCordon(t *testing.T) {
 	must(l.admin.Cordon(t.Context(), "node1_NUMA0", "riser burnt"))(t)
 	const moved = "node1_pci_0000_af_00_0"
 	m.PCI[0].Address, m.PCI[0].Node = "0000:af:00.0", 1
-	expectNote(t, expectPublish(t, c, m, o, 0, 1, 0), moved+" has moved in the machine, and keeps its parent while node1_NUMA0 is cordoned")
+	expectNote(t, expectPublish(t, c, m, o, 0, 1, 0), moved+" has moved within the machine, but its provider keeps the old parent while node1_NUMA0 is cordoned")
 	expectPublish(t, c, m, o, 0, 0, 0)
 	must(l.admin.Uncordon(t.Context(), "node1_NUMA0"))(t)
 	expectPublish(t, c, m, o, 0, 1, 0)

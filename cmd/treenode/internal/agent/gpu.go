@@ -141,7 +141,7 @@ func (p *plan) withholdRepartitioned() error {
 		if _, whole := card.Inventories[gpu.Class]; whole {
 			card.outOfService = reasonRepartitioned + blocker
 		}
-		p.addNote("%s was repartitioned: its new parts are not offered while %s is claimed or reserved", card.Name, blocker)
+		p.addNote("%s was repartitioned: its new partitions are not offered while %s is claimed or reserved", card.Name, blocker)
 	}
 	p.components = slices.DeleteFunc(p.components, func(w *component) bool { return w.stored == nil && withheld[w.Parent] })
 	return nil

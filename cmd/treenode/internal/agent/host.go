@@ -15,10 +15,10 @@ import (
 )
 
 // ErrNotCovered means that the agent may not read the provider that stands for this machine.
-var ErrNotCovered = errors.New("the token is not valid for the host that has this machine's name, machine-id or hardware")
+var ErrNotCovered = errors.New("the agent's token does not cover the existing host that has this machine's name, machine-id or hardware")
 
 // ErrNameNotCovered means that the agent may not read the provider that has this machine's name.
-var ErrNameNotCovered = errors.New("the token is not valid for the provider that has this machine's name")
+var ErrNameNotCovered = errors.New("the agent's token does not cover the existing provider that has this machine's name")
 
 // HostError means that the cluster has a host that may or may not be this machine.
 // Nothing was changed. Set hardware.Options.Adopt to declare that it is this machine.
@@ -38,7 +38,7 @@ type HostError struct {
 
 // Error implements error.
 func (e *HostError) Error() string {
-	return fmt.Sprintf("this host, %s, may not be the same machine as the provider %s (%s): %s", e.Host, e.Name, e.UUID, e.Why)
+	return fmt.Sprintf("this host, %s, might be a different machine from the provider %s (%s): %s", e.Host, e.Name, e.UUID, e.Why)
 }
 
 // checkIdentity returns nil if the provider current is this host, and otherwise an
@@ -52,15 +52,15 @@ func checkIdentity(self wire.PopulateProvider, current client.ProviderData, foun
 	ownedByUs := owner == self.UUID || owner == "" && current.UUID == self.UUID
 	switch {
 	case !ownedByUs && e.SameIdentity:
-		e.Why = "another machine has taken it over"
+		e.Why = "another machine has taken over the provider"
 	case !ownedByUs && e.SameName:
-		e.Why = "the provider has that name, but was published under another machine-id. Either this host was reinstalled, or two hosts have the same name"
+		e.Why = "the provider has this host's name, but was published under another machine-id. Either this host was reinstalled, or two hosts have the same name"
 	case !ownedByUs:
 		e.SameHardware = true
-		e.Why = "it has the hardware of this machine, but another name and machine-id. Either this host was reinstalled, or two agents publish one machine"
+		e.Why = "the provider has this machine's hardware, but a different name and machine-id. Either this host was reinstalled, or two agents publish one machine"
 	case !e.SameName:
 		e.SameIdentity = true
-		e.Why = "both have the same machine-id. Either " + current.Name + " is called " + self.Name + " now, or one of the two was cloned from the other"
+		e.Why = "both have the same machine-id. Either " + current.Name + " was renamed to " + self.Name + ", or one of the two was cloned from the other"
 	case !sameMachine(found, stored):
 		e.SameIdentity = true
 		e.Why = "both have the same name and machine-id, but no hardware in common. Either all hardware was replaced, or one of the two was cloned from the other"
@@ -218,7 +218,7 @@ func loadHost(ctx context.Context, c *client.Client, wanted []wire.PopulateProvi
 			return nil, "", err
 		}
 		if host != "" && strings.HasPrefix(current.Name, host+"_") {
-			e.Taken, e.Why = true, "the provider has that name, but is a part of host "+host+". Rename one of the two"
+			e.Taken, e.Why = true, "the provider has this host's name, but is a component of host "+host+". Rename one of the two"
 		}
 	}
 	return nil, "", e

@@ -105,7 +105,7 @@ func TestReinstalled(t *testing.T) {
 		t.Errorf("the GPU is %+v", p)
 	}
 	expectPublish(t, c, machine(), after, 0, 0, 0)
-	expectHostError(t, c, machine(), before, "taken it over")
+	expectHostError(t, c, machine(), before, "taken over")
 	after.HostName = "renamed"
 	expectHostError(t, c, machine(), after, "is called renamed now")
 }

@@ -173,9 +173,9 @@ func (l *loop) publish(ctx context.Context) (state, error) {
 	l.Adopt = false // it applies only until the first success
 	// A failure is only a note, because the hardware has been published.
 	if err := l.system.Locks.Publish(l.report.UUID, l.report.Providers, !l.NoLocks); err != nil {
-		l.report.Notes = append(l.report.Notes, fmt.Sprintf("\"treenode run\" will not know which provider this host is: %v", err))
+		l.report.Notes = append(l.report.Notes, fmt.Sprintf("cannot save this host's provider UUID, which \"treenode run\" needs: %v", err))
 	} else if recordErr != nil {
-		l.report.Notes = append(l.report.Notes, fmt.Sprintf("\"treenode run\" will not know what the agent has read of the GPUs: %v", recordErr))
+		l.report.Notes = append(l.report.Notes, fmt.Sprintf("cannot save the GPU information that \"treenode run\" uses: %v", recordErr))
 	}
 	return l.afterPass(ctx)
 }

@@ -143,7 +143,7 @@ func (p *plan) shouldRetain(k *storedProvider, hasRetainedChild bool) (bool, err
 	case hasRetainedChild:
 		p.addNote("%s is gone from the machine; its provider stays because it has child providers", k.Name)
 	case customized:
-		p.addNote("%s is gone from the machine; its provider stays because operators have added to it. If the device will not be back, remove its provider", k.Name)
+		p.addNote("%s is gone from the machine; its provider stays because an operator has customized it. If the device will not be back, remove its provider", k.Name)
 	default:
 		return false, nil
 	}
@@ -180,7 +180,7 @@ func (p *plan) withholdAmbiguous(retained []wire.PopulateProvider) error {
 		}
 		omitted[w.UUID] = true
 		moved[model(w.Traits, w.Inventories)] = true
-		p.addNote("%s is not offered: it may be the same device as %s, which is gone but still in use or out of service. It is offered once that has ended", w.Name, other.Name)
+		p.addNote("%s is not offered yet: it may be the same device as %s, which is gone from the machine. It will be offered when that provider is no longer in use or out of service", w.Name, other.Name)
 		return true
 	})
 	for _, w := range p.components {

@@ -46,7 +46,7 @@ func (p *plan) postponeMoves() {
 	}
 	for _, w := range p.components {
 		if cordoned := waitsFor[w.UUID]; cordoned != "" && moves(w) {
-			p.addNote("%s has moved in the machine, and keeps its parent while %s is cordoned", w.Name, cordoned)
+			p.addNote("%s has moved within the machine, but its provider keeps the old parent while %s is cordoned", w.Name, cordoned)
 			w.Parent, w.Resources = w.stored.Parent, maps.Clone(w.Resources)
 			w.Resources[hardware.ClassID] = append(slices.Clone(w.Resources[hardware.ClassID]), wire.Device{Identifier: movedNote})
 		}

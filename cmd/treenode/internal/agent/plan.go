@@ -190,7 +190,7 @@ func (p *plan) mergeInventories(w wire.PopulateProvider, current client.Provider
 		}
 		switch {
 		case used > 0:
-			p.addNote("%s of %s is gone from the machine; its inventory stays while it is in use (%d)", class, current.Name, used)
+			p.addNote("%s of %s is gone from the machine; its inventory stays while it is in use (used: %d)", class, current.Name, used)
 			p.recordDisplaced(class, used, old)
 		case !settings.customized(old):
 			continue

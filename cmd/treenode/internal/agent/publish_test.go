@@ -322,7 +322,7 @@ func TestNameTaken(t *testing.T) {
 	n := clienttest.New(t)
 	c := connect(t, n)
 	must(c.CreateProvider(t.Context(), wire.CreateProvider{Name: "node1"}))(t)
-	expectHostError(t, c, machine(), hardware.Options{}, "has that name")
+	expectHostError(t, c, machine(), hardware.Options{}, "has this host's name")
 	expectPublish(t, c, machine(), hardware.Options{Adopt: true}, numProviders-1, 1, 0)
 	expectPublish(t, c, machine(), hardware.Options{}, 0, 0, 0)
 	if _, err := Publish(t.Context(), c, machine(), hardware.Options{HostName: "a b"}); err == nil || !strings.Contains(err.Error(), "host name") {

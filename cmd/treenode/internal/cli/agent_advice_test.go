@@ -83,7 +83,7 @@ func TestAgentIdentifiesHostByHardware(t *testing.T) {
 	for _, id := range []string{"fedcba9876543210fedcba9876543210\n", "", "00000000000000000000000000000000\n"} {
 		put("etc/machine-id", id)
 		errs := fails(t, n, cmdutil.ExitRejected, "agent", "--once", "--root", root)
-		if !strings.Contains(errs, "small") || !strings.Contains(errs, "hardware of this machine") {
+		if !strings.Contains(errs, "small") || !strings.Contains(errs, "this machine's hardware") {
 			t.Errorf("%s", errs)
 		}
 	}

@@ -105,7 +105,7 @@ func TestAgentWritesRunDir(t *testing.T) {
 	if _, err := devicelock.Dir(dir).Locks(nil); !errors.Is(err, devicelock.ErrNoLocks) {
 		t.Errorf("%v", err)
 	}
-	if errs := publish("/dev/null/x"); !strings.Contains(errs, "will not know") {
+	if errs := publish("/dev/null/x"); !strings.Contains(errs, "cannot save") {
 		t.Errorf("%q", errs)
 	}
 }

@@ -101,7 +101,7 @@ func TestBackupFails(t *testing.T) {
 		code int
 		want string
 	}{
-		"cut off": {whole[:len(whole)-1], true, cmdutil.ExitNotApplied, "was cut off"}, "short": {whole[:len(whole)-1], false, cmdutil.ExitFailure, "before its end"},
+		"cut off": {whole[:len(whole)-1], true, cmdutil.ExitNotApplied, "was cut off"}, "short": {whole[:len(whole)-1], false, cmdutil.ExitFailure, "is truncated"},
 		"flipped": {string(flipped), false, cmdutil.ExitFailure, "damaged"}, "something else": {"{}", false, cmdutil.ExitFailure, "not an archive"},
 	} {
 		n.Always(serve(c.body, c.cut))
@@ -162,8 +162,8 @@ func TestInspectArchive(t *testing.T) {
 		want    string
 	}{
 		{b, nil, cmdutil.ExitCorrupt, "damaged"},
-		{b[:len(b)/2], nil, cmdutil.ExitCorrupt, "before its end"},
-		{nil, nil, cmdutil.ExitCorrupt, "before its end"},
+		{b[:len(b)/2], nil, cmdutil.ExitCorrupt, "is truncated"},
+		{nil, nil, cmdutil.ExitCorrupt, "is truncated"},
 		{[]byte("treenode snapshot\n"), nil, cmdutil.ExitCorrupt, "not an archive"},
 		{newer, nil, cmdutil.ExitUsage, "version 2"},
 		{b, []string{"--entries", "1:2"}, cmdutil.ExitUsage, "archive"},

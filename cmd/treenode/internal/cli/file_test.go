@@ -24,7 +24,7 @@ func TestStrictTxn(t *testing.T) {
 		{"twice", "ops: []\nops: []\n", `f.yaml:2: key "ops" is given twice`},
 		{"class twice", "ops:\n- put_inventories:\n    provider: a\n    inventories:\n      VCPU: {total: 1}\n      VCPU: {total: 2}\n", `f.yaml:6: ops[0].put_inventories.inventories: key "VCPU" is given twice`},
 		{"no list", "ops: {create_trait: {name: A}}\n", "f.yaml:1: ops: a list is needed"},
-		{"no map", "ops:\n- create_trait: A\n", "f.yaml:2: ops[0].create_trait: keys with values are needed"},
+		{"no map", "ops:\n- create_trait: A\n", "f.yaml:2: ops[0].create_trait: expected \"key: value\" pairs"},
 		{"list for text", "ops:\n- create_trait: {name: [A]}\n", "ops[0].create_trait.name: a single value is needed"},
 		{"not a number", "ops:\n- put_inventories: {provider: a, inventories: {VCPU: {total: many}}}\n", `ops[0].put_inventories.inventories.VCPU.total: "many" is not an amount`},
 		{"fraction", "ops:\n- put_inventories: {provider: a, inventories: {VCPU: {total: 1.5}}}\n", `this class is counted in whole numbers`},

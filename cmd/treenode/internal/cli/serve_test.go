@@ -56,7 +56,7 @@ func TestServeRejectsInvalidFlags(t *testing.T) {
 		{"--otlp-endpoint nowhere", `otlp-endpoint: "nowhere"`},
 		{"--otlp-endpoint http://127.0.0.1:4318 --trace-sample 2", "trace-sample: 2"},
 		{"--encryption-key-file " + open, "chmod 0600 " + open},
-		{"--encryption-key-file " + bad, bad + `: line 1: key "k1" is not base64`},
+		{"--encryption-key-file " + bad, bad + `: line 1: key "k1" is not valid base64`},
 		{"--config " + filepath.Join(dir, "none"), "config: "},
 	} {
 		args := append([]string{"serve", "--data-dir", data, "--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0"}, strings.Fields(c.args)...)
@@ -75,7 +75,7 @@ func TestServeRejectsInvalidFlags(t *testing.T) {
 func TestKeysFromTheEnvironment(t *testing.T) {
 	t.Setenv(cmdutil.KeysVariable, "k1:Secret!Secret")
 	_, errs, code := run(t, "", "serve", "--data-dir", filepath.Join(t.TempDir(), "data"))
-	if code != cmdutil.ExitUsage || !strings.Contains(errs, cmdutil.KeysVariable+`: line 1: key "k1" is not base64`) || strings.Contains(errs, "Secret") {
+	if code != cmdutil.ExitUsage || !strings.Contains(errs, cmdutil.KeysVariable+`: line 1: key "k1" is not valid base64`) || strings.Contains(errs, "Secret") {
 		t.Errorf("exit code %d: %s", code, errs)
 	}
 	if os.Getenv(cmdutil.KeysVariable) != "" {

@@ -104,7 +104,7 @@ func newGPU(c devicelock.Claimed) (GPU, error) {
 		}
 	}
 	if units > 1 {
-		return GPU{}, fmt.Errorf("%s has %d GPUs, and the claim does not say which of them it holds", c.Name, units)
+		return GPU{}, fmt.Errorf("provider %s has %d GPUs, and the claim does not say which of them it holds", c.Name, units)
 	}
 	g := GPU{Provider: c.UUID, Name: c.Name, facts: gpu.Read(c.Traits, "", ""), simulated: slices.Contains(c.Traits, gpu.TraitSimulated)}
 	for _, record := range c.Resources[gpu.RecordClass] {
@@ -130,7 +130,7 @@ func newGPU(c devicelock.Claimed) (GPU, error) {
 		}
 	}
 	if g.uuid == "" && g.Unusable == "" && (g.vendor != amd || g.index == "") {
-		return GPU{}, fmt.Errorf("%s has no UUID that its driver would know it by (a device gpu:… of the class %s)", c.Name, hardware.ClassID)
+		return GPU{}, fmt.Errorf("%s has no GPU UUID to pass to the driver (its provider lacks a device gpu:… of class %s)", c.Name, hardware.ClassID)
 	}
 	return g, nil
 }
@@ -173,9 +173,9 @@ func Environ(env []string, gpus []GPU, naming Naming) ([]string, error) {
 			modules = append(modules, g.index)
 			continue
 		case maker != otherVendor && g.vendor != maker:
-			return nil, errors.New("the claim has GPUs of two vendors, and a program cannot be restricted to such a set")
+			return nil, errors.New("the claim has GPUs of two vendors, but a program can be restricted to GPUs of only one")
 		case naming == Indices && (g.index == "" || g.facts.Part == gpu.MIG):
-			return nil, fmt.Errorf("%s has no index that programs know it by; use UUIDs", g.Name)
+			return nil, fmt.Errorf("%s cannot be selected by device index; use UUIDs", g.Name)
 		}
 		maker, certain = g.vendor, certain && g.indexCertain
 		uuids, indices, ordinals = append(uuids, g.uuid), append(indices, g.index), append(ordinals, fmt.Sprint(len(ordinals)))

@@ -67,7 +67,7 @@ func TestEnvironWithoutDriver(t *testing.T) {
 		{list{module}, Auto, "A=1 CUDA= ROCR= NVIDIA=void HABANA_VISIBLE_MODULES=3"},
 		{list{claimed("gpu:GPU-a", "0"), cpu, claimed("gpu:GPU-b", "1")}, Auto, "A=1 CUDA=GPU-a,GPU-b NVIDIA=GPU-a,GPU-b"},
 		{list{claimed("gpu:GPU-a", "3")}, Indices, "A=1 CUDA=3 CUDA_DEVICE_ORDER=PCI_BUS_ID NVIDIA=GPU-a"},
-		{list{claimed("gpu:MIG-a", "0:1", gpu.TraitMIG)}, Indices, "card has no index"},
+		{list{claimed("gpu:MIG-a", "0:1", gpu.TraitMIG)}, Indices, "card cannot be selected by device index"},
 		{list{claimed("gpu:0x1f", "2", traitAMD), claimed("", "5", traitAMD)}, Auto, "A=1 ROCR=GPU-1f,5 HIP=0,1"},
 		{list{claimed("gpu:1f", "2", traitAMD)}, Indices, "A=1 ROCR=2 HIP=0"},
 		{list{claimed("gpu:1f", "", traitAMD), claimed("gpu:GPU-a", "")}, UUIDs, "the claim has GPUs of two vendors"},

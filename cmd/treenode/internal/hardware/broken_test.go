@@ -38,13 +38,13 @@ func TestEssentialFiles(t *testing.T) {
 		{"/proc/cpuinfo", strings.Repeat("x", maxFileBytes+1), "larger than 4194304 bytes"},
 		{"/proc/meminfo", deleted, "no such file"},
 		{"/proc/meminfo", "MemFree: 5 kB\n", "no MemTotal"},
-		{"/proc/meminfo", "MemTotal: lots kB\n", `"lots" kB is not from 0`},
+		{"/proc/meminfo", "MemTotal: lots kB\n", `"lots" kB is out of range`},
 		{"/proc/meminfo", "MemTotal: 0 kB\n", "less than 1 MiB"},
 		{node1 + "cpulist", deleted, "no such file"},
 		{node1 + "cpulist", "4-\n", `"" is not a CPU number`},
 		{node1 + "cpulist", "5-7\n", "CPU 5 also belongs to NUMA node 0"},
 		{node1 + "meminfo", deleted, "no such file"},
-		{node1 + "meminfo", "Node 1 MemTotal: -1 kB\n", "is not from 0"},
+		{node1 + "meminfo", "Node 1 MemTotal: -1 kB\n", "is out of range"},
 	} {
 		m, err := Read(numa.with(c.path, c.content).write(t))
 		var fileErr *FileError
@@ -98,7 +98,7 @@ func TestOptionalFiles(t *testing.T) {
 		{"/sys/devices/system/node/node0/hugepages/hugepages-2048kB/nr_hugepages", "2147483647\n",
 			"/sys/devices/system/node/node0/hugepages/hugepages-2048kB/nr_hugepages: ", "VCPU", "CUSTOM_HUGEPAGES_2048KB"},
 		{"/sys/devices/system/node/node0/hugepages/hugepages-0kB/nr_hugepages", "1\n",
-			"/sys/devices/system/node/node0/hugepages/hugepages-0kB: not a page size", "VCPU", "HUGEPAGES_0KB"},
+			"/sys/devices/system/node/node0/hugepages/hugepages-0kB: the name does not contain a valid page size", "VCPU", "HUGEPAGES_0KB"},
 		{nic + "class", "network\n", pciDir + "/0000:3b:00.0/class: ", "pci_0000_3b_00_1", "pci_0000_3b_00_0"},
 		{nic + "vendor", deleted, pciDir + "/0000:3b:00.0/vendor: ", "pci_0000_3b_00_1", "pci_0000_3b_00_0"},
 		{nic + "device", "0x15920\n", pciDir + "/0000:3b:00.0/device: ", "pci_0000_3b_00_1", "pci_0000_3b_00_0"},

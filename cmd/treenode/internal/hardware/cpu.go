@@ -35,7 +35,7 @@ func (r *scanner) readCPUs() *FileError {
 	online, err := r.root.cpuList(cpuDir + "online")
 	if err != nil || len(online) == 0 {
 		if err != nil && !isNotExist(err) {
-			r.note("%v: CPUs are those of %s", err, file)
+			r.note("%v: using the CPUs listed in %s instead", err, file)
 		}
 		online = info.ids
 	}

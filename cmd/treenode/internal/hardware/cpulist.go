@@ -33,10 +33,10 @@ func parseCPUList(text string) ([]int, error) {
 			return nil, err
 		}
 		if first > last {
-			return nil, fmt.Errorf("CPU range %d-%d runs backwards", first, last)
+			return nil, fmt.Errorf("CPU range %d-%d is invalid: its start is greater than its end", first, last)
 		}
 		if len(cpus)+last-first > maxCPUID { // possible only if ranges overlap
-			return nil, fmt.Errorf("more than %d CPUs", maxCPUID+1)
+			return nil, fmt.Errorf("the list has more than %d CPUs", maxCPUID+1)
 		}
 		for id := first; id <= last; id++ {
 			cpus = append(cpus, id)

@@ -104,7 +104,7 @@ func notAGPU(f PCIFunction) string {
 		}
 	case pciAMD:
 		if id == rageXL || id == es1000 {
-			return "a console of ATI"
+			return "an ATI console adapter"
 		}
 		// APUs have these ranges. Strix Halo is one, but is bought for computing.
 		if id != strixHalo && (id < 0x2000 || id >= 0x9640 && id <= 0x99ff) {
@@ -151,7 +151,7 @@ func (r *scanner) readGPUs() {
 			}
 			r.readAMD(d, amd)
 		default:
-			d.GPU.Unusable = "only NVIDIA's and AMD's GPUs can be selected for a program"
+			d.GPU.Unusable = "only NVIDIA and AMD GPUs can be assigned to a program"
 		}
 	}
 	r.queryNVIDIA()

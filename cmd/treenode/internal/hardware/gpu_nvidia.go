@@ -45,7 +45,7 @@ func (r *scanner) readNVIDIA(d *PCIDevice) {
 	g.Incomplete, g.LinkUnknown = true, true
 	names, _ := r.root.list(nvidiaDir + "/capabilities/gpu" + fields["Device Minor"] + "/mig") // most cards have none
 	if slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "gi") }) {
-		g.Unusable = "it is split into MIG instances, which only nvidia-smi can name"
+		g.Unusable = "it is split into MIG instances, which cannot be listed without nvidia-smi"
 	} else if !d.hasGPUID() {
 		g.Unusable = NoUUID
 	}
@@ -72,7 +72,7 @@ func (r *scanner) queryNVIDIA() {
 		r.noteGPU("nvidia-smi is slow, which usually means that persistence mode is off: enable the service nvidia-persistenced")
 	}
 	if err != nil {
-		r.noteGPU("%v: the memory, links, MIG instances and processes of NVIDIA's GPUs were not read", err)
+		r.noteGPU("%v: cannot read the memory, links, MIG instances and processes of the NVIDIA GPUs", err)
 	} else {
 		r.NVIDIADriver = report.DriverVersion
 		r.addReport(cards, report)
@@ -90,7 +90,7 @@ func (r *scanner) addReport(cards map[string]*PCIDevice, report nvsmi.Report) {
 	var err error
 	if len(report.Cards) > 1 {
 		if groups, err = r.smi.Links(r.ctx); err != nil {
-			r.noteGPU("%v: the links of NVIDIA's GPUs were not read", err)
+			r.noteGPU("%v: cannot read the links between the NVIDIA GPUs", err)
 		}
 	}
 	for _, d := range cards {

@@ -96,7 +96,7 @@ func TestNVIDIA(t *testing.T) {
 	others := []string{
 		"10:00.0||0||0|it is bound to vfio-pci, for virtual machines",
 		"11:00.0||0||0|it is bound to no driver, not to nvidia",
-		"12:00.0||0||0|only NVIDIA's and AMD's GPUs can be selected for a program",
+		"12:00.0||0||0|only NVIDIA and AMD GPUs can be assigned to a program",
 	}
 	m := sample()
 	checkGPUs(t, m, append(others,
@@ -114,7 +114,7 @@ func TestNVIDIA(t *testing.T) {
 	checkGPUs(t, sample(), append(others,
 		"21:00.0|NVIDIA A100|0||0|",
 		"22:00.0|NVIDIA A100|0||0|"+NoUUID,
-		"23:00.0|NVIDIA A100|0||0|it is split into MIG instances, which only nvidia-smi can name",
+		"23:00.0|NVIDIA A100|0||0|it is split into MIG instances, which cannot be listed without nvidia-smi",
 		"24:00.0|NVIDIA A100|0||0|the driver excludes it",
 		"25:00.0|NVIDIA A100|0||0|"+LostGPU)...)
 }

@@ -106,12 +106,12 @@ func (r *scanner) readHostName() {
 		}
 	}
 	if err != nil {
-		r.note("%v: the host name must be given", err)
+		r.note("%v: cannot detect the host name, so it must be given explicitly", err)
 		return
 	}
 	r.HostName = name
 	if name == "localhost" || strings.HasPrefix(name, "localhost.") {
-		r.note("the host name is %s, which is no name among many hosts", name)
+		r.note("the host name is %s, which does not distinguish this machine from other hosts", name)
 	}
 }
 
@@ -128,7 +128,7 @@ func checkHostName(name string) error {
 	}
 	for _, c := range []byte(name) {
 		if c <= ' ' || c > '~' {
-			return fmt.Errorf("host name %q has a character that is not printable ASCII or is a space", name)
+			return fmt.Errorf("host name %q must contain only printable ASCII characters, and no spaces", name)
 		}
 	}
 	return nil

@@ -64,11 +64,11 @@ func parseMemTotal(data []byte) (int64, error) {
 		}
 		total, err := strconv.ParseInt(fields[1], 10, 64)
 		if err != nil || total < 0 || total > maxMemoryKB {
-			return 0, fmt.Errorf("MemTotal %.40q kB is not from 0 to %d kB", fields[1], maxMemoryKB)
+			return 0, fmt.Errorf("MemTotal %.40q kB is out of range: it must be from 0 to %d kB", fields[1], maxMemoryKB)
 		}
 		return total, nil
 	}
-	return 0, errors.New("no MemTotal")
+	return 0, errors.New("the file has no MemTotal line")
 }
 
 // readHugePages returns the page sizes that have at least one page. A kernel
@@ -77,7 +77,7 @@ func (r *scanner) readHugePages(dir string) []HugePages {
 	names, err := r.root.list(dir)
 	if err != nil {
 		if !isNotExist(err) {
-			r.note("%v: no huge pages", err)
+			r.note("%v: assuming that there are no huge pages", err)
 		}
 		return nil
 	}
@@ -91,7 +91,7 @@ func (r *scanner) readHugePages(dir string) []HugePages {
 		file := dir + "/" + name
 		size, parseErr := strconv.ParseUint(digits, 10, 31)
 		if parseErr != nil || size == 0 || size > maxHugePageKB || digits[0] == '0' {
-			r.note("%s: not a page size; these huge pages are left out", file)
+			r.note("%s: the name does not contain a valid page size; these huge pages are left out", file)
 			continue
 		}
 		pages, err := r.root.number(file+"/nr_hugepages", 0, min(maxAmount, maxMemoryKB/int64(size)))

@@ -67,7 +67,7 @@ func (r *scanner) readPCI() {
 	names, err := r.root.list(pciDir)
 	if err != nil {
 		if !isNotExist(err) { // some virtual machines have no PCI at all
-			r.note("%v: no PCI devices", err)
+			r.note("%v: assuming that there are no PCI devices", err)
 		}
 		return
 	}

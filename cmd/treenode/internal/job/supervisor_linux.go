@@ -22,7 +22,7 @@ const (
 	wakeInterval = 20 * time.Millisecond
 )
 
-var errFrontDied = errors.New("run was killed before the command started")
+var errFrontDied = errors.New("\"treenode run\" was killed before the command started")
 
 // Supervisor runs one job. Its methods must not be called concurrently.
 type Supervisor struct {

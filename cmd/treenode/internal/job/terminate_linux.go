@@ -46,7 +46,7 @@ func (t *terminator) terminate(grace time.Duration) {
 		_ = p.signal(syscall.SIGCONT) // a stopped process would not handle SIGTERM
 	}
 	if names := describe(all); names != "" {
-		t.out.print("sent SIGTERM to what is left of the job: " + names)
+		t.out.print("sent SIGTERM to the job's remaining processes: " + names)
 	}
 }
 
@@ -91,7 +91,7 @@ func (t *terminator) kill() (onlyRefused bool) {
 	case t.reported:
 	case onlyRefused:
 		t.reported = true
-		t.out.print("no permission to kill " + describe(refused) + ": the job keeps its devices as long as any of it runs")
+		t.out.print("no permission to kill " + describe(refused) + ": the job keeps its devices until all its processes have exited")
 	case t.interval == maxKillInterval && len(killed) > 0:
 		t.reported = true
 		t.out.print("still waiting for " + describe(append(killed, refused...)) + " to exit; the job keeps its devices until then")

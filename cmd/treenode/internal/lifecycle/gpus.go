@@ -20,7 +20,7 @@ import (
 func (r *runner) prepareGPUs(ctx context.Context, claimed []devicelock.Claimed) error {
 	gpus, err := gpuenv.FromClaim(claimed)
 	if err != nil {
-		return fmt.Errorf("cannot restrict the command to its GPUs: %w. \"treenode agent\" publishes each GPU as a provider with its UUID", err)
+		return fmt.Errorf("cannot restrict the command to its GPUs: %w. Run \"treenode agent\" on this machine to publish each GPU as its own provider", err)
 	}
 	if len(r.location.remoteGPUs()) == 0 {
 		if gpus, err = r.machine.Driver.Check(ctx, gpus); ctx.Err() != nil {

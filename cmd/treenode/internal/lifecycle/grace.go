@@ -31,7 +31,7 @@ func (r *runner) planGrace() {
 	r.held.SetGrace(total / 2)
 	if !r.command.warned && !r.command.mayOverrun {
 		r.command.warned = true
-		r.warn("warning: the claim ends in %v, too soon for a grace period of %v; the command gets SIGTERM after half of that time", left.Round(time.Second), r.Grace)
+		r.warn("warning: the claim ends in %v, too soon for a grace period of %v; the command gets SIGTERM after half of the remaining time", left.Round(time.Second), r.Grace)
 	}
 }
 

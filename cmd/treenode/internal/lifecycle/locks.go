@@ -64,11 +64,11 @@ func (r *runner) lockExisting(ctx context.Context) (State, error) {
 	details := r.location.details
 	switch {
 	case len(details.Machines) == 0: // an old node, which could not report a lost claim either
-		return "", errors.New("the cluster runs a version without \"run --claim\": upgrade it first")
+		return "", errors.New("the cluster's version does not support \"run --claim\": upgrade the cluster first")
 	case details.OtherUser:
 		return "", fmt.Errorf("the claim %s belongs to user %s, not to you", r.Claim, details.Hold.User)
 	case details.Hold.LeaseSeconds != 0:
-		return "", fmt.Errorf("the claim %s belongs to a running job, and ends with it. Make one with \"treenode claim new\"", r.Claim)
+		return "", fmt.Errorf("the claim %s belongs to a running job, and ends with that job. Create a separate claim with \"treenode claim new\"", r.Claim)
 	}
 	held := r.client.WatchClaim(details, client.HoldOptions{Persistent: true, Unconfirmed: r.events.Unconfirmed})
 	r.held = held

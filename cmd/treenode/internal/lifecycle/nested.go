@@ -41,7 +41,7 @@ func (r *runner) outerClaims(ctx context.Context) []devicelock.Claimed {
 }
 
 func errNestedWait(what string) error {
-	return fmt.Errorf("this command runs inside a job, and would wait forever for what that job holds (%s). Run it without \"treenode run\" to use the job's devices", what)
+	return fmt.Errorf("this command runs inside a job, and would wait forever for resources that the job itself holds (%s). Run it without \"treenode run\" to use the job's devices", what)
 }
 
 // checkNestedLock returns an error if a lock is busy because an enclosing job holds the device.
@@ -90,7 +90,7 @@ func (r *runner) checkNestedWait(ctx context.Context, request wire.FindClaim, ou
 	case rejection.Limit != nil:
 		limit := rejection.Limit
 		if maxAmount := limit.Limit.Limit; limit.More <= maxAmount && limit.More+totals[limit.ResourceClass] > maxAmount {
-			return errNestedWait(fmt.Sprintf("%s=%d of a limit of %d", limit.ResourceClass, totals[limit.ResourceClass], maxAmount))
+			return errNestedWait(fmt.Sprintf("%s=%d, and the limit is %d", limit.ResourceClass, totals[limit.ResourceClass], maxAmount))
 		}
 		return nil
 	case !fitsLater(rejection):
@@ -122,7 +122,7 @@ func (r *runner) bypassQueue(ctx context.Context, request wire.FindClaim, o clie
 	held, err := r.client.Hold(ctx, request, o)
 	if e, ok := errors.AsType[*client.Error](err); ok && !e.IsUnknown() {
 		if reason, _ := e.Why(); reason == wire.ReasonReserved { // the role user cannot bypass the queue
-			return nil, errNestedWait("the remaining resources are reserved for a claim that waits for that job")
+			return nil, errNestedWait("the remaining resources are reserved for a claim that is waiting for the job to end")
 		}
 		return nil, nil //nolint:nilnil // the waiting request reports any lasting problem
 	}

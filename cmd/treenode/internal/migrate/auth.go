@@ -30,5 +30,5 @@ func (StaticToken) Renew() bool { return false }
 
 // Endpoint implements Authenticator.
 func (StaticToken) Endpoint(context.Context, *http.Client) (string, error) {
-	return "", errors.New("where the source is has to be given: only Keystone's catalogue knows")
+	return "", errors.New("the source's URL is required with a token: only a Keystone login can look it up")
 }

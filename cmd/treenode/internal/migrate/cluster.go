@@ -106,7 +106,7 @@ func readCluster(ctx context.Context, c *client.Client, progress func(string), d
 		if !errors.As(err, &moved) || attempt == maxReadAttempts {
 			return err
 		}
-		progress("the cluster changed meanwhile: reading it again")
+		progress("the cluster changed while it was being read: reading it again")
 		select {
 		case <-ctx.Done():
 			return ctx.Err()

@@ -53,7 +53,7 @@ func (p *planner) liftLimits() {
 	if len(p.target.Limits) == 0 {
 		return
 	}
-	add, sums := p.newStage("limits that are in the way", false), map[limitKey]int64{}
+	add, sums := p.newStage("temporary removal of project limits", false), map[limitKey]int64{}
 	p.source.addProjectUsage(sums)
 	p.target.addProjectUsage(sums)
 	for _, l := range p.target.Limits {

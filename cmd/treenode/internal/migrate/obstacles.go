@@ -16,8 +16,8 @@ func (o PlanOptions) Refuse(target *Contents) error {
 	if o.Resume || o.Merge || o.Prune || target.Empty() {
 		return nil
 	}
-	return fmt.Errorf("the target is not empty: it has %s; --resume continues an import that was interrupted, "+
-		"--merge adds to what is there, --prune makes it equal to the source", target.Counts())
+	return fmt.Errorf("the target is not empty: it has %s; use --resume to continue an interrupted import, "+
+		"--merge to add to the existing data, or --prune to make the target equal to the source", target.Counts())
 }
 
 // obstacles returns every reason why the import cannot proceed.
@@ -28,7 +28,7 @@ func (p *planner) obstacles() Obstacles {
 	found := Obstacles(slices.Clone(p.source.Faults))
 	report := func(format string, args ...any) { found = append(found, fmt.Sprintf(format, args...)) }
 	if p.known.LacksUserLimits && len(p.source.UserLimits) > 0 {
-		report("the source has limits of users, which the target's version does not support: upgrade the target first")
+		report("the source has user limits, which the target's version does not support: upgrade the target first")
 	}
 	classes := setOf(p.known.ResourceClasses, p.source.ResourceClasses, p.unknownNames.ResourceClasses)
 	traits := setOf(p.known.Traits, p.source.Traits, p.unknownNames.Traits)
@@ -71,7 +71,7 @@ func (p *planner) obstacles() Obstacles {
 		for _, a := range c.Allocations {
 			for _, class := range slices.Sorted(maps.Keys(a.Resources)) {
 				if _, ok := p.sourceProviders[a.Provider].Inventories[class]; !ok {
-					report("consumer %s holds %s of provider %s, which has no inventory of it", c.UUID, class, a.Provider)
+					report("consumer %s holds %s on provider %s, which has no inventory of that class", c.UUID, class, a.Provider)
 				}
 			}
 		}

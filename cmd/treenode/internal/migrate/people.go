@@ -82,7 +82,7 @@ func (p *planner) liftUserLimits() {
 	if !slices.ContainsFunc(p.source.Consumers, p.mayWrite) {
 		return
 	}
-	add := p.newStage("user limits that are in the way", false)
+	add := p.newStage("temporary removal of user limits", false)
 	for _, l := range p.target.UserLimits {
 		if lift[l.ResourceClass] {
 			p.liftedUserLimits = append(p.liftedUserLimits, l)

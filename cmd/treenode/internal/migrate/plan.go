@@ -101,14 +101,14 @@ func NewPlan(source, target *Contents, known Known, o PlanOptions) (*Plan, error
 	p.liftLimits()
 	p.liftUserLimits()
 	p.planReleases()
-	p.planRemovals("what goes", false)
+	p.planRemovals("removals", false)
 	p.planProviders()
 	p.planConsumers()
 	p.planCordons()
 	p.setLimits()
 	p.setUserLimits()
 	p.planInventoryRemovals()
-	p.planRemovals("the rest of what goes", true)
+	p.planRemovals("remaining removals", true)
 	p.planGenerations()
 	for _, s := range p.plan.stages {
 		p.plan.Summary.Transactions += len(s.batches)
@@ -399,7 +399,7 @@ const maxAmount = 1<<31 - 1
 
 // planInventoryRemovals removes the inventories that the source lacks.
 func (p *planner) planInventoryRemovals() {
-	add := p.newStage("inventories that go", false)
+	add := p.newStage("inventory removals", false)
 	for _, want := range p.source.Providers {
 		if have, ok := p.targetProviders[want.UUID]; ok {
 			if classes := extraInventories(want, have); len(classes) > 0 {

@@ -84,7 +84,7 @@ func OpenSource(ctx context.Context, c SourceConfig) (*Source, error) {
 		c.Concurrency = defaultConcurrency
 	}
 	if c.Concurrency < 1 || c.Concurrency > maxConcurrency {
-		return nil, fmt.Errorf("concurrency %d is not from 1 to %d", c.Concurrency, maxConcurrency)
+		return nil, fmt.Errorf("concurrency is %d; it must be from 1 to %d", c.Concurrency, maxConcurrency)
 	}
 	s := &Source{
 		http: newHTTP(c.RootCAs, c.Concurrency), auth: c.Auth, concurrency: c.Concurrency, progress: c.Progress,
@@ -102,7 +102,7 @@ func OpenSource(ctx context.Context, c SourceConfig) (*Source, error) {
 	}
 	u, err := url.Parse(rawURL)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" || u.Fragment != "" || u.User != nil {
-		return nil, fmt.Errorf("source %q is not a URL http(s)://host[:port][/path]", excerpt(redactUser(rawURL)))
+		return nil, fmt.Errorf("source %q is not a URL of the form http(s)://host[:port][/path]", excerpt(redactUser(rawURL)))
 	}
 	s.base = strings.TrimRight(u.String(), "/")
 	return s, s.negotiate(ctx)
@@ -139,7 +139,7 @@ func (s *Source) negotiate(ctx context.Context) error {
 	major, minor, _ := strings.Cut(root.Versions[0].Max, ".")
 	newest, err := strconv.Atoi(minor)
 	if err != nil || major != "1" {
-		return fmt.Errorf("%s: its newest version %q is not 1.N", s.base, excerpt(root.Versions[0].Max))
+		return fmt.Errorf("%s: its newest API version, %q, is not of the form 1.N", s.base, excerpt(root.Versions[0].Max))
 	}
 	if newest < minMicroversion {
 		return fmt.Errorf("%s supports Placement only up to 1.%d; the import needs 1.%d (the Stein release)", s.base, newest, minMicroversion)
@@ -227,7 +227,7 @@ func (s *Source) getOnce(ctx context.Context, path string, out any) error {
 	if err := d.Decode(out); err != nil {
 		var netErr net.Error
 		if errors.As(err, &netErr) || errors.Is(err, io.ErrUnexpectedEOF) {
-			return fmt.Errorf("GET %s: the answer breaks off: %w", rawURL, err)
+			return fmt.Errorf("GET %s: the response is incomplete: %w", rawURL, err)
 		}
 		return fmt.Errorf("GET %s: %w: %w", rawURL, errBadResponse, err)
 	}

@@ -20,7 +20,7 @@ func (r *sourceReader) faults(ctx context.Context) (found []string, err error) {
 	for _, consumer := range slices.Sorted(maps.Keys(r.spellings)) {
 		if all := r.spellings[consumer]; len(all) > 1 {
 			found = append(found, fmt.Sprintf("the source has the consumer %s under %d spellings: %s. Its providers are %s. "+
-				"Delete one of them there (DELETE /allocations/SPELLING), or have its owner claim again",
+				"Delete the duplicate in the source (DELETE /allocations/SPELLING), or have the consumer's owner claim again",
 				consumer, len(all), strings.Join(all, ", "), strings.Join(r.providerNamesOf(consumer), ", ")))
 		}
 	}
@@ -47,8 +47,8 @@ func (r *sourceReader) faults(ctx context.Context) (found []string, err error) {
 			missing = unownedUsage(used, claims)
 		}
 		for _, class := range slices.Sorted(maps.Keys(missing)) {
-			found = append(found, fmt.Sprintf("%d %s of provider %q (%s) are allocated to unknown consumers: allocations without a consumer's record. "+
-				"Run \"placement-manage db online_data_migrations\" there, which makes the records", missing[class], class, p.Name, p.UUID))
+			found = append(found, fmt.Sprintf("%d %s of provider %q (%s) are allocated to unknown consumers, which have no consumer record. "+
+				"Run \"placement-manage db online_data_migrations\" on the source to create the records", missing[class], class, p.Name, p.UUID))
 		}
 	}
 	return found, nil

@@ -94,7 +94,7 @@ func TestSourceFails(t *testing.T) {
 	_, err = s.Read(context.Background())
 	wantPart(t, err, "403 Forbidden: Policy does not allow it")
 	for url, part := range map[string]string{
-		"ftp://x": "is not a URL", "http://user:secret@host": "is not a URL", "http://": "is not a URL", "": "has to be given",
+		"ftp://x": "is not a URL", "http://user:secret@host": "is not a URL", "http://": "is not a URL", "": "URL is required",
 	} {
 		_, err := migrate.OpenSource(context.Background(), migrate.SourceConfig{URL: url, Auth: migrate.StaticToken("admin")})
 		wantPart(t, err, part)
@@ -125,7 +125,7 @@ func TestSourceIsOlder(t *testing.T) {
 			t.Errorf("%+v", c)
 		}
 	}
-	for version, part := range map[string]string{"1.27": "only up to 1.27", "2.1": "is not 1.N", "": "is not 1.N"} {
+	for version, part := range map[string]string{"1.27": "only up to 1.27", "2.1": "is not of the form 1.N", "": "is not of the form 1.N"} {
 		newest.Store(version)
 		_, err := migrate.OpenSource(context.Background(), migrate.SourceConfig{URL: from.URL, Auth: migrate.StaticToken("admin")})
 		wantPart(t, err, part)
@@ -226,7 +226,7 @@ func TestKeystone(t *testing.T) {
 		{"OS_PROJECT_NAME", "", "OS_PROJECT_NAME or OS_PROJECT_ID is needed"},
 		{"OS_REGION_NAME", "three", "has no public endpoint of type placement in region three"},
 		{"OS_INTERFACE", "internal", "has no internal endpoint"},
-		{"OS_AUTH_URL", "keystone", "OS_AUTH_URL is not a URL"},
+		{"OS_AUTH_URL", "keystone", "OS_AUTH_URL must have the form"},
 		{"OS_APPLICATION_CREDENTIAL_ID", "x", "OS_APPLICATION_CREDENTIAL_SECRET is needed"},
 	} {
 		old, had := env[c.name]

@@ -50,7 +50,7 @@ func ReadStream(from io.Reader) (*Contents, At, error) {
 	case err != nil:
 		return nil, At{}, err
 	default:
-		return nil, At{}, &LineError{r.lineNum + 1, errors.New("something follows the footer")}
+		return nil, At{}, &LineError{r.lineNum + 1, errors.New("there is unexpected data after the footer")}
 	}
 	if err := r.contents.normalize(); err != nil {
 		return nil, At{}, &LineError{r.lineNum, err}
@@ -73,7 +73,7 @@ type streamReader struct {
 func (r *streamReader) nextLine() ([]byte, error) {
 	r.lineNum++
 	if r.lineNum > maxLines {
-		return nil, &LineError{r.lineNum, fmt.Errorf("there are more than %d lines", maxLines)}
+		return nil, &LineError{r.lineNum, fmt.Errorf("the file has more than %d lines", maxLines)}
 	}
 	var text []byte
 	for {
@@ -94,7 +94,7 @@ func (r *streamReader) nextLine() ([]byte, error) {
 		case errors.Is(err, io.EOF) && bytes.HasPrefix(text, []byte(`{"footer":`)) && json.Valid(text):
 			return text, nil // an editor removed the final newline
 		case errors.Is(err, io.EOF):
-			return nil, &LineError{r.lineNum, errors.New("the export is incomplete: it breaks off before its footer")}
+			return nil, &LineError{r.lineNum, errors.New("the export is incomplete: it ends before its footer")}
 		default:
 			return nil, err
 		}
@@ -118,7 +118,7 @@ func (r *streamReader) parseLine(text []byte, sum string) error {
 		return fmt.Errorf("the line is not a valid export record: %w", err)
 	}
 	if rest := bytes.TrimSpace(text[d.InputOffset():]); len(rest) > 0 {
-		return errors.New("more than one JSON value")
+		return errors.New("the line has more than one JSON value")
 	}
 	p := l.section()
 	switch {
@@ -140,11 +140,11 @@ func checkNotReencoded(text []byte) error {
 	const advice = "; use the file exactly as \"treenode export\" wrote it"
 	switch {
 	case bytes.IndexByte(text, 0) >= 0:
-		return errors.New("the file was saved anew, in UTF-16" + advice)
+		return errors.New("the file was converted to UTF-16" + advice)
 	case bytes.HasPrefix(text, []byte("\ufeff")):
 		return errors.New("a byte-order mark was added to the file" + advice)
 	case bytes.HasSuffix(text, []byte("\r\n")):
-		return errors.New("the file was saved anew, with the line ends of Windows (CRLF)" + advice)
+		return errors.New("the file was converted to Windows line endings (CRLF)" + advice)
 	}
 	return nil
 }
@@ -208,7 +208,7 @@ func (r *streamReader) checkUnique(kind, id string) error {
 		r.seen[key] = true
 		return nil
 	}
-	return fmt.Errorf("%s %s is there twice", kind, id)
+	return fmt.Errorf("%s %s is listed twice", kind, id)
 }
 
 func (r *streamReader) provider(p Provider) error {
@@ -232,7 +232,7 @@ func (r *streamReader) provider(p Provider) error {
 		}
 	}
 	if p.Cordon != nil && r.version < formatVersion2 {
-		return fmt.Errorf("provider %s has a cordon, which version %d of the format does not have", p.UUID, r.version)
+		return fmt.Errorf("provider %s has a cordon, which version %d of the format does not support", p.UUID, r.version)
 	}
 	if p.Resources == nil {
 		p.Resources = map[string][]wire.Device{}
@@ -258,7 +258,7 @@ func (r *streamReader) consumer(c Consumer) error {
 		return fmt.Errorf("consumer %s has an invalid expiry", c.UUID)
 	}
 	if c.Details != nil && r.version < formatVersion3 {
-		return fmt.Errorf("consumer %s has details, which version %d of the format does not have", c.UUID, r.version)
+		return fmt.Errorf("consumer %s has details, which version %d of the format does not support", c.UUID, r.version)
 	}
 	seenProviders := map[string]bool{}
 	for _, a := range c.Allocations {
@@ -271,7 +271,7 @@ func (r *streamReader) consumer(c Consumer) error {
 		seenProviders[a.Provider] = true
 		for _, class := range slices.Sorted(maps.Keys(a.Resources)) {
 			if a.Resources[class] < 1 || a.Resources[class] > maxAmount {
-				return fmt.Errorf("consumer %s holds %d of %s", c.UUID, a.Resources[class], excerpt(class))
+				return fmt.Errorf("consumer %s has an invalid amount, %d, of %s", c.UUID, a.Resources[class], excerpt(class))
 			}
 		}
 		if len(a.Resources) == 0 {
@@ -288,7 +288,7 @@ func checkCanonicalUUID(field, s string) error {
 		return fmt.Errorf("%s: %w", field, err)
 	}
 	if u != s {
-		return fmt.Errorf("%s: %q is not in the form %s", field, excerpt(s), u)
+		return fmt.Errorf("%s: %q must be written in canonical form, as %s", field, excerpt(s), u)
 	}
 	return nil
 }

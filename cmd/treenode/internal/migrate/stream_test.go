@@ -164,13 +164,13 @@ func TestInvalidStreamIsRejected(t *testing.T) {
 		line int
 		part string
 	}{
-		"empty":              {"", 1, "breaks off"},
+		"empty":              {"", 1, "ends before its footer"},
 		"another file":       {"hello\n", 1, "not a treenode export"},
 		"newer":              {edit(1, `"version":1`, `"version":4,"more":{}`), 1, "format version 4"},
 		"a cordon too early": {edit(6, `"generation"`, `"cordon":{"since":"2026-05-04T13:02:00Z"},"generation"`), 6, "has a cordon"},
 		"no header":          {without(1), 1, "not a treenode export"},
-		"cut":                {text[:len(text)-20], last, "breaks off"},
-		"cut at a line":      {strings.Join(lines[:last-1], ""), last, "breaks off"},
+		"cut":                {text[:len(text)-20], last, "ends before its footer"},
+		"cut at a line":      {strings.Join(lines[:last-1], ""), last, "ends before its footer"},
 		"changed":            {edit(last-2, `"jané"`, `"jane"`), last, "SHA-256"},
 		"line is missing":    {without(last - 1), last - 1, "do not match the lines"},
 		"twice":              {strings.Join(lines[:2], "") + strings.Join(lines[1:], ""), 3, "twice"},
@@ -182,9 +182,9 @@ func TestInvalidStreamIsRejected(t *testing.T) {
 		"nothing":            {lines[0] + "{}\n", 2, "exactly one"},
 		"two values":         {edit(2, "}", "} {}"), 2, "more than one"},
 		"no UUID":            {edit(6, uuidOf(hosts, 0), "x"), 6, "not a UUID"},
-		"UUID without dash":  {edit(6, uuidOf(hosts, 0), strings.ReplaceAll(uuidOf(hosts, 0), "-", "")), 6, "is not in the form"},
+		"UUID without dash":  {edit(6, uuidOf(hosts, 0), strings.ReplaceAll(uuidOf(hosts, 0), "-", "")), 6, "canonical form"},
 		"standard trait":     {edit(4, "CUSTOM_", "HW_"), 4, "does not begin with"},
-		"after the footer":   {text + "\n", last + 1, "follows the footer"},
+		"after the footer":   {text + "\n", last + 1, "data after the footer"},
 		"no allocation":      {lines[0] + fmt.Sprintf("{\"consumer\":{\"uuid\":%q,\"allocations\":[]}}\n", uuidOf(instances, 0)), 2, "no allocations"},
 		"with a mark":        {"\ufeff" + text, 1, "a byte-order mark"},
 		"of Windows":         {strings.ReplaceAll(text, "\n", "\r\n"), 1, "(CRLF)"},

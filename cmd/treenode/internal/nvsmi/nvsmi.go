@@ -91,7 +91,7 @@ func (r *Runner) output(ctx context.Context, args ...string) (string, error) {
 		select {
 		case <-r.done:
 		default:
-			return "", fmt.Errorf("%w: an earlier run of it still hangs", ErrTimeout)
+			return "", fmt.Errorf("%w: an earlier call is still hanging", ErrTimeout)
 		}
 	}
 	program, err := exec.LookPath(cmp.Or(r.Program, "nvidia-smi"))

@@ -214,7 +214,7 @@ func TestHangStartsNoSecondProcess(t *testing.T) {
 	if _, err := r.Query(ctx); !errors.Is(err, context.Canceled) {
 		t.Errorf("the first call: %v", err)
 	}
-	if _, err := r.Query(t.Context()); err == nil || !strings.Contains(err.Error(), "still hangs") {
+	if _, err := r.Query(t.Context()); err == nil || !strings.Contains(err.Error(), "still hanging") {
 		t.Errorf("the second call: %v", err)
 	}
 	(<-opened).Close()

@@ -81,7 +81,7 @@ func (s *settings) readCloud(getenv func(string) string, cloud string) error {
 	case err != nil:
 		return err
 	case path == "":
-		return fmt.Errorf("there is no clouds.yaml with the cloud %q: looked in %s", cloud, strings.Join(configDirs(getenv), ", "))
+		return fmt.Errorf("no clouds.yaml defines the cloud %q: looked in %s", cloud, strings.Join(configDirs(getenv), ", "))
 	}
 	s.source = "cloud " + cloud + " of " + path
 	clouds, err := parseClouds(path, content)

@@ -91,10 +91,10 @@ func TestFind(t *testing.T) {
 		{"vendor", []string{"OS_CLIENT_CONFIG_FILE=" + home + "/vendor.yaml"}, "", "profile bigcloud is not supported"},
 		{"north", nil, "", `no cloud "north"; it has: east, saml, system, west`},
 		{"saml", nil, "", "v3samlpassword is not supported"},
-		{"system", []string{"OS_PROJECT_NAME=p"}, "", "a token is good for one of them"},
+		{"system", []string{"OS_PROJECT_NAME=p"}, "", "a token can have only one scope"},
 		{"west", []string{"OS_CLIENT_SECURE_FILE=" + home + "/other.yaml"}, "", "cloud west of " + home + "/.config/openstack/clouds.yaml: OS_APPLICATION_CREDENTIAL_SECRET is needed"},
 		{"mine", []string{"OS_CLIENT_CONFIG_FILE=" + home + "/broken.yaml"}, "", "broken.yaml:1: "},
-		{"", []string{"OS_AUTH_URL=http://me:s3cret@k"}, "", "is not a URL"},
+		{"", []string{"OS_AUTH_URL=http://me:s3cret@k"}, "", "must have the form"},
 	} {
 		env := map[string]string{"HOME": home, "XDG_CONFIG_HOME": home + "/xdg", "XDG_CONFIG_DIRS": home + "/none"}
 		for _, e := range c.env {

@@ -17,15 +17,15 @@ type Lacking struct{ User, Project string }
 
 // Messages about the missing service role.
 const (
-	reshapeFailure = "nova-compute will exit the next time it has to reshape (403), because the rule placement:reshaper:reshape allows only the role service"
+	reshapeFailure = "nova-compute will get a 403 and exit the next time it reshapes its providers, because the rule placement:reshaper:reshape allows only the role service"
 	// Reminder is the general warning to show if Unserving cannot check the roles.
-	Reminder = "Nova's user (username in the section [placement] of nova.conf) needs the role service besides admin: without it " +
-		reshapeFailure + ". To give it: openstack role add --project service --user nova service"
+	Reminder = "Nova's user (username in the section [placement] of nova.conf) needs the role service as well as admin: without it, " +
+		reshapeFailure + ". To add the role: openstack role add --project service --user nova service"
 )
 
 // Found describes the problem.
 func (l Lacking) Found() string {
-	return fmt.Sprintf("%s has the role admin in the project %s, and not the role service: %s", l.User, l.Project, reshapeFailure)
+	return fmt.Sprintf("%s has the role admin in the project %s, but not the role service: %s", l.User, l.Project, reshapeFailure)
 }
 
 // Command returns the command that fixes the problem.

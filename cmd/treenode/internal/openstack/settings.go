@@ -43,7 +43,7 @@ func (s settings) missingError(names ...string) error {
 	}
 	text := strings.Join(names, " or ") + " is needed"
 	if s.source != "" {
-		text = s.source + ": " + text + ", or the key of that name"
+		text = s.source + ": " + text + ", or the corresponding key in the cloud's entry"
 	}
 	return errors.New(text)
 }
@@ -103,7 +103,7 @@ func (s settings) login() (*Login, error) {
 	}
 	u, err := url.Parse(authURL)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
-		return nil, errors.New("OS_AUTH_URL is not a URL http(s)://host[:port][/path] without a user")
+		return nil, errors.New("OS_AUTH_URL must have the form http(s)://host[:port][/path], without a user name")
 	}
 	if !strings.HasSuffix(authURL, "/v3") {
 		authURL = strings.TrimSuffix(authURL, "/v2.0") + "/v3"
@@ -177,7 +177,7 @@ func (s settings) scope() (map[string]any, error) {
 	project := s.get("project_name", "project_id", "tenant_name", "tenant_id")
 	switch system := s.get("system_scope"); {
 	case system != "" && project != "":
-		return nil, errors.New("OS_SYSTEM_SCOPE and a project are set: a token is good for one of them")
+		return nil, errors.New("both OS_SYSTEM_SCOPE and a project are set, but a token can have only one scope: unset one of them")
 	case system != "":
 		return map[string]any{"system": map[string]any{"all": true}}, nil
 	}

@@ -51,12 +51,12 @@ func roundToInt(amount *big.Rat, class, text string, round Rounding) (int64, err
 	integer := new(big.Int).Div(amount.Num(), amount.Denom()) // rounds down for negative numbers too
 	if integer.Sign() == 0 && amount.Sign() > 0 {
 		if round == Down {
-			return 0, fmt.Errorf("%s=%s: it is less than 1 %s, the unit of this class", class, text, unitOf(class).name)
+			return 0, fmt.Errorf("%s=%s: the amount is less than 1 %s, the unit of this class", class, text, unitOf(class).name)
 		}
 		integer.SetInt64(1)
 	}
 	if !integer.IsInt64() {
-		return 0, fmt.Errorf("%s=%s: it is too large", class, text)
+		return 0, fmt.Errorf("%s=%s: the amount is too large", class, text)
 	}
 	return integer.Int64(), nil
 }

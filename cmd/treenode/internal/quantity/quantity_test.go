@@ -55,7 +55,7 @@ func TestParseErrors(t *testing.T) {
 		{"VCPU", "2.5", "2 or 3"},
 		{"VCPU", "4GiB", "no unit; write how many"},
 		{"VCPU", "1.000", "1000 or 1.0"},
-		{"VCPU", "1,00", "the comma parts thousands only"},
+		{"VCPU", "1,00", "a comma can only separate thousands"},
 		{"VCPU", "0,500", "write 0.500"},
 		{"VCPU", "500m", "that is 0.5"},
 		{"VCPU", "4000m", "write 4"},

@@ -111,10 +111,10 @@ func (u unit) unitHint(n input.Number) string {
 	if size := siMultipliers[n.Unit]; size != nil {
 		amount = new(big.Rat).Mul(amount, size)
 	} else if _, isSize := unitSizes[bytes][strings.ToLower(n.Unit)]; isSize {
-		return prefix + "how many there are, such as 8"
+		return prefix + "a plain count, such as 8"
 	}
 	if !amount.IsInt() {
-		return fmt.Sprintf("that is %s, and %s", formatDecimal(amount), u.fractionHint(amount))
+		return fmt.Sprintf("the amount equals %s, but %s", formatDecimal(amount), u.fractionHint(amount))
 	}
 	return prefix + formatDecimal(amount)
 }

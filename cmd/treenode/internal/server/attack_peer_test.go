@@ -136,7 +136,7 @@ func expectCallRejected(err error, why string) (string, error) {
 func impostor(b *attackEnv) (string, error) {
 	other := b.configs[(b.targetIndex+2)%3]
 	body := fmt.Sprintf(`{"cluster_id": %q, "from": %q, "node": %q}`, b.clusterID, other.PeerListen, other.NodeID)
-	return expectCallRejected(b.call(clientTLSWith(b.t, b.stolen(1)), b.clusterID, peer.VerbPledge, body), "may not speak for")
+	return expectCallRejected(b.call(clientTLSWith(b.t, b.stolen(1)), b.clusterID, peer.VerbPledge, body), "in the name of")
 }
 
 // outsider has a certificate from the peer CA but is not a member.

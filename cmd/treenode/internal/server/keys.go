@@ -111,11 +111,11 @@ var (
 	keyActive = prometheus.NewDesc("treenode_encryption_key_active",
 		"Whether new entries and snapshots are encrypted with this key.", []string{"key", "fingerprint"}, nil)
 	keyInUse = prometheus.NewDesc("treenode_encryption_key_in_use",
-		"Whether something in the data directory needs this key; one that nothing needs and is not active may be removed.", []string{"key", "fingerprint"}, nil)
+		"Whether any data in the data directory needs this key. A key that is neither needed nor active may be removed.", []string{"key", "fingerprint"}, nil)
 	plainInUse = prometheus.NewDesc("treenode_encryption_plain_in_use",
-		"Whether something in the data directory is not encrypted, of a node that has keys.", nil, nil)
+		"Whether the data directory contains unencrypted data although the node has encryption keys.", nil, nil)
 	keysRejected = prometheus.NewDesc("treenode_encryption_keys_refused",
-		"Whether the key file as it is now was not taken.", nil, nil)
+		"Whether the current key file was rejected.", nil, nil)
 )
 
 // Describe implements prometheus.Collector.

@@ -43,8 +43,8 @@ func checkListen(flag, addr string, missing []string, c Config) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("%s: %s can be reached by others, without %s. Give what is missing, or --insecure-listen "+
-		"where everybody who reaches it may read and change everything", flag, addr, strings.Join(missing, " and without "))
+	return fmt.Errorf("%s: %s is reachable from other machines without %s. "+
+		"Set those options, or pass --insecure-listen if everybody who can reach the address may read and change everything", flag, addr, strings.Join(missing, " and without "))
 }
 
 func (c Config) checkListeners() error {
@@ -184,7 +184,7 @@ func advertisedURL(addr net.Addr, advertise string, tlsCerts *certs.API, log hcl
 		return "http://" + net.JoinHostPort(host, port)
 	}
 	if err := tlsCerts.Covers(host); err != nil {
-		log.Warn("the API's certificate is not good for where other nodes send clients", "host", host, "error", err)
+		log.Warn("the API certificate is not valid for this node's advertised host, to which other nodes send clients", "host", host, "error", err)
 	}
 	return "https://" + net.JoinHostPort(host, port)
 }

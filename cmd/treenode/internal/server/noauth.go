@@ -10,8 +10,8 @@ import (
 	"github.com/treenode/treenode/cluster/signal"
 )
 
-var errUsersWithoutAuth = errors.New("auth: the data has stored users, but no authentication is configured: has the node lost its configuration? " +
-	"\"treenode invite\" and \"join\" write it again. Otherwise set --auth tokens or, to let everybody read and change everything, --auth noauth2")
+var errUsersWithoutAuth = errors.New("auth: the data has stored users, but no authentication is configured. If the node has lost its configuration, restore it with \"treenode invite\" and \"treenode join\". " +
+	"Otherwise set --auth tokens, or --auth noauth2 to let everybody read and change everything")
 
 // usersPollInterval is how often a node without authentication looks for stored users.
 const usersPollInterval = time.Second

@@ -105,7 +105,7 @@ func (l *addressListener) acquire(prefixes []netip.Prefix) bool {
 		}
 		if now := time.Now(); !now.Before(l.nextLog) {
 			l.nextLog = now.Add(rejectionLogInterval)
-			l.log.Warn("connection refused: its address or network has reached the connection limit", "from", fmt.Sprint(p), "max", limit)
+			l.log.Warn("refused a connection: the client's address or network has reached its connection limit", "from", fmt.Sprint(p), "max", limit)
 		}
 		return false
 	}

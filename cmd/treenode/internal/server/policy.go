@@ -36,9 +36,9 @@ func (p policyWatcher) reload(force bool) {
 	reloaded, err := p.policy.Look(force)
 	switch {
 	case err != nil:
-		p.log.Error("the policy's files are not taken: the rules of before stay in force", "error", err)
+		p.log.Error("cannot load the changed policy files; the previous rules stay in effect", "error", err)
 	case reloaded:
-		p.log.Info("the policy's files were read again")
+		p.log.Info("the policy files were reloaded")
 		p.logUnknownRules()
 	}
 }
@@ -57,7 +57,7 @@ func (p policyWatcher) logUnknownRules() {
 func policyRejectedGauge(p *policy.Policy) prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "treenode_policy_refused",
-		Help: "Whether the policy's files as they are now were not taken, and the rules of before are in force.",
+		Help: "Whether the current policy files were rejected, so that the previous rules are still in effect.",
 	}, func() float64 {
 		if p.Trouble() != "" {
 			return 1

@@ -372,7 +372,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	err := s.node.HandOver(ctx)
 	s.plain.Retire(ctx)
 	if shutdownErr := errors.Join(s.http.Shutdown(ctx), s.plain.Drain(ctx)); shutdownErr != nil {
-		err = errors.Join(err, fmt.Errorf("requests were cut off: %w", shutdownErr), s.http.Close())
+		err = errors.Join(err, fmt.Errorf("some requests were interrupted by the shutdown: %w", shutdownErr), s.http.Close())
 	}
 	if s.pprof != nil {
 		err = errors.Join(err, s.pprof.Close())

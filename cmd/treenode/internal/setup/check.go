@@ -57,7 +57,7 @@ func (in *Installation) Check(ctx context.Context) error {
 		}
 		if in.CheckOptions != nil {
 			if err := in.CheckOptions(in.nodeOptions(), options); err != nil {
-				return fmt.Errorf("with the lines that join adds to the file, the node could not read its options; write one option per line: %w", err)
+				return fmt.Errorf("the node could not read its configuration file after join adds its settings; write one option per line in that file: %w", err)
 			}
 		}
 		in.nodeFiles = slices.Concat(files, []file{{path: in.nodeOptions(), content: options}})
@@ -85,9 +85,9 @@ func (in *Installation) checkPrevious() (err error) {
 	case old.CA != inv.CA:
 		return fmt.Errorf("this machine belongs to another cluster, at %s. %s", strings.Join(Endpoints(old.Nodes), ","), in.howToLeave())
 	case old.Name != inv.Name:
-		return fmt.Errorf("this machine has joined as %s, and the invitation is for %s. %s", old.Name, inv.Name, in.howToLeave())
+		return fmt.Errorf("this machine has joined as %s, but the invitation is for %s. %s", old.Name, inv.Name, in.howToLeave())
 	case old.Issued.After(inv.Issued):
-		in.Report("A newer invitation, of %s, is installed and stays in use.", old.Issued.Format(time.RFC3339))
+		in.Report("A newer invitation, issued at %s, is already installed and stays in use.", old.Issued.Format(time.RFC3339))
 		in.Invitation = old
 	}
 	return nil
@@ -99,12 +99,12 @@ func (in *Installation) howToLeave() string {
 	case in.dir != "":
 		return "Use another --dir."
 	case in.previous == nil && !exists(in.keptCA()): // it was set up by hand
-		return fmt.Sprintf("To leave it, run \"systemctl disable --now %s %s\", and move %s, %s and %s away.",
+		return fmt.Sprintf("To leave that cluster, run \"systemctl disable --now %s %s\", and move %s, %s and %s away.",
 			nodeService.name, agentService.name, in.Data, in.NodeConfig, in.AgentConfig)
 	case in.Invitation.Node != nil && exists(filepath.Join(in.Data, datadir.IdentityFile)):
-		return "To leave it and delete its data, run: " + leave + " --delete-data"
+		return "To leave the cluster and delete the node's data, run: " + leave + " --delete-data"
 	}
-	return "To leave it, run: " + leave
+	return "To leave the cluster, run: " + leave
 }
 
 // checkData rejects a data directory of another node. The installed peer CA identifies the
@@ -128,7 +128,7 @@ func (in *Installation) checkData() error {
 		return fmt.Errorf("%s holds the data of node %s of another cluster. %s", in.Data, id.NodeID, in.howToLeave())
 	}
 	if id.NodeID != in.Invitation.Name {
-		return fmt.Errorf("%s holds the data of node %s, and the invitation is for %s. %s", in.Data, id.NodeID, in.Invitation.Name, in.howToLeave())
+		return fmt.Errorf("%s holds the data of node %s, but the invitation is for %s. %s", in.Data, id.NodeID, in.Invitation.Name, in.howToLeave())
 	}
 	return nil
 }
@@ -151,7 +151,7 @@ func (in *Installation) checkAddress(ctx context.Context) error {
 	for _, port := range []int{self.Port, self.Port + 1} {
 		err := tryListen(ctx, self.listenHost(), port)
 		if errors.Is(err, syscall.EADDRINUSE) {
-			return &AddressError{fmt.Errorf("port %d of %s is in use; \"ss -ltnp\" shows by which program", port, self.Host)}
+			return &AddressError{fmt.Errorf("port %d of %s is in use; run \"ss -ltnp\" to see which program uses it", port, self.Host)}
 		}
 		if err != nil {
 			return err

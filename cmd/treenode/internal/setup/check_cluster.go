@@ -44,7 +44,7 @@ func (in *Installation) fitToCluster(ctx context.Context) (err error) {
 	}
 	if inv.Node == nil {
 		if old != nil && old.Node != nil && in.running(ctx) && slices.Contains(in.cluster.endpoints, old.Self().API()) {
-			return fmt.Errorf("this machine runs a node, and the invitation is for an agent alone: it would renew no certificate. "+
+			return fmt.Errorf("this machine runs a node, but the invitation is only for an agent, so it would not renew the node's certificates. "+
 				"At the administrator's computer, run:\n  treenode invite %s --node %s | ssh %[1]s sudo treenode join", inv.Name, old.Self().API())
 		}
 		return nil
@@ -68,7 +68,7 @@ func (in *Installation) fitToCluster(ctx context.Context) (err error) {
 		}
 	case inv.Founds() && grown:
 		inv.Node.Founding, inv.Nodes = nil, known
-		in.Report("The installed invitation names more nodes, so %s waits for them instead of creating a cluster. If their data is lost too, restore a backup.", inv.Name)
+		in.Report("The previously installed invitation lists more nodes, so %s waits for them instead of creating a cluster. If their data is lost too, restore a backup.", inv.Name)
 	case inv.Founds() && !in.running(ctx):
 		return in.listenForCluster(ctx)
 	case !inv.Founds() && !isMember && len(inv.Nodes) == 1:
@@ -91,7 +91,7 @@ func (in *Installation) keepAgentToken(ctx context.Context) error {
 	installed := strings.TrimSpace(string(text))
 	switch hasToken := in.previous != nil && auth.Plausible(installed); {
 	case inv.AgentToken == "" && (!hasToken || in.previous.Node == nil):
-		return fmt.Errorf("the invitation only renews certificates, and this machine has not joined as a node: invite %s again when the cluster has a leader", inv.Name)
+		return fmt.Errorf("the invitation only renews certificates, but this machine has not joined as a node: invite %s again when the cluster has a leader", inv.Name)
 	case !hasToken, installed == inv.AgentToken:
 		return nil
 	}
@@ -144,8 +144,8 @@ func (in *Installation) listenForCluster(ctx context.Context) error {
 		name, isPeer := certs.PeerName(conn.ConnectionState().PeerCertificates[0])
 		if _, isFounder := findNode(inv.Nodes, name); isPeer && !isFounder {
 			host, _, _ := net.SplitHostPort(raw.RemoteAddr().String())
-			return fmt.Errorf("the invitation would found a second cluster: the cluster exists, and its node %s at %s calls this machine. "+
-				"At the administrator's computer, run this, with that node's port if it is not %d:\n  treenode invite %s --endpoint %s | ssh %[4]s sudo treenode join",
+			return fmt.Errorf("the invitation would create a second cluster: the cluster already exists, and its node %s at %s is contacting this machine. "+
+				"At the administrator's computer, run the following command (change the port if that node does not use %d):\n  treenode invite %s --endpoint %s | ssh %[4]s sudo treenode join",
 				name, host, self.Port, inv.Name, net.JoinHostPort(host, strconv.Itoa(self.Port)))
 		}
 	}
@@ -176,11 +176,11 @@ func (in *Installation) checkRemoved(ctx context.Context, id datadir.Identity) e
 	case i < 0: // only a cluster that works can replace the data
 		return nil
 	case clusterAt(ctx, web, others[i].API()) != id.ClusterID:
-		return fmt.Errorf("%s holds the data of %s from before the cluster was restored. Stop the node, run this, and join again:\n  mv %[1]s %[1]s.old", in.Data, inv.Name)
+		return fmt.Errorf("%s holds the data of %s from before the cluster was restored. Stop the node, run the following command, and join again:\n  mv %[1]s %[1]s.old", in.Data, inv.Name)
 	case probe(ctx, web, inv.Self()) == nil: // it has joined since it was invited
 		return nil
 	case in.dir != "" && in.running(ctx):
-		return fmt.Errorf("%s holds the data of %s from before it was removed. Stop the join that runs there, and join again", in.Data, inv.Name)
+		return fmt.Errorf("%s holds the data of %s from before that node was removed. Stop the \"treenode join\" process that uses it, and join again", in.Data, inv.Name)
 	}
 	in.removedData = id.Instance
 	return nil

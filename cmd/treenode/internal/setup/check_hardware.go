@@ -46,7 +46,7 @@ func (in *Installation) checkHardware(ctx context.Context, endpoints []string) e
 	}
 	switch {
 	case twin != nil && in.FilesOnly: // no agent starts, and the join that would start one checks again
-		in.Report("warning: the agent of these files must not be started: %v", twinError(inv, twin))
+		in.Report("warning: do not start an agent with these files: %v", twinError(inv, twin))
 	case twin != nil:
 		return twinError(inv, twin)
 	}
@@ -54,9 +54,9 @@ func (in *Installation) checkHardware(ctx context.Context, endpoints []string) e
 	case err != nil:
 		return Brief(err)
 	case other:
-		return fmt.Errorf("the invitation is for %s, which is another machine: the two have no hardware in common.\n"+
+		return fmt.Errorf("the invitation is for %s, which is a different machine: it has no hardware in common with this one.\n"+
 			"Invite this machine under its own name, with \"treenode invite NAME\".\n"+
-			"If it replaces %[1]s, run this at the administrator's computer, and join again:\n  treenode provider remove %[1]s --subtree", inv.Name)
+			"If this machine replaces %[1]s, run this at the administrator's computer, and join again:\n  treenode provider remove %[1]s --subtree", inv.Name)
 	}
 	return nil
 }
@@ -64,12 +64,12 @@ func (in *Installation) checkHardware(ctx context.Context, endpoints []string) e
 func twinError(inv *Invitation, twin *agent.Twin) error {
 	// Another host has chosen the names, so they reach a command only if they are plain.
 	if CheckName(twin.Host) != nil {
-		return fmt.Errorf("the cluster has this machine's %s as the provider %s (%s). Invite the machine under the name of that provider's host, or remove the provider",
+		return fmt.Errorf("this machine's %s is already registered as the provider %s (%s). Invite the machine under the name of that provider's host, or remove the provider",
 			twin.Identifier, treeview.Printable(twin.Provider.Name), twin.Provider.UUID)
 	}
-	return fmt.Errorf("the cluster knows this machine as %s, which has its %s, and the invitation is for %s.\n"+
+	return fmt.Errorf("the cluster knows this machine as %s, which has the same %s, but the invitation is for %s.\n"+
 		"To keep that host and its claims, run this at the administrator's computer:\n  treenode invite %[1]s | ssh %[1]s sudo treenode join\n"+
-		"If the machine has a new name, or that part was moved here, stop the old agent, run this once its claims have ended, and join again:\n  treenode provider remove %[4]s --subtree",
+		"If the machine was renamed, or the hardware was moved here: stop the old agent, wait for its claims to end, run the following command, and join again:\n  treenode provider remove %[4]s --subtree",
 		twin.Host, twin.Identifier, inv.Name, twin.Provider.UUID)
 }
 

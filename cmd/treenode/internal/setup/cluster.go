@@ -148,7 +148,7 @@ func (c *Cluster) Create(dir string) (err error) {
 		}
 	}
 	if entries, _ := os.ReadDir(dir); len(entries) > 0 {
-		return fmt.Errorf("%s is not empty, and holds no %s. Move it away, or name another directory with --ca-dir", dir, clusterFile)
+		return fmt.Errorf("%s is not empty, but contains no %s. Move the directory away, or choose another with --ca-dir", dir, clusterFile)
 	}
 	changes.add(c.removeFiles)
 	for _, f := range []struct {

@@ -172,11 +172,11 @@ func mergeSettings(path string, settings []setting, separator string) ([]byte, e
 		case inBlock:
 			inBlock = !isMarker(line, blockEnd)
 		case isMarker(line, blockEnd):
-			return nil, fmt.Errorf("%s:%d: this line ends join's settings, but the line %q before them is missing", path, i+1, blockBegin)
+			return nil, fmt.Errorf("%s:%d: this line ends the settings that \"treenode join\" manages, but their opening line %q is missing", path, i+1, blockBegin)
 		case strings.TrimSpace(line) == packageDefault:
 			text.WriteString("#" + line + "\n")
 		case byHand == nil && slices.ContainsFunc(settings, func(s setting) bool { return s.key == key }):
-			byHand = fmt.Errorf("%s:%d: %s is set by hand, and join sets it too. If this machine is no longer part of that setup, remove the line", path, i+1, key)
+			byHand = fmt.Errorf("%s:%d: %s is set by hand, which conflicts with the value that join sets. If this machine no longer needs the manual setting, remove the line", path, i+1, key)
 		default:
 			text.WriteString(line + "\n")
 		}

@@ -31,7 +31,7 @@ type deployment struct {
 type UnfinishedError struct{ cause error }
 
 func (e *UnfinishedError) Error() string {
-	return "the node keeps the new program, but the upgrade is not finished: " + e.cause.Error() + "\nCorrect the cause, and run the command again"
+	return "the new program stays installed, but the upgrade is not finished: " + e.cause.Error() + "\nCorrect the cause, and run the command again"
 }
 
 func (e *UnfinishedError) Unwrap() error { return e.cause }
@@ -61,7 +61,7 @@ func (in *Installation) joinsWithPackage() bool {
 	if !packageInstalled() || bytes.Contains(unit, []byte("="+localProgram+" ")) {
 		return false
 	}
-	in.Report("The services run the package's %s, not this program. To switch to this one, run it with \"upgrade\".", packageProgram)
+	in.Report("The services run the package's %s, not this program. To switch them to this program, run it with the command \"upgrade\".", packageProgram)
 	return true
 }
 
@@ -117,7 +117,7 @@ func (d *deployment) installUnit(ctx context.Context, s service, keepEdits bool)
 		return false, err
 	}
 	if isEdited(next) {
-		d.Report("Kept your changes in %s. It gets no updates; \"systemctl edit %s\" avoids that.", s.ownUnit(), s.name)
+		d.Report("Kept your changes in %s, so that file is not updated. To get updates, make your changes with \"systemctl edit %s\" instead.", s.ownUnit(), s.name)
 	}
 	// The link that enables a service names the unit's file.
 	relink := (next == nil || current == nil) && s.is(ctx, "enabled")
@@ -158,7 +158,7 @@ func (d *deployment) start(ctx context.Context, s service, optionsChanged bool) 
 	case optionsChanged || unitChanged: // not postponed, because new options may be what ends an outage
 		d.restarted = append(d.restarted, s)
 	default:
-		d.Report("The service %s runs already.", s.name)
+		d.Report("The service %s is already running.", s.name)
 		return nil
 	}
 	err = s.restart(ctx)
@@ -224,7 +224,7 @@ func (d *deployment) finish() error {
 	}
 	if !d.leftLocal {
 		if info, err := os.Lstat(localProgram); err == nil && info.Mode().IsRegular() {
-			d.Report("%s hides the package's program from users. To remove it: sudo rm %[1]s", localProgram)
+			d.Report("%s takes precedence over the package's program in users' PATH. To remove it: sudo rm %[1]s", localProgram)
 		}
 		return nil
 	}

@@ -21,7 +21,7 @@ const stopTimeout = 30 * time.Second
 // CheckNotRunning returns an error if another process runs the installation's directory.
 func (in *Installation) CheckNotRunning(ctx context.Context) error {
 	if in.running(ctx) {
-		return fmt.Errorf("another join is running in %s. To pass this invitation to it, omit --foreground", in.dir)
+		return fmt.Errorf("another \"treenode join\" is running in %s. To pass this invitation to it, omit --foreground", in.dir)
 	}
 	return nil
 }

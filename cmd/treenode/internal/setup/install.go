@@ -56,7 +56,7 @@ func NewInstallation(inv *Invitation, dir string, report func(string, ...any)) (
 // CheckSystem returns an error if this process can't install below dir, or with systemd if
 // dir is empty.
 func CheckSystem(ctx context.Context, dir string) error {
-	const alternative = "With --dir DIR --foreground, it needs neither root nor systemd"
+	const alternative = "To run without root or systemd, use --dir DIR --foreground"
 	switch {
 	case runtime.GOOS != "linux":
 		return errors.New("only a Linux machine can join a cluster. On this system, you can use \"treenode init --node\", \"invite\" and the client commands")
@@ -66,7 +66,7 @@ func CheckSystem(ctx context.Context, dir string) error {
 		return errors.New("installing needs root: use sudo. " + alternative)
 	}
 	if _, err := command(ctx, "systemctl", "show", "--property=Version"); err != nil {
-		return fmt.Errorf("systemd does not run here: %w\n%s", err, alternative)
+		return fmt.Errorf("systemd is not running on this machine: %w\n%s", err, alternative)
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ func (in *Installation) Install(ctx context.Context) (err error) {
 		restart = restart || changed
 	}
 	if restart && in.running(ctx) {
-		in.Report("The options changed: restart the join that runs in %s to use them.", in.dir)
+		in.Report("The options have changed. To apply them, restart the \"treenode join\" process that runs in %s.", in.dir)
 	}
 	return in.recordInvitation(&changes)
 }

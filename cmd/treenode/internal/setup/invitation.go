@@ -135,7 +135,7 @@ func ReadInvitation(r io.Reader) (*Invitation, error) {
 
 var (
 	errNoInvitation      = errors.New("this is not an invitation, or its start is missing: \"treenode invite\" writes one")
-	errInvitationVersion = errors.New("the invitation has a format that this version of treenode does not know: upgrade it")
+	errInvitationVersion = errors.New("this version of treenode cannot read the invitation's format: upgrade treenode on this machine")
 	// blockPattern matches the rest of a PEM block's headers, and its content.
 	blockPattern = lazyregexp.New(`SHA256([0-9a-f]{64})Version([0-9]+)(.*)`)
 )
@@ -173,10 +173,10 @@ func (inv *Invitation) check() error {
 		return fmt.Errorf("nodes: %w", err)
 	}
 	if onlyCertificates := inv.AgentToken == "" && inv.Unconfirmed && inv.Node != nil; !onlyCertificates && !auth.Plausible(inv.AgentToken) {
-		return errors.New("agent_token: it is not a token")
+		return errors.New("agent_token: the value is not a valid token")
 	}
 	if _, isNode := findNode(inv.Nodes, inv.Name); isNode != (inv.Node != nil) {
-		return errors.New("node: it must be set for nodes, and only for them")
+		return errors.New("node: this field must be set if the invited machine is listed in nodes, and only then")
 	}
 	if inv.Node != nil && inv.Node.Replaces != "" {
 		if err := CheckName(inv.Node.Replaces); err != nil {
@@ -224,7 +224,7 @@ func (inv *Invitation) checkDates(now time.Time) error {
 	for _, c := range all {
 		switch {
 		case now.Before(c.NotBefore):
-			return fmt.Errorf("the invitation was made at %s, but this machine's clock says %s: correct the wrong clock",
+			return fmt.Errorf("the invitation was made at %s, but this machine's clock says %s: correct the clock of this machine, or of the computer that made the invitation",
 				inv.Issued.Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 		case now.After(c.NotAfter):
 			return fmt.Errorf("a certificate of the invitation expired on %s: invite %s again", c.NotAfter.Format(time.DateOnly), inv.Name)

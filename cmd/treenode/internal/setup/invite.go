@@ -179,7 +179,7 @@ func (c *Cluster) nodesAfter(r InviteRequest, ms *membership) ([]Node, error) {
 		case r.Replace == r.Name:
 			return nil, fmt.Errorf("replace: to reinstall %s at its address, invite it without --replace", r.Name)
 		case r.Node == nil:
-			return nil, errors.New("replace: it needs --node with the new machine's address")
+			return nil, errors.New("replace: --node with the new machine's address is also needed")
 		case wasNode && (c.Machines[r.Name].MemberOf != "" || !ms.current):
 			return nil, fmt.Errorf("replace: %s is already a node", r.Name)
 		case !found:
@@ -197,12 +197,12 @@ func (c *Cluster) nodesAfter(r InviteRequest, ms *membership) ([]Node, error) {
 		case isMember:
 			return nil, fmt.Errorf("%s is a member that was set up manually, at %s. To invite it, pass --node with its API address; its peer port then becomes the API port plus 1", r.Name, member.Peer)
 		case ms.hasToken(fsm.ReturnID(r.Name)):
-			return nil, fmt.Errorf("%s was a node before the restore, and %s lacks its address: %s", r.Name, clusterFile, r.command(r.Name, "--node", "ADDRESS"))
+			return nil, fmt.Errorf("%s was a node before the restore, but its address is not in %s. Invite it with its address: %s", r.Name, clusterFile, r.command(r.Name, "--node", "ADDRESS"))
 		}
 		return c.Nodes, nil
 	}
 	if old, _ := findNode(c.Nodes, r.Replace); old.Peer() == r.Node.Peer() {
-		return nil, fmt.Errorf("replace: %s has that address; to reinstall it, invite %s itself", old.Name, old.Name)
+		return nil, fmt.Errorf("replace: the new address is the current address of %s; to reinstall that machine, invite %s without --replace", old.Name, old.Name)
 	}
 	nodes := withNode(c.Nodes, *r.Node)
 	return nodes, checkNodes(nodes)

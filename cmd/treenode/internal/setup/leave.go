@@ -103,7 +103,7 @@ func Leave(ctx context.Context, r LeaveRequest) (remaining []string, err error) 
 const forceAdvice = "If you are shutting down the whole cluster, add --force"
 
 func (in *Installation) refuseForJobs(jobs string) error {
-	return &RefusalError{fmt.Errorf("jobs run on this machine: %s\nTo let them end and start no others: treenode drain %s", jobs, in.Invitation.Name)}
+	return &RefusalError{fmt.Errorf("jobs are running on this machine: %s\nTo let them finish and keep new jobs from starting, run: treenode drain %s", jobs, in.Invitation.Name)}
 }
 
 // endpoints returns the API addresses of the nodes, also of those added since the invitation.
@@ -187,8 +187,8 @@ func (d *departure) removeMember(ctx context.Context) error {
 	case !d.hasNode:
 		return nil
 	case d.isLastNode():
-		d.Report("%s is the last node, so its cluster ends. Run leave on its other machines too.\n"+
-			"Before another \"treenode init\", move the directory of its CA keys away, and run \"treenode login --forget\".", name)
+		d.Report("%s is the last node, so the cluster no longer exists. Run \"treenode leave\" on the cluster's other machines too.\n"+
+			"Before you run \"treenode init\" again, move the directory with the old CA keys away, and run \"treenode login --forget\".", name)
 		return nil
 	case d.admin != nil:
 		err := d.admin.RemoveMember(ctx, name)
@@ -206,7 +206,7 @@ func (d *departure) removeMember(ctx context.Context) error {
 	case len(d.peers.absent()) > 0:
 		return &RefusalError{fmt.Errorf("the other nodes would have no majority: %s\nBring the missing nodes back first. %s", strings.Join(d.peers.absent(), ", "), forceAdvice)}
 	default:
-		return &RefusalError{fmt.Errorf("the other nodes would have no majority while %s counts as a member\nAn administrator has to remove it first: treenode cluster remove %[1]s", name)}
+		return &RefusalError{fmt.Errorf("the other nodes would have no majority while %s is still a member\nAn administrator has to remove it first: treenode cluster remove %[1]s", name)}
 	}
 	if !errors.Is(d.peers.self.err, errNotMember) {
 		d.remaining = append(d.remaining, "treenode cluster remove "+name)

@@ -59,7 +59,7 @@ func (c *Cluster) learn(ctx context.Context, r InviteRequest) (d discovery, ms m
 		ms, err = readMembership(ctx, func() (*client.Client, error) { return first.NewClient() })
 	}
 	if err != nil {
-		r.Warn(fmt.Sprintf("the cluster runs, but its members can't be read, so the nodes in %s may be outdated: %v", clusterFile, Brief(err)))
+		r.Warn(fmt.Sprintf("the cluster is running, but its member list can't be read, so the nodes in %s may be outdated: %v", clusterFile, Brief(err)))
 		return d, ms, nil
 	}
 	if err := c.checkNotRevoked(r, &ms); err != nil {
@@ -108,7 +108,7 @@ func (c *Cluster) checkNotRevoked(r InviteRequest, ms *membership) error {
 	for _, successor := range c.Machines {
 		old, _ := findMember(ms.members, successor.Replaces)
 		if m := c.Machines[old.ID]; old.Healthy && old.ID != r.Name && c.peerCRL != nil && len(m.PeerCerts) == 0 && !m.Invited.IsZero() {
-			return fmt.Errorf("%s is working, but --replace has revoked its certificates, so new invitations would disconnect it. Renew its certificates first:\n  %s | ssh %[1]s sudo treenode join", old.ID, r.command(old.ID))
+			return fmt.Errorf("%s is still running, but an earlier --replace has revoked its certificates, so new invitations would disconnect it. Renew its certificates first:\n  %s | ssh %[1]s sudo treenode join", old.ID, r.command(old.ID))
 		}
 	}
 	return nil
@@ -224,7 +224,7 @@ func (c *Cluster) dropRemovedNodes(r InviteRequest, ms *membership, now time.Tim
 			c.Machines[n.Name] = m
 			continue
 		}
-		r.Warn(fmt.Sprintf("%s is not a member of the cluster, and no longer counts as a node. To make it one again: %s", n.Name, r.command(n.Name, "--node", n.API())))
+		r.Warn(fmt.Sprintf("%s is not a member of the cluster, and no longer counts as a node. To add it as a node again: %s", n.Name, r.command(n.Name, "--node", n.API())))
 		c.forgetNode(n.Name)
 	}
 }

@@ -80,7 +80,7 @@ func (n Node) check() error {
 	case err == nil && (ip.Zone() != "" || ip.IsUnspecified() || ip.IsMulticast()):
 		return fmt.Errorf("other machines can't connect to %s: give the machine's own address", n.Host)
 	case n.Port < 1024 || n.Port > 65534:
-		return fmt.Errorf("port %d is not from 1024 to 65534", n.Port)
+		return fmt.Errorf("port %d is out of range: it must be from 1024 to 65534", n.Port)
 	}
 	return CheckName(n.Name)
 }
@@ -99,9 +99,9 @@ func checkNodes(nodes []Node) error {
 			case other.Name == n.Name:
 				return fmt.Errorf("two nodes are named %s", n.Name)
 			case other.API() == n.API() || other.API() == n.Peer() || other.Peer() == n.API():
-				return fmt.Errorf("%s and %s would share a port of %s: a node uses its port and the next one", other.Name, n.Name, n.Host)
+				return fmt.Errorf("%s and %s would use the same port on %s: each node needs its API port and the next higher port", other.Name, n.Name, n.Host)
 			case other.isLoopback() != n.isLoopback():
-				return fmt.Errorf("%s at %s and %s at %s can't reach each other: one address is loopback", other.Name, other.Host, n.Name, n.Host)
+				return fmt.Errorf("%s at %s and %s at %s can't reach each other: one of the two has a loopback address", other.Name, other.Host, n.Name, n.Host)
 			}
 		}
 	}

@@ -23,7 +23,7 @@ import (
 // maxLag is how many entries a member may be behind and count as caught up.
 const maxLag = 1000
 
-var errNotMember = errors.New("it is not a member")
+var errNotMember = errors.New("the node is not a cluster member")
 
 // peerSurvey is what the members say about themselves. It is asked over the peer port with the node's own
 // certificate, because root has no login on the machine, and the agent's token can't read the cluster.
@@ -60,7 +60,7 @@ func (l Layout) surveyPeers(ctx context.Context) (peerSurvey, error) {
 		wg.Go(func() {
 			p := peerState{name: peer.NodeOf(m.RaftID)}
 			if p.Hello, p.err = caller.GreetNode(ctx, m.Peer, p.name); p.err == nil && p.RaftID != m.RaftID {
-				p.err = fmt.Errorf("%s answers at its address", p.RaftID)
+				p.err = fmt.Errorf("a different server, %s, responds at the node's address", p.RaftID)
 			}
 			all[i] = p
 		})

@@ -33,17 +33,17 @@ func (c *Cluster) Revoke(ctx context.Context, r InviteRequest) (wasNode bool, er
 	_, isNode := findNode(c.Nodes, r.Name)
 	_, isMember := findMember(ms.members, r.Name)
 	if isNode && len(c.Nodes) == 1 {
-		return false, fmt.Errorf("%s is the only node", r.Name)
+		return false, fmt.Errorf("%s is the cluster's only node, so it cannot be revoked", r.Name)
 	}
 	wasNode = isNode || isMember || len(m.PeerCerts) > 0
 	if wasNode && m.Invited.IsZero() {
-		r.Warn(fmt.Sprintf("this directory has no record of a valid certificate of %s. If the machine was invited from another copy of the directory, run the command with that copy too", r.Name))
+		r.Warn(fmt.Sprintf("the CA directory has no record of a valid certificate for %s. If the machine was invited from another copy of that directory, run the command with that copy too", r.Name))
 	}
 	if err := c.revokeCertificates(r.Name); err != nil {
 		return wasNode, err
 	}
 	if !found.exists() {
-		return wasNode, fmt.Errorf("no cluster answers at %s", strings.Join(Endpoints(c.Nodes), ","))
+		return wasNode, fmt.Errorf("no cluster responds at %s", strings.Join(Endpoints(c.Nodes), ","))
 	}
 	admin, err := r.Connect(found.endpoints)
 	if err != nil {

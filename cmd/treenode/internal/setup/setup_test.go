@@ -104,7 +104,7 @@ func TestParseNode(t *testing.T) {
 func TestNewClusterRejectsConflictingNodes(t *testing.T) {
 	for want, second := range map[string]Node{
 		"two nodes are named": {"a", "10.0.0.2", 8778},
-		"share a port":        {"b", "10.0.0.1", 8779},
+		"use the same port":   {"b", "10.0.0.1", 8779},
 		"loopback":            {"b", "localhost", 8778},
 	} {
 		_, err := NewCluster("ops", []Node{{"a", "10.0.0.1", 8778}, second})
@@ -149,10 +149,10 @@ func TestInviteWhileClusterIsDown(t *testing.T) {
 	for want, r := range map[string]InviteRequest{
 		"is down":           {Name: "b"},
 		"cluster is down":   {Name: "b", Node: b},
-		"needs --node":      {Name: "b", Replace: "a"},
+		"--node with":       {Name: "b", Replace: "a"},
 		"x is not a node":   {Name: "b", Node: b, Replace: "x"},
 		"without --replace": {Name: "a", Replace: "a"},
-		"has that address":  {Name: "b", Node: &Node{"b", a.Host, a.Port}, Replace: "a"},
+		"current address":   {Name: "b", Node: &Node{"b", a.Host, a.Port}, Replace: "a"},
 	} {
 		r.Connect = clusterDown
 		_, err := c.Invite(t.Context(), r)
@@ -281,11 +281,11 @@ func TestHostFileOfEarlierSetupIsNotSuccess(t *testing.T) {
 		}
 		return in.checkPublished(t.Context(), agent)
 	}
-	wantError(t, check(stale), "not published")
+	wantError(t, check(stale), "not been published")
 	if _, err := agent.CreateProvider(t.Context(), client.CreateProvider{Name: "a", UUID: own}); err != nil {
 		t.Fatal(err)
 	}
-	wantError(t, check(stale), "not published")
+	wantError(t, check(stale), "not been published")
 	if err := check(own); err != nil {
 		t.Error(err)
 	}

@@ -124,7 +124,7 @@ func (s service) journal(ctx context.Context) string {
 	if err != nil || out == "" {
 		return ""
 	}
-	return "\nThe end of \"journalctl -u " + s.name + "\":\n  " + strings.ReplaceAll(out, "\n", "\n  ")
+	return "\nThe last lines of \"journalctl -u " + s.name + "\":\n  " + strings.ReplaceAll(out, "\n", "\n  ")
 }
 
 // account is an entry of the user database.

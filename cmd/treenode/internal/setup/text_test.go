@@ -59,7 +59,7 @@ func TestRenewalAfterAnEditor(t *testing.T) {
 		"trailing blanks": {edit: func(s string) string { return strings.ReplaceAll(s, "\n", " \n") }},
 		"UTF-16":          {edit: asUTF16},
 		"indented":        {edit: func(s string) string { return withPrefix("  ", s) }},
-		"no BEGIN":        {func(s string) string { return strings.Replace(s, blockBegin, "", 1) }, "before them is missing"},
+		"no BEGIN":        {func(s string) string { return strings.Replace(s, blockBegin, "", 1) }, "their opening line"},
 		"no END":          {func(s string) string { return strings.Replace(s, blockEnd, "", 1) }, `END treenode join" is missing`},
 		"quoted key":      {func(s string) string { return s + `"auth": none` }, "auth is set by hand"},
 	} {

@@ -46,7 +46,7 @@ func (in *Installation) stopForeground(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	stillRuns := fmt.Errorf("a join runs in %s: stop it, and run leave again", in.dir)
+	stillRuns := fmt.Errorf("\"treenode join\" is still running in %s: stop it, and run \"treenode leave\" again", in.dir)
 	descriptors, _ := filepath.Glob("/proc/[0-9]*/fd/*") // the pattern is valid
 	for _, path := range descriptors {
 		if target, _ := os.Readlink(path); target != dir {
@@ -115,7 +115,7 @@ func (d *departure) uninstall(ctx context.Context) error {
 			return err
 		}
 	} else if exists(in.keptCA()) {
-		in.Report("Kept the data in %s and the audit in %s. To delete them, run leave again with --delete-data.", in.Data, in.Audit)
+		in.Report("Kept the data in %s and the audit log in %s. To delete them, run \"treenode leave\" again with --delete-data.", in.Data, in.Audit)
 	}
 	if err := os.Remove(in.invitation()); err != nil {
 		return err
@@ -128,9 +128,9 @@ func (d *departure) uninstall(ctx context.Context) error {
 	switch {
 	case in.dir != "":
 	case packageInstalled():
-		in.Report("The package stays. To remove it: sudo apt remove treenode")
+		in.Report("The package is still installed. To remove it: sudo apt remove treenode")
 	case exists(localProgram):
-		in.Report("The program stays. To remove it: sudo rm %s", localProgram)
+		in.Report("The program is still installed. To remove it: sudo rm %s", localProgram)
 	}
 	return nil
 }
@@ -185,7 +185,7 @@ func (in *Installation) removeUser(ctx context.Context, s service) {
 		return // join has made no such user
 	}
 	if _, err := command(ctx, "userdel", s.name); err != nil {
-		in.Report("The user %s stays (%v). To remove it: sudo userdel %[1]s", s.name, err)
+		in.Report("Could not remove the system user %s (%v). To remove it: sudo userdel %[1]s", s.name, err)
 	}
 }
 

@@ -62,7 +62,7 @@ func (s service) nextUnit(current []byte, program string) ([]byte, error) {
 	case isEdited(current):
 		next := withProgram(current, program)
 		if !bytes.Contains(next, []byte("="+program+" ")) {
-			return nil, fmt.Errorf("%s runs neither %s nor %s: remove that unit, or replace its program yourself", s.ownUnit(), packageProgram, localProgram)
+			return nil, fmt.Errorf("the unit file %s runs neither %s nor %s: remove that file, or update the program that it runs yourself", s.ownUnit(), packageProgram, localProgram)
 		}
 		return next, nil
 	case program == packageProgram && packageInstalled():

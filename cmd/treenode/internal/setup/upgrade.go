@@ -18,7 +18,7 @@ type PostponedError struct{ reason string }
 func (e *PostponedError) Error() string {
 	return "The node's restart is postponed, because " + e.reason + ". It still runs the old program.\n" +
 		"When all nodes are up, run: sudo treenode upgrade\n" +
-		"To restart it now, which may stop the cluster meanwhile: sudo systemctl restart treenode"
+		"To restart it now, which may make the cluster unavailable during the restart: sudo systemctl restart treenode"
 }
 
 // Upgrade makes this machine's services run this program, with their settings. It leaves stopped services
@@ -54,7 +54,7 @@ func Upgrade(ctx context.Context, timeout time.Duration, report func(format stri
 		for _, s := range services {
 			names = append(names, s.name)
 		}
-		report("The services no longer use the package. Purging it may delete their settings. To remove it: sudo apt remove treenode && sudo systemctl enable --now %s", strings.Join(names, " "))
+		report("The services no longer use the package. Purging the package may delete their settings. To remove it without purging: sudo apt remove treenode && sudo systemctl enable --now %s", strings.Join(names, " "))
 	}
 	if !slices.Contains(d.restarted, nodeService) {
 		return nil
@@ -88,7 +88,7 @@ func (in *Installation) upgradeServices(ctx context.Context, changes *undoLog, s
 
 func (d *deployment) upgrade(ctx context.Context, s service) error {
 	if s.masked() {
-		d.Report("The service %s is masked, and stays so.", s.name)
+		d.Report("The service %s is masked, so it was left unchanged.", s.name)
 		return nil
 	}
 	if !exists(s.ownUnit()) && !packageInstalled() { // removing the package has stopped the service
@@ -99,11 +99,11 @@ func (d *deployment) upgrade(ctx context.Context, s service) error {
 	case err != nil:
 		return err
 	case !s.is(ctx, "active"):
-		d.Report("The service %s does not run. To start it: sudo systemctl enable --now %[1]s", s.name)
+		d.Report("The service %s is not running. To start it: sudo systemctl enable --now %[1]s", s.name)
 	case unitChanged || d.runsOtherProgram(ctx, s):
 		return d.restartForUpgrade(ctx, s)
 	default:
-		d.Report("The service %s runs this program already.", s.name)
+		d.Report("The service %s is already running this program.", s.name)
 	}
 	return nil
 }

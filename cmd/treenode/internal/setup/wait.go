@@ -49,7 +49,7 @@ func (in *Installation) Wait(ctx context.Context) (missing []Node, err error) {
 			return err
 		})
 		if err != nil {
-			return nil, fmt.Errorf("the node is installed and keeps trying, but: %w%s%s", err, in.portAdvice(ctx), in.journal(ctx, nodeService))
+			return nil, fmt.Errorf("the node is installed, but is not ready yet and keeps trying: %w%s%s", err, in.portAdvice(ctx), in.journal(ctx, nodeService))
 		}
 		if len(missing) > 0 {
 			return missing, nil
@@ -62,7 +62,7 @@ func (in *Installation) Wait(ctx context.Context) (missing []Node, err error) {
 	defer agent.Close()
 	err = poll(ctx, func() error { return in.checkPublished(ctx, agent) })
 	if err != nil {
-		return nil, fmt.Errorf("the agent is installed and keeps trying, but: %w%s", err, in.journal(ctx, agentService))
+		return nil, fmt.Errorf("the agent is installed, but is not ready yet and keeps trying: %w%s", err, in.journal(ctx, agentService))
 	}
 	return nil, nil
 }
@@ -76,7 +76,7 @@ func (in *Installation) checkPublished(ctx context.Context, agent *client.Client
 	}
 	p, err := agent.Provider(ctx, in.Invitation.Name)
 	if client.CodeOf(err) == wire.CodeProviderNotFound || err == nil && p.UUID != host {
-		return errors.New("it has not published this machine")
+		return errors.New("this machine has not been published as a provider")
 	}
 	return Brief(err)
 }
@@ -95,7 +95,7 @@ func (in *Installation) portAdvice(ctx context.Context) string {
 	for i, n := range nodes {
 		wg.Go(func() {
 			if conn, err := new(net.Dialer).DialContext(ctx, "tcp", n.Peer()); err != nil {
-				closed[i] = fmt.Sprintf("\nThe peer port of %s, %s, is closed: its node does not run, or a firewall blocks it.", n.Name, n.Peer())
+				closed[i] = fmt.Sprintf("\nThe peer port of %s, %s, is closed: the node is not running, or a firewall blocks it.", n.Name, n.Peer())
 			} else {
 				_ = conn.Close() // nothing was sent
 			}
