@@ -43,7 +43,7 @@ func (m *Membership) Form() {
 	for !m.Settled() {
 		state := m.formOnce()
 		if old := m.forming.Swap(&state); old == nil || *old != state {
-			m.Log.Info("waiting to join or form a cluster", "state", state)
+			m.Log.Info("waiting for a cluster to form or to admit this node", "state", state)
 		}
 		select {
 		case <-m.Replica.Stopped():
