@@ -76,8 +76,8 @@ func TestPEMErrors(t *testing.T) {
 		"a strange character":  {a + strings.Replace(b, "M", "?", 1), "its content is not valid PEM"},
 		"a letter missing":     {a + strings.Replace(b, "\nM", "\n", 1), ""},
 		"a key":                {a + key, `"PRIVATE KEY", but must contain only certificates`},
-		"nothing":              {"", "f: it is not a PEM file"},
-		"text":                 {"none", "f: it is not a PEM file"},
+		"nothing":              {"", "f: this is not a PEM file"},
+		"text":                 {"none", "f: this is not a PEM file"},
 	} {
 		_, err := input.Certificates("f", []byte(c.text))
 		var inputErr *input.Error
