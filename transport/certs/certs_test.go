@@ -340,7 +340,7 @@ func TestOpenErrors(t *testing.T) {
 		"no certificate":   {with(func(f *PeerFiles) { f.Cert = put(n1.Key) }), []string{"peer-cert, ", "the-file"}},
 		"key in the CA":    {with(func(f *PeerFiles) { f.CA = put(n1.Key) }), []string{"peer-ca: ", "the-file"}},
 		"CA is none":       {with(func(f *PeerFiles) { f.CA = put(n1.Cert) }), []string{"peer-ca: ", "not a CA"}},
-		"garbage":          {with(func(f *PeerFiles) { f.CA = put([]byte("x")) }), []string{"peer-ca: ", "the-file: it is not a PEM file"}},
+		"garbage":          {with(func(f *PeerFiles) { f.CA = put([]byte("x")) }), []string{"peer-ca: ", "the-file: this is not a PEM file"}},
 		"another CA's":     {with(func(f *PeerFiles) { f.CA = put(otherPair.Cert) }), []string{"peer-cert: ", "unknown authority"}},
 		"a client's":       {peerFiles(t, caPair.Cert, client), []string{"peer-cert: ", "not a peer's"}},
 		"another node's":   {peerFiles(t, caPair.Cert, must(t)(ca.NewPeer("n2", inAnHour()))), []string{"peer-cert: ", `"n2"`, `"n1"`}},

@@ -107,7 +107,7 @@ func TestReinstalled(t *testing.T) {
 	expectPublish(t, c, machine(), after, 0, 0, 0)
 	expectHostError(t, c, machine(), before, "taken over")
 	after.HostName = "renamed"
-	expectHostError(t, c, machine(), after, "is called renamed now")
+	expectHostError(t, c, machine(), after, "was renamed to renamed")
 }
 
 // A card with an identifier keeps its provider in any slot.

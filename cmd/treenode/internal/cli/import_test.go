@@ -115,7 +115,7 @@ func TestImportUsage(t *testing.T) {
 		{"--from http://x --from-token-file " + token + ".none", "from-token-file: "},
 		{"--from http://x --from-token-file " + token, "has several lines"},
 		{"--from http://x --from-noauth --from-cacert " + token, "not a PEM file"},
-		{"--from http://x --from-noauth --from-concurrency 65", "not from 1 to 64"},
+		{"--from http://x --from-noauth --from-concurrency 65", "must be from 1 to 64"},
 		{"--from http://x --from-noauth --resume --merge", "mutually exclusive"},
 		{"--from http://x --from-noauth --verify --prune", "verify: "},
 		{"--file " + token, "line 1: "},

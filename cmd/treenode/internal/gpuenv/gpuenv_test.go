@@ -71,9 +71,9 @@ func TestEnvironWithoutDriver(t *testing.T) {
 		{list{claimed("gpu:0x1f", "2", traitAMD), claimed("", "5", traitAMD)}, Auto, "A=1 ROCR=GPU-1f,5 HIP=0,1"},
 		{list{claimed("gpu:1f", "2", traitAMD)}, Indices, "A=1 ROCR=2 HIP=0"},
 		{list{claimed("gpu:1f", "", traitAMD), claimed("gpu:GPU-a", "")}, UUIDs, "the claim has GPUs of two vendors"},
-		{list{several}, UUIDs, "card has 4 GPUs"},
-		{list{claimed("", "")}, UUIDs, "card has no UUID"},
-		{list{claimed("gpu:1f", "", "CUSTOM_PCI_8086_0BD5")}, UUIDs, "card has no UUID"},
+		{list{several}, UUIDs, "provider card has 4 GPUs"},
+		{list{claimed("", "")}, UUIDs, "card has no GPU UUID"},
+		{list{claimed("gpu:1f", "", "CUSTOM_PCI_8086_0BD5")}, UUIDs, "card has no GPU UUID"},
 		{list{claimed("", "", gpu.TraitUnusable)}, UUIDs, "card is not usable"},
 	} {
 		if got := prepare(t, d, tt.naming, tt.claimed...); got != tt.want && (strings.HasPrefix(got, "A=1") || !strings.HasPrefix(got, tt.want)) {

@@ -20,7 +20,7 @@ func Parse(name string) (hclog.Level, error) {
 			return hclog.LevelFromString(n), nil
 		}
 	}
-	return hclog.NoLevel, fmt.Errorf("unknown log level %q: use trace, debug, info, warn or error", name)
+	return hclog.NoLevel, fmt.Errorf("%q is not one of trace, debug, info, warn, error", name)
 }
 
 // Levels holds the levels of a logger and its subsystems. It is safe for concurrent

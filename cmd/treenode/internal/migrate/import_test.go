@@ -217,7 +217,7 @@ func TestObstaclesAreFoundFirst(t *testing.T) {
 	_, err := migrate.NewPlan(source, &migrate.Contents{}, known, migrate.PlanOptions{})
 	for _, part := range []string{
 		"new class, which is not a valid resource class", "an invalid inventory of DISK_GB",
-		"hw-new, which is not a valid trait", `two providers named "h"`, "has CUSTOM_gold, which is not a valid trait", "tells can't be", "holds PGPU of provider",
+		"hw-new, which is not a valid trait", `two providers named "h"`, "has CUSTOM_gold, which is not a valid trait", "tells can't be", "holds PGPU on provider",
 	} {
 		wantPart(t, err, part)
 	}
