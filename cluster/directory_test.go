@@ -306,7 +306,7 @@ func TestWrongSnapshotIsFound(t *testing.T) {
 		t.Errorf("notes %s", notes)
 	}
 	r := openDirectory(t, deviant.config.DataDir).Report()
-	if len(r.Contradictions) == 0 || !strings.Contains(r.Contradictions[0], "lead to") || r.Diverged == nil || r.Diverged.Own != d.Own {
+	if len(r.Contradictions) == 0 || !strings.Contains(r.Contradictions[0], "replaying the log") || r.Diverged == nil || r.Diverged.Own != d.Own {
 		t.Errorf("%+v", r)
 	}
 	if r := openDirectory(t, leader.config.DataDir).Report(); len(r.Contradictions)+len(r.Damage) > 0 {

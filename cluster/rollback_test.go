@@ -206,7 +206,7 @@ func TestClonedMemberRejected(t *testing.T) {
 	original.awaitReady()
 	twin.addr = newSupervised(t, 1, nil)[0].addr
 	twin.open()
-	twin.awaitTrouble("runs at "+original.addr, "copy of its directory")
+	twin.awaitTrouble("running at "+original.addr, "copy of its directory")
 	for i := range 5 {
 		original.propose(fmt.Sprintf("host%d", i))
 	}

@@ -46,7 +46,7 @@ func TestServeRejectsInvalidFlags(t *testing.T) {
 		{"--scrub-interval 0", "scrub-interval: 0s"},
 		{"--raft-log paper", `raft-log "paper"`},
 		{"--join nowhere", `join: "nowhere"`},
-		{"--bootstrap-expect 3", "bootstrap-expect 3 needs join"},
+		{"--bootstrap-expect 3", "bootstrap-expect is 3, so --join"},
 		{"--node-id a/b", `node id "a/b"`},
 		{"--listen 192.0.2.1:8778", "--insecure-listen"},
 		{"--peer-listen 0.0.0.0:8779", "--insecure-listen"},
