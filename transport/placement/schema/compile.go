@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/big"
+	"regexp"
 	"slices"
 	"strconv"
 )
@@ -34,12 +35,12 @@ type node struct {
 
 	minLength int
 	maxLength int // -1 for no limit
-	pattern   matcher
+	pattern   *regexp.Regexp
 	uuid      bool
 }
 
 type patternNode struct {
-	name   matcher
+	name   *regexp.Regexp
 	schema *node
 }
 
@@ -76,7 +77,7 @@ func (n *node) compileSubschemas(keyword string, value any) bool {
 		}
 	case "patternProperties":
 		for pattern, doc := range as[shape](value) {
-			n.patterns = append(n.patterns, patternNode{must(compilePattern(pattern)), child(doc, pattern)})
+			n.patterns = append(n.patterns, patternNode{regexp.MustCompile(pattern), child(doc, pattern)})
 		}
 	case "additionalProperties":
 		if allowed, ok := value.(bool); ok {
@@ -119,7 +120,7 @@ func (n *node) compileConstraint(keyword string, value any) {
 	case "maxLength":
 		n.maxLength = toInt(value)
 	case "pattern":
-		n.pattern = must(compilePattern(as[string](value)))
+		n.pattern = regexp.MustCompile(as[string](value))
 	case "format":
 		if n.uuid = value == "uuid"; !n.uuid {
 			panic(fmt.Sprintf("schema: unknown format %v", value))
