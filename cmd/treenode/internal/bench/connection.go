@@ -10,7 +10,6 @@ import (
 	"net/url"
 	"os"
 	"strconv"
-	"syscall"
 	"time"
 )
 
@@ -67,11 +66,6 @@ func (c *connection) open(deadline time.Time) error {
 	}
 	if err != nil {
 		return err
-	}
-	if raw, ok := conn.(syscall.Conn); ok {
-		if r, err := raw.SyscallConn(); err == nil {
-			conn = &deferredWriteConn{Conn: conn, raw: r}
-		}
 	}
 	c.conn, c.deadline = conn, time.Time{}
 	c.stopAfterFunc = context.AfterFunc(c.ctx, func() { _ = conn.Close() })
