@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"context"
 	"io"
 	"net/http"
@@ -73,14 +72,11 @@ func (c *call) batch() (response, error) {
 		c.s.workers.run(f)
 	}
 	wg.Wait()
-	body := append(make([]byte, 0, len(c.bodyBytes)), `{"answers":[`...)
+	answers := make([]wire.TogetherAnswer, len(responses))
 	for i := range responses {
-		if i > 0 {
-			body = append(body, ',')
-		}
-		body = responses[i].appendJSON(body)
+		answers[i] = responses[i].toWire()
 	}
-	return response{encoded: append(body, "]}\n"...)}, nil
+	return response{body: wire.TogetherAnswers{Answers: answers}}, nil
 }
 
 // serveBatched serves one call of a batch. The batch itself counts as the first call, so only further
@@ -167,21 +163,17 @@ func (a *batchRecorder) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// appendJSON appends the response as a wire.TogetherAnswer.
-func (a *batchRecorder) appendJSON(text []byte) []byte {
-	text = strconv.AppendInt(append(text, `{"status":`...), int64(a.status), 10)
+// toWire returns the recorded response. An empty body is encoded as null.
+func (a *batchRecorder) toWire() wire.TogetherAnswer {
+	resp := wire.TogetherAnswer{Status: a.status, Body: a.body}
 	if after := a.header.Get("Retry-After"); after != "" {
-		text = append(append(text, `,"retry_after":`...), after...) // a number
+		resp.RetryAfter, _ = strconv.ParseUint(after, 10, 64) // this package sets only numbers
 	}
-	text = append(text, `,"body":`...)
-	if len(a.body) == 0 {
-		return append(text, "null}"...)
-	}
-	return append(append(text, bytes.TrimRight(a.body, "\n")...), '}')
+	return resp
 }
 
-// workerPool is a pool of reusable goroutines. A new goroutine would spend a quarter of a claim's time
-// growing its stack.
+// workerPool is a pool of reusable goroutines. A new goroutine would first have to grow its stack;
+// docs/performance.md has the gain.
 type workerPool struct {
 	work chan func()
 	idle chan struct{} // a semaphore that counts idle goroutines

@@ -174,7 +174,6 @@ func (d *decoder) object(fields []field, v reflect.Value) *wire.Error {
 
 func (d *decoder) mapValue(v reflect.Value) *wire.Error {
 	v.Set(reflect.MakeMap(v.Type()))
-	amounts, isAmounts := v.Interface().(map[string]int64) // fast path for claims
 	element := reflect.New(v.Type().Elem()).Elem()
 	for d.more() {
 		key := d.next().text
@@ -182,24 +181,14 @@ func (d *decoder) mapValue(v reflect.Value) *wire.Error {
 			return d.errorf("a key must not be empty")
 		}
 		d.enter(pathElement{name: key})
-		var duplicate bool
-		if isAmounts {
-			_, duplicate = amounts[key]
-		} else {
-			duplicate = v.MapIndex(reflect.ValueOf(key)).IsValid()
-		}
-		if duplicate {
+		if v.MapIndex(reflect.ValueOf(key)).IsValid() {
 			return reject(wire.CodeMalformed, d.fieldPath(), "the key is given twice")
 		}
 		element.SetZero()
 		if err := d.value(element); err != nil {
 			return err
 		}
-		if isAmounts {
-			amounts[key] = element.Int()
-		} else {
-			v.SetMapIndex(reflect.ValueOf(key), element)
-		}
+		v.SetMapIndex(reflect.ValueOf(key), element)
 		d.leave()
 	}
 	d.next()

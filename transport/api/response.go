@@ -23,8 +23,6 @@ type response struct {
 	direct      func() error
 	mediaType   string
 	memoryBytes int // memory to reserve while the body is written
-	// encoded is a body that is already JSON.
-	encoded []byte
 }
 
 // responseWriter wraps an http.ResponseWriter with the status sent and facts about the request.
@@ -68,10 +66,7 @@ func (r *responseWriter) send(status int, a response) error {
 	if a.location != "" {
 		r.Header().Set("Location", a.location)
 	}
-	switch {
-	case a.encoded != nil:
-		return r.sendEncoded(status, a.encoded)
-	case a.stream == nil && a.direct == nil:
+	if a.stream == nil && a.direct == nil {
 		return r.sendJSON(status, a.body)
 	}
 	release, err := r.reserveMemory(a.memoryBytes)
