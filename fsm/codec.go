@@ -50,10 +50,6 @@ func (c *codec) uint64(v *uint64) {
 		c.buf = binary.AppendUvarint(c.buf, *v)
 		return
 	}
-	if len(c.buf) > 0 && c.buf[0] < 0x80 { // fast path for one-byte values
-		*v, c.buf = uint64(c.buf[0]), c.buf[1:]
-		return
-	}
 	x, n := binary.Uvarint(c.buf)
 	switch {
 	case n == 0:
