@@ -90,8 +90,8 @@ func (c *Client) classify(ctx context.Context, a *attempt, r *request, out any) 
 	return f
 }
 
-// decode parses a response body. With encoding/json, this would take a quarter of
-// the client's CPU time for a read.
+// decode parses a response body. It is faster than encoding/json;
+// docs/performance.md has the gain.
 func decode(body []byte, out any) error { return json.Unmarshal(body, out) }
 
 // decodeInto replaces *out with the decoded body, or with zero if the body is

@@ -103,3 +103,23 @@ func alike(t *testing.T, of reflect.Type, text []byte) {
 		t.Errorf("%v of %.500q: %+v, %v\nwant %+v, %v", of, text, got.Elem(), err, want.Elem(), wantErr)
 	}
 }
+
+// BenchmarkDecode compares decode with encoding/json on a provider's inventories.
+func BenchmarkDecode(b *testing.B) {
+	one := wire.InventoryUsage{Inventory: wire.Inventory{Total: 64, MinUnit: 1, MaxUnit: 64, StepSize: 1, AllocationRatio: 1}, Used: 8, Capacity: 64}
+	text, err := json.Marshal(wire.InventoriesAnswer{Inventories: map[string]wire.InventoryUsage{"VCPU": one, "MEMORY_MB": one, "DISK_GB": one}})
+	if err != nil {
+		b.Fatal(err)
+	}
+	run := func(name string, unmarshal func([]byte, any) error) {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				if err := unmarshal(text, new(wire.InventoriesAnswer)); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+	run("own", decode)
+	run("standard", json.Unmarshal)
+}

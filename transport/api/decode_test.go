@@ -230,9 +230,11 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
+const typicalClaim = `{"project":"p","user":"u","type":"INSTANCE","allocations":[{"provider":"c0ffee00-0000-4000-8000-000000000001",` +
+	`"resources":{"CUSTOM_BENCH_DISK":1,"CUSTOM_BENCH_MEMORY":1,"CUSTOM_BENCH_VCPU":1}}],"generation":null}`
+
 func BenchmarkDecodeClaim(b *testing.B) {
-	body := []byte(`{"project":"p","user":"u","type":"INSTANCE","allocations":[{"provider":"c0ffee00-0000-4000-8000-000000000001",` +
-		`"resources":{"CUSTOM_BENCH_DISK":1,"CUSTOM_BENCH_MEMORY":1,"CUSTOM_BENCH_VCPU":1}}],"generation":null}`)
+	body := []byte(typicalClaim)
 	for b.Loop() {
 		var into wire.PutConsumer
 		if err := decode(body, &into); err != nil {
@@ -242,12 +244,30 @@ func BenchmarkDecodeClaim(b *testing.B) {
 }
 
 func BenchmarkDecodeWellFormedClaim(b *testing.B) {
-	body := `{"project":"p","user":"u","type":"INSTANCE","allocations":[{"provider":"c0ffee00-0000-4000-8000-000000000001",` +
-		`"resources":{"CUSTOM_BENCH_DISK":1,"CUSTOM_BENCH_MEMORY":1,"CUSTOM_BENCH_VCPU":1}}],"generation":null}`
 	for b.Loop() {
 		var into wire.PutConsumer
-		if err := decodeWellFormed(body, &into); err != nil {
+		if err := decodeWellFormed(typicalClaim, &into); err != nil {
 			b.Fatal(err)
 		}
 	}
+}
+
+// BenchmarkTokenizer compares the tokenizer with that of encoding/json on a claim.
+func BenchmarkTokenizer(b *testing.B) {
+	b.Run("own", func(b *testing.B) {
+		for b.Loop() {
+			for t := (tokenizer{text: typicalClaim}); t.skip() != 0; {
+				t.next()
+			}
+		}
+	})
+	b.Run("standard", func(b *testing.B) {
+		for b.Loop() {
+			d := json.NewDecoder(strings.NewReader(typicalClaim))
+			d.UseNumber()
+			for err := error(nil); err == nil; {
+				_, err = d.Token()
+			}
+		}
+	})
 }

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// tokenizer scans JSON that has passed checkWellFormed. Using encoding/json's tokenizer would add about
-// 50% to the cost of a claim.
+// tokenizer scans JSON that has passed checkWellFormed. It is faster than the tokenizer of
+// encoding/json; docs/performance.md has the gain.
 type tokenizer struct {
 	text string
 	pos  int

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"encoding/json"
 	"math/rand/v2"
 	"reflect"
 	"strings"
@@ -160,5 +161,29 @@ func TestCanonicalUUID(t *testing.T) {
 		if ok != want || ok && u.String() != text {
 			t.Errorf("%q: %v %v, want %v", text, u, ok, want)
 		}
+	}
+}
+
+// BenchmarkClaimParser compares the fast path with the slow path. It also times encoding/json, which
+// only parses the body and does not validate it.
+func BenchmarkClaimParser(b *testing.B) {
+	claim := typicalClaims[len(typicalClaims)-1]
+	c := &call{handler: &handler{}, version: claim.since, rawBody: []byte(claim.body)}
+	u, _ := tree.ParseUUID(uuid3)
+	for _, parser := range []struct {
+		name  string
+		parse func() bool
+	}{
+		{"own", func() bool { _, ok := newClaimParser(c).parseOne(u); return ok }},
+		{"slow-path", func() bool { _, f := c.parseConsumerRequestSlow(u); return f == nil }},
+		{"standard", func() bool { return json.Unmarshal(c.rawBody, new(any)) == nil }},
+	} {
+		b.Run(parser.name, func(b *testing.B) {
+			for b.Loop() {
+				if !parser.parse() {
+					b.Fatal("the body was rejected")
+				}
+			}
+		})
 	}
 }

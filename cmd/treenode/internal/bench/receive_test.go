@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/google/uuid"
 )
 
 // peekSimpleHeader agrees with net/http and leaves unusual headers to it.
@@ -103,32 +105,34 @@ func TestLateResponse(t *testing.T) {
 	}
 }
 
+// marshalClaim is like appendClaim, but uses encoding/json.
+func marshalClaim(t testing.TB, w *fixture, p *provider) []byte {
+	b, err := json.Marshal(claimBody(jsonObject{p.uuid: jsonObject{"resources": jsonObject{w.class("VCPU"): 1, w.class("MEMORY"): 1, w.class("DISK"): 1}}}, nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
 // appendClaim produces the same JSON as encoding claimBody.
 func TestAppendClaim(t *testing.T) {
 	w := &fixture{id: "ab12", upperID: "AB12"}
 	p := w.addRoot("host", nil)
-	want, err := json.Marshal(claimBody(jsonObject{p.uuid: jsonObject{"resources": jsonObject{w.class("VCPU"): 1, w.class("MEMORY"): 1, w.class("DISK"): 1}}}, nil))
-	if err != nil {
-		t.Fatal(err)
-	}
+	want := marshalClaim(t, w, p)
 	if got := w.appendClaim(nil, p); !reflect.DeepEqual(got, want) {
 		t.Errorf("%s, want %s", got, want)
 	}
 }
 
 // BenchmarkClaim sends claims to a trivial target, to measure the cost of the load generator and the
-// network.
+// network. It compares that with a client that uses net/http and encoding/json.
 func BenchmarkClaim(b *testing.B) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		b.Fatal(err)
 	}
 	defer l.Close()
-	go func() {
-		conn, err := l.Accept()
-		if err != nil {
-			return
-		}
+	respond := func(conn net.Conn) {
 		defer conn.Close()
 		answer := []byte("HTTP/1.1 204 No Content\r\nOpenstack-Api-Version: placement 1.39\r\nVary: openstack-api-version\r\n" +
 			"X-Openstack-Request-Id: req-00000000-0000-4000-8000-000000000001\r\nDate: Thu, 01 Jan 1970 00:00:00 GMT\r\n\r\n")
@@ -141,6 +145,11 @@ func BenchmarkClaim(b *testing.B) {
 				return
 			}
 		}
+	}
+	go func() {
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			go respond(conn)
+		}
 	}()
 	target := &Target{URLs: []string{l.Addr().String()}, Token: "admin"}
 	if err := target.Check(); err != nil {
@@ -150,10 +159,27 @@ func BenchmarkClaim(b *testing.B) {
 	c := &caller{connection: target.connect(b.Context(), 0, 10*time.Second)}
 	defer c.close()
 	p := w.addRoot("host", nil)
-	b.ReportAllocs()
-	for b.Loop() {
-		if err := w.claim(c, p); err != nil {
-			b.Fatal(err)
+	b.Run("own", func(b *testing.B) {
+		for b.Loop() {
+			if err := w.claim(c, p); err != nil {
+				b.Fatal(err)
+			}
 		}
-	}
+	})
+	b.Run("standard", func(b *testing.B) {
+		transport := &http.Transport{}
+		defer transport.CloseIdleConnections()
+		for b.Loop() {
+			url := "http://" + l.Addr().String() + "/allocations/" + uuid.NewString()
+			req, err := http.NewRequestWithContext(b.Context(), http.MethodPut, url, bytes.NewReader(marshalClaim(b, w, p)))
+			if err != nil {
+				b.Fatal(err)
+			}
+			resp, err := transport.RoundTrip(req)
+			if err != nil {
+				b.Fatal(err)
+			}
+			resp.Body.Close()
+		}
+	})
 }
