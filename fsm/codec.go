@@ -36,7 +36,7 @@ const (
 	maxInternedLen = 256
 )
 
-var errTruncated = errors.New("the bytes end early")
+var errTruncated = errors.New("unexpected end of data")
 
 func (c *codec) fail(err error) {
 	if c.err == nil {
@@ -56,10 +56,10 @@ func (c *codec) uint64(v *uint64) {
 		c.fail(errTruncated)
 		return
 	case n < 0:
-		c.fail(errors.New("a number is wider than 64 bits"))
+		c.fail(errors.New("an encoded integer overflows 64 bits"))
 		return
 	case n > 1 && c.buf[n-1] == 0:
-		c.fail(errors.New("a number is not in its shortest form"))
+		c.fail(errors.New("an encoded integer uses more bytes than necessary"))
 		return
 	}
 	*v, c.buf = x, c.buf[n:]
@@ -94,7 +94,7 @@ func (c *codec) uint32(v *uint32) {
 	c.uint64(&x)
 	switch {
 	case x > 1<<32-1:
-		c.fail(errors.New("a number is wider than 32 bits"))
+		c.fail(errors.New("an encoded integer overflows 32 bits"))
 	case c.decoding:
 		*v = uint32(x)
 	}
@@ -105,7 +105,7 @@ func (c *codec) uint16(v *uint16) {
 	c.uint64(&x)
 	switch {
 	case x > 1<<16-1:
-		c.fail(errors.New("a number is wider than 16 bits"))
+		c.fail(errors.New("an encoded integer overflows 16 bits"))
 	case c.decoding:
 		*v = uint16(x)
 	}
@@ -127,7 +127,7 @@ func (c *codec) uint8(v *uint8) {
 func (c *codec) enum(v *uint8, limit uint8) {
 	c.uint8(v)
 	if *v >= limit {
-		c.fail(fmt.Errorf("unknown value %d", *v))
+		c.fail(fmt.Errorf("unknown enum value %d", *v))
 	}
 }
 
@@ -293,7 +293,7 @@ func optional[T any](c *codec, v **[]T, element func(*codec, *T)) {
 // end returns the first error, or an error if bytes remain after the last field.
 func (c *codec) end() error {
 	if c.err == nil && c.decoding && len(c.buf) > 0 {
-		c.fail(fmt.Errorf("%d bytes after the last field", len(c.buf)))
+		c.fail(fmt.Errorf("%d unexpected bytes after the last field", len(c.buf)))
 	}
 	return c.err
 }

@@ -167,23 +167,23 @@ func TestDecodeRejectsNonCanonical(t *testing.T) {
 		bytes  []byte
 		want   string
 	}{
-		{"padded zero", number, []byte{0x80, 0}, "shortest"},
-		{"padded number", number, []byte{0xff, 0}, "shortest"},
-		{"padded to ten bytes", number, append(bytes.Repeat([]byte{0x80}, 9), 0), "shortest"},
-		{"padded signed number", signed, []byte{0x81, 0x80, 0}, "shortest"},
+		{"padded zero", number, []byte{0x80, 0}, "more bytes than necessary"},
+		{"padded number", number, []byte{0xff, 0}, "more bytes than necessary"},
+		{"padded to ten bytes", number, append(bytes.Repeat([]byte{0x80}, 9), 0), "more bytes than necessary"},
+		{"padded signed number", signed, []byte{0x81, 0x80, 0}, "more bytes than necessary"},
 		{"65 bits", number, append(bytes.Clone(wide), 2), "64 bits"},
 		{"eleven bytes", number, append(bytes.Clone(wide), 0xff, 1), "64 bits"},
-		{"padded length", decoder(func(c *codec) { c.string(new(string)) }), []byte{0x81, 0, 'x'}, "shortest"},
-		{"padded count", names, []byte{0x80, 0}, "shortest"},
+		{"padded length", decoder(func(c *codec) { c.string(new(string)) }), []byte{0x81, 0, 'x'}, "more bytes than necessary"},
+		{"padded count", names, []byte{0x80, 0}, "more bytes than necessary"},
 		{"33 bits", decoder(func(c *codec) { c.uint32(new(uint32)) }), []byte{0x80, 0x80, 0x80, 0x80, 0x10}, "32 bits"},
 		{"17 bits", decoder(func(c *codec) { c.uint16(new(uint16)) }), []byte{0x80, 0x80, 4}, "16 bits"},
-		{"bool of two", decoder(func(c *codec) { c.bool(new(bool)) }), []byte{2}, "unknown value 2"},
-		{"enum at its limit", decoder(func(c *codec) { c.enum(new(uint8), 3) }), []byte{3}, "unknown value 3"},
-		{"short UUID", decoder(func(c *codec) { c.uuid(new(tree.UUID)) }), make([]byte, 15), "early"},
-		{"length over what is left", decoder(func(c *codec) { c.bytes(new([]byte)) }), []byte{2, 'x'}, "early"},
-		{"count over what is left", names, []byte{2, 0}, "early"},
-		{"nothing", number, nil, "early"},
-		{"behind the end", number, []byte{1, 2, 3}, "2 bytes after"},
+		{"bool of two", decoder(func(c *codec) { c.bool(new(bool)) }), []byte{2}, "unknown enum value 2"},
+		{"enum at its limit", decoder(func(c *codec) { c.enum(new(uint8), 3) }), []byte{3}, "unknown enum value 3"},
+		{"short UUID", decoder(func(c *codec) { c.uuid(new(tree.UUID)) }), make([]byte, 15), "unexpected end"},
+		{"length over what is left", decoder(func(c *codec) { c.bytes(new([]byte)) }), []byte{2, 'x'}, "unexpected end"},
+		{"count over what is left", names, []byte{2, 0}, "unexpected end"},
+		{"nothing", number, nil, "unexpected end"},
+		{"behind the end", number, []byte{1, 2, 3}, "2 unexpected bytes after"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			err := c.decode(c.bytes)

@@ -25,7 +25,7 @@ var packedMark = tree.UUID{255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255
 // packedVersion is the version of the packed encoding.
 const packedVersion = 1
 
-var errPackedMark = errors.New("the request id is the UUID with all bits set, which names no request")
+var errPackedMark = errors.New("the request id must not be the UUID with all bits set")
 
 // IsPacked reports whether an encoded command is packed. Reading one requires LevelRules.
 func IsPacked(command []byte) bool {
@@ -44,7 +44,7 @@ func (c *codec) packed(cmd *Command) {
 	c.uuid(&mark)
 	c.uint8(&version)
 	if c.err == nil && version != packedVersion {
-		c.fail(fmt.Errorf("unknown form %d of a packed command", version))
+		c.fail(fmt.Errorf("unknown version %d of the packed command encoding", version))
 	}
 	c.command(cmd)
 }
@@ -77,7 +77,7 @@ func dictValue[T comparable](c *codec, dict *dictionary[T], v *T, literal func(*
 	case c.err != nil:
 		return
 	case number > uint64(len(dict.numbers)):
-		c.fail(fmt.Errorf("there is no name %d yet", number))
+		c.fail(fmt.Errorf("the packed command refers to name %d before defining it", number))
 		return
 	case number > 0:
 		if c.decoding {
@@ -90,7 +90,7 @@ func dictValue[T comparable](c *codec, dict *dictionary[T], v *T, literal func(*
 	}
 	if c.decoding {
 		if dict.numbers[*v] > 0 {
-			c.fail(errors.New("a name is written out twice"))
+			c.fail(errors.New("the packed command defines the same name twice"))
 			return
 		}
 		dict.values = append(dict.values, *v)

@@ -104,13 +104,13 @@ func TestPackedIsStrict(t *testing.T) {
 	}{
 		{with(18, 0, 1, 'a', 18, 1), ""},
 		{with(18, 0, 1, 'a', 18, 0, 1, 'b'), ""},
-		{with(18, 0, 1, 'a', 18, 0, 1, 'a'), "written out twice"},
-		{with(18, 0, 1, 'a', 18, 2), "no name 2 yet"},
-		{with(18, 1, 18, 1), "no name 1 yet"},
-		{with(18, 0, 1, 'a', 18), "early"},
+		{with(18, 0, 1, 'a', 18, 0, 1, 'a'), "same name twice"},
+		{with(18, 0, 1, 'a', 18, 2), "name 2 before defining"},
+		{with(18, 1, 18, 1), "name 1 before defining"},
+		{with(18, 0, 1, 'a', 18), "unexpected end"},
 		{with(18, 0, 1, 'a', 18, 1, 0), "after the last field"},
-		{other, "unknown form"},
-		{append(bytes.Clone(begin[:17]), packedMark[:]...), "names no request"},
+		{other, "unknown version 2"},
+		{append(bytes.Clone(begin[:17]), packedMark[:]...), "all bits set"},
 	} {
 		if _, err := DecodeCommand(c.command); fmt.Sprint(err) != "<nil>" && c.want == "" || c.want != "" && !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%x: %v, want %q", c.command, err, c.want)

@@ -162,7 +162,7 @@ func (c *codec) replayed(r *Result) {
 	if flag == 2 {
 		c.int(&r.Omitted)
 		if c.err == nil && r.Omitted <= 0 {
-			c.fail(fmt.Errorf("%d elements are left out", r.Omitted))
+			c.fail(fmt.Errorf("the result has an invalid count of omitted elements: %d", r.Omitted))
 		}
 	}
 }

@@ -61,7 +61,7 @@ const (
 	JoinTokenUse JoinTokenOp = 3
 )
 
-var errUnknownJoinTokenOp = errors.New("unknown change of a join token")
+var errUnknownJoinTokenOp = errors.New("unknown operation on a join token")
 
 // String returns the operation's name.
 func (op JoinTokenOp) String() string {
@@ -144,7 +144,7 @@ func (t JoinToken) Admits(hash [sha256.Size]byte, node, server string, at tree.T
 // checkJoinTokens validates the tokens of a snapshot.
 func checkJoinTokens(tokens []JoinToken, version int) error {
 	if len(tokens) > JoinTokensMax || version == snapshotTokens && len(tokens) == 0 {
-		return fmt.Errorf("it has %d join tokens", len(tokens))
+		return fmt.Errorf("the snapshot has an invalid number of join tokens: %d", len(tokens))
 	}
 	if !slices.IsSortedFunc(tokens, func(a, b JoinToken) int {
 		if a.ID < b.ID {
@@ -152,7 +152,7 @@ func checkJoinTokens(tokens []JoinToken, version int) error {
 		}
 		return 1 // equal IDs count as unsorted
 	}) {
-		return errors.New("its join tokens are not sorted")
+		return errors.New("the snapshot's join tokens are not sorted")
 	}
 	return nil
 }

@@ -58,7 +58,7 @@ func (m *Machine) Apply(index uint64, entry []byte) (results []Result, err error
 	}()
 	old := m.view.Load()
 	if index <= old.Index {
-		return nil, m.halt(haltAt(index, entry, fmt.Sprintf("index %d is applied already", old.Index), ""))
+		return nil, m.halt(haltAt(index, entry, fmt.Sprintf("the entry is out of order: the log is already applied up to index %d", old.Index), ""))
 	}
 	e, err := DecodeEntry(entry)
 	if err != nil {

@@ -244,7 +244,7 @@ func TestIndexMustIncrease(t *testing.T) {
 		if results != nil {
 			t.Errorf("results %v", results)
 		}
-		wantHalted(t, j.m, before, before.Index-back, entry, err, "applied already")
+		wantHalted(t, j.m, before, before.Index-back, entry, err, "already applied")
 	}
 }
 
@@ -258,10 +258,10 @@ func TestUnreadableEntryHalts(t *testing.T) {
 		entry []byte
 		cause string
 	}{
-		{"empty", nil, "end early"},
+		{"empty", nil, "unexpected end"},
 		{"format from the future", []byte{2, 1}, "unknown entry format 2"},
 		{"kind from the future", []byte{1, 10}, "unknown kind of entry 10"},
-		{"cut", EncodeBatch(start, [][]byte{good(1)})[:20], "end early"},
+		{"cut", EncodeBatch(start, [][]byte{good(1)})[:20], "unexpected end"},
 		{"longer", append(EncodeBatch(start, [][]byte{good(1)}), 0), "after the last field"},
 		{"bad command", EncodeBatch(start, [][]byte{{1, 2, 3}}), "command 0"},
 		{"empty command", EncodeBatch(start, [][]byte{{}}), "command 0"},

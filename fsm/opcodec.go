@@ -242,7 +242,7 @@ func (c *codec) op(op *tree.Op) {
 	kind := opKind(0)
 	if !c.decoding {
 		if kind = kindOf(*op); kind == 0 {
-			c.fail(fmt.Errorf("operation %T has no number", *op))
+			c.fail(fmt.Errorf("cannot encode an operation of type %T", *op))
 			return
 		}
 	}

@@ -119,12 +119,12 @@ func TestEncodeRejectsUnknownOps(t *testing.T) {
 		op   tree.Op
 		want string
 	}{
-		{"nil", nil, "no number"},
-		{"pointer", &tree.CreateTrait{}, "*tree.CreateTrait has no number"},
-		{"put mode", tree.PutInventories{Mode: 3}, "unknown value 3"},
-		{"trait mode", tree.ChangeTraits{Mode: 3}, "unknown value 3"},
-		{"aggregate mode", tree.ChangeAggregates{Mode: 3}, "unknown value 3"},
-		{"resource mode", tree.ChangeResources{Mode: 255}, "unknown value 255"},
+		{"nil", nil, "cannot encode"},
+		{"pointer", &tree.CreateTrait{}, "of type *tree.CreateTrait"},
+		{"put mode", tree.PutInventories{Mode: 3}, "unknown enum value 3"},
+		{"trait mode", tree.ChangeTraits{Mode: 3}, "unknown enum value 3"},
+		{"aggregate mode", tree.ChangeAggregates{Mode: 3}, "unknown enum value 3"},
+		{"resource mode", tree.ChangeResources{Mode: 255}, "unknown enum value 255"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, err := Command{RequestID: uuid(1), Txn: txn(c.op)}.Encode()
@@ -159,7 +159,7 @@ func TestModesOutOfRange(t *testing.T) {
 		for _, mode := range []byte{3, 4, 0x80, 0xff} {
 			bad := bytes.Clone(modes[0])
 			bad[at] = mode
-			if err := decodeAll(bad, new(tree.Op), (*codec).op); err == nil || !strings.Contains(err.Error(), "unknown value") {
+			if err := decodeAll(bad, new(tree.Op), (*codec).op); err == nil || !strings.Contains(err.Error(), "unknown enum value") {
 				t.Errorf("%s with mode %d: %v", typ, mode, err)
 			}
 		}

@@ -108,11 +108,11 @@ func (c *codec) origins(e *Entry) {
 		c.uint64(&o.caller)
 		c.bytes(&o.request)
 		if o.caller > uint64(len(e.callers)) {
-			c.fail(fmt.Errorf("there is no asker %d", o.caller))
+			c.fail(fmt.Errorf("a command refers to caller %d, which the log entry does not list", o.caller))
 		}
 	})
 	if len(e.origins) != len(e.Commands) {
-		c.fail(fmt.Errorf("%d origins of %d commands", len(e.origins), len(e.Commands)))
+		c.fail(fmt.Errorf("the log entry has %d origins for %d commands; each command must have one", len(e.origins), len(e.Commands)))
 	}
 }
 
@@ -204,7 +204,7 @@ func (e *Entry) requesters() ([]requester, error) {
 	return all, nil
 }
 
-var errOriginForm = errors.New("the origin has a form that this program does not know")
+var errOriginForm = errors.New("the command's caller is encoded in a format that this version of treenode does not know")
 
 // caller encodes or decodes an origin without its request IDs.
 func (c *codec) caller(o *Origin, form *uint8) {

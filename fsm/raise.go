@@ -24,7 +24,7 @@ func (v *View) Raised(r Raise) (*View, error) {
 	add := func(what string, n, by uint64) uint64 {
 		if n > math.MaxInt64 || by > math.MaxInt64-n {
 			if tooLarge == nil {
-				tooLarge = fmt.Errorf("%s is %d and can't be raised by %d", what, n, by)
+				tooLarge = fmt.Errorf("%s is %d; raising it by %d would overflow", what, n, by)
 			}
 			return n
 		}

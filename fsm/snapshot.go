@@ -116,7 +116,7 @@ func (c *codec) headerWithNames(h *snapshotHeader) {
 func (c *codec) rules(r *tree.Rules) {
 	c.enum((*uint8)(r), uint8(tree.RulesNewest)+1)
 	if c.err == nil && *r == tree.RulesFirst {
-		c.fail(errors.New("the first rules are written"))
+		c.fail(errors.New("rules version 0 is not valid in this snapshot format"))
 	}
 }
 

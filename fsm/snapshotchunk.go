@@ -55,7 +55,7 @@ func (s *chunkReader) fill(n uint64) error {
 			err = io.ErrUnexpectedEOF
 		}
 		if err != nil {
-			return fmt.Errorf("reading: %w", err)
+			return fmt.Errorf("reading the snapshot: %w", err)
 		}
 	}
 	fresh := s.chunk[start:]

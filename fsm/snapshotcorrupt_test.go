@@ -53,8 +53,8 @@ func TestSnapshotBitFlips(t *testing.T) {
 func TestAppendedBytes(t *testing.T) {
 	good := snapshot(t, smallView(t))
 	m := New(nil)
-	wantCorrupt(t, m, append(bytes.Clone(good), 0), "bytes follow")
-	wantCorrupt(t, m, append(bytes.Clone(good), good...), "bytes follow")
+	wantCorrupt(t, m, append(bytes.Clone(good), 0), "data after the end")
+	wantCorrupt(t, m, append(bytes.Clone(good), good...), "data after the end")
 }
 
 // record is one record of a snapshot.
@@ -171,8 +171,8 @@ func TestSnapshotInvalidRecords(t *testing.T) {
 		{"providers swapped", swapped(nth(recordProvider, 0), nth(recordProvider, 1)), "after"},
 		{"consumers swapped", swapped(nth(recordConsumer, 0), nth(recordConsumer, 1)), "after"},
 		{"answers swapped", swapped(nth(recordResult, 0), nth(recordResult, 1)), "after"},
-		{"class after traits", swapped(nth(recordClass, 1), nth(recordTrait, 0)), "record kind 2 after 3"},
-		{"answer before consumers", swapped(nth(recordConsumer, 1), nth(recordResult, 0)), "record kind 5 after 6"},
+		{"class after traits", swapped(nth(recordClass, 1), nth(recordTrait, 0)), "kind 2 follows kind 3"},
+		{"answer before consumers", swapped(nth(recordConsumer, 1), nth(recordResult, 0)), "kind 5 follows kind 6"},
 		{"header is not first", swapped(nth(recordHeader, 0), nth(recordClass, 0)), "found record kind 2, expected 1"},
 		{"no header", func(all []record) []record { return all[1:] }, "found record kind 2, expected 1"},
 		{"no footer", func(all []record) []record { return all[:len(all)-1] }, ""},
@@ -184,18 +184,18 @@ func TestSnapshotInvalidRecords(t *testing.T) {
 		{"answer twice", twice(recordResult), "after"},
 		{"header twice", twice(recordHeader), "unknown record kind 1"},
 		{"footer twice", func(all []record) []record { return append(all, all[len(all)-1]) }, ""},
-		{"kind 0", func(all []record) []record { return slices.Insert(all, 1, record{0, nil}) }, "record kind 0 after 1"},
+		{"kind 0", func(all []record) []record { return slices.Insert(all, 1, record{0, nil}) }, "kind 0 follows kind 1"},
 		{"kind from the future", func(all []record) []record { return slices.Insert(all, len(all)-1, record{8, []byte("new")}) }, "unknown record kind 8"},
 		{"kind 255", func(all []record) []record { return slices.Insert(all, len(all)-1, record{255, nil}) }, "unknown record kind 255"},
 		{"class that is used is missing", without(recordClass, 0), "unknown class"},
 		{"trait that is used is missing", without(recordTrait, 0), "unknown trait"},
-		{"parent is missing", without(recordProvider, 0), "hang below a root"},
-		{"provider in use is missing", without(recordProvider, 1), "no inventory"},
-		{"consumer is missing", without(recordConsumer, 0), "as used"},
+		{"parent is missing", without(recordProvider, 0), "reachable from a root"},
+		{"provider in use is missing", without(recordProvider, 1), "inventory that does not exist"},
+		{"consumer is missing", without(recordConsumer, 0), "records a usage"},
 		{"parent is itself", func(all []record) []record {
 			edit(t, &all[at(all, recordProvider, 0)], (*codec).provider, func(p *tree.ProviderRecord) { p.Parent = 1 })
 			return all
-		}, "hang below a root"},
+		}, "reachable from a root"},
 		// Given a second time with another parent, it would be its own ancestor.
 		{"two parents", func(all []record) []record {
 			i := at(all, recordProvider, 0)
@@ -213,7 +213,7 @@ func TestSnapshotInvalidRecords(t *testing.T) {
 		{"answer that can't be read", func(all []record) []record {
 			edit(t, &all[at(all, recordResult, 1)], (*codec).storedResult, func(a *storedResult) { a.outcome = append(a.outcome, 0) })
 			return all
-		}, "answer to"},
+		}, "stored result of request"},
 		{"answer below the floor", func(all []record) []record {
 			edit(t, &all[0], (*codec).header, func(h *snapshotHeader) { h.floor = requestID(start, 0) })
 			return all
@@ -227,8 +227,8 @@ func TestSnapshotInvalidRecords(t *testing.T) {
 			i := at(all, recordConsumer, 0)
 			all[i].body = all[i].body[:len(all[i].body)-1]
 			return all
-		}, "end early"},
-		{"empty record", func(all []record) []record { return slices.Insert(all, 1, record{recordClass, nil}) }, "end early"},
+		}, "unexpected end"},
+		{"empty record", func(all []record) []record { return slices.Insert(all, 1, record{recordClass, nil}) }, "unexpected end"},
 		{"revision wider than 64 bits", func(all []record) []record {
 			all[0].body = append(bytes.Repeat([]byte{0xff}, 9), 2)
 			return all
@@ -239,7 +239,7 @@ func TestSnapshotInvalidRecords(t *testing.T) {
 			changes = append(changes, change{"wrong count", func(all []record) []record {
 				edit(t, &all[len(all)-1], (*codec).counts, func(v *recordCounts) { v[kind] += by })
 				return all
-			}, "counts records"})
+			}, "lists the record counts"})
 		}
 	}
 	for _, c := range changes {
@@ -282,12 +282,12 @@ func TestNotASnapshot(t *testing.T) {
 	good := snapshot(t, smallView(t))
 	version := bytes.Clone(good[:len(good)-sha256.Size])
 	version[len(snapshotMagic)] = snapshotJobs + 1
-	wantCorrupt(t, m, withChecksum(version), "it has format version 8, this program reads up to 7")
+	wantCorrupt(t, m, withChecksum(version), "has format version 8, but this program reads up to version 7")
 	version[len(snapshotMagic)] = 0
 	wantCorrupt(t, m, withChecksum(version), "format version 0")
 	wantCorrupt(t, m, nil, "")
-	wantCorrupt(t, m, withChecksum(nil), "does not begin")
-	wantCorrupt(t, m, bytes.Repeat([]byte("something else entirely "), 10), "does not begin")
+	wantCorrupt(t, m, withChecksum(nil), "header is missing")
+	wantCorrupt(t, m, bytes.Repeat([]byte("something else entirely "), 10), "header is missing")
 	wantCorrupt(t, m, withChecksum(good[:len(snapshotMagic)+1]), "")
 }
 
@@ -303,7 +303,7 @@ func TestRecordLengths(t *testing.T) {
 		{"the greatest", binary.AppendUvarint(nil, 1<<64-1), "unexpected EOF"},
 		{"wider than 64 bits", append(bytes.Repeat([]byte{0xff}, 9), 2), "64 bits"},
 		{"without an end", bytes.Repeat([]byte{0xff}, 20), "64 bits"},
-		{"padded", []byte{0x81, 0x80, 0}, "shortest"},
+		{"padded", []byte{0x81, 0x80, 0}, "more bytes than necessary"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b := withChecksum(append(append(bytes.Clone(prefix), c.length...), make([]byte, 100)...))

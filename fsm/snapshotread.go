@@ -53,11 +53,11 @@ func (r *recordReader) snapshot() (*View, error) {
 		return nil, err
 	}
 	if string(start[:len(snapshotMagic)]) != snapshotMagic {
-		return nil, errors.New("it does not begin like one")
+		return nil, errors.New("the snapshot header is missing")
 	}
 	version := int(start[len(snapshotMagic)])
 	if version < snapshotVersion || version >= len(snapshotFormats) {
-		return nil, formatErrorf("it has format version %d, this program reads up to %d", version, len(snapshotFormats)-1)
+		return nil, formatErrorf("the snapshot has format version %d, but this program reads up to version %d", version, len(snapshotFormats)-1)
 	}
 	r.format = snapshotFormats[version]
 	var h snapshotHeader
@@ -82,7 +82,7 @@ func (r *recordReader) snapshot() (*View, error) {
 			return nil, err
 		}
 		if r.kind < last {
-			return nil, fmt.Errorf("record kind %d after %d", r.kind, last)
+			return nil, fmt.Errorf("records are out of order: kind %d follows kind %d", r.kind, last)
 		}
 		last = r.kind
 		if r.kind == r.format.footer {
@@ -98,7 +98,7 @@ func (r *recordReader) snapshot() (*View, error) {
 		return nil, err
 	}
 	if written != counts {
-		return nil, fmt.Errorf("it counts records as %v but has %v", written, counts)
+		return nil, fmt.Errorf("the footer lists the record counts %v, but the snapshot contains %v", written, counts)
 	}
 	if err := r.trailer(); err != nil {
 		return nil, err
@@ -230,10 +230,10 @@ func (r *recordReader) addResult(to *requestTable) error {
 		return fmt.Errorf("request id %s is stored, although all ids up to %s have expired", a.id, to.floor)
 	}
 	if _, err := a.result(); err != nil {
-		return fmt.Errorf("answer to %s: %w", a.id, err)
+		return fmt.Errorf("stored result of request %s: %w", a.id, err)
 	}
 	if a.omitted < 0 {
-		return fmt.Errorf("answer to %s leaves out %d", a.id, a.omitted)
+		return fmt.Errorf("the stored result of request %s has a negative count of omitted elements: %d", a.id, a.omitted)
 	}
 	a.outcome = append([]byte(nil), a.outcome...)
 	to.byID.Set(to.writer, a.id, &a)
@@ -280,7 +280,7 @@ func (r *recordReader) size() (uint64, error) {
 			return size, c.err
 		}
 	}
-	return 0, errors.New("a record's length is wider than 64 bits")
+	return 0, errors.New("a record's length overflows 64 bits")
 }
 
 func decode[T any](r *recordReader, kind uint8, v *T, fields func(*codec, *T)) error {
@@ -305,7 +305,7 @@ func (r *recordReader) trailer() error {
 		return err
 	}
 	if _, err := r.bytes.take(1); !errors.Is(err, io.EOF) {
-		return errors.New("bytes follow its end")
+		return errors.New("unexpected data after the end of the snapshot")
 	}
 	r.bytes.waitHash()
 	return r.bytes.sum.Check()

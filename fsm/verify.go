@@ -39,7 +39,7 @@ func (s *SnapshotSum) Write(b []byte) (int, error) {
 func (s *SnapshotSum) Check() error {
 	switch {
 	case string(s.header) != snapshotMagic:
-		return fmt.Errorf("%w: it does not begin like one", ErrSnapshot)
+		return fmt.Errorf("%w: the snapshot header is missing", ErrSnapshot)
 	case !bytes.Equal(s.tail, s.sum.Sum(nil)):
 		return fmt.Errorf("%w: its SHA-256 checksum does not match its contents", ErrSnapshot)
 	}

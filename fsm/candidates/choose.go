@@ -80,7 +80,9 @@ type NoRoom struct {
 }
 
 // Error implements error.
-func (e *NoRoom) Error() string { return fmt.Sprintf("there is room for %d", e.Chosen) }
+func (e *NoRoom) Error() string {
+	return fmt.Sprintf("there is room for only %d of the consumers", e.Chosen)
+}
 
 // Choose builds one claim for all consumers, placing each in the capacity that the
 // earlier ones leave. next is s with that claim applied at the given time. The
@@ -124,13 +126,13 @@ func (m *Chooser) Choose(s *tree.State, at tree.Time, c *Choice) (claim tree.Cla
 
 func (c *Choice) check(s *tree.State) error {
 	if len(c.Consumers) == 0 || len(c.Consumers) > ConsumersMax {
-		return invalid("consumers", "there are %d consumers; there must be from 1 to %d", len(c.Consumers), ConsumersMax)
+		return invalid("consumers", "the claim has %d consumers; it must have from 1 to %d", len(c.Consumers), ConsumersMax)
 	}
 	for i := range c.Consumers {
 		if _, known := s.FindConsumer(c.Consumers[i].Consumer); known {
 			return &Error{
 				Code: CodeConsumerExists, Field: fmt.Sprintf("consumers[%d]", i), Value: c.Consumers[i].Consumer.String(),
-				Message: fmt.Sprintf("consumer %s has claims already", c.Consumers[i].Consumer),
+				Message: fmt.Sprintf("consumer %s already has claims", c.Consumers[i].Consumer),
 			}
 		}
 		if i >= len(c.Names) {
@@ -230,7 +232,7 @@ func (p *choiceBuilder) placeNext(r *Request) (bool, error) {
 		allocations[i] = tree.AllocationOf{Provider: tree.ByUUID(a.Provider.UUID()), Class: a.Class, Amount: a.Amount}
 	}
 	if ok, err = p.tryClaim(allocations); err == nil && !ok {
-		err = fmt.Errorf("%v can't be claimed, although the search selected it", allocations)
+		err = fmt.Errorf("internal error: the search selected the allocations %v, but they can't be claimed", allocations)
 	}
 	p.lastAllocations, p.lastRequest = allocations, r
 	return ok, err
@@ -351,12 +353,12 @@ func (p *choiceBuilder) areaRequests(field string) ([]*Request, error) {
 	s, c := p.state, p.choice
 	trait, ok := levelTrait(s, c.Level)
 	if !ok {
-		return nil, &Error{Code: CodeUnknownTrait, Field: field, Value: c.Level, Message: fmt.Sprintf("no trait %q", c.Level)}
+		return nil, &Error{Code: CodeUnknownTrait, Field: field, Value: c.Level, Message: fmt.Sprintf("there is no trait %q", c.Level)}
 	}
 	level := plan{state: s, areaSelector: areaSelector{level: trait, hasLevel: true}}
 	if !c.Request.Below.IsZero() {
 		if level.below, level.hasBelow = s.Find(tree.ByUUID(c.Request.Below)); !level.hasBelow {
-			return nil, invalid("below", "no provider %s", c.Request.Below)
+			return nil, invalid("below", "there is no provider %s", c.Request.Below)
 		}
 	}
 	var all []*Request

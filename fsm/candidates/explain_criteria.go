@@ -97,7 +97,7 @@ func (p *plan) criteria() ([]criterion, []kindCriteria, *Error) {
 	}
 	all = p.addGPUCriteria(all, kinds)
 	if len(all) > maxCriteria {
-		return nil, nil, invalid("groups", "more than %d conditions can't be explained", maxCriteria)
+		return nil, nil, invalid("groups", "the request has too many conditions to explain; the limit is %d", maxCriteria)
 	}
 	if r.Rules != PerClass {
 		all = sortByVolatility(all, kinds)

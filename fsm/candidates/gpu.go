@@ -47,13 +47,13 @@ func (r *Request) checkGPUs() *Error {
 	switch {
 	case g == nil:
 	case len(g.Model) > maxModelBytes:
-		return invalid("gpus.model", "the model is longer than %d bytes", maxModelBytes)
+		return invalid("gpus.model", "the GPU model is longer than %d bytes", maxModelBytes)
 	case g.Model != "" && gpu.CheckPattern(g.Model) != nil:
 		return invalid("gpus.model", "%v", gpu.CheckPattern(g.Model))
 	case g.MemoryMiB < 0 || g.MemoryMiB > maxAmount:
-		return invalid("gpus.memory_mib", "the memory must be from 0 to %d MiB", maxAmount)
+		return invalid("gpus.memory_mib", "the GPU memory must be from 0 to %d MiB", maxAmount)
 	case g.OneModel && (r.Rules != OneMachine || slices.ContainsFunc(r.Groups, inSuffixedGroup)):
-		return invalid("gpus", "GPUs of one model can't be combined with a Placement query, or with %s in a named group", gpu.Class)
+		return invalid("gpus", "a request for GPUs of the same model can't use a Placement query or have %s in a named group", gpu.Class)
 	}
 	return nil
 }

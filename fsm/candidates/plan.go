@@ -116,14 +116,14 @@ func compile(s *tree.State, r *Request, o Observer) (*plan, *Error) {
 	if !r.Below.IsZero() {
 		var ok bool
 		if p.below, ok = s.Find(tree.ByUUID(r.Below)); !ok {
-			return nil, invalid("below", "no provider %s", r.Below)
+			return nil, invalid("below", "there is no provider %s", r.Below)
 		}
 		p.hasBelow = true
 	}
 	if r.hasLevel() {
 		marks := r.levelTraits(s, r.InOne)
 		if len(marks) == 0 {
-			return nil, &Error{CodeUnknownTrait, "in_one", r.InOne, fmt.Sprintf("no trait %q", r.InOne)}
+			return nil, &Error{CodeUnknownTrait, "in_one", r.InOne, fmt.Sprintf("there is no trait %q", r.InOne)}
 		}
 		p.level, p.hasLevel = marks[0], true
 	}
@@ -198,7 +198,7 @@ func (p *plan) class(field, name string) (int32, *Error) {
 	}
 	number, ok := p.state.ClassNumber(name)
 	if !ok {
-		return 0, &Error{CodeUnknownClass, field, name, fmt.Sprintf("no resource class %q", name)}
+		return 0, &Error{CodeUnknownClass, field, name, fmt.Sprintf("there is no resource class %q", name)}
 	}
 	p.classes = append(p.classes, class{name, number})
 	return int32(len(p.classes) - 1), nil //nolint:gosec // bounded by check
@@ -209,7 +209,7 @@ func (p *plan) traitFilter(field string, names []string, negated bool) (*traitFi
 	for _, name := range names {
 		number, ok := p.state.TraitNumber(name)
 		if !ok {
-			return nil, &Error{CodeUnknownTrait, field, name, fmt.Sprintf("no trait %q", name)}
+			return nil, &Error{CodeUnknownTrait, field, name, fmt.Sprintf("there is no trait %q", name)}
 		}
 		f.traits = append(f.traits, number)
 	}

@@ -149,9 +149,9 @@ const (
 func (r *Request) check() *Error {
 	switch {
 	case len(r.Groups) == 0:
-		return invalid("groups", "at least one group is needed")
+		return invalid("groups", "the request needs at least one group of resources")
 	case len(r.Groups) > maxGroups:
-		return invalid("groups", "more than %d groups", maxGroups)
+		return invalid("groups", "the request has too many groups; the limit is %d", maxGroups)
 	case r.Limit < 0:
 		return invalid("limit", "the limit must not be negative")
 	case r.MaxGenerated < 0:
@@ -159,14 +159,14 @@ func (r *Request) check() *Error {
 	case r.MaxSteps < 0:
 		return invalid("max_steps", "the search's step limit must not be negative")
 	case r.Prefer > Spread:
-		return invalid("prefer", "there is no such preference")
+		return invalid("prefer", "the preference must be pack or spread")
 	}
 	suffixes := make(map[string]bool, len(r.Groups))
 	some := false
 	for i := range r.Groups {
 		g := &r.Groups[i]
 		if suffixes[g.Suffix] {
-			return invalid(fmt.Sprintf("groups[%d].suffix", i), "suffix %q is used twice", g.Suffix)
+			return invalid(fmt.Sprintf("groups[%d].suffix", i), "two groups have the same suffix %q", g.Suffix)
 		}
 		suffixes[g.Suffix] = true
 		some = some || len(g.Resources) > 0
@@ -175,7 +175,7 @@ func (r *Request) check() *Error {
 		}
 	}
 	if !some {
-		return invalid("groups", "no group has resources")
+		return invalid("groups", "at least one group must request resources")
 	}
 	if err := r.checkGPUs(); err != nil {
 		return err
@@ -185,7 +185,7 @@ func (r *Request) check() *Error {
 
 func (g *Group) check(i int) *Error {
 	if len(g.Resources) > maxResources {
-		return invalid(fmt.Sprintf("groups[%d].resources", i), "more than %d resources", maxResources)
+		return invalid(fmt.Sprintf("groups[%d].resources", i), "too many resources are requested; the limit is %d", maxResources)
 	}
 	for j, res := range g.Resources {
 		field := fmt.Sprintf("groups[%d].resources[%d]", i, j)
@@ -221,7 +221,7 @@ func (r *Request) checkSubtrees(suffixes map[string]bool) *Error {
 	}
 	for i, g := range r.Groups {
 		if len(g.Resources) == 0 && !named[g.Suffix] {
-			return invalid(fmt.Sprintf("groups[%d].resources", i), "group %q has no resources and is in no set of same_subtree", g.Suffix)
+			return invalid(fmt.Sprintf("groups[%d].resources", i), "group %q requests no resources, so it must be listed in same_subtree", g.Suffix)
 		}
 	}
 	return nil

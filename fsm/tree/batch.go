@@ -152,7 +152,7 @@ func (b *Batch) applyShared(at Time, op Op) (Effect, error) {
 	b.permanent, b.writesOnce = b.authoritative, true // claims and releases write each record once
 	if err := op.apply(&b.draft); err != nil {
 		if b.changed {
-			panic(fmt.Sprintf("%s was refused half-way: %v", op.Kind(), err))
+			panic(fmt.Sprintf("operation %s was rejected after it had already changed the state: %v", op.Kind(), err))
 		}
 		return Effect{}, withOpIndex(err, 0)
 	}

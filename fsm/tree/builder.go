@@ -85,7 +85,7 @@ func (b *Builder) fail(format string, args ...any) {
 func (b *Builder) addTerm(kind string, v *vocabulary, r TermRecord) {
 	_, number := v.byNumber.get(r.Number)
 	if _, name := v.byName.get(r.Name); number || name {
-		b.fail("%s %d (%s) is there twice", kind, r.Number, r.Name)
+		b.fail("%s %d (%s) appears twice", kind, r.Number, r.Name)
 	}
 	v.byNumber.set(r.Number, term{r.Name, r.Created, r.Updated})
 	v.byName.set(r.Name, r.Number)
@@ -103,7 +103,7 @@ func (b *Builder) AddProvider(r ProviderRecord) {
 	}
 	for i, inv := range r.Inventories {
 		if err := inv.check("inventory"); err != nil {
-			b.fail("provider %d has inventory of class %d: %w", r.Number, inv.Class, err)
+			b.fail("provider %d has an invalid inventory of class %d: %w", r.Number, inv.Class, err)
 		}
 		p.inventories[i] = inventory{
 			class: inv.Class,
@@ -114,11 +114,11 @@ func (b *Builder) AddProvider(r ProviderRecord) {
 	}
 	switch {
 	case r.Number == 0:
-		b.fail("provider %s has number 0", r.UUID)
+		b.fail("provider %s has the invalid number 0", r.UUID)
 	case r.Number <= b.lastProvider:
-		b.fail("provider %d is there twice, or behind a greater one", r.Number)
+		b.fail("provider %d is a duplicate or out of order", r.Number)
 	case b.waitIndexes != nil:
-		b.fail("provider %d comes after consumers", r.Number)
+		b.fail("provider %d is out of order: providers must come before consumers", r.Number)
 	}
 	if b.err != nil {
 		return
@@ -152,7 +152,7 @@ func (b *Builder) AddConsumer(r ConsumerRecord) {
 		b.fail("%w", err)
 	}
 	if compareUUID(r.UUID, b.lastConsumer) <= 0 {
-		b.fail("consumer %s is there twice, or behind a greater one", r.UUID)
+		b.fail("consumer %s is a duplicate or out of order", r.UUID)
 	}
 	if b.err != nil {
 		return

@@ -162,7 +162,7 @@ func (t *tables) checkCaller(c *Caller) *Error {
 	case !c.Stored(), valid && u.Project == c.Project && slices.Equal(u.Roles, c.Roles):
 		return nil
 	case valid:
-		return reject(CodeAccountChanged, "the project or roles of user %s changed while the request was under way; nothing was changed, so send it again", c.User)
+		return reject(CodeAccountChanged, "the project or roles of user %s changed during the request, so it was not applied; send it again", c.User)
 	}
 	return RevokedTokenError()
 }

@@ -22,19 +22,19 @@ func (s *State) checkVocabularies() error {
 	for i, v := range []*vocabulary{&s.classes, &s.traits} {
 		name := [...]string{"class", "trait"}[i]
 		if v.byNumber.len() != v.byName.len() {
-			return fmt.Errorf("%d %s numbers but %d names", v.byNumber.len(), name, v.byName.len())
+			return fmt.Errorf("the state has %d %s numbers but %d names", v.byNumber.len(), name, v.byName.len())
 		}
 		if v.next < firstCustom {
-			return fmt.Errorf("next %s number %d is one of a standard name", name, v.next)
+			return fmt.Errorf("the next custom %s number, %d, is in the range reserved for standard names", name, v.next)
 		}
 		var err error
 		v.byNumber.ascend(0, func(n uint32, t term) bool {
 			if t.name == "" {
 				err = fmt.Errorf("%s %d has no name", name, n)
 			} else if back, ok := v.byName.get(t.name); !ok || back != n {
-				err = fmt.Errorf("%s %d is not found by its name %q", name, n, t.name)
+				err = fmt.Errorf("%s %d is not indexed under its name %q", name, n, t.name)
 			} else if n >= v.next && n >= firstCustom {
-				err = fmt.Errorf("%s %d is not below the next number %d", name, n, v.next)
+				err = fmt.Errorf("%s number %d is too large: the next unused number is %d", name, n, v.next)
 			}
 			return err == nil
 		})
@@ -69,7 +69,7 @@ func (p *provider) errorf(n uint32, format string, args ...any) error {
 // checkRecord validates a provider record without consulting the indexes.
 func (s *State) checkRecord(n uint32, p *provider) error {
 	if p.number != n || n == 0 || n >= s.nextProvider {
-		return p.errorf(n, "has number %d, next is %d", p.number, s.nextProvider)
+		return p.errorf(n, "has the invalid number %d (the next unused number is %d)", p.number, s.nextProvider)
 	}
 	if err := checkName("name", p.name); err != nil {
 		return p.errorf(n, "%v", err)
@@ -89,7 +89,7 @@ func (s *State) checkRecord(n uint32, p *provider) error {
 			return p.errorf(n, "%v", err)
 		}
 		if inv.used < 0 {
-			return p.errorf(n, "uses %d of %s", inv.used, name)
+			return p.errorf(n, "has a negative usage, %d, of %s", inv.used, name)
 		}
 	}
 	for i, d := range p.devices {
@@ -110,7 +110,7 @@ func (s *State) checkRecord(n uint32, p *provider) error {
 	}
 	for i, a := range p.aggregates {
 		if a.IsZero() {
-			return p.errorf(n, "is in the zero aggregate")
+			return p.errorf(n, "is in an aggregate whose UUID is all zeros")
 		}
 		if i > 0 && compareUUID(p.aggregates[i-1], a) >= 0 {
 			return p.errorf(n, "has aggregates out of order")
@@ -122,13 +122,13 @@ func (s *State) checkRecord(n uint32, p *provider) error {
 // checkIndexed verifies that the provider is in every index that should contain it.
 func (s *State) checkIndexed(n uint32, p *provider) error {
 	if back, ok := s.byUUID.get(p.uuid); !ok || back != n {
-		return p.errorf(n, "is not found by its UUID")
+		return p.errorf(n, "is not indexed under its UUID")
 	}
 	if back, ok := s.byName.get(p.name); !ok || back != n {
-		return p.errorf(n, "is not found by its name %q", p.name)
+		return p.errorf(n, "is not indexed under its name %q", p.name)
 	}
 	if _, ok := s.children.get(pairOf(p.parent, n)); !ok {
-		return p.errorf(n, "is not among the children of %d", p.parent)
+		return p.errorf(n, "is missing from the children of its parent, provider %d", p.parent)
 	}
 	for _, inv := range p.inventories {
 		if _, ok := s.byClass.get(pairOf(inv.class, n)); !ok {
@@ -163,9 +163,9 @@ func (s *State) checkParents() error {
 			p, ok := s.providers.get(n)
 			switch {
 			case !ok:
-				err = fmt.Errorf("child %d has no record", n)
+				err = fmt.Errorf("provider %d is listed as a child, but does not exist", n)
 			case p.root != root:
-				err = fmt.Errorf("provider %d has root %d, not %d", n, p.root, root)
+				err = fmt.Errorf("provider %d records %d as its root, but is in the tree of %d", n, p.root, root)
 			}
 			if err != nil {
 				return false
@@ -175,7 +175,7 @@ func (s *State) checkParents() error {
 		return true
 	})
 	if err == nil && visited != s.providers.len() {
-		err = fmt.Errorf("%d of %d providers hang below a root", visited, s.providers.len())
+		err = fmt.Errorf("only %d of %d providers are reachable from a root", visited, s.providers.len())
 	}
 	return err
 }
@@ -207,7 +207,7 @@ func (s *State) checkConsumers() error {
 		}
 	}
 	if claims != s.claims.Len() {
-		return fmt.Errorf("%d claims are indexed, there are %d", s.claims.Len(), claims)
+		return fmt.Errorf("the index has %d claims, but the consumers have %d", s.claims.Len(), claims)
 	}
 	return s.checkUsage(all)
 }
@@ -243,7 +243,7 @@ func (s *State) checkIndexSizes() error {
 		{"cordon", s.cordoned.len(), cordons},
 	} {
 		if c.has != c.want {
-			return fmt.Errorf("index %s has %d entries, the records %d", c.name, c.has, c.want)
+			return fmt.Errorf("the %s index has %d entries, but should have %d", c.name, c.has, c.want)
 		}
 	}
 	return nil

@@ -211,9 +211,9 @@ func (t *tables) checkClaim(c *Caller, uuid UUID) *Error {
 	case c.precondition || c.Action != WriteOwnClaims:
 		e = c.forbid(FieldOtherClaim, "you may change only claims of your project that end by themselves")
 	case !reaches:
-		e = c.forbid(FieldOtherClaim, "the claim belongs to project %s; use your token of that project", project)
+		e = c.forbid(FieldOtherClaim, "the claim belongs to project %s; use your token for that project", project)
 	default:
-		e = c.forbid(FieldOtherClaim, "the claim has no end; ask an administrator to change it")
+		e = c.forbid(FieldOtherClaim, "you may not change a claim that never expires; ask an administrator")
 	}
 	e.Consumer = uuid.String()
 	return e
@@ -293,7 +293,7 @@ func (d *draft) checkClaimResult(c *Caller, uuid UUID) *Error {
 	case !owns || before == nil || before.owner.project != after.owner.project:
 		return c.forbidOtherOwner()
 	case len(gains(before, after)) > 0:
-		return reject(CodeForbidden, "the claim is not in your project %s, so it can't grow; make a new claim", c.Project)
+		return reject(CodeForbidden, "the claim is not in your project %s, so you can't add resources to it; make a new claim", c.Project)
 	}
 	return nil
 }

@@ -113,9 +113,9 @@ func (d *draft) operatorViolation(host string, before, after *provider) string {
 	}
 	if had, has := d.base.operatorData(before), d.operatorData(after); !had.equal(&has) {
 		if after == nil {
-			return "remove provider " + before.name + ", which has settings of an operator"
+			return "remove provider " + before.name + ", which an operator has configured"
 		}
-		return "change the settings of an operator on provider " + after.name + ", such as its allocation ratio"
+		return "change an operator's settings on provider " + after.name + ", such as its allocation ratio"
 	}
 	if before == nil || before.name == host {
 		return ""

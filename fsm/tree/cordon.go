@@ -216,7 +216,7 @@ func (b *Builder) addCordons() {
 	for _, r := range b.cordons {
 		old, exists := b.s.providers.get(r.Provider)
 		if !exists || old.cordon != nil {
-			b.fail("the cordon of provider %d is there twice, or without the provider", r.Provider)
+			b.fail("cannot load the cordon of provider %d: the provider is missing or already has a cordon", r.Provider)
 			return
 		}
 		next := *old
@@ -233,12 +233,12 @@ func (s *State) checkCordons() error {
 			return fmt.Errorf("a provider without a cordon is indexed as cordoned")
 		}
 		if err := p.r.cordon.check(); err != nil {
-			return p.r.errorf(p.r.number, "has a cordon: %v", err)
+			return p.r.errorf(p.r.number, "has an invalid cordon: %v", err)
 		}
 		n++
 	}
 	if n != s.cordoned.len() {
-		return fmt.Errorf("%d cordons are indexed, there are %d", s.cordoned.len(), n)
+		return fmt.Errorf("the index has %d cordons, but should have %d", s.cordoned.len(), n)
 	}
 	return nil
 }

@@ -138,7 +138,7 @@ func (s *State) DetailsRecords() iter.Seq[DetailsRecord] {
 // AddDetails adds the details of a consumer.
 func (b *Builder) AddDetails(r DetailsRecord) {
 	if _, ok := b.s.details.get(r.Consumer); ok {
-		b.fail("consumer %s has details twice", r.Consumer)
+		b.fail("consumer %s has two details records", r.Consumer)
 	}
 	b.s.details.set(r.Consumer, &r.Details)
 }
@@ -146,7 +146,7 @@ func (b *Builder) AddDetails(r DetailsRecord) {
 func (s *State) checkDetails() error {
 	for r := range s.DetailsRecords() {
 		if _, ok := s.consumer(r.Consumer); !ok {
-			return fmt.Errorf("unknown consumer %s has details", r.Consumer)
+			return fmt.Errorf("there is a details record for consumer %s, which does not exist", r.Consumer)
 		}
 		if r.Check() != nil || r.Details == (Details{}) {
 			return fmt.Errorf("consumer %s has invalid details", r.Consumer)

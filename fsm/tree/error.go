@@ -115,6 +115,11 @@ func Codes() []Code {
 }
 
 // Error is the rejection of a transaction. It is the same on every replica, and the state is unchanged.
+//
+// Never reword a Message that Apply can return under released Rules. Package fsm stores it in the state
+// with the request ID, and its length decides which results are evicted, so replicas of different versions
+// would diverge. The rejections of package fsm itself, such as those of a request ID, are not stored, but
+// its TestReleasedLog compares them too. Only messages of unreleased Rules may change.
 type Error struct {
 	Code    Code
 	Message string

@@ -137,7 +137,7 @@ func (o Resume) summary() string { return o.Consumer.String() }
 func (o Resume) apply(d *draft) error {
 	r, ok := d.expired.get(o.Consumer)
 	if !ok || !d.resumable(r, d.at) {
-		e := reject(CodeConsumerNotFound, "consumer %s has no expired lease that could be resumed", o.Consumer).withField("consumer")
+		e := reject(CodeConsumerNotFound, "consumer %s has no expired lease to resume", o.Consumer).withField("consumer")
 		e.Consumer = o.Consumer.String()
 		return e
 	}
@@ -227,7 +227,7 @@ func (s *State) ExpiredClaims() iter.Seq[ExpiredClaim] {
 // AddExpiredClaim adds the record of an expired lease.
 func (b *Builder) AddExpiredClaim(r ExpiredClaim) {
 	if _, twice := b.s.expired.get(r.Consumer); twice {
-		b.fail("consumer %s has expired twice", r.Consumer)
+		b.fail("consumer %s has two expiry records", r.Consumer)
 	}
 	b.s.expired.set(r.Consumer, &r)
 }
@@ -235,10 +235,10 @@ func (b *Builder) AddExpiredClaim(r ExpiredClaim) {
 func (s *State) checkExpiredClaims() error {
 	for r := range s.ExpiredClaims() {
 		if _, exists := s.consumer(r.Consumer); exists {
-			return fmt.Errorf("consumer %s exists and has expired", r.Consumer)
+			return fmt.Errorf("consumer %s is recorded as expired, but still exists", r.Consumer)
 		}
 		if r.Consumer.IsZero() || len(r.Allocations) == 0 || r.Hold.Lease == 0 || r.Hold.Lease > maxLease || r.Hold.Until < 0 || r.Details.Check() != nil || s.rules < RulesFifth {
-			return fmt.Errorf("consumer %s has an invalid record of its expiry", r.Consumer)
+			return fmt.Errorf("consumer %s has an invalid expiry record", r.Consumer)
 		}
 	}
 	return nil

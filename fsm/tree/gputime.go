@@ -166,7 +166,7 @@ func (s *State) checkGPUTimes() error {
 		return s.rules >= RulesFifth
 	})
 	if s.rules >= RulesFifth && !maps.Equal(want, have) {
-		return fmt.Errorf("the users' GPUs are counted as %v, but they hold %v", have, want)
+		return fmt.Errorf("the recorded GPU counts per user are %v, but the claims add up to %v", have, want)
 	}
 	return nil
 }

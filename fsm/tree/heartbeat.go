@@ -129,7 +129,7 @@ func (s *State) PulseRecords() iter.Seq[PulseRecord] {
 // AddPulse adds a heartbeat status. Call it after adding the providers.
 func (b *Builder) AddPulse(r PulseRecord) {
 	if _, twice := b.s.pulses.get(r.Provider); twice {
-		b.fail("provider %d has two pulses", r.Provider)
+		b.fail("provider %d has two heartbeat records", r.Provider)
 	}
 	b.s.pulses.set(r.Provider, r.Pulse)
 	if r.SilentSince != 0 {
@@ -141,14 +141,14 @@ func (s *State) checkPulses() error {
 	silent := 0
 	for r := range s.PulseRecords() {
 		if _, exists := s.providers.get(r.Provider); !exists || r.Every == 0 || r.Every > maxHeartbeatInterval || r.SilentSince < 0 {
-			return fmt.Errorf("provider %d has a pulse that can't be: %+v", r.Provider, r.Pulse)
+			return fmt.Errorf("provider %d has an invalid heartbeat record: %+v", r.Provider, r.Pulse)
 		}
 		if r.SilentSince != 0 {
 			silent++
 		}
 	}
 	if silent != s.silent.len() {
-		return fmt.Errorf("%d silent providers are indexed, there are %d", s.silent.len(), silent)
+		return fmt.Errorf("the index has %d silent providers, but should have %d", s.silent.len(), silent)
 	}
 	return nil
 }

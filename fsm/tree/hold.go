@@ -241,7 +241,7 @@ func (s *State) HoldRecords() iter.Seq[HoldRecord] {
 // AddHold adds a hold. Call it after adding the consumers.
 func (b *Builder) AddHold(r HoldRecord) {
 	if _, twice := b.s.holds.get(r.Consumer); twice {
-		b.fail("the claim of consumer %s has two ends", r.Consumer)
+		b.fail("consumer %s has two hold records", r.Consumer)
 	}
 	b.s.holds.set(r.Consumer, r.Hold)
 }
@@ -249,11 +249,11 @@ func (b *Builder) AddHold(r HoldRecord) {
 func (s *State) checkHolds() error {
 	for consumer, h := range s.Holds(UUID{}) {
 		if _, exists := s.consumers.Get(consumer); !exists {
-			return fmt.Errorf("consumer %s, which is not there, has a hold", consumer)
+			return fmt.Errorf("there is a hold for consumer %s, which does not exist", consumer)
 		}
 		neither, both := h.Until == 0 && h.Lease == 0, h.Until != 0 && h.Lease != 0
 		if neither || both && s.rules < RulesFourth || h.Until < 0 || h.Lease > maxLease || h.Fence == 0 || h.Fence > h.Revision || h.Revision > s.revision {
-			return fmt.Errorf("consumer %s has a hold that can't be: %+v", consumer, h)
+			return fmt.Errorf("consumer %s has an invalid hold: %+v", consumer, h)
 		}
 	}
 	return nil

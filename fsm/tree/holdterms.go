@@ -44,9 +44,9 @@ func (o SetHoldTerms) apply(d *draft) error {
 	hold, known := d.holds.get(o.Consumer)
 	switch {
 	case o.Grace > maxGraceSeconds:
-		return invalid("grace_seconds", "a grace period may last up to 10 years")
+		return invalid("grace_seconds", "the grace period must be at most 10 years")
 	case !known:
-		e := reject(CodeConsumerNotFound, "consumer %s has no claim that ends by itself", o.Consumer).withField("consumer")
+		e := reject(CodeConsumerNotFound, "consumer %s has no claim with an expiry or a lease", o.Consumer).withField("consumer")
 		e.Consumer = o.Consumer.String()
 		return e
 	}
@@ -94,7 +94,7 @@ func (s *State) HoldTermsRecords() iter.Seq[SetHoldTerms] {
 func (b *Builder) AddHoldTerms(r SetHoldTerms) {
 	hold, known := b.s.holds.get(r.Consumer)
 	if !known || r.HoldTerms == (HoldTerms{}) || r.Grace > maxGraceSeconds {
-		b.fail("consumer %s has invalid terms: %+v", r.Consumer, r.HoldTerms)
+		b.fail("consumer %s has invalid hold terms: %+v", r.Consumer, r.HoldTerms)
 	}
 	hold.HoldTerms = r.HoldTerms
 	b.s.holds.set(r.Consumer, hold)

@@ -118,7 +118,7 @@ func indexUnique[K comparable](
 	l := persistent.NewLoader[K, uint32](e)
 	for i, k := range all {
 		if i > 0 && all[i-1].key == k.key {
-			return persistent.Map[K, uint32]{}, fmt.Errorf(keyFormat+" is that of two providers", k.key)
+			return persistent.Map[K, uint32]{}, fmt.Errorf("two providers have the same "+keyFormat, k.key)
 		}
 		l.Add(k.key, k.number)
 	}

@@ -190,7 +190,7 @@ func (s *State) Named(of NameOf, name string) (UUID, bool) { return s.namesOf(of
 func (b *Builder) AddName(r NameRecord) {
 	n := b.s.namesOf(r.Of)
 	if _, twice := n.byName.get(r.Name); twice {
-		b.fail("two %ss are called %q", r.Of.Noun(), r.Name)
+		b.fail("two %ss have the same name %q", r.Of.Noun(), r.Name)
 	}
 	n.byUUID.set(r.UUID, r.Name)
 	n.byName.set(r.Name, r.UUID)
@@ -199,18 +199,18 @@ func (b *Builder) AddName(r NameRecord) {
 func (s *State) checkNames() error {
 	for r := range s.NameRecords() {
 		if _, exists := s.consumers.Get(r.UUID); r.UUID.IsZero() || r.Of == OfConsumer && !exists {
-			return fmt.Errorf("%s %s, which is not there, is called %q", r.Of.Noun(), r.UUID, r.Name)
+			return fmt.Errorf("%s %s does not exist, but has the name %q", r.Of.Noun(), r.UUID, r.Name)
 		}
 		if err := checkName("name", r.Name); err != nil {
 			return fmt.Errorf("%s %s: %w", r.Of.Noun(), r.UUID, err)
 		}
 		if back, ok := s.Named(r.Of, r.Name); !ok || back != r.UUID {
-			return fmt.Errorf("%s %s is not found by its name %q", r.Of.Noun(), r.UUID, r.Name)
+			return fmt.Errorf("%s %s is not indexed under its name %q", r.Of.Noun(), r.UUID, r.Name)
 		}
 	}
 	for _, of := range [...]NameOf{OfAggregate, OfConsumer} {
 		if n := s.namesOf(of); n.byUUID.len() != n.byName.len() {
-			return fmt.Errorf("%d %ss have %d names", n.byUUID.len(), of.Noun(), n.byName.len())
+			return fmt.Errorf("there are %d named %ss, but the name index has %d entries", n.byUUID.len(), of.Noun(), n.byName.len())
 		}
 	}
 	return nil

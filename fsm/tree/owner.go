@@ -177,7 +177,7 @@ func (s *State) checkHoldings() error {
 		return true
 	})
 	if s.holdings.len() != want.holdings.len() {
-		return fmt.Errorf("%d owners are counted, consumers have %d", s.holdings.len(), want.holdings.len())
+		return fmt.Errorf("usage is recorded for %d owners, but the consumers have %d owners", s.holdings.len(), want.holdings.len())
 	}
 	var err error
 	want.holdings.m.All(func(k ownerKey, w *holding) bool {
@@ -190,7 +190,7 @@ func (s *State) checkHoldings() error {
 			})
 		}
 		if !same {
-			err = fmt.Errorf("the consumers of %+v hold other than what is counted", *k.owner)
+			err = fmt.Errorf("the recorded usage of owner %+v does not match its consumers' allocations", *k.owner)
 		}
 		return err == nil
 	})

@@ -348,7 +348,7 @@ func (b *Builder) AddLimit(r LimitRecord) { b.limits = append(b.limits, r) }
 func (b *Builder) addLimits() {
 	for _, r := range b.limits {
 		if err := checkLimit(r.Project, r.Amount); err != nil || r.Amount < 0 || b.s.limitOf(r.Project, r.Class) != NoLimit {
-			b.fail("the limit of project %q for class %d is there twice, or is none", r.Project, r.Class)
+			b.fail("the limit of project %q for class %d is a duplicate or invalid", r.Project, r.Class)
 			return
 		}
 		b.s.setLimit(r.Project, r.Class, r.Amount)
@@ -360,7 +360,7 @@ func (s *State) checkLimits() error {
 	var err error
 	s.quotas.ascend("", func(project string, q *quota) bool {
 		if project != q.project || len(q.classes) == 0 {
-			err = fmt.Errorf("the limits of project %q are indexed as those of %q", q.project, project)
+			err = fmt.Errorf("the limits of project %q, indexed under project %q, are empty or misplaced", q.project, project)
 		}
 		for i, c := range q.classes {
 			switch use := s.projectUsage(project, c.class); {
@@ -369,14 +369,14 @@ func (s *State) checkLimits() error {
 			case i > 0 && q.classes[i-1].class >= c.class:
 				err = fmt.Errorf("the limits of project %q are out of order", project)
 			case use != c.used:
-				err = fmt.Errorf("project %q holds %d of class %d, %d are counted", project, use, c.class, c.used)
+				err = fmt.Errorf("project %q holds %d of class %d, but its recorded usage is %d", project, use, c.class, c.used)
 			}
 		}
 		n += len(q.classes)
 		return err == nil
 	})
 	if err == nil && n != s.numLimits {
-		err = fmt.Errorf("%d limits are counted, there are %d", s.numLimits, n)
+		err = fmt.Errorf("the recorded number of limits is %d, but there are %d", s.numLimits, n)
 	}
 	return err
 }

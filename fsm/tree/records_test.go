@@ -162,31 +162,31 @@ func TestBuildRejectsInvalidRecords(t *testing.T) {
 		want string
 	}{
 		{"a wrong root", func(r *records) { r.providers[3].Root = 5 }, "root"},
-		{"a wrong parent", func(r *records) { r.providers[3].Parent = 77 }, "hang below a root"},
-		{"a ring", func(r *records) { r.providers[1].Parent = 4 }, "hang below a root"},
-		{"a number twice", func(r *records) { r.providers[4].Number = 4 }, "twice"},
-		{"a record twice", func(r *records) { r.providers = append(r.providers, r.providers[2]) }, "twice"},
+		{"a wrong parent", func(r *records) { r.providers[3].Parent = 77 }, "reachable from a root"},
+		{"a ring", func(r *records) { r.providers[1].Parent = 4 }, "reachable from a root"},
+		{"a number twice", func(r *records) { r.providers[4].Number = 4 }, "duplicate"},
+		{"a record twice", func(r *records) { r.providers = append(r.providers, r.providers[2]) }, "duplicate"},
 		{"a record twice in a ring", func(r *records) {
 			again := r.providers[0]
 			again.Parent = 2
 			r.providers = append(r.providers, again)
-		}, "twice"},
-		{"number 0", func(r *records) { r.providers[4].Number = 0 }, "has number 0"},
-		{"a number over the next", func(r *records) { r.providers[4].Number = 6 }, "next is 6"},
+		}, "duplicate"},
+		{"number 0", func(r *records) { r.providers[4].Number = 0 }, "invalid number 0"},
+		{"a number over the next", func(r *records) { r.providers[4].Number = 6 }, "next unused number is 6"},
 		{"a UUID twice", func(r *records) { r.providers[4].UUID = r.providers[0].UUID }, "UUID"},
 		{"no UUID", func(r *records) { r.providers[4].UUID = UUID{} }, "no UUID"},
 		{"a name twice", func(r *records) { r.providers[4].Name = "host" }, "name"},
 		{"a bad name", func(r *records) { r.providers[4].Name = "\x00" }, "name"},
 		{"usage that is too high", func(r *records) { r.providers[1].Inventories[0].Used++ }, "consumers hold 3"},
-		{"a consumer missing", func(r *records) { r.consumers = r.consumers[1:] }, "as used"},
-		{"a consumer twice", func(r *records) { r.consumers = append(r.consumers, r.consumers[0]) }, "twice"},
-		{"providers out of order", func(r *records) { r.providers[3], r.providers[4] = r.providers[4], r.providers[3] }, "behind a greater one"},
-		{"consumers out of order", func(r *records) { slices.Reverse(r.consumers) }, "behind a greater one"},
-		{"a consumer with nothing", func(r *records) { r.consumers[0].Allocations = nil }, "holds nothing"},
-		{"an allocation of nobody", func(r *records) { r.consumers[0].Allocations[0].Provider = 77 }, "as used"},
+		{"a consumer missing", func(r *records) { r.consumers = r.consumers[1:] }, "records a usage"},
+		{"a consumer twice", func(r *records) { r.consumers = append(r.consumers, r.consumers[0]) }, "duplicate"},
+		{"providers out of order", func(r *records) { r.providers[3], r.providers[4] = r.providers[4], r.providers[3] }, "out of order"},
+		{"consumers out of order", func(r *records) { slices.Reverse(r.consumers) }, "out of order"},
+		{"a consumer with nothing", func(r *records) { r.consumers[0].Allocations = nil }, "without any allocations"},
+		{"an allocation of nobody", func(r *records) { r.consumers[0].Allocations[0].Provider = 77 }, "records a usage"},
 		{"an allocation of an unknown class", func(r *records) {
 			r.consumers[0].Allocations = append(r.consumers[0].Allocations, AllocationRecord{2, 5000, 1})
-		}, "no inventory"},
+		}, "inventory that does not exist"},
 		{"an unknown class", func(r *records) { r.providers[1].Inventories[0].Class = 5000 }, "unknown class"},
 		{"a class missing", func(r *records) { r.classes = slices.DeleteFunc(r.classes, named("CUSTOM_PORT")) }, "unknown class"},
 		{"a class twice", func(r *records) { r.classes = append(r.classes, r.classes[0]) }, "twice"},
@@ -194,7 +194,7 @@ func TestBuildRejectsInvalidRecords(t *testing.T) {
 		{"a class name twice", func(r *records) { r.classes = append(r.classes, TermRecord{Number: 900, Name: "VCPU"}) }, "twice"},
 		{"a trait missing", func(r *records) { r.traits = slices.DeleteFunc(r.traits, named("CUSTOM_RACK")) }, "unknown trait"},
 		{"a trait twice", func(r *records) { r.traits = append(r.traits, r.traits[0]) }, "twice"},
-		{"a trait over the next", func(r *records) { r.meta.NextTrait = firstCustom + 1 }, "next number"},
+		{"a trait over the next", func(r *records) { r.meta.NextTrait = firstCustom + 1 }, "next unused number"},
 		{"next class 0", func(r *records) {
 			r.meta.NextClass = 0
 		}, "next"},

@@ -102,22 +102,22 @@ func (s *State) checkTombstones() error {
 	} {
 		newer, older := c.g.newer.len(), c.g.older.len()
 		if newer >= tombstoneLimit || older > tombstoneLimit || s.rules < RulesSecond && newer+older > 0 {
-			return fmt.Errorf("%d and %d deleted %ss are remembered", newer, older, c.noun)
+			return fmt.Errorf("too many tombstones: %d newer and %d older ones for deleted %ss", newer, older, c.noun)
 		}
 		var err error
 		visit := func(uuid UUID, generation uint64) bool {
 			switch {
 			case uuid.IsZero() || c.exists(uuid):
-				err = fmt.Errorf("%s %s is remembered as deleted", c.noun, uuid)
+				err = fmt.Errorf("%s %s is recorded as deleted, but still exists or has a zero UUID", c.noun, uuid)
 			case generation > maxGeneration:
-				err = fmt.Errorf("deleted %s %s had generation %d", c.noun, uuid, generation)
+				err = fmt.Errorf("deleted %s %s has the invalid generation %d", c.noun, uuid, generation)
 			}
 			return err == nil
 		}
 		c.g.newer.ascend(UUID{}, visit)
 		c.g.older.ascend(UUID{}, func(uuid UUID, generation uint64) bool {
 			if _, both := c.g.newer.get(uuid); both {
-				err = fmt.Errorf("deleted %s %s is remembered twice", c.noun, uuid)
+				err = fmt.Errorf("deleted %s %s is recorded twice", c.noun, uuid)
 				return false
 			}
 			return visit(uuid, generation)

@@ -49,11 +49,11 @@ func (o SetUnclaimed) summary() string {
 
 func (o SetUnclaimed) apply(d *draft) error {
 	if len(o.Uses) > MaxUnclaimedUses {
-		return invalid("uses", "there are %d processes, the limit is %d", len(o.Uses), MaxUnclaimedUses)
+		return invalid("uses", "the report lists %d processes; the limit is %d", len(o.Uses), MaxUnclaimedUses)
 	}
 	for i, u := range o.Uses {
 		if (Details{Login: u.User, Command: u.Command}).Check() != nil {
-			return invalid(indexed("uses", i), "user and command must be valid UTF-8 without NUL, of at most %d bytes", MaxDetailBytes)
+			return invalid(indexed("uses", i), "user and command must each be at most %d bytes of valid UTF-8, without NUL characters", MaxDetailBytes)
 		}
 	}
 	host, err := d.requireProvider("host", o.Host)

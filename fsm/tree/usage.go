@@ -46,11 +46,11 @@ func (c *consumer) check(uuid UUID) error {
 		return errors.New("a consumer has no UUID")
 	}
 	if len(c.allocations) == 0 {
-		return fmt.Errorf("consumer %s holds nothing", uuid)
+		return fmt.Errorf("consumer %s is stored without any allocations", uuid)
 	}
 	for _, a := range c.allocations {
 		if a.amount < 1 || a.amount > maxAmount {
-			return fmt.Errorf("consumer %s holds %d of class %d", uuid, a.amount, a.class)
+			return fmt.Errorf("consumer %s holds an invalid amount, %d, of class %d", uuid, a.amount, a.class)
 		}
 	}
 	if len(c.allocations) == 1 {
@@ -92,7 +92,7 @@ func (s *State) checkUsage(all []providerAllocation) error {
 				}
 			}
 			if used != inv.used {
-				err = fmt.Errorf("provider %d counts %d of class %d as used, consumers hold %d", n, inv.used, inv.class, used)
+				err = fmt.Errorf("provider %d records a usage of %d for class %d, but its consumers hold %d", n, inv.used, inv.class, used)
 				return false
 			}
 		}
@@ -100,7 +100,7 @@ func (s *State) checkUsage(all []providerAllocation) error {
 		return true
 	})
 	if orphans += len(all); err == nil && orphans > 0 {
-		err = fmt.Errorf("%d allocations have no inventory", orphans)
+		err = fmt.Errorf("%d allocations refer to an inventory that does not exist", orphans)
 	}
 	return err
 }

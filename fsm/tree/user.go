@@ -204,7 +204,7 @@ func (s *State) Users() iter.Seq[User] {
 // AddUser adds a stored user. The builder retains its slices.
 func (b *Builder) AddUser(u User) {
 	if _, twice := b.s.users.get(u.Name); twice || !b.s.indexUser(&u) {
-		b.fail("user %q or one of their tokens is there twice", u.Name)
+		b.fail("user %q or one of their tokens appears twice", u.Name)
 	}
 }
 

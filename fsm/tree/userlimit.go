@@ -351,7 +351,7 @@ func (s *State) checkUserLimits() error {
 		return true
 	})
 	if !maps.Equal(want, have) {
-		return fmt.Errorf("the users' usage is counted as %v, but they hold %v", have, want)
+		return fmt.Errorf("the recorded usage per user is %v, but the claims add up to %v", have, want)
 	}
 	return nil
 }

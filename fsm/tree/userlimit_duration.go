@@ -84,7 +84,7 @@ func (d *draft) checkRestarts() error {
 	for _, a := range order {
 		if since, lost := lostSince[pairOf(a.provider, a.class)]; lost && since < gained[pairOf(a.provider, a.class)] {
 			p := d.record(a.provider)
-			return reject(CodeForbidden, "a claim of user %s may last %s, so you may not pass provider %s on to a newer claim; release it, and then claim again",
+			return reject(CodeForbidden, "claims of user %s are limited to %s, so provider %s can't be moved to a newer claim; release the old claim first, then claim again",
 				d.caller.User, formatSeconds(seconds), p.name).withProvider(p)
 		}
 	}
@@ -111,7 +111,7 @@ func (d *draft) limitDuration(uuid UUID) error {
 		e := durationExceeded(c.owner.user, seconds, (int64(d.at-c.created)+second-1)/second, int64(hold.Until-d.at)/second)
 		if grows {
 			e.Limit.More = max(0, e.Limit.More)
-			e.Message = "a claim of user " + c.owner.user + " may last " + formatSeconds(seconds) + ", and this one lasts longer, so it can't grow; make a new claim"
+			e.Message = "claims of user " + c.owner.user + " are limited to " + formatSeconds(seconds) + ", and resources can't be added to a claim that lasts longer; make a new claim"
 		}
 		e.Consumer = uuid.String()
 		return e
