@@ -71,7 +71,7 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 	}
 	switch {
 	case c.customHTTP != nil && c.tls != nil:
-		return nil, errorf(wire.CodeInvalid, "tls", "a TLS configuration and an HTTP client were given: configure TLS in the HTTP client")
+		return nil, errorf(wire.CodeInvalid, "tls", "a TLS configuration can't be combined with a custom HTTP client; configure TLS in the HTTP client")
 	case len(endpoints) == 0:
 		return nil, errorf(wire.CodeInvalid, "endpoints", "at least one endpoint is needed")
 	}

@@ -53,7 +53,7 @@ var (
 	// ErrNoLeader means that the cluster had no leader until the call ended.
 	ErrNoLeader = newSentinel("no leader", CodeNoLeader)
 	// ErrChangesGone means that a watch cannot resume from its cursor: list again.
-	ErrChangesGone = newSentinel("changes gone", CodeChangesGone)
+	ErrChangesGone = newSentinel("changes no longer retained", CodeChangesGone)
 )
 
 // sentinel is a target for errors.Is. It stands for a kind or for some codes.

@@ -197,7 +197,7 @@ func (c *Client) Hold(ctx context.Context, f FindClaim, o HoldOptions) (*Held, e
 			c.renewer.add(h)
 			return h, nil
 		case ownID: // claiming again would execute the caller's request twice
-			return nil, errorf(wire.CodeConsumerNotFound, "", "the claim that was made with this request id has already ended")
+			return nil, errorf(wire.CodeConsumerNotFound, "", "the claim made with this request id has already ended")
 		}
 	}
 }

@@ -157,7 +157,7 @@ func (h *Held) expire() {
 }
 
 func (h *Held) unconfirmedError(silence time.Duration, cause error) *Error {
-	e := errorf(wire.CodeDeadline, "", "the cluster has not confirmed the claim for %v; its lease is %v", silence.Round(time.Second/10), h.lease)
+	e := errorf(wire.CodeDeadline, "", "the cluster has not confirmed a renewal of the claim for %v; the lease lasts %v", silence.Round(time.Second/10), h.lease)
 	e.cause = cause
 	return e
 }

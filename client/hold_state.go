@@ -196,7 +196,7 @@ func (h *Held) judgeLoss(ctx context.Context, s claimState) (reclaim bool) {
 	var reason string
 	switch {
 	case s.hold != nil:
-		reason = fmt.Sprintf("%s took %s from the claim", requesterName(loss), strings.Join(missingProviders(h.chosen.Allocations, s.hold.Allocations), ", "))
+		reason = fmt.Sprintf("%s removed %s from the claim", requesterName(loss), strings.Join(missingProviders(h.chosen.Allocations, s.hold.Allocations), ", "))
 	case h.restored && (!h.watched || !h.isExpired) && (loss == nil || expired):
 		return true // the backup predates the claim, or its extension
 	case expired && h.watched:
@@ -209,11 +209,11 @@ func (h *Held) judgeLoss(ctx context.Context, s claimState) (reclaim bool) {
 	case h.fenced && (expired || loss == nil && mayHaveExpired):
 		return true
 	case expired:
-		reason = fmt.Sprintf("the store released the claim, because its lease of %v ran out", h.lease)
+		reason = fmt.Sprintf("the cluster released the claim because its lease of %v expired", h.lease)
 	case loss != nil:
 		reason = fmt.Sprintf("the claim of consumer %s is gone: somebody released it (%s)", consumer, requesterName(loss))
 	default:
-		reason = fmt.Sprintf("the claim of consumer %s is gone: somebody released it, or the store got no renewal for %v", consumer, h.lease)
+		reason = fmt.Sprintf("the claim of consumer %s is gone: somebody released it, or the cluster received no renewal for %v", consumer, h.lease)
 	}
 	r.finish(h, errorf(wire.CodeConsumerNotFound, "", "%s", reason))
 	return false

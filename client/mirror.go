@@ -110,11 +110,11 @@ func errNotListed() error { return errorf(wire.CodeNotReady, "", "the mirror is 
 func (o *MirrorOptions) check() error {
 	switch {
 	case !o.Providers && !o.Consumers:
-		return errorf(wire.CodeInvalid, "providers", "a mirror needs Providers, Consumers or both")
+		return errorf(wire.CodeInvalid, "providers", "the mirror's options must set Providers, Consumers or both")
 	case !o.Providers && o.OnProvider != nil:
-		return errorf(wire.CodeInvalid, "providers", "OnProvider needs Providers")
+		return errorf(wire.CodeInvalid, "providers", "OnProvider can be used only if Providers is set")
 	case !o.Consumers && (o.OnConsumer != nil || o.Project != ""):
-		return errorf(wire.CodeInvalid, "consumers", "OnConsumer and Project need Consumers")
+		return errorf(wire.CodeInvalid, "consumers", "OnConsumer and Project can be used only if Consumers is set")
 	}
 	return nil
 }
@@ -133,7 +133,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 	if !m.start() {
 		return errorf(wire.CodeInvalid, "", "the mirror is already running")
 	}
-	var err error = errorf(wire.CodeInternal, "", "a handler of the mirror did not return")
+	var err error = errorf(wire.CodeInternal, "", "the mirror stopped because a handler panicked or ended its goroutine")
 	defer func() { m.stop(err) }()
 	if invalid := m.opts.check(); invalid != nil {
 		err = invalid

@@ -41,7 +41,7 @@ func (m *Mirror) list(ctx context.Context) (*listing, error) {
 		err = m.listConsumers(ctx, l)
 	}
 	if l.cluster = m.c.pinnedCluster(); err == nil && cluster != "" && cluster != l.cluster {
-		err = errorf(wire.CodeNotReady, "", "the cluster was replaced while the mirror was listed")
+		err = errorf(wire.CodeNotReady, "", "the cluster was replaced while the mirror was loading its data")
 	}
 	return l, err
 }
@@ -86,7 +86,7 @@ func (m *Mirror) listSubtree(ctx context.Context, l *listing) error {
 }
 
 func errRootChanged() error {
-	return errorf(wire.CodeNotReady, "below", "the root of the mirror was removed or created while it was listed")
+	return errorf(wire.CodeNotReady, "below", "the mirror's root provider was removed or created while the mirror was loading its data")
 }
 
 func (m *Mirror) listConsumers(ctx context.Context, l *listing) error {

@@ -16,9 +16,9 @@ const unsetProject = "unknown"
 
 var (
 	// errMustRelist ends a connection after a change that its event does not describe.
-	errMustRelist = errors.New("the mirror must list again")
+	errMustRelist = errors.New("the mirror must reload its data")
 	// errProgressWanted ends a connection, because a new one reports how far the log has got.
-	errProgressWanted = errors.New("a caller waits for a later index")
+	errProgressWanted = errors.New("the mirror is reconnecting to learn the cluster's latest log index")
 )
 
 // mirrorSync keeps a Mirror up to date during one call of Run. It is the only writer of

@@ -16,7 +16,7 @@ func obstacleTo(c *http.Client, req *http.Request, unanswered bool) string {
 		}
 	}
 	if unanswered {
-		return "no connection: the node is off or hangs, or a firewall blocks its port"
+		return "no connection: the node is down or not responding, or a firewall blocks its port"
 	}
 	return ""
 }

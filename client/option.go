@@ -91,7 +91,7 @@ func WithTLSSource(source TLSSource) Option {
 func WithBackoff(minDelay, maxDelay time.Duration) Option {
 	return func(c *Client) *Error {
 		if minDelay <= 0 || maxDelay < minDelay {
-			return errorf(wire.CodeInvalid, "backoff", "backoff from %v to %v: the minimum must be positive and not above the maximum", minDelay, maxDelay)
+			return errorf(wire.CodeInvalid, "backoff", "invalid backoff from %v to %v: the minimum must be positive and at most the maximum", minDelay, maxDelay)
 		}
 		c.minBackoff, c.maxBackoff = minDelay, maxDelay
 		return nil

@@ -89,7 +89,7 @@ func indexed(field string, i int) string { return field + "[" + strconv.Itoa(i) 
 // need rejects an empty argument, which would turn the path into another route.
 func need(field, value string) error {
 	if value == "" {
-		return errorf(wire.CodeInvalid, field, "%s is needed", field)
+		return errorf(wire.CodeInvalid, field, "%s is required", field)
 	}
 	return nil
 }

@@ -134,7 +134,7 @@ func (c *Client) transportFailure(ctx context.Context, a *attempt, r *request) *
 	}
 	if errors.Is(res.err, errResponseTooLarge) {
 		return &failure{status: res.status, final: true, maybeApplied: true, err: &wire.Error{
-			Kind: wire.Rejected, Code: wire.CodeTooLarge, Message: res.err.Error() + "; request less at a time",
+			Kind: wire.Rejected, Code: wire.CodeTooLarge, Message: res.err.Error() + "; request less data at a time",
 		}}
 	}
 
@@ -144,7 +144,7 @@ func (c *Client) transportFailure(ctx context.Context, a *attempt, r *request) *
 	}
 	f := &failure{cause: res.err, failover: true, err: &wire.Error{Kind: wire.NotApplied, Code: wire.CodeNotReady, Message: res.withObstacle("no response")}}
 	if errors.Is(res.err, errWrongResponse) {
-		f.err.Message = "no matching response (is a proxy caching or repeating responses?)"
+		f.err.Message = "the response belongs to another request (is a proxy caching or repeating responses?)"
 	}
 	if res.maybeSent && r.effect != repeatable {
 		f.maybeApplied, f.err.Kind, f.err.Code = true, wire.Unknown, wire.CodeOutcomeUnknown

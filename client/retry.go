@@ -389,9 +389,9 @@ func (k *call) contextError(ctx context.Context) error {
 	var lastAttempt error
 	if f := k.mostInformative(); f != nil {
 		lastAttempt = f.cause
-		e.Message = f.summary() + "; then the context ended"
+		e.Message = f.summary() + "; the context ended before a retry succeeded"
 		if k.mismatch != nil && k.mismatch != f {
-			e.Message += "; left out: " + k.mismatch.summary()
+			e.Message += "; an endpoint was skipped: " + k.mismatch.summary()
 		}
 		if f.err.Kind == wire.NotApplied {
 			e.Code, e.Leader = f.err.Code, f.err.Leader
@@ -413,7 +413,7 @@ func (k *call) unknownError(cause error) error {
 		Message: "the request may have been executed; " + advice,
 	}
 	if f := k.mostInformative(); f != nil {
-		e.Message += "; an attempt ended as " + string(f.err.Code) + ": " + f.summary()
+		e.Message += "; one attempt failed with " + string(f.err.Code) + ": " + f.summary()
 	}
 	return k.newError(e, cause)
 }

@@ -22,7 +22,7 @@ func WithNewToken(ctx context.Context, token string) context.Context {
 
 // errBadNewToken does not quote the token, which is a secret.
 func errBadNewToken() error {
-	return errorf(wire.CodeInvalid, "new_token", "the token given to WithNewToken is not of the kind that this method returns")
+	return errorf(wire.CodeInvalid, "new_token", "the token given to WithNewToken has the wrong format for this method")
 }
 
 func newSecretKey() func() string {

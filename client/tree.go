@@ -113,7 +113,7 @@ func (t *Tree) LoadPaged(ctx context.Context, provider string) error {
 		queue = append(queue, children[all[queue[0]].UUID]...)
 	}
 	if len(sorted) != len(all) {
-		return errorf(wire.CodeConflict, "provider", "the tree of %s was rearranged while it was read; load it again", provider)
+		return errorf(wire.CodeConflict, "provider", "the tree of %s was rearranged while it was being loaded; load it again", provider)
 	}
 	return t.addLoaded(wire.Providers{Providers: sorted})
 }
@@ -137,7 +137,7 @@ func (t *Tree) addLoaded(resp wire.Providers) error {
 		r.inventories = t.share(r.inventories)
 		_, known := t.now.outside[r.uuid]
 		if known || seen[r.uuid] || t.now.records[r.uuid] != nil || t.loaded.records[r.uuid] != nil {
-			return errorf(wire.CodeProviderExists, "provider", "provider %s is in this tree already", r.name).about(r.uuid)
+			return errorf(wire.CodeProviderExists, "provider", "provider %s is already in this tree", r.name).about(r.uuid)
 		}
 		if err := t.now.freeName("provider", r.name); err != nil {
 			return err
@@ -145,7 +145,7 @@ func (t *Tree) addLoaded(resp wire.Providers) error {
 		if _, ok := t.now.records[r.parent]; !ok && i > 0 && !seen[r.parent] && r.parent != "" || named[r.name] {
 			return &Error{WireError: &wire.Error{
 				Kind: wire.Internal, Code: wire.CodeInternal, Provider: r.uuid,
-				Message: "invalid response: the server listed a provider before its parent, or a name twice",
+				Message: "invalid response: a provider is listed before its parent, or two providers have the same name",
 			}}
 		}
 		seen[r.uuid], named[r.name], records[i] = true, true, r

@@ -42,7 +42,7 @@ func canonicalUUID(s string) (string, bool) {
 func checkUUID(field, s string) (string, *Error) {
 	u, ok := canonicalUUID(s)
 	if !ok || u == uuid.Nil.String() {
-		return "", errorf(wire.CodeInvalid, field, "%q is not a non-zero UUID", s)
+		return "", errorf(wire.CodeInvalid, field, "%q must be a valid UUID that is not all zeros", s)
 	}
 	return u, nil
 }
@@ -54,7 +54,7 @@ func checkName(field, name string) *Error {
 	case utf8.RuneCountInString(name) > maxProviderNameLen:
 		return errorf(wire.CodeInvalid, field, "name is longer than %d characters", maxProviderNameLen)
 	case !utf8.ValidString(name) || strings.ContainsRune(name, 0):
-		return errorf(wire.CodeInvalid, field, "name is not valid UTF-8 without NUL")
+		return errorf(wire.CodeInvalid, field, "name must be valid UTF-8 and must not contain NUL characters")
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func checkInventories(prefix string, given map[string]wire.Inventory) (map[strin
 			}
 		}
 		if math.IsNaN(i.AllocationRatio) || math.IsInf(i.AllocationRatio, 0) || i.AllocationRatio < 0 {
-			return nil, errorf(wire.CodeInvalid, field+".allocation_ratio", "allocation_ratio must be a finite number, not negative")
+			return nil, errorf(wire.CodeInvalid, field+".allocation_ratio", "allocation_ratio must be a finite, non-negative number")
 		}
 		checked[class] = i
 	}

@@ -65,11 +65,11 @@ func (f *forest) find(ref string) (*record, bool) {
 
 func (f *forest) need(field, ref string) (*record, *Error) {
 	if ref == "" {
-		return nil, errorf(wire.CodeInvalid, field, "a provider is needed: its UUID or its name")
+		return nil, errorf(wire.CodeInvalid, field, "a provider's UUID or name is required")
 	}
 	r, ok := f.find(ref)
 	if !ok {
-		return nil, errorf(wire.CodeProviderNotFound, field, "no provider %s in this tree", ref).about(ref)
+		return nil, errorf(wire.CodeProviderNotFound, field, "there is no provider %s in this tree", ref).about(ref)
 	}
 	return r, nil
 }
@@ -196,7 +196,7 @@ func (f *forest) newUUID(field, given string) (string, *Error) {
 		return "", err
 	}
 	if _, ok := f.outside[u]; ok || f.records[u] != nil {
-		return "", errorf(wire.CodeProviderExists, field, "a provider with UUID %s exists", u).about(u)
+		return "", errorf(wire.CodeProviderExists, field, "a provider with UUID %s already exists", u).about(u)
 	}
 	return u, nil
 }

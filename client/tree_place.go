@@ -14,7 +14,7 @@ func (t *Tree) NewRoot(name string) (string, error) {
 // NewChild adds a provider under parent and returns its generated UUID.
 func (t *Tree) NewChild(name, parent string) (string, error) {
 	if parent == "" {
-		return "", errorf(wire.CodeInvalid, "parent", "a parent is needed: its UUID or its name")
+		return "", errorf(wire.CodeInvalid, "parent", "the parent's UUID or name is required")
 	}
 	return t.Create(wire.CreateProvider{Name: name, Parent: parent})
 }

@@ -119,7 +119,7 @@ func (p *populator) findParents() *Error {
 		p.records[i].parent = parent
 	}
 	if len(orphans) > 0 {
-		return errorf(wire.CodeOrphan, field(first, "parent"), "no parent among the given or existing providers for: %s",
+		return errorf(wire.CodeOrphan, field(first, "parent"), "the parents of these providers are neither in the list nor in the tree: %s",
 			strings.Join(orphans, ", ")).about(p.given[first].Name)
 	}
 	return nil

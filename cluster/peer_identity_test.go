@@ -159,7 +159,7 @@ func TestStolenKey(t *testing.T) {
 	wantRefused(t, "a stranger brings n3", callLeader(stranger, peer.VerbJoin, map[string]string{"raft_id": "n3@x", "peer": stranger.Addr()}), "may not send a join request for node n3")
 	// A member may relay another node's request, but that node must respond at its address.
 	err := callLeader(stolen, peer.VerbJoin, map[string]any{"raft_id": "n4@x", "peer": stolen.Addr()})
-	if err == nil || !strings.Contains(err.Error(), `node "n2" answers there, not "n4"`) {
+	if err == nil || !strings.Contains(err.Error(), `the node at that address is "n2", not the expected "n4"`) {
 		t.Errorf("n2 joins as n4: %v", err)
 	}
 	wantRefused(t, "n2 begins as n1", call(stolen, nodes[2], peer.VerbPledge, map[string]string{"cluster_id": "x", "from": stolen.Addr(), "node": "n1"}), "in the name of node n1")

@@ -72,7 +72,7 @@ func LostAnswer(store http.Handler, _ http.ResponseWriter, r *http.Request) {
 func Refuse(code wire.Code) Fault {
 	return func(_ http.Handler, w http.ResponseWriter, r *http.Request) {
 		body, err := json.Marshal(wire.ErrorBody{Error: &wire.Error{
-			Kind: wire.KindOf(code), Code: code, Message: "as the test wants it", RequestID: r.Header.Get(wire.HeaderRequestID),
+			Kind: wire.KindOf(code), Code: code, Message: "failure injected by the test", RequestID: r.Header.Get(wire.HeaderRequestID),
 		}})
 		if err != nil {
 			panic(err) // the body has only strings

@@ -28,7 +28,7 @@ func Path() (string, error) {
 	if !filepath.IsAbs(dir) {
 		var err error
 		if dir, err = os.UserConfigDir(); err != nil {
-			return "", fmt.Errorf("no configuration directory: %w", err)
+			return "", fmt.Errorf("cannot find the configuration directory: %w", err)
 		}
 	}
 	return filepath.Join(dir, "treenode", "login.json"), nil
@@ -53,7 +53,7 @@ func read(path string) (Login, error) {
 	case err != nil:
 		return Login{}, err
 	case info.Mode().Perm()&0o077 != 0 && runtime.GOOS != "windows":
-		return Login{}, fmt.Errorf("%s holds a token, and other users can access it (mode %04o): run chmod 600 on it", path, info.Mode().Perm())
+		return Login{}, fmt.Errorf("%s contains a token but is accessible to other users (mode %04o): run chmod 600 on the file", path, info.Mode().Perm())
 	}
 	f, err := os.Open(path)
 	if err != nil {

@@ -28,7 +28,7 @@ const (
 // Errors of [Parse].
 var (
 	// ErrNoLine means that the text contains no login line.
-	ErrNoLine = errors.New("this is not a login line: one starts with " + linePrefix + lineVersion + ", and \"treenode user add\" prints it")
+	ErrNoLine = errors.New("this is not a login line; paste the line starting with " + linePrefix + lineVersion + " that \"treenode user add\" printed")
 	// ErrTruncated means that the text has only the start of a line.
 	ErrTruncated = errors.New("the login line is incomplete: if a mail program wrapped it, paste all of its lines")
 	// ErrCorrupt means that the line's checksum is wrong.
@@ -51,7 +51,7 @@ func (l Login) Line() (string, error) {
 	encoded := base64.RawURLEncoding.EncodeToString(payload)
 	line := linePrefix + lineVersion + "." + encoded + "." + checksum(encoded)
 	if len(line) > MaxBytes {
-		return "", fmt.Errorf("login: the line would have %d bytes, and the limit is %d: use a file with only the cluster's CA", len(line), MaxBytes)
+		return "", fmt.Errorf("the login line would be too long (%d bytes; the limit is %d): use a CA file that contains only the cluster's CA", len(line), MaxBytes)
 	}
 	return line, nil
 }
@@ -59,7 +59,7 @@ func (l Login) Line() (string, error) {
 // maxStarts limits how many occurrences of linePrefix Parse tries.
 const maxStarts = 100
 
-var errVersion = errors.New("the login line has a format that this version of treenode does not know: upgrade it")
+var errVersion = errors.New("the login line has a format that this version of treenode does not know: upgrade treenode")
 
 // Parse decodes the first intact login line in text. It ignores the text around the line, and what mail
 // programs, chats and editors do to it: line breaks, indentation, quote marks, quoted-printable, HTML and

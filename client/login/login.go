@@ -78,7 +78,7 @@ func (l Login) certificates() ([]*x509.Certificate, error) {
 		cas = append(cas, ca)
 	}
 	if len(cas) == 0 && l.CA != "" {
-		return nil, errors.New("ca: no PEM certificate")
+		return nil, errors.New("ca: no PEM certificate was found")
 	}
 	return cas, nil
 }
@@ -99,7 +99,7 @@ func (l Login) check() error {
 		return fmt.Errorf("user: %q has a control character", l.User)
 	}
 	if !isWord(l.Token) {
-		return errors.New("token: it is empty or has invalid characters")
+		return errors.New("token: must not be empty or contain invalid characters")
 	}
 	_, err := l.certificates()
 	return err

@@ -299,7 +299,7 @@ func (w *muxWriter) noRouteError(r *http.Request) *wire.Error {
 	if w.status == http.StatusMethodNotAllowed {
 		allow := w.header.Get("Allow")
 		w.out.Header().Set("Allow", allow)
-		return reject(wire.CodeMethodNotAllowed, "", "%s has the methods %s", excerpt(r.URL.Path), allow)
+		return reject(wire.CodeMethodNotAllowed, "", "%s supports only these methods: %s", excerpt(r.URL.Path), allow)
 	}
 	return withReason(reject(wire.CodeNotFound, "", "there is no route %s", excerpt(r.URL.Path)), wire.ReasonUnknownRoute, r.URL.Path)
 }
@@ -346,7 +346,7 @@ func (b routeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		c.setTimeHeader(b.route, resp)
 		err = out.send(status, resp)
 		if err != nil && (b.mutates || b.isBatch) && wireError(err).Kind == wire.NotApplied {
-			err = reject(wire.CodeOutcomeUnknown, "", "the node has no memory for the response now; retry with the same request id")
+			err = reject(wire.CodeOutcomeUnknown, "", "the node does not have enough memory for the response right now; retry with the same request id")
 		}
 	}
 	if err == nil {

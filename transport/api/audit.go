@@ -51,7 +51,7 @@ func (c *call) searchAudit(search func() (audit.Page, error)) (audit.Page, error
 	case c.s.auditSlot <- struct{}{}:
 		defer func() { <-c.s.auditSlot }()
 	default:
-		return audit.Page{}, reject(wire.CodeBusy, "", "another audit log search is running")
+		return audit.Page{}, reject(wire.CodeBusy, "", "another audit log search is running; try again")
 	}
 	page, err := search()
 	return page, auditError(err)

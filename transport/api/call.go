@@ -70,7 +70,7 @@ func (c *call) parseQuery(r route) error {
 	}
 	query, err := url.ParseQuery(rawQuery)
 	if err != nil {
-		return reject(wire.CodeInvalid, "", "the query can't be read: %v", err)
+		return reject(wire.CodeInvalid, "", "the query string is malformed: %v", err)
 	}
 	known := r.parameters()
 	for name, values := range query {
@@ -78,7 +78,7 @@ func (c *call) parseQuery(r route) error {
 		case !slices.Contains(known, name):
 			return reject(wire.CodeInvalid, excerpt(name), "%s %s has no query parameter %q", r.method, r.path, excerpt(name))
 		case len(values) > 1 && !slices.Contains(repeatableParams, name):
-			return reject(wire.CodeInvalid, name, "the query parameter is given %d times", len(values))
+			return reject(wire.CodeInvalid, name, "the query parameter is given %d times; give it only once", len(values))
 		case slices.Contains(values, ""):
 			return reject(wire.CodeInvalid, name, "the query parameter has no value")
 		}
@@ -109,7 +109,7 @@ func (c *call) boolParam(name string) (bool, error) {
 	case "true":
 		return true, nil
 	}
-	return false, reject(wire.CodeInvalid, name, "true or false is needed, not %q", excerpt(c.query.Get(name)))
+	return false, reject(wire.CodeInvalid, name, "the value must be true or false, not %q", excerpt(c.query.Get(name)))
 }
 
 // defaultPageSize applies if the request has no limit parameter.
@@ -123,7 +123,7 @@ func (c *call) limitParam(maxLimit int) (int, error) {
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 1 || n > maxLimit {
-		return 0, reject(wire.CodeInvalid, "limit", "a whole number from 1 to %d is needed, not %q", maxLimit, excerpt(text))
+		return 0, reject(wire.CodeInvalid, "limit", "the value must be a whole number from 1 to %d, not %q", maxLimit, excerpt(text))
 	}
 	return n, nil
 }
@@ -151,7 +151,7 @@ func (c *call) loadBody(r route) error {
 		return nil
 	}
 	if r.body == nil {
-		return reject(wire.CodeInvalid, "", "%s %s takes no body", r.method, r.path)
+		return reject(wire.CodeInvalid, "", "%s %s does not accept a request body", r.method, r.path)
 	}
 	if batched != nil {
 		c.bodyBytes, c.bodyChecked = body, true
@@ -220,7 +220,7 @@ func (c *call) readBody() ([]byte, error) {
 
 func (c *call) tooLarge() *wire.Error {
 	if n := c.r.ContentLength; n > 0 {
-		return reject(wire.CodeTooLarge, "", "the body has %d bytes, the limit is %d", n, wire.BodyBytesMax)
+		return reject(wire.CodeTooLarge, "", "the request body has %d bytes; the limit is %d", n, wire.BodyBytesMax)
 	}
 	return reject(wire.CodeTooLarge, "", "the body is larger than %d bytes", wire.BodyBytesMax)
 }

@@ -70,7 +70,7 @@ func (c *call) acquireSearchSlot() (release func(), err error) {
 	case <-c.r.Context().Done():
 		return nil, c.r.Context().Err()
 	case <-wait.C:
-		return nil, reject(wire.CodeBusy, "", "%d searches are running already", cap(c.s.searchSlots))
+		return nil, reject(wire.CodeBusy, "", "this node is already running %d searches; try again", cap(c.s.searchSlots))
 	}
 }
 

@@ -69,7 +69,7 @@ func (c *call) nothingFitsError(view *fsm.View, choice *candidates.Choice, noRoo
 	if choice.Level != "" {
 		apiErr.Message += fmt.Sprintf(" below providers with the trait %s", excerpt(choice.Level))
 		if choice.Together {
-			apiErr.Message = fmt.Sprintf("no provider with the trait %s has room for %d below it; the largest has room for %d", excerpt(choice.Level), count, noRoom.Chosen)
+			apiErr.Message = fmt.Sprintf("no provider with the trait %s has room for %d consumers in its subtree; the best one has room for %d", excerpt(choice.Level), count, noRoom.Chosen)
 		}
 	}
 	var err error

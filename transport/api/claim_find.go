@@ -105,14 +105,14 @@ func (c *call) parseFind(f wire.FindClaim) (*findRequest, error) {
 		return nil, reject(wire.CodeInvalid, "find.wait_seconds", "a claim can wait for at most %d seconds", wire.FindClaimWaitMax)
 	}
 	if len(f.Within) > wire.FindClaimWithinMax {
-		return nil, reject(wire.CodeInvalid, "find.within", "at most %d claims can be named", wire.FindClaimWithinMax)
+		return nil, reject(wire.CodeInvalid, "find.within", "\"within\" can list at most %d claims", wire.FindClaimWithinMax)
 	}
 	var rejected *wire.Error
 	if req.within, rejected = parseUUIDList("find.within", f.Within); rejected != nil {
 		return nil, rejected
 	}
 	if req.Question.After != nil {
-		return nil, reject(wire.CodeInvalid, "find.question.after", "a claim can't have the field \"after\": apply the change first")
+		return nil, reject(wire.CodeInvalid, "find.question.after", "\"after\" only simulates a change, so a claim can't use it; apply the change first")
 	}
 	return req, nil
 }
@@ -205,11 +205,11 @@ func (c *call) claimants(f wire.FindClaim) ([]tree.ConsumerClaim, error) {
 	count := int(f.Count)
 	switch {
 	case f.Count < 0 || f.Count > wire.FindClaimMax || len(f.Consumers) > wire.FindClaimMax:
-		return nil, reject(wire.CodeInvalid, "count", "there must be from 1 to %d consumers", wire.FindClaimMax)
+		return nil, reject(wire.CodeInvalid, "count", "a claim must have from 1 to %d consumers", wire.FindClaimMax)
 	case f.Count == 0:
 		count = max(len(f.Consumers), 1)
 	case count < len(f.Consumers):
-		return nil, reject(wire.CodeInvalid, "count", "count is %d, but there are %d consumers", count, len(f.Consumers))
+		return nil, reject(wire.CodeInvalid, "count", "count is %d, but %d consumers are listed", count, len(f.Consumers))
 	}
 	caller := c.caller()
 	if caller.Stored() && !caller.Confined() {
@@ -257,7 +257,7 @@ func consumerNames(name string, count int) []string {
 // choiceOf resolves the names in f against s and returns the search for the leader to run.
 func choiceOf(s *tree.State, f wire.FindClaim, consumers []tree.ConsumerClaim) (*candidates.Choice, error) {
 	if f.Spread != "" && f.Together != "" {
-		return nil, reject(wire.CodeInvalid, "together", "spread and together can't be combined")
+		return nil, reject(wire.CodeInvalid, "together", "\"spread\" and \"together\" can't be combined")
 	}
 	request, err := requestOf(s, f.Question)
 	if err != nil {
@@ -271,10 +271,10 @@ func choiceOf(s *tree.State, f wire.FindClaim, consumers []tree.ConsumerClaim) (
 	case f.GraceSeconds < 0 || f.GraceSeconds > wire.ForSecondsMax:
 		return nil, reject(wire.CodeInvalid, "grace_seconds", "the grace period is %d seconds; it must be from 0 to 10 years", f.GraceSeconds)
 	case f.GraceSeconds != 0 && end.Lease == 0:
-		return nil, reject(wire.CodeInvalid, "grace_seconds", "only a claim with lease_seconds has a grace period")
+		return nil, reject(wire.CodeInvalid, "grace_seconds", "a grace period can be set only together with lease_seconds")
 	case s.Rules() < tree.RulesFifth && declaresJob(f):
 		return nil, reject(wire.CodeInvalid, "lease_seconds",
-			"for_seconds, grace_seconds and within can be used with a lease only after all members of the cluster are upgraded")
+			"for_seconds, grace_seconds and \"within\" can be used with a lease only after all members of the cluster are upgraded")
 	}
 	choice := &candidates.Choice{
 		Request: *request, Level: f.Spread, Consumers: consumers, Names: consumerNames(f.Name, len(consumers)), For: end.For, Lease: end.Lease,

@@ -66,7 +66,7 @@ func (c *call) restrictedChoice(s *tree.State, f wire.FindClaim, consumers []tre
 // tree.FieldNoEnd, tree.FieldOtherOwner or empty.
 func (c *call) holdsOnlyError(action, field string) *wire.Error {
 	e := forbidden(action)
-	e.Message += fmt.Sprintf("; you may make only claims that end, as user %s of project %s", c.out.identity.User, c.out.identity.Project)
+	e.Message += fmt.Sprintf("; you may make only expiring claims, as user %s of project %s", c.out.identity.User, c.out.identity.Project)
 	switch field {
 	case tree.FieldOtherOwner:
 		e.Message += ": leave out --user and --project"
@@ -88,7 +88,7 @@ func (c *call) confinedError(e *tree.Error) *wire.Error {
 	case e.Code != tree.CodeConsumerNotFound && (!refused || e.Field != tree.FieldOtherClaim):
 		return nil
 	case !mayRead:
-		return reject(wire.CodeForbidden, "", "the policy does not allow %s to you, and your project has no expiring claim here", policy.WriteConsumers)
+		return reject(wire.CodeForbidden, "", "you lack the permission %s, and this consumer is not an expiring claim of your project", policy.WriteConsumers)
 	}
 	apiErr := fromTree(e)
 	apiErr.Field, apiErr.Op = "", nil

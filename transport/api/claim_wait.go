@@ -124,20 +124,20 @@ func (c *call) endWait(req *findRequest, choice *candidates.Choice, w *cluster.W
 	if result := c.previousSuccess(view, req); result != nil {
 		return *result, nil
 	}
-	reason, code := "there was no room in time", wire.Reason("")
+	reason, code := "no room became free before the wait ended", wire.Reason("")
 	switch {
 	case explained != nil:
 	case w.Limit != nil && w.Limit.User != "":
-		reason = fmt.Sprintf("earlier claims of user %s are waiting for the rest of their limit on %s", excerpt(w.Limit.User), w.Limit.Class)
+		reason = fmt.Sprintf("earlier waiting claims of user %s need what is left of the user's %s limit", excerpt(w.Limit.User), w.Limit.Class)
 	case w.Limit != nil:
-		reason = fmt.Sprintf("earlier claims of project %s are waiting for the rest of its limit on %s", excerpt(w.Limit.Project), w.Limit.Class)
+		reason = fmt.Sprintf("earlier waiting claims of project %s need what is left of the project's %s limit", excerpt(w.Limit.Project), w.Limit.Class)
 	case w.Withheld != nil:
 		reason = "a job found the free resources unusable: " + w.Withheld.Reason
 	case w.Ahead > 0:
-		reason, code = fmt.Sprintf("what is free is reserved for earlier claims (%d waiting)", w.Ahead), wire.ReasonReserved
+		reason, code = fmt.Sprintf("the free resources are reserved for earlier claims (%d waiting)", w.Ahead), wire.ReasonReserved
 	}
 	if w.FitsFor > 0 {
-		reason += fmt.Sprintf("; only a claim that ends within %v, with its grace period, may use it", time.Duration(w.FitsFor+req.GraceSeconds)*time.Second)
+		reason += fmt.Sprintf("; only a claim that ends within %v, including its grace period, may use them", time.Duration(w.FitsFor+req.GraceSeconds)*time.Second)
 	}
 	return fsm.Result{}, withReason(reject(wire.CodeNothingFits, "find", "%s", reason), code, "")
 }

@@ -137,7 +137,7 @@ func (c *call) addMember() (response, error) {
 	}
 	for _, required := range []struct{ field, value string }{{"raft_id", body.RaftID}, {"peer", body.Peer}} {
 		if required.value == "" {
-			return response{}, reject(wire.CodeInvalid, required.field, "a value is needed")
+			return response{}, reject(wire.CodeInvalid, required.field, "the field must not be empty")
 		}
 	}
 	return c.clusterResponse(c.s.node.AddMember(c.originContext(), body.RaftID, body.Peer, !body.NonVoter))
@@ -181,7 +181,7 @@ func (c *call) makeJoinToken() (response, error) {
 	}
 	node, ok := c.s.node.(joinTokenAdder)
 	if !ok {
-		return response{}, reject(wire.CodeInvalid, "token", "this node does not accept a token that the caller chose")
+		return response{}, reject(wire.CodeInvalid, "token", "this node does not accept a join token chosen by the caller; leave out \"token\"")
 	}
 	token, err := node.AddJoinToken(c.originContext(), body.Token, body.Node, life)
 	return c.joinTokenResponse(token, body.Token, err)

@@ -107,7 +107,7 @@ func removesOrRenames(t wire.Txn, name string, uuid tree.UUID) bool {
 func describeDifference(name, other string) string {
 	switch {
 	case strings.TrimSpace(name) == strings.TrimSpace(other):
-		return "a blank at an end"
+		return "leading or trailing white space"
 	case norm.NFC.String(name) == norm.NFC.String(other):
 		return "accented letters are composed differently"
 	}

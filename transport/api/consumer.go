@@ -184,7 +184,7 @@ func (c *call) claim() (response, error) {
 	}
 	switch {
 	case body.Find != nil && body.Consumers != nil:
-		return response{}, reject(wire.CodeInvalid, "find", "find and consumers can't be combined; list the consumers inside find")
+		return response{}, reject(wire.CodeInvalid, "find", "\"find\" and \"consumers\" can't be combined; list the consumers inside \"find\"")
 	case body.Find != nil:
 		return c.findClaim(*body.Find)
 	case body.Consumers == nil:

@@ -82,9 +82,9 @@ func singleField(union any) (string, *wire.Error) {
 	case 1:
 		return set[0], nil
 	case 0:
-		return "", reject(wire.CodeInvalid, "", "exactly one field must be set, but none is")
+		return "", reject(wire.CodeInvalid, "", "the object is empty; exactly one of its fields must be set")
 	}
-	return "", reject(wire.CodeInvalid, "", "exactly one field must be set, not %s", strings.Join(set, " and "))
+	return "", reject(wire.CodeInvalid, "", "exactly one field must be set, but the object has %s", strings.Join(set, " and "))
 }
 
 func convertPrecondition(p wire.Precondition) (tree.Precondition, *wire.Error) {
@@ -119,7 +119,7 @@ func convertPrecondition(p wire.Precondition) (tree.Precondition, *wire.Error) {
 
 func requireRef(field, s string) (tree.Ref, *wire.Error) {
 	if s == "" {
-		return tree.Ref{}, reject(wire.CodeInvalid, field, "a provider is needed: its UUID or its name")
+		return tree.Ref{}, reject(wire.CodeInvalid, field, "a provider's UUID or name is required")
 	}
 	return tree.ParseRef(s), nil
 }
@@ -130,7 +130,7 @@ func parseUUID(field, s string) (tree.UUID, *wire.Error) {
 		return tree.UUID{}, withReason(reject(wire.CodeInvalid, field, "%q is not a UUID", excerpt(s)), wire.ReasonNotUUID, s)
 	}
 	if u.IsZero() {
-		return tree.UUID{}, reject(wire.CodeInvalid, field, "the UUID must not be zero")
+		return tree.UUID{}, reject(wire.CodeInvalid, field, "the UUID must not be all zeros")
 	}
 	return u, nil
 }

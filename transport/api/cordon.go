@@ -50,7 +50,7 @@ func convertCordon(o wire.CordonProvider) (tree.Op, *wire.Error) {
 	switch {
 	case o.Since != nil:
 		if op.Since = tree.Time(o.Since.UnixMicro()); op.Since <= 0 {
-			return op, reject(wire.CodeInvalid, "since", "the time is before 1970")
+			return op, reject(wire.CodeInvalid, "since", "the time must not be before 1970")
 		}
 	case o.By != "":
 		return op, reject(wire.CodeInvalid, "by", "\"by\" defaults to the caller, and can be set only together with \"since\"")

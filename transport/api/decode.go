@@ -102,7 +102,7 @@ func (d *decoder) valueFrom(token token, v reflect.Value) *wire.Error {
 		}
 	}
 	if token.kind == 'n' {
-		return d.errorf("null is not allowed here; %s is needed", describeType(v.Type()))
+		return d.errorf("the value must be %s, not null", describeType(v.Type()))
 	}
 	switch v.Kind() { //nolint:exhaustive // the kinds that requests have; others end below
 	case reflect.Pointer:
@@ -141,7 +141,7 @@ func (d *decoder) valueFrom(token token, v reflect.Value) *wire.Error {
 			return d.number(token.text, v)
 		}
 	}
-	return d.errorf("%s is needed, not %s", describeType(v.Type()), describeToken(token))
+	return d.errorf("the value must be %s, not %s", describeType(v.Type()), describeToken(token))
 }
 
 func (d *decoder) object(fields []field, v reflect.Value) *wire.Error {
@@ -206,7 +206,7 @@ func (d *decoder) list(v reflect.Value) *wire.Error {
 	limit, limited := maxListLen[v.Type().Elem()]
 	for i := 0; d.more(); i++ {
 		if limited && i == limit {
-			return reject(wire.CodeTooLarge, d.fieldPath(), "the list is longer than %d", limit)
+			return reject(wire.CodeTooLarge, d.fieldPath(), "the list has more than %d elements", limit)
 		}
 		if i == v.Cap() {
 			v.Grow(1)
@@ -233,7 +233,7 @@ func (d *decoder) number(text string, v reflect.Value) *wire.Error {
 		return nil
 	}
 	if strings.ContainsAny(text, ".eE") {
-		return d.errorf("a whole number is needed, without fraction and exponent, not %s", excerpt(text))
+		return d.errorf("the value must be a whole number without a fraction or an exponent, not %s", excerpt(text))
 	}
 	if v.Kind() == reflect.Int64 {
 		n, err := strconv.ParseInt(text, 10, 64)

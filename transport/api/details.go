@@ -20,7 +20,7 @@ func parseDetails(d wire.ConsumerDetails) (tree.SetDetails, *wire.Error) {
 	op := tree.SetDetails{Details: tree.Details{Login: d.Login, Host: d.Host, PID: uint32(d.PID), Command: d.Command}}
 	if !d.StartedAt.IsZero() {
 		if op.Started = tree.Time(d.StartedAt.UnixMicro()); op.Started <= 0 {
-			return op, reject(wire.CodeInvalid, "details.started_at", "the start must be after 1970")
+			return op, reject(wire.CodeInvalid, "details.started_at", "the start time must be after 1970")
 		}
 	}
 	if err := op.Check(); err != nil {
@@ -103,7 +103,7 @@ func (c *call) explainOldLeader(cmd fsm.Command, err error) error {
 	if upgraded, readErr := c.upgraded(); readErr != nil || upgraded {
 		return err
 	}
-	return reject(wire.CodeNotReady, "", "the leader does not support entries of level %d: upgrade all members first", fsm.LevelOwnHolds)
+	return reject(wire.CodeNotReady, "", "the leader's version is too old for this request, which needs log level %d: upgrade all members first", fsm.LevelOwnHolds)
 }
 
 // proposeWithDetails proposes txn followed by details, or without them while old members are present.

@@ -61,7 +61,7 @@ func (c *call) withFallbacks(propose proposeFunc, given []wire.Precondition) pro
 	return func(txn tree.Txn) (fsm.Result, error) {
 		// Whether the condition holds reveals the provider's contents.
 		if !c.s.policy.Allows(policy.ReadProviders, c.out.identity, "") {
-			return fsm.Result{}, reject(wire.CodeForbidden, "preconditions", "provider_has needs the right %s", policy.ReadProviders)
+			return fsm.Result{}, reject(wire.CodeForbidden, "preconditions", "the precondition provider_has requires the permission %s", policy.ReadProviders)
 		}
 		supported, err := c.usesRules(tree.RulesFifth)
 		if err != nil {
@@ -91,7 +91,7 @@ func replaceByFallbacks(txn tree.Txn, given []wire.Precondition) (tree.Txn, *wir
 		fallback := p.ProviderHas.Fallback
 		if fallback == nil {
 			return txn, reject(wire.CodeInvalid, fmt.Sprintf("preconditions[%d].provider_has", i),
-				"provider_has needs log level %d: upgrade all members first, or give a fallback", fsm.LevelLab)
+				"the precondition provider_has needs log level %d: upgrade all members first, or set its \"fallback\"", fsm.LevelLab)
 		}
 		txn.Preconditions[i] = tree.Precondition{Kind: tree.ProviderGeneration, Provider: tree.ParseRef(fallback.Provider), Value: fallback.Generation}
 	}

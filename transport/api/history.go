@@ -21,7 +21,7 @@ func (c *call) history() (response, error) {
 		if kind != "" {
 			return response{}, reject(wire.CodeInvalid, "of", "%q has no name after the colon", excerpt(subject))
 		}
-		return response{}, reject(wire.CodeInvalid, "of", "a provider, a consumer or a project is needed")
+		return response{}, reject(wire.CodeInvalid, "of", "specify the provider, consumer or project whose history you want")
 	}
 	view, err := c.s.node.Read(c.r.Context(), cluster.Stale, 0)
 	if err != nil {

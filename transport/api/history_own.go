@@ -34,7 +34,7 @@ func (c *call) ownHistory(s *tree.State, q audit.HistoryQuery) (audit.Page, erro
 		}
 	}
 	if q.Gone && q.Since.IsZero() && !slices.ContainsFunc(own, func(r audit.Record) bool { return r.Kind == audit.Change }) {
-		return audit.Page{}, reject(wire.CodeForbidden, "of", "this node has no record of such a claim of yours, and you may read only the history of your own claims")
+		return audit.Page{}, reject(wire.CodeForbidden, "of", "you may read only the history of your own claims, and this node has no record that this claim is yours")
 	}
 	cursor := func(r *audit.Record) string { return fmt.Sprintf("%s-%d-%d", r.Kind, r.Index, r.Command) }
 	if after != "" {

@@ -58,5 +58,5 @@ func (c *call) isAboveOwnHost(s *tree.State, p tree.Provider) bool {
 
 // notOwnHostError returns the error for an agent that asks for anything but its host.
 func notOwnHostError(host string) *wire.Error {
-	return reject(wire.CodeForbidden, "", "this credential is for the agent of host %s, and covers only that host's hardware, heartbeat and own cordons, and reading its claims", host)
+	return reject(wire.CodeForbidden, "", "this credential is for the agent of host %s, which may only report that host's hardware and heartbeat, manage its own cordons and read the host's claims", host)
 }

@@ -143,12 +143,12 @@ func (f *providerFilter) candidates(view *fsm.View) (func(after uint32) iter.Seq
 	s := view.Tree
 	for _, trait := range f.traits {
 		if !s.HasTrait(trait) {
-			return nil, reject(wire.CodeTraitNotFound, "trait", "no trait %q", excerpt(trait))
+			return nil, reject(wire.CodeTraitNotFound, "trait", "there is no trait %q", excerpt(trait))
 		}
 	}
 	for _, class := range f.classes {
 		if !s.HasResourceClass(class) {
-			return nil, reject(wire.CodeClassNotFound, "resource_class", "no resource class %q", excerpt(class))
+			return nil, reject(wire.CodeClassNotFound, "resource_class", "there is no resource class %q", excerpt(class))
 		}
 	}
 	var member tree.Provider

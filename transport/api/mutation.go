@@ -29,7 +29,7 @@ func (c *call) parseRequestID() error {
 		}
 		c.requestID = id
 	default:
-		return reject(wire.CodeInvalid, wire.HeaderRequestID, "the header is given %d times", len(values))
+		return reject(wire.CodeInvalid, wire.HeaderRequestID, "the header is given %d times; give it only once", len(values))
 	}
 	c.out.requestID = c.requestID.String()
 	c.out.setHeader(wire.HeaderRequestID, c.out.requestID)

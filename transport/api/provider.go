@@ -74,7 +74,7 @@ func (c *call) patchProvider() (response, error) {
 		if body.Parent.Value != nil {
 			move.Parent = *body.Parent.Value
 			if move.Parent == "" {
-				return response{}, reject(wire.CodeInvalid, "parent", "a provider is needed: its UUID or its name, or null for a root")
+				return response{}, reject(wire.CodeInvalid, "parent", "the parent must be a provider's UUID or name, or null to make the provider a root")
 			}
 		}
 		ops = append(ops, wire.Op{MoveProvider: &move})
@@ -83,7 +83,7 @@ func (c *call) patchProvider() (response, error) {
 		ops = append(ops, wire.Op{RenameProvider: &wire.RenameProvider{Provider: c.providerRef(), Name: *body.Name}})
 	}
 	if ops == nil {
-		return response{}, reject(wire.CodeInvalid, "", "name, parent or both are needed")
+		return response{}, reject(wire.CodeInvalid, "", "the request must set \"name\", \"parent\" or both")
 	}
 	return c.mutateOps(c.providerRef(), body.Generation, ops...)
 }

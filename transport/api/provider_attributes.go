@@ -178,7 +178,7 @@ func (c *call) sharing() (response, error) {
 		return response{}, err
 	}
 	if !view.Tree.HasResourceClass(class) {
-		return response{}, reject(wire.CodeClassNotFound, "resource_class", "no resource class %q", excerpt(class))
+		return response{}, reject(wire.CodeClassNotFound, "resource_class", "there is no resource class %q", excerpt(class))
 	}
 	return response{body: wire.SharingAnswer{State: stateOf(view), Sharing: p.TreeShares(class)}}, nil
 }

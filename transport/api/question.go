@@ -29,7 +29,7 @@ func expandQuestion(q wire.Question) (wire.Question, error) {
 		return addGPUCount(q)
 	}
 	if q.Groups != nil || q.SameSubtree != nil || q.RootTraits != nil || q.RootForbidden != nil || q.Isolate {
-		return q, reject(wire.CodeInvalid, "query", "query can't be combined with groups, same_subtree, isolate or traits of the root")
+		return q, reject(wire.CodeInvalid, "query", "\"query\" can't be combined with \"groups\", \"same_subtree\", \"isolate\" or root traits")
 	}
 	q, err := parsePlacementQuery(q)
 	if err != nil {
@@ -105,9 +105,9 @@ const maxAvoid = 256
 func avoidedProviders(s *tree.State, names []string) ([]tree.UUID, error) {
 	switch {
 	case len(names) > maxAvoid:
-		return nil, reject(wire.CodeTooLarge, "avoid", "%d providers were given; at most %d can be avoided", len(names), maxAvoid)
+		return nil, reject(wire.CodeTooLarge, "avoid", "\"avoid\" lists %d providers; the limit is %d", len(names), maxAvoid)
 	case len(names) > 0 && s.Rules() < tree.RulesFourth: // an older leader would reject the question
-		return nil, reject(wire.CodeInvalid, "avoid", "providers can be avoided only after all members of the cluster are upgraded")
+		return nil, reject(wire.CodeInvalid, "avoid", "\"avoid\" can be used only after all members of the cluster are upgraded")
 	}
 	var ids []tree.UUID
 	for i, name := range names {

@@ -24,9 +24,9 @@ func addGPUCount(q wire.Question) (wire.Question, error) {
 	case count < 0 || count > math.MaxInt32:
 		return q, reject(wire.CodeInvalid, "gpus.count", "count is %d; it must be from 1 to %d", count, math.MaxInt32)
 	case count > 0 && q.Query != "":
-		return q, reject(wire.CodeInvalid, "gpus.count", "count can't be combined with query")
+		return q, reject(wire.CodeInvalid, "gpus.count", "\"gpus.count\" can't be combined with \"query\"")
 	case count == 0 && *q.GPUs != wire.GPUs{} && !slices.ContainsFunc(q.Groups, hasGPUs):
-		return q, reject(wire.CodeInvalid, "gpus.count", "give count, or request %s in a group", gpu.Class)
+		return q, reject(wire.CodeInvalid, "gpus.count", "the number of GPUs is missing: set \"gpus.count\", or request %s in a group", gpu.Class)
 	case count == 0:
 		return q, nil
 	}
@@ -37,7 +37,7 @@ func addGPUCount(q wire.Question) (wire.Question, error) {
 	}
 	group := &q.Groups[i]
 	if amount, ok := group.Resources[gpu.Class]; ok && amount != count {
-		return q, reject(wire.CodeInvalid, "gpus.count", "count is %d, but the unnamed group has %s=%d", count, gpu.Class, amount)
+		return q, reject(wire.CodeInvalid, "gpus.count", "\"gpus.count\" is %d, but the unnamed group requests %s=%d; the two must agree", count, gpu.Class, amount)
 	}
 	resources := map[string]int64{gpu.Class: count}
 	maps.Copy(resources, group.Resources)
@@ -49,10 +49,10 @@ func addGPUCount(q wire.Question) (wire.Question, error) {
 // would not know them.
 func gpusOf(s *tree.State, g wire.GPUs) (*candidates.GPUs, error) {
 	if s.Rules() < tree.RulesFourth {
-		return nil, reject(wire.CodeInvalid, "gpus", "GPUs can be requested in this way once all members of the cluster are upgraded; until then, ask for %s", gpu.Class)
+		return nil, reject(wire.CodeInvalid, "gpus", "\"gpus\" can be used only after all members of the cluster are upgraded; until then, request the resource class %s", gpu.Class)
 	}
 	if s.Rules() < tree.RulesFifth && strings.ContainsAny(g.Model, "!|") {
-		return nil, reject(wire.CodeInvalid, "gpus.model", "a model can have ! and | once all members of the cluster are upgraded; until then, name one model")
+		return nil, reject(wire.CodeInvalid, "gpus.model", "a GPU model can contain ! or | only after all members of the cluster are upgraded; until then, name one model")
 	}
 	return &candidates.GPUs{Model: g.Model, MemoryMiB: g.MemoryMiB, OneModel: g.Count > 0}, nil
 }

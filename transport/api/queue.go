@@ -53,9 +53,9 @@ func (c *call) ownerParams() (cluster.Owner, error) {
 	case err != nil:
 		return cluster.Owner{}, err
 	case mine && user != "":
-		return cluster.Owner{}, reject(wire.CodeInvalid, "mine", "mine and user can't be combined")
+		return cluster.Owner{}, reject(wire.CodeInvalid, "mine", "the parameters \"mine\" and \"user\" can't be combined")
 	case mine && c.out.identity.User == "" && login == "":
-		return cluster.Owner{}, reject(wire.CodeInvalid, "mine", "the request is not authenticated as a user, so it must also have the parameter login")
+		return cluster.Owner{}, reject(wire.CodeInvalid, "mine", "\"mine\" needs the parameter \"login\", because the request is not authenticated as a user")
 	case mine:
 		user = c.out.identity.User
 	}
@@ -97,7 +97,7 @@ func (c *call) cancelWaiting() (response, error) {
 		return response{}, err
 	}
 	if view.Tree.Rules() < tree.RulesFourth { // an older node would tell the client to keep waiting
-		return response{}, reject(wire.CodeNotReady, "", "waiting claims can be canceled once all members of the cluster are upgraded; until then, stop the waiting program")
+		return response{}, reject(wire.CodeNotReady, "", "waiting claims can be canceled only after all members of the cluster are upgraded; until then, stop the waiting program")
 	}
 	id := c.r.PathValue("id")
 	cancel := &cluster.Cancellation{ID: excerpt(id), By: c.out.identity.User, OwnOnly: c.action != policy.WriteConsumers}

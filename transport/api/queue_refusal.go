@@ -34,7 +34,7 @@ func (c *call) refuseDevices() (response, error) {
 	case err != nil && wireError(err).Code != wire.CodeNotReady:
 		return response{}, err
 	case !live.Refused: // with the code of a node that lacks the route, so that the client falls back at once
-		return response{}, reject(wire.CodeNotFound, "", "this route is available once the leader is upgraded")
+		return response{}, reject(wire.CodeNotFound, "", "this route is available only after the leader is upgraded")
 	}
 	return response{body: wire.RefusalAnswer{Ticket: live.Ticket}}, nil
 }
@@ -52,9 +52,9 @@ func (c *call) requireEarlierJob(consumer tree.UUID) error {
 func parseRefusal(body wire.RefusalRequest) (_ *cluster.Refusal, rejected *wire.Error) {
 	switch {
 	case len(body.Devices) > 0 && len(body.Free) > 0:
-		return nil, reject(wire.CodeInvalid, "free", "devices and free can't be combined")
+		return nil, reject(wire.CodeInvalid, "free", "the fields \"devices\" and \"free\" can't be combined")
 	case len(body.Devices)+len(body.Free) > wire.MaxRefusedDevices:
-		return nil, reject(wire.CodeInvalid, "devices", "at most %d devices can be named", wire.MaxRefusedDevices)
+		return nil, reject(wire.CodeInvalid, "devices", "the request can list at most %d devices", wire.MaxRefusedDevices)
 	}
 	r := &cluster.Refusal{Ticket: shortText(body.Ticket)}
 	if r.Consumer, rejected = parseUUID("consumer", body.Consumer); rejected != nil {

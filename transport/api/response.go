@@ -110,7 +110,7 @@ func (r *responseWriter) reserveMemory(bytes int) (release func(), err error) {
 	}
 	release, ok := r.reserve(bytes)
 	if !ok {
-		return nil, reject(wire.CodeBusy, "", "responses to slow clients use too much memory; try again")
+		return nil, reject(wire.CodeBusy, "", "large responses are using all the memory that the node allows them; try again")
 	}
 	return release, nil
 }

@@ -92,7 +92,7 @@ func (c *call) viewOrStale() (view *fsm.View, leaderErr, err error) {
 		if code := wireError(err).Code; code != wire.CodeNoLeader && code != wire.CodeDeadline {
 			return nil, nil, err
 		}
-		leaderErr = reject(wire.CodeNoLeader, "", "no leader responds")
+		leaderErr = reject(wire.CodeNoLeader, "", "the cluster has no leader, or the leader is not responding")
 		if view, err = c.s.node.Read(c.r.Context(), cluster.Stale, 0); err != nil {
 			return nil, nil, err
 		}
@@ -115,10 +115,10 @@ func (c *call) statusFilter(view *fsm.View, owner cluster.Owner) (f status.Filte
 		return f, err
 	}
 	if f.Free && f.Idle {
-		return f, reject(wire.CodeInvalid, "idle", "idle and free can't be combined: only claimed GPUs can be idle")
+		return f, reject(wire.CodeInvalid, "idle", "the filters \"idle\" and \"free\" can't be combined: only claimed GPUs can be idle")
 	}
 	if f.Free && owner != (cluster.Owner{}) {
-		return f, reject(wire.CodeInvalid, "free", "free can't be combined with a user: free GPUs have none")
+		return f, reject(wire.CodeInvalid, "free", "the filter \"free\" can't be combined with a user: free GPUs belong to no user")
 	}
 	if len(c.query["host"]) > maxHostFilters {
 		return f, reject(wire.CodeInvalid, "host", "at most %d hosts can be named; use a pattern such as gpu-*", maxHostFilters)
@@ -150,7 +150,7 @@ func parseSamples(s *tree.State, host tree.Provider, usage *wire.HostUsage) ([]c
 		return nil, nil
 	}
 	if len(usage.GPUs) > wire.MaxHeartbeatGPUs {
-		return nil, reject(wire.CodeInvalid, "usage.gpus", "there are %d GPUs, the limit is %d", len(usage.GPUs), wire.MaxHeartbeatGPUs)
+		return nil, reject(wire.CodeInvalid, "usage.gpus", "the heartbeat lists %d GPUs; the limit is %d", len(usage.GPUs), wire.MaxHeartbeatGPUs)
 	}
 	var samples []cluster.Sample
 	for i, g := range usage.GPUs {
@@ -162,10 +162,10 @@ func parseSamples(s *tree.State, host tree.Provider, usage *wire.HostUsage) ([]c
 		case rejected != nil:
 			return nil, rejected
 		case g.MemoryMiB < 0 || g.MemoryMiB > wire.MaxSampleMiB:
-			return nil, reject(wire.CodeInvalid, field+"memory_mib", "the memory must be from 0 to %d MiB", wire.MaxSampleMiB)
+			return nil, reject(wire.CodeInvalid, field+"memory_mib", "the GPU memory must be from 0 to %d MiB", wire.MaxSampleMiB)
 		case g.Utilization == nil:
 		case *g.Utilization < 0 || *g.Utilization > 100:
-			return nil, reject(wire.CodeInvalid, field+"utilization", "the utilization must be from 0 to 100")
+			return nil, reject(wire.CodeInvalid, field+"utilization", "the GPU utilization must be from 0 to 100")
 		default:
 			sample.Utilization = *g.Utilization
 		}

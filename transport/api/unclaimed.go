@@ -49,7 +49,7 @@ func (c *call) reportUnclaimed() (response, error) {
 
 func parseUses(in []wire.UnclaimedUse) ([]tree.UnclaimedUse, *wire.Error) {
 	if len(in) > wire.MaxUnclaimedUses {
-		return nil, reject(wire.CodeInvalid, "uses", "there are %d processes, the limit is %d", len(in), wire.MaxUnclaimedUses)
+		return nil, reject(wire.CodeInvalid, "uses", "the report lists %d processes; the limit is %d", len(in), wire.MaxUnclaimedUses)
 	}
 	uses := make([]tree.UnclaimedUse, len(in))
 	for i, u := range in {
@@ -58,7 +58,7 @@ func parseUses(in []wire.UnclaimedUse) ([]tree.UnclaimedUse, *wire.Error) {
 		case u.PID < 0 || u.PID > math.MaxUint32:
 			return nil, reject(wire.CodeInvalid, field+"pid", "%d is not a process ID", u.PID)
 		case len(u.Providers) > wire.MaxHeartbeatGPUs:
-			return nil, reject(wire.CodeInvalid, field+"providers", "there are %d providers, the limit is %d", len(u.Providers), wire.MaxHeartbeatGPUs)
+			return nil, reject(wire.CodeInvalid, field+"providers", "the process lists %d providers; the limit is %d", len(u.Providers), wire.MaxHeartbeatGPUs)
 		}
 		// One odd process must not keep the others from being reported.
 		uses[i] = tree.UnclaimedUse{Job: u.Job, PID: uint32(u.PID), User: shortText(u.User), Command: shortText(u.Command)}

@@ -185,7 +185,7 @@ func (c *call) requireOwnClaimsSupport() error {
 	}
 	upgraded, err := c.upgraded()
 	if err == nil && !upgraded {
-		return reject(wire.CodeNotReady, "", "the role user can claim once all members of the cluster use log level %d; until then, use the role member", fsm.LevelOwnHolds)
+		return reject(wire.CodeNotReady, "", "the role \"user\" can make claims only after all nodes are upgraded to log level %d; until then, use the role \"member\"", fsm.LevelOwnHolds)
 	}
 	return err
 }

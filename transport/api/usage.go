@@ -57,7 +57,7 @@ func (c *call) usage() (response, error) {
 func (c *call) usages(q wire.UsageQuery) (response, error) {
 	switch {
 	case q.Limit < 0 || q.Limit > wire.UsagesMax:
-		return response{}, reject(wire.CodeInvalid, "limit", "a whole number from 1 to %d is needed", wire.UsagesMax)
+		return response{}, reject(wire.CodeInvalid, "limit", "the value must be a whole number from 1 to %d", wire.UsagesMax)
 	case q.Limit == 0:
 		q.Limit = defaultUsages
 	}

@@ -115,7 +115,7 @@ func (c *call) sumHours(q audit.HoursQuery) (result audit.HoursResult, err error
 	case c.s.hoursSlot <- struct{}{}:
 		defer func() { <-c.s.hoursSlot }()
 	case <-time.After(hoursSlotTimeout):
-		return result, reject(wire.CodeBusy, "", "another query for hours is running; try again")
+		return result, reject(wire.CodeBusy, "", "another query for usage hours is running; try again")
 	}
 	view, err := c.view()
 	if err != nil {

@@ -60,7 +60,7 @@ func (c *call) addUser() (response, error) {
 		return response{}, err
 	}
 	if source := c.s.otherUsers(body.Name); source != "" {
-		return response{}, reject(wire.CodeUserExists, "name", "the name %s is used by %s", excerpt(body.Name), source)
+		return response{}, reject(wire.CodeUserExists, "name", "the user name %s is already used by %s", excerpt(body.Name), source)
 	}
 	op := tree.AddUser{Name: body.Name, Project: body.Project, Roles: body.Roles, Token: cmp.Or(body.TokenName, wire.DefaultTokenName), Hash: hash}
 	if len(op.Roles) == 0 {
@@ -68,7 +68,7 @@ func (c *call) addUser() (response, error) {
 	}
 	switch {
 	case body.System && body.Project != "":
-		return response{}, reject(wire.CodeInvalid, "project", "a system-scoped user has no project")
+		return response{}, reject(wire.CodeInvalid, "project", "a system-scoped user can't have a project")
 	case !body.System && !slices.Contains(op.Roles, policy.RoleAgent):
 		op.Project = cmp.Or(op.Project, defaultProject)
 	}
@@ -81,7 +81,7 @@ func (c *call) updateUser() (response, error) {
 		return response{}, err
 	}
 	if body.Project == "" && len(body.Roles) == 0 {
-		return response{}, reject(wire.CodeInvalid, "", "project, roles or both are needed")
+		return response{}, reject(wire.CodeInvalid, "", "the request must set \"project\", \"roles\" or both")
 	}
 	return c.mutateTreeOp(tree.UpdateUser{Name: c.r.PathValue("user"), Project: body.Project, Roles: body.Roles})
 }

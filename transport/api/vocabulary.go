@@ -24,7 +24,7 @@ func (c *call) listNames(all func(*tree.State) []string) (response, error) {
 		}
 	}
 	if len(names) > c.s.maxNames {
-		return response{}, reject(wire.CodeTooLarge, "prefix", "%d names have this prefix, the limit of one response is %d; give a longer prefix", len(names), c.s.maxNames)
+		return response{}, reject(wire.CodeTooLarge, "prefix", "%d names have this prefix, but one response can have at most %d; use a longer prefix", len(names), c.s.maxNames)
 	}
 	slices.Sort(names)
 	return response{body: wire.Names{State: stateOf(view), Names: names}}, nil

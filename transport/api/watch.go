@@ -95,7 +95,7 @@ func (c *call) watch() (response, error) {
 	// The linearizable read covers every index that any node has sent. A watch from a later index would
 	// silently miss all changes until the log reached it.
 	if lastIndex := max(view.Index, page.Applied); w.sentIndex > lastIndex {
-		return response{}, reject(wire.CodeChangesGone, "after", "the log has only %d entries, not %d, so the index belongs to another cluster; list again", lastIndex, w.sentIndex)
+		return response{}, reject(wire.CodeChangesGone, "after", "this cluster's log ends at index %d, so index %d comes from another cluster; list the current state and start a new watch", lastIndex, w.sentIndex)
 	}
 	c.out.Header().Set("X-Accel-Buffering", "no") // otherwise nginx and similar proxies buffer the events
 	media := mediaTypeJSONLines
@@ -108,7 +108,7 @@ func (c *call) watch() (response, error) {
 	select {
 	case c.s.watchSlots <- struct{}{}:
 	default:
-		return response{}, reject(wire.CodeBusy, "", "this node already has %d watches", cap(c.s.watchSlots))
+		return response{}, reject(wire.CodeBusy, "", "this node is already serving its maximum of %d watches", cap(c.s.watchSlots))
 	}
 	if w.gzip {
 		c.out.Header().Set("Content-Encoding", "gzip")
@@ -148,7 +148,7 @@ func (w *watcher) parseCursor(text string) (uint64, error) {
 		return 0, reject(wire.CodeInvalid, "after", "%q is neither a cursor nor a log index", excerpt(text))
 	}
 	if clusterID != w.format.clusterID {
-		return 0, reject(wire.CodeChangesGone, "after", "the cursor belongs to another cluster: list again")
+		return 0, reject(wire.CodeChangesGone, "after", "the cursor belongs to another cluster; list the current state and start a new watch")
 	}
 	return index, nil
 }
@@ -156,7 +156,7 @@ func (w *watcher) parseCursor(text string) (uint64, error) {
 // feedError converts feed.ErrGone to an API error. Other errors are returned unchanged.
 func feedError(err error) error {
 	if errors.Is(err, feed.ErrGone) {
-		return reject(wire.CodeChangesGone, "after", "some changes since then are no longer retained: list again")
+		return reject(wire.CodeChangesGone, "after", "some of the requested changes are no longer retained; list the current state and start a new watch")
 	}
 	return err
 }

@@ -47,7 +47,7 @@ func (c *call) eventFilter(view *fsm.View) (eventFilter, error) {
 		var named bool
 		if f.consumer, named = view.Tree.Named(tree.OfConsumer, text); !named {
 			if f.consumer, named = tree.ParseUUID(text); !named {
-				return f, reject(wire.CodeInvalid, "consumer", "no consumer is called %q now; a UUID is always accepted", excerpt(text))
+				return f, reject(wire.CodeInvalid, "consumer", "no consumer is named %q; to watch one that does not exist yet, give its UUID", excerpt(text))
 			}
 		}
 	}
@@ -323,7 +323,7 @@ func parseKinds(text string) (all kindSet, err error) {
 	for name := range strings.SplitSeq(text, ",") {
 		i := slices.Index(kindNames, name)
 		if i < 0 {
-			return 0, reject(wire.CodeInvalid, "kinds", "%q is none of %s", excerpt(name), strings.Join(kindNames, ", "))
+			return 0, reject(wire.CodeInvalid, "kinds", "%q is not one of %s", excerpt(name), strings.Join(kindNames, ", "))
 		}
 		all |= 1 << i
 	}

@@ -26,7 +26,7 @@ func (c *call) mirrorParam() (mirrorMode, error) {
 	case mode != "" && mode != mirrorProviders && mode != mirrorConsumers:
 		return "", reject(wire.CodeInvalid, "mirror", "%q is neither %s nor %s", excerpt(string(mode)), mirrorProviders, mirrorConsumers)
 	case mode != "" && c.query.Get("kinds") != "":
-		return "", reject(wire.CodeInvalid, "kinds", "kinds can't be combined with mirror, which needs every change")
+		return "", reject(wire.CodeInvalid, "kinds", "the parameter \"kinds\" can't be combined with \"mirror\", because a mirror needs every change")
 	default:
 		return mode, nil
 	}

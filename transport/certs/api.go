@@ -69,7 +69,7 @@ func loadAPI(f APIFiles, c contents) (apiState, error) {
 		return apiState{}, fmt.Errorf("%s, %s: %w", flagTLSCert, flagTLSKey, err)
 	}
 	if _, peer := PeerName(pair.Leaf); peer {
-		return apiState{}, fmt.Errorf("%s: %s is a certificate for the peer port", flagTLSCert, f.Cert)
+		return apiState{}, fmt.Errorf("%s: %s is a peer certificate, which cannot be used for the API", flagTLSCert, f.Cert)
 	}
 	if u := pair.Leaf.ExtKeyUsage; len(u) > 0 && !slices.Contains(u, x509.ExtKeyUsageServerAuth) && !slices.Contains(u, x509.ExtKeyUsageAny) {
 		return apiState{}, fmt.Errorf("%s: %s lacks the key usage for server authentication", flagTLSCert, f.Cert)

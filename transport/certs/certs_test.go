@@ -210,12 +210,12 @@ func TestPeerRejectsBadCertificates(t *testing.T) {
 		"good":              {other, ""},
 		"another CA":        {must(t)(untrustedCA.NewPeer("n2", inAnHour())), "x509"},
 		"expired":           {must(t)(ca.NewPeer("n2", time.Now().Add(-time.Minute))), "expired"},
-		"a client's":        {must(t)(ca.NewClient("n2", nil, inAnHour())), "not a peer's"},
-		"a server's":        {must(t)(ca.NewServer("n2", []string{"n2"}, inAnHour())), "not a peer's"},
-		"for dialing only":  {withUsages(x509.ExtKeyUsageClientAuth), "usages"},
-		"for serving only":  {withUsages(x509.ExtKeyUsageServerAuth), "usages"},
-		"for anything":      {withUsages(x509.ExtKeyUsageAny), "usages"},
-		"without any usage": {withUsages(), "usages"},
+		"a client's":        {must(t)(ca.NewClient("n2", nil, inAnHour())), "not a peer certificate"},
+		"a server's":        {must(t)(ca.NewServer("n2", []string{"n2"}, inAnHour())), "not a peer certificate"},
+		"for dialing only":  {withUsages(x509.ExtKeyUsageClientAuth), "server and client authentication"},
+		"for serving only":  {withUsages(x509.ExtKeyUsageServerAuth), "server and client authentication"},
+		"for anything":      {withUsages(x509.ExtKeyUsageAny), "server and client authentication"},
+		"without any usage": {withUsages(), "server and client authentication"},
 		"revoked":           {revoked, "revoked"},
 	} {
 		pair := loadPair(t, c.pair)
@@ -342,7 +342,7 @@ func TestOpenErrors(t *testing.T) {
 		"CA is none":       {with(func(f *PeerFiles) { f.CA = put(n1.Cert) }), []string{"peer-ca: ", "not a CA"}},
 		"garbage":          {with(func(f *PeerFiles) { f.CA = put([]byte("x")) }), []string{"peer-ca: ", "the-file: this is not a PEM file"}},
 		"another CA's":     {with(func(f *PeerFiles) { f.CA = put(otherPair.Cert) }), []string{"peer-cert: ", "unknown authority"}},
-		"a client's":       {peerFiles(t, caPair.Cert, client), []string{"peer-cert: ", "not a peer's"}},
+		"a client's":       {peerFiles(t, caPair.Cert, client), []string{"peer-cert: ", "not a peer certificate"}},
 		"another node's":   {peerFiles(t, caPair.Cert, must(t)(ca.NewPeer("n2", inAnHour()))), []string{"peer-cert: ", `"n2"`, `"n1"`}},
 		"a foreign CRL":    {with(func(f *PeerFiles) { f.CRL = put(list) }), []string{"peer-crl: ", "the-file", "any of the CAs"}},
 		"a CRL that isn't": {with(func(f *PeerFiles) { f.CRL = put([]byte("x")) }), []string{"peer-crl: "}},
@@ -378,7 +378,7 @@ func TestOpenErrors(t *testing.T) {
 	// An expired certificate does not prevent a start.
 	old := peerFiles(t, caPair.Cert, must(t)(ca.NewPeer("n1", time.Now().Add(-time.Minute))))
 	var log buffer
-	if _, err := OpenPeer("n1", old, log.logger()); err != nil || !strings.Contains(log.String(), "has ended") {
+	if _, err := OpenPeer("n1", old, log.logger()); err != nil || !strings.Contains(log.String(), "has expired") {
 		t.Error(err, log.String())
 	}
 }
@@ -447,7 +447,7 @@ func TestRotation(t *testing.T) {
 		peers[i].files.reload()
 		checkHandshake("a new pair", true)
 	}
-	if strings.Contains(log.String(), "not used") {
+	if strings.Contains(log.String(), "keeping the previous certificates") {
 		t.Errorf("what was only under way is complained about:\n%s", log.String())
 	}
 	for i := range peers {
@@ -469,7 +469,7 @@ func TestRotation(t *testing.T) {
 		peers[0].files.reload()
 	}
 	checkHandshake("a CA that is not its own", true)
-	if n := strings.Count(log.String(), "not used"); n != 1 || !strings.Contains(log.String(), files[0].Cert) {
+	if n := strings.Count(log.String(), "keeping the previous certificates"); n != 1 || !strings.Contains(log.String(), files[0].Cert) {
 		t.Errorf("complained %d times:\n%s", n, log.String())
 	}
 	if err := os.Remove(files[1].Key); err != nil {
@@ -479,7 +479,7 @@ func TestRotation(t *testing.T) {
 		peers[1].files.reload()
 	}
 	checkHandshake("no key", true)
-	if n := strings.Count(log.String(), "not used"); n != 2 || !strings.Contains(log.String(), files[1].Key) {
+	if n := strings.Count(log.String(), "keeping the previous certificates"); n != 2 || !strings.Contains(log.String(), files[1].Key) {
 		t.Errorf("complained %d times:\n%s", n, log.String())
 	}
 	if strings.Contains(log.String(), "-----") {

@@ -167,7 +167,7 @@ func (a *Authority) Revoke(old []byte, certs []*x509.Certificate, until time.Tim
 	}
 	for _, c := range certs {
 		if err := c.CheckSignatureFrom(a.cert); err != nil {
-			return nil, fmt.Errorf("%q is not this CA's: %w", c.Subject, err)
+			return nil, fmt.Errorf("certificate %q was not issued by this CA: %w", c.Subject, err)
 		}
 		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries,
 			x509.RevocationListEntry{SerialNumber: c.SerialNumber, RevocationTime: now})

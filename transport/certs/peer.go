@@ -115,9 +115,9 @@ func clampToValidity(c *x509.Certificate, now time.Time) time.Time {
 }
 
 var (
-	errNotPeerCert   = errors.New("the certificate is not a peer's: it has no URI " + peerScheme + "://" + peerHost + "/<node id>")
+	errNotPeerCert   = errors.New("the certificate is not a peer certificate: it has no URI " + peerScheme + "://" + peerHost + "/<node id>")
 	errNoNodeID      = errors.New("the peer certificate must name exactly one node")
-	errUsages        = errors.New("a peer certificate needs the key usages of a server and of a client")
+	errUsages        = errors.New("a peer certificate must allow both server and client authentication")
 	errNoCertificate = errors.New("the peer presented no certificate")
 )
 

@@ -31,7 +31,7 @@ func readFile(path string) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case len(b) > maxFileBytes:
-		return nil, fmt.Errorf("%s: it has more than %d bytes", path, maxFileBytes)
+		return nil, fmt.Errorf("%s: the file is larger than %d bytes", path, maxFileBytes)
 	}
 	return b, nil
 }
@@ -44,7 +44,7 @@ func parseAuthorities(path string, b []byte) ([]*x509.Certificate, error) {
 	}
 	for _, c := range all {
 		if !c.IsCA {
-			return nil, fmt.Errorf("%s: the certificate %q in it is not a CA certificate", path, c.Subject)
+			return nil, fmt.Errorf("%s: the certificate %q is not a CA certificate", path, c.Subject)
 		}
 	}
 	return all, nil
@@ -96,7 +96,7 @@ func parseCRLs(path string, b []byte) ([]*x509.RevocationList, error) {
 	lists := make([]*x509.RevocationList, len(blocks))
 	for i, block := range blocks {
 		if block.Type != blockCRL {
-			return nil, block.Refuse("the file contains a %q, but must contain only revocation lists", block.Type)
+			return nil, block.Refuse("the file contains a PEM block of type %q, but must contain only revocation lists", block.Type)
 		}
 		if lists[i], err = x509.ParseRevocationList(block.Bytes); err != nil {
 			return nil, block.Refuse("%w", err)

@@ -120,7 +120,7 @@ func (w *reloader[T]) reload() {
 	if err != nil {
 		repeated := w.bad != nil && c.equal(w.bad) || c == nil && w.badErr == err.Error()
 		if repeated && !w.badLogged {
-			w.log.Error("changed certificate files are not used, the old ones are", "error", err)
+			w.log.Error("cannot load the changed certificate files; keeping the previous certificates", "error", err)
 			w.badLogged = true
 		} else if !repeated {
 			w.badLogged = false
@@ -132,7 +132,7 @@ func (w *reloader[T]) reload() {
 	w.current.Store(&value)
 	w.warnAboutKeyMode()
 	if cert := value.certificate(); cert != nil {
-		w.log.Info("certificate files were read again", "file", w.files[0].path, "certificate", cert.Leaf.Subject.String(), "ends", cert.Leaf.NotAfter)
+		w.log.Info("reloaded the certificate files", "file", w.files[0].path, "certificate", cert.Leaf.Subject.String(), "ends", cert.Leaf.NotAfter)
 		w.nextWarning = time.Time{}
 	}
 	if w.onChange != nil {
@@ -149,11 +149,11 @@ func (w *reloader[T]) warnAboutValidity(now time.Time) {
 	}
 	switch path := w.files[0].path; {
 	case now.After(cert.Leaf.NotAfter):
-		w.log.Error("the certificate has ended", "file", path, "ended", cert.Leaf.NotAfter)
+		w.log.Error("the certificate has expired", "file", path, "ended", cert.Leaf.NotAfter)
 	case now.Before(cert.Leaf.NotBefore):
 		w.log.Error("the certificate is not valid yet", "file", path, "begins", cert.Leaf.NotBefore)
 	case cert.Leaf.NotAfter.Sub(now) < expiryWarning:
-		w.log.Warn("the certificate ends soon", "file", path, "ends", cert.Leaf.NotAfter)
+		w.log.Warn("the certificate expires soon", "file", path, "ends", cert.Leaf.NotAfter)
 	default:
 		return
 	}
@@ -167,7 +167,7 @@ func (w *reloader[T]) warnAboutKeyMode() {
 			continue
 		}
 		if info, err := os.Stat(f.path); err == nil && info.Mode().Perm()&0o007 != 0 {
-			w.log.Warn("every user of this machine can read the key", "file", f.path, "mode", info.Mode().Perm().String())
+			w.log.Warn("the private key file is accessible to every user of this machine", "file", f.path, "mode", info.Mode().Perm().String())
 		}
 	}
 }

@@ -29,9 +29,9 @@ func Certificate(m wire.Member, c wire.Certificate, now time.Time, f *Findings) 
 	found := c.Use + " certificate ends " + c.Ends.UTC().Format("2006-01-02 15:04")
 	switch {
 	case remaining <= 0 && c.Use == "peer":
-		f.Bad(wire.FindingFail, "certificate", m.ID, found+": it has ended, and the node can't connect to the others any more", renewalAdvice(m))
+		f.Bad(wire.FindingFail, "certificate", m.ID, found+": it has expired, so the node can no longer connect to the other nodes", renewalAdvice(m))
 	case remaining <= 0:
-		f.Bad(wire.FindingFail, "certificate", m.ID, found+": it has ended", renewalAdvice(m))
+		f.Bad(wire.FindingFail, "certificate", m.ID, found+": it has expired", renewalAdvice(m))
 	case remaining < certExpiryWarning:
 		f.Bad(wire.FindingWarn, "certificate", m.ID, found, renewalAdvice(m))
 	default:
@@ -68,10 +68,10 @@ func hasCertificateError(m wire.Member) bool {
 
 // inviteAdvice explains how to give a node of a cluster that "treenode init" has made all that it needs.
 func inviteAdvice(name string) string {
-	return fmt.Sprintf("where the cluster's CA keys are, run `treenode invite %s | ssh %[1]s sudo treenode join`", name)
+	return fmt.Sprintf("on the machine with the cluster's CA keys, run `treenode invite %s | ssh %[1]s sudo treenode join`", name)
 }
 
 // addNodeAdvice is inviteAdvice for a machine that is not a member.
 func addNodeAdvice(name, address string) string {
-	return fmt.Sprintf("where the cluster's CA keys are, run `treenode invite %s --node %s | ssh %[1]s sudo treenode join`", name, address)
+	return fmt.Sprintf("on the machine with the cluster's CA keys, run `treenode invite %s --node %s | ssh %[1]s sudo treenode join`", name, address)
 }

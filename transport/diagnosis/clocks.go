@@ -22,9 +22,9 @@ func checkClocks(queriedID string, members []wire.Member, f *Findings) {
 			continue
 		}
 		offset := time.Duration(*m.ClockOffsetMillis-median) * time.Millisecond
-		found := offset.Abs().String() + " ahead of most clocks"
+		found := offset.Abs().String() + " ahead of the other nodes' clocks"
 		if offset < 0 {
-			found = offset.Abs().String() + " behind most clocks"
+			found = offset.Abs().String() + " behind the other nodes' clocks"
 		}
 		switch {
 		case offset.Abs() > skewFailure:
@@ -66,7 +66,7 @@ func checkClusterTime(c wire.Cluster, f *Findings) {
 	if c.TimeOffsetMillis == nil {
 		return
 	}
-	const effect = ": claims last as long as asked, but dates differ from the clocks"
+	const effect = ": claims still last as long as requested, but their timestamps differ from the nodes' clocks"
 	offset := time.Duration(*c.TimeOffsetMillis-medianClock(c.NodeID, c.Members)) * time.Millisecond
 	switch amount := offset.Abs().Round(time.Second).String(); {
 	case offset > timeWarning:

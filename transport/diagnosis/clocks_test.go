@@ -18,9 +18,9 @@ func TestClocks(t *testing.T) {
 		want   string
 	}{
 		{"all are right", []time.Duration{0, 100 * time.Millisecond, -100 * time.Millisecond}, "", ""},
-		{"one is ahead", []time.Duration{0, 0, 2 * time.Hour}, "n3", "2h0m0s ahead of most clocks"},
-		{"one is behind", []time.Duration{-5 * time.Second, 0, 0}, "n1", "5s behind most clocks"},
-		{"two differ", []time.Duration{0, time.Hour}, "n2", "1h0m0s ahead of most clocks"},
+		{"one is ahead", []time.Duration{0, 0, 2 * time.Hour}, "n3", "2h0m0s ahead of the other nodes' clocks"},
+		{"one is behind", []time.Duration{-5 * time.Second, 0, 0}, "n1", "5s behind the other nodes' clocks"},
+		{"two differ", []time.Duration{0, time.Hour}, "n2", "1h0m0s ahead of the other nodes' clocks"},
 		{"one has no other", []time.Duration{time.Hour}, "", ""},
 	} {
 		for queried := range c.clocks {
@@ -53,8 +53,8 @@ func TestSilentHosts(t *testing.T) {
 		want   []string
 	}{
 		{nil, nil},
-		{&wire.SilentHosts{Count: 12, Of: 30, Since: since, InService: true}, []string{"12 of 30 hosts silent since 2026-05-01 03:04 UTC", "the network", "keep their claims"}},
-		{&wire.SilentHosts{Count: 1, Of: 1, Since: since}, []string{"1 of 1 host silent since", "nothing there is offered", "claims stay"}},
+		{&wire.SilentHosts{Count: 12, Of: 30, Since: since, InService: true}, []string{"12 of 30 hosts silent since 2026-05-01 03:04 UTC", "a network problem", "keep their claims"}},
+		{&wire.SilentHosts{Count: 1, Of: 1, Since: since}, []string{"1 of 1 host silent since", "get no new claims", "keep their existing ones"}},
 	} {
 		var f Findings
 		Lately("n1", wire.Cluster{SilentHosts: c.status}, &f)

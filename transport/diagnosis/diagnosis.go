@@ -57,7 +57,7 @@ func Of(c wire.Cluster, now time.Time) Findings {
 // Cluster checks the leader, the quorum, and the members' versions and clocks.
 func Cluster(c wire.Cluster, f *Findings) {
 	if len(c.Members) == 0 { // the node has not joined; its Trouble field explains why
-		f.Bad(wire.FindingFail, "leader", c.NodeID, "this node belongs to no cluster yet", "see the problem that this node reports; to check the cluster, pass one of its nodes with --endpoint")
+		f.Bad(wire.FindingFail, "leader", c.NodeID, "this node does not belong to a cluster yet", "see the problem that this node reports; to check the cluster, pass one of its nodes with --endpoint")
 		return
 	}
 	checkLeader(c, f)
@@ -112,11 +112,11 @@ func checkQuorum(members []wire.Member, f *Findings) {
 		f.Bad(wire.FindingFail, "quorum", "", found,
 			"bring back "+strings.Join(missing, ", ")+"; see the findings for each: nothing is lost. Only if their disks are lost for good, see docs/backup.md, \"Most nodes are lost for good\"")
 	case voters == 1 && members[0].Invited:
-		f.Bad(wire.FindingWarn, "quorum", "", "one voter: the cluster is as safe as its disk", "add two nodes: for each, "+addNodeAdvice("NAME", "ADDRESS"))
+		f.Bad(wire.FindingWarn, "quorum", "", "the cluster has only one voter: if its disk fails, the data is lost", "add two nodes: for each, "+addNodeAdvice("NAME", "ADDRESS"))
 	case voters == 1:
-		f.Bad(wire.FindingWarn, "quorum", "", "one voter: the cluster is as safe as its disk", "start two more nodes with --join")
+		f.Bad(wire.FindingWarn, "quorum", "", "the cluster has only one voter: if its disk fails, the data is lost", "start two more nodes with --join")
 	case voters%2 == 0 && healthy == voters:
-		f.Bad(wire.FindingWarn, "quorum", "", fmt.Sprintf("%d voters survive as many failures as %d", voters, voters-1), "add a voter or remove one")
+		f.Bad(wire.FindingWarn, "quorum", "", fmt.Sprintf("%d voters tolerate no more failures than %d voters would", voters, voters-1), "add a voter or remove one")
 	case healthy == majority:
 		f.Bad(wire.FindingWarn, "quorum", "", found+": one more failure would stop the cluster",
 			"bring back "+strings.Join(missing, ", ")+"; see its findings. If its machine is lost, see docs/operations.md, \"Replace a node\"")
@@ -137,9 +137,9 @@ func Member(m wire.Member, commit uint64, f *Findings) {
 		return
 	}
 	if !m.Healthy {
-		start := "start it there: `systemctl start treenode`"
+		start := "start the node on its machine: `systemctl start treenode`"
 		if fault.ParseConnection(m.ErrorCode, m.Error) != fault.ConnectionRefused { // the process may be hung and not stopped
-			start = "if its machine is up, start it again there: `systemctl restart treenode`"
+			start = "if its machine is up, restart the node there: `systemctl restart treenode`"
 		}
 		found := "no answer from " + m.Peer + ": " + m.Error
 		fix := start + ". If that does not help, see the problem that it reports, here or in its log (journalctl -u treenode), and check the network to " + m.Peer
@@ -150,7 +150,7 @@ func Member(m wire.Member, commit uint64, f *Findings) {
 		return
 	}
 	if m.Demoted {
-		f.Bad(wire.FindingWarn, "member", m.ID, "it is back, but has no vote yet", "it votes again once it has caught up. If it runs an older version, upgrade it")
+		f.Bad(wire.FindingWarn, "member", m.ID, "the node is reachable again, but has no vote yet", "the node votes again once it has caught up. If it runs an older version, upgrade it")
 	}
 	if m.Applied+maxLag < commit {
 		f.Bad(wire.FindingWarn, "lag", m.ID, fmt.Sprintf("%d entries behind", commit-m.Applied),
@@ -174,7 +174,7 @@ func Demotion(m wire.Member) string {
 	case !m.Demoted:
 		return ""
 	case m.Replaced == nil:
-		return "it has no vote until it returns, and is not removed automatically"
+		return "the node has no vote until it returns, and is not removed automatically"
 	}
 	by := ""
 	if m.Replaced.By != "" {
@@ -193,7 +193,7 @@ func Demotion(m wire.Member) string {
 func Lately(node string, c wire.Cluster, f *Findings) {
 	checkHosts(c.SilentHosts, f)
 	for _, o := range c.OtherClusters {
-		f.Bad(wire.FindingFail, "clusters", node, "it is configured to join cluster "+o.ClusterID+" at "+o.Peer+", but serves its own, "+c.ClusterID+": the two do not share claims",
+		f.Bad(wire.FindingFail, "clusters", node, "the node is configured to join cluster "+o.ClusterID+" at "+o.Peer+", but belongs to cluster "+c.ClusterID+": the two do not share claims",
 			"find out which of the two your services use, and stop the nodes of the other (see docs/trouble.md, \"Two clusters\")")
 	}
 	if len(c.SetAside) > 0 {
@@ -215,7 +215,7 @@ func Lately(node string, c wire.Cluster, f *Findings) {
 		}
 		switch h.Kind {
 		case "failure":
-			f.Bad(wire.FindingWarn, "lately", node, h.What+" ("+when+")", "it recovered automatically. To prevent a recurrence: "+Remedy(h.Code, h.What))
+			f.Bad(wire.FindingWarn, "lately", node, h.What+" ("+when+")", "the node recovered automatically. To prevent a recurrence: "+Remedy(h.Code, h.What))
 		case "damage":
 			f.Bad(wire.FindingWarn, "lately", node, h.What+" ("+when+")", Remedy(h.Code, h.What))
 		case "silence": // a job that died is not a fault of the cluster
@@ -254,7 +254,7 @@ func aside(directories []string, causes []fault.Code) (found, fix string) {
 		return "its data directory contains quarantined damaged data: " + names,
 			"the node was rebuilt from the others; look at its disk (SMART, the kernel's log), then " + remove
 	case rolledBack:
-		return "an old copy of its data was put back, and is now quarantined in its data directory: " + names,
+		return "an outdated copy of the node's data was restored, and is now quarantined in its data directory: " + names,
 			"the node was rebuilt from the others, and its disk is fine; " + remove
 	}
 	return "its data directory contains quarantined data that was damaged or out of date: " + names,

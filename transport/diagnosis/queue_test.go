@@ -14,7 +14,7 @@ func TestQueueOrder(t *testing.T) {
 		t.Errorf("with a silent member: got %+v, want no finding", f)
 	}
 	members[2].Healthy = true
-	if checkQueueOrder(members, &f); len(f) != 1 || !strings.Contains(f[0].Found, "fair on n1, n2, but arrival on n3") {
+	if checkQueueOrder(members, &f); len(f) != 1 || !strings.Contains(f[0].Found, `"fair" on n1, n2 but "arrival" on n3`) {
 		t.Errorf("got %+v, want a finding that names the members", f)
 	}
 }

@@ -39,9 +39,9 @@ func checkVersions(c wire.Cluster, f *Findings) {
 		}
 		older = append(older, text)
 	}
-	f.Bad(wire.FindingWarn, "versions", "", "mixed: older than "+newest+": "+strings.Join(older, "; "),
-		"finish the upgrade, one node at a time: there, install the new package, or run `sudo ./treenode upgrade` with the new program (see docs/upgrades.md). "+
-			"Until all nodes have it, its new features stay off")
+	f.Bad(wire.FindingWarn, "versions", "", "some nodes run a version older than "+newest+": "+strings.Join(older, "; "),
+		"finish the upgrade, one node at a time: on each, install the new package, or run `sudo ./treenode upgrade` with the new program (see docs/upgrades.md). "+
+			"New features stay off until all nodes are upgraded")
 }
 
 // compareVersions orders versions as Semantic Versioning does: 0.9.0, 0.10.0-rc.2, 0.10.0-rc.10, 0.10.0.

@@ -58,22 +58,22 @@ func NewMetrics(registry *prometheus.Registry, node Source) (*Metrics, error) {
 	m := &Metrics{families: families{registry: registry}}
 	f := &m.families
 	m.requests = f.counter("treenode_http_requests_total", "Requests answered, by route and HTTP status.", "route", "code")
-	m.latency = f.histogram("treenode_http_request_duration_seconds", "Time from a request's header to the end of its answer, by route.", requestBuckets, "route")
+	m.latency = f.histogram("treenode_http_request_duration_seconds", "Time from a request's header to the end of its response, by route.", requestBuckets, "route")
 	m.errors = f.counter("treenode_errors_total", "Requests that failed or were refused, by error code.", "code")
-	m.denied = f.counter("treenode_auth_failures_total", "Requests turned away for who sent them, by reason: unauthenticated (nobody knows who), forbidden (the policy), unavailable (nobody could be asked).", "reason")
+	m.denied = f.counter("treenode_auth_failures_total", "Requests that failed authentication or authorization, by reason: unauthenticated (no valid credentials), forbidden (denied by the policy), unavailable (the credentials could not be checked).", "reason")
 	initSeries(m.denied, deniedUnknown, deniedForbidden, deniedUnavailable)
 	m.searches = f.counter("treenode_candidates_searches_total",
 		"Searches for allocation candidates, by how they ended: complete, limit (as many as were asked for), steps (cut off: too much work), time (cut off), refused.", "outcome")
 	initSeries(m.searches, string(SearchComplete), string(SearchLimit), string(SearchSteps), string(SearchTime), string(SearchRefused))
-	m.searchTime = f.histogram("treenode_candidates_search_duration_seconds", "Time that a search for allocation candidates took.", requestBuckets)
+	m.searchTime = f.histogram("treenode_candidates_search_duration_seconds", "Duration of searches for allocation candidates.", requestBuckets)
 	m.found = f.histogram("treenode_candidates_returned", "Allocation candidates that a search returned.", foundBuckets)
 	m.unmet = f.counter("treenode_candidates_unmet_total",
-		"Questions of the Placement API for allocation candidates that had no answer, by the condition that left nothing: capacity, class (nobody has any), traits and others, together (each can be had, not all at once), unexplained.", "condition")
+		"Placement API searches that found no allocation candidates, by the condition that excluded the last ones: capacity, class (no provider has it), traits and others, together (each condition can be met, but not all at once), unexplained.", "condition")
 	initSeries(m.unmet, "capacity", "traits", "together")
 	m.flavors = f.gaugeVec("treenode_flavor_fits",
-		"How many more fit of a flavor of --flavors-file, if nothing else is claimed; at least so many, where the exact number is hard to tell.", "flavor")
-	m.backup = f.gauge("treenode_backup_last_success_timestamp_seconds", "When this process last gave out a whole backup, since 1970; 0 for never.")
-	m.build = f.gaugeVec("treenode_build_info", "1, with the program's version and Go's.", "version", "go_version")
+		"How many more instances of a flavor in --flavors-file fit if nothing else is claimed; a lower bound if the exact number is hard to compute.", "flavor")
+	m.backup = f.gauge("treenode_backup_last_success_timestamp_seconds", "Unix time when this process last sent a complete backup; 0 for never.")
+	m.build = f.gaugeVec("treenode_build_info", "Always 1; the labels give the versions of the program and of Go.", "version", "go_version")
 	m.events = newEventMetrics(f)
 	f.register(newStateCollector(f, m))
 	if f.err != nil {

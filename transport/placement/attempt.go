@@ -80,7 +80,7 @@ func newGeneration(p tree.Provider, r fsm.Result) uint64 {
 func (c *call) propose(txn tree.Txn) (fsm.Result, *apiError) {
 	id, err := c.node.RequestID()
 	if err != nil {
-		return fsm.Result{}, newAPIError(http.StatusInternalServerError, "no request id: %v", err)
+		return fsm.Result{}, newAPIError(http.StatusInternalServerError, "cannot generate a request id: %v", err)
 	}
 	result, err := c.node.Propose(c.originContext(), fsm.Command{RequestID: id, Txn: txn})
 	if c.attempt == attemptOptimistic && (err != nil || result.Refused == nil) {

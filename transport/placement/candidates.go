@@ -61,7 +61,7 @@ func (c *call) acquireSearchSlot() *apiError {
 	case <-c.ctx.Done():
 	case <-wait.C:
 	}
-	f := newAPIError(http.StatusServiceUnavailable, "%d searches for allocation candidates are running already. Try again.", cap(c.config.searches))
+	f := newAPIError(http.StatusServiceUnavailable, "%d searches for allocation candidates are already running. Try again.", cap(c.config.searches))
 	f.retryAfter = searchRetryAfter
 	return f
 }
@@ -112,7 +112,7 @@ func (c *call) search(s *tree.State, q *candidateQuery, resp *candidateResponse)
 		c.recordUnmet(s, r)
 	}
 	if search.GaveUp() && resp.count == 0 {
-		return newAPIError(http.StatusServiceUnavailable, "The search was given up after %d steps, and had found no candidate.", search.Stats().Steps)
+		return newAPIError(http.StatusServiceUnavailable, "The search stopped at its limit of %d steps without finding a candidate.", search.Stats().Steps)
 	}
 	return nil
 }
@@ -153,5 +153,5 @@ func (c *call) recordSearchMetrics(outcome monitoring.Outcome, found int, start 
 }
 
 func searchTimeoutError(ctx context.Context, count int) *apiError {
-	return newAPIError(http.StatusServiceUnavailable, "The search did not end in time (%v) and had found %d candidates. Ask for fewer with the limit parameter.", ctx.Err(), count)
+	return newAPIError(http.StatusServiceUnavailable, "The search timed out (%v) after finding %d candidates. Ask for fewer with the limit parameter.", ctx.Err(), count)
 }

@@ -99,7 +99,7 @@ func clusterError(err error) *apiError {
 		default:
 		}
 	}
-	f := newAPIError(http.StatusServiceUnavailable, "The cluster cannot answer now: %v", err)
+	f := newAPIError(http.StatusServiceUnavailable, "The cluster is temporarily unavailable: %v", err)
 	f.retryAfter = clusterRetryAfter
 	return f
 }
@@ -147,7 +147,7 @@ func (f *apiError) standardText(accept string) (string, bool) {
 	case http.StatusServiceUnavailable:
 		return "The server is currently unavailable. Please try again at a later time.", true
 	case http.StatusTooManyRequests:
-		return "Too many requests came from you. Please try again later.", true
+		return "You have sent too many requests. Please try again later.", true
 	case http.StatusRequestEntityTooLarge:
 		return "The body of your request was too large for this server.", true
 	}

@@ -269,7 +269,7 @@ func (c *call) serve() *apiError {
 		return newAPIError(http.StatusForbidden, "Policy does not allow %s to be performed.", r.policy)
 	case c.r.Method != http.MethodGet && c.r.URL.RawQuery != "" && asksForDryRun(c.r):
 		// Placement ignores the parameters of a write, but this caller expects no effect.
-		return badRequest("this API has no dry run; nothing was changed")
+		return badRequest("the Placement API does not support dry runs; nothing was changed")
 	}
 	return c.run(r)
 }
@@ -278,7 +278,7 @@ func (c *call) serve() *apiError {
 // Nova's user often has only that role, and nova-compute exits on this error.
 func (c *call) warnIfAdminCannotReshape() {
 	if c.action == policy.PlacementReshape && c.identity.HasRole("admin") {
-		c.config.Logger.Warn("an administrator may not reshape, which takes the role service; if this is Nova's user, nova-compute ends over it",
+		c.config.Logger.Warn("denied a reshape to an administrator who lacks the role service; if this is Nova's user, nova-compute exits on this error",
 			"mend", "openstack role add --project "+c.identity.Project+" --user "+c.identity.User+" service")
 	}
 }
@@ -372,11 +372,11 @@ func (c *call) readBodyOnce() *apiError {
 	switch {
 	case errors.As(err, &tooLarge):
 		if n := c.r.ContentLength; n > 0 {
-			return newAPIError(http.StatusRequestEntityTooLarge, "A body has at most %d bytes; this one has %d.", tooLarge.Limit, n)
+			return newAPIError(http.StatusRequestEntityTooLarge, "The request body may have at most %d bytes, but has %d.", tooLarge.Limit, n)
 		}
-		return newAPIError(http.StatusRequestEntityTooLarge, "A body has at most %d bytes.", tooLarge.Limit)
+		return newAPIError(http.StatusRequestEntityTooLarge, "The request body may have at most %d bytes.", tooLarge.Limit)
 	case err != nil:
-		return badRequest("The body broke off: %v", err)
+		return badRequest("The request body could not be read completely: %v", err)
 	}
 	return nil
 }
@@ -441,7 +441,7 @@ func (c *call) writeResponse(status int, media string, body []byte) {
 func (c *call) replyJSON(status int, body any) *apiError {
 	text, err := jsontext.Marshal(body)
 	if err != nil {
-		return newAPIError(http.StatusInternalServerError, "the answer can't be written: %v", err)
+		return newAPIError(http.StatusInternalServerError, "cannot encode the response: %v", err)
 	}
 	c.writeResponse(status, mediaJSON, text)
 	return nil

@@ -91,7 +91,7 @@ func listProviders(c *call) *apiError {
 	visited, candidates := 0, filter.candidates(s)
 	for p := range candidates {
 		if visited++; visited%deadlineCheckProviders == 0 && c.ctx.Err() != nil {
-			return newAPIError(http.StatusServiceUnavailable, "The list was not ready in time (%v). Ask for fewer.", c.ctx.Err())
+			return newAPIError(http.StatusServiceUnavailable, "Listing the resource providers timed out (%v). Add filters to list fewer.", c.ctx.Err())
 		}
 		if filter.matches(p) {
 			newest = max(newest, p.UpdatedAt())

@@ -63,7 +63,7 @@ func createProvider(c *call) *apiError {
 	}
 	id, err := uuid.NewRandom()
 	if err != nil {
-		return newAPIError(http.StatusInternalServerError, "no UUID: %v", err)
+		return newAPIError(http.StatusInternalServerError, "cannot generate a UUID: %v", err)
 	}
 	u, name := tree.UUID(id), body.String("name")
 	if given := body.String("uuid"); given != "" {

@@ -33,7 +33,7 @@ func rejectionError(e *tree.Error) *apiError {
 		return concurrentUpdate(e.Message)
 	case tree.CodeRequestIDReused, tree.CodeRequestIDExpired, tree.CodeRequestIDInFuture:
 		// This node generated the ID, not the client, so a retry may succeed.
-		f := newAPIError(http.StatusServiceUnavailable, "Nothing was changed. The cluster refused the id that this node gave the request: %s", e.Message)
+		f := newAPIError(http.StatusServiceUnavailable, "Nothing was changed. The cluster rejected the request id that this node generated: %s", e.Message)
 		f.retryAfter = clusterRetryAfter
 		return f
 	case tree.CodeTokenRevoked:

@@ -40,7 +40,7 @@ func (s *stream) writeRaw(text string) { s.chunk.WriteString(text) }
 func (s *stream) writeValue(v any) bool {
 	text, err := jsontext.Marshal(v)
 	if err != nil {
-		s.fail(newAPIError(http.StatusInternalServerError, "the answer can't be written: %v", err))
+		s.fail(newAPIError(http.StatusInternalServerError, "cannot encode the response: %v", err))
 		return false
 	}
 	s.chunk.Write(text)
@@ -131,7 +131,7 @@ func (s *stream) release() {
 // outOfMemoryError is the error for a request that would exceed the memory budget
 // for transfers in flight.
 func outOfMemoryError() *apiError {
-	f := newAPIError(http.StatusServiceUnavailable, "Too much is under way to slow clients. Try again.")
+	f := newAPIError(http.StatusServiceUnavailable, "Large responses are using all the memory that the server allows them. Try again.")
 	f.retryAfter = clusterRetryAfter
 	return f
 }

@@ -84,7 +84,7 @@ func (f Files) read() ([]ruleFile, error) {
 		paths = append(paths, dirPaths...)
 	}
 	if len(paths) > maxFiles {
-		return nil, fmt.Errorf("policy-dir: there are %d files, the limit is %d", len(paths), maxFiles)
+		return nil, fmt.Errorf("policy-dir: there are %d policy files; the limit is %d", len(paths), maxFiles)
 	}
 	sources := make([]ruleFile, len(paths))
 	for i, path := range paths {

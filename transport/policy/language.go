@@ -169,7 +169,7 @@ func readCheck(value any) (check, error) {
 			for _, item := range checks {
 				text, ok := item.(string)
 				if !ok {
-					return nil, fmt.Errorf("%v is not a valid check", item)
+					return nil, fmt.Errorf("%v is not a valid policy check", item)
 				}
 				c, err := parseCheck(text)
 				if err != nil {
@@ -183,7 +183,7 @@ func readCheck(value any) (check, error) {
 		}
 		return list, nil
 	}
-	return nil, fmt.Errorf("%v is neither a string nor a list; \"@\" allows everyone and \"!\" no one", value)
+	return nil, fmt.Errorf("the rule must be a string or a list, not %v; use \"@\" to allow everyone or \"!\" to allow no one", value)
 }
 
 var policyToken = lazyregexp.New(`\s*(\(|\)|(?:[^\s()%]|%\([^\s()]+\)s)+)`)
@@ -286,7 +286,7 @@ func (p *checkParser) parseUnary() (check, error) {
 	kind, value, ok := strings.Cut(token, ":")
 	switch {
 	case !ok || kind == "" || value == "":
-		return nil, fmt.Errorf("%q is not a valid check", token)
+		return nil, fmt.Errorf("%q is not a valid policy check", token)
 	case kind == "role":
 		return role(value), nil
 	case kind == "rule":

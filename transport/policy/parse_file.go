@@ -107,7 +107,7 @@ func expression(v document.Value, empty string) (string, error) {
 	case v.Empty(), ok && text == "" && v.IsText():
 		return empty, nil
 	case !ok || !v.IsText():
-		return "", v.Refuse("must be a string or a list; \"@\" allows everyone and \"!\" no one")
+		return "", v.Refuse("must be a string or a list; use \"@\" to allow everyone or \"!\" to allow no one")
 	}
 	text = strings.Map(func(r rune) rune {
 		if unicode.IsSpace(r) {

@@ -89,7 +89,7 @@ func (n *Net) serverHandshake(l *trackedConn) (preamble, bool) {
 		rejected = admit(own, p.clusterID, p.kind, 0)
 	}
 	if own := n.server.Load(); rejected == nil && p.kind == kindRaft && own != nil && p.server != *own {
-		rejected = rejection(peer.CodeRefused, "this is server %q, not %q", *own, p.server)
+		rejected = rejection(peer.CodeRefused, "this node's Raft ID is %q, but the caller expected %q", *own, p.server)
 	}
 	if rejected == nil && p.kind == kindRaft && n.streams.stopped() {
 		rejected = rejection(peer.CodeNotReady, "Raft has stopped on this node")

@@ -179,7 +179,7 @@ func TestStreamRejectedForOtherServer(t *testing.T) {
 	for _, other := range []raft.ServerID{"", "b@1"} {
 		err := dial(other)
 		wantPeerError(t, err, peer.CodeRefused)
-		if err == nil || !strings.Contains(err.Error(), fmt.Sprintf(`"b@2", not %q`, other)) {
+		if err == nil || !strings.Contains(err.Error(), fmt.Sprintf(`"b@2", but the caller expected %q`, other)) {
 			t.Errorf("the refusal does not name both: %v", err)
 		}
 	}

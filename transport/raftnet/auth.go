@@ -11,7 +11,7 @@ import (
 )
 
 // errNotPeerCert reports a certificate that does not name a node.
-var errNotPeerCert = fault.Mark(fault.CertificateRejected, errors.New("the certificate is not a peer's"))
+var errNotPeerCert = fault.Mark(fault.CertificateRejected, errors.New("the certificate is not a peer certificate"))
 
 // adoptTLS switches a connection to TLS after the TLS handshake. If peers are
 // authenticated, it records the peer's node ID, and fails if want is set and
@@ -28,7 +28,7 @@ func (n *Net) adoptTLS(l *trackedConn, conn *tls.Conn, want string) error {
 			return errNotPeerCert
 		}
 		if want != "" && peer != want {
-			return fmt.Errorf("node %q answers there, not %q", peer, want)
+			return fmt.Errorf("the node at that address is %q, not the expected %q", peer, want)
 		}
 	}
 	l.n.mu.Lock()

@@ -131,7 +131,7 @@ func TestWrongNodeAtAddress(t *testing.T) {
 	}
 	target := peer.StreamTarget("n3@1", raft.ServerAddress(b.Addr()))
 	_, err := a.Raft().Dial(target, testTimeout)
-	if failed := wantCallError(t, err, false); !strings.Contains(failed.Error(), `node "n2" answers there, not "n3"`) {
+	if failed := wantCallError(t, err, false); !strings.Contains(failed.Error(), `the node at that address is "n2", not the expected "n3"`) {
 		t.Error(failed)
 	}
 	b.SetServer("n2@1")
@@ -174,8 +174,8 @@ func TestUntrustedPeersRejected(t *testing.T) {
 		want   string
 	}{
 		"another CA":     {&tls.Config{Certificates: []tls.Certificate{other.pair(other.NewPeer("n1", hour))}}, "x509"},
-		"an API client":  {&tls.Config{Certificates: []tls.Certificate{o.pair(o.NewClient("n1", nil, hour))}}, "not a peer's"},
-		"an API server":  {&tls.Config{Certificates: []tls.Certificate{o.pair(o.NewServer("n1", []string{"n1"}, hour))}}, "not a peer's"},
+		"an API client":  {&tls.Config{Certificates: []tls.Certificate{o.pair(o.NewClient("n1", nil, hour))}}, "not a peer certificate"},
+		"an API server":  {&tls.Config{Certificates: []tls.Certificate{o.pair(o.NewServer("n1", []string{"n1"}, hour))}}, "not a peer certificate"},
 		"expired":        {&tls.Config{Certificates: []tls.Certificate{o.pair(o.NewPeer("n1", time.Now().Add(-time.Hour)))}}, "expired"},
 		"no certificate": {&tls.Config{}, "certificate"},
 		"TLS 1.1":        {&tls.Config{MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11}, "version"},

@@ -27,7 +27,7 @@ const callBufferLen = 8 << 10
 // and yields a *peer.Error with peer.CodeTooLarge.
 func (n *Net) Call(ctx context.Context, addr string, verb peer.Verb, body []byte) ([]byte, error) {
 	if len(body) > peer.CallBytesMax {
-		return nil, rejection(peer.CodeTooLarge, "a call of %d bytes is over the limit of %d", len(body), peer.CallBytesMax)
+		return nil, rejection(peer.CodeTooLarge, "the peer request has %d bytes; the limit is %d", len(body), peer.CallBytesMax)
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, n.unsentError(addr, err)

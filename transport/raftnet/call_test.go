@@ -100,10 +100,10 @@ func TestHandlerErrors(t *testing.T) {
 		}, peer.CodeInternal, "a\ufffd[2Jb\ufffd"},
 		{"a panic", func(context.Context, peer.Verb, []byte) ([]byte, error) {
 			panic("at the disco")
-		}, peer.CodeInternal, "call 2 panicked: at the disco"},
+		}, peer.CodeInternal, "panic while handling a peer request of type 2: at the disco"},
 		{"a panic with an error", func(_ context.Context, _ peer.Verb, body []byte) ([]byte, error) {
 			return []byte{body[len(body)]}, nil
-		}, peer.CodeInternal, "call 2 panicked: runtime error: index out of range [1] with length 1"},
+		}, peer.CodeInternal, "panic while handling a peer request of type 2: runtime error: index out of range [1] with length 1"},
 	}
 	for _, c := range cases {
 		b.Serve(c.handler)
@@ -122,7 +122,7 @@ func TestHandlerErrors(t *testing.T) {
 	if s := b.Stats(); s.CallsPanicked != 2 || s.CallsInFlight != 0 {
 		t.Errorf("%+v", s)
 	}
-	if got := log.String(); strings.Count(got, "panicked") != 2 || !strings.Contains(got, "call_test.go") {
+	if got := log.String(); strings.Count(got, "panic while handling") != 2 || !strings.Contains(got, "call_test.go") {
 		t.Errorf("the log does not say where it panicked: %s", got)
 	}
 }

@@ -70,7 +70,7 @@ func readResponse(r io.Reader, sequence uint32) ([]byte, error) {
 		limit = maxMessageLen
 	}
 	if h.sequence != sequence || h.bodyLen > limit {
-		return nil, fmt.Errorf("%w: unexpected response %d of %d bytes to request %d", errNotProtocol, h.sequence, h.bodyLen, sequence)
+		return nil, fmt.Errorf("%w: unexpected response (sequence number %d, %d bytes) to request %d", errNotProtocol, h.sequence, h.bodyLen, sequence)
 	}
 	body := make([]byte, h.bodyLen)
 	if _, err := io.ReadFull(r, body); err != nil {

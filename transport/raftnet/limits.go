@@ -145,7 +145,7 @@ func (l Limits) withDefaults() (Limits, error) {
 		}
 	}
 	if l.CallBytesInFlightMax < peer.CallBytesMax {
-		return l, fmt.Errorf("limit CallBytesInFlightMax is %d bytes, less than one call may have (%d)", l.CallBytesInFlightMax, peer.CallBytesMax)
+		return l, fmt.Errorf("limit CallBytesInFlightMax is %d bytes, but must be at least the maximum size of one call (%d)", l.CallBytesInFlightMax, peer.CallBytesMax)
 	}
 	return l, nil
 }

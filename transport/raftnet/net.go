@@ -146,10 +146,10 @@ func checkAdvertise(addr string) error {
 		return fmt.Errorf("port %q is not a number from 1 to 65535", port)
 	}
 	if host == "" {
-		return errors.New("the host is missing: peers can't dial it")
+		return errors.New("the address has no host, so other nodes can't connect to it")
 	}
 	if ip, err := netip.ParseAddr(host); err == nil && ip.Unmap().WithZone("").IsUnspecified() {
-		return fmt.Errorf("%s means any address: peers can't dial it", host)
+		return fmt.Errorf("%s is a wildcard address, so other nodes can't connect to it", host)
 	}
 	return nil
 }
@@ -205,7 +205,7 @@ func (n *Net) Close() error {
 		select {
 		case <-done:
 		case <-timeout.C:
-			n.closeErr = errors.Join(n.closeErr, fmt.Errorf("%d calls are still being answered %v after the peer port was closed",
+			n.closeErr = errors.Join(n.closeErr, fmt.Errorf("%d peer requests are still running %v after the peer port was closed",
 				n.calls.inUse()+n.priorityCalls.inUse(), n.limits.CloseTimeout))
 		}
 	})

@@ -174,14 +174,14 @@ func TestListenRejectsBadConfig(t *testing.T) {
 		want   string
 	}{
 		"no listen address":   {Config{}, "listen address is empty"},
-		"any address":         {Config{Listen: "0.0.0.0:0"}, "advertise"},
+		"wildcard address":    {Config{Listen: "0.0.0.0:0"}, "advertise"},
 		"any v6 address":      {Config{Listen: "[::]:0"}, "advertise"},
 		"no host":             {Config{Listen: ":0"}, "advertise"},
 		"advertise any":       {Config{Listen: "127.0.0.1:0", Advertise: "0.0.0.0:7000"}, `"0.0.0.0:7000"`},
 		"advertise any v6":    {Config{Listen: "127.0.0.1:0", Advertise: "[::]:7000"}, `"[::]:7000"`},
-		"advertise mapped":    {Config{Listen: "127.0.0.1:0", Advertise: "[::ffff:0.0.0.0]:7000"}, "any address"},
-		"advertise zone":      {Config{Listen: "127.0.0.1:0", Advertise: "[::%lo]:7000"}, "any address"},
-		"advertise no host":   {Config{Listen: "127.0.0.1:0", Advertise: ":7000"}, "host is missing"},
+		"advertise mapped":    {Config{Listen: "127.0.0.1:0", Advertise: "[::ffff:0.0.0.0]:7000"}, "wildcard address"},
+		"advertise zone":      {Config{Listen: "127.0.0.1:0", Advertise: "[::%lo]:7000"}, "wildcard address"},
+		"advertise no host":   {Config{Listen: "127.0.0.1:0", Advertise: ":7000"}, "has no host"},
 		"advertise port 0":    {Config{Listen: "127.0.0.1:0", Advertise: "node1:0"}, `port "0"`},
 		"advertise name port": {Config{Listen: "127.0.0.1:0", Advertise: "node1:http"}, `port "http"`},
 		"advertise no port":   {Config{Listen: "127.0.0.1:0", Advertise: "node1"}, "advertise"},
@@ -278,7 +278,7 @@ func TestCloseWithBlockedHandler(t *testing.T) {
 	}))
 	_, err := a.Call(testContext(t), b.Addr(), peer.VerbTerm, nil)
 	wantCallError(t, err, true)
-	if err := recv(t, closed); err == nil || !strings.Contains(err.Error(), "1 calls") {
+	if err := recv(t, closed); err == nil || !strings.Contains(err.Error(), "1 peer requests") {
 		t.Errorf("Close returned %v", err)
 	}
 }

@@ -45,10 +45,10 @@ type preamble struct {
 
 var (
 	// errNotProtocol reports data that does not follow the peer protocol.
-	errNotProtocol = errors.New("not the peer protocol")
+	errNotProtocol = errors.New("the data does not follow the peer protocol")
 	// errNoData reports a connection that was closed before it sent anything, as
 	// health checks do.
-	errNoData = errors.New("nothing was sent")
+	errNoData = errors.New("the connection was closed before any data arrived")
 )
 
 // appendPreamble encodes p. Its IDs must not exceed maxClusterIDLen and
@@ -84,7 +84,7 @@ func readPreamble(r io.Reader) (preamble, error) {
 	}
 	version, k, idLen := b[len(magic)], kind(b[len(magic)+1]), int(b[len(magic)+2])
 	if version != protocolVersion {
-		return preamble{}, rejection(peer.CodeBadRequest, "peer protocol version %d is not spoken here, only %d", version, protocolVersion)
+		return preamble{}, rejection(peer.CodeBadRequest, "peer protocol version %d is not supported; this node supports only version %d", version, protocolVersion)
 	}
 	if k != kindRaft && k != kindCall || idLen > maxClusterIDLen {
 		return preamble{}, errNotProtocol
@@ -125,7 +125,7 @@ func readHandshakeReply(r io.Reader) error {
 		return fmt.Errorf("no response to the peer handshake: %w", err)
 	}
 	if !bytes.Equal(header[:len(magic)], []byte(magic)) {
-		return fmt.Errorf("the response to the peer handshake is %w", errNotProtocol)
+		return fmt.Errorf("invalid response to the peer handshake: %w", errNotProtocol)
 	}
 	status, messageLen := header[len(magic)+1], int(binary.BigEndian.Uint16(header[len(magic)+2:]))
 	if messageLen > maxMessageLen {
@@ -147,7 +147,7 @@ func readHandshakeReply(r io.Reader) error {
 func admit(own, theirs string, k kind, verb peer.Verb) *peer.Error {
 	switch {
 	case own != "" && theirs != "" && own != theirs && (k == kindRaft || verb != 0 && !verb.AcrossClusters()):
-		return rejection(peer.CodeOtherCluster, "this node belongs to cluster %q, the caller to %q", own, theirs)
+		return rejection(peer.CodeOtherCluster, "this node belongs to cluster %q, but the caller belongs to cluster %q", own, theirs)
 	case k == kindRaft && own == "":
 		return rejection(peer.CodeNotReady, "this node does not belong to a cluster yet")
 	case k == kindRaft && theirs == "":
@@ -157,7 +157,7 @@ func admit(own, theirs string, k kind, verb peer.Verb) *peer.Error {
 	case own == "":
 		return rejection(peer.CodeNotReady, "this node does not belong to a cluster yet")
 	case theirs == "":
-		return rejection(peer.CodeRefused, "the caller does not belong to a cluster yet: it may not make call %d", verb)
+		return rejection(peer.CodeRefused, "the caller does not belong to a cluster yet, so it may not send peer requests of type %d", verb)
 	}
 	return nil
 }

@@ -101,7 +101,7 @@ func (s *session) read() (req request, rejected *peer.Error, err error) {
 	if req.bodyLen > peer.CallBytesMax {
 		// The body is too large to skip, so close the connection after this
 		// response.
-		s.respond(req.sequence, nil, rejection(peer.CodeTooLarge, "a call of %d bytes is over the limit of %d", req.bodyLen, peer.CallBytesMax))
+		s.respond(req.sequence, nil, rejection(peer.CodeTooLarge, "the peer request has %d bytes; the limit is %d", req.bodyLen, peer.CallBytesMax))
 		return req, nil, errNotProtocol
 	}
 	if rejected = s.acquireSlot(req.requestHeader); rejected != nil {
@@ -128,19 +128,19 @@ func (s *session) acquireSlot(h requestHeader) *peer.Error {
 		return rejected
 	}
 	if h.verb == 0 {
-		return rejection(peer.CodeBadRequest, "0 is not a valid call number")
+		return rejection(peer.CodeBadRequest, "0 is not a valid type of peer request")
 	}
 	if s.n.handler.Load() == nil {
-		return rejection(peer.CodeNotReady, "this node does not serve yet")
+		return rejection(peer.CodeNotReady, "this node is not ready to serve requests yet")
 	}
 	if !s.n.slotsFor(h.verb).tryAcquire() {
 		s.n.counters.busy.Add(1)
-		return rejection(peer.CodeBusy, "this node is already handling %d calls", s.n.limits.CallsMax)
+		return rejection(peer.CodeBusy, "this node is busy: it is already handling %d peer requests", s.n.limits.CallsMax)
 	}
 	if s.n.callBytes.Add(int64(h.bodyLen)) > int64(s.n.limits.CallBytesInFlightMax) {
 		s.releaseSlot(h)
 		s.n.counters.busy.Add(1)
-		return rejection(peer.CodeBusy, "the calls in progress on this node already use %d bytes", s.n.limits.CallBytesInFlightMax)
+		return rejection(peer.CodeBusy, "this node is busy: peer requests in progress already use %d bytes", s.n.limits.CallBytesInFlightMax)
 	}
 	return nil
 }
@@ -187,14 +187,14 @@ func (s *session) invoke(req request) (body []byte, rejected *peer.Error) {
 	defer func() {
 		if p := recover(); p != nil {
 			s.n.counters.panicked.Add(1)
-			s.n.log.Error("a peer's call panicked", "call", req.verb, "from", s.link.RemoteAddr().String(), "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
-			body, rejected = nil, rejection(peer.CodeInternal, "call %d panicked: %v", req.verb, p)
+			s.n.log.Error("panic while handling a peer request", "call", req.verb, "from", s.link.RemoteAddr().String(), "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
+			body, rejected = nil, rejection(peer.CodeInternal, "panic while handling a peer request of type %d: %v", req.verb, p)
 		}
 	}()
 	body, err := (*s.n.handler.Load()).HandlePeer(ctx, req.verb, req.body)
 	switch {
 	case err == nil && len(body) > peer.CallBytesMax:
-		return nil, rejection(peer.CodeInternal, "the response of %d bytes is over the limit of %d", len(body), peer.CallBytesMax)
+		return nil, rejection(peer.CodeInternal, "the response has %d bytes; the limit is %d", len(body), peer.CallBytesMax)
 	case err == nil:
 		return body, nil
 	case errors.As(err, &rejected) && rejected.Code != statusOK:

@@ -74,10 +74,10 @@ func TestWireFormat(t *testing.T) {
 	stream := dialRaw(t, n, "TNRN\x02\x01\x02c1\x00")
 	wantBytes(t, stream, "TNRN\x02\x00\x00\x00")
 	other := dialRaw(t, n, "TNRN\x02\x01\x02c2\x00")
-	wantBytes(t, other, "TNRN\x02\x03\x00\x35this node belongs to cluster \"c1\", the caller to \"c2\"")
+	wantBytes(t, other, "TNRN\x02\x03\x00\x49this node belongs to cluster \"c1\", but the caller belongs to cluster \"c2\"")
 	newer := dialRaw(t, n, "TNRN\x03")
 	fmt.Fprint(newer, "??")
-	wantBytes(t, newer, "TNRN\x02\x05\x00\x32peer protocol version 3 is not spoken here, only 2")
+	wantBytes(t, newer, "TNRN\x02\x05\x00\x4bpeer protocol version 3 is not supported; this node supports only version 2")
 	wantEnded(t, other, newer)
 }
 

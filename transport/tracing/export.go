@@ -46,7 +46,7 @@ type collector struct {
 func parseEndpoint(rawURL string, asIs bool) (string, error) {
 	u, err := url.Parse(rawURL)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
-		return "", fmt.Errorf("%q is not http://host:port or https://host:port", rawURL)
+		return "", fmt.Errorf("%q is not a URL of the form http://host:port or https://host:port", rawURL)
 	}
 	if !asIs && (u.Path == "" || u.Path == "/") {
 		u.Path = tracesPath
@@ -134,5 +134,5 @@ func (c *collector) post(ctx context.Context, body []byte) (retry bool, err erro
 	case status == http.StatusTooManyRequests || status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout:
 		retry = true
 	}
-	return retry, fmt.Errorf("the collector at %s answers %s", c.url, resp.Status)
+	return retry, fmt.Errorf("the trace collector at %s returned status %s", c.url, resp.Status)
 }

@@ -63,7 +63,7 @@ var _ cluster.Tracer = (*Tracing)(nil)
 // The error names the invalid setting.
 func New(c Config) (*Tracing, error) {
 	if !(c.Sample >= 0 && c.Sample <= 1) {
-		return nil, fmt.Errorf("trace-sample: %v is not from 0 to 1", c.Sample)
+		return nil, fmt.Errorf("trace-sample: %v is out of range; it must be from 0 to 1", c.Sample)
 	}
 	processor := c.Processor
 	if processor == nil {
@@ -74,7 +74,7 @@ func New(c Config) (*Tracing, error) {
 		processor = sdktrace.NewBatchSpanProcessor(otlptrace.NewUnstarted(newCollector(url, c)))
 	}
 	if c.Logger != nil {
-		otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { c.Logger.Warn("spans are lost", "error", err) }))
+		otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { c.Logger.Warn("cannot export trace spans; they are dropped", "error", err) }))
 	}
 	options := []sdktrace.TracerProviderOption{
 		sdktrace.WithSpanProcessor(processor),

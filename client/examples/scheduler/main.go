@@ -47,7 +47,7 @@ func run(endpoints []string) error {
 		OnProvider: func(_, _ *client.Provider) { s.wake() }, // each claim changes a provider too
 		OnSync: func(err error) {
 			if err != nil {
-				log.Print("the view of the farm is stale: ", err) // claims still verify it
+				log.Print("the scheduler's copy of the providers is out of date: ", err) // claims still verify it
 			}
 		},
 	})

@@ -425,7 +425,7 @@ func TestHoldLosesOneProvider(t *testing.T) {
 			{Provider: got.Allocations[0].Provider, Resources: got.Allocations[0].Resources},
 		}}))(t)
 		time.Sleep(11 * time.Second)
-		if !isLost(h) || !strings.Contains(h.Err().Error(), " took "+got.Allocations[1].Name+" from") {
+		if !isLost(h) || !strings.Contains(h.Err().Error(), " removed "+got.Allocations[1].Name+" from") {
 			t.Errorf("%v", h.Err())
 		}
 		if ok(t, h.Release(t.Context())); r.has(got.Consumer) {

@@ -111,15 +111,15 @@ func TestAdviceOnCertificates(t *testing.T) {
 
 	// Existing connections survive the expiry. After a restart no node can reach another.
 	w.expireCerts(three)
-	w.adviceFor(three[0], "it has ended, and the node can't connect")
+	w.adviceFor(three[0], "it has expired, so the node can no longer connect")
 	for _, n := range three {
 		w.stop(n)
 	}
 	for _, n := range three {
 		w.start(n)
 	}
-	w.wantAdvice(three[2], "its peer certificate has ended", "issue a new one before restarting anything")
-	w.followAdvice(three[0], "it has ended, and the node can't connect")
+	w.wantAdvice(three[2], "its peer certificate has ended", "issue a new certificate before restarting anything")
+	w.followAdvice(three[0], "it has expired, so the node can no longer connect")
 	w.wantAdvice(three[0], "(a certificate is not taken)", "nothing is lost")
 	if err := os.RemoveAll(filepath.Join(w.certs, "new")); err != nil {
 		t.Fatal(err)

@@ -33,7 +33,7 @@ func TestAdviceOnClocksAndPanics(t *testing.T) {
 	for _, offset := range []string{"2h", "-2h", "10s"} {
 		set(time.Now().Format(time.RFC3339Nano) + " " + offset + " 1")
 		for range w.cluster.Nodes { // each is asked first
-			w.wantAdvice(n3, " most clocks", "run chrony or systemd-timesyncd on all nodes")
+			w.wantAdvice(n3, " the other nodes' clocks", "run chrony or systemd-timesyncd on all nodes")
 		}
 		for i := range w.cluster.Nodes {
 			all, _ := w.doctor(i)
@@ -51,7 +51,7 @@ func TestAdviceOnClocksAndPanics(t *testing.T) {
 	<-n3.Exited()
 	set("")
 	w.start(n3)
-	w.wantAdvice(n3, "panic: ", "keep last-crash.log of its data directory")
+	w.wantAdvice(n3, "panic: ", "keep last-crash.log from the node's data directory")
 	if b, err := os.ReadFile(filepath.Join(n3.Dir, "last-crash.log")); err != nil || !strings.Contains(string(b), "no time") {
 		t.Errorf("%v: last-crash.log says %q", err, b)
 	}

@@ -55,7 +55,7 @@ func TestAdviceOnStarts(t *testing.T) {
 	w.restart(n3, "--policy-file", policy)
 	ready(t, w.cluster)
 	rule(`treenode:metrics: "role:admin or`)
-	w.wantAdvice(n3, "the policy's files are not taken", "fix that file")
+	w.wantAdvice(n3, "the policy's files are not taken", "fix the policy file")
 	rule(`treenode:metrics: "role:admin"`)
 	w.waitHealthy("after a policy was wrong")
 
@@ -82,7 +82,7 @@ func TestAdviceOnStarts(t *testing.T) {
 		w.start(n3)
 		ready(t, w.cluster)
 	}
-	w.wantAdvice(n3, "the process ended without saying why", "find out what killed it")
+	w.wantAdvice(n3, "the process ended without saying why", "find out what killed the process")
 	w.waitHealthy("after a process was killed again and again")
 
 	w.stop(n3)
@@ -91,7 +91,7 @@ func TestAdviceOnStarts(t *testing.T) {
 		found, inLog, fromDoctor string
 	}{
 		{datadir.Digest{}, "no digest has a majority", "change none of the directories", "leave all data directories as they are"},
-		{datadir.Digest{1}, "has digest", "then start this node with an empty data directory", "then start the node with an empty one"},
+		{datadir.Digest{1}, "has digest", "then start this node with an empty data directory", "then start the node with an empty directory"},
 	} {
 		if err := (&datadir.Divergence{Index: 7, Agreed: c.agreed}).Save(n3.Dir); err != nil {
 			t.Fatal(err)

@@ -94,7 +94,7 @@ func TestAdviceOnJoining(t *testing.T) {
 	alone()
 	n4.Join, n4.Expect = []string{n1.Peer}, 0
 	w.start(n4)
-	w.wantAdvice(n4, "it can't join the other one", "a taken node id needs another --node-id")
+	w.wantAdvice(n4, "it can't join the other one", "choose another --node-id")
 	w.stop(n4)
 	n4.ID, n4.Join, n4.Expect = "n4", []string{n4.Peer}, 1
 	alone()

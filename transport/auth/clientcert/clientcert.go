@@ -104,7 +104,7 @@ func (a *Authenticator) Authenticate(r *http.Request) (auth.Identity, error) {
 	if a.next != nil {
 		return a.next.Authenticate(r)
 	}
-	err := auth.Unauthenticated("a client certificate that maps to a user is required", "")
+	err := auth.Unauthenticated("this request needs a client certificate that is mapped to a user", "")
 	err.NeedsCertificate = true
 	return auth.Identity{}, err
 }

@@ -166,7 +166,7 @@ func (a *Authenticator) lookUp(r *http.Request, rawToken string, allowExpired bo
 
 var (
 	// errNoLongerValid is errInvalid for a token that has expired or was valid before.
-	errNoLongerValid = fmt.Errorf("%w any more", errInvalid)
+	errNoLongerValid = fmt.Errorf("%w: it has expired or was revoked", errInvalid)
 	errQueueFull     = errors.New("too many requests are waiting for Keystone")
 	errTimeout       = errors.New("keystone did not respond in time")
 )

@@ -28,7 +28,7 @@ func parse(path string, text []byte) (map[string]*entry, error) {
 		return nil, err
 	}
 	if len(list) > maxEntries {
-		return nil, doc.Refuse("%d entries exceed the limit of %d", len(list), maxEntries)
+		return nil, doc.Refuse("the file has %d entries; the limit is %d", len(list), maxEntries)
 	}
 	entries := make(map[string]*entry, len(list))
 	for _, item := range list {

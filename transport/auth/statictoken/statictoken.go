@@ -128,11 +128,11 @@ func (a *Authenticator) current() *tokenFile {
 }
 
 var (
-	errInvalid = errors.New("no such token")
+	errInvalid = errors.New("invalid token")
 	// errWrongSecret is errInvalid for a token whose ID exists.
 	errWrongSecret = fmt.Errorf("%w: its secret is wrong", errInvalid)
 	// errNoLongerValid is errInvalid for an expired or removed token. It does not count as a guess.
-	errNoLongerValid = fmt.Errorf("%w any more", errInvalid)
+	errNoLongerValid = fmt.Errorf("%w: it has expired or was removed", errInvalid)
 )
 
 // Authenticate implements auth.Authenticator.
@@ -214,7 +214,7 @@ func (a *Authenticator) lookUp(r *http.Request) (*entry, error) {
 	}
 }
 
-var errQueueFull = errors.New("too many verifications are queued")
+var errQueueFull = errors.New("too many tokens are waiting to be verified")
 
 // verify waits for a hash slot and reports whether token matches e.
 func (a *Authenticator) verify(e *entry, token string) (bool, error) {

@@ -74,17 +74,17 @@ func (o *Options) Check() error {
 		{"number of --clients", len(o.Clients), 1, 100}, {"number of --sizes", len(o.Sizes), 1, 100},
 	} {
 		if r.value < r.min || r.value > r.to {
-			return fmt.Errorf("%s: %d is not from %d to %d", r.flag, r.value, r.min, r.to)
+			return fmt.Errorf("%s: %d is out of range; it must be from %d to %d", r.flag, r.value, r.min, r.to)
 		}
 	}
 	for _, n := range o.Clients {
 		if n < 1 || n > maxClients {
-			return fmt.Errorf("clients: %d is not from 1 to %d", n, maxClients)
+			return fmt.Errorf("clients: %d is out of range; it must be from 1 to %d", n, maxClients)
 		}
 	}
 	for i, n := range o.Sizes {
 		if n < treeSize*markEvery || n > maxSize || i > 0 && n <= o.Sizes[i-1] {
-			return fmt.Errorf("sizes: %d is not from %d to %d and above the one before", n, treeSize*markEvery, maxSize)
+			return fmt.Errorf("sizes: %d is not valid; each size must be from %d to %d, in increasing order", n, treeSize*markEvery, maxSize)
 		}
 	}
 	for _, d := range []struct {
@@ -96,7 +96,7 @@ func (o *Options) Check() error {
 		{"request-timeout", o.RequestTimeout, time.Millisecond, maxBudget}, {"row-budget", o.RowBudget, time.Millisecond, maxBudget},
 	} {
 		if d.value < d.min || d.value > d.max {
-			return fmt.Errorf("%s: %v is not from %v to %v", d.flag, d.value, d.min, d.max)
+			return fmt.Errorf("%s: %v is out of range; it must be from %v to %v", d.flag, d.value, d.min, d.max)
 		}
 	}
 	return nil
@@ -105,7 +105,7 @@ func (o *Options) Check() error {
 // CheckPattern returns an error if pattern is malformed.
 func CheckPattern(pattern string) error {
 	if _, err := path.Match(pattern, ""); err != nil {
-		return fmt.Errorf("%q is not a pattern such as claims@*", pattern)
+		return fmt.Errorf("%q is not a valid pattern; an example is claims@*", pattern)
 	}
 	return nil
 }

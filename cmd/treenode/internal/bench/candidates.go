@@ -55,7 +55,7 @@ func (w *fixture) candidateRow(name string, clients int, newQuery func() query) 
 			return 1, nil
 		}
 		if n := bytes.Count(a.body, []byte(`"mappings":`)); n != q.candidates || !bytes.HasSuffix(bytes.TrimSpace(a.body), []byte("}")) {
-			return 0, fmt.Errorf("candidates: %d, want %d", n, q.candidates)
+			return 0, fmt.Errorf("the response has %d candidates, want %d", n, q.candidates)
 		}
 		return 1, nil
 	}}
@@ -81,7 +81,7 @@ func (w *fixture) checkCandidates(body []byte, q query) error {
 		return err
 	}
 	if len(a.Candidates) != q.candidates {
-		return fmt.Errorf("%d, want %d", len(a.Candidates), q.candidates)
+		return fmt.Errorf("the response has %d candidates, want %d", len(a.Candidates), q.candidates)
 	}
 	parents := map[string]string{}
 	for _, p := range w.providers {
@@ -101,14 +101,14 @@ func (w *fixture) checkCandidates(body []byte, q query) error {
 				return fmt.Errorf("provider %s does not belong to this workload", uuid)
 			}
 			if a.Summaries[uuid] == nil {
-				return fmt.Errorf("provider %s has no summary", uuid)
+				return fmt.Errorf("the response has no summary of provider %s", uuid)
 			}
 			for class, amount := range allocation.Resources {
 				got[class] += amount
 			}
 		}
 		if fmt.Sprint(got) != fmt.Sprint(want) { // maps are printed in order
-			return fmt.Errorf("a candidate has %v, want %v", got, want)
+			return fmt.Errorf("a candidate allocates %v, want %v", got, want)
 		}
 		if len(candidate.Allocations) != q.providers {
 			return fmt.Errorf("a candidate has %d providers, want %d", len(candidate.Allocations), q.providers)
@@ -207,7 +207,7 @@ var boot = workload{
 				return 0, fmt.Errorf("candidates: %w", err)
 			}
 			if len(found.Candidates) != q.candidates {
-				return 0, fmt.Errorf("candidates: %d, want %d", len(found.Candidates), q.candidates)
+				return 0, fmt.Errorf("the response has %d candidates, want %d", len(found.Candidates), q.candidates)
 			}
 			return 1, w.claimAll(c, found.Candidates[c.random.IntN(len(found.Candidates))].Allocations)
 		}}}

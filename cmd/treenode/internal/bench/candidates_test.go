@@ -29,7 +29,7 @@ func TestCheckCandidates(t *testing.T) {
 		{`LEAF`, `f00`, "does not belong to this workload"},
 		{`, "_G": ["LEAF"]`, ``, "maps 1 groups"},
 		{`"LEAF": {"resources": {"GPU": 1}}`, `"LEAF": {"resources": {"GPU": 1}}, "OTHER": {"resources": {}}`, "has 3 providers"},
-		{`{"allocation_requests": [`, `{"allocation_requests": [{},`, "2, want 1"},
+		{`{"allocation_requests": [`, `{"allocation_requests": [{},`, "2 candidates, want 1"},
 	} {
 		err := w.checkCandidates([]byte(full.Replace(strings.ReplaceAll(fine, c.old, c.with))), q)
 		if err == nil || !strings.Contains(err.Error(), c.want) {

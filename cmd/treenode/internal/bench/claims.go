@@ -129,11 +129,11 @@ func (w *fixture) checkInventories(body []byte, p *provider) error {
 		return fmt.Errorf("inventories: %w", err)
 	}
 	if len(found.Inventories) != len(p.totals) {
-		return fmt.Errorf("inventories: %d classes, want %d", len(found.Inventories), len(p.totals))
+		return fmt.Errorf("the response has inventories of %d classes, want %d", len(found.Inventories), len(p.totals))
 	}
 	for class, total := range p.totals {
 		if got := found.Inventories[w.class(class)].Total; got != total {
-			return fmt.Errorf("inventories: a total of %d, want %d", got, total)
+			return fmt.Errorf("an inventory in the response has a total of %d, want %d", got, total)
 		}
 	}
 	return nil

@@ -29,7 +29,7 @@ const (
 // claimsHeld runs the claims workload while the leases of other claims are being renewed.
 var claimsHeld = workload{
 	name: "claims-held", optIn: true, setup: addFlatHosts,
-	description: fmt.Sprintf("claims as in the workload claims, while %d leases of %v are renewed: by nobody, 100 and %d processes", holdCount, holdLease, holdCount),
+	description: fmt.Sprintf("the claims workload, first alone, then while %d leases of %v are renewed by 100 and by %d processes", holdCount, holdLease, holdCount),
 	rows: func(w *fixture, _ Options) []row {
 		r := &renewers{w: w}
 		var all []row

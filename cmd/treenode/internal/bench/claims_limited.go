@@ -15,7 +15,7 @@ const limitedClients = 64
 // has none.
 var claimsLimited = workload{
 	name: "claims-limited", optIn: true, setup: addFlatHosts,
-	description: "PUT /v1/consumers of new ones, spread over the hosts: of a project without a limit, and of one with a limit that is never reached",
+	description: "PUT /v1/consumers for new consumers, spread over the hosts: in a project without a limit, and in one whose limit is never reached",
 	rows: func(w *fixture, _ Options) []row {
 		of := func(name, project string) row {
 			return row{name: fmt.Sprintf("%s@%d", name, limitedClients), clients: limitedClients, unit: "claims", do: func(c *caller) (int, error) {

@@ -11,7 +11,7 @@ import (
 // clientClaims and clientReads repeat the claims and reads workloads through package client, with all
 // goroutines sharing one Client.
 var clientClaims = workload{
-	name: "client-claims", description: "claims as in the workload claims, by goroutines that share one Go client", setup: addFlatHosts, sharedFixture: true, usesGoClient: true,
+	name: "client-claims", description: "the claims workload, run by goroutines that share one Go client", setup: addFlatHosts, sharedFixture: true, usesGoClient: true,
 	rows: func(w *fixture, o Options) []row {
 		resources := map[string]int64{w.class("DISK"): 1, w.class("MEMORY"): 1, w.class("VCPU"): 1}
 		var all []row
@@ -30,7 +30,7 @@ var clientClaims = workload{
 }
 
 var clientReads = workload{
-	name: "client-reads", description: "inventories of hosts at random, linearizable, by goroutines that share one Go client", setup: addFlatHosts, sharedFixture: true, usesGoClient: true,
+	name: "client-reads", description: "linearizable reads of random hosts' inventories, by goroutines that share one Go client", setup: addFlatHosts, sharedFixture: true, usesGoClient: true,
 	rows: func(w *fixture, _ Options) []row {
 		var all []row
 		for _, n := range []int{1, 16, 64, 256, 1000} {
@@ -41,11 +41,11 @@ var clientReads = workload{
 					return 0, err
 				}
 				if len(found.Inventories) != len(p.totals) {
-					return 0, fmt.Errorf("inventories: %d classes, want %d", len(found.Inventories), len(p.totals))
+					return 0, fmt.Errorf("the response has inventories of %d classes, want %d", len(found.Inventories), len(p.totals))
 				}
 				for class, total := range p.totals {
 					if got := found.Inventories[w.class(class)].Total; got != int64(total) {
-						return 0, fmt.Errorf("inventories: a total of %d, want %d", got, total)
+						return 0, fmt.Errorf("an inventory in the response has a total of %d, want %d", got, total)
 					}
 				}
 				return 1, nil

@@ -19,7 +19,7 @@ const (
 // few queries a small subset of a growing data set. The responses are the same at every size.
 var few = workload{
 	name: "few", optIn: true,
-	description: fmt.Sprintf("GET /usages of a project with %d consumers, and GET /resource_providers with a trait that %d hosts have, by number of other consumers, %d a host",
+	description: fmt.Sprintf("GET /usages of a project with %d consumers, and GET /resource_providers with a trait that %d hosts have, as the number of other consumers grows (%d per host)",
 		fewCount, fewCount, consumersPerHost),
 	rows: func(w *fixture, o Options) []row {
 		claimed := 0 // background consumers created so far
@@ -102,7 +102,7 @@ func (w *fixture) fewUsages(c *caller) (int, error) {
 		return 0, fmt.Errorf("usages: %w", err)
 	}
 	if got := found.Usages["INSTANCE"][w.class("VCPU")]; got != fewCount {
-		return 0, fmt.Errorf("usages: %d of the class, want %d", got, fewCount)
+		return 0, fmt.Errorf("the response has a VCPU usage of %d, want %d", got, fewCount)
 	}
 	return 1, nil
 }
@@ -119,7 +119,7 @@ func (w *fixture) fewProviders(c *caller) (int, error) {
 		return 0, fmt.Errorf("providers: %w", err)
 	}
 	if len(found.Providers) != fewCount {
-		return 0, fmt.Errorf("providers: %d, want %d", len(found.Providers), fewCount)
+		return 0, fmt.Errorf("the response has %d providers, want %d", len(found.Providers), fewCount)
 	}
 	return 1, nil
 }

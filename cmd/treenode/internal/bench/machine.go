@@ -72,7 +72,7 @@ const (
 func fdatasync(dir string) (median time.Duration, err error) {
 	f, err := os.Create(filepath.Join(dir, "fdatasync-probe"))
 	if err != nil {
-		return 0, fmt.Errorf("measure the disk: %w", err)
+		return 0, fmt.Errorf("measuring the disk: %w", err)
 	}
 	defer func() {
 		_ = f.Close()
@@ -88,7 +88,7 @@ func fdatasync(dir string) (median time.Duration, err error) {
 			return 0, err
 		}
 		if err := syncData(f); err != nil {
-			return 0, fmt.Errorf("measure the disk: fdatasync: %w", err)
+			return 0, fmt.Errorf("measuring the disk: fdatasync: %w", err)
 		}
 		elapsed = append(elapsed, time.Since(start))
 	}

@@ -18,7 +18,7 @@ const (
 var questions = workload{
 	name: "questions", optIn: true,
 	description: fmt.Sprintf("the native API's POST /v1/candidates for the best %d hosts, /v1/explain where nothing fits, and /v1/fit of %d flavors; "+
-		"then as many machines with 8 GPUs in 2 NUMA nodes, and the first and the best %[1]d with 2 that are free", bestLimit, fitFlavors),
+		"then searches for the first and the best %[1]d machines with 2 free GPUs, among machines with 8 GPUs in 2 NUMA nodes", bestLimit, fitFlavors),
 	setup: func(w *fixture, o Options) {
 		for i := range o.Hosts {
 			w.addRoot(fmt.Sprintf("host-%d", i), map[string]int{"VCPU": 64 + i%7*16, "MEMORY": 1 << 18, "DISK": 2000 + i%5*500})
@@ -64,7 +64,7 @@ var questions = workload{
 		found := func(body []byte) error {
 			var resp wire.Candidates
 			if err := json.Unmarshal(body, &resp); err != nil || len(resp.Candidates) != min(bestLimit, o.Hosts) || len(resp.Candidates[0].Allocations) != 3 {
-				return fmt.Errorf("gpus: %d candidates: %w", len(resp.Candidates), err)
+				return fmt.Errorf("gpus: unexpected response with %d candidates: %.200s", len(resp.Candidates), body)
 			}
 			return nil
 		}
@@ -76,21 +76,21 @@ var questions = workload{
 			question("best@1", "/v1/candidates", best, func(body []byte) error {
 				var resp wire.Candidates
 				if err := json.Unmarshal(body, &resp); err != nil || len(resp.Candidates) != min(bestLimit, o.Hosts) {
-					return fmt.Errorf("best: %d candidates: %w", len(resp.Candidates), err)
+					return fmt.Errorf("best: unexpected response with %d candidates: %.200s", len(resp.Candidates), body)
 				}
 				return nil
 			}),
 			question("why@1", "/v1/explain", func() any { return newQuery(2, 1<<19) }, func(body []byte) error {
 				var resp wire.Explanation
 				if err := json.Unmarshal(body, &resp); err != nil || resp.Found != 0 || resp.Trees < int64(o.Hosts) {
-					return fmt.Errorf("why: %d of %d trees: %w", resp.Found, resp.Trees, err)
+					return fmt.Errorf("why: unexpected response, in which %d of %d trees fit: %.200s", resp.Found, resp.Trees, body)
 				}
 				return nil
 			}),
 			question("fit@1", "/v1/fit", fit, func(body []byte) error {
 				var resp wire.Fittings
 				if err := json.Unmarshal(body, &resp); err != nil || len(resp.Fittings) != fitFlavors || resp.Fittings[0].Times == 0 {
-					return fmt.Errorf("fit: %d results: %w", len(resp.Fittings), err)
+					return fmt.Errorf("fit: unexpected response with %d results: %.200s", len(resp.Fittings), body)
 				}
 				return nil
 			}),

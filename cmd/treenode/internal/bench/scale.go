@@ -20,7 +20,7 @@ const (
 // scale shows how cost grows with size.
 var scale = workload{
 	name: "scale", optIn: true,
-	description: fmt.Sprintf("PUT /allocations, and GET /allocation_candidates with a trait and an aggregate that 0.1%% have, by number of providers in trees of %d", treeSize),
+	description: fmt.Sprintf("PUT /allocations, and GET /allocation_candidates with a trait and an aggregate that 0.1%% of providers have, as the number of providers grows (%d per tree)", treeSize),
 	rows: func(w *fixture, o Options) []row {
 		aggregate := uuid.NewString()
 		var all []row

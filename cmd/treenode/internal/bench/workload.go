@@ -86,7 +86,7 @@ func selectWorkloads(names []string) ([]workload, error) {
 	}
 	for _, name := range names {
 		if !slices.ContainsFunc(workloads, func(l workload) bool { return l.name == name }) {
-			return nil, fmt.Errorf("no workload %q; see --list", name)
+			return nil, fmt.Errorf("there is no workload %q; see --list", name)
 		}
 	}
 	return chosen, nil

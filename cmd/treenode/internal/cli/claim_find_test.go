@@ -34,7 +34,7 @@ func TestClaimNewFind(t *testing.T) {
 		t.Errorf("%s", list)
 	}
 	out, errs, code := run(t, "", append(strings.Fields("claim new --find VCPU=2 --count 5 --together rack"), "--endpoint", n.URL)...)
-	if code != cmdutil.ExitRejected || !strings.Contains(out, "VCPU=2") || !strings.Contains(errs, "nothing_fits") || !strings.Contains(errs, "the largest has room for 2") {
+	if code != cmdutil.ExitRejected || !strings.Contains(out, "VCPU=2") || !strings.Contains(errs, "nothing_fits") || !strings.Contains(errs, "the best one has room for 2") {
 		t.Errorf("exit code %d\n%s%s", code, out, errs)
 	}
 	out = succeed(t, n, strings.Fields("claim new --group a:VCPU=1 --prefer pack --dry-run")...)

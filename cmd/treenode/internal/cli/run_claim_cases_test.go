@@ -313,7 +313,7 @@ func TestDrainWaitsForJob(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	for name, c := range map[string]struct{ setup, flags, reason string }{
-		"one GPU of two": {"", "--find PGPU=2 --lease 5s", " took gpu-0 from the claim"},
+		"one GPU of two": {"", "--find PGPU=2 --lease 5s", " removed gpu-0 from the claim"},
 		"whole claim":    {"", "--find PGPU=1 --lease 5s", "released it (user admin"},
 		"existing claim": {"claim new gpu-0:PGPU=1 --for 1h --name mine", "--claim mine", "released it (user admin"},
 	} {

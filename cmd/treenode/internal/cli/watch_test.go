@@ -97,7 +97,7 @@ func TestWatchForms(t *testing.T) {
 	store := clienttest.New(t)
 	for _, c := range []struct{ args, want string }{
 		{"--after x", "neither a cursor nor"}, {"--after other:7", "Omit --after"}, {"--after 99", "Omit --after"},
-		{"--kinds claims", "allocation"}, {"--consumer web", `no consumer is called "web"`}, {"--below rack", "no provider rack"},
+		{"--kinds claims", "allocation"}, {"--consumer web", `no consumer is named "web"`}, {"--below rack", "no provider rack"},
 	} {
 		if errs := fails(t, store, cmdutil.ExitRejected, append([]string{"watch"}, strings.Fields(c.args)...)...); !strings.Contains(errs, c.want) {
 			t.Errorf("%s: no %q in %s", c.args, c.want, errs)

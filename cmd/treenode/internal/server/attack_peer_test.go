@@ -159,7 +159,7 @@ func oversize(b *attackEnv) (string, error) {
 		return "", err
 	}
 	output, err := io.ReadAll(tlsClient) // until the node closes the connection
-	if isTimeout(err) || !strings.Contains(string(output), "over the limit") {
+	if isTimeout(err) || !strings.Contains(string(output), "the limit is") {
 		return "", fmt.Errorf("%q, %w", output, err)
 	}
 	return "a call of 4294967295 bytes is over the limit; closed", nil

@@ -331,7 +331,7 @@ func TestReload(t *testing.T) {
 		put(t, config.PeerTLS.Cert, pair.Cert)
 		write(t, c.client(t), c.servers[i].URL(), "meanwhile-"+config.NodeID)
 	}
-	for deadline := time.Now().Add(testTimeout); strings.Count(c.log.String(), "files were read again") < 4; time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); strings.Count(c.log.String(), "reloaded the certificate files") < 4; time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("not all certificates are read again\n%s", c.log)
 		}
