@@ -237,7 +237,7 @@ func TestJoinKnowsTheHardware(t *testing.T) {
 func TestCorrectedAddressOfAFounder(t *testing.T) {
 	l := newInitLab(t)
 	l.must("ops", fmt.Sprintf("treenode init --admin ops --node a=%s --node b=%s", l.address(1), l.address(9)), "")
-	l.invite("ops", "treenode invite a", "a", "this invitation founds a new cluster")
+	l.invite("ops", "treenode invite a", "a", "This invitation will create a new cluster")
 	out := l.must("ops", "treenode invite b --node "+l.address(2)+" >b.invitation", "")
 	l.follow("ops", out, "invite")
 	l.join("b", "b.invitation")

@@ -139,9 +139,9 @@ func reorderVerbFirst(root *cobra.Command, verb string, args []string) ([]string
 	if err != nil || len(left) > 0 || !noun.HasSubCommands() || noun == root {
 		switch verb {
 		case "delete":
-			return nil, cmdutil.Usagef("specify what %q is: treenode provider remove %s, or treenode claim release %[2]s", object, render.ShellQuote(object))
+			return nil, cmdutil.Usagef("cannot tell whether %q is a provider or a claim; use: treenode provider remove %s, or treenode claim release %[2]s", object, render.ShellQuote(object))
 		case "create":
-			return nil, cmdutil.Usagef("specify what %q is, such as: treenode provider create %s", object, render.ShellQuote(object))
+			return nil, cmdutil.Usagef("cannot tell what kind of object %q is; name the kind, as in: treenode provider create %s", object, render.ShellQuote(object))
 		}
 		return append([]string{"provider", "show", object}, rest...), nil
 	}
@@ -157,5 +157,5 @@ func reorderVerbFirst(root *cobra.Command, verb string, args []string) ([]string
 			return append(strings.Fields(cmd.CommandPath())[1:], rest...), nil
 		}
 	}
-	return nil, cmdutil.Usagef("%q has no %s; see \"%s --help\"", noun.Name(), verb, noun.CommandPath())
+	return nil, cmdutil.Usagef("%q has no subcommand %q; see \"%s --help\"", noun.Name(), verb, noun.CommandPath())
 }

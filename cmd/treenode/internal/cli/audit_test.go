@@ -223,7 +223,7 @@ func TestRemoteAudit(t *testing.T) {
 func checkHistory(t *testing.T, must func(...string) string, endpoint string) {
 	t.Helper()
 	shown := must("history", "host-17", "--since", "1h", "--endpoint", endpoint)
-	for _, want := range []string{" created ", " resized ", " removed ", "    ~ host-17 VCPU 8 → 16\n", "    - host-17\n", "Node n1 knows of changes since "} {
+	for _, want := range []string{" created ", " resized ", " removed ", "    ~ host-17 VCPU 8 → 16\n", "    - host-17\n", "The audit log of node n1 goes back to "} {
 		if !strings.Contains(shown, want) {
 			t.Errorf("no %q in\n%s", want, shown)
 		}

@@ -167,7 +167,7 @@ func TestInspectArchive(t *testing.T) {
 		{[]byte("treenode snapshot\n"), nil, cmdutil.ExitCorrupt, "not an archive"},
 		{newer, nil, cmdutil.ExitUsage, "version 2"},
 		{b, []string{"--entries", "1:2"}, cmdutil.ExitUsage, "archive"},
-		{b, []string{"other"}, cmdutil.ExitUsage, "cannot be compared"},
+		{b, []string{"other"}, cmdutil.ExitUsage, "work only on data directories"},
 	} {
 		out, errs, code := run(t, "", append([]string{"inspect", write(c.content)}, c.args...)...)
 		if code != c.code || !strings.Contains(errs, c.want) || out != "" {

@@ -25,8 +25,8 @@ func TestBenchUsage(t *testing.T) {
 		"--duration 1h":                "duration: ",
 		"--target ftp://h":             "target: ",
 		"--compare http://":            "compare: ",
-		"--target h:1 --cpu-profile f": "cpu-profile, dir, node-arg and leader-only",
-		"--target h:1 --leader-only":   "cpu-profile, dir, node-arg and leader-only",
+		"--target h:1 --cpu-profile f": "--cpu-profile, --dir, --node-arg and --leader-only",
+		"--target h:1 --leader-only":   "--cpu-profile, --dir, --node-arg and --leader-only",
 		"--output yaml":                "output: \"yaml\" is not one of table, json",
 	} {
 		_, errs, code := run(t, "", append([]string{"bench"}, strings.Fields(line)...)...)
@@ -86,7 +86,7 @@ func TestBenchCompare(t *testing.T) {
 		t.Errorf("%+v", report.Machine)
 	}
 	out, errs, code = run(t, "", append(short, "--target", fine, "--compare", broken)...)
-	if code != cmdutil.ExitFailure || !strings.Contains(errs, "errors; see the rows") || !strings.Contains(out, "claims@1: error: PUT /allocations/{}: status 409") {
+	if code != cmdutil.ExitFailure || !strings.Contains(errs, "errors; see the errors column") || !strings.Contains(out, "claims@1: error: PUT /allocations/{}: status 409") {
 		t.Errorf("exit code %d: %s%s", code, errs, out)
 	}
 	if !strings.Contains(out, "how many times better") || !strings.Contains(out, "fdatasync") {

@@ -17,5 +17,5 @@ func TestClaimListShowsGrace(t *testing.T) {
 	// The next entry comes a minute later.
 	n.Node.Clock = func(uint64) tree.Time { return tree.Time(time.Now().Add(time.Minute).UnixMicro()) }
 	succeed(t, n, "trait", "create", "CUSTOM_LATER")
-	hasInOrder(t, succeed(t, n, "claim", "list"), "brief", "(grace)", "extra time after an outage")
+	hasInOrder(t, succeed(t, n, "claim", "list"), "brief", "(grace)", "the claim got extra time")
 }

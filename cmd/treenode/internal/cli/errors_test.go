@@ -29,7 +29,7 @@ func TestExitCodes(t *testing.T) {
 		{"provider show", cmdutil.ExitUsage, "PROVIDER is missing: treenode provider show PROVIDER"},
 		{"provider nothing", cmdutil.ExitUsage, "unknown command"},
 		{"provider list --nothing", cmdutil.ExitUsage, "unknown flag"},
-		{"tree --whole", cmdutil.ExitUsage, "PROVIDER is required"},
+		{"tree --whole", cmdutil.ExitUsage, "requires a PROVIDER"},
 		{"tree --output xml", cmdutil.ExitUsage, `output: "xml" is not one of table, wide, json, yaml`},
 		{"tree --consistency lax", cmdutil.ExitUsage, `consistency: "lax" is not one of`},
 		{"tree --timeout 0s", cmdutil.ExitUsage, "timeout: 0s"},

@@ -97,6 +97,11 @@ func TestImportFails(t *testing.T) {
 	if errs := fails(t, to, cmdutil.ExitRejected, "import", "--from", from.URL, "--from-noauth"); !strings.Contains(errs, "--resume to continue") {
 		t.Error(errs)
 	}
+	for _, flag := range []string{"--prune", "--merge"} { // neither can be combined with --resume
+		if errs := fails(t, to, cmdutil.ExitRejected, "import", "--from", from.URL, "--from-noauth", flag); !strings.Contains(errs, "command again to continue") {
+			t.Errorf("%s: %s", flag, errs)
+		}
+	}
 }
 
 func TestImportUsage(t *testing.T) {
@@ -116,7 +121,7 @@ func TestImportUsage(t *testing.T) {
 		{"--from http://x --from-token-file " + token, "has several lines"},
 		{"--from http://x --from-noauth --from-cacert " + token, "not a PEM file"},
 		{"--from http://x --from-noauth --from-concurrency 65", "must be from 1 to 64"},
-		{"--from http://x --from-noauth --resume --merge", "mutually exclusive"},
+		{"--from http://x --from-noauth --resume --merge", "only one of"},
 		{"--from http://x --from-noauth --verify --prune", "verify: "},
 		{"--file " + token, "line 1: "},
 		{"--file " + token + ".none", "file: "},

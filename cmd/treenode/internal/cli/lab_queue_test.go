@@ -22,7 +22,7 @@ func TestLabQueue(t *testing.T) {
 
 	first := l.startJob("ann", "big", "a.sh", "--gpus=1", "--for=48h", "--grace=1s", long).awaitOutput("got big")
 	large := l.startJob("bob", "big", "b.sh", "--gpus=2", "--model=h100", long).awaitOutput("big is reserved for you until enough is free there; expected start")
-	sweep := l.startJob("ann", "big", "s.sh", "--gpus=1", "--grace=10h", long).awaitOutput("1 before you; what is free is reserved for them").awaitOutput("with --for 1d13h or less")
+	sweep := l.startJob("ann", "big", "s.sh", "--gpus=1", "--grace=10h", long).awaitOutput("1 before you; the free resources are reserved for those before you").awaitOutput("with --for 1d13h or less")
 	cordoned := l.startJob("cyd", "old", "c.sh", "--gpus=1", long).awaitOutput("old is out of service (cordoned: repair)")
 	l.expect("cyd", "status big",
 		"HOST GPU MODEL USER *", "big * H100 80GB ann *", "big * H100 80GB reserved for bob, starts in *",

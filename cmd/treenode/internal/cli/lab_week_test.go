@@ -35,7 +35,7 @@ func TestWeekInALab(t *testing.T) {
 	l.addHost("gpu-3", 2, "NVIDIA GeForce RTX 4090", 24564)
 	l.addHost("gpu-4", 1, "Tesla T4", 15360)
 	l.expect("eva", "status", header, "gpu-1 0-7 H100 80GB free", "gpu-2 0-3 A100 40GB free", "gpu-3 0-1 RTX 4090 24GB free", "gpu-4 0 T4 16GB free")
-	l.expect("eva", "usage --since 7d", "No GPU-hours from *", "Note: the audit of node n* has nothing before *")
+	l.expect("eva", "usage --since 7d", "No GPU-hours from *", "Note: the audit log of node n* has nothing before *")
 	monday := l.watchCursor()
 
 	// Tuesday: eva starts a job whose name would clear the screen, and bob claims two GPUs.

@@ -11,9 +11,9 @@ import (
 func TestUsageSinceRejectsBadFlags(t *testing.T) {
 	n := clienttest.New(t)
 	for flags, want := range map[string]string{
-		"--by model":                "add --since 30d",
-		"--until 1d":                "--since is required",
-		"--since=":                  "it is empty",
+		"--by model":                "such as --since 30d",
+		"--until 1d":                "requires --since",
+		"--since=":                  "--since is empty",
 		"--since lately":            "is not a duration",
 		"--since 1d --until 2d":     "is not after --since",
 		"--since 1d --until soon":   "until: ",

@@ -214,7 +214,7 @@ func TestUserCommandsPointOutSurprises(t *testing.T) {
 		{"user,add,Ann", 0, []string{`"Ann" looks like "ann"`}},
 		{"user,add,GONE", 0, []string{`"GONE" looks like "gone"`}},
 		{"user,add,max,--project,vision ", 0, []string{`"vision " looks like "vision"`}},
-		{"user,add,pia,--project, new", 0, []string{"blanks at an end"}},
+		{"user,add,pia,--project, new", 0, []string{"leading or trailing spaces"}},
 		{"user,set,pia,--project,Speech", 0, []string{`"Speech" looks like "speech"`}},
 		{"user,add,gone", 0, []string{"inherits the claims", "left-behind", "inherits the limits", "VCPU=4", "duration=2h"}},
 		{"user,add,eva,--project,default", 0, nil},

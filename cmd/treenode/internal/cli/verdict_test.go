@@ -33,7 +33,7 @@ func TestWhyByMachine(t *testing.T) {
 	}
 	succeed(t, n, "apply", "-f", farm)
 	succeed(t, n, "claim", "new", "gpus-1:PGPU=2", "--name", "train-7")
-	if got, want := why("PGPU=1", "--trait", "CUSTOM_GPU_80GB"), `Nothing is free on 2 machines: 1 is taken, 1 can never fit it.
+	if got, want := why("PGPU=1", "--trait", "CUSTOM_GPU_80GB"), `Nothing is free on 2 machines: 1 is taken, 1 can never fit the request.
   host-1  taken: PGPU=2 on gpus-1 by train-7 since 09:12
   host-2  never: no trait CUSTOM_GPU_80GB
 `; got != want {
@@ -49,7 +49,7 @@ func TestWhyByMachine(t *testing.T) {
 `; got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
-	if got := why("PGPU=3"); got != `None of 2 machines can ever fit it.
+	if got := why("PGPU=3"); got != `The request can never fit on any of 2 machines.
   host-1  never: only PGPU=2 in total
   host-2  never: only PGPU=2 in total
 ` && !strings.Contains(got, "host-2  never: only PGPU=2 in total\n  host-1") {

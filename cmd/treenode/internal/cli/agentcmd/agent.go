@@ -73,10 +73,10 @@ func NewAgent() *cobra.Command {
 				return cmdutil.Usagef("the agent needs Linux: it reads the hardware from /proc and /sys")
 			}
 			if o.Interval < minInterval {
-				return cmdutil.Usagef("interval: %v is less than %v", o.Interval, minInterval)
+				return cmdutil.Usagef("--interval: %v must be at least %v", o.Interval, minInterval)
 			}
 			if err := o.Ignored.Check(); err != nil {
-				return cmdutil.Usagef("ignore-program: %w", err)
+				return cmdutil.Usagef("--ignore-program: %w", err)
 			}
 			s, err := session.Connect(cmd)
 			if err != nil {

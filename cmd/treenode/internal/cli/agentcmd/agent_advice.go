@@ -16,13 +16,13 @@ import (
 func explainHostConflict(s *session.Session, err error) error {
 	if errors.Is(err, agent.ErrNotCovered) {
 		return &cmdutil.MessageError{Err: err, Text: treeview.Printable(err.Error()) +
-			"\nA cloned machine needs a machine-id of its own. If this one was renamed, run the agent once with --adopt and an administrator's token." +
-			"\nIf that provider lists what is not its own, an administrator can find its host (treenode tree PROVIDER), revoke that host's token" +
+			"\nA cloned machine needs a machine-id of its own. If this machine was only renamed, run the agent once with --adopt and an administrator's token." +
+			"\nIf the other provider wrongly lists this machine's hardware, an administrator can find its host (treenode tree PROVIDER), revoke that host's token" +
 			" (treenode user remove agent:HOST), and remove the identifier (treenode device remove PROVIDER " + hardware.ClassID + ":IDENTIFIER)." +
-			"\nOr start this agent with --identity and a text of your choice, now and at every later start."}
+			"\nOr give this machine an identity of your choice: pass --identity TEXT at every start of the agent."}
 	}
 	if errors.Is(err, agent.ErrNameNotCovered) {
-		return fmt.Errorf("%w\nIf that provider is this machine, use the token of its agent. Otherwise an administrator can rename it, or invite this machine under another name", err)
+		return fmt.Errorf("%w\nIf that provider is this machine, use the token of its agent. Otherwise an administrator can rename the provider, or invite this machine under another name", err)
 	}
 	var e *agent.HostError
 	if !errors.As(err, &e) {
@@ -43,10 +43,10 @@ func explainHostConflict(s *session.Session, err error) error {
 		fmt.Fprintf(&b, " If they are the same host, take over that provider and its claims:\n  %s", s.CommandLine("--once", "true", "--adopt", "true"))
 	}
 	if len(distinguishingFlags) > 0 {
-		fmt.Fprintf(&b, "\nIf they are different hosts, distinguish this one, now and at every later start:\n  %s", s.CommandLine(distinguishingFlags...))
+		fmt.Fprintf(&b, "\nIf they are different hosts, start this agent with these flags from now on:\n  %s", s.CommandLine(distinguishingFlags...))
 	}
 	if e.SameIdentity {
-		b.WriteString("\nor give it a machine-id of its own (man machine-id), which other programs need too.")
+		b.WriteString("\nOr give this machine a machine-id of its own (see man machine-id); other programs also need it to be unique.")
 	}
 	return &cmdutil.CodeError{Code: cmdutil.ExitRejected, Err: &cmdutil.MessageError{Text: b.String(), Err: err}}
 }

@@ -185,7 +185,7 @@ func printUnchanged(s *session.Session, f *Farm) error {
 	err := s.Show(wire.Result{}, func(out io.Writer) error {
 		text := "Nothing to change: the cluster matches the file.\n"
 		if len(f.kept)+len(f.unspecified) > 0 {
-			text = "The file changes nothing, but omits some of what the cluster has:\n"
+			text = "The file changes nothing, but the cluster has items that the file does not list:\n"
 		}
 		_, err := io.WriteString(out, text)
 		return err
@@ -243,7 +243,7 @@ func confirmRemoval(ctx context.Context, s *session.Session, p *plan) error {
 		return nil
 	}
 	if !render.IsTerminal(s.Cmd.OutOrStdout()) {
-		return cmdutil.Usagef("prune: there is no terminal to confirm the removals: review them with \"treenode diff --prune\", then add --yes")
+		return cmdutil.Usagef("--prune: there is no terminal to confirm the removals: review them with \"treenode diff --prune\", then add --yes")
 	}
 	if err := s.ShowResult(p.check(ctx, s)); err != nil {
 		return err

@@ -45,7 +45,7 @@ func (p *plan) commit(ctx context.Context, s *session.Session) (wire.Result, err
 		if err != nil {
 			done, next := strconv.Itoa(i), "run the command again to apply the rest:"
 			if client.IsRejected(err) {
-				next = "the cluster has changed since the check. Resolve the conflict, then " + next
+				next = "the cluster changed while the file was being applied. Resolve the conflict, then " + next
 			} else if client.IsUnknown(err) {
 				done += " or " + strconv.Itoa(i+1)
 			}
@@ -73,7 +73,7 @@ func rerunLine(s *session.Session) string {
 	id := " --request-id " + render.ShellQuote(s.Cmd.Flag("request-id").Value.String())
 	line := "\n  " + strings.Replace(s.CommandLine(), id, "", 1)
 	if paths, err := s.Cmd.Flags().GetStringArray("file"); err == nil && slices.Contains(paths, "-") {
-		line += "\nGive it the same standard input."
+		line += "\nPass the same file on standard input again."
 	}
 	return line
 }

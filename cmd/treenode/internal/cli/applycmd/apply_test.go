@@ -165,7 +165,7 @@ func TestRerunWithRequestID(t *testing.T) {
 				clienttest.LostAnswer(next, w, r)
 			})
 			_, err = execute(t, NewApply(), store.URL, file, "-f", "-", "--request-id", id)
-			if want := "\n  apply --endpoint " + store.URL + " --file -\nGive it the same standard input."; err == nil || !strings.HasSuffix(err.Error(), want) {
+			if want := "\n  apply --endpoint " + store.URL + " --file -\nPass the same file on standard input again."; err == nil || !strings.HasSuffix(err.Error(), want) {
 				t.Fatalf("got %v, want an error that ends with %s", err, want)
 			}
 			store.Always(nil)
@@ -214,7 +214,7 @@ func TestFarmFileWithUUIDsIsExact(t *testing.T) {
 		"rename a root host":       {change: []wire.Op{rename("alone", "x")}},
 		"swap names":               {change: []wire.Op{rename("h00", "x"), rename("h01", "h00"), rename("x", "h01")}},
 		"rename and reuse":         {change: []wire.Op{rename("h00", "x"), create("h00", "site")}},
-		"a new root with the name": {change: []wire.Op{rename("h00", "x"), create("h00", "")}, refusal: "has this name now"},
+		"a new root with the name": {change: []wire.Op{rename("h00", "x"), create("h00", "")}, refusal: "already has this name"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			store := clienttest.New(t)

@@ -149,7 +149,7 @@ func (f *Farm) checkRenamedDevice(p *providerSpec, d client.ProviderData, others
 			advice = f.renameCommand(now, old) + "\n  " + advice
 		}
 		return f.duplicateError(p, fmt.Sprintf("%s already has this device under the host's old name, as %s", parentRef.Name, o.Name), o.Name,
-			"Rename the host's descendants first:\n  "+advice)
+			"Rename the providers below the host first:\n  "+advice)
 	}
 	return nil
 }

@@ -96,12 +96,12 @@ func (f *Farm) readContent(path string) ([]byte, error) {
 	var content bytes.Buffer
 	switch path {
 	case "":
-		return nil, cmdutil.Usagef("file: -f FILE is required")
+		return nil, cmdutil.Usagef("-f FILE is required")
 	case "-":
 	default:
 		file, err := os.Open(path)
 		if err != nil {
-			return nil, cmdutil.Usagef("file: %w", err)
+			return nil, cmdutil.Usagef("--file: %w", err)
 		}
 		defer file.Close() //nolint:errcheck // opened read-only
 		if info, err := file.Stat(); err == nil {

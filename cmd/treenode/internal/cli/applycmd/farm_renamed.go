@@ -115,7 +115,7 @@ func (f *Farm) freeNames(ctx context.Context) error {
 func (f *Farm) checkDisplaced() error {
 	for _, d := range f.displaced {
 		if f.tree.Exists(d.holder) && !f.inFile[d.holder] {
-			return cmdutil.Usagef("%w", d.by.source.Refuse("%s: provider %s has this name now, and --prune does not cover it. Nothing was changed.\n"+
+			return cmdutil.Usagef("%w", d.by.source.Refuse("%s: provider %s already has this name, and --prune would not remove it. Nothing was changed.\n"+
 				"Rename or remove that provider, or keep it by deleting this entry's uuid.", treeview.Printable(d.by.Name), d.holder))
 		}
 	}

@@ -343,6 +343,6 @@ func (p *planner) tooLargeError(group *step) error {
 	} else {
 		name = group.additions[0].name
 	}
-	return cmdutil.Usagef("the changes to %q and the providers connected with it must be made together, but exceed one transaction (%d operations or 2 MiB): "+
-		"apply a part of them first. Nothing was changed", name, p.limit.ops)
+	return cmdutil.Usagef("the changes to %q and the providers connected with it must be made together, but are too large for one transaction (%d operations or 2 MiB): "+
+		"split the file and apply it in parts. Nothing was changed", name, p.limit.ops)
 }

@@ -34,7 +34,7 @@ func (f *Farm) unmarkedNotes() []string {
 		}
 		parent, err := f.tree.Data(id)
 		if err == nil && !isHost(parent.Inventories) {
-			lines = append(lines, fmt.Sprintf("no provider in %s is marked as a machine, so one claim may span several hosts: %s", parent.Name, f.Session.WithConnection(search.MarkCommand(below[id]))))
+			lines = append(lines, fmt.Sprintf("no provider in %s is marked as a machine, so one claim may span several hosts. To mark the machines: %s", parent.Name, f.Session.WithConnection(search.MarkCommand(below[id]))))
 		}
 	}
 	return lines

@@ -18,7 +18,7 @@ import (
 
 var (
 	errBrokenAudit  = errors.New("the audit log failed verification")
-	errAuditsDiffer = errors.New("the audits differ")
+	errAuditsDiffer = errors.New("the audit logs differ")
 )
 
 // NewAudit returns the "audit" command.
@@ -73,7 +73,7 @@ func offlineSession(cmd *cobra.Command) (*session.Session, error) {
 		return nil, err
 	}
 	s := session.Offline(cmd, format)
-	s.StopProgress = render.Progress(cmd.ErrOrStderr(), "reading the audit")
+	s.StopProgress = render.Progress(cmd.ErrOrStderr(), "reading the audit log")
 	return s, nil
 }
 
@@ -138,7 +138,7 @@ func auditPairs(r *audit.Report) [][]string {
 	}
 	pairs := [][]string{
 		{"audit", r.Dir}, {"node", render.OrDash(r.Node)}, {"cluster", render.OrDash(r.Cluster)},
-		{"lines", fmt.Sprintf("%d in %s, %d of changes; the chain starts %s", r.Lines, render.Count(int64(r.Files), "file"), r.Changes, begins)},
+		{"lines", fmt.Sprintf("%d in %s, of which %d record changes; the chain starts %s", r.Lines, render.Count(int64(r.Files), "file"), r.Changes, begins)},
 	}
 	if r.First > 0 {
 		entries := fmt.Sprintf("%d to %d", r.First, r.Last)
@@ -151,7 +151,7 @@ func auditPairs(r *audit.Report) [][]string {
 		pairs = append(pairs, []string{render.FirstLabel(i, "not applied", "one by one"), fmt.Sprintf("%d to %d, received as a snapshot", g[0], g[1])})
 	}
 	if r.Torn > 0 {
-		pairs = append(pairs, []string{"torn", fmt.Sprintf("%d lines, by a crash, and written again", r.Torn)})
+		pairs = append(pairs, []string{"torn", fmt.Sprintf("%d lines were cut off by a crash and written again", r.Torn)})
 	}
 	if r.Rewound > 0 {
 		pairs = append(pairs, []string{"rewound", fmt.Sprintf("%d times: later entries replaced earlier ones", r.Rewound)})
@@ -182,7 +182,7 @@ func comparisonPairs(c *audit.Comparison) [][]string {
 // recordSummary formats a record as one line.
 func recordSummary(r *audit.Record) string {
 	if r == nil {
-		return "has no record there"
+		return "has no record at that index"
 	}
 	resp := api.ShowAudit(r)
 	return strings.Join(append(auditRow(&resp), changeLines(&resp, nil)...), "  ")

@@ -208,7 +208,7 @@ func auditRow(r *wire.AuditRecord) []string {
 		targets += fmt.Sprintf(" and %d more", r.MoreTargets)
 	}
 	if r.Replayed {
-		outcome += fmt.Sprintf(" before, at %d", r.FirstIndex)
+		outcome += fmt.Sprintf(" earlier, at index %d", r.FirstIndex)
 	}
 	if r.Kind != string(audit.Change) && r.Kind != string(audit.Request) {
 		operation = describeMarker(r)

@@ -93,13 +93,13 @@ func isDefiniteChange(r wire.AuditRecord) bool {
 func printUnknownSubject(s *session.Session, out io.Writer, subject string, h *wire.History, since time.Time) error {
 	text := fmt.Sprintf("No provider, consumer or project named %s has existed since %s", subject, render.Timestamp(since))
 	if !since.After(h.KnownSince) {
-		text = fmt.Sprintf("No provider, consumer or project named %s has existed since %s (index %d), where the audit of node "+
+		text = fmt.Sprintf("No provider, consumer or project named %s has existed since %s (index %d), when the audit log of node "+
 			"%s begins",
 			subject, render.Timestamp(h.KnownSince), h.KnownIndex, h.Node)
 	}
 	text += ".\n"
 	if uncertain := len(h.Records); uncertain > 0 {
-		text += fmt.Sprintf("The audit log is incomplete for %d changes and gaps since then: -o json lists them.\n", uncertain)
+		text += fmt.Sprintf("Since then, the audit log has %d gaps or incomplete records that might concern this name; -o json lists them.\n", uncertain)
 	}
 	if near := s.Suggest(subject, lookup.ProviderNames); near != "" {
 		text += near + "\n"
@@ -146,7 +146,7 @@ func coverageNote(subject string, h *wire.History, since time.Time) string {
 	case since.After(h.KnownSince):
 		return "That is all since " + render.Timestamp(since) + "."
 	case len(h.Records) == 0:
-		return fmt.Sprintf("Nothing happened to %s since %s (index %d), where the audit of node %s begins.", subject, render.Timestamp(h.KnownSince), h.KnownIndex, h.Node)
+		return fmt.Sprintf("Nothing happened to %s since %s (index %d), when the audit log of node %s begins.", subject, render.Timestamp(h.KnownSince), h.KnownIndex, h.Node)
 	}
-	return fmt.Sprintf("Node %s knows of changes since %s (index %d).", h.Node, render.Timestamp(h.KnownSince), h.KnownIndex)
+	return fmt.Sprintf("The audit log of node %s goes back to %s (index %d).", h.Node, render.Timestamp(h.KnownSince), h.KnownIndex)
 }

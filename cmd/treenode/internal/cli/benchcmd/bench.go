@@ -123,14 +123,14 @@ func (o *benchFlags) check() error {
 	}
 	for _, pattern := range append(o.skip, o.skipOnCompare...) {
 		if err := bench.CheckPattern(pattern); err != nil {
-			return cmdutil.Usagef("skip: %w", err)
+			return cmdutil.Usagef("--skip: %w", err)
 		}
 	}
 	if o.nodes < 1 || o.nodes > maxNodes {
-		return cmdutil.Usagef("nodes: %d must be from 1 to %d", o.nodes, maxNodes)
+		return cmdutil.Usagef("--nodes: %d must be from 1 to %d", o.nodes, maxNodes)
 	}
 	if len(o.targets) > 0 && (o.profile != "" || o.dir != "" || o.leaderOnly || len(o.nodeArgs) > 0) {
-		return cmdutil.Usagef("cpu-profile, dir, node-arg and leader-only cannot be combined with --target")
+		return cmdutil.Usagef("--cpu-profile, --dir, --node-arg and --leader-only cannot be combined with --target")
 	}
 	for flag, urls := range map[string][]string{"target": o.targets, "compare": o.compare} {
 		if len(urls) > 0 {
@@ -159,7 +159,7 @@ func runBench(cmd *cobra.Command, o benchFlags) error {
 		dir = os.TempDir()
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return cmdutil.Usagef("dir: %w", err)
+		return cmdutil.Usagef("--dir: %w", err)
 	}
 	machine, err := bench.ReadMachine(dir, cmdutil.Version)
 	if err != nil {
@@ -193,7 +193,7 @@ func runBench(cmd *cobra.Command, o benchFlags) error {
 		n += r.Errors()
 	}
 	if n > 0 {
-		return fmt.Errorf("%d errors; see the rows", n)
+		return fmt.Errorf("the benchmark had %d errors; see the errors column", n)
 	}
 	return nil
 }

@@ -58,7 +58,7 @@ func addCertFlags(cmd *cobra.Command, dir *string, days *int, defaultDays int) {
 
 func expiryAfterDays(days int) (time.Time, error) {
 	if days < 1 || days > maxDays {
-		return time.Time{}, cmdutil.Usagef("days: %d must be from 1 to %d", days, maxDays)
+		return time.Time{}, cmdutil.Usagef("--days: %d must be from 1 to %d", days, maxDays)
 	}
 	return time.Now().Add(time.Duration(days) * 24 * time.Hour), nil
 }
@@ -112,7 +112,7 @@ func newCertNode() *cobra.Command {
 				return err
 			}
 			if len(hosts) == 0 {
-				return cmdutil.Usagef("host: at least one name or address of the node is required")
+				return cmdutil.Usagef("--host: at least one name or address of the node is required")
 			}
 			peers, peersPEM, err := loadAuthority(dir, peerCAFile)
 			if err != nil {
@@ -134,7 +134,7 @@ func newCertNode() *cobra.Command {
 			}
 			server, err := api.NewServer(args[0], all, until)
 			if err != nil {
-				return cmdutil.Usagef("host: %w", err)
+				return cmdutil.Usagef("--host: %w", err)
 			}
 			if out == "" {
 				out = filepath.Join(dir, args[0])
@@ -211,7 +211,7 @@ func newCertRevoke() *cobra.Command {
 			path := filepath.Join(dir, peerCRLFile)
 			old, err := os.ReadFile(path)
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return cmdutil.Usagef("dir: %w", err)
+				return cmdutil.Usagef("--dir: %w", err)
 			}
 			var revoked []*x509.Certificate
 			for _, name := range args {
@@ -357,11 +357,11 @@ func loadAuthority(dir, name string) (*certs.Authority, []byte, error) {
 	base := filepath.Join(dir, name)
 	cert, err := os.ReadFile(base + ".crt")
 	if err != nil {
-		return nil, nil, cmdutil.Usagef("dir: %w; create the CAs with \"treenode cert ca\"", err)
+		return nil, nil, cmdutil.Usagef("--dir: %w; create the CAs with \"treenode cert ca\"", err)
 	}
 	key, err := os.ReadFile(base + ".key")
 	if err != nil {
-		return nil, nil, cmdutil.Usagef("dir: %w", err)
+		return nil, nil, cmdutil.Usagef("--dir: %w", err)
 	}
 	a, err := certs.LoadAuthority(certs.Pair{Cert: cert, Key: key})
 	if err != nil {

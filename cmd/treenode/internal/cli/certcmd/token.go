@@ -48,7 +48,7 @@ func (b *identityFlags) add(cmd *cobra.Command) {
 func (b *identityFlags) fillEntry(e statictoken.Entry) (statictoken.Entry, error) {
 	e.User, e.Project, e.Roles, e.System = b.user, b.project, b.roles, b.system
 	if b.lifetime < 0 {
-		return e, cmdutil.Usagef("lifetime: %v is negative", b.lifetime)
+		return e, cmdutil.Usagef("--lifetime: %v is negative", b.lifetime)
 	}
 	if b.lifetime > 0 {
 		ends := time.Now().Add(b.lifetime).UTC().Truncate(time.Second)
@@ -89,7 +89,7 @@ func newTokenNew() *cobra.Command {
 					return err
 				})
 				if err != nil {
-					return cmdutil.Usagef("file: %w", err)
+					return cmdutil.Usagef("--file: %w", err)
 				}
 				return nil
 			}
@@ -161,14 +161,14 @@ const rolesHelp = "Roles:\n" +
 func (b *identityFlags) warnOfRoles(w io.Writer) {
 	known := strings.Join(policy.Roles(), ", ")
 	if len(b.roles) == 0 {
-		render.Linef(w, "warning: a token without --roles may do nothing by default; the roles are %s", known)
+		render.Linef(w, "warning: a token without --roles has no rights under the default policy; the roles are %s", known)
 	}
 	for _, role := range b.roles {
 		switch role = strings.ToLower(role); {
 		case !slices.Contains(policy.Roles(), role):
 			render.Linef(w, "warning: the role %q gives no rights unless your policy file names it; the roles are %s", role, known)
 		case b.project == "" && (role == policy.RoleUser || role == "member"):
-			render.Linef(w, "warning: the role %s can claim only with --project", role)
+			render.Linef(w, "warning: a token with the role %s cannot claim without a project; add --project", role)
 		}
 	}
 }

@@ -43,7 +43,7 @@ func cancelWaiting(ctx context.Context, s *session.Session, refs []string, notFo
 		return notFound
 	}
 	if unmatched != "" {
-		return cmdutil.Usagef("%q is not a waiting claim; cancel waiting claims and release others in separate commands", unmatched)
+		return cmdutil.Usagef("%q is not a waiting claim, but other arguments are; release waiting and granted claims in separate commands", unmatched)
 	}
 	verb := "would cancel"
 	if s.Cmd.Flag("dry-run").Value.String() != "true" {

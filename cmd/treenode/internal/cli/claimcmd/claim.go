@@ -70,7 +70,7 @@ func claimNew() *cobra.Command {
 				return findAndClaim(ctx, s, &searchFlags, claim, name, forSeconds, wait)
 			}
 			if wait != 0 {
-				return cmdutil.Usagef("wait: requires --find")
+				return cmdutil.Usagef("--wait: requires --find")
 			}
 			id, err := uuid.NewRandom()
 			if err != nil {

@@ -30,11 +30,11 @@ func findAndClaim(ctx context.Context, s *session.Session, q *search.ClaimFlags,
 		return err
 	}
 	if q.Count < 1 || q.Count > wire.FindClaimMax {
-		return cmdutil.Usagef("count: %d is not from 1 to %d", q.Count, wire.FindClaimMax)
+		return cmdutil.Usagef("--count: %d must be from 1 to %d", q.Count, wire.FindClaimMax)
 	}
 	query.Prefer = q.Prefer
 	if wait < 0 {
-		return cmdutil.Usagef("wait: %v must not be negative", wait)
+		return cmdutil.Usagef("--wait: %v must not be negative", wait)
 	}
 	claim := wire.FindClaim{
 		Question: query, Count: int64(q.Count), Name: name, Project: owner.Project, User: owner.User, Type: owner.Type, Spread: q.Spread, Together: q.Together,
@@ -155,7 +155,7 @@ func printRunHints(ctx context.Context, s *session.Session, out io.Writer, consu
 		previous = machines
 	}
 	if more := len(consumers) - maxRunHints; more > 0 && b.Len() > 0 {
-		fmt.Fprintf(&b, "The same goes for the other %d claims, each on its machine.\n", more)
+		fmt.Fprintf(&b, "Use the other %d claims in the same way, each on its own machine.\n", more)
 	}
 	_, err := io.WriteString(out, b.String())
 	return err

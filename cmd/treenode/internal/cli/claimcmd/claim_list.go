@@ -36,10 +36,10 @@ func claimList() *cobra.Command {
 				filter.Provider = args[0]
 			}
 			if filter.Provider != "" && filter.Below != "" {
-				return cmdutil.Usagef("%s and --below cannot be combined", filter.Provider)
+				return cmdutil.Usagef("give either a provider (%s) or --below, not both", filter.Provider)
 			}
 			if limit < 0 {
-				return cmdutil.Usagef("limit: %d is negative", limit)
+				return cmdutil.Usagef("--limit: %d is negative", limit)
 			}
 			if err := s.Terms.ResolveIn(ctx, &filter); err != nil {
 				return err
@@ -81,12 +81,12 @@ func claimList() *cobra.Command {
 					return err
 				}
 				if ok {
-					render.Linef(out, "\nThis list shows only those of your own and your project's claims that have an end. The role user sees all claims.")
+					render.Linef(out, "\nYour role shows only your own and your project's claims, and only those that expire. Seeing all claims needs the role \"user\".")
 				}
 				if !more {
 					return nil
 				}
-				_, err := io.WriteString(out, "\nThere are more; --limit shows them.\n")
+				_, err := io.WriteString(out, "\nThere are more; raise --limit to see them.\n")
 				return err
 			})
 		}),

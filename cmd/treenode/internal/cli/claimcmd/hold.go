@@ -28,7 +28,7 @@ func forFlagSeconds(cmd *cobra.Command, end time.Duration) (int64, error) {
 	}
 	seconds := int64((end + time.Second - 1) / time.Second)
 	if end <= 0 || seconds > wire.ForSecondsMax {
-		return 0, cmdutil.Usagef("for: %s is not from 1 second to 10 years", render.Duration(end))
+		return 0, cmdutil.Usagef("--for: %s must be from 1 second to 10 years", render.Duration(end))
 	}
 	return seconds, nil
 }

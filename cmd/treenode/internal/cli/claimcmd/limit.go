@@ -48,13 +48,13 @@ func (o *limitOwner) parse(ctx context.Context, s *session.Session, args []strin
 	case forUser && o.everyUser:
 		return nil, cmdutil.Usagef("use only one of --user and --every-user")
 	case forUser && o.user == "":
-		return nil, cmdutil.Usagef("user: the name is empty")
+		return nil, cmdutil.Usagef("--user: the name is empty")
 	case forUser:
 		o.user = s.Terms.Resolve(ctx, "user", []string{o.user})[0]
 	case o.everyUser:
 		o.user = wire.EveryUser
 	case len(args) < 2:
-		return nil, cmdutil.Usagef("a PROJECT, --user NAME or --every-user is needed before the classes")
+		return nil, cmdutil.Usagef("say whom the limit is for: give a PROJECT before the classes, or use --user NAME or --every-user")
 	default:
 		o.project, args = s.Terms.Resolve(ctx, "project", args[:1])[0], args[1:]
 	}
@@ -142,7 +142,7 @@ func parseLimit(class, text string) (int64, error) {
 		return 0, cmdutil.Usagef("duration: %w", err)
 	}
 	if d < time.Second || d > wire.ForSecondsMax*time.Second {
-		return 0, cmdutil.Usagef("duration: %s is not from 1 second to 10 years", text)
+		return 0, cmdutil.Usagef("duration: %s must be from 1 second to 10 years", text)
 	}
 	return int64(d / time.Second), nil
 }
@@ -202,7 +202,7 @@ func changeLimits(ctx context.Context, s *session.Session, ops []wire.Op) error 
 // explainOldNode rewords the error of a node that has no routes for user limits.
 func explainOldNode(err error) error {
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Code == wire.CodeNotFound {
-		e.Message = "this node runs a version without limits for users; upgrade all members of the cluster first"
+		e.Message = "this node's version does not support user limits; upgrade all members of the cluster first"
 	}
 	return err
 }

@@ -31,7 +31,7 @@ func limitList() *cobra.Command {
 				return listLimits(ctx, s, strings.Join(s.Terms.Resolve(ctx, "project", args), ""))
 			}
 			if len(args) > 0 {
-				return cmdutil.Usagef("the limits of users count across all projects: leave out %q", args[0])
+				return cmdutil.Usagef("user limits apply across all projects, so omit the project %q", args[0])
 			}
 			limits, err := s.UserLimits(ctx, s.Terms.Resolve(ctx, "user", []string{user})[0])
 			if err != nil {

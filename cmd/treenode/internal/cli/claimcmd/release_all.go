@@ -50,9 +50,9 @@ func (f personFlags) check(s *session.Session, args []string) error {
 	case f.mine && f.user != "":
 		return cmdutil.Usagef("use only one of --mine and --user")
 	case f.given() && len(args) > 0:
-		return cmdutil.Usagef("claims cannot be named together with --mine or --user")
+		return cmdutil.Usagef("either name the claims to release, or use --mine or --user, not both")
 	case f.given() && s.Cmd.Flags().Changed("request-id"):
-		return cmdutil.Usagef("--mine and --user send several requests, so they take no --request-id; repeat the command if it fails")
+		return cmdutil.Usagef("--request-id cannot be combined with --mine or --user; if the command fails, it is safe to run it again")
 	case !f.given() && f.waiting:
 		return cmdutil.Usagef("--waiting needs --mine or --user")
 	case !f.given() && len(args) == 0:
@@ -73,7 +73,7 @@ func releaseAll(ctx context.Context, s *session.Session, f personFlags) error {
 		found = len(result.Canceled) + len(result.Released)
 		err = result.cancelWaiting(ctx, s, who)
 		if client.CodeOf(err) == wire.CodeForbidden && f.mine { // a member sees no queue, but can release
-			err = fmt.Errorf("waiting claims were not canceled; stop the programs that wait: %w", err)
+			err = fmt.Errorf("your waiting claims could not be canceled; stop the commands that are waiting for them: %w", err)
 		} else if err != nil {
 			break
 		}

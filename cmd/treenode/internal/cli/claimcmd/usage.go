@@ -38,11 +38,11 @@ func checkGrouping(by []string, hours bool) error {
 	for i, part := range by {
 		switch {
 		case part == wire.ByModel && !hours:
-			return cmdutil.Usagef("by: model applies only to GPU-hours; add --since 30d")
+			return cmdutil.Usagef("--by model works only for GPU-hours over a period; add --since, such as --since 30d")
 		case !slices.Contains(parts, part):
-			return cmdutil.Usagef("by: %q is not one of %s", part, strings.Join(parts, ", "))
+			return cmdutil.Usagef("--by: %q is not one of %s", part, strings.Join(parts, ", "))
 		case slices.Contains(by[:i], part):
-			return cmdutil.Usagef("by: %s is given twice", part)
+			return cmdutil.Usagef("--by: %s is given twice", part)
 		}
 	}
 	return nil
@@ -69,13 +69,13 @@ func NewUsage() *cobra.Command {
 		RunE: session.Run(func(ctx context.Context, s *session.Session, _ []string) error {
 			hours := s.Cmd.Flags().Changed("since")
 			if !hours && s.Cmd.Flags().Changed("until") {
-				return cmdutil.Usagef("until: --since is required with it")
+				return cmdutil.Usagef("--until requires --since")
 			}
 			if err := checkGrouping(q.By, hours); err != nil {
 				return err
 			}
 			if limit < 1 || limit > wire.UsagesMax {
-				return cmdutil.Usagef("limit: %d is not from 1 to %d", limit, wire.UsagesMax)
+				return cmdutil.Usagef("--limit: %d must be from 1 to %d", limit, wire.UsagesMax)
 			}
 			q.Limit = int64(limit)
 			if hours {
@@ -99,7 +99,7 @@ func NewUsage() *cobra.Command {
 					return err
 				}
 				if !resp.Complete {
-					render.Linef(notes, "\nThere are more; --limit shows them.")
+					render.Linef(notes, "\nThere are more; raise --limit to see them.")
 				}
 				return search.PrintWhatIfNote(notes, q.After, after)
 			})

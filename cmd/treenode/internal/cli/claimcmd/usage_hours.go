@@ -28,7 +28,7 @@ var hoursParts = []string{wire.ByUser, wire.ByProject, wire.ByModel}
 func showHours(ctx context.Context, s *session.Session, filter wire.UsageQuery, since, until string) error {
 	for _, flag := range []string{"type", "below", "after"} {
 		if s.Cmd.Flags().Changed(flag) {
-			return cmdutil.Usagef("%s: cannot be combined with --since", flag)
+			return cmdutil.Usagef("--%s: cannot be combined with --since", flag)
 		}
 	}
 	q := client.HoursQuery{By: filter.By, User: filter.User, Project: filter.Project, ResourceClass: filter.ResourceClass, Limit: int(filter.Limit)}
@@ -122,25 +122,25 @@ func hoursNotes(resp *wire.UsageHours) string {
 	node := treeview.Printable(resp.Node)
 	switch resp.Shortened {
 	case wire.HoursAuditStart:
-		render.Linef(&b, "Note: the audit of node %s has nothing before %s.", node, localTime(resp.Since))
+		render.Linef(&b, "Note: the audit log of node %s has nothing before %s, so earlier usage is not counted.", node, localTime(resp.Since))
 	case wire.HoursReadLimit:
-		render.Linef(&b, "Note: node %s reached a read limit, so its audit log was read back only to %s.", node, localTime(resp.Since))
+		render.Linef(&b, "Note: the audit log of node %s is too long to read in full, so usage before %s is not counted.", node, localTime(resp.Since))
 	}
 	if len(resp.Gaps) > 0 {
-		render.Linef(&b, "Note: the sums may be too low, because the audit of node %s has %s:", node, render.Count(int64(len(resp.Gaps)), "gap"))
+		render.Linef(&b, "Note: the sums may be too low, because the audit log of node %s has %s:", node, render.Count(int64(len(resp.Gaps)), "gap"))
 	}
 	for _, g := range resp.Gaps[:min(len(resp.Gaps), maxGapsShown)] {
 		if g.Truncated {
 			render.Linef(&b, "  %s: a change is not recorded in full", localTime(g.From))
 		} else {
-			render.Linef(&b, "  %s to %s: another node may have it (--endpoint)", localTime(g.From), localTime(g.To))
+			render.Linef(&b, "  %s to %s: not recorded on this node; try another with --endpoint", localTime(g.From), localTime(g.To))
 		}
 	}
 	if len(resp.Gaps) > maxGapsShown {
 		render.Linef(&b, "  and %d more, which -o json lists", len(resp.Gaps)-maxGapsShown)
 	}
 	if resp.Omitted > 0 {
-		render.Linef(&b, "Note: there are %d more; --limit shows them.", resp.Omitted)
+		render.Linef(&b, "Note: there are %d more rows; raise --limit to see them.", resp.Omitted)
 	}
 	return b.String()
 }

@@ -54,7 +54,7 @@ func clusterStatus() *cobra.Command {
 					pairs = append(pairs, []string{"trouble", c.Trouble}, []string{"failures in a row", render.Number(uint64(max(0, c.Failures)))})
 				}
 				for _, o := range c.OtherClusters {
-					pairs = append(pairs, []string{"other cluster", o.ClusterID + " at " + o.Peer + ", reached by --join; this cluster runs " +
+					pairs = append(pairs, []string{"other cluster", o.ClusterID + " at " + o.Peer + ", which --join names; this node's cluster runs " +
 						"independently"})
 				}
 				if e := c.Encryption; e != nil {

@@ -114,8 +114,8 @@ func compareDigests(ctx context.Context, s *session.Session, index uint64, membe
 			return nil
 		}
 	}
-	return &cmdutil.CodeError{Code: cmdutil.ExitNotApplied, Err: errors.New("the members were never at the same index, because of constant " +
-		"writes; try again")}
+	return &cmdutil.CodeError{Code: cmdutil.ExitNotApplied, Err: errors.New("the members could not be compared, because writes kept them at different " +
+		"indexes; try again")}
 }
 
 func fetchDigest(ctx context.Context, s *session.Session, index uint64, m *memberDigest) {

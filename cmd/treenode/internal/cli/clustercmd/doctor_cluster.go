@@ -54,8 +54,8 @@ func checkCluster(ctx context.Context, s *session.Session, f *findings) {
 		}
 		fix = cmp.Or(s.CredentialHint(s.Probe(ctx)), fix)
 		f.Bad(verdictFail, "cluster", "", cmp.Or(found, "no node answers: "+err.Error()),
-			cmp.Or(fix, "check the nodes: is the process running (systemctl status treenode), is --endpoint right, is a firewall "+
-				"in the way"))
+			cmp.Or(fix, "check that the nodes are running (systemctl status treenode), that --endpoint is right, and that no firewall "+
+				"blocks them"))
 		return
 	}
 	f.OK("cluster", c.ClusterID, "%s answers, term %d, committed to %d", c.NodeID, c.Term, c.Commit)
@@ -101,8 +101,8 @@ func checkPeerPort(ctx context.Context, s *session.Session, m wire.Member, f *fi
 		return false
 	}
 	_, port, _ := net.SplitHostPort(m.Peer)
-	f.Bad(verdictFail, "member", m.ID, "it runs, but the other nodes can't connect to "+m.Peer+": "+m.Error,
-		"open TCP port "+port+" for the other nodes in its firewall and in the network between them (see docs/install.md, \"Firewalls\")")
+	f.Bad(verdictFail, "member", m.ID, "the node is running, but the other nodes can't connect to "+m.Peer+": "+m.Error,
+		"open TCP port "+port+" to the other nodes, in this node's firewall and in any between them (see docs/install.md, \"Firewalls\")")
 	return true
 }
 
@@ -122,7 +122,7 @@ func checkNode(ctx context.Context, s *session.Session, m wire.Member, f *findin
 	found, fix := diagnoseConnection(err, m.API)
 	switch {
 	case found != "":
-		f.Bad(verdictFail, "api", m.ID, "the other nodes reach it, but from here "+found, fix)
+		f.Bad(verdictFail, "api", m.ID, "the other nodes reach this node, but connecting from here fails: "+found, fix)
 	case err != nil:
 		f.Bad(verdictFail, "api", m.ID, m.API+" is unreachable from here: "+err.Error(),
 			"clients that use this address will fail too: open that port in the firewall, and check --listen and --advertise")
@@ -184,7 +184,7 @@ func checkDigests(ctx context.Context, s *session.Session, members []memberDiges
 	defer cancel()
 	newest, err := s.Digest(client.WithConsistency(reqCtx, wire.Linearizable))
 	if err != nil {
-		f.Bad(verdictFail, "digest", "", "no linearizable read: "+err.Error(), "see the checks above")
+		f.Bad(verdictFail, "digest", "", "cannot read the latest state: "+err.Error(), "see the checks above")
 		return
 	}
 	switch err := compareDigests(reqCtx, s, newest.Index, members); cmdutil.ExitCode(err) {

@@ -104,8 +104,8 @@ func checkEndpoints(all []endpointStatus, c wire.Cluster, fromLogin bool, f *fin
 		case e.status.ClusterID != c.ClusterID && fault.IsEmptyCluster(e.status.TroubleCode, e.status.Trouble):
 			diagnosis.TroubleOf(wire.Member{ID: e.status.NodeID, Trouble: e.status.Trouble, TroubleCode: e.status.TroubleCode}, f)
 		case e.status.ClusterID != c.ClusterID:
-			f.Bad(verdictFail, "endpoint", e.url, "it belongs to another cluster, "+e.status.ClusterID+": the two do not share claims",
-				"find out which of the two your services use, and stop the nodes of the other (see docs/trouble.md, \"Two clusters\")")
+			f.Bad(verdictFail, "endpoint", e.url, "it belongs to another cluster, "+e.status.ClusterID+"; the two clusters do not share claims",
+				"find out which cluster your services use, and stop the nodes of the other (see docs/trouble.md, \"Two clusters\")")
 		default:
 			matching++
 		}

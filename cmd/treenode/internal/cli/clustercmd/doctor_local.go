@@ -29,7 +29,7 @@ const (
 func checkDirectory(dir string, f *findings) {
 	info, err := os.Stat(dir)
 	if err != nil || !info.IsDir() {
-		f.Bad(verdictFail, "directory", dir, fmt.Sprintf("no directory: %v", err), "use the --data-dir from the node's configuration")
+		f.Bad(verdictFail, "directory", dir, fmt.Sprintf("cannot find the directory: %v", err), "use the --data-dir from the node's configuration")
 		return
 	}
 	if mode := info.Mode().Perm(); mode&0o077 != 0 {
@@ -107,13 +107,13 @@ func checkFreeSpace(dir string, f *findings) {
 func checkSyncLatency(dir string, f *findings) {
 	took, err := measureSyncs(dir)
 	if err != nil {
-		f.Bad(verdictFail, "disk", dir, "cannot write: "+err.Error(), "is it read-only, full, or owned by another "+
-			"user? run the doctor as the node's user")
+		f.Bad(verdictFail, "disk", dir, "cannot write: "+err.Error(), "check whether the disk is read-only or full, and "+
+			"run the doctor as the node's user")
 		return
 	}
 	slices.Sort(took)
 	median, slow := took[len(took)/2], took[len(took)*99/100-1]
-	found := fmt.Sprintf("a flush of 4 KiB takes %v, 1 in 100 %v", median.Round(10*time.Microsecond), slow.Round(10*time.Microsecond))
+	found := fmt.Sprintf("a flush of 4 KiB takes %v (median), %v (99th percentile)", median.Round(10*time.Microsecond), slow.Round(10*time.Microsecond))
 	fix := "every write waits for a flush on a majority of the nodes: use a disk with power-loss protection, and keep other load off it"
 	switch {
 	case slow > syncFailLatency:

@@ -29,7 +29,7 @@ func checkNames(ctx context.Context, s *session.Session, f *findings) {
 	}
 	similar := migrate.Alike(names)
 	for _, group := range similar {
-		f.Bad(verdictWarn, "names", group[0], "differ only in case or spaces: "+render.QuotedList(group),
+		f.Bad(verdictWarn, "names", group[0], "these names differ only in case or spaces: "+render.QuotedList(group),
 			"find out which one is the real host (treenode provider show), and remove or rename the other")
 	}
 	if len(similar) == 0 {

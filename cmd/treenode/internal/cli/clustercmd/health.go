@@ -36,7 +36,7 @@ func NewHealth() *cobra.Command {
 				return err
 			}
 			if timeout <= 0 {
-				return cmdutil.Usagef("timeout: %v must be greater than 0", timeout)
+				return cmdutil.Usagef("--timeout: %v must be greater than 0", timeout)
 			}
 			target, tlsConfig := found.Endpoints[0], found.TLS
 			plain := !strings.Contains(target, "://") && tlsConfig == nil // the user chose no scheme
@@ -45,7 +45,7 @@ func NewHealth() *cobra.Command {
 			}
 			u, err := url.Parse(target)
 			if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-				return cmdutil.Usagef("endpoint: must be host:port or an http:// or https:// URL")
+				return cmdutil.Usagef("--endpoint: must be host:port or an http:// or https:// URL")
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()

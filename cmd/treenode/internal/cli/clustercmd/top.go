@@ -30,7 +30,7 @@ func NewTop() *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: session.Run(func(ctx context.Context, s *session.Session, _ []string) error {
 			if every < minTopInterval {
-				return cmdutil.Usagef("every: %v is below %v", every, minTopInterval)
+				return cmdutil.Usagef("--every: %v must be at least %v", every, minTopInterval)
 			}
 			w := &topSampler{s: s}
 			if err := w.sample(ctx); err != nil {

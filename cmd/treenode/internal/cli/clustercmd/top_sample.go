@@ -193,7 +193,7 @@ func (w *topSampler) readCounters(ctx context.Context, api string) (counters, er
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := parser.TextToMetricFamilies(bytes.NewReader(text))
 	if err != nil {
-		return counters{}, fmt.Errorf("cannot parse its metrics: %w", err)
+		return counters{}, fmt.Errorf("cannot parse the node's metrics: %w", err)
 	}
 	c := counters{buckets: map[float64]float64{}}
 	for _, m := range families["treenode_state_revision"].GetMetric() {

@@ -24,7 +24,7 @@ func NodeID(dir, id string, log hclog.Logger) string {
 	if err != nil || meta.NodeID != fmt.Sprint(number) {
 		return id
 	}
-	log.Warn("keeping the node ID stored in the data directory; put it in the configuration, in quotes", "name", meta.NodeID, "configuration", id)
+	log.Warn("the configured node ID differs from the one in the data directory, which is used; write the stored ID in the configuration, in quotes", "name", meta.NodeID, "configuration", id)
 	return meta.NodeID
 }
 
@@ -42,7 +42,7 @@ func DefaultNodeID(dir string) (string, error) {
 	}
 	id := strings.Trim(invalidNodeIDChars.ReplaceAllString(host, "-"), "-._")
 	if id == "" {
-		return "", Usagef("node-id: cannot derive one from the host name %q", host)
+		return "", Usagef("node-id: cannot derive a node ID from the host name %q; set --node-id", host)
 	}
 	return id[:min(len(id), 64)], nil
 }

@@ -44,13 +44,13 @@ func ReadDocument(cmd *cobra.Command, path string, maxBytes int) (document.Value
 	name := path
 	switch path {
 	case "":
-		return document.Value{}, Usagef("file: -f FILE is required")
+		return document.Value{}, Usagef("-f FILE is required")
 	case "-":
 		in, name = cmd.InOrStdin(), "standard input"
 	default:
 		f, err := os.Open(path)
 		if err != nil {
-			return document.Value{}, Usagef("file: %w", err)
+			return document.Value{}, Usagef("--file: %w", err)
 		}
 		defer f.Close() //nolint:errcheck // opened read-only
 		in = f

@@ -35,7 +35,7 @@ func OneOf(cmd *cobra.Command, flag string, values []string) (string, error) {
 	if lower := strings.ToLower(input.Trim(value)); slices.Contains(values, lower) {
 		return lower, nil
 	}
-	return "", Usagef("%s: %q is not one of %s", flag, value, strings.Join(values, ", "))
+	return "", Usagef("--%s: %q is not one of %s", flag, value, strings.Join(values, ", "))
 }
 
 // CompleteFlag registers fixed shell completions for a flag. It panics if cmd has no such flag.

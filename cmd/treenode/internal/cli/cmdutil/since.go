@@ -22,7 +22,7 @@ func ParseRecent(since string, last int) (from time.Time, err error) {
 		err = rejectFuture(from, now)
 	}
 	if err == nil && last < 0 {
-		err = Usagef("last: %d must not be negative", last)
+		err = Usagef("--last: %d must not be negative", last)
 	}
 	return from, err
 }
@@ -30,7 +30,7 @@ func ParseRecent(since string, last int) (from time.Time, err error) {
 // ParsePeriod parses --since, which must not be empty, and --until. An empty until gives the zero time.
 func ParsePeriod(since, until string) (from, to time.Time, err error) {
 	if since == "" {
-		return from, to, Usagef("since: it is empty; give how long ago, such as 30d, or a date")
+		return from, to, Usagef("--since is empty; give a duration, such as 30d, or a date")
 	}
 	if from, err = ParseRecent(since, 0); err != nil || until == "" {
 		return from, to, err
@@ -38,9 +38,9 @@ func ParsePeriod(since, until string) (from, to time.Time, err error) {
 	to, ok := parseTime(until, time.Now())
 	switch {
 	case !ok:
-		err = Usagef("until: %q is not a duration (7d) or a time (2026-01-31)", until)
+		err = Usagef("--until: %q is not a duration (7d) or a time (2026-01-31)", until)
 	case !to.After(from):
-		err = Usagef("until: %s is not after --since, which is %s", render.Timestamp(to), render.Timestamp(from))
+		err = Usagef("--until: %s is not after --since, which is %s", render.Timestamp(to), render.Timestamp(from))
 	}
 	return from, to, err
 }
@@ -52,7 +52,7 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 	}
 	t, ok := parseTime(text, now)
 	if !ok {
-		return t, Usagef("since: %q is not a duration (24h, 7d) or a time (2026-01-31, \"2026-01-31 12:00\", 2026-01-31T12:00:00Z)", text)
+		return t, Usagef("--since: %q is not a duration (24h, 7d) or a time (2026-01-31, \"2026-01-31 12:00\", 2026-01-31T12:00:00Z)", text)
 	}
 	return t, nil
 }
@@ -60,7 +60,7 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 // rejectFuture returns a usage error if since is in the future.
 func rejectFuture(since, now time.Time) error {
 	if since.After(now.Add(maxClockSkew)) {
-		return Usagef("since: %s is in the future; the current time is %s", render.Timestamp(since), render.Timestamp(now))
+		return Usagef("--since: %s is in the future; the current time is %s", render.Timestamp(since), render.Timestamp(now))
 	}
 	return nil
 }

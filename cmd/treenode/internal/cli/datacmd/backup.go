@@ -144,7 +144,7 @@ func download(ctx context.Context, s *session.Session, to io.Writer) (archive.Co
 	case errors.As(downloadErr, &clientErr) && errors.Is(err, downloadErr):
 		return c, s.ExplainError(downloadErr)
 	case errors.Is(err, archive.ErrDamaged), errors.Is(err, archive.ErrVersion):
-		return c, fmt.Errorf("archive from the node: %w", err)
+		return c, fmt.Errorf("reading the archive from the node: %w", err)
 	}
 	return c, err
 }

@@ -22,7 +22,7 @@ import (
 var (
 	errDirectoriesDiffer = errors.New("the directories differ")
 	errInconsistent      = errors.New("the directory's contents are inconsistent")
-	errInvariant         = errors.New("the state breaks an invariant")
+	errInvariant         = errors.New("the stored state fails a consistency check")
 	errCorrupt           = errors.New("the directory is damaged")
 )
 
@@ -59,7 +59,7 @@ func NewInspect() *cobra.Command {
 			s := session.Offline(cmd, format)
 			if args[0] == standardStream || isFile(args[0]) {
 				if entries != "" || len(args) == 2 {
-					return cmdutil.Usagef("%s is not a directory: an archive cannot be compared, and has no entries", args[0])
+					return cmdutil.Usagef("%s is not a directory: comparing and --entries work only on data directories, not on archives", args[0])
 				}
 				return inspectArchive(s, args[0])
 			}
@@ -69,7 +69,7 @@ func NewInspect() *cobra.Command {
 			}
 			switch {
 			case entries != "" && len(args) == 2:
-				return cmdutil.Usagef("entries: cannot be used with two directories")
+				return cmdutil.Usagef("--entries: cannot be used with two directories")
 			case entries != "":
 				return withDirectory(args[0], keys, func(d *offline.Directory) error { return listEntries(s, d, entries) })
 			case len(args) == 2:
@@ -245,7 +245,7 @@ func printComparison(out io.Writer, c offline.Comparison) error {
 			if side.Entry != nil {
 				writeEntry(&b, *side.Entry)
 			} else {
-				fmt.Fprintf(&b, "%d is not in the log\n", c.Index)
+				fmt.Fprintf(&b, "entry %d is not in the log\n", c.Index)
 			}
 			if side.Digest != (cluster.Digest{}) {
 				fmt.Fprintf(&b, "  digest %v\n", side.Digest)
@@ -273,7 +273,7 @@ func parseRange(s string) (from, to uint64, err error) {
 		to, err = strconv.ParseUint(last, 10, 63)
 	}
 	if err != nil || from > to {
-		return 0, 0, cmdutil.Usagef("entries: %q is not FROM:TO, two indexes in ascending order", s)
+		return 0, 0, cmdutil.Usagef("--entries: %q is not FROM:TO, two indexes in ascending order", s)
 	}
 	return from, to, nil
 }

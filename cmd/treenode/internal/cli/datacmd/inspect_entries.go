@@ -43,7 +43,7 @@ func listEntries(s *session.Session, d *offline.Directory, wanted string) error 
 		return err
 	})
 	if err == nil && seen == 0 {
-		err = cmdutil.Usagef("entries: the log has none in %s", wanted)
+		err = cmdutil.Usagef("--entries: the log has no entries in the range %s", wanted)
 	}
 	if flushed := out.Flush(); err == nil {
 		err = flushed

@@ -65,7 +65,7 @@ func NewRecover() *cobra.Command {
 				return err
 			}
 			if n.dataDir == "" {
-				return cmdutil.Usagef("data-dir: a data directory is required")
+				return cmdutil.Usagef("--data-dir: a data directory is required")
 			}
 			keys, err := cmdutil.LoadKeys(n.keyFile)
 			if err != nil {
@@ -114,8 +114,8 @@ func recoverDirectory(s *session.Session, d *offline.Directory, n newClusterFlag
 		return err
 	}
 	if !accept {
-		return cmdutil.Usagef("nothing was changed: pass --accept-data-loss to create a new cluster from this directory, losing " +
-			"what only the other members have")
+		return cmdutil.Usagef("nothing was changed: pass --accept-data-loss to create a new cluster from this directory; changes " +
+			"that only the other members have will be lost")
 	}
 	return nil
 }
@@ -124,7 +124,7 @@ func printRecovery(out io.Writer, r RecoverResult, advice string) error {
 	m := r.Survivor
 	uncertain := "none"
 	if m.Uncertain > 0 {
-		uncertain = fmt.Sprintf("%d entries, from %d to %d: kept, some may have been acknowledged", m.Uncertain, m.Committed+1, m.Last)
+		uncertain = fmt.Sprintf("%d entries, from %d to %d: kept, because clients may have been told that they succeeded", m.Uncertain, m.Committed+1, m.Last)
 	}
 	pairs := [][]string{{"directory", m.DataDir}, {"cluster", m.ClusterID}, {"node", m.RaftID}}
 	for i, one := range m.Members {
@@ -141,11 +141,11 @@ func printRecovery(out io.Writer, r RecoverResult, advice string) error {
 	}
 	pairs = append(
 		pairs,
-		[]string{"last entry", fmt.Sprintf("index %d of term %d, by the log's time %s", m.Last, m.LastTerm, m.LastTime.Format(time.RFC3339))},
+		[]string{"last entry", fmt.Sprintf("index %d of term %d, written at %s", m.Last, m.LastTerm, m.LastTime.Format(time.RFC3339))},
 		[]string{"committed at least", render.Number(m.Committed)},
 		[]string{"after that", uncertain},
 		[]string{"state", fmt.Sprintf("%d providers, %d consumers, digest %v", m.State.Providers, m.State.Consumers, m.State.Digest)},
-		[]string{"lost", "writes that others acknowledged and this node lacks"},
+		[]string{"lost", "any writes that reached only the other members"},
 	)
 	if r.Recovered != nil {
 		pairs = append(pairs, newClusterPairs(*r.Recovered)...)

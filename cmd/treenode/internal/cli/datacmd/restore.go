@@ -51,9 +51,9 @@ func (n *newClusterFlags) raise(f *pflag.FlagSet, taken time.Time) (fsm.Raise, e
 	case !f.Changed("generation-step"):
 		return offline.RaiseSince(taken, time.Now()), nil
 	case n.generationStep == 0:
-		return fsm.Raise{}, cmdutil.Usagef("generation-step: must not be 0, which would let clients write with generations from the old cluster")
+		return fsm.Raise{}, cmdutil.Usagef("--generation-step: must not be 0, which would let clients write with generations from the old cluster")
 	case n.generationStep > 1<<53/offline.RaiseIndexFactor:
-		return fsm.Raise{}, cmdutil.Usagef("generation-step: %d is too large for JSON numbers", n.generationStep)
+		return fsm.Raise{}, cmdutil.Usagef("--generation-step: %d is too large: indexes would exceed 2^53, the largest exact number in JSON", n.generationStep)
 	}
 	return offline.RaiseBy(n.generationStep), nil
 }
@@ -92,7 +92,7 @@ func NewRestore() *cobra.Command {
 				return err
 			}
 			if n.dataDir == "" {
-				return cmdutil.Usagef("data-dir: a data directory is required")
+				return cmdutil.Usagef("--data-dir: a data directory is required")
 			}
 			if nodeID == "" {
 				if nodeID, err = cmdutil.DefaultNodeID(n.dataDir); err != nil {
@@ -125,8 +125,8 @@ func NewRestore() *cobra.Command {
 				return err
 			}
 			if n := v.Tree.NumUsers(); n > 0 {
-				fmt.Fprintf(cmd.ErrOrStderr(), "warning: the archive restores its stored users (%d) as they were on %s. Users and tokens that were removed "+
-					"since then work again, and newer ones do not. Check them with: treenode user list\n", n, c.Time.Format(time.RFC3339))
+				fmt.Fprintf(cmd.ErrOrStderr(), "warning: the users in the archive (%d) are restored as they were on %s. Users and tokens that were removed "+
+					"since then work again, and those added since then are gone. Check them with: treenode user list\n", n, c.Time.Format(time.RFC3339))
 			}
 			return showRestored(s, RestoreResult{BackupResult{args[0], c}, founded}, advice)
 		},
@@ -196,7 +196,7 @@ func nextStepPairs(f offline.Founded, advice string) [][]string {
 	for _, step := range []string{
 		advice,
 		fmt.Sprintf("treenode serve --node-id %s --data-dir %s, with its other flags", f.NodeID, render.ShellQuote(f.DataDir)),
-		"then the other nodes, each with an empty data directory, and --join",
+		"then start each other node with an empty data directory and --join",
 	} {
 		if step != "" {
 			steps = append(steps, []string{render.FirstLabel(len(steps), "next", ""), step})

@@ -37,7 +37,7 @@ func NewTrust() *cobra.Command {
 			}
 			switch {
 			case dir == "":
-				return cmdutil.Usagef("data-dir: a data directory is required")
+				return cmdutil.Usagef("--data-dir: a data directory is required")
 			case !accept:
 				return cmdutil.Usagef("nothing was changed: pass --accept-data-loss if no newer copy of this directory exists")
 			}

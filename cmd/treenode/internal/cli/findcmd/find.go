@@ -47,7 +47,7 @@ func NewFind() *cobra.Command {
 				return err
 			}
 			if limit < 1 || limit > wire.CandidatesMax {
-				return cmdutil.Usagef("limit: %d is not from 1 to %d", limit, wire.CandidatesMax)
+				return cmdutil.Usagef("--limit: %d must be from 1 to %d", limit, wire.CandidatesMax)
 			}
 			query.Limit, query.Prefer, query.Project = int64(limit), prefer, project
 			if query.After, err = search.ReadChange(s.Cmd, after); err != nil {
@@ -122,7 +122,7 @@ func printCandidates(out io.Writer, found wire.Candidates, claimable bool) error
 	}
 	more := ""
 	if !found.Complete {
-		more = "\nThere are more; --limit shows them."
+		more = "\nThere are more; raise --limit to see them."
 	}
 	if !claimable {
 		if more != "" {

@@ -41,7 +41,7 @@ func NewFit() *cobra.Command {
 		Args: cobra.ArbitraryArgs,
 		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			if path == "-" && after == "-" {
-				return cmdutil.Usagef("after: cannot read standard input, because -f already reads it")
+				return cmdutil.Usagef("--after: cannot read standard input, because -f already reads it")
 			}
 			names, questions, err := flavorsToFit(s.Cmd, &q, path, args)
 			if err != nil {
@@ -124,7 +124,7 @@ func printFittings(out io.Writer, list []namedFitting, places string) error {
 			times = "at least " + times
 		}
 		if f.Limit != nil {
-			times += ", which is the limit of project " + f.Limit.Project
+			times += ", limited by project " + f.Limit.Project
 		}
 		if f.Problem != "" {
 			times = "none: " + f.Problem
@@ -144,7 +144,7 @@ func flavorsToFit(cmd *cobra.Command, q *search.Flags, path string, args []strin
 		one, err := q.Question(args)
 		return []string{strings.Join(slices.Concat(args, q.Groups, q.Words()), " ")}, []wire.Question{one}, err
 	case hasQuery || q.Traits != nil || q.Members != nil || q.Roots != nil || q.Subtrees != nil || q.InTree != "" || q.Isolate:
-		return nil, nil, cmdutil.Usagef("file: a flavors file can only be combined with --below and --in-one")
+		return nil, nil, cmdutil.Usagef("--file: a flavors file can only be combined with --below and --in-one")
 	}
 	return flavorfile.Read(cmd, path)
 }

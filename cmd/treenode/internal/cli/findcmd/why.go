@@ -127,7 +127,7 @@ func explainUnmet(ctx context.Context, s *session.Session, request string) error
 				return err
 			}
 			if q.Explanation == nil {
-				fmt.Fprintln(out, "No explanation is available: too many requests arrived at that time, or it is not ready yet.")
+				fmt.Fprintln(out, "No explanation is available: the node was too busy to compute one, or is still computing it.")
 				continue
 			}
 			fmt.Fprintln(out)
@@ -138,7 +138,7 @@ func explainUnmet(ctx context.Context, s *session.Session, request string) error
 		return nil
 	})
 	if err == nil && len(found) == 0 {
-		return fmt.Errorf("no node has a record that request %s found no candidates", render.OrDash(request))
+		return fmt.Errorf("request %s is not among the failed searches that the nodes remember", render.OrDash(request))
 	}
 	return err
 }

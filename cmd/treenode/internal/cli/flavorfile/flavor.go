@@ -201,7 +201,7 @@ func maskSize(mask string, cpus int64) (int64, error) {
 			from, err := strconv.ParseInt(strings.TrimSpace(first), 10, 64)
 			to, otherErr := strconv.ParseInt(strings.TrimSpace(last), 10, 64)
 			if err != nil || otherErr != nil || from < 0 || to >= cpus || from > to {
-				return 0, fmt.Errorf("mask %q: %q is not within the %d processors", mask, part, cpus)
+				return 0, fmt.Errorf("mask %q: %q is not a valid CPU or range for a flavor with %d VCPUs", mask, part, cpus)
 			}
 			for n := from; n <= to; n++ {
 				selected[n] = !excludePass

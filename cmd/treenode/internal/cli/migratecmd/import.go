@@ -39,7 +39,8 @@ func NewImport() *cobra.Command {
 			"export\", into an empty cluster, and compare both.\n\n" +
 			"Stop the source's clients first. To copy most of the data before that, use\n" +
 			"--live, and --prune for the rest once they have stopped. If an import is\n" +
-			"interrupted, run it again with --resume.\n\n" +
+			"interrupted, run it again with --resume. With --prune or --merge, repeat the\n" +
+			"command unchanged.\n\n" +
 			"For Keystone, name a cloud with --os-cloud or OS_CLOUD, or set OS_AUTH_URL,\n" +
 			"OS_USERNAME and so on, as for the openstack command. The source is then found\n" +
 			"in the catalog.\n\n" +
@@ -85,11 +86,11 @@ func (o *importer) run(cmd *cobra.Command) error {
 	}
 	switch {
 	case modes > 1:
-		return cmdutil.Usagef("resume, merge and prune are mutually exclusive")
+		return cmdutil.Usagef("use only one of --resume, --merge and --prune")
 	case o.verify && (o.Resume || o.Prune || o.dryRun):
-		return cmdutil.Usagef("verify: can only be combined with --merge, which allows the cluster to have more than the source")
+		return cmdutil.Usagef("--verify: can only be combined with --merge, which allows the cluster to have more than the source")
 	case o.concurrency < 1 || o.concurrency > 64:
-		return cmdutil.Usagef("from-concurrency: %d is not from 1 to 64", o.concurrency)
+		return cmdutil.Usagef("--from-concurrency: %d must be from 1 to 64", o.concurrency)
 	}
 	s, err := session.Connect(cmd)
 	if err != nil {
@@ -114,7 +115,7 @@ func (o *importer) run(cmd *cobra.Command) error {
 		return err
 	}
 	if read.Unsettled != "" && !o.live {
-		return fmt.Errorf("the source is still changing: pass %d found these new or changed: %s; stop its clients, or use --live to import anyway",
+		return fmt.Errorf("the source is still changing: after %d reads, these were still new or changed: %s; stop its clients, or use --live to import anyway",
 			read.Passes, read.Unsettled)
 	}
 	if o.verify {
@@ -147,7 +148,11 @@ func (o *importer) write(ctx context.Context, read migrate.Read, plan *migrate.P
 	if !o.dryRun {
 		if err := plan.Apply(ctx, o.s.Client, o.setStatus); err != nil {
 			o.s.StopProgress()
-			return &cmdutil.MessageError{Text: err.Error() + "\nWhat was written stays. Run the same command with --resume to continue.", Err: err}
+			how := "with --resume"
+			if o.Merge || o.Prune { // neither can be combined with --resume
+				how = "again"
+			}
+			return &cmdutil.MessageError{Text: err.Error() + "\nThe data imported so far stays in the cluster. Run the same command " + how + " to continue.", Err: err}
 		}
 		written, _, at, err := migrate.ReadCluster(ctx, o.s.Client, o.setStatus)
 		if err != nil {
@@ -157,7 +162,7 @@ func (o *importer) write(ctx context.Context, read migrate.Read, plan *migrate.P
 			if err := o.printDifferences(found, read, written); err != nil {
 				return err
 			}
-			return fmt.Errorf("everything was written, but there are %d differences: another client may have written too", len(found))
+			return fmt.Errorf("everything was written, but the cluster has %d differences from the source: another client may have written too", len(found))
 		}
 		result.Index, result.Alike = at.Index, written.Alike()
 	}
@@ -181,7 +186,7 @@ func printImported(out io.Writer, r importResult) error {
 		text = raised + fmt.Sprintf("nothing was written (transactions: %d)\n", r.Transactions)
 	}
 	if len(r.StandardNames) > 0 {
-		text += "standard traits and classes of a newer release that the cluster did not know: " + strings.Join(r.StandardNames, ", ") + "\n"
+		text += "these standard traits and classes of a newer OpenStack release were new to the cluster: " + strings.Join(r.StandardNames, ", ") + "\n"
 	}
 	if len(r.WithoutEnd) > 0 {
 		text += "these leased claims were imported without their leases, and stay until you release them: " + strings.Join(r.WithoutEnd, " ") + "\n"

@@ -52,16 +52,16 @@ func (o *importSource) check(cloud string) error {
 	}
 	switch {
 	case o.file != "" && (o.url != "" || o.tokenFile != "" || o.noauth):
-		return cmdutil.Usagef("file: cannot be combined with the flags for a service")
+		return cmdutil.Usagef("--file: cannot be combined with --from, --from-token-file or --from-noauth")
 	case o.file != "":
 		return nil
 	case o.noauth && o.tokenFile != "":
-		return cmdutil.Usagef("from-noauth: cannot be combined with --from-token-file")
+		return cmdutil.Usagef("--from-noauth: cannot be combined with --from-token-file")
 	case o.url == "" && o.login == nil:
-		return cmdutil.Usagef("from: the URL of a Placement service is required (or set OS_CLOUD or the OS_AUTH_URL variables, " +
+		return cmdutil.Usagef("--from: the URL of a Placement service is required (or set OS_CLOUD or the OS_AUTH_URL variables, " +
 			"or use --file)")
 	case !o.noauth && o.tokenFile == "" && o.login == nil:
-		return cmdutil.Usagef("from: no credentials: set OS_CLOUD or the OS_AUTH_URL variables, or use --from-token-file or " +
+		return cmdutil.Usagef("--from: no credentials: set OS_CLOUD or the OS_AUTH_URL variables, or use --from-token-file or " +
 			"--from-noauth")
 	}
 	return nil
@@ -99,7 +99,7 @@ func (o *importSource) readFile(in io.Reader, progress func(string)) (*migrate.C
 	} else {
 		f, err := os.Open(name)
 		if err != nil {
-			return nil, cmdutil.Usagef("file: %w", err)
+			return nil, cmdutil.Usagef("--file: %w", err)
 		}
 		defer func() { _ = f.Close() }() // opened read-only
 		in = f
@@ -119,14 +119,14 @@ func (o *importSource) authenticator() (migrate.Authenticator, error) {
 	case o.tokenFile != "":
 		text, err := cmdutil.ReadSmallFile(o.tokenFile, maxTokenBytes)
 		if err != nil {
-			return nil, cmdutil.Usagef("from-token-file: %w", err)
+			return nil, cmdutil.Usagef("--from-token-file: %w", err)
 		}
 		token, err := input.Secret(o.tokenFile, text)
 		if err != nil {
-			return nil, cmdutil.Usagef("from-token-file: %w", err)
+			return nil, cmdutil.Usagef("--from-token-file: %w", err)
 		}
 		if strings.ContainsFunc(token, func(r rune) bool { return r < ' ' || r > '~' }) {
-			return nil, cmdutil.Usagef("from-token-file: %s does not hold one token", o.tokenFile)
+			return nil, cmdutil.Usagef("--from-token-file: %s must contain exactly one token", o.tokenFile)
 		}
 		return migrate.StaticToken(token), nil
 	}
@@ -171,11 +171,11 @@ func (o *importSource) roots() (*x509.CertPool, error) {
 	}
 	text, err := cmdutil.ReadSmallFile(path, maxCABytes)
 	if err != nil {
-		return nil, cmdutil.Usagef("from-cacert: %w", err)
+		return nil, cmdutil.Usagef("--from-cacert: %w", err)
 	}
 	authorities, err := input.Certificates(path, text)
 	if err != nil {
-		return nil, cmdutil.Usagef("from-cacert: %w", err)
+		return nil, cmdutil.Usagef("--from-cacert: %w", err)
 	}
 	pool := x509.NewCertPool()
 	for _, a := range authorities {

@@ -78,7 +78,7 @@ func NewDrain() *cobra.Command {
 		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			d.s, d.name = s, args[0]
 			if d.wait < 0 {
-				return cmdutil.Usagef("wait: %v is negative", d.wait)
+				return cmdutil.Usagef("--wait: %v is negative", d.wait)
 			}
 			if d.release && !s.Cmd.Flags().Changed("wait") {
 				d.wait = drainGrace
@@ -164,7 +164,7 @@ func (d *drain) printHolders(holders occupants, names lookup.NameIndex, dry bool
 func (d *drain) waitAndRelease(ctx context.Context, first occupants, done *drainResult) error {
 	if d.release && !d.yes {
 		if !render.IsTerminal(d.s.Cmd.OutOrStdout()) {
-			return cmdutil.Usagef("release: no terminal to ask for confirmation: add --yes. %s is cordoned", d.name)
+			return cmdutil.Usagef("--release needs confirmation, but there is no terminal: add --yes. %s stays cordoned", d.name)
 		}
 		if !d.s.Confirm(fmt.Sprintf("Release the claims that remain after %v?", d.wait)) {
 			return &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: fmt.Errorf("nothing was released; %s is cordoned", d.name)}

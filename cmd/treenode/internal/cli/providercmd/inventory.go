@@ -141,7 +141,7 @@ func parseInventories(args []string) (map[string]wire.Inventory, error) {
 	inventories := make(map[string]wire.Inventory, len(args))
 	for pos, arg := range args {
 		if key, _, _ := strings.Cut(arg, "="); pos > 0 && slices.Contains([]string{"reserved", "min", "max", "step", "ratio"}, key) {
-			return nil, cmdutil.Usagef("%s: join it to the preceding class with a comma: %s,%s", key, args[pos-1], arg)
+			return nil, cmdutil.Usagef("%s belongs to the preceding class; join them with a comma: %s,%s", key, args[pos-1], arg)
 		}
 		class, i, err := parseInventory(arg)
 		if err != nil {

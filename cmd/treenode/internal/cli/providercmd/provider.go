@@ -239,7 +239,7 @@ func providerMove() *cobra.Command {
 				return cmdutil.Usagef("either --parent PARENT or --to-root is required")
 			}
 			if hasParent && parent == "" {
-				return cmdutil.Usagef("parent: must not be empty; use --to-root to make a root")
+				return cmdutil.Usagef("--parent: must not be empty; use --to-root to make a root")
 			}
 			return s.ShowResult(s.MoveProvider(ctx, args[0], parent))
 		}),

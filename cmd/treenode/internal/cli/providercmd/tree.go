@@ -75,7 +75,7 @@ func NewTree() *cobra.Command {
 func fetchTree(ctx context.Context, s *session.Session, args []string, whole bool) ([]wire.Provider, error) {
 	if len(args) == 0 {
 		if whole {
-			return nil, cmdutil.Usagef("whole: PROVIDER is required")
+			return nil, cmdutil.Usagef("--whole requires a PROVIDER argument")
 		}
 		return listProviders(ctx, s, client.ProviderFilter{})
 	}

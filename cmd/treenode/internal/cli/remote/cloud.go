@@ -63,7 +63,7 @@ func CloudFromFlags(cmd *cobra.Command) (*Cloud, error) {
 		}
 	}
 	if c.err != nil && c.fromFlag {
-		return nil, cmdutil.Usagef("os-cloud: %w", c.err)
+		return nil, cmdutil.Usagef("--os-cloud: %w", c.err)
 	}
 	return c, nil
 }
@@ -84,12 +84,12 @@ func (c *Cloud) Find(cmd *cobra.Command, timeout time.Duration, fallback []strin
 	}
 	switch {
 	case c.fromFlag:
-		return nil, fmt.Errorf("no --endpoint given, and the catalog lookup failed: %w", err)
+		return nil, fmt.Errorf("no --endpoint given, and the cluster could not be looked up in Keystone's catalog: %w", err)
 	case isMutatingCommand(cmd):
 		return nil, cmdutil.Usagef("cannot find the cluster that the OpenStack settings name: %w\n"+
 			"Nothing was changed. Select a cluster with --endpoint, or fix or unset the OS_* variables%s", err, OverriddenLoginHint())
 	}
-	_, err = fmt.Fprintf(cmd.ErrOrStderr(), "using %s: no --endpoint given, and the catalog lookup failed: %v%s\n", strings.Join(fallback, ","), err, OverriddenLoginHint())
+	_, err = fmt.Fprintf(cmd.ErrOrStderr(), "using %s: no --endpoint given, and the cluster could not be looked up in Keystone's catalog: %v%s\n", strings.Join(fallback, ","), err, OverriddenLoginHint())
 	return fallback, err
 }
 
@@ -160,7 +160,7 @@ func (c *Cloud) authenticate(r *http.Request, rejected string) (string, error) {
 		return "", c.err
 	}
 	if !c.maySendToken(r.URL) {
-		c.err = fmt.Errorf("refusing to send it to %s unencrypted: use https or --token-over-http", r.URL.Host)
+		c.err = fmt.Errorf("refusing to send a token to %s unencrypted: use https or --token-over-http", r.URL.Host)
 		return "", c.err
 	}
 	if rejected != "" && c.token == rejected {
@@ -188,7 +188,7 @@ func (c *Conn) TokenHint() string {
 		}
 	}
 	if c.UsesLogin() {
-		return "The cluster rejects the token of your login. Ask an administrator for a new line, and run \"treenode login\"."
+		return "The cluster rejects the token of your login. Ask an administrator for a new login line, and run \"treenode login\"."
 	}
 	return "You are not logged in to this cluster, or your token is not valid.\nA token comes from \"treenode login\", --token-file or $" + cmdutil.TokenVariable + ". For Keystone, name a cloud in " +
 		"clouds.yaml with --os-cloud\n" +

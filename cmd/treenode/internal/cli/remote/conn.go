@@ -58,7 +58,7 @@ func Connect(cmd *cobra.Command, newHTTPClient func(*tls.Config, []string) *http
 		return nil, err
 	}
 	if timeout <= 0 {
-		return nil, cmdutil.Usagef("timeout: %v must be greater than 0", timeout)
+		return nil, cmdutil.Usagef("--timeout: %v must be greater than 0", timeout)
 	}
 	level, err := cmdutil.OneOf(cmd, "consistency", consistencies)
 	if err != nil {
@@ -114,7 +114,7 @@ func Connect(cmd *cobra.Command, newHTTPClient func(*tls.Config, []string) *http
 	options = append(options, token...)
 	c, err := client.New(endpoints, options...)
 	if err != nil {
-		return nil, cmdutil.Usagef("endpoint: %w", err)
+		return nil, cmdutil.Usagef("--endpoint: %w", err)
 	}
 	return &Conn{Client: c, Cmd: cmd, Addresses: endpoints, Cloud: cloud, target: target, Options: options}, nil
 }
@@ -135,7 +135,7 @@ func Endpoints(cmd *cobra.Command) ([]string, error) {
 	}
 	endpoints = input.List(endpoints...)
 	if len(endpoints) == 0 {
-		return nil, cmdutil.Usagef("endpoint: at least one is required")
+		return nil, cmdutil.Usagef("--endpoint: at least one is required")
 	}
 	return endpoints, nil
 }

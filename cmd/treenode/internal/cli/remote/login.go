@@ -90,7 +90,7 @@ func (c *Conn) Login(user, token string) (login.Login, error) {
 	if path, _ := c.Cmd.Flags().GetString("cacert"); path != "" {
 		ca, err := cmdutil.ReadSmallFile(path, 1<<20)
 		if err != nil {
-			return l, cmdutil.Usagef("cacert: %w", err)
+			return l, cmdutil.Usagef("--cacert: %w", err)
 		}
 		l.CA = string(ca)
 	}

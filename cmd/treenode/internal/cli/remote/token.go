@@ -61,10 +61,10 @@ func readToken(path string) (string, error) {
 	if path != "" {
 		text, err := auth.ReadPrivate(path, MaxTokenFileBytes)
 		if err != nil {
-			return "", cmdutil.Usagef("token-file: %w", err)
+			return "", cmdutil.Usagef("--token-file: %w", err)
 		}
 		if token, err = input.Secret(path, text); err != nil {
-			return "", cmdutil.Usagef("token-file: %w", err)
+			return "", cmdutil.Usagef("--token-file: %w", err)
 		}
 		from = "token-file: " + path
 	}

@@ -83,9 +83,9 @@ func (c *Conn) CredentialHint(l ProbeResult) string {
 	switch {
 	case slices.ContainsFunc(l, func(n nodeProbe) bool { return n.err == nil }):
 	case c.target.storedCA != "" && slices.ContainsFunc(l, nodeProbe.hasOtherCA):
-		return "Your login is for another cluster than the one at this address; the cluster may have been set up again. " + askForLogin
+		return "Your login is for another cluster, not the one at this address; the cluster may have been set up again. " + askForLogin
 	case slices.ContainsFunc(l, nodeProbe.expired) && c.TrustsInitAuthority():
-		return "A node's certificate has expired, unless this machine's clock is wrong. For each node, an administrator has to run " +
+		return "A node's certificate has expired, or this machine's clock is wrong. To renew the certificates, an administrator runs this for each node: " +
 			"`treenode invite NAME | ssh NAME sudo treenode join`."
 	case l.all(wantsTLS):
 		return NoLoginForEndpoint
@@ -117,12 +117,12 @@ func (c *Conn) hint(l ProbeResult) string {
 	case l.all(nodeProbe.refused):
 		hint = "The port is closed: no node runs there, or a firewall rejects " + port + "."
 	case l.all(func(n nodeProbe) bool { return n.refused() || n.unanswered() }):
-		hint = "The machine is off, its node hangs, or a firewall blocks " + port + "."
+		hint = "The node's machine is off, the node is stuck, or a firewall blocks " + port + "."
 	default:
 		return ""
 	}
 	if c.target.storedEndpoints {
-		hint += "\nThese endpoints are those of your login: see \"treenode login --status\"."
+		hint += "\nThese endpoints come from your stored login: see \"treenode login --status\"."
 	}
 	return hint
 }

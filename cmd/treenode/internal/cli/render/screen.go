@@ -27,7 +27,7 @@ func Watch(ctx context.Context, in io.Reader, out io.Writer, interval time.Durat
 	if f, ok := in.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 		saved, err := term.MakeRaw(int(f.Fd()))
 		if err != nil {
-			return fmt.Errorf("the terminal: %w", err)
+			return fmt.Errorf("cannot set up the terminal: %w", err)
 		}
 		defer func() { _ = term.Restore(int(f.Fd()), saved) }()
 		go func() {

@@ -18,6 +18,6 @@ func MakePrivate(out, stderr io.Writer) {
 		return
 	}
 	if err := f.Chmod(0o600); err != nil {
-		Linef(stderr, "warning: the output holds a secret, and other users may be able to read its file: %v", err)
+		Linef(stderr, "warning: the output file contains a secret, and could not be made private: %v", err)
 	}
 }

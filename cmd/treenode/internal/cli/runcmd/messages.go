@@ -67,13 +67,13 @@ func (c *reporter) explain(ctx context.Context, err error) error {
 	s := c.session
 	if e, ok := errors.AsType[*lifecycle.DurationError](err); ok {
 		longest := render.Duration(e.Longest)
-		return fmt.Errorf("a claim of user %s may last %s: use --for %s or less, or leave it out", e.User, longest, longest)
+		return fmt.Errorf("a claim of user %s may last at most %s: use --for %s or less, or omit --for", e.User, longest, longest)
 	}
 	if e, ok := errors.AsType[*lifecycle.ElsewhereError](err); ok {
 		return fmt.Errorf("the claim %s is on %s, not on this machine: run the command there", c.flags.existing, search.MachineNames(e.Details, e.Allocations))
 	}
 	if errors.Is(err, lifecycle.ErrNoHost) {
-		return cmdutil.Usagef("%w: %s has no file \"host\". Start \"treenode agent\" on it, or name its provider with --below", err, c.flags.dir)
+		return cmdutil.Usagef("%w: %s has no file \"host\". Start \"treenode agent\" on this machine, or name the machine's provider with --below", err, c.flags.dir)
 	}
 	e, ok := errors.AsType[*lifecycle.Error](err)
 	if !ok {
@@ -98,10 +98,10 @@ func (c *reporter) acquired(g lifecycle.Grant) {
 	c.warnAtStart(g)
 	longest := time.Duration(g.Chosen.ForSeconds) * time.Second
 	if longest > 0 && (c.flags.maxDuration <= 0 || c.flags.maxDuration > longest+time.Minute) {
-		warn(c.session, "the command will be stopped after %s, the longest that your claims may last; that includes --grace", render.Duration(longest))
+		warn(c.session, "the command will be stopped after %s, the longest that your claims may last (including --grace)", render.Duration(longest))
 	}
 	if slices.ContainsFunc(g.Details.Providers, func(p wire.Provider) bool { return slices.Contains(p.Traits, gpu.TraitSimulated) }) {
-		warn(c.session, "these GPUs are simulated: the command runs on this machine, with the variables that real ones would get")
+		warn(c.session, "these GPUs are simulated: the command runs on this machine, with the same environment variables as for real GPUs")
 	}
 	warn(c.session, "got %s", strings.Join(lifecycle.AllocationNames(g.Chosen.Allocations), " "))
 }
@@ -115,7 +115,7 @@ func (c *reporter) warnAtStart(g lifecycle.Grant) {
 	case len(remote) > 0:
 		warn(s, "warning: the GPUs are on %s, not on this machine: a command that runs here can't use them", search.MachineNames(g.Details, remote))
 	case len(g.Unprotected) > 0 && o.existing == "":
-		warn(s, "warning: no lock protects %s, so an outage of the cluster will stop the command after %v",
+		warn(s, "warning: %s cannot be locked on this machine, so the command will be stopped if the cluster is unreachable for %v",
 			strings.Join(lifecycle.AllocationNames(g.Unprotected), ", "), (o.lease - o.lease/6).Round(time.Second))
 	}
 
@@ -138,7 +138,7 @@ func (c *reporter) tokenAdvice() string {
 		return "Put a new token into " + path
 	}
 	if c.session.UsesLogin() {
-		return "Log in again with a new token: the job picks it up"
+		return "Log in again with a new token: the running command will use it"
 	}
 	return "With --token-file, you can replace the token while a command runs"
 }

@@ -43,7 +43,7 @@ func (q *ClaimFlags) Given(cmd *cobra.Command, args []string) (bool, error) {
 	var usageErr error
 	all.Flags().VisitAll(func(flag *pflag.Flag) {
 		if usageErr == nil && f.Changed(flag.Name) {
-			usageErr = cmdutil.Usagef("%s: requires --find", flag.Name)
+			usageErr = cmdutil.Usagef("--%s: requires --find", flag.Name)
 		}
 	})
 	if usageErr == nil && len(args) == 0 {

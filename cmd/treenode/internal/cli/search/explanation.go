@@ -17,7 +17,7 @@ func PrintExplanation(out io.Writer, e wire.Explanation, unit string) error {
 	var b strings.Builder
 	switch {
 	case e.Found > 0:
-		fmt.Fprintf(&b, "It fits: %s of %d.\n\n", render.Count(e.Found, unit), e.Trees)
+		fmt.Fprintf(&b, "The request fits in %s out of %d.\n\n", render.Count(e.Found, unit), e.Trees)
 	case e.Trees == 0:
 		b.WriteString("Nothing fits: there are no providers to search.\n")
 	case e.Taken+e.OutOfService+e.Never > 0:
@@ -26,7 +26,7 @@ func PrintExplanation(out io.Writer, e wire.Explanation, unit string) error {
 		fmt.Fprintf(&b, "Nothing fits in any of %s.\n\n", render.Count(e.Trees, unit))
 	}
 	if e.Cut {
-		b.WriteString("The search hit its limit, so the counts may be too low.\n\n")
+		b.WriteString("The search stopped at its work limit, so the counts may be too low.\n\n")
 	}
 	if _, err := io.WriteString(out, b.String()); err != nil || e.Trees == 0 {
 		return err
@@ -50,9 +50,9 @@ func PrintExplanation(out io.Writer, e wire.Explanation, unit string) error {
 		fmt.Fprintf(&b, "  without --in-one: %s\n", render.Count(e.Apart, "tree"))
 	}
 	if e.Found == 0 && b.Len() > 0 {
-		fmt.Fprintf(out, "\nOne of these changes is enough:\n%s", b.String())
+		fmt.Fprintf(out, "\nThe request would fit with any one of these changes:\n%s", b.String())
 	} else if e.Found == 0 {
-		fmt.Fprintln(out, "\nNo single change is enough.")
+		fmt.Fprintln(out, "\nNo single change to the request would make it fit.")
 	}
 	if e.Found > 0 || len(e.Nearest) == 0 {
 		return nil

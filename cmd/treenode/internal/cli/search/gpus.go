@@ -66,7 +66,7 @@ func (g *GPUFlags) addTo(q *wire.Question) (err error) {
 	}
 	q.GPUs = &wire.GPUs{Model: g.Model}
 	if err := gpu.CheckPattern(g.Model); g.Model != "" && err != nil {
-		return cmdutil.Usagef("model: %w", err)
+		return cmdutil.Usagef("--model: %w", err)
 	}
 	if g.GPUMemory != "" {
 		if q.GPUs.MemoryMiB, err = parseGPUMemory(g.GPUMemory); err != nil {
@@ -80,7 +80,7 @@ func (g *GPUFlags) addTo(q *wire.Question) (err error) {
 		return nil
 	}
 	if q.GPUs.Count, err = quantity.Parse(gpu.Class, cmp.Or(g.GPUs, "1"), quantity.Down); err != nil || q.GPUs.Count < 1 {
-		return cmdutil.Usagef("gpus: %q is not a whole number of at least 1", g.GPUs)
+		return cmdutil.Usagef("--gpus: %q is not a whole number of at least 1", g.GPUs)
 	}
 	q.Groups[0].Resources[gpu.Class] = q.GPUs.Count // for code that reads only the groups
 	return nil
@@ -100,7 +100,7 @@ func parseGPUMemory(text string) (int64, error) {
 			return mib, nil
 		}
 	}
-	return 0, cmdutil.Usagef("gpu-memory: %q is not a size with a unit, such as 40GiB", text)
+	return 0, cmdutil.Usagef("--gpu-memory: %q is not a size with a unit, such as 40GiB", text)
 }
 
 // gpuConditionText describes a condition on GPUs, or returns "" for other conditions.
@@ -133,7 +133,7 @@ func gpuShortfallText(l wire.Lack, c wire.Condition) string {
 		return strings.Replace(gpus, "GPU", "usable GPU", 1)
 	case "gpu_model":
 		if strings.Contains(c.Detail, ",") && !strings.ContainsAny(c.Detail, "!|") {
-			return fmt.Sprintf("%s of model %s (that is one model with all these names; for either, write '%s')", gpus, c.Detail, strings.ReplaceAll(c.Detail, ",", "|"))
+			return fmt.Sprintf("%s of model %s (a comma requires all of these names; to accept any of them, write '%s')", gpus, c.Detail, strings.ReplaceAll(c.Detail, ",", "|"))
 		}
 		return gpus + " of model " + c.Detail
 	case "gpu_memory":

@@ -24,7 +24,7 @@ func ExceedsText(l *wire.LimitExceeded) string {
 	if l.User != "" {
 		owner = "user " + l.User
 	}
-	text := fmt.Sprintf("%s may hold %d of %s and holds %d", owner, l.Limit.Limit, l.ResourceClass, l.Used)
+	text := fmt.Sprintf("%s may hold %d of %s and already holds %d", owner, l.Limit.Limit, l.ResourceClass, l.Used)
 	var held []string
 	for _, h := range l.Holders[:min(len(l.Holders), maxHoldersShown)] {
 		held = append(held, fmt.Sprintf("%d by %s", h.Amount, h.Label()))
@@ -54,11 +54,11 @@ func WaitingText(w wire.Waiting) string {
 			text += fmt.Sprintf("; %d before you", w.Ahead)
 		}
 	case w.Withheld != nil:
-		text += "; " + treeview.Printable(w.Withheld.Name+" is withheld: "+w.Withheld.Reason)
+		text += "; " + treeview.Printable(w.Withheld.Name+" is unclaimed but cannot be used: "+w.Withheld.Reason)
 	case w.Machine != "":
 		text += "; " + w.Machine + " is reserved for you until enough is free there"
 	case w.Cause == wire.WaitingForRoom && w.Reason == wire.BecauseTurn:
-		text += "; what is free is reserved for them"
+		text += "; the free resources are reserved for those before you"
 	}
 	if w.ExpectedStart != nil {
 		text += "; expected start " + w.ExpectedStart.Local().Format("Mon Jan 2 15:04")
@@ -80,5 +80,5 @@ func ShorterText(w wire.Waiting) string {
 	if longest == 0 {
 		return ""
 	}
-	return "with --for " + render.Duration(longest) + " or less, it would start now"
+	return "with --for " + render.Duration(longest) + " or less, your claim would start now"
 }

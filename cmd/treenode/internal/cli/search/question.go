@@ -79,7 +79,7 @@ func (q *Flags) Question(args []string) (wire.Question, error) {
 	for _, text := range q.Groups {
 		name, items, ok := strings.Cut(text, ":")
 		if !ok || name == "" {
-			return query, cmdutil.Usagef("group: %q is not of the form NAME:CLASS=AMOUNT", text)
+			return query, cmdutil.Usagef("--group: %q is not of the form NAME:CLASS=AMOUNT", text)
 		}
 		g := wire.Group{Name: name, InTree: q.InTree}
 		if err := addItems(&g, items, true); err != nil {

@@ -27,7 +27,7 @@ func PrintRemarks(out io.Writer, all []wire.Candidate) error {
 			if strings.HasSuffix(things, "GPU") {
 				things = "GPUs"
 			}
-			lines = appendOnce(lines, fmt.Sprintf("%s has %s, but none of its %s is requested; add %s=1",
+			lines = appendOnce(lines, fmt.Sprintf("%s has %s, but the request includes none of its %s; add %s=1",
 				u.Provider, strings.ReplaceAll(u.Traits, ",", "|"), things, u.Class))
 		}
 	}
@@ -43,7 +43,7 @@ func AppendApart(lines []string, apart *wire.Apart) []string {
 	if n := len(apart.Branches); n > 2 {
 		plural = render.Number(n)
 	}
-	return appendOnce(lines, fmt.Sprintf("no provider in %s is marked as a machine, so this may span %s: %s", apart.In, plural, MarkCommand(apart.Branches)))
+	return appendOnce(lines, fmt.Sprintf("no provider in %s is marked as a machine, so this result may span %s machines. To mark them: %s", apart.In, plural, MarkCommand(apart.Branches)))
 }
 
 func appendOnce(lines []string, line string) []string {

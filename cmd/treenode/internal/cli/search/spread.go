@@ -26,7 +26,7 @@ func WarnIfUneven(ctx context.Context, s *session.Session, claim wire.FindClaim,
 	counts, err := countByArea(ctx, s.Client, claim, providers)
 	text := unevenText(counts)
 	if err != nil {
-		text = fmt.Sprintf("the result of --spread was not checked: %v", err)
+		text = fmt.Sprintf("could not check whether the claims are spread evenly: %v", err)
 	}
 	if text != "" {
 		s.StopProgress()

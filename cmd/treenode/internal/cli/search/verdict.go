@@ -29,10 +29,10 @@ func printVerdicts(out io.Writer, e wire.Explanation, unit string) error {
 	}
 	add(e.Taken, "is taken", "are taken")
 	add(e.OutOfService, "is out of service", "are out of service")
-	add(e.Never, "can never fit it", "can never fit it")
+	add(e.Never, "can never fit the request", "can never fit the request")
 	header := fmt.Sprintf("Nothing is free on %s: %s.\n", render.Count(e.Trees, unit), strings.Join(parts, ", "))
 	if e.Never == e.Trees {
-		header = fmt.Sprintf("None of %s can ever fit it.\n", render.Count(e.Trees, unit))
+		header = fmt.Sprintf("The request can never fit on any of %s.\n", render.Count(e.Trees, unit))
 	}
 	if _, err := io.WriteString(out, header); err != nil {
 		return err
@@ -60,7 +60,7 @@ func printVerdicts(out io.Writer, e wire.Explanation, unit string) error {
 		}
 	}
 	if e.Cut {
-		if _, err := io.WriteString(out, "The search hit its limit, so the counts may be too low.\n"); err != nil {
+		if _, err := io.WriteString(out, "The search stopped at its work limit, so the counts may be too low.\n"); err != nil {
 			return err
 		}
 	}
@@ -103,7 +103,7 @@ func printSuggestions(out io.Writer, e wire.Explanation, unit string) error {
 	for i := range lines {
 		lines[i] = "  " + treeview.Printable(lines[i]) + "\n"
 	}
-	_, err := fmt.Fprintf(out, "\nOne of these changes is enough:\n%s", strings.Join(lines, ""))
+	_, err := fmt.Fprintf(out, "\nThe request would fit with any one of these changes:\n%s", strings.Join(lines, ""))
 	return err
 }
 

@@ -30,7 +30,7 @@ func ReadChange(cmd *cobra.Command, path string) (*wire.Txn, error) {
 		return nil, nil
 	}
 	if path == "" {
-		return nil, cmdutil.Usagef("after: a file is required")
+		return nil, cmdutil.Usagef("--after: a file is required")
 	}
 	var txn wire.Txn
 	if err := cmdutil.ReadFile(cmd, path, &txn); err != nil {

@@ -58,10 +58,10 @@ func NewDev() *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.nodes < 1 || o.nodes > 9 {
-				return cmdutil.Usagef("nodes: %d must be from 1 to 9", o.nodes)
+				return cmdutil.Usagef("--nodes: %d must be from 1 to 9", o.nodes)
 			}
 			if o.example != "" && Examples[o.example] == nil {
-				return cmdutil.Usagef("example: %q is not one of %s", o.example, strings.Join(exampleNames(), ", "))
+				return cmdutil.Usagef("--example: %q is not one of %s", o.example, strings.Join(exampleNames(), ", "))
 			}
 			return runDev(cmd, o)
 		},

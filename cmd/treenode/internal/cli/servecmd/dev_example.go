@@ -38,7 +38,7 @@ func exampleNames() []string { return slices.Sorted(maps.Keys(Examples)) }
 // LoadExample loads an example into a cluster, unless it is already loaded.
 func LoadExample(ctx context.Context, c *client.Client, name string) error {
 	if Examples[name] == nil {
-		return cmdutil.Usagef("example: %q is not one of %s", name, strings.Join(exampleNames(), ", "))
+		return cmdutil.Usagef("--example: %q is not one of %s", name, strings.Join(exampleNames(), ", "))
 	}
 	txn, err := exampleTxn(name)
 	if err != nil {

@@ -243,7 +243,7 @@ func runServer(ctx context.Context, c server.Config, exitWhenRemoved bool) error
 				c.Logger.Error("stopping because of a failure", "cause", s.Err())
 				return &cmdutil.CodeError{Code: code, Err: s.Err()}
 			}
-			c.Logger.Error("this node stays down; waiting to be stopped", "cause", s.Err())
+			c.Logger.Error("this node has stopped serving; waiting to be stopped", "cause", s.Err())
 			failed = nil
 		case <-hangup:
 			s.Reload()

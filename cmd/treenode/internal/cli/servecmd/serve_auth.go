@@ -67,7 +67,7 @@ func (a *authFlags) apply(c *server.Config, log hclog.Logger) error {
 	}
 	switch {
 	case a.mode == authKeystone && a.keystoneFile == "":
-		return cmdutil.Usagef("auth-keystone-file: --auth keystone needs it")
+		return cmdutil.Usagef("auth-keystone-file: required by --auth keystone")
 	case a.mode == authTokens && a.tokensFile+a.foundingFile+a.certsFile == "" && startsEmptyCluster(c):
 		return cmdutil.Usagef("auth-tokens-file: required by --auth tokens on a new cluster, which has no stored users yet")
 	case a.certsFile == "" && a.mode == authCertificates, a.certsFile != "" && a.mode == authNone:

@@ -86,7 +86,7 @@ func (s *Session) advice(e *client.WireError) string {
 			}
 			return "Use --for " + render.ExactDuration(left) + " or less."
 		case len(l.Holders) > 0 && l.User != "":
-			return "Who holds it: treenode claim list --user " + render.ShellQuote(l.User) + " --class " + l.ResourceClass
+			return "To see the holders: treenode claim list --user " + render.ShellQuote(l.User) + " --class " + l.ResourceClass
 		case len(l.Holders) > 0:
 			return "To see the holders: treenode claim list --project " + render.ShellQuote(l.Project) + " --class " + l.ResourceClass
 		}

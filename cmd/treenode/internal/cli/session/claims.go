@@ -41,7 +41,7 @@ func (s *Session) PrintClaims(out io.Writer, list []wire.Consumer, names lookup.
 	}
 	err := render.Table(render.NoWrap(out, out), []string{"consumer", "uuid", "project", "user", "type", "ends", "claims"}, rows, wide...)
 	if err == nil && slices.ContainsFunc(list, func(c wire.Consumer) bool { return c.GraceUntil != nil }) {
-		_, err = io.WriteString(out, "\ngrace: extra time after an outage, in which the claim could not be extended.\n")
+		_, err = io.WriteString(out, "\ngrace: the claim got extra time, because it could not be extended during an outage of the cluster.\n")
 	}
 	if page, ok := out.(*render.Page); ok && page.Wide {
 		uuids = true

@@ -55,7 +55,7 @@ func withRequestID(cmd *cobra.Command) (context.Context, error) {
 	}
 	id, err := uuid.Parse(f.Value.String())
 	if err != nil || id.Version() != 7 && id.Version() != 8 {
-		return nil, cmdutil.Usagef("request-id: %q is not a version 7 or 8 UUID", f.Value)
+		return nil, cmdutil.Usagef("--request-id: %q is not a version 7 or 8 UUID", f.Value)
 	}
 	return client.WithRequestID(ctx, id.String()), nil
 }

@@ -39,7 +39,7 @@ func (s *Session) overclaimWarning(result *wire.Result) string {
 		for _, class := range slices.Sorted(maps.Keys(reduced[id])) {
 			now := p.Inventories[class]
 			if capacity := capacityAfter(now, result, id, class); now.Used > capacity {
-				fmt.Fprintf(&b, "Note: %d of %s are claimed on %s, more than its capacity of %d.\n", now.Used, class, treeview.Printable(p.Name), capacity)
+				fmt.Fprintf(&b, "Note: %d units of %s are claimed on %s, more than its capacity of %d.\n", now.Used, class, treeview.Printable(p.Name), capacity)
 			}
 		}
 	}

@@ -83,25 +83,25 @@ func (o *initOptions) run(cmd *cobra.Command) error {
 		admin = "admin"
 	}
 	if setup.CheckName(admin) != nil {
-		return cmdutil.Usagef("admin: %q must be 1 to 64 letters, digits, dots, dashes and underscores", admin)
+		return cmdutil.Usagef("--admin: %q must be 1 to 64 letters, digits, dots, dashes and underscores", admin)
 	}
 	if len(nodes) == 0 {
 		return o.initSingle(cmd, invoker, admin)
 	}
 	c, err := setup.NewCluster(admin, nodes)
 	if err != nil {
-		return cmdutil.Usagef("node: %w", err)
+		return cmdutil.Usagef("--node: %w", err)
 	}
 	if err := invoker.Do(func() error { return o.create(c) }); err != nil {
 		return err
 	}
 	out := cmd.OutOrStdout()
-	render.Linef(out, "Created the cluster's CAs in %s. Keep a copy: every invitation needs them.", o.caDir)
+	render.Linef(out, "Created the cluster's CAs in %s. Back up this directory: \"treenode invite\" needs it.", o.caDir)
 	render.Linef(out, "You are logged in as the administrator %s.", admin)
 	if len(nodes)%2 == 0 {
 		render.Linef(out, "Note: %d nodes tolerate no more failures than %d nodes do.", len(nodes), len(nodes)-1)
 	}
-	render.Linef(out, "\nNext, let each node join, and then any other machine in the same way:")
+	render.Linef(out, "\nNext, run these commands to let each node join. Other machines join in the same way afterwards:")
 	for _, n := range nodes {
 		render.Linef(out, "  %s", o.inviteCommand(cmd, n.Name)+" | ssh "+n.Name+" sudo treenode join")
 	}
@@ -125,7 +125,7 @@ func (o *initOptions) parseNodes(cmd *cobra.Command) (nodes []setup.Node, err er
 	for _, text := range o.nodes {
 		name, address, ok := strings.Cut(text, "=")
 		if !ok {
-			return nil, cmdutil.Usagef("node: %q is not NAME=ADDRESS, as in gpu-1=10.0.0.1", text)
+			return nil, cmdutil.Usagef("--node: %q is not NAME=ADDRESS, as in gpu-1=10.0.0.1", text)
 		}
 		n, err := setup.ParseNode(name, address)
 		if err != nil {
@@ -186,7 +186,7 @@ func (o *initOptions) initSingle(cmd *cobra.Command, invoker setup.Invoker, admi
 		return errors.Join(err, invoker.Do(func() error { return errors.Join(c.Remove(), restoreLogin()) }))
 	}
 	render.Linef(out, "You are logged in as the administrator %s. Add people with \"treenode user add NAME --project PROJECT\".", admin)
-	render.Linef(out, "The cluster's CA keys are in %s. Whoever reads them controls the cluster, so move that\n"+
+	render.Linef(out, "The cluster's CA keys are in %s. Anyone who can read them controls the cluster, so move that\n"+
 		"directory to your own computer. It is needed only there, for \"treenode invite NAME --ca-dir DIR\".", o.caDir)
 	return o.machine.finish(cmd, in)
 }
@@ -200,8 +200,8 @@ func (o *initOptions) describeExisting(out io.Writer, wanted []setup.Node, dirGi
 	case errors.Is(err, setup.ErrNoCluster) && (errors.Is(loginErr, login.ErrNotLoggedIn) || loginErr == nil && dirGiven):
 		return false, nil
 	case errors.Is(err, setup.ErrNoCluster) && loginErr == nil:
-		return false, cmdutil.Usagef("you are logged in to a cluster already, as %v, whose CA keys are not in %s. Nothing was changed.\n"+
-			"To create another cluster, repeat the command with --ca-dir %s. Your login stays stored", stored, o.caDir, render.ShellQuote(o.caDir))
+		return false, cmdutil.Usagef("you are already logged in as %v, but that cluster's CA keys are not in %s. Nothing was changed.\n"+
+			"To create another cluster, repeat the command with --ca-dir %s. Your current login will be kept", stored, o.caDir, render.ShellQuote(o.caDir))
 	case errors.Is(err, setup.ErrNoCluster):
 		return false, loginErr
 	case err != nil:
@@ -217,11 +217,11 @@ func (o *initOptions) describeExisting(out io.Writer, wanted []setup.Node, dirGi
 	}
 	for _, n := range wanted {
 		if !slices.Contains(c.Nodes, n) {
-			return true, cmdutil.Usagef("it has no node %s at %s. To add that node or change its address: treenode invite %s --node %s", n.Name, n.API(), n.Name, n.API())
+			return true, cmdutil.Usagef("the existing cluster has no node %s at %s. To add that node or change its address: treenode invite %s --node %s", n.Name, n.API(), n.Name, n.API())
 		}
 	}
 	if o.machine.foreground {
-		return true, cmdutil.Usagef("foreground: to start the machine again, run: treenode invite %s | treenode join --dir %s --foreground", c.Nodes[0].Name, render.ShellQuote(o.machine.dir))
+		return true, cmdutil.Usagef("init --foreground cannot restart an existing cluster. To start this machine again, run: treenode invite %s | treenode join --dir %s --foreground", c.Nodes[0].Name, render.ShellQuote(o.machine.dir))
 	}
 	return true, nil
 }

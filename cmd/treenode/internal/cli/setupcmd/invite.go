@@ -75,7 +75,7 @@ func (o *inviteOptions) run(cmd *cobra.Command, name string) (err error) {
 	if o.node != "" {
 		n, err := setup.ParseNode(name, strings.TrimPrefix(o.node, name+"="))
 		if err != nil {
-			return cmdutil.Usagef("node: %w", err)
+			return cmdutil.Usagef("--node: %w", err)
 		}
 		req.Node, typed = &n, typed+" --node "+render.ShellQuote(o.node)
 	}
@@ -137,15 +137,15 @@ func (o *inviteOptions) invite(cmd *cobra.Command, c *setup.Cluster, req setup.I
 	switch nodes := strings.Join(setup.Endpoints(inv.Nodes), ","); {
 	case c.Answered():
 	case inv.Founds():
-		render.Linef(stderr, "No cluster answers at %s. Unless those nodes have data, this invitation founds a new cluster.\n%s", nodes, elsewhere)
+		render.Linef(stderr, "No cluster answers at %s. This invitation will create a new cluster, unless those nodes already have data.\n%s", nodes, elsewhere)
 	default:
-		render.Linef(stderr, "No cluster answers at %s. This invitation renews %s from the local records, and does not create a cluster.\n%s", nodes, name, elsewhere)
+		render.Linef(stderr, "No cluster answers at %s. This invitation only renews the setup of %s, from the records in the CA directory; it does not create a cluster.\n%s", nodes, name, elsewhere)
 	}
 	if inv.AgentToken == "" {
-		render.Linef(stderr, "Without a leader, no token can be issued: this invitation only renews the certificates of %s, which must have joined as a node before.", name)
+		render.Linef(stderr, "No agent token was issued, because no leader could be reached. This invitation only renews the certificates of %s, which must have joined as a node before.", name)
 	}
 	if o.replace != "" {
-		render.Linef(stderr, "Once %s has joined, new invitations revoke the peer certificates of %s. If it was stolen, revoke them and its agent's token now:\n"+
+		render.Linef(stderr, "Once %s has joined, new invitations revoke the peer certificates of %s. If the old machine was stolen, revoke its certificates and its agent's token now:\n"+
 			"  treenode invite %[2]s --revoke%s", name, o.replace, o.flags)
 	}
 	dropped := slices.ContainsFunc(before, func(n setup.Node) bool { return !slices.Contains(c.Nodes, n) })
@@ -173,9 +173,9 @@ func (o *inviteOptions) runRevoke(cmd *cobra.Command, c *setup.Cluster, req setu
 		return errors.Join(err, saveErr)
 	}
 	if err != nil {
-		return fmt.Errorf("%s is not locked out yet: %w\nRun this again when that is solved: treenode invite %[1]s --revoke%[3]s", req.Name, setup.Brief(err), o.flags)
+		return fmt.Errorf("%s still has access to the cluster: %w\nFix the problem, then run this again: treenode invite %[1]s --revoke%[3]s", req.Name, setup.Brief(err), o.flags)
 	}
-	render.Linef(stderr, "Revoked %s: the cluster accepts it neither as a node nor as an agent. Its host stays. To remove that too:\n"+
+	render.Linef(stderr, "Revoked %s: the cluster no longer accepts it as a node or as an agent. Its provider still exists. To remove the provider:\n"+
 		"  treenode provider remove %[1]s --subtree", req.Name)
 	if wasNode {
 		o.adviseInvitations(stderr, "Now give the other machines the new list of nodes and revoked certificates:", joinedMachines(c), c.Nodes)
@@ -221,7 +221,7 @@ func (o *inviteOptions) explain(err error, name string, nodes []setup.Node, answ
 	case failed.IsRejected():
 		return err
 	case answered:
-		return fmt.Errorf("%s can be invited only while the cluster has a leader: %w\nIf it is a node that needs new certificates: treenode invite %[1]s --node ADDRESS%[3]s", name, err, o.flags)
+		return fmt.Errorf("%s can be invited only while the cluster has a leader: %w\nTo renew only the certificates of an existing node: treenode invite %[1]s --node ADDRESS%[3]s", name, err, o.flags)
 	}
 	var names []string
 	for _, n := range nodes {

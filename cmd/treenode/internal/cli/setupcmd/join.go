@@ -92,9 +92,9 @@ func (o *machineOptions) addFlags(cmd *cobra.Command) {
 func (o *machineOptions) check(ctx context.Context) error {
 	switch {
 	case o.dir == "" && o.foreground:
-		return cmdutil.Usagef("foreground: it needs --dir")
+		return cmdutil.Usagef("--foreground requires --dir")
 	case o.timeout <= 0:
-		return cmdutil.Usagef("timeout: %v must be greater than 0", o.timeout)
+		return cmdutil.Usagef("--timeout: %v must be greater than 0", o.timeout)
 	}
 	if err := setup.CheckSystem(ctx, o.dir); err != nil {
 		return cmdutil.Usagef("%w", err)
@@ -172,7 +172,7 @@ func (o *machineOptions) waitAndReport(ctx context.Context, in *setup.Installati
 	inv := in.Invitation
 	in.Report("%s", describeGPUs(ctx, o.root))
 	// Print plain lines, because the output usually goes through ssh and not to a terminal.
-	in.Report("Waiting until %s works, for up to %s.", inv.Name, render.Duration(o.timeout))
+	in.Report("Waiting until %s is ready, for up to %s.", inv.Name, render.Duration(o.timeout))
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	missing, err := in.Wait(ctx)
@@ -187,7 +187,7 @@ func (o *machineOptions) waitAndReport(ctx context.Context, in *setup.Installati
 		for _, n := range missing {
 			names = append(names, n.Name+" ("+n.API()+")")
 		}
-		in.Report("%s is waiting for the other nodes: %s. The cluster starts once they have joined. If they have, a firewall blocks their ports.", inv.Name, strings.Join(names, ", "))
+		in.Report("%s is waiting for the other nodes: %s. The cluster starts once they have joined. If they have already joined, check whether a firewall blocks their ports.", inv.Name, strings.Join(names, ", "))
 	case inv.Node != nil:
 		in.Report("%s has joined as a node, at %s, and runs an agent.", inv.Name, inv.Self().API())
 	default:

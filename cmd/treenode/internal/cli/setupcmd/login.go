@@ -48,8 +48,8 @@ func NewLogin() *cobra.Command {
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return cmdutil.Usagef("login takes no argument, because other users and your shell's history would see it.\n" +
-					"Run \"treenode login\" and paste the line. If you passed a real one, ask for a new token")
+				return cmdutil.Usagef("login takes no argument, because other users could see the login line, and your shell's history would keep it.\n" +
+					"Run \"treenode login\" and paste the line. If the argument was a real login line, ask for a new token")
 			}
 			return o.run(cmd)
 		},
@@ -70,7 +70,7 @@ func (o *loginOptions) run(cmd *cobra.Command) error {
 	case err != nil:
 		return err
 	case o.timeout <= 0:
-		return cmdutil.Usagef("timeout: %v must be greater than 0", o.timeout)
+		return cmdutil.Usagef("--timeout: %v must be greater than 0", o.timeout)
 	case o.status && o.forget, len(o.endpoints) > 0 && (o.status || o.forget):
 		return cmdutil.Usagef("give only one of --status, --forget and --set-endpoints")
 	case o.forget:
@@ -141,7 +141,7 @@ func (o *loginOptions) withEndpoints(all []login.Login, answers func(ca string, 
 	}
 	for _, e := range endpoints {
 		if strings.HasPrefix(e, "http://") || old.CA == "" {
-			return next, old, cmdutil.Usagef("set-endpoints: your login has no CA with which to verify that %s is the same cluster: ask for a new login line", e)
+			return next, old, cmdutil.Usagef("--set-endpoints: cannot verify that %s is the same cluster, because it uses http or your login has no CA: ask for a new login line", e)
 		}
 	}
 	next = old
@@ -162,7 +162,7 @@ func (o *loginOptions) verify(cmd *cobra.Command, l login.Login) (client.Identit
 	who, err := c.WhoAmI(ctx)
 	switch {
 	case client.CodeOf(err) == wire.CodeUnauthenticated:
-		err = &cmdutil.CodeError{Code: cmdutil.ExitRejected, Err: errors.New("the cluster rejects the token: it was replaced, or its user was removed. Ask an administrator for a new line")}
+		err = &cmdutil.CodeError{Code: cmdutil.ExitRejected, Err: errors.New("the cluster rejects the token: it was replaced, or its user was removed. Ask an administrator for a new login line")}
 	case err != nil:
 		err = fmt.Errorf("the cluster can't be used from this machine: %w", setup.Brief(err))
 	}

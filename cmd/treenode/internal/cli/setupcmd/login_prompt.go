@@ -85,9 +85,9 @@ func readPasted(in io.Reader, prompt io.Writer) (login.Login, error) {
 				return l, err
 			case !bytes.ContainsAny(text, "\r\n"): // Enter is still to come
 			case errors.Is(err, login.ErrTruncated):
-				fmt.Fprint(prompt, "\r\nThe line goes on. Paste the rest, or press Enter to give up: ")
+				fmt.Fprint(prompt, "\r\nThe login line is incomplete. Paste the rest, or press Enter to cancel: ")
 			case errors.Is(err, login.ErrNoLine):
-				fmt.Fprint(prompt, "\r\nThat has no login line. Paste it, or press Enter to give up: ")
+				fmt.Fprint(prompt, "\r\nThat text contains no login line. Paste the line, or press Enter to cancel: ")
 			default:
 				return l, err
 			}

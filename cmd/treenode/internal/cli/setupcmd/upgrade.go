@@ -29,9 +29,9 @@ func NewUpgrade() *cobra.Command {
 			ctx, out := cmd.Context(), cmd.OutOrStdout()
 			switch {
 			case timeout <= 0:
-				return cmdutil.Usagef("timeout: %v must be greater than 0", timeout)
+				return cmdutil.Usagef("--timeout: %v must be greater than 0", timeout)
 			case os.Geteuid() != 0:
-				return cmdutil.Usagef("upgrade needs root: use sudo. With \"join --foreground\", restart that with the new program instead")
+				return cmdutil.Usagef("upgrade needs root: use sudo. If this machine runs \"join --foreground\", restart that command with the new program instead")
 			}
 			if err := setup.CheckSystem(ctx, ""); err != nil {
 				return cmdutil.Usagef("%w", err)

@@ -354,10 +354,10 @@ func (s screen) notes() string {
 			"  "+render.ShellCommand("treenode status", []string{s.Hosts[0].Name}))
 	}
 	if s.Stale {
-		lines = append(lines, "Note: this is one node's copy, which may be out of date.")
+		lines = append(lines, "Note: this status comes from one node's copy of the data, and may be out of date.")
 	}
 	if s.LeaderError != "" {
-		lines = append(lines, "Note: the waiting claims and IN USE are missing: "+treeview.Printable(s.LeaderError))
+		lines = append(lines, "Note: the waiting claims and the IN USE column could not be read from the leader: "+treeview.Printable(s.LeaderError))
 	}
 	return strings.Join(append(lines, ""), "\n")
 }

@@ -73,7 +73,7 @@ func cause(c *wire.QueuedClaim) string {
 	case c.Obstacle != nil:
 		return fmt.Sprintf("%s is out of service (%s)", c.Obstacle.Name, c.Obstacle.Reason)
 	case c.Exceeds != nil && c.Reason == wire.BecauseTurn:
-		return fmt.Sprintf("waits for its turn at a limit of %d %s", c.Exceeds.Limit.Limit, c.Exceeds.ResourceClass)
+		return fmt.Sprintf("waits for its turn under a limit of %d %s", c.Exceeds.Limit.Limit, c.Exceeds.ResourceClass)
 	case c.Exceeds != nil:
 		return fmt.Sprintf("over a limit of %d %s", c.Exceeds.Limit.Limit, c.Exceeds.ResourceClass)
 	case c.Machine != "":

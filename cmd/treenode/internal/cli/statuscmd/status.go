@@ -62,9 +62,9 @@ func (o *options) check() error {
 	case f.Free && f.Idle:
 		return cmdutil.Usagef("use only one of --free and --idle")
 	case f.Limit < 0 || f.Limit > wire.MaxStatusHosts:
-		return cmdutil.Usagef("limit: %d is not from 1 to %d", f.Limit, wire.MaxStatusHosts)
+		return cmdutil.Usagef("--limit: %d must be from 1 to %d", f.Limit, wire.MaxStatusHosts)
 	case o.interval < minInterval:
-		return cmdutil.Usagef("every: %v is below %v", o.interval, minInterval)
+		return cmdutil.Usagef("--every: %v must be at least %v", o.interval, minInterval)
 	}
 	return nil
 }
@@ -82,7 +82,7 @@ func (o *options) run(ctx context.Context, s *session.Session) error {
 	refresh := func(ctx context.Context) error {
 		next, err := s.Status(ctx, o.filter)
 		if client.CodeOf(err) == wire.CodeNotFound {
-			return errors.New(`the node runs a version without "status"; until it is upgraded, use "treenode claim list --class PGPU"`)
+			return errors.New(`the node's version does not support "treenode status"; until it is upgraded, use "treenode claim list --class PGPU"`)
 		}
 		if err == nil {
 			status = next

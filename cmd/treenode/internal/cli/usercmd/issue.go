@@ -106,11 +106,11 @@ func checkReplacement(o addOptions, user *client.User) error {
 	case exists:
 		return fmt.Errorf("user %s already exists and has the token %q; to replace it, add --new-token", name, o.TokenName)
 	case user == nil:
-		return cmdutil.Usagef("new-token: there is no user %s; omit --new-token to add the user", name)
+		return cmdutil.Usagef("--new-token: there is no user %s; omit --new-token to add the user", name)
 	case len(tokens) == 0:
-		return cmdutil.Usagef("new-token: %s has no token to replace; omit --new-token to issue one", name)
+		return cmdutil.Usagef("--new-token: %s has no token to replace; omit --new-token to issue one", name)
 	}
-	return cmdutil.Usagef("new-token: %s has no token named %q, so nothing would be replaced. Their tokens are: %s\n"+
+	return cmdutil.Usagef("--new-token: %s has no token named %q, so nothing would be replaced. Their tokens are: %s\n"+
 		"Choose one with --token-name, or leave out --new-token to add another", name, o.TokenName, strings.Join(tokens, ", "))
 }
 

@@ -60,7 +60,7 @@ func projectWarnings(ctx context.Context, s *session.Session, project string, us
 	}
 	warnings := alikeWarning("project", project, append(known, lookup.OwnerNames(wire.ByProject)(ctx, s.Client, nil)...))
 	if plain := confusable.NormalizeName(project); warnings == nil && plain != project {
-		return []string{fmt.Sprintf("warning: the project %+q has blanks at an end, or characters that are hard to see or type; it is not the same as %+q", project, plain)}
+		return []string{fmt.Sprintf("warning: the project %+q has leading or trailing spaces, or characters that are hard to see or type; it is not the same as %+q", project, plain)}
 	}
 	return warnings
 }

@@ -24,7 +24,7 @@ func updateOwnLogin(ctx context.Context, s *session.Session, user, token string)
 	case replaced && isOwn:
 		replaceLogin(s, stored, token)
 	case replaced:
-		note(s, "The token with which you ran this command no longer works. Put the new one in its place.")
+		note(s, "The token with which you ran this command no longer works. Replace it with the new token.")
 	case err != nil && isOwn:
 		note(s, "warning: your stored login may have the old token. If it stops working, log in with the new one.")
 	}

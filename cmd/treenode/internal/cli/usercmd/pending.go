@@ -91,7 +91,7 @@ func (p *pendingToken) remove() error {
 // advice says how to finish the command.
 func (p *pendingToken) advice(s *session.Session) string {
 	if p.notKept != nil {
-		return fmt.Sprintf("No copy of the token could be kept (%v). To see whether it was stored, run:\n  %s", p.notKept, s.WithConnection("treenode user list"))
+		return fmt.Sprintf("The token could not be saved on this machine (%v). To see whether the cluster stored it, run:\n  %s", p.notKept, s.WithConnection("treenode user list"))
 	}
-	return fmt.Sprintf("A copy is in %s. To finish, run the command again, and use the token that it prints:\n  %s", p.path, s.CommandLine())
+	return fmt.Sprintf("A copy of the token is in %s. To finish, run the command again, and use the token that it prints:\n  %s", p.path, s.CommandLine())
 }

@@ -149,7 +149,7 @@ func newRemove() *cobra.Command {
 func noteRemainingClaims(ctx context.Context, s *session.Session, user string) {
 	for _, err := range s.ConsumersOf(ctx, client.ConsumerFilter{User: user}) {
 		if err == nil {
-			note(s, "%s still has claims, and running jobs keep theirs until they end.\n"+
+			note(s, "%s still has claims, and running jobs keep their claims until they end.\n"+
 				"To see them: %s\nTo end them: %s", user, s.WithConnection("treenode claim list --user "+render.ShellQuote(user)),
 				s.WithConnection("treenode user remove "+render.ShellQuote(user)+" --release"))
 		}
