@@ -41,14 +41,14 @@ func TestQuestionExamples(t *testing.T) {
 			}
 		}
 	}
-	if out := succeed(t, n, "why", "PGPU=6,VCPU=2", "--in-one", "host"); !strings.Contains(out, "None of 4 hosts") {
+	if out := succeed(t, n, "why", "PGPU=6,VCPU=2", "--in-one", "host"); !strings.Contains(out, "any of 4 hosts") {
 		t.Errorf("%s", out)
 	}
 	if out := succeed(t, n, "why", "VCPU=60,PGPU=4", "--in-one", "host", "--below", "rack-1"); !strings.Contains(out, "on 2 hosts") {
 		t.Errorf("%s", out)
 	}
 	// The licence pool is no machine, but is explained if it is all that was searched.
-	if out := succeed(t, n, "why", "PGPU=9"); !strings.Contains(out, "None of 4 machines") {
+	if out := succeed(t, n, "why", "PGPU=9"); !strings.Contains(out, "any of 4 machines") {
 		t.Errorf("%s", out)
 	}
 	if out := succeed(t, n, "why", "VCPU=1", "--below", "licences"); !strings.Contains(out, "never: no VCPU") {

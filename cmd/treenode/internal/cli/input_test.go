@@ -27,7 +27,7 @@ func TestLenientInput(t *testing.T) {
 	const farm = "providers:\n- name: big\n  inventories:\n    "
 	for _, c := range []struct{ name, args, text, wantText string }{ // a leading ! means that an error is expected
 		{"grouped within braces", "diff -f", farm + "VCPU: {total: 2,500}\n", "!farm.yaml:4: "},
-		{"grouped twice", "diff -f", farm + "VCPU: {total: 2,000,000}\n", "!within { }"},
+		{"grouped twice", "diff -f", farm + "VCPU: {total: 2,000,000}\n", "!inside { }"},
 		{"grouped in a line", "diff -f", farm + "VCPU: 2,500\n", "VCPU 1000 → 2500"},
 		{"grouped in a list of classes", "diff -f", "providers:\n- {name: big, inventories: {VCPU: 2,500, PGPU: 9}}\n", "!2,500"},
 		{"misspelt, without a value", "diff -f", farm + "VCPU: {total: 8, resreved: }\n", `!unknown key "resreved"`},

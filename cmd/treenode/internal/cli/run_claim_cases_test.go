@@ -428,7 +428,7 @@ func TestRunWithDeviceWithoutLock(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.lock(uuidB)
-	b.expect("--find PGPU=1,CUSTOM_LICENCE=1 --wait 0", cmdutil.ExitOK, "gpu-1", "no lock protects dongle")
+	b.expect("--find PGPU=1,CUSTOM_LICENCE=1 --wait 0", cmdutil.ExitOK, "gpu-1", "dongle cannot be locked")
 	b.expect("--find PGPU=2,CUSTOM_LICENCE=1 --wait 0", runcmd.ExitNoRoom, "gpu-0 is in use by")
 }
 
@@ -501,5 +501,5 @@ func TestRunWarnsOfUnprotectedResource(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	b := newGPUBox(t, "class create CUSTOM_LICENCE", "provider create site", "inventory set site CUSTOM_LICENCE=5", "provider move box --parent site", "trait add box COMPUTE_NODE")
-	b.expect("--find PGPU=1,CUSTOM_LICENCE=1", cmdutil.ExitOK, "no lock protects site, so an outage of the cluster will stop the command after 25s")
+	b.expect("--find PGPU=1,CUSTOM_LICENCE=1", cmdutil.ExitOK, "site cannot be locked on this machine, so the command will be stopped if the cluster is unreachable for 25s")
 }

@@ -44,7 +44,7 @@ func TestServeRejectsInvalidFlags(t *testing.T) {
 		{"--candidates-max -1", "candidates-max: -1"},
 		{"--searches-max -1", "searches-max: -1"},
 		{"--scrub-interval 0", "scrub-interval: 0s"},
-		{"--raft-log paper", `raft-log "paper"`},
+		{"--raft-log paper", `raft-log is "paper"`},
 		{"--join nowhere", `join: "nowhere"`},
 		{"--bootstrap-expect 3", "bootstrap-expect is 3, so --join"},
 		{"--node-id a/b", `node id "a/b"`},

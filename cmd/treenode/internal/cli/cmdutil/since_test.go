@@ -30,7 +30,7 @@ func TestSince(t *testing.T) {
 		if err == nil {
 			err = rejectFuture(have, now)
 		}
-		if err == nil || !strings.HasPrefix(err.Error(), "since: ") || !strings.Contains(err.Error(), want) {
+		if err == nil || !strings.HasPrefix(err.Error(), "--since: ") || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v %v, want %q", text, have, err, want)
 		}
 	}

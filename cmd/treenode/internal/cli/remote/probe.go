@@ -99,7 +99,7 @@ func (l ProbeResult) Cause() string {
 	case responding == 0 && len(l) == 1:
 		return nodeUnresponsive
 	case responding == 0:
-		return fmt.Sprintf("none of the %d nodes answers", len(l))
+		return fmt.Sprintf("none of %d nodes answers", len(l))
 	case leaderless && len(l) == 1:
 		return "no leader"
 	case leaderless:

@@ -50,7 +50,7 @@ func PrintExplanation(out io.Writer, e wire.Explanation, unit string) error {
 		fmt.Fprintf(&b, "  without --in-one: %s\n", render.Count(e.Apart, "tree"))
 	}
 	if e.Found == 0 && b.Len() > 0 {
-		fmt.Fprintf(out, "\nThe request would fit with any one of these changes:\n%s", b.String())
+		fmt.Fprintf(out, "\nOne of these changes is enough:\n%s", b.String())
 	} else if e.Found == 0 {
 		fmt.Fprintln(out, "\nNo single change to the request would make it fit.")
 	}

@@ -103,7 +103,7 @@ func printSuggestions(out io.Writer, e wire.Explanation, unit string) error {
 	for i := range lines {
 		lines[i] = "  " + treeview.Printable(lines[i]) + "\n"
 	}
-	_, err := fmt.Fprintf(out, "\nThe request would fit with any one of these changes:\n%s", strings.Join(lines, ""))
+	_, err := fmt.Fprintf(out, "\nOne of these changes is enough:\n%s", strings.Join(lines, ""))
 	return err
 }
 

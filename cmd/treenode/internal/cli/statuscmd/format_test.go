@@ -62,7 +62,7 @@ func TestFormatDegraded(t *testing.T) {
 	s.Hosts[0].GPUs[1].Usage = &wire.GPUUsage{MemoryMiB: 61 << 10, At: now.Add(-7 * time.Minute), Stale: true}
 	s.Stale, s.LeaderError = true, "no leader responds"
 	got := format(s, client.StatusFilter{}, layout{})
-	for _, want := range []string{"61 GiB, 97% (7m ago)", "may be out of date", "are missing: no leader responds"} {
+	for _, want := range []string{"61 GiB, 97% (7m ago)", "may be out of date", "from the leader: no leader responds"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is missing in\n%s", want, got)
 		}
