@@ -112,7 +112,7 @@ func (pr *Proposer) chooseFormat(ctx context.Context, leader string, batch []*pr
 			err = fmt.Errorf("a different server, %s, responds at the leader's address %s", hello.RaftID, leader)
 		}
 		if err != nil {
-			return formatCommands, errs.New(errs.NoLeader, err, "cannot query the log format level of leader %s", id)
+			return formatCommands, errs.New(errs.NoLeader, err, "the request was not sent, because the leader %s cannot be reached; try again", id)
 		}
 		cached = &leaderLevel{hello.RaftID, roster.LevelOf(hello), time.Now()}
 		pr.leaderLevel.Store(cached)

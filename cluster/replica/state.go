@@ -78,7 +78,7 @@ func (r *Replica) CaughtUp(ctx context.Context, index uint64) (*fsm.View, error)
 			if errors.Is(err, ErrStopped) {
 				return nil, r.stoppedError()
 			}
-			return nil, errs.New(errs.NotReady, err, "this node has not applied index %d yet (it is at %d)", index, r.machine.View().Index)
+			return nil, errs.New(errs.NotReady, err, "this node is still catching up: it has not applied index %d yet (it is at %d); try again, or use another node", index, r.machine.View().Index)
 		}
 		if err := r.Usable(); err != nil { // it may have halted while we waited
 			return nil, err

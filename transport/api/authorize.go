@@ -111,6 +111,8 @@ func (r *route) forbiddenFor(p *policy.Policy, id auth.Identity) *wire.Error {
 		e.Message += "; ask an administrator"
 	case !isUser && len(id.Roles) > 0 && allows(policy.RoleUser):
 		e.Message += "; a token with the role user may do this"
+	case !isUser && len(id.Roles) > 0 && r.allowsHolds:
+		e.Message += "; for a claim that ends, " + policy.WriteHolds + " is enough"
 	}
 	return e
 }

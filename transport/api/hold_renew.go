@@ -113,7 +113,7 @@ func (c *call) losses(s *tree.State, consumers map[tree.UUID]bool, after, throug
 			select { // the feed is updated just after the view
 			case <-page.More:
 			case <-c.r.Context().Done():
-				return nil, reject(wire.CodeDeadline, "", "this node has not applied index %d yet", through)
+				return nil, reject(wire.CodeDeadline, "", "this node is still catching up: it has not applied index %d yet; try again, or use another node", through)
 			}
 		}
 	}

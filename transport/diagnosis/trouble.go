@@ -23,10 +23,10 @@ var remedies = map[fault.Code]string{
 	fault.DiskHung:           "look at dmesg, the controller and the network to the storage; a restart does not help. The node resumes once the disk responds (see docs/disks.md, \"Full and read-only disks\")",
 	fault.WriteFailed:        "look at dmesg and smartctl: the node resumes once the disk accepts writes. If it keeps failing, replace the disk and start the node with an empty data directory: it is rebuilt from the others (see docs/disks.md)",
 	fault.Duplicate:          "stop this copy. To add a node, start it with an empty data directory and a --node-id of its own (see docs/disks.md, \"Directories that were copied\")",
-	fault.AwaitCertificate:   "renew the certificates of the silent nodes: nothing is lost (see docs/certificates.md, \"Renew a certificate\")",
-	fault.AwaitAllVoters:     "start the silent nodes. " + trustAdvice,
+	fault.AwaitCertificate:   "renew the certificates of the nodes that do not respond: nothing is lost (see docs/certificates.md, \"Renew a certificate\")",
+	fault.AwaitAllVoters:     "start the nodes that do not respond. " + trustAdvice,
 	fault.AwaitLeader:        "start the other nodes, or fix the network between their peer ports: this node is then rebuilt from them. " + trustAdvice,
-	fault.AwaitVoters:        "start the silent nodes, or fix the network to their peer ports: this node then resumes voting automatically. If they are lost for good, see docs/backup.md, \"Most nodes are lost for good\"",
+	fault.AwaitVoters:        "start the nodes that do not respond, or fix the network to their peer ports: this node then resumes voting automatically. If they are lost for good, see docs/backup.md, \"Most nodes are lost for good\"",
 	fault.JoinToken:          "create a join token with `treenode cluster token new`, put it into the file that the node's --join-token-file names (mode 0600), and start the node again (see docs/certificates.md, \"Join tokens\")",
 	fault.NotJoined:          "start the other nodes, or correct its --join; --bootstrap-expect has to be the same on all new nodes (see docs/install.md)",
 	fault.CertificateExpired: "issue a new certificate before restarting anything: the node reads it at once (see docs/certificates.md, \"Renew a certificate\")",
@@ -92,7 +92,7 @@ func invitedRemedy(m wire.Member) string {
 	}
 	switch fault.Parse(m.TroubleCode, m.Trouble) {
 	case fault.AwaitCertificate:
-		return "renew the certificates of the silent nodes, and nothing is lost: for each, " + inviteAdvice("NAME")
+		return "renew the certificates of the nodes that do not respond, and nothing is lost: for each, " + inviteAdvice("NAME")
 	case fault.CertificateExpired:
 		return "before restarting anything, " + inviteAdvice(m.ID)
 	case fault.JoinToken:

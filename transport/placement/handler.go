@@ -279,7 +279,7 @@ func (c *call) serve() *apiError {
 func (c *call) warnIfAdminCannotReshape() {
 	if c.action == policy.PlacementReshape && c.identity.HasRole("admin") {
 		c.config.Logger.Warn("denied a reshape to an administrator who lacks the role service; if this is Nova's user, nova-compute exits on this error",
-			"mend", "openstack role add --project "+c.identity.Project+" --user "+c.identity.User+" service")
+			"fix", "openstack role add --project "+c.identity.Project+" --user "+c.identity.User+" service")
 	}
 }
 

@@ -82,7 +82,7 @@ func (q *Queue) admit(c *call) (*waiter, *response) {
 		case w.request.Fingerprint != c.Fingerprint || w.request.User != c.User || w.entry.claim.owner() != c.Claim.owner():
 			return nil, &response{result: q.rejection(&tree.Error{Code: tree.CodeRequestIDReused, Op: -1, Message: "request id " + c.ID.String() + " is in use by another request"})}
 		case len(w.calls) >= maxDuplicates:
-			return nil, &response{err: errs.New(errs.OutcomeUnknown, nil, "%d copies of this request are waiting already", maxDuplicates)}
+			return nil, &response{err: errs.New(errs.OutcomeUnknown, nil, "this request id is already waiting on %d connections, which is the limit; the claim may still be granted, so retry later with the same id", maxDuplicates)}
 		}
 		return w, nil
 	}

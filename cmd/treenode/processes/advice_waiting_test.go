@@ -28,7 +28,7 @@ func TestAdviceOnWaiting(t *testing.T) {
 		w.stop(n)
 	}
 	w.start(n1)
-	w.wantAdvice(n1, "of the other voters whether its directory is up to date", "start the silent nodes")
+	w.wantAdvice(n1, "of the other voters whether its directory is up to date", "start the nodes that do not respond")
 	w.start(n2)
 	w.start(n3)
 	w.waitHealthy("after one was started alone")

@@ -60,7 +60,7 @@ func clusterStatus() *cobra.Command {
 				if e := c.Encryption; e != nil {
 					pairs = append(pairs, []string{"encrypts with", render.OrDash(e.Active)}, []string{"keys in use", render.OrDash(strings.Join(e.InUse, ", "))})
 					if e.Plain {
-						pairs = append(pairs, []string{"", "some data is not encrypted yet"})
+						pairs = append(pairs, []string{"", "some data is not encrypted"})
 					}
 				}
 				if membersErr != nil {

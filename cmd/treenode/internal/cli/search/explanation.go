@@ -44,7 +44,7 @@ func PrintExplanation(out io.Writer, e wire.Explanation, unit string) error {
 		}
 	}
 	if e.Elsewhere > 0 {
-		fmt.Fprintf(&b, "  without --below: %s\n", render.Count(e.Elsewhere, unit))
+		fmt.Fprintf(&b, "  searching the whole cluster: %s\n", render.Count(e.Elsewhere, unit))
 	}
 	if e.Apart > 0 {
 		fmt.Fprintf(&b, "  without --in-one: %s\n", render.Count(e.Apart, "tree"))

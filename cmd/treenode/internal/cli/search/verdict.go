@@ -87,7 +87,7 @@ func printSuggestions(out io.Writer, e wire.Explanation, unit string) error {
 		}
 	}
 	if e.Elsewhere > 0 {
-		lines = append(lines, "without --below: "+render.Count(e.Elsewhere, unit))
+		lines = append(lines, "searching the whole cluster: "+render.Count(e.Elsewhere, unit))
 	}
 	if e.Apart > 0 {
 		lines = append(lines, "on several machines, --in-one tree: "+render.Count(e.Apart, "tree"))
