@@ -101,7 +101,7 @@ func (c *reporter) acquired(g lifecycle.Grant) {
 		warn(c.session, "the command will be stopped after %s, the longest that your claims may last (including --grace)", render.Duration(longest))
 	}
 	if slices.ContainsFunc(g.Details.Providers, func(p wire.Provider) bool { return slices.Contains(p.Traits, gpu.TraitSimulated) }) {
-		warn(c.session, "these GPUs are simulated: the command runs on this machine, with the variables that real ones would get")
+		warn(c.session, "these GPUs are simulated: the command runs on this machine, with the same variables as for real GPUs")
 	}
 	warn(c.session, "got %s", strings.Join(lifecycle.AllocationNames(g.Chosen.Allocations), " "))
 }
