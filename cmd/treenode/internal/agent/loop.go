@@ -67,6 +67,8 @@ type loop struct {
 	system System
 	events Events
 	host   string // the host's UUID, once it has been published
+	// reconnects counts the passes in a row that found another cluster.
+	reconnects int
 
 	// pending delivers the reading that is in progress, if any. arrived is one that no pass has used yet.
 	pending <-chan *sample
@@ -191,11 +193,13 @@ func (l *loop) afterPass(ctx context.Context) (state, error) {
 	case client.CodeOf(l.err) == wire.CodeClusterMismatch:
 		return reconnecting, nil
 	}
+	l.reconnects = 0
 	return reporting, nil
 }
 
 // reconnect replaces the client. The next pass publishes the host in the new cluster.
 func (l *loop) reconnect(context.Context) (_ state, err error) {
+	l.reconnects++
 	l.client, err = l.Reconnect()
 	return reporting, err
 }
@@ -211,6 +215,11 @@ func (l *loop) sendReport(ctx context.Context) (state, error) {
 	}
 	if l.Once {
 		return stopped, nil
+	}
+	// A restored cluster shows the host as it was in the backup, so the next pass is urgent. Only the first
+	// is, or endpoints of two clusters would keep the agent busy.
+	if l.reconnects == 1 {
+		return reading, nil
 	}
 	return pausing, nil
 }

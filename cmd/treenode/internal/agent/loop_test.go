@@ -80,6 +80,25 @@ func TestSlowDriverDelaysNoPass(t *testing.T) {
 	noError(t, <-done)
 }
 
+func TestNoPauseAfterFirstReconnect(t *testing.T) {
+	t.Parallel()
+	c := connect(t, clienttest.New(t))
+	l := &loop{Config: Config{Reconnect: func() (*client.Client, error) { return c, nil }}}
+	l.events = Events{Failed: func(error) {}, Published: func(Report) error { return nil }}
+	mismatch := &client.Error{WireError: &wire.Error{Kind: wire.Rejected, Code: wire.CodeClusterMismatch}}
+	for i, pass := range []struct {
+		err  error
+		want state
+	}{{mismatch, reading}, {mismatch, pausing}, {nil, pausing}, {mismatch, reading}} {
+		if l.err = pass.err; must(l.afterPass(t.Context()))(t) == reconnecting {
+			must(l.reconnect(t.Context()))(t)
+		}
+		if got := must(l.sendReport(t.Context()))(t); got != pass.want {
+			t.Errorf("pass %d with error %v: got state %d, want %d", i, pass.err, got, pass.want)
+		}
+	}
+}
+
 func TestReadingsCountDuringOutage(t *testing.T) {
 	t.Parallel()
 	down := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
