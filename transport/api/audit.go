@@ -12,10 +12,10 @@ import (
 func auditRoutes() []route {
 	return []route{{
 		method: "GET", path: "/v1/audit", query: []string{"target", "user", "since", "limit", "after"},
-		action: policy.ReadAudit, response: wire.Audit{}, serve: (*call).audit,
+		aboutNode: true, action: policy.ReadAudit, response: wire.Audit{}, serve: (*call).audit,
 	}, {
 		method: "GET", path: "/v1/history", query: []string{"of", "since", "limit", "after"},
-		action: policy.ReadAudit, ownAction: policy.ReadOwnHistory, response: wire.History{}, serve: (*call).history,
+		aboutNode: true, action: policy.ReadAudit, ownAction: policy.ReadOwnHistory, response: wire.History{}, serve: (*call).history,
 	}, usageHoursRoute()}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/storetest"
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 // joiningNode has no cluster until its first read, as a new node that waits for a leader.
@@ -30,6 +31,24 @@ func (n *joiningNode) Status() cluster.Status {
 		status.ClusterID = ""
 	}
 	return status
+}
+
+// downNode has no cluster, and fails every read.
+type downNode struct{ *storetest.Node }
+
+func (downNode) Read(context.Context, cluster.Level, uint64) (*fsm.View, error) {
+	return nil, reject(wire.CodeNotReady, "", "the node is down")
+}
+
+func (downNode) ClusterID() string { return "" }
+
+func TestClusterIDOfNodeThatIsDown(t *testing.T) {
+	s := newTestServer(t, downNode{newNode()}, Config{AuditDir: t.TempDir()})
+	for path, want := range map[string]int{"/v1/cluster": 200, "/v1/node/log-level": 200, "/v1/audit": 200, "/v1/whoami": 200, "/v1/providers": 503} {
+		if got, body := doRequest(t, s, "GET", path, "", "Treenode-Cluster", "c1"); got != want {
+			t.Errorf("%s: got %d %s, want %d", path, got, body, want)
+		}
+	}
 }
 
 func TestClusterIDOfJoiningNode(t *testing.T) {

@@ -27,8 +27,8 @@ func (fixedLevels) All() (string, map[string]string) { return "info", map[string
 
 func nodeRoutes() []route {
 	return []route{
-		{method: "GET", path: "/v1/node/log-level", response: wire.LogLevels{}, serve: (*call).logLevels},
-		{method: "PUT", path: "/v1/node/log-level", body: wire.SetLogLevel{}, response: wire.LogLevels{}, serve: (*call).setLogLevel},
+		{method: "GET", path: "/v1/node/log-level", aboutNode: true, response: wire.LogLevels{}, serve: (*call).logLevels},
+		{method: "PUT", path: "/v1/node/log-level", aboutNode: true, body: wire.SetLogLevel{}, response: wire.LogLevels{}, serve: (*call).setLogLevel},
 	}
 }
 

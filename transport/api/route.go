@@ -50,7 +50,7 @@ type route struct {
 	ownAction string
 	// handler, if set, is used instead of serve.
 	handler func(*server) http.Handler
-	// aboutNode is set if the route works on a node that has no cluster.
+	// aboutNode is set if the route also works on a node that is down, or has no cluster yet.
 	aboutNode bool
 	// streams is set if the response is written in chunks, each with its own deadline.
 	streams bool

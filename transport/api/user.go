@@ -25,7 +25,7 @@ func userRoutes() []route {
 		writeRoute(http.MethodDelete, userPath, nil, (*call).removeUser, "release"),
 		writeRoute(http.MethodPut, tokenPath, wire.PutUserToken{}, (*call).putUserToken),
 		writeRoute(http.MethodDelete, tokenPath, nil, (*call).revokeUserToken),
-	}), route{method: http.MethodGet, path: "/v1/whoami", anyCaller: true, response: wire.Identity{}, serve: (*call).whoAmI})
+	}), route{method: http.MethodGet, path: "/v1/whoami", anyCaller: true, aboutNode: true, response: wire.Identity{}, serve: (*call).whoAmI})
 }
 
 func (c *call) whoAmI() (response, error) {
