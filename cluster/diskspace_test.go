@@ -15,6 +15,7 @@ import (
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/logstore"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // disk simulates disk faults for one node.
@@ -273,12 +274,12 @@ func TestLeadersDiskHangs(t *testing.T) {
 // This test fills a real file system. Mounting it requires root.
 func TestFullFileSystem(t *testing.T) {
 	if os.Getuid() != 0 {
-		t.Skip("mounting needs root")
+		slowtest.Unable(t, "mounting needs root")
 	}
 	nodes := newSupervised(t, 3, nil)
 	small := t.TempDir()
 	if err := syscall.Mount("tmpfs", small, "tmpfs", 0, "size=160m"); err != nil {
-		t.Skipf("no tmpfs can be mounted here: %v", err)
+		slowtest.Unable(t, fmt.Sprintf("no tmpfs can be mounted here: %v", err))
 	}
 	t.Cleanup(func() {
 		if err := syscall.Unmount(small, syscall.MNT_DETACH); err != nil {

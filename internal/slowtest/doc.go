@@ -1,2 +1,3 @@
-// Package slowtest marks the tests that "go test -short" leaves out. CI runs all of them.
+// Package slowtest marks the tests that "go test -short" leaves out, and those that not every machine
+// can run. CI runs all of them.
 package slowtest

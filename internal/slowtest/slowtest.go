@@ -1,6 +1,9 @@
 package slowtest
 
-import "testing"
+import (
+	"os"
+	"testing"
+)
 
 // Skip skips the test under -short. Call it in tests that take more than a quarter of a second.
 func Skip(t testing.TB) {
@@ -8,4 +11,14 @@ func Skip(t testing.TB) {
 	if testing.Short() {
 		t.Skip("slow: skipped with -short")
 	}
+}
+
+// Unable skips a test that needs a privilege or a program that is missing here. If TREENODE_TEST_NO_SKIP is
+// set, as it is in CI, the test fails instead.
+func Unable(t testing.TB, reason string) {
+	t.Helper()
+	if os.Getenv("TREENODE_TEST_NO_SKIP") != "" {
+		t.Fatalf("the test cannot run, and may not be skipped: %s", reason)
+	}
+	t.Skip(reason)
 }

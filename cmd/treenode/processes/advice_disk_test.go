@@ -78,7 +78,7 @@ func TestAdviceOnDisks(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	if _, err := exec.LookPath("strace"); err != nil || os.Geteuid() != 0 {
-		t.Skip("disks are made to fail by root with strace")
+		slowtest.Unable(t, "disks are made to fail by root with strace")
 	}
 	w := startAdviceCluster(t, 3)
 	audit := filepath.Join(t.TempDir(), "audit")

@@ -31,7 +31,7 @@ func TestAdviceOnLag(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	if _, err := exec.LookPath("strace"); err != nil || os.Geteuid() != 0 {
-		t.Skip("a disk is made slow by root with strace")
+		slowtest.Unable(t, "a disk is made slow by root with strace")
 	}
 	const entries = 12_000 // the doctor's threshold is 10,000
 	w := startAdviceCluster(t, 3)

@@ -19,7 +19,7 @@ func TestAdviceOnOwners(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	if _, err := exec.LookPath("setpriv"); err != nil || os.Geteuid() != 0 {
-		t.Skip("it takes root and setpriv to run a node as somebody else")
+		slowtest.Unable(t, "it takes root and setpriv to run a node as somebody else")
 	}
 	w := startAdviceCluster(t, 3)
 	n3 := w.cluster.Nodes[2]
@@ -55,7 +55,7 @@ func TestRootGivesTheDirectoryBack(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	if os.Geteuid() != 0 {
-		t.Skip("it takes root to write into a directory of somebody else")
+		slowtest.Unable(t, "it takes root to write into a directory of somebody else")
 	}
 	dir := t.TempDir()
 	at := filepath.Join(dir, "n1")

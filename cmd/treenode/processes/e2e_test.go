@@ -374,7 +374,7 @@ func TestServeOnBadDisks(t *testing.T) {
 		t.Helper()
 		dir := t.TempDir()
 		if err := syscall.Mount("tmpfs", dir, "tmpfs", flags, data); err != nil {
-			t.Skipf("a small file system can't be mounted here (it takes root): %v", err)
+			slowtest.Unable(t, fmt.Sprintf("a small file system can't be mounted here (it takes root): %v", err))
 		}
 		t.Cleanup(func() {
 			if err := syscall.Unmount(dir, syscall.MNT_DETACH); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 const (
@@ -150,7 +151,7 @@ func TestProcessWithoutClaim(t *testing.T) {
 	must(c.Release(t.Context(), firstConsumer))(t)
 
 	if _, err := os.Stat("/proc/locks"); err != nil {
-		t.Skip(err)
+		slowtest.Unable(t, err.Error())
 	}
 	// A lock keeps jobs off the GPU, even if nothing computes on it.
 	noError(t, devicelock.Dir(o.RunDir).Publish(r.UUID, r.Providers, true))

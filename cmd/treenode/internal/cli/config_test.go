@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/servecmd"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func savedFile(name string) string { return filepath.Join("testdata", "files", name) }
@@ -168,7 +169,7 @@ func TestErrorsNameTheOwner(t *testing.T) {
 		t.Errorf("a file of one's own: %v", err)
 	}
 	if os.Geteuid() != 0 {
-		t.Skip("it takes root to give files away")
+		slowtest.Unable(t, "it takes root to give files away")
 	}
 	if err := os.Chown(path, 4711, 4712); err != nil {
 		t.Fatal(err)

@@ -14,7 +14,7 @@ func TestManualPythonClaim(t *testing.T) {
 	slowtest.Skip(t)
 	python, err := exec.LookPath("python3")
 	if err != nil {
-		t.Skip(err)
+		slowtest.Unable(t, err.Error())
 	}
 	page, err := os.ReadFile("../../../../docs/api.md")
 	if err != nil {

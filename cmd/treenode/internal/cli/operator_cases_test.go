@@ -154,7 +154,7 @@ func TestRunRecordsLoginName(t *testing.T) {
 	slowtest.Skip(t)
 	me, err := user.Current()
 	if err != nil {
-		t.Skip(err)
+		slowtest.Unable(t, err.Error())
 	}
 	n := gpuFarm(t)
 	fifo := filepath.Join(t.TempDir(), "fifo")

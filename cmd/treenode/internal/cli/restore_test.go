@@ -20,7 +20,7 @@ func TestRestoreByRoot(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	if os.Geteuid() != 0 {
-		t.Skip("it takes root to give files away")
+		slowtest.Unable(t, "it takes root to give files away")
 	}
 	n := furnished(t)
 	path, at := filepath.Join(t.TempDir(), "state.archive"), t.TempDir()

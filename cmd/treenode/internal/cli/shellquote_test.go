@@ -17,7 +17,7 @@ func TestCommandsForPasting(t *testing.T) {
 	t.Parallel()
 	bash, err := exec.LookPath("bash")
 	if err != nil {
-		t.Skip("there is no bash to read them")
+		slowtest.Unable(t, "there is no bash to read them")
 	}
 	// Like treenode, it treats "--" as the end of the flags.
 	const program = `show() { [[ $1 != -- ]] || shift; printf '%s\0' "$@"; }; `

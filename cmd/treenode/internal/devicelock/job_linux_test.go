@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // flock(1) takes the lock and exits, which leaves this process as an orphan that has inherited it.
@@ -32,7 +34,7 @@ func TestOrphanIsNoJob(t *testing.T) {
 	locker := exec.Command("flock", "3")
 	locker.ExtraFiles = []*os.File{file}
 	if err := locker.Start(); err != nil {
-		t.Skip(err)
+		slowtest.Unable(t, err.Error())
 	}
 	defer locker.Wait()
 	// It stays a zombie, as under a container's PID 1 that does not reap.

@@ -5,12 +5,14 @@ import (
 	"os/exec"
 	"testing"
 	"time"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func TestProcess(t *testing.T) {
 	child, before := exec.Command("sleep", "60", "1"), time.Now()
 	if err := child.Start(); err != nil {
-		t.Skip(err)
+		slowtest.Unable(t, err.Error())
 	}
 	after, pid := time.Now(), child.Process.Pid
 	p, ok := Root("/").Process(pid)

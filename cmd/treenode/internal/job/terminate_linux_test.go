@@ -106,7 +106,7 @@ func TestCommandOfAnotherUser(t *testing.T) {
 	t.Parallel()
 	const withoutKill, asNobody = "setpriv --bounding-set=-kill --inh-caps=-kill ", "setpriv --reuid=65534 "
 	if out, err := exec.CommandContext(t.Context(), "sh", "-c", withoutKill+asNobody+"true").CombinedOutput(); err != nil {
-		t.Skipf("needs root and setpriv: %v: %s", err, out)
+		slowtest.Unable(t, fmt.Sprintf("needs root and setpriv: %v: %s", err, out))
 	}
 	for name, end := range map[string]func(s *shell){
 		"the time is over": func(s *shell) { s.touch("expired") },

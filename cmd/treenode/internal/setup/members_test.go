@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -187,7 +188,7 @@ func TestCreateAfterInterruption(t *testing.T) {
 func TestRenewalByRootKeepsTheOwner(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
-		t.Skip("it needs root")
+		slowtest.Unable(t, "it needs root")
 	}
 	const owner = 64321
 	c, dir := newTestCluster(t, freeNode(t, "a")), t.TempDir()
