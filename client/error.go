@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -124,8 +125,11 @@ func (e *Error) Unwrap() []error {
 }
 
 // Is reports whether target is one of this package's Err variables, and stands for the
-// kind or code of e.
+// kind or code of e. It also finds [http.ErrSchemeMismatch] in the last attempt.
 func (e *Error) Is(target error) bool {
+	if target == http.ErrSchemeMismatch { //nolint:errorlint // the target itself
+		return errors.Is(e.lastAttempt, target)
+	}
 	s, ok := target.(*sentinel)
 	return ok && (s.kind != "" && s.kind == e.Kind || slices.Contains(s.codes, e.Code) || slices.Contains(s.codes, e.alsoCode))
 }

@@ -30,7 +30,7 @@ func (m *Membership) authorizeJoin(ctx context.Context, j joinRequest) *peer.Err
 	if !ok || caller == peer.NodeOf(j.RaftID) || m.Replica.HasMember(caller) {
 		return nil
 	}
-	return &peer.Error{Code: peer.CodeRefused, Message: "node " + caller + " is not a member, so it may not send a join request for node " + peer.NodeOf(j.RaftID) + ""}
+	return &peer.Error{Code: peer.CodeRefused, Message: "node " + caller + " is not a member, so it may not send a join request for node " + peer.NodeOf(j.RaftID)}
 }
 
 // authorizePledge rejects a pledge request that names a node other than the caller. It also rejects a

@@ -121,7 +121,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: There is no backup of {{ $labels.job }} of the last two days
-          description: No node has given out a whole backup since then.
+          description: No node has sent a complete backup since then.
           action: 'Check the job that makes backups, and make one now with "treenode backup FILE".'
 
   - name: treenode-disk
@@ -220,7 +220,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Many requests to {{ $labels.instance }} are turned away for who sends them
+          summary: Many requests to {{ $labels.instance }} fail authentication or authorization
           description: "{{ $value | printf \"%.1f\" }} a second: a client has wrong or old credentials, or somebody tries."
           action: 'Find the addresses in the log: a service with an old password, or an attack.'
       - alert: TreenodePolicyRefused
@@ -229,7 +229,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Node {{ $labels.instance }} does not take its policy's files
-          description: The rules of before are in force, there alone perhaps. "treenode cluster status" names the file and the rule.
+          description: The previous rules are still in effect, perhaps only on that node. "treenode cluster status" names the file and the rule.
           action: 'Correct the policy file that "treenode cluster status" names.'
       - alert: TreenodeClockSkew
         expr: abs(treenode_clock_offset_seconds{job=~"treenode.*"}) > 5

@@ -247,7 +247,7 @@ func TestLogin(t *testing.T) {
 	b.do(chromedp.SendKeys(chromedp.CSS(`#token`), narrow+"\r"))
 	b.sees("the policy does not allow")
 	b.do(chromedp.Click(`//button[text()="Use another token"]`), chromedp.SendKeys(chromedp.CSS(`#token`), token+"\r"))
-	b.sees("the cluster has only one voter: if its disk fails, the data is lost")
+	b.sees("the cluster has only one voter, so it stops if that node fails")
 	b.do(chromedp.Click(`//nav/a[text()="Capacity"]`))
 	b.sees("Nothing here yet")
 	b.do(chromedp.Evaluate[chromedp.Void](`sessionStorage.setItem('treenode-token', 'ended')`), chromedp.Click(`//nav/a[text()="Projects"]`))

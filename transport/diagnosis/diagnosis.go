@@ -112,9 +112,9 @@ func checkQuorum(members []wire.Member, f *Findings) {
 		f.Bad(wire.FindingFail, "quorum", "", found,
 			"bring back "+strings.Join(missing, ", ")+"; see the findings for each: nothing is lost. Only if their disks are lost for good, see docs/backup.md, \"Most nodes are lost for good\"")
 	case voters == 1 && members[0].Invited:
-		f.Bad(wire.FindingWarn, "quorum", "", "the cluster has only one voter: if its disk fails, the data is lost", "add two nodes: for each, "+addNodeAdvice("NAME", "ADDRESS"))
+		f.Bad(wire.FindingWarn, "quorum", "", "the cluster has only one voter, so it stops if that node fails", "add two nodes: for each, "+addNodeAdvice("NAME", "ADDRESS"))
 	case voters == 1:
-		f.Bad(wire.FindingWarn, "quorum", "", "the cluster has only one voter: if its disk fails, the data is lost", "start two more nodes with --join")
+		f.Bad(wire.FindingWarn, "quorum", "", "the cluster has only one voter, so it stops if that node fails", "start two more nodes with --join")
 	case voters%2 == 0 && healthy == voters:
 		f.Bad(wire.FindingWarn, "quorum", "", fmt.Sprintf("%d voters tolerate no more failures than %d voters would", voters, voters-1), "add a voter or remove one")
 	case healthy == majority:

@@ -1,6 +1,9 @@
 package wire
 
-import "strings"
+import (
+	"strconv"
+	"strings"
+)
 
 // Three kinds of errors have no Reason, and a text that never changes: those of released nodes, rejections
 // that the state stores with a request ID, and the plain response of a TLS port to HTTP. Released programs
@@ -11,9 +14,7 @@ func (e *Error) Why() (reason Reason, value string) {
 	if e.Reason != "" || e.Value != "" {
 		return e.Reason, e.Value
 	}
-	if parts := strings.SplitN(e.Message, `"`, 3); len(parts) == 3 {
-		value = parts[1]
-	}
+	value = firstQuoted(e.Message)
 	has := func(phrase string) bool { return strings.Contains(e.Message, phrase) }
 	switch {
 	case e.Code == CodeInvalid && has("no field "):
@@ -26,7 +27,7 @@ func (e *Error) Why() (reason Reason, value string) {
 		return ReasonUnknownRoute, e.Message[strings.Index(e.Message, "route ")+len("route "):]
 	case e.Code == CodeNothingFits && has("reserved"):
 		return ReasonReserved, ""
-	case has("did you mean"):
+	case e.Code != CodeDuplicateName && has("did you mean"):
 		return ReasonMisspelled, value
 	case e.Code == CodeClassNotFound, e.Code == CodeTraitNotFound, e.Code == CodeDuplicateName:
 		return "", value
@@ -34,4 +35,14 @@ func (e *Error) Why() (reason Reason, value string) {
 		return ReasonTLSRequired, ""
 	}
 	return "", ""
+}
+
+// firstQuoted returns the first value that message quotes with %q, or "".
+func firstQuoted(message string) string {
+	quoted, err := strconv.QuotedPrefix(message[max(0, strings.IndexByte(message, '"')):])
+	if err != nil {
+		return ""
+	}
+	value, _ := strconv.Unquote(quoted) // QuotedPrefix has checked it
+	return value
 }

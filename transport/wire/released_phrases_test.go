@@ -16,6 +16,8 @@ func TestWhy(t *testing.T) {
 		{Error{Code: CodeNothingFits, Message: "what is free is reserved for earlier claims (1 waiting)"}, ReasonReserved, ""},
 		{Error{Code: CodeClassNotFound, Message: `no resource class "VCP"; did you mean VCPU?`}, ReasonMisspelled, "VCP"},
 		{Error{Code: CodeTraitNotFound, Message: `no trait "X"`}, "", "X"},
+		{Error{Code: CodeInvalid, Message: `"a\"b" is not a UUID`}, ReasonNotUUID, `a"b`},
+		{Error{Code: CodeDuplicateName, Message: `a provider is called "did you mean"`}, "", "did you mean"},
 		{Error{Code: CodeForbidden, Message: `"reserved" is forbidden`}, "", ""},
 	} {
 		if reason, value := c.err.Why(); reason != c.reason || value != c.value {

@@ -344,5 +344,5 @@ func (p *planner) tooLargeError(group *step) error {
 		name = group.additions[0].name
 	}
 	return cmdutil.Usagef("the changes to %q and the providers connected with it must be made together, but are too large for one transaction (%d operations or 2 MiB): "+
-		"split the file and apply it in parts. Nothing was changed", name, p.limit.ops)
+		"first apply some of them from a smaller file, without --prune. Nothing was changed", name, p.limit.ops)
 }

@@ -53,7 +53,9 @@ func clusterLogLevel() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("%s: %w", e, err)
 			}
-			all = append(all, nodeLevels{e, of})
+			if all = append(all, nodeLevels{e, of}); len(args) == 1 {
+				s.PartialResult = "The level was changed only on the endpoints up to " + e + "."
+			}
 		}
 		return s.Show(all, func(out io.Writer) error {
 			var rows [][]string

@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -28,8 +29,11 @@ const (
 // checkDirectory checks the data directory of a node, which may be running.
 func checkDirectory(dir string, f *findings) {
 	info, err := os.Stat(dir)
-	if err != nil || !info.IsDir() {
-		f.Bad(verdictFail, "directory", dir, fmt.Sprintf("cannot find the directory: %v", err), "use the --data-dir from the node's configuration")
+	if err == nil && !info.IsDir() {
+		err = errors.New("it is not a directory")
+	}
+	if err != nil {
+		f.Bad(verdictFail, "directory", dir, fmt.Sprintf("cannot use the data directory: %v", err), "use the --data-dir from the node's configuration")
 		return
 	}
 	if mode := info.Mode().Perm(); mode&0o077 != 0 {

@@ -4,11 +4,15 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
@@ -59,7 +63,7 @@ func TestDiagnoseConnection(t *testing.T) {
 		&wire.Error{Message: `status 400: "This port speaks HTTPS.\n"`}:                            "pass --cacert",
 		tls.RecordHeaderError{}: "use http://",
 	} {
-		if found, fix := diagnoseConnection(fmt.Errorf("%w; then the context ended", problems)); found == "" || strings.Contains(found, "context") || !strings.Contains(fix, want) {
+		if found, fix := diagnoseConnection(fmt.Errorf("%w; the context ended before a retry succeeded", problems)); found == "" || strings.Contains(found, "context") || !strings.Contains(fix, want) {
 			t.Errorf("%s: %q, %q, want %q", problems, found, fix, want)
 		}
 	}
@@ -84,5 +88,19 @@ func TestMemberCondition(t *testing.T) {
 		if got := conditionOf(wire.Member{ID: id, Healthy: true}, 0, wrong); got != want {
 			t.Errorf("%s: %q, want %q", id, got, want)
 		}
+	}
+}
+
+func TestDiagnosePlainServer(t *testing.T) {
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	c, err := client.New([]string{"https://" + server.Listener.Addr().String()}, client.WithTimeout(time.Second))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	_, err = c.Traits(t.Context())
+	if got, _ := diagnoseConnection(err); got != "the server does not use TLS" {
+		t.Errorf("got %q for %v, want that the server does not use TLS", got, err)
 	}
 }

@@ -50,7 +50,7 @@ func ReadDocument(cmd *cobra.Command, path string, maxBytes int) (document.Value
 	default:
 		f, err := os.Open(path)
 		if err != nil {
-			return document.Value{}, Usagef("--file: %w", err)
+			return document.Value{}, Usagef("cannot read the file: %w", err)
 		}
 		defer f.Close() //nolint:errcheck // opened read-only
 		in = f

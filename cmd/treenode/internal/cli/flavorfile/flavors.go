@@ -210,7 +210,7 @@ func readServerFlavors(cmd *cobra.Command, path string) ([]api.Flavor, error) {
 	all := make([]api.Flavor, len(names))
 	for i, name := range names {
 		if slices.Contains(names[:i], name) {
-			return nil, cmdutil.Usagef("--flavors-file: %s has two flavors named %q", path, name)
+			return nil, cmdutil.Usagef("flavors-file: %s has two flavors named %q", path, name)
 		}
 		all[i] = api.Flavor{Name: name, Question: questions[i]}
 	}

@@ -31,7 +31,10 @@ func printVerdicts(out io.Writer, e wire.Explanation, unit string) error {
 	add(e.OutOfService, "is out of service", "are out of service")
 	add(e.Never, "can never fit the request", "can never fit the request")
 	header := fmt.Sprintf("Nothing is free on %s: %s.\n", render.Count(e.Trees, unit), strings.Join(parts, ", "))
-	if e.Never == e.Trees {
+	switch {
+	case e.Never == 1 && e.Trees == 1:
+		header = fmt.Sprintf("The request can never fit on this %s.\n", unit)
+	case e.Never == e.Trees:
 		header = fmt.Sprintf("The request can never fit on any of %s.\n", render.Count(e.Trees, unit))
 	}
 	if _, err := io.WriteString(out, header); err != nil {
