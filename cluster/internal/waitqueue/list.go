@@ -231,16 +231,14 @@ func (q *Queue) Cancel(ctx context.Context, c Cancellation) (item *Item, err err
 	return item, err
 }
 
-func (q *Queue) cancelWaiter(c Cancellation) (_ *Item, err error) {
+func (q *Queue) cancelWaiter(c Cancellation) (*Item, error) {
 	for _, w := range q.waiters {
 		if w.inFlight || w.entry.ticket.publicID() != c.ID {
 			continue
 		}
 		item := q.item(w.entry)
 		if c.OwnOnly && (c.By == "" || item.User != c.By) {
-			// Tickets from an earlier leader can have equal IDs, so keep looking.
-			err = errs.New(errs.Forbidden, nil, "the waiting claim belongs to %s; ask them or an administrator to cancel it", cmp.Or(item.User, item.Login, "another user"))
-			continue
+			return nil, errs.New(errs.Forbidden, nil, "the waiting claim belongs to %s; ask them or an administrator to cancel it", cmp.Or(item.User, item.Login, "another user"))
 		}
 		if len(q.canceled) >= maxCancellations {
 			return nil, errs.New(errs.Busy, nil, "too many waiting claims were canceled in the last %v; try again later", cancellationTTL)
@@ -253,7 +251,7 @@ func (q *Queue) cancelWaiter(c Cancellation) (_ *Item, err error) {
 		q.finish(w, ticket.response(w.entry.ticket))
 		return &item, nil
 	}
-	return nil, err
+	return nil, nil
 }
 
 func (c canceledTicket) response(t Ticket) response {

@@ -335,3 +335,28 @@ func TestRefusalKeepsItsShareOfALimit(t *testing.T) {
 		first.want(true, "on another GPU")
 	})
 }
+
+// Two leaders can give out the same arrival time, from which a claim's ID is derived.
+func TestTicketsOfTwoLeadersHaveDistinctIDs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		(&visitor{rig: r, user: "holder", gpus: 4}).want(true, "at first")
+		ann, bob := &visitor{rig: r, user: "ann", gpus: 1, leaves: true}, &visitor{rig: r, user: "bob", gpus: 1, leaves: true}
+		time.Sleep(time.Second)
+		for _, v := range []*visitor{ann, bob} {
+			r.elect()
+			_ = r.queue.do(t.Context(), func() { r.queue.lastArrival = clusterNow() + 1000 }) // the same for both
+			v.want(false, "under its first leader")
+		}
+		time.Sleep(time.Second)
+		r.elect()
+		ann.leaves, bob.leaves = false, false
+		ann.want(false, "under the last leader")
+		bob.want(false, "under the last leader")
+		ann.want(false, "when both are back")
+		items, _, err := r.queue.List(t.Context(), Owner{}, Hosts{}, 10)
+		if err != nil || len(items) != 2 || items[0].ID == items[1].ID {
+			t.Fatalf("got the claims %+v, %v; want two with distinct IDs", items, err)
+		}
+	})
+}

@@ -44,6 +44,7 @@ type Queue struct {
 	waiters    map[*Entry]*waiter
 	byTicket   map[tree.UUID]*waiter // keyed by both the issued ticket's id and waiter.origin
 	byRequest  map[tree.UUID]*waiter // by the id of the open request
+	arrivals   map[tree.Time]bool    // of the waiters; they are distinct, because each gives an Item.ID
 	proposed   []*waiter             // in the order of their proposals
 	heldBack   []*waiter             // chosen in the latest round, but not proposed yet
 	due        []*call               // timed out, and waiting for their first round
@@ -80,7 +81,7 @@ func New(c Config) *Queue {
 		config: c, events: make(chan func()), stopped: make(chan struct{}),
 		scheduler: NewScheduler(time.Now, hasHold),
 		waiters:   map[*Entry]*waiter{}, byTicket: map[tree.UUID]*waiter{}, byRequest: map[tree.UUID]*waiter{},
-		voided: map[tree.UUID]bool{}, canceled: map[tree.UUID]canceledTicket{},
+		arrivals: map[tree.Time]bool{}, voided: map[tree.UUID]bool{}, canceled: map[tree.UUID]canceledTicket{},
 		withheld: map[tree.UUID]*withholding{}, returning: map[tree.UUID]*refusal{},
 		spent: idSet{started: now}, start: time.Now(), startedAt: now, firstTerm: c.View().Tree.Revision() == 0,
 	}

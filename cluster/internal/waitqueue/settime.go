@@ -30,6 +30,10 @@ func (q *Queue) redateArrivals() {
 		q.lastArrival++
 		t.Since = q.lastArrival
 	}
+	clear(q.arrivals)
+	for e := range q.waiters {
+		q.arrivals[e.ticket.Since] = true
+	}
 }
 
 // signAgain replaces a waiter's ticket if the next leader would not trust it, because it was redated or is

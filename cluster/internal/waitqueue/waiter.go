@@ -151,6 +151,9 @@ func (q *Queue) add(c *call) (*waiter, error) {
 	} else if kept == nil && q.trusts(c.Ticket) {
 		since = c.Ticket.Since
 	}
+	for q.arrivals[since] { // two leaders may have given out the same time
+		since++
+	}
 	ticket := newTicket(view.TicketKey(), since)
 	entry, err := q.scheduler.Add(ticket, c.Claim)
 	if err != nil {
@@ -162,7 +165,7 @@ func (q *Queue) add(c *call) (*waiter, error) {
 	}
 	entry.Skip = true // until a call is attached
 	w := &waiter{entry: entry, origin: c.Ticket.ID, firstID: c.ID}
-	q.waiters[entry], q.byTicket[ticket.ID] = w, w
+	q.waiters[entry], q.byTicket[ticket.ID], q.arrivals[since] = w, w, true
 	if q.byTicket[w.origin] == nil {
 		q.byTicket[w.origin] = w
 	}
@@ -189,6 +192,7 @@ func (q *Queue) remove(w *waiter) {
 	q.stopWatching(w.entry.refusal)
 	q.scheduler.Remove(w.entry)
 	delete(q.waiters, w.entry)
+	delete(q.arrivals, w.entry.ticket.Since)
 	delete(q.byTicket, w.entry.ticket.ID)
 	if q.byTicket[w.origin] == w {
 		delete(q.byTicket, w.origin)
