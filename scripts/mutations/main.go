@@ -157,12 +157,16 @@ func check(ctx context.Context, o options, errs io.Writer) ([]result, error) {
 		return nil, err
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // in the temporary directory
-	// Check that all mutations apply before trying any.
-	overlays := make([]string, len(o.chosen))
+	// Check that all mutations apply and compile before trying any.
+	overlays, stale := make([]string, len(o.chosen)), error(nil)
 	for i, m := range o.chosen {
-		if overlays[i], err = writeOverlay(m, root, dir); err != nil {
-			return nil, err
+		if overlays[i], err = writeOverlay(m, root, dir); err == nil {
+			err = compile(ctx, m, root, overlays[i])
 		}
+		stale = errors.Join(stale, err)
+	}
+	if stale != nil {
+		return nil, stale
 	}
 	c := &campaign{options: o, root: root, dir: dir}
 	all := []result{}

@@ -42,6 +42,18 @@ func writeOverlay(m mutation, root, dir string) (overlay string, err error) {
 	return overlay, os.WriteFile(overlay, b, 0o600)
 }
 
+// compile compiles the packages that a mutation changes.
+func compile(ctx context.Context, m mutation, root, overlay string) error {
+	args := []string{"build", "-o", os.DevNull, "-overlay", overlay}
+	for _, e := range m.edits {
+		args = append(args, "./"+filepath.Dir(e.file))
+	}
+	if _, err := goCommand(ctx, root, args...); err != nil {
+		return fmt.Errorf("%s does not compile: %w", m.name, err)
+	}
+	return nil
+}
+
 // goCommand runs the go command and returns its stdout. The error includes its stderr.
 func goCommand(ctx context.Context, dir string, args ...string) (string, error) {
 	c := exec.CommandContext(ctx, "go", args...) //nolint:gosec // arguments of this program's own

@@ -161,7 +161,7 @@ func mutations() []mutation {
 				file: "cluster/roster/clearance.go",
 				old:  "\tc, s := &r.clearance, r.survey(servers)\n",
 				new: "\tif slices.ContainsFunc(servers, r.IsSelf) && (&survey{}).tally(servers, r.Self).others() == (&survey{}).tally(servers, \"\").others() {\n" +
-					"\t\tr.grantClearance()\n\t\treturn \"\", nil\n\t}\n\tc, s := &r.clearance, r.survey(servers)\n",
+					"\t\tr.grantClearance()\n\t\treturn fault.Fault{}, nil\n\t}\n\tc, s := &r.clearance, r.survey(servers)\n",
 			}},
 			faults: []string{"any-old-directory"},
 			test:   target{"./cluster/simulation", "TestCopyOfNonVoter"},
