@@ -171,6 +171,10 @@ func TestDeletedDirectory(t *testing.T) {
 	if _, err := lost.Read(t.Context(), cluster.Stale, 0); err != nil {
 		t.Errorf("what it has in memory can't be saved: %v", err)
 	}
+	// The API serves a client that names its cluster only if it can compare the IDs.
+	if got, want := lost.ClusterID(), without(nodes, lost)[0].ClusterID(); got != want {
+		t.Errorf("the stale reads have the cluster ID %q, want %q", got, want)
+	}
 	awaitFailover(t, nodes, lost, "second")
 	lost.stop()
 	lost.open()

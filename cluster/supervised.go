@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -126,9 +127,9 @@ func (s *Supervised) Read(ctx context.Context, level Level, index uint64) (*View
 	return nil, err
 }
 
-// ClusterID calls [Node.ClusterID], or returns "" if the node is down.
+// ClusterID returns the ID of the cluster whose state Read serves, or "" if the node is down and serves none.
 func (s *Supervised) ClusterID() string {
-	if n := s.node.Load(); n != nil {
+	if n := cmp.Or(s.node.Load(), s.last.Load()); n != nil {
 		return n.ClusterID()
 	}
 	return ""

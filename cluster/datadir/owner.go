@@ -3,6 +3,7 @@ package datadir
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 )
 
 // errOwnerClosed is returned for a change of the identity after [Owner.Close].
@@ -15,10 +16,16 @@ type Owner struct {
 	mu     sync.Mutex
 	id     Identity
 	closed bool
+	// clusterID is a copy of id.ClusterID. Every request reads it, and mu is held during disk calls.
+	clusterID atomic.Pointer[string]
 }
 
 // NewOwner returns the Owner of dir, given the identity that Open returned.
-func NewOwner(dir string, id Identity) *Owner { return &Owner{dir: dir, id: id} }
+func NewOwner(dir string, id Identity) *Owner {
+	o := &Owner{dir: dir, id: id}
+	o.clusterID.Store(&id.ClusterID)
+	return o
+}
 
 // Identity returns the current content of node.json.
 func (o *Owner) Identity() Identity {
@@ -30,8 +37,8 @@ func (o *Owner) Identity() Identity {
 // RaftID returns the server's Raft ID, which never changes while it runs.
 func (o *Owner) RaftID() string { return o.Identity().RaftID() }
 
-// ClusterID returns the server's cluster ID, or "" if it has no cluster yet.
-func (o *Owner) ClusterID() string { return o.Identity().ClusterID }
+// ClusterID returns the server's cluster ID, or "" if it has no cluster yet. It never waits for the disk.
+func (o *Owner) ClusterID() string { return *o.clusterID.Load() }
 
 // Change applies change to the identity and saves the result durably. It saves
 // nothing if change fails or modifies nothing.
@@ -46,6 +53,7 @@ func (o *Owner) Change(change func(*Identity) error) error {
 		return err
 	}
 	o.id = next
+	o.clusterID.Store(&next.ClusterID)
 	return nil
 }
 

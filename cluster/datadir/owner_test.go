@@ -28,3 +28,17 @@ func TestClosedOwnerWritesNothing(t *testing.T) {
 		t.Errorf("node.json: got %+v, %v; want it as it was before Close", got, err)
 	}
 }
+
+// ClusterID does not wait for a change, which may hang in the disk, and shows it only once it is saved.
+func TestClusterIDDuringChange(t *testing.T) {
+	owner := NewOwner(t.TempDir(), Identity{ClusterID: "old"})
+	var during string
+	err := owner.Change(func(id *Identity) error {
+		id.ClusterID = "new"
+		during = owner.ClusterID()
+		return nil
+	})
+	if after := owner.ClusterID(); err != nil || during != "old" || after != "new" {
+		t.Errorf("got %q during the change and %q after it (%v), want old and new", during, after, err)
+	}
+}
