@@ -5,6 +5,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
 	"io/fs"
 	"net"
 	"os"
@@ -61,15 +64,22 @@ func TestNodesKeepReleasedPhrases(t *testing.T) {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
 			}
-			text, err := os.ReadFile(path) //nolint:gosec // this repository's sources
-			source.Write(text)
-			return err
+			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+			if err != nil {
+				return err
+			}
+			for n := range ast.Preorder(file) { // a phrase in a comment does not count
+				if literal, ok := n.(*ast.BasicLit); ok {
+					source.WriteString(literal.Value)
+				}
+			}
+			return nil
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	phrases := []string{emptyClusterPhrase + "d nothing", emptyClusterPhrase + "s nothing", `"` + waitingPhrase + ": "}
+	phrases := []string{emptyClusterPhrase + "d ", emptyClusterPhrase + "s ", `"` + waitingPhrase + ": "}
 	for _, r := range troublePhrases {
 		phrases = append(phrases, r.phrases...)
 	}
