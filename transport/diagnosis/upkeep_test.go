@@ -29,7 +29,7 @@ func TestVersionsNameOlderMachines(t *testing.T) {
 		Members: []wire.Member{{ID: "n1", Version: "0.10.0"}, {ID: "n2", Version: "0.9.0"}, {ID: "down"}},
 		Agents:  []wire.AgentVersion{{Version: "0.9.0", Count: 5, Hosts: []string{"gpu-4", "n2"}}, {Version: "0.10.0", Count: 1, Hosts: []string{"n1"}}},
 	}, &f)
-	if want := "some nodes run a version older than 0.10.0: 0.9.0 on gpu-4, n2 and 3 more"; len(f) != 1 || f[0].Found != want {
+	if want := "some machines run a version older than 0.10.0: 0.9.0 on gpu-4, n2 and 3 more"; len(f) != 1 || f[0].Found != want {
 		t.Errorf("got %+v, want %q", f, want)
 	}
 }
