@@ -281,6 +281,15 @@ func TestUnreadableEntryHalts(t *testing.T) {
 	}
 }
 
+// The advice for a newer entry is to upgrade, not to discard the node's data.
+func TestNewerEntryIsUnknownFormat(t *testing.T) {
+	for _, entry := range [][]byte{{entryFormat + 1, 1}, {entryFormat, 255}} {
+		if _, err := newTestLog(t, nil).m.Apply(1, entry); !errors.Is(err, ErrUnknownFormat) {
+			t.Errorf("Apply(%v) = %v, want ErrUnknownFormat", entry, err)
+		}
+	}
+}
+
 // TestEntryBufferIsNotRetained overwrites an entry after it was applied, as a log store
 // that reuses its buffers would.
 func TestEntryBufferIsNotRetained(t *testing.T) {
