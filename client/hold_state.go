@@ -70,7 +70,7 @@ func (h *Held) update(ctx context.Context, s claimState, sent time.Duration) {
 	}
 	r.mu.Unlock()
 	if h.watched && s.now.IsZero() && !s.leased {
-		h.report(errorf(wire.CodeNotReady, "", "the node runs a version that can't report the state of the claim"))
+		h.report(errorf(wire.CodeNotReady, "", "the node runs a version that can't report the state of the claim; upgrade the node"))
 	} else if confirmed {
 		h.report(nil)
 	}

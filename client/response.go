@@ -65,7 +65,7 @@ func (c *Client) classify(ctx context.Context, a *attempt, r *request, out any) 
 		c.endpoints.markFailed(e, time.Now())
 		f = &failure{status: res.status, failover: true, permanent: true, err: &wire.Error{
 			Kind: wire.Rejected, Code: wire.CodeClusterMismatch,
-			Message: fmt.Sprintf("the endpoint belongs to cluster %s, but this client is bound to cluster %s", res.cluster, own),
+			Message: fmt.Sprintf("the endpoint belongs to cluster %s, but this client is bound to cluster %s; check the endpoints, or create a new client if the cluster was restored", res.cluster, own),
 		}}
 	} else if res.status/100 != 2 {
 		f = c.errorResponse(a, r)

@@ -186,12 +186,13 @@ func checkNotDiverged(dir string) error {
 	case err != nil:
 		return errs.OfDirectory(err)
 	case d != nil:
-		advice := "then start this node with an empty data directory"
+		advice := "Then start this node with an empty data directory"
 		if d.Agreed == (datadir.Digest{}) { // no majority, so this node's state may be the correct one
-			advice = "and decide which state is right; change none of the directories until then"
+			advice = "Change none of the directories until you have decided which state is right"
 		}
-		return errs.New(errs.Halted, d, "this node halted and will not start: compare its data directory with another node's (treenode inspect), "+
-			advice+"; or remove %s to start the node with its current state", filepath.Join(dir, datadir.DivergedFile))
+		return errs.New(errs.Halted, d, "this node halted and will not start, because its state differs from other nodes'. "+
+			"Compare its data directory with another node's (treenode inspect). %s. If this node's state is the right one, remove %s to start it. Cause",
+			advice, filepath.Join(dir, datadir.DivergedFile))
 	}
 	return nil
 }

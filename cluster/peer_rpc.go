@@ -32,7 +32,7 @@ func (n *Node) HandlePeer(ctx context.Context, verb peer.Verb, body []byte) ([]b
 		return n.proposer.AnswerForward(ctx, verb, body)
 	case peer.VerbTerm:
 		if string(body) != n.raftID {
-			return nil, &peer.Error{Code: peer.CodeRefused, Message: "the request reached the wrong server: this is " + n.raftID + ", not " + string(body)}
+			return nil, &peer.Error{Code: peer.CodeRefused, Message: "the request reached the wrong server: " + n.raftID + " responds at the address of " + string(body)}
 		}
 		if !signal.Closed(n.roster.Seated()) { // its term may be one from before a rollback
 			return nil, &peer.Error{Code: peer.CodeNotReady, Message: "this server does not vote yet"}
@@ -61,7 +61,7 @@ func (n *Node) HandlePeer(ctx context.Context, verb peer.Verb, body []byte) ([]b
 	case peer.VerbRenew:
 		return n.holds.Answer(ctx, body)
 	}
-	return nil, &peer.Error{Code: peer.CodeBadRequest, Message: "unknown verb"}
+	return nil, &peer.Error{Code: peer.CodeBadRequest, Message: "this node does not support the peer's type of request; the two may run different versions"}
 }
 
 // hello returns this node's description of itself for its peers.

@@ -170,7 +170,7 @@ func (r *reader) readArchive(readSnapshot func(snapshot io.Reader) error) (Conte
 		return c, err
 	}
 	if v := prefix[len(magic)]; v != version {
-		return c, fmt.Errorf("%w: version %d, not %d", ErrVersion, v, version)
+		return c, fmt.Errorf("%w: it has version %d, but this program reads version %d", ErrVersion, v, version)
 	}
 	if err := r.readJSON("header", &c.Header); err != nil {
 		return c, err

@@ -39,7 +39,7 @@ func (k *Checker) Answer(ctx context.Context, body []byte) ([]byte, error) {
 		return nil, &peer.Error{Code: peer.CodeBadRequest, Message: err.Error()}
 	}
 	if req.Server != k.Self {
-		return nil, &peer.Error{Code: peer.CodeRefused, Message: fmt.Sprintf("the request reached the wrong server: this is %s, not %s", k.Self, req.Server)}
+		return nil, &peer.Error{Code: peer.CodeRefused, Message: fmt.Sprintf("the request reached the wrong server: %s responds at the address of %s; check the members' peer addresses", k.Self, req.Server)}
 	}
 	if len(req.Halt) > 0 {
 		return k.handleHalt(req)

@@ -97,7 +97,7 @@ func ReadDivergence(dir string) (*Divergence, error) {
 	case err != nil:
 		return nil, fail(err, "%s can't be read", path)
 	case rec.Format != divergedFormat:
-		return nil, fail(nil, "%s has format %d, but this program reads only format %d", path, rec.Format, divergedFormat)
+		return nil, fail(nil, "%s has format %d, but this program reads only format %d; use the version of treenode that wrote it", path, rec.Format, divergedFormat)
 	}
 	return &rec.Divergence, nil
 }

@@ -133,7 +133,7 @@ func NewInstance() (string, error) {
 func Read(dir, nodeID string) (Identity, error) {
 	id, err := ReadAny(dir)
 	if err == nil && id.NodeID != nodeID {
-		return Identity{}, fail(nil, "data directory %s belongs to node %q, but this is node %q", dir, id.NodeID, nodeID)
+		return Identity{}, fail(nil, "data directory %s belongs to node %q, but this is node %q; correct --node-id or --data-dir", dir, id.NodeID, nodeID)
 	}
 	return id, err
 }
@@ -157,7 +157,7 @@ func ReadAny(dir string) (Identity, error) {
 	case sum != "" && sum != checksum(&id), sum == "" && !hasOnlyKnownFields(b):
 		return Identity{}, fail(&DamageError{Path: path, Reason: "the file's checksum does not match its content"}, "data directory %s", dir)
 	case id.Format != FormatPlain && id.Format != FormatEncrypted:
-		return Identity{}, fail(nil, "%s has format %d, but this program reads only formats %d and %d", path, id.Format, FormatPlain, FormatEncrypted)
+		return Identity{}, fail(nil, "%s has format %d, but this program reads only formats %d and %d; use the version of treenode that wrote it", path, id.Format, FormatPlain, FormatEncrypted)
 	}
 	return id, nil
 }

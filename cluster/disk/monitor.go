@@ -215,7 +215,7 @@ func (r *Room) findVoterWithSpace(needFast bool) (raft.Server, bool) {
 // node has free space and, if needFast is set, its disk is not slow.
 func (r *Room) Answer(raftID string, needFast bool) error {
 	if raftID != r.Self {
-		return errs.New(errs.Invalid, nil, "the request reached the wrong server: this is %s", r.Self)
+		return errs.New(errs.Invalid, nil, "the request reached the wrong server: %s responds at that address; check the members' peer addresses", r.Self)
 	}
 	if spaceErr := r.spaceErr.Load(); spaceErr != nil {
 		return errs.New(errs.NotReady, spaceErr, "node %s does not accept writes", r.NodeID)

@@ -269,7 +269,7 @@ func (g *Gate) checkSupported(ctx context.Context, level int) error {
 		return nil
 	}
 	if g.Config.Newest < level {
-		return errs.New(errs.NotReady, nil, "this change needs log format level %d, but this node is configured to use an older level", level)
+		return errs.New(errs.NotReady, nil, "this change needs log format level %d, but this node is configured to use an older level; raise or remove its --entry-level", level)
 	}
 	return g.Members.AllRead(ctx, level)
 }

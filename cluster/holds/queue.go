@@ -50,7 +50,7 @@ func (q *queue) submit(ctx context.Context, s keepalives) (Renewed, error) {
 	b := q.next
 	if waiting := len(b.consumers) + len(b.beats); waiting+len(s.consumers)+len(s.beats) > maxBatchSize {
 		q.mu.Unlock()
-		return Renewed{}, errs.New(errs.Busy, nil, "the leader is busy: %d claim renewals are already queued", waiting)
+		return Renewed{}, errs.New(errs.Busy, nil, "the leader is busy: %d claim renewals are already queued; try again", waiting)
 	}
 	b.consumers, b.beats = append(b.consumers, s.consumers...), append(b.beats, s.beats...)
 	if !q.running {

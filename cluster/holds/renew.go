@@ -72,7 +72,7 @@ func (k *Keeper) sendToLeader(ctx context.Context, s keepalives) (Renewed, error
 		return Renewed{}, errs.New(errs.NotReady, err, "the leader runs an older version that does not support expiring claims: upgrade it first")
 	}
 	if err != nil {
-		return Renewed{}, errs.New(errs.NoLeader, err, "the leader did not accept the renewal")
+		return Renewed{}, errs.New(errs.NoLeader, err, "cannot renew the claim because the request to the leader failed")
 	}
 	if len(resp) < 8 {
 		return Renewed{}, errs.New(errs.Internal, nil, "the leader's response is truncated: it has only %d bytes", len(resp))

@@ -79,14 +79,14 @@ func (m *Membership) formOnce() string {
 			return fmt.Sprintf("waiting for node %s, whose empty cluster may be about to dissolve and join another cluster", p.NodeID)
 		}
 		if p.Expect != m.BootstrapExpect {
-			return fmt.Sprintf("node %s has --bootstrap-expect %d, but this node has %d", p.NodeID, p.Expect, m.BootstrapExpect)
+			return fmt.Sprintf("node %s has --bootstrap-expect %d, but this node has %d; give all new nodes the same value", p.NodeID, p.Expect, m.BootstrapExpect)
 		}
 		group = append(group, p)
 	}
 	slices.SortFunc(group, roster.CompareHello)
 	for i := 1; i < len(group); i++ {
 		if group[i].NodeID == group[i-1].NodeID {
-			return fmt.Sprintf("two nodes, at %s and %s, have the same node id %q", group[i-1].Peer, group[i].Peer, group[i].NodeID)
+			return fmt.Sprintf("two nodes, at %s and %s, have the same node id %q; give each its own --node-id", group[i-1].Peer, group[i].Peer, group[i].NodeID)
 		}
 	}
 	switch {

@@ -53,7 +53,7 @@ func (m *Membership) checkMajorityWithout(ctx context.Context, voter raft.Server
 	slices.Sort(why)
 	node := peer.NodeOf(string(voter.ID))
 	return errs.New(errs.LastVoter, nil,
-		"the cluster needs %s while other nodes are down: without it, only %d of %d voters would respond, which is not a majority. Down: %s. Start %s first. If a node is permanently lost, run \"treenode cluster remove %s\" before you remove %s",
+		"the cluster needs %s while other nodes are down: without it, only %d of %d voters would respond, which is not a majority. Down: %s. Start %s first, and let each node catch up. If a node is permanently lost, run \"treenode cluster remove %s\" before you remove %s",
 		node, remaining-len(absent), remaining, strings.Join(why, "; "), strings.Join(down, " and "), down[0], node)
 }
 

@@ -68,7 +68,7 @@ func (m *Membership) admit(ctx context.Context, j joinRequest, authorized bool) 
 	case h.ClusterID != "" && h.ClusterID != m.Owner.ClusterID():
 		return errs.New(errs.Invalid, nil, "node %s belongs to another cluster, %s", nodeID, h.ClusterID)
 	case h.RaftID != raftID:
-		return errs.New(errs.Invalid, nil, "the address belongs to server %s (at %s), not to %s", h.RaftID, addr, raftID)
+		return errs.New(errs.Invalid, nil, "server %s responds at %s, but %s was expected there; check the address", h.RaftID, addr, raftID)
 	case !voter && !h.NonVoter:
 		return errs.New(errs.Invalid, nil, "cannot add server %s as a non-voter: start it with --nonvoter first", raftID)
 	case roster.LevelOf(h) < m.Gate.Level():

@@ -81,13 +81,13 @@ func (m *Membership) handleAdmin(ctx context.Context, a adminRequest) error {
 		return m.HasRoom(a.ID, a.Swift)
 	case "removed":
 		if a.ID != m.Self {
-			return errs.New(errs.Invalid, nil, "the request reached the wrong server: this is %s", m.Self)
+			return errs.New(errs.Invalid, nil, "the request reached the wrong server: %s responds at that address; check the members' peer addresses", m.Self)
 		}
 		go m.Replica.Stop(replica.ErrRemoved)
 		return nil
 	case "demoted":
 		if a.ID != m.Self {
-			return errs.New(errs.Invalid, nil, "the request reached the wrong server: this is %s", m.Self)
+			return errs.New(errs.Invalid, nil, "the request reached the wrong server: %s responds at that address; check the members' peer addresses", m.Self)
 		}
 		if m.OnDemoted != nil {
 			m.OnDemoted()

@@ -55,7 +55,7 @@ func (m *Membership) transfer(ctx context.Context, id string) error {
 		case string(s.ID) == m.Self:
 			return nil
 		case s.Suffrage != raft.Voter:
-			return errs.New(errs.Invalid, nil, "server %s is not a voter", s.ID)
+			return errs.New(errs.Invalid, nil, "server %s is not a voter, so it cannot become the leader; choose a voter", s.ID)
 		}
 		err = m.Replica.HandTo(ctx, s)
 	}

@@ -63,7 +63,7 @@ func CompareDirectories(a, b *Directory) (Comparison, error) {
 	}
 	if a.identity.ClusterID != b.identity.ClusterID {
 		c.Same, c.Part = false, PartCluster
-		c.addNote("the directories belong to clusters %s and %s", a.identity.ClusterID, b.identity.ClusterID)
+		c.addNote("the directories belong to different clusters, %s and %s", a.identity.ClusterID, b.identity.ClusterID)
 		return *c, nil
 	}
 	mismatch, err := c.compareEntries(dirs)

@@ -120,7 +120,7 @@ func (f newCluster) create(raise fsm.Raise) (Founded, error) {
 		return Founded{}, fail(cluster.CodeInvalid, err, "cannot increase the generations and the revision of the restored state")
 	}
 	if f.view, err = f.withJoinExemptions(); err != nil {
-		return Founded{}, fail(cluster.CodeInternal, err, "no randomness")
+		return Founded{}, fail(cluster.CodeInternal, err, "cannot generate random bytes")
 	}
 	f.term = max(f.term, 1)
 	founded, err := f.write()

@@ -112,7 +112,7 @@ func (pr *Proposer) chooseAsLeader(ctx context.Context, q *Question, from *sourc
 	select {
 	case pr.questions <- req:
 	default:
-		return fsm.Result{}, errs.New(errs.Busy, nil, "%d scheduling requests are already queued", maxQueuedQuestions)
+		return fsm.Result{}, errs.New(errs.Busy, nil, "the leader is busy: %d claims are already queued for a search; try again", maxQueuedQuestions)
 	}
 	return pr.awaitChoice(ctx, req)
 }
@@ -128,7 +128,7 @@ func (pr *Proposer) awaitChoice(ctx context.Context, req *chooseRequest) (fsm.Re
 		code = errs.Stopping
 	}
 	if req.taken.CompareAndSwap(false, true) {
-		return fsm.Result{}, errs.New(code, ctx.Err(), "timed out before providers were chosen")
+		return fsm.Result{}, errs.New(code, ctx.Err(), "timed out before the leader found resources for the claim")
 	}
 	return fsm.Result{}, errs.New(errs.OutcomeUnknown, ctx.Err(), "the claim may have been proposed, but its result did not arrive in time")
 }
@@ -240,10 +240,10 @@ func (pr *Proposer) chooseBatch(group []*chooseRequest, pending []*choiceBatch, 
 			select {
 			case slowQueue <- req:
 			default:
-				req.finish(fsm.Result{}, errs.New(errs.Deadline, err, "the search for free resources exceeded its limit"))
+				req.finish(fsm.Result{}, errs.New(errs.Deadline, err, "the search for free resources took too many steps"))
 			}
 		case err != nil:
-			req.finish(fsm.Result{}, errs.New(errs.Internal, err, "cannot evaluate the scheduling request"))
+			req.finish(fsm.Result{}, errs.New(errs.Internal, err, "an internal error stopped the search for the claim's resources"))
 		case chosen.Answer != nil:
 			req.finish(*chosen.Answer, nil)
 		case req.attempts == 0 && !req.taken.CompareAndSwap(false, true):
@@ -275,7 +275,7 @@ func (b *choiceBatch) awaitResults() {
 		if c.attempts++; err != nil || !Overtaken(&result) {
 			c.finish(result, err)
 		} else if c.attempts == maxChooseAttempts {
-			c.finish(fsm.Result{}, errs.New(errs.Busy, nil, "the claim conflicted with concurrent writes %d times", maxChooseAttempts))
+			c.finish(fsm.Result{}, errs.New(errs.Busy, nil, "the claim conflicted with concurrent writes %d times; try again", maxChooseAttempts))
 		} else {
 			b.conflicted = append(b.conflicted, c.chooseRequest)
 		}
@@ -338,11 +338,11 @@ func unmarshalQuestion(body []byte) (q *Question, claim fsm.Command, from *sourc
 	}
 	q = &Question{RequestID: claim.RequestID, Choice: candidates.Choice{Request: msg.Request, Level: msg.Level, Together: msg.Together}, wait: msg.Turn}
 	if copy(q.Print[:], msg.Print) != len(q.Print) || len(claim.Txn.Ops) == 0 {
-		return nil, claim, nil, errors.New("truncated scheduling request")
+		return nil, claim, nil, errors.New("the claim that another node forwarded is truncated")
 	}
 	claimOp, ok := claim.Txn.Ops[0].(tree.Claim)
 	if !ok {
-		return nil, claim, nil, errors.New("the scheduling request's command is not a claim")
+		return nil, claim, nil, errors.New("another node forwarded a search whose command is not a claim")
 	}
 	q.Choice.Consumers = claimOp.Consumers
 	for _, op := range claim.Txn.Ops[1:] {
@@ -358,7 +358,7 @@ func unmarshalQuestion(body []byte) (q *Question, claim fsm.Command, from *sourc
 		}
 	}
 	if !reflect.DeepEqual(q.command().Txn.Ops, claim.Txn.Ops) {
-		return nil, claim, nil, errors.New("the scheduling request has operations that this version does not support")
+		return nil, claim, nil, errors.New("the claim that another node forwarded has operations that this version does not support")
 	}
 	from, err = decodeSource(msg.Source)
 	q.User = from.user()
@@ -382,14 +382,14 @@ func (pr *Proposer) chooseAsFollower(ctx context.Context, leader string, q *Ques
 func (pr *Proposer) forwardQuestion(ctx context.Context, leader string, q *Question, from *source) (fsm.Result, error) {
 	body, err := q.marshal(from)
 	if err != nil {
-		return fsm.Result{}, errs.New(errs.Internal, err, "cannot encode the scheduling request")
+		return fsm.Result{}, errs.New(errs.Internal, err, "cannot encode the claim to forward it to the leader")
 	}
 	ctx, cancel := pr.UntilReplaced(ctx, leader)
 	defer cancel()
 	resp, err := pr.Call(ctx, leader, peer.VerbChoose, body)
 	var peerErr *peer.Error
 	if errors.As(err, &peerErr) && peerErr.Code == peer.CodeBadRequest {
-		return fsm.Result{}, errs.New(errs.NotReady, err, "the leader runs an older version that does not support this request")
+		return fsm.Result{}, errs.New(errs.NotReady, err, "the leader runs an older version that does not support this request; upgrade it first")
 	}
 	if err != nil {
 		return fsm.Result{}, retry.CallError(err)

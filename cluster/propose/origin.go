@@ -248,7 +248,7 @@ func (pr *Proposer) authorize(s *source, cmd fsm.Command) error {
 		if cmd.Txn.Caller == nil && pr.Leads() == nil { // the sender may know a newer level
 			return errs.New(errs.NoLeader, nil, "this node is not the confirmed leader")
 		}
-		return errs.New(errs.Forbidden, err, "denied by the leader's policy")
+		return errs.New(errs.Forbidden, err, "the access policy on the leader does not allow this request")
 	}
 	return nil
 }

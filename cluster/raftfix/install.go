@@ -52,7 +52,7 @@ func (s snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, 
 		return nil, err
 	}
 	if first > index+1 {
-		return nil, fmt.Errorf("%w: at %d and %d", errOldSnapshot, index, first)
+		return nil, fmt.Errorf("%w (the snapshot ends at index %d, and the log starts at %d)", errOldSnapshot, index, first)
 	}
 	inner, err := s.SnapshotStore.Create(version, index, term, c, configIndex, t)
 	if err != nil {

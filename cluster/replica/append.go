@@ -29,7 +29,7 @@ func (r *Replica) Append(entry []byte) (wait func() (Applied, error)) {
 		}
 		response, ok := future.Response().(Applied)
 		if !ok {
-			return Applied{}, errs.New(errs.Internal, nil, "no response from the state machine")
+			return Applied{}, errs.New(errs.Internal, nil, "internal error: the state machine returned no result for the change")
 		}
 		if response.err != nil {
 			return Applied{}, errs.New(errs.Halted, response.err, "the node has halted")
@@ -87,5 +87,5 @@ func raftError(err error) *errs.Error {
 	}
 	// After lost leadership, a shutdown or a storage error, the entry may be in
 	// some log.
-	return errs.New(errs.OutcomeUnknown, err, "the outcome is unknown")
+	return errs.New(errs.OutcomeUnknown, err, "the outcome is unknown: the change may or may not have been applied")
 }

@@ -114,7 +114,7 @@ func (r *Replica) LookUp(id string) (found raft.Server, voters int, err error) {
 		}
 	}
 	if found.ID == "" {
-		return found, voters, errs.New(errs.MemberNotFound, nil, "no member %q", id)
+		return found, voters, errs.New(errs.MemberNotFound, nil, "the cluster has no member %q", id)
 	}
 	return found, voters, nil
 }

@@ -212,7 +212,7 @@ func (s *server) dispatch(out *responseWriter, r *http.Request, admit func() *wi
 			s.log.Error("panic in a handler", "route", label, "request_id", out.requestID, "panic", panicked, "stack", string(debug.Stack()))
 			if !out.started() {
 				panicked = nil
-				s.fail(out, reject(wire.CodeInternal, "", "internal error"))
+				s.fail(out, reject(wire.CodeInternal, "", internalFailure))
 			}
 		}
 		s.metrics.Request(label, out.status, s.now().Sub(start))

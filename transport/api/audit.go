@@ -36,7 +36,7 @@ func (c *call) audit() (response, error) {
 // auditParams parses the query parameters that all audit searches share.
 func (c *call) auditParams() (limit int, since time.Time, err error) {
 	if c.s.auditDir == "" {
-		return 0, since, reject(wire.CodeNotFound, "", "this node has no audit log")
+		return 0, since, reject(wire.CodeNotFound, "", "this node has no audit log; an administrator can turn it on with \"treenode serve --audit-dir\"")
 	}
 	if limit, err = c.limitParam(wire.PageAuditMax); err != nil {
 		return 0, since, err

@@ -16,12 +16,14 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
+const credentialsFailure = "an internal error kept the node from checking your credentials; tell an administrator if it persists"
+
 // authError converts an authentication failure to an API error. It sets the Www-Authenticate and
 // Retry-After headers in h.
 func authError(err error, h http.Header) *wire.Error {
 	var authErr *auth.Error
 	if !errors.As(err, &authErr) {
-		return reject(wire.CodeInternal, "", "internal error")
+		return reject(wire.CodeInternal, "", credentialsFailure)
 	}
 	if authErr.Challenge != "" {
 		h.Set("Www-Authenticate", authErr.Challenge)
@@ -41,7 +43,7 @@ func authError(err error, h http.Header) *wire.Error {
 	case http.StatusServiceUnavailable:
 		return reject(wire.CodeAuthUnavailable, "", "%s", authErr.Message)
 	}
-	return reject(wire.CodeInternal, "", "internal error")
+	return reject(wire.CodeInternal, "", credentialsFailure)
 }
 
 func forbidden(action string) *wire.Error {

@@ -37,7 +37,7 @@ func (c *call) backup() (response, error) {
 	select {
 	case c.s.backupSlots <- struct{}{}:
 	default:
-		return response{}, reject(wire.CodeBusy, "", "this node is already writing %d backups", cap(c.s.backupSlots))
+		return response{}, reject(wire.CodeBusy, "", "this node is already writing %d backups; try again when one has finished", cap(c.s.backupSlots))
 	}
 	ownsSlot := true // until the stream takes over the slot
 	defer func() {

@@ -129,7 +129,7 @@ func (c *call) search(s *tree.State, r *candidates.Request, limit int, into *[]w
 	}
 	outcome = monitoring.SearchSteps
 	if len(*into) == 0 {
-		return false, reject(wire.CodeDeadline, "", "the search stopped at its limit of %d steps without finding a candidate", search.Stats().Steps)
+		return false, reject(wire.CodeDeadline, "", "the search stopped at its limit of %d steps without finding a candidate; simplify the request, or search fewer providers", search.Stats().Steps)
 	}
 	return false, nil
 }

@@ -66,7 +66,7 @@ func (c *call) findClaim(f wire.FindClaim) (response, error) {
 			return response{}, err
 		}
 	}
-	return response{}, reject(wire.CodeBusy, "", "the claim conflicted with concurrent changes %d times", maxFindAttempts)
+	return response{}, reject(wire.CodeBusy, "", "the claim conflicted with concurrent changes %d times; try again", maxFindAttempts)
 }
 
 // parseFind validates and authorizes a request.
@@ -310,7 +310,7 @@ func (c *call) addChosen(resp *wire.Result, claimants []tree.ConsumerClaim, q wi
 	view, err := c.s.node.Read(c.r.Context(), cluster.Session, resp.Index)
 	if err != nil {
 		// The claim was made; a retry with the same request ID returns the details.
-		return reject(wire.CodeOutcomeUnknown, "", "the claim was made at index %d, which this node has not applied yet", resp.Index)
+		return reject(wire.CodeOutcomeUnknown, "", "the claim was made at index %d, but this node has not caught up and cannot show it yet; retry with the same request id", resp.Index)
 	}
 	for _, claim := range claimants {
 		chosen := wire.Chosen{Consumer: claim.Consumer.String(), Name: view.Tree.NameOf(tree.OfConsumer, claim.Consumer), Allocations: []wire.ChosenAllocation{}}

@@ -204,7 +204,7 @@ func (c *call) joinTokenAgain() (response, error) {
 		return response{}, err
 	}
 	if body.Token == "" {
-		return response{}, reject(wire.CodeRequestIDReused, wire.HeaderRequestID, "this request has already created a token, whose secret cannot be shown again")
+		return response{}, reject(wire.CodeRequestIDReused, wire.HeaderRequestID, "this request has already created a token, whose secret cannot be shown again; use a new request id to create another")
 	}
 	tokens, err := c.s.node.JoinTokens(c.r.Context())
 	if err != nil {
@@ -215,7 +215,7 @@ func (c *call) joinTokenAgain() (response, error) {
 			return c.joinTokenResponse(t, body.Token, nil)
 		}
 	}
-	return response{}, reject(wire.CodeMemberNotFound, "token", "this request has already created a token, which has since been revoked")
+	return response{}, reject(wire.CodeMemberNotFound, "token", "this request has already created a token, which has since been revoked; use a new request id to create another")
 }
 
 func (c *call) joinTokenResponse(token cluster.JoinToken, secret string, err error) (response, error) {

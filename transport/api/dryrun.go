@@ -23,7 +23,7 @@ func (c *call) dryRun(txn tree.Txn) (fsm.Result, error) {
 	case c.s.dryRunSlots <- struct{}{}:
 		defer func() { <-c.s.dryRunSlots }()
 	case <-c.r.Context().Done():
-		return fsm.Result{}, reject(wire.CodeBusy, wire.ParamDryRun, "too many dry runs are in progress")
+		return fsm.Result{}, reject(wire.CodeBusy, wire.ParamDryRun, "too many dry runs are in progress; try again")
 	}
 	view, err := c.s.node.Read(c.r.Context(), cluster.Linearizable, 0)
 	if err != nil {

@@ -10,6 +10,9 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
+// internalFailure stands in for a cause that only the node's log may show.
+const internalFailure = "internal error; an administrator can find the cause in the node's log"
+
 // reject returns an API error. Its kind is derived from the code.
 func reject(code wire.Code, field, format string, args ...any) *wire.Error {
 	return &wire.Error{Kind: wire.KindOf(code), Code: code, Message: fmt.Sprintf(format, args...), Field: field}
@@ -50,7 +53,7 @@ func wireError(err error) *wire.Error {
 		// Mutations never get here: Propose reports their outcome as a *cluster.Error.
 		return reject(wire.CodeDeadline, "", "the request ran out of time")
 	}
-	return reject(wire.CodeInternal, "", "internal error")
+	return reject(wire.CodeInternal, "", internalFailure)
 }
 
 func fromTree(e *tree.Error) *wire.Error {

@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -32,7 +31,7 @@ func ReadPrivate(path string, maxBytes int64) ([]byte, error) {
 		return nil, err
 	}
 	if int64(len(data)) > maxBytes {
-		return nil, errors.New(path + " is too large")
+		return nil, fmt.Errorf("%s is too large: the limit is %d bytes", path, maxBytes)
 	}
 	return data, nil
 }

@@ -26,7 +26,7 @@ func Trust(list ...string) (Proxies, error) {
 		case err != nil:
 			return Proxies{}, fmt.Errorf("%q is neither an address nor a prefix such as 10.0.0.0/24", s)
 		case prefix != prefix.Masked():
-			return Proxies{}, fmt.Errorf("%q has host bits set: write %s or %s", s, prefix.Masked(), prefix.Addr())
+			return Proxies{}, fmt.Errorf("%q is neither a network nor a single address: write %s for the network, or %s for the address", s, prefix.Masked(), prefix.Addr())
 		}
 		p.trusted = append(p.trusted, prefix)
 	}

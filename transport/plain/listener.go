@@ -184,7 +184,7 @@ func (l *Listener) Drain(ctx context.Context) error {
 	for c := range l.open {
 		_ = c.Conn.Close() // its goroutine sees the error
 	}
-	return fmt.Errorf("%d requests were not answered: %w", len(l.open), ctx.Err())
+	return fmt.Errorf("%d requests were still running when the server shut down: %w", len(l.open), ctx.Err())
 }
 
 // disconnectPollInterval is how often connections are checked for slow requests,

@@ -292,7 +292,7 @@ func (p *checkParser) parseUnary() (check, error) {
 	case kind == "rule":
 		return rule(value), nil
 	case kind == "http" || kind == "https":
-		return nil, fmt.Errorf("%q: remote checks are not supported", token)
+		return nil, fmt.Errorf("%q: remote checks are not supported; use checks of roles and attributes instead", token)
 	}
 	if literal, ok := parseLiteral(kind); ok {
 		return comparison{literal, true, template(value)}, nil

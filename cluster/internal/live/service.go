@@ -108,7 +108,7 @@ func (s *Service) Do(ctx context.Context, req Request) (Response, error) {
 	}
 	body, err = s.config.Call(ctx, leader, peer.VerbLive, body)
 	if e, ok := errors.AsType[*peer.Error](err); ok && e.Code == peer.CodeBadRequest {
-		return Response{}, errs.New(errs.NotReady, nil, "the leader runs an older version that does not support this request")
+		return Response{}, errs.New(errs.NotReady, nil, "the leader runs an older version that does not support this request; upgrade it first")
 	}
 	if err != nil {
 		e := retry.CallError(err)

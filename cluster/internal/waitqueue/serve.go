@@ -104,9 +104,9 @@ func (h *roundHandler) Reject(e *Entry, rejected *tree.Error, err error) {
 		w.decided = true
 		return // no request is open; the next one is evaluated afresh
 	case errors.Is(err, candidates.ErrTooHard):
-		r.err = errs.New(errs.Deadline, err, "the search for free resources exceeded its limit")
+		r.err = errs.New(errs.Deadline, err, "the search for free resources took too many steps")
 	case err != nil:
-		r.err = errs.New(errs.Internal, err, "the claim cannot be evaluated")
+		r.err = errs.New(errs.Internal, err, "an internal error stopped the search for the claim's resources")
 	default:
 		r.result = h.rejection(rejected)
 	}
@@ -134,7 +134,7 @@ func (q *Queue) complete(w *waiter, result fsm.Result, err error) {
 	}
 	// Unless the proposal failed, another change was faster: the next round chooses again.
 	if w.conflicts++; err == nil && w.conflicts >= maxConflicts {
-		err = errs.New(errs.Busy, nil, "the claim conflicted with concurrent changes %d times", maxConflicts)
+		err = errs.New(errs.Busy, nil, "the claim conflicted with concurrent changes %d times; try again", maxConflicts)
 	}
 	if err != nil || len(w.calls) == 0 {
 		q.respond(w, response{err: err})

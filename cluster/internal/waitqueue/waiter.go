@@ -102,7 +102,7 @@ func (q *Queue) admit(c *call) (*waiter, *response) {
 		}
 		return nil, q.waitingResponse(w, c.ID)
 	case w.inFlight:
-		return nil, &response{err: errs.New(errs.Busy, nil, "an earlier request with this ticket is still being processed")}
+		return nil, &response{err: errs.New(errs.Busy, nil, "an earlier request with this ticket is still being processed; try again")}
 	case len(w.calls) > 0: // the client has given up on its earlier request
 		q.respondWaiting(w)
 	}

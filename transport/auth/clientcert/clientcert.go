@@ -2,7 +2,7 @@ package clientcert
 
 import (
 	"crypto/x509"
-	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -47,7 +47,7 @@ func Open(path string, next auth.Authenticator) (*Authenticator, error) {
 		return nil, err
 	}
 	if len(text) > maxFileBytes {
-		return nil, errors.New(path + " is too large")
+		return nil, fmt.Errorf("%s is too large: the limit is %d bytes", path, maxFileBytes)
 	}
 	a, err := parse(path, text)
 	if err != nil {

@@ -191,7 +191,7 @@ func (c *Config) check() error {
 	}
 	c.AuthURL = strings.TrimRight(c.AuthURL, "/")
 	if strings.HasSuffix(c.AuthURL, "/v2.0") {
-		return errors.New("auth_url: version 2.0 is not supported")
+		return errors.New("auth_url: version 2.0 is not supported; use Keystone's v3 URL")
 	}
 	if !strings.HasSuffix(c.AuthURL, "/v3") {
 		c.AuthURL += "/v3"

@@ -68,11 +68,11 @@ func decodeToken(body []byte) (*token, error) {
 		return nil, errors.New("invalid JSON")
 	}
 	if resp.Token == nil || resp.Token.User.id() == "" {
-		return nil, errors.New("missing user")
+		return nil, errors.New("the token's data names no user")
 	}
 	expires, err := time.Parse(time.RFC3339, resp.Token.Expires)
 	if err != nil {
-		return nil, errors.New("missing or invalid expires_at")
+		return nil, errors.New("the token's data has no valid expires_at")
 	}
 	t := &token{expires: expires, identity: auth.Identity{
 		User: resp.Token.User.id(), Project: resp.Token.Project.id(),
@@ -91,7 +91,7 @@ func decodeToken(body []byte) (*token, error) {
 	}
 	t.restricted = true
 	if len(*credential.AccessRules) > maxAccessRules {
-		return nil, errors.New("too many access rules")
+		return nil, errors.New("the token has too many access rules")
 	}
 	for _, r := range *credential.AccessRules {
 		if len(r.Path) > maxAccessPathBytes {

@@ -219,7 +219,7 @@ func (p *plan) usedOf(id, class string) (int64, error) {
 		return 0, err
 	}
 	if resp.Next != "" {
-		return 0, errors.New("the host's tree has more providers than fit in one response")
+		return 0, errors.New("the host has too many providers for the agent to read; remove those that are not needed")
 	}
 	p.used = map[string]map[string]int64{}
 	for _, provider := range resp.Providers {

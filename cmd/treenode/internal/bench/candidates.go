@@ -55,7 +55,7 @@ func (w *fixture) candidateRow(name string, clients int, newQuery func() query) 
 			return 1, nil
 		}
 		if n := bytes.Count(a.body, []byte(`"mappings":`)); n != q.candidates || !bytes.HasSuffix(bytes.TrimSpace(a.body), []byte("}")) {
-			return 0, fmt.Errorf("the response has %d candidates, want %d", n, q.candidates)
+			return 0, fmt.Errorf("the server returned %d candidates, but the benchmark expects %d", n, q.candidates)
 		}
 		return 1, nil
 	}}
@@ -81,7 +81,7 @@ func (w *fixture) checkCandidates(body []byte, q query) error {
 		return err
 	}
 	if len(a.Candidates) != q.candidates {
-		return fmt.Errorf("the response has %d candidates, want %d", len(a.Candidates), q.candidates)
+		return fmt.Errorf("the server returned %d candidates, but the benchmark expects %d", len(a.Candidates), q.candidates)
 	}
 	parents := map[string]string{}
 	for _, p := range w.providers {
@@ -98,7 +98,7 @@ func (w *fixture) checkCandidates(body []byte, q query) error {
 		got := map[string]int{}
 		for uuid, allocation := range candidate.Allocations {
 			if _, ours := parents[uuid]; !ours {
-				return fmt.Errorf("provider %s does not belong to this workload", uuid)
+				return fmt.Errorf("the server returned provider %s, which the benchmark did not create", uuid)
 			}
 			if a.Summaries[uuid] == nil {
 				return fmt.Errorf("the response has no summary of provider %s", uuid)
@@ -108,17 +108,17 @@ func (w *fixture) checkCandidates(body []byte, q query) error {
 			}
 		}
 		if fmt.Sprint(got) != fmt.Sprint(want) { // maps are printed in order
-			return fmt.Errorf("a candidate allocates %v, want %v", got, want)
+			return fmt.Errorf("the server returned a candidate that allocates %v, but the benchmark expects %v", got, want)
 		}
 		if len(candidate.Allocations) != q.providers {
-			return fmt.Errorf("a candidate has %d providers, want %d", len(candidate.Allocations), q.providers)
+			return fmt.Errorf("the server returned a candidate with %d providers, but the benchmark expects %d", len(candidate.Allocations), q.providers)
 		}
 		if len(candidate.Mappings) != len(q.resources) {
-			return fmt.Errorf("a candidate maps %d groups, want %d", len(candidate.Mappings), len(q.resources))
+			return fmt.Errorf("the server returned a candidate that maps %d groups, but the benchmark expects %d", len(candidate.Mappings), len(q.resources))
 		}
 		key := fmt.Sprint(candidate.Mappings, candidate.Allocations)
 		if seen[key] {
-			return fmt.Errorf("a candidate appears twice: %s", key)
+			return fmt.Errorf("the server returned the same candidate twice: %s", key)
 		}
 		seen[key] = true
 		if err := checkSameSubtree(candidate, q.sameSubtree, parents); err != nil {
@@ -136,7 +136,7 @@ func checkSameSubtree(c candidate, groups []string, parents map[string]string) e
 	top := c.Mappings[groups[0]]
 	for _, g := range groups[1:] {
 		if providers := c.Mappings[g]; len(top) != 1 || len(providers) != 1 || providers[0] != top[0] && parents[providers[0]] != top[0] {
-			return fmt.Errorf("groups %v are not in one subtree: %v", groups, c.Mappings)
+			return fmt.Errorf("the server returned a candidate whose groups %v are not in one subtree, as requested: %v", groups, c.Mappings)
 		}
 	}
 	return nil
@@ -207,7 +207,7 @@ var boot = workload{
 				return 0, fmt.Errorf("candidates: %w", err)
 			}
 			if len(found.Candidates) != q.candidates {
-				return 0, fmt.Errorf("the response has %d candidates, want %d", len(found.Candidates), q.candidates)
+				return 0, fmt.Errorf("the server returned %d candidates, but the benchmark expects %d", len(found.Candidates), q.candidates)
 			}
 			return 1, w.claimAll(c, found.Candidates[c.random.IntN(len(found.Candidates))].Allocations)
 		}}}

@@ -22,14 +22,14 @@ func TestCheckCandidates(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ old, with, want string }{
-		{`"LEAF": {"resources": {"GPU": 1}}`, `"LEAF": {"resources": {"GPU": 2}}`, "want map"},
-		{`, "LEAF": {"resources": {"GPU": 1}}`, ``, "want map"},
+		{`"LEAF": {"resources": {"GPU": 1}}`, `"LEAF": {"resources": {"GPU": 2}}`, "expects map"},
+		{`, "LEAF": {"resources": {"GPU": 1}}`, ``, "expects map"},
 		{`"LEAF": {}, `, ``, "no summary"},
 		{`LEAF`, `OTHER`, "not in one subtree"},
-		{`LEAF`, `f00`, "does not belong to this workload"},
+		{`LEAF`, `f00`, "the benchmark did not create"},
 		{`, "_G": ["LEAF"]`, ``, "maps 1 groups"},
-		{`"LEAF": {"resources": {"GPU": 1}}`, `"LEAF": {"resources": {"GPU": 1}}, "OTHER": {"resources": {}}`, "has 3 providers"},
-		{`{"allocation_requests": [`, `{"allocation_requests": [{},`, "2 candidates, want 1"},
+		{`"LEAF": {"resources": {"GPU": 1}}`, `"LEAF": {"resources": {"GPU": 1}}, "OTHER": {"resources": {}}`, "with 3 providers"},
+		{`{"allocation_requests": [`, `{"allocation_requests": [{},`, "2 candidates, but the benchmark expects 1"},
 	} {
 		err := w.checkCandidates([]byte(full.Replace(strings.ReplaceAll(fine, c.old, c.with))), q)
 		if err == nil || !strings.Contains(err.Error(), c.want) {

@@ -129,11 +129,11 @@ func (w *fixture) checkInventories(body []byte, p *provider) error {
 		return fmt.Errorf("inventories: %w", err)
 	}
 	if len(found.Inventories) != len(p.totals) {
-		return fmt.Errorf("the response has inventories of %d classes, want %d", len(found.Inventories), len(p.totals))
+		return fmt.Errorf("the server returned inventories of %d classes, but the benchmark expects %d", len(found.Inventories), len(p.totals))
 	}
 	for class, total := range p.totals {
 		if got := found.Inventories[w.class(class)].Total; got != total {
-			return fmt.Errorf("an inventory in the response has a total of %d, want %d", got, total)
+			return fmt.Errorf("the server returned an inventory with a total of %d, but the benchmark expects %d", got, total)
 		}
 	}
 	return nil

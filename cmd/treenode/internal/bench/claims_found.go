@@ -47,7 +47,7 @@ func (w *fixture) findClaim(c *caller, prefer string) error {
 		Chosen []wire.Chosen `json:"chosen"`
 	}
 	if err := json.Unmarshal(a.body, &resp); err != nil || len(resp.Chosen) != 1 || len(resp.Chosen[0].Allocations) != 1 {
-		return fmt.Errorf("claims-found: unexpected response, want one claim on one provider: %.200s", a.body)
+		return fmt.Errorf("claims-found: the benchmark expects one claim on one provider, but the server returned: %.200s", a.body)
 	}
 	return nil
 }

@@ -41,11 +41,11 @@ var clientReads = workload{
 					return 0, err
 				}
 				if len(found.Inventories) != len(p.totals) {
-					return 0, fmt.Errorf("the response has inventories of %d classes, want %d", len(found.Inventories), len(p.totals))
+					return 0, fmt.Errorf("the server returned inventories of %d classes, but the benchmark expects %d", len(found.Inventories), len(p.totals))
 				}
 				for class, total := range p.totals {
 					if got := found.Inventories[w.class(class)].Total; got != int64(total) {
-						return 0, fmt.Errorf("an inventory in the response has a total of %d, want %d", got, total)
+						return 0, fmt.Errorf("the server returned an inventory with a total of %d, but the benchmark expects %d", got, total)
 					}
 				}
 				return 1, nil

@@ -102,7 +102,7 @@ func (w *fixture) fewUsages(c *caller) (int, error) {
 		return 0, fmt.Errorf("usages: %w", err)
 	}
 	if got := found.Usages["INSTANCE"][w.class("VCPU")]; got != fewCount {
-		return 0, fmt.Errorf("the response has a VCPU usage of %d, want %d", got, fewCount)
+		return 0, fmt.Errorf("the server returned a VCPU usage of %d, but the benchmark expects %d", got, fewCount)
 	}
 	return 1, nil
 }
@@ -119,7 +119,7 @@ func (w *fixture) fewProviders(c *caller) (int, error) {
 		return 0, fmt.Errorf("providers: %w", err)
 	}
 	if len(found.Providers) != fewCount {
-		return 0, fmt.Errorf("the response has %d providers, want %d", len(found.Providers), fewCount)
+		return 0, fmt.Errorf("the server returned %d providers, but the benchmark expects %d", len(found.Providers), fewCount)
 	}
 	return 1, nil
 }

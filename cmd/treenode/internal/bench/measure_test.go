@@ -55,7 +55,7 @@ func TestErrorsAreNotWork(t *testing.T) {
 		{"another success", claimRow, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) }, "status 200"},
 		{"too few candidates", flatRow, func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = io.WriteString(w, `{"allocation_requests": [], "provider_summaries": {}}`)
-		}, "0 candidates, want 2"},
+		}, "0 candidates, but the benchmark expects 2"},
 		{"a short body", flatRow, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Length", "100")
 			_, _ = io.WriteString(w, `{"allocation_requests"`)

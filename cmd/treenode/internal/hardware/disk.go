@@ -73,7 +73,7 @@ func (r *scanner) readDisks() {
 			continue
 		}
 		if other, duplicate := nameByWWID[disk.wwid]; duplicate && disk.wwid != "" {
-			r.note("%s/%s: this is another path to the disk %s", blockDir, name, other)
+			r.note("%s/%s: this is another path to the disk %s, which is counted only once", blockDir, name, other)
 			continue
 		}
 		nameByWWID[disk.wwid] = name

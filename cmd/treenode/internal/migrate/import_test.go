@@ -216,7 +216,7 @@ func TestObstaclesAreFoundFirst(t *testing.T) {
 	known := migrate.Known{ResourceClasses: []string{"VCPU", "DISK_GB"}}
 	_, err := migrate.NewPlan(source, &migrate.Contents{}, known, migrate.PlanOptions{})
 	for _, part := range []string{
-		"new class, which is not a valid resource class", "an invalid inventory of DISK_GB",
+		"new class, which is not a valid resource class", "an invalid inventory of DISK_GB: reserved is 2, but must be from 0 to 1",
 		"hw-new, which is not a valid trait", `two providers named "h"`, "has CUSTOM_gold, which is not a valid trait", "tells can't be", "holds PGPU on provider",
 	} {
 		wantPart(t, err, part)

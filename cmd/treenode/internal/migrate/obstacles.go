@@ -35,7 +35,7 @@ func (p *planner) obstacles() Obstacles {
 	names := map[string]string{}
 	for _, item := range p.source.Providers {
 		if other, taken := names[item.Name]; taken {
-			report("the source has two providers named %q: %s and %s", item.Name, other, item.UUID)
+			report("the source has two providers named %q: %s and %s; rename one of them", item.Name, other, item.UUID)
 		}
 		names[item.Name] = item.UUID
 		if item.UUID == zeroUUID {
@@ -46,21 +46,20 @@ func (p *planner) obstacles() Obstacles {
 		}
 		for _, class := range slices.Sorted(maps.Keys(item.Inventories)) {
 			if !classes[class] || hasInvalidChars(class) {
-				report("provider %q has %s, which is not a valid resource class name", item.Name, class)
+				report("provider %q has %s, which is not a valid resource class name; rename the class in the source", item.Name, class)
 			}
-			i := item.Inventories[class]
-			if i.Total < 1 || i.Reserved < 0 || i.Reserved > i.Total || i.MinUnit < 1 || i.MaxUnit < 1 || i.StepSize < 1 || i.AllocationRatio < 0 {
-				report("provider %q has an invalid inventory of %s: %s", item.Name, class, formatValue(i))
+			if err := checkInventory(item.Inventories[class]); err != nil {
+				report("provider %q has an invalid inventory of %s: %v; correct it in the source", item.Name, class, err)
 			}
 		}
 		for _, trait := range item.Traits {
 			if !traits[trait] || hasInvalidChars(trait) {
-				report("provider %q has %s, which is not a valid trait name", item.Name, trait)
+				report("provider %q has %s, which is not a valid trait name; replace the trait in the source", item.Name, trait)
 			}
 		}
 		if have, ok := p.targetByName[item.Name]; ok && have.UUID != item.UUID {
 			if _, both := p.sourceProviders[have.UUID]; !both && !p.options.Prune {
-				report("the target has another provider named %q (%s)", item.Name, have.UUID)
+				report("the target has another provider named %q (%s); rename one of the two", item.Name, have.UUID)
 			}
 		}
 	}
@@ -71,7 +70,7 @@ func (p *planner) obstacles() Obstacles {
 		for _, a := range c.Allocations {
 			for _, class := range slices.Sorted(maps.Keys(a.Resources)) {
 				if _, ok := p.sourceProviders[a.Provider].Inventories[class]; !ok {
-					report("consumer %s holds %s on provider %s, which has no inventory of that class", c.UUID, class, a.Provider)
+					report("consumer %s holds %s on provider %s, which has no inventory of that class; in the source, add the inventory or delete the allocation", c.UUID, class, a.Provider)
 				}
 			}
 		}
@@ -80,6 +79,25 @@ func (p *planner) obstacles() Obstacles {
 		found = append(found, p.extras()...)
 	}
 	return found
+}
+
+// checkInventory returns an error that names the first field of i that is out of range.
+func checkInventory(i Inventory) error {
+	switch {
+	case i.Total < 1:
+		return fmt.Errorf("total is %d, but must be at least 1", i.Total)
+	case i.Reserved < 0 || i.Reserved > i.Total:
+		return fmt.Errorf("reserved is %d, but must be from 0 to %d", i.Reserved, i.Total)
+	case i.MinUnit < 1:
+		return fmt.Errorf("min_unit is %d, but must be at least 1", i.MinUnit)
+	case i.MaxUnit < 1:
+		return fmt.Errorf("max_unit is %d, but must be at least 1", i.MaxUnit)
+	case i.StepSize < 1:
+		return fmt.Errorf("step_size is %d, but must be at least 1", i.StepSize)
+	case i.AllocationRatio < 0:
+		return fmt.Errorf("allocation_ratio is %v, but must not be negative", i.AllocationRatio)
+	}
+	return nil
 }
 
 // extras reports the objects that only the target has.

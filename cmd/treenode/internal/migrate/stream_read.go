@@ -160,7 +160,7 @@ func checkFormat(text []byte) error {
 		return fmt.Errorf("this is not a treenode export: the first line should be a header of format %q", formatName)
 	}
 	if l.Header.Version < formatVersion || l.Header.Version > formatVersion3 {
-		return fmt.Errorf("the export has format version %d, but this program reads versions %d to %d", l.Header.Version, formatVersion, formatVersion3)
+		return fmt.Errorf("the export has format version %d, but this program reads versions %d to %d; import it with the version of treenode that exported it", l.Header.Version, formatVersion, formatVersion3)
 	}
 	return nil
 }

@@ -59,7 +59,7 @@ func (u *StoredUsers) foundingUsers() ([]tree.AddUser, error) {
 		}
 	}
 	if !state.HasAdministrator() {
-		return nil, doc.Refuse("no user has the role admin")
+		return nil, doc.Refuse("no user has the role admin; give it to at least one")
 	}
 	return users, nil
 }

@@ -184,7 +184,7 @@ func advertisedURL(addr net.Addr, advertise string, tlsCerts *certs.API, log hcl
 		return "http://" + net.JoinHostPort(host, port)
 	}
 	if err := tlsCerts.Covers(host); err != nil {
-		log.Warn("the API certificate is not valid for this node's advertised host, to which other nodes send clients", "host", host, "error", err)
+		log.Warn("the API certificate is not valid for this node's advertised host, so clients that connect by that name will reject it; add the host to the certificate", "host", host, "error", err)
 	}
 	return "https://" + net.JoinHostPort(host, port)
 }

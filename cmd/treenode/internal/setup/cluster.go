@@ -224,7 +224,7 @@ func OpenCluster(dir string) (_ *Cluster, err error) {
 		err = checkNodes(c.Nodes)
 	}
 	if err == nil && c.Machines == nil {
-		err = errors.New("machines: missing")
+		err = errors.New("machines: the field is missing")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)

@@ -182,7 +182,7 @@ func mergeSettings(path string, settings []setting, separator string) ([]byte, e
 		}
 	}
 	if inBlock {
-		return nil, fmt.Errorf("%s: the line %q is missing", path, blockEnd)
+		return nil, fmt.Errorf("%s: the line %q is missing; add it after the settings that \"treenode join\" manages", path, blockEnd)
 	}
 	return []byte(text.String() + block), byHand
 }

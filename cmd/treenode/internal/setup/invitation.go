@@ -176,7 +176,7 @@ func (inv *Invitation) check() error {
 		return errors.New("agent_token: the value is not a valid token")
 	}
 	if _, isNode := findNode(inv.Nodes, inv.Name); isNode != (inv.Node != nil) {
-		return errors.New("node: this field must be set if the invited machine is listed in nodes, and only then")
+		return errors.New("node: the invitation is inconsistent: this field and the list of nodes disagree on whether the machine is a node")
 	}
 	if inv.Node != nil && inv.Node.Replaces != "" {
 		if err := CheckName(inv.Node.Replaces); err != nil {

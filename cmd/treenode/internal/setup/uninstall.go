@@ -159,7 +159,7 @@ func removeBlock(path, initial string) error {
 		}
 	}
 	if inBlock {
-		return fmt.Errorf("%s: the line %q is missing", path, blockEnd)
+		return fmt.Errorf("%s: the line %q is missing; add it after the settings that \"treenode join\" manages", path, blockEnd)
 	}
 	if strings.TrimSpace(text.String()) == "" {
 		return os.Remove(path)

@@ -324,7 +324,7 @@ func (f *Farm) pruneUnlisted() error {
 			}
 			inside, err := f.tree.UUIDs(u)
 			if err != nil || slices.ContainsFunc(inside, func(u string) bool { return f.inFile[u] }) {
-				return cmdutil.Usagef("%w", p.source.Refuse("%s is not in the file, and cannot be removed: the file lists one of its descendants", data.Name))
+				return cmdutil.Usagef("%w", p.source.Refuse("%s is not in the file, and cannot be removed: the file lists one of its descendants. Add it to the file, or give that descendant another parent", data.Name))
 			}
 			if err := f.remove(inside); err != nil {
 				return err

@@ -1,7 +1,7 @@
 package cmdutil
 
 import (
-	"errors"
+	"fmt"
 	"io"
 	"os"
 
@@ -99,7 +99,7 @@ func ReadSmallFile(path string, maxBytes int64) ([]byte, error) {
 	defer func() { _ = f.Close() }() // opened read-only
 	text, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
 	if err == nil && int64(len(text)) > maxBytes {
-		err = errors.New("file is too large")
+		err = fmt.Errorf("%s is too large: the limit is %d bytes", path, maxBytes)
 	}
 	return text, err
 }

@@ -138,7 +138,7 @@ func explainUnmet(ctx context.Context, s *session.Session, request string) error
 		return nil
 	})
 	if err == nil && len(found) == 0 {
-		return fmt.Errorf("request %s is not among the failed searches that the nodes remember", render.OrDash(request))
+		return fmt.Errorf("request %s is not among the failed searches that the nodes remember; give the query itself instead of --request", render.OrDash(request))
 	}
 	return err
 }

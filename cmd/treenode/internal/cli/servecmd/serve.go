@@ -226,7 +226,7 @@ func runServer(ctx context.Context, c server.Config, exitWhenRemoved bool) error
 	switch {
 	case errors.As(err, &clusterErr) && clusterErr.Code == cluster.CodeHalted:
 		if !exitWhenRemoved {
-			c.Logger.Error("this node cannot start; waiting to be stopped", "cause", err)
+			c.Logger.Error("this node cannot start, but its process stays up because of --exit-when-removed=false; fix the cause, then restart it", "cause", err)
 			<-ctx.Done()
 		}
 		return &cmdutil.CodeError{Code: cmdutil.ExitInternal, Err: err}
@@ -243,7 +243,7 @@ func runServer(ctx context.Context, c server.Config, exitWhenRemoved bool) error
 				c.Logger.Error("stopping because of a failure", "cause", s.Err())
 				return &cmdutil.CodeError{Code: code, Err: s.Err()}
 			}
-			c.Logger.Error("this node has stopped serving; waiting to be stopped", "cause", s.Err())
+			c.Logger.Error("this node has stopped serving, but its process stays up because of --exit-when-removed=false; fix the cause, then restart it", "cause", s.Err())
 			failed = nil
 		case <-hangup:
 			s.Reload()
@@ -256,7 +256,7 @@ func runServer(ctx context.Context, c server.Config, exitWhenRemoved bool) error
 	shutdown, cancel := context.WithTimeout(context.Background(), cmdutil.ShutdownTimeout)
 	defer cancel()
 	if err := s.Shutdown(shutdown); err != nil {
-		c.Logger.Warn("shutdown was not clean", "error", err)
+		c.Logger.Warn("an error occurred while the node was shutting down", "error", err)
 	}
 	c.Logger.Info("stopped")
 	return nil
