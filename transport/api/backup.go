@@ -51,7 +51,7 @@ func (c *call) backup() (response, error) {
 	}
 	status := c.s.node.Status()
 	h := archive.HeaderOf(view)
-	h.ClusterID, h.NodeID, h.Term, h.Time = status.ClusterID, status.NodeID, status.Term, c.s.now().UTC()
+	h.ClusterID, h.NodeID, h.Term, h.Time = c.s.node.ClusterID(), status.NodeID, status.Term, c.s.now().UTC()
 	h.Consistency, h.Program = string(consistencyOf(level)), c.s.version
 	c.out.Header().Set("Content-Disposition", `attachment; filename="treenode.archive"`)
 	if c.out.isHead {

@@ -227,3 +227,18 @@ func TestBackupWhileWriting(t *testing.T) {
 		t.Errorf("%+v", c)
 	}
 }
+
+// failedNode serves its last state, but its status names no cluster, as after a disk fault.
+type failedNode struct{ *storetest.Node }
+
+func (failedNode) Status() cluster.Status { return cluster.Status{NodeID: "n1", State: "down"} }
+
+func TestBackupOfFailedNodeNamesCluster(t *testing.T) {
+	served := httptest.NewServer(newTestServer(t, failedNode{newNode()}, Config{}))
+	defer served.Close()
+	_, body := send(t, request(t, "GET", served.URL+"/v1/backup?consistency=stale", nil))
+	c, _, err := archive.Read(bytes.NewReader(body))
+	if err != nil || c.Header.ClusterID != "c1" {
+		t.Errorf("got cluster %q and error %v, want cluster c1", c.Header.ClusterID, err)
+	}
+}
