@@ -29,7 +29,7 @@ func echo(l net.Listener) {
 func TestShapedConnection(t *testing.T) {
 	slowtest.Skip(t)
 	if why := WiresUnsupported(); why != "" {
-		t.Skip(why)
+		slowtest.Unable(t, why)
 	}
 	n, err := openNamespaces(3)
 	if err != nil {
