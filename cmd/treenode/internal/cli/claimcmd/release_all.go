@@ -3,7 +3,7 @@ package claimcmd
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"errors"
 	"io"
 	"slices"
 	"time"
@@ -73,7 +73,7 @@ func releaseAll(ctx context.Context, s *session.Session, f personFlags) error {
 		found = len(result.Canceled) + len(result.Released)
 		err = result.cancelWaiting(ctx, s, who)
 		if client.CodeOf(err) == wire.CodeForbidden && f.mine { // a member sees no queue, but can release
-			err = fmt.Errorf("your waiting claims could not be canceled; stop the commands that are waiting for them: %w", err)
+			s.PartialResult = "Your role cannot cancel waiting claims. If you have any, stop the commands that are waiting for them."
 		} else if err != nil {
 			break
 		}
@@ -83,6 +83,10 @@ func releaseAll(ctx context.Context, s *session.Session, f personFlags) error {
 		if result.DryRun {
 			break
 		}
+	}
+	// The usual hints assume a single request: they say that nothing was changed, or add --request-id.
+	if !result.DryRun && (errors.Is(err, client.ErrNotApplied) || errors.Is(err, client.ErrOutcomeUnknown)) {
+		s.PartialResult = "Some claims may remain. Run the command again:\n  " + s.CommandLine()
 	}
 	if err != nil && len(result.Canceled)+len(result.Released) == 0 {
 		return err

@@ -2,6 +2,7 @@ package providercmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -104,6 +105,15 @@ func (d *drain) run(ctx context.Context) error {
 	if _, err := d.s.Cordon(ctx, d.id, d.reason); err != nil {
 		return err
 	}
+	dryRun, _ := d.s.Cmd.Flags().GetBool("dry-run")
+	if err = d.vacate(ctx, dryRun); errors.Is(err, client.ErrNotApplied) && !dryRun {
+		d.s.PartialResult = treeview.Printable(d.name) + " stays cordoned. To continue, run the command again."
+	}
+	return err
+}
+
+// vacate lists the occupants of the cordoned provider, waits until they are gone, and prints the result.
+func (d *drain) vacate(ctx context.Context, dryRun bool) error {
 	first, err := d.occupants(ctx)
 	if err != nil {
 		return err
@@ -117,7 +127,7 @@ func (d *drain) run(ctx context.Context) error {
 	for i, c := range first.claims {
 		done.Holders[i] = names.WithNames(c)
 	}
-	done.DryRun, _ = d.s.Cmd.Flags().GetBool("dry-run")
+	done.DryRun = dryRun
 	if err := d.printHolders(first, names, done.DryRun); err != nil {
 		return err
 	}
