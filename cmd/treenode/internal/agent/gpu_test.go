@@ -166,3 +166,17 @@ func TestProcessWithoutClaim(t *testing.T) {
 	must(c.Cordon(t.Context(), cardName, "fan broken"))(t)
 	expectOffered(t, c, gpuMachine(), o, 0)
 }
+
+// The agent recognizes these texts in what earlier agents have stored, so they cannot be reworded.
+func TestStoredReasonsAreUnchanged(t *testing.T) {
+	t.Parallel()
+	for got, want := range map[string]string{
+		hardware.LostGPU:     "it does not respond; it may have fallen off the bus",
+		hardware.UnlistedGPU: "nvidia-smi does not list it",
+		reasonMissing:        "treenode agent: missing from the machine",
+	} {
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -124,7 +124,7 @@ func publish(ctx context.Context, s *session.Session, o agentOptions) error {
 			return nil, err
 		}
 		s.Close()
-		s.Client = fresh.Client
+		s.Client, s.Terms = fresh.Client, fresh.Terms
 		return s.Client, nil
 	}
 	printed, problems := "", problemLog{out: s.Cmd.ErrOrStderr()}
@@ -140,7 +140,7 @@ func publish(ctx context.Context, s *session.Session, o agentOptions) error {
 		},
 		Failed: func(err error) {
 			printed = ""
-			problems.add(explainHostConflict(s, err))
+			problems.addFailedPass(ctx, s, err)
 			problems.endPass()
 		},
 		NotReported: problems.add,
