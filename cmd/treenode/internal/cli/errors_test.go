@@ -69,6 +69,20 @@ func TestExitCodes(t *testing.T) {
 	}
 }
 
+func TestInvalidEndpointNamesItsVariable(t *testing.T) {
+	t.Setenv(cmdutil.EndpointsVariable, "ftp://127.0.0.1:1")
+	const want = "treenode: " + cmdutil.EndpointsVariable + ": endpoint has"
+	if _, errs, code := run(t, "", "tree"); code != cmdutil.ExitUsage || !strings.HasPrefix(errs, want) {
+		t.Errorf("got exit code %d and %q, want a usage error that starts with %q", code, errs, want)
+	}
+}
+
+func TestRejectedNameIsNotSuggested(t *testing.T) {
+	if errs := fails(t, furnished(t), cmdutil.ExitRejected, "trait", "create", "CUSTOM_"); strings.Contains(errs, "Did you mean") {
+		t.Errorf("got %q, want no suggestion", errs)
+	}
+}
+
 // Each of the four error kinds maps to its exit code.
 func TestErrorKinds(t *testing.T) {
 	slowtest.Skip(t)

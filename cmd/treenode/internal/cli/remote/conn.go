@@ -2,6 +2,7 @@ package remote
 
 import (
 	"crypto/tls"
+	"errors"
 	"net/http"
 	"os"
 	"strings"
@@ -114,9 +115,24 @@ func Connect(cmd *cobra.Command, newHTTPClient func(*tls.Config, []string) *http
 	options = append(options, token...)
 	c, err := client.New(endpoints, options...)
 	if err != nil {
-		return nil, cmdutil.Usagef("--endpoint: %w", err)
+		return nil, endpointError(cmd, err)
 	}
 	return &Conn{Client: c, Cmd: cmd, Addresses: endpoints, Cloud: cloud, target: target, Options: options}, nil
+}
+
+// endpointError returns a usage error for endpoints that the client rejects. It names the flag or the
+// variable that set them, if any.
+func endpointError(cmd *cobra.Command, err error) error {
+	if e, ok := errors.AsType[*client.Error](err); ok {
+		err = &cmdutil.MessageError{Text: e.Message, Err: err}
+	}
+	switch {
+	case cmd.Flags().Changed("endpoint"):
+		return cmdutil.Usagef("--endpoint: %w", err)
+	case endpointGiven(cmd):
+		return cmdutil.Usagef("%s: %w", cmdutil.EndpointsVariable, err)
+	}
+	return cmdutil.Usagef("%w", err)
 }
 
 // endpointGiven reports whether a flag or the environment sets the endpoints.

@@ -33,7 +33,7 @@ func printVerdicts(out io.Writer, e wire.Explanation, unit string) error {
 	header := fmt.Sprintf("Nothing is free on %s: %s.\n", render.Count(e.Trees, unit), strings.Join(parts, ", "))
 	switch {
 	case e.Never == 1 && e.Trees == 1:
-		header = fmt.Sprintf("The request can never fit on this %s.\n", unit)
+		header = fmt.Sprintf("The request can never fit on the only %s that was searched.\n", unit)
 	case e.Never == e.Trees:
 		header = fmt.Sprintf("The request can never fit on any of %s.\n", render.Count(e.Trees, unit))
 	}

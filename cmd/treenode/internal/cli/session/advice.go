@@ -37,7 +37,7 @@ func (s *Session) advice(e *client.WireError) string {
 	case wire.CodeTraitNotFound:
 		return s.suggestOrCreate(name, lookup.TraitNames, "trait", isMutation)
 	case wire.CodeInvalid:
-		if reason == wire.ReasonInvalidName {
+		if reason == wire.ReasonInvalidName && customName(name) != name {
 			return "Did you mean " + customName(name) + "?"
 		}
 		if name, ok := s.unknownConsumer(e); ok {
