@@ -15,7 +15,8 @@ func (e *Error) Why() (reason Reason, value string) {
 		return e.Reason, e.Value
 	}
 	value = firstQuoted(e.Message)
-	has := func(phrase string) bool { return strings.Contains(e.Message, phrase) }
+	text := strings.Replace(e.Message, strconv.Quote(value), "", 1) // the caller's own value may contain any phrase
+	has := func(phrase string) bool { return strings.Contains(text, phrase) }
 	switch {
 	case e.Code == CodeInvalid && has("no field "):
 		return ReasonUnknownField, value
@@ -31,7 +32,7 @@ func (e *Error) Why() (reason Reason, value string) {
 		return ReasonMisspelled, value
 	case e.Code == CodeClassNotFound, e.Code == CodeTraitNotFound, e.Code == CodeDuplicateName:
 		return "", value
-	case has("This port speaks HTTPS"):
+	case strings.Contains(e.Message, "This port speaks HTTPS"): // the client quotes this response
 		return ReasonTLSRequired, ""
 	}
 	return "", ""

@@ -18,6 +18,8 @@ func TestWhy(t *testing.T) {
 		{Error{Code: CodeTraitNotFound, Message: `no trait "X"`}, "", "X"},
 		{Error{Code: CodeInvalid, Message: `"a\"b" is not a UUID`}, ReasonNotUUID, `a"b`},
 		{Error{Code: CodeDuplicateName, Message: `a provider is called "did you mean"`}, "", "did you mean"},
+		{Error{Code: CodeInvalid, Message: `"no field x" may hold only the characters A-Z, 0-9 and _`}, ReasonInvalidName, "no field x"},
+		{Error{Code: CodeTraitNotFound, Message: `no trait "did you mean"`}, "", "did you mean"},
 		{Error{Code: CodeForbidden, Message: `"reserved" is forbidden`}, "", ""},
 	} {
 		if reason, value := c.err.Why(); reason != c.reason || value != c.value {
