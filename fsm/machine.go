@@ -65,6 +65,7 @@ func (m *Machine) Apply(index uint64, entry []byte) (results []Result, err error
 		h := haltAt(index, entry, err.Error(), "")
 		if errors.Is(err, ErrUnknownFormat) {
 			h.Err = ErrUnknownFormat
+			h.Cause += "; a newer version probably wrote the entry, so upgrade this node"
 		}
 		return nil, m.halt(h)
 	}

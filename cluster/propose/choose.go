@@ -128,7 +128,7 @@ func (pr *Proposer) awaitChoice(ctx context.Context, req *chooseRequest) (fsm.Re
 		code = errs.Stopping
 	}
 	if req.taken.CompareAndSwap(false, true) {
-		return fsm.Result{}, errs.New(code, ctx.Err(), "timed out before the leader found resources for the claim")
+		return fsm.Result{}, errs.New(code, ctx.Err(), "the request ended before the leader found resources for the claim")
 	}
 	return fsm.Result{}, errs.New(errs.OutcomeUnknown, ctx.Err(), "the claim may have been proposed, but its result did not arrive in time")
 }
@@ -240,7 +240,7 @@ func (pr *Proposer) chooseBatch(group []*chooseRequest, pending []*choiceBatch, 
 			select {
 			case slowQueue <- req:
 			default:
-				req.finish(fsm.Result{}, errs.New(errs.Deadline, err, "the search for free resources took too many steps"))
+				req.finish(fsm.Result{}, errs.New(errs.Deadline, err, "the claim needs fewer conditions, or fewer providers to search"))
 			}
 		case err != nil:
 			req.finish(fsm.Result{}, errs.New(errs.Internal, err, "an internal error stopped the search for the claim's resources"))

@@ -87,5 +87,5 @@ func raftError(err error) *errs.Error {
 	}
 	// After lost leadership, a shutdown or a storage error, the entry may be in
 	// some log.
-	return errs.New(errs.OutcomeUnknown, err, "the outcome is unknown: the change may or may not have been applied")
+	return errs.New(errs.OutcomeUnknown, err, "the outcome is unknown")
 }

@@ -113,7 +113,8 @@ func runAsync(task func()) (wait func()) {
 func (r *Replica) classifyRestoreError(err error) error {
 	found := r.snapshots.Scrub(context.Background())
 	if found == nil {
-		found = errs.New(errs.Internal, err, "cannot restore a snapshot in %s, although its checksum is correct", filepath.Join(r.config.DataDir, datadir.SnapshotDir))
+		found = errs.New(errs.Internal, err, "this version cannot load a snapshot in %s, although its checksum is correct; "+
+			"run the version that wrote it, or keep the directory and report the problem", filepath.Join(r.config.DataDir, datadir.SnapshotDir))
 		r.Stop(found)
 	}
 	return found

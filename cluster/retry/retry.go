@@ -107,5 +107,5 @@ func CallError(err error) *errs.Error {
 		case peer.CodeInternal, peer.CodeOutcome:
 		}
 	}
-	return errs.New(errs.OutcomeUnknown, err, "the outcome is unknown: the change may or may not have been applied")
+	return errs.New(errs.OutcomeUnknown, err, "the outcome is unknown")
 }

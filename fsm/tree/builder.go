@@ -114,7 +114,7 @@ func (b *Builder) AddProvider(r ProviderRecord) {
 	}
 	switch {
 	case r.Number == 0:
-		b.fail("provider %s has the invalid number 0", r.UUID)
+		b.fail("the stored record of provider %s has the invalid number 0", r.UUID)
 	case r.Number <= b.lastProvider:
 		b.fail("provider %d is a duplicate or out of order", r.Number)
 	case b.waitIndexes != nil:

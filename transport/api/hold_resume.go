@@ -24,7 +24,7 @@ func (c *call) resumeHold() (response, error) {
 	resp, err := c.mutateTreeOp(tree.Resume{Consumer: u})
 	if e, ok := errors.AsType[*wire.Error](err); ok && (e.Code == wire.CodeConsumerNotFound || e.Code == wire.CodeForbidden && e.Consumer != "") {
 		// The response does not tell whether the claim is another's.
-		err = reject(wire.CodeConsumerNotFound, "consumer", "consumer %s has no expired lease that you can resume; make a new claim", u)
+		err = reject(wire.CodeConsumerNotFound, "consumer", "consumer %s has no expired lease that you can resume; if the claim has ended, make a new one", u)
 	}
 	return resp, err
 }

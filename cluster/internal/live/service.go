@@ -113,7 +113,7 @@ func (s *Service) Do(ctx context.Context, req Request) (Response, error) {
 	if err != nil {
 		e := retry.CallError(err)
 		if e.Code == errs.OutcomeUnknown && req.Cancel == nil { // only a cancellation is unsafe to retry
-			e.Code = errs.NoLeader
+			e.Code, e.Message = errs.NoLeader, "the request to the leader failed"
 		}
 		return Response{}, e
 	}

@@ -104,7 +104,7 @@ func (h *roundHandler) Reject(e *Entry, rejected *tree.Error, err error) {
 		w.decided = true
 		return // no request is open; the next one is evaluated afresh
 	case errors.Is(err, candidates.ErrTooHard):
-		r.err = errs.New(errs.Deadline, err, "the search for free resources took too many steps")
+		r.err = errs.New(errs.Deadline, err, "the claim needs fewer conditions, or fewer providers to search")
 	case err != nil:
 		r.err = errs.New(errs.Internal, err, "an internal error stopped the search for the claim's resources")
 	default:

@@ -136,7 +136,7 @@ func checkSameSubtree(c candidate, groups []string, parents map[string]string) e
 	top := c.Mappings[groups[0]]
 	for _, g := range groups[1:] {
 		if providers := c.Mappings[g]; len(top) != 1 || len(providers) != 1 || providers[0] != top[0] && parents[providers[0]] != top[0] {
-			return fmt.Errorf("the server returned a candidate whose groups %v are not in one subtree, as requested: %v", groups, c.Mappings)
+			return fmt.Errorf("the server returned a candidate whose groups %v are not in one subtree, although the request requires it: %v", groups, c.Mappings)
 		}
 	}
 	return nil

@@ -2,6 +2,7 @@ package findcmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -137,8 +138,11 @@ func explainUnmet(ctx context.Context, s *session.Session, request string) error
 		}
 		return nil
 	})
-	if err == nil && len(found) == 0 {
-		return fmt.Errorf("request %s is not among the failed searches that the nodes remember; give the query itself instead of --request", render.OrDash(request))
+	switch {
+	case err != nil || len(found) > 0:
+		return err
+	case request == "":
+		return errors.New("the nodes remember no failed search")
 	}
-	return err
+	return fmt.Errorf("request %s is not among the failed searches that the nodes remember; give the query itself instead of --request", render.OrDash(request))
 }

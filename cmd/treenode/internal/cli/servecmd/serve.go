@@ -243,7 +243,7 @@ func runServer(ctx context.Context, c server.Config, exitWhenRemoved bool) error
 				c.Logger.Error("stopping because of a failure", "cause", s.Err())
 				return &cmdutil.CodeError{Code: code, Err: s.Err()}
 			}
-			c.Logger.Error("this node has stopped serving, but its process stays up because of --exit-when-removed=false; fix the cause, then restart it", "cause", s.Err())
+			c.Logger.Error("this node has stopped serving; because of --exit-when-removed=false, its process stays up until you stop it", "cause", s.Err())
 			failed = nil
 		case <-hangup:
 			s.Reload()
