@@ -218,6 +218,18 @@ func TestWhyShowsPersonAtProjectLimit(t *testing.T) {
 	l.expect("", "why VCPU=1 --project ml", 0, "1 by eva (c0000000)")
 }
 
+func TestFindSuggestsClaimThatRoleAllows(t *testing.T) {
+	l := newLab(t)
+	for user, wantEnd := range map[string]bool{"ida": true, "": false} {
+		_, rest, _ := strings.Cut(l.expect(user, "find VCPU=1", 0), "To claim the first:\n  treenode ")
+		command, _, _ := strings.Cut(rest, "\n")
+		if got := strings.Contains(command, "--for"); got != wantEnd {
+			t.Errorf("as %q: %q has --for: %v, want %v", user, command, got, wantEnd)
+		}
+		l.expect(user, command, 0)
+	}
+}
+
 func TestSearchesNoteUserLimits(t *testing.T) {
 	l := newLab(t)
 	l.expect("", "limit set --every-user VCPU=2,duration=2h", 0)

@@ -58,7 +58,7 @@ func NewFind() *cobra.Command {
 				return err
 			}
 			err = s.Show(found, func(out io.Writer) error {
-				if err := printCandidates(out, found, query.After == nil); err != nil || len(found.Candidates) == 0 {
+				if err := printCandidates(ctx, s, out, found, query.After == nil); err != nil || len(found.Candidates) == 0 {
 					return err
 				}
 				if query.After == nil {
@@ -86,7 +86,7 @@ func NewFind() *cobra.Command {
 
 // printCandidates prints the candidates and, if claimable is true, the command that claims the
 // first.
-func printCandidates(out io.Writer, found wire.Candidates, claimable bool) error {
+func printCandidates(ctx context.Context, s *session.Session, out io.Writer, found wire.Candidates, claimable bool) error {
 	if len(found.Candidates) == 0 {
 		return nil
 	}
@@ -135,7 +135,11 @@ func printCandidates(out io.Writer, found wire.Candidates, claimable bool) error
 	for _, a := range found.Candidates[0].Allocations {
 		what = append(what, a.Name+":"+render.Amounts(a.Resources))
 	}
-	_, err := fmt.Fprintf(out, "%s\nTo claim the first:\n  %s\n%s", more, render.Hint(out, render.ShellCommand("treenode claim new", what)), groupHint(found))
+	command := "treenode claim new"
+	if search.ClaimsNeedEnd(ctx, s) {
+		command += " --for 1h"
+	}
+	_, err := fmt.Fprintf(out, "%s\nTo claim the first:\n  %s\n%s", more, render.Hint(out, render.ShellCommand(command, what)), groupHint(found))
 	return err
 }
 

@@ -61,16 +61,30 @@ func ReservationNotes(ctx context.Context, s *session.Session, providers []strin
 	return notes
 }
 
+// ClaimsNeedEnd reports whether the caller's roles allow only claims that end. It returns false if it
+// cannot read them.
+func ClaimsNeedEnd(ctx context.Context, s *session.Session) bool {
+	ctx, cancel := context.WithTimeout(ctx, obstaclesTimeout)
+	defer cancel()
+	caller, err := s.WhoAmI(ctx)
+	return err == nil && (confinedTo(caller.Roles, "user") || confinedTo(caller.Roles, "member"))
+}
+
+// confinedTo reports whether roles has role, and none that may make any claim.
+func confinedTo(roles []string, role string) bool {
+	has := func(name string) bool {
+		return slices.ContainsFunc(roles, func(r string) bool { return strings.EqualFold(r, name) })
+	}
+	return has(role) && !has("admin") && !has("service")
+}
+
 // userLimitNotes returns a line for each of the caller's limits that a claim of c would exceed. Only
 // the role user always claims under the caller's name, so callers with other or wider roles get none.
 func userLimitNotes(ctx context.Context, s *session.Session, c wire.Candidate) []string {
 	ctx, cancel := context.WithTimeout(ctx, obstaclesTimeout)
 	defer cancel()
 	caller, err := s.WhoAmI(ctx)
-	hasRole := func(name string) bool {
-		return slices.ContainsFunc(caller.Roles, func(role string) bool { return strings.EqualFold(role, name) })
-	}
-	if err != nil || caller.User == "" || !hasRole("user") || hasRole("admin") || hasRole("service") {
+	if err != nil || caller.User == "" || !confinedTo(caller.Roles, "user") {
 		return nil
 	}
 	limits, err := s.UserLimits(ctx, caller.User)
