@@ -138,10 +138,16 @@ func TestNumberFormats(t *testing.T) {
 	for range 300 {
 		value := 1 + random.Int64N([]int64{10, 1000, 1 << 20, 1 << 31}[random.IntN(4)])
 		text := fmt.Sprint(value)
+		withPoints := text
 		for at := len(text) - 3; at > 0; at -= 3 {
-			text = text[:at] + []string{",", "_", "'", " ", "", "\u00a0", "."}[random.IntN(7)] + text[at:]
+			text = text[:at] + []string{",", "_", "'", " ", "", "\u00a0"}[random.IntN(6)] + text[at:]
+			withPoints = withPoints[:at] + "." + withPoints[at:]
 		}
 		text = []string{"", "0", "+", "00"}[random.IntN(4)] + text + []string{"", "", ".0", "e0", " "}[random.IntN(5)]
+		// Points separate thousands only on their own: 1.000e0 and 1,234.000 have a decimal point.
+		if random.IntN(5) == 0 {
+			text = withPoints
+		}
 		for reader, read := range readers {
 			if got, err := read(text); err == nil && got != value {
 				t.Errorf("seed %d: %s reads %q as %d, not %d", seed, reader, text, got, value)
