@@ -13,11 +13,11 @@ func Skip(t testing.TB) {
 	}
 }
 
-// Unable skips a test that needs a privilege or a program that is missing here. If TREENODE_TEST_NO_SKIP is
+// Unable skips a test that needs a privilege or a program that is missing here. If TEST_NO_SKIP is
 // set, as it is in CI, the test fails instead.
 func Unable(t testing.TB, reason string) {
 	t.Helper()
-	if os.Getenv("TREENODE_TEST_NO_SKIP") != "" {
+	if os.Getenv("TEST_NO_SKIP") != "" {
 		t.Fatalf("the test cannot run, and may not be skipped: %s", reason)
 	}
 	t.Skip(reason)
