@@ -127,7 +127,7 @@ func (e *Error) Unwrap() []error {
 // Is reports whether target is one of this package's Err variables, and stands for the
 // kind or code of e. It also finds [http.ErrSchemeMismatch] in the last attempt.
 func (e *Error) Is(target error) bool {
-	if target == http.ErrSchemeMismatch { //nolint:errorlint // the target itself
+	if target == http.ErrSchemeMismatch {
 		return errors.Is(e.lastAttempt, target)
 	}
 	s, ok := target.(*sentinel)

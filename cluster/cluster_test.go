@@ -131,7 +131,7 @@ func TestLogEngineCannotChange(t *testing.T) {
 			t.Errorf("opened as %s: %v", other, err)
 		}
 		n.config.RaftLog = "paper"
-		if err := n.tryOpen(); err == nil || !strings.Contains(err.Error(), `raft-log "paper"`) {
+		if err := n.tryOpen(); err == nil || !strings.Contains(err.Error(), `raft-log is "paper"`) {
 			t.Errorf("opened as paper: %v", err)
 		}
 		n.config.RaftLog = ""

@@ -152,7 +152,7 @@ func (c *codec) entry(e *Entry) {
 	case c.err != nil:
 		return
 	case format != entryFormat:
-		c.fail(formatErrorf("unknown entry format %d", format))
+		c.fail(formatErrorf("unknown entry format %d: this program reads up to format %d", format, entryFormat))
 		return
 	case e.Kind == 0 || e.Kind > KindSetTime:
 		c.fail(formatErrorf("unknown kind of entry %d", uint8(e.Kind)))

@@ -416,7 +416,7 @@ func TestCopyOfFounderWithNonVoter(t *testing.T) {
 		n1.open()
 		time.Sleep(10 * time.Second)
 		g.tryWrite(n1)
-		g.awaitTrouble(n1, "silent: n2", "treenode trust")
+		g.awaitTrouble(n1, "response from: n2", "treenode trust")
 		g.open(g.nodes[1:]...)
 		g.awaitOwnRoles()
 		g.write()

@@ -16,14 +16,14 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-const credentialsFailure = "an internal error kept the node from checking your credentials; tell an administrator if it persists"
+const authFailure = "an internal error kept the node from checking your credentials; tell an administrator if it persists"
 
 // authError converts an authentication failure to an API error. It sets the Www-Authenticate and
 // Retry-After headers in h.
 func authError(err error, h http.Header) *wire.Error {
 	var authErr *auth.Error
 	if !errors.As(err, &authErr) {
-		return reject(wire.CodeInternal, "", credentialsFailure)
+		return reject(wire.CodeInternal, "", authFailure)
 	}
 	if authErr.Challenge != "" {
 		h.Set("Www-Authenticate", authErr.Challenge)
@@ -43,7 +43,7 @@ func authError(err error, h http.Header) *wire.Error {
 	case http.StatusServiceUnavailable:
 		return reject(wire.CodeAuthUnavailable, "", "%s", authErr.Message)
 	}
-	return reject(wire.CodeInternal, "", credentialsFailure)
+	return reject(wire.CodeInternal, "", authFailure)
 }
 
 func forbidden(action string) *wire.Error {

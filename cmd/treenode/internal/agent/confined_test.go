@@ -202,7 +202,7 @@ func TestCloneGetsNoSubstitute(t *testing.T) {
 func TestHostNamedLikeAnotherHostsPart(t *testing.T) {
 	l := newLab(t)
 	o := hardware.Options{HostName: l.box()("")}
-	const want = "is a component of host box"
+	const want = "is a part of host box"
 	if _, err := l.admin.IssueAgentToken(t.Context(), o.HostName); client.CodeOf(err) != wire.CodeDuplicateName || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want duplicate_name with %q", err, want)
 	}

@@ -16,7 +16,7 @@ import (
 
 func TestBenchUsage(t *testing.T) {
 	for line, want := range map[string]string{
-		"--workload nothing":           "workload: no workload \"nothing\"",
+		"--workload nothing":           "workload: there is no workload \"nothing\"",
 		"--row [":                      "row: ",
 		"--skip [":                     "skip: ",
 		"--skip-on-compare [":          "skip: ",

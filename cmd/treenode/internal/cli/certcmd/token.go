@@ -153,7 +153,7 @@ func WriteTokenEntry(w io.Writer, e statictoken.Entry) error {
 const rolesHelp = "Roles:\n" +
 	"  user     a person: sees the hardware and all claims, and changes only their own claims that end\n" +
 	"  member   changes the project's claims that end, and sees nothing else\n" +
-	"  reader   with --system, reads everything but the audit\n" +
+	"  reader   with --system, reads everything but users, the audit and GPU-hours\n" +
 	"  service  a program such as Nova: changes providers and any claim\n" +
 	"  admin    everything, including limits and the cluster"
 

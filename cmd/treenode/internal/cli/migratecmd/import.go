@@ -247,7 +247,7 @@ func (o *importer) printDifferences(found []migrate.Difference, read migrate.Rea
 		if err := render.Table(out, []string{"kind", "which", "field", "source", "cluster"}, rows); err != nil {
 			return err
 		}
-		_, err := fmt.Fprintf(out, "\n%d differences\n  source:  %s\n  cluster: %s\n", len(found), shown.Source, shown.Target)
+		_, err := fmt.Fprintf(out, "\n%s\n  source:  %s\n  cluster: %s\n", render.Count(int64(len(found)), "difference"), shown.Source, shown.Target)
 		return err
 	})
 }

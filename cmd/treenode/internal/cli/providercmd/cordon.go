@@ -17,9 +17,9 @@ func NewCordon() *cobra.Command {
 		Use:   "cordon PROVIDER...",
 		Short: "Take hosts, racks or single devices out of service",
 		Long: "Take providers and their subtrees out of service. Searches skip them, and\n" +
-			"existing claims stay; \"treenode drain\" waits until there are none. Claims by\n" +
-			"provider name still succeed, so you can test a repaired machine before\n" +
-			"\"treenode uncordon\".\n\n" +
+			"existing claims stay; \"treenode drain\" waits until there are none. An\n" +
+			"administrator can still claim a provider by name, to test a repaired machine\n" +
+			"before \"treenode uncordon\".\n\n" +
 			"You can't cordon hosts that Nova manages: disable their service in Nova.",
 		Example: "  treenode cordon gpu-0 --reason \"fan broken\"\n  treenode cordon host-1 host-2 --reason \"new kernel\"\n" +
 			"  treenode cordon rack-1 --dry-run",
