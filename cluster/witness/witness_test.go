@@ -119,6 +119,12 @@ func TestTraces(t *testing.T) {
 		t.Errorf("written to, and renamed: %v has changed", moved)
 	}
 	write(dir) // both exist at once, so no inode is reused
+	// Birth times come from a clock that ticks every few milliseconds.
+	for born := before["log"].Born; born != 0 && traces(dir)["."].Born <= born; write(dir) {
+		if err := os.RemoveAll(dir); err != nil {
+			t.Fatal(err)
+		}
+	}
 	if moved := before.Moved(traces(dir)); !slices.Equal(moved, []string{".", "log"}) {
 		t.Errorf("copied: %v has changed, want all", moved)
 	}
