@@ -23,6 +23,7 @@ type campaign struct {
 	// harness is the scripts/faults binary and unmutated is treenode without a mutation. Both are built
 	// on first use.
 	harness, unmutated string
+	timeouts           timeouts
 }
 
 // Exit codes of the campaign.

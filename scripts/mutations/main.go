@@ -168,7 +168,7 @@ func check(ctx context.Context, o options, errs io.Writer) ([]result, error) {
 	if stale != nil {
 		return nil, stale
 	}
-	c := &campaign{options: o, root: root, dir: dir}
+	c := &campaign{options: o, root: root, dir: dir, timeouts: timeouts{}}
 	all := []result{}
 	for i, m := range o.chosen {
 		fmt.Fprintf(errs, "mutations: %s (%d of %d)\n", m.name, i+1, len(o.chosen))
@@ -201,7 +201,7 @@ func (c *campaign) try(ctx context.Context, m mutation, overlay string) (result,
 		case m.test.name == "":
 			r.Tried = append(r.Tried, "test: none covers it")
 		default:
-			found, err := m.test.catch(ctx, c.root, overlay, c.dir)
+			found, err := m.test.catch(ctx, c.root, overlay, c.dir, c.timeouts)
 			if err != nil {
 				return r, err
 			}

@@ -11,20 +11,39 @@ import (
 	"time"
 )
 
-// testTimeout limits a test of mutated code, which may hang.
-const testTimeout = 100 * time.Second
+// Mutated code may hang, so a timeout counts as caught. A test that is only slow must not reach it:
+// the timeout is timeoutFactor times what the test takes without a mutation, and at least minTestTimeout.
+const (
+	minTestTimeout = 100 * time.Second
+	timeoutFactor  = 5
+)
+
+// timeouts has the timeout of each test that has passed without a mutation.
+type timeouts map[target]time.Duration
+
+// of returns the timeout of t. The first call for a test runs it without a mutation.
+func (known timeouts) of(ctx context.Context, root string, t target) (time.Duration, error) {
+	if known[t] == 0 {
+		start := time.Now()
+		if _, err := goCommand(ctx, root, "test", "-vet=off", "-count=1", "-run", t.pattern(), t.dir); err != nil {
+			return 0, fmt.Errorf("%s fails without the mutation, too: %w", t, err)
+		}
+		known[t] = max(minTestTimeout, timeoutFactor*time.Since(start))
+	}
+	return known[t], nil
+}
 
 // catch runs the test with the mutation. It returns the failure, or "" if the test passed.
-func (t target) catch(ctx context.Context, root, overlay, dir string) (string, error) {
-	// The test must pass without the mutation. The go command caches that result.
-	if _, err := goCommand(ctx, root, "test", "-run", t.pattern(), t.dir); err != nil {
-		return "", fmt.Errorf("%s fails without the mutation, too: %w", t, err)
+func (t target) catch(ctx context.Context, root, overlay, dir string, known timeouts) (string, error) {
+	timeout, err := known.of(ctx, root, t)
+	if err != nil {
+		return "", err
 	}
 	binary := filepath.Join(dir, "mutated.test")
-	if _, err := goCommand(ctx, root, "test", "-overlay", overlay, "-c", "-o", binary, t.dir); err != nil {
+	if _, err := goCommand(ctx, root, "test", "-vet=off", "-overlay", overlay, "-c", "-o", binary, t.dir); err != nil {
 		return "", fmt.Errorf("the mutated program does not compile: %w", err)
 	}
-	c := exec.CommandContext(ctx, binary, "-test.run", t.pattern(), "-test.v", "-test.timeout", testTimeout.String()) //nolint:gosec // built above
+	c := exec.CommandContext(ctx, binary, "-test.run", t.pattern(), "-test.v", "-test.failfast", "-test.timeout", timeout.String()) //nolint:gosec // built above
 	c.Dir = filepath.Join(root, filepath.FromSlash(t.dir))
 	out, err := c.CombinedOutput()
 	if ctx.Err() != nil {

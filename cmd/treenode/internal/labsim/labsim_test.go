@@ -77,6 +77,9 @@ func TestLab(t *testing.T) {
 			continue
 		}
 		t.Errorf("%v: %s is broken: %s", p, o.violation.promise, o.violation.text)
+		if flag.Lookup("test.failfast").Value.String() == "true" {
+			return // shrinking takes minutes
+		}
 		if !*keepGoing {
 			explain(t, p, o)
 			return
