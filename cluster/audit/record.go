@@ -167,7 +167,7 @@ func appendLine(b []byte, prev lineHash, r *Record) ([]byte, lineHash, error) {
 // The ways in which a line can be corrupt.
 var (
 	errMalformed   = errors.New("the line is not an audit record")
-	errChecksum    = errors.New("the line was changed: its checksum does not match its content")
+	errChecksum    = errors.New("it was changed: it does not have its own checksum") // released JSON; do not reword
 	errBrokenChain = errors.New("the line does not follow from the previous one: a line was changed, removed, inserted or moved")
 )
 
