@@ -218,7 +218,7 @@ func loadHost(ctx context.Context, c *client.Client, wanted []wire.PopulateProvi
 			return nil, "", err
 		}
 		if host != "" && strings.HasPrefix(current.Name, host+"_") {
-			e.Taken, e.Why = true, "the provider has this host's name, but is a component of host "+host+". Rename one of the two"
+			e.Taken, e.Why = true, "the provider has this host's name, but is a part of host "+host+". Rename one of the two"
 		}
 	}
 	return nil, "", e
