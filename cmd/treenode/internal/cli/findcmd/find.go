@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
@@ -58,11 +59,18 @@ func NewFind() *cobra.Command {
 				return err
 			}
 			err = s.Show(found, func(out io.Writer) error {
-				if err := printCandidates(ctx, s, out, found, query.After == nil); err != nil || len(found.Candidates) == 0 {
+				if len(found.Candidates) == 0 {
+					return nil
+				}
+				var caller client.Identity
+				if query.After == nil {
+					caller = search.Caller(ctx, s)
+				}
+				if err := printCandidates(out, caller, found, query.After == nil); err != nil {
 					return err
 				}
 				if query.After == nil {
-					return search.PrintObstacles(ctx, s, out, found.Candidates)
+					return search.PrintObstacles(ctx, s, out, caller, found.Candidates)
 				}
 				return search.PrintWhatIfNote(out, query.After, after)
 			})
@@ -85,11 +93,8 @@ func NewFind() *cobra.Command {
 }
 
 // printCandidates prints the candidates and, if claimable is true, the command that claims the
-// first.
-func printCandidates(ctx context.Context, s *session.Session, out io.Writer, found wire.Candidates, claimable bool) error {
-	if len(found.Candidates) == 0 {
-		return nil
-	}
+// first. There must be at least one candidate.
+func printCandidates(out io.Writer, caller client.Identity, found wire.Candidates, claimable bool) error {
 	var rows [][]string
 	for i, c := range found.Candidates {
 		for j, a := range c.Allocations {
@@ -136,7 +141,7 @@ func printCandidates(ctx context.Context, s *session.Session, out io.Writer, fou
 		what = append(what, a.Name+":"+render.Amounts(a.Resources))
 	}
 	command := "treenode claim new"
-	if search.ClaimsNeedEnd(ctx, s) {
+	if search.ClaimsNeedEnd(caller) {
 		command += " --for 1h"
 	}
 	_, err := fmt.Fprintf(out, "%s\nTo claim the first:\n  %s\n%s", more, render.Hint(out, render.ShellCommand(command, what)), groupHint(found))

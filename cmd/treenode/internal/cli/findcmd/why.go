@@ -65,7 +65,7 @@ func NewWhy() *cobra.Command {
 				if resp.Found > 0 && query.After == nil {
 					query.Limit = defaultLimit
 					found, _ := s.Find(ctx, query) // only for the notes
-					return search.PrintObstacles(ctx, s, out, found.Candidates)
+					return search.PrintObstacles(ctx, s, out, search.Caller(ctx, s), found.Candidates)
 				}
 				return search.PrintWhatIfNote(out, query.After, after)
 			})

@@ -25,7 +25,7 @@ const (
 
 // PrintObstacles prints notes on what a search ignores, but a claim of its candidates does not:
 // reservations, and the caller's limits. It omits what it cannot read.
-func PrintObstacles(ctx context.Context, s *session.Session, out io.Writer, candidates []wire.Candidate) error {
+func PrintObstacles(ctx context.Context, s *session.Session, out io.Writer, caller client.Identity, candidates []wire.Candidate) error {
 	if len(candidates) == 0 {
 		return nil
 	}
@@ -35,7 +35,7 @@ func PrintObstacles(ctx context.Context, s *session.Session, out io.Writer, cand
 			providers = append(providers, a.Provider)
 		}
 	}
-	return render.Notes(out, append(ReservationNotes(ctx, s, providers), userLimitNotes(ctx, s, candidates[0])...))
+	return render.Notes(out, append(ReservationNotes(ctx, s, providers), userLimitNotes(ctx, s, caller, candidates[0])...))
 }
 
 // ReservationNotes returns a line for each reserved machine that has one of the providers, given by
@@ -61,13 +61,20 @@ func ReservationNotes(ctx context.Context, s *session.Session, providers []strin
 	return notes
 }
 
-// ClaimsNeedEnd reports whether the caller's roles allow only claims that end. It returns false if it
-// cannot read them.
-func ClaimsNeedEnd(ctx context.Context, s *session.Session) bool {
+// Caller returns the caller's identity for hints and notes, or the zero value if it cannot be read.
+func Caller(ctx context.Context, s *session.Session) client.Identity {
 	ctx, cancel := context.WithTimeout(ctx, obstaclesTimeout)
 	defer cancel()
 	caller, err := s.WhoAmI(ctx)
-	return err == nil && (confinedTo(caller.Roles, "user") || confinedTo(caller.Roles, "member"))
+	if err != nil {
+		return client.Identity{}
+	}
+	return caller
+}
+
+// ClaimsNeedEnd reports whether the caller's roles allow only claims that end.
+func ClaimsNeedEnd(caller client.Identity) bool {
+	return confinedTo(caller.Roles, "user") || confinedTo(caller.Roles, "member")
 }
 
 // confinedTo reports whether roles has role, and none that may make any claim.
@@ -80,11 +87,10 @@ func confinedTo(roles []string, role string) bool {
 
 // userLimitNotes returns a line for each of the caller's limits that a claim of c would exceed. Only
 // the role user always claims under the caller's name, so callers with other or wider roles get none.
-func userLimitNotes(ctx context.Context, s *session.Session, c wire.Candidate) []string {
+func userLimitNotes(ctx context.Context, s *session.Session, caller client.Identity, c wire.Candidate) []string {
 	ctx, cancel := context.WithTimeout(ctx, obstaclesTimeout)
 	defer cancel()
-	caller, err := s.WhoAmI(ctx)
-	if err != nil || caller.User == "" || !confinedTo(caller.Roles, "user") {
+	if caller.User == "" || !confinedTo(caller.Roles, "user") {
 		return nil
 	}
 	limits, err := s.UserLimits(ctx, caller.User)
