@@ -138,6 +138,7 @@ func TestEncryptedCluster(t *testing.T) {
 	write(30)
 	snapshots := func() {
 		t.Helper()
+		awaitSameState(t, nodes) // a follower that lags would discard its snapshot for the leader's
 		for _, k := range nodes {
 			if err := k.Node().Snapshot(); err != nil {
 				t.Fatal(err)

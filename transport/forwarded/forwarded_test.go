@@ -83,7 +83,7 @@ func TestClientAddressAndURL(t *testing.T) {
 }
 
 func TestTrust(t *testing.T) {
-	for bad, want := range map[string]string{"lb.example": "neither", "10.0.0.7/24": "10.0.0.0/24 for the network, or 10.0.0.7", "": "neither", "10.0.0.0/33": "neither"} {
+	for bad, want := range map[string]string{"lb.example": "neither an address", "10.0.0.7/24": "10.0.0.0/24 for the network, or 10.0.0.7", "": "neither an address", "10.0.0.0/33": "neither an address"} {
 		if _, err := Trust("::1", bad); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", bad, err, want)
 		}

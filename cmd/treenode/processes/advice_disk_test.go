@@ -101,5 +101,10 @@ func TestAdviceOnDisks(t *testing.T) {
 		undo()
 		w.waitHealthy("after " + c.fault)
 		rest()
+		if c.path != "" {
+			// The remaining faults hit every file. Turn the audit off, so that the log is the first to fail.
+			w.restart(audited, "--audit-dir=")
+			w.waitHealthy("without an audit")
+		}
 	}
 }
