@@ -34,7 +34,7 @@ func (c *call) awaitClusterID() error {
 	if clusterID == "" {
 		return reject(wire.CodeNotReady, "", "this node has not joined a cluster yet")
 	}
-	if mismatch := checkClusterID(clusterID, c.r, c.out.Header()); mismatch != nil { //nolint:revive // a nil *wire.Error is not a nil error
+	if mismatch := checkClusterID(clusterID, c.r, c.out.Header()); mismatch != nil { // a nil *wire.Error is not a nil error
 		return mismatch
 	}
 	return nil
