@@ -69,7 +69,7 @@ var initialOps = []tree.Op{
 		Allocations: []tree.AllocationOf{{Provider: tree.ByName("root"), Class: "VCPU", Amount: 2}}}}},
 	tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: id(22), Project: "p", User: "u",
 		Allocations: []tree.AllocationOf{{Provider: tree.ByName("other"), Class: "VCPU", Amount: 1}}}}},
-	tree.SetHold{Consumer: id(22), Lease: 30},
+	tree.SetHold{Consumer: id(22), Lease: 600}, // its expiry would change the state during a test
 }
 
 // mutations has one operation of every kind, as TestMutationsCoverEveryKind checks.

@@ -270,6 +270,7 @@ func TestRenewalErrors(t *testing.T) {
 		if _, err := a.Renew(t.Context(), make([]tree.UUID, maxBatchSize+1)); errs.CodeIn(err) != errs.Busy {
 			t.Errorf("too many: %v", err)
 		}
+		synctest.Wait() // the last attempt of the first renewal may still be reading send
 		a.queue.send = func(context.Context, keepalives) (Renewed, error) {
 			return Renewed{}, errs.New(errs.NotReady, &peer.Error{Code: peer.CodeBadRequest}, "an older program")
 		}
