@@ -5,24 +5,24 @@ GO ?= go
 PKG ?= ./...
 TESTFLAGS ?=
 
-.PHONY: build test test-short lint ci
+.PHONY: build test test-slow lint ci
 
 # Build the binary as dist/treenode.
 build:
 	$(GO) build -o dist/treenode ./cmd/treenode
 
-# Run the tests of the main module.
+# Run the quick tests of the main module.
 test:
 	$(GO) test $(TESTFLAGS) $(PKG)
 
-# Run the tests, skipping those that honour -short.
-test-short:
-	$(GO) test -short $(TESTFLAGS) $(PKG)
+# Run the slow tests too.
+test-slow:
+	TEST_SLOW=1 $(GO) test $(TESTFLAGS) $(PKG)
 
 # Run the static checks. A check whose tool is missing is skipped; ".ci/run tools" installs them.
 lint:
 	.ci/run gofmt vet shell api lint
-	$(GO) test ./scripts/lint
+	TEST_SLOW=1 $(GO) test ./scripts/lint
 
 # Run the checks that CI runs for every change. Some steps need root or Docker.
 ci:

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // bruteForce lists the candidates by trying every provider for every slot in every
@@ -238,7 +239,7 @@ var (
 // of them.
 func TestMatchesBruteForce(t *testing.T) {
 	rounds := *roundFlag
-	if testing.Short() {
+	if !slowtest.Enabled() {
 		rounds = min(rounds, 1000)
 	}
 	t.Logf("seed %d, %d rounds", *seedFlag, rounds)

@@ -5,11 +5,17 @@ import (
 	"testing"
 )
 
-// Skip skips the test under -short. Call it in tests that take more than a quarter of a second.
+// Enabled reports whether the slow tests run, which they do if TEST_SLOW is 1.
+func Enabled() bool {
+	return os.Getenv("TEST_SLOW") == "1"
+}
+
+// Skip skips the test unless TEST_SLOW is 1. Call it in tests that take more than a quarter of a
+// second, and in those whose result depends on scheduling or on real time.
 func Skip(t testing.TB) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("slow: skipped with -short")
+	if !Enabled() {
+		t.Skip("slow or dependent on timing: set TEST_SLOW=1 to run it")
 	}
 }
 

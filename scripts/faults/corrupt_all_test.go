@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/scripts/faults/load"
 	"github.com/treenode/treenode/scripts/stage"
 	"github.com/treenode/treenode/transport/wire"
@@ -18,9 +19,7 @@ import (
 // Log entries are corrupted on a majority, then on all nodes. The remaining data may be incomplete, so
 // no node may serve or quarantine anything, and each corrupt node must report the file and index.
 func TestDamageOfAllCopies(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it builds the program and starts three nodes")
-	}
+	slowtest.Skip(t)
 	dir := t.TempDir()
 	program := filepath.Join(dir, "treenode")
 	if err := stage.Build(t.Context(), filepath.Join("..", ".."), program); err != nil {

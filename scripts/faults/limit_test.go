@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/scripts/stage"
 )
 
@@ -23,9 +24,7 @@ var limitRounds = flag.Int("limit-rounds", 3, "how often TestLimitWhileLeaderDie
 // A project limited to ten makes a thousand concurrent claims, on all nodes and through every API,
 // while the leader is killed. Exactly ten succeed each time.
 func TestLimitWhileLeaderDies(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it builds the program and starts three nodes")
-	}
+	slowtest.Skip(t)
 	const callers, most, commands, hosts = 1000, 10, 20, 20
 	dir := t.TempDir()
 	program := filepath.Join(dir, "treenode")

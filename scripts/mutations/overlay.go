@@ -58,6 +58,7 @@ func compile(ctx context.Context, m mutation, root, overlay string) error {
 func goCommand(ctx context.Context, dir string, args ...string) (string, error) {
 	c := exec.CommandContext(ctx, "go", args...) //nolint:gosec // arguments of this program's own
 	c.Dir = dir
+	c.Env = testEnvironment(c)
 	var stderr strings.Builder
 	c.Stderr = &stderr
 	out, err := c.Output()

@@ -45,6 +45,7 @@ func (t target) catch(ctx context.Context, root, overlay, dir string, known time
 	}
 	c := exec.CommandContext(ctx, binary, "-test.run", t.pattern(), "-test.v", "-test.failfast", "-test.timeout", timeout.String()) //nolint:gosec // built above
 	c.Dir = filepath.Join(root, filepath.FromSlash(t.dir))
+	c.Env = testEnvironment(c)
 	out, err := c.CombinedOutput()
 	if ctx.Err() != nil {
 		return "", ctx.Err()
@@ -62,10 +63,15 @@ func (t target) catch(ctx context.Context, root, overlay, dir string, known time
 	return failure(string(out)), nil
 }
 
+// testEnvironment returns the environment of c with the slow tests enabled: a skipped test catches nothing.
+func testEnvironment(c *exec.Cmd) []string {
+	return append(c.Environ(), "TEST_SLOW=1")
+}
+
 func (t target) pattern() string { return "^" + t.name + "$" }
 
 // seedOnlyLine matches a line that ends with a seed.
-var seedOnlyLine = regexp.MustCompile(`seed(s from |[ =])\d+$`)
+var seedOnlyLine = regexp.MustCompile(`(?i)seed(s from |[ =])\d+$`)
 
 // failure returns the first line of a failed test's output that describes the failure, skipping lines
 // that only print the seed.
