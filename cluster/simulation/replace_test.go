@@ -175,7 +175,7 @@ func (g *scalingGroup) shutDownFor(d time.Duration) {
 }
 
 // Random machines, including leaders, are replaced in either order, with and without a pause, while messages are delayed
-// and leadership moves. The number of voters stays the same, also at the log level of the last release.
+// and leadership moves. The number of voters stays the same, also at the previous log level.
 func TestMachinesReplacedOneByOne(t *testing.T) {
 	forEachSeed(t, func(t *testing.T, seed uint64) {
 		runScalingGroup(t, seed, []int{3, 3, 5}[seed%3], []int{0, fsm.Level - 1}[seed%2], replaceOneByOne)
