@@ -29,19 +29,22 @@ const (
 // checkpointArgs make the nodes compare their states every second, across both versions.
 var checkpointArgs = []string{"--" + previousFlag, "1s"}
 
-// rollbackEnv returns the variable that keeps entries unknown to the previous version out of the log,
-// so the cluster can be downgraded. The previous version ignores it.
-func (p *plan) rollbackEnv() string { return fmt.Sprintf("TREENODE_ENTRY_LEVEL=%d", p.entryLevel) }
+// levelEnv returns the environment of a node that keeps entries above level out of the log.
+func levelEnv(level int) []string { return []string{fmt.Sprintf("TREENODE_ENTRY_LEVEL=%d", level)} }
 
 // programOf returns the binary and environment to start a node with.
 func (r *run) programOf(node int) (program string, env []string) {
+	rolling := slices.Contains(r.Faults, rollingUpgradeName)
 	switch {
+	case r.older[node] && rolling && r.round == reversibleUpgrade:
+		// The first upgrade then switches the log level, even if both versions have the same one.
+		return r.previous, levelEnv(r.entryLevel - 1)
 	case r.older[node]:
 		return r.previous, nil
 	case r.failpoints != "":
 		return r.failpoints, r.environment(node)
-	case slices.Contains(r.Faults, rollingUpgradeName) && !r.finalUpgrade:
-		return "", []string{r.rollbackEnv()}
+	case rolling && r.round != finalUpgrade:
+		return "", levelEnv(r.entryLevel) // the previous version must be able to read the log
 	}
 	return "", nil
 }
@@ -74,26 +77,29 @@ func someOlder(r *run) []int {
 // leadWrites is how many writes a node must acknowledge as leader after changing version.
 const leadWrites = 100
 
+// An upgradeRound is one pass of rollingUpgrade over all nodes.
+type upgradeRound int
+
+const (
+	reversibleUpgrade upgradeRound = iota
+	downgrade
+	finalUpgrade
+)
+
 // rollingUpgrade follows docs/upgrades.md three times: a reversible upgrade, a downgrade, and a final
 // upgrade. A new kind of entry written before every node can read it would halt the older nodes.
 func rollingUpgrade(ctx context.Context, r *run, record recordFunc) error {
 	order := r.pickNodes(r.fleet.Members(), len(r.fleet.Members()))
 	r.rng.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
-	for _, round := range []struct {
-		to                  string
-		older, finalUpgrade bool
-	}{
-		{to: "this program"},
-		{to: "the previous one", older: true},
-		{to: "this one, finally", finalUpgrade: true},
-	} {
-		b := record(false, "%v to %s", r.names(order), round.to)
-		r.finalUpgrade = round.finalUpgrade
+	targets := []string{reversibleUpgrade: "this program", downgrade: "the previous one", finalUpgrade: "this one, finally"}
+	for round, target := range targets {
+		b := record(false, "%v to %s", r.names(order), target)
+		r.round = upgradeRound(round)
 		for _, n := range order {
 			if err := r.lead(ctx, n, false); err != nil {
 				return err
 			}
-			r.older[n] = round.older
+			r.older[n] = r.round == downgrade
 			if err := r.restart(ctx, n); err != nil {
 				return err
 			}

@@ -50,23 +50,26 @@ func TestSomeOlder(t *testing.T) {
 	}
 }
 
-// A node that may be downgraded writes no entries that the previous version cannot read. Other nodes
-// run with the defaults.
+// A node that may be downgraded writes no entries that the previous version cannot read. The cluster
+// starts one level below that version's. Other nodes run with the defaults.
 func TestRollbackEnv(t *testing.T) {
 	r := &run{plan: plan{Faults: []string{rollingUpgradeName}, previous: "old", entryLevel: 3}, older: map[int]bool{0: true}}
 	for _, c := range []struct {
-		node         int
-		finalUpgrade bool
-		program      string
-		env          []string
+		node    int
+		round   upgradeRound
+		program string
+		env     []string
 	}{
-		{0, false, "old", nil},
-		{1, false, "", []string{"TREENODE_ENTRY_LEVEL=3"}},
-		{1, true, "", nil},
+		{0, reversibleUpgrade, "old", []string{"TREENODE_ENTRY_LEVEL=2"}},
+		{1, reversibleUpgrade, "", []string{"TREENODE_ENTRY_LEVEL=3"}},
+		{0, downgrade, "old", nil},
+		{1, downgrade, "", []string{"TREENODE_ENTRY_LEVEL=3"}},
+		{0, finalUpgrade, "old", nil},
+		{1, finalUpgrade, "", nil},
 	} {
-		r.finalUpgrade = c.finalUpgrade
+		r.round = c.round
 		if program, env := r.programOf(c.node); program != c.program || !slices.Equal(env, c.env) {
-			t.Errorf("node %d, for good %v: %q %q", c.node, c.finalUpgrade, program, env)
+			t.Errorf("node %d in round %d: got %q %q, want %q %q", c.node, c.round, program, env, c.program, c.env)
 		}
 	}
 }

@@ -71,8 +71,8 @@ type run struct {
 	// waiters is set if the load has waiting clients and a project limit. A run with a
 	// previous version has neither: that version may not know them.
 	waiters bool
-	// finalUpgrade is set once the nodes no longer need to be able to downgrade.
-	finalUpgrade bool
+	// round is how far a rolling upgrade has come.
+	round upgradeRound
 	// pauseLoad is locked to pause the clients.
 	pauseLoad sync.RWMutex
 
