@@ -32,6 +32,11 @@
 // its rank for [KeepPlaceFor]. For as long, a new leader believes the arrival times in tickets
 // from before its term, once each, if they are signed with the cluster's [fsm.TicketKey].
 //
+// The queue never knows whether a response has arrived, so no final response alone costs a rank. A
+// granted claim and a cancellation are repeated to a client that asks again. After any other end of
+// a wait, such as a rejection, the ticket keeps its rank for [KeepPlaceFor]. A claim that is rejected
+// on arrival has not waited, and leaves nothing behind.
+//
 // A client that can't use a device of its new claim calls [Queue.Refuse], releases the claim and
 // returns with its rank. The device is withheld from all waiting claims until the client reports
 // it free, its host's agent cordons it, or two heartbeats have passed.

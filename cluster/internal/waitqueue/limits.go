@@ -22,6 +22,9 @@ const (
 	KeepPlaceFor = 11 * time.Minute
 	// maxPlaces limits the ranks that are kept for clients outside the queue.
 	maxPlaces = 4 * MaxTotal
+	// maxUnservedPlaces is how many of them may be of waits that ended without a claim. One change can
+	// reject the whole queue.
+	maxUnservedPlaces = MaxTotal
 	// reconnectGrace is how long free resources are held back for a client whose connection broke. The
 	// client was probably interrupted, so the next in line should not wait for ExpireAfter.
 	reconnectGrace = 2 * time.Second

@@ -7,8 +7,9 @@ import (
 )
 
 // A place is the rank of a client that is not in the queue, but may return with its ticket: it has been
-// absent for ExpireAfter, or it was served and may never get to use its claim. A place reserves nothing
-// and does not count towards the limits of the queue.
+// absent for ExpireAfter, it was served and may never get to use its claim, or its wait ended with a
+// response that it may not have received. A place reserves nothing and does not count towards the limits
+// of the queue.
 type place struct {
 	ticket Ticket
 	// origin is the id of an earlier ticket, which the client has if a response was lost.
@@ -17,6 +18,8 @@ type place struct {
 	expires time.Time
 	// consumer is the leased claim that the client got, if it was served.
 	consumer tree.UUID
+	// unserved is set if the wait ended without a claim.
+	unserved bool
 	// refusal is the client's latest, if it has refused a claim.
 	refusal *refusal
 }
@@ -37,15 +40,18 @@ func (c *Claim) owner() ticketOwner { return ownerOf(c.project, c.user) }
 type places struct {
 	byTicket   map[tree.UUID]*place // keyed by both the ticket's id and the origin
 	byConsumer map[tree.UUID]*place
+	unserved   int // the number of such places
 }
 
 func (ps *places) add(p *place) {
 	if ps.byTicket == nil {
 		ps.byTicket, ps.byConsumer = map[tree.UUID]*place{}, map[tree.UUID]*place{}
 	}
-	// Claims that were served must not displace clients that still wait.
-	if len(ps.byTicket) >= 2*maxPlaces || !p.consumer.IsZero() && len(ps.byConsumer) >= maxPlaces/2 {
+	if !ps.hasRoomFor(p) {
 		return
+	}
+	if p.unserved {
+		ps.unserved++
 	}
 	ps.byTicket[p.ticket.ID] = p
 	if !p.origin.IsZero() && ps.byTicket[p.origin] == nil {
@@ -56,7 +62,25 @@ func (ps *places) add(p *place) {
 	}
 }
 
+// hasRoomFor reports whether p is within the limits. Waits that have ended get only a share, so that they
+// cannot displace clients that still wait.
+func (ps *places) hasRoomFor(p *place) bool {
+	switch {
+	case len(ps.byTicket) >= 2*maxPlaces:
+		return false
+	case p.unserved:
+		return ps.unserved < maxUnservedPlaces
+	case !p.consumer.IsZero():
+		return len(ps.byConsumer) < maxPlaces/2
+	}
+	return true
+}
+
+// remove forgets a place that add has stored.
 func (ps *places) remove(p *place) {
+	if p.unserved {
+		ps.unserved--
+	}
 	for _, id := range [...]tree.UUID{p.ticket.ID, p.origin} {
 		if ps.byTicket[id] == p {
 			delete(ps.byTicket, id)
@@ -98,4 +122,13 @@ func (q *Queue) keepServedPlace(w *waiter) {
 		p.consumer = choice.Consumers[0].Consumer
 		q.places.add(p)
 	}
+}
+
+// keepUnservedPlace remembers the rank of a waiter whose wait has ended without a claim. A client that
+// missed the response repeats its request. That is evaluated afresh, so the client either learns why
+// its wait is over, or waits on with its rank.
+func (q *Queue) keepUnservedPlace(w *waiter) {
+	p := w.place()
+	p.unserved = true
+	q.places.add(p)
 }

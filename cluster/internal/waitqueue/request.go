@@ -21,7 +21,7 @@ type Request struct {
 	Ticket Ticket
 	// Timeout is how long the request stays open. It is evaluated at least once.
 	Timeout time.Duration
-	// Last means that the client gives up its place after Timeout.
+	// Last means that the client leaves the queue after Timeout.
 	Last bool
 	// NoWait means that the client does not poll again, whatever the response. It implies Last.
 	NoWait bool

@@ -30,6 +30,9 @@ func (q *Queue) serve(ctx context.Context) {
 	for _, f := range h.deferred {
 		f()
 	}
+	for _, w := range q.waiters {
+		w.waited = w.waited || !w.request.NoWait
+	}
 	q.respondDue()
 	q.watch(ctx, view)
 }

@@ -21,6 +21,8 @@ type waiter struct {
 	entry   *Entry
 	origin  tree.UUID // the id of the ticket that the client arrived with
 	firstID tree.UUID // the request id that the client arrived with
+	// waited is set if the client has a rank to lose: it has returned with one, or a round has left it waiting.
+	waited bool
 
 	// request is the latest executable request, or the first that a new leader gets. Between two polls,
 	// rounds still evaluate it, so that the resources it would get are held back for the client.
@@ -151,6 +153,7 @@ func (q *Queue) add(c *call) (*waiter, error) {
 	} else if kept == nil && q.trusts(c.Ticket) {
 		since = c.Ticket.Since
 	}
+	waited := since != q.lastArrival
 	for q.arrivals[since] { // two leaders may have given out the same time
 		since++
 	}
@@ -164,7 +167,7 @@ func (q *Queue) add(c *call) (*waiter, error) {
 		q.places.remove(kept)
 	}
 	entry.Skip = true // until a call is attached
-	w := &waiter{entry: entry, origin: c.Ticket.ID, firstID: c.ID}
+	w := &waiter{entry: entry, origin: c.Ticket.ID, firstID: c.ID, waited: waited}
 	q.waiters[entry], q.byTicket[ticket.ID], q.arrivals[since] = w, w, true
 	if q.byTicket[w.origin] == nil {
 		q.byTicket[w.origin] = w
@@ -199,12 +202,17 @@ func (q *Queue) remove(w *waiter) {
 	}
 }
 
-// finish ends a wait with its final response, and voids its tickets.
+// finish ends a wait with its final response. From then on, its tickets have a rank only through the
+// place that the queue keeps, because the response may be lost.
 func (q *Queue) finish(w *waiter, r response) {
 	q.respond(w, r)
 	q.remove(w)
-	if r.err == nil && r.result.Index != 0 && r.result.Refused == nil {
+	switch {
+	case r.err == nil && r.result.Index != 0 && r.result.Refused == nil:
 		q.keepServedPlace(w)
+	case r.waiting != nil && r.waiting.Cause == Canceled: // q.canceled repeats the response
+	case w.waited:
+		q.keepUnservedPlace(w)
 	}
 	if q.trustsTickets() && w.entry.ticket.Since < q.startedAt { // its rank is from an earlier leader
 		q.voided[w.entry.ticket.ID], q.voided[w.origin] = true, true
