@@ -16,32 +16,40 @@ import (
 
 // A membership change that leaves no reachable majority of voters cannot be undone:
 // the cluster then has no leader, and needs one for the next change. Such a change
-// is therefore rejected in advance. Demoting or removing a member that is down is
-// always allowed, because it never raises the number of other voters needed.
+// is therefore rejected in advance. That includes a change to a voter that seems to be
+// down: it may be starting, and about to complete the only majority that is left.
 
 // demoteInterval is how often the leader checks for voters that are configured as
 // non-voters.
 const demoteInterval = 2 * time.Second
 
-// checkMajorityWithout returns nil if a majority of the remaining voters is
-// reachable without voter. The error names the voters that are down and an order of
-// steps that works. The caller must be the leader and hold the gate's lock.
-func (m *Membership) checkMajorityWithout(ctx context.Context, voter raft.Server) error {
+// demoteVoter is the only way in which a voter becomes a non-voter. The caller must be
+// the leader and hold the gate's lock.
+func (m *Membership) demoteVoter(ctx context.Context, id raft.ServerID) error {
+	if err := m.checkMajorityWithout(ctx, id); err != nil {
+		return err
+	}
+	return m.Replica.DemoteVoter(id)
+}
+
+// checkMajorityWithout returns nil if a majority of the voters other than leaving
+// responds to a query that is sent after the call. Earlier responses, such as those to
+// Raft's heartbeats, may be from a node that has stopped since.
+//
+// The error names the voters that are down and an order of steps that works. The caller
+// must be the leader and hold the gate's lock.
+func (m *Membership) checkMajorityWithout(ctx context.Context, leaving raft.ServerID) error {
 	servers, err := m.Replica.Servers()
 	if err != nil {
 		return err
 	}
-	absent := m.Roster.Absent(ctx, servers, m.Replica.LastIndex())
-	if _, down := absent[voter.ID]; down {
-		return nil
+	remaining := slices.DeleteFunc(slices.Clone(servers), func(s raft.Server) bool { return s.Suffrage != raft.Voter || s.ID == leaving })
+	if len(remaining) == 0 {
+		return errs.New(errs.LastVoter, nil, "%s is the last voter, and cannot be removed", leaving)
 	}
-	remaining := 0
-	for _, s := range servers {
-		if s.Suffrage == raft.Voter && s.ID != voter.ID {
-			remaining++
-		}
-	}
-	if remaining-len(absent) > remaining/2 {
+	absent := m.Roster.Absent(ctx, remaining, m.Replica.LastIndex())
+	responding := len(remaining) - len(absent)
+	if responding > len(remaining)/2 {
 		return nil
 	}
 	var down, why []string
@@ -51,10 +59,10 @@ func (m *Membership) checkMajorityWithout(ctx context.Context, voter raft.Server
 	}
 	slices.Sort(down)
 	slices.Sort(why)
-	node := peer.NodeOf(string(voter.ID))
+	node := peer.NodeOf(string(leaving))
 	return errs.New(errs.LastVoter, nil,
 		"the cluster needs %s while other nodes are down: without it, only %d of %d voters would respond, which is not a majority. Down: %s. Start %s first, and let each node catch up. If a node is permanently lost, run \"treenode cluster remove %s\" before you remove %s",
-		node, remaining-len(absent), remaining, strings.Join(why, "; "), strings.Join(down, " and "), down[0], node)
+		node, responding, len(remaining), strings.Join(why, "; "), strings.Join(down, " and "), down[0], node)
 }
 
 // TakeVotes demotes voters that have been restarted as non-voters, and notifies
@@ -89,10 +97,7 @@ func (m *Membership) demote(ctx context.Context, s raft.Server, servers []raft.S
 	}
 	m.Gate.Lock()
 	defer m.Gate.Unlock()
-	if err := m.checkMajorityWithout(ctx, s); err != nil {
-		return err
-	}
-	if err := m.Replica.DemoteVoter(s.ID); err != nil {
+	if err := m.demoteVoter(ctx, s.ID); err != nil {
 		return err
 	}
 	m.Log.Info("demoted a member that was started with --nonvoter", "server", s.ID)

@@ -60,15 +60,12 @@ func (m *Membership) removeMember(ctx context.Context, id string) error {
 	}
 	m.Gate.Lock()
 	defer m.Gate.Unlock()
-	s, voters, err := m.Replica.LookUp(id)
+	s, _, err := m.Replica.LookUp(id)
 	if err != nil {
 		return err
 	}
-	if s.Suffrage == raft.Voter && voters == 1 {
-		return errs.New(errs.LastVoter, nil, "%s is the last voter, and cannot be removed", s.ID)
-	}
 	if s.Suffrage == raft.Voter {
-		if err := m.checkMajorityWithout(ctx, s); err != nil {
+		if err := m.checkMajorityWithout(ctx, s.ID); err != nil {
 			return err
 		}
 	}

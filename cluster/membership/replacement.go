@@ -38,7 +38,7 @@ func (m *Membership) takeStep(ctx context.Context, c replacement.Cluster, step r
 		}
 	}
 	for _, id := range step.Demote {
-		if err := m.Replica.DemoteVoter(id); err != nil {
+		if err := m.demoteVoter(ctx, id); err != nil {
 			return err
 		}
 		m.Log.Warn("demoted an unreachable voter; it votes again when it returns", "server", id)
