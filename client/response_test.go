@@ -8,13 +8,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/treenode/treenode/internal/testseed"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // decode must agree with encoding/json on arbitrary responses.
 func TestDecode(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	random := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // test data, not secret
 	for _, zero := range []any{
 		wire.Result{}, wire.Providers{}, wire.ProviderAnswer{}, wire.Consumers{}, wire.ConsumerAnswer{}, wire.InventoriesAnswer{},

@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // startWithFaults starts n nodes, each of which can be made to diverge by rejecting a command that the
@@ -278,8 +279,7 @@ func TestEntryLevelDisablesCheckpoints(t *testing.T) {
 // Frequent checkpoints never halt a node during random writes, restarts, snapshots and leader changes.
 func TestEqualStatesNeverHalt(t *testing.T) {
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	nodes := start(t, 3, func(c *cluster.Config) {
 		c.CheckpointInterval = 20 * time.Millisecond

@@ -3,12 +3,11 @@ package fsm
 import (
 	"bytes"
 	"encoding/binary"
-	"flag"
 	"math/rand"
 	"testing"
-	"time"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // Shared test fixtures: names, IDs, and a log that feeds a machine.
@@ -21,17 +20,10 @@ const (
 	start tree.Time = 1_700_000_000 * second
 )
 
-var seedFlag = flag.Int64("seed", 0, "seed of the randomised tests; 0 takes the clock")
-
 // random returns a source whose seed is printed when the test fails.
 func random(t testing.TB) *rand.Rand {
 	t.Helper()
-	seed := *seedFlag
-	if seed == 0 {
-		seed = time.Now().UnixNano()
-	}
-	t.Logf("-seed=%d", seed)
-	return rand.New(rand.NewSource(seed))
+	return rand.New(rand.NewSource(int64(testseed.Get(t))))
 }
 
 // uuid is the n-th of the UUIDs that the tests give to providers, consumers

@@ -5,14 +5,15 @@ import (
 	"errors"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // However it is split into writes, a valid snapshot passes, and one with a changed, missing or extra
 // byte fails.
 func TestSnapshotSum(t *testing.T) {
 	whole := snapshot(t, New(nil).View())
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	check := func(b []byte) error {
 		s := NewSnapshotSum()

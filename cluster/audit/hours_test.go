@@ -17,6 +17,7 @@ import (
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // hour returns the time of a test, in hours from its start.
@@ -342,8 +343,7 @@ func TestHoursOfABrokenLog(t *testing.T) {
 
 // Hours must equal a sum that looks at the state once an hour.
 func TestHoursMatchHourlySamples(t *testing.T) {
-	seed := rand.Uint64()
-	t.Log("seed", seed)
+	seed := testseed.Get(t)
 	random, l := rand.New(rand.NewPCG(seed, 0)), newHoursLab(t)
 	const hours = 300
 	since, want := random.IntN(hours), map[HoursKey]float64{}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // largeFiles makes files large enough for several index sections.
@@ -114,9 +115,8 @@ func TestSearchResultIndependentOfIndex(t *testing.T) {
 		good[path] = content
 	}
 	first, second := good[paths[0]], good[paths[1]]
-	seed := uint64(time.Now().UnixNano()) //nolint:gosec // any number does
+	seed := testseed.Get(t)
 	random := rand.New(rand.NewPCG(seed, 0))
-	t.Logf("seed %d", seed)
 	flipped := slices.Clone(first)
 	flipped[random.IntN(len(flipped))] ^= 1 << random.IntN(8)
 	for what, content := range map[string][]byte{

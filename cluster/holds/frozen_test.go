@@ -11,14 +11,14 @@ import (
 
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // TestFrozenLeaders freezes nodes at random, for up to two minutes, with and without new elections. No
 // live holder may lose its claim, and every dead holder must lose it eventually.
 func TestFrozenLeaders(t *testing.T) {
 	slowtest.Skip(t)
-	seed := uint64(time.Now().UnixNano()) //nolint:gosec // any seed will do
-	t.Logf("seeds from %d", seed)
+	seed := testseed.Get(t)
 	for i := range uint64(40) {
 		t.Run(fmt.Sprint(seed+i), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { freezeLeaders(t, seed+i) })

@@ -18,6 +18,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // editBolt modifies the file of a closed store directly.
@@ -268,8 +269,7 @@ func TestHoleWhileOpen(t *testing.T) {
 // must not crash.
 func TestRandomFileCorruption(t *testing.T) {
 	slowtest.Skip(t)
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	path := dbPath(t)
 	s := mustOpen(t, path, Options{})

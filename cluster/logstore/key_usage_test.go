@@ -18,6 +18,7 @@ import (
 
 	"github.com/treenode/treenode/cluster/atrest"
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // testKeys returns keys with the given names, the first of them active. A name's
@@ -242,8 +243,7 @@ func TestEncryptedEntryCorruptionDetected(t *testing.T) {
 // For random appends, truncations, compactions and key changes, every key that an
 // entry uses is reported as in use, and the record stays small.
 func TestKeyUsage(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	rnd := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // a test
 	set := testKeys(t, "k1", "k2", "k3")
 	for range 300 {

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 const testSegmentBytes = 64 << 10
@@ -102,8 +103,7 @@ func verifyAndReadAll(path string) (uint64, error) {
 // looks like one that was never acknowledged.
 func TestWALDetectsCorruption(t *testing.T) {
 	slowtest.Skip(t)
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	crashed, closed, lastBatch, last := sampleWAL(t, rnd, t.TempDir(), 25)
 	cut := crashed + "-cut"
@@ -180,8 +180,7 @@ func fileNames(t *testing.T, dir string) []string {
 // time, the log ends before that batch, is intact and accepts new entries.
 func TestWALUnfinishedBatch(t *testing.T) {
 	const page = 512
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	path := filepath.Join(t.TempDir(), "log")
 	s, err := openSmallWAL(path, Options{})
@@ -262,8 +261,7 @@ func segmentsOf(t *testing.T, path string) []string {
 // the end mark may be missing.
 func TestWALMissingFiles(t *testing.T) {
 	slowtest.Skip(t)
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	crashed, closed, _, last := sampleWAL(t, rand.New(rand.NewPCG(seed, 1)), t.TempDir(), 1500) // several segments
 	if n := len(segmentsOf(t, closed)); n < 3 {
 		t.Fatalf("%d segments only", n)
@@ -289,8 +287,7 @@ func TestWALMissingFiles(t *testing.T) {
 
 // A segment that is truncated after a crash is detected, at any length.
 func TestWALCutOff(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	crashed, _, _, _ := sampleWAL(t, rand.New(rand.NewPCG(seed, 1)), t.TempDir(), 20)
 	copyDir(t, crashed, crashed+".pristine")
 	segment := slices.Max(segmentsOf(t, crashed))

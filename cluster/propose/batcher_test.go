@@ -12,6 +12,7 @@ import (
 
 	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // blockedBatcher is a batcher whose first batch never completes.
@@ -139,8 +140,7 @@ func TestFullQueueReleasesRejectedBytes(t *testing.T) {
 // The bytes of each command are released exactly once, whether it succeeds, is rejected, times out or
 // is interrupted by a stop.
 func TestQueueByteAccountingUnderConcurrency(t *testing.T) {
-	seed := uint64(time.Now().UnixNano()) //nolint:gosec // any seed will do
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	stopped := make(chan struct{})
 	g := startBatcher(2, maxBatchCommands, stopped, func(group []*proposal, release func()) {
 		go func() {

@@ -16,6 +16,7 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/simnet"
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // holder is a client with a leased claim.
@@ -39,11 +40,7 @@ const holders = 9
 // never keeps it.
 func TestHolders(t *testing.T) {
 	slowtest.Skip(t)
-	first := *seed
-	if first == 0 {
-		first = uint64(time.Now().UnixNano()) //nolint:gosec // any seed will do
-	}
-	t.Logf("seeds from %d", first)
+	first := testseed.Get(t)
 	for i := range uint64(*histories) { //nolint:gosec // a small count
 		seed := first + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -51,7 +48,7 @@ func TestHolders(t *testing.T) {
 			dir := dataDir(t)
 			synctest.Test(t, func(t *testing.T) { newHistory(t, seed, dir).runHolders() })
 			if t.Failed() {
-				t.Logf("to repeat: go test ./cluster/simulation -run TestHolders -simulation.histories=1 -simulation.seed=%d", seed)
+				t.Logf("to repeat: TEST_SLOW=1 TEST_SEED=%d go test ./cluster/simulation -run TestHolders -simulation.histories=1", seed)
 			}
 		})
 	}

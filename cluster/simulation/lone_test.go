@@ -18,6 +18,7 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/simnet"
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // soloNode is a supervised node that can be started alone and given join addresses later.
@@ -65,11 +66,7 @@ func (l *soloNode) createProvider(random *rand.Rand, name string) bool {
 // restart and messages are delayed. No acknowledged change is lost, and empty clusters merge.
 func TestLoneClusters(t *testing.T) {
 	slowtest.Skip(t)
-	first := *seed
-	if first == 0 {
-		first = uint64(time.Now().UnixNano()) //nolint:gosec // any seed will do
-	}
-	t.Logf("seeds from %d", first)
+	first := testseed.Get(t)
 	for i := range uint64(*histories) { //nolint:gosec // a small count
 		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
 			t.Parallel()
@@ -165,7 +162,7 @@ func runLoneClusters(t *testing.T, seed uint64, dir string) {
 		return nil
 	})
 	if t.Failed() {
-		t.Logf("to repeat: go test ./cluster/simulation -run TestLoneClusters -simulation.histories=1 -simulation.seed=%d (way %d)", seed, topology)
+		t.Logf("to repeat: TEST_SLOW=1 TEST_SEED=%d go test ./cluster/simulation -run TestLoneClusters -simulation.histories=1 (way %d)", seed, topology)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/simnet"
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // removeAfter is how long a replaced member may stay away here. A day of heartbeats would take minutes.
@@ -184,11 +185,7 @@ func TestMachinesReplacedOneByOne(t *testing.T) {
 
 // forEachSeed runs f as a subtest for each of -simulation.histories seeds.
 func forEachSeed(t *testing.T, f func(t *testing.T, seed uint64)) {
-	first := *seed
-	if first == 0 {
-		first = uint64(time.Now().UnixNano()) //nolint:gosec // any seed will do
-	}
-	t.Logf("seeds from %d", first)
+	first := testseed.Get(t)
 	for i := range uint64(*histories) { //nolint:gosec // a small count
 		t.Run(fmt.Sprint(first+i), func(t *testing.T) { f(t, first+i) })
 	}

@@ -11,12 +11,10 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
-var (
-	histories = flag.Int("simulation.histories", 6, "how many histories are simulated")
-	seed      = flag.Uint64("simulation.seed", 0, "seed of the first history, incremented for each further one; 0 derives it from the time")
-)
+var histories = flag.Int("simulation.histories", 6, "how many histories are simulated")
 
 // simStats holds the statistics of one or more histories.
 type simStats struct {
@@ -55,11 +53,7 @@ func (s *simStats) add(o simStats) {
 // TestHistories runs -simulation.histories simulations and prints their statistics.
 func TestHistories(t *testing.T) {
 	slowtest.Skip(t)
-	first, began := *seed, time.Now()
-	if first == 0 {
-		first = uint64(began.UnixNano()) //nolint:gosec // any seed will do
-	}
-	t.Logf("seeds from %d", first)
+	first, began := testseed.Get(t), time.Now()
 	var mu sync.Mutex
 	var all simStats
 	t.Run("seed", func(t *testing.T) {
@@ -71,7 +65,7 @@ func TestHistories(t *testing.T) {
 				var one simStats
 				synctest.Test(t, func(t *testing.T) { one = newHistory(t, seed, dir).run() })
 				if t.Failed() {
-					t.Logf("to repeat: go test ./cluster/simulation -simulation.histories=1 -simulation.seed=%d", seed)
+					t.Logf("to repeat: TEST_SLOW=1 TEST_SEED=%d go test ./cluster/simulation -run TestHistories -simulation.histories=1", seed)
 				}
 				mu.Lock()
 				defer mu.Unlock()

@@ -23,6 +23,7 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/simnet"
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -80,8 +81,7 @@ type waitingHistory struct {
 // leave and tickets are replayed. The package's documentation lists what it checks.
 func TestWaitingClients(t *testing.T) {
 	slowtest.Skip(t)
-	first := cmp.Or(*seed, uint64(time.Now().UnixNano())) //nolint:gosec // any seed will do
-	t.Logf("seeds from %d", first)
+	first := testseed.Get(t)
 	n := (*histories + 2) / 3 // these histories are longer
 	if clustertest.Race {
 		n = (n + 1) / 2
@@ -93,7 +93,7 @@ func TestWaitingClients(t *testing.T) {
 				h.run()
 			})
 			if t.Failed() {
-				t.Logf("to repeat: go test ./cluster/simulation -run TestWaitingClients -simulation.histories=1 -simulation.seed=%d", first+i)
+				t.Logf("to repeat: TEST_SLOW=1 TEST_SEED=%d go test ./cluster/simulation -run TestWaitingClients -simulation.histories=1", first+i)
 			}
 		})
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // bruteForce lists the candidates by trying every provider for every slot in every
@@ -229,23 +230,21 @@ func (b *bruteSearch) text(chosen []*testProvider) string {
 	return strings.Join(taken, " ") + " | " + strings.Join(met, " ")
 }
 
-var (
-	seedFlag  = flag.Uint64("seed", 1, "seed of the random worlds and requests")
-	roundFlag = flag.Int("rounds", 6000, "number of random worlds and requests")
-)
+var roundFlag = flag.Int("rounds", 6000, "number of random worlds and requests")
 
 // TestMatchesBruteForce checks that the search finds the same candidates as brute
 // force, without duplicates and in every order, and that a limit returns a prefix
 // of them.
 func TestMatchesBruteForce(t *testing.T) {
+	seed := testseed.Get(t)
 	rounds := *roundFlag
 	if !slowtest.Enabled() {
 		rounds = min(rounds, 1000)
 	}
-	t.Logf("seed %d, %d rounds", *seedFlag, rounds)
+	t.Logf("%d rounds", rounds)
 	answered, candidates := 0, 0
 	for round := range rounds {
-		rng := rand.New(rand.NewPCG(*seedFlag, uint64(round)))
+		rng := rand.New(rand.NewPCG(seed, uint64(round)))
 		w := randomWorld(rng, 8)
 		r := randomRequest(rng, w)
 		switch round % 4 {
@@ -261,14 +260,14 @@ func TestMatchesBruteForce(t *testing.T) {
 			all, _ := searchAll(t, s, r)
 			got := slices.Sorted(slices.Values(all))
 			if !slices.Equal(got, want) {
-				t.Fatalf("seed %d round %d\n%v%+v\ngot\n  %s\nwant\n  %s", *seedFlag, round, w, r,
+				t.Fatalf("seed %d round %d\n%v%+v\ngot\n  %s\nwant\n  %s", seed, round, w, r,
 					strings.Join(got, "\n  "), strings.Join(want, "\n  "))
 			}
 			if len(all) > 1 {
 				limited := *r
 				limited.Limit = 1 + rng.IntN(len(all))
 				if some, _ := searchAll(t, s, &limited); !slices.Equal(some, all[:limited.Limit]) {
-					t.Fatalf("seed %d round %d: limit %d gives\n%v\nwant\n%v", *seedFlag, round, limited.Limit, some, all[:limited.Limit])
+					t.Fatalf("seed %d round %d: limit %d gives\n%v\nwant\n%v", seed, round, limited.Limit, some, all[:limited.Limit])
 				}
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // clone returns a copy whose usages can be changed.
@@ -90,11 +91,12 @@ func chosenIn(s *tree.State, c *Choice) (claims [][]tree.AllocationOf) {
 // rejected only if nothing fits.
 func TestChoose(t *testing.T) {
 	slowtest.Skip(t)
+	seed := testseed.Get(t)
 	rounds := min(*roundFlag, 3000)
-	t.Logf("seed %d, %d rounds", *seedFlag, rounds)
+	t.Logf("%d rounds", rounds)
 	made, rejected := map[int]int{}, map[int]int{}
 	for round := range rounds {
-		rng := rand.New(rand.NewPCG(*seedFlag, uint64(round)))
+		rng := rand.New(rand.NewPCG(seed, uint64(round)))
 		w := randomWorld(rng, 8)
 		c := &Choice{Request: *randomRequest(rng, w)}
 		c.Request.Prefer = Prefer(rng.IntN(3))
@@ -109,7 +111,7 @@ func TestChoose(t *testing.T) {
 		s := w.state(t)
 		fatal := func(format string, args ...any) {
 			t.Helper()
-			t.Fatalf("seed %d round %d, level %q together %v\n%v%+v\n%s", *seedFlag, round, c.Level, c.Together, w, c.Request, fmt.Sprintf(format, args...))
+			t.Fatalf("seed %d round %d, level %q together %v\n%v%+v\n%s", seed, round, c.Level, c.Together, w, c.Request, fmt.Sprintf(format, args...))
 		}
 		claim, next, err := Choose(s, 2, c)
 		var noRoom *NoRoom
@@ -224,9 +226,10 @@ func TestChooseValidation(t *testing.T) {
 // A Chooser that places consumers one at a time gives the same result as one choice
 // for all, which TestChoose checks against brute force.
 func TestChooser(t *testing.T) {
+	seed := testseed.Get(t)
 	made := 0
 	for round := range 500 {
-		rng := rand.New(rand.NewPCG(*seedFlag, uint64(round)))
+		rng := rand.New(rand.NewPCG(seed, uint64(round)))
 		w := randomWorld(rng, 8)
 		all := Choice{Request: *randomRequest(rng, w)}
 		all.Request.Prefer = Prefer(rng.IntN(3))
@@ -251,7 +254,7 @@ func TestChooser(t *testing.T) {
 			}
 		}
 		if got := chosenIn(s, &all); !reflect.DeepEqual(got, want) {
-			t.Fatalf("seed %d round %d\n%v%+v\ngot  %v\nwant %v", *seedFlag, round, w, all.Request, got, want)
+			t.Fatalf("seed %d round %d\n%v%+v\ngot  %v\nwant %v", seed, round, w, all.Request, got, want)
 		}
 		made += len(want)
 	}

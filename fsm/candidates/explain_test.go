@@ -7,6 +7,7 @@ import (
 
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // matchingTops returns the tops of the areas in which brute force finds a
@@ -36,11 +37,12 @@ func countExtra(a, b map[string]bool) int {
 // corresponding request.
 func TestExplain(t *testing.T) {
 	slowtest.Skip(t)
+	seed := testseed.Get(t)
 	rounds := min(*roundFlag, 3000)
-	t.Logf("seed %d, %d rounds", *seedFlag, rounds)
+	t.Logf("%d rounds", rounds)
 	without, lower := 0, 0
 	for round := range rounds {
-		rng := rand.New(rand.NewPCG(*seedFlag, uint64(round)))
+		rng := rand.New(rand.NewPCG(seed, uint64(round)))
 		w := randomWorld(rng, 8)
 		r := randomRequest(rng, w)
 		r.Limit = 1
@@ -54,7 +56,7 @@ func TestExplain(t *testing.T) {
 		}
 		fail := func(format string, args ...any) {
 			t.Helper()
-			t.Fatalf("seed %d round %d\n%v%+v\n%+v\n"+format, append([]any{*seedFlag, round, w, r, result}, args...)...)
+			t.Fatalf("seed %d round %d\n%v%+v\n%+v\n"+format, append([]any{seed, round, w, r, result}, args...)...)
 		}
 		failsNow := matchingTops(w, r)
 		if result.Found != len(failsNow) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // claimUntilFull claims the first candidate until nothing fits, and returns the
@@ -42,11 +43,12 @@ func claimUntilFull(t *testing.T, s *tree.State, r *Request) int64 {
 // one claim fits.
 func TestFit(t *testing.T) {
 	slowtest.Skip(t)
+	seed := testseed.Get(t)
 	rounds := min(*roundFlag, 1500)
-	t.Logf("seed %d, %d rounds", *seedFlag, rounds)
+	t.Logf("%d rounds", rounds)
 	exact := 0
 	for round := range rounds {
-		rng := rand.New(rand.NewPCG(*seedFlag, uint64(round)))
+		rng := rand.New(rand.NewPCG(seed, uint64(round)))
 		w := randomWorld(rng, 8)
 		for _, p := range w {
 			if round%2 == 0 {
@@ -71,7 +73,7 @@ func TestFit(t *testing.T) {
 		want := claimUntilFull(t, s, r)
 		switch {
 		case result.Exact && result.Times != want, (result.Times > 0) != (want > 0), (result.Trees > 0) != (want > 0):
-			t.Fatalf("seed %d round %d\n%v%+v\ngot %+v, claimed %d", *seedFlag, round, w, r, result, want)
+			t.Fatalf("seed %d round %d\n%v%+v\ngot %+v, claimed %d", seed, round, w, r, result, want)
 		case result.Exact && want > 0:
 			exact++
 		}
@@ -90,7 +92,7 @@ func TestFit(t *testing.T) {
 				}
 			}
 			if wanted*result.Times > free {
-				t.Fatalf("seed %d round %d: %d times %d of %s, but %d are free", *seedFlag, round, result.Times, wanted, class, free)
+				t.Fatalf("seed %d round %d: %d times %d of %s, but %d are free", seed, round, result.Times, wanted, class, free)
 			}
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 var testModels = map[string]gpu.Facts{
@@ -186,8 +187,7 @@ func TestExplainGPUs(t *testing.T) {
 // TestGPUsAgainstCounting compares search, Explain and Fit with counts of the free
 // GPUs of each host, model and link.
 func TestGPUsAgainstCounting(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	names := []string{"t4", "v100", "a100", "h100", "mig", "vfio"}
 	for range 150 {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // machinesWith returns the machines on which brute force finds a candidate.
@@ -48,10 +49,11 @@ func (w world) stateWithCordons(t *testing.T) *tree.State {
 // to the request, against brute force on farms with nothing claimed or nothing out
 // of service.
 func TestVerdicts(t *testing.T) {
+	first := testseed.Get(t)
 	counts := map[Verdict]int{}
 	without, lower := 0, 0
 	for i := range uint64(*farms) {
-		seed := *seedFlag + i
+		seed := first + i
 		rng := rand.New(rand.NewPCG(seed, 2))
 		w := randomFarm(rng)
 		for _, p := range w {
@@ -73,7 +75,7 @@ func TestVerdicts(t *testing.T) {
 		}
 		fail := func(format string, args ...any) {
 			t.Helper()
-			t.Fatalf("-seed %d\n%s%+v\n%+v\n"+format, append([]any{seed, w.text(), *r, *result}, args...)...)
+			t.Fatalf("seed %d\n%s%+v\n%+v\n"+format, append([]any{seed, w.text(), *r, *result}, args...)...)
 		}
 		free := w.clone()
 		for _, p := range free {
@@ -143,9 +145,9 @@ func TestVerdicts(t *testing.T) {
 			}
 		}
 	}
-	t.Logf("-seed %d: %v, %d without a condition, %d lower amounts", *seedFlag, counts, without, lower)
+	t.Logf("seed %d: %v, %d without a condition, %d lower amounts", first, counts, without, lower)
 	if counts[Taken] < *farms/20 || counts[OutOfService] < *farms/40 || without < *farms/10 || lower < *farms/20 {
-		t.Errorf("-seed %d: %v, %d without a condition, %d lower amounts: little was compared", *seedFlag, counts, without, lower)
+		t.Errorf("seed %d: %v, %d without a condition, %d lower amounts: little was compared", first, counts, without, lower)
 	}
 }
 

@@ -5,14 +5,17 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // TestPruneFullTrees compares searches that prune after the first miss with
 // searches that never prune.
 func TestPruneFullTrees(t *testing.T) {
+	first := testseed.Get(t)
 	narrowed := 0
 	for i := range uint64(400) {
-		seed := *seedFlag + i
+		seed := first + i
 		rng := rand.New(rand.NewPCG(seed, 0))
 		w := randomWorld(rng, 40)
 		s := w.state(t)
@@ -27,7 +30,7 @@ func TestPruneFullTrees(t *testing.T) {
 		search := func(misses int) (all []string, trees int) {
 			f, err := New(s, r, nil)
 			if err != nil {
-				t.Fatalf("-seed %d: %v", seed, err)
+				t.Fatalf("seed %d: %v", seed, err)
 			}
 			if f.machines == nil {
 				return nil, 0
@@ -41,14 +44,14 @@ func TestPruneFullTrees(t *testing.T) {
 		all, trees := search(math.MinInt)
 		some, fewer := search(missesBeforePruning - 1)
 		if !slices.Equal(all, some) {
-			t.Fatalf("-seed %d: %+v\n%s\n%q\nnot %q", seed, *r, w, some, all)
+			t.Fatalf("seed %d: %+v\n%s\n%q\nnot %q", seed, *r, w, some, all)
 		}
 		if fewer < trees {
 			narrowed++
 		}
 	}
 	if narrowed < 20 {
-		t.Errorf("-seed %d: only %d searches left something out", *seedFlag, narrowed)
+		t.Errorf("seed %d: only %d searches left something out", first, narrowed)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 var farms = flag.Int("farms", 400, "how many random farms TestMachines asks")
@@ -125,12 +126,13 @@ func randomFarmRequest(rng *rand.Rand, w world) *Request {
 // allowed, which machines have one, and which candidate of each machine comes
 // first.
 func TestMachines(t *testing.T) {
+	first := testseed.Get(t)
 	fit := 0
 	for i := range uint64(*farms) {
-		fit += checkRandomFarm(t, *seedFlag+i)
+		fit += checkRandomFarm(t, first+i)
 	}
 	if fit < *farms/3 {
-		t.Errorf("-seed %d: only %d machines had an answer", *seedFlag, fit)
+		t.Errorf("seed %d: only %d machines had an answer", first, fit)
 	}
 }
 
@@ -199,9 +201,10 @@ func checkRandomFarm(t *testing.T, seed uint64) (fit int) {
 
 // TestFitMachines compares Fit with claiming one candidate at a time.
 func TestFitMachines(t *testing.T) {
+	first := testseed.Get(t)
 	exact, fit := 0, 0
 	for i := range uint64(*farms) {
-		rng := rand.New(rand.NewPCG(*seedFlag+i, 1))
+		rng := rand.New(rand.NewPCG(first+i, 1))
 		w := randomFarm(rng)
 		r := randomFarmRequest(rng, w)
 		s := w.state(t)
@@ -232,11 +235,11 @@ func TestFitMachines(t *testing.T) {
 			exact++
 		}
 		if result.Times != times {
-			t.Errorf("-seed %d: %+v, but %d claims found room\n%+v\n%s", *seedFlag+i, *result, times, *r, w.text())
+			t.Errorf("seed %d: %+v, but %d claims found room\n%+v\n%s", first+i, *result, times, *r, w.text())
 		}
 	}
 	if fit < *farms/5 || exact < *farms/2 {
-		t.Errorf("-seed %d: only %d requests fit, %d numbers are exact", *seedFlag, fit, exact)
+		t.Errorf("seed %d: only %d requests fit, %d numbers are exact", first, fit, exact)
 	}
 }
 

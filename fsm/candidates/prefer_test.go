@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // score computes a candidate's score independently, from the world's description.
@@ -32,15 +33,16 @@ func (w world) score(c *Candidate) (share *big.Rat, uuid string) {
 // candidates.
 func TestPreferOrder(t *testing.T) {
 	slowtest.Skip(t)
+	seed := testseed.Get(t)
 	rounds := min(*roundFlag, 3000)
-	t.Logf("seed %d, %d rounds", *seedFlag, rounds)
+	t.Logf("%d rounds", rounds)
 	type ranked struct {
 		root, uuid string
 		share      *big.Rat
 	}
 	compared := 0
 	for round := range rounds {
-		rng := rand.New(rand.NewPCG(*seedFlag, uint64(round)))
+		rng := rand.New(rand.NewPCG(seed, uint64(round)))
 		w := randomWorld(rng, 12)
 		r := randomRequest(rng, w)
 		r.Prefer = Prefer(1 + rng.IntN(2))
@@ -109,7 +111,7 @@ func TestPreferOrder(t *testing.T) {
 				expected = want[:min(limit, len(want))]
 			}
 			if !slices.Equal(got, expected) {
-				t.Fatalf("seed %d round %d\n%v%+v\ngot  %q\nwant %q", *seedFlag, round, w, r, got, expected)
+				t.Fatalf("seed %d round %d\n%v%+v\ngot  %q\nwant %q", seed, round, w, r, got, expected)
 			}
 			compared += len(got)
 		}

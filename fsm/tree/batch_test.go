@@ -11,7 +11,7 @@ import (
 // batches. Errors, effects and states must match, and a batch must not modify its starting state.
 func TestBatches(t *testing.T) {
 	slowtest.Skip(t)
-	for _, seed := range seeds() {
+	for _, seed := range seeds(t) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
 			c, s := newGenerator(seed), New()

@@ -263,7 +263,7 @@ func TestChangesReplayToNextState(t *testing.T) {
 		before, after *State
 		touched       *Touched
 	}
-	for _, seed := range seeds() {
+	for _, seed := range seeds(t) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
 			c, s := newGenerator(seed), New().WithRules(Rules(seed%(uint64(RulesNewest)+1))) //nolint:gosec // a small number

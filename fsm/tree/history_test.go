@@ -2,25 +2,25 @@ package tree
 
 import (
 	"cmp"
-	"flag"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
-var seedFlag = flag.Uint64("seed", 0, "run the random histories with this seed only")
-
-// seeds returns the seeds of the random histories: a fixed set and a fresh one.
-func seeds() []uint64 {
-	if *seedFlag != 0 {
-		return []uint64{*seedFlag}
+// seeds returns the seeds of the random histories.
+func seeds(t *testing.T) []uint64 {
+	t.Helper()
+	first := testseed.Get(t)
+	all := make([]uint64, 9)
+	for i := range all {
+		all[i] = first + uint64(i)
 	}
-	return []uint64{1, 2, 3, 4, 5, 6, 7, 8, rand.Uint64N(1<<32) + 9}
+	return all
 }
 
 // event is one transaction of a history, with its outcome.
@@ -49,7 +49,7 @@ const historyLength = 500
 // effects. It then checks that no earlier state was modified.
 func TestHistories(t *testing.T) {
 	slowtest.Skip(t)
-	for _, seed := range seeds() {
+	for _, seed := range seeds(t) {
 		rules := Rules(seed % (uint64(RulesNewest) + 1)) //nolint:gosec // a small number
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 var holdRejections = []rejectionCase{
@@ -119,8 +121,7 @@ func TestHoldsInOrder(t *testing.T) {
 
 // Time.rfc3339 must agree with package time.
 func TestTimeRFC3339(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	r := rand.New(rand.NewPCG(seed, 1))
 	times := []int64{0, 68_169_600, 951_782_400, 951_868_800, 4_107_542_400, 253_402_300_799}
 	for range 10_000 {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 	"github.com/treenode/treenode/scripts/faults/load"
 	"github.com/treenode/treenode/scripts/stage"
 	"github.com/treenode/treenode/transport/wire"
@@ -27,8 +28,7 @@ func TestDamageOfAllCopies(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	seed := rand.Uint64()
-	t.Log("seed", seed)
+	seed := testseed.Get(t)
 	r := &run{plan: plan{Nodes: 3, program: program, dir: dir}, rng: rand.New(rand.NewPCG(seed, 0))}
 	nodes, err := stage.Open(stage.Config{Program: program, Dir: dir, Nodes: 3, Loopback: true})
 	if err != nil {

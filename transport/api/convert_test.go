@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/testseed"
 	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -171,8 +171,7 @@ func TestEveryPreconditionConverts(t *testing.T) {
 
 // Flattened allocation indexes map back correctly for any shape.
 func TestWireAllocation(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	random := rand.New(rand.NewPCG(seed, 1))
 	for range 200 {
 		claim := wire.ConsumerClaim{UUID: "c0000000-0000-4000-8000-000000000001"}

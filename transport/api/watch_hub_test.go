@@ -24,6 +24,7 @@ import (
 	"github.com/treenode/treenode/cluster/feed"
 	"github.com/treenode/treenode/cluster/storetest"
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
@@ -103,9 +104,8 @@ func (r *watchClient) read(t *testing.T) (first string, changes []string) {
 // speed.
 func TestHubMatchesCatchUp(t *testing.T) {
 	slowtest.Skip(t)
-	seed := rand.Uint64()
+	seed := testseed.Get(t)
 	random := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // a test's
-	t.Logf("seed %d", seed)
 	synctest.Test(t, func(t *testing.T) {
 		node := newNode()
 		s := newTestServer(t, node, Config{Ending: make(chan struct{})})

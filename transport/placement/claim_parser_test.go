@@ -6,11 +6,11 @@ import (
 	"reflect"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/treenode/treenode/cluster/storetest"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // typicalClaims are bodies that the fast path accepts in the given range of
@@ -80,8 +80,7 @@ func normalizeEmpty(all []consumerRequest) []consumerRequest {
 // slow path.
 func TestClaimParserMatchesSlowPath(t *testing.T) {
 	slowtest.Skip(t)
-	seed := uint64(time.Now().UnixNano()) //nolint:gosec // any will do
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	random := rand.New(rand.NewPCG(seed, 1)) //nolint:gosec // a test
 	odd := []string{
 		"", " ", "\x00", "\x7f", "\n", `"`, `\`, `\u0041`, ",", ":", "{", "}", "[", "]", "{}", "[]", "0", "1", "-1", "1.0", "1e2", "00", "01", "null", "nul", "true",

@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cluster/storetest"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // propose applies operations in one transaction.
@@ -28,8 +29,7 @@ func propose(t *testing.T, node *storetest.Node, ops ...tree.Op) {
 // After random claims, changes and releases, a project's usage equals the sum over
 // its consumers, for every microversion and filter.
 func TestUsagesAreTheSumsOfConsumers(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	random := rand.New(rand.NewPCG(seed, 1))
 	pick := func(list ...string) string { return list[random.IntN(len(list))] }
 	node := storetest.New()

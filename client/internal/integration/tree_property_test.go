@@ -9,28 +9,21 @@ import (
 	"reflect"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/google/uuid"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/internal/testhook"
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 	"github.com/treenode/treenode/transport/wire"
 )
 
-var (
-	seedFlag  = flag.Uint64("seed", 0, "seed of the random tests; 0 takes one from the clock")
-	stepsFlag = flag.Int("steps", 1500, "steps of the random tests")
-)
+var stepsFlag = flag.Int("steps", 1500, "steps of the random tests")
 
 func random(t *testing.T) *rand.Rand {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano()) //nolint:gosec // any number will do
-	}
-	t.Logf("seed %d: go test -run %s -seed %d", seed, t.Name(), seed)
-	return rand.New(rand.NewPCG(seed, 1))
+	t.Helper()
+	return rand.New(rand.NewPCG(testseed.Get(t), 1))
 }
 
 // world generates random operations on a few names, so that they collide.

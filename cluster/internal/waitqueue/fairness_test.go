@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // On four machines, 200 claims of one GPU and 10 of a whole machine of eight arrive at random,
@@ -12,8 +14,7 @@ import (
 // came.
 func TestFarmIsFair(t *testing.T) {
 	const small, large, step = 200, 10, 10 * time.Second
-	seed := rand.Uint64()
-	t.Log("seed", seed)
+	seed := testseed.Get(t)
 	r := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // a test's
 	f := newFarm(t, 4, 8)
 	kinds := make([]int64, 0, small+large)

@@ -9,6 +9,7 @@ import (
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 const licence = "CUSTOM_LICENCE"
@@ -70,7 +71,7 @@ func randomClaim(r *rand.Rand) []option {
 // time that all earlier claims have ended, although later ones want everything and keep it.
 func TestRandomClaimWaitsOnlyForEarlierOnes(t *testing.T) {
 	slowtest.Skip(t)
-	first := rand.Uint64N(1 << 32)
+	first := testseed.Get(t)
 	for seed := first; seed < first+40; seed++ {
 		r := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // a test's
 		f := randomFarm(t, r)

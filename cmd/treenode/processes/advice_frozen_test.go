@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/local"
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -83,6 +84,7 @@ func TestAdviceOnHandOver(t *testing.T) {
 			return frozen != nil && f.About == frozen.ID && strings.Contains(f.Found, "a hand-over of leadership hangs")
 		})
 	}
+	random := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	for deadline := time.Now().Add(waitTimeout); !found(); {
 		if time.Now().After(deadline) {
 			t.Fatal("no hand-over hangs")
@@ -99,7 +101,7 @@ func TestAdviceOnHandOver(t *testing.T) {
 			defer close(done)
 			_ = w.client.TransferLeadership(client.WithEndpoint(t.Context(), frozen.API), next.ID) // it fails or times out
 		}()
-		time.Sleep(time.Duration(rand.IntN(300)) * time.Millisecond) // the transfer may or may not have started; if not, the loop retries
+		time.Sleep(time.Duration(random.IntN(300)) * time.Millisecond) // the transfer may or may not have started; if not, the loop retries
 		w.signal(frozen, syscall.SIGSTOP)
 		w.signal(next, syscall.SIGCONT)
 		time.Sleep(5 * time.Second) // longer than any hand-over may take

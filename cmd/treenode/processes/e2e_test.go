@@ -23,6 +23,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli"
 	"github.com/treenode/treenode/cmd/treenode/local"
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -203,8 +204,7 @@ func TestLeaderKilledUnderLoad(t *testing.T) {
 	if _, err := c.Populate(t.Context(), providers...); err != nil {
 		t.Fatal(err)
 	}
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	told := &claims{acknowledged: map[string]wire.ConsumerClaim{}, kinds: map[wire.Kind]int{}}
 	ctx, stop := context.WithCancel(context.Background())
 	var wg sync.WaitGroup

@@ -1,28 +1,20 @@
 package persistent
 
 import (
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"sort"
 	"testing"
-	"time"
 
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 )
-
-var seedFlag = flag.Uint64("seed", 0, "seed of the randomised tests; 0 takes the clock")
 
 func newRand(t *testing.T) *rand.Rand {
 	t.Helper()
-	seed := *seedFlag
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano()) //nolint:gosec // any number does
-	}
-	t.Logf("-seed=%d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
+	return rand.New(rand.NewPCG(testseed.Get(t), 0))
 }
 
 func searchInt[V any](items []Item[int, V], k int) (int, bool) {

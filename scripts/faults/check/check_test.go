@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 const timeout = time.Minute
@@ -391,8 +393,9 @@ func randomHistory(seed uint64, n int) *History {
 
 // These histories are short enough for the search to try every choice of unknown outcomes.
 func TestRandomHistories(t *testing.T) {
-	for i := range 10 {
-		seed := rand.Uint64()
+	first := testseed.Get(t)
+	for i := range uint64(10) {
+		seed := first + i
 		h := randomHistory(seed, 400)
 		if v := Check(h, timeout); !v.Good() {
 			t.Fatalf("seed %d: got %+v, want no finding", seed, v)

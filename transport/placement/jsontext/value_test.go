@@ -6,11 +6,13 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // An Object preserves order and values, with and without an index.
 func TestObjectAgainstMap(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testseed.Get(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	for range 200 {
 		o, values, names := NewObject(), map[string]any{}, []string{}

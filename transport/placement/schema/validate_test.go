@@ -15,6 +15,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 func allSchemas() []*Schema {
@@ -118,8 +119,7 @@ func randomValue(rnd *rand.Rand, n *node) any {
 
 func TestValidateAgreesWithLibrary(t *testing.T) {
 	slowtest.Skip(t)
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	violated := map[string]bool{}
 	for _, s := range allSchemas() {

@@ -11,19 +11,18 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/internal/testseed"
 	"github.com/treenode/treenode/transport/wire"
 )
 
-var (
-	firstSeed = flag.Uint64("agent.seed", 1, "seed of the first random history")
-	histories = flag.Uint64("agent.histories", 10, "number of random histories")
-)
+var histories = flag.Uint64("agent.histories", 10, "number of random histories")
 
 // Whatever the hardware and an operator do, the cluster accepts what the agent sends with its own token,
 // and the agent comes to rest.
 func TestConfinedAgentIsNeverRefused(t *testing.T) {
+	first := testseed.Get(t)
 	for i := range *histories {
-		seed := *firstSeed + i
+		seed := first + i
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			h := &history{lab: newLab(t), Rand: rand.New(rand.NewPCG(seed, 0)), nodes: []int{0, 1}, options: hardware.Options{HostName: "node1", Identity: "first"}}
 			h.client = h.agent("node1")

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 	"unicode/utf16"
 
 	"github.com/spf13/pflag"
@@ -25,6 +24,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/servecmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -356,8 +356,7 @@ var positionPattern = regexp.MustCompile(`f\.yaml:[0-9]+: `)
 // In any style and encoding, a file is either read correctly or rejected with a position.
 func TestFileStylesParseEqually(t *testing.T) {
 	slowtest.Skip(t)
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	h := docWriter{Rand: rand.New(rand.NewPCG(seed, 0))}
 	path := filepath.Join(t.TempDir(), "f.yaml")
 	for _, name := range slices.Sorted(maps.Keys(savedFiles)) {

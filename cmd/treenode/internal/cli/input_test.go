@@ -7,13 +7,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/findcmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/flavorfile"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/servecmd"
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -133,7 +133,7 @@ func TestNumberFormats(t *testing.T) {
 			return int64(n), err
 		},
 	}
-	seed := uint64(time.Now().UnixNano())
+	seed := testseed.Get(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	for range 300 {
 		value := 1 + random.Int64N([]int64{10, 1000, 1 << 20, 1 << 31}[random.IntN(4)])
@@ -163,7 +163,7 @@ func TestTyposAreNotMisread(t *testing.T) {
 	if err := cmdutil.DecodeStrict("f", strings.NewReader(plain), &want); err != nil {
 		t.Fatal(err)
 	}
-	seed := uint64(time.Now().UnixNano())
+	seed := testseed.Get(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	keys := []string{"ops", "put_inventories", "provider", "inventories", "total", "reserved", "allocation_ratio", "add_traits", "traits"}
 	for range 500 {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // A suggested command has no hidden characters, and a shell parses it back to the original names.
@@ -21,8 +22,7 @@ func TestCommandsForPasting(t *testing.T) {
 	}
 	// Like treenode, it treats "--" as the end of the flags.
 	const program = `show() { [[ $1 != -- ]] || shift; printf '%s\0' "$@"; }; `
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	rnd := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // not secret
 	runes := []rune("ab1-'\"\\$`!;&|<>(){}* \t\n\r\x1b[2K\x07é世🙂\u202e\u200b\u2028~#")
 	named := [][]string{{"x\x1b[2K\rtouch /tmp/pwned"}, {"-rf"}, {"--", "a"}, {""}, {"\xff\xfe"}}

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/google/uuid"
+
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 func numbered(n int) (u uuid.UUID) {
@@ -18,7 +20,7 @@ func numbered(n int) (u uuid.UUID) {
 // For random forests in random order, the result matches a naive implementation:
 // each provider is followed by those that waited for it, in arrival order.
 func TestParentsFirst(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testseed.Get(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	for range 200 {
 		providers := make([]Provider, 1+random.IntN(60))
