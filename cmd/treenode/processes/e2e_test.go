@@ -38,7 +38,7 @@ func TestMain(m *testing.M) {
 }
 
 // waitTimeout limits waits for conditions. No test depends on a shorter time.
-const waitTimeout = 180 * time.Second
+const waitTimeout = time.Minute
 
 func self(t *testing.T) string {
 	t.Helper()
