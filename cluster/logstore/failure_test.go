@@ -9,6 +9,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // faulty is an Inner whose calls can be made to fail or hang.
@@ -334,6 +336,7 @@ func TestWatchdog(t *testing.T) {
 }
 
 func TestStallDuringOpen(t *testing.T) {
+	slowtest.Skip(t)
 	bolt, err := raftboltdb.NewBoltStore(dbPath(t))
 	if err != nil {
 		t.Fatal(err)

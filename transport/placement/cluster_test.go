@@ -12,6 +12,7 @@ import (
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/clustertest"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/raftnet"
 )
 
@@ -146,6 +147,7 @@ func checkSameDigest(t *testing.T, members []member) {
 // TestCasesOnClusters replays every case file against real nodes. The responses
 // must be the same from every node.
 func TestCasesOnClusters(t *testing.T) {
+	slowtest.Skip(t)
 	roundRobin := func(members []member) func(i, n int) string {
 		return func(i, _ int) string { return members[i%len(members)].url }
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/treenode/treenode/cluster/peer"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/certs"
 )
 
@@ -156,6 +157,7 @@ func TestWrongNodeAtAddress(t *testing.T) {
 // An untrusted client receives no protocol data, is counted and logged, and does
 // not disturb the port.
 func TestUntrustedPeersRejected(t *testing.T) {
+	slowtest.Skip(t)
 	noLeaks(t)
 	o, other := newTestCA(t), newTestCA(t)
 	var log buffer

@@ -23,6 +23,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/storetest"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/api"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -247,6 +248,7 @@ func forgetfulBalancer(t *testing.T, target string) (address string, forget func
 }
 
 func TestDeadIdleConnections(t *testing.T) {
+	slowtest.Skip(t)
 	const idle = 12
 	for name, test := range map[string]struct {
 		protocol string

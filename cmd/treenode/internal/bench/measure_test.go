@@ -98,6 +98,7 @@ func TestLaterResponsesAreCounted(t *testing.T) {
 
 // A target that never responds is reported once as a timeout, not as an error.
 func TestTargetTimesOut(t *testing.T) {
+	slowtest.Skip(t)
 	o := smallOptions()
 	o.RequestTimeout = 50 * time.Millisecond
 	asked := make(chan struct{}, 100)

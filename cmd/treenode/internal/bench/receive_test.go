@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // peekSimpleHeader agrees with net/http and leaves unusual headers to it.
@@ -94,6 +96,7 @@ func TestFragmentedResponse(t *testing.T) {
 
 // A response that arrives after the timeout counts as a timeout.
 func TestLateResponse(t *testing.T) {
+	slowtest.Skip(t)
 	target := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		time.Sleep(110 * time.Millisecond) // later than the time-out, and sooner than the deadline
 		w.WriteHeader(http.StatusNoContent)

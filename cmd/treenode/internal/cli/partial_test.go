@@ -8,11 +8,13 @@ import (
 
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // A command that fails after its first change does not say that nothing was changed.
 func TestFailureAfterFirstChange(t *testing.T) {
+	slowtest.Skip(t)
 	for line, want := range map[string]string{
 		"claim release --user ann": "Run the command again",
 		"drain node1":              "node1 stays cordoned",

@@ -159,6 +159,7 @@ func TestHelpersDoNotShowTheCommand(t *testing.T) {
 }
 
 func TestWaitingJobHasFewThreads(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	s := script(t, true, `NO_ROOM=1 GOMAXPROCS=64 exec $RUN true`)
 	s.expect("waiting")

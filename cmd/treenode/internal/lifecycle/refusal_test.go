@@ -14,6 +14,7 @@ import (
 
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -82,6 +83,7 @@ func TestRefusalKeepsTicketAndIsWithdrawn(t *testing.T) {
 }
 
 func TestWaitersDoNotAskDriver(t *testing.T) {
+	slowtest.Skip(t)
 	simulate(t, func(t *testing.T, b *box) {
 		b.acceptRefusals()
 		b.stray = []gpu.Process{{PID: 7}}

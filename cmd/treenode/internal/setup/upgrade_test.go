@@ -11,6 +11,7 @@ import (
 	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func TestNextUnit(t *testing.T) {
@@ -62,6 +63,7 @@ func TestPostponeRestart(t *testing.T) {
 }
 
 func TestLeaveUndoesJoin(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	l := layoutBelow(t.TempDir())
 	dir := filepath.Dir(l.Data)
@@ -126,6 +128,7 @@ func joinAsAgent(t *testing.T, inv Invitation, dir string) {
 }
 
 func TestLeaveDeletesOnlyWhatJoinMade(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	dir := t.TempDir()
 	l := layoutBelow(dir)
@@ -148,6 +151,7 @@ func TestLeaveDeletesOnlyWhatJoinMade(t *testing.T) {
 
 // Earlier versions invited a node as an agent if the CA directory was an old copy.
 func TestLeaveProtectsTheMajorityAfterAnAgentsInvitation(t *testing.T) {
+	slowtest.Skip(t)
 	t.Parallel()
 	dir, other := t.TempDir(), freeNode(t, "n2")
 	l, inv := layoutBelow(dir), mustInvite(t, newTestCluster(t, freeNode(t, "n1")), "n1")

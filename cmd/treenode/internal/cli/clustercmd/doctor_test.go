@@ -92,6 +92,7 @@ func TestMemberCondition(t *testing.T) {
 }
 
 func TestDiagnosePlainServer(t *testing.T) {
+	slowtest.Skip(t)
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()
 	c, err := client.New([]string{"https://" + server.Listener.Addr().String()}, client.WithTimeout(time.Second))
