@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"bufio"
+	"flag"
 	"fmt"
 	"io"
 	"log"
@@ -9,7 +10,24 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"testing"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
+
+// TestMain treats the examples as slow tests, unless -run or -skip selects the tests. With an empty
+// build cache, exampleServer compiles the server while "go test" is compiling it too.
+func TestMain(m *testing.M) {
+	flag.Parse()
+	selected := false
+	flag.Visit(func(f *flag.Flag) { selected = selected || f.Name == "test.run" || f.Name == "test.skip" })
+	if !selected && !slowtest.Enabled() {
+		if err := flag.Set("test.skip", "^Example"); err != nil {
+			log.Fatal(err)
+		}
+	}
+	m.Run()
+}
 
 // exampleServer returns the input and output of ./internal/exampleserver, which runs in
 // a child process so that these tests do not import the server. All examples share it,
