@@ -19,7 +19,7 @@ concurrency:
 jobs:
   ci:
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 90 || 360 }}
+    timeout-minutes: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 60 || 360 }}
     env:
       SIZE: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 'nightly' || '' }}
     steps:
@@ -28,6 +28,7 @@ jobs:
           # The api, bench, upgrade and faults steps compare with earlier commits.
           fetch-depth: 0
           persist-credentials: false
+      # .ci/run enables the slow tests. Its nightly run also varies the seeds.
       # The steps install Debian's packages, and GitHub has no Debian runner. They also create
       # namespaces, mount disks and call containers on the host's ports, which a job's own container cannot.
       - name: Run the checks on Debian

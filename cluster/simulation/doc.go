@@ -50,6 +50,13 @@
 //   - in a healthy cluster every claim is served within 100 s, while others keep arriving;
 //   - once the clients are gone, the queue holds no memory and no goroutine.
 //
+// # Running
+//
+// Most tests here need TEST_SLOW=1. TEST_SEED is the seed of the first history, and is
+// incremented for each further one:
+//
+//	TEST_SLOW=1 TEST_SEED=fresh go test -count=1 ./cluster/simulation -simulation.histories=20
+//
 // # Known limits
 //
 // A seed reproduces the plan of a history, not every step: hashicorp/raft randomizes its
