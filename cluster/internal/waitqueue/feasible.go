@@ -31,10 +31,10 @@ func (r *round) judge(e *Entry) *verdict {
 	sh := e.group.shape
 	v, t := &sh.verdict, &r.replans
 	switch {
-	case sh.reserved != nil && sh.blockedIn == r.rounds:
+	case sh.reserved != nil && sh.reserved.refused == nil && sh.blockedIn == r.rounds: // a plan shows that waiting helps
 		*v = verdict{checked: r.now(), revision: r.revision}
 		return v
-	case v.checked.IsZero() || v.never && v.revision != r.revision:
+	case v.checked.IsZero(), v.never && v.revision != r.revision, r.isBackInService(v.obstacle):
 		*v, t = verdict{}, &r.firstPlans
 	case v.revision == r.revision || r.now().Sub(v.checked) < max(replanAfter, 100*v.took):
 		return v
@@ -48,6 +48,16 @@ func (r *round) judge(e *Entry) *verdict {
 		v.checked, v.took, v.revision = r.now(), took, r.revision
 	}
 	return v
+}
+
+// isBackInService reports whether the obstacle of a verdict is no longer one. The verdict must then not wait for
+// its turn: a later claim could take the part of a limit that is kept again from now on.
+func (r *round) isBackInService(obstacle tree.UUID) bool {
+	if obstacle.IsZero() {
+		return false
+	}
+	p, ok := r.base.Find(tree.ByUUID(obstacle))
+	return ok && !r.base.Service().Out(p)
 }
 
 // obstacleOf returns a provider that is out of service, on the machine that comes closest to fitting a claim

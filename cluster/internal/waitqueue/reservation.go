@@ -260,8 +260,13 @@ func (r *round) version(c *Claim) (sum uint64) {
 		return r.revision
 	}
 	below, _ := r.base.Find(tree.ByUUID(c.below()))
+	service := r.base.Service()
 	for _, p := range below.Subtree() {
 		sum = 31*sum + p.Generation() + 1
+		// A cordon or a silent agent changes no generation.
+		if service.Out(p) {
+			sum += 1 << 32
+		}
 	}
 	return sum
 }
