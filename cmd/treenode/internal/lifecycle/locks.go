@@ -22,6 +22,8 @@ const (
 	lockTimeout = 200 * time.Millisecond
 	// lockRetryInterval is how often a job with a claim tries a busy lock again.
 	lockRetryInterval = 50 * time.Millisecond
+	// learnEndTimeout is as long as the client tries any other request by default.
+	learnEndTimeout = 30 * time.Second
 )
 
 // check does the work of Checking.
@@ -72,6 +74,9 @@ func (r *runner) lockExisting(ctx context.Context) (State, error) {
 	}
 	held := r.client.WatchClaim(details, client.HoldOptions{Persistent: true, Unconfirmed: r.events.Unconfirmed})
 	r.held = held
+	if err := r.learnEnd(ctx); err != nil {
+		return "", err
+	}
 
 	busy, err := r.lockBriefly(ctx)
 	if err != nil || len(busy) == 0 {
@@ -103,6 +108,19 @@ func (r *runner) lockExisting(ctx context.Context) (State, error) {
 		return "", &Error{Code: job.CodeNoRoom, Err: errors.New(r.describeBusy(busy))}
 	}
 	return "", &Error{Code: job.CodeLost, Err: errLost}
+}
+
+// learnEnd asks how much time an existing claim has left. Without that, a job that loses its connection just
+// after its start would run on after the claim's end.
+func (r *runner) learnEnd(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, learnEndTimeout)
+	defer cancel()
+	for {
+		err := r.held.Refresh(ctx)
+		if !isOutage(err) || !pause(ctx, lockRetryInterval) {
+			return err
+		}
+	}
 }
 
 // lock tries to take the opened locks until it succeeds or the context ends. It tries at least once, and

@@ -41,7 +41,7 @@ func (r *runner) outerClaims(ctx context.Context) []devicelock.Claimed {
 }
 
 func errNestedWait(what string) error {
-	return fmt.Errorf("this command runs inside a job, and would wait forever for resources that the job itself holds (%s). Run it without \"treenode run\" to use the job's devices", what)
+	return fmt.Errorf("%w (%s). Run it without \"treenode run\" to use the job's devices", ErrNestedWait, what)
 }
 
 // checkNestedLock returns an error if a lock is busy because an enclosing job holds the device.
@@ -100,10 +100,24 @@ func (r *runner) checkNestedWait(ctx context.Context, request wire.FindClaim, ou
 	if rejection != nil && rejection.Code == wire.CodeInvalid { // a member of the cluster is too old to avoid providers
 		rejection = dryRun(queryWithClaims(q, outer, false))
 	}
-	if rejection != nil && rejection.Explanation != nil && !rejection.Explanation.Cut && !fitsLater(rejection) {
-		return errNestedWait(strings.Join(names, ", "))
+	if rejection == nil || rejection.Explanation == nil || rejection.Explanation.Cut || fitsLater(rejection) {
+		return nil
 	}
-	return nil
+	// A device that is out of service can return while the enclosing jobs run. But avoided devices count as out
+	// of service too, so ask for their amounts instead.
+	if len(queryWithClaims(q, outer, true).Avoid) > len(q.Avoid) {
+		sum := queryWithClaims(q, outer, false)
+		if q.GPUs != nil {
+			sameKind := *q.GPUs
+			sameKind.Count = 0
+			sum.GPUs = &sameKind
+		}
+		rejection = dryRun(sum)
+	}
+	if rejection != nil && rejection.Explanation != nil && rejection.Explanation.OutOfService > 0 {
+		return nil
+	}
+	return errNestedWait(strings.Join(names, ", "))
 }
 
 func isDevice(c devicelock.Claimed) bool {

@@ -257,3 +257,36 @@ func TestFormerLockHolderIsNotNamedAtStart(t *testing.T) {
 		}
 	})
 }
+
+func TestExistingClaimEndsDuringOutageFromTheStart(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		end := time.Now().Add(time.Minute)
+		j := b.start(b.claimFor(time.Minute)).awaitState(Running)
+		b.store.Always(clienttest.LostRequest)
+		j.wantEnd(job.CodeExpired)
+		if j.killed.After(end) {
+			t.Errorf("got SIGKILL %v after the claim's end, want it before", j.killed.Sub(end))
+		}
+	})
+}
+
+func TestNestedJobWaitsForCordonedGPU(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		b.start(named("outer")).awaitState(Running)
+		b.must(b.admin.AddTraits(t.Context(), hostUUID, []string{"COMPUTE_NODE"}))
+		nested := func(s *Spec) {
+			s.Outer = []string{b.consumer("outer")}
+			s.Request.Question.InOne = "machine"
+		}
+		hopeless := b.start(nested).awaitState(Done)
+		<-hopeless.done
+		if !errors.Is(hopeless.err, ErrNestedWait) {
+			t.Errorf("with one GPU, got %v, want %v", hopeless.err, ErrNestedWait)
+		}
+
+		b.must(b.admin.CreateProvider(t.Context(), wire.CreateProvider{Name: "gpu-1", Parent: hostUUID}))
+		b.must(b.admin.SetInventories(t.Context(), "gpu-1", map[string]wire.Inventory{gpu.Class: {Total: 1}}))
+		b.must(b.admin.Cordon(t.Context(), "gpu-1", "repair"))
+		b.start(nested).awaitState(Waiting)
+	})
+}

@@ -77,6 +77,9 @@ type Grant struct {
 // ErrNoHost means that no agent has recorded which provider this machine is.
 var ErrNoHost = errors.New("cannot tell which provider this machine is")
 
+// ErrNestedWait means that a job could start only after a job around it has ended.
+var ErrNestedWait = errors.New("this command runs inside a job, and would wait forever for resources that the job itself holds")
+
 var errLost = errors.New("the claim was lost before the command started")
 
 // Error is a failure that has an exit code of its own: job.CodeNoRoom or job.CodeLost.
