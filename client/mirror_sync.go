@@ -3,11 +3,11 @@ package client
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"strconv"
 	"sync"
 	"time"
 
+	"github.com/treenode/treenode/internal/jitter"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -66,7 +66,7 @@ func (s *mirrorSync) backoff() time.Duration {
 		s.delay = 0
 	}
 	s.listedAt, s.delay = time.Time{}, min(max(2*s.delay, c.minBackoff), c.maxBackoff)
-	return s.delay - rand.N(s.delay/2+1) //nolint:gosec // jitter need not be unpredictable
+	return jitter.Shorten(s.delay)
 }
 
 // listAndFollow lists once, and then follows the changes across connections.

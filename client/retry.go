@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/treenode/treenode/internal/jitter"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -358,8 +358,7 @@ func (k *call) backoff(leader *endpoint) time.Duration {
 		d = min(k.client.minBackoff<<k.backoffs, d)
 	}
 	k.backoffs++
-	d -= rand.N(d/2 + 1) //nolint:gosec // jitter need not be unpredictable
-	return max(d, k.last.retryAfter)
+	return max(jitter.Shorten(d), k.last.retryAfter)
 }
 
 // mostInformative returns the failure that best explains why the call failed: a

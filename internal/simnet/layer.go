@@ -46,7 +46,7 @@ func (l *layer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn
 	l.mu.Lock()
 	ours := l.clusterID
 	l.mu.Unlock()
-	err := errors.Join(l.awaitLinks(ctx, [2]string{l.addr, to}, [2]string{to, l.addr}), l.sleep(ctx, l.network.delay(to)+l.network.delay(l.addr)))
+	err := errors.Join(l.awaitLinks(ctx, [2]string{l.addr, to}, [2]string{to, l.addr}), l.sleep(ctx, l.network.delay(l.addr, to)+l.network.delay(to, l.addr)))
 	if err != nil {
 		return nil, err
 	}

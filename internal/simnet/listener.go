@@ -59,7 +59,7 @@ func (n *Network) Dial(ctx context.Context, from, to string) (net.Conn, error) {
 	if err := n.awaitLinks(ctx, nil, [2]string{from, to}, [2]string{to, from}); err != nil {
 		return fail(ctx.Err())
 	}
-	time.Sleep(n.delay(to) + n.delay(from))
+	time.Sleep(n.delay(from, to) + n.delay(to, from))
 	n.mu.Lock()
 	l := n.listeners[to]
 	n.mu.Unlock()

@@ -3,6 +3,7 @@ package simnet
 import (
 	"context"
 	"errors"
+	"hash/crc32"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -20,7 +21,8 @@ type Conditions struct {
 // Network connects simulated nodes and their clients. It is safe for concurrent use.
 type Network struct {
 	mu         sync.Mutex
-	random     *rand.Rand
+	seed       uint64
+	random     map[[2]string]*rand.Rand // from, to
 	conditions Conditions
 	cut        map[[2]string]bool       // from, to
 	lag        map[string]time.Duration // extra delay of traffic to an address
@@ -36,7 +38,7 @@ type Counts struct{ Calls, Lost, Duplicated, Reset int }
 // New returns a network without delays or faults. The seed determines the faults that are set later.
 func New(seed uint64) *Network {
 	return &Network{
-		random: rand.New(rand.NewPCG(seed, 1)), cut: map[[2]string]bool{}, lag: map[string]time.Duration{}, //nolint:gosec // the simulation must be reproducible
+		seed: seed, random: map[[2]string]*rand.Rand{}, cut: map[[2]string]bool{}, lag: map[string]time.Duration{},
 		changed: make(chan struct{}), endpoints: map[string]*endpoint{}, listeners: map[string]*listener{},
 	}
 }
@@ -92,18 +94,29 @@ func (n *Network) SetLag(addr string, lag time.Duration) {
 	n.lag[addr] = lag
 }
 
-// delay returns a random latency for a message to an address.
-func (n *Network) delay(to string) time.Duration {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.delayLocked(to)
+// randomLocked returns the random stream of a link. Each has its own, so that its faults do not depend on
+// the order in which goroutines use other links.
+func (n *Network) randomLocked(from, to string) *rand.Rand {
+	link := [2]string{from, to}
+	if n.random[link] == nil {
+		stream := crc32.ChecksumIEEE([]byte(from + " " + to))
+		n.random[link] = rand.New(rand.NewPCG(n.seed, uint64(stream))) //nolint:gosec // the simulation must be reproducible
+	}
+	return n.random[link]
 }
 
-func (n *Network) delayLocked(to string) time.Duration {
+// delay returns a random latency for a message on a link.
+func (n *Network) delay(from, to string) time.Duration {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.delayLocked(from, to)
+}
+
+func (n *Network) delayLocked(from, to string) time.Duration {
 	if n.conditions.MaxDelay == 0 {
 		return n.lag[to]
 	}
-	return n.lag[to] + time.Duration(n.random.Int64N(int64(n.conditions.MaxDelay)))
+	return n.lag[to] + time.Duration(n.randomLocked(from, to).Int64N(int64(n.conditions.MaxDelay)))
 }
 
 func (n *Network) at(addr string) *endpoint {
@@ -135,10 +148,11 @@ type callPlan struct {
 func (n *Network) planCall(from, to string) callPlan {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	random := n.randomLocked(from, to)
 	f := callPlan{
-		requestDelay: n.delayLocked(to), responseDelay: n.delayLocked(from), duplicateDelay: time.Duration(n.random.Int64N(int64(3 * time.Second))),
-		requestLost: n.random.Float64() < n.conditions.Loss, responseLost: n.random.Float64() < n.conditions.Loss,
-		duplicate: n.random.Float64() < n.conditions.Duplicate, detached: n.random.IntN(2) == 0,
+		requestDelay: n.delayLocked(from, to), responseDelay: n.delayLocked(to, from), duplicateDelay: time.Duration(random.Int64N(int64(3 * time.Second))),
+		requestLost: random.Float64() < n.conditions.Loss, responseLost: random.Float64() < n.conditions.Loss,
+		duplicate: random.Float64() < n.conditions.Duplicate, detached: random.IntN(2) == 0,
 	}
 	n.counts.Calls++
 	if f.requestLost || f.responseLost {

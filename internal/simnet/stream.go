@@ -58,7 +58,7 @@ func (w *pipe) fail(err error) {
 }
 
 func (w *pipe) write(s segment) (err error) {
-	s.at = time.Now().Add(w.network.delay(w.to))
+	s.at = time.Now().Add(w.network.delay(w.from, w.to))
 	w.edit(func() {
 		if err = w.failure; err != nil {
 			return
