@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cluster/disk"
 	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/event"
+	"github.com/treenode/treenode/cluster/feed"
 	"github.com/treenode/treenode/cluster/logstore"
 	"github.com/treenode/treenode/cluster/membership"
 	"github.com/treenode/treenode/cluster/peer"
@@ -116,6 +117,9 @@ type Config struct {
 	FoundingUsers []tree.AddUser
 	// StepHook is for tests; see tree.StepHook.
 	StepHook tree.StepHook
+	// EntryHook is for tests. It gets each applied entry and the state after it, on the goroutine that
+	// applies entries.
+	EntryHook func(feed.Entry, *fsm.View)
 	// Level is the highest log format level that this node advertises and proposes; 0 means fsm.Level.
 	// A lower level keeps entries that would halt an older version out of the log, so a downgrade
 	// remains possible.
@@ -213,7 +217,7 @@ func (c *Config) replicaConfig() replica.Config {
 	return replica.Config{
 		NodeID: c.NodeID, DataDir: c.DataDir, Network: c.Network, Logger: c.Logger, Observe: c.Observe, Timing: c.Timing,
 		RaftLog: c.RaftLog, SnapshotThreshold: c.SnapshotThreshold, TrailingLogs: c.TrailingLogs,
-		ObserveLog: c.ObserveLog, WrapLog: c.WrapLog, Keys: c.Keys, StepHook: c.StepHook,
+		ObserveLog: c.ObserveLog, WrapLog: c.WrapLog, Keys: c.Keys, StepHook: c.StepHook, EntryHook: c.EntryHook,
 		AuditDir: c.AuditDir, AuditFileBytes: c.AuditFileBytes, AuditFiles: c.AuditFiles, AuditSpare: c.AuditSpare,
 	}
 }

@@ -55,7 +55,11 @@ func (a fsmAdapter) ApplyBatch(logs []*raft.Log) []any {
 			a.r.handleHalt(err)
 		} else {
 			a.r.auditEntry(l, results)
-			a.r.feed.Add(feed.Entry{Index: l.Index, Term: l.Term, Data: l.Data, Results: results})
+			entry := feed.Entry{Index: l.Index, Term: l.Term, Data: l.Data, Results: results}
+			a.r.feed.Add(entry)
+			if a.r.config.EntryHook != nil {
+				a.r.config.EntryHook(entry, a.r.machine.View())
+			}
 			a.r.hooks.Applied(l.Index, l.Data)
 		}
 		responses[i] = Applied{l.Index, l.Term, results, start, ended, err}

@@ -40,6 +40,7 @@ type Config struct {
 	WrapLog                         func(logstore.Inner) logstore.Inner
 	Keys                            *atrest.Ring
 	StepHook                        tree.StepHook
+	EntryHook                       func(feed.Entry, *fsm.View)
 
 	AuditDir       string
 	AuditFileBytes int64
