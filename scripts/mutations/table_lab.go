@@ -80,6 +80,61 @@ func labMutations() []mutation {
 			test:        lab,
 		},
 		{
+			name: "user-limit-ignores-held",
+			bug:  "Accurate: a user's limit ignores what they hold",
+			edits: []edit{{
+				file: "fsm/tree/userlimit.go",
+				old:  "if used+more <= limit {",
+				new:  "if more <= limit {",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "limit-not-set-aside",
+			bug:  "Served: a later claim takes the part of a limit that an earlier one waits for",
+			edits: []edit{{
+				file: "cluster/internal/waitqueue/shares.go",
+				old:  "\treturn r.needed[key]\n",
+				new:  "\treturn 0\n",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "backfill-extended",
+			bug:  "Served: a claim that got in by backfill can be extended at will",
+			edits: []edit{{
+				file: "cluster/internal/waitqueue/backfill.go",
+				old:  "if !old.Backfill || !ends {",
+				new:  "if old.Backfill || !ends {",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "cordon-keeps-plan",
+			bug:  "Served: after a cordon, later claims pass the first waiter",
+			edits: []edit{{
+				file: "cluster/internal/waitqueue/reservation.go",
+				old:  "sum += 1 << 32",
+				new:  "sum += 0",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "wait-never-ends",
+			bug:  "Undisturbed: a job waits on after its --wait",
+			edits: []edit{{
+				file: "cmd/treenode/internal/lifecycle/wait.go",
+				old:  "Wait: r.remainingWait(), Persistent: true",
+				new:  "Wait: 3 * r.remainingWait(), Persistent: true",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
 			name: "grace-cut-short",
 			bug:  "Undisturbed: SIGTERM comes at the end of a claim, which leaves no time for the grace period",
 			edits: []edit{{

@@ -71,9 +71,8 @@ type person struct {
 	token string
 	// accounts are the acknowledged ones, oldest first.
 	accounts []account
-	// projects are all that they were ever given, and confined is set if they were ever given a role other than admin.
+	// projects are all that they were ever given.
 	projects []string
-	confined bool
 	// hadNoRights is set if they were ever given roleNone.
 	hadNoRights bool
 
@@ -91,7 +90,7 @@ type person struct {
 }
 
 func newPerson(name string, first account) *person {
-	return &person{name: name, token: first.token, accounts: []account{first}, projects: []string{first.project}, confined: first.role != roleAdmin}
+	return &person{name: name, token: first.token, accounts: []account{first}, projects: []string{first.project}}
 }
 
 func (p *person) account() account { return p.accounts[len(p.accounts)-1] }
@@ -109,20 +108,9 @@ func (p *person) accountAt(index uint64) (c account) {
 // withToken returns the person as somebody who always sends that token.
 func (p *person) withToken(token string) *person { return &person{name: p.name, token: token} }
 
-// gpuLimits returns the keys of the limits on GPUs that may ever have applied to the person.
-func (p *person) gpuLimits() (keys []string) {
-	for _, owner := range append([]string{p.name}, p.projects...) {
-		keys = append(keys, limitKey(owner, "PGPU"))
-	}
-	if p.confined {
-		keys = append(keys, limitKey(wire.EveryUser, "PGPU"))
-	}
-	return keys
-}
-
-// barredSince reports whether the job may have been unable to claim at any time after t.
-func (j *labJob) barredSince(t time.Time) bool {
-	return j.user.barred.since(t) || j.fixedToken != "" && j.fixedToken != j.user.account().token
+// barredSince reports whether the request's token may have been unable to claim at any time after t.
+func (r *request) barredSince(t time.Time) bool {
+	return r.user.barred.since(t) || r.fixedToken != "" && r.fixedToken != r.user.account().token
 }
 
 // currentToken is the job's client.TokenSource.
@@ -135,7 +123,10 @@ func (j *labJob) currentToken(context.Context) (token string, _ error) {
 }
 
 // taggingTransport marks each write with its token, so that the audit tells which token made a change.
-type taggingTransport struct{ next http.RoundTripper }
+type taggingTransport struct {
+	next    http.RoundTripper
+	renewed func(sent time.Time) // as in sockets
+}
 
 func tagOf(token string) string { return "req-" + uuid.NewSHA1(uuid.Nil, []byte(token)).String() }
 
@@ -165,11 +156,17 @@ func (t taggingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 			r.Body = gatedBody{r.Body, r.Context(), gate}
 		}
 	}
-	return t.next.RoundTrip(r)
+	sent := time.Now()
+	resp, err := t.next.RoundTrip(r)
+	if err == nil && resp.StatusCode == http.StatusOK && r.URL.Path == "/v1/holds/renew" && t.renewed != nil {
+		t.renewed(sent)
+	}
+	return resp, err
 }
 
 // changeAccount plays an event for a person, and prefers one who has a job or a claim.
 func (a *action) changeAccount(play func(*action, *person)) {
+	a.awaitUpgrade()
 	candidates := slices.Clone(a.people)
 	for _, j := range filter(a.jobs, (*labJob).alive) {
 		candidates = append(candidates, j.user, j.user)
@@ -207,13 +204,13 @@ func (l *lab) background(f func()) {
 // happensTo is like happens, but counts only what the person has in flight.
 func (a *action) happensTo(p *person, what string) {
 	line := a.stamp("%s: %s, %s in %s: %s", a.name, p.name, p.account().role, p.account().project, what)
-	a.played, a.trace = append(a.played, line), append(a.trace, line)
+	a.recordStep(line)
 	// A removal has already marked its waiters as cancelled, and its claims as released.
 	waits := func(j *labJob) bool {
 		return j.user == p && j.alive() && j.state == lifecycle.Waiting && !j.queued.IsZero()
 	}
 	lasts := func(c *timedClaim) bool {
-		return c.user == p && c.consumer != "" && c.releasedAt.IsZero() && time.Now().Before(c.earliestEnd)
+		return c.user == p && c.booking(a.journal.latest().books) != nil
 	}
 	for kind, met := range map[string]bool{
 		"job":    slices.ContainsFunc(a.jobs, func(j *labJob) bool { return j.user == p && j.running() }),
@@ -237,7 +234,7 @@ func (a *action) store(p *person, what string, next account, send accountRequest
 	for a.restoring && a.sleep(time.Second) { //nolint:revive // the condition waits
 	}
 	defer p.changing.begin()()
-	if p.confined = p.confined || next.role != roleAdmin; next.project != "" {
+	if next.project != "" {
 		p.projects = append(p.projects, next.project)
 	}
 	acknowledged := a.race(p)
@@ -313,7 +310,7 @@ func (a *action) whileBarred(p *person, f func()) {
 	end := p.barred.begin()
 	f()
 	// A waiting job tries its token again after an eighth of the time for which it has failed.
-	pause := brief + time.Since(p.barred.began)/8
+	pause := atOnce + time.Second + time.Since(p.barred.began)/8
 	a.background(func() {
 		for a.sleep(pause) && a.faults.since(time.Now().Add(-pause)) { //nolint:revive // a node may not have heard of the change
 		}
@@ -374,7 +371,7 @@ func newRoles(a *action, p *person) {
 func removeUser(a *action, p *person) {
 	// An administrator may well release a job first, and remove its user before the job has heard of that.
 	if j := pickIf(a.Rand, a.jobs, func(j *labJob) bool { return j.user == p && j.running() && j.claim == nil }); j != nil && a.IntN(4) == 0 {
-		a.release(a.admin, j.consumer, j, nil)
+		a.release(a.admin, &j.request, j.consumer)
 	}
 	a.remove(p, false)
 }
@@ -384,18 +381,19 @@ func removeUserAndClaims(a *action, p *person) { a.remove(p, true) }
 // remove removes a user, and later adds the name again.
 func (a *action) remove(p *person, release bool) {
 	// mark records what the removal may hit, and returns the claims that exist for certain.
-	mark := func() (existing []*releaseRecord) {
+	mark := func() (existing []*request) {
 		for _, j := range filter(a.jobs, func(j *labJob) bool { return j.user == p && j.alive() }) {
 			j.canceled = j.canceled || !j.running()
 			if j.running() && j.claim == nil && !j.restored() && !j.released {
-				existing = append(existing, &j.releaseRecord)
+				existing = append(existing, &j.request)
 			}
 			j.released = j.released || release
 		}
 		for _, c := range filter(a.claims, func(c *timedClaim) bool { return c.user == p }) {
-			if c.held() && c.sent.After(a.restoredAt) {
-				existing = append(existing, &c.releaseRecord)
+			if c.held() && c.submitted.After(a.restoredAt) {
+				existing = append(existing, &c.request)
 			}
+			c.canceled = c.canceled || c.asking
 			c.released = c.released || release
 		}
 		return existing
@@ -421,10 +419,6 @@ func (a *action) remove(p *person, release bool) {
 		})
 		a.logIn(p)
 	})
-}
-
-func limitEveryUser(a *action) {
-	a.limit(wire.EveryUser, "PGPU", 1, (*client.Client).SetUserLimit, (*client.Client).RemoveUserLimit)
 }
 
 // sentRequest is a write that was acknowledged.
@@ -462,7 +456,9 @@ func (a *action) repeatAs(p *person, r *sentRequest) {
 	a.logf("%s repeats a request of %s: %v", p.name, r.user.name, err)
 	switch {
 	case a.restoredAt.After(r.sent), err != nil && !client.IsRejected(err), p.mayLookBarred(err):
-	case client.CodeOf(err) == wire.CodeRequestIDExpired && (!a.timeIsRight() || time.Since(r.sent) > 5*time.Minute):
+	case client.CodeOf(err) == wire.CodeRequestIDExpired && (!a.timeSteadySince(a.start) || time.Since(r.sent) > 5*time.Minute):
+	// A node that restarts just after an upgrade goes by level 8 until it has replayed its log.
+	case client.CodeOf(err) == wire.CodeRequestIDReused && a.plan.upgrades && a.leadership.absent.since(r.sent):
 	case p != r.user && err == nil:
 		a.fail(authorized, "%s has repeated a request of %s, and got %+v; want a rejection", p.name, r.user.name, again)
 	case p == r.user && mayClaim && !p.changing.since(sent) && (err != nil || !again.Replayed || again.Index != r.result.Index):
@@ -473,6 +469,7 @@ func (a *action) repeatAs(p *person, r *sentRequest) {
 }
 
 func repeatAsAnother(a *action) {
+	a.awaitUpgrade()
 	p := pick(a.Rand, a.people)
 	other := pickIf(a.Rand, append([]*person{a.admin}, a.people...), func(o *person) bool { return o != p })
 	a.happens("%s, by %s", p.name, other.name)

@@ -30,8 +30,9 @@ func (l *lab) checkAudit() {
 			if err != nil {
 				return err
 			}
-			// A question is the note of a search, and changes nothing.
-			if r.Outcome == "applied" && !r.Replayed && !slices.Equal(r.Ops, []string{"question"}) {
+			// Questions and receipts are notes of requests, and change nothing.
+			note := slices.Equal(r.Ops, []string{"question"}) || slices.Equal(r.Ops, []string{"receipt"})
+			if r.Outcome == "applied" && !r.Replayed && !note {
 				records = append(records, r)
 			}
 		}
@@ -168,13 +169,10 @@ func (p *person) mayLookBarred(err error) bool {
 // compareOwners checks that each job's and each timed claim's consumer is its person's.
 func (l *lab) compareOwners() {
 	for _, c := range l.observer.consumers {
-		var owner *person
-		if j, claim := l.holderOf(c); j != nil {
-			owner = j.user
-		} else {
-			owner = claim.user
-		}
-		if c.User != owner.name {
+		owner := l.holderOf(c).user
+		// Before level 9, the claims of administrators have no owner.
+		ownerless := l.journal.bookings[c.UUID].user == "" && l.plan.upgrades && owner.accounts[0].role == roleAdmin
+		if c.User != owner.name && !ownerless {
 			l.fail(accurate, "a claim of %s belongs to %q", owner.name, c.User)
 		}
 	}

@@ -1,38 +1,58 @@
-// Package labsim tests a whole lab in virtual time: real servers with stored users, real Raft on a
-// lossy network, the real client, and the real logic of "treenode run" and of the agent. Only the
-// operating system is replaced: processes, lock files, the GPU driver and the clocks.
+// Package labsim tests a whole lab in virtual time: real servers with stored users and the default log
+// engine, real Raft on a lossy network, the real client, and the real logic of "treenode run" and of the
+// agent. docs/reliability.md says how to run it, and what is replaced by test code.
 //
-// One run is called a history. Its seed picks a small lab, a subset of the events in events_test.go
-// and account_test.go, and when each happens. Small labs and subsets make rare pairs of events frequent.
+// One run is called a history. Its seed picks a small lab, a subset of the events, two scenes, and when each
+// happens. Small labs and subsets make rare pairs of events frequent. At the end the faults stop, the commands
+// finish their work, and every job must end by itself.
 //
 // # What is checked
 //
-// The promises of docs/reliability.md. The simulated machines know what really runs on each device.
-// A job's start and end are judged as they happen. The rest is judged by an observer, which reads the
-// public API every second and compares it with the machines and with the responses that people got. A
-// difference fails the history if it lasts longer than its promise allows. Every exception that the
-// checks make is stated in docs/reliability.md.
+// The promises of docs/reliability.md, from three sources:
+//
+//   - The simulated machines know what really runs on each device. A job's start and end are judged as they
+//     happen (promises_test.go).
+//   - The journal has every state that any node has applied. Each new one is checked for capacities, limits,
+//     cordons, scores, and claims that pass a waiter (journal_test.go, served_test.go). The checks take only
+//     facts from a state, such as who has what, and do their own arithmetic (books_test.go).
+//   - The observer reads the public API every second while there is a leader, and compares it with the other
+//     two. A difference fails the history if it lasts longer than its promise allows (observer_test.go,
+//     allowance_test.go).
 //
 // Authorized is judged by places in the log. Each write is marked with its token, so that the audit can be
-// compared with the accounts that the administrator stored. Random transactions of people and agents are
-// judged by the states just before and after them, if nothing else changed in between.
+// compared with the accounts that the administrator stored.
 //
-// In a third of the histories, mirrors of the client are compared with the nodes' states at their indexes.
+// # What is not judged
 //
-// A failure prints the seed, the promise, and the shortest list of events that was found to break it in the
-// same way. The summary counts how often each event met each kind of thing in flight.
+// A check may leave out a case for one of three reasons. The manual states an exception; or the fault is in
+// knownFailures; or the check cannot know the right result, as in these cases:
 //
-// # Known limits
+//   - Times are not measured while all links are slow and lose messages, because a request can then take any
+//     time. What is checked for each state still applies.
+//   - Served is judged only where it is certain, whichever devices the queue picks. So a waiter is not
+//     protected from later ones while a GPU of its machine may be withheld, or while a job that has refused a
+//     claim may keep a reservation ahead of it. Behind another reservation, any declared end up to the latest
+//     one counts as backfill.
+//   - A waiter is not judged for 15 seconds after a change of its account, because the queue learns of that
+//     from its next request.
+//   - Two requests have no known order unless one had its ticket before the other was sent. Two scores have none
+//     within a second of each other.
+//   - Only the expected start of the first waiter in line is compared, with the declared ends.
+//   - The cluster's time may be off by two seconds after an election, because the new leader has it from a
+//     message. Once half of the clocks have been wrong it may jump, and an end or a place is not judged if a
+//     jump came during its life.
+//   - The commands of one log entry are not told apart. A limit or a cordon counts only if it holds both before
+//     and after the entry.
+//   - A random transaction is judged only if nothing else changed between two readings of the API. The summary
+//     says how many were.
 //
-// A seed reproduces the plan of a history, not every step: Raft, the client's backoff and the Go
-// scheduler have randomness of their own.
+// # What a seed repeats
 //
-// Histories cannot run in parallel, because the timestamps of request IDs are monotonic within a
-// process. Time stands still while a goroutine waits for a sync.Mutex, so a mutex that is held across
-// a timer or a call hangs the history.
+// Each history has a process of its own, in which the seed determines the plan, each link's delays, Raft's
+// timeouts, the client's pauses, and all UUIDs and tokens. It does not determine the order of goroutines, of
+// maps and of select, so a failure may not come every time. The test therefore prints the first trace, then
+// how often the seed fails, and then the fewest events that fail in the same way.
 //
-// Disks are reliable, and a node that loses power is cut off and then closed. The observer pauses while
-// a node has a fault. The command line, TLS and package job's handling of real processes are not
-// covered, nor is a restore that undoes a change of an account. The agents that send random transactions
-// have hosts without jobs.
+// Time stands still while a goroutine waits for a sync.Mutex, so a mutex that is held across a timer or a
+// call hangs the history.
 package labsim

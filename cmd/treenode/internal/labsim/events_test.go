@@ -24,8 +24,6 @@ type event struct {
 	play   func(*action)
 }
 
-const timedClaimEvent = "timed claim"
-
 var events = []event{
 	// People.
 	{"run", 8, 1, func(a *action) { a.run(a.newJob()) }},
@@ -64,17 +62,17 @@ var events = []event{
 	{"slow driver", 2, 4, slowDriver},
 
 	// The world.
-	{"machine cut off briefly", 2, 4, func(a *action) { a.cutMachine(between(a.Rand, time.Second, lease)) }},
-	{"machine cut off", 3, 2, func(a *action) { a.cutMachine(between(a.Rand, lease, 4*lease)) }},
-	{"machine cut off for minutes", 1, 4, cutMachineForMinutes},
+	{"machine cut off briefly", 2, 4, func(a *action) { a.cutMachine(a.busyMachine(), between(a.Rand, time.Second, lease)) }},
+	{"machine cut off", 3, 2, func(a *action) { a.cutMachine(a.busyMachine(), between(a.Rand, lease, 4*lease)) }},
+	{"machine cut off for a minute", 1, 4, func(a *action) { a.cutMachine(a.busyMachine(), between(a.Rand, time.Minute, 2*time.Minute)) }},
 	{"machine loses power", 2, 4, rebootMachine},
-	{"node cut off briefly", 2, 4, func(a *action) { a.cutNode(between(a.Rand, time.Second, lease)) }},
-	{"node cut off", 2, 4, func(a *action) { a.cutNode(between(a.Rand, lease, 3*lease)) }},
+	{"node cut off briefly", 2, 4, func(a *action) { a.cutAnyNode(between(a.Rand, time.Second, lease)) }},
+	{"node cut off", 2, 4, func(a *action) { a.cutAnyNode(between(a.Rand, lease, 3*lease)) }},
 	{"lossy network", 2, 4, lossyNetwork},
 	{"election", 2, 4, election},
-	{"restart of a node", 2, 4, func(a *action) { a.restart(false, false) }},
-	{"restart of all nodes", 2, 4, func(a *action) { a.restart(true, false) }},
-	{"nodes lose power", 2, 4, func(a *action) { a.restart(a.IntN(2) == 0, true) }},
+	{"restart of a node", 2, 4, func(a *action) { a.restartSome(false, false) }},
+	{"restart of all nodes", 2, 4, func(a *action) { a.restartSome(true, false) }},
+	{"nodes lose power", 2, 4, func(a *action) { a.restartSome(a.IntN(2) == 0, true) }},
 	{"old directory", 2, 4, oldDirectory},
 	{"wrong clock", 2, 4, wrongClock},
 }
@@ -89,14 +87,25 @@ type action struct {
 // happens records that the event takes place now, and what it meets.
 func (a *action) happens(format string, args ...any) {
 	line := a.stamp("%s: %s", a.name, fmt.Sprintf(format, args...))
-	a.played, a.trace = append(a.played, line), append(a.trace, line)
-	for kind, met := range map[string]bool{
-		"job": slices.ContainsFunc(a.jobs, (*labJob).running), "waiter": slices.ContainsFunc(a.jobs, (*labJob).waiting),
-		"claim": slices.ContainsFunc(a.claims, (*timedClaim).held), "watch": a.watches > 0, "request": a.requests > 0,
-	} {
+	a.recordStep(line)
+	for kind, met := range a.inFlight() {
 		if met {
 			a.counts[meeting(a.name, kind)]++
 		}
+	}
+}
+
+func (l *lab) recordStep(line string) {
+	if l.violation == nil {
+		l.played, l.trace = append(l.played, line), append(l.trace, line)
+	}
+}
+
+// inFlight reports, for each of kinds, whether such a thing is in flight.
+func (l *lab) inFlight() map[string]bool {
+	return map[string]bool{
+		"job": slices.ContainsFunc(l.jobs, (*labJob).running), "waiter": slices.ContainsFunc(l.jobs, (*labJob).waiting),
+		"claim": slices.ContainsFunc(l.claims, (*timedClaim).held), "watch": l.watches > 0, "request": l.requests > 0,
 	}
 }
 
@@ -109,10 +118,10 @@ func (a *action) busyMachine() *machine {
 }
 
 func (a *action) newJob() *labJob {
-	j := &labJob{
+	j := &labJob{length: between(a.Rand, 2*time.Second, a.longestJob), request: request{
 		user: pick(a.Rand, a.people), machine: a.busyMachine(), gpus: 1, wait: -1,
-		grace: pick(a.Rand, []time.Duration{2 * time.Second, 8 * time.Second, 15 * time.Second}), length: between(a.Rand, 2*time.Second, a.longestJob),
-	}
+		grace: pick(a.Rand, []time.Duration{2 * time.Second, 8 * time.Second, 15 * time.Second}),
+	}}
 	if a.IntN(4) == 0 {
 		j.gpus = int64(len(j.machine.gpus))
 	}
@@ -156,7 +165,8 @@ func runWithCPUs(a *action) {
 func runOnClaim(a *action) {
 	j := a.newJob()
 	if j.claim = a.heldClaim(); j.claim != nil {
-		j.user, j.machine, j.gpus = j.claim.user, j.claim.machine, 0
+		j.machine, j.gpus = j.claim.machine, 0
+		j.user = pick(a.Rand, []*person{j.claim.user, j.claim.user, j.claim.user, j.user})
 		j.limit = pick(a.Rand, []time.Duration{0, 0, seconds(a.Rand, 5, 20)})
 		a.run(j)
 	}
@@ -178,157 +188,6 @@ func sweep(a *action) {
 		a.run(&j)
 		a.sleep(between(a.Rand, 0, time.Second))
 	}
-}
-
-// heldClaim returns a timed claim that is held, and makes one if there is none. It may return nil.
-func (a *action) heldClaim() *timedClaim {
-	if c := pickIf(a.Rand, a.claims, (*timedClaim).held); c != nil {
-		return c
-	}
-	if c := (&action{a.lab, a.Rand, timedClaimEvent}).claimForAWhile(); c.held() {
-		return c
-	}
-	return nil
-}
-
-func (a *action) claimForAWhile() *timedClaim {
-	m := a.busyMachine()
-	return a.claimBelow(pick(a.Rand, a.people), m, m.name, pick(a.Rand, []time.Duration{0, time.Minute}))
-}
-
-// claimBelow makes a timed claim of a GPU. below names the machine, or one of its GPUs.
-func (a *action) claimBelow(user *person, m *machine, below string, wait time.Duration) *timedClaim {
-	length := seconds(a.Rand, 10, 50)
-	c := &timedClaim{name: fmt.Sprint("c", len(a.claims)+1), user: user, machine: m, sent: time.Now()}
-	c.request = wire.FindClaim{
-		Question: question(map[string]int64{"PGPU": 1}), Name: c.name, ForSeconds: int64(length / time.Second),
-		Details: &wire.ConsumerDetails{Login: c.user.name},
-	}
-	c.request.Question.Below = below
-	if wait == 0 {
-		var err error
-		c.requestID, err = client.NewRequestID()
-		must(err)
-	}
-	a.claims, c.released = append(a.claims, c), c.user.releasing
-	a.happens("%s by %s on %s --for %v --wait %v", c.name, c.user.name, c.machine.name, length, wait)
-	chosen, err := a.sendClaim(c, wait)
-	a.logf("%s: %v, %v", c.name, chosen.Allocations, err)
-	c.earliestEnd, c.latestEnd = c.sent.Add(length), time.Now().Add(length)
-	if err == nil && len(chosen.Allocations) > 0 {
-		c.consumer, c.gpu, c.acknowledged = chosen.Consumer, a.device(chosen.Allocations[0].Name), time.Now()
-	}
-	return c
-}
-
-func (l *lab) sendClaim(c *timedClaim, wait time.Duration) (chosen wire.Chosen, _ error) {
-	err := l.command(c.user, func(ctx context.Context, api *client.Client) error {
-		if c.requestID != "" {
-			ctx = client.WithRequestID(ctx, c.requestID)
-		}
-		result, err := api.ClaimInTurn(ctx, c.request, wait, nil)
-		if err == nil {
-			chosen = result.Chosen[0]
-		}
-		return err
-	})
-	return chosen, err
-}
-
-func repeatRequest(a *action) {
-	c := pickIf(a.Rand, a.claims, func(c *timedClaim) bool { return c.consumer != "" && c.requestID != "" })
-	if c == nil {
-		return
-	}
-	a.happens("%s", c.name)
-	sent := time.Now()
-	chosen, err := a.sendClaim(c, 0)
-	switch {
-	case isRefusal(err) && c.user.barred.since(sent):
-	case a.restoredAt.After(c.sent): // the backup may lack the request, which then runs again
-		c.latestEnd = later(c.latestEnd, time.Now().Add(time.Duration(c.request.ForSeconds)*time.Second))
-	case client.IsRejected(err), err == nil && chosen.Consumer != c.consumer:
-		a.fail(durable, "the repeated request for %s got %+v, %v; want consumer %s", c.name, chosen, err, c.consumer)
-	}
-}
-
-// ownerOrAdmin returns somebody who may change a person's claim.
-func (a *action) ownerOrAdmin(owner *person) *person { return pick(a.Rand, []*person{owner, a.admin}) }
-
-func extend(a *action) {
-	length := seconds(a.Rand, 3, 40)
-	if j := pickIf(a.Rand, a.jobs, func(j *labJob) bool { return j.running() && j.claim == nil }); j != nil && a.IntN(2) == 0 {
-		a.extendJob(j, length)
-	} else if c := pickIf(a.Rand, a.claims, (*timedClaim).held); c != nil {
-		a.happens("%s --for %v", c.name, length)
-		c.extended, c.earliestEnd = true, earlier(c.earliestEnd, time.Now().Add(length))
-		c.latestEnd = later(c.latestEnd, time.Now().Add(length+commandTimeout))
-		a.sendExtension(c.user, c.consumer, length, 0)
-	}
-}
-
-func (a *action) extendJob(j *labJob, length time.Duration) {
-	a.happens("%s --for %v", j, length)
-	j.extended, j.shortenedTo = true, earlier(j.shortenedTo, time.Now().Add(length))
-	a.sendExtension(j.user, j.consumer, length, lease)
-}
-
-func (a *action) sendExtension(owner *person, consumer string, length, lease time.Duration) {
-	err := a.command(a.ownerOrAdmin(owner), func(ctx context.Context, c *client.Client) error {
-		_, err := c.ExtendHold(ctx, consumer, wire.HoldRequest{ForSeconds: int64(length / time.Second), LeaseSeconds: int64(lease / time.Second)})
-		return err
-	})
-	a.logf("extension: %v", err)
-}
-
-// commandTimeout is how long the client tries a request.
-const commandTimeout = 30 * time.Second
-
-func release(a *action) {
-	if j := pickIf(a.Rand, a.jobs, func(j *labJob) bool { return j.running() && j.claim == nil }); j != nil && a.IntN(3) > 0 {
-		a.happens("%s", j)
-		a.release(a.ownerOrAdmin(j.user), j.consumer, j, nil)
-	} else if c := pickIf(a.Rand, a.claims, (*timedClaim).held); c != nil {
-		a.happens("%s", c.name)
-		a.release(a.ownerOrAdmin(c.user), c.consumer, nil, c)
-	}
-}
-
-// release releases the consumer of a job or of a timed claim.
-func (l *lab) release(by *person, consumer string, j *labJob, claim *timedClaim) {
-	var r *releaseRecord
-	if j != nil {
-		r = &j.releaseRecord
-	} else {
-		r = &claim.releaseRecord
-	}
-	r.released = true
-	sent := time.Now()
-	err := l.command(by, func(ctx context.Context, c *client.Client) error {
-		_, err := c.Release(ctx, consumer)
-		return err
-	})
-	l.logf("release: %v", err)
-	if err == nil && (j == nil || j.consumer == consumer) {
-		r.releasedAt = sent
-	}
-}
-
-func cancelWaiter(a *action) {
-	j := pickIf(a.Rand, a.jobs, (*labJob).waiting)
-	if j == nil {
-		return
-	}
-	a.happens("%s", j)
-	j.canceled = true
-	err := a.command(a.admin, func(ctx context.Context, c *client.Client) error {
-		queue, err := c.Queue(ctx, client.OwnerFilter{})
-		if i := slices.IndexFunc(queue.Claims, func(q wire.QueuedClaim) bool { return q.Command == j.name }); i >= 0 {
-			_, err = c.CancelWaiting(ctx, queue.Claims[i].ID)
-		}
-		return err
-	})
-	a.logf("cancellation: %v", err)
 }
 
 func killJob(a *action) {
@@ -366,7 +225,8 @@ func leftoverProgram(a *action) {
 	if a.IntN(2) == 0 {
 		a.handOverWithProgram()
 	} else if c := a.heldClaim(); c != nil {
-		a.compute(c.user, c.gpu, time.Until(c.earliestEnd)+between(a.Rand, 5*time.Second, 60*time.Second))
+		end, _ := c.ends.bounds(time.Now(), a.restoredAt)
+		a.compute(c.user, c.gpu, time.Until(end)+between(a.Rand, 5*time.Second, 60*time.Second))
 	}
 }
 
@@ -374,19 +234,17 @@ func leftoverProgram(a *action) {
 // agent can notice. By chance, that would seldom happen.
 func (a *action) handOverWithProgram() {
 	m, claims := pick(a.Rand, a.machines), &action{a.lab, a.Rand, timedClaimEvent}
-	c := claims.claimBelow(pick(a.Rand, a.people), m, m.name, 0)
+	c := claims.claim(a.newClaim(pick(a.Rand, a.people), m))
 	if !c.held() {
 		return
 	}
 	length := between(a.Rand, 20*time.Second, 40*time.Second)
-	a.steps++
-	a.spawn(func() {
-		a.compute(c.user, c.gpu, length)
-		a.steps--
-	})
+	a.background(func() { a.compute(c.user, c.gpu, length) })
 	if a.sleep(between(a.Rand, time.Second, 6*time.Second)) {
-		a.release(c.user, c.consumer, nil, c)
-		claims.claimBelow(pickIf(a.Rand, a.people, func(p *person) bool { return p != c.user }), m, c.gpu.String(), 0)
+		a.release(c.user, &c.request, c.consumer)
+		next := a.newClaim(pickIf(a.Rand, a.people, func(p *person) bool { return p != c.user }), m)
+		next.named = c.gpu
+		claims.claim(next)
 	}
 }
 
@@ -400,7 +258,7 @@ func (a *action) compute(user *person, d *device, length time.Duration) {
 	}
 }
 
-// watch follows the cluster's changes for a while. It must see them in order, and none twice.
+// watch follows the cluster's changes for a while. It must see each once and in order, and miss none.
 func watch(a *action) {
 	length := between(a.Rand, 10*time.Second, 40*time.Second)
 	a.happens("for %v", length)
@@ -409,185 +267,62 @@ func watch(a *action) {
 	s := a.newSockets(desk)
 	defer s.close()
 	c := a.connect(s, a.admin.token)
+	var last *wire.AuditRecord
+	var epoch int
+	var end error
 	a.watches++
 	a.unlocked(func() {
-		var last wire.AuditRecord
 		for e, err := range c.Watch(ctx, client.WatchOptions{}) {
-			if err != nil || e.Change == nil {
+			if end = err; e.Change == nil {
 				continue
 			}
-			if cmp.Or(cmp.Compare(e.Change.Index, last.Index), cmp.Compare(e.Change.Command, last.Command)) <= 0 {
-				a.locked(func() { a.fail(durable, "a watch got the change %+v after %+v", *e.Change, last) })
-			}
-			last = *e.Change
+			a.locked(func() {
+				if last == nil {
+					epoch = a.epoch
+				} else {
+					a.checkNextChange(epoch, last, e.Change)
+				}
+				last = e.Change
+			})
 		}
 	})
 	a.watches--
-}
-
-// setting is what an administrator has set, such as a cordon.
-type setting struct {
-	value   int64 // 0 if it is not set
-	pending int   // requests in flight
-	// certain is set if the request for value was acknowledged, and no other can have followed it.
-	certain bool
-	// sent and done are when the latest request was sent, and when the latest one returned.
-	sent, done time.Time
-}
-
-// set sends a new value of a setting.
-func (a *action) set(key string, value int64, send func(context.Context, *client.Client) (wire.Result, error)) {
-	s := a.settings[key]
-	if s == nil {
-		s = &setting{}
-		a.settings[key] = s
-	}
-	alone, sent := s.pending == 0, time.Now()
-	s.value, s.certain, s.sent = value, false, sent
-	s.pending++
-	err := a.command(a.admin, func(ctx context.Context, c *client.Client) error {
-		_, err := send(ctx, c)
-		return err
-	})
-	a.logf("%s = %d: %v", key, value, err)
-	s.pending, s.done = s.pending-1, time.Now()
-	s.certain = err == nil && alone && s.sent.Equal(sent) && s.pending == 0
-}
-
-// keep waits while a setting is in force: for d, and half of the time until the other steps are over and
-// their effects have been checked.
-func (a *action) keep(d time.Duration) {
-	if a.sleep(d); a.IntN(2) == 0 {
-		return
-	}
-	a.steps--
-	a.kept++
-	a.awaitSteps()
-	a.kept--
-	a.steps++
-}
-
-func cordonKey(provider string) string { return "cordon of " + provider }
-
-func limitKey(owner, class string) string { return class + " limit of " + owner }
-
-// cordoned runs f while a provider is cordoned.
-func (a *action) cordoned(provider string, f func()) {
-	a.set(cordonKey(provider), 1, func(ctx context.Context, c *client.Client) (wire.Result, error) {
-		return c.Cordon(ctx, provider, "repair")
-	})
-	f()
-	a.set(cordonKey(provider), 0, func(ctx context.Context, c *client.Client) (wire.Result, error) { return c.Uncordon(ctx, provider) })
-}
-
-func cordon(a *action) {
-	m, length := a.busyMachine(), between(a.Rand, 5*time.Second, 90*time.Second)
-	provider := pick(a.Rand, []string{m.name, pick(a.Rand, m.gpus).String()})
-	a.happens("%s for at least %v", provider, length)
-	a.cordoned(provider, func() { a.keep(length) })
-}
-
-func drain(a *action) {
-	m, wait := a.busyMachine(), between(a.Rand, 0, 15*time.Second)
-	a.happens("%s --wait %v", m.name, wait)
-	a.cordoned(m.name, func() {
-		a.sleep(wait)
-		var left []wire.Consumer
-		_ = a.command(a.admin, func(ctx context.Context, c *client.Client) error { // after an error, nothing is released
-			page, err := c.ConsumersOfPage(ctx, client.ConsumerFilter{Below: m.name}, 0, "")
-			left = page.Consumers
-			return err
-		})
-		for _, c := range left {
-			j, claim := a.holderOf(c)
-			a.release(a.admin, c.UUID, j, claim)
+	if last != nil && ctx.Err() != nil && epoch == a.epoch && a.reconnectedSince().Before(time.Now().Add(-atOnce)) {
+		if missed, ok := a.journal.nextChange(epoch, last); ok && time.Since(a.journal.at(position{epoch, missed.Index}).applied) > atOnce {
+			a.fail(durable, "a watch has not got the change at index %d: %v", missed.Index, end)
 		}
-		a.sleep(between(a.Rand, 0, 15*time.Second))
-	})
-}
-
-func limitAmount(a *action) {
-	p, limit := pick(a.Rand, a.people), 1+a.Int64N(2)
-	if a.IntN(2) == 0 {
-		a.limitUser(p, "PGPU", limit)
-		return
-	}
-	a.limit(p.projects[len(p.projects)-1], "PGPU", limit, (*client.Client).SetLimit, (*client.Client).RemoveLimit)
-}
-
-func limitDuration(a *action) {
-	a.limitUser(pick(a.Rand, a.people), wire.DurationClass, 20+a.Int64N(20))
-}
-
-func (a *action) limitUser(p *person, class string, limit int64) {
-	a.limit(p.name, class, limit, (*client.Client).SetUserLimit, (*client.Client).RemoveUserLimit)
-}
-
-// limit sets a limit for a while.
-func (a *action) limit(owner, class string, limit int64,
-	set func(*client.Client, context.Context, string, string, int64) (wire.Result, error),
-	remove func(*client.Client, context.Context, string, string) (wire.Result, error),
-) {
-	key, length := limitKey(owner, class), between(a.Rand, 10*time.Second, 90*time.Second)
-	a.happens("%s is %d for at least %v", key, limit, length)
-	if lowest, ok := a.tightest[key]; !ok || limit < lowest {
-		a.tightest[key] = limit
-	}
-	a.set(key, limit, func(ctx context.Context, c *client.Client) (wire.Result, error) {
-		return set(c, ctx, owner, class, limit)
-	})
-	a.keep(length)
-	a.set(key, 0, func(ctx context.Context, c *client.Client) (wire.Result, error) { return remove(c, ctx, owner, class) })
-}
-
-func setRatio(a *action) {
-	d, ratio := pick(a.Rand, a.busyMachine().gpus), 1+a.IntN(3)
-	a.happens("%d for %s", ratio, d)
-	d.ratio = max(d.ratio, ratio)
-	set := func(ratio int) {
-		a.set(ratioKey(d), int64(ratio), func(ctx context.Context, c *client.Client) (wire.Result, error) {
-			return c.PutInventories(ctx, d.String(), map[string]wire.Inventory{"PGPU": {Total: 1, MaxUnit: 1, AllocationRatio: float64(ratio)}})
-		})
-	}
-	if set(ratio); ratio > 1 && a.IntN(2) == 0 && a.sleep(between(a.Rand, 5*time.Second, 30*time.Second)) {
-		set(ratio - 1)
 	}
 }
 
-func ratioKey(d *device) string { return "ratio of " + d.String() }
-
-func apply(a *action) {
-	a.happens("the licence pool and the machines' aggregates")
-	a.logf("apply: %v", a.command(a.admin, a.applyFile))
+// checkNextChange checks that a watch has got the change that follows last.
+func (l *lab) checkNextChange(epoch int, last, got *wire.AuditRecord) {
+	want, _ := l.journal.nextChange(epoch, last)
+	if compareChanges(got, last) <= 0 || want.Index != 0 && compareChanges(got, &want) > 0 {
+		l.fail(durable, "a watch got the change %+v after %d.%d, want %d.%d", *got, last.Index, last.Command, want.Index, want.Command)
+	}
 }
 
-// writeLedger raises the ledger's total. The generation keeps a late request from lowering it.
-func (l *lab) writeLedger() {
-	l.ledgerSent++
-	total, sent := l.ledgerSent, time.Now()
-	written := false
-	_ = l.command(l.admin, func(ctx context.Context, c *client.Client) error { // only an acknowledged write counts
-		p, err := c.Provider(ctx, ledger)
-		if err != nil || p.Inventories[ledgerClass].Total >= total {
-			return err
+func compareChanges(a, b *wire.AuditRecord) int {
+	return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.Command, b.Command))
+}
+
+// nextChange returns the index and the command of the first change after last.
+func (j *journal) nextChange(epoch int, last *wire.AuditRecord) (wire.AuditRecord, bool) {
+	for _, e := range j.entries {
+		for _, command := range e.changed {
+			if next := (wire.AuditRecord{Index: e.index, Command: command}); e.epoch == epoch && compareChanges(&next, last) > 0 {
+				return next, true
+			}
 		}
-		_, err = c.PutInventories(ctx, ledger, map[string]wire.Inventory{ledgerClass: {Total: total}}, client.IfGeneration(p.Generation))
-		written = err == nil
-		return err
-	})
-	if written && sent.After(l.restoredAt) {
-		l.ledgerStored = max(l.ledgerStored, total)
 	}
+	return wire.AuditRecord{}, false
 }
 
 func backUpAndRestore(a *action) {
 	var backup bytes.Buffer
-	stored, restores, began := a.ledgerStored, a.restoredAt, time.Now()
-	if a.command(a.admin, func(ctx context.Context, c *client.Client) error { return c.Backup(ctx, &backup) }) != nil {
+	ledger, epoch, began := slices.Clone(a.ledger), a.epoch, time.Now()
+	if a.command(a.admin, func(ctx context.Context, c *client.Client) error { return c.Backup(ctx, &backup) }) != nil || a.epoch != epoch {
 		return
-	}
-	if !a.restoredAt.Equal(restores) {
-		stored = 0
 	}
 	age, downtime := between(a.Rand, 0, 30*time.Second), between(a.Rand, 0, 2*lease)
 	a.sleep(age)
@@ -598,7 +333,8 @@ func backUpAndRestore(a *action) {
 		a.restoring = true
 		defer func() { a.restoring = false }()
 		a.happens("a backup that is %v old, after %v without nodes", age, downtime)
-		a.restore(backup.Bytes(), downtime, func() { a.ledgerStored = stored })
+		a.restore(backup.Bytes(), epoch, downtime, func() { a.ledger = ledger })
+		a.awaitHealthy()
 	})
 }
 
@@ -618,7 +354,7 @@ func removeNode(a *action) {
 			return
 		}
 		n := pick(a.Rand, a.members())
-		if a.removals++; a.plan.nodes < maxNodes { // most of the clients' endpoints must stay
+		if a.plan.nodes < maxNodes { // most of the clients' endpoints must stay
 			n = a.nodes[maxNodes-1]
 		}
 		a.happens("%s", n.name)
@@ -697,20 +433,11 @@ func slowDriver(a *action) {
 	a.sleep(delay)
 }
 
-func (a *action) cutMachine(length time.Duration) {
-	m := a.busyMachine()
+func (a *action) cutMachine(m *machine, length time.Duration) {
 	a.happens("%s for %v", m.name, length)
 	defer m.unreachable.begin()()
 	defer a.cut(m.name)()
-	if a.sleep(length); time.Since(m.unreachable.began) > longestAbsence {
-		for _, j := range filter(a.jobs, func(j *labJob) bool { return j.machine == m && j.waiting() }) {
-			j.queued = time.Now().Add(reconnection)
-		}
-	}
-}
-
-func cutMachineForMinutes(a *action) {
-	a.cutMachine(pick(a.Rand, []time.Duration{70 * time.Second, 70 * time.Second, 2 * time.Minute, 9 * time.Minute}))
+	a.sleep(length)
 }
 
 func rebootMachine(a *action) {
@@ -737,12 +464,11 @@ func rebootMachine(a *action) {
 // anyNode prefers the leader.
 func (a *action) anyNode() *node { return pick(a.Rand, append(a.members(), a.leader())) }
 
-func (a *action) cutNode(length time.Duration) {
+func (a *action) cutAnyNode(length time.Duration) {
 	n := a.anyNode()
 	a.happens("%s for %v", n.name, length)
 	defer a.faults.begin()()
-	defer a.lossy.begin()()
-	defer a.cut(n.name)()
+	defer a.cutNode(n)()
 	a.sleep(length)
 }
 
@@ -768,26 +494,30 @@ func election(a *action) {
 	})
 }
 
-func (a *action) restart(all, powerCut bool) {
+// restartSome restarts one node, or all.
+func (a *action) restartSome(all, powerCut bool) {
 	a.maintain(func() {
 		nodes, length := a.members(), between(a.Rand, 0, 3*lease)
 		if !all {
 			nodes = []*node{a.anyNode()}
 		}
-		a.happens("%s for %v", nodeNames(nodes), length)
-		a.stopNodes(nodes, powerCut)
-		a.sleep(length)
-		for _, n := range nodes {
-			n.startServer(0)
-		}
+		a.restart(nodes, powerCut, length)
 	})
+}
+
+func (a *action) restart(nodes []*node, powerCut bool, length time.Duration) {
+	a.happens("%s for %v", nodeNames(nodes), length)
+	a.stopNodes(nodes, powerCut)
+	a.sleep(length)
+	for _, n := range nodes {
+		n.startServer(0)
+	}
 }
 
 func wrongClock(a *action) {
 	n, length := a.anyNode(), between(a.Rand, 5*time.Second, 40*time.Second)
 	by := pick(a.Rand, []time.Duration{-time.Hour, -20 * time.Second, 20 * time.Second, time.Hour})
 	a.happens("%s is off by %v for %v", n.name, by, length)
-	a.wrongClocks++
 	n.skew.Add(int64(by))
 	a.sleep(length)
 	n.skew.Add(-int64(by))

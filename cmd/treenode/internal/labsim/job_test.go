@@ -15,22 +15,10 @@ import (
 
 // labJob is one call of "treenode run". It implements lifecycle.Processes and lifecycle.RunDir.
 type labJob struct {
-	lab     *lab
-	name    string // its command, by which the API shows it
-	pid     int
-	user    *person
-	machine *machine
-
-	// What was asked for.
-	gpus, cpus int64
-	licence    bool
-	claim      *timedClaim // --claim
-	outer      *labJob
-	limit      time.Duration // --for
-	wait       time.Duration // negative for no limit
-	grace      time.Duration
-	length     time.Duration // how long the command works
-	fixedToken string        // $TREENODE_TOKEN; if empty, the job uses the stored login
+	request
+	pid    int
+	claim  *timedClaim   // --claim
+	length time.Duration // how long the command works
 
 	sockets *sockets
 	cancel  context.CancelFunc
@@ -39,48 +27,17 @@ type labJob struct {
 	state    lifecycle.State
 	consumer string
 	process  *process // nil unless the command runs
-	// The times at which the job was submitted, had its ticket, last entered Waiting, last got a claim,
-	// started its command, and ended.
-	submitted, queued, waitingSince, granted, started, ended time.Time
-	// passed lists the earlier waiters that still waited when the job got its claim.
-	passed []*labJob
-	// The times at which it first got a claim, and last refused one.
-	firstGranted, refusedAt time.Time
-	// reservingSince is since when the queue has had no excuse to let later jobs take its GPUs.
-	reservingSince time.Time
-	// passedFirst is a waiter that it has passed by backfill, for which it must have ended by due.
-	passedFirst *labJob
-	due         time.Time
+	// The times at which the job last got a claim, last asked the driver, started its command, got SIGTERM,
+	// sent its latest successful renewal, and sent the latest one that found its claim.
+	granted, checked, started, stopped, renewed, confirmed time.Time
+	// reported is when its agent was last seen to report it without a claim, and mayBeReported is until when the
+	// store had such a report.
+	reported, mayBeReported time.Time
 
-	// What was done to it.
-	lostPower                     bool
-	interrupted, killed, canceled bool
-	releaseRecord
-	shortenedTo time.Time // the earliest end that anybody has asked for
-	extended    bool
+	lostPower, killed bool
 }
 
-func (j *labJob) String() string { return j.name }
-
-func (j *labJob) alive() bool   { return j.ended.IsZero() }
 func (j *labJob) running() bool { return j.process != nil }
-func (j *labJob) waiting() bool {
-	return j.alive() && j.state == lifecycle.Waiting && !j.queued.IsZero() && !j.interrupted && !j.canceled
-}
-
-func (j *labJob) resources() map[string]int64 {
-	resources := map[string]int64{}
-	if j.gpus > 0 {
-		resources["PGPU"] = j.gpus
-	}
-	if j.cpus > 0 {
-		resources["VCPU"] = j.cpus
-	}
-	if j.licence {
-		resources[licenceClass] = 1
-	}
-	return resources
-}
 
 func (j *labJob) describe() string {
 	text := fmt.Sprintf("%s by %s on %s, for %v of work: %v", j.name, j.user.name, j.machine.name, j.length, j.resources())
@@ -104,7 +61,9 @@ func (l *lab) submit(j *labJob) {
 	l.lastPID++
 	j.lab, j.name, j.pid, j.submitted = l, fmt.Sprint("j", len(l.jobs)+1), l.lastPID, time.Now()
 	j.sockets, j.signal = l.newSockets(j.machine.name), make(chan struct{})
-	l.jobs = append(l.jobs, j)
+	j.job = j
+	j.sockets.renewed = func(sent time.Time) { l.locked(func() { j.recordRenewal(sent) }) }
+	l.jobs, l.byName[j.name] = append(l.jobs, j), &j.request
 	j.canceled, j.released = j.user.removing, j.user.releasing
 	if len(l.jobs)%4 == 0 {
 		j.fixedToken = j.user.token
@@ -116,7 +75,7 @@ func (l *lab) submit(j *labJob) {
 	if j.claim != nil {
 		spec.Claim = j.claim.name
 	} else {
-		spec.Request.Question = question(j.resources())
+		spec.Request.Question = j.question()
 	}
 	if j.outer != nil {
 		spec.Outer = []string{j.outer.consumer}
@@ -125,7 +84,7 @@ func (l *lab) submit(j *labJob) {
 	j.cancel = cancel
 	c := l.connectWith(j.sockets, client.WithTokenSource(j.currentToken))
 	l.tasks.Go(func() {
-		result, err := lifecycle.Run(ctx, c, spec, lifecycle.Machine{Dir: j, Driver: j.machine, Processes: j, Clock: j.machine}, j.events())
+		result, err := lifecycle.Run(ctx, c, spec, lifecycle.Machine{Dir: j, Driver: j, Processes: j, Clock: j.machine}, j.events())
 		cancel()
 		j.sockets.close()
 		l.locked(func() {
@@ -133,20 +92,12 @@ func (l *lab) submit(j *labJob) {
 				return
 			}
 			l.logf("%s has ended: code %d, %v", j, result.Code, err)
-			if j.ended = time.Now(); err != nil {
+			j.ended = time.Now()
+			if err != nil {
 				j.checkFailure(err)
 			}
 		})
 	})
-}
-
-// question returns what the command line asks for.
-func question(resources map[string]int64) wire.Question {
-	q := wire.Question{Groups: []wire.Group{{Resources: resources}}, InOne: "machine"}
-	if n := resources["PGPU"]; n > 0 {
-		q.GPUs = &wire.GPUs{Count: n}
-	}
-	return q
 }
 
 func (j *labJob) events() lifecycle.Events {
@@ -162,9 +113,7 @@ func (j *labJob) events() lifecycle.Events {
 		Entered: func(s lifecycle.State) { unlessKilled(func() { j.enter(s) }) },
 		Waiting: func(_ context.Context, _ wire.Question, w wire.Waiting) {
 			unlessKilled(func() {
-				if j.queued.IsZero() && w.Ticket != "" && w.Ticket != wire.TicketNew {
-					j.queued = time.Now()
-				}
+				j.hear(w)
 				if w.Cause != cause {
 					cause = w.Cause
 					l.logf("%s waits for: %s", j, cause)
@@ -178,16 +127,41 @@ func (j *labJob) events() lifecycle.Events {
 
 func (j *labJob) enter(s lifecycle.State) {
 	j.lab.logf("%s is %s", j, s)
-	j.state = s
-	switch s { //nolint:exhaustive // the others need no record
-	case lifecycle.Waiting:
-		if j.waitingSince = time.Now(); !j.granted.IsZero() {
-			j.refusedAt = time.Now()
+	if j.state == lifecycle.Checking && s == lifecycle.Waiting {
+		j.recordRefusal()
+	}
+	j.state, j.asking = s, s == lifecycle.Waiting
+	if s == lifecycle.Checking || s == lifecycle.Locking {
+		j.granted = time.Now()
+	}
+}
+
+func (j *labJob) recordRenewal(sent time.Time) {
+	j.renewed = later(j.renewed, sent)
+	if j.lab.journal.latest().claims[j.consumer] != nil {
+		j.confirmed = j.renewed
+	}
+}
+
+// recordRefusal records that the job has given back its latest claim.
+func (j *labJob) recordRefusal() {
+	j.refused = time.Now()
+	for s := range j.bookings[len(j.bookings)-1].amounts {
+		if d := j.lab.device(s.provider); d != nil {
+			d.refused = time.Now()
 		}
-	case lifecycle.Checking:
-		j.granted, j.passed = time.Now(), j.earlierWaiters()
-		j.firstGranted = earlier(j.firstGranted, j.granted)
-		j.checkBackfill()
+	}
+}
+
+// recordEnd records the end that the job has asked for itself. Its time counts from when it has checked its
+// GPUs. If the store has not confirmed that end, the job sends it again later.
+func (j *labJob) recordEnd() {
+	end := j.ends.add(j.limit)
+	if j.claim == nil {
+		end.sent = later(j.granted, j.checked)
+	}
+	if j.limit == 0 || j.connectedSince().Before(j.granted) {
+		end.acknowledged = time.Now()
 	}
 }
 
@@ -206,6 +180,7 @@ func (j *labJob) kill() {
 		return
 	}
 	j.killed, j.ended = true, time.Now()
+	j.asking = false
 	j.sockets.close()
 	j.interrupt()
 	j.endCommand()
@@ -247,6 +222,7 @@ func (j *labJob) Run(command job.Command, control job.Control) (job.Result, erro
 		gpus := filter(j.machine.gpus, func(d *device) bool { return slices.Contains(visible, d.uuid()) })
 		j.consumer, j.started = variable(command.Env, job.ConsumerVariable), time.Now()
 		j.process = j.machine.startProcess(j.user, gpus, j)
+		j.recordEnd()
 		l.logf("%s runs on %v", j, gpus)
 		l.counts[countStarted]++
 		j.checkStart()
@@ -254,6 +230,7 @@ func (j *labJob) Run(command job.Command, control job.Control) (job.Result, erro
 	defer l.locked(j.endCommand)
 	control.Started()
 	result, end := job.Result{Cause: job.Exited}, time.Now().Add(j.length)
+	lastCall := l.lastCall
 	for {
 		select {
 		case stop := <-control.Stops:
@@ -262,54 +239,12 @@ func (j *labJob) Run(command job.Command, control job.Control) (job.Result, erro
 				result = stop.Result
 			}
 			end = earlier(end, time.Now().Add(stop.Grace))
+		case <-lastCall:
+			lastCall, end = nil, earlier(end, time.Now().Add(time.Second+j.length%(3*time.Second)))
 		case <-time.After(time.Until(end)):
 			return result, nil
 		case <-j.signal:
 			return result, nil
 		}
 	}
-}
-
-// earlier returns the earlier of two times. The zero time means never.
-func earlier(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
-}
-
-// timedClaim is one call of "treenode claim new --for".
-type timedClaim struct {
-	name    string
-	user    *person
-	machine *machine
-	request wire.FindClaim
-	// requestID is empty if the claim waited, and so took several.
-	requestID string
-
-	// The response, which comes at acknowledged.
-	consumer           string
-	gpu                *device
-	sent, acknowledged time.Time
-	// The claim ends between these times, by all requests that may have taken effect.
-	earliestEnd, latestEnd time.Time
-	extended               bool
-	releaseRecord
-}
-
-// releaseRecord is what is known about the release of a claim by a person.
-type releaseRecord struct {
-	released   bool      // somebody has tried
-	releasedAt time.Time // when a release was sent that was then acknowledged
-}
-
-func (c *timedClaim) held() bool {
-	return c.consumer != "" && !c.released && time.Now().Before(c.earliestEnd)
 }

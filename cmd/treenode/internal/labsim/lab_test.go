@@ -3,6 +3,7 @@ package labsim
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/founding"
 	"github.com/treenode/treenode/internal/simnet"
 	"github.com/treenode/treenode/internal/usertoken"
@@ -25,9 +27,6 @@ const (
 
 	licenceClass = "CUSTOM_LICENCE"
 	licences     = 2
-	// ledger is a provider whose total only grows, so that every lost write shows.
-	ledger      = "ledger"
-	ledgerClass = "CUSTOM_ENTRY"
 
 	// desk is the host of the observer and of people's commands. It is never cut off.
 	desk = "desk"
@@ -59,82 +58,125 @@ type lab struct {
 	// spareTokens are those of the agents that send random transactions, by host.
 	spareTokens map[string]string
 
+	byName map[string]*request
+
 	cuts map[string]int // by host, the faults that cut it off
 	// faults counts the faults of nodes and of the network between them.
 	faults outage
-	// lossy counts those among them that drop traffic without resetting connections.
-	lossy outage
+	// unreachable counts those in which a node drops traffic without resetting connections, and lastNodeCut
+	// is when the latest of them began. lossy counts those in which all links are slow and lose messages.
+	unreachable, lossy outage
+	lastNodeCut        time.Time
+	leadership         leadership
+	// level is the log level of nodes that start, or 0 for the present one.
+	level      int
+	upgradedAt time.Time
 	// maintenance is held while nodes are stopped or replaced.
 	maintenance chan struct{}
 	restoredAt  time.Time // of the latest restore
+	epoch       int       // counts the restores
 	// A restore would bring back old accounts, so none changes between a backup and the end of its restore.
 	accountChanges outage
 	restoring      bool
-	// wrongClocks counts the nodes' clocks that were ever set wrong, and removals the removed nodes.
-	wrongClocks, removals int
+	// mostClocksWereWrong is set once half of the members have had a wrong clock at the same time.
+	mostClocksWereWrong bool
 
-	settings     map[string]*setting
-	tightest     map[string]int64 // by limitKey, the lowest limit that was ever requested
-	ledgerSent   int64
-	ledgerStored int64 // the highest acknowledged total
+	settings map[string]*setting
+	// ledger has the acknowledged ones of ledgerWrites writes.
+	ledger       []ledgerEntry
+	ledgerWrites int
 
 	// These count what is in flight.
 	steps, requests, watches int
 	kept                     int  // steps that wait for the others, and do not count as steps
 	begun                    bool // all steps have begun
 
+	// lastCall is closed when the faults are over, and the commands finish their work.
+	lastCall chan struct{}
+
+	journal  journal
 	observer observer
-	outcome
+
+	violation     *violation // the first one
+	trace, played []string
+	counts        counts
+	met           map[string]bool // which known faults, and which of the constants such as metLimit, have happened
 }
 
 // outcome is the result of a history.
 type outcome struct {
-	violation *violation // the first one
-	trace     []string
-	played    []string // a line for each step
-	counts    counts
-	virtual   time.Duration
+	Violation *violation
+	Trace     []string
+	Played    []string // a line for each step
+	Counts    counts
+	Virtual   time.Duration
 }
 
 // violation is a broken promise.
 type violation struct {
-	promise promise
-	check   string // the format of text, which identifies the check
-	text    string
+	Promise promise
+	Check   string // the format of Text, which identifies the check
+	Text    string
 }
-
-// outage tracks overlapping faults.
-type outage struct {
-	active       int
-	began, ended time.Time // of the latest period with faults, and of the latest fault
-}
-
-// begin records a fault, and returns the function that ends it.
-func (o *outage) begin() (end func()) {
-	if o.active++; o.active == 1 {
-		o.began = time.Now()
-	}
-	return func() { o.active, o.ended = o.active-1, time.Now() }
-}
-
-// since reports whether there was a fault at any time after t.
-func (o *outage) since(t time.Time) bool { return o.active > 0 || o.ended.After(t) }
 
 func (l *lab) logf(format string, args ...any) {
-	l.trace = append(l.trace, l.stamp(format, args...))
+	if l.violation == nil {
+		l.trace = append(l.trace, l.stamp(format, args...))
+	}
 }
 
 func (l *lab) stamp(format string, args ...any) string {
 	return fmt.Sprintf("%8.3fs ", time.Since(l.start).Seconds()) + fmt.Sprintf(format, args...)
 }
 
-// fail records a violation and ends the history.
+// fail records a violation and ends the history, unless a known fault explains it. The first argument is the
+// violation's subject.
 func (l *lab) fail(p promise, format string, args ...any) {
-	if l.ctx.Err() == nil {
-		l.violation = &violation{p, format, fmt.Sprintf(format, args...)}
-		l.logf("VIOLATION of %s: %s", p, l.violation.text)
-		l.cancel()
+	if l.ctx.Err() != nil {
+		return
 	}
+	v := &violation{Promise: p, Check: format, Text: fmt.Sprintf(format, args...)}
+	if fault := l.knownFault(v, args); fault != "" {
+		if !l.met[fault] {
+			l.logf("KNOWN FAULT, %s: %s", fault, v.Text)
+		}
+		l.met[fault] = true
+		return
+	}
+	l.logState()
+	l.logf("VIOLATION of %s: %s", p, v.Text)
+	l.violation = v
+	l.cancel()
+}
+
+// logState adds the latest state, and the queue of the latest sample, to the trace.
+func (l *lab) logState() {
+	e := l.journal.latest()
+	l.logf("state at index %d: %v, scores %v", e.index, e.settings, e.scores)
+	for _, s := range filter(e.stocks, func(s stock) bool { return s.class == gpuClass && !s.inService() }) {
+		l.logf("state: out of service: %+v", s)
+	}
+	for _, id := range slices.Sorted(maps.Keys(e.claims)) {
+		if c := e.claims[id]; l.requestNamed(c.label) != nil {
+			l.logf("state: %s of %s in %s has %v, ends in %v", c.label, c.user, c.project, c.amounts, max(0, time.Until(l.realTime(c.end))).Round(time.Millisecond))
+		}
+	}
+	for _, q := range l.observer.status.Queue.Claims {
+		r := l.queuedRequest(q)
+		l.logf("state: %s of %s in %s waits for %s: %v on %s, --for %v --grace %v, reserves %q", r, q.User, q.Project, q.Reason, q.Resources, q.Below, r.limit, r.grace, q.Machine)
+	}
+}
+
+func subjectOf(args []any) string {
+	if len(args) == 0 {
+		return ""
+	}
+	return fmt.Sprint(args[0])
+}
+
+// realTime converts a time of the cluster.
+func (l *lab) realTime(t tree.Time) time.Time {
+	return time.UnixMicro(int64(t)).Add(-l.leadership.offset)
 }
 
 // spawn runs f in a goroutine that holds l.mu.
@@ -186,6 +228,8 @@ func (l *lab) cut(host string) (heal func()) {
 type sockets struct {
 	network *simnet.Network
 	host    string
+	// renewed, if not nil, is called after each successful renewal of a lease, with the time of its request.
+	renewed func(sent time.Time)
 
 	mu     sync.Mutex
 	conns  []net.Conn
@@ -243,7 +287,7 @@ func (l *lab) connectWith(s *sockets, token client.Option, nodes ...*node) *clie
 		endpoints = append(endpoints, n.apiAddr())
 	}
 	transport := &http.Transport{DialContext: s.dial, DisableCompression: true, MaxIdleConnsPerHost: 8}
-	c, err := client.New(endpoints, client.WithHTTPClient(&http.Client{Transport: taggingTransport{transport}}), client.WithBatching(true),
+	c, err := client.New(endpoints, client.WithHTTPClient(&http.Client{Transport: taggingTransport{transport, s.renewed}}), client.WithBatching(true),
 		token, client.WithTokenOverHTTP())
 	must(err)
 	return c
@@ -271,8 +315,15 @@ func must(err error) {
 func play(p plan, dir string) outcome {
 	l := &lab{
 		plan: p, dir: dir, start: time.Now(), network: simnet.New(p.seed), cuts: map[string]int{}, maintenance: make(chan struct{}, 1),
-		settings: map[string]*setting{}, tightest: map[string]int64{}, outcome: outcome{counts: counts{}},
+		settings: map[string]*setting{}, byName: map[string]*request{}, lastCall: make(chan struct{}), counts: counts{}, met: map[string]bool{},
+		journal: journal{
+			entries: []*entry{{books: &books{}}}, byIndex: map[position]*entry{}, bookings: map[string]*booking{}, released: map[string]time.Time{},
+		},
 	}
+	if p.upgrades {
+		l.level = previousLevel
+	}
+	var virtual time.Duration
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.locked(func() {
 		l.build()
@@ -284,7 +335,7 @@ func play(p plan, dir string) outcome {
 			}
 		}
 		l.finish()
-		l.virtual = time.Since(l.start)
+		virtual = time.Since(l.start)
 		l.cancel()
 		for _, m := range l.machines {
 			m.powerOff()
@@ -293,7 +344,12 @@ func play(p plan, dir string) outcome {
 	l.tasks.Wait()
 	l.locked(func() { l.stopNodes(l.nodes, true) })
 	time.Sleep(3 * time.Minute) // for timeouts; synctest fails if goroutines remain
-	return l.outcome
+	for what, met := range l.met {
+		if met {
+			l.counts[what]++
+		}
+	}
+	return outcome{l.violation, l.trace, l.played, l.counts, virtual}
 }
 
 // build starts the nodes and the machines, and creates the licence pool.
@@ -311,7 +367,11 @@ func (l *lab) build() {
 	l.spareTokens = map[string]string{spareHost: usertoken.New(), neighbourHost: usertoken.New()}
 	credentials = append(credentials, founding.Agent(spareHost, l.spareTokens[spareHost]), founding.Agent(neighbourHost, l.spareTokens[neighbourHost]))
 	for i := range l.plan.machines {
-		m := newMachine(l, fmt.Sprint("m", i+1), 1+r.IntN(2), r.IntN(6) > 0)
+		gpus := 1 + r.IntN(2)
+		if i == l.plan.machines-1 { // see sceneMachine
+			gpus = 2 + r.IntN(3)
+		}
+		m := newMachine(l, fmt.Sprint("m", i+1), gpus, r.IntN(6) > 0)
 		l.machines, credentials = append(l.machines, m), append(credentials, founding.Agent(m.name, m.token))
 		l.logf("%s: %d GPUs, locks: %t", m.name, len(m.gpus), m.locks)
 	}
@@ -322,6 +382,7 @@ func (l *lab) build() {
 	for _, n := range l.members() {
 		n.startServer(l.plan.nodes)
 	}
+	l.spawn(l.watchLeader)
 	l.awaitHealthy()
 	for _, m := range l.machines {
 		m.boot()
@@ -336,14 +397,9 @@ func (l *lab) build() {
 	}
 }
 
-// createPools creates the ledger, and the licence pool that all machines share.
+// createPools creates the licence pool that all machines share, and the providers for random transactions.
 func (l *lab) createPools(ctx context.Context, c *client.Client) error {
-	for _, class := range []string{licenceClass, ledgerClass} {
-		if _, err := c.CreateResourceClass(ctx, class); err != nil {
-			return err
-		}
-	}
-	if _, err := c.Populate(ctx, wire.PopulateProvider{Name: ledger}); err != nil {
+	if _, err := c.CreateResourceClass(ctx, licenceClass); err != nil {
 		return err
 	}
 	if err := createTargets(ctx, c); err != nil {
@@ -356,7 +412,7 @@ func (l *lab) createPools(ctx context.Context, c *client.Client) error {
 func (l *lab) applyFile(ctx context.Context, c *client.Client) error {
 	aggregates := []string{"7c1f0a52-90d4-4c43-8a65-1d7c0b7b9e01"}
 	_, err := c.Populate(ctx, wire.PopulateProvider{
-		Name: "licences", Inventories: map[string]wire.Inventory{licenceClass: {Total: licences}},
+		Name: licencePool.root, Inventories: map[string]wire.Inventory{licenceClass: {Total: licences}},
 		Traits: []string{"MISC_SHARES_VIA_AGGREGATE"}, Aggregates: aggregates,
 	})
 	for _, m := range l.machines {
@@ -394,14 +450,29 @@ func (l *lab) finish() {
 	for l.awaitSteps(); l.steps+l.kept > 0 && l.ctx.Err() == nil; {
 		l.awaitSteps()
 	}
-	l.logf("everybody stops working")
-	for _, j := range l.jobs {
-		j.interrupt()
-	}
-	for _, m := range l.machines {
-		m.processes = filter(m.processes, func(p *process) bool { return p.job != nil })
-	}
+	l.clearSettings()
+	l.logf("the faults are over, and the commands finish their work")
+	close(l.lastCall)
+	l.awaitJobs()
 	l.awaitAgreement()
 	l.checkHours()
 	l.checkAudit()
+}
+
+// awaitJobs waits until every job has ended by itself. Nothing in the lab then lasts longer than a timed claim
+// with its extra time, so some job must start or end within that time.
+func (l *lab) awaitJobs() {
+	const maxIdle = maxExtraTime + 2*time.Minute
+	for lastStep := time.Now(); l.sleep(time.Second); {
+		alive := filter(l.jobs, (*labJob).alive)
+		if len(alive) == 0 {
+			return
+		}
+		for _, j := range l.jobs {
+			lastStep = later(lastStep, later(j.started, j.ended))
+		}
+		if time.Since(lastStep) > maxIdle {
+			l.fail(served, "%s is still %s, although the faults are over and no job has started or ended for %v", alive[0], alive[0].state, maxIdle)
+		}
+	}
 }

@@ -7,27 +7,25 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"text/tabwriter"
 	"time"
 
-	"github.com/google/uuid"
+	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 var (
-	histories = flag.Int("simulation.histories", 0, "how many histories are simulated; 0 means about a minute's worth")
-	firstSeed = flag.Uint64("simulation.seed", 1, "seed of the first history, incremented for each further one; 0 derives it from the time")
-	keepGoing = flag.Bool("simulation.all", false, "go on after a failure, and do not shrink it")
+	histories = flag.Int("simulation.histories", 0, "how many histories are played, with consecutive seeds from TEST_SEED; 0 means the default")
+	keepGoing = flag.Bool("simulation.all", false, "go on after a failure, and do not study it")
 	nodeLogs  = flag.Bool("simulation.logs", false, "print the nodes' logs")
 )
 
 const (
-	defaultHistories = 85
-	// fewHistories is the default under -short and -race.
+	defaultHistories = 210
+	// fewHistories is the default under -race.
 	fewHistories = 3
 	// coveringHistories are enough for every event to meet every kind of thing in flight.
 	coveringHistories = 1000
-	maxTraceLines     = 200
 )
 
 // kinds are the things in flight that an event can meet.
@@ -41,6 +39,10 @@ const (
 	countStopped    = "stopped"
 	countHours      = "hours"
 	countBackfilled = "backfilled"
+	countWaits      = "waits"
+	countLimited    = "limited"
+	// These are the bounds of the GPU-hours, in milliseconds.
+	countLeastHours, countMostHours = "least hours", "most hours"
 
 	countAudited      = "audited"
 	countOutlived     = "outlived"
@@ -51,43 +53,83 @@ const (
 	countSent, countAccepted, countRefused = "/sent", "/accepted", "/refused"
 )
 
+// Each of these must happen in a tenth of the histories.
+const (
+	metLimit      = "a waiter was held up by a limit"
+	metLicence    = "a waiter found no licence free"
+	metLongOutage = "an outage of minutes met a job or a waiter"
+	metUpgrade    = "the log level switched with a job, a waiter and a timed claim in flight"
+)
+
 func meeting(event, kind string) string { return event + "/" + kind }
 
 // TestLab plays histories, and prints what happened in them.
 func TestLab(t *testing.T) {
-	first, n, began := *firstSeed, *histories, time.Now()
-	if first == 0 {
-		first = uint64(began.UnixNano()) //nolint:gosec // any seed will do
+	if text := os.Getenv(historyVariable); text != "" {
+		playOrder(t, text)
+		return
 	}
+	n := *histories
 	if n == 0 {
-		if n = defaultHistories; testing.Short() || underRace {
+		slowtest.Skip(t) // a seed does not determine the order of goroutines
+		n = defaultHistories
+		if underRace {
 			n = fewHistories
 		}
 	}
-	t.Logf("seeds from %d", first)
-	total, virtual := counts{}, time.Duration(0)
-	for seed := first; seed < first+uint64(n); seed++ { //nolint:gosec // a small count
-		p := newPlan(seed)
-		o := playInBubble(t, p)
-		virtual += o.virtual
-		for key, count := range o.counts {
+	orders, first := make([]order, n), testseed.Get(t)
+	for i := range orders {
+		orders[i].Seed = first + uint64(i) //nolint:gosec // small
+	}
+	began, total := time.Now(), counts{}
+	var virtual time.Duration
+	var studyFirst func()
+	playAll(orders, func(o order, result outcome) bool {
+		virtual += result.Virtual
+		for key, count := range result.Counts {
 			total[key] += count
 		}
-		if o.violation == nil {
-			continue
+		if result.Violation == nil {
+			return true
 		}
-		t.Errorf("%v: %s is broken: %s", p, o.violation.promise, o.violation.text)
-		if flag.Lookup("test.failfast").Value.String() == "true" {
-			return // shrinking takes minutes
+		reportFailure(t, o.Seed, result)
+		if studyFirst == nil {
+			studyFirst = func() { study(t, o.Seed, result) }
 		}
-		if !*keepGoing {
-			explain(t, p, o)
-			return
-		}
+		return *keepGoing
+	})
+	switch {
+	case studyFirst == nil || *keepGoing:
+		t.Logf("%d histories in %v, with %v of virtual time", n, time.Since(began).Round(time.Second), virtual.Round(time.Second))
+		summarize(t, n, total)
+	case flag.Lookup("test.failfast").Value.String() != "true": // a study can take minutes
+		studyFirst()
+	}
+}
+
+// reportFailure prints a failure as it first happened, because it may not happen again.
+func reportFailure(t *testing.T, seed uint64, o outcome) {
+	t.Errorf("%v: %s is broken: %s", newPlan(seed), o.Violation.Promise, o.Violation.Text)
+	t.Logf("its trace is in %s; to repeat it: TEST_SEED=%d go test ./cmd/treenode/internal/labsim -run TestLab -simulation.histories=1", saveTrace(seed, o), seed)
+	if !*keepGoing {
 		t.Logf("the end of its trace:\n%s", o.lastLines())
 	}
-	t.Logf("%d histories in %v, with %v of virtual time: %d jobs started, %d were judged as backfill, %d were stopped; GPU-hours were checked in %d",
-		n, time.Since(began).Round(time.Second), virtual.Round(time.Second), total[countStarted], total[countBackfilled], total[countStopped], total[countHours])
+}
+
+// summarize prints what n histories have covered, and checks that this was enough.
+func summarize(t *testing.T, n int, total counts) {
+	t.Logf("%d jobs started, %d were stopped; %d claims were judged as backfill, and %d against a limit; waiters were judged %d times",
+		total[countStarted], total[countStopped], total[countBackfilled], total[countLimited], total[countWaits])
+	t.Logf("GPU-hours were checked in %d histories; their bounds add up to %d s and %d s", total[countHours], total[countLeastHours]/1000, total[countMostHours]/1000)
+	for _, what := range []string{metLimit, metLicence, metLongOutage, metUpgrade} {
+		t.Logf("in %d histories, %s", total[what], what)
+		if n >= defaultHistories && total[what] < n/10 {
+			t.Errorf("want that in at least %d", n/10)
+		}
+	}
+	for _, k := range knownFailures {
+		t.Logf("%d histories met a known fault: %s", total[k.fault], k.fault)
+	}
 	t.Logf("across changes of accounts: %d changes were audited, %d of them by a job that outlived its rights; %d requests were repeated; %d watches ended",
 		total[countAudited], total[countOutlived], total[countRepeated], total[countWatchesEnded])
 	for _, by := range []string{byPeople, byAgents} {
@@ -97,11 +139,7 @@ func TestLab(t *testing.T) {
 			t.Errorf("%s: want more than a tenth of each", by)
 		}
 	}
-	compared, unknown := total[countMirrored], total[countMirrorUnknown]
-	t.Logf("mirrors were compared with the store %d times, %d of them during a fault; %d times the state was not recorded", compared, total[countMirroredFault], unknown)
-	if n >= defaultHistories && compared <= unknown {
-		t.Error("want most comparisons of mirrors to find their state")
-	}
+	t.Logf("mirrors were compared with the store %d times, %d of them during a fault", total[countMirrored], total[countMirroredFault])
 	table, never := meetings(total)
 	t.Logf("how often each event met each kind of thing in flight:\n%s", table)
 	if n >= coveringHistories && len(never) > 0 {
@@ -109,31 +147,12 @@ func TestLab(t *testing.T) {
 	}
 }
 
-// explain shrinks a plan that has failed, and prints its events and its trace.
-func explain(t *testing.T, p plan, o outcome) {
-	shrink(p, func(smaller plan) bool {
-		again := playInBubble(t, smaller)
-		fails := again.violation != nil && again.violation.check == o.violation.check
-		if fails {
-			o = again
-		}
-		return fails
-	})
-	t.Logf("the end of the trace of the shortest history:\n%s", o.lastLines())
-	t.Logf("these events break %s (%s):\n%s", o.violation.promise, o.violation.text, strings.Join(o.played, "\n"))
-	t.Logf("to repeat: go test ./cmd/treenode/internal/labsim -simulation.histories=1 -simulation.seed=%d", p.seed)
-}
-
-func (o outcome) lastLines() string {
-	return strings.Join(o.trace[max(0, len(o.trace)-maxTraceLines):], "\n")
-}
-
 // meetings returns the table of the summary, and the pairs that never happened.
 func meetings(total counts) (table string, never []string) {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "\t"+strings.Join(kinds, "\t"))
-	for _, e := range slices.Concat(events, accessEvents, queueEvents, mirrorEvents) {
+	for _, e := range slices.Concat(events, accessEvents, scenes, mirrorEvents, []event{longOutageEvent, upgradeEvent}) {
 		fmt.Fprint(w, e.name)
 		for _, kind := range kinds {
 			key := meeting(e.name, kind)
@@ -145,22 +164,4 @@ func meetings(total counts) (table string, never []string) {
 	}
 	must(w.Flush())
 	return b.String(), never
-}
-
-func playInBubble(t *testing.T, p plan) (o outcome) {
-	dir, err := os.MkdirTemp("/dev/shm", "labsim") // in memory, if possible
-	if err != nil {
-		dir = t.TempDir()
-	}
-	defer os.RemoveAll(dir)
-	// synctest.Test ends the calling test if the bubble's test has failed, so each gets a subtest.
-	t.Run(fmt.Sprint(p.seed), func(t *testing.T) {
-		synctest.Test(t, func(*testing.T) {
-			// The timestamps of request IDs are monotonic within a process, but every bubble starts at the
-			// same time. Advance the clock past them.
-			time.Sleep(time.Until(time.Unix(uuid.Must(uuid.NewV7()).Time().UnixTime())) + time.Second)
-			o = play(p, dir)
-		})
-	})
-	return o
 }

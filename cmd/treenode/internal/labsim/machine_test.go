@@ -52,12 +52,23 @@ type device struct {
 	index   int
 	// broken and missing count the faults of each kind.
 	broken, missing outage
-	ratio           int // the highest allocation ratio that was ever requested
+	refused         time.Time // when a job last gave it back
 }
 
 func (d *device) address() string { return fmt.Sprintf("0000:%02d:00.0", 10+d.index) }
 func (d *device) uuid() string    { return fmt.Sprintf("GPU-%s-%d", d.machine.name, d.index) }
 func (d *device) works() bool     { return d.broken.active+d.missing.active == 0 }
+
+// faultSince returns since when the device has not worked, or the present if it works.
+func (d *device) faultSince() time.Time {
+	since := time.Now()
+	for _, fault := range []*outage{&d.broken, &d.missing} {
+		if fault.active > 0 {
+			since = earlier(since, fault.began)
+		}
+	}
+	return since
+}
 
 // String returns the name of the device's provider.
 func (d *device) String() string {
@@ -77,7 +88,7 @@ type process struct {
 func newMachine(l *lab, name string, gpus int, locks bool) *machine {
 	m := &machine{lab: l, name: name, token: usertoken.New(), locks: locks, driverDelay: driverTime}
 	for i := range gpus {
-		m.gpus = append(m.gpus, &device{machine: m, index: i, ratio: 1})
+		m.gpus = append(m.gpus, &device{machine: m, index: i})
 	}
 	return m
 }
@@ -186,7 +197,9 @@ func (m *machine) Sample(ctx context.Context) (*hardware.Machine, error) {
 }
 
 // Check implements lifecycle.Driver.
-func (m *machine) Check(ctx context.Context, gpus []gpuenv.GPU) ([]gpuenv.GPU, error) {
+func (j *labJob) Check(ctx context.Context, gpus []gpuenv.GPU) ([]gpuenv.GPU, error) {
+	m := j.machine
+	defer m.lab.locked(func() { j.checked = time.Now() })
 	gpus = slices.Clone(gpus)
 	return gpus, m.callDriver(ctx, func() {
 		for i := range gpus {

@@ -10,13 +10,12 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // This file checks that a client.Mirror equals the store's state at the mirror's index. The states come
-// straight from the nodes' memory, so the check goes on during faults.
+// from the journal, so the check goes on during faults.
 
 // mirrorEvents have a random stream of their own.
 var mirrorEvents = []event{{"mirrors", 1, 1, runMirrors}}
@@ -24,7 +23,6 @@ var mirrorEvents = []event{{"mirrors", 1, 1, runMirrors}}
 const (
 	countMirrored      = "mirror compared"
 	countMirroredFault = "mirror compared during a fault"
-	countMirrorUnknown = "mirror at an index that was not recorded"
 
 	// The drawers have seats, and move between the cabinets.
 	cabinet, otherCabinet = "cabinet", "cabinet_2"
@@ -37,17 +35,10 @@ func (p *plan) addMirrorStep() {
 	}
 }
 
-// position identifies a state, also across a restore.
-type position struct {
-	cluster string
-	index   uint64
-}
-
 // mirrorCheck is one occurrence of the event.
 type mirrorCheck struct {
 	*action
-	until  context.Context
-	states map[position]*tree.State
+	until context.Context
 }
 
 func runMirrors(a *action) {
@@ -55,10 +46,7 @@ func runMirrors(a *action) {
 	a.happens("for %v", length)
 	ctx, cancel := context.WithTimeout(a.ctx, length)
 	defer cancel()
-	k := &mirrorCheck{a, ctx, map[position]*tree.State{}}
-	for _, n := range a.nodes {
-		a.spawn(func() { k.record(n) })
-	}
+	k := &mirrorCheck{a, ctx}
 	seatsOf := map[string]wire.Inventory{seatClass: {Total: 1000}}
 	k.send(wire.Op{Populate: &wire.Populate{Providers: []wire.PopulateProvider{
 		{Name: cabinet, Inventories: seatsOf}, {Name: otherCabinet},
@@ -105,38 +93,16 @@ func (k *mirrorCheck) randomChange(id string) []wire.Op {
 	return pick(k.Rand, [][]wire.Op{{claim}, {claim, hold}, {hold}, {move}, {move}, {name}, {releaseOp(id)}})
 }
 
-// record keeps each state that a node shows.
-func (k *mirrorCheck) record(n *node) {
-	for k.until.Err() == nil {
-		var changed <-chan struct{}
-		if n.server != nil && n.server.Node() != nil {
-			running := n.server.Node()
-			if view, err := running.Read(k.until, cluster.Stale, 0); err == nil {
-				k.states[position{running.Status().ClusterID, view.Index}] = view.Tree
-				if page, err := running.Changes(view.Index); err == nil {
-					changed = page.More
-				}
-			}
-		}
-		k.unlocked(func() {
-			select {
-			case <-changed:
-			case <-time.After(time.Second):
-			case <-k.until.Done():
-			}
-		})
-	}
-}
-
 // follow runs a mirror until the event is over or the cluster is replaced. It compares the mirror after each
 // change that a handler hears of, and every second.
 func (k *mirrorCheck) follow(o client.MirrorOptions) {
 	s := k.newSockets(desk)
 	defer s.close()
 	c := k.connect(s, k.admin.token)
-	var info wire.Cluster
 	var err error
-	if k.unlocked(func() { info, err = c.Cluster(k.until) }); err != nil {
+	epoch := k.epoch
+	k.unlocked(func() { _, err = c.Cluster(k.until) }) // from now on, the client stays with this cluster
+	if err != nil || k.epoch != epoch {
 		return
 	}
 	var m *client.Mirror
@@ -145,7 +111,7 @@ func (k *mirrorCheck) follow(o client.MirrorOptions) {
 		if m.Index() != compared {
 			got := m.Snapshot()
 			compared = got.Index
-			k.compareMirror(o, got, k.states[position{info.ClusterID, got.Index}])
+			k.compareMirror(o, got, k.journal.at(position{epoch, got.Index}).state)
 		}
 	}
 	if o.Providers {
@@ -167,10 +133,6 @@ func (k *mirrorCheck) follow(o client.MirrorOptions) {
 }
 
 func (k *mirrorCheck) compareMirror(o client.MirrorOptions, mirror client.MirrorSnapshot, state *tree.State) {
-	if state == nil {
-		k.counts[countMirrorUnknown]++
-		return
-	}
 	if k.counts[countMirrored]++; k.faults.active > 0 {
 		k.counts[countMirroredFault]++
 	}

@@ -15,14 +15,17 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/archive"
-	"github.com/treenode/treenode/cluster/logstore"
+	"github.com/treenode/treenode/cluster/feed"
 	"github.com/treenode/treenode/cluster/offline"
 	"github.com/treenode/treenode/cmd/treenode/internal/server"
+	"github.com/treenode/treenode/fsm"
 )
 
 const (
 	maxNodes     = 3
 	foundingFile = "founding.json"
+	// previousLevel is the log level from which a history with an upgrade starts.
+	previousLevel = 8
 	// recoveryTime limits the wait for a cluster that has no fault.
 	recoveryTime = 90 * time.Second
 )
@@ -45,6 +48,24 @@ func (n *node) dataDir() string  { return filepath.Join(n.lab.dir, n.name) }
 
 func (l *lab) members() []*node { return filter(l.nodes, func(n *node) bool { return n.member }) }
 
+// running returns the node of the server, or nil while there is none.
+func (n *node) running() *cluster.Node {
+	if n.server == nil {
+		return nil
+	}
+	return n.server.Node()
+}
+
+// cutNode cuts a node off, and returns the function that ends this.
+func (l *lab) cutNode(n *node) (heal func()) {
+	l.lastNodeCut = time.Now()
+	end, reconnect := l.unreachable.begin(), l.cut(n.name)
+	return func() {
+		reconnect()
+		end()
+	}
+}
+
 // startServer starts the server. expect is the size of a new cluster, or 0.
 func (n *node) startServer(expect int) {
 	l := n.lab
@@ -59,15 +80,17 @@ func (n *node) startServer(expect int) {
 	if *nodeLogs {
 		logger = hclog.New(&hclog.LoggerOptions{Name: n.name, TimeFn: func() time.Time { return time.Time{}.Add(time.Since(l.start)) }, TimeFormat: "04:05.000"})
 	}
+	epoch := l.epoch
 	config := server.Config{
 		NodeID: n.name, DataDir: n.dataDir(), AuditDir: n.dataDir() + "-audit", Listen: n.apiAddr(), PeerListen: n.peerAddr(),
 		BootstrapExpect: expect, Join: join, Insecure: true, Authenticated: true, Logger: logger, Version: "simulated",
 		StoredUsers:    &server.StoredUsers{FoundingFile: filepath.Join(l.dir, foundingFile)},
 		RequestTimeout: cluster.DefaultTiming().Request, DiskReserve: 1, SnapshotThreshold: 32, FairQueue: l.fair,
-		RaftLog:            string(logstore.EngineBolt), // the default engine allocates 32 MiB at each start
-		CheckpointInterval: -1,                          // a checkpoint holds a mutex across calls
+		EntryLevel:         l.level,
+		CheckpointInterval: -1, // a checkpoint holds a mutex across calls
 		Simulated: &server.Simulated{ListenAPI: l.network.Listen, ListenPeer: l.network.ListenPeer, Adjust: func(c *cluster.Config) {
 			c.Timing = timing
+			c.EntryHook = func(e feed.Entry, v *fsm.View) { l.locked(func() { l.record(n, epoch, e, v) }) }
 			c.Clock = func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) }
 			c.LookUpHost = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil }
 		}},
@@ -85,9 +108,8 @@ func (l *lab) stopNodes(nodes []*node, powerCut bool) {
 	patience := 5 * time.Second
 	if powerCut {
 		patience = 0
-		defer l.lossy.begin()()
 		for _, n := range nodes {
-			defer l.cut(n.name)()
+			defer l.cutNode(n)()
 		}
 	}
 	for _, n := range nodes {
@@ -159,26 +181,16 @@ func (l *lab) awaitHealthy() {
 	}
 }
 
-// timeIsRight reports whether the cluster's time has kept pace with the real one. It follows the clocks
-// of the majority.
-func (l *lab) timeIsRight() bool {
-	return l.wrongClocks == 0 || l.wrongClocks == 1 && l.plan.nodes == maxNodes && l.removals == 0 && l.restoredAt.IsZero()
-}
-
 // leader returns the node that leads, or else the first.
 func (l *lab) leader() *node {
-	for _, n := range l.members() {
-		if n.server != nil {
-			if running := n.server.Node(); running != nil && running.Status().State == "leader" {
-				return n
-			}
-		}
+	if n := l.leadership.node; n != nil && n.member {
+		return n
 	}
 	return l.members()[0]
 }
 
-// restore follows docs/backup.md. It calls rolledBack before the new cluster starts.
-func (l *lab) restore(backup []byte, downtime time.Duration, rolledBack func()) {
+// restore follows docs/backup.md, with a backup from the given epoch. It calls rolledBack before the new cluster starts.
+func (l *lab) restore(backup []byte, epoch int, downtime time.Duration, rolledBack func()) {
 	members := l.members()
 	l.stopNodes(members, false)
 	l.sleep(downtime)
@@ -188,7 +200,7 @@ func (l *lab) restore(backup []byte, downtime time.Duration, rolledBack func()) 
 	content, view, err := archive.Read(bytes.NewReader(backup))
 	if first := members[0]; err == nil {
 		_, err = offline.Restore(offline.Restoration{
-			DataDir: first.dataDir(), NodeID: first.name, Advertise: first.peerAddr(), RaftLog: logstore.EngineBolt,
+			DataDir: first.dataDir(), NodeID: first.name, Advertise: first.peerAddr(),
 			View: view, Term: content.Term, Raise: offline.RaiseSince(content.Time, time.Now()),
 		})
 	}
@@ -197,6 +209,8 @@ func (l *lab) restore(backup []byte, downtime time.Duration, rolledBack func()) 
 		return
 	}
 	l.restoredAt = time.Now()
+	l.epoch++
+	l.rollBack(position{epoch, view.Index})
 	rolledBack()
 	for _, n := range members {
 		n.startServer(0)

@@ -1,9 +1,9 @@
 package labsim
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -19,12 +19,8 @@ const (
 	sampleInterval = time.Second
 	// settingsEvery is how many samples share one reading of the limits and the ledger.
 	settingsEvery = 4
-	// brief is how long a difference may last that only a request in flight explains.
-	brief = 3 * time.Second
-	// twoHeartbeats is how long the API may lag behind a reachable machine.
-	twoHeartbeats = 2*(heartbeat+driverTime) + sampleInterval
-	// silence is how long a host stays out of service after its agent is back.
-	silence = time.Minute
+	// maxElection limits the time without a sample while a majority is up, on a network without losses.
+	maxElection = 30 * time.Second
 )
 
 // observer is the state of the comparisons.
@@ -32,22 +28,25 @@ type observer struct {
 	sample
 	samples int
 	lastAt  time.Time // when the latest sample was taken
-	// differences has, by description, when each difference was first seen. seen has those of the
-	// latest sample.
-	differences map[string]time.Time
-	seen        map[string]bool
-	// worked has, by user, the GPU time that must appear in the GPU-hours.
-	worked map[string]time.Duration
+	// differences has when each difference was first seen. seen has those of the latest sample.
+	differences map[difference]time.Time
+	seen        map[difference]bool
 }
+
+// difference identifies a check and its subject. It stays the same while the details change.
+type difference struct{ format, subject string }
 
 // sample is one reading of the API.
 type sample struct {
 	status    wire.Status
 	consumers []wire.Consumer
 	unclaimed []wire.Unclaimed
-	// limits, by limitKey, and ledger are read less often. limits is nil if they were not.
-	limits map[string]int64
-	ledger int64
+	// entry has the state that status shows.
+	entry *entry
+	// These are read less often. traits is nil if they were not.
+	limits     []wire.Limit
+	userLimits []wire.UserLimit
+	traits     []string
 }
 
 func (s *sample) read(ctx context.Context, c *client.Client, settings bool) (err error) {
@@ -56,64 +55,85 @@ func (s *sample) read(ctx context.Context, c *client.Client, settings bool) (err
 	if s.status, err = c.Status(ctx, client.StatusFilter{}); err != nil {
 		return err
 	}
+	if s.status.LeaderError != "" {
+		return errors.New(s.status.LeaderError)
+	}
 	ctx = client.WithConsistency(ctx, wire.Session)
 	if s.unclaimed, err = c.ListUnclaimed(ctx, ""); err != nil {
 		return err
 	}
 	page, err := c.ConsumersPage(ctx, 0, "")
-	if s.consumers = slices.DeleteFunc(page.Consumers, isSeat); err != nil || !settings {
+	s.consumers = slices.DeleteFunc(page.Consumers, isSeat)
+	if err != nil || !settings {
 		return err
 	}
-	s.limits = map[string]int64{}
 	for limit, err := range c.Limits(ctx, "") {
 		if err != nil {
 			return err
 		}
-		s.limits[limitKey(limit.Project, limit.ResourceClass)] = limit.Limit
+		s.limits = append(s.limits, limit)
 	}
-	userLimits, userErr := c.UserLimits(ctx, "")
-	for _, limit := range userLimits {
-		if !limit.Default || limit.User == wire.EveryUser {
-			s.limits[limitKey(limit.User, limit.ResourceClass)] = limit.Limit
-		}
+	if s.userLimits, err = c.UserLimits(ctx, ""); err != nil {
+		return err
 	}
-	p, err := c.Provider(ctx, ledger)
-	s.ledger = p.Inventories[ledgerClass].Total
-	return errors.Join(userErr, err)
+	s.traits, err = c.Traits(ctx)
+	return err
 }
 
-// observe takes samples while the nodes have no fault, until the history ends.
+// observe takes a sample from the leader every second, until the history ends.
 func (l *lab) observe() {
-	o, s := &l.observer, l.newSockets(desk)
-	defer s.close()
-	o.differences, o.worked = map[string]time.Time{}, map[string]time.Duration{}
-	c := l.connect(s, l.admin.token)
-	for l.sleep(sampleInterval) {
-		var next sample
-		var err error
-		start, stored := time.Now(), l.ledgerStored
-		if l.faults.active == 0 {
-			l.unlocked(func() { err = next.read(l.ctx, c, o.samples%settingsEvery == 0) })
+	o := &l.observer
+	o.differences = map[difference]time.Time{}
+	s := l.newSockets(desk)
+	defer func() { s.close() }()
+	var c *client.Client
+	var from *node
+	for expected := time.Now(); l.sleep(sampleInterval); {
+		l.findLeader()
+		if !l.hasMajority() || l.lossy.active > 0 {
+			expected = time.Now()
 		}
-		if l.faults.since(o.lastAt) {
-			clear(o.differences)
+		if time.Since(expected) > maxElection {
+			l.fail(durable, "a majority is up, but the cluster has not responded for %v", maxElection)
 		}
-		switch {
-		case l.faults.since(start):
-		case err != nil && time.Since(later(later(o.lastAt, l.start), l.faults.ended)) > recoveryTime:
-			l.fail(durable, "the cluster has not responded for %v: %v", recoveryTime, err)
-		case err != nil:
+		leader := l.leadership.node
+		if leader == nil {
+			continue
+		}
+		if leader != from {
+			s.close()
+			s = l.newSockets(desk)
+			c, from = l.connect(s, l.admin.token, leader), leader
+		}
+		if err := l.takeSample(c); err != nil {
 			l.logf("observer: %v", err)
-			c = l.connect(s, l.admin.token) // the cluster may have been replaced
-		default:
-			if next.limits != nil && next.ledger < stored {
-				l.fail(durable, "the ledger's total is %d, although %d was acknowledged", next.ledger, stored)
-			}
-			o.sample, o.seen, o.lastAt = next, map[string]bool{}, start
-			o.samples++
-			l.compare()
+			from = nil // the cluster may have been replaced
+		} else {
+			expected = time.Now()
 		}
 	}
+}
+
+// hasMajority reports whether most members run, and can be reached. A node that has lost its directory does not
+// vote until it has been rebuilt, so during maintenance it takes all of them.
+func (l *lab) hasMajority() bool {
+	up := filter(l.members(), func(n *node) bool { return n.server != nil && l.cuts[n.name] == 0 })
+	return len(up) == len(l.members()) || 2*len(up) > len(l.members()) && len(l.maintenance) == 0
+}
+
+func (l *lab) takeSample(c *client.Client) (err error) {
+	o, start, epoch := &l.observer, time.Now(), l.epoch
+	var next sample
+	l.unlocked(func() { err = next.read(l.ctx, c, o.samples%settingsEvery == 0) })
+	if err != nil || l.epoch != epoch {
+		return err
+	}
+	l.findLeader()
+	next.entry = l.journal.at(position{epoch, next.status.Index})
+	o.sample, o.seen, o.lastAt = next, map[difference]bool{}, start
+	o.samples++
+	l.compare()
+	return nil
 }
 
 // awaitAgreement waits for a sample without differences. Each difference ends or fails the history.
@@ -123,77 +143,61 @@ func (l *lab) awaitAgreement() {
 	}
 }
 
-// differs reports a difference in the current sample. The promise is broken if all samples of a period
-// longer than patience have it.
-func (l *lab) differs(p promise, patience time.Duration, format string, args ...any) {
-	o, text := &l.observer, fmt.Sprintf(format, args...)
-	o.seen[text] = true
-	if since, ok := o.differences[text]; !ok {
-		o.differences[text] = time.Now()
-	} else if time.Since(since) > patience {
-		l.fail(p, format+", for more than %v", append(args, patience.Round(time.Second))...)
+// differs reports a difference in the current sample. The promise is broken if all samples have it for longer
+// than the allowance. The first argument is the subject.
+func (l *lab) differs(p promise, a allowance, format string, args ...any) {
+	o, d := &l.observer, difference{format, subjectOf(args)}
+	o.seen[d] = true
+	if _, ok := o.differences[d]; !ok {
+		o.differences[d] = time.Now()
 	}
-}
-
-// lag returns how long the API may lag behind the machine.
-func (m *machine) lag() time.Duration {
-	if m.lab.faults.since(time.Now().Add(-twoHeartbeats - reconnection)) {
-		return twoHeartbeats + reconnection // a node that was cut off does not reset its connections
+	if time.Since(later(o.differences[d], a.from)) > a.length {
+		l.fail(p, format+", for more than %v", append(args, a.length.Round(time.Second))...)
+		delete(o.seen, d) // if it is a known fault, the history goes on
 	}
-	return twoHeartbeats
 }
 
 func (l *lab) compare() {
 	o := &l.observer
+	if o.traits != nil {
+		l.checkLedger(o.traits, o.lastAt)
+		l.compareLimits()
+	}
 	l.compareSettings()
 	l.compareClaims()
 	l.compareOwners()
 	l.compareQueue()
+	l.compareServed()
 	for _, m := range l.machines {
-		if m.unreachable.active+m.slow.active == 0 {
-			l.compareMachine(m)
+		l.compareMachine(m)
+	}
+	for _, j := range l.jobs {
+		l.compareJob(j)
+	}
+	for d := range o.differences {
+		if !o.seen[d] {
+			delete(o.differences, d)
 		}
-		l.compareServed(m)
-	}
-	for text := range o.differences {
-		if !o.seen[text] {
-			delete(o.differences, text)
-		}
 	}
 }
 
-// known returns a setting's value, if it is certain.
-func (l *lab) known(key string) (value int64, ok bool) {
-	s := l.settings[key]
-	if s == nil {
-		return 0, true
-	}
-	return s.value, s.certain && s.sent.After(l.restoredAt)
-}
-
-// knownSince returns a setting's value, if it is certain that it has been in force since t.
-func (l *lab) knownSince(key string, t time.Time) (value int64, ok bool) {
-	value, ok = l.known(key)
-	return value, ok && value > 0 && l.settings[key].done.Before(t)
-}
-
-// compareSettings checks that limits and the cordons of machines are as acknowledged.
-func (l *lab) compareSettings() {
+// compareLimits checks what the lists of limits say is held.
+func (l *lab) compareLimits() {
 	o := &l.observer
-	for key := range l.tightest {
-		if want, ok := l.known(key); ok && o.limits != nil && o.limits[key] != want && l.settings[key].done.Before(o.lastAt) {
-			l.fail(durable, "the %s is %d, although %d was acknowledged", key, o.limits[key], want)
+	compare := func(user, project, class string, limit, used int64) {
+		shown := func(q quota) bool { return q.limit == limit && q.used == used }
+		if class == wire.DurationClass || user == wire.EveryUser {
+			return
+		}
+		if !l.journal.anySince(o.lastAt, func(b *books) bool { return slices.ContainsFunc(b.quotas(user, project, class), shown) }) {
+			l.fail(accurate, "%s is shown with %d of %d %s, want %+v", user+project, used, limit, class, o.entry.quotas(user, project, class))
 		}
 	}
-	for _, m := range l.machines {
-		for _, d := range m.gpus {
-			entries := o.entries(d)
-			onHost, hostKnown := l.known(cordonKey(m.name))
-			onGPU, gpuKnown := l.known(cordonKey(d.String()))
-			if (hostKnown && onHost > 0 || gpuKnown && onGPU > 0) && slices.ContainsFunc(entries, isFree) {
-				l.differs(durable, brief, "%s is shown as free, although its cordon was acknowledged", d)
-			}
-		}
+	for _, limit := range o.limits {
+		compare("", limit.Project, limit.ResourceClass, limit.Limit, limit.Used)
+	}
+	for _, limit := range o.userLimits {
+		compare(limit.User, "", limit.ResourceClass, limit.Limit, limit.Used)
 	}
 }
 
@@ -208,101 +212,129 @@ func (s *sample) entries(d *device) (entries []wire.GPUStatus) {
 }
 
 // holderOf returns the job or the timed claim that made a consumer.
-func (l *lab) holderOf(c wire.Consumer) (*labJob, *timedClaim) {
-	if i := slices.IndexFunc(l.claims, func(t *timedClaim) bool { return t.name == c.Name }); i >= 0 {
-		return nil, l.claims[i]
-	}
-	if i := slices.IndexFunc(l.jobs, func(j *labJob) bool { return c.Details != nil && j.name == c.Details.Command }); i >= 0 {
-		return l.jobs[i], nil
-	}
-	panic(fmt.Sprintf("nobody made the consumer %+v", c))
+func (l *lab) holderOf(c wire.Consumer) *request {
+	return l.requestNamed(l.journal.bookings[c.UUID].label)
 }
+
+func queuedName(q wire.QueuedClaim) string { return cmp.Or(q.Name, q.Command) }
+
+func (l *lab) queuedRequest(q wire.QueuedClaim) *request { return l.requestNamed(queuedName(q)) }
 
 func (s *sample) has(consumer string) bool {
 	return slices.ContainsFunc(s.consumers, func(c wire.Consumer) bool { return c.UUID == consumer })
 }
 
-// compareClaims checks that claims last as long as they should, and no longer.
+// compareClaims checks that claims last no longer than they should. The journal checks that they last no shorter.
 func (l *lab) compareClaims() {
-	o, now := &l.observer, time.Now()
-	for _, c := range o.consumers {
-		switch j, claim := l.holderOf(c); {
-		case j != nil && !j.alive() && !j.lostPower && j.machine.unreachable.began.Before(j.ended) && j.machine.unreachable.ended.After(j.ended):
-			// The kernel delivers the job's last renewal when the machine is reachable again.
-			// A different message makes the allowed time count from then.
-			l.differs(freed, lease+5*time.Second, "%s died while cut off, and still has its claim after the outage", j)
-		case j != nil && !j.alive():
-			l.differs(freed, lease+5*time.Second, "%s is dead, and still has its claim", j)
-		case j != nil && j.consumer != "" && j.consumer != c.UUID, j != nil && j.state == lifecycle.Waiting:
-			if j.machine.unreachable.active == 0 {
-				l.differs(freed, lease+reconnection, "%s has a claim that it does not use, %s", j, c.UUID)
-			}
-		case j != nil && j.releasedAt.After(l.restoredAt):
-			l.differs(durable, brief, "%s has its claim, although the release was acknowledged", j)
-		case claim != nil && claim.releasedAt.After(l.restoredAt) && claim.sent.After(l.restoredAt):
-			l.differs(durable, brief, "%s exists, although its release was acknowledged", claim.name)
-		case claim != nil && !claim.latestEnd.IsZero() && l.timeIsRight() && now.After(claim.latestEnd):
-			// After an outage, a claim gets extra time of at most the outage's length.
-			l.differs(freed, brief+max(0, l.faults.ended.Sub(claim.sent)), "%s exists after its end", claim.name)
+	for _, c := range l.observer.consumers {
+		r := l.holderOf(c)
+		switch j := r.job; {
+		case r.releasedAt.After(l.restoredAt) && r.submitted.After(l.restoredAt) && (j == nil || j.consumer == c.UUID):
+			l.differs(durable, l.storeLag(), "%s has its claim, although the release was acknowledged", r)
+		case j == nil:
+			l.compareTimedClaim(r)
+		case !j.alive():
+			l.compareDeadJob(j, c.UUID)
+		case j.consumer != "" && j.consumer != c.UUID, j.asking:
+			l.differs(freed, allowance{j.connectedSince(), lease + 5*time.Second}, "%s has a claim that it does not use, %s", j, c.UUID)
 		}
 	}
-	for _, c := range l.claims {
-		if o.has(c.consumer) {
-			o.worked[c.user.name] += sampleInterval
-		}
-		if c.held() && l.timeIsRight() && c.sent.After(l.restoredAt) && !o.has(c.consumer) {
-			l.differs(durable, brief, "%s is gone before its end", c.name)
-		}
+}
+
+func (l *lab) compareTimedClaim(r *request) {
+	_, end := r.ends.bounds(time.Now(), l.restoredAt)
+	if time.Now().Before(end) || !l.timeSteadySince(r.submitted) {
+		return
 	}
+	// The extra time is at most the length of the outage. The leader measures that from its last log entry,
+	// which it writes every few seconds. After a restore, that entry is the backup's last.
+	lag := l.storeLag()
+	if l.leadership.absent.since(r.submitted) {
+		lag.length += min(maxExtraTime, l.leadership.absent.lengthSince(r.submitted)+poll)
+	}
+	if l.restoredAt.After(r.submitted) {
+		lag.length += min(maxExtraTime, l.restoredAt.Sub(r.submitted))
+	}
+	l.differs(freed, lag, "%s exists after its end", r)
+}
+
+func (l *lab) compareDeadJob(j *labJob, consumer string) {
+	lag := allowance{l.respondsSince(), lease + 5*time.Second}
+	switch {
+	case !j.killed && j.consumer == consumer && j.connectedSince().Before(j.ended.Add(-lease)) && !j.barredSince(j.submitted) && !j.restored():
+		lag = l.storeLag() // it has released the claim itself
+	case !j.lostPower && j.machine.unreachable.began.Before(j.ended):
+		// The kernel delivers the job's last renewal when the machine is reachable again.
+		lag.from = later(lag.from, earlier(j.machine.unreachable.last(), j.ended.Add(lease+5*time.Second)))
+	}
+	l.differs(freed, lag, "%s is dead, and still has its claim", j)
 }
 
 // compareQueue checks that the queue has the waiters that are present, in their order, and no others.
 func (l *lab) compareQueue() {
-	queue := l.observer.status.Queue.Claims
-	place := func(j *labJob) int {
-		return slices.IndexFunc(queue, func(q wire.QueuedClaim) bool { return q.Command == j.name })
+	o := &l.observer
+	all, queue := l.allRequests(), o.status.Queue.Claims
+	place := func(r *request) int {
+		return slices.IndexFunc(queue, func(q wire.QueuedClaim) bool { return queuedName(q) == r.name })
 	}
-	for _, j := range l.jobs {
-		switch at := place(j); {
-		case at >= 0 && !j.alive():
-			l.differs(placeKept, absence+reconnection, "%s is dead, and still in the queue", j)
-		case !j.waiting() || j.machine.unreachable.active > 0 || j.barredSince(time.Now()):
+	for _, r := range all {
+		l.compareWait(r)
+		cutOff := r.job != nil && r.machine.unreachable.active > 0
+		switch at := place(r); {
+		case at >= 0 && cutOff:
+			l.differs(placeKept, allowance{later(l.respondsSince(), r.machine.unreachable.began), poll + absence + sweepError}, "%s has no connection, and is still in the queue", r)
+		case at >= 0 && !r.alive():
+			lag := allowance{l.respondsSince(), absence + sweepError}
+			// The end of its connection may not have arrived, or only at a node that has forwarded the request.
+			if r.connectedSince().After(r.ended) || len(l.members()) > 1 {
+				lag.length += poll
+			}
+			l.differs(placeKept, lag, "%s is dead, and still in the queue", r)
+		case !r.waiting() || cutOff || r.barredSince(time.Now()) || r.booking(o.entry.books) != nil:
 		case at < 0:
-			l.differs(placeKept, reconnection, "%s waits, but is not in the queue", j)
+			l.differs(placeKept, allowance{r.connectedSince(), atOnce}, "%s waits, but is not in the queue", r)
 		default:
-			for _, first := range l.jobs {
-				if first.waiting() && first.goesFirst(j) && place(first) > at {
-					l.differs(placeKept, brief, "%s is ahead of %s, which should go first", j, first)
+			for _, first := range all {
+				if first.waiting() && place(first) > at && first.goesFirst(r, o.entry) && !first.mayHaveLostPlace() {
+					l.differs(placeKept, l.storeLag(), "%s is ahead of %s, which should go first", r, first)
 				}
 			}
-			l.compareCause(j, queue[at], queue[:at])
 		}
 	}
 }
 
-// compareCause checks the reason that is given for a wait.
-func (l *lab) compareCause(j *labJob, entry wire.QueuedClaim, ahead []wire.QueuedClaim) {
-	m := j.machine
-	if entry.Cause == wire.WaitingForLimit {
-		if !slices.ContainsFunc(j.user.gpuLimits(), func(key string) bool { limit, known := l.known(key); return !known || limit > 0 }) {
-			l.differs(accurate, brief+absence, "%s waits for a limit, but has none", j)
-		}
+// mayHaveLostPlace reports whether a waiter has been away for longer than it keeps its place.
+func (r *request) mayHaveLostPlace() bool {
+	return r.job != nil && r.machine.unreachable.lengthSince(r.queued)+r.lab.leadership.absent.lengthSince(r.queued) > longestAbsence
+}
+
+// compareWait checks that a wait ends with --wait, and with a cancellation.
+func (l *lab) compareWait(r *request) {
+	if !r.alive() || r.job != nil && !r.job.started.IsZero() {
 		return
 	}
-	free := filter(m.gpus, func(d *device) bool {
-		// A higher ratio takes effect when the jobs that have the GPU to themselves have ended.
-		raised := d.ratio > 1 && len(d.processes()) > 0
-		return slices.ContainsFunc(l.observer.entries(d), isFree) && !raised
-	})
-	competing := slices.ContainsFunc(ahead, func(q wire.QueuedClaim) bool {
-		return !slices.ContainsFunc(l.jobs, func(o *labJob) bool { return o.name == q.Command && o.machine != m })
-	})
-	if j.cpus == 0 && !j.licence && int64(len(free)) >= j.gpus && !competing && m.slow.active == 0 {
-		l.differs(accurate, m.lag(), "%s is first in line and waits for %s, but %v are shown as free", j, entry.Cause, free)
+	if r.wait >= 0 && time.Since(r.submitted) > r.wait {
+		// In an outage, the last request ends with the client's timeout. And a job checks the GPUs that it has got.
+		lastRequest := later(later(r.submitted.Add(r.wait), r.heard), l.leadership.absent.ended)
+		from := later(earlier(r.connectedSince(), lastRequest.Add(commandTimeout)), r.machine.slow.last())
+		lag := allowance{from, atOnce}
+		if l.leadership.absent.since(r.submitted) { // a request that is repeated may wait for one more poll
+			lag.length += poll
+		}
+		l.differs(undisturbed, lag, "%s still waits after its --wait", r)
+	}
+	if r.outer != nil && r.waiting() && r.connectedSince().Before(r.submitted) && r.job.mustSeeDeadlock() {
+		l.differs(undisturbed, allowance{length: atOnce}, "%s waits for %s, in which it runs", r, r.outer)
+	}
+	if !r.canceledAt.IsZero() && !l.leadership.absent.since(r.canceledAt) {
+		l.differs(durable, allowance{r.connectedSince(), atOnce}, "%s still waits, although its cancellation was acknowledged", r)
 	}
 }
 
-// compareMachine checks what status and drain say about a reachable machine.
+// commandTimeout is how long the client tries a request.
+const commandTimeout = 30 * time.Second
+
+// compareMachine checks what status says about a machine.
 func (l *lab) compareMachine(m *machine) {
 	o := &l.observer
 	for _, host := range o.status.Hosts {
@@ -314,11 +346,6 @@ func (l *lab) compareMachine(m *machine) {
 	}
 	for _, d := range m.gpus {
 		l.compareGPU(d, o.entries(d))
-	}
-	for _, j := range l.jobs {
-		if j.machine == m && j.running() {
-			l.compareJob(j)
-		}
 	}
 }
 
@@ -341,8 +368,12 @@ func (l *lab) compareGPU(d *device, entries []wire.GPUStatus) {
 	free := slices.ContainsFunc(entries, isFree)
 	for _, g := range entries {
 		if r := g.Reservation; r != nil && !slices.ContainsFunc(l.observer.status.Queue.Claims, func(q wire.QueuedClaim) bool { return q.ID == r.ID }) {
-			l.differs(accurate, brief, "%s is shown as reserved for %s, which is not in the queue", d, r.ID)
+			l.differs(accurate, l.queueLag(), "%s is shown as reserved for %s, which is not in the queue", d, r.ID)
 		}
+	}
+	stock := l.observer.entry.stock(slot{d.String(), gpuClass})
+	if free && (!stock.inService() || l.observer.entry.used(stock.slot, everyClaim) >= stock.capacity) {
+		l.fail(accurate, "%s is shown as free, but cannot be claimed: %+v", d, stock)
 	}
 	if !d.works() {
 		if free {
@@ -356,7 +387,7 @@ func (l *lab) compareGPU(d *device, entries []wire.GPUStatus) {
 	for _, p := range processes {
 		shown := slices.ContainsFunc(slices.Concat(claims, unclaimed), func(h wire.StatusHolder) bool { return h.User == p.user.name })
 		// The agent takes a program that starts during a claim for that claim's.
-		attributed := (p.job == nil || !m.locks) && slices.ContainsFunc(claims, func(h wire.StatusHolder) bool { return h.Since.Before(p.started.Add(rounding)) })
+		attributed := (p.job == nil || !m.locks) && slices.ContainsFunc(claims, func(h wire.StatusHolder) bool { return h.Since.Before(p.started.Add(l.leadership.offset + atOnce)) })
 		if !shown && !attributed {
 			l.differs(accurate, m.lag(), "process %d of %s (job %v) runs on %s, which is shown as %s", p.pid, p.user.name, p.job, d, states(entries))
 		}
@@ -366,12 +397,13 @@ func (l *lab) compareGPU(d *device, entries []wire.GPUStatus) {
 			l.differs(accurate, m.lag(), "%s is shown as used by process %d of %s, who runs nothing there", d, h.PID, h.User)
 		}
 	}
-	onHost, hostKnown := l.known(cordonKey(m.name))
-	onGPU, gpuKnown := l.known(cordonKey(d.String()))
-	mayBeSilent := m.unreachable.since(time.Now().Add(-silence-m.lag())) || m.slow.since(time.Now().Add(-silence-m.lag())) ||
-		l.faults.since(time.Now().Add(-silence-m.lag()))
-	if len(processes)+len(claims) == 0 && len(entries) > 0 && !free && entries[0].State != wire.GPUReserved && hostKnown && gpuKnown && onHost+onGPU == 0 && !mayBeSilent {
-		l.differs(freed, m.lag(), "nothing uses %s, but it is shown as %s: %s", d, states(entries), entries[0].Reason)
+	if len(processes)+len(claims) == 0 && len(entries) > 0 && !free && entries[0].State != wire.GPUReserved && !stock.operatorCordon {
+		lag := m.lag()
+		if stock.silent {
+			lag.from = later(m.unreachable.last(), l.reconnectedSince())
+			lag.length += silence
+		}
+		l.differs(freed, lag, "%s is idle, but it is shown as %s: %s", d, states(entries), entries[0].Reason)
 	}
 }
 
@@ -383,119 +415,78 @@ func states(entries []wire.GPUStatus) string {
 	return strings.Join(slices.Compact(all), " and ")
 }
 
-// compareJob checks a running job on a reachable machine.
+// compareJob checks a job against the store.
 func (l *lab) compareJob(j *labJob) {
-	o, m, now := &l.observer, j.machine, time.Now()
-	releasedAt := j.releasedAt
-	if j.claim != nil {
-		releasedAt = j.claim.releasedAt
+	o, m := &l.observer, j.machine
+	if !j.running() {
+		return
 	}
-	if releasedAt.After(l.restoredAt) {
-		l.differs(durable, m.lag()+reconnection, "%s runs on, although its release was acknowledged", j)
+	// A job notices a change of its claim with the next renewal.
+	renewal := allowance{j.connectedSince(), lease/3 + atOnce}
+	if j.holder().releasedAt.After(l.restoredAt) {
+		l.differs(durable, renewal, "%s runs on, although its release was acknowledged", j)
 	}
-	if j.limit > 0 && !j.extended && l.timeIsRight() && now.After(j.started.Add(j.limit+j.grace)) {
-		l.differs(accurate, brief+rounding, "%s runs beyond --for and --grace", j)
-	}
-	if end := j.hardEnd(); !end.IsZero() && l.timeIsRight() && now.After(end) {
-		l.differs(accurate, brief+rounding, "%s runs beyond the end of its claim, or its user's longest duration", j)
-	}
-	// Without its claim, a job's time counts once its agent has matched it with the expired lease.
-	matched := m.locks && !j.licence && !j.wasReleased() && !j.restored() && !j.troubled(now.Add(-m.lag())) && !m.slow.since(now.Add(-m.lag()))
-	if j.claim == nil && (o.has(j.consumer) || matched) {
-		o.worked[j.user.name] += time.Duration(j.gpus) * sampleInterval
-	}
+	l.compareEnd(j, renewal)
 	if o.has(j.consumer) {
 		return
 	}
-	if !o.drainWaitsFor(j) {
+	expired := o.entry.expired[j.consumer]
+	if expired != nil && slices.ContainsFunc(o.unclaimed, func(u wire.Unclaimed) bool { return u.Holder.Consumer == j.consumer && !u.Unconfirmed }) {
+		j.reported = o.lastAt
+	}
+	if o.entry.upgraded && !o.drainWaitsFor(j) {
 		l.differs(accurate, m.lag(), "%s runs, but drain would not wait for it", j)
 	}
 	// Limits count claims, so the job must get its claim back if there is room for it.
-	inTheWay := slices.ContainsFunc(o.consumers, func(c wire.Consumer) bool {
-		other, claim := l.holderOf(c)
-		return claim != nil && slices.Contains(j.process.gpus, claim.gpu) || claim != nil && claim.gpu == nil || other != nil && other.machine == m
-	})
-	broken := slices.ContainsFunc(j.process.gpus, func(d *device) bool { return d.missing.since(j.started) })
-	if !inTheWay && !broken && !j.wasReleased() && !j.restored() && j.claim == nil && j.state == lifecycle.Running {
+	if expired != nil && o.entry.hasRoomFor(expired) && j.state == lifecycle.Running {
 		l.differs(accurate, m.lag(), "%s runs without its claim, although nobody else has its resources", j)
 	}
+	if expired == nil && j.claim == nil && !j.wasReleased() && !j.restored() && !l.plan.upgrades && j.state == lifecycle.Running {
+		l.differs(accurate, l.storeLag(), "%s runs without its claim, and the store has no record of it", j)
+	}
 }
 
-// hardEnd returns when a job must have stopped, whatever its grace period. It is zero if there is no such
-// time, or if a fault may have moved it or kept it from the job.
-func (j *labJob) hardEnd() time.Time {
-	if j.claim != nil && !j.troubled(j.claim.sent) {
-		return j.claim.latestEnd
+// compareEnd checks that a running job stops in time: by its --for and its extensions, and by the store's end.
+func (l *lab) compareEnd(j *labJob, renewal allowance) {
+	now, steady := time.Now(), l.timeSteadySince(j.holder().submitted)
+	lag := allowance{length: atOnce}
+	if len(j.ends) > 1 {
+		lag = renewal
 	}
-	// A claim without a user has no longest duration.
-	owned := slices.ContainsFunc(j.lab.observer.consumers, func(c wire.Consumer) bool { return c.UUID == j.consumer && c.User == j.user.name })
-	longest, limited := j.lab.knownSince(limitKey(j.user.name, wire.DurationClass), j.waitingSince)
-	if limited && owned && j.claim == nil && !j.troubled(j.waitingSince) {
-		return j.granted.Add(time.Duration(longest) * time.Second)
+	if len(j.bookings) > 1 || j.restored() { // it has sent its end again, as a duration
+		lag.length += maxRenewal
 	}
-	return time.Time{}
+	if _, end := j.ends.bounds(j.confirmed, l.restoredAt); !end.IsZero() && now.After(end) && j.stopped.IsZero() && (steady || len(j.ends) == 1) {
+		l.differs(accurate, lag, "%s runs beyond its --for", j)
+	}
+	if j.claim != nil && len(j.claim.ends) == 1 && steady && j.stopped.IsZero() && !l.leadership.absent.since(j.claim.submitted) {
+		if _, end := j.claim.ends.bounds(now, l.restoredAt); now.After(end) {
+			l.differs(accurate, allowance{length: atOnce}, "%s has no SIGTERM after the end that its --claim had from the start", j)
+		}
+	}
+	c := l.observer.entry.claims[j.consumer]
+	switch {
+	case c == nil || c.end == 0 || !steady:
+	case j.claim != nil && l.leadership.absent.since(j.claim.submitted): // it may have extra time
+	case now.After(l.realTime(c.hold.Until)) && j.stopped.IsZero():
+		l.differs(accurate, renewal, "%s has no SIGTERM after the end of its claim", j)
+	case now.After(l.realTime(c.end)) && len(j.holder().ends) == 1 && c.hold.Grace > 0 && c.hold.Backfill:
+		l.differs(served, allowance{j.connectedSince(), atOnce}, "%s got in by backfill, and runs beyond its declared end", j)
+	}
+	if j.claim != nil && c == nil && !j.restored() {
+		l.differs(accurate, renewal, "%s runs on, although the claim in its --claim has ended", j)
+	}
 }
 
-// drainWaitsFor reports whether "treenode drain" would wait on the machine of a job without a claim.
+// is reports whether something that runs without a claim is the job.
+func (j *labJob) is(u wire.Unclaimed) bool {
+	byPID := u.Holder.PID == int64(j.pid) || j.running() && u.Holder.PID == int64(j.process.pid)
+	return u.Host == j.machine.name && (byPID || j.consumer != "" && u.Holder.Consumer == j.consumer)
+}
+
+// drainWaitsFor reports whether "treenode drain" would wait for a job without a claim. A job without locks on a
+// claimed GPU counts as that claim's.
 func (o *observer) drainWaitsFor(j *labJob) bool {
-	if slices.ContainsFunc(o.unclaimed, func(u wire.Unclaimed) bool { return u.Host == j.machine.name }) {
-		return true
-	}
-	return slices.ContainsFunc(o.consumers, func(c wire.Consumer) bool {
-		other, claim := j.lab.holderOf(c)
-		return other != nil && other.machine == j.machine || claim != nil && claim.machine == j.machine
-	})
-}
-
-// checkHours compares each user's GPU-hours with the time for which their jobs and claims were seen, and
-// with the time from each request to the present.
-func (l *lab) checkHours() {
-	var hours wire.UsageHours
-	n := l.members()[0]
-	err := l.command(l.admin, func(ctx context.Context, c *client.Client) (err error) {
-		hours, err = c.UsageHours(ctx, client.HoursQuery{By: []string{wire.ByUser}})
-		return err
-	}, n)
-	if l.ctx.Err() != nil {
-		return
-	}
-	l.logf("GPU-hours of %s: %+v, %v", n.name, hours, err)
-	if err != nil {
-		l.fail(accurate, "the GPU-hours cannot be read: %v", err)
-	}
-	if !l.timeIsRight() {
-		return
-	}
-	l.counts[countHours]++
-	for _, p := range l.people {
-		var got, most time.Duration
-		if i := slices.IndexFunc(hours.Sums, func(s wire.HoursSum) bool { return s.User == p.name }); i >= 0 {
-			got = time.Duration(hours.Sums[i].Hours * float64(time.Hour))
-		}
-		least := l.observer.worked[p.name]
-		for _, j := range filter(l.jobs, func(j *labJob) bool { return j.user == p }) {
-			least -= time.Duration(j.gpus) * rounding
-			for _, gap := range hours.Gaps {
-				least -= time.Duration(j.gpus) * max(0, earlier(gap.To, j.ended).Sub(later(gap.From, j.submitted)))
-			}
-			end := time.Now()
-			if !j.alive() && !j.troubled(j.submitted) {
-				end = earlier(end, j.ended.Add(lease+twoHeartbeats))
-			}
-			most += time.Duration(j.gpus) * (end.Sub(j.submitted) + rounding)
-			if j.claim != nil {
-				most += end.Sub(j.submitted)
-			}
-		}
-		for _, c := range filter(l.claims, func(c *timedClaim) bool { return c.user == p }) {
-			most += time.Since(c.sent) + rounding
-			least -= rounding
-			for _, gap := range hours.Gaps {
-				least -= max(0, gap.To.Sub(later(gap.From, c.sent)))
-			}
-		}
-		if got < least || got > most {
-			l.fail(accurate, "%s has %v of GPU time, want from %v to %v", p.name, got.Round(time.Second), least, most.Round(time.Second))
-		}
-	}
+	claimed := func(d *device) bool { return o.entry.used(slot{d.String(), gpuClass}, everyClaim) > 0 }
+	return slices.ContainsFunc(o.unclaimed, j.is) || !j.machine.locks && slices.ContainsFunc(j.process.gpus, claimed)
 }

@@ -13,6 +13,7 @@ type plan struct {
 	seed                    uint64
 	nodes, machines, people int
 	fair                    bool // the order of the queue
+	upgrades                bool // the nodes begin at the previous log level
 	longestJob              time.Duration
 	steps                   []step
 }
@@ -23,6 +24,7 @@ type step struct {
 	at     time.Duration
 	event  *event
 	stream uint64
+	needed bool // the history can't end without it
 }
 
 func newRandom(seed, stream uint64) *rand.Rand {
@@ -41,7 +43,7 @@ func newPlan(seed uint64) plan {
 	}
 	p.fair = seed%2 == 1
 	p.addAccessSteps()
-	p.addQueueStep()
+	p.addScenes()
 	p.addMirrorStep()
 	slices.SortStableFunc(p.steps, func(a, b step) int { return cmp.Compare(a.at, b.at) })
 	return p
@@ -59,24 +61,6 @@ func subset(r *rand.Rand, from []event) (enabled []*event) {
 
 func (p plan) String() string {
 	return fmt.Sprintf("seed %d: %d nodes, %d machines, %d people, fair order: %t", p.seed, p.nodes, p.machines, p.people, p.fair)
-}
-
-// maxShrinkRuns limits the histories that shrink plays.
-const maxShrinkRuns = 80
-
-// shrink removes steps from a plan for as long as fails reports that the rest still fails.
-func shrink(p plan, fails func(plan) bool) plan {
-	runs := 0
-	for size := len(p.steps) / 2; size > 0; size /= 2 {
-		for end := len(p.steps); end > 0 && runs < maxShrinkRuns; end -= size {
-			smaller := p
-			smaller.steps = slices.Delete(slices.Clone(p.steps), max(0, end-size), end)
-			if runs++; fails(smaller) {
-				p = smaller
-			}
-		}
-	}
-	return p
 }
 
 func pick[T any](r *rand.Rand, from []T) T { return from[r.IntN(len(from))] }

@@ -28,105 +28,98 @@ const (
 )
 
 const (
-	// rounding covers the store's whole seconds, and the time that a response takes.
-	rounding = 2 * time.Second
-	// absence is how long a waiter can be away before the queue goes on without it.
-	absence = 10 * time.Second
-	// longestAbsence is how long it keeps its place.
-	longestAbsence = 10 * time.Minute
-	// reconnection is how long a client can take to find a cluster that is reachable again: one attempt
-	// that is stuck, and the pause after it.
-	reconnection = 15 * time.Second
+	// endTolerance is how far a job's end may be from the store's, which is set in whole seconds.
+	endTolerance = 1500 * time.Millisecond
+	// graceMargin is how much earlier than its grace period needs a job with a hard limit gets SIGTERM.
+	graceMargin = time.Second
 )
 
-// troubled reports whether the job's machine or the cluster has had a fault since t.
-func (j *labJob) troubled(t time.Time) bool {
-	return j.lab.faults.since(t) || j.machine.unreachable.since(t)
-}
-
 // restored reports whether a backup was restored during the job's life, or that of its --claim.
-func (j *labJob) restored() bool {
-	return j.lab.restoredAt.After(j.submitted) || j.claim != nil && j.lab.restoredAt.After(j.claim.sent)
+func (j *labJob) restored() bool { return j.lab.restoredAt.After(j.holder().submitted) }
+
+// holder returns the request whose claim the job uses.
+func (j *labJob) holder() *request {
+	if j.claim != nil {
+		return &j.claim.request
+	}
+	return &j.request
 }
 
-// wasReleased reports whether somebody has tried to release the claim that the job uses.
-func (j *labJob) wasReleased() bool { return j.released || j.claim != nil && j.claim.released }
-
-// checkStart checks Exclusive and Place kept for a job whose command has just started.
+// checkStart checks Exclusive for a job whose command has just started.
 func (j *labJob) checkStart() {
 	l := j.lab
-	if want := j.gpus; j.claim == nil && int64(len(j.process.gpus)) != want {
-		l.fail(exclusive, "%s sees the GPUs %v, want %d", j, j.process.gpus, want)
+	switch {
+	case j.claim == nil && int64(len(j.process.gpus)) != j.gpus:
+		l.fail(exclusive, "%s sees the GPUs %v, want %d", j, j.process.gpus, j.gpus)
+	case j.claim != nil && !slices.Equal(j.process.gpus, []*device{j.claim.gpu}):
+		l.fail(exclusive, "%s sees the GPUs %v, want %s", j, j.process.gpus, j.claim.gpu)
+	case j.claim != nil && j.claim.user != j.user:
+		l.fail(authorized, "%s of %s runs on a claim of %s", j, j.user.name, j.claim.user.name)
 	}
 	// Without a lock, a job that was released or restored away runs on until it hears of that.
 	entitled := func(other *labJob) bool { return !other.wasReleased() && !other.restored() }
 	for _, d := range j.process.gpus {
+		ratio := int64(1) // a lower ratio applies to new claims
+		for _, e := range l.journal.since(j.granted.Add(-j.delay())) {
+			ratio = max(ratio, e.settings[ratioKey(d.String())])
+		}
 		var sharing []*labJob
 		for _, p := range d.processes() {
 			switch {
-			case p.job != nil && (d.machine.locks || p.job.claim == nil && entitled(p.job)):
+			case p.job != nil && (d.machine.locks || p.job.claim == nil && entitled(p.job) && j.claim == nil && entitled(j)):
 				sharing = append(sharing, p.job)
-			case p.job == nil && d.ratio == 1 && j.claim == nil && p.started.Before(j.granted):
+			case p.job == nil && ratio == 1 && j.claim == nil && p.started.Before(j.granted):
 				l.fail(exclusive, "%s starts on %s beside process %d", j, d, p.pid)
 			}
 		}
-		ratio := d.ratio
-		if set, ok := l.knownSince(ratioKey(d), j.waitingSince); ok && j.claim == nil {
-			ratio = int(set) // a lower ratio applies to new claims
+		if int64(len(sharing)) > ratio {
+			l.fail(exclusive, "%v run on %s, whose ratio is %d", sharing, d, ratio)
 		}
-		if len(sharing) > ratio {
-			l.fail(exclusive, "%v run on %s, whose ratio is at most %d", sharing, d, ratio)
+		if j.claim == nil && d.faultSince().Before(j.granted) {
+			l.fail(accurate, "%s starts on %s, which does not work", j, d)
 		}
 	}
 	if users := filter(l.jobs, func(o *labJob) bool { return o.running() && o.licence && entitled(o) }); len(users) > licences {
 		l.fail(exclusive, "%v use %d licences", users, licences)
 	}
+}
 
-	granted := j.granted
-	for _, first := range j.passed {
-		l.spawn(func() {
-			// Both may have been served at once, and the later one may have heard of it first.
-			l.sleep(rounding)
-			for first.troubled(time.Now().Add(-reconnection)) && l.sleep(time.Second) { //nolint:revive // the condition waits
-			}
-			if first.waiting() && first.waitingSince.Before(granted) && !first.barredSince(granted.Add(-rounding)) {
-				if l.fair && j.user != first.user {
-					l.fail(served, "%s was served before %s, whose user has had less and which asked for no more", j, first)
-				}
-				l.fail(placeKept, "%s was served before %s, which came earlier and asked for no more", j, first)
-			}
-		})
+// delay returns how long before the job heard of its claim that may have been made or read.
+func (j *labJob) delay() time.Duration {
+	if j.claim != nil {
+		return j.granted.Sub(j.submitted) + clockError
 	}
+	return j.granted.Sub(later(j.submitted, j.heard)) + clockError
 }
 
-// cameBefore reports whether j must have the earlier ticket.
-func (j *labJob) cameBefore(other *labJob) bool {
-	return !j.queued.IsZero() && !j.released && j.queued.Before(other.submitted) && (j.lab.timeIsRight() || !j.lab.faults.since(j.queued))
-}
-
-// precedes reports whether j must be served before other: it goes first, asked for no more, and neither
-// a limit nor backfill tells them apart.
-func (j *labJob) precedes(other *labJob) bool {
-	noMore := j.machine == other.machine && j.gpus <= other.gpus && j.cpus <= other.cpus && (!j.licence || other.licence)
-	return j.goesFirst(other) && noMore && !other.mayBackfillBefore(j) && j.outer == nil && other.outer == nil &&
-		(j.user == other.user && !j.user.changing.since(j.submitted) || !j.limited())
-}
-
-// limited reports whether the job's user or project ever had a limit on GPUs.
-func (j *labJob) limited() bool {
-	return slices.ContainsFunc(j.user.gpuLimits(), func(key string) bool { return j.lab.tightest[key] > 0 })
-}
-
-// earlierWaiters returns the waiters that should have got the claim that j has just got.
-func (j *labJob) earlierWaiters() []*labJob {
-	recently := time.Now().Add(-reconnection)
-	if j.machine.unreachable.since(recently) || j.lab.lossy.since(recently) {
-		return nil // the others may still be absent
+// stopTimes returns the earliest time at which the job may get SIGTERM, and its earliest hard limit, by which
+// the grace period must be over. A zero time means never.
+func (j *labJob) stopTimes() (stop, hardEnd time.Time) {
+	l := j.lab
+	stop, _ = j.ends.bounds(j.confirmed, l.restoredAt)
+	if j.claim != nil {
+		hardEnd, _ = j.claim.ends.bounds(j.confirmed, l.restoredAt)
+		return earlier(stop, hardEnd.Add(-j.grace-graceMargin)), hardEnd
 	}
-	if j.wait >= 0 && j.lab.faults.since(recently) {
-		return nil // a new leader does not let a wait end while the others return
+	for _, c := range j.bookings {
+		start := l.realTime(c.created)
+		if c.hold.Backfill && j.limit > 0 { // its time may count from the claim
+			stop = earlier(stop, start.Add(j.limit))
+		}
+		// A longest duration at the time of the claim gives the job an end. A later one only makes its end a hard limit.
+		if longest := l.journal.since(start.Add(clockError))[0].longest(c.user); longest > 0 || c.hold.Until != 0 && j.limit == 0 {
+			stop = earlier(stop, l.realTime(c.hold.Until))
+		}
 	}
-	return filter(j.lab.jobs, func(first *labJob) bool { return first.waiting() && first.precedes(j) })
+	for _, e := range l.journal.since(j.granted.Add(-j.delay())) {
+		if longest := e.longest(j.user.name); longest > 0 && !stop.IsZero() {
+			hardEnd = earlier(hardEnd, later(stop, l.realTime(j.bookings[0].created).Add(longest)))
+		}
+	}
+	if !hardEnd.IsZero() {
+		stop = earlier(stop, hardEnd.Add(-j.grace-graceMargin))
+	}
+	return stop, hardEnd
 }
 
 // checkStop checks Undisturbed for a command that gets SIGTERM.
@@ -135,77 +128,149 @@ func (j *labJob) checkStop(stop job.Stop) {
 	if j.killed {
 		return
 	}
+	l.findLeader()
 	l.logf("%s is stopped with a grace of %v: %s", j, stop.Grace, stop.Reason)
 	l.counts[countStopped]++
-	// A hard end leaves no time after it, so SIGTERM comes a grace earlier.
-	var end, hardEnd time.Time
-	if j.limit > 0 {
-		end = j.started.Add(j.limit)
-		if slices.ContainsFunc(l.jobs, func(o *labJob) bool { return o != j && !o.queued.IsZero() }) && j.claim == nil {
-			end = j.granted.Add(j.limit) // after a backfill, the time may count from the claim
-		}
+	j.stopped = earlier(j.stopped, now)
+	end, hardEnd := j.stopTimes()
+	slack := clockError
+	if len(j.holder().ends) > 1 || j.restored() || !hardEnd.IsZero() {
+		slack += endTolerance
 	}
-	if longest := l.tightest[limitKey(j.user.name, wire.DurationClass)]; j.claim != nil {
-		hardEnd = j.claim.earliestEnd
-	} else if longest > 0 {
-		hardEnd = j.waitingSince.Add(time.Duration(longest) * time.Second)
+	steady := l.timeSteadySince(j.holder().submitted)
+	// The claim in --claim may have been shortened, and any hard limit may have been too near from the start.
+	shortened := j.claim != nil && (len(j.claim.ends) > 1 || j.restored() || !steady)
+	noRoomForGrace := !hardEnd.IsZero() && (hardEnd.Sub(j.started) < j.grace+slack || shortened)
+	if stop.Result.Cause == job.Lost {
+		j.checkLoss(stop, noRoomForGrace && (now.After(hardEnd.Add(-slack)) || !steady))
+		return
 	}
-	end = earlier(end, j.shortenedTo)
-	if !hardEnd.IsZero() {
-		end = earlier(end, hardEnd.Add(-j.grace))
-	}
-	slack := rounding
-	if j.troubled(j.granted) {
-		slack += lease / 2 // the end is set before the command starts, which can take one attempt
-	}
-	noRoomForGrace := !hardEnd.IsZero() && (!l.timeIsRight() || hardEnd.Sub(j.started) < j.grace+slack || j.claim != nil && (j.claim.extended || j.restored()))
 	switch {
-	case j.wasReleased():
-	case stop.Result.Cause == job.Lost && j.claim == nil && (j.licence || !j.machine.locks) && j.troubled(now.Add(-lease-reconnection)):
-	case stop.Result.Cause == job.Lost && j.claim != nil && !j.machine.locks && j.restored(): // the backup may lack the claim
-	case stop.Result.Cause == job.Lost && noRoomForGrace && (now.After(hardEnd.Add(-slack)) || !l.timeIsRight()):
-	case stop.Result.Cause == job.Lost:
-		l.fail(undisturbed, "%s is stopped, although nobody released its claim: %s", j, stop.Reason)
-	case end.IsZero() || now.Before(end.Add(-slack)) && l.timeIsRight():
+	case stop.Result.Code != job.CodeExpired:
+		l.fail(undisturbed, "%s is out of time, and exits with %d; want %d", j, stop.Result.Code, job.CodeExpired)
+	case end.IsZero() || now.Before(end.Add(-slack)) && steady:
 		l.fail(undisturbed, "%s is stopped after %v, before its time is over", j, now.Sub(j.started))
 	case stop.Grace < j.grace && !noRoomForGrace:
 		l.fail(undisturbed, "%s gets a grace of %v, want %v", j, stop.Grace, j.grace)
 	}
 }
 
-// checkFailure checks Undisturbed for a job that has ended without starting its command.
-func (j *labJob) checkFailure(err error) {
+// checkLoss checks a job that is stopped because it has lost its claim. ended is set if the claim's end may
+// have come during the grace period.
+func (j *labJob) checkLoss(stop job.Stop, ended bool) {
 	l := j.lab
-	coded, _ := errors.AsType[*lifecycle.Error](err)
-	lost := coded != nil && coded.Code == job.CodeLost
-	longest := l.tightest[limitKey(j.user.name, wire.DurationClass)]
+	unprotected := j.licence || !j.machine.locks
 	switch {
-	case j.interrupted, j.wasReleased(), j.mayStopWaiting(err):
-	case j.canceled && client.CodeOf(err) == wire.CodeCanceled:
-	case j.wait >= 0 && time.Since(j.submitted) >= j.wait-rounding:
-	case j.outer != nil && client.CodeOf(err) == "" && !lost: // it would wait for its own job
-	case j.claim != nil && (j.restored() || !l.timeIsRight() || time.Now().After(j.claim.earliestEnd.Add(-rounding))):
-	case j.claim != nil && j.troubled(j.submitted) && client.CodeOf(err) != "" && !client.IsRejected(err): // it could not read the claim
-	case longest > 0 && j.limit > time.Duration(longest)*time.Second:
-	case j.neverFits():
+	case stop.Result.Code != job.CodeLost || stop.Grace > lease/12:
+		l.fail(exclusive, "%s has lost its claim, and gets the code %d and a grace of %v; want %d and at most %v", j, stop.Result.Code, stop.Grace, job.CodeLost, lease/12)
+	case j.holder().wasReleased(), ended:
+	case unprotected && j.restored(): // the backup may lack the claim
+	// Five sixths of the lease count from the first attempt of a renewal, and its attempts take up to one sixth.
+	case unprotected && j.claim == nil && time.Since(j.renewed) >= lease*4/6 && j.mayMissRenewals():
 	default:
-		l.fail(undisturbed, "%s has stopped waiting: %v", j, err)
+		l.fail(undisturbed, "%s is stopped, although nobody released its claim: %s", j, stop.Reason)
 	}
 }
 
-// neverFits reports whether the job may have been too large for its machine or a limit, while it waited.
-func (j *labJob) neverFits() bool {
-	// The store hears of a repair with the agent's next report.
-	known := j.submitted.Add(-2 * heartbeat)
-	if j.troubled(known.Add(-reconnection)) || j.machine.slow.since(known) || !j.lab.restoredAt.IsZero() {
-		known = j.lab.start
+// checkFailure checks Undisturbed for a job that has ended without starting its command.
+func (j *labJob) checkFailure(err error) {
+	l := j.lab
+	l.findLeader()
+	coded, _ := errors.AsType[*lifecycle.Error](err)
+	_, tooLong := errors.AsType[*lifecycle.DurationError](err)
+	switch {
+	case j.interrupted, j.holder().wasReleased(), j.mayStopWaiting(err):
+	case j.claim != nil:
+		if !j.mayNotUseClaim(err) {
+			l.fail(undisturbed, "%s cannot use its claim: %v", j, err)
+		}
+	case errors.Is(err, lifecycle.ErrNestedWait):
+		if !j.wouldWaitForOuter() {
+			l.fail(undisturbed, "%s could wait without waiting for %s: %v", j, j.outer, err)
+		}
+	case tooLong:
+		if !j.tooLong() {
+			l.fail(undisturbed, "%s is refused, although its --for is within the limit: %v", j, err)
+		}
+	case isLackOfRoom(err) && (coded == nil || coded.Code != job.CodeNoRoom):
+		l.fail(undisturbed, "%s has found no room, and lacks the exit code %d: %v", j, job.CodeNoRoom, err)
+	default:
+		j.checkRejection(err)
 	}
-	working := filter(j.machine.gpus, func(d *device) bool { return !d.broken.since(known) && !d.missing.since(known) })
-	if j.claim != nil {
-		return !slices.Contains(working, j.claim.gpu)
+}
+
+func isLackOfRoom(err error) bool {
+	if coded, ok := errors.AsType[*lifecycle.Error](err); ok && coded.Code == job.CodeNoRoom {
+		return true
 	}
-	return int64(len(working)) < j.gpus || slices.ContainsFunc(j.user.gpuLimits(), func(key string) bool {
-		limit := j.lab.tightest[key]
-		return limit > 0 && limit < j.gpus
+	return slices.Contains([]wire.Code{wire.CodeNothingFits, wire.CodeLimitExceeded, wire.CodeCapacityExceeded}, client.CodeOf(err))
+}
+
+// checkRejection checks a job or a timed claim that has got no claim.
+func (r *request) checkRejection(err error) {
+	l := r.lab
+	// The queue has decided after the last response that the client heard.
+	decided := later(r.submitted, r.heard).Add(-clockError)
+	neverFits := slices.ContainsFunc(l.journal.since(decided), func(e *entry) bool { return outlook{e.books, l, e.logTime}.neverFits(r) })
+	over := r.wait >= 0 && time.Since(r.submitted) >= r.wait-clockError
+	switch {
+	case r.canceled && client.CodeOf(err) == wire.CodeCanceled:
+	case isLackOfRoom(err) && (neverFits || r.user.unsettled()):
+	case !over:
+		l.fail(undisturbed, "%s has stopped waiting: %v", r, err)
+	case !r.connectedSince().Before(r.submitted.Add(r.wait)), r.job != nil && len(r.bookings) > 0:
+	case isRefusal(err) && r.barredSince(r.heard):
+	case !isLackOfRoom(err) && client.CodeOf(err) != wire.CodeForbidden:
+		l.fail(undisturbed, "%s has failed without an outage: %v", r, err)
+	case r.named == nil && !r.mayBeRefused(time.Now().Add(-atOnce)):
+		l.fail(served, "%s is refused, although it fits and delays no reservation: %v", r, err)
+	}
+}
+
+// tooLong reports whether the request's --for has exceeded a longest duration since it was submitted.
+func (r *request) tooLong() bool {
+	return r.lab.journal.anySince(r.submitted.Add(-clockError), func(b *books) bool {
+		longest := b.longest(r.user.name)
+		return longest > 0 && r.limit > longest
+	})
+}
+
+// mayNotUseClaim reports whether the manual explains the failure of "run --claim".
+func (j *labJob) mayNotUseClaim(err error) bool {
+	l, c := j.lab, j.claim
+	end, _ := c.ends.bounds(j.submitted, l.restoredAt)
+	over := time.Now().After(end.Add(-clockError)) || !l.timeSteadySince(c.submitted)
+	unreadable := client.CodeOf(err) != "" && !client.IsRejected(err) && j.connectedSince().After(j.submitted)
+	faulty := c.gpu.broken.since(j.submitted) || c.gpu.missing.since(j.submitted.Add(-twoHeartbeats))
+	waited := j.wait >= 0 && time.Since(j.submitted) >= j.wait
+	return c.user != j.user || j.restored() || over || unreadable || faulty || waited
+}
+
+// mustSeeDeadlock reports whether the job, when it was submitted, lacked only what the job around it holds.
+func (j *labJob) mustSeeDeadlock() bool {
+	l := j.lab
+	states := filter(l.journal.since(j.submitted), func(e *entry) bool { return e.applied.Before(j.queued) })
+	return !j.user.changing.since(j.outer.holder().submitted) && !slices.ContainsFunc(states, func(e *entry) bool {
+		o := outlook{e.books, l, e.logTime}
+		return !o.fits(&j.request, stock.inService, noClaim) || o.fits(&j.request, stock.works, j.isInside) || o.exceeds(&j.request, anyQuota)
+	})
+}
+
+// wouldWaitForOuter reports whether the job, in some state since its submission, fits only after the job
+// around it has ended.
+func (j *labJob) wouldWaitForOuter() bool {
+	l := j.lab
+	return j.outer != nil && slices.ContainsFunc(l.journal.since(j.submitted.Add(-clockError)), func(e *entry) bool {
+		o, held := outlook{e.books, l, e.logTime}, j.outer.resources()
+		if j.outer.claim != nil {
+			held = j.outer.claim.resources()
+		}
+		for q, amount := range o.quotasOf(&j.request) {
+			if amount+held[q.class] > q.limit {
+				return true
+			}
+		}
+		// Before level 9, it also fails if a waiter for the outer job has reserved the rest.
+		return !o.fits(&j.request, stock.works, j.isInside) || !e.upgraded || j.user.unsettled()
 	})
 }

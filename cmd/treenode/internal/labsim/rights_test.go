@@ -67,10 +67,10 @@ func (s *state) onHost(id, host string) bool {
 }
 
 func cordonedByOperator(p wire.Provider) bool {
-	return p.Cordon != nil && !strings.HasPrefix(p.Cordon.Reason, wire.AgentReason)
+	return p.Cordon != nil && !isAgentReason(p.Cordon.Reason)
 }
 
-func ends(c *wire.Consumer) bool { return c.Until != nil || c.LeaseSeconds > 0 }
+func hasEnd(c *wire.Consumer) bool { return c.Until != nil || c.LeaseSeconds > 0 }
 
 // grown returns the providers of which after has more than before, which may be nil.
 func grown(before, after *wire.Consumer) (providers []string) {
@@ -118,9 +118,9 @@ func (r personRights) mayChange(c *wire.Consumer) bool {
 	case roleAdmin:
 		return true
 	case roleMember:
-		return ends(c) && (own || c.Project == r.project)
+		return hasEnd(c) && (own || c.Project == r.project)
 	case roleUser:
-		return ends(c) && own
+		return hasEnd(c) && own
 	default:
 		return own && c.LeaseSeconds > 0
 	}
@@ -150,7 +150,7 @@ func (l *lab) judgePerson(x *exchange, p *person, token string) {
 	}
 	changed(x.before.described(), x.after.described(), func(_, _ *wire.Provider) { refuse("change a provider") })
 	changed(x.before.claims, x.after.claims, func(before, after *wire.Consumer) {
-		if problem := r.claimProblem(x.after, before, after, l.timeIsRight()); problem != "" {
+		if problem := r.claimProblem(x.after, before, after, l.timeSteadySince(l.start)); problem != "" {
 			refuse(fmt.Sprintf("%s, from %+v to %+v", problem, before, after))
 		}
 		namesUser := slices.ContainsFunc(x.txn.Ops, func(op wire.Op) bool { return op.Claim != nil && op.Claim.Consumers[0].User != "" })
@@ -186,11 +186,11 @@ func (r personRights) claimProblem(s *state, before, after *wire.Consumer, timeI
 		return "change a claim beyond their rights"
 	case !r.mayClaim() && after != nil:
 		return "do more than release a job"
-	case !r.revoked.since.IsZero() && timeIsRight && before.CreatedAt.After(r.revoked.since.Add(rounding)):
+	case !r.revoked.since.IsZero() && timeIsRight && before.CreatedAt.After(r.revoked.since.Add(clockError)):
 		return "release a job that began after the token was revoked"
 	case after == nil:
 		return ""
-	case !ends(after):
+	case !hasEnd(after):
 		return "leave a claim without an end"
 	}
 	if before != nil && (before.User != after.User || !before.CreatedAt.Equal(after.CreatedAt)) {

@@ -1,251 +1,521 @@
 package labsim
 
 import (
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
+	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// This file checks Served: who may pass a waiter, and that no GPU idles without a reason.
+// This file checks Served by the rules of docs/claims.md: that nothing idles which a waiter could have, and
+// that no claim passes a waiter without the right. It does not schedule. It asks only what is certain,
+// whichever devices the queue picks: so one check assumes that others reserve all that they may, and the
+// other that they reserve only what they must.
 
-// queueEvents set up what single jobs seldom do by chance. They have a random stream of their own.
-var queueEvents = []event{
-	{"gap before a large job", 2, 1, gapBeforeLargeJob},
-	{"newcomer behind a sweep", 1, 1, newcomerBehindSweep},
-	{"nested run behind a large job", 1, 1, nestedBehindLargeJob},
+// refusalReserves is how long a job keeps the reservation of a claim that it has refused.
+const refusalReserves = 5 * time.Minute
+
+// outlook is one state, as a waiter meets it.
+type outlook struct {
+	*books
+	lab *lab
+	now tree.Time
 }
 
-func (p *plan) addQueueStep() {
-	const stream = 1 << 17
-	if r := newRandom(p.seed, stream); r.IntN(2) == 0 {
-		p.steps = append(p.steps, step{at: between(r, 0, 3*time.Second), event: pick(r, subset(r, queueEvents)), stream: stream + 1})
-	}
+// offered reports whether the queue certainly offers what is free of a stock. It withholds a GPU that a job
+// has refused for up to two heartbeats.
+func (o outlook) offered(s stock) bool {
+	return s.inService() && !o.wasRefused(s)
 }
 
-// sceneJob returns a job for the last of the largest machines, on which few others run.
-func (a *action) sceneJob(gpus int64, length, limit time.Duration) *labJob {
-	j := a.newJob()
-	j.gpus, j.length, j.limit = gpus, length, limit
-	for i, m := range a.machines {
-		if i == 0 || len(m.gpus) >= len(j.machine.gpus) {
-			j.machine = m
+// wasRefused reports whether a job has lately refused a GPU, or may be refusing it now.
+func (o outlook) wasRefused(s stock) bool {
+	d := o.lab.device(s.provider)
+	return d != nil && (time.Since(d.refused) < twoHeartbeats+atOnce || slices.ContainsFunc(o.lab.jobs, func(j *labJob) bool {
+		return j.alive() && j.state == lifecycle.Checking && j.checked.After(j.granted) && j.bookings[len(j.bookings)-1].amounts[s.slot] > 0
+	}))
+}
+
+// fits reports whether r fits beside the claims that count.
+func (o outlook) fits(r *request, usable func(stock) bool, counts func(*booking) bool) bool {
+	for p, amount := range r.needs() {
+		if o.room(p, usable, counts) < amount {
+			return false
 		}
 	}
-	return j
+	return true
 }
 
-func gapBeforeLargeJob(a *action) {
-	first := a.sceneJob(1, time.Minute, seconds(a.Rand, 30, 40))
-	a.run(first)
-	a.sleep(time.Second)
-	a.run(a.sceneJob(int64(len(first.machine.gpus)), 5*time.Second, 0))
-	a.sleep(4 * time.Second)
-	short := a.sceneJob(1, 2*time.Minute, pick(a.Rand, []time.Duration{0, time.Minute, 5 * time.Second, seconds(a.Rand, 5, 35)}))
-	a.run(short)
-	if a.sleep(2*time.Second) && short.running() {
-		a.extendJob(short, seconds(a.Rand, 10, 90))
+// helpless reports whether r would not fit even after all claims have ended. It then reserves nothing,
+// unless it keeps a claim that it has refused.
+func (o outlook) helpless(r *request) bool {
+	return !o.fits(r, stock.inService, noClaim) && time.Since(r.refused) > refusalReserves
+}
+
+// startOf returns when r fits, if each claim lasts until its declared end, or else until undeclared.
+func (o outlook) startOf(r *request, usable func(stock) bool, undeclared tree.Time) tree.Time {
+	endOf := func(c *booking) tree.Time {
+		if c.end == 0 {
+			return undeclared
+		}
+		return max(o.now, c.end)
 	}
-}
-
-func newcomerBehindSweep(a *action) {
-	template := a.sceneJob(1, 6*time.Second, 0)
-	for range 4 * len(template.machine.gpus) {
-		j := *template
-		a.run(&j)
+	times := []tree.Time{o.now}
+	for _, c := range o.claims {
+		times = append(times, endOf(c))
 	}
-	a.sleep(seconds(a.Rand, 3, 10))
-	a.run(a.sceneJob(1, 2*time.Second, 0))
-}
-
-func nestedBehindLargeJob(a *action) {
-	outer := a.sceneJob(a.Int64N(2), 50*time.Second, 0)
-	outer.cpus = 1
-	a.run(outer)
-	a.sleep(time.Second)
-	large := a.sceneJob(int64(len(outer.machine.gpus)), 2*time.Second, 0)
-	large.cpus = cpus
-	a.run(large)
-	if a.sleep(2*time.Second) && outer.running() {
-		inner := a.sceneJob(1, 2*time.Second, 0)
-		inner.outer, inner.user = outer, outer.user
-		a.run(inner)
+	slices.Sort(times)
+	for _, t := range times {
+		if o.fits(r, usable, func(c *booking) bool { return endOf(c) > t }) {
+			return t
+		}
 	}
+	return never
 }
 
-// goesFirst reports whether the lab's order puts j before other.
-func (j *labJob) goesFirst(other *labJob) bool {
-	if !j.lab.fair || j.user == other.user {
-		return j.cameBefore(other)
+// endOf returns the declared end of r if it starts now.
+func (o outlook) endOf(r *request) tree.Time {
+	length := r.limit
+	if length > 0 {
+		length += r.grace
 	}
-	return j.waiting() && !j.released && time.Since(j.queued) > rounding && j.user.hasHadLess(j.lab, other.user)
+	if longest := o.longest(r.user.name); r.job != nil && longest > 0 && (length == 0 || length > longest) {
+		length = longest
+	}
+	if length == 0 {
+		return never
+	}
+	return after(o.now, length)
 }
 
-// hasHadLess reports whether p has certainly held GPUs for less time than other. A fault makes that
-// uncertain, because claims then end and resume unseen.
-func (p *person) hasHadLess(l *lab, other *person) bool {
-	if l.faults.since(l.start) || slices.ContainsFunc(l.machines, func(m *machine) bool { return m.unreachable.since(l.start) }) {
+// owner returns the user and the project that a request claims for. An administrator's claims have no project,
+// and before level 9 no user either.
+func (o outlook) owner(r *request) (user, project string) {
+	switch {
+	case !slices.Contains(o.admins, r.user.name):
+		return r.user.name, r.user.account().project
+	case o.upgraded:
+		return r.user.name, ""
+	}
+	return "", ""
+}
+
+// quotasOf returns the limits of a request, with what it needs of each.
+func (o outlook) quotasOf(r *request) map[quota]int64 {
+	user, project := o.owner(r)
+	needs := map[quota]int64{}
+	for class, amount := range r.resources() {
+		for _, q := range o.quotas(user, project, class) {
+			needs[q] = amount
+		}
+	}
+	return needs
+}
+
+// exceeds reports whether a limit that satisfies ok leaves no room for r.
+func (o outlook) exceeds(r *request, ok func(quota) bool) bool {
+	for q, amount := range o.quotasOf(r) {
+		if ok(q) && q.used+amount > q.limit {
+			return true
+		}
+	}
+	return false
+}
+
+func anyQuota(quota) bool    { return true }
+func userQuota(q quota) bool { return q.ofUser }
+
+// withinLimits reports whether r is within its limits, whatever is set aside for the requests ahead.
+func (o outlook) withinLimits(r *request, ahead []*request) bool {
+	for q, amount := range o.quotasOf(r) {
+		if q.used+amount+o.setAside(q, ahead) > q.limit {
+			return false
+		}
+	}
+	return true
+}
+
+// setAside returns the most of a limit that is kept for some requests. A user at their own limit does not
+// hold up their project.
+func (o outlook) setAside(q quota, ahead []*request) (sum int64) {
+	for _, r := range ahead {
+		switch {
+		case r.user.unsettled():
+			sum += r.resources()[q.class]
+		case o.helpless(r), !q.ofUser && o.exceeds(r, userQuota) && !r.returning():
+		default:
+			sum += o.quotasOf(r)[q]
+		}
+	}
+	return sum
+}
+
+// returning reports whether the queue may still keep a refused claim for r, even if r is not in the queue.
+func (r *request) returning() bool { return time.Since(r.refused) < poll+atOnce }
+
+// unsettled reports whether the person's waiters may still be known by an earlier account.
+func (p *person) unsettled() bool { return p.changing.since(time.Now().Add(-poll - absence)) }
+
+// mayReserve reports whether first may keep something from r, which is behind it.
+func (o outlook) mayReserve(first, r *request) bool {
+	switch {
+	case first.returning():
+		return true
+	case o.helpless(first), o.exceeds(first, anyQuota) && !first.user.unsettled():
+		return false
+	case time.Since(first.refused) < refusalReserves:
+		return true
+	case r.outer != nil && !o.fits(first, stock.inService, r.isInside) && o.upgraded:
 		return false
 	}
-	most, least := time.Duration(0), l.observer.worked[other.name]
-	for _, j := range l.jobs {
-		switch end := time.Now(); {
-		case j.user == other:
-			least -= time.Duration(j.gpus) * sampleInterval
-		case j.user != p:
-		case j.killed || j.interrupted: // it may have left a claim behind
-			most += time.Duration(j.gpus) * (end.Sub(j.submitted) + rounding)
-		case !j.granted.IsZero():
-			most += time.Duration(j.gpus) * (earlier(end, j.ended).Sub(j.firstGranted) + rounding)
+	backfills := o.upgraded && o.endOf(r) != never && after(o.endOf(r), time.Second) < o.startOf(first, stock.inService, o.now)
+	return !backfills
+}
+
+// isInside reports whether a claim is that of the job in which r runs.
+func (r *request) isInside(c *booking) bool { return r.outer != nil && c.id == r.outer.consumer }
+
+// mustStart reports whether r fits and is within its limits, whatever the requests ahead reserve.
+func (o outlook) mustStart(r *request, ahead []*request) bool {
+	if !o.withinLimits(r, ahead) {
+		return false
+	}
+	ahead = filter(ahead, func(first *request) bool { return o.mayReserve(first, r) })
+	for p, amount := range r.needs() {
+		var reserved, rivals int64
+		for _, first := range ahead {
+			reserved += first.needs()[p]
+			rivals += min(1, first.needs()[p])
+		}
+		// Each of the others reserves at most one share of a GPU.
+		hasShare := func(s stock) bool { return o.offered(s) && s.capacity-o.used(s.slot, everyClaim) > rivals }
+		if o.room(p, o.offered, everyClaim)-reserved < amount && (p.class != gpuClass || o.room(p, hasShare, everyClaim) < amount) {
+			return false
 		}
 	}
-	for _, c := range l.claims {
-		switch c.user {
-		case other:
-			least -= sampleInterval
-		case p:
-			most += time.Since(c.sent)
-		}
+	return true
+}
+
+// competes reports whether two requests need the same pool.
+func (r *request) competes(other *request) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(r.needs())), func(p pool) bool { return other.needs()[p] > 0 })
+}
+
+// present reports whether a waiter is certainly in the queue.
+func (r *request) present() bool {
+	l, now := r.lab, time.Now()
+	lastFault := later(l.respondsSince(), l.lastNodeCut)
+	if r.job != nil {
+		lastFault = later(lastFault, r.machine.unreachable.last())
 	}
-	return most+rounding < least
+	// The first response after an absence only tells the client to ask again.
+	connected := r.heard.After(later(lastFault, r.refused)) && now.Sub(r.heard) < poll+clockError && now.Sub(r.returned) > clockError
+	ending := r.wait >= 0 && now.Sub(r.submitted) > r.wait-atOnce
+	return r.waiting() && connected && !ending && !r.user.unsettled() && !r.barredSince(r.heard) && r.booking(l.journal.latest().books) == nil
 }
 
-func (j *labJob) mayHaveLongestDuration() bool {
-	return j.lab.tightest[limitKey(j.user.name, wire.DurationClass)] > 0
-}
-
-// mayBackfillBefore reports whether j may fit a gap that is too short for first.
-func (j *labJob) mayBackfillBefore(first *labJob) bool {
-	return j.mayHaveLongestDuration() || j.limit > 0 && (first.limit == 0 || first.limit+first.grace > j.limit+j.grace)
-}
-
-// wantsOnlyGPUs reports whether a waiter that is present depends on nothing but the GPUs of its machine.
-func (j *labJob) wantsOnlyGPUs() bool {
-	return j.waiting() && j.gpus > 0 && j.cpus == 0 && !j.licence && !j.limited() && !j.barredSince(time.Now()) && j.refusedAt.IsZero()
-}
-
-// machineSample is what a sample shows of a machine whose GPUs are all in service and not shared.
-type machineSample struct {
-	free     int64
-	reserved map[string]int64 // by the ID of the waiting claim
-	idle     int64            // free or reserved
-	// firstEnd is the earliest declared end of a claim, or the present if one has none.
-	firstEnd time.Time
-}
-
-func (l *lab) sampleOf(m *machine) (s machineSample, ok bool) {
-	s.reserved = map[string]int64{}
-	for _, d := range m.gpus {
-		entries := l.observer.entries(d)
-		if d.ratio > 1 || !d.works() || len(entries) != 1 || entries[0].Reason != "" || entries[0].Unclaimed != nil {
-			return s, false
+// compareServed checks each waiter of a sample against those ahead of it.
+func (l *lab) compareServed() {
+	s := &l.observer.sample
+	o := outlook{s.entry.books, l, tree.Time(s.status.Now.UnixMicro())}
+	ahead := filter(l.allRequests(), (*request).returning)
+	for _, q := range s.status.Queue.Claims {
+		r := l.queuedRequest(q)
+		if r.returning() {
+			ahead = filter(ahead, func(first *request) bool { return first != r })
 		}
-		switch g := entries[0]; g.State {
-		case wire.GPUFree:
-			s.free, s.idle = s.free+1, s.idle+1
-		case wire.GPUReserved:
-			s.reserved[g.Reservation.ID]++
-			s.idle++
-		case wire.GPUClaimed:
-			end := time.Now()
-			if g.Holder.Until != nil {
-				end = end.Add(g.Holder.Until.Sub(l.observer.status.Now))
+		if r.present() {
+			l.counts[countWaits]++
+			if o.mustStart(r, ahead) {
+				l.differs(served, l.queueLag(), "%s waits for %s, although it fits and delays no reservation", r, q.Reason)
 			}
-			s.firstEnd = earlier(s.firstEnd, end)
-		default:
-			return s, false
+			l.compareReason(o, r, q, ahead)
+			l.compareReservation(o, r, q, ahead)
 		}
-	}
-	return s, m.unreachable.active+m.slow.active == 0
-}
-
-// compareServed checks the idle GPUs of a machine against its waiters.
-func (l *lab) compareServed(m *machine) {
-	s, ok := l.sampleOf(m)
-	waiters := filter(l.jobs, func(j *labJob) bool { return j.machine == m && j.waiting() })
-	// A waiter for other resources keeps only some GPUs, for a time that the sample does not show.
-	simple := ok && !slices.ContainsFunc(waiters, func(j *labJob) bool { return j.cpus > 0 || j.licence })
-	patience := m.lag() + absence
-	for _, j := range waiters {
-		queue := l.observer.status.Queue.Claims
-		at := slices.IndexFunc(queue, func(q wire.QueuedClaim) bool { return q.Command == j.name })
-		if !simple || at < 0 || !j.wantsOnlyGPUs() {
-			j.reservingSince = time.Time{}
-		} else if j.reservingSince.IsZero() || l.faults.since(j.reservingSince) {
-			j.reservingSince = time.Now()
-		}
-		if !ok || at < 0 {
-			continue
-		}
-		if kept := s.reserved[queue[at].ID]; kept > j.gpus {
-			l.differs(served, brief, "%s waits for %d GPUs, and %d are reserved for it", j, j.gpus, kept)
-		}
-		switch fits := s.idle >= j.gpus; {
-		case !j.wantsOnlyGPUs():
-		case queue[at].Reason == wire.BecauseOutOfService || queue[at].Reason == wire.BecauseLimit || queue[at].Reason == wire.BecauseRoom && fits:
-			l.differs(accurate, patience, "%s waits for %s, although %d GPUs are idle and none is out of service", j, queue[at].Reason, s.idle)
-		case s.free >= j.gpus:
-			l.differs(served, patience, "%s waits, although it fits and delays no reservation", j)
-		case simple && s.free > 0:
-			l.differs(served, patience, "%s waits for the whole machine, which is not reserved", j)
-		case simple && fits && j.limit > 0 && l.timeIsRight() && time.Now().Add(j.limit+j.grace+rounding).Before(s.firstEnd):
-			l.differs(served, brief+absence, "%s waits, although it would end before any reservation can start", j)
-		case fits && j.outer != nil && j.outer.running() && l.observer.has(j.outer.consumer) && !slices.ContainsFunc(waiters, j.mayWaitFor):
-			l.differs(served, patience, "%s waits for a reservation that waits for %s", j, j.outer)
-		}
-	}
-	for _, j := range l.jobs {
-		if first := j.passedFirst; j.machine == m && j.running() && first != nil && time.Now().After(j.due) && first.hasReservedSince(j.granted) && !j.othersExtended() {
-			l.differs(served, brief, "%s has passed %s, and may delay it", j, first)
-		}
+		ahead = append(ahead, r)
 	}
 }
 
-// mayWaitFor reports whether another waiter can start before the job that j runs in has ended.
-func (j *labJob) mayWaitFor(other *labJob) bool {
-	return other != j && other.gpus+j.outer.gpus <= int64(len(j.machine.gpus)) && other.cpus+j.outer.cpus <= cpus
+// compareReason checks the reason that is given for a wait.
+func (l *lab) compareReason(o outlook, r *request, q wire.QueuedClaim, ahead []*request) {
+	inService, limited := o.fits(r, o.offered, noClaim), o.exceeds(r, anyQuota)
+	if limited {
+		l.met[metLimit] = true
+	}
+	if r.licence && o.room(licencePool, stock.inService, everyClaim) == 0 {
+		l.met[metLicence] = true
+	}
+	// Several reasons can be true at once. One is wrong if it is none of them.
+	var wrong bool
+	switch q.Reason {
+	case wire.BecauseOutOfService:
+		wrong = inService && !o.withholds(r.machine)
+	case wire.BecauseLimit:
+		wrong = o.withinLimits(r, ahead)
+	case wire.BecauseRoom:
+		// Room that is kept for a waiter without an open request counts as taken.
+		kept := slices.ContainsFunc(ahead, func(first *request) bool { return first.competes(r) && (!first.present() || first.returning()) })
+		wrong = limited || !o.fits(r, stock.inService, noClaim) || o.fits(r, o.offered, everyClaim) && !kept
+	default:
+		wrong = !slices.ContainsFunc(ahead, r.competes)
+		for q := range o.quotasOf(r) {
+			wrong = wrong && o.setAside(q, ahead) == 0
+		}
+	}
+	if wrong {
+		l.differs(accurate, l.queueLag(), "%s waits for %s, which is not the reason", r, q.Reason)
+	}
 }
 
-// hasReservedSince reports whether the waiter must have had its whole machine reserved since before t.
-func (j *labJob) hasReservedSince(t time.Time) bool {
-	m, t := j.machine, t.Add(-rounding)
-	return j.wantsOnlyGPUs() && j.gpus == int64(len(m.gpus)) && !j.reservingSince.IsZero() && j.reservingSince.Before(t) &&
-		!j.troubled(t.Add(-reconnection)) && j.lab.timeIsRight() && !j.user.changing.since(t) &&
-		!slices.ContainsFunc(j.lab.jobs, func(o *labJob) bool { return o.machine == m && o.refusedAt.After(t.Add(-2*heartbeat)) })
+// withholds reports whether the queue may withhold a GPU of a machine.
+func (o outlook) withholds(m *machine) bool {
+	return slices.ContainsFunc(o.stocks, func(s stock) bool { return s.root == m.name && o.wasRefused(s) })
 }
 
-// othersExtended reports whether the end of another claim on j's machine may have moved.
-func (j *labJob) othersExtended() bool {
-	return slices.ContainsFunc(j.lab.jobs, func(o *labJob) bool {
-		return o != j && o.machine == j.machine && (o.extended || o.mayHaveLongestDuration())
-	}) || slices.ContainsFunc(j.lab.claims, func(c *timedClaim) bool { return c.machine == j.machine && (c.extended || c.latestEnd.IsZero()) })
-}
-
-// checkBackfill checks a job that has just got its claim. If it has passed a waiter for the whole machine,
-// it must end before that one could start.
-func (j *labJob) checkBackfill() {
-	l := j.lab
-	j.passedFirst = nil
-	i := slices.IndexFunc(l.jobs, func(first *labJob) bool {
-		return first.machine == j.machine && first.gpus > j.gpus && first.goesFirst(j) && first.hasReservedSince(j.granted)
-	})
-	stray := slices.ContainsFunc(j.machine.processes, func(p *process) bool { return p.job == nil })
-	if i < 0 || stray || j.gpus == 0 || j.outer != nil || j.mayHaveLongestDuration() || j.othersExtended() {
+// compareReservation checks what is shown as reserved for a waiter, and its expected start.
+func (l *lab) compareReservation(o outlook, r *request, q wire.QueuedClaim, ahead []*request) {
+	var kept, free int64
+	for _, d := range r.machine.gpus {
+		for _, g := range l.observer.entries(d) {
+			if g.Reservation != nil && g.Reservation.ID == q.ID {
+				kept += g.Count
+			}
+			if s := o.stock(slot{g.Name, gpuClass}); isFree(g) && s.capacity == 1 && o.offered(s) {
+				free++
+			}
+		}
+	}
+	if kept > r.gpus {
+		l.differs(served, l.queueLag(), "%s waits for %d GPUs, and %d are reserved for it", r, r.gpus, kept)
+	}
+	if slices.ContainsFunc(ahead, r.competes) || !o.reserves(r, ahead) {
 		return
 	}
-	j.passedFirst, j.due = l.jobs[i], j.granted
-	for _, o := range l.jobs {
-		if o != j && o.machine == j.machine && o.limit > 0 && o.claim == nil && o.state != lifecycle.Waiting && !o.granted.IsZero() {
-			j.due = later(j.due, later(o.granted, o.started).Add(o.limit+o.grace))
+	if kept < r.gpus && free > 0 {
+		l.differs(served, l.queueLag(), "%s is first in line, and has %d of its %d GPUs reserved while %d are free", r, kept, r.gpus, free)
+	}
+	got, want := never, o.startOf(r, stock.inService, never)
+	if q.ExpectedStart != nil {
+		got = tree.Time(q.ExpectedStart.UnixMicro())
+	}
+	if want != never && want > after(o.now, atOnce) && (got == never || elapsed(want, got).Abs() > time.Second) && !l.hasNested() {
+		l.differs(accurate, l.queueLag(), "%s is first in line, and is expected at %v; want in %v", r, q.ExpectedStart, elapsed(o.now, want))
+	}
+}
+
+func (l *lab) hasNested() bool {
+	return slices.ContainsFunc(l.jobs, func(j *labJob) bool { return j.outer != nil && j.alive() })
+}
+
+// reserves reports whether a waiter that finds no room certainly has a reservation, or waits behind one of
+// its size. That of a job that has refused a claim is for the same devices, so it is not known.
+func (o outlook) reserves(r *request, ahead []*request) bool {
+	refused := slices.ContainsFunc(append([]*request{r}, ahead...), func(other *request) bool {
+		return other.competes(r) && time.Since(other.refused) < refusalReserves+atOnce
+	})
+	return !o.withholds(r.machine) && !refused && o.fits(r, stock.inService, noClaim) && o.withinLimits(r, ahead)
+}
+
+// cameBefore reports whether r must have the earlier ticket.
+func (r *request) cameBefore(other *request) bool {
+	l := r.lab
+	steady := l.timeSteadySince(r.queued) || !l.leadership.absent.since(r.queued)
+	// A waiter whose claim is released before it has heard of it starts anew.
+	releasedUnheard := r.released && len(r.bookings) > 0
+	return !r.queued.IsZero() && r.queued.Before(other.submitted) && steady && !releasedUnheard
+}
+
+// goesFirst reports whether the lab's order certainly puts r before other, in the state of an entry.
+func (r *request) goesFirst(other *request, e *entry) bool {
+	l := r.lab
+	if !l.fair || !e.upgraded || r.user == other.user {
+		return r.cameBefore(other)
+	}
+	// The queue reads the scores for each round, which is at least every half second.
+	now := max(e.logTime, tree.Time(time.Now().Add(l.leadership.offset).UnixMicro()))
+	most := e.state.GPUTime(r.user.name, after(now, time.Second))
+	least := e.state.GPUTime(other.user.name, after(now, -time.Second))
+	if most == 0 && e.state.GPUTime(other.user.name, after(now, time.Second)) == 0 {
+		return r.cameBefore(other)
+	}
+	return most+time.Second.Microseconds() < least
+}
+
+// mayBeAhead returns the requests that may be before r in the queue, except one.
+func (l *lab) mayBeAhead(r, except *request, e *entry) []*request {
+	return filter(l.allRequests(), func(other *request) bool {
+		lingers := !other.alive() && (time.Since(other.ended) < poll+absence+atOnce || other.connectedSince().After(time.Now().Add(-absence)))
+		served := other.booking(e.books) != nil && !other.asking
+		return other != r && other != except && (other.returning() || (other.asking || lingers) && !served && !r.goesFirst(other, e))
+	})
+}
+
+// bypasses reports whether r may take what the queue has reserved.
+func (r *request) bypasses(b *books) bool {
+	if r.job != nil {
+		return r.outer != nil && !b.upgraded // the cluster cannot be told of the job around it
+	}
+	return r.wait == 0 && (r.user.account().role != roleUser || r.user.unsettled())
+}
+
+// checkPassing checks that a new claim takes nothing from a waiter that goes first.
+func (l *lab) checkPassing(c *change, r *request, claim *booking) {
+	if r.bypasses(c.before.books) || !l.servesSince().Before(time.Now()) {
+		return
+	}
+	// The queue has chosen a moment ago, in one of the states that had room for the claim.
+	states := filter(l.journal.since(time.Now().Add(-clockError)), func(e *entry) bool {
+		o := outlook{e.books, l, c.after.logTime}
+		return e != c.after && e.hasRoomFor(claim) && o.fits(r, stock.inService, everyClaim) && !o.exceeds(r, anyQuota)
+	})
+	for _, first := range filter(l.allRequests(), (*request).present) {
+		harms, backfills := 0, 0
+		for _, e := range states {
+			if first == r || !first.goesFirst(r, e) || first.booking(e.books) != nil {
+				continue
+			}
+			o := outlook{e.books, l, c.after.logTime}
+			switch o.judgePassing(r, claim, first, l.mayBeAhead(first, r, e)) {
+			case delays:
+				harms++
+			case endsInTime:
+				backfills++
+			case takesNothing:
+			}
+		}
+		l.counts[countBackfilled] += min(1, backfills)
+		if harms > 0 && harms == len(states) {
+			l.fail(served, "%s has passed %s, and may delay it", r, first)
 		}
 	}
-	for _, c := range filter(l.claims, func(c *timedClaim) bool { return c.machine == j.machine }) {
-		j.due = later(j.due, c.latestEnd)
+}
+
+// checkExtension checks that a claim which got in by backfill is not extended so far that it delays a waiter.
+func (l *lab) checkExtension(c *change, r *request, old, claim *booking) {
+	if !old.hold.Backfill || old.end == 0 || claim.end <= old.end || !l.servesSince().Before(time.Now()) {
+		return
 	}
-	l.counts[countBackfilled]++
-	// The next samples give the verdict, because they may show that the waiter had just lost its reservation.
-	if j.due = j.due.Add(2 * rounding); j.limit == 0 || j.granted.Add(j.limit+j.grace).After(j.due) {
-		j.due = j.granted
+	for _, first := range filter(l.allRequests(), (*request).present) {
+		delayed := func(e *entry) bool {
+			o := outlook{e.edited(claim.id, nil), l, c.after.logTime}
+			ahead := l.mayBeAhead(first, r, e)
+			return e == c.after || o.takesFrom(claim, first) && o.reserves(first, ahead) && claim.end > after(max(old.end, o.latestStart(first, ahead)), time.Second)
+		}
+		states := l.journal.since(time.Now().Add(-clockError))
+		if first.queued.Before(time.Now().Add(-clockError)) && len(filter(states, delayed)) == len(states) {
+			l.fail(served, "%s got in by backfill, and is extended so that it may delay %s", r, first)
+		}
 	}
+}
+
+// passing is what a claim does to a waiter that goes first.
+type passing int
+
+const (
+	takesNothing passing = iota // or nothing that is certainly kept for the waiter
+	endsInTime
+	delays
+)
+
+// judgePassing judges the claim of r, which the books lack. ahead are those that may be ahead of first.
+func (o outlook) judgePassing(r *request, claim *booking, first *request, ahead []*request) passing {
+	if r.outer != nil && o.mayWaitForNested(first, ahead) {
+		return takesNothing
+	}
+	switch {
+	case o.takesQuota(claim, first, ahead):
+		return delays
+	case !o.takesFrom(claim, first) || !o.reserves(first, ahead):
+		return takesNothing
+	case o.upgraded && o.endOf(r) <= after(o.latestStart(first, ahead), clockError):
+		return endsInTime
+	}
+	return delays
+}
+
+// mayWaitForNested reports whether first, or a request that it waits behind, may be unable to start before
+// a job ends in which another one waits.
+func (o outlook) mayWaitForNested(first *request, ahead []*request) bool {
+	isOuter := func(c *booking) bool {
+		return slices.ContainsFunc(o.lab.jobs, func(j *labJob) bool { return j.isInside(c) })
+	}
+	return len(ahead) > 0 || len(o.quotasOf(first)) > 0 || !o.fits(first, o.offered, isOuter)
+}
+
+// takesFrom reports whether first lacks more of some pool with a claim than without.
+func (o outlook) takesFrom(claim *booking, first *request) bool {
+	with := o.edited(claim.id, claim)
+	for p, amount := range first.needs() {
+		if left := with.room(p, stock.inService, everyClaim); left < amount && left < o.room(p, stock.inService, everyClaim) {
+			return true
+		}
+	}
+	return false
+}
+
+// takesQuota reports whether a claim uses the part of a limit that is kept for first.
+func (o outlook) takesQuota(claim *booking, first *request, ahead []*request) bool {
+	if !o.fits(first, o.offered, noClaim) || o.neverFits(first) {
+		return false
+	}
+	// A waiter that is behind other reservations, and has nothing reserved, holds up nobody.
+	protected := o.exceeds(first, anyQuota) || !slices.ContainsFunc(ahead, first.competes) && o.reserves(first, ahead)
+	mayBeAtUserLimit := false
+	for q, amount := range o.quotasOf(first) {
+		mayBeAtUserLimit = mayBeAtUserLimit || q.ofUser && q.used+amount+o.setAside(q, ahead) > q.limit
+	}
+	for q, amount := range o.quotasOf(first) {
+		taken := claim.amount(q.class)
+		if protected && (q.ofUser || !mayBeAtUserLimit) && q.covers(claim.user, claim.project) && taken > 0 && q.used+taken+amount > q.limit {
+			// Of a user's waiters for the same resources, only the first is looked at.
+			return !slices.ContainsFunc(ahead, func(other *request) bool { return other.user == first.user && maps.Equal(other.needs(), first.needs()) })
+		}
+	}
+	return false
+}
+
+// latestStart returns the latest time that the queue can give for the earliest start of first. Behind other
+// reservations, it may have to wait for any claim.
+func (o outlook) latestStart(first *request, ahead []*request) tree.Time {
+	if !slices.ContainsFunc(ahead, first.competes) {
+		return o.startOf(first, stock.inService, o.now)
+	}
+	latest := o.now
+	for _, c := range o.claims {
+		latest = max(latest, c.end)
+	}
+	for _, r := range ahead { // it may be served at this moment
+		if end := o.endOf(r); end != never && o.fits(r, stock.inService, everyClaim) {
+			latest = max(latest, end)
+		}
+	}
+	return latest
+}
+
+// neverFits reports whether r is too large for its machine or a limit.
+func (o outlook) neverFits(r *request) bool {
+	for q, amount := range o.quotasOf(r) {
+		if amount > q.limit {
+			return true
+		}
+	}
+	return !o.fits(r, stock.works, noClaim)
+}
+
+// mayBeRefused reports whether r may have lacked room or a limit, at some time from t on.
+func (r *request) mayBeRefused(t time.Time) bool {
+	l := r.lab
+	return r.user.unsettled() || slices.ContainsFunc(l.journal.since(t), func(e *entry) bool {
+		o := outlook{e.books, l, e.logTime}
+		if r.bypasses(e.books) {
+			return !o.mustStart(r, nil)
+		}
+		// Without a wait, a request has no place of its own, and its end is not looked at.
+		unqueued := *r
+		unqueued.queued, unqueued.limit, unqueued.outer = time.Time{}, 0, nil
+		return !o.mustStart(&unqueued, l.mayBeAhead(&unqueued, r, e))
+	})
 }

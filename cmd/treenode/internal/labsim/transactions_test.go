@@ -166,6 +166,7 @@ func (a *action) sendTransactions(kind string, next func(*state) (string, wire.T
 }
 
 func sendPersonTransactions(a *action) {
+	a.awaitUpgrade()
 	p := pickIf(a.Rand, a.people, func(p *person) bool { return len(p.accounts) > 1 })
 	if p == nil || a.IntN(3) == 0 {
 		p = pick(a.Rand, a.people)
@@ -273,11 +274,7 @@ func (a *action) claimOps(s *state, p *person, steady bool) []wire.Op {
 		if jobs := filter(all, func(c wire.Consumer) bool { return !isSeat(c) }); steady && len(jobs) > 0 {
 			c := pick(a.Rand, jobs)
 			if role != roleUser || c.User == p.name { // the release may be accepted
-				if j, timed := a.holderOf(c); j != nil {
-					j.released = true
-				} else {
-					timed.released = true
-				}
+				a.holderOf(c).released = true
 			}
 			return []wire.Op{releaseOp(c.UUID)}
 		}
@@ -286,6 +283,7 @@ func (a *action) claimOps(s *state, p *person, steady bool) []wire.Op {
 }
 
 func sendAgentTransactions(a *action) {
+	a.awaitUpgrade()
 	host := pick(a.Rand, []string{spareHost, spareHost, spareHost, neighbourHost})
 	a.happens("%s", host)
 	a.sendTransactions(byAgents, func(s *state) (string, wire.Txn) {

@@ -1,0 +1,204 @@
+package labsim
+
+import (
+	"slices"
+	"time"
+)
+
+// This file says how long a promise may take. Each wait is one that the manual states.
+
+const (
+	// atOnce is how long something may take that is promised at once.
+	atOnce = 2 * time.Second
+	// clockError covers the delays of the network, and the quarter of a second at which a job looks at its clock.
+	clockError = 300 * time.Millisecond
+	// twoHeartbeats is how long the API may lag behind a reachable machine.
+	twoHeartbeats = 2 * (heartbeat + driverTime)
+	// rebuild is how long a new leader waits for the waiters to return.
+	rebuild = 6 * time.Second
+	// reconnection is how long a client can take to find another node, if its own fails without closing
+	// the connections.
+	reconnection = 15 * time.Second
+	// poll is how long a waiter's request stays open. The leader notices a silent loss only after that.
+	poll = 5 * time.Second
+	// maxRenewal is how long a job tries to record its end, or to get its claim back.
+	maxRenewal = 5 * time.Second
+	// absence is how long a waiter can be away before the queue goes on without it.
+	absence = 10 * time.Second
+	// sweepError is how often the queue looks for absent waiters.
+	sweepError = 500 * time.Millisecond
+	// longestAbsence is how long it keeps its place.
+	longestAbsence = 10 * time.Minute
+	// silence is how long a host stays out of service after its agent is back.
+	silence = time.Minute
+	// maxExtraTime limits the extra time that a timed claim gets after an outage.
+	maxExtraTime = 5 * time.Minute
+)
+
+// outage tracks overlapping faults.
+type outage struct {
+	active       int
+	began, ended time.Time // of the latest period with faults, and of the latest fault
+	past         [][2]time.Time
+}
+
+// begin records a fault, and returns the function that ends it.
+func (o *outage) begin() (end func()) {
+	if o.active == 0 {
+		o.began = time.Now()
+	}
+	o.active++
+	return func() {
+		o.active--
+		o.ended = time.Now()
+		if o.active == 0 {
+			o.past = append(o.past, [2]time.Time{o.began, o.ended})
+		}
+	}
+}
+
+// since reports whether there was a fault at any time after t.
+func (o *outage) since(t time.Time) bool { return o.active > 0 || o.ended.After(t) }
+
+// last returns the latest time with a fault.
+func (o *outage) last() time.Time {
+	if o.active > 0 {
+		return time.Now()
+	}
+	return o.ended
+}
+
+// lengthSince returns for how much of the time after t there was a fault.
+func (o *outage) lengthSince(t time.Time) (sum time.Duration) {
+	for _, p := range o.past {
+		sum += max(0, p[1].Sub(later(p[0], t)))
+	}
+	if o.active > 0 {
+		sum += time.Since(later(o.began, t))
+	}
+	return sum
+}
+
+// leadership is what is known about the cluster's leader.
+type leadership struct {
+	node *node // nil if clients can reach none
+	term uint64
+	// absent has the periods without a leader. A change of leader is one, however short.
+	absent    outage
+	endAbsent func()
+	// offset is how far the cluster's time is ahead of the real one, and jumpedAt is when that last changed.
+	offset   time.Duration
+	jumpedAt time.Time
+}
+
+// watchLeader keeps l.leadership up to date until the history ends.
+func (l *lab) watchLeader() {
+	l.leadership.endAbsent = l.leadership.absent.begin()
+	for l.sleep(100 * time.Millisecond) {
+		l.findLeader()
+	}
+}
+
+func (l *lab) findLeader() {
+	var leader *node
+	var term uint64
+	for _, n := range l.nodes {
+		if running := n.running(); running != nil && l.cuts[n.name] == 0 {
+			if status := running.Status(); status.State == "leader" && status.Term > term {
+				leader, term = n, status.Term
+			}
+		}
+	}
+	s := &l.leadership
+	if leader != s.node || term != s.term {
+		if s.node != nil {
+			s.endAbsent = s.absent.begin()
+		}
+		s.node, s.term = leader, term
+		if leader != nil {
+			s.endAbsent()
+			l.logf("%s leads in term %d", leader.name, term)
+		} else {
+			l.logf("no node leads")
+		}
+	}
+	members := l.members()
+	wrong := filter(members, func(n *node) bool { return n.skew.Load() != 0 })
+	// A restored cluster begins with one node.
+	if 2*len(wrong) >= len(members) || l.restoring && slices.Contains(wrong, members[0]) {
+		l.mostClocksWereWrong = true
+	}
+	if leader != nil {
+		l.checkClock(time.Until(time.UnixMicro(int64(leader.running().Now()))))
+	}
+}
+
+// checkClock checks that the cluster's time jumps only after most clocks were wrong. A new leader has the time
+// from a message of the old one, which can have been late by as much as atOnce.
+func (l *lab) checkClock(offset time.Duration) {
+	s := &l.leadership
+	if jump := offset - s.offset; jump.Abs() > clockError {
+		s.offset, s.jumpedAt = offset, time.Now()
+		l.logf("the cluster's time has jumped by %v", jump)
+		if !l.mostClocksWereWrong && jump.Abs() > atOnce {
+			l.fail(accurate, "the cluster's time has jumped by %v, although most clocks were always right", jump)
+		}
+	}
+}
+
+// timeSteadySince reports whether the cluster's time has kept pace with the real one since t.
+func (l *lab) timeSteadySince(t time.Time) bool { return l.leadership.jumpedAt.Before(t) }
+
+// respondsSince returns since when a leader has responded without delay. A request on a lossy network can
+// take any time.
+func (l *lab) respondsSince() time.Time {
+	return later(l.leadership.absent.last(), l.lossy.last())
+}
+
+// servesSince returns since when the queue has been serving. It may be in the future.
+func (l *lab) servesSince() time.Time {
+	return later(l.leadership.absent.last().Add(rebuild), l.lossy.last().Add(atOnce))
+}
+
+// reconnectedSince returns since when all clients must have found the leader. It may be in the future.
+func (l *lab) reconnectedSince() time.Time {
+	t := later(l.unreachable.began, l.lossy.last())
+	if absent := &l.leadership.absent; l.unreachable.since(absent.began.Add(-atOnce)) && l.unreachable.began.Before(absent.last()) {
+		t = later(t, absent.last()) // there was no other node to find
+	}
+	return later(later(t, l.lastNodeCut).Add(reconnection), l.servesSince())
+}
+
+// allowance is how long a difference may last. It counts from when the difference was first seen, or from
+// the end of a wait that the manual states.
+type allowance struct {
+	from   time.Time
+	length time.Duration
+}
+
+// storeLag is for what the leader does by itself.
+func (l *lab) storeLag() allowance { return allowance{l.respondsSince(), atOnce} }
+
+// queueLag is for what the queue does by itself.
+func (l *lab) queueLag() allowance { return allowance{l.servesSince(), atOnce} }
+
+// lag is for what the API shows about a machine.
+func (m *machine) lag() allowance {
+	return allowance{slices.MaxFunc([]time.Time{m.lab.reconnectedSince(), m.unreachable.last(), m.slow.last()}, time.Time.Compare), twoHeartbeats}
+}
+
+// connectedSince returns since when the client of a request must have been connected. It may be in the future.
+func (r *request) connectedSince() time.Time {
+	if r.job == nil {
+		return r.lab.reconnectedSince()
+	}
+	return later(r.lab.reconnectedSince(), r.machine.unreachable.last().Add(atOnce))
+}
+
+// mayMissRenewals reports whether an outage explains that no renewal of a job has just succeeded in time.
+// The manual says that an outage of half a lease can be enough.
+func (j *labJob) mayMissRenewals() bool {
+	l, since := j.lab, time.Now().Add(-lease-atOnce)
+	away := l.leadership.absent.lengthSince(since) + j.machine.unreachable.lengthSince(since)
+	return away > lease/2-atOnce || l.unreachable.since(since) || l.lossy.since(since)
+}

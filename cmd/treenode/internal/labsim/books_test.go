@@ -1,0 +1,258 @@
+package labsim
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file copies the facts of a state, and does the checks' own arithmetic on them. It uses none of the
+// store's sums or verdicts.
+
+const gpuClass, cpuClass = "PGPU", "VCPU"
+
+// never is later than any end.
+const never = tree.Time(math.MaxInt64)
+
+func after(t tree.Time, d time.Duration) tree.Time { return t + tree.Time(d.Microseconds()) }
+
+func elapsed(from, to tree.Time) time.Duration { return time.Duration(to-from) * time.Microsecond }
+
+// slot is one class of one provider.
+type slot struct{ provider, class string }
+
+// pool is what requests compete for: the GPUs or the CPUs of a machine, or the licences.
+type pool struct{ root, class string }
+
+var licencePool = pool{"licences", licenceClass}
+
+// stock is the inventory of a slot.
+type stock struct {
+	slot
+	root     string
+	capacity int64
+	// These also apply below the provider that has the cause.
+	operatorCordon, agentCordon, silent bool
+	// broken is set if the agent has reported that the GPU cannot be used.
+	broken bool
+}
+
+func (s stock) works() bool { return !s.broken }
+
+func (s stock) inService() bool { return !s.broken && !s.operatorCordon && !s.agentCordon && !s.silent }
+
+// booking is a consumer with its allocations.
+type booking struct {
+	id, label, user, project string
+	amounts                  map[slot]int64
+	created                  tree.Time
+	hold                     tree.Hold
+	// end includes the grace period. It is 0 if none is declared.
+	end tree.Time
+	// reported is set for an expired claim whose job an agent reports.
+	reported bool
+}
+
+func (c *booking) amount(class string) (sum int64) {
+	for s, amount := range c.amounts {
+		if s.class == class {
+			sum += amount
+		}
+	}
+	return sum
+}
+
+// books are the facts of one state. They are immutable.
+type books struct {
+	upgraded bool // the cluster uses log level 9 or later
+	stocks   []stock
+	claims   map[string]*booking
+	// expired has the claims whose lease has run out, and which may resume.
+	expired map[string]*booking
+	// settings has the limits, the ratios and the operator's cordons. A missing key means that none is set.
+	settings map[string]int64
+	admins   []string
+}
+
+func readBooks(s *tree.State) *books {
+	b := &books{upgraded: s.Rules() >= tree.RulesFifth, claims: map[string]*booking{}, expired: map[string]*booking{}, settings: map[string]int64{}}
+	for p := range s.Providers(0) {
+		b.addProvider(p)
+	}
+	for c := range s.Consumers(tree.UUID{}) {
+		details, _ := c.Details()
+		claim := &booking{
+			id: c.UUID().String(), label: cmp.Or(c.Name(), details.Command), user: c.User(), project: c.Project(),
+			amounts: map[slot]int64{}, created: c.CreatedAt(),
+		}
+		claim.hold, _ = c.Hold()
+		claim.end = c.DeclaredEnd(claim.hold)
+		for _, a := range c.Allocations() {
+			claim.amounts[slot{a.Provider.Name(), a.Class}] = a.Amount
+		}
+		b.claims[claim.id] = claim
+	}
+	for r := range s.ExpiredClaims() {
+		claim := &booking{id: r.Consumer.String(), user: r.User, amounts: map[slot]int64{}, hold: r.Hold, reported: !r.RunsOn.IsZero()}
+		for _, a := range r.Allocations {
+			name := a.Provider.UUID.String() // of a provider that is gone
+			if p, ok := s.Find(a.Provider); ok {
+				name = p.Name()
+			}
+			claim.amounts[slot{name, a.Class}] = a.Amount
+		}
+		b.expired[claim.id] = claim
+	}
+	for limit := range s.Limits("") {
+		b.settings[limitKey(limit.Project, limit.Class)] = limit.Amount
+	}
+	for _, limit := range s.UserLimits() {
+		b.settings[limitKey(limit.User, limit.Class)] = limit.Amount
+	}
+	for u := range s.Users() {
+		if slices.Contains(u.Roles, roleAdmin) {
+			b.admins = append(b.admins, u.Name)
+		}
+	}
+	return b
+}
+
+func (b *books) addProvider(p tree.Provider) {
+	common := stock{root: p.Root().Name(), broken: p.HasTrait(gpu.TraitUnusable)}
+	for above, ok := p, true; ok; above, ok = above.Parent() {
+		switch cordon := above.Cordon(); {
+		case cordon == nil:
+		case isAgentReason(cordon.Reason):
+			common.agentCordon = true
+		default:
+			common.operatorCordon = true
+			b.settings[cordonKey(above.Name())] = 1
+		}
+		if pulse, ok := above.Pulse(); ok && pulse.SilentSince != 0 {
+			common.silent = true
+		}
+	}
+	for _, i := range p.Inventories() {
+		s := common
+		s.slot = slot{p.Name(), i.Class}
+		s.capacity = int64(float64(i.Total-i.Reserved) * i.Ratio.Float64())
+		b.stocks = append(b.stocks, s)
+		if i.Class == gpuClass {
+			b.settings[ratioKey(p.Name())] = int64(i.Ratio.Float64())
+		}
+	}
+}
+
+// stock returns the inventory of a slot. Its capacity is 0 if there is none.
+func (b *books) stock(of slot) stock {
+	if i := slices.IndexFunc(b.stocks, func(s stock) bool { return s.slot == of }); i >= 0 {
+		return b.stocks[i]
+	}
+	return stock{}
+}
+
+// edited returns the books with one claim added or replaced, or removed if c is nil.
+func (b *books) edited(id string, c *booking) *books {
+	next := *b
+	next.claims = map[string]*booking{}
+	for _, other := range b.claims {
+		next.claims[other.id] = other
+	}
+	delete(next.claims, id)
+	if c != nil {
+		next.claims[id] = c
+	}
+	return &next
+}
+
+// everyClaim and noClaim select the claims that count.
+func everyClaim(*booking) bool { return true }
+func noClaim(*booking) bool    { return false }
+
+func (b *books) used(s slot, counts func(*booking) bool) (sum int64) {
+	for _, c := range b.claims {
+		if c.amounts[s] > 0 && counts(c) {
+			sum += c.amounts[s]
+		}
+	}
+	return sum
+}
+
+// hasRoomFor reports whether the amounts of a claim that the books lack are free, in service or not.
+func (b *books) hasRoomFor(c *booking) bool {
+	for s, amount := range c.amounts {
+		if b.used(s, everyClaim)+amount > b.stock(s).capacity {
+			return false
+		}
+	}
+	return true
+}
+
+// room returns how much of a pool one request could get. It gets at most one share of each GPU.
+func (b *books) room(p pool, usable func(stock) bool, counts func(*booking) bool) (sum int64) {
+	for _, s := range b.stocks {
+		if s.root != p.root || s.class != p.class || !usable(s) {
+			continue
+		}
+		free := max(0, s.capacity-b.used(s.slot, counts))
+		if p.class == gpuClass {
+			free = min(free, 1)
+		}
+		sum += free
+	}
+	return sum
+}
+
+// quota is a limit on one class, of a user or a project.
+type quota struct {
+	owner, class string
+	ofUser       bool
+	limit, used  int64
+}
+
+// userLimit returns a user's own limit, or else the default. It is 0 if there is none.
+func (b *books) userLimit(user, class string) int64 {
+	if limit := b.settings[limitKey(user, class)]; limit > 0 || user == "" {
+		return limit
+	}
+	if b.upgraded && slices.Contains(b.admins, user) {
+		return 0
+	}
+	return b.settings[limitKey(wire.EveryUser, class)]
+}
+
+// longest returns a user's longest duration, or 0.
+func (b *books) longest(user string) time.Duration {
+	return time.Duration(b.userLimit(user, wire.DurationClass)) * time.Second
+}
+
+// quotas returns the limits that apply to a claim of one class.
+func (b *books) quotas(user, project, class string) (all []quota) {
+	for _, q := range []quota{
+		{owner: user, class: class, ofUser: true, limit: b.userLimit(user, class)},
+		{owner: project, class: class, limit: b.settings[limitKey(project, class)]},
+	} {
+		if q.limit == 0 {
+			continue
+		}
+		for _, c := range b.claims {
+			if q.covers(c.user, c.project) {
+				q.used += c.amount(class)
+			}
+		}
+		all = append(all, q)
+	}
+	return all
+}
+
+func (q quota) covers(user, project string) bool {
+	if q.ofUser {
+		return q.owner == user
+	}
+	return q.owner == project
+}

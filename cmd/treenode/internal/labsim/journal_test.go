@@ -1,0 +1,319 @@
+package labsim
+
+import (
+	"crypto/sha256"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/treenode/treenode/cluster/feed"
+	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// This file records every state that a node applies, and checks each against the one before it. So the
+// other checks know what was in force at any time, also during faults.
+
+// journal is the record of one history.
+type journal struct {
+	// entries are in the order in which they were first applied, across restores.
+	entries []*entry
+	byIndex map[position]*entry
+	// bookings has the latest version of every claim that there ever was, and released when each was released.
+	bookings map[string]*booking
+	released map[string]time.Time
+	// spells are the periods for which claims have held GPUs.
+	spells []*spell
+}
+
+// position identifies a state. epoch counts the restores before it.
+type position struct {
+	epoch int
+	index uint64
+}
+
+// entry is a log entry with the state after it.
+type entry struct {
+	position
+	*books
+	state   *tree.State
+	sum     [sha256.Size]byte
+	applied time.Time // by the first node
+	logTime tree.Time
+	// changed are the numbers of the commands that a watch must report.
+	changed []int
+	// scores has each user's recent GPU time.
+	scores map[string]time.Duration
+}
+
+func (j *journal) latest() *entry { return j.entries[len(j.entries)-1] }
+
+// at returns the entry whose state a node shows at an index, or nil if the cluster has none yet.
+func (j *journal) at(p position) *entry {
+	for _, e := range slices.Backward(j.entries) {
+		if e.epoch == p.epoch && e.index <= p.index {
+			return e
+		}
+	}
+	return nil
+}
+
+// since returns the entries whose states were current at some time from t on.
+func (j *journal) since(t time.Time) []*entry {
+	first := len(j.entries) - 1
+	for first > 0 && !j.entries[first].applied.Before(t) {
+		first--
+	}
+	return j.entries[first:]
+}
+
+// anySince reports whether any state from t on satisfies ok.
+func (j *journal) anySince(t time.Time, ok func(*books) bool) bool {
+	return slices.ContainsFunc(j.since(t), func(e *entry) bool { return ok(e.books) })
+}
+
+// rollBack records that the cluster continues from a backup.
+func (l *lab) rollBack(backup position) {
+	restored := *l.journal.at(backup)
+	restored.position, restored.applied, restored.changed = position{epoch: l.epoch}, time.Now(), nil
+	l.recordSpells(l.journal.latest(), &restored, nil)
+	l.journal.entries = append(l.journal.entries, &restored)
+}
+
+// record is a node's cluster.Config.EntryHook.
+func (l *lab) record(n *node, epoch int, applied feed.Entry, view *fsm.View) {
+	j := &l.journal
+	e := &entry{position: position{epoch, applied.Index}, state: view.Tree, sum: sha256.Sum256(applied.Data), applied: time.Now(), logTime: view.LogTime()}
+	if first := j.byIndex[e.position]; first != nil {
+		if first.sum != e.sum || first.state.Revision() != e.state.Revision() {
+			l.fail(durable, "%s has applied another entry or got another state at index %d than an earlier node", n.name, e.index)
+		}
+		return
+	}
+	previous := j.latest()
+	if e.index < previous.index {
+		l.fail(durable, "%s has applied a new entry at index %d, although the log had reached %d", n.name, e.index, previous.index)
+	}
+	e.books = previous.books
+	if e.state != previous.state {
+		e.books = readBooks(e.state)
+	}
+	c := readChange(previous, e, applied)
+	j.entries, j.byIndex[e.position] = append(j.entries, e), e
+	if c.setsTime || time.Until(l.realTime(e.logTime)) > atOnce { // its leader may have been too brief for findLeader
+		l.leadership.jumpedAt = time.Now()
+	}
+	l.recordSpells(previous, e, c.resumed)
+	l.checkScores(c)
+	if e.books != previous.books {
+		l.checkChange(c)
+	}
+}
+
+// change is what one entry did.
+type change struct {
+	before, after *entry
+	setsTime      bool
+	// These are the consumers that its accepted commands named.
+	resumed, released, ended []string
+	// releasesUser is set if it removed a user with their claims.
+	releasesUser bool
+}
+
+func readChange(before, after *entry, applied feed.Entry) *change {
+	decoded, err := fsm.DecodeEntry(applied.Data)
+	must(err)
+	c := &change{before: before, after: after, setsTime: decoded.Kind == fsm.KindSetTime}
+	for i, encoded := range decoded.Commands {
+		result := applied.Results[i]
+		if result.Refused != nil || result.Replayed {
+			continue
+		}
+		for range result.Touched.Changes() {
+			after.changed = append(after.changed, i)
+			break
+		}
+		command, err := fsm.DecodeCommand(encoded)
+		must(err)
+		for _, op := range command.Txn.Ops {
+			c.addOp(op)
+		}
+	}
+	return c
+}
+
+func (c *change) addOp(op tree.Op) {
+	switch op := op.(type) {
+	case tree.Resume:
+		c.resumed = append(c.resumed, op.Consumer.String())
+	case tree.Release:
+		for _, id := range op.Consumers {
+			c.released = append(c.released, id.String())
+		}
+	case tree.EndHolds:
+		for _, h := range op.Holds {
+			c.ended = append(c.ended, h.Consumer.String())
+		}
+	case tree.RemoveUser:
+		c.releasesUser = c.releasesUser || op.Release
+	}
+}
+
+// checkChange checks the claims that an entry has made, changed or removed.
+func (l *lab) checkChange(c *change) {
+	before, after := c.before, c.after
+	if after.upgraded && !before.upgraded {
+		l.countUpgrade()
+	}
+	for _, m := range l.machines {
+		host := slot{m.name, cpuClass}
+		connected := later(m.unreachable.last(), l.reconnectedSince())
+		if after.stock(host).silent && !before.stock(host).silent && time.Since(connected) > heartbeat {
+			l.fail(accurate, "%s has fallen silent, although its agent was connected", m.name)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(before.claims)) {
+		if after.claims[id] == nil {
+			l.checkRemoval(c, before.claims[id])
+		}
+	}
+	for id, expired := range before.expired {
+		if r := l.requestNamed(l.journal.bookings[id].label); r != nil && expired.reported {
+			r.job.mayBeReported = time.Now()
+		}
+		if after.expired[id] == nil && after.claims[id] == nil && (c.releasesUser || slices.Contains(c.released, id)) {
+			l.journal.released[id] = time.Now()
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(after.claims)) {
+		old, claim := before.claims[id], after.claims[id]
+		again := l.journal.bookings[id] != nil
+		l.journal.bookings[id] = claim
+		switch r := l.requestNamed(claim.label); {
+		case r == nil: // a claim of seats
+			l.checkCapacity(c, claim)
+		case old == nil:
+			l.logf("index %d: %s gets %v", after.index, r, claim.amounts)
+			r.bookings = append(r.bookings, claim)
+			l.checkGrant(c, r, claim, again)
+		case claim.hold.Until != old.hold.Until && !c.setsTime:
+			l.checkDuration(c, r, claim, old.hold.Until)
+			l.checkExtension(c, r, old, claim)
+		}
+	}
+}
+
+// checkRemoval checks that a claim has ended for a reason.
+func (l *lab) checkRemoval(c *change, claim *booking) {
+	r := l.requestNamed(claim.label)
+	released := slices.Contains(c.released, claim.id) || c.releasesUser && !slices.Contains(c.ended, claim.id)
+	if released {
+		l.journal.released[claim.id] = time.Now()
+	}
+	if r == nil {
+		return
+	}
+	l.logf("index %d: the claim of %s ends, released: %t", c.after.index, r, released)
+	switch j := r.job; {
+	case released && !r.released && (j == nil || j.running() && j.consumer == claim.id):
+		l.fail(undisturbed, "the claim of %s was released, although nobody with the right has asked for that", r)
+	case released:
+	case j == nil:
+		if end, _ := r.ends.bounds(time.Now(), l.restoredAt); time.Now().Before(end.Add(-clockError)) && l.timeSteadySince(r.submitted) {
+			l.fail(durable, "%s has ended %v before its end", r, time.Until(end))
+		}
+	case j.consumer != claim.id:
+	case time.Since(j.renewed) < lease:
+		l.fail(undisturbed, "the lease of %s has run out %v after a renewal", j, time.Since(j.renewed))
+	case j.running() && !j.mayMissRenewals():
+		l.fail(undisturbed, "the lease of %s has run out without an outage", j)
+	}
+}
+
+// checkCapacity checks that no claim has grown beyond a capacity. A capacity may be lowered under a claim.
+func (l *lab) checkCapacity(c *change, claim *booking) {
+	old := c.before.claims[claim.id]
+	for s, amount := range claim.amounts {
+		if old != nil && old.amounts[s] >= amount {
+			continue
+		}
+		capacity := max(c.before.stock(s).capacity, c.after.stock(s).capacity)
+		if used := c.after.used(s, everyClaim); used > capacity {
+			l.fail(exclusive, "%s is claimed %d times at index %d, although its capacity is %d", s.provider, used, c.after.index, capacity)
+		}
+	}
+}
+
+// checkGrant checks a claim that has just been made. again is set if the consumer has had one before. The
+// commands of an entry are not told apart, so a setting counts only if it holds before and after it.
+func (l *lab) checkGrant(c *change, r *request, claim *booking, again bool) {
+	l.checkCapacity(c, claim)
+	for class, want := range r.resources() {
+		if got := claim.amount(class); got != want {
+			l.fail(exclusive, "%s has got %d of %s, want %d", r, got, class, want)
+		}
+	}
+	if slices.Contains(c.resumed, claim.id) {
+		if at, ok := l.journal.released[claim.id]; ok && at.After(l.restoredAt) {
+			l.fail(durable, "%s has resumed a claim that was released", r)
+		}
+		return
+	}
+	// Before level 9, a job that has missed its release in an outage cannot tell it from an expiry.
+	if again && l.plan.upgrades && (!c.before.upgraded || r.releasedAt.Before(l.upgradedAt)) {
+		r.releasedAt = time.Time{}
+	}
+	namesProviders := again || r.named != nil
+	for s := range claim.amounts {
+		before, after := c.before.stock(s), c.after.stock(s)
+		switch {
+		case after.root != r.machine.name && after.root != licencePool.root:
+			l.fail(exclusive, "%s has got %s, which is not on its machine", r, s.provider)
+		case !namesProviders && !l.journal.anySince(l.chosenSince(r), func(b *books) bool { return b.stock(s).inService() }):
+			l.fail(accurate, "%s has got %s, which is out of service: %+v", r, s.provider, after)
+		case before.operatorCordon && after.operatorCordon && claim.user != "" && !slices.Contains(c.before.admins, claim.user):
+			l.fail(authorized, "%s has got %s, which an operator has cordoned", r, s.provider)
+		}
+		l.checkQuotas(c, r, claim, s.class)
+	}
+	l.checkDuration(c, r, claim, 0)
+	if !again {
+		l.checkPassing(c, r, claim)
+	}
+}
+
+// chosenSince returns the earliest time at which the search can have chosen a claim that is granted now.
+func (l *lab) chosenSince(r *request) time.Time {
+	if recently := time.Now().Add(-clockError); l.respondsSince().Before(recently) {
+		return recently
+	}
+	return r.submitted
+}
+
+// checkQuotas checks the limits on one class of a new claim. Only a job that resumes may exceed them.
+func (l *lab) checkQuotas(c *change, r *request, claim *booking, class string) {
+	counted := c.after.books
+	for _, id := range c.resumed {
+		counted = counted.edited(id, nil)
+	}
+	earlier := c.before.quotas(claim.user, claim.project, class)
+	for _, q := range counted.quotas(claim.user, claim.project, class) {
+		l.counts[countLimited]++
+		unchanged := slices.ContainsFunc(earlier, func(old quota) bool { return old.owner == q.owner && old.limit == q.limit })
+		if unchanged && q.used > q.limit {
+			l.fail(accurate, "%s has got its claim, so that %s holds %d of %s; the limit is %d", r, q.owner, q.used, class, q.limit)
+		}
+	}
+}
+
+// checkDuration checks a new or later end against the user's longest duration. was is the end before, or 0.
+func (l *lab) checkDuration(c *change, r *request, claim *booking, was tree.Time) {
+	longest := c.after.longest(claim.user)
+	if longest == 0 || longest != c.before.longest(claim.user) || was != 0 && claim.hold.Until != 0 && claim.hold.Until <= was {
+		return
+	}
+	if claim.hold.Until == 0 || elapsed(claim.created, claim.hold.Until) > longest+time.Second { // ends are whole seconds
+		l.fail(accurate, "%s may last until %v after its start (0 is for ever), although the longest duration is %v",
+			r, max(0, elapsed(claim.created, claim.hold.Until)), longest)
+	}
+}

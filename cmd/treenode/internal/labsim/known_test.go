@@ -1,0 +1,80 @@
+package labsim
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// knownFailure is a fault of the product that the checks find, and that is not fixed yet. The summary counts
+// the histories that meet it, and they go on. Never add a condition to a check
+// in place of an entry here; delete an entry with the fix. docs/reliability.md lists the same faults.
+type knownFailure struct {
+	fault string
+	// checks are the beginnings of the formats of the checks that it breaks.
+	checks []string
+	// affects reports whether it affects a job or a timed claim that the violation names. It is nil if the checks
+	// find nothing else.
+	affects func(*request) bool
+}
+
+var knownFailures = []knownFailure{
+	{"the fair order does not count the time for which a job had no claim", []string{wrongScoreAfterResume}, nil},
+	{
+		"an administrator's waiter is listed twice and loses its place when the cluster reaches level 9",
+		[]string{"%s is ahead of", "%s has passed", "%s waits for", "%s is first in line", "%s is dead, and still in the queue", "%s still waits, although"},
+		func(r *request) bool {
+			// Its first entry stays for as long as any absent waiter, and holds up the others.
+			listedTwice := time.Since(r.lab.upgradedAt) < poll+absence+atOnce && slices.ContainsFunc(r.lab.allRequests(), (*request).changedOwner)
+			return r.changedOwner() || listedTwice
+		},
+	},
+	{
+		"a job that began to wait before level 9 neither backfills nor counts as nested afterwards",
+		[]string{"%s waits for %s, although it fits"},
+		func(r *request) bool {
+			return r.job != nil && (r.limit > 0 || r.outer != nil) && r.submitted.Before(r.lab.upgradedAt) && r.lab.plan.upgrades
+		},
+	},
+	{
+		"an administrator's claim from before level 9 has no owner",
+		[]string{
+			"%s is stopped, although nobody released", "the lease of %s has run out", "%s has its claim, although the release",
+			"%s runs without its claim, although", "%s cannot use its claim", "%s of %s runs on a claim of",
+		},
+		func(r *request) bool {
+			stranger := r.job != nil && r.job.holder().user != r.user
+			return r.isOwnerless() && (len(r.user.accounts) > 1 || stranger)
+		},
+	},
+}
+
+// changedOwner reports whether the request is an administrator's, and waited when the cluster reached level 9.
+func (r *request) changedOwner() bool {
+	at := r.lab.upgradedAt
+	waited := r.submitted.Before(at) && (r.alive() || r.ended.After(at)) && (len(r.bookings) == 0 || r.heard.After(at.Add(-poll)))
+	return waited && r.user.accounts[0].role == roleAdmin
+}
+
+func (r *request) isOwnerless() bool {
+	if r.job != nil {
+		r = r.job.holder()
+	}
+	return len(r.bookings) > 0 && r.bookings[len(r.bookings)-1].user == ""
+}
+
+// knownFault returns the known fault that explains a violation with the given arguments, or "".
+func (l *lab) knownFault(v *violation, args []any) string {
+	for _, k := range knownFailures {
+		breaks := slices.ContainsFunc(k.checks, func(check string) bool { return strings.HasPrefix(v.Check, check) })
+		affected := k.affects == nil || slices.ContainsFunc(args, func(arg any) bool {
+			r := l.requestNamed(fmt.Sprint(arg))
+			return r != nil && k.affects(r)
+		})
+		if breaks && affected {
+			return k.fault
+		}
+	}
+	return ""
+}

@@ -1,0 +1,289 @@
+package labsim
+
+import (
+	"time"
+
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file sets up what single events seldom do by chance. A scene only acts; the usual checks judge it.
+
+// scenes has the scenes, of which each history plays one early and one late.
+var scenes = []event{
+	{"gap before a large job", 3, 1, gapBeforeLargeJob},
+	{"newcomer behind a sweep", 1, 1, newcomerBehindSweep},
+	{"nested run behind a large job", 1, 1, nestedBehindLargeJob},
+	{"large job behind a cordon", 1, 1, largeJobBehindCordon},
+	{"rush under a limit", 5, 1, rushUnderLimit},
+	{"rush under a longest duration", 2, 1, rushUnderDuration},
+	{"rush for licences", 3, 1, rushForLicences},
+	{"rush for CPUs", 1, 1, rushForCPUs},
+	{"rush for shared GPUs", 1, 1, rushForSharedGPUs},
+	{"queue at a busy GPU", 1, 1, queueAtBusyGPU},
+	{"rejection that is not heard", 1, 1, unheardRejection},
+}
+
+var (
+	longOutageEvent = event{"long outage", 1, 1, longOutage}
+	upgradeEvent    = event{"upgrade", 1, 1, upgrade}
+)
+
+// A seventh of the histories have a long outage, and another seventh an upgrade. Seeds take turns, so that
+// every run has its share.
+const seedCycle, longOutageSeed, upgradeSeed = 7, 0, 3
+
+func (p *plan) addScenes() {
+	const stream = 1 << 17
+	r := newRandom(p.seed, stream)
+	enabled, end := subset(r, scenes), p.steps[len(p.steps)-1].at
+	p.steps = append(p.steps,
+		step{at: between(r, 0, 3*time.Second), event: pick(r, enabled), stream: stream + 1},
+		step{at: end + between(r, 0, 10*time.Second), event: pick(r, enabled), stream: stream + 2})
+	switch p.seed % seedCycle {
+	case longOutageSeed:
+		p.steps = append(p.steps, step{at: between(r, 0, end+time.Second), event: &longOutageEvent, stream: stream + 3})
+	case upgradeSeed:
+		p.upgrades = true
+		p.steps = append(p.steps, step{event: &upgradeEvent, stream: stream + 3, needed: true})
+	}
+}
+
+// sceneMachine returns the last machine, which is the largest and on which few other jobs run.
+func (a *action) sceneMachine() *machine { return a.machines[len(a.machines)-1] }
+
+func (a *action) sceneJob(gpus int64, length, limit time.Duration) *labJob {
+	j := a.newJob()
+	j.machine, j.gpus, j.length, j.limit = a.sceneMachine(), gpus, length, limit
+	return j
+}
+
+func (a *action) wholeMachine() int64 { return int64(len(a.sceneMachine().gpus)) }
+
+// claimBeside makes a timed claim while the scene goes on.
+func (a *action) claimBeside(user *person, m *machine) {
+	claims := &action{a.lab, newRandom(a.seed, a.Uint64()), timedClaimEvent}
+	a.background(func() { claims.claimOn(user, m) })
+}
+
+// rush submits several short jobs, which adjust sets up.
+func (a *action) rush(adjust func(*labJob)) {
+	for range 5 + a.IntN(4) {
+		j := a.sceneJob(1, between(a.Rand, 4*time.Second, 15*time.Second), pick(a.Rand, []time.Duration{0, 0, seconds(a.Rand, 5, 30)}))
+		if a.IntN(8) == 0 {
+			j.wait = pick(a.Rand, []time.Duration{0, seconds(a.Rand, 1, 10)})
+		}
+		adjust(j)
+		a.run(j)
+		a.sleep(between(a.Rand, 100*time.Millisecond, 1500*time.Millisecond))
+	}
+}
+
+func gapBeforeLargeJob(a *action) {
+	first := a.sceneJob(1, time.Minute, seconds(a.Rand, 20, 35))
+	a.run(first)
+	a.sleep(time.Second)
+	a.run(a.sceneJob(a.wholeMachine(), 5*time.Second, 0))
+	a.sleep(seconds(a.Rand, 1, 4))
+	for range 3 {
+		short := a.sceneJob(1, 30*time.Second, pick(a.Rand, []time.Duration{0, 5 * time.Second, seconds(a.Rand, 5, 35), seconds(a.Rand, 5, 35)}))
+		if a.IntN(3) == 0 {
+			a.claimBeside(short.user, short.machine)
+		} else {
+			a.run(short)
+		}
+		if a.sleep(time.Second) && short.running() && a.IntN(2) == 0 {
+			a.extend(&short.request, short.consumer, seconds(a.Rand, 10, 60))
+		}
+	}
+}
+
+func newcomerBehindSweep(a *action) {
+	template := a.sceneJob(1, 6*time.Second, 0)
+	for range 3 * a.wholeMachine() {
+		j := *template
+		a.run(&j)
+		a.sleep(100 * time.Millisecond)
+	}
+	a.sleep(seconds(a.Rand, 3, 10))
+	a.run(a.sceneJob(1, 2*time.Second, 0))
+}
+
+func nestedBehindLargeJob(a *action) {
+	outer := a.sceneJob(a.Int64N(2), 30*time.Second, 0)
+	outer.cpus = 1
+	a.run(outer)
+	a.sleep(time.Second)
+	large := a.sceneJob(a.wholeMachine(), 2*time.Second, 0)
+	large.cpus = cpus
+	a.run(large)
+	for range 2 {
+		if a.sleep(2*time.Second) && outer.running() {
+			inner := a.sceneJob(pick(a.Rand, []int64{1, 1, a.wholeMachine()}), 2*time.Second, 0)
+			inner.outer, inner.user = outer, outer.user
+			a.run(inner)
+		}
+	}
+}
+
+func largeJobBehindCordon(a *action) {
+	m := a.sceneMachine()
+	key := a.cordonOf(pick(a.Rand, []string{m.name, m.gpus[0].String(), m.gpus[0].String()}))
+	a.happens("%s", key)
+	_ = a.set(key, 1)
+	defer a.set(key, 0)
+	a.run(a.sceneJob(a.wholeMachine(), 5*time.Second, 0))
+	a.claimBeside(pick(a.Rand, a.people), m)
+	a.rush(func(*labJob) {})
+	a.sleep(seconds(a.Rand, 0, 8))
+}
+
+// rushUnderLimit lets a few people claim more than a limit allows, on all machines.
+func rushUnderLimit(a *action) {
+	user, class := pick(a.Rand, a.people), pick(a.Rand, []string{gpuClass, gpuClass, gpuClass, cpuClass, licenceClass})
+	limit := 1 + a.Int64N(3)
+	if class == licenceClass {
+		limit = 1
+	}
+	own, project, every := a.userLimit(user.name, class), a.projectLimit(user.projects[len(user.projects)-1], class), a.userLimit(wire.EveryUser, class)
+	for i, key := range pick(a.Rand, [][]string{{own}, {project}, {project}, {every}, {every, own}, {own, project}}) {
+		a.happens("%s is %d", key, limit+int64(i))
+		_ = a.set(key, limit+int64(i))
+		defer a.set(key, 0)
+	}
+	a.rush(func(j *labJob) {
+		j.user = pick(a.Rand, []*person{user, user, j.user})
+		j.machine = pick(a.Rand, append([]*machine{j.machine, j.machine}, a.machines...))
+		j.licence = class == licenceClass
+		if class == cpuClass {
+			j.gpus, j.cpus = a.Int64N(2), 1+a.Int64N(limit)
+		} else if a.IntN(3) == 0 {
+			j.gpus = min(2, int64(len(j.machine.gpus)))
+		}
+		if a.IntN(5) == 0 {
+			a.claimBeside(user, j.machine)
+		}
+	})
+	a.sleep(seconds(a.Rand, 5, 25))
+}
+
+func rushUnderDuration(a *action) {
+	user, longest := pick(a.Rand, a.people), 15+a.Int64N(20)
+	key := a.userLimit(pick(a.Rand, []string{user.name, wire.EveryUser}), wire.DurationClass)
+	a.happens("%s is %d", key, longest)
+	_ = a.set(key, longest)
+	defer a.set(key, 0)
+	a.claimBeside(user, a.busyMachine())
+	a.rush(func(j *labJob) {
+		j.user, j.length = pick(a.Rand, []*person{user, user, j.user}), pick(a.Rand, []time.Duration{j.length, time.Minute})
+		j.machine = pick(a.Rand, append([]*machine{j.machine}, a.machines...))
+	})
+	for range 3 {
+		extend(a)
+		a.sleep(seconds(a.Rand, 1, 10))
+	}
+}
+
+func rushForLicences(a *action) {
+	a.rush(func(j *labJob) {
+		j.machine, j.licence = pick(a.Rand, a.machines), a.IntN(5) > 0
+		if a.IntN(2) == 0 {
+			j.gpus, j.cpus = 0, 1
+		}
+	})
+}
+
+func rushForCPUs(a *action) {
+	a.rush(func(j *labJob) {
+		j.gpus = a.Int64N(2)
+		j.cpus = 1 - j.gpus + a.Int64N(cpus)
+	})
+}
+
+func rushForSharedGPUs(a *action) {
+	for _, d := range a.sceneMachine().gpus[:1+a.IntN(2)] {
+		_ = a.set(a.ratioOf(d), 2)
+	}
+	a.rush(func(j *labJob) { j.gpus = pick(a.Rand, []int64{1, 1, 2, a.wholeMachine()}) })
+}
+
+// queueAtBusyGPU lets the first waiter get a GPU on which a program has started unnoticed.
+func queueAtBusyGPU(a *action) {
+	first := a.sceneJob(a.wholeMachine(), 6*time.Second, 0)
+	a.run(first)
+	for range 3 {
+		a.sleep(time.Second)
+		a.run(a.sceneJob(a.wholeMachine(), 2*time.Second, 0))
+	}
+	a.compute(first.user, first.machine.gpus[0], seconds(a.Rand, 5, 20))
+}
+
+// unheardRejection sets and removes a limit that a waiter exceeds, while its machine is cut off.
+func unheardRejection(a *action) {
+	a.run(a.sceneJob(1, time.Minute, 0))
+	a.sleep(time.Second)
+	first := a.sceneJob(a.wholeMachine(), 2*time.Second, 0)
+	a.run(first)
+	a.sleep(time.Second)
+	a.run(a.sceneJob(a.wholeMachine(), 2*time.Second, 0))
+	a.sleep(time.Second)
+	a.background(func() {
+		key := a.userLimit(first.user.name, gpuClass)
+		_ = a.set(key, 1)
+		a.sleep(2 * time.Second)
+		_ = a.set(key, 0)
+	})
+	a.cutMachine(first.machine, between(a.Rand, 2*lease, 3*lease))
+}
+
+// fillSceneMachine leaves a timed claim, a job and two waiters in flight.
+func (a *action) fillSceneMachine(length time.Duration) {
+	c := a.newClaim(pick(a.Rand, a.people), a.sceneMachine())
+	c.limit = 80 * time.Second
+	(&action{a.lab, a.Rand, timedClaimEvent}).claim(c)
+	a.run(a.sceneJob(1, length, 0))
+	for range 2 {
+		a.sleep(500 * time.Millisecond)
+		a.run(a.sceneJob(a.wholeMachine(), 3*time.Second, pick(a.Rand, []time.Duration{0, 10 * time.Second})))
+	}
+	a.sleep(time.Second)
+}
+
+// longOutage cuts off a machine or stops all nodes, for nearly as long as a waiter keeps its place.
+func longOutage(a *action) {
+	length := between(a.Rand, 5*time.Minute, longestAbsence-30*time.Second)
+	a.fillSceneMachine(length + time.Minute)
+	a.met[metLongOutage] = a.inFlight()["job"] || a.inFlight()["waiter"]
+	if a.IntN(2) == 0 {
+		a.cutMachine(a.sceneMachine(), length)
+	} else {
+		a.maintain(func() { a.restart(a.members(), a.IntN(2) == 0, length) })
+	}
+}
+
+// upgrade restarts the nodes one by one with the present log level. The cluster switches after the last.
+func upgrade(a *action) {
+	a.fillSceneMachine(80 * time.Second)
+	a.sleep(between(a.Rand, 0, 15*time.Second))
+	a.maintain(func() {
+		a.level = 0
+		for _, n := range a.members() {
+			a.restart([]*node{n}, false, between(a.Rand, 0, 2*time.Second))
+			a.awaitHealthy()
+		}
+	})
+}
+
+// countUpgrade records what was in flight when the cluster switched its log level.
+func (l *lab) countUpgrade() {
+	l.logf("the cluster has switched its log level")
+	l.upgradedAt = time.Now()
+	met := l.inFlight()
+	l.met[metUpgrade] = met["job"] && met["waiter"] && met["claim"]
+}
+
+// awaitUpgrade waits until the cluster uses the present log level. Before that, the manual promises less
+// about accounts.
+func (l *lab) awaitUpgrade() {
+	for !l.journal.latest().upgraded && l.sleep(time.Second) { //nolint:revive // the condition waits
+	}
+}
