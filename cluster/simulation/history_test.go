@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -224,6 +225,9 @@ func (h *history) begin() (*cluster.View, bool) {
 	if !h.awaitReady() {
 		return nil, false
 	}
+	// The leader starts its queue in a goroutine. If a write is applied before that, the queue waits for
+	// the clients of an earlier leader, and the tests expect that of later leaders only.
+	synctest.Wait()
 	random := h.random(3)
 	cmd := fsm.Command{RequestID: requestID(random)}
 	for i := range registers {
