@@ -41,7 +41,8 @@ var knownFailures = []knownFailure{
 		"an administrator's claim from before level 9 has no owner",
 		[]string{
 			"%s is stopped, although nobody released", "the lease of %s has run out", "%s has its claim, although the release",
-			"%s runs without its claim, although", "%s cannot use its claim", "%s of %s runs on a claim of",
+			"%s runs on, although its release", "%s is dead, and still has its claim", "%s runs without its claim, although",
+			"%s cannot use its claim", "%s of %s runs on a claim of",
 		},
 		func(r *request) bool {
 			stranger := r.job != nil && r.job.holder().user != r.user

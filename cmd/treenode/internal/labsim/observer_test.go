@@ -326,7 +326,8 @@ func (l *lab) compareWait(r *request) {
 	if r.outer != nil && r.waiting() && r.connectedSince().Before(r.submitted) && r.job.mustSeeDeadlock() {
 		l.differs(undisturbed, allowance{length: atOnce}, "%s waits for %s, in which it runs", r, r.outer)
 	}
-	if !r.canceledAt.IsZero() && !l.leadership.absent.since(r.canceledAt) {
+	// A waiter with a rejected token hears nothing.
+	if !r.canceledAt.IsZero() && !l.leadership.absent.since(r.canceledAt) && !r.barredSince(time.Now()) {
 		l.differs(durable, allowance{r.connectedSince(), atOnce}, "%s still waits, although its cancellation was acknowledged", r)
 	}
 }
