@@ -7,9 +7,9 @@ TESTFLAGS ?=
 
 .PHONY: build test test-slow lint ci
 
-# Build the binary as dist/treenode.
+# Build the binary as dist/treenode, with profile-guided optimization.
 build:
-	$(GO) build -o dist/treenode ./cmd/treenode
+	$(GO) build -pgo=cmd/treenode/release.pgo -o dist/treenode ./cmd/treenode
 
 # Run the quick tests of the main module.
 test:

@@ -37,7 +37,7 @@ func build(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if out, err := exec.CommandContext(ctx, "go", "build", "-o", dir+"/treenode", "./cmd/treenode").CombinedOutput(); err != nil { //nolint:gosec // a fixed command
+	if out, err := exec.CommandContext(ctx, "go", "build", "-pgo=cmd/treenode/release.pgo", "-o", dir+"/treenode", "./cmd/treenode").CombinedOutput(); err != nil { //nolint:gosec // a fixed command
 		return fmt.Errorf("%w: %s", err, out)
 	}
 	return os.Setenv("PATH", dir+":"+os.Getenv("PATH"))

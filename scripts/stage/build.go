@@ -11,6 +11,9 @@ import (
 	"strings"
 )
 
+// profile is the compiler's profile in a source tree.
+const profile = "cmd/treenode/release.pgo"
+
 // Build builds a static binary from a source tree, as for a release. It uses -trimpath, so different
 // trees share the build cache.
 func Build(ctx context.Context, tree, program string, tags ...string) error {
@@ -20,6 +23,10 @@ func Build(ctx context.Context, tree, program string, tags ...string) error {
 	}
 	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-tags", strings.Join(tags, ","), "-o", program, "./cmd/treenode") //nolint:gosec // paths of our own
 	cmd.Dir, cmd.Env = tree, append(os.Environ(), "CGO_ENABLED=0")
+	// Earlier releases have a default.pgo instead. The caller's flags come last, so that -pgo=off wins.
+	if _, err := os.Stat(filepath.Join(tree, profile)); err == nil {
+		cmd.Env = append(cmd.Env, "GOFLAGS=-pgo="+profile+" "+os.Getenv("GOFLAGS"))
+	}
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build in %s: %w\n%s", tree, err, out)
 	}
