@@ -25,7 +25,21 @@ type place struct {
 }
 
 // A ticketOwner is who may use a ticket: the claim's user, in any project, or else its project.
-type ticketOwner struct{ project, user string }
+// The caller who got the ticket may use it too, because the user of an administrator's claims changes with an upgrade.
+type ticketOwner struct{ project, user, caller string }
+
+// is reports whether a call may use the owner's tickets.
+func (o ticketOwner) is(c *call) bool {
+	sameCaller := o.caller != "" && o.caller == c.User
+	o.caller = ""
+	return sameCaller || o == c.Claim.owner()
+}
+
+func (w *waiter) owner() ticketOwner {
+	o := w.entry.claim.owner()
+	o.caller = w.caller
+	return o
+}
 
 func ownerOf(project, user string) ticketOwner {
 	if user != "" {
@@ -112,7 +126,7 @@ func (p *place) open(s *tree.State) bool {
 
 // place returns the rank of a waiter that is leaving the queue.
 func (w *waiter) place() *place {
-	return &place{ticket: w.entry.ticket, origin: w.origin, owner: w.entry.claim.owner(), expires: time.Now().Add(KeepPlaceFor), refusal: w.entry.refusal}
+	return &place{ticket: w.entry.ticket, origin: w.origin, owner: w.owner(), expires: time.Now().Add(KeepPlaceFor), refusal: w.entry.refusal}
 }
 
 // keepServedPlace remembers the rank of a waiter that has got a leased claim.

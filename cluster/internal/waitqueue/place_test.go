@@ -71,6 +71,7 @@ func (r *rig) apply(ops ...tree.Op) {
 // A visitor is a client that polls when the test says so.
 type visitor struct {
 	*rig
+	caller   string // the authenticated user, if any
 	user     string
 	gpus     int64
 	ticket   string
@@ -96,7 +97,7 @@ func (v *visitor) poll() bool {
 			Request:   candidates.Request{Rules: candidates.OneMachine, Groups: []candidates.Group{{Resources: []candidates.Resource{{Class: "PGPU", Amount: v.gpus}}}}},
 			Consumers: []tree.ConsumerClaim{{Consumer: id, Project: "lab", User: v.user}}, Lease: 30,
 		}
-		_, waiting, err := v.queue.Wait(v.t.Context(), Request{ID: id, Claim: NewClaim(choice), Ticket: ticket, Timeout: time.Millisecond, Choose: v.chooser(choice)})
+		_, waiting, err := v.queue.Wait(v.t.Context(), Request{ID: id, User: v.caller, Claim: NewClaim(choice), Ticket: ticket, Timeout: time.Millisecond, Choose: v.chooser(choice)})
 		if err != nil {
 			v.t.Fatal(err)
 		}
@@ -359,4 +360,24 @@ func TestTicketsOfTwoLeadersHaveDistinctIDs(t *testing.T) {
 			t.Fatalf("got the claims %+v, %v; want two with distinct IDs", items, err)
 		}
 	})
+}
+
+// Before log level 9, the claims of an administrator have no user.
+func TestCallerKeepsPlaceWhenClaimGetsUser(t *testing.T) {
+	for _, absence := range []time.Duration{0, 2 * ExpireAfter} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t)
+			holder, ann, bob := &visitor{rig: r, user: "holder", gpus: 4}, &visitor{rig: r, caller: "ann", gpus: 1}, &visitor{rig: r, caller: "bob", user: "bob", gpus: 1}
+			holder.want(true, "on an idle machine")
+			stay(time.Second, ann, bob)
+			stay(absence, bob)
+			ann.user = "ann"
+			stay(time.Second, ann)
+			r.wantOrder("ann", "bob")
+
+			thief := &visitor{rig: r, caller: "cyd", user: "cyd", gpus: 1, ticket: ann.ticket}
+			stay(time.Second, thief)
+			r.wantOrder("ann", "bob", "cyd")
+		})
+	}
 }

@@ -137,7 +137,7 @@ func (r *round) evaluate(entries []*Entry) []*Entry {
 	switch res := g.shape.reserved; {
 	case v.never:
 		r.rejectAll(entries, &tree.Error{Code: tree.CodeCapacityExceeded, Op: -1, Message: "the claim would not fit even on idle machines"})
-	case v.helpless && e.refusal == nil: // it may wait for long, and must not stop the rest of its project
+	case v.helpless: // it may wait for long, and must not stop the rest of its project
 	case g.limit != nil:
 		r.waitForLimit(e.claim, g.limit)
 	default:

@@ -21,6 +21,7 @@ type waiter struct {
 	entry   *Entry
 	origin  tree.UUID // the id of the ticket that the client arrived with
 	firstID tree.UUID // the request id that the client arrived with
+	caller  string    // the authenticated user of that request, if any
 	// waited is set if the client has a rank to lose: it has returned with one, or a round has left it waiting.
 	waited bool
 
@@ -81,7 +82,7 @@ func (q *Queue) admit(c *call) (*waiter, *response) {
 	}
 	if w := q.byRequest[c.ID]; w != nil {
 		switch {
-		case w.request.Fingerprint != c.Fingerprint || w.request.User != c.User || w.entry.claim.owner() != c.Claim.owner():
+		case w.request.Fingerprint != c.Fingerprint || w.request.User != c.User || !w.owner().is(c):
 			return nil, &response{result: q.rejection(&tree.Error{Code: tree.CodeRequestIDReused, Op: -1, Message: "request id " + c.ID.String() + " is in use by another request"})}
 		case len(w.calls) >= maxDuplicates:
 			return nil, &response{err: errs.New(errs.OutcomeUnknown, nil, "this request id is already waiting on %d connections, which is the limit; the claim may still be granted, so retry later with the same id", maxDuplicates)}
@@ -89,7 +90,7 @@ func (q *Queue) admit(c *call) (*waiter, *response) {
 		return w, nil
 	}
 	w := q.byTicket[c.Ticket.ID]
-	if w == nil || w.entry.claim.owner() != c.Claim.owner() {
+	if w == nil || !w.owner().is(c) {
 		if w, err = q.add(c); err != nil {
 			return nil, &response{err: errs.New(errs.Busy, nil, "%v", err)}
 		}
@@ -147,7 +148,7 @@ func (q *Queue) add(c *call) (*waiter, error) {
 	q.lastArrival = max(q.config.Now(), q.lastArrival+1)
 	view, since := q.config.View(), q.lastArrival
 	kept := q.places.byTicket[c.Ticket.ID]
-	returns := kept != nil && kept.owner == c.Claim.owner() && kept.open(view.Tree)
+	returns := kept != nil && kept.owner.is(c) && kept.open(view.Tree)
 	if returns {
 		since = kept.ticket.Since
 	} else if kept == nil && q.trusts(c.Ticket) {
@@ -167,7 +168,7 @@ func (q *Queue) add(c *call) (*waiter, error) {
 		q.places.remove(kept)
 	}
 	entry.Skip = true // until a call is attached
-	w := &waiter{entry: entry, origin: c.Ticket.ID, firstID: c.ID, waited: waited}
+	w := &waiter{entry: entry, origin: c.Ticket.ID, firstID: c.ID, caller: c.User, waited: waited}
 	q.waiters[entry], q.byTicket[ticket.ID], q.arrivals[since] = w, w, true
 	if q.byTicket[w.origin] == nil {
 		q.byTicket[w.origin] = w
