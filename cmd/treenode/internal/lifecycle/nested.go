@@ -115,6 +115,7 @@ func (r *runner) checkNestedWait(ctx context.Context, request wire.FindClaim, ou
 		rejection = dryRun(sum)
 	}
 	if rejection != nil && rejection.Explanation != nil && rejection.Explanation.OutOfService > 0 {
+		r.warn("this command runs inside a job, and needs a device that is out of service; \"treenode status\" shows which")
 		return nil
 	}
 	return errNestedWait(strings.Join(names, ", "))

@@ -287,6 +287,6 @@ func TestNestedJobWaitsForCordonedGPU(t *testing.T) {
 		b.must(b.admin.CreateProvider(t.Context(), wire.CreateProvider{Name: "gpu-1", Parent: hostUUID}))
 		b.must(b.admin.SetInventories(t.Context(), "gpu-1", map[string]wire.Inventory{gpu.Class: {Total: 1}}))
 		b.must(b.admin.Cordon(t.Context(), "gpu-1", "repair"))
-		b.start(nested).awaitState(Waiting)
+		b.start(nested).awaitWarning("out of service").awaitState(Waiting)
 	})
 }
