@@ -135,6 +135,39 @@ func labMutations() []mutation {
 			test:        lab,
 		},
 		{
+			name: "unlocked-job-stops-late",
+			bug:  "Exclusive: a job without locks runs until its lease has run out",
+			edits: []edit{{
+				file: "client/hold_renew.go",
+				old:  "if !h.fenced && !h.watched && silence >= h.safeLease() {",
+				new:  "if !h.fenced && !h.watched && silence >= h.lease {",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "no-extra-time",
+			bug:  "Durable: a timed claim gets no extra time after an outage",
+			edits: []edit{{
+				file: "cluster/holds/term.go",
+				old:  "if max(h.Until, v.GraceUntil(h)) < at {",
+				new:  "if h.Until < at {",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "project-limit-ignores-amount",
+			bug:  "Accurate: a project's limit ignores the size of the new claim",
+			edits: []edit{{
+				file: "fsm/tree/quota.go",
+				old:  "if c := of.quota.classes[i]; more > 0 && c.used+more > c.limit {",
+				new:  "if c := of.quota.classes[i]; more > 0 && c.used >= c.limit {",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
 			name: "grace-cut-short",
 			bug:  "Undisturbed: SIGTERM comes at the end of a claim, which leaves no time for the grace period",
 			edits: []edit{{

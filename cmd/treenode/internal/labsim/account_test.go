@@ -210,7 +210,7 @@ func (a *action) happensTo(p *person, what string) {
 		return j.user == p && j.alive() && j.state == lifecycle.Waiting && !j.queued.IsZero()
 	}
 	lasts := func(c *timedClaim) bool {
-		return c.user == p && c.booking(a.journal.latest().books) != nil
+		return c.user == p && c.claimIn(a.journal.latest().facts) != nil
 	}
 	for kind, met := range map[string]bool{
 		"job":    slices.ContainsFunc(a.jobs, func(j *labJob) bool { return j.user == p && j.running() }),

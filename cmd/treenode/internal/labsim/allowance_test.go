@@ -29,8 +29,12 @@ const (
 	sweepError = 500 * time.Millisecond
 	// longestAbsence is how long it keeps its place.
 	longestAbsence = 10 * time.Minute
+	// heartbeatSlack is how late the third heartbeat may be before a host is silent.
+	heartbeatSlack = 5 * time.Second
 	// silence is how long a host stays out of service after its agent is back.
 	silence = time.Minute
+	// stopAllowance is how long, beyond one lease, the cluster keeps the claim of a job that does not stop.
+	stopAllowance = time.Minute
 	// maxExtraTime limits the extra time that a timed claim gets after an outage.
 	maxExtraTime = 5 * time.Minute
 )
@@ -83,6 +87,9 @@ func (o *outage) lengthSince(t time.Time) (sum time.Duration) {
 type leadership struct {
 	node *node // nil if clients can reach none
 	term uint64
+	// elected has the epoch and the term of the latest new leader, which was found at electedAt.
+	elected   position
+	electedAt time.Time
 	// absent has the periods without a leader. A change of leader is one, however short.
 	absent    outage
 	endAbsent func()
@@ -91,25 +98,37 @@ type leadership struct {
 	jumpedAt time.Time
 }
 
-// watchLeader keeps l.leadership up to date until the history ends.
+// watchLeader keeps l.leadership up to date, and checks the jobs' deadlines, until the history ends.
 func (l *lab) watchLeader() {
 	l.leadership.endAbsent = l.leadership.absent.begin()
 	for l.sleep(100 * time.Millisecond) {
 		l.findLeader()
+		for _, j := range filter(l.jobs, (*labJob).running) {
+			j.checkDeadlines()
+		}
 	}
 }
 
 func (l *lab) findLeader() {
 	var leader *node
 	var term uint64
+	s := &l.leadership
 	for _, n := range l.nodes {
-		if running := n.running(); running != nil && l.cuts[n.name] == 0 {
-			if status := running.Status(); status.State == "leader" && status.Term > term {
-				leader, term = n, status.Term
-			}
+		running := n.running()
+		if running == nil {
+			continue
+		}
+		status := running.Status()
+		if status.State != "leader" {
+			continue
+		}
+		if s.elected.epoch < l.epoch || s.elected.index < status.Term {
+			s.elected, s.electedAt = position{l.epoch, status.Term}, time.Now()
+		}
+		if l.cuts[n.name] == 0 && status.Term > term {
+			leader, term = n, status.Term
 		}
 	}
-	s := &l.leadership
 	if leader != s.node || term != s.term {
 		if s.node != nil {
 			s.endAbsent = s.absent.begin()

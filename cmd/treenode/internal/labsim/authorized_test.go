@@ -171,7 +171,7 @@ func (l *lab) compareOwners() {
 	for _, c := range l.observer.consumers {
 		owner := l.holderOf(c).user
 		// Before level 9, the claims of administrators have no owner.
-		ownerless := l.journal.bookings[c.UUID].user == "" && l.plan.upgrades && owner.accounts[0].role == roleAdmin
+		ownerless := l.journal.claims[c.UUID].user == "" && l.plan.upgrades && owner.accounts[0].role == roleAdmin
 		if c.User != owner.name && !ownerless {
 			l.fail(accurate, "a claim of %s belongs to %q", owner.name, c.User)
 		}

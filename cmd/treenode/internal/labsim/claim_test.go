@@ -23,7 +23,7 @@ type timedClaim struct {
 	send func(context.Context, *client.Client) (wire.Chosen, error)
 	// These are from the response.
 	consumer string
-	gpu      *device
+	devices  []*device
 }
 
 // held reports whether the claim certainly exists, unless a backup was restored.
@@ -47,13 +47,18 @@ func (a *action) claimForAWhile() *timedClaim {
 	return a.claimOn(pick(a.Rand, a.people), a.busyMachine())
 }
 
-// claimOn makes a timed claim of a GPU. It may wait, search without waiting, or name the GPU.
+// claimOn makes a timed claim of one GPU or two. It may wait, search without waiting, or name the GPUs.
 func (a *action) claimOn(user *person, m *machine) *timedClaim {
 	c := a.newClaim(user, m)
-	switch a.IntN(4) {
+	if len(m.gpus) > 1 && a.IntN(3) == 0 {
+		c.gpus = 2
+	}
+	switch a.IntN(3) {
 	case 0:
-		c.named = pick(a.Rand, m.gpus)
-	case 1, 2:
+		for _, i := range a.Perm(len(m.gpus))[:c.gpus] {
+			c.named = append(c.named, m.gpus[i])
+		}
+	case 1:
 		c.wait = seconds(a.Rand, 10, 60)
 	}
 	return a.claim(c)
@@ -68,7 +73,7 @@ func (a *action) claim(c *timedClaim) *timedClaim {
 	c.name, c.submitted = fmt.Sprint("c", len(a.claims)+1), time.Now()
 	c.canceled, c.released = c.user.removing, c.user.releasing
 	a.claims, a.byName[c.name] = append(a.claims, c), &c.request
-	a.happens("%s by %s on %s --for %v --wait %v, names: %v", c.name, c.user.name, c.machine.name, c.limit, c.wait, c.named)
+	a.happens("%s by %s on %s --gpus %d --for %v --wait %v, names: %v", c.name, c.user.name, c.machine.name, c.gpus, c.limit, c.wait, c.named)
 	c.prepare()
 	end := c.ends.add(c.limit)
 	c.asking = true
@@ -78,16 +83,36 @@ func (a *action) claim(c *timedClaim) *timedClaim {
 	switch {
 	case a.ctx.Err() != nil:
 	case err == nil:
-		c.consumer, c.gpu = chosen.Consumer, a.device(chosen.Allocations[0].Name)
+		c.consumer = chosen.Consumer
+		c.devices = filter(c.machine.gpus, func(d *device) bool {
+			return slices.ContainsFunc(chosen.Allocations, func(a wire.ChosenAllocation) bool { return a.Name == d.String() })
+		})
 		end.sent, end.acknowledged = later(end.sent, c.heard.Add(-clockError)), time.Now()
 	case isRefusal(err) && c.barredSince(c.submitted), client.IsUnknown(err) && c.barredSince(c.submitted):
 	case client.CodeOf(err) == wire.CodeLimitExceeded && c.tooLong():
 	case a.restoredAt.After(c.submitted): // only a job follows a restore
-	case c.named != nil && client.IsRejected(err): // the GPU may be taken, cordoned or gone
+	case c.named != nil && client.IsRejected(err):
+		c.checkNamedRejection(err)
 	default:
 		c.checkRejection(err)
 	}
 	return c
+}
+
+// checkNamedRejection checks that a claim for named GPUs was refused for a reason.
+func (c *timedClaim) checkNamedRejection(err error) {
+	l, since := c.lab, c.submitted.Add(-clockError)
+	reserved := !c.bypasses(l.journal.latest().facts) && slices.ContainsFunc(l.mayBeAhead(&c.request, nil, l.journal.latest()), c.competes)
+	explained := slices.ContainsFunc(l.journal.since(since), func(e *entry) bool {
+		o := queueState{e.facts, l, e.logTime}
+		return o.exceeds(&c.request, anyQuota) || slices.ContainsFunc(c.named, func(d *device) bool {
+			s := e.inventory(slot{d.String(), gpuClass})
+			return s.operatorCordon || e.used(s.slot, everyClaim) >= s.capacity || o.wasRefused(s)
+		})
+	})
+	if !reserved && !explained && !c.user.unsettled() && c.connectedSince().Before(since) {
+		l.fail(accurate, "%s is refused, although its GPUs are free: %v", c, err)
+	}
 }
 
 // prepare sets c.send.
@@ -97,14 +122,19 @@ func (c *timedClaim) prepare() {
 	must(err)
 	if c.named != nil {
 		id := uuid.NewString()
+		claim, chosen := wire.ConsumerClaim{UUID: id, Details: details}, wire.Chosen{Consumer: id}
+		for _, d := range c.named {
+			claim.Allocations = append(claim.Allocations, wire.Allocation{Provider: d.String(), Resources: map[string]int64{gpuClass: 1}})
+			chosen.Allocations = append(chosen.Allocations, wire.ChosenAllocation{Name: d.String()})
+		}
 		txn := wire.Txn{Ops: []wire.Op{
-			claimOp(wire.ConsumerClaim{UUID: id, Details: details, Allocations: []wire.Allocation{{Provider: c.named.String(), Resources: c.resources()}}}),
+			claimOp(claim),
 			{Hold: &wire.HoldConsumer{Consumer: id, ForSeconds: forSeconds}},
 			{NameConsumer: &wire.NameConsumer{Consumer: id, Name: c.name}},
 		}}
 		c.send = func(ctx context.Context, api *client.Client) (wire.Chosen, error) {
 			_, err := api.Txn(client.WithRequestID(ctx, requestID), txn)
-			return wire.Chosen{Consumer: id, Allocations: []wire.ChosenAllocation{{Name: c.named.String()}}}, err
+			return chosen, err
 		}
 		return
 	}
@@ -187,7 +217,7 @@ func (a *action) extend(r *request, consumer string, length time.Duration) {
 
 // checkRefusedExtension checks that only a longest duration or a backfill keeps a claim from being extended.
 func (l *lab) checkRefusedExtension(r *request, consumer string, end *endRequest, err error) {
-	explained := l.journal.anySince(end.sent.Add(-clockError), func(b *books) bool {
+	explained := l.journal.anySince(end.sent.Add(-clockError), func(b *facts) bool {
 		c := b.claims[consumer]
 		if c == nil || c.hold.Backfill {
 			return true
@@ -220,7 +250,7 @@ func (l *lab) release(by *person, r *request, consumer string) {
 	})
 	l.logf("release: %v", err)
 	// Before level 9, a claim whose lease has run out leaves no record that could be released.
-	existed := l.journal.anySince(sent, func(b *books) bool { return b.claims[consumer] != nil || b.upgraded })
+	existed := l.journal.anySince(sent, func(b *facts) bool { return b.claims[consumer] != nil || b.upgraded })
 	if err == nil && existed && (r.job == nil || r.job.consumer == consumer) {
 		r.releasedAt = sent
 	}

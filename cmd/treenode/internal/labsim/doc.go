@@ -14,7 +14,7 @@
 //     happen (promises_test.go).
 //   - The journal has every state that any node has applied. Each new one is checked for capacities, limits,
 //     cordons, scores, and claims that pass a waiter (journal_test.go, served_test.go). The checks take only
-//     facts from a state, such as who has what, and do their own arithmetic (books_test.go).
+//     facts from a state, such as who has what, and do their own arithmetic (facts_test.go).
 //   - The observer reads the public API every second while there is a leader, and compares it with the other
 //     two. A difference fails the history if it lasts longer than its promise allows (observer_test.go,
 //     allowance_test.go).
@@ -39,12 +39,12 @@
 //     within a second of each other.
 //   - Only the expected start of the first waiter in line is compared, with the declared ends.
 //   - The cluster's time may be off by two seconds after an election, because the new leader has it from a
-//     message. Once half of the clocks have been wrong it may jump, and an end or a place is not judged if a
-//     jump came during its life.
+//     message. Once half of the clocks have been wrong it may jump further. An end or a place is not judged
+//     if any jump came during its life, nor are the GPU-hours of such a history.
 //   - The commands of one log entry are not told apart. A limit or a cordon counts only if it holds both before
 //     and after the entry.
-//   - A random transaction is judged only if nothing else changed between two readings of the API. The summary
-//     says how many were.
+//   - A random transaction is judged by what the API shows before and after it, so only if nothing else changed
+//     in between. The summary says how many were.
 //
 // # What a seed repeats
 //

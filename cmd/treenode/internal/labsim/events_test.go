@@ -122,6 +122,7 @@ func (a *action) newJob() *labJob {
 		user: pick(a.Rand, a.people), machine: a.busyMachine(), gpus: 1, wait: -1,
 		grace: pick(a.Rand, []time.Duration{2 * time.Second, 8 * time.Second, 15 * time.Second}),
 	}}
+	j.hangs = a.IntN(12) == 0
 	if a.IntN(4) == 0 {
 		j.gpus = int64(len(j.machine.gpus))
 	}
@@ -167,6 +168,7 @@ func runOnClaim(a *action) {
 	if j.claim = a.heldClaim(); j.claim != nil {
 		j.machine, j.gpus = j.claim.machine, 0
 		j.user = pick(a.Rand, []*person{j.claim.user, j.claim.user, j.claim.user, j.user})
+		j.machine = pick(a.Rand, []*machine{j.machine, j.machine, j.machine, j.machine, pick(a.Rand, a.machines)})
 		j.limit = pick(a.Rand, []time.Duration{0, 0, seconds(a.Rand, 5, 20)})
 		a.run(j)
 	}
@@ -226,7 +228,7 @@ func leftoverProgram(a *action) {
 		a.handOverWithProgram()
 	} else if c := a.heldClaim(); c != nil {
 		end, _ := c.ends.bounds(time.Now(), a.restoredAt)
-		a.compute(c.user, c.gpu, time.Until(end)+between(a.Rand, 5*time.Second, 60*time.Second))
+		a.compute(c.user, c.devices[0], time.Until(end)+between(a.Rand, 5*time.Second, 60*time.Second))
 	}
 }
 
@@ -239,11 +241,11 @@ func (a *action) handOverWithProgram() {
 		return
 	}
 	length := between(a.Rand, 20*time.Second, 40*time.Second)
-	a.background(func() { a.compute(c.user, c.gpu, length) })
+	a.background(func() { a.compute(c.user, c.devices[0], length) })
 	if a.sleep(between(a.Rand, time.Second, 6*time.Second)) {
 		a.release(c.user, &c.request, c.consumer)
 		next := a.newClaim(pickIf(a.Rand, a.people, func(p *person) bool { return p != c.user }), m)
-		next.named = c.gpu
+		next.named = c.devices
 		claims.claim(next)
 	}
 }

@@ -13,18 +13,18 @@ import (
 
 // This file checks GPU time: the scores of the fair order, and the GPU-hours.
 
-// spell is a period for which a claim has held GPUs, in the cluster's time. to is 0 while it lasts.
-type spell struct {
-	claim    *booking
+// period is a period for which a claim has held GPUs, in the cluster's time. to is 0 while it lasts.
+type period struct {
+	claim    *storedClaim
 	from, to tree.Time
 	// restored is set if it began with a restore, and so in a gap of the audit.
 	restored bool
 	resumed  bool
 }
 
-// lastSpell returns the latest spell of a consumer, or nil.
-func (j *journal) lastSpell(id string) *spell {
-	for _, s := range slices.Backward(j.spells) {
+// lastPeriod returns the latest period of a consumer, or nil.
+func (j *journal) lastPeriod(id string) *period {
+	for _, s := range slices.Backward(j.periods) {
 		if s.claim.id == id {
 			return s
 		}
@@ -32,17 +32,17 @@ func (j *journal) lastSpell(id string) *spell {
 	return nil
 }
 
-// recordSpells begins and ends the spells of the claims that differ between two entries.
-func (l *lab) recordSpells(before, after *entry, resumed []string) {
+// recordPeriods begins and ends the periods of the claims that differ between two entries.
+func (l *lab) recordPeriods(before, after *entry, resumed []string) {
 	j, now := &l.journal, max(before.logTime, after.logTime)
 	for id, c := range before.claims {
 		if after.claims[id] == nil && c.amount(gpuClass) > 0 {
-			j.lastSpell(id).to = now
+			j.lastPeriod(id).to = now
 		}
 	}
 	for id, c := range after.claims {
 		if before.claims[id] == nil && c.amount(gpuClass) > 0 {
-			j.spells = append(j.spells, &spell{claim: c, from: now, restored: after.epoch != before.epoch, resumed: slices.Contains(resumed, id)})
+			j.periods = append(j.periods, &period{claim: c, from: now, restored: after.epoch != before.epoch, resumed: slices.Contains(resumed, id)})
 		}
 	}
 }
@@ -51,7 +51,7 @@ func (l *lab) recordSpells(before, after *entry, resumed []string) {
 const meanLife = 7 * 24 / math.Ln2
 
 // scoreOf returns what a claim that has just been held for a time adds to a score.
-func scoreOf(claim *booking, held time.Duration) time.Duration {
+func scoreOf(claim *storedClaim, held time.Duration) time.Duration {
 	hours := float64(claim.amount(gpuClass)) * meanLife * -math.Expm1(-held.Hours()/meanLife)
 	return time.Duration(hours * float64(time.Hour))
 }
@@ -145,7 +145,7 @@ func (l *lab) hoursOf(p *person, hours wire.UsageHours) (least, most time.Durati
 		}
 		return sum
 	}
-	for i, s := range l.journal.spells {
+	for i, s := range l.journal.periods {
 		r := l.requestNamed(s.claim.label)
 		if r.user != p {
 			continue
@@ -161,9 +161,9 @@ func (l *lab) hoursOf(p *person, hours wire.UsageHours) (least, most time.Durati
 		most += gpuTime(to.Sub(from))
 		// The time without the claim counts if the job resumes, and otherwise while the agent reports the job.
 		var certain, possible time.Time
-		if next := slices.IndexFunc(l.journal.spells[i+1:], func(o *spell) bool { return o.claim.id == s.claim.id }); next >= 0 {
-			possible = time.UnixMicro(int64(l.journal.spells[i+1+next].from))
-			if l.journal.spells[i+1+next].resumed {
+		if next := slices.IndexFunc(l.journal.periods[i+1:], func(o *period) bool { return o.claim.id == s.claim.id }); next >= 0 {
+			possible = time.UnixMicro(int64(l.journal.periods[i+1+next].from))
+			if l.journal.periods[i+1+next].resumed {
 				certain = possible
 			}
 		} else if j := r.job; j != nil && j.consumer == s.claim.id {

@@ -19,6 +19,8 @@ type labJob struct {
 	pid    int
 	claim  *timedClaim   // --claim
 	length time.Duration // how long the command works
+	// hangs is set if the command hangs in the kernel when its time is over, so that SIGKILL does not end it.
+	hangs bool
 
 	sockets *sockets
 	cancel  context.CancelFunc
@@ -35,7 +37,18 @@ type labJob struct {
 	reported, mayBeReported time.Time
 
 	lostPower, killed bool
+	// lost is set once it has been stopped for the loss of its claim.
+	lost bool
+	// wasOverdue is set if the cluster has ended its claim, because it did not stop.
+	wasOverdue bool
+	// found are the processes that ran on its machine when it last got a claim.
+	found []*process
+	// result is how its command has ended.
+	result job.Result
 }
+
+// hung reports whether the command has ignored its SIGKILL, or will.
+func (j *labJob) hung() bool { return j.hangs && !j.stopped.IsZero() }
 
 func (j *labJob) running() bool { return j.process != nil }
 
@@ -95,6 +108,8 @@ func (l *lab) submit(j *labJob) {
 			j.ended = time.Now()
 			if err != nil {
 				j.checkFailure(err)
+			} else if result != j.result {
+				l.fail(undisturbed, "%s has ended with %+v, want %+v", j, result, j.result)
 			}
 		})
 	})
@@ -132,7 +147,7 @@ func (j *labJob) enter(s lifecycle.State) {
 	}
 	j.state, j.asking = s, s == lifecycle.Waiting
 	if s == lifecycle.Checking || s == lifecycle.Locking {
-		j.granted = time.Now()
+		j.granted, j.found = time.Now(), slices.Clone(j.machine.processes)
 	}
 }
 
@@ -146,9 +161,13 @@ func (j *labJob) recordRenewal(sent time.Time) {
 // recordRefusal records that the job has given back its latest claim.
 func (j *labJob) recordRefusal() {
 	j.refused = time.Now()
-	for s := range j.bookings[len(j.bookings)-1].amounts {
+	j.firstRefused = earlier(j.firstRefused, j.refused)
+	for s := range j.grants[len(j.grants)-1].amounts {
 		if d := j.lab.device(s.provider); d != nil {
-			d.refused = time.Now()
+			d.refused, d.blockers = time.Now(), nil
+			if j.lab.journal.latest().inventory(s).capacity == 1 && j.checked.After(j.granted) {
+				d.blockers = filter(j.found, func(p *process) bool { return slices.Contains(p.gpus, d) })
+			}
 		}
 	}
 }
@@ -210,9 +229,12 @@ func variable(env []string, name string) (value string) {
 	return value
 }
 
+// hangTime is how long a command hangs. The cluster ends its claim before that, if another claim may wait for it.
+const hangTime = 100 * time.Second
+
 // Run implements lifecycle.Processes. The command uses the GPUs that its variables name. After SIGTERM
 // it works on until SIGKILL, as if it wrote a long checkpoint.
-func (j *labJob) Run(command job.Command, control job.Control) (job.Result, error) {
+func (j *labJob) Run(command job.Command, control job.Control) (result job.Result, _ error) {
 	l := j.lab
 	l.locked(func() {
 		if j.killed {
@@ -226,10 +248,14 @@ func (j *labJob) Run(command job.Command, control job.Control) (job.Result, erro
 		l.logf("%s runs on %v", j, gpus)
 		l.counts[countStarted]++
 		j.checkStart()
+		j.checkEnvironment(command.Env)
 	})
-	defer l.locked(j.endCommand)
+	defer l.locked(func() {
+		j.result = result
+		j.endCommand()
+	})
 	control.Started()
-	result, end := job.Result{Cause: job.Exited}, time.Now().Add(j.length)
+	result, end := job.Result{Cause: job.Exited, Code: j.pid % 3}, time.Now().Add(j.length)
 	lastCall := l.lastCall
 	for {
 		select {
@@ -237,10 +263,18 @@ func (j *labJob) Run(command job.Command, control job.Control) (job.Result, erro
 			l.locked(func() { j.checkStop(stop) })
 			if result.Cause == job.Exited {
 				result = stop.Result
+				if j.hangs && stop.Result.Cause == job.Expired {
+					end = time.Now().Add(hangTime)
+				}
 			}
-			end = earlier(end, time.Now().Add(stop.Grace))
+			if !j.hangs || result.Cause != job.Expired {
+				end = earlier(end, time.Now().Add(stop.Grace))
+			}
 		case <-lastCall:
-			lastCall, end = nil, earlier(end, time.Now().Add(time.Second+j.length%(3*time.Second)))
+			lastCall = nil
+			if result.Cause == job.Exited {
+				end = earlier(end, time.Now().Add(time.Second+j.length%(3*time.Second)))
+			}
 		case <-time.After(time.Until(end)):
 			return result, nil
 		case <-j.signal:

@@ -19,11 +19,11 @@ type journal struct {
 	// entries are in the order in which they were first applied, across restores.
 	entries []*entry
 	byIndex map[position]*entry
-	// bookings has the latest version of every claim that there ever was, and released when each was released.
-	bookings map[string]*booking
+	// claims has the latest version of every claim that there ever was, and released when each was released.
+	claims   map[string]*storedClaim
 	released map[string]time.Time
-	// spells are the periods for which claims have held GPUs.
-	spells []*spell
+	// periods are the periods for which claims have held GPUs.
+	periods []*period
 }
 
 // position identifies a state. epoch counts the restores before it.
@@ -35,7 +35,8 @@ type position struct {
 // entry is a log entry with the state after it.
 type entry struct {
 	position
-	*books
+	*facts
+	term    uint64
 	state   *tree.State
 	sum     [sha256.Size]byte
 	applied time.Time // by the first node
@@ -68,22 +69,22 @@ func (j *journal) since(t time.Time) []*entry {
 }
 
 // anySince reports whether any state from t on satisfies ok.
-func (j *journal) anySince(t time.Time, ok func(*books) bool) bool {
-	return slices.ContainsFunc(j.since(t), func(e *entry) bool { return ok(e.books) })
+func (j *journal) anySince(t time.Time, ok func(*facts) bool) bool {
+	return slices.ContainsFunc(j.since(t), func(e *entry) bool { return ok(e.facts) })
 }
 
 // rollBack records that the cluster continues from a backup.
 func (l *lab) rollBack(backup position) {
 	restored := *l.journal.at(backup)
 	restored.position, restored.applied, restored.changed = position{epoch: l.epoch}, time.Now(), nil
-	l.recordSpells(l.journal.latest(), &restored, nil)
+	l.recordPeriods(l.journal.latest(), &restored, nil)
 	l.journal.entries = append(l.journal.entries, &restored)
 }
 
 // record is a node's cluster.Config.EntryHook.
 func (l *lab) record(n *node, epoch int, applied feed.Entry, view *fsm.View) {
 	j := &l.journal
-	e := &entry{position: position{epoch, applied.Index}, state: view.Tree, sum: sha256.Sum256(applied.Data), applied: time.Now(), logTime: view.LogTime()}
+	e := &entry{position: position{epoch, applied.Index}, term: applied.Term, state: view.Tree, sum: sha256.Sum256(applied.Data), applied: time.Now(), logTime: view.LogTime()}
 	if first := j.byIndex[e.position]; first != nil {
 		if first.sum != e.sum || first.state.Revision() != e.state.Revision() {
 			l.fail(durable, "%s has applied another entry or got another state at index %d than an earlier node", n.name, e.index)
@@ -94,18 +95,18 @@ func (l *lab) record(n *node, epoch int, applied feed.Entry, view *fsm.View) {
 	if e.index < previous.index {
 		l.fail(durable, "%s has applied a new entry at index %d, although the log had reached %d", n.name, e.index, previous.index)
 	}
-	e.books = previous.books
+	e.facts = previous.facts
 	if e.state != previous.state {
-		e.books = readBooks(e.state)
+		e.facts = readFacts(e.state)
 	}
 	c := readChange(previous, e, applied)
 	j.entries, j.byIndex[e.position] = append(j.entries, e), e
 	if c.setsTime || time.Until(l.realTime(e.logTime)) > atOnce { // its leader may have been too brief for findLeader
 		l.leadership.jumpedAt = time.Now()
 	}
-	l.recordSpells(previous, e, c.resumed)
+	l.recordPeriods(previous, e, c.resumed)
 	l.checkScores(c)
-	if e.books != previous.books {
+	if e.facts != previous.facts {
 		l.checkChange(c)
 	}
 }
@@ -168,8 +169,18 @@ func (l *lab) checkChange(c *change) {
 	for _, m := range l.machines {
 		host := slot{m.name, cpuClass}
 		connected := later(m.unreachable.last(), l.reconnectedSince())
-		if after.stock(host).silent && !before.stock(host).silent && time.Since(connected) > heartbeat {
+		if after.inventory(host).silent && !before.inventory(host).silent && time.Since(connected) > heartbeat {
 			l.fail(accurate, "%s has fallen silent, although its agent was connected", m.name)
+		}
+		switch away := m.unreachable; {
+		case after.inventory(host).silent && !before.inventory(host).silent:
+			m.silentSince = time.Now()
+		case before.inventory(host).silent && !after.inventory(host).silent && m.silentSince.After(l.restoredAt):
+			// Its first heartbeat came after the outage in which it fell silent.
+			i := slices.IndexFunc(away.past, func(p [2]time.Time) bool { return p[0].Before(m.silentSince) && p[1].After(m.silentSince) })
+			if i >= 0 && time.Since(away.past[i][1]) < silence-atOnce {
+				l.fail(undisturbed, "%s is back in service %v after its outage, want %v", m.name, time.Since(away.past[i][1]), silence)
+			}
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(before.claims)) {
@@ -178,7 +189,7 @@ func (l *lab) checkChange(c *change) {
 		}
 	}
 	for id, expired := range before.expired {
-		if r := l.requestNamed(l.journal.bookings[id].label); r != nil && expired.reported {
+		if r := l.requestNamed(l.journal.claims[id].label); r != nil && expired.reported {
 			r.job.mayBeReported = time.Now()
 		}
 		if after.expired[id] == nil && after.claims[id] == nil && (c.releasesUser || slices.Contains(c.released, id)) {
@@ -187,14 +198,14 @@ func (l *lab) checkChange(c *change) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(after.claims)) {
 		old, claim := before.claims[id], after.claims[id]
-		again := l.journal.bookings[id] != nil
-		l.journal.bookings[id] = claim
+		again := l.journal.claims[id] != nil
+		l.journal.claims[id] = claim
 		switch r := l.requestNamed(claim.label); {
 		case r == nil: // a claim of seats
 			l.checkCapacity(c, claim)
 		case old == nil:
 			l.logf("index %d: %s gets %v", after.index, r, claim.amounts)
-			r.bookings = append(r.bookings, claim)
+			r.grants, r.lastGranted = append(r.grants, claim), time.Now()
 			l.checkGrant(c, r, claim, again)
 		case claim.hold.Until != old.hold.Until && !c.setsTime:
 			l.checkDuration(c, r, claim, old.hold.Until)
@@ -204,7 +215,7 @@ func (l *lab) checkChange(c *change) {
 }
 
 // checkRemoval checks that a claim has ended for a reason.
-func (l *lab) checkRemoval(c *change, claim *booking) {
+func (l *lab) checkRemoval(c *change, claim *storedClaim) {
 	r := l.requestNamed(claim.label)
 	released := slices.Contains(c.released, claim.id) || c.releasesUser && !slices.Contains(c.ended, claim.id)
 	if released {
@@ -214,6 +225,11 @@ func (l *lab) checkRemoval(c *change, claim *booking) {
 		return
 	}
 	l.logf("index %d: the claim of %s ends, released: %t", c.after.index, r, released)
+	for s := range claim.amounts {
+		if d := l.device(s.provider); d != nil && c.before.inventory(s).capacity == 1 {
+			d.endedFence = max(d.endedFence, claim.hold.Fence)
+		}
+	}
 	switch j := r.job; {
 	case released && !r.released && (j == nil || j.running() && j.consumer == claim.id):
 		l.fail(undisturbed, "the claim of %s was released, although nobody with the right has asked for that", r)
@@ -222,22 +238,40 @@ func (l *lab) checkRemoval(c *change, claim *booking) {
 		if end, _ := r.ends.bounds(time.Now(), l.restoredAt); time.Now().Before(end.Add(-clockError)) && l.timeSteadySince(r.submitted) {
 			l.fail(durable, "%s has ended %v before its end", r, time.Until(end))
 		}
+		l.checkExtraTime(c, r, claim)
+	case j.hung() && c.before.claims[claim.id].end != 0 && elapsed(claim.end, c.after.logTime) > stopAllowance+lease-j.grace-atOnce:
+		j.wasOverdue = true
 	case j.consumer != claim.id:
 	case time.Since(j.renewed) < lease:
 		l.fail(undisturbed, "the lease of %s has run out %v after a renewal", j, time.Since(j.renewed))
-	case j.running() && !j.mayMissRenewals():
+	case j.running() && !j.lost && !j.mayMissRenewals():
 		l.fail(undisturbed, "the lease of %s has run out without an outage", j)
 	}
 }
 
+// checkExtraTime checks that a timed claim which has ended has had its extra time after an outage. The leader
+// measures the outage between two entries, and takes some seconds off for the time in which it was idle.
+func (l *lab) checkExtraTime(c *change, r *request, claim *storedClaim) {
+	entries := l.journal.since(r.submitted)
+	for i, e := range entries[1:] {
+		before := entries[i]
+		extra, old := min(maxExtraTime, elapsed(before.logTime, e.logTime)-poll), before.claims[claim.id]
+		// A leader that has started since may have lost the extra time with a snapshot.
+		promised := extra > poll && e.term == c.after.term && e.epoch == before.epoch && before.index != 0 && e.epoch == c.after.epoch
+		if promised && old != nil && old.hold == claim.hold && elapsed(e.logTime, c.after.logTime) < extra && l.timeSteadySince(r.submitted) {
+			l.fail(durable, "%s has ended %v after an outage of %v, without its extra time", r, elapsed(e.logTime, c.after.logTime), extra+poll)
+		}
+	}
+}
+
 // checkCapacity checks that no claim has grown beyond a capacity. A capacity may be lowered under a claim.
-func (l *lab) checkCapacity(c *change, claim *booking) {
+func (l *lab) checkCapacity(c *change, claim *storedClaim) {
 	old := c.before.claims[claim.id]
 	for s, amount := range claim.amounts {
 		if old != nil && old.amounts[s] >= amount {
 			continue
 		}
-		capacity := max(c.before.stock(s).capacity, c.after.stock(s).capacity)
+		capacity := max(c.before.inventory(s).capacity, c.after.inventory(s).capacity)
 		if used := c.after.used(s, everyClaim); used > capacity {
 			l.fail(exclusive, "%s is claimed %d times at index %d, although its capacity is %d", s.provider, used, c.after.index, capacity)
 		}
@@ -246,7 +280,7 @@ func (l *lab) checkCapacity(c *change, claim *booking) {
 
 // checkGrant checks a claim that has just been made. again is set if the consumer has had one before. The
 // commands of an entry are not told apart, so a setting counts only if it holds before and after it.
-func (l *lab) checkGrant(c *change, r *request, claim *booking, again bool) {
+func (l *lab) checkGrant(c *change, r *request, claim *storedClaim, again bool) {
 	l.checkCapacity(c, claim)
 	for class, want := range r.resources() {
 		if got := claim.amount(class); got != want {
@@ -263,13 +297,19 @@ func (l *lab) checkGrant(c *change, r *request, claim *booking, again bool) {
 	if again && l.plan.upgrades && (!c.before.upgraded || r.releasedAt.Before(l.upgradedAt)) {
 		r.releasedAt = time.Time{}
 	}
+	// A new claim has the end that the job last knew, so a later one may be lost.
+	for _, end := range r.ends {
+		if again && r.job != nil && end.acknowledged.After(r.job.confirmed) && end != r.ends[0] {
+			end.acknowledged = time.Time{}
+		}
+	}
 	namesProviders := again || r.named != nil
 	for s := range claim.amounts {
-		before, after := c.before.stock(s), c.after.stock(s)
+		before, after := c.before.inventory(s), c.after.inventory(s)
 		switch {
 		case after.root != r.machine.name && after.root != licencePool.root:
 			l.fail(exclusive, "%s has got %s, which is not on its machine", r, s.provider)
-		case !namesProviders && !l.journal.anySince(l.chosenSince(r), func(b *books) bool { return b.stock(s).inService() }):
+		case !namesProviders && !l.journal.anySince(l.chosenSince(r), func(b *facts) bool { return b.inventory(s).inService() }):
 			l.fail(accurate, "%s has got %s, which is out of service: %+v", r, s.provider, after)
 		case before.operatorCordon && after.operatorCordon && claim.user != "" && !slices.Contains(c.before.admins, claim.user):
 			l.fail(authorized, "%s has got %s, which an operator has cordoned", r, s.provider)
@@ -278,6 +318,7 @@ func (l *lab) checkGrant(c *change, r *request, claim *booking, again bool) {
 	}
 	l.checkDuration(c, r, claim, 0)
 	if !again {
+		l.checkTurn(c, r, claim)
 		l.checkPassing(c, r, claim)
 	}
 }
@@ -291,8 +332,8 @@ func (l *lab) chosenSince(r *request) time.Time {
 }
 
 // checkQuotas checks the limits on one class of a new claim. Only a job that resumes may exceed them.
-func (l *lab) checkQuotas(c *change, r *request, claim *booking, class string) {
-	counted := c.after.books
+func (l *lab) checkQuotas(c *change, r *request, claim *storedClaim, class string) {
+	counted := c.after.facts
 	for _, id := range c.resumed {
 		counted = counted.edited(id, nil)
 	}
@@ -307,7 +348,7 @@ func (l *lab) checkQuotas(c *change, r *request, claim *booking, class string) {
 }
 
 // checkDuration checks a new or later end against the user's longest duration. was is the end before, or 0.
-func (l *lab) checkDuration(c *change, r *request, claim *booking, was tree.Time) {
+func (l *lab) checkDuration(c *change, r *request, claim *storedClaim, was tree.Time) {
 	longest := c.after.longest(claim.user)
 	if longest == 0 || longest != c.before.longest(claim.user) || was != 0 && claim.hold.Until != 0 && claim.hold.Until <= was {
 		return

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 )
 
 // knownFailure is a fault of the product that the checks find, and that is not fixed yet. The summary counts
@@ -22,19 +21,10 @@ type knownFailure struct {
 var knownFailures = []knownFailure{
 	{"the fair order does not count the time for which a job had no claim", []string{wrongScoreAfterResume}, nil},
 	{
-		"an administrator's waiter is listed twice and loses its place when the cluster reaches level 9",
-		[]string{"%s is ahead of", "%s has passed", "%s waits for", "%s is first in line", "%s is dead, and still in the queue", "%s still waits, although"},
-		func(r *request) bool {
-			// Its first entry stays for as long as any absent waiter, and holds up the others.
-			listedTwice := time.Since(r.lab.upgradedAt) < poll+absence+atOnce && slices.ContainsFunc(r.lab.allRequests(), (*request).changedOwner)
-			return r.changedOwner() || listedTwice
-		},
-	},
-	{
 		"a job that began to wait before level 9 neither backfills nor counts as nested afterwards",
-		[]string{"%s waits for %s, although it fits"},
+		[]string{"%s waits for %s, although it may use"},
 		func(r *request) bool {
-			return r.job != nil && (r.limit > 0 || r.outer != nil) && r.submitted.Before(r.lab.upgradedAt) && r.lab.plan.upgrades
+			return r.job != nil && r.submitted.Before(r.lab.upgradedAt) && r.lab.plan.upgrades
 		},
 	},
 	{
@@ -51,18 +41,11 @@ var knownFailures = []knownFailure{
 	},
 }
 
-// changedOwner reports whether the request is an administrator's, and waited when the cluster reached level 9.
-func (r *request) changedOwner() bool {
-	at := r.lab.upgradedAt
-	waited := r.submitted.Before(at) && (r.alive() || r.ended.After(at)) && (len(r.bookings) == 0 || r.heard.After(at.Add(-poll)))
-	return waited && r.user.accounts[0].role == roleAdmin
-}
-
 func (r *request) isOwnerless() bool {
 	if r.job != nil {
 		r = r.job.holder()
 	}
-	return len(r.bookings) > 0 && r.bookings[len(r.bookings)-1].user == ""
+	return len(r.grants) > 0 && r.grants[len(r.grants)-1].user == ""
 }
 
 // knownFault returns the known fault that explains a violation with the given arguments, or "".

@@ -153,7 +153,7 @@ func (l *lab) fail(p promise, format string, args ...any) {
 func (l *lab) logState() {
 	e := l.journal.latest()
 	l.logf("state at index %d: %v, scores %v", e.index, e.settings, e.scores)
-	for _, s := range filter(e.stocks, func(s stock) bool { return s.class == gpuClass && !s.inService() }) {
+	for _, s := range filter(e.inventories, func(s inventory) bool { return s.class == gpuClass && !s.inService() }) {
 		l.logf("state: out of service: %+v", s)
 	}
 	for _, id := range slices.Sorted(maps.Keys(e.claims)) {
@@ -317,7 +317,7 @@ func play(p plan, dir string) outcome {
 		plan: p, dir: dir, start: time.Now(), network: simnet.New(p.seed), cuts: map[string]int{}, maintenance: make(chan struct{}, 1),
 		settings: map[string]*setting{}, byName: map[string]*request{}, lastCall: make(chan struct{}), counts: counts{}, met: map[string]bool{},
 		journal: journal{
-			entries: []*entry{{books: &books{}}}, byIndex: map[position]*entry{}, bookings: map[string]*booking{}, released: map[string]time.Time{},
+			entries: []*entry{{facts: &facts{}}}, byIndex: map[position]*entry{}, claims: map[string]*storedClaim{}, released: map[string]time.Time{},
 		},
 	}
 	if p.upgrades {

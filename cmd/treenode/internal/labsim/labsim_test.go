@@ -66,7 +66,7 @@ func meeting(event, kind string) string { return event + "/" + kind }
 // TestLab plays histories, and prints what happened in them.
 func TestLab(t *testing.T) {
 	if text := os.Getenv(historyVariable); text != "" {
-		playOrder(t, text)
+		playSpec(t, text)
 		return
 	}
 	n := *histories
@@ -77,14 +77,14 @@ func TestLab(t *testing.T) {
 			n = fewHistories
 		}
 	}
-	orders, first := make([]order, n), testseed.Get(t)
-	for i := range orders {
-		orders[i].Seed = first + uint64(i) //nolint:gosec // small
+	specs, first := make([]spec, n), testseed.Get(t)
+	for i := range specs {
+		specs[i].Seed = first + uint64(i) //nolint:gosec // small
 	}
 	began, total := time.Now(), counts{}
 	var virtual time.Duration
 	var studyFirst func()
-	playAll(orders, func(o order, result outcome) bool {
+	playAll(specs, func(o spec, result outcome) bool {
 		virtual += result.Virtual
 		for key, count := range result.Counts {
 			total[key] += count
@@ -129,6 +129,9 @@ func summarize(t *testing.T, n int, total counts) {
 	}
 	for _, k := range knownFailures {
 		t.Logf("%d histories met a known fault: %s", total[k.fault], k.fault)
+		if n >= coveringHistories && total[k.fault] == 0 {
+			t.Error("want that in some; if the fault is fixed, delete its entry")
+		}
 	}
 	t.Logf("across changes of accounts: %d changes were audited, %d of them by a job that outlived its rights; %d requests were repeated; %d watches ended",
 		total[countAudited], total[countOutlived], total[countRepeated], total[countWatchesEnded])

@@ -44,6 +44,7 @@ type machine struct {
 	// unreachable counts the faults that keep it from the cluster, and slow those of its driver.
 	unreachable, slow outage
 	driverDelay       time.Duration
+	silentSince       time.Time // when the cluster last took it for silent
 }
 
 // device is a GPU.
@@ -53,6 +54,9 @@ type device struct {
 	// broken and missing count the faults of each kind.
 	broken, missing outage
 	refused         time.Time // when a job last gave it back
+	// blockers are the processes that the job has found on it.
+	blockers   []*process
+	endedFence uint64 // the greatest fence of its claims that have ended while they had it to themselves
 }
 
 func (d *device) address() string { return fmt.Sprintf("0000:%02d:00.0", 10+d.index) }

@@ -80,6 +80,10 @@ func (n *node) startServer(expect int) {
 	if *nodeLogs {
 		logger = hclog.New(&hclog.LoggerOptions{Name: n.name, TimeFn: func() time.Time { return time.Time{}.Add(time.Since(l.start)) }, TimeFormat: "04:05.000"})
 	}
+	// After an outage the cluster takes its time from the clocks, and its leader may be too brief for findLeader.
+	if l.mostClocksWereWrong && l.leadership.node == nil {
+		l.leadership.jumpedAt = time.Now()
+	}
 	epoch := l.epoch
 	config := server.Config{
 		NodeID: n.name, DataDir: n.dataDir(), AuditDir: n.dataDir() + "-audit", Listen: n.apiAddr(), PeerListen: n.peerAddr(),

@@ -189,7 +189,7 @@ func (l *lab) compareLimits() {
 		if class == wire.DurationClass || user == wire.EveryUser {
 			return
 		}
-		if !l.journal.anySince(o.lastAt, func(b *books) bool { return slices.ContainsFunc(b.quotas(user, project, class), shown) }) {
+		if !l.journal.anySince(o.lastAt, func(b *facts) bool { return slices.ContainsFunc(b.quotas(user, project, class), shown) }) {
 			l.fail(accurate, "%s is shown with %d of %d %s, want %+v", user+project, used, limit, class, o.entry.quotas(user, project, class))
 		}
 	}
@@ -213,7 +213,7 @@ func (s *sample) entries(d *device) (entries []wire.GPUStatus) {
 
 // holderOf returns the job or the timed claim that made a consumer.
 func (l *lab) holderOf(c wire.Consumer) *request {
-	return l.requestNamed(l.journal.bookings[c.UUID].label)
+	return l.requestNamed(l.journal.claims[c.UUID].label)
 }
 
 func queuedName(q wire.QueuedClaim) string { return cmp.Or(q.Name, q.Command) }
@@ -290,7 +290,7 @@ func (l *lab) compareQueue() {
 				lag.length += poll
 			}
 			l.differs(placeKept, lag, "%s is dead, and still in the queue", r)
-		case !r.waiting() || cutOff || r.barredSince(time.Now()) || r.booking(o.entry.books) != nil:
+		case !r.waiting() || cutOff || r.barredSince(time.Now()) || r.claimIn(o.entry.facts) != nil:
 		case at < 0:
 			l.differs(placeKept, allowance{r.connectedSince(), atOnce}, "%s waits, but is not in the queue", r)
 		default:
@@ -318,7 +318,7 @@ func (l *lab) compareWait(r *request) {
 		lastRequest := later(later(r.submitted.Add(r.wait), r.heard), l.leadership.absent.ended)
 		from := later(earlier(r.connectedSince(), lastRequest.Add(commandTimeout)), r.machine.slow.last())
 		lag := allowance{from, atOnce}
-		if l.leadership.absent.since(r.submitted) { // a request that is repeated may wait for one more poll
+		if l.servesSince().After(r.submitted) { // a request that is repeated may wait for one more poll
 			lag.length += poll
 		}
 		l.differs(undisturbed, lag, "%s still waits after its --wait", r)
@@ -348,6 +348,9 @@ func (l *lab) compareMachine(m *machine) {
 	for _, d := range m.gpus {
 		l.compareGPU(d, o.entries(d))
 	}
+	if host := o.entry.inventory(slot{m.name, cpuClass}); m.unreachable.active > 0 && host.watched && !host.silent {
+		l.differs(accurate, allowance{later(l.servesSince(), m.unreachable.began), 3*heartbeat + heartbeatSlack + atOnce}, "%s has missed three heartbeats, and is not silent", m.name)
+	}
 }
 
 // holders returns everybody whom the status shows on a GPU.
@@ -372,9 +375,9 @@ func (l *lab) compareGPU(d *device, entries []wire.GPUStatus) {
 			l.differs(accurate, l.queueLag(), "%s is shown as reserved for %s, which is not in the queue", d, r.ID)
 		}
 	}
-	stock := l.observer.entry.stock(slot{d.String(), gpuClass})
-	if free && (!stock.inService() || l.observer.entry.used(stock.slot, everyClaim) >= stock.capacity) {
-		l.fail(accurate, "%s is shown as free, but cannot be claimed: %+v", d, stock)
+	inventory := l.observer.entry.inventory(slot{d.String(), gpuClass})
+	if free && (!inventory.inService() || l.observer.entry.used(inventory.slot, everyClaim) >= inventory.capacity) {
+		l.fail(accurate, "%s is shown as free, but cannot be claimed: %+v", d, inventory)
 	}
 	if !d.works() {
 		if free {
@@ -398,9 +401,9 @@ func (l *lab) compareGPU(d *device, entries []wire.GPUStatus) {
 			l.differs(accurate, m.lag(), "%s is shown as used by process %d of %s, who runs nothing there", d, h.PID, h.User)
 		}
 	}
-	if len(processes)+len(claims) == 0 && len(entries) > 0 && !free && entries[0].State != wire.GPUReserved && !stock.operatorCordon {
+	if len(processes)+len(claims) == 0 && len(entries) > 0 && !free && entries[0].State != wire.GPUReserved && !inventory.operatorCordon {
 		lag := m.lag()
-		if stock.silent {
+		if inventory.silent {
 			lag.from = later(m.unreachable.last(), l.reconnectedSince())
 			lag.length += silence
 		}
@@ -424,7 +427,7 @@ func (l *lab) compareJob(j *labJob) {
 	}
 	// A job notices a change of its claim with the next renewal.
 	renewal := allowance{j.connectedSince(), lease/3 + atOnce}
-	if j.holder().releasedAt.After(l.restoredAt) {
+	if j.holder().releasedAt.After(l.restoredAt) && !j.lost {
 		l.differs(durable, renewal, "%s runs on, although its release was acknowledged", j)
 	}
 	l.compareEnd(j, renewal)
@@ -442,7 +445,7 @@ func (l *lab) compareJob(j *labJob) {
 	if expired != nil && o.entry.hasRoomFor(expired) && j.state == lifecycle.Running {
 		l.differs(accurate, m.lag(), "%s runs without its claim, although nobody else has its resources", j)
 	}
-	if expired == nil && j.claim == nil && !j.wasReleased() && !j.restored() && !l.plan.upgrades && j.state == lifecycle.Running {
+	if expired == nil && j.claim == nil && !j.wasReleased() && !j.restored() && j.submitted.After(l.upgradedAt) && o.entry.upgraded && j.state == lifecycle.Running {
 		l.differs(accurate, l.storeLag(), "%s runs without its claim, and the store has no record of it", j)
 	}
 }
@@ -454,16 +457,11 @@ func (l *lab) compareEnd(j *labJob, renewal allowance) {
 	if len(j.ends) > 1 {
 		lag = renewal
 	}
-	if len(j.bookings) > 1 || j.restored() { // it has sent its end again, as a duration
+	if len(j.grants) > 1 || j.restored() { // it has sent its end again, as a duration
 		lag.length += maxRenewal
 	}
 	if _, end := j.ends.bounds(j.confirmed, l.restoredAt); !end.IsZero() && now.After(end) && j.stopped.IsZero() && (steady || len(j.ends) == 1) {
 		l.differs(accurate, lag, "%s runs beyond its --for", j)
-	}
-	if j.claim != nil && len(j.claim.ends) == 1 && steady && j.stopped.IsZero() && !l.leadership.absent.since(j.claim.submitted) {
-		if _, end := j.claim.ends.bounds(now, l.restoredAt); now.After(end) {
-			l.differs(accurate, allowance{length: atOnce}, "%s has no SIGTERM after the end that its --claim had from the start", j)
-		}
 	}
 	c := l.observer.entry.claims[j.consumer]
 	switch {
@@ -471,12 +469,36 @@ func (l *lab) compareEnd(j *labJob, renewal allowance) {
 	case j.claim != nil && l.leadership.absent.since(j.claim.submitted): // it may have extra time
 	case now.After(l.realTime(c.hold.Until)) && j.stopped.IsZero():
 		l.differs(accurate, renewal, "%s has no SIGTERM after the end of its claim", j)
+	case j.hung():
+		if due := l.overdueAt(c); !due.IsZero() && now.After(due) && l.journal.since(l.realTime(c.created))[0].upgraded {
+			// A leader that has just started takes the time from the clocks, and does not trust it yet.
+			lag := allowance{l.respondsSince(), atOnce}
+			if l.faults.since(l.start) {
+				lag.length += maxExtraTime
+			}
+			l.differs(freed, lag, "%s does not stop, and still has its claim", j)
+		}
 	case now.After(l.realTime(c.end)) && len(j.holder().ends) == 1 && c.hold.Grace > 0 && c.hold.Backfill:
 		l.differs(served, allowance{j.connectedSince(), atOnce}, "%s got in by backfill, and runs beyond its declared end", j)
 	}
-	if j.claim != nil && c == nil && !j.restored() {
+	if j.claim != nil && c == nil && !j.restored() && j.stopped.IsZero() {
 		l.differs(accurate, renewal, "%s runs on, although the claim in its --claim has ended", j)
 	}
+}
+
+// overdueAt returns when the cluster must end a claim whose job does not stop, or the zero time.
+func (l *lab) overdueAt(c *storedClaim) time.Time {
+	var due time.Time
+	if c.hold.Backfill {
+		due = l.realTime(c.hold.Until).Add(time.Duration(c.hold.Grace) * time.Second)
+	}
+	if longest := l.journal.latest().longest(c.user); longest > 0 {
+		due = earlier(due, later(l.realTime(c.hold.Until), l.realTime(c.created).Add(longest)))
+	}
+	if due.IsZero() || c.hold.Until == 0 {
+		return time.Time{}
+	}
+	return due.Add(stopAllowance + lease)
 }
 
 // is reports whether something that runs without a claim is the job.

@@ -27,7 +27,7 @@ import (
 // from earlier histories, lets all sources of randomness be seeded, and turns a crash into an outcome.
 
 const (
-	// historyVariable makes the test program play one history. Its value is an order, as JSON.
+	// historyVariable makes the test program play one history. Its value is a spec, as JSON.
 	historyVariable = "LABSIM_HISTORY"
 	// historyTimeout ends a history that hangs. Most take less than a second.
 	historyTimeout = "60s"
@@ -39,8 +39,8 @@ const (
 	maxTraceLines              = 200
 )
 
-// order tells a process what to play.
-type order struct {
+// spec tells a process what to play.
+type spec struct {
 	Seed uint64
 	// Omit has the streams of the steps to leave out.
 	Omit []uint64
@@ -48,11 +48,11 @@ type order struct {
 	Dir string
 }
 
-func (o order) outcomeFile() string { return filepath.Join(o.Dir, "outcome.json") }
+func (o spec) outcomeFile() string { return filepath.Join(o.Dir, "outcome.json") }
 
-// playOrder is the work of a history's process.
-func playOrder(t *testing.T, text string) {
-	var o order
+// playSpec is the work of a history's process.
+func playSpec(t *testing.T, text string) {
+	var o spec
 	must(json.Unmarshal([]byte(text), &o))
 	cryptotest.SetGlobalRandom(t, o.Seed)
 	uuid.SetRand(cryptorand.Reader)
@@ -68,7 +68,7 @@ func playOrder(t *testing.T, text string) {
 }
 
 // playInProcess plays one history.
-func playInProcess(o order) (result outcome) {
+func playInProcess(o spec) (result outcome) {
 	var err error
 	if o.Dir, err = os.MkdirTemp("/dev/shm", "labsim"); err != nil { // in memory, if possible
 		o.Dir, err = os.MkdirTemp("", "labsim")
@@ -99,15 +99,15 @@ func playInProcess(o order) (result outcome) {
 
 // playAll plays histories on all processors. It calls report for each, one call at a time, and begins no
 // more once that has returned false.
-func playAll(orders []order, report func(order, outcome) bool) {
+func playAll(specs []spec, report func(spec, outcome) bool) {
 	var mu sync.Mutex
-	next := func() (o order, ok bool) {
+	next := func() (o spec, ok bool) {
 		mu.Lock()
 		defer mu.Unlock()
-		if len(orders) == 0 {
+		if len(specs) == 0 {
 			return o, false
 		}
-		o, orders = orders[0], orders[1:]
+		o, specs = specs[0], specs[1:]
 		return o, true
 	}
 	var workers sync.WaitGroup
@@ -117,7 +117,7 @@ func playAll(orders []order, report func(order, outcome) bool) {
 				result := playInProcess(o)
 				mu.Lock()
 				if !report(o, result) {
-					orders = nil
+					specs = nil
 				}
 				mu.Unlock()
 			}
@@ -128,8 +128,8 @@ func playAll(orders []order, report func(order, outcome) bool) {
 
 // failures plays a history n times, and returns the outcomes that fail like first. With once, it stops at
 // the first.
-func failures(o order, n int, first outcome, once bool) (same []outcome) {
-	playAll(slices.Repeat([]order{o}, n), func(_ order, result outcome) bool {
+func failures(o spec, n int, first outcome, once bool) (same []outcome) {
+	playAll(slices.Repeat([]spec{o}, n), func(_ spec, result outcome) bool {
 		if result.Violation != nil && result.Violation.Check == first.Violation.Check {
 			same = append(same, result)
 		}
@@ -145,11 +145,11 @@ func attemptsFor(rate float64) int {
 
 // study prints how often a history fails, and the fewest of its events that were found to fail in the same way.
 func study(t *testing.T, seed uint64, first outcome) {
-	failed := len(failures(order{Seed: seed}, repeats, first, false))
+	failed := len(failures(spec{Seed: seed}, repeats, first, false))
 	t.Logf("seed %d fails in the same way in %d of %d further runs", seed, failed, repeats)
 	shortest, attempts := first, attemptsFor(float64(failed+1)/(repeats+1))
 	shrink(newPlan(seed).steps, maxShrinkRuns/attempts, func(omit []uint64) bool {
-		same := failures(order{Seed: seed, Omit: omit}, attempts, first, true)
+		same := failures(spec{Seed: seed, Omit: omit}, attempts, first, true)
 		if len(same) > 0 {
 			shortest = same[0]
 		}

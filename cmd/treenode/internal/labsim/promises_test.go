@@ -2,7 +2,10 @@ package labsim
 
 import (
 	"errors"
+	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/treenode/treenode/client"
@@ -51,13 +54,16 @@ func (j *labJob) checkStart() {
 	switch {
 	case j.claim == nil && int64(len(j.process.gpus)) != j.gpus:
 		l.fail(exclusive, "%s sees the GPUs %v, want %d", j, j.process.gpus, j.gpus)
-	case j.claim != nil && !slices.Equal(j.process.gpus, []*device{j.claim.gpu}):
-		l.fail(exclusive, "%s sees the GPUs %v, want %s", j, j.process.gpus, j.claim.gpu)
+	case j.claim != nil && !slices.Equal(j.process.gpus, j.claim.devices):
+		l.fail(exclusive, "%s sees the GPUs %v, want %v", j, j.process.gpus, j.claim.devices)
 	case j.claim != nil && j.claim.user != j.user:
 		l.fail(authorized, "%s of %s runs on a claim of %s", j, j.user.name, j.claim.user.name)
 	}
 	// Without a lock, a job that was released or restored away runs on until it hears of that.
-	entitled := func(other *labJob) bool { return !other.wasReleased() && !other.restored() }
+	// So does one that hangs.
+	entitled := func(other *labJob) bool {
+		return !other.wasReleased() && !other.restored() && !(other.hung() && (other.lost || other.wasOverdue))
+	}
 	for _, d := range j.process.gpus {
 		ratio := int64(1) // a lower ratio applies to new claims
 		for _, e := range l.journal.since(j.granted.Add(-j.delay())) {
@@ -84,6 +90,49 @@ func (j *labJob) checkStart() {
 	}
 }
 
+// checkEnvironment checks the other variables of a command that has just started.
+func (j *labJob) checkEnvironment(env []string) {
+	var indices, uuids []string
+	fence, err := strconv.ParseUint(variable(env, job.FenceVariable), 10, 64)
+	for _, d := range j.process.gpus {
+		indices, uuids = append(indices, fmt.Sprint(d.index)), append(uuids, d.uuid())
+		// A new claim has a greater fence than all that have ended. Claims on a shared GPU start in any order.
+		if j.claim == nil && !j.restored() && len(d.processes()) == 1 && j.connectedSince().Before(j.submitted) && (err != nil || fence <= d.endedFence) {
+			j.lab.fail(exclusive, "%s has the fence %d, %v; want more than %d", j, fence, err, d.endedFence)
+		}
+	}
+	visible := strings.FieldsFunc(variable(env, "CUDA_VISIBLE_DEVICES"), func(r rune) bool { return r == ',' })
+	slices.Sort(visible)
+	if len(uuids) > 0 && !slices.Equal(visible, indices) && !slices.Equal(visible, uuids) {
+		j.lab.fail(exclusive, "%s has CUDA_VISIBLE_DEVICES=%v, want %v or %v", j, visible, indices, uuids)
+	}
+}
+
+// checkDeadlines checks what a running job must do by its own clock, also while there is no leader.
+func (j *labJob) checkDeadlines() {
+	l, now := j.lab, time.Now()
+	unprotected := j.claim == nil && (j.licence || !j.machine.locks)
+	if silent := now.Sub(later(j.renewed, later(j.lastGranted, j.granted))); unprotected && !j.lost && silent > lease*5/6+clockError {
+		l.fail(exclusive, "%s has no lock, and runs on %v after its last renewal", j, silent)
+	}
+	if j.hung() || !l.timeSteadySince(j.holder().submitted) {
+		return
+	}
+	if j.claim != nil && len(j.claim.ends) == 1 && !l.leadership.absent.since(j.claim.submitted) {
+		if _, end := j.claim.ends.bounds(now, l.restoredAt); now.After(later(end, j.started.Add(atOnce)).Add(clockError)) {
+			l.fail(accurate, "%s runs beyond the end that its --claim had from the start", j)
+		}
+	}
+	if j.claim == nil && j.connectedSince().Before(j.submitted) {
+		start := l.realTime(j.grants[len(j.grants)-1].created)
+		longest := l.journal.latest().longest(j.grants[0].user)
+		changed := l.journal.anySince(start.Add(-clockError), func(b *facts) bool { return b.longest(j.grants[0].user) != longest })
+		if longest > 0 && !changed && now.Sub(start) > longest+endTolerance {
+			l.fail(accurate, "%s runs beyond the longest duration of %v", j, longest)
+		}
+	}
+}
+
 // delay returns how long before the job heard of its claim that may have been made or read.
 func (j *labJob) delay() time.Duration {
 	if j.claim != nil {
@@ -101,7 +150,7 @@ func (j *labJob) stopTimes() (stop, hardEnd time.Time) {
 		hardEnd, _ = j.claim.ends.bounds(j.confirmed, l.restoredAt)
 		return earlier(stop, hardEnd.Add(-j.grace-graceMargin)), hardEnd
 	}
-	for _, c := range j.bookings {
+	for _, c := range j.grants {
 		start := l.realTime(c.created)
 		if c.hold.Backfill && j.limit > 0 { // its time may count from the claim
 			stop = earlier(stop, start.Add(j.limit))
@@ -113,7 +162,7 @@ func (j *labJob) stopTimes() (stop, hardEnd time.Time) {
 	}
 	for _, e := range l.journal.since(j.granted.Add(-j.delay())) {
 		if longest := e.longest(j.user.name); longest > 0 && !stop.IsZero() {
-			hardEnd = earlier(hardEnd, later(stop, l.realTime(j.bookings[0].created).Add(longest)))
+			hardEnd = earlier(hardEnd, later(stop, l.realTime(j.grants[0].created).Add(longest)))
 		}
 	}
 	if !hardEnd.IsZero() {
@@ -132,6 +181,7 @@ func (j *labJob) checkStop(stop job.Stop) {
 	l.logf("%s is stopped with a grace of %v: %s", j, stop.Grace, stop.Reason)
 	l.counts[countStopped]++
 	j.stopped = earlier(j.stopped, now)
+	j.lost = j.lost || stop.Result.Cause == job.Lost
 	end, hardEnd := j.stopTimes()
 	slack := clockError
 	if len(j.holder().ends) > 1 || j.restored() || !hardEnd.IsZero() {
@@ -164,7 +214,8 @@ func (j *labJob) checkLoss(stop job.Stop, ended bool) {
 	case stop.Result.Code != job.CodeLost || stop.Grace > lease/12:
 		l.fail(exclusive, "%s has lost its claim, and gets the code %d and a grace of %v; want %d and at most %v", j, stop.Result.Code, stop.Grace, job.CodeLost, lease/12)
 	case j.holder().wasReleased(), ended:
-	case unprotected && j.restored(): // the backup may lack the claim
+	case j.hung() && (j.wasOverdue || j.claim != nil):
+	case unprotected && j.restored() && j.mayNotClaimAgain():
 	// Five sixths of the lease count from the first attempt of a renewal, and its attempts take up to one sixth.
 	case unprotected && j.claim == nil && time.Since(j.renewed) >= lease*4/6 && j.mayMissRenewals():
 	default:
@@ -211,25 +262,54 @@ func (r *request) checkRejection(err error) {
 	l := r.lab
 	// The queue has decided after the last response that the client heard.
 	decided := later(r.submitted, r.heard).Add(-clockError)
-	neverFits := slices.ContainsFunc(l.journal.since(decided), func(e *entry) bool { return outlook{e.books, l, e.logTime}.neverFits(r) })
+	neverFits := slices.ContainsFunc(l.journal.since(decided), func(e *entry) bool { return queueState{e.facts, l, e.logTime}.neverFits(r) })
 	over := r.wait >= 0 && time.Since(r.submitted) >= r.wait-clockError
 	switch {
 	case r.canceled && client.CodeOf(err) == wire.CodeCanceled:
-	case isLackOfRoom(err) && (neverFits || r.user.unsettled()):
+	case isLackOfRoom(err) && (neverFits || r.user.unsettled() && r.exceededOtherAccount(decided)):
 	case !over:
 		l.fail(undisturbed, "%s has stopped waiting: %v", r, err)
-	case !r.connectedSince().Before(r.submitted.Add(r.wait)), r.job != nil && len(r.bookings) > 0:
+	case !r.connectedSince().Before(r.submitted.Add(r.wait)):
 	case isRefusal(err) && r.barredSince(r.heard):
 	case !isLackOfRoom(err) && client.CodeOf(err) != wire.CodeForbidden:
 		l.fail(undisturbed, "%s has failed without an outage: %v", r, err)
-	case r.named == nil && !r.mayBeRefused(time.Now().Add(-atOnce)):
+	case len(r.grants) > 0: // it has refused what there was
+	case !r.mayBeRefused(time.Now().Add(-atOnce)):
 		l.fail(served, "%s is refused, although it fits and delays no reservation: %v", r, err)
 	}
 }
 
+// exceededOtherAccount reports whether the request is larger than a limit that its user may have had before or
+// after a change of their account, at some time from t on.
+func (r *request) exceededOtherAccount(t time.Time) bool {
+	return r.lab.journal.anySince(t, func(b *facts) bool {
+		for class, amount := range r.resources() {
+			for _, owner := range append([]string{wire.EveryUser}, r.user.projects...) {
+				if limit := b.settings[limitKey(owner, class)]; limit != 0 && limit < amount {
+					return true
+				}
+			}
+		}
+		return false
+	})
+}
+
+// mayNotClaimAgain reports whether the restored cluster has lacked the job's claim, and may have refused a new one.
+func (j *labJob) mayNotClaimAgain() bool {
+	l, r := j.lab, j.holder()
+	claim := l.journal.claims[j.consumer]
+	return slices.ContainsFunc(l.journal.since(l.restoredAt), func(e *entry) bool {
+		o := queueState{e.facts, l, e.logTime}
+		cordoned := slices.ContainsFunc(e.inventories, func(s inventory) bool { return claim.amounts[s.slot] > 0 && s.operatorCordon })
+		reserved := slices.ContainsFunc(l.mayBeAhead(r, nil, e), r.competes)
+		limited := o.exceeds(r, anyQuota) || e.longest(claim.user) > 0
+		return e.claims[claim.id] == nil && (!e.hasRoomFor(claim) || cordoned || reserved || limited || r.user.changing.since(r.submitted))
+	})
+}
+
 // tooLong reports whether the request's --for has exceeded a longest duration since it was submitted.
 func (r *request) tooLong() bool {
-	return r.lab.journal.anySince(r.submitted.Add(-clockError), func(b *books) bool {
+	return r.lab.journal.anySince(r.submitted.Add(-clockError), func(b *facts) bool {
 		longest := b.longest(r.user.name)
 		return longest > 0 && r.limit > longest
 	})
@@ -241,9 +321,12 @@ func (j *labJob) mayNotUseClaim(err error) bool {
 	end, _ := c.ends.bounds(j.submitted, l.restoredAt)
 	over := time.Now().After(end.Add(-clockError)) || !l.timeSteadySince(c.submitted)
 	unreadable := client.CodeOf(err) != "" && !client.IsRejected(err) && j.connectedSince().After(j.submitted)
-	faulty := c.gpu.broken.since(j.submitted) || c.gpu.missing.since(j.submitted.Add(-twoHeartbeats))
+	faulty := slices.ContainsFunc(c.devices, func(d *device) bool {
+		return d.broken.since(j.submitted) || d.missing.since(j.submitted.Add(-twoHeartbeats))
+	})
+	_, elsewhere := errors.AsType[*lifecycle.ElsewhereError](err)
 	waited := j.wait >= 0 && time.Since(j.submitted) >= j.wait
-	return c.user != j.user || j.restored() || over || unreadable || faulty || waited
+	return c.user != j.user || elsewhere && c.machine != j.machine || j.restored() || over || unreadable || faulty || waited
 }
 
 // mustSeeDeadlock reports whether the job, when it was submitted, lacked only what the job around it holds.
@@ -251,8 +334,8 @@ func (j *labJob) mustSeeDeadlock() bool {
 	l := j.lab
 	states := filter(l.journal.since(j.submitted), func(e *entry) bool { return e.applied.Before(j.queued) })
 	return !j.user.changing.since(j.outer.holder().submitted) && !slices.ContainsFunc(states, func(e *entry) bool {
-		o := outlook{e.books, l, e.logTime}
-		return !o.fits(&j.request, stock.inService, noClaim) || o.fits(&j.request, stock.works, j.isInside) || o.exceeds(&j.request, anyQuota)
+		o := queueState{e.facts, l, e.logTime}
+		return !o.fits(&j.request, inventory.inService, noClaim) || o.fits(&j.request, inventory.works, j.isInside) || o.exceeds(&j.request, anyQuota)
 	})
 }
 
@@ -260,8 +343,11 @@ func (j *labJob) mustSeeDeadlock() bool {
 // around it has ended.
 func (j *labJob) wouldWaitForOuter() bool {
 	l := j.lab
-	return j.outer != nil && slices.ContainsFunc(l.journal.since(j.submitted.Add(-clockError)), func(e *entry) bool {
-		o, held := outlook{e.books, l, e.logTime}, j.outer.resources()
+	if j.outer == nil {
+		return false
+	}
+	tooLarge := slices.ContainsFunc(l.journal.since(j.submitted.Add(-clockError)), func(e *entry) bool {
+		o, held := queueState{e.facts, l, e.logTime}, j.outer.resources()
 		if j.outer.claim != nil {
 			held = j.outer.claim.resources()
 		}
@@ -270,7 +356,9 @@ func (j *labJob) wouldWaitForOuter() bool {
 				return true
 			}
 		}
-		// Before level 9, it also fails if a waiter for the outer job has reserved the rest.
-		return !o.fits(&j.request, stock.works, j.isInside) || !e.upgraded || j.user.unsettled()
+		return !o.fits(&j.request, inventory.works, j.isInside)
 	})
+	// Before level 9, it also fails if a waiter has reserved the rest.
+	reserved := !l.journal.since(j.submitted)[0].upgraded && slices.ContainsFunc(l.mayBeAhead(&j.request, nil, l.journal.latest()), j.competes)
+	return tooLarge || reserved
 }

@@ -18,7 +18,7 @@ type request struct {
 	machine    *machine
 	gpus, cpus int64
 	licence    bool
-	named      *device // set if a timed claim names its provider
+	named      []*device // set if a timed claim names its providers
 	outer      *labJob
 	limit      time.Duration // --for
 	wait       time.Duration // negative for no limit
@@ -30,9 +30,11 @@ type request struct {
 	// The times at which it was submitted, had its ticket, last heard that it waits, first heard that after
 	// its latest absence, last refused a claim, and ended. A timed claim ends with its response.
 	submitted, queued, heard, returned, refused, ended time.Time
-	// bookings are the claims that it has got, each as it was made.
-	bookings []*booking
-	ends     ends
+	// firstRefused is when it first refused a claim, and lastGranted is when it last got one.
+	firstRefused, lastGranted time.Time
+	// grants are the claims that it has got, each as it was made.
+	grants []*storedClaim
+	ends   ends
 
 	// What was done to it.
 	interrupted bool
@@ -69,9 +71,9 @@ func (r *request) hear(w wire.Waiting) {
 	}
 }
 
-// booking returns the request's claim in some books, or nil.
-func (r *request) booking(b *books) *booking {
-	for _, c := range slices.Backward(r.bookings) {
+// claimIn returns the request's claim in a state, or nil.
+func (r *request) claimIn(b *facts) *storedClaim {
+	for _, c := range slices.Backward(r.grants) {
 		if b.claims[c.id] != nil {
 			return b.claims[c.id]
 		}
@@ -81,10 +83,10 @@ func (r *request) booking(b *books) *booking {
 
 // wasReleased reports whether somebody's release has ended the request's latest claim.
 func (r *request) wasReleased() bool {
-	if !r.released || len(r.bookings) == 0 {
+	if !r.released || len(r.grants) == 0 {
 		return false
 	}
-	_, ok := r.lab.journal.released[r.bookings[len(r.bookings)-1].id]
+	_, ok := r.lab.journal.released[r.grants[len(r.grants)-1].id]
 	return ok
 }
 

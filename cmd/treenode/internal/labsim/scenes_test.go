@@ -159,7 +159,7 @@ func rushUnderLimit(a *action) {
 		} else if a.IntN(3) == 0 {
 			j.gpus = min(2, int64(len(j.machine.gpus)))
 		}
-		if a.IntN(5) == 0 {
+		if a.IntN(3) == 0 {
 			a.claimBeside(user, j.machine)
 		}
 	})
@@ -176,6 +176,7 @@ func rushUnderDuration(a *action) {
 	a.rush(func(j *labJob) {
 		j.user, j.length = pick(a.Rand, []*person{user, user, j.user}), pick(a.Rand, []time.Duration{j.length, time.Minute})
 		j.machine = pick(a.Rand, append([]*machine{j.machine}, a.machines...))
+		j.hangs = a.IntN(5) == 0
 	})
 	for range 3 {
 		extend(a)
@@ -214,6 +215,7 @@ func queueAtBusyGPU(a *action) {
 		a.sleep(time.Second)
 		a.run(a.sceneJob(a.wholeMachine(), 2*time.Second, 0))
 	}
+	a.run(a.sceneJob(1, 2*time.Second, 0))
 	a.compute(first.user, first.machine.gpus[0], seconds(a.Rand, 5, 20))
 }
 
@@ -228,23 +230,25 @@ func unheardRejection(a *action) {
 	a.sleep(time.Second)
 	a.background(func() {
 		key := a.userLimit(first.user.name, gpuClass)
-		_ = a.set(key, 1)
+		_ = a.set(key, zeroLimit)
 		a.sleep(2 * time.Second)
 		_ = a.set(key, 0)
 	})
 	a.cutMachine(first.machine, between(a.Rand, 2*lease, 3*lease))
 }
 
-// fillSceneMachine leaves a timed claim, a job and two waiters in flight.
+// fillSceneMachine leaves a timed claim, a job and some waiters in flight.
 func (a *action) fillSceneMachine(length time.Duration) {
 	c := a.newClaim(pick(a.Rand, a.people), a.sceneMachine())
 	c.limit = 80 * time.Second
 	(&action{a.lab, a.Rand, timedClaimEvent}).claim(c)
-	a.run(a.sceneJob(1, length, 0))
+	a.run(a.sceneJob(1, length, pick(a.Rand, []time.Duration{0, length.Truncate(time.Second)})))
 	for range 2 {
 		a.sleep(500 * time.Millisecond)
 		a.run(a.sceneJob(a.wholeMachine(), 3*time.Second, pick(a.Rand, []time.Duration{0, 10 * time.Second})))
 	}
+	a.sleep(500 * time.Millisecond)
+	a.run(a.sceneJob(1, 3*time.Second, 5*time.Second))
 	a.sleep(time.Second)
 }
 
@@ -277,6 +281,9 @@ func upgrade(a *action) {
 func (l *lab) countUpgrade() {
 	l.logf("the cluster has switched its log level")
 	l.upgradedAt = time.Now()
+	for _, p := range filter(l.people, func(p *person) bool { return p.account().role == roleAdmin }) {
+		p.changing.begin()() // from now on, their claims have an owner
+	}
 	met := l.inFlight()
 	l.met[metUpgrade] = met["job"] && met["waiter"] && met["claim"]
 }

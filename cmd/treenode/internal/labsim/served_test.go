@@ -18,29 +18,29 @@ import (
 // refusalReserves is how long a job keeps the reservation of a claim that it has refused.
 const refusalReserves = 5 * time.Minute
 
-// outlook is one state, as a waiter meets it.
-type outlook struct {
-	*books
+// queueState is one state, as a waiter meets it.
+type queueState struct {
+	*facts
 	lab *lab
 	now tree.Time
 }
 
-// offered reports whether the queue certainly offers what is free of a stock. It withholds a GPU that a job
+// offered reports whether the queue certainly offers what is free of an inventory. It withholds a GPU that a job
 // has refused for up to two heartbeats.
-func (o outlook) offered(s stock) bool {
+func (o queueState) offered(s inventory) bool {
 	return s.inService() && !o.wasRefused(s)
 }
 
 // wasRefused reports whether a job has lately refused a GPU, or may be refusing it now.
-func (o outlook) wasRefused(s stock) bool {
+func (o queueState) wasRefused(s inventory) bool {
 	d := o.lab.device(s.provider)
 	return d != nil && (time.Since(d.refused) < twoHeartbeats+atOnce || slices.ContainsFunc(o.lab.jobs, func(j *labJob) bool {
-		return j.alive() && j.state == lifecycle.Checking && j.checked.After(j.granted) && j.bookings[len(j.bookings)-1].amounts[s.slot] > 0
+		return j.alive() && j.state == lifecycle.Checking && j.checked.After(j.granted) && j.grants[len(j.grants)-1].amounts[s.slot] > 0
 	}))
 }
 
 // fits reports whether r fits beside the claims that count.
-func (o outlook) fits(r *request, usable func(stock) bool, counts func(*booking) bool) bool {
+func (o queueState) fits(r *request, usable func(inventory) bool, counts func(*storedClaim) bool) bool {
 	for p, amount := range r.needs() {
 		if o.room(p, usable, counts) < amount {
 			return false
@@ -49,15 +49,15 @@ func (o outlook) fits(r *request, usable func(stock) bool, counts func(*booking)
 	return true
 }
 
-// helpless reports whether r would not fit even after all claims have ended. It then reserves nothing,
+// unschedulable reports whether r would not fit even after all claims have ended. It then reserves nothing,
 // unless it keeps a claim that it has refused.
-func (o outlook) helpless(r *request) bool {
-	return !o.fits(r, stock.inService, noClaim) && time.Since(r.refused) > refusalReserves
+func (o queueState) unschedulable(r *request) bool {
+	return !o.fits(r, inventory.inService, noClaim) && time.Since(r.refused) > refusalReserves
 }
 
 // startOf returns when r fits, if each claim lasts until its declared end, or else until undeclared.
-func (o outlook) startOf(r *request, usable func(stock) bool, undeclared tree.Time) tree.Time {
-	endOf := func(c *booking) tree.Time {
+func (o queueState) startOf(r *request, usable func(inventory) bool, undeclared tree.Time) tree.Time {
+	endOf := func(c *storedClaim) tree.Time {
 		if c.end == 0 {
 			return undeclared
 		}
@@ -69,7 +69,7 @@ func (o outlook) startOf(r *request, usable func(stock) bool, undeclared tree.Ti
 	}
 	slices.Sort(times)
 	for _, t := range times {
-		if o.fits(r, usable, func(c *booking) bool { return endOf(c) > t }) {
+		if o.fits(r, usable, func(c *storedClaim) bool { return endOf(c) > t }) {
 			return t
 		}
 	}
@@ -77,7 +77,7 @@ func (o outlook) startOf(r *request, usable func(stock) bool, undeclared tree.Ti
 }
 
 // endOf returns the declared end of r if it starts now.
-func (o outlook) endOf(r *request) tree.Time {
+func (o queueState) endOf(r *request) tree.Time {
 	length := r.limit
 	if length > 0 {
 		length += r.grace
@@ -93,7 +93,7 @@ func (o outlook) endOf(r *request) tree.Time {
 
 // owner returns the user and the project that a request claims for. An administrator's claims have no project,
 // and before level 9 no user either.
-func (o outlook) owner(r *request) (user, project string) {
+func (o queueState) owner(r *request) (user, project string) {
 	switch {
 	case !slices.Contains(o.admins, r.user.name):
 		return r.user.name, r.user.account().project
@@ -104,7 +104,7 @@ func (o outlook) owner(r *request) (user, project string) {
 }
 
 // quotasOf returns the limits of a request, with what it needs of each.
-func (o outlook) quotasOf(r *request) map[quota]int64 {
+func (o queueState) quotasOf(r *request) map[quota]int64 {
 	user, project := o.owner(r)
 	needs := map[quota]int64{}
 	for class, amount := range r.resources() {
@@ -116,7 +116,7 @@ func (o outlook) quotasOf(r *request) map[quota]int64 {
 }
 
 // exceeds reports whether a limit that satisfies ok leaves no room for r.
-func (o outlook) exceeds(r *request, ok func(quota) bool) bool {
+func (o queueState) exceeds(r *request, ok func(quota) bool) bool {
 	for q, amount := range o.quotasOf(r) {
 		if ok(q) && q.used+amount > q.limit {
 			return true
@@ -129,7 +129,7 @@ func anyQuota(quota) bool    { return true }
 func userQuota(q quota) bool { return q.ofUser }
 
 // withinLimits reports whether r is within its limits, whatever is set aside for the requests ahead.
-func (o outlook) withinLimits(r *request, ahead []*request) bool {
+func (o queueState) withinLimits(r *request, ahead []*request) bool {
 	for q, amount := range o.quotasOf(r) {
 		if q.used+amount+o.setAside(q, ahead) > q.limit {
 			return false
@@ -140,12 +140,14 @@ func (o outlook) withinLimits(r *request, ahead []*request) bool {
 
 // setAside returns the most of a limit that is kept for some requests. A user at their own limit does not
 // hold up their project.
-func (o outlook) setAside(q quota, ahead []*request) (sum int64) {
+func (o queueState) setAside(q quota, ahead []*request) (sum int64) {
 	for _, r := range ahead {
 		switch {
 		case r.user.unsettled():
 			sum += r.resources()[q.class]
-		case o.helpless(r), !q.ofUser && o.exceeds(r, userQuota) && !r.returning():
+		case r.returning():
+			sum += o.quotasOf(r)[q]
+		case !o.fits(r, inventory.inService, noClaim), !q.ofUser && o.exceeds(r, userQuota):
 		default:
 			sum += o.quotasOf(r)[q]
 		}
@@ -160,26 +162,26 @@ func (r *request) returning() bool { return time.Since(r.refused) < poll+atOnce 
 func (p *person) unsettled() bool { return p.changing.since(time.Now().Add(-poll - absence)) }
 
 // mayReserve reports whether first may keep something from r, which is behind it.
-func (o outlook) mayReserve(first, r *request) bool {
+func (o queueState) mayReserve(first, r *request) bool {
 	switch {
 	case first.returning():
 		return true
-	case o.helpless(first), o.exceeds(first, anyQuota) && !first.user.unsettled():
+	case o.unschedulable(first), o.exceeds(first, anyQuota) && !first.user.unsettled():
 		return false
 	case time.Since(first.refused) < refusalReserves:
 		return true
-	case r.outer != nil && !o.fits(first, stock.inService, r.isInside) && o.upgraded:
+	case r.outer != nil && !o.fits(first, inventory.inService, r.isInside) && o.upgraded:
 		return false
 	}
-	backfills := o.upgraded && o.endOf(r) != never && after(o.endOf(r), time.Second) < o.startOf(first, stock.inService, o.now)
+	backfills := o.upgraded && o.endOf(r) != never && after(o.endOf(r), time.Second) < o.startOf(first, inventory.inService, o.now)
 	return !backfills
 }
 
 // isInside reports whether a claim is that of the job in which r runs.
-func (r *request) isInside(c *booking) bool { return r.outer != nil && c.id == r.outer.consumer }
+func (r *request) isInside(c *storedClaim) bool { return r.outer != nil && c.id == r.outer.consumer }
 
 // mustStart reports whether r fits and is within its limits, whatever the requests ahead reserve.
-func (o outlook) mustStart(r *request, ahead []*request) bool {
+func (o queueState) mustStart(r *request, ahead []*request) bool {
 	if !o.withinLimits(r, ahead) {
 		return false
 	}
@@ -191,7 +193,7 @@ func (o outlook) mustStart(r *request, ahead []*request) bool {
 			rivals += min(1, first.needs()[p])
 		}
 		// Each of the others reserves at most one share of a GPU.
-		hasShare := func(s stock) bool { return o.offered(s) && s.capacity-o.used(s.slot, everyClaim) > rivals }
+		hasShare := func(s inventory) bool { return o.offered(s) && s.capacity-o.used(s.slot, everyClaim) > rivals }
 		if o.room(p, o.offered, everyClaim)-reserved < amount && (p.class != gpuClass || o.room(p, hasShare, everyClaim) < amount) {
 			return false
 		}
@@ -214,13 +216,13 @@ func (r *request) present() bool {
 	// The first response after an absence only tells the client to ask again.
 	connected := r.heard.After(later(lastFault, r.refused)) && now.Sub(r.heard) < poll+clockError && now.Sub(r.returned) > clockError
 	ending := r.wait >= 0 && now.Sub(r.submitted) > r.wait-atOnce
-	return r.waiting() && connected && !ending && !r.user.unsettled() && !r.barredSince(r.heard) && r.booking(l.journal.latest().books) == nil
+	return r.waiting() && connected && !ending && !r.user.unsettled() && !r.barredSince(r.heard) && r.claimIn(l.journal.latest().facts) == nil
 }
 
 // compareServed checks each waiter of a sample against those ahead of it.
 func (l *lab) compareServed() {
 	s := &l.observer.sample
-	o := outlook{s.entry.books, l, tree.Time(s.status.Now.UnixMicro())}
+	o := queueState{s.entry.facts, l, tree.Time(s.status.Now.UnixMicro())}
 	ahead := filter(l.allRequests(), (*request).returning)
 	for _, q := range s.status.Queue.Claims {
 		r := l.queuedRequest(q)
@@ -229,9 +231,7 @@ func (l *lab) compareServed() {
 		}
 		if r.present() {
 			l.counts[countWaits]++
-			if o.mustStart(r, ahead) {
-				l.differs(served, l.queueLag(), "%s waits for %s, although it fits and delays no reservation", r, q.Reason)
-			}
+			l.compareStart(o, r, q, ahead)
 			l.compareReason(o, r, q, ahead)
 			l.compareReservation(o, r, q, ahead)
 		}
@@ -239,13 +239,27 @@ func (l *lab) compareServed() {
 	}
 }
 
+// compareStart checks that a waiter could neither start nor be told that it never will.
+func (l *lab) compareStart(o queueState, r *request, q wire.QueuedClaim, ahead []*request) {
+	plain := *r
+	plain.limit, plain.outer = 0, nil
+	switch {
+	case o.neverFits(r):
+		l.differs(accurate, l.queueLag(), "%s waits, although it can never start", r)
+	case o.mustStart(&plain, ahead):
+		l.differs(served, l.queueLag(), "%s waits for %s, although it fits and delays no reservation", r, q.Reason)
+	case o.mustStart(r, ahead):
+		l.differs(served, l.queueLag(), "%s waits for %s, although it may use what is reserved", r, q.Reason)
+	}
+}
+
 // compareReason checks the reason that is given for a wait.
-func (l *lab) compareReason(o outlook, r *request, q wire.QueuedClaim, ahead []*request) {
+func (l *lab) compareReason(o queueState, r *request, q wire.QueuedClaim, ahead []*request) {
 	inService, limited := o.fits(r, o.offered, noClaim), o.exceeds(r, anyQuota)
 	if limited {
 		l.met[metLimit] = true
 	}
-	if r.licence && o.room(licencePool, stock.inService, everyClaim) == 0 {
+	if r.licence && o.room(licencePool, inventory.inService, everyClaim) == 0 {
 		l.met[metLicence] = true
 	}
 	// Several reasons can be true at once. One is wrong if it is none of them.
@@ -258,7 +272,7 @@ func (l *lab) compareReason(o outlook, r *request, q wire.QueuedClaim, ahead []*
 	case wire.BecauseRoom:
 		// Room that is kept for a waiter without an open request counts as taken.
 		kept := slices.ContainsFunc(ahead, func(first *request) bool { return first.competes(r) && (!first.present() || first.returning()) })
-		wrong = limited || !o.fits(r, stock.inService, noClaim) || o.fits(r, o.offered, everyClaim) && !kept
+		wrong = limited || !o.fits(r, inventory.inService, noClaim) || o.fits(r, o.offered, everyClaim) && !kept
 	default:
 		wrong = !slices.ContainsFunc(ahead, r.competes)
 		for q := range o.quotasOf(r) {
@@ -271,19 +285,19 @@ func (l *lab) compareReason(o outlook, r *request, q wire.QueuedClaim, ahead []*
 }
 
 // withholds reports whether the queue may withhold a GPU of a machine.
-func (o outlook) withholds(m *machine) bool {
-	return slices.ContainsFunc(o.stocks, func(s stock) bool { return s.root == m.name && o.wasRefused(s) })
+func (o queueState) withholds(m *machine) bool {
+	return slices.ContainsFunc(o.inventories, func(s inventory) bool { return s.root == m.name && o.wasRefused(s) })
 }
 
 // compareReservation checks what is shown as reserved for a waiter, and its expected start.
-func (l *lab) compareReservation(o outlook, r *request, q wire.QueuedClaim, ahead []*request) {
+func (l *lab) compareReservation(o queueState, r *request, q wire.QueuedClaim, ahead []*request) {
 	var kept, free int64
 	for _, d := range r.machine.gpus {
 		for _, g := range l.observer.entries(d) {
 			if g.Reservation != nil && g.Reservation.ID == q.ID {
 				kept += g.Count
 			}
-			if s := o.stock(slot{g.Name, gpuClass}); isFree(g) && s.capacity == 1 && o.offered(s) {
+			if s := o.inventory(slot{g.Name, gpuClass}); isFree(g) && s.capacity == 1 && o.offered(s) {
 				free++
 			}
 		}
@@ -297,40 +311,47 @@ func (l *lab) compareReservation(o outlook, r *request, q wire.QueuedClaim, ahea
 	if kept < r.gpus && free > 0 {
 		l.differs(served, l.queueLag(), "%s is first in line, and has %d of its %d GPUs reserved while %d are free", r, kept, r.gpus, free)
 	}
-	got, want := never, o.startOf(r, stock.inService, never)
+	got, want := never, o.startOf(r, inventory.inService, never)
 	if q.ExpectedStart != nil {
 		got = tree.Time(q.ExpectedStart.UnixMicro())
 	}
-	if want != never && want > after(o.now, atOnce) && (got == never || elapsed(want, got).Abs() > time.Second) && !l.hasNested() {
+	if want != never && want > after(o.now, atOnce) && (got == never || elapsed(want, got).Abs() > time.Second) && !r.meetsNested() {
 		l.differs(accurate, l.queueLag(), "%s is first in line, and is expected at %v; want in %v", r, q.ExpectedStart, elapsed(o.now, want))
 	}
 }
 
-func (l *lab) hasNested() bool {
-	return slices.ContainsFunc(l.jobs, func(j *labJob) bool { return j.outer != nil && j.alive() })
+// meetsNested reports whether a nested job waits inside one that r competes with. That job's declared end then
+// guarantees nothing.
+func (r *request) meetsNested() bool {
+	return slices.ContainsFunc(r.lab.jobs, func(j *labJob) bool { return j.outer != nil && j.asking && r.competes(j.outer.holder()) })
 }
 
 // reserves reports whether a waiter that finds no room certainly has a reservation, or waits behind one of
 // its size. That of a job that has refused a claim is for the same devices, so it is not known.
-func (o outlook) reserves(r *request, ahead []*request) bool {
+func (o queueState) reserves(r *request, ahead []*request) bool {
 	refused := slices.ContainsFunc(append([]*request{r}, ahead...), func(other *request) bool {
 		return other.competes(r) && time.Since(other.refused) < refusalReserves+atOnce
 	})
-	return !o.withholds(r.machine) && !refused && o.fits(r, stock.inService, noClaim) && o.withinLimits(r, ahead)
+	return !o.withholds(r.machine) && !refused && o.fits(r, inventory.inService, noClaim) && o.withinLimits(r, ahead)
 }
 
 // cameBefore reports whether r must have the earlier ticket.
 func (r *request) cameBefore(other *request) bool {
 	l := r.lab
 	steady := l.timeSteadySince(r.queued) || !l.leadership.absent.since(r.queued)
-	// A waiter whose claim is released before it has heard of it starts anew.
-	releasedUnheard := r.released && len(r.bookings) > 0
-	return !r.queued.IsZero() && r.queued.Before(other.submitted) && steady && !releasedUnheard
+	// A waiter whose claim is released before it has heard of it starts anew. Before level 9, so does one whose
+	// lease runs out.
+	releasedUnheard := r.released && len(r.grants) > 0
+	expiredUnheard := r.lastGranted.After(r.refused) && l.plan.upgrades && (l.upgradedAt.IsZero() || r.lastGranted.Before(l.upgradedAt))
+	return !r.queued.IsZero() && r.queued.Before(other.submitted) && steady && !releasedUnheard && !expiredUnheard
 }
 
 // goesFirst reports whether the lab's order certainly puts r before other, in the state of an entry.
 func (r *request) goesFirst(other *request, e *entry) bool {
 	l := r.lab
+	if l.fair && l.plan.upgrades && (r.user.unsettled() || other.user.unsettled()) {
+		return false // the queue may still go by the score of claims without a user
+	}
 	if !l.fair || !e.upgraded || r.user == other.user {
 		return r.cameBefore(other)
 	}
@@ -348,36 +369,59 @@ func (r *request) goesFirst(other *request, e *entry) bool {
 func (l *lab) mayBeAhead(r, except *request, e *entry) []*request {
 	return filter(l.allRequests(), func(other *request) bool {
 		lingers := !other.alive() && (time.Since(other.ended) < poll+absence+atOnce || other.connectedSince().After(time.Now().Add(-absence)))
-		served := other.booking(e.books) != nil && !other.asking
+		served := other.claimIn(e.facts) != nil && !other.asking
 		return other != r && other != except && (other.returning() || (other.asking || lingers) && !served && !r.goesFirst(other, e))
 	})
 }
 
 // bypasses reports whether r may take what the queue has reserved.
-func (r *request) bypasses(b *books) bool {
+func (r *request) bypasses(b *facts) bool {
 	if r.job != nil {
 		return r.outer != nil && !b.upgraded // the cluster cannot be told of the job around it
 	}
 	return r.wait == 0 && (r.user.account().role != roleUser || r.user.unsettled())
 }
 
+// checkTurn checks that the queue has served a claim neither before it has formed, nor with a GPU that is withheld.
+func (l *lab) checkTurn(c *change, r *request, claim *storedClaim) {
+	s := &l.leadership
+	if r.wait == 0 || r.bypasses(c.before.facts) {
+		return
+	}
+	mayEnd := r.wait > 0 && time.Since(r.submitted) > r.wait-atOnce
+	newLeader := s.elected == position{l.epoch, c.after.term} && s.electedAt.After(l.start)
+	if formed := time.Since(s.electedAt); newLeader && !mayEnd && formed < rebuild-time.Second {
+		l.fail(placeKept, "%s is served %v after an election, before the other waiters had to be back", r, formed)
+	}
+	for slot := range claim.amounts {
+		d := l.device(slot.provider)
+		if d == nil || time.Since(d.refused) > heartbeat || l.reconnectedSince().After(d.refused.Add(-atOnce)) || d.machine.unreachable.since(d.refused.Add(-lease)) {
+			continue
+		}
+		remain := filter(d.blockers, func(p *process) bool { return p.job == nil && slices.Contains(d.processes(), p) })
+		if len(remain) > 0 && len(remain) == len(d.blockers) {
+			l.fail(served, "%s has got %s, which a job has refused %v ago and which is still in use", r, d, time.Since(d.refused))
+		}
+	}
+}
+
 // checkPassing checks that a new claim takes nothing from a waiter that goes first.
-func (l *lab) checkPassing(c *change, r *request, claim *booking) {
-	if r.bypasses(c.before.books) || !l.servesSince().Before(time.Now()) {
+func (l *lab) checkPassing(c *change, r *request, claim *storedClaim) {
+	if r.bypasses(c.before.facts) || !l.servesSince().Before(time.Now()) {
 		return
 	}
 	// The queue has chosen a moment ago, in one of the states that had room for the claim.
 	states := filter(l.journal.since(time.Now().Add(-clockError)), func(e *entry) bool {
-		o := outlook{e.books, l, c.after.logTime}
-		return e != c.after && e.hasRoomFor(claim) && o.fits(r, stock.inService, everyClaim) && !o.exceeds(r, anyQuota)
+		o := queueState{e.facts, l, c.after.logTime}
+		return e != c.after && e.hasRoomFor(claim) && o.fits(r, inventory.inService, everyClaim) && !o.exceeds(r, anyQuota)
 	})
 	for _, first := range filter(l.allRequests(), (*request).present) {
 		harms, backfills := 0, 0
 		for _, e := range states {
-			if first == r || !first.goesFirst(r, e) || first.booking(e.books) != nil {
+			if first == r || !first.goesFirst(r, e) || first.claimIn(e.facts) != nil {
 				continue
 			}
-			o := outlook{e.books, l, c.after.logTime}
+			o := queueState{e.facts, l, c.after.logTime}
 			switch o.judgePassing(r, claim, first, l.mayBeAhead(first, r, e)) {
 			case delays:
 				harms++
@@ -394,13 +438,13 @@ func (l *lab) checkPassing(c *change, r *request, claim *booking) {
 }
 
 // checkExtension checks that a claim which got in by backfill is not extended so far that it delays a waiter.
-func (l *lab) checkExtension(c *change, r *request, old, claim *booking) {
+func (l *lab) checkExtension(c *change, r *request, old, claim *storedClaim) {
 	if !old.hold.Backfill || old.end == 0 || claim.end <= old.end || !l.servesSince().Before(time.Now()) {
 		return
 	}
 	for _, first := range filter(l.allRequests(), (*request).present) {
 		delayed := func(e *entry) bool {
-			o := outlook{e.edited(claim.id, nil), l, c.after.logTime}
+			o := queueState{e.edited(claim.id, nil), l, c.after.logTime}
 			ahead := l.mayBeAhead(first, r, e)
 			return e == c.after || o.takesFrom(claim, first) && o.reserves(first, ahead) && claim.end > after(max(old.end, o.latestStart(first, ahead)), time.Second)
 		}
@@ -420,13 +464,14 @@ const (
 	delays
 )
 
-// judgePassing judges the claim of r, which the books lack. ahead are those that may be ahead of first.
-func (o outlook) judgePassing(r *request, claim *booking, first *request, ahead []*request) passing {
+// judgePassing judges the claim of r, which the facts lack. ahead are those that may be ahead of first.
+func (o queueState) judgePassing(r *request, claim *storedClaim, first *request, ahead []*request) passing {
 	if r.outer != nil && o.mayWaitForNested(first, ahead) {
 		return takesNothing
 	}
 	switch {
-	case o.takesQuota(claim, first, ahead):
+	// Only claims that go through the queue share a limit in its order.
+	case r.named == nil && o.takesQuota(claim, first, ahead), o.takesRefused(r, claim, first, ahead):
 		return delays
 	case !o.takesFrom(claim, first) || !o.reserves(first, ahead):
 		return takesNothing
@@ -438,26 +483,40 @@ func (o outlook) judgePassing(r *request, claim *booking, first *request, ahead 
 
 // mayWaitForNested reports whether first, or a request that it waits behind, may be unable to start before
 // a job ends in which another one waits.
-func (o outlook) mayWaitForNested(first *request, ahead []*request) bool {
-	isOuter := func(c *booking) bool {
+func (o queueState) mayWaitForNested(first *request, ahead []*request) bool {
+	isOuter := func(c *storedClaim) bool {
 		return slices.ContainsFunc(o.lab.jobs, func(j *labJob) bool { return j.isInside(c) })
 	}
 	return len(ahead) > 0 || len(o.quotasOf(first)) > 0 || !o.fits(first, o.offered, isOuter)
 }
 
 // takesFrom reports whether first lacks more of some pool with a claim than without.
-func (o outlook) takesFrom(claim *booking, first *request) bool {
+func (o queueState) takesFrom(claim *storedClaim, first *request) bool {
 	with := o.edited(claim.id, claim)
 	for p, amount := range first.needs() {
-		if left := with.room(p, stock.inService, everyClaim); left < amount && left < o.room(p, stock.inService, everyClaim) {
+		if left := with.room(p, inventory.inService, everyClaim); left < amount && left < o.room(p, inventory.inService, everyClaim) {
 			return true
 		}
 	}
 	return false
 }
 
+// takesRefused reports whether a claim without an end takes a GPU of the claim that first has refused, which is
+// still reserved for it.
+func (o queueState) takesRefused(r *request, claim *storedClaim, first *request, ahead []*request) bool {
+	kept := time.Since(first.firstRefused) < refusalReserves-atOnce && first.connectedSince().Before(first.firstRefused.Add(-lease))
+	if !kept || o.endOf(r) != never || slices.ContainsFunc(ahead, first.competes) || !o.withinLimits(first, ahead) {
+		return false
+	}
+	refused := first.grants[len(first.grants)-1]
+	whole := first.gpus == int64(len(first.machine.gpus)) // otherwise it may have been given other GPUs
+	return whole && slices.ContainsFunc(o.inventories, func(s inventory) bool {
+		return s.class == gpuClass && s.capacity == 1 && claim.amounts[s.slot] > 0 && refused.amounts[s.slot] > 0
+	})
+}
+
 // takesQuota reports whether a claim uses the part of a limit that is kept for first.
-func (o outlook) takesQuota(claim *booking, first *request, ahead []*request) bool {
+func (o queueState) takesQuota(claim *storedClaim, first *request, ahead []*request) bool {
 	if !o.fits(first, o.offered, noClaim) || o.neverFits(first) {
 		return false
 	}
@@ -479,16 +538,16 @@ func (o outlook) takesQuota(claim *booking, first *request, ahead []*request) bo
 
 // latestStart returns the latest time that the queue can give for the earliest start of first. Behind other
 // reservations, it may have to wait for any claim.
-func (o outlook) latestStart(first *request, ahead []*request) tree.Time {
+func (o queueState) latestStart(first *request, ahead []*request) tree.Time {
 	if !slices.ContainsFunc(ahead, first.competes) {
-		return o.startOf(first, stock.inService, o.now)
+		return o.startOf(first, inventory.inService, o.now)
 	}
 	latest := o.now
 	for _, c := range o.claims {
 		latest = max(latest, c.end)
 	}
 	for _, r := range ahead { // it may be served at this moment
-		if end := o.endOf(r); end != never && o.fits(r, stock.inService, everyClaim) {
+		if end := o.endOf(r); end != never && o.fits(r, inventory.inService, everyClaim) {
 			latest = max(latest, end)
 		}
 	}
@@ -496,21 +555,21 @@ func (o outlook) latestStart(first *request, ahead []*request) tree.Time {
 }
 
 // neverFits reports whether r is too large for its machine or a limit.
-func (o outlook) neverFits(r *request) bool {
+func (o queueState) neverFits(r *request) bool {
 	for q, amount := range o.quotasOf(r) {
 		if amount > q.limit {
 			return true
 		}
 	}
-	return !o.fits(r, stock.works, noClaim)
+	return !o.fits(r, inventory.works, noClaim)
 }
 
 // mayBeRefused reports whether r may have lacked room or a limit, at some time from t on.
 func (r *request) mayBeRefused(t time.Time) bool {
 	l := r.lab
 	return r.user.unsettled() || slices.ContainsFunc(l.journal.since(t), func(e *entry) bool {
-		o := outlook{e.books, l, e.logTime}
-		if r.bypasses(e.books) {
+		o := queueState{e.facts, l, e.logTime}
+		if r.bypasses(e.facts) {
 			return !o.mustStart(r, nil)
 		}
 		// Without a wait, a request has no place of its own, and its end is not looked at.

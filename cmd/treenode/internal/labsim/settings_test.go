@@ -27,6 +27,9 @@ type setting struct {
 	sent    time.Time // of the latest request
 }
 
+// zeroLimit is the value of a limit of 0, since a value of 0 means that nothing is set.
+const zeroLimit = -1
+
 func cordonKey(provider string) string    { return "cordon of " + provider }
 func ratioKey(provider string) string     { return "ratio of " + provider }
 func limitKey(owner, class string) string { return class + " limit of " + owner }
@@ -62,9 +65,8 @@ func (l *lab) set(key string, value int64) error {
 func (l *lab) compareSettings() {
 	b := l.journal.latest()
 	for key, s := range l.settings {
-		// A GPU that has vanished takes its settings with it.
-		provider := key[strings.LastIndex(key, " ")+1:]
-		if d := l.device(provider); d != nil && d.missing.since(l.start) {
+		// The agent removes a GPU that has vanished, unless it has a setting other than the default.
+		if _, exists := b.settings[key]; !exists && s.value == 1 && strings.HasPrefix(key, ratioKey("")) {
 			continue
 		}
 		if s.certain && s.sent.After(l.restoredAt) && b.settings[key] != s.value {
@@ -76,7 +78,7 @@ func (l *lab) compareSettings() {
 // clearSettings removes the limits and cordons that an outage or a restore has left behind.
 func (l *lab) clearSettings() {
 	for _, key := range slices.Sorted(maps.Keys(l.settings)) {
-		for l.journal.latest().settings[key] > 0 && !strings.HasPrefix(key, ratioKey("")) && l.set(key, 0) != nil && l.sleep(time.Second) { //nolint:revive // the condition retries
+		for l.journal.latest().settings[key] != 0 && !strings.HasPrefix(key, ratioKey("")) && l.set(key, 0) != nil && l.sleep(time.Second) { //nolint:revive // the condition retries
 		}
 	}
 }
@@ -111,7 +113,7 @@ func (l *lab) projectLimit(project, class string) string {
 		if value == 0 {
 			return c.RemoveLimit(ctx, project, class)
 		}
-		return c.SetLimit(ctx, project, class, value)
+		return c.SetLimit(ctx, project, class, max(0, value))
 	})
 }
 
@@ -120,7 +122,7 @@ func (l *lab) userLimit(user, class string) string {
 		if value == 0 {
 			return c.RemoveUserLimit(ctx, user, class)
 		}
-		return c.SetUserLimit(ctx, user, class, value)
+		return c.SetUserLimit(ctx, user, class, max(0, value))
 	})
 }
 
@@ -162,7 +164,7 @@ func limitAmount(a *action) {
 	if a.IntN(2) == 0 {
 		key = a.projectLimit(p.projects[len(p.projects)-1], gpuClass)
 	}
-	a.keep(key, 1+a.Int64N(2), a.limitTime())
+	a.keep(key, pick(a.Rand, []int64{zeroLimit, 1, 1, 2, 2, 3}), a.limitTime())
 }
 
 func limitDuration(a *action) {

@@ -31,23 +31,27 @@ type pool struct{ root, class string }
 
 var licencePool = pool{"licences", licenceClass}
 
-// stock is the inventory of a slot.
-type stock struct {
+// inventory is what a slot has.
+type inventory struct {
 	slot
 	root     string
 	capacity int64
 	// These also apply below the provider that has the cause.
 	operatorCordon, agentCordon, silent bool
+	// watched is set if the cluster has had a heartbeat of its host.
+	watched bool
 	// broken is set if the agent has reported that the GPU cannot be used.
 	broken bool
 }
 
-func (s stock) works() bool { return !s.broken }
+func (s inventory) works() bool { return !s.broken }
 
-func (s stock) inService() bool { return !s.broken && !s.operatorCordon && !s.agentCordon && !s.silent }
+func (s inventory) inService() bool {
+	return !s.broken && !s.operatorCordon && !s.agentCordon && !s.silent
+}
 
-// booking is a consumer with its allocations.
-type booking struct {
+// storedClaim is a consumer with its allocations.
+type storedClaim struct {
 	id, label, user, project string
 	amounts                  map[slot]int64
 	created                  tree.Time
@@ -58,7 +62,7 @@ type booking struct {
 	reported bool
 }
 
-func (c *booking) amount(class string) (sum int64) {
+func (c *storedClaim) amount(class string) (sum int64) {
 	for s, amount := range c.amounts {
 		if s.class == class {
 			sum += amount
@@ -67,26 +71,26 @@ func (c *booking) amount(class string) (sum int64) {
 	return sum
 }
 
-// books are the facts of one state. They are immutable.
-type books struct {
-	upgraded bool // the cluster uses log level 9 or later
-	stocks   []stock
-	claims   map[string]*booking
+// facts are what the checks know of one state. They are immutable.
+type facts struct {
+	upgraded    bool // the cluster uses log level 9 or later
+	inventories []inventory
+	claims      map[string]*storedClaim
 	// expired has the claims whose lease has run out, and which may resume.
-	expired map[string]*booking
+	expired map[string]*storedClaim
 	// settings has the limits, the ratios and the operator's cordons. A missing key means that none is set.
 	settings map[string]int64
 	admins   []string
 }
 
-func readBooks(s *tree.State) *books {
-	b := &books{upgraded: s.Rules() >= tree.RulesFifth, claims: map[string]*booking{}, expired: map[string]*booking{}, settings: map[string]int64{}}
+func readFacts(s *tree.State) *facts {
+	b := &facts{upgraded: s.Rules() >= tree.RulesFifth, claims: map[string]*storedClaim{}, expired: map[string]*storedClaim{}, settings: map[string]int64{}}
 	for p := range s.Providers(0) {
 		b.addProvider(p)
 	}
 	for c := range s.Consumers(tree.UUID{}) {
 		details, _ := c.Details()
-		claim := &booking{
+		claim := &storedClaim{
 			id: c.UUID().String(), label: cmp.Or(c.Name(), details.Command), user: c.User(), project: c.Project(),
 			amounts: map[slot]int64{}, created: c.CreatedAt(),
 		}
@@ -98,7 +102,7 @@ func readBooks(s *tree.State) *books {
 		b.claims[claim.id] = claim
 	}
 	for r := range s.ExpiredClaims() {
-		claim := &booking{id: r.Consumer.String(), user: r.User, amounts: map[slot]int64{}, hold: r.Hold, reported: !r.RunsOn.IsZero()}
+		claim := &storedClaim{id: r.Consumer.String(), user: r.User, amounts: map[slot]int64{}, hold: r.Hold, reported: !r.RunsOn.IsZero()}
 		for _, a := range r.Allocations {
 			name := a.Provider.UUID.String() // of a provider that is gone
 			if p, ok := s.Find(a.Provider); ok {
@@ -109,10 +113,10 @@ func readBooks(s *tree.State) *books {
 		b.expired[claim.id] = claim
 	}
 	for limit := range s.Limits("") {
-		b.settings[limitKey(limit.Project, limit.Class)] = limit.Amount
+		b.settings[limitKey(limit.Project, limit.Class)] = cmp.Or(limit.Amount, zeroLimit)
 	}
 	for _, limit := range s.UserLimits() {
-		b.settings[limitKey(limit.User, limit.Class)] = limit.Amount
+		b.settings[limitKey(limit.User, limit.Class)] = cmp.Or(limit.Amount, zeroLimit)
 	}
 	for u := range s.Users() {
 		if slices.Contains(u.Roles, roleAdmin) {
@@ -122,8 +126,8 @@ func readBooks(s *tree.State) *books {
 	return b
 }
 
-func (b *books) addProvider(p tree.Provider) {
-	common := stock{root: p.Root().Name(), broken: p.HasTrait(gpu.TraitUnusable)}
+func (b *facts) addProvider(p tree.Provider) {
+	common := inventory{root: p.Root().Name(), broken: p.HasTrait(gpu.TraitUnusable)}
 	for above, ok := p, true; ok; above, ok = above.Parent() {
 		switch cordon := above.Cordon(); {
 		case cordon == nil:
@@ -133,33 +137,33 @@ func (b *books) addProvider(p tree.Provider) {
 			common.operatorCordon = true
 			b.settings[cordonKey(above.Name())] = 1
 		}
-		if pulse, ok := above.Pulse(); ok && pulse.SilentSince != 0 {
-			common.silent = true
+		if pulse, ok := above.Pulse(); ok {
+			common.watched, common.silent = true, pulse.SilentSince != 0
 		}
 	}
 	for _, i := range p.Inventories() {
 		s := common
 		s.slot = slot{p.Name(), i.Class}
 		s.capacity = int64(float64(i.Total-i.Reserved) * i.Ratio.Float64())
-		b.stocks = append(b.stocks, s)
+		b.inventories = append(b.inventories, s)
 		if i.Class == gpuClass {
 			b.settings[ratioKey(p.Name())] = int64(i.Ratio.Float64())
 		}
 	}
 }
 
-// stock returns the inventory of a slot. Its capacity is 0 if there is none.
-func (b *books) stock(of slot) stock {
-	if i := slices.IndexFunc(b.stocks, func(s stock) bool { return s.slot == of }); i >= 0 {
-		return b.stocks[i]
+// inventory returns the inventory of a slot. Its capacity is 0 if there is none.
+func (b *facts) inventory(of slot) inventory {
+	if i := slices.IndexFunc(b.inventories, func(s inventory) bool { return s.slot == of }); i >= 0 {
+		return b.inventories[i]
 	}
-	return stock{}
+	return inventory{}
 }
 
-// edited returns the books with one claim added or replaced, or removed if c is nil.
-func (b *books) edited(id string, c *booking) *books {
+// edited returns the facts with one claim added or replaced, or removed if c is nil.
+func (b *facts) edited(id string, c *storedClaim) *facts {
 	next := *b
-	next.claims = map[string]*booking{}
+	next.claims = map[string]*storedClaim{}
 	for _, other := range b.claims {
 		next.claims[other.id] = other
 	}
@@ -171,10 +175,10 @@ func (b *books) edited(id string, c *booking) *books {
 }
 
 // everyClaim and noClaim select the claims that count.
-func everyClaim(*booking) bool { return true }
-func noClaim(*booking) bool    { return false }
+func everyClaim(*storedClaim) bool { return true }
+func noClaim(*storedClaim) bool    { return false }
 
-func (b *books) used(s slot, counts func(*booking) bool) (sum int64) {
+func (b *facts) used(s slot, counts func(*storedClaim) bool) (sum int64) {
 	for _, c := range b.claims {
 		if c.amounts[s] > 0 && counts(c) {
 			sum += c.amounts[s]
@@ -183,10 +187,10 @@ func (b *books) used(s slot, counts func(*booking) bool) (sum int64) {
 	return sum
 }
 
-// hasRoomFor reports whether the amounts of a claim that the books lack are free, in service or not.
-func (b *books) hasRoomFor(c *booking) bool {
+// hasRoomFor reports whether the amounts of a claim that the facts lack are free, in service or not.
+func (b *facts) hasRoomFor(c *storedClaim) bool {
 	for s, amount := range c.amounts {
-		if b.used(s, everyClaim)+amount > b.stock(s).capacity {
+		if b.used(s, everyClaim)+amount > b.inventory(s).capacity {
 			return false
 		}
 	}
@@ -194,8 +198,8 @@ func (b *books) hasRoomFor(c *booking) bool {
 }
 
 // room returns how much of a pool one request could get. It gets at most one share of each GPU.
-func (b *books) room(p pool, usable func(stock) bool, counts func(*booking) bool) (sum int64) {
-	for _, s := range b.stocks {
+func (b *facts) room(p pool, usable func(inventory) bool, counts func(*storedClaim) bool) (sum int64) {
+	for _, s := range b.inventories {
 		if s.root != p.root || s.class != p.class || !usable(s) {
 			continue
 		}
@@ -215,9 +219,9 @@ type quota struct {
 	limit, used  int64
 }
 
-// userLimit returns a user's own limit, or else the default. It is 0 if there is none.
-func (b *books) userLimit(user, class string) int64 {
-	if limit := b.settings[limitKey(user, class)]; limit > 0 || user == "" {
+// userLimit returns a user's own limit, or else the default. It is 0 if there is none; see zeroLimit.
+func (b *facts) userLimit(user, class string) int64 {
+	if limit := b.settings[limitKey(user, class)]; limit != 0 || user == "" {
 		return limit
 	}
 	if b.upgraded && slices.Contains(b.admins, user) {
@@ -227,12 +231,12 @@ func (b *books) userLimit(user, class string) int64 {
 }
 
 // longest returns a user's longest duration, or 0.
-func (b *books) longest(user string) time.Duration {
+func (b *facts) longest(user string) time.Duration {
 	return time.Duration(b.userLimit(user, wire.DurationClass)) * time.Second
 }
 
 // quotas returns the limits that apply to a claim of one class.
-func (b *books) quotas(user, project, class string) (all []quota) {
+func (b *facts) quotas(user, project, class string) (all []quota) {
 	for _, q := range []quota{
 		{owner: user, class: class, ofUser: true, limit: b.userLimit(user, class)},
 		{owner: project, class: class, limit: b.settings[limitKey(project, class)]},
@@ -240,6 +244,7 @@ func (b *books) quotas(user, project, class string) (all []quota) {
 		if q.limit == 0 {
 			continue
 		}
+		q.limit = max(0, q.limit)
 		for _, c := range b.claims {
 			if q.covers(c.user, c.project) {
 				q.used += c.amount(class)
