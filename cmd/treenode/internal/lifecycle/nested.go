@@ -64,6 +64,7 @@ func (r *runner) checkNestedWait(ctx context.Context, request wire.FindClaim, ou
 	if len(outer) == 0 {
 		return nil
 	}
+	request.Ticket, request.Consumers = "", nil
 	dryRun := func(q wire.Question) *client.Error {
 		request.Question, request.LeaseSeconds = q, wire.LeaseSecondsMin
 		_, err := r.client.ClaimFound(client.WithDryRun(ctx), request)
@@ -114,11 +115,22 @@ func (r *runner) checkNestedWait(ctx context.Context, request wire.FindClaim, ou
 		}
 		rejection = dryRun(sum)
 	}
-	if rejection != nil && rejection.Explanation != nil && rejection.Explanation.OutOfService > 0 {
+	switch {
+	case rejection != nil && !rejection.IsRejected(): // a later check decides
+	case rejection == nil || rejection.Explanation == nil || rejection.Explanation.OutOfService == 0:
+		return errNestedWait(strings.Join(names, ", "))
+	case !r.queue.toldOutOfService:
+		r.queue.toldOutOfService = true
 		r.warn("this command runs inside a job, and needs a device that is out of service; \"treenode status\" shows which")
-		return nil
 	}
-	return errNestedWait(strings.Join(names, ", "))
+	return nil
+}
+
+// checkNestedAgain repeats checkNestedWait during the wait, because devices and limits change.
+func (r *runner) checkNestedAgain(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
+	defer cancel()
+	return r.checkNestedWait(ctx, r.Request, r.outerClaims(ctx))
 }
 
 func isDevice(c devicelock.Claimed) bool {

@@ -287,6 +287,12 @@ func TestNestedJobWaitsForCordonedGPU(t *testing.T) {
 		b.must(b.admin.CreateProvider(t.Context(), wire.CreateProvider{Name: "gpu-1", Parent: hostUUID}))
 		b.must(b.admin.SetInventories(t.Context(), "gpu-1", map[string]wire.Inventory{gpu.Class: {Total: 1}}))
 		b.must(b.admin.Cordon(t.Context(), "gpu-1", "repair"))
-		b.start(nested).awaitWarning("out of service").awaitState(Waiting)
+		j := b.start(nested).awaitWarning("out of service").awaitState(Waiting)
+
+		b.must(b.admin.Txn(t.Context(), wire.Txn{Ops: []wire.Op{{RemoveProvider: &wire.RemoveProvider{Provider: "gpu-1"}}}}))
+		<-j.awaitState(Done).done
+		if !errors.Is(j.err, ErrNestedWait) {
+			t.Errorf("after the removal of the cordoned GPU, got %v, want %v", j.err, ErrNestedWait)
+		}
 	})
 }

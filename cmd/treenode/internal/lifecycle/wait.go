@@ -26,6 +26,8 @@ const (
 type queueState struct {
 	// nested is set if an enclosing job holds a device.
 	nested bool
+	// toldOutOfService is set once a nested job has said that it needs a device which is out of service.
+	toldOutOfService bool
 	// undeclared is set if the cluster is too old to be told the job's duration and enclosing jobs.
 	undeclared bool
 	// accepted is set once the cluster has queued or granted a request.
@@ -154,8 +156,12 @@ func (r *runner) holdAvoiding(ctx context.Context) (_ *client.Held, retry bool, 
 	waiting := options
 	waiting.Waiting = func(status wire.Waiting) {
 		// With these causes, no earlier request can still make a claim.
-		if r.queue.nested && r.queue.undeclared && (status.Cause == wire.WaitingForRoom || status.Cause == wire.WaitingForLimit) {
-			if bypassed, bypassErr = r.bypassQueue(ctx, immediate, options); bypassed != nil || bypassErr != nil {
+		if len(r.Outer) > 0 && (status.Cause == wire.WaitingForRoom || status.Cause == wire.WaitingForLimit) {
+			bypassErr = r.checkNestedAgain(ctx)
+			if bypassErr == nil && r.queue.nested && r.queue.undeclared {
+				bypassed, bypassErr = r.bypassQueue(ctx, immediate, options)
+			}
+			if bypassed != nil || bypassErr != nil {
 				cancel(nil)
 				return
 			}
