@@ -168,6 +168,28 @@ func labMutations() []mutation {
 			test:        lab,
 		},
 		{
+			name: "timed-backfill-extended",
+			bug:  "Served: a timed claim that got in by backfill can be extended at will",
+			edits: []edit{{
+				file: "cluster/internal/waitqueue/backfill.go",
+				old:  "set.For == 0 && set.Lease == 0",
+				new:  "set.For == 0 || set.Lease == 0",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "claim-job-stops-late",
+			bug:  "Accurate: a job with --claim gets SIGTERM a grace period after its --for",
+			edits: []edit{{
+				file: "cmd/treenode/internal/lifecycle/command.go",
+				old:  "time.After(r.For)",
+				new:  "time.After(r.For + r.Grace)",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
 			name: "grace-cut-short",
 			bug:  "Undisturbed: SIGTERM comes at the end of a claim, which leaves no time for the grace period",
 			edits: []edit{{

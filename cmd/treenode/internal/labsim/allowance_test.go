@@ -141,10 +141,15 @@ func (l *lab) findLeader() {
 			l.logf("no node leads")
 		}
 	}
+	// Clients know only the first nodes. While these are down, a later one is of no use to them.
+	if !slices.ContainsFunc(l.nodes[:l.plan.nodes], (*node).reachable) && leader != nil {
+		l.lastNodeCut = time.Now()
+	}
 	members := l.members()
 	wrong := filter(members, func(n *node) bool { return n.skew.Load() != 0 })
+	up := filter(members, (*node).reachable)
 	// A restored cluster begins with one node.
-	if 2*len(wrong) >= len(members) || l.restoring && slices.Contains(wrong, members[0]) {
+	if len(wrong) > 0 && 2*len(wrong) >= len(up) || l.restoring && slices.Contains(wrong, members[0]) {
 		l.mostClocksWereWrong = true
 	}
 	if leader != nil {
@@ -219,5 +224,5 @@ func (r *request) connectedSince() time.Time {
 func (j *labJob) mayMissRenewals() bool {
 	l, since := j.lab, time.Now().Add(-lease-atOnce)
 	away := l.leadership.absent.lengthSince(since) + j.machine.unreachable.lengthSince(since)
-	return away > lease/2-atOnce || l.unreachable.since(since) || l.lossy.since(since)
+	return away > lease/2-atOnce || l.unreachable.since(since) || l.lastNodeCut.After(since) || l.lossy.since(since)
 }

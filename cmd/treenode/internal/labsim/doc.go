@@ -2,7 +2,7 @@
 // engine, real Raft on a lossy network, the real client, and the real logic of "treenode run" and of the
 // agent. docs/reliability.md says how to run it, and what is replaced by test code.
 //
-// One run is called a history. Its seed picks a small lab, a subset of the events, two scenes, and when each
+// One run is called a history. Its seed picks a small lab, a subset of the events, a few scenes, and when each
 // happens. Small labs and subsets make rare pairs of events frequent. At the end the faults stop, the commands
 // finish their work, and every job must end by itself.
 //

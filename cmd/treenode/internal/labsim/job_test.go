@@ -32,7 +32,7 @@ type labJob struct {
 	// The times at which the job last got a claim, last asked the driver, started its command, got SIGTERM,
 	// sent its latest successful renewal, and sent the latest one that found its claim.
 	granted, checked, started, stopped, renewed, confirmed time.Time
-	// reported is when its agent was last seen to report it without a claim, and mayBeReported is until when the
+	// reported is until when its agent has certainly reported it without a claim, and mayBeReported is until when the
 	// store had such a report.
 	reported, mayBeReported time.Time
 

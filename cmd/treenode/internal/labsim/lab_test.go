@@ -78,7 +78,7 @@ type lab struct {
 	// A restore would bring back old accounts, so none changes between a backup and the end of its restore.
 	accountChanges outage
 	restoring      bool
-	// mostClocksWereWrong is set once half of the members have had a wrong clock at the same time.
+	// mostClocksWereWrong is set once half of the members that run have had a wrong clock at the same time.
 	mostClocksWereWrong bool
 
 	settings map[string]*setting
@@ -327,6 +327,7 @@ func play(p plan, dir string) outcome {
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.locked(func() {
 		l.build()
+		l.sleep(time.Until(l.servesSince())) // so that the checks allow the first steps no time for an election
 		l.start = time.Now()
 		l.spawn(l.observe)
 		for _, s := range p.steps {

@@ -150,12 +150,13 @@ func summarize(t *testing.T, n int, total counts) {
 	}
 }
 
-// meetings returns the table of the summary, and the pairs that never happened.
+// meetings returns the table of the summary, and the pairs that never happened. It omits the events that have a
+// fixed time in a history.
 func meetings(total counts) (table string, never []string) {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "\t"+strings.Join(kinds, "\t"))
-	for _, e := range slices.Concat(events, accessEvents, scenes, mirrorEvents, []event{longOutageEvent, upgradeEvent}) {
+	for _, e := range slices.Concat(events, accessEvents, scenes, mirrorEvents) {
 		fmt.Fprint(w, e.name)
 		for _, kind := range kinds {
 			key := meeting(e.name, kind)

@@ -56,6 +56,8 @@ func (n *node) running() *cluster.Node {
 	return n.server.Node()
 }
 
+func (n *node) reachable() bool { return n.server != nil && n.lab.cuts[n.name] == 0 }
+
 // cutNode cuts a node off, and returns the function that ends this.
 func (l *lab) cutNode(n *node) (heal func()) {
 	l.lastNodeCut = time.Now()

@@ -117,7 +117,7 @@ func (l *lab) observe() {
 // hasMajority reports whether most members run, and can be reached. A node that has lost its directory does not
 // vote until it has been rebuilt, so during maintenance it takes all of them.
 func (l *lab) hasMajority() bool {
-	up := filter(l.members(), func(n *node) bool { return n.server != nil && l.cuts[n.name] == 0 })
+	up := filter(l.members(), (*node).reachable)
 	return len(up) == len(l.members()) || 2*len(up) > len(l.members()) && len(l.maintenance) == 0
 }
 
@@ -323,8 +323,8 @@ func (l *lab) compareWait(r *request) {
 		}
 		l.differs(undisturbed, lag, "%s still waits after its --wait", r)
 	}
-	if r.outer != nil && r.waiting() && r.connectedSince().Before(r.submitted) && r.job.mustSeeDeadlock() {
-		l.differs(undisturbed, allowance{length: atOnce}, "%s waits for %s, in which it runs", r, r.outer)
+	if r.outer != nil && r.present() && r.job.mustSeeDeadlock() {
+		l.differs(undisturbed, allowance{r.connectedSince(), poll + atOnce}, "%s waits for %s, in which it runs", r, r.outer)
 	}
 	// A waiter with a rejected token hears nothing.
 	if !r.canceledAt.IsZero() && !l.leadership.absent.since(r.canceledAt) && !r.barredSince(time.Now()) {
@@ -435,8 +435,8 @@ func (l *lab) compareJob(j *labJob) {
 		return
 	}
 	expired := o.entry.expired[j.consumer]
-	if expired != nil && slices.ContainsFunc(o.unclaimed, func(u wire.Unclaimed) bool { return u.Holder.Consumer == j.consumer && !u.Unconfirmed }) {
-		j.reported = o.lastAt
+	if expired != nil && m.unreachable.active == 0 && slices.ContainsFunc(o.unclaimed, func(u wire.Unclaimed) bool { return u.Holder.Consumer == j.consumer && !u.Unconfirmed }) {
+		j.reported = o.lastAt.Add(-heartbeat) // the report is that old at most
 	}
 	if o.entry.upgraded && !o.drainWaitsFor(j) {
 		l.differs(accurate, m.lag(), "%s runs, but drain would not wait for it", j)
@@ -471,9 +471,9 @@ func (l *lab) compareEnd(j *labJob, renewal allowance) {
 		l.differs(accurate, renewal, "%s has no SIGTERM after the end of its claim", j)
 	case j.hung():
 		if due := l.overdueAt(c); !due.IsZero() && now.After(due) && l.journal.since(l.realTime(c.created))[0].upgraded {
-			// A leader that has just started takes the time from the clocks, and does not trust it yet.
+			// After all nodes were off, a claim that seems to be over gets extra time: the clocks may be wrong.
 			lag := allowance{l.respondsSince(), atOnce}
-			if l.faults.since(l.start) {
+			if l.leadership.absent.lengthSince(later(l.start, now.Add(-maxExtraTime))) > clockError {
 				lag.length += maxExtraTime
 			}
 			l.differs(freed, lag, "%s does not stop, and still has its claim", j)
@@ -507,9 +507,15 @@ func (j *labJob) is(u wire.Unclaimed) bool {
 	return u.Host == j.machine.name && (byPID || j.consumer != "" && u.Holder.Consumer == j.consumer)
 }
 
-// drainWaitsFor reports whether "treenode drain" would wait for a job without a claim. A job without locks on a
-// claimed GPU counts as that claim's.
+// drainWaitsFor reports whether "treenode drain" would wait for a job without a claim, or for something on one of its
+// GPUs that the job counts as.
 func (o *observer) drainWaitsFor(j *labJob) bool {
-	claimed := func(d *device) bool { return o.entry.used(slot{d.String(), gpuClass}, everyClaim) > 0 }
-	return slices.ContainsFunc(o.unclaimed, j.is) || !j.machine.locks && slices.ContainsFunc(j.process.gpus, claimed)
+	occupied := func(d *device) bool {
+		claims, unclaimed := holders(o.entries(d))
+		listed := slices.ContainsFunc(o.entries(d), func(g wire.GPUStatus) bool {
+			return slices.ContainsFunc(o.unclaimed, func(u wire.Unclaimed) bool { return slices.Contains(u.Providers, g.Provider) })
+		})
+		return len(claims) > 0 || len(unclaimed) > 0 && listed
+	}
+	return slices.ContainsFunc(o.unclaimed, j.is) || slices.ContainsFunc(j.process.gpus, occupied)
 }

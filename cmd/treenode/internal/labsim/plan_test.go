@@ -45,6 +45,7 @@ func newPlan(seed uint64) plan {
 	p.addAccessSteps()
 	p.addScenes()
 	p.addMirrorStep()
+	p.addBackfillScene()
 	slices.SortStableFunc(p.steps, func(a, b step) int { return cmp.Compare(a.at, b.at) })
 	return p
 }

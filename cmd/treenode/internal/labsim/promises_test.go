@@ -97,7 +97,7 @@ func (j *labJob) checkEnvironment(env []string) {
 	for _, d := range j.process.gpus {
 		indices, uuids = append(indices, fmt.Sprint(d.index)), append(uuids, d.uuid())
 		// A new claim has a greater fence than all that have ended. Claims on a shared GPU start in any order.
-		if j.claim == nil && !j.restored() && len(d.processes()) == 1 && j.connectedSince().Before(j.submitted) && (err != nil || fence <= d.endedFence) {
+		if j.claim == nil && !j.restored() && !j.released && len(d.processes()) == 1 && j.connectedSince().Before(j.submitted) && (err != nil || fence <= d.endedFence) {
 			j.lab.fail(exclusive, "%s has the fence %d, %v; want more than %d", j, fence, err, d.endedFence)
 		}
 	}
@@ -329,14 +329,11 @@ func (j *labJob) mayNotUseClaim(err error) bool {
 	return c.user != j.user || elsewhere && c.machine != j.machine || j.restored() || over || unreadable || faulty || waited
 }
 
-// mustSeeDeadlock reports whether the job, when it was submitted, lacked only what the job around it holds.
+// mustSeeDeadlock reports whether the job lacks only what the job around it holds.
 func (j *labJob) mustSeeDeadlock() bool {
-	l := j.lab
-	states := filter(l.journal.since(j.submitted), func(e *entry) bool { return e.applied.Before(j.queued) })
-	return !j.user.changing.since(j.outer.holder().submitted) && !slices.ContainsFunc(states, func(e *entry) bool {
-		o := queueState{e.facts, l, e.logTime}
-		return !o.fits(&j.request, inventory.inService, noClaim) || o.fits(&j.request, inventory.works, j.isInside) || o.exceeds(&j.request, anyQuota)
-	})
+	o := queueState{facts: j.lab.observer.entry.facts, lab: j.lab}
+	onlyOuter := o.fits(&j.request, inventory.inService, noClaim) && !o.fits(&j.request, inventory.works, j.isInside)
+	return onlyOuter && !o.exceeds(&j.request, anyQuota) && !j.user.changing.since(j.outer.holder().submitted)
 }
 
 // wouldWaitForOuter reports whether the job, in some state since its submission, fits only after the job

@@ -23,14 +23,21 @@ var scenes = []event{
 	{"rejection that is not heard", 1, 1, unheardRejection},
 }
 
+// lastScenes come after the other events.
+var lastScenes = []event{
+	{"jobs on a claim", 1, 1, jobsOnClaim},
+	{"absence across an election", 1, 1, absenceAcrossElection},
+}
+
 var (
+	backfillEvent   = event{"extension of a backfill", 1, 1, extendBackfill}
 	longOutageEvent = event{"long outage", 1, 1, longOutage}
 	upgradeEvent    = event{"upgrade", 1, 1, upgrade}
 )
 
-// A seventh of the histories have a long outage, and another seventh an upgrade. Seeds take turns, so that
-// every run has its share.
-const seedCycle, longOutageSeed, upgradeSeed = 7, 0, 3
+// A seventh of the histories each have a long outage, an upgrade, and the extension of a backfill. Seeds take turns,
+// so that every run has its share.
+const seedCycle, longOutageSeed, upgradeSeed, backfillSeed = 7, 0, 3, 5
 
 func (p *plan) addScenes() {
 	const stream = 1 << 17
@@ -39,6 +46,9 @@ func (p *plan) addScenes() {
 	p.steps = append(p.steps,
 		step{at: between(r, 0, 3*time.Second), event: pick(r, enabled), stream: stream + 1},
 		step{at: end + between(r, 0, 10*time.Second), event: pick(r, enabled), stream: stream + 2})
+	if r.IntN(2) == 0 {
+		p.steps = append(p.steps, step{at: end + 15*time.Second, event: pick(r, subset(r, lastScenes)), stream: stream + 4})
+	}
 	switch p.seed % seedCycle {
 	case longOutageSeed:
 		p.steps = append(p.steps, step{at: between(r, 0, end+time.Second), event: &longOutageEvent, stream: stream + 3})
@@ -46,6 +56,17 @@ func (p *plan) addScenes() {
 		p.upgrades = true
 		p.steps = append(p.steps, step{event: &upgradeEvent, stream: stream + 3, needed: true})
 	}
+}
+
+// addBackfillScene begins some histories with a scene that needs an idle machine, and delays their other steps.
+func (p *plan) addBackfillScene() {
+	if p.seed%seedCycle != backfillSeed {
+		return
+	}
+	for i := range p.steps {
+		p.steps[i].at += 3 * time.Second
+	}
+	p.steps = append(p.steps, step{event: &backfillEvent, stream: 1 << 18})
 }
 
 // sceneMachine returns the last machine, which is the largest and on which few other jobs run.
@@ -237,11 +258,69 @@ func unheardRejection(a *action) {
 	a.cutMachine(first.machine, between(a.Rand, 2*lease, 3*lease))
 }
 
+// sceneClaim makes a timed claim of one GPU.
+func (a *action) sceneClaim(user *person, length, wait time.Duration) *timedClaim {
+	c := a.newClaim(user, a.sceneMachine())
+	c.limit, c.wait = length, wait
+	return (&action{a.lab, a.Rand, timedClaimEvent}).claim(c)
+}
+
+// jobsOnClaim runs jobs in turn on one claim, of which the last meets its end.
+func jobsOnClaim(a *action) {
+	c := a.sceneClaim(pick(a.Rand, a.people), seconds(a.Rand, 30, 45), 30*time.Second)
+	for _, limit := range []time.Duration{seconds(a.Rand, 3, 8), pick(a.Rand, []time.Duration{0, time.Minute})} {
+		if j := a.sceneJob(0, time.Minute, limit); c.held() {
+			j.user, j.claim, j.hangs = c.user, c, false
+			a.run(j)
+			a.sleep(time.Second)
+		}
+	}
+	if a.sleep(seconds(a.Rand, 10, 20)) && c.held() && a.IntN(2) == 0 {
+		a.extend(&c.request, c.consumer, seconds(a.Rand, 3, 30))
+	}
+	for c.held() && a.sleep(time.Second) { //nolint:revive // the condition waits
+	}
+}
+
+// extendBackfill lets a job or a timed claim fill a gap, and then asks for more time.
+func extendBackfill(a *action) {
+	a.sceneClaim(pick(a.Rand, a.people), 25*time.Second, 0)
+	large := a.sceneJob(a.wholeMachine(), 2*time.Second, 0) // its user's later claims are behind it in either order
+	a.run(large)
+	a.sleep(time.Second)
+	var r *request
+	var consumer string
+	if a.IntN(2) == 0 {
+		c := a.sceneClaim(large.user, seconds(a.Rand, 5, 25), 2*time.Second)
+		r, consumer = &c.request, c.consumer
+	} else {
+		j := a.sceneJob(1, time.Minute, seconds(a.Rand, 3, 15))
+		j.user = large.user
+		a.run(j)
+		a.sleep(time.Second)
+		r, consumer = &j.request, j.consumer
+	}
+	if consumer != "" {
+		a.extend(r, consumer, seconds(a.Rand, 15, 50))
+	}
+}
+
+// absenceAcrossElection keeps a waiter away until well after a new leader has formed the queue.
+func absenceAcrossElection(a *action) {
+	a.run(a.sceneJob(a.wholeMachine(), time.Minute, 0))
+	for _, m := range []*machine{a.sceneMachine(), a.sceneMachine(), a.machines[0], a.machines[0]} {
+		a.sleep(500 * time.Millisecond)
+		j := a.sceneJob(int64(len(m.gpus)), 45*time.Second, 0)
+		j.machine = m
+		a.run(j)
+	}
+	a.background(func() { a.maintain(func() { a.restart([]*node{a.leader()}, false, 0) }) })
+	a.cutMachine(a.sceneMachine(), between(a.Rand, 25*time.Second, 35*time.Second))
+}
+
 // fillSceneMachine leaves a timed claim, a job and some waiters in flight.
 func (a *action) fillSceneMachine(length time.Duration) {
-	c := a.newClaim(pick(a.Rand, a.people), a.sceneMachine())
-	c.limit = 80 * time.Second
-	(&action{a.lab, a.Rand, timedClaimEvent}).claim(c)
+	a.sceneClaim(pick(a.Rand, a.people), 80*time.Second, 0)
 	a.run(a.sceneJob(1, length, pick(a.Rand, []time.Duration{0, length.Truncate(time.Second)})))
 	for range 2 {
 		a.sleep(500 * time.Millisecond)

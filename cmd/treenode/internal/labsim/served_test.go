@@ -368,7 +368,9 @@ func (r *request) goesFirst(other *request, e *entry) bool {
 // mayBeAhead returns the requests that may be before r in the queue, except one.
 func (l *lab) mayBeAhead(r, except *request, e *entry) []*request {
 	return filter(l.allRequests(), func(other *request) bool {
-		lingers := !other.alive() && (time.Since(other.ended) < poll+absence+atOnce || other.connectedSince().After(time.Now().Add(-absence)))
+		// The queue keeps a waiter for a while after its client has gone.
+		goneWaiting := !other.alive() && (len(other.grants) == 0 || !other.refused.IsZero() || other.heard.After(other.lastGranted))
+		lingers := goneWaiting && (time.Since(other.ended) < poll+absence+atOnce || other.connectedSince().After(time.Now().Add(-absence)))
 		served := other.claimIn(e.facts) != nil && !other.asking
 		return other != r && other != except && (other.returning() || (other.asking || lingers) && !served && !r.goesFirst(other, e))
 	})
