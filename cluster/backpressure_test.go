@@ -42,7 +42,7 @@ func TestBlockedLeaderReturnsBusy(t *testing.T) {
 	slow.hangs.Store(&hang)
 	release := sync.OnceFunc(func() { slow.hangs.Store(nil); close(hang) })
 	t.Cleanup(release)
-	ctx, giveUp := context.WithTimeout(t.Context(), 10*waitTimeout)
+	ctx, giveUp := context.WithTimeout(t.Context(), 2*waitTimeout)
 	defer giveUp()
 	fit := cluster.HeldBytesMax / len(encoded)
 	var callers sync.WaitGroup

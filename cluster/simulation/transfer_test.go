@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cluster/logstore"
 	"github.com/treenode/treenode/internal/simnet"
 	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testseed"
 )
 
 // A leader repeatedly fails to transfer leadership to a partitioned node, and then loses leadership. It
@@ -22,7 +23,7 @@ func TestTransferToUnreachableNode(t *testing.T) {
 	slowtest.Skip(t)
 	dir := dataDir(t)
 	synctest.Test(t, func(t *testing.T) {
-		random := rand.New(rand.NewPCG(1, 1)) //nolint:gosec // the simulation must be reproducible
+		random := rand.New(rand.NewPCG(testseed.Get(t), 1)) //nolint:gosec // the simulation must be reproducible
 		net := simnet.New(1)
 		nodes := make([]*soloNode, 3)
 		var addresses []string

@@ -151,7 +151,7 @@ func checkRandomFarm(t *testing.T, seed uint64) (fit int) {
 	o := newOracle(w, r)
 	fail := func(format string, args ...any) {
 		t.Helper()
-		t.Fatalf("-seed %d: %+v\n%s\n%s", seed, *r, w.text(), fmt.Sprintf(format, args...))
+		t.Fatalf("seed %d: %+v\n%s\n%s", seed, *r, w.text(), fmt.Sprintf(format, args...))
 	}
 	ways := map[string][]*testProvider{} // the machines that allow each selection
 	able := map[*testProvider]bool{}

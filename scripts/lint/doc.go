@@ -1,5 +1,5 @@
-// Package lint enforces the project's own rules as tests, so that "go test ./..." checks them without
-// another tool:
+// Package lint enforces the project's own rules as tests, so that "TEST_SLOW=1 go test ./..." checks them
+// without another tool:
 //
 //   - imports_test.go: which package may import what, and why not;
 //   - determinism_test.go: no goroutine, no float arithmetic, no random order
