@@ -175,6 +175,8 @@ func repeatRequest(a *action) {
 	c.ends = filter(c.ends, func(e *endRequest) bool { return e != end })
 	switch {
 	case isRefusal(err) && c.user.barred.since(sent):
+	// Before level 9, a request includes its user's project and role.
+	case client.CodeOf(err) == wire.CodeRequestIDReused && c.submitted.Before(a.upgradedAt) && len(c.user.accounts) > 1:
 	case client.IsRejected(err), err == nil && chosen.Consumer != c.consumer:
 		a.fail(durable, "the repeated request for %s got %+v, %v; want consumer %s", c.name, chosen, err, c.consumer)
 	}

@@ -131,9 +131,20 @@ func (l *lab) checkHours() {
 		l.counts[countLeastHours] += int(least / time.Millisecond)
 		l.counts[countMostHours] += int(most / time.Millisecond)
 		if got < least-clockError || got > most+clockError {
-			l.fail(accurate, "%s has %v of GPU time, want from %v to %v", p.name, got.Round(time.Millisecond), least, most)
+			l.fail(accurate, "%s has %v of GPU time, want from %v to %v (on another's claim: %v)", p.name, got.Round(time.Millisecond), least, most, l.jobOnAnothersClaim(p))
 		}
 	}
+}
+
+// jobOnAnothersClaim returns a job that a person has started on somebody else's claim, or that somebody else has
+// started on theirs, or nil.
+func (l *lab) jobOnAnothersClaim(p *person) *labJob {
+	for _, j := range l.jobs {
+		if j.claim != nil && !j.started.IsZero() && j.claim.user != j.user && (j.user == p || j.claim.user == p) {
+			return j
+		}
+	}
+	return nil
 }
 
 // hoursOf returns the bounds of a person's GPU time. They differ only by the gaps of the audit, and by the
@@ -155,7 +166,8 @@ func (l *lab) hoursOf(p *person, hours wire.UsageHours) (least, most time.Durati
 		if s.to != 0 {
 			to = time.UnixMicro(int64(s.to))
 		}
-		if !s.restored {
+		// Of a claim that began or ended in a gap, the audit may know nothing.
+		if !s.restored && inGaps(from, from.Add(time.Microsecond))+inGaps(to.Add(-time.Microsecond), to) == 0 {
 			least += gpuTime(to.Sub(from) - inGaps(from, to))
 		}
 		most += gpuTime(to.Sub(from))

@@ -32,7 +32,7 @@ var knownFailures = []knownFailure{
 		[]string{
 			"%s is stopped, although nobody released", "the lease of %s has run out", "%s has its claim, although the release",
 			"%s runs on, although its release", "%s is dead, and still has its claim", "%s runs without its claim, although",
-			"%s cannot use its claim", "%s of %s runs on a claim of",
+			"%s cannot use its claim", "%s has %v of GPU time", "%s of %s runs on a claim of",
 		},
 		func(r *request) bool {
 			stranger := r.job != nil && r.job.holder().user != r.user

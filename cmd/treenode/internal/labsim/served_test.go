@@ -340,10 +340,10 @@ func (r *request) cameBefore(other *request) bool {
 	l := r.lab
 	steady := l.timeSteadySince(r.queued) || !l.leadership.absent.since(r.queued)
 	// A waiter whose claim is released before it has heard of it starts anew. Before level 9, so does one whose
-	// lease runs out.
+	// lease runs out, and a nested one that refuses its claim.
 	releasedUnheard := r.released && len(r.grants) > 0
-	expiredUnheard := r.lastGranted.After(r.refused) && l.plan.upgrades && (l.upgradedAt.IsZero() || r.lastGranted.Before(l.upgradedAt))
-	return !r.queued.IsZero() && r.queued.Before(other.submitted) && steady && !releasedUnheard && !expiredUnheard
+	lostAtOldLevel := (r.lastGranted.After(r.refused) || r.outer != nil && len(r.grants) > 0) && l.plan.upgrades && (l.upgradedAt.IsZero() || r.lastGranted.Before(l.upgradedAt))
+	return !r.queued.IsZero() && r.queued.Before(other.submitted) && steady && !releasedUnheard && !lostAtOldLevel
 }
 
 // goesFirst reports whether the lab's order certainly puts r before other, in the state of an entry.
