@@ -214,6 +214,11 @@ func (s *Supervised) NoteRequest(o Origin, request, outcome string) {
 	}
 }
 
+// FlushAudit calls [Node.FlushAudit] on the active node.
+func (s *Supervised) FlushAudit(ctx context.Context, index uint64) error {
+	return s.do(func(n *Node) error { return n.FlushAudit(ctx, index) })
+}
+
 // TransferLeadership calls [Node.TransferLeadership] on the active node.
 func (s *Supervised) TransferLeadership(ctx context.Context, id string) error {
 	return s.do(func(n *Node) error { return n.TransferLeadership(ctx, id) })

@@ -23,7 +23,10 @@ type auditFlusher interface {
 	FlushAudit(ctx context.Context, index uint64) error
 }
 
-var _ auditFlusher = (*cluster.Node)(nil)
+var (
+	_ auditFlusher = (*cluster.Node)(nil)
+	_ auditFlusher = (*cluster.Supervised)(nil)
+)
 
 func usageHoursRoute() route {
 	return readRoute("/v1/usage/hours", wire.UsageHours{}, (*call).usageHours,
