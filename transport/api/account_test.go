@@ -298,6 +298,31 @@ func TestRetryAcrossUpgradeToLevel9(t *testing.T) {
 	}
 }
 
+// replayingNode has not reached the switch to level 9 in its own state, although the cluster has.
+type replayingNode struct{ *storetest.Node }
+
+func (n replayingNode) Read(ctx context.Context, level cluster.Level, index uint64) (*fsm.View, error) {
+	if level == cluster.Stale {
+		return beforeLevel9(n).Read(ctx, level, index)
+	}
+	return n.Node.Read(ctx, level, index)
+}
+
+func TestNodeThatIsBehindUsesTheClustersRules(t *testing.T) {
+	l := newStoredLab(t)
+	l.s = newTestServer(t, replayingNode{l.node}, Config{Auth: l})
+	id := []string{wire.HeaderRequestID, requestID(99).String()}
+	body := txnOf(claimOp(1, "other", oneCPU), holdOp(1, leased))
+	l.want(200, "ann", "POST /v1/txn", body, id...)
+	l.apply(tree.UpdateUser{Name: "ann", Project: "vision", Roles: []string{"admin"}})
+	if got := l.want(200, "ann", "POST /v1/txn", body, id...); !strings.Contains(got, `"replayed":true`) {
+		t.Errorf("got %s, want the first result", got)
+	}
+	find := strings.Replace(findCPU, `"for_seconds"`, `"consumers": ["`+claimID(2)+`"], "for_seconds"`, 1)
+	l.want(200, "max", "POST /v1/claims", find, wire.HeaderRequestID, requestID(100).String())
+	l.wantOwners("vision/ann", "/max")
+}
+
 func TestAdministratorsOwnTheirClaims(t *testing.T) {
 	l := newStoredLab(t)
 	l.apply(tree.SetUserLimit{User: tree.EveryUser, Class: "VCPU", Amount: 1}, tree.SetUserLimit{User: tree.EveryUser, Class: tree.DurationClass, Amount: 60})

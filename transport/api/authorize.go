@@ -175,7 +175,7 @@ func (c *call) read(ctx context.Context, level cluster.Level, index uint64) (*fs
 func (c *call) authorizeTxn(txn tree.Txn) (tree.Txn, error) {
 	caller := c.caller()
 	if isRestricted(caller) {
-		view, err := c.s.node.Read(c.r.Context(), cluster.Stale, 0)
+		view, err := c.viewForRules(tree.RulesFifth)
 		if err != nil {
 			return txn, err
 		}

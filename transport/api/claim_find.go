@@ -117,15 +117,19 @@ func (c *call) parseFind(f wire.FindClaim) (*findRequest, error) {
 	return req, nil
 }
 
+// viewForFind returns the state in which to resolve a request. Names need the current state. Without names,
+// only the cluster's rules and the leader's state matter.
+func (c *call) viewForFind(req *findRequest) (*fsm.View, error) {
+	if req.dryRun || usesNames(req.Question) || declaresJob(req.FindClaim) {
+		return c.s.node.Read(c.r.Context(), cluster.Linearizable, 0)
+	}
+	return c.viewForRules(tree.RulesFifth)
+}
+
 // attemptFind resolves the request's names and runs it once: as a dry run, through the wait queue,
 // or directly on the leader.
 func (c *call) attemptFind(req *findRequest) (findAttempt, error) {
-	// Names must be resolved in the current state. Without names, only the leader's state matters.
-	level := cluster.Stale
-	if req.dryRun || usesNames(req.Question) || declaresJob(req.FindClaim) {
-		level = cluster.Linearizable
-	}
-	view, err := c.s.node.Read(c.r.Context(), level, 0)
+	view, err := c.viewForFind(req)
 	if err != nil {
 		return findAttempt{}, err
 	}
@@ -213,7 +217,7 @@ func (c *call) claimants(f wire.FindClaim) ([]tree.ConsumerClaim, error) {
 	}
 	caller := c.caller()
 	if caller.Stored() && !caller.Confined() {
-		view, err := c.s.node.Read(c.r.Context(), cluster.Stale, 0)
+		view, err := c.viewForRules(tree.RulesFifth)
 		if err != nil {
 			return nil, err
 		}

@@ -85,13 +85,21 @@ func (c *call) upgraded() (bool, error) { return c.usesRules(tree.RulesFourth) }
 
 // usesRules is like upgraded for the log level that introduced the given rules.
 func (c *call) usesRules(rules tree.Rules) (bool, error) {
-	for _, level := range [...]cluster.Level{cluster.Stale, cluster.Linearizable} {
-		view, err := c.s.node.Read(c.r.Context(), level, 0)
-		if err != nil || view.Tree.Rules() >= rules {
-			return err == nil, err
-		}
+	view, err := c.viewForRules(rules)
+	if err != nil {
+		return false, err
 	}
-	return false, nil
+	return view.Tree.Rules() >= rules, nil
+}
+
+// viewForRules returns a state that lacks the given rules only if the cluster does. The node's own state is
+// not enough, because a node that is behind or replays its log may not have reached the switch.
+func (c *call) viewForRules(rules tree.Rules) (*fsm.View, error) {
+	view, err := c.s.node.Read(c.r.Context(), cluster.Stale, 0)
+	if err != nil || view.Tree.Rules() >= rules {
+		return view, err
+	}
+	return c.s.node.Read(c.r.Context(), cluster.Linearizable, 0)
 }
 
 // explainOldLeader replaces the error of a leader that is too old to decode cmd by the one that a newer

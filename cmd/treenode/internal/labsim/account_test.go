@@ -457,8 +457,6 @@ func (a *action) repeatAs(p *person, r *sentRequest) {
 	switch {
 	case a.restoredAt.After(r.sent), err != nil && !client.IsRejected(err), p.mayLookBarred(err):
 	case client.CodeOf(err) == wire.CodeRequestIDExpired && (!a.timeSteadySince(a.start) || time.Since(r.sent) > 5*time.Minute):
-	// A node that restarts just after an upgrade goes by level 8 until it has replayed its log; see docs/access.md.
-	case client.CodeOf(err) == wire.CodeRequestIDReused && a.plan.upgrades && a.leadership.absent.since(r.sent):
 	case p != r.user && err == nil:
 		a.fail(authorized, "%s has repeated a request of %s, and got %+v; want a rejection", p.name, r.user.name, again)
 	case p == r.user && mayClaim && !p.changing.since(sent) && (err != nil || !again.Replayed || again.Index != r.result.Index):
