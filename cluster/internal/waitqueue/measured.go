@@ -16,8 +16,8 @@ func (q *Queue) Measured(ctx context.Context, devices []tree.UUID) error {
 			if w == nil || time.Until(w.expires) > unwatchedRefusalFor {
 				continue
 			}
-			// A refusal that has always been shorter is meant to last for two heartbeats.
-			if p, ok := q.config.View().Tree.Find(tree.ByUUID(id)); ok && withholdFor(p) >= unwatchedRefusalFor {
+			// A refusal that has never been longer may be new, and is meant to last for two heartbeats.
+			if p, ok := q.config.View().Tree.Find(tree.ByUUID(id)); ok && withholdFor(p) > unwatchedRefusalFor {
 				delete(q.withheld, id)
 				q.dirty = true
 			}

@@ -296,6 +296,25 @@ func TestRefusedDeviceIsWithheld(t *testing.T) {
 	}
 }
 
+// The agent may have read the driver before the process appeared for which the device was refused.
+func TestMeasurementDoesNotEndNewRefusal(t *testing.T) {
+	for _, every := range []uint32{1, 5, 6, 60} {
+		synctest.Test(t, func(t *testing.T) {
+			holder, ann, _ := line(t, 4, 1)
+			ann.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: tree.UUID{2}, Pulse: tree.Pulse{Every: every}}}})
+			holder.release()
+			ann.want(true, "after the release")
+			device := ann.refuse()
+			if err := ann.queue.Measured(t.Context(), []tree.UUID{device}); err != nil {
+				t.Fatal(err)
+			}
+			if withheld, err := ann.queue.Withheld(t.Context()); err != nil || len(withheld) != 1 {
+				t.Errorf("with a heartbeat of %d s: got the withheld devices %v, %v; want one", every, withheld, err)
+			}
+		})
+	}
+}
+
 func TestRefusedClaimIsReservedForFiveMinutes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		holder, ann, bob := line(t, 4, 1)
