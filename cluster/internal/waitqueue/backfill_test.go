@@ -5,7 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
+	gpuinfo "github.com/treenode/treenode/internal/gpu"
 )
 
 // inBothOrders runs a test on a new farm for each order.
@@ -70,6 +72,23 @@ func TestNoBackfillBehindUndeclaredEnds(t *testing.T) {
 		f.want("who is served", f.serve(), "a b")
 		if w := f.scheduler.Status(waiter); w.Start != 1+tree.Time(time.Hour.Microseconds()) {
 			t.Errorf("got %+v, want a start after an hour at the latest", w)
+		}
+	})
+}
+
+func TestExpectedStartIgnoresBrokenGPU(t *testing.T) {
+	inBothOrders(t, 1, 2, func(t *testing.T, f *farm) {
+		anyGPU := func(c *testClaim) { c.choice.Request.GPUs = &candidates.GPUs{} }
+		f.join("short", 1, lasts(time.Minute))
+		f.join("long", 1, lasts(time.Hour))
+		waiter := f.join("waiter", 1, below(1), anyGPU)
+		f.want("who is served", f.serve(), "short long")
+		short, _ := f.state.FindConsumer(f.consumer("short"))
+		broken := tree.ByUUID(short.Allocations()[0].Provider.UUID())
+		f.apply(tree.CreateTrait{Trait: gpuinfo.TraitUnusable}, tree.ChangeTraits{Provider: broken, Traits: []string{gpuinfo.TraitUnusable}})
+		f.want("after the GPU has broken", f.serve(), "")
+		if got, want := f.scheduler.Status(waiter).Start, 1+tree.Time(time.Hour.Microseconds()); got != want {
+			t.Errorf("got the start %v, want %v", got, want)
 		}
 	})
 }

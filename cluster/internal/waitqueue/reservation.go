@@ -288,7 +288,7 @@ func (r *round) nextReservation(c *Claim, old *reservation) *reservation {
 		}
 	}
 	switch {
-	case old == nil || isNoRoom(err) || !r.valid(old):
+	case old == nil || isNoRoom(err) || !r.valid(old) || !r.suits(old, c):
 		return next
 	case next == nil || !r.fair && !old.behind && !behind && r.certain(old, true) <= r.certain(next, true):
 		return old
@@ -296,6 +296,19 @@ func (r *round) nextReservation(c *Claim, old *reservation) *reservation {
 		next.serial = old.serial
 	}
 	return next
+}
+
+// suits reports whether a claim still accepts the devices of its reservation. It does not once a GPU has broken.
+func (r *round) suits(res *reservation, c *Claim) bool {
+	for _, p := range res.parts {
+		for _, id := range p.usable {
+			provider, ok := r.state.Find(tree.ByUUID(id))
+			if ok && !candidates.Substitutes(r.state, &c.choice.Request, p.class, provider)(provider) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // checksums sums the serial numbers of a round's reservations, to notice when they change.
