@@ -41,6 +41,8 @@ type labJob struct {
 	lost bool
 	// wasOverdue is set if the cluster has ended its claim, because it did not stop.
 	wasOverdue bool
+	// wasUnconfirmed is set once it has had reason to think that its lease has run out.
+	wasUnconfirmed bool
 	// found are the processes that ran on its machine when it last got a claim.
 	found []*process
 	// result is how its command has ended.
@@ -135,8 +137,13 @@ func (j *labJob) events() lifecycle.Events {
 				}
 			})
 		},
-		Unconfirmed: func(err error) { unlessKilled(func() { l.logf("%s is unconfirmed: %v", j, err) }) },
-		Warn:        func(text string) { unlessKilled(func() { l.logf("%s: %s", j, text) }) },
+		Unconfirmed: func(err error) {
+			unlessKilled(func() {
+				j.wasUnconfirmed = true
+				l.logf("%s is unconfirmed: %v", j, err)
+			})
+		},
+		Warn: func(text string) { unlessKilled(func() { l.logf("%s: %s", j, text) }) },
 	}
 }
 
@@ -165,7 +172,8 @@ func (j *labJob) recordRefusal() {
 	for s := range j.grants[len(j.grants)-1].amounts {
 		if d := j.lab.device(s.provider); d != nil {
 			d.refused, d.blockers = time.Now(), nil
-			if j.lab.journal.latest().inventory(s).capacity == 1 && j.checked.After(j.granted) {
+			// The queue accepts no refusal of a claim that somebody else has released.
+			if j.lab.journal.latest().inventory(s).capacity == 1 && j.checked.After(j.granted) && !j.wasReleased() {
 				d.blockers = filter(j.found, func(p *process) bool { return slices.Contains(p.gpus, d) })
 			}
 		}

@@ -39,6 +39,13 @@ var knownFailures = []knownFailure{
 			return r.isOwnerless() && (len(r.user.accounts) > 1 || stranger)
 		},
 	},
+	{
+		"a job from before level 9 takes a release in an outage for the end of its lease",
+		[]string{"%s has its claim, although the release", "%s runs on, although its release"},
+		func(r *request) bool {
+			return r.job != nil && r.job.wasUnconfirmed && r.lab.plan.upgrades && r.job.granted.Before(r.lab.upgradedAt)
+		},
+	},
 }
 
 func (r *request) isOwnerless() bool {

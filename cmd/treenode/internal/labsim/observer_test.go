@@ -438,7 +438,8 @@ func (l *lab) compareJob(j *labJob) {
 	if expired != nil && m.unreachable.active == 0 && slices.ContainsFunc(o.unclaimed, func(u wire.Unclaimed) bool { return u.Holder.Consumer == j.consumer && !u.Unconfirmed }) {
 		j.reported = o.lastAt.Add(-heartbeat) // the report is that old at most
 	}
-	if o.entry.upgraded && !o.drainWaitsFor(j) {
+	visible := m.locks || len(j.process.gpus) > 0 // to the agent; see docs/hosts.md
+	if o.entry.upgraded && visible && !o.drainWaitsFor(j) {
 		l.differs(accurate, m.lag(), "%s runs, but drain would not wait for it", j)
 	}
 	// Limits count claims, so the job must get its claim back if there is room for it.

@@ -192,7 +192,9 @@ func (j *labJob) checkStop(stop job.Stop) {
 	shortened := j.claim != nil && (len(j.claim.ends) > 1 || j.restored() || !steady)
 	noRoomForGrace := !hardEnd.IsZero() && (hardEnd.Sub(j.started) < j.grace+slack || shortened)
 	if stop.Result.Cause == job.Lost {
-		j.checkLoss(stop, noRoomForGrace && (now.After(hardEnd.Add(-slack)) || !steady))
+		// A leader that has started from a snapshot may not grant the rest of a claim's extra time; see docs/claims.md.
+		inExtraTime := j.claim != nil && !hardEnd.IsZero() && now.After(hardEnd) && l.leadership.absent.since(now.Add(-atOnce))
+		j.checkLoss(stop, inExtraTime || noRoomForGrace && (now.After(hardEnd.Add(-slack)) || !steady))
 		return
 	}
 	switch {
