@@ -34,6 +34,10 @@ func (s *source) withOwnHolds(cmd fsm.Command) fsm.Command {
 // instead, and returns errs.Forbidden if it fails. That check misses only a cordon that is being
 // committed at the same moment.
 func (pr *Proposer) restrict(ctx context.Context, cmd fsm.Command, encoded []byte, from *source) ([]byte, error) {
+	// A leader that still replays its log may not have reached the level from which the log checks callers.
+	if from != nil && pr.Leads() == nil && !pr.logChecksCallers() {
+		return nil, errs.New(errs.NoLeader, nil, "this node is not the confirmed leader")
+	}
 	if cmd.IsNote() { // a marker changes nothing, and is found by its bytes
 		return encoded, nil
 	}
