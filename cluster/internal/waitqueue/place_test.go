@@ -315,6 +315,19 @@ func TestMeasurementDoesNotEndNewRefusal(t *testing.T) {
 	}
 }
 
+func TestReservationLastsWhileClaimIsGivenBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		holder, ann, bob := line(t, 2, 4)
+		holder.release()
+		ann.want(true, "after the release")
+		if _, err := ann.queue.Refuse(t.Context(), Refusal{Consumer: ann.consumer}); err != nil {
+			t.Fatal(err)
+		}
+		bob.want(false, "before ann has released her claim")
+		(&visitor{rig: ann.rig, user: "cyd", gpus: 1}).want(false, "behind bob")
+	})
+}
+
 func TestRefusedClaimIsReservedForFiveMinutes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		holder, ann, bob := line(t, 4, 1)

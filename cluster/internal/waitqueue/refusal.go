@@ -153,8 +153,11 @@ func (q *Queue) expireRefusals(s *tree.State, now time.Time) {
 }
 
 // refusedAmounts returns what no waiting claim may get because of refusals.
-func (q *Queue) refusedAmounts() (all []amount) {
+func (q *Queue) refusedAmounts(s *tree.State) (all []amount) {
 	for _, r := range q.returning {
+		if hasHold(s, r.consumer) { // the state still counts it
+			continue
+		}
 		for _, a := range r.allocations {
 			all = append(all, amount{a.Provider.UUID, a.Class, a.Amount})
 		}

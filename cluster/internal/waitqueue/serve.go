@@ -24,7 +24,7 @@ func (q *Queue) serve(ctx context.Context) {
 	view, at := q.config.View(), q.config.Now()
 	h := &roundHandler{Queue: q, ctx: ctx, input: Input{View: view, At: at, Chooser: new(candidates.Chooser)}}
 	base := q.withProposals(view.Tree, at)
-	q.scheduler.unavailable, q.scheduler.setAside = q.refusedAmounts(), q.refusedShares(base)
+	q.scheduler.unavailable, q.scheduler.setAside = q.refusedAmounts(base), q.refusedShares(base)
 	q.scheduler.tentative, q.heldBack = len(q.proposed) > 0, nil
 	q.decideAdmissions(q.scheduler.round(base, at, h))
 	for _, f := range h.deferred {
