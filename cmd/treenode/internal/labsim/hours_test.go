@@ -131,20 +131,20 @@ func (l *lab) checkHours() {
 		l.counts[countLeastHours] += int(least / time.Millisecond)
 		l.counts[countMostHours] += int(most / time.Millisecond)
 		if got < least-clockError || got > most+clockError {
-			l.fail(accurate, "%s has %v of GPU time, want from %v to %v (on another's claim: %v)", p.name, got.Round(time.Millisecond), least, most, l.jobOnAnothersClaim(p))
+			besideRecord := pickFirst(l.jobs, func(j *labJob) bool { return j.user == p && j.ranBesideUnusedRecord() })
+			l.fail(accurate, wrongHours, p.name, got.Round(time.Millisecond), least, most, l.jobOnAnothersClaim(p), besideRecord)
 		}
 	}
 }
 
+const wrongHours = "%s has %v of GPU time, want from %v to %v (on another's claim: %v; beside an unused record: %v)"
+
 // jobOnAnothersClaim returns a job that a person has started on somebody else's claim, or that somebody else has
 // started on theirs, or nil.
 func (l *lab) jobOnAnothersClaim(p *person) *labJob {
-	for _, j := range l.jobs {
-		if j.claim != nil && !j.started.IsZero() && j.claim.user != j.user && (j.user == p || j.claim.user == p) {
-			return j
-		}
-	}
-	return nil
+	return pickFirst(l.jobs, func(j *labJob) bool {
+		return j.claim != nil && !j.started.IsZero() && j.claim.user != j.user && (j.user == p || j.claim.user == p)
+	})
 }
 
 // hoursOf returns the bounds of a person's GPU time. They differ only by the gaps of the audit, and by the

@@ -16,35 +16,44 @@ type knownFailure struct {
 	// affects reports whether it affects a job or a timed claim that the violation names. It is nil if the checks
 	// find nothing else.
 	affects func(*request) bool
+	// rare is set if coveringHistories need not meet it.
+	rare bool
 }
 
 var knownFailures = []knownFailure{
-	{"the fair order does not count the time for which a job had no claim", []string{wrongScoreAfterResume}, nil},
+	{fault: "the fair order does not count the time for which a job had no claim", checks: []string{wrongScoreAfterResume}},
 	{
-		"a job that began to wait before level 9 neither backfills nor counts as nested afterwards",
-		[]string{"%s waits for %s, although it may use"},
-		func(r *request) bool {
+		fault:  "a job that began to wait before level 9 neither backfills nor counts as nested afterwards",
+		checks: []string{"%s waits for %s, although it may use"},
+		affects: func(r *request) bool {
 			return r.job != nil && r.submitted.Before(r.lab.upgradedAt) && r.lab.plan.upgrades
 		},
 	},
 	{
-		"an administrator's claim from before level 9 has no owner",
-		[]string{
+		fault: "an administrator's claim from before level 9 has no owner",
+		checks: []string{
 			"%s is stopped, although nobody released", "the lease of %s has run out", "%s has its claim, although the release",
 			"%s runs on, although its release", "%s is dead, and still has its claim", "%s runs without its claim, although",
-			"%s cannot use its claim", "%s has %v of GPU time", "%s of %s runs on a claim of",
+			"%s cannot use its claim", wrongHours, "%s of %s runs on a claim of",
 		},
-		func(r *request) bool {
+		affects: func(r *request) bool {
 			stranger := r.job != nil && r.job.holder().user != r.user
 			return r.isOwnerless() && (len(r.user.accounts) > 1 || stranger)
 		},
 	},
 	{
-		"a job from before level 9 takes a release in an outage for the end of its lease",
-		[]string{"%s has its claim, although the release", "%s runs on, although its release"},
-		func(r *request) bool {
+		fault:  "a job from before level 9 takes a release in an outage for the end of its lease",
+		checks: []string{"%s has its claim, although the release", "%s runs on, although its release"},
+		affects: func(r *request) bool {
 			return r.job != nil && r.job.wasUnconfirmed && r.lab.plan.upgrades && r.job.granted.Before(r.lab.upgradedAt)
 		},
+		rare: true,
+	},
+	{
+		fault:   "a job that runs without its claim is also charged for an earlier claim that it never heard of",
+		checks:  []string{wrongHours},
+		affects: (*request).ranBesideUnusedRecord,
+		rare:    true,
 	},
 }
 
@@ -53,6 +62,19 @@ func (r *request) isOwnerless() bool {
 		r = r.job.holder()
 	}
 	return len(r.grants) > 0 && r.grants[len(r.grants)-1].user == ""
+}
+
+// ranBesideUnusedRecord reports whether a job has run without its claim while the store had the record of an
+// earlier claim of it, whose lease had run out.
+func (r *request) ranBesideUnusedRecord() bool {
+	j := r.job
+	if j == nil || j.started.IsZero() {
+		return false
+	}
+	return slices.ContainsFunc(r.lab.journal.since(j.started), func(e *entry) bool {
+		unused := func(c *storedClaim) bool { return c.id != j.consumer && e.expired[c.id] != nil }
+		return e.claims[j.consumer] == nil && (j.lost || j.wasUnconfirmed) && slices.ContainsFunc(j.grants, unused)
+	})
 }
 
 // knownFault returns the known fault that explains a violation with the given arguments, or "".

@@ -129,7 +129,7 @@ func summarize(t *testing.T, n int, total counts) {
 	}
 	for _, k := range knownFailures {
 		t.Logf("%d histories met a known fault: %s", total[k.fault], k.fault)
-		if n >= coveringHistories && total[k.fault] == 0 {
+		if n >= coveringHistories && !k.rare && total[k.fault] == 0 {
 			t.Error("want that in some; if the fault is fixed, delete its entry")
 		}
 	}

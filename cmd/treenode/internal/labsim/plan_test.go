@@ -74,6 +74,14 @@ func pickIf[T any](r *rand.Rand, from []*T, ok func(*T) bool) *T {
 	return pick(r, from)
 }
 
+// pickFirst returns the first element that satisfies ok, or nil.
+func pickFirst[T any](from []*T, ok func(*T) bool) *T {
+	if i := slices.IndexFunc(from, ok); i >= 0 {
+		return from[i]
+	}
+	return nil
+}
+
 func filter[T any](from []T, ok func(T) bool) []T {
 	return slices.DeleteFunc(slices.Clone(from), func(v T) bool { return !ok(v) })
 }
