@@ -18,6 +18,8 @@ type Spare struct {
 	writer   atomic.Pointer[Writer] // nil while writing has stopped
 	// needsGap is set if entries are missing that no gap line records yet.
 	needsGap atomic.Bool
+	// last is the index of the latest entry or snapshot that has been queued or dropped.
+	last atomic.Uint64
 
 	closeOnce sync.Once
 	closing   chan struct{}
@@ -93,6 +95,7 @@ func (s *Spare) Add(e Entry) error {
 	if w := s.writerAfterGap(e.Index - 1); w == nil || w.Add(e) != nil {
 		s.needsGap.Store(true)
 	}
+	s.last.Store(e.Index)
 	return nil
 }
 
@@ -100,6 +103,7 @@ func (s *Spare) Add(e Entry) error {
 func (s *Spare) Restored(index uint64) error {
 	s.needsGap.Store(true)
 	s.writerAfterGap(index)
+	s.last.Store(index)
 	return nil
 }
 
@@ -121,12 +125,18 @@ func (s *Spare) Sync(index uint64) error {
 	return nil
 }
 
-// Flush is like Writer.Flush. It fails if entries are missing that no gap line records yet.
+// Flush is like Writer.Flush. It records missing entries as a gap, and fails while writing has stopped.
 func (s *Spare) Flush() error {
-	if w := s.writer.Load(); w != nil && !s.needsGap.Load() {
-		return w.Flush()
+	w := s.writer.Load()
+	if w == nil {
+		return errBehind
 	}
-	return errBehind
+	if s.needsGap.Load() { // only writerAfterGap clears it, so that no entry can overtake the gap
+		if err := w.Restored(s.last.Load()); err != nil {
+			return err
+		}
+	}
+	return w.Flush()
 }
 
 // Close writes the queued entries, waiting at most Options.Stall.

@@ -47,10 +47,16 @@ func TestSpare(t *testing.T) {
 	}
 	awaitStatus(true)
 	add(1, 5)
+	if err := s.Flush(); err == nil {
+		t.Error("Flush succeeded while the log cannot be written, want an error")
+	}
 	if err := os.Remove(dir); err != nil {
 		t.Fatal(err)
 	}
 	awaitStatus(false)
+	if err := s.Flush(); err != nil {
+		t.Errorf("Flush after the repair: got %v, want success without a further entry", err)
+	}
 	add(6, 7)
 	next := filepath.Join(dir, fileName(4)) // each entry gets its own file
 	if err := os.Mkdir(next, 0o700); err != nil {
