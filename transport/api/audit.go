@@ -26,7 +26,7 @@ func (c *call) audit() (response, error) {
 		return response{}, err
 	}
 	q := audit.Query{Target: c.query.Get("target"), User: c.query.Get("user"), Since: since, After: c.query.Get("after"), Limit: limit}
-	page, err := c.searchAudit(func() (audit.Page, error) { return audit.Search(c.r.Context(), c.s.auditDir, q) })
+	page, err := c.searchAudit(0, func() (audit.Page, error) { return audit.Search(c.r.Context(), c.s.auditDir, q) })
 	if err != nil {
 		return response{}, err
 	}
@@ -45,13 +45,17 @@ func (c *call) auditParams() (limit int, since time.Time, err error) {
 	return limit, since, err
 }
 
-// searchAudit runs a search of the audit log. It fails if another search is running.
-func (c *call) searchAudit(search func() (audit.Page, error)) (audit.Page, error) {
+// searchAudit runs a search of the audit log, once the entries up to index and all that are queued
+// have been written. It fails if another search is running.
+func (c *call) searchAudit(index uint64, search func() (audit.Page, error)) (audit.Page, error) {
 	select {
 	case c.s.auditSlot <- struct{}{}:
 		defer func() { <-c.s.auditSlot }()
 	default:
 		return audit.Page{}, reject(wire.CodeBusy, "", "another audit log search is running; try again")
+	}
+	if node, ok := c.s.node.(auditFlusher); ok {
+		_ = node.FlushAudit(c.r.Context(), index) // a node that is down or can't write still shows what it has
 	}
 	page, err := search()
 	return page, auditError(err)

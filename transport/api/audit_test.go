@@ -1,10 +1,13 @@
 package api
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -90,5 +93,32 @@ func TestAudit(t *testing.T) {
 	s = newTestServer(t, newNode(), Config{})
 	if _, failed := get(""); failed != wire.CodeNotFound {
 		t.Errorf("without an audit: %v", failed)
+	}
+}
+
+// lateAuditNode writes its audit log only when it is asked to.
+type lateAuditNode struct {
+	Node
+	write func() error
+}
+
+func (n lateAuditNode) FlushAudit(context.Context, uint64) error { return n.write() }
+
+func TestAuditSearchIncludesQueuedEntries(t *testing.T) {
+	dir := t.TempDir()
+	w, err := audit.Open(dir, audit.Options{
+		Node: "n1", Cluster: func() string { return "c" }, FileBytes: 1 << 20, Files: 2, Stall: time.Minute, Failed: func(err error) { t.Error(err) },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	write := func() error {
+		return errors.Join(w.Add(audit.Entry{Index: 1, Term: 1, Members: []string{"queued"}}), w.Close())
+	}
+	s := newTestServer(t, lateAuditNode{newNode(), write}, Config{AuditDir: dir})
+	out := httptest.NewRecorder()
+	s.ServeHTTP(out, httptest.NewRequest("GET", "/v1/audit", nil))
+	if !strings.Contains(out.Body.String(), "queued") {
+		t.Errorf("got %s, want the entry that was queued", out.Body)
 	}
 }

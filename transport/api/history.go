@@ -36,7 +36,7 @@ func (c *call) history() (response, error) {
 	q, current := historyQuery(view.Tree, subject)
 	q.Since, q.Limit, q.After = since, limit, c.query.Get("after")
 	known := audit.Known{}
-	page, err := c.searchAudit(func() (audit.Page, error) {
+	page, err := c.searchAudit(view.Index, func() (audit.Page, error) {
 		var err error
 		if known, err = audit.KnownSince(c.s.auditDir); err != nil {
 			return audit.Page{}, err

@@ -158,6 +158,7 @@ func TestReleasedDirectories(t *testing.T) {
 			if kind != "wal" {
 				return
 			}
+			run(t, "audit", "show", "--endpoint", endpoint) // makes the node write what it has queued
 			if out, errs, code := run(t, "audit", "verify", audit); code != 0 {
 				t.Errorf("audit verify: exit code %d\n%s%s", code, out, errs)
 			}
