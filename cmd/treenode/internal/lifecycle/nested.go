@@ -130,6 +130,10 @@ func (r *runner) checkNestedWait(ctx context.Context, request wire.FindClaim, ou
 func (r *runner) checkNestedAgain(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
 	defer cancel()
+	if r.checkNestedWait(ctx, r.Request, r.outerClaims(ctx)) == nil {
+		return nil
+	}
+	// The dry runs of one check may have seen different states, so confirm the result.
 	return r.checkNestedWait(ctx, r.Request, r.outerClaims(ctx))
 }
 
