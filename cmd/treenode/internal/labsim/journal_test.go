@@ -169,6 +169,9 @@ func (l *lab) checkChange(c *change) {
 	for _, m := range l.machines {
 		host := slot{m.name, cpuClass}
 		connected := later(m.unreachable.last(), l.reconnectedSince())
+		if m.unreachable.since(l.restoredAt) && !l.restoredAt.IsZero() { // its first heartbeat is for the earlier cluster
+			connected = connected.Add(heartbeat)
+		}
 		if after.inventory(host).silent && !before.inventory(host).silent && time.Since(connected) > heartbeat {
 			l.fail(accurate, "%s has fallen silent, although its agent was connected", m.name)
 		}

@@ -34,7 +34,7 @@ var knownFailures = []knownFailure{
 		checks: []string{
 			"%s is stopped, although nobody released", "the lease of %s has run out", "%s has its claim, although the release",
 			"%s runs on, although its release", "%s is dead, and still has its claim", "%s runs without its claim, although",
-			"%s cannot use its claim", wrongHours, "%s of %s runs on a claim of",
+			"%s cannot use its claim", wrongHours, "%s of %s runs on a claim of", "%s runs beyond its --for",
 		},
 		affects: func(r *request) bool {
 			stranger := r.job != nil && r.job.holder().user != r.user
