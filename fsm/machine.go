@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/fsm/tree/persistent"
 )
 
 // Machine holds the published View and makes the next one from each entry.
@@ -18,6 +19,7 @@ type Machine struct {
 	view   atomic.Pointer[View]
 	halted atomic.Pointer[Halt]
 	hook   tree.StepHook
+	dryRun bool // see NewDryRun
 
 	// Reusable buffers, owned by the goroutine that calls Apply.
 	decoder     decoder
@@ -36,6 +38,14 @@ func New(hook tree.StepHook) *Machine {
 func NewFrom(v *View) *Machine {
 	m := &Machine{}
 	m.view.Store(v)
+	return m
+}
+
+// NewDryRun is like NewFrom, for a view from which another machine goes on. Only one machine can continue
+// a view with the fast kind of write (see tree.State.Next), and this one leaves that to the other.
+func NewDryRun(v *View) *Machine {
+	m := NewFrom(v)
+	m.dryRun = true
 	return m
 }
 
@@ -85,10 +95,10 @@ func (m *Machine) Apply(index uint64, entry []byte) (results []Result, err error
 	case KindBatch, KindMark, KindCheckpoint, KindOrigins, KindSetTime:
 	}
 	if len(e.Commands) > 0 {
-		next.requests, next.clusterRequests = old.requests.edit(), old.clusterRequests.edit()
+		next.requests, next.clusterRequests = m.editRequests(old.requests), m.editRequests(old.clusterRequests)
 	}
 	results = make([]Result, len(e.Commands))
-	batch := old.Tree.Next(&m.batchMemory)
+	batch := m.beginBatch(old.Tree)
 	var requesters []requester
 	if len(e.callers) > 0 && old.Tree.Rules() >= tree.RulesFifth {
 		if requesters, err = e.requesters(); err != nil {
@@ -117,6 +127,21 @@ func (m *Machine) Apply(index uint64, entry []byte) (results []Result, err error
 	}
 	m.view.Store(next)
 	return results, nil
+}
+
+func (m *Machine) beginBatch(s *tree.State) *tree.Batch {
+	if m.dryRun {
+		return s.Batch()
+	}
+	return s.Next(&m.batchMemory)
+}
+
+func (m *Machine) editRequests(r requestTable) requestTable {
+	if m.dryRun {
+		r.writer = &persistent.Edit{}
+		return r
+	}
+	return r.edit()
 }
 
 // execute runs one command in the batch and stores its result in the unpublished view v.

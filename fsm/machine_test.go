@@ -57,6 +57,31 @@ func TestBatch(t *testing.T) {
 	}
 }
 
+// A dry run reaches the same state as the real machine, and does not take the fast writes from it.
+func TestDryRun(t *testing.T) {
+	j := newTestLog(t, nil)
+	j.apply(j.command(tree.CreateProvider{UUID: uuid(1), Name: "a"}))
+	before := j.m.View()
+	digest := before.Digest()
+	entry := EncodeBatch(before.LogTime(), [][]byte{j.command(tree.CreateProvider{UUID: uuid(2), Name: "b"})})
+	dry := NewDryRun(before)
+	for _, m := range []*Machine{dry, j.m} {
+		if _, err := m.Apply(before.Index+1, entry); err != nil {
+			t.Fatal(err)
+		}
+	}
+	after := j.m.View()
+	if got, want := dry.View().Digest(), after.Digest(); got != want || after.Tree.NumProviders() != 2 {
+		t.Errorf("the dry run has digest %x, want %x; the state has %d providers, want 2", got, want, after.Tree.NumProviders())
+	}
+	if got := before.Digest(); got != digest {
+		t.Errorf("the earlier view has digest %x, want %x", got, digest)
+	}
+	if after.requests.line == before.requests.line {
+		t.Error("the real machine did not continue the history of versions")
+	}
+}
+
 // TestOneViewPerEntry looks at the published view from within every step of a
 // batch: it must be the one from before the entry.
 func TestOneViewPerEntry(t *testing.T) {

@@ -65,6 +65,7 @@ func (a fsmAdapter) ApplyBatch(logs []*raft.Log) []any {
 		responses[i] = Applied{l.Index, l.Term, results, start, ended, err}
 		failpoint.Reach(failpoint.ApplyAfter)
 	}
+	a.r.lastDryRun.Store(nil)
 	a.r.applied.advance(a.r.machine.View().Index)
 	signal.Wake(a.r.committed)
 	a.r.feed.Reach(a.r.machine.View().Index)
@@ -90,6 +91,7 @@ func (a fsmAdapter) Restore(r io.ReadCloser) error {
 	err := a.r.machine.RestoreBeside(r, runAsync)
 	a.r.observe(event.Event{Kind: event.Restore, Took: time.Since(start), Err: err})
 	if err == nil {
+		a.r.lastDryRun.Store(nil)
 		a.r.auditRestored(a.r.machine.View().Index)
 		a.r.feed.Restart(a.r.machine.View().Index)
 		a.r.hooks.Restored()

@@ -83,6 +83,11 @@ type Replica struct {
 	ahead        *logstore.Ahead
 	applied      appliedIndex
 
+	// dryRunMu serializes LoggedView. lastDryRun is its cache, which is dropped when the state
+	// changes, so that it keeps no old version in memory.
+	dryRunMu   sync.Mutex
+	lastDryRun atomic.Pointer[dryRun]
+
 	followers       raftfix.Followers
 	transport       raftfix.Transport
 	addresses       addressOverrides
