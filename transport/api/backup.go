@@ -1,12 +1,14 @@
 package api
 
 import (
+	"context"
 	"io"
 	"net/http"
 	"time"
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/archive"
+	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -45,7 +47,7 @@ func (c *call) backup() (response, error) {
 			<-c.s.backupSlots
 		}
 	}()
-	view, err := c.view()
+	view, err := c.backupView(level)
 	if err != nil {
 		return response{}, err
 	}
@@ -70,6 +72,34 @@ func (c *call) backup() (response, error) {
 		c.s.log.Info("backup completed", "index", h.Index, "in", time.Since(start))
 		return nil
 	}}, nil
+}
+
+// localReader is implemented by nodes that can read their whole log without a leader.
+type localReader interface {
+	ReadLocal(ctx context.Context) (*fsm.View, error)
+}
+
+var (
+	_ localReader = (*cluster.Node)(nil)
+	_ localReader = (*cluster.Supervised)(nil)
+)
+
+// backupView returns the state to archive. A stale backup takes everything that the node has: a stale read
+// at a node that has started without a majority would lack all changes since its last snapshot.
+func (c *call) backupView(level cluster.Level) (*fsm.View, error) {
+	node, ok := c.s.node.(localReader)
+	if !ok || level != cluster.Stale {
+		return c.view()
+	}
+	view, err := node.ReadLocal(c.r.Context())
+	if err != nil {
+		return nil, err
+	}
+	if rejected := view.Tree.CheckCaller(c.caller()); rejected != nil {
+		return nil, fromTree(rejected)
+	}
+	c.setIndexHeader(view.Index)
+	return view, nil
 }
 
 func consistencyOf(l cluster.Level) wire.Consistency {

@@ -134,20 +134,26 @@ func startSecure(t *testing.T, nodes int, changed ...func(*Config)) *secureClust
 		for _, change := range changed {
 			change(&config)
 		}
-		s, err := Start(config)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() {
-			ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
-			defer cancel()
-			if err := s.Shutdown(ctx); err != nil {
-				t.Log(err)
-			}
-		})
-		c.configs, c.servers = append(c.configs, config), append(c.servers, s)
+		c.configs, c.servers = append(c.configs, config), append(c.servers, startServer(t, config))
 	}
 	return c
+}
+
+// startServer starts a server that is shut down when the test ends.
+func startServer(t *testing.T, config Config) *Server {
+	t.Helper()
+	s, err := Start(config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
+		defer cancel()
+		if err := s.Shutdown(ctx); err != nil {
+			t.Log(err)
+		}
+	})
+	return s
 }
 
 // client returns a client that trusts the API's CA and presents the given

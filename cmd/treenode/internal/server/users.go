@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/usertoken"
 	"github.com/treenode/treenode/transport/auth"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 // StoredUsers makes a node accept the tokens of the users that the cluster stores.
@@ -102,17 +103,40 @@ func (a *storedTokens) Authenticate(r *http.Request) (auth.Identity, error) {
 	return auth.Identity{}, invalidToken(tokenNotValid)
 }
 
-// localState returns the node's current state, or nil. A node that is down has none, but must still tell
-// why: for its status and metrics, the last state that it had will do.
+// localState returns the state that decides on r's token without asking the leader, or nil.
+//
+// Status, metrics and stale backups are needed most when there is no leader. For them, the accounts are
+// those at the end of the node's log, so that a token that the log revokes stays revoked. A node that is
+// down has no state, but must still tell why: for its status and metrics, the last state that it had will do.
 func (a *storedTokens) localState(r *http.Request) *tree.State {
-	state, err := a.read(r.Context(), cluster.Stale)
-	switch {
-	case err == nil && a.lastSeen.Load() != state:
-		a.lastSeen.Store(state)
-	case err != nil && r.Method == http.MethodGet && (r.URL.Path == "/v1/cluster" || r.URL.Path == "/metrics"):
-		return a.lastSeen.Load()
+	node := a.node.Load()
+	if node == nil {
+		return nil
 	}
-	return state
+	var view *cluster.View
+	var err error
+	if isDiagnosis(r) || isStaleBackup(r) {
+		view, err = node.ReadLocal(r.Context())
+	} else {
+		view, err = node.Read(r.Context(), cluster.Stale, 0)
+	}
+	switch {
+	case err != nil && isDiagnosis(r):
+		return a.lastSeen.Load()
+	case err != nil:
+		return nil
+	case a.lastSeen.Load() != view.Tree:
+		a.lastSeen.Store(view.Tree)
+	}
+	return view.Tree
+}
+
+func isDiagnosis(r *http.Request) bool {
+	return r.Method == http.MethodGet && (r.URL.Path == "/v1/cluster" || r.URL.Path == "/metrics")
+}
+
+func isStaleBackup(r *http.Request) bool {
+	return r.Method == http.MethodGet && r.URL.Path == "/v1/backup" && r.URL.Query().Get(wire.ParamConsistency) == string(wire.Stale)
 }
 
 func invalidToken(message string) error {
