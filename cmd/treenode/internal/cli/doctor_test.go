@@ -177,6 +177,33 @@ func TestDoctorWithoutACluster(t *testing.T) {
 	wantDoctor(t, cmdutil.ExitFailure, verdicts{"cluster": wire.FindingFail}, "--endpoint", closedEndpoint(t))
 }
 
+// A node that cannot verify the token without a leader is not reported as dead.
+func TestDoctorUnverifiedToken(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	alone := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var body any = wire.ErrorBody{Error: &wire.Error{Kind: wire.NotApplied, Code: wire.CodeAuthUnavailable, Message: "no leader"}}
+		if r.URL.Path == "/readyz" {
+			body = wire.Ready{Status: "unavailable", Reason: "no leader", Code: wire.CodeNoLeader}
+		}
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(http.StatusServiceUnavailable)
+		if err := json.NewEncoder(w).Encode(body); err != nil {
+			t.Error(err)
+		}
+	}))
+	defer alone.Close()
+	missing, running := "http://"+closedEndpoint(t), "a node is running at "+alone.URL
+	var out string
+	withGrowingTimeout(func(timeout string) bool {
+		out, _, _ = run(t, "", "doctor", "--endpoint", missing+","+alone.URL, "--timeout", timeout)
+		return strings.Contains(out, running)
+	})
+	if !strings.Contains(out, running) || !strings.Contains(out, missing+"  no answer\n") {
+		t.Errorf("got\n%s\nwant %q, and no answer from %s", out, running, missing)
+	}
+}
+
 // doctor distinguishes a node with an untrusted certificate from a dead one.
 func TestDoctorUntrustedCertificate(t *testing.T) {
 	slowtest.Skip(t)

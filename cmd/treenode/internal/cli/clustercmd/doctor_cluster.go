@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/treenode/treenode/client"
@@ -42,20 +43,7 @@ func checkCluster(ctx context.Context, s *session.Session, f *findings) {
 	}
 	ctx, c, err := fetchMembers(ctx, s, all)
 	if err != nil {
-		found, fix := diagnoseConnection(err, s.Addresses...)
-		for _, e := range all {
-			if found == "" { // the last request may have timed out before it met the cause
-				found, fix = diagnoseConnection(e.err)
-			}
-			if e.err == nil && e.status.State == "down" {
-				reportDown(e.status, f)
-				found, fix = "no responding node is ready", "see the findings for each node"
-			}
-		}
-		fix = cmp.Or(s.CredentialHint(s.Probe(ctx)), fix)
-		f.Bad(verdictFail, "cluster", "", cmp.Or(found, "no node answers: "+err.Error()),
-			cmp.Or(fix, "check that the nodes are running (systemctl status treenode), that --endpoint is right, and that no firewall "+
-				"blocks them"))
+		reportNoMembers(ctx, s, all, err, f)
 		return
 	}
 	f.OK("cluster", c.ClusterID, "%s answers, term %d, committed to %d", c.NodeID, c.Term, c.Commit)
@@ -77,16 +65,45 @@ func checkCluster(ctx context.Context, s *session.Session, f *findings) {
 			reached = append(reached, memberDigest{ID: m.ID, API: m.API})
 		}
 	}
+	if c.LeaderID == "" {
+		return // the remaining checks read the latest state, and would only time out
+	}
 	checkDigests(ctx, s, reached, f)
-	if c.LeaderID != "" {
-		reqCtx, cancel := withCheckTimeout(ctx, s, doctorTimeout)
-		defer cancel()
-		// An older node has no status, and some roles may not read it. Other checks report a failing cluster.
-		if status, err := s.Status(reqCtx, client.StatusFilter{Limit: wire.MaxStatusHosts}); err == nil {
-			diagnosis.SlowDrivers(status.Hosts, f)
-		}
+	reqCtx, cancel := withCheckTimeout(ctx, s, doctorTimeout)
+	defer cancel()
+	// An older node has no status, and some roles may not read it. Other checks report a failing cluster.
+	if status, err := s.Status(reqCtx, client.StatusFilter{Limit: wire.MaxStatusHosts}); err == nil {
+		diagnosis.SlowDrivers(status.Hosts, f)
 	}
 	checkNames(ctx, s, f)
+}
+
+// reportNoMembers explains why no node has listed the members. err is the error of that request.
+func reportNoMembers(ctx context.Context, s *session.Session, all []endpointStatus, err error, f *findings) {
+	found, fix := diagnoseConnection(err, s.Addresses...)
+	for _, e := range all {
+		if found == "" { // the last request may have timed out before it met the cause
+			found, fix = diagnoseConnection(e.err)
+		}
+		if e.err == nil && e.status.State == "down" {
+			reportDown(e.status, f)
+			found, fix = "no responding node is ready", "see the findings for each node"
+		}
+	}
+	probe := s.Probe(ctx)
+	// The probe needs no token, so it also finds a node that cannot verify the caller's.
+	if running, silent := probe.Unready(); found == "" && len(running) > 0 {
+		for _, endpoint := range silent {
+			f.Bad(verdictFail, "endpoint", endpoint, "no answer", "start its machine, or the node on it: `systemctl start treenode`")
+		}
+		found = probe.Cause() + "; a node is running at " + strings.Join(running, ", ") + ", but did not report its status: " + err.Error()
+		fix = "bring back the nodes that do not answer, and see the log of the others (journalctl -u treenode). " +
+			"Without a leader, a node accepts only the tokens that it has stored: try an administrator's"
+	}
+	fix = cmp.Or(s.CredentialHint(probe), fix)
+	f.Bad(verdictFail, "cluster", "", cmp.Or(found, "no node answers: "+err.Error()),
+		cmp.Or(fix, "check that the nodes are running (systemctl status treenode), that --endpoint is right, and that no firewall "+
+			"blocks them"))
 }
 
 // checkPeerPort reports a member that runs, but that the other nodes can't connect to. It returns false for

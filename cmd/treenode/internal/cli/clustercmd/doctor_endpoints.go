@@ -23,10 +23,25 @@ type endpointStatus struct {
 	err    error
 }
 
+// isUp reports whether the node has responded and is running.
+func (e *endpointStatus) isUp() bool { return e.err == nil && e.status.State != "down" }
+
 // isMember reports whether the node belongs to a cluster. A node that is waiting to join may know
 // the cluster ID but nothing else.
 func (e *endpointStatus) isMember() bool {
-	return e.err == nil && e.status.State != "down" && e.status.ClusterID != "" && (e.status.Commit > 0 || e.status.LeaderID != "")
+	return e.isUp() && e.status.ClusterID != "" && (e.status.Commit > 0 || e.status.LeaderID != "")
+}
+
+// runningEndpoint returns the running node with the highest term, or nil. A member that has started
+// without a majority knows no commit index, but unlike a new node it has a term.
+func runningEndpoint(all []endpointStatus) *endpointStatus {
+	var best *endpointStatus
+	for i := range all {
+		if e := &all[i]; e.isUp() && (best == nil || e.status.Term > best.status.Term) {
+			best = e
+		}
+	}
+	return best
 }
 
 // queryEndpoints fetches the status of all endpoints concurrently.
@@ -78,7 +93,7 @@ func majorityEndpoint(all []endpointStatus) *endpointStatus {
 // fetchMembers returns the members of the cluster that most endpoints belong to, and a context
 // pinned to the node it used. If there is no such cluster, it uses any node that responds.
 func fetchMembers(ctx context.Context, s *session.Session, all []endpointStatus) (context.Context, wire.Cluster, error) {
-	if best := majorityEndpoint(all); best != nil {
+	if best := cmp.Or(majorityEndpoint(all), runningEndpoint(all)); best != nil {
 		ctx = client.WithEndpoint(ctx, best.url)
 	}
 	reqCtx, cancel := withCheckTimeout(ctx, s, doctorTimeout)

@@ -58,6 +58,22 @@ func (c *Conn) Probe(ctx context.Context) ProbeResult {
 	return all
 }
 
+// Unready returns the endpoints at which a node says that it is not ready, and those that do not respond.
+// It returns none if any node is ready.
+func (l ProbeResult) Unready() (running, silent []string) {
+	for _, n := range l {
+		switch {
+		case n.err == nil:
+			return nil, nil
+		case n.ready.Reason != "":
+			running = append(running, n.endpoint)
+		case !n.responded():
+			silent = append(silent, n.endpoint)
+		}
+	}
+	return running, silent
+}
+
 // AllRefused reports whether every endpoint refused the connection.
 func (l ProbeResult) AllRefused() bool {
 	return l.all(nodeProbe.refused)
