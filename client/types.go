@@ -186,6 +186,7 @@ type Certificate = wire.Certificate
 //	Members          []Member
 //	TroubleCode      string
 //	Encryption       *Encryption
+//	Backups          *Backups
 //	OtherClusters    []OtherCluster
 //	SilentHosts      *SilentHosts
 //	Lately           []Happening
@@ -195,13 +196,6 @@ type Certificate = wire.Certificate
 //	Agents           []AgentVersion
 //	Findings         []Finding
 type Cluster = wire.Cluster
-
-// Encryption describes what the responding node encrypts in its data directory.
-//
-//	Active string
-//	InUse  []string
-//	Plain  bool
-type Encryption = wire.Encryption
 
 // AddMember asks the leader to add a node as a non-voter. Unless NonVoter is set, the
 // node is promoted once it has caught up.

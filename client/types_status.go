@@ -218,3 +218,25 @@ type AgentVersion = wire.AgentVersion
 //	Since     time.Time
 //	InService bool
 type SilentHosts = wire.SilentHosts
+
+// Backups describes the automatic backups of the responding node.
+//
+//	Dir        string
+//	Archives   int
+//	AgeSeconds *int64
+//	Error      string
+//	ErrorCode  string
+type Backups = wire.Backups
+
+// Encryption describes what the responding node encrypts in its data directory.
+//
+//	Active string
+//	InUse  []string
+//	Plain  bool
+type Encryption = wire.Encryption
+
+// Values of Backups.ErrorCode.
+const (
+	BackupNoSpace = wire.BackupNoSpace // the disk has too little free space
+	BackupFailed  = wire.BackupFailed  // any other cause
+)

@@ -73,8 +73,8 @@ type Disk struct {
 	Look func(dir string) (Space, error)
 }
 
-// reserve returns how many bytes must stay free.
-func (d Disk) reserve(s Space) uint64 {
+// ReserveOf returns how many bytes must stay free on a file system.
+func (d Disk) ReserveOf(s Space) uint64 {
 	if d.Reserve > 0 {
 		return d.Reserve
 	}
@@ -92,7 +92,7 @@ func (d Disk) checkSpace(wasLow bool) *Error {
 }
 
 func (d Disk) spaceError(space Space, wasLow bool) *Error {
-	need := d.reserve(space)
+	need := d.ReserveOf(space)
 	switch {
 	case space.ReadOnly:
 		return &Error{Path: d.Dir, Reason: "the file system is read-only", ReadOnly: true}

@@ -96,7 +96,7 @@ func (r *Room) Stats() Stats {
 	if space == nil {
 		return Stats{}
 	}
-	return Stats{Space: *space, Known: true, Reserve: r.reserve(*space), Lacking: r.spaceErr.Load() != nil}
+	return Stats{Space: *space, Known: true, Reserve: r.ReserveOf(*space), Lacking: r.spaceErr.Load() != nil}
 }
 
 // Watch polls the disk until the node stops, and makes a leader with a full or slow

@@ -115,14 +115,26 @@ groups:
           action: Check whether the disk is slow, or shorten --scrub-interval.
       - alert: TreenodeBackupOld
         # A node that starts again has forgotten its backups; Prometheus has not.
+        # A cluster that has only automatic backups is left to TreenodeArchiveOld.
         expr: >-
           time() - max by (job) (max_over_time(treenode_backup_last_success_timestamp_seconds{job=~"treenode.*"}[14d])) > 172800
           and on (job) count by (job) (treenode_backup_last_success_timestamp_seconds{job=~"treenode.*"} offset 2d)
+          unless on (job) (
+          max by (job) (max_over_time(treenode_backup_last_success_timestamp_seconds{job=~"treenode.*"}[14d])) == 0
+          and on (job) treenode_backup_newest_archive_timestamp_seconds{job=~"treenode.*"})
         labels: {severity: warning}
         annotations:
           summary: There is no backup of {{ $labels.job }} of the last two days
           description: No node has sent a complete backup since then.
           action: 'Check the job that makes backups, and make one now with "treenode backup FILE".'
+      - alert: TreenodeArchiveOld
+        expr: time() - treenode_backup_newest_archive_timestamp_seconds{job=~"treenode.*"} > 7200
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has written no automatic backup for over two hours'
+          description: Its disk is too full, it cannot write to its backup directory, or it is down or catching up.
+          action: 'Run "treenode doctor", which names the cause.'
 
   - name: treenode-disk
     rules:
@@ -143,7 +155,7 @@ groups:
         annotations:
           summary: Node {{ $labels.instance }} has no room to write
           description: It gives up leadership and proposes nothing until there is.
-          action: Make room. In the data directory, remove only damaged-* and replaced-by-*.
+          action: Make room. In the data directory, remove only damaged-*, replaced-by-* and archives in backups.
       - alert: TreenodeDiskLow
         expr: treenode_disk_free_bytes{job=~"treenode.*"} < 3 * treenode_disk_reserve_bytes{job=~"treenode.*"}
         for: 5m

@@ -89,6 +89,35 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 2800m
         exp_samples: []
+  - name: TreenodeArchiveOld fires
+    interval: 10m
+    input_series:
+      - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x300'}
+      - {series: 'treenode_backup_newest_archive_timestamp_seconds{job="treenode", instance="n1"}', values: '60x30'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 200m
+        exp_samples:
+          - {labels: '{alertname="TreenodeArchiveOld"}', value: 1}
+  - name: TreenodeArchiveOld stays quiet
+    interval: 10m
+    input_series:
+      - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x300'}
+      - {series: 'treenode_backup_newest_archive_timestamp_seconds{job="treenode", instance="n1"}', values: '0+600x30'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 200m
+        exp_samples: []
+  - name: TreenodeBackupOld leaves automatic backups alone
+    interval: 10m
+    input_series:
+      - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x300'}
+      - {series: 'treenode_backup_newest_archive_timestamp_seconds{job="treenode", instance="n1"}', values: '0+600x300'}
+      - {series: 'treenode_backup_last_success_timestamp_seconds{job="treenode", instance="n1"}', values: '0x300'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 2900m
+        exp_samples: []
   - name: TreenodeBackupOld stays quiet
     interval: 10m
     input_series:

@@ -42,6 +42,10 @@ bootstrap_expect: 3
 # of the file system, at most 256)
 #disk_reserve: 0
 
+# directory for hourly archives of the state, of which at most 31 are kept;
+# created if missing (default: no automatic backups)
+#backup_dir: ""
+
 # PEM file with the API's certificate and intermediate CAs; all TLS files are
 # reloaded when they change
 #tls_cert: ""

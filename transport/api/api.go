@@ -47,6 +47,8 @@ type Config struct {
 	Version string
 	// Invited is as in wire.Cluster.
 	Invited bool
+	// Backups returns the status of the node's automatic backups. Nil means that they are off.
+	Backups func() *wire.Backups
 	// Ending is closed at shutdown to end all watches. Nil means never.
 	Ending <-chan struct{}
 	// Memory limits the memory that large requests and responses hold. Nil means a limiter with the
@@ -103,6 +105,7 @@ type server struct {
 	backupSlots chan struct{}
 	version     string
 	invited     bool
+	backups     func() *wire.Backups // see Config.Backups
 	warnings    warningCache
 	// auditDir holds the audit log. auditSlot allows one search of it at a time.
 	auditDir  string
@@ -129,7 +132,7 @@ func newServer(node Node, c Config) *server {
 		searchSlots: newSearchSlots(c.SearchesMax), dryRunSlots: make(chan struct{}, maxDryRuns), backupSlots: make(chan struct{}, maxBackups), version: c.Version, invited: c.Invited, levels: c.LogLevels, memory: c.Memory,
 		auditDir: c.AuditDir, auditSlot: make(chan struct{}, 1), hoursSlot: make(chan struct{}, 1),
 		workers: newWorkerPool(), batchActions: []string{policy.WriteHolds, policy.WriteOwnClaims, policy.WriteOwnJobs, policy.OwnHost},
-		otherUsers: c.OtherUsers, unmet: c.Unmet, flavors: flavorCounts{read: c.Flavors, latest: wire.FlavorFittings{Flavors: []wire.FlavorFitting{}}},
+		otherUsers: c.OtherUsers, backups: c.Backups, unmet: c.Unmet, flavors: flavorCounts{read: c.Flavors, latest: wire.FlavorFittings{Flavors: []wire.FlavorFitting{}}},
 	}
 	if s.unmet == nil {
 		s.unmet = &unmet.Log{}

@@ -35,6 +35,9 @@ func (c *call) cluster() (response, error) {
 			resp.TroubleCode = string(fault.PolicyInvalid)
 		}
 	}
+	if c.s.backups != nil {
+		resp.Backups = c.s.backups()
+	}
 	withMembers, err := c.boolParam("members")
 	if err != nil {
 		return response{}, err

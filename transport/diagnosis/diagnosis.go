@@ -51,6 +51,7 @@ func Of(c wire.Cluster, now time.Time) Findings {
 		TroubleOf(wire.Member{ID: c.NodeID, Trouble: own, TroubleCode: c.TroubleCode, Invited: c.Invited}, &f)
 	}
 	Lately(c.NodeID, c, &f)
+	Backups(c.NodeID, c.Backups, &f)
 	return f
 }
 

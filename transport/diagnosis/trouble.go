@@ -13,7 +13,7 @@ import (
 var remedies = map[fault.Code]string{
 	fault.DiskReadOnly:       "the kernel makes a file system read-only after an error (see dmesg): stop the node, unmount the file system, run fsck, mount it, and start the node (see docs/disks.md, \"Full and read-only disks\")",
 	fault.AuditFailed:        "fix the reported problem, or free some space: the node can't run without its audit log, and restarts automatically (see docs/audit.md, \"When it can't be written\")",
-	fault.DiskFull:           "free some space, or enlarge the file system: the node resumes automatically. In its data directory only damaged-* and replaced-by-* may be deleted (see docs/disks.md, \"Full and read-only disks\")",
+	fault.DiskFull:           "free some space, or enlarge the file system: the node resumes automatically. In its data directory only damaged-*, replaced-by-* and archives in backups may be deleted (see docs/disks.md, \"Full and read-only disks\")",
 	fault.DirectoryLost:      "if the data directory was unmounted, mount it. Then run `systemctl restart treenode`: an empty directory is rebuilt from the other nodes (see docs/disks.md, \"A directory that was deleted\")",
 	fault.DiskSlow:           "look at dmesg, smartctl and what else writes to that disk; another node leads meanwhile. If it stays slow, replace it and start the node with an empty data directory (see docs/disks.md, \"Full and read-only disks\")",
 	fault.RolledBack:         "the disk is fine, but an old copy of the node's data was restored. Keep the other nodes running: this one is rebuilt from them automatically (see docs/disks.md, \"Directories that were copied\")",

@@ -73,6 +73,8 @@ type Cluster struct {
 	TroubleCode string `json:"trouble_code,omitempty"`
 	// Encryption is nil if the node has no encryption keys.
 	Encryption *Encryption `json:"encryption,omitempty"`
+	// Backups is nil if the node writes no automatic backups.
+	Backups *Backups `json:"backups,omitempty"`
 	// OtherClusters lists foreign clusters found at the node's join addresses.
 	OtherClusters []OtherCluster `json:"other_clusters,omitempty"`
 	// SilentHosts summarizes the hosts that missed their heartbeats, as seen by the leader. It is nil
@@ -147,6 +149,23 @@ type Encryption struct {
 	InUse  []string `json:"in_use"`           // keys needed to read the data on disk
 	Plain  bool     `json:"plain"`            // whether any data on disk is unencrypted
 }
+
+// Backups describes the automatic backups of the responding node.
+type Backups struct {
+	Dir      string `json:"dir"`      // directory on the node's machine
+	Archives int    `json:"archives"` // number of its archives there
+	// AgeSeconds is the age of the newest archive. It is nil if there is none.
+	AgeSeconds *int64 `json:"age_seconds,omitempty"`
+	// Error is why the last attempt failed, and ErrorCode classifies it. Both are empty after a success.
+	Error     string `json:"error,omitempty"`
+	ErrorCode string `json:"error_code,omitempty"`
+}
+
+// Values of Backups.ErrorCode.
+const (
+	BackupNoSpace = "no_space" // the disk has too little free space
+	BackupFailed  = "failed"   // any other cause
+)
 
 // AddMember asks the leader to add a node as a non-voter. Unless NonVoter is set, the node is promoted
 // once it has caught up.

@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/transport/ui"
 	"github.com/treenode/treenode/transport/underway"
 	"github.com/treenode/treenode/transport/unmet"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 // placementPrefix is a second mount point for the Placement API, in addition to the
@@ -107,10 +108,15 @@ func newHandlers(node *cluster.Supervised, c Config, metrics *monitoring.Metrics
 	if err != nil {
 		return nil, fmt.Errorf("placement: %w", err)
 	}
+	var backups func() *wire.Backups
+	if c.backups != nil {
+		backups = c.backups.Status
+	}
 	native := api.New(node, api.Config{
 		RequestTimeout: c.RequestTimeout, Metrics: metrics, Logger: c.Logger.Named("api"), Version: c.Version,
 		OtherUsers: c.StoredUsers.otherUsers(), Auth: nativeAuth, Policy: c.Policy, MetricsForAll: c.MetricsForAll, LogLevels: c.LogLevels, Memory: memory,
 		AuditDir: c.AuditDir, Ending: c.stopping, Flavors: c.Flavors, Unmet: unmetLog, SearchesMax: c.SearchesMax, Invited: c.invited,
+		Backups: backups,
 	})
 	h := &handlers{native: native, placement: placementAPI, proxies: c.TrustedProxies}
 	if c.AuthByDefault {

@@ -4,13 +4,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/autobackup"
 	"github.com/treenode/treenode/transport/monitoring"
 	"github.com/treenode/treenode/transport/policy"
 )
 
 // newMetrics creates the process's metrics. They must exist before the node, which
 // reports its events to them; see monitoring.Metrics.Watch.
-func newMetrics(version string, k *keyManager, p *policy.Policy) (*monitoring.Metrics, error) {
+func newMetrics(version string, k *keyManager, p *policy.Policy, backups *autobackup.Keeper) (*monitoring.Metrics, error) {
 	registry := prometheus.NewRegistry()
 	m, err := monitoring.NewMetrics(registry, nil)
 	if err != nil {
@@ -19,6 +20,9 @@ func newMetrics(version string, k *keyManager, p *policy.Policy) (*monitoring.Me
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	if k != nil {
 		registry.MustRegister(k)
+	}
+	if backups != nil {
+		registry.MustRegister(backups)
 	}
 	registry.MustRegister(policyRejectedGauge(p))
 	m.Build(version)

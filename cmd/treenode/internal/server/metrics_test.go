@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/autobackup"
 	"github.com/treenode/treenode/transport/policy"
 )
 
@@ -20,6 +21,7 @@ func TestMetricsOfKeysAndPolicyAreDocumented(t *testing.T) {
 	descs := make(chan *prometheus.Desc, 64)
 	(&keyManager{}).Describe(descs)
 	policyRejectedGauge(policy.Default()).Describe(descs)
+	(&autobackup.Keeper{}).Describe(descs)
 	close(descs)
 	form, seen := regexp.MustCompile(`fqName: "([^"]+)", help: "([^"]+)"`), 0
 	for d := range descs {

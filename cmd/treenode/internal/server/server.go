@@ -16,6 +16,7 @@ import (
 	"github.com/treenode/treenode/cluster/atrest"
 	"github.com/treenode/treenode/cluster/logstore"
 	"github.com/treenode/treenode/cluster/peer"
+	"github.com/treenode/treenode/cmd/treenode/internal/autobackup"
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/internal/founding"
 	"github.com/treenode/treenode/transport/api"
@@ -116,6 +117,10 @@ type Config struct {
 	AuditFileBytes int64
 	AuditFiles     int
 	AuditSpare     bool
+	// BackupDir receives an archive every hour. Empty turns automatic backups off.
+	BackupDir string
+	// backups is set by Start if there is a BackupDir.
+	backups *autobackup.Keeper
 	// EncryptionKeyFile holds the keys that encrypt the data directory, and is
 	// reloaded when it changes. EncryptionKeys supplies keys directly instead. If
 	// neither is set, nothing is encrypted.
@@ -191,6 +196,7 @@ type Server struct {
 	err          error
 	keys         *keyManager // nil if encryption is off
 	policy       policyWatcher
+	backupsDone  chan struct{} // nil if automatic backups are off
 }
 
 // Start opens the listeners and the node. The error names the setting or component
@@ -221,7 +227,8 @@ func Start(c Config) (*Server, error) {
 		c.storedTokens = &storedTokens{next: c.Auth, attempts: u.Attempts, hasFoundingUsers: len(foundingUsers) > 0, log: c.Logger.Named("users")}
 		c.Auth = c.storedTokens
 	}
-	metrics, err := newMetrics(c.Version, keys, c.Policy)
+	c.backups = newBackups(c, keys)
+	metrics, err := newMetrics(c.Version, keys, c.Policy, c.backups)
 	if err != nil {
 		return nil, err
 	}
@@ -316,6 +323,7 @@ func Start(c Config) (*Server, error) {
 		go keys.watch(watchCtx.Done())
 	}
 	go s.policy.watch(watchCtx.Done())
+	s.startBackups(watchCtx, c.backups)
 	return s, nil
 }
 
@@ -385,6 +393,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}
 	s.node.ShortenStart(ctx)
 	err = errors.Join(err, s.node.Close())
+	s.awaitBackups(ctx)
 	if s.tracing != nil {
 		err = errors.Join(err, s.tracing.Close(ctx))
 	}

@@ -33,10 +33,11 @@ func NewDoctor() *cobra.Command {
 		Long: "Check the cluster and each node for common problems: nodes that are\n" +
 			"unreachable, lag or have diverged, a majority that one more failure would end,\n" +
 			"wrong clocks, mixed versions, certificates that expire soon, names that differ\n" +
-			"only in case or spaces, and each node's failures in the last day. With\n" +
-			"--data-dir, also check a node's directory on this machine: disk latency, free\n" +
-			"space, file modes, and failures that the node recorded there. The command\n" +
-			"changes nothing, except that it writes and removes a temporary file.\n\n" +
+			"only in case or spaces, the age of automatic backups, and each node's failures\n" +
+			"in the last day. It also works without a majority. With --data-dir, also check\n" +
+			"a node's directory on this machine: disk latency, free space, file modes, and\n" +
+			"failures that the node recorded there. The command changes nothing, except that\n" +
+			"it writes and removes a temporary file.\n\n" +
 			"Unless --timeout is set, a node has 3 seconds to report its status.\n\n" +
 			"Exit codes: 0 no check failed (there may be warnings), 1 a check failed.",
 		Example: "  treenode doctor --endpoint 10.0.0.1:8778,10.0.0.2:8778,10.0.0.3:8778\n" +

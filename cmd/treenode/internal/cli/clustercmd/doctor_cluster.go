@@ -65,6 +65,9 @@ func checkCluster(ctx context.Context, s *session.Session, f *findings) {
 			reached = append(reached, memberDigest{ID: m.ID, API: m.API})
 		}
 	}
+	if len(reached) > 0 && !slices.ContainsFunc(*f, func(one wire.Finding) bool { return one.Check == "backup" }) {
+		f.OK("backup", "", "not checked, because automatic backups are off; the option backup_dir turns them on")
+	}
 	if c.LeaderID == "" {
 		return // the remaining checks read the latest state, and would only time out
 	}
@@ -150,6 +153,7 @@ func checkNode(ctx context.Context, s *session.Session, m wire.Member, f *findin
 		f.OK("api", m.ID, "%s answers", m.API)
 	}
 	diagnosis.Lately(m.ID, status, f)
+	diagnosis.Backups(m.ID, status.Backups, f)
 	if len(m.Certificates) == 0 {
 		checkCertificates(reqCtx, s, m, f)
 	}

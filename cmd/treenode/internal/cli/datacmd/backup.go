@@ -40,9 +40,9 @@ func NewBackup() *cobra.Command {
 			"The file appears only when it is complete, verified and on disk, with mode\n" +
 			"0600. An existing file is replaced only with --force. With - the archive goes\n" +
 			"to standard output; discard it if the command fails.\n\n" +
-			"An archive is not encrypted: pipe it through age or gpg before it leaves the\n" +
+			"This archive is not encrypted: pipe it through age or gpg before it leaves the\n" +
 			"machine. \"treenode inspect\" verifies an archive, and \"treenode restore\" creates\n" +
-			"a new cluster from it.",
+			"a new cluster from it. For hourly backups, see \"treenode serve --backup-dir\".",
 		Example: "  treenode backup /var/backups/monday.archive\n" +
 			"  treenode backup monday.archive --force -o json\n" +
 			"  treenode backup - | age -r age1... > monday.archive.age\n" +

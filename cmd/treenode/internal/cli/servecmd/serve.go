@@ -153,6 +153,8 @@ func NewServe() *cobra.Command {
 	f.StringVar(&c.RaftLog, "raft-log", "", "on-disk log format: wal or bolt (default: that of the data directory; wal for a new one)")
 	f.Uint64Var(&reserveMiB, "disk-reserve", 0, "MiB of disk to keep free; with less, the node gives up leadership (default: 5% "+
 		"of the file system, at most 256)")
+	f.StringVar(&c.BackupDir, "backup-dir", "", "directory for hourly archives of the state, of which at most 31 are kept; "+
+		"created if missing (default: no automatic backups)")
 	addTLSFlags(f, &c)
 	f.BoolVar(&c.Insecure, "insecure-listen", false, "allow listening on non-loopback addresses without TLS or authentication")
 	f.StringVar(&queueOrder, "queue-order", wire.OrderArrival, "order of waiting claims: arrival, or fair, which serves the user with the "+

@@ -1,0 +1,45 @@
+package diagnosis
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// maxArchiveAge is the age by which a node has missed an hourly backup and many retries.
+const maxArchiveAge = 2 * time.Hour
+
+// Backups checks a node's automatic backups. It adds nothing if b is nil.
+func Backups(node string, b *wire.Backups, f *Findings) {
+	if b == nil {
+		return
+	}
+	const manual = " (see docs/automatic-backups.md)"
+	found := "no archive in " + b.Dir + " yet"
+	var age time.Duration
+	if b.AgeSeconds != nil {
+		age = time.Duration(*b.AgeSeconds) * time.Second
+		found = fmt.Sprintf("the newest archive is %s old; %s in %s", formatAge(age), pluralize(b.Archives, "archive"), b.Dir)
+	}
+	switch {
+	case b.ErrorCode == wire.BackupNoSpace:
+		f.Bad(wire.FindingWarn, "backup", node, found+"; the last backup was skipped: "+b.Error,
+			"free some space, move old archives away, or set backup_dir to another disk: the node tries again every five minutes"+manual)
+	case b.Error != "":
+		f.Bad(wire.FindingWarn, "backup", node, found+"; the last backup failed: "+b.Error,
+			"check the disk, and that the node's user and its systemd unit may write to the directory: the node tries again every five minutes"+manual)
+	case age > maxArchiveAge:
+		f.Bad(wire.FindingWarn, "backup", node, found,
+			"a node that is down or catching up writes no archive: see its other findings, and check that the directory's disk responds"+manual)
+	default:
+		f.OK("backup", node, "%s", found)
+	}
+}
+
+func formatAge(age time.Duration) string {
+	if age < 2*time.Hour {
+		return pluralize(int(age/time.Minute), "minute")
+	}
+	return pluralize(int(age/time.Hour), "hour")
+}
