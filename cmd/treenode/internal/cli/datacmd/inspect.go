@@ -57,15 +57,15 @@ func NewInspect() *cobra.Command {
 				return err
 			}
 			s := session.Offline(cmd, format)
+			keys, err := cmdutil.LoadKeys(keyFile)
+			if err != nil {
+				return err
+			}
 			if args[0] == standardStream || isFile(args[0]) {
 				if entries != "" || len(args) == 2 {
 					return cmdutil.Usagef("%s is not a directory: comparing and --entries work only on data directories, not on archives", args[0])
 				}
-				return inspectArchive(s, args[0])
-			}
-			keys, err := cmdutil.LoadKeys(keyFile)
-			if err != nil {
-				return err
+				return inspectArchive(s, args[0], keys)
 			}
 			switch {
 			case entries != "" && len(args) == 2:

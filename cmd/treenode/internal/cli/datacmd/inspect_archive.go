@@ -8,7 +8,9 @@ import (
 	"sync/atomic"
 
 	"github.com/treenode/treenode/cluster/archive"
+	"github.com/treenode/treenode/cluster/atrest"
 	"github.com/treenode/treenode/cluster/offline"
+	"github.com/treenode/treenode/cmd/treenode/internal/autobackup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
@@ -29,8 +31,8 @@ func isFile(path string) bool {
 }
 
 // inspectArchive reads all of an archive and checks the state in it.
-func inspectArchive(s *session.Session, path string) error {
-	c, v, err := readArchive(s, path)
+func inspectArchive(s *session.Session, path string, keys *atrest.Keys) error {
+	c, v, err := readArchive(s, path, keys)
 	if err != nil {
 		return err
 	}
@@ -46,8 +48,8 @@ func inspectArchive(s *session.Session, path string) error {
 }
 
 // readArchive reads an archive from a file, or from standard input, and gives
-// errors their exit codes.
-func readArchive(s *session.Session, path string) (archive.Content, *fsm.View, error) {
+// errors their exit codes. keys may be nil if the archive is not encrypted.
+func readArchive(s *session.Session, path string, keys *atrest.Keys) (archive.Content, *fsm.View, error) {
 	from := s.Cmd.InOrStdin()
 	if path != standardStream {
 		f, err := os.Open(path)
@@ -60,8 +62,10 @@ func readArchive(s *session.Session, path string) (archive.Content, *fsm.View, e
 	var bytes atomic.Int64
 	stopProgress := render.ProgressFunc(s.Cmd.ErrOrStderr(), func() string { return "reading: " + sizeText(bytes.Load()) })
 	defer stopProgress()
-	c, v, err := archive.Read(io.TeeReader(from, &countingWriter{to: io.Discard, bytes: &bytes}))
+	c, v, err := autobackup.Read(io.TeeReader(from, &countingWriter{to: io.Discard, bytes: &bytes}), keys)
 	switch {
+	case errors.As(err, new(*atrest.MissingKeyError)):
+		err = cmdutil.Usagef("%s: %w: pass it with --encryption-key-file", path, err)
 	case errors.Is(err, archive.ErrDamaged):
 		err = &cmdutil.CodeError{Code: cmdutil.ExitCorrupt, Err: fmt.Errorf("%s: %w", path, err)}
 	case errors.Is(err, archive.ErrVersion):

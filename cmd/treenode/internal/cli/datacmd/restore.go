@@ -103,7 +103,7 @@ func NewRestore() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			c, v, err := readArchive(s, args[0])
+			c, v, err := readArchive(s, args[0], keys)
 			if err != nil {
 				return err
 			}
