@@ -55,6 +55,9 @@ func (in *Installation) Check(ctx context.Context) error {
 		if old := in.previous; old == nil || old.Node == nil || old.Node.QueueOrder == "" {
 			options = withInitialOption(options, setting{"queue_order", inv.Node.QueueOrder})
 		}
+		if old := in.previous; old == nil || old.Node == nil {
+			options = withInitialOption(options, in.backupOption())
+		}
 		if in.CheckOptions != nil {
 			if err := in.CheckOptions(in.nodeOptions(), options); err != nil {
 				return fmt.Errorf("the node could not read its configuration file after join adds its settings; write one option per line in that file: %w", err)

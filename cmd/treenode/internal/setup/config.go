@@ -197,6 +197,12 @@ func withInitialOption(options []byte, s setting) []byte {
 	return fmt.Appendf(options, "%s%s: %s\n", indentOf(lines), s.key, s.value)
 }
 
+// backupOption is the initial option that turns automatic backups on. The node's unit can write to no
+// other place for state than the data directory.
+func (l Layout) backupOption() setting {
+	return setting{"backup_dir", strconv.Quote(filepath.Join(l.Data, "backups"))}
+}
+
 // keyOf returns the text of a line before the separator, without blanks and quotes.
 func keyOf(line, separator string) string {
 	key, _, _ := strings.Cut(line, separator)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"mime/quotedprintable"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -112,8 +113,32 @@ func TestQueueOrderIsOnlyAnInitialOption(t *testing.T) {
 			text, _ = os.ReadFile(path)
 			os.WriteFile(path, []byte(test.edit.Replace(string(text))), 0o600)
 		}
-		if _, got, _ := strings.Cut(string(text), blockEnd+"\n"); got != test.want {
+		if _, got, _ := strings.Cut(string(text), blockEnd+"\n"); strings.Split(got, "backup_dir")[0] != test.want {
 			t.Errorf("%s: got %q after join's block, want %q", name, got, test.want)
+		}
+	}
+}
+
+// A new node gets automatic backups. A renewal leaves the operator's choice alone.
+func TestBackupDirIsOnlyAnInitialOption(t *testing.T) {
+	t.Parallel()
+	c, dir := newTestCluster(t, freeNode(t, "a")), t.TempDir()
+	path := layoutBelow(dir).nodeOptions()
+	line := `backup_dir: "` + filepath.Join(dir, "data", "backups") + "\"\n"
+	for i, want := range []bool{true, false} {
+		if err := join(t, mustInvite(t, c, "a"), dir); err != nil {
+			t.Fatal(err)
+		}
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		before, after, got := strings.Cut(string(text), line)
+		if got != want {
+			t.Errorf("join %d: the options have %q: got %t, want %t", i+1, line, got, want)
+		}
+		if err := os.WriteFile(path, []byte(before+after), 0o600); err != nil {
+			t.Fatal(err)
 		}
 	}
 }

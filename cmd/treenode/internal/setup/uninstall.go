@@ -79,11 +79,12 @@ func (d *departure) uninstall(ctx context.Context) error {
 			return err
 		}
 	}
-	initial := ""
+	backups := in.backupOption()
+	initial := []string{backups.key + ": " + backups.value}
 	if secrets := in.Invitation.Node; secrets != nil && secrets.QueueOrder != "" {
-		initial = "queue_order: " + secrets.QueueOrder
+		initial = append(initial, "queue_order: "+secrets.QueueOrder)
 	}
-	if err := errors.Join(removeBlock(in.nodeOptions(), initial), removeBlock(in.agentOptions(), "")); err != nil {
+	if err := errors.Join(removeBlock(in.nodeOptions(), initial...), removeBlock(in.agentOptions())); err != nil {
 		return err
 	}
 	paths := []string{in.agentFile(APICAFile), in.agentFile("token")}
@@ -140,8 +141,8 @@ func hasBlock(lines []string) bool {
 	return slices.ContainsFunc(lines, func(line string) bool { return isMarker(line, blockBegin) })
 }
 
-// removeBlock undoes mergeSettings. It also removes the line initial, and then a file that has nothing else.
-func removeBlock(path, initial string) error {
+// removeBlock undoes mergeSettings. It also removes the lines initial, and then a file that has nothing else.
+func removeBlock(path string, initial ...string) error {
 	lines, err := readOptions(path)
 	if err != nil || !hasBlock(lines) {
 		return err
@@ -154,7 +155,7 @@ func removeBlock(path, initial string) error {
 			inBlock = !isMarker(line, blockEnd)
 		case strings.HasPrefix(line, "#") && strings.TrimSpace(line[1:]) == packageDefault:
 			text.WriteString(line[1:] + "\n") // without it, the package's node would found a cluster by itself
-		case initial == "" || strings.TrimSpace(line) != initial:
+		case !slices.Contains(initial, strings.TrimSpace(line)):
 			text.WriteString(line + "\n")
 		}
 	}
