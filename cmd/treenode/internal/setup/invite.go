@@ -11,13 +11,9 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/client/login"
-	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/internal/confusable"
-	"github.com/treenode/treenode/internal/usertoken"
 	"github.com/treenode/treenode/transport/certs"
-	"github.com/treenode/treenode/transport/wire"
 )
 
 const (
@@ -59,12 +55,56 @@ func (c *Cluster) Invite(ctx context.Context, r InviteRequest) (*Invitation, err
 	if err := CheckName(r.Name); err != nil {
 		return nil, err
 	}
+	d, err := c.newDraft(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	switch classify(d.facts) {
+	case caseAwaitCluster:
+		return c.inviteOnceRunning(ctx, r)
+	case caseFound:
+		d.found()
+	case caseRenewOffline: // the draft has new certificates and the recorded token
+	case caseRenewNode, caseRenewAgent:
+		err = d.renew(ctx)
+	case caseReadmitNode:
+		err = d.readmit(ctx)
+	case caseAddNode, caseAdoptNode:
+		err = d.addNode(ctx)
+	case caseReplaceNode, caseAddAgent:
+		err = d.issueTokens(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	d.record()
+	return d.inv, nil
+}
+
+// draft is an invitation that is being made, and the changes that it will make to the record.
+type draft struct {
+	cluster *Cluster
+	request InviteRequest
+	facts   inviteFacts
+	inv     *Invitation
+	// endpoints are where tokens are requested.
+	endpoints []string
+	// clusterID is empty unless the cluster has listed its members.
+	clusterID string
+	// nodes and machine replace those of the record if the invitation succeeds.
+	nodes   []Node
+	machine Machine
+}
+
+// newDraft checks the request against the cluster's members, and returns an invitation that has new
+// certificates and the recorded token.
+func (c *Cluster) newDraft(ctx context.Context, r InviteRequest) (*draft, error) {
 	found, ms, err := c.learn(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 	c.answered, c.confirmed = found.exists(), ms.current
-	if other, found := confusable.Alike(r.Name, slices.Sorted(maps.Keys(c.Machines))); found && !r.waited {
+	if other, alike := confusable.Alike(r.Name, slices.Sorted(maps.Keys(c.Machines))); alike && !r.waited {
 		r.Warn(confusable.Describe("machine", r.Name, other))
 	}
 	nodes, err := c.nodesAfter(r, &ms)
@@ -72,67 +112,88 @@ func (c *Cluster) Invite(ctx context.Context, r InviteRequest) (*Invitation, err
 		return nil, err
 	}
 	m := c.Machines[r.Name]
-	before, wasNode := findNode(c.Nodes, r.Name)
 	node, isNode := findNode(nodes, r.Name)
-	added := isNode && !wasNode
-	if old, _ := findMember(ms.members, m.Replaces); added || old.Healthy || r.Replace != "" {
+	_, wasNode := findNode(c.Nodes, r.Name)
+	_, isMember := findMember(ms.members, r.Name)
+	facts := inviteFacts{
+		wasNode: wasNode, isNode: isNode, isMember: isMember, hasToken: m.AgentToken != "", replaces: r.Replace != "",
+		mayFound: len(c.Founding) > 0, answered: found.exists(), hasLeader: ms.current, waited: r.waited,
+	}
+	// An earlier --replace lasts until the node is added anew, or the node to be replaced is back.
+	if old, _ := findMember(ms.members, m.Replaces); facts.addsNode() || old.Healthy || facts.replaces {
 		m.Replaces = r.Replace
 	}
 	inv := &Invitation{
-		Name: r.Name, Issued: time.Now().UTC(), Nodes: withoutNode(nodes, m.Replaces), CA: c.CA(), AgentToken: cmp.Or(m.PendingToken, m.AgentToken),
+		Name: r.Name, Issued: time.Now().UTC(), Nodes: withoutNode(nodes, m.Replaces), CA: c.CA(),
+		AgentToken: cmp.Or(m.PendingToken, m.AgentToken), Unconfirmed: !ms.current,
 	}
 	if isNode {
 		if inv.Node, err = c.nodeSecrets(node); err != nil {
 			return nil, err
 		}
-		if !added && !found.exists() {
-			inv.Node.Founding = c.Founding
-		}
-	}
-	inv.Unconfirmed = !ms.current
-	switch lacksToken := added || m.AgentToken == ""; {
-	case lacksToken && wasNode && !found.exists(): // only its certificates are renewed
-	case lacksToken && !found.exists() && !r.waited:
-		return c.inviteOnceRunning(ctx, r)
-	case lacksToken:
-		if !found.exists() {
-			found.endpoints = Endpoints(c.Nodes)
-		}
-		err := c.issueTokens(ctx, r, inv, m.Replaces, found.endpoints)
-		// Only a leader issues tokens, and the cluster may have none until this node has new certificates.
-		if isNode && r.Replace == "" && !ms.current && isUnavailable(err) && ctx.Err() == nil {
-			inv.AgentToken, inv.Node.JoinToken = "", ""
-		} else if err != nil {
-			return nil, err
-		}
-	case found.exists():
-		ctx, cancel := context.WithTimeout(ctx, membersTimeout)
-		defer cancel()
-		if err := c.issueTokens(ctx, r, inv, m.Replaces, found.endpoints); err != nil && inv.AgentToken == "" {
-			return nil, err
-		} else if _, isMember := findMember(ms.members, r.Name); err != nil && isNode && ms.current && !isMember {
-			return nil, err // the node could not join without a token
-		} else if err != nil {
-			inv.Unconfirmed = true
-			r.Warn(fmt.Sprintf("cannot query the cluster (%s), so the agent's token is reused without checking it", cmp.Or(string(client.CodeOf(err)), err.Error())))
-		}
-	}
-	if added || isNode && inv.Node.JoinToken != "" && m.MemberOf == ms.clusterID {
-		c.Founding, m.MemberOf = nil, ""
-		c.cancelReplacement(r.Name) // that was an earlier node of this name
-	}
-	if wasNode && node != before {
-		m.MovedFrom = cmp.Or(m.MovedFrom, before.API())
-	}
-	if isNode {
 		inv.Node.PeerCRL = string(c.peerCRL)
+	}
+	endpoints := found.endpoints
+	if !found.exists() {
+		endpoints = Endpoints(c.Nodes)
+	}
+	return &draft{cluster: c, request: r, facts: facts, inv: inv, endpoints: endpoints, clusterID: ms.clusterID, nodes: nodes, machine: m}, nil
+}
+
+// found lets the node create the cluster with the other nodes.
+func (d *draft) found() { d.inv.Node.Founding = d.cluster.Founding }
+
+// renew checks the recorded token, and reuses it unchecked if the cluster has trouble.
+func (d *draft) renew(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, membersTimeout)
+	defer cancel()
+	err := d.issueTokens(ctx)
+	if err == nil || d.inv.AgentToken == "" {
+		return err
+	}
+	d.inv.Unconfirmed = true
+	d.request.Warn(fmt.Sprintf("cannot query the cluster (%s), so the agent's token is reused without checking it", cmp.Or(string(client.CodeOf(err)), err.Error())))
+	return nil
+}
+
+// readmit is like renew, but tolerates no error: the node could not join without a join token.
+func (d *draft) readmit(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, membersTimeout)
+	defer cancel()
+	return d.issueTokens(ctx)
+}
+
+// addNode issues a node's tokens, or leaves the invitation with certificates alone if there is no leader.
+// The node may be a member already, without whose new certificates the cluster can't elect one.
+func (d *draft) addNode(ctx context.Context) error {
+	err := d.issueTokens(ctx)
+	if d.facts.hasLeader || !isUnavailable(err) || ctx.Err() != nil {
+		return err
+	}
+	d.inv.AgentToken, d.inv.Node.JoinToken = "", ""
+	return nil
+}
+
+// record enters the finished invitation into the record.
+func (d *draft) record() {
+	c, inv, m := d.cluster, d.inv, d.machine
+	if inv.Node != nil {
+		wasRemoved := inv.Node.JoinToken != "" && m.MemberOf == d.clusterID
+		if d.facts.addsNode() || wasRemoved {
+			c.Founding, m.MemberOf = nil, ""
+			c.cancelReplacement(inv.Name) // that was an earlier node of this name
+		}
+		before, _ := findNode(c.Nodes, inv.Name)
+		if d.facts.wasNode && !slices.Contains(d.nodes, before) {
+			m.MovedFrom = cmp.Or(m.MovedFrom, before.API())
+		}
 		m.PeerCerts = append(slices.DeleteFunc(m.PeerCerts, isExpired), inv.Node.PeerCert)
 	}
-	if m.Invited = inv.Issued; inv.AgentToken != "" {
+	m.Invited = inv.Issued
+	if inv.AgentToken != "" {
 		m.AgentToken, m.PendingToken = inv.AgentToken, ""
 	}
-	c.Nodes, c.Machines[r.Name] = nodes, m
-	return inv, nil
+	c.Nodes, c.Machines[inv.Name] = d.nodes, m
 }
 
 // isUnavailable reports whether the cluster has neither applied nor rejected a request.
@@ -206,146 +267,6 @@ func (c *Cluster) nodesAfter(r InviteRequest, ms *membership) ([]Node, error) {
 	}
 	nodes := withNode(c.Nodes, *r.Node)
 	return nodes, checkNodes(nodes)
-}
-
-// issueTokens asks the cluster for the tokens that the machine lacks: a join token if it
-// is to be a node and is not a member, and an agent token if it has no valid one.
-func (c *Cluster) issueTokens(ctx context.Context, r InviteRequest, inv *Invitation, replaces string, endpoints []string) error {
-	admin, err := r.Connect(endpoints)
-	if err != nil {
-		return err
-	}
-	defer admin.Close()
-	if inv.Node != nil {
-		status, err := admin.Members(ctx)
-		if err != nil {
-			return err
-		}
-		if _, isMember := findMember(status.Members, inv.Name); !isMember {
-			made, err := admin.MakeJoinToken(ctx, inv.Name, JoinTokenLifetime)
-			if err != nil {
-				return err
-			}
-			inv.Node.JoinToken, inv.Node.Founding = made.Token, nil
-			if _, remains := findMember(status.Members, replaces); remains {
-				inv.Node.Replaces = replaces
-			}
-		}
-	}
-	return c.ensureAgentToken(ctx, r, inv, admin, endpoints)
-}
-
-// ensureAgentToken gives the invitation a token that the cluster accepts. After an error, the
-// invitation has no token that the cluster is known to reject.
-func (c *Cluster) ensureAgentToken(ctx context.Context, r InviteRequest, inv *Invitation, admin *client.Client, endpoints []string) error {
-	m := c.Machines[inv.Name]
-	for _, inv.AgentToken = range []string{m.PendingToken, m.AgentToken} {
-		if inv.AgentToken == "" {
-			continue
-		}
-		if err := checkAgentToken(ctx, inv, endpoints); client.CodeOf(err) != wire.CodeUnauthenticated {
-			return err
-		}
-	}
-	inv.AgentToken = ""
-	users, err := admin.Users(ctx)
-	if err != nil {
-		return err
-	}
-	// Another copy of the directory has invited the machine, whose agent must keep working.
-	name, err := furtherTokenName(ctx, inv, admin, users)
-	if err != nil {
-		return err
-	}
-	var token string
-	if name != "" {
-		token, err = admin.IssueToken(ctx, usertoken.AgentName(inv.Name), name)
-	} else if token, err = admin.IssueAgentToken(ctx, inv.Name); err == nil {
-		c.warnAboutAgents(r, users)
-	}
-	if err == nil {
-		inv.AgentToken = token
-	} else if token != "" {
-		m.PendingToken = token
-		c.Machines[inv.Name] = m
-	}
-	return err
-}
-
-// maxFurtherTokens limits the tokens that an agent has besides its default one.
-const maxFurtherTokens = 4
-
-// furtherTokenName returns the name for another token of an agent that join has installed, and otherwise "".
-// If all names are taken, it returns that of the oldest token.
-func furtherTokenName(ctx context.Context, inv *Invitation, admin *client.Client, users []client.User) (string, error) {
-	i := slices.IndexFunc(users, func(u client.User) bool { return u.Host == inv.Name })
-	if i < 0 {
-		return "", nil
-	}
-	host, err := admin.Provider(ctx, inv.Name)
-	if client.CodeOf(err) == wire.CodeProviderNotFound {
-		return "", nil
-	} else if err != nil {
-		return "", err
-	}
-	joined, err := new(hardware.Machine).Providers(inv.hostOptions())
-	if err != nil || joined[0].UUID != host.UUID {
-		return "", err
-	}
-	var oldest wire.UserToken
-	for n := range maxFurtherTokens {
-		name := fmt.Sprintf("invite-%d", n+1)
-		at := slices.IndexFunc(users[i].Tokens, func(t wire.UserToken) bool { return t.Name == name })
-		if at < 0 {
-			return name, nil
-		}
-		if t := users[i].Tokens[at]; n == 0 || t.IssuedAt.Before(oldest.IssuedAt) {
-			oldest = t
-		}
-	}
-	return oldest.Name, nil
-}
-
-// warnAboutAgents warns about the agents that got their tokens in another way. users are the
-// cluster's from before the invited machine got its new token.
-func (c *Cluster) warnAboutAgents(r InviteRequest, users []client.User) {
-	var hosts []string
-	for i := range users {
-		u := &users[i]
-		if _, invited := c.Machines[u.Host]; !invited {
-			hosts = append(hosts, u.Host)
-		}
-		for _, t := range u.Tokens {
-			switch {
-			case u.Host != r.Name:
-			case t.Name == client.DefaultTokenName:
-				r.Warn(fmt.Sprintf("this replaces the token of %s: an agent that has the old one stops working until its machine joins again", u.Name))
-			default:
-				r.Warn(fmt.Sprintf("the token %s of %s stays valid; to remove it: treenode user remove %[2]s --token-name %[1]s", t.Name, u.Name))
-			}
-		}
-	}
-	if other, found := confusable.Alike(r.Name, hosts); found {
-		r.Warn(confusable.Describe("machine", r.Name, other))
-	}
-}
-
-// checkAgentToken returns nil if the cluster at endpoints accepts the invitation's token.
-func checkAgentToken(ctx context.Context, inv *Invitation, endpoints []string) error {
-	l := inv.agentLogin()
-	l.Endpoints = endpoints
-	return checkLogin(ctx, l)
-}
-
-// checkLogin returns nil if the login's cluster accepts its token.
-func checkLogin(ctx context.Context, l login.Login) error {
-	c, err := l.NewClient()
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	_, err = c.WhoAmI(ctx)
-	return Brief(err)
 }
 
 // nodeSecrets issues a node's certificates.

@@ -1,0 +1,155 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/client/login"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
+	"github.com/treenode/treenode/internal/confusable"
+	"github.com/treenode/treenode/internal/usertoken"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// issueTokens asks the cluster for the tokens that the machine lacks: a join token if it
+// is to be a node and is not a member, and an agent token if it has no valid one.
+func (d *draft) issueTokens(ctx context.Context) error {
+	inv, replaces := d.inv, d.machine.Replaces
+	admin, err := d.request.Connect(d.endpoints)
+	if err != nil {
+		return err
+	}
+	defer admin.Close()
+	if inv.Node != nil {
+		status, err := admin.Members(ctx)
+		if err != nil {
+			return err
+		}
+		if _, isMember := findMember(status.Members, inv.Name); !isMember {
+			made, err := admin.MakeJoinToken(ctx, inv.Name, JoinTokenLifetime)
+			if err != nil {
+				return err
+			}
+			inv.Node.JoinToken = made.Token
+			if _, remains := findMember(status.Members, replaces); remains {
+				inv.Node.Replaces = replaces
+			}
+		}
+	}
+	return d.cluster.ensureAgentToken(ctx, d.request, inv, admin, d.endpoints)
+}
+
+// ensureAgentToken gives the invitation a token that the cluster accepts. After an error, the
+// invitation has no token that the cluster is known to reject.
+func (c *Cluster) ensureAgentToken(ctx context.Context, r InviteRequest, inv *Invitation, admin *client.Client, endpoints []string) error {
+	m := c.Machines[inv.Name]
+	for _, inv.AgentToken = range []string{m.PendingToken, m.AgentToken} {
+		if inv.AgentToken == "" {
+			continue
+		}
+		if err := checkAgentToken(ctx, inv, endpoints); client.CodeOf(err) != wire.CodeUnauthenticated {
+			return err
+		}
+	}
+	inv.AgentToken = ""
+	users, err := admin.Users(ctx)
+	if err != nil {
+		return err
+	}
+	// Another copy of the directory has invited the machine, whose agent must keep working.
+	name, err := furtherTokenName(ctx, inv, admin, users)
+	if err != nil {
+		return err
+	}
+	var token string
+	if name != "" {
+		token, err = admin.IssueToken(ctx, usertoken.AgentName(inv.Name), name)
+	} else if token, err = admin.IssueAgentToken(ctx, inv.Name); err == nil {
+		c.warnAboutAgents(r, users)
+	}
+	if err == nil {
+		inv.AgentToken = token
+	} else if token != "" {
+		m.PendingToken = token
+		c.Machines[inv.Name] = m
+	}
+	return err
+}
+
+// maxFurtherTokens limits the tokens that an agent has besides its default one.
+const maxFurtherTokens = 4
+
+// furtherTokenName returns the name for another token of an agent that join has installed, and otherwise "".
+// If all names are taken, it returns that of the oldest token.
+func furtherTokenName(ctx context.Context, inv *Invitation, admin *client.Client, users []client.User) (string, error) {
+	i := slices.IndexFunc(users, func(u client.User) bool { return u.Host == inv.Name })
+	if i < 0 {
+		return "", nil
+	}
+	host, err := admin.Provider(ctx, inv.Name)
+	if client.CodeOf(err) == wire.CodeProviderNotFound {
+		return "", nil
+	} else if err != nil {
+		return "", err
+	}
+	joined, err := new(hardware.Machine).Providers(inv.hostOptions())
+	if err != nil || joined[0].UUID != host.UUID {
+		return "", err
+	}
+	var oldest wire.UserToken
+	for n := range maxFurtherTokens {
+		name := fmt.Sprintf("invite-%d", n+1)
+		at := slices.IndexFunc(users[i].Tokens, func(t wire.UserToken) bool { return t.Name == name })
+		if at < 0 {
+			return name, nil
+		}
+		if t := users[i].Tokens[at]; n == 0 || t.IssuedAt.Before(oldest.IssuedAt) {
+			oldest = t
+		}
+	}
+	return oldest.Name, nil
+}
+
+// warnAboutAgents warns about the agents that got their tokens in another way. users are the
+// cluster's from before the invited machine got its new token.
+func (c *Cluster) warnAboutAgents(r InviteRequest, users []client.User) {
+	var hosts []string
+	for i := range users {
+		u := &users[i]
+		if _, invited := c.Machines[u.Host]; !invited {
+			hosts = append(hosts, u.Host)
+		}
+		for _, t := range u.Tokens {
+			switch {
+			case u.Host != r.Name:
+			case t.Name == client.DefaultTokenName:
+				r.Warn(fmt.Sprintf("this replaces the token of %s: an agent that has the old one stops working until its machine joins again", u.Name))
+			default:
+				r.Warn(fmt.Sprintf("the token %s of %s stays valid; to remove it: treenode user remove %[2]s --token-name %[1]s", t.Name, u.Name))
+			}
+		}
+	}
+	if other, found := confusable.Alike(r.Name, hosts); found {
+		r.Warn(confusable.Describe("machine", r.Name, other))
+	}
+}
+
+// checkAgentToken returns nil if the cluster at endpoints accepts the invitation's token.
+func checkAgentToken(ctx context.Context, inv *Invitation, endpoints []string) error {
+	l := inv.agentLogin()
+	l.Endpoints = endpoints
+	return checkLogin(ctx, l)
+}
+
+// checkLogin returns nil if the login's cluster accepts its token.
+func checkLogin(ctx context.Context, l login.Login) error {
+	c, err := l.NewClient()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	_, err = c.WhoAmI(ctx)
+	return Brief(err)
+}
