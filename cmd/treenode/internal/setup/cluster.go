@@ -59,11 +59,11 @@ type Cluster struct {
 
 	dir           string
 	peerCA, apiCA certs.Pair
-	peerCRL       []byte   // nil until a certificate is revoked
-	adminToken    string   // known only after NewCluster
-	answered      bool     // see Answered
-	confirmed     bool     // a leader has listed the members
-	opened        []string // the nodes' endpoints as OpenCluster found them
+	peerCRL       []byte    // nil until a certificate is revoked
+	adminToken    string    // known only after NewCluster
+	found         discovery // see Answered
+	confirmed     bool      // a leader has listed the members
+	opened        []string  // the nodes' endpoints as OpenCluster found them
 	lock          *os.File
 }
 
@@ -77,6 +77,8 @@ type Machine struct {
 	PendingToken string `json:"pending_token,omitempty"`
 	// Invited is the time of the latest invitation, or zero.
 	Invited time.Time `json:"invited,omitzero"`
+	// AgentOnly is set if the latest invitation was not for a node. Earlier versions did not record it.
+	AgentOnly bool `json:"agent_only,omitempty"`
 	// Replaces is the lost node whose place this one takes, until it has done so.
 	Replaces string `json:"replaces,omitempty"`
 	// MemberOf is the ID of the cluster that last listed the node as a member. A restored cluster has

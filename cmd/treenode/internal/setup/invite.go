@@ -103,7 +103,6 @@ func (c *Cluster) newDraft(ctx context.Context, r InviteRequest) (*draft, error)
 	if err != nil {
 		return nil, err
 	}
-	c.answered, c.confirmed = found.exists(), ms.current
 	if other, alike := confusable.Alike(r.Name, slices.Sorted(maps.Keys(c.Machines))); alike && !r.waited {
 		r.Warn(confusable.Describe("machine", r.Name, other))
 	}
@@ -189,7 +188,7 @@ func (d *draft) record() {
 		}
 		m.PeerCerts = append(slices.DeleteFunc(m.PeerCerts, isExpired), inv.Node.PeerCert)
 	}
-	m.Invited = inv.Issued
+	m.Invited, m.AgentOnly = inv.Issued, inv.Node == nil
 	if inv.AgentToken != "" {
 		m.AgentToken, m.PendingToken = inv.AgentToken, ""
 	}
@@ -218,7 +217,7 @@ func (c *Cluster) inviteOnceRunning(ctx context.Context, r InviteRequest) (*Invi
 }
 
 // Answered reports whether a node of the cluster responded to the latest Invite.
-func (c *Cluster) Answered() bool { return c.answered }
+func (c *Cluster) Answered() bool { return c.found.exists() }
 
 // cancelReplacement keeps the certificates of the named node from being revoked by a successor.
 func (c *Cluster) cancelReplacement(old string) {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/login"
-	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/internal/confusable"
 	"github.com/treenode/treenode/internal/usertoken"
 	"github.com/treenode/treenode/transport/wire"
@@ -88,14 +87,7 @@ func furtherTokenName(ctx context.Context, inv *Invitation, admin *client.Client
 	if i < 0 {
 		return "", nil
 	}
-	host, err := admin.Provider(ctx, inv.Name)
-	if client.CodeOf(err) == wire.CodeProviderNotFound {
-		return "", nil
-	} else if err != nil {
-		return "", err
-	}
-	joined, err := new(hardware.Machine).Providers(inv.hostOptions())
-	if err != nil || joined[0].UUID != host.UUID {
+	if joined, err := hasJoined(ctx, admin, inv.CA, inv.Name); !joined {
 		return "", err
 	}
 	var oldest wire.UserToken

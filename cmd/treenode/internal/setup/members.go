@@ -54,7 +54,9 @@ func (c *Cluster) learn(ctx context.Context, r InviteRequest) (d discovery, ms m
 	endpoints := slices.Concat(Endpoints(c.Nodes), r.Endpoints)
 	first, firstErr := c.readAdminLogin()
 	endpoints = slices.Compact(slices.Sorted(slices.Values(append(endpoints, first.Endpoints...))))
-	if d, err = discover(ctx, c.CA(), endpoints, http.ProxyFromEnvironment); err != nil || !d.exists() {
+	d, err = discover(ctx, c.CA(), endpoints, http.ProxyFromEnvironment)
+	c.found, c.confirmed = d, false
+	if err != nil || !d.exists() {
 		return d, ms, err
 	}
 	ms, err = readMembership(ctx, func() (*client.Client, error) { return r.Connect(d.endpoints) })
@@ -73,6 +75,7 @@ func (c *Cluster) learn(ctx context.Context, r InviteRequest) (d discovery, ms m
 	if !ms.current {
 		return d, ms, nil
 	}
+	c.confirmed = true
 	if err := c.finishReplacements(r, &ms); err != nil {
 		return d, ms, err
 	}

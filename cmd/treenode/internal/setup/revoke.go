@@ -31,7 +31,6 @@ func (c *Cluster) Revoke(ctx context.Context, r InviteRequest) (wasNode bool, er
 	if err != nil {
 		return false, err
 	}
-	c.answered, c.confirmed = found.exists(), ms.current
 	m, known := c.Machines[r.Name]
 	_, isNode := findNode(c.Nodes, r.Name)
 	_, isMember := findMember(ms.members, r.Name)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -150,7 +149,7 @@ func (o *inviteOptions) invite(cmd *cobra.Command, c *setup.Cluster, req setup.I
 	}
 	dropped := slices.ContainsFunc(before, func(n setup.Node) bool { return !slices.Contains(c.Nodes, n) })
 	if dropped || inv.AgentToken != "" && req.Node != nil && !slices.Contains(before, *req.Node) {
-		others := slices.DeleteFunc(joinedMachines(c), func(other string) bool { return other == name || other == o.replace })
+		others := slices.DeleteFunc(c.JoinedMachines(cmd.Context(), req), func(other string) bool { return other == name || other == o.replace })
 		lead := "Once " + name + " has joined, give the other machines the new list of nodes:"
 		if inv.Founds() {
 			lead = "The cluster forms only after the nodes that have already joined get the new list of nodes too:"
@@ -187,8 +186,10 @@ func (o *inviteOptions) runRevoke(cmd *cobra.Command, c *setup.Cluster, req setu
 	render.Linef(stderr, "Revoked %s: the cluster no longer accepts it as a node or as an agent. Its provider still exists. To remove the provider:\n"+
 		"  treenode provider remove %[1]s --subtree", req.Name)
 	if wasNode {
-		o.adviseInvitations(stderr, "Now give the other machines the new list of nodes and revoked certificates:", joinedMachines(c), c.Nodes)
+		o.adviseInvitations(stderr, "Now give the other machines the new list of nodes and revoked certificates:", c.JoinedMachines(cmd.Context(), req), c.Nodes)
 	}
+	render.Linef(stderr, "If %s was stolen, so were the logins in its home directories. For each person who logged in there, run: "+
+		"treenode user add NAME --new-token", req.Name)
 	return updateLogins(cmd, c, before)
 }
 
@@ -255,22 +256,6 @@ func inviteCommands(names []string, flags string) string {
 		fmt.Fprintf(&b, "\n  treenode invite %s%s | ssh %[1]s sudo treenode join", name, flags)
 	}
 	return b.String()
-}
-
-// joinedMachines returns the machines that are members or have a valid invitation, nodes first.
-func joinedMachines(c *setup.Cluster) (names []string) {
-	for _, n := range c.Nodes {
-		if m := c.Machines[n.Name]; m.MemberOf != "" || !m.Invited.IsZero() {
-			names = append(names, n.Name)
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(c.Machines)) {
-		// A former node may be lost, or belong to somebody else by now.
-		if m := c.Machines[name]; !m.Invited.IsZero() && len(m.PeerCerts) == 0 && !slices.Contains(names, name) {
-			names = append(names, name)
-		}
-	}
-	return names
 }
 
 func otherNodes(inv *setup.Invitation) (names []string) {
