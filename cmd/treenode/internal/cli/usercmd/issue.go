@@ -104,7 +104,8 @@ func checkReplacement(o addOptions, user *client.User) error {
 	case exists == o.newToken:
 		return nil
 	case exists:
-		return fmt.Errorf("user %s already exists and has the token %q; to replace it, add --new-token", name, o.TokenName)
+		return fmt.Errorf("user %s already exists and has the token %q. For a further login, such as on another machine, add --token-name %s\n"+
+			"To replace the token, which ends the logins that have it, add --new-token", name, o.TokenName, unusedTokenName(tokens))
 	case user == nil:
 		return cmdutil.Usagef("--new-token: there is no user %s; omit --new-token to add the user", name)
 	case len(tokens) == 0:
@@ -112,6 +113,15 @@ func checkReplacement(o addOptions, user *client.User) error {
 	}
 	return cmdutil.Usagef("--new-token: %s has no token named %q, so nothing would be replaced. Their tokens are: %s\n"+
 		"Choose one with --token-name, or leave out --new-token to add another", name, o.TokenName, strings.Join(tokens, ", "))
+}
+
+// unusedTokenName returns a name that none of a user's tokens has.
+func unusedTokenName(tokens []string) string {
+	for n := 2; ; n++ {
+		if name := fmt.Sprintf("login-%d", n); !slices.Contains(tokens, name) {
+			return name
+		}
+	}
 }
 
 func findUser(users []client.User, name string) *client.User {
