@@ -244,6 +244,19 @@ func TestCorrectedAddressOfAFounder(t *testing.T) {
 	l.wantVoters("a", "b")
 }
 
+func TestInitReplacesABrokenFounder(t *testing.T) {
+	l := newInitLab(t)
+	initWith := func(name string, n int) string {
+		return fmt.Sprintf("treenode init --admin ops --node %s=%s --node a=%s", name, l.address(n), l.address(1))
+	}
+	l.must("ops", initWith("broken", 2)+"; treenode invite broken >/dev/null", "")
+	l.invite("ops", "treenode invite a", "a", "is waiting for the other")
+	l.follow("ops", l.must("ops", initWith("b", 3), "broken is no longer a node"), "invite")
+	l.wantVoters("a", "b")
+	l.must("ops", "treenode provider show b --token-file b/join/agent/token", "")
+	l.must("ops", "! "+initWith("c", 4), "To add that node")
+}
+
 func TestLoginsToTwoClusters(t *testing.T) {
 	l := newInitLab(t)
 	for i, name := range []string{"one", "two"} {

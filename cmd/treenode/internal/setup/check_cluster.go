@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -15,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/treenode/treenode/cluster/datadir"
+	"github.com/treenode/treenode/internal/founding"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/certs"
 )
@@ -23,8 +25,13 @@ import (
 // with one that founds no second cluster and undoes no revocation, or returns an error.
 func (in *Installation) fitToCluster(ctx context.Context) (err error) {
 	inv, old := *in.Invitation, in.previous
+	id, _ := datadir.ReadAny(in.Data) // checkData has accepted it
+	isMember := id.ClusterID != "" && (id.PledgedTo == "" || id.Logged)
+	// Until the cluster is founded, "treenode init" may correct the founders.
+	stillFounding := old != nil && old.Founds() && inv.Founds() && !isMember
+	in.foundersChanged = stillFounding && !bytes.Equal(founding.Marshal(old.Node.Founding), founding.Marshal(inv.Node.Founding))
 	known := inv.Nodes
-	if old != nil {
+	if old != nil && !stillFounding {
 		for _, n := range old.Nodes {
 			if _, found := findNode(known, n.Name); !found && checkNodes(withNode(known, n)) == nil {
 				known = withNode(known, n)
@@ -53,8 +60,6 @@ func (in *Installation) fitToCluster(ctx context.Context) (err error) {
 	if old != nil && old.Node != nil {
 		inv.Node.PeerCRL = mergeCRLs(inv.Node.PeerCRL, old.Node.PeerCRL)
 	}
-	id, _ := datadir.ReadAny(in.Data) // checkData has accepted it
-	isMember := id.ClusterID != "" && (id.PledgedTo == "" || id.Logged)
 	switch {
 	case inv.Node.JoinToken != "":
 		return in.checkRemoved(ctx, id)
@@ -172,10 +177,11 @@ func (in *Installation) checkRemoved(ctx context.Context, id datadir.Identity) e
 	defer web.CloseIdleConnections()
 	others := withoutNode(inv.Nodes, inv.Name)
 	i := slices.IndexFunc(others, func(n Node) bool { return slices.Contains(in.cluster.endpoints, n.API()) && probe(ctx, web, n) == nil })
-	switch {
-	case i < 0: // only a cluster that works can replace the data
+	if i < 0 { // only a cluster that works can replace the data
 		return nil
-	case clusterAt(ctx, web, others[i].API()) != id.ClusterID:
+	}
+	switch running, _ := clusterAt(ctx, web, others[i].API()); {
+	case running != id.ClusterID:
 		return fmt.Errorf("%s holds the data of %s from before the cluster was restored. Stop the node, run the following command, and join again:\n  mv %[1]s %[1]s.old", in.Data, inv.Name)
 	case probe(ctx, web, inv.Self()) == nil: // it has joined since it was invited
 		return nil

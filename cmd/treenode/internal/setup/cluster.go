@@ -102,13 +102,8 @@ func NewCluster(admin string, nodes []Node) (c *Cluster, err error) {
 	if err := checkNodes(nodes); err != nil {
 		return nil, err
 	}
-	c = &Cluster{Admin: admin, Nodes: nodes, Machines: map[string]Machine{}, QueueOrder: wire.OrderFair, adminToken: usertoken.New()}
-	c.Founding = []founding.Credential{founding.Admin(admin, c.adminToken)}
-	for _, n := range nodes {
-		token := usertoken.New()
-		c.Machines[n.Name] = Machine{AgentToken: token}
-		c.Founding = append(c.Founding, founding.Agent(n.Name, token))
-	}
+	c = &Cluster{Machines: map[string]Machine{}, QueueOrder: wire.OrderFair, adminToken: usertoken.New()}
+	c.setFounders(founding.Admin(admin, c.adminToken), nodes)
 	// A unique name makes another cluster's certificate fail as "unknown authority".
 	name, until := "treenode "+strings.ToLower(rand.Text()[:8]), time.Now().Add(caLifetime)
 	if c.peerCA, err = certs.NewAuthority(name+" peers", until); err != nil {

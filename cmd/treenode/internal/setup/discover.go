@@ -20,6 +20,8 @@ type discovery struct {
 	clusterID string
 	// endpoints are those of the nodes that belong to a cluster.
 	endpoints []string
+	// waiting is set if a node responds that belongs to no cluster.
+	waiting bool
 }
 
 func (d discovery) exists() bool { return d.clusterID != "" }
@@ -39,31 +41,33 @@ func discover(ctx context.Context, ca string, endpoints []string, proxy func(*ht
 	}
 	web := &http.Client{Timeout: optionalCallTimeout, Transport: &http.Transport{TLSClientConfig: config, Proxy: proxy}}
 	defer web.CloseIdleConnections()
-	ids := make([]string, len(endpoints))
+	ids, responded := make([]string, len(endpoints)), make([]bool, len(endpoints))
 	var wg sync.WaitGroup
 	for i, e := range endpoints {
-		wg.Go(func() { ids[i] = clusterAt(ctx, web, e) })
+		wg.Go(func() { ids[i], responded[i] = clusterAt(ctx, web, e) })
 	}
 	wg.Wait()
 	for i, id := range ids {
 		if id != "" {
 			d.clusterID, d.endpoints = id, append(d.endpoints, endpoints[i])
+		} else if responded[i] {
+			d.waiting = true
 		}
 	}
 	return d, nil
 }
 
-// clusterAt returns the ID of the cluster at an endpoint, or "" if none responds there.
-func clusterAt(ctx context.Context, web *http.Client, endpoint string) string {
+// clusterAt returns the ID of the cluster at an endpoint, or "" if no node there belongs to one.
+func clusterAt(ctx context.Context, web *http.Client, endpoint string) (id string, responded bool) {
 	base := "https://" + strings.TrimRight(strings.TrimPrefix(endpoint, "https://"), "/")
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, base+publicPath, http.NoBody)
 	if err != nil {
-		return ""
+		return "", false
 	}
 	resp, err := web.Do(req)
 	if err != nil {
-		return ""
+		return "", false
 	}
 	defer resp.Body.Close() //nolint:errcheck // only read
-	return resp.Header.Get(wire.HeaderCluster)
+	return resp.Header.Get(wire.HeaderCluster), true
 }

@@ -35,6 +35,8 @@ type Installation struct {
 	cluster  discovery   // what Check has found at the nodes
 	// removedData is the instance ID of data from before the node was removed, or "".
 	removedData string
+	// foundersChanged is set if a waiting node must restart, because it reads its founding file only once.
+	foundersChanged bool
 	// The files to write. The last one in each list is the service's configuration file.
 	nodeFiles, agentFiles []file
 }
@@ -89,7 +91,7 @@ func (in *Installation) Install(ctx context.Context) (err error) {
 	if err := in.makeNodeDirs(&changes); err != nil {
 		return err
 	}
-	restart := false
+	restart := in.foundersChanged
 	for _, files := range [][]file{in.nodeFiles, in.agentFiles} {
 		changed, err := writeFiles(&changes, files, noGroup)
 		if err != nil {

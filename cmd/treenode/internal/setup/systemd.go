@@ -61,7 +61,7 @@ func (in *Installation) installServices(ctx context.Context, changes *undoLog) (
 		if err != nil {
 			return err
 		}
-		if err := d.start(ctx, s, changed); err != nil {
+		if err := d.start(ctx, s, changed || in.foundersChanged); err != nil {
 			return err
 		}
 	}

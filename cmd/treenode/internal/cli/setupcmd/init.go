@@ -5,11 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"path/filepath"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -37,7 +33,8 @@ func NewInit() *cobra.Command {
 			"for the API, or the port of its address, and the next port for the other nodes. TLS, authentication and the\n" +
 			"audit are on.\n\n" +
 			"Without --node, this machine becomes the only node and joins at once, which needs root.\n\n" +
-			"If the cluster exists, init changes nothing and describes it.",
+			"To correct a name or an address, repeat the command with all nodes. Once they have started the cluster, init\n" +
+			"changes nothing and describes it.",
 		Example: "  treenode init --node gpu-1=10.0.0.1 --node gpu-2=10.0.0.2 --node gpu-3=10.0.0.3\n" +
 			"  sudo treenode init    # a single server",
 		Args: cobra.NoArgs,
@@ -61,6 +58,9 @@ func (o *initOptions) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	if o.admin != "" && setup.CheckName(o.admin) != nil {
+		return cmdutil.Usagef("--admin: %q must be 1 to 64 letters, digits, dots, dashes and underscores", o.admin)
+	}
 	invoker, err := setup.FindInvoker(cmd.Context())
 	if err != nil {
 		return err
@@ -72,7 +72,7 @@ func (o *initOptions) run(cmd *cobra.Command) error {
 	}
 	var exists bool
 	err = invoker.Do(func() (err error) {
-		exists, err = o.describeExisting(cmd.OutOrStdout(), nodes, cmd.Flags().Changed("ca-dir"))
+		exists, err = o.handleExisting(cmd, nodes)
 		return err
 	})
 	if exists || err != nil {
@@ -81,9 +81,6 @@ func (o *initOptions) run(cmd *cobra.Command) error {
 	admin := cmp.Or(o.admin, invoker.Name)
 	if o.admin == "" && (admin == "root" || setup.CheckName(admin) != nil) {
 		admin = "admin"
-	}
-	if setup.CheckName(admin) != nil {
-		return cmdutil.Usagef("--admin: %q must be 1 to 64 letters, digits, dots, dashes and underscores", admin)
 	}
 	if len(nodes) == 0 {
 		return o.initSingle(cmd, invoker, admin)
@@ -103,16 +100,17 @@ func (o *initOptions) run(cmd *cobra.Command) error {
 	}
 	render.Linef(out, "\nNext, run these commands to let each node join. Other machines join in the same way afterwards:")
 	for _, n := range nodes {
-		render.Linef(out, "  %s", o.inviteCommand(cmd, n.Name)+" | ssh "+n.Name+" sudo treenode join")
+		render.Linef(out, "  treenode invite %s%s | ssh %[1]s sudo treenode join", n.Name, o.inviteFlags(cmd))
 	}
 	return nil
 }
 
-func (o *initOptions) inviteCommand(cmd *cobra.Command, name string) string {
+// inviteFlags returns the flags that the advised invite commands need, after a space.
+func (o *initOptions) inviteFlags(cmd *cobra.Command) string {
 	if cmd.Flags().Changed("ca-dir") {
-		return "treenode invite " + name + " --ca-dir " + render.ShellQuote(o.caDir)
+		return " --ca-dir " + render.ShellQuote(o.caDir)
 	}
-	return "treenode invite " + name
+	return ""
 }
 
 func (o *initOptions) parseNodes(cmd *cobra.Command) (nodes []setup.Node, err error) {
@@ -189,56 +187,6 @@ func (o *initOptions) initSingle(cmd *cobra.Command, invoker setup.Invoker, admi
 	render.Linef(out, "The cluster's CA keys are in %s. Anyone who can read them controls the cluster, so move that\n"+
 		"directory to your own computer. It is needed only there, for \"treenode invite NAME --ca-dir DIR\".", o.caDir)
 	return o.machine.finish(cmd, in)
-}
-
-// describeExisting prints the cluster that the CA directory belongs to, if any. Otherwise it returns
-// an error if a login is stored and the directory was not named: the keys may only have been moved.
-func (o *initOptions) describeExisting(out io.Writer, wanted []setup.Node, dirGiven bool) (exists bool, err error) {
-	stored, loginErr := login.Load()
-	c, err := setup.OpenCluster(o.caDir)
-	switch {
-	case errors.Is(err, setup.ErrNoCluster) && (errors.Is(loginErr, login.ErrNotLoggedIn) || loginErr == nil && dirGiven):
-		return false, nil
-	case errors.Is(err, setup.ErrNoCluster) && loginErr == nil:
-		return false, cmdutil.Usagef("you are already logged in as %v, but that cluster's CA keys are not in %s. Nothing was changed.\n"+
-			"To create another cluster, repeat the command with --ca-dir %s. Your current login will be kept", stored, o.caDir, render.ShellQuote(o.caDir))
-	case errors.Is(err, setup.ErrNoCluster):
-		return false, loginErr
-	case err != nil:
-		return false, err
-	}
-	defer c.Close()
-	render.Linef(out, "The cluster in %s exists already. Nothing was changed.\n", o.caDir)
-	if err := render.Table(out, []string{"machine", "node at", "invited"}, machineRows(c)); err != nil {
-		return true, err
-	}
-	if loginErr != nil || stored.CA != c.CA() {
-		render.Linef(out, "\nTo log in as %s: treenode login < %s", c.Admin, render.ShellQuote(filepath.Join(o.caDir, setup.AdminLoginFile)))
-	}
-	for _, n := range wanted {
-		if !slices.Contains(c.Nodes, n) {
-			return true, cmdutil.Usagef("the existing cluster has no node %s at %s. To add that node or change its address: treenode invite %s --node %s", n.Name, n.API(), n.Name, n.API())
-		}
-	}
-	if o.machine.foreground {
-		return true, cmdutil.Usagef("init --foreground cannot restart an existing cluster. To start this machine again, run: treenode invite %s | treenode join --dir %s --foreground", c.Nodes[0].Name, render.ShellQuote(o.machine.dir))
-	}
-	return true, nil
-}
-
-func machineRows(c *setup.Cluster) (rows [][]string) {
-	for name, m := range c.Machines {
-		row := []string{name, "-", "not yet"}
-		if i := slices.IndexFunc(c.Nodes, func(n setup.Node) bool { return n.Name == name }); i >= 0 {
-			row[1] = c.Nodes[i].API()
-		}
-		if !m.Invited.IsZero() {
-			row[2] = m.Invited.Format(time.DateOnly)
-		}
-		rows = append(rows, row)
-	}
-	slices.SortFunc(rows, slices.Compare)
-	return rows
 }
 
 // readUntilDone returns the result of read, or the error of ctx if that ends first. The

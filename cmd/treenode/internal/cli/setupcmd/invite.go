@@ -237,7 +237,7 @@ func (o *inviteOptions) explain(err error, name string, nodes []setup.Node, answ
 	for _, n := range nodes {
 		names = append(names, n.Name)
 	}
-	return fmt.Errorf("%s can be invited only while the cluster runs: %w\nIn a new cluster, let %s join first. If their certificates have expired, invite them first", name, err, strings.Join(names, ", "))
+	return fmt.Errorf("%s can be invited only while the cluster runs: %w\nIn a new cluster, let %s join first; if that list is wrong, repeat \"treenode init\" with the right nodes. If their certificates have expired, invite them first", name, err, strings.Join(names, ", "))
 }
 
 // adviseInvitations prints how machines and users learn a changed list of nodes.

@@ -1,0 +1,89 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+
+	"github.com/treenode/treenode/internal/founding"
+	"github.com/treenode/treenode/internal/usertoken"
+)
+
+// Stage is how far a cluster has come since "treenode init".
+type Stage int
+
+const (
+	// StageUnfounded means that a node has yet to be invited, or is waiting for the others.
+	StageUnfounded Stage = iota
+	// StageUnknown means that all nodes were invited and none responds. They may have founded the cluster.
+	StageUnknown
+	// StageFounded means that the cluster runs, or has run.
+	StageFounded
+)
+
+// Survey learns the cluster's members if it responds, and returns its stage. r needs no Name.
+func (c *Cluster) Survey(ctx context.Context, r InviteRequest) (Stage, error) {
+	found, _, err := c.learn(ctx, r)
+	allInvited := !slices.ContainsFunc(c.Nodes, func(n Node) bool { return c.Machines[n.Name].Invited.IsZero() })
+	switch {
+	case err != nil:
+		return StageUnknown, err
+	case found.exists(), len(c.Founding) == 0:
+		return StageFounded, nil
+	case allInvited && !found.waiting:
+		return StageUnknown, nil
+	}
+	return StageUnfounded, nil
+}
+
+// Correct gives a cluster of StageUnfounded other nodes and another name for its administrator, and saves
+// it. The CAs and the tokens stay, so a machine that is already waiting needs only a new invitation. It
+// returns the machines that were invited and are no longer nodes. Their peer certificates are revoked.
+func (c *Cluster) Correct(admin string, nodes []Node) (dropped []string, err error) {
+	if err := checkNodes(nodes); err != nil {
+		return nil, err
+	}
+	for _, n := range c.Nodes {
+		if _, stays := findNode(nodes, n.Name); stays {
+			continue
+		}
+		if !c.Machines[n.Name].Invited.IsZero() {
+			dropped = append(dropped, n.Name)
+		}
+		if err := c.revokeCertificates(n.Name); err != nil {
+			return nil, err
+		}
+		delete(c.Machines, n.Name)
+	}
+	first := c.Founding[0]
+	first.Name = admin
+	c.setFounders(first, nodes)
+	if err := c.Save(); err != nil {
+		return nil, err
+	}
+	kept, err := c.readAdminLogin()
+	if errors.Is(err, fs.ErrNotExist) {
+		return dropped, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	kept.User, kept.Endpoints = admin, Endpoints(nodes)
+	return dropped, c.writeAdminLogin(kept)
+}
+
+// setFounders records the administrator and the nodes that the cluster starts with. A node that has no
+// agent's token gets one.
+func (c *Cluster) setFounders(admin founding.Credential, nodes []Node) {
+	c.Admin, c.Nodes = admin.Name, nodes
+	c.Founding = []founding.Credential{admin}
+	for _, n := range nodes {
+		m := c.Machines[n.Name]
+		if m.AgentToken == "" {
+			m.AgentToken = usertoken.New()
+		}
+		c.Machines[n.Name] = m
+		c.Founding = append(c.Founding, founding.Agent(n.Name, m.AgentToken))
+	}
+}
