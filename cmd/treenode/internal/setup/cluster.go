@@ -49,8 +49,8 @@ type Cluster struct {
 	Admin string `json:"admin"`
 	Nodes []Node `json:"nodes"`
 	// Founding holds the hashes that the founding nodes bring into the cluster. It is
-	// cleared when a node is added or removed: from then on, a node that has lost its data must join
-	// the others and never found a cluster.
+	// cleared once the cluster is known to have run: from then on, a node that has lost its data must
+	// join the others and never found a cluster. See hasRun.
 	Founding []founding.Credential `json:"founding,omitempty"`
 	Machines map[string]Machine    `json:"machines"`
 	// QueueOrder is the order of waiting claims that each new node starts with. It is empty for a cluster

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/internal/confusable"
 	"github.com/treenode/treenode/transport/certs"
@@ -32,6 +33,8 @@ type InviteRequest struct {
 	Replace string
 	// Endpoints are further places to look for the cluster, whose nodes the record may not know.
 	Endpoints []string
+	// Login is the user's login to the cluster, or zero.
+	Login login.Login
 	// Connect returns an administrator's client. It is nil for a cluster that was just created.
 	Connect func(endpoints []string) (*client.Client, error)
 	// Warn reports a problem that does not prevent the invitation.

@@ -53,6 +53,9 @@ func (c *Cluster) learn(ctx context.Context, r InviteRequest) (d discovery, ms m
 	}
 	endpoints := slices.Concat(Endpoints(c.Nodes), r.Endpoints)
 	first, firstErr := c.readAdminLogin()
+	if c.hasRun(first.Token, r.Login.Token) {
+		c.Founding = nil
+	}
 	endpoints = slices.Compact(slices.Sorted(slices.Values(append(endpoints, first.Endpoints...))))
 	d, err = discover(ctx, c.CA(), endpoints, http.ProxyFromEnvironment)
 	c.found, c.confirmed = d, false
@@ -75,7 +78,7 @@ func (c *Cluster) learn(ctx context.Context, r InviteRequest) (d discovery, ms m
 	if !ms.current {
 		return d, ms, nil
 	}
-	c.confirmed = true
+	c.confirmed, c.Founding = true, nil
 	if err := c.finishReplacements(r, &ms); err != nil {
 		return d, ms, err
 	}

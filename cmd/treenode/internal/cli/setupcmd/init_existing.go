@@ -62,6 +62,7 @@ func (o *initOptions) survey(cmd *cobra.Command, c *setup.Cluster) (setup.Stage,
 	own, _ := ownLogin(c)
 	defer render.Progress(cmd.ErrOrStderr(), "asking the cluster")()
 	return c.Survey(cmd.Context(), setup.InviteRequest{
+		Login:     own,
 		Endpoints: own.Endpoints,
 		Flags:     o.inviteFlags(cmd),
 		Warn:      func(message string) { render.Linef(cmd.ErrOrStderr(), "warning: %s", message) },

@@ -94,7 +94,7 @@ func (o *inviteOptions) run(cmd *cobra.Command, name string) (err error) {
 	}
 	defer c.Close()
 	own, _ := ownLogin(c)
-	req.Endpoints = own.Endpoints
+	req.Login, req.Endpoints = own, own.Endpoints
 	if cmd.Flags().Changed("endpoint") {
 		if req.Endpoints, err = remote.Endpoints(cmd); err != nil {
 			return err

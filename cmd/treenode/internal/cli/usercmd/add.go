@@ -83,6 +83,7 @@ func add(ctx context.Context, s *session.Session, o addOptions) error {
 	if token == "" {
 		return err
 	}
+	markFounded(s)
 	if err != nil {
 		s.PartialResult = "The change may or may not have been applied. If it was, the token that was printed works.\n" + pending.advice(s)
 		var endpoints []string

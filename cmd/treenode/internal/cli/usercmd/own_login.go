@@ -42,3 +42,15 @@ func replaceLogin(s *session.Session, stored login.Login, token string) {
 		note(s, "warning: %s has the old token, and can't be updated: %v", setup.AdminLoginFile, err)
 	}
 }
+
+// markFounded keeps "treenode invite" on this computer from founding the session's cluster again, with
+// tokens that may have been replaced since "treenode init".
+func markFounded(s *session.Session) {
+	l, err := s.Login("", "")
+	if err == nil {
+		err = setup.MarkFounded(l.CA)
+	}
+	if err != nil {
+		note(s, "warning: cannot record that the cluster has run, so a reinstalled node might found it again with its first tokens: %v", err)
+	}
+}

@@ -125,14 +125,21 @@ func newRemove() *cobra.Command {
 		Example: "  treenode user remove ann\n  treenode user remove ann --release\n  treenode user remove ann --token-name ci",
 		Args:    cobra.ExactArgs(1),
 		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
-			if s.Cmd.Flags().Changed("token-name") {
-				return s.ShowResult(s.RevokeToken(ctx, args[0], tokenName))
+			oneToken := s.Cmd.Flags().Changed("token-name")
+			var result client.Result
+			var err error
+			if oneToken {
+				result, err = s.RevokeToken(ctx, args[0], tokenName)
+			} else {
+				result, err = s.RemoveUser(ctx, args[0], release)
 			}
-			result, err := s.RemoveUser(ctx, args[0], release)
+			if err == nil || client.IsUnknown(err) {
+				markFounded(s)
+			}
 			if err := s.ShowResult(result, err); err != nil {
 				return err
 			}
-			if !release && !result.DryRun {
+			if !oneToken && !release && !result.DryRun {
 				noteRemainingClaims(ctx, s, args[0])
 			}
 			return nil

@@ -1,0 +1,74 @@
+package setup
+
+import (
+	"testing"
+
+	"github.com/treenode/treenode/client/login"
+	"github.com/treenode/treenode/internal/usertoken"
+)
+
+func TestClusterThatHasRunIsNotFoundedAgain(t *testing.T) {
+	for name, test := range map[string]struct {
+		prepare func(*Cluster, *InviteRequest) error
+		founds  bool
+	}{
+		"nothing has happened": {func(*Cluster, *InviteRequest) error { return nil }, true},
+		"another cluster's users have changed": {func(c *Cluster, _ *InviteRequest) error {
+			return MarkFounded(newTestCluster(t, c.Nodes...).CA())
+		}, true},
+		"its users have changed": {func(c *Cluster, _ *InviteRequest) error { return MarkFounded(c.CA()) }, false},
+		"it has listed a member": {func(c *Cluster, _ *InviteRequest) error {
+			c.Machines["a"] = Machine{AgentToken: c.Machines["a"].AgentToken, MemberOf: "this"}
+			return nil
+		}, false},
+		"the user's login has a later token": {func(_ *Cluster, r *InviteRequest) error {
+			r.Login.Token = usertoken.New()
+			return nil
+		}, false},
+		"admin.login has a later token": {func(c *Cluster, _ *InviteRequest) error {
+			return c.writeAdminLogin(login.Login{Endpoints: Endpoints(c.Nodes), CA: c.CA(), User: c.Admin, Token: usertoken.New()})
+		}, false},
+	} {
+		t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+		c := newSavedCluster(t, freeNode(t, "a"))
+		r := InviteRequest{Name: "a", Connect: clusterDown, Login: c.AdminLogin()}
+		if err := test.prepare(c, &r); err != nil {
+			t.Fatal(err)
+		}
+		inv, err := c.Invite(t.Context(), r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if inv.Founds() != test.founds {
+			t.Errorf("%s: got an invitation that founds: %v, want %v", name, inv.Founds(), test.founds)
+		}
+	}
+}
+
+func TestMarkFoundedUpdatesTheDefaultDirectory(t *testing.T) {
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	c := newTestCluster(t, Node{"a", "10.0.0.1", 8778})
+	dir, err := DefaultDir()
+	if err == nil {
+		err = c.Create(dir)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range []struct {
+		ca   string
+		want int
+	}{{newTestCluster(t, c.Nodes...).CA(), 2}, {c.CA(), 0}} {
+		if err := MarkFounded(step.ca); err != nil {
+			t.Fatal(err)
+		}
+		saved, err := OpenCluster(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		saved.Close()
+		if len(saved.Founding) != step.want {
+			t.Errorf("got %d founding credentials, want %d", len(saved.Founding), step.want)
+		}
+	}
+}
