@@ -72,18 +72,22 @@ func (c *Cluster) UpdatedEndpoints(old []string) []string {
 	return next
 }
 
-func (c *Cluster) readAdminLogin() (login.Login, error) {
-	text, err := os.ReadFile(filepath.Join(c.dir, AdminLoginFile))
+func (c *Cluster) readAdminLogin() (login.Login, error) { return c.readLogin(AdminLoginFile) }
+
+func (c *Cluster) writeAdminLogin(l login.Login) error { return c.writeLogin(AdminLoginFile, l) }
+
+func (c *Cluster) readLogin(name string) (login.Login, error) {
+	text, err := os.ReadFile(filepath.Join(c.dir, name))
 	if err != nil {
 		return login.Login{}, err
 	}
 	return login.Parse(string(text))
 }
 
-func (c *Cluster) writeAdminLogin(l login.Login) error {
+func (c *Cluster) writeLogin(name string, l login.Login) error {
 	line, err := l.Line()
 	if err != nil {
 		return err
 	}
-	return c.write(AdminLoginFile, []byte(line+"\n"))
+	return c.write(name, []byte(line+"\n"))
 }

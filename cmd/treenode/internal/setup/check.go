@@ -33,6 +33,9 @@ func (in *Installation) Check(ctx context.Context) error {
 		return err
 	}
 	if inv.Node != nil {
+		if err := in.checkRestore(ctx); err != nil {
+			return err
+		}
 		if err := in.checkData(); err != nil {
 			return err
 		}
@@ -50,6 +53,9 @@ func (in *Installation) Check(ctx context.Context) error {
 		files, settings := in.nodeConfig(inv)
 		options, err := mergeSettings(in.nodeOptions(), settings, ": ")
 		if err != nil {
+			return err
+		}
+		if options, err = in.withKeyOption(options); err != nil {
 			return err
 		}
 		if old := in.previous; old == nil || old.Node == nil || old.Node.QueueOrder == "" {
@@ -92,6 +98,9 @@ func (in *Installation) checkPrevious() (err error) {
 	case old.Issued.After(inv.Issued):
 		in.Report("A newer invitation, issued at %s, is already installed and stays in use.", old.Issued.Format(time.RFC3339))
 		in.Invitation = old
+	case old.Issued.Equal(inv.Issued) && in.hasData():
+		// It is repeated, as at each start of a container. The data and the keys may be newer than its own.
+		in.Invitation = inv.installed()
 	}
 	return nil
 }
@@ -127,7 +136,7 @@ func (in *Installation) checkData() error {
 	if err != nil {
 		return err
 	}
-	if string(ca) != in.Invitation.Node.PeerCA {
+	if string(ca) != in.Invitation.Node.PeerCA && !in.isFreshlyRestored(id) {
 		return fmt.Errorf("%s holds the data of node %s of another cluster. %s", in.Data, id.NodeID, in.howToLeave())
 	}
 	if id.NodeID != in.Invitation.Name {
@@ -182,7 +191,7 @@ func (in *Installation) checkCluster(ctx context.Context) error {
 	endpoints := in.cluster.endpoints
 	if !in.cluster.exists() {
 		endpoints = Endpoints(withoutNode(inv.Nodes, inv.Name))
-		if in.previous != nil || inv.Founds() || len(endpoints) == 0 {
+		if in.previous != nil || inv.Founds() || inv.Restores || hasData || len(endpoints) == 0 {
 			return nil
 		}
 	}
@@ -194,10 +203,16 @@ func (in *Installation) checkCluster(ctx context.Context) error {
 		return nil
 	case rejected:
 		return fmt.Errorf("the cluster rejects the invitation's token, which was revoked or replaced: invite %s again", inv.Name)
+	case err != nil && inv.Node != nil && !in.cluster.exists():
+		return fmt.Errorf("the cluster at %s can't be used from this machine: %w\nIf all nodes are lost, %s", strings.Join(endpoints, ","), err, restoreAdvice(inv.Name))
 	case err != nil:
 		return fmt.Errorf("the cluster at %s can't be used from this machine: %w", strings.Join(endpoints, ","), err)
 	}
 	return in.checkHardware(ctx, endpoints)
+}
+
+func restoreAdvice(name string) string {
+	return fmt.Sprintf("restore a backup from the administrator's computer:\n  treenode invite %s --restore ARCHIVE | ssh %[1]s sudo treenode join", name)
 }
 
 // running reports whether this installation's node, or its foreground process, runs.

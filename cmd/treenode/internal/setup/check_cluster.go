@@ -56,6 +56,9 @@ func (in *Installation) fitToCluster(ctx context.Context) (err error) {
 		}
 		return nil
 	}
+	if err := in.checkNoSecondCluster(id); err != nil {
+		return err
+	}
 	inv.Node = new(*inv.Node)
 	if old != nil && old.Node != nil {
 		inv.Node.PeerCRL = mergeCRLs(inv.Node.PeerCRL, old.Node.PeerCRL)
@@ -76,8 +79,13 @@ func (in *Installation) fitToCluster(ctx context.Context) (err error) {
 		in.Report("The previously installed invitation lists more nodes, so %s waits for them instead of creating a cluster. If their data is lost too, restore a backup.", inv.Name)
 	case inv.Founds() && !in.running(ctx):
 		return in.listenForCluster(ctx)
-	case !inv.Founds() && !isMember && len(inv.Nodes) == 1:
-		in.Report("%s is the cluster's only node, and has no data. It will not create a new cluster: restore a backup.", inv.Name)
+	case !inv.Founds() && !inv.Restores && !isMember && len(inv.Nodes) == 1:
+		problem := fmt.Sprintf("%s is the cluster's only node, and has no data. To start with an empty cluster, run \"treenode init\" with another --ca-dir. Otherwise, %s",
+			inv.Name, restoreAdvice(inv.Name))
+		if old == nil && !in.FilesOnly { // the node would wait for ever, and be in the way of the restore
+			return errors.New(problem)
+		}
+		in.Report("%s", problem)
 	}
 	return nil
 }

@@ -59,11 +59,12 @@ type Cluster struct {
 
 	dir           string
 	peerCA, apiCA certs.Pair
-	peerCRL       []byte    // nil until a certificate is revoked
-	adminToken    string    // known only after NewCluster
-	found         discovery // see Answered
-	confirmed     bool      // a leader has listed the members
-	opened        []string  // the nodes' endpoints as OpenCluster found them
+	peerCRL       []byte      // nil until a certificate is revoked
+	adminToken    string      // known only after NewCluster
+	found         discovery   // see Answered
+	restoreLogin  login.Login // see RestoreLoginFile; zero unless Invite has restored
+	confirmed     bool        // a leader has listed the members
+	opened        []string    // the nodes' endpoints as OpenCluster found them
 	lock          *os.File
 }
 
@@ -246,6 +247,11 @@ func (c *Cluster) Close() { _ = c.lock.Close() }
 func (c *Cluster) Save() error {
 	if c.peerCRL != nil {
 		if err := c.write(peerCRLFile, c.peerCRL); err != nil {
+			return err
+		}
+	}
+	if c.restoreLogin.Token != "" {
+		if err := c.writeLogin(RestoreLoginFile, c.restoreLogin); err != nil {
 			return err
 		}
 	}

@@ -99,6 +99,12 @@ func (in *Installation) Install(ctx context.Context) (err error) {
 		}
 		restart = restart || changed
 	}
+	if err := in.writeKeys(&changes, noGroup); err != nil {
+		return err
+	}
+	if err := in.restoreData(&changes, ownerForRoot(in.NodeConfig), -1); err != nil {
+		return err
+	}
 	if restart && in.running(ctx) {
 		in.Report("The options have changed. To apply them, restart the \"treenode join\" process that runs in %s.", in.dir)
 	}
@@ -123,7 +129,7 @@ func (in *Installation) makeNodeDirs(changes *undoLog) error {
 }
 
 func (in *Installation) recordInvitation(changes *undoLog) error {
-	_, err := changes.write(file{in.invitation(), in.Invitation.Encode(), 0o600, noGroup})
+	_, err := changes.write(file{in.invitation(), in.Invitation.installed().Encode(), 0o600, noGroup})
 	return err
 }
 

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client/login"
+	"github.com/treenode/treenode/cluster/archive"
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/internal/founding"
@@ -25,10 +26,14 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// An invitation is JSON in one PEM block, whose headers have a version and a checksum.
+// An invitation is JSON in one PEM block, whose headers have a version and a checksum. If it restores a
+// cluster, archiveMarker and the archive follow.
 const (
-	invitationType     = "TREENODE INVITATION"
-	invitationVersion  = "1"
+	invitationType    = "TREENODE INVITATION"
+	invitationVersion = "1"
+	// restoringVersion is for an invitation with an archive or keys, which earlier programs would ignore.
+	restoringVersion   = "2"
+	archiveMarker      = "-----TREENODE ARCHIVE FOLLOWS-----\n"
 	maxInvitationBytes = 1 << 20
 )
 
@@ -46,6 +51,9 @@ type Invitation struct {
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
 	// Node is nil for a machine that runs only an agent.
 	Node *NodeSecrets `json:"node,omitempty"`
+	// Restores is set if the node starts a new cluster from Archive.
+	Restores bool     `json:"restores,omitempty"`
+	Archive  *Archive `json:"-"`
 }
 
 // NodeSecrets is the part of an invitation that only a node gets.
@@ -57,6 +65,8 @@ type NodeSecrets struct {
 	APIKey   string `json:"api_key"`
 	// PeerCRL lists the revoked peer certificates, if there are any.
 	PeerCRL string `json:"peer_crl,omitempty"`
+	// EncryptionKeys is the content of the node's key file, if join is to write one.
+	EncryptionKeys string `json:"encryption_keys,omitempty"`
 	// Founding is set if all of Invitation.Nodes found the cluster together.
 	Founding  []founding.Credential `json:"founding,omitempty"`
 	JoinToken string                `json:"join_token,omitempty"`
@@ -84,10 +94,35 @@ func (inv *Invitation) hostOptions() hardware.Options {
 	return hardware.Options{HostName: inv.Name, Identity: inv.Name + "-" + checksum([]byte(inv.CA))[:12]}
 }
 
-// Encode returns the invitation as text.
+// Write writes the invitation, and its archive if it has one.
+func (inv *Invitation) Write(w io.Writer) error {
+	if _, err := w.Write(inv.Encode()); err != nil || inv.Archive == nil {
+		return err
+	}
+	if _, err := io.WriteString(w, archiveMarker); err != nil {
+		return err
+	}
+	return archive.Write(w, inv.Archive.Header, inv.Archive.View)
+}
+
+// installed returns the invitation without what only its first installation needs.
+func (inv *Invitation) installed() *Invitation {
+	kept := *inv
+	kept.Restores, kept.Archive = false, nil
+	if kept.Node != nil {
+		kept.Node = new(*kept.Node)
+		kept.Node.EncryptionKeys = ""
+	}
+	return &kept
+}
+
+// Encode returns the invitation as text, without its archive.
 func (inv *Invitation) Encode() []byte {
 	payload, _ := json.Marshal(inv) // no value can fail
 	headers := map[string]string{"Machine": inv.Name, "Version": invitationVersion, "SHA-256": checksum(payload)}
+	if inv.Restores || (inv.Node != nil && inv.Node.EncryptionKeys != "") {
+		headers["Version"] = restoringVersion
+	}
 	return pem.EncodeToMemory(&pem.Block{Type: invitationType, Headers: headers, Bytes: payload})
 }
 
@@ -103,6 +138,7 @@ func ReadInvitation(r io.Reader) (*Invitation, error) {
 	if err != nil {
 		return nil, err
 	}
+	text, rest, _ := bytes.Cut(text, []byte(archiveMarker))
 	switch {
 	case len(bytes.TrimSpace(text)) == 0:
 		return nil, errors.New("there is no invitation: the input is empty. Check whether \"treenode invite\" failed")
@@ -130,6 +166,13 @@ func ReadInvitation(r io.Reader) (*Invitation, error) {
 	if err != nil {
 		return nil, fmt.Errorf("invitation: %w", err)
 	}
+	if inv.Restores {
+		content, view, err := archive.Read(io.MultiReader(bytes.NewReader(rest), r))
+		if err != nil {
+			return nil, fmt.Errorf("the invitation restores an archive, which must follow it unchanged; pipe it, or copy it as a binary file: %w", err)
+		}
+		inv.Archive = &Archive{content.Header, view}
+	}
 	return inv, nil
 }
 
@@ -154,7 +197,7 @@ func payloadOf(text string) ([]byte, error) {
 		return nil, errors.New("the invitation is truncated: it ends before its END line. Copy it again")
 	}
 	if parts := blockPattern.FindStringSubmatch(block); parts != nil {
-		if parts[2] != invitationVersion {
+		if parts[2] != invitationVersion && parts[2] != restoringVersion {
 			return nil, errInvitationVersion
 		}
 		if payload, err := base64.RawStdEncoding.DecodeString(parts[3]); err == nil && checksum(payload) == parts[1] {
@@ -185,6 +228,14 @@ func (inv *Invitation) check() error {
 	}
 	if inv.Node != nil && !slices.Contains([]string{"", wire.OrderArrival, wire.OrderFair}, inv.Node.QueueOrder) {
 		return fmt.Errorf("queue_order: %q is neither %s nor %s", inv.Node.QueueOrder, wire.OrderArrival, wire.OrderFair)
+	}
+	if inv.Restores && inv.Node == nil {
+		return errors.New("restores: only a node can restore an archive")
+	}
+	if inv.Node != nil {
+		if _, err := inv.Node.keys(); err != nil {
+			return fmt.Errorf("encryption_keys: %w", err)
+		}
 	}
 	_, err := inv.certificates()
 	return err

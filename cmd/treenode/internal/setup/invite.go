@@ -31,6 +31,10 @@ type InviteRequest struct {
 	Node *Node
 	// Replace names a lost node whose place the new node takes.
 	Replace string
+	// Archive, if set, is the state with which the node starts a new cluster.
+	Archive *Archive
+	// EncryptionKeys, if set, is the content of the node's key file.
+	EncryptionKeys string
 	// Endpoints are further places to look for the cluster, whose nodes the record may not know.
 	Endpoints []string
 	// Login is the user's login to the cluster, or zero.
@@ -67,6 +71,8 @@ func (c *Cluster) Invite(ctx context.Context, r InviteRequest) (*Invitation, err
 		return c.inviteOnceRunning(ctx, r)
 	case caseFound:
 		d.found()
+	case caseRestore:
+		err = d.restore()
 	case caseRenewOffline: // the draft has new certificates and the recorded token
 	case caseRenewNode, caseRenewAgent:
 		err = d.renew(ctx)
@@ -119,7 +125,7 @@ func (c *Cluster) newDraft(ctx context.Context, r InviteRequest) (*draft, error)
 	_, isMember := findMember(ms.members, r.Name)
 	facts := inviteFacts{
 		wasNode: wasNode, isNode: isNode, isMember: isMember, hasToken: m.AgentToken != "", replaces: r.Replace != "",
-		mayFound: len(c.Founding) > 0, answered: found.exists(), hasLeader: ms.current, waited: r.waited,
+		restores: r.Archive != nil, mayFound: len(c.Founding) > 0, answered: found.exists(), hasLeader: ms.current, waited: r.waited,
 	}
 	// An earlier --replace lasts until the node is added anew, or the node to be replaced is back.
 	if old, _ := findMember(ms.members, m.Replaces); facts.addsNode() || old.Healthy || facts.replaces {
@@ -133,7 +139,9 @@ func (c *Cluster) newDraft(ctx context.Context, r InviteRequest) (*draft, error)
 		if inv.Node, err = c.nodeSecrets(node); err != nil {
 			return nil, err
 		}
-		inv.Node.PeerCRL = string(c.peerCRL)
+		inv.Node.PeerCRL, inv.Node.EncryptionKeys = string(c.peerCRL), r.EncryptionKeys
+	} else if r.EncryptionKeys != "" && !facts.restores {
+		return nil, fmt.Errorf("only nodes have encryption keys, and %s is not one: to make it a node, add --node with its address", r.Name)
 	}
 	endpoints := found.endpoints
 	if !found.exists() {
@@ -267,7 +275,15 @@ func (c *Cluster) nodesAfter(r InviteRequest, ms *membership) ([]Node, error) {
 	if old, _ := findNode(c.Nodes, r.Replace); old.Peer() == r.Node.Peer() {
 		return nil, fmt.Errorf("replace: the new address is the current address of %s; to reinstall that machine, invite %s without --replace", old.Name, old.Name)
 	}
-	nodes := withNode(c.Nodes, *r.Node)
+	// After a restore, the record may have nodes that are long gone, and whose addresses have been reused.
+	nodes := slices.DeleteFunc(withNode(c.Nodes, *r.Node), func(n Node) bool {
+		lost := r.Archive != nil || ms.predates(c.Machines[n.Name])
+		displaced := lost && n.Name != r.Name && checkNodes([]Node{n, *r.Node}) != nil
+		if displaced {
+			r.Warn(fmt.Sprintf("%s at %s no longer counts as a node, because its address conflicts with that of %s", n.Name, n.API(), r.Name))
+		}
+		return displaced
+	})
 	return nodes, checkNodes(nodes)
 }
 

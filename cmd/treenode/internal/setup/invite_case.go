@@ -6,6 +6,8 @@ type inviteCase string
 const (
 	// caseFound: the node creates the cluster with the other nodes of "treenode init".
 	caseFound inviteCase = "found"
+	// caseRestore: the node starts a new cluster from an archive.
+	caseRestore inviteCase = "restore"
 	// caseRenewOffline: no cluster answers, so a known machine gets only what the record has.
 	caseRenewOffline inviteCase = "renew offline"
 	// caseAwaitCluster: no cluster answers, and a new machine needs tokens from it.
@@ -33,6 +35,7 @@ type inviteFacts struct {
 	isMember  bool // the cluster lists the machine as a member
 	hasToken  bool // the record has a token for the machine's agent
 	replaces  bool // the request names a node to replace
+	restores  bool // the request has an archive
 	mayFound  bool // the record has the founding credentials
 	answered  bool // a node of the cluster has responded
 	hasLeader bool // a leader has confirmed the members
@@ -43,6 +46,9 @@ func (f inviteFacts) addsNode() bool { return f.isNode && !f.wasNode }
 
 // classify returns the case of an invitation.
 func classify(f inviteFacts) inviteCase {
+	if f.restores {
+		return caseRestore
+	}
 	knownAgent := !f.isNode && f.hasToken
 	if !f.answered {
 		switch {

@@ -12,6 +12,7 @@ func factsOf(words string) inviteFacts {
 	return inviteFacts{
 		wasNode: has("recorded"), isNode: has("node") || has("recorded"), isMember: has("member"), hasToken: has("token"), replaces: has("replaces"),
 		mayFound: has("founding"), answered: has("answered") || has("leader"), hasLeader: has("leader"), waited: has("waited"),
+		restores: has("archive"),
 	}
 }
 
@@ -35,6 +36,10 @@ func TestClassifyInvitation(t *testing.T) {
 		{"a replacement in an outage", "node replaces", caseAwaitCluster},
 		{"a new node after the wait", "node founding waited", caseAddNode},
 		{"a new agent after the wait", "waited", caseAddAgent},
+
+		{"an archive", "recorded token archive", caseRestore},
+		{"an archive, with a copy from before the founding", "recorded token founding archive", caseRestore},
+		{"an archive, on a new node", "node archive", caseRestore},
 
 		{"a member", "recorded token leader member", caseRenewNode},
 		{"another copy's member", "recorded leader member", caseAdoptNode},

@@ -37,6 +37,11 @@ func (ms *membership) awaits(name string) bool {
 	return ms.hasToken(fsm.FoundersID) || ms.hasToken(fsm.ReturnID(name))
 }
 
+// predates reports whether a node was a member before the cluster was restored, and has not returned.
+func (ms *membership) predates(m Machine) bool {
+	return ms.current && m.MemberOf != "" && m.MemberOf != ms.clusterID
+}
+
 func (ms *membership) hasVoterOtherThan(name string) bool {
 	return slices.ContainsFunc(ms.members, func(m wire.Member) bool { return m.ID != name && m.Role == "voter" })
 }

@@ -58,6 +58,7 @@ func mustInvite(t testing.TB, c *Cluster, name string) *Invitation {
 func join(t *testing.T, inv *Invitation, dir string) error {
 	in, err := NewInstallation(inv, dir, t.Logf)
 	if err == nil {
+		in.FilesOnly = true
 		err = in.Check(t.Context())
 	}
 	if err == nil {
@@ -183,7 +184,7 @@ func TestReadInvitationRejectsBadInput(t *testing.T) {
 		"checksum is wrong": strings.Join(lines[:10], "") + strings.Join(lines[11:], ""),
 		"several":           text + string(mustInvite(t, c, "a").Encode()),
 		"a login line":      line,
-		"upgrade":           strings.Replace(text, "Version: 1", "Version: 2", 1),
+		"upgrade":           strings.Replace(text, "Version: 1", "Version: 3", 1),
 		"more than":         strings.Repeat("x", maxInvitationBytes+1),
 	} {
 		_, err := ReadInvitation(strings.NewReader(bad))

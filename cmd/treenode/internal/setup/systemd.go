@@ -52,14 +52,14 @@ func (in *Installation) installServices(ctx context.Context, changes *undoLog) (
 		if err != nil {
 			return err
 		}
-		if s == nodeService {
-			if err := in.makeStateDirs(changes, account); err != nil {
-				return err
-			}
-		}
 		changed, err := writeFiles(changes, files, account.gid)
 		if err != nil {
 			return err
+		}
+		if s == nodeService {
+			if err := in.prepareState(changes, account); err != nil {
+				return err
+			}
 		}
 		if err := d.start(ctx, s, changed || in.foundersChanged); err != nil {
 			return err
@@ -72,6 +72,17 @@ func (in *Installation) installServices(ctx context.Context, changes *undoLog) (
 		in.Report("%v", d.postponed)
 	}
 	return in.recordInvitation(changes)
+}
+
+// prepareState creates the node's directories, and the keys and data that the invitation has.
+func (in *Installation) prepareState(changes *undoLog, owner account) error {
+	if err := in.makeStateDirs(changes, owner); err != nil {
+		return err
+	}
+	if err := in.writeKeys(changes, owner.gid); err != nil {
+		return err
+	}
+	return in.restoreData(changes, owner.uid, owner.gid)
 }
 
 // makeStateDirs creates the directories that systemd would, so that a failure removes them.

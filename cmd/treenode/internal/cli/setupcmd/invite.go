@@ -25,6 +25,7 @@ import (
 
 type inviteOptions struct {
 	node, replace, caDir string
+	restore, keyFile     string
 	revoke               bool
 	flags                string // for the invite commands that are advised
 }
@@ -42,10 +43,13 @@ func NewInvite() *cobra.Command {
 			"Invite a machine again to renew its certificates, which last a year, and its list of nodes. That also works\n" +
 			"while the cluster is down. A file to which you redirect the invitation gets mode 0600.\n\n" +
 			"If the cluster responds, invite learns its members first, so any copy of the CA directory will do. It looks\n" +
-			"for the cluster at the recorded nodes, at those of your login, and at --endpoint.",
+			"for the cluster at the recorded nodes, at those of your login, and at --endpoint.\n\n" +
+			"If all nodes are lost, invite one with --restore. It starts the cluster from the archive, and invite prints the\n" +
+			"commands for the other machines.",
 		Example: "  treenode invite gpu-1 | ssh gpu-1 sudo treenode join\n" +
 			"  treenode invite gpu-4 > gpu-4.invitation                 # if sudo asks for a password\n" +
 			"  treenode invite gpu-5 --node 10.0.0.5 --replace gpu-2    # a node in place of a lost one\n" +
+			"  treenode invite gpu-1 --restore monday.archive | ssh gpu-1 sudo treenode join\n" +
 			"  treenode invite gpu-2 --revoke                           # it was stolen",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd, args[0]) },
@@ -53,8 +57,11 @@ func NewInvite() *cobra.Command {
 	cmd.Flags().StringVar(&o.node, "node", "", "make the machine a node at this ADDRESS or ADDRESS:PORT, or change a node's address")
 	cmd.Flags().StringVar(&o.replace, "replace", "", "with --node: the lost node whose place it takes")
 	cmd.Flags().BoolVar(&o.revoke, "revoke", false, "write no invitation: remove the machine from the cluster, and revoke its certificates and tokens")
+	cmd.Flags().StringVar(&o.restore, "restore", "", "after the loss of all nodes: the archive from which this node starts the cluster again")
+	cmd.Flags().StringVar(&o.keyFile, "encryption-key-file", "", "file (mode 0600) with the keys that encrypt the node's data and open the archive; join installs it")
 	cmd.MarkFlagsMutuallyExclusive("revoke", "node")
-	cmd.MarkFlagsMutuallyExclusive("revoke", "replace")
+	cmd.MarkFlagsMutuallyExclusive("revoke", "replace", "restore")
+	cmd.MarkFlagsMutuallyExclusive("revoke", "encryption-key-file")
 	addCADirFlag(cmd, &o.caDir)
 	return session.AddFlags(cmd)
 }
@@ -81,9 +88,16 @@ func (o *inviteOptions) run(cmd *cobra.Command, name string) (err error) {
 	if o.replace != "" {
 		typed += " --replace " + render.ShellQuote(o.replace)
 	}
+	if o.restore != "" {
+		typed += " --restore " + render.ShellQuote(o.restore)
+	}
+	typed += o.keyFlag()
 	if render.IsTerminal(cmd.OutOrStdout()) && !o.revoke {
 		return cmdutil.Usagef("an invitation holds secrets, and is not written to a terminal. Use one of:\n"+
 			"  treenode invite %[2]s | ssh %[1]s sudo treenode join\n  treenode invite %[2]s > %[1]s.invitation", name, typed+o.flags)
+	}
+	if err := o.readFiles(&req); err != nil {
+		return err
 	}
 	c, err := setup.OpenCluster(o.caDir)
 	if errors.Is(err, setup.ErrNoCluster) {
@@ -124,7 +138,7 @@ func (o *inviteOptions) invite(cmd *cobra.Command, c *setup.Cluster, req setup.I
 		return err
 	}
 	render.MakePrivate(out, stderr)
-	if _, err := out.Write(inv.Encode()); err != nil {
+	if err := inv.Write(out); err != nil {
 		return err
 	}
 	if inv.Node == nil {
@@ -132,13 +146,18 @@ func (o *inviteOptions) invite(cmd *cobra.Command, c *setup.Cluster, req setup.I
 	} else {
 		render.Linef(stderr, "Invited %s as a node at %s. Its certificates expire on %s.", name, inv.Self().API(), inv.Expires().Format(time.DateOnly))
 	}
+	if inv.Restores {
+		o.adviseRestore(stderr, c, inv)
+		return nil // the logins stay those of the old cluster until the restored one runs
+	}
 	const elsewhere = "If the cluster runs on other nodes, name one with --endpoint, and invite again."
 	switch nodes := strings.Join(setup.Endpoints(inv.Nodes), ","); {
 	case c.Answered():
 	case inv.Founds():
 		render.Linef(stderr, "No cluster answers at %s. This invitation will create a new cluster, unless those nodes already have data.\n%s", nodes, elsewhere)
 	default:
-		render.Linef(stderr, "No cluster answers at %s. This invitation only renews the setup of %s, from the records in the CA directory; it does not create a cluster.\n%s", nodes, name, elsewhere)
+		render.Linef(stderr, "No cluster answers at %s. This invitation only renews the setup of %s, from the records in the CA directory; it does not create a cluster.\n%s "+
+			"If all nodes are lost, add --restore ARCHIVE.", nodes, name, elsewhere)
 	}
 	if inv.AgentToken == "" {
 		render.Linef(stderr, "No agent token was issued, because no leader could be reached. This invitation only renews the certificates of %s, which must have joined as a node before.", name)
@@ -227,6 +246,10 @@ func (o *inviteOptions) explain(err error, name string, nodes []setup.Node, answ
 		if _, statErr := os.Stat(path); statErr != nil { // a second administrator's copy has none
 			advice = "Ask an administrator for a login line with the role admin."
 		}
+		restored := filepath.Join(o.caDir, setup.RestoreLoginFile)
+		if _, statErr := os.Stat(restored); statErr == nil {
+			advice = "To log in to the restored cluster: treenode login < " + render.ShellQuote(restored)
+		}
 		return fmt.Errorf("inviting %s needs an administrator's login: %w\n%s%s", name, err, advice, remote.OverriddenLoginHint())
 	case failed.IsRejected():
 		return err
@@ -286,6 +309,9 @@ func updateLogins(cmd *cobra.Command, c *setup.Cluster, before []setup.Node) err
 	own, found := ownLogin(c)
 	if err := c.UpdateAdminLogin(cmd.Context(), own); err != nil {
 		render.Linef(cmd.ErrOrStderr(), "warning: %s can't be updated: %v", setup.AdminLoginFile, err)
+	}
+	if err := c.RemoveRestoreLogin(own); err != nil {
+		render.Linef(cmd.ErrOrStderr(), "warning: %s can't be removed: %v", setup.RestoreLoginFile, err)
 	}
 	if !changed || !found {
 		return nil

@@ -1,0 +1,74 @@
+package setupcmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/treenode/treenode/cluster/archive"
+	"github.com/treenode/treenode/cluster/atrest"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/setup"
+)
+
+// readFiles puts the encryption keys and the archive into the request, if they were given.
+func (o *inviteOptions) readFiles(req *setup.InviteRequest) error {
+	if o.keyFile != "" {
+		if _, err := atrest.ReadFile(o.keyFile); err != nil {
+			return cmdutil.Usagef("--encryption-key-file: %w", err)
+		}
+		text, err := os.ReadFile(o.keyFile)
+		if err != nil {
+			return err
+		}
+		req.EncryptionKeys = string(text)
+	}
+	if o.restore == "" {
+		return nil
+	}
+	f, err := os.Open(o.restore)
+	if err != nil {
+		return cmdutil.Usagef("--restore: %w", err)
+	}
+	defer f.Close() //nolint:errcheck // only read
+	content, view, err := archive.Read(f)
+	switch {
+	case errors.Is(err, archive.ErrDamaged):
+		return &cmdutil.CodeError{Code: cmdutil.ExitCorrupt, Err: fmt.Errorf("%s: %w", o.restore, err)}
+	case err != nil:
+		return cmdutil.Usagef("%s: %w", o.restore, err)
+	}
+	req.Archive = &setup.Archive{Header: content.Header, View: view}
+	return nil
+}
+
+// adviseRestore prints the commands that bring the rest of the lab back.
+func (o *inviteOptions) adviseRestore(stderr io.Writer, c *setup.Cluster, inv *setup.Invitation) {
+	render.Linef(stderr, "It restores the cluster as it was on %s. Users and tokens that were removed since then work again, and those added since then are gone.",
+		inv.Archive.Time.Format(time.RFC3339))
+	render.Linef(stderr, "Once %s has joined, log in:\n  treenode login < %s", inv.Name, render.ShellQuote(filepath.Join(o.caDir, setup.RestoreLoginFile)))
+	var commands string
+	for _, name := range c.MachinesToRestore(inv) {
+		flags := o.flags
+		if slices.Contains(otherNodes(inv), name) {
+			flags += o.keyFlag()
+		}
+		commands += inviteCommands([]string{name}, flags)
+	}
+	if commands != "" {
+		render.Linef(stderr, "Then invite the other machines. Add --node ADDRESS for a node that has moved, or that the CA directory does not list:%s", commands)
+	}
+}
+
+// keyFlag returns the flag for the key file after a space, or "".
+func (o *inviteOptions) keyFlag() string {
+	if o.keyFile == "" {
+		return ""
+	}
+	return " --encryption-key-file " + render.ShellQuote(o.keyFile)
+}

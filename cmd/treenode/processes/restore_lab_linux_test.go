@@ -1,0 +1,35 @@
+package processes
+
+import "testing"
+
+func TestLostLabIsRestoredFromAnOldCopy(t *testing.T) {
+	l := newInitLab(t)
+	l.follow("ops", l.must("ops", "treenode init --admin ops --node a="+l.address(1)+"; cp -a ops/treenode/cluster old", ""), "invite")
+	l.invite("ops", "treenode invite b --node "+l.address(2), "b", "b has joined as a node")
+	l.must("ops", "treenode user add ops --new-token; treenode user add ann >ann.login; treenode limit set --user ann PGPU=3", "")
+	l.must("ann", "treenode login <ann.login", "")
+	l.must("ops", "treenode claim new --name kept b_pci_0000_01_00_0:PGPU=1; treenode backup monday.archive", "")
+	l.must("ops", "! treenode invite a --restore monday.archive >invitation", "still responds")
+	l.stop("a")
+	l.stop("b")
+	l.must("root", "rm -r a/join b/join ops; umask 077; echo one:$(head -c 32 /dev/urandom | base64) >keys", "")
+
+	// The copy knows neither b nor a valid token of the administrator.
+	const flags = " --ca-dir old --encryption-key-file keys"
+	out := l.invite("ops", "treenode invite b --restore monday.archive --node "+l.address(2)+flags, "b", "b has joined as a node")
+	l.follow("ops", out, "treenode")
+	l.wantVoters("a", "b")
+	l.must("ann", "treenode login --status", "ann")
+	l.must("ops", "treenode limit list; treenode claim show kept", "ann")
+	l.must("ops", "test ! -e old/restore.login; grep -q encryption_key_file a/join/node/treenode.yaml", "")
+	l.must("new", "treenode login <old/admin.login", "ops")
+}
+
+func TestReinstalledServerRevivesNoToken(t *testing.T) {
+	l := newInitLab(t)
+	l.follow("ops", l.must("ops", "treenode init --admin ops --ca-dir keys --node a="+l.address(1), ""), "invite")
+	l.must("ops", "treenode user add agent:a --new-token --ci --token-name default", "")
+	l.stop("a")
+	l.must("root", "rm -r a/join", "")
+	l.invite("ops", "treenode invite a --ca-dir keys", "a", "is the cluster's only node, and has no data")
+}
