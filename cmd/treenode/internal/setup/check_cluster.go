@@ -66,9 +66,9 @@ func (in *Installation) fitToCluster(ctx context.Context) (err error) {
 	switch {
 	case inv.Node.JoinToken != "":
 		return in.checkRemoved(ctx, id)
-	case isMember && old != nil && old.Founds() && slices.Equal(old.Nodes, inv.Nodes):
-		// A node with data founds nothing, and other options would restart it.
-		inv.Node.Founding = old.Node.Founding
+	case isMember && old != nil && old.Node != nil && slices.Equal(old.Nodes, inv.Nodes):
+		// A member ignores the options with which it became one, but removing them would restart it.
+		inv.Node.Founding, inv.Node.JoinToken, inv.Node.Replaces = old.Node.Founding, old.Node.JoinToken, old.Node.Replaces
 	case inv.Founds() && (isMember || in.cluster.exists()):
 		inv.Node.Founding, inv.Nodes = nil, known
 		if !isMember {

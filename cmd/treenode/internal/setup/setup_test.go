@@ -227,6 +227,29 @@ func TestJoinIsRepeatableAndKeepsOptions(t *testing.T) {
 	}
 }
 
+func TestFirstRenewalOfAnAddedNodeKeepsItsOptions(t *testing.T) {
+	t.Parallel()
+	c, dir := newTestCluster(t, freeNode(t, "a")), t.TempDir()
+	c.Founding = nil
+	l, added := layoutBelow(dir), mustInvite(t, c, "a")
+	added.Node.JoinToken, added.Node.Replaces = "a join token", "lost"
+	if err := join(t, added, dir); err != nil {
+		t.Fatal(err)
+	}
+	id, err := datadir.Open(l.Data, "a")
+	if err != nil {
+		t.Fatal(err)
+	}
+	id.ClusterID, id.Logged = "this", true
+	want := snapshot(t, dir)[l.nodeOptions()]
+	if err := errors.Join(id.Save(l.Data), join(t, mustInvite(t, c, "a"), dir)); err != nil {
+		t.Fatal(err)
+	}
+	if got := snapshot(t, dir)[l.nodeOptions()]; got != want {
+		t.Errorf("got the options\n%s\nwant them unchanged, so that the node does not restart:\n%s", got, want)
+	}
+}
+
 func TestFailedJoinChangesNothing(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("join needs Linux")
