@@ -1,5 +1,7 @@
 package main
 
+import "slices"
+
 // mutations are the known bugs, those of the log and of elections first.
 func mutations() []mutation {
 	return append([]mutation{
@@ -339,5 +341,5 @@ func mutations() []mutation {
 			faults: []string{"transfer-leader"},
 			test:   target{"./fsm/tree", "TestClaimGenerations"},
 		},
-	}, append(queueMutations(), labMutations()...)...)
+	}, slices.Concat(queueMutations(), labMutations(), setupMutations())...)
 }

@@ -129,7 +129,7 @@ func TestRestoreRejectsWrongRequests(t *testing.T) {
 	running := discovery{clusterID: "old", endpoints: []string{"10.0.0.2:8778"}}
 	in := &Installation{Invitation: inv, cluster: running}
 	wantError(t, in.checkNoSecondCluster(datadir.Identity{}), "a second one")
-	d := &draft{cluster: c, facts: factsOf("recorded archive answered"), endpoints: running.endpoints}
+	d := &draft{cluster: c, request: InviteRequest{Name: "a", Archive: inv.Archive}, inv: inv, facts: factsOf("recorded archive answered"), endpoints: running.endpoints}
 	wantError(t, d.restore(), "still responds")
 }
 
