@@ -17,6 +17,7 @@ func TestLostLabIsRestoredFromAnOldCopy(t *testing.T) {
 	// The copy knows neither b nor a valid token of the administrator.
 	const flags = " --ca-dir old --encryption-key-file keys"
 	out := l.invite("ops", "treenode invite b --restore monday.archive --node "+l.address(2)+flags, "b", "b has joined as a node")
+	l.must("ops", "treenode invite a --ca-dir old >/dev/null || true", "To log in to the restored cluster")
 	l.follow("ops", out, "treenode")
 	l.wantVoters("a", "b")
 	l.must("ann", "treenode login --status", "ann")

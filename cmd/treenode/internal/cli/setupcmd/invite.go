@@ -1,6 +1,7 @@
 package setupcmd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -159,6 +160,9 @@ func (o *inviteOptions) invite(cmd *cobra.Command, c *setup.Cluster, req setup.I
 		render.Linef(stderr, "No cluster answers at %s. This invitation only renews the setup of %s, from the records in the CA directory; it does not create a cluster.\n%s "+
 			"If all nodes are lost, add --restore ARCHIVE.", nodes, name, elsewhere)
 	}
+	if advice := o.restoredLoginAdvice(); advice != "" && c.Answered() && inv.Unconfirmed {
+		render.Linef(stderr, "The cluster has not confirmed this invitation, so log in and invite %s again. %s", name, advice)
+	}
 	if inv.AgentToken == "" {
 		render.Linef(stderr, "No agent token was issued, because no leader could be reached. This invitation only renews the certificates of %s, which must have joined as a node before.", name)
 	}
@@ -246,10 +250,7 @@ func (o *inviteOptions) explain(err error, name string, nodes []setup.Node, answ
 		if _, statErr := os.Stat(path); statErr != nil { // a second administrator's copy has none
 			advice = "Ask an administrator for a login line with the role admin."
 		}
-		restored := filepath.Join(o.caDir, setup.RestoreLoginFile)
-		if _, statErr := os.Stat(restored); statErr == nil {
-			advice = "To log in to the restored cluster: treenode login < " + render.ShellQuote(restored)
-		}
+		advice = cmp.Or(o.restoredLoginAdvice(), advice)
 		return fmt.Errorf("inviting %s needs an administrator's login: %w\n%s%s", name, err, advice, remote.OverriddenLoginHint())
 	case failed.IsRejected():
 		return err

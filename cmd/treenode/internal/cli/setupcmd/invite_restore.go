@@ -65,6 +65,15 @@ func (o *inviteOptions) adviseRestore(stderr io.Writer, c *setup.Cluster, inv *s
 	}
 }
 
+// restoredLoginAdvice says how to log in after a restore. It returns "" unless that login is still to be used.
+func (o *inviteOptions) restoredLoginAdvice() string {
+	path := filepath.Join(o.caDir, setup.RestoreLoginFile)
+	if _, err := os.Stat(path); err != nil {
+		return ""
+	}
+	return "To log in to the restored cluster: treenode login < " + render.ShellQuote(path)
+}
+
 // keyFlag returns the flag for the key file after a space, or "".
 func (o *inviteOptions) keyFlag() string {
 	if o.keyFile == "" {
