@@ -11,6 +11,7 @@ import (
 
 	"github.com/treenode/treenode/cluster/archive"
 	"github.com/treenode/treenode/cluster/atrest"
+	"github.com/treenode/treenode/cmd/treenode/internal/autobackup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/setup"
@@ -18,8 +19,10 @@ import (
 
 // readFiles puts the encryption keys and the archive into the request, if they were given.
 func (o *inviteOptions) readFiles(req *setup.InviteRequest) error {
+	var keys *atrest.Keys
 	if o.keyFile != "" {
-		if _, err := atrest.ReadFile(o.keyFile); err != nil {
+		var err error
+		if keys, err = atrest.ReadFile(o.keyFile); err != nil {
 			return cmdutil.Usagef("--encryption-key-file: %w", err)
 		}
 		text, err := os.ReadFile(o.keyFile)
@@ -36,8 +39,10 @@ func (o *inviteOptions) readFiles(req *setup.InviteRequest) error {
 		return cmdutil.Usagef("--restore: %w", err)
 	}
 	defer f.Close() //nolint:errcheck // only read
-	content, view, err := archive.Read(f)
+	content, view, err := autobackup.Read(f, keys)
 	switch {
+	case errors.As(err, new(*atrest.MissingKeyError)):
+		return cmdutil.Usagef("%s: %w: pass it with --encryption-key-file", o.restore, err)
 	case errors.Is(err, archive.ErrDamaged):
 		return &cmdutil.CodeError{Code: cmdutil.ExitCorrupt, Err: fmt.Errorf("%s: %w", o.restore, err)}
 	case err != nil:
