@@ -392,7 +392,9 @@ func (l *lab) compareGPU(d *device, entries []wire.GPUStatus) {
 		shown := slices.ContainsFunc(slices.Concat(claims, unclaimed), func(h wire.StatusHolder) bool { return h.User == p.user.name })
 		// The agent takes a program that starts during a claim for that claim's.
 		attributed := (p.job == nil || !m.locks) && slices.ContainsFunc(claims, func(h wire.StatusHolder) bool { return h.Since.Before(p.started.Add(l.leadership.offset + atOnce)) })
-		if !shown && !attributed {
+		// Before level 9 the store has only the agent's cordon, and a claim is shown in its place.
+		hidden := !l.observer.entry.upgraded && len(claims) > 0
+		if !shown && !attributed && !hidden {
 			l.differs(accurate, m.lag(), "process %d of %s (job %v) runs on %s, which is shown as %s", p.pid, p.user.name, p.job, d, states(entries))
 		}
 	}
