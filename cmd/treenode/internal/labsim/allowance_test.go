@@ -181,7 +181,11 @@ func (l *lab) respondsSince() time.Time {
 
 // servesSince returns since when the queue has been serving. It may be in the future.
 func (l *lab) servesSince() time.Time {
-	return later(l.leadership.absent.last().Add(rebuild), l.lossy.last().Add(atOnce))
+	confirmed := l.leadership.absent.last()
+	if l.lossy.began.Before(confirmed) { // the wait begins when the leader has committed its first entry
+		confirmed = later(confirmed, l.lossy.last())
+	}
+	return later(confirmed.Add(rebuild), l.lossy.last().Add(atOnce))
 }
 
 // reconnectedSince returns since when all clients must have found the leader. It may be in the future.
