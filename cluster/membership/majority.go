@@ -60,9 +60,15 @@ func (m *Membership) checkMajorityWithout(ctx context.Context, leaving raft.Serv
 	slices.Sort(down)
 	slices.Sort(why)
 	node := peer.NodeOf(string(leaving))
+	advice := "Start " + strings.Join(down, " and ") + " first, and let each node catch up"
+	// The removal of an absent voter is checked in the same way, with leaving in its place.
+	leavingOnly := slices.DeleteFunc(slices.Clone(servers), func(s raft.Server) bool { return s.ID != leaving })
+	if responding+1 > len(remaining)/2 && len(m.Roster.Absent(ctx, leavingOnly, m.Replica.LastIndex())) == 0 {
+		advice += fmt.Sprintf(". If a node is permanently lost, run \"treenode cluster remove %s\" before you remove %s", down[0], node)
+	}
 	return errs.New(errs.LastVoter, nil,
-		"the cluster needs %s while other nodes are down: without it, only %d of %d voters would respond, which is not a majority. Down: %s. Start %s first, and let each node catch up. If a node is permanently lost, run \"treenode cluster remove %s\" before you remove %s",
-		node, responding, len(remaining), strings.Join(why, "; "), strings.Join(down, " and "), down[0], node)
+		"the cluster needs %s while other nodes are down: without it, only %d of %d voters would respond, which is not a majority. Down: %s. %s",
+		node, responding, len(remaining), strings.Join(why, "; "), advice)
 }
 
 // TakeVotes demotes voters that have been restarted as non-voters, and notifies

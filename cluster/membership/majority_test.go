@@ -3,11 +3,14 @@ package membership
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/cluster/internal/replacement"
+	"github.com/treenode/treenode/fsm"
 )
 
 func (w *fakeCluster) DemoteVoter(id raft.ServerID) error {
@@ -46,5 +49,46 @@ func TestRemainingVotersMustRespond(t *testing.T) {
 				t.Errorf("%s of n3 while %v are down: it votes: %t, want %t", name, c.down, votes, want)
 			}
 		}
+	}
+}
+
+// The error advises the removal of another node only if that would be accepted.
+func TestRemovalAdviceIsNotCircular(t *testing.T) {
+	t.Parallel()
+	for _, down := range [][]string{{"n2"}, {"n2", "n3"}} {
+		w, m := newLeader(t, "n1", "n2", "n3")
+		for _, node := range down {
+			delete(w.nodes, node+":1")
+		}
+		refusal := m.RemoveMember(t.Context(), "n3")
+		if refusal == nil {
+			t.Fatalf("while %v are down: n3 is removed, want a refusal", down)
+		}
+		advised := strings.Contains(refusal.Error(), "cluster remove n2")
+		if err := m.RemoveMember(t.Context(), "n2"); advised != (err == nil) {
+			t.Errorf("while %v are down: got the advice %q, and the removal of n2 returns %v", down, refusal, err)
+		}
+	}
+}
+
+func (w *fakeCluster) AddVoter(s raft.Server) error {
+	w.servers[slices.Index(w.servers, s)].Suffrage = raft.Voter
+	return nil
+}
+
+// When a removal returns, a demoted member already has the vote that the cluster needs to survive a failure.
+func TestRemovalRestoresVote(t *testing.T) {
+	t.Parallel()
+	w, m := newLeader(t, "n1", "n2", "n3")
+	m.Level = fsm.Level
+	w.servers = append(w.servers, raft.Server{ID: "n4@a", Address: "n4:1", Suffrage: raft.Nonvoter})
+	if err := m.storeRecord("n4@a", replacement.Record{State: replacement.Demoted}); err != nil {
+		t.Fatal(err)
+	}
+	if err := m.RemoveMember(t.Context(), "n3"); err != nil {
+		t.Fatal(err)
+	}
+	if len(w.servers) != 3 || w.servers[2].Suffrage != raft.Voter {
+		t.Errorf("got %v, want n1, n2 and n4 as voters", w.servers)
 	}
 }

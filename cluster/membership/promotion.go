@@ -24,7 +24,7 @@ const (
 	// maxPromotionLag is how many entries a member may be behind and still be
 	// promoted. Catching up on that many costs less than an election.
 	maxPromotionLag = 256
-	// demoteAfter is how long a voter must be unreachable to lose its vote.
+	// demoteAfter is how long a voter must be unreachable to count as lost.
 	demoteAfter = time.Second
 	// absenceSteps is in how many steps the time until a removal is recorded. A change
 	// of leader loses at most one of them.
@@ -43,7 +43,7 @@ type promoter struct {
 }
 
 // TendMembers promotes non-voters that have caught up, demotes unreachable voters that
-// the cluster is better off without, and removes replaced members that do not return.
+// have successors, and removes replaced members that do not return.
 // It runs while this node is the leader.
 func (m *Membership) TendMembers(ctx context.Context) {
 	p := promoter{m, time.Now(), map[raft.ServerID]time.Time{}, map[int]uint64{}}
@@ -69,16 +69,13 @@ func (p promoter) tend(ctx context.Context) error {
 		return err
 	}
 	for _, s := range c.Servers {
-		if s.Suffrage == raft.Voter {
-			delete(p.uncounted, s.ID)
-			continue
-		}
 		firstErr = cmp.Or(firstErr, p.countAbsence(ctx, c, s))
-		if !slices.Contains(c.Lost, s.ID) { // otherwise a query would only delay the others
+		if s.Suffrage != raft.Voter && !slices.Contains(c.Lost, s.ID) { // otherwise a query would only delay the others
 			firstErr = cmp.Or(firstErr, p.promote(ctx, s))
 		}
 	}
-	return cmp.Or(firstErr, p.perform(ctx, replacement.Cluster.Shrink))
+	firstErr = cmp.Or(firstErr, p.perform(ctx, replacement.Cluster.Replace))
+	return cmp.Or(firstErr, p.perform(ctx, replacement.Cluster.Balance))
 }
 
 // silence returns how long a member has not responded to Raft, at most since the start
@@ -93,12 +90,23 @@ func (p promoter) silence(id raft.ServerID) time.Duration {
 	return time.Since(p.termStart)
 }
 
-// observe returns the members, their records, and which of them are lost.
+// hasResponded reports whether a member has responded to Raft in this term.
+func (p promoter) hasResponded(id raft.ServerID) bool {
+	if p.LastContact == nil || string(id) == p.Self {
+		return true
+	}
+	_, heard := p.LastContact(id)
+	return heard
+}
+
+// observe returns the members, their records, and which of them are lost or present.
 func (p promoter) observe() (replacement.Cluster, error) {
 	c, err := p.replacements()
 	for _, s := range c.Servers {
 		if p.silence(s.ID) >= demoteAfter {
 			c.Lost = append(c.Lost, s.ID)
+		} else if p.hasResponded(s.ID) {
+			c.Present = append(c.Present, s.ID)
 		}
 	}
 	slices.SortStableFunc(c.Lost, func(a, b raft.ServerID) int { return cmp.Compare(p.silence(b), p.silence(a)) })
@@ -111,12 +119,11 @@ func (p promoter) perform(ctx context.Context, plan func(replacement.Cluster) re
 	if err != nil {
 		return err
 	}
-	step := plan(c)
-	if step.IsZero() {
+	if plan(c).IsZero() {
 		return nil
 	}
 	var absent map[raft.ServerID]string
-	if len(step.Demote) > 0 {
+	if len(c.Lost) > 0 {
 		absent = p.Roster.Absent(ctx, c.Servers, p.Replica.LastIndex())
 	}
 	p.Gate.Lock()

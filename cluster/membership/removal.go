@@ -83,6 +83,10 @@ func (m *Membership) removeMember(ctx context.Context, id string) error {
 		return err
 	}
 	if string(s.ID) != m.Self {
+		// The caller may stop another node as soon as it has the response.
+		if err := m.restoreVote(ctx); err != nil {
+			m.Log.Warn("cannot give a demoted member its vote back yet; will retry", "error", err)
+		}
 		// The server may never see its removal in the log. If this notification
 		// fails, it keeps campaigning, and pre-vote keeps it from disrupting the
 		// cluster.

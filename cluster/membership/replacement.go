@@ -25,10 +25,14 @@ func (m *Membership) replacements() (c replacement.Cluster, err error) {
 
 // takeStep carries out a step. The caller must be the leader and hold the gate's lock.
 func (m *Membership) takeStep(ctx context.Context, c replacement.Cluster, step replacement.Step) error {
-	// Raft counts a configuration before it is committed. Without this check, a leader
-	// that is cut off could shrink the majority until it needs nobody else.
-	for _, id := range step.Demote {
-		if err := m.checkQuorumWithout(ctx, c.Servers, id); err != nil {
+	if step.Demote != "" {
+		// Raft counts a configuration before it is committed. Without this check, a leader
+		// that is cut off could shrink the majority until it needs nobody else.
+		if err := m.checkQuorumWithout(ctx, c.Servers, step.Demote); err != nil {
+			return err
+		}
+		// A demotion that is refused must leave no records.
+		if err := m.checkMajorityWithout(ctx, step.Demote); err != nil {
 			return err
 		}
 	}
@@ -37,13 +41,31 @@ func (m *Membership) takeStep(ctx context.Context, c replacement.Cluster, step r
 			return err
 		}
 	}
-	for _, id := range step.Demote {
-		if err := m.demoteVoter(ctx, id); err != nil {
-			return err
+	for _, s := range c.Servers {
+		switch s.ID {
+		case step.Demote:
+			if err := m.demoteVoter(ctx, s.ID); err != nil {
+				return err
+			}
+			m.Log.Warn("demoted an unreachable voter that has a successor; it votes again when it returns", "server", s.ID)
+		case step.Restore:
+			if err := m.Replica.AddVoter(s); err != nil {
+				return err
+			}
+			m.Log.Info("gave a member its vote back, because the other voters are an even number", "server", s.ID)
 		}
-		m.Log.Warn("demoted an unreachable voter; it votes again when it returns", "server", id)
 	}
 	return nil
+}
+
+// restoreVote gives a demoted member its vote back if a change has left an even number of
+// voters. The caller must be the leader and hold the gate's lock.
+func (m *Membership) restoreVote(ctx context.Context) error {
+	c, err := m.replacements()
+	if err != nil {
+		return err
+	}
+	return m.takeStep(ctx, c, c.Balance()) // no member is lost in c, so none is demoted
 }
 
 // checkQuorumWithout returns nil if a majority of voters follows this leader, not counting id.

@@ -163,8 +163,8 @@ func (r *Roster) OpenSeat(hasLog bool) error {
 }
 
 // NoteDemoted records that, according to the leader, this server is a non-voter in
-// a committed configuration. That stays true while it waits for clearance, because
-// only cleared servers are promoted.
+// a committed configuration. No majority then depends on what it has acknowledged so far,
+// even if it gets its vote back before it is cleared.
 func (r *Roster) NoteDemoted() { r.clearance.demoted.Store(true) }
 
 // grantClearance lets this server vote and accept entries.

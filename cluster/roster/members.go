@@ -45,8 +45,9 @@ type Member struct {
 	// Demoted means that the member lost its vote because it was unreachable. It votes
 	// again when it returns.
 	Demoted bool
-	// Replaced means that a demoted member has a successor, whose node ID is Successor
+	// Replaced means that an unreachable member has a successor, whose node ID is Successor
 	// if it is known. The member is removed if it stays away for another RemovalIn.
+	// It has a vote only if the other voters are an even number.
 	Replaced  bool
 	Successor string
 	RemovalIn time.Duration
@@ -67,13 +68,13 @@ func (r *Roster) Members(ctx context.Context) ([]Member, error) {
 			RaftID: string(s.ID), NodeID: peer.NodeOf(string(s.ID)), Peer: string(s.Address),
 			Voter: s.Suffrage == raft.Voter, Leader: s.ID == leaderID,
 		}
-		if record := records[string(s.ID)]; s.Suffrage != raft.Voter && record.LostVote() {
-			m := &members[i]
-			if m.Demoted, m.Replaced = true, record.State == replacement.Replaced; m.Replaced {
-				m.Successor, m.RemovalIn = peer.NodeOf(record.Successor), max(0, r.RemoveAfter-record.Absent)
-			}
+		m, record := &members[i], records[string(s.ID)]
+		m.Demoted = !m.Voter && record.LostVote()
+		if record.State == replacement.Replaced {
+			m.Replaced = true
+			m.Successor, m.RemovalIn = peer.NodeOf(record.Successor), max(0, r.RemoveAfter-record.Absent)
 		}
-		wg.Go(func() { r.fillStatus(ctx, &members[i]) })
+		wg.Go(func() { r.fillStatus(ctx, m) })
 	}
 	wg.Wait()
 	slices.SortFunc(members, func(a, b Member) int { return cmp.Compare(a.RaftID, b.RaftID) })
@@ -109,17 +110,15 @@ func (r *Roster) fillStatus(ctx context.Context, m *Member) {
 
 // AllRead returns nil if every other member reports that it can read entries up to
 // level. An unreachable member is an error, because it may have been downgraded.
-// A replaced member is exempt while it is away. If it returns, it is promoted only once it
-// has read the log.
+// A replaced member is exempt while it is away. If it returns with a version that cannot
+// read the log, it stops until it is upgraded.
 func (r *Roster) AllRead(ctx context.Context, level int) error {
 	servers, err := r.Servers()
 	if err != nil {
 		return err
 	}
 	records := replacement.Decode(r.View().JoinTokens())
-	isReplaced := func(s raft.Server) bool {
-		return s.Suffrage != raft.Voter && records[string(s.ID)].State == replacement.Replaced
-	}
+	isReplaced := func(s raft.Server) bool { return records[string(s.ID)].State == replacement.Replaced }
 	var problems []string // list them all, for the operator who upgrades them
 	for i, g := range r.helloEach(ctx, servers) {
 		switch s := servers[i]; {

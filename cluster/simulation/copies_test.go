@@ -50,6 +50,10 @@ var memberEvents = []memberEvent{
 	{"add a non-voter", func(g *scalingGroup) { g.grow(true) }},
 	{"give or take a vote", func(g *scalingGroup) {
 		if n := g.pick(g.running()); n.config.NonVoter || len(g.voters()) > 1 {
+			g.removePredecessors(n)
+			if len(g.voters()) == 2 { // one of them and a replaced member would be no majority
+				g.remove(slices.DeleteFunc(slices.Clone(g.nodes), func(n *soloNode) bool { return n.node != nil })...)
+			}
 			n.close()
 			n.config.NonVoter = !n.config.NonVoter
 			g.open(n)
@@ -60,13 +64,9 @@ var memberEvents = []memberEvent{
 			return
 		}
 		n := g.pick(g.running())
+		g.removePredecessors(n)
 		n.close()
-		eventually(g.t, n.config.NodeID+" is removed", func(ctx context.Context) error {
-			if err := g.running()[0].node.RemoveMember(ctx, n.config.NodeID); errs.CodeIn(err) != errs.MemberNotFound {
-				return err
-			}
-			return nil
-		})
+		g.remove(n)
 	}},
 	{"lose a disk", func(g *scalingGroup) {
 		if len(g.voters()) >= 3 {
@@ -79,6 +79,9 @@ var memberEvents = []memberEvent{
 	{"replace, old one first", func(g *scalingGroup) {
 		if len(g.voters()) >= 3 {
 			old, next := g.pick(g.voters()), g.add()
+			if len(g.voters())%2 == 0 { // otherwise it may take the place of a member that was removed
+				next.config.Replaces = old.config.NodeID
+			}
 			old.close()
 			if g.random.IntN(2) == 0 {
 				next.address = old.addr()
@@ -93,6 +96,37 @@ var memberEvents = []memberEvent{
 			g.pick(voters).close()
 		}
 	}},
+}
+
+// remove removes those of the nodes that are members.
+func (g *scalingGroup) remove(nodes ...*soloNode) {
+	g.t.Helper()
+	for _, n := range nodes {
+		eventually(g.t, n.config.NodeID+" is removed", func(ctx context.Context) error {
+			if err := g.running()[0].node.RemoveMember(ctx, n.config.NodeID); errs.CodeIn(err) != errs.MemberNotFound {
+				return err
+			}
+			return nil
+		})
+	}
+}
+
+// removePredecessors removes the members that n has replaced. Without n's vote, they would count again.
+func (g *scalingGroup) removePredecessors(n *soloNode) {
+	g.t.Helper()
+	var members []cluster.Member
+	eventually(g.t, "the members are listed", func(ctx context.Context) (err error) {
+		if err = n.node.Ready(ctx); err == nil {
+			members, err = n.node.Members(ctx)
+		}
+		return err
+	})
+	for _, old := range g.nodes {
+		isPredecessor := func(m cluster.Member) bool { return m.NodeID == old.config.NodeID && m.Successor == n.config.NodeID }
+		if old.node == nil && slices.ContainsFunc(members, isPredecessor) {
+			g.remove(old)
+		}
+	}
 }
 
 func (g *scalingGroup) pick(nodes []*soloNode) *soloNode { return nodes[g.random.IntN(len(nodes))] }
@@ -132,7 +166,7 @@ func (g *scalingGroup) grow(nonVoter bool) {
 }
 
 // awaitOwnRoles waits until every running node is ready and has the role that it is configured for, and
-// no other member votes.
+// no other member votes. The exception is a replaced member that completes an even number.
 func (g *scalingGroup) awaitOwnRoles() {
 	g.t.Helper()
 	eventually(g.t, "exactly "+strings.Join(names(g.voters()), " ")+" vote", func(ctx context.Context) error {
@@ -145,8 +179,11 @@ func (g *scalingGroup) awaitOwnRoles() {
 		}
 		members, err := g.running()[0].node.Members(ctx)
 		var got []string
+		mayBreakTie := len(g.voters())%2 == 0
 		for _, m := range members {
-			if m.Voter || m.Healthy {
+			if m.Voter && m.Replaced && !m.Healthy && mayBreakTie {
+				mayBreakTie = false
+			} else if m.Voter || m.Healthy {
 				got = append(got, memberLabel(m.RaftID, m.Voter))
 			}
 		}

@@ -244,7 +244,7 @@ func TestDemotedMemberReturns(t *testing.T) {
 
 		n3.close()
 		g.add().open()
-		g.awaitRoles("n1 n2 (n3) (n4) n5 n6")
+		g.awaitRoles("n1 n2 n3 (n4) n5 n6") // it is replaced, but the others are an even number
 		n3.config.NonVoter = true
 		n3.open()
 		eventually(g.t, "n3 is ready", n3.node.Ready)
@@ -320,21 +320,32 @@ func TestReplacedMemberIsRemoved(t *testing.T) {
 	})
 }
 
-// One of four voters loses its vote while it is down. Without a successor it is never removed.
+// A voter without a successor keeps its vote while it is down, and is never removed.
 func TestMemberWithoutSuccessorStays(t *testing.T) {
 	runScalingGroup(t, 1, 4, 0, func(g *scalingGroup) {
 		n4 := g.nodes[3]
 		n4.close()
 		time.Sleep(removeAfter + 10*time.Second)
-		g.awaitRoles("n1 n2 n3 (n4)")
-		if m := g.member(n4); !m.Demoted || m.Replaced {
-			g.t.Errorf("n4: demoted %t, replaced %t; want only demoted", m.Demoted, m.Replaced)
-		}
-		if s := g.nodes[0].node.Stats(); s.Demoted != 1 || s.Replaced != 0 {
-			g.t.Errorf("got %d demoted and %d replaced members, want 1 and 0", s.Demoted, s.Replaced)
-		}
-		n4.open()
 		g.awaitRoles("n1 n2 n3 n4")
+		if m := g.member(n4); m.Demoted || m.Replaced {
+			g.t.Errorf("n4: demoted %t, replaced %t; want neither", m.Demoted, m.Replaced)
+		}
+	})
+}
+
+// A replaced member that has kept its vote is removed like any other.
+func TestReplacedVoterIsRemoved(t *testing.T) {
+	runScalingGroup(t, 1, 4, 0, func(g *scalingGroup) {
+		n4 := g.nodes[3]
+		n4.close()
+		time.Sleep(5 * time.Second)
+		g.add().open()
+		g.awaitRoles("n1 n2 n3 n4 n5")
+		if m := g.member(n4); m.Demoted || !m.Replaced {
+			g.t.Errorf("n4: demoted %t, replaced %t; want only replaced", m.Demoted, m.Replaced)
+		}
+		time.Sleep(removeAfter)
+		g.awaitRoles("n1 n2 n3 n5")
 	})
 }
 
@@ -356,14 +367,12 @@ func TestRebuiltNodeIsNoSuccessor(t *testing.T) {
 	})
 }
 
-// All new machines start before the first old one stops.
-func TestMachinesReplacedAsBatch(t *testing.T) {
+// Each new machine starts before an old one stops.
+func TestNewMachinesComeFirst(t *testing.T) {
 	runScalingGroup(t, 1, 3, 0, func(g *scalingGroup) {
-		for range 3 {
-			g.add().open()
-		}
-		g.awaitOwnRoles()
 		for _, n := range g.nodes[:3] {
+			g.add().open()
+			g.awaitOwnRoles()
 			n.close()
 			time.Sleep(5 * time.Second)
 		}
@@ -371,6 +380,59 @@ func TestMachinesReplacedAsBatch(t *testing.T) {
 		g.nodes[3].close()
 		g.write()
 	})
+}
+
+// A cluster of three grows, and is shut down one machine at a time. The smallest majority of the machines, with
+// those that stopped first, takes writes.
+func TestMajorityOfMachinesAfterGrowth(t *testing.T) {
+	for size := 4; size <= 7; size++ {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			runScalingGroup(t, 1, 3, 0, func(g *scalingGroup) {
+				for len(g.nodes) < size {
+					g.add().open()
+					g.awaitOwnRoles()
+				}
+				for _, n := range g.nodes {
+					n.close()
+					time.Sleep(5 * time.Second)
+				}
+				for _, n := range g.nodes[:size/2+1] {
+					n.open()
+				}
+				g.write()
+			})
+		})
+	}
+}
+
+// A replaced member counts again once the others are an even number, by growth or by a removal.
+func TestReplacedMemberCompletesAMajority(t *testing.T) {
+	for name, change := range map[string]func(g *scalingGroup){
+		"growth": func(g *scalingGroup) {
+			g.add().open()
+			g.awaitRoles("n1 n2 n3 n4 n5")
+		},
+		"removal": func(g *scalingGroup) {
+			g.remove(g.nodes[1])
+			g.nodes[1].close()
+			g.awaitRoles("n1 n3 n4")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runScalingGroup(t, 1, 3, 0, func(g *scalingGroup) {
+				n3 := g.nodes[2]
+				n3.close()
+				g.add().open()
+				g.awaitRoles("n1 n2 (n3) n4")
+				change(g)
+				for _, n := range g.nodes[3:] {
+					n.close()
+				}
+				n3.open()
+				g.write()
+			})
+		})
+	}
 }
 
 // A replaced member does not keep the log at its level. If it was only configured for that level, it

@@ -184,11 +184,11 @@ func mutations() []mutation {
 			bug:  "a machine that stops after its successor has joined keeps its vote",
 			edits: []edit{{
 				file: "cluster/internal/replacement/plan.go",
-				old:  "if len(lost) < count || voters-count < minVoters {",
-				new:  "if len(lost) < count || voters > 0 {",
+				old:  "if len(lost) == 0 || len(surplus) == 0 || c.size()%2 == 1 {",
+				new:  "if len(lost) == 0 || len(surplus) == 0 || c.size() > 0 {",
 			}},
 			faults: []string{"replace-machines"},
-			test:   target{"./cluster/simulation", "TestMachinesReplacedAsBatch"},
+			test:   target{"./cluster/simulation", "TestNewMachinesComeFirst"},
 		},
 		{
 			name: "replaced-keeps-address",
@@ -206,7 +206,7 @@ func mutations() []mutation {
 			bug:  "a member that was replaced keeps the log at its level",
 			edits: []edit{{
 				file: "cluster/roster/members.go",
-				old:  "return s.Suffrage != raft.Voter && records[string(s.ID)].State == replacement.Replaced",
+				old:  "return records[string(s.ID)].State == replacement.Replaced",
 				new:  "return s.ID == \"\" && records[string(s.ID)].State == replacement.Replaced",
 			}},
 			whyNoFaults: "the campaign replaces no machine during an upgrade",

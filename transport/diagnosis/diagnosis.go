@@ -130,7 +130,7 @@ func checkQuorum(members []wire.Member, f *Findings) {
 func Member(m wire.Member, commit uint64, f *Findings) {
 	if m.Replaced != nil && !m.Healthy {
 		f.Bad(wire.FindingWarn, "member", m.ID, "no answer from "+m.Peer+": "+Demotion(m),
-			"if its machine is gone, do nothing, or remove it now: `treenode cluster remove "+m.ID+"`. Otherwise start it: it then votes again")
+			"if its machine is gone, do nothing, or remove it now: `treenode cluster remove "+m.ID+"`. Otherwise start it, and upgrade it if it runs an older version than the others: it then votes again")
 		return
 	}
 	if hasCertificateError(m) {
@@ -168,11 +168,11 @@ func IsConnectionFailure(m wire.Member) bool {
 	return !m.Healthy && (code == fault.ConnectionRefused || code == fault.Unreachable)
 }
 
-// Demotion describes why a member has lost its vote and what happens next. It returns ""
+// Demotion describes why a member has lost its vote or its place, and what happens next. It returns ""
 // for any other member.
 func Demotion(m wire.Member) string {
 	switch {
-	case !m.Demoted:
+	case !m.Demoted && m.Replaced == nil:
 		return ""
 	case m.Replaced == nil:
 		return "the node has no vote until it returns, and is not removed automatically"

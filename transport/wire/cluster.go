@@ -28,7 +28,8 @@ type Member struct {
 	// Demoted means that it lost its vote because it was unreachable. It votes again when it
 	// returns.
 	Demoted bool `json:"demoted,omitempty"`
-	// Replaced is set if a demoted member has a successor.
+	// Replaced is set if an unreachable member has a successor. Such a member is demoted, unless
+	// the other voters are an even number.
 	Replaced *Replacement `json:"replaced,omitempty"`
 	// Invited is as in Cluster.
 	Invited bool `json:"invited,omitempty"`

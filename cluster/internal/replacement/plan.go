@@ -24,7 +24,9 @@ type Cluster struct {
 	Records Records
 	// Lost lists the members that do not respond, the longest silent first.
 	Lost []raft.ServerID
-	Now  tree.Time
+	// Present lists the members that do. A new leader has members in neither list.
+	Present []raft.ServerID
+	Now     tree.Time
 }
 
 // Update is a new record for a server. The zero Record deletes the old one.
@@ -33,15 +35,17 @@ type Update struct {
 	Record Record
 }
 
-// Step is one change: first the updates are stored in order, then the voters in Demote
-// lose their votes. If a step is interrupted, the next leader's steps complete or undo it.
+// Step is one change: first the updates are stored in order, then the votes change. Every
+// part leaves a valid state, from which the next leader's steps continue.
 type Step struct {
 	Updates []Update
-	Demote  []raft.ServerID
+	// Demote is a voter that loses its vote, and Restore a non-voter that gets it back.
+	// At most one of them is set.
+	Demote, Restore raft.ServerID
 }
 
 // IsZero reports whether there is nothing to do.
-func (s Step) IsZero() bool { return len(s.Updates) == 0 && len(s.Demote) == 0 }
+func (s Step) IsZero() bool { return len(s.Updates) == 0 && s.Demote == "" && s.Restore == "" }
 
 func (s *Step) set(server raft.ServerID, r Record) { s.Updates = append(s.Updates, Update{server, r}) }
 
@@ -62,6 +66,49 @@ func (c Cluster) voters() (n int) {
 		}
 	}
 	return n
+}
+
+// size returns the number of members that are meant to vote: without the Replaced ones, and
+// with their successors.
+func (c Cluster) size() (n int) {
+	for _, s := range c.Servers {
+		state := c.record(s.ID).State
+		if state != Replaced && (s.Suffrage == raft.Voter || state == Demoted || len(c.predecessors(s.ID)) > 0) {
+			n++
+		}
+	}
+	return n
+}
+
+// replacedVoters returns the Replaced members that vote.
+func (c Cluster) replacedVoters() (ids []raft.ServerID) {
+	for _, s := range c.Servers {
+		if s.Suffrage == raft.Voter && c.record(s.ID).State == Replaced {
+			ids = append(ids, s.ID)
+		}
+	}
+	return ids
+}
+
+// firstLost returns the member among ids that has been lost longest, or "".
+func (c Cluster) firstLost(ids []raft.ServerID) raft.ServerID {
+	for _, id := range c.Lost {
+		if slices.Contains(ids, id) {
+			return id
+		}
+	}
+	return ""
+}
+
+// replaceable returns the lost members that are meant to vote, and have no successor.
+func (c Cluster) replaceable() (ids []raft.ServerID) {
+	for _, id := range c.Lost {
+		state := c.record(id).State
+		if state == Demoted || (state != Replaced && c.votes(id)) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 // surplus returns the Surplus voters that respond, the oldest first.
@@ -96,56 +143,91 @@ func (c Cluster) vacancies() (ids []raft.ServerID) {
 	return ids
 }
 
-// BeforePromotion returns the step that precedes the promotion of a non-voter. A newcomer
-// fills a vacancy, or else replaces one lost member. A returning member replaces nobody, and neither does a node
-// that already has a predecessor, such as its own earlier directory.
-func (c Cluster) BeforePromotion(id raft.ServerID) (s Step) {
+// BeforePromotion returns the step that precedes the promotion of a non-voter. If the
+// promotion would make the voters an even number, a Replaced one gives up its vote first, so
+// that no majority depends on the promoted member.
+func (c Cluster) BeforePromotion(id raft.ServerID) Step {
+	s := c.placeNewcomer(id)
+	if c.voters()%2 == 0 {
+		return s
+	}
+	replaced := c.replacedVoters()
+	for _, u := range s.Updates {
+		if u.Record.State == Replaced && c.votes(u.Server) {
+			replaced = append(replaced, u.Server)
+		}
+	}
+	s.Demote = c.firstLost(replaced)
+	return s
+}
+
+// placeNewcomer returns the records for a newcomer, which fills a vacancy, or else replaces
+// one lost member. A returning member replaces nobody, and neither does a node that already
+// has a predecessor, such as its own earlier directory.
+func (c Cluster) placeNewcomer(id raft.ServerID) (s Step) {
 	if c.record(id).LostVote() || len(c.predecessors(id)) > 0 {
 		return s
 	}
 	replaced := Record{State: Replaced, Successor: string(id), Joined: c.Now}
-	if vacancies := c.vacancies(); len(vacancies) > 0 {
+	vacancies, lost, size := c.vacancies(), c.replaceable(), c.size()
+	switch {
+	case len(vacancies) > 0 && size%2 == 0:
 		s.set(vacancies[0], replaced)
-		return s
-	}
-	if i := slices.IndexFunc(c.Lost, c.votes); i >= 0 {
-		return Step{Updates: []Update{{c.Lost[i], replaced}}, Demote: []raft.ServerID{c.Lost[i]}}
-	}
-	if i := slices.IndexFunc(c.Lost, func(lost raft.ServerID) bool { return c.record(lost).State == Demoted }); i >= 0 {
-		s.set(c.Lost[i], replaced)
-	} else if n := c.voters(); n >= minVoters && (n%2 == 1 || len(c.surplus()) > 0) {
-		s.set(id, Record{State: Surplus, Joined: c.Now}) // otherwise it completes the cluster
+	case len(lost) > 0:
+		s.set(lost[0], replaced)
+	case size >= minVoters && size%2 == 1: // otherwise it completes the cluster
+		s.set(id, Record{State: Surplus, Joined: c.Now})
 	}
 	return s
 }
 
-// Shrink returns the step that demotes lost voters without a promotion. It always leaves
-// an odd number of at least three voters, so the cluster survives no fewer failures than
-// before. Two voters are demoted at once only if both have successors.
-func (c Cluster) Shrink() (s Step) {
-	lost := slices.DeleteFunc(slices.Clone(c.Lost), func(id raft.ServerID) bool { return !c.votes(id) })
-	surplus, voters := c.surplus(), c.voters()
-	count := 1 + voters%2
-	if len(lost) < count || voters-count < minVoters {
+// Replace returns the step that makes a Surplus voter the successor of a lost member.
+func (c Cluster) Replace() (s Step) {
+	lost, surplus := c.replaceable(), c.surplus()
+	if len(lost) == 0 || len(surplus) == 0 || c.size()%2 == 1 {
 		return s
 	}
-	for _, id := range lost[:count] {
-		own := c.record(id)
-		// A newcomer that fails is not replaced by an earlier one.
-		i := slices.IndexFunc(surplus, func(other raft.ServerID) bool { return own.State != Surplus || c.record(other).Joined > own.Joined })
-		switch {
-		case i >= 0:
-			s.set(id, Record{State: Replaced, Successor: string(surplus[i]), Joined: c.record(surplus[i]).Joined})
-			s.set(surplus[i], Record{})
-			surplus = slices.Delete(surplus, i, i+1)
-		case count > 1:
-			return Step{}
-		default:
-			s.set(id, Record{State: Demoted})
-		}
-		s.Demote = append(s.Demote, id)
-	}
+	successor := surplus[0]
+	s.set(lost[0], Record{State: Replaced, Successor: string(successor), Joined: c.record(successor).Joined})
+	s.set(successor, Record{})
 	return s
+}
+
+// Balance returns the next change of a vote on the way to an odd number of voters, of which
+// at most one is Replaced.
+func (c Cluster) Balance() Step {
+	replaced, even := c.replacedVoters(), c.voters()%2 == 0
+	if len(replaced) > 1 || (len(replaced) == 1 && even) {
+		return Step{Demote: c.firstLost(replaced)}
+	}
+	if !even {
+		return Step{}
+	}
+	var demoted []raft.ServerID
+	for _, s := range c.Servers {
+		if s.Suffrage != raft.Voter && c.record(s.ID).LostVote() {
+			demoted = append(demoted, s.ID)
+		}
+	}
+	if len(demoted) == 0 {
+		return Step{}
+	}
+	// A member without a successor is the likeliest to return, and then the one that left last.
+	return Step{Restore: slices.MinFunc(demoted, func(a, b raft.ServerID) int {
+		x, y := c.record(a), c.record(b)
+		return cmp.Or(cmp.Compare(x.State, y.State), cmp.Compare(y.Since, x.Since))
+	})}
+}
+
+// isSurplus reports whether a Surplus record still applies.
+func (c Cluster) isSurplus(id raft.ServerID) bool {
+	if c.Now-c.record(id).Joined >= pendingFor {
+		return false
+	}
+	if c.votes(id) {
+		return c.size()%2 == 0
+	}
+	return c.has(id, raft.Nonvoter) && !c.isLost(id) // its promotion is under way
 }
 
 // Tidy returns the step that deletes the records that no longer apply.
@@ -154,8 +236,9 @@ func (c Cluster) Tidy() (s Step) {
 		id, r := raft.ServerID(server), c.Records[server]
 		successor, expired := raft.ServerID(r.Successor), c.Now-r.Since >= pendingFor
 		switch {
-		case r.State == Surplus && c.Now-r.Joined < pendingFor && (c.votes(id) || c.has(id, raft.Nonvoter) && !c.isLost(id)):
+		case r.State == Surplus && c.isSurplus(id):
 		case r.LostVote() && c.has(id, raft.Nonvoter), slices.Contains(c.vacancies(), id):
+		case r.State == Replaced && c.votes(id) && !slices.Contains(c.Present, id):
 		case r.State == Replaced && c.votes(id): // it has returned, so its successor has replaced nobody
 			if c.votes(successor) && c.record(successor).State == None {
 				s.set(successor, Record{State: Surplus, Joined: r.Joined})
@@ -180,7 +263,7 @@ func (c Cluster) BeforeRemoval(id raft.ServerID) (s Step) {
 	case !s.IsZero() || !c.votes(id) || own.State == Surplus:
 	case len(surplus) > 0:
 		s.set(surplus[0], Record{}) // the operator has completed that replacement
-	case c.voters()%2 == 1:
+	case c.size()%2 == 1:
 		s.set(id, Record{State: Demoted}) // an even number remains, so the next newcomer is probably meant for this place
 	default:
 		for _, vacancy := range c.vacancies() { // the cluster has shrunk
@@ -212,5 +295,6 @@ func (c Cluster) releasePredecessors(id raft.ServerID) (s Step) {
 func (c Cluster) IsRemovable(id raft.ServerID) bool {
 	r := c.record(id)
 	successor := raft.ServerID(r.Successor)
-	return r.State == Replaced && c.has(id, raft.Nonvoter) && (!c.has(successor, raft.Nonvoter) || c.record(successor).LostVote())
+	isMember := c.votes(id) || c.has(id, raft.Nonvoter)
+	return r.State == Replaced && isMember && (!c.has(successor, raft.Nonvoter) || c.record(successor).LostVote())
 }

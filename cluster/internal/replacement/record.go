@@ -19,10 +19,11 @@ const (
 	None State = iota
 	// Surplus is a voter that has joined recently, and has not replaced anybody.
 	Surplus
-	// Demoted has lost its vote while it was unreachable, and has no successor. For a
-	// server that was removed, it marks a vacancy.
+	// Demoted has lost its vote to a successor that is gone, or to a released leader, which
+	// needed no successor. For a server that was removed, it marks a vacancy.
 	Demoted
-	// Replaced has lost its vote to a successor, and is removed unless it returns.
+	// Replaced has a successor, and is removed unless it returns. It votes only if the
+	// other voters are an even number.
 	Replaced
 )
 
@@ -41,7 +42,7 @@ type Record struct {
 	Since tree.Time
 }
 
-// LostVote reports whether the server lost its vote because it was unreachable.
+// LostVote reports whether the server, if it is a non-voter, lost its vote because it was unreachable.
 func (r Record) LostVote() bool { return r.State == Demoted || r.State == Replaced }
 
 // Records holds the records by Raft ID.

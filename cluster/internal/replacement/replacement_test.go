@@ -1,7 +1,6 @@
 package replacement
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -13,7 +12,8 @@ import (
 )
 
 // parse builds a Cluster from members with one-letter IDs. Parentheses mark a non-voter, "!" a lost
-// member, "+" Surplus, "-" Demoted and ">x" Replaced by x. "~" marks a server that was removed.
+// member, "?" one that a new leader has not heard yet,
+// "+" Surplus, "-" Demoted and ">x" Replaced by x. "~" marks a server that was removed.
 func parse(members string) Cluster {
 	c := Cluster{Records: Records{}, Now: 100}
 	for i, m := range strings.Fields(members) {
@@ -26,6 +26,8 @@ func parse(members string) Cluster {
 		}
 		if strings.Contains(m, "!") {
 			c.Lost = append(c.Lost, s.ID)
+		} else if !strings.Contains(m, "?") {
+			c.Present = append(c.Present, s.ID)
 		}
 		switch _, successor, replaced := strings.Cut(m, ">"); {
 		case replaced:
@@ -44,8 +46,11 @@ func format(s Step) string {
 	for _, u := range s.Updates {
 		parts = append(parts, string(u.Server)+[...]string{"", "+", "-", ">"}[u.Record.State]+u.Record.Successor)
 	}
-	if len(s.Demote) > 0 {
-		parts = append(parts, fmt.Sprint("demote ", s.Demote))
+	if s.Demote != "" {
+		parts = append(parts, "demote "+string(s.Demote))
+	}
+	if s.Restore != "" {
+		parts = append(parts, "restore "+string(s.Restore))
 	}
 	return strings.Join(parts, " ")
 }
@@ -62,25 +67,37 @@ func TestSteps(t *testing.T) {
 		plan          func(Cluster) Step
 		members, want string
 	}{
-		{"a newcomer replaces a lost voter", promote, "a b c! (n)", "c>n demote [c]"},
+		{"a newcomer replaces a lost voter", promote, "a b c! (n)", "c>n demote c"},
 		{"a newcomer replaces a demoted member", promote, "a b c (d)!- (n)", "d>n"},
 		{"a newcomer does not replace a configured non-voter", promote, "a b c (d)! (n)", "n+"},
 		{"a third voter is not surplus", promote, "a b (n)", ""},
 		{"a fifth voter completes four", promote, "a b c d (n)", ""},
-		{"a second newcomer is surplus", promote, "a b c d+ (n)", "n+"},
+		{"a second newcomer enlarges the cluster", promote, "a b c d+ (n)", ""},
+		{"one of four that is replaced keeps its vote", promote, "a b c d! (n)", "d>n"},
+		{"a replaced voter makes way for a returning member", promote, "a b c!>a (n)>b", "demote c"},
+		{"an odd cluster has no vacancy", promote, "a b c ~d- (n)", "n+"},
 		{"a returning member replaces nobody", promote, "a b c! (n)-", ""},
 		{"a newcomer fills a vacancy first", promote, "a b ~c- d (e)!- (n)", "c>n"},
 		{"a newcomer replaces only one", promote, "a b c d! ~e>n (n)", ""},
 
-		{"three voters keep their votes", Cluster.Shrink, "a b c!", ""},
-		{"one of five keeps its vote", Cluster.Shrink, "a! b c d+ e+", ""},
-		{"two of five without successors keep their votes", Cluster.Shrink, "a! b! c d e+", ""},
-		{"two of five with successors", Cluster.Shrink, "a! b! c d+ e+", "a>d d b>e e demote [a b]"},
-		{"one of four", Cluster.Shrink, "a b c d!", "d- demote [d]"},
-		{"one of four with a successor", Cluster.Shrink, "a! b c d+", "a>d d demote [a]"},
-		{"the latest newcomer has no successor", Cluster.Shrink, "a b c d+ e+ f+!", "f- demote [f]"},
+		{"a failure alone replaces nobody", Cluster.Replace, "a b c d!", ""},
+		{"one of four with a successor", Cluster.Replace, "a! b c d+", "a>d d"},
+		{"five have no successors, whatever a released leader recorded", Cluster.Replace, "a! b! c d+ e+", ""},
+		{"a lost newcomer is no successor", Cluster.Replace, "a b c d+!", ""},
 
-		{"records that apply stay", Cluster.Tidy, "a b c+ (d)!- (e)!>a ~f>n ~g- (n)", ""},
+		{"a failure alone demotes nobody", Cluster.Balance, "a b c d!", ""},
+		{"a replaced one of four", Cluster.Balance, "a!>d b c d", "demote a"},
+		{"a replaced one of five keeps its vote", Cluster.Balance, "a!>d b c d e+", ""},
+		{"two replaced voters", Cluster.Balance, "a!>d b!>e c d e", "demote a"},
+		{"a new leader waits", Cluster.Balance, "(a)!>d b?>e c d e", ""},
+		{"an even number gives a vote back", Cluster.Balance, "(a)!>d b c d e+", "restore a"},
+		{"first to a member without a successor", Cluster.Balance, "(a)!>d (b)!- c d", "restore b"},
+		{"but not to a configured non-voter", Cluster.Balance, "(a)! b c", ""},
+
+		{"a replaced voter has not returned until it responds", Cluster.Tidy, "a?>d b c d e+", ""},
+		{"growth ends a pending replacement", Cluster.Tidy, "a b c d+ e", "d"},
+		{"a rebuild does not", Cluster.Tidy, "a b ~c>n d+ (n)", ""},
+		{"records that apply stay", Cluster.Tidy, "a b c+ (d)!- (e)!>a ~f>h ~g- (n)", ""},
 		{"a return frees the successor", Cluster.Tidy, "a b c>d d", "d+ c"},
 		{"a removed member's record goes", Cluster.Tidy, "a b ~c>d d", "c"},
 		{"pending halves expire", nextDay, "a b c+ (e)!>a ~f>n ~g-", "c f g"},
@@ -109,7 +126,7 @@ func TestSuccessorKeepsItsAge(t *testing.T) {
 
 func TestIsRemovable(t *testing.T) {
 	for members, want := range map[string]bool{
-		"a b (c)!>d d": true, "a b (c)!>d (d)!>e e": true, "a b (c)!>d (d)!": false, "a b (c)!- d": false, "a b (c)! d": false,
+		"a b (c)!>d d": true, "a b c!>d d e": true, "a b (c)!>d (d)!>e e": true, "a b (c)!>d (d)!": false, "a b (c)!- d": false, "a b (c)! d": false,
 	} {
 		if got := parse(members).IsRemovable("c"); got != want {
 			t.Errorf("%s: got %t, want %t", members, got, want)

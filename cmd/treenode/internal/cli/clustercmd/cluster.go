@@ -112,7 +112,7 @@ func conditionOf(m wire.Member, commit uint64, findings ...wire.Finding) string 
 	var problems []string
 	if !m.Healthy {
 		problems = append(problems, "no answer from "+m.Peer+": "+m.Error)
-		if m.Demoted {
+		if m.Demoted || m.Replaced != nil {
 			problems = append(problems, diagnosis.Demotion(m))
 		}
 	}
@@ -157,7 +157,7 @@ func clusterMembers() *cobra.Command {
 						if m.Error != "" {
 							health += ": " + m.Error
 						}
-						if m.Demoted {
+						if m.Demoted || m.Replaced != nil {
 							health += "; " + diagnosis.Demotion(m)
 						}
 					}
@@ -186,18 +186,6 @@ func clusterAdd() *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&m.NonVoter, "nonvoter", false, "keep it a non-voter")
 	return cmd
-}
-
-func clusterRemove() *cobra.Command {
-	return &cobra.Command{
-		Use:     "remove ID",
-		Short:   "Remove a node, by its node id or Raft id",
-		Example: "  treenode cluster remove n3",
-		Args:    cobra.ExactArgs(1),
-		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
-			return showDone(s, s.RemoveMember(ctx, args[0]), "removed %s", args[0])
-		}),
-	}
 }
 
 func clusterTransfer() *cobra.Command {
