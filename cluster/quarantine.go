@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -103,6 +104,7 @@ func (c *Config) requestRebuild(ctx context.Context, listen func() (peer.Network
 	}
 	peers := roster.NewCaller(network, func(string) string { return "" })
 	var failures []error
+	var blocked error
 	for _, addr := range addrs {
 		hello, err := peers.Greet(ctx, addr)
 		switch {
@@ -115,12 +117,16 @@ func (c *Config) requestRebuild(ctx context.Context, listen func() (peer.Network
 		}
 		network.SetClusterID(hello.ClusterID)
 		callCtx, cancel := context.WithTimeout(ctx, peer.ChangeTimeout)
-		err = peers.Ask(callCtx, addr, peer.VerbAdmin, roster.Admin{Op: "spare", ID: selfID})
+		err = peers.Ask(callCtx, addr, peer.VerbAdmin, roster.Admin{Op: "spare", ID: selfID, DataLost: true})
 		cancel()
 		if err == nil {
 			return hello.ClusterID, nil
 		}
 		failures = append(failures, fmt.Errorf("node %s at %s: %w", hello.NodeID, addr, err))
+		blocked = cmp.Or(blocked, roster.AwaitsRecovery(hello))
+	}
+	if blocked != nil {
+		return "", blocked
 	}
 	return "", errs.New(errs.NotReady, errors.Join(failures...), "the other members cannot rebuild this node's data right now")
 }

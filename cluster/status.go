@@ -108,6 +108,9 @@ func (n *Node) trouble() fault.Fault {
 			return fault.Fault{Code: fault.CertificateExpired, Message: "its peer certificate has ended: it expired at " + c.Ends.UTC().Format(time.RFC3339) + ", so the node cannot open new connections to other nodes"}
 		}
 	}
+	if lost := n.membership.MajorityLost(); lost.Code != "" {
+		return lost
+	}
 	if err := n.roster.WaitError(); err != nil {
 		return fault.Fault{Code: fault.Marked(err), Message: "it does not vote yet: " + err.Error()}
 	}
@@ -115,6 +118,8 @@ func (n *Node) trouble() fault.Fault {
 		code := fault.NotJoined
 		if n.membership.LacksJoinToken() {
 			code = fault.JoinToken
+		} else if n.membership.AwaitsRecovery() {
+			code = fault.AwaitRecovery
 		}
 		return fault.Fault{Code: code, Message: "it belongs to no cluster yet: " + state}
 	}

@@ -32,6 +32,8 @@ func faultOf(err error) fault.Code {
 		return fault.WriteNoSpace
 	case errors.As(err, new(*datadir.LostError)):
 		return fault.DirectoryLost
+	case fault.Marked(err) == fault.AwaitRecovery:
+		return fault.AwaitRecovery
 	case damage != nil && damage.Forgotten:
 		return fault.RolledBack
 	case errors.Is(err, fsm.ErrUnknownFormat):

@@ -62,8 +62,15 @@ func (m *Membership) formOnce() string {
 	// Start the timeout here, so that unreachable addresses do not use it up.
 	ctx, cancel := context.WithTimeout(context.Background(), 2*peer.HelloTimeout)
 	defer cancel()
-	if p, ok := m.memberToJoin(peers, problem == ""); ok {
-		return m.requestJoin(ctx, p)
+	p, ok := m.memberToJoin(peers, problem == "")
+	blocked := roster.AwaitsRecovery(p)
+	m.awaitsRecovery.Store(blocked != nil)
+	if ok {
+		state := m.requestJoin(ctx, p) // even if it is blocked: the requests are how p knows
+		if blocked != nil {
+			return blocked.Error()
+		}
+		return state
 	}
 	m.tokenRejected.Store(false)
 	if m.BootstrapExpect == 0 || m.Joining() {
@@ -159,6 +166,10 @@ func (m *Membership) requestJoin(ctx context.Context, p peer.Hello) string {
 	}
 	return "joining; waiting for the leader"
 }
+
+// AwaitsRecovery reports whether this node cannot join, because the cluster has lost its
+// majority for good.
+func (m *Membership) AwaitsRecovery() bool { return m.awaitsRecovery.Load() }
 
 // setCluster durably assigns this node to a cluster. The assignment can change
 // until the node has a configuration.

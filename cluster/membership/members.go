@@ -41,6 +41,10 @@ func (m *Membership) addMember(ctx context.Context, j joinRequest) error {
 // handleJoin serves a join request. A follower forwards it unchanged, so that all
 // checks happen on the leader.
 func (m *Membership) handleJoin(ctx context.Context, j joinRequest) error {
+	m.noteLostData(func(s raft.Server) bool { // a member is back with an empty directory
+		sameNode := peer.NodeOf(string(s.ID)) == peer.NodeOf(j.RaftID)
+		return sameNode && string(s.ID) != j.RaftID && (string(s.Address) == j.Peer || j.Rebuilt)
+	})
 	if forwarded, err := m.forwardToLeader(ctx, peer.VerbJoin, j); forwarded {
 		return err
 	}

@@ -108,6 +108,8 @@ type Membership struct {
 	forming         atomic.Pointer[string] // why there is no configuration yet
 	tokenRejected   atomic.Bool            // the last request to join failed for want of a valid join token
 	foreign         foreignClusters
+	lost            lostData
+	awaitsRecovery  atomic.Bool          // the member that was last asked to admit this node has no majority left
 	rejectionLogged map[string]time.Time // time of the last log message, by Raft ID
 	// idTaken is set once Form has been refused in favor of a member. This node must not
 	// take that member's place when it next restarts.

@@ -3,7 +3,10 @@ package membership
 import (
 	"context"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/cluster/replica"
 	"github.com/treenode/treenode/cluster/roster"
 )
@@ -76,6 +79,9 @@ func (m *Membership) handleAdmin(ctx context.Context, a adminRequest) error {
 			return err
 		}
 	case "spare":
+		if a.DataLost {
+			m.noteLostData(func(s raft.Server) bool { return string(s.ID) == a.ID || peer.NodeOf(string(s.ID)) == a.ID })
+		}
 		return m.confirmDispensable(ctx, a.ID)
 	case "room":
 		return m.HasRoom(a.ID, a.Swift)

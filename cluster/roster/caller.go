@@ -7,6 +7,7 @@ import (
 
 	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/peer"
+	"github.com/treenode/treenode/internal/fault"
 )
 
 // Caller sends requests to other nodes. It does not need a running node, so a node
@@ -116,6 +117,17 @@ type Admin struct {
 	ID string `json:"id,omitempty"`
 	// Swift applies to the "room" operation: the disk must also not be slow.
 	Swift bool `json:"swift,omitempty"`
+	// DataLost applies to the "spare" operation: the server cannot vote until it is rebuilt.
+	DataLost bool `json:"data_lost,omitempty"`
+}
+
+// AwaitsRecovery returns an error if the member h reports that the cluster will never have
+// a leader again. The error is for a node that needs one, and says what helps.
+func AwaitsRecovery(h peer.Hello) error {
+	if fault.Code(h.TroubleCode) != fault.MajorityLost {
+		return nil
+	}
+	return fault.Mark(fault.AwaitRecovery, errors.New(h.Trouble))
 }
 
 // SpeaksFor returns an error if the caller is authenticated as a node other than

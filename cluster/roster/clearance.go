@@ -290,8 +290,13 @@ func (r *Roster) clearCopy(s *survey) (_ fault.Fault, err error) {
 		r.grantClearance()
 		return fault.Fault{}, nil
 	}
-	if err = r.confirmDispensable(s); err == nil {
+	if err = r.confirmDispensable(s, mustRebuild); err == nil {
 		return fault.Fault{}, r.outdatedError(why + ", and may lack log entries that the node had acknowledged")
+	}
+	for _, id := range slices.Sorted(maps.Keys(s.respondents)) {
+		if blocked := AwaitsRecovery(s.respondents[id].hello); blocked != nil {
+			return fault.Fault{Code: fault.AwaitRecovery, Message: why + "; " + blocked.Error()}, nil
+		}
 	}
 	return fault.Fault{Code: code, Message: why + cmp.Or(state, "; the node waits for a majority of the others to have a leader, and will then be rebuilt from that leader: "+err.Error()) + lastResort}, nil
 }

@@ -246,13 +246,14 @@ func (s *survey) isSuperseded(self, addr string, copied bool) bool {
 var errNoRespondent = errors.New("no other member responds")
 
 // confirmDispensable returns nil if the leader, queried through any respondent,
-// confirms that the cluster can continue without this server.
-func (r *Roster) confirmDispensable(s *survey) error {
+// confirms that the cluster can continue without this server. dataLost means that
+// nothing but a rebuild can clear this server.
+func (r *Roster) confirmDispensable(s *survey, dataLost bool) error {
 	err := errNoRespondent
 	for _, id := range slices.Sorted(maps.Keys(s.respondents)) {
 		a := s.respondents[id]
 		ctx, cancel := context.WithTimeout(peer.WithAnswerer(context.Background(), &peer.Answerer{Want: a.hello.NodeID}), 2*peer.HelloTimeout)
-		err = r.Ask(ctx, a.addr, peer.VerbAdmin, Admin{Op: "spare", ID: r.Self})
+		err = r.Ask(ctx, a.addr, peer.VerbAdmin, Admin{Op: "spare", ID: r.Self, DataLost: dataLost})
 		cancel()
 		if err == nil {
 			return nil

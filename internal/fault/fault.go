@@ -42,6 +42,7 @@ const (
 	AwaitLeader      Code = "await_leader"
 	AwaitVoters      Code = "await_voters"
 	AwaitRebuild     Code = "await_rebuild"
+	AwaitRecovery    Code = "await_recovery" // it needs a leader, and another node reports MajorityLost
 )
 
 // Faults of membership.
@@ -52,6 +53,8 @@ const (
 	Dissolved   Code = "dissolved"    // the node's own cluster was empty, and has dissolved
 	StillVotes  Code = "still_votes"
 	Removed     Code = "removed"
+	// MajorityLost means that too many other voters have lost their data for a leader to be elected.
+	MajorityLost Code = "majority_lost"
 )
 
 // Faults of the process and its configuration.

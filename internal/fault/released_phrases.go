@@ -95,7 +95,7 @@ func IsWaiting(code, message string) bool {
 	if code == "" {
 		return strings.Contains(message, waitingPhrase)
 	}
-	return slices.Contains([]Code{Duplicate, AwaitCertificate, AwaitAllVoters, AwaitLeader, AwaitVoters, AwaitRebuild}, Code(code))
+	return slices.Contains([]Code{Duplicate, AwaitCertificate, AwaitAllVoters, AwaitLeader, AwaitVoters, AwaitRebuild, AwaitRecovery}, Code(code))
 }
 
 // IsEmptyCluster reports whether a node's own cluster is empty, and the node tries to join another.

@@ -104,7 +104,10 @@ func checkQuorum(members []wire.Member, f *Findings) {
 	if waiting > 0 {
 		found = fmt.Sprintf("%d of %d voters answer, but only %d may vote now, a majority is %d", healthy+waiting, voters, healthy, majority)
 	}
+	lost := slices.IndexFunc(members, func(m wire.Member) bool { return fault.Code(m.TroubleCode) == fault.MajorityLost })
 	switch {
+	case lost >= 0:
+		f.Bad(wire.FindingFail, "quorum", "", found, "waiting does not help: see the finding for "+members[lost].ID+", which describes `treenode recover`")
 	case healthy < majority && certError:
 		f.Bad(wire.FindingFail, "quorum", "", found, "renew the certificates as the findings for each node describe: nothing is lost")
 	case healthy < majority && waiting > 0:

@@ -16,10 +16,10 @@ var remedies = map[fault.Code]string{
 	fault.DiskFull:           "free some space, or enlarge the file system: the node resumes automatically. In its data directory only damaged-*, replaced-by-* and archives in backups may be deleted (see docs/disks.md, \"Full and read-only disks\")",
 	fault.DirectoryLost:      "if the data directory was unmounted, mount it. Then run `systemctl restart treenode`: an empty directory is rebuilt from the other nodes (see docs/disks.md, \"A directory that was deleted\")",
 	fault.DiskSlow:           "look at dmesg, smartctl and what else writes to that disk; another node leads meanwhile. If it stays slow, replace it and start the node with an empty data directory (see docs/disks.md, \"Full and read-only disks\")",
-	fault.RolledBack:         "the disk is fine, but an old copy of the node's data was restored. Keep the other nodes running: this one is rebuilt from them automatically (see docs/disks.md, \"Directories that were copied\")",
+	fault.RolledBack:         "the disk is fine, but an old copy of the node's data was restored. Start any nodes that are down: once they have a leader, this one is rebuilt from them automatically. " + noIntactNodeAdvice + " (see docs/disks.md, \"Directories that were copied\")",
 	fault.NewerFormat:        "the cluster's log needs a newer version than the one installed: reinstall the newer one, then `systemctl restart treenode`. Its data is intact (see docs/upgrades.md, \"The way back\")",
 	fault.OnlyCopy:           "this may be the only copy: keep its data directory, and start an empty one from the newest archive (see docs/backup.md, \"Restoring three nodes\")",
-	fault.Corrupt:            "leave the node's data directory alone, and start any nodes that are down: once they have a leader, this node is rebuilt from them. Then check its disk with dmesg and smartctl (see docs/disks.md, \"Damage\")",
+	fault.Corrupt:            "leave the node's data directory alone, and start any nodes that are down: once they have a leader, this node is rebuilt from them. Then check its disk with dmesg and smartctl. " + noIntactNodeAdvice + " (see docs/disks.md, \"Damage\")",
 	fault.DiskHung:           "look at dmesg, the controller and the network to the storage; a restart does not help. The node resumes once the disk responds (see docs/disks.md, \"Full and read-only disks\")",
 	fault.WriteFailed:        "look at dmesg and smartctl: the node resumes once the disk accepts writes. If it keeps failing, replace the disk and start the node with an empty data directory: it is rebuilt from the others (see docs/disks.md)",
 	fault.Duplicate:          "stop this copy. To add a node, start it with an empty data directory and a --node-id of its own (see docs/disks.md, \"Directories that were copied\")",
@@ -27,6 +27,8 @@ var remedies = map[fault.Code]string{
 	fault.AwaitAllVoters:     "start the nodes that do not respond. " + trustAdvice,
 	fault.AwaitLeader:        "start the other nodes, or fix the network between their peer ports: this node is then rebuilt from them. " + trustAdvice,
 	fault.AwaitVoters:        "start the nodes that do not respond, or fix the network to their peer ports: this node then resumes voting automatically. If they are lost for good, see docs/backup.md, \"Most nodes are lost for good\"",
+	fault.AwaitRecovery:      "this node cannot be rebuilt until you have run \"treenode recover\" on a node with intact data. Then start this one with an empty data directory (see docs/backup.md, \"Most nodes are lost for good\")",
+	fault.MajorityLost:       "if the missing data is only on a disk that is not mounted, mount it. Otherwise stop all nodes, and run `treenode recover --data-dir /var/lib/treenode --accept-data-loss` on the intact node with the newest log. Start that node, and then the others with empty data directories (see docs/backup.md, \"Most nodes are lost for good\")",
 	fault.JoinToken:          "create a join token with `treenode cluster token new`, put it into the file that the node's --join-token-file names (mode 0600), and start the node again (see docs/certificates.md, \"Join tokens\")",
 	fault.NotJoined:          "start the other nodes, or correct its --join; --bootstrap-expect has to be the same on all new nodes (see docs/install.md)",
 	fault.CertificateExpired: "issue a new certificate before restarting anything: the node reads it at once (see docs/certificates.md, \"Renew a certificate\")",
@@ -43,6 +45,10 @@ var remedies = map[fault.Code]string{
 	fault.AddressInUse:       "another process is using the node's port (ss -ltnp): stop that process, and the node starts automatically (see docs/trouble.md)",
 	fault.PermissionDenied:   "give the data directory to the user that the node runs as (ls -l, chown -R): the node then starts automatically (see docs/install.md)",
 }
+
+// noIntactNodeAdvice is for a node that waits for a rebuild. Only an intact node can tell it that the wait
+// is in vain.
+const noIntactNodeAdvice = "If no node has intact data, waiting does not help: restore a backup with \"treenode restore\""
 
 // trustAdvice is the last resort for copied directories when too few other members
 // remain. It must be followed on every waiting node, because one alone is not a

@@ -85,6 +85,7 @@ func TestRemediesHaveProcessTests(t *testing.T) {
 	for _, literal := range regexp.MustCompile(`"(\\.|[^"\\\n])*"`).FindAllString(source.String(), -1) {
 		code := fault.Parse("", literal)
 		tested[cmp.Or(sameRemedy[code], code)] = true
+		tested[fault.Code(strings.Trim(literal, `"`))] = true // newer faults have no phrase
 	}
 	for code := range remedies {
 		if !tested[code] && untestedRemedies[code] == "" {

@@ -74,7 +74,7 @@ func (w *adviceCluster) runAdvice(n *local.Node, command string) {
 	case strings.HasPrefix(command, "scp -p "):
 		_, to, _ := strings.Cut(words[3], ":")
 		err = copyFiles(words[2], to)
-	case strings.HasPrefix(command, "treenode trust "):
+	case strings.HasPrefix(command, "treenode trust "), strings.HasPrefix(command, "treenode recover "):
 		if _, errs, code := run(w.t, words[1:]...); code != 0 {
 			err = errors.New(errs)
 		}
