@@ -135,15 +135,14 @@ type Config struct {
 	standardNames  *tree.AddStandardNames // for tests; overrides tree.NewerNames
 }
 
-func (c *Config) validate() error {
+// Check returns the error with which Open would reject the options. It ignores Network, and changes nothing.
+func (c *Config) Check() error {
 	if err := datadir.CheckNodeID(c.NodeID); err != nil {
 		return errs.OfDirectory(err)
 	}
 	switch {
 	case c.DataDir == "":
 		return errs.New(errs.Invalid, nil, "a data directory is needed")
-	case c.Network == nil:
-		return errs.New(errs.Invalid, nil, "a peer network is needed")
 	case c.BootstrapExpect < 0 || c.BootstrapExpect > membership.MembersMax:
 		return errs.New(errs.Invalid, nil, "bootstrap-expect is %d; it must be from 0 to %d", c.BootstrapExpect, membership.MembersMax)
 	case c.RaftLog != "" && c.RaftLog != logstore.EngineBolt && c.RaftLog != logstore.EngineWAL:
@@ -156,6 +155,16 @@ func (c *Config) validate() error {
 		return errs.New(errs.Invalid, nil, "audit file size (%d bytes) and file count (%d) must be positive", c.AuditFileBytes, c.AuditFiles)
 	case c.BootstrapExpect > 1 && len(c.Join) == 0 && !c.hasIdentity(): // an existing member knows its peers
 		return errs.New(errs.Invalid, nil, "bootstrap-expect is %d, so --join must list the addresses of the other nodes", c.BootstrapExpect)
+	}
+	return nil
+}
+
+func (c *Config) validate() error {
+	if err := c.Check(); err != nil {
+		return err
+	}
+	if c.Network == nil {
+		return errs.New(errs.Invalid, nil, "a peer network is needed")
 	}
 	if c.Certificates == nil {
 		c.Certificates = func() []peer.Certificate { return nil }

@@ -38,7 +38,7 @@ func sample() string {
 # all. One node alone: bootstrap_expect: 1.
 `)
 	servecmd.NewServe().Flags().VisitAll(func(f *pflag.Flag) {
-		if f.Name == "config" || f.Name == "help" {
+		if f.Name == "config" || f.Name == "check" || f.Name == "help" {
 			return
 		}
 		b.WriteString("\n")

@@ -42,7 +42,7 @@ func NewServe() *cobra.Command {
 	var t tracingFlags
 	var configFile, logLevel, logFormat, flavorsFile string
 	var reserveMiB, headerKiB uint64
-	var exitWhenRemoved bool
+	var exitWhenRemoved, check bool
 	var proxies []string
 	var queueOrder string
 	cmd := &cobra.Command{
@@ -68,6 +68,7 @@ func NewServe() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			defer func() { err = cmdutil.LocateInConfig(cmd, err) }()
 			nodeIDGiven := cmd.Flags().Changed("node-id")
+			checkOnly := check // only the command line may set it
 			if err := cmdutil.ApplyConfigFile(cmd, configFile); err != nil {
 				return err
 			}
@@ -136,6 +137,9 @@ func NewServe() *cobra.Command {
 			if err := t.apply(&c); err != nil {
 				return err
 			}
+			if checkOnly {
+				return checkServer(cmd, c)
+			}
 			return runServer(cmd.Context(), c, exitWhenRemoved)
 		},
 	}
@@ -184,6 +188,8 @@ func NewServe() *cobra.Command {
 	f.BoolVar(&c.Page, "ui", true, "serve a read-only web page at /ui with capacity, claims, changes and cluster status")
 	f.StringVar(&c.Pprof, "pprof", "", "host:port on loopback for Go's profiles (default: off)")
 	f.StringVar(&configFile, "config", "", "YAML file with any of these flags as keys (node_id: n1)")
+	f.BoolVar(&check, "check", false, "check the options and the files that they name, and exit; the node may be running")
+	cmdutil.IgnoreEnvironment(cmd, "check")
 	f.StringVar(&logLevel, "log-level", "info", "trace, debug, info, warn or error")
 	f.StringVar(&logFormat, "log-format", "text", "text or json")
 	return cmd
