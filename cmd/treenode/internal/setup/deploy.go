@@ -83,6 +83,11 @@ func (in *Installation) deploy(ctx context.Context, changes *undoLog, withPackag
 		return d, nil
 	}
 	d.program = localProgram
+	if exists(filepath.Dir(needrestartFile)) { // the package has this file too
+		if _, err := changes.write(file{path: needrestartFile, content: needrestartRule, mode: 0o644, group: noGroup}); err != nil {
+			return nil, err
+		}
+	}
 	content, err := os.ReadFile("/proc/self/exe")
 	if err != nil {
 		return nil, err
@@ -184,16 +189,26 @@ func (d *deployment) runsOtherProgram(ctx context.Context, s service) bool {
 	return running != wanted
 }
 
-// restartForUpgrade restarts an active service, unless it is a node that the cluster can't spare now.
+// checkNode returns an error if the program would not start with the running node's configuration.
+func (d *deployment) checkNode(ctx context.Context) error {
+	if d.program == packageProgram && !runsAsPackage() {
+		return nil // that may be a version without the check
+	}
+	node, err := d.nodeCommand(ctx)
+	if err != nil {
+		return err
+	}
+	return node.check(ctx, d.program)
+}
+
+// restartForUpgrade restarts an active service, unless it is a node that would not start again, or that the
+// cluster can't spare now.
 func (d *deployment) restartForUpgrade(ctx context.Context, s service) error {
 	if s == nodeService {
-		peers, err := d.surveyPeers(ctx)
-		if err != nil {
-			d.postponed = &PostponedError{fmt.Sprintf("cannot query the other nodes: %v", err)}
-		} else {
-			d.postponed = peers.postponeRestart()
+		if err := d.checkNode(ctx); err != nil {
+			return err
 		}
-		if d.postponed != nil {
+		if d.postponed = d.awaitRestart(ctx); d.postponed != nil {
 			return nil
 		}
 	}

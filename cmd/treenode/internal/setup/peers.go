@@ -1,27 +1,32 @@
 package setup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/treenode/treenode/cluster/datadir"
-	"github.com/treenode/treenode/cluster/input/document"
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/cluster/roster"
+	"github.com/treenode/treenode/internal/fault"
 	"github.com/treenode/treenode/transport/certs"
 	"github.com/treenode/treenode/transport/raftnet"
 )
 
 // maxLag is how many entries a member may be behind and count as caught up.
 const maxLag = 1000
+
+// The other nodes are asked surveyAttempts times, surveyInterval apart, before a restart is postponed.
+const (
+	surveyAttempts = 4
+	surveyInterval = time.Second
+)
 
 var errNotMember = errors.New("the node is not a cluster member")
 
@@ -42,12 +47,22 @@ type peerState struct {
 }
 
 // surveyPeers asks the members that the node's data directory lists. The survey is empty if it lists none.
-func (l Layout) surveyPeers(ctx context.Context) (peerSurvey, error) {
-	listed, err := datadir.ReadPeers(l.Data)
+func (in *Installation) surveyPeers(ctx context.Context) (peerSurvey, error) {
+	node, err := in.nodeCommand(ctx)
+	if err != nil {
+		return peerSurvey{}, err
+	}
+	var dataDir string
+	var files certs.PeerFiles
+	err = node.readPaths(map[string]*string{"data-dir": &dataDir, "peer-ca": &files.CA, "peer-cert": &files.Cert, "peer-key": &files.Key})
+	if err != nil {
+		return peerSurvey{}, err
+	}
+	listed, err := datadir.ReadPeers(dataDir)
 	if err != nil || len(listed.Members) == 0 {
 		return peerSurvey{}, err
 	}
-	network, err := l.dialAsNode(peer.NodeOf(listed.RaftID))
+	network, err := dialAsNode(peer.NodeOf(listed.RaftID), files)
 	if err != nil {
 		return peerSurvey{}, err
 	}
@@ -88,45 +103,8 @@ func (l Layout) surveyPeers(ctx context.Context) (peerSurvey, error) {
 	return s, nil
 }
 
-// peerFiles returns the peer certificates that the node's options name, or the variables that its unit reads.
-func (l Layout) peerFiles() (files certs.PeerFiles, _ error) {
-	text, err := readIfExists(l.nodeOptions())
-	if err != nil {
-		return files, err
-	}
-	doc, err := document.Read(l.nodeOptions(), text)
-	if err != nil {
-		return files, err
-	}
-	keys, err := doc.Keys()
-	if err != nil {
-		return files, err
-	}
-	paths := map[string]*string{"peer_ca": &files.CA, "peer_cert": &files.Cert, "peer_key": &files.Key}
-	for key, value := range keys {
-		if path := paths[key]; path != nil && !value.Empty() {
-			if err := value.Into(path); err != nil {
-				return files, err
-			}
-		}
-	}
-	variables, err := readOptions(filepath.Join(l.NodeConfig, "environment"))
-	for _, line := range variables {
-		name, ok := strings.CutPrefix(keyOf(line, "="), "TREENODE_")
-		_, value, _ := strings.Cut(line, "=")
-		if path := paths[strings.ToLower(name)]; ok && path != nil {
-			*path = cmp.Or(strings.Trim(value, " \t\"'"), *path)
-		}
-	}
-	return files, err
-}
-
 // dialAsNode returns a peer network with the node's certificates. It handles no calls.
-func (l Layout) dialAsNode(name string) (*raftnet.Net, error) {
-	files, err := l.peerFiles()
-	if err != nil {
-		return nil, err
-	}
+func dialAsNode(name string, files certs.PeerFiles) (*raftnet.Net, error) {
 	config := raftnet.Config{Listen: "127.0.0.1:0"}
 	if files.Given() {
 		own, err := certs.OpenPeer(name, files, hclog.NewNullLogger())
@@ -145,8 +123,10 @@ func (s peerSurvey) trouble(p peerState) string {
 		newest = max(newest, other.Applied)
 	}
 	switch {
-	case p.err != nil:
+	case p.err != nil && fault.OfConnection(p.err) == fault.ConnectionRefused:
 		return "is down"
+	case p.err != nil:
+		return fmt.Sprintf("does not respond (%v)", p.err)
 	case p.Unseated || !p.Member:
 		return "does not vote yet"
 	case p.Applied+maxLag < newest:
@@ -184,9 +164,29 @@ func (s peerSurvey) postponeRestart() *PostponedError {
 	return &PostponedError{strings.Join(absent, ", ")}
 }
 
+// awaitRestart returns nil as soon as the node may restart, or the reason why it still may not after
+// surveyAttempts. One slow response, or an election, postpones nothing.
+func (in *Installation) awaitRestart(ctx context.Context) *PostponedError {
+	for attempt := 1; ; attempt++ {
+		peers, err := in.surveyPeers(ctx)
+		if err != nil {
+			return &PostponedError{fmt.Sprintf("it cannot query the other nodes: %v", err)}
+		}
+		postponed := peers.postponeRestart()
+		if postponed == nil || attempt == surveyAttempts {
+			return postponed
+		}
+		select {
+		case <-ctx.Done():
+			return postponed
+		case <-time.After(surveyInterval):
+		}
+	}
+}
+
 // checkCaughtUp returns nil if the node is up, so that another one may restart.
-func (l Layout) checkCaughtUp(ctx context.Context) error {
-	s, err := l.surveyPeers(ctx)
+func (in *Installation) checkCaughtUp(ctx context.Context) error {
+	s, err := in.surveyPeers(ctx)
 	switch why := s.trouble(s.self); {
 	case err != nil || s.self.name == "":
 		return err

@@ -95,6 +95,9 @@ func (d *departure) uninstall(ctx context.Context) error {
 		paths = append(paths, in.nodeFile("join.token"), in.nodeFile("founding.json"), in.nodeFile(peerCRLFile),
 			in.nodeFile("api.key"), in.nodeFile("api.crt"), in.nodeFile("peer.key"), in.nodeFile("peer.crt"), in.nodeFile(peerCAName+".crt"))
 	}
+	if in.dir == "" && !packageInstalled() {
+		paths = append(paths, needrestartFile)
+	}
 	if in.dir == "" {
 		paths = append(paths, in.Run, agentService.ownUnit())
 	} else if err := devicelock.Dir(in.Run).Withdraw(hardware.RecordFile); err != nil { // it may be older than the join

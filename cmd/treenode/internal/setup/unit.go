@@ -16,6 +16,14 @@ import (
 //go:embed units/*.service
 var units embed.FS
 
+// needrestartRule keeps needrestart, which Ubuntu runs after every use of apt, from restarting a node whose
+// restart was postponed. It is installed as needrestartFile.
+//
+//go:embed units/needrestart.conf
+var needrestartRule []byte
+
+const needrestartFile = "/etc/needrestart/conf.d/treenode.conf"
+
 // unitChecksums identify every unit that a version of join has written, with packageProgram as its
 // program. Any other text was edited by the administrator.
 var unitChecksums = []string{

@@ -3,9 +3,13 @@ package setup
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/treenode/treenode/cluster/datadir"
@@ -36,7 +40,8 @@ func TestNextUnit(t *testing.T) {
 func TestPostponeRestart(t *testing.T) {
 	t.Parallel()
 	up := peerState{name: "up", Hello: peer.Hello{Member: true, Applied: 5000}}
-	down := peerState{name: "n9", err: errors.New("refused")}
+	down := peerState{name: "n9", err: syscall.ECONNREFUSED}
+	rejecting := peerState{name: "n9", err: errors.New("bad certificate")}
 	behind := peerState{name: "n9", Hello: peer.Hello{Member: true, Applied: 10}}
 	for _, c := range []struct {
 		name        string
@@ -48,6 +53,7 @@ func TestPostponeRestart(t *testing.T) {
 		{"two nodes", []peerState{down}, false, ""},
 		{"three, all up", []peerState{up, up}, true, ""},
 		{"three, one down", []peerState{up, down}, false, "n9 is down"},
+		{"three, one unreachable", []peerState{up, rejecting}, false, "n9 does not respond (bad certificate)"},
 		{"three, one behind", []peerState{up, behind}, true, "n9 is catching up"},
 		{"three voters and a replaced member", []peerState{up, up, down}, true, ""},
 		{"five, one down", []peerState{up, up, up, down}, true, "n9 is down"},
@@ -175,7 +181,7 @@ func TestNoWayBackOnceTheNodeHasRunTheNewProgram(t *testing.T) {
 	for _, restarted := range []service{agentService, nodeService} {
 		undone := false
 		changes := undoLog{func() error { undone = true; return nil }}
-		d := &deployment{Installation: &Installation{Layout: layoutBelow(t.TempDir()), Report: t.Logf}, changes: &changes}
+		d := &deployment{Installation: &Installation{Layout: layoutBelow(t.TempDir()), Report: t.Logf}, changes: &changes, program: filepath.Join(bin, "systemctl")}
 		if err := d.restartForUpgrade(t.Context(), restarted); err != nil {
 			t.Fatal(err)
 		}
@@ -187,16 +193,85 @@ func TestNoWayBackOnceTheNodeHasRunTheNewProgram(t *testing.T) {
 	}
 }
 
-func TestPeerFilesFromVariables(t *testing.T) {
+func TestNodePathsHaveThePrecedenceOfServe(t *testing.T) {
 	t.Parallel()
-	l := Layout{NodeConfig: t.TempDir()}
-	const variables = "TREENODE_PEER_CERT=\"/b.crt\"\n#TREENODE_PEER_CA=/old\nTREENODE_PEER_KEY=/b.key\n"
-	err := errors.Join(os.WriteFile(l.nodeOptions(), []byte("peer_ca: /ca.crt\npeer_cert: /a.crt\n"), 0o600),
-		os.WriteFile(filepath.Join(l.NodeConfig, "environment"), []byte(variables), 0o600))
-	if err != nil {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "own.yaml"), []byte("peer_ca: /ca.crt\npeer_cert: /a.crt\ndata_dir: data\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := l.peerFiles(); err != nil || got.CA != "/ca.crt" || got.Cert != "/b.crt" || got.Key != "/b.key" {
-		t.Errorf("got %+v, %v; want /ca.crt, /b.crt and /b.key", got, err)
+	c := nodeCommand{
+		args: []string{"--config=own.yaml", "--peer-key", "/c.key"}, dir: dir,
+		variables: parseEnvironment("TREENODE_PEER_CERT=\"/b.crt\"\n#TREENODE_PEER_CA=/old\nTREENODE_PEER_KEY=/b.key\n"),
+	}
+	var got [4]string
+	err := c.readPaths(map[string]*string{"peer-ca": &got[0], "peer-cert": &got[1], "peer-key": &got[2], "data-dir": &got[3]})
+	if want := [4]string{"/ca.crt", "/b.crt", "/c.key", filepath.Join(dir, "data")}; err != nil || got != want {
+		t.Errorf("got %q, %v; want %q", got, err, want)
+	}
+}
+
+func TestParseVariables(t *testing.T) {
+	t.Parallel()
+	got := parseEnvironment("A = one two \n; B=no\nC=\"x\nD=\\\"y\\\"\"\nE='\\$'\nF=a\\\nb\nG=\n")
+	if want := []string{"A=one two", "C=x\nD=\"y\"", `E=\$`, "F=ab", "G="}; !slices.Equal(got, want) {
+		t.Errorf("file: got %q, want %q", got, want)
+	}
+	if got, want := splitAssignments(`A=1 "B=x y"`), []string{"A=1", "B=x y"}; !slices.Equal(got, want) {
+		t.Errorf("property: got %q, want %q", got, want)
+	}
+}
+
+// fakeNodeService makes systemctl report a running node with the given data directory. It returns the
+// directory of systemctl, in which a restart creates the file "restarted".
+func fakeNodeService(t *testing.T, dataDir string) string {
+	t.Helper()
+	if !exists("/proc/self/cmdline") {
+		t.Skip("there is no /proc")
+	}
+	node := exec.CommandContext(t.Context(), "/bin/sh", "-c", "echo; read line", "serve", "--data-dir", dataDir) //nolint:gosec // of the test
+	stdin, inErr := node.StdinPipe()
+	stdout, outErr := node.StdoutPipe()
+	if err := errors.Join(inErr, outErr, node.Start()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _, _ = stdin.Close(), node.Wait() })
+	if _, err := stdout.Read(make([]byte, 1)); err != nil { // its command line is complete now
+		t.Fatal(err)
+	}
+	bin := t.TempDir()
+	script := fmt.Sprintf("#!/bin/sh\ncase $* in *MainPID*) echo %d;; restart*) : >%s/restarted;; esac\n", node.Process.Pid, bin)
+	if err := os.WriteFile(filepath.Join(bin, "systemctl"), []byte(script), 0o700); err != nil { //nolint:gosec // a program
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", bin)
+	return bin
+}
+
+func TestRejectedConfigurationStopsNothing(t *testing.T) {
+	bin := fakeNodeService(t, "/srv/data")
+	program := filepath.Join(bin, "treenode")
+	if err := os.WriteFile(program, []byte("#!/bin/sh\necho \"rejected: $*\"; exit 2\n"), 0o700); err != nil { //nolint:gosec // a program
+		t.Fatal(err)
+	}
+	d := &deployment{Installation: &Installation{Layout: layoutBelow(t.TempDir()), Report: t.Logf}, program: program}
+	wantError(t, d.restartForUpgrade(t.Context(), nodeService), "rejected: serve --check --data-dir /srv/data")
+	if exists(filepath.Join(bin, "restarted")) || len(d.restarted) > 0 {
+		t.Error("the node is restarted, now or by the rollback; want it left alone")
+	}
+}
+
+func TestSurveyFindsAMovedDataDirectory(t *testing.T) {
+	dataDir := t.TempDir()
+	fakeNodeService(t, dataDir)
+	peers := datadir.Peers{RaftID: "n1@a"}
+	for _, name := range []string{"n1", "n2", "n3"} {
+		peers.Members = append(peers.Members, datadir.Peer{RaftID: name + "@a", Peer: freeNode(t, name).Peer()})
+	}
+	if err := peers.Save(dataDir); err != nil {
+		t.Fatal(err)
+	}
+	s, err := (&Installation{Layout: layoutBelow(t.TempDir())}).surveyPeers(t.Context())
+	if err != nil || s.postponeRestart() == nil {
+		t.Errorf("got %+v, %v; want a survey that postpones the restart", s, err)
 	}
 }

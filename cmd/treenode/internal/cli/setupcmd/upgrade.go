@@ -19,8 +19,10 @@ func NewUpgrade() *cobra.Command {
 		Use:   "upgrade",
 		Short: "Make this machine's services run this program",
 		Long: "Copy this program to /usr/local/bin, and restart the services treenode and treenode-agent with it. Settings\n" +
-			"stay, and jobs keep running. If the node does not start, the old program comes back. The Debian package\n" +
-			"runs this command by itself, and the services then use its program. It needs root and systemd.\n\n" +
+			"stay, and jobs keep running. The Debian package runs this command by itself, and the services then use its\n" +
+			"program. It needs root and systemd.\n\n" +
+			"The node's configuration is checked first: if the new program rejects it, nothing is stopped. If the node\n" +
+			"still does not start, the old program comes back.\n\n" +
 			"Upgrade one node at a time. In a cluster of three or more, the node's restart is postponed while another\n" +
 			"voter is down. The exit code is then 4: run the command again later.",
 		Example: "  sudo ./treenode upgrade\n  scp treenode gpu-1: && ssh gpu-1 sudo ./treenode upgrade",
