@@ -180,6 +180,15 @@ func TestCompletion(t *testing.T) {
 	}
 }
 
+// The variable is meant for serve and restore. It must not put the keys into an invitation.
+func TestInviteIgnoresKeyFileVariable(t *testing.T) {
+	t.Setenv("TREENODE_ENCRYPTION_KEY_FILE", "keys")
+	_, errs, _ := run(t, "", "invite", "gpu-1", "--revoke", "--ca-dir", t.TempDir())
+	if strings.Contains(errs, "encryption-key-file") {
+		t.Errorf("got %q, want no mention of the key file", errs)
+	}
+}
+
 func TestEnvironment(t *testing.T) {
 	slowtest.Skip(t)
 	n := furnished(t)

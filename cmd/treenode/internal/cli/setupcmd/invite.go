@@ -60,6 +60,7 @@ func NewInvite() *cobra.Command {
 	cmd.Flags().BoolVar(&o.revoke, "revoke", false, "write no invitation: remove the machine from the cluster, and revoke its certificates and tokens")
 	cmd.Flags().StringVar(&o.restore, "restore", "", "after the loss of all nodes: the archive from which this node starts the cluster again")
 	cmd.Flags().StringVar(&o.keyFile, "encryption-key-file", "", "file (mode 0600) with the keys that encrypt the node's data and open the archive; join installs it")
+	cmdutil.IgnoreEnvironment(cmd, "restore", "encryption-key-file")
 	cmd.MarkFlagsMutuallyExclusive("revoke", "node")
 	cmd.MarkFlagsMutuallyExclusive("revoke", "replace", "restore")
 	cmd.MarkFlagsMutuallyExclusive("revoke", "encryption-key-file")
