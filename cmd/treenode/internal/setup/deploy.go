@@ -21,29 +21,40 @@ type deployment struct {
 	leftLocal bool
 	// final is set once the node may have run the new program; see abort.
 	final bool
+	// addedKeys is set once a node that has data has got its first encryption keys.
+	addedKeys bool
 	// postponed says why the node was not restarted, or is nil.
 	postponed *PostponedError
 	// Undoing must reenable and restart these services, after their files are restored.
 	reenabled, restarted []service
 }
 
-// UnfinishedError means that a step failed after the node had got the new program. Nothing was undone.
-type UnfinishedError struct{ cause error }
+// UnfinishedError means that a step failed after the node had got the new program, or encryption keys.
+// Nothing was undone.
+type UnfinishedError struct {
+	cause    error
+	keptKeys bool
+}
 
 func (e *UnfinishedError) Error() string {
-	return "the new program stays installed, but the upgrade is not finished: " + e.cause.Error() + "\nCorrect the cause, and run the command again"
+	state := "the new program stays installed, but the upgrade is not finished"
+	if e.keptKeys {
+		state = "the encryption keys stay installed, because the node's data may need them, but the installation is not finished"
+	}
+	return state + ": " + e.cause.Error() + "\nCorrect the cause, and run the command again"
 }
 
 func (e *UnfinishedError) Unwrap() error { return e.cause }
 
 // abort returns the error with which the deployment ends. Once the node has run the new program, it keeps
-// the changes from being undone: the log may have entries that the old program can't read.
+// the changes from being undone: the log may have entries that the old program can't read. So it does once
+// the node may have encrypted its data with new keys.
 func (d *deployment) abort(cause error) error {
-	if cause == nil || !d.final {
+	if cause == nil || (!d.final && !d.addedKeys) {
 		return cause
 	}
 	*d.changes = nil
-	return &UnfinishedError{cause}
+	return &UnfinishedError{cause: cause, keptKeys: d.addedKeys}
 }
 
 // runsAsPackage reports whether this process is the package's program.

@@ -57,9 +57,11 @@ func (in *Installation) installServices(ctx context.Context, changes *undoLog) (
 			return err
 		}
 		if s == nodeService {
+			addsKeys := in.hasData() && in.Invitation.Node.EncryptionKeys != "" && !exists(in.keyFile())
 			if err := in.prepareState(changes, account); err != nil {
 				return err
 			}
+			d.addedKeys = addsKeys
 		}
 		if err := d.start(ctx, s, changed || in.foundersChanged); err != nil {
 			return err
