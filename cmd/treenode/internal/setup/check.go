@@ -61,7 +61,9 @@ func (in *Installation) Check(ctx context.Context) error {
 		if old := in.previous; old == nil || old.Node == nil || old.Node.QueueOrder == "" {
 			options = withInitialOption(options, setting{"queue_order", inv.Node.QueueOrder})
 		}
-		if old := in.previous; old == nil || old.Node == nil {
+		// The services may run the program of an older package, which rejects the option.
+		mayRunOlder := in.dir == "" && packageInstalled() && !runsAsPackage()
+		if old := in.previous; (old == nil || old.Node == nil) && !mayRunOlder {
 			options = withInitialOption(options, in.backupOption())
 		}
 		if in.CheckOptions != nil {
