@@ -169,7 +169,7 @@ func (l *lab) checkChange(c *change) {
 	for _, m := range l.machines {
 		host := slot{m.name, cpuClass}
 		connected := later(m.unreachable.last(), l.reconnectedSince())
-		if m.unreachable.since(l.restoredAt) && !l.restoredAt.IsZero() { // its first heartbeat is for the earlier cluster
+		if m.unreachable.began.Before(l.restoredAt) && m.unreachable.since(l.restoredAt) { // its first heartbeat is for the earlier cluster
 			connected = connected.Add(heartbeat)
 		}
 		if after.inventory(host).silent && !before.inventory(host).silent && time.Since(connected) > heartbeat {

@@ -40,6 +40,8 @@ type node struct {
 	member bool
 	server *server.Server // nil while it is stopped
 	skew   atomic.Int64   // how far its wall clock is ahead
+	// started is when its server last started.
+	started time.Time
 }
 
 func (n *node) apiAddr() string  { return n.name + ":8778" }
@@ -86,6 +88,7 @@ func (n *node) startServer(expect int) {
 	if l.mostClocksWereWrong && l.leadership.node == nil {
 		l.leadership.jumpedAt = time.Now()
 	}
+	n.started = time.Now()
 	epoch := l.epoch
 	config := server.Config{
 		NodeID: n.name, DataDir: n.dataDir(), AuditDir: n.dataDir() + "-audit", Listen: n.apiAddr(), PeerListen: n.peerAddr(),

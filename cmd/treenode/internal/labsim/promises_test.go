@@ -193,7 +193,7 @@ func (j *labJob) checkStop(stop job.Stop) {
 	noRoomForGrace := !hardEnd.IsZero() && (hardEnd.Sub(j.started) < j.grace+slack || shortened)
 	if stop.Result.Cause == job.Lost {
 		// A leader that has started from a snapshot may not grant the rest of a claim's extra time; see docs/claims.md.
-		inExtraTime := j.claim != nil && !hardEnd.IsZero() && now.After(hardEnd) && l.leadership.absent.since(now.Add(-atOnce))
+		inExtraTime := j.claim != nil && !hardEnd.IsZero() && now.After(hardEnd) && l.leaderStartedAfter(j.claim.submitted)
 		j.checkLoss(stop, inExtraTime || noRoomForGrace && (now.After(hardEnd.Add(-slack)) || !steady))
 		return
 	}
