@@ -30,7 +30,7 @@ func NewLeave() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&r.Dir, "dir", "", "the directory that was given to join")
-	f.BoolVar(&r.DeleteData, "delete-data", false, "also delete the node's data and audit")
+	f.BoolVar(&r.DeleteData, "delete-data", false, "also delete the node's data, audit and automatic backups")
 	f.BoolVar(&r.Force, "force", false, "leave even if the other nodes then have no majority")
 	cmdutil.IgnoreEnvironment(cmd, "delete-data", "force")
 	return cmd
