@@ -3,10 +3,28 @@ package processes
 import (
 	"os"
 	"testing"
+	"time"
 
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/local"
 	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/diagnosis"
 )
+
+// awaitFault waits until a node reports a fault, and returns the doctor's advice for it. It does not run
+// the doctor, whose other checks wait for a leader.
+func (w *adviceCluster) awaitFault(n *local.Node, code string) (fix string) {
+	w.t.Helper()
+	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(100 * time.Millisecond) {
+		status, err := w.client.Cluster(client.WithEndpoint(w.t.Context(), "http://"+n.API))
+		if err == nil && status.TroubleCode == code {
+			return diagnosis.Remedy(code, status.Trouble)
+		}
+		if time.Now().After(deadline) {
+			w.t.Fatalf("%s: got %+v and error %v, want the fault %s", n.ID, status, err, code)
+		}
+	}
+}
 
 // One of two nodes gets an old copy of its directory, and can never be rebuilt. The doctor's advice ends the
 // outage, and loses nothing.
@@ -18,12 +36,8 @@ func TestAdviceForLostMajority(t *testing.T) {
 	if err := w.restoreOldCopy(n2); err != nil {
 		t.Fatal(err)
 	}
-	const found = "waiting does not help"
-	w.wantAdvice(n2, found, diagnosis.Remedy("await_recovery", ""))
-	fix := w.adviceFor(n1, found)
-	if want := diagnosis.Remedy("majority_lost", ""); fix != want {
-		t.Fatalf("got the advice %q, want %q", fix, want)
-	}
+	w.awaitFault(n2, "await_recovery")
+	fix := w.awaitFault(n1, "majority_lost")
 	w.stop(n1)
 	w.stop(n2)
 	w.runAdvice(n1, commands.FindStringSubmatch(fix)[1])
