@@ -32,14 +32,19 @@ func (e *endpointStatus) isMember() bool {
 	return e.isUp() && e.status.ClusterID != "" && (e.status.Commit > 0 || e.status.LeaderID != "")
 }
 
-// runningEndpoint returns the running node with the highest term, or nil. A member that has started
-// without a majority knows no commit index, but unlike a new node it has a term.
+// runningEndpoint returns the first running node, or nil. It prefers a member to a new node: one that has
+// started without a majority knows no commit index, but it has a term.
 func runningEndpoint(all []endpointStatus) *endpointStatus {
 	var best *endpointStatus
 	for i := range all {
-		if e := &all[i]; e.isUp() && (best == nil || e.status.Term > best.status.Term) {
-			best = e
+		e := &all[i]
+		if !e.isUp() {
+			continue
 		}
+		if e.status.Term > 0 {
+			return e
+		}
+		best = cmp.Or(best, e)
 	}
 	return best
 }
