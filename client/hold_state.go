@@ -193,11 +193,12 @@ func (h *Held) judgeLoss(ctx context.Context, s claimState) (reclaim bool) {
 	defer r.mu.Unlock()
 	h.unclaimed = s.hold == nil
 	expired, onPurpose := loss == nil && s.resumable || loss != nil && loss.Expired, h.endedOnPurpose(s)
+	pastEnd := h.watched && h.isExpired && r.now() >= h.end // it expires a grace period before that
 	var reason string
 	switch {
 	case s.hold != nil:
 		reason = fmt.Sprintf("%s removed %s from the claim", requesterName(loss), strings.Join(missingProviders(h.chosen.Allocations, s.hold.Allocations), ", "))
-	case h.restored && (!h.watched || !h.isExpired) && (loss == nil || expired):
+	case h.restored && !pastEnd && (loss == nil || expired):
 		return true // the backup predates the claim, or its extension
 	case expired && h.watched:
 		h.expire()

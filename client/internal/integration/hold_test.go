@@ -539,6 +539,21 @@ func TestWatchedClaimKeepsItsEndAfterRestore(t *testing.T) {
 	})
 }
 
+func TestWatchedClaimOutlastsRestoreInGracePeriod(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		h := watchTimed(t, c, 5*time.Minute)
+		h.SetGrace(time.Minute)
+		<-h.Expired()
+		admin := r.restore(t, h)
+		time.Sleep(15 * time.Second)
+		if isLost(h) {
+			t.Fatalf("got the error %v, want the rest of the grace period", h.Err())
+		}
+		must(admin.Consumer(t.Context(), h.Chosen().Consumer))(t)
+		ok(t, h.Release(t.Context()))
+	})
+}
+
 // A gap in the log is an outage, for which a claim near its end gets extra time.
 func TestWatchedClaimUsesGrace(t *testing.T) {
 	holding(t, func(t *testing.T, _ *renewing, c *client.Client) {
