@@ -145,6 +145,11 @@ func (l *lab) findLeader() {
 	if !slices.ContainsFunc(l.nodes[:l.plan.nodes], (*node).reachable) && leader != nil {
 		l.lastNodeCut = time.Now()
 	}
+	// After a restore, a client tries a node that is down until its request times out, and may then repeat it.
+	someDown := slices.ContainsFunc(l.nodes[:l.plan.nodes], func(n *node) bool { return !n.reachable() })
+	if someDown && time.Since(l.restoredAt) < 2*commandTimeout {
+		l.lastNodeCut = time.Now()
+	}
 	members := l.members()
 	wrong := filter(members, func(n *node) bool { return n.skew.Load() != 0 })
 	up := filter(members, (*node).reachable)
