@@ -131,7 +131,7 @@ func (l *lab) checkHours() {
 		l.counts[countLeastHours] += int(least / time.Millisecond)
 		l.counts[countMostHours] += int(most / time.Millisecond)
 		if got < least-clockError || got > most+clockError {
-			besideRecord := pickFirst(l.jobs, func(j *labJob) bool { return got > most && j.user == p && j.ranBesideUnusedRecord() })
+			besideRecord := pickFirst(l.jobs, func(j *labJob) bool { return got > most && j.user == p && j.leftUnusedRecord() })
 			l.fail(accurate, wrongHours, p.name, got.Round(time.Millisecond), least, most, l.jobOnAnothersClaim(p), besideRecord)
 		}
 	}

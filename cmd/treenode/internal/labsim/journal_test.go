@@ -245,6 +245,8 @@ func (l *lab) checkRemoval(c *change, claim *storedClaim) {
 	case j.hung() && c.before.claims[claim.id].end != 0 && elapsed(claim.end, c.after.logTime) > stopAllowance+lease-j.grace-atOnce:
 		j.wasOverdue = true
 	case j.consumer != claim.id:
+	// Before level 9, a wrong clock at boot is not corrected, so the claim of a job that has finished may be overdue.
+	case !j.running() && claim.end != 0 && l.plan.upgrades && !l.timeSteadySince(r.submitted):
 	case time.Since(j.renewed) < lease:
 		l.fail(undisturbed, "the lease of %s has run out %v after a renewal", j, time.Since(j.renewed))
 	case j.running() && !j.lost && !j.mayMissRenewals():

@@ -24,7 +24,7 @@ var knownFailures = []knownFailure{
 	{fault: "the fair order does not count the time for which a job had no claim", checks: []string{wrongScoreAfterResume}},
 	{
 		fault:  "a job that began to wait before level 9 neither backfills nor counts as nested afterwards",
-		checks: []string{"%s waits for %s, although it may use"},
+		checks: []string{"%s waits for %s, although it may use", "%s bypasses the queue"},
 		affects: func(r *request) bool {
 			return r.job != nil && r.submitted.Before(r.lab.upgradedAt) && r.lab.plan.upgrades
 		},
@@ -50,9 +50,9 @@ var knownFailures = []knownFailure{
 		rare: true,
 	},
 	{
-		fault:   "a job that runs without its claim is also charged for an earlier claim that it never heard of",
+		fault:   "a user who runs a job without its claim is also charged for an expired claim that no job used",
 		checks:  []string{wrongHours},
-		affects: (*request).ranBesideUnusedRecord,
+		affects: (*request).leftUnusedRecord,
 		rare:    true,
 	},
 }
@@ -64,16 +64,16 @@ func (r *request) isOwnerless() bool {
 	return len(r.grants) > 0 && r.grants[len(r.grants)-1].user == ""
 }
 
-// ranBesideUnusedRecord reports whether a job has run without its claim while the store had the record of an
-// earlier claim of it, whose lease had run out.
-func (r *request) ranBesideUnusedRecord() bool {
+// leftUnusedRecord reports whether a claim that the job never used has expired, and its user has run a job without
+// a claim.
+func (r *request) leftUnusedRecord() bool {
 	j := r.job
-	if j == nil || j.started.IsZero() {
+	if j == nil {
 		return false
 	}
-	return slices.ContainsFunc(r.lab.journal.since(j.started), func(e *entry) bool {
-		unused := func(c *storedClaim) bool { return c.id != j.consumer && e.expired[c.id] != nil }
-		return e.claims[j.consumer] == nil && (j.lost || j.wasUnconfirmed) && slices.ContainsFunc(j.grants, unused)
+	ranUnclaimed := slices.ContainsFunc(r.lab.jobs, func(o *labJob) bool { return o.user == j.user && (o.lost || o.wasUnconfirmed) })
+	return ranUnclaimed && slices.ContainsFunc(r.lab.journal.since(j.submitted), func(e *entry) bool {
+		return slices.ContainsFunc(j.grants, func(c *storedClaim) bool { return c.id != j.consumer && e.expired[c.id] != nil })
 	})
 }
 

@@ -393,7 +393,11 @@ func (l *lab) checkTurn(c *change, r *request, claim *storedClaim) {
 	mayEnd := r.wait > 0 && time.Since(r.submitted) > r.wait-atOnce
 	newLeader := s.elected == position{l.epoch, c.after.term} && s.electedAt.After(l.start)
 	if formed := time.Since(s.electedAt); newLeader && !mayEnd && formed < rebuild-time.Second {
-		l.fail(placeKept, "%s is served %v after an election, before the other waiters had to be back", r, formed)
+		if r.outer != nil {
+			l.fail(placeKept, "%s bypasses the queue as a nested job, %v after an election", r, formed)
+		} else {
+			l.fail(placeKept, "%s is served %v after an election, before the other waiters had to be back", r, formed)
+		}
 	}
 	for slot := range claim.amounts {
 		d := l.device(slot.provider)
