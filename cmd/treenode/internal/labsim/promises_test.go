@@ -269,6 +269,8 @@ func (r *request) checkRejection(err error) {
 	switch {
 	case r.canceled && client.CodeOf(err) == wire.CodeCanceled:
 	case isLackOfRoom(err) && (neverFits || r.user.unsettled() && r.exceededOtherAccount(decided)):
+	// The ID of an open request expires if the cluster's time jumps. Only a job can then start anew.
+	case r.job == nil && client.IsUnknown(err) && !l.timeSteadySince(r.submitted):
 	case !over:
 		l.fail(undisturbed, "%s has stopped waiting: %v", r, err)
 	case !r.connectedSince().Before(r.submitted.Add(r.wait)):
