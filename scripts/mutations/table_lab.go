@@ -22,8 +22,8 @@ func labMutations() []mutation {
 			bug:  "Durable: a job with locks takes the release of its claim for an expiry, and claims again",
 			edits: []edit{{
 				file: "client/hold_state.go",
-				old:  "\tcase h.restored && (!h.watched || !h.isExpired) && (loss == nil || expired):\n",
-				new:  "\tcase h.fenced && !h.watched, h.restored && (!h.watched || !h.isExpired) && (loss == nil || expired):\n",
+				old:  "\tcase h.restored && !pastEnd && (loss == nil || expired):\n",
+				new:  "\tcase h.fenced && !h.watched, h.restored && !pastEnd && (loss == nil || expired):\n",
 			}},
 			whyNoFaults: noJobs,
 			test:        lab,
