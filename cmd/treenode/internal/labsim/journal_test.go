@@ -168,7 +168,7 @@ func (l *lab) checkChange(c *change) {
 	}
 	for _, m := range l.machines {
 		host := slot{m.name, cpuClass}
-		connected := later(m.unreachable.last(), l.reconnectedSince())
+		connected := later(later(m.unreachable.last(), l.reconnectedSince()), m.firstReading)
 		if m.unreachable.began.Before(l.restoredAt) && m.unreachable.since(l.restoredAt) { // its first heartbeat is for the earlier cluster
 			connected = connected.Add(heartbeat)
 		}

@@ -45,6 +45,7 @@ type machine struct {
 	unreachable, slow outage
 	driverDelay       time.Duration
 	silentSince       time.Time // when the cluster last took it for silent
+	firstReading      time.Time // when the driver answered after the latest boot; heartbeats begin then
 }
 
 // device is a GPU.
@@ -102,6 +103,7 @@ func (m *machine) boot() {
 	l, s := m.lab, m.lab.newSockets(m.name)
 	ctx, cancel := context.WithCancel(l.ctx)
 	m.on, m.stopAgent = true, func() { cancel(); s.close() }
+	m.firstReading = time.Now().Add(m.driverDelay)
 	logError := func(err error) { l.locked(func() { l.logf("agent of %s: %v", m.name, err) }) }
 	config := agent.Config{Interval: heartbeat, NoLocks: !m.locks, Reconnect: func() (*client.Client, error) { return l.connect(s, m.token), nil }}
 	system := agent.System{Driver: m, Processes: m, Locks: m, Clock: agent.SystemClock{}}
