@@ -102,7 +102,9 @@ func (a *action) claim(c *timedClaim) *timedClaim {
 // checkNamedRejection checks that a claim for named GPUs was refused for a reason.
 func (c *timedClaim) checkNamedRejection(err error) {
 	l, since := c.lab, c.submitted.Add(-clockError)
-	reserved := !c.bypasses(l.journal.latest().facts) && slices.ContainsFunc(l.mayBeAhead(&c.request, nil, l.journal.latest()), c.competes)
+	// The claim has no place in the queue, so a better score does not let it pass a waiter.
+	waiters := slices.Concat(l.mayBeAhead(&c.request, nil, l.journal.latest()), filter(l.allRequests(), (*request).waiting))
+	reserved := !c.bypasses(l.journal.latest().facts) && slices.ContainsFunc(waiters, c.competes)
 	explained := slices.ContainsFunc(l.journal.since(since), func(e *entry) bool {
 		o := queueState{e.facts, l, e.logTime}
 		return o.exceeds(&c.request, anyQuota) || slices.ContainsFunc(c.named, func(d *device) bool {
