@@ -27,8 +27,10 @@ const (
 	// LevelLab adds KindResume and KindSetTime entries, tree.RulesFifth, the precondition tree.ProviderHas,
 	// tree.Resume, tree.SetUnclaimed, tree.SetHoldTerms, and tokens in origins.
 	LevelLab = 9
+	// LevelJobs adds tree.RulesSixth.
+	LevelJobs = 10
 	// Level is the highest level that this binary supports.
-	Level = LevelLab
+	Level = LevelJobs
 )
 
 // levels lists the highest entry, operation and precondition kind of each level. A new kind needs a new
@@ -49,6 +51,7 @@ var levels = [...]struct {
 	LevelCordons:     {KindGiveUp, 28, tree.BeyondLimits, tree.RulesThird},
 	LevelOwnHolds:    {KindGiveUp, 35, tree.OwnHost, tree.RulesFourth},
 	LevelLab:         {KindSetTime, 38, tree.ProviderHas, tree.RulesFifth},
+	LevelJobs:        {KindSetTime, 38, tree.ProviderHas, tree.RulesSixth},
 }
 
 // LevelOf returns the level required to read a log entry of a known kind. It does not inspect batches,

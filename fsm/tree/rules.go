@@ -19,8 +19,10 @@ const (
 	// RulesFifth keep an ExpiredClaim of each lease that runs out and each user's recent GPU time, and check
 	// the Caller of a transaction.
 	RulesFifth Rules = 4
+	// RulesSixth are those of release 0.2.0.
+	RulesSixth Rules = 5
 	// RulesNewest is the newest version that this binary supports.
-	RulesNewest = RulesFifth
+	RulesNewest = RulesSixth
 )
 
 // Rules returns the version of the semantics that the state uses.
