@@ -264,8 +264,10 @@ func (l *lab) compareDeadJob(j *labJob, consumer string) {
 	case !j.killed && j.consumer == consumer && j.connectedSince().Before(j.ended.Add(-lease)) && !j.barredSince(j.submitted) && !j.restored():
 		lag = l.storeLag() // it has released the claim itself
 	case !j.lostPower && j.machine.unreachable.began.Before(j.ended):
-		// The kernel delivers the job's last renewal when the machine is reachable again.
-		lag.from = later(lag.from, earlier(j.machine.unreachable.last(), j.ended.Add(lease+5*time.Second)))
+		// The kernel delivers the job's last renewal when the machine is reachable again. That matters while
+		// the lease lasts, which a new leader has started anew.
+		expiry := later(j.ended, lag.from).Add(lease + 5*time.Second)
+		lag.from = later(lag.from, earlier(j.machine.unreachable.last(), expiry))
 	}
 	l.differs(freed, lag, "%s is dead, and still has its claim", j)
 }
