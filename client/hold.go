@@ -84,6 +84,7 @@ type Held struct {
 	grace      time.Duration // how long the holder needs to stop
 	until      time.Time     // the stored end from which end was last taken
 	latestAt   time.Time     // the stored time from which latest was last taken
+	store      storeClock    // relates the stored times to renewer.now
 	endUnsaved bool          // the store lacks the end, or the lease
 	restored   bool          // the cluster was replaced since the last confirmation
 	unclaimed  bool          // the store has no such claim

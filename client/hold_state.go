@@ -22,6 +22,7 @@ const endTolerance = 1500 * time.Millisecond
 type claimState struct {
 	index  uint64
 	leased bool
+	sent   time.Duration // when the renewal was sent, by renewer.now
 	// now is the cluster's time. It is zero if the node reported only whether there is a lease.
 	now  time.Time
 	hold *wire.Hold // nil if the claim does not exist, or now is zero
@@ -60,6 +61,7 @@ func (h *Held) update(ctx context.Context, s claimState, sent time.Duration) {
 		h.renewed = max(h.renewed, sent)
 	}
 	if intact {
+		s.sent = sent
 		h.adopt(s)
 	} else if confirmed {
 		h.unclaimed = false
@@ -89,6 +91,14 @@ func (h *Held) adopt(s claimState) {
 	if hold.LeaseSeconds != 0 {
 		h.lease = time.Duration(hold.LeaseSeconds) * time.Second
 	}
+	if restored && h.end != 0 {
+		h.endUnsaved = true // the backup may predate an extension
+	}
+	s, believable := h.onOwnClock(s)
+	if !believable {
+		return
+	}
+	hold = s.hold
 	if hold.Latest != nil {
 		// As for the end, a time that differs only because the server's clock has jumped is ignored.
 		latest, moved := max(1, h.c.renewer.now()+hold.Latest.Sub(s.now)), !hold.Latest.Equal(h.latestAt)
@@ -97,9 +107,6 @@ func (h *Held) adopt(s claimState) {
 		}
 	} else if s.resumableFrom != 0 || hold.Until != nil && !hold.Until.Equal(h.until) && h.c.renewer.now()+hold.Until.Sub(s.now) > h.latest+endTolerance {
 		h.latest = 0 // the limit is gone; an older node shows that only by a later end
-	}
-	if restored && h.end != 0 {
-		h.endUnsaved = true // the backup may predate an extension
 	}
 	if hold.Until == nil && h.watched {
 		h.end, h.endUnsaved = 0, false

@@ -49,7 +49,10 @@ func TestHeldIgnoresTimeJump(t *testing.T) {
 			{"extended", 0, 5 * time.Hour, 5 * time.Hour},
 			{"shortened", 0, time.Hour, time.Hour},
 		} {
-			h.adopt(claimState{now: start.Add(step.now), hold: &wire.Hold{LeaseSeconds: 30, Until: new(start.Add(step.until))}})
+			for range 2 { // the first response after a jump is ignored
+				time.Sleep(jumpDelay)
+				h.adopt(claimState{now: time.Now().Add(step.now), sent: time.Since(start), hold: &wire.Hold{LeaseSeconds: 30, Until: new(start.Add(step.until))}})
+			}
 			if h.end != step.want {
 				t.Errorf("%s: the job ends after %v, want %v", step.name, h.end, step.want)
 			}

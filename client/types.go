@@ -766,17 +766,18 @@ type OverviewOutage = wire.OverviewOutage
 // Hold is a claim that ends by itself: at a set time, or once its holder has been silent for
 // its lease. Consumer is a UUID.
 //
-//	Consumer     string
-//	Name         string
-//	Project      string
-//	User         string
-//	Until        *time.Time
-//	GraceUntil   *time.Time
-//	Latest       *time.Time
-//	LeaseSeconds int64
-//	Fence        uint64
-//	Allocations  []ChosenAllocation
-//	Details      *ConsumerDetails
+//	Consumer         string
+//	Name             string
+//	Project          string
+//	User             string
+//	Until            *time.Time
+//	GraceUntil       *time.Time
+//	Latest           *time.Time
+//	UncertainSeconds int64
+//	LeaseSeconds     int64
+//	Fence            uint64
+//	Allocations      []ChosenAllocation
+//	Details          *ConsumerDetails
 type Hold = wire.Hold
 
 // HoldRequest is a new end for a claim that has one.

@@ -28,6 +28,8 @@ type resume struct {
 	// since and revision select what depends on it, as in tree.Shift.
 	since    tree.Time
 	revision uint64
+	// confirmed is set once the time was advanced afterwards, which shows that step was not too long.
+	confirmed bool
 }
 
 // EncodeResume returns a KindResume entry.
@@ -61,6 +63,25 @@ func (v *View) LastTimeSet() TimeSet { return v.timeSet }
 // corrected, and was then far enough ahead of the log to make claims look overdue.
 func (v *View) JustResumed(now tree.Time) bool {
 	return slices.ContainsFunc(v.resumes, func(r resume) bool { return now < r.at+min(r.step, maxGrace) })
+}
+
+// Uncertainty returns how much later a claim may really end than the log's time suggests: the sum of the
+// steps that the time has taken from the clocks since the end was set. Nobody can tell from the log how
+// much of a step was an outage, and how much a wrong clock.
+func (v *View) Uncertainty(c tree.Consumer) tree.Time {
+	h, _ := c.Hold()
+	if h.Until == 0 {
+		return 0
+	}
+	sum := tree.Time(0)
+	for _, r := range v.resumes {
+		// New allocations and a resumed lease raise the revision together with the fence, and keep the end.
+		keptEnd := h.Fence == h.Revision && c.CreatedAt() < r.since
+		if !r.confirmed && (h.Revision <= r.revision || keptEnd) {
+			sum += r.step
+		}
+	}
+	return max(sum, 0)
 }
 
 // MayShiftFarBack reports whether the time has made a step of more than a few minutes that can still be
@@ -123,6 +144,7 @@ func (v *View) addResume(r resume) {
 	v.resumes = slices.DeleteFunc(slices.Clone(v.resumes), func(old resume) bool { return r.at-r.step-old.at > RequestWindow })
 	if len(v.resumes) == maxResumes {
 		v.resumes[maxResumes-1].step += r.step
+		v.resumes[maxResumes-1].confirmed = false
 		return
 	}
 	v.resumes = append(v.resumes, r)
@@ -156,6 +178,7 @@ func (v *View) setTime(old *View, e *Entry, batch *tree.Batch) (Result, error) {
 	}
 	for i, r := range v.resumes {
 		v.resumes[i].at, v.resumes[i].since = s.Of(r.at), s.Of(r.since)
+		v.resumes[i].confirmed = r.confirmed || s.By > 0
 	}
 	for i, g := range v.graces {
 		if g.from >= s.Since {

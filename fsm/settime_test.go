@@ -100,3 +100,29 @@ func TestShiftBackRefusals(t *testing.T) {
 		t.Error("the time may go back to where all request IDs are expired")
 	}
 }
+
+func TestUncertainty(t *testing.T) {
+	j := resumedAhead(t)
+	want := func(when string, n int, want tree.Time) {
+		t.Helper()
+		v := j.m.View()
+		c, _ := v.Tree.FindConsumer(uuid(n))
+		if got := v.Uncertainty(c); got < want || got > want+minute {
+			t.Errorf("%s: the uncertainty of claim %d is %d, want %d", when, n, got, want)
+		}
+	}
+	j.mustApply(claimOf(101, 2))
+	j.mustApply(tree.SetHold{Consumer: uuid(102), For: int64(minute)})
+	j.mustApply(claimOf(103, 1), tree.SetHold{Consumer: uuid(103), For: int64(minute)})
+	want("with new allocations", 101, wrongBy)
+	want("with a new end", 102, 0)
+	want("made after the boot", 103, 0)
+
+	clock := j.at - wrongBy/2
+	shift, _ := j.m.View().ShiftBack(j.at, clock)
+	j.entry(EncodeSetTime(clock, shift))
+	want("after half of the step was taken back", 101, wrongBy/2)
+
+	j.entry(EncodeSetTime(clock+wrongBy, j.m.View().ShiftForward(clock, clock+wrongBy, clock)))
+	want("after the time was advanced", 101, 0)
+}

@@ -24,9 +24,13 @@
 //
 // # Timed claims
 //
-// A timed claim is released within a second of its expiry, by cluster time (package roster). After an
+// A timed claim is released within a second of its expiry, by cluster time (package clustertime). After an
 // outage, during which it could not be extended, it gets a grace period as long as the outage, up to
 // five minutes; see fsm.View.GraceUntil.
+//
+// After all voters were off, the cluster time may be ahead (fsm.View.Uncertainty). A job counts its own
+// time, and stops by itself. So a claim that a job still renews or asks about is released only when its
+// time is over even by the earliest time that may be true.
 //
 // # Renewals
 //

@@ -2,6 +2,7 @@ package holds
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"github.com/treenode/treenode/fsm"
@@ -13,8 +14,10 @@ type term struct {
 	ctx    context.Context //nolint:containedctx // ends when leadership does
 	clock  leaseClock
 	leases map[tree.UUID]lease
-	hosts  map[tree.UUID]*hostState // by provider
-	scans  uint64
+	// asked has the recent times at which a job asked about the timed claim that it runs on.
+	asked map[tree.UUID]time.Duration
+	hosts map[tree.UUID]*hostState // by provider
+	scans uint64
 	// responsive is false if the node stalled before the last clock tick.
 	responsive bool
 }
@@ -28,7 +31,10 @@ type lease struct {
 }
 
 func newTerm(ctx context.Context) *term {
-	return &term{ctx: ctx, clock: leaseClock{lastTick: time.Now()}, leases: map[tree.UUID]lease{}, hosts: map[tree.UUID]*hostState{}}
+	return &term{
+		ctx: ctx, clock: leaseClock{lastTick: time.Now()},
+		leases: map[tree.UUID]lease{}, asked: map[tree.UUID]time.Duration{}, hosts: map[tree.UUID]*hostState{},
+	}
 }
 
 // expired lists the holds to release, and counts them by cause.
@@ -46,7 +52,7 @@ func (t *term) findExpired(v *fsm.View, at tree.Time) expired {
 	leased := 0
 	for consumer, h := range v.Tree.Holds(tree.UUID{}) {
 		if h.Lease == 0 {
-			if max(h.Until, v.GraceUntil(h)) < at {
+			if t.timedClaimIsOver(v, consumer, h, at) {
 				o.holds = append(o.holds, tree.EndedHold{Consumer: consumer, Revision: h.Revision})
 				o.byTime++
 			}
@@ -63,11 +69,12 @@ func (t *term) findExpired(v *fsm.View, at tree.Time) expired {
 		if responsive && now > last.renewedAt+time.Duration(h.Lease)*time.Second {
 			o.holds = append(o.holds, tree.EndedHold{Consumer: consumer, Revision: h.Revision})
 			o.byLease++
-		} else if v.Tree.Overdue(consumer, h, at) && !v.JustResumed(at) {
+		} else if leasedClaimIsOver(v, consumer, h, at) {
 			o.holds = append(o.holds, tree.EndedHold{Consumer: consumer, Revision: h.Revision})
 			o.byTime++
 		}
 	}
+	maps.DeleteFunc(t.asked, func(_ tree.UUID, asked time.Duration) bool { return now-asked > maxJobSilence })
 	if len(t.leases) > leased {
 		for consumer, last := range t.leases {
 			if last.scan != t.scans {
@@ -82,11 +89,15 @@ func (t *term) findExpired(v *fsm.View, at tree.Time) expired {
 func (t *term) renew(s *tree.State, consumers []tree.UUID) (gone []tree.UUID) {
 	now := t.clock.now()
 	for _, consumer := range consumers {
-		if h, _ := s.HoldOf(consumer); h.Lease != 0 {
+		h, _ := s.HoldOf(consumer)
+		if h.Lease != 0 {
 			t.leases[consumer] = lease{revision: h.Revision, scan: t.scans, renewedAt: now}
-		} else {
-			gone = append(gone, consumer)
+			continue
 		}
+		if h.Until != 0 {
+			t.asked[consumer] = now
+		}
+		gone = append(gone, consumer)
 	}
 	return gone
 }

@@ -216,10 +216,11 @@ func showConsumerWithGrace(view *fsm.View, c tree.Consumer, include func(tree.Pr
 	return consumer
 }
 
-// showHoldWithGrace is like showHold, and adds the grace period.
+// showHoldWithGrace is like showHold, and adds the grace period and the uncertainty that follow an outage.
 func showHoldWithGrace(view *fsm.View, c tree.Consumer) wire.Hold {
 	hold := showHold(c)
 	hold.GraceUntil = graceUntil(view, c)
+	hold.UncertainSeconds = (int64(view.Uncertainty(c)) + microsPerSecond - 1) / microsPerSecond
 	return hold
 }
 

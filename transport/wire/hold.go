@@ -20,6 +20,9 @@ type Hold struct {
 	// Latest is set for a leased claim whose user has a longest duration. The holder must have stopped
 	// by then, including any time that it takes to stop.
 	Latest *time.Time `json:"latest,omitempty"`
+	// UncertainSeconds is by how much the cluster's time may have run ahead since Until was set, because
+	// it was taken from the servers' clocks after all of them were off.
+	UncertainSeconds int64 `json:"uncertain_seconds,omitempty"`
 	// LeaseSeconds is how long the claim lasts without a renewal.
 	LeaseSeconds int64 `json:"lease_seconds,omitempty"`
 	// Fence is a fencing token: the revision at which the claim was made. Of two claims that held the

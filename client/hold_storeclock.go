@@ -1,0 +1,68 @@
+package client
+
+import "time"
+
+// After all servers were off, the cluster takes its time from their clocks, which may be ahead. A holder
+// sees that as a jump of the cluster's time against its own clock, and goes by its own. The store says how
+// large a jump it considers possible, and keeps a claim that is in use for that much longer.
+
+const (
+	// minJump is the smallest difference that can't be due to an election or a slow network.
+	minJump = 5 * time.Second
+	// jumpDelay is how long a jump that the store does not explain must last before the holder follows it. A
+	// single response can have the time of a node that has just started, or of a correction that its claims
+	// do not show yet.
+	jumpDelay = 5 * time.Second
+)
+
+// storeClock follows the cluster's time, without the jumps that may be errors.
+type storeClock struct {
+	// origin is the cluster's time when renewer.now was 0. It is zero before the first response.
+	origin time.Time
+	// jumpedAt is when the time jumped without an explanation, or 0.
+	jumpedAt time.Duration
+}
+
+// observe takes the cluster's time from a response, and returns by how much it has run ahead, up to uncertain.
+// It returns false if the response's time should be ignored.
+func (c *storeClock) observe(now time.Time, sent, received, uncertain time.Duration) (ahead time.Duration, ok bool) {
+	if !c.origin.IsZero() {
+		ahead = now.Sub(c.origin.Add(received))
+	}
+	if ahead-uncertain > minJump {
+		if c.jumpedAt == 0 {
+			c.jumpedAt = received
+		}
+		if received-c.jumpedAt < jumpDelay {
+			return 0, false
+		}
+	}
+	c.jumpedAt = 0
+	switch {
+	case ahead <= minJump || uncertain == 0:
+		c.origin = now.Add(-sent) // the latest possible, so that a slow response does not look like a jump
+		return 0, true
+	case ahead > uncertain:
+		c.origin = now.Add(-received - uncertain)
+		return uncertain, true
+	}
+	return ahead, true
+}
+
+// onOwnClock returns the state of an intact claim as it would be if the cluster's time had not run ahead. It
+// returns false if the state's times should be ignored. The caller holds renewer.mu.
+func (h *Held) onOwnClock(s claimState) (claimState, bool) {
+	uncertain := time.Duration(s.hold.UncertainSeconds) * time.Second
+	endIsStored := h.end != 0 && !h.endUnsaved && s.hold.Until != nil
+	if h.store.origin.IsZero() && endIsStored && uncertain != 0 {
+		h.store.origin = s.hold.Until.Add(-h.end) // the servers have restarted before the first renewal
+	}
+	ahead, ok := h.store.observe(s.now, s.sent, h.c.renewer.now(), uncertain)
+	if ahead != 0 {
+		hold := *s.hold
+		hold.GraceUntil = nil // it counts from the time that is ahead
+		s.hold = &hold
+		s.now = s.now.Add(-ahead)
+	}
+	return s, ok
+}

@@ -1,0 +1,57 @@
+package client
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/treenode/treenode/transport/wire"
+)
+
+func TestHeldGoesByOwnClock(t *testing.T) {
+	const hour, second = time.Hour, time.Second
+	// A renewal's times count from the true start. ahead is the error of the cluster's time.
+	type renewal struct{ ahead, uncertain, until, graceUntil, latest time.Duration }
+	first := renewal{until: 4 * hour}
+	boot := renewal{ahead: 8 * hour, uncertain: 9 * hour, until: 4 * hour, graceUntil: 8*hour + 5*time.Minute}
+	for _, c := range []struct {
+		name     string
+		leased   bool // and so knows its end of four hours from the start
+		renewals []renewal
+		want     time.Duration
+	}{
+		{"clock ahead at boot", false, []renewal{first, boot, boot, boot}, 4 * hour},
+		{"corrected", false, []renewal{first, boot, {uncertain: hour, until: 4 * hour}}, 4 * hour},
+		{"started before the correction", false, []renewal{boot, {uncertain: hour, until: 4 * hour}, boot}, 4 * hour},
+		{"extended just before the boot", false, []renewal{first, {ahead: 8 * hour, uncertain: 9 * hour, until: 5 * hour}}, 5 * hour},
+		{"shortened after a real outage", false, []renewal{first, {uncertain: hour, until: 2 * hour}}, 2 * hour},
+		{"shortened while the clock is ahead", false, []renewal{first, boot, {ahead: 8 * hour, until: 9 * hour}, {ahead: 8 * hour, until: 9 * hour}}, hour},
+		{"one response with a wrong time", false, []renewal{first, {ahead: 8 * hour, until: 4 * hour}}, 4 * hour},
+		{"lasting jump that the store is sure of", false, []renewal{first, {ahead: hour, until: 4 * hour}, {ahead: hour, until: 4 * hour}}, 3 * hour},
+		{"boot before the first renewal", true, []renewal{{ahead: 8 * hour, uncertain: 9 * hour, until: 4 * hour}}, 4 * hour},
+		{"limit set while the clock is ahead", true, []renewal{first, {ahead: 8 * hour, uncertain: 9 * hour, until: 4 * hour, latest: 6 * hour}}, 4 * hour},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			at := func(d time.Duration) *time.Time {
+				if d == 0 {
+					return nil
+				}
+				return new(start.Add(d))
+			}
+			h := &Held{c: &Client{renewer: &renewer{start: start, clock: func() time.Duration { return 0 }}}, watched: !c.leased}
+			lease := int64(0)
+			if c.leased {
+				h.end, lease = 4*hour, 30
+			}
+			for _, r := range c.renewals {
+				time.Sleep(jumpDelay)
+				hold := &wire.Hold{LeaseSeconds: lease, Until: at(r.until), GraceUntil: at(r.graceUntil), Latest: at(r.latest), UncertainSeconds: int64(r.uncertain / second)}
+				h.adopt(claimState{now: time.Now().Add(r.ahead), sent: time.Since(start), hold: hold})
+			}
+			if got := h.expiry(); got != c.want {
+				t.Errorf("%s: the hold expires after %v, want %v", c.name, got, c.want)
+			}
+		})
+	}
+}
