@@ -197,8 +197,10 @@ func (j *testLog) seedState() {
 	} {
 		j.mustApply(op)
 	}
+	withoutUser := claim(103, "numa0", "MEMORY_MB", 7)
+	withoutUser.User = ""
 	j.mustApply(
-		tree.Claim{Consumers: []tree.ConsumerClaim{claim(102, "numa0", "MEMORY_MB", 7), claim(103, "numa0", "MEMORY_MB", 7)}},
+		tree.Claim{Consumers: []tree.ConsumerClaim{claim(102, "numa0", "MEMORY_MB", 7), withoutUser}},
 		tree.SetHold{Consumer: uuid(102), Lease: 30}, tree.SetHold{Consumer: uuid(103), For: 60_000_000},
 		tree.AddUser{Name: "user", Roles: []string{"user"}, Token: "default", Hash: tree.TokenHash{1}},
 	)
@@ -283,6 +285,9 @@ func opSamples() []opSample {
 		{"found users", tree.FoundUsers{Users: []tree.AddUser{{Name: "root", Roles: []string{"admin"}, Token: "default", Hash: tree.TokenHash{3}}}}},
 		{"update a user", tree.UpdateUser{Name: "user", Project: "other"}},
 		{"replace a token", tree.SetUserToken{User: "user", Token: "default", Hash: tree.TokenHash{4}}},
+		{"add a token", tree.AddUserToken{User: "user", Token: "ci", Hash: tree.TokenHash{4}}},
+		{"record an operator", tree.SetOperator{User: "user", Operator: true}},
+		{"adopt a claim", tree.AdoptClaims{User: "user", Consumers: []tree.UUID{uuid(103)}}},
 		{"remove a user", tree.RemoveUser{Name: "user", Release: true}},
 	}
 }

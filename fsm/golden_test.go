@@ -128,6 +128,9 @@ func goldenOps() []tree.Op {
 			{Job: true, Consumer: uuid(20), PID: 4242, User: "eva", Command: "python", Providers: []tree.UUID{uuid(2)}, Since: start},
 		}},
 		tree.SetHoldTerms{Consumer: uuid(20), HoldTerms: tree.HoldTerms{Grace: 10, Backfill: true}},
+		tree.AddUserToken{User: "ann", Token: "ci", Hash: tree.TokenHash{4}},
+		tree.SetOperator{User: "ann", Operator: true},
+		tree.AdoptClaims{User: "ann", Consumers: []tree.UUID{uuid(20), uuid(21)}},
 	}
 }
 

@@ -330,6 +330,12 @@ func (h *history) op() tree.Op {
 			add, tree.FoundUsers{Users: []tree.AddUser{add}}, tree.UpdateUser{Name: add.Name, Roles: add.Roles},
 			tree.SetUserToken{User: add.Name, Token: add.Token, Hash: add.Hash}, tree.RemoveUser{Name: add.Name, Release: h.r.Intn(2) == 0},
 		}[kind-31]
+	case 39:
+		return tree.AddUserToken{User: pick(h.r, "u", "v", "w"), Token: pick(h.r, "default", "ci"), Hash: tree.TokenHash{2, byte(h.r.Intn(256))}}
+	case 40:
+		return tree.SetOperator{User: pick(h.r, "u", "v", "w"), Operator: h.r.Intn(2) == 0}
+	case 41:
+		return tree.AdoptClaims{User: pick(h.r, "u", "v"), Consumers: some(h, 2, h.consumer)}
 	case 30:
 		return tree.SetUserLimit{User: pick(h.r, "u", tree.EveryUser), Class: pick(h.r, h.class(), tree.DurationClass), Amount: int64(h.r.Intn(100) - 1)}
 	case 27:

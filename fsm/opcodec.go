@@ -162,7 +162,10 @@ var opCodecs = [...]opCodec{
 		c.ref(&o.Host)
 		list(c, &o.Uses, (*codec).unclaimedUse)
 	}),
-	38: newOpCodec((*codec).holdTerms), // LevelLab
+	38: newOpCodec((*codec).holdTerms),    // LevelLab
+	39: newOpCodec((*codec).addUserToken), // LevelJobs, as are the next two
+	40: newOpCodec((*codec).setOperator),
+	41: newOpCodec((*codec).adoptClaims),
 }
 
 func (c *codec) inventory(i *tree.InventoryOf) {

@@ -1,6 +1,10 @@
 package fsm
 
-import "github.com/treenode/treenode/fsm/tree"
+import (
+	"errors"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
 
 func (c *codec) addUser(o *tree.AddUser) {
 	c.string(&o.Name)
@@ -24,6 +28,18 @@ func (c *codec) setUserToken(o *tree.SetUserToken) {
 	c.fixed(o.Hash[:])
 }
 
+func (c *codec) addUserToken(o *tree.AddUserToken) { c.setUserToken((*tree.SetUserToken)(o)) }
+
+func (c *codec) setOperator(o *tree.SetOperator) {
+	c.string(&o.User)
+	c.bool(&o.Operator)
+}
+
+func (c *codec) adoptClaims(o *tree.AdoptClaims) {
+	c.string(&o.User)
+	list(c, &o.Consumers, (*codec).uuid)
+}
+
 func (c *codec) removeUser(o *tree.RemoveUser) {
 	c.string(&o.Name)
 	c.bool(&o.Release)
@@ -40,6 +56,13 @@ func (c *codec) user(u *tree.User) {
 		c.fixed(t.Hash[:])
 		c.time(&t.Issued)
 	})
+	// The field is written only if it is set, which takes LevelJobs. So earlier records and digests are unchanged.
+	if u.Operator || (c.decoding && len(c.buf) > 0) {
+		c.bool(&u.Operator)
+		if c.err == nil && !u.Operator {
+			c.fail(errors.New("a user's record ends with an unset field"))
+		}
+	}
 }
 
 func (c *codec) revokedToken(r *tree.RevokedToken) {

@@ -117,7 +117,7 @@ func (s *State) Reaches(c *Caller, claim Consumer) bool {
 }
 
 // MayResume reports whether the caller may resume an expired claim. Members may release a colleague's,
-// but claim only for themselves.
+// but claim only for themselves. Resume also requires of a caller with WriteOwnJobs that the job may still run.
 func (s *State) MayResume(c *Caller, r *ExpiredClaim) bool {
 	return s.reaches(c, r.Project, r.User, r.Started) && (!c.Confined() || c.Owns(r.Project, r.User))
 }

@@ -24,6 +24,8 @@ func (c *Caller) MaySend(op Op) bool {
 		return true
 	case Claim, SetHold, SetHoldTerms, SetDetails:
 		return c.Action != WriteOwnJobs
+	case SetOperator:
+		return !c.Confined() || (op == SetOperator{User: c.User} && c.Action != WriteOwnJobs)
 	case SetName:
 		return !c.Confined() || op.Of == OfConsumer && c.Action != WriteOwnJobs
 	}
@@ -166,11 +168,29 @@ func (t *tables) checkOps(c *Caller, ops []Op) (e *Error) {
 				e = t.checkTarget(c, target)
 			}
 		})
+		if e == nil {
+			e = t.checkJobMayRun(c, op)
+		}
 		if e != nil {
 			return e
 		}
 	}
 	return nil
+}
+
+// checkJobMayRun rejects the resumption of a job that an agent has found gone, if the caller may only keep
+// jobs running.
+func (t *tables) checkJobMayRun(c *Caller, op Op) *Error {
+	resume, ok := op.(Resume)
+	if !ok || c.Action != WriteOwnJobs || t.rules < RulesSixth {
+		return nil
+	}
+	if r, ok := t.expired.get(resume.Consumer); !ok || !r.Absent {
+		return nil
+	}
+	e := c.forbid(FieldOtherClaim, "the job of this claim has ended, and you may not make new claims")
+	e.Consumer = resume.Consumer.String()
+	return e
 }
 
 func (t *tables) checkTarget(c *Caller, target Target) *Error {

@@ -68,7 +68,10 @@ var faultCases = []struct {
 	{"set limits", []Op{SetLimit{"project", "VCPU", 9}, SetLimit{"project", "DISK_GB", 90}, SetLimit{"project", "VCPU", NoLimit}, Release{[]UUID{testUUID(guest)}}}},
 	{"manage users", []Op{
 		FoundUsers{[]AddUser{addUser("root", "admin", 1)}}, addUser("user", "member", 2), UpdateUser{Name: "user", Project: "p"},
-		SetUserToken{"user", "ci", TokenHash{3}}, RemoveUser{"user", true},
+		SetUserToken{"user", "ci", TokenHash{3}}, AddUserToken{"user", "laptop", TokenHash{4}}, SetOperator{"user", true}, RemoveUser{"user", true},
+	}},
+	{"adopt", []Op{
+		Claim{[]ConsumerClaim{{Consumer: testUUID(absent), Allocations: []AllocationOf{alloc("numa1", "VCPU", 1)}}}}, AdoptClaims{"ann", []UUID{testUUID(absent)}},
 	}},
 	{"set user limits", []Op{SetUserLimit{EveryUser, "VCPU", 9}, SetUserLimit{"ann", DurationClass, 90}, Release{[]UUID{testUUID(guest)}}}},
 	{"set details", []Op{SetDetails{Consumer: testUUID(guest), Details: Details{Login: "eva"}}, Release{[]UUID{testUUID(guest)}}}},

@@ -52,8 +52,10 @@ func (m *model) execute(op Op) Code {
 			}
 		}
 		return code
-	case AddUser, FoundUsers, UpdateUser, SetUserToken, RemoveUser:
+	case AddUser, FoundUsers, UpdateUser, SetUserToken, AddUserToken, SetOperator, RemoveUser:
 		return m.changeUser(o)
+	case AdoptClaims:
+		return m.adopt(o)
 	case SetDetails:
 		return m.setDetails(o)
 	case SetUserLimit:

@@ -42,7 +42,8 @@ func (m *model) userUsage() map[modelUserLimit]int64 {
 func (m *model) exceedsUserLimit(before map[modelUserLimit]int64) bool {
 	for l, used := range m.userUsage() {
 		limit, ok := m.userLimits[l]
-		if !ok && (m.roles[l.user] != "admin" || m.rules < RulesFifth) {
+		operator := m.roles[l.user] == "admin" || m.operators[l.user]
+		if !ok && (!operator || m.rules < RulesFifth) {
 			limit, ok = m.userLimits[modelUserLimit{EveryUser, l.class}]
 		}
 		if ok && l.user != "" && used > before[l] && used > limit {

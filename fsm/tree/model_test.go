@@ -37,8 +37,9 @@ type model struct {
 	// revoked holds the users who lost a token that the state remembers.
 	revoked map[string]bool
 	// roles and tokens are those of the stored users.
-	roles  map[string]string
-	tokens map[modelToken]TokenHash
+	roles     map[string]string
+	operators map[string]bool
+	tokens    map[modelToken]TokenHash
 }
 
 type modelLimit struct{ project, class string }
@@ -80,6 +81,7 @@ func newModel() *model {
 		providers: map[UUID]*modelProvider{}, consumers: map[UUID]*modelConsumer{}, tombstones: map[UUID]uint64{}, ends: map[UUID]Hold{},
 		names: map[NameOf]map[UUID]string{OfAggregate: {}, OfConsumer: {}}, limits: map[modelLimit]int64{}, pulses: map[UUID]Pulse{},
 		userLimits: map[modelUserLimit]int64{}, roles: map[string]string{}, tokens: map[modelToken]TokenHash{}, revoked: map[string]bool{},
+		operators: map[string]bool{},
 	}
 	for _, name := range StandardResourceClasses() {
 		m.classes[name] = true
@@ -99,6 +101,7 @@ func (m *model) clone() *model {
 	c.userLimits, c.expired = maps.Clone(m.userLimits), map[UUID]modelExpired{}
 	maps.Copy(c.expired, m.expired)
 	c.roles, c.tokens, c.revoked = maps.Clone(m.roles), maps.Clone(m.tokens), maps.Clone(m.revoked)
+	c.operators = maps.Clone(m.operators)
 	c.providers, c.consumers = map[UUID]*modelProvider{}, map[UUID]*modelConsumer{}
 	for uuid, p := range m.providers {
 		q := *p

@@ -17,7 +17,27 @@ func (c *generator) userOp() Op {
 		return FoundUsers{[]AddUser{add}}
 	}
 	return pick[Op](c, add, add, FoundUsers{[]AddUser{add}}, UpdateUser{Name: name, Roles: add.Roles},
-		SetUserToken{name, token, pick(c, hash, TokenHash{})}, RemoveUser{name, c.rarely(2)})
+		SetUserToken{name, token, pick(c, hash, TokenHash{})}, AddUserToken{name, token, hash}, RemoveUser{name, c.rarely(2)},
+		SetOperator{name, c.rarely(2)}, AdoptClaims{pick(c, name, name, ""), []UUID{c.knownConsumer()}})
+}
+
+func (m *model) adopt(o AdoptClaims) Code {
+	if o.User == "" {
+		return CodeInvalid
+	}
+	for _, uuid := range o.Consumers {
+		if e, ok := m.expired[uuid]; ok && e.user == "" {
+			e.user = o.User
+			m.expired[uuid] = e
+		}
+		if old := m.consumers[uuid]; old != nil && old.user == "" {
+			next := *old
+			next.user, next.updated = o.User, m.at
+			next.generation++
+			m.consumers[uuid] = &next
+		}
+	}
+	return 0
 }
 
 func (m *model) hasAdministrator() bool {
@@ -65,7 +85,20 @@ func (m *model) writeUser(op Op) Code {
 		if m.roles[o.Name] == "" {
 			return CodeUserNotFound
 		}
+		if m.roles[o.Name] != o.Roles[0] {
+			delete(m.operators, o.Name)
+		}
 		m.roles[o.Name] = o.Roles[0]
+	case SetOperator:
+		if m.roles[o.User] == "" {
+			return CodeUserNotFound
+		}
+		m.operators[o.User] = o.Operator
+	case AddUserToken:
+		if _, exists := m.tokens[modelToken{o.User, o.Token}]; exists {
+			return CodeUserExists
+		}
+		return m.writeUser(SetUserToken(o))
 	case SetUserToken:
 		key := modelToken{o.User, o.Token}
 		_, exists := m.tokens[key]
@@ -85,6 +118,7 @@ func (m *model) writeUser(op Op) Code {
 			return CodeUserNotFound
 		}
 		delete(m.roles, o.Name)
+		delete(m.operators, o.Name)
 		maps.DeleteFunc(m.tokens, func(t modelToken, _ TokenHash) bool { return t.user == o.Name })
 		maps.DeleteFunc(m.expired, func(_ UUID, e modelExpired) bool { return o.Release && e.user == o.Name })
 		if o.Release && len(owned) > 0 {

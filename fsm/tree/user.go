@@ -39,6 +39,8 @@ type User struct {
 	Roles   []string
 	Created Time
 	Tokens  []UserToken // sorted by name
+	// Operator is set by SetOperator.
+	Operator bool
 }
 
 // UserToken is one of a user's tokens.
@@ -59,6 +61,12 @@ func (u *User) Host() string {
 // isAdministrator reports whether the user has the role admin and can log in. u may be nil.
 func (u *User) isAdministrator() bool {
 	return u != nil && len(u.Tokens) > 0 && u.hasRole(adminRole)
+}
+
+// IsOperator reports whether the user is known to have the right to write all claims: by the role admin or
+// service, or by SetOperator.
+func (u *User) IsOperator() bool {
+	return u.Operator || u.hasRole(adminRole) || u.hasRole(serviceRole)
 }
 
 func (u *User) hasRole(role string) bool {
@@ -151,7 +159,7 @@ func (d *draft) putUser(old, next *User) error {
 		return invalid("token_sha256", "this token is already in use")
 	}
 	if old != nil {
-		d.rememberRevoked(old)
+		d.rememberRevoked(old, next)
 	}
 	d.userLog = append(d.userLog, write[string, User]{cmp.Or(old, next).Name, old, next})
 	return nil
@@ -236,6 +244,7 @@ func (w *changeEmitter) user(name string, before, after *User) {
 	of := Change{Kind: ChangedUser, Name: name}
 	w.emitIfChanged(of, "roles", strings.Join(prev.Roles, ","), strings.Join(cur.Roles, ","))
 	w.emitIfChanged(of, "project", prev.Project, cur.Project)
+	w.emitIfChanged(of, "operator", formatFlag(prev.Operator), formatFlag(cur.Operator))
 	for _, t := range prev.Tokens {
 		if _, kept := cur.findToken(t.Name); !kept {
 			w.emitIfChanged(of, "token "+t.Name, t.Issued.rfc3339(), "")
@@ -248,4 +257,11 @@ func (w *changeEmitter) user(name string, before, after *User) {
 		}
 		w.emitIfChanged(of, "token "+t.Name, was, t.Issued.rfc3339())
 	}
+}
+
+func formatFlag(set bool) string {
+	if set {
+		return "true"
+	}
+	return ""
 }

@@ -3,6 +3,7 @@ package tree
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -43,7 +44,8 @@ func (o AddUser) add(d *draft) error {
 	if d.users.len() >= MaxUsers {
 		return invalid("name", "there are already %d users, which is the maximum", MaxUsers)
 	}
-	return d.putUser(nil, &User{o.Name, o.Project, slices.Clone(o.Roles), d.at, []UserToken{{o.Token, o.Hash, d.at}}})
+	tokens := []UserToken{{o.Token, o.Hash, d.at}}
+	return d.putUser(nil, &User{Name: o.Name, Project: o.Project, Roles: slices.Clone(o.Roles), Created: d.at, Tokens: tokens})
 }
 
 // FoundUsers stores a cluster's first users, which must include an administrator. It does nothing if
@@ -106,10 +108,63 @@ func (o UpdateUser) apply(d *draft) error {
 	}
 	next := *old
 	next.Project = cmp.Or(o.Project, old.Project)
-	if len(o.Roles) > 0 {
+	if len(o.Roles) > 0 && !slices.Equal(o.Roles, old.Roles) {
 		next.Roles = slices.Clone(o.Roles)
+		next.Operator = false
 	}
 	return d.putUser(old, &next)
+}
+
+// SetOperator records whether the policy lets a stored user write all claims, because the state does not
+// know the policy. The limits of EveryUser spare such a user. New roles clear the record.
+type SetOperator struct {
+	User     string
+	Operator bool
+}
+
+// Kind implements Op.
+func (SetOperator) Kind() string { return "set_operator" }
+
+func (SetOperator) action() string { return writeConsumers }
+
+func (o SetOperator) targets(visit visitor) { visit.user(o.User) }
+
+func (o SetOperator) summary() string { return o.User + " to " + strconv.FormatBool(o.Operator) }
+
+func (o SetOperator) apply(d *draft) error {
+	old, err := d.requireUser(o.User)
+	if err != nil || old.Operator == o.Operator {
+		return err
+	}
+	next := *old
+	next.Operator = o.Operator
+	return d.putUser(old, &next)
+}
+
+// AddUserToken gives a user another token. Unlike SetUserToken, it never replaces one.
+type AddUserToken struct {
+	User, Token string
+	Hash        TokenHash
+}
+
+// Kind implements Op.
+func (AddUserToken) Kind() string { return "add_user_token" }
+
+func (AddUserToken) action() string { return writeUsers }
+
+func (o AddUserToken) targets(visit visitor) { visit.user(o.User) }
+
+func (o AddUserToken) summary() string { return SetUserToken(o).summary() }
+
+func (o AddUserToken) apply(d *draft) error {
+	u, err := d.requireUser(o.User)
+	if err != nil {
+		return err
+	}
+	if _, exists := u.findToken(o.Token); exists {
+		return reject(CodeUserExists, "user %s already has a token named %q", o.User, o.Token).withField("token_name")
+	}
+	return SetUserToken(o).apply(d)
 }
 
 // SetUserToken adds or replaces one of a user's tokens. With the zero Hash it removes the token.

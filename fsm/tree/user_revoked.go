@@ -3,6 +3,7 @@ package tree
 import (
 	"fmt"
 	"iter"
+	"slices"
 )
 
 // maxRevokedTokens limits the revoked tokens that are remembered. The oldest is dropped first.
@@ -12,6 +13,10 @@ const maxRevokedTokens = 4096
 // claims. Running jobs know only that token. It is remembered so that they can renew, resume and release
 // their claims, and learn when one is released. Without it they could not tell a release from an outage,
 // and would keep running.
+//
+// From RulesSixth on, a token that stays valid also gets a record when its user's project or roles change,
+// and a record keeps its first project and roles. They tell whether the token may have made a claim
+// without a user; see AdoptClaims.
 type RevokedToken struct {
 	Hash          TokenHash
 	User, Project string
@@ -19,29 +24,38 @@ type RevokedToken struct {
 	At            Time
 }
 
-// rememberRevoked records the tokens of old that no user has any more.
-func (d *draft) rememberRevoked(old *User) {
+// rememberRevoked records the tokens of old that no user has any more. next may be nil.
+func (d *draft) rememberRevoked(old, next *User) {
 	// A person without claims may still have a job that has not heard of its release.
 	if (d.rules < RulesFifth || old.Host() != "") && len(d.consumersOf(old.Name, 1)) == 0 {
 		return
 	}
+	keepsRights := next != nil && next.Project == old.Project && slices.Equal(next.Roles, old.Roles)
 	for _, t := range old.Tokens {
 		key := string(t.Hash[:])
-		if _, valid := d.usersByToken.get(key); valid {
+		_, valid := d.usersByToken.get(key)
+		if valid && (keepsRights || d.rules < RulesSixth) {
 			continue
 		}
-		if d.revokedTokens.len() >= maxRevokedTokens {
-			var oldest *RevokedToken
-			d.revokedTokens.ascend("", func(_ string, r *RevokedToken) bool {
-				if oldest == nil || r.At < oldest.At {
-					oldest = r
-				}
-				return true
-			})
-			d.revokedTokens.delete(string(oldest.Hash[:]))
+		record := RevokedToken{t.Hash, old.Name, old.Project, old.Roles, d.at}
+		if first, ok := d.revokedTokens.get(key); ok && first.User == old.Name && d.rules >= RulesSixth {
+			record.Project, record.Roles = first.Project, first.Roles
+		} else if d.revokedTokens.len() >= maxRevokedTokens {
+			d.forgetOldestRevoked()
 		}
-		d.revokedTokens.set(key, &RevokedToken{t.Hash, old.Name, old.Project, old.Roles, d.at})
+		d.revokedTokens.set(key, &record)
 	}
+}
+
+func (d *draft) forgetOldestRevoked() {
+	var oldest *RevokedToken
+	d.revokedTokens.ascend("", func(_ string, r *RevokedToken) bool {
+		if oldest == nil || r.At < oldest.At {
+			oldest = r
+		}
+		return true
+	})
+	d.revokedTokens.delete(string(oldest.Hash[:]))
 }
 
 // hasRevokedToken reports whether a revoked token of the user is remembered.

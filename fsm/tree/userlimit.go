@@ -15,7 +15,7 @@ import (
 
 const (
 	// EveryUser is the user name of a default limit, which applies to each user without a limit of
-	// their own, except stored administrators and services. Consumers without a user have no limits.
+	// their own, except stored operators; see User.IsOperator. Consumers without a user have no limits.
 	EveryUser = "*"
 	// DurationClass is the class name of the limit on a claim's duration, in seconds. Resource class
 	// names are upper case, so it cannot collide with one.
@@ -145,10 +145,10 @@ func (t *tables) userLimit(k userClass) (int64, bool) {
 	return limit, ok && !t.exemptFromDefaults(k.user)
 }
 
-// exemptFromDefaults reports whether the limits of EveryUser spare a user: a stored administrator or service.
+// exemptFromDefaults reports whether the limits of EveryUser spare a user.
 func (t *tables) exemptFromDefaults(user string) bool {
 	u, stored := t.users.get(user)
-	return stored && t.rules >= RulesFifth && (u.hasRole(adminRole) || u.hasRole(serviceRole))
+	return stored && t.rules >= RulesFifth && u.IsOperator()
 }
 
 // setUserLimit sets or removes a limit. Usage is tracked for all users of a class while any of them

@@ -129,6 +129,7 @@ func TestEveryOperationConverts(t *testing.T) {
 	}
 	known["end_holds"], known["silence"], known["hold_terms"] = true, true, true // for leaders only
 	known["resume"], known["set_unclaimed"] = true, true                         // they have routes of their own
+	known["adopt"], known["set_operator"] = true, true                           // a node adds them by itself
 	for _, op := range fsm.Ops() {
 		// Operations on users have routes of their own, so that no transaction or import carries them.
 		if want := tree.Action(op) != policy.WriteUsers; known[op.Kind()] != want {
