@@ -11,6 +11,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -168,13 +169,13 @@ func (s screen) stateCells(gpus []wire.GPUStatus) []string {
 		}
 		cells := slices.Concat(s.holderCells(g.Holder, claimed), []string{usage}, s.claimCells(g.Holder, claimed))
 		if g.Reason != "" {
-			cells = append(cells, "(out of service: "+g.Reason+")")
+			cells = append(cells, "(out of service: "+gpu.WithoutRemedy(g.Reason)+")")
 		}
 		return cells
 	case g.Reservation != nil:
 		return []string{"reserved for " + cmp.Or(g.Reservation.User, "a waiting job") + s.expected(g.Reservation.ExpectedStart)}
 	case g.State == wire.GPUOutOfService:
-		return []string{"out of service: " + g.Reason}
+		return []string{"out of service: " + gpu.WithoutRemedy(g.Reason)}
 	}
 	return []string{g.State}
 }
@@ -345,6 +346,9 @@ func (s screen) pools() string {
 
 func (s screen) notes() string {
 	var lines []string
+	for _, fault := range render.GPUFaults(s.Hosts) {
+		lines = append(lines, treeview.Printable(fault.Problem)+".", "  Remedy: "+treeview.Printable(fault.Remedy)+".")
+	}
 	if s.OmittedHosts > 0 {
 		start := fmt.Sprintf("%d of %d hosts are listed.", len(s.Hosts), s.Summary.Hosts)
 		if s.summaryOnly() {
