@@ -57,9 +57,22 @@ func (c *call) ownerParams() (cluster.Owner, error) {
 	case mine && c.out.identity.User == "" && login == "":
 		return cluster.Owner{}, reject(wire.CodeInvalid, "mine", "\"mine\" needs the parameter \"login\", because the request is not authenticated as a user")
 	case mine:
-		user = c.out.identity.User
+		return c.callerAsOwner(login), nil
 	}
 	return cluster.Owner{User: user, Login: cmp.Or(login, user)}, nil
+}
+
+// callerAsOwner selects the claims of the caller, who has the given login name.
+func (c *call) callerAsOwner(login string) cluster.Owner {
+	id := c.out.identity
+	anonymous := id.User == "" || (id.Method == "noauth2" && id.User == "admin")
+	switch {
+	case anonymous && login != "":
+		return cluster.Owner{Login: login}
+	case !c.s.policy.Allows(policy.WriteConsumers, id, ""): // all their claims name them
+		return cluster.Owner{User: id.User}
+	}
+	return cluster.Owner{User: id.User, Login: cmp.Or(login, id.User)}
 }
 
 func (c *call) listQueue() (response, error) {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -102,7 +103,7 @@ func (c *call) viewOrStale() (view *fsm.View, leaderErr, err error) {
 }
 
 func (c *call) statusFilter(view *fsm.View, owner cluster.Owner) (f status.Filter, err error) {
-	f = status.Filter{Owner: owner, MaxHosts: wire.DefaultStatusHosts}
+	f = status.Filter{Owner: owner, Login: cmp.Or(c.query.Get("login"), owner.User), MaxHosts: wire.DefaultStatusHosts}
 	if c.query.Has("limit") {
 		if f.MaxHosts, err = c.limitParam(wire.MaxStatusHosts); err != nil {
 			return f, err

@@ -27,6 +27,8 @@ type Filter struct {
 	Below    []tree.Provider
 	Patterns []string
 	Owner    cluster.Owner
+	// Login also selects the processes with this login name that never had a claim.
+	Login    string
 	Free     bool
 	MaxHosts int
 	// Idle selects the claims that leave a GPU idle at the time Now, according to Samples.

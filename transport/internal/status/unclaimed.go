@@ -130,7 +130,8 @@ func byDevice(all []*process) map[uint32][]*process {
 }
 
 func (f *Filter) selectsProcess(p *process) bool {
-	return f.Owner.Matches(p.user, p.login) && !f.Free && !f.Idle &&
+	byLogin := f.Login != "" && p.login == f.Login && p.holder.Consumer == ""
+	return (byLogin || f.Owner.Matches(p.user, p.login)) && !f.Free && !f.Idle &&
 		(f.selects(p.host, p.host) || slices.ContainsFunc(p.devices, func(d tree.Provider) bool { return f.selects(d, p.host) }))
 }
 

@@ -14,8 +14,10 @@ import (
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/quantity"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -196,7 +198,42 @@ func changeLimits(ctx context.Context, s *session.Session, ops []wire.Op) error 
 	if ops[0].SetUserLimit != nil {
 		err = explainOldNode(err)
 	}
-	return s.ShowResult(result, err)
+	if err := s.ShowResult(result, err); err != nil {
+		return err
+	}
+	for _, op := range ops {
+		if l := op.SetUserLimit; l != nil && l.ResourceClass == wire.DurationClass {
+			noteKeptEnds(ctx, s, l.User)
+		}
+	}
+	return nil
+}
+
+// noteKeptEnds says which running jobs a change of a user's longest duration does not affect.
+func noteKeptEnds(ctx context.Context, s *session.Session, user string) {
+	ctx, cancel := context.WithTimeout(ctx, lookup.Timeout)
+	defer cancel()
+	query := client.HoldQuery{User: user}
+	if user == wire.EveryUser {
+		query.User = ""
+	}
+	var first wire.Hold
+	var jobs int64
+	for h, err := range s.Holds(ctx, query) {
+		if err != nil || h.LeaseSeconds == 0 || h.Until == nil { // after an error, the note has what was read
+			continue
+		}
+		jobs++
+		if first.Until == nil || h.Until.Before(*first.Until) {
+			first = h
+		}
+	}
+	if jobs == 0 {
+		return
+	}
+	fmt.Fprintf(s.Cmd.ErrOrStderr(), "note: this does not move the end of %s. The first, %s, will still be stopped %s. To move its end:\n  %s\n",
+		render.Count(jobs, "running job"), treeview.Printable(first.Details.Label(first.Consumer, first.Name, first.User)),
+		render.EndText(&wire.Consumer{Until: first.Until}, s.Now()), s.WithConnection("treenode claim extend "+first.Consumer+" --for DURATION"))
 }
 
 // explainOldNode rewords the error of a node that has no routes for user limits.

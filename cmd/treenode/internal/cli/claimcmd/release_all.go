@@ -41,6 +41,8 @@ type releasedAll struct {
 	// Canceled has the IDs of waiting claims, and Released the UUIDs of consumers.
 	Canceled []string `json:"canceled"`
 	Released []string `json:"released"`
+	// Kept has the UUIDs of the claims that "treenode status" lists for the person, and that have no end.
+	Kept []string `json:"kept,omitempty"`
 }
 
 func (f personFlags) given() bool { return f.mine || f.user != "" }
@@ -68,11 +70,12 @@ func releaseAll(ctx context.Context, s *session.Session, f personFlags) error {
 	if err != nil {
 		return err
 	}
-	result := releasedAll{User: cmp.Or(who.User, who.Login), DryRun: s.Cmd.Flag("dry-run").Value.String() == "true", Canceled: []string{}, Released: []string{}}
+	result := releasedAll{User: cmp.Or(who.user, who.login), DryRun: s.Cmd.Flag("dry-run").Value.String() == "true", Canceled: []string{}, Released: []string{}}
 	for pass, found := 0, -1; err == nil && pass < maxReleasePasses && found < len(result.Canceled)+len(result.Released); pass++ {
 		found = len(result.Canceled) + len(result.Released)
 		err = result.cancelWaiting(ctx, s, who)
 		if client.CodeOf(err) == wire.CodeForbidden && f.mine { // a member sees no queue, but can release
+			who.login = "" // they may change the claims of their project, but own only those with their name
 			s.PartialResult = "Your role cannot cancel waiting claims. If you have any, stop the commands that are waiting for them."
 		} else if err != nil {
 			break
@@ -101,31 +104,19 @@ func releaseAll(ctx context.Context, s *session.Session, f personFlags) error {
 			text += " and " + released + " " + render.Count(int64(len(result.Released)), "claim")
 		}
 		render.Linef(out, "%s of %s", text, treeview.Printable(result.User))
+		if len(result.Kept) > 0 {
+			render.Linef(out, "kept %s without an end. To release that too:\n  %s",
+				render.Count(int64(len(result.Kept)), "claim"), s.WithConnection(render.ShellCommand("treenode claim release", result.Kept)))
+		}
 		return nil
 	}))
 }
 
-// owner returns whose claims to end. A user's name selects claims without a user too, by their login
-// name, as in "treenode status". A caller with a user owns no such claims.
-func (f personFlags) owner(ctx context.Context, s *session.Session) (client.OwnerFilter, error) {
-	if !f.mine {
-		return client.OwnerFilter{User: f.user, Login: f.user}, nil
-	}
-	me, err := s.WhoAmI(ctx)
-	if err != nil || me.User != "" && (me.Method != "noauth2" || me.User != "admin") { // without authentication, everybody is admin
-		return client.OwnerFilter{User: me.User}, err
-	}
-	if details := cmdutil.LoginDetails(); details != nil && details.Login != "" {
-		return client.OwnerFilter{Login: details.Login}, nil
-	}
-	return client.OwnerFilter{}, cmdutil.Usagef("cannot tell who you are; use --user")
-}
-
-func (r *releasedAll) cancelWaiting(ctx context.Context, s *session.Session, who client.OwnerFilter) error {
-	queue, err := s.Queue(ctx, who)
+func (r *releasedAll) cancelWaiting(ctx context.Context, s *session.Session, who person) error {
+	queue, err := s.Queue(ctx, who.filter)
 	for err == nil && queue.Incomplete {
 		time.Sleep(time.Second / 2)
-		queue, err = s.Queue(ctx, who)
+		queue, err = s.Queue(ctx, who.filter)
 	}
 	if err != nil {
 		return err
@@ -138,7 +129,9 @@ func (r *releasedAll) cancelWaiting(ctx context.Context, s *session.Session, who
 			if !r.DryRun {
 				_, err = s.CancelWaiting(ctx, queue.Claims[i].ID)
 			}
-			if canceled[i] = err == nil; client.CodeOf(err) == wire.CodeConsumerNotFound { // it was served meanwhile
+			canceled[i] = err == nil
+			served := client.CodeOf(err) == wire.CodeConsumerNotFound
+			if served || who.disowns(queue.Claims[i].User, err) {
 				return nil
 			}
 			return err
@@ -153,14 +146,20 @@ func (r *releasedAll) cancelWaiting(ctx context.Context, s *session.Session, who
 	return err
 }
 
-func (r *releasedAll) releaseClaims(ctx context.Context, s *session.Session, who client.OwnerFilter) error {
-	consumers, err := claimsOf(ctx, s, who)
+func (r *releasedAll) releaseClaims(ctx context.Context, s *session.Session, who person) error {
+	claims, err := who.claims(ctx, s)
 	if err != nil {
 		return err
 	}
-	consumers = slices.DeleteFunc(consumers, func(id string) bool { return slices.Contains(r.Released, id) })
-	for batch := range slices.Chunk(consumers, releaseBatch) {
+	r.Kept = claims.endless
+	released := func(id string) bool { return slices.Contains(r.Released, id) }
+	for batch := range slices.Chunk(slices.DeleteFunc(claims.byUser, released), releaseBatch) {
 		if err := r.release(ctx, s, batch); err != nil {
+			return err
+		}
+	}
+	for batch := range slices.Chunk(slices.DeleteFunc(claims.byLogin, released), releaseBatch) {
+		if err := r.release(ctx, s, batch); err != nil && !who.disowns("", err) {
 			return err
 		}
 	}
@@ -180,31 +179,4 @@ func (r *releasedAll) release(ctx context.Context, s *session.Session, consumers
 		return cmp.Or(r.release(ctx, s, consumers[:half]), r.release(ctx, s, consumers[half:]))
 	}
 	return nil
-}
-
-// claimsOf returns the consumers of a person's claims that end by themselves, and of their jobs whose lease
-// has run out.
-func claimsOf(ctx context.Context, s *session.Session, who client.OwnerFilter) (consumers []string, _ error) {
-	query := client.HoldQuery{User: who.User}
-	if who.Login != "" {
-		query.User = ""
-	}
-	for h, err := range s.Holds(ctx, query) {
-		if err != nil {
-			return nil, err
-		}
-		if h.Details.Person(h.User) == cmp.Or(who.User, who.Login) {
-			consumers = append(consumers, h.Consumer)
-		}
-	}
-	unclaimed, err := s.ListUnclaimed(ctx, "")
-	if code := client.CodeOf(err); err != nil && code != wire.CodeNotFound && code != wire.CodeForbidden { // an old node, or a caller who sees no such jobs
-		return nil, err
-	}
-	for _, u := range unclaimed {
-		if id := u.Holder.Consumer; id != "" && u.Holder.User == cmp.Or(who.User, who.Login) && !slices.Contains(consumers, id) {
-			consumers = append(consumers, id)
-		}
-	}
-	return consumers, nil
 }

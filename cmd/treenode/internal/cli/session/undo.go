@@ -25,7 +25,13 @@ func (s *Session) undoHint(result *wire.Result) string {
 	if first.Kind == "cordon" {
 		return s.undoCordons(result.Changes)
 	}
-	if line := undoReleases(result.Changes, s.Now()); line != "" {
+	ctx, cancel := context.WithTimeout(s.Cmd.Context(), lookup.Timeout)
+	defer cancel()
+	changes, permitted := s.withPermittedOwners(ctx, result.Changes)
+	if !permitted {
+		return ""
+	}
+	if line := undoReleases(changes, s.Now()); line != "" {
 		return "To undo it:\n  " + s.WithConnection(line) + "\n"
 	}
 	for i := range result.Changes {
@@ -41,9 +47,7 @@ func (s *Session) undoHint(result *wire.Result) string {
 	if !lost {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(s.Cmd.Context(), lookup.Timeout)
-	defer cancel()
-	line := s.undoClaim(ctx, result.Changes)
+	line := s.undoClaim(ctx, changes)
 	if first.Kind == "inventory" {
 		line = s.undoInventories(ctx, result.Changes)
 	}

@@ -2,7 +2,9 @@ package session
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
+	"slices"
 	"strconv"
 	"time"
 
@@ -53,7 +55,7 @@ func undoReleases(changes []wire.Change, now time.Time) string {
 	for _, id := range order {
 		remaining := remainingDuration(byConsumer[id], now)
 		if remaining < 0 {
-			continue // already expired
+			continue // expired, or a job
 		}
 		txn.Ops[0].Claim.Consumers = append(txn.Ops[0].Claim.Consumers, *mergeAllocations(previous[id]))
 		if remaining > 0 {
@@ -75,6 +77,26 @@ func undoReleases(changes []wire.Change, now time.Time) string {
 	return "printf %s " + render.ShellQuote(string(bytes.TrimSpace(b.Bytes()))) + " | treenode txn -f -"
 }
 
+// withPermittedOwners returns the changes of claims with owners that the caller may give them again. Only
+// operators choose an owner, so the claims of others come back in their present project. It returns false
+// if such a caller has released a colleague's claim.
+func (s *Session) withPermittedOwners(ctx context.Context, changes []wire.Change) ([]wire.Change, bool) {
+	removes := func(c wire.Change, field string) bool {
+		return c.Kind == "consumer" && c.Field == field && c.Before != "" && c.After == ""
+	}
+	if !slices.ContainsFunc(changes, func(c wire.Change) bool { return removes(c, "project") }) {
+		return changes, true
+	}
+	me, err := s.WhoAmI(ctx)
+	if err != nil || me.Project == "" || slices.Contains(me.Roles, "admin") || slices.Contains(me.Roles, "service") {
+		return changes, true
+	}
+	if slices.ContainsFunc(changes, func(c wire.Change) bool { return removes(c, "user") && c.Before != me.User }) {
+		return nil, false
+	}
+	return slices.DeleteFunc(slices.Clone(changes), func(c wire.Change) bool { return removes(c, "project") && c.Before != me.Project }), true
+}
+
 // mergeAllocations combines the claim's allocations so that each provider appears once.
 func mergeAllocations(claim *wire.ConsumerClaim) *wire.ConsumerClaim {
 	indexOf, all := map[string]int{}, []wire.Allocation{}
@@ -93,15 +115,16 @@ func mergeAllocations(claim *wire.ConsumerClaim) *wire.ConsumerClaim {
 	return claim
 }
 
-// remainingDuration returns the duration for re-creating a released claim: the time it had left, or
-// an hour if it had a lease, whose holder is now gone. The result is 0 if the claim had no end, and
-// negative if it has expired.
+// remainingDuration returns the duration for re-creating a released claim: the time it had left, or 0 if
+// it had no end. The result is negative if the claim has expired, or if it had a lease: only its holder
+// can make that again.
 func remainingDuration(changes []wire.Change, now time.Time) time.Duration {
+	if slices.ContainsFunc(changes, func(c wire.Change) bool { return c.Field == "lease_seconds" && c.Before != "" }) {
+		return -1
+	}
 	for i := range changes {
 		switch c := &changes[i]; {
 		case c.Kind != "consumer" || c.Before == "":
-		case c.Field == "lease_seconds":
-			return time.Hour
 		case c.Field == "until":
 			until, err := time.Parse(time.RFC3339, c.Before)
 			if left := until.Sub(now); err == nil && left >= time.Second {

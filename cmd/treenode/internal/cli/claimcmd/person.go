@@ -1,0 +1,141 @@
+package claimcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file finds the claims that --mine and --user select. They are those of "treenode status" with the
+// same flag.
+
+// A person has the claims with their user, and the claims without a user that have their login name.
+type person struct {
+	user, login string
+	// filter selects the person on the server.
+	filter client.OwnerFilter
+}
+
+// personClaims are the UUIDs of a person's consumers.
+type personClaims struct {
+	// byUser and byLogin end by themselves, or are jobs whose lease has run out.
+	byUser, byLogin []string
+	endless         []string
+}
+
+// owner returns whose claims to end.
+func (f personFlags) owner(ctx context.Context, s *session.Session) (person, error) {
+	if !f.mine {
+		return person{user: f.user, login: f.user, filter: client.OwnerFilter{User: f.user}}, nil
+	}
+	me, err := s.WhoAmI(ctx)
+	if err != nil {
+		return person{}, err
+	}
+	p := person{user: me.User}
+	if details := cmdutil.LoginDetails(); details != nil {
+		p.login = details.Login
+	}
+	if me.Method == "noauth2" && me.User == "admin" { // without authentication, everybody is admin
+		p.user = ""
+	}
+	if p.user == "" && p.login == "" {
+		return person{}, cmdutil.Usagef("cannot tell who you are; use --user")
+	}
+	p.filter = client.OwnerFilter{Mine: p.user != "", Login: p.login}
+	return p, nil
+}
+
+// disowns reports whether err, from ending a claim that does not name the caller, shows that the claim is
+// not theirs. Only those who may change all claims can make one without a user, and others may share
+// their login name.
+func (p person) disowns(user string, err error) bool {
+	return p.filter.Mine && user != p.user && client.CodeOf(err) == wire.CodeForbidden
+}
+
+// claims returns the person's claims.
+func (p person) claims(ctx context.Context, s *session.Session) (all personClaims, _ error) {
+	for h, err := range s.Holds(ctx, client.HoldQuery{}) {
+		if err != nil {
+			return all, err
+		}
+		switch owner := h.Details.Person(h.User); {
+		case p.user != "" && h.User == p.user:
+			all.byUser = append(all.byUser, h.Consumer)
+		case p.login != "" && owner != h.User && owner == p.login:
+			all.byLogin = append(all.byLogin, h.Consumer)
+		}
+	}
+	listed, err := p.listed(ctx, s)
+	if err != nil {
+		return all, err
+	}
+	for _, h := range listed {
+		endless := h.Consumer != "" && h.Until == nil && h.LeaseSeconds == 0
+		if endless && !slices.Contains(all.endless, h.Consumer) {
+			all.endless = append(all.endless, h.Consumer)
+		}
+	}
+	unclaimed, err := s.ListUnclaimed(ctx, "")
+	if err != nil && !isUnavailable(err) {
+		return all, err
+	}
+	for _, u := range unclaimed {
+		h := u.Holder
+		// The holder does not tell a user from a login name, but the status selects by both.
+		isListed := slices.ContainsFunc(listed, func(l wire.StatusHolder) bool { return l.PID == h.PID && l.Since.Equal(h.Since) })
+		switch {
+		case h.Consumer == "" || slices.Contains(all.byUser, h.Consumer) || slices.Contains(all.byLogin, h.Consumer):
+		case h.User == cmp.Or(p.user, p.login):
+			all.byUser = append(all.byUser, h.Consumer)
+		case isListed:
+			all.byLogin = append(all.byLogin, h.Consumer)
+		}
+	}
+	return all, nil
+}
+
+// listed returns the holders that "treenode status" lists for the person, if the caller may see it.
+func (p person) listed(ctx context.Context, s *session.Session) (all []wire.StatusHolder, _ error) {
+	status, err := s.Status(ctx, client.StatusFilter{OwnerFilter: p.filter, Limit: wire.MaxStatusHosts})
+	if err != nil && !isUnavailable(err) {
+		return nil, err
+	}
+	for _, host := range status.Hosts {
+		for _, g := range host.GPUs {
+			if g.Holder != nil {
+				all = append(all, *g.Holder)
+			}
+			if g.Unclaimed != nil {
+				all = append(all, *g.Unclaimed...)
+			}
+		}
+	}
+	for _, pool := range status.Pools {
+		for _, share := range pool.Shares {
+			all = append(all, share.Holder)
+		}
+	}
+	for _, u := range status.Unclaimed {
+		all = append(all, u.Holder)
+	}
+	// It also lists the claims of others on whose GPUs the person has a process.
+	return slices.DeleteFunc(all, func(h wire.StatusHolder) bool { return h.User != p.user && h.User != p.login }), nil
+}
+
+// isUnavailable reports whether a read has failed because the node is too old for it, or the caller
+// may not see its result.
+func isUnavailable(err error) bool {
+	e, ok := errors.AsType[*client.Error](err)
+	if !ok {
+		return false
+	}
+	unknownRoute := e.Code == wire.CodeNotReady && e.Status == 0 // the client's own error
+	return unknownRoute || e.Code == wire.CodeNotFound || e.Code == wire.CodeForbidden
+}
