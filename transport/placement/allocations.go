@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strconv"
@@ -42,7 +43,7 @@ func showAllocations(c *call) *apiError {
 		allocations.Object(key).Object("resources").Set(a.Class, a.Amount)
 	}
 	if c.version >= 12 {
-		body.Set("project_id", consumer.Project()).Set("user_id", consumer.User())
+		body.Set("project_id", cmp.Or(consumer.Project(), ownerUnknown)).Set("user_id", cmp.Or(consumer.User(), ownerUnknown))
 	}
 	if c.version >= 28 {
 		body.Set("consumer_generation", consumer.Generation())

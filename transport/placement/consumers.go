@@ -137,11 +137,33 @@ func (c *call) plan(s *tree.State, requests []consumerRequest) (claimPlan, *apiE
 				continue
 			}
 		}
+		r.keepMissingOwner(s)
 		plan.claims = append(plan.claims, tree.ConsumerClaim{
 			Consumer: r.uuid, Project: r.project, User: r.user, Type: r.consumerType, Allocations: all[start:len(all):len(all)],
 		})
 	}
 	return plan, nil
+}
+
+// ownerUnknown is shown, as in the native API, for the project or user that a native claim lacks. Placement
+// has no consumers without them, and rejects an empty one.
+const ownerUnknown = "unknown"
+
+// keepMissingOwner leaves a claim without a project or user if the request only repeats what was shown for it.
+func (r *consumerRequest) keepMissingOwner(s *tree.State) {
+	if r.project != ownerUnknown && r.user != ownerUnknown {
+		return
+	}
+	current, known := s.FindConsumer(r.uuid)
+	if !known {
+		return
+	}
+	if r.project == ownerUnknown && current.Project() == "" {
+		r.project = ""
+	}
+	if r.user == ownerUnknown && current.User() == "" {
+		r.user = ""
+	}
 }
 
 // checkClasses rejects claims of undefined classes.

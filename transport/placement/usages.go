@@ -49,9 +49,9 @@ func totalUsages(c *call) *apiError {
 	groups := jsontext.NewObject()
 	flat := usageSum{amounts: map[string]int64{}}
 	byGroup := map[string]*usageSum{}
-	owners := tree.Choice{Owned: tree.Owned{Projects: []string{project}}}
+	owners := tree.Choice{Owned: tree.Owned{Projects: ownersShownAs(project)}}
 	if user != "" {
-		owners.Users = []string{user}
+		owners.Users = ownersShownAs(user)
 	}
 	for held := range s.Holdings(&owners) {
 		flat.add(held)
@@ -77,6 +77,14 @@ func totalUsages(c *call) *apiError {
 		groups.Set(name, group.toJSON().Set("consumer_count", group.consumers))
 	}
 	return c.replyJSON(http.StatusOK, jsontext.NewObject().Set("usages", groups))
+}
+
+// ownersShownAs returns the stored projects or users that the API shows under a name.
+func ownersShownAs(name string) []string {
+	if name == ownerUnknown {
+		return []string{name, ""}
+	}
+	return []string{name}
 }
 
 // consumerTypeName returns a consumer type as the API shows it.
