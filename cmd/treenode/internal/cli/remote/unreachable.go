@@ -15,6 +15,7 @@ import (
 	"syscall"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
@@ -25,11 +26,20 @@ import (
 
 // This file finds out why a cluster can't be used, and what to do about it.
 
-const (
-	askForLogin = "Ask an administrator for a login line, and run \"treenode login\"."
-	// NoLoginForEndpoint is the advice for a plain HTTP request to a node that uses TLS.
-	NoLoginForEndpoint = "The node uses TLS, and you are not logged in to a cluster at this address. " + askForLogin + " Or pass --cacert."
-)
+const askForLogin = "Ask an administrator for a login line, and run \"treenode login\"."
+
+// NoLoginForEndpoint returns the advice for a plain HTTP request to a node that uses TLS.
+func NoLoginForEndpoint() string {
+	return "The node uses TLS, and you are not logged in to a cluster at this address. " + loginAdvice() + " Or pass --cacert."
+}
+
+// loginAdvice returns what a user without a login should do.
+func loginAdvice() string {
+	if _, err := login.Path(); err != nil {
+		return "HOME is not set, so a stored login can't be found: set HOME to the home directory of the user who has logged in."
+	}
+	return askForLogin
+}
 
 // proxyFor returns the proxy that the environment sets for an endpoint, or nil.
 func proxyFor(endpoint string) *url.URL {
@@ -77,9 +87,6 @@ func (c *Conn) TrustsInitAuthority() bool {
 // CredentialHint returns advice if the probe failed because of the user's login or a node's certificate, and
 // otherwise "".
 func (c *Conn) CredentialHint(l ProbeResult) string {
-	wantsTLS := func(n nodeProbe) bool {
-		return c.target.TLS == nil && errors.Is(n.err, statusError(http.StatusBadRequest))
-	}
 	switch {
 	case slices.ContainsFunc(l, func(n nodeProbe) bool { return n.err == nil }):
 	case c.target.storedCA != "" && slices.ContainsFunc(l, nodeProbe.hasOtherCA):
@@ -87,12 +94,35 @@ func (c *Conn) CredentialHint(l ProbeResult) string {
 	case slices.ContainsFunc(l, nodeProbe.expired) && c.TrustsInitAuthority():
 		return "A node's certificate has expired, or this machine's clock is wrong. To renew the certificates, an administrator runs this for each node: " +
 			"`treenode invite NAME | ssh NAME sudo treenode join`."
-	case l.all(wantsTLS):
-		return NoLoginForEndpoint
+	case l.all(c.wantsTLS):
+		return NoLoginForEndpoint()
 	case !endpointGiven(c.Cmd) && !c.target.storedEndpoints && c.Cloud == nil && l.all(nodeProbe.refused):
-		return "You are not logged in, and neither --endpoint nor " + cmdutil.EndpointsVariable + " is set. " + askForLogin
+		return "You are not logged in, and neither --endpoint nor " + cmdutil.EndpointsVariable + " is set. " + loginAdvice()
 	}
 	return ""
+}
+
+// wantsTLS reports whether a node has rejected a request because it was in plain text.
+func (c *Conn) wantsTLS(n nodeProbe) bool {
+	return c.target.TLS == nil && errors.Is(n.err, statusError(http.StatusBadRequest))
+}
+
+// CheckTrust returns an error if waiting can't help a job, because the connection lacks the CA of the nodes. A
+// certificate that has expired does not count: the machine's clock may be wrong at boot.
+func (c *Conn) CheckTrust(ctx context.Context) error {
+	l := c.Probe(ctx)
+	lacksCA := func(n nodeProbe) bool { return n.hasOtherCA() || c.wantsTLS(n) }
+	if c.target.TLS == nil || c.target.TLS.RootCAs == nil {
+		// Without any CA, the nodes that are down would be no better.
+		l = slices.DeleteFunc(l, func(n nodeProbe) bool { return n.refused() || n.unanswered() })
+	}
+	if !l.all(lacksCA) {
+		return nil
+	}
+	if hint := c.CredentialHint(l); hint != "" {
+		return cmdutil.Usagef("%s", hint)
+	}
+	return cmdutil.Usagef("%s. %s Or pass the cluster's CA with --cacert.", l.Cause(), loginAdvice())
 }
 
 // hint returns advice for a probe that found no ready node, or "".
@@ -161,7 +191,7 @@ func (c *Conn) OtherClusterHint() string {
 	if c.UsesLogin() {
 		hint += "Your login is for another cluster. "
 	}
-	return hint + askForLogin
+	return hint + loginAdvice()
 }
 
 // CheckMachineLogin returns an error if waiting can't help a job: the user has no login to the machine's

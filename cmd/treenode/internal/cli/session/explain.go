@@ -87,7 +87,7 @@ func (s *Session) ExplainError(err error) error {
 	}
 	b.WriteString(hint)
 	if reason, _ := e.Why(); failed.Status == http.StatusBadRequest && reason == wire.ReasonTLSRequired {
-		b.WriteString("\n" + remote.NoLoginForEndpoint)
+		b.WriteString("\n" + remote.NoLoginForEndpoint())
 	}
 	if advice := s.advice(e); advice != "" {
 		b.WriteString("\n" + s.WithConnectionInHints(advice))
