@@ -25,7 +25,7 @@ const (
 // ForSeconds cannot delay a reservation may use them. A claim that can never fit is rejected at once.
 //
 // If wait is 0, the claim bypasses the queue and takes what is free, unless f.Ticket is
-// TicketNew.
+// TicketNew. f.Within is left out for as long as a member of the cluster is too old for it.
 //
 // If onWaiting is not nil, it is called every few seconds with the reason for the wait. When the wait
 // is over, the error is that of ClaimFound. One call makes at most one claim. If a response is
@@ -45,6 +45,10 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 	if progress == nil {
 		progress = func(wire.Waiting) {}
 	}
+	poll, err := newQueuePoll(&f, settingsOf(ctx).jobID)
+	if err != nil {
+		return wire.Result{}, 0, err
+	}
 	deadline := time.Now().Add(wait)
 	fixedID := settingsOf(ctx).requestID != ""
 	var unknown *Error // the last error of a request that may have been executed
@@ -60,14 +64,16 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 			requestCtx = WithRequestID(ctx, retryID)
 		} else if !fixedID {
 			retryID, sent = "", c.renewer.now()
+			poll.withoutTerms = false
 		}
-		result, err := c.mutateAs(requestCtx, request{effect: deduplicated, method: http.MethodPost, path: path("claims"), longPoll: f.WaitSeconds > 0}, wire.ClaimRequest{Find: &f})
+		result, err := c.mutateAs(requestCtx, poll.request(), nil)
 		if err == nil {
 			if result.Waiting == nil {
 				return result, sent, nil
 			}
 			// The cluster never executes a request to which it has given this response.
 			unknown, retryID, f.Ticket = nil, "", result.Waiting.Ticket
+			poll.withoutTerms = false
 			progress(*result.Waiting)
 			continue
 		}

@@ -22,6 +22,7 @@ type settings struct {
 	changes       bool
 	distinct      bool
 	followRestore bool
+	jobID         string
 	position      *ListPosition
 }
 
@@ -102,6 +103,17 @@ func WithDistinctNames(ctx context.Context) context.Context {
 // It also lets Mirror.Run go on with the restored cluster.
 func WithFollowRestore(ctx context.Context) context.Context {
 	return with(ctx, func(s *settings) { s.followRestore = true })
+}
+
+// WithJobID makes Hold and ClaimInTurn claim for a job whose ID is eight lowercase hexadecimal digits. The
+// consumer's UUID begins with them, and the queue lists the waiting claim under them. So the job has one ID
+// while it waits and while it runs, even if it needs several claims. A request that names its consumers
+// keeps them.
+//
+// A job's Hold does not fail while a member of the cluster is too old for HoldOptions.For and Grace. It
+// waits without them, and tells them to the queue as soon as all members are upgraded.
+func WithJobID(ctx context.Context, id string) context.Context {
+	return with(ctx, func(s *settings) { s.jobID = id })
 }
 
 // WithEndpoint sends every attempt to one endpoint, in a form that New accepts, even

@@ -35,6 +35,9 @@ type request struct {
 
 	// bodyFor, if not nil, gives mutateAs a body that depends on the request ID.
 	bodyFor func(requestID string) any
+	// simplify, if not nil, is told the error of a write. It reports whether bodyFor now gives a body for
+	// older nodes, which mutateAs then sends with the same request ID.
+	simplify func(*Error) bool
 
 	// token, if not empty, is sent instead of the client's.
 	token string
@@ -149,7 +152,12 @@ func (c *Client) mutateAs(ctx context.Context, r request, body any) (wire.Result
 			return err
 		}
 		r.requestID, r.reusedID = id, reused
-		return c.sendWrite(ctx, r, &result)
+		err = c.sendWrite(ctx, r, &result)
+		if first, ok := errors.AsType[*Error](err); ok && r.simplify != nil && r.simplify(first) {
+			body = r.bodyFor(id)
+			return c.resend(ctx, r, body, &result, first)
+		}
+		return err
 	}
 	err = sendWithID(id)
 	if rejected, ok := errors.AsType[*Error](err); ok && !reused && rejected.WireError.Kind == wire.Rejected && rejected.WireError.ClusterTime != 0 {

@@ -216,8 +216,8 @@ func labMutations() []mutation {
 			bug:  "Place kept: a job that refuses a device goes to the end of the queue",
 			edits: []edit{{
 				file: "cmd/treenode/internal/lifecycle/refusal.go",
-				old:  "[]string{uuid.NewString()}, refusal.Ticket",
-				new:  "[]string{uuid.NewString()}, \"\"",
+				old:  "uuid.NewString())}, refusal.Ticket",
+				new:  "uuid.NewString())}, \"\"",
 			}},
 			whyNoFaults: noJobs,
 			test:        lab,

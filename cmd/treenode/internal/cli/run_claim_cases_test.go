@@ -394,12 +394,14 @@ func TestRunInsideJobBypassesReservation(t *testing.T) {
 	b.store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		r.Body = io.NopCloser(bytes.NewReader(body))
-		if queued := bytes.Contains(body, []byte(`"wait_seconds"`)) || bytes.Contains(body, []byte(`"ticket"`)); !queued {
+		queued := bytes.Contains(body, []byte(`"wait_seconds"`)) || bytes.Contains(body, []byte(`"ticket"`))
+		nested := bytes.Contains(body, []byte(`"within"`))
+		if !queued && !nested {
 			store.ServeHTTP(w, r)
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		if bytes.Contains(body, []byte(`"within"`)) {
+		if nested {
 			w.WriteHeader(http.StatusBadRequest)
 			_, _ = io.WriteString(w, `{"error": {"kind": "rejected", "code": "invalid", "message": "unknown field", "field": "find.within"}}`)
 			return

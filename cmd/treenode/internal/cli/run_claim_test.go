@@ -52,12 +52,14 @@ func TestRun(t *testing.T) {
 		code          int
 		out, errs     string
 	}{
-		{"--find PGPU=2", `echo "$TREENODE_PROVIDERS $CUDA_VISIBLE_DEVICES ${ROCR_VISIBLE_DEVICES-unset}"; exit 7`, 7, "gpu-0,gpu-1 GPU-0,GPU-1 unset\n", "treenode: got gpu-0 gpu-1\n"},
-		{"--find VCPU=1", `echo "${CUDA_VISIBLE_DEVICES-unset}."; echo oops >&2`, 0, ".\n", "treenode: got box\noops\n"},
-		{"--find VCPU=1 --anywhere", `echo "$CUDA_VISIBLE_DEVICES"; kill -9 $$`, 137, "7\n", "treenode: got box\n"},
+		{"--find PGPU=2", `echo "$TREENODE_PROVIDERS $CUDA_VISIBLE_DEVICES ${ROCR_VISIBLE_DEVICES-unset}"; exit 7`, 7, "gpu-0,gpu-1 GPU-0,GPU-1 unset\n", "treenode: got gpu-0 gpu-1 for job "},
+		{"--find VCPU=1", `echo "${CUDA_VISIBLE_DEVICES-unset}."; echo oops >&2`, 0, ".\n", "\noops\n"},
+		{"--find VCPU=1 --anywhere", `echo "$CUDA_VISIBLE_DEVICES"; kill -9 $$`, 137, "7\n", "treenode: got box for job "},
 		{"--find PGPU=1 --for 100ms", `exec sleep 1000`, runcmd.ExitTimeout, "", "time limit"},
 		{"--find PGPU=3 --wait 0", ``, runcmd.ExitNoRoom, "", "nothing_fits"},
 		{"--find PGPU=1,VCPU", ``, runcmd.ExitFailed, "", "CLASS=AMOUNT"},
+		{"--find PGPU=1 --for 11y", ``, runcmd.ExitFailed, "", "10 years"},
+		{"--find VCPU=1", `/no/such/docker run --no-such-flag 2>/dev/null; exit 0`, 0, "", "inside the container"},
 		{"--find PGPU=1 --lease 1h", ``, runcmd.ExitFailed, "", "lease"},
 		{"--find PGPU=1 --run-dir /no/such --wait 100ms", ``, runcmd.ExitFailed, "", "treenode agent"},
 		{"--no-such-flag", ``, runcmd.ExitFailed, "", "no-such-flag"},

@@ -72,6 +72,9 @@ func (r *runner) lockExisting(ctx context.Context) (State, error) {
 	case details.Hold.LeaseSeconds != 0:
 		return "", fmt.Errorf("the claim %s belongs to a running job, and ends with that job. Create a separate claim with \"treenode claim new\"", r.Claim)
 	}
+	if r.mayNotRenew(ctx, details.Hold.Consumer) {
+		return "", fmt.Errorf("the claim %s is not yours: you may see it, but not use it. Create your own with \"treenode claim new\"", r.Claim)
+	}
 	held := r.client.WatchClaim(details, client.HoldOptions{Persistent: true, Unconfirmed: r.events.Unconfirmed})
 	r.held = held
 	if err := r.learnEnd(ctx); err != nil {
@@ -82,7 +85,7 @@ func (r *runner) lockExisting(ctx context.Context) (State, error) {
 	if err != nil || len(busy) == 0 {
 		return Running, err
 	}
-	if err := r.checkNestedLock(ctx, busy); err != nil {
+	if err := r.nest.checkLock(ctx, busy); err != nil {
 		return "", err
 	}
 	// The processes on the GPUs were probably those of the lock's holder, which is gone at the start.
@@ -108,6 +111,19 @@ func (r *runner) lockExisting(ctx context.Context) (State, error) {
 		return "", &Error{Code: job.CodeNoRoom, Err: errors.New(r.describeBusy(busy))}
 	}
 	return "", &Error{Code: job.CodeLost, Err: errLost}
+}
+
+// mayNotRenew reports whether an existing claim is known to be beyond the user's rights. Renewals report such a
+// claim as gone, so the command would be stopped just after its start. learnEnd reports any other problem.
+func (r *runner) mayNotRenew(ctx context.Context, consumer string) bool {
+	ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
+	defer cancel()
+	renewed, err := r.client.RenewHolds(ctx, []string{consumer})
+	if err != nil || renewed.Time.IsZero() || len(renewed.Holds) > 0 {
+		return false
+	}
+	_, err = r.client.DescribeClaim(ctx, consumer, "")
+	return err == nil
 }
 
 // learnEnd asks how much time an existing claim has left. Without that, a job that loses its connection just

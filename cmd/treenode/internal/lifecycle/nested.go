@@ -14,15 +14,30 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// A job ends only after its last descendant. So a "treenode run" inside a job would wait forever
+// A job ends only after its last descendant. So a claim that is made inside a job would wait forever
 // for anything that the job holds. This file detects that.
+
+// Nest is the jobs around a process that waits for a claim. With no jobs, its methods send no request.
+type Nest struct {
+	Client *client.Client
+	// Outer are the consumers of the jobs.
+	Outer []string
+	// Warn, if not nil, is called with a message for the user.
+	Warn func(text string)
+
+	// toldOutOfService is set once the user knows that the claim needs a device which is out of service.
+	toldOutOfService bool
+}
+
+// Within returns the value of wire.FindClaim.Within.
+func (n *Nest) Within() []string { return n.Outer[max(0, len(n.Outer)-wire.FindClaimWithinMax):] }
 
 // outerClaims returns what the jobs around this process hold together, by provider. It skips
 // claims that it can't read: they have ended, or belong to another cluster.
-func (r *runner) outerClaims(ctx context.Context) []devicelock.Claimed {
+func (n *Nest) outerClaims(ctx context.Context) []devicelock.Claimed {
 	var all []devicelock.Claimed
-	for _, consumer := range r.Outer {
-		details, err := r.client.DescribeClaim(ctx, consumer, "")
+	for _, consumer := range n.Outer {
+		details, err := n.Client.DescribeClaim(ctx, consumer, "")
 		if err != nil {
 			continue
 		}
@@ -41,12 +56,12 @@ func (r *runner) outerClaims(ctx context.Context) []devicelock.Claimed {
 }
 
 func errNestedWait(what string) error {
-	return fmt.Errorf("%w (%s). Run it without \"treenode run\" to use the job's devices", ErrNestedWait, what)
+	return fmt.Errorf("%w (%s). To use the job's devices, run the command without a claim of its own", ErrNestedWait, what)
 }
 
-// checkNestedLock returns an error if a lock is busy because an enclosing job holds the device.
-func (r *runner) checkNestedLock(ctx context.Context, busy []devicelock.Device) error {
-	for _, claimed := range r.outerClaims(ctx) {
+// checkLock returns an error if a lock is busy because an enclosing job holds the device.
+func (n *Nest) checkLock(ctx context.Context, busy []devicelock.Device) error {
+	for _, claimed := range n.outerClaims(ctx) {
 		device, ok := claimed.Device()
 		if ok && slices.ContainsFunc(busy, func(d devicelock.Device) bool {
 			return d.Provider == device.Provider && d.Amount+device.Amount > d.Capacity
@@ -57,19 +72,26 @@ func (r *runner) checkNestedLock(ctx context.Context, busy []devicelock.Device) 
 	return nil
 }
 
-// checkNestedWait returns an error if a request can be met only after an enclosing job has ended.
-// It uses dry runs, which need no more permission than claiming. The real request reports any other
-// problem.
-func (r *runner) checkNestedWait(ctx context.Context, request wire.FindClaim, outer []devicelock.Claimed) error {
+// dryRun returns the rejection of a claim, or nil. It needs no more permission than claiming.
+func (n *Nest) dryRun(ctx context.Context, request wire.FindClaim) *client.Error {
+	request.Ticket, request.Consumers = "", nil
+	request.LeaseSeconds, request.ForSeconds = wire.LeaseSecondsMin, 0
+	_, err := n.Client.ClaimFound(client.WithDryRun(client.WithRequestID(ctx, "")), request)
+	rejection, _ := errors.AsType[*client.Error](err)
+	return rejection
+}
+
+// Check returns an error that wraps ErrNestedWait if a request can be met only after an enclosing job has
+// ended. The real request reports any other problem.
+func (n *Nest) Check(ctx context.Context, request wire.FindClaim) error {
+	outer := n.outerClaims(ctx)
 	if len(outer) == 0 {
 		return nil
 	}
-	request.Ticket, request.Consumers = "", nil
+	request.Within = nil // a cluster with old members would reject it
 	dryRun := func(q wire.Question) *client.Error {
-		request.Question, request.LeaseSeconds = q, wire.LeaseSecondsMin
-		_, err := r.client.ClaimFound(client.WithDryRun(ctx), request)
-		rejection, _ := errors.AsType[*client.Error](err)
-		return rejection
+		request.Question = q
+		return n.dryRun(ctx, request)
 	}
 	var names []string
 	totals := map[string]int64{}
@@ -119,22 +141,42 @@ func (r *runner) checkNestedWait(ctx context.Context, request wire.FindClaim, ou
 	case rejection != nil && !rejection.IsRejected(): // a later check decides
 	case rejection == nil || rejection.Explanation == nil || rejection.Explanation.OutOfService == 0:
 		return errNestedWait(strings.Join(names, ", "))
-	case !r.queue.toldOutOfService:
-		r.queue.toldOutOfService = true
-		r.warn("this command runs inside a job, and needs a device that is out of service; \"treenode status\" shows which")
+	case !n.toldOutOfService && n.Warn != nil:
+		n.toldOutOfService = true
+		n.Warn("this command runs inside a job, and needs a device that is out of service; \"treenode status\" shows which")
 	}
 	return nil
 }
 
-// checkNestedAgain repeats checkNestedWait during the wait, because devices and limits change.
-func (r *runner) checkNestedAgain(ctx context.Context) error {
+// isBlocked reports whether a claim waits for other claims to end. No earlier request can then still make a
+// claim, so the wait may be given up.
+func isBlocked(status wire.Waiting) bool {
+	return status.Cause == wire.WaitingForRoom || status.Cause == wire.WaitingForLimit
+}
+
+// Recheck repeats Check for a claim that waits, because devices and limits change.
+func (n *Nest) Recheck(ctx context.Context, request wire.FindClaim, status wire.Waiting) error {
+	if len(n.Outer) == 0 || !isBlocked(status) {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
 	defer cancel()
-	if r.checkNestedWait(ctx, r.Request, r.outerClaims(ctx)) == nil {
+	if n.Check(ctx, request) == nil {
 		return nil
 	}
 	// The dry runs of one check may have seen different states, so confirm the result.
-	return r.checkNestedWait(ctx, r.Request, r.outerClaims(ctx))
+	return n.Check(ctx, request)
+}
+
+// needsBypass reports whether an enclosing job holds a device, and the cluster is at present too old to be told so.
+func (n *Nest) needsBypass(ctx context.Context, request wire.FindClaim) bool {
+	if len(n.Outer) == 0 {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
+	defer cancel()
+	rejection := n.dryRun(ctx, request)
+	return rejection != nil && rejection.Code == wire.CodeInvalid && slices.ContainsFunc(n.outerClaims(ctx), isDevice)
 }
 
 func isDevice(c devicelock.Claimed) bool {
@@ -186,15 +228,28 @@ func queryWithClaims(q wire.Question, claims []devicelock.Claimed, avoid bool) w
 			continue
 		}
 		for class, amount := range claimed.Amounts {
-			// Add the amounts only if max_unit cannot reject their sum. Otherwise the query could fail
-			// although both claims fit separately.
-			if inventory := claimed.Inventories[class]; amounts[class] > 0 && (inventory.MaxUnit >= inventory.Capacity || amount >= inventory.Capacity) {
-				amounts[class] += amount
-				if class == gpu.Class && q.GPUs != nil {
-					q.GPUs = &wire.GPUs{} // drop the model filter: the total may span several models
-				}
+			taken := unavailable(class, amount, claimed.Inventories[class])
+			if amounts[class] == 0 || taken == 0 {
+				continue
+			}
+			amounts[class] += taken
+			if class == gpu.Class && q.GPUs != nil {
+				q.GPUs = &wire.GPUs{} // drop the model filter: the total may span several models
 			}
 		}
 	}
 	return q
+}
+
+// unavailable returns how much a claimed amount adds to a query that must fit beside it.
+func unavailable(class string, amount int64, inventory wire.InventoryUsage) int64 {
+	if inventory.MaxUnit < inventory.Capacity && amount < inventory.Capacity {
+		return 0 // max_unit could reject the sum, although both claims fit separately
+	}
+	if class != gpu.Class {
+		return amount
+	}
+	// A query counts different GPUs, and a shared one remains available until its last share is taken.
+	extraShares := max(0, inventory.Capacity-(inventory.Total-inventory.Reserved))
+	return max(0, amount-extraShares)
 }

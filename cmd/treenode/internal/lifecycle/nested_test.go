@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"errors"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -50,4 +51,30 @@ func TestNestedJobOutlastsCordon(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The enclosing job and another claim have a share each of the only GPU.
+func TestNestedJobWaitsForShare(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		b.noLocks = true
+		b.must(b.admin.AddTraits(t.Context(), hostUUID, []string{"COMPUTE_NODE"}))
+		b.must(b.admin.SetInventories(t.Context(), gpuUUID, map[string]wire.Inventory{gpu.Class: {Total: 1, AllocationRatio: 2}, "CUSTOM_HARDWARE_ID": {Total: 1}}))
+		b.start(named("outer")).awaitState(Running)
+		b.claimFor(time.Hour)
+		outer := []string{b.consumer("outer")}
+		nested := func(s *Spec) {
+			s.Outer, s.Request.Name = outer, "inner"
+			s.Request.Question.InOne, s.Request.Question.GPUs = "machine", &wire.GPUs{Count: 1}
+		}
+		j := b.start(nested).awaitState(Waiting)
+		b.release("notebook")
+		j.awaitState(Running)
+
+		outer = append(outer, b.consumer("inner"))
+		hopeless := b.start(func(s *Spec) { nested(s); s.Request.Name = "" }).awaitState(Done)
+		<-hopeless.done
+		if !errors.Is(hopeless.err, ErrNestedWait) {
+			t.Errorf("inside both shares, got %v, want %v", hopeless.err, ErrNestedWait)
+		}
+	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/gpuenv"
+	"github.com/treenode/treenode/internal/jobid"
 )
 
 // This file gives back a new claim whose devices the job cannot use, and watches those devices.
@@ -84,7 +85,7 @@ func (r *runner) refuse(ctx context.Context, busy []devicelock.Device) {
 	}
 	// Later requests may be cancelled midway. With a fixed consumer UUID, a conflict shows that a
 	// cancelled request did make a claim.
-	r.Request.Consumers, r.Request.Ticket = []string{uuid.NewString()}, refusal.Ticket
+	r.Request.Consumers, r.Request.Ticket = []string{jobid.Consumer(r.ID, uuid.NewString())}, refusal.Ticket
 }
 
 // refusedDevices lists the devices of the claim that the job cannot use. A busy lock takes precedence: a

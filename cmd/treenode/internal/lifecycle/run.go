@@ -11,6 +11,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/gpuenv"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
+	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -34,6 +35,7 @@ type runner struct {
 	// fromAgent is set if Below is the provider that the agent has recorded.
 	fromAgent bool
 	queue     queueState
+	nest      Nest
 
 	held     *client.Held // nil without a claim
 	location claimLocation
@@ -56,6 +58,8 @@ type runner struct {
 // lost. Run returns an error only if the command did not start.
 func Run(ctx context.Context, c *client.Client, spec Spec, m Machine, events Events) (job.Result, error) {
 	r := &runner{Spec: spec, client: c, machine: m, events: events, deadline: time.Now().Add(spec.Wait)}
+	r.ID = cmp.Or(r.ID, jobid.New())
+	r.nest = Nest{Client: c, Outer: spec.Outer, Warn: events.Warn}
 	for next := Preparing; ; next = r.step(ctx) {
 		if r.enter(next); next == Done {
 			return r.result, r.err
@@ -128,11 +132,9 @@ func (r *runner) prepare(ctx context.Context) (State, error) {
 		return "", err
 	}
 	if r.Wait != 0 {
-		outer := r.outerClaims(ctx)
-		if err := r.checkNestedWait(ctx, r.Request, outer); err != nil {
+		if err := r.nest.Check(ctx, r.Request); err != nil {
 			return "", err
 		}
-		r.queue.nested = slices.ContainsFunc(outer, isDevice)
 	}
 	return Waiting, nil
 }

@@ -13,6 +13,9 @@ import (
 
 // Spec describes a job.
 type Spec struct {
+	// ID is the ID of a job that makes a new claim; see package jobid. The default is a new one. A job on an
+	// existing claim has that claim's.
+	ID string
 	// Request is the new claim to make. Run sets its Details and its question's Below.
 	Request wire.FindClaim
 	// Claim, if not empty, names an existing claim to use instead. Run does not release it.

@@ -24,12 +24,6 @@ const (
 
 // queueState is the state of a job's wait for resources. It outlives the claims that the job refuses.
 type queueState struct {
-	// nested is set if an enclosing job holds a device.
-	nested bool
-	// toldOutOfService is set once a nested job has said that it needs a device which is out of service.
-	toldOutOfService bool
-	// undeclared is set if the cluster is too old to be told the job's duration and enclosing jobs.
-	undeclared bool
 	// accepted is set once the cluster has queued or granted a request.
 	accepted bool
 	// unauthenticated is when the cluster began to reject the job's token; zero if it does not.
@@ -81,8 +75,6 @@ func (r *runner) wait(ctx context.Context) (State, error) {
 		case ctx.Err() != nil:
 			return "", err
 		case retry:
-		case r.declares() && client.CodeOf(err) == wire.CodeInvalid:
-			r.queue.undeclared = true
 		case rejectsUsableOnly(r.Request.Question, rejection):
 			r.Request.Question.GPUs = nil
 		case client.CodeOf(err) == wire.CodeConflict && len(r.Request.Consumers) > 0:
@@ -96,11 +88,6 @@ func (r *runner) wait(ctx context.Context) (State, error) {
 			return "", r.noRoom(err)
 		}
 	}
-}
-
-// declares reports whether the job's requests tell the queue what older versions do not accept.
-func (r *runner) declares() bool {
-	return !r.queue.undeclared && (r.For > 0 || len(r.Outer) > 0 && r.Wait != 0)
 }
 
 // pauseAfter pauses, and reports true, if a job that has a place in the queue should keep it after err. As
@@ -128,18 +115,15 @@ func (r *runner) pauseAfter(ctx context.Context, err error) bool {
 // holdAvoiding requests a claim without the refused devices. It gives up, and asks for a retry, as soon
 // as one that the request avoids is free.
 func (r *runner) holdAvoiding(ctx context.Context) (_ *client.Held, retry bool, _ error) {
-	ctx, cancel := context.WithCancelCause(ctx)
+	ctx, cancel := context.WithCancelCause(client.WithJobID(ctx, r.ID))
 	defer cancel(nil)
 	options := client.HoldOptions{Lease: r.Lease, Wait: r.remainingWait(), Persistent: true, Unconfirmed: r.events.Unconfirmed}
 	// A request that does not wait avoids withheld devices too, so that it can never get one twice.
 	request, immediate := r.Request, r.Request
 	request.Question.Avoid, immediate.Question.Avoid = slices.Clip(request.Question.Avoid), slices.Clip(request.Question.Avoid)
-	if r.declares() && r.For > 0 {
-		options.For, options.Grace = r.For, r.Grace
-	}
-	if r.declares() && r.Wait != 0 {
-		request.Within = r.Outer[max(0, len(r.Outer)-wire.FindClaimWithinMax):]
-	}
+	// The grace period matters even without For, because the job can be given an end later.
+	options.For, options.Grace = r.For, r.Grace
+	request.Within = r.nest.Within()
 	unusable := false
 	for _, d := range r.queue.refused {
 		immediate.Question.Avoid = append(immediate.Question.Avoid, d.provider)
@@ -155,16 +139,13 @@ func (r *runner) holdAvoiding(ctx context.Context) (_ *client.Held, retry bool, 
 	)
 	waiting := options
 	waiting.Waiting = func(status wire.Waiting) {
-		// With these causes, no earlier request can still make a claim.
-		if len(r.Outer) > 0 && (status.Cause == wire.WaitingForRoom || status.Cause == wire.WaitingForLimit) {
-			bypassErr = r.checkNestedAgain(ctx)
-			if bypassErr == nil && r.queue.nested && r.queue.undeclared {
-				bypassed, bypassErr = r.bypassQueue(ctx, immediate, options)
-			}
-			if bypassed != nil || bypassErr != nil {
-				cancel(nil)
-				return
-			}
+		bypassErr = r.nest.Recheck(ctx, r.Request, status)
+		if bypassErr == nil && isBlocked(status) && r.nest.needsBypass(ctx, request) {
+			bypassed, bypassErr = r.bypassQueue(ctx, immediate, options)
+		}
+		if bypassed != nil || bypassErr != nil {
+			cancel(nil)
+			return
 		}
 		r.progress(ctx, status)
 	}
@@ -172,7 +153,7 @@ func (r *runner) holdAvoiding(ctx context.Context) (_ *client.Held, retry bool, 
 	if bypassed != nil || bypassErr != nil {
 		held, err = bypassed, bypassErr
 	}
-	if len(request.Question.Avoid) > len(r.Request.Question.Avoid) && !r.declares() && client.CodeOf(err) == wire.CodeInvalid {
+	if len(request.Question.Avoid) > len(r.Request.Question.Avoid) && client.CodeOf(err) == wire.CodeInvalid {
 		// A member of the cluster is too old to avoid providers, so wait for the locks here.
 		if unusable { // waiting would not help
 			return nil, false, &Error{Code: job.CodeNoRoom, Err: fmt.Errorf("%s. The cluster can choose another GPU once all its members are upgraded", r.queue.refusedText)}
@@ -192,9 +173,6 @@ func (r *runner) progress(ctx context.Context, status wire.Waiting) {
 	}
 	if status.Cause != client.WaitingForCluster {
 		r.queue.accepted, r.queue.unauthenticated = true, time.Time{}
-	}
-	if r.For <= 0 { // the queue was not told the grace period
-		status.FitsForSeconds = max(0, status.FitsForSeconds-int64((r.Grace+time.Second-1)/time.Second))
 	}
 	if r.events.Waiting != nil {
 		r.events.Waiting(ctx, r.Request.Question, status)

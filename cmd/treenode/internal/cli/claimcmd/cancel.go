@@ -45,9 +45,7 @@ func cancelWaiting(ctx context.Context, s *session.Session, refs []string, notFo
 	if unmatched != "" {
 		return cmdutil.Usagef("%q is not a waiting claim, but other arguments are; release waiting and granted claims in separate commands", unmatched)
 	}
-	verb := "would cancel"
-	if s.Cmd.Flag("dry-run").Value.String() != "true" {
-		verb = "canceled"
+	if !isDryRun(s) {
 		ctx := client.WithRequestID(ctx, "") // one ID cannot serve several claims, and a canceled one is not found again
 		for i := range claims {
 			if _, err = s.CancelWaiting(ctx, claims[i].ID); err != nil {
@@ -56,13 +54,24 @@ func cancelWaiting(ctx context.Context, s *session.Session, refs []string, notFo
 			}
 		}
 	}
+	return cmp.Or(err, showCanceled(s, claims))
+}
+
+func isDryRun(s *session.Session) bool { return s.Cmd.Flag("dry-run").Value.String() == "true" }
+
+// showCanceled prints the waiting claims that were canceled, if there are any.
+func showCanceled(s *session.Session, claims []wire.QueuedClaim) error {
 	if len(claims) == 0 {
-		return err
+		return nil
 	}
-	return cmp.Or(err, s.Show(wire.Queue{Claims: claims}, func(out io.Writer) error {
+	verb := "canceled"
+	if isDryRun(s) {
+		verb = "would cancel"
+	}
+	return s.Show(wire.Queue{Claims: claims}, func(out io.Writer) error {
 		for _, c := range claims {
 			render.Linef(out, "%s the waiting claim %s of %s for %s", verb, c.ID, treeview.Printable(cmp.Or(c.User, "unknown")), render.Amounts(c.Resources))
 		}
 		return nil
-	}))
+	})
 }

@@ -2,6 +2,7 @@ package claimcmd
 
 import (
 	"context"
+	"errors"
 	"io"
 	"slices"
 	"strings"
@@ -30,10 +31,10 @@ func NewClaim() *cobra.Command {
 	return session.AddFlags(cmdutil.Group(&cobra.Command{
 		Use:   "claim",
 		Short: "Claim resources for consumers, show and release them",
-		Long:  "Claim resources for consumers, show and release them. CONSUMER is a UUID or a name.\n\n" + claimSyntax,
+		Long:  "Claim resources for consumers, show and release them. CONSUMER is a UUID, a name, or an ID from \"treenode status\".\n\n" + claimSyntax,
 		Example: "  treenode claim new node1_NUMA0:VCPU=2,MEMORY_MB=4096 node1_disk_sda:DISK_GB=20\n" +
 			"  treenode claim list node1_NUMA0\n  treenode claim release 6f9619ff-8b86-4011-b42d-00c04fc964ff\n" +
-			"  treenode claim release hp2k8w0c4f    # a waiting claim, by its ID in \"treenode status\"",
+			"  treenode claim release 53999fda    # a job that waits or runs, by its ID in \"treenode status\"",
 	}, claimNew(), claimReplace(), claimExtend(), claimShow(), claimList(), claimRelease()))
 }
 
@@ -72,11 +73,7 @@ func claimNew() *cobra.Command {
 			if wait != 0 {
 				return cmdutil.Usagef("--wait: requires --find")
 			}
-			id, err := uuid.NewRandom()
-			if err != nil {
-				return err
-			}
-			claim.UUID = id.String()
+			claim.UUID = newConsumer(s.Cmd)
 			// A retry must use the same consumer.
 			s.RetryCommand = append([]string{"treenode", "claim", "set", claim.UUID}, args...)
 			return sendClaim(ctx, s, claim, name, forSeconds, args)
@@ -88,6 +85,14 @@ func claimNew() *cobra.Command {
 	addForFlag(cmd, &end, "never")
 	cmd.Flags().StringVar(&name, "name", "", "unique name for the consumer; with --count, NAME-1, NAME-2 and so on")
 	return session.AddMutationFlags(cmd)
+}
+
+// newConsumer returns the UUID of a new claim. A command that is repeated with its --request-id gets the same.
+func newConsumer(cmd *cobra.Command) string {
+	if id, err := uuid.Parse(cmd.Flag("request-id").Value.String()); err == nil {
+		return uuid.NewSHA1(id, []byte("consumer")).String()
+	}
+	return uuid.NewString()
 }
 
 func claimReplace() *cobra.Command {
@@ -200,10 +205,20 @@ func claimShow() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "show CONSUMER",
 		Short:   "Show what a consumer claims",
-		Example: "  treenode claim show 6f9619ff-8b86-4011-b42d-00c04fc964ff",
+		Example: "  treenode claim show 6f9619ff-8b86-4011-b42d-00c04fc964ff\n  treenode claim show 53999fda    # a job, by its ID",
 		Args:    cobra.ExactArgs(1),
 		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			c, names, err := lookup.Consumer(ctx, s.Client, args[0])
+			if lookup.MayBeID(args[0], err) {
+				var job lookup.Job
+				if job, err = lookup.FindJob(ctx, s.Client, args[0]); err != nil {
+					return err
+				}
+				if job.Waiting != nil || job.Unclaimed != nil {
+					return showJob(s, job)
+				}
+				c, names, err = lookup.Consumer(ctx, s.Client, job.Consumer)
+			}
 			if err != nil {
 				return err
 			}
@@ -243,7 +258,7 @@ func claimRelease() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "release [CONSUMER...]",
 		Short: "Release everything that consumers have claimed, or cancel waiting claims",
-		Long: "Release the claims of consumers, by UUID or name, or cancel waiting claims, by their ID in \"treenode status\". " +
+		Long: "Release the claims of consumers, or cancel waiting claims, by UUID, name, or ID in \"treenode status\". " +
 			"A job whose claim is released is stopped.\n\n" +
 			"--mine cancels all your waiting claims, and releases all your jobs and timed claims. It spares claims without an end.",
 		Example: "  treenode claim release 6f9619ff-8b86-4011-b42d-00c04fc964ff\n  treenode claim release --mine --waiting    # running jobs go on\n" +
@@ -256,20 +271,24 @@ func claimRelease() *cobra.Command {
 				return releaseAll(ctx, s, person)
 			}
 			s.RetryCommand = []string{"treenode", "claim", "release"}
-			refs := slices.Clone(args)
-			for i, ref := range args {
+			var consumers []string
+			var waiting []wire.QueuedClaim
+			for _, ref := range args {
 				uuid, err := consumerUUID(ctx, s, ref)
+				if e, ok := errors.AsType[*waitingError](err); ok {
+					waiting = append(waiting, e.claim)
+					continue
+				}
 				if code := client.CodeOf(err); code == wire.CodeConsumerNotFound || code == wire.CodeInvalid { // no consumer has that name
 					if uuid = expiredJob(ctx, s, ref); uuid == "" {
-						return cancelWaiting(ctx, s, refs, err)
+						return cancelWaiting(ctx, s, args, err)
 					}
 				} else if err != nil {
 					return err
 				}
-				args[i] = uuid
+				consumers = append(consumers, uuid)
 			}
-			s.RetryCommand = append(s.RetryCommand, args...)
-			return s.ShowResult(s.Release(ctx, args...))
+			return releaseAndCancel(ctx, s, consumers, waiting)
 		}),
 	}
 	cmd.Flags().BoolVar(&person.mine, "mine", false, "all your jobs, timed claims and waiting claims")

@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -43,15 +44,7 @@ func findAndClaim(ctx context.Context, s *session.Session, q *search.ClaimFlags,
 	if err := s.Terms.ResolveIn(ctx, &claim); err != nil {
 		return err
 	}
-	printer := search.NewWaitPrinter(ctx, s, func(text string) {
-		s.StopProgress()
-		fmt.Fprintln(s.Cmd.ErrOrStderr(), treeview.Printable(text))
-	})
-	if wait == 0 { // the error explains an outage
-		printer.Stop()
-	}
-	result, err := s.ClaimInTurn(client.WithFollowRestore(ctx), claim, wait, func(w wire.Waiting) { printer.Update(ctx, w) })
-	printer.Stop()
+	result, err := claimInTurn(ctx, s, claim, wait)
 	var rejection *client.Error
 	if errors.As(err, &rejection) && rejection.Explanation != nil && s.Format == "table" {
 		s.StopProgress()
@@ -82,6 +75,36 @@ func findAndClaim(ctx context.Context, s *session.Session, q *search.ClaimFlags,
 	}
 	result.Changes, result.MoreChanges = nil, 0 // already shown in the table
 	return s.ShowResult(result, nil)
+}
+
+// claimInTurn makes a claim, and prints what it waits for. Inside a job, it fails instead of waiting for that job.
+func claimInTurn(ctx context.Context, s *session.Session, claim wire.FindClaim, wait time.Duration) (wire.Result, error) {
+	ctx, giveUp := context.WithCancelCause(client.WithFollowRestore(ctx))
+	defer giveUp(nil)
+	warn := func(text string) {
+		s.StopProgress()
+		fmt.Fprintln(s.Cmd.ErrOrStderr(), treeview.Printable(text))
+	}
+	printer := search.NewWaitPrinter(ctx, s, warn)
+	defer printer.Stop()
+	nest := lifecycle.Nest{Client: s.Client, Outer: cmdutil.OuterConsumers(), Warn: warn}
+	if wait == 0 { // the error explains an outage
+		printer.Stop()
+	} else {
+		claim.Within = nest.Within()
+	}
+	result, err := s.ClaimInTurn(ctx, claim, wait, func(w wire.Waiting) {
+		// The check follows the request, so that a repeated request gets its first result.
+		if err := nest.Recheck(ctx, claim, w); err != nil {
+			giveUp(err)
+			return
+		}
+		printer.Update(ctx, w)
+	})
+	if cause := context.Cause(ctx); errors.Is(cause, lifecycle.ErrNestedWait) {
+		return result, cause
+	}
+	return result, err
 }
 
 // showDryRun prints the dry run of a new claim, and the reservations that it ignored.

@@ -72,13 +72,16 @@ func claimExtend() *cobra.Command {
 	return session.AddMutationFlags(cmd)
 }
 
-// consumerUUID resolves a consumer name or UUID to a UUID. Changes always use the UUID, because the
-// name may belong to another consumer by the time of a retry.
+// consumerUUID resolves a consumer's name or UUID, or a job's ID, to a UUID. Changes always use the UUID, because
+// the name may belong to another consumer by the time of a retry.
 func consumerUUID(ctx context.Context, s *session.Session, ref string) (string, error) {
 	if _, err := uuid.Parse(ref); err == nil {
 		return ref, nil
 	}
 	found, _, err := lookup.Consumer(ctx, s.Client, ref)
+	if lookup.MayBeID(ref, err) {
+		return consumerOfJob(ctx, s, ref)
+	}
 	s.Names[found.UUID] = ref
 	return found.UUID, err
 }

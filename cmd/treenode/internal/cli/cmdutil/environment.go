@@ -83,3 +83,13 @@ const (
 func IsJobVariable(variable string) bool {
 	return variable == ConsumerVariable && os.Getenv(FenceVariable) != ""
 }
+
+// OuterConsumers returns the consumers of the jobs that this process runs in.
+func OuterConsumers() []string {
+	if !IsJobVariable(ConsumerVariable) {
+		return nil
+	}
+	all := strings.FieldsFunc(os.Getenv(OuterVariable)+","+os.Getenv(ConsumerVariable), func(r rune) bool { return r == ',' })
+	slices.Sort(all)
+	return slices.Compact(all)
+}

@@ -1,15 +1,13 @@
 package runcmd
 
 import (
-	"os"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/gpuenv"
@@ -27,7 +25,8 @@ const claimHelp = "Wait until the resources are free on this machine, claim them
 	"ROCR_VISIBLE_DEVICES. It also gets TREENODE_PROVIDERS (comma-separated names),\n" +
 	"TREENODE_CONSUMER and TREENODE_FENCE. If any part of the claim is released, the\n" +
 	"command gets SIGTERM and soon after SIGKILL. \"treenode claim extend\" changes\n" +
-	"its time limit.\n\n" +
+	"its time limit. That command, \"claim release\" and \"claim show\" take the job's\n" +
+	"ID, which run prints.\n\n" +
 	"\"treenode agent\" must run on this machine to identify its provider. Without the\n" +
 	"agent, name the provider with --below."
 
@@ -85,6 +84,8 @@ func (o *claimFlags) resolve(cmd *cobra.Command) error {
 	switch {
 	case o.gpuIDs != "" && o.gpuIDs != gpuIDsIndex && o.gpuIDs != gpuIDsUUID:
 		return cmdutil.Usagef("--gpu-ids: %q is neither %s nor %s", o.gpuIDs, gpuIDsIndex, gpuIDsUUID)
+	case o.maxDuration > wire.ForSecondsMax*time.Second:
+		return cmdutil.Usagef("--for: %s must be at most 10 years", render.Duration(o.maxDuration))
 	case o.existing != "":
 		if err := rejectNewClaimFlags(cmd); err != nil {
 			return err
@@ -151,14 +152,4 @@ func (o *claimFlags) naming() gpuenv.Naming {
 		return gpuenv.Auto
 	}
 	return gpuenv.UUIDs
-}
-
-// outerConsumers returns the consumers of the jobs that this process runs in.
-func outerConsumers() []string {
-	if !cmdutil.IsJobVariable(cmdutil.ConsumerVariable) {
-		return nil
-	}
-	all := strings.FieldsFunc(os.Getenv(cmdutil.OuterVariable)+","+os.Getenv(cmdutil.ConsumerVariable), func(r rune) bool { return r == ',' })
-	slices.Sort(all)
-	return slices.Compact(all)
 }

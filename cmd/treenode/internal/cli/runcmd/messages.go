@@ -16,6 +16,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -26,10 +27,16 @@ const assumedJobLength = 7 * 24 * time.Hour
 
 // reporter prints the events of a job to standard error. Standard output belongs to the command.
 type reporter struct {
-	session   *session.Session
-	flags     *claimFlags
-	wait      *search.WaitPrinter
-	suggested bool
+	session *session.Session
+	flags   *claimFlags
+	wait    *search.WaitPrinter
+	id      string // of the job, unless it uses an existing claim
+	args    []string
+	giveUp  context.CancelCauseFunc // ends the wait with an error
+
+	queued         bool // the job has had a place in the queue
+	suggested      bool
+	warnedOfDaemon bool
 }
 
 func (c *reporter) events() lifecycle.Events {
@@ -45,9 +52,30 @@ func warn(s *session.Session, format string, args ...any) {
 
 // waiting reports what the job waits for.
 func (c *reporter) waiting(ctx context.Context, q wire.Question, status wire.Waiting) {
+	if !c.queued && status.Cause == client.WaitingForCluster {
+		if err := c.session.CheckTrust(ctx); err != nil {
+			c.giveUp(err)
+			return
+		}
+	}
+	if !c.queued && status.Cause != client.WaitingForCluster {
+		c.queued = true
+		warn(c.session, "job %s is in the queue", c.id)
+	}
 	c.wait.Update(ctx, status)
 	if status.Cause == wire.WaitingForRoom {
 		c.suggestMachines(ctx, q)
+	}
+}
+
+// warnOfDaemon warns, once, if the command would leave its work to a daemon.
+func (c *reporter) warnOfDaemon() {
+	if c.warnedOfDaemon {
+		return
+	}
+	for _, line := range daemonWarning(c.args) {
+		c.warnedOfDaemon = true
+		warn(c.session, "%s", line)
 	}
 }
 
@@ -95,6 +123,7 @@ func (c *reporter) explain(ctx context.Context, err error) error {
 // acquired reports the claim with which the command starts.
 func (c *reporter) acquired(g lifecycle.Grant) {
 	c.wait.Stop()
+	c.warnOfDaemon() // a tmux server may have started during the wait
 	c.warnAtStart(g)
 	longest := time.Duration(g.Chosen.ForSeconds) * time.Second
 	if longest > 0 && (c.flags.maxDuration <= 0 || c.flags.maxDuration > longest+time.Minute) {
@@ -103,7 +132,7 @@ func (c *reporter) acquired(g lifecycle.Grant) {
 	if slices.ContainsFunc(g.Details.Providers, func(p wire.Provider) bool { return slices.Contains(p.Traits, gpu.TraitSimulated) }) {
 		warn(c.session, "these GPUs are simulated: the command runs on this machine, with the same variables as for real GPUs")
 	}
-	warn(c.session, "got %s", strings.Join(lifecycle.AllocationNames(g.Chosen.Allocations), " "))
+	warn(c.session, "got %s for job %s", strings.Join(lifecycle.AllocationNames(g.Chosen.Allocations), " "), jobid.Of(g.Chosen.Consumer))
 }
 
 // warnAtStart warns about conditions that could stop the job later.

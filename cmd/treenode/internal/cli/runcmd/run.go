@@ -1,6 +1,7 @@
 package runcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,11 +12,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/setup"
+	"github.com/treenode/treenode/internal/jobid"
 )
 
 // Exit codes of "treenode run" itself. Package job defines those for a command that cannot be
@@ -111,7 +114,10 @@ func supervise(cmd *cobra.Command, flags claimFlags, command job.Command) error 
 	if err != nil {
 		return startFailure(waitCtx, err)
 	}
-	report := &reporter{session: s, flags: &flags, wait: wait}
+	waitCtx, giveUp := context.WithCancelCause(waitCtx)
+	defer giveUp(nil)
+	report := &reporter{session: s, flags: &flags, wait: wait, id: spec.ID, args: command.Args, giveUp: giveUp}
+	report.warnOfDaemon()
 	result, err := lifecycle.Run(waitCtx, s.Client, spec, thisMachine(flags.dir, supervisor), report.events())
 	switch {
 	case err != nil:
@@ -129,12 +135,15 @@ func newSpec(ctx context.Context, s *session.Session, o *claimFlags, command job
 	if err := o.resolve(s.Cmd); err != nil {
 		return spec, err
 	}
+	if o.existing, err = claimOfID(ctx, s, o.existing); err != nil {
+		return spec, err
+	}
 	spec = lifecycle.Spec{
-		Claim: o.existing, Below: o.query.Below, Anywhere: o.anywhere,
+		ID: jobid.New(), Claim: o.existing, Below: o.query.Below, Anywhere: o.anywhere,
 		ExampleHost: func(ctx context.Context) string { return simulatedHost(ctx, s, o) },
 		Lease:       o.lease, For: o.maxDuration, Wait: o.wait, Grace: command.Grace,
 		FixedToken: !tokenIsReplaceable(s),
-		Args:       command.Args, Naming: o.naming(), Outer: outerConsumers(),
+		Args:       command.Args, Naming: o.naming(), Outer: cmdutil.OuterConsumers(),
 		Env:     (&exec.Cmd{Env: os.Environ()}).Environ(),       // the last value of a variable wins
 		Details: cmdutil.JobDetails(os.Getppid(), command.Args), // the parent is the front process, which the user started
 	}
@@ -149,6 +158,18 @@ func newSpec(ctx context.Context, s *session.Session, o *claimFlags, command job
 	}
 	err = s.Terms.ResolveIn(ctx, &spec.Request)
 	return spec, err
+}
+
+// claimOfID returns the UUID of the claim whose ID is ref. It returns any other reference as it is.
+func claimOfID(ctx context.Context, s *session.Session, ref string) (string, error) {
+	if !jobid.Valid(ref) {
+		return ref, nil
+	}
+	if _, err := s.DescribeClaim(ctx, ref, ""); !lookup.MayBeID(ref, err) {
+		return ref, nil // it is a name, or the job reports the error
+	}
+	consumer, err := lookup.ClaimWithID(ctx, s.Client, ref)
+	return cmp.Or(consumer, ref), s.ExplainError(err)
 }
 
 // tokenIsReplaceable reports whether the session picks up a new token by itself.

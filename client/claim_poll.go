@@ -1,0 +1,72 @@
+package client
+
+import (
+	"net/http"
+
+	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// queuePoll builds the requests of a waiting claim.
+//
+// Each request tells the queue the claim's terms: a job's duration and grace period, and the enclosing
+// claims. A cluster with old members rejects them. The request is then repeated without them, and the next
+// one has them again. So nothing is decided for the whole wait, which may outlast an upgrade.
+type queuePoll struct {
+	claim *wire.FindClaim
+	jobID string // see WithJobID
+	// withoutTerms is set once the terms were rejected. It must stay set for as long as the cluster may execute
+	// the request ID, because an ID can have only one body.
+	withoutTerms bool
+}
+
+func newQueuePoll(claim *wire.FindClaim, jobID string) (*queuePoll, error) {
+	if jobID != "" && !jobid.Valid(jobID) {
+		return nil, errorf(wire.CodeInvalid, "job_id", "the job ID %q must be eight lowercase hexadecimal digits", jobID)
+	}
+	return &queuePoll{claim: claim, jobID: jobID}, nil
+}
+
+func (p *queuePoll) request() request {
+	return request{
+		effect: deduplicated, method: http.MethodPost, path: path("claims"), longPoll: p.claim.WaitSeconds > 0,
+		bodyFor: p.body, simplify: p.dropTerms,
+	}
+}
+
+// body returns the body for a request ID. As when the node derives it, each ID has a consumer of its own, so a
+// claim whose response was lost is never taken for a later one.
+func (p *queuePoll) body(requestID string) any {
+	f := *p.claim
+	if p.jobID != "" && len(f.Consumers) == 0 {
+		f.Consumers = []string{jobid.Consumer(p.jobID, requestID)}
+	}
+	if p.withoutTerms {
+		f.Within = nil
+		if p.declaresEnd() {
+			f.ForSeconds, f.GraceSeconds = 0, 0
+		}
+	}
+	return wire.ClaimRequest{Find: &f}
+}
+
+// declaresEnd reports whether the claim has an end or a grace period that only informs the queue, because
+// the holder is a job that stops by itself.
+func (p *queuePoll) declaresEnd() bool {
+	if p.jobID == "" || p.claim.LeaseSeconds == 0 {
+		return false
+	}
+	return p.claim.ForSeconds != 0 || p.claim.GraceSeconds != 0
+}
+
+// dropTerms leaves out the terms from now on, and reports true, if they may have caused an error.
+func (p *queuePoll) dropTerms(e *Error) bool {
+	hasTerms := p.declaresEnd() || len(p.claim.Within) > 0
+	// After a lost response, the rejection of the retry is reported as an unknown outcome.
+	invalid := e.Code == wire.CodeInvalid || (e.IsUnknown() && e.Status == http.StatusBadRequest)
+	if p.withoutTerms || !hasTerms || !invalid {
+		return false
+	}
+	p.withoutTerms = true
+	return true
+}

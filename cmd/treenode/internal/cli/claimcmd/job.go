@@ -1,0 +1,101 @@
+package claimcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file handles IDs of jobs that have no claim at present.
+
+// waitingError reports that an ID names a job that is still in the queue.
+type waitingError struct{ claim wire.QueuedClaim }
+
+func (e *waitingError) Error() string {
+	return fmt.Sprintf("job %s is still waiting, so it has no claim to change; its --for will count from its start", e.claim.ID)
+}
+
+// consumerOfJob returns the UUID of a job's claim, or a *waitingError.
+func consumerOfJob(ctx context.Context, s *session.Session, id string) (string, error) {
+	job, err := lookup.FindJob(ctx, s.Client, id)
+	if job.Waiting != nil {
+		return "", &waitingError{*job.Waiting}
+	}
+	return job.Consumer, err
+}
+
+// releaseAndCancel cancels waiting jobs, and releases claims. It releases the claim of a job that was served in
+// the meantime.
+func releaseAndCancel(ctx context.Context, s *session.Session, consumers []string, waiting []wire.QueuedClaim) error {
+	var canceled []wire.QueuedClaim
+	var err error
+	for _, claim := range waiting {
+		var served string
+		if served, err = cancelJob(ctx, s, claim.ID); err != nil {
+			break
+		}
+		if served == "" {
+			canceled = append(canceled, claim)
+		} else {
+			consumers = append(consumers, served)
+		}
+	}
+	if err != nil || len(consumers) == 0 {
+		return cmp.Or(err, showCanceled(s, canceled))
+	}
+	if s.Format == "table" { // other formats have one document, which is the result
+		if err := showCanceled(s, canceled); err != nil {
+			return err
+		}
+	}
+	s.RetryCommand = append(s.RetryCommand, consumers...)
+	return s.ShowResult(s.Release(ctx, consumers...))
+}
+
+// cancelJob cancels a job that was waiting. If it has been served since, cancelJob returns its claim's UUID instead.
+func cancelJob(ctx context.Context, s *session.Session, id string) (served string, _ error) {
+	if isDryRun(s) {
+		return "", nil
+	}
+	_, err := s.CancelWaiting(client.WithRequestID(ctx, ""), id) // the request ID is for the release
+	if client.CodeOf(err) != wire.CodeConsumerNotFound {
+		return "", err
+	}
+	job, findErr := lookup.FindJob(ctx, s.Client, id)
+	if job.Consumer == "" {
+		return "", cmp.Or(findErr, err)
+	}
+	return job.Consumer, nil
+}
+
+// showJob shows a job that waits, or runs without its claim.
+func showJob(s *session.Session, job lookup.Job) error {
+	pairs := func(rows [][]string) func(io.Writer) error {
+		return func(out io.Writer) error { return render.Pairs(out, rows) }
+	}
+	if w := job.Waiting; w != nil {
+		return s.Show(w, pairs([][]string{
+			{"id", w.ID}, {"name", render.OrDash(w.Name)}, {"project", render.OrDash(w.Project)}, {"user", render.OrDash(w.User)},
+			{"state", fmt.Sprintf("waiting for %s, at place %d", render.Duration(s.Now().Sub(w.Since)), w.Position)},
+			{"command", render.OrDash(w.Command)}, {"wants", render.Amounts(w.Resources)}, {"on", cmp.Or(w.Below, "any machine")},
+		}))
+	}
+	h := job.Unclaimed.Holder
+	state := "runs without its claim, whose lease ran out"
+	if job.Unclaimed.Unconfirmed {
+		state = "its lease ran out; it may have ended"
+	}
+	return s.Show(job.Unclaimed, pairs([][]string{
+		{"consumer", h.Consumer}, {"id", jobid.Of(h.Consumer)}, {"name", render.OrDash(h.Name)}, {"project", render.OrDash(h.Project)},
+		{"user", render.OrDash(h.User)}, {"state", state}, {"command", render.OrDash(h.Command)},
+		{"process", render.Number(h.PID) + " on " + job.Unclaimed.Host},
+	}))
+}

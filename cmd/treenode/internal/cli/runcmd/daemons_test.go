@@ -1,0 +1,56 @@
+package runcmd
+
+import (
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestDaemonWarning(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("TMUX", "")
+	t.Setenv("TMUX_TMPDIR", dir)
+	socket := tmuxSocket("", "")
+	if err := os.Mkdir(filepath.Dir(socket), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	server, err := net.ListenUnix("unix", &net.UnixAddr{Name: socket})
+	if err != nil {
+		t.Fatal(err)
+	}
+	check := func(args, want []string) {
+		t.Helper()
+		if got := daemonWarning(args); !slices.Equal(got, want) {
+			t.Errorf("%q: got the warning %q, want %q", args, got, want)
+		}
+	}
+	for command, want := range map[string][]string{
+		"docker run --rm trainer":                       dockerWarning,
+		"/usr/bin/docker --context lab container run x": dockerWarning,
+		"sudo -u root docker compose -f a.yaml up":      dockerWarning,
+		"env A=1 nohup docker run x":                    dockerWarning,
+		"docker build -t run .":                         nil,
+		"docker":                                        nil,
+		"echo docker run":                               nil,
+		"tmux":                                          tmuxWarning,
+		"tmux new -d python":                            tmuxWarning,
+		"tmux -2 -Ldefault new-session":                 tmuxWarning,
+		"tmux -S " + socket + " new":                    tmuxWarning,
+		"tmux -L other new":                             nil,
+		"tmux ls":                                       nil,
+		"sudo tmux new":                                 nil,
+		"env TMUX_TMPDIR=elsewhere tmux new":            nil,
+	} {
+		check(strings.Fields(command), want)
+	}
+	check([]string{"sh", "-c", "exec docker run x"}, dockerWarning)
+
+	server.SetUnlinkOnClose(false) // as after a crash
+	if err := server.Close(); err != nil {
+		t.Fatal(err)
+	}
+	check([]string{"tmux", "new"}, nil)
+}
