@@ -21,6 +21,9 @@ type storeClock struct {
 	origin time.Time
 	// jumpedAt is when the time jumped without an explanation, or 0.
 	jumpedAt time.Duration
+	// ahead is the last result of observe, and until the claim's end in that response.
+	ahead time.Duration
+	until time.Time
 }
 
 // observe takes the cluster's time from a response, and returns by how much it has run ahead, up to uncertain.
@@ -57,12 +60,24 @@ func (h *Held) onOwnClock(s claimState) (claimState, bool) {
 	if h.store.origin.IsZero() && endIsStored && uncertain != 0 {
 		h.store.origin = s.hold.Until.Add(-h.end) // the servers have restarted before the first renewal
 	}
+	var until time.Time
+	if s.hold.Until != nil {
+		until = *s.hold.Until
+	}
+	if h.store.ahead != 0 && until.Equal(h.store.until) {
+		// A node that has started from a snapshot knows of no uncertainty.
+		uncertain = max(uncertain, h.store.ahead+minJump)
+	}
 	ahead, ok := h.store.observe(s.now, s.sent, h.c.renewer.now(), uncertain)
+	if !ok {
+		return s, false
+	}
+	h.store.ahead, h.store.until = ahead, until
 	if ahead != 0 {
 		hold := *s.hold
 		hold.GraceUntil = nil // it counts from the time that is ahead
 		s.hold = &hold
 		s.now = s.now.Add(-ahead)
 	}
-	return s, ok
+	return s, true
 }

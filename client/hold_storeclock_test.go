@@ -21,6 +21,7 @@ func TestHeldGoesByOwnClock(t *testing.T) {
 		want     time.Duration
 	}{
 		{"clock ahead at boot", false, []renewal{first, boot, boot, boot}, 4 * hour},
+		{"another node knows of no boot", false, []renewal{first, boot, {ahead: 8 * hour, until: 4 * hour}, {ahead: 8 * hour, until: 4 * hour}}, 4 * hour},
 		{"corrected", false, []renewal{first, boot, {uncertain: hour, until: 4 * hour}}, 4 * hour},
 		{"started before the correction", false, []renewal{boot, {uncertain: hour, until: 4 * hour}, boot}, 4 * hour},
 		{"extended just before the boot", false, []renewal{first, {ahead: 8 * hour, uncertain: 9 * hour, until: 5 * hour}}, 5 * hour},
