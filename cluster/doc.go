@@ -38,7 +38,7 @@
 //     (package propose).
 //   - Entries carry the cluster's own time, which advances by monotonic clocks. Wall
 //     clocks that are wrong or jump have no effect, even if all of them do, and a wrong
-//     clock at boot is corrected afterwards (package roster).
+//     clock at boot is corrected afterwards (package clustertime).
 //   - A leader begins its term with an empty entry, and serves reads once it has applied
 //     that entry (leader.go).
 //   - A server's Raft ID combines its node ID with the instance ID of its data directory.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/cluster/event"
+	"github.com/treenode/treenode/cluster/internal/clustertime"
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/cluster/replica"
 	"github.com/treenode/treenode/cluster/witness"
@@ -68,7 +69,7 @@ type Config struct {
 type Roster struct {
 	Config
 	Caller
-	time      clusterTime
+	time      *clustertime.Clock
 	clearance clearance
 	leaderAPI atomic.Pointer[leaderAPI]
 	// apis maps each member's Raft ID to its API URL, so that a member whose peer
@@ -79,5 +80,7 @@ type Roster struct {
 // New returns the Roster of a node. Call OpenSeat next, before the node
 // communicates with any peer.
 func New(c Config) *Roster {
-	return &Roster{Config: c, Caller: NewCaller(c.Network, c.MemberAt), clearance: clearance{granted: make(chan struct{})}}
+	r := &Roster{Config: c, Caller: NewCaller(c.Network, c.MemberAt), clearance: clearance{granted: make(chan struct{})}}
+	r.time = r.newClock()
+	return r
 }

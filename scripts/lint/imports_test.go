@@ -288,7 +288,7 @@ var rules = []rule{
 // of the lines before its own.
 var nodeLayers = [][]string{
 	{"cluster/signal", "cluster/errs", "cluster/event"},
-	{"cluster/retry", "cluster/internal/waitqueue", "cluster/internal/replacement"},
+	{"cluster/retry", "cluster/internal/waitqueue", "cluster/internal/replacement", "cluster/internal/clustertime"},
 	{"cluster/replica"},
 	{"cluster/checkpoint", "cluster/quorum", "cluster/roster"},
 	{"cluster/disk", "cluster/gate"},

@@ -138,9 +138,9 @@ func mutations() []mutation {
 			name: "one-clock",
 			bug:  "a leader stamps entries by its own clock alone",
 			edits: []edit{{
-				file: "cluster/roster/time.go",
-				old:  "return now, nil",
-				new:  "_ = now\n\treturn tree.Time(r.Config.Clock().UnixMicro()), nil",
+				file: "cluster/internal/clustertime/clock.go",
+				old:  "return stamp, nil",
+				new:  "_ = stamp\n\treturn tree.Time(c.config.Wall().UnixMicro()), nil",
 			}},
 			faults: []string{"clock-step"},
 			test:   target{"./cluster", "TestOneWrongClock"},

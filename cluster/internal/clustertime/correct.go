@@ -1,4 +1,4 @@
-package roster
+package clustertime
 
 import (
 	"context"
@@ -20,18 +20,15 @@ const (
 // is applied locally.
 type WriteEntry func(ctx context.Context, level int, entry func(at tree.Time) []byte) (uint64, error)
 
-// CorrectTime sets the cluster time to the clocks where slewing would take too long, until ctx is
-// canceled, which happens when leadership ends. The time goes back as soon as the clocks take back a step
-// that it made with them, and forward when they have been ahead for advanceDelay, or have just recovered
-// from being behind the log. A majority of the clocks must agree. level returns the log's level; below
-// fsm.LevelLab the time is only slewed.
-func (r *Roster) CorrectTime(ctx context.Context, level func() int, write WriteEntry) {
+// Correct sets the cluster time to the clocks if slewing would take too long and a majority of them agree,
+// until ctx is canceled, which happens when leadership ends. level returns the log's level.
+func (c *Clock) Correct(ctx context.Context, level func() int, write WriteEntry) {
 	aheadSince, ahead := time.Now(), tree.Time(0) // since when the clocks have been that far ahead
 	failing := false
 	for range signal.Every(time.Second, ctx.Done()) {
-		view := r.View()
-		now, _ := r.Time()
-		offset, agreed, behindAt := r.time.comparison()
+		view := c.config.Replica.View()
+		now, _ := c.Time()
+		offset, agreed, behindAt := c.time.comparison()
 		if !agreed {
 			offset = 0
 		}
@@ -46,13 +43,13 @@ func (r *Roster) CorrectTime(ctx context.Context, level func() int, write WriteE
 			_, err = write(ctx, fsm.LevelLab, func(at tree.Time) []byte { return fsm.EncodeSetTime(at, view.ShiftLate(at)) })
 		case offset < -fsm.TimeTolerance:
 			if shift, ok := view.ShiftBack(now, now+offset); ok {
-				err = r.setTime(ctx, shift, write)
+				err = c.setTime(ctx, shift, write)
 			}
 		case offset > fsm.TimeTolerance && (waited >= advanceDelay || time.Since(behindAt) < advanceDelay):
-			err = r.setTime(ctx, view.ShiftForward(now, now+offset, now-tree.Time(waited.Microseconds())), write)
+			err = c.setTime(ctx, view.ShiftForward(now, now+offset, now-tree.Time(waited.Microseconds())), write)
 		}
 		if err != nil && ctx.Err() == nil && !failing {
-			r.Log.Warn("cannot adjust the cluster time to the nodes' clocks; will retry", "error", err)
+			c.config.Log.Warn("cannot adjust the cluster time to the nodes' clocks; will retry", "error", err)
 		}
 		failing = err != nil
 	}
@@ -60,12 +57,12 @@ func (r *Roster) CorrectTime(ctx context.Context, level func() int, write WriteE
 
 // setTime writes a KindSetTime entry. Every node, including this one, changes its time when it applies
 // the entry.
-func (r *Roster) setTime(ctx context.Context, shift tree.Shift, write WriteEntry) error {
+func (c *Clock) setTime(ctx context.Context, shift tree.Shift, write WriteEntry) error {
 	// One entry of the old time after this one would undo a step back, so stamps go back first. Until
 	// the entry is applied, the log's time then stands still.
 	back := min(shift.By, 0)
-	r.time.holdBack(back)
-	defer r.time.holdBack(0)
+	c.time.holdBack(back)
+	defer c.time.holdBack(0)
 	select {
 	case <-time.After(drainDelay):
 	case <-ctx.Done():
@@ -73,7 +70,7 @@ func (r *Roster) setTime(ctx context.Context, shift tree.Shift, write WriteEntry
 	}
 	_, err := write(ctx, fsm.LevelLab, func(at tree.Time) []byte { return fsm.EncodeSetTime(at+shift.By-back, shift) })
 	if err == nil {
-		r.Log.Warn("adjusted the cluster time to the nodes' clocks", "by", duration(shift.By).Round(time.Second))
+		c.config.Log.Warn("adjusted the cluster time to the nodes' clocks", "by", duration(shift.By).Round(time.Second))
 	}
 	return err
 }

@@ -1,4 +1,4 @@
-package roster
+package clustertime
 
 import (
 	"testing"
@@ -21,7 +21,7 @@ func TestFollow(t *testing.T) {
 		{"replayed after a restart, when the wrong time has come", at + 9*hour, at + 9*hour + minute},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var clock clusterTime
+			var clock steadyTime
 			clock.set(c.received, false)
 			time.Sleep(time.Minute)
 			if got, _, _ := clock.now(fsm.TimeSet{Index: 1, At: at, By: -8 * hour}); got != c.want {
@@ -45,13 +45,13 @@ func TestResumeIsNotBehindTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const stamp, logTime = tree.Time(1 << 50), tree.Time(1<<50 + 8*3600e6)
 		machine := fsm.New(nil)
-		r := &Roster{Config: Config{Replica: replayedLog{machine: machine}}}
-		r.time.set(stamp, true)
+		c := New(Config{Replica: replayedLog{machine: machine}})
+		c.time.set(stamp, true)
 		if _, err := machine.Apply(1, fsm.EncodeResume(logTime)); err != nil {
 			t.Fatal(err)
 		}
-		r.Resumed()
-		if got, _ := r.Time(); got != logTime {
+		c.Resumed()
+		if got, _ := c.Time(); got != logTime {
 			t.Errorf("the time is %v behind the log, want 0", duration(logTime-got))
 		}
 	})
