@@ -1,7 +1,7 @@
 package cluster
 
 import (
-	"github.com/treenode/treenode/cluster/internal/waitqueue"
+	"github.com/treenode/treenode/cluster/internal/scheduler"
 	"github.com/treenode/treenode/cluster/membership"
 	"github.com/treenode/treenode/cluster/propose"
 )
@@ -26,7 +26,7 @@ func LimitsOf() Limits {
 		Queue: propose.QueueMax, QueueBytes: propose.QueueBytesMax, HeldBytes: propose.HeldBytesMax,
 		CommandBytes: propose.CommandBytesMax, EntryBytes: propose.EntryBytesMax, Members: membership.MembersMax,
 		PackedBytes: propose.PackedBytesMax, HeldLargeBytes: propose.HeldLargeBytesMax,
-		Waiting: waitqueue.MaxTotal, WaitingPerProject: waitqueue.MaxPerProject,
-		WaitingBytes: waitqueue.MaxBytes, WaitingBytesPerProject: waitqueue.MaxBytesPerProject,
+		Waiting: scheduler.MaxTotal, WaitingPerProject: scheduler.MaxPerProject,
+		WaitingBytes: scheduler.MaxBytes, WaitingBytesPerProject: scheduler.MaxBytesPerProject,
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster/errs"
-	"github.com/treenode/treenode/cluster/internal/waitqueue"
+	"github.com/treenode/treenode/cluster/internal/scheduler"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 )
@@ -51,7 +51,7 @@ func (pr *Proposer) checkReservations(ctx context.Context, cmd fsm.Command, enco
 		claims = claimsIn(cmd.Txn)
 	}
 	view := pr.View()
-	if len(claims) == 0 && !waitqueue.ChangesBackfill(view.Tree, cmd.Txn) {
+	if len(claims) == 0 && !scheduler.ChangesBackfill(view.Tree, cmd.Txn) {
 		return nil
 	}
 	hash := sha256.Sum256(encoded)

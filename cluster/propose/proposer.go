@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/treenode/treenode/cluster/event"
+	"github.com/treenode/treenode/cluster/internal/scheduler"
 	"github.com/treenode/treenode/cluster/internal/waitqueue"
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/cluster/replica"
@@ -91,7 +92,7 @@ type Proposer struct {
 func New(c Config) *Proposer {
 	pr := &Proposer{Config: c, questions: make(chan *chooseRequest, maxQueuedQuestions)}
 	pr.normalBudget.limit, pr.largeBudget.limit = HeldBytesMax, HeldLargeBytesMax
-	pr.waitingBudget.limit, pr.forwardedWaits.limit = 2*waitqueue.MaxBytes, maxForwardedWaits
+	pr.waitingBudget.limit, pr.forwardedWaits.limit = 2*scheduler.MaxBytes, maxForwardedWaits
 	pr.entries = startBatchers(maxEntriesInFlight, c.Stopped(), pr.proposeEntry)
 	pr.forwards = startBatchers(maxForwardsInFlight, c.Stopped(), pr.forward)
 	slowQueue := make(chan *chooseRequest, maxQueuedQuestions)

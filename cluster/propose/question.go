@@ -3,7 +3,7 @@ package propose
 import (
 	"errors"
 
-	"github.com/treenode/treenode/cluster/internal/waitqueue"
+	"github.com/treenode/treenode/cluster/internal/scheduler"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
@@ -47,7 +47,7 @@ func (q *Question) On(v *fsm.View, s *tree.State, at tree.Time, steps int, choos
 		return Chosen{Answer: &fsm.Result{Index: v.Index, Revision: v.Tree.Revision(), Refused: rejected}}, nil
 	}
 	c := q.Choice
-	waitqueue.Shorten(&c, s)
+	scheduler.Shorten(&c, s)
 	if limit := c.Request.MaxSteps; steps > 0 && (limit == 0 || limit > steps) {
 		c.Request.MaxSteps = steps
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/cluster/internal/scheduler"
 	"github.com/treenode/treenode/cluster/internal/waitqueue"
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/cluster/queue"
@@ -211,7 +212,7 @@ func (pr *Proposer) waitAsLeader(ctx context.Context, q *Question, from *source)
 	question := *q
 	req := &chooseRequest{ctx: context.WithoutCancel(ctx), question: &question, source: from}
 	result, waiting, err := current.Wait(ctx, waitqueue.Request{
-		ID: q.RequestID, Fingerprint: q.Print, User: q.User, Claim: waitqueue.NewClaim(&question.Choice, q.wait.Within...),
+		ID: q.RequestID, Fingerprint: q.Print, User: q.User, Claim: scheduler.NewClaim(&question.Choice, q.wait.Within...),
 		Ticket: q.wait.Ticket, Timeout: min(q.wait.Timeout, waitqueue.PollTimeout), Last: q.wait.Last, NoWait: q.wait.NoWait,
 		Choose: func(in waitqueue.Input) (waitqueue.Decision, error) { return pr.decide(req, in) },
 	})

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/treenode/treenode/cluster/internal/scheduler"
 	"github.com/treenode/treenode/cluster/internal/waitqueue"
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
@@ -11,7 +12,7 @@ import (
 
 const (
 	// Max is the number of claims that one project may queue.
-	Max = waitqueue.MaxPerProject
+	Max = scheduler.MaxPerProject
 	// AskAgain is the longest time for which one request of a waiting client stays open.
 	AskAgain = waitqueue.PollTimeout
 	// ForgetAfter is how long a client keeps its position after its last request.
@@ -36,7 +37,7 @@ type Claim interface {
 // Place is one client's entry in a Queue.
 type Place struct {
 	Ticket
-	entry    *waitqueue.Entry
+	entry    *scheduler.Entry
 	claim    Claim
 	present  bool
 	lastSeen time.Time
@@ -48,16 +49,18 @@ func (p *Place) Busy() bool { return p.entry != nil && p.entry.Skip }
 // Queue is the queue of one leader.
 type Queue struct {
 	start, now time.Time
-	scheduler  *waitqueue.Scheduler
+	scheduler  *scheduler.Scheduler
+	pacer      *waitqueue.Pacer
 	byTicket   map[Ticket]*Place
-	byEntry    map[*waitqueue.Entry]*Place
+	byEntry    map[*scheduler.Entry]*Place
 }
 
 // New returns the queue of a leader whose term starts now. The function expires reports whether a
 // consumer's claim ends by itself.
 func New(now time.Time, expires func(s *tree.State, consumer tree.UUID) bool) *Queue {
-	q := &Queue{start: now, now: now, byTicket: map[Ticket]*Place{}, byEntry: map[*waitqueue.Entry]*Place{}}
-	q.scheduler = waitqueue.NewScheduler(func() time.Time { return q.now }, expires)
+	q := &Queue{start: now, now: now, byTicket: map[Ticket]*Place{}, byEntry: map[*scheduler.Entry]*Place{}}
+	q.scheduler = scheduler.New(expires)
+	q.pacer = waitqueue.NewPacer(func() time.Time { return q.now })
 	return q
 }
 
@@ -68,12 +71,12 @@ func (q *Queue) Len() int { return len(q.byTicket) }
 // connected until Leave.
 func (q *Queue) Join(t Ticket, c Claim, now time.Time) (*Place, error) {
 	q.now = now
-	p, claim := q.byTicket[t], waitqueue.NewClaim(c.Choice())
+	p, claim := q.byTicket[t], scheduler.NewClaim(c.Choice())
 	if p == nil {
-		entry, err := q.scheduler.Add(waitqueue.Ticket(t), claim)
+		entry, err := q.scheduler.Add(scheduler.Arrival(t), claim)
 		if err != nil {
 			q.expire()
-			if entry, err = q.scheduler.Add(waitqueue.Ticket(t), claim); err != nil {
+			if entry, err = q.scheduler.Add(scheduler.Arrival(t), claim); err != nil {
 				return nil, ErrFull
 			}
 		}
@@ -112,8 +115,9 @@ func (q *Queue) Landed(p *Place) { p.entry.Skip = false }
 
 // Waiting returns why an entry's claim is still waiting.
 func (q *Queue) Waiting(p *Place) Waiting {
-	w := q.scheduler.Status(p.entry)
-	return Waiting{Ticket: w.Ticket, Ahead: w.Ahead, Cause: Cause(w.Cause), Machine: w.Machine, Limit: w.Limit, Outlook: w.Outlook}
+	why := q.scheduler.Explain(p.entry)
+	ahead, _ := q.scheduler.Ahead(p.entry)
+	return Waiting{Ticket: p.String(), Ahead: ahead, Cause: Cause(why.Cause), Machine: why.Machine, Limit: why.Limit, Outlook: waitqueue.OutlookOf(why)}
 }
 
 // Turn is a decision of Serve: either to propose a claim, with the providers that its last call of On
@@ -133,30 +137,31 @@ func (q *Queue) Serve(s *tree.State, at tree.Time, now time.Time) []Turn {
 		return nil
 	}
 	h := &handler{places: q.byEntry}
-	q.scheduler.Round(s, at, h)
+	q.pacer.Expire()
+	q.scheduler.Round(scheduler.Input{State: s, At: at, Pacer: q.pacer}, h)
 	return h.turns
 }
 
-// handler implements waitqueue.Handler by collecting a round's decisions as Turns.
+// handler implements scheduler.Handler by collecting a round's decisions as Turns.
 type handler struct {
-	places map[*waitqueue.Entry]*Place
+	places map[*scheduler.Entry]*Place
 	turns  []Turn
 }
 
-// Choose implements waitqueue.Handler.
-func (h *handler) Choose(e *waitqueue.Entry, s *tree.State, _ int) (*tree.State, *tree.Error, error) {
-	return h.places[e].claim.On(s)
+// Choose implements scheduler.Handler.
+func (h *handler) Choose(e *scheduler.Entry, o scheduler.Offer) (*tree.State, *tree.Error, error) {
+	return h.places[e].claim.On(o.State)
 }
 
-// Accept implements waitqueue.Handler.
-func (h *handler) Accept(e *waitqueue.Entry) {
+// Accept implements scheduler.Handler.
+func (h *handler) Accept(e *scheduler.Entry) {
 	if p := h.places[e]; p.present {
 		e.Skip, h.turns = true, append(h.turns, Turn{Place: p})
 	}
 }
 
-// Reject implements waitqueue.Handler.
-func (h *handler) Reject(e *waitqueue.Entry, rejected *tree.Error, err error) {
+// Reject implements scheduler.Handler.
+func (h *handler) Reject(e *scheduler.Entry, rejected *tree.Error, err error) {
 	if p := h.places[e]; p.present {
 		h.turns = append(h.turns, Turn{Place: p, Refused: rejected, Err: err})
 	}

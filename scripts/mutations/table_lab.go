@@ -61,9 +61,9 @@ func labMutations() []mutation {
 			name: "fair-order-ignored",
 			bug:  "Served: the fair order goes by arrival",
 			edits: []edit{{
-				file: "cluster/internal/waitqueue/round.go",
-				old:  "u.gpuTime = state.GPUTime(name, at)",
-				new:  "u.gpuTime = min(0, state.GPUTime(name, at))",
+				file: "cluster/internal/scheduler/round.go",
+				old:  "u.gpuTime = r.base.GPUTime(name, r.at)",
+				new:  "u.gpuTime = min(0, r.base.GPUTime(name, r.at))",
 			}},
 			whyNoFaults: noJobs,
 			test:        lab,
@@ -72,7 +72,7 @@ func labMutations() []mutation {
 			name: "any-end-backfills",
 			bug:  "Served: a job with any declared end may use reserved GPUs",
 			edits: []edit{{
-				file: "cluster/internal/waitqueue/reservation.go",
+				file: "cluster/internal/scheduler/reservation.go",
 				old:  "\t\tres.backfillUntil = 0\n\t}\n",
 				new:  "\t\tres.backfillUntil = 0\n\t} else {\n\t\tres.backfillUntil = never - 1\n\t}\n",
 			}},
@@ -94,7 +94,7 @@ func labMutations() []mutation {
 			name: "limit-not-set-aside",
 			bug:  "Served: a later claim takes the part of a limit that an earlier one waits for",
 			edits: []edit{{
-				file: "cluster/internal/waitqueue/shares.go",
+				file: "cluster/internal/scheduler/shares.go",
 				old:  "\treturn r.needed[key]\n",
 				new:  "\treturn 0\n",
 			}},
@@ -105,7 +105,7 @@ func labMutations() []mutation {
 			name: "backfill-extended",
 			bug:  "Served: a claim that got in by backfill can be extended at will",
 			edits: []edit{{
-				file: "cluster/internal/waitqueue/backfill.go",
+				file: "cluster/internal/scheduler/admit.go",
 				old:  "if !old.Backfill || !ends {",
 				new:  "if old.Backfill || !ends {",
 			}},
@@ -116,9 +116,9 @@ func labMutations() []mutation {
 			name: "cordon-keeps-plan",
 			bug:  "Served: after a cordon, later claims pass the first waiter",
 			edits: []edit{{
-				file: "cluster/internal/waitqueue/reservation.go",
-				old:  "sum += 1 << 32",
-				new:  "sum += 0",
+				file: "cluster/internal/scheduler/cache.go",
+				old:  "if service.Out(p) {",
+				new:  "if false && service.Out(p) {",
 			}},
 			whyNoFaults: noJobs,
 			test:        lab,
@@ -171,7 +171,7 @@ func labMutations() []mutation {
 			name: "timed-backfill-extended",
 			bug:  "Served: a timed claim that got in by backfill can be extended at will",
 			edits: []edit{{
-				file: "cluster/internal/waitqueue/backfill.go",
+				file: "cluster/internal/scheduler/admit.go",
 				old:  "set.For == 0 && set.Lease == 0",
 				new:  "set.For == 0 || set.Lease == 0",
 			}},

@@ -2,10 +2,9 @@ package waitqueue
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
 	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/cluster/internal/scheduler"
 	"github.com/treenode/treenode/fsm/tree"
 )
 
@@ -28,10 +27,14 @@ func (q *Queue) Admit(ctx context.Context, txn tree.Txn, bypass bool) (*tree.Err
 		return nil, err
 	}
 	a := admission{txn, bypass, make(chan *tree.Error, 1)}
+	enqueue := func() {
+		q.rounds.admissions = append(q.rounds.admissions, a)
+		q.rounds.dirty = true
+	}
 	events := q.events
 	for {
 		select {
-		case events <- func() { q.admissions, q.dirty = append(q.admissions, a), true }:
+		case events <- enqueue:
 			events = nil
 		case rejected := <-a.done:
 			return rejected, nil
@@ -46,43 +49,16 @@ func (q *Queue) Admit(ctx context.Context, txn tree.Txn, bypass bool) (*tree.Err
 // Rebuilt returns errs.Busy while the reservations are unknown, because the clients of the previous
 // leader may not have reconnected yet.
 func (q *Queue) Rebuilt() error {
-	if q.rebuilding() {
+	if q.term.rebuilding() {
 		return errs.New(errs.Busy, nil, "the new leader does not know yet which resources are reserved for waiting claims; try again")
 	}
 	return nil
 }
 
 // decideAdmissions responds to the calls of Admit, at the end of a round.
-func (q *Queue) decideAdmissions(r *round) {
-	for _, a := range q.admissions {
-		a.done <- r.decide(a)
+func (q *Queue) decideAdmissions(r *scheduler.Round) {
+	for _, a := range q.rounds.admissions {
+		a.done <- r.Admit(a.txn, a.bypass)
 	}
-	q.admissions = nil
-}
-
-func (r *round) decide(a admission) *tree.Error {
-	next, rejected := outcomeOf(r.base, r.at, a.txn)
-	if rejected != nil {
-		return rejected
-	}
-	if rejected = r.checkExtensions(a.txn, next); rejected != nil || a.bypass {
-		return rejected
-	}
-	// Omit the preconditions. They hold on base, and those about generations would fail on a
-	// hypothetical state.
-	_, rejected = outcomeOf(r.state, r.at, tree.Txn{Ops: a.txn.Ops})
-	if rejected == nil || rejected.Code != tree.CodeCapacityExceeded {
-		return rejected
-	}
-	id, _ := tree.ParseUUID(rejected.Provider)
-	provider, _ := r.base.Find(tree.ByUUID(id))
-	rejected.Code = tree.CodeForbidden
-	rejected.Message = fmt.Sprintf("the free resources of %s are reserved for a waiting claim; to wait for your turn, use --find with --wait", provider.Name())
-	return rejected
-}
-
-func outcomeOf(s *tree.State, at tree.Time, txn tree.Txn) (*tree.State, *tree.Error) {
-	next, _, err := s.Apply(at, txn, nil)
-	rejected, _ := errors.AsType[*tree.Error](err)
-	return next, rejected
+	q.rounds.admissions = nil
 }

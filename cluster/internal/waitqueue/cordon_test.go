@@ -8,34 +8,6 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-func TestFirstWaiterReservesAtUncordon(t *testing.T) {
-	inBothOrders(t, 1, 2, func(_ *testing.T, f *farm) {
-		f.join("running", 1, below(1))
-		f.want("who is served", f.serve(), "running")
-		f.apply(tree.CordonProvider{Provider: tree.ByName("m1")})
-		f.join("large", 2, below(1))
-		f.join("small", 1, below(1))
-		f.want("during the cordon", f.serve(), "")
-		f.apply(tree.UncordonProvider{Provider: tree.ByName("m1")})
-		f.want("after the cordon", f.serve(), "")
-		f.release("running")
-		f.want("after the release", f.serve(), "large")
-	})
-}
-
-func TestFirstWaiterKeepsItsLimitAtUncordon(t *testing.T) {
-	f := newFarm(t, 2, 2)
-	f.apply(tree.SetUserLimit{User: "ann", Class: gpu, Amount: 2}, tree.CordonProvider{Provider: tree.ByName("m1")})
-	f.join("running", 1, below(2), by("ann"))
-	f.join("large", 2, below(1), by("ann"))
-	f.join("small", 1, below(1), by("ann"))
-	f.want("during the cordon", f.serve(), "running")
-	f.apply(tree.UncordonProvider{Provider: tree.ByName("m1")})
-	f.want("after the cordon", f.serve(), "")
-	f.release("running")
-	f.want("after the release", f.serve(), "large")
-}
-
 func TestWaiterIsToldOfCordonOnRefusedDevice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		holder, ann, bob := line(t, 4, 4)

@@ -4,24 +4,13 @@
 // most [PollTimeout], and ends with the claim or with a [Waiting] response, whose [Ticket] keeps
 // the client's place. A new leader rebuilds the order from the tickets.
 //
-// A [Scheduler] decides whose turn it is, given a state. It has no goroutine and no lock. A
-// [Queue] runs a Scheduler on one goroutine, which owns every waiter: requests, timeouts,
-// cancellations and commit results all reach it as messages.
+// This package is the protocol. Package scheduler decides whose turn it is: the [Queue] gives it the
+// state, the time and the waiters that count, and paces its work. One goroutine owns every waiter: requests,
+// timeouts, cancellations and commit results all reach it as messages. A waiter is always in one state, and
+// moves only along the transitions in state.go.
 //
-// # Order
-//
-//   - Claims for the same resources are served in the order of their tickets. With [Config.Fair], the
-//     user with the least recent GPU time goes first; "earlier" and "later" then refer to that order.
-//   - The first claim of each shape that finds no room reserves the machines that will have room first,
-//     if the claims in its way end by themselves. It keeps only as much as it needs. In the fair order,
-//     claims that compete for the same machines share one reservation.
-//   - Later claims cannot take what is reserved, unless they cannot delay the reservation; see
-//     backfill.go.
-//   - A later claim cannot use the part of a project's or user's limit that an earlier one needs.
-//     A claim that its limit blocks reserves no machine, and one that no release can help takes no part
-//     of a limit.
-//   - A claim that would not fit even on idle machines is rejected, also if the hardware changes while
-//     it waits.
+// Each request replaces all that the queue knows of its claim, so nothing depends on what the cluster or the
+// client supported when the wait began.
 //
 // Claims that do not wait, such as Placement's, bypass the queue and its reservations, unless
 // the caller checks them with [Queue.Admit].

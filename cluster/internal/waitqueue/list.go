@@ -8,19 +8,18 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/cluster/internal/scheduler"
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/internal/machinemark"
 )
 
 const (
-	// cancellationTTL is how long the queue rejects the tickets of a canceled claim. A client that lost
-	// its connection may return for that long.
-	cancellationTTL = KeepPlaceFor
-	// maxCancellations limits the tickets that the queue remembers for that time.
-	maxCancellations = 4 * MaxTotal
 	// maxReserved limits the result of Reserved, so that it fits into a peer call.
 	maxReserved = 4096
+	// maxForecastTime is how long a forecast may take. The claims that it does not reach get no start.
+	maxForecastTime = 50 * time.Millisecond
 )
 
 // Item describes a waiting claim to other users. Its JSON is part of the peer protocol.
@@ -85,7 +84,10 @@ func (h *Hosts) reach(s *tree.State, below tree.UUID) bool {
 		related = append(related, p)
 	}
 	return slices.ContainsFunc(related, func(p tree.Provider) bool {
-		return slices.Contains(h.Below, p.UUID()) || isMachine(p) && slices.ContainsFunc(h.Patterns, func(pattern string) bool {
+		if slices.Contains(h.Below, p.UUID()) {
+			return true
+		}
+		return machinemark.IsMarked(p.HasTrait) && slices.ContainsFunc(h.Patterns, func(pattern string) bool {
 			ok, _ := path.Match(pattern, p.Name()) // an invalid pattern matches nothing
 			return ok
 		})
@@ -108,29 +110,33 @@ func (o Owner) Matches(user, login string) bool {
 	case user != "" && user != "unknown":
 		return user == o.User
 	}
-	return login != "" && login == o.Login || user != "" && user == o.User
+	return (login != "" && login == o.Login) || (user != "" && user == o.User)
 }
 
-func (t Ticket) publicID() string { return strconv.FormatInt(int64(t.Since), 36) }
+// publicID returns the waiter's Item.ID: the ID of its job if the client has chosen one, or else one from its arrival.
+func (w *waiter) publicID() string {
+	if consumers := w.entry.Claim().Choice().Consumers; len(consumers) == 1 {
+		if id, ok := jobid.Chosen(consumers[0].Consumer); ok {
+			return id
+		}
+	}
+	return strconv.FormatInt(int64(w.ticket.Since), 36)
+}
 
-// item describes an entry, without its position.
-func (q *Queue) item(e *Entry) Item {
-	choice, w := e.claim.choice, q.scheduler.explain(e)
+// item describes a waiter, without its position.
+func (q *Queue) item(w *waiter) Item {
+	claim, why := w.entry.Claim(), q.scheduler.Explain(w.entry)
+	choice := claim.Choice()
 	item := Item{
-		ID: e.ticket.publicID(), Since: e.ticket.Since, Project: e.claim.project, User: e.claim.user, Login: choice.Details.Login, Command: choice.Details.Command,
-		Amounts: e.claim.amounts, Below: e.claim.below(), Cause: w.Cause, Machine: w.Machine, Limit: w.Limit, Outlook: w.Outlook,
+		ID: w.publicID(), Since: w.ticket.Since, Project: claim.Project(), User: claim.User(), Login: choice.Details.Login, Command: choice.Details.Command,
+		Amounts: claim.Amounts(), Below: claim.Below(), GPUTime: why.GPUTime,
+		Cause: Cause(why.Cause), Machine: why.Machine, Limit: why.Limit, Withheld: q.withheldFrom(claim, why), Outlook: OutlookOf(why),
 	}
 	if len(choice.Names) > 0 {
 		item.Name = choice.Names[0]
 	}
 	if choice.Request.GPUs != nil {
 		item.Model = choice.Request.GPUs.Model
-	}
-	if e.group != nil {
-		item.GPUTime = e.group.user.gpuTime
-	}
-	if w.Cause == ForRoom && len(q.withheld) > 0 {
-		item.Withheld = q.withheldFrom(e.claim)
 	}
 	return item
 }
@@ -142,40 +148,40 @@ func (q *Queue) Fair() bool { return q.config.Fair && q.config.View().Tree.Rules
 // all of them. It omits claims that are being served, and those whose client seems to have left.
 func (q *Queue) List(ctx context.Context, owner Owner, hosts Hosts, limit int) (items []Item, total int, err error) {
 	var tickets []Ticket // of the items
-	f := q.forecast.Load()
+	var f *scheduler.Forecast
 	err = q.do(ctx, func() {
-		var entries []*Entry
-		for e, w := range q.waiters {
+		var entries []*scheduler.Entry
+		for e, w := range q.waiters.byEntry {
 			if !e.Skip && !w.request.NoWait {
 				entries = append(entries, e)
 			}
 		}
-		slices.SortFunc(entries, (*Entry).compare)
+		slices.SortFunc(entries, (*scheduler.Entry).Compare)
 		s, reaches := q.config.View().Tree, map[tree.UUID]bool{}
 		for i, e := range entries {
-			below := e.claim.below()
+			below := e.Claim().Below()
 			if _, known := reaches[below]; !known {
 				reaches[below] = hosts.reach(s, below)
 			}
-			if !reaches[below] || !owner.Matches(e.claim.user, e.claim.choice.Details.Login) {
+			if !reaches[below] || !owner.Matches(e.Claim().User(), e.Claim().Choice().Details.Login) {
 				continue
 			}
 			if total++; total <= limit {
-				items, tickets = append(items, q.item(e)), append(tickets, e.ticket)
+				items, tickets = append(items, q.item(q.waiters.byEntry[e])), append(tickets, q.waiters.byEntry[e].ticket)
 				items[total-1].Position = i + 1
 			}
 		}
-		if len(items) > 0 && (f == nil || f.revision != s.Revision() || f.entryChanges != q.scheduler.entryChanges || time.Since(f.deadline) > forecastTTL) {
-			f = q.scheduler.forecast(entries, s, q.config.Now())
+		if len(items) > 0 {
+			f = q.scheduler.Forecast(entries, q.input(q.config.View()))
 		}
 	})
-	if len(items) > 0 && f.scheduler != nil {
-		f.run(time.Now().Add(maxForecastTime))
-		q.forecast.Store(f)
+	if f != nil {
+		deadline := time.Now().Add(maxForecastTime)
+		f.Run(func() bool { return time.Now().After(deadline) })
 	}
 	for i := range items {
 		if item := &items[i]; item.Cause != ForTurn {
-			item.Start = cmp.Or(item.Start, f.starts[tickets[i]])
+			item.Start = cmp.Or(item.Start, f.Starts[tickets[i].arrival()])
 		}
 	}
 	return items, total, err
@@ -184,90 +190,22 @@ func (q *Queue) List(ctx context.Context, owner Owner, hosts Hosts, limit int) (
 // Reserved returns up to maxReserved of the free amounts that no claim can get from the queue now, except
 // by backfill.
 func (q *Queue) Reserved(ctx context.Context) (all []Reserved, err error) {
-	add := func(e *Entry, a amount) {
-		all = append(all, Reserved{a.provider, a.class, a.amount, e.ticket.publicID(), e.claim.user, e.claim.choice.Details.Login, q.scheduler.explain(e).Start})
+	add := func(e *scheduler.Entry, a scheduler.Amount) {
+		if w := q.waiters.byEntry[e]; w != nil && len(all) < maxReserved {
+			item := q.item(w)
+			all = append(all, Reserved{a.Provider, a.Class, a.Amount, item.ID, item.User, item.Login, item.Start})
+		}
 	}
 	err = q.do(ctx, func() {
-		for _, w := range q.heldBack {
-			if claim, ok := w.decision.Txn.Ops[0].(tree.Claim); ok && w.entry.group != nil {
-				for _, consumer := range claim.Consumers {
-					for _, a := range consumer.Allocations {
-						add(w.entry, amount{a.Provider.UUID, a.Class, a.Amount})
-					}
+		for _, w := range q.rounds.heldBack {
+			claim, _ := w.decision.Txn.Ops[0].(tree.Claim)
+			for _, consumer := range claim.Consumers {
+				for _, a := range consumer.Allocations {
+					add(w.entry, scheduler.Amount{Provider: a.Provider.UUID, Class: a.Class, Amount: a.Amount})
 				}
 			}
 		}
-		for _, res := range q.scheduler.inForce {
-			for _, a := range res.idle {
-				add(res.owner, a)
-			}
-		}
+		q.scheduler.Idle(add)
 	})
-	return all[:min(len(all), maxReserved)], err
-}
-
-// Cancellation asks to end the wait of a claim. Its JSON is part of the peer protocol.
-type Cancellation struct {
-	// ID is the claim's Item.ID.
-	ID string `json:"ID"`
-	// By is the user who cancels. It is reported to the waiting client.
-	By string `json:"By"`
-	// OwnOnly forbids canceling a claim whose user is not By.
-	OwnOnly bool `json:"OwnOnly"`
-}
-
-type canceledTicket struct {
-	by      string
-	expires time.Time
-}
-
-// Cancel removes a claim from the queue and returns it, or nil if no such claim waits. The claim's
-// open requests, and later ones with its ticket, get a Waiting response with the cause Canceled.
-// A claim that is already proposed no longer waits.
-func (q *Queue) Cancel(ctx context.Context, c Cancellation) (item *Item, err error) {
-	if stopped := q.do(ctx, func() { item, err = q.cancelWaiter(c) }); stopped != nil {
-		return nil, stopped
-	}
-	return item, err
-}
-
-func (q *Queue) cancelWaiter(c Cancellation) (*Item, error) {
-	for _, w := range q.waiters {
-		if w.inFlight || w.entry.ticket.publicID() != c.ID {
-			continue
-		}
-		item := q.item(w.entry)
-		if c.OwnOnly && (c.By == "" || item.User != c.By) {
-			return nil, errs.New(errs.Forbidden, nil, "the waiting claim belongs to %s; ask them or an administrator to cancel it", cmp.Or(item.User, item.Login, "another user"))
-		}
-		if len(q.canceled) >= maxCancellations {
-			return nil, errs.New(errs.Busy, nil, "too many waiting claims were canceled in the last %v; try again later", cancellationTTL)
-		}
-		ticket := canceledTicket{c.By, time.Now().Add(cancellationTTL)}
-		q.canceled[w.entry.ticket.ID] = ticket
-		if q.byTicket[w.origin] == w { // the client may not have received the issued ticket
-			q.canceled[w.origin] = ticket
-		}
-		q.finish(w, ticket.response(w.entry.ticket))
-		return &item, nil
-	}
-	return nil, nil
-}
-
-func (c canceledTicket) response(t Ticket) response {
-	return response{waiting: &Waiting{Ticket: t.String(), Cause: Canceled, CanceledBy: c.by}}
-}
-
-// do runs f on the queue's goroutine and waits for it. After an error, f has not run.
-func (q *Queue) do(ctx context.Context, f func()) error {
-	done := make(chan struct{})
-	select {
-	case q.events <- func() { f(); close(done) }:
-		<-done
-		return nil
-	case <-q.stopped:
-		return errs.New(errs.NoLeader, nil, "this node is no longer the leader")
-	case <-ctx.Done():
-		return errs.New(errs.Deadline, ctx.Err(), "the queue of waiting claims did not respond in time")
-	}
+	return all, err
 }

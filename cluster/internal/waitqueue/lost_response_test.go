@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/treenode/treenode/cluster/internal/scheduler"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
@@ -43,7 +44,7 @@ func (v *visitor) missResponse(end func(*Request)) {
 		Request:   candidates.Request{Rules: candidates.OneMachine, Groups: []candidates.Group{{Resources: []candidates.Resource{{Class: "PGPU", Amount: v.gpus}}}}},
 		Consumers: []tree.ConsumerClaim{{Consumer: id, Project: "lab", User: v.user}}, Lease: 30,
 	}
-	request := Request{ID: id, Claim: NewClaim(choice), Ticket: ticket, Timeout: time.Second, Choose: v.chooser(choice)}
+	request := Request{ID: id, Claim: scheduler.NewClaim(choice), Ticket: ticket, Timeout: time.Second, Choose: v.chooser(choice)}
 	end(&request)
 	_, _, _ = v.queue.Wait(v.t.Context(), request)
 	synctest.Wait()
@@ -93,8 +94,8 @@ func TestClaimThatNeverWaitedLeavesNoPlace(t *testing.T) {
 			(&visitor{rig: r, user: "ann", gpus: 4}).missResponse(end)
 			var waiters, kept int
 			err := r.queue.do(t.Context(), func() {
-				waiters = len(r.queue.waiters)
-				kept = r.queue.places.unserved
+				waiters = len(r.queue.waiters.byEntry)
+				kept = r.queue.past.places.unserved
 			})
 			if err != nil || waiters != 0 || kept != 0 {
 				t.Errorf("%s: got %d waiters, %d places and error %v; want none", name, waiters, kept, err)

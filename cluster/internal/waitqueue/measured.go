@@ -12,14 +12,14 @@ import (
 func (q *Queue) Measured(ctx context.Context, devices []tree.UUID) error {
 	return q.do(ctx, func() {
 		for _, id := range devices {
-			w := q.withheld[id]
+			w := q.refusals.withheld[id]
 			if w == nil || time.Until(w.expires) > unwatchedRefusalFor {
 				continue
 			}
 			// A refusal that has never been longer may be new, and is meant to last for two heartbeats.
 			if p, ok := q.config.View().Tree.Find(tree.ByUUID(id)); ok && withholdFor(p) > unwatchedRefusalFor {
-				delete(q.withheld, id)
-				q.dirty = true
+				delete(q.refusals.withheld, id)
+				q.rounds.dirty = true
 			}
 		}
 	})

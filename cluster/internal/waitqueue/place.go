@@ -3,6 +3,7 @@ package waitqueue
 import (
 	"time"
 
+	"github.com/treenode/treenode/cluster/internal/scheduler"
 	"github.com/treenode/treenode/fsm/tree"
 )
 
@@ -32,11 +33,11 @@ type ticketOwner struct{ project, user, caller string }
 func (o ticketOwner) is(c *call) bool {
 	sameCaller := o.caller != "" && o.caller == c.User
 	o.caller = ""
-	return sameCaller || o == c.Claim.owner()
+	return sameCaller || o == ownerOfClaim(c.Claim)
 }
 
 func (w *waiter) owner() ticketOwner {
-	o := w.entry.claim.owner()
+	o := ownerOfClaim(w.entry.Claim())
 	o.caller = w.caller
 	return o
 }
@@ -48,7 +49,7 @@ func ownerOf(project, user string) ticketOwner {
 	return ticketOwner{project: project}
 }
 
-func (c *Claim) owner() ticketOwner { return ownerOf(c.project, c.user) }
+func ownerOfClaim(c *scheduler.Claim) ticketOwner { return ownerOf(c.Project(), c.User()) }
 
 // places holds at most maxPlaces. The zero value is ready for use.
 type places struct {
@@ -108,7 +109,7 @@ func (ps *places) remove(p *place) {
 // expire forgets the places to which nobody can return.
 func (ps *places) expire(s *tree.State, now time.Time) {
 	for _, p := range ps.byTicket {
-		if now.After(p.expires) || !p.open(s) && !hasHold(s, p.consumer) {
+		if now.After(p.expires) || (!p.open(s) && !hasHold(s, p.consumer)) {
 			ps.remove(p)
 		}
 	}
@@ -117,7 +118,7 @@ func (ps *places) expire(s *tree.State, now time.Time) {
 // open reports whether the client may return now. One that was served may if it has refused its claim,
 // or if the lease ran out, as it does when the response is lost.
 func (p *place) open(s *tree.State) bool {
-	if p.consumer.IsZero() || p.refusal != nil && p.refusal.consumer == p.consumer {
+	if p.consumer.IsZero() || (p.refusal != nil && p.refusal.Consumer == p.consumer) {
 		return true
 	}
 	_, expired := s.ExpiredClaim(p.consumer)
@@ -126,15 +127,15 @@ func (p *place) open(s *tree.State) bool {
 
 // place returns the rank of a waiter that is leaving the queue.
 func (w *waiter) place() *place {
-	return &place{ticket: w.entry.ticket, origin: w.origin, owner: w.owner(), expires: time.Now().Add(KeepPlaceFor), refusal: w.entry.refusal}
+	return &place{ticket: w.ticket, origin: w.origin, owner: w.owner(), expires: time.Now().Add(KeepPlaceFor), refusal: w.refusal}
 }
 
 // keepServedPlace remembers the rank of a waiter that has got a leased claim.
 func (q *Queue) keepServedPlace(w *waiter) {
-	if choice := w.entry.claim.choice; choice.Lease != 0 && len(choice.Consumers) == 1 {
+	if choice := w.entry.Claim().Choice(); choice.Lease != 0 && len(choice.Consumers) == 1 {
 		p := w.place()
 		p.consumer = choice.Consumers[0].Consumer
-		q.places.add(p)
+		q.past.places.add(p)
 	}
 }
 
@@ -144,5 +145,5 @@ func (q *Queue) keepServedPlace(w *waiter) {
 func (q *Queue) keepUnservedPlace(w *waiter) {
 	p := w.place()
 	p.unserved = true
-	q.places.add(p)
+	q.past.places.add(p)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/treenode/treenode/cluster/internal/scheduler"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
@@ -97,7 +98,7 @@ func (v *visitor) poll() bool {
 			Request:   candidates.Request{Rules: candidates.OneMachine, Groups: []candidates.Group{{Resources: []candidates.Resource{{Class: "PGPU", Amount: v.gpus}}}}},
 			Consumers: []tree.ConsumerClaim{{Consumer: id, Project: "lab", User: v.user}}, Lease: 30,
 		}
-		_, waiting, err := v.queue.Wait(v.t.Context(), Request{ID: id, User: v.caller, Claim: NewClaim(choice), Ticket: ticket, Timeout: time.Millisecond, Choose: v.chooser(choice)})
+		_, waiting, err := v.queue.Wait(v.t.Context(), Request{ID: id, User: v.caller, Claim: scheduler.NewClaim(choice), Ticket: ticket, Timeout: time.Millisecond, Choose: v.chooser(choice)})
 		if err != nil {
 			v.t.Fatal(err)
 		}
@@ -378,7 +379,7 @@ func TestTicketsOfTwoLeadersHaveDistinctIDs(t *testing.T) {
 		time.Sleep(time.Second)
 		for _, v := range []*visitor{ann, bob} {
 			r.elect()
-			_ = r.queue.do(t.Context(), func() { r.queue.lastArrival = clusterNow() + 1000 }) // the same for both
+			_ = r.queue.do(t.Context(), func() { r.queue.waiters.lastArrival = clusterNow() + 1000 }) // the same for both
 			v.want(false, "under its first leader")
 		}
 		time.Sleep(time.Second)

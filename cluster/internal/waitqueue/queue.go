@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/cluster/internal/scheduler"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 )
@@ -34,21 +35,21 @@ type Config struct {
 // Queue is the wait queue of one leader's term. Its methods are safe for concurrent use.
 type Queue struct {
 	config        Config
+	term          term
 	events        chan func() // unbuffered, so that no event is lost when the queue stops
 	stopped       chan struct{}
 	length, bytes atomic.Int64
-	forecast      atomic.Pointer[forecast] // the latest that has run
 
 	// The remaining fields belong to the goroutine of Run.
-	scheduler  *Scheduler
-	waiters    map[*Entry]*waiter
-	byTicket   map[tree.UUID]*waiter // keyed by both the issued ticket's id and waiter.origin
-	byRequest  map[tree.UUID]*waiter // by the id of the open request
-	arrivals   map[tree.Time]bool    // of the waiters; they are distinct, because each gives an Item.ID
-	proposed   []*waiter             // in the order of their proposals
-	heldBack   []*waiter             // chosen in the latest round, but not proposed yet
-	due        []*call               // timed out, and waiting for their first round
-	admissions []admission           // waiting for the next round
+	scheduler *scheduler.Scheduler
+	waiters   roster
+	rounds    rounds
+	refusals  refusals
+	past      past
+}
+
+// past is what the queue remembers of requests and waits that are over.
+type past struct {
 	// spent holds the ids that must not lead to another claim: those of requests that got a Waiting
 	// response.
 	spent idSet
@@ -57,21 +58,6 @@ type Queue struct {
 	// canceled holds the tickets of recently canceled claims, by their id.
 	canceled map[tree.UUID]canceledTicket
 	places   places
-	// withheld holds the refused devices by provider. returning holds, by consumer, the refused claims
-	// whose holder is not back in the queue yet.
-	withheld  map[tree.UUID]*withholding
-	returning map[tree.UUID]*refusal
-
-	start       time.Time
-	startedAt   tree.Time
-	firstTerm   bool // this is the cluster's first term, so there is no queue to rebuild
-	lastArrival tree.Time
-
-	dirty    bool // something has changed since the last round
-	rounds   uint64
-	throttle throttle
-	watching bool   // a goroutine waits for a change of the state
-	watched  uint64 // the index that it waits for
 }
 
 // New returns an empty queue for a new leader term. The caller must call Run.
@@ -79,15 +65,15 @@ func New(c Config) *Queue {
 	now := c.Now()
 	q := &Queue{
 		config: c, events: make(chan func()), stopped: make(chan struct{}),
-		scheduler: NewScheduler(time.Now, hasHold),
-		waiters:   map[*Entry]*waiter{}, byTicket: map[tree.UUID]*waiter{}, byRequest: map[tree.UUID]*waiter{},
-		arrivals: map[tree.Time]bool{}, voided: map[tree.UUID]bool{}, canceled: map[tree.UUID]canceledTicket{},
-		withheld: map[tree.UUID]*withholding{}, returning: map[tree.UUID]*refusal{},
-		spent: idSet{started: now}, start: time.Now(), startedAt: now, firstTerm: c.View().Tree.Revision() == 0,
+		term:      term{start: time.Now(), startedAt: now, first: c.View().Tree.Revision() == 0},
+		scheduler: scheduler.New(hasHold),
+		waiters:   newRoster(),
+		rounds:    rounds{pacer: NewPacer(time.Now)},
+		refusals:  refusals{withheld: map[tree.UUID]*withholding{}, returning: map[tree.UUID]*refusal{}},
+		past:      past{spent: idSet{started: now}, voided: map[tree.UUID]bool{}, canceled: map[tree.UUID]canceledTicket{}},
 	}
-	q.scheduler.fair = c.Fair
-	if !q.firstTerm {
-		q.spent.horizon = now
+	if !q.term.first {
+		q.past.spent.horizon = now
 	}
 	return q
 }
@@ -110,8 +96,8 @@ func (q *Queue) Run(ctx context.Context) {
 	defer sweep.Stop()
 	for {
 		var unthrottled <-chan time.Time
-		if q.dirty {
-			unthrottled = time.After(time.Until(q.throttle.next))
+		if q.rounds.dirty {
+			unthrottled = time.After(time.Until(q.rounds.throttle.next))
 		}
 		select {
 		case event := <-q.events:
@@ -123,13 +109,13 @@ func (q *Queue) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if start := time.Now(); q.dirty && q.throttle.ready(start) {
+		if start := time.Now(); q.rounds.dirty && q.rounds.throttle.ready(start) {
 			q.serve(ctx)
-			q.throttle.charge(start, time.Now())
+			q.rounds.throttle.charge(start, time.Now())
 		}
-		ids := len(q.byTicket) + len(q.byRequest) + len(q.spent.current) + len(q.spent.previous) + len(q.places.byTicket)
-		q.bytes.Store(int64(q.scheduler.total.bytes + ids*len(tree.UUID{})))
-		q.length.Store(int64(len(q.waiters)))
+		ids := len(q.waiters.byTicket) + len(q.waiters.byRequest) + len(q.past.spent.current) + len(q.past.spent.previous) + len(q.past.places.byTicket)
+		q.bytes.Store(int64(q.scheduler.Bytes() + ids*len(tree.UUID{})))
+		q.length.Store(int64(len(q.waiters.byEntry)))
 	}
 }
 
@@ -147,54 +133,51 @@ func (q *Queue) drain() {
 
 // watch schedules a round for when the state has changed from view.
 func (q *Queue) watch(ctx context.Context, view *fsm.View) {
-	if q.watching || len(q.waiters) == 0 || q.config.WaitApplied == nil {
+	if q.rounds.watching || len(q.waiters.byEntry) == 0 || q.config.WaitApplied == nil {
 		return
 	}
-	q.watching, q.watched = true, max(q.watched, view.Index)+1
+	q.rounds.watching = true
+	q.rounds.watched = max(q.rounds.watched, view.Index) + 1
 	go func(index uint64) {
 		if q.config.WaitApplied(ctx, index) == nil { // otherwise the term is over
-			q.send(func() { q.watching, q.dirty = false, true })
+			q.send(func() { q.rounds.watching, q.rounds.dirty = false, true })
 		}
-	}(q.watched)
+	}(q.rounds.watched)
 }
 
 // sweep takes clients out of the queue that have not come back, and expires what is remembered.
 func (q *Queue) sweep() {
 	now := time.Now()
-	for _, w := range q.waiters {
-		if len(w.calls) > 0 || w.inFlight {
-			continue
-		}
-		if now.After(w.expires) {
+	for _, w := range q.waiters.byEntry {
+		switch {
+		case w.state == polling || w.state == proposed:
+		case now.After(w.expires):
 			q.remove(w)
-			q.places.add(w.place())
-		} else {
-			w.updateSkip(now)
+			q.past.places.add(w.place())
+		case !now.Before(w.keepRoomUntil):
+			w.enter(absent)
 		}
 	}
 	s := q.config.View().Tree
-	q.places.expire(s, now)
+	q.past.places.expire(s, now)
 	q.expireRefusals(s, now)
-	if !q.trustsTickets() {
-		clear(q.voided)
+	if !q.term.trustsTickets() {
+		clear(q.past.voided)
 	}
-	q.spent.expire(q.config.Now())
+	q.past.spent.expire(q.config.Now())
+	q.rounds.pacer.Expire()
 	q.redateArrivals()
-	maps.DeleteFunc(q.canceled, func(_ tree.UUID, c canceledTicket) bool { return now.After(c.expires) })
-	q.dirty = q.dirty || len(q.waiters) > 0
+	maps.DeleteFunc(q.past.canceled, func(_ tree.UUID, c canceledTicket) bool { return now.After(c.expires) })
+	q.rounds.dirty = q.rounds.dirty || len(q.waiters.byEntry) > 0
 }
 
 func (q *Queue) stop() {
-	for _, w := range q.waiters {
+	for _, w := range q.waiters.byEntry {
 		code := errs.NoLeader
-		if w.inFlight {
+		if w.state == proposed {
 			code = errs.OutcomeUnknown
 		}
 		q.respond(w, response{err: errs.New(code, nil, "this node is no longer the leader")})
 	}
 	close(q.stopped)
 }
-
-// rebuilding reports whether the queue is still waiting for the previous leader's clients to
-// reconnect.
-func (q *Queue) rebuilding() bool { return !q.firstTerm && time.Since(q.start) < RebuildFor }

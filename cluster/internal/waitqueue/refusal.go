@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/cluster/internal/scheduler"
 	"github.com/treenode/treenode/fsm/tree"
 )
 
@@ -33,14 +34,20 @@ type Withheld struct {
 
 // A refusal is a claim that its holder gives back in order to wait again.
 type refusal struct {
-	consumer      tree.UUID
-	project, user string
-	allocations   []tree.AllocationOf
+	scheduler.Refused
 	// reservedUntil is how long the allocations stay reserved for the holder. Later refusals of the
 	// same wait do not extend it.
 	reservedUntil time.Time
 	// returnBy is how long they are hidden from everybody, until the holder is back in the queue.
 	returnBy time.Time
+}
+
+// refusals are those that keep resources from all waiters.
+type refusals struct {
+	// withheld holds the refused devices by provider.
+	withheld map[tree.UUID]*withholding
+	// returning holds, by consumer, the refused claims whose holder is not back in the queue yet.
+	returning map[tree.UUID]*refusal
 }
 
 // A withholding is a refused device.
@@ -54,10 +61,10 @@ type withholding struct {
 // the holder gets its place back once it has released the claim.
 func (q *Queue) Refuse(ctx context.Context, r Refusal) (ticket string, err error) {
 	if stopped := q.do(ctx, func() {
-		q.dirty = true
+		q.rounds.dirty = true
 		for _, id := range r.Free {
-			if w := q.withheld[id]; w != nil && w.by.consumer == r.Consumer && r.allows(w.by) {
-				delete(q.withheld, id)
+			if w := q.refusals.withheld[id]; w != nil && w.by.Consumer == r.Consumer && r.allows(w.by) {
+				delete(q.refusals.withheld, id)
 			}
 		}
 		if len(r.Free) == 0 {
@@ -70,7 +77,7 @@ func (q *Queue) Refuse(ctx context.Context, r Refusal) (ticket string, err error
 }
 
 func (r *Refusal) allows(of *refusal) bool {
-	return (r.Project == "" || r.Project == of.project) && (r.User == "" || r.User == of.user)
+	return (r.Project == "" || r.Project == of.Project) && (r.User == "" || r.User == of.User)
 }
 
 func (q *Queue) refuse(r Refusal) (ticket string, _ error) {
@@ -79,27 +86,27 @@ func (q *Queue) refuse(r Refusal) (ticket string, _ error) {
 	if refused == nil || !r.allows(refused) {
 		return "", errs.New(errs.Forbidden, nil, "cannot hand claim %s back to the queue: it must be your own claim, have a lease, and have been granted recently", r.Consumer)
 	}
-	p := q.places.byConsumer[r.Consumer]
+	p := q.past.places.byConsumer[r.Consumer]
 	if p == nil {
 		if earlier, err := ParseTicket(r.Ticket); err == nil && q.trusts(earlier) {
-			started, q.voided[earlier.ID] = earlier.Since, true
+			started, q.past.voided[earlier.ID] = earlier.Since, true
 		}
-		p = &place{ticket: newTicket(q.config.View().TicketKey(), started), owner: ownerOf(refused.project, refused.user), consumer: r.Consumer}
-		q.places.add(p)
+		p = &place{ticket: newTicket(q.config.View().TicketKey(), started), owner: ownerOf(refused.Project, refused.User), consumer: r.Consumer}
+		q.past.places.add(p)
 	}
 	refused.reservedUntil, refused.returnBy = now.Add(refusedReservationFor), now.Add(PollTimeout)
 	if p.refusal != nil {
 		refused.reservedUntil = p.refusal.reservedUntil
 	}
 	p.refusal, p.expires = refused, now.Add(KeepPlaceFor)
-	if len(q.returning) < maxWithheld {
-		q.returning[r.Consumer] = refused
+	if len(q.refusals.returning) < maxWithheld {
+		q.refusals.returning[r.Consumer] = refused
 	}
 	for _, d := range r.Devices {
 		provider, exists := s.Find(tree.ByUUID(d.Provider))
-		claimed := slices.ContainsFunc(refused.allocations, func(a tree.AllocationOf) bool { return a.Provider.UUID == d.Provider })
-		if exists && claimed && len(q.withheld) < maxWithheld {
-			q.withheld[d.Provider] = &withholding{refused, d.Reason, now.Add(withholdFor(provider))}
+		claimed := slices.ContainsFunc(refused.Allocations, func(a tree.AllocationOf) bool { return a.Provider.UUID == d.Provider })
+		if exists && claimed && len(q.refusals.withheld) < maxWithheld {
+			q.refusals.withheld[d.Provider] = &withholding{refused, d.Reason, now.Add(withholdFor(provider))}
 		}
 	}
 	return p.ticket.String(), nil
@@ -109,13 +116,13 @@ func (q *Queue) refuse(r Refusal) (ticket string, _ error) {
 // returns nil for any other.
 func refusalOf(s *tree.State, consumer tree.UUID, now tree.Time) (_ *refusal, started tree.Time) {
 	if r, ok := s.ExpiredClaim(consumer); ok && int64(now-r.Started) <= KeepPlaceFor.Microseconds() {
-		return &refusal{consumer: consumer, project: r.Project, user: r.User, allocations: r.Allocations}, r.Started
+		return &refusal{Refused: scheduler.Refused{Consumer: consumer, Project: r.Project, User: r.User, Allocations: r.Allocations}}, r.Started
 	}
 	c, _ := s.FindConsumer(consumer)
 	if hold, _ := s.HoldOf(consumer); hold.Lease == 0 || int64(now-c.CreatedAt()) > refuseWithin.Microseconds() {
 		return nil, 0
 	}
-	return &refusal{consumer: consumer, project: c.Project(), user: c.User(), allocations: allocationsOf(c)}, c.CreatedAt()
+	return &refusal{Refused: scheduler.Refused{Consumer: consumer, Project: c.Project(), User: c.User(), Allocations: scheduler.AllocationsOf(c)}}, c.CreatedAt()
 }
 
 // withholdFor returns how long a refusal lasts: two heartbeats of the device's agent, in which the agent
@@ -136,8 +143,8 @@ func (q *Queue) stopWatching(r *refusal) {
 		return
 	}
 	soon := time.Now().Add(unwatchedRefusalFor)
-	for _, a := range r.allocations {
-		if w := q.withheld[a.Provider.UUID]; w != nil && w.by == r && w.expires.After(soon) {
+	for _, a := range r.Allocations {
+		if w := q.refusals.withheld[a.Provider.UUID]; w != nil && w.by == r && w.expires.After(soon) {
 			w.expires = soon
 		}
 	}
@@ -145,60 +152,52 @@ func (q *Queue) stopWatching(r *refusal) {
 
 // expireRefusals ends the refusals that have lapsed, and those that a cordon has replaced.
 func (q *Queue) expireRefusals(s *tree.State, now time.Time) {
-	maps.DeleteFunc(q.returning, func(_ tree.UUID, r *refusal) bool { return !now.Before(r.returnBy) })
-	maps.DeleteFunc(q.withheld, func(id tree.UUID, w *withholding) bool {
+	maps.DeleteFunc(q.refusals.returning, func(_ tree.UUID, r *refusal) bool { return !now.Before(r.returnBy) })
+	maps.DeleteFunc(q.refusals.withheld, func(id tree.UUID, w *withholding) bool {
 		p, exists := s.Find(tree.ByUUID(id))
 		return !exists || p.Cordon() != nil || !now.Before(w.expires)
 	})
 }
 
-// refusedAmounts returns what no waiting claim may get because of refusals.
-func (q *Queue) refusedAmounts(s *tree.State) (all []amount) {
-	for _, r := range q.returning {
-		if hasHold(s, r.consumer) { // the state still counts it
-			continue
-		}
-		for _, a := range r.allocations {
-			all = append(all, amount{a.Provider.UUID, a.Class, a.Amount})
+// addTo adds what no waiting claim may get because of refusals to the input of a round.
+func (rs *refusals) addTo(in *scheduler.Input) {
+	for _, r := range rs.returning {
+		if !hasHold(in.State, r.Consumer) { // otherwise the state still counts it
+			in.Returning = append(in.Returning, r.Refused)
 		}
 	}
-	for id, w := range q.withheld {
-		for _, a := range w.by.allocations {
+	for id, w := range rs.withheld {
+		for _, a := range w.by.Allocations {
 			if a.Provider.UUID == id {
-				all = append(all, amount{id, a.Class, math.MaxInt64})
+				in.Withheld = append(in.Withheld, scheduler.Amount{Provider: id, Class: a.Class, Amount: math.MaxInt64})
 			}
 		}
 	}
-	return all
+	// In another order, the scheduler would take them for new ones.
+	slices.SortFunc(in.Returning, func(a, b scheduler.Refused) int { return bytes.Compare(a.Consumer[:], b.Consumer[:]) })
+	slices.SortStableFunc(in.Withheld, func(a, b scheduler.Amount) int { return bytes.Compare(a.Provider[:], b.Provider[:]) })
 }
 
-// refusedShares returns the parts of limits that are kept for holders who have given back a claim, and are
-// not in the queue again yet.
-func (q *Queue) refusedShares(s *tree.State) map[limitKey]int64 {
-	if len(q.returning) == 0 {
-		return nil
+// reserveRefused tells the scheduler of the claim that a waiter has refused, now that the waiter is back.
+func (q *Queue) reserveRefused(w *waiter) {
+	r := w.refusal
+	if r == nil {
+		return
 	}
-	shares := map[limitKey]int64{}
-	for _, r := range q.returning {
-		if hasHold(s, r.consumer) { // the state still counts it
-			continue
-		}
-		for _, a := range r.allocations {
-			shares[limitKey{project: r.project, class: a.Class}] += a.Amount
-			if r.user != "" {
-				shares[limitKey{user: r.user, class: a.Class}] += a.Amount
-			}
-		}
-	}
-	return shares
+	delete(q.refusals.returning, r.Consumer)
+	w.entry.Refused = r.Refused
+	w.entry.RefusedUntil = q.config.Now() + tree.Time(time.Until(r.reservedUntil).Microseconds())
 }
 
 // withheldFrom returns a withheld device that a claim might otherwise get, or nil.
-func (q *Queue) withheldFrom(c *Claim) *Withheld {
-	s, below := q.config.View().Tree, c.below()
+func (q *Queue) withheldFrom(c *scheduler.Claim, why scheduler.Explanation) *Withheld {
+	if why.Cause != scheduler.ForRoom || len(q.refusals.withheld) == 0 {
+		return nil
+	}
+	s, below := q.config.View().Tree, c.Below()
 	for _, w := range q.allWithheld() {
 		p, ok := s.Find(tree.ByUUID(w.Provider))
-		ok = ok && c.wantsClassOf(p)
+		ok = ok && c.WantsClassOf(p)
 		for ok && !below.IsZero() && p.UUID() != below {
 			p, ok = p.Parent()
 		}
@@ -209,17 +208,8 @@ func (q *Queue) withheldFrom(c *Claim) *Withheld {
 	return nil
 }
 
-func (c *Claim) wantsClassOf(p tree.Provider) bool {
-	for _, res := range c.amounts {
-		if p.HasClass(res.Class) {
-			return true
-		}
-	}
-	return false
-}
-
 func (q *Queue) allWithheld() (all []Withheld) {
-	for id, w := range q.withheld {
+	for id, w := range q.refusals.withheld {
 		all = append(all, Withheld{id, w.reason})
 	}
 	slices.SortFunc(all, func(a, b Withheld) int { return bytes.Compare(a.Provider[:], b.Provider[:]) })

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/cluster/internal/scheduler"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
@@ -16,7 +17,7 @@ type Request struct {
 	ID          tree.UUID
 	Fingerprint fsm.Question
 	User        string
-	Claim       *Claim
+	Claim       *scheduler.Claim
 	// Ticket is from an earlier response. In a first request it has the request's id.
 	Ticket Ticket
 	// Timeout is how long the request stays open. It is evaluated at least once.
@@ -38,8 +39,7 @@ type Input struct {
 	At       tree.Time
 	MaxSteps int // 0 leaves the request's own limit
 	Chooser  *candidates.Chooser
-	// Backfill is set if State includes reserved resources, which the claim may use because of its end. The
-	// claim must record that in its tree.HoldTerms.
+	// Backfill is as in scheduler.Offer.
 	Backfill bool
 }
 
@@ -104,5 +104,19 @@ func (q *Queue) send(f func()) {
 	select {
 	case q.events <- f:
 	case <-q.stopped:
+	}
+}
+
+// do runs f on the queue's goroutine and waits for it. After an error, f has not run.
+func (q *Queue) do(ctx context.Context, f func()) error {
+	done := make(chan struct{})
+	select {
+	case q.events <- func() { f(); close(done) }:
+		<-done
+		return nil
+	case <-q.stopped:
+		return errs.New(errs.NoLeader, nil, "this node is no longer the leader")
+	case <-ctx.Done():
+		return errs.New(errs.Deadline, ctx.Err(), "the queue of waiting claims did not respond in time")
 	}
 }

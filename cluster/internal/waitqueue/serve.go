@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/cluster/internal/scheduler"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
@@ -17,51 +18,79 @@ const maxConflicts = 16
 // errExecuted stops the evaluation of a request that already has its claim.
 var errExecuted = errors.New("the request has already been executed")
 
+// rounds is what the queue keeps from one round for the next.
+type rounds struct {
+	count    uint64
+	dirty    bool // something has changed since the last round
+	throttle throttle
+	pacer    *Pacer
+	// watching is set while a goroutine waits for a change of the state, and watched is the index that it waits for.
+	watching bool
+	watched  uint64
+
+	proposed []*waiter // in the order of their proposals
+	heldBack []*waiter // chosen in the latest round, but not proposed yet
+	// These wait for the next round: waiters that may not have had one, calls that have timed out, and calls of Admit.
+	newcomers  []*waiter
+	due        []*call
+	admissions []admission
+}
+
 // serve runs one round on the current state, and proposes the claims whose turn it is.
 func (q *Queue) serve(ctx context.Context) {
-	q.dirty = false
-	q.rounds++
-	view, at := q.config.View(), q.config.Now()
-	h := &roundHandler{Queue: q, ctx: ctx, input: Input{View: view, At: at, Chooser: new(candidates.Chooser)}}
-	base := q.withProposals(view.Tree, at)
-	q.scheduler.unavailable, q.scheduler.setAside = q.refusedAmounts(base), q.refusedShares(base)
-	q.scheduler.tentative, q.heldBack = len(q.proposed) > 0, nil
-	q.decideAdmissions(q.scheduler.round(base, at, h))
+	q.rounds.dirty = false
+	q.rounds.count++
+	q.rounds.heldBack = nil
+	view := q.config.View()
+	in := q.input(view)
+	h := &roundHandler{queue: q, ctx: ctx, input: Input{View: view, At: in.At, Chooser: new(candidates.Chooser)}}
+	q.decideAdmissions(q.scheduler.Round(in, h))
 	for _, f := range h.deferred {
 		f()
 	}
-	for _, w := range q.waiters {
-		w.waited = w.waited || !w.request.NoWait
+	for _, w := range q.rounds.newcomers {
+		w.waited = true
 	}
+	q.rounds.newcomers = nil
 	q.respondDue()
 	q.watch(ctx, view)
+}
+
+// input returns the input of a round that begins now.
+func (q *Queue) input(view *fsm.View) scheduler.Input {
+	at := q.config.Now()
+	in := scheduler.Input{State: q.withProposals(view.Tree, at), At: at, Fair: q.config.Fair, Pacer: q.rounds.pacer}
+	q.refusals.addTo(&in)
+	return in
 }
 
 // withProposals applies the in-flight choices to s. It skips those that s rejects: they are already
 // applied, or conflict with a concurrent write.
 func (q *Queue) withProposals(s *tree.State, at tree.Time) *tree.State {
-	if len(q.proposed) == 0 {
+	if len(q.rounds.proposed) == 0 {
 		return s
 	}
 	batch := s.Batch()
-	for _, w := range q.proposed {
+	for _, w := range q.rounds.proposed {
 		_, _ = batch.Apply(at, w.decision.Txn, nil)
 	}
 	return batch.State()
 }
 
-// roundHandler is the Handler of one round of a Queue.
+// roundHandler is the scheduler.Handler of one round of a Queue.
 type roundHandler struct {
-	*Queue
+	queue    *Queue
 	ctx      context.Context //nolint:containedctx // of the term; the handler lasts for one call
 	input    Input
 	deferred []func() // removals, which must wait for the end of the round
 }
 
-// Choose implements Handler.
-func (h *roundHandler) Choose(e *Entry, s *tree.State, maxSteps int) (next *tree.State, rejected *tree.Error, err error) {
-	w, in := h.waiters[e], h.input
-	in.State, in.MaxSteps, in.Backfill = s, maxSteps, e.backfill
+// Choose implements scheduler.Handler.
+func (h *roundHandler) Choose(e *scheduler.Entry, o scheduler.Offer) (next *tree.State, rejected *tree.Error, err error) {
+	w, in := h.queue.waiters.byEntry[e], h.input
+	in.State = o.State
+	in.MaxSteps = o.MaxSteps
+	in.Backfill = o.Backfill
 	w.decision, err = w.request.Choose(in)
 	next, w.decision.Next = w.decision.Next, nil // a waiter must not keep an old state alive
 	switch result := w.decision.Result; {
@@ -75,45 +104,50 @@ func (h *roundHandler) Choose(e *Entry, s *tree.State, maxSteps int) (next *tree
 	return nil, nil, errExecuted
 }
 
-// Accept implements Handler.
-func (h *roundHandler) Accept(e *Entry) {
-	w := h.waiters[e]
-	hasLastCall := slices.ContainsFunc(w.calls, func(c *call) bool { return c.NoWait || c.Last && c.due })
-	if len(w.calls) == 0 || h.rebuilding() && !hasLastCall {
-		w.decided, h.heldBack = true, append(h.heldBack, w)
+// Accept implements scheduler.Handler.
+func (h *roundHandler) Accept(e *scheduler.Entry) {
+	q := h.queue
+	w := q.waiters.byEntry[e]
+	if w.state != polling {
+		w.enter(decided)
+	}
+	hasLastCall := slices.ContainsFunc(w.calls, func(c *call) bool { return c.NoWait || (c.Last && c.due) })
+	if w.state == decided || (q.term.rebuilding() && !hasLastCall) {
+		q.rounds.heldBack = append(q.rounds.heldBack, w)
 		return
 	}
 	wait, err := w.decision.Propose()
 	if err != nil {
-		h.respond(w, response{err: err})
-		h.await(w, reconnectGrace)
+		q.respond(w, response{err: err})
+		q.await(w, reconnectGrace)
 		return
 	}
-	w.inFlight, e.Skip, h.proposed = true, true, append(h.proposed, w)
-	go func(ctx context.Context, q *Queue) {
+	w.enter(proposed)
+	q.rounds.proposed = append(q.rounds.proposed, w)
+	go func(ctx context.Context) {
 		result, err := wait(ctx)
 		q.send(func() { q.complete(w, result, err) })
-	}(h.ctx, h.Queue)
+	}(h.ctx)
 }
 
-// Reject implements Handler.
-func (h *roundHandler) Reject(e *Entry, rejected *tree.Error, err error) {
-	w := h.waiters[e]
+// Reject implements scheduler.Handler.
+func (h *roundHandler) Reject(e *scheduler.Entry, rejected *tree.Error, err error) {
+	w := h.queue.waiters.byEntry[e]
 	var r response
 	switch {
 	case errors.Is(err, errExecuted):
 		r.result = *w.decision.Result
-	case len(w.calls) == 0:
-		w.decided = true
+	case w.state != polling:
+		w.enter(decided)
 		return // no request is open; the next one is evaluated afresh
 	case errors.Is(err, candidates.ErrTooHard):
 		r.err = errs.New(errs.Deadline, err, "the claim needs fewer conditions, or fewer providers to search")
 	case err != nil:
 		r.err = errs.New(errs.Internal, err, "an internal error stopped the search for the claim's resources")
 	default:
-		r.result = h.rejection(rejected)
+		r.result = h.queue.rejection(rejected)
 	}
-	h.deferred = append(h.deferred, func() { h.finish(w, r) })
+	h.deferred = append(h.deferred, func() { h.queue.finish(w, r) })
 }
 
 // rejection is the result of a request that is rejected without a log entry.
@@ -124,8 +158,9 @@ func (q *Queue) rejection(e *tree.Error) fsm.Result {
 
 // complete handles the result of a waiter's proposal.
 func (q *Queue) complete(w *waiter, result fsm.Result, err error) {
-	i := slices.Index(q.proposed, w)
-	q.proposed, w.inFlight, q.dirty = slices.Delete(q.proposed, i, i+1), false, true
+	i := slices.Index(q.rounds.proposed, w)
+	q.rounds.proposed = slices.Delete(q.rounds.proposed, i, i+1)
+	q.rounds.dirty = true
 	if err == nil && (result.Refused == nil || result.Refused.Code == tree.CodeGivenUp) {
 		q.finish(w, response{result: result})
 		return
@@ -136,11 +171,14 @@ func (q *Queue) complete(w *waiter, result fsm.Result, err error) {
 		return
 	}
 	// Unless the proposal failed, another change was faster: the next round chooses again.
-	if w.conflicts++; err == nil && w.conflicts >= maxConflicts {
+	w.conflicts++
+	if err == nil && w.conflicts >= maxConflicts {
 		err = errs.New(errs.Busy, nil, "the claim conflicted with concurrent changes %d times; try again", maxConflicts)
 	}
-	if err != nil || len(w.calls) == 0 {
-		q.respond(w, response{err: err})
+	if err == nil && len(w.calls) > 0 {
+		w.enter(polling)
+		return
 	}
+	q.respond(w, response{err: err})
 	q.await(w, reconnectGrace)
 }

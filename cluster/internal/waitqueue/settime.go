@@ -11,28 +11,29 @@ import (
 // and the next leader would not trust their tickets. signAgain repairs their signatures.
 func (q *Queue) redateArrivals() {
 	now := q.config.Now()
-	if q.lastArrival <= now+fsm.TimeTolerance {
+	if q.waiters.lastArrival <= now+fsm.TimeTolerance {
 		return
 	}
 	var future []*Ticket
-	for e := range q.waiters {
-		future = append(future, &e.ticket)
+	for _, w := range q.waiters.byEntry {
+		future = append(future, &w.ticket)
 	}
-	for id, p := range q.places.byTicket {
+	for id, p := range q.past.places.byTicket {
 		if id == p.ticket.ID {
 			future = append(future, &p.ticket)
 		}
 	}
 	future = slices.DeleteFunc(future, func(t *Ticket) bool { return t.Since <= now })
-	slices.SortFunc(future, func(a, b *Ticket) int { return a.compare(*b) })
-	q.lastArrival = now
+	slices.SortFunc(future, func(a, b *Ticket) int { return a.arrival().Compare(b.arrival()) })
+	q.waiters.lastArrival = now
 	for _, t := range future {
-		q.lastArrival++
-		t.Since = q.lastArrival
+		q.waiters.lastArrival++
+		t.Since = q.waiters.lastArrival
 	}
-	clear(q.arrivals)
-	for e := range q.waiters {
-		q.arrivals[e.ticket.Since] = true
+	clear(q.waiters.arrivals)
+	for e, w := range q.waiters.byEntry {
+		q.scheduler.Move(e, w.ticket.arrival())
+		q.waiters.arrivals[w.ticket.Since] = true
 	}
 }
 
@@ -40,16 +41,17 @@ func (q *Queue) redateArrivals() {
 // older than the cluster's key. The client must have the present ticket, which stays valid until the waiter
 // leaves, in case the response with the new one is lost.
 func (q *Queue) signAgain(w *waiter) {
-	old, key := w.entry.ticket, q.config.View().TicketKey()
+	old, key := w.ticket, q.config.View().TicketKey()
 	if old.signedWith(key) {
 		return
 	}
-	if q.byTicket[w.origin] == w {
-		delete(q.byTicket, w.origin)
+	if q.waiters.byTicket[w.origin] == w {
+		delete(q.waiters.byTicket, w.origin)
 	}
-	if q.trustsTickets() && old.Since < q.startedAt {
-		q.voided[w.origin] = true
+	if q.term.trustsTickets() && q.term.follows(old) {
+		q.past.voided[w.origin] = true
 	}
-	q.scheduler.setTicket(w.entry, newTicket(key, old.Since))
-	w.origin, q.byTicket[w.entry.ticket.ID] = old.ID, w
+	w.origin, w.ticket = old.ID, newTicket(key, old.Since)
+	q.scheduler.Move(w.entry, w.ticket.arrival())
+	q.waiters.byTicket[w.ticket.ID] = w
 }

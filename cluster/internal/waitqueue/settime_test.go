@@ -5,25 +5,27 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/treenode/treenode/cluster/internal/scheduler"
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
 )
 
 // After the time is set back, claims keep their order and none has arrived in the future.
 func TestArrivalsAfterTimeIsSetBack(t *testing.T) {
 	const corrected, wrong = tree.Time(1000e6), tree.Time(9000e6)
-	f, now := newFarm(t, 1, 1), corrected
+	now := corrected
 	q := New(Config{View: fsm.New(nil).View, Now: func() tree.Time { return now }})
 	var waiters []*waiter
 	for _, now = range []tree.Time{corrected - 1e6, wrong, wrong + 1e6, wrong + 2e6, corrected} {
-		w, err := q.add(&call{Request: Request{Claim: NewClaim(&f.newClaim("claim", 1).choice)}})
+		w, err := q.add(&call{Request: Request{Claim: scheduler.NewClaim(&candidates.Choice{})}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		waiters = append(waiters, w)
 	}
 	for i, want := range []tree.Time{corrected - 1e6, corrected + 1, corrected + 2, corrected + 3, corrected + 4} {
-		if got := waiters[i].entry.ticket.Since; got != want {
+		if got := waiters[i].ticket.Since; got != want {
 			t.Errorf("claim %d arrived at %d, want %d", i, got, want)
 		}
 	}

@@ -1,8 +1,6 @@
 package waitqueue
 
 import (
-	"bytes"
-	"cmp"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
@@ -11,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/treenode/treenode/cluster/internal/scheduler"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 )
@@ -60,18 +59,16 @@ func (t Ticket) signedWith(key fsm.TicketKey) bool {
 	return hmac.Equal(t.ID[:signatureBytes], t.signature(key))
 }
 
-func (t Ticket) compare(o Ticket) int {
-	return cmp.Or(cmp.Compare(t.Since, o.Since), bytes.Compare(t.ID[:], o.ID[:]))
-}
+func (t Ticket) arrival() scheduler.Arrival { return scheduler.Arrival(t) }
 
 // Cause is what a claim waits for.
 type Cause string
 
 // The causes.
 const (
-	ForTurn  Cause = "turn"  // the claim has not been evaluated yet, or is about to be served
-	ForRoom  Cause = "room"  // other claims have to end
-	ForLimit Cause = "limit" // the project has to hold less, or get a higher limit
+	ForTurn  = Cause(scheduler.ForTurn)  // the claim has not been evaluated yet, or is about to be served
+	ForRoom  = Cause(scheduler.ForRoom)  // other claims have to end
+	ForLimit = Cause(scheduler.ForLimit) // the project has to hold less, or get a higher limit
 	// Canceled is final: somebody took the claim out of the queue.
 	Canceled Cause = "canceled"
 )
@@ -107,4 +104,9 @@ type Outlook struct {
 	Start tree.Time `json:"Start,omitzero"`
 	// FitsFor is the longest duration, in seconds, with which the claim would start now, or 0.
 	FitsFor int64 `json:"FitsFor,omitzero"`
+}
+
+// OutlookOf returns the outlook in a scheduler's explanation.
+func OutlookOf(why scheduler.Explanation) Outlook {
+	return Outlook{Reserved: why.Reserved, Obstacle: why.Obstacle, Start: why.Start, FitsFor: why.FitsFor}
 }

@@ -1,4 +1,4 @@
-package waitqueue
+package scheduler
 
 import (
 	"cmp"
@@ -20,7 +20,7 @@ const perRelease = 1000
 // place returns where a claim fits on s, now or after timed and leased claims have ended. It prefers the
 // machines on which declared ends guarantee room soonest, and then those with the smallest shortfall. The
 // error is a *candidates.NoRoom if no such end can help.
-func (r *round) place(c *Claim, s *tree.State) (tree.Claim, error) {
+func (r *Round) place(c *Claim, s *tree.State) (tree.Claim, error) {
 	choice := c.search(planSteps)
 	placed, _, err := candidates.Choose(s, r.at, choice)
 	noRoom, ok := errors.AsType[*candidates.NoRoom](err)
@@ -62,9 +62,9 @@ func isNoRoom(err error) bool {
 }
 
 // byDeclaredEnd returns the consumers with a declared end that may be in a claim's way, the earliest first.
-func (r *round) byDeclaredEnd(s *tree.State, c *Claim) []tree.UUID {
+func (r *Round) byDeclaredEnd(s *tree.State, c *Claim) []tree.UUID {
 	consumers := allHolds(s)
-	if below, ok := s.Find(tree.ByUUID(c.below())); ok {
+	if below, ok := s.Find(tree.ByUUID(c.Below())); ok {
 		consumers = consumersOf(below.Subtree())
 	}
 	type ending struct {
@@ -90,7 +90,7 @@ func (r *round) byDeclaredEnd(s *tree.State, c *Claim) []tree.UUID {
 
 // placeByEnds returns where a choice fits after the fewest of the given consumers, in their order, have
 // ended. It doubles their number until it fits, and then halves the last step.
-func (r *round) placeByEnds(s *tree.State, choice *candidates.Choice, ending []tree.UUID) (best tree.Claim, bestErr error) {
+func (r *Round) placeByEnds(s *tree.State, choice *candidates.Choice, ending []tree.UUID) (best tree.Claim, bestErr error) {
 	bestErr = &candidates.NoRoom{}
 	for n := 1; n > 0 && len(ending) > 0; {
 		n = min(n, len(ending))
@@ -131,7 +131,7 @@ func consumersOf(providers []tree.Provider) iter.Seq[tree.UUID] {
 }
 
 // release returns s with the given consumers released, if their claims are timed or leased.
-func (r *round) release(s *tree.State, consumers iter.Seq[tree.UUID]) *tree.State {
+func (r *Round) release(s *tree.State, consumers iter.Seq[tree.UUID]) *tree.State {
 	var ending []tree.UUID
 	for consumer := range consumers {
 		if _, ok := s.FindConsumer(consumer); ok && r.ends(s, consumer) {
@@ -145,13 +145,12 @@ func (r *round) release(s *tree.State, consumers iter.Seq[tree.UUID]) *tree.Stat
 }
 
 // newReservation returns the reservation of a place. Its machine is zero if all of the place is free.
-func (r *round) newReservation(c *Claim, placed tree.Claim) *reservation {
+func (r *Round) newReservation(c *Claim, placed tree.Claim) *reservation {
 	type key struct {
 		machine tree.UUID
 		class   string
 	}
-	r.reservations++
-	res, parts := &reservation{serial: r.reservations}, map[key]*part{}
+	res, parts := &reservation{}, map[key]*part{}
 	request := &c.choice.Request
 	for _, consumer := range placed.Consumers {
 		for _, a := range consumer.Allocations {

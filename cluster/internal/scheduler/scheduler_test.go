@@ -1,4 +1,4 @@
-package waitqueue
+package scheduler
 
 import (
 	"errors"
@@ -36,7 +36,7 @@ func TestLargeIsNotStarved(t *testing.T) {
 		f.join(fmt.Sprint("late", i), 1)
 	}
 	f.want("while all is taken", f.serve(), "")
-	kept := f.scheduler.Status(large)
+	kept := f.status(large)
 	if kept.Cause != ForRoom || kept.Ahead != 0 || kept.Machine.IsZero() {
 		t.Fatalf("the large one waits for %+v", kept)
 	}
@@ -75,7 +75,7 @@ func TestNoReservationBehindPermanentClaims(t *testing.T) {
 	large := f.join("large", 2)
 	f.join("small", 1)
 	f.want("who is served", f.serve(), "small")
-	if w := f.scheduler.Status(large); !w.Machine.IsZero() || w.Cause != ForRoom {
+	if w := f.status(large); !w.Machine.IsZero() || w.Cause != ForRoom {
 		t.Errorf("the large one waits for %+v", w)
 	}
 }
@@ -101,10 +101,10 @@ func TestLimitDelaysNobody(t *testing.T) {
 	f.want("who is served", f.serve(), "a -more than the limit other")
 	last := f.join("last", 1, project("q"))
 	f.want("while all is taken", f.serve(), "")
-	if w := f.scheduler.Status(limited); w.Cause != ForLimit || w.Limit == nil || w.Limit.Limit != 1 || !w.Machine.IsZero() {
+	if w := f.status(limited); w.Cause != ForLimit || w.Limit == nil || w.Limit.Limit != 1 || !w.Machine.IsZero() {
 		t.Errorf("the limited one waits for %+v", w)
 	}
-	if w := f.scheduler.Status(last); w.Cause != ForRoom || w.Ahead != 0 || w.Machine.IsZero() {
+	if w := f.status(last); w.Cause != ForRoom || w.Ahead != 0 || w.Machine.IsZero() {
 		t.Errorf("the last one waits for %+v", w)
 	}
 	f.release("a")
@@ -120,23 +120,11 @@ func TestMachinesHaveSeparateOrders(t *testing.T) {
 	second := f.join("c", 1, below(1))
 	f.join("d", 1, below(2))
 	f.want("who is served", f.serve(), "d")
-	if w := f.scheduler.Status(second); w.Ahead != 1 {
+	if w := f.status(second); w.Ahead != 1 {
 		t.Errorf("c waits for %+v", w)
 	}
 	f.release("a")
 	f.want("after a has ended", f.serve(), "b")
-}
-
-func TestTickets(t *testing.T) {
-	want := Ticket{12345, num(7)}
-	if got, err := ParseTicket(want.String()); err != nil || got != want {
-		t.Errorf("%v comes back as %v, %v", want, got, err)
-	}
-	for _, text := range []string{"", "-", "1", "-1-" + num(1).String(), "x-" + num(1).String(), "1-x", strings.Repeat("9", 99) + "-" + num(1).String()} {
-		if got, err := ParseTicket(text); err == nil {
-			t.Errorf("%q is read as %v", text, got)
-		}
-	}
 }
 
 func TestReservationCoversAllMachines(t *testing.T) {
@@ -153,7 +141,6 @@ func TestReservationCoversAllMachines(t *testing.T) {
 		}
 		f.serve()
 		for i := 0; i < 2*(machines+1) && !slices.Contains(f.order, "large"); i++ {
-			f.now = f.now.Add(replanAfter)
 			f.release(fmt.Sprint("old", i*7%(2*(machines+1))))
 			f.serve()
 		}
@@ -240,11 +227,10 @@ func TestReservationMovesOffCordonedMachine(t *testing.T) {
 	f.join("b", 1, below(2))
 	large := f.join("large", 2)
 	f.serve()
-	first := f.scheduler.Status(large).Machine
+	first := f.status(large).Machine
 	f.apply(tree.ChangeTraits{Provider: tree.ByUUID(first), Traits: []string{tree.DisabledTrait}})
-	f.now = f.now.Add(replanAfter)
 	f.serve()
-	if second := f.scheduler.Status(large).Machine; second.IsZero() || second == first {
+	if second := f.status(large).Machine; second.IsZero() || second == first {
 		t.Errorf("the reservation went from %v to %v", first, second)
 	}
 }
@@ -273,7 +259,7 @@ func TestOrderWithinLimit(t *testing.T) {
 	f.release("a")
 	f.join("other project", 6, project("q"))
 	f.want("after a has ended", f.serve(), "other project")
-	if w := f.scheduler.Status(large); w.Cause != ForLimit || !w.Machine.IsZero() {
+	if w := f.status(large); w.Cause != ForLimit || !w.Machine.IsZero() {
 		t.Errorf("the large claim waits for %+v", w)
 	}
 	f.release("b")
@@ -292,7 +278,7 @@ func TestUserLimits(t *testing.T) {
 	f.join("too long", 2, by("bob"), func(c *testClaim) { c.choice.Lease, c.choice.For = 0, 61_000_000 })
 	f.join("b", 2, by("bob"))
 	f.want("at first", f.serve(), "a -too large -too long b")
-	if w := f.scheduler.Status(large); w.Cause != ForLimit || w.Limit.User != "ann" {
+	if w := f.status(large); w.Cause != ForLimit || w.Limit.User != "ann" {
 		t.Errorf("the large claim waits for %+v", w)
 	}
 	f.release("a")
@@ -318,7 +304,7 @@ func TestQueueLimits(t *testing.T) {
 		c := NewClaim(&f.newClaim("", 1, project(name), count(consumers)).choice)
 		for ; ; n++ {
 			f.arrivals++
-			if _, err := f.scheduler.Add(Ticket{Since: tree.Time(f.arrivals)}, c); errors.Is(err, ErrFull) {
+			if _, err := f.scheduler.Add(Arrival{Since: tree.Time(f.arrivals)}, c); errors.Is(err, ErrFull) {
 				return n
 			}
 		}
@@ -366,4 +352,32 @@ func TestReservationPassesToNextKind(t *testing.T) {
 	f.want("after the old one has ended", f.serve(), "two")
 	f.release("two")
 	f.want("after two has ended", f.serve(), "four")
+}
+
+func TestFirstWaiterReservesAtUncordon(t *testing.T) {
+	inBothOrders(t, 1, 2, func(_ *testing.T, f *farm) {
+		f.join("running", 1, below(1))
+		f.want("who is served", f.serve(), "running")
+		f.apply(tree.CordonProvider{Provider: tree.ByName("m1")})
+		f.join("large", 2, below(1))
+		f.join("small", 1, below(1))
+		f.want("during the cordon", f.serve(), "")
+		f.apply(tree.UncordonProvider{Provider: tree.ByName("m1")})
+		f.want("after the cordon", f.serve(), "")
+		f.release("running")
+		f.want("after the release", f.serve(), "large")
+	})
+}
+
+func TestFirstWaiterKeepsItsLimitAtUncordon(t *testing.T) {
+	f := newFarm(t, 2, 2)
+	f.apply(tree.SetUserLimit{User: "ann", Class: gpu, Amount: 2}, tree.CordonProvider{Provider: tree.ByName("m1")})
+	f.join("running", 1, below(2), by("ann"))
+	f.join("large", 2, below(1), by("ann"))
+	f.join("small", 1, below(1), by("ann"))
+	f.want("during the cordon", f.serve(), "running")
+	f.apply(tree.UncordonProvider{Provider: tree.ByName("m1")})
+	f.want("after the cordon", f.serve(), "")
+	f.release("running")
+	f.want("after the release", f.serve(), "large")
 }

@@ -1,4 +1,4 @@
-package waitqueue
+package scheduler
 
 import (
 	"fmt"
@@ -16,7 +16,7 @@ func inBothOrders(t *testing.T, machines, gpus int, test func(*testing.T, *farm)
 	for name, fair := range map[string]bool{"arrival": false, "fair": true} {
 		t.Run(name, func(t *testing.T) {
 			f := newFarm(t, machines, gpus)
-			f.scheduler.fair = fair
+			f.fair = fair
 			test(t, f)
 		})
 	}
@@ -33,7 +33,7 @@ func (f *farm) extend(job string, d time.Duration) bool {
 	f.t.Helper()
 	f.want("before the extension", f.serve(), "")
 	txn := tree.Txn{Ops: []tree.Op{tree.SetHold{Consumer: f.consumer(job), For: d.Microseconds(), Lease: 30}}}
-	if ChangesBackfill(f.state, txn) && f.last.decide(admission{txn: txn, bypass: true}) != nil {
+	if ChangesBackfill(f.state, txn) && f.last.Admit(txn, true) != nil {
 		return false
 	}
 	f.apply(txn.Ops...)
@@ -53,10 +53,10 @@ func TestBackfillEndsInTime(t *testing.T) {
 		f.want("who is served", f.serve(), "long just in time short")
 		f.release("short")
 		f.want("after the short one", f.serve(), "no room left")
-		if w := f.scheduler.Status(large); w.Start != 1+tree.Time(61*time.Minute.Microseconds()) || w.Reserved {
+		if w := f.status(large); w.Start != 1+tree.Time(61*time.Minute.Microseconds()) || w.Reserved {
 			t.Errorf("the large claim waits with %+v, want a start after 61 minutes", w)
 		}
-		if w := f.scheduler.Status(endless); !w.Reserved || w.FitsFor != 61*60-10 || w.Start != 0 {
+		if w := f.status(endless); !w.Reserved || w.FitsFor != 61*60-10 || w.Start != 0 {
 			t.Errorf("the claim without an end waits with %+v, want it to fit for 61 minutes less its grace", w)
 		}
 	})
@@ -70,7 +70,7 @@ func TestNoBackfillBehindUndeclaredEnds(t *testing.T) {
 		waiter := f.join("three", 3)
 		f.join("short", 1, lasts(time.Second))
 		f.want("who is served", f.serve(), "a b")
-		if w := f.scheduler.Status(waiter); w.Start != 1+tree.Time(time.Hour.Microseconds()) {
+		if w := f.status(waiter); w.Start != 1+tree.Time(time.Hour.Microseconds()) {
 			t.Errorf("got %+v, want a start after an hour at the latest", w)
 		}
 	})
@@ -87,7 +87,7 @@ func TestExpectedStartIgnoresBrokenGPU(t *testing.T) {
 		broken := tree.ByUUID(short.Allocations()[0].Provider.UUID())
 		f.apply(tree.CreateTrait{Trait: gpuinfo.TraitUnusable}, tree.ChangeTraits{Provider: broken, Traits: []string{gpuinfo.TraitUnusable}})
 		f.want("after the GPU has broken", f.serve(), "")
-		if got, want := f.scheduler.Status(waiter).Start, 1+tree.Time(time.Hour.Microseconds()); got != want {
+		if got, want := f.status(waiter).Start, 1+tree.Time(time.Hour.Microseconds()); got != want {
 			t.Errorf("got the start %v, want %v", got, want)
 		}
 	})
@@ -147,12 +147,12 @@ func TestReservesMachineWithRoomFirst(t *testing.T) {
 		}
 		large := f.join("large", 4)
 		f.serve()
-		if w := f.scheduler.Status(large); w.Machine != num(14) {
+		if w := f.status(large); w.Machine != num(14) {
 			t.Errorf("got %+v, want the full machine, which empties first", w)
 		}
 		f.extend("month5", time.Hour)
 		f.serve()
-		if w := f.scheduler.Status(large); w.Machine != num(5) {
+		if w := f.status(large); w.Machine != num(5) {
 			t.Errorf("got %+v, want the machine whose claim was shortened", w)
 		}
 	})
@@ -183,7 +183,7 @@ func TestHelplessWaiterTakesNoLimit(t *testing.T) {
 		stuck := f.join("cordoned", 2, below(1))
 		f.join("late", 1, below(2))
 		f.want("who is served", f.serve(), "late")
-		if w := f.scheduler.Status(stuck); w.Obstacle != num(10_011) {
+		if w := f.status(stuck); w.Obstacle != num(10_011) {
 			t.Errorf("got %+v, want the cordoned GPU as the obstacle", w)
 		}
 	})
@@ -197,7 +197,6 @@ func TestWaiterIsJudgedAgainWhenHardwareChanges(t *testing.T) {
 		f.apply(tree.SetInventories{Provider: tree.ByName("m1"), Inventories: inventory("VCPU", 4)})
 		f.want("at first", f.serve(), "running")
 		f.apply(tree.RemoveProvider{Provider: tree.ByName("m1-gpu2")})
-		f.pass(replanAfter)
 		f.want("without the third GPU", f.serve(), "-first -second")
 	})
 }
@@ -251,10 +250,10 @@ func TestForecast(t *testing.T) {
 			f.join("endless", 2), f.join("unknown", 1),
 		}
 		f.serve()
-		got := f.scheduler.forecast(entries, f.state, f.at)
-		got.run(time.Now().Add(time.Hour))
+		got := f.scheduler.Forecast(entries, f.input())
+		got.Run(func() bool { return false })
 		for i, hours := range []tree.Time{1, 3, 1, 4, 0} {
-			if start := got.starts[entries[i].ticket]; start/tree.Time(time.Hour.Microseconds()) != hours {
+			if start := got.Starts[entries[i].arrival]; start/tree.Time(time.Hour.Microseconds()) != hours {
 				t.Errorf("%s starts at %d, want after %d hours", f.claims[entries[i]].name, start, hours)
 			}
 		}
@@ -309,7 +308,7 @@ func TestNestedClaimsAndLimits(t *testing.T) {
 			f.want("at first", f.serve(), "inner0 inner1")
 			f.release("inner0")
 			got := f.serve()
-			if w := f.scheduler.Status(late); w.Cause != ForLimit || w.Reserved != (outerGPUs == 0) {
+			if w := f.status(late); w.Cause != ForLimit || w.Reserved != (outerGPUs == 0) {
 				t.Errorf("the last claim waits with %+v, want its turn at the limit only while some of that is left", w)
 			}
 			f.release("inner1")

@@ -1,4 +1,4 @@
-package waitqueue
+package scheduler
 
 import (
 	"math"
@@ -12,11 +12,10 @@ import (
 // It is applied only to a round's hypothetical state, where it hides those resources from later
 // entries.
 type reservation struct {
-	serial  uint64    // changes when the reservation moves
 	machine tree.UUID // the first machine that lacks room
 	parts   []*part
 	// refused is the claim from which the reservation was made, if it was not planned.
-	refused *refusal
+	refused tree.UUID
 	// behind is set if the claim also needs what earlier ones have reserved. It reserves what they leave.
 	behind bool
 
@@ -25,7 +24,7 @@ type reservation struct {
 	owner *Entry
 	// lacking are the parts without room, and idle is what is free but kept for the owner.
 	lacking []*part
-	idle    []amount
+	idle    []Amount
 	// substitute is false if other providers than the planned ones have turned out not to do.
 	substitute bool
 	// backfillUntil is the earliest time at which there may be room: that by the declared ends, if all
@@ -36,7 +35,7 @@ type reservation struct {
 }
 
 // reserve hides from later entries what e needs.
-func (r *round) reserve(e *Entry) {
+func (r *Round) reserve(e *Entry) {
 	if !r.keepRefused(e) {
 		r.replan(e)
 	}
@@ -44,20 +43,20 @@ func (r *round) reserve(e *Entry) {
 	if res == nil || r.yields(e, res) {
 		return
 	}
-	res.round, res.owner, r.inForce = r.rounds, e, append(r.inForce, res)
-	r.reserved.add(e.claim.below(), res)
+	res.round, res.owner = r.rounds, e
+	r.inForce = append(r.inForce, res)
 	r.enforce(res)
 }
 
 // enforce hides a reservation in the round's state, and notes what it keeps idle and when it will have room.
-func (r *round) enforce(res *reservation) {
+func (r *Round) enforce(res *reservation) {
 	supplies := make([][]int64, len(res.parts))
 	res.substitute = false // if all parts had room with substitutes, the claim would not be waiting
 	for i, p := range res.parts {
 		supplies[i] = p.supply(r.state)
 		res.substitute = res.substitute || p.match(supplies[i], true) == nil
 	}
-	var hidden []amount
+	var hidden []Amount
 	res.lacking, res.idle = nil, nil
 	for i, p := range res.parts {
 		taken := p.match(supplies[i], res.substitute)
@@ -72,10 +71,10 @@ func (r *round) enforce(res *reservation) {
 				free, all = p.most[k], p.most[k]
 			}
 			if all > 0 {
-				hidden = append(hidden, amount{id, p.class, all})
+				hidden = append(hidden, Amount{id, p.class, all})
 			}
 			if free > 0 {
-				res.idle = append(res.idle, amount{id, p.class, free})
+				res.idle = append(res.idle, Amount{id, p.class, free})
 			}
 		}
 	}
@@ -87,13 +86,15 @@ func (r *round) enforce(res *reservation) {
 		r.idle = append(r.idle, res)
 	}
 	r.state = hide(r.state, r.at, hidden)
+	r.derivation.addAmounts(hidden)
 	r.changes++
 }
 
 // setTimes sets the times of a reservation that is about to be hidden.
-func (r *round) setTimes(res *reservation) {
+func (r *Round) setTimes(res *reservation) {
 	s := r.stateFor(res)
-	res.backfillUntil, res.certain, res.stuck = 0, r.certain(res, res.substitute), false
+	res.backfillUntil, res.stuck = 0, false
+	res.certain = r.certain(res, res.substitute)
 	for _, p := range res.lacking {
 		res.backfillUntil = max(res.backfillUntil, p.roomAt(s, p.mightSuffice, func(c tree.Consumer) tree.Time { return r.endOf(c, r.at) }))
 	}
@@ -120,7 +121,7 @@ func (r *round) setTimes(res *reservation) {
 }
 
 // stateFor returns the state on which a reservation was planned.
-func (r *round) stateFor(res *reservation) *tree.State {
+func (r *Round) stateFor(res *reservation) *tree.State {
 	if res.behind {
 		return r.open
 	}
@@ -134,7 +135,7 @@ func (res *reservation) overlaps(o *reservation) bool {
 }
 
 // certain returns the time at which declared ends guarantee room for a reservation, or never.
-func (r *round) certain(res *reservation, substitute bool) tree.Time {
+func (r *Round) certain(res *reservation, substitute bool) tree.Time {
 	if res.behind {
 		return never
 	}
@@ -149,7 +150,7 @@ func (res *reservation) roomAt(s *tree.State, substitute bool, endOf func(tree.C
 }
 
 // endOf returns when a claim ends, or undeclared if it has only a lease.
-func (r *round) endOf(c tree.Consumer, undeclared tree.Time) tree.Time {
+func (r *Round) endOf(c tree.Consumer, undeclared tree.Time) tree.Time {
 	switch hold, _ := c.Hold(); {
 	case !r.ends(r.state, c.UUID()):
 		return never
@@ -163,8 +164,8 @@ func (r *round) endOf(c tree.Consumer, undeclared tree.Time) tree.Time {
 // yields reports whether an entry does without its reservation in this round. In the fair order, claims
 // that compete for the same machines have one reservation, that of the first: with one for each size of
 // claim, several machines would drain while light users wait.
-func (r *round) yields(e *Entry, res *reservation) bool {
-	if !r.fair || res.refused != nil || e.claim.isOnOneMachine(r.base) {
+func (r *Round) yields(e *Entry, res *reservation) bool {
+	if !r.fair || !res.refused.IsZero() || e.claim.isOnOneMachine(r.base) {
 		return false
 	}
 	for _, first := range r.roaming {
@@ -178,9 +179,12 @@ func (r *round) yields(e *Entry, res *reservation) bool {
 }
 
 // couldUse reports whether an entry's request would fit on a machine if that were idle.
-func (r *round) couldUse(e *Entry, machine tree.UUID) bool {
-	sh := e.group.shape
-	fits, known := sh.machines[machine]
+func (r *Round) couldUse(e *Entry, machine tree.UUID) bool {
+	cached := &e.group.shape.cached.machines
+	if !cached.isCurrent(r, r.epoch) {
+		cached.put(r.epoch, map[tree.UUID]bool{})
+	}
+	fits, known := cached.value[machine]
 	if known {
 		return fits
 	}
@@ -190,27 +194,28 @@ func (r *round) couldUse(e *Entry, machine tree.UUID) bool {
 		explained, err := candidates.Explain(r.base, &request)
 		fits = err == nil && explained.Found+explained.Taken > 0
 	}
-	if sh.machines == nil {
-		sh.machines = map[tree.UUID]bool{}
-	}
-	sh.machines[machine] = fits
+	cached.value[machine] = fits
 	return fits
 }
 
-// keepRefused reserves the claim that e's client had to refuse, and reports whether it still may. No
+// keepRefused reserves the claim that an entry had to give back, and reports whether it still may. No
 // plan would do that, because nothing says when the refused devices will be free.
-func (r *round) keepRefused(e *Entry) bool {
-	sh, refused := e.group.shape, e.refusal
-	if refused == nil || !r.now().Before(refused.reservedUntil) ||
-		slices.ContainsFunc(refused.allocations, func(a tree.AllocationOf) bool { _, ok := r.state.Find(a.Provider); return !ok }) {
-		if sh.reserved != nil && sh.reserved.refused != nil {
-			sh.owner, sh.reserved = nil, nil
+func (r *Round) keepRefused(e *Entry) bool {
+	sh, refused := e.group.shape, &e.Refused
+	isGone := func(a tree.AllocationOf) bool {
+		_, ok := r.state.Find(a.Provider)
+		return !ok
+	}
+	if len(refused.Allocations) == 0 || r.at >= e.RefusedUntil || slices.ContainsFunc(refused.Allocations, isGone) {
+		if sh.reserved != nil && !sh.reserved.refused.IsZero() {
+			sh.dropPlan()
 		}
 		return false
 	}
-	if sh.reserved == nil || sh.reserved.refused != refused {
-		res := r.newReservation(e.claim, tree.Claim{Consumers: []tree.ConsumerClaim{{Allocations: refused.allocations}}})
-		if res.refused = refused; res.machine.IsZero() {
+	if sh.reserved == nil || sh.reserved.refused != refused.Consumer {
+		res := r.newReservation(e.claim, tree.Claim{Consumers: []tree.ConsumerClaim{{Allocations: refused.Allocations}}})
+		res.refused = refused.Consumer
+		if res.machine.IsZero() {
 			res.machine = res.parts[0].machine
 		}
 		sh.owner, sh.reserved = e, res
@@ -218,63 +223,29 @@ func (r *round) keepRefused(e *Entry) bool {
 	return true
 }
 
-// replan makes or checks the reservation of e's shape, if that is due.
-func (r *round) replan(e *Entry) {
+// replan makes the reservation of e's shape, unless it was made for the same states.
+func (r *Round) replan(e *Entry) {
 	sh := e.group.shape
-	// Replan soon if the earlier reservations have changed: e must reserve what they freed before
-	// later entries can take it.
-	basis := planBasis{r.reserved.competing(e.claim.below()), r.version(e.claim)}
-	elapsed, t := r.now().Sub(sh.planned), &r.replans
-	switch {
-	case sh.owner == nil:
-		t = &r.firstPlans
-	case sh.planTook > quickPlan && elapsed < 10*sh.planTook:
-		sh.owner = e
-		return
-	case basis != sh.basis:
-	case sh.reserved == nil && elapsed >= max(replanAfter, 100*sh.planTook):
-	case sh.reserved == nil || r.valid(sh.reserved):
-		sh.owner = e
-		return
+	planned, key := &sh.cached.planned, r.planVersion(e.claim)
+	if !planned.isCurrent(r, key) {
+		r.paced(Plan, e.claim, planned.filled, func() {
+			old := sh.reserved
+			sh.reserved = r.nextReservation(e.claim, old)
+			planned.put(key, struct{}{})
+			if old != nil && sh.reserved == nil { // the verdict must not be postponed
+				sh.cached.verdict = cache[version, verdict]{}
+			}
+		})
 	}
-	had := sh.reserved != nil
-	took, ran := r.throttled(t, func() { sh.reserved = r.nextReservation(e.claim, sh.reserved) })
-	if had && sh.reserved == nil {
-		sh.verdict = verdict{}
-	}
-	if ran {
-		sh.planned, sh.planTook, sh.basis = r.now(), took, basis
-		clear(sh.machines)
-	}
-	if ran || sh.owner != nil {
+	if planned.filled {
 		sh.owner = e
 	}
-}
-
-// A planBasis changes when what a plan depends on does.
-type planBasis struct{ earlier, version uint64 }
-
-// version returns a number that changes with the providers and claims that matter to a claim.
-func (r *round) version(c *Claim) (sum uint64) {
-	if !c.isOnOneMachine(r.base) {
-		return r.revision
-	}
-	below, _ := r.base.Find(tree.ByUUID(c.below()))
-	service := r.base.Service()
-	for _, p := range below.Subtree() {
-		sum = 31*sum + p.Generation() + 1
-		// A cordon or a silent agent changes no generation.
-		if service.Out(p) {
-			sum += 1 << 32
-		}
-	}
-	return sum
 }
 
 // nextReservation returns the reservation that follows old, which may be nil. In order of arrival, a claim
 // stays on its machine unless declared ends guarantee room sooner elsewhere, so that it never has to wait
 // for a later claim. In the fair order, which lets later claims go first anyway, it takes the best machine.
-func (r *round) nextReservation(c *Claim, old *reservation) *reservation {
+func (r *Round) nextReservation(c *Claim, old *reservation) *reservation {
 	var next *reservation
 	placed, err := r.place(c, r.state)
 	behind := isNoRoom(err) && r.state != r.open
@@ -283,23 +254,25 @@ func (r *round) nextReservation(c *Claim, old *reservation) *reservation {
 	}
 	if err == nil {
 		next = r.newReservation(c, placed)
-		if next.behind = behind; next.machine.IsZero() {
+		next.behind = behind
+		if next.machine.IsZero() {
 			next = nil
 		}
 	}
-	switch {
-	case old == nil || isNoRoom(err) || !r.valid(old) || !r.suits(old, c):
+	if old == nil || isNoRoom(err) || !r.valid(old) || !r.suits(old, c) {
 		return next
-	case next == nil || !r.fair && !old.behind && !behind && r.certain(old, true) <= r.certain(next, true):
+	}
+	if next == nil {
 		return old
-	case slices.EqualFunc(old.parts, next.parts, func(a, b *part) bool { return a.machine == b.machine }):
-		next.serial = old.serial
+	}
+	if !r.fair && !old.behind && !behind && r.certain(old, true) <= r.certain(next, true) {
+		return old
 	}
 	return next
 }
 
 // suits reports whether a claim still accepts the devices of its reservation. It does not once a GPU has broken.
-func (r *round) suits(res *reservation, c *Claim) bool {
+func (r *Round) suits(res *reservation, c *Claim) bool {
 	for _, p := range res.parts {
 		for _, id := range p.usable {
 			provider, ok := r.state.Find(tree.ByUUID(id))
@@ -311,32 +284,9 @@ func (r *round) suits(res *reservation, c *Claim) bool {
 	return true
 }
 
-// checksums sums the serial numbers of a round's reservations, to notice when they change.
-type checksums struct {
-	all     uint64
-	byBelow map[tree.UUID]uint64 // keyed by the claim's Request.Below
-}
-
-func (c *checksums) add(below tree.UUID, res *reservation) {
-	if c.byBelow == nil {
-		c.byBelow = map[tree.UUID]uint64{}
-	}
-	c.all += res.serial
-	c.byBelow[below] += res.serial
-}
-
-// competing returns the checksum of the reservations that may compete with a claim in the subtree of
-// below.
-func (c *checksums) competing(below tree.UUID) uint64 {
-	if below.IsZero() {
-		return c.all
-	}
-	return c.byBelow[below] + c.byBelow[tree.UUID{}]
-}
-
 // valid reports whether a reservation will still be fulfilled by waiting. One whose parts are
 // all free is not valid: the claim does not fit there, or it would have been served.
-func (r *round) valid(res *reservation) bool {
+func (r *Round) valid(res *reservation) bool {
 	endOf := func(c tree.Consumer) tree.Time { return r.endOf(c, 1) } // any time but 0 and never will do
 	at := res.roomAt(r.state, false, endOf)
 	if res.behind {

@@ -1,10 +1,6 @@
-package waitqueue
+package scheduler
 
-import (
-	"math"
-
-	"github.com/treenode/treenode/fsm/tree"
-)
+import "github.com/treenode/treenode/fsm/tree"
 
 // This file shares the limits of projects and users among waiting claims, in the queue's order.
 
@@ -18,8 +14,16 @@ func keyOf(l *tree.BeyondLimit) limitKey {
 	return limitKey{project: l.Project, class: l.Class}
 }
 
+// limitsOf returns the limits that apply to a class of a claim, the user's first.
+func limitsOf(project, user, class string) []limitKey {
+	if user == "" {
+		return []limitKey{{project: project, class: class}}
+	}
+	return []limitKey{{user: user, class: class}, {project: project, class: class}}
+}
+
 // aboveLimit returns the rejection of a claim that exceeds a limit all by itself.
-func (r *round) aboveLimit(c *Claim) *tree.Error {
+func (r *Round) aboveLimit(c *Claim) *tree.Error {
 	if !r.hasLimits() {
 		return nil
 	}
@@ -34,10 +38,10 @@ func (r *round) aboveLimit(c *Claim) *tree.Error {
 	return nil
 }
 
-func (r *round) hasLimits() bool { return r.base.NumLimits()+r.base.NumUserLimits() > 0 }
+func (r *Round) hasLimits() bool { return r.base.NumLimits()+r.base.NumUserLimits() > 0 }
 
 // blockedByLimit returns the limit that leaves no room for a claim after the earlier ones.
-func (r *round) blockedByLimit(c *Claim) *tree.BeyondLimit {
+func (r *Round) blockedByLimit(c *Claim) *tree.BeyondLimit {
 	if !r.hasLimits() {
 		return nil
 	}
@@ -56,7 +60,7 @@ func (r *round) blockedByLimit(c *Claim) *tree.BeyondLimit {
 
 // setAsideFor returns how much of a limit a claim must leave to earlier ones. A nested claim need not leave
 // anything to those that wait for a nested claim themselves.
-func (r *round) setAsideFor(c *Claim, key limitKey) int64 {
+func (r *Round) setAsideFor(c *Claim, key limitKey) int64 {
 	if len(c.within) > 0 {
 		return r.needed[key] - r.stuck[key]
 	}
@@ -65,12 +69,13 @@ func (r *round) setAsideFor(c *Claim, key limitKey) int64 {
 
 // chargeLimits sets aside the part of its user's limits, and optionally of its project's, that a
 // waiting claim needs, so that later claims cannot use it.
-func (r *round) chargeLimits(c *Claim, project, stuck bool) {
+func (r *Round) chargeLimits(c *Claim, project, stuck bool) {
 	if !r.hasLimits() {
 		return
 	}
 	charge := func(key limitKey, amount int64) {
-		if r.needed[key] += amount; stuck {
+		r.needed[key] += amount
+		if stuck {
 			r.stuck[key] += amount
 		}
 	}
@@ -86,7 +91,7 @@ func (r *round) chargeLimits(c *Claim, project, stuck bool) {
 
 // waitForLimit sets aside what a claim needs that a limit blocks, unless claims without an end leave too
 // little of that limit.
-func (r *round) waitForLimit(c *Claim, l *tree.BeyondLimit) {
+func (r *Round) waitForLimit(c *Claim, l *tree.BeyondLimit) {
 	key := keyOf(l)
 	left := l.Limit - r.endlessShare(key) - (l.More - r.setAsideFor(c, key))
 	if left >= 0 {
@@ -95,40 +100,44 @@ func (r *round) waitForLimit(c *Claim, l *tree.BeyondLimit) {
 	}
 }
 
-// endlessShare returns how much of a limit claims without an end use. It may be a second old, because it
-// takes a pass over all holds.
-func (r *round) endlessShare(key limitKey) int64 {
-	if r.endless == nil || r.now().Sub(r.endlessSince) >= replanAfter {
-		r.endless, r.endlessSince = map[limitKey]int64{}, r.now()
+// endlessShare returns how much of a limit claims without an end use.
+func (r *Round) endlessShare(key limitKey) int64 {
+	cached := &r.cached.endless
+	if !cached.isCurrent(r, r.epoch) {
+		cached.put(r.epoch, map[limitKey]int64{})
 	}
-	if share, ok := r.endless[key]; ok {
+	share, known := cached.value[key]
+	if known {
 		return share
 	}
-	if r.endingShares == nil {
-		r.endingShares = map[limitKey]int64{}
-		for id := range allHolds(r.base) {
-			if c, ok := r.base.FindConsumer(id); ok && r.ends(r.base, id) {
-				addShares(r.endingShares, c)
-			}
+	filter := &tree.Choice{Owned: tree.Owned{Projects: []string{key.project}}}
+	if key.user != "" {
+		filter.Owned = tree.Owned{Users: []string{key.user}}
+	}
+	for c := range r.base.ConsumersAmong(filter, tree.UUID{}) {
+		if filter.Holds(c) && !r.ends(r.base, c.UUID()) {
+			share += totalOf(c, key.class)
 		}
 	}
-	const tooMuch = math.MaxInt64 / 2
-	exceeded := r.base.Beyond(key.project, key.class, tooMuch)
-	if key.user != "" {
-		exceeded = r.base.BeyondUser(key.user, key.class, tooMuch)
+	cached.value[key] = share
+	return share
+}
+
+// totalOf returns how much of a class a consumer has.
+func totalOf(c tree.Consumer, class string) (total int64) {
+	for _, a := range c.Allocations() {
+		if a.Class == class {
+			total += a.Amount
+		}
 	}
-	if exceeded != nil {
-		r.endless[key] = exceeded.Limit.Used - r.endingShares[key]
-	}
-	return r.endless[key]
+	return total
 }
 
 // addShares adds a claim to the shares of its project and its user.
 func addShares(shares map[limitKey]int64, c tree.Consumer) {
 	for _, a := range c.Allocations() {
-		shares[limitKey{project: c.Project(), class: a.Class}] += a.Amount
-		if c.User() != "" {
-			shares[limitKey{user: c.User(), class: a.Class}] += a.Amount
+		for _, key := range limitsOf(c.Project(), c.User(), a.Class) {
+			shares[key] += a.Amount
 		}
 	}
 }

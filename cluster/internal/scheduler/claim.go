@@ -1,7 +1,8 @@
-package waitqueue
+package scheduler
 
 import (
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/json"
 	"slices"
 	"time"
@@ -13,16 +14,20 @@ import (
 // consumerBytes is the approximate memory of one consumer in a claim.
 const consumerBytes = 256
 
+// Shape is a hash of what a claim requests. Claims with the same shape fit on the same states.
+type Shape [sha256.Size]byte
+
 // Claim is what a client waits for. It is immutable.
 type Claim struct {
 	choice        *candidates.Choice
 	project, user string
-	// shape is a hash of what the claim requests. Claims with the same shape fit on the same states.
-	shape   [sha256.Size]byte
-	amounts []candidates.Resource // totals over all consumers, one per class
-	size    int                   // approximate memory in bytes
+	shape         Shape
+	amounts       []candidates.Resource // totals over all consumers, one per class
+	size          int                   // approximate memory in bytes
 	// within are the claims of the jobs that the client runs in, which can't end before it has been served.
 	within []tree.UUID
+	// nesting identifies within.
+	nesting digest
 }
 
 // NewClaim describes a choice, which must not change afterwards. within are the claims of the jobs that the
@@ -41,6 +46,9 @@ func NewClaim(choice *candidates.Choice, within ...tree.UUID) *Claim {
 	if len(choice.Consumers) > 0 {
 		c.project, c.user = choice.Consumers[0].Project, choice.Consumers[0].User
 	}
+	for _, id := range within {
+		c.nesting.addUUID(id)
+	}
 	index := map[string]int{}
 	for _, group := range choice.Request.Groups {
 		for _, res := range group.Resources {
@@ -55,21 +63,47 @@ func NewClaim(choice *candidates.Choice, within ...tree.UUID) *Claim {
 	return c
 }
 
+// Choice returns the choice that the claim describes. The caller must not modify it.
+func (c *Claim) Choice() *candidates.Choice { return c.choice }
+
+// Project returns the project of the claim's consumers.
+func (c *Claim) Project() string { return c.project }
+
+// User returns the user of the claim's consumers.
+func (c *Claim) User() string { return c.user }
+
+// Amounts returns the totals of all consumers, one per class. The caller must not modify them.
+func (c *Claim) Amounts() []candidates.Resource { return c.amounts }
+
+type groupKey struct {
+	shape         Shape
+	project, user string
+	nesting       digest
+}
+
+func (c *Claim) groupKey() groupKey { return groupKey{c.shape, c.project, c.user, c.nesting} }
+
 // competes reports whether two claims may want the same resources.
 func (c *Claim) competes(o *Claim) bool {
-	a, b := c.below(), o.below()
+	a, b := c.Below(), o.Below()
 	if !a.IsZero() && !b.IsZero() && a != b {
 		return false
 	}
 	return slices.ContainsFunc(o.amounts, func(theirs candidates.Resource) bool { return c.wants(theirs.Class) })
 }
 
-// sameAs reports whether a round decides alike on two claims.
-func (c *Claim) sameAs(o *Claim) bool {
+// SameAs reports whether a round decides alike on two claims.
+func (c *Claim) SameAs(o *Claim) bool {
 	return c.groupKey() == o.groupKey() && c.choice.For == o.choice.For && c.choice.Lease == o.choice.Lease && c.choice.Terms == o.choice.Terms
 }
 
-func (c *Claim) below() tree.UUID { return c.choice.Request.Below }
+// Below returns the provider to whose subtree the claim is limited, or zero.
+func (c *Claim) Below() tree.UUID { return c.choice.Request.Below }
+
+// WantsClassOf reports whether a provider has a class that the claim requests.
+func (c *Claim) WantsClassOf(p tree.Provider) bool {
+	return slices.ContainsFunc(c.amounts, func(res candidates.Resource) bool { return p.HasClass(res.Class) })
+}
 
 func (c *Claim) wants(class string) bool {
 	return slices.ContainsFunc(c.amounts, func(res candidates.Resource) bool { return res.Class == class })
@@ -77,7 +111,7 @@ func (c *Claim) wants(class string) bool {
 
 // isOnOneMachine reports whether the claim names its machine, or a part of it.
 func (c *Claim) isOnOneMachine(s *tree.State) bool {
-	for p, ok := s.Find(tree.ByUUID(c.below())); ok; p, ok = p.Parent() {
+	for p, ok := s.Find(tree.ByUUID(c.Below())); ok; p, ok = p.Parent() {
 		if isMachine(p) {
 			return true
 		}
@@ -116,12 +150,14 @@ func Shorten(c *candidates.Choice, s *tree.State) {
 func (c *Claim) grace() int64 { return int64(c.choice.Terms.Grace) * time.Second.Microseconds() }
 
 // search returns a choice that only looks for room for the claim, in a limited number of steps. Any
-// candidate will do, and no limit applies.
+// candidate will do, and no limit applies. It is the same for all claims of a shape.
 func (c *Claim) search(steps int) *candidates.Choice {
 	choice := candidates.Choice{Request: c.choice.Request, Level: c.choice.Level, Together: c.choice.Together}
 	choice.Request.MaxSteps, choice.Request.Prefer = steps, candidates.Any
 	for i := range c.choice.Consumers {
-		choice.Consumers = append(choice.Consumers, tree.ConsumerClaim{Consumer: c.choice.Consumers[i].Consumer})
+		id := tree.UUID(c.shape[:len(tree.UUID{})])
+		binary.BigEndian.PutUint16(id[:], uint16(i)) //nolint:gosec // at most candidates.ConsumersMax
+		choice.Consumers = append(choice.Consumers, tree.ConsumerClaim{Consumer: id})
 	}
 	return &choice
 }
@@ -141,4 +177,33 @@ func (c *Claim) isUnder(l *tree.BeyondLimit) bool {
 		return l.User == c.user
 	}
 	return l.Project == c.project
+}
+
+// claimOps returns the operations that repeat a claim which was made in s.
+func claimOps(c *Claim, s *tree.State, at tree.Time) []tree.Op {
+	claim := tree.Claim{Consumers: slices.Clone(c.choice.Consumers)}
+	ops := []tree.Op{claim}
+	for i := range claim.Consumers {
+		id := claim.Consumers[i].Consumer
+		consumer, ok := s.FindConsumer(id)
+		if !ok {
+			return nil
+		}
+		claim.Consumers[i].Allocations = AllocationsOf(consumer)
+		if hold, ends := consumer.Hold(); ends {
+			ops = append(ops, tree.SetHold{Consumer: id, For: max(0, int64(hold.Until-at)), Lease: hold.Lease})
+			if hold.HoldTerms != (tree.HoldTerms{}) {
+				ops = append(ops, tree.SetHoldTerms{Consumer: id, HoldTerms: hold.HoldTerms})
+			}
+		}
+	}
+	return ops
+}
+
+// AllocationsOf returns the allocations of a consumer, with their providers by UUID.
+func AllocationsOf(c tree.Consumer) (all []tree.AllocationOf) {
+	for _, a := range c.Allocations() {
+		all = append(all, tree.AllocationOf{Provider: tree.ByUUID(a.Provider.UUID()), Class: a.Class, Amount: a.Amount})
+	}
+	return all
 }

@@ -1,8 +1,6 @@
-package waitqueue
+package scheduler
 
 import (
-	"time"
-
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
 )
@@ -13,10 +11,6 @@ const maxCopiedProviders = 250_000
 
 // A verdict says whether waiting can help the claims of a shape.
 type verdict struct {
-	checked  time.Time // zero if the verdict is not known
-	took     time.Duration
-	revision uint64
-
 	// never is set if the shape would not fit even if nothing were claimed and everything were in service.
 	never bool
 	// helpless is set if it would not fit after all timed and leased claims have ended. obstacle is then a
@@ -25,39 +19,33 @@ type verdict struct {
 	obstacle tree.UUID
 }
 
-// judge returns the verdict on an entry's shape. It follows changes of the hardware within about a second,
-// so that a waiter and an identical new request get the same.
-func (r *round) judge(e *Entry) *verdict {
+// judge returns the verdict on an entry's shape.
+func (r *Round) judge(e *Entry) verdict {
 	sh := e.group.shape
-	v, t := &sh.verdict, &r.replans
-	switch {
-	case sh.reserved != nil && sh.reserved.refused == nil && sh.blockedIn == r.rounds: // a plan shows that waiting helps
-		*v = verdict{checked: r.now(), revision: r.revision}
-		return v
-	case v.checked.IsZero(), v.never && v.revision != r.revision, r.isBackInService(v.obstacle):
-		*v, t = verdict{}, &r.firstPlans
-	case v.revision == r.revision || r.now().Sub(v.checked) < max(replanAfter, 100*v.took):
-		return v
+	if sh.reserved != nil && sh.reserved.refused.IsZero() && sh.blockedIn == r.rounds { // a plan shows that waiting helps
+		return verdict{}
 	}
-	if took, ran := r.throttled(t, func() {
-		_, err := r.place(e.claim, r.base)
-		if *v = (verdict{helpless: isNoRoom(err)}); err != nil {
-			v.never, v.obstacle = !feasible(r.base, r.at, e.claim), obstacleOf(r.base, e.claim)
-		}
-	}); ran {
-		v.checked, v.took, v.revision = r.now(), took, r.revision
+	cached, key := &sh.cached.verdict, r.baseVersion(e.claim)
+	if cached.isCurrent(r, key) {
+		return cached.value
 	}
-	return v
+	if cached.value.never { // no claim is rejected on an old verdict
+		*cached = cache[version, verdict]{}
+	}
+	kind := Judge
+	if cached.filled && cached.value == (verdict{}) {
+		kind = Confirm
+	}
+	r.paced(kind, e.claim, cached.filled, func() { cached.put(key, r.findVerdict(e.claim)) })
+	return cached.value
 }
 
-// isBackInService reports whether the obstacle of a verdict is no longer one. The verdict must then not wait for
-// its turn: a later claim could take the part of a limit that is kept again from now on.
-func (r *round) isBackInService(obstacle tree.UUID) bool {
-	if obstacle.IsZero() {
-		return false
+func (r *Round) findVerdict(c *Claim) verdict {
+	_, err := r.place(c, r.base)
+	if err == nil {
+		return verdict{}
 	}
-	p, ok := r.base.Find(tree.ByUUID(obstacle))
-	return ok && !r.base.Service().Out(p)
+	return verdict{never: !feasible(r.base, r.at, c), helpless: isNoRoom(err), obstacle: obstacleOf(r.base, c)}
 }
 
 // obstacleOf returns a provider that is out of service, on the machine that comes closest to fitting a claim
@@ -80,7 +68,7 @@ func obstacleOf(s *tree.State, c *Claim) tree.UUID {
 			providers = append(append(providers, lack.Provider), lack.Among...)
 		}
 		for _, p := range providers {
-			if p.Exists() && c.wantsClassOf(p) {
+			if p.Exists() && c.WantsClassOf(p) {
 				if outage, out := service.Outage(p); out {
 					return outage.Provider.UUID()
 				}
@@ -129,7 +117,8 @@ func hasCapacity(s *tree.State, res candidates.Resource) bool {
 	missing := res.Amount
 	for p := range s.ProvidersWithClass(res.Class, 0) {
 		inventory, _ := p.Inventory(res.Class)
-		if missing -= inventory.Capacity(); missing <= 0 {
+		missing -= inventory.Capacity()
+		if missing <= 0 {
 			return true
 		}
 	}

@@ -1,4 +1,4 @@
-package waitqueue
+package scheduler
 
 import (
 	"cmp"
@@ -44,11 +44,11 @@ func (p *part) setMost(s *tree.State, request *candidates.Request, consumers int
 	}
 }
 
-// An amount is some of a provider's class.
-type amount struct {
-	provider tree.UUID
-	class    string
-	amount   int64
+// An Amount is some of a provider's class.
+type Amount struct {
+	Provider tree.UUID
+	Class    string
+	Amount   int64
 }
 
 // supply returns what can be claimed of each usable provider.
@@ -124,7 +124,8 @@ func (p *part) roomAt(s *tree.State, enough func(supply []int64) bool, endOf fun
 	}
 	slices.SortFunc(releases, func(a, b release) int { return cmp.Compare(a.at, b.at) })
 	for _, r := range releases {
-		if supply[r.provider] += r.amount; enough(supply) {
+		supply[r.provider] += r.amount
+		if enough(supply) {
 			return r.at
 		}
 	}
@@ -143,27 +144,27 @@ func amountOf(c tree.Consumer, provider tree.UUID, class string) int64 {
 // hide returns s without the amounts, which name each provider's class at most once. It lowers the capacity,
 // so that they stay hidden when a later plan supposes that claims have ended. If an amount is not free, it
 // hides all of the provider's class.
-func hide(s *tree.State, at tree.Time, amounts []amount) *tree.State {
+func hide(s *tree.State, at tree.Time, amounts []Amount) *tree.State {
 	var ops []tree.Op
 	for _, a := range amounts {
-		provider, ok := s.Find(tree.ByUUID(a.provider))
+		provider, ok := s.Find(tree.ByUUID(a.Provider))
 		if !ok {
 			continue
 		}
-		usage, ok := provider.Inventory(a.class)
+		usage, ok := provider.Inventory(a.Class)
 		if !ok || usage.Capacity() == 0 {
 			continue
 		}
 		inventory := usage.Inventory
-		switch left := usage.Capacity() - a.amount; {
+		switch left := usage.Capacity() - a.Amount; {
 		case left < max(1, usage.Used):
 			inventory.Reserved = inventory.Total
 		case usage.Ratio == tree.One:
-			inventory.Reserved += a.amount
+			inventory.Reserved += a.Amount
 		default: // a reserved unit would hide all shares of a GPU
 			inventory.Ratio = tree.RatioOf((float64(left) + 0.5) / float64(usage.Total-usage.Reserved))
 		}
-		ops = append(ops, tree.PutInventories{Provider: tree.ByUUID(a.provider), Mode: tree.UpdateOnly, Inventories: []tree.InventoryOf{{Class: a.class, Inventory: inventory}}})
+		ops = append(ops, tree.PutInventories{Provider: tree.ByUUID(a.Provider), Mode: tree.UpdateOnly, Inventories: []tree.InventoryOf{{Class: a.Class, Inventory: inventory}}})
 	}
 	return apply(s, at, ops...)
 }

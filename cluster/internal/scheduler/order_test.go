@@ -1,4 +1,4 @@
-package waitqueue
+package scheduler
 
 import (
 	"cmp"
@@ -14,7 +14,7 @@ import (
 
 func TestFairOrderServesLeastUsedFirst(t *testing.T) {
 	f := newFarm(t, 1, 1)
-	f.scheduler.fair = true
+	f.fair = true
 	for i := range 3 {
 		f.join(fmt.Sprint("ann", i), 1, by("ann"))
 	}
@@ -24,7 +24,7 @@ func TestFairOrderServesLeastUsedFirst(t *testing.T) {
 	f.join("bob1", 1, by("bob"))
 	f.join("bob2", 1, by("bob"))
 	f.serve()
-	if first, second := f.scheduler.Status(bob).Ahead, f.scheduler.Status(nobody).Ahead; first != 0 || second != 1 {
+	if first, second := f.status(bob).Ahead, f.status(nobody).Ahead; first != 0 || second != 1 {
 		t.Errorf("the newcomers have %d and %d before them, want 0 and 1", first, second)
 	}
 	for _, next := range []string{"bob0", "nobody", "bob1", "ann1", "bob2", "ann2"} {
@@ -37,7 +37,7 @@ func TestFairOrderServesLeastUsedFirst(t *testing.T) {
 func TestFairOrderDrainsOneMachine(t *testing.T) {
 	for fair, want := range map[bool]string{false: "", true: "small"} {
 		f := newFarm(t, 2, 4)
-		f.scheduler.fair = fair
+		f.fair = fair
 		f.join("a", 2, below(1))
 		f.join("b", 2, below(2))
 		f.serve()
@@ -51,7 +51,7 @@ func TestFairOrderDrainsOneMachine(t *testing.T) {
 // A claim for one machine must not keep a later one from reserving another.
 func TestFairOrderReservesBesideNamedMachine(t *testing.T) {
 	f := newFarm(t, 2, 2)
-	f.scheduler.fair = true
+	f.fair = true
 	f.join("a", 1, below(1))
 	f.join("b", 1, below(2))
 	f.join("named", 2, below(1))
@@ -148,7 +148,7 @@ func BenchmarkOrders(b *testing.B) {
 				clear(metrics)
 				for seed := range uint64(workloads) {
 					f, jobs := newFarm(b, 4, 8), generateWorkload(seed)
-					f.scheduler.fair = order == "fair"
+					f.fair = order == "fair"
 					f.play(jobs)
 					waits := map[string][]float64{}
 					for _, j := range jobs {

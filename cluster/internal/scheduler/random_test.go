@@ -1,4 +1,4 @@
-package waitqueue
+package scheduler
 
 import (
 	"fmt"
@@ -103,7 +103,6 @@ func TestRandomClaimWaitsOnlyForEarlierOnes(t *testing.T) {
 			if slices.Contains(f.order, "large") {
 				break
 			}
-			f.now = f.now.Add(replanAfter / 2)
 			f.release(earlier[i])
 			f.serve()
 		}

@@ -1,4 +1,4 @@
-package waitqueue
+package scheduler
 
 import (
 	"errors"
@@ -22,7 +22,9 @@ type farm struct {
 	scheduler *Scheduler
 	now       time.Time
 	at        tree.Time // the cluster's time
-	last      *round
+	fair      bool
+	last      *Round
+	withheld  []Amount
 	claims    map[*Entry]*testClaim
 	permanent map[tree.UUID]bool // consumers whose claims do not end
 	arrivals  int
@@ -49,7 +51,7 @@ func newFarm(t testing.TB, machines, gpus int) *farm {
 		}
 		f.apply(ops...)
 	}
-	f.scheduler = NewScheduler(func() time.Time { return f.now }, func(_ *tree.State, consumer tree.UUID) bool { return !f.permanent[consumer] })
+	f.scheduler = New(func(_ *tree.State, consumer tree.UUID) bool { return !f.permanent[consumer] })
 	return f
 }
 
@@ -140,7 +142,7 @@ func (f *farm) newClaim(name string, gpus int64, options ...option) *testClaim {
 func (f *farm) join(name string, gpus int64, options ...option) *Entry {
 	f.t.Helper()
 	c := f.newClaim(name, gpus, options...)
-	e, err := f.scheduler.Add(Ticket{Since: tree.Time(f.arrivals)}, NewClaim(&c.choice, c.within...))
+	e, err := f.scheduler.Add(Arrival{Since: tree.Time(f.arrivals)}, NewClaim(&c.choice, c.within...))
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -148,14 +150,15 @@ func (f *farm) join(name string, gpus int64, options ...option) *Entry {
 	return e
 }
 
-func (f *farm) Choose(e *Entry, s *tree.State, maxSteps int) (*tree.State, *tree.Error, error) {
+func (f *farm) Choose(e *Entry, o Offer) (*tree.State, *tree.Error, error) {
 	c := f.claims[e]
-	if f.searches++; c.hard && maxSteps != 0 {
+	f.searches++
+	if c.hard && o.MaxSteps != 0 {
 		return nil, nil, candidates.ErrTooHard
 	}
 	choice := c.choice
-	choice.Terms.Backfill = e.backfill
-	placed, next, err := candidates.Choose(s, f.at, &choice)
+	choice.Terms.Backfill = o.Backfill
+	placed, next, err := candidates.Choose(o.State, f.at, &choice)
 	if _, ok := errors.AsType[*candidates.NoRoom](err); ok {
 		return nil, &tree.Error{Code: tree.CodeCapacityExceeded}, nil
 	}
@@ -172,12 +175,27 @@ func (f *farm) Reject(e *Entry, _ *tree.Error, _ error) {
 	f.claims[e].rejected, f.decided = true, append(f.decided, e)
 }
 
+func (f *farm) input() Input {
+	return Input{State: f.state, At: f.at, Fair: f.fair, Withheld: f.withheld}
+}
+
+// status is what the scheduler says about an entry.
+type status struct {
+	Explanation
+	Ahead int
+}
+
+func (f *farm) status(e *Entry) status {
+	ahead, _ := f.scheduler.Ahead(e)
+	return status{f.scheduler.Explain(e), ahead}
+}
+
 // serve runs a round and makes the accepted claims. It returns the names of the decided claims,
 // with a minus before rejected ones.
 func (f *farm) serve() string {
 	f.t.Helper()
 	f.decided = nil
-	f.last = f.scheduler.round(f.state, f.at, f)
+	f.last = f.scheduler.Round(f.input(), f)
 	var names []string
 	for _, e := range f.decided {
 		if c := f.claims[e]; c.rejected {

@@ -1,0 +1,118 @@
+package scheduler
+
+import (
+	"slices"
+	"sort"
+
+	"github.com/treenode/treenode/fsm/candidates"
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// A claim may use what is reserved for another in two cases, because it can't delay the other then:
+//
+//   - Backfill: its declared end is no later than the earliest time at which the other could start.
+//   - It is nested in a job, and the other can't start before such a job has ended.
+
+// A gap describes how reservations keep the claims of one shape from what is free.
+type gap struct {
+	// reservations are those in the way. There are none unless the shape would fit without them.
+	reservations []*reservation
+	// until is the latest end with which the shape fits now, or 0.
+	until tree.Time
+}
+
+// gapOf returns the gap of an entry's shape at this point of the round.
+func (r *Round) gapOf(e *Entry) gap {
+	cached := &e.group.shape.cached.gap
+	if !cached.isCurrent(r, r.changes) {
+		cached.put(r.changes, r.findGap(e.claim))
+	}
+	return cached.value
+}
+
+func (r *Round) findGap(c *Claim) gap {
+	if len(r.idle) == 0 {
+		return gap{}
+	}
+	g := gap{reservations: r.inTheWay(c)}
+	if len(g.reservations) == 0 || !r.fits(c, r.open) {
+		return gap{}
+	}
+	var ends []tree.Time
+	for _, res := range g.reservations {
+		if res.backfillUntil > r.at {
+			ends = append(ends, res.backfillUntil)
+		}
+	}
+	slices.Sort(ends)
+	ends = slices.Compact(ends)
+	if n := sort.Search(len(ends), func(i int) bool { return !r.fits(c, r.openUntil(g, ends[i], false)) }); n > 0 {
+		g.until = ends[n-1]
+	}
+	return g
+}
+
+// inTheWay returns the reservations that keep something idle which a claim might use.
+func (r *Round) inTheWay(c *Claim) (found []*reservation) {
+	below, _ := r.base.Find(tree.ByUUID(c.Below()))
+	path := pathOf(below)
+	reaches := func(p *part) bool {
+		return (len(path) == 0 || len(p.path) == 0 || slices.Contains(p.path, path[0]) || slices.Contains(path, p.machine)) && c.wants(p.class)
+	}
+	for _, res := range r.idle {
+		if slices.ContainsFunc(res.parts, reaches) {
+			found = append(found, res)
+		}
+	}
+	return found
+}
+
+// openUntil returns the state for a claim with the given end: it lacks what the claim may not use.
+func (r *Round) openUntil(g gap, end tree.Time, nested bool) *tree.State {
+	s := r.open
+	for _, res := range g.reservations {
+		if end > res.backfillUntil && (!nested || !res.stuck) {
+			s = hide(s, r.at, res.idle)
+		}
+	}
+	return s
+}
+
+func (r *Round) fits(c *Claim, s *tree.State) bool {
+	_, _, err := candidates.Choose(s, r.at, c.search(quickSteps))
+	return err == nil
+}
+
+// tryReserved accepts or rejects an entry that fits only with reserved resources, or returns false if it has
+// to wait.
+func (r *Round) tryReserved(e *Entry) bool {
+	g := r.gapOf(e)
+	if len(g.reservations) == 0 {
+		return false
+	}
+	nested := len(e.claim.within) > 0 && slices.ContainsFunc(g.reservations, func(res *reservation) bool { return res.stuck })
+	if nested && r.try(e, r.openUntil(g, never, true), false) {
+		return true
+	}
+	end := e.claim.end(r.at, r.base.LongestDuration(e.claim.user))
+	if end > g.until && (!nested || end == never) {
+		return false
+	}
+	return r.try(e, r.openUntil(g, end, nested), true)
+}
+
+// nextShort drops the entries of a blocked group up to the first that is short enough for backfill.
+func (r *Round) nextShort(entries []*Entry) []*Entry {
+	if len(entries) == 0 {
+		return nil
+	}
+	until := r.gapOf(entries[0]).until
+	if until == 0 {
+		return nil
+	}
+	longest := r.base.LongestDuration(entries[0].claim.user)
+	for len(entries) > 0 && (entries[0].Skip || entries[0].claim.end(r.at, longest) > until) {
+		entries = entries[1:]
+	}
+	return entries
+}

@@ -1,0 +1,152 @@
+package scheduler
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// A cache holds a value together with the key from which it follows.
+type cache[K comparable, V any] struct {
+	key    K
+	value  V
+	filled bool
+}
+
+// isCurrent reports whether the value is that of key.
+func (c *cache[K, V]) isCurrent(r *Round, key K) bool {
+	return c.filled && c.key == key && !r.uncached
+}
+
+func (c *cache[K, V]) put(key K, value V) { *c = cache[K, V]{key, value, true} }
+
+// shapeCaches are the caches of one shape. Each also depends on the shape, and on nothing else of a claim.
+type shapeCaches struct {
+	// planned says for which states the shape's reservation was last planned. It depends on Round.state and
+	// Round.open, where the shape can use them.
+	planned cache[version, struct{}]
+	// verdict depends on Round.base, where the shape can use it.
+	verdict cache[version, verdict]
+	// machines says on which machines the shape would fit if they were idle. It depends on Round.base.
+	machines cache[epoch, map[tree.UUID]bool]
+	// gap depends on the round, and on the choices and reservations in it so far; see Scheduler.changes.
+	gap cache[uint64, gap]
+}
+
+// schedulerCaches are the caches that all shapes share.
+type schedulerCaches struct {
+	// endless has how much of each limit endless claims use. It depends on Round.base.
+	endless cache[epoch, map[limitKey]int64]
+}
+
+// An epoch counts the distinct states on which rounds have begun.
+type epoch uint64
+
+// A digest identifies a series of numbers.
+type digest uint64
+
+func (d *digest) add(n uint64) {
+	const oddMultiplier = 0x9e3779b97f4a7c15
+	*d = (*d ^ digest(n) + 1) * oddMultiplier
+	*d ^= *d >> 32
+}
+
+func (d *digest) addInt(n int64) { d.add(uint64(n)) } //nolint:gosec // any bits will do
+
+func (d *digest) addUUID(id tree.UUID) {
+	d.add(binary.BigEndian.Uint64(id[:8]))
+	d.add(binary.BigEndian.Uint64(id[8:]))
+}
+
+func (d *digest) addAmounts(amounts []Amount) {
+	for _, a := range amounts {
+		d.addUUID(a.Provider)
+		d.addInt(a.Amount)
+		for _, letter := range a.Class {
+			d.addInt(int64(letter))
+		}
+	}
+}
+
+// A version changes whenever the part of a round's states does that a claim can use. For a claim on one machine it
+// is a digest of that part, so that changes elsewhere cost nothing. Any other claim depends on the whole state.
+type version struct {
+	epoch  epoch
+	digest digest
+}
+
+// baseVersion returns the version of r.base for a claim.
+func (r *Round) baseVersion(c *Claim) version {
+	providers := r.reach(c)
+	if providers == nil {
+		return version{epoch: r.epoch}
+	}
+	return version{digest: r.digestOf(providers, r.base, r.base)}
+}
+
+// planVersion returns the version of r.open and r.state for a claim.
+func (r *Round) planVersion(c *Claim) version {
+	providers := r.reach(c)
+	if providers == nil {
+		return version{epoch: r.epoch, digest: r.derivation}
+	}
+	return version{digest: r.digestOf(providers, r.open, r.state)}
+}
+
+// reach returns the providers that matter to a claim on one machine: the machine, its ancestors, and the shared
+// pools of the claim's classes. It returns nil if the claim may use others.
+func (r *Round) reach(c *Claim) []tree.Provider {
+	if !c.isOnOneMachine(r.base) {
+		return nil
+	}
+	below, _ := r.base.Find(tree.ByUUID(c.Below()))
+	machine, _ := machineOf(below, c.Below())
+	providers := machine.Subtree()
+	for p, ok := machine.Parent(); ok; p, ok = p.Parent() {
+		providers = append(providers, p)
+	}
+	for p := range r.base.ProvidersWithTrait(sharingTrait, 0) {
+		if c.WantsClassOf(p) {
+			providers = append(providers, p)
+		}
+	}
+	for _, res := range c.amounts {
+		if !slices.ContainsFunc(providers, func(p tree.Provider) bool { return p.HasClass(res.Class) }) {
+			return nil
+		}
+	}
+	return providers
+}
+
+// sharingTrait marks a pool that serves the other members of its aggregates.
+const sharingTrait = "MISC_SHARES_VIA_AGGREGATE"
+
+// digestOf identifies some providers of r.base, with their claims in open and their capacities in both states.
+func (r *Round) digestOf(providers []tree.Provider, open, state *tree.State) digest {
+	var d digest
+	service := r.base.Service()
+	addInventory := func(_ uint32, capacity, used int64) {
+		d.addInt(capacity)
+		d.addInt(used)
+	}
+	for _, p := range providers {
+		d.add(uint64(p.Number()))
+		d.add(p.Generation())
+		if service.Out(p) { // a cordon or a silent agent changes no generation
+			d.add(1)
+		}
+		unreserved, _ := state.Find(tree.ByUUID(p.UUID()))
+		unreserved.EachInventory(addInventory)
+		whole, _ := open.Find(tree.ByUUID(p.UUID()))
+		whole.EachInventory(addInventory)
+		for c := range whole.Claims(tree.UUID{}) {
+			d.addUUID(c.UUID())
+			if r.ends(open, c.UUID()) {
+				hold, _ := c.Hold()
+				d.addInt(int64(c.DeclaredEnd(hold)))
+			}
+		}
+	}
+	return d
+}

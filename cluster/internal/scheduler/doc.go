@@ -1,0 +1,48 @@
+// Package scheduler decides which waiting claims start, and what is kept for those that can't.
+//
+// It has no goroutine, lock or clock, and knows nothing of clients. Its decisions follow from its entries
+// and from the [Input] of each round. Package waitqueue runs it on the leader.
+//
+// # Terms
+//
+//   - An entry is a waiting [Claim] with its [Arrival].
+//   - A shape is what a claim requests, whoever asks and for however long. Claims of one shape fit on the
+//     same states.
+//   - A group is the entries of one shape, project and user, within the same jobs, in order of arrival.
+//   - A declared end is when a claim will have given back its resources, including its grace period. A claim
+//     with only a lease ends at an unknown time. One with neither is endless.
+//   - A reservation is the resources on which a claim will fit once the claims in its way have ended. It has a
+//     part for each class on each machine. What is free of it is idle.
+//   - A share is the part of a project's or user's limit that is set aside for an entry.
+//   - A nested claim is made from within a job, its outer job, which can't end while the claim waits. An entry
+//     is stuck if it can't start before such a job has ended.
+//   - A verdict says whether waiting can help a shape at all.
+//
+// # A round
+//
+// A [Round] visits the entries in order (order.go), on states that it derives from the real one:
+//
+//	base   the real state, with the claims that are proposed
+//	open   base, without what is unavailable, and with the claims that the round has accepted
+//	state  open, without what earlier entries have reserved
+//
+// An entry is accepted if it is within its limits beside the earlier entries' shares (shares.go), and fits on
+// state. It is rejected if it exceeds a limit by itself, or would not fit on idle machines (verdict.go).
+// Otherwise it blocks its group, so a round's cost depends on the number of groups and not of entries:
+//
+//   - The first entry of a shape that finds no room reserves the machines that will have room first (plan.go,
+//     reservation.go), and its share of the limits. It keeps only as much as it needs. In the fair order,
+//     entries that compete for the same machines have one reservation.
+//   - An entry that a limit blocks gets its share, but reserves no machine.
+//   - An entry that no end can help keeps nothing.
+//
+// A later entry may use what is kept only if that can't delay the earlier one (backfill.go). Transactions that
+// do not wait are checked against the same round (admit.go).
+//
+// # Between rounds
+//
+// Each round decides afresh, with one exception: in order of arrival, a reservation stays on its machines unless
+// others are certain to have room sooner. All else that the scheduler keeps is either the explanation of the
+// latest round, or a cache. cache.go lists the caches and what each depends on. They do not change what a
+// round decides, unless the caller's [Pacer] postpones the work of refreshing one.
+package scheduler

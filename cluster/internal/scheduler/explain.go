@@ -1,0 +1,101 @@
+package scheduler
+
+import (
+	"time"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// Cause is what a claim waits for.
+type Cause string
+
+// The causes.
+const (
+	ForTurn  Cause = "turn"  // the claim has not been evaluated yet, or is about to be served
+	ForRoom  Cause = "room"  // other claims have to end
+	ForLimit Cause = "limit" // the project or user has to hold less, or get a higher limit
+)
+
+// Explanation says why an entry had to wait in the latest round.
+type Explanation struct {
+	Cause Cause
+	// Limit is set for ForLimit.
+	Limit *tree.BeyondLimit
+	// Machine is a machine that is reserved for the entry, or zero.
+	Machine tree.UUID
+	// Reserved is set if enough is free for the claim, or left of its limit, but kept for entries before it.
+	Reserved bool
+	// Obstacle is a provider that must return to service before the claim can fit, or zero.
+	Obstacle tree.UUID
+	// GPUTime is the recent GPU time of the claim's user. It is 0 in order of arrival.
+	GPUTime int64
+	// Start is when declared ends guarantee room for the entry's reservation, or 0.
+	Start tree.Time
+	// FitsFor is the longest duration, in seconds, with which the claim would start now, or 0.
+	FitsFor int64
+}
+
+// Explain returns why an entry waits.
+func (s *Scheduler) Explain(e *Entry) Explanation {
+	g := e.group
+	if g == nil {
+		return Explanation{Cause: ForTurn}
+	}
+	if e.Skip {
+		return Explanation{Cause: ForTurn, GPUTime: g.user.gpuTime}
+	}
+	why := g.why
+	why.GPUTime = g.user.gpuTime
+	if res := g.shape.reserved; res != nil && res.round == s.rounds && res.owner == e && !res.behind {
+		why.Machine = res.machine
+		if res.certain != never && !res.stuck {
+			why.Start = res.certain
+		}
+	}
+	if g.gapUntil != 0 {
+		why.FitsFor = max(0, (int64(g.gapUntil-s.latest.at)-e.claim.grace())/time.Second.Microseconds())
+	}
+	return why
+}
+
+// Ahead returns how many entries that may compete with e are before it in the order of the latest round. least
+// is how many of them can be expected to stay before it: in the fair order, users with similar GPU times take turns.
+func (s *Scheduler) Ahead(e *Entry) (ahead, least int) {
+	if e.group == nil {
+		return 0, 0
+	}
+	gpuTime := e.group.user.gpuTime
+	for _, g := range s.groups {
+		switch {
+		case g.user.gpuTime > gpuTime || !g.mayDelay(e.claim):
+		case g.user.gpuTime < gpuTime:
+			ahead += len(g.entries)
+		default:
+			ahead += g.before(e.arrival)
+		}
+	}
+	if s.latest == nil || !s.latest.fair {
+		return ahead, ahead
+	}
+	return ahead, min(ahead, e.group.before(e.arrival)*len(s.users))
+}
+
+// mayDelay reports whether the group competes with a claim, and does not wait for somebody else's limit.
+func (g *group) mayDelay(c *Claim) bool {
+	if g.why.Cause == ForLimit && !c.isUnder(g.why.Limit) {
+		return false
+	}
+	return g.entries[0].claim.competes(c)
+}
+
+// Idle calls f for each free amount that the latest round has reserved for an entry.
+func (s *Scheduler) Idle(f func(owner *Entry, a Amount)) {
+	if s.latest == nil {
+		return
+	}
+	for _, res := range s.latest.inForce {
+		for _, a := range res.idle {
+			f(res.owner, a)
+		}
+	}
+}

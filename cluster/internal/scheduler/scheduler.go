@@ -1,0 +1,250 @@
+package scheduler
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+const (
+	// MaxPerProject is the number of claims that one project may queue.
+	MaxPerProject = 4096
+	// MaxTotal is the number of claims in the queue. Each waiting client holds a connection, so
+	// this stays well below the API's limit on connections.
+	MaxTotal = 3 * MaxPerProject
+	// MaxBytesPerProject limits the approximate memory of one project's queued claims.
+	MaxBytesPerProject = 16 << 20
+	// MaxBytes limits the approximate memory of all queued claims.
+	MaxBytes = 3 * MaxBytesPerProject
+)
+
+// ErrFull is wrapped by the error for a claim that exceeds a limit of the queue.
+var ErrFull = errors.New("the queue is full")
+
+// Entry is a claim in a Scheduler.
+type Entry struct {
+	// Skip excludes the entry from rounds. It keeps its place.
+	Skip bool
+	// Refused is the last claim that the entry had to give back, or zero. It is reserved for the entry until
+	// RefusedUntil.
+	Refused      Refused
+	RefusedUntil tree.Time
+
+	arrival Arrival
+	claim   *Claim
+	group   *group // nil once the entry is removed
+}
+
+// Claim returns what the entry waits for.
+func (e *Entry) Claim() *Claim { return e.claim }
+
+// Refused is a claim that was granted and given back, because its holder could not use a device.
+type Refused struct {
+	Consumer      tree.UUID
+	Project, User string
+	Allocations   []tree.AllocationOf
+}
+
+// A group is the entries of one shape, project and user, within the same jobs. If the first of them cannot
+// be served, neither can the others, except by backfill.
+type group struct {
+	shape   *shape
+	user    *user
+	entries []*Entry // in order of arrival; never empty
+
+	// blockedIn is the latest round in which an entry of the group had to wait, and why is the reason.
+	blockedIn uint64
+	why       Explanation
+	gapUntil  tree.Time
+}
+
+// A user has waiting claims.
+type user struct {
+	groups int
+	// gpuTime is the user's recent GPU time in the latest round. It is 0 in order of arrival.
+	gpuTime int64
+}
+
+// A shape is what the scheduler knows about all claims for the same resources.
+type shape struct {
+	groups int
+
+	blockedIn uint64 // the last round in which the shape found no room
+	undecided bool   // the search in that round gave up, so the shape might fit
+	// searchedInVain is set if the shape's last long search found no room.
+	searchedInVain bool
+
+	owner    *Entry       // the first entry that found no room; nil before the first plan
+	reserved *reservation // for owner; nil if none is possible
+
+	cached shapeCaches
+}
+
+// dropPlan makes the next entry that finds no room plan anew.
+func (sh *shape) dropPlan() {
+	sh.owner, sh.reserved = nil, nil
+	sh.cached.planned.filled = false
+}
+
+// usage is what some entries take of the queue's limits.
+type usage struct{ claims, bytes int }
+
+// Scheduler orders waiting claims and decides whose turn it is. It is not safe for concurrent use, and its
+// entries must not be added, moved, replaced or removed during a round.
+type Scheduler struct {
+	ends func(*tree.State, tree.UUID) bool
+
+	groups   map[groupKey]*group
+	shapes   map[Shape]*shape
+	users    map[string]*user
+	total    usage
+	projects map[string]usage
+
+	// latest is the latest round, or nil. rounds counts them.
+	latest *Round
+	rounds uint64
+	// epoch identifies the state on which the latest round began.
+	epoch epoch
+	// changes counts the rounds, and the choices and reservations in them.
+	changes uint64
+
+	cached schedulerCaches
+	// uncached makes rounds compute everything anew. Tests compare their decisions.
+	uncached bool
+}
+
+// New returns an empty scheduler. The function ends reports whether a consumer's claim ends by itself. Its
+// result must follow from its arguments.
+func New(ends func(s *tree.State, consumer tree.UUID) bool) *Scheduler {
+	return &Scheduler{ends: ends, groups: map[groupKey]*group{}, shapes: map[Shape]*shape{}, users: map[string]*user{}, projects: map[string]usage{}}
+}
+
+// Len returns the number of entries.
+func (s *Scheduler) Len() int { return s.total.claims }
+
+// Bytes returns the approximate memory of the entries.
+func (s *Scheduler) Bytes() int { return s.total.bytes }
+
+// Add inserts a claim with its arrival, which must differ from all others.
+func (s *Scheduler) Add(a Arrival, c *Claim) (*Entry, error) {
+	if err := s.checkRoom(c); err != nil {
+		return nil, err
+	}
+	e := &Entry{arrival: a, claim: c}
+	s.insert(e)
+	return e, nil
+}
+
+// Replace gives an entry another claim, at the same place.
+func (s *Scheduler) Replace(e *Entry, c *Claim) error {
+	if c.groupKey() == e.claim.groupKey() {
+		e.claim = c
+		return nil
+	}
+	s.Remove(e)
+	err := s.checkRoom(c)
+	if err == nil {
+		e.claim = c
+	}
+	s.insert(e)
+	return err
+}
+
+// checkRoom returns an error if one more claim would exceed a limit of the queue.
+func (s *Scheduler) checkRoom(c *Claim) error {
+	project := s.projects[c.project]
+	switch {
+	case project.claims >= MaxPerProject || project.bytes+c.size > MaxBytesPerProject:
+		return fmt.Errorf("%w: the project has %d waiting claims that use %d bytes; the limit per project is %d claims or %d bytes", ErrFull, project.claims, project.bytes, MaxPerProject, MaxBytesPerProject)
+	case s.total.claims >= MaxTotal || s.total.bytes+c.size > MaxBytes:
+		return fmt.Errorf("%w: %d claims are waiting and use %d bytes; the limit is %d claims or %d bytes", ErrFull, s.total.claims, s.total.bytes, MaxTotal, MaxBytes)
+	}
+	return nil
+}
+
+func (s *Scheduler) insert(e *Entry) {
+	g := s.groupOf(e.claim)
+	g.entries = slices.Insert(g.entries, g.before(e.arrival), e)
+	e.group = g
+	s.count(e.claim, 1)
+}
+
+// groupOf returns the group of a claim, which it creates if necessary.
+func (s *Scheduler) groupOf(c *Claim) *group {
+	key := c.groupKey()
+	if g := s.groups[key]; g != nil {
+		return g
+	}
+	if s.shapes[c.shape] == nil {
+		s.shapes[c.shape] = &shape{}
+	}
+	if s.users[c.user] == nil {
+		s.users[c.user] = &user{}
+	}
+	g := &group{shape: s.shapes[c.shape], user: s.users[c.user], why: Explanation{Cause: ForTurn}}
+	g.shape.groups++
+	g.user.groups++
+	s.groups[key] = g
+	return g
+}
+
+// Move gives an entry another arrival.
+func (s *Scheduler) Move(e *Entry, a Arrival) {
+	g := e.group
+	i := g.before(e.arrival)
+	g.entries = slices.Delete(g.entries, i, i+1)
+	e.arrival = a
+	g.entries = slices.Insert(g.entries, g.before(a), e)
+}
+
+// Remove takes an entry out. It does nothing if the entry is not in the scheduler.
+func (s *Scheduler) Remove(e *Entry) {
+	g := e.group
+	if g == nil {
+		return
+	}
+	i := g.before(e.arrival)
+	g.entries = slices.Delete(g.entries, i, i+1)
+	e.group = nil
+	s.count(e.claim, -1)
+	if g.shape.owner == e {
+		g.shape.dropPlan()
+	}
+	if len(g.entries) > 0 {
+		return
+	}
+	delete(s.groups, e.claim.groupKey())
+	g.shape.groups--
+	if g.shape.groups == 0 {
+		delete(s.shapes, e.claim.shape)
+	}
+	g.user.groups--
+	if g.user.groups == 0 {
+		delete(s.users, e.claim.user)
+	}
+	s.forgetIfEmpty()
+}
+
+// forgetIfEmpty keeps a scheduler without entries from holding on to an old state.
+func (s *Scheduler) forgetIfEmpty() {
+	if s.Len() == 0 {
+		s.latest = nil
+	}
+}
+
+func (s *Scheduler) count(c *Claim, sign int) {
+	s.total = usage{s.total.claims + sign, s.total.bytes + sign*c.size}
+	project := s.projects[c.project]
+	s.projects[c.project] = usage{project.claims + sign, project.bytes + sign*c.size}
+	if project.claims+sign == 0 {
+		delete(s.projects, c.project)
+	}
+}
+
+// before returns the number of entries that arrived before a.
+func (g *group) before(a Arrival) int {
+	i, _ := slices.BinarySearchFunc(g.entries, a, func(e *Entry, a Arrival) int { return e.arrival.Compare(a) })
+	return i
+}

@@ -1,0 +1,91 @@
+package waitqueue
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/cluster/internal/scheduler"
+)
+
+const (
+	// cancellationTTL is how long the queue rejects the tickets of a canceled claim. A client that lost
+	// its connection may return for that long.
+	cancellationTTL = KeepPlaceFor
+	// maxCancellations limits the tickets that the queue remembers for that time.
+	maxCancellations = 4 * scheduler.MaxTotal
+)
+
+// Cancellation asks to end the wait of a claim. Its JSON is part of the peer protocol.
+type Cancellation struct {
+	// ID is the claim's Item.ID.
+	ID string `json:"ID"`
+	// By is the user who cancels. It is reported to the waiting client.
+	By string `json:"By"`
+	// OwnOnly forbids canceling a claim whose user is not By.
+	OwnOnly bool `json:"OwnOnly"`
+}
+
+type canceledTicket struct {
+	by      string
+	expires time.Time
+}
+
+// Cancel removes a claim from the queue and returns it, or nil if no such claim waits. The claim's
+// open requests, and later ones with its ticket, get a Waiting response with the cause Canceled.
+// A claim that is already proposed no longer waits.
+func (q *Queue) Cancel(ctx context.Context, c Cancellation) (item *Item, err error) {
+	if stopped := q.do(ctx, func() { item, err = q.cancelWaiter(c) }); stopped != nil {
+		return nil, stopped
+	}
+	return item, err
+}
+
+func (q *Queue) cancelWaiter(c Cancellation) (*Item, error) {
+	w := q.waiterToCancel(c)
+	if w == nil {
+		return nil, nil
+	}
+	item := q.item(w)
+	if c.OwnOnly && (c.By == "" || item.User != c.By) {
+		return nil, errs.New(errs.Forbidden, nil, "the waiting claim belongs to %s; ask them or an administrator to cancel it", cmp.Or(item.User, item.Login, "another user"))
+	}
+	if len(q.past.canceled) >= maxCancellations {
+		return nil, errs.New(errs.Busy, nil, "too many waiting claims were canceled in the last %v; try again later", cancellationTTL)
+	}
+	ticket := canceledTicket{c.By, time.Now().Add(cancellationTTL)}
+	q.past.canceled[w.ticket.ID] = ticket
+	if q.waiters.byTicket[w.origin] == w { // the client may not have received the issued ticket
+		q.past.canceled[w.origin] = ticket
+	}
+	q.finish(w, ticket.response(w.ticket))
+	return &item, nil
+}
+
+// waiterToCancel returns the waiter with the ID of a cancellation, or nil. Clients choose the IDs of jobs, so
+// several may have it. It then prefers those of the user who cancels, and the earliest.
+func (q *Queue) waiterToCancel(c Cancellation) *waiter {
+	var own, all []*waiter
+	for _, w := range q.waiters.byEntry {
+		if w.state == proposed || w.publicID() != c.ID {
+			continue
+		}
+		all = append(all, w)
+		if w.entry.Claim().User() == c.By {
+			own = append(own, w)
+		}
+	}
+	if len(own) > 0 {
+		all = own
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	return slices.MinFunc(all, func(a, b *waiter) int { return a.ticket.arrival().Compare(b.ticket.arrival()) })
+}
+
+func (c canceledTicket) response(t Ticket) response {
+	return response{waiting: &Waiting{Ticket: t.String(), Cause: Canceled, CanceledBy: c.by}}
+}

@@ -1,0 +1,40 @@
+package waitqueue
+
+import (
+	"github.com/treenode/treenode/cluster/internal/scheduler"
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// A roster finds the waiters that are in the queue.
+type roster struct {
+	byEntry   map[*scheduler.Entry]*waiter
+	byTicket  map[tree.UUID]*waiter // keyed by both the issued ticket's id and waiter.origin
+	byRequest map[tree.UUID]*waiter // by the id of the open request
+	// arrivals are those of the waiters. They are distinct, because each may give an Item.ID.
+	arrivals    map[tree.Time]bool
+	lastArrival tree.Time
+}
+
+func newRoster() roster {
+	return roster{
+		byEntry: map[*scheduler.Entry]*waiter{}, byTicket: map[tree.UUID]*waiter{}, byRequest: map[tree.UUID]*waiter{}, arrivals: map[tree.Time]bool{},
+	}
+}
+
+func (r *roster) add(w *waiter) {
+	r.byEntry[w.entry] = w
+	r.byTicket[w.ticket.ID] = w
+	r.arrivals[w.ticket.Since] = true
+	if r.byTicket[w.origin] == nil {
+		r.byTicket[w.origin] = w
+	}
+}
+
+func (r *roster) remove(w *waiter) {
+	delete(r.byEntry, w.entry)
+	delete(r.arrivals, w.ticket.Since)
+	delete(r.byTicket, w.ticket.ID)
+	if r.byTicket[w.origin] == w {
+		delete(r.byTicket, w.origin)
+	}
+}

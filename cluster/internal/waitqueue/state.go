@@ -1,0 +1,48 @@
+package waitqueue
+
+import (
+	"fmt"
+	"slices"
+)
+
+// A state is a stage in the life of a waiter.
+type state string
+
+// The states of a waiter.
+const (
+	// absent has a place, but no open request and no room: rounds skip it. A waiter begins so.
+	absent state = "absent"
+	// polling has an open request.
+	polling state = "polling"
+	// expected is between two requests. Rounds evaluate its latest one, so what it would get is held back for it.
+	expected state = "expected"
+	// decided is like expected, but a round has accepted or rejected the claim. So the next request needs a round.
+	decided state = "decided"
+	// proposed has a claim in the log, whose result is not known yet. Rounds count that claim, and skip the waiter.
+	proposed state = "proposed"
+	// gone has left the queue. It may have left a place behind.
+	gone state = "gone"
+)
+
+// transitions lists the states that can follow each state.
+var transitions = map[state][]state{
+	absent:   {polling, expected, gone},
+	polling:  {expected, proposed, gone},
+	expected: {polling, decided, absent, gone},
+	decided:  {polling, absent, gone},
+	proposed: {polling, expected, gone},
+}
+
+// enter moves a waiter to a state, unless it is there already.
+func (w *waiter) enter(next state) {
+	if next != w.state && !slices.Contains(transitions[w.state], next) {
+		panic(fmt.Sprintf("waitqueue: no transition from %s to %s", w.state, next))
+	}
+	w.state = next
+	w.entry.Skip = !w.isEvaluated()
+}
+
+// isEvaluated reports whether rounds look at the waiter.
+func (w *waiter) isEvaluated() bool {
+	return w.state == polling || w.state == expected || w.state == decided
+}
