@@ -275,18 +275,23 @@ func (m *Membership) bootstrap(ctx context.Context, group []peer.Hello) error {
 	return m.Replica.Bootstrap(servers)
 }
 
+// announceLogInterval is the minimum time between log messages about a failure to report the address.
+const announceLogInterval = time.Minute
+
 // Announce reports this member's address to the cluster if it differs from the one
 // in the configuration, because the node was restarted with a new address.
 func (m *Membership) Announce() {
 	if !m.awaitClearance() {
 		return
 	}
+	var logged time.Time
 	for range signal.Every(discoveryInterval, m.Replica.Stopped()) {
 		servers, err := m.Replica.Configured()
 		if err == nil && !slices.ContainsFunc(servers, m.hasStaleAddress) {
 			return
 		}
-		if err = m.announceOnce(); err != nil {
+		if err = m.announceOnce(); err != nil && time.Since(logged) >= announceLogInterval {
+			logged = time.Now()
 			m.Log.Info("the cluster does not know this node's new address yet", "address", m.Network.Addr(), "reason", err)
 		}
 	}

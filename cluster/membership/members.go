@@ -86,6 +86,9 @@ func (m *Membership) admit(ctx context.Context, j joinRequest, authorized bool) 
 	if slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == raftID && string(s.Address) == addr }) {
 		return nil
 	}
+	if m.swapsAddress(ctx, j, servers) {
+		return m.vacateAddress(j, servers)
+	}
 	// A member that only changed its address or its directory is already counted.
 	isNew := !slices.ContainsFunc(servers, func(s raft.Server) bool { return peer.NodeOf(string(s.ID)) == nodeID })
 	displaced, err := m.findDisplaced(ctx, j, servers, isNew)

@@ -271,6 +271,8 @@ func TestLoginsToTwoClusters(t *testing.T) {
 	l.must("ann", "treenode login --set-endpoints "+l.address(1), l.address(1))
 	l.must("ann", "treenode provider list", "two")
 	l.must("ann", "treenode login --forget", "still logged in as ann at "+l.address(1))
+	l.must("ann", "treenode provider list", "one")
+	l.must("ann", "treenode login --forget; ! treenode login --status", "not logged in")
 
 	// The advice for creating another cluster keeps the login to the first.
 	initThird := "treenode init --node three=" + l.address(3)
@@ -313,4 +315,27 @@ func TestOnlyMemberRevokedDuringOutageIsRenewed(t *testing.T) {
 	l.follow("ops", l.must("ops", "! treenode invite a --revoke", "a is the cluster's only voting node"), "invite a")
 	l.invite("ops", "treenode invite b", "b", "b has joined as a node")
 	l.wantVoters("a", "b")
+}
+
+func TestNodesSwapTheirAddresses(t *testing.T) {
+	l := newInitLab(t)
+	nodes := fmt.Sprintf("--node a=%s --node b=%s --node c=%s", l.address(1), l.address(2), l.address(3))
+	l.follow("ops", l.must("ops", "treenode init --admin ops "+nodes, ""), "invite")
+	l.wantVoters("a", "b", "c")
+	l.stop("b")
+	l.stop("c")
+	for name, host := range map[string]int{"b": 3, "c": 2} {
+		ip := fmt.Sprint(l.subnet, host)
+		cmd := l.shell(t.Context(), "root", fmt.Sprintf("exec treenode serve --config %s/join/node/treenode.yaml --data-dir %[1]s/join/data "+
+			"--listen %s:18778 --peer-listen %[2]s:18779 --advertise %[2]s:18779 >%[1]s/log 2>&1", name, ip))
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		l.running[name] = func() { _ = cmd.Wait() } // the end of the test kills it
+	}
+	l.until("the cluster has stored the new addresses", func() bool {
+		_, err := l.try("root", fmt.Sprintf("grep -q 'server-id=b@.* server-addr=%s3:18779' ?/log; grep -q 'server-id=c@.* server-addr=%[1]s2:18779' ?/log", l.subnet))
+		return err == nil
+	})
+	l.wantVoters("a", "b", "c")
 }
