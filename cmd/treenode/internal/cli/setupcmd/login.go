@@ -197,12 +197,16 @@ func showLogin(cmd *cobra.Command, format string, l login.Login, who client.Iden
 	})
 }
 
-// forget deletes the latest login or, if there is none, those to other clusters.
+// forget deletes the latest login, and makes the one before it the latest. If there is none, it deletes those to
+// other clusters.
 func forget(out io.Writer) error {
 	err := login.Forget()
 	others, unreadable := login.LoadAll()
 	if errors.Is(err, login.ErrNotLoggedIn) && (len(others) > 0 || unreadable != nil) {
 		others, err = nil, login.ForgetOthers()
+	}
+	if err == nil && len(others) > 0 {
+		err = others[0].Save()
 	}
 	switch {
 	case errors.Is(err, login.ErrNotLoggedIn):
