@@ -34,3 +34,35 @@ func TestReinstalledServerRevivesNoToken(t *testing.T) {
 	l.must("root", "rm -r a/join", "")
 	l.invite("ops", "treenode invite a --ca-dir keys", "a", "is the cluster's only node, and has no data")
 }
+
+func TestEncryptedAutomaticArchiveIsRestored(t *testing.T) {
+	l := newInitLab(t)
+	l.must("ops", "umask 077; for f in keys other; do echo one:$(head -c 32 /dev/urandom | base64) >$f; done", "")
+	l.must("ops", "treenode init --admin ops --node a="+l.address(1), "")
+	const invite = "treenode invite a --encryption-key-file keys"
+	l.invite("ops", invite, "a", "a has joined as a node")
+	l.must("ops", "treenode user add ann >ann.login; treenode limit set --user ann PGPU=3; treenode claim new --name kept --gpus 1", "")
+
+	// A node that starts without an archive writes one at once.
+	l.stop("a")
+	l.must("root", "rm -rf a/join/data/backups", "")
+	l.invite("ops", invite, "a", "a has joined as a node")
+	l.until("the node has written an archive", func() bool {
+		_, err := l.try("root", "cp a/join/data/backups/*.archive hourly.archive")
+		return err == nil
+	})
+	const check = "treenode serve --check --config a/join/node/treenode.yaml --data-dir a/join/data --encryption-key-file "
+	l.must("root", check+"keys; ! "+check+"other", "raft-wal")
+	l.stop("a")
+	l.must("root", "rm -r a/join", "")
+
+	const restore = "treenode invite a --restore hourly.archive"
+	l.must("ops", "! "+restore+" >invitation", "pass it with --encryption-key-file")
+	l.must("ops", "! "+restore+" --encryption-key-file other >invitation", "pass it with --encryption-key-file")
+	l.follow("ops", l.invite("ops", restore+" --encryption-key-file keys", "a", "a has joined as a node"), "login")
+	l.must("ann", "treenode login <ann.login", "ann")
+	l.must("ops", "treenode limit list", "ann")
+	l.must("ops", "treenode claim show kept", "PGPU=1")
+	l.stop("a")
+	l.must("root", "! treenode inspect a/join/data", "key")
+}

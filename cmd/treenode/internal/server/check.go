@@ -5,14 +5,18 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"os"
+	"path/filepath"
 	"syscall"
 
 	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/cluster/atrest"
 	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/cluster/logstore"
+	"github.com/treenode/treenode/cluster/snapstore"
 )
 
-// Check returns an error if Start would reject the configuration or a file that it names. It writes
+// Check returns an error if Start would reject the configuration or a file that it names. It changes
 // nothing and contacts no other node, so it may run beside the node that it is about.
 func Check(c Config) error {
 	if err := errors.Join(c.checkListeners(), checkPprof(c.Pprof)); err != nil {
@@ -32,8 +36,12 @@ func Check(c Config) error {
 	if _, err := datadir.Read(c.DataDir, c.NodeID); err != nil && !errors.Is(err, fs.ErrNotExist) && datadir.DamageIn(err) == nil {
 		return err
 	}
-	if _, err := openKeys(c); err != nil {
+	keys, err := openKeys(c)
+	if err != nil {
 		return fmt.Errorf("encryption-key-file: %w", err)
+	}
+	if err := checkDataKeys(c.DataDir, keys.ringOrNil().Keys()); err != nil {
+		return err
 	}
 	if _, err := c.StoredUsers.foundingUsers(); err != nil && !mayIgnoreFoundingError(&c, err) {
 		return fmt.Errorf("auth-founding-file: %w", err)
@@ -41,8 +49,29 @@ func Check(c Config) error {
 	if _, _, err := loadCerts(c); err != nil {
 		return err
 	}
-	_, err := readJoinToken(c.JoinTokenFile)
+	_, err = readJoinToken(c.JoinTokenFile)
 	return err
+}
+
+// checkDataKeys returns an error if a snapshot or the end of the log needs a key that keys lacks. Unreadable
+// files are the node's to repair, and may just have been pruned.
+func checkDataKeys(dataDir string, keys *atrest.Keys) error {
+	if err := logstore.CheckLatestKey(filepath.Join(dataDir, datadir.WALDir), keys); err != nil {
+		return err
+	}
+	dir := filepath.Join(dataDir, datadir.SnapshotDir)
+	snapshots, _ := os.ReadDir(dir) // a new node has none
+	for _, snapshot := range snapshots {
+		path := filepath.Join(dir, snapshot.Name(), snapstore.StateFile)
+		key, err := snapstore.StateKey(path)
+		if err != nil || filepath.Ext(snapshot.Name()) == ".tmp" { // an incomplete one is deleted at the start
+			continue
+		}
+		if err := keys.Need(path, key); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkBindable returns an error if addr is malformed or not an address of this machine. The running
