@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/internal/founding"
@@ -77,6 +78,10 @@ func (in *Installation) fitToCluster(ctx context.Context) (err error) {
 	case inv.Founds() && grown:
 		inv.Node.Founding, inv.Nodes = nil, known
 		in.Report("The previously installed invitation lists more nodes, so %s waits for them instead of creating a cluster. If their data is lost too, restore a backup.", inv.Name)
+	case inv.Founds() && !in.hasData() && time.Since(inv.Issued) > JoinTokenLifetime:
+		// A bare machine can't tell whether the cluster has run, and has replaced the founding tokens. Invite can.
+		return fmt.Errorf("the invitation would create a cluster, which it may do only for a day, but it was made at %s and this machine's clock says %s. "+
+			"Invite %s again. If all nodes are lost, %s", inv.Issued.Format(time.RFC3339), time.Now().UTC().Format(time.RFC3339), inv.Name, restoreAdvice(inv.Name))
 	case inv.Founds() && !in.running(ctx):
 		return in.listenForCluster(ctx)
 	case !inv.Founds() && !inv.Restores && !isMember && len(inv.Nodes) == 1:

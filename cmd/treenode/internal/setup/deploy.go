@@ -63,14 +63,17 @@ func runsAsPackage() bool {
 	return err == nil && self == packageProgram
 }
 
+// defersToPackage reports whether join leaves the services to the package's program, although this process
+// is another one.
+func defersToPackage() bool {
+	unit, _ := os.ReadFile(agentService.ownUnit()) // start reports an error
+	return packageInstalled() && !runsAsPackage() && !bytes.Contains(unit, []byte("="+localProgram+" "))
+}
+
 // joinsWithPackage reports whether join leaves the services to the package's program.
 func (in *Installation) joinsWithPackage() bool {
-	if runsAsPackage() {
-		return true
-	}
-	unit, _ := os.ReadFile(agentService.ownUnit()) // start reports an error
-	if !packageInstalled() || bytes.Contains(unit, []byte("="+localProgram+" ")) {
-		return false
+	if !defersToPackage() {
+		return runsAsPackage()
 	}
 	in.Report("The services run the package's %s, not this program. To switch them to this program, run it with the command \"upgrade\".", packageProgram)
 	return true

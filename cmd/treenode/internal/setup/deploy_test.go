@@ -2,6 +2,8 @@ package setup
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -15,5 +17,102 @@ func TestFailedInstallationKeepsAddedKeys(t *testing.T) {
 	}
 	if want := "the encryption keys stay installed"; !strings.Contains(err.Error(), want) {
 		t.Errorf("got the error %q, want it to say %q", err, want)
+	}
+}
+
+// writeScript writes a shell script into dir, and returns its path.
+func writeScript(t *testing.T, dir, name, body string) string {
+	t.Helper()
+	path := filepath.Join(dir, name)
+	if err := os.WriteFile(path, []byte("#!/bin/sh\n"+body+"\n"), 0o700); err != nil { //nolint:gosec // a program
+		t.Fatal(err)
+	}
+	return path
+}
+
+func writeText(t *testing.T, path, text string) {
+	t.Helper()
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// fakeSystem returns an installation with systemd whose files and units are in temporary directories.
+// systemctl is a script with the given body.
+func fakeSystem(t *testing.T, systemctl string) *Installation {
+	t.Helper()
+	own, packaged := unitDir, packageUnitDir
+	t.Cleanup(func() { unitDir, packageUnitDir = own, packaged })
+	unitDir, packageUnitDir = t.TempDir(), t.TempDir()
+	t.Setenv("PATH", filepath.Dir(writeScript(t, t.TempDir(), "systemctl", systemctl)))
+	return &Installation{Layout: layoutBelow(t.TempDir()), Report: t.Logf}
+}
+
+func TestJoinGivesAnOlderPackageNoBackupOption(t *testing.T) {
+	for _, test := range []struct {
+		name                string
+		hasPackage, ownUnit bool
+		want                bool
+	}{
+		{"no package", false, false, true},
+		{"the services run the package", true, false, false},
+		{"the services have switched to the plain program", true, true, true},
+	} {
+		in := fakeSystem(t, "exit 1")
+		in.Invitation = mustInvite(t, newTestCluster(t, freeNode(t, "a")), "a")
+		if test.hasPackage {
+			writeText(t, agentService.packageUnit(), "")
+		}
+		if test.ownUnit {
+			writeText(t, agentService.ownUnit(), "ExecStart="+localProgram+" agent\n")
+		}
+		if err := in.Check(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		options := string(in.nodeFiles[len(in.nodeFiles)-1].content)
+		if strings.Contains(options, "backup_dir") != test.want {
+			t.Errorf("%s: got the options\n%s\nwant backup_dir: %v", test.name, options, test.want)
+		}
+	}
+}
+
+func TestRemovedNodeIsDisabled(t *testing.T) {
+	const joined = blockBegin + "\n" + blockEnd + "\n"
+	for _, test := range []struct {
+		name, options string
+		inv           Invitation
+		want          string
+	}{
+		{"removed", joined, Invitation{}, "stop reset-failed disable"},
+		{"still a node", joined, Invitation{Node: new(NodeSecrets)}, ""},
+		{"unconfirmed", joined, Invitation{Unconfirmed: true}, ""},
+		{"set up by hand", "node_id: n1\n", Invitation{}, ""},
+	} {
+		calls := filepath.Join(t.TempDir(), "calls")
+		writeText(t, calls, "")
+		in := fakeSystem(t, "case $1 in is-active) exit 3;; is-*) ;; *) echo $1 >>"+calls+";; esac")
+		in.Invitation = &test.inv
+		writeText(t, in.nodeOptions(), test.options)
+		d := &deployment{Installation: in, changes: new(undoLog)}
+		if err := d.retireNode(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		text, err := os.ReadFile(calls)
+		if got := strings.Join(strings.Fields(string(text)), " "); err != nil || got != test.want {
+			t.Errorf("%s: got the calls %q, %v; want %q", test.name, got, err, test.want)
+		}
+	}
+}
+
+func TestUpgradeChecksTheAgentsOptions(t *testing.T) {
+	in := fakeSystem(t, "")
+	writeText(t, in.agentOptions(), "TREENODE_INTERVAL=0s\nAGENT_OPTIONS=--parnet  'rack 1'\n")
+	rejecting := writeScript(t, t.TempDir(), "treenode", `printf '[%s]' "$TREENODE_INTERVAL" "$@" >&2; exit 2`)
+	d := &deployment{Installation: in, program: rejecting}
+	wantError(t, d.checkAgent(t.Context()), "[0s][agent][--dry-run][--parnet][rack 1]")
+
+	d.program = writeScript(t, t.TempDir(), "treenode", "exit 1")
+	if err := d.checkAgent(t.Context()); err != nil {
+		t.Errorf("with hardware that can't be read: got %v, want no error", err)
 	}
 }

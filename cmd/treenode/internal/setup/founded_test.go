@@ -2,8 +2,10 @@ package setup
 
 import (
 	"testing"
+	"time"
 
 	"github.com/treenode/treenode/client/login"
+	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/internal/usertoken"
 )
 
@@ -70,5 +72,28 @@ func TestMarkFoundedUpdatesTheDefaultDirectory(t *testing.T) {
 		if len(saved.Founding) != step.want {
 			t.Errorf("got %d founding credentials, want %d", len(saved.Founding), step.want)
 		}
+	}
+}
+
+func TestOldInvitationFoundsNoCluster(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	inv := mustInvite(t, newTestCluster(t, freeNode(t, "a")), "a")
+	if err := join(t, inv, dir); err != nil {
+		t.Fatal(err)
+	}
+	inv.Issued = inv.Issued.Add(-JoinTokenLifetime - time.Minute)
+	wantError(t, join(t, inv, t.TempDir()), "only for a day")
+
+	// A container gets the same invitation at each start.
+	in := &Installation{Layout: layoutBelow(dir), Invitation: inv}
+	if err := in.recordInvitation(new(undoLog)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := datadir.Open(in.Data, "a"); err != nil {
+		t.Fatal(err)
+	}
+	if err := join(t, inv, dir); err != nil {
+		t.Errorf("with the node's data: got %v, want no error", err)
 	}
 }

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// JoinTokenLifetime is how long the invitation of an added node can be used.
+	// JoinTokenLifetime is how long an invitation can add a node, or found a cluster.
 	JoinTokenLifetime = 24 * time.Hour
 	// optionalCallTimeout limits calls without which an invitation can still be written.
 	optionalCallTimeout = 3 * time.Second

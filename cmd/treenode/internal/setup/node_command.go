@@ -29,11 +29,21 @@ type nodeCommand struct {
 // nodeCommand returns the command line of the running node, and the variables of its next start.
 func (in *Installation) nodeCommand(ctx context.Context) (nodeCommand, error) {
 	c := nodeCommand{args: []string{"--config", in.nodeOptions(), "--data-dir", in.Data}, dir: "/"}
-	files := []string{filepath.Join(in.NodeConfig, "environment")}
 	if in.dir == "" {
 		c.adoptProcess("/proc/" + nodeService.property(ctx, "MainPID"))
-		c.variables = splitAssignments(nodeService.property(ctx, "Environment"))
-		if listed := nodeService.property(ctx, "EnvironmentFiles"); strings.HasPrefix(listed, "/") {
+	}
+	var err error
+	c.variables, err = in.variablesOf(ctx, nodeService, filepath.Join(in.NodeConfig, "environment"))
+	return c, err
+}
+
+// variablesOf returns the variables of a service's next start, as NAME=VALUE. It reads usualFile unless
+// systemd names other files.
+func (in *Installation) variablesOf(ctx context.Context, s service, usualFile string) (variables []string, err error) {
+	files := []string{usualFile}
+	if in.dir == "" {
+		variables = splitAssignments(s.property(ctx, "Environment"))
+		if listed := s.property(ctx, "EnvironmentFiles"); strings.HasPrefix(listed, "/") {
 			files = strings.Split(listed, "\n")
 		}
 	}
@@ -41,11 +51,11 @@ func (in *Installation) nodeCommand(ctx context.Context) (nodeCommand, error) {
 		path, _, _ := strings.Cut(file, " (ignore_errors=")
 		lines, err := readOptions(path)
 		if err != nil {
-			return c, err
+			return nil, err
 		}
-		c.variables = append(c.variables, parseEnvironment(strings.Join(lines, "\n"))...)
+		variables = append(variables, parseEnvironment(strings.Join(lines, "\n"))...)
 	}
-	return c, nil
+	return variables, nil
 }
 
 // property returns a property of the service, or "" if systemd does not report it.
@@ -73,6 +83,11 @@ func (c *nodeCommand) adoptProcess(proc string) {
 	if root := filepath.Join(proc, "root"); exists(root) {
 		c.root = root
 	}
+	c.user = processUser(proc)
+}
+
+// processUser returns the user of a directory of /proc, or nil if that is our own or unknown.
+func processUser(proc string) *syscall.Credential {
 	status, _ := os.ReadFile(proc + "/status") // without it, there are no IDs
 	ids := func(key string) (all []uint32) {
 		_, rest, _ := strings.Cut(string(status), "\n"+key+":")
@@ -85,8 +100,9 @@ func (c *nodeCommand) adoptProcess(proc string) {
 		return all
 	}
 	if uids, gids := ids("Uid"), ids("Gid"); len(uids) > 0 && len(gids) > 0 && int(uids[0]) != os.Getuid() {
-		c.user = &syscall.Credential{Uid: uids[0], Gid: gids[0], Groups: ids("Groups")}
+		return &syscall.Credential{Uid: uids[0], Gid: gids[0], Groups: ids("Groups")}
 	}
+	return nil
 }
 
 // splitAssignments splits systemd's property Environment, which quotes assignments with blanks.

@@ -16,9 +16,13 @@ import (
 	"github.com/treenode/treenode/cluster/datadir"
 )
 
-const (
+// Tests change these directories.
+var (
 	unitDir        = "/etc/systemd/system"
 	packageUnitDir = "/usr/lib/systemd/system"
+)
+
+const (
 	packageProgram = "/usr/bin/treenode"
 	localProgram   = "/usr/local/bin/treenode"
 	// undoTimeout limits a command that reverses a change. It exceeds the node's TimeoutStopSec.
@@ -67,6 +71,9 @@ func (in *Installation) installServices(ctx context.Context, changes *undoLog) (
 			return err
 		}
 	}
+	if err := d.retireNode(ctx); err != nil {
+		return err
+	}
 	if err := d.finish(); err != nil {
 		return err
 	}
@@ -74,6 +81,44 @@ func (in *Installation) installServices(ctx context.Context, changes *undoLog) (
 		in.Report("%v", d.postponed)
 	}
 	return in.recordInvitation(changes)
+}
+
+// retireNode disables the service of a node that the cluster has removed, which would fail at every start.
+// An unconfirmed invitation may come from a copy of the CA directory that does not know the node.
+func (d *deployment) retireNode(ctx context.Context) error {
+	if d.Invitation.Node != nil || d.Invitation.Unconfirmed {
+		return nil
+	}
+	options, err := readOptions(d.nodeOptions())
+	if err != nil || !hasBlock(options) { // a node that was set up by hand is not join's to touch
+		return err
+	}
+	if nodeService.is(ctx, "active") || !nodeService.is(ctx, "enabled") {
+		return nil
+	}
+	d.changes.add(undoCommand(ctx, "systemctl", "enable", nodeService.name))
+	if err := nodeService.disable(ctx); err != nil {
+		return err
+	}
+	d.Report("Disabled the service %s, because %s is no longer a node. Its data stays in %s.", nodeService.name, d.Invitation.Name, d.Data)
+	return nil
+}
+
+// disable stops a service, keeps it from starting at the next boot, and clears its failed state.
+func (s service) disable(ctx context.Context) error {
+	if _, err := command(ctx, "systemctl", "stop", s.name); err != nil {
+		return err
+	}
+	if s.is(ctx, "failed") {
+		if _, err := command(ctx, "systemctl", "reset-failed", s.name); err != nil {
+			return err
+		}
+	}
+	if !s.is(ctx, "enabled") {
+		return nil
+	}
+	_, err := command(ctx, "systemctl", "disable", s.name)
+	return err
 }
 
 // prepareState creates the node's directories, and the keys and data that the invitation has.
@@ -123,7 +168,7 @@ func (s service) ensureUser(ctx context.Context, changes *undoLog) (account, err
 	return lookupAccount(ctx, s.name)
 }
 
-// is reports whether the service is "active" or "enabled".
+// is reports whether the service is "active", "enabled" or "failed".
 func (s service) is(ctx context.Context, state string) bool {
 	_, err := command(ctx, "systemctl", "is-"+state, "--quiet", s.name)
 	return err == nil

@@ -24,13 +24,11 @@ func (d *departure) stop(ctx context.Context) error {
 		if s == nodeService && !d.hasNode || !exists(s.ownUnit()) && !packageInstalled() {
 			continue
 		}
-		if _, err := command(ctx, "systemctl", "stop", s.name); err != nil {
+		wasEnabled := s.is(ctx, "enabled")
+		if err := s.disable(ctx); err != nil {
 			return err
 		}
-		if s.is(ctx, "enabled") {
-			if _, err := command(ctx, "systemctl", "disable", s.name); err != nil {
-				return err
-			}
+		if wasEnabled {
 			d.Report("Stopped and disabled the service %s.", s.name)
 		}
 	}

@@ -78,6 +78,9 @@ func (in *Installation) upgradeServices(ctx context.Context, changes *undoLog, s
 	if _, err := command(ctx, "systemctl", "daemon-reload"); err != nil {
 		return nil, err
 	}
+	if err := d.checkAgent(ctx); err != nil {
+		return nil, err
+	}
 	for _, s := range services {
 		if err := d.upgrade(ctx, s); err != nil {
 			return nil, d.abort(err)
