@@ -40,7 +40,8 @@
 //   - Only the expected start of the first waiter in line is compared, with the declared ends.
 //   - The cluster's time may be off by two seconds after an election, because the new leader has it from a
 //     message. Once half of the clocks have been wrong it may jump further. An end or a place is not judged
-//     if any jump came during its life, nor are the GPU-hours of such a history.
+//     if any jump came during its life, nor are the GPU-hours of such a history. The scene bootAhead does check
+//     that its jumps stop no job early.
 //   - The commands of one log entry are not told apart. A limit or a cordon counts only if it holds both before
 //     and after the entry.
 //   - A random transaction is judged by what the API shows before and after it, so only if nothing else changed

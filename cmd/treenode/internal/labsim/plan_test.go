@@ -44,6 +44,7 @@ func newPlan(seed uint64) plan {
 	p.fair = seed%2 == 1
 	p.addAccessSteps()
 	p.addScenes()
+	p.addBootScene(at)
 	p.addMirrorStep()
 	p.addBackfillScene()
 	slices.SortStableFunc(p.steps, func(a, b step) int { return cmp.Compare(a.at, b.at) })
