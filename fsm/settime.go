@@ -155,6 +155,7 @@ func (v *View) setTime(old *View, e *Entry, batch *tree.Batch) (Result, error) {
 	s := e.Shift
 	v.logTime, v.timeSet = max(e.At, old.logTime+s.By), TimeSet{v.Index, e.At, s.By, old.Tree.Revision() + 1}
 
+	v.ticketKey.UnsignedUntil = s.Of(old.ticketKey.UnsignedUntil) // it is compared with the starts of claims
 	v.joinTokens = slices.Clone(old.joinTokens)
 	for i := range v.joinTokens {
 		t := &v.joinTokens[i]

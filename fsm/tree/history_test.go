@@ -170,10 +170,10 @@ func TestHistoriesCoverAllOpsAndCodes(t *testing.T) {
 	accepted, refusedKinds, codes := map[string]int{}, map[string]int{}, map[Code]int{}
 	for seed := range uint64(4) {
 		c, s := newGenerator(seed+1), New()
-		if seed == 3 { // single operations make no lease that could expire
-			s = expiredJob(t)
-		}
 		for i := range 2000 {
+			if seed == 3 && i%100 == 0 { // single operations seldom make a lease, and let none expire
+				s = pick(c, expiredJob(t), ownerlessJob(t))
+			}
 			c.setState(s)
 			op := c.op()
 			next, _, err := s.Apply(now+Time(i), Txn{Ops: []Op{op}}, nil)
