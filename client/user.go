@@ -57,7 +57,7 @@ type NewUser struct {
 // Only administrators manage users, and only on nodes with --auth tokens. Changes are not applied
 // (CodeNotReady) while any member runs a version without stored users.
 func (c *Client) AddUser(ctx context.Context, u NewUser) (token string, err error) {
-	token, _, err = c.storeToken(ctx, u.Name, http.MethodPost, path("users"), func(hash string) any {
+	token, _, err = c.storeToken(ctx, u.Name, request{method: http.MethodPost, path: path("users")}, func(hash string) any {
 		return wire.AddUser{Name: u.Name, Project: u.Project, System: u.System, Roles: u.Roles, TokenName: u.TokenName, TokenSHA256: hash}
 	})
 	return token, err
@@ -65,15 +65,17 @@ func (c *Client) AddUser(ctx context.Context, u NewUser) (token string, err erro
 
 // storeToken sends a write that stores a new token of a user, given its hash. It returns the token, unless
 // the write certainly did not store it, and the request ID that it used.
-func (c *Client) storeToken(ctx context.Context, user, method, route string, body func(hash string) any) (token, requestID string, err error) {
+func (c *Client) storeToken(ctx context.Context, user string, r request, body func(hash string) any) (token, requestID string, err error) {
 	s := settingsOf(ctx)
 	if s.newToken != "" && !usertoken.WellFormed(s.newToken) {
 		return "", "", errBadNewToken()
 	}
-	_, err = c.mutateAs(ctx, request{effect: deduplicated, method: method, path: route, bodyFor: func(id string) any {
+	r.effect = deduplicated
+	r.bodyFor = func(id string) any {
 		token, requestID = c.newUserToken(ctx, id), id
 		return body(usertoken.Hash(token))
-	}}, nil)
+	}
+	_, err = c.mutateAs(ctx, r, nil)
 	if s.dryRun {
 		return "", requestID, err
 	}
@@ -115,12 +117,30 @@ func (c *Client) IssueToken(ctx context.Context, user, name string) (token strin
 	if err := need("user", user); err != nil {
 		return "", err
 	}
-	token, _, err = c.issueToken(ctx, user, cmp.Or(name, wire.DefaultTokenName))
+	token, _, err = c.issueToken(ctx, user, cmp.Or(name, wire.DefaultTokenName), nil)
 	return token, err
 }
 
-func (c *Client) issueToken(ctx context.Context, user, name string) (token, requestID string, err error) {
-	return c.storeToken(ctx, user, http.MethodPut, path("users", user, "tokens", name), func(hash string) any {
+// AddToken is like IssueToken, but fails with CodeUserExists instead of replacing a token. Of two
+// simultaneous calls for one name, one fails, once all members use log level 10. A node of an older
+// version replaces the token.
+func (c *Client) AddToken(ctx context.Context, user, name string) (token string, err error) {
+	if err := need("user", user); err != nil {
+		return "", err
+	}
+	const onlyNew = "only_new"
+	name = cmp.Or(name, wire.DefaultTokenName)
+	token, id, err := c.issueToken(ctx, user, name, url.Values{onlyNew: {"true"}})
+	if e, ok := errors.AsType[*Error](err); ok && e.Code == wire.CodeInvalid && e.Field == onlyNew {
+		// While an older node is a member, both requests are the same command.
+		token, _, err = c.issueToken(WithRequestID(ctx, id), user, name, nil)
+	}
+	return token, err
+}
+
+func (c *Client) issueToken(ctx context.Context, user, name string, query url.Values) (token, requestID string, err error) {
+	r := request{method: http.MethodPut, path: path("users", user, "tokens", name), query: query}
+	return c.storeToken(ctx, user, r, func(hash string) any {
 		return wire.PutUserToken{TokenSHA256: hash}
 	})
 }
@@ -133,7 +153,7 @@ func (c *Client) IssueAgentToken(ctx context.Context, host string) (token string
 		return "", err
 	}
 	name := usertoken.AgentName(host)
-	token, id, err := c.issueToken(ctx, name, wire.DefaultTokenName)
+	token, id, err := c.issueToken(ctx, name, wire.DefaultTokenName, nil)
 	if CodeOf(err) != wire.CodeUserNotFound {
 		return token, err
 	}
@@ -158,7 +178,8 @@ func (c *Client) RevokeToken(ctx context.Context, user, name string) (Result, er
 	return c.changeUser(ctx, http.MethodDelete, path("users", user, "tokens", name), nil, nil)
 }
 
-// RemoveUser removes a user and their tokens. With release, the same transaction ends all their claims.
+// RemoveUser removes a user and their tokens. With release, the same transaction ends all their claims; see also
+// Result.Unowned.
 // Without it, their running jobs can renew those claims until a later call with release ends them. The
 // last administrator cannot be removed (CodeLastAdministrator).
 func (c *Client) RemoveUser(ctx context.Context, user string, release bool) (Result, error) {

@@ -173,6 +173,9 @@ func (c *call) read(ctx context.Context, level cluster.Level, index uint64) (*fs
 // authorizeTxn checks each operation against the policy, since a transaction may contain any. It returns
 // the transaction as it must be proposed.
 func (c *call) authorizeTxn(txn tree.Txn) (tree.Txn, error) {
+	if err := c.adoptReleasedJobs(&txn); err != nil {
+		return txn, err
+	}
 	caller := c.caller()
 	if isRestricted(caller) {
 		view, err := c.viewForRules(tree.RulesFifth)

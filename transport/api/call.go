@@ -29,10 +29,11 @@ type call struct {
 	query          url.Values
 	placementQuery string // for routes with rawQuery: the query without the consistency parameters
 	bodyBytes      []byte
-	bodyChecked    bool      // the body is well-formed
-	requestID      tree.UUID // set for mutations
-	action         string    // the policy action that allowed the request
-	releaseBody    func()    // releases the memory reserved for a large body; otherwise nil
+	bodyChecked    bool          // the body is well-formed
+	requestID      tree.UUID     // set for mutations
+	action         string        // the policy action that allowed the request
+	releaseBody    func()        // releases the memory reserved for a large body; otherwise nil
+	early          earlyOperator // set by adoptJobs
 }
 
 // serve parses the request ID, query and body, and runs the route's handler.

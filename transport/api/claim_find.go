@@ -50,6 +50,9 @@ func (c *call) findClaim(f wire.FindClaim) (response, error) {
 	if err := c.requireOwnClaimsSupport(); err != nil {
 		return response{}, err
 	}
+	if err := c.recordOperator(c.r.Context()); err != nil {
+		return response{}, err
+	}
 	for range maxFindAttempts {
 		attempt, err := c.attemptFind(req)
 		if err != nil {

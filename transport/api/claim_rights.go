@@ -24,7 +24,8 @@ func (r route) orJobs() route { r.allowsJobs = true; return r.orHolds() }
 func (c *call) maySeeClaim(claim tree.Consumer) bool {
 	caller := c.caller()
 	_, ends := claim.Hold()
-	return !caller.Confined() || caller.Owns(claim.Project(), claim.User()) || ends && claim.Project() == caller.Project
+	own := caller.Owns(claim.Project(), claim.User()) || c.early.mayHaveMade(claim.User(), claim.CreatedAt())
+	return !caller.Confined() || own || (ends && claim.Project() == caller.Project)
 }
 
 // authorizeFind checks a find-and-claim, whose claims are all new.

@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"sort"
@@ -35,18 +34,19 @@ func (c *call) renewHolds() (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	resp, caller := wire.RenewedHolds{Gone: []string{}}, c.caller()
-	requested := make(map[tree.UUID]bool, len(req.Consumers))
-	allowed := make([]tree.UUID, 0, len(req.Consumers))
-	for i, text := range req.Consumers {
-		id, rejected := parseUUID(fmt.Sprintf("consumers[%d]", i), text)
-		if rejected != nil {
-			return response{}, rejected
-		}
+	consumers, rejected := parseUUIDList("consumers", req.Consumers)
+	if rejected != nil {
+		return response{}, rejected
+	}
+	c.adoptJobs(local, consumers)
+	resp := wire.RenewedHolds{Gone: []string{}}
+	requested := make(map[tree.UUID]bool, len(consumers))
+	allowed := make([]tree.UUID, 0, len(consumers))
+	for i, id := range consumers {
 		requested[id] = true
 		// A claim that this node has not applied yet is passed on: the leader knows if it exists.
-		if claim, ok := local.Tree.FindConsumer(id); ok && !local.Tree.Reaches(caller, claim) {
-			resp.Gone = append(resp.Gone, text)
+		if claim, ok := local.Tree.FindConsumer(id); ok && !c.reaches(local.Tree, claim) {
+			resp.Gone = append(resp.Gone, req.Consumers[i])
 		} else {
 			allowed = append(allowed, id)
 		}
@@ -75,7 +75,7 @@ func (c *call) renewHolds() (response, error) {
 	}
 	resp.Time = timeOf(c.s.node.Now())
 	for _, id := range allowed {
-		if claim, ok := view.Tree.FindConsumer(id); ok && c.maySeeClaim(claim) && view.Tree.Reaches(caller, claim) {
+		if claim, ok := view.Tree.FindConsumer(id); ok && c.maySeeClaim(claim) && c.reaches(view.Tree, claim) {
 			resp.Holds = append(resp.Holds, showHoldWithGrace(view, claim))
 		}
 	}
@@ -144,7 +144,7 @@ func (c *call) addLosses(s *tree.State, found map[tree.UUID]wire.HoldLoss, consu
 // losers returns those of the consumers from which a command took resources, or the right to resume.
 func (c *call) losers(s *tree.State, t *tree.Touched, consumers map[tree.UUID]bool) (all []tree.UUID) {
 	for before, after := range t.Consumers() {
-		if before.Exists() && consumers[before.UUID()] && s.Reaches(c.caller(), before) && shrunk(before, after) {
+		if before.Exists() && consumers[before.UUID()] && c.reaches(s, before) && shrunk(before, after) {
 			all = append(all, before.UUID())
 		}
 	}

@@ -52,6 +52,9 @@ func (c *call) mutate(t wire.Txn, rewriteField func(*wire.Error) *wire.Error) (r
 		if err := c.requireOwnClaimsSupport(); err != nil {
 			return response{}, err
 		}
+		if err := c.recordOperatorFor(&txn); err != nil {
+			return response{}, err
+		}
 		if err := c.checkConfusableNames(t); err != nil {
 			if apiErr, ok := errors.AsType[*wire.Error](err); ok && rewriteField != nil {
 				return response{}, rewriteField(apiErr)

@@ -2,10 +2,13 @@ package api
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 
 	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/usertoken"
 	"github.com/treenode/treenode/transport/policy"
@@ -23,7 +26,7 @@ func userRoutes() []route {
 		writeRoute(http.MethodPost, "/v1/users", wire.AddUser{}, (*call).addUser),
 		writeRoute(http.MethodPatch, userPath, wire.UpdateUser{}, (*call).updateUser),
 		writeRoute(http.MethodDelete, userPath, nil, (*call).removeUser, "release"),
-		writeRoute(http.MethodPut, tokenPath, wire.PutUserToken{}, (*call).putUserToken),
+		writeRoute(http.MethodPut, tokenPath, wire.PutUserToken{}, (*call).putUserToken, "only_new"),
 		writeRoute(http.MethodDelete, tokenPath, nil, (*call).revokeUserToken),
 	}), route{method: http.MethodGet, path: "/v1/whoami", anyCaller: true, aboutNode: true, response: wire.Identity{}, serve: (*call).whoAmI})
 }
@@ -104,7 +107,32 @@ func (c *call) removeUser() (response, error) {
 			return response{}, err
 		}
 	}
+	if release {
+		return c.removeUserAndClaims(op)
+	}
 	return c.mutateTreeOp(op)
+}
+
+// removeUserAndClaims also reports the claims that may be the user's, but were not released.
+func (c *call) removeUserAndClaims(op tree.RemoveUser) (response, error) {
+	resp, err := c.mutateTreeOp(op)
+	result, _ := resp.body.(wire.Result)
+	notFound, _ := errors.AsType[*wire.Error](err)
+	if err != nil && (notFound == nil || notFound.Code != wire.CodeUserNotFound) {
+		return resp, err
+	}
+	view, readErr := c.s.node.Read(c.r.Context(), cluster.Session, result.Index)
+	if readErr != nil {
+		return resp, cmp.Or[error](err, reject(wire.CodeOutcomeUnknown, "", "the user was removed, but this node has not caught up; retry with the same request id"))
+	}
+	result.Unowned = unownedClaims(view, op.Name, err == nil && !result.DryRun)
+	if err == nil {
+		return response{body: result}, nil
+	}
+	if len(result.Unowned) > 0 {
+		notFound.Message += fmt.Sprintf("; claims that administrators made before log level %d, such as %s, have no user and must be released one by one", fsm.LevelLab, result.Unowned[0])
+	}
+	return resp, notFound
 }
 
 // cancelWaitingClaims takes a user's claims out of the queue, unless the removal is going to be rejected
@@ -134,7 +162,37 @@ func (c *call) putUserToken() (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	return c.mutateTreeOp(tree.SetUserToken{User: c.r.PathValue("user"), Token: c.r.PathValue("token"), Hash: hash})
+	onlyNew, err := c.boolParam("only_new")
+	if err != nil {
+		return response{}, err
+	}
+	op := tree.SetUserToken{User: c.r.PathValue("user"), Token: c.r.PathValue("token"), Hash: hash}
+	if onlyNew {
+		return c.addUserToken(op)
+	}
+	return c.mutateTreeOp(op)
+}
+
+// addUserToken stores a token unless its name is taken. While old members are present, the state can't
+// decide that, so this node checks it just before it proposes.
+func (c *call) addUserToken(op tree.SetUserToken) (response, error) {
+	view, err := c.viewForRules(tree.RulesSixth)
+	if err != nil {
+		return response{}, err
+	}
+	if view.Tree.Rules() >= tree.RulesSixth {
+		resp, err := c.mutateTreeOp(tree.AddUserToken(op))
+		// The ID looks reused if the request's first attempt came before the upgrade.
+		if err == nil || wireError(err).Code != wire.CodeRequestIDReused {
+			return resp, err
+		}
+	} else if view.Unused(c.requestID) {
+		_, _, err := view.Tree.Apply(c.s.node.Now(), tree.Txn{Ops: []tree.Op{tree.AddUserToken(op)}}, nil)
+		if taken, ok := errors.AsType[*tree.Error](err); ok && taken.Code == tree.CodeUserExists {
+			return response{}, reject(wire.CodeUserExists, taken.Field, "%s", taken.Message)
+		}
+	}
+	return c.mutateTreeOp(op)
 }
 
 func (c *call) revokeUserToken() (response, error) {

@@ -64,7 +64,7 @@ func (c *Cluster) ensureAgentToken(ctx context.Context, r InviteRequest, inv *In
 	}
 	var token string
 	if name != "" {
-		token, err = admin.IssueToken(ctx, usertoken.AgentName(inv.Name), name)
+		token, err = issueFurtherToken(ctx, admin, users, usertoken.AgentName(inv.Name), name)
 	} else if token, err = admin.IssueAgentToken(ctx, inv.Name); err == nil {
 		c.warnAboutAgents(r, users)
 	}
@@ -75,6 +75,22 @@ func (c *Cluster) ensureAgentToken(ctx context.Context, r InviteRequest, inv *In
 		c.Machines[inv.Name] = m
 	}
 	return err
+}
+
+// issueFurtherToken replaces an agent's token only if users lists it. Otherwise the name may just have been
+// taken by another invitation.
+func issueFurtherToken(ctx context.Context, admin *client.Client, users []client.User, agent, name string) (string, error) {
+	listed := slices.ContainsFunc(users, func(u client.User) bool {
+		return u.Name == agent && slices.ContainsFunc(u.Tokens, func(t wire.UserToken) bool { return t.Name == name })
+	})
+	if listed {
+		return admin.IssueToken(ctx, agent, name)
+	}
+	token, err := admin.AddToken(ctx, agent, name)
+	if client.CodeOf(err) == wire.CodeUserExists {
+		return "", fmt.Errorf("somebody has invited the machine at the same time; run the command again: %w", err)
+	}
+	return token, err
 }
 
 // maxFurtherTokens limits the tokens that an agent has besides its default one.

@@ -42,10 +42,13 @@ func issue(ctx context.Context, s *session.Session, o addOptions, pending *pendi
 	}
 	notes := notesOnAdding(ctx, s, o, user, users)
 	write := func(ctx context.Context) (string, error) {
-		if user == nil {
+		switch {
+		case user == nil:
 			return s.AddUser(ctx, o.NewUser)
+		case o.newToken:
+			return s.IssueToken(ctx, o.Name, o.TokenName)
 		}
-		return s.IssueToken(ctx, o.Name, o.TokenName)
+		return s.AddToken(ctx, o.Name, o.TokenName)
 	}
 	if pending.RequestID != "" && !applied {
 		token, err = repeat(ctx, s, o.Name, pending, write)

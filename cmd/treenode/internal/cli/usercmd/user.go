@@ -139,6 +139,7 @@ func newRemove() *cobra.Command {
 			if err := s.ShowResult(result, err); err != nil {
 				return err
 			}
+			noteUnownedClaims(s, args[0], result.Unowned)
 			if !oneToken && !release && !result.DryRun {
 				noteRemainingClaims(ctx, s, args[0])
 			}
@@ -149,6 +150,16 @@ func newRemove() *cobra.Command {
 	cmd.Flags().StringVar(&tokenName, "token-name", "", "remove only the token with this name, and keep the user")
 	cmd.MarkFlagsMutuallyExclusive("release", "token-name")
 	return cmd
+}
+
+// noteUnownedClaims tells the caller which claims --release cannot attribute to a user.
+func noteUnownedClaims(s *session.Session, user string, claims []string) {
+	if len(claims) == 0 {
+		return
+	}
+	note(s, "warning: --release cannot release claims that administrators made before log level 9, because these have no owner.\n"+
+		"If %s was an administrator then, some of these may be theirs:\n  %s\nTo see one: %s\nTo end one: %s",
+		user, strings.Join(claims, "\n  "), s.WithConnection("treenode claim show ID"), s.WithConnection("treenode claim release ID"))
 }
 
 // noteRemainingClaims tells the caller if a removed user still has claims. It ignores errors: the
