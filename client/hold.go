@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -85,12 +86,13 @@ type Held struct {
 	until      time.Time     // the stored end from which end was last taken
 	latestAt   time.Time     // the stored time from which latest was last taken
 	store      storeClock    // relates the stored times to renewer.now
-	endUnsaved bool          // the store lacks the end, or the lease
-	restored   bool          // the cluster was replaced since the last confirmation
-	unclaimed  bool          // the store has no such claim
-	resumable  bool          // it has a record of the expired lease instead
-	repairing  bool          // a call of repair is running
-	reported   wire.Code     // of the last error passed to Unconfirmed
+	limit      watchLimit
+	endUnsaved bool      // the store lacks the end, or the lease
+	restored   bool      // the cluster was replaced since the last confirmation
+	unclaimed  bool      // the store has no such claim
+	resumable  bool      // it has a record of the expired lease instead
+	repairing  bool      // a call of repair is running
+	reported   wire.Code // of the last error passed to Unconfirmed
 	isExpired  bool
 	done       bool // lost or released
 	err        error
@@ -125,7 +127,8 @@ func (c *Client) newHeld(o HoldOptions, chosen wire.Chosen, renewed time.Duratio
 // the cluster runs a version without holds.
 //
 // The lease counts from the first time the request was sent. Hold never returns a hold whose
-// lease may have run out: after a late response it renews first, and claims again if necessary.
+// lease may have run out: after a late response it renews first, and claims again if necessary. If somebody
+// has released the claim by then, the error has the code CodeConsumerNotFound.
 //
 // A process that is suspended for longer than its lease can't notice. After it resumes, it uses
 // the resources for up to a quarter of a second before Lost closes, while another holder may have
@@ -180,6 +183,7 @@ func (c *Client) Hold(ctx context.Context, f FindClaim, o HoldOptions) (*Held, e
 		if result.Claim != nil && result.Claim.Hold.Latest != nil {
 			h.latestAt = *result.Claim.Hold.Latest
 		}
+		h.chosen.Fence = cmp.Or(h.chosen.Fence, result.Revision) // a replayed response has none for a claim that is gone
 		ownID := settingsOf(ctx).requestID != ""
 		if ownID && result.Replayed {
 			h.renewed -= o.Lease // an earlier call sent the request, at an unknown time
@@ -188,8 +192,8 @@ func (c *Client) Hold(ctx context.Context, f FindClaim, o HoldOptions) (*Held, e
 		for err != nil && ctx.Err() == nil && (o.Wait < 0 || c.renewer.now()-start < o.Wait) {
 			if o.Persistent && CodeOf(err) == wire.CodeClusterMismatch {
 				c.renewer.followRestore(c)
-				h.index = 0
-			} else if IsRejected(err) {
+				h.index, h.restored = 0, true
+			} else if IsRejected(err) || !pause(ctx, tickInterval) {
 				break
 			}
 			alive, err = h.confirm(ctx) // neither an outage nor a restore ends a wait
@@ -198,6 +202,7 @@ func (c *Client) Hold(ctx context.Context, f FindClaim, o HoldOptions) (*Held, e
 		case err != nil:
 			return nil, err
 		case alive:
+			h.restored = false
 			c.renewer.add(h)
 			return h, nil
 		case ownID: // claiming again would execute the caller's request twice
@@ -213,10 +218,10 @@ func wholeSeconds(d time.Duration) int64 {
 
 // confirm reports whether a new claim still exists. It renews the claim if a renewal is already
 // due. If renewals fail and the lease may have run out, it retries for up to one more lease and
-// then returns the error.
+// then returns the error. It also returns an error if somebody has released the claim.
 func (h *Held) confirm(ctx context.Context) (alive bool, err error) {
 	if len(h.chosen.Allocations) == 0 {
-		return false, nil // a replayed response shows the consumer's current allocations
+		return false, h.checkNotReleased(ctx) // a replayed response shows the consumer's current allocations
 	}
 	now := h.c.renewer.now
 	for start := now(); now()-h.renewed >= h.lease/renewalsPerLease; {
@@ -226,7 +231,7 @@ func (h *Held) confirm(ctx context.Context) (alive bool, err error) {
 		cancel()
 		switch {
 		case err == nil && len(resp.Gone) > 0:
-			return false, nil
+			return false, h.checkNotReleased(ctx)
 		case err == nil:
 			h.renewed = sent
 		case now()-h.renewed < h.safeLease():
@@ -350,6 +355,12 @@ func (h *Held) Release(ctx context.Context) error {
 	if err := refuseDryRun(ctx); err != nil {
 		return err
 	}
+	_, err := h.release(ctx)
+	return err
+}
+
+// release implements Release. It also reports whether there may have been nothing left to release.
+func (h *Held) release(ctx context.Context) (missing bool, _ error) {
 	r := h.c.renewer
 	r.mu.Lock()
 	r.finish(h, nil)
@@ -360,12 +371,12 @@ func (h *Held) Release(ctx context.Context) error {
 	unclaimed, lost := h.unclaimed, h.err != nil && !h.resumable
 	r.mu.Unlock()
 	if h.watched || unclaimed && lost {
-		return nil
+		return !h.watched, nil
 	}
 	_, err := h.c.Release(ctx, h.Chosen().Consumer)
 	// Members of a project get "forbidden" for a claim that does not exist.
 	if code := CodeOf(err); code == wire.CodeConsumerNotFound || code == wire.CodeForbidden && unclaimed {
-		return nil
+		return true, nil
 	}
-	return err
+	return CodeOf(err) == wire.CodeForbidden, err
 }

@@ -8,6 +8,57 @@ import (
 // A hold has up to two ends. The holder must begin to stop at Held.end. It must have stopped at the
 // hard end, if there is one: the end of a watched claim, or of its user's longest duration.
 
+// A watchLimit is when the holder of a watched claim must begin to stop. It lasts until somebody gives the
+// claim a new end. Times of type time.Duration are readings of renewer.now.
+type watchLimit struct {
+	at time.Duration // 0 for none
+	// until is the claim's stored end, and untilAt is when that was due when it was first seen. until is zero
+	// if the next one is not somebody's extension.
+	until   time.Time
+	untilAt time.Duration
+}
+
+// follow drops the limit if the claim has got a new end. It is not new if the holder has put it back after
+// a restore, or if it has moved along with the cluster's time.
+func (l *watchLimit) follow(s claimState, now time.Duration, restoring bool) {
+	until := s.hold.Until
+	if until == nil || restoring {
+		l.until = time.Time{}
+		return
+	}
+	if until.Equal(l.until) {
+		return
+	}
+	at := now + until.Sub(s.now)
+	shifted := until.Sub(l.until).Abs() > 2*endTolerance && (at-l.untilAt).Abs() <= endTolerance
+	if !l.until.IsZero() && !shifted {
+		l.at = 0
+	}
+	l.until, l.untilAt = *until, at
+}
+
+// SetLimit makes Expired of a watched claim close after d at the latest, and leaves the claim as it is. Like
+// the end of SetEnd, the limit is replaced by a later Client.ExtendHold. It has no effect on other holds.
+func (h *Held) SetLimit(d time.Duration) {
+	h.c.renewer.mu.Lock()
+	defer h.c.renewer.mu.Unlock()
+	if h.watched {
+		h.limit.at = max(1, h.c.renewer.now()+d)
+	}
+}
+
+// Expiry returns the time until Expired closes, which is 0 only once it has. It returns false if there is no
+// such time.
+func (h *Held) Expiry() (time.Duration, bool) {
+	h.c.renewer.mu.Lock()
+	defer h.c.renewer.mu.Unlock()
+	at := h.expiry()
+	if h.isExpired || at == 0 {
+		return 0, h.isExpired
+	}
+	return max(time.Millisecond, at-h.c.renewer.now()), true
+}
+
 // SetGrace declares how long the holder needs to stop. Expired then closes at least that long before
 // the time of TimeLeft is over, and at once if less is left.
 func (h *Held) SetGrace(d time.Duration) {
@@ -41,13 +92,17 @@ func (h *Held) hardEnd() time.Duration {
 
 // expiry returns when Expired closes, or 0 for never. The caller holds renewer.mu.
 func (h *Held) expiry() time.Duration {
-	hard := h.hardEnd()
-	if hard == 0 {
-		return h.end
+	at := earliest(h.end, h.limit.at)
+	if hard := h.hardEnd(); hard != 0 {
+		return earliest(at, max(1, hard-h.grace))
 	}
-	inTime := max(1, hard-h.grace)
-	if h.end == 0 {
-		return inTime
+	return at
+}
+
+// earliest returns the earlier of two times, of which 0 means never.
+func earliest(a, b time.Duration) time.Duration {
+	if a == 0 || b == 0 {
+		return max(a, b)
 	}
-	return min(h.end, inTime)
+	return min(a, b)
 }

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"time"
 
@@ -29,7 +30,8 @@ type Refusal struct {
 // The devices are withheld from all waiting claims for two heartbeats of their host, in which its
 // agent can take them out of service, or until Refusal.Withdraw. During an outage, Refuse retries
 // for as long as the hold could wait. The release is tried even if the context has ended. The error is
-// that of Release, and the Refusal is valid in spite of it.
+// that of Release, and the Refusal is valid in spite of it. But if somebody else has released the claim,
+// the error has the code CodeConsumerNotFound, and the holder should not ask again.
 func (h *Held) Refuse(ctx context.Context, devices []RefusedDevice) (Refusal, error) {
 	if err := refuseDryRun(ctx); err != nil {
 		return Refusal{}, err
@@ -44,15 +46,45 @@ func (h *Held) Refuse(ctx context.Context, devices []RefusedDevice) (Refusal, er
 	if h.opts.Wait >= 0 {
 		patience = min(patience, h.opts.Wait)
 	}
-	for err != nil && !IsRejected(err) && h.c.renewer.now()-start < patience && pause(ctx, waitRetryDelay) {
+	retry := func(err error) bool {
+		return err != nil && !IsRejected(err) && h.c.renewer.now()-start < patience && pause(ctx, waitRetryDelay)
+	}
+	for retry(err) {
 		resp, err = h.c.postRefusal(ctx, req)
 	}
 	if r.Withheld = err == nil && len(devices) > 0; resp.Ticket != "" {
 		r.Ticket = resp.Ticket
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxRenewTimeout)
-	defer cancel()
-	return r, h.Release(ctx)
+	return r, h.releaseRefused(context.WithoutCancel(ctx), retry)
+}
+
+// releaseRefused releases the claim, or finds out that somebody else has. It repeats a request for as long
+// as retry asks for that.
+func (h *Held) releaseRefused(ctx context.Context, retry func(error) bool) error {
+	release := func(ctx context.Context) (bool, error) {
+		ctx, cancel := context.WithTimeout(ctx, maxRenewTimeout)
+		defer cancel()
+		return h.release(ctx)
+	}
+	missing, err := release(ctx)
+	for retry(err) {
+		// With the same ID, the holder does not take its own release for somebody else's.
+		if e, ok := errors.AsType[*Error](err); ok && e.IsUnknown() {
+			ctx = WithRequestID(ctx, e.RequestID)
+		}
+		missing, err = release(ctx)
+	}
+	if !missing {
+		return err
+	}
+	released := h.checkNotReleased(ctx)
+	for retry(released) {
+		released = h.checkNotReleased(ctx)
+	}
+	if CodeOf(released) == wire.CodeConsumerNotFound {
+		return released
+	}
+	return err
 }
 
 // Withdraw reports that refused devices, given by UUID, are usable again.

@@ -82,6 +82,7 @@ func (h *Held) update(ctx context.Context, s claimState, sent time.Duration) {
 func (h *Held) adopt(s claimState) {
 	hold, restored := s.hold, h.restored
 	h.index, h.unclaimed, h.resumable, h.restored = s.index, false, false, false
+	h.limit.follow(s, h.c.renewer.now(), restored || h.endUnsaved)
 	if hold.Fence != 0 {
 		h.chosen.Fence = hold.Fence
 	}
@@ -156,6 +157,9 @@ func (h *Held) repair(ctx context.Context, s claimState, confirmed bool) {
 	done, unsaved := h.done, h.endUnsaved
 	// A record that has disappeared may have been released, even if the fence is too old to tell.
 	retry := h.unclaimed && s.hold == nil && !h.endedOnPurpose(s) && (s.resumable || !h.resumable)
+	if h.unrecorded(s) { // an attempt whose response was lost may have made a claim, and somebody released that
+		retry = false
+	}
 	h.resumable = s.resumable
 	r.mu.Unlock()
 	switch {
@@ -184,15 +188,21 @@ func (h *Held) judgeLoss(ctx context.Context, s claimState) (reclaim bool) {
 	r.mu.Lock()
 	// The lease may have run out while the renewal was in flight, so measure up to now.
 	mayHaveExpired := !h.watched && r.now()-h.renewed >= h.lease
-	consumer, index := h.chosen.Consumer, h.index
+	// With no evidence, such a hold would claim again.
+	needsEvidence := h.fenced && mayHaveExpired && h.unrecorded(s)
+	consumer := h.chosen.Consumer
 	r.mu.Unlock()
 	var loss *wire.HoldLoss
+	var err error
 	if !s.now.IsZero() {
-		ctx, cancel := context.WithTimeout(ctx, watchInterval)
-		defer cancel()
 		// After an error the cause stays unknown, which must not delay stopping the holder.
-		if resp, err := h.c.renewHolds(ctx, wire.RenewRequest{Consumers: []string{consumer}, LossesAfter: &index}); err == nil && len(resp.Losses) == 1 {
-			loss = &resp.Losses[0]
+		_, loss, err = h.recentLoss(ctx, watchInterval)
+	}
+	if needsEvidence && loss == nil {
+		var auditErr error
+		loss, auditErr = h.auditedLoss(ctx)
+		if loss == nil && (auditErr != nil || isUndecided(err)) {
+			return false // the next renewal asks again
 		}
 	}
 
@@ -323,6 +333,7 @@ func (h *Held) reclaimed(result wire.Result, sent time.Duration, err error) {
 	if err == nil {
 		h.endUnsaved = h.endUnsaved || h.restored && h.resumable && h.end != 0 // the backup may predate an extension
 		h.unclaimed, h.resumable, h.restored = false, false, false
+		h.limit.until = time.Time{}
 		h.renewed, h.index, h.chosen.Fence = sent, result.Index, result.Revision
 	}
 	r.mu.Unlock()

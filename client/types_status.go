@@ -79,6 +79,7 @@ type GPUStatus = wire.GPUStatus
 //	Until        *time.Time
 //	GraceUntil   *time.Time
 //	LeaseSeconds int64
+//	StopsAt      *time.Time
 type StatusHolder = wire.StatusHolder
 
 // GPUUsage is the latest measurement of a GPU.

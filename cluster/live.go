@@ -16,6 +16,8 @@ type (
 	Sample = live.Sample
 	// Agent is the version of a host's agent.
 	Agent = live.Agent
+	// JobStop says when a job gets SIGTERM.
+	JobStop = live.JobStop
 	// QueueItem describes a waiting claim.
 	QueueItem = waitqueue.Item
 	// Owner selects claims by person.

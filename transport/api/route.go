@@ -88,6 +88,7 @@ func routes() []route {
 		withActions(policy.ReadVocabulary, policy.WriteVocabulary, vocabularyRoutes()),
 		withActions(policy.ReadConsumers, policy.WriteConsumers, consumerRoutes()),
 		withActions(policy.ReadConsumers, policy.WriteConsumers, holdRoutes()),
+		withActions(policy.ReadConsumers, policy.WriteConsumers, stopRoutes()),
 		withActions(policy.ReadConsumers, policy.WriteConsumers, statusRoutes()),
 		withActions(policy.ReadCluster, policy.WriteCluster, clusterRoutes()),
 		withActions(policy.ReadCluster, policy.WriteCluster, nodeRoutes()),

@@ -51,7 +51,7 @@ func (c *call) status() (response, error) {
 		for _, p := range filter.Below {
 			hosts.Below = append(hosts.Below, p.UUID())
 		}
-		live, leaderErr = c.live(ctx, cluster.LiveRequest{Withheld: true, Idle: filter.Idle, Owner: owner, Hosts: hosts, QueueLimit: maxStatusWaiting})
+		live, leaderErr = c.live(ctx, cluster.LiveRequest{Withheld: true, AllStops: true, Idle: filter.Idle, Owner: owner, Hosts: hosts, QueueLimit: maxStatusWaiting})
 	}
 	filter.Withheld, filter.Reserved = live.Withheld, live.Reserved
 	filter.Samples, filter.Now = live.Usage, c.s.node.Now()
@@ -76,6 +76,7 @@ func (c *call) status() (response, error) {
 	resp.Now, resp.Queue = timeOf(c.s.node.Now()), showQueue(view.Tree, live)
 	resp.Warnings = c.warnings()
 	status.AddGrace(resp, view)
+	status.AddStops(resp, live.Stops)
 	status.AddUsage(resp, view.Tree, measured.Usage)
 	return c.compressed(resp, statusEntryBytes*len(gpus)), nil
 }

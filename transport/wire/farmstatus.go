@@ -139,6 +139,9 @@ type StatusHolder struct {
 	Until        *time.Time `json:"until,omitempty"`
 	GraceUntil   *time.Time `json:"grace_until,omitempty"`
 	LeaseSeconds int64      `json:"lease_seconds,omitempty"`
+	// StopsAt is when the job gets SIGTERM, if it has reported that; see JobStop. It is Status.Now once that
+	// was sent.
+	StopsAt *time.Time `json:"stops_at,omitempty"`
 }
 
 // GPUUsage is the latest measurement of a GPU.

@@ -38,6 +38,11 @@ type Request struct {
 	// Agent records the version of a host's agent. Agents asks for those versions.
 	Agent  *Agent `json:"Agent,omitzero"`
 	Agents bool   `json:"Agents,omitzero"`
+	// Stop records when a job gets SIGTERM. The caller must have checked the policy. StopsOf asks for such
+	// reports of one consumer, and AllStops for those of all, without hosts and commands.
+	Stop     *JobStop  `json:"Stop,omitzero"`
+	StopsOf  tree.UUID `json:"StopsOf,omitzero"`
+	AllStops bool      `json:"AllStops,omitzero"`
 }
 
 // Response is the leader's response to a Request. Its JSON is part of the peer protocol.
@@ -54,6 +59,7 @@ type Response struct {
 	Withheld []waitqueue.Withheld `json:"Withheld,omitzero"`
 	Agents   []AgentVersion       `json:"Agents,omitzero"`
 	Reserved []waitqueue.Reserved `json:"Reserved,omitzero"`
+	Stops    []JobStop            `json:"Stops,omitzero"`
 	// Fair is set if Queue is in the fair order.
 	Fair bool `json:"Fair,omitzero"`
 	// Incomplete is set while a new leader waits for the clients of the queue to return.
@@ -76,6 +82,7 @@ type Service struct {
 	config  Config
 	samples samples
 	agents  agents
+	stops   stops
 }
 
 // New returns the Service of a node.
@@ -149,6 +156,7 @@ func (s *Service) serve(ctx context.Context, req Request) (resp Response, err er
 	if req.Agents {
 		resp.Agents = s.agents.byVersion(s.config.View().Tree)
 	}
+	resp.Stops = s.stops.serve(req)
 	if req.Cancel != nil {
 		if resp.Canceled, err = queue.Cancel(ctx, *req.Cancel); err != nil {
 			return resp, err

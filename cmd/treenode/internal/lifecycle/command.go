@@ -18,6 +18,9 @@ import (
 // which the lease is still valid.
 const lostGraceDivisor = 12
 
+// slowCheck is how long the check of a claim's devices must take for somebody to extend the claim meanwhile.
+const slowCheck = time.Second / 2
+
 // command is a call of Processes.Run.
 type command struct {
 	began   time.Time
@@ -28,8 +31,11 @@ type command struct {
 	done    chan struct{} // closed once result and err are set
 	result  job.Result
 	err     error
+	// stopAnnouncing ends runner.announce, and waits for that. It is nil until the command has started.
+	stopAnnouncing func()
 
-	mayOverrun bool // see runner.mayOverrun
+	mayOverrun bool      // see runner.mayOverrun
+	limit      time.Time // when For is over on an existing claim, until the claim gets a new end
 }
 
 // run does the work of Running.
@@ -41,17 +47,16 @@ func (r *runner) run(ctx context.Context) (State, error) {
 	c := r.start()
 	plan := time.NewTicker(graceInterval)
 	defer plan.Stop()
-	var timeUp <-chan time.Time
 	for started := c.started; ; {
 		select {
 		case <-started:
-			// The store does not know the time limit of a job on an existing claim.
-			if started = nil; r.Claim != "" && r.For > 0 {
-				timeUp = time.After(r.For)
-			}
+			started = nil
+			r.limitOnClaim()
+			r.startAnnouncing()
 			continue
 		case <-plan.C:
 			r.planGrace()
+			r.noteNewEnd()
 			continue
 		case <-c.done:
 			return r.finish()
@@ -60,10 +65,28 @@ func (r *runner) run(ctx context.Context) (State, error) {
 			c.stops <- r.lostStop()
 		case <-r.held.Expired():
 			c.stops <- r.expiredStop()
-		case <-timeUp:
-			c.stops <- r.expiredStop()
 		}
 		return Stopping, nil
+	}
+}
+
+// limitOnClaim applies For to a command that has just started on an existing claim, whose end stays as it is.
+func (r *runner) limitOnClaim() {
+	if r.Claim != "" && r.For > 0 {
+		r.held.SetLimit(r.For)
+		r.command.limit = time.Now().Add(r.For)
+	}
+}
+
+// noteNewEnd tells the user once that a new end of an existing claim has replaced For.
+func (r *runner) noteNewEnd() {
+	c := r.command
+	if c.limit.IsZero() {
+		return
+	}
+	if in, ends := r.held.Expiry(); !ends || in > max(0, time.Until(c.limit))+graceMargin {
+		c.limit = time.Time{}
+		r.warn("the claim has got a new end, which replaces --for")
 	}
 }
 
@@ -90,7 +113,7 @@ func (r *runner) finish() (State, error) {
 func (r *runner) confirm(ctx context.Context) error {
 	r.held.SetFenced(r.location.fenced())
 	if err := r.held.Err(); err != nil {
-		return &Error{Code: job.CodeLost, Err: fmt.Errorf("%w: %s", errLost, ErrorText(err))}
+		return lostBeforeStart(err)
 	}
 	if r.Claim != "" {
 		r.showOnClaim(r.location.details.Hold)
@@ -108,6 +131,9 @@ func (r *runner) confirm(ctx context.Context) error {
 func (r *runner) start() *command {
 	c := &command{began: time.Now(), started: make(chan struct{}), stops: make(chan job.Stop, 2), done: make(chan struct{})}
 	c.mayOverrun = r.mayOverrun()
+	r.command = c
+	r.planGrace()
+	r.warnOfLittleTime()
 	control := job.Control{OrphanGrace: r.lostGrace(), Started: func() { close(c.started) }, Stops: c.stops}
 	if r.locks != nil {
 		control.Locks = r.locks.Descriptors()
@@ -117,7 +143,6 @@ func (r *runner) start() *command {
 		defer close(c.done)
 		c.result, c.err = r.machine.Processes.Run(what, control)
 	}()
-	r.command = c
 	return c
 }
 
@@ -153,4 +178,25 @@ func jobEnvironment(env []string, claim wire.Chosen, outer []string) []string {
 	}
 	return append(env, job.ProvidersVariable+"="+strings.Join(AllocationNames(claim.Allocations), ","),
 		job.ConsumerVariable+"="+claim.Consumer, fmt.Sprintf("%s=%d", job.FenceVariable, claim.Fence))
+}
+
+// duration returns how long the command may run on a new claim. That is For, unless somebody has given the
+// claim another end during a slow check of its devices.
+func (r *runner) duration(ctx context.Context, granted time.Time) time.Duration {
+	first := r.location.details.Hold
+	if first.Until == nil || time.Since(granted) < slowCheck {
+		return r.For
+	}
+	ctx, cancel := context.WithTimeout(ctx, slowCheck)
+	defer cancel()
+	hold, _, err := r.client.HoldOf(ctx, first.Consumer, "")
+	if err != nil || hold.Until == nil || hold.Until.Equal(*first.Until) {
+		return r.For
+	}
+	return max(time.Second, hold.Until.Sub(r.client.Now()))
+}
+
+// lostBeforeStart returns the error of a job that has lost its claim for the given reason.
+func lostBeforeStart(reason error) error {
+	return &Error{Code: job.CodeLost, Err: fmt.Errorf("%w: %s", errLost, ErrorText(reason))}
 }

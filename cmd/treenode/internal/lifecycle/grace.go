@@ -14,6 +14,8 @@ const (
 	killMargin = time.Second / 4
 	// stopAllowance is how long the store keeps a leased claim beyond its user's longest duration, at least.
 	stopAllowance = time.Minute
+	// A job is warned if it loses more than 1/muchLessDivisor of the time that it seems to have.
+	muchLessDivisor = 4
 )
 
 // planGrace makes the claim expire early enough for the whole grace period. If that would leave the
@@ -53,4 +55,18 @@ func (r *runner) expiredGrace() time.Duration {
 		return r.Grace
 	}
 	return max(left-killMargin, r.lostGrace())
+}
+
+// warnOfLittleTime tells the user at the start if SIGTERM comes much earlier than the claim's end or For suggest.
+func (r *runner) warnOfLittleTime() {
+	left, limited := r.held.TimeLeft()
+	in, _ := r.held.Expiry()
+	switch {
+	case !limited || r.command.warned || (r.For > 0 && r.For <= in+graceMargin):
+	case left-in > left/muchLessDivisor:
+		r.warn("warning: the claim ends in %v, and the grace period of %v must be over by then; the command gets SIGTERM in %v",
+			left.Round(time.Second), r.Grace, in.Round(time.Second))
+	case r.For-in > r.For/muchLessDivisor:
+		r.warn("warning: the claim ends in %v, before --for is over; the command gets SIGTERM in %v", left.Round(time.Second), in.Round(time.Second))
+	}
 }

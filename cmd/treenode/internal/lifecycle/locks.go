@@ -34,6 +34,7 @@ const (
 // for a GPU that is broken, or that a process uses without a claim.
 func (r *runner) check(ctx context.Context) (State, error) {
 	var busy []devicelock.Device
+	granted := time.Now()
 	err := r.locate(ctx)
 	if err == nil {
 		busy, err = r.lockBriefly(ctx)
@@ -42,20 +43,18 @@ func (r *runner) check(ctx context.Context) (State, error) {
 		r.held.SetFenced(r.location.fenced())
 		// The time counts from here, unless that would delay a reservation. On failure, the limit still
 		// applies locally, and the client retries the write.
-		_ = r.held.SetEnd(ctx, r.For)
+		_ = r.held.SetEnd(ctx, r.duration(ctx, granted))
 	}
 	switch {
 	case (isOutage(err) || client.CodeOf(r.held.Err()) == wire.CodeDeadline) && ctx.Err() == nil && r.remainingWait() != 0:
 		// The connection was lost just after the grant. Nothing has started, so wait on. A refusal of no
 		// device keeps the job's place, which a release would give up.
 		r.rejected = nil
-		r.refuse(ctx, nil)
+		return Waiting, r.refuse(ctx, nil)
 	case err != nil || len(busy)+len(r.rejected) == 0:
 		return Running, err
-	default:
-		r.refuse(ctx, busy)
 	}
-	return Waiting, nil
+	return Waiting, r.refuse(ctx, busy)
 }
 
 // lockExisting does the work of Locking.

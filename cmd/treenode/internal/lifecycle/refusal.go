@@ -13,6 +13,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/gpuenv"
 	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 // This file gives back a new claim whose devices the job cannot use, and watches those devices.
@@ -43,8 +44,9 @@ type refusedDevice struct {
 	refusal *client.Refusal
 }
 
-// refuse gives back the claim because of busy locks and r.rejected. The job keeps its place in the queue.
-func (r *runner) refuse(ctx context.Context, busy []devicelock.Device) {
+// refuse gives back the claim because of busy locks and r.rejected. The job keeps its place in the queue. It
+// returns an error, which ends the job, if somebody has released the claim meanwhile.
+func (r *runner) refuse(ctx context.Context, busy []devicelock.Device) error {
 	devices := r.refusedDevices(busy)
 	// A GPU that the driver does not list may be gone, or only hidden from this job. If the queue offers it
 	// again, the agent has not confirmed the first refusal, so leave it to other jobs.
@@ -60,6 +62,7 @@ func (r *runner) refuse(ctx context.Context, busy []devicelock.Device) {
 		}
 	}
 	var refusal client.Refusal
+	var released error
 	r.giveBack(func(context.Context) (err error) { // it is part of the wait, so it may take longer than a release
 		attempt := ctx
 		if r.Wait >= 0 {
@@ -68,8 +71,14 @@ func (r *runner) refuse(ctx context.Context, busy []devicelock.Device) {
 			defer cancel()
 		}
 		refusal, err = r.held.Refuse(attempt, withhold)
+		if client.CodeOf(err) == wire.CodeConsumerNotFound {
+			released, err = err, nil
+		}
 		return err
 	})
+	if released != nil {
+		return lostBeforeStart(released)
+	}
 	for _, d := range devices {
 		if refusal.Withheld && forAll(d) {
 			d.refusal = &refusal
@@ -86,6 +95,7 @@ func (r *runner) refuse(ctx context.Context, busy []devicelock.Device) {
 	// Later requests may be cancelled midway. With a fixed consumer UUID, a conflict shows that a
 	// cancelled request did make a claim.
 	r.Request.Consumers, r.Request.Ticket = []string{jobid.Consumer(r.ID, uuid.NewString())}, refusal.Ticket
+	return nil
 }
 
 // refusedDevices lists the devices of the claim that the job cannot use. A busy lock takes precedence: a

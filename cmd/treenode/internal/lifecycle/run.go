@@ -171,6 +171,9 @@ func (r *runner) useExampleHost(ctx context.Context) bool {
 // lease ends a new one.
 func (r *runner) release() {
 	r.giveBack(func(ctx context.Context) error { return r.held.Release(ctx) })
+	if c := r.command; c != nil && c.stopAnnouncing != nil {
+		c.stopAnnouncing() // last, so that the next job does not wait for it
+	}
 }
 
 // giveBack unlocks the devices and, if the job has a claim, ends it with release.

@@ -74,6 +74,8 @@ func (r *runner) wait(ctx context.Context) (State, error) {
 			return Checking, nil
 		case ctx.Err() != nil:
 			return "", err
+		case client.CodeOf(err) == wire.CodeConsumerNotFound: // released before the job heard of its claim
+			return "", lostBeforeStart(err)
 		case retry:
 		case rejectsUsableOnly(r.Request.Question, rejection):
 			r.Request.Question.GPUs = nil

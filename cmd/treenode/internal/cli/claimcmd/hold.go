@@ -2,7 +2,6 @@ package claimcmd
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/google/uuid"
@@ -31,45 +30,6 @@ func forFlagSeconds(cmd *cobra.Command, end time.Duration) (int64, error) {
 		return 0, cmdutil.Usagef("--for: %s must be from 1 second to 10 years", render.Duration(end))
 	}
 	return seconds, nil
-}
-
-func claimExtend() *cobra.Command {
-	var end time.Duration
-	cmd := &cobra.Command{
-		Use:   "extend CONSUMER --for 2h",
-		Short: "Change when a claim expires",
-		Long: "Change when a claim expires. The duration counts from now, so it can also shorten the claim. For a job under " +
-			"\"treenode run\", this sets when the job is stopped. A claim made without an expiry cannot be given one, " +
-			"because its holder relies on that.",
-		Example: "  treenode claim extend eva-notebook --for 2h",
-		Args:    cobra.ExactArgs(1),
-		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
-			seconds, err := forFlagSeconds(s.Cmd, end)
-			if err != nil {
-				return err
-			}
-			if seconds == 0 {
-				return cmdutil.Usagef("--for is required: how long the claim lasts from now, such as 2h")
-			}
-			consumer, err := consumerUUID(ctx, s, args[0])
-			if err != nil {
-				return err
-			}
-			s.RetryCommand = []string{"treenode", "claim", "extend", consumer, "--for", render.Duration(end)}
-			// A running job keeps its lease. If the read is rejected, the write reports the reason.
-			hold, _, err := s.HoldOf(ctx, consumer, "")
-			if err != nil && !client.IsRejected(err) {
-				return err
-			}
-			result, err := s.ExtendHold(ctx, consumer, wire.HoldRequest{ForSeconds: seconds, LeaseSeconds: hold.LeaseSeconds})
-			if rejection, ok := errors.AsType[*client.Error](err); ok && rejection.Code == wire.CodeInvalid && hold.LeaseSeconds != 0 {
-				rejection.Field, rejection.Message = "", "a running job's time limit can be changed only after all members of the cluster are upgraded"
-			}
-			return s.ShowResult(result, err)
-		}),
-	}
-	addForFlag(cmd, &end, "none; required")
-	return session.AddMutationFlags(cmd)
 }
 
 // consumerUUID resolves a consumer's name or UUID, or a job's ID, to a UUID. Changes always use the UUID, because

@@ -195,6 +195,15 @@ func (s screen) holderCells(h *wire.StatusHolder, claimed bool) []string {
 	case h.LeaseSeconds > 0:
 		ends = "on exit"
 	}
+	switch {
+	case h.StopsAt == nil:
+	case !h.StopsAt.After(s.Now) && h.LeaseSeconds > 0:
+		ends = "stopping"
+	case !h.StopsAt.After(s.Now):
+		ends = "stopping (claim: " + ends + ")"
+	case h.LeaseSeconds == 0:
+		ends = "in " + duration(h.StopsAt.Sub(s.Now)) + " (claim: " + ends + ")"
+	}
 	return []string{cmp.Or(h.User, "unknown"), duration(s.Now.Sub(h.Since)), ends}
 }
 

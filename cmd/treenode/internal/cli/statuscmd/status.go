@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os/user"
 	"strings"
 	"time"
 
@@ -74,8 +73,8 @@ func (o *options) run(ctx context.Context, s *session.Session) error {
 		return err
 	}
 	if o.filter.Mine {
-		if u, err := user.Current(); err == nil { // on error, --mine matches only the token's user
-			o.filter.Login = u.Username
+		if details := cmdutil.LoginDetails(); details != nil { // otherwise --mine matches only the token's user
+			o.filter.Login = details.Login
 		}
 	}
 	var status wire.Status

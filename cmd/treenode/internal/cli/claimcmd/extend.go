@@ -1,0 +1,126 @@
+package claimcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+const (
+	// followTimeout is how long a job that has reported its stop may need to take over a new end.
+	followTimeout = 3 * time.Second
+	// followInterval is how often the command looks whether it has.
+	followInterval = time.Second / 4
+)
+
+func claimExtend() *cobra.Command {
+	var end time.Duration
+	cmd := &cobra.Command{
+		Use:   "extend CONSUMER --for 2h",
+		Short: "Change when a claim expires",
+		Long: "Change when a claim expires. The duration counts from now, so it can also shorten the claim. For a job under " +
+			"\"treenode run\", this sets when the job is stopped. A claim made without an expiry cannot be given one, " +
+			"because its holder relies on that.",
+		Example: "  treenode claim extend eva-notebook --for 2h",
+		Args:    cobra.ExactArgs(1),
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
+			seconds, err := forFlagSeconds(s.Cmd, end)
+			if err != nil {
+				return err
+			}
+			if seconds == 0 {
+				return cmdutil.Usagef("--for is required: how long the claim lasts from now, such as 2h")
+			}
+			consumer, err := consumerUUID(ctx, s, args[0])
+			if err != nil {
+				return err
+			}
+			s.RetryCommand = []string{"treenode", "claim", "extend", consumer, "--for", render.Duration(end)}
+			return extend(ctx, s, consumer, seconds)
+		}),
+	}
+	addForFlag(cmd, &end, "none; required")
+	return session.AddMutationFlags(cmd)
+}
+
+// extend gives a claim a new end, and says which of its jobs do not follow it.
+func extend(ctx context.Context, s *session.Session, consumer string, seconds int64) error {
+	// A running job keeps its lease. If the read is rejected, the write reports the reason.
+	hold, _, err := s.HoldOf(ctx, consumer, "")
+	if err != nil && !client.IsRejected(err) {
+		return err
+	}
+	isJob := hold.LeaseSeconds != 0
+	if isJob && slices.ContainsFunc(jobStops(ctx, s, consumer), isStopping) {
+		err := errors.New("the job has already got SIGTERM, and its claim ends with it: a new end cannot save it")
+		return &cmdutil.CodeError{Code: cmdutil.ExitRejected, Err: err}
+	}
+	wasOver := isJob && hold.Until != nil && hold.Until.Before(s.Now())
+	result, err := s.ExtendHold(ctx, consumer, wire.HoldRequest{ForSeconds: seconds, LeaseSeconds: hold.LeaseSeconds})
+	if rejection, ok := errors.AsType[*client.Error](err); ok && rejection.Code == wire.CodeInvalid && isJob {
+		rejection.Field, rejection.Message = "", "a running job's time limit can be changed only after all members of the cluster are upgraded"
+	}
+	if err := s.ShowResult(result, err); err != nil {
+		return err
+	}
+	stops := jobStops(ctx, s, consumer)
+	if result.DryRun {
+		stops = slices.DeleteFunc(stops, func(stop wire.JobStop) bool { return !isStopping(stop) })
+	}
+	stops = awaitFollowers(ctx, s, consumer, stops)
+	for _, stop := range stops {
+		fmt.Fprintln(s.Cmd.ErrOrStderr(), "warning:", describeStop(stop))
+	}
+	if wasOver && len(stops) == 0 { // it is disconnected, or too old to report
+		fmt.Fprintln(s.Cmd.ErrOrStderr(), "warning: the job's time was already over, so it has probably got SIGTERM and will still be stopped")
+	}
+	return nil
+}
+
+func isStopping(stop wire.JobStop) bool { return stop.InMillis == 0 }
+
+// jobStops returns the stops that the jobs on a claim have reported. An older cluster knows none, and an
+// error must not keep a claim from being extended.
+func jobStops(ctx context.Context, s *session.Session, consumer string) []wire.JobStop {
+	ctx, cancel := context.WithTimeout(ctx, lookup.Timeout)
+	defer cancel()
+	stops, _ := s.JobStops(ctx, consumer)
+	return stops
+}
+
+// awaitFollowers waits until the jobs that have reported a stop have taken over the new end, or have got
+// SIGTERM. It returns the stops that remain.
+func awaitFollowers(ctx context.Context, s *session.Session, consumer string, stops []wire.JobStop) []wire.JobStop {
+	undecided := func(stop wire.JobStop) bool { return !isStopping(stop) }
+	for end := time.Now().Add(followTimeout); slices.ContainsFunc(stops, undecided) && time.Now().Before(end); {
+		select {
+		case <-time.After(followInterval):
+		case <-ctx.Done():
+			return stops
+		}
+		stops = jobStops(ctx, s, consumer)
+	}
+	return stops
+}
+
+func describeStop(stop wire.JobStop) string {
+	job := treeview.Printable(fmt.Sprintf("the job %s (process %d on %s)", cmp.Or(stop.Command, "on this claim"), stop.PID, stop.Host))
+	if isStopping(stop) {
+		return job + " has already got SIGTERM, and will still be stopped"
+	}
+	in := max(time.Second, time.Duration(stop.InMillis)*time.Millisecond)
+	return job + " has not confirmed the new end. Unless it hears of it, it will still be stopped in " + render.Duration(in)
+}

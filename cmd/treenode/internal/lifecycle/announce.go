@@ -1,0 +1,75 @@
+package lifecycle
+
+import (
+	"context"
+	"time"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file tells the cluster when the job gets SIGTERM, wherever the end of its claim does not show that.
+// So "treenode status" has the job's real end, and "treenode claim extend" knows whether it came in time.
+
+const (
+	// announceAhead is how long before SIGTERM a job reports it. The client asks for the claim's end all the
+	// time by then, so the job hears of every extension that did not meet a report.
+	announceAhead = 2 * time.Second
+	// announceInterval is how often a report is repeated, also for a new leader.
+	announceInterval = 2 * time.Second
+	// announceTimeout limits one report.
+	announceTimeout = time.Second
+)
+
+func (r *runner) startAnnouncing() {
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	go func(held *client.Held) {
+		defer close(done)
+		r.announce(ctx, held)
+	}(r.held)
+	r.command.stopAnnouncing = func() {
+		cancel()
+		<-done
+	}
+}
+
+// announce keeps the cluster informed until the context ends. Errors are ignored: the job does not depend on
+// the reports, which are repeated and lapse by themselves.
+func (r *runner) announce(ctx context.Context, held *client.Held) {
+	consumer := held.Chosen().Consumer
+	var stop wire.JobStop
+	if d := r.Details; d != nil {
+		stop = wire.JobStop{Host: d.Host, PID: d.PID, Command: d.Command}
+	}
+	stop.Withdrawn = true
+	var sent time.Time
+	report := func(ctx context.Context, in time.Duration, withdrawn bool) {
+		stop.InMillis, stop.Withdrawn = in.Milliseconds(), withdrawn
+		sent = time.Now()
+		ctx, cancel := context.WithTimeout(ctx, announceTimeout)
+		defer cancel()
+		_ = r.client.ReportJobStop(ctx, consumer, stop)
+	}
+	for running := true; running; running = pause(ctx, graceInterval) {
+		in, pending := r.pendingStop(held)
+		changed := pending == stop.Withdrawn || (pending && in == 0 && stop.InMillis != 0)
+		if changed || (pending && time.Since(sent) >= announceInterval) {
+			report(ctx, in, !pending)
+		}
+	}
+	if r.Claim != "" && !stop.Withdrawn { // any other claim ends with the job
+		report(context.WithoutCancel(ctx), 0, true)
+	}
+}
+
+// pendingStop returns the time until SIGTERM, and whether the cluster must be told of it.
+func (r *runner) pendingStop(held *client.Held) (time.Duration, bool) {
+	in, ends := held.Expiry()
+	if !ends {
+		return 0, false
+	}
+	left, limited := held.TimeLeft()
+	beforeClaim := r.Claim != "" && (!limited || left-in > r.Grace+2*graceMargin)
+	return in, beforeClaim || in <= announceAhead
+}
