@@ -50,7 +50,7 @@ func TestApply(t *testing.T) {
 	}
 
 	// What the file omits is kept and listed.
-	less := applied(t, "providers:\n- name: rack-1\n  traits: [CUSTOM_BLUE]\n- name: host-1\n  inventories: {VCPU: 128}\n")
+	less := applied(t, "providers:\n- name: rack-1\n  traits: [CUSTOM_BLUE]\n  children: []\n- name: host-1\n  inventories: {VCPU: 128}\n  children: []\n")
 	out := succeed(t, n, "apply", "-f", less)
 	for _, line := range []string{"~ host-1 VCPU 64 → 128", "+ rack-1 trait CUSTOM_BLUE", "Not in the file, and kept", "rack-1 trait CUSTOM_RACK", "host-1 MEMORY_MB", "provider gpu-1", "provider gpu-2"} {
 		if !strings.Contains(out, line) {
@@ -129,7 +129,7 @@ func TestChangeOutput(t *testing.T) {
 			t.Errorf("treenode %s: %q is not in:\n%s", c.line, c.wantText, out)
 		}
 	}
-	errs := fails(t, n, cmdutil.ExitRejected, "apply", "--prune", "--yes", "-f", applied(t, "providers: [{name: node1}]\n"))
+	errs := fails(t, n, cmdutil.ExitRejected, "apply", "--prune", "--yes", "-f", applied(t, "providers: [{name: node1, children: []}]\n"))
 	if !strings.Contains(errs, "provider_in_use") || strings.Contains(errs, "field: ops") {
 		t.Errorf("%s", errs)
 	}

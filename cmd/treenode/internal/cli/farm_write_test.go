@@ -81,6 +81,7 @@ func TestDiffShowsManualChanges(t *testing.T) {
   traits: [CUSTOM_A]
   aggregates: [net]
   resources: {PGPU: [{identifier: slot-1}]}
+  children: []
 - {name: plain}
 `)
 	succeed(t, n, "apply", "-f", file)

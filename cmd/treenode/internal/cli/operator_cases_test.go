@@ -127,7 +127,7 @@ func TestFitNamesWhatItCounts(t *testing.T) {
 
 // The rows run in order. Only --prune undoes the addition of a provider, and it keeps other roots.
 func TestUndoWithFormerFile(t *testing.T) {
-	const former = "providers:\n- {name: rack}\n"
+	const former = "providers:\n- {name: rack, children: []}\n"
 	n := clienttest.New(t)
 	for _, c := range []struct{ file, flags, want string }{
 		{former + "- {name: host, parent: rack}\n- {name: pool}", "", "pool rack host"},

@@ -156,7 +156,7 @@ func loadFarm(ctx context.Context, s *session.Session, a applyFlags) (*Farm, *pl
 	for i, name := range f.newAggregates {
 		named[i].NameAggregate = &wire.NameAggregate{Aggregate: f.aggregates[name], Name: name}
 	}
-	txn.Ops = slices.Insert(txn.Ops, 0, named...)
+	txn.Ops = slices.Insert(txn.Ops, 0, slices.Concat(f.aggregateRenames, named)...)
 	p, err := f.newPlan(txn, additions, stepLimit)
 	f.tree = nil
 	return f, p, err

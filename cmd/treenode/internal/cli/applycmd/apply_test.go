@@ -93,7 +93,8 @@ func TestFarmFileUndoesChanges(t *testing.T) {
 	for name, change := range map[string]string{
 		"fill an empty provider": "[{name: bare, " + everything + "}]",
 		"replace contents":       "[{name: h00, " + everything + "}]",
-		"remove a subtree":       "[{name: site}]",
+		"remove a subtree":       "[{name: site, children: []}]",
+		"add below a leaf":       "[{name: extra, parent: bare}]",
 		"move a root":            "[{name: bare, parent: h00}]",
 		"invert the tree":        `[{name: rack, parent: "", children: [{name: site}]}]`,
 		"insert a level":         "[{name: row, parent: site, children: [{name: rack, children: [{name: h01}]}]}]",
@@ -243,4 +244,78 @@ func TestFarmFileWithUUIDsIsExact(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPruneNeedsKeyChildren(t *testing.T) {
+	for entry, want := range map[string]int{
+		"{name: h00}":                            2,
+		"{name: h00, children: [{name: h00-a}]}": 1,
+		"{name: h00, children: []}":              0,
+	} {
+		store := clienttest.New(t)
+		mustApply(t, store.URL, site+hosts("site", 0, 1))
+		mustApply(t, store.URL, "providers: [{name: site, children: ["+entry+"]}]", "--prune", "--yes")
+		if got := strings.Count(currentFarm(t, store.URL), "PGPU"); got != want {
+			t.Errorf("%s: got %d GPUs, want %d", entry, got, want)
+		}
+	}
+}
+
+func TestFarmFileUndoesAggregateRenames(t *testing.T) {
+	for name, c := range map[string]struct {
+		flags   []string
+		renames [][2]string
+		limit   size
+	}{
+		"by UUID":          {[]string{"--uuids"}, [][2]string{{"pool", "x"}}, stepLimit},
+		"by UUID, as JSON": {[]string{"--uuids", "-o", "json"}, [][2]string{{"pool", "x"}}, stepLimit},
+		"a swap, in steps": {[]string{"--uuids"}, [][2]string{{"pool", "x"}, {"zone", "pool"}, {"x", "zone"}}, size{manyOps, anyBytes}},
+		"by the audit log": {nil, [][2]string{{"pool", "x"}}, stepLimit},
+	} {
+		t.Run(name, func(t *testing.T) {
+			store, file := clienttest.New(t), site+"- {name: other, aggregates: [zone]}\n"+hosts("site", 0, 30)
+			mustApply(t, store.URL, file)
+			save := func(flags ...string) string {
+				out, err := execute(t, farmcmd.NewFarm(), store.URL, "", flags...)
+				if err != nil {
+					t.Fatal(err)
+				}
+				return out
+			}
+			old, want := save(c.flags...), save("--uuids")
+			mustApply(t, store.URL, strings.ReplaceAll(file, "PGPU: 1", "PGPU: 2"))
+			var changes []wire.Change
+			for _, rename := range c.renames {
+				changes = append(changes, renameAggregate(t, connect(t, store.URL), rename[0], rename[1])...)
+			}
+			store.Always(func(next http.Handler, w http.ResponseWriter, r *http.Request) {
+				if r.URL.Path != "/v1/audit" || c.flags != nil { // the store has no audit log
+					next.ServeHTTP(w, r)
+					return
+				}
+				w.Header().Set("Content-Type", "application/json")
+				json.NewEncoder(w).Encode(wire.Audit{Records: []wire.AuditRecord{{Changes: changes}}})
+			})
+			limitSteps(t, c.limit)
+			mustApply(t, store.URL, old, "--prune", "--yes")
+			if got := save("--uuids"); got != want || !strings.Contains(want, "aggregate_uuids: {pool: ") {
+				t.Errorf("got\n%swant, with the UUID of pool,\n%s", got, want)
+			}
+		})
+	}
+}
+
+func renameAggregate(t *testing.T, c *client.Client, from, to string) (changes []wire.Change) {
+	t.Helper()
+	for a, err := range c.Aggregates(t.Context(), from) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		result, err := c.NameAggregate(client.WithChanges(t.Context()), a.UUID, to)
+		if err != nil {
+			t.Fatal(err)
+		}
+		changes = result.Changes
+	}
+	return changes
 }

@@ -33,6 +33,9 @@ type Farm struct {
 	// not exist yet.
 	aggregates    map[string]string
 	newAggregates []string
+	// pinned has the UUIDs that aggregate names must stand for, and aggregateRenames makes that so.
+	pinned           map[string]string
+	aggregateRenames []wire.Op
 	// oldNames has the cluster's current names of the file's providers, and removed the providers
 	// that --prune deletes, both by UUID.
 	oldNames map[string]string
@@ -63,9 +66,15 @@ func (f *Farm) reconcile(ctx context.Context) error {
 		if err := f.matchRenamed(ctx); err != nil {
 			return err
 		}
+		if err := f.matchRenamedAggregates(ctx); err != nil {
+			return err
+		}
 		if err := f.freeNames(ctx); err != nil {
 			return err
 		}
+	}
+	if err := f.namePinnedAggregates(ctx); err != nil {
+		return err
 	}
 	// A provider may appear in the file before its parent.
 	for todo := f.Providers; len(todo) > 0; {
@@ -297,41 +306,56 @@ func (f *Farm) applyAttributes(ctx context.Context, p *providerSpec) error {
 	return nil
 }
 
-// pruneUnlisted handles descendants that are not in the file: it removes them with --prune, and
-// otherwise reports them as kept.
+// pruneUnlisted handles descendants that are not in the file. With --prune, it removes those below an
+// entry that has the key children. It reports the others as kept.
 func (f *Farm) pruneUnlisted() error {
-	reported := map[string]bool{}
 	for _, p := range f.Providers {
-		if !f.tree.Exists(p.id) {
-			continue
-		}
-		below, err := f.tree.UUIDs(p.id)
+		unlisted, err := f.unlistedBelow(p)
 		if err != nil {
 			return err
 		}
-		for _, u := range below {
-			if f.inFile[u] || reported[u] || !f.tree.Exists(u) {
-				continue
-			}
-			data, err := f.tree.Data(u)
-			if err != nil {
-				return err
-			}
-			if !f.prune {
-				reported[u] = true
+		for _, data := range unlisted {
+			switch {
+			case !p.hasChildren:
+				f.unspecified = append(f.unspecified, "provider "+data.Name)
+			case !f.prune:
 				f.kept = append(f.kept, "provider "+data.Name)
-				continue
-			}
-			inside, err := f.tree.UUIDs(u)
-			if err != nil || slices.ContainsFunc(inside, func(u string) bool { return f.inFile[u] }) {
-				return cmdutil.Usagef("%w", p.source.Refuse("%s is not in the file, and cannot be removed: the file lists one of its descendants. Add it to the file, or give that descendant another parent", data.Name))
-			}
-			if err := f.remove(inside); err != nil {
-				return err
+			case data.Parent == p.id:
+				inside, err := f.tree.UUIDs(data.UUID)
+				if err != nil || slices.ContainsFunc(inside, func(u string) bool { return f.inFile[u] }) {
+					return cmdutil.Usagef("%w", p.source.Refuse("%s is not in the file, and cannot be removed: the file lists one of its descendants. Add it to the file, or give that descendant another parent", data.Name))
+				}
+				if err := f.remove(inside); err != nil {
+					return err
+				}
 			}
 		}
 	}
 	return nil
+}
+
+// unlistedBelow returns the providers that are not in the file, and whose nearest ancestor in it is p.
+func (f *Farm) unlistedBelow(p *providerSpec) ([]client.ProviderData, error) {
+	below, err := f.tree.UUIDs(p.id)
+	if err != nil {
+		return nil, err
+	}
+	var unlisted []client.ProviderData
+	found := map[string]bool{p.id: true}
+	for _, id := range below { // parents first
+		if f.inFile[id] {
+			continue
+		}
+		data, err := f.tree.Data(id)
+		if err != nil {
+			return nil, err
+		}
+		if found[data.Parent] {
+			found[id] = true
+			unlisted = append(unlisted, data)
+		}
+	}
+	return unlisted, nil
 }
 
 // removedProvider describes a provider that --prune deletes.

@@ -22,6 +22,7 @@ const MaxFileBytes = 512 << 20
 type providerSpec struct {
 	UUID, Name, Parent string
 	isRoot             bool // the key parent is there, and empty
+	hasChildren        bool // the key children is there, even if empty
 	// These are nil if the file has no such key.
 	Inventories []inventorySpec
 	Traits      []string
@@ -74,6 +75,9 @@ func (f *Farm) Read(path string) error {
 	}
 	if len(content) > 1<<20 {
 		cmdutil.FavorMemory()
+	}
+	if f.pinned == nil {
+		f.pinned = map[string]string{}
 	}
 	before := len(f.Providers)
 	streamed, err := document.StreamList(name, content, "providers", func(v document.Value) error { return f.add(v, nil) })
@@ -151,14 +155,15 @@ func (f *Farm) readWhole(name string, content []byte) error {
 // add appends a provider and then its descendants.
 func (f *Farm) add(at document.Value, parent *providerSpec) error {
 	var entry struct {
-		UUID        string                   `yaml:"uuid"`
-		Name        string                   `yaml:"name"`
-		Parent      *string                  `yaml:"parent"`
-		Inventories document.Value           `yaml:"inventories"`
-		Traits      []string                 `yaml:"traits"`
-		Aggregates  []string                 `yaml:"aggregates"`
-		Resources   map[string][]wire.Device `yaml:"resources"`
-		Children    []document.Value         `yaml:"children"`
+		UUID           string                   `yaml:"uuid"`
+		Name           string                   `yaml:"name"`
+		Parent         *string                  `yaml:"parent"`
+		Inventories    document.Value           `yaml:"inventories"`
+		Traits         []string                 `yaml:"traits"`
+		Aggregates     []string                 `yaml:"aggregates"`
+		AggregateUUIDs map[string]string        `yaml:"aggregate_uuids"`
+		Resources      map[string][]wire.Device `yaml:"resources"`
+		Children       []document.Value         `yaml:"children"`
 	}
 	if err := at.Into(&entry); err != nil {
 		if keys, keysErr := at.Keys(); keysErr == nil {
@@ -171,7 +176,7 @@ func (f *Farm) add(at document.Value, parent *providerSpec) error {
 		return cmdutil.Usagef("%w", err)
 	}
 	p := &providerSpec{
-		UUID: entry.UUID, Name: entry.Name,
+		UUID: entry.UUID, Name: entry.Name, hasChildren: entry.Children != nil,
 		Traits: entry.Traits, Aggregates: entry.Aggregates, Resources: entry.Resources, source: at.Position(),
 	}
 	if entry.Parent != nil {
@@ -195,6 +200,9 @@ func (f *Farm) add(at document.Value, parent *providerSpec) error {
 			return cmdutil.Usagef("%w", at.Refuse("%s is listed as a child of %s, but its parent key is %s", p.Name, parent.Name, p.Parent))
 		}
 		p.Parent = parent.Name
+	}
+	if err := f.pinAggregates(p, entry.AggregateUUIDs); err != nil {
+		return err
 	}
 	f.Providers = append(f.Providers, p)
 	for _, child := range entry.Children {

@@ -114,7 +114,7 @@ func (f *Farm) newPlan(all wire.Txn, additions []*addition, limit size) (*plan, 
 	var total size
 	for i := range all.Ops {
 		total = total.plus(sizeOf(&all.Ops[i])).plus(size{bytes: p.guardBytes[i]})
-		if key := definedBy(&all.Ops[i]); key != "" {
+		if key := definedBy(&all.Ops[i]); key != "" && i >= len(f.aggregateRenames) {
 			p.definitions[key] = i
 		}
 	}
@@ -274,6 +274,9 @@ func (p *planner) collectGroups() []*step {
 	byRef, byNewName := map[string]*step{}, map[string]*step{}
 	for i := range p.all.Ops {
 		o := &p.all.Ops[i]
+		if i < len(p.farm.aggregateRenames) { // they come first, and no other operation needs them
+			p.trunk.add(new(p.stepOf(i)))
+		}
 		id := providerOf(o)
 		if id == "" {
 			continue

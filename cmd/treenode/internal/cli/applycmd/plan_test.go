@@ -75,8 +75,8 @@ func hosts(parent string, from, to int) string {
 }
 
 const (
-	site     = "providers:\n- name: site\n"
-	oneRack  = site + "- {name: rack, parent: site}\n"
+	site     = "providers:\n- {name: site, children: []}\n"
+	oneRack  = site + "- {name: rack, parent: site, children: []}\n"
 	manyOps  = 60
 	anyBytes = 1 << 20
 )

@@ -58,21 +58,22 @@ func NewFarm() *cobra.Command {
 // entry is a provider, already encoded in the output format. That takes a small fraction of the
 // memory of a wire.Provider or a yaml.Node.
 type entry struct {
-	Aggregates  json.RawMessage `json:"aggregates,omitempty"`
-	Children    []*entry        `json:"children,omitempty"`
-	Inventories json.RawMessage `json:"inventories,omitempty"`
-	Name        string          `json:"name"`
-	Parent      *string         `json:"parent,omitempty"` // empty for a root, and otherwise nil
-	Resources   json.RawMessage `json:"resources,omitempty"`
-	Traits      json.RawMessage `json:"traits,omitempty"`
-	UUID        string          `json:"uuid,omitempty"`
+	AggregateUUIDs json.RawMessage `json:"aggregate_uuids,omitempty"`
+	Aggregates     json.RawMessage `json:"aggregates,omitempty"`
+	Children       []*entry        `json:"children"`
+	Inventories    json.RawMessage `json:"inventories,omitempty"`
+	Name           string          `json:"name"`
+	Parent         *string         `json:"parent,omitempty"` // empty for a root, and otherwise nil
+	Resources      json.RawMessage `json:"resources,omitempty"`
+	Traits         json.RawMessage `json:"traits,omitempty"`
+	UUID           string          `json:"uuid,omitempty"`
 
 	yaml   string // without the children
 	parent string
 }
 
 func newEntry(p wire.Provider, format string, withUUID bool) (*entry, error) {
-	e, node := &entry{Name: p.Name, parent: p.Parent}, providerNode(p, withUUID)
+	e, node := &entry{Name: p.Name, Children: []*entry{}, parent: p.Parent}, providerNode(p, withUUID)
 	if format != "json" {
 		var text strings.Builder
 		err := render.WriteYAML(&text, node)
@@ -143,6 +144,8 @@ func writeYAML(out io.Writer, roots []*entry) error {
 			}
 			if len(e.Children) > 0 {
 				writeList("children", e.Children, indent+"    ")
+			} else {
+				fmt.Fprint(w, indent, "    children: []\n")
 			}
 		}
 	}
@@ -179,6 +182,9 @@ func providerNode(p wire.Provider, withUUID bool) *yaml.Node {
 		}
 	}
 	add("aggregates", stringsNode(aggregates))
+	if uuids := aggregateUUIDsNode(p, aggregates); withUUID && len(uuids.Content) > 0 {
+		add("aggregate_uuids", uuids)
+	}
 	resources := &yaml.Node{Kind: yaml.MappingNode}
 	for _, class := range slices.Sorted(maps.Keys(p.Resources)) {
 		list := &yaml.Node{Kind: yaml.SequenceNode}
@@ -192,6 +198,17 @@ func providerNode(p wire.Provider, withUUID bool) *yaml.Node {
 		resources.Content = append(resources.Content, textNode(class), list)
 	}
 	add("resources", resources)
+	return n
+}
+
+// aggregateUUIDsNode maps names to UUIDs. refs has the name, or else the UUID, of each of p's aggregates.
+func aggregateUUIDsNode(p wire.Provider, refs []string) *yaml.Node {
+	n := &yaml.Node{Kind: yaml.MappingNode}
+	for i, id := range p.Aggregates {
+		if refs[i] != id {
+			n.Content = append(n.Content, textNode(refs[i]), textNode(id))
+		}
+	}
 	return n
 }
 
