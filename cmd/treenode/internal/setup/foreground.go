@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
-	"strings"
 	"syscall"
 	"time"
 
@@ -35,15 +34,12 @@ func (in *Installation) RunForeground(ctx context.Context, log io.Writer, starte
 		return fmt.Errorf("%s can't be locked: %w", in.dir, err)
 	}
 	defer lock.Close() //nolint:errcheck // only locked
-	options, err := os.ReadFile(in.agentOptions())
+	env, err := readAgentEnvironment(in.agentOptions())
 	if err != nil {
 		return err
 	}
-	var environment []string
-	for line := range strings.Lines(string(options)) {
-		if line = strings.TrimSpace(line); strings.HasPrefix(line, "TREENODE_") {
-			environment = append(environment, line)
-		}
+	for _, warning := range env.warnings {
+		fmt.Fprintln(log, "warning:", warning)
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	if in.Invitation.Node != nil {
@@ -52,7 +48,7 @@ func (in *Installation) RunForeground(ctx context.Context, log io.Writer, starte
 		})
 	}
 	group.Go(func() error {
-		return runChild(ctx, log, environment, "agent", "--run-dir", in.Run)
+		return runChild(ctx, log, env.variables, append([]string{"agent", "--run-dir", in.Run}, env.options...)...)
 	})
 	started(ctx)
 	return group.Wait()

@@ -57,13 +57,14 @@ func TestAgentUnitWaitsOnlyForMissingDeviceFiles(t *testing.T) {
 	if found == nil {
 		t.Fatal("the unit has no privileged step with a time limit, whose failure is ignored")
 	}
-	script := strings.NewReplacer("$$", "$", "/proc/driver/nvidia/", "", "/dev/nvidia", "nvidia", "nvidia-smi -L >/dev/null", "printf called").Replace(found[1])
+	script := "umask 077; " + strings.NewReplacer("$$", "$", "/proc/driver/nvidia/", "", "/dev/nvidia", "nvidia", "nvidia-smi -L >/dev/null", "umask").Replace(found[1])
+	const called = "0022\n" // the umask, which must not be the unit's
 	for files, want := range map[string]string{
 		"gpus/a gpus/b nvidia0 nvidia1 nvidiactl nvidia-caps": "",
-		"gpus/a gpus/b nvidia0 nvidiactl nvidia-caps":         "called",
-		"gpus/a nvidiactl nvidia-caps":                        "called",
-		"gpus/a nvidia0 nvidiactl":                            "called",
-		"":                                                    "called",
+		"gpus/a gpus/b nvidia0 nvidiactl nvidia-caps":         called,
+		"gpus/a nvidiactl nvidia-caps":                        called,
+		"gpus/a nvidia0 nvidiactl":                            called,
+		"":                                                    called,
 	} {
 		cmd := exec.CommandContext(t.Context(), "/bin/sh", "-c", script) //nolint:gosec // the embedded unit
 		cmd.Dir = t.TempDir()
