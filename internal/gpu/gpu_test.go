@@ -92,3 +92,22 @@ func TestStoredForm(t *testing.T) {
 		}
 	}
 }
+
+func TestOtherNegationsAreRejected(t *testing.T) {
+	for pattern, want := range map[string]bool{
+		"-h100": false, "^h100": false, "~h100": false, "\uff01h100": false, "- h100": false, "a100 -pcie": false, "t4|^h100": false, "!-h100": false,
+		"!h100": true, "a100-80gb": true, "A100 - 80GB": true,
+	} {
+		if err := CheckPattern(pattern); (err == nil) != want {
+			t.Errorf("%q: got %v, want accepted=%t", pattern, err, want)
+		}
+	}
+}
+
+func TestUnmatchedExclusions(t *testing.T) {
+	traits := Facts{Model: "NVIDIA GeForce GT 1030", MemoryMiB: 2048}.Traits()
+	got := UnmatchedExclusions("h100,!1030,!gt 2gb,!gt1030, !1030 t4,!80gb", traits)
+	if want := []string{"gt1030", "1030 t4", "80gb"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

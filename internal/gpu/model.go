@@ -33,9 +33,50 @@ func CheckPattern(pattern string) error {
 			if len(Words(name)) == 0 {
 				return fmt.Errorf("%q has a name with no letter or digit; write a word of the GPU's name, such as a100", pattern)
 			}
+			if looksNegated(name) {
+				return fmt.Errorf("%q would select the model, not exclude it; to exclude one, write ! and separate it with a comma, as in !h100 or 'a100,!pcie'", term)
+			}
 		}
 	}
 	return nil
+}
+
+// otherNegations are signs that mean "not" elsewhere, or look like one that does. Words drops them.
+const otherNegations = "-^~\u00ac\u00a1\uff01\uff0d\u2010\u2011\u2013\u2014\u2212\u2260"
+
+// looksNegated reports whether a name, or one of its words, begins with one of otherNegations.
+func looksNegated(name string) bool {
+	for i, word := range strings.Fields(name) {
+		rest := strings.TrimLeft(word, otherNegations)
+		if rest != word && (rest != "" || i == 0) { // "A100 - 80GB" is a name
+			return true
+		}
+	}
+	return false
+}
+
+// UnmatchedExclusions returns the names that pattern excludes although no GPU with some of the traits
+// could have them.
+func UnmatchedExclusions(pattern string, traits []string) []string {
+	models, sizes := []string{""}, []int64{0}
+	for _, trait := range traits {
+		if f := Read([]string{trait}, "", ""); f.Model != "" {
+			models = append(models, f.Model)
+		} else if f.statedGiB > 0 {
+			sizes = append(sizes, f.statedGiB)
+		}
+	}
+	var unmatched []string
+	for term := range strings.SplitSeq(pattern, ",") {
+		name, negated := strings.CutPrefix(strings.TrimSpace(term), "!")
+		matches := func(model string) bool {
+			return slices.ContainsFunc(sizes, func(gib int64) bool { return Facts{Model: model, statedGiB: gib}.hasName(name) })
+		}
+		if negated && !slices.ContainsFunc(models, matches) {
+			unmatched = append(unmatched, name)
+		}
+	}
+	return unmatched
 }
 
 // Matches reports whether the GPU meets all of a pattern's conditions, which commas

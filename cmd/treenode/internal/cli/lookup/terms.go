@@ -2,6 +2,7 @@ package lookup
 
 import (
 	"context"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -63,7 +65,30 @@ func newVocabularies() map[string]*vocabulary {
 // that the cluster has. It caches what it reads.
 type Terms struct {
 	Client *client.Client
+	// Warn, if not nil, is told of a condition that has no effect.
+	Warn func(text string)
+
 	byKind map[string]*vocabulary
+	// checkedModels has the patterns that checkModel has seen.
+	checkedModels []string
+}
+
+// checkModel warns of exclusions that match no GPU. Unlike a name that is required, they would go unnoticed.
+func (t *Terms) checkModel(ctx context.Context, pattern string) {
+	if t.Warn == nil || !strings.Contains(pattern, "!") || slices.Contains(t.checkedModels, pattern) {
+		return
+	}
+	t.checkedModels = append(t.checkedModels, pattern)
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	traits := TraitNames(ctx, t.Client, nil)
+	if traits == nil { // the request itself reports a failing cluster
+		return
+	}
+	for _, name := range gpu.UnmatchedExclusions(pattern, traits) {
+		t.Warn(fmt.Sprintf("--model: %q excludes nothing, because no GPU has all of these as whole words of its name. "+
+			"Separate several exclusions with commas; \"treenode status\" shows the names", "!"+name))
+	}
 }
 
 // Resolve returns the names that words refer to. It queries the cluster at most once per kind.
@@ -177,6 +202,9 @@ func (t *Terms) resolveValue(ctx context.Context, v reflect.Value, kind string) 
 	case reflect.Struct:
 		if v.Type() == reflect.TypeFor[wire.StandardNames]() { // these names do not exist yet
 			return nil
+		}
+		if v.Type() == reflect.TypeFor[wire.GPUs]() {
+			t.checkModel(ctx, v.FieldByName("Model").String())
 		}
 		for i := range v.NumField() {
 			if f := v.Type().Field(i); f.IsExported() {

@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"net/http"
 
 	"github.com/spf13/cobra"
@@ -89,9 +90,14 @@ func connect(cmd *cobra.Command, newHTTPClient func(*tls.Config, []string) *http
 	if err != nil {
 		return nil, err
 	}
-	return &Session{
+	s := &Session{
 		Conn: *conn, Format: format, Wide: wide, StopProgress: func() {}, Names: map[string]string{}, Terms: lookup.Terms{Client: conn.Client},
-	}, nil
+	}
+	s.Terms.Warn = func(text string) {
+		s.StopProgress()
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", text)
+	}
+	return s, nil
 }
 
 // Offline returns a Session without a cluster, for a command that only reads files and prints.
