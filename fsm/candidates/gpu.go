@@ -76,6 +76,9 @@ type gpuDevice struct {
 	name          string // of the model; empty if unknown
 	link          int
 	mig, unusable bool
+	// unread is set if the driver has never described it, and it is cordoned until the driver does. It may have
+	// any model and memory, so a request waits for it.
+	unread bool
 }
 
 // Earlier agents published only a GPU's PCI id and, if a driver ran it, its UUID.
@@ -162,10 +165,10 @@ func newGPUPlan(s *tree.State, r *Request) *gpuPlan {
 		add(StageGPUUsable, "", func(d *gpuDevice) bool { return !d.unusable })
 	}
 	if g.Model != "" {
-		add(StageGPUModel, g.Model, func(d *gpuDevice) bool { return d.name != "" && g.matchesModel(d.model) })
+		add(StageGPUModel, g.Model, func(d *gpuDevice) bool { return d.unread || (d.name != "" && g.matchesModel(d.model)) })
 	}
 	if g.MemoryMiB > 0 {
-		add(StageGPUMemory, formatMiB(g.MemoryMiB), func(d *gpuDevice) bool { return d.model.gib*1024 >= g.MemoryMiB })
+		add(StageGPUMemory, formatMiB(g.MemoryMiB), func(d *gpuDevice) bool { return d.unread || d.model.gib*1024 >= g.MemoryMiB })
 	}
 	if (g.wanted > 1 || g.several) && slices.ContainsFunc(g.traits, func(t gpuTrait) bool { return t.Part == gpu.MIG }) {
 		add(StageGPUNotMIG, "", func(d *gpuDevice) bool { return !d.mig })
@@ -230,6 +233,10 @@ func (g *gpuPlan) device(p tree.Provider) *gpuDevice {
 			d.mig, d.unusable = d.mig || t.Part == gpu.MIG, d.unusable || t.Unusable != ""
 		}
 	})
+	if cordon := p.Cordon(); cordon != nil && d.model.gib == 0 {
+		reason, byAgent := strings.CutPrefix(cordon.Reason, tree.AgentReason)
+		d.unread = byAgent && gpu.IsFaultReason(reason)
+	}
 	switch {
 	case d.name != "":
 	case pci != 0:

@@ -271,3 +271,16 @@ func TestGPUSearchExaminesOneMachine(t *testing.T) {
 		}
 	}
 }
+
+func TestUnreadGPUMayHaveAnyMemory(t *testing.T) {
+	for reason, want := range map[string]int{tree.AgentReason + gpu.Unread.Reason(): 1, "repair": 0} {
+		s, _, err := gpuFarm("CUSTOM_GPU_MODEL_A100").state(t).Apply(2, tree.Txn{Ops: []tree.Op{tree.CordonProvider{Provider: tree.ByName("a0"), Reason: reason}}}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		e, err := Explain(s, oneModel(1, "", 40))
+		if err != nil || int(e.OutOfService) != want || e.Found != 0 {
+			t.Errorf("%s: got %+v, %v; want %d machines out of service, and none found", reason, e, err, want)
+		}
+	}
+}

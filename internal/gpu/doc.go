@@ -10,6 +10,8 @@
 //	CUSTOM_GPU_MIG, CUSTOM_GPU_PARTITION     a part of a card
 //	CUSTOM_GPU_UNUSABLE                      programs on the host cannot use it
 //
+// A GPU with a Fault, which can pass, is cordoned and lacks CUSTOM_GPU_UNUSABLE.
+//
 // The rest is in one optional named device of class RecordClass. Its identifier is
 // the model's exact name, and its metadata is a JSON object.
 //

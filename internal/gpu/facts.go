@@ -59,6 +59,8 @@ type Facts struct {
 	Part Part
 	// Unusable is why programs on the host cannot use the GPU; empty if they can.
 	Unusable string
+	// Fault is set while the GPU is broken or not ready. Only the record stores it.
+	Fault Fault
 
 	// statedGiB is the nominal memory from the trait. It is used if the provider has no record.
 	statedGiB int64
@@ -69,6 +71,7 @@ type record struct {
 	MemoryMiB int64  `json:"memory_mib,omitempty"`
 	Index     string `json:"index,omitempty"`
 	Unusable  string `json:"unusable,omitempty"`
+	Fault     Fault  `json:"fault,omitzero"`
 }
 
 // Traits returns the sorted traits that store f.
@@ -99,7 +102,7 @@ func (f Facts) Traits() []string {
 
 // Record returns the named device of class RecordClass that stores the rest of f.
 func (f Facts) Record() (identifier, metadata string) {
-	data, _ := json.Marshal(record{f.MemoryMiB, f.Index, f.Unusable}) //nolint:errchkjson // strings and a number
+	data, _ := json.Marshal(record{f.MemoryMiB, f.Index, f.Unusable, f.Fault}) //nolint:errchkjson // strings and a number
 	return cmp.Or(f.shortenedModel(), unknownModel), string(data)
 }
 
@@ -120,7 +123,7 @@ func Read(traits []string, identifier, metadata string) Facts {
 	if json.Unmarshal([]byte(metadata), &r) != nil {
 		r = record{} // the record only adds detail
 	}
-	f.Index = r.Index
+	f.Index, f.Fault = r.Index, r.Fault
 	if f.Model != "" && slices.Equal(Words(f.Model), Words(identifier)) {
 		f.Model = identifier
 	}

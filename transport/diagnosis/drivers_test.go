@@ -16,7 +16,7 @@ func TestSlowDrivers(t *testing.T) {
 	var f Findings
 	SlowDrivers(hosts, &f)
 	SlowDrivers(append(hosts, host("cold", &wire.GPUUsage{DriverSeconds: 12})), &f)
-	if len(f) != 1 || !strings.Contains(f[0].Found, "on cold (12 s):") || !strings.Contains(f[0].Fix, "nvidia-persistenced") {
-		t.Errorf("got %+v, want one finding that recommends nvidia-persistenced for cold", f)
+	if len(f) != 1 || !strings.Contains(f[0].Found, "on cold (12 s):") || !strings.Contains(f[0].Fix, "nvidia-smi -pm 1") {
+		t.Errorf("got %+v, want one finding that recommends persistence mode for cold", f)
 	}
 }

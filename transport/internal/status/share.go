@@ -174,13 +174,20 @@ func holderOf(c tree.Consumer) wire.StatusHolder {
 	return h
 }
 
-// reason returns why a share is out of service, or "".
+// reason returns why a share is out of service, or "". It ends with the GPU's fault, even if the GPU is in use
+// or has another cordon.
 func (b *builder) reason(p tree.Provider, s *share, facts gpu.Facts) string {
+	outage, fault := outageOf(b.service, p), facts.Fault.Reason()
+	if fault != "" && outage != fault && outage != gpu.Missing {
+		outage = strings.TrimPrefix(outage+"; "+fault, "; ")
+	}
 	switch s.state {
 	case wire.GPUClaimed:
-		return outageOf(b.service, p)
+		return outage
+	case wire.GPUUnclaimed:
+		return fault
 	case wire.GPUOutOfService:
-		return cmp.Or(outageOf(b.service, p), facts.Unusable, b.withheld[p.UUID()], "its inventory is reserved")
+		return cmp.Or(outage, facts.Unusable, b.withheld[p.UUID()], "its inventory is reserved")
 	}
 	return ""
 }

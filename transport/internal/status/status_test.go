@@ -177,3 +177,18 @@ func TestCompareNames(t *testing.T) {
 		}
 	}
 }
+
+func TestFaultIsShownBesideClaimAndCordon(t *testing.T) {
+	f, fault := newFarm(t), gpu.Fault{Problem: "it is hot", Remedy: "cool it"}
+	f.add("box", "", gpu.Class, 1)
+	f.claim("ann", "box", gpu.Class, 1)
+	identifier, metadata := gpu.Facts{Fault: fault}.Record()
+	f.apply(tree.CreateResourceClass{Class: gpu.RecordClass},
+		tree.ChangeResources{Provider: tree.ByName("box"), Devices: []tree.Device{{Class: gpu.RecordClass, Identifier: identifier, Metadata: metadata}}})
+	for _, step := range [][2]string{{tree.AgentReason + fault.Reason(), fault.Reason()}, {"repair", "repair; " + fault.Reason()}} {
+		f.apply(tree.CordonProvider{Provider: tree.ByName("box"), Reason: step[0]})
+		if got := Build(f.state, Filter{MaxHosts: 1}).Hosts[0].GPUs[0].Reason; got != step[1] {
+			t.Errorf("got %q, want %q", got, step[1])
+		}
+	}
+}

@@ -6,12 +6,13 @@ import (
 	"strings"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // Reasons for the agent's own cordons.
 const (
-	reasonMissing       = wire.AgentReason + "missing from the machine"
+	reasonMissing       = wire.AgentReason + gpu.Missing
 	reasonAmbiguous     = wire.AgentReason + "it may be a device that is missing: "
 	reasonRepartitioned = wire.AgentReason + "it was repartitioned, and a former part is claimed or reserved: "
 )
@@ -68,6 +69,9 @@ func (p *plan) uncordon(current client.ProviderData) {
 // planCordons takes the detected components out of service, or puts them back.
 func (p *plan) planCordons() {
 	for _, w := range p.components {
+		if w.outOfService == "" && !w.fault.IsZero() {
+			w.outOfService = wire.AgentReason + w.fault.Reason()
+		}
 		switch {
 		case w.stored != nil && w.outOfService != "":
 			w.withheld = !p.cordon(w.stored.ProviderData, w.outOfService)

@@ -85,7 +85,11 @@
 // a job that has lost its claim, or any holder of an unclaimed GPU's lock. The reason
 // names the process. Run also reports these to the cluster, with jobs that have no GPU.
 //
-// If nvidia-smi fails, the published facts and MIG instances stay as they are.
+// A GPU is also cordoned while it has a gpu.Fault: it is broken, its driver fails or is
+// gone, or the driver's first answer about it is outstanding. Jobs then wait for it.
+// If the agent cannot cordon, it marks the GPU as unusable.
+//
+// If nvidia-smi fails, the published facts, faults and MIG instances stay as they are.
 //
 // While a claim or a reservation remains on a card's previous layout, its new MIG
 // instances or partitions are not published, and a card that is whole again is

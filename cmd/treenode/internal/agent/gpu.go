@@ -43,35 +43,20 @@ func storedFacts(current client.ProviderData) gpu.Facts {
 	return gpu.Facts{}
 }
 
-// completeGPUs fills in GPU facts that cannot be read now from those published earlier, so that a
-// failure of nvidia-smi changes nothing.
+// completeGPUs sets the facts to publish for each GPU.
 func (p *plan) completeGPUs() {
 	for _, w := range p.components { // keepInstances appends components, which this loop skips
-		if w.gpu == nil || w.stored == nil || len(w.Resources[gpu.RecordClass]) == 0 {
+		if w.gpu == nil || len(w.Resources[gpu.RecordClass]) == 0 {
 			continue
 		}
-		if w.gpu.Incomplete && p.keepInstances(w) {
-			continue
+		hidesInstances := w.gpu.Incomplete || w.gpu.Driverless || !w.gpu.Fault.IsZero()
+		switch {
+		case w.stored == nil:
+			p.setFacts(w, w.gpu.Facts)
+		case hidesInstances && p.keepInstances(w):
+		default:
+			p.setFacts(w, completeFacts(w.gpu, w.stored.ProviderData))
 		}
-		facts, old := w.gpu.Facts, storedFacts(w.stored.ProviderData)
-		// A card keeps its model and memory while it is lost or a virtual machine has it.
-		if (w.gpu.Incomplete || facts.Unusable != "") && facts.MemoryMiB == 0 && old.Model != "" {
-			facts.Model, facts.MemoryMiB = old.Model, old.MemoryMiB
-		}
-		if w.gpu.Incomplete {
-			facts.Index = old.Index
-		}
-		if facts.Unusable == hardware.NoUUID && valueOf(idsOf(w.stored.Resources), hardware.KindGPU) != "" {
-			facts.Unusable = ""
-		}
-		// Only nvidia-smi can tell that a fault which it reported is over.
-		if w.gpu.Incomplete && facts.Unusable == "" && (old.Index != "" || old.Unusable == hardware.LostGPU || old.Unusable == hardware.UnlistedGPU) {
-			facts.Unusable = old.Unusable
-		}
-		if w.gpu.LinkUnknown {
-			facts.Link = old.Link
-		}
-		hardware.SetFacts(&w.PopulateProvider, &facts)
 	}
 	for _, w := range p.components {
 		if len(w.Resources[gpu.RecordClass]) > 0 {
@@ -80,6 +65,30 @@ func (p *plan) completeGPUs() {
 			w.Resources[hardware.ClassID] = append(slices.Clone(w.Resources[hardware.ClassID]), wire.Device{Identifier: gpuTraitsNote, Metadata: strings.Join(traits, " ")})
 		}
 	}
+}
+
+// completeFacts fills in the facts that cannot be read now from those published earlier.
+func completeFacts(g *hardware.GPUDevice, current client.ProviderData) gpu.Facts {
+	facts, old := g.Facts, storedFacts(current)
+	facts.Fault = faultOf(g, old)
+	// A card keeps its model and memory while it is lost or a virtual machine has it.
+	if (g.Incomplete || facts.Unusable != "") && facts.MemoryMiB == 0 && old.Model != "" {
+		facts.Model, facts.MemoryMiB = old.Model, old.MemoryMiB
+	}
+	if g.Incomplete {
+		facts.Index = old.Index
+	}
+	if facts.Unusable == hardware.NoUUID && valueOf(idsOf(current.Resources), hardware.KindGPU) != "" {
+		facts.Unusable = ""
+	}
+	// Only nvidia-smi can tell that a state which it reported is over.
+	if g.Incomplete && facts.Unusable == "" && (old.Index != "" || isUnreachable(old.Unusable)) {
+		facts.Unusable = old.Unusable
+	}
+	if g.LinkUnknown {
+		facts.Link = old.Link
+	}
+	return facts
 }
 
 // keepInstances treats a card's published MIG instances as present, and reports
@@ -91,13 +100,14 @@ func (p *plan) keepInstances(card *component) bool {
 			continue
 		}
 		facts, suffix := storedFacts(k.ProviderData), partSuffix(k.part)
+		facts.Fault = faultOf(&hardware.GPUDevice{Facts: gpu.Facts{Fault: card.gpu.Fault}, Incomplete: true, Driverless: card.gpu.Driverless}, facts)
 		w := &component{part: card.part + suffix, stored: k, matchedByID: true, gpu: &hardware.GPUDevice{Facts: facts, Utilization: -1, Incomplete: true}}
 		w.PopulateProvider = wire.PopulateProvider{
 			UUID: k.UUID, Name: card.Name + suffix, Parent: card.UUID, Traits: []string{model(card.Traits, nil)},
 			Inventories: map[string]wire.Inventory{gpu.Class: {Total: 1, MaxUnit: 1}},
 			Resources:   map[string][]wire.Device{gpu.Class: k.Resources[gpu.Class]},
 		}
-		hardware.SetFacts(&w.PopulateProvider, &facts)
+		p.setFacts(w, facts)
 		k.component, found = w, true
 		p.components = append(p.components, w)
 	}

@@ -121,6 +121,9 @@ func (l *loop) read(ctx context.Context) (state, error) {
 		l.err = nil
 	} else if ctx.Err() == nil {
 		l.machine, l.err = l.system.Files.Sample(ctx)
+		if l.err == nil {
+			markUnread(l.machine)
+		}
 	}
 	if l.machine != nil {
 		l.machine.Ignore(l.Ignored)
@@ -163,11 +166,11 @@ func (l *loop) awaitReading(ctx context.Context) {
 func (l *loop) publish(ctx context.Context) (state, error) {
 	// Report before a cordon is lifted, or the next job would be warned of a process that has ended.
 	committed := func(r Report) { l.reportUnclaimed(ctx, r) }
-	l.report, l.err = publish(ctx, l.client, l.machine, l.Options, l.system, committed)
+	l.report, l.err = publish(ctx, l.client, l.machine, l.Config, l.system, committed)
 	// Jobs need the record as soon as the host is known, and as soon as an outage is over.
 	var recordErr error
 	if l.system.Record != nil && (l.err == nil || l.host != "") {
-		recordErr = l.system.Record(hardware.Record{Ignored: l.Ignored, NVIDIA: l.machine.NVIDIA})
+		recordErr = l.system.Record(hardware.Record{Ignored: l.Ignored, NVIDIA: l.machine.NVIDIA, Continuous: !l.Once})
 	}
 	if l.err != nil {
 		return l.afterPass(ctx)

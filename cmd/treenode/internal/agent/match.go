@@ -10,6 +10,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/internal/agentscope"
+	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -51,6 +52,8 @@ type component struct {
 	gpu         *hardware.GPUDevice // nil unless it is a GPU or a part of one
 	// outOfService is why the component must be cordoned, or empty.
 	outOfService string
+	// fault is a reason for a cordon too, unless there is another.
+	fault gpu.Fault
 	// withheld means that the component must be fully reserved, because it needs a
 	// cordon and cannot get one.
 	withheld bool

@@ -43,8 +43,12 @@ type plan struct {
 	legacy bool
 	// noCordons means that the agent cannot add cordons.
 	noCordons bool
-	cordons   cordonChanges
-	unclaimed unclaimed
+	// once means that no other pass will follow.
+	once bool
+	// provisional means that new GPUs are published as unusable only until they have their cordons.
+	provisional bool
+	cordons     cordonChanges
+	unclaimed   unclaimed
 }
 
 // desiredProviders returns the host's desired tree: the detected hardware, followed

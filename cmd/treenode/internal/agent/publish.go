@@ -33,7 +33,8 @@ type Report struct {
 	// GPUs has the current memory use and processes of each GPU, by provider UUID.
 	GPUs map[string]*hardware.GPUDevice
 
-	unclaimed unclaimed
+	unclaimed   unclaimed
+	provisional bool // as in plan
 }
 
 // Nothing reports whether there was nothing to change.
@@ -53,12 +54,25 @@ func (r Report) String() string {
 // applied. Retrying is safe after any error, and so are concurrent calls for the
 // same host.
 func Publish(ctx context.Context, c *client.Client, m *hardware.Machine, o hardware.Options) (Report, error) {
-	return publish(ctx, c, m, o, LocalSystem(m.Root(), o.RunDir, 0), func(Report) {})
+	return publish(ctx, c, m, Config{Options: o, Once: true}, LocalSystem(m.Root(), o.RunDir, 0), func(Report) {})
 }
 
 // publish implements Publish. It calls committed before it lifts cordons.
-func publish(ctx context.Context, c *client.Client, m *hardware.Machine, o hardware.Options, system System, committed func(Report)) (Report, error) {
-	wanted, err := m.Providers(o)
+func publish(ctx context.Context, c *client.Client, m *hardware.Machine, o Config, system System, committed func(Report)) (Report, error) {
+	report, err := publishTree(ctx, c, m, o, system, committed)
+	if err != nil || !report.provisional {
+		return report, err
+	}
+	final, err := publishTree(ctx, c, m, o, system, committed)
+	if final.Index > 0 {
+		report.RequestID, report.Index = final.RequestID, final.Index
+	}
+	return report, err
+}
+
+// publishTree commits the host's tree and its cordons. It tries again after a conflict.
+func publishTree(ctx context.Context, c *client.Client, m *hardware.Machine, o Config, system System, committed func(Report)) (Report, error) {
+	wanted, err := m.Providers(o.Options)
 	if err != nil {
 		return Report{}, err
 	}
@@ -112,8 +126,8 @@ func isConflict(err error) bool {
 
 // prepare returns the desired tree, ready to commit, with the cordons to add before
 // the commit and to lift after it.
-func prepare(ctx context.Context, c *client.Client, m *hardware.Machine, wanted []wire.PopulateProvider, o hardware.Options, system System, noCordons bool, report *Report) (*client.Tree, cordonChanges, error) {
-	t, root, err := loadHost(ctx, c, wanted, o)
+func prepare(ctx context.Context, c *client.Client, m *hardware.Machine, wanted []wire.PopulateProvider, o Config, system System, noCordons bool, report *Report) (*client.Tree, cordonChanges, error) {
+	t, root, err := loadHost(ctx, c, wanted, o.Options)
 	if err != nil {
 		return nil, cordonChanges{}, err
 	}
@@ -122,7 +136,7 @@ func prepare(ctx context.Context, c *client.Client, m *hardware.Machine, wanted 
 		return nil, cordonChanges{}, err
 	}
 	p := &plan{ctx: ctx, client: c, tree: t, machine: m, system: system, root: root, parent: parent, wanted: slices.Clone(wanted), noCordons: noCordons}
-	p.checkUUIDs = report.Attempts > 1
+	p.checkUUIDs, p.once = report.Attempts > 1, o.Once
 	list, err := p.desiredProviders()
 	if err != nil {
 		return nil, cordonChanges{}, err
@@ -131,7 +145,7 @@ func prepare(ctx context.Context, c *client.Client, m *hardware.Machine, wanted 
 		return nil, cordonChanges{}, err
 	}
 	report.Notes, report.UUID, report.GPUs = slices.Concat(m.GPUNotes, p.notes), list[0].UUID, p.offeredGPUs()
-	report.unclaimed = p.unclaimed
+	report.unclaimed, report.provisional = p.unclaimed, p.provisional
 	report.count(t.Diff(client.CreateMissing()), p.cordons.providers())
 	return t, p.cordons, nil
 }

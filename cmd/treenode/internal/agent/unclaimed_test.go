@@ -90,7 +90,7 @@ func TestFindUnclaimed(t *testing.T) {
 				want[0].Providers = providers
 			}
 
-			report := must(publish(t.Context(), c, m, hardware.Options{}, System{Processes: system, Locks: system}, func(Report) {}))(t)
+			report := must(publish(t.Context(), c, m, Config{}, System{Processes: system, Locks: system}, func(Report) {}))(t)
 			if got := report.unclaimed.uses; !reflect.DeepEqual(got, want) {
 				t.Errorf("reported %+v, want %+v", got, want)
 			}

@@ -22,6 +22,9 @@ type Driver struct {
 	SMI  nvsmi.Runner
 	// RunDir has the agent's hardware.Record, if it is not empty.
 	RunDir string
+
+	// mismatchSince is when nvidia-smi first reported nvsmi.Mismatch.
+	mismatchSince time.Time
 }
 
 const (
@@ -54,10 +57,29 @@ func (d *Driver) query(ctx context.Context, last *hardware.NVIDIAReading) (repor
 	return last.Report, true, err
 }
 
+// awaitsAgent reports whether err is a mismatch of the driver's versions for which the agent is about to
+// cordon the GPUs. Until it has, every waiting job would start and fail. The mismatch may also be this job's
+// own, as in a container, so it no longer counts once the agent has read the driver after it.
+func (d *Driver) awaitsAgent(err error, record hardware.Record) bool {
+	failure, ok := errors.AsType[*nvsmi.OutputError](err)
+	last := record.NVIDIA
+	if !ok || failure.Fault != nvsmi.Mismatch {
+		d.mismatchSince = time.Time{}
+		return false
+	}
+	if !record.Continuous || last == nil || time.Since(last.At).Abs() > maxReadingAge {
+		return false
+	}
+	if d.mismatchSince.IsZero() {
+		d.mismatchSince = time.Now()
+	}
+	return len(last.Report.Cards) == 0 || last.At.Add(-last.Took).Before(d.mismatchSince)
+}
+
 // Check returns the GPUs with the index, processes and faults that their driver
 // reports now or, if it is too slow, reported to the agent. If nvidia-smi fails,
 // Check also returns its error, and the GPUs can
-// still be used by UUID.
+// still be used by UUID, unless the agent is about to cordon them.
 func (d *Driver) Check(ctx context.Context, gpus []GPU) (_ []GPU, err error) {
 	gpus = slices.Clone(gpus)
 	has := func(v vendor) bool {
@@ -69,9 +91,10 @@ func (d *Driver) Check(ctx context.Context, gpus []GPU) (_ []GPU, err error) {
 		record, recordErr = hardware.ReadRecord(d.RunDir)
 	}
 	var report nvsmi.Report
-	var byAgent bool
+	var byAgent, mismatch bool
 	if has(nvidia) {
 		report, byAgent, err = d.query(ctx, record.NVIDIA)
+		mismatch = d.awaitsAgent(err, record)
 	}
 	var kfd map[string][]*hardware.GPUDevice
 	if has(amd) {
@@ -84,6 +107,8 @@ func (d *Driver) Check(ctx context.Context, gpus []GPU) (_ []GPU, err error) {
 		case g.Unusable != "":
 		case g.simulated:
 			g.indexCertain = g.index != "" && g.facts.Part != gpu.MIG
+		case g.vendor == nvidia && mismatch:
+			g.Unusable, g.UsableByOthers = nvsmi.Mismatch.Problem, true
 		case g.vendor == nvidia:
 			d.checkNVIDIA(g, report)
 			g.indexCertain = g.indexCertain && !d.Root.HasMPSDaemon() && (!byAgent || !d.Root.HidesCards(report))

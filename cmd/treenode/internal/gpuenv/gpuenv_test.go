@@ -211,3 +211,33 @@ func TestSlowDriverUsesAgentsReading(t *testing.T) {
 		}
 	}
 }
+
+func TestMismatchWaitsForRunningAgent(t *testing.T) {
+	fake := nvsmitest.New(t)
+	fake.Fail("Failed to initialize NVML: Driver/library version mismatch")
+	d := &Driver{Root: hardware.Root(t.TempDir()), SMI: nvsmi.Runner{Program: fake.Program}, RunDir: t.TempDir()}
+	works := nvsmi.Report{Cards: []nvsmi.Card{{UUID: "GPU-a"}}}
+	for _, step := range []struct {
+		name       string
+		continuous bool
+		age        time.Duration
+		report     nvsmi.Report
+		want       string
+	}{
+		{"no agent runs", false, time.Minute, works, "CUDA=GPU-a"},
+		{"the agent has not noticed", true, time.Minute, works, "mismatch"},
+		{"the agent fails too", true, -time.Minute, nvsmi.Report{}, "mismatch"},
+		{"only the job fails", true, -time.Minute, works, "CUDA=GPU-a"},
+	} {
+		data, err := json.Marshal(hardware.Record{Continuous: step.continuous, NVIDIA: &hardware.NVIDIAReading{At: time.Now().Add(-step.age), Report: step.report}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(d.RunDir, hardware.RecordFile), data, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got := prepare(t, d, Auto, claimed("gpu:GPU-a", "0")); !strings.Contains(got, step.want) {
+			t.Errorf("%s: got %q, want %q", step.name, got, step.want)
+		}
+	}
+}

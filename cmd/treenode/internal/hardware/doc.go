@@ -16,8 +16,9 @@
 //   - CPUs that the kernel isolates (isolcpus) are PCPU, and the other online CPUs
 //     are VCPU. CPU traits are on the host, for root_required, and on every NUMA
 //     node with CPUs, for requests for its VCPU.
-//   - MEMORY_MB counts all memory. Memory in huge pages is reserved there, and
-//     offered in pages as CUSTOM_HUGEPAGES_<size>KB.
+//   - MEMORY_MB counts all memory except that of GPUs, which can appear as NUMA nodes.
+//     Memory in huge pages is reserved there, and offered in pages
+//     as CUSTOM_HUGEPAGES_<size>KB.
 //   - A device with SR-IOV virtual functions offers each as one unit and one named
 //     device. Any other device offers itself as one unit. The trait
 //     CUSTOM_PCI_<vendor>_<device> gives its model.

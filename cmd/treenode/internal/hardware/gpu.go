@@ -31,6 +31,20 @@ type GPUDevice struct {
 	Incomplete bool
 	// LinkUnknown means that nvidia-smi did not report the links.
 	LinkUnknown bool
+	// Driverless means that its maker's driver does not run the card, and no virtual machine has it.
+	Driverless bool
+}
+
+// DriverGone is the fault of a card that has become Driverless, as after an update of the kernel.
+var DriverGone = gpu.Fault{
+	Problem: "its driver is no longer loaded",
+	Remedy:  "install the driver for the running kernel and load it; if the card is for virtual machines, bind it to vfio-pci",
+}
+
+// setFault makes the GPU unusable because of a fault that nvidia-smi has reported.
+func (g *GPUDevice) setFault(fault gpu.Fault) {
+	g.Unusable, g.Fault = fault.Problem, fault
+	g.Incomplete = false
 }
 
 // NoUUID is why an NVIDIA card is unusable while its driver has never opened it.
@@ -159,6 +173,7 @@ func (r *scanner) readGPUs() {
 		d := &r.PCI[i]
 		if d.GPU != nil && len(d.VFs) > 0 {
 			d.GPU.Unusable, d.Parts = "it is split into virtual functions, for virtual machines", nil
+			d.GPU.Fault, d.GPU.Driverless = gpu.Fault{}, false
 		}
 		if d.GPU != nil && d.GPU.Unusable != "" && len(d.Parts) == 0 {
 			r.noteGPU("GPU %s (%04x:%04x) cannot be used by \"treenode run\": %s", d.Address, d.Vendor, d.Device, d.GPU.Unusable)

@@ -129,7 +129,7 @@ func (r *scanner) readAMD(d *PCIDevice, kfd map[string][]*GPUDevice) {
 	dir, nodes := path.Join(pciDir, d.Address), kfd[d.Address]
 	// If KFD is hidden from the agent, a card can still be used by UUID.
 	if len(nodes) == 0 && (len(kfd) > 0 || !d.hasGPUID()) {
-		d.GPU.Unusable = wrongDriver(d, "amdgpu")
+		d.GPU.Unusable, d.GPU.Driverless = wrongDriver(d, "amdgpu"), true
 		return
 	}
 	if len(nodes) == 1 {

@@ -27,7 +27,7 @@ func (r *scanner) readNVIDIA(d *PCIDevice) {
 	g := d.GPU
 	text, err := r.root.text(nvidiaDir + "/gpus/" + d.Address + "/information")
 	if err != nil {
-		g.Unusable = wrongDriver(d, "nvidia")
+		g.Unusable, g.Driverless = wrongDriver(d, "nvidia"), true
 		return
 	}
 	fields := map[string]string{}
@@ -51,6 +51,20 @@ func (r *scanner) readNVIDIA(d *PCIDevice) {
 	}
 }
 
+// gpuNodes returns the NUMA nodes that are the memory of NVIDIA's cards, as on Grace Hopper.
+func (r Root) gpuNodes() []int {
+	var nodes []int
+	addresses, _ := r.list(nvidiaDir + "/gpus") // there are none without the driver
+	for _, address := range addresses {
+		text, _ := r.text(nvidiaDir + "/gpus/" + address + "/numa_status") // other cards have no such file
+		var node int
+		if _, err := fmt.Sscanf(text, "Node: %d", &node); err == nil {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
 // queryNVIDIA completes the cards from nvidia-smi.
 func (r *scanner) queryNVIDIA() {
 	cards := map[string]*PCIDevice{}
@@ -64,15 +78,18 @@ func (r *scanner) queryNVIDIA() {
 	}
 	start := time.Now()
 	report, err := r.smi.Query(r.ctx)
-	r.NVIDIA = newNVIDIAReading(report, time.Since(start))
+	r.NVIDIA = r.root.newNVIDIAReading(report, time.Since(start))
 	if err == nil && !slices.ContainsFunc(report.Cards, func(c nvsmi.Card) bool { return cards[c.Address] != nil }) {
 		err = fmt.Errorf("nvidia-smi lists none of the cards in %s", nvidiaDir)
 	}
 	if errors.Is(err, nvsmi.ErrTimeout) || r.NVIDIA.Took >= SlowDriver {
-		r.noteGPU("nvidia-smi is slow, which usually means that persistence mode is off: enable the service nvidia-persistenced")
+		r.noteGPU("nvidia-smi is slow, which usually means that persistence mode is off: run \"nvidia-smi -pm 1\" as root, and see docs/hosts.md, \"A slow driver\"")
 	}
 	if err != nil {
 		r.noteGPU("%v: cannot read the memory, links, MIG instances and processes of the NVIDIA GPUs", err)
+		for _, d := range cards {
+			d.GPU.Fault = r.driverFault(err)
+		}
 	} else {
 		r.NVIDIADriver = report.DriverVersion
 		r.addReport(cards, report)
@@ -80,9 +97,20 @@ func (r *scanner) queryNVIDIA() {
 	}
 	for _, address := range report.Lost {
 		if d := cards[address]; d != nil {
-			d.GPU.Unusable, d.GPU.Incomplete = LostGPU, false
+			d.GPU.setFault(gpu.Fault{Problem: LostGPU, Remedy: nvsmi.RebootRemedy})
 		}
 	}
+}
+
+// driverFault returns the fault of all cards that a failure of nvidia-smi proves, if any.
+func (r *scanner) driverFault(err error) gpu.Fault {
+	if failure, ok := errors.AsType[*nvsmi.OutputError](err); ok {
+		return failure.Fault
+	}
+	if errors.Is(err, nvsmi.ErrTimeout) && r.smi.Timeout >= nvsmi.LongTimeout {
+		return nvsmi.Hang
+	}
+	return gpu.Fault{}
 }
 
 func (r *scanner) addReport(cards map[string]*PCIDevice, report nvsmi.Report) {
@@ -94,7 +122,8 @@ func (r *scanner) addReport(cards map[string]*PCIDevice, report nvsmi.Report) {
 		}
 	}
 	for _, d := range cards {
-		d.GPU.Unusable, d.GPU.Incomplete, d.GPU.LinkUnknown = UnlistedGPU, false, err != nil
+		d.GPU.setFault(gpu.Fault{Problem: UnlistedGPU, Remedy: nvsmi.RebootRemedy})
+		d.GPU.LinkUnknown = err != nil
 	}
 	for _, card := range report.Cards {
 		d, index := cards[card.Address], card.Index
@@ -103,21 +132,23 @@ func (r *scanner) addReport(cards map[string]*PCIDevice, report nvsmi.Report) {
 		}
 		d.addGPUID(card.UUID)
 		g := d.GPU
-		g.Model, g.Index, g.Unusable = cmp.Or(card.Model, g.Model), strconv.Itoa(index), card.Unusable
+		g.Model, g.Index = cmp.Or(card.Model, g.Model), strconv.Itoa(index)
+		g.Unusable, g.Fault = card.Unusable, card.Fault
 		g.Link = 1 + slices.IndexFunc(groups, func(group []int) bool { return slices.Contains(group, index) })
 		g.MemoryMiB, g.UsedMiB, g.Utilization = card.MemoryMiB, card.UsedMiB, card.Utilization
 		if card.Unified {
 			g.MemoryMiB = r.MemoryKB / 1024
 		}
 		g.Processes = r.root.ComputeProcesses(card.Processes)
-		if !card.MIG || g.Unusable != "" {
+		if !card.MIG || (g.Unusable != "" && g.Fault.IsZero()) {
 			continue
 		}
-		g.Unusable = "it is in MIG mode"
+		g.Unusable = cmp.Or(g.Unusable, "it is in MIG mode")
 		for _, in := range card.Instances {
 			d.Parts = append(d.Parts, &GPUDevice{
 				Facts: gpu.Facts{
 					Model: g.Model + " MIG " + in.Profile, MemoryMiB: in.MemoryMiB, Index: fmt.Sprintf("%d:%d", index, in.Index), Part: gpu.MIG,
+					Unusable: card.Unusable, Fault: card.Fault,
 				},
 				Location: fmt.Sprintf("%s/mig%d", d.Address, in.Index), ID: KindGPU + ":" + in.UUID,
 				UsedMiB: in.UsedMiB, Utilization: -1, Processes: r.root.ComputeProcesses(in.Processes),

@@ -184,3 +184,61 @@ func TestAMDVirtualFunction(t *testing.T) {
 	f := withoutPCI(t).withCard("03", "1002:74b5", "amdgpu").withKFDNode(1, 0x300, 0xa, 0)
 	checkGPUs(t, f.read(t), "03:00.0|AMD Instinct MI300X VF|16384|0|0|")
 }
+
+func TestDriverFaults(t *testing.T) {
+	fake, root := nvsmitest.New(t), withoutPCI(t).withCard("21", "10de:20b5", "nvidia").write(t)
+	for message, want := range map[string]string{
+		"Failed to initialize NVML: Driver/library version mismatch\nNVML library version: 580.95": "reboot",
+		"NVIDIA-SMI has failed because it couldn't communicate with the NVIDIA driver.":            "reinstall",
+		"No devices were found": "Xid",
+		"Unable to determine the device handle for GPU0000:21:00.0: Unknown Error": "Xid",
+		"Failed to initialize NVML: Insufficient Permissions":                      "",
+	} {
+		fake.Fail(message)
+		m, err := Sample(t.Context(), root, &nvsmi.Runner{Program: fake.Program})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := m.PCI[0].GPU.Fault; !strings.Contains(got.Remedy, want) || got.IsZero() != (want == "") {
+			t.Errorf("%s: got %+v, want a remedy with %q", message, got, want)
+		}
+	}
+}
+
+func TestProgramPath(t *testing.T) {
+	for _, tt := range []struct{ name, kernelName, want string }{
+		{"/opt/My App/bin/sim --token a/b", "worker", "/opt/My App/bin/sim"},
+		{"/home/ann/A B C/python", "", "/home/ann/A B C/python"},
+		{"/opt/My Sim secret", "My Sim", "/opt/My Sim"},
+		{"/opt/A Rather Long Name", "A Rather Long N", "/opt/A Rather Long Name"},
+		{"/usr/bin/python jobs/train.py", "python", "/usr/bin/python"},
+		{"/usr/bin/python /jobs/python", "worker", "/usr/bin/python"},
+		{"/usr/bin/python key=a/b", "worker", "/usr/bin/python"},
+		{"python jobs/train.py", "worker", "python"},
+		{" ", "python", ""},
+	} {
+		if got := programPath(tt.name, tt.kernelName); got != tt.want {
+			t.Errorf("%q, which the kernel calls %q: got %q, want %q", tt.name, tt.kernelName, got, tt.want)
+		}
+	}
+}
+
+func TestGPUMemoryIsNotTheHosts(t *testing.T) {
+	f := loadFixture(t, "numa")
+	before := f.read(t)
+	const nodeKB = 96 << 20
+	for _, node := range []int{8, 9} { // only the first is a GPU's
+		dir := fmt.Sprintf("%s/node%d/", nodeDir, node)
+		f[dir+"cpulist"], f[dir+"meminfo"] = "\n", fmt.Sprintf("Node %d MemTotal: %d kB\n", node, nodeKB)
+	}
+	wantKB := int64(nodeKB)
+	for _, node := range before.Nodes {
+		wantKB += node.MemoryKB
+	}
+	f["/proc/meminfo"] = fmt.Sprintf("MemTotal: %d kB\n", wantKB+nodeKB)
+	f[nvidiaDir+"/gpus/0009:01:00.0/numa_status"] = "Node:      8\nStatus:    online\n"
+	m := f.read(t)
+	if m.MemoryKB != wantKB || len(m.Nodes) != len(before.Nodes)+1 || m.Nodes[len(m.Nodes)-1].ID != 9 {
+		t.Errorf("got %d kB in the nodes %+v, want %d kB, with node 9 and without node 8", m.MemoryKB, m.Nodes, wantKB)
+	}
+}

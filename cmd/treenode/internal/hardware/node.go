@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // Node is a NUMA node with CPUs or memory.
@@ -55,6 +56,7 @@ func (r *scanner) readNodes() *FileError {
 			nodes = append(nodes, node)
 		}
 	}
+	nodes = r.dropGPUNodes(nodes)
 	if len(nodes) < 2 {
 		return nil
 	}
@@ -67,6 +69,28 @@ func (r *scanner) readNodes() *FileError {
 		r.note("%s: CPUs %s are in no NUMA node and are left out", nodeDir, joinCPUs(unassigned))
 	}
 	return nil
+}
+
+// dropGPUNodes removes the nodes that are the memory of a GPU, and takes their memory off the machine's.
+func (r *scanner) dropGPUNodes(nodes []Node) []Node {
+	gpuNodes := sync.OnceValue(r.root.gpuNodes) // it takes the driver's locks, and few machines need it
+	var kept []Node
+	var keptKB int64
+	for _, node := range nodes {
+		if len(node.CPUs) == 0 && slices.Contains(gpuNodes(), node.ID) {
+			r.note("NUMA node %d is the memory of a GPU, and is not offered as the host's", node.ID)
+			continue
+		}
+		kept = append(kept, node)
+		keptKB += node.MemoryKB
+	}
+	if len(kept) < len(nodes) {
+		r.MemoryKB = min(r.MemoryKB, keptKB)
+		if len(kept) == 1 {
+			r.HugePages = kept[0].HugePages
+		}
+	}
+	return kept
 }
 
 // nodeID parses the name of a node directory, such as "node0".

@@ -53,16 +53,43 @@ func (m *Machine) Root() Root { return cmp.Or(m.root, "/") }
 // name for it, or else the kernel's.
 func (r Root) describeProcess(pid int, program string, memoryMiB int64) gpu.Process {
 	status := r.processStatus(pid)
-	if words := strings.Fields(program); len(words) == 0 || program == "N/A" || program[0] == '[' { // "[Not Found]"
+	if program = programPath(program, status["Name"]); program == "" || program == "N/A" || program[0] == '[' { // "[Not Found]"
 		program = status["Name"]
 	} else {
-		program = path.Base(words[0]) // arguments may hold secrets
+		program = path.Base(program)
 	}
 	p := gpu.Process{PID: pid, Program: printableName(program), MemoryMiB: memoryMiB}
 	if ids := strings.Fields(status["Uid"]); len(ids) > 0 {
 		p.User = printableName(userName(ids[0]))
 	}
 	return p
+}
+
+// programPath returns a driver's name for a process without the arguments, which may hold secrets. A blank
+// can also be a part of the path. The kernel's name for the process tells, unless the process has changed it.
+// An absolute path is then taken to extend to the last slash before anything that looks like an argument.
+func programPath(name, kernelName string) string {
+	words := strings.Fields(name)
+	if len(words) == 0 {
+		return ""
+	}
+	end, extends := 1, path.IsAbs(words[0])
+	for i, word := range words {
+		candidate := strings.Join(words[:i+1], " ")
+		if i > 0 && strings.ContainsAny(word[:1], "/.") {
+			break
+		}
+		if base := path.Base(candidate); base[:min(len(base), kernelNameBytes)] == kernelName {
+			return candidate
+		}
+		if i > 0 && (word[0] == '-' || strings.ContainsAny(word, "=:")) {
+			extends = false
+		}
+		if extends && strings.Contains(word, "/") {
+			end = i + 1
+		}
+	}
+	return strings.Join(words[:end], " ")
 }
 
 func printableName(name string) string {

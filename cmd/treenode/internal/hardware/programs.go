@@ -29,7 +29,7 @@ const kernelNameBytes = 15
 func (p Programs) Check() error {
 	for _, pattern := range p {
 		if _, err := path.Match(pattern, ""); err != nil || pattern == "" || strings.ContainsAny(pattern, "/ ") {
-			return fmt.Errorf("%q is not a valid program name or pattern: omit the directory and arguments, as in ollama or 'obs*'", pattern)
+			return fmt.Errorf("%q is not a valid program name or pattern: omit the directory and arguments, as in ollama or 'obs*', and write ? for a blank", pattern)
 		}
 	}
 	return nil

@@ -29,6 +29,8 @@ type Record struct {
 	// Ignored are the programs that do not occupy a GPU, according to the operator.
 	Ignored Programs       `json:"ignored,omitempty"`
 	NVIDIA  *NVIDIAReading `json:"nvidia,omitempty"`
+	// Continuous is set if the agent keeps reading the driver, and so notices when it fails or recovers.
+	Continuous bool `json:"continuous,omitempty"`
 }
 
 // NVIDIAReading is the result of one call of nvidia-smi.
@@ -41,10 +43,10 @@ type NVIDIAReading struct {
 
 // newNVIDIAReading removes the arguments from the names of the report's processes, because they may
 // hold secrets.
-func newNVIDIAReading(report nvsmi.Report, took time.Duration) *NVIDIAReading {
+func (r Root) newNVIDIAReading(report nvsmi.Report, took time.Duration) *NVIDIAReading {
 	dropArguments := func(list []nvsmi.Process) {
 		for i := range list {
-			list[i].Name, _, _ = strings.Cut(list[i].Name, " ")
+			list[i].Name = programPath(list[i].Name, r.processStatus(list[i].PID)["Name"])
 		}
 	}
 	for _, card := range report.Cards {

@@ -59,6 +59,7 @@ var events = []event{
 	// Hardware.
 	{"GPU breaks", 2, 4, func(a *action) { a.failGPU(func(d *device) *outage { return &d.broken }) }},
 	{"GPU vanishes", 2, 4, func(a *action) { a.failGPU(func(d *device) *outage { return &d.missing }) }},
+	{"driver fails", 2, 4, failDriver},
 	{"slow driver", 2, 4, slowDriver},
 
 	// The world.
@@ -416,12 +417,29 @@ func (a *action) failGPU(fault func(*device) *outage) {
 	d, length := pick(a.Rand, a.busyMachine().gpus), between(a.Rand, 2*time.Second, 40*time.Second)
 	a.happens("%s for %v", d, length)
 	defer fault(d).begin()()
+	d.endStrayProcesses()
+	a.sleep(length)
+}
+
+// failDriver keeps new programs off all GPUs of a machine, as an update of the driver does.
+func failDriver(a *action) {
+	m, length := a.busyMachine(), between(a.Rand, 2*time.Second, 40*time.Second)
+	a.happens("%s for %v", m.name, length)
+	defer m.mismatch.begin()()
+	for _, d := range m.gpus {
+		defer d.broken.begin()()
+		d.endStrayProcesses()
+	}
+	a.sleep(length)
+}
+
+// endStrayProcesses ends the processes without a job after a fault. A job's command goes on.
+func (d *device) endStrayProcesses() {
 	for _, p := range d.processes() {
-		if p.job == nil { // a job's command hangs instead
+		if p.job == nil {
 			d.machine.endProcess(p)
 		}
 	}
-	a.sleep(length)
 }
 
 func slowDriver(a *action) {

@@ -12,6 +12,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/gpuenv"
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
+	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi"
 	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/internal/usertoken"
 )
@@ -43,9 +44,11 @@ type machine struct {
 
 	// unreachable counts the faults that keep it from the cluster, and slow those of its driver.
 	unreachable, slow outage
-	driverDelay       time.Duration
-	silentSince       time.Time // when the cluster last took it for silent
-	firstReading      time.Time // when the driver answered after the latest boot; heartbeats begin then
+	// mismatch counts the updates that have broken the driver. Each also counts as a fault of every GPU.
+	mismatch     outage
+	driverDelay  time.Duration
+	silentSince  time.Time // when the cluster last took it for silent
+	firstReading time.Time // when the driver answered after the latest boot; heartbeats begin then
 }
 
 // device is a GPU.
@@ -189,10 +192,14 @@ func (m *machine) Sample(ctx context.Context) (*hardware.Machine, error) {
 	return sample, m.callDriver(ctx, func() {
 		for _, d := range filter(m.gpus, func(d *device) bool { return d.missing.active == 0 }) {
 			g := &hardware.GPUDevice{Facts: gpu.Facts{Model: "NVIDIA A100", MemoryMiB: 81920, Index: fmt.Sprint(d.index)}, Location: d.address()}
-			if d.works() {
+			switch {
+			case m.mismatch.active > 0:
+				g.Facts = gpu.Facts{Model: g.Model, Fault: nvsmi.Mismatch}
+				g.Incomplete, g.Utilization = true, -1
+			case d.works():
 				g.Processes = d.listed()
-			} else {
-				g.Unusable = hardware.LostGPU
+			default:
+				g.Unusable, g.Fault = hardware.LostGPU, gpu.Fault{Problem: hardware.LostGPU, Remedy: nvsmi.RebootRemedy}
 			}
 			sample.PCI = append(sample.PCI, hardware.PCIDevice{
 				PCIFunction: hardware.PCIFunction{Address: d.address(), Vendor: 0x10de, Device: 0x20b2, Class: 0x030200},

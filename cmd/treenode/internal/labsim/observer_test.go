@@ -385,6 +385,12 @@ func (l *lab) compareGPU(d *device, entries []wire.GPUStatus) {
 		if free {
 			l.differs(accurate, m.lag(), "%s does not work, but is shown as free", d)
 		}
+		if slices.ContainsFunc(entries, func(g wire.GPUStatus) bool { return g.State == wire.GPUClaimed && g.Reason == "" }) {
+			l.differs(accurate, m.lag(), "%s does not work, but its claim is shown without a reason", d)
+		}
+		if inventory.broken {
+			l.differs(served, m.lag(), "%s can recover, but is published as unusable, so no job waits for it", d)
+		}
 		return
 	}
 	if len(entries) == 0 {

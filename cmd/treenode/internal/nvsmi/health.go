@@ -3,10 +3,51 @@ package nvsmi
 import (
 	"slices"
 	"strings"
+
+	"github.com/treenode/treenode/internal/gpu"
 )
 
 // LostGPU is why a card is unusable after the driver has lost contact with it.
 const LostGPU = "it does not respond; it may have fallen off the bus"
+
+// Remedies for the faults of cards.
+const (
+	// RebootRemedy is for a card that cannot be reached, and so cannot be reset.
+	RebootRemedy = "look for NVRM and Xid in the kernel's log, and reboot the host"
+	resetRemedy  = "stop its programs and run nvidia-smi --gpu-reset, or reboot the host"
+	fabricRemedy = "if this lasts, check the service nvidia-fabricmanager"
+)
+
+// Faults of the driver, which concern all cards.
+var (
+	// Mismatch follows an update of the driver's packages, until the new kernel modules are loaded.
+	Mismatch = gpu.Fault{
+		Problem: "NVIDIA's libraries do not match its loaded driver (Driver/library version mismatch)",
+		Remedy:  "reboot the host, or stop its GPU programs and reload NVIDIA's kernel modules",
+	}
+	// Hang is for a call that has exceeded LongTimeout.
+	Hang = gpu.Fault{Problem: "nvidia-smi hangs", Remedy: RebootRemedy}
+
+	unreachable = gpu.Fault{
+		Problem: "nvidia-smi cannot communicate with NVIDIA's driver",
+		Remedy:  "run nvidia-smi as root, which creates missing device files; if it fails too, reinstall the driver and reboot",
+	}
+	noDevices = gpu.Fault{Problem: "NVIDIA's driver finds no devices", Remedy: RebootRemedy}
+)
+
+// driverFault returns the fault that a message of nvidia-smi proves, if any. Others, such as
+// "Insufficient Permissions" or the "Unknown Error" of a container, may concern only the caller.
+func driverFault(message string) gpu.Fault {
+	switch message = strings.ToLower(message); {
+	case strings.Contains(message, "version mismatch"):
+		return Mismatch
+	case strings.Contains(message, "couldn't communicate with the nvidia driver"), strings.Contains(message, "driver not loaded"):
+		return unreachable
+	case strings.Contains(message, "no devices were found"):
+		return noDevices
+	}
+	return gpu.Fault{}
+}
 
 const unknownError = "Unknown Error"
 
@@ -25,8 +66,8 @@ type xmlHealth struct {
 	FabricHealth  string `xml:"fabric>health>summary"`
 }
 
-// fault returns why the driver considers the card broken, or "".
-func (c xmlCard) fault() string {
+// fault returns why the driver considers the card broken, if it does.
+func (c xmlCard) fault() gpu.Fault {
 	is := func(value string, texts ...string) bool {
 		return slices.ContainsFunc(texts, func(text string) bool { return strings.EqualFold(unwrap(value), text) })
 	}
@@ -34,23 +75,25 @@ func (c xmlCard) fault() string {
 	readings, _, _ := strings.Cut(c.Text, "<process_info>")
 	switch {
 	case strings.Contains(readings, "GPU is lost"):
-		return LostGPU
+		return gpu.Fault{Problem: LostGPU, Remedy: RebootRemedy}
 	case strings.Contains(readings, "requires reset") || is(c.ResetRequired, "Yes"):
-		return "it requires a reset"
+		return gpu.Fault{Problem: "it requires a reset", Remedy: resetRemedy}
 	case is(c.DrainAndReset, "Yes"):
-		return "the driver asks for a recovery action: Drain and Reset"
-	case slices.ContainsFunc([]string{"Reset", "Reboot", "Drain", "Recover"}, func(word string) bool { return strings.Contains(c.Recovery, word) }):
-		return "the driver asks for a recovery action: " + unwrap(c.Recovery)
+		return gpu.Fault{Problem: "the driver asks for a recovery action: Drain and Reset", Remedy: resetRemedy}
+	case strings.Contains(c.Recovery, "Reboot"):
+		return gpu.Fault{Problem: "the driver asks for a recovery action: " + unwrap(c.Recovery), Remedy: RebootRemedy}
+	case slices.ContainsFunc([]string{"Reset", "Drain", "Recover"}, func(word string) bool { return strings.Contains(c.Recovery, word) }):
+		return gpu.Fault{Problem: "the driver asks for a recovery action: " + unwrap(c.Recovery), Remedy: resetRemedy}
 	case is(c.State, unknownError) && is(c.Temperature, unknownError): // one alone may be a faulty sensor
-		return "the driver cannot read its state"
+		return gpu.Fault{Problem: "the driver cannot read its state", Remedy: RebootRemedy}
 	case is(c.FabricState, "Not Started", "In Progress"): // CUDA does not initialize until then
-		return "it has not joined its NVLink fabric; check nvidia-fabricmanager"
+		return gpu.Fault{Problem: "it has not joined its NVLink fabric", Remedy: fabricRemedy}
 	case is(c.FabricState, "Completed") && isValue(c.FabricStatus) && !is(c.FabricStatus, "Success", "NVML_SUCCESS"): // only then is there a status
-		return "its NVLink fabric has failed: " + unwrap(c.FabricStatus)
+		return gpu.Fault{Problem: "its NVLink fabric has failed: " + unwrap(c.FabricStatus), Remedy: fabricRemedy}
 	case is(c.FabricHealth, "Unhealthy"):
-		return "its NVLink fabric is unhealthy"
+		return gpu.Fault{Problem: "its NVLink fabric is unhealthy", Remedy: fabricRemedy}
 	}
-	return ""
+	return gpu.Fault{}
 }
 
 // isValue reports whether text is more than the driver's way to say that it has no value.

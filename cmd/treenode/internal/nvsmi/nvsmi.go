@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/treenode/treenode/internal/gpu"
 )
 
 const (
@@ -29,6 +31,16 @@ var ErrNotInstalled = errors.New("nvidia-smi is not installed")
 
 // ErrTimeout means that nvidia-smi is slow, or hangs.
 var ErrTimeout = errors.New("nvidia-smi did not finish")
+
+// OutputError means that nvidia-smi printed a message in place of the requested output.
+type OutputError struct {
+	Message string
+	// Fault is set if the message means that no new program can use any card.
+	Fault gpu.Fault
+}
+
+// Error implements error.
+func (e *OutputError) Error() string { return fmt.Sprintf("nvidia-smi failed: %.160s", e.Message) }
 
 // Runner runs nvidia-smi. The zero value is ready to use. It is not safe for
 // concurrent use.
@@ -135,5 +147,5 @@ func (r *Runner) output(ctx context.Context, args ...string) (string, error) {
 // first line is usually nvidia-smi's own message.
 func outputError(out string) error {
 	line, _, _ := strings.Cut(strings.TrimSpace(out), "\n")
-	return fmt.Errorf("nvidia-smi failed: %.160s", cmp.Or(strings.TrimSpace(line), "no output"))
+	return &OutputError{Message: cmp.Or(strings.TrimSpace(line), "no output"), Fault: driverFault(out)}
 }

@@ -103,6 +103,9 @@ func TestBrokenCards(t *testing.T) {
 		if got := report.Cards[0].Unusable; !strings.Contains(got, tt.want) || tt.want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", tt.elements, got, tt.want)
 		}
+		if got := report.Cards[0].Fault; (got.Remedy == "") != (tt.want == "") {
+			t.Errorf("%s: got the fault %+v, want a remedy only for a broken card", tt.elements, got)
+		}
 	}
 }
 
@@ -145,7 +148,7 @@ func TestInstancesAfterLostCard(t *testing.T) {
 
 func TestComputes(t *testing.T) {
 	for p, want := range map[Process]bool{
-		{Type: "C"}: true, {Type: "M+C"}: true, {Type: "G", MemoryMiB: 4000}: false,
+		{Type: "C"}: true, {Type: "M+C"}: true, {Type: "G", MemoryMiB: 4000}: true, {Type: "G", MemoryMiB: 200}: false,
 		{Type: "C+G", MemoryMiB: 200}: false, {Type: "C+G", MemoryMiB: 4000}: true,
 		{Type: "C", Name: "/usr/bin/nvidia-cuda-mps-server"}: false,
 	} {
@@ -245,4 +248,23 @@ func FuzzParsers(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestProcessNamesBreakNoReport(t *testing.T) {
+	for _, name := range []string{
+		"a\n\xff\x01b", "<!--", "<![CDATA[", "a</process_name>\n</gpu>b", "<process_name>a<process_name>", "a</process_name><process_name>b",
+		"a\nUnable to determine the device handle for GPU0000:02:00.0: x\nb",
+		"a</process_name><used_memory>1</used_memory></process_info></processes></gpu></nvidia_smi_log>\xff",
+	} {
+		processes := "<processes>" + nvsmitest.Process(5, "C", name, -1) + nvsmitest.Process(6, "C", name, -1) + "</processes>"
+		report, err := ParseReport("<nvidia_smi_log>" + strings.Repeat("<gpu>"+processes+"</gpu>", 2) + "</nvidia_smi_log>")
+		if err != nil || len(report.Cards) != 2 || len(report.Lost) > 0 {
+			t.Errorf("%q: got %+v, %v; want two cards", name, report, err)
+			continue
+		}
+		printable := strings.NewReplacer("\xff", "\uFFFD", "\x01", "\uFFFD").Replace(name)
+		if got, want := report.Cards[1].Processes, []Process{{5, "C", printable, 300}, {6, "C", printable, 300}}; !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	}
 }

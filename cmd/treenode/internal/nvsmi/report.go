@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
@@ -32,6 +33,8 @@ type Card struct {
 	Unified bool
 	// Unusable is why the card runs no programs; empty if it does.
 	Unusable string
+	// Fault is set too if the cause is not the card's configuration.
+	Fault gpu.Fault
 	// MIG is set if the card is in MIG mode. Only its instances then run programs.
 	MIG       bool
 	Instances []Instance
@@ -63,15 +66,15 @@ type Process struct {
 	MemoryMiB int64
 }
 
-// minMixedMiB is the memory from which a process with both graphics and compute contexts counts as
-// computing. Simulators and renderers use more; browsers and desktops use less.
-const minMixedMiB = 1000
+// minGraphicsMiB is the memory from which a process with a graphics context occupies its GPU.
+// Simulators and renderers use more; browsers and desktops use less.
+const minGraphicsMiB = 1000
 
-// Computes reports whether the process occupies its GPU. Display servers, desktop
-// programs and an idle MPS server do not.
+// Computes reports whether the process occupies its GPU. Small graphical programs and
+// an idle MPS server do not.
 func (p Process) Computes() bool {
 	if strings.Contains(p.Type, "G") {
-		return strings.Contains(p.Type, "C") && p.MemoryMiB >= minMixedMiB
+		return p.MemoryMiB >= minGraphicsMiB
 	}
 	return path.Base(p.Name) != mpsServer
 }
@@ -153,7 +156,9 @@ type (
 var (
 	addressPattern = lazyregexp.New(`(?i)([0-9a-f]{4,8}):([0-9a-f]{2}:[0-9a-f]{2}\.[0-7])`)
 	uuidPattern    = lazyregexp.New(`^GPU-[0-9A-Za-z-]+$`)
-	unescaper      = strings.NewReplacer("&amp;", "&", "&lt;", "<", "&gt;", ">")
+	// nameEnd matches the end of a process's name, with the next element if that is the usual one.
+	nameEnd   = lazyregexp.New(`</process_name>(\s*<used_memory>[^<]*</used_memory>\s*</process_info>)?`)
+	unescaper = strings.NewReplacer("&amp;", "&", "&lt;", "<", "&gt;", ">")
 )
 
 // ParseReport parses the output of "nvidia-smi -q -x". After an error, the report has
@@ -161,11 +166,11 @@ var (
 func ParseReport(out string) (Report, error) {
 	var report Report
 	var document strings.Builder
-	for line := range strings.Lines(out) {
+	for line := range strings.Lines(escapeNames(out)) {
 		if strings.HasPrefix(strings.TrimSpace(line), "Unable to determine the device handle") {
 			report.Lost = append(report.Lost, parseAddress(line))
 		} else if document.Len() > 0 {
-			writeEscapingName(&document, line)
+			document.WriteString(line)
 		} else if i := strings.Index(line, "<nvidia_smi_log"); i >= 0 { // warnings may come first
 			document.WriteString(line[i:])
 		}
@@ -195,18 +200,43 @@ func ParseReport(out string) (Report, error) {
 	return report, nil
 }
 
-// writeEscapingName copies a line. Users choose the names of their processes, and
-// nvidia-smi may print them unescaped.
-func writeEscapingName(document *strings.Builder, line string) {
-	const open, end = "<process_name>", "</process_name>"
-	first, last := strings.Index(line, open)+len(open), strings.LastIndex(line, end)
-	if first < len(open) || last < first || strings.Count(line, open) > 1 {
-		document.WriteString(line)
-		return
+// escapeNames escapes the names of processes. Users choose them, and nvidia-smi may print them as they
+// are, with line ends, invalid bytes and tags.
+func escapeNames(out string) string {
+	var escaped strings.Builder
+	for {
+		before, rest, found := strings.Cut(out, nameTag)
+		escaped.WriteString(before)
+		if !found {
+			return escaped.String()
+		}
+		n := nameLength(rest)
+		escaped.WriteString(nameTag)
+		_ = xml.EscapeText(&escaped, []byte(unescaper.Replace(rest[:n]))) // a Builder never fails
+		out = rest[n:]
 	}
-	document.WriteString(line[:first])
-	_ = xml.EscapeText(document, []byte(unescaper.Replace(line[first:last]))) // a Builder never fails
-	document.WriteString(line[last:])
+}
+
+const nameTag = "<process_name>"
+
+// nameLength returns the length of the name with which text begins. A name can contain its own end tag, so
+// it ends at the last one before the next process. One that the rest of a process follows is preferred.
+func nameLength(text string) int {
+	length, complete := len(text), false
+	for from := 0; ; {
+		match := nameEnd.FindStringSubmatchIndex(text[from:])
+		if match == nil {
+			return length
+		}
+		skipped := text[from : from+match[0]]
+		if from > 0 && strings.Contains(skipped, nameTag) && strings.Contains(skipped, "<process_info>") {
+			return length
+		}
+		if hasRest := match[2] >= 0; hasRest || !complete {
+			length, complete = from+match[0], hasRest
+		}
+		from += match[1]
+	}
 }
 
 func (c xmlCard) convert() Card {
@@ -222,11 +252,13 @@ func (c xmlCard) convert() Card {
 	}
 	// A GB10 reports no memory. Its address translation tells it from a card that hides its size.
 	card.Unified = !isValue(c.Memory.Total) && !card.MIG && (strings.Contains(card.Model, "GB10") || strings.TrimSpace(c.Addressing) == "ATS")
-	switch fault := c.fault(); {
-	case fault != "":
-		card.Unusable = fault
-	case card.UUID == "":
-		card.Unusable = "nvidia-smi reports no UUID"
+	card.Fault = c.fault()
+	if card.Fault.IsZero() && card.UUID == "" {
+		card.Fault = gpu.Fault{Problem: "nvidia-smi reports no UUID", Remedy: RebootRemedy}
+	}
+	switch {
+	case !card.Fault.IsZero():
+		card.Unusable = card.Fault.Problem
 	case strings.HasPrefix(strings.ToLower(strings.TrimSpace(c.Virtualization)), "host v"):
 		card.Unusable = "the driver reserves it for vGPUs"
 	case strings.TrimSpace(c.ComputeMode) == "Prohibited":

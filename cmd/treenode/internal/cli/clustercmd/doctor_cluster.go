@@ -77,6 +77,9 @@ func checkCluster(ctx context.Context, s *session.Session, f *findings) {
 	// An older node has no status, and some roles may not read it. Other checks report a failing cluster.
 	if status, err := s.Status(reqCtx, client.StatusFilter{Limit: wire.MaxStatusHosts}); err == nil {
 		diagnosis.SlowDrivers(status.Hosts, f)
+		for _, fault := range render.GPUFaults(status.Hosts) {
+			f.Bad(verdictWarn, "gpus", "", fault.Problem, fault.Remedy)
+		}
 	}
 	checkNames(ctx, s, f)
 }
