@@ -52,7 +52,7 @@ func hasLock(process, provider string) bool {
 			continue
 		}
 		info, err := os.ReadFile(process + "/fdinfo/" + link.Name())
-		if err == nil && strings.Contains(string(info), "FLOCK") {
+		if err == nil && strings.Contains(string(info), "\nlock:") {
 			return true
 		}
 	}

@@ -16,15 +16,22 @@ const minDescriptor = 100
 // ErrNoLocks means that the machine has no locks.
 var ErrNoLocks = errors.New("this machine has no lock files for its devices")
 
-// Device is a job's share of one device.
+// Device is a job's share of one device, or of a provider's CPUs or memory.
 type Device struct {
 	Provider string // UUID
+	// Claim is the UUID of the consumer that has the share, if any.
+	Claim string
+	// Class is empty for a device. Otherwise it is the class of which the job has an amount.
+	Class string
 	// The job has Amount of the device's Capacity. Capacity is above 1 if an allocation ratio
 	// lets jobs share the device. The lock is exclusive unless Amount is less than Capacity.
 	Amount, Capacity int64
 }
 
 func (d Device) shared() bool { return d.Amount < d.Capacity }
+
+// Pooled reports whether the share is an amount of CPUs or memory, rather than a device.
+func (d Device) Pooled() bool { return d.Class != "" }
 
 // Locks are the locks of some devices. Commands that this process starts inherit them.
 type Locks struct {
@@ -61,7 +68,7 @@ func (d Dir) Locks(devices []Device) (*Locks, error) {
 
 // Missing reports whether a provider is one of the devices and has no lock.
 func (l *Locks) Missing(provider string) bool {
-	return slices.ContainsFunc(l.missing, func(d Device) bool { return d.Provider == provider })
+	return slices.ContainsFunc(l.missing, func(d Device) bool { return d.Provider == provider && !d.Pooled() })
 }
 
 func openLock(path string) (int, error) {
@@ -103,6 +110,9 @@ func (l *Locks) TryLock() (busy []Device, err error) {
 }
 
 func tryLock(descriptor int, device Device) (bool, error) {
+	if device.Pooled() {
+		return lockAmount(descriptor, device)
+	}
 	how := unix.LOCK_EX
 	if device.shared() {
 		how = unix.LOCK_SH
@@ -112,10 +122,13 @@ func tryLock(descriptor int, device Device) (bool, error) {
 		return false, nil
 	case err != nil:
 		return false, err
-	case device.shared():
-		return lockSlots(descriptor, device)
+	case !device.shared():
+		return true, nil
 	}
-	return true, nil
+	if alone, err := lockTurn(descriptor, device); err != nil || !alone {
+		return false, err
+	}
+	return lockSlots(descriptor, device)
 }
 
 // Busy returns the devices whose locks can't be taken now.
@@ -137,7 +150,7 @@ func (l *Locks) Descriptors() []int { return l.descriptors }
 // Unlock releases the locks, also for every process that inherited them.
 func (l *Locks) Unlock() {
 	for i, descriptor := range l.descriptors {
-		if l.devices[i].shared() {
+		if d := l.devices[i]; d.shared() || d.Pooled() {
 			unlockSlots(descriptor)
 		}
 		_ = unix.Flock(descriptor, unix.LOCK_UN) // fails only for a bad descriptor

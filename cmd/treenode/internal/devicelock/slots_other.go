@@ -6,4 +6,8 @@ package devicelock
 // description locks. The shared flock still keeps an exclusive holder out.
 func lockSlots(int, Device) (bool, error) { return true, nil }
 
+func lockTurn(int, Device) (bool, error) { return true, nil }
+
+func lockAmount(int, Device) (bool, error) { return true, nil }
+
 func unlockSlots(int) {}

@@ -1,0 +1,75 @@
+package devicelock
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// wantLocked tries to take one lock.
+func wantLocked(t *testing.T, d Dir, device Device, want bool) *Locks {
+	t.Helper()
+	l, got := open(t, d, []Device{device})
+	if got != want {
+		t.Fatalf("%+v: locked is %t, want %t", device, got, want)
+	}
+	return l
+}
+
+func TestJobsOnOneClaimTakeTurns(t *testing.T) {
+	t.Parallel()
+	d := newDir(t)
+	share := func(claim string) Device { return Device{Provider: cardUUID, Claim: claim, Amount: 1, Capacity: 2} }
+	first := wantLocked(t, d, share("ann"), true)
+	wantLocked(t, d, share("ann"), false)
+	wantLocked(t, d, share("bob"), true)
+	first.Unlock()
+	wantLocked(t, d, share("ann"), true)
+}
+
+func TestAmountsAreCounted(t *testing.T) {
+	t.Parallel()
+	d := newDir(t)
+	memory := func(claim string, amount int64) Device {
+		return Device{Provider: hostUUID, Claim: claim, Class: "MEMORY_MB", Amount: amount, Capacity: 2_000_000}
+	}
+	var first *Locks
+	for i := range 19 {
+		first = wantLocked(t, d, memory(fmt.Sprint("claim", i), 100_000), true)
+	}
+	wantLocked(t, d, memory("large", 100_001), false)
+	wantLocked(t, d, memory("last", 100_000), true)
+	wantLocked(t, d, memory("last", 100_000), true) // another job on that claim
+	wantLocked(t, d, memory("small", 1), false)
+	wantLocked(t, d, Device{Provider: hostUUID, Claim: "small", Class: "VCPU", Amount: 4, Capacity: 4}, true)
+	first.Unlock()
+	wantLocked(t, d, memory("small", 1), true)
+
+	if got := Holders(hostUUID); !strings.Contains(got, "devicelock.test") {
+		t.Errorf("the holders are %q, want this process", got)
+	}
+	if got := d.Owners(); len(got) != 0 {
+		t.Errorf("the owners of devices are %v, want none", got)
+	}
+}
+
+func TestClaimedLocks(t *testing.T) {
+	t.Parallel()
+	inventory := func(total, capacity int64) wire.InventoryUsage {
+		return wire.InventoryUsage{Inventory: wire.Inventory{Total: total}, Capacity: capacity}
+	}
+	p := wire.Provider{UUID: hostUUID, Inventories: map[string]wire.InventoryUsage{
+		"PGPU": inventory(1, 4), "VCPU": inventory(8, 16), "MEMORY_MB": inventory(900, 800), "CUSTOM_PORT": inventory(9, 9),
+	}}
+	got := Claimed{p, map[string]int64{"PGPU": 1, "VCPU": 2, "CUSTOM_PORT": 1}}.Locks("ann")
+	want := []Device{
+		{Provider: hostUUID, Claim: "ann", Amount: 1, Capacity: 4},
+		{Provider: hostUUID, Claim: "ann", Class: "VCPU", Amount: 2, Capacity: 16},
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
