@@ -58,13 +58,16 @@ func (c *hostClaim) details() wire.ConsumerDetails {
 	return *cmp.Or(c.Details, &wire.ConsumerDetails{})
 }
 
-// mayBeOf reports whether the status shows the claim under a user's name, or under none.
+// mayBeOf reports whether the claim has a Unix user's name as its account or its login, or has no name.
 func (c *hostClaim) mayBeOf(user string) bool {
-	name := c.User
+	account, login := c.User, c.details().Login
 	if slices.Contains(c.Unset, wire.UnsetUser) {
-		name = c.details().Login
+		account = login
 	}
-	return name == user || name == ""
+	if account == "" || account == user {
+		return true
+	}
+	return login != "" && login == user
 }
 
 // beganAfter reports whether the claim is known to be younger than a process.
@@ -81,7 +84,7 @@ func (c *hostClaim) runs(job LockHolder) bool {
 	case d.PID != 0 && d.PID == int64(job.RunPID):
 		return true
 	// A job may be unable to record itself on a claim without an end, whose login is then its maker's.
-	case (c.Until != nil || c.LeaseSeconds != 0) && d.Login != "" && d.Login != job.User && !c.mayBeOf(job.User):
+	case (c.Until != nil || c.LeaseSeconds != 0) && d.Login != "" && !c.mayBeOf(job.User):
 		return false
 	case c.LeaseSeconds != 0: // it is another job's, if both PIDs are known
 		return d.PID == 0 || job.RunPID == 0
