@@ -287,6 +287,7 @@ func opSamples() []opSample {
 		{"replace a token", tree.SetUserToken{User: "user", Token: "default", Hash: tree.TokenHash{4}}},
 		{"add a token", tree.AddUserToken{User: "user", Token: "ci", Hash: tree.TokenHash{4}}},
 		{"record an operator", tree.SetOperator{User: "user", Operator: true}},
+		{"set when a claim was last seen", tree.SetLastSeen{Claims: []tree.LastSeen{{Consumer: uuid(103), At: start}}}},
 		{"adopt a claim", tree.AdoptClaims{User: "user", Consumers: []tree.UUID{uuid(103)}}},
 		{"remove a user", tree.RemoveUser{Name: "user", Release: true}},
 	}

@@ -28,6 +28,9 @@ const (
 	// longest resulting gap, since the leader checks once a second.
 	heartbeatAfter = 2_000_000
 	maxIdleGap     = heartbeatAfter + 1_000_000
+	// jobHeartbeatAfter is like heartbeatAfter, while jobs use GPUs; see tree.State.HasGPUJobs. A job that dies
+	// in an outage gets up to that much GPU time for free.
+	jobHeartbeatAfter = 20_000_000
 )
 
 // grace is the extra time after one outage.
@@ -58,6 +61,9 @@ func (v *View) GraceUntil(h tree.Hold) tree.Time {
 // NeedsHeartbeat reports whether the leader must write an entry now, so that idle time is not
 // mistaken for an outage. It must do so before it ends a timed hold.
 func (v *View) NeedsHeartbeat(now tree.Time) bool {
+	if now-v.logTime >= jobHeartbeatAfter && v.Tree.HasGPUJobs() {
+		return true
+	}
 	return now-v.logTime >= heartbeatAfter && v.gapNearExpiry(now) > 0
 }
 

@@ -334,6 +334,8 @@ func (h *history) op() tree.Op {
 		return tree.AddUserToken{User: pick(h.r, "u", "v", "w"), Token: pick(h.r, "default", "ci"), Hash: tree.TokenHash{2, byte(h.r.Intn(256))}}
 	case 40:
 		return tree.SetOperator{User: pick(h.r, "u", "v", "w"), Operator: h.r.Intn(2) == 0}
+	case 42:
+		return tree.SetLastSeen{Claims: []tree.LastSeen{{Consumer: h.consumer(), At: start}}}
 	case 41:
 		return tree.AdoptClaims{User: pick(h.r, "u", "v"), Consumers: some(h, 2, h.consumer)}
 	case 30:

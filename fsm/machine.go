@@ -98,7 +98,7 @@ func (m *Machine) Apply(index uint64, entry []byte) (results []Result, err error
 		next.requests, next.clusterRequests = m.editRequests(old.requests), m.editRequests(old.clusterRequests)
 	}
 	results = make([]Result, len(e.Commands))
-	batch := m.beginBatch(old.Tree)
+	batch := m.beginBatch(old.treeAt(next.logTime, e.Kind))
 	var requesters []requester
 	if len(e.callers) > 0 && old.Tree.Rules() >= tree.RulesFifth {
 		if requesters, err = e.requesters(); err != nil {
@@ -127,6 +127,14 @@ func (m *Machine) Apply(index uint64, entry []byte) (results []Result, err error
 	}
 	m.view.Store(next)
 	return results, nil
+}
+
+// treeAt returns the tree to which an entry applies, with the gap that the entry ends.
+func (v *View) treeAt(at tree.Time, kind EntryKind) *tree.State {
+	if kind == KindSetTime { // its step is no outage
+		return v.Tree
+	}
+	return v.Tree.AfterGap(v.logTime, at, kind == KindResume)
 }
 
 func (m *Machine) beginBatch(s *tree.State) *tree.Batch {

@@ -166,6 +166,12 @@ var opCodecs = [...]opCodec{
 	39: newOpCodec((*codec).addUserToken), // LevelJobs, as are the next two
 	40: newOpCodec((*codec).setOperator),
 	41: newOpCodec((*codec).adoptClaims),
+	42: newOpCodec(func(c *codec, o *tree.SetLastSeen) { // LevelJobs
+		list(c, &o.Claims, func(c *codec, s *tree.LastSeen) {
+			c.uuid(&s.Consumer)
+			c.time(&s.At)
+		})
+	}),
 }
 
 func (c *codec) inventory(i *tree.InventoryOf) {

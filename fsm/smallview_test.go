@@ -209,3 +209,11 @@ func smallViewWithJobs(t testing.TB) *View {
 	v.Tree = state
 	return v
 }
+
+// smallViewWithGaps is smallViewWithJobs after a restart.
+func smallViewWithGaps(t testing.TB) *View {
+	t.Helper()
+	v := smallViewWithJobs(t)
+	v.Tree = v.Tree.WithRules(tree.RulesSixth).AfterGap(start+6, start+9, true)
+	return v
+}

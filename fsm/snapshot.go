@@ -32,6 +32,8 @@ const (
 	// snapshotJobs adds expired leases, processes without a claim, terms of holds, GPU times and the TicketKey;
 	// see snapshotjobs.go.
 	snapshotJobs = 7
+	// snapshotGaps adds the recent gaps in the log's time.
+	snapshotGaps = 8
 
 	recordHeader   = 1
 	recordClass    = 2
@@ -66,6 +68,8 @@ const (
 	recordUnclaimed    = 24
 	recordHoldTerms    = 25
 	recordGPUTime      = 26
+	// From version snapshotGaps on, which has the same footer.
+	recordGap = 27
 )
 
 // ErrSnapshot is wrapped by every error about a snapshot's content.
@@ -139,6 +143,7 @@ var snapshotFormats = [...]snapshotFormat{
 	snapshotCordons: {(*codec).headerWithNames, (*codec).storedResultWithTime, (*codec).countsWithCordons, recordFooterCordons},
 	snapshotPeople:  {(*codec).headerWithNames, (*codec).storedResultWithTime, (*codec).countsOfAll, recordFooterPeople},
 	snapshotJobs:    {(*codec).headerWithJobs, (*codec).storedResultWithTime, (*codec).countsOfAll, recordFooterPeople},
+	snapshotGaps:    {(*codec).headerWithJobs, (*codec).storedResultWithTime, (*codec).countsOfAll, recordFooterPeople},
 }
 
 func (c *codec) meta(m *tree.Meta) {
@@ -360,6 +365,8 @@ func (v *View) WriteSnapshotDigest(to io.Writer) ([sha256.Size]byte, error) {
 // snapshotVersion returns the oldest format version that can represent the view.
 func (v *View) snapshotVersion() uint8 {
 	switch {
+	case v.hasGaps():
+		return snapshotGaps
 	case v.hasJobs():
 		return snapshotJobs
 	case v.hasPeople():
@@ -396,6 +403,7 @@ func (v *View) writeSnapshot(to io.Writer, digest hash.Hash) error {
 	w.withDigest(digest, func() { w.pulses(v.Tree) })
 	w.withDigest(digest, func() { w.people(v.Tree) })
 	w.withDigest(digest, func() { w.jobs(v.Tree) })
+	putAll(w, recordGap, v.Tree.GapRecords(), (*codec).gap)
 	put(w, format.footer, &w.counts, format.counts)
 	w.flush()
 	if w.err == nil {

@@ -281,8 +281,8 @@ func TestNotASnapshot(t *testing.T) {
 	m := New(nil)
 	good := snapshot(t, smallView(t))
 	version := bytes.Clone(good[:len(good)-sha256.Size])
-	version[len(snapshotMagic)] = snapshotJobs + 1
-	wantCorrupt(t, m, withChecksum(version), "has format version 8, but this program reads up to version 7")
+	version[len(snapshotMagic)] = snapshotGaps + 1
+	wantCorrupt(t, m, withChecksum(version), "has format version 9, but this program reads up to version 8")
 	version[len(snapshotMagic)] = 0
 	wantCorrupt(t, m, withChecksum(version), "format version 0")
 	wantCorrupt(t, m, nil, "")

@@ -6,7 +6,7 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// This file has the records of version snapshotJobs.
+// This file has the records of the versions snapshotJobs and snapshotGaps.
 
 // hasJobs reports whether the view has any content of version snapshotJobs.
 func (v *View) hasJobs() bool {
@@ -112,4 +112,27 @@ func (c *codec) gpuTime(r *tree.GPUTimeRecord) {
 	c.time(&r.At)
 	c.int64(&r.Used)
 	c.int64(&r.Held)
+}
+
+func (v *View) hasGaps() bool {
+	for range v.Tree.GapRecords() {
+		return true
+	}
+	return false
+}
+
+func (r *recordReader) addGap(b *tree.Builder) error {
+	var g tree.GapRecord
+	if err := decode(r, recordGap, &g, (*codec).gap); err != nil {
+		return err
+	}
+	b.AddGap(g)
+	return nil
+}
+
+func (c *codec) gap(g *tree.GapRecord) {
+	c.time(&g.From)
+	c.time(&g.Until)
+	c.bool(&g.Restart)
+	list(c, &g.GPUTimes, (*codec).gpuTime)
 }

@@ -212,6 +212,8 @@ func (r *recordReader) add(b *tree.Builder, v *View) error {
 		b.AddLimit(l)
 	case recordExpiredClaim, recordUnclaimed, recordHoldTerms, recordGPUTime:
 		return r.addJobs(b)
+	case recordGap:
+		return r.addGap(b)
 	default:
 		return r.addPeople(b)
 	}

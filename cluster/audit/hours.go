@@ -102,15 +102,16 @@ type hoursScan struct {
 	*ledger
 	// hints are substrings for skipping lines cheaply: a line that lists changed values concerns the
 	// ledger only if it contains one of them.
-	hints       [][]byte
-	corrections corrections
+	hints [][]byte
 	// started is set once the scan has skipped the lines that are newer than the query's state.
 	started bool
 	// oldest is the time of the last change visited.
 	oldest time.Time
 	// inGap is set if the scan has passed a gap, but not yet the change before it.
-	inGap   bool
-	stopped bool
+	inGap bool
+	// inRestore is set if that gap is a restore.
+	inRestore bool
+	stopped   bool
 	// large is the last change visited, if its line is incomplete. parts are the lines with all its
 	// values that were visited since, last first.
 	large *Record
@@ -121,6 +122,7 @@ type hoursScan struct {
 func (s *hoursScan) replaced() {
 	s.undoLarge()
 	s.started, s.inGap = true, true
+	s.inRestore = true
 	s.passRestore(s.oldest)
 }
 
@@ -180,7 +182,11 @@ func (s *hoursScan) visit(line []byte) (done bool, err error) {
 	if s.inGap {
 		s.gaps = append(s.gaps, HoursGap{From: at, To: s.oldest})
 	}
-	s.started, s.inGap, s.oldest = true, false, at
+	if s.inRestore {
+		s.extendHoldings(at)
+	}
+	s.inGap, s.inRestore = false, false
+	s.started, s.oldest = true, at
 	if at.Before(s.q.Since) && len(s.gaps) == 0 {
 		return true, nil
 	}

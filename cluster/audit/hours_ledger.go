@@ -30,6 +30,8 @@ type ledger struct {
 	reclaimed  map[allocationKey]time.Time
 	// periods are the times without a claim whose start the scan has not passed yet.
 	periods map[allocationKey]period
+	// corrections are those of the log's time that concern the line being undone.
+	corrections corrections
 	// sums are amount × microseconds. They are exact up to 2^53, which is 285 years of one GPU.
 	sums map[HoursKey]float64
 }
@@ -139,9 +141,10 @@ func (l *ledger) ownerField(v *Value) *string {
 func (l *ledger) undo(values []Value, at time.Time) {
 	l.addUnclaimed(values)
 	l.assignRevived(values, at)
+	lastSeen := l.lastSeen(values)
 	for i := range values {
 		if v := &values[i]; v.Kind == string(tree.ChangedAllocation) && v.Class == l.q.Class {
-			l.undoAllocation(v, at)
+			l.undoAllocation(v, at, lastSeen[v.Consumer])
 		} else if field := l.ownerField(v); field != nil {
 			*field = v.After
 		}
@@ -178,7 +181,12 @@ func (l *ledger) assignRevived(values []Value, at time.Time) {
 	}
 }
 
-func (l *ledger) undoAllocation(v *Value, at time.Time) {
+// undoAllocation undoes a change at the given time. seen is zero unless the allocation counts only until then.
+func (l *ledger) undoAllocation(v *Value, at, seen time.Time) {
+	end := at
+	if !seen.IsZero() {
+		end = l.countedUntil(v, seen, at)
+	}
 	if v.After == "" {
 		delete(l.periods, allocationKey{v.Consumer, v.Provider})
 	}
@@ -196,7 +204,7 @@ func (l *ledger) undoAllocation(v *Value, at time.Time) {
 	if before == 0 {
 		l.noteBeginning(v, at)
 	}
-	l.setHolding(c, v.Provider, holding{amount: before, end: at, gaps: len(l.gaps)})
+	l.setHolding(c, v.Provider, holding{amount: before, end: end, gaps: len(l.gaps)})
 }
 
 // knownSince returns the earliest time from which h is known to have been held. Anything earlier needs

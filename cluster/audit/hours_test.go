@@ -82,6 +82,21 @@ func (l *hoursLab) at(n int, ops ...tree.Op) {
 	}
 }
 
+// idleUntil writes the empty entries by which a leader shows that there is no outage.
+func (l *hoursLab) idleUntil(n int) {
+	l.t.Helper()
+	const step = 20_000_000
+	for at := l.m.View().LogTime() + step; at < tree.Time(hour(n).UnixMicro()); at += step {
+		e := Entry{Index: l.m.View().Index + 1, Term: 1, Data: fsm.EncodeBatch(at, nil)}
+		if _, err := l.m.Apply(e.Index, e.Data); err != nil {
+			l.t.Fatal(err)
+		}
+		if err := l.w.Add(e); err != nil {
+			l.t.Fatal(err)
+		}
+	}
+}
+
 // catchUp ends an offline period with a snapshot.
 func (l *hoursLab) catchUp() {
 	l.offline = false
@@ -264,7 +279,9 @@ func TestHoursOfJobsWithoutAClaim(t *testing.T) {
 	}
 	l.at(2, ended)
 	l.at(3, report(1, 2, 3))
+	l.idleUntil(4)
 	l.at(4, tree.Resume{Consumer: tree.UUID{1}})
+	l.idleUntil(5)
 	l.at(5, report(3))
 	l.check(l.query(0, 8), "0-8: died H100=1, ends H100=4, resumes H100=7, runs H100=7")
 }
@@ -365,4 +382,70 @@ func TestHoursMatchHourlySamples(t *testing.T) {
 	if got := l.sum(l.query(since, hours)).Hours; !maps.Equal(got, want) {
 		t.Errorf("since hour %d:\ngot  %v\nwant %v", since, got, want)
 	}
+}
+
+// endUnseen ends a hold at one hour, and lets it count until another.
+func (l *hoursLab) endUnseen(n int, consumer byte, seen int) {
+	l.t.Helper()
+	id := tree.UUID{consumer}
+	hold, _ := l.m.View().Tree.HoldOf(id)
+	l.at(n, tree.EndHolds{Holds: []tree.EndedHold{{Consumer: id, Revision: hold.Revision}}},
+		tree.SetLastSeen{Claims: []tree.LastSeen{{Consumer: id, At: tree.Time(hour(seen).UnixMicro())}}})
+}
+
+// checkGPUTime checks that the fair order has the same hours, but for their decay.
+func (l *hoursLab) checkGPUTime(user string, now int, want float64) {
+	l.t.Helper()
+	got := float64(l.m.View().Tree.GPUTime(user, tree.Time(hour(now).UnixMicro()))) / float64(time.Hour.Microseconds())
+	if got > want || got < 0.95*want {
+		l.t.Errorf("%s has %.2f hours in the fair order, want a little less than %v", user, got, want)
+	}
+}
+
+// The outage lasts from hour 3 to hour 10, and the clock may then be wrong.
+func TestHoursOfAnOutage(t *testing.T) {
+	for _, boot := range []int{4, 10, 50} {
+		l := newHoursLab(t)
+		for i, user := range []string{"died", "resumes"} {
+			id := byte(i + 1)
+			l.at(1, claimGPUs(id, user, "h100", 1), tree.SetHold{Consumer: tree.UUID{id}, Lease: 30})
+		}
+		l.at(3, claimGPUs(3, "stays", "h100", 1))
+		l.endUnseen(boot, 1, 3)
+		l.endUnseen(boot, 2, 3)
+		l.at(boot+1, tree.Resume{Consumer: tree.UUID{2}})
+		l.setTime(boot, boot+2, 12)
+		l.check(l.query(0, 13), "0-13: died H100=2, resumes H100=12, stays H100=10")
+		l.check(l.query(5, 13), "5-13: resumes H100=8, stays H100=8")
+		l.checkGPUTime("died", 13, 2)
+		l.checkGPUTime("resumes", 13, 12)
+		l.checkGPUTime("stays", 13, 10)
+	}
+}
+
+// The time between the backup and the old cluster's end must count once.
+func TestHoursOfAnOutageBeforeARestore(t *testing.T) {
+	cluster := "old"
+	l := newHoursLab(t, func(o *Options) { o.Cluster = func() string { return cluster } })
+	for i, user := range []string{"died", "resumes"} {
+		id := byte(i + 1)
+		l.at(1, claimGPUs(id, user, "h100", 1), tree.SetHold{Consumer: tree.UUID{id}, Lease: 30})
+	}
+	backup, err := l.m.View().Raised(fsm.Raise{Index: 1000})
+	var snapshot bytes.Buffer
+	if err != nil || backup.WriteSnapshot(&snapshot) != nil {
+		t.Fatal("no backup:", err)
+	}
+	l.at(4, claimGPUs(3, "other", "a100", 0))
+	l.sum(l.query(0, 4))
+	cluster, l.m = "new", fsm.New(nil)
+	if err := l.m.Restore(&snapshot); err != nil {
+		t.Fatal(err)
+	}
+	l.catchUp()
+	l.at(8, claimGPUs(3, "other", "a100", 0))
+	l.endUnseen(9, 1, 1)
+	l.endUnseen(9, 2, 1)
+	l.at(10, tree.Resume{Consumer: tree.UUID{2}})
+	l.check(l.query(0, 12), "0-12 gap 4-8: died H100=3, resumes H100=11")
 }

@@ -42,9 +42,9 @@ func (l *ledger) addUnclaimed(values []Value) {
 		switch v.Field { // the line's checksum vouches for the formats
 		case "from":
 			c = ledgerClaim{}
-			from, _ = time.Parse(time.RFC3339, v.After)
+			from = l.corrections.parse(v.After)
 		case "until":
-			until, _ = time.Parse(time.RFC3339, v.After)
+			until = l.corrections.parse(v.After)
 		case "user":
 			c.user = v.After
 		case "project":
@@ -58,9 +58,43 @@ func (l *ledger) addUnclaimed(values []Value) {
 	}
 }
 
+// lastSeen returns the times up to which the claims that a command has ended count, by consumer, if those
+// are earlier than the command; see tree.SetLastSeen.
+func (l *ledger) lastSeen(values []Value) (times map[string]time.Time) {
+	for i := range values {
+		v := &values[i]
+		if v.Kind != string(tree.ChangedUnclaimed) || v.Field != "last_seen" {
+			continue
+		}
+		if times == nil {
+			times = map[string]time.Time{}
+		}
+		times[v.Consumer] = l.corrections.parse(v.After)
+	}
+	return times
+}
+
+// countedUntil returns the time up to which an allocation counts that was last seen before it expired. If its job
+// turned up later, a period began at that time. The allocation then takes over the part of the period before
+// the expiry, because only for an allocation can the ledger tell what a restored cluster and its predecessor
+// have both counted.
+func (l *ledger) countedUntil(v *Value, seen, expired time.Time) time.Time {
+	p, ok := l.periods[allocationKey{v.Consumer, v.Provider}]
+	if !ok || !p.from.Equal(seen) {
+		return earlier(seen, expired)
+	}
+	until := earlier(p.until, expired)
+	amount, _ := strconv.ParseInt(v.Before, 10, 64) // the line's checksum vouches for the format
+	owner := &ledgerClaim{user: p.user, project: p.project}
+	l.count(owner, v.Provider, -amount, seen, until)
+	l.assign(owner)
+	return until
+}
+
 // A period is a time for which a job used an allocation without a claim.
 type period struct {
-	from, until time.Time
+	from, until   time.Time
+	user, project string
 	// gaps is len(ledger.gaps) when the period was counted.
 	gaps int
 }
@@ -74,7 +108,7 @@ func (l *ledger) countPeriod(c *ledgerClaim, key allocationKey, amount int64, fr
 	}
 	l.count(c, key.provider, amount, from, until)
 	if until.After(from) && len(l.periods) < maxHoursEntries {
-		l.periods[key] = period{from, until, len(l.gaps)}
+		l.periods[key] = period{from, until, c.user, c.project, len(l.gaps)}
 	}
 }
 
@@ -104,6 +138,17 @@ func (l *ledger) passRestore(start time.Time) {
 		l.reclaimed[b.allocationKey] = b.at
 	}
 	l.beginnings = nil
+}
+
+// extendHoldings lets all holdings last until the last change of a restored cluster's predecessor. The restored
+// cluster takes the whole time since its backup for an outage.
+func (l *ledger) extendHoldings(until time.Time) {
+	for _, c := range l.claims {
+		for provider, h := range c.holdings {
+			h.end = later(h.end, until)
+			c.holdings[provider] = h
+		}
+	}
 }
 
 // knownUntil returns until when an allocation is known to have lasted whose end is missing because of a

@@ -52,3 +52,13 @@ func (c *corrections) pass(r *Record, at time.Time) time.Time {
 	}
 	return at
 }
+
+// parse returns the corrected time of a value in the change that the scan has passed last.
+func (c *corrections) parse(value string) time.Time {
+	parsed, _ := time.Parse(time.RFC3339, value) // the line's checksum vouches for the format
+	t := tree.Time(parsed.UnixMicro())
+	for _, s := range slices.Backward(*c) {
+		t = s.Of(t)
+	}
+	return time.UnixMicro(int64(t)).UTC()
+}

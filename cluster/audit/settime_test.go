@@ -32,3 +32,15 @@ func TestHoursAcrossCorrection(t *testing.T) {
 		l.check(l.query(0, 13), "0-13: bob A100=3, eva H100=10")
 	}
 }
+
+func TestHoursWithoutAClaimAcrossCorrection(t *testing.T) {
+	for _, wrong := range []int{3, 10, 50} { // the time at the boot in hour 10
+		l := newHoursLab(t)
+		job := tree.UUID{1}
+		l.at(1, claimGPUs(1, "eva", "h100", 1), tree.SetHold{Consumer: job, Lease: 30})
+		l.at(2, tree.EndHolds{Holds: []tree.EndedHold{{Consumer: job, Revision: l.m.View().Tree.Revision()}}})
+		l.at(wrong, tree.Resume{Consumer: job})
+		l.setTime(wrong, wrong+2, 12)
+		l.check(l.query(0, 13), "0-13: eva H100=12")
+	}
+}

@@ -32,6 +32,12 @@
 // time, and stops by itself. So a claim that a job still renews or asks about is released only when its
 // time is over even by the earliest time that may be true.
 //
+// # Outages and GPU time
+//
+// While a job uses a GPU, the leader writes an entry at least every 20 seconds, so a longer gap in the log is an
+// outage. A claim that ends without a renewal since an outage counts only until the outage began; see
+// tree.SetLastSeen.
+//
 // # Renewals
 //
 // Renewals have their own queue, so claims and searches do not delay them. They are sent to the leader

@@ -127,7 +127,7 @@ func (n *node) waitUntilThawed() {
 func (w *testCluster) join(name string) *node {
 	n := &node{testCluster: w, name: name, depose: func() {}}
 	n.Keeper = New(Config{
-		Replica: n, Others: n, Log: hclog.NewNullLogger(), Timeout: 10 * time.Second, Confirm: n.confirm, Write: n.write, Heartbeat: n.heartbeat,
+		Replica: n, Others: n, Log: hclog.NewNullLogger(), Timeout: 10 * time.Second, Confirm: n.confirm, Write: n.write, WriteAll: n.writeAll, Heartbeat: n.heartbeat,
 		Observe: func(e event.Event) { w.mu.Lock(); w.expiredLeases += e.Count; w.mu.Unlock() },
 	})
 	return n
@@ -199,16 +199,18 @@ func (n *node) heartbeat() error {
 	return nil
 }
 
-func (n *node) write(op tree.Op) error {
+func (n *node) write(op tree.Op) error { return n.writeAll(op) }
+
+func (n *node) writeAll(ops ...tree.Op) error {
 	if n.beforeWrite != nil {
-		if err := n.beforeWrite(op); err != nil {
+		if err := n.beforeWrite(ops[0]); err != nil {
 			return err
 		}
 	}
 	if _, self, _ := n.Leader(); !self {
 		return errs.New(errs.NoLeader, nil, "this node does not lead")
 	}
-	n.apply(op)
+	n.apply(ops...)
 	return nil
 }
 

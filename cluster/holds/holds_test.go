@@ -309,7 +309,7 @@ func BenchmarkRenew(b *testing.B) {
 	w, all := benchmarkCluster(b)
 	t := newTerm(b.Context())
 	for b.Loop() {
-		if gone := t.renew(w.view.Tree, all); len(gone) > 0 {
+		if gone := t.renew(w.view, all); len(gone) > 0 {
 			b.Fatal("some are gone")
 		}
 	}

@@ -56,6 +56,9 @@ type Config struct {
 	Observe   func(event.Event)
 	// Timeout limits a renewal whose context has no deadline.
 	Timeout time.Duration
+	// WriteAll is like Write for several operations in one transaction. Without it, an outage counts as GPU time
+	// even for a job that does not return.
+	WriteAll func(...tree.Op) error
 }
 
 // Keeper tracks leases and host heartbeats on the leader. On a follower it forwards renewals and
@@ -144,16 +147,16 @@ func (k *Keeper) scan(ctx context.Context, t *term) {
 			timed = 0 // this may be an outage; the next scan retries
 		}
 	}
-	k.releaseExpired(ctx, t.findExpired(k.View(), timed))
+	k.releaseExpired(ctx, t, t.findExpired(k.View(), timed), now)
 	if err == nil && ctx.Err() == nil {
 		k.writeHostChanges(t, now)
 	}
 }
 
-func (k *Keeper) releaseExpired(ctx context.Context, e expired) {
+func (k *Keeper) releaseExpired(ctx context.Context, t *term, e expired, now tree.Time) {
 	for ctx.Err() == nil && len(e.holds) > 0 {
 		chunk := e.holds[:min(len(e.holds), maxExpiredPerEntry)]
-		err := k.Write(tree.EndHolds{Holds: chunk})
+		err := k.writeEnds(t, chunk, now)
 		switch code := errs.CodeIn(err); {
 		case err == nil:
 			e.holds = e.holds[len(chunk):]

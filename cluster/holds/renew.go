@@ -109,7 +109,7 @@ func (k *Keeper) renewAsLeader(ctx context.Context, s keepalives) (Renewed, erro
 	}
 	k.term.recordHeartbeats(s.beats)
 	view := k.View()
-	return Renewed{k.term.renew(view.Tree, s.consumers), view.Index}, nil
+	return Renewed{k.term.renew(view, s.consumers), view.Index}, nil
 }
 
 // encode returns the wire format: the number of consumers, their UUIDs, and then each host's provider

@@ -28,6 +28,8 @@ type lease struct {
 	revision  uint64 // revision of the hold
 	scan      uint64 // last scan that saw the hold
 	renewedAt time.Duration
+	// logTime is the log's time at the last renewal, or 0 if this leader has had none.
+	logTime tree.Time
 }
 
 func newTerm(ctx context.Context) *term {
@@ -60,10 +62,11 @@ func (t *term) findExpired(v *fsm.View, at tree.Time) expired {
 		}
 		leased++
 		last, known := t.leases[consumer]
+		logTime := last.logTime // a change of the hold is no sign of life
 		if !known || last.revision != h.Revision {
 			last = lease{revision: h.Revision, renewedAt: now}
 		}
-		last.scan = t.scans
+		last.scan, last.logTime = t.scans, logTime
 		t.leases[consumer] = last
 		// After a stall, skip one scan so that pending renewals are processed first.
 		if responsive && now > last.renewedAt+time.Duration(h.Lease)*time.Second {
@@ -86,12 +89,12 @@ func (t *term) findExpired(v *fsm.View, at tree.Time) expired {
 }
 
 // renew restarts the consumers' leases, and returns the consumers that have no leased claim.
-func (t *term) renew(s *tree.State, consumers []tree.UUID) (gone []tree.UUID) {
+func (t *term) renew(v *fsm.View, consumers []tree.UUID) (gone []tree.UUID) {
 	now := t.clock.now()
 	for _, consumer := range consumers {
-		h, _ := s.HoldOf(consumer)
+		h, _ := v.Tree.HoldOf(consumer)
 		if h.Lease != 0 {
-			t.leases[consumer] = lease{revision: h.Revision, scan: t.scans, renewedAt: now}
+			t.leases[consumer] = lease{revision: h.Revision, scan: t.scans, renewedAt: now, logTime: v.LogTime()}
 			continue
 		}
 		if h.Until != 0 {

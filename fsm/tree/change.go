@@ -60,7 +60,8 @@ const (
 	ChangedSilence ChangeKind = "silence"
 	// ChangedUnclaimed has the field process for a process without a claim that appears on a host, or
 	// disappears. With a Consumer it is a period in which a job ran after its lease had expired: the
-	// fields from and until (RFC 3339), user and project, and then an amount for each allocation.
+	// fields from and until (RFC 3339), user and project, and then an amount for each allocation. Or it is
+	// the field last_seen (RFC 3339) of a claim that has ended, which counts only until then.
 	ChangedUnclaimed ChangeKind = "unclaimed"
 	// ChangedConsumer has the fields name, project, user, type and generation, and the hold fields
 	// until (RFC 3339) and lease_seconds.

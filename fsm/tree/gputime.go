@@ -13,6 +13,9 @@ import (
 // From RulesFifth on, the state keeps each user's recent GPU time, by which the fair queue orders its
 // waiters. Claims without a user share the entry of the user "". An entry is written only when the user's
 // GPUs change; its value at any later time follows from it.
+//
+// From RulesSixth on, it counts the same time as the changes do, from which the GPU-hours are summed: also that
+// of a job without its claim (countUse), but not an outage that a claim did not survive (SetLastSeen).
 
 const (
 	// gpuTimeHalfLife is the age at which GPU time counts half, in microseconds.
@@ -29,8 +32,10 @@ const (
 	pruneGPUTimesEvery = 1024
 )
 
+const gpuClassName = "PGPU"
+
 // gpuClass is the number of PGPU. The standard classes of the first release have fixed numbers.
-var gpuClass = uint32(slices.Index(StandardResourceClasses(), "PGPU"))
+var gpuClass = uint32(slices.Index(StandardResourceClasses(), gpuClassName))
 
 // GPUTimeRecord is a user's recent GPU time at one moment.
 type GPUTimeRecord struct {
@@ -63,13 +68,58 @@ func (r *GPUTimeRecord) usedAt(at Time) int64 {
 	return int64(kept + added)                                                        //nolint:gosec // at most the larger of the two factors
 }
 
-// GPUTime returns a user's recent GPU time in GPU-microseconds: the time for which the user has held
-// GPUs, running claims included, halved every seven days. It is 0 before RulesFifth.
-func (s *State) GPUTime(user string, at Time) int64 {
-	if r, ok := s.gpuTimes.get(user); ok {
-		return r.usedAt(at)
+// decayed returns how much of a GPU time still counts after the given microseconds.
+func decayed(used int64, elapsed Time) int64 {
+	r := GPUTimeRecord{Used: used}
+	return r.usedAt(elapsed)
+}
+
+// add changes Used, within its range.
+func (r *GPUTimeRecord) add(used int64) {
+	r.Used = max(0, r.Used+min(used, math.MaxInt64-r.Used))
+}
+
+// plus returns the record after its user has got more GPUs, or given some up, as of a time. That may be
+// before the record's time.
+func (r *GPUTimeRecord) plus(gpus int64, since Time) GPUTimeRecord {
+	next := GPUTimeRecord{User: r.User, At: max(since, r.At), Used: r.usedAt(since), Held: r.Held + gpus}
+	earlier := GPUTimeRecord{At: since, Held: max(gpus, -gpus)}
+	if gpus > 0 {
+		next.add(earlier.usedAt(next.At))
+	} else {
+		next.add(-earlier.usedAt(next.At))
 	}
-	return 0
+	return next
+}
+
+// GPUTime returns a user's recent GPU time in GPU-microseconds: the time for which the user has held
+// GPUs, running claims included, halved every seven days. It is 0 before RulesFifth. From RulesSixth on, it
+// includes the jobs that run without their claims.
+func (s *State) GPUTime(user string, at Time) int64 {
+	total := GPUTimeRecord{}
+	if r, ok := s.gpuTimes.get(user); ok {
+		total = *r
+	}
+	if s.rules < RulesSixth {
+		return total.usedAt(at)
+	}
+	for _, r := range s.runningUnclaimed() {
+		if r.User == user {
+			total = total.plus(r.gpus(), r.Counted)
+			total = total.plus(-r.gpus(), s.runsUntil(r, at))
+		}
+	}
+	return total.usedAt(at)
+}
+
+// gpus returns the record's amount of PGPU.
+func (r *ExpiredClaim) gpus() (n int64) {
+	for _, a := range r.Allocations {
+		if a.Class == gpuClassName {
+			n += a.Amount
+		}
+	}
+	return n
 }
 
 // gpus returns the consumer's amount of PGPU. c may be nil.
@@ -92,21 +142,21 @@ func (d *draft) chargeGPUTime(c *consumer, sign int64) {
 	}
 }
 
-// addGPUs changes the number of a user's GPUs, as of a time. Added GPUs may have been held since before
-// the entry's time.
+// addGPUs changes the number of a user's GPUs, as of a time that may be before the entry's.
 func (t *tables) addGPUs(user string, gpus int64, since Time) {
-	next := &GPUTimeRecord{User: user, At: since}
-	if old, ok := t.gpuTimes.get(user); ok {
-		next.At, next.Used, next.Held = max(since, old.At), old.usedAt(since), old.Held
-	} else if n := t.gpuTimes.len(); n >= MaxGPUTimes && n%pruneGPUTimesEvery == 0 {
-		t.pruneGPUTimes(since)
+	old, ok := t.gpuTimes.get(user)
+	if !ok {
+		old = &GPUTimeRecord{User: user, At: since}
+		if n := t.gpuTimes.len(); n >= MaxGPUTimes && n%pruneGPUTimesEvery == 0 {
+			t.pruneGPUTimes(since)
+		}
 	}
-	if gpus > 0 {
-		earlier := GPUTimeRecord{At: since, Held: gpus}
-		next.Used += min(earlier.usedAt(next.At), math.MaxInt64-next.Used)
+	if gpus < 0 && t.rules < RulesSixth { // these rules take nothing back
+		since = max(since, old.At)
 	}
-	next.Held += gpus
-	t.gpuTimes.set(user, next)
+	next := old.plus(gpus, since)
+	t.gpuTimes.set(user, &next)
+	t.addEarlierGPUs(user, gpus, since)
 }
 
 func (t *tables) pruneGPUTimes(at Time) {

@@ -124,3 +124,100 @@ func TestBackfilledLeaseIsOverdue(t *testing.T) {
 		equal(t, "overdue a second later", s.Overdue(testUUID(10), hold, 161*second), backfill)
 	}
 }
+
+// leaseGPU gives ann a GPU with a lease, for the job with the process ID 7.
+func leaseGPU(t *testing.T, at Time) *State {
+	t.Helper()
+	return applyAt(t, gpuPool(t, RulesSixth), at, claimGPUs(10, "ann", 1), lease(10, 30),
+		SetDetails{Consumer: testUUID(10), Details: Details{PID: 7}})
+}
+
+func endHold(s *State, consumer int) EndHolds {
+	hold, _ := s.HoldOf(testUUID(consumer))
+	return EndHolds{[]EndedHold{{testUUID(consumer), hold.Revision}}}
+}
+
+func reportJob(pid uint32) SetUnclaimed {
+	return SetUnclaimed{ByName("pool"), []UnclaimedUse{{Job: true, PID: pid, Providers: []UUID{testUUID(1)}}}}
+}
+
+func shifted(t *testing.T, s *State, at Time, shift Shift) *State {
+	t.Helper()
+	b := s.Batch()
+	if _, err := b.ShiftTimes(at, shift); err != nil {
+		t.Fatal(err)
+	}
+	return b.State()
+}
+
+func TestGPUTimeCountsAJobWithoutItsClaim(t *testing.T) {
+	s := leaseGPU(t, hourMicros)
+	expired := applyAt(t, s, 2*hourMicros, endHold(s, 10))
+	wantGPUHours(t, applyAt(t, expired, 5*hourMicros, Resume{testUUID(10)}), "ann", 6*hourMicros, heldFor(5))
+
+	reported := applyAt(t, expired, 3*hourMicros, reportJob(7))
+	wantGPUHours(t, reported, "ann", 4*hourMicros, heldFor(3))
+	wantGPUHours(t, reported, "bob", 4*hourMicros, 0)
+	wantGPUHours(t, applyAt(t, reported, 5*hourMicros, Resume{testUUID(10)}), "ann", 6*hourMicros, heldFor(5))
+	ended := applyAt(t, reported, 5*hourMicros, SetUnclaimed{Host: ByName("pool")})
+	wantGPUHours(t, ended, "ann", 5*hourMicros+weekMicros, heldFor(4)/2)
+}
+
+func TestJobWithoutItsClaimPaysForAnOutageOnlyIfItReturns(t *testing.T) {
+	s := leaseGPU(t, hourMicros)
+	s = applyAt(t, s, 2*hourMicros, endHold(s, 10), reportJob(7))
+	equal(t, "a job may use a GPU", s.HasGPUJobs(), true)
+	s = s.AfterGap(3*hourMicros, 3*hourMicros+weekMicros, true)
+	back := Time(3*hourMicros + weekMicros)
+	wantGPUHours(t, s, "ann", back, heldFor(2)/2)
+
+	gone := applyAt(t, s, back, SetUnclaimed{Host: ByName("pool")})
+	wantGPUHours(t, gone, "ann", back, heldFor(2)/2)
+	equal(t, "a job may use a GPU after its end", gone.HasGPUJobs(), false)
+
+	returned := applyAt(t, s, back, reportJob(7))
+	wantGPUHours(t, returned, "ann", back+hourMicros, heldFor(171))
+	equal(t, "the next report is news", reportJob(7).IsNews(returned, back+hourMicros), false)
+}
+
+func TestUnusedRecordIsNotCharged(t *testing.T) {
+	s := leaseGPU(t, hourMicros)
+	s = applyAt(t, s, 2*hourMicros, endHold(s, 10))
+	end := Time(2*hourMicros + weekMicros)
+	wantGPUHours(t, applyAt(t, s, 3*hourMicros, reportJob(8)), "ann", end, heldFor(1)/2)
+
+	// The same process has got another claim, and a report from before that arrives late.
+	s = applyAt(t, s, 3*hourMicros, claimGPUs(11, "bob", 1), SetDetails{Consumer: testUUID(11), Details: Details{PID: 7}})
+	wantGPUHours(t, applyAt(t, s, 4*hourMicros, reportJob(7)), "ann", end, heldFor(1)/2)
+}
+
+// The boot is in hour 10. Each user's GPUs change while the time is wrong.
+func TestCorrectionTakesBackGPUTime(t *testing.T) {
+	for _, wrong := range []Time{3 * hourMicros, 18 * hourMicros, 1000 * weekMicros} {
+		s := applyAt(t, leaseGPU(t, hourMicros), hourMicros, claimGPUs(11, "bob", 2), claimGPUs(12, "idle", 1))
+		s = applyAt(t, s, 2*hourMicros, endHold(s, 10), reportJob(7), Release{[]UUID{testUUID(12)}})
+		s = s.AfterGap(3*hourMicros, wrong, true)
+		s = applyAt(t, s, wrong, Resume{testUUID(10)}, claimGPUs(12, "idle", 1), claimGPUs(13, "new", 1))
+		s = s.AfterGap(wrong, wrong+hourMicros, false)
+		s = applyAt(t, s, wrong+hourMicros, Release{[]UUID{testUUID(11)}})
+		// The first correction is an hour off.
+		s = shifted(t, s, 12*hourMicros, Shift{By: 11*hourMicros - wrong, Since: wrong})
+		s = shifted(t, s, 11*hourMicros, Shift{By: -hourMicros, Since: 11 * hourMicros})
+
+		wantGPUHours(t, s, "ann", 11*hourMicros, heldFor(10))
+		wantGPUHours(t, s, "bob", 11*hourMicros, 2*heldFor(10))
+		wantGPUHours(t, s, "idle", 11*hourMicros, heldFor(10)-heldFor(9)+heldFor(1))
+		wantGPUHours(t, s, "new", 11*hourMicros, heldFor(1))
+	}
+}
+
+func TestGapsAreLimited(t *testing.T) {
+	s := leaseGPU(t, 1).AfterGap(1, 2, true)
+	for i := range Time(2 * maxGaps) {
+		s = s.AfterGap(2+i*minGap, 2+(i+1)*minGap, false)
+	}
+	equal(t, "gaps", len(s.gaps), maxGaps)
+	equal(t, "the restart is kept", s.gaps[0].restart, true)
+	equal(t, "gaps after a week", len(s.AfterGap(weekMicros, 2*weekMicros, false).gaps), 1)
+	equal(t, "gaps under older rules", len(applyAt(t, gpuPool(t, RulesFifth), 1, claimGPUs(10, "ann", 1)).AfterGap(1, 2, true).gaps), 0)
+}

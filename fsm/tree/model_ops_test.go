@@ -112,6 +112,11 @@ func (m *model) execute(op Op) Code {
 		return m.endHolds(o)
 	case Resume:
 		return m.resume(o.Consumer)
+	case SetLastSeen: // it affects only GPU time
+		if slices.ContainsFunc(o.Claims, func(s LastSeen) bool { return s.At <= 0 }) {
+			return CodeInvalid
+		}
+		return 0
 	case SetUnclaimed: // it affects no other operation
 		return m.withProvider(o.Host, func(*modelProvider) Code { return 0 })
 	case SetPulses:

@@ -325,7 +325,11 @@ func (c *generator) op() Op {
 		return pick[Op](c, SetHold{Consumer: c.knownConsumer(), Lease: pick[uint32](c, 0, 4, 5, 30, 600, 601)},
 			SetHold{c.knownConsumer(), pick[int64](c, 0, 1, second, maxHold+1), pick[uint32](c, 0, 0, 5)}, c.claimForHold())
 	case 33:
-		return EndHolds{some(c, 3, c.endedHold)}
+		holds := some(c, 3, c.endedHold)
+		if len(holds) == 1 && c.s.NumHolds() == 0 { // there is nothing to end
+			return SetLastSeen{[]LastSeen{{holds[0].Consumer, Time(holds[0].Revision % 2)}}} //nolint:gosec // 0 or 1
+		}
+		return EndHolds{holds}
 	case 34, 35:
 		return SetLimit{pick(c, "p", "p", "q", "r"), c.class(), int64(pick(c, NoLimit, 0, 3, 3, 10, 10, 30))}
 	case 39, 40:

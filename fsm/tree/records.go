@@ -230,5 +230,8 @@ func (s *State) Renumbered(revision uint64, generation func(what string, of Gene
 	for r := range s.GPUTimeRecords() {
 		b.AddGPUTime(r)
 	}
+	for r := range s.GapRecords() {
+		b.AddGap(r)
+	}
 	return b.Build()
 }

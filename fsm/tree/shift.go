@@ -19,6 +19,7 @@ func (s Shift) Of(t Time) Time {
 
 // ShiftTimes applies s as one transaction at the corrected time. Claims whose end was set after
 // s.Revision keep their remaining time, and other claims keep their end. No generation or fence changes.
+// From RulesSixth on, GPU time is as if the log's time had always been right.
 // Times that are only shown, such as when a user was added, are left as they are.
 func (b *Batch) ShiftTimes(at Time, s Shift) (Effect, error) {
 	b.freeze() // the draft copies on write, so b's tables stay intact
@@ -53,11 +54,9 @@ func (s Shift) shiftRecords(d *draft) error {
 			d.revokedTokens.set(string(r.Hash[:]), &r)
 		}
 	}
-	for r := range before.GPUTimeRecords() {
-		if r.At >= s.Since {
-			r.At = s.Of(r.At)
-			d.gpuTimes.set(r.User, &r)
-		}
+	s.shiftGPUTimes(d)
+	if err := s.shiftPulses(d); err != nil {
+		return err
 	}
 	for p := range before.Providers(0) {
 		if p.r.updated < s.Since {
@@ -69,6 +68,21 @@ func (s Shift) shiftRecords(d *draft) error {
 		next := *p.r
 		next.created, next.updated = s.Of(next.created), s.Of(next.updated)
 		d.providers.set(next.number, &next)
+	}
+	return nil
+}
+
+// shiftPulses moves the last heartbeats of silent hosts, up to which the jobs there count as running.
+func (s Shift) shiftPulses(d *draft) error {
+	if d.rules < RulesSixth {
+		return nil
+	}
+	before := &State{tables: *d.base}
+	for r := range before.PulseRecords() {
+		r.SilentSince = s.Of(r.SilentSince)
+		if err := d.setPulse(r.Provider, r.Pulse); err != nil {
+			return err
+		}
 	}
 	return nil
 }

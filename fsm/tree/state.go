@@ -42,6 +42,7 @@ type tables struct {
 	details    table[UUID, *Details] // by consumer
 	userLimits table[userClass, int64]
 	gpuTimes   table[string, *GPUTimeRecord] // by user
+	gaps       []gap                         // oldest first; never written in place
 
 	users         table[string, *User]         // by name
 	revokedTokens table[string, *RevokedToken] // by hash
@@ -119,6 +120,7 @@ func (t *tables) dropConsumers() {
 	t.holds, t.expired = newTable[UUID, Hold](SearchUUID), newTable[UUID, *ExpiredClaim](SearchUUID)
 	t.details, t.userUsage = newTable[UUID, *Details](SearchUUID), newTable(searchUserClass)
 	t.gpuTimes = newTable[string, *GPUTimeRecord](searchOrdered)
+	t.gaps = nil
 }
 
 // freeze marks every table as shared, so that the next write copies it.

@@ -76,7 +76,7 @@ func (d *draft) setUnclaimed(host *provider, reported []UnclaimedUse) error {
 	records := d.expiredOn(host)
 	var uses []UnclaimedUse
 	for _, u := range reported {
-		if _, claimed := d.consumer(u.Consumer); claimed {
+		if _, claimed := d.consumer(u.Consumer); claimed || d.hasClaim(&u) {
 			continue
 		}
 		u.Providers = slices.DeleteFunc(slices.Clone(u.Providers), func(id UUID) bool { return !d.isBelow(id, host) })
@@ -84,7 +84,7 @@ func (d *draft) setUnclaimed(host *provider, reported []UnclaimedUse) error {
 			u.Consumer = UUID{} // or draining this host would release another host's job
 		}
 		if u.Job && u.Consumer.IsZero() {
-			u.Consumer = u.bestMatch(records)
+			u.Consumer = u.bestMatch(records, d.rules)
 		}
 		u.Since = d.at
 		if i := slices.IndexFunc(old, func(o UnclaimedUse) bool { return o.PID == u.PID && o.User == u.User }); i >= 0 {
@@ -94,23 +94,71 @@ func (d *draft) setUnclaimed(host *provider, reported []UnclaimedUse) error {
 	}
 	for _, r := range records {
 		running := slices.ContainsFunc(uses, func(u UnclaimedUse) bool { return u.Job && u.Consumer == r.Consumer })
-		next := *r
-		switch {
-		case running && r.RunsOn.IsZero():
-			next.RunsOn, next.Absent = host.uuid, false
-		case !running && r.RunsOn == host.uuid:
-			next.RunsOn, next.Absent, next.Counted = UUID{}, true, d.runsUntil(r, d.at)
-			d.countUse(r, next.Counted)
-		case !running && r.RunsOn.IsZero() && !r.Absent && d.at-r.Expired >= settleAfter:
-			next.Absent = true
-		default:
-			continue
-		}
-		if err := d.putExpired(&next); err != nil {
+		if err := d.noteReport(r, host, running); err != nil {
 			return err
 		}
 	}
 	return d.putUses(host, uses)
+}
+
+// noteReport updates a record with whether a host's agent has found its job.
+func (d *draft) noteReport(r *ExpiredClaim, host *provider, running bool) error {
+	next := *r
+	unreported := r.RunsOn.IsZero()
+	_, outage := d.outageSince(r)
+	switch {
+	case running && outage && (unreported || r.RunsOn == host.uuid): // it has run through the outage
+		next.RunsOn, next.Absent = host.uuid, false
+		next.Counted = d.at
+		d.countUse(r, d.at)
+	case running && unreported:
+		next.RunsOn, next.Absent = host.uuid, false
+	case !running && r.RunsOn == host.uuid:
+		next.RunsOn, next.Absent = UUID{}, true
+		next.Counted = d.runsUntil(r, d.at)
+		d.countUse(r, next.Counted)
+	case !running && unreported && !r.Absent && d.at-r.Expired >= settleAfter:
+		next.Absent = true
+	default:
+		return nil
+	}
+	return d.putExpired(&next)
+}
+
+// hasClaim reports whether a job has resumed its claim since the agent looked. It would otherwise be taken
+// for the job of some other record. It is false before RulesSixth.
+func (t *tables) hasClaim(u *UnclaimedUse) (found bool) {
+	if t.rules < RulesSixth || !u.Job || u.PID == 0 || len(u.Providers) == 0 {
+		return false
+	}
+	device, ok := t.find(ByUUID(u.Providers[0]))
+	if !ok {
+		return false
+	}
+	t.claims.Ascend(claimKey{provider: device.number}, func(k claimKey, _ struct{}) bool {
+		if k.provider != device.number {
+			return false
+		}
+		details, ok := t.details.get(k.consumer)
+		found = ok && details.PID == u.PID
+		return !found
+	})
+	return found
+}
+
+// runningUnclaimed returns the records whose jobs an agent reports.
+func (t *tables) runningUnclaimed() (records []*ExpiredClaim) {
+	t.unclaimed.ascend(0, func(host uint32, uses []UnclaimedUse) bool {
+		first := len(records)
+		for _, u := range uses {
+			r, ok := t.expired.get(u.Consumer)
+			if ok && r.RunsOn == t.record(host).uuid && !slices.Contains(records[first:], r) {
+				records = append(records, r)
+			}
+		}
+		return true
+	})
+	return records
 }
 
 // expiredOn returns the records that have an allocation on the host, or whose job runs there.
@@ -142,8 +190,8 @@ func (t *tables) isBelow(id UUID, top *provider) bool {
 
 // bestMatch returns the consumer of the record that belongs to a job, or zero. The process ID decides
 // if it can. Otherwise it is the latest record for one of the job's devices, unless that record's job
-// is known to have ended.
-func (u *UnclaimedUse) bestMatch(records []*ExpiredClaim) UUID {
+// is known to have ended or, from RulesSixth on, to be another process.
+func (u *UnclaimedUse) bestMatch(records []*ExpiredClaim, rules Rules) UUID {
 	best := &ExpiredClaim{}
 	bestRank := 0
 	for _, r := range records {
@@ -155,6 +203,8 @@ func (u *UnclaimedUse) bestMatch(records []*ExpiredClaim) UUID {
 			continue // another person's job, whose claim a restore may have brought back
 		case sharesDevice && !r.RunsOn.IsZero():
 			rank = 2
+		case rules >= RulesSixth && u.PID != 0 && r.Details.PID != 0:
+			continue // the claim of another job, which may never have started
 		case sharesDevice && !r.Absent:
 			rank = 1
 		default:
@@ -223,6 +273,9 @@ func (t *tables) runsUntil(r *ExpiredClaim, now Time) Time {
 	if pulse, _ := t.pulses.get(host.number); pulse.SilentSince != 0 {
 		now = min(now, pulse.SilentSince)
 	}
+	if from, outage := t.outageSince(r); outage { // until an agent has seen the job again
+		now = min(now, from)
+	}
 	return max(now, r.Counted)
 }
 
@@ -230,10 +283,15 @@ func (t *tables) runsUntil(r *ExpiredClaim, now Time) Time {
 // unless an agent reports the job.
 func (s *State) RunsUntil(r *ExpiredClaim, now Time) Time { return s.runsUntil(r, now) }
 
-// countUse reports that a record's job used its resources from r.Counted until the given time.
+// countUse reports that a record's job used its resources from r.Counted until the given time, and
+// adds that to its user's GPU time.
 func (d *draft) countUse(r *ExpiredClaim, until Time) {
 	if until <= r.Counted {
 		return
+	}
+	if n := r.gpus(); n > 0 && d.rules >= RulesSixth {
+		d.addGPUs(r.User, n, r.Counted)
+		d.addGPUs(r.User, -n, until)
 	}
 	add := func(c Change, field, value string) {
 		if c.Kind, c.Consumer, c.Field, c.After = ChangedUnclaimed, r.Consumer, field, value; value != "" {

@@ -1,6 +1,7 @@
 package labsim
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -17,6 +18,8 @@ import (
 type period struct {
 	claim    *storedClaim
 	from, to tree.Time
+	// lastSeen is set if it counts only until then, because of an outage.
+	lastSeen tree.Time
 	// restored is set if it began with a restore, and so in a gap of the audit.
 	restored bool
 	resumed  bool
@@ -50,13 +53,64 @@ func (l *lab) recordPeriods(before, after *entry, resumed []string) {
 // meanLife is in hours. Scores fade by half in a week.
 const meanLife = 7 * 24 / math.Ln2
 
-// scoreOf returns what a claim that has just been held for a time adds to a score.
-func scoreOf(claim *storedClaim, held time.Duration) time.Duration {
-	hours := float64(claim.amount(gpuClass)) * meanLife * -math.Expm1(-held.Hours()/meanLife)
+// scoreOf returns what a claim adds to a score at the time now, if it was held between two earlier times.
+func scoreOf(claim *storedClaim, from, until, now tree.Time) time.Duration {
+	fade := func(t tree.Time) float64 { return math.Expm1(-elapsed(t, now).Hours() / meanLife) }
+	hours := float64(claim.amount(gpuClass)) * meanLife * (fade(until) - fade(from))
 	return time.Duration(hours * float64(time.Hour))
 }
 
-// checkScores computes the scores of a new entry, and compares them with the store's.
+// chargesJobs reports whether the entry's state has the rules of log level 10 for GPU time.
+func (e *entry) chargesJobs() bool { return e.state != nil && e.state.Rules() >= tree.RulesSixth }
+
+// runningScore returns what a user's jobs that run without their claims after the entry add to the score at the
+// time now.
+func (e *entry) runningScore(user string, now tree.Time) (sum time.Duration) {
+	if !e.chargesJobs() {
+		return 0
+	}
+	for r := range e.state.ExpiredClaims() {
+		if r.User == user {
+			sum += scoreOf(e.expired[r.Consumer.String()], r.Counted, e.state.RunsUntil(&r, e.logTime), now)
+		}
+	}
+	return sum
+}
+
+// unclaimedScore returns what an entry's changes add to a user's GPU-hours besides the time of claims, as a score.
+func (l *lab) unclaimedScore(c *change, user string) (sum time.Duration) {
+	var from tree.Time
+	now := c.after.logTime
+	for _, v := range c.unclaimed {
+		claim := l.journal.claims[v.Consumer.String()]
+		if claim == nil || c.ownerOf(claim) != user || !c.before.chargesJobs() {
+			continue
+		}
+		switch v.Field {
+		case "from":
+			from = parseTime(v.After)
+		case "until":
+			sum += scoreOf(claim, from, parseTime(v.After), now)
+		case "last_seen":
+			sum -= scoreOf(claim, parseTime(v.After), now, now)
+		}
+	}
+	return sum
+}
+
+// ownerOf returns whose a claim or its record was before the entry.
+func (c *change) ownerOf(claim *storedClaim) string {
+	return cmp.Or(c.before.claims[claim.id], c.before.expired[claim.id], claim).user
+}
+
+func parseTime(text string) tree.Time {
+	t, err := time.Parse(time.RFC3339, text)
+	must(err)
+	return tree.Time(t.UnixMicro())
+}
+
+// checkScores computes the scores of a new entry, and compares them with the store's. They must count what the
+// GPU-hours count, which checkHours compares with what has really run.
 func (l *lab) checkScores(c *change) {
 	before, after := c.before, c.after
 	after.scores = map[string]time.Duration{}
@@ -69,31 +123,19 @@ func (l *lab) checkScores(c *change) {
 			since = claim.created
 		}
 		if after.upgraded {
-			after.scores[claim.user] += scoreOf(claim, elapsed(since, after.logTime))
-		}
-	}
-	// The time without the claim counts too.
-	unclaimed := map[string]time.Duration{}
-	for _, id := range c.resumed {
-		if expired, ok := before.state.ExpiredClaim(mustParse(id)); ok && after.claims[id] != nil {
-			unclaimed[expired.User] += scoreOf(after.claims[id], elapsed(expired.Expired, after.logTime))
+			after.scores[claim.user] += scoreOf(claim, since, after.logTime, after.logTime)
 		}
 	}
 	for _, p := range l.people {
-		got, claimed := time.Duration(after.state.GPUTime(p.name, after.logTime))*time.Microsecond, after.scores[p.name]
+		got := time.Duration(after.state.GPUTime(p.name, after.logTime)) * time.Microsecond
+		want := after.scores[p.name] + l.unclaimedScore(c, p.name)
+		want += after.runningScore(p.name, after.logTime) - before.runningScore(p.name, after.logTime)
 		after.scores[p.name] = got
-		is := func(want time.Duration) bool { return (got - want).Abs() <= time.Millisecond }
-		switch want := claimed + unclaimed[p.name]; {
-		case is(want), c.setsTime: // the manual does not say what a correction of the time does to scores
-		case is(claimed):
-			l.fail(served, wrongScoreAfterResume, p.name, got, want)
-		default:
+		if (got-want).Abs() > time.Millisecond && !c.setsTime {
 			l.fail(served, "%s has a score of %v at index %d, want %v", p.name, got, after.index, want)
 		}
 	}
 }
-
-const wrongScoreAfterResume = "%s has a score of %v after a job has resumed, want %v"
 
 func mustParse(id string) tree.UUID {
 	parsed, ok := tree.ParseUUID(id)
@@ -101,6 +143,88 @@ func mustParse(id string) tree.UUID {
 		panic("no UUID: " + id)
 	}
 	return parsed
+}
+
+// minOutage is the shortest time between two log entries that counts as an outage, unless all nodes have restarted.
+const minOutage = 30 * time.Second
+
+// outageBefore returns the entry before the i-th if an outage lies between the two, or nil.
+func (j *journal) outageBefore(i int) *entry {
+	before, e := j.entries[i-1], j.entries[i]
+	if before.chargesJobs() && (e.restarts || elapsed(before.logTime, e.logTime) >= minOutage) {
+		return before
+	}
+	return nil
+}
+
+// checkOutages checks how far the claims count that an entry has ended. An outage counts only for a job that has
+// returned from it.
+func (l *lab) checkOutages(c *change) {
+	for _, v := range c.unclaimed {
+		if v.Field == "last_seen" {
+			l.journal.lastPeriod(v.Consumer.String()).lastSeen = parseTime(v.After)
+		}
+	}
+	for _, id := range c.ended {
+		claim := c.before.claims[id]
+		if claim == nil || c.after.claims[id] != nil || claim.amount(gpuClass) == 0 {
+			continue
+		}
+		if r := l.requestNamed(claim.label); r != nil && l.timeSteadySince(r.submitted) && r.submitted.After(l.restoredAt) {
+			l.checkOutage(c, r, claim, l.journal.lastPeriod(id).lastSeen)
+		}
+	}
+}
+
+func (l *lab) checkOutage(c *change, r *request, claim *storedClaim, lastSeen tree.Time) {
+	before, back := l.journal.lastOutage(claim)
+	j := r.job
+	switch {
+	case lastSeen != 0 && before == nil:
+		l.fail(accurate, "%s counts only until %v before its end, although there was no outage", r, elapsed(lastSeen, c.after.logTime))
+	case before == nil || j == nil:
+	case lastSeen != 0:
+		// A new leader does not know of the renewals that the one before it had in its first lease.
+		if returned := j.renewed.Sub(back.applied); j.consumer == claim.id && returned > lease+5*time.Second+atOnce {
+			l.fail(accurate, "%s is not charged for an outage, although it has renewed its lease %v after it", j, returned)
+		}
+	case j.lostPower && back.applied.Sub(j.ended) > commandTimeout && back.term == c.after.term && before.claims[claim.id].user == claim.user:
+		l.fail(accurate, "%s is charged for an outage of %v, in which it has died", j, elapsed(before.logTime, back.logTime))
+	}
+}
+
+// lastOutage returns the entries around the latest outage in the life of a claim, or nil.
+func (j *journal) lastOutage(claim *storedClaim) (before, after *entry) {
+	for i := len(j.entries) - 1; i > 0; i-- {
+		if held := j.entries[i-1].claims[claim.id]; held == nil || held.hold.Fence != claim.hold.Fence {
+			break
+		}
+		if before := j.outageBefore(i); before != nil {
+			return before, j.entries[i]
+		}
+	}
+	return nil, nil
+}
+
+// certainlyCounted returns up to when a job without its claim certainly counts. The API still shows it after an
+// outage, but it counts only until the last entry before that, unless its agent has reported it again.
+func (l *lab) certainlyCounted(j *labJob) time.Time {
+	entries := l.journal.entries
+	for i := 1; i < len(entries); i++ {
+		before := l.journal.outageBefore(i)
+		if before == nil || before.expired[j.consumer] == nil {
+			continue
+		}
+		reportedAgain := slices.ContainsFunc(entries[i:], func(e *entry) bool {
+			r, ok := e.state.ExpiredClaim(mustParse(j.consumer))
+			return ok && r.Counted >= entries[i].logTime
+		})
+		resumed := slices.ContainsFunc(entries[i:], func(e *entry) bool { return e.claims[j.consumer] != nil })
+		if !reportedAgain && !resumed {
+			return earlier(j.reported, time.UnixMicro(int64(before.logTime)))
+		}
+	}
+	return j.reported
 }
 
 // checkHours compares each user's GPU-hours with the time for which they had claims, or ran jobs without.
@@ -131,13 +255,12 @@ func (l *lab) checkHours() {
 		l.counts[countLeastHours] += int(least / time.Millisecond)
 		l.counts[countMostHours] += int(most / time.Millisecond)
 		if got < least-clockError || got > most+clockError {
-			besideRecord := pickFirst(l.jobs, func(j *labJob) bool { return got > most && j.user == p && j.leftUnusedRecord() })
-			l.fail(accurate, wrongHours, p.name, got.Round(time.Millisecond), least, most, l.jobOnAnothersClaim(p), besideRecord)
+			l.fail(accurate, wrongHours, p.name, got.Round(time.Millisecond), least, most, l.jobOnAnothersClaim(p))
 		}
 	}
 }
 
-const wrongHours = "%s has %v of GPU time, want from %v to %v (on another's claim: %v; beside an unused record: %v)"
+const wrongHours = "%s has %v of GPU time, want from %v to %v (on another's claim: %v)"
 
 // jobOnAnothersClaim returns a job that a person has started on somebody else's claim, or that somebody else has
 // started on theirs, or nil.
@@ -166,11 +289,19 @@ func (l *lab) hoursOf(p *person, hours wire.UsageHours) (least, most time.Durati
 		if s.to != 0 {
 			to = time.UnixMicro(int64(s.to))
 		}
-		// Of a claim that began or ended in a gap, the audit may know nothing.
-		if !s.restored && inGaps(from, from.Add(time.Microsecond))+inGaps(to.Add(-time.Microsecond), to) == 0 {
-			least += gpuTime(to.Sub(from) - inGaps(from, to))
+		counted := to
+		if s.lastSeen != 0 {
+			counted = later(from, time.UnixMicro(int64(s.lastSeen)))
 		}
-		most += gpuTime(to.Sub(from))
+		// Of a claim that began or ended in a gap, the audit may know nothing.
+		known := !s.restored && inGaps(from, from.Add(time.Microsecond))+inGaps(to.Add(-time.Microsecond), to) == 0
+		if known {
+			least += gpuTime(counted.Sub(from) - inGaps(from, counted))
+		}
+		if inGaps(counted, to) > 0 || !known {
+			counted = to
+		}
+		most += gpuTime(counted.Sub(from))
 		// The time without the claim counts if the job resumes, and otherwise while the agent reports the job.
 		var certain, possible time.Time
 		if next := slices.IndexFunc(l.journal.periods[i+1:], func(o *period) bool { return o.claim.id == s.claim.id }); next >= 0 {
@@ -179,12 +310,14 @@ func (l *lab) hoursOf(p *person, hours wire.UsageHours) (least, most time.Durati
 				certain = possible
 			}
 		} else if j := r.job; j != nil && j.consumer == s.claim.id {
-			certain, possible = j.reported, j.mayBeReported
+			certain, possible = l.certainlyCounted(j), j.mayBeReported
 		}
 		if certain.After(to) && inGaps(to, certain) == 0 && !l.restoredAt.After(from) {
-			least += gpuTime(certain.Sub(to))
+			least += gpuTime(certain.Sub(counted))
 		}
-		most += gpuTime(later(to, possible).Sub(to))
+		if !possible.Before(to.Add(-atOnce)) { // possible may be by the real clock
+			most += gpuTime(later(to, possible).Sub(counted))
+		}
 	}
 	return least, most
 }

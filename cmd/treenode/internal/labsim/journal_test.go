@@ -41,6 +41,8 @@ type entry struct {
 	sum     [sha256.Size]byte
 	applied time.Time // by the first node
 	logTime tree.Time
+	// restarts is set if it is the first entry after all nodes were off.
+	restarts bool
 	// changed are the numbers of the commands that a watch must report.
 	changed []int
 	// scores has each user's recent GPU time.
@@ -77,6 +79,7 @@ func (j *journal) anySince(t time.Time, ok func(*facts) bool) bool {
 func (l *lab) rollBack(backup position) {
 	restored := *l.journal.at(backup)
 	restored.position, restored.applied, restored.changed = position{epoch: l.epoch}, time.Now(), nil
+	restored.restarts = false
 	l.recordPeriods(l.journal.latest(), &restored, nil)
 	l.journal.entries = append(l.journal.entries, &restored)
 }
@@ -106,6 +109,7 @@ func (l *lab) record(n *node, epoch int, applied feed.Entry, view *fsm.View) {
 	}
 	l.recordPeriods(previous, e, c.resumed)
 	l.checkScores(c)
+	l.checkOutages(c)
 	if e.facts != previous.facts {
 		l.checkChange(c)
 	}
@@ -119,12 +123,15 @@ type change struct {
 	resumed, released, ended []string
 	// releasesUser is set if it removed a user with their claims.
 	releasesUser bool
+	// unclaimed are its changes of the kind tree.ChangedUnclaimed.
+	unclaimed []tree.Change
 }
 
 func readChange(before, after *entry, applied feed.Entry) *change {
 	decoded, err := fsm.DecodeEntry(applied.Data)
 	must(err)
 	c := &change{before: before, after: after, setsTime: decoded.Kind == fsm.KindSetTime}
+	after.restarts = decoded.Kind == fsm.KindResume
 	for i, encoded := range decoded.Commands {
 		result := applied.Results[i]
 		if result.Refused != nil || result.Replayed {
@@ -134,6 +141,7 @@ func readChange(before, after *entry, applied feed.Entry) *change {
 			after.changed = append(after.changed, i)
 			break
 		}
+		c.unclaimed = append(c.unclaimed, result.Touched.Unclaimed()...)
 		command, err := fsm.DecodeCommand(encoded)
 		must(err)
 		for _, op := range command.Txn.Ops {

@@ -21,7 +21,6 @@ type knownFailure struct {
 }
 
 var knownFailures = []knownFailure{
-	{fault: "the fair order does not count the time for which a job had no claim", checks: []string{wrongScoreAfterResume}},
 	{
 		fault:  "a job that began to wait before level 9 neither backfills nor counts as nested afterwards",
 		checks: []string{"%s waits for %s, although it may use", "%s bypasses the queue"},
@@ -49,12 +48,6 @@ var knownFailures = []knownFailure{
 		},
 		rare: true,
 	},
-	{
-		fault:   "a user who runs a job without its claim is also charged for an expired claim that no job used",
-		checks:  []string{wrongHours},
-		affects: (*request).leftUnusedRecord,
-		rare:    true,
-	},
 }
 
 func (r *request) isOwnerless() bool {
@@ -62,19 +55,6 @@ func (r *request) isOwnerless() bool {
 		r = r.job.holder()
 	}
 	return len(r.grants) > 0 && r.grants[len(r.grants)-1].user == ""
-}
-
-// leftUnusedRecord reports whether a claim that the job never used has expired, and its user has run a job without
-// a claim.
-func (r *request) leftUnusedRecord() bool {
-	j := r.job
-	if j == nil {
-		return false
-	}
-	ranUnclaimed := slices.ContainsFunc(r.lab.jobs, func(o *labJob) bool { return o.user == j.user && (o.lost || o.wasUnconfirmed) })
-	return ranUnclaimed && slices.ContainsFunc(r.lab.journal.since(j.submitted), func(e *entry) bool {
-		return slices.ContainsFunc(j.grants, func(c *storedClaim) bool { return c.id != j.consumer && e.expired[c.id] != nil })
-	})
 }
 
 // knownFault returns the known fault that explains a violation with the given arguments, or "".

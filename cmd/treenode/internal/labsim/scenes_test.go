@@ -336,11 +336,32 @@ func longOutage(a *action) {
 	length := between(a.Rand, 5*time.Minute, longestAbsence-30*time.Second)
 	a.fillSceneMachine(length + time.Minute)
 	a.met[metLongOutage] = a.inFlight()["job"] || a.inFlight()["waiter"]
-	if a.IntN(2) == 0 {
+	switch a.IntN(5) {
+	case 0, 1:
 		a.cutMachine(a.sceneMachine(), length)
-	} else {
+	case 2:
 		a.maintain(func() { a.restart(a.members(), a.IntN(2) == 0, length) })
+	default:
+		a.maintain(func() { a.blackout(a.sceneMachine(), length) })
 	}
+}
+
+// blackout cuts the power of all nodes and, a second later, of a machine.
+func (a *action) blackout(m *machine, length time.Duration) {
+	a.background(func() {
+		if !a.sleep(time.Second) || !m.on {
+			return
+		}
+		defer m.unreachable.begin()()
+		heal := a.cut(m.name)
+		m.powerOff()
+		alive := a.sleep(length)
+		heal()
+		if alive {
+			m.boot()
+		}
+	})
+	a.restart(a.members(), true, length)
 }
 
 // upgrade restarts the nodes one by one with the present log level. The cluster switches after the last.

@@ -1,0 +1,89 @@
+package holds
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// renewFor renews a lease every second.
+func (n *node) renewFor(consumer tree.UUID, d time.Duration) {
+	n.t.Helper()
+	for range d / time.Second {
+		time.Sleep(time.Second)
+		if _, err := n.Renew(n.t.Context(), []tree.UUID{consumer}); err != nil {
+			n.t.Fatal(err)
+		}
+	}
+}
+
+func TestOutageIsChargedOnlyToJobsThatReturn(t *testing.T) {
+	const (
+		before, outage, lease = 5 * time.Minute, 20 * time.Minute, 10 * time.Second
+		// tolerance covers the time between heartbeats, and the decay.
+		tolerance = 25 * time.Second
+	)
+	job := tree.UUID{7}
+	for _, c := range []struct {
+		name    string
+		history func(w *testCluster, a, b *node)
+		want    time.Duration
+	}{
+		{"dies in an outage", func(w *testCluster, _, b *node) { w.outage(outage, b) }, before},
+		{"dies while the leader is frozen", func(_ *testCluster, a, _ *node) {
+			a.freeze(outage)
+			time.Sleep(outage)
+		}, before},
+		{"dies in the first of two outages", func(w *testCluster, a, b *node) {
+			w.outage(outage, b)
+			time.Sleep(lease / 2)
+			w.outage(outage, a)
+		}, before},
+		{"returns", func(w *testCluster, _, b *node) {
+			w.outage(outage, b)
+			b.renewFor(job, time.Second)
+		}, before + outage + lease},
+		{"returns, and dies in an election", func(w *testCluster, a, b *node) {
+			w.outage(outage, b)
+			b.renewFor(job, 3*lease)
+			w.outage(time.Second, a)
+		}, before + outage + 4*lease},
+		{"resumes later", func(w *testCluster, _, b *node) {
+			w.outage(outage, b)
+			time.Sleep(3 * lease)
+			w.apply(tree.Resume{Consumer: job})
+		}, before + outage + 4*lease},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newTestCluster(t)
+				a, b := w.join("a"), w.join("b")
+				w.elect(a)
+				w.hold(tree.SetHold{Consumer: job, Lease: uint32(lease / time.Second)})
+				a.renewFor(job, before)
+				c.history(w, a, b)
+				time.Sleep(2 * lease)
+				got := time.Duration(a.View().Tree.GPUTime("", w.now())) * time.Microsecond
+				if w.holds(job) || (got-c.want).Abs() > tolerance {
+					t.Errorf("the GPU time is %v, want %v; the claim exists: %t", got, c.want, w.holds(job))
+				}
+			})
+		})
+	}
+}
+
+func TestTimedClaimIsNotChargedForAnOutageAfterItsEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t)
+		a, b := w.join("a"), w.join("b")
+		w.elect(a)
+		w.hold(tree.SetHold{Consumer: tree.UUID{7}, For: time.Minute.Microseconds()})
+		w.outage(time.Hour, b)
+		time.Sleep(6 * time.Minute)
+		if got := time.Duration(b.View().Tree.GPUTime("", w.now())) * time.Microsecond; (got - time.Minute).Abs() > time.Second {
+			t.Errorf("the GPU time is %v, want %v", got, time.Minute)
+		}
+	})
+}
