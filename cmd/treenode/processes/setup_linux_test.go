@@ -339,3 +339,15 @@ func TestNodesSwapTheirAddresses(t *testing.T) {
 	})
 	l.wantVoters("a", "b", "c")
 }
+
+func TestLeaveEndsAWaitingJob(t *testing.T) {
+	l := newInitLab(t)
+	l.follow("ops", l.must("ops", "treenode init --admin ops --node a="+l.address(1), ""), "invite")
+	l.invite("ops", "treenode invite b", "b", "b has joined")
+	l.must("ops", "treenode claim new --gpus 1 --below b --for 1h; treenode cordon b", "")
+	// root is no administrator, so the host stays in the cluster.
+	l.must("ops", `treenode run --gpus 1 --run-dir b/join/run -- true >b/job 2>&1 &
+		until test -s b/job; do sleep 0.1; done
+		XDG_CONFIG_HOME=$PWD/root treenode leave --dir b/join
+		wait $! || cat b/job`, "this machine has left its cluster")
+}

@@ -141,7 +141,10 @@ func (r *runner) holdAvoiding(ctx context.Context) (_ *client.Held, retry bool, 
 	)
 	waiting := options
 	waiting.Waiting = func(status wire.Waiting) {
-		bypassErr = r.nest.Recheck(ctx, r.Request, status)
+		bypassErr = r.checkMachineRemains(status)
+		if bypassErr == nil {
+			bypassErr = r.nest.Recheck(ctx, r.Request, status)
+		}
 		if bypassErr == nil && isBlocked(status) && r.nest.needsBypass(ctx, request) {
 			bypassed, bypassErr = r.bypassQueue(ctx, immediate, options)
 		}
