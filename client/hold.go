@@ -27,7 +27,7 @@ type HoldOptions struct {
 	// For, if positive, tells the queue how long the holder will work, and Grace how long it then needs to
 	// stop. A claim that will end in time may use what is reserved for a waiting one. The time starts
 	// with Held.SetEnd, which the holder must call with at most For. While a member of the cluster runs
-	// a version without this, Hold fails with CodeInvalid.
+	// a version without this, Hold fails with CodeInvalid, unless the context is from WithJobID.
 	For, Grace time.Duration
 	// BypassQueue lets a claim with a Wait of 0 take whatever is free, as ClaimFound does.
 	BypassQueue bool

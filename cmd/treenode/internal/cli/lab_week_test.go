@@ -20,7 +20,7 @@ import (
 func TestWeekInALab(t *testing.T) {
 	slowtest.Skip(t)
 	const (
-		header  = "HOST GPU MODEL USER RUNNING ENDS IN USE COMMAND"
+		header  = "HOST GPU MODEL USER RUNNING ENDS IN USE ID COMMAND"
 		formula = "=1+1" // a project that a spreadsheet would compute
 	)
 	l := newTestLab(t)

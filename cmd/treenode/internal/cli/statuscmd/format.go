@@ -12,6 +12,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -211,7 +212,7 @@ func (s screen) claimHeader() []string {
 	if s.wide {
 		return []string{"PROJECT", "CLAIM", "COMMAND"}
 	}
-	return []string{"COMMAND"}
+	return []string{"ID", "COMMAND"}
 }
 
 // claimCells returns the cells below claimHeader.
@@ -223,7 +224,7 @@ func (s screen) claimCells(h *wire.StatusHolder, claimed bool) []string {
 	if s.wide {
 		return []string{render.OrDash(h.Project), render.OrDash(h.Consumer), render.OrDash(command)}
 	}
-	return []string{render.OrDash(command)}
+	return []string{render.OrDash(jobid.Of(h.Consumer)), render.OrDash(command)}
 }
 
 func label(name, command string) string {

@@ -16,7 +16,7 @@ import (
 var now = time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
 
 func lab() *wire.Status {
-	eva := &wire.StatusHolder{Consumer: "e", User: "eva", Command: "python train.py", PID: 7, Since: now.Add(-130 * time.Minute), Until: new(now.Add(110 * time.Minute))}
+	eva := &wire.StatusHolder{Consumer: "53999fda-0000-4000-8000-000000000001", User: "eva", Command: "python train.py", PID: 7, Since: now.Add(-130 * time.Minute), Until: new(now.Add(110 * time.Minute))}
 	one, two := wire.HostStatus{Name: "gpu-1"}, wire.HostStatus{Name: "gpu-2"}
 	for i := range 8 {
 		g := wire.GPUStatus{Index: strconv.Itoa(i), Model: "H100 80GB", Count: 1, State: wire.GPUFree}
@@ -39,14 +39,14 @@ func lab() *wire.Status {
 }
 
 func TestFormat(t *testing.T) {
-	const want = `HOST   GPU  MODEL      USER  RUNNING  ENDS      IN USE       COMMAND
-gpu-1  0-3  H100 80GB  eva   2h10m    in 1h50m  61 GiB, 97%  python train.py
-gpu-1  4    H100 80GB  bob   5h       no claim  12 GiB, 0%   python (pid 4242)
+	const want = `HOST   GPU  MODEL      USER  RUNNING  ENDS      IN USE       ID        COMMAND
+gpu-1  0-3  H100 80GB  eva   2h10m    in 1h50m  61 GiB, 97%  53999fda  python train.py
+gpu-1  4    H100 80GB  bob   5h       no claim  12 GiB, 0%   -         python (pid 4242)
 gpu-1  5-7  H100 80GB  free
 gpu-2  0-7  A100 40GB  out of service: fan broken
 
-POOL      CLASS   AMOUNT   USER  RUNNING  ENDS      COMMAND
-licences  MATLAB  4        eva   2h10m    in 1h50m  python train.py
+POOL      CLASS   AMOUNT   USER  RUNNING  ENDS      ID        COMMAND
+licences  MATLAB  4        eva   2h10m    in 1h50m  53999fda  python train.py
 licences  MATLAB  6 of 10  free
 
 Waiting:
@@ -112,17 +112,17 @@ func TestFormatFitsWidth(t *testing.T) {
 	s := lab()
 	s.Hosts[0].GPUs[3].Usage = &wire.GPUUsage{MemoryMiB: 9 << 10, Utilization: new(int64), IdleSince: new(now.Add(-2 * time.Hour))}
 	s.Hosts[0].GPUs[3].Holder.Command = "python train.py --epochs 100"
-	const want = `HOST   GPU  MODEL      USER  ENDS      IN USE
-gpu-1  0-2  H100 80GB  eva   in 1h50m  61 GiB, 97%
-gpu-1  3    H100 80GB  eva   in 1h50m  9 GiB, idle 2h
-gpu-1  4    H100 80GB  bob   no claim  12 GiB, 0%
-gpu-1  5-7  H100 80GB  free
-gpu-2  0-7  A100 40GB  out of service: fan broken
+	const want = `HOST   GPU  USER  ENDS      IN USE          ID
+gpu-1  0-2  eva   in 1h50m  61 GiB, 97%     53999fda
+gpu-1  3    eva   in 1h50m  9 GiB, idle 2h  53999fda
+gpu-1  4    bob   no claim  12 GiB, 0%      -
+gpu-1  5-7  free
+gpu-2  0-7  out of service: fan broken
 `
 	if got := format(s, client.StatusFilter{}, layout{width: 60}); !strings.HasPrefix(got, want) {
 		t.Errorf("got\n%s\nwant it to start with\n%s", got, want)
 	}
-	if got := format(s, client.StatusFilter{}, layout{width: 80}); !strings.Contains(got, "python train.py…") {
+	if got := format(s, client.StatusFilter{}, layout{width: 80}); !strings.Contains(got, "53999fda  python train.p…") {
 		t.Errorf("got\n%s\nwant the command cut at 80 columns", got)
 	}
 	s.Hosts[0].Name, s.Hosts[1].GPUs[0].Reason = strings.Repeat("node.", 12), strings.Repeat("故障", 40)

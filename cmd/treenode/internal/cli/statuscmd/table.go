@@ -15,7 +15,7 @@ const (
 	// minCutWidth is the width down to which a column is cut.
 	minCutWidth = 12
 	// expendable lists the columns that a narrow screen drops, in that order.
-	expendable = "RUNNING,COMMAND,MODEL,ENDS,OUT OF SERVICE,NO CLAIM"
+	expendable = "RUNNING,COMMAND,MODEL,ID,ENDS,OUT OF SERVICE,NO CLAIM"
 )
 
 // table lays out rows, of which the first is the header.
