@@ -22,13 +22,6 @@ type knownFailure struct {
 
 var knownFailures = []knownFailure{
 	{
-		fault:  "a job that began to wait before level 9 neither backfills nor counts as nested afterwards",
-		checks: []string{"%s waits for %s, although it may use", "%s bypasses the queue"},
-		affects: func(r *request) bool {
-			return r.job != nil && r.submitted.Before(r.lab.upgradedAt) && r.lab.plan.upgrades
-		},
-	},
-	{
 		fault: "an administrator's claim from before level 9 has no owner",
 		checks: []string{
 			"%s is stopped, although nobody released", "the lease of %s has run out", "%s has its claim, although the release",
