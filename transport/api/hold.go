@@ -108,11 +108,18 @@ func (c *call) describeHold(view *fsm.View, consumer tree.Consumer, include func
 	return resp
 }
 
-// ofOtherUser reports whether a claim names a user other than the caller. Without
-// authentication, the caller's name means nothing.
+// ofOtherUser reports whether a claim names a user other than the caller, or names none and is beyond the
+// caller's rights. Without authentication, the caller's name means nothing.
 func (c *call) ofOtherUser(claim tree.Consumer) bool {
 	caller, user := c.out.identity, cmp.Or(claim.User(), unknownOwner)
-	return caller.Method != "noauth2" && caller.User != "" && user != unknownOwner && user != caller.User
+	switch {
+	case caller.Method == "noauth2" || caller.User == "":
+		return false
+	case user != unknownOwner:
+		return user != caller.User
+	}
+	asMember := claim.Project() == caller.Project && c.s.policy.Allows(policy.WriteHolds, caller, "")
+	return !asMember && !c.s.policy.Allows(policy.WriteConsumers, caller, "")
 }
 
 // machineOf returns the topmost provider at or above p that is marked as a machine, or the root

@@ -100,6 +100,16 @@ func TestOnlyEarlyOperatorsAdopt(t *testing.T) {
 	l.wantOwners("/", "/")
 }
 
+func TestClaimWithoutUserIsForOperators(t *testing.T) {
+	l := newOwnerlessLab(t)
+	for token, want := range map[string]bool{"ann": true, "max": false} {
+		text := l.want(200, token, "GET /v1/consumers/"+claimID(2)+"/hold", "")
+		if got := strings.Contains(text, `"other_user":true`); got != want {
+			t.Errorf("other_user for %s: got %t, want %t", token, got, want)
+		}
+	}
+}
+
 func TestRemovalNamesClaimsThatItCannotRelease(t *testing.T) {
 	l := newOwnerlessLab(t)
 	l.upgrade()

@@ -57,6 +57,9 @@ func (r *runner) check(ctx context.Context) (State, error) {
 	return Waiting, r.refuse(ctx, busy)
 }
 
+// noUser is how the API shows the user of a claim that has none.
+const noUser = "unknown"
+
 // lockExisting does the work of Locking.
 func (r *runner) lockExisting(ctx context.Context) (State, error) {
 	if err := r.locate(ctx); err != nil {
@@ -66,6 +69,8 @@ func (r *runner) lockExisting(ctx context.Context) (State, error) {
 	switch {
 	case len(details.Machines) == 0: // an old node, which could not report a lost claim either
 		return "", errors.New("the cluster's version does not support \"run --claim\": upgrade the cluster first")
+	case details.OtherUser && details.Hold.User == noUser:
+		return "", fmt.Errorf("the claim %s has no user, so only administrators can use it; ask them for one with \"--user\"", r.Claim)
 	case details.OtherUser:
 		return "", fmt.Errorf("the claim %s belongs to user %s, not to you", r.Claim, details.Hold.User)
 	case details.Hold.LeaseSeconds != 0:
