@@ -175,9 +175,12 @@ func (a *action) changeAccount(play func(*action, *person)) {
 		candidates = append(candidates, c.user, c.user)
 	}
 	p := pickIf(a.Rand, candidates, func(p *person) bool { return !p.busy })
-	if p == nil {
-		return
+	if p != nil {
+		a.changeAccountOf(p, play)
 	}
+}
+
+func (a *action) changeAccountOf(p *person, play func(*action, *person)) {
 	p.busy = true
 	defer func() { p.busy = false }()
 	if a.IntN(2) == 0 && p.account().mayRead() {
@@ -401,14 +404,15 @@ func (a *action) remove(p *person, release bool) {
 	a.whileBarred(p, func() {
 		existing, sent := mark(), time.Now()
 		p.removing, p.releasing = true, release
-		a.store(p, "remove", account{}, func(ctx context.Context, c *client.Client) (string, error) {
-			_, err := c.RemoveUser(ctx, p.name, release)
+		var result wire.Result
+		a.store(p, "remove", account{}, func(ctx context.Context, c *client.Client) (_ string, err error) {
+			result, err = c.RemoveUser(ctx, p.name, release)
 			return "", err
 		})
 		p.removing, p.releasing = false, false
 		mark()
 		for _, r := range existing {
-			if release {
+			if release && !r.isAmong(result.Unowned) { // it must release each claim, or say that it cannot
 				r.releasedAt = sent
 			}
 		}

@@ -64,7 +64,7 @@ func (l *lab) checkRecord(p *person, c account, r wire.AuditRecord) {
 		return
 	}
 	l.counts[countOutlived]++
-	otherOp := slices.ContainsFunc(r.Ops, func(op string) bool { return op != "release" && op != "resume" })
+	otherOp := slices.ContainsFunc(r.Ops, func(op string) bool { return op != "release" && op != "resume" && op != "adopt" })
 	otherOwner := slices.ContainsFunc(r.Changes, func(c wire.Change) bool {
 		return c.Kind == "consumer" && c.Field == "user" && c.Before+c.After != p.name
 	})
@@ -164,16 +164,4 @@ func (j *labJob) mayStopWaiting(err error) bool {
 // mayLookBarred reports whether err may come from a node that has not yet heard that the person has a role again.
 func (p *person) mayLookBarred(err error) bool {
 	return client.CodeOf(err) == wire.CodeForbidden && p.hadNoRights && p.barred.active > 0
-}
-
-// compareOwners checks that each job's and each timed claim's consumer is its person's.
-func (l *lab) compareOwners() {
-	for _, c := range l.observer.consumers {
-		owner := l.holderOf(c).user
-		// Before level 9, the claims of administrators have no owner.
-		ownerless := l.journal.claims[c.UUID].user == "" && l.plan.upgrades && owner.accounts[0].role == roleAdmin
-		if c.User != owner.name && !ownerless {
-			l.fail(accurate, "a claim of %s belongs to %q", owner.name, c.User)
-		}
-	}
 }

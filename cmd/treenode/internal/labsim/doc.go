@@ -42,6 +42,7 @@
 //     message. Once half of the clocks have been wrong it may jump further. An end or a place is not judged
 //     if any jump came during its life, nor are the GPU-hours of such a history. The scene bootAhead does check
 //     that its jumps stop no job early.
+//   - Any administrator may run a job on a claim without a user, so only the one who made it does.
 //   - The commands of one log entry are not told apart. A limit or a cordon counts only if it holds both before
 //     and after the entry.
 //   - A random transaction is judged by what the API shows before and after it, so only if nothing else changed

@@ -320,9 +320,7 @@ func play(p plan, dir string) outcome {
 			entries: []*entry{{facts: &facts{}}}, byIndex: map[position]*entry{}, claims: map[string]*storedClaim{}, released: map[string]time.Time{},
 		},
 	}
-	if p.upgrades {
-		l.level = previousLevel
-	}
+	l.level = p.firstLevel
 	var virtual time.Duration
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.locked(func() {

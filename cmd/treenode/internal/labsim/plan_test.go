@@ -13,7 +13,8 @@ type plan struct {
 	seed                    uint64
 	nodes, machines, people int
 	fair                    bool // the order of the queue
-	upgrades                bool // the nodes begin at the previous log level
+	upgrades                bool // the nodes begin at previousLevel
+	firstLevel              int  // the log level at which they begin, or 0 for the present one
 	longestJob              time.Duration
 	steps                   []step
 }
@@ -44,6 +45,7 @@ func newPlan(seed uint64) plan {
 	p.fair = seed%2 == 1
 	p.addAccessSteps()
 	p.addScenes()
+	p.addUpgradeSteps()
 	p.addBootScene(at)
 	p.addMirrorStep()
 	p.addBackfillScene()
