@@ -31,6 +31,7 @@ func TestFindUnclaimed(t *testing.T) {
 		bobsJob   = wire.FindClaim{User: "bob", LeaseSeconds: 30, Details: &wire.ConsumerDetails{Login: "bob", PID: 99}}
 		evasClaim = wire.FindClaim{User: "eva", ForSeconds: 3600}
 		bobsClaim = wire.FindClaim{User: "bob", ForSeconds: 3600, Details: &wire.ConsumerDetails{Login: "bob"}}
+		renamed   = wire.FindClaim{User: "eva.meier", ForSeconds: 3600, Details: &wire.ConsumerDetails{Login: "eva"}}
 		assigned  = wire.FindClaim{User: "eva.meier", Details: &wire.ConsumerDetails{Login: "root"}}
 
 		job     = LockHolder{Process: gpu.Process{PID: supervisor, User: "eva", Program: "treenode run"}, Job: true, RunPID: front}
@@ -58,6 +59,7 @@ func TestFindUnclaimed(t *testing.T) {
 		{name: "process without a claim", want: &process},
 		{name: "process that outlived a claim", claim: &bobsClaim, older: true, want: &process},
 		{name: "process that its user has claimed for", claim: &evasClaim, older: true},
+		{name: "process whose user has claimed for it under another name", claim: &renamed, older: true},
 		{name: "process that began during a claim", claim: &bobsClaim},
 		{name: "lock that only orphans hold", holder: &LockHolder{}, idle: true, want: &wire.UnclaimedUse{}},
 	} {

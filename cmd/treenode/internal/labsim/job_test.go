@@ -39,6 +39,8 @@ type labJob struct {
 	lostPower, killed bool
 	// lost is set once it has been stopped for the loss of its claim.
 	lost bool
+	// lacksCPUs is set if it has found the CPUs of its latest claim locked.
+	lacksCPUs bool
 	// wasOverdue is set if the cluster has ended its claim, because it did not stop.
 	wasOverdue bool
 	// wasUnconfirmed is set once it has had reason to think that its lease has run out.
@@ -169,6 +171,10 @@ func (j *labJob) recordRenewal(sent time.Time) {
 func (j *labJob) recordRefusal() {
 	j.refused = time.Now()
 	j.firstRefused = earlier(j.firstRefused, j.refused)
+	if j.lacksCPUs {
+		j.machine.cpusRefused = time.Now()
+	}
+	j.lacksCPUs = false
 	for s := range j.grants[len(j.grants)-1].amounts {
 		if d := j.lab.device(s.provider); d != nil {
 			d.refused, d.blockers = time.Now(), nil

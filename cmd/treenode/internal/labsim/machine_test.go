@@ -48,6 +48,7 @@ type machine struct {
 	mismatch     outage
 	driverDelay  time.Duration
 	silentSince  time.Time // when the cluster last took it for silent
+	cpusRefused  time.Time // when a job last gave back a claim because its CPUs were locked
 	firstReading time.Time // when the driver answered after the latest boot; heartbeats begin then
 }
 
@@ -279,7 +280,7 @@ func (m *machine) Holders(providers []string) (holders []agent.LockHolder) {
 		}
 		h := agent.LockHolder{Process: gpu.Process{PID: j.pid, User: j.user.name, Program: "treenode run"}, Started: j.submitted, Job: true, RunPID: j.pid}
 		for _, s := range sets {
-			for _, d := range filter(s.devices, func(d devicelock.Device) bool { return d != devicelock.JobMark }) {
+			for _, d := range filter(s.devices, func(d devicelock.Device) bool { return d != devicelock.JobMark && !d.Pooled() }) {
 				h.Providers = append(h.Providers, d.Provider)
 			}
 		}
@@ -300,10 +301,10 @@ type lockSet struct {
 	devices, missing []devicelock.Device
 }
 
-// share returns the set's share of a provider, if it has one.
-func (s *lockSet) share(provider string) devicelock.Device {
+// share returns the set's share of the same device or CPUs as like, if it has one.
+func (s *lockSet) share(like devicelock.Device) devicelock.Device {
 	for _, d := range s.devices {
-		if d.Provider == provider {
+		if d.Provider == like.Provider && d.Class == like.Class {
 			return d
 		}
 	}
@@ -344,10 +345,17 @@ func (*machine) Now() time.Time { return time.Now() }
 func (m *machine) busy(d devicelock.Device, own *lockSet) bool {
 	taken := d.Amount
 	for _, s := range m.held {
-		if other := s.share(d.Provider); s != own && other.Provider != "" {
-			if taken += other.Amount; other.Amount == other.Capacity || taken > d.Capacity {
-				return true
-			}
+		other := s.share(d)
+		if s == own || other.Provider == "" {
+			continue
+		}
+		sameClaim := d.Claim != "" && other.Claim == d.Claim
+		if sameClaim && d.Pooled() {
+			continue
+		}
+		taken += other.Amount
+		if sameClaim || other.Amount == other.Capacity || taken > d.Capacity {
+			return true
 		}
 	}
 	return false
@@ -357,6 +365,9 @@ func (s *lockSet) TryLock() (busy []devicelock.Device, _ error) {
 	m := s.job.machine
 	m.lab.locked(func() {
 		busy = filter(s.devices, func(d devicelock.Device) bool { return m.busy(d, s) })
+		if s.job.state == lifecycle.Checking {
+			s.job.lacksCPUs = slices.ContainsFunc(busy, devicelock.Device.Pooled)
+		}
 		if len(busy) == 0 && !s.job.killed && !slices.Contains(m.held, s) {
 			m.held = append(m.held, s)
 		}
@@ -377,7 +388,7 @@ func (s *lockSet) Unlock() {
 }
 
 func (s *lockSet) Missing(provider string) bool {
-	return slices.ContainsFunc(s.missing, func(d devicelock.Device) bool { return d.Provider == provider })
+	return slices.ContainsFunc(s.missing, func(d devicelock.Device) bool { return d.Provider == provider && !d.Pooled() })
 }
 
 func (s *lockSet) Close()           { s.Unlock() }

@@ -59,6 +59,7 @@ func (j *labJob) checkStart() {
 	case j.claim != nil && j.claim.user != j.user:
 		l.fail(authorized, "%s of %s runs on a claim of %s", j, j.user.name, j.claim.user.name)
 	}
+	j.checkAmounts()
 	// Without a lock, a job that was released or restored away runs on until it hears of that.
 	// So does one that hangs.
 	entitled := func(other *labJob) bool {
@@ -87,6 +88,29 @@ func (j *labJob) checkStart() {
 	}
 	if users := filter(l.jobs, func(o *labJob) bool { return o.running() && o.licence && entitled(o) }); len(users) > licences {
 		l.fail(exclusive, "%v use %d licences", users, licences)
+	}
+}
+
+// checkAmounts checks that a job which has just started has taken neither the CPUs of a live job, with or without
+// its claim, nor more shares of a GPU than its --claim has.
+func (j *labJob) checkAmounts() {
+	l := j.lab
+	if !j.machine.locks {
+		return
+	}
+	neighbours := filter(l.jobs, func(o *labJob) bool { return o.running() && o.machine == j.machine })
+	var used, capacity int64
+	for _, o := range neighbours {
+		used += o.cpus
+	}
+	for _, e := range l.journal.since(j.granted.Add(-j.delay())) {
+		capacity = max(capacity, e.inventory(slot{j.machine.name, cpuClass}).capacity)
+	}
+	if j.cpus > 0 && used > capacity {
+		l.fail(exclusive, "%v use %d of the %d CPUs of %s", neighbours, used, capacity, j.machine.name)
+	}
+	if onClaim := filter(neighbours, func(o *labJob) bool { return o.claim == j.claim }); j.claim != nil && len(onClaim) > 1 {
+		l.fail(exclusive, "%v each use all that %s has", onClaim, j.claim)
 	}
 }
 

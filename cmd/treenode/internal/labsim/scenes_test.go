@@ -31,6 +31,7 @@ var lastScenes = []event{
 
 var (
 	backfillEvent   = event{"extension of a backfill", 1, 1, extendBackfill}
+	lostCPUsEvent   = event{"CPUs of a job without its claim", 1, 1, lostCPUs}
 	longOutageEvent = event{"long outage", 1, 1, longOutage}
 	upgradeEvent    = event{"upgrade", 1, 1, upgrade}
 )
@@ -38,6 +39,9 @@ var (
 // A seventh of the histories each have a long outage, an upgrade, and the extension of a backfill. Seeds take turns,
 // so that every run has its share.
 const seedCycle, longOutageSeed, upgradeSeed, backfillSeed = 7, 0, 3, 5
+
+// Another seventh has a job that loses the claim of its CPUs.
+const lostCPUsSeed = 2
 
 func (p *plan) addScenes() {
 	const stream = 1 << 17
@@ -52,6 +56,8 @@ func (p *plan) addScenes() {
 	switch p.seed % seedCycle {
 	case longOutageSeed:
 		p.steps = append(p.steps, step{at: between(r, 0, end+time.Second), event: &longOutageEvent, stream: stream + 3})
+	case lostCPUsSeed:
+		p.steps = append(p.steps, step{at: between(r, 0, 3*time.Second), event: &lostCPUsEvent, stream: stream + 3})
 	case upgradeSeed:
 		p.upgrades = true
 		p.steps = append(p.steps, step{event: &upgradeEvent, stream: stream + 3, needed: true})
@@ -221,6 +227,27 @@ func rushForCPUs(a *action) {
 	})
 }
 
+// lostCPUs takes the claim from a job for whose CPUs others wait.
+func lostCPUs(a *action) {
+	first := a.sceneJob(a.Int64N(2), time.Minute, 0)
+	first.cpus = cpus - a.Int64N(2)
+	a.run(first)
+	for _, amount := range []int64{2, 1} {
+		a.sleep(time.Second)
+		j := a.sceneJob(a.Int64N(2), 10*time.Second, 0)
+		j.cpus = amount
+		a.run(j)
+	}
+	a.sleep(time.Second)
+	switch {
+	case !hasOwnClaim(first):
+	case a.IntN(2) == 0:
+		a.release(a.admin, &first.request, first.consumer)
+	default:
+		a.cutMachine(first.machine, lease+seconds(a.Rand, 2, 6))
+	}
+}
+
 func rushForSharedGPUs(a *action) {
 	for _, d := range a.sceneMachine().gpus[:1+a.IntN(2)] {
 		_ = a.set(a.ratioOf(d), 2)
@@ -267,6 +294,11 @@ func (a *action) sceneClaim(user *person, length, wait time.Duration) *timedClai
 
 // jobsOnClaim runs jobs in turn on one claim, of which the last meets its end.
 func jobsOnClaim(a *action) {
+	if a.IntN(2) == 0 {
+		for _, d := range a.sceneMachine().gpus {
+			_ = a.set(a.ratioOf(d), 2)
+		}
+	}
 	c := a.sceneClaim(pick(a.Rand, a.people), seconds(a.Rand, 30, 45), 30*time.Second)
 	for _, limit := range []time.Duration{seconds(a.Rand, 3, 8), pick(a.Rand, []time.Duration{0, time.Minute})} {
 		if j := a.sceneJob(0, time.Minute, limit); c.held() {

@@ -31,8 +31,12 @@ func (o queueState) offered(s inventory) bool {
 	return s.inService() && !o.wasRefused(s)
 }
 
-// wasRefused reports whether a job has lately refused a GPU, or may be refusing it now.
+// wasRefused reports whether a job has lately refused a GPU or CPUs, or may be refusing them now.
 func (o queueState) wasRefused(s inventory) bool {
+	if m := pickFirst(o.lab.machines, func(m *machine) bool { return m.name == s.root }); m != nil && s.class == cpuClass {
+		refusing := slices.ContainsFunc(o.lab.jobs, func(j *labJob) bool { return j.alive() && j.machine == m && j.lacksCPUs })
+		return refusing || time.Since(m.cpusRefused) < twoHeartbeats+atOnce
+	}
 	d := o.lab.device(s.provider)
 	return d != nil && (time.Since(d.refused) < twoHeartbeats+atOnce || slices.ContainsFunc(o.lab.jobs, func(j *labJob) bool {
 		return j.alive() && j.state == lifecycle.Checking && j.checked.After(j.granted) && j.grants[len(j.grants)-1].amounts[s.slot] > 0

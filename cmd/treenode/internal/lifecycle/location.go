@@ -46,7 +46,7 @@ func (p *claimLocation) remoteGPUs() []wire.ChosenAllocation {
 }
 
 // locate reads a claim, makes the command's environment, and opens the locks of the claim's
-// devices on this machine.
+// devices, CPUs and memory on this machine.
 func (r *runner) locate(ctx context.Context) error {
 	details, err := r.describe(ctx, r.host)
 	if client.CodeOf(err) == wire.CodeProviderNotFound && (r.Anywhere || r.Below != r.host) {
@@ -86,9 +86,7 @@ func (r *runner) locate(ctx context.Context) error {
 	}
 	var devices []devicelock.Device
 	for _, claimed := range r.location.local {
-		if device, ok := claimed.Device(); ok {
-			devices = append(devices, device)
-		}
+		devices = append(devices, claimed.Locks(details.Hold.Consumer)...)
 	}
 	locks, err := r.machine.Dir.Open(devices)
 	if errors.Is(err, devicelock.ErrNoLocks) {

@@ -63,9 +63,14 @@ func errNestedWait(what string) error {
 func (n *Nest) checkLock(ctx context.Context, busy []devicelock.Device) error {
 	for _, claimed := range n.outerClaims(ctx) {
 		device, ok := claimed.Device()
-		if ok && slices.ContainsFunc(busy, func(d devicelock.Device) bool {
-			return d.Provider == device.Provider && d.Amount+device.Amount > d.Capacity
-		}) {
+		blocked := func(d devicelock.Device) bool {
+			if d.Provider != device.Provider || d.Pooled() {
+				return false
+			}
+			// Jobs on one claim take turns.
+			return slices.Contains(n.Outer, d.Claim) || d.Amount+device.Amount > d.Capacity
+		}
+		if ok && slices.ContainsFunc(busy, blocked) {
 			return errNestedWait(claimed.Name)
 		}
 	}

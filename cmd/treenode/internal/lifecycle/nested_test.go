@@ -78,3 +78,17 @@ func TestNestedJobWaitsForShare(t *testing.T) {
 		}
 	})
 }
+
+// The GPU has a free share, but that is not the claim's.
+func TestNestedJobOnTheSameClaimOfASharedGPU(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		b.must(b.admin.PutInventories(t.Context(), gpuUUID, map[string]wire.Inventory{gpu.Class: {Total: 1, AllocationRatio: 2}}))
+		b.claimFor(time.Hour)
+		b.start(func(s *Spec) { s.Claim = "notebook" }).awaitState(Running)
+		inner := b.start(func(s *Spec) { s.Claim, s.Outer = "notebook", []string{b.consumer("notebook")} }).awaitState(Done)
+		<-inner.done
+		if !errors.Is(inner.err, ErrNestedWait) {
+			t.Errorf("got %v, want %v", inner.err, ErrNestedWait)
+		}
+	})
+}

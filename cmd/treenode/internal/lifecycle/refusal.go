@@ -105,6 +105,9 @@ func (r *runner) refusedDevices(busy []devicelock.Device) (devices []refusedDevi
 		d := refusedDevice{provider: a.Provider, name: a.Name, at: time.Now()}
 		if i := slices.IndexFunc(busy, func(b devicelock.Device) bool { return b.Provider == a.Provider }); i >= 0 {
 			d.lock, d.reason = &busy[i], "in use by "+r.machine.Dir.Holders(a.Provider)
+			if d.lock.Pooled() {
+				d.reason = "short of " + d.lock.Class + ", which is " + d.reason
+			}
 		} else if i := slices.IndexFunc(r.rejected, func(g gpuenv.GPU) bool { return g.Provider == a.Provider }); i >= 0 {
 			d.gpu, d.reason = &r.rejected[i], r.rejected[i].Problem()
 		} else {
