@@ -219,8 +219,7 @@ func (l *lab) certainlyCounted(j *labJob) time.Time {
 			r, ok := e.state.ExpiredClaim(mustParse(j.consumer))
 			return ok && r.Counted >= entries[i].logTime
 		})
-		resumed := slices.ContainsFunc(entries[i:], func(e *entry) bool { return e.claims[j.consumer] != nil })
-		if !reportedAgain && !resumed {
+		if !reportedAgain && !j.reported.IsZero() {
 			return earlier(j.reported, time.UnixMicro(int64(before.logTime)))
 		}
 	}
