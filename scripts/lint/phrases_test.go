@@ -22,6 +22,7 @@ const phrasesFile = "released_phrases.go"
 var foreignText = map[string]string{
 	"fsm/tree/cordon.go":                    "the prefix that marks an agent's cordon in the state",
 	"internal/gpu/process.go":               "the stored reason of such a cordon",
+	"internal/gpu/fault.go":                 "the stored reason of a cordon for a fault",
 	"cluster/input/document/read.go":        "errors of the YAML library",
 	"cluster/raftfix/log.go":                "log lines of hashicorp/raft",
 	"cmd/treenode/internal/nvsmi/health.go": "the output of nvidia-smi",

@@ -208,7 +208,7 @@ func TestDriverFaults(t *testing.T) {
 func TestProgramPath(t *testing.T) {
 	for _, tt := range []struct{ name, kernelName, want string }{
 		{"/opt/My App/bin/sim --token a/b", "worker", "/opt/My App/bin/sim"},
-		{"/home/ann/A B C/python", "", "/home/ann/A B C/python"},
+		{"/opt/A B C/python", "", "/opt/A B C/python"},
 		{"/opt/My Sim secret", "My Sim", "/opt/My Sim"},
 		{"/opt/A Rather Long Name", "A Rather Long N", "/opt/A Rather Long Name"},
 		{"/usr/bin/python jobs/train.py", "python", "/usr/bin/python"},
