@@ -33,6 +33,8 @@ type reporter struct {
 	id      string // of the job, unless it uses an existing claim
 	args    []string
 	giveUp  context.CancelCauseFunc // ends the wait with an error
+	// trustCheck calls checkTrust, unless the cluster responds first.
+	trustCheck *time.Timer
 
 	queued         bool // the job has had a place in the queue
 	suggested      bool
@@ -53,18 +55,23 @@ func warn(s *session.Session, format string, args ...any) {
 // waiting reports what the job waits for.
 func (c *reporter) waiting(ctx context.Context, q wire.Question, status wire.Waiting) {
 	if !c.queued && status.Cause == client.WaitingForCluster {
-		if err := c.session.CheckTrust(ctx); err != nil {
-			c.giveUp(err)
-			return
-		}
+		c.checkTrust(ctx) // the nodes may have been down at the first check
 	}
 	if !c.queued && status.Cause != client.WaitingForCluster {
 		c.queued = true
+		c.trustCheck.Stop()
 		warn(c.session, "job %s is in the queue", c.id)
 	}
 	c.wait.Update(ctx, status)
 	if status.Cause == wire.WaitingForRoom {
 		c.suggestMachines(ctx, q)
+	}
+}
+
+// checkTrust ends the wait if the connection lacks the cluster's CA. It may be called concurrently.
+func (c *reporter) checkTrust(ctx context.Context) {
+	if err := c.session.CheckTrust(ctx); err != nil {
+		c.giveUp(err)
 	}
 }
 
@@ -123,6 +130,7 @@ func (c *reporter) explain(ctx context.Context, err error) error {
 // acquired reports the claim with which the command starts.
 func (c *reporter) acquired(g lifecycle.Grant) {
 	c.wait.Stop()
+	c.trustCheck.Stop()
 	c.warnOfDaemon() // a tmux server may have started during the wait
 	c.warnAtStart(g)
 	longest := time.Duration(g.Chosen.ForSeconds) * time.Second

@@ -37,6 +37,10 @@ const defaultGrace = 10 * time.Second
 // service. Such a machine may well have none.
 const unexpectedAgentWait = 10 * time.Second
 
+// trustCheckDelay is how long a job may go without a response before it checks that it has the cluster's CA. The
+// client retries silently until its timeout, and an earlier check would slow every start.
+const trustCheckDelay = time.Second
+
 // ExitError carries the command's exit code. It is not printed.
 type ExitError struct{ Code int }
 
@@ -118,6 +122,8 @@ func supervise(cmd *cobra.Command, flags claimFlags, command job.Command) error 
 	defer giveUp(nil)
 	report := &reporter{session: s, flags: &flags, wait: wait, id: spec.ID, args: command.Args, giveUp: giveUp}
 	report.warnOfDaemon()
+	report.trustCheck = time.AfterFunc(trustCheckDelay, func() { report.checkTrust(waitCtx) })
+	defer report.trustCheck.Stop()
 	result, err := lifecycle.Run(waitCtx, s.Client, spec, thisMachine(flags.dir, supervisor), report.events())
 	switch {
 	case err != nil:
