@@ -133,6 +133,8 @@ type Digest = wire.Digest
 //	Chosen       []Chosen
 //	Claim        *HoldAnswer
 //	Waiting      *Waiting
+//	Delayed      []DelayedClaim
+//	Unowned      []string
 type Result = wire.Result
 
 // Generation is the generation of a provider or consumer.
@@ -594,6 +596,7 @@ type FindClaim = wire.FindClaim
 //	Apart       *Apart
 //	Fence       uint64
 //	ForSeconds  int64
+//	Backfill    bool
 type Chosen = wire.Chosen
 
 // ChosenAllocation is a consumer's allocation on one provider.

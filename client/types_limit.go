@@ -38,6 +38,7 @@ type LimitExceeded = wire.LimitExceeded
 //	Obstacle       *Obstacle
 //	ExpectedStart  *time.Time
 //	FitsForSeconds int64
+//	Incomplete     bool
 type Waiting = wire.Waiting
 
 // FindClaimWithinMax limits FindClaim.Within.

@@ -140,6 +140,16 @@ type Queue = wire.Queue
 //	ExpectedStart  *time.Time
 type QueuedClaim = wire.QueuedClaim
 
+// DelayedClaim is a waiting claim that starts later because another was extended; see ExtendHold.
+//
+//	ID      string
+//	User    string
+//	Name    string
+//	Command string
+//	From    time.Time
+//	To      *time.Time
+type DelayedClaim = wire.DelayedClaim
+
 // HostUsage holds the measurements of a host's GPUs.
 //
 //	GPUs []GPUSample

@@ -30,6 +30,8 @@ type (
 	Withheld = waitqueue.Withheld
 	// Reserved is something free that the queue keeps for a waiting claim.
 	Reserved = waitqueue.Reserved
+	// Extension is a new end for a running claim.
+	Extension = waitqueue.Extension
 	// QueueHosts selects the waiting claims that may use some machines.
 	QueueHosts = waitqueue.Hosts
 )

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/treenode/treenode/cluster/errs"
@@ -107,7 +108,7 @@ func (pr *Proposer) ChooseInTurn(ctx context.Context, q Question, t Turn) (fsm.R
 		if w, ok := errors.AsType[*stillWaiting](err); ok {
 			return outcome{waiting: &Waiting{
 				Ticket: w.Ticket, Ahead: w.Ahead, Cause: queue.Cause(w.Cause), Machine: w.Machine, Limit: w.Limit, CanceledBy: w.CanceledBy, Withheld: w.Withheld,
-				Outlook: w.Outlook,
+				Incomplete: w.Incomplete, Outlook: w.Outlook,
 			}}, nil
 		}
 		if e, ok := errors.AsType[*errs.Error](err); ok {
@@ -233,6 +234,9 @@ func (pr *Proposer) waitAsLeader(ctx context.Context, q *Question, from *source)
 func (pr *Proposer) decide(req *chooseRequest, in waitqueue.Input) (waitqueue.Decision, error) {
 	q := *req.question
 	q.Choice.Terms.Backfill = in.Backfill
+	if in.Waited && othersHaveName(in.State, &q.Choice) {
+		q.Choice.Names = nil
+	}
 	chosen, err := q.On(in.View, in.State, in.At, in.MaxSteps, in.Chooser)
 	if err != nil || chosen.Answer != nil {
 		return waitqueue.Decision{Result: chosen.Answer}, err
@@ -242,6 +246,21 @@ func (pr *Proposer) decide(req *chooseRequest, in waitqueue.Input) (waitqueue.De
 		p, batcher, err := pr.proposeChosen(req, &Chosen{Command: command})
 		return func(ctx context.Context) (fsm.Result, error) { return batcher.await(ctx, p) }, err
 	}}, nil
+}
+
+// othersHaveName reports whether another person's claim has one of the names of a choice. A claim that has waited then
+// starts without its names, as a job that resumes does. Otherwise anybody could end a wait by taking its name.
+func othersHaveName(s *tree.State, c *candidates.Choice) bool {
+	return slices.ContainsFunc(c.Names, func(name string) bool {
+		id, taken := s.Named(tree.OfConsumer, name)
+		holder, exists := s.FindConsumer(id)
+		if !taken || !exists {
+			return false
+		}
+		details, _ := holder.Details()
+		waiter := waitqueue.Owner{User: c.Consumers[0].User, Login: c.Details.Login}
+		return waiter == waitqueue.Owner{} || !waiter.Matches(holder.User(), details.Login)
+	})
 }
 
 // waitingMark is the first byte of a leader's Waiting response. Other responses start with a

@@ -53,6 +53,9 @@ type Queue struct {
 	pacer      *waitqueue.Pacer
 	byTicket   map[Ticket]*Place
 	byEntry    map[*scheduler.Entry]*Place
+	// served is the input of the latest round. forecast follows from it, and is nil until it is needed.
+	served   scheduler.Input
+	forecast *scheduler.Forecast
 }
 
 // New returns the queue of a leader whose term starts now. The function expires reports whether a
@@ -116,8 +119,15 @@ func (q *Queue) Landed(p *Place) { p.entry.Skip = false }
 // Waiting returns why an entry's claim is still waiting.
 func (q *Queue) Waiting(p *Place) Waiting {
 	why := q.scheduler.Explain(p.entry)
-	ahead, _ := q.scheduler.Ahead(p.entry)
-	return Waiting{Ticket: p.String(), Ahead: ahead, Cause: Cause(why.Cause), Machine: why.Machine, Limit: why.Limit, Outlook: waitqueue.OutlookOf(why)}
+	if q.forecast == nil && q.served.State != nil {
+		q.forecast = waitqueue.RunForecast(q.scheduler.Simulate(q.served))
+	}
+	ahead, _ := q.scheduler.Rank(p.entry)
+	if q.forecast.Knows(p.entry) {
+		ahead = q.forecast.Ahead(p.entry)
+	}
+	outlook := waitqueue.OutlookOf(p.entry, why, q.forecast, q.served.At)
+	return Waiting{Ticket: p.String(), Ahead: ahead, Cause: Cause(why.Cause), Machine: why.Machine, Limit: why.Limit, Outlook: outlook}
 }
 
 // Turn is a decision of Serve: either to propose a claim, with the providers that its last call of On
@@ -138,7 +148,11 @@ func (q *Queue) Serve(s *tree.State, at tree.Time, now time.Time) []Turn {
 	}
 	h := &handler{places: q.byEntry}
 	q.pacer.Expire()
-	q.scheduler.Round(scheduler.Input{State: s, At: at, Pacer: q.pacer}, h)
+	q.served, q.forecast = scheduler.Input{State: s, At: at, Pacer: q.pacer}, nil
+	q.scheduler.Round(q.served, h)
+	if len(h.turns) > 0 { // the state lacks their claims
+		q.served = scheduler.Input{}
+	}
 	return h.turns
 }
 

@@ -50,6 +50,8 @@ type Waiting struct {
 	CanceledBy string
 	// Withheld, if not nil, is a device that the claim could get if it had not been refused.
 	Withheld *Withheld
+	// Incomplete is set while a new leader waits for the clients of the queue to return. Ahead may then be too low.
+	Incomplete bool
 	Outlook
 }
 

@@ -61,9 +61,24 @@ func labMutations() []mutation {
 			name: "fair-order-ignored",
 			bug:  "Served: the fair order goes by arrival",
 			edits: []edit{{
-				file: "cluster/internal/scheduler/round.go",
-				old:  "u.gpuTime = r.base.GPUTime(name, r.at)",
-				new:  "u.gpuTime = min(0, r.base.GPUTime(name, r.at))",
+				file: "cluster/internal/scheduler/order.go",
+				old:  "u.gpuTime = in.State.GPUTime(name, in.At)",
+				new:  "u.gpuTime = min(0, in.State.GPUTime(name, in.At))",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "forecast-ignores-earlier-starts",
+			bug:  "Accurate: every waiter is promised the first GPU that comes free",
+			edits: []edit{{
+				file: "cluster/internal/scheduler/simulation.go",
+				old:  "\t\tsim.in.State = apply(sim.in.State, sim.in.At, d.ops...)\n",
+				new:  "",
+			}, {
+				file: "cluster/internal/scheduler/simulation.go",
+				old:  "case kept && left < before:",
+				new:  "case left < before:",
 			}},
 			whyNoFaults: noJobs,
 			test:        lab,
@@ -95,7 +110,7 @@ func labMutations() []mutation {
 			bug:  "Served: a later claim takes the part of a limit that an earlier one waits for",
 			edits: []edit{{
 				file: "cluster/internal/scheduler/shares.go",
-				old:  "\treturn r.needed[key]\n",
+				old:  "\treturn s.needed[key]\n",
 				new:  "\treturn 0\n",
 			}},
 			whyNoFaults: noJobs,

@@ -76,8 +76,8 @@ func queueMutations() []mutation {
 			bug:  "later claims of a project use the limit that an earlier one waits for",
 			edits: []edit{{
 				file: "cluster/internal/scheduler/shares.go",
-				old:  "charge(limitKey{project: c.project, class: res.Class}, res.Amount)",
-				new:  "charge(limitKey{project: c.project, class: res.Class}, 0)",
+				old:  "r.shares.needed[p.key] += p.amount",
+				new:  "r.shares.needed[p.key] += 0",
 			}},
 			whyNoFaults: queueNotCovered,
 			test:        target{"./cluster/internal/scheduler", "TestOrderWithinLimit"},

@@ -323,7 +323,7 @@ func (c *call) addChosen(resp *wire.Result, claimants []tree.ConsumerClaim, q wi
 		chosen := wire.Chosen{Consumer: claim.Consumer.String(), Name: view.Tree.NameOf(tree.OfConsumer, claim.Consumer), Allocations: []wire.ChosenAllocation{}}
 		if consumer, ok := view.Tree.FindConsumer(claim.Consumer); ok {
 			if end, ends := consumer.Hold(); ends {
-				chosen.Fence = end.Fence
+				chosen.Fence, chosen.Backfill = end.Fence, end.Backfill
 				if latest := consumer.LatestStop(); latest != 0 {
 					chosen.ForSeconds = max(1, int64(timeOf(latest).Sub(timeOf(c.s.node.Now())).Round(time.Second)/time.Second))
 				}

@@ -56,7 +56,7 @@ func (c *call) waitingResponse(w *cluster.Waiting) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	resp := &wire.Waiting{Ticket: w.Ticket, Ahead: int64(w.Ahead), Cause: string(w.Cause), ExpectedStart: expectedStart(w.Start), FitsForSeconds: w.FitsFor}
+	resp := &wire.Waiting{Ticket: w.Ticket, Ahead: int64(w.Ahead), Cause: string(w.Cause), ExpectedStart: expectedStart(w.Start), FitsForSeconds: w.FitsFor, Incomplete: w.Incomplete}
 	if resp.Reason, resp.Obstacle = waitReason(view.Tree, w); !c.s.policy.Allows(policy.ReadProviders, c.out.identity, "") {
 		resp.Obstacle = nil
 	}

@@ -39,7 +39,9 @@ func (c *call) extendHold() (response, error) {
 	if body == (wire.HoldRequest{}) {
 		return response{}, reject(wire.CodeInvalid, "for_seconds", "for_seconds or lease_seconds is needed")
 	}
-	return c.mutateOps("", nil, wire.Op{Hold: &wire.HoldConsumer{Consumer: u.String(), ForSeconds: body.ForSeconds, LeaseSeconds: body.LeaseSeconds}})
+	return c.withDelays(u, body, func() (response, error) {
+		return c.mutateOps("", nil, wire.Op{Hold: &wire.HoldConsumer{Consumer: u.String(), ForSeconds: body.ForSeconds, LeaseSeconds: body.LeaseSeconds}})
+	})
 }
 
 // getHold returns a claim by its consumer's UUID or name. It returns a claim without an end only

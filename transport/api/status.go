@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// maxStatusWaiting limits the waiting claims in a status. GET /v1/queue has the rest.
+	// maxStatusWaiting limits other people's waiting claims in a status. GET /v1/queue has the rest.
 	maxStatusWaiting = 50
 	// maxHostFilters limits how often the query parameter host may be given.
 	maxHostFilters = 100
@@ -51,7 +51,7 @@ func (c *call) status() (response, error) {
 		for _, p := range filter.Below {
 			hosts.Below = append(hosts.Below, p.UUID())
 		}
-		live, leaderErr = c.live(ctx, cluster.LiveRequest{Withheld: true, AllStops: true, Idle: filter.Idle, Owner: owner, Hosts: hosts, QueueLimit: maxStatusWaiting})
+		live, leaderErr = c.live(ctx, cluster.LiveRequest{Withheld: true, AllStops: true, Idle: filter.Idle, Owner: owner, Hosts: hosts, QueueLimit: maxStatusWaiting, Viewer: c.viewer(owner)})
 	}
 	filter.Withheld, filter.Reserved = live.Withheld, live.Reserved
 	filter.Samples, filter.Now = live.Usage, c.s.node.Now()
@@ -79,6 +79,14 @@ func (c *call) status() (response, error) {
 	status.AddStops(resp, live.Stops)
 	status.AddUsage(resp, view.Tree, measured.Usage)
 	return c.compressed(resp, statusEntryBytes*len(gpus)), nil
+}
+
+// viewer returns the person whose waiting claims a status never omits. It is zero if the caller is not known.
+func (c *call) viewer(selected cluster.Owner) cluster.Owner {
+	if mine, _ := c.boolParam("mine"); mine { // ownerParams has checked it
+		return selected
+	}
+	return c.callerAsOwner("")
 }
 
 // viewOrStale is like view. But if the request names no consistency and no leader confirms the read in

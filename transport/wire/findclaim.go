@@ -22,7 +22,7 @@ type FindClaim struct {
 	// of the consumers may already have claims.
 	Consumers []string `json:"consumers,omitempty"`
 	// Name is the consumer's name, which must be unique. Several consumers get numbered names: job-1,
-	// job-2 and so on.
+	// job-2 and so on. If another person takes a name while the claim waits, the claim is made without names.
 	Name string `json:"name,omitempty"`
 	// Project, User and Type apply to all the consumers.
 	Project string `json:"project,omitempty"`
@@ -82,11 +82,13 @@ type Waiting struct {
 	Reason string `json:"reason,omitempty"`
 	// Obstacle is what must return to service, for BecauseOutOfService.
 	Obstacle *Obstacle `json:"obstacle,omitempty"`
-	// ExpectedStart is when the declared ends of the running claims leave room for this one. It is set only
-	// for a claim with a reservation. In the fair order, another user's claim may still go first.
+	// ExpectedStart is when the claim starts if nobody arrives, extends or ends early. It is set for the next 256
+	// claims to start, as far as declared ends tell.
 	ExpectedStart *time.Time `json:"expected_start,omitempty"`
 	// FitsForSeconds is the longest ForSeconds with which the claim would start now, or 0.
 	FitsForSeconds int64 `json:"fits_for_seconds,omitempty"`
+	// Incomplete is set for a few seconds after a change of leader. Ahead then lacks the claims that have not returned.
+	Incomplete bool `json:"incomplete,omitempty"`
 }
 
 // Obstacle is a provider that is out of service or withheld.
@@ -123,6 +125,9 @@ type Chosen struct {
 	// ForSeconds is set for a leased claim whose user has a longest duration. It is the time until the
 	// holder must stop.
 	ForSeconds int64 `json:"for_seconds,omitempty"`
+	// Backfill is set if the claim has passed a waiting one because it ends in time. It can't be extended so far that
+	// it delays a waiting claim.
+	Backfill bool `json:"backfill,omitempty"`
 }
 
 // ChosenAllocation is a consumer's allocation on one provider.

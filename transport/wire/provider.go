@@ -207,6 +207,9 @@ type Result struct {
 	Claim *HoldAnswer `json:"claim,omitempty"`
 	// Waiting is set if a FindClaim with WaitSeconds is still queued. Nothing has been claimed.
 	Waiting *Waiting `json:"waiting,omitempty"`
+	// Delayed is set by the extension of a hold. It lists the waiting claims whose expected start that makes later, in
+	// the queue's order. It is empty if the caller may not read the queue.
+	Delayed []DelayedClaim `json:"delayed,omitempty"`
 	// Unowned is set by the removal of a user with their claims. It lists up to 100 consumers that were not
 	// released, but may be the user's: before log level 9, the claims of administrators got no user.
 	Unowned []string `json:"unowned,omitempty"`

@@ -6,8 +6,8 @@ import "time"
 type QueuedClaim struct {
 	// ID names the claim in DELETE /v1/queue/{id}.
 	ID string `json:"id"`
-	// Position counts from 1, in the queue's order. A claim waits only for those before it that compete
-	// for the same resources.
+	// Position counts from 1, in the order in which claims are expected to start. Those without an
+	// expected start keep their present rank. A claim waits only for those before it that compete for the same resources.
 	Position int64     `json:"position,omitempty"`
 	Since    time.Time `json:"since"`
 	Name     string    `json:"name,omitempty"`
@@ -23,14 +23,25 @@ type QueuedClaim struct {
 	// RecentGPUHours decides the fair order, and is absent in any other. It is the time for which the user
 	// has held GPUs, halved every seven days.
 	RecentGPUHours *float64 `json:"recent_gpu_hours,omitempty"`
-	// The remaining fields are as in Waiting. ExpectedStart is also set for claims without a reservation, near
-	// the front of the queue, if the declared ends of all claims in their way allow that.
+	// The remaining fields are as in Waiting.
 	Cause         string         `json:"cause"`
 	Machine       string         `json:"machine,omitempty"`
 	Exceeds       *LimitExceeded `json:"exceeds,omitempty"`
 	Reason        string         `json:"reason,omitempty"`
 	Obstacle      *Obstacle      `json:"obstacle,omitempty"`
 	ExpectedStart *time.Time     `json:"expected_start,omitempty"`
+}
+
+// DelayedClaim is a waiting claim that starts later because another was extended.
+type DelayedClaim struct {
+	// These are as in QueuedClaim.
+	ID      string `json:"id"`
+	User    string `json:"user,omitempty"`
+	Name    string `json:"name,omitempty"`
+	Command string `json:"command,omitempty"`
+	// From is the expected start without the extension. To is that with it, or nil if it is no longer known.
+	From time.Time  `json:"from"`
+	To   *time.Time `json:"to,omitempty"`
 }
 
 // The orders of the queue.
@@ -46,7 +57,7 @@ type Queue struct {
 	// Incomplete is set for a few seconds after a change of leader, while the waiting clients return.
 	Incomplete bool          `json:"incomplete,omitempty"`
 	Claims     []QueuedClaim `json:"claims"`
-	// Omitted is the number of further claims beyond the limit.
+	// Omitted is the number of further claims beyond the limit. A Status omits none of the caller's own.
 	Omitted int64 `json:"omitted,omitempty"`
 }
 

@@ -29,6 +29,10 @@ type Request struct {
 	QueueLimit int             `json:"QueueLimit,omitzero"`
 	Owner      waitqueue.Owner `json:"Owner,omitzero"`
 	Hosts      waitqueue.Hosts `json:"Hosts,omitzero"`
+	// Viewer, if not zero, is a person whose waiting claims are returned also beyond QueueLimit.
+	Viewer waitqueue.Owner `json:"Viewer,omitzero"`
+	// DelayedBy asks for the waiting claims that an extension would delay.
+	DelayedBy *waitqueue.Extension `json:"DelayedBy,omitzero"`
 	// Cancel ends the wait of a claim. The caller must have checked the policy.
 	Cancel *waitqueue.Cancellation `json:"Cancel,omitzero"`
 	// Refusal withholds devices from the queue, or frees them. The caller must have checked the policy.
@@ -60,6 +64,7 @@ type Response struct {
 	Agents   []AgentVersion       `json:"Agents,omitzero"`
 	Reserved []waitqueue.Reserved `json:"Reserved,omitzero"`
 	Stops    []JobStop            `json:"Stops,omitzero"`
+	Delays   []waitqueue.Delay    `json:"Delays,omitzero"`
 	// Fair is set if Queue is in the fair order.
 	Fair bool `json:"Fair,omitzero"`
 	// Incomplete is set while a new leader waits for the clients of the queue to return.
@@ -168,19 +173,31 @@ func (s *Service) serve(ctx context.Context, req Request) (resp Response, err er
 		}
 		resp.Refused = true
 	}
-	if req.Withheld {
-		if resp.Withheld, err = queue.Withheld(ctx); err != nil {
-			return resp, err
-		}
-		if resp.Reserved, err = queue.Reserved(ctx); err != nil {
-			return resp, err
-		}
-	}
+	err = readQueue(ctx, queue, &req, &resp)
+	return resp, err
+}
+
+// readQueue serves the parts of a request that only read the queue.
+func readQueue(ctx context.Context, queue *waitqueue.Queue, req *Request, resp *Response) (err error) {
 	if req.QueueLimit > 0 {
 		resp.Fair, resp.Incomplete = queue.Fair(), queue.Rebuilt() != nil
-		resp.Queue, resp.Waiting, err = queue.List(ctx, req.Owner, req.Hosts, req.QueueLimit)
+		selection := waitqueue.Selection{Owner: req.Owner, Hosts: req.Hosts, Limit: req.QueueLimit, Viewer: req.Viewer}
+		if resp.Queue, resp.Waiting, err = queue.List(ctx, selection); err != nil {
+			return err
+		}
 	}
-	return resp, err
+	if req.Withheld {
+		if resp.Withheld, err = queue.Withheld(ctx); err != nil {
+			return err
+		}
+		if resp.Reserved, err = queue.Reserved(ctx); err != nil {
+			return err
+		}
+	}
+	if req.DelayedBy != nil {
+		resp.Delays, err = queue.Delays(ctx, *req.DelayedBy)
+	}
+	return err
 }
 
 // HandlePeer handles a call of peer.VerbLive.

@@ -64,6 +64,7 @@ func TestPeerJSON(t *testing.T) {
 	jsontest.Golden(t, "testdata/json.golden", map[string]any{
 		"Request": Request{}, "Response": Response{}, "Sample": Sample{},
 		"Owner": waitqueue.Owner{}, "Cancellation": waitqueue.Cancellation{}, "Item": waitqueue.Item{},
+		"Extension": waitqueue.Extension{}, "Delay": waitqueue.Delay{},
 	})
 }
 

@@ -65,20 +65,39 @@ func (r *Round) checkExtensions(txn tree.Txn, next *tree.State) *tree.Error {
 		if !old.Backfill || !ends {
 			continue
 		}
-		latest, end := never, after.DeclaredEnd(hold)
-		for _, res := range r.inForce {
-			if slices.ContainsFunc(res.lacking, func(p *part) bool { return p.waitsFor(before) }) {
-				latest = min(latest, max(res.backfillUntil, before.DeclaredEnd(old)))
-			}
-		}
+		latest, end := max(r.neededFrom(before), before.DeclaredEnd(old)), after.DeclaredEnd(hold)
 		if old.Until == 0 || latest == never || (end != 0 && end <= latest) {
 			continue
 		}
 		left := time.Duration(max(0, latest-r.at-(before.DeclaredEnd(old)-old.Until))) * time.Microsecond
 		return &tree.Error{Code: tree.CodeCapacityExceeded, Op: i, Field: "for_seconds", Consumer: set.Consumer.String(), Message: fmt.Sprintf(
-			"the claim was allowed to start early because it would end before a waiting claim needs its resources; it may last at most %v more", left.Truncate(time.Second))}
+			"the claim was allowed to start early because it would end before a waiting claim needs its resources; it may last at most %v more", withMargin(left))}
 	}
 	return nil
+}
+
+// neededFrom returns the earliest time at which an entry may need a running claim's resources, or its part of a limit.
+// It returns never if none waits for those.
+func (r *Round) neededFrom(c tree.Consumer) tree.Time {
+	at := never
+	for _, res := range r.inForce {
+		if slices.ContainsFunc(res.lacking, func(p *part) bool { return p.waitsFor(c) }) {
+			at = min(at, res.backfillUntil)
+		}
+	}
+	for _, p := range partsOf(c.Project(), c.User(), AllocationsOf(c)) {
+		at = min(at, r.latestEndUnder(p.key, 0, false))
+	}
+	return at
+}
+
+// withMargin shortens a duration that a message suggests, so that it is still allowed once somebody has typed it.
+func withMargin(d time.Duration) time.Duration {
+	d -= min(d/4, time.Minute)
+	if d > 10*time.Minute {
+		return d.Truncate(time.Minute)
+	}
+	return d.Truncate(time.Second)
 }
 
 // waitsFor reports whether a claim holds something that the part could use.

@@ -8,7 +8,7 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// A claim may use what is reserved for another in two cases, because it can't delay the other then:
+// A claim may use the reservation or the share of another in two cases, because it can't delay the other then:
 //
 //   - Backfill: its declared end is no later than the earliest time at which the other could start.
 //   - It is nested in a job, and the other can't start before such a job has ended.
@@ -83,22 +83,66 @@ func (r *Round) fits(c *Claim, s *tree.State) bool {
 	return err == nil
 }
 
-// tryReserved accepts or rejects an entry that fits only with reserved resources, or returns false if it has
-// to wait.
-func (r *Round) tryReserved(e *Entry) bool {
-	g := r.gapOf(e)
-	if len(g.reservations) == 0 {
+// endIfStarted returns the declared end of a claim that starts now, or never.
+func (r *Round) endIfStarted(c *Claim) tree.Time { return c.end(r.at, r.base.LongestDuration(c.user)) }
+
+// window returns the latest end with which an entry's claim could start at this point of the round. It is never if
+// the claim needs no end, and 0 if none would do.
+func (r *Round) window(e *Entry) tree.Time {
+	c := e.claim
+	if r.exceedsLimit(c) {
+		return 0
+	}
+	until := never
+	if e.group.shape.blockedIn == r.rounds || !r.fits(c, r.state) {
+		until = r.gapOf(e).until
+	}
+	if until == 0 || !r.hasLimits() {
+		return until
+	}
+	for _, p := range c.limitParts() {
+		until = min(until, r.latestEndUnder(p.key, p.amount, c.isNested()))
+	}
+	if until <= r.at {
+		return 0
+	}
+	return until
+}
+
+// tryBackfill accepts or rejects an entry whose end is within its window, or returns false if it has to wait.
+func (r *Round) tryBackfill(e *Entry) bool {
+	if end := r.endIfStarted(e.claim); end == never || end > r.window(e) {
 		return false
 	}
-	nested := len(e.claim.within) > 0 && slices.ContainsFunc(g.reservations, func(res *reservation) bool { return res.stuck })
-	if nested && r.try(e, r.openUntil(g, never, true), false) {
+	if e.group.shape.blockedIn != r.rounds && r.try(e, r.state, true) {
 		return true
 	}
-	end := e.claim.end(r.at, r.base.LongestDuration(e.claim.user))
-	if end > g.until && (!nested || end == never) {
+	return r.tryGap(e)
+}
+
+// tryReserved accepts or rejects an entry that is within its limits but fits only with reserved resources, or returns
+// false if it has to wait.
+func (r *Round) tryReserved(e *Entry) bool {
+	g := r.gapOf(e)
+	if g.yieldsTo(e.claim) && r.try(e, r.openUntil(g, never, true), false) {
+		return true
+	}
+	return r.tryGap(e)
+}
+
+// tryGap offers an entry the reserved resources that it may use because of its end.
+func (r *Round) tryGap(e *Entry) bool {
+	g, end := r.gapOf(e), r.endIfStarted(e.claim)
+	nested := g.yieldsTo(e.claim)
+	if end == never || (end > g.until && !nested) {
 		return false
 	}
 	return r.try(e, r.openUntil(g, end, nested), true)
+}
+
+// yieldsTo reports whether a claim may use some of the reservations, however long it lasts.
+func (g gap) yieldsTo(c *Claim) bool {
+	return c.isNested() && slices.ContainsFunc(g.reservations, func(res *reservation) bool { return res.stuck })
 }
 
 // nextShort drops the entries of a blocked group up to the first that is short enough for backfill.
@@ -106,8 +150,8 @@ func (r *Round) nextShort(entries []*Entry) []*Entry {
 	if len(entries) == 0 {
 		return nil
 	}
-	until := r.gapOf(entries[0]).until
-	if until == 0 {
+	until := r.window(entries[0])
+	if until == 0 || until == never {
 		return nil
 	}
 	longest := r.base.LongestDuration(entries[0].claim.user)

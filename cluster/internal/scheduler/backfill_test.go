@@ -241,25 +241,6 @@ func TestCrossedNestedClaims(t *testing.T) {
 	})
 }
 
-func TestForecast(t *testing.T) {
-	inBothOrders(t, 1, 2, func(t *testing.T, f *farm) {
-		f.join("running", 2, lasts(time.Hour))
-		f.serve()
-		entries := []*Entry{
-			f.join("a", 1, lasts(2*time.Hour)), f.join("whole", 2, lasts(time.Hour)), f.join("fills the gap", 1, lasts(time.Hour)),
-			f.join("endless", 2), f.join("unknown", 1),
-		}
-		f.serve()
-		got := f.scheduler.Forecast(entries, f.input())
-		got.Run(func() bool { return false })
-		for i, hours := range []tree.Time{1, 3, 1, 4, 0} {
-			if start := got.Starts[entries[i].arrival]; start/tree.Time(time.Hour.Microseconds()) != hours {
-				t.Errorf("%s starts at %d, want after %d hours", f.claims[entries[i]].name, start, hours)
-			}
-		}
-	})
-}
-
 // The large claim needs the GPU that is kept for the small one too, so it reserves the others.
 func TestLargeClaimBehindSmallReservation(t *testing.T) {
 	inBothOrders(t, 1, 8, func(_ *testing.T, f *farm) {
@@ -369,4 +350,76 @@ func TestLimitThatEndlessClaimsUse(t *testing.T) {
 		f.join("inner", 1, f.inside("outer"))
 		f.want("behind a claim that needs the outer job's share", f.serve(), "inner")
 	})
+}
+
+func TestBackfillWithinLimit(t *testing.T) {
+	inBothOrders(t, 1, 8, func(t *testing.T, f *farm) {
+		f.apply(tree.SetLimit{Project: "p", Class: gpu, Amount: 6})
+		f.join("month", 4, lasts(720*time.Hour))
+		f.want("at first", f.serve(), "month")
+		large := f.join("large", 6)
+		endless := f.join("endless", 1)
+		f.join("too long", 1, lasts(721*time.Hour))
+		f.join("minute", 1, lasts(time.Minute))
+		f.join("beyond the limit", 2, lasts(time.Minute))
+		f.want("behind the large claim", f.serve(), "minute")
+		if got, want := f.status(large).Start, f.after(720*time.Hour); got != want {
+			t.Errorf("the large claim starts at %d, want %d", got, want)
+		}
+		if got := f.status(endless); got.Cause != ForLimit || !got.Reserved {
+			t.Errorf("got %+v, want a wait for its turn at the limit", got)
+		}
+		for d, want := range map[time.Duration]bool{721 * time.Hour: false, 0: false, 59 * time.Second: true} {
+			if got := f.extend("minute", d); got != want {
+				t.Errorf("extending the short claim to %v is allowed: %t, want %t", d, got, want)
+			}
+		}
+		f.release("minute")
+		f.want("after the short claim", f.serve(), "beyond the limit")
+		f.release("beyond the limit")
+		f.serve()
+		if got, want := f.status(endless).FitsFor, int64(720*3600); got != want {
+			t.Errorf("the endless claim fits for %d s, want %d", got, want)
+		}
+	})
+}
+
+// The large claim waits for room. It may start as soon as any machine has some, not only the one that it has reserved.
+func TestBackfillWithinLimitOfReservation(t *testing.T) {
+	for other, want := range map[time.Duration]string{0: "", 2 * time.Hour: "short"} {
+		inBothOrders(t, 3, 2, func(_ *testing.T, f *farm) {
+			f.apply(tree.SetLimit{Project: "p", Class: gpu, Amount: 2})
+			f.join("reserved", 1, below(1), project("q"), lasts(time.Hour))
+			f.join("other", 1, below(2), project("q"), lasts(other))
+			f.join("third", 1, below(3), project("q"), lasts(3*time.Hour))
+			f.serve()
+			f.join("large", 2)
+			f.join("short", 1, below(3), lasts(time.Minute))
+			f.want(fmt.Sprint("beside a job for ", other), f.serve(), want)
+		})
+	}
+}
+
+func TestNoBackfillWithinLimitBehindUndeclaredEnds(t *testing.T) {
+	f := newFarm(t, 1, 8)
+	f.apply(tree.SetUserLimit{User: "ann", Class: gpu, Amount: 4})
+	f.join("running", 2, by("ann"))
+	f.serve()
+	f.join("large", 4, by("ann"))
+	f.join("short", 1, by("ann"), lasts(time.Second))
+	f.want("who is served", f.serve(), "")
+}
+
+// A job that only its user's longest duration ends may finish at any moment.
+func TestNoBackfillBehindLongestDuration(t *testing.T) {
+	f := newFarm(t, 1, 2)
+	f.apply(tree.SetUserLimit{User: "ann", Class: tree.DurationClass, Amount: 48 * 3600})
+	f.join("running", 1, by("ann"))
+	f.serve()
+	large := f.join("large", 2)
+	f.join("day", 1, lasts(24*time.Hour))
+	f.want("who is served", f.serve(), "")
+	if got, want := f.status(large).Start, f.after(48*time.Hour); got != want {
+		t.Errorf("got the start %d, want %d", got, want)
+	}
 }

@@ -28,6 +28,8 @@ type shapeCaches struct {
 	planned cache[version, struct{}]
 	// verdict depends on Round.base, where the shape can use it.
 	verdict cache[version, verdict]
+	// earliestRoom depends on Round.base, where the shape can use it.
+	earliestRoom cache[version, tree.Time]
 	// machines says on which machines the shape would fit if they were idle. It depends on Round.base.
 	machines cache[epoch, map[tree.UUID]bool]
 	// gap depends on the round, and on the choices and reservations in it so far; see Scheduler.changes.
@@ -36,8 +38,8 @@ type shapeCaches struct {
 
 // schedulerCaches are the caches that all shapes share.
 type schedulerCaches struct {
-	// endless has how much of each limit endless claims use. It depends on Round.base.
-	endless cache[epoch, map[limitKey]int64]
+	// running has the claims under each limit, with their ends. It depends on Round.base.
+	running cache[epoch, map[limitKey][]limitUse]
 }
 
 // An epoch counts the distinct states on which rounds have begun.
@@ -145,6 +147,7 @@ func (r *Round) digestOf(providers []tree.Provider, open, state *tree.State) dig
 			if r.ends(open, c.UUID()) {
 				hold, _ := c.Hold()
 				d.addInt(int64(c.DeclaredEnd(hold)))
+				d.addInt(r.base.LongestDuration(c.User()))
 			}
 		}
 	}

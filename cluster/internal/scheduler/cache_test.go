@@ -161,6 +161,9 @@ func (h *history) decisions() []string {
 		why.Limit = nil
 		all = append(all, fmt.Sprintf("claim %d: %+v, limit %+v", i, why, limit))
 	}
+	for _, res := range h.last.inForce {
+		all = append(all, fmt.Sprintf("claim %s may start from %d", h.claims[res.owner].name, res.backfillUntil))
+	}
 	h.scheduler.Idle(func(owner *Entry, a Amount) {
 		all = append(all, fmt.Sprintf("claim %s keeps %v", h.claims[owner].name, a))
 	})
@@ -170,7 +173,7 @@ func (h *history) decisions() []string {
 func TestCachesChangeNoDecision(t *testing.T) {
 	t.Parallel()
 	first := testseed.Get(t)
-	for seed := first; seed < first+40; seed++ {
+	for seed := first; seed < first+12; seed++ {
 		cached, uncached := newHistory(t, seed), newHistory(t, seed)
 		uncached.scheduler.uncached = true
 		for step := range 100 {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
+	gpuinfo "github.com/treenode/treenode/internal/gpu"
 )
 
 // consumerBytes is the approximate memory of one consumer in a claim.
@@ -23,6 +24,7 @@ type Claim struct {
 	project, user string
 	shape         Shape
 	amounts       []candidates.Resource // totals over all consumers, one per class
+	gpus          int64                 // the total of GPUs
 	size          int                   // approximate memory in bytes
 	// within are the claims of the jobs that the client runs in, which can't end before it has been served.
 	within []tree.UUID
@@ -60,6 +62,9 @@ func NewClaim(choice *candidates.Choice, within ...tree.UUID) *Claim {
 			c.amounts[i].Amount += res.Amount * int64(len(choice.Consumers))
 		}
 	}
+	if i, ok := index[gpuinfo.Class]; ok {
+		c.gpus = c.amounts[i].Amount
+	}
 	return c
 }
 
@@ -74,6 +79,9 @@ func (c *Claim) User() string { return c.user }
 
 // Amounts returns the totals of all consumers, one per class. The caller must not modify them.
 func (c *Claim) Amounts() []candidates.Resource { return c.amounts }
+
+// GPUs returns the total of GPUs.
+func (c *Claim) GPUs() int64 { return c.gpus }
 
 type groupKey struct {
 	shape         Shape
@@ -104,6 +112,8 @@ func (c *Claim) Below() tree.UUID { return c.choice.Request.Below }
 func (c *Claim) WantsClassOf(p tree.Provider) bool {
 	return slices.ContainsFunc(c.amounts, func(res candidates.Resource) bool { return p.HasClass(res.Class) })
 }
+
+func (c *Claim) isNested() bool { return len(c.within) > 0 }
 
 func (c *Claim) wants(class string) bool {
 	return slices.ContainsFunc(c.amounts, func(res candidates.Resource) bool { return res.Class == class })

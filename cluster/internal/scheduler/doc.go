@@ -16,6 +16,7 @@
 //   - A share is the part of a project's or user's limit that is set aside for an entry.
 //   - A nested claim is made from within a job, its outer job, which can't end while the claim waits. An entry
 //     is stuck if it can't start before such a job has ended.
+//   - A window is the latest declared end with which a claim can start now, by backfill.
 //   - A verdict says whether waiting can help a shape at all.
 //
 // # A round
@@ -36,8 +37,13 @@
 //   - An entry that a limit blocks gets its share, but reserves no machine.
 //   - An entry that no end can help keeps nothing.
 //
-// A later entry may use what is kept only if that can't delay the earlier one (backfill.go). Transactions that
-// do not wait are checked against the same round (admit.go).
+// A later entry may use a reservation or a share only if that can't delay the earlier one (backfill.go,
+// earliest.go). Transactions that do not wait are checked against the same round (admit.go).
+//
+// # The forecast
+//
+// A [Simulation] plays the same rounds forward on a copy, from one declared end to the next. Its [Forecast] is the
+// only source of the order that people see, of expected starts, and of the advice about shorter durations.
 //
 // # Between rounds
 //

@@ -1,10 +1,6 @@
 package scheduler
 
-import (
-	"time"
-
-	"github.com/treenode/treenode/fsm/tree"
-)
+import "github.com/treenode/treenode/fsm/tree"
 
 // Cause is what a claim waits for.
 type Cause string
@@ -29,10 +25,6 @@ type Explanation struct {
 	Obstacle tree.UUID
 	// GPUTime is the recent GPU time of the claim's user. It is 0 in order of arrival.
 	GPUTime int64
-	// Start is when declared ends guarantee room for the entry's reservation, or 0.
-	Start tree.Time
-	// FitsFor is the longest duration, in seconds, with which the claim would start now, or 0.
-	FitsFor int64
 }
 
 // Explain returns why an entry waits.
@@ -48,30 +40,25 @@ func (s *Scheduler) Explain(e *Entry) Explanation {
 	why.GPUTime = g.user.gpuTime
 	if res := g.shape.reserved; res != nil && res.round == s.rounds && res.owner == e && !res.behind {
 		why.Machine = res.machine
-		if res.certain != never && !res.stuck {
-			why.Start = res.certain
-		}
-	}
-	if g.gapUntil != 0 {
-		why.FitsFor = max(0, (int64(g.gapUntil-s.latest.at)-e.claim.grace())/time.Second.Microseconds())
 	}
 	return why
 }
 
-// Ahead returns how many entries that may compete with e are before it in the order of the latest round. least
-// is how many of them can be expected to stay before it: in the fair order, users with similar GPU times take turns.
-func (s *Scheduler) Ahead(e *Entry) (ahead, least int) {
+// Rank returns how many entries that may compete with e are before it in the present order. It is for entries that no
+// forecast knows. least is how many of them stay before it whenever claims end: in the fair order, users with similar
+// GPU times take turns.
+func (s *Scheduler) Rank(e *Entry) (ahead, least int) {
 	if e.group == nil {
 		return 0, 0
 	}
 	gpuTime := e.group.user.gpuTime
 	for _, g := range s.groups {
 		switch {
-		case g.user.gpuTime > gpuTime || !g.mayDelay(e.claim):
+		case g.why.isLimitOfOthers(e.claim) || !g.entries[0].claim.competes(e.claim):
+		case g.user.gpuTime == gpuTime || !g.wantsGPUs() || !e.group.wantsGPUs():
+			ahead += g.before(e.arrival)
 		case g.user.gpuTime < gpuTime:
 			ahead += len(g.entries)
-		default:
-			ahead += g.before(e.arrival)
 		}
 	}
 	if s.latest == nil || !s.latest.fair {
@@ -80,12 +67,9 @@ func (s *Scheduler) Ahead(e *Entry) (ahead, least int) {
 	return ahead, min(ahead, e.group.before(e.arrival)*len(s.users))
 }
 
-// mayDelay reports whether the group competes with a claim, and does not wait for somebody else's limit.
-func (g *group) mayDelay(c *Claim) bool {
-	if g.why.Cause == ForLimit && !c.isUnder(g.why.Limit) {
-		return false
-	}
-	return g.entries[0].claim.competes(c)
+// isLimitOfOthers reports whether the reason for a wait is a limit that does not apply to a claim.
+func (why *Explanation) isLimitOfOthers(c *Claim) bool {
+	return why.Cause == ForLimit && !c.isUnder(why.Limit)
 }
 
 // Idle calls f for each free amount that the latest round has reserved for an entry.

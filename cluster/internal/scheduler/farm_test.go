@@ -182,12 +182,18 @@ func (f *farm) input() Input {
 // status is what the scheduler says about an entry.
 type status struct {
 	Explanation
-	Ahead int
+	Ahead   int
+	Start   tree.Time
+	FitsFor int64
 }
 
 func (f *farm) status(e *Entry) status {
-	ahead, _ := f.scheduler.Ahead(e)
-	return status{f.scheduler.Explain(e), ahead}
+	forecast := f.forecast()
+	return status{f.scheduler.Explain(e), forecast.Ahead(e), forecast.Start(e), forecast.FitsFor(e, f.at)}
+}
+
+func (f *farm) forecast() *Forecast {
+	return f.scheduler.Simulate(f.input()).Run(func() bool { return false })
 }
 
 // serve runs a round and makes the accepted claims. It returns the names of the decided claims,

@@ -1,101 +1,203 @@
 package scheduler
 
 import (
-	"errors"
+	"iter"
+	"slices"
+	"time"
 
-	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// maxForecastEntries is for how many claims at the front of the queue a start is forecast.
-const maxForecastEntries = 256
-
-// A Forecast plays the queue forward on a scheduler of its own, supposing that each claim ends exactly at its
-// declared end, and that nobody else arrives. It is the Handler of that scheduler.
+// A Forecast is the result of a Simulation. It is immutable. It knows the entries that rounds evaluated when the
+// simulation was made, and uses them only as keys. A nil Forecast knows none.
 type Forecast struct {
-	// Starts has the result of Run.
-	Starts map[Arrival]tree.Time
-
-	scheduler *Scheduler
-	in        Input
-	stop      func() bool
-	ops       []tree.Op // of the latest choice
-	decided   []*Entry  // in the current round
+	at tree.Time
+	// complete is set if no entry without a start would have got one in a longer simulation.
+	complete bool
+	order    []*prediction
+	of       map[*Entry]*prediction
+	groups   []*forecastGroup
 }
 
-var errStopped = errors.New("the forecast was stopped")
-
-// Forecast returns a forecast for entries, which are in the scheduler's order. It shares nothing mutable
-// with s, so it can run on another goroutine.
-func (s *Scheduler) Forecast(entries []*Entry, in Input) *Forecast {
-	in.Pacer = nil
-	f := &Forecast{Starts: map[Arrival]tree.Time{}, scheduler: New(s.ends), in: in}
-	for _, e := range entries[:min(len(entries), maxForecastEntries)] {
-		f.scheduler.insert(&Entry{arrival: e.arrival, claim: e.claim})
-	}
-	return f
+// A prediction is what a forecast knows of one entry.
+type prediction struct {
+	entry     *Entry
+	claim     *Claim
+	group     *forecastGroup
+	transient bool
+	start     tree.Time // or 0
+	position  int       // in Forecast.order
 }
 
-// Run fills f.Starts, until stop returns true.
-func (f *Forecast) Run(stop func() bool) {
-	for f.stop = stop; f.scheduler.Len() > 0 && !stop(); {
-		ending, end := f.nextToEnd()
-		if end == never {
-			break
-		}
-		f.in.At = max(f.in.At, end)
-		f.in.State = apply(f.in.State, f.in.At, tree.Release{Consumers: ending})
-		f.scheduler.Round(f.in, f)
-		for _, e := range f.decided {
-			f.scheduler.Remove(e)
-		}
-		f.decided = nil
-	}
+// A forecastGroup is what a forecast knows of one group.
+type forecastGroup struct {
+	claim *Claim // of any entry
+	why   Explanation
+	// positions are those of its entries, in ascending order. The first few of them have a start, as many as started.
+	positions []int
+	started   int
+	// fitsUntil is the latest end with which another such claim would start at once, or 0.
+	fitsUntil tree.Time
 }
 
-// nextToEnd returns the claims with the earliest declared end, and that end.
-func (f *Forecast) nextToEnd() (consumers []tree.UUID, end tree.Time) {
-	end = never
-	for id, hold := range f.in.State.Holds(tree.UUID{}) {
-		if hold.Until == 0 || hold.Until > end {
+// arrange puts the entries in order. Those that have started keep that order. The others keep their present rank,
+// except that they come after the started entries that they compete with.
+func (f *Forecast) arrange(started, ranked []*prediction) {
+	f.of = make(map[*Entry]*prediction, len(ranked))
+	// rivals has, for each shape, how many of the started entries it takes to include all that compete with it.
+	rivals := map[Shape]int{}
+	var passed, placed int // numbers of started entries
+	for _, p := range ranked {
+		if p.start != 0 {
+			passed++
 			continue
 		}
-		c, _ := f.in.State.FindConsumer(id)
-		if at := c.DeclaredEnd(hold); at < end {
-			consumers, end = []tree.UUID{id}, at
-		} else if at == end && len(consumers) < perRelease {
-			consumers = append(consumers, id)
+		n, known := rivals[p.claim.shape]
+		if !known {
+			for n = len(started); n > 0 && !started[n-1].claim.competes(p.claim); {
+				n--
+			}
+			rivals[p.claim.shape] = n
+		}
+		for ; placed < max(passed, n); placed++ {
+			f.add(started[placed])
+		}
+		f.add(p)
+	}
+	for _, p := range started[placed:] {
+		f.add(p)
+	}
+}
+
+func (f *Forecast) add(p *prediction) {
+	p.position = len(f.order)
+	f.order = append(f.order, p)
+	f.of[p.entry] = p
+	if p.transient {
+		return
+	}
+	p.group.positions = append(p.group.positions, p.position)
+	if p.start != 0 {
+		p.group.started++
+	}
+}
+
+func (f *Forecast) find(e *Entry) *prediction {
+	if f == nil {
+		return nil
+	}
+	return f.of[e]
+}
+
+// Knows reports whether the forecast includes an entry.
+func (f *Forecast) Knows(e *Entry) bool { return f.find(e) != nil }
+
+// Order iterates over the entries in the order in which they are expected to start.
+func (f *Forecast) Order() iter.Seq[*Entry] {
+	return func(yield func(*Entry) bool) {
+		if f == nil {
+			return
+		}
+		for _, p := range f.order {
+			if !yield(p.entry) {
+				return
+			}
 		}
 	}
-	return consumers, end
 }
 
-// Choose implements Handler.
-func (f *Forecast) Choose(e *Entry, o Offer) (*tree.State, *tree.Error, error) {
-	if f.stop() {
-		return nil, nil, errStopped
+// Start returns when an entry is expected to start, or 0 if that is not known.
+func (f *Forecast) Start(e *Entry) tree.Time {
+	if p := f.find(e); p != nil {
+		return p.start
 	}
-	s := o.State
-	choice := *e.claim.choice
-	choice.Request.MaxSteps, choice.Names = quickSteps, nil
-	Shorten(&choice, s)
-	placed, next, err := candidates.Choose(s, f.in.At, &choice)
-	if isNoRoom(err) {
-		return nil, &tree.Error{Code: tree.CodeCapacityExceeded}, nil
-	}
-	if rejected, ok := errors.AsType[*tree.Error](err); ok {
-		return nil, rejected, nil
-	}
-	f.ops = choice.Ops(placed, 0)
-	return next, nil, err
+	return 0
 }
 
-// Accept implements Handler.
-func (f *Forecast) Accept(e *Entry) {
-	f.in.State = apply(f.in.State, f.in.At, f.ops...)
-	f.decided = append(f.decided, e)
-	f.Starts[e.arrival] = f.in.At
+// FitsFor returns the longest duration, in seconds, with which an entry's claim would start at a time soon after the
+// forecast, if it were made again. It returns 0 if there is none.
+func (f *Forecast) FitsFor(e *Entry, now tree.Time) int64 {
+	p := f.find(e)
+	if p == nil || p.group.fitsUntil == 0 {
+		return 0
+	}
+	return max(0, (int64(p.group.fitsUntil-max(now, f.at))-p.claim.grace())/time.Second.Microseconds())
 }
 
-// Reject implements Handler.
-func (f *Forecast) Reject(e *Entry, _ *tree.Error, _ error) { f.decided = append(f.decided, e) }
+// Ahead returns how many entries are before an entry that the forecast knows, and may compete with it.
+func (f *Forecast) Ahead(e *Entry) (ahead int) {
+	p := f.find(e)
+	for _, g := range f.groups {
+		if !g.claim.competes(p.claim) {
+			continue
+		}
+		n, _ := slices.BinarySearch(g.positions, p.position)
+		if g.why.isLimitOfOthers(p.claim) { // only the forecast can tell that they come first
+			n = min(n, g.started)
+		}
+		ahead += n
+	}
+	return ahead
+}
+
+// A Delay is an entry that starts later in one forecast than in another.
+type Delay struct {
+	Entry *Entry
+	// To is 0 if the later start is not known.
+	From, To tree.Time
+}
+
+// Delays returns the entries that start at least a second later in another forecast for the same entries, in order.
+func (f *Forecast) Delays(other *Forecast) (delays []Delay) {
+	const second = tree.Time(1e6)
+	for _, p := range f.order {
+		to := other.Start(p.entry)
+		unknown := to == 0 && other.complete
+		if p.start != 0 && (unknown || to >= p.start+second) {
+			delays = append(delays, Delay{p.entry, p.start, to})
+		}
+	}
+	return delays
+}
+
+// advice collects, during a round, the latest end with which each blocked group could start another claim. It asks
+// where the round would visit a new claim of the same user: after those that are waiting already.
+type advice struct {
+	// pending has the first entry of each blocked group that has no window yet.
+	pending []*Entry
+	windows map[*Entry]tree.Time
+}
+
+// adviseBefore finds the windows of the groups whose new claims would be visited before next, which is nil at the
+// end of the round.
+func (r *Round) adviseBefore(next *Entry) {
+	a := r.advice
+	a.pending = slices.DeleteFunc(a.pending, func(e *Entry) bool {
+		if next != nil && (e.claim.gpus == 0 || e.score() >= next.score()) {
+			return false
+		}
+		if until := r.window(e); until != 0 && until < never-1 {
+			a.windows[e] = min(until, r.windowOfSuccessors(e))
+		}
+		return true
+	})
+}
+
+// windowOfSuccessors returns the earliest start of the later entries that would reserve what is idle for e, if e left.
+func (r *Round) windowOfSuccessors(e *Entry) tree.Time {
+	until := never
+	i := slices.IndexFunc(r.idle, func(res *reservation) bool { return res.owner == e })
+	if i < 0 {
+		return until
+	}
+	own := r.idle[i]
+	isIdle := func(p *part) bool {
+		return slices.ContainsFunc(own.idle, func(a Amount) bool { return a.Class == p.class && slices.Contains(p.usable, a.Provider) })
+	}
+	for _, res := range r.inForce[slices.Index(r.inForce, own)+1:] {
+		if slices.ContainsFunc(res.lacking, isIdle) {
+			until = min(until, res.backfillUntil)
+		}
+	}
+	return until
+}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/fsm/candidates"
+	"github.com/treenode/treenode/fsm/tree"
 )
 
 func TestFairOrderServesLeastUsedFirst(t *testing.T) {
@@ -31,6 +32,41 @@ func TestFairOrderServesLeastUsedFirst(t *testing.T) {
 		f.release(f.order[len(f.order)-1])
 		f.want("next", f.serve(), next)
 		f.pass(80 * time.Minute)
+	}
+}
+
+func TestUsersTakeTurnsWithinARound(t *testing.T) {
+	f := newFarm(t, 1, 8)
+	f.fair = true
+	f.apply(tree.SetInventories{Provider: tree.ByName("m1"), Inventories: inventory("VCPU", 8)})
+	f.join("ann0", 2, by("ann"))
+	f.join("ann1", 1, by("ann"))
+	f.join("ann2", 1, also("VCPU", 1), by("ann"))
+	f.join("ann3", 1, by("ann"))
+	for i := range 5 {
+		f.join(fmt.Sprint("bob", i), 1, by("bob"))
+	}
+	f.want("who is served", f.serve(), "ann0 bob0 bob1 ann1 bob2 ann2 bob3")
+}
+
+// Bob has had a GPU, and Ann never has. Neither his claim without a GPU nor that with one waits for her later ones.
+func TestGPUTimeDoesNotOrderOtherClaims(t *testing.T) {
+	for gpus := range int64(2) {
+		f := newFarm(t, 1, 1)
+		f.fair = true
+		f.apply(tree.SetInventories{Provider: tree.ByName("m1"), Inventories: inventory("VCPU", 1)})
+		f.join("earlier", 1, by("bob"))
+		f.join("ann0", 0, also("VCPU", 1), by("ann"))
+		f.serve()
+		f.pass(time.Hour)
+		f.release("earlier")
+		f.join("bob", gpus, also("VCPU", 1), by("bob"))
+		f.join("ann1", 0, also("VCPU", 1), by("ann"))
+		f.join("cai", 0, also("VCPU", 1), by("cai"))
+		f.serve()
+		f.want("the order", f.forecastOrder(), "bob ann1 cai")
+		f.release("ann0")
+		f.want("after the release", f.serve(), "bob")
 	}
 }
 

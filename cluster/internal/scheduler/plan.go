@@ -27,7 +27,7 @@ func (r *Round) place(c *Claim, s *tree.State) (tree.Claim, error) {
 	if !ok {
 		return placed, err
 	}
-	if placed, err := r.placeByEnds(s, choice, r.byDeclaredEnd(s, c)); !isNoRoom(err) {
+	if placed, _, err := r.placeByEnds(s, choice, r.byDeclaredEnd(s, c)); !isNoRoom(err) {
 		return placed, err
 	}
 	explained, err := candidates.Explain(noRoom.State, &noRoom.Request)
@@ -89,17 +89,18 @@ func (r *Round) byDeclaredEnd(s *tree.State, c *Claim) []tree.UUID {
 }
 
 // placeByEnds returns where a choice fits after the fewest of the given consumers, in their order, have
-// ended. It doubles their number until it fits, and then halves the last step.
-func (r *Round) placeByEnds(s *tree.State, choice *candidates.Choice, ending []tree.UUID) (best tree.Claim, bestErr error) {
+// ended, and the last of those. It doubles their number until it fits, and then halves the last step.
+func (r *Round) placeByEnds(s *tree.State, choice *candidates.Choice, ending []tree.UUID) (best tree.Claim, last tree.UUID, bestErr error) {
 	bestErr = &candidates.NoRoom{}
 	for n := 1; n > 0 && len(ending) > 0; {
 		n = min(n, len(ending))
 		later := r.release(s, slices.Values(ending[:n]))
 		switch placed, _, err := candidates.Choose(later, r.at, choice); {
 		case err == nil:
-			best, bestErr, ending = placed, nil, ending[:n-1]
+			best, bestErr = placed, nil
+			last, ending = ending[n-1], ending[:n-1]
 		case !isNoRoom(err):
-			return placed, err
+			return placed, last, err
 		default:
 			s, ending = later, ending[n:]
 		}
@@ -107,7 +108,7 @@ func (r *Round) placeByEnds(s *tree.State, choice *candidates.Choice, ending []t
 			n = (len(ending) + 1) / 2
 		}
 	}
-	return best, bestErr
+	return best, last, bestErr
 }
 
 func allHolds(s *tree.State) iter.Seq[tree.UUID] {
@@ -220,6 +221,12 @@ func machineOf(p tree.Provider, below tree.UUID) (machine, scope tree.Provider) 
 		}
 	}
 	return machine, machine
+}
+
+// MachineOf returns the machine of a provider. A pool outside all machines counts as one.
+func MachineOf(p tree.Provider) tree.UUID {
+	machine, _ := machineOf(p, tree.UUID{})
+	return machine.UUID()
 }
 
 func isMachine(p tree.Provider) bool { return machinemark.IsMarked(p.HasTrait) }

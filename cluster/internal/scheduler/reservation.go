@@ -28,8 +28,8 @@ type reservation struct {
 	// substitute is false if other providers than the planned ones have turned out not to do.
 	substitute bool
 	// backfillUntil is the earliest time at which there may be room: that by the declared ends, if all
-	// other timed and leased claims ended now. certain is the time at which declared ends guarantee room.
-	backfillUntil, certain tree.Time
+	// other timed and leased claims ended now.
+	backfillUntil tree.Time
 	// stuck is set if there will be no room before a nested claim has been served.
 	stuck bool
 }
@@ -94,9 +94,8 @@ func (r *Round) enforce(res *reservation) {
 func (r *Round) setTimes(res *reservation) {
 	s := r.stateFor(res)
 	res.backfillUntil, res.stuck = 0, false
-	res.certain = r.certain(res, res.substitute)
 	for _, p := range res.lacking {
-		res.backfillUntil = max(res.backfillUntil, p.roomAt(s, p.mightSuffice, func(c tree.Consumer) tree.Time { return r.endOf(c, r.at) }))
+		res.backfillUntil = max(res.backfillUntil, p.roomAt(s, p.mightSuffice, func(c tree.Consumer) tree.Time { return max(r.at, r.earliestEnd(c)) }))
 	}
 	if len(r.outer) > 0 {
 		res.stuck = never == res.roomAt(s, res.substitute, func(c tree.Consumer) tree.Time {
@@ -134,12 +133,9 @@ func (res *reservation) overlaps(o *reservation) bool {
 	})
 }
 
-// certain returns the time at which declared ends guarantee room for a reservation, or never.
-func (r *Round) certain(res *reservation, substitute bool) tree.Time {
-	if res.behind {
-		return never
-	}
-	return res.roomAt(r.state, substitute, func(c tree.Consumer) tree.Time { return r.endOf(c, never) })
+// certain returns the time at which declared ends guarantee room for a reservation that is behind no other, or never.
+func (r *Round) certain(res *reservation) tree.Time {
+	return res.roomAt(r.state, true, func(c tree.Consumer) tree.Time { return r.endOf(c, never) })
 }
 
 func (res *reservation) roomAt(s *tree.State, substitute bool, endOf func(tree.Consumer) tree.Time) (at tree.Time) {
@@ -265,7 +261,7 @@ func (r *Round) nextReservation(c *Claim, old *reservation) *reservation {
 	if next == nil {
 		return old
 	}
-	if !r.fair && !old.behind && !behind && r.certain(old, true) <= r.certain(next, true) {
+	if !r.fair && !old.behind && !behind && r.certain(old) <= r.certain(next) {
 		return old
 	}
 	return next

@@ -1,7 +1,6 @@
 package scheduler
 
 import (
-	"container/heap"
 	"errors"
 
 	"github.com/treenode/treenode/fsm/candidates"
@@ -16,6 +15,8 @@ type Input struct {
 	// Fair orders the entries by their users' recent GPU time, and only then by arrival. It has no effect on a
 	// state without GPU times.
 	Fair bool
+	// Given is how many GPUs each user counts as having got in this round already, if it continues an earlier one.
+	Given map[string]int64
 	// Withheld is what no entry may get.
 	Withheld []Amount
 	// Returning are refused claims whose holders are about to wait again. No entry may get their resources, or
@@ -68,43 +69,46 @@ type Round struct {
 	// outer holds the claims of the jobs whose nested claims wait, and outerShares how much of each limit they use.
 	outer       map[tree.UUID]bool
 	outerShares map[limitKey]int64
-	// needed is how much of each project and user limit is set aside for earlier entries that still
-	// wait. stuck is how much of that is for entries that can't start before a nested claim has.
-	needed, stuck map[limitKey]int64
+	// shares are set aside for the earlier entries that still wait.
+	shares shares
+	// advice is nil unless the round is the first of a simulation.
+	advice *advice
 }
 
 // Round evaluates the entries in order, and tells h its decisions. The caller removes the decided entries, or
 // sets their Skip.
 func (s *Scheduler) Round(in Input, h Handler) *Round {
 	r := s.begin(in, h)
-	pending := make(cursors, 0, len(s.groups))
-	for _, g := range s.groups {
-		if c := skip(g.entries); len(c) > 0 {
-			pending = append(pending, c)
-			for _, id := range c[0].claim.within {
+	r.run()
+	return r
+}
+
+func (r *Round) run() {
+	for _, g := range r.groups {
+		if entries := skip(g.entries); len(entries) > 0 {
+			for _, id := range entries[0].claim.within {
 				r.addOuter(id)
 			}
 		}
 	}
-	heap.Init(&pending)
-	for len(pending) > 0 {
-		if rest := skip(r.evaluate(pending[0])); len(rest) > 0 {
-			pending[0] = rest
-			heap.Fix(&pending, 0)
-		} else {
-			heap.Pop(&pending)
+	r.itinerary().visit(func(entries []*Entry) []*Entry {
+		if r.advice != nil {
+			r.adviseBefore(entries[0])
 		}
+		return r.evaluate(entries)
+	})
+	if r.advice != nil {
+		r.adviseBefore(nil)
 	}
 	r.handler = nil
-	s.forgetIfEmpty()
-	return r
+	r.forgetIfEmpty()
 }
 
 // begin returns a round that has evaluated no entry yet.
 func (s *Scheduler) begin(in Input, h Handler) *Round {
 	r := &Round{
-		Scheduler: s, handler: h, pacer: in.Pacer, at: in.At, fair: in.Fair && in.State.Rules() >= tree.RulesFifth, base: in.State, open: in.State,
-		outer: map[tree.UUID]bool{}, outerShares: map[limitKey]int64{}, needed: map[limitKey]int64{}, stuck: map[limitKey]int64{},
+		Scheduler: s, handler: h, pacer: in.Pacer, at: in.At, fair: in.isFair(), base: in.State, open: in.State,
+		outer: map[tree.UUID]bool{}, outerShares: map[limitKey]int64{}, shares: newShares(),
 	}
 	if s.latest == nil || s.latest.base != r.base {
 		s.epoch++
@@ -115,21 +119,14 @@ func (s *Scheduler) begin(in Input, h Handler) *Round {
 	for _, refused := range in.Returning {
 		for _, a := range refused.Allocations {
 			r.withhold(Amount{a.Provider.UUID, a.Class, a.Amount})
-			for _, key := range limitsOf(refused.Project, refused.User, a.Class) {
-				r.needed[key] += a.Amount
-			}
 		}
+		r.setAside(&share{parts: partsOf(refused.Project, refused.User, refused.Allocations)})
 	}
 	for _, a := range in.Withheld {
 		r.withhold(a)
 	}
 	r.state = r.open
-	for name, u := range s.users {
-		u.gpuTime = 0
-		if r.fair {
-			u.gpuTime = r.base.GPUTime(name, r.at)
-		}
-	}
+	s.setScores(&in)
 	return r
 }
 
@@ -147,7 +144,9 @@ func (r *Round) addOuter(id tree.UUID) {
 		return
 	}
 	r.outer[id] = true
-	addShares(r.outerShares, c)
+	for _, p := range partsOf(c.Project(), c.User(), AllocationsOf(c)) {
+		r.outerShares[p.key] += p.amount
+	}
 }
 
 // evaluate accepts, rejects or blocks entries[0]. The other entries are the rest of its group. It returns
@@ -155,14 +154,11 @@ func (r *Round) addOuter(id tree.UUID) {
 func (r *Round) evaluate(entries []*Entry) []*Entry {
 	e := entries[0]
 	g := e.group
-	if g.blockedIn == r.rounds { // e is short enough to pass the first of its group
-		if r.blockedByLimit(e.claim) != nil {
-			return nil
-		}
-		r.tryReserved(e)
+	if g.blockedIn == r.rounds { // e was short enough to pass the first of its group
+		r.tryBackfill(e)
 		return r.nextShort(entries[1:])
 	}
-	g.why, g.gapUntil = Explanation{Cause: ForTurn}, 0
+	g.why = Explanation{Cause: ForTurn}
 	if rejected := r.base.BeyondDuration(e.claim.user, e.claim.choice.For); rejected != nil && e.claim.choice.Lease == 0 {
 		r.handler.Reject(e, rejected, nil) // the others of its group may have other durations
 		return entries[1:]
@@ -171,10 +167,11 @@ func (r *Round) evaluate(entries []*Entry) []*Entry {
 		r.rejectAll(entries, rejected)
 		return nil
 	}
-	if l := r.blockedByLimit(e.claim); l != nil {
-		g.why = Explanation{Cause: ForLimit, Limit: l, Reserved: l.Used+l.More-r.setAsideFor(e.claim, keyOf(l)) <= l.Limit}
-	} else if r.tryRoom(e) {
+	switch l := r.blockedByLimit(e.claim); {
+	case l == nil && r.tryRoom(e), l != nil && r.tryBackfill(e):
 		return entries[1:]
+	case l != nil:
+		g.why = Explanation{Cause: ForLimit, Limit: l, Reserved: l.Used+r.ownPart(e.claim, l) <= l.Limit}
 	}
 	return r.block(entries)
 }
@@ -190,16 +187,18 @@ func (r *Round) block(entries []*Entry) []*Entry {
 	switch res := g.shape.reserved; {
 	case v.never:
 		r.rejectAll(entries, &tree.Error{Code: tree.CodeCapacityExceeded, Op: -1, Message: "the claim would not fit even on idle machines"})
+		return nil
 	case v.helpless: // it may wait for long, and must not stop the rest of its project
+		return nil
 	case g.why.Limit != nil:
-		r.waitForLimit(e.claim, g.why.Limit)
-	default:
-		if res != nil && res.round == r.rounds && (!res.behind || len(res.idle) > 0) {
-			r.chargeLimits(e.claim, true, res.stuck)
-		}
-		return r.nextShort(entries[1:])
+		r.keepShareAtLimit(e, g.why.Limit)
+	case res != nil && res.round == r.rounds && (!res.behind || len(res.idle) > 0):
+		r.keepShareWithRoom(e, res)
 	}
-	return nil
+	if r.advice != nil {
+		r.advice.pending = append(r.advice.pending, e)
+	}
+	return r.nextShort(entries[1:])
 }
 
 // tryRoom accepts or rejects an entry that is within its limits. Otherwise it notes why the entry waits,
@@ -214,8 +213,7 @@ func (r *Round) tryRoom(e *Entry) bool {
 		return true
 	}
 	if !sh.undecided {
-		gap := r.gapOf(e)
-		g.why, g.gapUntil = Explanation{Cause: ForRoom, Reserved: len(gap.reservations) > 0}, gap.until
+		g.why = Explanation{Cause: ForRoom, Reserved: len(r.gapOf(e).reservations) > 0}
 	}
 	if first {
 		sh.blockedIn = r.rounds
@@ -262,6 +260,9 @@ func (r *Round) try(e *Entry, s *tree.State, backfill bool) bool {
 func (r *Round) take(e *Entry, s, next *tree.State) {
 	r.changes++
 	r.derivation.add(r.changes) // no other round has the same choice
+	if r.fair {
+		e.group.user.score += e.claim.gpus * turnTime
+	}
 	if sh := e.group.shape; sh.blockedIn != r.rounds {
 		sh.dropPlan()
 	}

@@ -27,6 +27,8 @@ var ErrFull = errors.New("the queue is full")
 type Entry struct {
 	// Skip excludes the entry from rounds. It keeps its place.
 	Skip bool
+	// Transient is set if the entry leaves after its first round. A forecast advises it, and does not count it.
+	Transient bool
 	// Refused is the last claim that the entry had to give back, or zero. It is reserved for the entry until
 	// RefusedUntil.
 	Refused      Refused
@@ -57,14 +59,14 @@ type group struct {
 	// blockedIn is the latest round in which an entry of the group had to wait, and why is the reason.
 	blockedIn uint64
 	why       Explanation
-	gapUntil  tree.Time
 }
 
 // A user has waiting claims.
 type user struct {
 	groups int
-	// gpuTime is the user's recent GPU time in the latest round. It is 0 in order of arrival.
-	gpuTime int64
+	// gpuTime is the user's recent GPU time in the latest round, and score is as in order.go. Both are 0 in order of
+	// arrival.
+	gpuTime, score int64
 }
 
 // A shape is what the scheduler knows about all claims for the same resources.

@@ -17,7 +17,8 @@ type admission struct {
 
 // Admit checks a transaction that names its providers against the queue. It returns a rejection if
 // the transaction would extend a claim that got in by backfill beyond a reservation, or if it fails anyway.
-// Without bypass, it also rejects one that would take what a waiting claim gets or has reserved.
+// Without bypass, it also rejects one that would take what a waiting claim gets or has reserved, except for a
+// running job that claims what it uses; see running.go.
 //
 // The check is part of a round that starts after the call, so it also protects what was released
 // a moment ago. The caller must not propose a rejected transaction, whatever the reason: by the
@@ -55,10 +56,14 @@ func (q *Queue) Rebuilt() error {
 	return nil
 }
 
-// decideAdmissions responds to the calls of Admit, at the end of a round.
-func (q *Queue) decideAdmissions(r *scheduler.Round) {
+// decideAdmissions responds to the calls of Admit, at the end of a round on s.
+func (q *Queue) decideAdmissions(r *scheduler.Round, s *tree.State) {
 	for _, a := range q.rounds.admissions {
-		a.done <- r.Admit(a.txn, a.bypass)
+		if contested, left := q.withoutOccupied(s, a.txn); left {
+			a.done <- r.Admit(contested, a.bypass)
+		} else {
+			a.done <- nil
+		}
 	}
 	q.rounds.admissions = nil
 }

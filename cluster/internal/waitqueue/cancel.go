@@ -83,7 +83,7 @@ func (q *Queue) waiterToCancel(c Cancellation) *waiter {
 	if len(all) == 0 {
 		return nil
 	}
-	return slices.MinFunc(all, func(a, b *waiter) int { return a.ticket.arrival().Compare(b.ticket.arrival()) })
+	return slices.MinFunc(all, (*waiter).compareArrival)
 }
 
 func (c canceledTicket) response(t Ticket) response {

@@ -15,6 +15,8 @@
 // Claims that do not wait, such as Placement's, bypass the queue and its reservations, unless
 // the caller checks them with [Queue.Admit].
 //
+// What people are told of the future comes from one forecast; see forecast.go.
+//
 // # Places
 //
 // A client that is absent for [ExpireAfter] leaves the queue, and reserves nothing. Its ticket keeps

@@ -1,12 +1,10 @@
 package waitqueue
 
 import (
-	"cmp"
 	"context"
 	"path"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/treenode/treenode/cluster/internal/scheduler"
 	"github.com/treenode/treenode/fsm/candidates"
@@ -15,19 +13,15 @@ import (
 	"github.com/treenode/treenode/internal/machinemark"
 )
 
-const (
-	// maxReserved limits the result of Reserved, so that it fits into a peer call.
-	maxReserved = 4096
-	// maxForecastTime is how long a forecast may take. The claims that it does not reach get no start.
-	maxForecastTime = 50 * time.Millisecond
-)
+// maxReserved limits the result of Reserved, so that it fits into a peer call.
+const maxReserved = 4096
 
 // Item describes a waiting claim to other users. Its JSON is part of the peer protocol.
 type Item struct {
 	// ID names the claim in Cancel, and survives a change of leader. Unlike the ticket, it does
 	// not let anyone take the claim's place.
 	ID string `json:"ID"`
-	// Position counts from 1, in the queue's order.
+	// Position counts from 1, in the order of the forecast.
 	Position int       `json:"Position"`
 	Since    tree.Time `json:"Since"`
 
@@ -130,7 +124,7 @@ func (q *Queue) item(w *waiter) Item {
 	item := Item{
 		ID: w.publicID(), Since: w.ticket.Since, Project: claim.Project(), User: claim.User(), Login: choice.Details.Login, Command: choice.Details.Command,
 		Amounts: claim.Amounts(), Below: claim.Below(), GPUTime: why.GPUTime,
-		Cause: Cause(why.Cause), Machine: why.Machine, Limit: why.Limit, Withheld: q.withheldFrom(claim, why), Outlook: OutlookOf(why),
+		Cause: Cause(why.Cause), Machine: why.Machine, Limit: why.Limit, Withheld: q.withheldFrom(claim, why), Outlook: q.outlookOf(w, why),
 	}
 	if len(choice.Names) > 0 {
 		item.Name = choice.Names[0]
@@ -144,51 +138,47 @@ func (q *Queue) item(w *waiter) Item {
 // Fair reports whether the queue serves the user with the least recent GPU time first.
 func (q *Queue) Fair() bool { return q.config.Fair && q.config.View().Tree.Rules() >= tree.RulesFifth }
 
-// List returns the first limit claims of an owner for some hosts, in the queue's order, and the number of
-// all of them. It omits claims that are being served, and those whose client seems to have left.
-func (q *Queue) List(ctx context.Context, owner Owner, hosts Hosts, limit int) (items []Item, total int, err error) {
-	var tickets []Ticket // of the items
-	var f *scheduler.Forecast
+// Selection says which claims List returns.
+type Selection struct {
+	// Owner and Hosts select the claims, and Limit is how many of them are returned.
+	Owner Owner
+	Hosts Hosts
+	Limit int
+	// Viewer, if not zero, is a person whose selected claims are returned also beyond the limit.
+	Viewer Owner
+}
+
+// List returns some claims in the order in which they are expected to start, and the number of all that are selected.
+// It omits claims that are being served, and those whose client seems to have left.
+func (q *Queue) List(ctx context.Context, sel Selection) (items []Item, total int, err error) {
+	if err := q.awaitForecast(ctx); err != nil {
+		return nil, 0, err
+	}
 	err = q.do(ctx, func() {
-		var entries []*scheduler.Entry
-		for e, w := range q.waiters.byEntry {
-			if !e.Skip && !w.request.NoWait {
-				entries = append(entries, e)
-			}
-		}
-		slices.SortFunc(entries, (*scheduler.Entry).Compare)
 		s, reaches := q.config.View().Tree, map[tree.UUID]bool{}
-		for i, e := range entries {
-			below := e.Claim().Below()
+		for i, w := range q.inOrder() {
+			claim := w.entry.Claim()
+			below, login := claim.Below(), claim.Choice().Details.Login
 			if _, known := reaches[below]; !known {
-				reaches[below] = hosts.reach(s, below)
+				reaches[below] = sel.Hosts.reach(s, below)
 			}
-			if !reaches[below] || !owner.Matches(e.Claim().User(), e.Claim().Choice().Details.Login) {
+			if !reaches[below] || !sel.Owner.Matches(claim.User(), login) {
 				continue
 			}
-			if total++; total <= limit {
-				items, tickets = append(items, q.item(q.waiters.byEntry[e])), append(tickets, q.waiters.byEntry[e].ticket)
-				items[total-1].Position = i + 1
+			total++
+			own := sel.Viewer != Owner{} && sel.Viewer.Matches(claim.User(), login)
+			if total <= sel.Limit || own {
+				item := q.item(w)
+				item.Position = i + 1
+				items = append(items, item)
 			}
 		}
-		if len(items) > 0 {
-			f = q.scheduler.Forecast(entries, q.input(q.config.View()))
-		}
 	})
-	if f != nil {
-		deadline := time.Now().Add(maxForecastTime)
-		f.Run(func() bool { return time.Now().After(deadline) })
-	}
-	for i := range items {
-		if item := &items[i]; item.Cause != ForTurn {
-			item.Start = cmp.Or(item.Start, f.Starts[tickets[i].arrival()])
-		}
-	}
 	return items, total, err
 }
 
 // Reserved returns up to maxReserved of the free amounts that no claim can get from the queue now, except
-// by backfill.
+// by backfill. Their starts are those of the latest forecast, so call List first.
 func (q *Queue) Reserved(ctx context.Context) (all []Reserved, err error) {
 	add := func(e *scheduler.Entry, a scheduler.Amount) {
 		if w := q.waiters.byEntry[e]; w != nil && len(all) < maxReserved {

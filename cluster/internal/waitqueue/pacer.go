@@ -12,6 +12,8 @@ const (
 	quickWork = 5 * time.Millisecond
 	// confirmAfter is the shortest time between two checks that waiting still helps a shape.
 	confirmAfter = time.Second
+	// throttleCredit is how much time a throttle can save up for a burst.
+	throttleCredit = time.Second
 )
 
 // A throttle limits some work to a part of the time, after a burst.
@@ -24,7 +26,7 @@ func (t *throttle) charge(start, end time.Time) { t.chargeTimes(5, start, end) }
 
 // chargeTimes records work that may take one nth of the time, after a burst of one nth of a second.
 func (t *throttle) chargeTimes(n int, start, end time.Time) {
-	if earliest := start.Add(-time.Second); t.next.Before(earliest) {
+	if earliest := start.Add(-throttleCredit); t.next.Before(earliest) {
 		t.next = earliest
 	}
 	t.next = t.next.Add(time.Duration(n) * end.Sub(start))

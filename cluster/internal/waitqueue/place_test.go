@@ -24,6 +24,7 @@ type rig struct {
 	view  atomic.Pointer[fsm.View]
 	queue *Queue
 	stop  context.CancelFunc
+	fair  bool         // the order of the next queue
 	ahead atomic.Int64 // how far the queue's time is ahead, in microseconds
 }
 
@@ -54,7 +55,7 @@ func (r *rig) elect() {
 	}
 	ctx, stop := context.WithCancel(r.t.Context())
 	now := func() tree.Time { return clusterNow() + tree.Time(r.ahead.Load()) }
-	r.queue, r.stop = New(Config{View: r.view.Load, Now: now}), stop
+	r.queue, r.stop = New(Config{View: r.view.Load, Now: now, Fair: r.fair}), stop
 	go r.queue.Run(ctx)
 }
 
@@ -75,6 +76,7 @@ type visitor struct {
 	caller   string // the authenticated user, if any
 	user     string
 	gpus     int64
+	lasts    time.Duration
 	ticket   string
 	consumer tree.UUID
 	last     Waiting
@@ -96,7 +98,7 @@ func (v *visitor) poll() bool {
 		}
 		choice := &candidates.Choice{
 			Request:   candidates.Request{Rules: candidates.OneMachine, Groups: []candidates.Group{{Resources: []candidates.Resource{{Class: "PGPU", Amount: v.gpus}}}}},
-			Consumers: []tree.ConsumerClaim{{Consumer: id, Project: "lab", User: v.user}}, Lease: 30,
+			Consumers: []tree.ConsumerClaim{{Consumer: id, Project: "lab", User: v.user}}, Lease: 30, For: v.lasts.Microseconds(),
 		}
 		_, waiting, err := v.queue.Wait(v.t.Context(), Request{ID: id, User: v.caller, Claim: scheduler.NewClaim(choice), Ticket: ticket, Timeout: time.Millisecond, Choose: v.chooser(choice)})
 		if err != nil {
@@ -161,7 +163,7 @@ func stay(d time.Duration, visitors ...*visitor) {
 
 func (r *rig) wantOrder(want ...string) {
 	r.t.Helper()
-	items, _, _ := r.queue.List(r.t.Context(), Owner{}, Hosts{}, 10)
+	items, _, _ := r.queue.List(r.t.Context(), Selection{Limit: 10})
 	var got []string
 	for _, item := range items {
 		got = append(got, item.User)
@@ -388,7 +390,7 @@ func TestTicketsOfTwoLeadersHaveDistinctIDs(t *testing.T) {
 		ann.want(false, "under the last leader")
 		bob.want(false, "under the last leader")
 		ann.want(false, "when both are back")
-		items, _, err := r.queue.List(t.Context(), Owner{}, Hosts{}, 10)
+		items, _, err := r.queue.List(t.Context(), Selection{Limit: 10})
 		if err != nil || len(items) != 2 || items[0].ID == items[1].ID {
 			t.Fatalf("got the claims %+v, %v; want two with distinct IDs", items, err)
 		}

@@ -39,11 +39,14 @@ type Queue struct {
 	events        chan func() // unbuffered, so that no event is lost when the queue stops
 	stopped       chan struct{}
 	length, bytes atomic.Int64
+	// comparing is full during a call of Delays.
+	comparing chan struct{}
 
 	// The remaining fields belong to the goroutine of Run.
 	scheduler *scheduler.Scheduler
 	waiters   roster
 	rounds    rounds
+	forecasts forecasts
 	refusals  refusals
 	past      past
 }
@@ -64,7 +67,7 @@ type past struct {
 func New(c Config) *Queue {
 	now := c.Now()
 	q := &Queue{
-		config: c, events: make(chan func()), stopped: make(chan struct{}),
+		config: c, events: make(chan func()), stopped: make(chan struct{}), comparing: make(chan struct{}, 1),
 		term:      term{start: time.Now(), startedAt: now, first: c.View().Tree.Revision() == 0},
 		scheduler: scheduler.New(hasHold),
 		waiters:   newRoster(),
@@ -166,6 +169,9 @@ func (q *Queue) sweep() {
 	}
 	q.past.spent.expire(q.config.Now())
 	q.rounds.pacer.Expire()
+	if q.scheduler.Len() == 0 {
+		q.forecasts.latest.Forecast = nil
+	}
 	q.redateArrivals()
 	maps.DeleteFunc(q.past.canceled, func(_ tree.UUID, c canceledTicket) bool { return now.After(c.expires) })
 	q.rounds.dirty = q.rounds.dirty || len(q.waiters.byEntry) > 0

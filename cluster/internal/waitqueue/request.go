@@ -41,6 +41,8 @@ type Input struct {
 	Chooser  *candidates.Chooser
 	// Backfill is as in scheduler.Offer.
 	Backfill bool
+	// Waited is set if the claim has had a place in the queue, which it would lose with a rejection.
+	Waited bool
 }
 
 // Decision is the result of Request.Choose.

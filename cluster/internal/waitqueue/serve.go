@@ -3,7 +3,9 @@ package waitqueue
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/internal/scheduler"
@@ -30,10 +32,21 @@ type rounds struct {
 
 	proposed []*waiter // in the order of their proposals
 	heldBack []*waiter // chosen in the latest round, but not proposed yet
+	// given has the GPUs that each user has got since a round held back a waiter, until givenUntil. The next rounds
+	// continue that one, so that a client which is between two polls does not lose its turn.
+	given      map[string]int64
+	givenUntil time.Time
 	// These wait for the next round: waiters that may not have had one, calls that have timed out, and calls of Admit.
 	newcomers  []*waiter
 	due        []*call
 	admissions []admission
+}
+
+func (rs *rounds) noteGiven(c *scheduler.Claim) {
+	if rs.given == nil {
+		rs.given, rs.givenUntil = map[string]int64{}, time.Now().Add(reconnectGrace)
+	}
+	rs.given[c.User()] += c.GPUs()
 }
 
 // serve runs one round on the current state, and proposes the claims whose turn it is.
@@ -44,7 +57,7 @@ func (q *Queue) serve(ctx context.Context) {
 	view := q.config.View()
 	in := q.input(view)
 	h := &roundHandler{queue: q, ctx: ctx, input: Input{View: view, At: in.At, Chooser: new(candidates.Chooser)}}
-	q.decideAdmissions(q.scheduler.Round(in, h))
+	q.decideAdmissions(q.scheduler.Round(in, h), in.State)
 	for _, f := range h.deferred {
 		f()
 	}
@@ -52,6 +65,9 @@ func (q *Queue) serve(ctx context.Context) {
 		w.waited = true
 	}
 	q.rounds.newcomers = nil
+	if len(q.rounds.heldBack) == 0 || time.Now().After(q.rounds.givenUntil) {
+		q.rounds.given = nil
+	}
 	q.respondDue()
 	q.watch(ctx, view)
 }
@@ -59,7 +75,7 @@ func (q *Queue) serve(ctx context.Context) {
 // input returns the input of a round that begins now.
 func (q *Queue) input(view *fsm.View) scheduler.Input {
 	at := q.config.Now()
-	in := scheduler.Input{State: q.withProposals(view.Tree, at), At: at, Fair: q.config.Fair, Pacer: q.rounds.pacer}
+	in := scheduler.Input{State: q.withProposals(view.Tree, at), At: at, Fair: q.config.Fair, Given: maps.Clone(q.rounds.given), Pacer: q.rounds.pacer}
 	q.refusals.addTo(&in)
 	return in
 }
@@ -91,6 +107,7 @@ func (h *roundHandler) Choose(e *scheduler.Entry, o scheduler.Offer) (next *tree
 	in.State = o.State
 	in.MaxSteps = o.MaxSteps
 	in.Backfill = o.Backfill
+	in.Waited = w.waited
 	w.decision, err = w.request.Choose(in)
 	next, w.decision.Next = w.decision.Next, nil // a waiter must not keep an old state alive
 	switch result := w.decision.Result; {
@@ -124,6 +141,7 @@ func (h *roundHandler) Accept(e *scheduler.Entry) {
 	}
 	w.enter(proposed)
 	q.rounds.proposed = append(q.rounds.proposed, w)
+	q.rounds.noteGiven(e.Claim())
 	go func(ctx context.Context) {
 		result, err := wait(ctx)
 		q.send(func() { q.complete(w, result, err) })

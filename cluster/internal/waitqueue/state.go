@@ -46,3 +46,6 @@ func (w *waiter) enter(next state) {
 func (w *waiter) isEvaluated() bool {
 	return w.state == polling || w.state == expected || w.state == decided
 }
+
+// isListed reports whether other people are shown the waiter.
+func (w *waiter) isListed() bool { return w.isEvaluated() && !w.request.NoWait }

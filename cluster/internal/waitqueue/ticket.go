@@ -79,7 +79,7 @@ type Waiting struct {
 	Ticket string `json:"Ticket"`
 	// Ahead is the number of claims before this one that may compete for the same resources.
 	Ahead int `json:"Ahead"`
-	// MayPass is how many of them it may soon pass, in the fair order.
+	// MayPass is how many of them it may soon pass, because claims end early or users take turns.
 	MayPass int   `json:"MayPass,omitzero"`
 	Cause   Cause `json:"Cause"`
 	// Machine is a machine that is reserved for the claim, or zero.
@@ -90,6 +90,8 @@ type Waiting struct {
 	Withheld *Withheld `json:"Withheld,omitzero"`
 	// CanceledBy is the user who canceled the claim, if known.
 	CanceledBy string `json:"CanceledBy,omitzero"`
+	// Incomplete is set while a new leader waits for the clients of the queue to return. Ahead may then be too low.
+	Incomplete bool `json:"Incomplete,omitzero"`
 	Outlook
 }
 
@@ -99,14 +101,8 @@ type Outlook struct {
 	Reserved bool `json:"Reserved,omitzero"`
 	// Obstacle is a provider that must return to service before the claim can fit, or zero.
 	Obstacle tree.UUID `json:"Obstacle,omitzero"`
-	// Start is when declared ends guarantee room for the claim's reservation, or 0. In an Item, it is also
-	// forecast for claims without one.
+	// Start is when the claim starts if nobody arrives, extends or ends early, or 0 if that is not known.
 	Start tree.Time `json:"Start,omitzero"`
 	// FitsFor is the longest duration, in seconds, with which the claim would start now, or 0.
 	FitsFor int64 `json:"FitsFor,omitzero"`
-}
-
-// OutlookOf returns the outlook in a scheduler's explanation.
-func OutlookOf(why scheduler.Explanation) Outlook {
-	return Outlook{Reserved: why.Reserved, Obstacle: why.Obstacle, Start: why.Start, FitsFor: why.FitsFor}
 }

@@ -42,6 +42,8 @@ type waiter struct {
 	keepRoomUntil, expires time.Time
 }
 
+func (w *waiter) compareArrival(o *waiter) int { return w.ticket.arrival().Compare(o.ticket.arrival()) }
+
 // join attaches a new call to its waiter, or responds to it.
 func (q *Queue) join(c *call) {
 	known := q.waiters.byTicket[c.Ticket.ID]
@@ -53,6 +55,7 @@ func (q *Queue) join(c *call) {
 	}
 	if w.state != polling && w.state != proposed {
 		w.request, w.conflicts = c.Request, 0
+		w.entry.Transient = c.NoWait
 		w.enter(polling)
 	}
 	c.waiter, c.round = w, q.rounds.count
@@ -230,10 +233,14 @@ func (q *Queue) respond(w *waiter, r response) {
 func (q *Queue) waitingResponse(w *waiter, requestID tree.UUID) *response {
 	q.past.spent.add(requestID)
 	why := q.scheduler.Explain(w.entry)
-	ahead, least := q.scheduler.Ahead(w.entry)
+	ahead, least := q.scheduler.Rank(w.entry)
+	incomplete := q.term.rebuilding()
+	if f := q.forecasts.latest; f.Knows(w.entry) && !f.incomplete {
+		ahead = f.Ahead(w.entry)
+	}
 	return &response{waiting: &Waiting{
-		Ticket: w.ticket.String(), Ahead: ahead, MayPass: ahead - least, Cause: Cause(why.Cause), Machine: why.Machine, Limit: why.Limit,
-		Withheld: q.withheldFrom(w.entry.Claim(), why), Outlook: OutlookOf(why),
+		Ticket: w.ticket.String(), Ahead: ahead, MayPass: max(0, ahead-least), Cause: Cause(why.Cause), Machine: why.Machine, Limit: why.Limit,
+		Withheld: q.withheldFrom(w.entry.Claim(), why), Incomplete: incomplete, Outlook: q.outlookOf(w, why),
 	}}
 }
 
@@ -263,7 +270,9 @@ func (q *Queue) timeOut(c *call) {
 		q.rounds.dirty = true
 		return
 	}
-	q.respondWaiting(w)
+	if !q.deferToForecast(c) {
+		q.endCall(c)
+	}
 }
 
 // respondDue responds to the calls that have timed out, after a round that did not serve them.
@@ -273,15 +282,23 @@ func (q *Queue) respondDue() {
 		case w == nil:
 		case w.state == proposed:
 			return false
-		case c.NoWait && q.scheduler.Explain(w.entry).Cause == scheduler.ForTurn:
-			q.finish(w, response{err: errs.New(errs.Busy, nil, "the request ended before the queue could check whether the claim fits")})
-		case c.Last:
-			q.finish(w, *q.waitingResponse(w, c.ID))
-		default:
-			q.respondWaiting(w)
+		case !q.deferToForecast(c):
+			q.endCall(c)
 		}
 		return true
 	})
+}
+
+// endCall responds to a call that has timed out, and that a round has left waiting.
+func (q *Queue) endCall(c *call) {
+	switch w := c.waiter; {
+	case c.NoWait && q.scheduler.Explain(w.entry).Cause == scheduler.ForTurn:
+		q.finish(w, response{err: errs.New(errs.Busy, nil, "the request ended before the queue could check whether the claim fits")})
+	case c.Last:
+		q.finish(w, *q.waitingResponse(w, c.ID))
+	default:
+		q.respondWaiting(w)
+	}
 }
 
 // cancel responds to a call whose context has ended.

@@ -40,6 +40,7 @@ const (
 	countHours      = "hours"
 	countBackfilled = "backfilled"
 	countWaits      = "waits"
+	countForecasts  = "forecasts"
 	countLimited    = "limited"
 	// These are the bounds of the GPU-hours, in milliseconds.
 	countLeastHours, countMostHours = "least hours", "most hours"
@@ -120,6 +121,7 @@ func reportFailure(t *testing.T, seed uint64, o outcome) {
 func summarize(t *testing.T, n int, total counts) {
 	t.Logf("%d jobs started, %d were stopped; %d claims were judged as backfill, and %d against a limit; waiters were judged %d times",
 		total[countStarted], total[countStopped], total[countBackfilled], total[countLimited], total[countWaits])
+	t.Logf("%d waiters started when they were told, with nothing in between", total[countForecasts])
 	t.Logf("GPU-hours were checked in %d histories; their bounds add up to %d s and %d s", total[countHours], total[countLeastHours]/1000, total[countMostHours]/1000)
 	for _, what := range []string{metLimit, metLicence, metLongOutage, metUpgrade} {
 		t.Logf("in %d histories, %s", total[what], what)

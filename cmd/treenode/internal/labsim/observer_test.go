@@ -31,6 +31,8 @@ type observer struct {
 	// differences has when each difference was first seen. seen has those of the latest sample.
 	differences map[difference]time.Time
 	seen        map[difference]bool
+	// forecast is that of an earlier sample which has yet to come true, or nil.
+	forecast *forecast
 }
 
 // difference identifies a check and its subject. It stays the same while the details change.
@@ -168,6 +170,7 @@ func (l *lab) compare() {
 	l.compareOwners()
 	l.compareQueue()
 	l.compareServed()
+	l.compareForecast()
 	for _, m := range l.machines {
 		l.compareMachine(m)
 	}
@@ -243,7 +246,7 @@ func (l *lab) compareClaims() {
 
 func (l *lab) compareTimedClaim(r *request) {
 	_, end := r.ends.bounds(time.Now(), l.restoredAt)
-	if time.Now().Before(end) || !l.timeSteadySince(r.submitted) {
+	if time.Now().Before(end) || !l.timeSteadySince(r.submitted) || l.mayBeKeptForJob(r, end) {
 		return
 	}
 	// The extra time is at most the length of the outage. The leader measures that from its last log entry,
@@ -297,12 +300,19 @@ func (l *lab) compareQueue() {
 			l.differs(placeKept, allowance{r.connectedSince(), atOnce}, "%s waits, but is not in the queue", r)
 		default:
 			for _, first := range all {
-				if first.waiting() && place(first) > at && first.goesFirst(r, o.entry) && !first.mayHaveLostPlace() {
+				if first.waiting() && place(first) > at && first.goesFirst(r, o.entry) && !first.mayHaveLostPlace() && o.listsByRank(queue[at], queue[place(first)]) {
 					l.differs(placeKept, l.storeLag(), "%s is ahead of %s, which should go first", r, first)
 				}
 			}
 		}
 	}
+}
+
+// listsByRank reports whether two waiters must be listed by their present rank. Those with an expected start are
+// listed by that.
+func (s *sample) listsByRank(a, b wire.QueuedClaim) bool {
+	unknown := func(q wire.QueuedClaim) bool { return q.ExpectedStart == nil && q.Cause != wire.WaitingForTurn }
+	return unknown(a) && unknown(b) && !s.status.Queue.Incomplete
 }
 
 // mayHaveLostPlace reports whether a waiter has been away for longer than it keeps its place.
@@ -487,6 +497,7 @@ func (l *lab) compareEnd(j *labJob, renewal allowance) {
 			if l.leadership.absent.lengthSince(later(l.start, now.Add(-maxExtraTime))) > clockError {
 				lag.length += maxExtraTime
 			}
+			lag.length += l.uncertainty(l.realTime(c.created))
 			l.differs(freed, lag, "%s does not stop, and still has its claim", j)
 		}
 	case now.After(l.realTime(c.end)) && len(j.holder().ends) == 1 && c.hold.Grace > 0 && c.hold.Backfill:

@@ -41,6 +41,9 @@ func ExceedsText(l *wire.LimitExceeded) string {
 // WaitingText describes what a queued claim is waiting for.
 func WaitingText(w wire.Waiting) string {
 	text := fmt.Sprintf("waiting, %d before you", w.Ahead)
+	if w.Incomplete {
+		text = "waiting while a new leader rebuilds the queue"
+	}
 	switch {
 	case w.Cause == client.WaitingForCluster:
 		text = waitingForCluster
@@ -50,7 +53,10 @@ func WaitingText(w wire.Waiting) string {
 		text = "waiting: what you need is out of service"
 	case w.Exceeds != nil:
 		text = "waiting: " + ExceedsText(w.Exceeds)
-		if w.Ahead > 0 {
+		if w.Reason == wire.BecauseTurn {
+			text += "; what is left of that is kept for claims before you"
+		}
+		if w.Ahead > 0 && !w.Incomplete {
 			text += fmt.Sprintf("; %d before you", w.Ahead)
 		}
 	case w.Withheld != nil:

@@ -1,0 +1,247 @@
+package scheduler
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/testseed"
+)
+
+func TestForecast(t *testing.T) {
+	inBothOrders(t, 1, 2, func(t *testing.T, f *farm) {
+		f.join("running", 2, lasts(time.Hour))
+		f.serve()
+		entries := []*Entry{
+			f.join("a", 1, lasts(2*time.Hour)), f.join("whole", 2, lasts(time.Hour)), f.join("fills the gap", 1, lasts(time.Hour)),
+			f.join("endless", 2), f.join("unknown", 1),
+		}
+		f.serve()
+		got := f.forecast()
+		for i, hours := range []tree.Time{1, 3, 1, 4, 0} {
+			if start := got.Start(entries[i]); start/tree.Time(time.Hour.Microseconds()) != hours {
+				t.Errorf("%s starts at %d, want after %d hours", f.claims[entries[i]].name, start, hours)
+			}
+		}
+	})
+}
+
+// after returns the cluster's time after d.
+func (f *farm) after(d time.Duration) tree.Time { return f.at + tree.Time(d.Microseconds()) }
+
+// forecastOrder returns the names of the entries in the order of a forecast.
+func (f *farm) forecastOrder() string {
+	var names []string
+	for e := range f.forecast().Order() {
+		names = append(names, f.claims[e].name)
+	}
+	return strings.Join(names, " ")
+}
+
+func TestExpectedStartAllowsForClaimsAtTheirLimit(t *testing.T) {
+	f := newFarm(t, 1, 1)
+	f.apply(tree.SetUserLimit{User: tree.EveryUser, Class: gpu, Amount: 1})
+	f.join("running", 1, by("ann"), lasts(time.Minute))
+	f.join("ann", 1, by("ann"), lasts(8*time.Hour))
+	bob := f.join("bob", 1, by("bob"))
+	f.want("who is served", f.serve(), "running")
+	if got, want := f.status(bob), f.after(8*time.Hour+time.Minute); got.Start != want || got.Ahead != 1 {
+		t.Errorf("got %+v, want the start %d and one ahead", got, want)
+	}
+}
+
+// Ann's running job will raise her score above Bob's, however long her sweep is.
+func TestForecastFindsWhoIsNext(t *testing.T) {
+	f := newFarm(t, 1, 1)
+	f.fair = true
+	f.join("earlier", 1, by("bob"))
+	f.serve()
+	f.pass(time.Minute)
+	f.release("earlier")
+	var last *Entry
+	for i := range 2 * MaxForecast {
+		last = f.join(fmt.Sprint("ann", i), 1, by("ann"), lasts(time.Hour))
+	}
+	bob := f.join("bob", 1, by("bob"), lasts(time.Hour))
+	f.want("who is served", f.serve(), "ann0")
+	if got, want := f.status(bob), f.after(time.Hour); got.Start != want || got.Ahead != 0 {
+		t.Errorf("got %+v for bob, want the start %d and nobody ahead", got, want)
+	}
+	if got, want := f.status(last), 2*MaxForecast-1; got.Start != 0 || got.Ahead != want {
+		t.Errorf("got %+v for the last claim, want no start and %d ahead", got, want)
+	}
+}
+
+func TestUnknownStartKeepsItsRank(t *testing.T) {
+	f := newFarm(t, 2, 1)
+	f.join("endless", 1, below(1))
+	f.join("running", 1, below(2), lasts(time.Hour))
+	f.join("a", 1, below(1))
+	f.join("b", 1, below(2))
+	f.join("c", 1, below(1))
+	f.serve()
+	f.want("the order", f.forecastOrder(), "a b c")
+}
+
+// No claim ends, but Ann's score passes Bob's, and her reservation no longer keeps him off the idle GPU.
+func TestForecastFollowsScores(t *testing.T) {
+	f := newFarm(t, 1, 2)
+	f.fair = true
+	f.join("earlier", 1, by("bob"))
+	f.serve()
+	f.pass(time.Hour)
+	f.release("earlier")
+	f.join("running", 1, by("ann"), lasts(8*time.Hour))
+	f.serve()
+	f.join("whole", 2, by("ann"))
+	bob := f.join("bob", 1, by("bob"))
+	f.want("at first", f.serve(), "")
+	start := f.status(bob).Start
+	if start < f.after(59*time.Minute) || start > f.after(time.Hour) {
+		t.Fatalf("got the start %d, want about %d", start, f.after(time.Hour))
+	}
+	f.at = start - 2*scorePrecision
+	f.want("just before the expected start", f.serve(), "")
+	f.at = start
+	f.want("at the expected start", f.serve(), "bob")
+}
+
+func TestNestedClaimEndsWithItsJobInForecast(t *testing.T) {
+	f := newFarm(t, 2, 1)
+	f.join("outer", 1, below(1), lasts(time.Hour))
+	f.join("other", 1, below(2), lasts(2*time.Hour))
+	f.serve()
+	inner := f.join("inner", 1, below(2), lasts(time.Hour), f.inside("outer"))
+	late := f.join("late", 1, below(2))
+	f.serve()
+	if got := f.forecast(); got.Start(inner) != 0 || got.Start(late) != f.after(2*time.Hour) {
+		t.Errorf("got the starts %d and %d, want none and %d", got.Start(inner), got.Start(late), f.after(2*time.Hour))
+	}
+}
+
+// A claim that is made again comes after the reservations of those that are behind it now.
+func TestAdviceHoldsForANewClaim(t *testing.T) {
+	f := newFarm(t, 1, 2)
+	f.apply(tree.SetInventories{Provider: tree.ByName("m1"), Inventories: inventory("VCPU", 4)})
+	f.join("day", 1, lasts(24*time.Hour))
+	f.join("hour", 0, also("VCPU", 2), lasts(time.Hour))
+	f.join("all GPUs", 2)
+	asks := f.join("asks", 1, also("VCPU", 1))
+	f.join("all processors", 0, also("VCPU", 3))
+	f.want("at first", f.serve(), "day hour")
+	seconds := f.status(asks).FitsFor
+	f.scheduler.Remove(asks)
+	f.join("again", 1, also("VCPU", 1), lasts(time.Duration(seconds)*time.Second))
+	if got := f.serve(); seconds == 0 || got != "again" {
+		t.Errorf("with the advice of %d s, got %q served, want the new claim", seconds, got)
+	}
+}
+
+func TestDelaysOfAnExtension(t *testing.T) {
+	f := newFarm(t, 2, 1)
+	f.join("extended", 1, below(1), lasts(time.Hour))
+	f.join("other", 1, below(2), lasts(time.Hour))
+	behind := f.join("behind", 1, below(1))
+	f.join("elsewhere", 1, below(2))
+	f.serve()
+	without := f.forecast()
+	for d, to := range map[time.Duration]tree.Time{3 * time.Hour: f.after(3 * time.Hour), 0: 0} {
+		f.apply(tree.SetHold{Consumer: f.consumer("extended"), For: d.Microseconds(), Lease: 30})
+		if got, want := without.Delays(f.forecast()), []Delay{{behind, f.after(time.Hour), to}}; !slices.Equal(got, want) {
+			t.Errorf("extended to %v: got %+v, want %+v", d, got, want)
+		}
+	}
+}
+
+func TestStoppedForecastHasOnlyTrueStarts(t *testing.T) {
+	f := newFarm(t, 1, 2)
+	var entries []*Entry
+	for i := range 8 {
+		entries = append(entries, f.join(fmt.Sprint(i), 1+int64(i%2), lasts(time.Duration(1+i)*time.Hour)))
+	}
+	f.serve()
+	whole := f.forecast()
+	for calls := range 40 {
+		left := calls
+		stopped := f.scheduler.Simulate(f.input()).Run(func() bool {
+			left--
+			return left < 0
+		})
+		for i, e := range entries {
+			if got := stopped.Start(e); stopped.Knows(e) != whole.Knows(e) || (got != 0 && got != whole.Start(e)) {
+				t.Errorf("stopped after %d checks: claim %d starts at %d, want %d or no start", calls, i, got, whole.Start(e))
+			}
+		}
+	}
+}
+
+// playOut lets every claim end at its declared end, until a time. It returns when each claim has started.
+// The real queue has a round twice a second. This has one every ten minutes, and at each start of a forecast.
+func (h *history) playOut(forecast *Forecast, until tree.Time) map[string]tree.Time {
+	starts := map[string]tree.Time{}
+	for h.at <= until {
+		for served := h.serve(); served != ""; served = h.serve() {
+			for _, name := range strings.Fields(served) {
+				starts[name] = h.at
+			}
+		}
+		next := ending{at: h.after(10 * time.Minute)}
+		for e := range forecast.Order() {
+			if start := forecast.Start(e); start > h.at {
+				next.at = min(next.at, start)
+			}
+		}
+		for id, hold := range h.state.Holds(tree.UUID{}) {
+			c, _ := h.state.FindConsumer(id)
+			if e := (ending{at: c.DeclaredEnd(hold), consumer: id}); e.at != 0 && (e.at < next.at || (e.at == next.at && next.consumer.IsZero())) {
+				next = e
+			}
+		}
+		h.at = max(h.at, next.at)
+		if !next.consumer.IsZero() {
+			h.apply(tree.Release{Consumers: []tree.UUID{next.consumer}})
+		}
+	}
+	return starts
+}
+
+func TestClaimsStartWhenTheyWereTold(t *testing.T) {
+	t.Parallel()
+	first := testseed.Get(t)
+	for seed := first; seed < first+16; seed++ {
+		h := newHistory(t, seed)
+		h.setLimit()
+		for range 20 {
+			h.arrive(lasts(h.randomDuration()), grace(10))
+			h.pass(time.Duration(h.random.IntN(100)) * time.Second)
+			h.serve()
+		}
+		forecast, last := h.forecast(), h.at
+		for e := range forecast.Order() {
+			last = max(last, forecast.Start(e))
+		}
+		starts := h.playOut(forecast, last)
+		for e := range forecast.Order() {
+			name := h.claims[e].name
+			if got, want := starts[name], forecast.Start(e); got != want {
+				t.Errorf("seed %d: claim %s has started at %d, want %d as forecast", seed, name, got, want)
+			}
+		}
+	}
+}
+
+// BenchmarkForecast measures a forecast for 4,000 claims of 100 users.
+func BenchmarkForecast(b *testing.B) {
+	f := newFarm(b, 1, 8)
+	f.fair = true
+	for i := range 4000 {
+		f.join("", 1, by(fmt.Sprint(i%100)), lasts(time.Hour))
+	}
+	f.serve()
+	for b.Loop() {
+		f.forecast()
+	}
+}

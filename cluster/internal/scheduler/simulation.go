@@ -1,0 +1,350 @@
+package scheduler
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/treenode/treenode/fsm/candidates"
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+const (
+	// MaxForecast is the number of starts after which a simulation ends.
+	MaxForecast = 256
+	// maxSimulatedRounds limits a simulation in which few rounds start anything.
+	maxSimulatedRounds = 16 * MaxForecast
+	// scoreHorizon is how far a simulation follows the scores after the last declared end: 30 days. scorePrecision is
+	// how exactly it finds the time at which their order changes.
+	scoreHorizon   tree.Time = 30 * 24 * 60 * 60 * 1e6
+	scorePrecision tree.Time = 1e3
+)
+
+var errStopped = errors.New("the simulation was stopped")
+
+// A Simulation plays the rounds of a scheduler forward, on a copy of it. It supposes that each claim ends exactly at
+// its declared end, that claims without one go on, and that nobody else arrives.
+type Simulation struct {
+	scheduler *Scheduler
+	in        Input
+	forecast  *Forecast
+	// of has the prediction for each entry of the copy.
+	of map[*Entry]*prediction
+	// endings are those of the claims in the state, the earliest first. started are the entries that have started.
+	endings []ending
+	started []*prediction
+
+	stop    func() bool
+	stopped bool
+	// These describe the current round: the operations of the latest choice, and the decisions so far.
+	ops       []tree.Op
+	decisions []decision
+}
+
+// An ending is the declared end of a claim.
+type ending struct {
+	at       tree.Time
+	leased   bool
+	consumer tree.UUID
+}
+
+// compare puts timed claims before jobs with the same end.
+func (e ending) compare(o ending) int {
+	if e.at == o.at && e.leased != o.leased {
+		if e.leased {
+			return 1
+		}
+		return -1
+	}
+	return cmp.Or(cmp.Compare(e.at, o.at), slices.Compare(e.consumer[:], o.consumer[:]))
+}
+
+// A decision accepts an entry with the operations that make its claim, or rejects it without any.
+type decision struct {
+	entry *Entry
+	ops   []tree.Op
+}
+
+// Simulate returns a simulation that begins with a round on in. It shares nothing mutable with s, so it can run on
+// another goroutine.
+func (s *Scheduler) Simulate(in Input) *Simulation {
+	sim := &Simulation{scheduler: New(s.ends), in: in, of: make(map[*Entry]*prediction, s.Len()), forecast: &Forecast{at: in.At}}
+	sim.in.Pacer = (*simulated)(sim)
+	copied := sim.scheduler
+	// The copy continues the counts, because the keys of the caches are made of them.
+	copied.rounds = s.rounds
+	copied.changes = s.changes
+	copied.epoch = s.epoch
+	copied.uncached = s.uncached
+	for _, g := range s.groups {
+		sim.copyGroup(g)
+	}
+	return sim
+}
+
+// copyGroup copies the entries of a group that rounds evaluate, and the reservation of their shape.
+func (sim *Simulation) copyGroup(g *group) {
+	first := skip(g.entries)
+	if len(first) == 0 {
+		return
+	}
+	copied := sim.scheduler.groupOf(first[0].claim)
+	if copied.shape.groups == 1 {
+		copied.shape.cached = g.shape.cached
+		if res := g.shape.reserved; res != nil {
+			copied.shape.reserved = new(*res)
+		}
+	}
+	summary := &forecastGroup{claim: first[0].claim, why: g.why}
+	sim.forecast.groups = append(sim.forecast.groups, summary)
+	entries, predictions := make([]Entry, len(first)), make([]prediction, len(first))
+	for i, e := range first {
+		if e.Skip {
+			continue
+		}
+		entries[i] = *e
+		entries[i].group = copied
+		copied.entries = append(copied.entries, &entries[i])
+		sim.scheduler.count(e.claim, 1)
+		if g.shape.owner == e {
+			copied.shape.owner = &entries[i]
+		}
+		predictions[i] = prediction{entry: e, claim: e.claim, group: summary, transient: e.Transient}
+		sim.of[&entries[i]] = &predictions[i]
+	}
+}
+
+// Run plays the simulation to its end, or until stop returns true. The starts that it has found by then are as good
+// as those of a whole run. It can be called once.
+func (sim *Simulation) Run(stop func() bool) *Forecast {
+	sim.stop = stop
+	ranked := sim.rank()
+	for id := range allHolds(sim.in.State) {
+		sim.endings = sim.appendEnding(sim.endings, id)
+	}
+	slices.SortFunc(sim.endings, ending.compare)
+	for i := 0; i < maxSimulatedRounds && len(sim.started) < MaxForecast && !sim.isStopped(); i++ {
+		if !sim.step(i == 0) {
+			sim.forecast.complete = !sim.stopped
+			break
+		}
+	}
+	sim.forecast.arrange(sim.started, ranked)
+	return sim.forecast
+}
+
+// rank returns the entries in their present order.
+func (sim *Simulation) rank() []*prediction {
+	ranked := make([]*prediction, 0, len(sim.of))
+	sim.scheduler.setScores(&sim.in)
+	sim.scheduler.itinerary().visit(func(entries []*Entry) []*Entry {
+		ranked = append(ranked, sim.of[entries[0]])
+		return entries[1:]
+	})
+	return ranked
+}
+
+// step plays one round, and moves on to the time of the next. It reports whether there is one.
+func (sim *Simulation) step(first bool) bool {
+	r := sim.scheduler.begin(sim.in, (*simulated)(sim))
+	if first {
+		r.advice = &advice{windows: map[*Entry]tree.Time{}}
+	}
+	r.run()
+	sim.in.Given = nil
+	if sim.stopped {
+		return false
+	}
+	// Only an entry that has room, but for what is kept, can start without a release.
+	kept := false
+	for _, g := range sim.scheduler.groups {
+		kept = kept || g.why.Reserved
+	}
+	before := sim.scheduler.Len()
+	sim.commit()
+	if first {
+		for e, until := range r.advice.windows {
+			sim.of[e].group.fitsUntil = until
+		}
+		sim.removeIf(func(e *Entry) bool { return e.Transient })
+	}
+	switch left := sim.scheduler.Len(); {
+	case left == 0:
+		return false
+	case kept && left < before: // the queue has another round after each change
+		return true
+	}
+	return sim.advance(kept)
+}
+
+// commit carries out the decisions of a round.
+func (sim *Simulation) commit() {
+	for _, d := range sim.decisions {
+		sim.scheduler.Remove(d.entry)
+		if d.ops == nil {
+			continue
+		}
+		sim.in.State = apply(sim.in.State, sim.in.At, d.ops...)
+		p := sim.of[d.entry]
+		p.start = sim.in.At
+		sim.started = append(sim.started, p)
+		for _, c := range d.entry.claim.choice.Consumers {
+			for _, e := range sim.appendEnding(nil, c.Consumer) {
+				i, _ := slices.BinarySearchFunc(sim.endings, e, ending.compare)
+				sim.endings = slices.Insert(sim.endings, i, e)
+			}
+		}
+	}
+	sim.decisions = nil
+}
+
+// appendEnding appends the declared end of a claim, if it has one.
+func (sim *Simulation) appendEnding(endings []ending, id tree.UUID) []ending {
+	c, exists := sim.in.State.FindConsumer(id)
+	hold, _ := sim.in.State.HoldOf(id)
+	if !exists || hold.Until == 0 || !sim.scheduler.ends(sim.in.State, id) {
+		return endings
+	}
+	return append(endings, ending{at: c.DeclaredEnd(hold), leased: hold.Lease != 0, consumer: id})
+}
+
+func (sim *Simulation) removeIf(leaves func(*Entry) bool) {
+	for e := range sim.of {
+		if e.group != nil && leaves(e) {
+			sim.scheduler.Remove(e)
+		}
+	}
+}
+
+// advance moves on to the next time at which a round may decide otherwise, and reports whether there is one. If
+// something is kept, that can also be when it passes to another entry.
+func (sim *Simulation) advance(kept bool) bool {
+	end := never
+	if len(sim.endings) > 0 {
+		end = max(sim.in.At, sim.endings[0].at)
+	}
+	if kept {
+		if at := min(sim.nextReordering(end), sim.nextLapse()); at < end {
+			sim.in.At = at
+			return true
+		}
+	}
+	if end == never {
+		return false
+	}
+	sim.in.At = end
+	sim.releaseNext()
+	return true
+}
+
+// releaseNext ends the claim that is next. The cluster ends timed claims together, and each job ends by itself.
+func (sim *Simulation) releaseNext() {
+	first := sim.endings[0]
+	consumers := []tree.UUID{first.consumer}
+	for _, e := range sim.endings[1:min(len(sim.endings), perRelease)] {
+		if e.leased || e.at != first.at {
+			break
+		}
+		consumers = append(consumers, e.consumer)
+	}
+	sim.endings = sim.endings[len(consumers):]
+	sim.in.State = apply(sim.in.State, sim.in.At, tree.Release{Consumers: consumers})
+	// What waits within a job ends with it.
+	for _, g := range sim.scheduler.groups {
+		if slices.ContainsFunc(g.entries[0].claim.within, func(id tree.UUID) bool { return slices.Contains(consumers, id) }) {
+			for _, e := range slices.Backward(slices.Clone(g.entries)) {
+				sim.scheduler.Remove(e)
+			}
+		}
+	}
+}
+
+// nextLapse returns when the next reservation of a refused claim ends, or never.
+func (sim *Simulation) nextLapse() tree.Time {
+	at := never
+	for _, g := range sim.scheduler.groups {
+		if until := g.entries[0].RefusedUntil; until > sim.in.At {
+			at = min(at, until)
+		}
+	}
+	return at
+}
+
+// nextReordering returns when the order of the users' scores next changes, or never if it does not before a time.
+// While no claim starts or ends, two scores cross at most once.
+func (sim *Simulation) nextReordering(before tree.Time) tree.Time {
+	if !sim.in.isFair() {
+		return never
+	}
+	s, from := sim.in.State, sim.in.At
+	users := slices.SortedFunc(maps.Keys(sim.scheduler.users), func(a, b string) int {
+		return cmp.Compare(s.GPUTime(a, from), s.GPUTime(b, from))
+	})
+	orderAt := func(at tree.Time) (signs []int) {
+		for i := 1; i < len(users); i++ {
+			signs = append(signs, cmp.Compare(s.GPUTime(users[i-1], at), s.GPUTime(users[i], at)))
+		}
+		return signs
+	}
+	present, same, changed := orderAt(from), from, before
+	if before == never {
+		changed = from + scoreHorizon
+	}
+	if slices.Equal(orderAt(changed), present) {
+		return never
+	}
+	for changed-same > scorePrecision {
+		if middle := same + (changed-same)/2; slices.Equal(orderAt(middle), present) {
+			same = middle
+		} else {
+			changed = middle
+		}
+	}
+	return changed
+}
+
+func (sim *Simulation) isStopped() bool {
+	sim.stopped = sim.stopped || sim.stop()
+	return sim.stopped
+}
+
+// simulated is the Handler and the Pacer of a simulation's rounds.
+type simulated Simulation
+
+// Run implements Pacer. A claim that needs a long search gets no start.
+func (h *simulated) Run(w Work, f func()) bool {
+	if w.Kind == Search || (*Simulation)(h).isStopped() {
+		return false
+	}
+	f()
+	return true
+}
+
+// Choose implements Handler.
+func (h *simulated) Choose(e *Entry, o Offer) (*tree.State, *tree.Error, error) {
+	if (*Simulation)(h).isStopped() {
+		return nil, nil, errStopped
+	}
+	choice := *e.claim.choice
+	choice.Request.MaxSteps, choice.Names = o.MaxSteps, nil
+	choice.Terms.Backfill = o.Backfill
+	Shorten(&choice, o.State)
+	placed, next, err := candidates.Choose(o.State, h.in.At, &choice)
+	if isNoRoom(err) {
+		return nil, &tree.Error{Code: tree.CodeCapacityExceeded}, nil
+	}
+	if rejected, ok := errors.AsType[*tree.Error](err); ok {
+		return nil, rejected, nil
+	}
+	h.ops = choice.Ops(placed, 0)
+	return next, nil, err
+}
+
+// Accept implements Handler.
+func (h *simulated) Accept(e *Entry) { h.decisions = append(h.decisions, decision{e, h.ops}) }
+
+// Reject implements Handler.
+func (h *simulated) Reject(e *Entry, _ *tree.Error, _ error) {
+	h.decisions = append(h.decisions, decision{entry: e})
+}

@@ -1,0 +1,249 @@
+package waitqueue
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/cluster/internal/scheduler"
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// This file makes the forecast from which all orders, places, expected starts and advice come. A forecast is made
+// only when somebody asks, on a goroutine of its own and one at a time, so it never delays a round. A listing always
+// gets a current one. Polls get the latest one if forecasts would otherwise take too much of the time.
+
+const (
+	// maxForecastTime is how long a forecast may take. The claims that it does not reach get no start.
+	maxForecastTime = 250 * time.Millisecond
+	// quickForecast is the longest that a forecast may take for a poll to wait for the next, although its claim
+	// is in the latest.
+	quickForecast = 50 * time.Millisecond
+	// Forecasts for polls take at most one of so many parts of the time. longQueueShare applies if the queue has more
+	// claims than a forecast reaches.
+	shortQueueShare, longQueueShare = 5, 25
+)
+
+// forecasts is the state of a queue's forecasts.
+type forecasts struct {
+	latest forecast
+	// begun counts the forecasts. One is running if that is more than latest.number.
+	begun    uint64
+	throttle throttle
+	// readers wait for a forecast.
+	readers []reader
+}
+
+// A forecast is a scheduler.Forecast, which is nil in the zero value, with its origin.
+type forecast struct {
+	*scheduler.Forecast
+	number uint64
+	// round and revision identify the queue and the state that it is for.
+	round, revision uint64
+	// incomplete is set if waiters of the previous leader may have been missing.
+	incomplete bool
+	took       time.Duration
+}
+
+// A reader waits for a forecast whose number is above after. It is either a call that has timed out, or a channel to
+// close.
+type reader struct {
+	after uint64
+	call  *call
+	done  chan struct{}
+}
+
+func (fs *forecasts) isRunning() bool { return fs.begun > fs.latest.number }
+
+// RunForecast runs a simulation for a limited time.
+func RunForecast(sim *scheduler.Simulation) *scheduler.Forecast {
+	deadline := time.Now().Add(maxForecastTime)
+	return sim.Run(func() bool { return time.Now().After(deadline) })
+}
+
+// hasCurrentForecast reports whether nothing has changed since the latest forecast. There is a round twice a second,
+// so that also limits its age.
+func (q *Queue) hasCurrentForecast() bool {
+	f := &q.forecasts.latest
+	return f.Forecast != nil && f.round == q.rounds.count && !q.rounds.dirty && f.revision == q.config.View().Tree.Revision()
+}
+
+// beginForecast begins a forecast, unless one is running. One for a poll counts towards the throttle.
+func (q *Queue) beginForecast(forPoll bool) {
+	if q.forecasts.isRunning() {
+		return
+	}
+	q.forecasts.begun++
+	start, view := time.Now(), q.config.View()
+	f := forecast{number: q.forecasts.begun, round: q.rounds.count, revision: view.Tree.Revision(), incomplete: q.term.rebuilding()}
+	sim := q.scheduler.Simulate(q.input(view))
+	share := shortQueueShare
+	if q.scheduler.Len() > scheduler.MaxForecast {
+		share = longQueueShare
+	}
+	go func() {
+		f.Forecast = RunForecast(sim)
+		f.took = time.Since(start)
+		q.send(func() {
+			if forPoll {
+				q.forecasts.throttle.chargeTimes(share, start, start.Add(f.took))
+			}
+			q.publish(f)
+		})
+	}()
+}
+
+// publish makes a forecast the latest, and serves those who wait for it.
+func (q *Queue) publish(f forecast) {
+	readers := q.forecasts.readers
+	q.forecasts.latest, q.forecasts.readers = f, nil
+	for _, r := range readers {
+		served := f.number > r.after
+		switch {
+		case r.call == nil && served:
+			close(r.done)
+		case r.call == nil:
+			q.forecasts.readers = append(q.forecasts.readers, r)
+			q.beginForecast(false)
+		case r.call.waiter == nil:
+		case r.call.waiter.state == proposed:
+			q.rounds.due = append(q.rounds.due, r.call)
+		case served || !q.deferToForecast(r.call):
+			q.endCall(r.call)
+		}
+	}
+}
+
+// deferToForecast begins a forecast for a call that has timed out, if one is due. It reports whether the call stays
+// open until that is ready. Meanwhile its claim can be granted.
+func (q *Queue) deferToForecast(c *call) bool {
+	if q.hasCurrentForecast() {
+		return false
+	}
+	fs := &q.forecasts
+	known, now := fs.latest.Knows(c.waiter.entry), time.Now()
+	if known {
+		now = now.Add(-throttleCredit) // leave the burst to those who know nothing yet
+	}
+	if !fs.throttle.ready(now) {
+		return false
+	}
+	wait := !known || fs.latest.took <= quickForecast
+	if wait {
+		fs.readers = append(fs.readers, reader{after: fs.begun, call: c})
+	}
+	q.beginForecast(true)
+	return wait
+}
+
+// awaitForecast returns once the latest forecast is no older than the call.
+func (q *Queue) awaitForecast(ctx context.Context) error {
+	done := make(chan struct{})
+	err := q.do(ctx, func() {
+		if q.scheduler.Len() == 0 || q.hasCurrentForecast() {
+			close(done)
+			return
+		}
+		q.forecasts.readers = append(q.forecasts.readers, reader{after: q.forecasts.begun, done: done})
+		q.beginForecast(false)
+	})
+	if err != nil {
+		return err
+	}
+	select {
+	case <-done:
+		return nil
+	case <-q.stopped:
+		return errs.New(errs.NoLeader, nil, "this node is no longer the leader")
+	case <-ctx.Done():
+		return errs.New(errs.Deadline, ctx.Err(), "the queue of waiting claims did not respond in time")
+	}
+}
+
+// inOrder returns the waiters that are listed, in the order of the latest forecast. Those that have come since follow.
+func (q *Queue) inOrder() []*waiter {
+	f := q.forecasts.latest
+	var known, newer []*waiter
+	for e := range f.Order() {
+		if w := q.waiters.byEntry[e]; w != nil && w.isListed() {
+			known = append(known, w)
+		}
+	}
+	for e, w := range q.waiters.byEntry {
+		if w.isListed() && !f.Knows(e) {
+			newer = append(newer, w)
+		}
+	}
+	slices.SortFunc(newer, (*waiter).compareArrival)
+	return append(known, newer...)
+}
+
+// outlookOf returns the outlook of a waiter.
+func (q *Queue) outlookOf(w *waiter, why scheduler.Explanation) Outlook {
+	f := q.forecasts.latest.Forecast
+	if q.forecasts.latest.incomplete {
+		f = nil
+	}
+	return OutlookOf(w.entry, why, f, q.config.Now())
+}
+
+// OutlookOf returns the outlook of an entry, from why it waits and from a forecast, which may be nil.
+func OutlookOf(e *scheduler.Entry, why scheduler.Explanation, f *scheduler.Forecast, now tree.Time) Outlook {
+	outlook := Outlook{Reserved: why.Reserved, Obstacle: why.Obstacle}
+	if why.Cause != scheduler.ForTurn {
+		outlook.Start, outlook.FitsFor = f.Start(e), f.FitsFor(e, now)
+	}
+	return outlook
+}
+
+// Extension is a new end for a running claim, as in tree.SetHold. Its JSON is part of the peer protocol.
+type Extension struct {
+	Consumer tree.UUID `json:"Consumer"`
+	For      int64     `json:"For,omitzero"`
+	Lease    uint32    `json:"Lease,omitzero"`
+}
+
+// Delay is a waiting claim that an Extension makes start later. Its JSON is part of the peer protocol.
+type Delay struct {
+	// Item has the start without the extension.
+	Item Item `json:"Item"`
+	// To is the start with it, or 0 if that is not known.
+	To tree.Time `json:"To,omitzero"`
+}
+
+// Delays returns the waiting claims that an extension would delay, in the queue's order. It compares the forecasts
+// with and without the extension, so it knows only of claims that have an expected start.
+func (q *Queue) Delays(ctx context.Context, x Extension) (delays []Delay, err error) {
+	select {
+	case q.comparing <- struct{}{}:
+		defer func() { <-q.comparing }()
+	case <-ctx.Done():
+		return nil, errs.New(errs.Deadline, ctx.Err(), "the queue of waiting claims did not respond in time")
+	}
+	var without, with *scheduler.Simulation
+	err = q.do(ctx, func() {
+		in := q.input(q.config.View())
+		extended, _, rejected := in.State.Apply(in.At, tree.Txn{Ops: []tree.Op{tree.SetHold(x)}}, nil)
+		if rejected != nil || q.scheduler.Len() == 0 {
+			return // it delays nobody
+		}
+		without = q.scheduler.Simulate(in)
+		in.State = extended
+		with = q.scheduler.Simulate(in)
+	})
+	if with == nil {
+		return nil, err
+	}
+	delayed := RunForecast(without).Delays(RunForecast(with))
+	err = q.do(ctx, func() {
+		for _, d := range delayed {
+			if w := q.waiters.byEntry[d.Entry]; w != nil && w.isListed() {
+				item := q.item(w)
+				item.Start = d.From
+				delays = append(delays, Delay{item, d.To})
+			}
+		}
+	})
+	return delays, err
+}

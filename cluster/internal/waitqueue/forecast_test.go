@@ -1,0 +1,109 @@
+package waitqueue
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// timedLine returns a holder of all GPUs for an hour, and two visitors that want them for an hour each.
+func timedLine(t *testing.T) (holder, ann, bob *visitor) {
+	r := newRig(t)
+	holder = &visitor{rig: r, user: "holder", gpus: 4, lasts: time.Hour}
+	ann, bob = &visitor{rig: r, user: "ann", gpus: 4, lasts: time.Hour}, &visitor{rig: r, user: "bob", gpus: 4, lasts: time.Hour}
+	holder.want(true, "on an idle machine")
+	ann.want(false, "behind the holder")
+	bob.want(false, "behind ann")
+	return holder, ann, bob
+}
+
+func (v *visitor) end() tree.Time {
+	hold, _ := v.view.Load().Tree.HoldOf(v.consumer)
+	return hold.Until
+}
+
+func hours(n int64) tree.Time { return tree.Time(n * time.Hour.Microseconds()) }
+
+func TestResponseAndListAgree(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		holder, ann, bob := timedLine(t)
+		items, _, err := ann.queue.List(t.Context(), Selection{Limit: 10})
+		if err != nil || len(items) != 2 {
+			t.Fatalf("got the claims %+v, %v; want two", items, err)
+		}
+		for i, v := range []*visitor{ann, bob} {
+			want := holder.end() + hours(int64(i))
+			if v.last.Start != want || v.last.Ahead != i || items[i].Start != want || items[i].User != v.user {
+				t.Errorf("%s is told %+v and listed as %+v; want the start %d and %d ahead", v.user, v.last, items[i], want, i)
+			}
+		}
+	})
+}
+
+func TestNewLeaderPromisesNothingAtFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		holder, ann, bob := timedLine(t)
+		time.Sleep(time.Second)
+		bob.elect()
+		bob.want(false, "before ann is back")
+		if !bob.last.Incomplete || bob.last.Start != 0 {
+			t.Errorf("got %+v, want an incomplete response without a start", bob.last)
+		}
+		stay(RebuildFor+3*time.Second, ann, bob)
+		if want := holder.end() + hours(1); bob.last.Incomplete || bob.last.Ahead != 1 || bob.last.Start != want {
+			t.Errorf("got %+v, want one ahead and the start %d", bob.last, want)
+		}
+	})
+}
+
+func TestListHasAllOfTheViewersClaims(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, ann, _ := timedLine(t)
+		(&visitor{rig: ann.rig, user: "cyd", gpus: 1}).want(false, "behind bob")
+		items, total, err := ann.queue.List(t.Context(), Selection{Limit: 1, Viewer: Owner{User: "cyd"}})
+		if err != nil || total != 3 || len(items) != 2 || items[1].User != "cyd" || items[1].Position != 3 {
+			t.Errorf("got %+v of %d, %v; want the first claim, and cyd's as the third of 3", items, total, err)
+		}
+	})
+}
+
+func TestExtensionTellsWhomItDelays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		holder, ann, _ := timedLine(t)
+		delays, err := ann.queue.Delays(t.Context(), Extension{Consumer: holder.consumer, For: int64(hours(3)), Lease: 30})
+		var users []string
+		for i, d := range delays {
+			users = append(users, d.Item.User)
+			if from, to := holder.end()+hours(int64(i)), clusterNow()+hours(int64(3+i)); d.Item.Start != from || d.To != to {
+				t.Errorf("%s is delayed from %d to %d, want from %d to %d", d.Item.User, d.Item.Start, d.To, from, to)
+			}
+		}
+		if want := []string{"ann", "bob"}; err != nil || !slices.Equal(users, want) {
+			t.Errorf("got the delayed users %v, %v; want %v", users, err, want)
+		}
+	})
+}
+
+// Bob is between two polls when the GPUs come free. Ann's first job starts, and her second must leave him his turn.
+func TestTurnIsKeptBetweenPolls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.fair = true
+		r.elect()
+		time.Sleep(RebuildFor)
+		earlier, holder := &visitor{rig: r, user: "bob", gpus: 4}, &visitor{rig: r, user: "holder", gpus: 4}
+		earlier.want(true, "on an idle machine")
+		time.Sleep(time.Minute)
+		earlier.release()
+		holder.want(true, "on an idle machine")
+		first, second, bob := &visitor{rig: r, user: "ann", gpus: 2}, &visitor{rig: r, user: "ann", gpus: 2}, &visitor{rig: r, user: "bob", gpus: 2}
+		stay(time.Second, first, second, bob)
+		holder.release()
+		first.want(true, "after the release")
+		second.want(false, "before bob is back")
+		bob.want(true, "on his return")
+	})
+}
