@@ -19,7 +19,7 @@ const tmuxDialTimeout = time.Second
 
 var dockerWarning = []string{
 	`warning: Docker's daemon starts the container outside this job. The container is not limited to the claimed GPUs, and can outlive the claim. Put "treenode run" inside the container:`,
-	`  docker run --rm --gpus all --network host -v /run/treenode:/run/treenode:ro -v ~/.config/treenode:/root/.config/treenode:ro ` +
+	`  docker run --rm --gpus all --network host -v /run/treenode:/run/treenode:ro -v ~/.config/treenode:/config/treenode:ro -e XDG_CONFIG_HOME=/config ` +
 		`-v "$(command -v treenode)":/usr/local/bin/treenode:ro IMAGE treenode run --gpus 1 -- COMMAND`,
 }
 
