@@ -145,7 +145,8 @@ func (c *call) cancelWaitingClaims(op tree.RemoveUser) error {
 		return err
 	}
 	waiting, err := c.live(c.r.Context(), cluster.LiveRequest{Owner: cluster.Owner{User: op.Name, Login: op.Name}, QueueLimit: wire.MaxQueueLimit})
-	for i := 0; err == nil && i < len(waiting.Queue); i++ {
+	// The last goes first, or it could be served in the place of an earlier one.
+	for i := len(waiting.Queue) - 1; err == nil && i >= 0; i-- {
 		if item := &waiting.Queue[i]; item.User == op.Name {
 			_, err = c.live(c.r.Context(), cluster.LiveRequest{Cancel: &cluster.Cancellation{ID: item.ID, By: c.out.identity.User}})
 		}
