@@ -22,18 +22,6 @@ type knownFailure struct {
 
 var knownFailures = []knownFailure{
 	{
-		fault: "an administrator's claim from before level 9 has no owner",
-		checks: []string{
-			"%s is stopped, although nobody released", "the lease of %s has run out", "%s has its claim, although the release",
-			"%s runs on, although its release", "%s is dead, and still has its claim", "%s runs without its claim, although",
-			"%s cannot use its claim", wrongHours, "%s of %s runs on a claim of", "%s runs beyond its --for",
-		},
-		affects: func(r *request) bool {
-			stranger := r.job != nil && r.job.holder().user != r.user
-			return r.isOwnerless() && (len(r.user.accounts) > 1 || stranger)
-		},
-	},
-	{
 		fault:  "a job from before level 9 takes a release in an outage for the end of its lease",
 		checks: []string{"%s has its claim, although the release", "%s runs on, although its release"},
 		affects: func(r *request) bool {
@@ -41,13 +29,6 @@ var knownFailures = []knownFailure{
 		},
 		rare: true,
 	},
-}
-
-func (r *request) isOwnerless() bool {
-	if r.job != nil {
-		r = r.job.holder()
-	}
-	return len(r.grants) > 0 && r.grants[len(r.grants)-1].user == ""
 }
 
 // knownFault returns the known fault that explains a violation with the given arguments, or "".

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
+	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/fsm"
 )
 
@@ -82,4 +84,10 @@ func (c *timedClaim) hasNoUser() bool { return len(c.grants) > 0 && c.grants[0].
 func (p *person) mayLackRightTo(c *timedClaim) bool {
 	demoted := slices.ContainsFunc(p.accounts, func(a account) bool { return a.role != roleAdmin })
 	return c.hasNoUser() && (demoted || p.changing.active > 0)
+}
+
+// mayLoseClaimAtRemoval reports whether err says that a waiter was served just before its user was removed with
+// --release. If both are in one log entry, the journal never sees the claim.
+func (j *labJob) mayLoseClaimAtRemoval(err *lifecycle.Error) bool {
+	return err != nil && err.Code == job.CodeLost && j.canceled && j.released
 }

@@ -256,7 +256,7 @@ func (j *labJob) checkFailure(err error) {
 	coded, _ := errors.AsType[*lifecycle.Error](err)
 	_, tooLong := errors.AsType[*lifecycle.DurationError](err)
 	switch {
-	case j.interrupted, j.holder().wasReleased(), j.mayStopWaiting(err):
+	case j.interrupted, j.holder().wasReleased(), j.mayStopWaiting(err), j.mayLoseClaimAtRemoval(coded):
 	case j.claim != nil:
 		if !j.mayNotUseClaim(err) {
 			l.fail(undisturbed, "%s cannot use its claim: %v", j, err)
@@ -354,7 +354,8 @@ func (j *labJob) mayNotUseClaim(err error) bool {
 	})
 	_, elsewhere := errors.AsType[*lifecycle.ElsewhereError](err)
 	waited := j.wait >= 0 && time.Since(j.submitted) >= j.wait
-	return c.user != j.user || elsewhere && c.machine != j.machine || j.restored() || over || unreadable || faulty || waited
+	forbidden := c.user != j.user || j.user.mayLackRightTo(c)
+	return forbidden || elsewhere && c.machine != j.machine || j.restored() || over || unreadable || faulty || waited
 }
 
 // mustSeeDeadlock reports whether the job lacks only what the job around it holds.
