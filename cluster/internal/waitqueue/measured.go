@@ -16,11 +16,23 @@ func (q *Queue) Measured(ctx context.Context, devices []tree.UUID) error {
 			if w == nil || time.Until(w.expires) > unwatchedRefusalFor {
 				continue
 			}
-			// A refusal that has never been longer may be new, and is meant to last for two heartbeats.
-			if p, ok := q.config.View().Tree.Find(tree.ByUUID(id)); ok && withholdFor(p) > unwatchedRefusalFor {
+			// A refusal that has never been longer may be new, and is meant to last for two heartbeats. But
+			// after "treenode agent --once" there are none.
+			p, ok := q.config.View().Tree.Find(tree.ByUUID(id))
+			if ok && (withholdFor(p) > unwatchedRefusalFor || !hasHeartbeats(p)) {
 				delete(q.refusals.withheld, id)
 				q.rounds.dirty = true
 			}
 		}
 	})
+}
+
+// hasHeartbeats reports whether an agent is running on a device's host.
+func hasHeartbeats(p tree.Provider) bool {
+	for ok := true; ok; p, ok = p.Parent() {
+		if _, has := p.Pulse(); has {
+			return true
+		}
+	}
+	return false
 }
