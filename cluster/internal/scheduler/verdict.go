@@ -88,12 +88,13 @@ func feasible(s *tree.State, at tree.Time, c *Claim) bool {
 	}
 	choice := c.search(planSteps)
 	choice.Request.Avoid = nil // avoided providers become usable again
+	machines := 0              // that suit one consumer
 	if choice.Request.Rules != candidates.PerClass {
 		e, err := candidates.Explain(s, &choice.Request)
 		if err != nil || e.GaveUp {
 			return true
 		}
-		machines := e.Found + e.Taken + e.OutOfService
+		machines = e.Found + e.Taken + e.OutOfService
 		if machines == 0 && e.Never > 0 && choice.Request.Rules == candidates.OneMachine {
 			return false
 		}
@@ -109,7 +110,12 @@ func feasible(s *tree.State, at tree.Time, c *Claim) bool {
 		return true
 	}
 	_, _, err = candidates.Choose(idle, at, choice)
-	return !isNoRoom(err)
+	if !isNoRoom(err) {
+		return true
+	}
+	// A GPU that its driver has not described yet suits any request, but only while it has its cordon.
+	e, err := candidates.Explain(idle, &choice.Request)
+	return err == nil && !e.GaveUp && e.Found < machines
 }
 
 // hasCapacity reports whether all providers together have an amount.
