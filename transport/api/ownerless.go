@@ -16,7 +16,7 @@ import (
 
 // Before log level 9, an operator's claim got no user, and nothing in the state says who made it. A job
 // shows whose it is by renewing its lease, so the node then records the caller as its user. The account may
-// have changed before that renewal, so the rights that count are those that the token had at first. A claim
+// have changed before that renewal, so the rights that count are those that the user had at first. A claim
 // without a lease stays without a user.
 
 const (
@@ -43,20 +43,38 @@ func (o *earlyOperator) mayHaveMade(user string, started tree.Time) bool {
 func ownersSince(view *fsm.View) tree.Time { return view.TicketKey().UnsignedUntil }
 
 // asEarlyOperator returns the caller as an earlyOperator, or the zero value if they were none.
-func (c *call) asEarlyOperator(view *fsm.View) earlyOperator {
-	id, until := c.out.identity, ownersSince(view)
+func (c *call) asEarlyOperator(view *fsm.View, consumers []tree.UUID) earlyOperator {
+	until := ownersSince(view)
 	if until == 0 || !c.caller().Stored() {
 		return earlyOperator{}
 	}
-	if first, changed := view.Tree.FindRevokedToken(id.Token); changed {
-		id.Project, id.Roles = first.Project, first.Roles
-		id.System, id.Revoked = first.Project == "", time.Time{}
-		until = min(until, first.At)
+	early := earlyOperator{c.out.identity, until}
+	candidate := early
+	if first, changed := view.Tree.FindRevokedToken(early.identity.Token); changed {
+		candidate = early.before(first)
 	}
-	if !c.s.policy.Allows(policy.WriteConsumers, id, "") {
+	if c.s.policy.Allows(policy.WriteConsumers, candidate.identity, "") {
+		return candidate
+	}
+	// A job follows a new login, so it may have begun with another token. That search is seldom needed.
+	if !slices.ContainsFunc(consumers, func(id tree.UUID) bool { return early.mayHaveClaimed(view.Tree, id) }) {
 		return earlyOperator{}
 	}
-	return earlyOperator{id, until}
+	for t := range view.Tree.RevokedTokens() {
+		candidate = early.before(&t)
+		if t.User == early.identity.User && c.s.policy.Allows(policy.WriteConsumers, candidate.identity, "") {
+			return candidate
+		}
+	}
+	return earlyOperator{}
+}
+
+// before returns the operator with the rights that a token had at first.
+func (o *earlyOperator) before(t *tree.RevokedToken) earlyOperator {
+	id := o.identity
+	id.Project, id.Roles = t.Project, t.Roles
+	id.System, id.Revoked = t.Project == "", time.Time{}
+	return earlyOperator{id, min(o.until, t.At)}
 }
 
 // reaches reports whether the caller may renew a claim.
@@ -67,11 +85,16 @@ func (c *call) reaches(s *tree.State, claim tree.Consumer) bool {
 // adoptJobs sets c.early, and records the caller as the user of those consumers that are jobs without a user.
 // A failure is not reported: it must not cost a job its lease, and the next renewal tries again.
 func (c *call) adoptJobs(view *fsm.View, consumers []tree.UUID) {
-	c.early = c.asEarlyOperator(view)
+	c.early = c.asEarlyOperator(view, consumers)
 	if c.early.until == 0 || view.Tree.Rules() < tree.RulesSixth {
 		return
 	}
-	jobs := slices.DeleteFunc(slices.Clone(consumers), func(id tree.UUID) bool { return !c.early.mayHaveStarted(view.Tree, id) })
+	jobs := slices.DeleteFunc(slices.Clone(consumers), func(id tree.UUID) bool {
+		_, expired := view.Tree.ExpiredClaim(id)
+		hold, _ := view.Tree.HoldOf(id)
+		isJob := expired || hold.Lease != 0
+		return !isJob || !c.early.mayHaveClaimed(view.Tree, id)
+	})
 	if len(jobs) == 0 {
 		return
 	}
@@ -84,14 +107,13 @@ func (c *call) adoptJobs(view *fsm.View, consumers []tree.UUID) {
 	}
 }
 
-// mayHaveStarted is like mayHaveMade for a consumer that must have a lease, which may have run out.
-func (o *earlyOperator) mayHaveStarted(s *tree.State, consumer tree.UUID) bool {
+// mayHaveClaimed is like mayHaveMade for a consumer, whose lease may have run out.
+func (o *earlyOperator) mayHaveClaimed(s *tree.State, consumer tree.UUID) bool {
 	if r, expired := s.ExpiredClaim(consumer); expired {
 		return o.mayHaveMade(r.User, r.Started)
 	}
 	claim, exists := s.FindConsumer(consumer)
-	hold, _ := s.HoldOf(consumer)
-	return exists && hold.Lease != 0 && o.mayHaveMade(claim.User(), claim.CreatedAt())
+	return exists && o.mayHaveMade(claim.User(), claim.CreatedAt())
 }
 
 // adoptReleasedJobs calls adoptJobs for a confined caller's job that ends before its next renewal.

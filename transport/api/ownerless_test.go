@@ -78,6 +78,16 @@ func TestEarlyOperatorKeepsJobs(t *testing.T) {
 	}
 }
 
+func TestEarlyOperatorKeepsJobsWithANewLogin(t *testing.T) {
+	l := newOwnerlessLab(t)
+	l.upgrade()
+	l.apply(tree.RemoveUser{Name: "max"}, tree.AddUser{Name: "max", Project: "vision", Roles: []string{"member"}, Token: "t", Hash: tokenHash("new")})
+	if !l.renewsBoth("new") {
+		t.Error("the renewal lacks a claim, want both")
+	}
+	l.wantOwners("/max", "/")
+}
+
 func TestEarlyOperatorReleasesAJobBeforeItsRenewal(t *testing.T) {
 	l := newOwnerlessLab(t)
 	l.upgrade()
