@@ -230,9 +230,9 @@ func labMutations() []mutation {
 			name: "released-job-waits-on",
 			bug:  "Durable: a job whose claim is released before it has heard of it waits again",
 			edits: []edit{{
-				file: "client/hold.go",
-				old:  "return false, h.checkNotReleased(ctx) // a replayed",
-				new:  "return false, nil // a replayed",
+				file: "client/hold_loss.go",
+				old:  "if CodeOf(err) == wire.CodeInvalid {",
+				new:  "if err == nil || CodeOf(err) == wire.CodeInvalid {",
 			}},
 			whyNoFaults: noJobs,
 			test:        lab,

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
@@ -20,7 +21,7 @@ func TestLabQueue(t *testing.T) {
 	l.do("root", "cordon", "old", "--reason", "repair")
 	const long = "--lease=10m"
 
-	first := l.startJob("ann", "big", "a.sh", "--gpus=1", "--for=48h", "--grace=1s", long).awaitOutput("got big")
+	first := l.startJob("ann", "big", "a.sh", "--gpus=1", "--for=48h", "--grace=1s", "--name=first", long).awaitOutput("got big")
 	large := l.startJob("bob", "big", "b.sh", "--gpus=2", "--model=h100", long).awaitOutput("big is reserved for you until enough is free there; expected start")
 	sweep := l.startJob("ann", "big", "s.sh", "--gpus=1", "--grace=10h", long).awaitOutput("1 before you; the free resources are reserved for those before you").awaitOutput("with --for 1d13h or less")
 	cordoned := l.startJob("cyd", "old", "c.sh", "--gpus=1", long).awaitOutput("old is out of service (cordoned: repair)")
@@ -32,10 +33,15 @@ func TestLabQueue(t *testing.T) {
 	l.expect("cyd", "status --free old", "No GPU is free.", "Waiting*", "2 cyd 0.00 GPU-h 1 GPU on old * old is out of service (cordoned: repair) *")
 	l.expect("cyd", "status --free big", "No GPU is free.", "Waiting*", "1 bob *", "3 ann *")
 
-	short := l.startJob("cyd", "big", "d.sh", "--gpus=1", "--for=1h", "--name=short", long).awaitOutput("got big")
+	short := l.startJob("cyd", "big", "d.sh", "--gpus=1", "--for=1h", "--name=short", long).awaitOutput("by backfill").awaitOutput("got big")
 	l.do("cyd", "claim", "extend", "short", "--for", "47h")
 	l.expectRefusal("cyd", "claim extend short --for 49h", "it may last at most 47h5")
 	l.expectRefusal("root", "claim extend short --for 49h", "it may last at most 47h5")
+
+	got := l.do("ann", "claim", "extend", "first", "--for", "50h")
+	if want := "of bob (sh b.sh): expected to start in 2d"; !strings.Contains(got, want) {
+		t.Errorf("got %q, want %q in it", got, want)
+	}
 
 	l.expectRefusal("bob", "claim release --user cyd", "belongs to cyd")
 	l.expect("cyd", "claim release --mine --dry-run", "would cancel 1 waiting claim and release 1 claim of cyd")

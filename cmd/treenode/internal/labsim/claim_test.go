@@ -258,6 +258,9 @@ func (l *lab) release(by *person, r *request, consumer string) {
 	if err == nil && existed && (r.job == nil || r.job.consumer == consumer) {
 		r.releasedAt = sent
 	}
+	if err == nil && r.job != nil {
+		r.job.recordEarlyRelease(consumer, sent)
+	}
 }
 
 // cancelWaiter lets anybody try to cancel a waiter. Only administrators and the owner may.

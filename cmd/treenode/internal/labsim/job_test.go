@@ -43,6 +43,8 @@ type labJob struct {
 	lacksCPUs bool
 	// wasOverdue is set if the cluster has ended its claim, because it did not stop.
 	wasOverdue bool
+	// releasedEarly is when the release of a claim was acknowledged on which its command had not started.
+	releasedEarly time.Time
 	// wasUnconfirmed is set once it has had reason to think that its lease has run out.
 	wasUnconfirmed bool
 	// found are the processes that ran on its machine when it last got a claim.
@@ -133,6 +135,9 @@ func (j *labJob) events() lifecycle.Events {
 		Waiting: func(_ context.Context, _ wire.Question, w wire.Waiting) {
 			unlessKilled(func() {
 				j.hear(w)
+				if w.Cause != client.WaitingForCluster {
+					j.checkNotReleased()
+				}
 				if w.Cause != cause {
 					cause = w.Cause
 					l.logf("%s waits for: %s", j, cause)

@@ -306,9 +306,8 @@ func (l *lab) checkGrant(c *change, r *request, claim *storedClaim, again bool) 
 		}
 		return
 	}
-	// Before level 9, a job that has missed its release in an outage cannot tell it from an expiry.
-	if again && l.plan.upgrades && (!c.before.upgraded || r.releasedAt.Before(l.upgradedAt)) {
-		r.releasedAt = time.Time{}
+	if r.job != nil {
+		r.job.checkNotReleased()
 	}
 	// A new claim has the end that the job last knew, so a later one may be lost.
 	for _, end := range r.ends {

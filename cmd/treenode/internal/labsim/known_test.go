@@ -20,16 +20,7 @@ type knownFailure struct {
 	rare bool
 }
 
-var knownFailures = []knownFailure{
-	{
-		fault:  "a job from before level 9 takes a release in an outage for the end of its lease",
-		checks: []string{"%s has its claim, although the release", "%s runs on, although its release"},
-		affects: func(r *request) bool {
-			return r.job != nil && r.job.wasUnconfirmed && r.lab.plan.upgrades && r.job.granted.Before(r.lab.upgradedAt)
-		},
-		rare: true,
-	},
-}
+var knownFailures = []knownFailure{}
 
 // knownFault returns the known fault that explains a violation with the given arguments, or "".
 func (l *lab) knownFault(v *violation, args []any) string {

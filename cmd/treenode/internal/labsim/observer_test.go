@@ -451,6 +451,7 @@ func (l *lab) compareJob(j *labJob) {
 		l.differs(durable, renewal, "%s runs on, although its release was acknowledged", j)
 	}
 	l.compareEnd(j, renewal)
+	l.compareShownEnd(j)
 	if o.has(j.consumer) {
 		return
 	}
@@ -481,7 +482,7 @@ func (l *lab) compareEnd(j *labJob, renewal allowance) {
 	if len(j.grants) > 1 || j.restored() { // it has sent its end again, as a duration
 		lag.length += maxRenewal
 	}
-	if _, end := j.ends.bounds(j.confirmed, l.restoredAt); !end.IsZero() && now.After(end) && j.stopped.IsZero() && (steady || len(j.ends) == 1) {
+	if _, end := j.limitBounds(); !end.IsZero() && now.After(end) && j.stopped.IsZero() && (steady || len(j.ends) == 1) {
 		l.differs(accurate, lag, "%s runs beyond its --for", j)
 	}
 	c := l.observer.entry.claims[j.consumer]

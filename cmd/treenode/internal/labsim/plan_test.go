@@ -48,7 +48,7 @@ func newPlan(seed uint64) plan {
 	p.addUpgradeSteps()
 	p.addBootScene(at)
 	p.addMirrorStep()
-	p.addBackfillScene()
+	p.addFirstScene()
 	slices.SortStableFunc(p.steps, func(a, b step) int { return cmp.Compare(a.at, b.at) })
 	return p
 }

@@ -169,7 +169,7 @@ func (j *labJob) delay() time.Duration {
 // the grace period must be over. A zero time means never.
 func (j *labJob) stopTimes() (stop, hardEnd time.Time) {
 	l := j.lab
-	stop, _ = j.ends.bounds(j.confirmed, l.restoredAt)
+	stop, _ = j.limitBounds()
 	if j.claim != nil {
 		hardEnd, _ = j.claim.ends.bounds(j.confirmed, l.restoredAt)
 		return earlier(stop, hardEnd.Add(-j.grace-graceMargin)), hardEnd

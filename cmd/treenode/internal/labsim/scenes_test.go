@@ -64,15 +64,23 @@ func (p *plan) addScenes() {
 	}
 }
 
-// addBackfillScene begins some histories with a scene that needs an idle machine, and delays their other steps.
-func (p *plan) addBackfillScene() {
-	if p.seed%seedCycle != backfillSeed {
+// firstScenes need an idle machine. They are keyed by the seed's place in seedCycle.
+var firstScenes = map[uint64]*event{
+	2:            {"release before the start", 1, 1, releaseBeforeStart},
+	backfillSeed: &backfillEvent,
+	6:            {"extension under a job", 1, 1, extendUnderJob},
+}
+
+// addFirstScene begins some histories with one of firstScenes, and delays their other steps.
+func (p *plan) addFirstScene() {
+	scene := firstScenes[p.seed%seedCycle]
+	if scene == nil {
 		return
 	}
 	for i := range p.steps {
 		p.steps[i].at += 3 * time.Second
 	}
-	p.steps = append(p.steps, step{event: &backfillEvent, stream: 1 << 18})
+	p.steps = append(p.steps, step{event: scene, stream: 1 << 18})
 }
 
 // sceneMachine returns the last machine, which is the largest and on which few other jobs run.

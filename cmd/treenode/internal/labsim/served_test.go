@@ -343,11 +343,10 @@ func (o queueState) reserves(r *request, ahead []*request) bool {
 func (r *request) cameBefore(other *request) bool {
 	l := r.lab
 	steady := l.timeSteadySince(r.queued) || !l.leadership.absent.since(r.queued)
-	// A waiter whose claim is released before it has heard of it starts anew. Before level 9, so does one whose
-	// lease runs out, and a nested one that refuses its claim.
-	releasedUnheard := r.released && len(r.grants) > 0
+	// Before level 9, a waiter starts anew if its lease runs out before it has heard of its claim, and so does a
+	// nested one that refuses its claim.
 	lostAtOldLevel := (r.lastGranted.After(r.refused) || r.outer != nil && len(r.grants) > 0) && l.plan.upgrades && (l.upgradedAt.IsZero() || r.lastGranted.Before(l.upgradedAt))
-	return !r.queued.IsZero() && r.queued.Before(other.submitted) && steady && !releasedUnheard && !lostAtOldLevel
+	return !r.queued.IsZero() && r.queued.Before(other.submitted) && steady && !lostAtOldLevel
 }
 
 // goesFirst reports whether the lab's order certainly puts r before other, in the state of an entry.

@@ -24,6 +24,8 @@ const (
 	followTimeout = 3 * time.Second
 	// followInterval is how often the command looks whether it has.
 	followInterval = time.Second / 4
+	// maxDelaysShown limits the waiting claims that the command names.
+	maxDelaysShown = 10
 )
 
 func claimExtend() *cobra.Command {
@@ -56,7 +58,7 @@ func claimExtend() *cobra.Command {
 	return session.AddMutationFlags(cmd)
 }
 
-// extend gives a claim a new end, and says which of its jobs do not follow it.
+// extend gives a claim a new end, and says whom that delays, and which of its jobs do not follow it.
 func extend(ctx context.Context, s *session.Session, consumer string, seconds int64) error {
 	// A running job keeps its lease. If the read is rejected, the write reports the reason.
 	hold, _, err := s.HoldOf(ctx, consumer, "")
@@ -76,6 +78,7 @@ func extend(ctx context.Context, s *session.Session, consumer string, seconds in
 	if err := s.ShowResult(result, err); err != nil {
 		return err
 	}
+	printDelays(s, &result)
 	stops := jobStops(ctx, s, consumer)
 	if result.DryRun {
 		stops = slices.DeleteFunc(stops, func(stop wire.JobStop) bool { return !isStopping(stop) })
@@ -88,6 +91,33 @@ func extend(ctx context.Context, s *session.Session, consumer string, seconds in
 		fmt.Fprintln(s.Cmd.ErrOrStderr(), "warning: the job's time was already over, so it has probably got SIGTERM and will still be stopped")
 	}
 	return nil
+}
+
+// printDelays names the waiting claims that start later because of an extension.
+func printDelays(s *session.Session, result *wire.Result) {
+	if len(result.Delayed) == 0 {
+		return
+	}
+	out, verb := s.Cmd.ErrOrStderr(), "delays"
+	if result.DryRun {
+		verb = "would delay"
+	}
+	render.Linef(out, "note: this %s %s:", verb, render.Count(int64(len(result.Delayed)), "waiting claim"))
+	start := func(t time.Time) string { return render.EndText(&wire.Consumer{Until: &t}, s.Now()) }
+	for _, d := range result.Delayed[:min(len(result.Delayed), maxDelaysShown)] {
+		who := d.ID + " of " + cmp.Or(d.User, "unknown")
+		if what := cmp.Or(d.Name, d.Command); what != "" {
+			who += " (" + what + ")"
+		}
+		to := "at an unknown time"
+		if d.To != nil {
+			to = start(*d.To)
+		}
+		render.Linef(out, "  %s: expected to start %s instead of %s", treeview.Printable(who), to, start(d.From))
+	}
+	if more := len(result.Delayed) - maxDelaysShown; more > 0 {
+		render.Linef(out, "  and %d more", more)
+	}
 }
 
 func isStopping(stop wire.JobStop) bool { return stop.InMillis == 0 }

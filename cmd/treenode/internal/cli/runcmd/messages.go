@@ -137,6 +137,9 @@ func (c *reporter) acquired(g lifecycle.Grant) {
 	if longest > 0 && (c.flags.maxDuration <= 0 || c.flags.maxDuration > longest+time.Minute) {
 		warn(c.session, "the command will be stopped after %s, the longest that your claims may last (including --grace)", render.Duration(longest))
 	}
+	if g.Chosen.Backfill {
+		warn(c.session, "this job starts early, by backfill, because it will end before a waiting job needs its resources: it can't be extended beyond that")
+	}
 	if slices.ContainsFunc(g.Details.Providers, func(p wire.Provider) bool { return slices.Contains(p.Traits, gpu.TraitSimulated) }) {
 		warn(c.session, "these GPUs are simulated: the command runs on this machine, with the same variables as for real GPUs")
 	}
