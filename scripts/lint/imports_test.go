@@ -287,7 +287,7 @@ var rules = []rule{
 // nodeLayers are the packages that a node is made of, from the bottom up: each may import those
 // of the lines before its own.
 var nodeLayers = [][]string{
-	{"cluster/signal", "cluster/errs", "cluster/event"},
+	{"cluster/signal", "cluster/errs", "cluster/event", "cluster/internal/scheduler"},
 	{"cluster/retry", "cluster/internal/waitqueue", "cluster/internal/replacement", "cluster/internal/clustertime"},
 	{"cluster/replica"},
 	{"cluster/checkpoint", "cluster/quorum", "cluster/roster"},
