@@ -282,6 +282,17 @@ func labMutations() []mutation {
 			test:        lab,
 		},
 		{
+			name: "early-job-has-no-owner",
+			bug:  "Undisturbed: an administrator's job from before level 9 gets no owner, so a new token stops it",
+			edits: []edit{{
+				file: "transport/api/ownerless.go",
+				old:  "if until == 0 || !c.caller().Stored() {",
+				new:  "if until == 0 || c.caller().Stored() {",
+			}},
+			whyNoFaults: noAccounts,
+			test:        lab,
+		},
+		{
 			name: "owner-needs-project",
 			bug:  "Undisturbed: people who move to another project lose the rights to their claims",
 			edits: []edit{{
@@ -308,7 +319,7 @@ func labMutations() []mutation {
 			bug:  "Undisturbed: a job can no longer renew its claim once its user is removed or has a new token",
 			edits: []edit{{
 				file: "fsm/tree/user_revoked.go",
-				old:  "\t\td.revokedTokens.set(key, &RevokedToken{t.Hash, old.Name, old.Project, old.Roles, d.at})\n",
+				old:  "\t\td.revokedTokens.set(key, &record)\n",
 				new:  "",
 			}},
 			whyNoFaults: noAccounts,
