@@ -246,3 +246,34 @@ func (f *forecast) compareStarts(l *lab) {
 		}
 	}
 }
+
+var forecastEvent = event{"line of timed claims", 1, 1, lineOfTimedClaims}
+
+// forecastSeed selects the seventh of the histories that begin with forecastEvent.
+const forecastSeed = 4
+
+// addForecastScene begins some histories with a scene that nothing disturbs at first, and delays their other steps.
+func (p *plan) addForecastScene() {
+	if p.seed%seedCycle != forecastSeed {
+		return
+	}
+	for i := range p.steps {
+		p.steps[i].at += 45 * time.Second
+	}
+	p.steps = append(p.steps, step{event: &forecastEvent, stream: 1<<18 + 1})
+}
+
+// lineOfTimedClaims queues claims of several sizes for one machine. Unlike jobs, they end exactly when they have said.
+func lineOfTimedClaims(a *action) {
+	for i := range 6 {
+		c := a.newClaim(pick(a.Rand, a.people), a.sceneMachine())
+		c.gpus = pick(a.Rand, []int64{1, a.wholeMachine(), 1 + a.Int64N(a.wholeMachine())})
+		if i == 0 {
+			c.gpus = a.wholeMachine()
+		}
+		c.limit, c.wait = seconds(a.Rand, 8, 16), 2*time.Minute
+		claims := &action{a.lab, newRandom(a.seed, a.Uint64()), timedClaimEvent}
+		a.background(func() { claims.claim(c) })
+		a.sleep(between(a.Rand, 100*time.Millisecond, 400*time.Millisecond))
+	}
+}

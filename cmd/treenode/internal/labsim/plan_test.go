@@ -49,6 +49,7 @@ func newPlan(seed uint64) plan {
 	p.addBootScene(at)
 	p.addMirrorStep()
 	p.addFirstScene()
+	p.addForecastScene()
 	slices.SortStableFunc(p.steps, func(a, b step) int { return cmp.Compare(a.at, b.at) })
 	return p
 }

@@ -62,7 +62,7 @@ func (o queueState) unschedulable(r *request) bool {
 // startOf returns when r fits, if each claim lasts until its declared end, or else until undeclared.
 func (o queueState) startOf(r *request, usable func(inventory) bool, undeclared tree.Time) tree.Time {
 	endOf := func(c *storedClaim) tree.Time {
-		if c.end == 0 {
+		if c.end == 0 || (undeclared != never && o.isOnlyCutOff(c)) {
 			return undeclared
 		}
 		return max(o.now, c.end)
@@ -78,6 +78,32 @@ func (o queueState) startOf(r *request, usable func(inventory) bool, undeclared 
 		}
 	}
 	return never
+}
+
+// isOnlyCutOff reports whether a job's end is that of its user's longest duration. It may then finish at any moment.
+func (o queueState) isOnlyCutOff(c *storedClaim) bool {
+	return c.hold.Lease != 0 && c.hold.Until == after(c.created, o.longest(c.user))
+}
+
+// earliestStart returns when r has room and is within its limits, if all claims without a declared end finish now.
+func (o queueState) earliestStart(r *request) tree.Time {
+	start := o.startOf(r, inventory.inService, o.now)
+	for q, amount := range o.quotasOf(r) {
+		usedAt := func(t tree.Time) (sum int64) {
+			for _, c := range o.claims {
+				if q.covers(c.user, c.project) && c.end > t && !o.isOnlyCutOff(c) {
+					sum += c.amount(q.class)
+				}
+			}
+			return sum
+		}
+		for _, c := range o.claims {
+			if usedAt(c.end-1)+amount > q.limit {
+				start = max(start, c.end)
+			}
+		}
+	}
+	return start
 }
 
 // endOf returns the declared end of r if it starts now.
@@ -184,9 +210,17 @@ func (o queueState) mayReserve(first, r *request) bool {
 // isInside reports whether a claim is that of the job in which r runs.
 func (r *request) isInside(c *storedClaim) bool { return r.outer != nil && c.id == r.outer.consumer }
 
+// mayKeepLimit reports whether first may keep a part of a limit from r, which is behind it.
+func (o queueState) mayKeepLimit(first, r *request) bool {
+	if !o.upgraded || o.endOf(r) == never || r.outer != nil || first.returning() || first.user.unsettled() {
+		return true
+	}
+	return after(o.endOf(r), time.Second) >= o.earliestStart(first)
+}
+
 // mustStart reports whether r fits and is within its limits, whatever the requests ahead reserve.
 func (o queueState) mustStart(r *request, ahead []*request) bool {
-	if !o.withinLimits(r, ahead) {
+	if !o.withinLimits(r, filter(ahead, func(first *request) bool { return o.mayKeepLimit(first, r) })) {
 		return false
 	}
 	ahead = filter(ahead, func(first *request) bool { return o.mayReserve(first, r) })
@@ -223,24 +257,67 @@ func (r *request) present() bool {
 	return r.waiting() && connected && !ending && !r.user.unsettled() && !r.barredSince(r.heard) && r.claimIn(l.journal.latest().facts) == nil
 }
 
-// compareServed checks each waiter of a sample against those ahead of it.
+// compareServed checks each waiter of a sample against those that may be ahead of it.
 func (l *lab) compareServed() {
 	s := &l.observer.sample
 	o := queueState{s.entry.facts, l, tree.Time(s.status.Now.UnixMicro())}
-	ahead := filter(l.allRequests(), (*request).returning)
 	for _, q := range s.status.Queue.Claims {
 		r := l.queuedRequest(q)
-		if r.returning() {
-			ahead = filter(ahead, func(first *request) bool { return first != r })
+		if !r.present() {
+			continue
 		}
-		if r.present() {
-			l.counts[countWaits]++
-			l.compareStart(o, r, q, ahead)
-			l.compareReason(o, r, q, ahead)
-			l.compareReservation(o, r, q, ahead)
+		ahead := filter(l.allRequests(), func(first *request) bool { return first != r && first.returning() })
+		for _, other := range s.status.Queue.Claims {
+			if first := l.queuedRequest(other); other.ID != q.ID && !first.returning() && o.mayRankBefore(other, q) {
+				ahead = append(ahead, first)
+			}
 		}
-		ahead = append(ahead, r)
+		l.counts[countWaits]++
+		l.compareStart(o, r, q, ahead)
+		l.compareReason(o, r, q, ahead)
+		l.compareReservation(o, r, q, ahead)
 	}
+}
+
+// mayRankBefore reports whether a round may look at one listed waiter before another. The list itself is in the order
+// of the forecast.
+func (o queueState) mayRankBefore(a, b wire.QueuedClaim) bool {
+	switch {
+	case b.RecentGPUHours == nil || b.Resources[gpuClass] == 0:
+		return a.Since.Before(b.Since)
+	case a.Resources[gpuClass] == 0:
+		return true
+	case a.User != b.User && o.mayHaveHadTurn(o.lab.queuedRequest(b)):
+		return true
+	case *a.RecentGPUHours == *b.RecentGPUHours:
+		return a.Since.Before(b.Since)
+	}
+	return *a.RecentGPUHours < *b.RecentGPUHours
+}
+
+// mayHaveHadTurn reports whether the current round may have given GPUs to another request of r's user. A round goes on
+// for two seconds if it has to wait for a client.
+func (o queueState) mayHaveHadTurn(r *request) bool {
+	return slices.ContainsFunc(o.lab.allRequests(), func(other *request) bool {
+		if other == r || other.gpus == 0 || !o.sharesScore(r, other) {
+			return false
+		}
+		mayBeQueued := other.asking || (!other.alive() && time.Since(other.ended) < poll+absence+atOnce) || other.connectedSince().After(time.Now().Add(-absence))
+		return time.Since(other.lastGranted) < atOnce+sweepError+clockError || (mayBeQueued && o.fits(other, inventory.inService, everyClaim))
+	})
+}
+
+func (o queueState) sharesScore(a, b *request) bool { return a.user == b.user || !o.upgraded }
+
+// meets reports whether two requests need the same pool or the same limit.
+func (o queueState) meets(a, b *request) bool {
+	limits := o.quotasOf(b)
+	for q := range o.quotasOf(a) {
+		if limits[q] > 0 {
+			return true
+		}
+	}
+	return a.competes(b) || a.user.unsettled() || b.user.unsettled()
 }
 
 // compareStart checks that a waiter could neither start nor be told that it never will.
@@ -309,17 +386,32 @@ func (l *lab) compareReservation(o queueState, r *request, q wire.QueuedClaim, a
 	if kept > r.gpus {
 		l.differs(served, l.queueLag(), "%s waits for %d GPUs, and %d are reserved for it", r, r.gpus, kept)
 	}
+	l.compareExpectedStart(o, r, q, ahead)
 	if slices.ContainsFunc(ahead, r.competes) || !o.reserves(r, ahead) {
 		return
 	}
 	if kept < r.gpus && free > 0 {
 		l.differs(served, l.queueLag(), "%s is first in line, and has %d of its %d GPUs reserved while %d are free", r, kept, r.gpus, free)
 	}
-	got, want := never, o.startOf(r, inventory.inService, never)
-	if q.ExpectedStart != nil {
-		got = tree.Time(q.ExpectedStart.UnixMicro())
+}
+
+// compareExpectedStart checks that a waiter is not expected before the declared ends leave room for it, and no later
+// if nobody can come between.
+func (l *lab) compareExpectedStart(o queueState, r *request, q wire.QueuedClaim, ahead []*request) {
+	got, want := expectedStart(q), o.startOf(r, inventory.inService, never)
+	if got != never && (want == never || elapsed(got, want) > time.Second) {
+		l.differs(accurate, l.queueLag(), "%s is expected at %v, before there is room for it", r, q.ExpectedStart)
 	}
-	if want != never && want > after(o.now, atOnce) && (got == never || elapsed(want, got).Abs() > time.Second) && !r.meetsNested() {
+	rivals := slices.Clone(ahead)
+	for _, other := range l.observer.status.Queue.Claims {
+		if l.fair && other.ID != q.ID { // the scores may put it first by then
+			rivals = append(rivals, l.queuedRequest(other))
+		}
+	}
+	if slices.ContainsFunc(rivals, func(other *request) bool { return o.meets(r, other) }) || !o.reserves(r, ahead) || r.outer != nil || r.meetsNested() {
+		return
+	}
+	if want != never && want > after(o.now, atOnce) && (got == never || elapsed(want, got) > time.Second) {
 		l.differs(accurate, l.queueLag(), "%s is first in line, and is expected at %v; want in %v", r, q.ExpectedStart, elapsed(o.now, want))
 	}
 }
@@ -355,8 +447,17 @@ func (r *request) goesFirst(other *request, e *entry) bool {
 	if l.fair && l.plan.upgrades && (r.user.unsettled() || other.user.unsettled()) {
 		return false // the queue may still go by the score of claims without a user
 	}
-	if !l.fair || !e.upgraded || r.user == other.user {
+	if !l.fair || !e.upgraded || r.gpus == 0 {
 		return r.cameBefore(other)
+	}
+	if other.gpus == 0 { // it passes r while a later claim of a lighter user does
+		return false
+	}
+	if r.user == other.user {
+		return r.cameBefore(other)
+	}
+	if (queueState{e.facts, l, e.logTime}).mayHaveHadTurn(r) {
+		return false
 	}
 	// The queue reads the scores for each round, which is at least every half second.
 	now := max(e.logTime, tree.Time(time.Now().Add(l.leadership.offset).UnixMicro()))
@@ -478,10 +579,16 @@ func (o queueState) judgePassing(r *request, claim *storedClaim, first *request,
 	if r.outer != nil && o.mayWaitForNested(first, ahead) {
 		return takesNothing
 	}
-	switch {
 	// Only claims that go through the queue share a limit in its order.
-	case r.named == nil && o.takesQuota(claim, first, ahead), o.takesRefused(r, claim, first, ahead):
+	takesQuota := r.named == nil && o.takesQuota(claim, first, ahead)
+	if takesQuota && (!o.upgraded || !claim.hold.Backfill || o.endOf(r) > after(o.latestStartUnderLimit(first, ahead), clockError)) {
 		return delays
+	}
+	switch {
+	case o.takesRefused(r, claim, first, ahead):
+		return delays
+	case takesQuota && !o.takesFrom(claim, first):
+		return endsInTime
 	case !o.takesFrom(claim, first) || !o.reserves(first, ahead):
 		return takesNothing
 	case o.upgraded && o.endOf(r) <= after(o.latestStart(first, ahead), clockError):
@@ -551,6 +658,19 @@ func (o queueState) latestStart(first *request, ahead []*request) tree.Time {
 	if !slices.ContainsFunc(ahead, first.competes) {
 		return o.startOf(first, inventory.inService, o.now)
 	}
+	return o.latestEnd(ahead)
+}
+
+// latestStartUnderLimit is like latestStart, for a waiter whose part of a limit is kept.
+func (o queueState) latestStartUnderLimit(first *request, ahead []*request) tree.Time {
+	if !slices.ContainsFunc(ahead, func(other *request) bool { return o.meets(first, other) }) {
+		return o.earliestStart(first)
+	}
+	return o.latestEnd(ahead)
+}
+
+// latestEnd returns the latest declared end of the claims, and of the requests that may be served now.
+func (o queueState) latestEnd(ahead []*request) tree.Time {
 	latest := o.now
 	for _, c := range o.claims {
 		latest = max(latest, c.end)
