@@ -183,6 +183,7 @@ func (c *Client) Hold(ctx context.Context, f FindClaim, o HoldOptions) (*Held, e
 		if result.Claim != nil && result.Claim.Hold.Latest != nil {
 			h.latestAt = *result.Claim.Hold.Latest
 		}
+		h.store.startAt(result.Claim, sent, c.renewer.now())
 		h.chosen.Fence = cmp.Or(h.chosen.Fence, result.Revision) // a replayed response has none for a claim that is gone
 		ownID := settingsOf(ctx).requestID != ""
 		if ownID && result.Replayed {

@@ -13,6 +13,8 @@ const (
 	// single response can have the time of a node that has just started, or of a correction that its claims
 	// do not show yet.
 	jumpDelay = 5 * time.Second
+	// lateGrant is twice as long as the queue keeps a request open.
+	lateGrant = 10 * time.Second
 )
 
 // storeClock follows the cluster's time, without the jumps that may be errors.
@@ -24,6 +26,17 @@ type storeClock struct {
 	// ahead is the last result of observe, and until the claim's end in that response.
 	ahead time.Duration
 	until time.Time
+}
+
+// startAt takes the cluster's time from a new claim whose response came late. Such a claim may have been made
+// before an outage, so the time that it has lost since is real, and not the error of a clock.
+func (c *storeClock) startAt(claim *ClaimDetails, sent, received time.Duration) {
+	if claim == nil || claim.Hold.Details == nil || received-sent <= lateGrant {
+		return
+	}
+	if started := claim.Hold.Details.StartedAt; !started.IsZero() {
+		c.origin = started.Add(-sent)
+	}
 }
 
 // observe takes the cluster's time from a response, and returns by how much it has run ahead, up to uncertain.

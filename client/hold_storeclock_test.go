@@ -56,3 +56,18 @@ func TestHeldGoesByOwnClock(t *testing.T) {
 		})
 	}
 }
+
+// A claim was made just before all servers went off for a minute, and its holder hears of it afterwards.
+func TestLateGrantIsNoJump(t *testing.T) {
+	started := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+	until := started.Add(30 * time.Second)
+	hold := Hold{Until: &until, UncertainSeconds: 60, Details: &ConsumerDetails{StartedAt: started}}
+	r := newRenewer()
+	r.start = r.start.Add(-time.Minute)
+	h := &Held{c: &Client{renewer: r}, end: 90 * time.Second}
+	h.store.startAt(&ClaimDetails{Hold: hold}, 0, time.Minute)
+	now := started.Add(time.Minute)
+	if got, ok := h.onOwnClock(claimState{sent: time.Minute, now: now, hold: &hold}); !ok || !got.now.Equal(now) {
+		t.Errorf("got the time %v, %v; want %v, true", got.now, ok, now)
+	}
+}

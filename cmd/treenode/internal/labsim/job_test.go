@@ -45,8 +45,6 @@ type labJob struct {
 	wasOverdue bool
 	// releasedEarly is when the release of a claim was acknowledged on which its command had not started.
 	releasedEarly time.Time
-	// wasUnconfirmed is set once it has had reason to think that its lease has run out.
-	wasUnconfirmed bool
 	// found are the processes that ran on its machine when it last got a claim.
 	found []*process
 	// result is how its command has ended.
@@ -146,7 +144,6 @@ func (j *labJob) events() lifecycle.Events {
 		},
 		Unconfirmed: func(err error) {
 			unlessKilled(func() {
-				j.wasUnconfirmed = true
 				l.logf("%s is unconfirmed: %v", j, err)
 			})
 		},
