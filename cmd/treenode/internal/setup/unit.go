@@ -31,6 +31,7 @@ var unitChecksums = []string{
 	"1b917655d8a3abc6aaa91139824e85ebe9a0bf0fcf8510746e38dfc2faacec4d",
 	"e6ea0e2da2e69f3323ea9d417c833fa5448116c8192c582ff16d28829cbc28f1",
 	"289a67d9f702b2dc42ee056e2d800c51412b4b111f923112e0e2cf24099fc278",
+	"b707da613c2f8c82e278c7b9304c9ca80a2c532d46391fac1f3367660cfdd295",
 }
 
 // ownUnit returns the path of the unit that join writes. It takes precedence over the package's.
