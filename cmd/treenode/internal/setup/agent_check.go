@@ -8,8 +8,6 @@ import (
 	"strings"
 	"syscall"
 	"time"
-
-	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 const (
@@ -29,16 +27,20 @@ func (d *deployment) checkAgent(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var options string
+	var text string
 	for _, variable := range variables {
-		if value, ok := strings.CutPrefix(variable, "AGENT_OPTIONS="); ok {
-			options = value
+		if value, ok := strings.CutPrefix(variable, optionsVariable+"="); ok {
+			text = value
 		}
+	}
+	options, err := splitOptions(text)
+	if err != nil {
+		return fmt.Errorf("%s: %w", optionsVariable, err)
 	}
 	user := processUser("/proc/" + agentService.property(ctx, "MainPID"))
 	ctx, cancel := context.WithTimeout(ctx, agentCheckTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, d.program, append([]string{"agent", "--dry-run"}, splitWords(options)...)...) //nolint:gosec // the agent's own options
+	cmd := exec.CommandContext(ctx, d.program, append([]string{"agent", "--dry-run"}, options...)...) //nolint:gosec // the agent's own options
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH")}, variables...)
@@ -49,24 +51,4 @@ func (d *deployment) checkAgent(ctx context.Context) error {
 		return fmt.Errorf("nothing was stopped, because the agent would not start again with %s (%w):\n%s", d.agentOptions(), err, strings.TrimSpace(stderr.String()))
 	}
 	return nil
-}
-
-// wordPart matches white space, or a quoted, escaped or plain part of a word.
-var wordPart = lazyregexp.New(`(\s+)|"([^"]*)"|'([^']*)'|\\(.)|(.)`)
-
-// splitWords splits the value of a variable as systemd does in a command line.
-func splitWords(text string) (words []string) {
-	inWord := false
-	for _, m := range wordPart.FindAllSubmatch([]byte(text), -1) {
-		if len(m[1]) > 0 {
-			inWord = false
-			continue
-		}
-		if !inWord {
-			words = append(words, "")
-			inWord = true
-		}
-		words[len(words)-1] += string(m[2]) + string(m[3]) + string(m[4]) + string(m[5])
-	}
-	return words
 }
