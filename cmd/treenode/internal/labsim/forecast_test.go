@@ -128,7 +128,11 @@ func (f *forecast) isClose(o queueState) bool {
 			}
 		}
 		for other, otherStart := range f.starts {
-			if other != r && otherStart == f.next && near(o.endOf(r), o.endOf(other)) && !maps.Equal(r.needs(), other.needs()) {
+			if other == r || otherStart != f.next || maps.Equal(r.needs(), other.needs()) {
+				continue
+			}
+			// Both ends are late by the same delay, but a job moves its end when its command starts.
+			if o.endOf(r) != never && (o.endOf(r) == o.endOf(other) || (other.job != nil && near(o.endOf(r), o.endOf(other)))) {
 				return true
 			}
 		}
@@ -265,13 +269,13 @@ func (p *plan) addForecastScene() {
 
 // lineOfTimedClaims queues claims of several sizes for one machine. Unlike jobs, they end exactly when they have said.
 func lineOfTimedClaims(a *action) {
-	for i := range 6 {
+	for i, seconds := range a.Perm(6) {
 		c := a.newClaim(pick(a.Rand, a.people), a.sceneMachine())
 		c.gpus = pick(a.Rand, []int64{1, a.wholeMachine(), 1 + a.Int64N(a.wholeMachine())})
 		if i == 0 {
 			c.gpus = a.wholeMachine()
 		}
-		c.limit, c.wait = seconds(a.Rand, 8, 16), 2*time.Minute
+		c.limit, c.wait = time.Duration(8+seconds)*time.Second, 2*time.Minute
 		claims := &action{a.lab, newRandom(a.seed, a.Uint64()), timedClaimEvent}
 		a.background(func() { claims.claim(c) })
 		a.sleep(between(a.Rand, 100*time.Millisecond, 400*time.Millisecond))
