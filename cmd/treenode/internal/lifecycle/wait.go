@@ -71,6 +71,9 @@ func (r *runner) wait(ctx context.Context) (State, error) {
 		switch rejection, _ := errors.AsType[*client.Error](err); {
 		case err == nil:
 			r.held, r.queue.accepted = held, true
+			if r.Request.Name != "" && held.Chosen().Name == "" {
+				r.warn("warning: somebody else has taken the name %q while this job waited; it runs without a name", r.Request.Name)
+			}
 			return Checking, nil
 		case ctx.Err() != nil:
 			return "", err
