@@ -18,6 +18,14 @@ const (
 	keepIDFor = time.Minute
 )
 
+// An unansweredClaim is a request that may have made a claim, and whose outcome a rejected token has hidden. The
+// next call with its ticket repeats it, so that the waiter learns of that claim, or of its release.
+type unansweredClaim struct {
+	ticket string
+	err    *Error // has the request's ID
+	sent   time.Duration
+}
+
 // ClaimInTurn is like ClaimFound, but waits in the cluster's queue if there is no room: for at
 // most wait or, if wait is negative, until the context ends. Claims for the same resources are
 // served in the cluster's order, by arrival or by their users' recent GPU time, also after a change of
@@ -54,6 +62,10 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 	var unknown *Error // the last error of a request that may have been executed
 	retryID := ""
 	sent = c.renewer.now()
+	if u := c.unanswered.Load(); u != nil && !fixedID && u.ticket == f.Ticket && c.unanswered.CompareAndSwap(u, nil) {
+		unknown, retryID = u.err, u.err.RequestID
+		sent = u.sent
+	}
 	for {
 		f.WaitSeconds = max(0, int64((time.Until(deadline)+time.Second-1)/time.Second))
 		if wait > 0 && f.WaitSeconds == 0 && f.Ticket == "" {
@@ -95,6 +107,10 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 		}
 		if e.IsRejected() && !IsUnknown(err) {
 			return result, sent, err
+		}
+		hasPlace := f.Ticket != "" && f.Ticket != wire.TicketNew
+		if unknown != nil && e.Status == http.StatusUnauthorized && hasPlace && !fixedID {
+			c.unanswered.Store(&unansweredClaim{ticket: f.Ticket, err: unknown, sent: sent})
 		}
 		if !worthRetrying(e) || !time.Now().Before(deadline) || ctx.Err() != nil {
 			return result, sent, withContextErr(ctx, err)

@@ -158,3 +158,24 @@ func withoutEvidence(t *testing.T, store http.Handler, r *http.Request) (resp wi
 	resp.Losses, resp.ResumableFrom = nil, 0
 	return resp
 }
+
+func TestRejectedTokenDoesNotHideRelease(t *testing.T) {
+	simulate(t, func(_ *testing.T, b *box) {
+		heard := make(chan struct{})
+		b.store.Next(func(_ http.Handler, w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			_ = json.NewEncoder(w).Encode(wire.Result{Waiting: &wire.Waiting{Ticket: refusalTicket, Cause: wire.WaitingForRoom}}) // in memory
+		}, func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+			store.ServeHTTP(httptest.NewRecorder(), r)
+			<-heard
+			clienttest.LostRequest(store, w, r)
+		})
+		j := b.start(named("a"))
+		b.release("a")
+		b.store.Always(clienttest.Refuse(wire.CodeUnauthenticated))
+		close(heard)
+		time.Sleep(20 * time.Second)
+		b.store.Always(nil)
+		j.wantEnd(job.CodeLost)
+	})
+}
