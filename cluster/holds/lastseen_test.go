@@ -87,3 +87,20 @@ func TestTimedClaimIsNotChargedForAnOutageAfterItsEnd(t *testing.T) {
 		}
 	})
 }
+
+// An idle cluster has gaps in its log too.
+func TestLateLeaseTakesBackNoGPUTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t)
+		a := w.join("a")
+		w.elect(a)
+		claim := w.hold(tree.SetHold{Consumer: tree.UUID{7}, For: (2 * time.Hour).Microseconds()})
+		time.Sleep(time.Hour)
+		w.apply(tree.SetHold{Consumer: claim, Lease: 10})
+		time.Sleep(time.Minute)
+		got := time.Duration(a.View().Tree.GPUTime("", w.now())) * time.Microsecond
+		if w.holds(claim) || (got-time.Hour).Abs() > time.Minute {
+			t.Errorf("the GPU time is %v, want %v; the claim exists: %t", got, time.Hour, w.holds(claim))
+		}
+	})
+}

@@ -18,6 +18,8 @@ type term struct {
 	asked map[tree.UUID]time.Duration
 	hosts map[tree.UUID]*hostState // by provider
 	scans uint64
+	// scanned is the state of the last scan, or nil.
+	scanned *tree.State
 	// responsive is false if the node stalled before the last clock tick.
 	responsive bool
 }
@@ -28,7 +30,8 @@ type lease struct {
 	revision  uint64 // revision of the hold
 	scan      uint64 // last scan that saw the hold
 	renewedAt time.Duration
-	// logTime is the log's time at the last renewal, or 0 if this leader has had none.
+	// logTime is the log's time at the last renewal or when a timed claim got the lease, or 0 if this leader has
+	// seen neither.
 	logTime tree.Time
 }
 
@@ -63,6 +66,9 @@ func (t *term) findExpired(v *fsm.View, at tree.Time) expired {
 		leased++
 		last, known := t.leases[consumer]
 		logTime := last.logTime // a change of the hold is no sign of life
+		if !known && t.wasHeld(consumer) {
+			logTime = v.LogTime() // it had no lease before, so earlier gaps in the log say nothing about its holder
+		}
 		if !known || last.revision != h.Revision {
 			last = lease{revision: h.Revision, renewedAt: now}
 		}
@@ -77,6 +83,7 @@ func (t *term) findExpired(v *fsm.View, at tree.Time) expired {
 			o.byTime++
 		}
 	}
+	t.scanned = v.Tree
 	maps.DeleteFunc(t.asked, func(_ tree.UUID, asked time.Duration) bool { return now-asked > maxJobSilence })
 	if len(t.leases) > leased {
 		for consumer, last := range t.leases {
@@ -86,6 +93,15 @@ func (t *term) findExpired(v *fsm.View, at tree.Time) expired {
 		}
 	}
 	return o
+}
+
+// wasHeld reports whether the consumer had a hold at the last scan.
+func (t *term) wasHeld(consumer tree.UUID) bool {
+	if t.scanned == nil {
+		return false
+	}
+	_, held := t.scanned.HoldOf(consumer)
+	return held
 }
 
 // renew restarts the consumers' leases, and returns the consumers that have no leased claim.
