@@ -76,6 +76,7 @@ type visitor struct {
 	caller   string // the authenticated user, if any
 	user     string
 	gpus     int64
+	cpus     int64 // instead of GPUs
 	lasts    time.Duration
 	ticket   string
 	consumer tree.UUID
@@ -96,8 +97,12 @@ func (v *visitor) poll() bool {
 		if err != nil {
 			ticket = Ticket{clusterNow(), id}
 		}
+		wanted := candidates.Resource{Class: "PGPU", Amount: v.gpus}
+		if v.cpus > 0 {
+			wanted = candidates.Resource{Class: "VCPU", Amount: v.cpus}
+		}
 		choice := &candidates.Choice{
-			Request:   candidates.Request{Rules: candidates.OneMachine, Groups: []candidates.Group{{Resources: []candidates.Resource{{Class: "PGPU", Amount: v.gpus}}}}},
+			Request:   candidates.Request{Rules: candidates.OneMachine, Groups: []candidates.Group{{Resources: []candidates.Resource{wanted}}}},
 			Consumers: []tree.ConsumerClaim{{Consumer: id, Project: "lab", User: v.user}}, Lease: 30, For: v.lasts.Microseconds(),
 		}
 		_, waiting, err := v.queue.Wait(v.t.Context(), Request{ID: id, User: v.caller, Claim: scheduler.NewClaim(choice), Ticket: ticket, Timeout: time.Millisecond, Choose: v.chooser(choice)})
@@ -415,4 +420,28 @@ func TestCallerKeepsPlaceWhenClaimGetsUser(t *testing.T) {
 			r.wantOrder("ann", "bob", "cyd")
 		})
 	}
+}
+
+func TestRefusedCPUsAreOfferedOnceTheirJobHasResumed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		cpus := tree.InventoryOf{Class: "VCPU", Inventory: tree.Inventory{Total: 8, MinUnit: 1, MaxUnit: 8, StepSize: 1, Ratio: tree.One}}
+		r.apply(tree.SetInventories{Provider: tree.ByName("host"), Inventories: []tree.InventoryOf{cpus}})
+		ann := &visitor{rig: r, user: "ann", cpus: 5, lasts: time.Hour}
+		bob := &visitor{rig: r, user: "bob", cpus: 5}
+		cyd := &visitor{rig: r, user: "cyd", cpus: 1, lasts: time.Minute}
+		ann.want(true, "on an idle machine")
+		stay(time.Second, bob)
+		hold, _ := r.view.Load().Tree.HoldOf(ann.consumer)
+		r.apply(tree.EndHolds{Holds: []tree.EndedHold{{Consumer: ann.consumer, Revision: hold.Revision}}})
+		bob.want(true, "after the end of the lease")
+		bob.refuse()
+		stay(4*time.Second, bob, cyd)
+		r.apply(tree.Resume{Consumer: ann.consumer})
+		time.Sleep(2 * sweepInterval)
+		cyd.want(true, "after the job has resumed")
+		bob.want(false, "while the job runs")
+		ann.release()
+		bob.want(true, "after the job")
+	})
 }

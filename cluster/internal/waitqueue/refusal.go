@@ -11,6 +11,7 @@ import (
 	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/internal/scheduler"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/gpu"
 )
 
 // Refusal reports that the holder of a new claim can't use some of its devices, or that it can after
@@ -40,6 +41,9 @@ type refusal struct {
 	reservedUntil time.Time
 	// returnBy is how long they are hidden from everybody, until the holder is back in the queue.
 	returnBy time.Time
+	// obsolete is set once the state has a claim for what the holder found in use. An ordinary reservation then
+	// serves the holder better.
+	obsolete bool
 }
 
 // refusals are those that keep resources from all waiters.
@@ -150,12 +154,55 @@ func (q *Queue) stopWatching(r *refusal) {
 	}
 }
 
-// expireRefusals ends the refusals that have lapsed, and those that a cordon has replaced.
+// expireRefusals ends the refusals that have lapsed, and those that a cordon or a claim has replaced.
 func (q *Queue) expireRefusals(s *tree.State, now time.Time) {
 	maps.DeleteFunc(q.refusals.returning, func(_ tree.UUID, r *refusal) bool { return !now.Before(r.returnBy) })
 	maps.DeleteFunc(q.refusals.withheld, func(id tree.UUID, w *withholding) bool {
 		p, exists := s.Find(tree.ByUUID(id))
 		return !exists || p.Cordon() != nil || !now.Before(w.expires)
+	})
+	q.endObsoleteRefusals(s)
+}
+
+// endObsoleteRefusals stops withholding the CPUs or memory that a job has claimed again. The holder of the refusal
+// would never report them free, and the rest of them must not stay idle.
+func (q *Queue) endObsoleteRefusals(s *tree.State) {
+	ended := map[*refusal]bool{}
+	for id, w := range q.refusals.withheld {
+		if w.by.lacksRoomOn(s, id) {
+			delete(q.refusals.withheld, id)
+			ended[w.by] = true
+		}
+	}
+	for _, w := range q.refusals.withheld { // no plan could reserve that device
+		delete(ended, w.by)
+	}
+	if len(ended) == 0 {
+		return
+	}
+	for r := range ended {
+		r.obsolete = true
+	}
+	for _, w := range q.waiters.byEntry {
+		if ended[w.refusal] {
+			q.reserveRefused(w)
+		}
+	}
+}
+
+// lacksRoomOn reports whether other claims leave too little of a provider for the refused one. GPUs do not
+// count, because they are also refused for faults.
+func (r *refusal) lacksRoomOn(s *tree.State, provider tree.UUID) bool {
+	p, exists := s.Find(tree.ByUUID(provider))
+	if !exists || hasHold(s, r.Consumer) {
+		return false
+	}
+	return slices.ContainsFunc(r.Allocations, func(a tree.AllocationOf) bool {
+		if a.Provider.UUID != provider || a.Class == gpu.Class {
+			return false
+		}
+		inventory, ok := p.Inventory(a.Class)
+		return ok && inventory.Used+a.Amount > inventory.Capacity()
 	})
 }
 
@@ -185,6 +232,11 @@ func (q *Queue) reserveRefused(w *waiter) {
 		return
 	}
 	delete(q.refusals.returning, r.Consumer)
+	if r.obsolete {
+		w.entry.Refused = scheduler.Refused{}
+		w.entry.RefusedUntil = 0
+		return
+	}
 	w.entry.Refused = r.Refused
 	w.entry.RefusedUntil = q.config.Now() + tree.Time(time.Until(r.reservedUntil).Microseconds())
 }
