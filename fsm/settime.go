@@ -12,7 +12,7 @@ import (
 // log's time by the error, together with the times recorded since the mark.
 //
 // A KindSetTime entry contains all that its result depends on. The marks only help the leader to write
-// one, so, like grace periods, they are not in snapshots or digests.
+// one, so, like grace periods, they are not in digests, and in snapshots only from tree.RulesSixth on.
 
 const (
 	// TimeTolerance is the largest difference from the clocks that is not worth an entry.
@@ -85,7 +85,7 @@ func (v *View) Uncertainty(c tree.Consumer) tree.Time {
 }
 
 // MayShiftFarBack reports whether the time has made a step of more than a few minutes that can still be
-// taken back. A node that starts from a snapshot of this view cannot do that.
+// taken back. Before tree.RulesSixth, a node that starts from a snapshot of this view cannot do that.
 func (v *View) MayShiftFarBack() bool {
 	return slices.ContainsFunc(v.resumes, func(r resume) bool { return r.step > maxGrace && v.logTime-r.at <= RequestWindow })
 }
@@ -138,10 +138,15 @@ func (r *requestTable) hasRoomAt(now tree.Time) bool {
 	return timeOf(r.floor) < now && results <= maxStoredResults/2 && bytes <= maxStoredResultBytes/2
 }
 
-// addResume records r, and forgets those that can no longer be taken back. If there are too many, the
-// newest one takes over r's step.
+// addResume records r. A step that can no longer be taken back still makes the ends of older claims
+// uncertain, so it is forgotten only if it is confirmed, or to make room. If there is no room, the newest
+// one takes over r's step.
 func (v *View) addResume(r resume) {
-	v.resumes = slices.DeleteFunc(slices.Clone(v.resumes), func(old resume) bool { return r.at-r.step-old.at > RequestWindow })
+	final := func(old resume) bool { return r.at-r.step-old.at > RequestWindow }
+	v.resumes = slices.DeleteFunc(slices.Clone(v.resumes), func(old resume) bool { return final(old) && old.confirmed })
+	if len(v.resumes) == maxResumes && final(v.resumes[0]) {
+		v.resumes = v.resumes[1:]
+	}
 	if len(v.resumes) == maxResumes {
 		v.resumes[maxResumes-1].step += r.step
 		v.resumes[maxResumes-1].confirmed = false
@@ -166,7 +171,10 @@ func (v *View) setTime(old *View, e *Entry, batch *tree.Batch) (Result, error) {
 	}
 
 	v.resumes, v.graces = slices.Clone(old.resumes), slices.Clone(old.graces)
-	if i := slices.IndexFunc(v.resumes, func(r resume) bool { return r.since == s.Since && r.revision == s.Revision }); i >= 0 {
+	corrected := func(r resume) bool {
+		return r.since == s.Since && r.revision == s.Revision && old.logTime-r.at <= RequestWindow
+	}
+	if i := slices.IndexFunc(v.resumes, corrected); i >= 0 {
 		r := &v.resumes[i]
 		r.step += s.By
 		for k, g := range v.graces {

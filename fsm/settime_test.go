@@ -24,9 +24,11 @@ func claimOf(n int, amount int64) tree.Op {
 }
 
 // resumedAhead returns a log with claims 101 and 102 for a day, which then resumes wrongBy ahead.
-func resumedAhead(t *testing.T) *testLog {
+func resumedAhead(t *testing.T) *testLog { return resumedAheadAt(t, LevelLab) }
+
+func resumedAheadAt(t *testing.T, level int) *testLog {
 	j := newTestLog(t, nil)
-	j.level(LevelLab)
+	j.level(level)
 	j.mustApply(tree.CreateProvider{UUID: uuid(1), Name: "host"}, tree.SetInventories{Provider: tree.ByName("host"), Inventories: []tree.InventoryOf{inventory("VCPU")}})
 	for _, n := range []int{101, 102} {
 		j.mustApply(claimOf(n, 1), tree.SetHold{Consumer: uuid(n), For: int64(24 * 60 * minute)})
@@ -125,4 +127,68 @@ func TestUncertainty(t *testing.T) {
 
 	j.entry(EncodeSetTime(clock+wrongBy, j.m.View().ShiftForward(clock, clock+wrongBy, clock)))
 	want("after the time was advanced", 101, 0)
+}
+
+func uncertaintyOf(v *View, n int) tree.Time {
+	c, _ := v.Tree.FindConsumer(uuid(n))
+	return v.Uncertainty(c)
+}
+
+func TestSnapshotKeepsProvisionalTime(t *testing.T) {
+	j := resumedAheadAt(t, LevelJobs)
+	before := j.m.View()
+	after, err := ReadSnapshot(bytes.NewReader(snapshot(t, before)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := uncertaintyOf(after, 101); got < wrongBy {
+		t.Errorf("the uncertainty is %d, want at least %d", got, wrongBy)
+	}
+	if got, want := after.GraceUntil(tree.Hold{Until: j.at}), j.at+maxGrace; got != want {
+		t.Errorf("the grace period ends at %d, want %d", got, want)
+	}
+	want, _ := before.ShiftBack(j.at, j.at-wrongBy)
+	if got, ok := after.ShiftBack(j.at, j.at-wrongBy); !ok || got != want {
+		t.Errorf("the correction is %+v, %v; want %+v", got, ok, want)
+	}
+
+	// Members of the previous version must be able to read the snapshots of its level.
+	if got := resumedAhead(t).m.View().snapshotVersion(); got > snapshotJobs {
+		t.Errorf("at level %d, the snapshot has version %d, want at most %d", LevelLab, got, snapshotJobs)
+	}
+}
+
+func TestUncertaintyOutlastsLaterRestarts(t *testing.T) {
+	j := resumedAhead(t)
+	restartLater := func(outage tree.Time) {
+		j.at += 2 * RequestWindow
+		j.mustApply(claimOf(103, 1))
+		j.at += outage
+		j.entry(EncodeResume(j.at))
+	}
+	for range maxResumes - 1 {
+		restartLater(0)
+	}
+	if got := uncertaintyOf(j.m.View(), 101); got < wrongBy {
+		t.Errorf("the uncertainty is %d, want at least %d", got, wrongBy)
+	}
+	restartLater(wrongBy)
+	if shift, ok := j.m.View().ShiftBack(j.at, j.at-wrongBy); !ok || shift.Since != j.at {
+		t.Errorf("after many restarts, the correction is %+v, %v; want one since %d", shift, ok, j.at)
+	}
+}
+
+func TestEveryJumpOfRunningClocksIsTakenBack(t *testing.T) {
+	j := resumedAhead(t)
+	for n := range 2 {
+		j.at += 24 * 60 * minute
+		j.mustApply(claimOf(103, 1))
+		right := j.at
+		j.entry(EncodeSetTime(right+wrongBy, j.m.View().ShiftForward(right, right+wrongBy, right)))
+		shift, ok := j.m.View().ShiftBack(right+wrongBy, right)
+		if !ok {
+			t.Fatalf("jump %d can't be taken back", n+1)
+		}
+		j.entry(EncodeSetTime(right, shift))
+	}
 }

@@ -217,3 +217,12 @@ func smallViewWithGaps(t testing.TB) *View {
 	v.Tree = v.Tree.WithRules(tree.RulesSixth).AfterGap(start+6, start+9, true)
 	return v
 }
+
+// smallViewWithResumes is smallViewWithGaps with the marks of its restart.
+func smallViewWithResumes(t testing.TB) *View {
+	t.Helper()
+	v := smallViewWithGaps(t)
+	v.resumes = []resume{{at: start + 9, step: -3, since: start + 8, revision: 2, confirmed: true}}
+	v.graces = []grace{{from: start + 9, until: start + 12, revision: 2}}
+	return v
+}

@@ -32,7 +32,7 @@ const (
 	// snapshotJobs adds expired leases, processes without a claim, terms of holds, GPU times and the TicketKey;
 	// see snapshotjobs.go.
 	snapshotJobs = 7
-	// snapshotGaps adds the recent gaps in the log's time.
+	// snapshotGaps adds the recent gaps in the log's time, its resumes and the grace periods.
 	snapshotGaps = 8
 
 	recordHeader   = 1
@@ -69,7 +69,9 @@ const (
 	recordHoldTerms    = 25
 	recordGPUTime      = 26
 	// From version snapshotGaps on, which has the same footer.
-	recordGap = 27
+	recordGap    = 27
+	recordResume = 28
+	recordGrace  = 29
 )
 
 // ErrSnapshot is wrapped by every error about a snapshot's content.
@@ -365,7 +367,7 @@ func (v *View) WriteSnapshotDigest(to io.Writer) ([sha256.Size]byte, error) {
 // snapshotVersion returns the oldest format version that can represent the view.
 func (v *View) snapshotVersion() uint8 {
 	switch {
-	case v.hasGaps():
+	case v.hasGaps(), v.hasTimeMarks():
 		return snapshotGaps
 	case v.hasJobs():
 		return snapshotJobs
@@ -404,6 +406,7 @@ func (v *View) writeSnapshot(to io.Writer, digest hash.Hash) error {
 	w.withDigest(digest, func() { w.people(v.Tree) })
 	w.withDigest(digest, func() { w.jobs(v.Tree) })
 	putAll(w, recordGap, v.Tree.GapRecords(), (*codec).gap)
+	w.timeMarks(v)
 	put(w, format.footer, &w.counts, format.counts)
 	w.flush()
 	if w.err == nil {

@@ -214,6 +214,10 @@ func (r *recordReader) add(b *tree.Builder, v *View) error {
 		return r.addJobs(b)
 	case recordGap:
 		return r.addGap(b)
+	case recordResume:
+		return r.addResume(v)
+	case recordGrace:
+		return r.addGrace(v)
 	default:
 		return r.addPeople(b)
 	}
