@@ -35,6 +35,16 @@ func TestReinstalledServerRevivesNoToken(t *testing.T) {
 	l.invite("ops", "treenode invite a --ca-dir keys", "a", "is the cluster's only node, and has no data")
 }
 
+func TestReinstallRevivesNoTokenThatWasReplacedElsewhere(t *testing.T) {
+	l := newInitLab(t)
+	l.follow("ops", l.must("ops", "treenode init --admin ops --node a="+l.address(1), ""), "invite")
+	l.must("ops", "treenode status", "")
+	l.must("laptop", "treenode login <ops/treenode/cluster/admin.login; treenode user add ops --new-token", "")
+	l.stop("a")
+	l.must("root", "rm -r a/join", "")
+	l.invite("ops", "treenode invite a", "a", "is the cluster's only node, and has no data")
+}
+
 func TestEncryptedAutomaticArchiveIsRestored(t *testing.T) {
 	l := newInitLab(t)
 	l.must("ops", "umask 077; for f in keys other; do echo one:$(head -c 32 /dev/urandom | base64) >$f; done", "")

@@ -40,6 +40,18 @@ func foundedMarker(defaultDir, ca string) string {
 	return filepath.Join(filepath.Dir(defaultDir), "founded-"+checksum([]byte(strings.Join(strings.Fields(ca), "")))[:16])
 }
 
+// NoticeFounded is a cheap form of MarkFounded, for every command that a cluster has answered. It takes no
+// lock, and does nothing on a computer without the default CA directory.
+func NoticeFounded(ca string) {
+	dir, err := DefaultDir()
+	if err != nil || ca == "" || !exists(filepath.Join(dir, clusterFile)) {
+		return
+	}
+	if marker := foundedMarker(dir, ca); !exists(marker) {
+		_ = os.WriteFile(marker, nil, 0o600) // a command that only reads must work in a read-only home
+	}
+}
+
 // MarkFounded records that the cluster of an API CA has run. Call it after a change of the cluster's users.
 // It does nothing for a CA that "treenode init" has not made.
 func MarkFounded(ca string) error {

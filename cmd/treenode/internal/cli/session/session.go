@@ -13,6 +13,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/setup"
 )
 
 // Session is one run of a command that talks to a cluster.
@@ -54,6 +55,7 @@ func RunWithHTTP(newHTTPClient func(*tls.Config, []string) *http.Client, run fun
 			return err
 		}
 		defer s.Close()
+		defer s.noticeFounded()
 		ctx, err := withRequestID(cmd)
 		if err != nil {
 			return err
@@ -70,6 +72,14 @@ func RunWithHTTP(newHTTPClient func(*tls.Config, []string) *http.Client, run fun
 		s.StopProgress = s.startProgress()
 		defer s.StopProgress()
 		return s.ExplainError(run(ctx, s, args))
+	}
+}
+
+// noticeFounded keeps "treenode invite" from founding a cluster again that has answered the stored login.
+// Another computer may have replaced its first tokens.
+func (s *Session) noticeFounded() {
+	if l, ok := s.StoredLogin(); ok && s.Index() > 0 {
+		setup.NoticeFounded(l.CA)
 	}
 }
 
