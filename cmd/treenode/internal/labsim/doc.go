@@ -33,6 +33,8 @@
 //     protected from later ones while a GPU of its machine may be withheld, or while a job that has refused a
 //     claim may keep a reservation ahead of it. Behind another reservation, any declared end up to the latest
 //     one counts as backfill.
+//     A claim that is not in the queue may be refused for any waiter that needs the same kind of device, because
+//     that waiter may have reserved it.
 //   - A waiter is not judged for 15 seconds after a change of its account, because the queue learns of that
 //     from its next request.
 //   - Two requests have no known order unless one had its ticket before the other was sent. Two scores have none

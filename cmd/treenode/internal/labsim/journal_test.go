@@ -254,12 +254,17 @@ func (l *lab) checkRemoval(c *change, claim *storedClaim) {
 		j.wasOverdue = true
 	case j.consumer != claim.id:
 	// Before level 9, a wrong clock at boot is not corrected, so the claim of a job that has finished may be overdue.
-	case !j.running() && claim.end != 0 && l.plan.upgrades && !l.timeSteadySince(r.submitted):
+	case !j.running() && claim.end != 0 && l.beforeUpgrade(r.submitted) && !l.timeSteadySince(r.submitted):
 	case time.Since(j.renewed) < lease:
 		l.fail(undisturbed, "the lease of %s has run out %v after a renewal", j, time.Since(j.renewed))
 	case j.running() && !j.lost && !j.mayMissRenewals():
 		l.fail(undisturbed, "the lease of %s has run out without an outage", j)
 	}
+}
+
+// beforeUpgrade reports whether the cluster had an earlier log level at t.
+func (l *lab) beforeUpgrade(t time.Time) bool {
+	return l.plan.upgrades && (l.upgradedAt.IsZero() || t.Before(l.upgradedAt))
 }
 
 // checkExtraTime checks that a timed claim which has ended has had its extra time after an outage. The leader
