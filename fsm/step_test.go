@@ -39,6 +39,9 @@ func (b *faultInjector) step(int, string) error {
 func eachStep(t *testing.T, f func(t *testing.T, j *testLog, b *faultInjector, op tree.Op)) {
 	total := 0
 	for _, d := range opSamples() {
+		if _, ok := d.op.(tree.SetLastSeen); ok {
+			continue // it has steps only after a release in its transaction, which the tests of package tree cover
+		}
 		t.Run(d.name, func(t *testing.T) {
 			b := &faultInjector{at: -1}
 			j := newTestLog(t, b.step)
