@@ -65,11 +65,17 @@ func TestInviteLosesNoTokenAndWarns(t *testing.T) {
 	node := storetest.New()
 	handler := api.New(node, api.Config{Auth: agentAuth{node}, OtherUsers: func(string) string { return "" }})
 	var giveUp atomic.Pointer[context.CancelFunc] // if set, the response to the next new user is lost
+	var beforeWrite atomic.Pointer[func()]        // if set, it is called before the next write
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/cluster" { // the test node's member has an address at which it does not listen
 			w.Header().Set("Content-Type", "application/json")
 			w.Write([]byte("{}"))
 			return
+		}
+		if r.Method != http.MethodGet {
+			if f := beforeWrite.Swap(nil); f != nil {
+				(*f)()
+			}
 		}
 		if cancel := giveUp.Load(); cancel != nil && r.Method == http.MethodPost {
 			defer (*cancel)()
@@ -118,5 +124,15 @@ func TestInviteLosesNoTokenAndWarns(t *testing.T) {
 		if _, err := invite(t.Context(), step[0]); err != nil || !strings.Contains(warnings, step[1]) {
 			t.Errorf("%s: got %v and the warnings %q, want %q", step[0], err, warnings, step[1])
 		}
+	}
+
+	inviteFirst := func() {
+		if _, err := admin.IssueAgentToken(t.Context(), "gpu-3"); err != nil {
+			t.Error(err)
+		}
+	}
+	beforeWrite.Store(&inviteFirst)
+	if _, err := invite(t.Context(), "gpu-3"); client.CodeOf(err) != wire.CodeUserExists {
+		t.Errorf("the second of two simultaneous invitations: got %v, want %s", err, wire.CodeUserExists)
 	}
 }

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -62,10 +63,8 @@ func (c *Cluster) ensureAgentToken(ctx context.Context, r InviteRequest, inv *In
 	if err != nil {
 		return err
 	}
-	var token string
-	if name != "" {
-		token, err = issueFurtherToken(ctx, admin, users, usertoken.AgentName(inv.Name), name)
-	} else if token, err = admin.IssueAgentToken(ctx, inv.Name); err == nil {
+	token, err := issueAgentToken(ctx, admin, users, usertoken.AgentName(inv.Name), cmp.Or(name, client.DefaultTokenName))
+	if err == nil && name == "" {
 		c.warnAboutAgents(r, users)
 	}
 	if err == nil {
@@ -77,18 +76,20 @@ func (c *Cluster) ensureAgentToken(ctx context.Context, r InviteRequest, inv *In
 	return err
 }
 
-// issueFurtherToken replaces an agent's token only if users lists it. Otherwise the name may just have been
+// issueAgentToken replaces an agent's token only if users lists it. Otherwise the name may just have been
 // taken by another invitation.
-func issueFurtherToken(ctx context.Context, admin *client.Client, users []client.User, agent, name string) (string, error) {
-	listed := slices.ContainsFunc(users, func(u client.User) bool {
-		return u.Name == agent && slices.ContainsFunc(u.Tokens, func(t wire.UserToken) bool { return t.Name == name })
-	})
-	if listed {
-		return admin.IssueToken(ctx, agent, name)
+func issueAgentToken(ctx context.Context, admin *client.Client, users []client.User, agent, name string) (token string, err error) {
+	i := slices.IndexFunc(users, func(u client.User) bool { return u.Name == agent })
+	switch {
+	case i < 0:
+		token, err = admin.AddUser(ctx, client.NewUser{Name: agent, Roles: []string{"agent"}, TokenName: name})
+	case slices.ContainsFunc(users[i].Tokens, func(t wire.UserToken) bool { return t.Name == name }):
+		token, err = admin.IssueToken(ctx, agent, name)
+	default:
+		token, err = admin.AddToken(ctx, agent, name)
 	}
-	token, err := admin.AddToken(ctx, agent, name)
 	if client.CodeOf(err) == wire.CodeUserExists {
-		return "", fmt.Errorf("somebody has invited the machine at the same time; run the command again: %w", err)
+		return "", fmt.Errorf("%w; if somebody has invited the machine at the same time, use their invitation or run the command again", err)
 	}
 	return token, err
 }
