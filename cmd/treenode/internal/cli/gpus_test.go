@@ -13,6 +13,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/runcmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 func TestGPUFlags(t *testing.T) {
@@ -100,6 +101,10 @@ func TestRunWithServerThatRejectsGPUs(t *testing.T) {
 		t.Fatal(err)
 	}
 	proxy := httputil.NewSingleHostReverseProxy(target)
+	proxy.ModifyResponse = func(r *http.Response) error {
+		r.Header.Del(wire.HeaderLeader) // or the client's next request would bypass the proxy
+		return nil
+	}
 	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		body = bytes.Replace(body, []byte(`"gpus":`), []byte(`"gpuz":`), 1)
