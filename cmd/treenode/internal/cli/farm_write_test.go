@@ -131,3 +131,15 @@ func TestRenameChildren(t *testing.T) {
 		succeed(t, n, "provider", "show", name)
 	}
 }
+
+func TestPopulateReadsFlatFarm(t *testing.T) {
+	n := clienttest.New(t)
+	succeed(t, n, "apply", "-f", applied(t, "providers:\n- {name: a, inventories: {VCPU: 4}, aggregates: [zone]}\n"))
+	for _, format := range []string{"yaml", "json"} {
+		succeed(t, n, "provider", "populate", "-f", applied(t, succeed(t, n, "farm", "--uuids", "-o", format)))
+	}
+	_, errs, code := run(t, "providers:\n- {name: a, children: [{name: b}]}\n", "provider", "populate", "-f", "-", "--endpoint", n.URL)
+	if code != cmdutil.ExitUsage || !strings.Contains(errs, `unknown key "children"`) {
+		t.Errorf("with children: got exit code %d and %q, want the key rejected", code, errs)
+	}
+}

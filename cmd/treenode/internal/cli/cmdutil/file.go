@@ -68,7 +68,7 @@ func ParseDocument(name string, in io.Reader, maxBytes int) (document.Value, err
 		return document.Value{}, Usagef("%s: larger than %d bytes", name, maxBytes)
 	}
 	v, err := document.Read(name, text, document.OneOf[wire.Op]("operation"), document.OneOf[wire.Precondition]("precondition"),
-		document.By(decodeInventories), document.By(decodeResources), document.By(decodeLimit))
+		document.By(decodeInventories), document.By(decodeResources), document.By(decodeLimit), document.By(decodeProvider))
 	if err != nil {
 		return document.Value{}, Usagef("%w", err)
 	}
@@ -102,4 +102,20 @@ func ReadSmallFile(path string, maxBytes int64) ([]byte, error) {
 		err = fmt.Errorf("%s is too large: the limit is %d bytes", path, maxBytes)
 	}
 	return text, err
+}
+
+// decodeProvider also accepts what "treenode farm" writes for a provider without children.
+func decodeProvider(v document.Value, p *wire.PopulateProvider) error {
+	hasChildren := false
+	if keys, err := v.Keys(); err == nil { // otherwise IntoIgnoring reports it
+		for key, value := range keys {
+			if key == "children" {
+				children, isList := value.List()
+				hasChildren = !isList || len(children) > 0
+			}
+		}
+	}
+	return v.IntoIgnoring(p, func(key string) bool {
+		return key == "aggregate_uuids" || (key == "children" && !hasChildren)
+	})
 }
