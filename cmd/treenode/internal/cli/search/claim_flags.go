@@ -2,6 +2,7 @@ package search
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -12,7 +13,7 @@ import (
 // Add adds the flags to a command.
 func (q *ClaimFlags) Add(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&q.Find, "find", "", "claim CLASS=AMOUNT[,CLASS=AMOUNT]... wherever it is free, instead of PROVIDER:…")
+	f.Var((*findFlag)(&q.Find), "find", "claim CLASS=AMOUNT[,CLASS=AMOUNT]... wherever it is free, instead of PROVIDER:…")
 	f.IntVar(&q.Count, "count", 1, "with --find: number of new consumers, each with its own claim; all or none")
 	f.StringVar(&q.Spread, "spread", "", "with --find: spread evenly over providers with this trait, such as rack for CUSTOM_RACK")
 	f.StringVar(&q.Together, "together", "", "with --find: all below one provider with this trait")
@@ -26,6 +27,25 @@ func (q *ClaimFlags) Add(cmd *cobra.Command) {
 		}
 	})
 	f.AddFlagSet(searchFlags)
+}
+
+// findFlag collects the amounts of a repeated --find. A later amount replaces an earlier one of its class.
+type findFlag string
+
+func (f *findFlag) String() string { return string(*f) }
+func (*findFlag) Type() string     { return "string" }
+
+func (f *findFlag) Set(text string) error {
+	classOf := func(amount string) string {
+		end := strings.IndexAny(amount+"=", "=:")
+		return strings.ToUpper(strings.TrimSpace(amount[:end]))
+	}
+	later := strings.Split(text, ",")
+	earlier := slices.DeleteFunc(strings.Split(string(*f), ","), func(old string) bool {
+		return old == "" || slices.ContainsFunc(later, func(amount string) bool { return classOf(amount) == classOf(old) })
+	})
+	*f = findFlag(strings.Join(slices.Concat(earlier, later), ","))
+	return nil
 }
 
 // Given reports whether the flags ask for a search instead of explicit providers. It rejects

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/treenode/treenode/client"
@@ -60,5 +61,18 @@ func TestUnevenSpread(t *testing.T) {
 		if got := unevenText(counts); err != nil || got != tt.want {
 			t.Errorf("%+v: got %q, %v", tt, got, err)
 		}
+	}
+}
+
+func TestRepeatedFindAddsAmounts(t *testing.T) {
+	t.Parallel()
+	var q ClaimFlags
+	cmd := new(cobra.Command)
+	q.Add(cmd)
+	if err := cmd.ParseFlags([]string{"--find", "PGPU=1,VCPU=1", "--find", "MEMORY_MB=4", "--find", "vcpu=2"}); err != nil {
+		t.Fatal(err)
+	}
+	if want := "PGPU=1,MEMORY_MB=4,vcpu=2"; q.Find != want {
+		t.Errorf("got %q, want %q", q.Find, want)
 	}
 }
