@@ -96,6 +96,7 @@ func TestStoredForm(t *testing.T) {
 func TestOtherNegationsAreRejected(t *testing.T) {
 	for pattern, want := range map[string]bool{
 		"-h100": false, "^h100": false, "~h100": false, "\uff01h100": false, "- h100": false, "a100 -pcie": false, "t4|^h100": false, "!-h100": false,
+		"(-h100)": false, `"^h100"`: false, "<>h100": false, ">=a100": false,
 		"!h100": true, "a100-80gb": true, "A100 - 80GB": true,
 	} {
 		if err := CheckPattern(pattern); (err == nil) != want {
@@ -104,10 +105,13 @@ func TestOtherNegationsAreRejected(t *testing.T) {
 	}
 }
 
-func TestUnmatchedExclusions(t *testing.T) {
+func TestUselessNames(t *testing.T) {
 	traits := Facts{Model: "NVIDIA GeForce GT 1030", MemoryMiB: 2048}.Traits()
-	got := UnmatchedExclusions("h100,!1030,!gt 2gb,!gt1030, !1030 t4,!80gb", traits)
+	got, alternatives := UselessNames("h100,t4|a100,1030|rtx4090,!1030,!gt 2gb,!gt1030, !1030 t4,!80gb", traits)
 	if want := []string{"gt1030", "1030 t4", "80gb"}; !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("got the exclusions %q, want %q", got, want)
+	}
+	if want := []string{"rtx4090"}; !slices.Equal(alternatives, want) {
+		t.Errorf("got the alternatives %q, want %q", alternatives, want)
 	}
 }

@@ -33,6 +33,9 @@ func CheckPattern(pattern string) error {
 			if len(Words(name)) == 0 {
 				return fmt.Errorf("%q has a name with no letter or digit; write a word of the GPU's name, such as a100", pattern)
 			}
+			if strings.ContainsAny(name, comparisons) {
+				return fmt.Errorf("%q would select exactly that model, because models have no order; list those that will do, as in 'a100|h100'", term)
+			}
 			if looksNegated(name) {
 				return fmt.Errorf("%q would select the model, not exclude it; to exclude one, write ! and separate it with a comma, as in !h100 or 'a100,!pcie'", term)
 			}
@@ -41,12 +44,16 @@ func CheckPattern(pattern string) error {
 	return nil
 }
 
+// comparisons are the signs for "more" and "less". Words drops them.
+const comparisons = "<>\u2264\u2265"
+
 // otherNegations are signs that mean "not" elsewhere, or look like one that does. Words drops them.
 const otherNegations = "-^~\u00ac\u00a1\uff01\uff0d\u2010\u2011\u2013\u2014\u2212\u2260"
 
 // looksNegated reports whether a name, or one of its words, begins with one of otherNegations.
 func looksNegated(name string) bool {
 	for i, word := range strings.Fields(name) {
+		word = strings.TrimLeft(word, `([{"'\`)
 		rest := strings.TrimLeft(word, otherNegations)
 		if rest != word && (rest != "" || i == 0) { // "A100 - 80GB" is a name
 			return true
@@ -55,9 +62,9 @@ func looksNegated(name string) bool {
 	return false
 }
 
-// UnmatchedExclusions returns the names that pattern excludes although no GPU with some of the traits
-// could have them.
-func UnmatchedExclusions(pattern string, traits []string) []string {
+// UselessNames returns the names in pattern that have no effect, because no GPU with some of the traits could
+// have them: exclusions, and alternatives to a name that does match.
+func UselessNames(pattern string, traits []string) (excluded, alternatives []string) {
 	models, sizes := []string{""}, []int64{0}
 	for _, trait := range traits {
 		if f := Read([]string{trait}, "", ""); f.Model != "" {
@@ -66,17 +73,22 @@ func UnmatchedExclusions(pattern string, traits []string) []string {
 			sizes = append(sizes, f.statedGiB)
 		}
 	}
-	var unmatched []string
-	for term := range strings.SplitSeq(pattern, ",") {
-		name, negated := strings.CutPrefix(strings.TrimSpace(term), "!")
-		matches := func(model string) bool {
+	exists := func(name string) bool {
+		return slices.ContainsFunc(models, func(model string) bool {
 			return slices.ContainsFunc(sizes, func(gib int64) bool { return Facts{Model: model, statedGiB: gib}.hasName(name) })
-		}
-		if negated && !slices.ContainsFunc(models, matches) {
-			unmatched = append(unmatched, name)
+		})
+	}
+	for term := range strings.SplitSeq(pattern, ",") {
+		text, negated := strings.CutPrefix(strings.TrimSpace(term), "!")
+		names := strings.Split(text, "|")
+		unmatched := slices.DeleteFunc(slices.Clone(names), exists)
+		if negated {
+			excluded = append(excluded, unmatched...)
+		} else if len(unmatched) < len(names) {
+			alternatives = append(alternatives, unmatched...)
 		}
 	}
-	return unmatched
+	return excluded, alternatives
 }
 
 // Matches reports whether the GPU meets all of a pattern's conditions, which commas

@@ -73,9 +73,9 @@ type Terms struct {
 	checkedModels []string
 }
 
-// checkModel warns of exclusions that match no GPU. Unlike a name that is required, they would go unnoticed.
+// checkModel warns of exclusions and alternatives that match no GPU. Unlike a name that is required, they would go unnoticed.
 func (t *Terms) checkModel(ctx context.Context, pattern string) {
-	if t.Warn == nil || !strings.Contains(pattern, "!") || slices.Contains(t.checkedModels, pattern) {
+	if t.Warn == nil || !strings.ContainsAny(pattern, "!|") || slices.Contains(t.checkedModels, pattern) {
 		return
 	}
 	t.checkedModels = append(t.checkedModels, pattern)
@@ -85,7 +85,12 @@ func (t *Terms) checkModel(ctx context.Context, pattern string) {
 	if traits == nil { // the request itself reports a failing cluster
 		return
 	}
-	for _, name := range gpu.UnmatchedExclusions(pattern, traits) {
+	excluded, alternatives := gpu.UselessNames(pattern, traits)
+	for _, name := range alternatives {
+		t.Warn(fmt.Sprintf("--model: %q adds nothing, because no GPU has all of these as whole words of its name; "+
+			"\"treenode status\" shows the names", name))
+	}
+	for _, name := range excluded {
 		t.Warn(fmt.Sprintf("--model: %q excludes nothing, because no GPU has all of these as whole words of its name. "+
 			"Separate several exclusions with commas; \"treenode status\" shows the names", "!"+name))
 	}
