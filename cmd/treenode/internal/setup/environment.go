@@ -45,6 +45,9 @@ func readAgentEnvironment(path string) (agentEnvironment, error) {
 		case !assigns || !variableName.MatchString(name):
 			env.warnings = append(env.warnings, fmt.Sprintf("%s:%d: the line is ignored, because it is not of the form NAME=VALUE", path, number))
 		case name == optionsVariable:
+			if len(env.options) > 0 {
+				env.warnings = append(env.warnings, fmt.Sprintf("%s:%d: this %s replaces the earlier one; put all options in one line", path, number, name))
+			}
 			if env.options, err = splitOptions(value); err != nil {
 				return env, fmt.Errorf("%s:%d: %s: %w", path, number, name, err)
 			}

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"strings"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -78,6 +80,7 @@ func NewAgent() *cobra.Command {
 			if err := o.Ignored.Check(); err != nil {
 				return cmdutil.Usagef("--ignore-program: %w", err)
 			}
+			warnOfUselessSettings(cmd, o.Ignored)
 			s, err := session.Connect(cmd)
 			if err != nil {
 				return err
@@ -104,6 +107,18 @@ func NewAgent() *cobra.Command {
 	addRunDirFlags(f, &o)
 	f.BoolVar(&o.dryRun, "dry-run", false, "only print what would be published, and details of each GPU")
 	return session.AddFlags(cmd)
+}
+
+// warnOfUselessSettings names the variables and patterns that have no effect. They are no errors, because an
+// agent that does not start takes its host out of service.
+func warnOfUselessSettings(cmd *cobra.Command, ignored hardware.Programs) {
+	log := hclog.New(&hclog.LoggerOptions{Output: cmd.ErrOrStderr(), DisableTime: true})
+	cmdutil.WarnUnknownVariables(cmd, log)
+	for _, pattern := range ignored {
+		if strings.ContainsAny(pattern, "|;{}") || strings.IndexAny(pattern, "!^-") == 0 {
+			log.Warn("--ignore-program takes this literally: separate names with commas; only *, ? and [...] are special", "name", pattern)
+		}
+	}
 }
 
 // nameCluster records the cluster in the run directory, so that "treenode run" can choose among a user's

@@ -19,19 +19,21 @@ import (
 // operator.
 var kubernetesServiceVariable = lazyregexp.New(`^TREENODE_(SERVICE_|.*_SERVICE_(HOST|PORT)|(.*_)?PORT(=[a-z]+://|_\d+_(TCP|UDP|SCTP)))`)
 
-// WarnUnknownVariables logs TREENODE_ variables that have no effect, since nothing else would catch
-// a typo in them.
+// WarnUnknownVariables logs TREENODE_ variables, and misspellings of the agent's AGENT_OPTIONS, that have no
+// effect, since nothing else would catch a typo in them.
 func WarnUnknownVariables(cmd *cobra.Command, log hclog.Logger) {
 	known := map[string]bool{
 		KeysVariable: true, TokenVariable: true, EndpointsVariable: true, keystone.PasswordVariable: true,
 		ProvidersVariable: true, ConsumerVariable: true, FenceVariable: true, OuterVariable: true,
 		"TREENODE_FAILPOINT_FILE": true, "TREENODE_CLOCK_FILE": true, // used by test builds
+		"AGENT_OPTIONS": true, // the agent's service adds it to the command line
 	}
 	addFlagVariables(cmd.Root(), known)
 	var unknown []string
 	for _, setting := range os.Environ() {
 		name, _, _ := strings.Cut(setting, "=")
-		if strings.HasPrefix(name, EnvPrefix) && !known[name] && !kubernetesServiceVariable.MatchString(setting) {
+		isOurs := strings.HasPrefix(name, EnvPrefix) || strings.HasPrefix(name, "AGENT_OPT")
+		if isOurs && !known[name] && !kubernetesServiceVariable.MatchString(setting) {
 			unknown = append(unknown, name)
 		}
 	}
