@@ -255,6 +255,10 @@ func TestProcessNamesBreakNoReport(t *testing.T) {
 		"a\n\xff\x01b", "<!--", "<![CDATA[", "a</process_name>\n</gpu>b", "<process_name>a<process_name>", "a</process_name><process_name>b",
 		"a\nUnable to determine the device handle for GPU0000:02:00.0: x\nb",
 		"a</process_name><used_memory>1</used_memory></process_info></processes></gpu></nvidia_smi_log>\xff",
+		"a</process_name><used_memory>1</used_memory></process_info>\xff<process_info><process_name>b",
+		"a</process_name><used_memory>1</used_memory></process_info><!--<process_info><process_name>b",
+		"a</process_name></process_info></processes></gpu></nvidia_smi_log><process_info><process_name>b",
+		"a</process_name></process_info><x><process_info><process_name>b",
 	} {
 		processes := "<processes>" + nvsmitest.Process(5, "C", name, -1) + nvsmitest.Process(6, "C", name, -1) + "</processes>"
 		report, err := ParseReport("<nvidia_smi_log>" + strings.Repeat("<gpu>"+processes+"</gpu>", 2) + "</nvidia_smi_log>")
@@ -267,4 +271,16 @@ func TestProcessNamesBreakNoReport(t *testing.T) {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	}
+}
+
+func FuzzProcessName(f *testing.F) {
+	f.Add("a</process_name><used_memory>1</used_memory></process_info><process_info><process_name>b")
+	f.Add("a</process_name></process_info>\nUnable to determine the device handle <!--\n\xff--><process_info><process_name>b")
+	f.Fuzz(func(t *testing.T, name string) {
+		card := "<gpu><processes>" + nvsmitest.Process(5, "C", name, -1) + nvsmitest.Process(6, "C", "python", -1) + "</processes></gpu>"
+		report, err := ParseReport("<nvidia_smi_log>" + card + card + "</nvidia_smi_log>")
+		if err != nil || len(report.Cards) < 2 || !report.HasProcess(6) {
+			t.Errorf("got %+v, %v; want both cards and the other process", report, err)
+		}
+	})
 }

@@ -156,32 +156,21 @@ type (
 var (
 	addressPattern = lazyregexp.New(`(?i)([0-9a-f]{4,8}):([0-9a-f]{2}:[0-9a-f]{2}\.[0-7])`)
 	uuidPattern    = lazyregexp.New(`^GPU-[0-9A-Za-z-]+$`)
-	// nameEnd matches the end of a process's name, with the next element if that is the usual one.
-	nameEnd   = lazyregexp.New(`</process_name>(\s*<used_memory>[^<]*</used_memory>\s*</process_info>)?`)
-	unescaper = strings.NewReplacer("&amp;", "&", "&lt;", "<", "&gt;", ">")
+	unescaper      = strings.NewReplacer("&amp;", "&", "&lt;", "<", "&gt;", ">")
 )
 
 // ParseReport parses the output of "nvidia-smi -q -x". After an error, the report has
 // only Lost.
 func ParseReport(out string) (Report, error) {
 	var report Report
-	var document strings.Builder
-	for line := range strings.Lines(escapeNames(out)) {
-		if strings.HasPrefix(strings.TrimSpace(line), "Unable to determine the device handle") {
-			report.Lost = append(report.Lost, parseAddress(line))
-		} else if document.Len() > 0 {
-			document.WriteString(line)
-		} else if i := strings.Index(line, "<nvidia_smi_log"); i >= 0 { // warnings may come first
-			document.WriteString(line[i:])
-		}
-	}
-	if document.Len() == 0 {
+	var text string
+	text, report.Lost = cutLost(escapeNames(out))
+	start := strings.Index(text, "<nvidia_smi_log") // warnings may come first
+	if start < 0 {
 		return report, outputError(out)
 	}
-	decoder := xml.NewDecoder(strings.NewReader(document.String()))
-	decoder.Strict = false
 	var log xmlLog
-	if err := decoder.Decode(&log); err != nil {
+	if err := newDecoder(text[start:]).Decode(&log); err != nil {
 		return report, fmt.Errorf("nvidia-smi -q -x: %w", err)
 	}
 	report.DriverVersion = strings.TrimSpace(log.DriverVersion)
@@ -200,42 +189,82 @@ func ParseReport(out string) (Report, error) {
 	return report, nil
 }
 
-// escapeNames escapes the names of processes. Users choose them, and nvidia-smi may print them as they
-// are, with line ends, invalid bytes and tags.
-func escapeNames(out string) string {
-	var escaped strings.Builder
-	for {
-		before, rest, found := strings.Cut(out, nameTag)
-		escaped.WriteString(before)
-		if !found {
-			return escaped.String()
+// cutLost removes the lines that report a lost card, and returns the cards' addresses.
+func cutLost(text string) (rest string, lost []string) {
+	var kept strings.Builder
+	for line := range strings.Lines(text) {
+		if strings.HasPrefix(strings.TrimSpace(line), "Unable to determine the device handle") {
+			lost = append(lost, parseAddress(line))
+		} else {
+			kept.WriteString(line)
 		}
-		n := nameLength(rest)
-		escaped.WriteString(nameTag)
-		_ = xml.EscapeText(&escaped, []byte(unescaper.Replace(rest[:n]))) // a Builder never fails
-		out = rest[n:]
 	}
+	return kept.String(), lost
 }
 
-const nameTag = "<process_name>"
+func newDecoder(text string) *xml.Decoder {
+	decoder := xml.NewDecoder(strings.NewReader(text))
+	decoder.Strict = false
+	return decoder
+}
 
-// nameLength returns the length of the name with which text begins. A name can contain its own end tag, so
-// it ends at the last one before the next process. One that the rest of a process follows is preferred.
-func nameLength(text string) int {
-	length, complete := len(text), false
-	for from := 0; ; {
-		match := nameEnd.FindStringSubmatchIndex(text[from:])
-		if match == nil {
-			return length
+const (
+	nameStart = "<process_name>"
+	nameEnd   = "</process_name>"
+)
+
+// escapeNames escapes the names of processes. Users choose them, and nvidia-smi may print them as they
+// are, with line ends, invalid bytes and tags.
+//
+// A name can contain its own end tag. So it ends only at the report's last one, or at one from which valid
+// XML leads to the next name. Whatever a name contains, the result can be decoded.
+func escapeNames(out string) string {
+	parts := strings.Split(out, nameStart)
+	var escaped strings.Builder
+	escaped.WriteString(parts[0])
+	first := 1 // the part with which the current name begins
+	for i := 1; i < len(parts); i++ {
+		end := strings.LastIndex(parts[i], nameEnd)
+		isLast := i == len(parts)-1
+		if end < 0 || (!isLast && !leadsToName(parts[i][end:])) {
+			continue
 		}
-		skipped := text[from : from+match[0]]
-		if from > 0 && strings.Contains(skipped, nameTag) && strings.Contains(skipped, "<process_info>") {
-			return length
+		after := parts[i][end:]
+		name := strings.TrimSuffix(strings.Join(parts[first:i+1], nameStart), after)
+		escaped.WriteString(nameStart)
+		_ = xml.EscapeText(&escaped, []byte(unescaper.Replace(name))) // a Builder never fails
+		escaped.WriteString(after)
+		first = i + 1
+	}
+	return escaped.String()
+}
+
+// leadsToName reports whether text, which begins with the end tag of a name, stays within the report and ends
+// where another process can have its name.
+func leadsToName(text string) bool {
+	if !strings.Contains(text, "<process_info>") {
+		return false
+	}
+	want := []xml.Name{{Local: "nvidia_smi_log"}, {Local: "gpu"}, {Local: "processes"}, {Local: "process_info"}, {Local: "process_name"}}
+	document, _ := cutLost("<nvidia_smi_log><gpu><processes><process_info>" + nameStart + text + nameStart)
+	decoder := newDecoder(document)
+	var open []xml.Name
+	for {
+		token, err := decoder.Token()
+		if err != nil {
+			return false
 		}
-		if hasRest := match[2] >= 0; hasRest || !complete {
-			length, complete = from+match[0], hasRest
+		switch token := token.(type) {
+		case xml.StartElement:
+			open = append(open, token.Name)
+			if decoder.InputOffset() == int64(len(document)) {
+				return slices.Equal(open, want)
+			}
+		case xml.EndElement:
+			if open = open[:len(open)-1]; len(open) == 0 {
+				return false
+			}
 		}
-		from += match[1]
 	}
 }
 
