@@ -134,7 +134,7 @@ func TestRenameChildren(t *testing.T) {
 
 func TestPopulateReadsFlatFarm(t *testing.T) {
 	n := clienttest.New(t)
-	succeed(t, n, "apply", "-f", applied(t, "providers:\n- {name: a, inventories: {VCPU: 4}, aggregates: [zone]}\n"))
+	succeed(t, n, "apply", "-f", applied(t, "providers:\n- {name: a, inventories: {VCPU: 4}}\n"))
 	for _, format := range []string{"yaml", "json"} {
 		succeed(t, n, "provider", "populate", "-f", applied(t, succeed(t, n, "farm", "--uuids", "-o", format)))
 	}

@@ -115,7 +115,5 @@ func decodeProvider(v document.Value, p *wire.PopulateProvider) error {
 			}
 		}
 	}
-	return v.IntoIgnoring(p, func(key string) bool {
-		return key == "aggregate_uuids" || (key == "children" && !hasChildren)
-	})
+	return v.IntoIgnoring(p, func(key string) bool { return key == "children" && !hasChildren })
 }
