@@ -62,9 +62,10 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 	var unknown *Error // the last error of a request that may have been executed
 	retryID := ""
 	sent = c.renewer.now()
+	repeated := false // an earlier call has returned the unknown outcome
 	if u := c.unanswered.Load(); u != nil && !fixedID && u.ticket == f.Ticket && c.unanswered.CompareAndSwap(u, nil) {
 		unknown, retryID = u.err, u.err.RequestID
-		sent = u.sent
+		sent, repeated = u.sent, true
 	}
 	for {
 		f.WaitSeconds = max(0, int64((time.Until(deadline)+time.Second-1)/time.Second))
@@ -90,9 +91,19 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 			continue
 		}
 		e, ok := errors.AsType[*Error](err)
-		switch {
-		case !ok:
+		if !ok {
 			return result, sent, err
+		}
+		hasPlace := f.Ticket != "" && f.Ticket != wire.TicketNew
+		if e.IsUnknown() {
+			unknown = e
+		}
+		if unknown != nil && e.Status == http.StatusUnauthorized && hasPlace && !fixedID {
+			c.unanswered.Store(&unansweredClaim{ticket: f.Ticket, err: unknown, sent: sent})
+		}
+		switch {
+		case repeated && e.Code == wire.CodeUnauthenticated && e.IsRejected():
+			return result, sent, err // the caller must learn that it needs a new token
 		case e.Code == wire.CodeClusterMismatch && settingsOf(ctx).followRestore && wait > 0:
 			// The request id stays: the backup may have its result.
 			c.renewer.followRestore(c)
@@ -100,17 +111,11 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 		case f.LeaseSeconds != 0 && settingsOf(ctx).followRestore && !fixedID && wait > 0 && e.IsUnknown() && e.Status == wire.StatusOf(wire.CodeRequestIDExpired):
 			// The cluster has forgotten the ID. A lease that it may have got ends by itself, so start anew.
 			unknown, retryID, e = nil, "", errorf(wire.CodeNotReady, "", "the cluster no longer knows the outcome of the request")
-		case e.IsUnknown():
-			unknown = e
 		case unknown != nil && (e.IsNotApplied() || e.Status == http.StatusUnauthorized || e.Status == http.StatusForbidden):
 			err = unknown // this error says nothing about the earlier attempt
 		}
 		if e.IsRejected() && !IsUnknown(err) {
 			return result, sent, err
-		}
-		hasPlace := f.Ticket != "" && f.Ticket != wire.TicketNew
-		if unknown != nil && e.Status == http.StatusUnauthorized && hasPlace && !fixedID {
-			c.unanswered.Store(&unansweredClaim{ticket: f.Ticket, err: unknown, sent: sent})
 		}
 		if !worthRetrying(e) || !time.Now().Before(deadline) || ctx.Err() != nil {
 			return result, sent, withContextErr(ctx, err)

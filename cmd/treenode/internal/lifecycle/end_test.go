@@ -174,7 +174,7 @@ func TestRejectedTokenDoesNotHideRelease(t *testing.T) {
 		b.release("a")
 		b.store.Always(clienttest.Refuse(wire.CodeUnauthenticated))
 		close(heard)
-		time.Sleep(20 * time.Second)
+		j.awaitWarning("rejects your token")
 		b.store.Always(nil)
 		j.wantEnd(job.CodeLost)
 	})
