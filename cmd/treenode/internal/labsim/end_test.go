@@ -56,7 +56,7 @@ func (s *sample) holderShownFor(j *labJob) *wire.StatusHolder {
 func (l *lab) compareShownEnd(j *labJob) {
 	o := &l.observer
 	h := o.holderShownFor(j)
-	if h == nil || j.lost {
+	if h == nil || j.lost || j.barredSince(j.submitted) { // a job needs its user's rights to report a stop
 		return
 	}
 	lag := allowance{j.connectedSince(), reportLag + atOnce}
