@@ -71,7 +71,15 @@ func TestManualNamesWhatThereIs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	flags := map[string]bool{"--help": true, "--os-system-scope": true, "--compressed": true} // openstack's and curl's
+	flags := map[string]bool{
+		"--help":            true,
+		"--os-system-scope": true, // openstack
+		"--compressed":      true, // curl
+		"--network":         true, // docker
+		"--env":             true, // docker
+
+		"--no-persistence-mode": true, // nvidia-persistenced
+	}
 	walk(newRoot(), func(cmd *cobra.Command) {
 		for word := range strings.FieldsSeq(cmd.Flags().FlagUsages()) {
 			flags[word] = true
