@@ -38,6 +38,12 @@ func daemonWarning(args []string) []string {
 		if startsContainer(rest) {
 			return dockerWarning
 		}
+	case "docker-compose":
+		return daemonWarning(slices.Concat([]string{"docker", "compose"}, rest))
+	case "timeout":
+		if _, command := splitOptions(rest, "-s", "--signal", "-k", "--kill-after"); len(command) > 0 {
+			return daemonWarning(command[1:]) // after the duration
+		}
 	case "tmux":
 		if usesRunningTmux(rest) {
 			return tmuxWarning
@@ -55,7 +61,21 @@ func daemonWarning(args []string) []string {
 		return daemonWarning(command)
 	case "sh", "bash", "dash", "zsh":
 		if len(rest) > 1 && slices.Contains([]string{"-c", "-ec", "-lc"}, rest[0]) {
-			return daemonWarning(strings.Fields(rest[1]))
+			return scriptWarning(rest[1])
+		}
+	}
+	return nil
+}
+
+// scriptWarning is daemonWarning for the commands of a shell script. It stops after one that has a quote or a
+// comment, or that may choose another tmux server.
+func scriptWarning(script string) []string {
+	for command := range strings.FieldsFuncSeq(script, func(r rune) bool { return strings.ContainsRune(";&\n", r) }) {
+		if lines := daemonWarning(strings.Fields("env " + command)); lines != nil { // env skips assignments
+			return lines
+		}
+		if strings.ContainsAny(command, `"'#`) || strings.Contains(command, "TMUX") {
+			break
 		}
 	}
 	return nil

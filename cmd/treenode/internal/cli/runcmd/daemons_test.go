@@ -32,6 +32,7 @@ func TestDaemonWarning(t *testing.T) {
 		"/usr/bin/docker --context lab container run x": dockerWarning,
 		"sudo -u root docker compose -f a.yaml up":      dockerWarning,
 		"env A=1 nohup docker run x":                    dockerWarning,
+		"timeout -k 5 1h docker-compose up":             dockerWarning,
 		"docker build -t run .":                         nil,
 		"docker":                                        nil,
 		"echo docker run":                               nil,
@@ -47,6 +48,9 @@ func TestDaemonWarning(t *testing.T) {
 		check(strings.Fields(command), want)
 	}
 	check([]string{"sh", "-c", "exec docker run x"}, dockerWarning)
+	check([]string{"sh", "-c", "cd work && A=1 docker run x"}, dockerWarning)
+	check([]string{"sh", "-c", "echo 'next; docker run x'"}, nil)
+	check([]string{"sh", "-c", "export TMUX_TMPDIR=elsewhere; tmux new"}, nil)
 
 	server.SetUnlinkOnClose(false) // as after a crash
 	if err := server.Close(); err != nil {
