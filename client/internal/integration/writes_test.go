@@ -33,7 +33,7 @@ var reads = strings.Fields(`
 	Client.ProviderResources Client.ProviderTraits Client.Providers Client.ProvidersPage Client.Queue
 	Client.ResourceClasses Client.Roots Client.RootsPage Client.Status Client.Subtree Client.Traits Client.Tree
 	Client.Unmet Client.Usage Client.UsageHours Client.UserLimits Client.Users Client.Watch Client.WhoAmI
-	Client.JobStops Client.ListUnclaimed Held.Describe Mirror.Run Mirror.Wait Tree.Load Tree.LoadPaged Tree.LoadSubtree`)
+	Client.ListUnclaimed Held.Describe Mirror.Run Mirror.Wait Tree.Load Tree.LoadPaged Tree.LoadSubtree`)
 
 // A write is a call that succeeds, and has an effect, in a new lab. It returns what a repetition must
 // return too.
@@ -158,7 +158,6 @@ func writes() map[string]write {
 		"Client.ReportUnclaimed": {call: func(c ctx, l *lab) (string, error) {
 			return "", l.ReportUnclaimed(c, "host", []wire.UnclaimedUse{{PID: 7}})
 		}},
-		"Client.ReportJobStop": idempotent(func(c ctx, l *lab) error { return l.ReportJobStop(c, l.consumer, wire.JobStop{}) }),
 		"Held.Refresh":     idempotent(func(c ctx, l *lab) error { return l.held.Refresh(c) }),
 		"Held.Refuse":      refusing(func(c ctx, l *lab) error { return errorOf(l.held.Refuse(c, nil)) }),
 		"Refusal.Withdraw": idempotent(func(c ctx, _ *lab) error { return client.Refusal{}.Withdraw(c) }),

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/jobstop"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -49,7 +50,7 @@ func (r *runner) announce(ctx context.Context, held *client.Held) {
 		sent = time.Now()
 		ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 		defer cancel()
-		_ = r.client.ReportJobStop(ctx, consumer, stop)
+		_ = jobstop.Of(r.client).Report(ctx, consumer, stop)
 	}
 	for running := true; running; running = pause(ctx, graceInterval) {
 		in, pending := r.pendingStop(held)

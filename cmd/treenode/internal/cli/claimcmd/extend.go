@@ -16,6 +16,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/jobstop"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -75,6 +76,10 @@ func extend(ctx context.Context, s *session.Session, consumer string, seconds in
 	if rejection, ok := errors.AsType[*client.Error](err); ok && rejection.Code == wire.CodeInvalid && isJob {
 		rejection.Field, rejection.Message = "", "a running job's time limit can be changed only after all members of the cluster are upgraded"
 	}
+	if rejection, ok := errors.AsType[*client.Error](err); ok && rejection.Code == wire.CodeConsumerNotFound && runsWithoutClaim(ctx, s, consumer) {
+		rejection.Field = ""
+		rejection.Message = "the job's lease has run out, so its end cannot be changed; try again when it has reached the cluster and has its claim back"
+	}
 	if err := s.ShowResult(result, err); err != nil {
 		return err
 	}
@@ -91,6 +96,14 @@ func extend(ctx context.Context, s *session.Session, consumer string, seconds in
 		fmt.Fprintln(s.Cmd.ErrOrStderr(), "warning: the job's time was already over, so it has probably got SIGTERM and will still be stopped")
 	}
 	return nil
+}
+
+// runsWithoutClaim reports whether a job is known to run on after its claim has expired.
+func runsWithoutClaim(ctx context.Context, s *session.Session, consumer string) bool {
+	ctx, cancel := context.WithTimeout(ctx, lookup.Timeout)
+	defer cancel()
+	unclaimed, _ := s.ListUnclaimed(ctx, "") // it only improves a message
+	return slices.ContainsFunc(unclaimed, func(u wire.Unclaimed) bool { return u.Holder.Consumer == consumer })
 }
 
 // printDelays names the waiting claims that start later because of an extension.
@@ -127,7 +140,7 @@ func isStopping(stop wire.JobStop) bool { return stop.InMillis == 0 }
 func jobStops(ctx context.Context, s *session.Session, consumer string) []wire.JobStop {
 	ctx, cancel := context.WithTimeout(ctx, lookup.Timeout)
 	defer cancel()
-	stops, _ := s.JobStops(ctx, consumer)
+	stops, _ := jobstop.Of(s.Client).List(ctx, consumer)
 	return stops
 }
 

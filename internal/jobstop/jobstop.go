@@ -1,0 +1,20 @@
+package jobstop
+
+import (
+	"context"
+
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// Calls are the calls of one client. They name a claim by its UUID. The error has the code
+// wire.CodeNotReady if the node is too old.
+type Calls interface {
+	// Report tells the cluster when a job on the claim gets SIGTERM. A report lasts for ten seconds.
+	Report(ctx context.Context, consumer string, stop wire.JobStop) error
+	// List returns what the jobs on the claim have reported, the earliest stop first.
+	List(ctx context.Context, consumer string) ([]wire.JobStop, error)
+}
+
+// Of returns the calls of a *client.Client. Package client sets it during initialization, so this package
+// cannot name that type.
+var Of func(client any) Calls
