@@ -5,19 +5,28 @@ import "github.com/treenode/treenode/transport/wire"
 // Status is the result of Client.Status.
 //
 //	State
-//	Now          time.Time
-//	Caller       string
-//	Stale        bool
-//	LeaderError  string
-//	Warnings     []string
-//	Summary      StatusSummary
-//	Hosts        []HostStatus
-//	OmittedHosts int64
-//	Pools        []PoolStatus
-//	OmittedPools int64
-//	Queue        Queue
-//	Unclaimed    []Unclaimed
+//	Now           time.Time
+//	Caller        string
+//	Stale         bool
+//	LeaderError   string
+//	Warnings      []string
+//	Summary       StatusSummary
+//	Hosts         []HostStatus
+//	OmittedHosts  int64
+//	Pools         []PoolStatus
+//	OmittedPools  int64
+//	Queue         Queue
+//	Unclaimed     []Unclaimed
+//	Others        []OtherClaim
+//	OmittedOthers int64
 type Status = wire.Status
+
+// OtherClaim is a claim in a Status that has no GPU and no share of a pool.
+//
+//	Host      string
+//	Resources map[string]int64
+//	Holder    StatusHolder
+type OtherClaim = wire.OtherClaim
 
 // StatusSummary counts the GPUs of a Status.
 //
@@ -80,6 +89,7 @@ type GPUStatus = wire.GPUStatus
 //	GraceUntil   *time.Time
 //	LeaseSeconds int64
 //	StopsAt      *time.Time
+//	JobID        string
 type StatusHolder = wire.StatusHolder
 
 // GPUUsage is the latest measurement of a GPU.

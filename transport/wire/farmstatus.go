@@ -28,6 +28,17 @@ type Status struct {
 	Queue        Queue        `json:"queue"`
 	// Unclaimed lists the jobs that run without a claim and use no GPU.
 	Unclaimed []Unclaimed `json:"unclaimed,omitempty"`
+	// Others lists the jobs whose claims have no GPU and no share of a pool. With a filter by person, it
+	// also has such claims with an end or a lease and no job.
+	Others        []OtherClaim `json:"others,omitempty"`
+	OmittedOthers int64        `json:"omitted_others,omitempty"`
+}
+
+// OtherClaim is a claim that has no GPU and no share of a pool.
+type OtherClaim struct {
+	Host      string           `json:"host"` // the first, if there are several
+	Resources map[string]int64 `json:"resources"`
+	Holder    StatusHolder     `json:"holder"`
 }
 
 // The default and the largest number of hosts in a Status.
@@ -142,6 +153,8 @@ type StatusHolder struct {
 	// StopsAt is when the job gets SIGTERM, if it has reported that; see JobStop. It is Status.Now once that
 	// was sent.
 	StopsAt *time.Time `json:"stops_at,omitempty"`
+	// JobID is set for a job whose lease has run out. The ID of any other job is the start of Consumer.
+	JobID string `json:"job_id,omitempty"`
 }
 
 // GPUUsage is the latest measurement of a GPU.

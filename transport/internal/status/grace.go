@@ -57,4 +57,7 @@ func eachHolder(status *wire.Status, visit func(*wire.StatusHolder)) {
 			visit(&pool.Shares[i].Holder)
 		}
 	}
+	for i := range status.Others {
+		visit(&status.Others[i].Holder)
+	}
 }

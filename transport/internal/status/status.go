@@ -103,6 +103,7 @@ func Build(s *tree.State, f Filter) *wire.Status {
 	if !f.Idle {
 		status.Pools, status.OmittedPools = b.pools()
 	}
+	status.Others, status.OmittedOthers = b.others()
 	return status
 }
 

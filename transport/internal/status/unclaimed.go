@@ -8,6 +8,7 @@ import (
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -57,6 +58,7 @@ func (p *process) describeExpired(r *tree.ExpiredClaim) {
 	p.holder = wire.StatusHolder{
 		Consumer: r.Consumer.String(), Name: r.Name, Project: r.Project, User: cmp.Or(r.User, p.login),
 		Command: cmp.Or(r.Details.Command, p.holder.Command), PID: cmp.Or(int64(r.Details.PID), p.holder.PID), Since: timeOf(r.Started),
+		JobID: jobid.Of(r.Consumer.String()),
 	}
 	if r.Hold.Until != 0 {
 		p.holder.Until = new(timeOf(r.Hold.Until))

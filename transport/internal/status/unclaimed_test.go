@@ -51,6 +51,9 @@ func TestProcessesWithoutAClaim(t *testing.T) {
 	if want := []string{"unclaimed ann", "claimed bob", "beside cai", "out_of_service locked", "no GPU dan"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
+	if got, want := status.Hosts[0].GPUs[0].Holder.JobID, idOf("job").String()[:8]; got != want {
+		t.Errorf("got the ID %q for ann's job, want %q", got, want)
+	}
 	if list := ListUnclaimed(f.state, start, Filter{Below: []tree.Provider{f.provider("gpu-0")}}); len(list) != 1 || list[0].Holder.Consumer != idOf("job").String() {
 		t.Errorf("on gpu-0: got %+v, want ann's job", list)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/runcmd"
 	"github.com/treenode/treenode/internal/slowtest"
@@ -105,5 +106,40 @@ func TestRunWithoutCAFails(t *testing.T) {
 			t.Errorf("%s: got the exit code %d, want %d", endpoint, code, runcmd.ExitFailed)
 		}
 		hasInOrder(t, errs.String(), "HOME is not set", "--cacert")
+	}
+}
+
+func TestStatusShowsTheIDOfAJobWithoutAGPU(t *testing.T) {
+	slowtest.Skip(t)
+	l := newTestLab(t)
+	l.addUser("ann", "lab")
+	l.addHost("box", 1, "Tesla T4", 15360)
+	job := l.startJob("ann", "box", "a.sh", "--find=VCPU=1").awaitStart()
+	hasInOrder(t, l.do("root", "status", "box"), "Without a GPU:", "box", "VCPU=1", "ann", "on exit", job.id(), "a.sh")
+}
+
+// answerWith makes the store respond to one path with a fixed JSON body.
+func answerWith(n *clienttest.Store, path, body string) {
+	n.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != path {
+			store.ServeHTTP(w, r)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = w.Write([]byte(body))
+	})
+}
+
+func TestRefusalsSayThatAJobMayStillBeThere(t *testing.T) {
+	for _, c := range []struct{ path, body, command, want string }{
+		{"/v1/queue", `{"claims": [{"id": "hpiqomckj7"}]}`, "claim release 53999fda", "under a longer ID"},
+		{"/v1/unclaimed", `{"unclaimed": [{"holder": {"consumer": "` + uuidB + `"}}]}`, "claim extend --for 1h " + uuidB, "lease has run out"},
+	} {
+		n := furnished(t)
+		answerWith(n, c.path, c.body)
+		_, errs, _ := run(t, "", strings.Fields(c.command+" --endpoint "+n.URL)...)
+		if !strings.Contains(errs, c.want) {
+			t.Errorf("%s: got %q, want %q in it", c.command, errs, c.want)
+		}
 	}
 }

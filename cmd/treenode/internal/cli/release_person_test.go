@@ -105,3 +105,16 @@ func TestUndoAfterChangeOfProject(t *testing.T) {
 	callAs(n, "ann:new", "user")
 	succeed(t, n, strings.Fields(line)...)
 }
+
+func TestStatusListsClaimsWithoutAGPU(t *testing.T) {
+	n := furnished(t)
+	callAs(n, "ann:lab", "user")
+	succeed(t, n, "claim", "new", "node1_NUMA0:VCPU=2", "--name", "build", "--for", "1h")
+	hasInOrder(t, succeed(t, n, "status", "--mine"), "Without a GPU:", "VCPU=2", "ann", "in 1h", "build")
+	for _, line := range []string{"status", "status --user bob", "status --mine --idle"} {
+		if out := succeed(t, n, strings.Fields(line)...); strings.Contains(out, "build") {
+			t.Errorf("%s: got %q, want no timed claim of ann", line, out)
+		}
+	}
+	hasInOrder(t, succeed(t, n, "claim", "release", "--mine"), "released 1 claim")
+}

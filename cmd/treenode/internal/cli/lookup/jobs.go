@@ -46,16 +46,16 @@ func MayBeID(ref string, err error) bool {
 // the code wire.CodeConsumerNotFound.
 func FindJob(ctx context.Context, c *client.Client, id string) (Job, error) {
 	for start := time.Now(); ; {
-		job, incomplete, err := findJobOnce(ctx, c, id)
+		job, queue, err := findJobOnce(ctx, c, id)
 		if err != nil || job != (Job{}) {
 			return job, err
 		}
 		limit := jobSearchTime
-		if incomplete {
+		if queue.Incomplete {
 			limit = jobSearchTimeIncomplete
 		}
 		if time.Since(start) >= limit {
-			return Job{}, rejection(wire.CodeConsumerNotFound, "no job or claim has the ID or name %s; it may have ended", id)
+			return Job{}, jobNotFound(id, queue)
 		}
 		select {
 		case <-time.After(jobSearchPause):
@@ -65,30 +65,41 @@ func FindJob(ctx context.Context, c *client.Client, id string) (Job, error) {
 	}
 }
 
-// findJobOnce returns the zero Job if it finds none. incomplete is that of wire.Queue.
-func findJobOnce(ctx context.Context, c *client.Client, id string) (_ Job, incomplete bool, _ error) {
+// jobNotFound returns the error for an ID that names nothing. A leader of an earlier version lists all waiting
+// jobs under IDs of its own, so the job may still wait.
+func jobNotFound(id string, queue wire.Queue) error {
+	hint := "have lost its connection while it waited"
+	hasJobID := func(q wire.QueuedClaim) bool { return jobid.Valid(q.ID) }
+	if len(queue.Claims) > 0 && !slices.ContainsFunc(queue.Claims, hasJobID) {
+		hint = `wait under a longer ID because the cluster is not upgraded yet: see "treenode status"`
+	}
+	return rejection(wire.CodeConsumerNotFound, "no job or claim has the ID or name %s; it may have ended, or %s", id, hint)
+}
+
+// findJobOnce returns the zero Job if it finds none, and the queue that it has searched.
+func findJobOnce(ctx context.Context, c *client.Client, id string) (_ Job, queue wire.Queue, _ error) {
 	consumer, err := ClaimWithID(ctx, c, id)
 	if err != nil || consumer != "" {
-		return Job{Consumer: consumer}, false, err
+		return Job{Consumer: consumer}, queue, err
 	}
-	queue, err := c.Queue(ctx, client.OwnerFilter{})
+	queue, err = c.Queue(ctx, client.OwnerFilter{})
 	if err != nil && !client.IsRejected(err) { // a rejection means that the node is too old, or hides the queue
-		return Job{}, false, err
+		return Job{}, queue, err
 	}
 	if i := slices.IndexFunc(queue.Claims, func(q wire.QueuedClaim) bool { return q.ID == id }); i >= 0 {
-		return Job{Waiting: &queue.Claims[i]}, false, nil
+		return Job{Waiting: &queue.Claims[i]}, queue, nil
 	}
 	if queue.Incomplete { // an expired claim may be one of which a waiting job never heard
-		return Job{}, true, nil
+		return Job{}, queue, nil
 	}
 	unclaimed, err := c.ListUnclaimed(ctx, "")
 	if err != nil && !client.IsRejected(err) && client.CodeOf(err) != wire.CodeNotReady {
-		return Job{}, false, err
+		return Job{}, queue, err
 	}
 	if i := slices.IndexFunc(unclaimed, func(u wire.Unclaimed) bool { return jobid.Of(u.Holder.Consumer) == id }); i >= 0 {
-		return Job{Consumer: unclaimed[i].Holder.Consumer, Unclaimed: &unclaimed[i]}, false, nil
+		return Job{Consumer: unclaimed[i].Holder.Consumer, Unclaimed: &unclaimed[i]}, queue, nil
 	}
-	return Job{}, false, nil
+	return Job{}, queue, nil
 }
 
 // ClaimWithID returns the UUID of the claim with an ID, or "" if the caller can see none.

@@ -42,7 +42,7 @@ func format(status *wire.Status, filter client.StatusFilter, l layout) string {
 	join := func(sections ...string) string {
 		return strings.Join(slices.DeleteFunc(sections, func(text string) bool { return text == "" }), "\n")
 	}
-	return fitLines(join(gpus, s.summary(), s.unclaimed(), s.pools()), join(s.waiting(), s.notes()), l.height)
+	return fitLines(join(gpus, s.summary(), s.others(), s.unclaimed(), s.pools()), join(s.waiting(), s.notes()), l.height)
 }
 
 func (s screen) emptyMessage() string {
@@ -222,9 +222,9 @@ func (s screen) claimCells(h *wire.StatusHolder, claimed bool) []string {
 		command = strings.TrimSpace(fmt.Sprintf("%s (pid %d)", command, h.PID))
 	}
 	if s.wide {
-		return []string{render.OrDash(h.Project), render.OrDash(h.Consumer), render.OrDash(command)}
+		return []string{render.OrDash(h.Project), render.OrDash(cmp.Or(h.Consumer, h.JobID)), render.OrDash(command)}
 	}
-	return []string{render.OrDash(jobid.Of(h.Consumer)), render.OrDash(command)}
+	return []string{render.OrDash(cmp.Or(h.JobID, jobid.Of(h.Consumer))), render.OrDash(command)}
 }
 
 func label(name, command string) string {
@@ -301,6 +301,22 @@ func (s screen) summary() string {
 		text += "\n" + s.table(rows)
 	}
 	return text
+}
+
+// others lists the claims that have no GPU and no share of a pool.
+func (s screen) others() string {
+	if len(s.Others) == 0 || s.summaryOnly() {
+		return ""
+	}
+	rows := [][]string{append([]string{"HOST", "HAS", "USER", "RUNNING", "ENDS"}, s.claimHeader()...)}
+	for i := range s.Others {
+		o := &s.Others[i]
+		rows = append(rows, slices.Concat([]string{o.Host, render.Amounts(o.Resources)}, s.holderCells(&o.Holder, true), s.claimCells(&o.Holder, true)))
+	}
+	if s.OmittedOthers > 0 {
+		rows = append(rows, []string{"and " + render.Count(s.OmittedOthers, "more claim")})
+	}
+	return "Without a GPU:\n" + s.table(rows)
 }
 
 // unclaimed lists the jobs without a claim that use no GPU.
