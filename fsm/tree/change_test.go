@@ -109,6 +109,9 @@ func facts(s *State) map[Change]string {
 	for u := range s.Users() {
 		put(Change{Kind: ChangedUser, Name: u.Name, Field: "roles"}, u.Roles[0])
 		put(Change{Kind: ChangedUser, Name: u.Name, Field: "project"}, u.Project)
+		if u.Operator {
+			put(Change{Kind: ChangedUser, Name: u.Name, Field: "operator"}, "true")
+		}
 		for _, token := range u.Tokens {
 			put(Change{Kind: ChangedUser, Name: u.Name, Field: "token " + token.Name}, token.Issued.rfc3339())
 		}
