@@ -29,8 +29,10 @@ const (
 type forecasts struct {
 	latest forecast
 	// begun counts the forecasts. One is running if that is more than latest.number.
-	begun    uint64
-	throttle throttle
+	begun uint64
+	// throttle limits the forecasts for polls. nearThrottle does so for a new claim that may be among the next to
+	// start, as if the queue were short: its present rank can be far behind its place.
+	throttle, nearThrottle throttle
 	// readers wait for a forecast.
 	readers []reader
 }
@@ -88,6 +90,7 @@ func (q *Queue) beginForecast(forPoll bool) {
 		q.send(func() {
 			if forPoll {
 				q.forecasts.throttle.chargeTimes(share, start, start.Add(f.took))
+				q.forecasts.nearThrottle.chargeTimes(shortQueueShare, start, start.Add(f.took))
 			}
 			q.publish(f)
 		})
@@ -118,23 +121,28 @@ func (q *Queue) publish(f forecast) {
 // deferToForecast begins a forecast for a call that has timed out, if one is due. It reports whether the call stays
 // open until that is ready. Meanwhile its claim can be granted.
 func (q *Queue) deferToForecast(c *call) bool {
-	if q.hasCurrentForecast() {
+	if q.hasCurrentForecast() || !q.mayForecastFor(c.waiter.entry) {
 		return false
 	}
 	fs := &q.forecasts
-	known, now := fs.latest.Knows(c.waiter.entry), time.Now()
-	if known {
-		now = now.Add(-throttleCredit) // leave the burst to those who know nothing yet
-	}
-	if !fs.throttle.ready(now) {
-		return false
-	}
-	wait := !known || fs.latest.took <= quickForecast
+	wait := !fs.latest.Knows(c.waiter.entry) || fs.latest.took <= quickForecast
 	if wait {
 		fs.readers = append(fs.readers, reader{after: fs.begun, call: c})
 	}
 	q.beginForecast(true)
 	return wait
+}
+
+// mayForecastFor reports whether the throttles allow a forecast for a poll of an entry.
+func (q *Queue) mayForecastFor(e *scheduler.Entry) bool {
+	fs, now := &q.forecasts, time.Now()
+	if fs.latest.Knows(e) {
+		return fs.throttle.ready(now.Add(-throttleCredit)) // leave the burst to those who know nothing yet
+	}
+	if _, least := q.scheduler.Rank(e); least < scheduler.MaxForecast {
+		return fs.nearThrottle.ready(now)
+	}
+	return fs.throttle.ready(now)
 }
 
 // awaitForecast returns once the latest forecast is no older than the call.

@@ -43,6 +43,22 @@ func TestResponseAndListAgree(t *testing.T) {
 	})
 }
 
+// The polls of a long queue use up the time for forecasts. A new claim near the front still gets one.
+func TestNewClaimNearTheFrontGetsAForecast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		holder, ann, _ := timedLine(t)
+		q := ann.queue
+		if err := q.do(t.Context(), func() { q.forecasts.throttle.next = time.Now().Add(time.Minute) }); err != nil {
+			t.Fatal(err)
+		}
+		cyd := &visitor{rig: ann.rig, user: "cyd", gpus: 4}
+		cyd.want(false, "behind bob")
+		if want := holder.end() + hours(2); cyd.last.Start != want {
+			t.Errorf("got %+v, want the start %d", cyd.last, want)
+		}
+	})
+}
+
 func TestNewLeaderPromisesNothingAtFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		holder, ann, bob := timedLine(t)
