@@ -411,6 +411,16 @@ func TestNoBackfillWithinLimitBehindUndeclaredEnds(t *testing.T) {
 }
 
 // A job that only its user's longest duration ends may finish at any moment.
+func TestBackfillBehindJobThatDeclaresLongestDuration(t *testing.T) {
+	f := newFarm(t, 1, 2)
+	f.apply(tree.SetUserLimit{User: "ann", Class: tree.DurationClass, Amount: 8 * 3600})
+	f.join("running", 1, by("ann"), lasts(8*time.Hour), grace(10))
+	f.serve()
+	f.join("large", 2)
+	f.join("minute", 1, lasts(time.Minute))
+	f.want("who is served", f.serve(), "minute")
+}
+
 func TestNoBackfillBehindLongestDuration(t *testing.T) {
 	f := newFarm(t, 1, 2)
 	f.apply(tree.SetUserLimit{User: "ann", Class: tree.DurationClass, Amount: 48 * 3600})

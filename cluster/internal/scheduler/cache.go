@@ -146,6 +146,7 @@ func (r *Round) digestOf(providers []tree.Provider, open, state *tree.State) dig
 			d.addUUID(c.UUID())
 			if r.ends(open, c.UUID()) {
 				hold, _ := c.Hold()
+				d.addInt(int64(hold.Until))
 				d.addInt(int64(c.DeclaredEnd(hold)))
 				d.addInt(r.base.LongestDuration(c.User()))
 			}

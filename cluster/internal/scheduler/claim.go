@@ -147,12 +147,15 @@ func (c *Claim) end(at tree.Time, longest int64) tree.Time {
 
 // Shorten cuts the declared end of a leased choice to its user's longest duration. So a limit that is set
 // during a wait shortens the job, and does not end the wait.
+//
+// The state gives a job without a declared end exactly the longest duration. A declared end stays a microsecond
+// before that, so that rounds can tell the two apart; see Round.earliestEnd.
 func Shorten(c *candidates.Choice, s *tree.State) {
 	if c.Lease == 0 || len(c.Consumers) == 0 {
 		return
 	}
 	if longest := s.LongestDuration(c.Consumers[0].User); longest != 0 {
-		c.For = min(c.For, longest)
+		c.For = min(c.For, longest-1)
 	}
 }
 

@@ -66,6 +66,7 @@ func (r *Round) earliestEnd(c tree.Consumer) tree.Time {
 	}
 	hold, _ := c.Hold()
 	// A user's longest duration cuts off a job that has declared no end. It says nothing about when that finishes.
+	// Shorten keeps declared ends before that time.
 	if hold.Lease != 0 && hold.Until == c.CreatedAt()+tree.Time(r.base.LongestDuration(c.User())) {
 		return 0
 	}

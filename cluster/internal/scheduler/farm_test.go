@@ -158,6 +158,7 @@ func (f *farm) Choose(e *Entry, o Offer) (*tree.State, *tree.Error, error) {
 	}
 	choice := c.choice
 	choice.Terms.Backfill = o.Backfill
+	Shorten(&choice, o.State)
 	placed, next, err := candidates.Choose(o.State, f.at, &choice)
 	if _, ok := errors.AsType[*candidates.NoRoom](err); ok {
 		return nil, &tree.Error{Code: tree.CodeCapacityExceeded}, nil
