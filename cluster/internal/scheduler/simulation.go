@@ -115,6 +115,11 @@ func (sim *Simulation) copyGroup(g *group) {
 	}
 }
 
+// Size returns the numbers of entries and providers, on which the cost of a run depends.
+func (sim *Simulation) Size() (entries, providers int) {
+	return len(sim.of), sim.in.State.NumProviders()
+}
+
 // Run plays the simulation to its end, or until stop returns true. The starts that it has found by then are as good
 // as those of a whole run. It can be called once.
 func (sim *Simulation) Run(stop func() bool) *Forecast {

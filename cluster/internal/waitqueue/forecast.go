@@ -17,6 +17,10 @@ import (
 const (
 	// maxForecastTime is how long a forecast may take. The claims that it does not reach get no start.
 	maxForecastTime = 250 * time.Millisecond
+	// maxSmallForecastTime applies instead up to smallQueue claims and smallFarm providers. Such a forecast needs a few
+	// milliseconds, and a busy leader that pauses during it must not lose the starts.
+	maxSmallForecastTime  = 1500 * time.Millisecond
+	smallQueue, smallFarm = 32, 256
 	// quickForecast is the longest that a forecast may take for a poll to wait for the next, although its claim
 	// is in the latest.
 	quickForecast = 50 * time.Millisecond
@@ -60,7 +64,11 @@ func (fs *forecasts) isRunning() bool { return fs.begun > fs.latest.number }
 
 // RunForecast runs a simulation for a limited time.
 func RunForecast(sim *scheduler.Simulation) *scheduler.Forecast {
-	deadline := time.Now().Add(maxForecastTime)
+	limit := maxForecastTime
+	if entries, providers := sim.Size(); entries <= smallQueue && providers <= smallFarm {
+		limit = maxSmallForecastTime
+	}
+	deadline := time.Now().Add(limit)
 	return sim.Run(func() bool { return time.Now().After(deadline) })
 }
 

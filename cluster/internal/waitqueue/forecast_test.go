@@ -2,10 +2,13 @@ package waitqueue
 
 import (
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/treenode/treenode/cluster/internal/scheduler"
+	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
 )
 
@@ -55,6 +58,29 @@ func TestNewClaimNearTheFrontGetsAForecast(t *testing.T) {
 		cyd.want(false, "behind bob")
 		if want := holder.end() + hours(2); cyd.last.Start != want {
 			t.Errorf("got %+v, want the start %d", cyd.last, want)
+		}
+	})
+}
+
+func TestSmallForecastOutlastsAPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		holder, ann, _ := timedLine(t)
+		var pause sync.Once
+		s := scheduler.New(func(state *tree.State, consumer tree.UUID) bool {
+			pause.Do(func() { time.Sleep(2 * maxForecastTime) })
+			return hasHold(state, consumer)
+		})
+		gpus := candidates.Group{Resources: []candidates.Resource{{Class: "PGPU", Amount: 1}}}
+		e, err := s.Add(scheduler.Arrival{}, scheduler.NewClaim(&candidates.Choice{
+			Request:   candidates.Request{Rules: candidates.OneMachine, Groups: []candidates.Group{gpus}},
+			Consumers: []tree.ConsumerClaim{{Consumer: tree.UUID{3}}}, Lease: 30,
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		f := RunForecast(s.Simulate(scheduler.Input{State: ann.view.Load().Tree, At: clusterNow()}))
+		if got, want := f.Start(e), holder.end(); got != want {
+			t.Errorf("got the start %d, want %d", got, want)
 		}
 	})
 }
