@@ -52,7 +52,7 @@ type Memory struct {
 	userLimitLog []write[userClass, int64]
 	userLog      []write[string, User]
 	expiredLog   []*ExpiredClaim // those that were removed
-	releasedLog  []*ExpiredClaim // those that Release removed
+	releasedLog  []*ExpiredClaim // those that Release or RemoveUser removed
 	unclaimedLog []Change
 
 	// lookups caches the consumers that the preconditions read. It is valid until the first write.

@@ -79,7 +79,7 @@ func (d *draft) dropExpired(uuid UUID) error {
 	return nil
 }
 
-// dropExpiredOf removes the records of a user.
+// dropExpiredOf releases the records of a user.
 func (d *draft) dropExpiredOf(user string) error {
 	for _, r := range d.allExpired() {
 		if r.User != user {
@@ -88,6 +88,7 @@ func (d *draft) dropExpiredOf(user string) error {
 		if err := d.dropExpired(r.Consumer); err != nil {
 			return err
 		}
+		d.releasedLog = append(d.releasedLog, r)
 	}
 	return nil
 }

@@ -121,3 +121,12 @@ func TestReportsOfUnclaimedUse(t *testing.T) {
 		t.Errorf("a report by another host's agent: got %v, want forbidden", err)
 	}
 }
+
+// A job from before RulesFifth has only this to tell that its record was released.
+func TestRemovalOfUserReportsReleasedRecords(t *testing.T) {
+	s := mustApply(t, expiredJob(t), addUser("u", "user", 1))
+	_, touched := touchedBy(t, s, RemoveUser{Name: "u", Release: true})
+	if got := touched.ReleasedExpired(); len(got) != 1 || got[0].Consumer != job {
+		t.Errorf("got the released records %v, want that of %v", got, job)
+	}
+}

@@ -93,8 +93,8 @@ func (t *Touched) Consumers() iter.Seq2[Consumer, Consumer] {
 	}
 }
 
-// ReleasedExpired returns the records of expired leases that a Release removed. The caller must not modify
-// them.
+// ReleasedExpired returns the records of expired leases that a Release or RemoveUser removed. The caller
+// must not modify them.
 func (t *Touched) ReleasedExpired() []*ExpiredClaim { return t.writes().released }
 
 // Unclaimed returns the changes of the kind ChangedUnclaimed. The caller must not modify them.
