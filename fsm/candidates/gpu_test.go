@@ -279,7 +279,7 @@ func TestUnreadGPUMayHaveAnyMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 		e, err := Explain(s, oneModel(1, "", 40))
-		if err != nil || int(e.OutOfService) != want || e.Found != 0 {
+		if err != nil || e.OutOfService != want || e.Found != 0 {
 			t.Errorf("%s: got %+v, %v; want %d machines out of service, and none found", reason, e, err, want)
 		}
 	}

@@ -169,7 +169,7 @@ func (c *Claim) search(steps int) *candidates.Choice {
 	choice.Request.MaxSteps, choice.Request.Prefer = steps, candidates.Any
 	for i := range c.choice.Consumers {
 		id := tree.UUID(c.shape[:len(tree.UUID{})])
-		binary.BigEndian.PutUint16(id[:], uint16(i)) //nolint:gosec // at most candidates.ConsumersMax
+		binary.BigEndian.PutUint16(id[:], uint16(i))
 		choice.Consumers = append(choice.Consumers, tree.ConsumerClaim{Consumer: id})
 	}
 	return &choice
