@@ -330,7 +330,11 @@ func (l *lab) compareStart(o queueState, r *request, q wire.QueuedClaim, ahead [
 	case o.mustStart(&plain, ahead):
 		l.differs(served, l.queueLag(), "%s waits for %s, although it fits and delays no reservation", r, q.Reason)
 	case o.mustStart(r, ahead):
-		l.differs(served, l.queueLag(), "%s waits for %s, although it may use what is reserved", r, q.Reason)
+		lag := l.queueLag()
+		if r.submitted.Before(l.upgradedAt) { // its open poll may lack the terms
+			lag.from = later(lag.from, l.upgradedAt.Add(poll))
+		}
+		l.differs(served, lag, "%s waits for %s, although it may use what is reserved", r, q.Reason)
 	}
 }
 
