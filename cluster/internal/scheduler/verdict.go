@@ -1,8 +1,11 @@
 package scheduler
 
 import (
+	"strings"
+
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
+	gpufacts "github.com/treenode/treenode/internal/gpu"
 )
 
 // maxCopiedProviders limits the copy of the state that an exact test needs. On a larger farm, a
@@ -88,7 +91,12 @@ func feasible(s *tree.State, at tree.Time, c *Claim) bool {
 	}
 	choice := c.search(planSteps)
 	choice.Request.Avoid = nil // avoided providers become usable again
-	machines := 0              // that suit one consumer
+	if g := choice.Request.GPUs; g != nil && g.OneModel && hasUnreadGPU(s) {
+		anyModel := *g // that GPU may turn out to be like its neighbours
+		anyModel.OneModel = false
+		choice.Request.GPUs = &anyModel
+	}
+	machines := 0 // that suit one consumer
 	if choice.Request.Rules != candidates.PerClass {
 		e, err := candidates.Explain(s, &choice.Request)
 		if err != nil || e.GaveUp {
@@ -116,6 +124,24 @@ func feasible(s *tree.State, at tree.Time, c *Claim) bool {
 	// A GPU that its driver has not described yet suits any request, but only while it has its cordon.
 	e, err := candidates.Explain(idle, &choice.Request)
 	return err == nil && !e.GaveUp && e.Found < machines
+}
+
+// hasUnreadGPU reports whether some GPU is cordoned until its driver has described it.
+func hasUnreadGPU(s *tree.State) bool {
+	if s.NumCordons() == 0 {
+		return false
+	}
+	for p := range s.ProvidersWithClass(gpufacts.Class, 0) {
+		cordon := p.Cordon()
+		if cordon == nil {
+			continue
+		}
+		reason, byAgent := strings.CutPrefix(cordon.Reason, tree.AgentReason)
+		if byAgent && gpufacts.IsFaultReason(reason) && gpufacts.Read(p.Traits(), "", "").NominalGiB() == 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // hasCapacity reports whether all providers together have an amount.
