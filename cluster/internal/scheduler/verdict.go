@@ -58,7 +58,7 @@ func obstacleOf(s *tree.State, c *Claim) tree.UUID {
 	if service.Full() {
 		return tree.UUID{}
 	}
-	explained, err := candidates.Explain(s, &c.search(planSteps).Request)
+	explained, err := candidates.Explain(s, &futureSearch(s, c).Request)
 	if err != nil {
 		return tree.UUID{}
 	}
@@ -89,14 +89,9 @@ func feasible(s *tree.State, at tree.Time, c *Claim) bool {
 			return false
 		}
 	}
-	choice := c.search(planSteps)
+	choice := futureSearch(s, c)
 	choice.Request.Avoid = nil // avoided providers become usable again
-	if g := choice.Request.GPUs; g != nil && g.OneModel && hasUnreadGPU(s) {
-		anyModel := *g // that GPU may turn out to be like its neighbours
-		anyModel.OneModel = false
-		choice.Request.GPUs = &anyModel
-	}
-	machines := 0 // that suit one consumer
+	machines := 0              // that suit one consumer
 	if choice.Request.Rules != candidates.PerClass {
 		e, err := candidates.Explain(s, &choice.Request)
 		if err != nil || e.GaveUp {
@@ -124,6 +119,18 @@ func feasible(s *tree.State, at tree.Time, c *Claim) bool {
 	// A GPU that its driver has not described yet suits any request, but only while it has its cordon.
 	e, err := candidates.Explain(idle, &choice.Request)
 	return err == nil && !e.GaveUp && e.Found < machines
+}
+
+// futureSearch returns the search for what a claim may get later. A GPU that has no description yet may turn
+// out to be of its neighbours' model.
+func futureSearch(s *tree.State, c *Claim) *candidates.Choice {
+	choice := c.search(planSteps)
+	if g := choice.Request.GPUs; g != nil && g.OneModel && hasUnreadGPU(s) {
+		anyModel := *g
+		anyModel.OneModel = false
+		choice.Request.GPUs = &anyModel
+	}
+	return choice
 }
 
 // hasUnreadGPU reports whether some GPU is cordoned until its driver has described it.
