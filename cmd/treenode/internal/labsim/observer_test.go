@@ -409,7 +409,9 @@ func (l *lab) compareGPU(d *device, entries []wire.GPUStatus) {
 	for _, p := range processes {
 		shown := slices.ContainsFunc(slices.Concat(claims, unclaimed), func(h wire.StatusHolder) bool { return h.User == p.user.name })
 		// The agent takes a program that starts during a claim for that claim's. It compares two clocks.
-		attributed := (p.job == nil || !m.locks) && slices.ContainsFunc(claims, func(h wire.StatusHolder) bool { return h.Since.Before(p.started.Add(max(0, l.leadership.offset) + atOnce)) })
+		attributed := (p.job == nil || !m.locks) && slices.ContainsFunc(claims, func(h wire.StatusHolder) bool {
+			return h.Since.Before(p.started.Add(max(0, l.leadership.offset) + atOnce))
+		})
 		// Before level 9 the store has only the agent's cordon, and a claim is shown in its place.
 		hidden := !l.observer.entry.upgraded && len(claims) > 0
 		if !shown && !attributed && !hidden {
