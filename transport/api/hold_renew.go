@@ -149,7 +149,7 @@ func (c *call) losers(s *tree.State, t *tree.Touched, consumers map[tree.UUID]bo
 		}
 	}
 	for _, r := range t.ReleasedExpired() {
-		if consumers[r.Consumer] && s.MayResume(c.caller(), r) {
+		if consumers[r.Consumer] && (s.MayResume(c.caller(), r) || c.early.mayHaveMade(r.User, r.Started)) {
 			all = append(all, r.Consumer)
 		}
 	}

@@ -57,7 +57,11 @@ func (c *call) asEarlyOperator(view *fsm.View, consumers []tree.UUID) earlyOpera
 		return candidate
 	}
 	// A job follows a new login, so it may have begun with another token. That search is seldom needed.
-	if !slices.ContainsFunc(consumers, func(id tree.UUID) bool { return early.mayHaveClaimed(view.Tree, id) }) {
+	mayBeTheirs := func(id tree.UUID) bool {
+		_, exists := view.Tree.FindConsumer(id)
+		return !exists || early.mayHaveClaimed(view.Tree, id) // a job must learn why its claim is gone
+	}
+	if !slices.ContainsFunc(consumers, mayBeTheirs) {
 		return earlyOperator{}
 	}
 	for t := range view.Tree.RevokedTokens() {
