@@ -19,7 +19,7 @@ const (
 	// RulesFifth keep an ExpiredClaim of each lease that runs out and each user's recent GPU time, and check
 	// the Caller of a transaction.
 	RulesFifth Rules = 4
-	// RulesSixth are those of release 0.2.0.
+	// RulesSixth count the GPU time of jobs without their claims, and honour User.Operator.
 	RulesSixth Rules = 5
 	// RulesNewest is the newest version that this binary supports.
 	RulesNewest = RulesSixth
