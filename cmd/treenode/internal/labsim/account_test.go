@@ -387,7 +387,10 @@ func (a *action) remove(p *person, release bool) {
 	mark := func() (existing []*request) {
 		for _, j := range filter(a.jobs, func(j *labJob) bool { return j.user == p && j.alive() }) {
 			j.canceled = j.canceled || !j.running()
-			if j.running() && j.claim == nil && !j.restored() && !j.released {
+			// A lease that ran out before level 9 has left nothing to release.
+			latest := a.journal.entries[len(a.journal.entries)-1]
+			stored := latest.claims[j.consumer] != nil || latest.expired[j.consumer] != nil
+			if stored && j.running() && j.claim == nil && !j.restored() && !j.released {
 				existing = append(existing, &j.request)
 			}
 			j.released = j.released || release
