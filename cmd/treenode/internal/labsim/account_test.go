@@ -388,7 +388,7 @@ func (a *action) remove(p *person, release bool) {
 		for _, j := range filter(a.jobs, func(j *labJob) bool { return j.user == p && j.alive() }) {
 			j.canceled = j.canceled || !j.running()
 			// A lease that ran out before level 9 has left nothing to release.
-			latest := a.journal.entries[len(a.journal.entries)-1]
+			latest := a.journal.latest()
 			stored := latest.claims[j.consumer] != nil || latest.expired[j.consumer] != nil
 			if stored && j.running() && j.claim == nil && !j.restored() && !j.released {
 				existing = append(existing, &j.request)
