@@ -74,6 +74,7 @@ func (c *call) renewHolds() (response, error) {
 		return response{}, err
 	}
 	resp.Time = timeOf(c.s.node.Now())
+	c.early = c.asEarlyOperator(view, consumers) // the local state may have been from before the upgrade
 	for _, id := range allowed {
 		if claim, ok := view.Tree.FindConsumer(id); ok && c.maySeeClaim(claim) && c.reaches(view.Tree, claim) {
 			resp.Holds = append(resp.Holds, showHoldWithGrace(view, claim))

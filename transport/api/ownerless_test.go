@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/treenode/treenode/cluster"
@@ -86,6 +87,29 @@ func TestEarlyOperatorKeepsJobsWithANewLogin(t *testing.T) {
 		t.Error("the renewal lacks a claim, want both")
 	}
 	l.wantOwners("/max", "/")
+}
+
+// upgradingNode has the state from before the upgrade, until a request has waited for the leader.
+type upgradingNode struct {
+	upgradedNode
+	meanwhile func()
+}
+
+func (n upgradingNode) Read(ctx context.Context, level cluster.Level, index uint64) (*fsm.View, error) {
+	if level == cluster.Stale {
+		return n.Node.Read(ctx, level, index)
+	}
+	n.meanwhile()
+	return n.upgradedNode.Read(ctx, level, index)
+}
+
+func TestEarlyOperatorKeepsJobsAtANodeThatCatchesUp(t *testing.T) {
+	l := newOwnerlessLab(t)
+	remove := sync.OnceFunc(func() { l.apply(tree.RemoveUser{Name: "max"}) })
+	l.reconfigure(upgradingNode{upgradedNode{l.node}, remove}, Config{})
+	if !l.renewsBoth("max") {
+		t.Error("the renewal lacks a claim, want both")
+	}
 }
 
 func TestEarlyOperatorReleasesAJobBeforeItsRenewal(t *testing.T) {
