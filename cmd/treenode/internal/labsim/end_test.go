@@ -1,6 +1,7 @@
 package labsim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/treenode/treenode/transport/wire"
@@ -134,4 +135,17 @@ func extendUnderJob(a *action) {
 	if a.sleep(between(a.Rand, time.Second, j.limit+time.Second)) && c.held() {
 		a.extend(&c.request, c.consumer, seconds(a.Rand, 20, 40))
 	}
+}
+
+// mayMissRelease reports whether a job can't tell a release before level 9 from the end of its lease: it was away
+// for a whole lease, and its user may not read the claim's history. See docs/upgrades.md.
+func (j *labJob) mayMissRelease() bool {
+	l := j.lab
+	if j.releasedAt.IsZero() || !l.beforeUpgrade(j.releasedAt) || !j.alive() {
+		return false
+	}
+	since := j.releasedAt.Add(-lease)
+	away := j.machine.unreachable.lengthSince(since) + l.leadership.absent.lengthSince(since)
+	mayRead := func(a account) bool { return a.role == roleAdmin || (a.role == roleUser && j.grants[0].user != "") }
+	return away > lease/2 && slices.ContainsFunc(j.user.accounts, func(a account) bool { return !mayRead(a) })
 }

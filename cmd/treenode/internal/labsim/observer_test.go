@@ -232,6 +232,7 @@ func (l *lab) compareClaims() {
 	for _, c := range l.observer.consumers {
 		r := l.holderOf(c)
 		switch j := r.job; {
+		case j != nil && j.mayMissRelease():
 		case r.releasedAt.After(l.restoredAt) && r.submitted.After(l.restoredAt) && (j == nil || j.consumer == c.UUID):
 			l.differs(durable, l.storeLag(), "%s has its claim, although the release was acknowledged", r)
 		case j == nil:
@@ -449,7 +450,7 @@ func (l *lab) compareJob(j *labJob) {
 	}
 	// A job notices a change of its claim with the next renewal.
 	renewal := allowance{j.connectedSince(), lease/3 + atOnce}
-	if j.holder().releasedAt.After(l.restoredAt) && !j.lost {
+	if j.holder().releasedAt.After(l.restoredAt) && !j.lost && !j.mayMissRelease() {
 		l.differs(durable, renewal, "%s runs on, although its release was acknowledged", j)
 	}
 	l.compareEnd(j, renewal)
@@ -461,7 +462,7 @@ func (l *lab) compareJob(j *labJob) {
 	if expired != nil && m.unreachable.active == 0 && slices.ContainsFunc(o.unclaimed, func(u wire.Unclaimed) bool { return u.Holder.Consumer == j.consumer && !u.Unconfirmed }) {
 		j.reported = o.lastAt.Add(-heartbeat) // the report is that old at most
 	}
-	visible := m.locks || len(j.process.gpus) > 0 // to the agent; see docs/hosts.md
+	visible := m.locks || slices.ContainsFunc(j.process.gpus, (*device).works) // to the agent; see docs/hosts.md
 	if o.entry.upgraded && visible && !o.drainWaitsFor(j) {
 		l.differs(accurate, m.lag(), "%s runs, but drain would not wait for it", j)
 	}
@@ -491,6 +492,7 @@ func (l *lab) compareEnd(j *labJob, renewal allowance) {
 	switch {
 	case c == nil || c.end == 0 || !steady:
 	case j.claim != nil && l.leadership.absent.since(j.claim.submitted): // it may have extra time
+	case j.startedBarred() && len(j.ends) == 1: // the store has the end that it gave the claim; see docs/access.md
 	case now.After(l.realTime(c.hold.Until)) && j.stopped.IsZero():
 		l.differs(accurate, renewal, "%s has no SIGTERM after the end of its claim", j)
 	case j.hung():
@@ -509,6 +511,13 @@ func (l *lab) compareEnd(j *labJob, renewal allowance) {
 	if j.claim != nil && c == nil && !j.restored() && j.stopped.IsZero() {
 		l.differs(accurate, renewal, "%s runs on, although the claim in its --claim has ended", j)
 	}
+}
+
+// startedBarred reports whether a job's token may have been unable to record the end that counts from its start.
+func (j *labJob) startedBarred() bool {
+	barred := &j.user.barred
+	sinceGrant := barred.lengthSince(j.granted)
+	return j.claim == nil && sinceGrant > barred.lengthSince(j.started.Add(atOnce))
 }
 
 // overdueAt returns when the cluster must end a claim whose job does not stop, or the zero time.

@@ -423,7 +423,11 @@ func (l *lab) compareExpectedStart(o queueState, r *request, q wire.QueuedClaim,
 // meetsNested reports whether a nested job waits inside one that r competes with. That job's declared end then
 // guarantees nothing.
 func (r *request) meetsNested() bool {
-	return slices.ContainsFunc(r.lab.jobs, func(j *labJob) bool { return j.outer != nil && j.asking && r.competes(j.outer.holder()) })
+	return slices.ContainsFunc(r.lab.jobs, func(j *labJob) bool {
+		// The queue keeps a waiter for a while after its client has gone.
+		queued := slices.ContainsFunc(r.lab.observer.status.Queue.Claims, func(q wire.QueuedClaim) bool { return queuedName(q) == j.name })
+		return j.outer != nil && (j.asking || queued) && r.competes(j.outer.holder())
+	})
 }
 
 // reserves reports whether a waiter that finds no room certainly has a reservation, or waits behind one of
