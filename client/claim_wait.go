@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/treenode/treenode/transport/wire"
@@ -19,11 +20,12 @@ const (
 )
 
 // An unansweredClaim is a request that may have made a claim, and whose outcome a rejected token has hidden. The
-// next call with its ticket repeats it, so that the waiter learns of that claim, or of its release.
+// job's next call repeats it, so that the waiter learns of that claim, or of its release.
 type unansweredClaim struct {
-	ticket string
-	err    *Error // has the request's ID
-	sent   time.Duration
+	err  *Error // has the request's ID
+	sent time.Duration
+	// withoutTerms is that of the request's queuePoll, since an ID can have only one body.
+	withoutTerms bool
 }
 
 // ClaimInTurn is like ClaimFound, but waits in the cluster's queue if there is no room: for at
@@ -62,10 +64,15 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 	var unknown *Error // the last error of a request that may have been executed
 	retryID := ""
 	sent = c.renewer.now()
+	unanswered := settingsOf(ctx).unanswered
+	if unanswered == nil || fixedID { // no later call continues this wait, or it brings the ID itself
+		unanswered = new(atomic.Pointer[unansweredClaim])
+	}
 	repeated := false // an earlier call has returned the unknown outcome
-	if u := c.unanswered.Load(); u != nil && !fixedID && u.ticket == f.Ticket && c.unanswered.CompareAndSwap(u, nil) {
+	if u := unanswered.Swap(nil); u != nil {
 		unknown, retryID = u.err, u.err.RequestID
 		sent, repeated = u.sent, true
+		poll.withoutTerms = u.withoutTerms
 	}
 	for {
 		f.WaitSeconds = max(0, int64((time.Until(deadline)+time.Second-1)/time.Second))
@@ -86,7 +93,7 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 			}
 			// The cluster never executes a request to which it has given this response.
 			unknown, retryID, f.Ticket = nil, "", result.Waiting.Ticket
-			poll.withoutTerms = false
+			poll.withoutTerms, repeated = false, false
 			progress(*result.Waiting)
 			continue
 		}
@@ -94,12 +101,11 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 		if !ok {
 			return result, sent, err
 		}
-		hasPlace := f.Ticket != "" && f.Ticket != wire.TicketNew
 		if e.IsUnknown() {
 			unknown = e
 		}
-		if unknown != nil && e.Status == http.StatusUnauthorized && hasPlace && !fixedID {
-			c.unanswered.Store(&unansweredClaim{ticket: f.Ticket, err: unknown, sent: sent})
+		if unknown != nil && e.Status == http.StatusUnauthorized && wait > 0 {
+			unanswered.Store(&unansweredClaim{err: unknown, sent: sent, withoutTerms: poll.withoutTerms})
 		}
 		switch {
 		case repeated && e.Code == wire.CodeUnauthenticated && e.IsRejected():

@@ -17,8 +17,6 @@ import (
 // Every error is, or wraps, an *Error.
 type Client struct {
 	endpoints *endpoints
-	// unanswered is the latest such claim, or nil.
-	unanswered atomic.Pointer[unansweredClaim]
 
 	customHTTP     *http.Client // from WithHTTPClient, or nil
 	tls            *tls.Config

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -23,6 +24,7 @@ type settings struct {
 	distinct      bool
 	followRestore bool
 	jobID         string
+	unanswered    *atomic.Pointer[unansweredClaim] // of the job's wait; nil without jobID
 	position      *ListPosition
 }
 
@@ -112,8 +114,14 @@ func WithFollowRestore(ctx context.Context) context.Context {
 //
 // A job's Hold does not fail while a member of the cluster is too old for HoldOptions.For and Grace. It
 // waits without them, and tells them to the queue as soon as all members are upgraded.
+//
+// Use the returned context for all calls of one wait. If a rejected token hides the outcome of a request, the
+// next call repeats that request.
 func WithJobID(ctx context.Context, id string) context.Context {
-	return with(ctx, func(s *settings) { s.jobID = id })
+	return with(ctx, func(s *settings) {
+		s.jobID = id
+		s.unanswered = new(atomic.Pointer[unansweredClaim])
+	})
 }
 
 // WithEndpoint sends every attempt to one endpoint, in a form that New accepts, even

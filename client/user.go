@@ -117,19 +117,12 @@ func (c *Client) IssueToken(ctx context.Context, user, name string) (token strin
 	if err := need("user", user); err != nil {
 		return "", err
 	}
-	token, _, err = c.issueToken(ctx, user, cmp.Or(name, wire.DefaultTokenName), nil)
-	return token, err
-}
-
-// AddToken is like IssueToken, but fails with CodeUserExists instead of replacing a token. Of two
-// simultaneous calls for one name, one fails, once all members use log level 10. A node of an older
-// version replaces the token.
-func (c *Client) AddToken(ctx context.Context, user, name string) (token string, err error) {
-	if err := need("user", user); err != nil {
-		return "", err
+	name = cmp.Or(name, wire.DefaultTokenName)
+	if !usertoken.OnlyNew(ctx) {
+		token, _, err = c.issueToken(ctx, user, name, nil)
+		return token, err
 	}
 	const onlyNew = "only_new"
-	name = cmp.Or(name, wire.DefaultTokenName)
 	token, id, err := c.issueToken(ctx, user, name, url.Values{onlyNew: {"true"}})
 	if e, ok := errors.AsType[*Error](err); ok && e.Code == wire.CodeInvalid && e.Field == onlyNew {
 		// While an older node is a member, both requests are the same command.

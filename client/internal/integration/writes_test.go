@@ -101,7 +101,6 @@ func writes() map[string]write {
 		}},
 		"Client.IssueAgentToken": {call: func(c ctx, l *lab) (string, error) { return l.IssueAgentToken(c, "host") }},
 		"Client.IssueToken":      {call: func(c ctx, l *lab) (string, error) { return l.IssueToken(c, "ann", "ci") }},
-		"Client.AddToken":        {call: func(c ctx, l *lab) (string, error) { return l.AddToken(c, "ann", "ci") }},
 		"Client.MakeJoinToken": {refusesDryRun: true, call: func(c ctx, l *lab) (string, error) {
 			made, err := l.MakeJoinToken(c, "", time.Hour)
 			return made.ID + made.Token, err

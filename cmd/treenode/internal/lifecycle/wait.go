@@ -66,6 +66,7 @@ func (r *runner) checkDuration(ctx context.Context) error {
 
 // wait does the work of Waiting.
 func (r *runner) wait(ctx context.Context) (State, error) {
+	ctx = client.WithJobID(ctx, r.ID)
 	for {
 		held, retry, err := r.holdAvoiding(ctx)
 		switch rejection, _ := errors.AsType[*client.Error](err); {
@@ -120,7 +121,7 @@ func (r *runner) pauseAfter(ctx context.Context, err error) bool {
 // holdAvoiding requests a claim without the refused devices. It gives up, and asks for a retry, as soon
 // as one that the request avoids is free.
 func (r *runner) holdAvoiding(ctx context.Context) (_ *client.Held, retry bool, _ error) {
-	ctx, cancel := context.WithCancelCause(client.WithJobID(ctx, r.ID))
+	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	options := client.HoldOptions{Lease: r.Lease, Wait: r.remainingWait(), Persistent: true, Unconfirmed: r.events.Unconfirmed}
 	// A request that does not wait avoids withheld devices too, so that it can never get one twice.

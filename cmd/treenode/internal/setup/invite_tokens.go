@@ -86,7 +86,7 @@ func issueAgentToken(ctx context.Context, admin *client.Client, users []client.U
 	case slices.ContainsFunc(users[i].Tokens, func(t wire.UserToken) bool { return t.Name == name }):
 		token, err = admin.IssueToken(ctx, agent, name)
 	default:
-		token, err = admin.AddToken(ctx, agent, name)
+		token, err = admin.IssueToken(usertoken.WithOnlyNew(ctx), agent, name)
 	}
 	if client.CodeOf(err) == wire.CodeUserExists {
 		return "", fmt.Errorf("%w; if somebody has invited the machine at the same time, use their invitation or run the command again", err)

@@ -48,7 +48,7 @@ func issue(ctx context.Context, s *session.Session, o addOptions, pending *pendi
 		case o.newToken:
 			return s.IssueToken(ctx, o.Name, o.TokenName)
 		}
-		return s.AddToken(ctx, o.Name, o.TokenName)
+		return s.IssueToken(usertoken.WithOnlyNew(ctx), o.Name, o.TokenName)
 	}
 	if pending.RequestID != "" && !applied {
 		token, err = repeat(ctx, s, o.Name, pending, write)
