@@ -20,7 +20,7 @@ type ledger struct {
 	q      HoursQuery
 	claims map[string]*ledgerClaim // by consumer UUID
 	models map[string]*ledgerModel // by provider UUID
-	// entries counts the claims, their holdings and the models.
+	// entries counts the claims, their holdings, the unconfirmed periods and the models.
 	entries int
 	// gaps are those passed so far, newest first.
 	gaps []HoursGap
@@ -54,6 +54,15 @@ type holding struct {
 	// created and updated are the consumer's timestamps. They are set only for holdings that come from
 	// the query's state.
 	created, updated time.Time
+	// unconfirmed are the times between a change of owner and a later gap. They count once an earlier line
+	// shows that the amount was not claimed in that gap.
+	unconfirmed []ownedPeriod
+}
+
+// An ownedPeriod is a time for which a claim had one owner.
+type ownedPeriod struct {
+	from, to             time.Time
+	user, login, project string
 }
 
 // ledgerModel holds the values from which a GPU's short name is derived.
@@ -109,7 +118,7 @@ func (l *ledger) findConsumer(uuid string) (tree.Consumer, bool) {
 
 // setHolding replaces a holding, or removes it if the amount is 0.
 func (l *ledger) setHolding(c *ledgerClaim, provider string, h holding) {
-	l.entries -= len(c.holdings)
+	l.entries -= len(c.holdings) + len(c.holdings[provider].unconfirmed)
 	switch {
 	case h.amount == 0:
 		delete(c.holdings, provider)
@@ -195,6 +204,11 @@ func (l *ledger) undoAllocation(v *Value, at, seen time.Time) {
 	c := l.claim(v.Consumer)
 	if h := c.holdings[v.Provider]; h.amount == after {
 		l.count(c, v.Provider, after, at, h.end)
+		for _, p := range h.unconfirmed {
+			owner := &ledgerClaim{user: p.user, login: p.login, project: p.project}
+			l.count(owner, v.Provider, after, p.from, p.to)
+			l.assign(owner)
+		}
 	} else { // it changed again in a gap
 		l.count(c, v.Provider, h.amount, later(at, l.knownSince(h)), h.end)
 		if len(l.gaps) > 0 {
@@ -222,7 +236,12 @@ func (l *ledger) knownSince(h holding) time.Time {
 // splitClaim adds a claim's usage after the given time to its present owner's sums.
 func (l *ledger) splitClaim(c *ledgerClaim, at time.Time) {
 	for provider, h := range c.holdings {
-		l.count(c, provider, h.amount, later(at, l.knownSince(h)), h.end)
+		since := later(at, l.knownSince(h))
+		l.count(c, provider, h.amount, since, h.end)
+		if to := earlier(since, h.end); to.After(at) {
+			h.unconfirmed = append(h.unconfirmed, ownedPeriod{at, to, c.user, c.login, c.project})
+			l.entries++
+		}
 		h.end = earlier(h.end, at)
 		c.holdings[provider] = h
 	}

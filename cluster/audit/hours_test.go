@@ -299,6 +299,20 @@ func TestHoursAcrossAGap(t *testing.T) {
 	l.check(l.query(25, 40), "25-40: across H100=5, runs H100=15, starts H100=5, starts-and-runs H100=15")
 }
 
+func TestHoursOfANewOwnerBeforeAGap(t *testing.T) {
+	l := newHoursLab(t)
+	l.at(1, claimGPUs(1, "first", "h100", 1), claimGPUs(2, "first", "h100", 0))
+	l.at(3, claimGPUs(1, "second", "h100", 1), claimGPUs(2, "grows", "h100", 0))
+	l.at(6, claimGPUs(1, "third", "h100", 1))
+	l.at(10, tree.CreateTrait{Trait: "CUSTOM_X"})
+	l.offline = true
+	l.at(12, claimGPUs(2, "grows", "h100", 1))
+	l.catchUp()
+	l.at(20, tree.CreateTrait{Trait: "CUSTOM_Y"})
+	l.at(30, releaseClaim(1), releaseClaim(2))
+	l.check(l.query(0, 40), "0-40 gap 10-20: first H100=2, grows H100=10, second H100=3, third H100=24")
+}
+
 func TestHoursOfTruncatedChanges(t *testing.T) {
 	l := newHoursLab(t)
 	var claims []tree.Op
