@@ -19,6 +19,8 @@ const (
 	// reconnection is how long a client can take to find another node, if its own fails without closing
 	// the connections.
 	reconnection = 15 * time.Second
+	// returnAfterRestore is how long a client can take to follow a restore, while one of its endpoints is down.
+	returnAfterRestore = time.Minute
 	// poll is how long a waiter's request stays open. The leader notices a silent loss only after that.
 	poll = 5 * time.Second
 	// maxRenewal is how long a job tries to record its end, or to get its claim back.
@@ -147,8 +149,8 @@ func (l *lab) findLeader() {
 	}
 	// After a restore, a client tries a node that is down until its request times out, and may then repeat it.
 	someDown := slices.ContainsFunc(l.nodes[:l.plan.nodes], func(n *node) bool { return !n.reachable() })
-	if someDown && time.Since(l.restoredAt) < 2*commandTimeout {
-		l.lastNodeCut = time.Now()
+	if someDown && time.Since(l.restoredAt) < returnAfterRestore {
+		l.returnedAfterRestore = earlier(time.Now().Add(reconnection), l.restoredAt.Add(returnAfterRestore))
 	}
 	members := l.members()
 	wrong := filter(members, func(n *node) bool { return n.skew.Load() != 0 })
@@ -204,7 +206,8 @@ func (l *lab) reconnectedSince() time.Time {
 	if absent := &l.leadership.absent; l.unreachable.since(absent.began.Add(-atOnce)) && l.unreachable.began.Before(absent.last()) {
 		t = later(t, absent.last()) // there was no other node to find
 	}
-	return later(later(t, l.lastNodeCut).Add(reconnection), l.servesSince())
+	found := later(t, l.lastNodeCut).Add(reconnection)
+	return later(later(found, l.returnedAfterRestore), l.servesSince())
 }
 
 // allowance is how long a difference may last. It counts from when the difference was first seen, or from

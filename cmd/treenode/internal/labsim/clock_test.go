@@ -87,8 +87,15 @@ func (p promisedStop) check() {
 
 // uncertainty returns the most by which the cluster may doubt an end that was set at t. It can't tell an outage
 // from a wrong clock, and measures the outage from its last log entry.
-func (l *lab) uncertainty(t time.Time) time.Duration {
-	return max(0, later(l.leadership.absent.last(), l.restoredAt).Sub(t))
+func (l *lab) uncertainty(t time.Time) (sum time.Duration) {
+	entries := l.journal.since(t)
+	for i, e := range entries[1:] {
+		before := entries[i]
+		if isBackup := before.index == 0; e.restarts || isBackup {
+			sum += max(0, elapsed(before.logTime, e.logTime))
+		}
+	}
+	return sum
 }
 
 // mayBeKeptForJob reports whether the cluster may keep a timed claim beyond its end, because a job runs on it.

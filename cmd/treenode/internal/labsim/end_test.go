@@ -57,10 +57,10 @@ func (s *sample) holderShownFor(j *labJob) *wire.StatusHolder {
 func (l *lab) compareShownEnd(j *labJob) {
 	o := &l.observer
 	h := o.holderShownFor(j)
-	if h == nil || j.lost || j.barredSince(j.submitted) { // a job needs its user's rights to report a stop
+	if h == nil || j.lost || j.barredSince(time.Now()) { // a job needs its user's rights to report a stop
 		return
 	}
-	lag := allowance{j.connectedSince(), reportLag + atOnce}
+	lag := allowance{later(j.connectedSince(), j.user.barred.last()), reportLag + atOnce}
 	shownStopping := h.StopsAt != nil && !h.StopsAt.After(o.status.Now)
 	if shownStopping == j.stopped.IsZero() {
 		l.differs(accurate, lag, "%s is shown as stopping: %t, want the opposite", j, shownStopping)
@@ -137,15 +137,17 @@ func extendUnderJob(a *action) {
 	}
 }
 
-// mayMissRelease reports whether a job can't tell a release before level 9 from the end of its lease: it was away
-// for a whole lease, and its user may not read the claim's history. See docs/upgrades.md.
+// mayMissRelease reports whether a job can't tell a release before level 9 from the end of its lease: it was
+// released during an outage, and its user may not read the claim's history. See docs/upgrades.md.
 func (j *labJob) mayMissRelease() bool {
 	l := j.lab
-	if j.releasedAt.IsZero() || !l.beforeUpgrade(j.releasedAt) || !j.alive() {
+	released, ok := l.journal.released[j.consumer]
+	if !ok || !l.beforeUpgrade(released) || !j.alive() {
 		return false
 	}
-	since := j.releasedAt.Add(-lease)
-	away := j.machine.unreachable.lengthSince(since) + l.leadership.absent.lengthSince(since)
-	mayRead := func(a account) bool { return a.role == roleAdmin || (a.role == roleUser && j.grants[0].user != "") }
-	return away > lease/2 && slices.ContainsFunc(j.user.accounts, func(a account) bool { return !mayRead(a) })
+	nextRenewal := released.Add(lease/3 + atOnce)
+	overlaps := func(o *outage) bool { return o.lengthSince(released) > o.lengthSince(nextRenewal) }
+	inOutage := overlaps(&j.machine.unreachable) || overlaps(&l.leadership.absent) || overlaps(&l.unreachable)
+	mayNotRead := func(a account) bool { return a.role != roleAdmin && (a.role != roleUser || j.grants[0].user == "") }
+	return inOutage && slices.ContainsFunc(j.user.accounts, mayNotRead)
 }

@@ -20,7 +20,7 @@ type period struct {
 	from, to tree.Time
 	// lastSeen is set if it counts only until then, because of an outage.
 	lastSeen tree.Time
-	// restored is set if it began or ended with a restore, and so in a gap of the audit.
+	// restored is set if it began with a restore, and so in a gap of the audit.
 	restored bool
 	resumed  bool
 }
@@ -40,9 +40,7 @@ func (l *lab) recordPeriods(before, after *entry, resumed []string) {
 	j, now := &l.journal, max(before.logTime, after.logTime)
 	for id, c := range before.claims {
 		if after.claims[id] == nil && c.amount(gpuClass) > 0 {
-			p := j.lastPeriod(id)
-			p.to = now
-			p.restored = p.restored || after.epoch != before.epoch
+			j.lastPeriod(id).to = now
 		}
 	}
 	for id, c := range after.claims {

@@ -68,6 +68,8 @@ type lab struct {
 	unreachable, lossy outage
 	lastNodeCut        time.Time
 	leadership         leadership
+	// returnedAfterRestore is when all clients must have followed the latest restore.
+	returnedAfterRestore time.Time
 	// level is the log level of nodes that start, or 0 for the present one.
 	level      int
 	upgradedAt time.Time

@@ -302,7 +302,7 @@ func (o queueState) mayHaveHadTurn(r *request) bool {
 		if other == r || other.gpus == 0 || !o.sharesScore(r, other) {
 			return false
 		}
-		mayBeQueued := other.asking || (!other.alive() && time.Since(other.ended) < poll+absence+atOnce) || other.connectedSince().After(time.Now().Add(-absence))
+		mayBeQueued := other.asking || other.lingers()
 		return time.Since(other.lastGranted) < atOnce+sweepError+clockError || (mayBeQueued && o.fits(other, inventory.inService, everyClaim))
 	})
 }
@@ -459,7 +459,11 @@ func (r *request) goesFirst(other *request, e *entry) bool {
 		return r.cameBefore(other)
 	}
 	if other.gpus == 0 { // it passes r while a later claim of a lighter user does
-		return false
+		passes := func(g *request) bool {
+			mayBeQueued := g.asking || g.lingers() || time.Since(g.lastGranted) < atOnce+sweepError+clockError
+			return g != r && g.gpus > 0 && mayBeQueued && !g.cameBefore(other) && !r.goesFirst(g, e)
+		}
+		return r.cameBefore(other) && !slices.ContainsFunc(l.allRequests(), passes)
 	}
 	if r.user == other.user {
 		return r.cameBefore(other)
@@ -477,14 +481,17 @@ func (r *request) goesFirst(other *request, e *entry) bool {
 	return most+time.Second.Microseconds() < least
 }
 
+// lingers reports whether the queue may still keep a waiter whose client has gone.
+func (r *request) lingers() bool {
+	goneWaiting := !r.alive() && (len(r.grants) == 0 || !r.refused.IsZero() || r.heard.After(r.lastGranted))
+	return goneWaiting && (time.Since(r.ended) < poll+absence+atOnce || r.connectedSince().After(time.Now().Add(-absence)))
+}
+
 // mayBeAhead returns the requests that may be before r in the queue, except one.
 func (l *lab) mayBeAhead(r, except *request, e *entry) []*request {
 	return filter(l.allRequests(), func(other *request) bool {
-		// The queue keeps a waiter for a while after its client has gone.
-		goneWaiting := !other.alive() && (len(other.grants) == 0 || !other.refused.IsZero() || other.heard.After(other.lastGranted))
-		lingers := goneWaiting && (time.Since(other.ended) < poll+absence+atOnce || other.connectedSince().After(time.Now().Add(-absence)))
 		served := other.claimIn(e.facts) != nil && !other.asking
-		return other != r && other != except && (other.returning() || (other.asking || lingers) && !served && !r.goesFirst(other, e))
+		return other != r && other != except && (other.returning() || (other.asking || other.lingers()) && !served && !r.goesFirst(other, e))
 	})
 }
 
