@@ -217,6 +217,8 @@ func (h *Held) judgeLoss(ctx context.Context, s claimState) (reclaim bool) {
 		reason = fmt.Sprintf("%s removed %s from the claim", requesterName(loss), strings.Join(missingProviders(h.chosen.Allocations, s.hold.Allocations), ", "))
 	case h.restored && !pastEnd && (loss == nil || expired):
 		return true // the backup predates the claim, or its extension
+	case h.watched && h.expiredEarly(loss):
+		return true
 	case expired && h.watched:
 		h.expire()
 		reason = "the claim has reached its end"

@@ -1,6 +1,10 @@
 package client
 
-import "time"
+import (
+	"time"
+
+	"github.com/treenode/treenode/transport/wire"
+)
 
 // After all servers were off, the cluster takes its time from their clocks, which may be ahead. A holder
 // sees that as a jump of the cluster's time against its own clock, and goes by its own. The store says how
@@ -39,6 +43,14 @@ func (c *storeClock) startAt(claim *ClaimDetails, sent, received time.Duration) 
 	}
 }
 
+// startAtWall takes the time of a holder that began after the servers' boot from its wall clock, provided that
+// the boot can explain by how much the cluster's time, now, is ahead of that. It never brings an end nearer.
+func (c *storeClock) startAtWall(wall, now time.Time, received, uncertain time.Duration) {
+	if ahead := now.Sub(wall); ahead > minJump && ahead <= uncertain+minJump {
+		c.origin = wall.Round(0).Add(-received)
+	}
+}
+
 // observe takes the cluster's time from a response, and returns by how much it has run ahead, up to uncertain.
 // It returns false if the response's time should be ignored.
 func (c *storeClock) observe(now time.Time, sent, received, uncertain time.Duration) (ahead time.Duration, ok bool) {
@@ -73,6 +85,9 @@ func (h *Held) onOwnClock(s claimState) (claimState, bool) {
 	if h.store.origin.IsZero() && endIsStored && uncertain != 0 {
 		h.store.origin = s.hold.Until.Add(-h.end) // the servers have restarted before the first renewal
 	}
+	if h.store.origin.IsZero() && h.watched && uncertain != 0 {
+		h.store.startAtWall(time.Now(), s.now, h.c.renewer.now(), uncertain)
+	}
 	var until time.Time
 	if s.hold.Until != nil {
 		until = *s.hold.Until
@@ -93,4 +108,14 @@ func (h *Held) onOwnClock(s claimState) (claimState, bool) {
 		s.now = s.now.Add(-ahead)
 	}
 	return s, true
+}
+
+// expiredEarly reports whether the store has ended a claim by a time that was ahead, while it heard nothing from
+// the holder. A claim that somebody has shortened ends before the end that the holder knows. The caller holds
+// renewer.mu.
+func (h *Held) expiredEarly(loss *wire.HoldLoss) bool {
+	if loss == nil || !loss.Expired {
+		return false
+	}
+	return loss.Time.After(h.until) && h.end-h.c.renewer.now() > minJump
 }

@@ -1,6 +1,11 @@
 package client
 
 import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,6 +29,9 @@ func TestHeldGoesByOwnClock(t *testing.T) {
 		{"another node knows of no boot", false, []renewal{first, boot, {ahead: 8 * hour, until: 4 * hour}, {ahead: 8 * hour, until: 4 * hour}}, 4 * hour},
 		{"corrected", false, []renewal{first, boot, {uncertain: hour, until: 4 * hour}}, 4 * hour},
 		{"started before the correction", false, []renewal{boot, {uncertain: hour, until: 4 * hour}, boot}, 4 * hour},
+		{"started after the boot", false, []renewal{boot, boot}, 4 * hour},
+		{"started after a real outage", false, []renewal{{uncertain: 9 * hour, until: 4 * hour}}, 4 * hour},
+		{"started with a clock that is behind", false, []renewal{{ahead: hour, uncertain: time.Minute, until: 4 * hour}}, 3 * hour},
 		{"extended just before the boot", false, []renewal{first, {ahead: 8 * hour, uncertain: 9 * hour, until: 5 * hour}}, 5 * hour},
 		{"shortened after a real outage", false, []renewal{first, {uncertain: hour, until: 2 * hour}}, 2 * hour},
 		{"shortened while the clock is ahead", false, []renewal{first, boot, {ahead: 8 * hour, until: 9 * hour}, {ahead: 8 * hour, until: 9 * hour}}, hour},
@@ -69,5 +77,57 @@ func TestLateGrantIsNoJump(t *testing.T) {
 	now := started.Add(time.Minute)
 	if got, ok := h.onOwnClock(claimState{sent: time.Minute, now: now, hold: &hold}); !ok || !got.now.Equal(now) {
 		t.Errorf("got the time %v, %v; want %v, true", got.now, ok, now)
+	}
+}
+
+// A job on a claim of four hours is cut off for one. Meanwhile the store ends the claim.
+func TestWatchedClaimThatExpiredEarlyIsMadeAgain(t *testing.T) {
+	const consumer = "00000000-0000-4000-8000-000000000001"
+	for _, c := range []struct {
+		name    string
+		endedAt time.Duration // by the cluster's time
+		expired bool
+		want    bool
+	}{
+		{"the clocks were ahead", 8 * time.Hour, true, true},
+		{"it was shortened", 30 * time.Minute, true, false},
+		{"it was released", 8 * time.Hour, false, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			var claimedFor atomic.Int64
+			node := func(r *http.Request) (*http.Response, error) {
+				w, elapsed := httptest.NewRecorder(), time.Since(start)
+				resp := wire.RenewedHolds{Index: 1, Time: time.Now(), Gone: []string{consumer}}
+				var txn wire.Txn
+				_ = json.NewDecoder(r.Body).Decode(&txn) // a renewal has no operations
+				switch {
+				case len(txn.Ops) > 1:
+					claimedFor.Store(txn.Ops[1].Hold.ForSeconds)
+				case elapsed < time.Minute || claimedFor.Load() != 0:
+					resp.Holds = []wire.Hold{{Consumer: consumer, Until: new(start.Add(4 * time.Hour))}}
+				case elapsed < time.Hour:
+					return nil, syscall.ECONNREFUSED
+				default:
+					resp.Losses = []wire.HoldLoss{{Consumer: consumer, Expired: c.expired, Time: start.Add(c.endedAt)}}
+				}
+				w.Header().Set("Content-Type", "application/json")
+				err := json.NewEncoder(w).Encode(resp)
+				return w.Result(), err
+			}
+			client, err := New([]string{"node:1"}, WithHTTPClient(&http.Client{Transport: roundTripFunc(node)}))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer client.Close()
+			client.renewer.clock = func() time.Duration { return 0 }
+			h := client.WatchClaim(ClaimDetails{Hold: Hold{Consumer: consumer}}, HoldOptions{Persistent: true})
+			time.Sleep(time.Hour + time.Minute)
+			left := (time.Duration(claimedFor.Load()) * time.Second).Round(time.Hour)
+			if got := h.Err() == nil; got != c.want || got != (left == 3*time.Hour) {
+				t.Errorf("%s: got the error %v and a new claim for %v; want one for 3h: %v", c.name, h.Err(), left, c.want)
+			}
+			_ = h.Release(t.Context())
+		})
 	}
 }

@@ -183,5 +183,5 @@ func lossOf(data []byte, command int) (wire.HoldLoss, error) {
 	}
 	origin, _, _ := entry.Origin(command) // an origin in a newer format counts as unknown
 	expired := slices.ContainsFunc(cmd.Txn.Ops, func(op tree.Op) bool { _, ok := op.(tree.EndHolds); return ok })
-	return wire.HoldLoss{Expired: expired, User: origin.User, Client: origin.Client}, nil
+	return wire.HoldLoss{Expired: expired, User: origin.User, Client: origin.Client, Time: timeOf(entry.At)}, nil
 }

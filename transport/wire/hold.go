@@ -122,4 +122,6 @@ type HoldLoss struct {
 	// User and Client are the user and the address that requested the change, if known.
 	User   string `json:"user,omitempty"`
 	Client string `json:"client,omitempty"`
+	// Time is the cluster's time of the change. Nodes of earlier versions leave it out.
+	Time time.Time `json:"time,omitzero"`
 }

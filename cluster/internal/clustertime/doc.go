@@ -19,7 +19,7 @@
 //  6. A resumed time is provisional, because an outage looks like a clock that is ahead. The true time lies
 //     up to fsm.View.Uncertainty before it. Whatever stops a job must be due by that earlier time, or by
 //     the job's own clock (packages holds and client). A claim without a job gets five minutes for the
-//     clocks to be corrected (fsm.View.GraceUntil).
+//     clocks to be corrected (fsm.View.GraceUntil). If its job was only cut off, that makes it again.
 //
 // Below fsm.LevelLab the log has neither kind of entry, so the time is only slewed.
 package clustertime
