@@ -123,6 +123,7 @@ func (s *hoursScan) replaced() {
 	s.undoLarge()
 	s.started, s.inGap = true, true
 	s.inRestore = true
+	s.corrections = nil // the earlier cluster had its own time
 	s.passRestore(s.oldest)
 }
 

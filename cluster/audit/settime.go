@@ -10,7 +10,8 @@ import (
 )
 
 // A correction of the cluster time is a change with the operation setTimeOp. Its targets say by how much
-// the time was moved and, if that is known, since when it had been wrong. Earlier lines keep their dates.
+// the time was moved and, if that is known, since when it had been wrong. If not, it has moved all times in
+// the state. Earlier lines keep their dates.
 const (
 	setTimeOp   = "set_time"
 	byTarget    = "by:"
@@ -43,14 +44,25 @@ func (c *corrections) pass(r *Record, at time.Time) time.Time {
 			*c = slices.Delete(*c, i, i+1)
 		}
 	}
-	if len(r.Targets) == 2 && slices.Contains(r.Ops, setTimeOp) {
-		by, byErr := time.ParseDuration(strings.TrimPrefix(r.Targets[0], byTarget))
-		since, sinceErr := time.Parse(time.RFC3339Nano, strings.TrimPrefix(r.Targets[1], sinceTarget))
-		if byErr == nil && sinceErr == nil {
-			*c = append(*c, tree.Shift{By: tree.Time(by.Microseconds()), Since: tree.Time(since.UnixMicro())})
-		}
+	if s, ok := r.shift(); ok {
+		*c = append(*c, s)
 	}
 	return at
+}
+
+// shift returns the correction that a record describes, or false if it describes none.
+func (r *Record) shift() (tree.Shift, bool) {
+	if len(r.Targets) == 0 || !slices.Contains(r.Ops, setTimeOp) {
+		return tree.Shift{}, false
+	}
+	by, err := time.ParseDuration(strings.TrimPrefix(r.Targets[0], byTarget))
+	s := tree.Shift{By: tree.Time(by.Microseconds())}
+	if err != nil || len(r.Targets) == 1 {
+		return s, err == nil
+	}
+	since, err := time.Parse(time.RFC3339Nano, strings.TrimPrefix(r.Targets[1], sinceTarget))
+	s.Since = tree.Time(since.UnixMicro())
+	return s, err == nil
 }
 
 // parse returns the corrected time of a value in the change that the scan has passed last.

@@ -7,11 +7,18 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
+// always is the hour since which the time has been wrong if the clocks of a running cluster have jumped.
+const always = -1
+
 // setTime corrects the log's time from one hour to another. It has been wrong since the given hour.
 func (l *hoursLab) setTime(since, from, to int) {
 	l.t.Helper()
 	at := func(n int) tree.Time { return tree.Time(hour(n).UnixMicro()) }
-	e := Entry{Index: l.m.View().Index + 1, Term: 1, Data: fsm.EncodeSetTime(at(to), tree.Shift{By: at(to) - at(from), Since: at(since), Revision: 2})}
+	shift := tree.Shift{By: at(to) - at(from)}
+	if since != always {
+		shift.Since, shift.Revision = at(since), 2
+	}
+	e := Entry{Index: l.m.View().Index + 1, Term: 1, Data: fsm.EncodeSetTime(at(to), shift)}
 	var err error
 	if e.Results, err = l.m.Apply(e.Index, e.Data); err != nil {
 		l.t.Fatal(err)
@@ -43,4 +50,15 @@ func TestHoursWithoutAClaimAcrossCorrection(t *testing.T) {
 		l.setTime(wrong, wrong+2, 12)
 		l.check(l.query(0, 13), "0-13: eva H100=12")
 	}
+}
+
+// Like the fair order, the hours leave out a jump of running clocks, whether or not it is taken back.
+func TestHoursAcrossJump(t *testing.T) {
+	l := newHoursLab(t)
+	l.at(1, claimGPUs(1, "eva", "h100", 1), claimGPUs(2, "bob", "a100", 1))
+	l.setTime(always, 3, 11)
+	l.at(12, releaseClaim(1))
+	l.check(l.query(8, 13), "8-13: bob A100=4, eva H100=3")
+	l.setTime(always, 13, 5)
+	l.check(l.query(0, 6), "0-6: bob A100=5, eva H100=3")
 }
