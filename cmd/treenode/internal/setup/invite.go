@@ -193,6 +193,9 @@ func (d *draft) record() {
 			c.Founding, m.MemberOf = nil, ""
 			c.cancelReplacement(inv.Name) // that was an earlier node of this name
 		}
+		if inv.Node.JoinToken != "" {
+			m.MemberOf = "" // also after a restore, the token now tells whether the node has joined
+		}
 		before, _ := findNode(c.Nodes, inv.Name)
 		if d.facts.wasNode && !slices.Contains(d.nodes, before) {
 			m.MovedFrom = cmp.Or(m.MovedFrom, before.API())

@@ -219,3 +219,18 @@ func TestRenewalByRootKeepsTheOwner(t *testing.T) {
 		}
 	}
 }
+
+func TestReadmittedNodeIsForgottenAfterItsRemoval(t *testing.T) {
+	t.Parallel()
+	a, b := Node{"a", "10.0.0.1", 8778}, Node{"b", "10.0.0.2", 8778}
+	c := newTestCluster(t, a, b)
+	inv := mustInvite(t, c, "b")
+	inv.Node.JoinToken = "token"
+	d := &draft{cluster: c, facts: inviteFacts{wasNode: true, isNode: true}, inv: inv, clusterID: "this", nodes: c.Nodes, machine: Machine{MemberOf: beforeRestore}}
+	d.record()
+	// Weeks later, the cluster no longer lists the token.
+	c.dropRemovedNodes(InviteRequest{Name: "b", Warn: func(string) {}}, &membership{clusterID: "this", members: []wire.Member{{ID: "a"}}, current: true}, time.Now())
+	if slices.Contains(c.Nodes, b) {
+		t.Errorf("got the nodes %v, want only a", c.Nodes)
+	}
+}
