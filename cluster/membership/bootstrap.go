@@ -22,6 +22,9 @@ import (
 // addresses.
 const discoveryInterval = 150 * time.Millisecond
 
+// restoreAdvice is for a node that waits for a cluster which may no longer exist.
+const restoreAdvice = `if all nodes have lost their data, restore a backup with "treenode invite --restore" or "treenode restore"`
+
 // Form bootstraps or joins a cluster, and returns once the node has a
 // configuration. The same command line works for every start of every node:
 //
@@ -74,7 +77,7 @@ func (m *Membership) formOnce() string {
 	}
 	m.tokenRejected.Store(false)
 	if m.BootstrapExpect == 0 || m.Joining() {
-		return "no cluster member responds at the --join addresses" + problem
+		return "no cluster member responds at the --join addresses" + problem + "; " + restoreAdvice
 	}
 	group := []peer.Hello{m.Hello()}
 	for _, p := range peers {
@@ -84,6 +87,9 @@ func (m *Membership) formOnce() string {
 		}
 		if p.Member {
 			return fmt.Sprintf("waiting for node %s, whose empty cluster may be about to dissolve and join another cluster", p.NodeID)
+		}
+		if p.Expect == 0 {
+			return fmt.Sprintf("node %s has no --bootstrap-expect, and only joins an existing cluster; %s. For a new cluster, give all new nodes the same value", p.NodeID, restoreAdvice)
 		}
 		if p.Expect != m.BootstrapExpect {
 			return fmt.Sprintf("node %s has --bootstrap-expect %d, but this node has %d; give all new nodes the same value", p.NodeID, p.Expect, m.BootstrapExpect)

@@ -52,6 +52,17 @@ func setupMutations() []mutation {
 			test:        target{"./" + dir, "TestClusterThatHasRunIsNotFoundedAgain"},
 		},
 		{
+			name: "setup-emptied-node-founds",
+			bug:  "a node that has lost its data founds a cluster with its first invitation",
+			edits: []edit{{
+				file: dir + "/check_cluster.go",
+				old:  "case inv.Founds() && old != nil && !old.Founds():",
+				new:  "case false:",
+			}},
+			whyNoFaults: notCovered,
+			test:        target{"./" + dir, "TestForgetFoundingKeepsOtherOptions"},
+		},
+		{
 			name: "setup-restore-revives-token",
 			bug:  "a restore stores the CA directory's token although the archive lacks it",
 			edits: []edit{{

@@ -1,6 +1,9 @@
 package processes
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestLostLabIsRestoredFromAnOldCopy(t *testing.T) {
 	l := newInitLab(t)
@@ -24,6 +27,9 @@ func TestLostLabIsRestoredFromAnOldCopy(t *testing.T) {
 	l.must("ops", "treenode limit list; treenode claim show kept", "ann")
 	l.must("ops", "test ! -e old/restore.login; grep -q encryption_key_file a/join/node/treenode.yaml", "")
 	l.must("new", "treenode login <old/admin.login", "ops")
+
+	// An unused token would make invite take the node for one that has yet to return, even after its removal.
+	l.must("ops", "treenode cluster token list -o json", `"used"`)
 }
 
 func TestReinstalledServerRevivesNoToken(t *testing.T) {
@@ -37,12 +43,26 @@ func TestReinstalledServerRevivesNoToken(t *testing.T) {
 
 func TestReinstallRevivesNoTokenThatWasReplacedElsewhere(t *testing.T) {
 	l := newInitLab(t)
-	l.follow("ops", l.must("ops", "treenode init --admin ops --node a="+l.address(1), ""), "invite")
+	l.follow("ops", l.must("ops", "treenode init --admin ops --ca-dir keys --node a="+l.address(1), ""), "invite")
 	l.must("ops", "treenode status", "")
-	l.must("laptop", "treenode login <ops/treenode/cluster/admin.login; treenode user add ops --new-token", "")
+	l.must("laptop", "treenode login <keys/admin.login; treenode user add ops --new-token", "")
 	l.stop("a")
 	l.must("root", "rm -r a/join", "")
-	l.invite("ops", "treenode invite a", "a", "is the cluster's only node, and has no data")
+	l.invite("ops", "treenode invite a --ca-dir keys", "a", "is the cluster's only node, and has no data")
+}
+
+func TestEmptiedNodeFoundsNoCluster(t *testing.T) {
+	l := newInitLab(t)
+	l.follow("ops", l.must("ops", "treenode init --admin ops --node a="+l.address(1), ""), "invite")
+	l.stop("a")
+	const noFounding = "test ! -e a/join/node/certs/founding.json; ! grep -e bootstrap_expect -e founding a/join/node/treenode.yaml"
+	l.must("root", noFounding, "")
+	if out := l.join("a", "invitation"); !strings.Contains(out, "a has joined as a node") {
+		t.Fatalf("with its data and its first invitation: got\n%s\nwant the node to start", out)
+	}
+	l.stop("a")
+	l.must("root", "rm -r a/join/data; treenode join --dir a/join <invitation", "The cluster has run before")
+	l.must("root", noFounding, "")
 }
 
 func TestEncryptedAutomaticArchiveIsRestored(t *testing.T) {

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -43,7 +42,6 @@ func (in *Installation) fitToCluster(ctx context.Context) (err error) {
 		return err
 	}
 	in.Invitation = &inv
-	grown := len(known) > len(inv.Nodes)
 	if inv.Unconfirmed { // the nodes that the invitation names may all be gone
 		inv.Nodes = known
 		if inv.Node == nil {
@@ -75,9 +73,9 @@ func (in *Installation) fitToCluster(ctx context.Context) (err error) {
 		if !isMember {
 			in.Report("The cluster already exists, so %s joins it instead of creating one.", inv.Name)
 		}
-	case inv.Founds() && grown:
+	case inv.Founds() && old != nil && !old.Founds():
 		inv.Node.Founding, inv.Nodes = nil, known
-		in.Report("The previously installed invitation lists more nodes, so %s waits for them instead of creating a cluster. If their data is lost too, restore a backup.", inv.Name)
+		in.Report("The cluster has run before, so %s waits for it instead of creating one. If all nodes have lost their data, %s", inv.Name, restoreAdvice(inv.Name))
 	case inv.Founds() && !in.hasData() && time.Since(inv.Issued) > JoinTokenLifetime:
 		// A bare machine can't tell whether the cluster has run, and has replaced the founding tokens. Invite can.
 		return fmt.Errorf("the invitation would create a cluster, which it may do only for a day, but it was made at %s and this machine's clock says %s. "+
@@ -182,11 +180,10 @@ func (in *Installation) checkRemoved(ctx context.Context, id datadir.Identity) e
 	if id.ClusterID == "" || id.Joining || !id.Logged || old != nil && old.Node != nil && old.Node.JoinToken == inv.Node.JoinToken {
 		return nil
 	}
-	config, err := inv.agentLogin().TLSConfig()
+	web, err := inv.probeClient()
 	if err != nil {
 		return err
 	}
-	web := &http.Client{Timeout: probeTimeout, Transport: &http.Transport{TLSClientConfig: config}}
 	defer web.CloseIdleConnections()
 	others := withoutNode(inv.Nodes, inv.Name)
 	i := slices.IndexFunc(others, func(n Node) bool { return slices.Contains(in.cluster.endpoints, n.API()) && probe(ctx, web, n) == nil })

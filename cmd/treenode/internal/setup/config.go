@@ -45,6 +45,13 @@ func (l Layout) invitation() string { return l.agentFile("invitation") }
 // setting is a key and its encoded value. With an empty value, it only reserves the key.
 type setting struct{ key, value string }
 
+// The options and the file that only a founding node has.
+const (
+	expectKey    = "bootstrap_expect"
+	foundingKey  = "auth_founding_file"
+	foundingFile = "founding.json"
+)
+
 // nodeConfig returns the node's secrets by path, and its options.
 func (l Layout) nodeConfig(inv *Invitation) ([]file, []setting) {
 	self, secrets := inv.Self(), inv.Node
@@ -74,7 +81,7 @@ func (l Layout) nodeConfig(inv *Invitation) ([]file, []setting) {
 		{"peer_listen", listen(self.Port + 1)},
 		{"advertise", strconv.Quote(self.Peer())},
 		{"join", "[" + strings.Join(peers, ", ") + "]"},
-		{"bootstrap_expect", expect},
+		{expectKey, expect},
 		{"replace", replaces},
 		{"join_token_file", put("join.token", secrets.JoinToken)},
 		{"tls_key", put("api.key", secrets.APIKey)},
@@ -83,7 +90,7 @@ func (l Layout) nodeConfig(inv *Invitation) ([]file, []setting) {
 		{"peer_key", put("peer.key", secrets.PeerKey)},
 		{"peer_cert", put("peer.crt", secrets.PeerCert)},
 		{"auth", "tokens"},
-		{"auth_founding_file", put("founding.json", credentials)},
+		{foundingKey, put(foundingFile, credentials)},
 	}
 	if secrets.PeerCRL != "" {
 		settings = append(settings, setting{"peer_crl", put(peerCRLFile, secrets.PeerCRL)})
@@ -185,6 +192,25 @@ func mergeSettings(path string, settings []setting, separator string) ([]byte, e
 		return nil, fmt.Errorf("%s: the line %q is missing; add it after the settings that \"treenode join\" manages", path, blockEnd)
 	}
 	return []byte(text.String() + block), byHand
+}
+
+// removeSettings removes YAML keys from join's block in the file at path.
+func removeSettings(path string, keys ...string) error {
+	lines, err := readOptions(path)
+	if err != nil || !hasBlock(lines) {
+		return err
+	}
+	var text strings.Builder
+	inBlock := false
+	for _, line := range lines {
+		if isMarker(line, blockBegin) || isMarker(line, blockEnd) {
+			inBlock = isMarker(line, blockBegin)
+		}
+		if !inBlock || !slices.Contains(keys, keyOf(line, ":")) {
+			text.WriteString(line + "\n")
+		}
+	}
+	return rewrite(path, text.String())
 }
 
 // withInitialOption appends an option to the node's, unless it is empty or they have it. The line is

@@ -174,7 +174,10 @@ func (d *deployment) start(ctx context.Context, s service, optionsChanged bool) 
 		d.changes.add(undoCommand(ctx, "systemctl", "stop", s.name))
 	case d.runsOtherProgram(ctx, s):
 		return d.restartForUpgrade(ctx, s)
-	case optionsChanged || unitChanged: // not postponed, because new options may be what ends an outage
+	case optionsChanged || unitChanged:
+		if s == nodeService && d.postponesOptions(ctx) {
+			return nil
+		}
 		d.restarted = append(d.restarted, s)
 	default:
 		d.Report("The service %s is already running.", s.name)
@@ -189,6 +192,28 @@ func (d *deployment) start(ctx context.Context, s service, optionsChanged bool) 
 	}
 	d.Report("Started the service %s.", s.name)
 	return nil
+}
+
+// postponesOptions reports whether the node must keep its old options for now, because the cluster can't spare
+// it. A node that is not ready at its address restarts at once: new options may be what ends an outage.
+func (d *deployment) postponesOptions(ctx context.Context) bool {
+	if d.Invitation == nil {
+		return false
+	}
+	web, err := d.Invitation.probeClient()
+	if err != nil {
+		return false
+	}
+	defer web.CloseIdleConnections()
+	if probe(ctx, web, d.Invitation.Self()) != nil {
+		return false
+	}
+	d.postponed = d.awaitRestart(ctx)
+	if d.postponed == nil {
+		return false
+	}
+	d.postponed.onlyOptions = true
+	return true
 }
 
 // runsOtherProgram reports whether the process of an active service is not the program, for example

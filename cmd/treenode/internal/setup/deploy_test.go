@@ -1,11 +1,17 @@
 package setup
 
 import (
+	"crypto/tls"
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/treenode/treenode/cluster/datadir"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func TestFailedInstallationKeepsAddedKeys(t *testing.T) {
@@ -115,4 +121,57 @@ func TestUpgradeChecksTheAgentsOptions(t *testing.T) {
 	if err := d.checkAgent(t.Context()); err != nil {
 		t.Errorf("with hardware that can't be read: got %v, want no error", err)
 	}
+}
+
+func TestNewOptionsWaitForTheOtherVoters(t *testing.T) {
+	slowtest.Skip(t)
+	for _, test := range []struct {
+		name      string
+		status    int
+		postponed bool
+	}{
+		{"the node is ready", http.StatusOK, true},
+		{"the node has no leader", http.StatusServiceUnavailable, false},
+	} {
+		in := fakeSystem(t, "case $1 in show) exit 1;; esac")
+		in.Invitation = mustInvite(t, newTestCluster(t, freeNode(t, "a"), freeNode(t, "b"), freeNode(t, "c")), "a")
+		serveStatus(t, in.Invitation, test.status)
+		peers := datadir.Peers{RaftID: "a@1"}
+		for _, n := range in.Invitation.Nodes {
+			peers.Members = append(peers.Members, datadir.Peer{RaftID: n.Name + "@1", Peer: n.Peer()})
+		}
+		writeText(t, in.nodeOptions(), "node_id: a\n")
+		if err := errors.Join(os.MkdirAll(in.Data, 0o700), peers.Save(in.Data)); err != nil {
+			t.Fatal(err)
+		}
+		d := &deployment{Installation: in, changes: new(undoLog), program: localProgram}
+		if err := d.start(t.Context(), nodeService, true); err != nil {
+			t.Fatal(err)
+		}
+		if restarted := len(d.restarted) > 0; restarted == test.postponed {
+			t.Errorf("%s: got restarted: %v, want %v", test.name, restarted, !test.postponed)
+		}
+		if test.postponed {
+			wantError(t, d.postponed, "b is down, c is down. It uses its new certificates")
+		}
+	}
+}
+
+// serveStatus answers every request at the invited node's API address with status.
+func serveStatus(t *testing.T, inv *Invitation, status int) {
+	t.Helper()
+	pair, err := tls.X509KeyPair([]byte(inv.Node.APICert), []byte(inv.Node.APIKey))
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, err := tls.Listen("tcp", inv.Self().API(), &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{pair}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := &httptest.Server{Listener: l, Config: &http.Server{
+		ReadHeaderTimeout: probeTimeout,
+		Handler:           http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }),
+	}}
+	server.Start()
+	t.Cleanup(server.Close)
 }

@@ -1,6 +1,8 @@
 package setup
 
 import (
+	"maps"
+	"strings"
 	"testing"
 	"time"
 
@@ -95,5 +97,31 @@ func TestOldInvitationFoundsNoCluster(t *testing.T) {
 	}
 	if err := join(t, inv, dir); err != nil {
 		t.Errorf("with the node's data: got %v, want no error", err)
+	}
+}
+
+func TestForgetFoundingKeepsOtherOptions(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	l := layoutBelow(dir)
+	writeText(t, l.nodeOptions(), "log_level: debug\n")
+	inv := mustInvite(t, newTestCluster(t, freeNode(t, "a")), "a")
+	if err := join(t, inv, dir); err != nil {
+		t.Fatal(err)
+	}
+	if err := l.forgetFounding(); err != nil {
+		t.Fatal(err)
+	}
+	files := snapshot(t, dir)
+	options := files[l.nodeOptions()]
+	if !strings.Contains(options, "log_level") || strings.Contains(options, expectKey) || exists(l.nodeFile(foundingFile)) {
+		t.Errorf("got the options\n%s\nwant log_level, and no founding options or file", options)
+	}
+	// Other options would restart the node.
+	if err := join(t, inv, dir); err != nil {
+		t.Fatal(err)
+	}
+	if again := snapshot(t, dir); !maps.Equal(again, files) {
+		t.Errorf("the first invitation has changed the files again: got the options\n%s\nwant\n%s", again[l.nodeOptions()], options)
 	}
 }

@@ -161,7 +161,7 @@ func (s peerSurvey) postponeRestart() *PostponedError {
 	if len(absent) == 0 || len(s.others) < 2 || s.self.NonVoter || onlyNonVotersAbsent {
 		return nil
 	}
-	return &PostponedError{strings.Join(absent, ", ")}
+	return &PostponedError{reason: strings.Join(absent, ", ")}
 }
 
 // awaitRestart returns nil as soon as the node may restart, or the reason why it still may not after
@@ -170,7 +170,7 @@ func (in *Installation) awaitRestart(ctx context.Context) *PostponedError {
 	for attempt := 1; ; attempt++ {
 		peers, err := in.surveyPeers(ctx)
 		if err != nil {
-			return &PostponedError{fmt.Sprintf("it cannot query the other nodes: %v", err)}
+			return &PostponedError{reason: fmt.Sprintf("it cannot query the other nodes: %v", err)}
 		}
 		postponed := peers.postponeRestart()
 		if postponed == nil || attempt == surveyAttempts {

@@ -166,12 +166,18 @@ func removeBlock(path string, initial ...string) error {
 	if strings.TrimSpace(text.String()) == "" {
 		return os.Remove(path)
 	}
+	return rewrite(path, text.String())
+}
+
+// rewrite replaces the content of a file, and keeps its mode and its group.
+func rewrite(path, text string) error {
 	info, err := os.Stat(path)
 	if err != nil {
 		return err
 	}
-	next := file{path: path, content: []byte(text.String()), mode: info.Mode().Perm(), group: noGroup}
-	if owner, ok := info.Sys().(*syscall.Stat_t); ok {
+	next := file{path: path, content: []byte(text), mode: info.Mode().Perm(), group: noGroup}
+	// A private file needs no group, and goes to the owner of its directory; see file.owner.
+	if owner, ok := info.Sys().(*syscall.Stat_t); ok && next.mode&0o077 != 0 {
 		next.group = int(owner.Gid)
 	}
 	return next.place()

@@ -12,10 +12,18 @@ import (
 // ErrNotJoined means that a machine belongs to no cluster.
 var ErrNotJoined = errors.New("this machine has not joined a cluster")
 
-// PostponedError means that the new program is installed, and that the node still runs the old one.
-type PostponedError struct{ reason string }
+// PostponedError means that the new program or new options are installed, and that the node still runs with
+// the old ones.
+type PostponedError struct {
+	reason      string
+	onlyOptions bool
+}
 
 func (e *PostponedError) Error() string {
+	if e.onlyOptions {
+		return "The node's restart is postponed, because " + e.reason + ". It uses its new certificates, but still has its old options.\n" +
+			"When all nodes are up, run: sudo systemctl restart treenode"
+	}
 	return "The node's restart is postponed, because " + e.reason + ". It still runs the old program.\n" +
 		"When all nodes are up, run: sudo treenode upgrade\n" +
 		"To restart it now, which may make the cluster unavailable during the restart: sudo systemctl restart treenode"
@@ -56,16 +64,22 @@ func Upgrade(ctx context.Context, timeout time.Duration, report func(format stri
 		}
 		report("The services no longer use the package. Purging the package may delete their settings. To remove it without purging: sudo apt remove treenode && sudo systemctl enable --now %s", strings.Join(names, " "))
 	}
-	if !slices.Contains(d.restarted, nodeService) {
-		return nil
+	if slices.Contains(d.restarted, nodeService) {
+		if err := in.awaitCatchUp(ctx, timeout); err != nil {
+			return err
+		}
 	}
-	report("Waiting until the node has caught up.")
+	return in.forgetUsedFounding(ctx)
+}
+
+func (in *Installation) awaitCatchUp(ctx context.Context, timeout time.Duration) error {
+	in.Report("Waiting until the node has caught up.")
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if err := poll(ctx, func() error { return in.checkCaughtUp(ctx) }); err != nil {
 		return fmt.Errorf("the node runs the new program, but %w. Upgrade no other node until \"treenode doctor\" passes%s", err, nodeService.journal(ctx))
 	}
-	report("The node has caught up.")
+	in.Report("The node has caught up.")
 	return nil
 }
 

@@ -30,13 +30,12 @@ var errNotReady = errors.New("not ready")
 
 // Wait blocks until the node, if any, is ready and the agent has published the machine. If
 // the cluster can't be founded because other nodes do not run yet, it returns those nodes
-// at once.
+// at once. Otherwise it removes the founding credentials from the machine.
 func (in *Installation) Wait(ctx context.Context) (missing []Node, err error) {
-	config, err := in.Invitation.agentLogin().TLSConfig()
+	web, err := in.Invitation.probeClient()
 	if err != nil {
 		return nil, err
 	}
-	web := &http.Client{Timeout: probeTimeout, Transport: &http.Transport{TLSClientConfig: config}}
 	defer web.CloseIdleConnections()
 	if in.Invitation.Node != nil {
 		err := poll(ctx, func() error {
@@ -64,7 +63,7 @@ func (in *Installation) Wait(ctx context.Context) (missing []Node, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("the agent is installed, but is not ready yet and keeps trying: %w%s", err, in.journal(ctx, agentService))
 	}
-	return nil, nil
+	return nil, in.forgetFounding()
 }
 
 // checkPublished returns nil once the run directory names this machine's provider. It asks the
@@ -129,6 +128,15 @@ func (in *Installation) missingFounders(ctx context.Context, web *http.Client) [
 	}
 	wg.Wait()
 	return slices.DeleteFunc(nodes, func(n Node) bool { return n == Node{} })
+}
+
+// probeClient returns a client for probe.
+func (inv *Invitation) probeClient() (*http.Client, error) {
+	config, err := inv.agentLogin().TLSConfig()
+	if err != nil {
+		return nil, err
+	}
+	return &http.Client{Timeout: probeTimeout, Transport: &http.Transport{TLSClientConfig: config}}, nil
 }
 
 // probe returns nil if the node is ready.
