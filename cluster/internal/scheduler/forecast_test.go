@@ -109,6 +109,19 @@ func TestForecastFollowsScores(t *testing.T) {
 	f.want("at the expected start", f.serve(), "bob")
 }
 
+// Ann's first claim ends the tie of two new users, so her second does not pass Bob in the round after it.
+func TestForecastOfUsersWithEqualScores(t *testing.T) {
+	f := newFarm(t, 1, 2)
+	f.fair = true
+	f.join("running", 2, by("cyd"), lasts(time.Hour))
+	f.serve()
+	f.join("first", 1, by("ann"), lasts(time.Hour))
+	f.join("second", 1, by("ann"), lasts(3*time.Hour))
+	f.join("whole", 2, by("bob"), lasts(time.Hour))
+	f.serve()
+	f.want("the order", f.forecastOrder(), "first whole second")
+}
+
 func TestNestedClaimEndsWithItsJobInForecast(t *testing.T) {
 	f := newFarm(t, 2, 1)
 	f.join("outer", 1, below(1), lasts(time.Hour))
@@ -180,12 +193,16 @@ func TestStoppedForecastHasOnlyTrueStarts(t *testing.T) {
 
 // playOut lets every claim end at its declared end, until a time. It returns when each claim has started.
 // The real queue has a round twice a second. This has one every ten minutes, and at each start of a forecast.
+// In the fair order, a start takes a moment.
 func (h *history) playOut(forecast *Forecast, until tree.Time) map[string]tree.Time {
 	starts := map[string]tree.Time{}
 	for h.at <= until {
 		for served := h.serve(); served != ""; served = h.serve() {
 			for _, name := range strings.Fields(served) {
 				starts[name] = h.at
+			}
+			if h.fair {
+				h.at += scorePrecision
 			}
 		}
 		next := ending{at: h.after(10 * time.Minute)}

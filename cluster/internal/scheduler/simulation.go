@@ -174,7 +174,11 @@ func (sim *Simulation) step(first bool) bool {
 		}
 		sim.removeIf(func(e *Entry) bool { return e.Transient })
 	}
-	switch left := sim.scheduler.Len(); {
+	left := sim.scheduler.Len()
+	if left < before && sim.in.isFair() { // in the next round the new claims count, which ends a tie of their users
+		sim.in.At += scorePrecision
+	}
+	switch {
 	case left == 0:
 		return false
 	case kept && left < before: // the queue has another round after each change
