@@ -69,7 +69,8 @@ func (j *labJob) renewedAfterUpgrade() bool {
 		return false
 	}
 	before := j.confirmed.Add(-atOnce)
-	return before.After(l.upgradedAt) && !l.faults.since(before) && time.Since(j.confirmed) > atOnce
+	caughtUp := !l.faults.since(j.confirmed.Add(-lease)) // a node that is behind leaves it to a later renewal
+	return before.After(l.upgradedAt) && caughtUp && time.Since(j.confirmed) > atOnce
 }
 
 // isAmong reports whether one of the request's claims is among the consumers.

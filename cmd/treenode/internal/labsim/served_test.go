@@ -538,7 +538,8 @@ func (l *lab) checkPassing(c *change, r *request, claim *storedClaim) {
 	// The queue has chosen a moment ago, in one of the states that had room for the claim.
 	states := filter(l.journal.since(time.Now().Add(-clockError)), func(e *entry) bool {
 		o := queueState{e.facts, l, c.after.logTime}
-		return e != c.after && e.hasRoomFor(claim) && o.fits(r, inventory.inService, everyClaim) && !o.exceeds(r, anyQuota)
+		fits := r.named != nil || o.fits(r, inventory.inService, everyClaim) // a named GPU need not be in service
+		return e != c.after && e.hasRoomFor(claim) && fits && !o.exceeds(r, anyQuota)
 	})
 	for _, first := range filter(l.allRequests(), (*request).present) {
 		harms, backfills := 0, 0
