@@ -41,7 +41,7 @@ func driverFault(message string) gpu.Fault {
 	switch message = strings.ToLower(message); {
 	case strings.Contains(message, "version mismatch"):
 		return Mismatch
-	case strings.Contains(message, "couldn't communicate with the nvidia driver"), strings.Contains(message, "driver not loaded"):
+	case strings.Contains(message, "couldn't communicate with"), strings.Contains(message, "driver not loaded"):
 		return unreachable
 	case strings.Contains(message, "no devices were found"):
 		return noDevices
@@ -71,8 +71,7 @@ func (c xmlCard) fault() gpu.Fault {
 	is := func(value string, texts ...string) bool {
 		return slices.ContainsFunc(texts, func(text string) bool { return strings.EqualFold(unwrap(value), text) })
 	}
-	// Any reading can be replaced by an error. Processes are left out, because users name them.
-	readings, _, _ := strings.Cut(c.Text, "<process_info>")
+	readings := c.Text // any of them can be replaced by an error
 	switch {
 	case strings.Contains(readings, "GPU is lost"):
 		return gpu.Fault{Problem: LostGPU, Remedy: RebootRemedy}

@@ -67,6 +67,9 @@ func (r *Runner) Query(ctx context.Context) (Report, error) {
 		return Report{}, err
 	}
 	report, err := ParseReport(out)
+	if errors.Is(err, errAmbiguous) {
+		report, err = r.queryEachCard(ctx)
+	}
 	if err != nil || !slices.ContainsFunc(report.Cards, func(c Card) bool { return c.MIG }) {
 		return report, err
 	}
@@ -77,6 +80,54 @@ func (r *Runner) Query(ctx context.Context) (Report, error) {
 		return Report{Lost: report.Lost}, err
 	}
 	return report, nil
+}
+
+// queryEachCard replaces an ambiguous report. The list of cards has no names of processes, and in the report
+// of a single card they follow all readings.
+func (r *Runner) queryEachCard(ctx context.Context) (Report, error) {
+	list, err := r.output(ctx, "-L")
+	if err != nil {
+		return Report{}, err
+	}
+	var report Report
+	_, report.Lost = cutLost(list)
+	for line := range strings.Lines(list) {
+		match := listedCard.FindStringSubmatch(line)
+		if match == nil {
+			continue
+		}
+		if err := r.addCard(ctx, &report, match[1]); err != nil {
+			return Report{Lost: report.Lost}, err
+		}
+	}
+	if len(report.Cards) == 0 {
+		return report, outputError(list)
+	}
+	return report, nil
+}
+
+// addCard queries the card with an index, and appends it to report.
+func (r *Runner) addCard(ctx context.Context, report *Report, index string) error {
+	out, err := r.output(ctx, "-q", "-x", "-i", index)
+	if err != nil {
+		return err
+	}
+	s := splitReport(out)
+	log, err := s.decodeLog()
+	if err != nil || len(s.cards) == 0 {
+		return err
+	}
+	card, err := parseCard(out[s.cards[0]:])
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(report.Cards, func(c Card) bool { return c.Address == card.Address }) {
+		return fmt.Errorf("nvidia-smi -q -x -i %s: it reports the card %s again", index, card.Address)
+	}
+	card.Index = int(parseNumber(index, 0))
+	report.DriverVersion = strings.TrimSpace(log.DriverVersion)
+	report.Cards = append(report.Cards, card)
+	return nil
 }
 
 // Links returns the groups of cards that NVLink connects; see ParseLinks.

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"reflect"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -18,6 +20,7 @@ const oddReport = "WARNING: infoROM is corrupted at gpu 0000:3B:00.0\r\n" + `<?x
 <!DOCTYPE nvidia_smi_log SYSTEM "nvsmi_device_v99.dtd">
 <nvidia_smi_log>
 	<driver_version>999.1</driver_version>
+Unable to determine the device handle for GPU1: 0000:5E:00.0: Unknown Error
 	<gpu id="0000:3B:00.0">
 		<product_name>Tesla T4</product_name>
 		<new_element><uuid>GPU-wrong</uuid></new_element>
@@ -32,7 +35,6 @@ const oddReport = "WARNING: infoROM is corrupted at gpu 0000:3B:00.0\r\n" + `<?x
 			<process_info><pid>[Insufficient Permissions]</pid></process_info>
 		</processes>
 	</gpu>
-Unable to determine the device handle for GPU1: 0000:5E:00.0: Unknown Error
 	<gpu id="0000000F:01:00.0">
 		<product_name>NVIDIA GB10</product_name>
 		<uuid>GPU-bb</uuid>
@@ -46,7 +48,7 @@ Unable to determine the device handle for GPU1: 0000:5E:00.0: Unknown Error
 func TestParseReportToleratesOddOutput(t *testing.T) {
 	want := Report{DriverVersion: "999.1", Lost: []string{"0000:5e:00.0"}, Cards: []Card{
 		{Address: "0000:3b:00.0", UUID: "GPU-aa", Model: "Tesla T4", Utilization: 42, Usage: Usage{
-			MemoryMiB: 15360, UsedMiB: 7, Processes: []Process{{PID: 12, Type: "C", Name: "a&b </gpu> \uFFFD\uFFFD"}},
+			MemoryMiB: 15360, UsedMiB: 7, Processes: []Process{{PID: 12, Type: "C", Name: "a&b </gpu> \x01\uFFFD"}},
 		}},
 		{Index: 2, Address: "000f:01:00.0", UUID: "GPU-bb", Model: "NVIDIA GB10", Unified: true, Utilization: -1, Unusable: "its compute mode is Prohibited"},
 	}}
@@ -250,36 +252,72 @@ func FuzzParsers(f *testing.F) {
 	})
 }
 
-func TestProcessNamesBreakNoReport(t *testing.T) {
+// startNamed starts a process with a name, and returns its ID.
+func startNamed(t *testing.T, name string) int {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "/bin/sh")
+	cmd.Args[0] = name
+	in, err := cmd.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, err := cmd.StdoutPipe()
+	if err := errors.Join(err, cmd.Start()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cmd.Wait() }) // the context kills it
+	// Once it responds, the kernel has set its command line.
+	_, writeErr := in.Write([]byte("echo\n"))
+	if _, err := out.Read(make([]byte, 1)); err != nil || writeErr != nil {
+		t.Fatal(err, writeErr)
+	}
+	return cmd.Process.Pid
+}
+
+func TestProcessNamesChangeNoReport(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("needs /proc")
+	}
+	const (
+		end   = "a</process_name><used_memory>1 MiB</used_memory></process_info>"
+		start = "<process_info><pid>7</pid><type>C</type><process_name>b"
+		lost  = "\nUnable to determine the device handle for GPU0000:02:00.0: x\n"
+	)
 	for _, name := range []string{
 		"a\n\xff\x01b", "<!--", "<![CDATA[", "a</process_name>\n</gpu>b", "<process_name>a<process_name>", "a</process_name><process_name>b",
-		"a\nUnable to determine the device handle for GPU0000:02:00.0: x\nb",
-		"a</process_name><used_memory>1</used_memory></process_info></processes></gpu></nvidia_smi_log>\xff",
-		"a</process_name><used_memory>1</used_memory></process_info>\xff<process_info><process_name>b",
-		"a</process_name><used_memory>1</used_memory></process_info><!--<process_info><process_name>b",
-		"a</process_name></process_info></processes></gpu></nvidia_smi_log><process_info><process_name>b",
-		"a</process_name></process_info><x><process_info><process_name>b",
+		"a" + lost + "b", "<gpu>", end, end + start, end + lost + start, end + "\xff" + start, end + "<!--" + start,
+		end + "</processes></gpu></nvidia_smi_log>\xff",
+		end + "</processes><fb_memory_usage><total>1 MiB</total></fb_memory_usage><processes>" + start,
+		end + `</processes></gpu><gpu id="0000:02:00.0"><uuid>GPU-b</uuid><fan_speed>GPU is lost</fan_speed><processes>` + start,
 	} {
-		processes := "<processes>" + nvsmitest.Process(5, "C", name, -1) + nvsmitest.Process(6, "C", name, -1) + "</processes>"
-		report, err := ParseReport("<nvidia_smi_log>" + strings.Repeat("<gpu>"+processes+"</gpu>", 2) + "</nvidia_smi_log>")
-		if err != nil || len(report.Cards) != 2 || len(report.Lost) > 0 {
-			t.Errorf("%q: got %+v, %v; want two cards", name, report, err)
-			continue
-		}
-		printable := strings.NewReplacer("\xff", "\uFFFD", "\x01", "\uFFFD").Replace(name)
-		if got, want := report.Cards[1].Processes, []Process{{5, "C", printable, 300}, {6, "C", printable, 300}}; !reflect.DeepEqual(got, want) {
-			t.Errorf("got %+v, want %+v", got, want)
+		pid := startNamed(t, name)
+		processes := nvsmitest.Process(pid, "C", name, -1) + nvsmitest.Process(6, "C", "python", -1)
+		fake := nvsmitest.New(t,
+			nvsmitest.Card{Address: "0000:01:00.0", UUID: "GPU-a", MemoryMiB: 16, Processes: processes},
+			nvsmitest.Card{Address: "0000:02:00.0", UUID: "GPU-b", MemoryMiB: 16, Processes: processes})
+		usage := Usage{MemoryMiB: 16, UsedMiB: 5, Processes: []Process{{pid, "C", strings.ToValidUTF8(name, "\uFFFD"), 300}, {6, "C", "python", 300}}}
+		want := Report{DriverVersion: "560.1", Cards: []Card{
+			{Index: 0, Address: "0000:01:00.0", UUID: "GPU-a", Usage: usage, Utilization: -1},
+			{Index: 1, Address: "0000:02:00.0", UUID: "GPU-b", Usage: usage, Utilization: -1},
+		}}
+		if got, err := (&Runner{Program: fake.Program}).Query(t.Context()); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%q: got %+v, %v\nwant %+v", name, got, err, want)
 		}
 	}
 }
 
+// Without the command line, a name can still change no card, and hide no process.
 func FuzzProcessName(f *testing.F) {
 	f.Add("a</process_name><used_memory>1</used_memory></process_info><process_info><process_name>b")
 	f.Add("a</process_name></process_info>\nUnable to determine the device handle <!--\n\xff--><process_info><process_name>b")
+	f.Add("a</process_name></process_info></processes><uuid>GPU-b</uuid></gpu><gpu><process_info><pid>")
 	f.Fuzz(func(t *testing.T, name string) {
-		card := "<gpu><processes>" + nvsmitest.Process(5, "C", name, -1) + nvsmitest.Process(6, "C", "python", -1) + "</processes></gpu>"
-		report, err := ParseReport("<nvidia_smi_log>" + card + card + "</nvidia_smi_log>")
-		if err != nil || len(report.Cards) < 2 || !report.HasProcess(6) {
+		card := "<gpu><uuid>GPU-a</uuid><processes>" + nvsmitest.Process(5, "C", name, -1) + nvsmitest.Process(6, "C", "python", -1) + "</processes></gpu>"
+		report, err := ParseReport("<nvidia_smi_log><attached_gpus>2</attached_gpus>" + card + card + "</nvidia_smi_log>")
+		if errors.Is(err, errAmbiguous) {
+			return
+		}
+		if err != nil || len(report.Cards) != 2 || len(report.Lost) > 0 || !report.HasProcess(6) || report.Cards[1].UUID != "GPU-a" {
 			t.Errorf("got %+v, %v; want both cards and the other process", report, err)
 		}
 	})

@@ -3,7 +3,9 @@ package nvsmi
 import (
 	"cmp"
 	"encoding/xml"
+	"errors"
 	"fmt"
+	"math"
 	"path"
 	"slices"
 	"strconv"
@@ -113,8 +115,8 @@ func (r Report) HasProcess(pid int) bool {
 // can be "N/A" or an error message.
 type (
 	xmlLog struct {
-		DriverVersion string    `xml:"driver_version"`
-		Cards         []xmlCard `xml:"gpu"`
+		DriverVersion string `xml:"driver_version"`
+		Attached      string `xml:"attached_gpus"`
 	}
 	xmlCard struct {
 		xmlHealth
@@ -129,7 +131,7 @@ type (
 		Utilization    string        `xml:"utilization>gpu_util"`
 		Memory         xmlMemory     `xml:"fb_memory_usage"`
 		Instances      []xmlInstance `xml:"mig_devices>mig_device"`
-		Processes      []xmlProcess  `xml:"processes>process_info"`
+		Processes      []xmlProcess  `xml:"-"`
 	}
 	xmlMemory struct {
 		Total string `xml:"total"`
@@ -148,35 +150,38 @@ type (
 		xmlInstanceID
 		PID    string `xml:"pid"`
 		Type   string `xml:"type"`
-		Name   string `xml:"process_name"`
-		Memory string `xml:"used_memory"`
+		Name   string `xml:"-"`
+		Memory string `xml:"-"`
 	}
 )
 
 var (
 	addressPattern = lazyregexp.New(`(?i)([0-9a-f]{4,8}):([0-9a-f]{2}:[0-9a-f]{2}\.[0-7])`)
 	uuidPattern    = lazyregexp.New(`^GPU-[0-9A-Za-z-]+$`)
-	unescaper      = strings.NewReplacer("&amp;", "&", "&lt;", "<", "&gt;", ">")
 )
+
+// errAmbiguous means that the name of a process may have added a card to a report, or declared one lost.
+var errAmbiguous = errors.New("nvidia-smi -q -x: the name of a process may imitate a part of the report")
 
 // ParseReport parses the output of "nvidia-smi -q -x". After an error, the report has
 // only Lost.
 func ParseReport(out string) (Report, error) {
-	var report Report
-	var text string
-	text, report.Lost = cutLost(escapeNames(out))
-	start := strings.Index(text, "<nvidia_smi_log") // warnings may come first
-	if start < 0 {
-		return report, outputError(out)
+	s := splitReport(out)
+	report := Report{Lost: s.lost}
+	log, err := s.decodeLog()
+	if err != nil {
+		return report, err
 	}
-	var log xmlLog
-	if err := newDecoder(text[start:]).Decode(&log); err != nil {
-		return report, fmt.Errorf("nvidia-smi -q -x: %w", err)
+	if s.isAmbiguous(parseNumber(log.Attached, math.MaxInt32)) {
+		return report, errAmbiguous
 	}
 	report.DriverVersion = strings.TrimSpace(log.DriverVersion)
 	omitted := slices.Compact(slices.Sorted(slices.Values(report.Lost)))
-	for i, c := range log.Cards {
-		card := c.convert()
+	for i := range s.cards {
+		card, err := parseCard(s.card(i))
+		if err != nil {
+			return Report{Lost: report.Lost}, err
+		}
 		card.Index = i
 		omitted = slices.DeleteFunc(omitted, func(address string) bool { return address == card.Address })
 		for _, address := range omitted {
@@ -189,11 +194,13 @@ func ParseReport(out string) (Report, error) {
 	return report, nil
 }
 
+const lostMessage = "Unable to determine the device handle"
+
 // cutLost removes the lines that report a lost card, and returns the cards' addresses.
 func cutLost(text string) (rest string, lost []string) {
 	var kept strings.Builder
 	for line := range strings.Lines(text) {
-		if strings.HasPrefix(strings.TrimSpace(line), "Unable to determine the device handle") {
+		if strings.HasPrefix(strings.TrimSpace(line), lostMessage) {
 			lost = append(lost, parseAddress(line))
 		} else {
 			kept.WriteString(line)
@@ -202,70 +209,27 @@ func cutLost(text string) (rest string, lost []string) {
 	return kept.String(), lost
 }
 
-func newDecoder(text string) *xml.Decoder {
-	decoder := xml.NewDecoder(strings.NewReader(text))
-	decoder.Strict = false
-	return decoder
+// parseCard parses text that begins with a card. Its readings are what precedes its first process, so no
+// name can change them.
+func parseCard(text string) (Card, error) {
+	readings, _, _ := strings.Cut(text, processStart)
+	var c xmlCard
+	if err := decodeElement(readings, "gpu", &c); err != nil {
+		return Card{}, err
+	}
+	c.Processes = parseProcesses(text, commandLine)
+	return c.convert(), nil
 }
 
-const (
-	nameStart = "<process_name>"
-	nameEnd   = "</process_name>"
-)
-
-// escapeNames escapes the names of processes. Users choose them, and nvidia-smi may print them as they
-// are, with line ends, invalid bytes and tags.
-//
-// A name can contain its own end tag. So it ends only at the report's last one, or at one from which valid
-// XML leads to the next name. Whatever a name contains, the result can be decoded.
-func escapeNames(out string) string {
-	parts := strings.Split(out, nameStart)
-	var escaped strings.Builder
-	escaped.WriteString(parts[0])
-	first := 1 // the part with which the current name begins
-	for i := 1; i < len(parts); i++ {
-		end := strings.LastIndex(parts[i], nameEnd)
-		isLast := i == len(parts)-1
-		if end < 0 || (!isLast && !leadsToName(parts[i][end:])) {
-			continue
-		}
-		after := parts[i][end:]
-		name := strings.TrimSuffix(strings.Join(parts[first:i+1], nameStart), after)
-		escaped.WriteString(nameStart)
-		_ = xml.EscapeText(&escaped, []byte(unescaper.Replace(name))) // a Builder never fails
-		escaped.WriteString(after)
-		first = i + 1
+// decodeElement decodes the element with which text begins, even if text stops before the element does.
+func decodeElement[T xmlLog | xmlCard | xmlProcess](text, name string, into *T) error {
+	text, _ = cutLost(text)
+	decoder := xml.NewDecoder(strings.NewReader(text + "</" + name + ">"))
+	decoder.Strict = false // an end tag also ends the elements within
+	if err := decoder.Decode(into); err != nil {
+		return fmt.Errorf("nvidia-smi -q -x: %w", err)
 	}
-	return escaped.String()
-}
-
-// leadsToName reports whether text, which begins with the end tag of a name, stays within the report and ends
-// where another process can have its name.
-func leadsToName(text string) bool {
-	if !strings.Contains(text, "<process_info>") {
-		return false
-	}
-	want := []xml.Name{{Local: "nvidia_smi_log"}, {Local: "gpu"}, {Local: "processes"}, {Local: "process_info"}, {Local: "process_name"}}
-	document, _ := cutLost("<nvidia_smi_log><gpu><processes><process_info>" + nameStart + text + nameStart)
-	decoder := newDecoder(document)
-	var open []xml.Name
-	for {
-		token, err := decoder.Token()
-		if err != nil {
-			return false
-		}
-		switch token := token.(type) {
-		case xml.StartElement:
-			open = append(open, token.Name)
-			if decoder.InputOffset() == int64(len(document)) {
-				return slices.Equal(open, want)
-			}
-		case xml.EndElement:
-			if open = open[:len(open)-1]; len(open) == 0 {
-				return false
-			}
-		}
-	}
+	return nil
 }
 
 func (c xmlCard) convert() Card {

@@ -45,7 +45,7 @@ func New(t testing.TB, cards ...Card) *Fake {
 	t.Helper()
 	f := &Fake{Dir: t.TempDir(), t: t}
 	f.Program = filepath.Join(f.Dir, "nvidia-smi")
-	f.write("nvidia-smi", "#!/bin/sh\nexec cat \"$0.$1\"\n")
+	f.write("nvidia-smi", "#!/bin/sh\nexec cat \"$0.$1$4\"\n")
 	f.Set(cards...)
 	return f
 }
@@ -54,6 +54,8 @@ func New(t testing.TB, cards ...Card) *Fake {
 func (f *Fake) Set(cards ...Card) {
 	f.t.Helper()
 	var xml, list, topo strings.Builder
+	head := fmt.Sprintf("<nvidia_smi_log><driver_version>560.1</driver_version><attached_gpus>%d</attached_gpus>\n", len(cards))
+	const tail = "</nvidia_smi_log>\n"
 	for i, c := range cards {
 		mode, instances := "Disabled", ""
 		memory := "N/A"
@@ -67,9 +69,11 @@ func (f *Fake) Set(cards ...Card) {
 			instances += fmt.Sprintf("<mig_device><index>%d</index><gpu_instance_id>%d</gpu_instance_id><compute_instance_id>0</compute_instance_id>"+
 				"<fb_memory_usage><total>9728 MiB</total></fb_memory_usage></mig_device>\n", j, j+7)
 		}
-		fmt.Fprintf(&xml, "<gpu id=\"0000%s\"><product_name>%s</product_name><uuid>%s</uuid><mig_mode><current_mig>%s</current_mig></mig_mode>\n"+
+		card := fmt.Sprintf("<gpu id=\"0000%s\"><product_name>%s</product_name><uuid>%s</uuid><mig_mode><current_mig>%s</current_mig></mig_mode>\n"+
 			"<mig_devices>%s</mig_devices><fb_memory_usage><total>%s</total><used>5 MiB</used></fb_memory_usage>\n<processes>%s</processes></gpu>\n",
 			strings.ToUpper(c.Address), c.Model, c.UUID, mode, instances, memory, c.Processes)
+		xml.WriteString(card)
+		f.write(fmt.Sprint("nvidia-smi.-q", i), head+card+tail) // for -i
 		fmt.Fprintf(&topo, "GPU%d", i)
 		for j, other := range cards {
 			switch {
@@ -83,7 +87,7 @@ func (f *Fake) Set(cards ...Card) {
 		}
 		topo.WriteString("\t0-3\n")
 	}
-	f.write("nvidia-smi.-q", "<nvidia_smi_log><driver_version>560.1</driver_version>\n"+xml.String()+"</nvidia_smi_log>\n")
+	f.write("nvidia-smi.-q", head+xml.String()+tail)
 	f.write("nvidia-smi.-L", list.String())
 	f.write("nvidia-smi.topo", topo.String())
 }
