@@ -35,6 +35,9 @@ type Explanation struct {
 	// GPUModels lists the usable GPUs, under machine rules, if none of them has the
 	// requested model and memory.
 	GPUModels []GPUModel
+	// UnreadGPUs is the capacity of the GPUs that await their driver's description, on the
+	// machines whose Verdict is not Never. They may turn out to be of any model and size.
+	UnreadGPUs int64
 	// GaveUp reports that Request.MaxSteps was reached, so the counts may be too
 	// low.
 	GaveUp bool

@@ -75,6 +75,21 @@ func (e *machineExplainer) selectNearestModel() {
 	v.selectGPUs(best)
 }
 
+// countUnreadGPUs adds the loaded machine to Explanation.UnreadGPUs.
+func (e *machineExplainer) countUnreadGPUs() {
+	v := e.view
+	if v.gpus == nil || v.service == nil { // an unread GPU is out of service
+		return
+	}
+	for i := range v.nodes {
+		p := v.nodes[i].provider
+		if p.Cordon() != nil && v.gpus.accepts(p) && v.gpus.device(p).unread {
+			inventory, _ := p.Inventory(gpu.Class)
+			e.out.UnreadGPUs += inventory.Capacity()
+		}
+	}
+}
+
 // failedGPUCriterion returns the bit of the first GPU criterion that leaves a demand
 // for PGPU without any provider, or 0.
 func (e *machineExplainer) failedGPUCriterion(d *demand) uint64 {

@@ -15,6 +15,7 @@ type gpuNode struct {
 	model   gpuModel
 	link    gpuLink
 	load    gpuLoad
+	unread  bool // as in gpuDevice
 }
 
 // gpuLink identifies linked GPUs. It is zero for a GPU without links.
@@ -31,8 +32,10 @@ type gpuGroup struct {
 	free    int64
 }
 
+// contains reports whether a GPU is in the group. An unread one is in the group of every model. It is out
+// of service, so that changes only what could fit later.
 func (g *gpuGroup) contains(n *gpuNode) bool {
-	return n.model == g.model && (g.anyLink || n.link == g.link)
+	return (n.unread || n.model == g.model) && (g.anyLink || n.link == g.link)
 }
 
 // addGPUTest makes the machines' views prefer some GPUs to others, if the request
@@ -59,7 +62,7 @@ func (v *machineView) loadGPUs() {
 			continue
 		}
 		d := v.gpus.device(p)
-		n := gpuNode{nodeIdx: nodeIdx, model: d.model}
+		n := gpuNode{nodeIdx: nodeIdx, model: d.model, unread: d.unread}
 		if v.gpus.wanted == 1 {
 			n.model = gpuModel{gib: d.model.gib} // only the size matters
 		}
@@ -94,7 +97,12 @@ func (v *machineView) selectGPUs(group *gpuGroup) {
 func (v *machineView) gpuModels() []gpuGroup {
 	v.gpuGroups = v.gpuGroups[:0]
 	for i := range v.gpuNodes {
-		v.addToGroup(gpuGroup{model: v.gpuNodes[i].model, anyLink: true}, 0)
+		if n := &v.gpuNodes[i]; !n.unread {
+			v.addToGroup(gpuGroup{model: n.model, anyLink: true}, 0)
+		}
+	}
+	if len(v.gpuGroups) == 0 && len(v.gpuNodes) > 0 { // all are unread
+		v.addToGroup(gpuGroup{anyLink: true}, 0)
 	}
 	return v.gpuGroups
 }

@@ -146,6 +146,7 @@ func (e *machineExplainer) examineMachine(top tree.Provider) {
 		e.countProviders(len(e.criteria))
 		e.byFirstFailure[len(e.criteria)+1]++
 		e.out.Found++
+		e.countUnreadGPUs()
 		return
 	}
 	e.recordRelaxations(top, rootFails)
@@ -154,6 +155,8 @@ func (e *machineExplainer) examineMachine(top tree.Provider) {
 	n.shortage = e.shortage(n.verdict)
 	if n.verdict == Never {
 		n.fails = max(1, bits.OnesCount64(failsAlways))
+	} else {
+		e.countUnreadGPUs()
 	}
 	e.nearest = insertNearest(e.nearest, n)
 	first := min(bits.TrailingZeros64(failsNow), len(e.criteria))

@@ -1,11 +1,10 @@
 package scheduler
 
 import (
-	"strings"
+	"errors"
 
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
-	gpufacts "github.com/treenode/treenode/internal/gpu"
 )
 
 // maxCopiedProviders limits the copy of the state that an exact test needs. On a larger farm, a
@@ -58,7 +57,7 @@ func obstacleOf(s *tree.State, c *Claim) tree.UUID {
 	if service.Full() {
 		return tree.UUID{}
 	}
-	explained, err := candidates.Explain(s, &futureSearch(s, c).Request)
+	explained, err := candidates.Explain(s, &c.search(planSteps).Request)
 	if err != nil {
 		return tree.UUID{}
 	}
@@ -89,15 +88,16 @@ func feasible(s *tree.State, at tree.Time, c *Claim) bool {
 			return false
 		}
 	}
-	choice := futureSearch(s, c)
+	choice := c.search(planSteps)
 	choice.Request.Avoid = nil // avoided providers become usable again
-	machines := 0              // that suit one consumer
+	var unreadGPUs int64
 	if choice.Request.Rules != candidates.PerClass {
 		e, err := candidates.Explain(s, &choice.Request)
 		if err != nil || e.GaveUp {
 			return true
 		}
-		machines = e.Found + e.Taken + e.OutOfService
+		unreadGPUs = e.UnreadGPUs
+		machines := e.Found + e.Taken + e.OutOfService // that suit one consumer
 		if machines == 0 && e.Never > 0 && choice.Request.Rules == candidates.OneMachine {
 			return false
 		}
@@ -113,42 +113,9 @@ func feasible(s *tree.State, at tree.Time, c *Claim) bool {
 		return true
 	}
 	_, _, err = candidates.Choose(idle, at, choice)
-	if !isNoRoom(err) {
-		return true
-	}
-	// A GPU that its driver has not described yet suits any request, but only while it has its cordon.
-	e, err := candidates.Explain(idle, &choice.Request)
-	return err == nil && !e.GaveUp && e.Found < machines
-}
-
-// futureSearch returns the search for what a claim may get later. A GPU that has no description yet may turn
-// out to be of its neighbours' model.
-func futureSearch(s *tree.State, c *Claim) *candidates.Choice {
-	choice := c.search(planSteps)
-	if g := choice.Request.GPUs; g != nil && g.OneModel && hasUnreadGPU(s) {
-		anyModel := *g
-		anyModel.OneModel = false
-		choice.Request.GPUs = &anyModel
-	}
-	return choice
-}
-
-// hasUnreadGPU reports whether some GPU is cordoned until its driver has described it.
-func hasUnreadGPU(s *tree.State) bool {
-	if s.NumCordons() == 0 {
-		return false
-	}
-	for p := range s.ProvidersWithClass(gpufacts.Class, 0) {
-		cordon := p.Cordon()
-		if cordon == nil {
-			continue
-		}
-		reason, byAgent := strings.CutPrefix(cordon.Reason, tree.AgentReason)
-		if byAgent && gpufacts.IsFaultReason(reason) && gpufacts.Read(p.Traits(), "", "").NominalGiB() == 0 {
-			return true
-		}
-	}
-	return false
+	noRoom, ok := errors.AsType[*candidates.NoRoom](err)
+	// The copy has no cordons, which mark the unread GPUs. Each of those may suit one more consumer.
+	return !ok || int64(noRoom.Chosen)+unreadGPUs >= int64(len(choice.Consumers))
 }
 
 // hasCapacity reports whether all providers together have an amount.

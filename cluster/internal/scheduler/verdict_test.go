@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/treenode/treenode/fsm/tree"
@@ -26,4 +27,20 @@ func TestUnreadGPUMayBeLikeItsNeighbour(t *testing.T) {
 	f.apply(tree.CordonProvider{Provider: tree.ByName("m1-gpu1"), Reason: tree.AgentReason + gpufacts.Unread.Reason()})
 	f.join("two", 2, oneModel(""))
 	f.want("before the reading", f.serve(), "")
+}
+
+func TestUnreadGPUHelpsOnlyWhereItCould(t *testing.T) {
+	f := newFarm(t, 2, 3)
+	for i, model := range []string{"A100", "H100", "T4", "L4", "A10"} {
+		traits := []string{"CUSTOM_GPU_MODEL_" + model}
+		card := tree.ByName(fmt.Sprintf("m%d-gpu%d", 1+i/3, i%3))
+		f.apply(tree.CreateTrait{Trait: traits[0]}, tree.ChangeTraits{Provider: card, Traits: traits})
+	}
+	f.apply(tree.CordonProvider{Provider: tree.ByName("m2-gpu2"), Reason: tree.AgentReason + gpufacts.Unread.Reason()})
+	f.join("two", 2, oneModel(""))
+	f.join("two consumers", 1, oneModel(""), count(2))
+	f.join("three", 3, oneModel(""))
+	f.join("three consumers", 1, oneModel(""), count(3))
+	f.join("two on m1", 2, oneModel("a100|h100"))
+	f.want("before the reading", f.serve(), "-three -three consumers -two on m1")
 }
