@@ -45,8 +45,9 @@ func isUnreachable(problem string) bool {
 func (p *plan) setFacts(w *component, facts gpu.Facts) {
 	switch {
 	case facts.Fault.IsZero():
-	case w.stored == nil && w.gpu.Incomplete && p.once:
-		// The failure may be this command's own, and no later pass would lift a cordon.
+	case w.stored == nil && w.gpu.Incomplete && p.once && p.machine.Root() != "/":
+		// With another root, as in a container, the failure may be that of this command's own libraries. No
+		// later pass would lift a cordon.
 		facts.Fault = gpu.Fault{}
 	case p.noCordons:
 		facts.Unusable = facts.Fault.Problem

@@ -84,12 +84,16 @@ func TestFaultsAreCordons(t *testing.T) {
 	}
 }
 
-func TestSinglePassOffersNewCardsWithoutDriver(t *testing.T) {
+func TestSinglePassCordonsNewCardsWithoutDriver(t *testing.T) {
 	t.Parallel()
 	c := connect(t, clienttest.New(t))
 	must(Publish(t.Context(), c, withDriverFault(nvsmi.Mismatch), hardware.Options{}))(t)
+	if got, want := stateOf(t, c, cardName), wire.AgentReason+nvsmi.Mismatch.Reason(); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	must(Publish(t.Context(), c, gpuMachine(), hardware.Options{}))(t)
 	if got := stateOf(t, c, cardName); got != "" {
-		t.Errorf("got %q, want a GPU in service", got)
+		t.Errorf("after the next pass: got %q, want a GPU in service", got)
 	}
 }
 
