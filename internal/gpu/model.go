@@ -17,10 +17,32 @@ func Words(name string) []string {
 }
 
 func splitWords(name string) []string {
-	return strings.FieldsFunc(name, func(r rune) bool {
-		return (r < '0' || r > '9') && (r < 'A' || r > 'Z') && (r < 'a' || r > 'z')
-	})
+	return strings.FieldsFunc(name, isSeparator)
 }
+
+func isSeparator(r rune) bool {
+	return (r < '0' || r > '9') && (r < 'A' || r > 'Z') && (r < 'a' || r > 'z')
+}
+
+// NamesWithIgnoredSigns returns the names in pattern that have characters which Matches ignores. Blanks do not
+// count, nor does a single sign that joins two words as in "A100-SXM4" and "1g.10gb+me".
+func NamesWithIgnoredSigns(pattern string) []string {
+	var all []string
+	for term := range strings.SplitSeq(pattern, ",") {
+		for name := range strings.SplitSeq(strings.TrimPrefix(strings.TrimSpace(term), "!"), "|") {
+			if slices.ContainsFunc(strings.Fields(name), hasIgnoredSign) {
+				all = append(all, name)
+			}
+		}
+	}
+	return all
+}
+
+func hasIgnoredSign(field string) bool {
+	return joiners.Replace(field) != strings.Join(splitWords(field), " ")
+}
+
+var joiners = strings.NewReplacer("-", " ", "_", " ", ".", " ", "+", " ")
 
 // CheckPattern returns an error if Matches could misread a pattern.
 func CheckPattern(pattern string) error {

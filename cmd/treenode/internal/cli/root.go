@@ -92,7 +92,13 @@ func newEmptyRoot() *cobra.Command {
 			if !cmd.HasParent() {
 				return nil // TREENODE_VERSION must not act as --version
 			}
-			return cmdutil.ApplyEnvironment(cmd)
+			err := cmdutil.ApplyEnvironment(cmd)
+			if cmd.Name() != "run" || job.IsSupervisor() { // the supervisor parses run's flags again
+				for _, text := range cmdutil.FlagWarnings(cmd) {
+					render.Linef(cmd.ErrOrStderr(), "warning: %s", text)
+				}
+			}
+			return err
 		},
 	}
 	root.SetVersionTemplate(versionLine())

@@ -38,32 +38,82 @@ func canonicalize[T int64 | uint64 | float64 | time.Duration | bool](read func(s
 	}
 }
 
-// typedValue is a flag value that runs its input through one of flagParsers.
+// typedValue is the value of a flag that is no list. It runs its input through a parser, and remembers it.
 type typedValue struct {
 	pflag.Value
-	read func(string) (string, error)
+	read  func(string) (string, error)
+	given []string
 }
 
 // Set implements pflag.Value.
-func (v typedValue) Set(text string) error {
+func (v *typedValue) Set(text string) error {
 	canonical, err := v.read(text)
 	if err != nil {
 		return err
 	}
+	v.given = append(v.given, canonical)
 	return v.Value.Set(canonical)
+}
+
+// Accumulator is a flag value that combines what it is given, although it is no list.
+type Accumulator interface {
+	// Warnings describes the parts of the given values that have no effect.
+	Warnings(given []string) []string
+}
+
+// emptyHasNoEffect is the annotation that WarnIfEmpty sets.
+const emptyHasNoEffect = "empty-has-no-effect"
+
+// WarnIfEmpty marks flags for which an empty value, usually an unset shell variable, has no effect.
+func WarnIfEmpty(flags *pflag.FlagSet, names ...string) {
+	for _, name := range names {
+		if err := flags.SetAnnotation(name, emptyHasNoEffect, []string{}); err != nil {
+			panic(err) // programming error
+		}
+	}
+}
+
+// FlagWarnings describes the values of cmd's flags that have no effect. It needs AcceptTypedValues.
+func FlagWarnings(cmd *cobra.Command) []string {
+	var warnings []string
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		for _, text := range warningsOf(f) {
+			warnings = append(warnings, "--"+f.Name+": "+text)
+		}
+	})
+	return warnings
+}
+
+func warningsOf(f *pflag.Flag) []string {
+	var warnings []string
+	v, isScalar := f.Value.(*typedValue)
+	isEmpty := f.Value.String() == "[]"
+	if isScalar {
+		isEmpty = slices.Contains(v.given, "")
+	}
+	if isEmpty && f.Annotations[emptyHasNoEffect] != nil {
+		warnings = append(warnings, "an empty value asks for nothing")
+	}
+	if !isScalar {
+		return warnings
+	}
+	if accumulator, ok := v.Value.(Accumulator); ok {
+		return append(warnings, accumulator.Warnings(v.given)...)
+	}
+	if slices.ContainsFunc(v.given, func(text string) bool { return text != v.given[0] }) {
+		warnings = append(warnings, "only the last of several values counts") // they may be secret
+	}
+	return warnings
 }
 
 // AcceptTypedValues makes all flags of cmd and its subcommands use flagParsers, whether a value
 // comes from the command line, the environment or a file.
 func AcceptTypedValues(cmd *cobra.Command) {
 	wrap := func(f *pflag.Flag) {
-		if _, done := f.Value.(typedValue); done {
-			return
-		}
-		if read := flagParsers[f.Value.Type()]; read != nil {
-			f.Value = typedValue{f.Value, read}
-		} else if slices.Contains(keywordFlags, f.Name) {
-			f.Value = typedValue{f.Value, func(text string) (string, error) { return strings.ToLower(input.Trim(text)), nil }}
+		switch f.Value.(type) {
+		case *typedValue, pflag.SliceValue:
+		default:
+			f.Value = &typedValue{Value: f.Value, read: parserOf(f)}
 		}
 	}
 	cmd.Flags().VisitAll(wrap)
@@ -71,4 +121,14 @@ func AcceptTypedValues(cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		AcceptTypedValues(sub)
 	}
+}
+
+func parserOf(f *pflag.Flag) func(string) (string, error) {
+	if read := flagParsers[f.Value.Type()]; read != nil {
+		return read
+	}
+	if slices.Contains(keywordFlags, f.Name) {
+		return func(text string) (string, error) { return strings.ToLower(input.Trim(text)), nil }
+	}
+	return func(text string) (string, error) { return text, nil }
 }

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -18,6 +19,7 @@ func (q *ClaimFlags) Add(cmd *cobra.Command) {
 	f.StringVar(&q.Spread, "spread", "", "with --find: spread evenly over providers with this trait, such as rack for CUSTOM_RACK")
 	f.StringVar(&q.Together, "together", "", "with --find: all below one provider with this trait")
 	f.StringVar(&q.Prefer, "prefer", "", "with --find: pack prefers the fullest machine that fits, spread the emptiest")
+	cmdutil.WarnIfEmpty(f, "find", "spread", "together", "prefer")
 	cmdutil.CompleteFlag(cmd, "prefer", "pack", "spread")
 	searchFlags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	q.Flags.Add(searchFlags)
@@ -36,16 +38,44 @@ func (f *findFlag) String() string { return string(*f) }
 func (*findFlag) Type() string     { return "string" }
 
 func (f *findFlag) Set(text string) error {
-	classOf := func(amount string) string {
-		end := strings.IndexAny(amount+"=", "=:")
-		return strings.ToUpper(strings.TrimSpace(amount[:end]))
-	}
-	later := strings.Split(text, ",")
-	earlier := slices.DeleteFunc(strings.Split(string(*f), ","), func(old string) bool {
-		return old == "" || slices.ContainsFunc(later, func(amount string) bool { return classOf(amount) == classOf(old) })
-	})
+	later := splitAmounts(text)
+	earlier := slices.DeleteFunc(splitAmounts(string(*f)), func(old string) bool { return amountOfClass(later, classOf(old)) != "" })
 	*f = findFlag(strings.Join(slices.Concat(earlier, later), ","))
 	return nil
+}
+
+// Warnings implements cmdutil.Accumulator.
+func (f *findFlag) Warnings(given []string) []string {
+	var warnings []string
+	final := splitAmounts(string(*f))
+	for _, amount := range splitAmounts(strings.Join(given, ",")) {
+		if amount != "" && !slices.Contains(final, amount) {
+			warnings = append(warnings, fmt.Sprintf("%s replaces %s; amounts of one class are not added up", amountOfClass(final, classOf(amount)), amount))
+		}
+	}
+	return warnings
+}
+
+func splitAmounts(text string) []string {
+	if text == "" {
+		return nil
+	}
+	return strings.Split(text, ",")
+}
+
+func classOf(amount string) string {
+	end := strings.IndexAny(amount+"=", "=:")
+	return strings.ToUpper(strings.TrimSpace(amount[:end]))
+}
+
+// amountOfClass returns the first of amounts that has a class, or "".
+func amountOfClass(amounts []string, class string) string {
+	for _, amount := range amounts {
+		if classOf(amount) == class {
+			return amount
+		}
+	}
+	return ""
 }
 
 // Given reports whether the flags ask for a search instead of explicit providers. It rejects

@@ -28,6 +28,7 @@ func (g *GPUFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&g.GPUs, "gpus", "", "this `number` of different GPUs, all of one model: the smallest that qualify, linked if possible")
 	f.Var((*modelFlag)(&g.Model), "model", "only GPUs whose name has these whole `words`, such as a100 or \"rtx 4090\"; with ! and | as for --trait")
 	f.StringVar(&g.GPUMemory, "gpu-memory", "", "only GPUs with at least this `size` of memory each, such as 40GiB")
+	cmdutil.WarnIfEmpty(f, gpuFlagNames...)
 }
 
 // modelFlag collects the conditions of a repeated --model, as --trait does.
@@ -37,11 +38,24 @@ func (m *modelFlag) String() string { return string(*m) }
 func (*modelFlag) Type() string     { return "string" }
 
 func (m *modelFlag) Set(text string) error {
-	if *m != "" {
-		text = string(*m) + "," + text
+	if *m != "" && text != "" {
+		*m += ","
 	}
-	*m = modelFlag(text)
+	*m += modelFlag(text)
 	return nil
+}
+
+// Warnings implements cmdutil.Accumulator.
+func (m *modelFlag) Warnings([]string) []string {
+	if gpu.CheckPattern(string(*m)) != nil { // the request is rejected
+		return nil
+	}
+	var warnings []string
+	for _, name := range gpu.NamesWithIgnoredSigns(string(*m)) {
+		warnings = append(warnings, fmt.Sprintf("%q is read as %q, because only the letters A to Z and digits count in a name; "+
+			"write 'a100,!pcie' to exclude a word, and 'a100|h100' to accept several models", name, strings.ToLower(strings.Join(gpu.Words(name), " "))))
+	}
+	return warnings
 }
 
 // AsksForGPUs reports whether any of the flags is given.

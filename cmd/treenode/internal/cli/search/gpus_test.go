@@ -9,6 +9,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -74,5 +75,40 @@ func TestRepeatedFindAddsAmounts(t *testing.T) {
 	}
 	if want := "PGPU=1,MEMORY_MB=4,vcpu=2"; q.Find != want {
 		t.Errorf("got %q, want %q", q.Find, want)
+	}
+}
+
+func TestFlagsWithoutEffectGetWarnings(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		args []string
+		want string
+	}{
+		{[]string{"--model=a100(-pcie)"}, `--model: "a100(-pcie)" is read as "a100 pcie"`},
+		{[]string{"--model==-h100"}, `is read as "h100"`},
+		{[]string{"--model=t4|1030+"}, `"1030+" is read as "1030"`},
+		{[]string{"--model=!a1*"}, `"a1*" is read as "a1"`},
+		{[]string{"--model=\u975eh100"}, `is read as "h100"`},
+		{[]string{"--model=", "--model=t4"}, "--model: an empty value"},
+		{[]string{"--gpus="}, "--gpus: an empty value"},
+		{[]string{"--trait="}, "--trait: an empty value"},
+		{[]string{"--find=VCPU=1", "--find=vcpu=2"}, "--find: vcpu=2 replaces VCPU=1"},
+		{[]string{"--gpus=1", "--gpus=2"}, "--gpus: only the last"},
+		{[]string{"--isolate", "--isolate=no"}, "--isolate: only the last"},
+
+		{[]string{"--model=A100-SXM4 1g.10gb+me|t4", "--model= !h100"}, ""},
+		{[]string{"--find=VCPU=1", "--find=PGPU=1,VCPU=1", "--trait=A", "--trait=B"}, ""},
+		{[]string{"--count=2", "--count=02"}, ""},
+	} {
+		cmd := new(cobra.Command)
+		new(ClaimFlags).Add(cmd)
+		cmdutil.AcceptTypedValues(cmd)
+		if err := cmd.ParseFlags(tt.args); err != nil {
+			t.Fatal(err)
+		}
+		got := strings.Join(cmdutil.FlagWarnings(cmd), "\n")
+		if !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
+			t.Errorf("%q: got %q, want %q", tt.args, got, tt.want)
+		}
 	}
 }
