@@ -47,7 +47,7 @@ func splitReport(text string) sections {
 	offset := 0
 	for part := range strings.SplitAfterSeq(text, nameEnd) {
 		markup, _, _ := strings.Cut(part, nameStart) // the rest is certainly within a name
-		if offset > 0 && strings.Contains(markup, lostMessage) {
+		if _, lost := cutLost(markup); offset > 0 && len(lost) > 0 {
 			s.lostLater = true
 		}
 		for i := range len(markup) {

@@ -194,13 +194,11 @@ func ParseReport(out string) (Report, error) {
 	return report, nil
 }
 
-const lostMessage = "Unable to determine the device handle"
-
 // cutLost removes the lines that report a lost card, and returns the cards' addresses.
 func cutLost(text string) (rest string, lost []string) {
 	var kept strings.Builder
 	for line := range strings.Lines(text) {
-		if strings.HasPrefix(strings.TrimSpace(line), lostMessage) {
+		if strings.HasPrefix(strings.TrimSpace(line), "Unable to determine the device handle") {
 			lost = append(lost, parseAddress(line))
 		} else {
 			kept.WriteString(line)
