@@ -44,6 +44,9 @@ func checkCluster(ctx context.Context, s *session.Session, f *findings) {
 	ctx, c, err := fetchMembers(ctx, s, all)
 	if err != nil {
 		reportNoMembers(ctx, s, all, err, f)
+		if client.CodeOf(err) == wire.CodeForbidden { // the role user may still read the status
+			checkGPUs(ctx, s, f)
+		}
 		return
 	}
 	f.OK("cluster", c.ClusterID, "%s answers, term %d, committed to %d", c.NodeID, c.Term, c.Commit)
@@ -72,6 +75,12 @@ func checkCluster(ctx context.Context, s *session.Session, f *findings) {
 		return // the remaining checks read the latest state, and would only time out
 	}
 	checkDigests(ctx, s, reached, f)
+	checkGPUs(ctx, s, f)
+	checkNames(ctx, s, f)
+}
+
+// checkGPUs reports slow drivers, and GPUs that have a fault.
+func checkGPUs(ctx context.Context, s *session.Session, f *findings) {
 	reqCtx, cancel := withCheckTimeout(ctx, s, doctorTimeout)
 	defer cancel()
 	// An older node has no status, and some roles may not read it. Other checks report a failing cluster.
@@ -81,7 +90,6 @@ func checkCluster(ctx context.Context, s *session.Session, f *findings) {
 			f.Bad(verdictWarn, "gpus", "", fault.Problem, fault.Remedy)
 		}
 	}
-	checkNames(ctx, s, f)
 }
 
 // reportNoMembers explains why no node has listed the members. err is the error of that request.
