@@ -64,13 +64,17 @@ func (c *call) asEarlyOperator(view *fsm.View, consumers []tree.UUID) earlyOpera
 	if !slices.ContainsFunc(consumers, mayBeTheirs) {
 		return earlyOperator{}
 	}
+	var latest earlyOperator // a token that was revoked before a job began says nothing about that job
 	for t := range view.Tree.RevokedTokens() {
+		if t.User != early.identity.User {
+			continue
+		}
 		candidate = early.before(&t)
-		if t.User == early.identity.User && c.s.policy.Allows(policy.WriteConsumers, candidate.identity, "") {
-			return candidate
+		if candidate.until > latest.until && c.s.policy.Allows(policy.WriteConsumers, candidate.identity, "") {
+			latest = candidate
 		}
 	}
-	return earlyOperator{}
+	return latest
 }
 
 // before returns the operator with the rights that a token had at first.

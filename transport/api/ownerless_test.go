@@ -180,3 +180,17 @@ func TestOnlyNewTokenIsNotReplaced(t *testing.T) {
 	l.want(409, "olga", route, `{"token_sha256": "`+strings.Repeat("ab", 32)+`"}`)
 	l.want(200, "first", "GET /v1/whoami", "")
 }
+
+func TestEarlyOperatorIsKnownByTheirLatestToken(t *testing.T) {
+	l := newStoredLab(t)
+	for i := range 8 { // all revoked before the job began
+		l.apply(tree.SetUserToken{User: "max", Token: "t", Hash: tokenHash(claimID(i))})
+	}
+	job, _ := tree.ParseUUID(claimID(1))
+	allocations := []tree.AllocationOf{{Provider: tree.ByName("other"), Class: "VCPU", Amount: 1}}
+	l.apply(tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: job, Allocations: allocations}}}, tree.SetHold{Consumer: job, Lease: 60})
+	l.upgrade()
+	l.apply(tree.RemoveUser{Name: "max"}, tree.AddUser{Name: "max", Project: "vision", Roles: []string{"member"}, Token: "t", Hash: tokenHash("new")})
+	l.want(200, "new", "POST /v1/holds/renew", `{"consumers": ["`+claimID(1)+`"]}`)
+	l.wantOwners("/max")
+}
