@@ -31,3 +31,9 @@ func (s stopCalls) List(ctx context.Context, consumer string) ([]wire.JobStop, e
 	err := s.c.get(ctx, path("consumers", consumer, "stops"), nil, &resp)
 	return resp.Stops, notReadyIfUnknownRoute(err)
 }
+
+func (s stopCalls) CancelAll(ctx context.Context, owner jobstop.Owner) ([]wire.QueuedClaim, error) {
+	var resp wire.Queue
+	err := s.c.send(ctx, request{effect: unrepeatable, method: http.MethodDelete, path: path("queue"), query: OwnerFilter(owner).query(0)}, &resp)
+	return resp.Claims, notReadyIfUnknownRoute(err)
+}

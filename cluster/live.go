@@ -24,6 +24,8 @@ type (
 	Owner = waitqueue.Owner
 	// Cancellation asks to end the wait of a claim.
 	Cancellation = waitqueue.Cancellation
+	// OwnerCancellation asks to end all waits of a person.
+	OwnerCancellation = waitqueue.OwnerCancellation
 	// Refusal reports that the holder of a new claim can't use some of its devices.
 	Refusal = waitqueue.Refusal
 	// Withheld is a device that the queue gives to nobody.

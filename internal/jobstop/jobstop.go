@@ -13,6 +13,15 @@ type Calls interface {
 	Report(ctx context.Context, consumer string, stop wire.JobStop) error
 	// List returns what the jobs on the claim have reported, the earliest stop first.
 	List(ctx context.Context, consumer string) ([]wire.JobStop, error)
+	// CancelAll cancels a person's waiting claims, and returns those whose clients are connected.
+	CancelAll(ctx context.Context, owner Owner) ([]wire.QueuedClaim, error)
+}
+
+// Owner has the fields of client.OwnerFilter.
+type Owner struct {
+	User  string
+	Mine  bool
+	Login string
 }
 
 // Of returns the calls of a *client.Client. Package client sets it during initialization, so this package

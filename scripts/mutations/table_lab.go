@@ -227,6 +227,17 @@ func labMutations() []mutation {
 			test:        lab,
 		},
 		{
+			name: "absent-waiter-not-canceled",
+			bug:  "Durable: a job that is cut off while all of its user's are canceled waits on",
+			edits: []edit{{
+				file: "cluster/internal/waitqueue/cancel_all.go",
+				old:  "if arrival <= cut.arrival &&",
+				new:  "if arrival <= 0 &&",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
 			name: "released-job-waits-on",
 			bug:  "Durable: a job whose claim is released before it has heard of it waits again",
 			edits: []edit{{

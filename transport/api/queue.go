@@ -8,6 +8,7 @@ import (
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/queue"
+	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
@@ -40,6 +41,10 @@ func statusRoutes() []route {
 	return []route{
 		readRoute("/v1/status", wire.Status{}, (*call).status, "host", "user", "mine", "login", "free", "idle", "limit"),
 		{method: http.MethodGet, path: "/v1/queue", query: []string{"user", "mine", "login", "limit"}, response: wire.Queue{}, serve: (*call).listQueue},
+		{
+			method: http.MethodDelete, path: "/v1/queue", query: []string{"user", "mine", "login"}, audited: true, ownAction: policy.WriteOwnClaims,
+			response: wire.Queue{}, serve: (*call).cancelAllWaiting, repeated: (*call).canceledAllAgain,
+		},
 		{method: http.MethodPost, path: "/v1/queue/refusals", body: wire.RefusalRequest{}, response: wire.RefusalAnswer{}, serve: (*call).refuseDevices, allowsHolds: true, allowsJobs: true},
 		{method: http.MethodDelete, path: "/v1/queue/{id}", audited: true, ownAction: policy.WriteOwnClaims, response: wire.QueuedClaim{}, serve: (*call).cancelWaiting, repeated: (*call).canceledAgain},
 	}
@@ -101,16 +106,62 @@ func (c *call) listQueue() (response, error) {
 	return response{body: resp}, nil
 }
 
-func (c *call) cancelWaiting() (response, error) {
+// viewForCancel returns the current state, or an error if the caller can cancel no waiting claim now.
+func (c *call) viewForCancel() (*fsm.View, error) {
 	if !c.s.policy.Allows(policy.ReadConsumers, c.out.identity, "") { // the response, and an error, name the claim's user
-		return response{}, forbidden(policy.ReadConsumers)
+		return nil, forbidden(policy.ReadConsumers)
 	}
 	view, err := c.read(c.r.Context(), cluster.Linearizable, 0)
+	if err == nil && view.Tree.Rules() < tree.RulesFourth { // an older node would tell the client to keep waiting
+		return nil, reject(wire.CodeNotReady, "", "waiting claims can be canceled only after all members of the cluster are upgraded; until then, stop the waiting program")
+	}
+	return view, err
+}
+
+// cancelAllWaiting cancels a person's waiting claims, also those whose clients are not connected.
+func (c *call) cancelAllWaiting() (response, error) {
+	owner, err := c.ownerParams()
 	if err != nil {
 		return response{}, err
 	}
-	if view.Tree.Rules() < tree.RulesFourth { // an older node would tell the client to keep waiting
-		return response{}, reject(wire.CodeNotReady, "", "waiting claims can be canceled only after all members of the cluster are upgraded; until then, stop the waiting program")
+	view, err := c.viewForCancel()
+	by := c.out.identity.User
+	switch {
+	case err != nil:
+		return response{}, notFoundIfTooOld(err)
+	case owner == cluster.Owner{}:
+		return response{}, reject(wire.CodeInvalid, "user", "one of the parameters \"mine\", \"user\" and \"login\" must say whose claims to cancel")
+	case c.action == policy.WriteConsumers:
+	case by == "" || owner.User != by:
+		return response{}, reject(wire.CodeForbidden, "user", "you can cancel only your own waiting claims; ask an administrator")
+	default:
+		owner.Login = "" // all their claims name them
+	}
+	live, err := c.live(c.r.Context(), cluster.LiveRequest{CancelAll: &cluster.OwnerCancellation{Owner: owner, By: by}})
+	if err != nil || !live.CanceledAll {
+		return response{}, notFoundIfTooOld(err)
+	}
+	return response{body: showQueue(view.Tree, live)}, nil
+}
+
+// notFoundIfTooOld returns the error of a request that the cluster has not confirmed. If err is nil, or says that a
+// member is too old, that has the code of a node that lacks the route, so that the client falls back at once.
+func notFoundIfTooOld(err error) error {
+	if err != nil && wireError(err).Code != wire.CodeNotReady {
+		return err
+	}
+	return reject(wire.CodeNotFound, "", "this route is available only after the cluster is upgraded")
+}
+
+// canceledAllAgain responds to a repetition of cancelAllWaiting. The queue no longer knows the claims.
+func (c *call) canceledAllAgain() (response, error) {
+	return response{body: wire.Queue{Claims: []wire.QueuedClaim{}}}, nil
+}
+
+func (c *call) cancelWaiting() (response, error) {
+	view, err := c.viewForCancel()
+	if err != nil {
+		return response{}, err
 	}
 	id := c.r.PathValue("id")
 	cancel := &cluster.Cancellation{ID: excerpt(id), By: c.out.identity.User, OwnOnly: c.action != policy.WriteConsumers}

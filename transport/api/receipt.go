@@ -22,7 +22,7 @@ const receiptTimeout = 2 * time.Second
 // The effect and its receipt are not atomic. If only the first receipt exists, the write runs again,
 // and counts as done if its object is gone. After an attempt that is known to have failed, it does not.
 func (c *call) serveOnce(r route) (response, error) {
-	request := sha256.Sum256(fmt.Appendf(nil, "%q %s %q %s", c.out.identity.User, r.method, c.r.URL.Path, c.bodyBytes))
+	request := sha256.Sum256(fmt.Appendf(nil, "%q %s %q %s%s", c.out.identity.User, r.method, c.r.URL.Path, c.bodyBytes, c.query.Encode()))
 	// A leader accepts no forwarded receipt without an origin. With it, the state machine checks the account.
 	begun, err := c.s.node.Propose(c.originContext(), fsm.ReceiptBegun.Command(c.requestID, request))
 	if err != nil {

@@ -91,6 +91,7 @@ var routeRights = map[string]string{
 	"DELETE /v1/resource-classes/{name}":           writers,
 	"GET /v1/status":                               viewers,
 	"GET /v1/queue":                                viewers,
+	"DELETE /v1/queue":                             writers + users,
 	"DELETE /v1/queue/{id}":                        writers + users,
 	"GET /v1/outages":                              viewers,
 	"PUT /v1/providers/{p}/heartbeat":              writers + agent,

@@ -35,6 +35,9 @@ type Request struct {
 	DelayedBy *waitqueue.Extension `json:"DelayedBy,omitzero"`
 	// Cancel ends the wait of a claim. The caller must have checked the policy.
 	Cancel *waitqueue.Cancellation `json:"Cancel,omitzero"`
+	// CancelAll ends all waits of a person, and asks for those claims instead of QueueLimit. The caller must
+	// have checked the policy.
+	CancelAll *waitqueue.OwnerCancellation `json:"CancelAll,omitzero"`
 	// Refusal withholds devices from the queue, or frees them. The caller must have checked the policy.
 	Refusal *waitqueue.Refusal `json:"Refusal,omitzero"`
 	// Withheld asks for the withheld devices, and for what is reserved.
@@ -57,6 +60,8 @@ type Response struct {
 	Waiting int `json:"Waiting,omitzero"`
 	// Canceled is nil if the claim was not in the queue.
 	Canceled *waitqueue.Item `json:"Canceled,omitzero"`
+	// CanceledAll confirms Request.CancelAll, which an older leader ignores.
+	CanceledAll bool `json:"CanceledAll,omitzero"`
 	// Refused confirms Request.Refusal, which an older leader ignores. Ticket is the holder's place.
 	Refused  bool                 `json:"Refused,omitzero"`
 	Ticket   string               `json:"Ticket,omitzero"`
@@ -124,7 +129,7 @@ func (s *Service) Do(ctx context.Context, req Request) (Response, error) {
 	}
 	if err != nil {
 		e := retry.CallError(err)
-		if e.Code == errs.OutcomeUnknown && req.Cancel == nil { // only a cancellation is unsafe to retry
+		if e.Code == errs.OutcomeUnknown && req.Cancel == nil && req.CancelAll == nil { // only a cancellation is unsafe to retry
 			e.Code, e.Message = errs.NoLeader, "the request to the leader failed"
 		}
 		return Response{}, e
@@ -166,6 +171,12 @@ func (s *Service) serve(ctx context.Context, req Request) (resp Response, err er
 		if resp.Canceled, err = queue.Cancel(ctx, *req.Cancel); err != nil {
 			return resp, err
 		}
+	}
+	if req.CancelAll != nil {
+		if resp.Queue, err = queue.CancelAll(ctx, *req.CancelAll); err != nil {
+			return resp, err
+		}
+		resp.Waiting, resp.CanceledAll = len(resp.Queue), true
 	}
 	if req.Refusal != nil {
 		if resp.Ticket, err = queue.Refuse(ctx, *req.Refusal); err != nil {

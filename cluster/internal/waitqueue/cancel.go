@@ -8,6 +8,7 @@ import (
 
 	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/internal/scheduler"
+	"github.com/treenode/treenode/fsm/tree"
 )
 
 const (
@@ -35,7 +36,7 @@ type canceledTicket struct {
 
 // Cancel removes a claim from the queue and returns it, or nil if no such claim waits. The claim's
 // open requests, and later ones with its ticket, get a Waiting response with the cause Canceled.
-// A claim that is already proposed no longer waits.
+// A claim that is already proposed no longer waits. One whose client is absent does, while it has a place.
 func (q *Queue) Cancel(ctx context.Context, c Cancellation) (item *Item, err error) {
 	if stopped := q.do(ctx, func() { item, err = q.cancelWaiter(c) }); stopped != nil {
 		return nil, stopped
@@ -44,24 +45,53 @@ func (q *Queue) Cancel(ctx context.Context, c Cancellation) (item *Item, err err
 }
 
 func (q *Queue) cancelWaiter(c Cancellation) (*Item, error) {
-	w := q.waiterToCancel(c)
-	if w == nil {
+	if w := q.waiterToCancel(c); w != nil {
+		item := q.item(w)
+		if err := q.checkCancellation(c, &item); err != nil {
+			return nil, err
+		}
+		q.endCanceled(w, c.By)
+		return &item, nil
+	}
+	p := q.past.places.find(c.ID)
+	if p == nil {
 		return nil, nil
 	}
-	item := q.item(w)
-	if c.OwnOnly && (c.By == "" || item.User != c.By) {
-		return nil, errs.New(errs.Forbidden, nil, "the waiting claim belongs to %s; ask them or an administrator to cancel it", cmp.Or(item.User, item.Login, "another user"))
-	}
-	if len(q.past.canceled) >= maxCancellations {
-		return nil, errs.New(errs.Busy, nil, "too many waiting claims were canceled in the last %v; try again later", cancellationTTL)
+	if err := q.checkCancellation(c, p.item); err != nil {
+		return nil, err
 	}
 	ticket := canceledTicket{c.By, time.Now().Add(cancellationTTL)}
+	for _, id := range [...]tree.UUID{p.ticket.ID, p.origin} {
+		if q.past.places.byTicket[id] == p {
+			q.past.canceled[id] = ticket
+		}
+	}
+	q.past.places.remove(p)
+	return p.item, nil
+}
+
+func (q *Queue) checkCancellation(c Cancellation, item *Item) error {
+	if c.OwnOnly && (c.By == "" || item.User != c.By) {
+		return errs.New(errs.Forbidden, nil, "the waiting claim belongs to %s; ask them or an administrator to cancel it", cmp.Or(item.User, item.Login, "another user"))
+	}
+	if len(q.past.canceled) >= maxCancellations {
+		return errTooManyCancellations()
+	}
+	return nil
+}
+
+func errTooManyCancellations() error {
+	return errs.New(errs.Busy, nil, "too many waiting claims were canceled in the last %v; try again later", cancellationTTL)
+}
+
+// endCanceled ends a wait, and rejects its tickets from now on.
+func (q *Queue) endCanceled(w *waiter, by string) {
+	ticket := canceledTicket{by, time.Now().Add(cancellationTTL)}
 	q.past.canceled[w.ticket.ID] = ticket
 	if q.waiters.byTicket[w.origin] == w { // the client may not have received the issued ticket
 		q.past.canceled[w.origin] = ticket
 	}
 	q.finish(w, ticket.response(w.ticket))
-	return &item, nil
 }
 
 // waiterToCancel returns the waiter with the ID of a cancellation, or nil. Clients choose the IDs of jobs, so

@@ -28,6 +28,9 @@
 // a wait, such as a rejection, the ticket keeps its rank for [KeepPlaceFor]. A claim that is rejected
 // on arrival has not waited, and leaves nothing behind.
 //
+// An absent client can be canceled too: by the ID of its claim while the queue has its place, and with all of
+// its person's claims even if it has not; see [Queue.CancelAll].
+//
 // A client that can't use a device of its new claim calls [Queue.Refuse], releases the claim and
 // returns with its rank. The device is withheld from all waiting claims until the client reports
 // it free, its host's agent cordons it, or two heartbeats have passed. CPUs and memory are also offered

@@ -119,12 +119,20 @@ func (w *waiter) publicID() string {
 
 // item describes a waiter, without its position.
 func (q *Queue) item(w *waiter) Item {
-	claim, why := w.entry.Claim(), q.scheduler.Explain(w.entry)
+	item, why := w.summary(), q.scheduler.Explain(w.entry)
+	item.GPUTime, item.Cause = why.GPUTime, Cause(why.Cause)
+	item.Machine, item.Limit = why.Machine, why.Limit
+	item.Withheld, item.Outlook = q.withheldFrom(w.entry.Claim(), why), q.outlookOf(w, why)
+	return item
+}
+
+// summary describes a waiter's claim, but not what it waits for.
+func (w *waiter) summary() Item {
+	claim := w.entry.Claim()
 	choice := claim.Choice()
 	item := Item{
 		ID: w.publicID(), Since: w.ticket.Since, Project: claim.Project(), User: claim.User(), Login: choice.Details.Login, Command: choice.Details.Command,
-		Amounts: claim.Amounts(), Below: claim.Below(), GPUTime: why.GPUTime,
-		Cause: Cause(why.Cause), Machine: why.Machine, Limit: why.Limit, Withheld: q.withheldFrom(claim, why), Outlook: q.outlookOf(w, why),
+		Amounts: claim.Amounts(), Below: claim.Below(), Cause: ForTurn,
 	}
 	if len(choice.Names) > 0 {
 		item.Name = choice.Names[0]

@@ -23,6 +23,8 @@ type place struct {
 	unserved bool
 	// refusal is the client's latest, if it has refused a claim.
 	refusal *refusal
+	// item describes the claim of a client that is absent, so that it can be canceled. It is nil for other places.
+	item *Item
 }
 
 // A ticketOwner is who may use a ticket: the claim's user, in any project, or else its project.
@@ -106,6 +108,16 @@ func (ps *places) remove(p *place) {
 	}
 }
 
+// find returns the place of the absent client whose claim has an Item.ID, or nil. Of several it returns the latest.
+func (ps *places) find(id string) (found *place) {
+	for _, p := range ps.byTicket {
+		if p.item != nil && p.item.ID == id && (found == nil || p.expires.After(found.expires)) {
+			found = p
+		}
+	}
+	return found
+}
+
 // expire forgets the places to which nobody can return.
 func (ps *places) expire(s *tree.State, now time.Time) {
 	for _, p := range ps.byTicket {
@@ -128,6 +140,14 @@ func (p *place) open(s *tree.State) bool {
 // place returns the rank of a waiter that is leaving the queue.
 func (w *waiter) place() *place {
 	return &place{ticket: w.ticket, origin: w.origin, owner: w.owner(), expires: time.Now().Add(KeepPlaceFor), refusal: w.refusal}
+}
+
+// keepAbsentPlace remembers the rank of a waiter that has been absent for ExpireAfter.
+func (q *Queue) keepAbsentPlace(w *waiter) {
+	p := w.place()
+	p.item = new(w.summary())
+	p.item.Command = "" // it may be long, and there are many places
+	q.past.places.add(p)
 }
 
 // keepServedPlace remembers the rank of a waiter that has got a leased claim.

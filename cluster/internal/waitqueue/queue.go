@@ -60,7 +60,9 @@ type past struct {
 	voided map[tree.UUID]bool
 	// canceled holds the tickets of recently canceled claims, by their id.
 	canceled map[tree.UUID]canceledTicket
-	places   places
+	// cutoffs are in the order of their cancellations.
+	cutoffs []cutoff
+	places  places
 }
 
 // New returns an empty queue for a new leader term. The caller must call Run.
@@ -156,7 +158,7 @@ func (q *Queue) sweep() {
 		case w.state == polling || w.state == proposed:
 		case now.After(w.expires):
 			q.remove(w)
-			q.past.places.add(w.place())
+			q.keepAbsentPlace(w)
 		case !now.Before(w.keepRoomUntil):
 			w.enter(absent)
 		}

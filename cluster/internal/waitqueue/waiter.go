@@ -97,6 +97,9 @@ func (q *Queue) admit(c *call) (*waiter, *response) {
 	}
 	w := q.waiters.byTicket[c.Ticket.ID]
 	if w == nil || !w.owner().is(c) {
+		if canceled := q.cutOff(c); canceled != nil {
+			return nil, canceled
+		}
 		if w, err = q.add(c); err != nil {
 			return nil, &response{err: errs.New(errs.Busy, nil, "%v", err)}
 		}

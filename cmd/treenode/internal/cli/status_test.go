@@ -49,11 +49,16 @@ func TestStatusFilters(t *testing.T) {
 // queueNode is a node with a fixed queue.
 type queueNode struct {
 	*storetest.Node
-	canceled atomic.Int64
+	canceledAll atomic.Bool
+	canceled    atomic.Int64
 }
 
 func (n *queueNode) Live(_ context.Context, req cluster.LiveRequest) (cluster.LiveResponse, error) {
 	queue := []cluster.QueueItem{{ID: "a1", User: "ida", Name: "twin"}, {ID: "a2", Name: "twin"}, {ID: "a3", Name: "only"}}
+	if req.CancelAll != nil {
+		n.canceledAll.Store(true)
+		return cluster.LiveResponse{}, nil // as an older leader does
+	}
 	if req.Cancel != nil {
 		n.canceled.Add(1)
 	}
@@ -74,6 +79,25 @@ func TestReleaseCancelsWaitingClaims(t *testing.T) {
 	}
 	if out := succeed(t, n, "claim", "release", "a1", "only"); node.canceled.Load() != 2 || !strings.Contains(out, "canceled the waiting claim a1 of ida") {
 		t.Errorf("%d claims were canceled:\n%s", node.canceled.Load(), out)
+	}
+}
+
+func TestReleaseCancelsJobsThatAreNotListed(t *testing.T) {
+	node := &queueNode{Node: storetest.New()}
+	server := httptest.NewServer(api.New(node, api.Config{}))
+	defer server.Close()
+	n := &clienttest.Store{URL: server.URL}
+	fails(t, n, cmdutil.ExitRejected, "claim", "release", "53999fda", "--dry-run")
+	if out := succeed(t, n, "claim", "release", "53999fda"); node.canceled.Load() != 1 || !strings.Contains(out, "of ida") {
+		t.Errorf("got %d cancellations and %q, want one, of ida's claim", node.canceled.Load(), out)
+	}
+	succeed(t, n, "claim", "release", "--user", "ida", "--dry-run")
+	if node.canceledAll.Load() {
+		t.Error("a dry run has canceled all of ida's claims")
+	}
+	succeed(t, n, "claim", "release", "--user", "ida")
+	if !node.canceledAll.Load() {
+		t.Error("--user has canceled only the listed claims, want all")
 	}
 }
 

@@ -82,6 +82,8 @@ type person struct {
 	racing bool
 	// removing is set while a request removes the user, and releasing if it has --release.
 	removing, releasing bool
+	// canceling counts the requests that may still cancel all of the user's waiters.
+	canceling int
 	// changing has the requests that change the account. barred has the periods in which the stored login
 	// may be unable to claim, and those in which a waiting job has not yet noticed their end.
 	changing, barred outage

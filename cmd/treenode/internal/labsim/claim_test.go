@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/jobstop"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -71,7 +72,7 @@ func (a *action) newClaim(user *person, m *machine) *timedClaim {
 // claim sends a timed claim, and returns it after the response.
 func (a *action) claim(c *timedClaim) *timedClaim {
 	c.name, c.submitted = fmt.Sprint("c", len(a.claims)+1), time.Now()
-	c.canceled, c.released = c.user.removing, c.user.releasing
+	c.canceled, c.released = c.user.removing || c.user.canceling > 0, c.user.releasing
 	a.claims, a.byName[c.name] = append(a.claims, c), &c.request
 	a.happens("%s by %s on %s --gpus %d --for %v --wait %v, names: %v", c.name, c.user.name, c.machine.name, c.gpus, c.limit, c.wait, c.named)
 	c.prepare()
@@ -263,6 +264,33 @@ func (l *lab) release(by *person, r *request, consumer string) {
 	}
 }
 
+// cancelCutOff cuts a waiting job's machine off, and meanwhile cancels all waiters of its user.
+func (a *action) cancelCutOff(r *request) {
+	p := r.user
+	a.happens("all of %s, while %s is cut off", p.name, r)
+	defer r.machine.unreachable.begin()()
+	defer a.cut(r.machine.name)()
+	a.sleep(between(a.Rand, time.Second, 3*lease))
+	p.canceling++
+	defer func() { p.canceling-- }()
+	for _, other := range a.allRequests() {
+		if other.user == p && other.alive() && (other.job == nil || other.job.started.IsZero()) {
+			other.canceled = true
+		}
+	}
+	sent := time.Now()
+	err := a.command(a.admin, func(ctx context.Context, c *client.Client) error {
+		_, err := jobstop.Of(c).CancelAll(ctx, jobstop.Owner{User: p.name})
+		return err
+	})
+	a.logf("cancellation: %v", err)
+	if err != nil {
+		a.sleep(commandTimeout) // the request may still be on its way
+	} else if len(r.grants) == 0 && a.timeSteadySince(r.submitted) {
+		r.canceledAt = sent
+	}
+}
+
 // cancelWaiter lets anybody try to cancel a waiter. Only administrators and the owner may.
 func cancelWaiter(a *action) {
 	r := pickIf(a.Rand, a.allRequests(), (*request).waiting)
@@ -270,6 +298,10 @@ func cancelWaiter(a *action) {
 		return
 	}
 	by := pick(a.Rand, []*person{a.admin, r.user, pick(a.Rand, a.people)})
+	if r.job != nil && a.IntN(3) == 0 {
+		a.cancelCutOff(r)
+		return
+	}
 	if by.busy {
 		by = a.admin
 	}

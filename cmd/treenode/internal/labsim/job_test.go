@@ -81,7 +81,7 @@ func (l *lab) submit(j *labJob) {
 	j.job = j
 	j.sockets.renewed = func(sent time.Time) { l.locked(func() { j.recordRenewal(sent) }) }
 	l.jobs, l.byName[j.name] = append(l.jobs, j), &j.request
-	j.canceled, j.released = j.user.removing, j.user.releasing
+	j.canceled, j.released = j.user.removing || j.user.canceling > 0, j.user.releasing
 	if len(l.jobs)%4 == 0 {
 		j.fixedToken = j.user.token
 	}

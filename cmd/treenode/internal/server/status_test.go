@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/jobstop"
 	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/wire"
@@ -111,6 +112,24 @@ func TestStatusOnThreeNodes(t *testing.T) {
 		by, _, _ := strings.Cut(token, "/")
 		if err := <-ended; client.CodeOf(err) != wire.CodeCanceled || !strings.Contains(err.Error(), "canceled by "+by) {
 			t.Errorf("the wait ended with %v", err)
+		}
+
+		go func() {
+			_, err := ida.ClaimInTurn(ctx, job, -1, nil)
+			ended <- err
+		}()
+		await(ida, "the second wait", func(s wire.Status) bool { return len(s.Queue.Claims) == 1 })
+		if _, err := jobstop.Of(connect(node, "eva/user")).CancelAll(ctx, jobstop.Owner{User: "ida"}); client.CodeOf(err) != wire.CodeForbidden {
+			t.Errorf("eva cancels all of ida's claims: got %v, want forbidden", err)
+		}
+		if _, err := jobstop.Of(admin).CancelAll(ctx, jobstop.Owner{}); client.CodeOf(err) != wire.CodeInvalid {
+			t.Errorf("a cancellation that names nobody: got %v, want invalid", err)
+		}
+		if got, err := jobstop.Of(connect(node, token)).CancelAll(ctx, jobstop.Owner{User: "ida"}); err != nil || len(got) != 1 {
+			t.Fatalf("%s cancels all of ida's claims: got %+v, %v, want one", token, got, err)
+		}
+		if err := <-ended; client.CodeOf(err) != wire.CodeCanceled {
+			t.Errorf("the second wait ended with %v, want canceled", err)
 		}
 	}
 

@@ -280,7 +280,12 @@ func claimRelease() *cobra.Command {
 					continue
 				}
 				if code := client.CodeOf(err); code == wire.CodeConsumerNotFound || code == wire.CodeInvalid { // no consumer has that name
-					if uuid = expiredJob(ctx, s, ref); uuid == "" {
+					uuid = expiredJob(ctx, s, ref)
+					if uuid == "" && mayBeAbsentJob(ctx, s, ref) {
+						waiting = slices.Insert(waiting, 0, wire.QueuedClaim{ID: ref}) // first, so that a mistyped ID fails early
+						continue
+					}
+					if uuid == "" {
 						return cancelWaiting(ctx, s, args, err)
 					}
 				} else if err != nil {

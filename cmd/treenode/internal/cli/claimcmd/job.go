@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
@@ -39,7 +40,7 @@ func releaseAndCancel(ctx context.Context, s *session.Session, consumers []strin
 	var err error
 	for _, claim := range waiting {
 		var served string
-		if served, err = cancelJob(ctx, s, claim.ID); err != nil {
+		if served, err = cancelJob(ctx, s, &claim); err != nil {
 			break
 		}
 		if served == "" {
@@ -60,16 +61,30 @@ func releaseAndCancel(ctx context.Context, s *session.Session, consumers []strin
 	return s.ShowResult(s.Release(ctx, consumers...))
 }
 
-// cancelJob cancels a job that was waiting. If it has been served since, cancelJob returns its claim's UUID instead.
-func cancelJob(ctx context.Context, s *session.Session, id string) (served string, _ error) {
+// mayBeAbsentJob reports whether a reference that names no claim may be the ID of a waiting job that is not
+// connected. The queue does not list such a job, so only its cancellation can tell.
+func mayBeAbsentJob(ctx context.Context, s *session.Session, ref string) bool {
+	if !jobid.Valid(ref) || isDryRun(s) {
+		return false
+	}
+	queue, err := s.Queue(ctx, client.OwnerFilter{})
+	return err == nil && !slices.ContainsFunc(queue.Claims, func(c wire.QueuedClaim) bool { return c.Name == ref })
+}
+
+// cancelJob cancels a job that was waiting, and completes claim if that has only the ID. If the job has been
+// served since, cancelJob returns its claim's UUID instead.
+func cancelJob(ctx context.Context, s *session.Session, claim *wire.QueuedClaim) (served string, _ error) {
 	if isDryRun(s) {
 		return "", nil
 	}
-	_, err := s.CancelWaiting(client.WithRequestID(ctx, ""), id) // the request ID is for the release
+	canceled, err := s.CancelWaiting(client.WithRequestID(ctx, ""), claim.ID) // the request ID is for the release
+	if err == nil && claim.Resources == nil {
+		*claim = canceled
+	}
 	if client.CodeOf(err) != wire.CodeConsumerNotFound {
 		return "", err
 	}
-	job, findErr := lookup.FindJob(ctx, s.Client, id)
+	job, findErr := lookup.FindJob(ctx, s.Client, claim.ID)
 	if job.Consumer == "" {
 		return "", cmp.Or(findErr, err)
 	}

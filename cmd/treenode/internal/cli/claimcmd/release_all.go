@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/jobstop"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -74,6 +75,9 @@ func releaseAll(ctx context.Context, s *session.Session, f personFlags) error {
 	for pass, found := 0, -1; err == nil && pass < maxReleasePasses && found < len(result.Canceled)+len(result.Released); pass++ {
 		found = len(result.Canceled) + len(result.Released)
 		err = result.cancelWaiting(ctx, s, who)
+		if err == nil && pass == 0 && !result.DryRun {
+			err = result.cancelAbsent(ctx, s, who)
+		}
 		if client.CodeOf(err) == wire.CodeForbidden && f.mine { // a member sees no queue, but can release
 			who.login = "" // they may change the claims of their project, but own only those with their name
 			s.PartialResult = "Your role cannot cancel waiting claims. If you have any, stop the commands that are waiting for them."
@@ -142,6 +146,19 @@ func (r *releasedAll) cancelWaiting(ctx context.Context, s *session.Session, who
 		if canceled[i] {
 			r.Canceled = append(r.Canceled, queue.Claims[i].ID)
 		}
+	}
+	return err
+}
+
+// cancelAbsent cancels the waiting claims that the queue does not list, because their clients are not connected.
+// A leader of an earlier version cannot do that.
+func (r *releasedAll) cancelAbsent(ctx context.Context, s *session.Session, who person) error {
+	returned, err := jobstop.Of(s.Client).CancelAll(ctx, jobstop.Owner(who.filter))
+	for i := range returned {
+		r.Canceled = append(r.Canceled, returned[i].ID)
+	}
+	if isUnavailable(err) {
+		return nil
 	}
 	return err
 }

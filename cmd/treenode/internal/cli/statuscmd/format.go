@@ -370,6 +370,26 @@ func (s screen) pools() string {
 	return s.table(rows)
 }
 
+// hasEndlessClaim reports whether a listed claim has neither an end nor a lease.
+func (s screen) hasEndlessClaim() bool {
+	endless := func(h *wire.StatusHolder) bool {
+		return h != nil && h.Consumer != "" && h.Until == nil && h.LeaseSeconds == 0
+	}
+	for _, host := range s.Hosts {
+		if slices.ContainsFunc(host.GPUs, func(g wire.GPUStatus) bool { return endless(g.Holder) }) {
+			return true
+		}
+	}
+	for _, pool := range s.Pools {
+		for i := range pool.Shares {
+			if endless(&pool.Shares[i].Holder) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 func (s screen) notes() string {
 	var lines []string
 	for _, fault := range render.GPUFaults(s.Hosts) {
@@ -382,6 +402,9 @@ func (s screen) notes() string {
 		}
 		lines = append(lines, start+" To select some, name hosts, a rack or a pattern, or use --mine, --user, --free or --limit:",
 			"  "+render.ShellCommand("treenode status", []string{s.Hosts[0].Name}))
+	}
+	if s.filter.Mine && s.hasEndlessClaim() {
+		lines = append(lines, `Note: "claim release --mine" keeps the claims that never end. Release those by their IDs.`)
 	}
 	if s.Stale {
 		lines = append(lines, "Note: this status comes from one node's copy of the data, and may be out of date.")

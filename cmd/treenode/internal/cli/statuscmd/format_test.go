@@ -69,6 +69,17 @@ func TestFormatDegraded(t *testing.T) {
 	}
 }
 
+func TestFormatSaysWhatReleaseKeeps(t *testing.T) {
+	for lease, want := range map[int64]bool{0: true, 30: false} {
+		gpu := wire.GPUStatus{Holder: &wire.StatusHolder{Consumer: "53999fda-0000-4000-8000-000000000001", LeaseSeconds: lease}}
+		status := &wire.Status{Hosts: []wire.HostStatus{{GPUs: []wire.GPUStatus{gpu}}}}
+		notes := screen{Status: status, filter: client.StatusFilter{OwnerFilter: client.OwnerFilter{Mine: true}}}.notes()
+		if got := strings.Contains(notes, "keeps the claims that never end"); got != want {
+			t.Errorf("with a lease of %d s: got the notes %q, want that note: %v", lease, notes, want)
+		}
+	}
+}
+
 func TestFormatLargeFarm(t *testing.T) {
 	s := lab()
 	s.OmittedHosts, s.Summary = 98, wire.StatusSummary{Hosts: 100, Models: []wire.ModelCount{{Model: "L40S", Total: 800, Free: 800}}}

@@ -1,0 +1,93 @@
+package waitqueue
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/treenode/treenode/cluster/errs"
+)
+
+func (v *visitor) wantCanceled() {
+	v.t.Helper()
+	if v.poll() || v.last.Cause != Canceled || v.last.CanceledBy != v.user {
+		v.t.Fatalf("%s got %+v, want their cancellation", v.user, v.last)
+	}
+}
+
+func (v *visitor) cancelAll() []Item {
+	v.t.Helper()
+	items, err := v.queue.CancelAll(v.t.Context(), OwnerCancellation{Owner{User: v.user}, v.user})
+	if err != nil {
+		v.t.Fatal(err)
+	}
+	return items
+}
+
+func TestCancelAbsentClientByID(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		holder, ann, bob := line(t, 4, 4)
+		items, _, _ := ann.queue.List(t.Context(), Selection{Limit: 1})
+		stay(5*time.Minute, bob)
+		if _, err := ann.queue.Cancel(t.Context(), Cancellation{ID: items[0].ID, By: "bob", OwnOnly: true}); errs.CodeIn(err) != errs.Forbidden {
+			t.Errorf("bob cancels ann's claim: got %v, want forbidden", err)
+		}
+		for _, found := range []bool{true, false} {
+			if item, err := ann.queue.Cancel(t.Context(), Cancellation{ID: items[0].ID, By: "ann", OwnOnly: true}); err != nil || (item != nil) != found {
+				t.Fatalf("got %+v, %v, want a claim: %v", item, err, found)
+			}
+		}
+		holder.release()
+		ann.wantCanceled()
+		bob.want(true, "after the cancellation")
+	})
+}
+
+func TestCancelAll(t *testing.T) {
+	for name, c := range map[string]struct {
+		before, after time.Duration // ann's absence around the cancellation
+		elect         bool
+		listed        int
+	}{
+		"between two requests":  {listed: 1},
+		"with a place":          {before: time.Minute},
+		"beyond its place":      {before: time.Minute, after: 2 * KeepPlaceFor},
+		"unknown to the leader": {before: time.Minute, elect: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				holder, ann, bob := line(t, 4, 4)
+				if c.elect {
+					ann.elect()
+				}
+				time.Sleep(c.before)
+				if got := ann.cancelAll(); len(got) != c.listed {
+					t.Errorf("got %+v, want %d claims", got, c.listed)
+				}
+				later := &visitor{rig: ann.rig, user: "ann", gpus: 4}
+				later.want(false, "just after the cancellation")
+				time.Sleep(c.after + 2*ExpireAfter)
+				ann.wantCanceled()
+				ann.wantCanceled() // the response may be lost
+				stay(time.Second, bob, later)
+				ann.wantOrder("bob", "ann")
+				holder.release()
+				bob.want(true, "after the release")
+			})
+		})
+	}
+}
+
+func TestCancelAllSparesLaterClaimsAfterTimeIsSetBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, ann, _ := line(t, 4, 4)
+		ann.ahead.Store(time.Hour.Microseconds())
+		ann.cancelAll()
+		ann.ahead.Store(0)
+		later := &visitor{rig: ann.rig, user: "ann", gpus: 4}
+		later.want(false, "after the correction")
+		time.Sleep(2 * ExpireAfter)
+		later.want(false, "after an absence")
+		ann.wantOrder("ann")
+	})
+}
