@@ -179,7 +179,9 @@ func TestCommentsSayWhetherANameIsAccepted(t *testing.T) {
 	for name, signature := range funcs {
 		for param := range signature.Params().Variables() {
 			check(name, param)
-			if _, isPointer := param.Type().(*types.Pointer); !isPointer { // not the Client itself
+			switch param.Type().(type) {
+			case *types.Pointer, *types.Signature: // the Client itself, or a function that gets a Tree
+			default:
 				reachable(param.Type(), inputs)
 			}
 		}
@@ -191,6 +193,31 @@ func TestCommentsSayWhetherANameIsAccepted(t *testing.T) {
 					check(name, field)
 				}
 			}
+		}
+	}
+}
+
+func TestOverviewPlacesEveryMethod(t *testing.T) {
+	pkg, funcs := loadAPI(t)
+	text, err := os.ReadFile("doc.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, overview, _ := strings.Cut(string(text), "# Where to start")
+	overview, _, _ = strings.Cut(overview, "# Errors")
+	first, _, _ := strings.Cut(overview, "# The other names")
+	links := regexp.MustCompile(`\[([\w.]+)\]`).FindAllStringSubmatch(first, -1)
+	if len(links) != 40 {
+		t.Errorf("the overview starts with %d names, want the 40 that it promises", len(links))
+	}
+	for _, link := range links {
+		if funcs[link[1]] == nil && pkg.Scope().Lookup(link[1]) == nil {
+			t.Errorf("the overview names %s, which does not exist", link[1])
+		}
+	}
+	for name := range funcs {
+		if method, ok := strings.CutPrefix(name, "Client."); ok && !regexp.MustCompile(`\b`+method+`\b`).MatchString(overview) {
+			t.Errorf("the overview does not say who needs %s", name)
 		}
 	}
 }

@@ -16,17 +16,70 @@
 //
 // # Where to start
 //
-//   - Connect: [New], with [WithTLS] and [WithToken]. Package client/login reads the
-//     login of the command line.
-//   - Claim: [Client.ClaimFound] finds and claims atomically, [Client.ClaimInTurn] waits
-//     for room, and [Client.Hold] keeps a claim only while the program lives.
-//     [Client.Find] and [Client.Claim] leave the choice to the caller.
-//   - Read: [Client.Provider], [Client.Consumer], and iterators such as
-//     [Client.Providers] and [Client.ConsumersOf].
-//   - Change providers: [Client.LoadTree] and [Tree.Commit], or [Client.Txn].
-//   - Follow changes: [Mirror] keeps a local copy, and [Client.Watch] yields events.
-//     [WithListPosition] starts a watch where a listing ended.
+// Most programs need only these 40 names, and the types of their arguments and results.
+//
+//   - Connect: [New], with [WithTLS] and [WithToken], and [Client.Close]. Package
+//     client/login connects as the command line does.
+//   - Say what you need: a [Question] with a [Group] of resources, in a [FindClaim].
+//   - Claim while the program lives: [Client.Hold] with [HoldOptions]. Use what
+//     [Held.Chosen] lists, stop working at [Held.Lost], and end with [Held.Release].
+//   - Claim for longer: [Client.ClaimFound] finds and claims atomically,
+//     [Client.ClaimInTurn] waits for room, and [Client.Release] ends the claim.
+//   - Choose yourself: [Client.Find], and then [Client.Claim]. [Client.Explain] says why
+//     nothing fits.
+//   - Read: [Client.Provider] and [Client.Consumer], and the iterators [Client.Providers]
+//     and [Client.ConsumersOf].
+//   - Change providers: [Client.EditTree] with [IgnoreClaims], and in it [Tree.NewChild],
+//     [Tree.SetInventory], [Tree.AddTraits] and [Tree.Remove]. [Client.CreateProvider]
+//     starts a new tree, and [Client.Txn] combines any operations.
+//   - Follow changes: [NewMirrorOf] keeps a local copy; see [Mirror.Run], [Mirror.Wait]
+//     and [Mirror.Err]. [Client.Watch] yields single events.
+//   - Handle errors: [ErrNothingFits], [ErrNotFound], [ErrOutcomeUnknown], [CodeOf], and
+//     [WithRequestID] for a retry.
 //   - Test: package client/clienttest has a store that runs in the test's process.
+//
+// # The other names
+//
+// Skip the rest of the package unless you write one of the following programs. The names
+// below are methods of Client. Each type, constant and option belongs to the methods that
+// use it.
+//
+// For agents, which publish hardware:
+//
+//   - trees: LoadTree, LoadSubtree, Tree, Subtree, Changed, HasSharingProvider, Populate,
+//     Reshape
+//   - single providers: UpdateProvider, RenameProvider, MoveProvider, RemoveProvider,
+//     RemoveSubtree
+//   - their contents: ProviderInventories, SetInventories, PutInventories,
+//     RemoveInventories, RemoveAllInventories, ProviderTraits, SetTraits, AddTraits,
+//     RemoveTraits, ProviderAggregates, SetAggregates, AddAggregates, RemoveAggregates,
+//     ProviderResources, SetResources, AddResources, RemoveResources
+//   - reports: Heartbeat, HeartbeatWithUsage, ReportUnclaimed
+//
+// For agents that run jobs, as "treenode run" does:
+//
+//   - HoldOf, RenewHolds, ExtendHold, WatchClaim, DescribeClaim, SetDetails, NameConsumer,
+//     PutConsumer, DeleteConsumer, CancelWaiting, Now
+//
+// For displays:
+//
+//   - the farm: Status, Overview, Devices, Roots, Outages, Queue, Holds, Consumers,
+//     Allocations, ListUnclaimed, Aggregates, Traits, ResourceClasses, WhoAmI
+//   - capacity and use: Fit, FitAfter, FlavorFits, Unmet, Usage, UsageHours
+//   - changes: History, FollowConsumers, Index
+//   - single pages: ProvidersPage, RootsPage, ConsumersPage, ConsumersOfPage,
+//     AllocationsPage, HistoryPage, AuditPage
+//
+// For administration:
+//
+//   - hardware: Cordon, Uncordon, CreateResourceClass, RemoveResourceClass, CreateTrait,
+//     RemoveTrait, NameAggregate
+//   - people: Users, AddUser, UpdateUser, RemoveUser, IssueToken, IssueAgentToken,
+//     RevokeToken, Audit
+//   - limits: Limits, SetLimit, RemoveLimit, UserLimits, SetUserLimit, RemoveUserLimit
+//   - the cluster: Cluster, Members, Endpoints, AddMember, RemoveMember,
+//     TransferLeadership, JoinTokens, MakeJoinToken, RevokeJoinToken, Backup, Digest,
+//     Metrics, LogLevels, SetLogLevel
 //
 // A program needs no other import. Types such as [Provider] are aliases of those in
 // package transport/wire, so wire.Provider and client.Provider are the same type.
@@ -93,13 +146,13 @@
 //
 // # Tree
 //
-// A Tree is loaded, changed locally and committed as one transaction. A local
-// operation that fails changes nothing. Commit sends only the difference. Its
-// preconditions check the generation of each provider that it changes or removes,
-// the parent of each that it moves or removes, and the absence of each that it
-// creates. If one fails, nothing is applied, and the *ConflictError lists every
-// affected provider. Every claim raises a generation: on a farm that is in use, commit
-// with IgnoreClaims.
+// A Tree is loaded, changed locally and committed as one transaction. [Client.EditTree]
+// does all three, and retries after a conflict. A local operation that fails changes
+// nothing. Commit sends only the difference. Its preconditions check the generation of
+// each provider that it changes or removes, the parent of each that it moves or removes,
+// and the absence of each that it creates. If one fails, nothing is applied, and the
+// *ConflictError lists every affected provider. Every claim raises a generation: on a
+// farm that is in use, commit with IgnoreClaims.
 //
 // # Known limits
 //

@@ -94,6 +94,8 @@ type Error struct {
 	// alsoCode is a second code for Is, if programs rely on a Code that is less precise.
 	alsoCode    Code
 	lastAttempt error // why the last attempt failed, if the context then ended
+	// authoritative is set for a rejection that also holds for earlier calls with the same request ID.
+	authoritative bool
 }
 
 // Error implements error. It omits the cause and the endpoint if the message already

@@ -222,7 +222,7 @@ func nodeError(err *wire.Error) *failure {
 func isAuthoritative(code wire.Code) bool {
 	switch code {
 	case wire.CodeMalformed, wire.CodeTooLarge, wire.CodeNotFound, wire.CodeMethodNotAllowed, wire.CodeUnsupportedMedia,
-		wire.CodeUnauthenticated, wire.CodeForbidden,
+		wire.CodeUnauthenticated, wire.CodeForbidden, wire.CodeClusterMismatch,
 		wire.CodeRequestIDExpired, wire.CodeRequestIDInFuture:
 		return false
 	default:

@@ -155,6 +155,7 @@ func (k *call) loop(ctx context.Context) error {
 			} else if err != nil {
 				return withContextErr(ctx, err)
 			}
+			k.reportFailedPass(ctx)
 			delay = k.backoff(f.leader)
 		case ctx.Err() == nil:
 			delay = k.startAttempt(ctx)
@@ -311,7 +312,9 @@ func (k *call) recordFailure(ctx context.Context, f *failure) error {
 		f.final && f.err.Code == wire.CodeRequestIDExpired && k.request.reusedID:
 		return k.unknownError(f.cause)
 	case f.final:
-		return k.newError(f.err, f.cause)
+		err := k.newError(f.err, f.cause)
+		err.authoritative = f.authoritative
+		return err
 	}
 	k.retryable = k.retryable || !f.permanent
 	switch {
@@ -325,6 +328,28 @@ func (k *call) recordFailure(ctx context.Context, f *failure) error {
 		return k.mismatchError()
 	}
 	return nil
+}
+
+// failedPassKey is the context key for the function of withFailedPass.
+type failedPassKey struct{}
+
+// withFailedPass makes a call tell report the cause each time that all endpoints have failed. The
+// call then goes on trying.
+func withFailedPass(ctx context.Context, report func(error)) context.Context {
+	return context.WithValue(ctx, failedPassKey{}, report)
+}
+
+func (k *call) reportFailedPass(ctx context.Context) {
+	report, ok := ctx.Value(failedPassKey{}).(func(error))
+	if !ok || ctx.Err() != nil || len(k.running) > 0 || !k.triedAll() {
+		return
+	}
+	f := k.mostInformative()
+	e := &wire.Error{Kind: wire.NotApplied, Code: wire.CodeNotReady, Message: f.summary()}
+	if f.err.Kind == wire.NotApplied {
+		e.Code = f.err.Code
+	}
+	report(&Error{WireError: e, Status: f.status, Endpoint: f.endpoint, cause: f.cause})
 }
 
 // clusterReplaced reports whether most of the configured endpoints belong to another cluster, and the

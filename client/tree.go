@@ -13,8 +13,8 @@ import (
 const sharingTrait = "MISC_SHARES_VIA_AGGREGATE"
 
 // Tree is a local copy of provider trees. Load it, change it locally, and commit the
-// changes as one transaction. Every method that takes a provider accepts its UUID or
-// its current name.
+// changes as one transaction; [Client.EditTree] does all three. Every method that takes
+// a provider accepts its UUID or its current name.
 //
 // A local operation that fails changes nothing. Its error is an *Error of kind
 // rejected, with the code that the server would return. Checks that need the server's
@@ -34,6 +34,8 @@ type Tree struct {
 	// version counts local changes.
 	version uint64
 	pending *pending
+	// editing is set until the function of EditTree has succeeded.
+	editing bool
 	// recentInventories has the last few distinct inventories, for share.
 	recentInventories []map[string]wire.Inventory
 }

@@ -14,6 +14,7 @@ type pending struct {
 	plan      *plan
 	requestID string
 	version   uint64 // of the Tree when the commit was first sent
+	distinct  bool   // it was sent with WithDistinctNames
 }
 
 // Commit sends the local changes as one atomic transaction. If there are none, it
@@ -27,11 +28,16 @@ type pending struct {
 // After an error of kind unknown, the Tree keeps the transaction and its request ID.
 // The next Commit first sends it again, which reveals its outcome and never executes
 // it twice. If it was executed and the Tree has changed since, those changes follow in
-// a second transaction. To give up instead, discard the Tree and load a new one.
+// a second transaction. The outcome stays unknown until the store itself has answered
+// for that ID; a rejected token, for example, says nothing about it. To give up
+// instead, discard the Tree and load a new one.
 //
 // With WithDryRun, the Tree keeps its changes for a later Commit. A dry run is rejected
 // while the outcome of an earlier Commit is unknown.
 func (t *Tree) Commit(ctx context.Context, opts ...CommitOption) (Result, error) {
+	if t.editing {
+		return wire.Result{}, errorf(wire.CodeInvalid, "", "only EditTree can commit this tree, once its function has returned nil")
+	}
 	if settingsOf(ctx).dryRun {
 		return t.preview(ctx, opts)
 	}
@@ -60,7 +66,7 @@ func (t *Tree) Commit(ctx context.Context, opts ...CommitOption) (Result, error)
 			return wire.Result{}, err
 		}
 	}
-	p := &pending{plan: next, requestID: id, version: t.version}
+	p := &pending{plan: next, requestID: id, version: t.version, distinct: settingsOf(ctx).distinct}
 	result, err = t.client.Txn(WithRequestID(ctx, id), next.txn)
 	if IsUnknown(err) {
 		t.pending = p
@@ -88,23 +94,25 @@ func (t *Tree) preview(ctx context.Context, opts []CommitOption) (wire.Result, e
 // resolvePending resends a transaction with an unknown outcome. The transaction
 // remains pending unless its outcome is now known.
 func (t *Tree) resolvePending(ctx context.Context, p *pending) (wire.Result, error) {
-	result, err := t.client.Txn(WithRequestID(ctx, p.requestID), p.plan.txn)
+	ctx = with(ctx, func(s *settings) { s.requestID, s.distinct = p.requestID, p.distinct })
+	result, err := t.client.Txn(ctx, p.plan.txn)
+	e, isError := errors.AsType[*Error](err)
 	switch {
 	case err == nil:
 		t.pending = nil
 		t.committed(p.plan, result)
 		return result, nil
-	case IsRejected(err):
+	case isError && e.authoritative && e.Code != wire.CodeRequestIDReused: // another user may have sent the first attempt
 		t.pending = nil
 		return wire.Result{}, p.plan.toConflictError(err)
 	}
-	// Even if this call was not applied, the earlier one may have been.
-	if e, ok := errors.AsType[*Error](err); ok && !e.IsUnknown() {
+	// Even if this call was rejected or not applied, the earlier one may have been applied.
+	if isError && !e.IsUnknown() {
 		wireErr := *e.WireError
 		wireErr.Message = fmt.Sprintf("an earlier commit may have been applied, and this attempt could not determine its outcome: %s: %s", wireErr.Code, wireErr.Message)
 		wireErr.Kind, wireErr.Code, wireErr.RequestID = wire.Unknown, wire.CodeOutcomeUnknown, p.requestID
 		unknown := *e
-		unknown.WireError = &wireErr
+		unknown.WireError, unknown.alsoCode = &wireErr, e.Code
 		return wire.Result{}, &unknown
 	}
 	return wire.Result{}, err

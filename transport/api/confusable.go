@@ -59,6 +59,9 @@ func (c *call) checkConfusableNames(t wire.Txn) error {
 	if err != nil {
 		return err
 	}
+	if !view.Unused(c.requestID) {
+		return nil // a repeated request gets its first result, even if a similar name has appeared since
+	}
 	named := make(map[[2]string]assignedName, len(all)) // by kind and normalized name
 	for _, g := range all {
 		if strings.HasPrefix(g.name, "“") && strings.HasSuffix(g.name, "”") {

@@ -163,7 +163,10 @@ func writes() map[string]write {
 		"Refusal.Withdraw": idempotent(func(c ctx, _ *lab) error { return client.Refusal{}.Withdraw(c) }),
 		"Held.Release":     refusing(func(c ctx, l *lab) error { return l.held.Release(c) }),
 		"Held.SetEnd":      refusing(func(c ctx, l *lab) error { return l.held.SetEnd(c, time.Hour) }),
-		"Tree.Commit":      {call: func(c ctx, l *lab) (string, error) { return "", errorOf(l.tree.Commit(c)) }},
+		"Client.EditTree": {call: func(c ctx, l *lab) (string, error) {
+			return "", errorOf(l.EditTree(c, "spare", func(tree *client.Tree) error { return tree.AddTraits("spare", "COMPUTE_NODE") }))
+		}},
+		"Tree.Commit": {call: func(c ctx, l *lab) (string, error) { return "", errorOf(l.tree.Commit(c)) }},
 	}
 }
 
