@@ -69,23 +69,21 @@ func ExampleClient_Providers() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	if _, err := c.Populate(ctx,
-		client.PopulateProvider{Name: "host-1"},
-		client.PopulateProvider{Name: "numa-0", Parent: "host-1", Traits: []string{"HW_CPU_X86_AVX2"}},
-		client.PopulateProvider{Name: "numa-1", Parent: "host-1", Traits: []string{"HW_CPU_X86_AVX2"}},
-	); err != nil {
-		log.Fatal(err)
+	for _, name := range []string{"host-1", "host-2"} {
+		if _, err := c.CreateProvider(ctx, client.CreateProvider{Name: name}); err != nil {
+			log.Fatal(err)
+		}
 	}
 
-	for p, err := range c.Providers(ctx, client.ProviderFilter{Traits: []string{"HW_CPU_X86_AVX2"}}) {
+	for p, err := range c.Providers(ctx, client.ProviderFilter{Like: "host"}) {
 		if err != nil {
 			log.Fatal(err)
 		}
 		fmt.Println(p.Name)
 	}
 	// Output:
-	// numa-0
-	// numa-1
+	// host-1
+	// host-2
 }
 
 // A transaction is atomic, and is applied only if its preconditions hold.
@@ -195,6 +193,27 @@ func ExampleWithRequestID() {
 	// Output:
 	// created: 1 replayed: false
 	// created: 1 replayed: true
+}
+
+// The changes are one transaction. If the function fails half-way, nothing changes.
+func ExampleClient_EditTree() {
+	ctx := context.Background()
+	c, stop := farm(ctx)
+	defer stop()
+
+	addNIC := func(tree *client.Tree) error {
+		if _, err := tree.NewChild("host-1-nic-0", "host-1"); err != nil {
+			return err
+		}
+		return tree.SetInventory("host-1-nic-0", map[string]client.Inventory{"SRIOV_NET_VF": {Total: 8}})
+	}
+	_, err := c.EditTree(ctx, "host-1", addNIC, client.IgnoreClaims())
+	fmt.Println(err)
+	_, err = c.EditTree(ctx, "host-1", addNIC, client.IgnoreClaims())
+	fmt.Println(errors.Is(err, client.ErrExists))
+	// Output:
+	// <nil>
+	// true
 }
 
 // An agent publishes its host's hardware by making local changes and committing them

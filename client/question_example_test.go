@@ -15,10 +15,22 @@ func farm(ctx context.Context) (*client.Client, func()) {
 	if err != nil {
 		log.Fatal(err)
 	}
-	if _, err := c.Populate(ctx,
-		client.PopulateProvider{Name: "host-1", Inventories: map[string]client.Inventory{"VCPU": {Total: 8}}},
-		client.PopulateProvider{Name: "host-2", Inventories: map[string]client.Inventory{"VCPU": {Total: 16}, "PGPU": {Total: 4}}},
-	); err != nil {
+	tree := client.NewTree(c) // its commit fails if one of the hosts exists
+	for _, host := range []struct {
+		name        string
+		inventories map[string]client.Inventory
+	}{
+		{"host-1", map[string]client.Inventory{"VCPU": {Total: 8}}},
+		{"host-2", map[string]client.Inventory{"VCPU": {Total: 16}, "PGPU": {Total: 4}}},
+	} {
+		if _, err := tree.NewRoot(host.name); err != nil {
+			log.Fatal(err)
+		}
+		if err := tree.SetInventory(host.name, host.inventories); err != nil {
+			log.Fatal(err)
+		}
+	}
+	if _, err := tree.Commit(ctx); err != nil {
 		log.Fatal(err)
 	}
 	return c, func() { c.Close(); stop() }

@@ -2,11 +2,13 @@ package client_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"strconv"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/client/login"
 )
 
 // This example receives every change to inventories, including those made while the
@@ -16,12 +18,15 @@ func ExampleClient_Watch() {
 	c, stop := farm(ctx)
 	defer stop()
 
-	host, err := c.PutInventories(ctx, "host-1", map[string]client.Inventory{"VCPU": {Total: 12}})
+	if _, err := c.CreateProvider(ctx, client.CreateProvider{Name: "host-9"}); err != nil {
+		log.Fatal(err)
+	}
+	host, err := c.PutInventories(ctx, "host-9", map[string]client.Inventory{"VCPU": {Total: 12}})
 	if err != nil {
 		log.Fatal(err)
 	}
 	kept := strconv.FormatUint(host.Index, 10) // start at a response's index, and resume with a cursor
-	if _, err := c.PutInventories(ctx, "host-1", map[string]client.Inventory{"VCPU": {Total: 16}}); err != nil {
+	if _, err := c.PutInventories(ctx, "host-9", map[string]client.Inventory{"VCPU": {Total: 16}}); err != nil {
 		log.Fatal(err)
 	}
 
@@ -40,12 +45,12 @@ func ExampleClient_Watch() {
 		}
 	}
 	// Output:
-	// host-1 VCPU total 12 16
+	// host-9 VCPU total 12 16
 }
 
 // A scheduler reads a local copy of a rack, and sends its claims to the cluster.
 func ExampleMirror() {
-	c, err := client.New([]string{"10.0.0.1:8778", "10.0.0.2:8778", "10.0.0.3:8778"})
+	c, err := login.Connect(nil) // with the token and CA of the environment or the stored login
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -58,8 +63,14 @@ func ExampleMirror() {
 		log.Panic(err)
 	}
 	for _, p := range m.Providers() {
-		if i := p.Inventories["VCPU"]; i.Capacity-i.Used >= 8 {
-			fmt.Println(p.Name, "has room")
+		if i := p.Inventories["VCPU"]; i.Capacity-i.Used < 8 {
+			continue
+		}
+		// A mirror does not show what is out of service. ClaimFound skips that, but Claim does not.
+		q := client.Question{Below: p.UUID, Groups: []client.Group{{Resources: map[string]int64{"VCPU": 8}}}}
+		if _, err := c.ClaimFound(ctx, client.FindClaim{Question: q, ForSeconds: 60}); !errors.Is(err, client.ErrNothingFits) {
+			fmt.Println(p.Name, err)
+			break
 		}
 	}
 }

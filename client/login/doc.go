@@ -5,6 +5,8 @@
 //
 //	c, err := login.NewClient()
 //
+// [Connect] also takes endpoints, a token and a CA from the environment.
+//
 // A login has two encodings. [Login.Line] is one line of text that an administrator
 // sends to a user. [Login.Save] writes a file that only its owner can read. Both
 // contain the token.

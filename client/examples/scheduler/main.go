@@ -5,7 +5,8 @@
 // Each line of its input is a task's name and its number of CPUs. A task waits until a
 // host has room. Any number of copies may get the same tasks: a task's UUID follows from
 // its name, and is claimed only if it is absent, so exactly one copy places and prints it.
-// A task whose claim has been released counts as new.
+// A task whose claim has been released counts as new. Hosts that are out of service get
+// no tasks. See login.Connect for the token and the CA.
 package main
 
 import (
@@ -15,10 +16,12 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"time"
 
 	"github.com/google/uuid"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/client/login"
 )
 
 const project = "batch"
@@ -36,7 +39,7 @@ func main() {
 }
 
 func run(endpoints []string) error {
-	c, err := client.New(endpoints)
+	c, err := login.Connect(endpoints)
 	if err != nil {
 		return err
 	}
@@ -86,19 +89,24 @@ func (s *scheduler) place(ctx context.Context, name string, cpus int64) error {
 		}
 		if host := s.choose(cpus); host != "" {
 			result, err := s.claim(ctx, id, host, cpus)
+			if errors.Is(err, client.ErrNothingFits) || errors.Is(err, client.ErrNotFound) {
+				result, err = s.claim(ctx, id, "", cpus) // the host is out of service, or the mirror is behind
+			}
 			switch {
 			case err == nil:
-				fmt.Println(name, host)
+				for _, a := range result.Chosen[0].Allocations {
+					fmt.Println(name, a.Name)
+				}
 				return s.farm.Wait(ctx, result.Index) // so that the next choice counts this task
 			case errors.Is(err, client.ErrConflict):
 				return nil // another copy was faster
-			case errors.Is(err, client.ErrCapacityExceeded), errors.Is(err, client.ErrNotFound): // the mirror is behind
-			default:
+			case !errors.Is(err, client.ErrNothingFits):
 				return err
 			}
 		}
 		select {
 		case <-s.changed:
+		case <-time.After(5 * time.Second): // a host can return to service without a change
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
@@ -110,28 +118,26 @@ func (s *scheduler) choose(cpus int64) (host string) {
 	most := cpus - 1
 	for _, p := range s.farm.Providers() {
 		i := p.Inventories["VCPU"]
-		if free := i.Capacity - i.Used; free > most && p.Cordon == nil {
-			host, most = p.Name, free
+		if free := i.Capacity - i.Used; free > most {
+			host, most = p.UUID, free
 		}
 	}
 	return host
 }
 
-// claim repeats one request until its outcome is known. The cluster executes it at most once.
+// claim claims on host, or anywhere if that is empty. ClaimFound skips what is out of service, which
+// a mirror does not show. claim repeats one request, which the cluster executes at most once.
 func (s *scheduler) claim(ctx context.Context, id, host string, cpus int64) (client.Result, error) {
 	request, err := client.NewRequestID()
 	if err != nil {
 		return client.Result{}, err
 	}
-	txn := client.Txn{
-		Preconditions: []client.Precondition{{ConsumerAbsent: &id}},
-		Ops: []client.Op{{Claim: &client.Claim{Consumers: []client.ConsumerClaim{{
-			UUID: id, Project: project,
-			Allocations: []client.Allocation{{Provider: host, Resources: map[string]int64{"VCPU": cpus}}},
-		}}}}},
+	groups := []client.Group{{Name: "task", Resources: map[string]int64{"VCPU": cpus}}}
+	find := client.FindClaim{
+		Question: client.Question{Groups: groups, Below: host, Prefer: "spread"}, Consumers: []string{id}, Project: project,
 	}
 	for {
-		result, err := s.c.Txn(client.WithRequestID(ctx, request), txn)
+		result, err := s.c.ClaimFound(client.WithRequestID(ctx, request), find)
 		// The client retries by itself, and gives up only at its timeout.
 		if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
 			return result, err

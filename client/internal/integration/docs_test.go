@@ -21,6 +21,7 @@ var pageImports = []string{
 }
 
 // TestGoPage compiles the code of docs/go.md as one package, together with a test that calls it, and runs it.
+// That test also runs the example scheduler, and the Python program of docs/api.md.
 func TestGoPage(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -45,7 +46,8 @@ func TestGoPage(t *testing.T) {
 	}
 
 	// With an overlay the package is part of this module, so its dependencies are not compiled again.
-	dir, pkg := t.TempDir(), checked[string](t)(filepath.Abs("page"))
+	// Below cmd/treenode, it can load the tutorial's farm.
+	dir, pkg := t.TempDir(), checked[string](t)(filepath.Abs("../../../cmd/treenode/page"))
 	write := func(name string, content []byte) string {
 		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
 			t.Fatal(err)
@@ -61,8 +63,16 @@ func TestGoPage(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", program, pkg).CombinedOutput(); err != nil {
 		t.Fatalf("the page does not compile: %v\n%s", err, out)
 	}
-	out, err := exec.CommandContext(t.Context(), program, "-test.v", "-test.timeout=3m").CombinedOutput()
-	for _, want := range []string{"claimed on host-1", "PASS: TestPage", "PASS: TestClaimOnce"} {
+	scheduler := filepath.Join(dir, "scheduler")
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", scheduler, "../../examples/scheduler").CombinedOutput(); err != nil {
+		t.Fatalf("the scheduler does not compile: %v\n%s", err, out)
+	}
+	_, python, _ := strings.Cut(string(checked[[]byte](t)(os.ReadFile("../../../docs/api.md"))), "```python\n")
+	python, _, _ = strings.Cut(python, "```")
+	cmd := exec.CommandContext(t.Context(), program, "-test.v", "-test.timeout=3m")
+	cmd.Env = append(os.Environ(), "EXAMPLE_SCHEDULER="+scheduler, "EXAMPLE_PYTHON="+python)
+	out, err := cmd.CombinedOutput()
+	for _, want := range []string{"claimed on host-", "PASS: TestPage", "PASS: TestClaimOnce"} {
 		if err != nil || !strings.Contains(string(out), want) {
 			t.Fatalf("%v; want %q in:\n%s", err, want, out)
 		}
