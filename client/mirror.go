@@ -18,7 +18,7 @@ import (
 // its arguments.
 //
 // A slow handler does not delay the mirror. While more than 16,384 calls are pending,
-// further changes of one object are merged into one call.
+// further changes of an object are merged into its last pending call.
 type MirrorOptions struct {
 	// Providers and Consumers select the objects. At least one must be set.
 	Providers, Consumers bool
@@ -55,7 +55,9 @@ type MirrorOptions struct {
 // write that does not concern the mirror, and a change of a claim with an end or with
 // details costs a new listing. A mirror of a subtree then also misses the renaming of
 // a consumer, aggregate or resource class, and a claim's new end or details, until its
-// next listing. It lists again when it reaches an upgraded node.
+// next listing. It lists again when it reaches an upgraded node. Those nodes cannot list
+// a subtree of more than 100,000 providers, and each Wait for a write that does not
+// concern the mirror may cost a new connection.
 type Mirror struct {
 	c       *Client
 	opts    MirrorOptions
@@ -74,10 +76,13 @@ type Mirror struct {
 	stale   error
 	// reported is set once stale is more than the initial value.
 	reported bool
-	// staleTimer runs while it is uncertain whether changes can arrive.
-	staleTimer *time.Timer
-	wanted     uint64        // the highest index that was reported on overdue
-	changed    chan struct{} // closed at each change
+	// wasInSync is set once the mirror has been in sync.
+	wasInSync bool
+	// confirmedAt is a time before which the mirror has every change. lagTimer fires maxLag later.
+	confirmedAt time.Time
+	lagTimer    *time.Timer
+	wanted      uint64        // the highest index that was reported on overdue
+	changed     chan struct{} // closed at each change
 }
 
 // MirrorSnapshot is the content of a Mirror at one log index.
@@ -87,9 +92,14 @@ type MirrorSnapshot struct {
 	Consumers []wire.Consumer // sorted by UUID
 }
 
-// waitGrace is how long Wait expects a write to arrive as an event. After that the
-// mirror asks how far the log has got, which takes a new connection.
-const waitGrace = 20 * time.Millisecond
+const (
+	// waitGrace is how long Wait expects a write to arrive as an event. After that the mirror
+	// changes to a connection that promptly reports other writes too, and keeps it.
+	waitGrace = 20 * time.Millisecond
+	// restartGrace is how long Wait expects a new Run after one has ended, because a caller
+	// starts Run on another goroutine.
+	restartGrace = 100 * time.Millisecond
+)
 
 // NewMirror returns an empty mirror of the providers in a subtree, or of all providers
 // if below is empty. See MirrorOptions.Below.
@@ -160,7 +170,11 @@ func (m *Mirror) start() bool {
 	if m.running {
 		return false
 	}
-	m.running, m.failed, m.stale, m.reported = true, nil, errNotListed(), false
+	m.running, m.failed = true, nil
+	m.stale, m.reported = errNotListed(), false
+	m.confirmedAt = time.Time{}
+	m.lagTimer = time.AfterFunc(maxLag, m.reportLag)
+	m.notify()
 	return true
 }
 
@@ -176,7 +190,7 @@ func (m *Mirror) setFailed(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.failed = err
-	m.stopStaleTimer()
+	m.lagTimer.Stop()
 	m.notify()
 }
 
@@ -185,11 +199,12 @@ func (m *Mirror) notify() {
 	m.changed = make(chan struct{})
 }
 
-// Err returns nil while the mirror is in sync: it has caught up, and changes can arrive.
-// Otherwise it says why the mirror is stale: it has not been listed yet, has lost its
-// connection, has missed changes, or Run has ended. A silent node, or one without a
-// leader, is noticed within six seconds. A stale mirror still equals the cluster's
-// state at its Index.
+// Err returns nil while the mirror is in sync: it lacks no change that is older than ten
+// seconds, and changes can arrive. Otherwise it says why the mirror is stale: it has not
+// been listed yet, is behind, cannot connect, has missed changes, or Run has ended, as it
+// does after the loss of a right. A failed connection is reported with its cause as soon
+// as all endpoints have failed. A silent node, or one without a leader, is noticed within
+// six seconds. A stale mirror still equals the cluster's state at its Index.
 func (m *Mirror) Err() error {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -209,23 +224,30 @@ func (m *Mirror) Index() uint64 {
 
 // Wait blocks until the mirror shows every write up to index, for example that of a
 // Result. The write need not concern the mirror. With 0, Wait blocks until the mirror
-// is first in sync. It does not wait for the handlers.
+// is first in sync. It does not wait for the handlers. Calls share the mirror's connection.
 //
-// If Run ends first, Wait returns its error. If the client switches to a restored
-// cluster first, Wait fails with CodeClusterMismatch, because index has lost its meaning.
+// If Run ends first, Wait returns its error. If Run has ended already, Wait allows a tenth
+// of a second for a new Run to start. If the client switches to a restored cluster first,
+// Wait fails with CodeClusterMismatch, because index has lost its meaning.
 func (m *Mirror) Wait(ctx context.Context, index uint64) error {
 	var cluster string // the one that index belongs to
 	var grace <-chan time.Time
-	for {
+	for first := true; ; first = false {
 		m.mu.RLock()
 		s, failed, changed := m.state, m.failed, m.changed
 		// While the client switches clusters, it has none, and the mirror still shows the old one.
 		cluster = cmp.Or(cluster, m.c.pinnedCluster())
-		reached := s != nil && s.index >= index && (index == 0 || s.cluster == "" || s.cluster == cluster)
+		reached := m.wasInSync
+		if index > 0 {
+			reached = s != nil && s.index >= index && (s.cluster == "" || s.cluster == cluster)
+		}
 		m.mu.RUnlock()
 		switch {
 		case reached:
 			return nil
+		case failed != nil && first:
+			m.awaitRestart(ctx)
+			continue
 		case failed != nil:
 			return failed
 		case index > 0 && !sameCluster(cluster, m.c.pinnedCluster()):
@@ -239,6 +261,30 @@ func (m *Mirror) Wait(ctx context.Context, index uint64) error {
 			m.request(index)
 		case <-ctx.Done():
 			return contextErr(ctx)
+		}
+	}
+}
+
+// awaitRestart waits for at most restartGrace until Run is called again.
+func (m *Mirror) awaitRestart(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, restartGrace)
+	defer cancel()
+	m.await(ctx, func() bool { return m.failed == nil })
+}
+
+// await reports whether done, which is called with m.mu held, became true before ctx ended.
+func (m *Mirror) await(ctx context.Context, done func() bool) bool {
+	for {
+		m.mu.RLock()
+		isDone, changed := done(), m.changed
+		m.mu.RUnlock()
+		if isDone {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
 		}
 	}
 }

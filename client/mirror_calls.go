@@ -45,11 +45,18 @@ func queueChange[T any](q *callQueue, handler func(before, after *T), uuid strin
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	key := callKey{reflect.TypeFor[T](), uuid}
-	if earlier := q.takeIfFull(key); earlier != nil {
-		before, _ = earlier.before.(*T)
+	earlier := q.mergeable(key)
+	if earlier != nil {
+		before, _ = callOf(earlier).before.(*T)
 	}
-	if !reflect.DeepEqual(before, after) {
-		q.push(&pendingCall{key, func() { handler(before, after) }, before})
+	call := &pendingCall{key, func() { handler(before, after) }, before}
+	switch {
+	case reflect.DeepEqual(before, after):
+		q.remove(earlier)
+	case earlier != nil:
+		earlier.Value = call // in its place, so that it stays ahead of a pending OnSync
+	default:
+		q.push(call)
 	}
 }
 
@@ -60,16 +67,21 @@ func (q *callQueue) queueSync(handler func(error), err error) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.takeIfFull(callKey{})
+	q.remove(q.mergeable(callKey{}))
 	q.push(&pendingCall{run: func() { handler(err) }})
 }
 
-// takeIfFull removes and returns the last pending call about key, if the queue is full.
-func (q *callQueue) takeIfFull(key callKey) *pendingCall {
+// mergeable returns the last pending call about key if the queue is full, or else nil.
+func (q *callQueue) mergeable(key callKey) *list.Element {
 	if q.calls.Len() < maxSeparateCalls {
 		return nil
 	}
-	return q.remove(q.latest[key])
+	return q.latest[key]
+}
+
+func callOf(e *list.Element) *pendingCall {
+	c, _ := e.Value.(*pendingCall) // the list holds nothing else
+	return c
 }
 
 func (q *callQueue) push(c *pendingCall) {
@@ -85,7 +97,8 @@ func (q *callQueue) remove(e *list.Element) *pendingCall {
 	if e == nil {
 		return nil
 	}
-	c, _ := q.calls.Remove(e).(*pendingCall)
+	c := callOf(e)
+	q.calls.Remove(e)
 	if q.latest[c.key] == e {
 		delete(q.latest, c.key)
 	}

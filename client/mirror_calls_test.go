@@ -26,3 +26,25 @@ func TestFullCallQueueMergesChanges(t *testing.T) {
 		t.Errorf("%d calls, ending with %v, and %d left; want %d, ending with %v", len(got), got[len(got)-2:], len(q.latest), maxSeparateCalls, want)
 	}
 }
+
+func TestMergedChangeStaysAheadOfOnSync(t *testing.T) {
+	q := newCallQueue()
+	const objects = maxSeparateCalls + 10
+	added, addedAtSync := 0, 0
+	handler := func(before, _ *int) {
+		if before == nil {
+			added++
+		}
+	}
+	for i := range objects {
+		queueChange(q, handler, strconv.Itoa(i), nil, new(0))
+	}
+	q.queueSync(func(error) { addedAtSync = added }, nil)
+	queueChange(q, handler, "5", new(0), new(1))
+	done := make(chan struct{})
+	close(done)
+	q.run(t.Context(), done)
+	if addedAtSync != objects {
+		t.Errorf("OnSync came after %d additions, want %d", addedAtSync, objects)
+	}
+}

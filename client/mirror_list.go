@@ -2,6 +2,9 @@ package client
 
 import (
 	"context"
+	"errors"
+	"net/url"
+	"time"
 
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -10,7 +13,8 @@ import (
 // state of the cluster once the changes up to newest have been applied to it.
 type listing struct {
 	*mirrorState
-	newest uint64
+	newest    uint64
+	startedAt time.Time
 
 	begun    bool
 	revision uint64 // of the first read
@@ -29,13 +33,13 @@ func (l *listing) observe(s wire.State) {
 // list reads the objects of the mirror.
 func (m *Mirror) list(ctx context.Context) (*listing, error) {
 	ctx = WithConsistency(ctx, wire.Linearizable) // so that the mirror never goes back
-	l, cluster := &listing{mirrorState: newMirrorState()}, m.c.pinnedCluster()
+	l, cluster := &listing{mirrorState: newMirrorState(), startedAt: time.Now()}, m.c.pinnedCluster()
 	var err error
 	switch {
 	case m.root != "":
 		err = m.listSubtree(ctx, l)
 	case m.opts.Providers:
-		err = m.listProviders(ctx, l)
+		err = m.listProviders(ctx, l, url.Values{})
 	}
 	if err == nil && m.opts.Consumers && (m.root == "" || len(l.providers.byUUID) > 0) {
 		err = m.listConsumers(ctx, l)
@@ -54,21 +58,41 @@ func (l *listing) addProviders(page wire.Providers) {
 	}
 }
 
-func (m *Mirror) listProviders(ctx context.Context, l *listing) error {
-	for after := ""; ; {
-		page, err := m.c.ProvidersPage(ctx, ProviderFilter{}, 0, after)
-		if err != nil {
+// readPages calls read for each page of a list. It asks for fewer objects if a page is too large.
+func readPages(read func(limit int, after string) (next string, err error)) error {
+	limit, after := 1000, ""
+	for {
+		next, err := read(limit, after)
+		switch {
+		case errors.Is(err, ErrTooLarge) && limit > 1:
+			limit /= 10
+		case err != nil || next == "":
 			return err
-		}
-		l.addProviders(page)
-		if after = page.Next; after == "" {
-			return nil
+		default:
+			after = next
 		}
 	}
 }
 
+func (m *Mirror) listProviders(ctx context.Context, l *listing, filter url.Values) error {
+	return readPages(func(limit int, after string) (string, error) {
+		if err := page(filter, limit, after); err != nil {
+			return "", err
+		}
+		var resp wire.Providers
+		if err := m.c.get(ctx, path("providers"), filter, &resp); err != nil {
+			return "", err
+		}
+		l.addProviders(resp)
+		return resp.Next, nil
+	})
+}
+
 func (m *Mirror) listSubtree(ctx context.Context, l *listing) error {
 	page, err := m.c.Subtree(ctx, m.root)
+	if errors.Is(err, ErrTooLarge) {
+		return m.listLargeSubtree(ctx, l, err)
+	}
 	if err == nil && len(page.Providers) > 0 && (!m.rootFound || page.Providers[0].UUID == m.root) {
 		m.root, m.rootFound = page.Providers[0].UUID, true
 		l.addProviders(page)
@@ -85,26 +109,43 @@ func (m *Mirror) listSubtree(ctx context.Context, l *listing) error {
 	return err
 }
 
+// listLargeSubtree lists a subtree in pages. It returns tooLarge if the node cannot do that.
+func (m *Mirror) listLargeSubtree(ctx context.Context, l *listing, tooLarge error) error {
+	if !m.rootFound {
+		root, err := m.c.Provider(ctx, m.root)
+		if err != nil {
+			return err
+		}
+		m.root, m.rootFound = root.UUID, true
+	}
+	err := m.listProviders(ctx, l, url.Values{"below": {m.root}})
+	switch {
+	case CodeOf(err) == wire.CodeProviderNotFound:
+		return errRootChanged()
+	case rejectedField(err, "below") != nil:
+		return tooLarge
+	}
+	return err
+}
+
 func errRootChanged() error {
 	return errorf(wire.CodeNotReady, "below", "the mirror's root provider was removed or created while the mirror was loading its data")
 }
 
 func (m *Mirror) listConsumers(ctx context.Context, l *listing) error {
-	for after := ""; ; {
-		page, err := m.c.ConsumersOfPage(ctx, ConsumerFilter{Project: m.opts.Project, Below: m.root}, 0, after)
+	return readPages(func(limit int, after string) (string, error) {
+		page, err := m.c.ConsumersOfPage(ctx, ConsumerFilter{Project: m.opts.Project, Below: m.root}, limit, after)
 		if CodeOf(err) == wire.CodeProviderNotFound {
-			return errRootChanged()
+			return "", errRootChanged()
 		}
 		if err != nil {
-			return err
+			return "", err
 		}
 		l.observe(page.State)
 		for _, c := range page.Consumers {
 			c.GraceUntil = nil
 			l.consumers.set(c.UUID, &c)
 		}
-		if after = page.Next; after == "" {
-			return nil
-		}
-	}
+		return page.Next, nil
+	})
 }

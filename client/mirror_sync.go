@@ -21,6 +21,15 @@ var (
 	errProgressWanted = errors.New("the mirror is reconnecting to learn the cluster's latest log index")
 )
 
+// watchMode is what a mirror asks of a node. Each mode needs less than the one before it.
+type watchMode int
+
+const (
+	promptMarks   watchMode = iota // a mark soon after every write
+	periodicMarks                  // the parameter mirror
+	plainWatch                     // for a node that rejects that parameter
+)
+
 // mirrorSync keeps a Mirror up to date during one call of Run. It is the only writer of
 // the mirror's state, and so reads that without the lock.
 type mirrorSync struct {
@@ -29,6 +38,8 @@ type mirrorSync struct {
 	pending *listing
 	// degraded is set if events from a node of an earlier release were applied since the listing.
 	degraded bool
+	// waited is set once Wait has needed the index of a write that does not concern the mirror.
+	waited bool
 	// delay is the backoff before the next listing, and listedAt the time of the last one.
 	delay    time.Duration
 	listedAt time.Time
@@ -71,22 +82,19 @@ func (s *mirrorSync) backoff() time.Duration {
 
 // listAndFollow lists once, and then follows the changes across connections.
 func (s *mirrorSync) listAndFollow(ctx context.Context) error {
-	s.m.startStaleTimer()
-	l, err := s.m.list(ctx)
+	l, err := s.m.list(withFailedPass(ctx, s.m.setStale))
 	if err != nil {
 		return err
 	}
 	s.pending, s.degraded, s.listedAt = l, false, time.Now()
 	s.publishListing()
 	for {
-		err := s.follow(ctx, false)
-		if rejectedField(err, "mirror") != nil {
-			err = s.follow(ctx, true)
-		}
+		err := s.connect(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return err
 		case errors.Is(err, errProgressWanted):
+			s.waited = true
 		case IsNotApplied(err):
 			s.m.setStale(err)
 			if !pause(ctx, watchRetryDelay) {
@@ -98,6 +106,22 @@ func (s *mirrorSync) listAndFollow(ctx context.Context) error {
 	}
 }
 
+// connect follows one connection, in the best mode that its node supports.
+func (s *mirrorSync) connect(ctx context.Context) error {
+	mode := periodicMarks
+	if s.waited {
+		mode = promptMarks
+	}
+	err := s.follow(ctx, mode)
+	if rejectedField(err, "marks") != nil {
+		err = s.follow(ctx, periodicMarks)
+	}
+	if rejectedField(err, "mirror") != nil {
+		err = s.follow(ctx, plainWatch)
+	}
+	return err
+}
+
 // state returns the state that events apply to.
 func (s *mirrorSync) state() *mirrorState {
 	if s.pending != nil {
@@ -107,14 +131,17 @@ func (s *mirrorSync) state() *mirrorState {
 }
 
 // watchOptions returns the narrowest watch that has all changes of the mirror.
-func (s *mirrorSync) watchOptions(oldNode bool) WatchOptions {
+func (s *mirrorSync) watchOptions(mode watchMode) WatchOptions {
 	opts, state := &s.m.opts, s.state()
 	o := WatchOptions{After: strconv.FormatUint(state.index, 10), Below: s.m.root, Objects: true}
 	if state.cluster != "" { // another user of the client may switch it to a restored cluster
 		o.After = state.cluster + ":" + o.After
 	}
+	if mode == promptMarks {
+		o.marks = "prompt"
+	}
 	switch {
-	case oldNode: // its watch of a project omits new names and ends
+	case mode == plainWatch: // its watch of a project omits new names and ends
 	case !opts.Consumers:
 		o.mirror = "providers"
 	default:
@@ -126,23 +153,29 @@ func (s *mirrorSync) watchOptions(oldNode bool) WatchOptions {
 	return o
 }
 
-// follow applies the events of one connection, and returns why it ended. oldNode is set if the
-// node has rejected the parameter mirror.
-func (s *mirrorSync) follow(ctx context.Context, oldNode bool) error {
-	var waiting sync.WaitGroup
-	defer waiting.Wait()
+// follow applies the events of one connection, and returns why it ended.
+func (s *mirrorSync) follow(ctx context.Context, mode watchMode) error {
+	var background sync.WaitGroup
+	defer background.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	s.m.startStaleTimer()
-	o := s.watchOptions(oldNode)
+	var connectedAt time.Time
+	o := s.watchOptions(mode)
 	o.OnConnection = func(err error) {
 		if err != nil {
 			cancel(err)
+			return
 		}
+		connectedAt = time.Now()
+		s.m.setConnected()
 	}
 	var u mirrorUpdate
-	marks := 0
-	for e, err := range s.m.c.Watch(ctx, o) {
+	oldNode := mode == plainWatch
+	marks, checking := 0, false
+	for e, err := range s.m.c.Watch(withFailedPass(ctx, s.m.setStale), o) {
+		if err == nil && oldNode {
+			err = s.checkOmittedConsumers(ctx, &e)
+		}
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
@@ -162,15 +195,32 @@ func (s *mirrorSync) follow(ctx context.Context, oldNode bool) error {
 			u = mirrorUpdate{}
 		}
 		// The first mark confirms the watch, and the second says that it has caught up. An old node
-		// sends the second one late, so there the client's own index must do.
-		if s.pending == nil && (marks > 1 || oldNode && s.state().index >= s.m.c.Index()) {
-			s.m.setInSync()
+		// has no such mark, so there the first check of the lag does that job.
+		if checking || s.pending != nil || (marks < 2 && !oldNode) {
+			continue
 		}
-		if e.Change == nil && marks == 2 && !oldNode {
-			waiting.Go(func() { s.m.awaitRequest(ctx, cancel) })
+		checking = true
+		var firstCheck time.Duration
+		if !oldNode {
+			s.m.confirm(connectedAt)
+			firstCheck = lagCheckInterval - time.Since(connectedAt)
+		}
+		background.Go(func() { cancel(s.m.checkLag(ctx, firstCheck, oldNode && s.m.opts.Consumers)) })
+		if mode == periodicMarks {
+			background.Go(func() { s.m.awaitRequest(ctx, cancel) })
 		}
 	}
 	return context.Cause(ctx)
+}
+
+// checkOmittedConsumers fails if an event of an old node may lack its consumers because the caller has
+// lost the right to read them. Such a node does not report that.
+func (s *mirrorSync) checkOmittedConsumers(ctx context.Context, e *wire.Event) error {
+	if !s.m.opts.Consumers || len(e.Providers) == 0 || len(e.Consumers)+len(e.RemovedConsumers) > 0 {
+		return nil
+	}
+	_, err := s.m.clusterIndex(ctx, true)
+	return err
 }
 
 // awaitRequest ends a connection once Wait needs an index that it has not reported.
@@ -226,66 +276,5 @@ func (s *mirrorSync) publishListing() {
 	defer m.mu.Unlock()
 	s.pending, m.state, old.cluster = nil, old, l.cluster
 	m.update(&u, l.index)
-	m.report(nil)
-	m.stopStaleTimer()
-	m.armStaleTimer()
-}
-
-// setInSync records that the watch has caught up.
-func (m *Mirror) setInSync() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.stopStaleTimer()
-	m.report(nil)
-}
-
-func (m *Mirror) setStale(err error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.stopStaleTimer()
-	m.report(err)
-}
-
-// report records why the mirror is stale, or nil. It tells OnSync if the error's code has
-// changed. The caller holds m.mu.
-func (m *Mirror) report(err error) {
-	if CodeOf(err) != CodeOf(m.stale) || err != nil && !m.reported {
-		m.calls.queueSync(m.opts.OnSync, err)
-	}
-	m.stale, m.reported = err, true
-}
-
-// startStaleTimer makes the mirror stale unless it catches up soon. A listing or a new connection
-// reports no error before the client's timeout.
-func (m *Mirror) startStaleTimer() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.armStaleTimer()
-}
-
-// armStaleTimer is startStaleTimer for a caller that holds m.mu.
-func (m *Mirror) armStaleTimer() {
-	if m.staleTimer != nil {
-		return
-	}
-	var timer *time.Timer
-	timer = time.AfterFunc(watchIdleTimeout, func() {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		if m.staleTimer != timer {
-			return
-		}
-		if m.staleTimer = nil; m.stale == nil || !m.reported {
-			m.report(errorf(wire.CodeNotReady, "", "the mirror has not caught up with the cluster for %v", watchIdleTimeout))
-		}
-	})
-	m.staleTimer = timer
-}
-
-// stopStaleTimer is called with m.mu held.
-func (m *Mirror) stopStaleTimer() {
-	if m.staleTimer != nil {
-		m.staleTimer.Stop()
-		m.staleTimer = nil
-	}
+	m.confirmLocked(l.startedAt)
 }

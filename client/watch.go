@@ -46,6 +46,8 @@ type WatchOptions struct {
 	mirror string
 	// mirrorOptional makes the watch do without mirror on such a node.
 	mirrorOptional bool
+	// marks is the query parameter of that name, which nodes of earlier releases reject too.
+	marks string
 }
 
 // Watch yields changes as they happen. Each is yielded once and in order, even across
@@ -142,7 +144,7 @@ func (w *watch) follow(ctx context.Context) error {
 	q := url.Values{}
 	for name, value := range map[string]string{
 		"after": w.o.After, "below": w.o.Below, "project": w.o.Project, "consumer": w.o.Consumer, "kinds": strings.Join(w.o.Kinds, ","),
-		"mirror": w.o.mirror,
+		"mirror": w.o.mirror, "marks": w.o.marks,
 	} {
 		if value != "" {
 			q.Set(name, value)

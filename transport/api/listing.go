@@ -110,6 +110,9 @@ type providerFilter struct {
 	rootsOnly bool
 	inTree    string
 	root      tree.UUID // root of the tree that contains inTree
+	below     string
+	// inSubtree says for some provider numbers whether they are in the subtree of below.
+	inSubtree map[uint32]bool
 	traits    []string
 	classes   []string
 	device    string
@@ -119,7 +122,7 @@ type providerFilter struct {
 func (c *call) parseProviderFilter() (*providerFilter, error) {
 	f := &providerFilter{
 		name: c.query.Get("name"), like: strings.ToLower(c.query.Get("like")), inTree: c.query.Get("in_tree"), traits: c.query["trait"], classes: c.query["resource_class"],
-		device: c.query.Get("device"),
+		device: c.query.Get("device"), below: c.query.Get("below"),
 	}
 	var err error
 	if f.rootsOnly, err = c.boolParam("root"); err != nil {
@@ -177,6 +180,13 @@ func (f *providerFilter) candidates(view *fsm.View) (func(after uint32) iter.Seq
 		n.Among(s.IndexOfAggregate(f.memberOf))
 	}
 	n.With(f.traits, f.classes)
+	if f.below != "" {
+		top, err := findProvider(view, "below", f.below)
+		if err != nil {
+			return nil, err
+		}
+		f.inSubtree = map[uint32]bool{top.Number(): true}
+	}
 	if f.rootsOnly {
 		n.Among(s.IndexOfRoots())
 	}
@@ -198,6 +208,9 @@ func (f *providerFilter) matches(p tree.Provider) bool {
 		!f.memberOf.IsZero() && !p.InAggregate(f.memberOf) {
 		return false
 	}
+	if f.below != "" && !f.isInSubtree(p) {
+		return false
+	}
 	for _, trait := range f.traits {
 		if !p.HasTrait(trait) {
 			return false
@@ -209,6 +222,22 @@ func (f *providerFilter) matches(p tree.Provider) bool {
 		}
 	}
 	return f.device == "" || p.HasDevice(f.device)
+}
+
+// isInSubtree reports whether p is f.below or one of its descendants. It records the result for p's
+// ancestors, so that a page costs no more than one visit to each of them.
+func (f *providerFilter) isInSubtree(p tree.Provider) bool {
+	var unknown []uint32
+	inside, known := f.inSubtree[p.Number()]
+	for !known && !p.IsRoot() {
+		p, _ = p.Parent()
+		inside, known = f.inSubtree[p.Number()]
+		unknown = append(unknown, p.Number())
+	}
+	for _, number := range unknown {
+		f.inSubtree[number] = inside
+	}
+	return inside
 }
 
 func (c *call) getSubtree() (response, error) {

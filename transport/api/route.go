@@ -143,7 +143,7 @@ func providerRoutes() []route {
 	create.created = true
 	return []route{
 		readRoute("/v1/providers", wire.Providers{}, (*call).listProviders,
-			"name", "like", "uuid", "root", "in_tree", "trait", "resource_class", "device", "member_of", "limit", "after"),
+			"name", "like", "uuid", "root", "in_tree", "below", "trait", "resource_class", "device", "member_of", "limit", "after"),
 		create,
 		objectRoute(providerPath, wire.ProviderAnswer{}, (*call).getProvider),
 		writeRoute("PATCH", providerPath, wire.PatchProvider{}, (*call).patchProvider),

@@ -36,7 +36,7 @@ const (
 
 func watchRoutes() []route {
 	return []route{{
-		method: http.MethodGet, path: "/v1/watch", query: []string{"after", "below", "project", "consumer", "kinds", "objects", "compress", "mirror"},
+		method: http.MethodGet, path: "/v1/watch", query: []string{"after", "below", "project", "consumer", "kinds", "objects", "compress", "mirror", "marks"},
 		action: policy.ReadProviders, response: wire.Event{}, streams: true, serve: (*call).watch,
 	}}
 }
@@ -53,6 +53,9 @@ type watcher struct {
 	// owesMark is set until a mirror has been told that it has reached requestIndex.
 	owesMark     bool
 	requestIndex uint64
+	// confirmed is set once the first mark has been written.
+	confirmed bool
+	prompt    promptMarks
 	// midEvent is set if the last write may have ended inside an event.
 	midEvent bool
 	// ending is set once the caller may no longer watch. Only the reason is still written.
@@ -80,6 +83,10 @@ func (c *call) watch() (response, error) {
 	compress := c.query.Get("compress")
 	if w.gzip = compress == "gzip"; !w.gzip && compress != "" {
 		return response{}, reject(wire.CodeInvalid, "compress", "%q is not supported; use gzip", excerpt(compress))
+	}
+	w.prompt.enabled, err = c.marksParam()
+	if err != nil {
+		return response{}, err
 	}
 	after := c.watchStart()
 	w.sentIndex, w.requestIndex, w.owesMark = view.Index, view.Index, w.format.filter.mirror != ""
@@ -165,8 +172,12 @@ func (w *watcher) run() error {
 	start, ticker := time.Now(), time.NewTicker(progressInterval)
 	defer ticker.Stop()
 	defer w.unsubscribe()
-	if err := w.write(wire.Event{Cursor: w.format.cursor(w.sentIndex)}); err != nil { // confirms that the watch has started
-		return err
+	// Only the first run confirms the watch: a mirror takes a second mark to mean that it has caught up.
+	if !w.confirmed {
+		if err := w.write(wire.Event{Cursor: w.format.cursor(w.sentIndex)}); err != nil {
+			return err
+		}
+		w.confirmed = true
 	}
 	for {
 		if w.caller.due() {
@@ -208,7 +219,15 @@ func (w *watcher) run() error {
 				continue
 			}
 		}
+		w.schedulePromptMark()
 		select {
+		case <-w.prompt.applied:
+			w.prompt.applied = nil
+		case <-w.prompt.due:
+			w.prompt.due = nil
+			if err := w.sendProgress(); err != nil {
+				return err
+			}
 		case <-w.sub.ready:
 			if err := w.sendPending(); err != nil {
 				return err
@@ -297,6 +316,7 @@ func (w *watcher) sendProgress() error {
 	if !idle {
 		return nil
 	}
+	w.prompt.markedIndex = index
 	return w.write(wire.Event{Cursor: w.format.cursor(index)})
 }
 

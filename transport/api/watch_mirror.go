@@ -1,6 +1,9 @@
 package api
 
 import (
+	"math"
+	"time"
+
 	"github.com/treenode/treenode/cluster/feed"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/wire"
@@ -83,4 +86,40 @@ func (w *watcher) markCaughtUp() error {
 	}
 	w.owesMark = false
 	return nil
+}
+
+// minPromptDelay is the shortest time from a write to its prompt mark. The delay grows with the number
+// of watches as the hub's pause does, so that marks take a bounded share of the node's time.
+const minPromptDelay = 10 * time.Millisecond
+
+// promptMarks is the state of a watch with marks=prompt, which gets a mark soon after each write. Its
+// client can then wait for a write that the watch does not show. At most one channel is not nil.
+type promptMarks struct {
+	enabled     bool
+	markedIndex uint64           // of the last progress mark
+	applied     <-chan struct{}  // closed when the node may have applied another entry
+	due         <-chan time.Time // when to send the next mark
+}
+
+func (c *call) marksParam() (prompt bool, err error) {
+	marks := c.query.Get("marks")
+	if marks != "" && marks != "prompt" {
+		return false, reject(wire.CodeInvalid, "marks", "%q is not supported; use prompt", excerpt(marks))
+	}
+	return marks != "", nil
+}
+
+// schedulePromptMark sets the timer if the node has applied more than the last mark says. Otherwise it
+// waits for the node's next entry.
+func (w *watcher) schedulePromptMark() {
+	p := &w.prompt
+	if !p.enabled || p.applied != nil || p.due != nil {
+		return
+	}
+	page, err := w.c.s.node.Changes(math.MaxInt64) // an empty page; the hub reports an error
+	if err == nil && page.Applied <= p.markedIndex {
+		p.applied = page.More
+		return
+	}
+	p.due = time.After(max(minPromptDelay, time.Duration(len(w.c.s.watchSlots))*pausePerWatch))
 }

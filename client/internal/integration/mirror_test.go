@@ -225,10 +225,14 @@ func oldNode(r *http.Request) http.RoundTripper {
 	if !r.URL.Query().Has("mirror") {
 		return nil
 	}
+	return nodeWithoutParameter("mirror")
+}
+
+func nodeWithoutParameter(name string) http.RoundTripper {
 	s := clienttest.InMemory()
 	s.Always(func(_ http.Handler, w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusBadRequest)
-		fmt.Fprintf(w, `{"error":{"kind":"rejected","code":%q,"field":"mirror","message":"no such parameter"}}`, wire.CodeInvalid)
+		fmt.Fprintf(w, `{"error":{"kind":"rejected","code":%q,"field":%q,"message":"no such parameter"}}`, wire.CodeInvalid, name)
 	})
 	return s
 }
