@@ -49,7 +49,9 @@ func (f *findFlag) Warnings(given []string) []string {
 	var warnings []string
 	final := splitAmounts(string(*f))
 	for _, amount := range splitAmounts(strings.Join(given, ",")) {
-		if amount != "" && !slices.Contains(final, amount) {
+		amount = strings.TrimSpace(amount)
+		isKept := slices.ContainsFunc(final, func(kept string) bool { return strings.EqualFold(strings.TrimSpace(kept), amount) })
+		if amount != "" && !isKept {
 			warnings = append(warnings, fmt.Sprintf("%s replaces %s; amounts of one class are not added up", amountOfClass(final, classOf(amount)), amount))
 		}
 	}

@@ -98,6 +98,7 @@ func TestFlagsWithoutEffectGetWarnings(t *testing.T) {
 
 		{[]string{"--model=A100-SXM4 1g.10gb+me|t4", "--model= !h100"}, ""},
 		{[]string{"--find=VCPU=1", "--find=PGPU=1,VCPU=1", "--trait=A", "--trait=B"}, ""},
+		{[]string{"--find=PGPU=1, VCPU=1", "--find=vcpu=1"}, ""},
 		{[]string{"--count=2", "--count=02"}, ""},
 	} {
 		cmd := new(cobra.Command)
