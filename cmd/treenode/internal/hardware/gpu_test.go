@@ -190,6 +190,7 @@ func TestDriverFaults(t *testing.T) {
 	for message, want := range map[string]string{
 		"Failed to initialize NVML: Driver/library version mismatch\nNVML library version: 580.95": "reboot",
 		"NVIDIA-SMI has failed because it couldn't communicate with the NVIDIA driver.":            "reinstall",
+		"NVIDIA-SMI has failed because it couldn't communicate with NVIDIA driver.":                "reinstall",
 		"No devices were found": "Xid",
 		"Unable to determine the device handle for GPU0000:21:00.0: Unknown Error": "Xid",
 		"Failed to initialize NVML: Insufficient Permissions":                      "",
