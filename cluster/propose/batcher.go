@@ -110,22 +110,17 @@ func (b *batcher) withdraw(p *proposal) bool {
 	return true
 }
 
-// submit enqueues a command and waits for its result. An error is an *errs.Error.
-func (b *batcher) submit(ctx context.Context, command []byte, from *source) (fsm.Result, error) {
-	p, err := b.enqueue(ctx, command, nil, from)
-	if err != nil {
-		return fsm.Result{}, err
-	}
-	return b.await(ctx, p)
-}
-
 // await waits for a proposal's result.
 func (b *batcher) await(ctx context.Context, p *proposal) (fsm.Result, error) {
+	done := ctx.Done()
+	if len(p.done) > 0 {
+		done = nil // a caller that comes late still gets the result
+	}
 	select {
 	case res := <-p.done:
 		p.trace.record(res.timings)
 		return res.result, res.err
-	case <-ctx.Done():
+	case <-done:
 		if b.withdraw(p) {
 			return fsm.Result{}, errs.New(errs.Deadline, ctx.Err(), "timed out before the command was proposed")
 		}

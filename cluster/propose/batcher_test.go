@@ -306,3 +306,12 @@ func TestResubmittingClientsShareAnEntry(t *testing.T) {
 		}
 	})
 }
+
+// submit enqueues a command and waits for its result.
+func (b *batcher) submit(ctx context.Context, command []byte, from *source) (fsm.Result, error) {
+	p, err := b.enqueue(ctx, command, nil, from)
+	if err != nil {
+		return fsm.Result{}, err
+	}
+	return b.await(ctx, p)
+}

@@ -22,58 +22,150 @@ import (
 // still be; any other code guarantees that it never will be. errs.Busy is returned immediately if the
 // commands in all active calls would exceed their memory limit.
 func (pr *Proposer) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, error) {
-	return pr.instrument(ctx, func(span Span) (fsm.Result, error) { return pr.proposeUntilDone(ctx, cmd, span) })
+	return pr.Start(ctx, cmd).Result()
+}
+
+// measurement is a call whose metrics and trace span are being recorded.
+type measurement struct {
+	start time.Time
+	span  Span
+}
+
+func (pr *Proposer) beginMeasurement(ctx context.Context) measurement {
+	pr.proposing.Add(1)
+	return measurement{time.Now(), pr.Begin(ctx, SpanPropose, nil)}
+}
+
+func (pr *Proposer) endMeasurement(m measurement, err error) {
+	if m.span != nil {
+		m.span.End(err)
+	}
+	pr.proposing.Add(-1)
+	pr.Observe(event.Event{Kind: event.Proposal, Took: time.Since(m.start), Count: 1, Err: err})
 }
 
 // instrument runs propose and records its metrics and trace span.
 func (pr *Proposer) instrument(ctx context.Context, propose func(Span) (fsm.Result, error)) (fsm.Result, error) {
-	start := time.Now()
-	pr.proposing.Add(1)
-	span := pr.Begin(ctx, SpanPropose, nil)
-	result, err := propose(span)
-	if span != nil {
-		span.End(err)
-	}
-	pr.proposing.Add(-1)
-	pr.Observe(event.Event{Kind: event.Proposal, Took: time.Since(start), Count: 1, Err: err})
+	m := pr.beginMeasurement(ctx)
+	result, err := propose(m.span)
+	pr.endMeasurement(m, err)
 	return result, err
 }
 
-func (pr *Proposer) proposeUntilDone(ctx context.Context, cmd fsm.Command, span Span) (fsm.Result, error) {
-	command, size, err := pr.encode(cmd)
-	if err != nil {
-		return fsm.Result{}, err
-	}
-	budget := pr.budgetFor(command)
-	if !budget.reserve(size) {
-		return fsm.Result{}, errs.New(errs.Busy, nil, "the node is busy: commands in progress use %d bytes, the limit is %d", budget.used.Load(), budget.limit)
-	}
-	defer budget.release(size)
-	from, err := pr.sourceFromContext(ctx)
-	if err != nil {
-		return fsm.Result{}, errs.New(errs.Invalid, err, "the caller's identity is invalid")
-	}
-	return retry.UntilDone(withSpan(ctx, span), pr, pr.Timeout, func(ctx context.Context) (fsm.Result, error) {
-		return pr.proposeOnce(ctx, cmd, command, from)
-	})
+// Call is a call of Propose whose first attempt has begun. One goroutine at a time may use it.
+type Call struct {
+	pr          *Proposer
+	ctx         context.Context
+	cancel      context.CancelFunc
+	measurement measurement
+
+	cmd     fsm.Command
+	command []byte // cmd, encoded
+	from    *source
+	budget  *budget // nil unless size bytes are reserved in it
+	size    int
+	// err is why no attempt can be made.
+	err   error
+	first attempt
 }
 
-func (pr *Proposer) proposeOnce(ctx context.Context, cmd fsm.Command, command []byte, from *source) (fsm.Result, error) {
-	if err := pr.Usable(); err != nil {
-		return fsm.Result{}, err
+// attempt is one try at a command. It is over if queued is nil.
+type attempt struct {
+	queue  *batcher
+	queued *proposal
+	result fsm.Result
+	err    error
+}
+
+// Start is like Propose, but returns once the command is queued. The caller must call Result.
+func (pr *Proposer) Start(ctx context.Context, cmd fsm.Command) *Call {
+	c := &Call{pr: pr, cmd: cmd, measurement: pr.beginMeasurement(ctx)}
+	c.ctx, c.cancel = retry.WithDeadline(withSpan(ctx, c.measurement.span), pr.Timeout)
+	c.err = c.prepare()
+	if c.err == nil {
+		c.first = c.beginAttempt()
 	}
+	return c
+}
+
+// Succeeded waits for the first attempt, and reports whether it was applied and not rejected. Result then
+// does not block.
+func (c *Call) Succeeded() bool {
+	result, err := c.first.await(c.ctx)
+	return c.err == nil && err == nil && result.Refused == nil
+}
+
+// Result retries if necessary, and returns what Propose returns. It must be called exactly once.
+func (c *Call) Result() (result fsm.Result, err error) {
+	defer c.cancel()
+	err = c.err
+	if err == nil {
+		isFirst := true
+		result, err = retry.UntilDone(c.ctx, c.pr, c.pr.Timeout, func(ctx context.Context) (fsm.Result, error) {
+			if isFirst {
+				isFirst = false
+				return c.first.await(ctx)
+			}
+			next := c.beginAttempt()
+			return next.await(ctx)
+		})
+	}
+	if c.budget != nil {
+		c.budget.release(c.size)
+	}
+	c.pr.endMeasurement(c.measurement, err)
+	return result, err
+}
+
+// prepare encodes the command and its origin, and reserves their memory.
+func (c *Call) prepare() (err error) {
+	c.command, c.size, err = c.pr.encode(c.cmd)
+	if err != nil {
+		return err
+	}
+	budget := c.pr.budgetFor(c.command)
+	if !budget.reserve(c.size) {
+		return errs.New(errs.Busy, nil, "the node is busy: commands in progress use %d bytes, the limit is %d", budget.used.Load(), budget.limit)
+	}
+	c.budget = budget
+	c.from, err = c.pr.sourceFromContext(c.ctx)
+	if err != nil {
+		return errs.New(errs.Invalid, err, "the caller's identity is invalid")
+	}
+	return nil
+}
+
+// beginAttempt queues the command for the log, or for the leader.
+func (c *Call) beginAttempt() attempt {
+	pr, cmd := c.pr, c.cmd
+	if err := pr.Usable(); err != nil {
+		return attempt{err: err}
+	}
+	command, queues := c.command, &pr.forwards
 	switch _, self, ok := pr.Leader(); {
 	case !ok:
-		return fsm.Result{}, errs.New(errs.NoLeader, nil, "no leader is known")
+		return attempt{err: errs.New(errs.NoLeader, nil, "no leader is known")}
 	case self:
-		if err := pr.CommandRead(ctx, cmd, command); err != nil {
-			return fsm.Result{}, err
+		if err := pr.CommandRead(c.ctx, cmd, command); err != nil {
+			return attempt{err: err}
 		}
-		command, err := pr.restrict(ctx, cmd, command, from)
+		restricted, err := pr.restrict(c.ctx, cmd, command, c.from)
 		if err != nil {
-			return resultOf(err)
+			result, err := resultOf(err)
+			return attempt{result: result, err: err}
 		}
-		return pr.entries.forCommand(command).submit(ctx, command, from)
+		command, queues = restricted, &pr.entries
 	}
-	return pr.forwards.forCommand(command).submit(ctx, command, from)
+	queue := queues.forCommand(command)
+	queued, err := queue.enqueue(c.ctx, command, nil, c.from)
+	return attempt{queue: queue, queued: queued, err: err}
+}
+
+// await returns the attempt's outcome. It may be called again.
+func (a *attempt) await(ctx context.Context) (fsm.Result, error) {
+	if a.queued != nil {
+		a.result, a.err = a.queue.await(ctx, a.queued)
+		a.queued = nil
+	}
+	return a.result, a.err
 }

@@ -306,10 +306,10 @@ func mutations() []mutation {
 				},
 				{
 					file: "cluster/propose/propose.go",
-					old:  "\tcommand, size, err := pr.encode(cmd)\n",
+					old:  "\tif err := pr.Usable(); err != nil {\n",
 					new: "\tnow, refused := pr.View(), new(tree.Error)\n\t_, _, before := now.Tree.Apply(0, cmd.Txn, func(int, string) error { return nil })\n" +
-						"\tif errors.As(before, &refused) && refused.Code == tree.CodeCapacityExceeded {\n\t\treturn fsm.Result{Index: now.Index, Revision: now.Tree.Revision(), Refused: refused}, nil\n\t}\n" +
-						"\tcommand, size, err := pr.encode(cmd)\n",
+						"\tif errors.As(before, &refused) && refused.Code == tree.CodeCapacityExceeded {\n\t\treturn attempt{result: fsm.Result{Index: now.Index, Revision: now.Tree.Revision(), Refused: refused}}\n\t}\n" +
+						"\tif err := pr.Usable(); err != nil {\n",
 				},
 			},
 			faults: []string{"transfer-leader"},

@@ -203,8 +203,25 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // dispatch calls admit and then the request's route. It also records metrics and recovers from panics.
 func (s *server) dispatch(out *responseWriter, r *http.Request, admit func() *wire.Error) {
-	start := s.now()
-	mw := &muxWriter{out: out}
+	mw := &muxWriter{out: out, start: s.now()}
+	s.observe(mw, r, func() {
+		if err := admit(); err != nil {
+			s.fail(out, err)
+			return
+		}
+		escaped := r.URL.EscapedPath()
+		mw.uncleanPath = path.Clean(escaped) != escaped
+		s.mux.ServeHTTP(mw, r)
+		if !mw.found {
+			s.fail(out, mw.noRouteError(r))
+		}
+	})
+}
+
+// observe calls serve, and recovers from its panic. It then records the request's metrics, unless serve
+// has suspended the request.
+func (s *server) observe(mw *muxWriter, r *http.Request, serve func()) {
+	out := mw.out
 	defer func() {
 		label := "unmatched"
 		if mw.found {
@@ -218,7 +235,9 @@ func (s *server) dispatch(out *responseWriter, r *http.Request, admit func() *wi
 				s.fail(out, reject(wire.CodeInternal, "", internalFailure))
 			}
 		}
-		s.metrics.Request(label, out.status, s.now().Sub(start))
+		if !mw.suspended {
+			s.metrics.Request(label, out.status, s.now().Sub(mw.start))
+		}
 		if !out.batched {
 			tracing.Route(r.Context(), label, out.requestID)
 		}
@@ -226,16 +245,7 @@ func (s *server) dispatch(out *responseWriter, r *http.Request, admit func() *wi
 			panic(http.ErrAbortHandler)
 		}
 	}()
-	if err := admit(); err != nil {
-		s.fail(out, err)
-		return
-	}
-	escaped := r.URL.EscapedPath()
-	mw.uncleanPath = path.Clean(escaped) != escaped
-	s.mux.ServeHTTP(mw, r)
-	if !mw.found {
-		s.fail(out, mw.noRouteError(r))
-	}
+	serve()
 }
 
 // admit authenticates the caller and sets the leader and cluster ID headers of the response.
@@ -279,6 +289,8 @@ type muxWriter struct {
 	out         *responseWriter
 	uncleanPath bool // the path is not canonical, so no route may serve it
 	found       bool
+	start       time.Time
+	suspended   bool        // the call of a batch waits for its command's result
 	header      http.Header // allocated on first use
 	status      int
 }
@@ -340,7 +352,28 @@ func (b routeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			c.releaseBody()
 		}
 	}()
+	if out.batched && !slices.Contains(suspendingRoutes, r.Pattern) {
+		out.task.handOver()
+	}
 	resp, err := c.serve(*b.route)
+	resume := resp.resume
+	if resume == nil {
+		b.respond(c, action, resp, err)
+		return
+	}
+	mw.suspended = true
+	out.task.resume = func() {
+		mw.suspended = false
+		b.s.observe(mw, r, func() {
+			resp, err := resume()
+			b.respond(c, action, resp, err)
+		})
+	}
+}
+
+// respond sends the result of a route's handler, and audits the request if the route asks for that.
+func (b routeHandler) respond(c *call, action string, resp response, err error) {
+	out, r := c.out, c.r
 	if err == nil {
 		status := http.StatusOK
 		if b.created {
@@ -369,6 +402,9 @@ func (b routeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // to an authenticated user.
 func (b routeHandler) fail(out *responseWriter, r *http.Request, action string, err error) {
 	denied := wireError(err).Code == wire.CodeForbidden // audited even if it cannot be confirmed
+	if denied {
+		out.task.handOver()
+	}
 	err = b.s.confirmForbidden(r.Context(), &out.identity, err)
 	code := wireError(err).Code
 	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"net/http"
@@ -8,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	"github.com/treenode/treenode/cluster"
@@ -45,7 +45,6 @@ func (c *call) batch() (response, error) {
 		return response{}, reject(wire.CodeTooLarge, "calls", "the batch has %d calls, more than the limit of %d", n, wire.TogetherMax)
 	}
 	responses := make([]batchRecorder, len(req.Calls))
-	var wg sync.WaitGroup
 	var proposals cluster.Company
 	// A call whose response does not fit fails alone, and can be retried. The first one always fits.
 	var largeBytes atomic.Int64
@@ -55,41 +54,29 @@ func (c *call) batch() (response, error) {
 		}
 		return c.out.reserve(n)
 	}
-	tasks := make([]func(), len(req.Calls)) // register all calls before the first one starts
+	tasks := make([]batchTask, len(req.Calls)) // register all calls before the first one starts
 	for i := range req.Calls {
-		ctx, done := c.r.Context(), func() {}
-		if req.Calls[i].Method != http.MethodGet {
+		task, ctx, done := &tasks[i], c.r.Context(), func() {}
+		task.isWrite = req.Calls[i].Method != http.MethodGet
+		if task.isWrite {
 			ctx, done = proposals.With(ctx)
 		}
-		tasks[i] = func() {
-			defer wg.Done()
+		task.serve = func() {
 			defer done()
-			c.serveBatched(ctx, &req.Calls[i], i > 0, reserve, &responses[i])
+			c.serveBatched(ctx, task, &req.Calls[i], i > 0, reserve, &responses[i])
 		}
 	}
-	wg.Add(len(req.Calls))
-	for _, f := range tasks {
-		c.s.workers.run(f)
-	}
-	wg.Wait()
-	answers := make([]wire.TogetherAnswer, len(responses))
-	for i := range responses {
-		answers[i] = responses[i].toWire()
-	}
-	return response{body: wire.TogetherAnswers{Answers: answers}}, nil
+	serveTasks(c.s.workers, tasks)
+	return response{encoded: encodeAnswers(responses)}, nil
 }
 
 // serveBatched serves one call of a batch. The batch itself counts as the first call, so only further
-// calls are authenticated and counted again.
-func (c *call) serveBatched(ctx context.Context, batched *wire.TogetherCall, authenticate bool, reserve func(int) (func(), bool), into *batchRecorder) {
+// calls are counted again. None is authenticated again.
+func (c *call) serveBatched(ctx context.Context, task *batchTask, batched *wire.TogetherCall, count bool, reserve func(int) (func(), bool), into *batchRecorder) {
 	out := &responseWriter{
-		ResponseWriter: into, clientGone: c.out.clientGone, byProxy: c.out.byProxy, reserve: reserve, identity: c.out.identity, batched: true,
+		ResponseWriter: into, clientGone: c.out.clientGone, byProxy: c.out.byProxy, reserve: reserve, identity: c.out.identity, batched: true, task: task,
 	}
-	defer func() {
-		if recover() != nil { // already logged; discard the partial response
-			*into = batchRecorder{status: http.StatusInternalServerError}
-		}
-	}()
+	defer into.recoverAbort()
 	target, err := url.ParseRequestURI(batched.Path)
 	if err != nil || !strings.HasPrefix(batched.Path, "/v1/") {
 		c.s.fail(out, reject(wire.CodeInvalid, "path", "the path must start with /v1/ and may have a query; got %q", excerpt(batched.Path)))
@@ -109,16 +96,20 @@ func (c *call) serveBatched(ctx context.Context, batched *wire.TogetherCall, aut
 		r.Header = http.Header{headerGlobalRequest: global}
 	}
 	c.s.dispatch(out, r, func() *wire.Error {
-		if !authenticate {
+		if !count {
 			return nil
 		}
-		id, err := c.s.auth.Authenticate(c.r)
-		if err != nil {
+		if err := out.identity.CountRequest(); err != nil {
 			return authError(err, out.Header())
 		}
-		out.identity = id
 		return nil
 	})
+	if resume := task.resume; resume != nil {
+		task.resume = func() {
+			defer into.recoverAbort()
+			resume()
+		}
+	}
 }
 
 // headerGlobalRequest is read by package origin.
@@ -146,6 +137,13 @@ type batchRecorder struct {
 	body   []byte
 }
 
+// recoverAbort, if deferred, discards the partial response of a call that has panicked. That is logged already.
+func (a *batchRecorder) recoverAbort() {
+	if recover() != nil {
+		*a = batchRecorder{status: http.StatusInternalServerError}
+	}
+}
+
 // Header implements http.ResponseWriter.
 func (a *batchRecorder) Header() http.Header {
 	if a.header == nil {
@@ -163,13 +161,34 @@ func (a *batchRecorder) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// toWire returns the recorded response. An empty body is encoded as null.
-func (a *batchRecorder) toWire() wire.TogetherAnswer {
-	resp := wire.TogetherAnswer{Status: a.status, Body: a.body}
-	if after := a.header.Get("Retry-After"); after != "" {
-		resp.RetryAfter, _ = strconv.ParseUint(after, 10, 64) // this package sets only numbers
+// encodeAnswers returns the JSON of a wire.TogetherAnswers. The bodies are JSON already, which
+// encoding/json would parse again. An empty body is encoded as null.
+func encodeAnswers(responses []batchRecorder) []byte {
+	const overheadBytes = 32 // of one response, and of the whole
+	size := overheadBytes
+	for i := range responses {
+		size += overheadBytes + len(responses[i].body)
 	}
-	return resp
+	b := append(make([]byte, 0, size), `{"answers":[`...)
+	for i := range responses {
+		r := &responses[i]
+		if i > 0 {
+			b = append(b, ',')
+		}
+		b = append(b, `{"status":`...)
+		b = strconv.AppendInt(b, int64(r.status), 10)
+		if after := r.header.Get("Retry-After"); after != "" {
+			b = append(b, `,"retry_after":`...)
+			b = append(b, after...) // this package sets only numbers
+		}
+		b = append(b, `,"body":`...)
+		if len(r.body) == 0 {
+			b = append(b, "null"...)
+		}
+		b = append(b, bytes.TrimSuffix(r.body, []byte("\n"))...)
+		b = append(b, '}')
+	}
+	return append(b, "]}\n"...)
 }
 
 // workerPool is a pool of reusable goroutines. A new goroutine would first have to grow its stack;

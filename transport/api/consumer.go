@@ -186,6 +186,7 @@ func (c *call) claim() (response, error) {
 	case body.Find != nil && body.Consumers != nil:
 		return response{}, reject(wire.CodeInvalid, "find", "\"find\" and \"consumers\" can't be combined; list the consumers inside \"find\"")
 	case body.Find != nil:
+		c.out.task.handOver()
 		return c.findClaim(*body.Find)
 	case body.Consumers == nil:
 		return response{}, reject(wire.CodeInvalid, "consumers", "the field is missing; a list is needed")

@@ -44,62 +44,75 @@ func (c *call) mutate(t wire.Txn, rewriteField func(*wire.Error) *wire.Error) (r
 	if rejected == nil {
 		details, rejected = claimDetailOps(t)
 	}
-	if rejected == nil {
-		txn, err := c.authorizeTxn(txn)
-		if err != nil {
-			return response{}, err
-		}
-		if err := c.requireOwnClaimsSupport(); err != nil {
-			return response{}, err
-		}
-		if err := c.recordOperatorFor(&txn); err != nil {
-			return response{}, err
-		}
-		if err := c.checkConfusableNames(t); err != nil {
-			if apiErr, ok := errors.AsType[*wire.Error](err); ok && rewriteField != nil {
-				return response{}, rewriteField(apiErr)
-			}
-			return response{}, err
-		}
-		c.setCordonAuthor(txn.Ops)
-		dryRun, err := c.boolParam(wire.ParamDryRun)
-		if err != nil {
-			return response{}, err
-		}
-		withChanges, err := c.boolParam(wire.ParamChanges)
-		if err != nil {
-			return response{}, err
-		}
-		propose := c.propose
-		if dryRun {
-			propose = c.dryRun
-		}
-		result, err := c.proposeOrResume(txn, dryRun, func() (fsm.Result, error) {
-			return c.proposeWithDetails(c.withFallbacks(propose, t.Preconditions), txn, details)
-		})
-		if err != nil {
-			return response{}, err
-		}
-		c.setIndexHeader(result.Index)
-		if result.Refused == nil {
-			resp := c.result(result)
-			resp.OutOfService = c.outOfService(txn.Ops, result.Index, dryRun)
-			if resp.DryRun = dryRun; withChanges || dryRun {
-				c.addChanges(&resp, result)
-			}
-			return response{body: resp}, nil
-		}
-		if rejected = c.confinedError(c.pinViolation(&txn, &result)); rejected != nil {
-			return response{}, rejected
-		}
-		rejected = fromTree(result.Refused)
-		c.addLimitHolders(rejected)
-		translateErrorField(rejected, t)
+	if rejected != nil {
+		return response{}, c.rewriteRejection(rejected, rewriteField)
 	}
-	if !c.markRequestIDError(rejected) && rewriteField != nil {
-		rejected = rewriteField(rejected)
+	txn, err := c.authorizeTxn(txn)
+	if err != nil {
+		return response{}, err
 	}
-	return response{}, rejected
+	if err := c.requireOwnClaimsSupport(); err != nil {
+		return response{}, err
+	}
+	if err := c.recordOperatorFor(&txn); err != nil {
+		return response{}, err
+	}
+	if err := c.checkConfusableNames(t); err != nil {
+		if apiErr, ok := errors.AsType[*wire.Error](err); ok && rewriteField != nil {
+			return response{}, rewriteField(apiErr)
+		}
+		return response{}, err
+	}
+	c.setCordonAuthor(txn.Ops)
+	if c.startProposal(t, txn, details) {
+		return response{resume: func() (response, error) { return c.commit(t, txn, details, rewriteField) }}, nil
+	}
+	return c.commit(t, txn, details, rewriteField)
+}
+
+// commit is the second half of mutate. txn is t, converted and authorized.
+func (c *call) commit(t wire.Txn, txn tree.Txn, details []tree.Op, rewriteField func(*wire.Error) *wire.Error) (response, error) {
+	dryRun, err := c.boolParam(wire.ParamDryRun)
+	if err != nil {
+		return response{}, err
+	}
+	withChanges, err := c.boolParam(wire.ParamChanges)
+	if err != nil {
+		return response{}, err
+	}
+	propose := c.propose
+	if dryRun {
+		propose = c.dryRun
+	}
+	result, err := c.proposeOrResume(txn, dryRun, func() (fsm.Result, error) {
+		return c.proposeWithDetails(c.withFallbacks(propose, t.Preconditions), txn, details)
+	})
+	if err != nil {
+		return response{}, err
+	}
+	c.setIndexHeader(result.Index)
+	if result.Refused == nil {
+		resp := c.result(result)
+		resp.OutOfService = c.outOfService(txn.Ops, result.Index, dryRun)
+		if resp.DryRun = dryRun; withChanges || dryRun {
+			c.addChanges(&resp, result)
+		}
+		return response{body: resp}, nil
+	}
+	if rejected := c.confinedError(c.pinViolation(&txn, &result)); rejected != nil {
+		return response{}, rejected
+	}
+	rejected := fromTree(result.Refused)
+	c.addLimitHolders(rejected)
+	translateErrorField(rejected, t)
+	return response{}, c.rewriteRejection(rejected, rewriteField)
+}
+
+func (c *call) rewriteRejection(rejected *wire.Error, rewriteField func(*wire.Error) *wire.Error) *wire.Error {
+	if c.markRequestIDError(rejected) || rewriteField == nil {
+		return rejected
+	}
+	return rewriteField(rejected)
 }
 
 // mutateTreeOp is like mutate for an operation that has no form in wire.Txn.
@@ -154,7 +167,7 @@ func (c *call) markRequestIDError(rejected *wire.Error) bool {
 
 func (c *call) propose(txn tree.Txn) (fsm.Result, error) {
 	cmd := fsm.Command{RequestID: c.requestID, Txn: txn}
-	result, err := c.s.node.Propose(c.originContext(), cmd)
+	result, err := c.proposeCommand(cmd)
 	if err != nil {
 		return result, c.explainOldLeader(cmd, err)
 	}

@@ -17,6 +17,9 @@ import (
 type response struct {
 	location string // URL path of the created object
 	body     any
+	encoded  []byte // replaces body if it is JSON already
+	// resume, if set, replaces all other fields. It continues a call of a batch whose command is queued.
+	resume func() (response, error)
 	// stream writes a body that is too large to build in memory first. The media type defaults to JSON.
 	stream func(io.Writer) error
 	// direct writes the body straight to the response writer, without buffering.
@@ -37,7 +40,8 @@ type responseWriter struct {
 	reserve   func(bytes int) (release func(), ok bool)
 	requestID string // set for mutations, once it is known
 	identity  auth.Identity
-	batched   bool // the request is a call in a batch
+	batched   bool       // the request is a call in a batch
+	task      *batchTask // of that call
 }
 
 // started reports whether the status has been written.
@@ -65,6 +69,9 @@ func (r *responseWriter) Unwrap() http.ResponseWriter { return r.ResponseWriter 
 func (r *responseWriter) send(status int, a response) error {
 	if a.location != "" {
 		r.Header().Set("Location", a.location)
+	}
+	if a.encoded != nil {
+		return r.sendEncoded(status, a.encoded)
 	}
 	if a.stream == nil && a.direct == nil {
 		return r.sendJSON(status, a.body)

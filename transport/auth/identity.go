@@ -30,6 +30,8 @@ type Identity struct {
 	// Revoked, if not zero, is when the caller's token was revoked. Such a caller can only renew,
 	// resume and release their jobs from before that time.
 	Revoked time.Time
+
+	limiter *Limited // the one that has admitted the request, or nil
 }
 
 // Host returns the host that the caller's credential is restricted to, or "". That is HOST for the user

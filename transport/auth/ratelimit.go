@@ -58,7 +58,17 @@ func (l *Limited) Authenticate(r *http.Request) (Identity, error) {
 	if err := bucket.take(id, l.now()); err != nil {
 		return Identity{}, err
 	}
+	id.limiter = l
 	return id, nil
+}
+
+// CountRequest counts one more request towards the rate limit of the Limited that returned i, without
+// checking the credentials again. It fails as Authenticate would. Without a limit, it returns nil.
+func (i Identity) CountRequest() error {
+	if i.limiter == nil {
+		return nil
+	}
+	return i.limiter.requests.take(i, i.limiter.now())
 }
 
 // budget is a token bucket for each principal.
