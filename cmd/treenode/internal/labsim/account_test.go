@@ -392,7 +392,8 @@ func (a *action) remove(p *person, release bool) {
 			// A lease that ran out before level 9 has left nothing to release.
 			latest := a.journal.latest()
 			stored := latest.claims[j.consumer] != nil || latest.expired[j.consumer] != nil
-			if stored && j.running() && j.claim == nil && !j.restored() && !j.released {
+			leftNothing := !stored && (j.wasOverdue || j.lost || a.beforeUpgrade(later(j.granted, j.confirmed)))
+			if !leftNothing && j.running() && j.claim == nil && !j.restored() && !j.released {
 				existing = append(existing, &j.request)
 			}
 			j.released = j.released || release

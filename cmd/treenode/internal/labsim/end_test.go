@@ -142,7 +142,7 @@ func extendUnderJob(a *action) {
 func (j *labJob) mayMissRelease() bool {
 	l := j.lab
 	released, ok := l.journal.released[j.consumer]
-	if !ok || !l.beforeUpgrade(released) || !j.alive() {
+	if !ok || l.journal.since(released)[0].upgraded || !j.alive() {
 		return false
 	}
 	nextRenewal := released.Add(lease/3 + atOnce)

@@ -39,6 +39,8 @@ type labJob struct {
 	lostPower, killed bool
 	// lost is set once it has been stopped for the loss of its claim.
 	lost bool
+	// knowsEnd is set once a renewal has told it the store's end, before any jump of the cluster's time.
+	knowsEnd bool
 	// lacksCPUs is set if it has found the CPUs of its latest claim locked.
 	lacksCPUs bool
 	// wasOverdue is set if the cluster has ended its claim, because it did not stop.
@@ -166,6 +168,9 @@ func (j *labJob) recordRenewal(sent time.Time) {
 	j.renewed = later(j.renewed, sent)
 	if j.lab.journal.latest().claims[j.consumer] != nil {
 		j.confirmed = j.renewed
+	}
+	if j.running() && sent.After(j.started) && j.lab.timeSteadySince(j.granted) {
+		j.knowsEnd = true
 	}
 }
 

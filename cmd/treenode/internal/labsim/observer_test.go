@@ -232,8 +232,7 @@ func (l *lab) compareClaims() {
 	for _, c := range l.observer.consumers {
 		r := l.holderOf(c)
 		switch j := r.job; {
-		case j != nil && j.mayMissRelease():
-		case r.releasedAt.After(l.restoredAt) && r.submitted.After(l.restoredAt) && (j == nil || j.consumer == c.UUID):
+		case r.releasedAt.After(l.restoredAt) && r.submitted.After(l.restoredAt) && (j == nil || (j.consumer == c.UUID && !j.mayMissRelease())):
 			l.differs(durable, l.storeLag(), "%s has its claim, although the release was acknowledged", r)
 		case j == nil:
 			l.compareTimedClaim(r)
@@ -485,16 +484,19 @@ func (l *lab) compareEnd(j *labJob, renewal allowance) {
 	if len(j.grants) > 1 || j.restored() { // it has sent its end again, as a duration
 		lag.length += maxRenewal
 	}
-	if _, end := j.limitBounds(); !end.IsZero() && now.After(end) && j.stopped.IsZero() && (steady || len(j.ends) == 1) {
+	// A job that has not heard the store's end yet takes a jump backwards for an extension; see docs/trouble.md.
+	ownClock := len(j.ends) == 1 && (j.knowsEnd || j.claim != nil || l.leadership.offset >= 0)
+	if _, end := j.limitBounds(); !end.IsZero() && now.After(end) && j.stopped.IsZero() && (steady || ownClock) {
 		l.differs(accurate, lag, "%s runs beyond its --for", j)
 	}
 	c := l.observer.entry.claims[j.consumer]
 	switch {
 	case c == nil || c.end == 0 || !steady:
 	case j.claim != nil && l.leadership.absent.since(j.claim.submitted): // it may have extra time
-	case j.startedBarred() && len(j.ends) == 1: // the store has the end that it gave the claim; see docs/access.md
 	case now.After(l.realTime(c.hold.Until)) && j.stopped.IsZero():
-		l.differs(accurate, renewal, "%s has no SIGTERM after the end of its claim", j)
+		if !j.mayLackItsEnd(c) {
+			l.differs(accurate, renewal, "%s has no SIGTERM after the end of its claim", j)
+		}
 	case j.hung():
 		if due := l.overdueAt(c); !due.IsZero() && now.After(due) && l.journal.since(l.realTime(c.created))[0].upgraded {
 			// After all nodes were off, a claim that seems to be over gets extra time: the clocks may be wrong.
@@ -513,11 +515,14 @@ func (l *lab) compareEnd(j *labJob, renewal allowance) {
 	}
 }
 
-// startedBarred reports whether a job's token may have been unable to record the end that counts from its start.
-func (j *labJob) startedBarred() bool {
+// mayLackItsEnd reports whether a job's claim has its first end, because the job's token could not record the end
+// that counts from its start. See docs/access.md.
+func (j *labJob) mayLackItsEnd(c *storedClaim) bool {
+	if j.claim != nil || j.limit == 0 || c.hold.Until != j.grants[len(j.grants)-1].hold.Until {
+		return false
+	}
 	barred := &j.user.barred
-	sinceGrant := barred.lengthSince(j.granted)
-	return j.claim == nil && sinceGrant > barred.lengthSince(j.started.Add(atOnce))
+	return barred.lengthSince(j.granted) > barred.lengthSince(j.started.Add(atOnce))
 }
 
 // overdueAt returns when the cluster must end a claim whose job does not stop, or the zero time.
