@@ -3,8 +3,10 @@ package client
 import (
 	"cmp"
 	"context"
+	"strings"
 	"time"
 
+	"github.com/treenode/treenode/internal/handover"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -63,6 +65,8 @@ type Held struct {
 
 	// ticket is the last place in the queue that the claim had, if it waited.
 	ticket string
+	// requestID is that of the request that made the claim.
+	requestID string
 	// granted describes the claim as it was made, with its providers in the subtree of below. It is nil
 	// if the node did not send that.
 	granted *ClaimDetails
@@ -75,6 +79,9 @@ type Held struct {
 	// The remaining fields are guarded by renewer.mu. Times are readings of renewer.now.
 	chosen     wire.Chosen
 	owner      wire.ConsumerClaim // project, user, type and details, for reclaiming
+	holder     uint64             // as in wire.Hold; 0 if the claim has none
+	offeredBy  uint64             // the holder from which the claim was taken over, or 0
+	revoker    uint64             // the holder that revokes an offer, or 0
 	lease      time.Duration
 	fenced     bool
 	renewed    time.Duration // when the last successful renewal was sent
@@ -130,6 +137,9 @@ func (c *Client) newHeld(o HoldOptions, chosen wire.Chosen, renewed time.Duratio
 // lease may have run out: after a late response it renews first, and claims again if necessary. If somebody
 // has released the claim by then, the error has the code CodeConsumerNotFound.
 //
+// Several holders may use one UUID in f.Consumers, one after the other. Each renews, resumes, extends and
+// releases only the claim that it has made, provided that all members of the cluster used log level 10 then.
+//
 // A process that is suspended for longer than its lease can't notice. After it resumes, it uses
 // the resources for up to a quarter of a second before Lost closes, while another holder may have
 // them. See Fence.
@@ -145,6 +155,9 @@ func (c *Client) Hold(ctx context.Context, f FindClaim, o HoldOptions) (*Held, e
 		return nil, errorf(wire.CodeInvalid, "lease", "the lease is %v; it must be a whole number of seconds from %v to %v", o.Lease, minLease, maxLease)
 	case f.Count > 1 || len(f.Consumers) > 1:
 		return nil, errorf(wire.CodeInvalid, "count", "Hold takes exactly one consumer")
+	}
+	if offer, ok := handover.From(ctx); ok {
+		return c.takeOver(ctx, offer, f, o)
 	}
 	f.LeaseSeconds, f.ForSeconds, f.GraceSeconds = int64(o.Lease/time.Second), wholeSeconds(o.For), wholeSeconds(o.Grace)
 	if o.Persistent {
@@ -173,6 +186,8 @@ func (c *Client) Hold(ctx context.Context, f FindClaim, o HoldOptions) (*Held, e
 		h := c.newHeld(o, result.Chosen[0], sent, result.Index)
 		h.owner = wire.ConsumerClaim{Project: f.Project, User: f.User, Type: f.Type, Details: f.Details}
 		h.ticket, h.granted, h.below = ticket, result.Claim, f.Question.Below
+		h.requestID = result.RequestID
+		h.learnHolder(result)
 		if limit := h.chosen.ForSeconds; limit > 0 {
 			h.end = c.renewer.now() + time.Duration(limit)*time.Second
 			h.latest = h.end
@@ -228,7 +243,7 @@ func (h *Held) confirm(ctx context.Context) (alive bool, err error) {
 	for start := now(); now()-h.renewed >= h.lease/renewalsPerLease; {
 		sent := now()
 		attempt, cancel := context.WithTimeout(ctx, renewTimeout(h.lease))
-		resp, err := h.c.RenewHolds(attempt, []string{h.chosen.Consumer})
+		resp, err := h.c.renewer.send(attempt, h.c, nil, h)
 		cancel()
 		switch {
 		case err == nil && len(resp.Gone) > 0:
@@ -341,7 +356,7 @@ func (h *Held) SetEnd(ctx context.Context, d time.Duration) error {
 	}
 	h.end, h.declared, h.endUnsaved = r.now()+d, 0, true
 	r.mu.Unlock()
-	err := h.saveEnd(ctx)
+	err := h.saveEnd(h.forLaterWrite(ctx))
 	if code := CodeOf(err); (code == wire.CodeLimitExceeded || code == wire.CodeCapacityExceeded) && earlier != 0 {
 		r.mu.Lock()
 		h.end = min(h.end, earlier)
@@ -360,6 +375,14 @@ func (h *Held) Release(ctx context.Context) error {
 	return err
 }
 
+// forLaterWrite drops the request ID that made the claim, so that the context of Hold also serves the Held.
+func (h *Held) forLaterWrite(ctx context.Context) context.Context {
+	if strings.EqualFold(settingsOf(ctx).requestID, h.requestID) {
+		return WithRequestID(ctx, "")
+	}
+	return ctx
+}
+
 // release implements Release. It also reports whether there may have been nothing left to release.
 func (h *Held) release(ctx context.Context) (missing bool, _ error) {
 	r := h.c.renewer
@@ -374,9 +397,9 @@ func (h *Held) release(ctx context.Context) (missing bool, _ error) {
 	if h.watched || unclaimed && lost {
 		return !h.watched, nil
 	}
-	_, err := h.c.Release(ctx, h.Chosen().Consumer)
-	// Members of a project get "forbidden" for a claim that does not exist.
-	if code := CodeOf(err); code == wire.CodeConsumerNotFound || code == wire.CodeForbidden && unclaimed {
+	_, err := h.c.Txn(h.forLaterWrite(ctx), h.asHolder(wire.Txn{Ops: []wire.Op{{Release: &wire.Release{Consumers: []string{h.Chosen().Consumer}}}}}))
+	// A conflict means another holder. Members of a project get "forbidden" for a claim that does not exist.
+	if code := CodeOf(err); code == wire.CodeConsumerNotFound || code == wire.CodeConflict || (code == wire.CodeForbidden && unclaimed) {
 		return true, nil
 	}
 	return CodeOf(err) == wire.CodeForbidden, err

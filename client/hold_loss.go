@@ -24,11 +24,14 @@ func (h *Held) recentLoss(ctx context.Context, timeout time.Duration) (claimStat
 	h.c.renewer.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	resp, err := h.c.renewHolds(ctx, wire.RenewRequest{Consumers: []string{consumer}, LossesAfter: &index})
+	resp, err := h.c.renewer.send(ctx, h.c, &index, h)
+	h.c.renewer.mu.Lock()
+	s := h.own(claimStates(resp)(consumer))
+	h.c.renewer.mu.Unlock()
 	if err != nil || len(resp.Losses) != 1 {
-		return claimStates(resp)(consumer), nil, err
+		return s, nil, err
 	}
-	return claimStates(resp)(consumer), &resp.Losses[0], nil
+	return s, &resp.Losses[0], nil
 }
 
 // auditedLoss finds the change that ended the claim in the audit logs. It asks all nodes, because each lacks

@@ -182,22 +182,30 @@ func (r *renewer) renew(ctx context.Context, c *Client) error {
 }
 
 func (r *renewer) renewBatch(ctx context.Context, c *Client, holds []*Held, timeout time.Duration) error {
-	ids := make([]string, len(holds))
-	for i, h := range holds {
-		ids[i] = h.Chosen().Consumer
-	}
 	attempt, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	sent := r.now()
-	resp, err := c.RenewHolds(attempt, ids)
+	resp, err := r.send(attempt, c, nil, holds...)
 	if err != nil {
 		return err
 	}
 	states := claimStates(resp)
-	for i, h := range holds {
-		h.update(ctx, states(ids[i]), sent)
+	for _, h := range holds {
+		h.update(ctx, states(h.Chosen().Consumer), sent)
 	}
 	return nil
+}
+
+// send sends one renewal of holds. lossesAfter is as in wire.RenewRequest.
+func (r *renewer) send(ctx context.Context, c *Client, lossesAfter *uint64, holds ...*Held) (wire.RenewedHolds, error) {
+	req := renewalOf(holds...)
+	req.LossesAfter = lossesAfter
+	resp, err := c.renewHolds(ctx, req)
+	if req.Holders != nil && rejectedField(err, "holders") != nil {
+		r.forgetHolders(holds)
+		return r.send(ctx, c, lossesAfter, holds...)
+	}
+	return resp, err
 }
 
 // renewalFailed reports a failed renewal to the holders that should know, and follows a restored

@@ -26,6 +26,8 @@ type claimState struct {
 	// now is the cluster's time. It is zero if the node reported only whether there is a lease.
 	now  time.Time
 	hold *wire.Hold // nil if the claim does not exist, or now is zero
+	// taken is set if another holder has a claim with the UUID. hold is then nil.
+	taken bool
 	// resumable and resumableFrom are as in wire.RenewedHolds.
 	resumable     bool
 	resumableFrom uint64
@@ -52,6 +54,14 @@ func (h *Held) update(ctx context.Context, s claimState, sent time.Duration) {
 	r := h.c.renewer
 	r.mu.Lock()
 	if h.done || s.index < h.index { // the response predates a reclaim
+		r.mu.Unlock()
+		return
+	}
+	if s = h.own(s); s.taken {
+		if !h.undoTakeover() {
+			h.unclaimed, h.resumable = true, false
+			r.finish(h, errorf(wire.CodeConsumerNotFound, "", "the claim of consumer %s is gone: another holder has that UUID now", h.chosen.Consumer))
+		}
 		r.mu.Unlock()
 		return
 	}
@@ -275,7 +285,7 @@ func (h *Held) saveEnd(ctx context.Context) error {
 	r.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	result, err := h.c.ExtendHold(ctx, consumer, end)
+	result, err := h.c.mutate(ctx, http.MethodPut, path("consumers", consumer, "hold"), h.holderQuery(), end)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err == nil || IsRejected(err) && CodeOf(err) != wire.CodeUnauthenticated {
@@ -289,11 +299,15 @@ func (h *Held) resume() {
 	ctx, cancel := context.WithTimeout(context.Background(), maxRenewTimeout) // see reclaim
 	defer cancel()
 	sent := h.c.renewer.now()
-	result, err := h.c.mutate(ctx, http.MethodPost, path("consumers", h.Chosen().Consumer, "resume"), nil, nil)
+	result, err := h.postResume(ctx)
 	if code := CodeOf(err); code == wire.CodeConsumerNotFound || code == wire.CodeConflict {
 		return // released, or resumed by an earlier attempt; the next renewal tells which
 	}
 	h.reclaimed(result, sent, err)
+}
+
+func (h *Held) postResume(ctx context.Context) (wire.Result, error) {
+	return h.c.mutate(ctx, http.MethodPost, path("consumers", h.Chosen().Consumer, "resume"), h.holderQuery(), nil)
 }
 
 // reclaim makes a new claim for the same resources, if the store has no record from which to resume.
@@ -312,17 +326,17 @@ func (h *Held) reclaim() {
 	ctx, cancel := context.WithTimeout(context.Background(), maxRenewTimeout)
 	defer cancel()
 	sent := r.now()
-	result, err := h.c.Txn(ctx, reclaimTxn(claim, end, chosen.Name))
+	result, err := h.c.Txn(ctx, h.asHolder(reclaimTxn(claim, end, chosen.Name)))
 	if code := CodeOf(err); (code == wire.CodeInvalid || code == wire.CodeLimitExceeded) && end.LeaseSeconds != 0 && end.ForSeconds != 0 {
 		end.ForSeconds = 0 // a member can't store both, or the rounded end is beyond the user's longest duration
-		result, err = h.c.Txn(ctx, reclaimTxn(claim, end, chosen.Name))
+		result, err = h.c.Txn(ctx, h.asHolder(reclaimTxn(claim, end, chosen.Name)))
 	}
 	if CodeOf(err) == wire.CodeForbidden && claim.Project != "" { // the user may have moved to another project
 		claim.Project = ""
-		result, err = h.c.Txn(ctx, reclaimTxn(claim, end, chosen.Name))
+		result, err = h.c.Txn(ctx, h.asHolder(reclaimTxn(claim, end, chosen.Name)))
 	}
 	if CodeOf(err) == wire.CodeDuplicateName { // another consumer has the name now, and keeps it
-		result, err = h.c.Txn(ctx, reclaimTxn(claim, end, ""))
+		result, err = h.c.Txn(ctx, h.asHolder(reclaimTxn(claim, end, "")))
 	}
 	h.reclaimed(result, sent, err)
 }
@@ -331,6 +345,10 @@ func (h *Held) reclaim() {
 func (h *Held) reclaimed(result wire.Result, sent time.Duration, err error) {
 	r := h.c.renewer
 	r.mu.Lock()
+	if CodeOf(err) == wire.CodeConflict && h.undoTakeover() {
+		r.mu.Unlock()
+		return
+	}
 	fenced := h.fenced
 	if err == nil {
 		h.endUnsaved = h.endUnsaved || h.restored && h.resumable && h.end != 0 // the backup may predate an extension

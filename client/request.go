@@ -68,6 +68,9 @@ type request struct {
 	allowedInDryRun bool
 	// anyCluster accepts responses from nodes of other clusters.
 	anyCluster bool
+	// cluster, if not empty, is the only cluster that may execute the request, whichever the client follows.
+	// The request must not be batchable.
+	cluster string
 }
 
 // path escapes the segments and joins them below /v1. The caller must have

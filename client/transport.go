@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -222,8 +223,8 @@ func (c *Client) newHTTPRequest(ctx context.Context, e *endpoint, r *request, to
 	if r.body != nil {
 		h.Set("Content-Type", "application/json")
 	}
-	if id := c.clusterID.Load(); id != nil && !r.anyCluster {
-		h.Set(wire.HeaderCluster, *id)
+	if id := cmp.Or(r.cluster, c.pinnedCluster()); id != "" && !r.anyCluster {
+		h.Set(wire.HeaderCluster, id)
 	}
 	if r.requestID != "" {
 		h.Set(wire.HeaderRequestID, r.requestID)

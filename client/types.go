@@ -779,6 +779,7 @@ type OverviewOutage = wire.OverviewOutage
 //	UncertainSeconds int64
 //	LeaseSeconds     int64
 //	Fence            uint64
+//	Holder           uint64
 //	Allocations      []ChosenAllocation
 //	Details          *ConsumerDetails
 type Hold = wire.Hold

@@ -49,6 +49,7 @@ type Txn = wire.Txn
 //	SetLimit            *SetLimit
 //	SetUserLimit        *SetUserLimit
 //	SetDetails          *SetDetails
+//	HandOver            *HandOver
 type Op = wire.Op
 
 // Precondition is a condition on the state before the transaction. Exactly one of its
@@ -62,7 +63,22 @@ type Op = wire.Op
 //	ConsumerGeneration *ConsumerGeneration
 //	ConsumerAbsent     *string
 //	StateRevision      *uint64
+//	ConsumerHolder     *ConsumerHolder
 type Precondition = wire.Precondition
+
+// ConsumerHolder holds unless the consumer has a claim, or an expired lease, of another holder. A Held
+// adds it to its requests by itself.
+//
+//	Consumer string
+//	Holder   uint64
+type ConsumerHolder = wire.ConsumerHolder
+
+// HandOver gives a leased claim from one holder to another. A Held of the first is then lost.
+//
+//	Consumer string
+//	From     uint64
+//	To       uint64
+type HandOver = wire.HandOver
 
 // ProviderGeneration holds while the provider exists with that generation.
 //

@@ -46,6 +46,8 @@ type (
 
 	// Renewed is the result of renewing the leases of claims.
 	Renewed = holds.Renewed
+	// Lease names a lease to renew.
+	Lease = holds.Lease
 	// Beat is a heartbeat from a host's agent.
 	Beat = holds.Beat
 	// Silence reports the agent heartbeats that the leader is missing.

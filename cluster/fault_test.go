@@ -143,6 +143,7 @@ func steps(t *testing.T, op tree.Op) int {
 
 func TestMutationsCoverEveryKind(t *testing.T) {
 	seen := map[string]bool{"tree.FoundUsers": true} // it cannot be undone, and has the steps of AddUser
+	seen["tree.HandOver"] = true                     // it needs a holder; package tree breaks its step
 	seen["tree.Resume"] = true                       // it needs an earlier expiry; package tree breaks each of its steps
 	for _, op := range []tree.Op{tree.AddUserToken{}, tree.SetOperator{}, tree.AdoptClaims{}} {
 		seen[fmt.Sprintf("%T", op)] = true // they have the steps of SetUserToken or Claim, and package tree breaks each

@@ -96,6 +96,11 @@ func (n *Node) Renew(ctx context.Context, consumers []tree.UUID) (Renewed, error
 	return n.holds.Renew(ctx, consumers)
 }
 
+// RenewAs is like Renew, but a claim of another holder is not renewed, and counts as gone.
+func (n *Node) RenewAs(ctx context.Context, leases []Lease) (Renewed, error) {
+	return n.holds.RenewAs(ctx, leases)
+}
+
 // ChooseInTurn is like Choose, but waits in the leader's queue if capacity is lacking. It returns
 // within a few seconds. If there is no result yet, it returns a Waiting response, and the client calls
 // again with its ticket and a new request ID.

@@ -71,6 +71,11 @@ func (s *Supervised) Renew(ctx context.Context, consumers []tree.UUID) (Renewed,
 	return delegate(s, func(n *Node) (Renewed, error) { return n.Renew(ctx, consumers) })
 }
 
+// RenewAs calls [Node.RenewAs] on the active node.
+func (s *Supervised) RenewAs(ctx context.Context, leases []Lease) (Renewed, error) {
+	return delegate(s, func(n *Node) (Renewed, error) { return n.RenewAs(ctx, leases) })
+}
+
 // ChooseInTurn calls [Node.ChooseInTurn] on the active node.
 func (s *Supervised) ChooseInTurn(ctx context.Context, q Question, t Turn) (result fsm.Result, waiting *Waiting, err error) {
 	result, err = delegate(s, func(n *Node) (result fsm.Result, err error) {

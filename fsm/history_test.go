@@ -103,6 +103,9 @@ func (h *history) next(t testing.TB) logged {
 
 // canHappen is false for the operations that need a hold, in histories that make none.
 func (h *history) canHappen(kind opKind) bool {
+	if kind == kindOf(tree.HandOver{}) {
+		return h.level >= LevelJobs
+	}
 	return h.level >= LevelLab || kind != kindOf(tree.Resume{}) && kind != kindOf(tree.SetHoldTerms{})
 }
 
@@ -334,6 +337,9 @@ func (h *history) op() tree.Op {
 		return tree.AddUserToken{User: pick(h.r, "u", "v", "w"), Token: pick(h.r, "default", "ci"), Hash: tree.TokenHash{2, byte(h.r.Intn(256))}}
 	case 40:
 		return tree.SetOperator{User: pick(h.r, "u", "v", "w"), Operator: h.r.Intn(2) == 0}
+	case 43:
+		r, _ := choose(h.r, h.m.View().Tree.HolderRecords())
+		return tree.HandOver{Consumer: r.Consumer, From: r.Holder, To: pick[uint64](h.r, 1, 2)}
 	case 42:
 		return tree.SetLastSeen{Claims: []tree.LastSeen{{Consumer: h.consumer(), At: start}}}
 	case 41:

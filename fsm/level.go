@@ -27,8 +27,8 @@ const (
 	// LevelLab adds KindResume and KindSetTime entries, tree.RulesFifth, the precondition tree.ProviderHas,
 	// tree.Resume, tree.SetUnclaimed, tree.SetHoldTerms, and tokens in origins.
 	LevelLab = 9
-	// LevelJobs adds tree.RulesSixth, tree.AddUserToken, tree.SetOperator, tree.AdoptClaims and
-	// tree.SetLastSeen.
+	// LevelJobs adds tree.RulesSixth, tree.AddUserToken, tree.SetOperator, tree.AdoptClaims,
+	// tree.SetLastSeen, tree.HandOver and the precondition tree.ConsumerHolder.
 	LevelJobs = 10
 	// Level is the highest level that this binary supports.
 	Level = LevelJobs
@@ -52,7 +52,7 @@ var levels = [...]struct {
 	LevelCordons:     {KindGiveUp, 28, tree.BeyondLimits, tree.RulesThird},
 	LevelOwnHolds:    {KindGiveUp, 35, tree.OwnHost, tree.RulesFourth},
 	LevelLab:         {KindSetTime, 38, tree.ProviderHas, tree.RulesFifth},
-	LevelJobs:        {KindSetTime, 42, tree.ProviderHas, tree.RulesSixth},
+	LevelJobs:        {KindSetTime, 43, tree.ConsumerHolder, tree.RulesSixth},
 }
 
 // LevelOf returns the level required to read a log entry of a known kind. It does not inspect batches,

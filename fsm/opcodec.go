@@ -172,6 +172,11 @@ var opCodecs = [...]opCodec{
 			c.time(&s.At)
 		})
 	}),
+	43: newOpCodec(func(c *codec, o *tree.HandOver) { // LevelJobs
+		c.uuid(&o.Consumer)
+		c.uint64(&o.From)
+		c.uint64(&o.To)
+	}),
 }
 
 func (c *codec) inventory(i *tree.InventoryOf) {
@@ -274,7 +279,7 @@ func (c *codec) precondition(p *tree.Precondition) {
 		c.uint64(&p.Value)
 	case tree.ProviderAbsent:
 		c.ref(&p.Provider)
-	case tree.ConsumerGeneration:
+	case tree.ConsumerGeneration, tree.ConsumerHolder:
 		c.uuid(&p.Consumer)
 		c.uint64(&p.Value)
 	case tree.ConsumerAbsent:

@@ -56,8 +56,8 @@ func TestEveryOpRoundTrips(t *testing.T) {
 
 // TestOpSamplesRoundTrip uses realistic operations.
 func TestOpSamplesRoundTrip(t *testing.T) {
-	// The seeded state has older rules, which keep nothing to resume. TestGolden has a sample.
-	seen := map[reflect.Type]bool{reflect.TypeFor[tree.Resume](): true}
+	// The seeded state has older rules, which keep nothing to resume or hand over. TestGolden has samples.
+	seen := map[reflect.Type]bool{reflect.TypeFor[tree.Resume](): true, reflect.TypeFor[tree.HandOver](): true}
 	for _, d := range opSamples() {
 		roundTrip(t, d.op, (*codec).op)
 		seen[reflect.TypeOf(d.op)] = true
@@ -190,6 +190,7 @@ func preconditions() map[string]tree.Precondition {
 		"state_revision":      {Kind: tree.StateRevision, Value: 302},
 		"provider_parent":     {Kind: tree.ProviderParent, Provider: provider, Parent: parent},
 		"consumer_held":       {Kind: tree.ConsumerHeld, Consumer: uuid(3), Project: "ml"},
+		"consumer_holder":     {Kind: tree.ConsumerHolder, Consumer: uuid(3), Value: 303},
 		"beyond_limits":       {Kind: tree.BeyondLimits},
 		"own_claims":          {Kind: tree.OwnClaims, Project: "ml", User: "eva"},
 		"own_holds":           {Kind: tree.OwnHolds, Project: "ml", User: "eva"},

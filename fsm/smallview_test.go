@@ -226,3 +226,18 @@ func smallViewWithResumes(t testing.TB) *View {
 	v.graces = []grace{{from: start + 9, until: start + 12, revision: 2}}
 	return v
 }
+
+// smallViewWithHolders is smallViewWithJobs after its job was claimed anew at LevelJobs.
+func smallViewWithHolders(t testing.TB) *View {
+	t.Helper()
+	v := smallViewWithJobs(t)
+	expired, _ := v.Tree.ExpiredClaim(uuid(900))
+	state, _, err := v.Tree.WithRules(tree.RulesSixth).Apply(start+7, tree.Txn{Ops: []tree.Op{
+		tree.Claim{Consumers: []tree.ConsumerClaim{expired.ConsumerClaim}}, tree.SetHold{Consumer: expired.Consumer, Lease: 30},
+	}}, nil)
+	if err != nil || state.NumHolders() != 1 {
+		t.Fatalf("want one holder: %v", err)
+	}
+	v.Tree = state
+	return v
+}

@@ -32,7 +32,7 @@ const (
 	// snapshotJobs adds expired leases, processes without a claim, terms of holds, GPU times and the TicketKey;
 	// see snapshotjobs.go.
 	snapshotJobs = 7
-	// snapshotGaps adds the recent gaps in the log's time, its resumes and the grace periods.
+	// snapshotGaps adds the recent gaps in the log's time, its resumes, the grace periods and the holders.
 	snapshotGaps = 8
 
 	recordHeader   = 1
@@ -72,6 +72,7 @@ const (
 	recordGap    = 27
 	recordResume = 28
 	recordGrace  = 29
+	recordHolder = 30
 )
 
 // ErrSnapshot is wrapped by every error about a snapshot's content.
@@ -367,7 +368,7 @@ func (v *View) WriteSnapshotDigest(to io.Writer) ([sha256.Size]byte, error) {
 // snapshotVersion returns the oldest format version that can represent the view.
 func (v *View) snapshotVersion() uint8 {
 	switch {
-	case v.hasGaps(), v.hasTimeMarks():
+	case v.hasGaps(), v.hasTimeMarks(), v.Tree.NumHolders() > 0:
 		return snapshotGaps
 	case v.hasJobs():
 		return snapshotJobs
@@ -407,6 +408,7 @@ func (v *View) writeSnapshot(to io.Writer, digest hash.Hash) error {
 	w.withDigest(digest, func() { w.jobs(v.Tree) })
 	putAll(w, recordGap, v.Tree.GapRecords(), (*codec).gap)
 	w.timeMarks(v)
+	w.withDigest(digest, func() { w.holders(v.Tree) })
 	put(w, format.footer, &w.counts, format.counts)
 	w.flush()
 	if w.err == nil {
@@ -475,6 +477,7 @@ func (v *View) DigestThrough(to io.Writer) ([sha256.Size]byte, error) {
 	w.pulses(v.Tree)
 	w.people(v.Tree)
 	w.jobs(v.Tree)
+	w.holders(v.Tree)
 	w.flush()
 	return [sha256.Size]byte(w.sum.Sum(nil)), w.err
 }

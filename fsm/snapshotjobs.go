@@ -136,3 +136,21 @@ func (c *codec) gap(g *tree.GapRecord) {
 	c.bool(&g.Restart)
 	list(c, &g.GPUTimes, (*codec).gpuTime)
 }
+
+func (w *recordWriter) holders(t *tree.State) {
+	putAll(w, recordHolder, t.HolderRecords(), (*codec).holder)
+}
+
+func (r *recordReader) addHolder(b *tree.Builder) error {
+	var h tree.HolderRecord
+	if err := decode(r, recordHolder, &h, (*codec).holder); err != nil {
+		return err
+	}
+	b.AddHolder(h)
+	return r.checkOrder(h.Consumer[:])
+}
+
+func (c *codec) holder(r *tree.HolderRecord) {
+	c.uuid(&r.Consumer)
+	c.uint64(&r.Holder)
+}

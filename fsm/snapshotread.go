@@ -216,6 +216,8 @@ func (r *recordReader) add(b *tree.Builder, v *View) error {
 		return r.addGap(b)
 	case recordResume:
 		return r.addResume(v)
+	case recordHolder:
+		return r.addHolder(b)
 	case recordGrace:
 		return r.addGrace(v)
 	default:

@@ -141,7 +141,7 @@ func summary(v *View) string {
 }
 
 func TestOpSamplesCoverEveryKind(t *testing.T) {
-	kinds := map[opKind]bool{kindOf(tree.Resume{}): true} // see TestOpSamplesRoundTrip
+	kinds := map[opKind]bool{kindOf(tree.Resume{}): true, kindOf(tree.HandOver{}): true} // see TestOpSamplesRoundTrip
 	for _, d := range opSamples() {
 		kinds[kindOf(d.op)] = true
 	}

@@ -131,7 +131,7 @@ func TestDeposedLeader(t *testing.T) {
 		w.elect(b) // a still believes that it leads
 		for range 10 {
 			time.Sleep(10 * time.Second)
-			if _, err := a.renewAsLeader(t.Context(), keepalives{consumers: []tree.UUID{c}}); errs.CodeIn(err) != errs.NoLeader {
+			if _, err := a.renewAsLeader(t.Context(), keepalives{leases: []Lease{{Consumer: c}}}); errs.CodeIn(err) != errs.NoLeader {
 				t.Fatalf("a deposed leader says %v", err)
 			}
 			if !a.renew(c) { // forwarded to b
@@ -240,7 +240,7 @@ func TestRenewalsAreBatched(t *testing.T) {
 		}
 		calls := 0
 		pass := b.queue.send
-		b.queue.send = func(ctx context.Context, all keepalives) (Renewed, error) { calls++; return pass(ctx, all) }
+		b.queue.send = func(ctx context.Context, all keepalives) (batchResult, error) { calls++; return pass(ctx, all) }
 		var all sync.WaitGroup
 		for n := range holders {
 			all.Go(func() {
@@ -271,8 +271,8 @@ func TestRenewalErrors(t *testing.T) {
 			t.Errorf("too many: %v", err)
 		}
 		synctest.Wait() // the last attempt of the first renewal may still be reading send
-		a.queue.send = func(context.Context, keepalives) (Renewed, error) {
-			return Renewed{}, errs.New(errs.NotReady, &peer.Error{Code: peer.CodeBadRequest}, "an older program")
+		a.queue.send = func(context.Context, keepalives) (batchResult, error) {
+			return batchResult{}, errs.New(errs.NotReady, &peer.Error{Code: peer.CodeBadRequest}, "an older program")
 		}
 		if _, err := a.Renew(t.Context(), []tree.UUID{id(1)}); errs.CodeIn(err) != errs.NotReady {
 			t.Errorf("an older leader: %v", err)
@@ -308,8 +308,12 @@ func BenchmarkFindExpired(b *testing.B) {
 func BenchmarkRenew(b *testing.B) {
 	w, all := benchmarkCluster(b)
 	t := newTerm(b.Context())
+	var leases []Lease
+	for _, consumer := range all {
+		leases = append(leases, Lease{Consumer: consumer})
+	}
 	for b.Loop() {
-		if gone := t.renew(w.view, all); len(gone) > 0 {
+		if gone := t.renew(w.view, leases); len(gone) > 0 {
 			b.Fatal("some are gone")
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster/errs"
-	"github.com/treenode/treenode/fsm/tree"
 )
 
 const (
@@ -20,7 +19,7 @@ const (
 // queue sends renewals and heartbeats in batches, one batch at a time. A renewal always joins a batch
 // that is sent after the renewal arrived.
 type queue struct {
-	send func(context.Context, keepalives) (Renewed, error)
+	send func(context.Context, keepalives) (batchResult, error)
 
 	mu      sync.Mutex
 	next    *batch
@@ -29,8 +28,8 @@ type queue struct {
 
 // keepalives holds lease renewals and host heartbeats.
 type keepalives struct {
-	consumers []tree.UUID
-	beats     []Beat
+	leases []Lease
+	beats  []Beat
 }
 
 type batch struct {
@@ -38,7 +37,7 @@ type batch struct {
 	done chan struct{}
 	// Set before done closes.
 	index uint64
-	gone  map[tree.UUID]struct{}
+	gone  map[Lease]struct{}
 	err   error
 }
 
@@ -48,11 +47,11 @@ func (q *queue) submit(ctx context.Context, s keepalives) (Renewed, error) {
 		q.next = &batch{done: make(chan struct{})}
 	}
 	b := q.next
-	if waiting := len(b.consumers) + len(b.beats); waiting+len(s.consumers)+len(s.beats) > maxBatchSize {
+	if waiting := len(b.leases) + len(b.beats); waiting+len(s.leases)+len(s.beats) > maxBatchSize {
 		q.mu.Unlock()
 		return Renewed{}, errs.New(errs.Busy, nil, "the leader is busy: %d claim renewals are already queued; try again", waiting)
 	}
-	b.consumers, b.beats = append(b.consumers, s.consumers...), append(b.beats, s.beats...)
+	b.leases, b.beats = append(b.leases, s.leases...), append(b.beats, s.beats...)
 	if !q.running {
 		q.running = true
 		go q.run()
@@ -67,9 +66,9 @@ func (q *queue) submit(ctx context.Context, s keepalives) (Renewed, error) {
 		return Renewed{}, b.err
 	}
 	r := Renewed{Index: b.index}
-	for _, consumer := range s.consumers {
-		if _, gone := b.gone[consumer]; gone {
-			r.Gone = append(r.Gone, consumer)
+	for _, l := range s.leases {
+		if _, gone := b.gone[l]; gone {
+			r.Gone = append(r.Gone, l.Consumer)
 		}
 	}
 	return r, nil
@@ -89,11 +88,11 @@ func (q *queue) run() {
 		ctx, cancel := context.WithTimeout(context.Background(), sendTimeout)
 		renewed, err := q.send(ctx, current.keepalives)
 		cancel()
-		current.index, current.err = renewed.Index, err
-		if len(renewed.Gone) > 0 {
-			current.gone = make(map[tree.UUID]struct{}, len(renewed.Gone))
-			for _, consumer := range renewed.Gone {
-				current.gone[consumer] = struct{}{}
+		current.index, current.err = renewed.index, err
+		if len(renewed.gone) > 0 {
+			current.gone = make(map[Lease]struct{}, len(renewed.gone))
+			for _, l := range renewed.gone {
+				current.gone[l] = struct{}{}
 			}
 		}
 		close(current.done)

@@ -21,10 +21,31 @@ type Renewed struct {
 	Index uint64
 }
 
+// Lease names a lease to renew. If Holder is not 0, the claim must have that holder; see tree.State.HolderOf.
+type Lease struct {
+	Consumer tree.UUID
+	Holder   uint64
+}
+
+// batchResult is the leader's response to keepalives.
+type batchResult struct {
+	gone  []Lease
+	index uint64
+}
+
 // Renew renews the consumers' leases at the leader, retrying until ctx ends. The error is an
 // *errs.Error, with code errs.NotReady if the leader's version does not support holds.
 func (k *Keeper) Renew(ctx context.Context, consumers []tree.UUID) (Renewed, error) {
-	return k.submitWithRetry(ctx, keepalives{consumers: consumers})
+	leases := make([]Lease, len(consumers))
+	for i, consumer := range consumers {
+		leases[i].Consumer = consumer
+	}
+	return k.RenewAs(ctx, leases)
+}
+
+// RenewAs is like Renew, but a claim of another holder counts as gone. Holders need fsm.LevelJobs.
+func (k *Keeper) RenewAs(ctx context.Context, leases []Lease) (Renewed, error) {
+	return k.submitWithRetry(ctx, keepalives{leases: leases})
 }
 
 // Beat sends a host's heartbeat to the leader. It returns the same errors as Renew.
@@ -56,11 +77,11 @@ func (k *Keeper) submitWithRetry(ctx context.Context, s keepalives) (Renewed, er
 }
 
 // sendToLeader delivers one batch to the leader, which may be this node.
-func (k *Keeper) sendToLeader(ctx context.Context, s keepalives) (Renewed, error) {
+func (k *Keeper) sendToLeader(ctx context.Context, s keepalives) (batchResult, error) {
 	leader, self, ok := k.Leader()
 	switch {
 	case !ok:
-		return Renewed{}, errs.New(errs.NoLeader, nil, "no leader is known")
+		return batchResult{}, errs.New(errs.NoLeader, nil, "no leader is known")
 	case self:
 		return k.renewAsLeader(ctx, s)
 	}
@@ -69,16 +90,16 @@ func (k *Keeper) sendToLeader(ctx context.Context, s keepalives) (Renewed, error
 	resp, err := k.Call(ctx, leader, peer.VerbRenew, s.encode())
 	var peerErr *peer.Error
 	if errors.As(err, &peerErr) && peerErr.Code == peer.CodeBadRequest {
-		return Renewed{}, errs.New(errs.NotReady, err, "the leader runs an older version that does not support expiring claims: upgrade it first")
+		return batchResult{}, errs.New(errs.NotReady, err, "the leader runs an older version that does not support expiring claims: upgrade it first")
 	}
 	if err != nil {
-		return Renewed{}, errs.New(errs.NoLeader, err, "cannot renew the claim because the request to the leader failed")
+		return batchResult{}, errs.New(errs.NoLeader, err, "cannot renew the claim because the request to the leader failed")
 	}
 	if len(resp) < 8 {
-		return Renewed{}, errs.New(errs.Internal, nil, "the leader's response is truncated: it has only %d bytes", len(resp))
+		return batchResult{}, errs.New(errs.Internal, nil, "the leader's response is truncated: it has only %d bytes", len(resp))
 	}
-	gone, err := readIDs(resp[8:])
-	return Renewed{gone, binary.BigEndian.Uint64(resp)}, err
+	gone, err := readLeases(resp[8:], s.leaseSize())
+	return batchResult{gone, binary.BigEndian.Uint64(resp)}, err
 }
 
 // Answer handles a peer.VerbRenew call from another node.
@@ -91,31 +112,51 @@ func (k *Keeper) Answer(ctx context.Context, body []byte) ([]byte, error) {
 	if err != nil {
 		return nil, &peer.Error{Code: peer.CodeNotLeader, Message: err.Error()}
 	}
-	return appendIDs(binary.BigEndian.AppendUint64(nil, renewed.Index), renewed.Gone), nil
+	return appendLeases(binary.BigEndian.AppendUint64(nil, renewed.index), renewed.gone, s.leaseSize()), nil
 }
 
 // renewAsLeader applies a batch on the leader. It confirms leadership after the batch has arrived, so
 // any later leader starts its leases after these renewals were sent.
-func (k *Keeper) renewAsLeader(ctx context.Context, s keepalives) (Renewed, error) {
+func (k *Keeper) renewAsLeader(ctx context.Context, s keepalives) (batchResult, error) {
 	if err := k.Confirm(ctx); err != nil {
-		return Renewed{}, errs.New(errs.NoLeader, err, "this node could not confirm its leadership")
+		return batchResult{}, errs.New(errs.NoLeader, err, "this node could not confirm its leadership")
 	}
 	if !k.lock(ctx) {
-		return Renewed{}, errs.New(errs.NoLeader, ctx.Err(), "the leader is still releasing expired claims")
+		return batchResult{}, errs.New(errs.NoLeader, ctx.Err(), "the leader is still releasing expired claims")
 	}
 	defer k.unlock()
 	if k.term == nil || k.term.ctx.Err() != nil {
-		return Renewed{}, errs.New(errs.NoLeader, nil, "this node is not the leader, or has not confirmed its leadership yet")
+		return batchResult{}, errs.New(errs.NoLeader, nil, "this node is not the leader, or has not confirmed its leadership yet")
 	}
 	k.term.recordHeartbeats(s.beats)
 	view := k.View()
-	return Renewed{k.term.renew(view, s.consumers), view.Index}, nil
+	return batchResult{k.term.renew(view, s.leases), view.Index}, nil
 }
 
-// encode returns the wire format: the number of consumers, their UUIDs, and then each host's provider
+const (
+	idSize     = len(tree.UUID{})
+	holderSize = 8
+	beatSize   = idSize + 4
+	// withHolders is set in the number of leases if each is followed by its holder, also in the response.
+	withHolders = 1 << 31
+)
+
+// leaseSize returns the encoded size of a lease. Older leaders know only that without a holder.
+func (s keepalives) leaseSize() int {
+	if slices.ContainsFunc(s.leases, func(l Lease) bool { return l.Holder != 0 }) {
+		return idSize + holderSize
+	}
+	return idSize
+}
+
+// encode returns the wire format: the number of leases, the leases, and then each host's provider
 // UUID and heartbeat interval in seconds.
 func (s keepalives) encode() []byte {
-	b := appendIDs(binary.BigEndian.AppendUint32(nil, uint32(len(s.consumers))), s.consumers) //nolint:gosec // bounded by maxBatchSize
+	count, size := uint32(len(s.leases)), s.leaseSize() //nolint:gosec // bounded by maxBatchSize
+	if size > idSize {
+		count |= withHolders
+	}
+	b := appendLeases(binary.BigEndian.AppendUint32(nil, count), s.leases, size)
 	for _, beat := range s.beats {
 		b = binary.BigEndian.AppendUint32(append(b, beat.Provider[:]...), beat.Every)
 	}
@@ -123,37 +164,46 @@ func (s keepalives) encode() []byte {
 }
 
 func decodeKeepalives(b []byte) (s keepalives, err error) {
-	const idSize, beatSize = len(tree.UUID{}), len(tree.UUID{}) + 4
 	if len(b) < 4 {
 		return s, errs.New(errs.Invalid, nil, "the renewal request is truncated")
 	}
-	consumers := int(binary.BigEndian.Uint32(b))
-	if b = b[4:]; len(b)/idSize < consumers || (len(b)-consumers*idSize)%beatSize != 0 {
-		return s, errs.New(errs.Invalid, nil, "invalid renewal request: %d bytes for %d consumers", len(b), consumers)
+	header, size := binary.BigEndian.Uint32(b), idSize
+	if header&withHolders != 0 {
+		size += holderSize
 	}
-	s.consumers, err = readIDs(b[:consumers*idSize])
-	for b = b[consumers*idSize:]; len(b) > 0; b = b[beatSize:] {
+	count := int(header &^ withHolders)
+	if b = b[4:]; len(b)/size < count || (len(b)-count*size)%beatSize != 0 {
+		return s, errs.New(errs.Invalid, nil, "invalid renewal request: %d bytes for %d consumers", len(b), count)
+	}
+	s.leases, err = readLeases(b[:count*size], size)
+	for b = b[count*size:]; len(b) > 0; b = b[beatSize:] {
 		s.beats = append(s.beats, Beat{tree.UUID(b[:idSize]), binary.BigEndian.Uint32(b[idSize:])})
 	}
 	return s, err
 }
 
-func appendIDs(b []byte, ids []tree.UUID) []byte {
-	b = slices.Grow(b, len(ids)*len(tree.UUID{}))
-	for i := range ids {
-		b = append(b, ids[i][:]...)
+func appendLeases(b []byte, leases []Lease, size int) []byte {
+	b = slices.Grow(b, len(leases)*size)
+	for i := range leases {
+		b = append(b, leases[i].Consumer[:]...)
+		if size > idSize {
+			b = binary.BigEndian.AppendUint64(b, leases[i].Holder)
+		}
 	}
 	return b
 }
 
-func readIDs(b []byte) ([]tree.UUID, error) {
-	const size = len(tree.UUID{})
+func readLeases(b []byte, size int) ([]Lease, error) {
 	if len(b)%size != 0 {
-		return nil, errs.New(errs.Invalid, nil, "invalid UUID list of %d bytes", len(b))
+		return nil, errs.New(errs.Invalid, nil, "invalid list of leases of %d bytes", len(b))
 	}
-	ids := make([]tree.UUID, 0, len(b)/size)
+	leases := make([]Lease, 0, len(b)/size)
 	for ; len(b) > 0; b = b[size:] {
-		ids = append(ids, tree.UUID(b[:size]))
+		l := Lease{Consumer: tree.UUID(b[:idSize])}
+		if size > idSize {
+			l.Holder = binary.BigEndian.Uint64(b[idSize:])
+		}
+		leases = append(leases, l)
 	}
-	return ids, nil
+	return leases, nil
 }

@@ -104,10 +104,15 @@ func (t *term) wasHeld(consumer tree.UUID) bool {
 	return held
 }
 
-// renew restarts the consumers' leases, and returns the consumers that have no leased claim.
-func (t *term) renew(v *fsm.View, consumers []tree.UUID) (gone []tree.UUID) {
+// renew restarts leases, and returns those whose consumer has no leased claim of that holder.
+func (t *term) renew(v *fsm.View, leases []Lease) (gone []Lease) {
 	now := t.clock.now()
-	for _, consumer := range consumers {
+	for _, l := range leases {
+		consumer := l.Consumer
+		if l.Holder != 0 && l.Holder != v.Tree.HolderOf(consumer) {
+			gone = append(gone, l)
+			continue
+		}
 		h, _ := v.Tree.HoldOf(consumer)
 		if h.Lease != 0 {
 			t.leases[consumer] = lease{revision: h.Revision, scan: t.scans, renewedAt: now, logTime: v.LogTime()}
@@ -116,7 +121,7 @@ func (t *term) renew(v *fsm.View, consumers []tree.UUID) (gone []tree.UUID) {
 		if h.Until != 0 {
 			t.asked[consumer] = now
 		}
-		gone = append(gone, consumer)
+		gone = append(gone, l)
 	}
 	return gone
 }

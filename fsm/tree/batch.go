@@ -97,6 +97,7 @@ func (b *Batch) Apply(at Time, txn Txn, hook StepHook) (Effect, error) {
 	d := &draft{
 		tables: &next.tables, base: b.tables, nextRevision: b.revision + 1, at: at, hook: hook, Memory: &Memory{},
 		ignoreLimits: b.ignoreLimits, caller: txn.Caller, imports: txn.Caller != nil && importsClaims(&txn),
+		preconditions: txn.Preconditions,
 	}
 	for i, op := range txn.Ops {
 		d.op = i

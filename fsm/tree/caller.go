@@ -178,5 +178,8 @@ func (s *State) ChangesOnlyOwnJobs(txn *Txn) bool { return s.changesOnlyOwnJobs(
 func (t *tables) changesOnlyOwnJobs(txn *Txn) bool {
 	job := *txn.Caller
 	job.Action = WriteOwnJobs
-	return len(txn.Ops) > 0 && len(txn.Preconditions) == 0 && t.checkOps(&job, txn.Ops) == nil
+	beyondJobs := slices.ContainsFunc(txn.Preconditions, func(p Precondition) bool {
+		return p.Kind != ConsumerHolder || t.checkClaim(&job, p.Consumer) != nil
+	})
+	return len(txn.Ops) > 0 && !beyondJobs && t.checkOps(&job, txn.Ops) == nil
 }

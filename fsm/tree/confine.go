@@ -22,7 +22,7 @@ func (c *Caller) MaySend(op Op) bool {
 	switch op := op.(type) {
 	case Release, Resume:
 		return true
-	case Claim, SetHold, SetHoldTerms, SetDetails:
+	case Claim, SetHold, SetHoldTerms, SetDetails, HandOver:
 		return c.Action != WriteOwnJobs
 	case SetOperator:
 		return !c.Confined() || (op == SetOperator{User: c.User} && c.Action != WriteOwnJobs)
@@ -75,7 +75,7 @@ func (b *Batch) confineRequest(txn *Txn) error {
 		switch p.Kind {
 		case ProviderGeneration, ProviderParent, ProviderHas:
 			e = b.checkTarget(c, Target{ProviderTarget, p.Provider})
-		case ConsumerGeneration:
+		case ConsumerGeneration, ConsumerHolder:
 			e = b.checkTarget(c, Target{ConsumerTarget, ByUUID(p.Consumer)})
 		case ProviderAbsent, ConsumerAbsent, StateRevision, ConsumerHeld, OwnHolds, OwnClaims, OwnHost:
 		case BeyondLimits:

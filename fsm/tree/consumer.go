@@ -175,6 +175,11 @@ func (d *draft) writeConsumer(c consumerPlan) error {
 		if err := d.dropHold(c.uuid); err != nil {
 			return err
 		}
+		if d.holders.len() > 0 && !d.known(c.uuid) { // an ExpiredClaim keeps the holder
+			if err := d.putHolder(c.uuid, 0); err != nil {
+				return err
+			}
+		}
 		return d.addTombstone(&d.deletedConsumers, c.uuid, c.old.generation)
 	}
 	if c.old == nil {

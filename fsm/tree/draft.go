@@ -23,6 +23,8 @@ type draft struct {
 	// caller is that of the transaction, or nil. imports is the result of importsClaims.
 	caller  *Caller
 	imports bool
+	// preconditions are those of the transaction, except in a batch's shared draft.
+	preconditions []Precondition
 
 	created []UUID
 	// resumed is what Resume wrote, and reportedHosts are the hosts of SetUnclaimed.

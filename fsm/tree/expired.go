@@ -76,7 +76,7 @@ func (d *draft) dropExpired(uuid UUID) error {
 	d.countUse(r, d.runsUntil(r, d.at))
 	d.expired.delete(uuid)
 	d.expiredLog = append(d.expiredLog, r)
-	return nil
+	return d.putHolder(uuid, 0)
 }
 
 // dropExpiredOf releases the records of a user.
@@ -119,7 +119,7 @@ func (d *draft) pruneExpired() error {
 	return nil
 }
 
-// Resume makes a claim again from its ExpiredClaim, with the same owner, allocations, start and end. It
+// Resume makes a claim again from its ExpiredClaim, with the same owner, holder, allocations, start and end. It
 // is rejected if the capacity is taken, but not because of cordons or limits: the job is already
 // running. The claim gets a new fence, and keeps its name unless another consumer has taken it.
 type Resume struct {
@@ -160,7 +160,11 @@ func (o Resume) apply(d *draft) error {
 	}
 	next := plan.consumers[0].next
 	next.created = min(r.Started, d.at)
-	if err := d.applyClaim(plan); err != nil { // also drops the record
+	holder, _ := d.holders.get(o.Consumer)
+	if err := d.applyClaim(plan); err != nil { // also drops the record, and its holder
+		return err
+	}
+	if err := d.putHolder(o.Consumer, holder); err != nil {
 		return err
 	}
 	if err := d.step("put hold"); err != nil {

@@ -81,6 +81,10 @@ var faultCases = []struct {
 		claimOp(absent, alloc("numa1", "VCPU", 1)), lease(absent, 30), SetHoldTerms{testUUID(absent), HoldTerms{Grace: 10}},
 		EndHolds{[]EndedHold{{testUUID(absent), 2}}}, SetUnclaimed{ByName("host"), []UnclaimedUse{{Job: true, Providers: []UUID{testUUID(3)}}}}, Resume{testUUID(absent)},
 	}},
+	{"hand over", []Op{
+		claimOp(absent, alloc("numa1", "VCPU", 1)), lease(absent, 30), EndHolds{[]EndedHold{{testUUID(absent), 2}}}, Resume{testUUID(absent)},
+		HandOver{testUUID(absent), 2, 100},
+	}},
 	{"all that a machine needs", []Op{
 		CreateResourceClass{"CUSTOM_GPU"}, CreateTrait{"CUSTOM_X"},
 		create(9, "x", "numa1"), setInventories("x", inv("CUSTOM_GPU", 4)),
@@ -96,6 +100,9 @@ var faultCases = []struct {
 // sampleFor returns the sample state, with rules under which the operations can succeed.
 func sampleFor(t *testing.T, ops []Op) *State {
 	t.Helper()
+	if _, handsOver := ops[len(ops)-1].(HandOver); handsOver {
+		return sample(t).WithRules(RulesSixth)
+	}
 	if _, resumes := ops[len(ops)-1].(Resume); resumes {
 		return sample(t).WithRules(RulesFifth)
 	}

@@ -102,6 +102,10 @@ func (o SetHold) apply(d *draft) error {
 	old, known := d.holds.get(o.Consumer)
 	if known {
 		next.Fence, next.HoldTerms = old.Fence, old.HoldTerms
+	} else if o.Lease != 0 {
+		if err := d.assignHolder(o.Consumer); err != nil {
+			return err
+		}
 	}
 	if err := d.step("put hold"); err != nil {
 		return err

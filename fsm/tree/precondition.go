@@ -8,7 +8,7 @@ type Precondition struct {
 	Kind     PreconditionKind
 	Provider Ref
 	Consumer UUID
-	// Value is the generation or revision expected.
+	// Value is the generation, revision or holder expected.
 	Value uint64
 	// Parent is the parent expected by ProviderParent; zero for a root.
 	Parent Ref
@@ -49,6 +49,9 @@ const (
 	// ProviderHas requires that Provider exists and matches Has. Unlike a generation, that does not
 	// depend on claims or on the parts that Has omits.
 	ProviderHas PreconditionKind = 12
+	// ConsumerHolder requires that Consumer has neither a claim nor an ExpiredClaim of another holder than
+	// Value. If the transaction makes the claim with a lease, it gets this holder; see State.HolderOf.
+	ConsumerHolder PreconditionKind = 13
 )
 
 func (b *Batch) checkPreconditions(conditions []Precondition) error {
@@ -76,6 +79,9 @@ func (b *Batch) explain(conditions []Precondition, conflict Conflict) string {
 			return "provider " + conflict.Provider + " has " + b.difference(p, c.Has) + " than expected"
 		}
 	}
+	if conditions[conflict.Precondition].Kind == ConsumerHolder {
+		return "consumer " + conflict.Consumer + " has another holder"
+	}
 	return conflict.String()
 }
 
@@ -89,6 +95,8 @@ func (b *Batch) evaluate(c *Precondition) (Conflict, bool) {
 		return b.evaluateConsumer(c)
 	case ProviderGeneration, ProviderAbsent, ProviderParent, ProviderHas:
 		return b.evaluateProvider(c)
+	case ConsumerHolder:
+		return b.evaluateHolder(c)
 	case BeyondLimits:
 		b.ignoreLimits = true
 		return Conflict{}, true

@@ -224,6 +224,9 @@ func (s *State) Renumbered(revision uint64, generation func(what string, of Gene
 	for r := range s.ExpiredClaims() {
 		b.AddExpiredClaim(r)
 	}
+	for r := range s.HolderRecords() {
+		b.AddHolder(r)
+	}
 	for r := range s.UnclaimedRecords() {
 		b.AddUnclaimed(r)
 	}

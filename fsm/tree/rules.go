@@ -19,7 +19,8 @@ const (
 	// RulesFifth keep an ExpiredClaim of each lease that runs out and each user's recent GPU time, and check
 	// the Caller of a transaction.
 	RulesFifth Rules = 4
-	// RulesSixth count the GPU time of jobs without their claims, and honour User.Operator.
+	// RulesSixth count the GPU time of jobs without their claims, honour User.Operator, and give leased
+	// claims a holder.
 	RulesSixth Rules = 5
 	// RulesNewest is the newest version that this binary supports.
 	RulesNewest = RulesSixth

@@ -35,6 +35,7 @@ type tables struct {
 	pulses table[uint32, Pulse] // of providers with an agent
 
 	expired   table[UUID, *ExpiredClaim]    // by consumer
+	holders   table[UUID, uint64]           // by consumer; see holder.go
 	unclaimed table[uint32, []UnclaimedUse] // by host
 	// resumableFrom is above the fence of every expired lease that has no record; see ResumableFrom.
 	resumableFrom uint64
@@ -120,6 +121,7 @@ func (t *tables) dropConsumers() {
 	t.holds, t.expired = newTable[UUID, Hold](SearchUUID), newTable[UUID, *ExpiredClaim](SearchUUID)
 	t.details, t.userUsage = newTable[UUID, *Details](SearchUUID), newTable(searchUserClass)
 	t.gpuTimes = newTable[string, *GPUTimeRecord](searchOrdered)
+	t.holders = newTable[UUID, uint64](SearchUUID)
 	t.gaps = nil
 }
 
@@ -132,6 +134,7 @@ func (t *tables) freeze() {
 	t.silent.edit, t.pulses.edit, t.expired.edit, t.unclaimed.edit = nil, nil, nil, nil
 	t.users.edit, t.usersByToken.edit, t.revokedTokens.edit = nil, nil, nil
 	t.details.edit, t.userLimits.edit, t.userUsage.edit, t.gpuTimes.edit = nil, nil, nil, nil
+	t.holders.edit = nil
 	t.deletedProviders.freeze()
 	t.deletedConsumers.freeze()
 	t.aggregateNames.freeze()

@@ -181,7 +181,7 @@ func TestEveryOperationHasARule(t *testing.T) {
 		"hold": policy.WriteConsumers, "end_holds": policy.WriteConsumers, "resume": policy.WriteConsumers, "hold_terms": policy.WriteConsumers,
 		"add_user": policy.WriteUsers, "found_users": policy.WriteUsers, "update_user": policy.WriteUsers,
 		"set_user_token": policy.WriteUsers, "remove_user": policy.WriteUsers, "add_user_token": policy.WriteUsers,
-		"set_operator": policy.WriteConsumers, "adopt": policy.WriteConsumers, "last_seen": policy.WriteConsumers,
+		"set_operator": policy.WriteConsumers, "adopt": policy.WriteConsumers, "last_seen": policy.WriteConsumers, "hand_over": policy.WriteConsumers,
 		"set_limit": policy.WriteLimits, "set_user_limit": policy.WriteLimits, "set_details": policy.WriteConsumers, "silence": policy.WriteProviders,
 	}
 	for _, op := range fsm.Ops() {

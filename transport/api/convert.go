@@ -111,6 +111,8 @@ func convertPrecondition(p wire.Precondition) (tree.Precondition, *wire.Error) {
 	case p.ConsumerAbsent != nil:
 		converted.Kind = tree.ConsumerAbsent
 		converted.Consumer, err = parseUUID("", *p.ConsumerAbsent)
+	case p.ConsumerHolder != nil:
+		converted, err = convertHolder(*p.ConsumerHolder)
 	case p.StateRevision != nil:
 		converted = tree.Precondition{Kind: tree.StateRevision, Value: *p.StateRevision}
 	}
@@ -226,6 +228,8 @@ func convertOp(ids uuidSource, o *wire.Op) (tree.Op, *wire.Error) {
 		return convertLimit(*o.SetLimit)
 	case o.SetUserLimit != nil:
 		return convertUserLimit(*o.SetUserLimit)
+	case o.HandOver != nil:
+		return convertHandOver(*o.HandOver)
 	case o.SetDetails != nil:
 		return convertDetails(*o.SetDetails)
 	case o.CreateTrait != nil:

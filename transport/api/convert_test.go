@@ -161,13 +161,14 @@ func TestEveryPreconditionConverts(t *testing.T) {
 			tree.Precondition{Kind: tree.ConsumerGeneration, Consumer: id, Value: 3}},
 		{wire.Precondition{ConsumerAbsent: new(consumer)}, tree.Precondition{Kind: tree.ConsumerAbsent, Consumer: id}},
 		{wire.Precondition{StateRevision: new(uint64(9))}, tree.Precondition{Kind: tree.StateRevision, Value: 9}},
+		{wire.Precondition{ConsumerHolder: &wire.ConsumerHolder{Consumer: consumer, Holder: 4}}, tree.Precondition{Kind: tree.ConsumerHolder, Consumer: id, Value: 4}},
 	} {
 		if got, rejected := convertPrecondition(c.given); rejected != nil || !reflect.DeepEqual(got, c.want) {
 			t.Errorf("got %+v, %v; want %+v", got, rejected, c.want)
 		}
 	}
-	if n := len(fieldsOf(reflect.TypeFor[wire.Precondition]())); n != 7 {
-		t.Errorf("the wire has %d preconditions, this test 7", n)
+	if n := len(fieldsOf(reflect.TypeFor[wire.Precondition]())); n != 8 {
+		t.Errorf("the wire has %d preconditions, this test 8", n)
 	}
 }
 

@@ -20,8 +20,8 @@ func holdRoutes() []route {
 	return []route{
 		readRoute("/v1/holds", wire.HoldsAnswer{}, (*call).listHolds, "project", "user", "limit", "after").orHolds(),
 		readRoute("/v1/consumers/{uuid}/hold", wire.HoldAnswer{}, (*call).getHold, "below", "endless").orHolds(),
-		writeRoute(http.MethodPut, "/v1/consumers/{uuid}/hold", wire.HoldRequest{}, (*call).extendHold).orHolds(),
-		writeRoute(http.MethodPost, "/v1/consumers/{uuid}/resume", nil, (*call).resumeHold).orJobs(),
+		writeRoute(http.MethodPut, "/v1/consumers/{uuid}/hold", wire.HoldRequest{}, (*call).extendHold, wire.ParamHolder).orHolds(),
+		writeRoute(http.MethodPost, "/v1/consumers/{uuid}/resume", nil, (*call).resumeHold, wire.ParamHolder).orJobs(),
 		{method: http.MethodPost, path: "/v1/holds/renew", body: wire.RenewRequest{}, response: wire.RenewedHolds{}, serve: (*call).renewHolds, allowsHolds: true, allowsJobs: true},
 	}
 }
@@ -39,9 +39,15 @@ func (c *call) extendHold() (response, error) {
 	if body == (wire.HoldRequest{}) {
 		return response{}, reject(wire.CodeInvalid, "for_seconds", "for_seconds or lease_seconds is needed")
 	}
-	return c.withDelays(u, body, func() (response, error) {
-		return c.mutateOps("", nil, wire.Op{Hold: &wire.HoldConsumer{Consumer: u.String(), ForSeconds: body.ForSeconds, LeaseSeconds: body.LeaseSeconds}})
-	})
+	holder, err := c.holderParam()
+	if err != nil {
+		return response{}, err
+	}
+	txn := wire.Txn{Ops: []wire.Op{{Hold: &wire.HoldConsumer{Consumer: u.String(), ForSeconds: body.ForSeconds, LeaseSeconds: body.LeaseSeconds}}}}
+	if holder != 0 {
+		txn.Preconditions = []wire.Precondition{{ConsumerHolder: &wire.ConsumerHolder{Consumer: u.String(), Holder: holder}}}
+	}
+	return c.withDelays(u, body, func() (response, error) { return c.mutate(txn, stripOpPath) })
 }
 
 // getHold returns a claim by its consumer's UUID or name. It returns a claim without an end only
@@ -228,6 +234,7 @@ func showConsumerWithGrace(view *fsm.View, c tree.Consumer, include func(tree.Pr
 // showHoldWithGrace is like showHold, and adds the grace period and the uncertainty that follow an outage.
 func showHoldWithGrace(view *fsm.View, c tree.Consumer) wire.Hold {
 	hold := showHold(c)
+	hold.Holder = view.Tree.HolderOf(c.UUID())
 	hold.GraceUntil = graceUntil(view, c)
 	hold.UncertainSeconds = (int64(view.Uncertainty(c)) + microsPerSecond - 1) / microsPerSecond
 	return hold

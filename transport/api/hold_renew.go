@@ -38,20 +38,24 @@ func (c *call) renewHolds() (response, error) {
 	if rejected != nil {
 		return response{}, rejected
 	}
+	leases, err := c.leasesOf(consumers, req.Holders)
+	if err != nil {
+		return response{}, err
+	}
 	c.adoptJobs(local, consumers)
 	resp := wire.RenewedHolds{Gone: []string{}}
 	requested := make(map[tree.UUID]bool, len(consumers))
-	allowed := make([]tree.UUID, 0, len(consumers))
+	allowed := make([]cluster.Lease, 0, len(consumers))
 	for i, id := range consumers {
 		requested[id] = true
 		// A claim that this node has not applied yet is passed on: the leader knows if it exists.
 		if claim, ok := local.Tree.FindConsumer(id); ok && !c.reaches(local.Tree, claim) {
 			resp.Gone = append(resp.Gone, req.Consumers[i])
 		} else {
-			allowed = append(allowed, id)
+			allowed = append(allowed, leases[i])
 		}
 	}
-	renewed, err := c.s.node.Renew(c.r.Context(), allowed)
+	renewed, err := c.renew(allowed)
 	if err != nil {
 		return response{}, err
 	}
@@ -75,8 +79,8 @@ func (c *call) renewHolds() (response, error) {
 	}
 	resp.Time = timeOf(c.s.node.Now())
 	c.early = c.asEarlyOperator(view, consumers) // the local state may have been from before the upgrade
-	for _, id := range allowed {
-		if claim, ok := view.Tree.FindConsumer(id); ok && c.maySeeClaim(claim) && c.reaches(view.Tree, claim) {
+	for _, l := range allowed {
+		if claim, ok := view.Tree.FindConsumer(l.Consumer); ok && c.maySeeClaim(claim) && c.reaches(view.Tree, claim) {
 			resp.Holds = append(resp.Holds, showHoldWithGrace(view, claim))
 		}
 	}

@@ -21,7 +21,15 @@ func (c *call) resumeHold() (response, error) {
 	if err := c.requireJobRecords(); err != nil {
 		return response{}, err
 	}
-	resp, err := c.mutateTreeOp(tree.Resume{Consumer: u})
+	holder, err := c.holderParam()
+	if err != nil {
+		return response{}, err
+	}
+	var conditions []tree.Precondition
+	if holder != 0 {
+		conditions = []tree.Precondition{{Kind: tree.ConsumerHolder, Consumer: u, Value: holder}}
+	}
+	resp, err := c.mutateTreeOp(tree.Resume{Consumer: u}, conditions...)
 	if e, ok := errors.AsType[*wire.Error](err); ok && (e.Code == wire.CodeConsumerNotFound || e.Code == wire.CodeForbidden && e.Consumer != "") {
 		// The response does not tell whether the claim is another's.
 		err = reject(wire.CodeConsumerNotFound, "consumer", "consumer %s has no expired lease that you can resume; if the claim has ended, make a new one", u)
@@ -106,16 +114,16 @@ func sameHold(old tree.Hold, asked tree.SetHold, now tree.Time) bool {
 }
 
 // addResumable tells the holders of claims that are gone whether they can resume.
-func (c *call) addResumable(resp *wire.RenewedHolds, s *tree.State, consumers []tree.UUID) {
+func (c *call) addResumable(resp *wire.RenewedHolds, s *tree.State, leases []cluster.Lease) {
 	resp.ResumableFrom = s.ResumableFrom()
-	for _, id := range consumers {
-		r, ok := s.ExpiredClaim(id)
+	for _, l := range leases {
+		r, ok := s.ExpiredClaim(l.Consumer)
 		switch {
-		case !ok:
+		case !ok, l.Holder != 0 && l.Holder != s.HolderOf(l.Consumer):
 		case !s.Resumable(r, c.s.node.Now()) || !s.MayResume(c.caller(), r):
 			resp.ResumableFrom = max(resp.ResumableFrom, r.Hold.Fence+1) // it was not released
 		default:
-			resp.Resumable = append(resp.Resumable, id.String())
+			resp.Resumable = append(resp.Resumable, l.Consumer.String())
 		}
 	}
 }

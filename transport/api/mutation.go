@@ -116,8 +116,8 @@ func (c *call) rewriteRejection(rejected *wire.Error, rewriteField func(*wire.Er
 }
 
 // mutateTreeOp is like mutate for an operation that has no form in wire.Txn.
-func (c *call) mutateTreeOp(op tree.Op) (response, error) {
-	txn, err := c.authorizeTxn(tree.Txn{Ops: []tree.Op{op}})
+func (c *call) mutateTreeOp(op tree.Op, conditions ...tree.Precondition) (response, error) {
+	txn, err := c.authorizeTxn(tree.Txn{Preconditions: conditions, Ops: []tree.Op{op}})
 	if err != nil {
 		return response{}, err
 	}

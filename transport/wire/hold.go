@@ -27,7 +27,10 @@ type Hold struct {
 	LeaseSeconds int64 `json:"lease_seconds,omitempty"`
 	// Fence is a fencing token: the revision at which the claim was made. Of two claims that held the
 	// same resource, the later one has the greater value.
-	Fence       uint64             `json:"fence"`
+	Fence uint64 `json:"fence"`
+	// Holder tells a claim that was made with a lease from others of the same consumer. It stays until the
+	// claim is released or handed over. It is 0 for a claim from before all members used log level 10.
+	Holder      uint64             `json:"holder,omitempty"`
 	Allocations []ChosenAllocation `json:"allocations"`
 	// Details say who made the claim and what runs on it, if that was recorded.
 	Details *ConsumerDetails `json:"details,omitempty"`
@@ -84,6 +87,9 @@ type HoldsAnswer struct {
 // renew.
 type RenewRequest struct {
 	Consumers []string `json:"consumers"`
+	// Holders, if set, has a holder or 0 for each consumer. A claim of another holder is neither renewed nor
+	// resumable, and counts as gone. It is rejected until all members use log level 10.
+	Holders []uint64 `json:"holders,omitempty"`
 	// LossesAfter, if set, requests RenewedHolds.Losses for the changes after this log index.
 	LossesAfter *uint64 `json:"losses_after,omitempty"`
 }

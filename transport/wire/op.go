@@ -43,6 +43,7 @@ type Op struct {
 	SetLimit            *SetLimit           `json:"set_limit,omitempty"`
 	SetUserLimit        *SetUserLimit       `json:"set_user_limit,omitempty"`
 	SetDetails          *SetDetails         `json:"set_details,omitempty"`
+	HandOver            *HandOver           `json:"hand_over,omitempty"`
 }
 
 // Precondition is a condition on the state before the transaction. Exactly one field must be set. If
@@ -55,6 +56,7 @@ type Precondition struct {
 	ConsumerGeneration *ConsumerGeneration `json:"consumer_generation,omitempty"`
 	ConsumerAbsent     *string             `json:"consumer_absent,omitempty"`
 	StateRevision      *uint64             `json:"state_revision,omitempty"`
+	ConsumerHolder     *ConsumerHolder     `json:"consumer_holder,omitempty"`
 }
 
 // ProviderGeneration requires that the provider exists and has the given generation.

@@ -49,6 +49,7 @@ var TxnOps = []txnPart{
 	{"set_limit", "limit how much a project may hold; omit limit to remove it", "{project: ml, resource_class: PGPU, limit: 10}"},
 	{"set_user_limit", "the same for a user, or * for each; the class duration is a claim's seconds", "{user: ann, resource_class: PGPU, limit: 4}"},
 	{"set_details", "say who made a claim and what runs on it", "{consumer: " + exampleConsumer + ", details: {login: eva, command: jupyter}}"},
+	{"hand_over", "give a leased claim to another holder", "{consumer: 0190b3a4-0000-7000-8000-000000000003, from: 1, to: 4503599627370497}"},
 }
 
 // TxnPreconditions lists all preconditions.
@@ -60,6 +61,7 @@ var TxnPreconditions = []txnPart{
 	{"consumer_generation", "the consumer has not changed since you read it", "\n    consumer: " + exampleConsumer + "\n    generation: 1"},
 	{"consumer_absent", "the consumer claims nothing", "0190b3a4-0000-7000-8000-000000000002"},
 	{"state_revision", "nothing has changed since this revision", "5"},
+	{"consumer_holder", "the consumer has no claim of another holder", "{consumer: 0190b3a4-0000-7000-8000-000000000003, holder: 1}"},
 }
 
 func (p txnPart) Yaml() string {

@@ -1,0 +1,152 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"net/http"
+
+	"github.com/google/uuid"
+
+	"github.com/treenode/treenode/internal/handover"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file implements package handover.
+
+//nolint:errcheck // handover cannot import this package
+func init() {
+	handover.Cluster = func(ctx context.Context, client any) (string, error) { return client.(*Client).clusterWithHolders(ctx) }
+	handover.OfferOf = func(held any) (handover.Offer, bool) { return held.(*Held).offer() }
+	handover.Abandon = func(held any) { held.(*Held).abandon() }
+	handover.Revoke = func(ctx context.Context, held any, o handover.Offer) error { return held.(*Held).revoke(ctx, o) }
+}
+
+// newHolder returns a holder for wire.HandOver.
+func newHolder() uint64 {
+	const bits = 52
+	var random [8]byte
+	_, _ = rand.Read(random[:]) // it never fails
+	return 1<<bits | binary.BigEndian.Uint64(random[:])>>(64-bits)
+}
+
+func (c *Client) clusterWithHolders(ctx context.Context) (string, error) {
+	_, err := c.renewHolds(ctx, wire.RenewRequest{Consumers: []string{uuid.NewString()}, Holders: []uint64{newHolder()}})
+	if rejectedField(err, "holders") != nil {
+		return "", errorf(wire.CodeNotReady, "", "a member of the cluster runs an older version: upgrade all nodes first")
+	}
+	return c.pinnedCluster(), err
+}
+
+func (h *Held) offer() (handover.Offer, bool) {
+	_, holder := h.identity()
+	o := handover.Offer{Cluster: h.c.pinnedCluster(), Holder: holder, Chosen: h.Chosen()}
+	return o, o.Cluster != "" && o.Holder != 0
+}
+
+// handOver gives an offered claim to a holder, in the offer's cluster, and applies further operations.
+func (c *Client) handOver(ctx context.Context, o handover.Offer, to uint64, more ...wire.Op) error {
+	ops := []wire.Op{{HandOver: &wire.HandOver{Consumer: o.Chosen.Consumer, From: o.Holder, To: to}}}
+	r := request{effect: deduplicated, method: http.MethodPost, path: path("txn"), cluster: o.Cluster}
+	_, err := c.mutateAs(ctx, r, wire.Txn{Ops: append(ops, more...)})
+	return err
+}
+
+func (h *Held) abandon() {
+	h.c.renewer.mu.Lock()
+	defer h.c.renewer.mu.Unlock()
+	h.c.renewer.finish(h, nil)
+}
+
+func (h *Held) revoke(ctx context.Context, o handover.Offer) error {
+	h.abandon()
+	r := h.c.renewer
+	r.mu.Lock()
+	if h.revoker == 0 {
+		h.revoker = newHolder()
+	}
+	to := h.revoker
+	r.mu.Unlock()
+	if err := h.c.handOver(ctx, o, to); err != nil {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	h.holder = to
+	h.unclaimed = false
+	return nil
+}
+
+// takeOver implements Hold for handover.With.
+func (c *Client) takeOver(ctx context.Context, offer handover.Offer, f FindClaim, o HoldOptions) (*Held, error) {
+	h := c.newHeld(o, offer.Chosen, 0, 0)
+	h.holder = newHolder()
+	h.owner = wire.ConsumerClaim{Project: f.Project, User: f.User, Type: f.Type, Details: f.Details}
+	// Setting the details fails for a lease that has expired, which is left to the process that can wait again.
+	details := wire.Op{SetDetails: &wire.SetDetails{Consumer: offer.Chosen.Consumer}}
+	if f.Details != nil {
+		details.SetDetails.Details = *f.Details
+	}
+	err := c.handOver(ctx, offer, h.holder, details)
+	uncertain := false
+	for isUndecided(err) && pause(ctx, waitRetryDelay) {
+		uncertain = uncertain || IsUnknown(err)
+		err = c.handOver(ctx, offer, h.holder, details)
+	}
+	// An earlier attempt may have succeeded, and its lease may have expired since.
+	mayHaveExpired := uncertain && CodeOf(err) == wire.CodeConsumerNotFound
+	if err != nil && !mayHaveExpired {
+		return nil, err
+	}
+	own, lost := h.renewFirst(ctx)
+	if err != nil && !own {
+		return nil, err
+	}
+	if lost != nil {
+		h.done, h.err = true, lost
+		close(h.lost)
+		return h, nil
+	}
+	h.offeredBy = offer.Holder
+	c.renewer.add(h)
+	return h, nil
+}
+
+// renewFirst renews a hold that is not in the renewer yet, and resumes it if necessary. It reports whether the
+// store has shown the claim as the holder's.
+func (h *Held) renewFirst(ctx context.Context) (own bool, _ error) {
+	r := h.c.renewer
+	for {
+		sent := r.now()
+		s, _, err := h.recentLoss(ctx, maxRenewTimeout)
+		switch {
+		case err != nil:
+		case s.hold != nil:
+			s.sent = sent
+			r.mu.Lock()
+			h.renewed = sent
+			h.adopt(s)
+			r.mu.Unlock()
+			return true, nil
+		case s.resumable:
+			own = true
+			h.resumable = true
+			_, err = h.postResume(ctx)
+		default:
+			return own, errorf(wire.CodeConsumerNotFound, "", "the claim of consumer %s is gone: somebody released it", h.chosen.Consumer)
+		}
+		if err != nil && (!isUndecided(err) || !pause(ctx, waitRetryDelay)) {
+			return own, err
+		}
+	}
+}
+
+// undoTakeover continues as the holder that offered the claim, and reports whether there is one. A backup from
+// before the takeover still has that holder, who makes no change in a restored cluster. The caller holds renewer.mu.
+func (h *Held) undoTakeover() bool {
+	if !h.restored || h.offeredBy == 0 {
+		return false
+	}
+	h.holder, h.offeredBy = h.offeredBy, 0
+	return true
+}
