@@ -199,8 +199,8 @@ func (r *Round) couldUse(e *Entry, machine tree.UUID) bool {
 func (r *Round) keepRefused(e *Entry) bool {
 	sh, refused := e.group.shape, &e.Refused
 	isGone := func(a tree.AllocationOf) bool {
-		_, ok := r.state.Find(a.Provider)
-		return !ok
+		p, ok := r.state.Find(a.Provider)
+		return !ok || slices.Contains(e.claim.choice.Request.Avoid, MachineOf(p)) // the entry has given that machine up
 	}
 	if len(refused.Allocations) == 0 || r.at >= e.RefusedUntil || slices.ContainsFunc(refused.Allocations, isGone) {
 		if sh.reserved != nil && !sh.reserved.refused.IsZero() {
