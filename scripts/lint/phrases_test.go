@@ -24,6 +24,7 @@ var foreignText = map[string]string{
 	"internal/gpu/process.go":               "the stored reason of such a cordon",
 	"internal/gpu/fault.go":                 "the stored reason of a cordon for a fault",
 	"cluster/input/document/read.go":        "errors of the YAML library",
+	"cmd/treenode/internal/submit/ssh.go":   "the messages of ssh",
 	"cluster/raftfix/log.go":                "log lines of hashicorp/raft",
 	"cmd/treenode/internal/nvsmi/health.go": "the output of nvidia-smi",
 	"cmd/treenode/internal/nvsmi/report.go": "the output of nvidia-smi",

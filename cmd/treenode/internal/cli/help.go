@@ -25,7 +25,7 @@ type section struct {
 // "treenode help" describes all.
 var sections = []section{
 	{"Look", []string{"status", "tree", "find", "why", "usage", "history"}},
-	{"Claim and change", []string{"login", "claim", "run", "provider", "inventory", "trait", "apply"}},
+	{"Claim and change", []string{"login", "claim", "run", "submit", "provider", "inventory", "trait", "apply"}},
 	{"Run a cluster", []string{"dev", "init", "invite", "join", "cluster", "doctor"}},
 }
 

@@ -64,7 +64,7 @@ func Main(args []string, in io.Reader, out, stderr io.Writer) int {
 // need neither the others nor Main's signal handler, and skipping those saves a third of the start-up
 // time.
 func lightRoot(args []string) *cobra.Command {
-	standalone := map[string]func() *cobra.Command{"run": runcmd.NewRun, "version": newVersion}
+	standalone := map[string]func() *cobra.Command{"run": runcmd.NewRun, "submit": runcmd.NewSubmit, "version": newVersion}
 	if len(args) == 0 || standalone[args[0]] == nil {
 		return nil
 	}
@@ -146,7 +146,7 @@ func wrapArgErrors(cmd *cobra.Command) {
 func clientCommands() []*cobra.Command {
 	return []*cobra.Command{
 		statuscmd.NewStatus(), providercmd.NewTree(), providercmd.NewProvider(), providercmd.NewInventory(), providercmd.NewTrait(), providercmd.NewClass(), providercmd.NewAggregate(), providercmd.NewDevice(),
-		claimcmd.NewClaim(), runcmd.NewRun(), providercmd.NewCordon(), providercmd.NewUncordon(), providercmd.NewDrain(), providercmd.NewTxn(), providercmd.NewReshape(), clustercmd.NewCluster(), clustercmd.NewHealth(), agentcmd.NewAgent(), datacmd.NewBackup(),
+		claimcmd.NewClaim(), runcmd.NewRun(), runcmd.NewSubmit(), providercmd.NewCordon(), providercmd.NewUncordon(), providercmd.NewDrain(), providercmd.NewTxn(), providercmd.NewReshape(), clustercmd.NewCluster(), clustercmd.NewHealth(), agentcmd.NewAgent(), datacmd.NewBackup(),
 		applycmd.NewApply(), applycmd.NewDiff(), farmcmd.NewFarm(), clustercmd.NewDoctor(), clustercmd.NewTop(), auditcmd.NewWatch(), auditcmd.NewHistory(), findcmd.NewFind(), findcmd.NewWhy(), findcmd.NewFit(), claimcmd.NewUsage(), claimcmd.NewLimit(),
 		migratecmd.NewImport(), migratecmd.NewExport(), usercmd.NewUser(),
 	}

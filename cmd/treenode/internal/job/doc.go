@@ -34,7 +34,7 @@
 //
 // A sweep has hundreds of waiting jobs, and their threads count towards "ulimit -u". So both Go processes
 // use one processor, no goroutine waits in a system call, and the supervisor catches no signal until the
-// wait is over. A waiting job has at most 12 threads; see limitThreads.
+// wait is over. A waiting job has at most 12 threads; see LimitThreads.
 //
 // # Differences from a plain shell line
 //

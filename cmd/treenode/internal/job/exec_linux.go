@@ -20,7 +20,7 @@ var errNotFound = errors.New("executable file not found in $PATH")
 // scripts without "#!" and programs that PATH finds in the current directory. The command
 // inherits every descriptor without close-on-exec, and is killed if the calling thread exits.
 func startCommand(args, env []string) (int, error) {
-	path, found := lookPath(args[0])
+	path, found := lookPath(args[0], env)
 	if !found {
 		return 0, &StartError{CodeNotFound, args[0], errNotFound}
 	}
@@ -38,17 +38,19 @@ func startCommand(args, env []string) (int, error) {
 	return pid, nil
 }
 
-// lookPath returns the first executable file of that name in PATH or, failing that, the first file.
-func lookPath(name string) (path string, found bool) {
+// lookPath returns the first executable file of that name in the PATH of env or, failing that, the first file.
+func lookPath(name string, env []string) (path string, found bool) {
 	if bytes.ContainsRune([]byte(name), '/') {
 		return name, true
 	}
-	dirs, set := os.LookupEnv("PATH")
-	if !set {
-		dirs = defaultPath
+	dirs := []byte(defaultPath)
+	for _, setting := range env {
+		if value, ok := bytes.CutPrefix([]byte(setting), []byte("PATH=")); ok {
+			dirs = value
+		}
 	}
 	const executable = 1 // X_OK
-	for dir := range bytes.SplitSeq([]byte(dirs), []byte(":")) {
+	for dir := range bytes.SplitSeq(dirs, []byte(":")) {
 		candidate := string(dir) + "/" + name
 		if len(dir) == 0 {
 			candidate = "./" + name

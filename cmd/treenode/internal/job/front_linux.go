@@ -69,7 +69,7 @@ func (f *front) start(args []string) (err error) {
 	signal.Notify(f.children, syscall.SIGCHLD)
 	f.messages = f.link.messages()
 	closeInherited()
-	limitThreads(maxFrontThreads, f.waited)
+	LimitThreads(maxFrontThreads, f.waited)
 	return nil
 }
 

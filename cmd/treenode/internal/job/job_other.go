@@ -18,6 +18,9 @@ func Front([]string) int {
 	return CodeFailed
 }
 
+// LimitThreads does nothing.
+func LimitThreads(int, <-chan struct{}) {}
+
 // Supervisor exists only on Linux.
 type Supervisor struct{}
 

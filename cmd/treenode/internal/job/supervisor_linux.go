@@ -74,7 +74,7 @@ func Supervise(ctx context.Context) (*Supervisor, context.Context) {
 			cancel(err)
 		}
 	}()
-	limitThreads(maxSupervisorThreads, s.watched)
+	LimitThreads(maxSupervisorThreads, s.watched)
 	return s, waiting
 }
 

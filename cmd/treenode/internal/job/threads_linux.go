@@ -20,9 +20,9 @@ const (
 	retireInterval = 5 * time.Millisecond
 )
 
-// limitThreads ends idle threads above the limit, until done is closed. The Go runtime starts a thread
+// LimitThreads ends idle threads above the limit, until done is closed. The Go runtime starts a thread
 // whenever a system call is slow, as on a busy machine, and never ends one by itself.
-func limitThreads(limit int, done <-chan struct{}) {
+func LimitThreads(limit int, done <-chan struct{}) {
 	go func() {
 		for delay := firstThreadCheck; ; delay = threadCheckInterval {
 			select {

@@ -1,4 +1,5 @@
-// Package lifecycle takes a job of "treenode run" from its request to the release of its claim.
+// Package lifecycle takes a job of "treenode run" or "treenode submit" from its request to the release of its
+// claim.
 //
 // A job is always in one [State], and moves only along the transitions in state.go. Each state has
 // one method, which does the state's work and returns the next state.

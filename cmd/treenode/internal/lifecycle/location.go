@@ -109,5 +109,8 @@ func (r *runner) describe(ctx context.Context, below string) (client.ClaimDetail
 	if r.Claim != "" {
 		return r.client.DescribeClaim(ctx, r.Claim, below)
 	}
+	if r.Offer != nil {
+		return r.client.DescribeClaim(ctx, r.Offer.Chosen.Consumer, below)
+	}
 	return r.held.Describe(ctx, below)
 }

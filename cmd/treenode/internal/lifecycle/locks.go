@@ -54,7 +54,7 @@ func (r *runner) check(ctx context.Context) (State, error) {
 	case err != nil || len(busy)+len(r.rejected) == 0:
 		return Running, err
 	}
-	return Waiting, r.refuse(ctx, busy)
+	return Waiting, r.refuse(ctx, r.refusedDevices(busy))
 }
 
 // noUser is how the API shows the user of a claim that has none.

@@ -32,7 +32,8 @@ const (
 
 var errDeviceFree = errors.New("a device that was skipped earlier has become free")
 
-// refusedDevice is a device that the job has given back. Either lock or gpu is set.
+// refusedDevice is a device that the job has given back. Either lock or gpu is set, unless the device is on
+// another machine.
 type refusedDevice struct {
 	provider, name string
 	// reason follows "NAME is ".
@@ -40,19 +41,20 @@ type refusedDevice struct {
 	lock   *devicelock.Device // the lock was busy
 	gpu    *gpuenv.GPU        // the driver reported a problem
 	at     time.Time
+	// usableByOthers is set if only this job may have the problem.
+	usableByOthers bool
 	// refusal is set if the queue withholds the device.
 	refusal *client.Refusal
 }
 
-// refuse gives back the claim because of busy locks and r.rejected. The job keeps its place in the queue. It
+// refuse gives back the claim because of the given devices, if any. The job keeps its place in the queue. It
 // returns an error, which ends the job, if somebody has released the claim meanwhile.
-func (r *runner) refuse(ctx context.Context, busy []devicelock.Device) error {
-	devices := r.refusedDevices(busy)
+func (r *runner) refuse(ctx context.Context, devices []refusedDevice) error {
 	// A GPU that the driver does not list may be gone, or only hidden from this job. If the queue offers it
 	// again, the agent has not confirmed the first refusal, so leave it to other jobs.
 	q := &r.queue
 	forAll := func(d refusedDevice) bool {
-		return d.gpu == nil || !d.gpu.UsableByOthers || !slices.Contains(q.doubted, d.provider)
+		return !d.usableByOthers || !slices.Contains(q.doubted, d.provider)
 	}
 	var withhold []client.RefusedDevice
 	var problems []string
@@ -82,7 +84,7 @@ func (r *runner) refuse(ctx context.Context, busy []devicelock.Device) error {
 	for _, d := range devices {
 		if refusal.Withheld && forAll(d) {
 			d.refusal = &refusal
-			if d.gpu != nil && d.gpu.UsableByOthers {
+			if d.usableByOthers {
 				q.doubted = append(q.doubted, d.provider)
 			}
 		}
@@ -110,6 +112,7 @@ func (r *runner) refusedDevices(busy []devicelock.Device) (devices []refusedDevi
 			}
 		} else if i := slices.IndexFunc(r.rejected, func(g gpuenv.GPU) bool { return g.Provider == a.Provider }); i >= 0 {
 			d.gpu, d.reason = &r.rejected[i], r.rejected[i].Problem()
+			d.usableByOthers = d.gpu.UsableByOthers
 		} else {
 			continue
 		}
@@ -154,10 +157,12 @@ func (r *runner) watchRefused(ctx context.Context, retry func()) (stop func()) {
 }
 
 // freeLocks returns the refused providers whose locks are no longer busy. After an error a lock counts as
-// free, so that the next claim meets the error and reports it.
+// free, so that the next claim meets the error and reports it. A device on another machine cannot be watched,
+// and counts as free after a while.
 func (r *runner) freeLocks() (free []string) {
 	for _, d := range r.queue.refused {
-		if d.lock != nil && !isBusy(r.machine.Dir, *d.lock) {
+		lapsed := r.Fleet != nil && time.Since(d.at) > declinedFor
+		if lapsed || (d.lock != nil && !isBusy(r.machine.Dir, *d.lock)) {
 			free = append(free, d.provider)
 		}
 	}

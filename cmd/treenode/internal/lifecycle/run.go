@@ -87,6 +87,10 @@ func (r *runner) step(ctx context.Context) State {
 		next, err = r.wait(ctx)
 	case Checking:
 		next, err = r.check(ctx)
+	case Offering:
+		next, err = r.offer(ctx)
+	case Accepting:
+		next, err = r.accept(ctx)
 	case Locking:
 		next, err = r.lockExisting(ctx)
 	case Running:
@@ -112,7 +116,7 @@ func (r *runner) step(ctx context.Context) State {
 func (r *runner) prepare(ctx context.Context) (State, error) {
 	own, err := r.machine.Dir.Host()
 	switch {
-	case r.Below != "" || r.Anywhere:
+	case r.Below != "" || r.Anywhere || r.Fleet != nil:
 	case err != nil:
 		return "", err
 	case own != "":
@@ -126,6 +130,9 @@ func (r *runner) prepare(ctx context.Context) (State, error) {
 	r.host = cmp.Or(own, r.Below)
 	if r.Claim != "" {
 		return Locking, nil
+	}
+	if r.Offer != nil {
+		return Accepting, nil
 	}
 	r.Request.Question.Below, r.Request.Details = r.Below, r.Details
 	if err := r.checkDuration(ctx); err != nil {

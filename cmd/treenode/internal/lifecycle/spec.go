@@ -24,6 +24,11 @@ type Spec struct {
 	Below string
 	// Anywhere claims on any machine, takes no locks and hides no GPUs.
 	Anywhere bool
+	// Fleet, if not nil, makes the job wait for any of its machines, and start there. Run then returns no
+	// result, and no error once that machine has the claim.
+	Fleet Fleet
+	// Offer, if not nil, is the claim to take over. Of Request, only the owner then matters.
+	Offer *Offer
 	// ExampleHost, if not nil, returns a provider to use as Below if the cluster does not know this
 	// machine, or "".
 	ExampleHost func(context.Context) string

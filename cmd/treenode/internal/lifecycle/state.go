@@ -11,6 +11,10 @@ const (
 	Waiting State = "waiting"
 	// Checking has a new claim. It asks the driver about the devices, and takes their locks.
 	Checking State = "checking"
+	// Offering has a new claim for a submitted job, and offers it to the claim's machine.
+	Offering State = "offering"
+	// Accepting is like Checking for a claim that was offered, and then takes the claim over.
+	Accepting State = "accepting"
 	// Locking waits for the locks of an existing claim.
 	Locking State = "locking"
 	// Running has started the command, or is about to.
@@ -25,8 +29,10 @@ const (
 
 // transitions lists the states that can follow each state.
 var transitions = map[State][]State{
-	Preparing: {Waiting, Locking, Releasing},
-	Waiting:   {Checking, Preparing, Releasing},
+	Preparing: {Waiting, Accepting, Locking, Releasing},
+	Waiting:   {Checking, Offering, Preparing, Releasing},
+	Offering:  {Waiting, Releasing},
+	Accepting: {Running, Releasing},
 	Checking:  {Running, Waiting, Releasing},
 	Locking:   {Running, Preparing, Releasing},
 	Running:   {Stopping, Releasing},

@@ -68,6 +68,9 @@ func (r *runner) checkDuration(ctx context.Context) error {
 func (r *runner) wait(ctx context.Context) (State, error) {
 	ctx = client.WithJobID(ctx, r.ID)
 	for {
+		if err := r.avoidMachines(); err != nil {
+			return "", err
+		}
 		held, retry, err := r.holdAvoiding(ctx)
 		switch rejection, _ := errors.AsType[*client.Error](err); {
 		case err == nil:
@@ -75,12 +78,16 @@ func (r *runner) wait(ctx context.Context) (State, error) {
 			if r.Request.Name != "" && held.Chosen().Name == "" {
 				r.warn("warning: somebody else has taken the name %q while this job waited; it runs without a name", r.Request.Name)
 			}
+			if r.Fleet != nil {
+				return Offering, nil
+			}
 			return Checking, nil
 		case ctx.Err() != nil:
 			return "", err
 		case client.CodeOf(err) == wire.CodeConsumerNotFound: // released before the job heard of its claim
 			return "", lostBeforeStart(err)
 		case retry:
+		case client.CodeOf(err) == wire.CodeProviderNotFound && r.Fleet != nil && r.Fleet.Prune(ctx):
 		case rejectsUsableOnly(r.Request.Question, rejection):
 			r.Request.Question.GPUs = nil
 		case client.CodeOf(err) == wire.CodeConflict && len(r.Request.Consumers) > 0:
@@ -157,6 +164,9 @@ func (r *runner) holdAvoiding(ctx context.Context) (_ *client.Held, retry bool, 
 			return
 		}
 		r.progress(ctx, status)
+		if r.fleetChanged(status) {
+			cancel(errDeviceFree)
+		}
 	}
 	held, err := r.client.Hold(ctx, request, waiting)
 	if bypassed != nil || bypassErr != nil {

@@ -100,7 +100,7 @@ func isMutatingCommand(cmd *cobra.Command) bool {
 
 // otherMutatingCommands change the cluster but have no --request-id flag.
 var otherMutatingCommands = []string{
-	"agent", "import", "run", "cluster add", "cluster remove", "cluster transfer", "cluster log-level", "cluster token new", "cluster token revoke",
+	"agent", "import", "run", "submit", "cluster add", "cluster remove", "cluster transfer", "cluster log-level", "cluster token new", "cluster token revoke",
 	"user add",
 }
 

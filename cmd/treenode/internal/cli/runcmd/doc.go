@@ -1,3 +1,3 @@
-// Package runcmd implements the run command: its flags and messages, and the real machine on which
+// Package runcmd implements the run and submit commands: their flags and messages, and the real machine on which
 // package lifecycle runs the job.
 package runcmd

@@ -52,6 +52,14 @@ type claimFlags struct {
 }
 
 func (o *claimFlags) add(cmd *cobra.Command) {
+	o.addNewClaim(cmd)
+	f := cmd.Flags()
+	f.StringVar(&o.existing, "claim", "", "use a claim that you already have on this machine, and keep it afterwards")
+	f.BoolVar(&o.anywhere, "anywhere", false, "claim on any machine, without locks; for licences and similar, not for GPUs")
+}
+
+// addNewClaim adds the flags that "treenode submit" has too.
+func (o *claimFlags) addNewClaim(cmd *cobra.Command) {
 	cmdutil.AddOwnerFlags(cmd, &o.owner)
 	o.query.Add(cmd)
 	f := cmd.Flags()
@@ -65,18 +73,20 @@ func (o *claimFlags) add(cmd *cobra.Command) {
 	f.Lookup("project").Usage = "project of the claim (default: yours, or unknown if you are an administrator)"
 	f.Lookup("user").Usage = "user of the claim (default: you, if the cluster stores your account)"
 	f.Lookup("type").Usage = "consumer type of the claim (default: INSTANCE)"
-	f.StringVar(&o.existing, "claim", "", "use a claim that you already have on this machine, and keep it afterwards")
 	f.StringVar(&o.name, "name", "", "unique name for the claim")
 	f.DurationVar(&o.lease, "lease", defaultLease, "how long this machine may be unreachable before the claim is released")
 	f.DurationVar(&o.maxDuration, "for", 0, "stop the command after this long (default: never)")
 	f.DurationVar(&o.wait, "wait", 0, "how long to wait for resources and locks; 0 to fail at once (default: no limit)")
-	f.BoolVar(&o.anywhere, "anywhere", false, "claim on any machine, without locks; for licences and similar, not for GPUs")
 	f.StringVar(&o.gpuIDs, "gpu-ids", "", "name GPUs in the command's variables by index or uuid (default: index with --gpus, if that is unambiguous)")
 	cmdutil.CompleteFlag(cmd, "gpu-ids", gpuIDsIndex, gpuIDsUUID)
 	f.StringVar(&o.dir, "run-dir", devicelock.Default, "directory in which the agent records this machine's provider")
 	for _, name := range []string{"for", "wait"} {
 		f.Lookup(name).DefValue = "" // the usage text states the default
 	}
+}
+
+func addGraceFlag(cmd *cobra.Command, grace *time.Duration) {
+	cmd.Flags().DurationVar(grace, "grace", defaultGrace, "time between SIGTERM and SIGKILL when the job is stopped; a lost claim allows at most a twelfth of --lease")
 }
 
 // resolve checks the flags, and fills in the defaults that depend on other flags.
@@ -94,6 +104,9 @@ func (o *claimFlags) resolve(cmd *cobra.Command) error {
 		// default that drain assumes.
 		o.lease = defaultLease
 	case o.query.Find == "" && len(o.query.Groups) == 0 && !o.query.AsksForGPUs():
+		if cmd.Flags().Lookup("claim") == nil {
+			return cmdutil.Usagef("nothing to claim: give --gpus N or --find CLASS=AMOUNT")
+		}
 		return cmdutil.Usagef("nothing to claim: give --gpus N, --find CLASS=AMOUNT, or --claim NAME")
 	case o.query.Count != 1 || o.query.Spread != "" || o.query.Together != "":
 		return cmdutil.Usagef("a command can have only one claim. For several machines, use \"treenode claim new --count\", and \"treenode run --claim\" on each")

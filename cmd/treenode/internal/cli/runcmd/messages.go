@@ -132,6 +132,10 @@ func (c *reporter) acquired(g lifecycle.Grant) {
 	c.wait.Stop()
 	c.trustCheck.Stop()
 	c.warnOfDaemon() // a tmux server may have started during the wait
+	c.describeGrant(g)
+}
+
+func (c *reporter) describeGrant(g lifecycle.Grant) {
 	c.warnAtStart(g)
 	longest := time.Duration(g.Chosen.ForSeconds) * time.Second
 	if longest > 0 && (c.flags.maxDuration <= 0 || c.flags.maxDuration > longest+time.Minute) {

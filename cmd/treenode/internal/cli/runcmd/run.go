@@ -18,6 +18,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/setup"
+	"github.com/treenode/treenode/cmd/treenode/internal/submit"
 	"github.com/treenode/treenode/internal/jobid"
 )
 
@@ -50,6 +51,7 @@ func (e *ExitError) Error() string { return fmt.Sprintf("the command exited with
 func NewRun() *cobra.Command {
 	var o claimFlags
 	var grace time.Duration
+	var submitted bool
 	cmd := &cobra.Command{
 		Use:   "run [flags] -- COMMAND [ARGUMENT]...",
 		Short: "Wait for GPUs, run a command with them, and release them",
@@ -70,11 +72,15 @@ func NewRun() *cobra.Command {
 				// "run".
 				return &ExitError{job.Front(os.Args[1:])}
 			}
+			if submitted {
+				return superviseSubmitted(cmd, o)
+			}
 			return supervise(cmd, o, job.Command{Args: args, Grace: grace})
 		},
 	}
 	o.add(cmd)
-	cmd.Flags().DurationVar(&grace, "grace", defaultGrace, "time between SIGTERM and SIGKILL when the job is stopped; a lost claim allows at most a twelfth of --lease")
+	addGraceFlag(cmd, &grace)
+	addHiddenFlag(cmd, &submitted, submit.SubmittedFlag)
 	cmd.Flags().SetInterspersed(false) // flags after the command belong to the command
 	return session.AddFlags(cmd)
 }
@@ -98,20 +104,12 @@ func supervise(cmd *cobra.Command, flags claimFlags, command job.Command) error 
 	}
 	supervisor, waitCtx := job.Supervise(cmd.Context())
 	defer supervisor.Close()
-	waitCtx, err := withMachineLogin(waitCtx, &flags, cmd.Flags().Changed("wait"))
-	if err != nil {
-		return startFailure(waitCtx, err)
-	}
-	cmd.SetContext(waitCtx)
 	cmd.SetErr(supervisor.Stderr())
-	s, err := session.Connect(cmd)
+	s, err := connectHere(waitCtx, cmd, &flags)
 	if err != nil {
 		return startFailure(waitCtx, err)
 	}
 	defer s.Close()
-	if err := s.CheckMachineLogin(waitCtx); err != nil {
-		return startFailure(waitCtx, err)
-	}
 	wait := search.NewWaitPrinter(waitCtx, s, func(text string) { warn(s, "%s", text) })
 	defer wait.Stop()
 	spec, err := newSpec(waitCtx, s, &flags, command)

@@ -1,0 +1,166 @@
+package runcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"runtime"
+	"strconv"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
+	"github.com/treenode/treenode/cmd/treenode/internal/submit"
+	"github.com/treenode/treenode/internal/handover"
+)
+
+const submitHelp = "Put a job into the queue, and return. When it is its turn on any machine, it\n" +
+	"starts there as \"treenode run\" would, with your arguments, working directory,\n" +
+	"environment and umask. You can log out meanwhile, but a job that still waits\n" +
+	"does not survive a reboot of this machine. The command starts at most once.\n\n" +
+	"Another machine needs the same working directory, your treenode login, and ssh\n" +
+	"without a prompt or an agent. submit names each machine that it leaves out.\n\n" +
+	"The log has the command's output and, in its last line, the exit code or why\n" +
+	"the job never started. \"treenode status\" shows the job, and \"treenode claim\n" +
+	"release ID\" ends it."
+
+// NewSubmit returns the "submit" command.
+func NewSubmit() *cobra.Command {
+	var (
+		o       claimFlags
+		command job.Command
+		log     string
+		accept  bool
+	)
+	cmd := &cobra.Command{
+		Use:   "submit [flags] -- COMMAND [ARGUMENT]...",
+		Short: "Run a command in the background, on whichever machine is free",
+		Long:  submitHelp,
+		Example: "  treenode submit --gpus 2 --for 8h -- python train.py\n" +
+			"  treenode submit --gpus 1 --model a100 --log seed-7.log -- python train.py --seed 7",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if accept {
+				return nil
+			}
+			return cobra.MinimumNArgs(1)(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			command.Args = args
+			switch {
+			case runtime.GOOS != "linux":
+				return errors.New("submit needs Linux")
+			case accept:
+				return acceptJob(cmd, &o)
+			case command.Grace < 0:
+				return cmdutil.Usagef("--grace: %v must not be negative", command.Grace)
+			case os.Args[0] == waiterName:
+				return waitAndOffer(cmd, &o, command, log)
+			}
+			if err := o.resolve(cmd); err != nil {
+				return err
+			}
+			return startWaiter(cmd.Context())
+		},
+	}
+	o.addNewClaim(cmd)
+	addGraceFlag(cmd, &command.Grace)
+	f := cmd.Flags()
+	f.Lookup("below").Usage = "claim only in this provider's subtree, such as one machine or a rack (default: on any machine)"
+	f.Lookup("lease").Usage = "how long the job's machine may be unreachable before the claim is released"
+	f.StringVar(&log, "log", "", "append the job's output to this `file` (default: a new treenode-ID.log)")
+	addHiddenFlag(cmd, &accept, submit.AcceptFlag)
+	f.SetInterspersed(false) // flags after the command belong to the command
+	return session.AddFlags(cmd)
+}
+
+// addHiddenFlag adds a flag that only treenode itself gives.
+func addHiddenFlag(cmd *cobra.Command, value *bool, name string) {
+	cmd.Flags().BoolVar(value, name, false, "for the processes of \"treenode submit\"")
+	cmd.Flags().Lookup(name).Hidden = true
+	cmdutil.IgnoreEnvironment(cmd, name)
+}
+
+// startWaiter runs this command line again as the waiter, and returns once that has detached or failed. The waiter
+// gives the job up if its standard input ends before that, so this process needs no signal handler.
+func startWaiter(ctx context.Context) error {
+	program, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	// The waiter must not keep the caller's pipes or locks open.
+	inherited, err := os.ReadDir("/proc/self/fd")
+	if err != nil {
+		return err
+	}
+	for _, e := range inherited {
+		if fd, err := strconv.Atoi(e.Name()); err == nil && fd > syscall.Stderr {
+			syscall.CloseOnExec(fd)
+		}
+	}
+	detached, theirs, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	defer detached.Close() //nolint:errcheck // it was only read
+	waiter := &exec.Cmd{
+		Path: program, Args: append([]string{waiterName}, os.Args[1:]...), Stdout: os.Stdout, Stderr: os.Stderr,
+		ExtraFiles: []*os.File{theirs}, SysProcAttr: &syscall.SysProcAttr{Setsid: true},
+	}
+	present, err := waiter.StdinPipe()
+	if err == nil {
+		err = waiter.Start()
+	}
+	if err := errors.Join(err, theirs.Close()); err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, func() { _ = present.Close() })()
+	if n, _ := detached.Read(make([]byte, 1)); n == 1 {
+		return nil
+	}
+	if err := waiter.Wait(); waiter.ProcessState == nil || !waiter.ProcessState.Exited() {
+		return err
+	}
+	return &ExitError{waiter.ProcessState.ExitCode()}
+}
+
+// connectHere connects as a job on this machine does.
+func connectHere(ctx context.Context, cmd *cobra.Command, flags *claimFlags) (*session.Session, error) {
+	ctx, err := withMachineLogin(ctx, flags, cmd.Flags().Changed("wait"))
+	if err != nil {
+		return nil, err
+	}
+	cmd.SetContext(ctx)
+	s, err := session.Connect(cmd)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.CheckMachineLogin(ctx); err != nil {
+		s.Close()
+		return nil, err
+	}
+	return s, nil
+}
+
+// identify returns where and for whom a session acts.
+func identify(ctx context.Context, s *session.Session, flags *claimFlags) (id submit.Identity, err error) {
+	if id.Host, err = devicelock.Dir(flags.dir).Host(); err != nil {
+		return id, err
+	}
+	if id.Cluster, err = handover.Cluster(ctx, s.Client); err != nil {
+		return id, err
+	}
+	login := ""
+	if details := cmdutil.LoginDetails(); details != nil {
+		login = details.Login
+	}
+	caller, err := s.WhoAmI(ctx)
+	id.User = cmp.Or(caller.User, login)
+	id.KillsProcesses = submit.KillsProcesses(os.DirFS("/"), login)
+	return id, err
+}

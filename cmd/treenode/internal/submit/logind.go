@@ -1,0 +1,42 @@
+package submit
+
+import (
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+)
+
+// KillsProcesses reports whether systemd-logind, by its configuration below root, ends a user's processes when the
+// login that started them ends.
+func KillsProcesses(root fs.FS, user string) bool {
+	main, dropIns := "", map[string]string{}
+	for _, dir := range []string{"usr/lib", "usr/local/lib", "run", "etc"} { // a later file hides one of the same name
+		file := dir + "/systemd/logind.conf"
+		if _, err := fs.Stat(root, file); err == nil {
+			main = file
+		}
+		matches, _ := fs.Glob(root, file+".d/*.conf") // the pattern is valid
+		for _, match := range matches {
+			dropIns[path.Base(match)] = match
+		}
+	}
+	files := []string{main}
+	for _, name := range slices.Sorted(maps.Keys(dropIns)) {
+		files = append(files, dropIns[name])
+	}
+	kills, excluded := false, []string(nil)
+	for _, file := range files {
+		text, _ := fs.ReadFile(root, file) // the result is only a warning
+		for line := range strings.Lines(string(text)) {
+			switch key, value, _ := strings.Cut(line, "="); strings.TrimSpace(key) {
+			case "KillUserProcesses":
+				kills = slices.Contains([]string{"yes", "true", "on", "1"}, strings.ToLower(strings.TrimSpace(value)))
+			case "KillExcludeUsers":
+				excluded = append(excluded, strings.Fields(value)...)
+			}
+		}
+	}
+	return kills && !slices.Contains(excluded, user)
+}

@@ -1,0 +1,130 @@
+package submit
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/gpuenv"
+	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file has the messages between the machines.
+
+const (
+	// marker begins each message. Its number is the version of the protocol.
+	marker = "treenode-submit-1 "
+	// maxStreamBytes limits what is read from the other side. The kernel limits arguments and environment to less.
+	maxStreamBytes = 16 << 20
+)
+
+// Identity tells where and for whom a process acts.
+type Identity struct {
+	// Host is the UUID of the machine's provider, or "" if no agent has recorded it.
+	Host    string
+	User    string
+	Cluster string
+	// KillsProcesses is set if the machine ends a login's processes at logout.
+	KillsProcesses bool
+	// Error, if not empty, says why the other fields are unknown.
+	Error string
+}
+
+// Order is all that a machine needs to start a job. JSON would corrupt strings that are not UTF-8, so those of the
+// operating system are bytes.
+type Order struct {
+	ID    string
+	Offer lifecycle.Offer
+	// Owner has the claim's project, user and type.
+	Owner             wire.FindClaim
+	Lease, For, Grace time.Duration
+	Naming            gpuenv.Naming
+	// Command is what everybody may see of Args.
+	Command   string
+	Args, Env [][]byte
+	Dir, Log  []byte
+	Umask     int
+}
+
+// request is the second message.
+type request struct {
+	// Probes are files that must exist.
+	Probes [][]byte
+	Order  *Order
+}
+
+// reply is the last message. Both fields are empty after success.
+type reply struct {
+	// Unshared is the directory of a probe that was not found.
+	Unshared string
+	Declined *lifecycle.Declined
+}
+
+func send[T Identity | Order | request | reply](w io.Writer, message T) error {
+	text, err := json.Marshal(message)
+	if err != nil {
+		return err
+	}
+	_, err = w.Write(slices.Concat([]byte("\n"+marker), text, []byte("\n")))
+	return err
+}
+
+func newScanner(r io.Reader) *bufio.Scanner {
+	s := bufio.NewScanner(io.LimitReader(r, maxStreamBytes))
+	s.Buffer(nil, maxStreamBytes)
+	return s
+}
+
+// errInvalidMessage does not quote the message, which may have secrets.
+var errInvalidMessage = errors.New("the other side has sent an invalid message")
+
+func receive[T Identity | Order | request | reply](s *bufio.Scanner) (message T, _ error) {
+	for s.Scan() {
+		text, ok := bytes.CutPrefix(s.Bytes(), []byte(marker))
+		if !ok {
+			continue
+		}
+		if json.Unmarshal(text, &message) != nil {
+			return message, errInvalidMessage
+		}
+		return message, nil
+	}
+	return message, cmp.Or(s.Err(), io.ErrUnexpectedEOF)
+}
+
+// Convert turns strings into bytes for an Order, or back.
+func Convert[To, From string | []byte](from []From) []To {
+	to := make([]To, len(from))
+	for i, s := range from {
+		to[i] = To(s)
+	}
+	return to
+}
+
+// localVariables describe a machine, a login or a running job. A name that ends in "_" is a prefix.
+var localVariables = []string{
+	"SSH_", "KRB5CCNAME", "GPG_TTY", "GPG_AGENT_INFO", "HOST", "HOSTNAME",
+	"DISPLAY", "WAYLAND_DISPLAY", "XAUTHORITY", "DBUS_SESSION_BUS_ADDRESS", "XDG_SESSION_", "XDG_RUNTIME_DIR", "XDG_SEAT", "XDG_VTNR",
+	"TMUX", "TMUX_PANE", "STY", "WINDOW", "VSCODE_", "INVOCATION_ID", "JOURNAL_STREAM", "NOTIFY_SOCKET",
+	"CUDA_VISIBLE_DEVICES", "NVIDIA_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES", RunDirVariable,
+}
+
+// RunDirVariable names a machine's run directory. A job gets that of the machine where it runs.
+const RunDirVariable = "TREENODE_RUN_DIR"
+
+// Portable returns env without the variables that describe this machine or login.
+func Portable(env []string) []string {
+	return slices.DeleteFunc(slices.Clone(env), func(setting string) bool {
+		name, _, _ := strings.Cut(setting, "=")
+		return slices.ContainsFunc(localVariables, func(local string) bool {
+			return name == local || (strings.HasSuffix(local, "_") && strings.HasPrefix(name, local))
+		})
+	})
+}

@@ -1,0 +1,219 @@
+package submit
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	mathrand "math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
+)
+
+// This file talks to another machine.
+
+const (
+	// checkTimeout limits the check of a machine.
+	checkTimeout = 10 * time.Second
+	// A busy sshd drops some new connections (MaxStartups), so one that fails is tried again after a random
+	// pause. Its limit begins at firstRedial, and doubles.
+	checkDials, offerDials = 3, 7
+	firstRedial            = 250 * time.Millisecond
+	// exitDelay is how long ssh may take to exit once the exchange is over.
+	exitDelay = time.Second
+	// sshFailed is the exit code of ssh if it has not run the command.
+	sshFailed = 255
+	// maxStderrBytes is how much of the end of ssh's messages is kept.
+	maxStderrBytes = 4096
+)
+
+// sshOptions override the user's configuration. They rule out prompts, the agent, forwarding, a terminal and shared
+// connections, all of which end with the login. Host keys are checked as the user has configured.
+var sshOptions = []string{
+	"-T", "-a", "-x", "-k", "-o", "BatchMode=yes", "-o", "IdentityAgent=none", "-o", "ControlMaster=no", "-o", "ControlPath=none",
+	"-o", "ClearAllForwardings=yes", "-o", "Tunnel=no", "-o", "PermitLocalCommand=no", "-o", "RemoteCommand=none",
+}
+
+// hostName matches the names that mean nothing else to ssh, or to the shell of a ProxyCommand.
+var hostName = lazyregexp.New(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)
+
+// A problem is why a job cannot start on a machine.
+type problem struct {
+	// Text has the reason and the remedy.
+	Text string
+	// Lasting is set if checking again would not help.
+	Lasting bool
+	// redial is set if another connection may succeed at once.
+	redial bool
+	// mayStart is set if the order was sent, and no reply came.
+	mayStart bool
+}
+
+func problemf(format string, args ...any) *problem {
+	return &problem{Text: fmt.Sprintf(format, args...)}
+}
+
+func lasting(format string, args ...any) *problem {
+	return &problem{Text: fmt.Sprintf(format, args...), Lasting: true}
+}
+
+// exchange checks a machine, and sends it the order unless that is nil.
+func (f *Fleet) exchange(ctx context.Context, m *machine, order *Order) (them Identity, r reply, p *problem) {
+	if !hostName.MatchString(m.name) {
+		return them, r, lasting("its name is not a host name. Give its agent another with --host-name")
+	}
+	dials := offerDials
+	if order == nil {
+		dials = checkDials
+	}
+	for i := range dials {
+		if i > 0 && !pause(ctx, mathrand.N(firstRedial<<i)) { //nolint:gosec // not secret
+			break
+		}
+		them, r, p = f.dial(ctx, m, order)
+		if p == nil || !p.redial {
+			break
+		}
+	}
+	return them, r, p
+}
+
+// dial is exchange with one connection.
+func (f *Fleet) dial(ctx context.Context, m *machine, order *Order) (Identity, reply, *problem) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ssh := exec.CommandContext(ctx, "ssh", slices.Concat(sshOptions, []string{"--", m.name, "treenode submit --" + AcceptFlag})...) //nolint:gosec // see hostName
+	var stderr tail
+	ssh.Env, ssh.Stderr = Portable(os.Environ()), &stderr
+	ssh.WaitDelay = exitDelay
+	in, inErr := ssh.StdinPipe()
+	out, outErr := ssh.StdoutPipe()
+	if err := cmp.Or(inErr, outErr, ssh.Start()); errors.Is(err, exec.ErrNotFound) {
+		return Identity{}, reply{}, lasting("this machine has no ssh. Install OpenSSH's client")
+	} else if err != nil {
+		return Identity{}, reply{}, problemf("cannot run ssh: %v", err)
+	}
+	// A child of ssh, such as a ProxyCommand, may keep the pipes open.
+	defer context.AfterFunc(ctx, func() { _, _ = in.Close(), out.Close() })()
+	finish := func() {
+		_ = in.Close()
+		defer time.AfterFunc(exitDelay, cancel).Stop()
+		_ = ssh.Wait() // the messages tell the outcome
+	}
+	messages := newScanner(out)
+	them, err := receive[Identity](messages)
+	if err != nil {
+		timedOut := ctx.Err() != nil
+		finish()
+		return them, reply{}, sshProblem(m.name, timedOut, ssh.ProcessState.ExitCode(), string(stderr))
+	}
+	defer finish()
+	if p := f.compare(m, them); p != nil {
+		return them, reply{}, p
+	}
+	r, p := f.ask(in, messages, order)
+	return them, r, p
+}
+
+// sshProblem explains a connection on which treenode has not introduced itself. ssh tells the cause only as text.
+func sshProblem(host string, timedOut bool, code int, stderr string) *problem {
+	lines := strings.Split(strings.TrimSpace(stderr), "\n")
+	last := strings.TrimRight(lines[len(lines)-1], ".\r")
+	switch {
+	case timedOut:
+		return problemf("ssh has not responded in time. Check that \"ssh %s treenode version\" works", host)
+	case code != sshFailed && code >= 0:
+		return problemf("ssh finds no treenode there that has \"submit\" (%s). Install or upgrade it, in the PATH of \"ssh %s treenode version\"", last, host)
+	case strings.Contains(stderr, "Host key verification failed"):
+		return problemf("ssh does not know its host key, or knows another. Run \"ssh %s\" once, and check the key", host)
+	case strings.Contains(stderr, "Permission denied"):
+		return problemf("ssh cannot log in without a prompt or an agent. Make a key without a passphrase, and run \"ssh-copy-id %s\"", host)
+	}
+	p := problemf("ssh failed (%s). Check that \"ssh %s\" works", cmp.Or(last, "no message"), host)
+	p.redial = true
+	return p
+}
+
+// compare returns a problem unless the other side is the machine, and acts as this process does.
+func (f *Fleet) compare(m *machine, them Identity) *problem {
+	switch {
+	case them.Error != "":
+		return problemf("treenode cannot use the cluster there (%s). Run \"treenode login\" there", them.Error)
+	case them.Cluster != f.cluster():
+		return problemf("treenode uses another cluster there. Run \"treenode login\" there")
+	case them.User != f.Self.User:
+		return problemf("treenode acts as user %q there, not as %q. Run \"treenode login\" there", them.User, f.Self.User)
+	case them.Host == "":
+		return problemf("no agent runs there. Start \"treenode agent\"")
+	case them.Host != m.uuid:
+		return lasting("ssh reaches another machine by that name. Give it the right HostName in ~/.ssh/config")
+	}
+	return nil
+}
+
+// ask sends the request, with new probes, and returns the reply.
+func (f *Fleet) ask(in io.Writer, messages *bufio.Scanner, order *Order) (reply, *problem) {
+	req := request{Order: order}
+	for _, dir := range f.sharedDirs() {
+		probe := filepath.Join(dir, ".treenode-"+rand.Text())
+		if err := os.WriteFile(probe, nil, 0o600); err != nil {
+			p := problemf("no file can be made to see whether it shares %s (%v). Use a directory in which you can write", dir, errors.Unwrap(err))
+			p.Lasting = errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission)
+			return reply{}, p
+		}
+		defer os.Remove(probe) //nolint:errcheck // it is empty and hidden
+		req.Probes = append(req.Probes, []byte(probe))
+	}
+	var r reply
+	err := send(in, req)
+	if err == nil {
+		r, err = receive[reply](messages)
+	}
+	switch {
+	case err != nil:
+		p := problemf("the connection broke, or the machine has not responded in time")
+		p.mayStart = order != nil
+		return r, p
+	case r.Unshared != "":
+		return r, lasting("it does not see the same %s. Use a directory that the machines share", r.Unshared)
+	}
+	return r, nil
+}
+
+// sharedDirs returns the directories that a machine must share with this one.
+func (f *Fleet) sharedDirs() []string {
+	dir, log := string(f.Order.Dir), string(f.Order.Log)
+	if log == os.DevNull {
+		return []string{dir}
+	}
+	return slices.Compact([]string{dir, filepath.Dir(log)})
+}
+
+// tail keeps the last maxStderrBytes that are written to it.
+type tail []byte
+
+func (t *tail) Write(b []byte) (int, error) {
+	all := append(*t, b...)
+	*t = all[max(0, len(all)-maxStderrBytes):]
+	return len(b), nil
+}
+
+// pause waits for d, and reports whether the context is still alive.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

@@ -1,0 +1,109 @@
+package submit
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+func TestMessagesSurviveNoiseAndBytes(t *testing.T) {
+	stream := bytes.NewBufferString("Welcome\nno end of line")
+	args := []string{"a\nb", "", "\xff\xfe"}
+	if err := send(stream, Order{Args: Convert[[]byte](args)}); err != nil {
+		t.Fatal(err)
+	}
+	if o, err := receive[Order](newScanner(stream)); err != nil || !slices.Equal(Convert[string](o.Args), args) {
+		t.Errorf("got %q, %v; want %q", o.Args, err, args)
+	}
+}
+
+func TestAcceptStartsNothingInAnotherDirectory(t *testing.T) {
+	dir := t.TempDir()
+	var in, out bytes.Buffer
+	if err := send(&in, request{Probes: [][]byte{[]byte(dir + "/.treenode-probe")}, Order: &Order{}}); err != nil {
+		t.Fatal(err)
+	}
+	if err := Accept(t.Context(), Identity{User: "ann"}, &in, &out); err != nil {
+		t.Fatal(err)
+	}
+	messages := newScanner(&out)
+	self, _ := receive[Identity](messages)
+	if r, err := receive[reply](messages); self.User != "ann" || r != (reply{Unshared: dir}) {
+		t.Errorf("got %+v and %+v, %v; want ann, and that %s is not shared", self, r, err, dir)
+	}
+}
+
+func TestCompare(t *testing.T) {
+	f, m := &Fleet{Self: Identity{User: "ann", Cluster: "c"}}, &machine{uuid: "h"}
+	for want, them := range map[string]Identity{
+		"not logged in":   {Error: "not logged in"},
+		"another cluster": {Host: "h", User: "ann", Cluster: "d"},
+		`user "bob"`:      {Host: "h", User: "bob", Cluster: "c"},
+		"no agent":        {User: "ann", Cluster: "c"},
+		"another machine": {Host: "g", User: "ann", Cluster: "c"},
+	} {
+		if p := f.compare(m, them); p == nil || !strings.Contains(p.Text, want) {
+			t.Errorf("%+v: got %+v, want a problem with %q", them, p, want)
+		}
+	}
+	if p := f.compare(m, Identity{Host: "h", User: "ann", Cluster: "c"}); p != nil {
+		t.Errorf("got %+v, want no problem", p)
+	}
+}
+
+func TestOddHostNameNeverReachesSSH(t *testing.T) {
+	t.Setenv("PATH", "")
+	for _, name := range []string{"-oProxyCommand=true", "root@gpu-1", "ssh://gpu-1", "a;b", "a b", "$(true)", "a\n", ""} {
+		if _, _, p := new(Fleet).exchange(t.Context(), &machine{name: name}, nil); p == nil || !strings.Contains(p.Text, "not a host name") {
+			t.Errorf("%q: got %+v, want it rejected", name, p)
+		}
+	}
+}
+
+func TestPortable(t *testing.T) {
+	kept := []string{"PATH=/bin", "HOSTS=a", "XDG_CONFIG_HOME=/c", "TOKEN=SSH_x"}
+	if got := Portable(append([]string{"SSH_AUTH_SOCK=/s", "HOST=a", "XDG_SESSION_ID=1", "DISPLAY=:0"}, kept...)); !slices.Equal(got, kept) {
+		t.Errorf("got %q, want %q", got, kept)
+	}
+}
+
+func TestKillsProcesses(t *testing.T) {
+	const yes, no = "[Login]\nKillUserProcesses = yes\n", "KillUserProcesses=no\n"
+	for _, c := range []struct {
+		files map[string]string
+		want  bool
+	}{
+		{nil, false},
+		{map[string]string{"etc/systemd/logind.conf": "#" + no + yes}, true},
+		{map[string]string{"etc/systemd/logind.conf": yes + "KillExcludeUsers=root ann"}, false},
+		{map[string]string{"etc/systemd/logind.conf": no, "usr/lib/systemd/logind.conf.d/a.conf": yes}, true},
+		{map[string]string{"etc/systemd/logind.conf.d/a.conf": "", "usr/lib/systemd/logind.conf.d/a.conf": yes}, false},
+	} {
+		root := fstest.MapFS{}
+		for name, text := range c.files {
+			root[name] = &fstest.MapFile{Data: []byte(text)}
+		}
+		if got := KillsProcesses(root, "ann"); got != c.want {
+			t.Errorf("%q: got %v, want %v", c.files, got, c.want)
+		}
+	}
+}
+
+func TestLog(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "log")
+	if err := os.WriteFile(path, []byte("50%"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	log := Log(path)
+	if exclusive, shared := log.Create(true), log.Create(false); exclusive == nil || shared != nil {
+		t.Errorf("creating it again: got %v if exclusive, and else %v; want an error only if exclusive", exclusive, shared)
+	}
+	err := log.Printf("ended")
+	if text, _ := os.ReadFile(path); err != nil || !strings.HasPrefix(string(text), "50%\ntreenode: ") {
+		t.Errorf("got %q, %v; want the output, and a line of its own", text, err)
+	}
+}
