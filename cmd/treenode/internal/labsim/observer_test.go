@@ -60,6 +60,7 @@ func (s *sample) read(ctx context.Context, c *client.Client, settings bool) (err
 	if s.status.LeaderError != "" {
 		return errors.New(s.status.LeaderError)
 	}
+	s.status.Queue.Claims = filter(s.status.Queue.Claims, func(q wire.QueuedClaim) bool { return q.Resources[seatClass] == 0 })
 	ctx = client.WithConsistency(ctx, wire.Session)
 	if s.unclaimed, err = c.ListUnclaimed(ctx, ""); err != nil {
 		return err
