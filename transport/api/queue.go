@@ -118,6 +118,15 @@ func (c *call) viewForCancel() (*fsm.View, error) {
 	return view, err
 }
 
+// cancelsWithin returns the only project in which the caller may cancel waiting claims, or "" if there is no such bound.
+func (c *call) cancelsWithin() string {
+	if c.action == policy.WriteConsumers {
+		return ""
+	}
+	project, _ := c.caller().Owner()
+	return project
+}
+
 // cancelAllWaiting cancels a person's waiting claims, also those whose clients are not connected.
 func (c *call) cancelAllWaiting() (response, error) {
 	owner, err := c.ownerParams()
@@ -137,7 +146,7 @@ func (c *call) cancelAllWaiting() (response, error) {
 	default:
 		owner.Login = "" // all their claims name them
 	}
-	live, err := c.live(c.r.Context(), cluster.LiveRequest{CancelAll: &cluster.OwnerCancellation{Owner: owner, By: by}})
+	live, err := c.live(c.r.Context(), cluster.LiveRequest{CancelAll: &cluster.OwnerCancellation{Owner: owner, By: by, Project: c.cancelsWithin()}})
 	if err != nil || !live.CanceledAll {
 		return response{}, notFoundIfTooOld(err)
 	}
@@ -164,7 +173,7 @@ func (c *call) cancelWaiting() (response, error) {
 		return response{}, err
 	}
 	id := c.r.PathValue("id")
-	cancel := &cluster.Cancellation{ID: excerpt(id), By: c.out.identity.User, OwnOnly: c.action != policy.WriteConsumers}
+	cancel := &cluster.Cancellation{ID: excerpt(id), By: c.out.identity.User, OwnOnly: c.action != policy.WriteConsumers, Project: c.cancelsWithin()}
 	live, err := c.live(c.r.Context(), cluster.LiveRequest{Cancel: cancel})
 	if err != nil {
 		return response{}, err

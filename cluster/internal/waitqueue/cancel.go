@@ -27,6 +27,8 @@ type Cancellation struct {
 	By string `json:"By"`
 	// OwnOnly forbids canceling a claim whose user is not By.
 	OwnOnly bool `json:"OwnOnly"`
+	// Project, if set, forbids canceling a claim of another project.
+	Project string `json:"Project,omitzero"`
 }
 
 type canceledTicket struct {
@@ -73,6 +75,9 @@ func (q *Queue) cancelWaiter(c Cancellation) (*Item, error) {
 func (q *Queue) checkCancellation(c Cancellation, item *Item) error {
 	if c.OwnOnly && (c.By == "" || item.User != c.By) {
 		return errs.New(errs.Forbidden, nil, "the waiting claim belongs to %s; ask them or an administrator to cancel it", cmp.Or(item.User, item.Login, "another user"))
+	}
+	if c.Project != "" && item.Project != c.Project {
+		return errs.New(errs.Forbidden, nil, "the waiting claim %s belongs to another project; use your token for that project", item.ID)
 	}
 	if len(q.past.canceled) >= maxCancellations {
 		return errTooManyCancellations()

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/cluster/internal/scheduler"
 	"github.com/treenode/treenode/fsm/tree"
 )
 
@@ -17,6 +18,13 @@ type OwnerCancellation struct {
 	Owner Owner `json:"Owner"`
 	// By is the user who cancels. It is reported to the waiting clients.
 	By string `json:"By"`
+	// Project, if set, spares the claims of other projects.
+	Project string `json:"Project,omitzero"`
+}
+
+func (c *OwnerCancellation) selects(claim *scheduler.Claim) bool {
+	inProject := c.Project == "" || claim.Project() == c.Project
+	return inProject && c.Owner.Matches(claim.User(), claim.Choice().Details.Login)
 }
 
 // A cutoff cancels those of a person's claims that arrived up to a time, when their clients return. The
@@ -41,7 +49,7 @@ func (q *Queue) cancelAll(c OwnerCancellation) (items []Item, _ error) {
 	}
 	var own []*waiter
 	for _, w := range q.waiters.byEntry {
-		if claim := w.entry.Claim(); w.state != proposed && c.Owner.Matches(claim.User(), claim.Choice().Details.Login) {
+		if w.state != proposed && c.selects(w.entry.Claim()) {
 			own = append(own, w)
 		}
 	}
@@ -55,7 +63,7 @@ func (q *Queue) cancelAll(c OwnerCancellation) (items []Item, _ error) {
 		}
 		q.endCanceled(w, c.By)
 	}
-	q.past.cutoffs = slices.DeleteFunc(q.past.cutoffs, func(old cutoff) bool { return old.Owner == c.Owner })
+	q.past.cutoffs = slices.DeleteFunc(q.past.cutoffs, func(old cutoff) bool { return old.Owner == c.Owner && old.Project == c.Project })
 	if len(q.past.cutoffs) == maxCutoffs {
 		q.past.cutoffs = slices.Delete(q.past.cutoffs, 0, 1)
 	}
@@ -75,7 +83,7 @@ func (q *Queue) cutOff(c *call) *response {
 		return nil
 	}
 	for _, cut := range q.past.cutoffs {
-		if arrival <= cut.arrival && cut.Owner.Matches(c.Claim.User(), c.Claim.Choice().Details.Login) {
+		if arrival <= cut.arrival && cut.selects(c.Claim) {
 			return new(canceledTicket{by: cut.By}.response(c.Ticket))
 		}
 	}

@@ -17,7 +17,7 @@ func (v *visitor) wantCanceled() {
 
 func (v *visitor) cancelAll() []Item {
 	v.t.Helper()
-	items, err := v.queue.CancelAll(v.t.Context(), OwnerCancellation{Owner{User: v.user}, v.user})
+	items, err := v.queue.CancelAll(v.t.Context(), OwnerCancellation{Owner: Owner{User: v.user}, By: v.user, Project: "lab"})
 	if err != nil {
 		v.t.Fatal(err)
 	}
@@ -74,6 +74,26 @@ func TestCancelAll(t *testing.T) {
 				holder.release()
 				bob.want(true, "after the release")
 			})
+		})
+	}
+}
+
+func TestCancellationSparesSameNameInAnotherProject(t *testing.T) {
+	for _, absence := range []time.Duration{0, time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			holder, ann, _ := line(t, 4, 4)
+			items, _, _ := ann.queue.List(t.Context(), Selection{Limit: 1})
+			time.Sleep(absence)
+			_, err := ann.queue.Cancel(t.Context(), Cancellation{ID: items[0].ID, By: "ann", OwnOnly: true, Project: "other"})
+			if errs.CodeIn(err) != errs.Forbidden {
+				t.Errorf("by ID after %v: got %v, want forbidden", absence, err)
+			}
+			items, err = ann.queue.CancelAll(t.Context(), OwnerCancellation{Owner: Owner{User: "ann"}, By: "ann", Project: "other"})
+			if err != nil || len(items) != 0 {
+				t.Errorf("all after %v: got %+v, %v, want no claim", absence, items, err)
+			}
+			holder.release()
+			ann.want(true, "after the release")
 		})
 	}
 }

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"encoding/json"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync/atomic"
@@ -10,9 +11,11 @@ import (
 
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/storetest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/transport/api"
+	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -98,6 +101,64 @@ func TestReleaseCancelsJobsThatAreNotListed(t *testing.T) {
 	succeed(t, n, "claim", "release", "--user", "ida")
 	if !node.canceledAll.Load() {
 		t.Error("--user has canceled only the listed claims, want all")
+	}
+}
+
+// projectToken accepts the name of a project as the token of its user ann, and "root" as an administrator's.
+type projectToken struct{}
+
+func (projectToken) Authenticate(r *http.Request) (auth.Identity, error) {
+	if auth.Token(r) == "root" {
+		return auth.Identity{User: "root", Project: "admin", Roles: []string{"admin"}}, nil
+	}
+	return auth.Identity{User: "ann", Project: auth.Token(r), Roles: []string{"user"}}, nil
+}
+
+// projectQueueNode has a waiting claim of ann in each of two projects. Its ID is the project's name.
+type projectQueueNode struct {
+	*storetest.Node
+	canceled, canceledAll atomic.Value // the project
+}
+
+func (n *projectQueueNode) Live(_ context.Context, req cluster.LiveRequest) (cluster.LiveResponse, error) {
+	switch {
+	case req.CancelAll != nil:
+		n.canceledAll.Store(req.CancelAll.Project)
+		return cluster.LiveResponse{CanceledAll: true}, nil
+	case req.Cancel != nil && req.Cancel.Project != req.Cancel.ID:
+		return cluster.LiveResponse{}, errs.New(errs.Forbidden, nil, "the waiting claim belongs to another project")
+	case req.Cancel != nil:
+		n.canceled.Store(req.Cancel.ID)
+		return cluster.LiveResponse{Canceled: &cluster.QueueItem{ID: req.Cancel.ID}}, nil
+	}
+	queue := []cluster.QueueItem{{ID: "speech", User: "ann", Project: "speech"}}
+	if n.canceled.Load() == nil {
+		queue = append(queue, cluster.QueueItem{ID: "vision", User: "ann", Project: "vision"})
+	}
+	return cluster.LiveResponse{Queue: queue, Waiting: len(queue)}, nil
+}
+
+func TestReleaseMineWithSameNameInAnotherProject(t *testing.T) {
+	node := &projectQueueNode{Node: storetest.New()}
+	server := httptest.NewServer(api.New(node, api.Config{Auth: projectToken{}}))
+	defer server.Close()
+	n := &clienttest.Store{URL: server.URL}
+	t.Setenv("TREENODE_TOKEN", "root")
+	succeed(t, n, "provider", "create", "box")
+	succeed(t, n, "inventory", "set", "box", "VCPU=8")
+	for _, project := range []string{"speech", "vision"} {
+		succeed(t, n, "claim", "new", "box:VCPU=1", "--for", "1h", "--user", "ann", "--project", project)
+	}
+	t.Setenv("TREENODE_TOKEN", "vision")
+	out, stderr, code := run(t, "", "claim", "release", "--mine", "--endpoint", n.URL)
+	if want := "canceled 1 waiting claim and released 1 claim of ann"; !strings.Contains(out, want) {
+		t.Errorf("got %q, want %q in it", out, want)
+	}
+	if want := "belongs to project speech"; code != cmdutil.ExitRejected || !strings.Contains(stderr, want) {
+		t.Errorf("got exit code %d and %q, want %d and %q in it", code, stderr, cmdutil.ExitRejected, want)
+	}
+	if got := node.canceledAll.Load(); got != "vision" {
+		t.Errorf("absent jobs were canceled in the project %v, want vision", got)
 	}
 }
 

@@ -18,6 +18,8 @@ import (
 // A person has the claims with their user, and the claims without a user that have their login name.
 type person struct {
 	user, login string
+	// project is the caller's, if the person is the caller.
+	project string
 	// filter selects the person on the server.
 	filter client.OwnerFilter
 }
@@ -26,7 +28,18 @@ type person struct {
 type personClaims struct {
 	// byUser and byLogin end by themselves, or are jobs whose lease has run out.
 	byUser, byLogin []string
-	endless         []string
+	// elsewhere are like byUser, but in other projects than the caller's.
+	elsewhere []string
+	endless   []string
+}
+
+// addByUser adds a claim that names the person.
+func (c *personClaims) addByUser(p person, consumer, project string) {
+	if p.isElsewhere(project) {
+		c.elsewhere = append(c.elsewhere, consumer)
+	} else {
+		c.byUser = append(c.byUser, consumer)
+	}
 }
 
 // owner returns whose claims to end.
@@ -38,7 +51,7 @@ func (f personFlags) owner(ctx context.Context, s *session.Session) (person, err
 	if err != nil {
 		return person{}, err
 	}
-	p := person{user: me.User}
+	p := person{user: me.User, project: me.Project}
 	if details := cmdutil.LoginDetails(); details != nil {
 		p.login = details.Login
 	}
@@ -59,6 +72,10 @@ func (p person) disowns(user string, err error) bool {
 	return p.filter.Mine && user != p.user && client.CodeOf(err) == wire.CodeForbidden
 }
 
+// isElsewhere reports whether a project is not the caller's. Unless the caller is a stored user, a claim with
+// their name in that project may be somebody else's.
+func (p person) isElsewhere(project string) bool { return p.project != "" && project != p.project }
+
 // claims returns the person's claims.
 func (p person) claims(ctx context.Context, s *session.Session) (all personClaims, _ error) {
 	for h, err := range s.Holds(ctx, client.HoldQuery{}) {
@@ -67,7 +84,7 @@ func (p person) claims(ctx context.Context, s *session.Session) (all personClaim
 		}
 		switch owner := h.Details.Person(h.User); {
 		case p.user != "" && h.User == p.user:
-			all.byUser = append(all.byUser, h.Consumer)
+			all.addByUser(p, h.Consumer, h.Project)
 		case p.login != "" && owner != h.User && owner == p.login:
 			all.byLogin = append(all.byLogin, h.Consumer)
 		}
@@ -91,9 +108,9 @@ func (p person) claims(ctx context.Context, s *session.Session) (all personClaim
 		// The holder does not tell a user from a login name, but the status selects by both.
 		isListed := slices.ContainsFunc(listed, func(l wire.StatusHolder) bool { return l.PID == h.PID && l.Since.Equal(h.Since) })
 		switch {
-		case h.Consumer == "" || slices.Contains(all.byUser, h.Consumer) || slices.Contains(all.byLogin, h.Consumer):
+		case h.Consumer == "" || slices.Contains(all.byUser, h.Consumer) || slices.Contains(all.byLogin, h.Consumer) || slices.Contains(all.elsewhere, h.Consumer):
 		case h.User == cmp.Or(p.user, p.login):
-			all.byUser = append(all.byUser, h.Consumer)
+			all.addByUser(p, h.Consumer, h.Project)
 		case isListed:
 			all.byLogin = append(all.byLogin, h.Consumer)
 		}

@@ -44,6 +44,9 @@ type releasedAll struct {
 	Released []string `json:"released"`
 	// Kept has the UUIDs of the claims that "treenode status" lists for the person, and that have no end.
 	Kept []string `json:"kept,omitempty"`
+
+	// refused says why a claim in another project could not be ended. It does not keep the others from ending.
+	refused error
 }
 
 func (f personFlags) given() bool { return f.mine || f.user != "" }
@@ -91,6 +94,7 @@ func releaseAll(ctx context.Context, s *session.Session, f personFlags) error {
 			break
 		}
 	}
+	err = cmp.Or(err, result.refused)
 	// The usual hints assume a single request: they say that nothing was changed, or add --request-id.
 	if !result.DryRun && (errors.Is(err, client.ErrNotApplied) || errors.Is(err, client.ErrOutcomeUnknown)) {
 		s.PartialResult = "Some claims may remain. Run the command again:\n  " + s.CommandLine()
@@ -126,6 +130,7 @@ func (r *releasedAll) cancelWaiting(ctx context.Context, s *session.Session, who
 		return err
 	}
 	canceled := make([]bool, len(queue.Claims))
+	refused := make([]error, len(queue.Claims))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelCancels)
 	for i := range slices.Backward(queue.Claims) { // the last first, so that none moves up
@@ -138,10 +143,15 @@ func (r *releasedAll) cancelWaiting(ctx context.Context, s *session.Session, who
 			if served || who.disowns(queue.Claims[i].User, err) {
 				return nil
 			}
+			if client.CodeOf(err) == wire.CodeForbidden && who.isElsewhere(queue.Claims[i].Project) {
+				refused[i] = err
+				return nil
+			}
 			return err
 		})
 	}
 	err = group.Wait()
+	r.refused = cmp.Or(refused...)
 	for i := range queue.Claims {
 		if canceled[i] {
 			r.Canceled = append(r.Canceled, queue.Claims[i].ID)
@@ -177,6 +187,13 @@ func (r *releasedAll) releaseClaims(ctx context.Context, s *session.Session, who
 	}
 	for batch := range slices.Chunk(slices.DeleteFunc(claims.byLogin, released), releaseBatch) {
 		if err := r.release(ctx, s, batch); err != nil && !who.disowns("", err) {
+			return err
+		}
+	}
+	for batch := range slices.Chunk(slices.DeleteFunc(claims.elsewhere, released), releaseBatch) {
+		if err := r.release(ctx, s, batch); client.CodeOf(err) == wire.CodeForbidden {
+			r.refused = err
+		} else if err != nil {
 			return err
 		}
 	}
