@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"net/http"
+	"net/url"
 	"path"
 	"runtime/debug"
 	"slices"
@@ -415,7 +416,19 @@ func (b routeHandler) fail(out *responseWriter, r *http.Request, action string, 
 }
 
 func (b routeHandler) recordAudit(out *responseWriter, r *http.Request, action, outcome string) {
-	b.s.node.NoteRequest(origin.Of(r, out.identity, action, out.requestID), r.Method+" "+r.URL.EscapedPath(), outcome)
+	request := r.Method + " " + r.URL.EscapedPath()
+	if b.audited { // its parameters say what it affects
+		given, known := r.URL.Query(), url.Values{}
+		for _, name := range b.query {
+			if given.Has(name) {
+				known.Set(name, excerpt(given.Get(name)))
+			}
+		}
+		if len(known) > 0 {
+			request += "?" + known.Encode()
+		}
+	}
+	b.s.node.NoteRequest(origin.Of(r, out.identity, action, out.requestID), request, outcome)
 }
 
 // fail sends an error response.

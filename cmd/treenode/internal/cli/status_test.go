@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -125,6 +126,8 @@ func (n *projectQueueNode) Live(_ context.Context, req cluster.LiveRequest) (clu
 	case req.CancelAll != nil:
 		n.canceledAll.Store(req.CancelAll.Project)
 		return cluster.LiveResponse{CanceledAll: true}, nil
+	case req.Owner.User == "bob":
+		return cluster.LiveResponse{}, nil
 	case req.Cancel != nil && req.Cancel.Project != req.Cancel.ID:
 		return cluster.LiveResponse{}, errs.New(errs.Forbidden, nil, "the waiting claim belongs to another project")
 	case req.Cancel != nil:
@@ -159,6 +162,12 @@ func TestReleaseMineWithSameNameInAnotherProject(t *testing.T) {
 	}
 	if got := node.canceledAll.Load(); got != "vision" {
 		t.Errorf("absent jobs were canceled in the project %v, want vision", got)
+	}
+
+	t.Setenv("TREENODE_TOKEN", "root")
+	succeed(t, n, "claim", "release", "--user", "bob")
+	if got, want := node.Requests(), "root: DELETE /v1/queue?user=bob: applied"; !slices.Contains(got, want) {
+		t.Errorf("got the audit lines %q, want %q among them", got, want)
 	}
 }
 
