@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/archive"
@@ -177,6 +179,32 @@ func TestLackOfSpace(t *testing.T) {
 		if got := runFor(t, c, node, 30*time.Minute).Status(); got.Error != "" || got.Archives != 2 {
 			t.Errorf("got %+v, want two archives and no error", got)
 		}
+	})
+}
+
+func TestMetrics(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, node := newConfig(t), newNode(t)
+		want := func(k *Keeper, newest, failing float64) {
+			t.Helper()
+			registry := prometheus.NewRegistry()
+			check(t, registry.Register(k))
+			families, err := registry.Gather()
+			check(t, err)
+			got := map[string]float64{}
+			for _, f := range families {
+				got[f.GetName()] = f.GetMetric()[0].GetGauge().GetValue()
+			}
+			wanted := map[string]float64{"treenode_backup_newest_archive_timestamp_seconds": newest, "treenode_backup_failing": failing}
+			if !maps.Equal(got, wanted) {
+				t.Errorf("got the metrics %v, want %v", got, wanted)
+			}
+		}
+		want(New(c), 0, 0)
+		first := float64(time.Now().Unix())
+		want(runFor(t, c, node, 30*time.Minute), first, 0)
+		c.Disk.Look = func(string) (disk.Space, error) { return disk.Space{Total: 1 << 30}, nil }
+		want(runFor(t, c, node, time.Hour), first, 1)
 	})
 }
 
