@@ -356,6 +356,9 @@ func (h *Held) reclaimed(result wire.Result, sent time.Duration, err error) {
 		h.limit.until = time.Time{}
 		h.renewed, h.index, h.chosen.Fence = sent, result.Index, result.Revision
 	}
+	if h.watched && IsUnknown(err) {
+		h.unclaimed = false // the claim may exist, so its next loss must be judged again
+	}
 	r.mu.Unlock()
 	if err == nil {
 		h.report(nil)

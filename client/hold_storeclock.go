@@ -111,11 +111,11 @@ func (h *Held) onOwnClock(s claimState) (claimState, bool) {
 }
 
 // expiredEarly reports whether the store has ended a claim by a time that was ahead, while it heard nothing from
-// the holder. A claim that somebody has shortened ends before the end that the holder knows. The caller holds
-// renewer.mu.
+// the holder. That needs the very end that the holder knows: by a time that is ahead, a claim that somebody has
+// shortened can have a later one. The caller holds renewer.mu.
 func (h *Held) expiredEarly(loss *wire.HoldLoss) bool {
-	if loss == nil || !loss.Expired {
+	if loss == nil || !loss.Expired || loss.Until.IsZero() {
 		return false
 	}
-	return loss.Time.After(h.until) && h.end-h.c.renewer.now() > minJump
+	return loss.Until.Equal(h.until) && h.end-h.c.renewer.now() > minJump
 }

@@ -85,13 +85,14 @@ func TestWatchedClaimThatExpiredEarlyIsMadeAgain(t *testing.T) {
 	const consumer = "00000000-0000-4000-8000-000000000001"
 	for _, c := range []struct {
 		name    string
-		endedAt time.Duration // by the cluster's time
+		until   time.Duration // its last end, by the cluster's time
 		expired bool
 		want    bool
 	}{
-		{"the clocks were ahead", 8 * time.Hour, true, true},
+		{"the clocks were ahead", 4 * time.Hour, true, true},
 		{"it was shortened", 30 * time.Minute, true, false},
-		{"it was released", 8 * time.Hour, false, false},
+		{"it was shortened while the clocks were ahead", 8*time.Hour + time.Minute, true, false},
+		{"it was released", 4 * time.Hour, false, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
@@ -109,7 +110,7 @@ func TestWatchedClaimThatExpiredEarlyIsMadeAgain(t *testing.T) {
 				case elapsed < time.Hour:
 					return nil, syscall.ECONNREFUSED
 				default:
-					resp.Losses = []wire.HoldLoss{{Consumer: consumer, Expired: c.expired, Time: start.Add(c.endedAt)}}
+					resp.Losses = []wire.HoldLoss{{Consumer: consumer, Expired: c.expired, Until: start.Add(c.until)}}
 				}
 				w.Header().Set("Content-Type", "application/json")
 				err := json.NewEncoder(w).Encode(resp)
@@ -130,4 +131,47 @@ func TestWatchedClaimThatExpiredEarlyIsMadeAgain(t *testing.T) {
 			_ = h.Release(t.Context())
 		})
 	}
+}
+
+// The response to the new claim is lost, and somebody releases that claim before the job asks again.
+func TestWatchedClaimIsNotMadeAgainAfterItsRelease(t *testing.T) {
+	const consumer = "00000000-0000-4000-8000-000000000001"
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		until := start.Add(4 * time.Hour)
+		var claimed atomic.Bool
+		node := func(r *http.Request) (*http.Response, error) {
+			w, elapsed := httptest.NewRecorder(), time.Since(start)
+			resp := wire.RenewedHolds{Index: 1, Time: time.Now(), Gone: []string{consumer}}
+			isClaim := r.URL.Path == "/v1/txn"
+			switch {
+			case elapsed < time.Minute:
+				resp.Holds = []wire.Hold{{Consumer: consumer, Until: &until}}
+			case elapsed < 5*time.Minute && (isClaim || claimed.Load()):
+				claimed.Store(true)
+				return nil, syscall.ECONNRESET
+			case isClaim:
+				t.Error("got a claim after the release, want none")
+			case claimed.Load():
+				resp.Losses = []wire.HoldLoss{{Consumer: consumer, User: "eva"}}
+			default:
+				resp.Losses = []wire.HoldLoss{{Consumer: consumer, Expired: true, Until: until}}
+			}
+			w.Header().Set("Content-Type", "application/json")
+			err := json.NewEncoder(w).Encode(resp)
+			return w.Result(), err
+		}
+		client, err := New([]string{"node:1"}, WithHTTPClient(&http.Client{Transport: roundTripFunc(node)}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer client.Close()
+		client.renewer.clock = func() time.Duration { return 0 }
+		h := client.WatchClaim(ClaimDetails{Hold: Hold{Consumer: consumer}}, HoldOptions{Persistent: true})
+		time.Sleep(6 * time.Minute)
+		if !claimed.Load() || CodeOf(h.Err()) != wire.CodeConsumerNotFound {
+			t.Errorf("got a claim: %v, and the error %v; want a claim, and then its release", claimed.Load(), h.Err())
+		}
+		_ = h.Release(t.Context())
+	})
 }

@@ -95,6 +95,7 @@ func (c *Client) ExtendHold(ctx context.Context, consumer string, end HoldReques
 //	Expired  bool
 //	User     string
 //	Client   string
+//	Until    time.Time
 type HoldLoss = wire.HoldLoss
 
 // RenewHolds renews the leases of up to RenewMax consumers, given by UUID. Each has its full

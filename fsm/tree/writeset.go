@@ -93,6 +93,16 @@ func (t *Touched) Consumers() iter.Seq2[Consumer, Consumer] {
 	}
 }
 
+// OldHold returns the hold that the transaction replaced or removed, or the zero Hold.
+func (t *Touched) OldHold(consumer UUID) Hold {
+	for _, h := range t.writes().holds {
+		if h.key == consumer && h.before != nil {
+			return *h.before
+		}
+	}
+	return Hold{}
+}
+
 // ReleasedExpired returns the records of expired leases that a Release or RemoveUser removed. The caller
 // must not modify them.
 func (t *Touched) ReleasedExpired() []*ExpiredClaim { return t.writes().released }

@@ -136,8 +136,11 @@ func (c *call) addLosses(s *tree.State, found map[tree.UUID]wire.HoldLoss, consu
 			if err != nil {
 				return err
 			}
-			if _, earlier := found[consumer]; earlier && loss.Expired {
+			if earlier, ok := found[consumer]; ok && !earlier.Expired && loss.Expired {
 				continue
+			}
+			if until := e.Results[i].Touched.OldHold(consumer).Until; loss.Expired && until != 0 {
+				loss.Until = timeOf(until)
 			}
 			loss.Consumer = consumer.String()
 			found[consumer] = loss
@@ -187,5 +190,5 @@ func lossOf(data []byte, command int) (wire.HoldLoss, error) {
 	}
 	origin, _, _ := entry.Origin(command) // an origin in a newer format counts as unknown
 	expired := slices.ContainsFunc(cmd.Txn.Ops, func(op tree.Op) bool { _, ok := op.(tree.EndHolds); return ok })
-	return wire.HoldLoss{Expired: expired, User: origin.User, Client: origin.Client, Time: timeOf(entry.At)}, nil
+	return wire.HoldLoss{Expired: expired, User: origin.User, Client: origin.Client}, nil
 }

@@ -110,7 +110,7 @@ type RenewedHolds struct {
 	// that only lost their lease.
 	Holds []Hold `json:"holds,omitempty"`
 	// Losses holds the last change that took resources from each claim, if the node still has a record
-	// of it. An expiry is reported only if it is the first such change. See RenewRequest.LossesAfter.
+	// of it. An expiry is reported only if no user's change came before. See RenewRequest.LossesAfter.
 	Losses []HoldLoss `json:"losses,omitempty"`
 	// Resumable lists the consumers in Gone whose lease has expired, and which can be resumed with
 	// POST /v1/consumers/{c}/resume.
@@ -128,6 +128,6 @@ type HoldLoss struct {
 	// User and Client are the user and the address that requested the change, if known.
 	User   string `json:"user,omitempty"`
 	Client string `json:"client,omitempty"`
-	// Time is the cluster's time of the change. Nodes of earlier versions leave it out.
-	Time time.Time `json:"time,omitzero"`
+	// Until is the end that an expired claim had, if any. Nodes of earlier versions leave it out.
+	Until time.Time `json:"until,omitzero"`
 }
