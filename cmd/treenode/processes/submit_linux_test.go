@@ -275,6 +275,24 @@ func TestSubmit(t *testing.T) {
 		})
 	}
 
+	t.Run("locked GPU", func(t *testing.T) {
+		paths, _ := filepath.Glob(l.dir + "/gpu-2/run/locks/*")
+		for _, path := range paths {
+			lock, err := os.Open(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer lock.Close()
+			if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil { //nolint:gosec // a descriptor
+				t.Fatal(err)
+			}
+		}
+		j := l.submit(t, "treenode submit --gpus 1 -o json -- true")
+		await(t, "the job has declined the GPU, and waits again", func() bool { return strings.Contains(l.read(j.Log), "cannot be used: in use by") })
+		l.must(t, ".", "treenode claim release "+j.ID)
+		l.awaitEnd(t, j, "never started")
+	})
+
 	t.Run("waiting jobs", func(t *testing.T) {
 		l.must(t, ".", "treenode cordon gpu-2")
 		const script = "treenode submit --gpus 1 -o json -- touch ran"
