@@ -215,6 +215,8 @@ func (m *model) holds(c Precondition) bool {
 		}
 		parent := m.find(c.Parent)
 		return parent != nil && parent.uuid == p.parent
+	case ConsumerHolder:
+		panic("the model does not generate ConsumerHolder; see TestConsumerHolder")
 	case ProviderHas:
 		panic("the model does not generate ProviderHas; see TestProviderHas")
 	}

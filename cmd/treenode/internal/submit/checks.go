@@ -97,7 +97,7 @@ func lockCheck(ctx context.Context, path string) (unlock func()) {
 	defer cancel()
 	for {
 		// A call that blocks would occupy a thread.
-		err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) //nolint:gosec // a descriptor
+		err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 		if !errors.Is(err, syscall.EWOULDBLOCK) || !pause(ctx, lockInterval) {
 			return func() { _ = file.Close() }
 		}
