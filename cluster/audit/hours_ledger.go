@@ -196,8 +196,12 @@ func (l *ledger) undoAllocation(v *Value, at, seen time.Time) {
 	if !seen.IsZero() {
 		end = l.countedUntil(v, seen, at)
 	}
-	if v.After == "" {
-		delete(l.periods, allocationKey{v.Consumer, v.Provider})
+	key := allocationKey{v.Consumer, v.Provider}
+	// A restored cluster's period may have begun before an end that only its predecessor has; see countPeriod.
+	p := l.periods[key]
+	beganEarlier := p.gaps < len(l.gaps) && seen.IsZero() && p.from.Before(at)
+	if v.After == "" && !beganEarlier {
+		delete(l.periods, key)
 	}
 	before, _ := strconv.ParseInt(v.Before, 10, 64) // 0 if empty
 	after, _ := strconv.ParseInt(v.After, 10, 64)

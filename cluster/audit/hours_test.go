@@ -262,6 +262,31 @@ func TestHoursOfOutdatedClaimsInABackup(t *testing.T) {
 	l.check(l.query(0, 12), "0-12 gap 4-8: ended H100=6, resumes H100=11")
 }
 
+// The backup has the record of a job that has since resumed, and whose claim was then released. It runs on.
+func TestHoursOfAReleasedJobInABackup(t *testing.T) {
+	cluster := "old"
+	l := newHoursLab(t, func(o *Options) { o.Cluster = func() string { return cluster } })
+	job := tree.UUID{2}
+	l.at(1, claimGPUs(2, "eva", "h100", 1), tree.SetHold{Consumer: job, Lease: 30})
+	l.at(2, tree.EndHolds{Holds: []tree.EndedHold{{Consumer: job, Revision: l.m.View().Tree.Revision()}}})
+	backup, err := l.m.View().Raised(fsm.Raise{Index: 1000})
+	var snapshot bytes.Buffer
+	if err != nil || backup.WriteSnapshot(&snapshot) != nil {
+		t.Fatal("no backup:", err)
+	}
+	l.at(3, tree.Resume{Consumer: job})
+	l.at(4, releaseClaim(2))
+	l.sum(l.query(0, 4))
+	cluster, l.m = "new", fsm.New(nil)
+	if err := l.m.Restore(&snapshot); err != nil {
+		t.Fatal(err)
+	}
+	l.catchUp()
+	l.at(8, claimGPUs(3, "other", "a100", 0))
+	l.at(10, tree.Resume{Consumer: job})
+	l.check(l.query(0, 12), "0-12 gap 4-8: eva H100=7")
+}
+
 func TestHoursOfJobsWithoutAClaim(t *testing.T) {
 	l := newHoursLab(t)
 	var ended tree.EndHolds
