@@ -86,9 +86,10 @@ func TestEveryMethodReturnsItsContextsError(t *testing.T) {
 						if !errors.Is(err, want) || !errors.Is(err, cause) {
 							t.Errorf("%s: got %v, want an error that matches %q and the cause", m.Name, err, want)
 						}
+						unknown := test.unknown && m.Name != "EditTree" // its first request is a read
 						if w, isWrite := writes()["Client."+m.Name]; isWrite && !w.idempotent && m.Name != "ReportUnclaimed" &&
-							(errors.Is(err, client.ErrOutcomeUnknown) != test.unknown || errors.Is(err, client.ErrNotApplied) == test.unknown) {
-							t.Errorf("%s: got %v, want an unknown outcome: %v", m.Name, err, test.unknown)
+							(errors.Is(err, client.ErrOutcomeUnknown) != unknown || errors.Is(err, client.ErrNotApplied) == unknown) {
+							t.Errorf("%s: got %v, want an unknown outcome: %v", m.Name, err, unknown)
 						}
 					}
 				})

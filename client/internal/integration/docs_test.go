@@ -24,6 +24,9 @@ var pageImports = []string{
 // That test also runs the example scheduler, and the Python program of docs/api.md.
 func TestGoPage(t *testing.T) {
 	slowtest.Skip(t)
+	if _, err := exec.LookPath("python3"); err != nil {
+		slowtest.Unable(t, err.Error())
+	}
 	t.Parallel()
 	page := string(checked[[]byte](t)(os.ReadFile("../../../docs/go.md")))
 	driver := string(checked[[]byte](t)(os.ReadFile("testdata/page_test.go.txt")))
@@ -70,7 +73,7 @@ func TestGoPage(t *testing.T) {
 	_, python, _ := strings.Cut(string(checked[[]byte](t)(os.ReadFile("../../../docs/api.md"))), "```python\n")
 	python, _, _ = strings.Cut(python, "```")
 	cmd := exec.CommandContext(t.Context(), program, "-test.v", "-test.timeout=3m")
-	cmd.Env = append(os.Environ(), "EXAMPLE_SCHEDULER="+scheduler, "EXAMPLE_PYTHON="+python)
+	cmd.Env = append(os.Environ(), "EXAMPLE_SCHEDULER="+scheduler, "EXAMPLE_PYTHON="+python, "no_proxy=*")
 	out, err := cmd.CombinedOutput()
 	for _, want := range []string{"claimed on host-", "PASS: TestPage", "PASS: TestClaimOnce"} {
 		if err != nil || !strings.Contains(string(out), want) {

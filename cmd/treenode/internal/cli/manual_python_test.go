@@ -9,7 +9,7 @@ import (
 	"github.com/treenode/treenode/internal/slowtest"
 )
 
-// The Python program in docs/api.md claims two GPUs of the example farm.
+// The Python program in docs/api.md works on the example farm, without a token or a CA.
 func TestManualPythonClaim(t *testing.T) {
 	slowtest.Skip(t)
 	python, err := exec.LookPath("python3")
@@ -29,10 +29,7 @@ func TestManualPythonClaim(t *testing.T) {
 	// Without a scheme, as "treenode dev" prints it.
 	cmd.Env = append(os.Environ(), "TREENODE_ENDPOINTS="+strings.TrimPrefix(n.URL, "http://"), "no_proxy=*")
 	out, err := cmd.CombinedOutput()
-	if want := "['host-3-gpu-1', 'host-3-gpu-2']"; err != nil || !strings.Contains(string(out), want) {
-		t.Fatalf("the program printed %q, error %v; want %s", out, err, want)
-	}
-	if out, errs, code := run(t, "", "claim", "list", "--endpoint", n.URL); code != 0 || !strings.Contains(out, "my-job") {
-		t.Errorf("claim list exits with %d, and lacks my-job:\n%s%s", code, out, errs)
+	if err != nil || strings.Count(string(out), "working on host-") != 3 {
+		t.Fatalf("the program printed %q, error %v; want three steps of work", out, err)
 	}
 }
