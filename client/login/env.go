@@ -14,14 +14,11 @@ import (
 // the file TREENODE_TOKEN_FILE, and trusts the CA in the file TREENODE_CACERT. All three
 // are optional, and the files are read once. The options are applied last.
 //
-// Without any endpoint, Connect is [NewClient]: it uses the stored login, and ignores the
-// variables. The stored token is never sent to other endpoints.
+// Without any endpoint, Connect uses the stored login's endpoints and CA, and its token
+// unless a variable gives one. The stored token is never sent to other endpoints.
 func Connect(endpoints []string, options ...client.Option) (*client.Client, error) {
 	if len(endpoints) == 0 {
 		endpoints = strings.Fields(strings.ReplaceAll(os.Getenv("TREENODE_ENDPOINTS"), ",", " "))
-	}
-	if len(endpoints) == 0 {
-		return NewClient(options...)
 	}
 	var fromEnv []client.Option
 	token, err := tokenFromEnv()
@@ -30,6 +27,9 @@ func Connect(endpoints []string, options ...client.Option) (*client.Client, erro
 	}
 	if token != "" {
 		fromEnv = append(fromEnv, client.WithToken(token))
+	}
+	if len(endpoints) == 0 {
+		return NewClient(append(fromEnv, options...)...)
 	}
 	if path := os.Getenv("TREENODE_CACERT"); path != "" {
 		ca, err := readSetting("TREENODE_CACERT", path)

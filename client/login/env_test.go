@@ -1,6 +1,8 @@
 package login
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -36,6 +38,32 @@ func TestConnectSettings(t *testing.T) {
 		}
 		if !strings.Contains(got, test.want) {
 			t.Errorf("%+v: got %q", test, got)
+		}
+	}
+}
+
+// An administrator who tries a program with a weaker token must not have it act with the stored one.
+func TestConnectPrefersTokenVariable(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = w.Write([]byte(`{"user":"` + r.Header.Get("X-Auth-Token") + `"}`))
+	}))
+	defer server.Close()
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	t.Setenv("TREENODE_ENDPOINTS", "")
+	t.Setenv("TREENODE_TOKEN_FILE", "")
+	if err := (Login{Endpoints: []string{server.URL}, Token: "stored"}).Save(); err != nil {
+		t.Fatal(err)
+	}
+	for variable, want := range map[string]string{"": "stored", "reader": "reader"} {
+		t.Setenv("TREENODE_TOKEN", variable)
+		c, err := Connect(nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := c.WhoAmI(t.Context())
+		c.Close()
+		if err != nil || got.User != want {
+			t.Errorf("TREENODE_TOKEN=%s: sent the token %q, error %v; want %q", variable, got.User, err, want)
 		}
 	}
 }
