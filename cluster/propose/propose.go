@@ -81,11 +81,26 @@ type attempt struct {
 func (pr *Proposer) Start(ctx context.Context, cmd fsm.Command) *Call {
 	c := &Call{pr: pr, cmd: cmd, measurement: pr.beginMeasurement(ctx)}
 	c.ctx, c.cancel = retry.WithDeadline(withSpan(ctx, c.measurement.span), pr.Timeout)
+	panicked := true
+	defer func() {
+		if panicked { // the caller gets no Call to finish
+			c.release()
+		}
+	}()
 	c.err = c.prepare()
 	if c.err == nil {
 		c.first = c.beginAttempt()
 	}
+	panicked = false
 	return c
+}
+
+// release frees the call's timer and memory.
+func (c *Call) release() {
+	c.cancel()
+	if c.budget != nil {
+		c.budget.release(c.size)
+	}
 }
 
 // Succeeded waits for the first attempt, and reports whether it was applied and not rejected. Result then
@@ -97,7 +112,7 @@ func (c *Call) Succeeded() bool {
 
 // Result retries if necessary, and returns what Propose returns. It must be called exactly once.
 func (c *Call) Result() (result fsm.Result, err error) {
-	defer c.cancel()
+	defer c.release()
 	err = c.err
 	if err == nil {
 		isFirst := true
@@ -109,9 +124,6 @@ func (c *Call) Result() (result fsm.Result, err error) {
 			next := c.beginAttempt()
 			return next.await(ctx)
 		})
-	}
-	if c.budget != nil {
-		c.budget.release(c.size)
 	}
 	c.pr.endMeasurement(c.measurement, err)
 	return result, err
