@@ -19,7 +19,14 @@ func (c *call) findRejection(req *findRequest, attempt findAttempt) error {
 	if c.markRequestIDError(rejected) || rejected.Code == wire.CodeClusterGivenUp || attempt.result.Refused.Code.OfCaller() {
 		return rejected
 	}
-	return c.explainNoChoice(req, attempt.choice)
+	err := c.explainNoChoice(req, attempt.choice)
+	// A longest duration may be gone by now, and a lack of room is no reason to stop waiting.
+	limit := attempt.result.Refused.Limit
+	wasTooLong := limit != nil && limit.Class == tree.DurationClass
+	if e, ok := errors.AsType[*wire.Error](err); ok && e.Code == wire.CodeNothingFits && wasTooLong {
+		return c.findError(attempt.result.Refused)
+	}
+	return err
 }
 
 // explainNoChoice repeats the search on the current state and returns an error that explains why it
@@ -51,15 +58,20 @@ func (c *call) explainNoChoice(req *findRequest, choice *candidates.Choice) erro
 	case errors.As(err, &invalid):
 		return c.invalidChoiceError(view.Tree, choice, invalid)
 	case errors.As(err, &rejected):
-		apiErr := fromTree(rejected)
-		c.addLimitHolders(apiErr)
-		apiErr.Field, apiErr.Op = "find", nil
-		if rejected.Field == "name" {
-			apiErr.Field = "find.name"
-		}
-		return apiErr
+		return c.findError(rejected)
 	}
 	return err
+}
+
+// findError returns the error for a claim that the state has rejected.
+func (c *call) findError(rejected *tree.Error) error {
+	apiErr := fromTree(rejected)
+	c.addLimitHolders(apiErr)
+	apiErr.Field, apiErr.Op = "find", nil
+	if rejected.Field == "name" {
+		apiErr.Field = "find.name"
+	}
+	return apiErr
 }
 
 // nothingFitsError reports how many consumers fit, and explains why the next one does not.

@@ -1,0 +1,32 @@
+package api
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/cluster/storetest"
+	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// formerLimitNode rejects a waiting claim for a longest duration that its state no longer has.
+type formerLimitNode struct {
+	*storetest.Node
+	rejection *tree.Error
+}
+
+func (n formerLimitNode) ChooseInTurn(context.Context, cluster.Question, cluster.Turn) (fsm.Result, *cluster.Waiting, error) {
+	return fsm.Result{Refused: n.rejection}, nil, nil
+}
+
+func TestRejectionForADurationKeepsItsReason(t *testing.T) {
+	l := newStoredLab(t)
+	rejection := &tree.Error{Code: tree.CodeLimitExceeded, Limit: &tree.BeyondLimit{User: "ann", Class: tree.DurationClass, Limit: 60}}
+	l.reconfigure(formerLimitNode{l.node, rejection}, Config{})
+	const tooLarge = `{"find": {"question": {"groups": [{"resources": {"VCPU": 100000}}]}, "for_seconds": 600, "wait_seconds": 60}}`
+	if got, want := l.want(409, "ann", "POST /v1/claims", tooLarge), "limit_exceeded"; !strings.Contains(got, want) {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
