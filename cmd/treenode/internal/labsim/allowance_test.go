@@ -241,5 +241,6 @@ func (r *request) connectedSince() time.Time {
 func (j *labJob) mayMissRenewals() bool {
 	l, since := j.lab, time.Now().Add(-lease-atOnce)
 	away := l.leadership.absent.lengthSince(since) + j.machine.unreachable.lengthSince(since)
-	return away > lease/2-atOnce || l.unreachable.since(since) || l.lastNodeCut.After(since) || l.lossy.since(since)
+	seeksNode := l.unreachable.since(since) || l.lastNodeCut.After(since) || l.returnedAfterRestore.After(time.Now())
+	return away > lease/2-atOnce || seeksNode || l.lossy.since(since)
 }
