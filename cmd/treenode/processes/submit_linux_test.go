@@ -283,7 +283,7 @@ func TestSubmit(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer lock.Close()
-			if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil { //nolint:gosec // a descriptor
+			if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -318,10 +318,11 @@ func TestSubmit(t *testing.T) {
 
 	t.Run("failures show at once", func(t *testing.T) {
 		for script, want := range map[string]string{
-			"treenode submit --gpus 1 --below gpu-3 -- true":     "no machine; gpu-3 is left out",
-			"treenode submit --gpus 1 --wait 0 -- true":          "exit status 122",
-			"treenode submit --gpus 2 -- true":                   "exit status 122",
-			"treenode submit --gpus 1 --log missing/log -- true": "no such file",
+			"treenode submit --gpus 1 --below gpu-3 -- true":      "no machine; gpu-3 is left out",
+			"treenode submit --gpus 1 --wait 0 -- true":           "exit status 122",
+			"treenode submit --gpus 1 -o json -- true >/dev/full": "could not be printed",
+			"treenode submit --gpus 2 -- true":                    "exit status 122",
+			"treenode submit --gpus 1 --log missing/log -- true":  "no such file",
 		} {
 			before := l.must(t, "work", "ls -A")
 			if _, stderr, err := l.sh("work", script); err == nil || !strings.Contains(stderr+err.Error(), want) {
@@ -331,6 +332,13 @@ func TestSubmit(t *testing.T) {
 				t.Errorf("%s: the files were %q, and are %q", script, before, after)
 			}
 		}
+	})
+
+	t.Run("log removed", func(t *testing.T) {
+		j := l.submit(t, "treenode submit --gpus 1 -o json -- true")
+		l.must(t, "work", "rm "+j.Log+"; treenode uncordon gpu-2")
+		l.awaitEnd(t, j, "exit code 0")
+		l.must(t, ".", "treenode cordon gpu-2")
 	})
 
 	t.Run("without ssh", func(t *testing.T) {

@@ -100,7 +100,11 @@ func (r *runner) offer(ctx context.Context) (State, error) {
 		return "", err
 	}
 	attempt, cancel := context.WithTimeout(ctx, offerTimeout)
+	// A file server that hangs can block the offer beyond its time. The lease then frees the GPUs.
+	held := r.held
+	stop := context.AfterFunc(attempt, func() { handover.Abandon(held) })
 	failure := r.Fleet.Offer(attempt, Offer{claim, details.Hold.Until}, details)
+	stop()
 	cancel()
 	if failure == nil {
 		r.abandon()
@@ -154,8 +158,9 @@ func unrevoked(err error) error {
 		return fmt.Errorf("its claim was released while it was starting; %w", ErrMayHaveStarted)
 	case wire.CodeClusterMismatch:
 		return fmt.Errorf("the cluster was restored while it was starting; %w", ErrMayHaveStarted)
+	default:
+		return fmt.Errorf("%s; %w", ErrorText(err), ErrMayHaveStarted)
 	}
-	return fmt.Errorf("%s; %w", ErrorText(err), ErrMayHaveStarted)
 }
 
 // abandon stops renewing a claim that another machine may use, and does not release it.

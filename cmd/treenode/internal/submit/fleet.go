@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
+	"github.com/treenode/treenode/internal/handover"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -34,8 +35,8 @@ type Fleet struct {
 	// has been revoked.
 	Offering func(machine string)
 
-	// offeredIn is the cluster of the latest offer, which differs from Self.Cluster after a restore.
-	offeredIn atomic.Pointer[string]
+	// latestCluster is that of the latest offer or recheck. It differs from Self.Cluster after a restore.
+	latestCluster atomic.Pointer[string]
 
 	mu       sync.Mutex
 	machines []*machine
@@ -54,7 +55,7 @@ type machine struct {
 }
 
 func (f *Fleet) cluster() string {
-	if id := f.offeredIn.Load(); id != nil {
+	if id := f.latestCluster.Load(); id != nil {
 		return *id
 	}
 	return f.Self.Cluster
@@ -130,9 +131,21 @@ func (f *Fleet) Recheck(ctx context.Context) {
 			delays[m] = m.delay
 			return m.mayReturn() && !time.Now().Before(m.recheckAt)
 		})
+		if len(due) > 0 {
+			f.followRestore(ctx)
+		}
 		for _, m := range due {
 			f.record(m, f.check(ctx, m, delays[m]).Problem)
 		}
+	}
+}
+
+// followRestore learns which cluster the job waits in. Without a response, the checks expect the earlier one.
+func (f *Fleet) followRestore(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	if id, err := handover.Cluster(ctx, f.Client); err == nil && id != "" {
+		f.latestCluster.Store(&id)
 	}
 }
 
@@ -143,7 +156,7 @@ func (f *Fleet) Offer(ctx context.Context, offer lifecycle.Offer, claim client.C
 		<-ctx.Done() // no machine is avoided for it, so the next claim would follow at once
 		return &lifecycle.Declined{Reason: err.Error()}
 	}
-	f.offeredIn.Store(&offer.Cluster)
+	f.latestCluster.Store(&offer.Cluster)
 	order := f.Order
 	order.Offer = offer
 	r, p := f.start(ctx, m, order)
@@ -167,8 +180,10 @@ func (f *Fleet) Offer(ctx context.Context, offer lifecycle.Offer, claim client.C
 // start sends an order to a machine, unless another job has just failed to reach that.
 func (f *Fleet) start(ctx context.Context, m *machine, order Order) (reply, *problem) {
 	if m.uuid == f.Self.Host {
-		if _, err := os.Stat(string(order.Dir)); errors.Is(err, os.ErrNotExist) {
-			return reply{}, lasting("%s no longer exists", order.Dir)
+		for _, dir := range f.sharedDirs() {
+			if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
+				return reply{}, lasting("%s no longer exists", dir)
+			}
 		}
 		f.Offering(m.name)
 		r, err := launch(ctx, order, f.RunFlags)

@@ -165,7 +165,7 @@ func (f *Fleet) compare(m *machine, them Identity) *problem {
 func (f *Fleet) ask(in io.Writer, messages *bufio.Scanner, order *Order) (reply, *problem) {
 	req := request{Order: order}
 	for _, dir := range f.sharedDirs() {
-		probe := filepath.Join(dir, ".treenode-"+rand.Text())
+		probe := dir + "/.treenode-" + rand.Text()
 		if err := os.WriteFile(probe, nil, 0o600); err != nil {
 			p := problemf("no file can be made to see whether it shares %s (%v). Use a directory in which you can write", dir, errors.Unwrap(err))
 			p.Lasting = errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission)
@@ -190,13 +190,15 @@ func (f *Fleet) ask(in io.Writer, messages *bufio.Scanner, order *Order) (reply,
 	return r, nil
 }
 
-// sharedDirs returns the directories that a machine must share with this one.
+// sharedDirs returns the directories that a machine must share with this one. Their paths are not cleaned,
+// because ".." after a symbolic link would then lead elsewhere.
 func (f *Fleet) sharedDirs() []string {
 	dir, log := string(f.Order.Dir), string(f.Order.Log)
 	if log == os.DevNull {
 		return []string{dir}
 	}
-	return slices.Compact([]string{dir, filepath.Dir(log)})
+	logDir, _ := filepath.Split(log)
+	return slices.Compact([]string{dir, cmp.Or(strings.TrimSuffix(logDir, "/"), "/")})
 }
 
 // tail keeps the last maxStderrBytes that are written to it.

@@ -2,12 +2,21 @@ package submit
 
 import (
 	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/fstest"
+	"time"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/client/clienttest"
 )
 
 func TestMessagesSurviveNoiseAndBytes(t *testing.T) {
@@ -61,6 +70,51 @@ func TestOddHostNameNeverReachesSSH(t *testing.T) {
 		if _, _, p := new(Fleet).exchange(t.Context(), &machine{name: name}, nil); p == nil || !strings.Contains(p.Text, "not a host name") {
 			t.Errorf("%q: got %+v, want it rejected", name, p)
 		}
+	}
+}
+
+func TestProbesFollowSymbolicLinks(t *testing.T) {
+	root := t.TempDir()
+	if err := errors.Join(os.MkdirAll(root+"/data/project", 0o700), os.Mkdir(root+"/data/logs", 0o700), os.Symlink("data/project", root+"/link")); err != nil {
+		t.Fatal(err)
+	}
+	var replies bytes.Buffer
+	if err := send(&replies, reply{}); err != nil {
+		t.Fatal(err)
+	}
+	f := &Fleet{Order: Order{Dir: []byte(root + "/link"), Log: []byte(root + "/link/../logs/a.log")}}
+	if _, p := f.ask(io.Discard, newScanner(&replies), nil); p != nil {
+		t.Errorf("got %+v, want no problem", p)
+	}
+}
+
+func TestLaunchStartsNothingForCanceledJob(t *testing.T) {
+	ctx, cancel := context.WithCancelCause(t.Context())
+	cancel(errors.New("interrupted"))
+	if r, err := launch(ctx, Order{}, nil); err != nil || r.Declined == nil || r.Declined.Reason != "interrupted" {
+		t.Errorf("got %+v, %v; want it declined as interrupted", r.Declined, err)
+	}
+}
+
+func TestRecheckFollowsRestore(t *testing.T) {
+	store := clienttest.InMemory()
+	defer store.Close()
+	c, err := client.New([]string{store.URL}, client.WithHTTPClient(&http.Client{Transport: store}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	f := &Fleet{Client: c, Self: Identity{Host: "h", Cluster: "lost"}, machines: []*machine{{uuid: "h", problem: problemf("down")}}}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	var recheck sync.WaitGroup
+	recheck.Go(func() { f.Recheck(ctx) })
+	for len(f.LeftOut()) > 0 && ctx.Err() == nil {
+		time.Sleep(10 * time.Millisecond)
+	}
+	cancel()
+	recheck.Wait()
+	if got := f.cluster(); got == "lost" {
+		t.Errorf("the checks expect cluster %q, want the one that responds now", got)
 	}
 }
 

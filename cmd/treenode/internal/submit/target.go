@@ -53,6 +53,9 @@ func Accept(ctx context.Context, self Identity, in io.Reader, out io.Writer) err
 // launch starts "treenode run" with the given flags for an order, and returns its reply. The job does not depend on
 // this process. After an error it may still start.
 func launch(ctx context.Context, o Order, flags []string) (reply, error) {
+	if cause := context.Cause(ctx); cause != nil {
+		return reply{Declined: &lifecycle.Declined{Reason: cause.Error()}}, nil //nolint:nilerr // the reply has it
+	}
 	orders, replies, err := startRun(o, flags)
 	if err != nil {
 		return reply{Declined: &lifecycle.Declined{Reason: err.Error()}}, nil //nolint:nilerr // the reply has it

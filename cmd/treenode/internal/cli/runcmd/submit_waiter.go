@@ -43,6 +43,7 @@ const (
 
 var (
 	errInterrupted = errors.New("\"treenode submit\" was interrupted")
+	errUnprinted   = errors.New("the job is canceled, because its ID could not be printed")
 	errSignaled    = errors.New("its waiting process was ended by a signal, as at a shutdown of this machine; submit it again")
 )
 
@@ -105,7 +106,7 @@ func waitAndOffer(cmd *cobra.Command, flags *claimFlags, command job.Command, lo
 	_, err = lifecycle.Run(ctx, s.Client, spec, thisMachine(flags.dir, nil), lifecycle.Events{Entered: w.entered, Waiting: w.waiting, Warn: w.say})
 	switch {
 	case err == nil:
-	case !w.detached.Load():
+	case !w.detached.Load(), errors.Is(context.Cause(ctx), errUnprinted):
 		if log == "" {
 			_ = os.Remove(string(w.log)) // nobody has been told of it
 		}
@@ -248,6 +249,7 @@ func (w *waiter) waiting(_ context.Context, _ wire.Question, status wire.Waiting
 }
 
 func (w *waiter) offering(machine string) {
+	_ = w.log.Create(false) // the user may have removed it; the machine declines the job if this fails
 	w.say("starting on " + machine)
 	w.offeredSize = w.log.Size()
 }
@@ -266,8 +268,11 @@ func (w *waiter) detach() {
 		render.Linef(out, "%s. Its output goes to %s", waits, w.Log)
 		return nil
 	})
-	if err := errors.Join(err, closeOutput()); err != nil {
-		w.giveUp(fmt.Errorf("its ID could not be printed: %w", err))
+	if err == nil {
+		err = closeOutput()
+	}
+	if err != nil {
+		w.giveUp(fmt.Errorf("%w: %w", errUnprinted, err))
 		return
 	}
 	parent := os.NewFile(detachedDescriptor, "detached")
@@ -285,6 +290,6 @@ func closeOutput() error {
 	if err != nil {
 		return err
 	}
-	fd := int(null.Fd()) //nolint:gosec // a descriptor
+	fd := int(null.Fd())
 	return errors.Join(unix.Dup2(fd, syscall.Stdout), unix.Dup2(fd, syscall.Stderr), null.Close())
 }
