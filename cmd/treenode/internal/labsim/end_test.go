@@ -57,7 +57,8 @@ func (s *sample) holderShownFor(j *labJob) *wire.StatusHolder {
 func (l *lab) compareShownEnd(j *labJob) {
 	o := &l.observer
 	h := o.holderShownFor(j)
-	if h == nil || j.lost || j.barredSince(time.Now()) { // a job needs its user's rights to report a stop
+	mayNotReport := j.barredSince(time.Now()) || (j.claim != nil && j.user.mayLackRightTo(j.claim))
+	if h == nil || j.lost || mayNotReport {
 		return
 	}
 	lag := allowance{later(j.connectedSince(), j.user.barred.last()), reportLag + atOnce}
