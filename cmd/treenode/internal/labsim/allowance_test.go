@@ -74,6 +74,19 @@ func (o *outage) last() time.Time {
 	return o.ended
 }
 
+// lastOfPeriodBefore is like last, for the latest period with faults that began before t.
+func (o *outage) lastOfPeriodBefore(t time.Time) time.Time {
+	if o.began.Before(t) {
+		return o.last()
+	}
+	for _, p := range slices.Backward(o.past) {
+		if p[0].Before(t) {
+			return p[1]
+		}
+	}
+	return time.Time{}
+}
+
 // lengthSince returns for how much of the time after t there was a fault.
 func (o *outage) lengthSince(t time.Time) (sum time.Duration) {
 	for _, p := range o.past {

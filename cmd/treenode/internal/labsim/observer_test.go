@@ -267,11 +267,13 @@ func (l *lab) compareDeadJob(j *labJob, consumer string) {
 	switch {
 	case !j.killed && j.consumer == consumer && j.connectedSince().Before(j.ended.Add(-lease)) && !j.barredSince(j.submitted) && !j.restored():
 		lag = l.storeLag() // it has released the claim itself
-	case !j.lostPower && j.machine.unreachable.began.Before(j.ended):
+	case !j.lostPower:
 		// The kernel delivers the job's last renewal when the machine is reachable again. That matters while
 		// the lease lasts, which a new leader has started anew.
 		expiry := later(j.ended, lag.from).Add(lease + 5*time.Second)
-		lag.from = later(lag.from, earlier(j.machine.unreachable.last(), expiry))
+		if reachable := j.machine.unreachable.lastOfPeriodBefore(j.ended); !reachable.IsZero() {
+			lag.from = later(lag.from, earlier(reachable, expiry))
+		}
 	}
 	l.differs(freed, lag, "%s is dead, and still has its claim", j)
 }
