@@ -193,16 +193,12 @@ func TestStoppedForecastHasOnlyTrueStarts(t *testing.T) {
 
 // playOut lets every claim end at its declared end, until a time. It returns when each claim has started.
 // The real queue has a round twice a second. This has one every ten minutes, and at each start of a forecast.
-// In the fair order, a start takes a moment.
 func (h *history) playOut(forecast *Forecast, until tree.Time) map[string]tree.Time {
 	starts := map[string]tree.Time{}
 	for h.at <= until {
 		for served := h.serve(); served != ""; served = h.serve() {
 			for _, name := range strings.Fields(served) {
 				starts[name] = h.at
-			}
-			if h.fair {
-				h.at += scorePrecision
 			}
 		}
 		next := ending{at: h.after(10 * time.Minute)}

@@ -34,13 +34,20 @@ func (a Arrival) Compare(o Arrival) int {
 // isFair reports whether a round is in the fair order, which needs GPU times.
 func (in *Input) isFair() bool { return in.Fair && in.State.Rules() >= tree.RulesFifth }
 
+// scoreAt returns a user's score at the beginning of a round. It looks a millisecond ahead, so that a claim which
+// has just started ends a tie of its user, however soon the next round comes.
+func scoreAt(s *tree.State, user string, at tree.Time) int64 {
+	const lead = 1e3
+	return s.GPUTime(user, at+lead)
+}
+
 // setScores gives the users the scores with which a round begins.
 func (s *Scheduler) setScores(in *Input) {
 	for name, u := range s.users {
 		u.gpuTime, u.score = 0, 0
 		if in.isFair() {
 			u.gpuTime = in.State.GPUTime(name, in.At)
-			u.score = u.gpuTime + in.Given[name]*turnTime
+			u.score = scoreAt(in.State, name, in.At) + in.Given[name]*turnTime
 		}
 	}
 }

@@ -174,11 +174,7 @@ func (sim *Simulation) step(first bool) bool {
 		}
 		sim.removeIf(func(e *Entry) bool { return e.Transient })
 	}
-	left := sim.scheduler.Len()
-	if left < before && sim.in.isFair() { // in the next round the new claims count, which ends a tie of their users
-		sim.in.At += scorePrecision
-	}
-	switch {
+	switch left := sim.scheduler.Len(); {
 	case left == 0:
 		return false
 	case kept && left < before: // the queue has another round after each change
@@ -288,11 +284,11 @@ func (sim *Simulation) nextReordering(before tree.Time) tree.Time {
 	}
 	s, from := sim.in.State, sim.in.At
 	users := slices.SortedFunc(maps.Keys(sim.scheduler.users), func(a, b string) int {
-		return cmp.Compare(s.GPUTime(a, from), s.GPUTime(b, from))
+		return cmp.Compare(scoreAt(s, a, from), scoreAt(s, b, from))
 	})
 	orderAt := func(at tree.Time) (signs []int) {
 		for i := 1; i < len(users); i++ {
-			signs = append(signs, cmp.Compare(s.GPUTime(users[i-1], at), s.GPUTime(users[i], at)))
+			signs = append(signs, cmp.Compare(scoreAt(s, users[i-1], at), scoreAt(s, users[i], at)))
 		}
 		return signs
 	}
