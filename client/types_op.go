@@ -67,13 +67,14 @@ type Op = wire.Op
 type Precondition = wire.Precondition
 
 // ConsumerHolder holds unless the consumer has a claim, or an expired lease, of another holder. A Held
-// adds it to its requests by itself.
+// adds it to its requests by itself. Consumer is a UUID.
 //
 //	Consumer string
 //	Holder   uint64
 type ConsumerHolder = wire.ConsumerHolder
 
 // HandOver gives a leased claim from one holder to another. A Held of the first is then lost.
+// Consumer is a UUID.
 //
 //	Consumer string
 //	From     uint64
