@@ -310,6 +310,9 @@ func (l *lab) hoursOf(p *person, hours wire.UsageHours) (least, most time.Durati
 			}
 		} else if j := r.job; j != nil && j.consumer == s.claim.id {
 			certain, possible = l.certainlyCounted(j), j.mayBeReported
+			if j.restored() { // a job that runs through the gap of a restore counts in full
+				possible = later(possible, j.ended)
+			}
 		}
 		if certain.After(to) && inGaps(to, certain) == 0 && !l.restoredAt.After(from) {
 			least += gpuTime(certain.Sub(counted))
