@@ -62,8 +62,8 @@ func labMutations() []mutation {
 			bug:  "Served: the fair order goes by arrival",
 			edits: []edit{{
 				file: "cluster/internal/scheduler/order.go",
-				old:  "u.gpuTime = in.State.GPUTime(name, in.At)",
-				new:  "u.gpuTime = min(0, in.State.GPUTime(name, in.At))",
+				old:  "return s.GPUTime(user, at+lead)",
+				new:  "return min(0, s.GPUTime(user, at+lead))",
 			}},
 			whyNoFaults: noJobs,
 			test:        lab,
