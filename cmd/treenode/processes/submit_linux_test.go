@@ -68,7 +68,7 @@ chmod +x bin/ssh
 func newSSHLab(t *testing.T) *sshLab {
 	slowtest.Skip(t)
 	if _, err := os.Stat(sshdPath); err != nil {
-		t.Skip("the test needs OpenSSH's server")
+		slowtest.Unable(t, "the test needs OpenSSH's server")
 	}
 	cluster, _ := startCluster(t, 1)
 	l := &sshLab{dir: t.TempDir()}
