@@ -310,7 +310,7 @@ func (l *lab) hoursOf(p *person, hours wire.UsageHours) (least, most time.Durati
 			}
 		} else if j := r.job; j != nil && j.consumer == s.claim.id {
 			certain, possible = l.certainlyCounted(j), j.mayBeReported
-			if j.restored() { // a job that runs through the gap of a restore counts in full
+			if j.restored() && inGaps(j.started, j.ended) > 0 { // a job that runs through the gap of a restore counts in full
 				possible = later(possible, j.ended)
 			}
 		}
