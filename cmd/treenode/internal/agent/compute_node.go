@@ -56,5 +56,8 @@ func markExisting(p wire.PopulateProvider, current client.ProviderData) wire.Pop
 // isNovaTrait reports whether trait shows that Nova writes the host's traits,
 // including computeNodeTrait.
 func isNovaTrait(trait string) bool {
-	return trait == "OWNER_NOVA" || strings.HasPrefix(trait, "COMPUTE_") && trait != computeNodeTrait
+	if trait == computeNodeTrait {
+		return false
+	}
+	return trait == "OWNER_NOVA" || strings.HasPrefix(trait, "COMPUTE_")
 }

@@ -96,7 +96,8 @@ func completeFacts(g *hardware.GPUDevice, current client.ProviderData) gpu.Facts
 func (p *plan) keepInstances(card *component) bool {
 	found := false
 	for _, k := range p.partsOf(card) {
-		if k.Cordon != nil && k.Cordon.Reason == reasonMissing || reservedByAgent(k.ProviderData) || strings.Contains(k.part, goneSeparator) {
+		missing := k.Cordon != nil && k.Cordon.Reason == reasonMissing
+		if missing || reservedByAgent(k.ProviderData) || strings.Contains(k.part, goneSeparator) {
 			continue
 		}
 		facts, suffix := storedFacts(k.ProviderData), partSuffix(k.part)

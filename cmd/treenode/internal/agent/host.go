@@ -49,7 +49,8 @@ func checkIdentity(self wire.PopulateProvider, current client.ProviderData, foun
 		SameIdentity: current.UUID == self.UUID, SameName: current.Name == self.Name,
 	}
 	owner := hostID(current.Resources)
-	ownedByUs := owner == self.UUID || owner == "" && current.UUID == self.UUID
+	ownedByUUID := owner == "" && current.UUID == self.UUID
+	ownedByUs := owner == self.UUID || ownedByUUID
 	switch {
 	case !ownedByUs && e.SameIdentity:
 		e.Why = "another machine has taken over the provider"

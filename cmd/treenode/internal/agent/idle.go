@@ -32,7 +32,8 @@ func (idle idleGPUs) next(m *hardware.Machine, now time.Time) idleGPUs {
 		}
 		state, ok := idle[g.Location]
 		// A reading covers only a second. A change of memory reveals work between two readings.
-		if !ok || len(g.Processes) > 0 && g.UsedMiB != state.usedMiB {
+		worked := len(g.Processes) > 0 && g.UsedMiB != state.usedMiB
+		if !ok || worked {
 			state.since = now
 		}
 		next[g.Location] = idleGPU{state.since, g.UsedMiB}

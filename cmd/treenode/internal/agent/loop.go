@@ -115,8 +115,11 @@ func (l *loop) read(ctx context.Context) (state, error) {
 	if l.arrived == nil {
 		l.awaitReading(ctx)
 	}
-	if l.fresh = l.arrived != nil; l.fresh {
-		l.machine, l.err, l.arrived = l.arrived.machine, l.arrived.err, nil
+	l.fresh = l.arrived != nil
+	if l.fresh {
+		l.machine = l.arrived.machine
+		l.err = l.arrived.err
+		l.arrived = nil
 	} else if l.machine != nil {
 		l.err = nil
 	} else if ctx.Err() == nil {
@@ -208,7 +211,8 @@ func (l *loop) reconnect(context.Context) (_ state, err error) {
 }
 
 func (l *loop) sendReport(ctx context.Context) (state, error) {
-	if l.host = cmp.Or(l.report.UUID, l.host); l.host != "" {
+	l.host = cmp.Or(l.report.UUID, l.host)
+	if l.host != "" {
 		l.heartbeat(ctx)
 	}
 	if l.err != nil {

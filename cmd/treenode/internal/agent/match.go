@@ -179,7 +179,8 @@ func (p *plan) asAgentProvider(hostName string, current client.ProviderData) *st
 func (p *plan) matchMovedDevices() error {
 	isNew := func(w *component) bool { return w.stored == nil && !w.isNode() }
 	for _, k := range p.stored {
-		if k.component != nil || k.isNode() || !slices.ContainsFunc(p.components, isNew) || k.Cordon != nil && !byAgent(k.Cordon) {
+		cordonedByOperator := k.Cordon != nil && !byAgent(k.Cordon)
+		if k.component != nil || k.isNode() || cordonedByOperator || !slices.ContainsFunc(p.components, isNew) {
 			continue
 		}
 		free, err := p.isFree(k)
@@ -255,7 +256,8 @@ func (p *plan) storedNodeOf(node *component) string {
 func (p *plan) assignUUIDs() (err error) {
 	final := map[string]string{p.wanted[0].UUID: p.root}
 	if p.root == "" {
-		if final[p.wanted[0].UUID], err = p.unusedUUID(p.wanted[0].UUID); err != nil {
+		final[p.wanted[0].UUID], err = p.unusedUUID(p.wanted[0].UUID)
+		if err != nil {
 			return err
 		}
 	}

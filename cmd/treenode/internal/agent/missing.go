@@ -90,7 +90,8 @@ func (p *plan) disableMissing(k *storedProvider, retained *wire.PopulateProvider
 				return err
 			}
 			p.recordSettings(k.UUID, class, settings)
-			if i.Reserved = i.Total; cordoned {
+			i.Reserved = i.Total
+			if cordoned {
 				i.Reserved = min(i.Total, settings.reserved)
 			}
 		}

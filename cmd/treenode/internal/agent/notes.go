@@ -79,7 +79,9 @@ func (p *plan) writeNotes(w *wire.PopulateProvider, extra ...string) {
 			continue
 		}
 		settings := p.settings[w.UUID][class]
-		if agentReserved := i.Reserved - settings.reserved; agentReserved != 0 || settings.reserved > 0 && i.Reserved == i.Total && !settings.allReserved {
+		agentReserved := i.Reserved - settings.reserved
+		looksAllReserved := settings.reserved > 0 && i.Reserved == i.Total && !settings.allReserved
+		if agentReserved != 0 || looksAllReserved {
 			ids = append(ids, wire.Device{Identifier: noteReserved + ":" + class, Metadata: strconv.FormatInt(agentReserved, 10)})
 		}
 		if settings.maxUnit && i.MaxUnit == i.Total {

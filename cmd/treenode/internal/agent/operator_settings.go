@@ -58,7 +58,10 @@ func (p *plan) applyOperatorSettings(current client.ProviderData, class string, 
 		settings.reserved = detected.Total
 	}
 	p.recordSettings(current.UUID, class, settings)
-	detected.AllocationRatio, detected.NoRatio, detected.MinUnit, detected.StepSize = old.AllocationRatio, old.NoRatio, old.MinUnit, old.StepSize
+	detected.AllocationRatio = old.AllocationRatio
+	detected.NoRatio = old.NoRatio
+	detected.MinUnit = old.MinUnit
+	detected.StepSize = old.StepSize
 	if settings.maxUnit {
 		detected.MaxUnit = old.MaxUnit
 	}

@@ -86,7 +86,9 @@ func (p *plan) desiredProviders() ([]wire.PopulateProvider, error) {
 		list = append(list, w.PopulateProvider)
 	}
 	for i, w := range list {
-		list[i].Inventories, list[i].Resources = maps.Clone(w.Inventories), maps.Clone(w.Resources) // a retry reuses the originals
+		// A retry reuses the originals.
+		list[i].Inventories = maps.Clone(w.Inventories)
+		list[i].Resources = maps.Clone(w.Resources)
 		if !p.tree.Exists(w.UUID) {
 			continue
 		}
@@ -94,7 +96,8 @@ func (p *plan) desiredProviders() ([]wire.PopulateProvider, error) {
 		if err != nil {
 			return nil, err
 		}
-		if list[i], err = p.merge(list[i], current); err != nil {
+		list[i], err = p.merge(list[i], current)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -158,7 +161,9 @@ func (p *plan) merge(w wire.PopulateProvider, current client.ProviderData) (wire
 			traits = append(traits, trait)
 		}
 	}
-	w.Inventories, w.Resources, w.Traits = inventories, resources, traits
+	w.Inventories = inventories
+	w.Resources = resources
+	w.Traits = traits
 	return w, nil
 }
 

@@ -95,7 +95,8 @@ func publishTree(ctx context.Context, c *client.Client, m *hardware.Machine, o C
 			if result.Index > 0 {
 				report.RequestID, report.Index = result.RequestID, result.Index
 			}
-			if report.Providers, err = t.UUIDs(report.UUID); err != nil {
+			report.Providers, err = t.UUIDs(report.UUID)
+			if err != nil {
 				return report, err
 			}
 			// If these cordons are rejected, the next Publish reserves the devices instead.
@@ -144,8 +145,11 @@ func prepare(ctx context.Context, c *client.Client, m *hardware.Machine, wanted 
 	if err := t.Populate(list...); err != nil {
 		return nil, cordonChanges{}, err
 	}
-	report.Notes, report.UUID, report.GPUs = slices.Concat(m.GPUNotes, p.notes), list[0].UUID, p.offeredGPUs()
-	report.unclaimed, report.provisional = p.unclaimed, p.provisional
+	report.Notes = slices.Concat(m.GPUNotes, p.notes)
+	report.UUID = list[0].UUID
+	report.GPUs = p.offeredGPUs()
+	report.unclaimed = p.unclaimed
+	report.provisional = p.provisional
 	report.count(t.Diff(client.CreateMissing()), p.cordons.providers())
 	return t, p.cordons, nil
 }
@@ -153,7 +157,10 @@ func prepare(ctx context.Context, c *client.Client, m *hardware.Machine, wanted 
 // count fills in the report's counters from a transaction and the providers whose
 // cordons change.
 func (r *Report) count(txn wire.Txn, cordons []string) {
-	r.Created, r.Changed, r.Removed, r.Terms = 0, 0, 0, 0
+	r.Created = 0
+	r.Changed = 0
+	r.Removed = 0
+	r.Terms = 0
 	created, changed := map[string]bool{}, map[string]bool{}
 	for _, op := range txn.Ops {
 		switch {

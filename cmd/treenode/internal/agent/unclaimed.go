@@ -115,7 +115,8 @@ func (p *plan) findUnclaimed() error {
 	// before and after the claims were read, and whose claim was not there, has lost it.
 	holders = stillHeld(holders, p.system.Locks.Holders(lockable))
 	for i, h := range holders {
-		if holders[i].lost = h.Job && !slices.ContainsFunc(claims, func(c *hostClaim) bool { return c.runs(h) }); holders[i].lost {
+		holders[i].lost = h.Job && !slices.ContainsFunc(claims, func(c *hostClaim) bool { return c.runs(h) })
+		if holders[i].lost {
 			p.unclaimed.add(h.Process, wire.UnclaimedUse{Job: true, PID: int64(cmp.Or(h.RunPID, h.PID)), Providers: h.Providers})
 		}
 	}

@@ -121,7 +121,8 @@ func notAGPU(f PCIFunction) string {
 			return "an ATI console adapter"
 		}
 		// APUs have these ranges. Strix Halo is one, but is bought for computing.
-		if id != strixHalo && (id < 0x2000 || id >= 0x9640 && id <= 0x99ff) {
+		inAPURange := id < 0x2000 || (0x9640 <= id && id <= 0x99ff)
+		if inAPURange && id != strixHalo {
 			return "integrated graphics"
 		}
 	}

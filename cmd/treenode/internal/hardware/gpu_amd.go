@@ -74,7 +74,9 @@ func (r Root) readKFDNode(dir string) (kfdNode, bool) {
 	location := p["location_id"]
 	slot := fmt.Sprintf("%04x:%02x:%02x.", p["domain"], location>>8&0xff, location>>3&0x1f)
 	node := kfdNode{GPUDevice: &GPUDevice{Utilization: -1}, address: slot + strconv.FormatUint(location&7, 10), hive: p["hive_id"]}
-	if class, err := r.hex(path.Join(pciDir, node.address, "class"), 24); err != nil || class>>16 != 0x03 && class>>16 != 0x12 {
+	class, err := r.hex(path.Join(pciDir, node.address, "class"), 24)
+	isDisplayOrAccelerator := class>>16 == 0x03 || class>>16 == 0x12
+	if err != nil || !isDisplayOrAccelerator {
 		node.address = slot + "0"
 	}
 	if p["unique_id"] != 0 {

@@ -35,7 +35,8 @@ func (r *scanner) readNVIDIA(d *PCIDevice) {
 		key, value, _ := strings.Cut(line, ":")
 		fields[key] = strings.TrimSpace(value)
 	}
-	if g.Model = fields["Model"]; g.Model == "" || g.Model == "Unknown" {
+	g.Model = fields["Model"]
+	if g.Model == "" || g.Model == "Unknown" {
 		g.Model = fmt.Sprintf("NVIDIA %04X", d.Device)
 	}
 	if fields["GPU Excluded"] == "Yes" || fields["Blacklisted"] == "Yes" {
@@ -132,10 +133,14 @@ func (r *scanner) addReport(cards map[string]*PCIDevice, report nvsmi.Report) {
 		}
 		d.addGPUID(card.UUID)
 		g := d.GPU
-		g.Model, g.Index = cmp.Or(card.Model, g.Model), strconv.Itoa(index)
-		g.Unusable, g.Fault = card.Unusable, card.Fault
+		g.Model = cmp.Or(card.Model, g.Model)
+		g.Index = strconv.Itoa(index)
+		g.Unusable = card.Unusable
+		g.Fault = card.Fault
 		g.Link = 1 + slices.IndexFunc(groups, func(group []int) bool { return slices.Contains(group, index) })
-		g.MemoryMiB, g.UsedMiB, g.Utilization = card.MemoryMiB, card.UsedMiB, card.Utilization
+		g.MemoryMiB = card.MemoryMiB
+		g.UsedMiB = card.UsedMiB
+		g.Utilization = card.Utilization
 		if card.Unified {
 			g.MemoryMiB = r.MemoryKB / 1024
 		}

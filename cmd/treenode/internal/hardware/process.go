@@ -37,7 +37,8 @@ func (r Root) processStatus(pid int) map[string]string {
 		fields[key] = strings.TrimSpace(value)
 	}
 	// A zombie with other threads left may still hold its GPU.
-	if err != nil || strings.HasPrefix(fields["State"], "Z") && fields["Threads"] == "1" {
+	exited := strings.HasPrefix(fields["State"], "Z") && fields["Threads"] == "1"
+	if err != nil || exited {
 		return nil
 	}
 	return fields

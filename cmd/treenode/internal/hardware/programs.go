@@ -41,7 +41,8 @@ func (p Programs) Remove(list []gpu.Process) []gpu.Process {
 		name := process.Program
 		return slices.ContainsFunc(p, func(pattern string) bool {
 			matches, _ := path.Match(pattern, name) // an invalid pattern matches nothing
-			return matches || len(name) == kernelNameBytes && strings.HasPrefix(pattern, name)
+			matchesTruncated := len(name) == kernelNameBytes && strings.HasPrefix(pattern, name)
+			return matches || matchesTruncated
 		})
 	})
 }
