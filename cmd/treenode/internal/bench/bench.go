@@ -83,7 +83,8 @@ func (o *Options) Check() error {
 		}
 	}
 	for i, n := range o.Sizes {
-		if n < treeSize*markEvery || n > maxSize || i > 0 && n <= o.Sizes[i-1] {
+		increasing := i == 0 || n > o.Sizes[i-1]
+		if n < treeSize*markEvery || n > maxSize || !increasing {
 			return fmt.Errorf("sizes: %d is not valid; each size must be from %d to %d, in increasing order", n, treeSize*markEvery, maxSize)
 		}
 	}
@@ -233,11 +234,10 @@ func (b *bench) fixtureFor(ctx context.Context, t *Target, l workload) (w *fixtu
 // workload creates a fixture, runs the rows, and cleans up.
 func (b *bench) workload(ctx context.Context, t *Target, l workload) (results []Row, err error) {
 	w := &fixture{target: t} // only used to list row names
-	rows, run := l.rows(w, b.Options), false
-	skips := func(r row) bool { return t.skips(r.name) || l.usesGoClient && t.Client == nil }
-	for _, r := range rows {
-		run = run || b.wants(r.name) && !skips(r)
-	}
+	rows := l.rows(w, b.Options)
+	lacksClient := l.usesGoClient && t.Client == nil
+	skips := func(r row) bool { return t.skips(r.name) || lacksClient }
+	run := slices.ContainsFunc(rows, func(r row) bool { return b.wants(r.name) && !skips(r) })
 	if run {
 		var done func() error
 		w, done, err = b.fixtureFor(ctx, t, l)

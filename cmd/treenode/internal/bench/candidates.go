@@ -135,7 +135,10 @@ func checkSameSubtree(c candidate, groups []string, parents map[string]string) e
 	}
 	top := c.Mappings[groups[0]]
 	for _, g := range groups[1:] {
-		if providers := c.Mappings[g]; len(top) != 1 || len(providers) != 1 || providers[0] != top[0] && parents[providers[0]] != top[0] {
+		providers := c.Mappings[g]
+		oneEach := len(top) == 1 && len(providers) == 1
+		inSubtree := oneEach && (providers[0] == top[0] || parents[providers[0]] == top[0])
+		if !inSubtree {
 			return fmt.Errorf("the server returned a candidate whose groups %v are not in one subtree, although the request requires it: %v", groups, c.Mappings)
 		}
 	}

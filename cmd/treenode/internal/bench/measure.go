@@ -157,7 +157,10 @@ func (r *Row) fill(runs []run) {
 		maxima = append(maxima, millis(one.latencies[len(one.latencies)-1]))
 	}
 	r.PerSecond = median(r.PerSecondRuns)
-	r.P50Millis, r.P99Millis, r.P999Millis, r.MaxMillis = median(p50), median(p99), median(p999), median(maxima)
+	r.P50Millis = median(p50)
+	r.P99Millis = median(p99)
+	r.P999Millis = median(p999)
+	r.MaxMillis = median(maxima)
 	if responses > 0 {
 		r.AnswerBytes = bytes / responses
 	}

@@ -58,9 +58,11 @@ func peekSimpleHeader(r *bufio.Reader) (status, headerLen, length int, ok bool) 
 	if end < 0 || !bytes.HasPrefix(text, []byte(version)) {
 		return 0, 0, 0, false
 	}
-	headerLen, text = end+4, text[:end+2]
+	headerLen = end + 4
+	text = text[:end+2]
 	line, rest, _ := bytes.Cut(text[len(version):], []byte("\r\n"))
-	if len(line) < 3 || len(line) > 3 && line[3] != ' ' {
+	codeTooLong := len(line) > 3 && line[3] != ' '
+	if len(line) < 3 || codeTooLong {
 		return 0, 0, 0, false
 	}
 	status, ok = parseDigits(line[:3])
@@ -94,10 +96,11 @@ func peekSimpleHeader(r *bufio.Reader) (status, headerLen, length int, ok bool) 
 			length = n
 		}
 	}
-	if status == http.StatusNoContent && length < 0 {
-		length = 0
+	if status == http.StatusNoContent {
+		length = max(length, 0)
+		return status, headerLen, length, length == 0
 	}
-	return status, headerLen, length, length == 0 || length > 0 && status != http.StatusNoContent
+	return status, headerLen, length, length >= 0
 }
 
 // parseDigits parses an unsigned decimal number of limited length.

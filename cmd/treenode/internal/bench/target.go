@@ -53,7 +53,8 @@ func (t *Target) Check() error {
 			text = scheme + "://" + text
 		}
 		u, err := url.Parse(strings.TrimRight(text, "/"))
-		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || u.RawQuery != "" || u.User != nil {
+		isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+		if !isHTTP || u.Host == "" || u.RawQuery != "" || u.User != nil {
 			return fmt.Errorf("%q is not a URL of the form http[s]://host[:port][/path]", text)
 		}
 		t.bases = append(t.bases, u)

@@ -80,7 +80,8 @@ func Workloads(o Options) []Workload {
 func selectWorkloads(names []string) ([]workload, error) {
 	var chosen []workload
 	for _, l := range workloads {
-		if len(names) == 0 && !l.optIn || slices.Contains(names, l.name) {
+		byDefault := len(names) == 0 && !l.optIn
+		if byDefault || slices.Contains(names, l.name) {
 			chosen = append(chosen, l)
 		}
 	}
