@@ -39,13 +39,17 @@ func printError(out io.Writer, format string, err error) {
 		return
 	}
 	var f errorOutput
-	f.Error.Kind, f.Error.Message, f.Error.ExitCode = kindFailed, err.Error(), cmdutil.ExitCode(err)
+	f.Error.Kind = kindFailed
+	f.Error.Message = err.Error()
+	f.Error.ExitCode = cmdutil.ExitCode(err)
 	if f.Error.ExitCode == cmdutil.ExitUsage {
 		f.Error.Kind = kindUsage
 	}
 	var failed *client.Error
 	if errors.As(err, &failed) {
-		f.Error.Kind, f.Error.Message, f.Error.WireError = string(failed.Kind), failed.Message, failed.WireError
+		f.Error.Kind = string(failed.Kind)
+		f.Error.Message = failed.Message
+		f.Error.WireError = failed.WireError
 	}
 	write := render.JSON
 	if format == "yaml" {
@@ -63,7 +67,9 @@ func errorFormat(cmd *cobra.Command, args []string) string {
 	f.SetOutput(io.Discard)
 	f.Usage = func() {}
 	format := f.StringP("output", "o", "", "")
-	if f.Parse(args) == nil && *format != "" || cmd == nil || cmd.Flags().Lookup("output") == nil {
+	err := f.Parse(args)
+	given := err == nil && *format != ""
+	if given || cmd == nil || cmd.Flags().Lookup("output") == nil {
 		return strings.ToLower(*format)
 	}
 	return strings.ToLower(input.Variable(os.Getenv(cmdutil.EnvPrefix + "OUTPUT")))

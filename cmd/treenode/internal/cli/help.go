@@ -172,7 +172,8 @@ func usageText(cmd *cobra.Command, width int, all bool) string {
 func commandsText(cmd *cobra.Command, width int, everything bool) string {
 	var b strings.Builder
 	left := slices.DeleteFunc(slices.Clone(cmd.Commands()), func(c *cobra.Command) bool {
-		return !c.IsAvailableCommand() && !c.IsAdditionalHelpTopicCommand() || c.Hidden
+		listed := c.IsAvailableCommand() || c.IsAdditionalHelpTopicCommand()
+		return !listed || c.Hidden
 	})
 	if len(left) == 0 {
 		return ""

@@ -144,7 +144,8 @@ const maxMisses = 200
 
 // load fetches the tree of a provider, if it exists and is not loaded yet.
 func (f *Farm) load(ctx context.Context, ref string) error {
-	if f.tree.Exists(ref) || f.missing[ref] || f.existing != nil && !f.existing[ref] {
+	unlisted := f.existing != nil && !f.existing[ref]
+	if f.tree.Exists(ref) || f.missing[ref] || unlisted {
 		return nil
 	}
 	err := f.tree.Load(ctx, ref)
@@ -154,7 +155,8 @@ func (f *Farm) load(ctx context.Context, ref string) error {
 	if e, ok := errors.AsType[*client.Error](err); !ok || e.Code != wire.CodeProviderNotFound {
 		return err
 	}
-	if f.missing[ref] = true; len(f.missing) != maxMisses {
+	f.missing[ref] = true
+	if len(f.missing) != maxMisses {
 		return nil
 	}
 	f.existing = map[string]bool{}
@@ -184,7 +186,9 @@ func (f *Farm) createOrMove(p *providerSpec) error {
 		if err != nil {
 			return fail(err)
 		}
-		p.id, p.oldParent, f.oldNames[data.UUID] = data.UUID, data.Parent, cmp.Or(f.oldNames[data.UUID], data.Name)
+		p.id = data.UUID
+		p.oldParent = data.Parent
+		f.oldNames[data.UUID] = cmp.Or(f.oldNames[data.UUID], data.Name)
 		if data.Name != p.Name {
 			if err := f.checkNewName(p); err != nil {
 				return err
@@ -230,7 +234,8 @@ func (f *Farm) applyAttributes(ctx context.Context, p *providerSpec) error {
 	inventories := map[string]wire.Inventory{}
 	for _, given := range p.Inventories {
 		class, value := given.Class, given.Value
-		if inventories[class], err = cmdutil.ParseInventory(class, value, current.Inventories[class], f.prune); err != nil {
+		inventories[class], err = cmdutil.ParseInventory(class, value, current.Inventories[class], f.prune)
+		if err != nil {
 			return cmdutil.Usagef("%w", err)
 		}
 		if current, exists := current.Inventories[class]; exists {
@@ -242,7 +247,8 @@ func (f *Farm) applyAttributes(ctx context.Context, p *providerSpec) error {
 	aggregates := make([]string, len(p.Aggregates))
 	for i, ref := range p.Aggregates {
 		current := len(f.newAggregates)
-		if aggregates[i], err = f.aggregate(ctx, ref); err != nil {
+		aggregates[i], err = f.aggregate(ctx, ref)
+		if err != nil {
 			return err
 		}
 		if len(f.newAggregates) > current {

@@ -47,7 +47,8 @@ func unlistedFields(class string, given document.Value, i wire.Inventory) []stri
 	addField("min_unit", i.MinUnit <= 1, render.Number(i.MinUnit))
 	addField("max_unit", i.MaxUnit == 0 || i.MaxUnit == math.MaxInt32, render.Number(i.MaxUnit))
 	addField("step_size", i.StepSize <= 1, render.Number(i.StepSize))
-	addField("allocation_ratio", i.AllocationRatio == 1 || i.AllocationRatio == 0 && !i.NoRatio || listed["no_ratio"], render.Ratio(i.AllocationRatio))
+	ratioUnset := i.AllocationRatio == 0 && !i.NoRatio
+	addField("allocation_ratio", i.AllocationRatio == 1 || ratioUnset || listed["no_ratio"], render.Ratio(i.AllocationRatio))
 	return all
 }
 

@@ -57,7 +57,10 @@ func (f *Farm) readAll(ctx context.Context, paths []string) error {
 			return err
 		}
 	}
-	if emptyErr == nil || len(f.Providers) > 0 && !f.prune {
+	if emptyErr == nil {
+		return nil
+	}
+	if len(f.Providers) > 0 && !f.prune {
 		return nil
 	}
 	if page, err := f.Session.ProvidersPage(ctx, client.ProviderFilter{}, 1, ""); err != nil || len(page.Providers) == 0 {

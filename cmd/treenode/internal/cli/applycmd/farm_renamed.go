@@ -45,16 +45,20 @@ func (f *Farm) matchRenamed(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if covered[id] || !covered[d.Parent] && !emptied[id] {
+		mayBeRenamed := covered[d.Parent] || emptied[id]
+		if covered[id] || !mayBeRenamed {
 			continue
 		}
-		if lookups++; lookups > maxHistoryLookups || len(missing) == 0 {
+		lookups++
+		if lookups > maxHistoryLookups || len(missing) == 0 {
 			break
 		}
 		covered[id] = covered[d.Parent]
 		for _, name := range slices.Backward(f.formerNames(ctx, id)) {
 			if p := missing[name]; p != nil {
-				p.UUID, covered[id], f.resets = id, true, true
+				p.UUID = id
+				covered[id] = true
+				f.resets = true
 				delete(missing, name)
 				break
 			}

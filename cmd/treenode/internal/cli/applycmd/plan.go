@@ -163,7 +163,8 @@ func (p *planner) node(id string) *planNode {
 
 func (p *planner) addNode(id, parent string, machine bool) *planNode {
 	n := &planNode{id: id, parent: p.node(parent)}
-	n.inMachine = machine || n.parent != nil && n.parent.inMachine
+	belowMachine := n.parent != nil && n.parent.inMachine
+	n.inMachine = machine || belowMachine
 	p.nodes[id] = n
 	return n
 }

@@ -45,7 +45,8 @@ func newAuditShow() *cobra.Command {
 			"  treenode audit show /var/lib/treenode/audit --target provider:compute1",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if f.Since, err = cmdutil.ParseRecent(since, last); err != nil {
+			f.Since, err = cmdutil.ParseRecent(since, last)
+			if err != nil {
 				return err
 			}
 			if len(args) == 0 {
@@ -110,7 +111,9 @@ func lastRecords(last int, read func(limit int, after string) ([]wire.AuditRecor
 			return nil, err
 		}
 		records = append(records, page...)
-		if after = next; after == "" || last > 0 && len(records) >= last {
+		after = next
+		enough := last > 0 && len(records) >= last
+		if after == "" || enough {
 			slices.Reverse(records)
 			return records, nil
 		}

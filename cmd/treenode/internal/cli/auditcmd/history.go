@@ -114,7 +114,10 @@ func subjectChangesFirst(subject string, resolved *wire.HistoryOf, changes []wir
 		return changes
 	}
 	own := func(c wire.Change) bool {
-		return c.Name == subject || resolved != nil && resolved.UUID != "" && (c.Provider == resolved.UUID || c.Consumer == resolved.UUID)
+		if c.Name == subject {
+			return true
+		}
+		return resolved != nil && resolved.UUID != "" && (c.Provider == resolved.UUID || c.Consumer == resolved.UUID)
 	}
 	others := func(c wire.Change) bool { return !own(c) }
 	return slices.Concat(slices.DeleteFunc(slices.Clone(changes), others), slices.DeleteFunc(slices.Clone(changes), own))

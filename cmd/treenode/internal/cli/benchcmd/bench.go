@@ -64,7 +64,8 @@ func NewBench() *cobra.Command {
 				return err
 			}
 			var err error
-			if o.tls, err = remote.TLSConfig(cmd); err != nil {
+			o.tls, err = remote.TLSConfig(cmd)
+			if err != nil {
 				return err
 			}
 			if err := o.check(); err != nil {
@@ -233,7 +234,8 @@ func (o *benchFlags) measure(ctx context.Context, report *Report) error {
 			return o.measureLocalCluster(ctx)
 		}
 		t := bench.Target{Name: strings.Join(o.targets, ","), URLs: o.targets, Token: o.token, TLS: o.tls, Skip: o.skip}
-		if t.Client = o.nativeClient(ctx, o.targets); t.Client != nil {
+		t.Client = o.nativeClient(ctx, o.targets)
+		if t.Client != nil {
 			defer t.Client.Close()
 		}
 		return bench.Run(ctx, &t, o.Options)

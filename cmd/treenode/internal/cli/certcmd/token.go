@@ -46,7 +46,10 @@ func (b *identityFlags) add(cmd *cobra.Command) {
 }
 
 func (b *identityFlags) fillEntry(e statictoken.Entry) (statictoken.Entry, error) {
-	e.User, e.Project, e.Roles, e.System = b.user, b.project, b.roles, b.system
+	e.User = b.user
+	e.Project = b.project
+	e.Roles = b.roles
+	e.System = b.system
 	if b.lifetime < 0 {
 		return e, cmdutil.Usagef("--lifetime: %v is negative", b.lifetime)
 	}

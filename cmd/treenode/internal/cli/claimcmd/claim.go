@@ -112,7 +112,8 @@ func claimReplace() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if claim.UUID, err = consumerUUID(ctx, s, args[0]); err != nil {
+			claim.UUID, err = consumerUUID(ctx, s, args[0])
+			if err != nil {
 				return err
 			}
 			s.RetryCommand = append([]string{"treenode", "claim", "set", claim.UUID}, args[1:]...)

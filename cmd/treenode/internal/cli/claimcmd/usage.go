@@ -82,7 +82,8 @@ func NewUsage() *cobra.Command {
 				return showHours(ctx, s, q, since, until)
 			}
 			var err error
-			if q.After, err = search.ReadChange(s.Cmd, after); err != nil {
+			q.After, err = search.ReadChange(s.Cmd, after)
+			if err != nil {
 				return err
 			}
 			resp, err := s.Usage(ctx, q)

@@ -33,7 +33,8 @@ func showHours(ctx context.Context, s *session.Session, filter wire.UsageQuery, 
 	}
 	q := client.HoursQuery{By: filter.By, User: filter.User, Project: filter.Project, ResourceClass: filter.ResourceClass, Limit: int(filter.Limit)}
 	var err error
-	if q.Since, q.Until, err = cmdutil.ParsePeriod(since, until); err != nil {
+	q.Since, q.Until, err = cmdutil.ParsePeriod(since, until)
+	if err != nil {
 		return err
 	}
 	resp, err := s.UsageHours(ctx, q)

@@ -123,7 +123,9 @@ func fetchDigest(ctx context.Context, s *session.Session, index uint64, m *membe
 	defer cancel()
 	ctx = client.WithMinIndex(client.WithConsistency(client.WithEndpoint(ctx, m.API), wire.Session), index)
 	resp, err := s.Digest(ctx)
-	m.Index, m.Digest, m.Error = resp.Index, resp.Digest, ""
+	m.Index = resp.Index
+	m.Digest = resp.Digest
+	m.Error = ""
 	if err != nil {
 		m.Error = err.Error()
 	}

@@ -79,16 +79,24 @@ func majorityEndpoint(all []endpointStatus) *endpointStatus {
 			}
 		}
 	}
+	isBetter := func(a, b *wire.Cluster) bool {
+		if a.ClusterID == b.ClusterID {
+			return a.LeaderID != "" && b.LeaderID == ""
+		}
+		return cmp.Or(
+			cmp.Compare(members[a.ClusterID], members[b.ClusterID]),
+			cmp.Compare(hasLeader[a.ClusterID], hasLeader[b.ClusterID]),
+			cmp.Compare(commits[a.ClusterID], commits[b.ClusterID]),
+			cmp.Compare(b.ClusterID, a.ClusterID),
+		) > 0
+	}
 	var best *endpointStatus
 	for i := range all {
 		e := &all[i]
 		if !e.isMember() {
 			continue
 		}
-		if best == nil || cmp.Or(
-			cmp.Compare(members[e.status.ClusterID], members[best.status.ClusterID]), cmp.Compare(hasLeader[e.status.ClusterID], hasLeader[best.status.ClusterID]),
-			cmp.Compare(commits[e.status.ClusterID], commits[best.status.ClusterID]), cmp.Compare(best.status.ClusterID, e.status.ClusterID),
-		) > 0 || best.status.ClusterID == e.status.ClusterID && best.status.LeaderID == "" && e.status.LeaderID != "" {
+		if best == nil || isBetter(&e.status, &best.status) {
 			best = e
 		}
 	}

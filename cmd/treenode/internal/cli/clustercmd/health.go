@@ -44,7 +44,8 @@ func NewHealth() *cobra.Command {
 				target = remote.Scheme(tlsConfig) + "://" + target
 			}
 			u, err := url.Parse(target)
-			if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+			isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+			if !isHTTP || u.Host == "" {
 				return cmdutil.Usagef("--endpoint: must be host:port or an http:// or https:// URL")
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)

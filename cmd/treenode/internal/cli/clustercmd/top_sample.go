@@ -135,13 +135,16 @@ func (w *topSampler) sample(ctx context.Context) error {
 		seen.Nodes = append(seen.Nodes, node)
 	}
 	if now.Sub(w.fullestAt) >= scanInterval {
-		if w.fullest, err = w.fullestProviders(ctx); err != nil {
+		w.fullest, err = w.fullestProviders(ctx)
+		if err != nil {
 			return err
 		}
 		w.fullestAt = now
 	}
 	seen.Fullest = w.fullest
-	w.at, w.nodes, w.latest = now, nodes, seen
+	w.at = now
+	w.nodes = nodes
+	w.latest = seen
 	return nil
 }
 

@@ -124,7 +124,8 @@ func decodeByClass[T any](v document.Value, all *map[string]T, read func(string,
 		if _, duplicate := (*all)[class]; duplicate {
 			return value.Refuse("%s is given twice", class)
 		}
-		if (*all)[class], err = read(class, value); err != nil {
+		(*all)[class], err = read(class, value)
+		if err != nil {
 			return err
 		}
 	}

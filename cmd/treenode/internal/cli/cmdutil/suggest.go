@@ -104,8 +104,12 @@ func FlagError(cmd *cobra.Command, err error) error {
 	var suggestions []string
 	for _, other := range flagSynonyms[unknown.GetSpecifiedName()] {
 		name := strings.TrimLeft(other, "-")
-		if suggestions == nil && (slices.Contains(names, name) || strings.HasPrefix(name, "o ") && slices.Contains(names, "output")) {
+		if strings.HasPrefix(name, "o ") { // such as "-o json"
+			name = "output"
+		}
+		if slices.Contains(names, name) {
 			suggestions = []string{other}
+			break
 		}
 	}
 	if suggestions == nil {
@@ -165,8 +169,10 @@ func ArgsError(cmd *cobra.Command, args []string, err error) error {
 func argCounts(use string) (required []string, maxArgs int) {
 	words := strings.Fields(use)[1:]
 	for i, word := range words {
+		isFlag := strings.HasPrefix(word, "-")
+		isFlagValue := i > 0 && strings.HasPrefix(words[i-1], "-")
 		switch {
-		case strings.HasPrefix(word, "-") || i > 0 && strings.HasPrefix(words[i-1], "-"): // a flag and its value
+		case isFlag || isFlagValue:
 			continue
 		case !strings.HasPrefix(word, "["):
 			required = append(required, strings.TrimSuffix(word, "..."))

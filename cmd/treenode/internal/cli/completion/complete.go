@@ -115,7 +115,9 @@ func Register(root *cobra.Command) {
 // A to of 0 means no end.
 func Providers(from, to int, suffix string) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
-		if len(args) < from || to > 0 && len(args) >= to || suffix != "" && strings.Contains(prefix, suffix) {
+		inRange := len(args) >= from && (to <= 0 || len(args) < to)
+		pastName := suffix != "" && strings.Contains(prefix, suffix)
+		if !inRange || pastName {
 			return nil, directive(suffix)
 		}
 		return fromCluster(suffix, lookup.ProviderNames)(cmd, args, prefix)

@@ -112,7 +112,8 @@ func fetchEntries(ctx context.Context, s *session.Session, args []string, withUU
 		if err != nil {
 			return nil, err
 		}
-		if byUUID[p.UUID], err = newEntry(p, s.Format, withUUIDs); err != nil {
+		byUUID[p.UUID], err = newEntry(p, s.Format, withUUIDs)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -175,7 +176,8 @@ func providerNode(p wire.Provider, withUUID bool) *yaml.Node {
 	add("traits", stringsNode(p.Traits))
 	aggregates := make([]string, len(p.Aggregates))
 	for i, a := range p.Aggregates {
-		if aggregates[i] = p.AggregateNames[a]; aggregates[i] == "" {
+		aggregates[i] = p.AggregateNames[a]
+		if aggregates[i] == "" {
 			aggregates[i] = a
 		} else if _, err := uuid.Parse(aggregates[i]); err == nil {
 			aggregates[i] = a

@@ -50,8 +50,11 @@ func NewFind() *cobra.Command {
 			if limit < 1 || limit > wire.CandidatesMax {
 				return cmdutil.Usagef("--limit: %d must be from 1 to %d", limit, wire.CandidatesMax)
 			}
-			query.Limit, query.Prefer, query.Project = int64(limit), prefer, project
-			if query.After, err = search.ReadChange(s.Cmd, after); err != nil {
+			query.Limit = int64(limit)
+			query.Prefer = prefer
+			query.Project = project
+			query.After, err = search.ReadChange(s.Cmd, after)
+			if err != nil {
 				return err
 			}
 			found, err := s.Find(ctx, query)

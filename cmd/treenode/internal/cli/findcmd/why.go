@@ -45,7 +45,8 @@ func NewWhy() *cobra.Command {
 				return err
 			}
 			query.Project = project
-			if query.After, err = search.ReadChange(s.Cmd, after); err != nil {
+			query.After, err = search.ReadChange(s.Cmd, after)
+			if err != nil {
 				return err
 			}
 			resp, err := s.Explain(ctx, query)

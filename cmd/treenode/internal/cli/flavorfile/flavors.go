@@ -150,7 +150,8 @@ func readNovaFlavor(v document.Value, allowEmpty bool) (name string, q wire.Ques
 	if err := v.IntoIgnoring(&f, isExtra); err != nil {
 		return "", q, err
 	}
-	if f.Name = cmp.Or(input.Trim(f.Name), input.Trim(f.ID)); f.Name == "" {
+	f.Name = cmp.Or(input.Trim(f.Name), input.Trim(f.ID))
+	if f.Name == "" {
 		return "", q, v.Refuse("a flavor needs a Name or an ID")
 	}
 	long := f.ID == "" && f.Public.Empty() // a hand-written flavor needs no --long
@@ -163,7 +164,8 @@ func readNovaFlavor(v document.Value, allowEmpty bool) (name string, q wire.Ques
 			return "", q, err
 		}
 	}
-	if nova.Specs, err = parseExtraSpecs(f.Properties); err != nil {
+	nova.Specs, err = parseExtraSpecs(f.Properties)
+	if err != nil {
 		return "", q, err
 	}
 	for key, value := range keys {

@@ -46,7 +46,8 @@ func (o *importSource) addFlags(cmd *cobra.Command) {
 func (o *importSource) check(cloud string) error {
 	if o.file == "" && !o.noauth && o.tokenFile == "" {
 		var err error
-		if o.login, err = openstack.Find(os.Getenv, cloud); err != nil {
+		o.login, err = openstack.Find(os.Getenv, cloud)
+		if err != nil {
 			return cmdutil.Usagef("%w", err)
 		}
 	}
@@ -75,10 +76,12 @@ func (o *importSource) read(ctx context.Context, in io.Reader, progress func(str
 	}
 	config := migrate.SourceConfig{URL: o.url, Concurrency: o.concurrency, Progress: progress}
 	var err error
-	if config.RootCAs, err = o.roots(); err != nil {
+	config.RootCAs, err = o.roots()
+	if err != nil {
 		return migrate.Read{}, err
 	}
-	if config.Auth, err = o.authenticator(); err != nil {
+	config.Auth, err = o.authenticator()
+	if err != nil {
 		return migrate.Read{}, err
 	}
 	s, err := migrate.OpenSource(ctx, config)

@@ -49,10 +49,12 @@ func (o occupants) withoutStaleReports() occupants {
 func (d *drain) occupants(ctx context.Context) (o occupants, err error) {
 	// A job can lose or resume its claim between two reads, so an empty result needs a third.
 	filter := client.ConsumerFilter{Below: d.id}
-	if o.claims, _, err = lookup.Consumers(ctx, d.s.Client, filter, 0); err != nil {
+	o.claims, _, err = lookup.Consumers(ctx, d.s.Client, filter, 0)
+	if err != nil {
 		return o, err
 	}
-	if o.unclaimed, err = d.s.ListUnclaimed(ctx, d.id); client.CodeOf(err) == wire.CodeNotReady {
+	o.unclaimed, err = d.s.ListUnclaimed(ctx, d.id)
+	if client.CodeOf(err) == wire.CodeNotReady {
 		o.unclaimed, err = d.unclaimedOfOlderNode(ctx) // if it is down instead, the next read fails
 	}
 	if d.released {

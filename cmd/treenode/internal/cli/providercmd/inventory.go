@@ -189,13 +189,15 @@ func parseInventory(arg string) (string, wire.Inventory, error) {
 		switch into := into.(type) {
 		case *float64:
 			var err error
-			if *into, err = input.Ratio(value); err != nil {
+			*into, err = input.Ratio(value)
+			if err != nil {
 				return "", i, cmdutil.Usagef("%q: %s: %w", arg, key, err)
 			}
 			i.NoRatio = *into == 0
 		case *int64:
 			var err error
-			if *into, err = quantity.Parse(class, value, quantity.Down); err != nil {
+			*into, err = quantity.Parse(class, value, quantity.Down)
+			if err != nil {
 				if pos > 0 {
 					return "", i, cmdutil.Usagef("%s: %w", key, err)
 				}

@@ -208,7 +208,8 @@ func renameWithChildren(t *client.Tree, ref, name string) error {
 			return err
 		}
 		rest, ok := strings.CutPrefix(p.Name, top.Name)
-		if !ok || rest != "" && !strings.ContainsAny(rest[:1], cmdutil.NameSeparators) { // "host-1" must not match "host-10"
+		endsAtSeparator := rest == "" || strings.ContainsAny(rest[:1], cmdutil.NameSeparators) // "host-1" must not match "host-10"
+		if !ok || !endsAtSeparator {
 			continue
 		}
 		if err := t.Rename(id, name+rest); err != nil {

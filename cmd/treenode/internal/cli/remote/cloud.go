@@ -53,7 +53,8 @@ func CloudFromFlags(cmd *cobra.Command) (*Cloud, error) {
 		return nil, nil //nolint:nilnil // no cloud is configured
 	}
 	c := &Cloud{Login: login, err: err, fromFlag: name != ""}
-	if c.allowHTTP, err = cmd.Flags().GetBool("token-over-http"); err != nil {
+	c.allowHTTP, err = cmd.Flags().GetBool("token-over-http")
+	if err != nil {
 		return nil, err
 	}
 	if login != nil {
@@ -117,9 +118,14 @@ func (c *Cloud) client(base *http.Client) *http.Client {
 func (c *Cloud) RoundTrip(r *http.Request) (*http.Response, error) {
 	cached := c.cachedToken()
 	resp, err := c.send(r, cached)
-	if err != nil || resp.StatusCode != http.StatusUnauthorized || !strings.HasPrefix(resp.Header.Get("Www-Authenticate"), "Keystone ") ||
-		r.Header.Get(auth.TokenHeader) != "" || r.Body != nil && r.GetBody == nil {
+	if err != nil || resp.StatusCode != http.StatusUnauthorized {
 		return resp, err
+	}
+	wantsKeystone := strings.HasPrefix(resp.Header.Get("Www-Authenticate"), "Keystone ")
+	hasOwnToken := r.Header.Get(auth.TokenHeader) != ""
+	canResend := r.Body == nil || r.GetBody != nil
+	if !wantsKeystone || hasOwnToken || !canResend {
+		return resp, nil
 	}
 	token, err := c.authenticate(r, cached)
 	if err != nil {
@@ -130,7 +136,8 @@ func (c *Cloud) RoundTrip(r *http.Request) (*http.Response, error) {
 	retry := r.Clone(r.Context())
 	retry.Response = resp
 	if r.GetBody != nil {
-		if retry.Body, err = r.GetBody(); err != nil {
+		retry.Body, err = r.GetBody()
+		if err != nil {
 			return resp, nil //nolint:nilerr // as above
 		}
 	}
@@ -178,7 +185,8 @@ func (c *Cloud) authenticate(r *http.Request, rejected string) (string, error) {
 
 func (c *Cloud) maySendToken(u *url.URL) bool {
 	ip := net.ParseIP(u.Hostname())
-	return c.allowHTTP || u.Scheme == "https" || u.Hostname() == "localhost" || ip != nil && ip.IsLoopback()
+	local := u.Hostname() == "localhost" || ip.IsLoopback()
+	return c.allowHTTP || u.Scheme == "https" || local
 }
 
 // Authenticated reports whether a token was obtained from Keystone.

@@ -31,10 +31,12 @@ type Target struct {
 // FindTarget returns the cluster that flags and variables name. With useLogin, the stored
 // login fills in what they leave open.
 func FindTarget(cmd *cobra.Command, useLogin bool) (t Target, err error) {
-	if t.Endpoints, err = Endpoints(cmd); err != nil {
+	t.Endpoints, err = Endpoints(cmd)
+	if err != nil {
 		return t, err
 	}
-	if t.TLS, err = TLSConfig(cmd); err != nil || !useLogin {
+	t.TLS, err = TLSConfig(cmd)
+	if err != nil || !useLogin {
 		return t, err
 	}
 	stored, err := t.chooseLogin(cmd.Context(), endpointGiven(cmd))
@@ -64,13 +66,17 @@ func (t *Target) applyLogin(stored login.Login) error {
 	if known && t.TLS == nil {
 		t.TLS = config
 	}
-	if known && t.TLS.RootCAs == nil || t.TLS == config {
-		t.TLS.RootCAs, t.storedCA = config.RootCAs, stored.CA
+	lacksCA := known && t.TLS.RootCAs == nil
+	if lacksCA || t.TLS == config {
+		t.TLS.RootCAs = config.RootCAs
+		t.storedCA = stored.CA
 	}
 	sameCA := t.TLS != nil && t.TLS.RootCAs.Equal(config.RootCAs)
+	verifiedByOwnCA := stored.CA != "" && !plain
 	// A client certificate names a user, as a token does.
-	if sameCA && t.TLS.GetClientCertificate == nil && (known || stored.CA != "" && !plain) {
-		t.storedToken, t.login = stored.Token, stored
+	if sameCA && t.TLS.GetClientCertificate == nil && (known || verifiedByOwnCA) {
+		t.storedToken = stored.Token
+		t.login = stored
 	}
 	return nil
 }

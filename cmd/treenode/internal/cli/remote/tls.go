@@ -23,7 +23,8 @@ func TLSConfig(cmd *cobra.Command) (*tls.Config, error) {
 	var files [3]string
 	for i, flag := range []string{"cacert", "cert", "key"} {
 		var err error
-		if files[i], err = cmd.Flags().GetString(flag); err != nil {
+		files[i], err = cmd.Flags().GetString(flag)
+		if err != nil {
 			return nil, err
 		}
 	}

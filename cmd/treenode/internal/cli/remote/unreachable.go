@@ -68,7 +68,8 @@ func (l nodeProbe) expired() bool {
 // unanswered reports whether the attempt failed as it does if packets are dropped or prohibited.
 func (l nodeProbe) unanswered() bool {
 	netErr, ok := errors.AsType[net.Error](l.err)
-	return ok && netErr.Timeout() || errors.Is(l.err, syscall.EHOSTUNREACH)
+	timedOut := ok && netErr.Timeout()
+	return timedOut || errors.Is(l.err, syscall.EHOSTUNREACH)
 }
 
 // UsesLoginEndpoints reports whether the connection's endpoints are those of the stored login.

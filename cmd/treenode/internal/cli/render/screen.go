@@ -80,7 +80,9 @@ func Room(out io.Writer) (width, height int) {
 func waitForQuit(in io.Reader) {
 	key := make([]byte, 1)
 	for {
-		if n, err := in.Read(key); err != nil || n == 1 && (key[0] == 'q' || key[0] == keyInterrupt) {
+		n, err := in.Read(key)
+		quit := n == 1 && (key[0] == 'q' || key[0] == keyInterrupt)
+		if err != nil || quit {
 			return
 		}
 	}

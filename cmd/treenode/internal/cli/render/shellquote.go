@@ -25,7 +25,10 @@ func ShellCommand(command string, names []string, flags ...string) string {
 // shells support.
 func ShellQuote(word string) string {
 	special := func(r rune) bool {
-		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("@%+=:,./_-", r))
+		isLower := 'a' <= r && r <= 'z'
+		isUpper := 'A' <= r && r <= 'Z'
+		isDigit := '0' <= r && r <= '9'
+		return !isLower && !isUpper && !isDigit && !strings.ContainsRune("@%+=:,./_-", r)
 	}
 	hidden := func(r rune) bool { return !unicode.IsGraphic(r) }
 	switch {
@@ -37,8 +40,9 @@ func ShellQuote(word string) string {
 	var b strings.Builder
 	for len(word) > 0 {
 		r, size := utf8.DecodeRuneInString(word)
+		invalid := r == utf8.RuneError && size == 1
 		switch {
-		case r == utf8.RuneError && size == 1 || hidden(r):
+		case invalid || hidden(r):
 			for _, c := range []byte(word[:size]) {
 				fmt.Fprintf(&b, `\%03o`, c)
 			}

@@ -139,7 +139,8 @@ func newSpec(ctx context.Context, s *session.Session, o *claimFlags, command job
 	if err := o.resolve(s.Cmd); err != nil {
 		return spec, err
 	}
-	if o.existing, err = claimOfID(ctx, s, o.existing); err != nil {
+	o.existing, err = claimOfID(ctx, s, o.existing)
+	if err != nil {
 		return spec, err
 	}
 	spec = lifecycle.Spec{
@@ -157,7 +158,8 @@ func newSpec(ctx context.Context, s *session.Session, o *claimFlags, command job
 	if o.existing != "" {
 		return spec, nil
 	}
-	if spec.Request, err = o.request(); err != nil {
+	spec.Request, err = o.request()
+	if err != nil {
 		return spec, err
 	}
 	err = s.Terms.ResolveIn(ctx, &spec.Request)

@@ -20,7 +20,9 @@ func simulatedHost(ctx context.Context, s *session.Session, o *claimFlags) strin
 		if err != nil {
 			return ""
 		}
-		if hostOf[p.UUID], hostOf[p.Parent] = p.Parent, p.Parent; first == "" {
+		hostOf[p.UUID] = p.Parent
+		hostOf[p.Parent] = p.Parent
+		if first == "" {
 			first = p.Parent
 		}
 	}

@@ -149,10 +149,12 @@ func connectHere(ctx context.Context, cmd *cobra.Command, flags *claimFlags) (*s
 
 // identify returns where and for whom a session acts.
 func identify(ctx context.Context, s *session.Session, flags *claimFlags) (id submit.Identity, err error) {
-	if id.Host, err = devicelock.Dir(flags.dir).Host(); err != nil {
+	id.Host, err = devicelock.Dir(flags.dir).Host()
+	if err != nil {
 		return id, err
 	}
-	if id.Cluster, err = handover.Cluster(ctx, s.Client); err != nil {
+	id.Cluster, err = handover.Cluster(ctx, s.Client)
+	if err != nil {
 		return id, err
 	}
 	login := ""

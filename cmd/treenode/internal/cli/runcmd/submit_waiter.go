@@ -160,14 +160,17 @@ func (w *waiter) newFleet(ctx context.Context, flags *claimFlags, spec lifecycle
 			Args: submit.Convert[[]byte](spec.Args), Env: submit.Convert[[]byte](submit.Portable(spec.Env)), Dir: []byte(dir), Log: []byte(log), Umask: umask,
 		},
 	}
-	if fleet.Self, err = identify(ctx, w.session, flags); err != nil {
+	fleet.Self, err = identify(ctx, w.session, flags)
+	if err != nil {
 		return nil, err
 	}
 	var killing []string
-	if w.Machines, killing, err = fleet.Survey(ctx, spec.Request.Question); err != nil {
+	w.Machines, killing, err = fleet.Survey(ctx, spec.Request.Question)
+	if err != nil {
 		return nil, err
 	}
-	w.wants, w.LeftOut = "its resources", fleet.LeftOut()
+	w.LeftOut = fleet.LeftOut()
+	w.wants = "its resources"
 	if gpus := spec.Request.Question.GPUs; gpus != nil && gpus.Count > 0 {
 		w.wants = render.Count(gpus.Count, "GPU")
 	}

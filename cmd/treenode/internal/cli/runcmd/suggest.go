@@ -53,8 +53,9 @@ func machinesWithCapacity(ctx context.Context, s *session.Session, q wire.Questi
 // findMachines returns a few machines outside q.Below on which q fits.
 func findMachines(ctx context.Context, s *session.Session, q wire.Question) []string {
 	below := q.Below
-	// With a preference, the first candidates are on different machines.
-	q.Below, q.Prefer, q.Limit = "", "spread", maxSuggested+1
+	q.Below = ""
+	q.Prefer = "spread" // with a preference, the first candidates are on different machines
+	q.Limit = maxSuggested + 1
 	found, err := s.Client.Find(ctx, q)
 	if err != nil {
 		return nil

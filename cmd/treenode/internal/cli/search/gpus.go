@@ -83,7 +83,8 @@ func (g *GPUFlags) addTo(q *wire.Question) (err error) {
 		return cmdutil.Usagef("--model: %w", err)
 	}
 	if g.GPUMemory != "" {
-		if q.GPUs.MemoryMiB, err = parseGPUMemory(g.GPUMemory); err != nil {
+		q.GPUs.MemoryMiB, err = parseGPUMemory(g.GPUMemory)
+		if err != nil {
 			return err
 		}
 	}
@@ -93,7 +94,8 @@ func (g *GPUFlags) addTo(q *wire.Question) (err error) {
 		}
 		return nil
 	}
-	if q.GPUs.Count, err = quantity.Parse(gpu.Class, cmp.Or(g.GPUs, "1"), quantity.Down); err != nil || q.GPUs.Count < 1 {
+	q.GPUs.Count, err = quantity.Parse(gpu.Class, cmp.Or(g.GPUs, "1"), quantity.Down)
+	if err != nil || q.GPUs.Count < 1 {
 		return cmdutil.Usagef("--gpus: %q is not a whole number of at least 1", g.GPUs)
 	}
 	q.Groups[0].Resources[gpu.Class] = q.GPUs.Count // for code that reads only the groups

@@ -62,7 +62,8 @@ func (q *Flags) Question(args []string) (wire.Question, error) {
 		if q.Groups != nil || q.Traits != nil || q.Members != nil || q.Roots != nil || q.Subtrees != nil || q.InTree != "" || q.Isolate || q.AsksForGPUs() {
 			return query, cmdutil.Usagef("a pasted query can only be combined with --below and --in-one")
 		}
-		if query.Query = args[0]; query.InOne == defaultScope {
+		query.Query = args[0]
+		if query.InOne == defaultScope {
 			query.InOne = "" // the Placement API has no notion of machines
 		}
 		return query, nil

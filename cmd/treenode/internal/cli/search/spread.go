@@ -76,7 +76,8 @@ func countByArea(ctx context.Context, c *client.Client, claim wire.FindClaim, pr
 	areaOf := func(id string) (area string, err error) {
 		for ; id != ""; id = known[id].Parent {
 			if _, ok := known[id]; !ok {
-				if known[id], err = c.Provider(ctx, id); err != nil {
+				known[id], err = c.Provider(ctx, id)
+				if err != nil {
 					return "", err
 				}
 			}

@@ -78,9 +78,12 @@ func NewDev() *cobra.Command {
 }
 
 func runDev(cmd *cobra.Command, o devOptions) (err error) {
-	ctx, out, stderr := cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr()
+	ctx := cmd.Context()
+	out := cmd.OutOrStdout()
+	stderr := cmd.ErrOrStderr()
 	if o.dir == "" {
-		if o.dir, err = os.MkdirTemp("", "treenode-dev-"); err != nil {
+		o.dir, err = os.MkdirTemp("", "treenode-dev-")
+		if err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(o.dir)) }()

@@ -88,7 +88,8 @@ func NewServe() *cobra.Command {
 			}
 			c.DiskReserve = reserveMiB << 20
 			if c.NodeID == "" {
-				if c.NodeID, err = cmdutil.DefaultNodeID(c.DataDir); err != nil {
+				c.NodeID, err = cmdutil.DefaultNodeID(c.DataDir)
+				if err != nil {
 					return err
 				}
 			}
@@ -102,7 +103,8 @@ func NewServe() *cobra.Command {
 				return cmdutil.Usagef("request-head-kib: %d must be from %d to %d", headerKiB, minHeaderKiB, maxHeaderKiB)
 			}
 			c.HeadBytes = int(headerKiB) << 10
-			if c.TrustedProxies, err = forwarded.Trust(proxies...); err != nil {
+			c.TrustedProxies, err = forwarded.Trust(proxies...)
+			if err != nil {
 				return cmdutil.Usagef("trusted-proxies: %w", err)
 			}
 			for _, addr := range c.Join {
@@ -110,7 +112,8 @@ func NewServe() *cobra.Command {
 					return cmdutil.Usagef("join: %q is not host:port: %w", addr, err)
 				}
 			}
-			if c.Flavors, err = flavorfile.Loader(cmd, flavorsFile); err != nil {
+			c.Flavors, err = flavorfile.Loader(cmd, flavorsFile)
+			if err != nil {
 				return err
 			}
 			if err := p.apply(&c, a.mode); err != nil {
@@ -120,19 +123,22 @@ func NewServe() *cobra.Command {
 				return err
 			}
 			c.AuthByDefault = !cmd.Flags().Changed("auth")
-			if c.EncryptionKeys, err = cmdutil.KeysFromEnvironment(c.EncryptionKeyFile); err != nil {
+			c.EncryptionKeys, err = cmdutil.KeysFromEnvironment(c.EncryptionKeyFile)
+			if err != nil {
 				return err
 			}
 			if err := auditOpts.apply(cmd.Flags(), &c); err != nil {
 				return err
 			}
-			if c.FairQueue = queueOrder == wire.OrderFair; !c.FairQueue && queueOrder != wire.OrderArrival {
+			c.FairQueue = queueOrder == wire.OrderFair
+			if !c.FairQueue && queueOrder != wire.OrderArrival {
 				return cmdutil.Usagef("queue-order: %q is neither %s nor %s", queueOrder, wire.OrderArrival, wire.OrderFair)
 			}
 			if c.CheckpointInterval <= 0 {
 				c.CheckpointInterval = -1
 			}
-			c.Version, c.Logger = cmdutil.Version, logger
+			c.Version = cmdutil.Version
+			c.Logger = logger
 			c.LogLevels = levels
 			if err := t.apply(&c); err != nil {
 				return err
@@ -200,7 +206,8 @@ func NewServe() *cobra.Command {
 func exitCodeFor(err error) int {
 	var divergence *cluster.Divergence
 	var clusterErr *cluster.Error
-	if errors.Is(err, cluster.ErrRemoved) || errors.As(err, &divergence) || errors.As(err, &clusterErr) && clusterErr.Code == cluster.CodeHalted {
+	halted := errors.As(err, &clusterErr) && clusterErr.Code == cluster.CodeHalted
+	if errors.Is(err, cluster.ErrRemoved) || errors.As(err, &divergence) || halted {
 		return cmdutil.ExitInternal
 	}
 	return cmdutil.ExitFailure

@@ -40,9 +40,12 @@ func (a *auditFlags) apply(f *pflag.FlagSet, c *server.Config) error {
 	if a.files < 1 || a.files > maxAuditFiles {
 		return cmdutil.Usagef("audit-files: %d must be from 1 to %d", a.files, maxAuditFiles)
 	}
-	c.AuditDir, c.AuditFileBytes, c.AuditFiles = a.dir, a.fileMiB<<20, a.files
+	c.AuditDir = a.dir
+	c.AuditFileBytes = a.fileMiB << 20
+	c.AuditFiles = a.files
 	if !f.Changed("audit-dir") && c.EncryptionKeyFile == "" && c.EncryptionKeys == nil {
-		c.AuditDir, c.AuditSpare = a.defaultDir, true
+		c.AuditDir = a.defaultDir
+		c.AuditSpare = true
 	}
 	return nil
 }

@@ -107,7 +107,8 @@ func (a *authFlags) setAuthenticator(c *server.Config, log hclog.Logger) error {
 		if config.Plain() {
 			log.Warn("auth_url uses http: this node's password and all tokens are sent to Keystone unencrypted", "auth_url", config.AuthURL)
 		}
-		if c.Auth, err = keystone.New(config, attempts, log.Named("keystone")); err != nil {
+		c.Auth, err = keystone.New(config, attempts, log.Named("keystone"))
+		if err != nil {
 			return cmdutil.Usagef("auth-keystone-file: %w", err)
 		}
 	}

@@ -95,7 +95,9 @@ func tuneGC(dataDir string, stop <-chan struct{}) {
 				continue
 			}
 			percent := gcPercentFor(live)
-			if diff := percent - current; diff*gcHysteresis > current || -diff*gcHysteresis > current || percent == minGCPercent && current != percent {
+			diff := max(percent-current, current-percent)
+			reachesMin := percent == minGCPercent && current != percent
+			if diff*gcHysteresis > current || reachesMin {
 				debug.SetGCPercent(percent)
 				current = percent
 			}

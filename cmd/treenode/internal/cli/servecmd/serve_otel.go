@@ -54,7 +54,8 @@ func otelEndpoint() (string, error) {
 		return "", nil
 	}
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || u.Host == "" {
 		return "", cmdutil.Usagef("%s: not an http:// or https:// URL", variable)
 	}
 	u.RawQuery, u.Fragment = "", ""
@@ -73,15 +74,20 @@ func otelExporter(c *tracing.Config, log hclog.Logger) error {
 		log.Warn("ignoring environment variable", "variable", variable, "cause", why)
 	}
 	if text, variable := otlpVariable("TIMEOUT"); text != "" {
-		if ms, err := strconv.ParseUint(text, 10, 31); err != nil {
+		ms, err := strconv.ParseUint(text, 10, 31)
+		switch {
+		case err != nil:
 			ignored(variable, "not a number of milliseconds")
-		} else if c.Timeout = time.Duration(ms) * time.Millisecond; ms == 0 {
+		case ms == 0:
 			c.Timeout = -1
+		default:
+			c.Timeout = time.Duration(ms) * time.Millisecond
 		}
 	}
 	if text, variable := otlpVariable("HEADERS"); text != "" {
 		var err error
-		if c.Headers, err = otlpHeaders(text); err != nil {
+		c.Headers, err = otlpHeaders(text)
+		if err != nil {
 			ignored(variable, err.Error())
 		}
 	}

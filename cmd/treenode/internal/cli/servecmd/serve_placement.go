@@ -87,7 +87,10 @@ func (p *placementFlags) apply(c *server.Config, authMode string) error {
 	default:
 		return cmdutil.Usagef("candidates-prefer: %q is not one of pack, spread", p.prefer)
 	}
-	c.Policy, c.CORSOrigins, c.MetricsForAll = rules, p.origins, p.metricsForAll
-	c.IncompleteProject, c.IncompleteUser = p.project, p.user
+	c.Policy = rules
+	c.CORSOrigins = p.origins
+	c.MetricsForAll = p.metricsForAll
+	c.IncompleteProject = p.project
+	c.IncompleteUser = p.user
 	return nil
 }

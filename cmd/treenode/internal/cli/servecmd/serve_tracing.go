@@ -44,7 +44,8 @@ func (t *tracingFlags) apply(c *server.Config) error {
 	var err error
 	if config.Endpoint == "" {
 		config.AsIs = true
-		if config.Endpoint, err = otelEndpoint(); err == nil && config.Endpoint == "" {
+		config.Endpoint, err = otelEndpoint()
+		if err == nil && config.Endpoint == "" {
 			return nil
 		}
 	}
@@ -58,7 +59,8 @@ func (t *tracingFlags) apply(c *server.Config) error {
 	if err != nil {
 		return err
 	}
-	if c.Tracing, err = tracing.New(config); err != nil {
+	c.Tracing, err = tracing.New(config)
+	if err != nil {
 		return cmdutil.Usagef("%w", err)
 	}
 	return nil

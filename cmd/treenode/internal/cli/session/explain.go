@@ -54,7 +54,8 @@ func (s *Session) ExplainError(err error) error {
 		}
 	}
 	rejected := e.Kind == wire.Rejected
-	fromFile := s.Cmd.Flags().Lookup("file") != nil && !s.GeneratedOps || strings.HasPrefix(e.Field, "after.")
+	opsFromFile := s.Cmd.Flags().Lookup("file") != nil && !s.GeneratedOps
+	fromFile := opsFromFile || strings.HasPrefix(e.Field, "after.")
 	if !rejected || fromFile { // field paths make sense only for files
 		line("field", e.Field)
 	}

@@ -54,7 +54,8 @@ func withRequestID(cmd *cobra.Command) (context.Context, error) {
 		return ctx, nil
 	}
 	id, err := uuid.Parse(f.Value.String())
-	if err != nil || id.Version() != 7 && id.Version() != 8 {
+	valid := err == nil && (id.Version() == 7 || id.Version() == 8)
+	if !valid {
 		return nil, cmdutil.Usagef("--request-id: %q is not a version 7 or 8 UUID", f.Value)
 	}
 	return client.WithRequestID(ctx, id.String()), nil

@@ -2,7 +2,6 @@ package session
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"strconv"
@@ -64,7 +63,8 @@ func (s *Session) undoCordons(changes []wire.Change) string {
 	reason := changes[0].Before
 	for i := range changes {
 		c := &changes[i]
-		if c.Kind != "cordon" || c.Before == "" || c.Before != reason || c.After != "" && reason == tree.NoReason {
+		gainedReason := c.After != "" && reason == tree.NoReason
+		if c.Kind != "cordon" || c.Before == "" || c.Before != reason || gainedReason {
 			return ""
 		}
 		names = append(names, changes[i].Name)
@@ -79,7 +79,8 @@ func (s *Session) undoCordons(changes []wire.Change) string {
 func (s *Session) undoClaim(ctx context.Context, changes []wire.Change) string {
 	id := changes[0].Consumer
 	current, names, err := lookup.Consumer(ctx, s.Client, id)
-	if e, ok := errors.AsType[*client.Error](err); err != nil && (!ok || e.Code != wire.CodeConsumerNotFound && e.Code != wire.CodeForbidden) {
+	code := client.CodeOf(err)
+	if err != nil && code != wire.CodeConsumerNotFound && code != wire.CodeForbidden {
 		return "" // the change succeeded; the hint is optional
 	}
 	previous := map[string]map[string]int64{}
@@ -128,7 +129,9 @@ func (s *Session) undoInventories(ctx context.Context, changes []wire.Change) st
 	previous, added := map[string]wire.Inventory{}, map[string]bool{}
 	for i := range changes {
 		c := &changes[i]
-		added[c.Class] = added[c.Class] || c.Field == "total" && c.Before == ""
+		if c.Field == "total" && c.Before == "" {
+			added[c.Class] = true
+		}
 		old, seen := previous[c.Class]
 		if !seen {
 			old = wire.Inventory{MinUnit: 1, MaxUnit: defaultMaxUnit, StepSize: 1, AllocationRatio: 1}

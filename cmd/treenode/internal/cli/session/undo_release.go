@@ -20,14 +20,16 @@ func undoReleases(changes []wire.Change, now time.Time) string {
 	previous, names := map[string]*wire.ConsumerClaim{}, map[string]string{}
 	for i := range changes {
 		c := &changes[i]
-		if c.Kind != "allocation" && c.Kind != "consumer" || c.After != "" {
+		ofClaim := c.Kind == "allocation" || c.Kind == "consumer"
+		if !ofClaim || c.After != "" {
 			return ""
 		}
 		byConsumer[c.Consumer] = append(byConsumer[c.Consumer], *c)
 		claim := previous[c.Consumer]
 		if claim == nil {
 			claim = &wire.ConsumerClaim{UUID: c.Consumer}
-			previous[c.Consumer], order = claim, append(order, c.Consumer)
+			previous[c.Consumer] = claim
+			order = append(order, c.Consumer)
 		}
 		switch {
 		case c.Kind == "allocation":

@@ -66,7 +66,8 @@ func (o *initOptions) run(cmd *cobra.Command) error {
 		return err
 	}
 	if o.caDir == "" {
-		if o.caDir, err = setup.DefaultDir(); err != nil {
+		o.caDir, err = setup.DefaultDir()
+		if err != nil {
 			return err
 		}
 	}

@@ -23,8 +23,9 @@ import (
 func (o *initOptions) handleExisting(cmd *cobra.Command, wanted []setup.Node) (exists bool, err error) {
 	stored, loginErr := login.Load()
 	c, err := setup.OpenCluster(o.caDir)
+	wantsAnother := loginErr == nil && cmd.Flags().Changed("ca-dir")
 	switch {
-	case errors.Is(err, setup.ErrNoCluster) && (errors.Is(loginErr, login.ErrNotLoggedIn) || loginErr == nil && cmd.Flags().Changed("ca-dir")):
+	case errors.Is(err, setup.ErrNoCluster) && (errors.Is(loginErr, login.ErrNotLoggedIn) || wantsAnother):
 		return false, nil
 	case errors.Is(err, setup.ErrNoCluster) && loginErr == nil:
 		return false, cmdutil.Usagef("you are already logged in as %v, but that cluster's CA keys are not in %s. Nothing was changed.\n"+

@@ -75,8 +75,11 @@ func (o *inviteOptions) run(cmd *cobra.Command, name string) (err error) {
 	}
 	if o.caDir != "" {
 		o.flags = " --ca-dir " + render.ShellQuote(o.caDir)
-	} else if o.caDir, err = setup.DefaultDir(); err != nil {
-		return err
+	} else {
+		o.caDir, err = setup.DefaultDir()
+		if err != nil {
+			return err
+		}
 	}
 	req := setup.InviteRequest{Name: name, Replace: o.replace, Flags: o.flags, Warn: func(message string) { render.Linef(stderr, "warning: %s", message) }}
 	typed := name
@@ -110,9 +113,11 @@ func (o *inviteOptions) run(cmd *cobra.Command, name string) (err error) {
 	}
 	defer c.Close()
 	own, _ := ownLogin(c)
-	req.Login, req.Endpoints = own, own.Endpoints
+	req.Login = own
+	req.Endpoints = own.Endpoints
 	if cmd.Flags().Changed("endpoint") {
-		if req.Endpoints, err = remote.Endpoints(cmd); err != nil {
+		req.Endpoints, err = remote.Endpoints(cmd)
+		if err != nil {
 			return err
 		}
 	}
@@ -172,7 +177,8 @@ func (o *inviteOptions) invite(cmd *cobra.Command, c *setup.Cluster, req setup.I
 			"  treenode invite %[2]s --revoke%s", name, o.replace, o.flags)
 	}
 	dropped := slices.ContainsFunc(before, func(n setup.Node) bool { return !slices.Contains(c.Nodes, n) })
-	if dropped || inv.AgentToken != "" && req.Node != nil && !slices.Contains(before, *req.Node) {
+	added := inv.AgentToken != "" && req.Node != nil && !slices.Contains(before, *req.Node)
+	if dropped || added {
 		others := slices.DeleteFunc(c.JoinedMachines(cmd.Context(), req), func(other string) bool { return other == name || other == o.replace })
 		lead := "Once " + name + " has joined, give the other machines the new list of nodes:"
 		if inv.Founds() {

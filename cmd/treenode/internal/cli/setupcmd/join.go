@@ -108,7 +108,8 @@ func (o *machineOptions) prepare(cmd *cobra.Command, inv *setup.Invitation) (*se
 	if err != nil {
 		return nil, cmdutil.Usagef("%w", err)
 	}
-	if in.Root, err = filepath.Abs(o.root); err != nil {
+	in.Root, err = filepath.Abs(o.root)
+	if err != nil {
 		return nil, err
 	}
 	in.FilesOnly = o.dir != "" && !o.foreground

@@ -115,7 +115,9 @@ func group(gpus []wire.GPUStatus) [][]wire.GPUStatus {
 		}
 		row, ok := rowOf[k]
 		if !ok {
-			row, rowOf[k], groups = len(groups), len(groups), append(groups, nil)
+			row = len(groups)
+			rowOf[k] = row
+			groups = append(groups, nil)
 		}
 		groups[row] = append(groups[row], g)
 	}
@@ -147,13 +149,19 @@ func indices(gpus []wire.GPUStatus) string {
 		n, err := strconv.Atoi(g.Index[len(prefix):])
 		switch {
 		case g.Index == "" || g.Count != 1:
-			parts, last = append(parts, strings.TrimSpace(fmt.Sprintf("%dx %s", g.Count, g.Index))), -2
+			parts = append(parts, strings.TrimSpace(fmt.Sprintf("%dx %s", g.Count, g.Index)))
+			last = -2
 		case err != nil || n < 0:
-			parts, last = append(parts, g.Index), -2
+			parts = append(parts, g.Index)
+			last = -2
 		case prefix == card && n == last+1:
-			parts[len(parts)-1], last = fmt.Sprintf("%s%d-%d", card, first, n), n
+			parts[len(parts)-1] = fmt.Sprintf("%s%d-%d", card, first, n)
+			last = n
 		default:
-			parts, card, first, last = append(parts, g.Index), prefix, n, n
+			parts = append(parts, g.Index)
+			card = prefix
+			first = n
+			last = n
 		}
 	}
 	return strings.Join(parts, ",")

@@ -89,8 +89,10 @@ func (o *options) run(ctx context.Context, s *session.Session) error {
 		return err
 	}
 	draw := func(out io.Writer) error {
-		l, warnings := layout{wide: s.Wide || s.Format == "wide"}, formatWarnings(status.Warnings)
-		if l.width, l.height = render.Room(out); l.height > 0 {
+		l := layout{wide: s.Wide || s.Format == "wide"}
+		warnings := formatWarnings(status.Warnings)
+		l.width, l.height = render.Room(out)
+		if l.height > 0 {
 			l.height = max(1, l.height-strings.Count(warnings, "\n"))
 		}
 		_, err := io.WriteString(out, render.Hint(out, format(&status, o.filter, l)+warnings))

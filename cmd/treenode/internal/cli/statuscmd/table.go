@@ -32,7 +32,9 @@ func (s screen) layOut(columns []string, rows [][]string, drop string) string {
 	widths := make([]int, len(columns)) // 0 for a column that is empty or dropped
 	for _, row := range rows {
 		for i := range row {
-			if row[i] = treeview.Printable(row[i]); i < len(columns) && (i < len(row)-1 || i == len(columns)-1) {
+			row[i] = treeview.Printable(row[i])
+			runsAcross := i == len(row)-1 && len(row) < len(columns)
+			if i < len(columns) && !runsAcross {
 				widths[i] = max(widths[i], text.StringWidth(row[i]))
 			}
 		}

@@ -108,7 +108,8 @@ func show(s *session.Session, o addOptions, token string, endpoints []string) (e
 	render.MakePrivate(s.Cmd.OutOrStdout(), s.Cmd.ErrOrStderr())
 	result := issuedToken{User: o.Name, TokenName: o.TokenName, Token: token}
 	if !o.ci {
-		if result.LoginLine, err = loginLine(s, o.Name, token, endpoints); err != nil {
+		result.LoginLine, err = loginLine(s, o.Name, token, endpoints)
+		if err != nil {
 			return err
 		}
 	}

@@ -28,7 +28,7 @@ func issue(ctx context.Context, s *session.Session, o addOptions, pending *pendi
 	}
 	user := findUser(users, o.Name)
 	switch name := render.ShellQuote(o.Name); {
-	case user != nil && (o.Project != "" && o.Project != user.Project || o.Roles != nil && !slices.Equal(o.Roles, user.Roles) || o.System && !user.System):
+	case user != nil && o.conflictsWith(user):
 		return "", fmt.Errorf("user %s already exists with other roles or another project; to change them: treenode user set %s --help", name, name)
 	case applied && (lockedOut || !o.newToken):
 		// Otherwise --new-token goes on, because it may be the earlier token that was stolen.
@@ -60,6 +60,14 @@ func issue(ctx context.Context, s *session.Session, o addOptions, pending *pendi
 		printNotes(s, notes)
 	}
 	return token, err
+}
+
+// conflictsWith reports whether the options name a project, roles or system scope that user does not have.
+func (o addOptions) conflictsWith(user *client.User) bool {
+	otherProject := o.Project != "" && o.Project != user.Project
+	otherRoles := o.Roles != nil && !slices.Equal(o.Roles, user.Roles)
+	lacksSystem := o.System && !user.System
+	return otherProject || otherRoles || lacksSystem
 }
 
 // tokenWrite is a request that stores the token of client.WithNewToken.

@@ -43,7 +43,8 @@ func loadPending(s *session.Session, user, tokenName string) (*pendingToken, err
 	}
 	p := &pendingToken{}
 	var loginPath string
-	if loginPath, p.notKept = login.Path(); loginPath == "" {
+	loginPath, p.notKept = login.Path()
+	if loginPath == "" {
 		return p, nil
 	}
 	key := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", cmp.Or(strings.TrimSpace(cluster.CA), strings.Join(cluster.Endpoints, ",")), user, tokenName))
@@ -68,7 +69,8 @@ func (p *pendingToken) exists() bool {
 
 // keep writes r to the file, with mode 0600.
 func (p *pendingToken) keep(r pendingRequest) {
-	if p.pendingRequest = r; p.path == "" {
+	p.pendingRequest = r
+	if p.path == "" {
 		return
 	}
 	text, err := json.Marshal(r)
