@@ -118,7 +118,8 @@ func (d *Driver) Check(ctx context.Context, gpus []GPU) (_ []GPU, err error) {
 		case g.vendor == amd:
 			checkAMD(g, kfd)
 		}
-		if g.Processes = record.Ignored.Remove(g.Processes); g.Shared {
+		g.Processes = record.Ignored.Remove(g.Processes)
+		if g.Shared {
 			g.Processes = nil // on a shared GPU, they may belong to other claims
 		}
 	}
@@ -162,7 +163,9 @@ func checkAMD(g *GPU, kfd map[string][]*hardware.GPUDevice) {
 	address, _, _ := strings.Cut(g.location, "/")
 	for _, device := range kfd[address] {
 		if device.Location == g.location {
-			g.index, g.Processes, g.uuid = device.Index, device.Processes, rocrUUID(device, kfd)
+			g.index = device.Index
+			g.Processes = device.Processes
+			g.uuid = rocrUUID(device, kfd)
 			return
 		}
 	}

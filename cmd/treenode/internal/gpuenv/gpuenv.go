@@ -177,8 +177,11 @@ func Environ(env []string, gpus []GPU, naming Naming) ([]string, error) {
 		case naming == Indices && (g.index == "" || g.facts.Part == gpu.MIG):
 			return nil, fmt.Errorf("%s cannot be selected by device index; use UUIDs", g.Name)
 		}
-		maker, certain = g.vendor, certain && g.indexCertain
-		uuids, indices, ordinals = append(uuids, g.uuid), append(indices, g.index), append(ordinals, fmt.Sprint(len(ordinals)))
+		maker = g.vendor
+		certain = certain && g.indexCertain
+		uuids = append(uuids, g.uuid)
+		indices = append(indices, g.index)
+		ordinals = append(ordinals, fmt.Sprint(len(ordinals)))
 	}
 	var set []string
 	add := func(name string, values ...string) { set = append(set, name+"="+strings.Join(values, ",")) }
@@ -186,7 +189,8 @@ func Environ(env []string, gpus []GPU, naming Naming) ([]string, error) {
 	case nvidia:
 		// An MPS server renumbers the GPUs if it was itself given a list.
 		underMPS := slices.ContainsFunc(env, func(s string) bool { return nameOf(s) == "CUDA_MPS_PIPE_DIRECTORY" })
-		if naming == Indices || naming == Auto && certain && !underMPS {
+		indicesAreSafe := naming == Auto && certain && !underMPS
+		if naming == Indices || indicesAreSafe {
 			add(cudaVisible, indices...)
 			add(cudaOrder, "PCI_BUS_ID")
 		} else {

@@ -58,11 +58,13 @@ func (f *front) start(args []string) (err error) {
 	if err := becomeSubreaper(); err != nil {
 		return err
 	}
-	if f.supervisor, f.link, err = startSupervisor(); err != nil {
+	f.supervisor, f.link, err = startSupervisor()
+	if err != nil {
 		return err
 	}
 	f.link.sendArgs(args)
-	if f.sentinel, err = startSentinel(); err != nil {
+	f.sentinel, err = startSentinel()
+	if err != nil {
 		return err
 	}
 	catch(f.signals, slices.Concat(endSignals, otherSignals)...)

@@ -146,7 +146,8 @@ func (s *Supervisor) start(c Command) (err error) {
 	if err := context.Cause(s.waiting); err != nil {
 		return err
 	}
-	if s.command, err = startCommand(c.Args, c.Env); err != nil {
+	s.command, err = startCommand(c.Args, c.Env)
+	if err != nil {
 		return err
 	}
 	// Start the new session only now, because the command had to inherit the old one. This cannot

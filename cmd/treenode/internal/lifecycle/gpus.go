@@ -33,7 +33,8 @@ func (r *runner) prepareGPUs(ctx context.Context, claimed []devicelock.Claimed) 
 	r.gpus = gpus
 	if r.Claim == "" {
 		gpuenv.RejectCombinedMIG(gpus)
-		if r.rejected = withProblems(gpus); len(r.rejected) > 0 {
+		r.rejected = withProblems(gpus)
+		if len(r.rejected) > 0 {
 			return nil
 		}
 	}

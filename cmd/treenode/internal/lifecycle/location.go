@@ -94,7 +94,9 @@ func (r *runner) locate(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	r.locks, r.location.locked, r.location.unprotected = locks, true, slices.Clone(r.location.elsewhere)
+	r.locks = locks
+	r.location.locked = true
+	r.location.unprotected = slices.Clone(r.location.elsewhere)
 	for _, a := range details.Hold.Allocations {
 		if locks.Missing(a.Provider) {
 			r.location.unprotected = append(r.location.unprotected, a)

@@ -196,7 +196,9 @@ func isDevice(c devicelock.Claimed) bool {
 // machine meanwhile. If the nested job waited for that claim, all three would deadlock. The job
 // does wait for one poll first, so a claim that can be served still goes first.
 func (r *runner) bypassQueue(ctx context.Context, request wire.FindClaim, o client.HoldOptions) (*client.Held, error) {
-	request.Ticket, o.Wait, o.BypassQueue = "", 0, true
+	request.Ticket = ""
+	o.Wait = 0
+	o.BypassQueue = true
 	held, err := r.client.Hold(ctx, request, o)
 	if e, ok := errors.AsType[*client.Error](err); ok && !e.IsUnknown() {
 		if reason, _ := e.Why(); reason == wire.ReasonReserved { // the role user cannot bypass the queue
@@ -226,9 +228,15 @@ func queryWithClaims(q wire.Question, claims []devicelock.Claimed, avoid bool) w
 		usedUp := true
 		for class, inventory := range claimed.Inventories {
 			// Ignore classes of named devices of which nothing is claimed, such as hardware IDs.
-			usedUp = usedUp && (claimed.Amounts[class] >= inventory.Capacity || len(claimed.Resources[class]) > 0 && claimed.Amounts[class] == 0)
+			ignored := len(claimed.Resources[class]) > 0 && claimed.Amounts[class] == 0
+			if !ignored && claimed.Amounts[class] < inventory.Capacity {
+				usedUp = false
+			}
 		}
-		if device, ok := claimed.Device(); avoid && (ok && device.Amount >= device.Capacity || usedUp && amounts == nil) {
+		device, ok := claimed.Device()
+		fullDevice := ok && device.Amount >= device.Capacity
+		fullProvider := usedUp && amounts == nil
+		if avoid && (fullDevice || fullProvider) {
 			q.Avoid = append(q.Avoid, claimed.UUID)
 			continue
 		}

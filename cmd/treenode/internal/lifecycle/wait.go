@@ -143,7 +143,9 @@ func (r *runner) holdAvoiding(ctx context.Context) (_ *client.Held, retry bool, 
 		if d.refusal == nil || options.Wait == 0 {
 			request.Question.Avoid = append(request.Question.Avoid, d.provider)
 		}
-		unusable = unusable || d.gpu != nil && d.gpu.Unusable != ""
+		if d.gpu != nil && d.gpu.Unusable != "" {
+			unusable = true
+		}
 	}
 	defer r.watchRefused(ctx, func() { cancel(errDeviceFree) })()
 	var (
