@@ -140,24 +140,29 @@ func (r *clusterReader) read(ctx context.Context) error {
 	}
 	r.revision = before.Revision
 	var known Known
-	if known.ResourceClasses, err = r.c.ResourceClasses(ctx); err != nil {
+	known.ResourceClasses, err = r.c.ResourceClasses(ctx)
+	if err != nil {
 		return err
 	}
-	if known.Traits, err = r.c.Traits(ctx); err != nil {
+	known.Traits, err = r.c.Traits(ctx)
+	if err != nil {
 		return err
 	}
-	if known.Second, known.Third, err = r.holdKinds(ctx); err == nil && !known.Second {
+	known.Second, known.Third, err = r.holdKinds(ctx)
+	if err == nil && !known.Second {
 		known.Second, err = r.hasCordons(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	if known.Limits, err = r.limits(ctx); err != nil {
+	known.Limits, err = r.limits(ctx)
+	if err != nil {
 		return err
 	}
 	known.Second = known.Second || len(known.Limits) > 0
 	known.UserLimits, err = r.userLimits(ctx)
-	if known.LacksUserLimits = client.CodeOf(err) == wire.CodeNotFound; err != nil && !known.LacksUserLimits {
+	known.LacksUserLimits = client.CodeOf(err) == wire.CodeNotFound
+	if err != nil && !known.LacksUserLimits {
 		return err
 	}
 	known.Third = known.Third || len(known.UserLimits)+before.Details > 0

@@ -79,7 +79,9 @@ type comparison struct {
 // addDifference records a difference in a field of the current subject.
 func (c *comparison) addDifference(field, source, target string) {
 	d := c.subject
-	d.Field, d.Source, d.Target = field, source, target
+	d.Field = field
+	d.Source = source
+	d.Target = target
 	c.diffs = append(c.diffs, d)
 }
 
@@ -141,7 +143,8 @@ func compareAll[T any](c *comparison, kind string, source, target []T, id func(T
 }
 
 func (c *comparison) compareGeneration(source, target uint64) {
-	if c.options.Generations || c.options.Behind && target < source {
+	behind := c.options.Behind && target < source
+	if c.options.Generations || behind {
 		c.compareField("generation", source, target)
 	}
 }

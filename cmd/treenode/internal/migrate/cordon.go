@@ -7,7 +7,10 @@ import "github.com/treenode/treenode/transport/wire"
 // most sources have no cordons.
 func sameCordon(source, target Provider) bool {
 	want, have := source.Cordon, target.Cordon
-	return want == nil || have != nil && (want.Reason == "" || want.Reason == have.Reason)
+	if want == nil {
+		return true
+	}
+	return have != nil && (want.Reason == "" || want.Reason == have.Reason)
 }
 
 // planCordons copies the source's cordons. Setting a cordon's author and time

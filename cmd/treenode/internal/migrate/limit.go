@@ -53,11 +53,13 @@ func (p *planner) liftLimits() {
 	if len(p.target.Limits) == 0 {
 		return
 	}
-	add, sums := p.newStage("temporary removal of project limits", false), map[limitKey]int64{}
+	add := p.newStage("temporary removal of project limits", false)
+	sums := map[limitKey]int64{}
 	p.source.addProjectUsage(sums)
 	p.target.addProjectUsage(sums)
 	for _, l := range p.target.Limits {
-		if p.limits[l.key()] = l.Limit; sums[l.key()] > l.Limit {
+		p.limits[l.key()] = l.Limit
+		if sums[l.key()] > l.Limit {
 			p.lifted = append(p.lifted, l)
 			delete(p.limits, l.key())
 			add(wire.Op{SetLimit: &wire.SetLimit{Project: l.Project, ResourceClass: l.ResourceClass}})

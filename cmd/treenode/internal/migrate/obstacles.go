@@ -119,7 +119,7 @@ func (p *planner) extras() Obstacles {
 // databases treated those as equal to valid ones.
 func hasInvalidChars(name string) bool {
 	rest, custom := strings.CutPrefix(name, customPrefix)
-	return custom && strings.ContainsFunc(rest, func(r rune) bool { return !(r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '_') })
+	return custom && strings.Trim(rest, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") != ""
 }
 
 func setOf(lists ...[]string) map[string]bool {

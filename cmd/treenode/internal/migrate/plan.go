@@ -137,12 +137,16 @@ type planner struct {
 }
 
 func (p *planner) buildIndexes() {
-	p.sourceProviders, p.targetProviders, p.targetByName, p.targetConsumers = map[string]Provider{}, map[string]Provider{}, map[string]Provider{}, map[string]Consumer{}
+	p.sourceProviders = map[string]Provider{}
+	p.targetProviders = map[string]Provider{}
+	p.targetByName = map[string]Provider{}
+	p.targetConsumers = map[string]Consumer{}
 	for _, item := range p.source.Providers {
 		p.sourceProviders[item.UUID] = item
 	}
 	for _, item := range p.target.Providers {
-		p.targetProviders[item.UUID], p.targetByName[item.Name] = item, item
+		p.targetProviders[item.UUID] = item
+		p.targetByName[item.Name] = item
 	}
 	for _, item := range p.target.Consumers {
 		p.targetConsumers[item.UUID] = item
@@ -200,7 +204,8 @@ func (p *planner) tooNarrow() map[string]bool {
 		for _, a := range consumer.Allocations {
 			for class, amount := range a.Resources {
 				i := p.sourceProviders[a.Provider].Inventories[class]
-				if amount < i.MinUnit || amount > i.MaxUnit || i.StepSize > 1 && amount%i.StepSize != 0 {
+				offStep := i.StepSize > 1 && amount%i.StepSize != 0
+				if amount < i.MinUnit || amount > i.MaxUnit || offStep {
 					narrow[a.Provider] = true
 				}
 			}

@@ -105,7 +105,8 @@ func OpenSource(ctx context.Context, c SourceConfig) (*Source, error) {
 		rawURL = found
 	}
 	u, err := url.Parse(rawURL)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" || u.Fragment != "" || u.User != nil {
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || u.Host == "" || u.RawQuery != "" || u.Fragment != "" || u.User != nil {
 		return nil, fmt.Errorf("source %q is not a URL of the form http(s)://host[:port][/path]", excerpt(redactUser(rawURL)))
 	}
 	s.base = strings.TrimRight(u.String(), "/")

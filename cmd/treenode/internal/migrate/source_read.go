@@ -91,7 +91,9 @@ func (s *Source) Read(ctx context.Context) (Read, error) {
 			return Read{}, err
 		}
 		if !slices.Equal(newClasses, classes) || !slices.Equal(newTraits, traits) {
-			classes, traits, changed = newClasses, newTraits, append(changed, "resource classes or traits")
+			classes = newClasses
+			traits = newTraits
+			changed = append(changed, "resource classes or traits")
 		}
 		// The first pass reports everything as changed, unless the source is empty.
 		if len(changed) == 0 {
@@ -102,7 +104,8 @@ func (s *Source) Read(ctx context.Context) (Read, error) {
 			break
 		}
 	}
-	if result.Contents, err = r.contents(classes, traits); err != nil {
+	result.Contents, err = r.contents(classes, traits)
+	if err != nil {
 		return Read{}, err
 	}
 	result.Contents.Faults, err = r.faults(ctx)
@@ -185,11 +188,13 @@ func (r *sourceReader) list(ctx context.Context) ([]listedProvider, error) {
 	for i, p := range resp.Providers {
 		l := listedProvider{path: p.UUID, name: p.Name, generation: p.Generation}
 		var err error
-		if l.uuid, err = canonicalUUID(p.UUID); err != nil {
+		l.uuid, err = canonicalUUID(p.UUID)
+		if err != nil {
 			return nil, fmt.Errorf("provider %q: %w", p.Name, err)
 		}
 		if p.Parent != nil {
-			if l.parent, err = canonicalUUID(*p.Parent); err != nil {
+			l.parent, err = canonicalUUID(*p.Parent)
+			if err != nil {
 				return nil, fmt.Errorf("parent of provider %q: %w", p.Name, err)
 			}
 		}

@@ -67,7 +67,13 @@ func (s *Spool) WriteTo(w io.Writer) (int64, error) {
 }
 
 // Empty discards the content.
-func (s *Spool) Empty() { s.fileBytes, s.overflow, s.full = 0, nil, s.full && s.file == nil }
+func (s *Spool) Empty() {
+	s.fileBytes = 0
+	s.overflow = nil
+	if s.file != nil {
+		s.full = false
+	}
+}
 
 // Close releases the file and the memory.
 func (s *Spool) Close() error {

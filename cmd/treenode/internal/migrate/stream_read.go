@@ -121,12 +121,13 @@ func (r *streamReader) parseLine(text []byte, sum string) error {
 		return errors.New("the line has more than one JSON value")
 	}
 	p := l.section()
+	secondHeader := p == sectionHeader && r.section == sectionHeader
 	switch {
 	case p == 0:
 		return errors.New("the line must have exactly one of header, resource_class, trait, provider, consumer, limit, user_limit, footer")
 	case r.section == 0 && p != sectionHeader:
 		return errors.New("the first line should be a header")
-	case p < r.section || p == r.section && p == sectionHeader:
+	case p < r.section || secondHeader:
 		return errors.New("the line is out of order; the order is header, resource classes, traits, providers, consumers, limits, user limits, footer")
 	}
 	r.section = p
@@ -188,7 +189,8 @@ func (r *streamReader) addLine(l line, sum string) error {
 	}
 	want := Footer{len(c.ResourceClasses), len(c.Traits), len(c.Providers), len(c.Consumers), len(c.Limits), len(c.UserLimits), sum}
 	if have := *l.Footer; have != want {
-		if have.SHA256 = want.SHA256; have != want {
+		have.SHA256 = want.SHA256
+		if have != want {
 			return fmt.Errorf("the counts in the footer do not match the lines of the file: %s", c.Counts())
 		}
 		return errors.New("the file was changed after the export: its SHA-256 differs from the one in the footer")
@@ -254,7 +256,8 @@ func (r *streamReader) consumer(c Consumer) error {
 	if c.expires() && r.version < formatVersion2 {
 		return fmt.Errorf("the claim of consumer %s has an expiry, which version %d of the format does not support", c.UUID, r.version)
 	}
-	if c.Until != nil && c.LeaseSeconds != 0 && r.version < formatVersion3 || c.LeaseSeconds < 0 || c.LeaseSeconds > wire.LeaseSecondsMax {
+	bothTooEarly := c.Until != nil && c.LeaseSeconds != 0 && r.version < formatVersion3
+	if bothTooEarly || c.LeaseSeconds < 0 || c.LeaseSeconds > wire.LeaseSecondsMax {
 		return fmt.Errorf("consumer %s has an invalid expiry", c.UUID)
 	}
 	if c.Details != nil && r.version < formatVersion3 {

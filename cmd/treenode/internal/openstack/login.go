@@ -125,7 +125,8 @@ func (l *Login) logIn(ctx context.Context, h *http.Client) error {
 	if err != nil {
 		return err
 	}
-	if l.token = header.Get("X-Subject-Token"); l.token == "" {
+	l.token = header.Get("X-Subject-Token")
+	if l.token == "" {
 		return fmt.Errorf("keystone: %s did not return a token", l.url)
 	}
 	l.noEndpointReason = fmt.Sprintf("the catalogue of %s has no %s endpoint of type %s", l.url, l.endpointInterface, serviceType)

@@ -102,7 +102,8 @@ func (s settings) login() (*Login, error) {
 		return nil, s.missingError("auth_url")
 	}
 	u, err := url.Parse(authURL)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || u.Host == "" || u.User != nil {
 		return nil, errors.New("OS_AUTH_URL must have the form http(s)://host[:port][/path], without a user name")
 	}
 	if !strings.HasSuffix(authURL, "/v3") {
@@ -114,7 +115,8 @@ func (s settings) login() (*Login, error) {
 	}
 	auth := map[string]any{"identity": identity}
 	if scoped {
-		if auth["scope"], err = s.scope(); err != nil {
+		auth["scope"], err = s.scope()
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -135,8 +137,11 @@ func (s settings) identity() (identity map[string]any, scoped bool, err error) {
 	}
 	kind := strings.TrimPrefix(s.get("auth_type"), "v3")
 	credential := s.get("application_credential_id", "application_credential_name")
+	if kind == "" && credential != "" {
+		kind = "applicationcredential"
+	}
 	switch {
-	case kind == "applicationcredential" || kind == "" && credential != "":
+	case kind == "applicationcredential":
 		if credential == "" {
 			return nil, false, s.missingError("application_credential_id")
 		}
@@ -149,7 +154,8 @@ func (s settings) identity() (identity map[string]any, scoped bool, err error) {
 			creds["id"] = id
 		} else {
 			creds["name"] = credential
-			if creds["user"], err = s.reference("username", "user_id", "user_domain"); err != nil {
+			creds["user"], err = s.reference("username", "user_id", "user_domain")
+			if err != nil {
 				return nil, false, err
 			}
 		}
@@ -167,7 +173,8 @@ func (s settings) identity() (identity map[string]any, scoped bool, err error) {
 	if err != nil {
 		return nil, false, err
 	}
-	if user["password"] = s.get("password"); user["password"] == "" {
+	user["password"] = s.get("password")
+	if user["password"] == "" {
 		return nil, false, s.missingError("password")
 	}
 	return withMethod("password", map[string]any{"user": user}), true, nil
