@@ -69,7 +69,8 @@ func (u *StoredUsers) foundingUsers() ([]tree.AddUser, error) {
 // member that lost its disk, with a token file that was written long after the founding.
 func mayIgnoreFoundingError(c *Config, err error) bool {
 	_, noIdentity := datadir.ReadAny(c.DataDir)
-	return noIdentity == nil || len(c.Join) > 1 && errors.Is(err, errNameUsed)
+	mayHaveLostDisk := len(c.Join) > 1 && errors.Is(err, errNameUsed)
+	return noIdentity == nil || mayHaveLostDisk
 }
 
 // foundingPollInterval is the pause between attempts to read the cluster's state.

@@ -24,8 +24,11 @@ func isLoopback(flag, addr string) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("%s: %q is not host:port: %w", flag, addr, err)
 	}
+	if host == "localhost" {
+		return true, nil
+	}
 	ip, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && ip.IsLoopback(), nil
+	return err == nil && ip.IsLoopback(), nil
 }
 
 // checkListen rejects a non-loopback address if any protection is missing, unless
@@ -106,7 +109,9 @@ func newPeerPort(c Config, tlsCerts *certs.Peer) *peerPort {
 	p := &peerPort{config: raftnet.Config{Listen: c.PeerListen, Advertise: c.Advertise, Logger: c.Logger,
 		Limits: raftnet.Limits{HandshakeTimeout: c.timeouts.peer}}}
 	if tlsCerts != nil {
-		p.config.ServerTLS, p.config.ClientTLS, p.config.PeerName = tlsCerts.ServerTLS(), tlsCerts.ClientTLS(), certs.PeerName
+		p.config.ServerTLS = tlsCerts.ServerTLS()
+		p.config.ClientTLS = tlsCerts.ClientTLS()
+		p.config.PeerName = certs.PeerName
 		tlsCerts.OnChange(func() {
 			if n := p.current.Load(); n != nil {
 				n.Recheck(tlsCerts.Trusted)

@@ -300,7 +300,8 @@ func Start(c Config) (*Server, error) {
 		return nil, errors.Join(err, s.node.Close(), s.http.Close())
 	}
 	if c.Pprof != "" {
-		if s.pprof, err = servePprof(c.Pprof, c.Logger); err != nil {
+		s.pprof, err = servePprof(c.Pprof, c.Logger)
+		if err != nil {
 			return nil, errors.Join(err, s.node.Close(), s.http.Close())
 		}
 	}

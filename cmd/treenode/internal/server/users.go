@@ -88,7 +88,8 @@ func (a *storedTokens) Authenticate(r *http.Request) (auth.Identity, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), confirmTimeout)
 	defer cancel()
 	state, err := a.read(ctx, cluster.Linearizable)
-	if err != nil || a.hasFoundingUsers && !state.HasAdministrator() {
+	awaitsFounders := err == nil && a.hasFoundingUsers && !state.HasAdministrator()
+	if err != nil || awaitsFounders {
 		return auth.Identity{}, &auth.Error{
 			Status: http.StatusServiceUnavailable, Message: "the token cannot be verified until the cluster has a leader and this node has caught up",
 			RetryAfter: time.Second, Err: err,

@@ -97,9 +97,11 @@ func (in *Installation) withBackupOption(options []byte) []byte {
 
 // checkPrevious compares the invitation with the one that is installed.
 func (in *Installation) checkPrevious() (err error) {
-	if in.previous, err = in.installedInvitation(); errors.Is(err, ErrNotJoined) {
+	in.previous, err = in.installedInvitation()
+	if errors.Is(err, ErrNotJoined) {
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	switch old, inv := in.previous, in.Invitation; {

@@ -38,7 +38,8 @@ func (in *Installation) fitToCluster(ctx context.Context) (err error) {
 			}
 		}
 	}
-	if in.cluster, err = discover(ctx, inv.CA, Endpoints(known), nil); err != nil {
+	in.cluster, err = discover(ctx, inv.CA, Endpoints(known), nil)
+	if err != nil {
 		return err
 	}
 	in.Invitation = &inv
@@ -67,14 +68,18 @@ func (in *Installation) fitToCluster(ctx context.Context) (err error) {
 		return in.checkRemoved(ctx, id)
 	case isMember && old != nil && old.Node != nil && slices.Equal(old.Nodes, inv.Nodes):
 		// A member ignores the options with which it became one, but removing them would restart it.
-		inv.Node.Founding, inv.Node.JoinToken, inv.Node.Replaces = old.Node.Founding, old.Node.JoinToken, old.Node.Replaces
+		inv.Node.Founding = old.Node.Founding
+		inv.Node.JoinToken = old.Node.JoinToken
+		inv.Node.Replaces = old.Node.Replaces
 	case inv.Founds() && (isMember || in.cluster.exists()):
-		inv.Node.Founding, inv.Nodes = nil, known
+		inv.Node.Founding = nil
+		inv.Nodes = known
 		if !isMember {
 			in.Report("The cluster already exists, so %s joins it instead of creating one.", inv.Name)
 		}
 	case inv.Founds() && old != nil && !old.Founds():
-		inv.Node.Founding, inv.Nodes = nil, known
+		inv.Node.Founding = nil
+		inv.Nodes = known
 		in.Report("The cluster has run before, so %s waits for it instead of creating one. If all nodes have lost their data, %s", inv.Name, restoreAdvice(inv.Name))
 	case inv.Founds() && !in.hasData() && time.Since(inv.Issued) > JoinTokenLifetime:
 		// A bare machine can't tell whether the cluster has run, and has replaced the founding tokens. Invite can.
@@ -97,7 +102,10 @@ func (in *Installation) fitToCluster(ctx context.Context) (err error) {
 // invitation's. The token of an old copy of the CA directory would lock out an agent that works.
 func (in *Installation) keepAgentToken(ctx context.Context) error {
 	inv := in.Invitation
-	if !inv.Unconfirmed || inv.Founds() && !in.hasData() { // a new cluster knows only the founding tokens
+	if !inv.Unconfirmed {
+		return nil
+	}
+	if inv.Founds() && !in.hasData() { // a new cluster knows only the founding tokens
 		return nil
 	}
 	text, err := readIfExists(in.agentFile("token"))
@@ -177,7 +185,8 @@ func (in *Installation) Unfounded() bool {
 // no member. A removed node can return only without its data.
 func (in *Installation) checkRemoved(ctx context.Context, id datadir.Identity) error {
 	inv, old := in.Invitation, in.previous
-	if id.ClusterID == "" || id.Joining || !id.Logged || old != nil && old.Node != nil && old.Node.JoinToken == inv.Node.JoinToken {
+	sameToken := old != nil && old.Node != nil && old.Node.JoinToken == inv.Node.JoinToken
+	if id.ClusterID == "" || id.Joining || !id.Logged || sameToken {
 		return nil
 	}
 	web, err := inv.probeClient()

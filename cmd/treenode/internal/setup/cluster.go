@@ -106,8 +106,10 @@ func NewCluster(admin string, nodes []Node) (c *Cluster, err error) {
 	c = &Cluster{Machines: map[string]Machine{}, QueueOrder: wire.OrderFair, adminToken: usertoken.New()}
 	c.setFounders(founding.Admin(admin, c.adminToken), nodes)
 	// A unique name makes another cluster's certificate fail as "unknown authority".
-	name, until := "treenode "+strings.ToLower(rand.Text()[:8]), time.Now().Add(caLifetime)
-	if c.peerCA, err = certs.NewAuthority(name+" peers", until); err != nil {
+	name := "treenode " + strings.ToLower(rand.Text()[:8])
+	until := time.Now().Add(caLifetime)
+	c.peerCA, err = certs.NewAuthority(name+" peers", until)
+	if err != nil {
 		return nil, err
 	}
 	c.apiCA, err = certs.NewAuthority(name+" API", until)
@@ -203,7 +205,8 @@ func OpenCluster(dir string) (_ *Cluster, err error) {
 		return nil, fmt.Errorf("%w in %s", ErrNoCluster, dir)
 	}
 	c := &Cluster{dir: dir}
-	if c.lock, err = lockCluster(dir); err != nil {
+	c.lock, err = lockCluster(dir)
+	if err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -228,13 +231,16 @@ func OpenCluster(dir string) (_ *Cluster, err error) {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	c.opened = Endpoints(c.Nodes)
-	if c.peerCA, err = readPair(filepath.Join(dir, peerCAName)); err != nil {
+	c.peerCA, err = readPair(filepath.Join(dir, peerCAName))
+	if err != nil {
 		return nil, err
 	}
-	if c.apiCA, err = readPair(filepath.Join(dir, apiCAName)); err != nil {
+	c.apiCA, err = readPair(filepath.Join(dir, apiCAName))
+	if err != nil {
 		return nil, err
 	}
-	if c.peerCRL, err = os.ReadFile(filepath.Join(dir, peerCRLFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	c.peerCRL, err = os.ReadFile(filepath.Join(dir, peerCRLFile))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 	return c, nil
@@ -272,10 +278,12 @@ func (c *Cluster) record() []byte {
 }
 
 func readPair(base string) (p certs.Pair, err error) {
-	if p.Cert, err = os.ReadFile(base + ".crt"); err != nil {
+	p.Cert, err = os.ReadFile(base + ".crt")
+	if err != nil {
 		return p, err
 	}
-	if p.Key, err = os.ReadFile(base + ".key"); err != nil {
+	p.Key, err = os.ReadFile(base + ".key")
+	if err != nil {
 		return p, err
 	}
 	if _, err = certs.LoadAuthority(p); err != nil {

@@ -148,7 +148,9 @@ func (d *deployment) installUnit(ctx context.Context, s service, keepEdits bool)
 	if err != nil {
 		return false, err
 	}
-	d.leftLocal = d.leftLocal || d.program == packageProgram && bytes.Contains(current, []byte("="+localProgram+" "))
+	if d.program == packageProgram && bytes.Contains(current, []byte("="+localProgram+" ")) {
+		d.leftLocal = true
+	}
 	if _, err = command(ctx, "systemctl", "daemon-reload"); err == nil && relink {
 		d.reenabled = append(d.reenabled, s)
 		_, err = command(ctx, "systemctl", "reenable", s.name)
@@ -223,7 +225,8 @@ func (d *deployment) runsOtherProgram(ctx context.Context, s service) bool {
 	running, runningErr := os.Readlink("/proc/" + pid + "/exe")
 	wanted, wantedErr := filepath.EvalSymlinks(d.program)
 	if errors.Join(pidErr, runningErr, wantedErr) != nil {
-		return d.programChanged || d.leftLocal || d.program == packageProgram && d.Invitation == nil
+		upgradesPackage := d.program == packageProgram && d.Invitation == nil
+		return d.programChanged || d.leftLocal || upgradesPackage
 	}
 	return running != wanted
 }
@@ -247,7 +250,8 @@ func (d *deployment) restartForUpgrade(ctx context.Context, s service) error {
 		if err := d.checkNode(ctx); err != nil {
 			return err
 		}
-		if d.postponed = d.awaitRestart(ctx); d.postponed != nil {
+		d.postponed = d.awaitRestart(ctx)
+		if d.postponed != nil {
 			return nil
 		}
 	}

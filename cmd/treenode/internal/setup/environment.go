@@ -48,7 +48,8 @@ func readAgentEnvironment(path string) (agentEnvironment, error) {
 			if len(env.options) > 0 {
 				env.warnings = append(env.warnings, fmt.Sprintf("%s:%d: this %s replaces the earlier one; put all options in one line", path, number, name))
 			}
-			if env.options, err = splitOptions(value); err != nil {
+			env.options, err = splitOptions(value)
+			if err != nil {
 				return env, fmt.Errorf("%s:%d: %s: %w", path, number, name, err)
 			}
 		default:

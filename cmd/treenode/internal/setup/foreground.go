@@ -64,8 +64,11 @@ func runChild(ctx context.Context, log io.Writer, environment []string, args ...
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	cmd := exec.CommandContext(ctx, self, args...) //nolint:gosec // this program
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), environment...), log, log
-	cmd.SysProcAttr, cmd.WaitDelay = childAttributes(), stopTimeout
+	cmd.Env = append(os.Environ(), environment...)
+	cmd.Stdout = log
+	cmd.Stderr = log
+	cmd.SysProcAttr = childAttributes()
+	cmd.WaitDelay = stopTimeout
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	err = cmd.Run()
 	switch {

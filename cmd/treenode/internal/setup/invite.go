@@ -136,10 +136,12 @@ func (c *Cluster) newDraft(ctx context.Context, r InviteRequest) (*draft, error)
 		AgentToken: cmp.Or(m.PendingToken, m.AgentToken), Unconfirmed: !ms.current,
 	}
 	if isNode {
-		if inv.Node, err = c.nodeSecrets(node); err != nil {
+		inv.Node, err = c.nodeSecrets(node)
+		if err != nil {
 			return nil, err
 		}
-		inv.Node.PeerCRL, inv.Node.EncryptionKeys = string(c.peerCRL), r.EncryptionKeys
+		inv.Node.PeerCRL = string(c.peerCRL)
+		inv.Node.EncryptionKeys = r.EncryptionKeys
 	} else if r.EncryptionKeys != "" && !facts.restores {
 		return nil, fmt.Errorf("only nodes have encryption keys, and %s is not one: to make it a node, add --node with its address", r.Name)
 	}

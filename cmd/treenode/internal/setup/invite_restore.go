@@ -51,14 +51,16 @@ func (d *draft) restore() error {
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
-	if inv.AgentToken, err = users.admit(founding.Agent(r.Name, ""), inv.AgentToken); err != nil {
+	inv.AgentToken, err = users.admit(founding.Agent(r.Name, ""), inv.AgentToken)
+	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
 	view := *r.Archive.View
 	view.Tree = users.state
 	inv.Archive = &Archive{r.Archive.Header, &view}
 	inv.Archive.Revision = view.Tree.Revision()
-	inv.Restores, inv.Unconfirmed = true, false
+	inv.Restores = true
+	inv.Unconfirmed = false
 	inv.Nodes = slices.DeleteFunc(inv.Nodes, func(n Node) bool { return n.Name != r.Name && c.hasSuccessor(n.Name) })
 
 	// The restored cluster lists none of the other nodes, but has not removed them.

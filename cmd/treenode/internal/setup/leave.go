@@ -59,9 +59,11 @@ func Leave(ctx context.Context, r LeaveRequest) (remaining []string, err error) 
 	if err != nil {
 		return nil, err
 	}
-	if in.Invitation, err = in.installedInvitation(); errors.Is(err, ErrNotJoined) && r.DeleteData && exists(in.keptCA()) && !in.running(ctx) {
+	in.Invitation, err = in.installedInvitation()
+	if errors.Is(err, ErrNotJoined) && r.DeleteData && exists(in.keptCA()) && !in.running(ctx) {
 		return nil, in.deleteData(ctx)
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, err
 	}
 	// While these locks are held, no job starts.
@@ -78,7 +80,8 @@ func Leave(ctx context.Context, r LeaveRequest) (remaining []string, err error) 
 	if err != nil {
 		return nil, err
 	}
-	if d.hasNode = in.Invitation.Node != nil || hasBlock(options); d.hasNode {
+	d.hasNode = in.Invitation.Node != nil || hasBlock(options)
+	if d.hasNode {
 		d.peers, d.unsurveyed = in.surveyPeers(ctx)
 	}
 	if err := d.checkClaims(ctx); err != nil {
@@ -87,7 +90,8 @@ func Leave(ctx context.Context, r LeaveRequest) (remaining []string, err error) 
 	if d.unsurveyed != nil && !r.Force && !d.worksWithoutNode(ctx) {
 		return nil, &RefusalError{fmt.Errorf("cannot query the other nodes: %w\n%s", d.unsurveyed, forceAdvice)}
 	}
-	if d.admin = d.connectAdmin(ctx); d.admin != nil {
+	d.admin = d.connectAdmin(ctx)
+	if d.admin != nil {
 		defer d.admin.Close()
 	}
 	if err := d.removeMember(ctx); err != nil {
@@ -141,7 +145,8 @@ func (d *departure) checkClaims(ctx context.Context) error {
 			users = append(users, c.User)
 		}
 	}
-	if d.reachable = true; len(users) > 0 {
+	d.reachable = true
+	if len(users) > 0 {
 		slices.Sort(users)
 		return d.refuseForJobs("claims of " + strings.Join(slices.Compact(users), ", "))
 	}
@@ -173,7 +178,8 @@ func (d *departure) isLastNode() bool {
 	if !d.hasNode || d.unsurveyed != nil || len(d.peers.others) > 0 {
 		return false
 	}
-	return d.peers.self.name != "" || d.Invitation.Node != nil && len(d.Invitation.Nodes) == 1
+	invitedAlone := d.Invitation.Node != nil && len(d.Invitation.Nodes) == 1
+	return d.peers.self.name != "" || invitedAlone
 }
 
 // worksWithoutNode reports whether the cluster has answered although the node does not run.

@@ -111,9 +111,12 @@ func readMembership(ctx context.Context, connect func() (*client.Client, error))
 	listCtx, cancelList := context.WithTimeout(ctx, limit)
 	defer cancelList()
 	list, err := admin.JoinTokens(listCtx)
-	ms.tokens, ms.current = list.Tokens, err == nil
+	ms.tokens = list.Tokens
+	tokensListed := err == nil
 	status, err = admin.Members(ctx)
-	ms.clusterID, ms.members, ms.current = status.ClusterID, status.Members, ms.current && status.LeaderID != "" && len(status.Members) > 0
+	ms.clusterID = status.ClusterID
+	ms.members = status.Members
+	ms.current = tokensListed && status.LeaderID != "" && len(status.Members) > 0
 	return ms, err
 }
 
@@ -194,7 +197,8 @@ func (c *Cluster) finishReplacements(r InviteRequest, ms *membership) error {
 		m := c.Machines[member.ID]
 		name := m.Replaces
 		old, remains := findMember(ms.members, name)
-		if name == "" || remains && !old.Healthy {
+		awaitsRemoval := remains && !old.Healthy
+		if name == "" || awaitsRemoval {
 			continue
 		}
 		m.Replaces = ""
@@ -264,10 +268,13 @@ func tokenStates(tokens []wire.JoinToken, name string, now time.Time) (joining, 
 // forgetNode removes a node from the list of nodes. The machine keeps its agent's token.
 func (c *Cluster) forgetNode(name string) {
 	if m, ok := c.Machines[name]; ok {
-		m.MemberOf, m.MovedFrom, m.Replaces = "", "", ""
+		m.MemberOf = ""
+		m.MovedFrom = ""
+		m.Replaces = ""
 		c.Machines[name] = m
 	}
-	c.Nodes, c.Founding = withoutNode(c.Nodes, name), nil
+	c.Nodes = withoutNode(c.Nodes, name)
+	c.Founding = nil
 }
 
 func findMember(members []wire.Member, name string) (wire.Member, bool) {

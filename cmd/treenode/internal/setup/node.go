@@ -62,7 +62,8 @@ func ParseNode(name, address string) (Node, error) {
 	n := Node{Name: name, Host: strings.Trim(address, "[]"), Port: defaultPort}
 	if host, port, err := net.SplitHostPort(address); err == nil {
 		n.Host = host
-		if n.Port, err = strconv.Atoi(port); err != nil {
+		n.Port, err = strconv.Atoi(port)
+		if err != nil {
 			return n, fmt.Errorf("%q is not HOST or HOST:PORT", address)
 		}
 	}
@@ -156,7 +157,8 @@ func defaultRouteInterface() string {
 func localAddresses(name string) (all []string) {
 	interfaces, _ := net.Interfaces()
 	for _, i := range interfaces {
-		if i.Flags&net.FlagUp == 0 || name != "" && i.Name != name {
+		wanted := name == "" || i.Name == name
+		if i.Flags&net.FlagUp == 0 || !wanted {
 			continue
 		}
 		addresses, _ := i.Addrs()

@@ -74,7 +74,8 @@ func (in *Installation) surveyPeers(ctx context.Context) (peerSurvey, error) {
 	for i, m := range listed.Members {
 		wg.Go(func() {
 			p := peerState{name: peer.NodeOf(m.RaftID)}
-			if p.Hello, p.err = caller.GreetNode(ctx, m.Peer, p.name); p.err == nil && p.RaftID != m.RaftID {
+			p.Hello, p.err = caller.GreetNode(ctx, m.Peer, p.name)
+			if p.err == nil && p.RaftID != m.RaftID {
 				p.err = fmt.Errorf("a different server, %s, responds at the node's address", p.RaftID)
 			}
 			all[i] = p
@@ -111,7 +112,9 @@ func dialAsNode(name string, files certs.PeerFiles) (*raftnet.Net, error) {
 		if err != nil {
 			return nil, err
 		}
-		config.ServerTLS, config.ClientTLS, config.PeerName = own.ServerTLS(), own.ClientTLS(), certs.PeerName
+		config.ServerTLS = own.ServerTLS()
+		config.ClientTLS = own.ClientTLS()
+		config.PeerName = certs.PeerName
 	}
 	return raftnet.Listen(config)
 }

@@ -35,7 +35,9 @@ func (c *Cluster) Revoke(ctx context.Context, r InviteRequest) (wasNode bool, er
 	_, isNode := findNode(c.Nodes, r.Name)
 	_, isMember := findMember(ms.members, r.Name)
 	// The record also has nodes that were invited, but have not joined yet.
-	if isNode && len(c.Nodes) == 1 || ms.current && isMember && !ms.hasVoterOtherThan(r.Name) {
+	onlyNode := isNode && len(c.Nodes) == 1
+	onlyVoter := ms.current && isMember && !ms.hasVoterOtherThan(r.Name)
+	if onlyNode || onlyVoter {
 		return false, fmt.Errorf("%s is %w, so it cannot be revoked", r.Name, ErrOnlyVoter)
 	}
 	wasNode = isNode || isMember || len(m.PeerCerts) > 0

@@ -21,7 +21,10 @@ func (d *departure) stop(ctx context.Context) error {
 		return d.stopForeground(ctx)
 	}
 	for _, s := range []service{agentService, nodeService} {
-		if s == nodeService && !d.hasNode || !exists(s.ownUnit()) && !packageInstalled() {
+		if s == nodeService && !d.hasNode {
+			continue
+		}
+		if !exists(s.ownUnit()) && !packageInstalled() {
 			continue
 		}
 		wasEnabled := s.is(ctx, "enabled")
@@ -86,7 +89,8 @@ func (d *departure) uninstall(ctx context.Context) error {
 		return err
 	}
 	paths := []string{in.agentFile(APICAFile), in.agentFile("token")}
-	if d.hasNode || exists(in.keptCA()) && !exists(in.nodeOptions()) {
+	nodePartlyRemoved := exists(in.keptCA()) && !exists(in.nodeOptions())
+	if d.hasNode || nodePartlyRemoved {
 		if in.dir == "" {
 			paths = append(paths, nodeService.ownUnit())
 		}

@@ -35,7 +35,8 @@ func (e *PostponedError) Error() string {
 func Upgrade(ctx context.Context, timeout time.Duration, report func(format string, args ...any)) error {
 	in := &Installation{Layout: systemLayout, Report: report}
 	var err error
-	if in.previous, err = in.installedInvitation(); err != nil && !errors.Is(err, ErrNotJoined) {
+	in.previous, err = in.installedInvitation()
+	if err != nil && !errors.Is(err, ErrNotJoined) {
 		return err
 	}
 	services := slices.DeleteFunc([]service{nodeService, agentService}, func(s service) bool {

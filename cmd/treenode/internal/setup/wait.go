@@ -74,7 +74,8 @@ func (in *Installation) checkPublished(ctx context.Context, agent *client.Client
 		return err
 	}
 	p, err := agent.Provider(ctx, in.Invitation.Name)
-	if client.CodeOf(err) == wire.CodeProviderNotFound || err == nil && p.UUID != host {
+	otherMachine := err == nil && p.UUID != host
+	if client.CodeOf(err) == wire.CodeProviderNotFound || otherMachine {
 		return errors.New("this machine has not been published as a provider")
 	}
 	return Brief(err)
