@@ -4,6 +4,12 @@ package client
 
 import "time"
 
-// sinceBoot reads a clock that keeps running while the machine is suspended, unlike Go's
-// monotonic clock.
-func sinceBoot() time.Duration { return time.Duration(time.Now().UnixNano()) }
+// newSuspendClock returns a clock that starts at zero, and runs only while the machine is suspended. Go's
+// monotonic clock stops then, and the wall clock does not.
+func newSuspendClock() func() time.Duration {
+	start := time.Now()
+	return func() time.Duration {
+		now := time.Now()
+		return max(0, now.Round(0).Sub(start.Round(0))-now.Sub(start))
+	}
+}

@@ -31,9 +31,8 @@ func renewTimeout(lease time.Duration) time.Duration {
 
 // renewer renews all holds of a Client together.
 type renewer struct {
-	start time.Time
-	boot  time.Duration        // reading of clock at start
-	clock func() time.Duration // keeps running while the machine is suspended
+	start     time.Time
+	suspended func() time.Duration // for how long the machine was suspended since start
 
 	mu    sync.Mutex
 	holds map[*Held]struct{}
@@ -41,12 +40,12 @@ type renewer struct {
 }
 
 func newRenewer() *renewer {
-	return &renewer{start: time.Now(), boot: sinceBoot(), clock: sinceBoot, holds: map[*Held]struct{}{}}
+	return &renewer{start: time.Now(), suspended: newSuspendClock(), holds: map[*Held]struct{}{}}
 }
 
-// now returns the time since the client was created. Only Go's clock advances in a
-// testing/synctest bubble, and only the other one on a suspended machine.
-func (r *renewer) now() time.Duration { return max(time.Since(r.start), r.clock()-r.boot) }
+// now returns the time since the client was created, including suspensions of the machine. In a
+// testing/synctest bubble, it does not depend on the real time that passes.
+func (r *renewer) now() time.Duration { return time.Since(r.start) + r.suspended() }
 
 // add starts renewing a hold.
 func (r *renewer) add(h *Held) {

@@ -48,7 +48,7 @@ func TestHeldGoesByOwnClock(t *testing.T) {
 				}
 				return new(start.Add(d))
 			}
-			h := &Held{c: &Client{renewer: &renewer{start: start, clock: func() time.Duration { return 0 }}}, watched: !c.leased}
+			h := &Held{c: &Client{renewer: &renewer{start: start, suspended: func() time.Duration { return 0 }}}, watched: !c.leased}
 			lease := int64(0)
 			if c.leased {
 				h.end, lease = 4*hour, 30
@@ -121,7 +121,6 @@ func TestWatchedClaimThatExpiredEarlyIsMadeAgain(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer client.Close()
-			client.renewer.clock = func() time.Duration { return 0 }
 			h := client.WatchClaim(ClaimDetails{Hold: Hold{Consumer: consumer}}, HoldOptions{Persistent: true})
 			time.Sleep(time.Hour + time.Minute)
 			left := (time.Duration(claimedFor.Load()) * time.Second).Round(time.Hour)
@@ -166,7 +165,6 @@ func TestWatchedClaimIsNotMadeAgainAfterItsRelease(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer client.Close()
-		client.renewer.clock = func() time.Duration { return 0 }
 		h := client.WatchClaim(ClaimDetails{Hold: Hold{Consumer: consumer}}, HoldOptions{Persistent: true})
 		time.Sleep(6 * time.Minute)
 		if !claimed.Load() || CodeOf(h.Err()) != wire.CodeConsumerNotFound {

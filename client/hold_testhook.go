@@ -7,8 +7,7 @@ import (
 )
 
 func init() {
-	testhook.SetBootClock = func(client any, clock func() time.Duration) {
-		k := client.(*Client).renewer //nolint:errcheck // testhook cannot import this package
-		k.boot, k.clock = 0, clock
+	testhook.SetSuspendClock = func(client any, clock func() time.Duration) {
+		client.(*Client).renewer.suspended = clock //nolint:errcheck // testhook cannot import this package
 	}
 }

@@ -36,7 +36,7 @@ func TestNowFollowsTheCluster(t *testing.T) {
 // A job's end moves when the stored end does, but not when only the cluster time jumps.
 func TestHeldIgnoresTimeJump(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h, start := &Held{c: &Client{renewer: &renewer{start: time.Now(), clock: func() time.Duration { return 0 }}}}, time.Now()
+		h, start := &Held{c: &Client{renewer: &renewer{start: time.Now(), suspended: func() time.Duration { return 0 }}}}, time.Now()
 		for _, step := range []struct {
 			name             string
 			now, until, want time.Duration

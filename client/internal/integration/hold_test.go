@@ -88,11 +88,10 @@ func holding(t *testing.T, test func(t *testing.T, r *renewing, c *client.Client
 		// By default, the store's time would stand still until it reaches that of earlier tests.
 		r.nodes[0].Node.Clock = func(uint64) tree.Time { return tree.Time(time.Now().UnixMicro()) }
 		c := connect(t, r.endpoints(), client.WithHTTPClient(&http.Client{Transport: r.fakeCluster}))
-		began := time.Now()
-		testhook.SetBootClock(c, func() time.Duration {
+		testhook.SetSuspendClock(c, func() time.Duration {
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			return time.Since(began) + r.slept
+			return r.slept
 		})
 		must(c.Populate(t.Context(), wire.PopulateProvider{Name: "host"}))(t)
 		for _, name := range []string{"gpu-1", "gpu-2", "gpu-3"} {

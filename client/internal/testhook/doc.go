@@ -5,9 +5,9 @@ package testhook
 
 import "time"
 
-// SetBootClock replaces the clock that a *client.Client uses to detect that the
-// machine was suspended. The clock must start at zero.
-var SetBootClock func(client any, clock func() time.Duration)
+// SetSuspendClock replaces the clock that a *client.Client reads to learn for how long
+// the machine was suspended.
+var SetSuspendClock func(client any, clock func() time.Duration)
 
 // TreeState is the internal state of a *client.Tree.
 type TreeState struct {
