@@ -91,7 +91,7 @@ func (c *Client) classify(ctx context.Context, a *attempt, r *request, out any) 
 }
 
 // decode parses a response body. It is faster than encoding/json;
-// docs/performance.md has the gain.
+// docs/internals/performance.md has the gain.
 func decode(body []byte, out any) error { return json.Unmarshal(body, out) }
 
 // decodeInto replaces *out with the decoded body, or with zero if the body is

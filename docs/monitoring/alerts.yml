@@ -50,7 +50,7 @@ groups:
         annotations:
           summary: Several nodes of {{ $labels.job }} say that they lead
           description: Two clusters are scraped under one job, or nodes were started as clusters of their own.
-          action: 'Give each cluster its own job. If there should be one cluster, see "Two clusters" in docs/trouble.md.'
+          action: 'Give each cluster its own job. If there should be one cluster, see "Two clusters" in docs/operating/troubleshooting.md.'
       - alert: TreenodeFollowerLagging
         expr: treenode_follower_lag_entries{job=~"treenode.*"} > 10000
         for: 5m
@@ -74,7 +74,7 @@ groups:
         annotations:
           summary: Nodes of {{ $labels.job }} have had different versions for a day
           description: An upgrade was not finished. What the newer version adds to the log is not used until all have it.
-          action: Finish the upgrade, or take it back (docs/upgrades.md).
+          action: Finish the upgrade, or take it back (docs/operating/upgrades.md).
 
   - name: treenode-safety
     rules:
@@ -87,7 +87,7 @@ groups:
         annotations:
           summary: Nodes of {{ $labels.job }} hold different states
           description: Noticed by {{ $labels.instance }}. A node that differs from most halts and does not start again.
-          action: 'Leave the data directories alone, and see "A node that halted" in docs/disks.md.'
+          action: 'Leave the data directories alone, and see "A node that halted" in docs/operating/disks.md.'
       - alert: TreenodeStatesNotCompared
         expr: >-
           increase(treenode_checkpoints_total{job=~"treenode.*", outcome="none"}[1h]) > 5
@@ -105,7 +105,7 @@ groups:
         annotations:
           summary: Files of {{ $labels.instance }} are damaged
           description: The node sets them aside and rebuilds itself from the others, if a majority goes on without it.
-          action: Replace the disk. The node repairs itself if a majority runs (docs/disks.md).
+          action: Replace the disk. The node repairs itself if a majority runs (docs/operating/disks.md).
       - alert: TreenodeScrubOverdue
         expr: time() - (treenode_scrub_last_timestamp_seconds{job=~"treenode.*"} > 0 or process_start_time_seconds{job=~"treenode.*"}) > 86400
         labels: {severity: warning}
@@ -219,7 +219,7 @@ groups:
         annotations:
           summary: Node {{ $labels.instance }} turns requests away
           description: "{{ $value | printf \"%.1f\" }} requests a second are over a limit and answered with 429."
-          action: Slow the client down, or raise the limit (docs/limits.md).
+          action: Slow the client down, or raise the limit (docs/reference/limits.md).
       - alert: TreenodeSearchesCutOff
         expr: increase(treenode_candidates_searches_total{job=~"treenode.*", outcome=~"steps|time"}[15m]) > 0
         labels: {severity: warning}
@@ -257,14 +257,14 @@ groups:
         annotations:
           summary: The {{ $labels.use }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}
           description: After that, nobody connects any more.
-          action: Renew the certificate (docs/certificates.md).
+          action: Renew the certificate (docs/operating/certificates.md).
       - alert: TreenodeCertificateExpires
         expr: treenode_certificate_expiry_timestamp_seconds{job=~"treenode.*"} - time() < 86400
         labels: {severity: critical}
         annotations:
           summary: The {{ $labels.use }} certificate of {{ $labels.instance }} expires within a day
           description: After that, nobody connects any more.
-          action: 'Renew the certificate now (docs/certificates.md): nodes or clients will be cut off.'
+          action: 'Renew the certificate now (docs/operating/certificates.md): nodes or clients will be cut off.'
       - alert: TreenodeCapacityLow
         expr: >-
           max by (job, resource_class) (treenode_inventory_used{job=~"treenode.*", resource_class!="other"})

@@ -30,7 +30,7 @@ type Op interface {
 	// changes, nor do the number and the fields that package fsm has for it.
 	Kind() string
 	// action returns the policy rule that must allow the operation. A new rule needs a line in
-	// nativeActions (transport/policy/rules_native.go) and in docs/access.md.
+	// nativeActions (transport/policy/rules_native.go) and in docs/operating/policy.md.
 	action() string
 	// targets visits the providers, consumers, classes and traits that the operation names.
 	targets(visit visitor)

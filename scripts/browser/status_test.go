@@ -17,7 +17,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-var screenshots = flag.String("screenshots", "", "directory for pictures of the Status tab; status-4.png is docs/page.png")
+var screenshots = flag.String("screenshots", "", "directory for pictures of the Status tab; status-4.png is docs/using/web-page.png")
 
 type object = map[string]any
 

@@ -132,7 +132,7 @@ func (r report) failed() bool {
 	return slices.ContainsFunc(r.Lines, func(l line) bool { return l.Treenode.Errors+l.Etcd.Errors > 0 })
 }
 
-// table prints the Markdown table for docs/figures.md.
+// table prints the Markdown table for docs/reference/figures.md.
 func (r report) table(out io.Writer) error {
 	var b strings.Builder
 	fmt.Fprintln(&b, "| row | treenode/s | p50 ms | p99 ms | etcd/s | p50 ms | p99 ms | ratio |\n|---|---:|---:|---:|---:|---:|---:|---:|")

@@ -86,7 +86,7 @@ const (
 	finalUpgrade
 )
 
-// rollingUpgrade follows docs/upgrades.md three times: a reversible upgrade, a downgrade, and a final
+// rollingUpgrade follows docs/operating/upgrades.md three times: a reversible upgrade, a downgrade, and a final
 // upgrade. A new kind of entry written before every node can read it would halt the older nodes.
 func rollingUpgrade(ctx context.Context, r *run, record recordFunc) error {
 	order := r.pickNodes(r.fleet.Members(), len(r.fleet.Members()))

@@ -95,7 +95,7 @@ func (s *statistics) text(out io.Writer) error {
 	return err
 }
 
-// markdown prints the table for docs/figures.md: recovery times per fault, in seconds.
+// markdown prints the table for docs/reference/figures.md: recovery times per fault, in seconds.
 func (s *statistics) markdown(out io.Writer) error {
 	var b strings.Builder
 	b.WriteString("| fault | injected | no write, p50 | max | all healthy, p50 | max |\n|---|---:|---:|---:|---:|---:|\n")

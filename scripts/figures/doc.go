@@ -1,4 +1,4 @@
-// Command figures runs the measurements in docs/figures.md and writes their
+// Command figures runs the measurements in docs/reference/figures.md and writes their
 // results into that page:
 //
 //	go run ./scripts/figures                    # all sections, about an hour

@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-const figuresPage = "docs/figures.md"
+const figuresPage = "docs/reference/figures.md"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)

@@ -30,7 +30,10 @@ Long ago:
 `
 
 func TestRun(t *testing.T) {
-	page := filepath.Join(t.TempDir(), "figures.md")
+	page := filepath.Join(t.TempDir(), figuresPage)
+	if err := os.MkdirAll(filepath.Dir(page), 0o700); err != nil {
+		t.Fatal(err)
+	}
 	if err := os.WriteFile(page, []byte(samplePage), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -26,7 +26,7 @@ func updateREADME(page string) error {
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(filepath.Dir(page), "..", "README.md")
+	path := filepath.Join(filepath.Dir(page), "..", "..", "README.md")
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

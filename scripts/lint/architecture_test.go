@@ -9,7 +9,7 @@ import (
 	"github.com/treenode/treenode/internal/slowtest"
 )
 
-// architectureFindings compares the table of packages in docs/architecture.md with the packages
+// architectureFindings compares the table of packages in docs/internals/architecture.md with the packages
 // that there are. A package has a row that begins with it, or is named in the row of one
 // above it by the rest of its path.
 func architectureFindings(page string, relPaths []string) []string {
@@ -32,12 +32,12 @@ func architectureFindings(page string, relPaths []string) []string {
 			named = named || strings.Contains(rows[above], "`"+strings.TrimPrefix(relPath, above+"/")+"`")
 		}
 		if !named {
-			found = append(found, "docs/architecture.md has no row for "+relPath+": say what its one job is")
+			found = append(found, "docs/internals/architecture.md has no row for "+relPath+": say what its one job is")
 		}
 	}
 	for relPath := range rows {
 		if !there[relPath] {
-			found = append(found, "docs/architecture.md has a row for "+relPath+", which is no package")
+			found = append(found, "docs/internals/architecture.md has a row for "+relPath+", which is no package")
 		}
 	}
 	return found
@@ -45,7 +45,7 @@ func architectureFindings(page string, relPaths []string) []string {
 
 func TestArchitecturePage(t *testing.T) {
 	slowtest.Skip(t)
-	page, err := os.ReadFile(filepath.Join(root(t), "docs", "architecture.md"))
+	page, err := os.ReadFile(filepath.Join(root(t), "docs", "internals", "architecture.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -49,8 +50,7 @@ func TestCommands(t *testing.T) {
 			t.Fatal(err)
 		}
 		reportFindings(t, commandFindings(document, string(content)))
-		name := strings.TrimSuffix(filepath.Base(document), ".md")
-		if strings.Contains(string(content), "```sh\n") && !strings.Contains(" "+pages+" ", " "+name+" ") {
+		if strings.Contains(string(content), "```sh\n") && !slices.Contains(strings.Fields(pages), document) {
 			t.Errorf("%s has commands, and scripts/manual does not play that page", document)
 		}
 	}

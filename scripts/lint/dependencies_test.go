@@ -72,7 +72,7 @@ func dependencyFindings(modules []string, document string) []string {
 	var found []string
 	for _, m := range modules {
 		if !strings.Contains(document, "`"+m+"`") {
-			found = append(found, fmt.Sprintf("docs/dependencies.md does not mention `%s`: for what, why this one, which licence?", m))
+			found = append(found, fmt.Sprintf("docs/internals/dependencies.md does not mention `%s`: for what, why this one, which licence?", m))
 		}
 	}
 	return found
@@ -91,7 +91,7 @@ func staleFindings(required []requirement, document string) []string {
 	for _, r := range row.FindAllStringSubmatch(document, -1) {
 		for _, m := range inCell.FindAllStringSubmatch(r[1], -1) {
 			if !slices.ContainsFunc(required, func(r requirement) bool { return r.path == m[1] }) {
-				found = append(found, fmt.Sprintf("docs/dependencies.md has a row for `%s`, which go.mod does not require", m[1]))
+				found = append(found, fmt.Sprintf("docs/internals/dependencies.md has a row for `%s`, which go.mod does not require", m[1]))
 			}
 		}
 	}
@@ -104,7 +104,7 @@ func TestDependencies(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	document, err := os.ReadFile(filepath.Join(dir, "docs", "dependencies.md"))
+	document, err := os.ReadFile(filepath.Join(dir, "docs", "internals", "dependencies.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

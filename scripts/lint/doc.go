@@ -5,9 +5,10 @@
 //   - determinism_test.go: no goroutine, no float arithmetic, no random order
 //     of maps or selects in package fsm and below;
 //   - layout_test.go: every package has a doc.go, no file is too long;
-//   - architecture_test.go: docs/architecture.md names every package;
+//   - architecture_test.go: docs/internals/architecture.md names every package;
 //   - words_test.go: words that must not appear in the repository;
 //   - links_test.go: documents link to files that exist;
+//   - manual_test.go: the manual has the pages that messages and scripts name, and an index of all;
 //   - commands_test.go: every command in a document is tested;
 //   - dependencies_test.go: every direct dependency is explained.
 //

@@ -55,8 +55,7 @@ func TestLinks(t *testing.T) {
 				_, err = os.Stat(filepath.Join(dir, filepath.FromSlash(p))) // a directory
 				return nil, err == nil
 			}
-			// Released notes link to old pages, which redirect.
-			if !strings.HasSuffix(p, ".md") || document == "CHANGELOG.md" {
+			if !strings.HasSuffix(p, ".md") {
 				return nil, true
 			}
 			return headingsOf(string(text)), true
@@ -82,10 +81,16 @@ func headingsOf(content string) map[string]bool {
 		if code || !strings.HasPrefix(line, "#") {
 			continue
 		}
-		words := linked.ReplaceAllString(strings.TrimSpace(strings.TrimLeft(line, "#")), "$1")
-		all[strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(words), ""), " ", "-")] = true
+		all[anchorOf(strings.TrimLeft(line, "#"))] = true
 	}
 	return all
+}
+
+// anchorOf returns the anchor that GitHub gives a heading.
+func anchorOf(heading string) string {
+	words := linked.ReplaceAllString(strings.TrimSpace(heading), "$1")
+	words = notInAnchor.ReplaceAllString(strings.ToLower(words), "")
+	return strings.ReplaceAll(words, " ", "-")
 }
 
 func TestLinkFindings(t *testing.T) {

@@ -63,7 +63,7 @@ func TestWordFindings(t *testing.T) {
 		}
 	}
 	for _, good := range []string{
-		"frame/wo" + "rk/flow", "at wo" + "rk", "/var/lib/treenode", "tree/ro" + "ot/child", "docs/architecture.md", "shared",
+		"frame/wo" + "rk/flow", "at wo" + "rk", "/var/lib/treenode", "tree/ro" + "ot/child", "docs/internals/architecture.md", "shared",
 	} {
 		wantFindings(t, wordFindings("a.md", []byte(good)), nil)
 	}

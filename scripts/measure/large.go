@@ -102,7 +102,7 @@ func (f *forest) claim(ctx context.Context, i int64) error {
 	return err
 }
 
-// measureLarge measures the figures for one million providers in docs/figures.md.
+// measureLarge measures the figures for one million providers in docs/reference/figures.md.
 func measureLarge(ctx context.Context, w workload) (failed error) {
 	cluster, err := w.start(ctx)
 	if err != nil {

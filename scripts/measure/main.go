@@ -84,7 +84,7 @@ func run() error {
 	return nil
 }
 
-// printHeader starts a Markdown table for docs/figures.md; printRow adds to it.
+// printHeader starts a Markdown table for docs/reference/figures.md; printRow adds to it.
 func printHeader(names ...any) {
 	printRow(names...)
 	fmt.Println("|---" + strings.Repeat("|---:", len(names)-1) + "|")

@@ -39,7 +39,7 @@ var (
 func documentedMetrics(t *testing.T) map[string]metric {
 	t.Helper()
 	all := map[string]metric{}
-	for _, row := range metricRow.FindAllStringSubmatch(load(t, directory+"metrics.md"), -1) {
+	for _, row := range metricRow.FindAllStringSubmatch(load(t, "../../docs/reference/metrics.md"), -1) {
 		m := metric{kind: row[2]}
 		for _, l := range quoted.FindAllStringSubmatch(row[3], -1) {
 			m.labels = append(m.labels, l[1])

@@ -1,6 +1,6 @@
 package main
 
-// labMutations each break a promise of docs/reliability.md.
+// labMutations each break a promise of docs/reference/guarantees.md.
 func labMutations() []mutation {
 	const noJobs = "it runs neither jobs nor agents"
 	const noAccounts = "it has no stored users"

@@ -192,7 +192,7 @@ func encodeAnswers(responses []batchRecorder) []byte {
 }
 
 // workerPool is a pool of reusable goroutines. A new goroutine would first have to grow its stack;
-// docs/performance.md has the gain.
+// docs/internals/performance.md has the gain.
 type workerPool struct {
 	work chan func()
 	idle chan struct{} // a semaphore that counts idle goroutines

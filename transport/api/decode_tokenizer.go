@@ -6,7 +6,7 @@ import (
 )
 
 // tokenizer scans JSON that has passed checkWellFormed. It is faster than the tokenizer of
-// encoding/json; docs/performance.md has the gain.
+// encoding/json; docs/internals/performance.md has the gain.
 type tokenizer struct {
 	text string
 	pos  int

@@ -15,7 +15,7 @@ func Backups(node string, b *wire.Backups, f *Findings) {
 	if b == nil {
 		return
 	}
-	const manual = " (see docs/automatic-backups.md)"
+	const manual = " (see docs/operating/automatic-backups.md)"
 	found := "no archive in " + b.Dir + " yet"
 	var age time.Duration
 	if b.AgeSeconds != nil {

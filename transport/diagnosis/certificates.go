@@ -56,7 +56,7 @@ func renewalAdvice(m wire.Member) string {
 		}
 	}
 	out := "new/" + time.Now().UTC().Format(time.DateOnly) + "/" + m.ID // a new directory, because existing files are never overwritten
-	return fmt.Sprintf("on the machine with the CA keys, run `treenode cert node %s --host %s --out %s`, then `scp -p %s/* %s:/etc/treenode/certs`: the node reads them without a restart (see docs/certificates.md, \"Renew a certificate\")",
+	return fmt.Sprintf("on the machine with the CA keys, run `treenode cert node %s --host %s --out %s`, then `scp -p %s/* %s:/etc/treenode/certs`: the node reads them without a restart (see docs/operating/certificates.md, \"Renew a certificate\")",
 		m.ID, hosts, out, out, host)
 }
 

@@ -71,7 +71,7 @@ func checkClusterTime(c wire.Cluster, f *Findings) {
 	switch amount := offset.Abs().Round(time.Second).String(); {
 	case offset > timeWarning:
 		f.Bad(wire.FindingWarn, "time", "", "cluster time is "+amount+" ahead of the clocks"+effect,
-			"if the clocks are wrong, set them; otherwise see docs/trouble.md, \"A wrong clock\"")
+			"if the clocks are wrong, set them; otherwise see docs/operating/clocks.md")
 	case offset < -timeWarning:
 		f.Bad(wire.FindingWarn, "time", "", "cluster time is "+amount+" behind the clocks"+effect,
 			"if the clocks are wrong, set them; otherwise cluster time follows them within five minutes, once all nodes support log level 9")

@@ -114,7 +114,7 @@ func checkQuorum(members []wire.Member, f *Findings) {
 		f.Bad(wire.FindingFail, "quorum", "", found, "see the findings for "+strings.Join(missing, ", ")+": they say what each node is waiting for")
 	case healthy < majority:
 		f.Bad(wire.FindingFail, "quorum", "", found,
-			"bring back "+strings.Join(missing, ", ")+"; see the findings for each: nothing is lost. Only if their disks are lost for good, see docs/backup.md, \"Most nodes are lost for good\"")
+			"bring back "+strings.Join(missing, ", ")+"; see the findings for each: nothing is lost. Only if their disks are lost for good, see docs/operating/backup.md, \"Most nodes are lost for good\"")
 	case voters == 1 && members[0].Invited:
 		f.Bad(wire.FindingWarn, "quorum", "", "the cluster has only one voter, so it stops if that node fails", "add two nodes: for each, "+addNodeAdvice("NAME", "ADDRESS"))
 	case voters == 1:
@@ -123,7 +123,7 @@ func checkQuorum(members []wire.Member, f *Findings) {
 		f.Bad(wire.FindingWarn, "quorum", "", fmt.Sprintf("%d voters tolerate no more failures than %d voters would", voters, voters-1), "add a voter or remove one")
 	case healthy == majority:
 		f.Bad(wire.FindingWarn, "quorum", "", found+": one more failure would stop the cluster",
-			"bring back "+strings.Join(missing, ", ")+"; see its findings. If its machine is lost, see docs/operations.md, \"Replace a node\"")
+			"bring back "+strings.Join(missing, ", ")+"; see its findings. If its machine is lost, see docs/operating/operations.md, \"Replace a node\"")
 	default:
 		f.OK("quorum", "", "%s: %d may fail", found, healthy-majority)
 	}
@@ -198,7 +198,7 @@ func Lately(node string, c wire.Cluster, f *Findings) {
 	checkHosts(c.SilentHosts, f)
 	for _, o := range c.OtherClusters {
 		f.Bad(wire.FindingFail, "clusters", node, "the node is configured to join cluster "+o.ClusterID+" at "+o.Peer+", but belongs to cluster "+c.ClusterID+": the two do not share claims",
-			"find out which of the two your services use, and stop the nodes of the other (see docs/trouble.md, \"Two clusters\")")
+			"find out which of the two your services use, and stop the nodes of the other (see docs/operating/troubleshooting.md, \"Two clusters\")")
 	}
 	if len(c.SetAside) > 0 {
 		var causes []fault.Code

@@ -31,5 +31,5 @@ func SlowDrivers(hosts []wire.HostStatus, f *Findings) {
 		slow = append(slow[:maxSlowHosts], "and "+pluralize(len(slow)-maxSlowHosts, "more host"))
 	}
 	f.Bad(wire.FindingWarn, "drivers", "", "nvidia-smi is slow on "+strings.Join(slow, ", ")+": jobs start later there, and may miss a process on their GPU",
-		"turn on persistence mode there: `nvidia-smi -pm 1`. To keep it after a reboot, run nvidia-persistenced without the option --no-persistence-mode (see docs/hosts.md, \"A slow driver\")")
+		"turn on persistence mode there: `nvidia-smi -pm 1`. To keep it after a reboot, run nvidia-persistenced without the option --no-persistence-mode (see docs/operating/gpus.md, \"A slow driver\")")
 }

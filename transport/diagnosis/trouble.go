@@ -11,39 +11,39 @@ import (
 
 // remedies has the fix for each kind of fault.
 var remedies = map[fault.Code]string{
-	fault.DiskReadOnly:       "the kernel makes a file system read-only after an error (see dmesg): stop the node, unmount the file system, run fsck, mount it, and start the node (see docs/disks.md, \"Full and read-only disks\")",
-	fault.AuditFailed:        "fix the reported problem, or free some space: the node can't run without its audit log, and restarts automatically (see docs/audit.md, \"When it can't be written\")",
-	fault.DiskFull:           "free some space, or enlarge the file system: the node resumes automatically. In its data directory only damaged-*, replaced-by-* and archives in backups may be deleted (see docs/disks.md, \"Full and read-only disks\")",
-	fault.DirectoryLost:      "if the data directory was unmounted, mount it. Then run `systemctl restart treenode`: an empty directory is rebuilt from the other nodes (see docs/disks.md, \"A directory that was deleted\")",
-	fault.DiskSlow:           "look at dmesg, smartctl and what else writes to that disk; another node leads meanwhile. If it stays slow, replace it and start the node with an empty data directory (see docs/disks.md, \"Full and read-only disks\")",
-	fault.RolledBack:         "the disk is fine, but an old copy of the node's data was restored. Start any nodes that are down: once they have a leader, this one is rebuilt from them automatically. " + noIntactNodeAdvice + " (see docs/disks.md, \"Directories that were copied\")",
-	fault.NewerFormat:        "the cluster's log needs a newer version than the one installed: reinstall the newer one, then `systemctl restart treenode`. Its data is intact (see docs/upgrades.md, \"The way back\")",
-	fault.OnlyCopy:           "this may be the only copy: keep its data directory, and start an empty one from the newest archive (see docs/backup.md, \"Restoring three nodes\")",
-	fault.Corrupt:            "leave the node's data directory alone, and start any nodes that are down: once they have a leader, this node is rebuilt from them. Then check its disk with dmesg and smartctl. " + noIntactNodeAdvice + " (see docs/disks.md, \"Damage\")",
-	fault.DiskHung:           "look at dmesg, the controller and the network to the storage; a restart does not help. The node resumes once the disk responds (see docs/disks.md, \"Full and read-only disks\")",
-	fault.WriteFailed:        "look at dmesg and smartctl: the node resumes once the disk accepts writes. If it keeps failing, replace the disk and start the node with an empty data directory: it is rebuilt from the others (see docs/disks.md)",
-	fault.Duplicate:          "stop this copy. To add a node, start it with an empty data directory and a --node-id of its own (see docs/disks.md, \"Directories that were copied\")",
-	fault.AwaitCertificate:   "renew the certificates of the nodes that do not respond: nothing is lost (see docs/certificates.md, \"Renew a certificate\")",
+	fault.DiskReadOnly:       "the kernel makes a file system read-only after an error (see dmesg): stop the node, unmount the file system, run fsck, mount it, and start the node (see docs/operating/disks.md, \"Full and read-only disks\")",
+	fault.AuditFailed:        "fix the reported problem, or free some space: the node can't run without its audit log, and restarts automatically (see docs/operating/audit.md, \"When it can't be written\")",
+	fault.DiskFull:           "free some space, or enlarge the file system: the node resumes automatically. In its data directory only damaged-*, replaced-by-* and archives in backups may be deleted (see docs/operating/disks.md, \"Full and read-only disks\")",
+	fault.DirectoryLost:      "if the data directory was unmounted, mount it. Then run `systemctl restart treenode`: an empty directory is rebuilt from the other nodes (see docs/operating/disks.md, \"A directory that was deleted\")",
+	fault.DiskSlow:           "look at dmesg, smartctl and what else writes to that disk; another node leads meanwhile. If it stays slow, replace it and start the node with an empty data directory (see docs/operating/disks.md, \"Full and read-only disks\")",
+	fault.RolledBack:         "the disk is fine, but an old copy of the node's data was restored. Start any nodes that are down: once they have a leader, this one is rebuilt from them automatically. " + noIntactNodeAdvice + " (see docs/operating/disks.md, \"Directories that were copied\")",
+	fault.NewerFormat:        "the cluster's log needs a newer version than the one installed: reinstall the newer one, then `systemctl restart treenode`. Its data is intact (see docs/operating/upgrades.md, \"The way back\")",
+	fault.OnlyCopy:           "this may be the only copy: keep its data directory, and start an empty one from the newest archive (see docs/operating/backup.md, \"Restoring three nodes\")",
+	fault.Corrupt:            "leave the node's data directory alone, and start any nodes that are down: once they have a leader, this node is rebuilt from them. Then check its disk with dmesg and smartctl. " + noIntactNodeAdvice + " (see docs/operating/disks.md, \"Damage\")",
+	fault.DiskHung:           "look at dmesg, the controller and the network to the storage; a restart does not help. The node resumes once the disk responds (see docs/operating/disks.md, \"Full and read-only disks\")",
+	fault.WriteFailed:        "look at dmesg and smartctl: the node resumes once the disk accepts writes. If it keeps failing, replace the disk and start the node with an empty data directory: it is rebuilt from the others (see docs/operating/disks.md)",
+	fault.Duplicate:          "stop this copy. To add a node, start it with an empty data directory and a --node-id of its own (see docs/operating/disks.md, \"Directories that were copied\")",
+	fault.AwaitCertificate:   "renew the certificates of the nodes that do not respond: nothing is lost (see docs/operating/certificates.md, \"Renew a certificate\")",
 	fault.AwaitAllVoters:     "start the nodes that do not respond. " + trustAdvice,
 	fault.AwaitLeader:        "start the other nodes, or fix the network between their peer ports: this node is then rebuilt from them. " + trustAdvice,
-	fault.AwaitVoters:        "start the nodes that do not respond, or fix the network to their peer ports: this node then resumes voting automatically. If they are lost for good, see docs/backup.md, \"Most nodes are lost for good\"",
-	fault.AwaitRecovery:      "this node cannot be rebuilt until you have run \"treenode recover\" on a node with intact data. Then start this one with an empty data directory (see docs/backup.md, \"Most nodes are lost for good\")",
-	fault.MajorityLost:       "if the missing data is only on a disk that is not mounted, mount it. Otherwise stop all nodes, and run `treenode recover --data-dir /var/lib/treenode --accept-data-loss` on the intact node with the newest log. Start that node, and then the others with empty data directories (see docs/backup.md, \"Most nodes are lost for good\")",
-	fault.JoinToken:          "create a join token with `treenode cluster token new`, put it into the file that the node's --join-token-file names (mode 0600), and start the node again (see docs/certificates.md, \"Join tokens\")",
-	fault.NotJoined:          "start the other nodes, or correct its --join; --bootstrap-expect has to be the same on all new nodes (see docs/install.md)",
-	fault.CertificateExpired: "issue a new certificate before restarting anything: the node reads it at once (see docs/certificates.md, \"Renew a certificate\")",
-	fault.StillVotes:         "start the members that are down: this node then loses its vote automatically. If it should vote, start it without --nonvoter (see docs/operations.md, \"Add a node\")",
-	fault.JoinBlocked:        "if a join token is missing, create one with `treenode cluster token new` on the other cluster and pass it with --join-token-file. If the node id is taken, choose another --node-id. If the other cluster is newer, upgrade this node first (see docs/trouble.md, \"Two clusters\")",
-	fault.Dissolved:          "start it with --join and the peer address of a node of that cluster (see docs/trouble.md, \"Two clusters\")",
-	fault.PolicyInvalid:      "fix the policy file: the change takes effect within two seconds, without a restart (see docs/access.md, \"Rules of your own\")",
-	fault.Removed:            "if the removal was intended, turn the node off. Otherwise give it an empty data directory, and it joins again: `systemctl stop treenode`, `mv /var/lib/treenode /var/lib/treenode.removed`, `systemctl start treenode` (see docs/operations.md, \"Replace a node\")",
-	fault.NoMajority:         "leave all data directories as they are: no state has a majority, and an operator must decide which is right (see docs/disks.md, \"A node that halted\")",
-	fault.Halted:             "keep a copy of the node's data directory and report the problem; then start the node with an empty directory, which is rebuilt from the other nodes (see docs/disks.md, \"A node that halted\")",
-	fault.Killed:             "find out what killed the process: check dmesg (out of memory) and journalctl -u treenode. The node restarts automatically (see docs/disks.md, \"Crash loops\")",
-	fault.Crashed:            "keep last-crash.log from the node's data directory and report the crash. The node restarts automatically, with a growing delay (see docs/disks.md, \"Crash loops\")",
-	fault.TransferHung:       "look for an intermittently slow disk or network link (treenode top); the node recovers automatically (see docs/trouble.md)",
-	fault.AddressInUse:       "another process is using the node's port (ss -ltnp): stop that process, and the node starts automatically (see docs/trouble.md)",
-	fault.PermissionDenied:   "give the data directory to the user that the node runs as (ls -l, chown -R): the node then starts automatically (see docs/install.md)",
+	fault.AwaitVoters:        "start the nodes that do not respond, or fix the network to their peer ports: this node then resumes voting automatically. If they are lost for good, see docs/operating/backup.md, \"Most nodes are lost for good\"",
+	fault.AwaitRecovery:      "this node cannot be rebuilt until you have run \"treenode recover\" on a node with intact data. Then start this one with an empty data directory (see docs/operating/backup.md, \"Most nodes are lost for good\")",
+	fault.MajorityLost:       "if the missing data is only on a disk that is not mounted, mount it. Otherwise stop all nodes, and run `treenode recover --data-dir /var/lib/treenode --accept-data-loss` on the intact node with the newest log. Start that node, and then the others with empty data directories (see docs/operating/backup.md, \"Most nodes are lost for good\")",
+	fault.JoinToken:          "create a join token with `treenode cluster token new`, put it into the file that the node's --join-token-file names (mode 0600), and start the node again (see docs/operating/certificates.md, \"Join tokens\")",
+	fault.NotJoined:          "start the other nodes, or correct its --join; --bootstrap-expect has to be the same on all new nodes (see docs/operating/install.md)",
+	fault.CertificateExpired: "issue a new certificate before restarting anything: the node reads it at once (see docs/operating/certificates.md, \"Renew a certificate\")",
+	fault.StillVotes:         "start the members that are down: this node then loses its vote automatically. If it should vote, start it without --nonvoter (see docs/operating/operations.md, \"Add a node\")",
+	fault.JoinBlocked:        "if a join token is missing, create one with `treenode cluster token new` on the other cluster and pass it with --join-token-file. If the node id is taken, choose another --node-id. If the other cluster is newer, upgrade this node first (see docs/operating/troubleshooting.md, \"Two clusters\")",
+	fault.Dissolved:          "start it with --join and the peer address of a node of that cluster (see docs/operating/troubleshooting.md, \"Two clusters\")",
+	fault.PolicyInvalid:      "fix the policy file: the change takes effect within two seconds, without a restart (see docs/operating/policy.md, \"Rules of your own\")",
+	fault.Removed:            "if the removal was intended, turn the node off. Otherwise give it an empty data directory, and it joins again: `systemctl stop treenode`, `mv /var/lib/treenode /var/lib/treenode.removed`, `systemctl start treenode` (see docs/operating/operations.md, \"Replace a node\")",
+	fault.NoMajority:         "leave all data directories as they are: no state has a majority, and an operator must decide which is right (see docs/operating/disks.md, \"A node that halted\")",
+	fault.Halted:             "keep a copy of the node's data directory and report the problem; then start the node with an empty directory, which is rebuilt from the other nodes (see docs/operating/disks.md, \"A node that halted\")",
+	fault.Killed:             "find out what killed the process: check dmesg (out of memory) and journalctl -u treenode. The node restarts automatically (see docs/operating/disks.md, \"Crash loops\")",
+	fault.Crashed:            "keep last-crash.log from the node's data directory and report the crash. The node restarts automatically, with a growing delay (see docs/operating/disks.md, \"Crash loops\")",
+	fault.TransferHung:       "look for an intermittently slow disk or network link (treenode top); the node recovers automatically (see docs/operating/troubleshooting.md)",
+	fault.AddressInUse:       "another process is using the node's port (ss -ltnp): stop that process, and the node starts automatically (see docs/operating/troubleshooting.md)",
+	fault.PermissionDenied:   "give the data directory to the user that the node runs as (ls -l, chown -R): the node then starts automatically (see docs/operating/install.md)",
 }
 
 // noIntactNodeAdvice is for a node that waits for a rebuild. Only an intact node can tell it that the wait
@@ -54,7 +54,7 @@ const noIntactNodeAdvice = "If no node has intact data, waiting does not help: r
 // remain. It must be followed on every waiting node, because one alone is not a
 // majority.
 const trustAdvice = "Only if they are lost for good, run this on each node that waits: `systemctl stop treenode`, " +
-	"`treenode trust --data-dir /var/lib/treenode --accept-data-loss`, `systemctl start treenode` (see docs/disks.md, \"Directories that were copied\")"
+	"`treenode trust --data-dir /var/lib/treenode --accept-data-loss`, `systemctl start treenode` (see docs/operating/disks.md, \"Directories that were copied\")"
 
 // HasNothing reports whether a node's message means that its own cluster is empty
 // and that it is trying to join another. Such a node holds no claims. It is for nodes that send no code.
@@ -66,7 +66,7 @@ func RemedyFor(trouble string) string { return Remedy("", trouble) }
 // Remedy returns advice for the fault that a node reports. The message counts only if code is empty.
 func Remedy(code, message string) string {
 	c := fault.Parse(code, message)
-	return cmp.Or(remedies[cmp.Or(sameRemedy[c], c)], "see the node's log for details (journalctl -u treenode); docs/trouble.md lists common problems")
+	return cmp.Or(remedies[cmp.Or(sameRemedy[c], c)], "see the node's log for details (journalctl -u treenode); docs/operating/troubleshooting.md lists common problems")
 }
 
 // sameRemedy maps a fault to another one with the same fix.
@@ -104,7 +104,7 @@ func invitedRemedy(m wire.Member) string {
 	case fault.JoinToken:
 		return "the node needs a new invitation: " + addNodeAdvice(m.ID, address)
 	case fault.NotJoined:
-		return "let the other nodes join: for each, " + inviteAdvice("NAME") + ". If they have already joined, a firewall may block their peer ports (see docs/install.md, \"Firewalls\")"
+		return "let the other nodes join: for each, " + inviteAdvice("NAME") + ". If they have already joined, a firewall may block their peer ports (see docs/operating/install.md, \"Firewalls\")"
 	case fault.Removed:
 		return "if the removal was intended, run `sudo treenode leave` on the node's machine. Otherwise, " + addNodeAdvice(m.ID, address)
 	case fault.Duplicate:

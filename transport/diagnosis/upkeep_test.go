@@ -73,7 +73,7 @@ func TestInvitedClusterGetsNoManualAdvice(t *testing.T) {
 		}
 		m := wire.Member{ID: "n1", Role: "voter", Healthy: true, Invited: true, Trouble: "a fault", TroubleCode: string(code), Certificates: []wire.Certificate{{Use: "api"}}}
 		for _, f := range Of(wire.Cluster{NodeID: "n1", LeaderID: "n1", Invited: true, Members: []wire.Member{m}}, time.Now()) {
-			for _, manual := range []string{"treenode cert", "--join", "--node-id", "token new", "docs/certificates.md"} {
+			for _, manual := range []string{"treenode cert", "--join", "--node-id", "token new", "docs/operating/certificates.md"} {
 				if strings.Contains(f.Fix, manual) {
 					t.Errorf("%s: got advice %q, want none with %q", code, f.Fix, manual)
 				}

@@ -40,7 +40,7 @@ func checkVersions(c wire.Cluster, f *Findings) {
 		older = append(older, text)
 	}
 	f.Bad(wire.FindingWarn, "versions", "", "some machines run a version older than "+newest+": "+strings.Join(older, "; "),
-		"finish the upgrade, one machine at a time: on each, install the new package, or run `sudo ./treenode upgrade` with the new program (see docs/upgrades.md). "+
+		"finish the upgrade, one machine at a time: on each, install the new package, or run `sudo ./treenode upgrade` with the new program (see docs/operating/upgrades.md). "+
 			"New features stay off until all nodes are upgraded")
 }
 

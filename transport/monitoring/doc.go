@@ -9,7 +9,7 @@
 //     (cluster.Event), and reads everything else from the node's state on each
 //     scrape.
 //
-// Every metric is listed in docs/monitoring/metrics.md, which a test compares with
+// Every metric is listed in docs/reference/metrics.md, which a test compares with
 // this package in both directions. Names follow Prometheus conventions: base units,
 // _total for counters and _timestamp_seconds for points in time.
 //

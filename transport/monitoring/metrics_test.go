@@ -20,9 +20,9 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the table of docs/monitoring/metrics.md anew")
+var rewrite = flag.Bool("rewrite", false, "write the table of docs/reference/metrics.md anew")
 
-const document = "../../docs/monitoring/metrics.md"
+const document = "../../docs/reference/metrics.md"
 
 // tableRows returns the expected rows of the document's table.
 func tableRows(all []family) string {

@@ -20,15 +20,15 @@ var pageImports = []string{
 	"github.com/treenode/treenode/client/clienttest", "github.com/treenode/treenode/client/login",
 }
 
-// TestGoPage compiles the code of docs/go.md as one package, together with a test that calls it, and runs it.
-// That test also runs the example scheduler, and the Python program of docs/api.md.
+// TestGoPage compiles the code of docs/programming/go.md as one package, together with a test that calls it, and runs it.
+// That test also runs the example scheduler, and the Python program of docs/programming/api.md.
 func TestGoPage(t *testing.T) {
 	slowtest.Skip(t)
 	if _, err := exec.LookPath("python3"); err != nil {
 		slowtest.Unable(t, err.Error())
 	}
 	t.Parallel()
-	page := string(checked[[]byte](t)(os.ReadFile("../../../docs/go.md")))
+	page := string(checked[[]byte](t)(os.ReadFile("../../../docs/programming/go.md")))
 	driver := string(checked[[]byte](t)(os.ReadFile("testdata/page_test.go.txt")))
 	files := map[string]string{"page_test.go": driver}
 	for i, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(page, -1) {
@@ -70,7 +70,7 @@ func TestGoPage(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", scheduler, "../../examples/scheduler").CombinedOutput(); err != nil {
 		t.Fatalf("the scheduler does not compile: %v\n%s", err, out)
 	}
-	_, python, _ := strings.Cut(string(checked[[]byte](t)(os.ReadFile("../../../docs/api.md"))), "```python\n")
+	_, python, _ := strings.Cut(string(checked[[]byte](t)(os.ReadFile("../../../docs/programming/api.md"))), "```python\n")
 	python, _, _ = strings.Cut(python, "```")
 	cmd := exec.CommandContext(t.Context(), program, "-test.v", "-test.timeout=3m")
 	cmd.Env = append(os.Environ(), "EXAMPLE_SCHEDULER="+scheduler, "EXAMPLE_PYTHON="+python, "no_proxy=*")

@@ -141,7 +141,7 @@ func TestFollowConsumersOmitsNames(t *testing.T) {
 func TestDocumentedBillingProgram(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
-	page, err := os.ReadFile("../../../docs/changes.md")
+	page, err := os.ReadFile("../../../docs/programming/watch.md")
 	if err != nil {
 		t.Fatal(err)
 	}

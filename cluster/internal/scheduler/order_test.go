@@ -173,7 +173,7 @@ func (f *farm) play(jobs []*workloadJob) {
 }
 
 // BenchmarkOrders compares the waits under both orders, in hours, as means over ten workloads. It also
-// prints the table of docs/figures.md.
+// prints the table of docs/reference/figures.md.
 func BenchmarkOrders(b *testing.B) {
 	const workloads = 10
 	table := "| order | light users, mean | light users, longest | heavy users, mean | heavy users, longest |\n|---|---:|---:|---:|---:|\n"

@@ -3,7 +3,7 @@
 // package performs typical operator actions, and compares every Nova server with its allocation after
 // each step.
 //
-// haproxy's configuration is the example from docs/load-balancer.md, so this also tests that example.
+// haproxy's configuration is the example from docs/operating/load-balancer.md, so this also tests that example.
 //
 // Known limits: Neutron is a stub and servers have no network; all services and the administrator share
 // one user; MariaDB and RabbitMQ are single processes.

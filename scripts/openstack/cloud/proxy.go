@@ -13,7 +13,7 @@ import (
 
 // The manual page, and the text around its haproxy example.
 const (
-	handbook     = "docs/load-balancer.md"
+	handbook     = "docs/operating/load-balancer.md"
 	exampleBegin = "TLS in front, plain HTTP behind:\n\n```\n"
 	exampleEnd   = "```\n"
 )

@@ -1,7 +1,7 @@
 # Three nodes of treenode in a Kubernetes cluster: kubectl apply -k scripts/package/kubernetes
 #
 # Before: two Secrets in the same namespace, made of what "treenode cert" makes
-# (docs/install.md, "Kubernetes"):
+# (docs/operating/install.md, "Kubernetes"):
 #   treenode-peers   ca.crt, and treenode-0.crt, treenode-0.key and so on: one
 #                    certificate a pod, whose name is the pod's
 #   treenode-api     tokens.yaml, and tls.crt, tls.key for treenode.<namespace>.svc

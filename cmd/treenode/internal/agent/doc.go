@@ -1,7 +1,7 @@
 // Package agent publishes a host's hardware as a tree of resource providers and
 // keeps it up to date.
 //
-// Run is the agent's loop; docs/architecture.md shows its states. It reaches the
+// Run is the agent's loop; docs/internals/architecture.md shows its states. It reaches the
 // operating system only through System, so it also runs in virtual time.
 //
 // Publish compares the machine with the host's tree in the cluster, and sends the

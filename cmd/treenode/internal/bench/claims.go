@@ -35,7 +35,7 @@ var claims = workload{
 }
 
 // appendClaim appends the same JSON as claimBody for a new consumer on p. It is faster than
-// encoding/json; docs/performance.md has the gain.
+// encoding/json; docs/internals/performance.md has the gain.
 func (w *fixture) appendClaim(b []byte, p *provider) []byte {
 	b = append(append(b, `{"allocations":{"`...), p.uuid...)
 	before := `":{"resources":{"`

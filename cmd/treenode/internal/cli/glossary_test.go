@@ -14,7 +14,7 @@ var (
 
 // The glossary explains every column that the everyday commands print.
 func TestGlossaryExplainsColumns(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/glossary.md")
+	page, err := os.ReadFile("../../../../docs/reference/glossary.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +32,7 @@ func TestGlossaryExplainsColumns(t *testing.T) {
 		for _, header := range headers {
 			for _, column := range columnGap.Split(strings.TrimSpace(header), -1) {
 				if !strings.Contains(string(page), "`"+column+"`") {
-					t.Errorf("treenode %s prints the column %s, which docs/glossary.md does not explain", line, column)
+					t.Errorf("treenode %s prints the column %s, which docs/reference/glossary.md does not explain", line, column)
 				}
 			}
 		}

@@ -150,7 +150,7 @@ func TestKubernetes(t *testing.T) {
 
 // The API certificate that the manual makes covers the service and the name that each pod advertises.
 func TestKubernetesCertificateNames(t *testing.T) {
-	manual, err := os.ReadFile("../../../../docs/install.md")
+	manual, err := os.ReadFile("../../../../docs/operating/install.md")
 	if err != nil {
 		t.Fatal(err)
 	}

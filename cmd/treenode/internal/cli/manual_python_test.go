@@ -9,14 +9,14 @@ import (
 	"github.com/treenode/treenode/internal/slowtest"
 )
 
-// The Python program in docs/api.md works on the example farm, without a token or a CA.
+// The Python program in docs/programming/api.md works on the example farm, without a token or a CA.
 func TestManualPythonClaim(t *testing.T) {
 	slowtest.Skip(t)
 	python, err := exec.LookPath("python3")
 	if err != nil {
 		slowtest.Unable(t, err.Error())
 	}
-	page, err := os.ReadFile("../../../../docs/api.md")
+	page, err := os.ReadFile("../../../../docs/programming/api.md")
 	if err != nil {
 		t.Fatal(err)
 	}

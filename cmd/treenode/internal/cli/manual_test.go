@@ -67,7 +67,7 @@ func hasFlag(cmd *cobra.Command, name string) bool {
 // Every command and flag in the manual exists.
 func TestManualNamesWhatThereIs(t *testing.T) {
 	slowtest.Skip(t)
-	pages, err := filepath.Glob("../../../../docs/*.md")
+	pages, err := filepath.Glob("../../../../docs/*/*.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +86,7 @@ func TestManualNamesWhatThereIs(t *testing.T) {
 		}
 	})
 	lines := 0
-	for _, path := range append(pages, "../../../../README.md") {
+	for _, path := range append(pages, "../../../../README.md", "../../../../docs/README.md", "../../../../docs/tutorial.md") {
 		if path == referencePage {
 			continue // generated from the commands
 		}

@@ -12,18 +12,18 @@ import (
 	"github.com/spf13/pflag"
 )
 
-const referencePage = "../../../../docs/commands.md"
+const referencePage = "../../../../docs/reference/commands.md"
 
 const referenceIntroduction = `<!-- Generated from the help texts. To update: go test ./cmd/treenode/internal/cli -run TestCommandReference -update -->
 
-# Command reference
+# Commands
 
 This page lists every command with all its flags. It is generated from the program, which prints the same text with
 'treenode help COMMAND'. The [glossary](glossary.md) explains the terms that commands print.
 
 `
 
-// TestCommandReference checks that docs/commands.md matches the help texts. With -update, it writes the page.
+// TestCommandReference checks that docs/reference/commands.md matches the help texts. With -update, it writes the page.
 func TestCommandReference(t *testing.T) {
 	want := commandReference(completeRoot())
 	if *update {
@@ -43,7 +43,7 @@ func TestCommandReference(t *testing.T) {
 	for i < min(len(gotLines), len(wantLines))-1 && gotLines[i] == wantLines[i] {
 		i++
 	}
-	t.Errorf("docs/commands.md:%d differs from the program's help.\n got: %s\nwant: %s\n"+
+	t.Errorf("docs/reference/commands.md:%d differs from the program's help.\n got: %s\nwant: %s\n"+
 		"To update the page: go test ./cmd/treenode/internal/cli -run TestCommandReference -update", i+1, gotLines[i], wantLines[i])
 }
 

@@ -17,8 +17,12 @@ import (
 
 // tutorialDocs maps the documents that use the example farm to their minimum number of commands.
 var tutorialDocs = map[string]int{
-	"../../../../docs/tutorial.md": 15, "../../../../docs/questions.md": 5,
-	"../../../../docs/claims.md": 6, "../../../../README.md": 2,
+	"../../../../README.md":                      2,
+	"../../../../docs/tutorial.md":               15,
+	"../../../../docs/using/find.md":             3,
+	"../../../../docs/using/status.md":           2,
+	"../../../../docs/using/claims.md":           3,
+	"../../../../docs/operating/usage-limits.md": 4,
 }
 
 // docCommand is one command in a document, with the output shown there.

@@ -84,7 +84,7 @@ func (r *scanner) queryNVIDIA() {
 		err = fmt.Errorf("nvidia-smi lists none of the cards in %s", nvidiaDir)
 	}
 	if errors.Is(err, nvsmi.ErrTimeout) || r.NVIDIA.Took >= SlowDriver {
-		r.noteGPU("nvidia-smi is slow, which usually means that persistence mode is off: run \"nvidia-smi -pm 1\" as root, and see docs/hosts.md, \"A slow driver\"")
+		r.noteGPU("nvidia-smi is slow, which usually means that persistence mode is off: run \"nvidia-smi -pm 1\" as root, and see docs/operating/gpus.md, \"A slow driver\"")
 	}
 	if err != nil {
 		r.noteGPU("%v: cannot read the memory, links, MIG instances and processes of the NVIDIA GPUs", err)

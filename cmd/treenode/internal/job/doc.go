@@ -50,5 +50,5 @@
 //   - A command that makes its own process group, as timeout does without --foreground, cannot read
 //     from the terminal.
 //
-// Only Linux has what the package needs. docs/run.md lists what a job can escape.
+// Only Linux has what the package needs. docs/using/run.md lists what a job can escape.
 package job

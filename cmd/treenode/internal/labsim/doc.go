@@ -1,6 +1,6 @@
 // Package labsim tests a whole lab in virtual time: real servers with stored users and the default log
 // engine, real Raft on a lossy network, the real client, and the real logic of "treenode run" and of the
-// agent. docs/reliability.md says how to run it, and what is replaced by test code.
+// agent. docs/internals/testing.md says how to run it, and what is replaced by test code.
 //
 // One run is called a history. Its seed picks a small lab, a subset of the events, a few scenes, and when each
 // happens. Small labs and subsets make rare pairs of events frequent. At the end the faults stop, the commands
@@ -8,7 +8,7 @@
 //
 // # What is checked
 //
-// The promises of docs/reliability.md, from three sources:
+// The promises of docs/reference/guarantees.md, from three sources:
 //
 //   - The simulated machines know what really runs on each device. A job's start and end are judged as they
 //     happen (promises_test.go).

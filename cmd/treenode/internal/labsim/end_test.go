@@ -139,7 +139,7 @@ func extendUnderJob(a *action) {
 }
 
 // mayMissRelease reports whether a job can't tell a release before level 9 from the end of its lease: it was
-// released during an outage, and its user may not read the claim's history. See docs/upgrades.md.
+// released during an outage, and its user may not read the claim's history. See docs/operating/upgrades.md.
 func (j *labJob) mayMissRelease() bool {
 	l := j.lab
 	released, ok := l.journal.released[j.consumer]

@@ -8,7 +8,7 @@ import (
 
 // knownFailure is a fault of the product that the checks find, and that is not fixed yet. The summary counts
 // the histories that meet it, and they go on. Never add a condition to a check
-// in place of an entry here; delete an entry with the fix. docs/reliability.md lists the same faults.
+// in place of an entry here; delete an entry with the fix. docs/internals/testing.md lists the same faults.
 type knownFailure struct {
 	fault string
 	// checks are the beginnings of the formats of the checks that it breaks.

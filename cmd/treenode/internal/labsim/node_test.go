@@ -198,7 +198,7 @@ func (l *lab) leader() *node {
 	return l.members()[0]
 }
 
-// restore follows docs/backup.md, with a backup from the given epoch. It calls rolledBack before the new cluster starts.
+// restore follows docs/operating/backup.md, with a backup from the given epoch. It calls rolledBack before the new cluster starts.
 func (l *lab) restore(backup []byte, epoch int, downtime time.Duration, rolledBack func()) {
 	members := l.members()
 	l.stopNodes(members, false)

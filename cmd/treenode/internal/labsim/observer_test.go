@@ -464,7 +464,7 @@ func (l *lab) compareJob(j *labJob) {
 	if expired != nil && m.unreachable.active == 0 && slices.ContainsFunc(o.unclaimed, func(u wire.Unclaimed) bool { return u.Holder.Consumer == j.consumer && !u.Unconfirmed }) {
 		j.reported = o.lastAt.Add(-heartbeat) // the report is that old at most
 	}
-	visible := m.locks || slices.ContainsFunc(j.process.gpus, (*device).works) // to the agent; see docs/hosts.md
+	visible := m.locks || slices.ContainsFunc(j.process.gpus, (*device).works) // to the agent; see docs/operating/gpus.md
 	if o.entry.upgraded && visible && !o.drainWaitsFor(j) {
 		l.differs(accurate, m.lag(), "%s runs, but drain would not wait for it", j)
 	}
@@ -487,7 +487,7 @@ func (l *lab) compareEnd(j *labJob, renewal allowance) {
 	if len(j.grants) > 1 || j.restored() { // it has sent its end again, as a duration
 		lag.length += maxRenewal
 	}
-	// A job that has not heard the store's end yet takes a jump backwards for an extension; see docs/trouble.md.
+	// A job that has not heard the store's end yet takes a jump backwards for an extension; see docs/operating/clocks.md.
 	ownClock := len(j.ends) == 1 && (j.knowsEnd || j.claim != nil || l.leadership.offset >= 0)
 	if _, end := j.limitBounds(); !end.IsZero() && now.After(end) && j.stopped.IsZero() && (steady || ownClock) {
 		l.differs(accurate, lag, "%s runs beyond its --for", j)
@@ -519,7 +519,7 @@ func (l *lab) compareEnd(j *labJob, renewal allowance) {
 }
 
 // mayLackItsEnd reports whether a job's claim has its first end, because the job's token could not record the end
-// that counts from its start. See docs/access.md.
+// that counts from its start. See docs/operating/users.md.
 func (j *labJob) mayLackItsEnd(c *storedClaim) bool {
 	if j.claim != nil || j.limit == 0 || c.hold.Until != j.grants[len(j.grants)-1].hold.Until {
 		return false

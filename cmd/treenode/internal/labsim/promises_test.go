@@ -16,7 +16,7 @@ import (
 
 // This file judges the start and the end of each job.
 
-// promise is a row of the table in docs/reliability.md.
+// promise is a row of the table in docs/reference/guarantees.md.
 type promise string
 
 const (
@@ -216,7 +216,7 @@ func (j *labJob) checkStop(stop job.Stop) {
 	shortened := j.claim != nil && (len(j.claim.ends) > 1 || j.restored() || !steady)
 	noRoomForGrace := !hardEnd.IsZero() && (hardEnd.Sub(j.started) < j.grace+slack || shortened)
 	if stop.Result.Cause == job.Lost {
-		// A leader that has started from a snapshot may not grant the rest of a claim's extra time; see docs/claims.md.
+		// A leader that has started from a snapshot may not grant the rest of a claim's extra time; see docs/using/claims.md.
 		inExtraTime := j.claim != nil && !hardEnd.IsZero() && now.After(hardEnd) && l.leaderStartedAfter(j.claim.submitted)
 		j.checkLoss(stop, inExtraTime || noRoomForGrace && (now.After(hardEnd.Add(-slack)) || !steady))
 		return

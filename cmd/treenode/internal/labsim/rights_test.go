@@ -13,7 +13,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// This file says what docs/access.md allows people and agents, given the states before and after a
+// This file says what docs/operating/policy.md allows people and agents, given the states before and after a
 // transaction. It shares no code with the product's checks.
 
 func (x *exchange) String() string {

@@ -1,7 +1,7 @@
 package migrate
 
 // The export stream has one JSON object per line, with a single key that gives the
-// line's type. See docs/export-format.md.
+// line's type. See docs/reference/export-format.md.
 
 const (
 	// formatName and formatVersion are in every header. Any change that an older

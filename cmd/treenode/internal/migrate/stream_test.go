@@ -201,7 +201,7 @@ func TestInvalidStreamIsRejected(t *testing.T) {
 
 // The example in the documentation is a valid stream.
 func TestDocumentedStream(t *testing.T) {
-	text, err := os.ReadFile("../../../../docs/export-format.md")
+	text, err := os.ReadFile("../../../../docs/reference/export-format.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -35,7 +35,7 @@ func formatSize(bytes int) string {
 
 func formatSeconds(d time.Duration) string { return strconv.Itoa(int(d.Seconds())) + " s" }
 
-// limits returns the expected rows of the table in docs/limits.md.
+// limits returns the expected rows of the table in docs/reference/limits.md.
 func limits() [][2]string {
 	c, p, n, state := cluster.LimitsOf(), placement.LimitsOf(), raftnet.DefaultLimits(), tree.LimitsOf()
 	return [][2]string{
@@ -96,7 +96,7 @@ func limits() [][2]string {
 
 // The documented limits match the code, and the table has no other rows.
 func TestDocumentedLimits(t *testing.T) {
-	text, err := os.ReadFile("../../../../docs/limits.md")
+	text, err := os.ReadFile("../../../../docs/reference/limits.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 
 // This package's metrics are documented, with the same help text.
 func TestMetricsOfKeysAndPolicyAreDocumented(t *testing.T) {
-	document, err := os.ReadFile("../../../../docs/monitoring/metrics.md")
+	document, err := os.ReadFile("../../../../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func TestMetricsOfKeysAndPolicyAreDocumented(t *testing.T) {
 			found = found || strings.HasPrefix(row, "| `"+m[1]+"` |") && strings.Contains(row, "| "+m[2]+" |")
 		}
 		if !found {
-			t.Errorf("docs/monitoring/metrics.md has no row for %s: %s", m[1], m[2])
+			t.Errorf("docs/reference/metrics.md has no row for %s: %s", m[1], m[2])
 		}
 	}
 	if seen == 0 {

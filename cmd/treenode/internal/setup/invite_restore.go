@@ -37,7 +37,7 @@ func (d *draft) restore() error {
 	switch {
 	case d.facts.answered:
 		return fmt.Errorf("restore: the cluster still responds at %s, and a lab must not have two. Stop all its nodes first. "+
-			"If one of them has its data, see \"Most nodes are lost for good\" in docs/backup.md", strings.Join(d.endpoints, ","))
+			"If one of them has its data, see \"Most nodes are lost for good\" in docs/operating/backup.md", strings.Join(d.endpoints, ","))
 	case !d.facts.isNode:
 		return fmt.Errorf("restore: %s does not list %s as a node: add --node with its address", clusterFile, r.Name)
 	}

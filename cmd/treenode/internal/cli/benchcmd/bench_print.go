@@ -82,7 +82,7 @@ func printBench(out io.Writer, r Report) error {
 	return render.Table(out, []string{"row", "rate", "p50"}, rows)
 }
 
-// printBenchMarkdown prints the tables for docs/figures.md, with a ratio column if there is a
+// printBenchMarkdown prints the tables for docs/reference/figures.md, with a ratio column if there is a
 // second service.
 func printBenchMarkdown(out io.Writer, r Report) error {
 	var b strings.Builder

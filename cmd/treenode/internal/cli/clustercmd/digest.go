@@ -97,7 +97,7 @@ func compareDigests(ctx context.Context, s *session.Session, index uint64, membe
 				continue
 			}
 			if other, known := seen[m.Index]; known && other != m.Digest {
-				return &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: fmt.Errorf("the members' states differ at index %d (see docs/disks.md, \"A node that halted\")", m.Index)}
+				return &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: fmt.Errorf("the members' states differ at index %d (see docs/operating/disks.md, \"A node that halted\")", m.Index)}
 			}
 			seen[m.Index] = m.Digest
 			if first == 0 {

@@ -133,7 +133,7 @@ func checkPeerPort(ctx context.Context, s *session.Session, m wire.Member, f *fi
 	}
 	_, port, _ := net.SplitHostPort(m.Peer)
 	f.Bad(verdictFail, "member", m.ID, "the node is running, but the other nodes can't connect to "+m.Peer+": "+m.Error,
-		"open TCP port "+port+" to the other nodes, in this node's firewall and in any between them (see docs/install.md, \"Firewalls\")")
+		"open TCP port "+port+" to the other nodes, in this node's firewall and in any between them (see docs/operating/install.md, \"Firewalls\")")
 	return true
 }
 

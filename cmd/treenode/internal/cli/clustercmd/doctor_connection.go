@@ -28,7 +28,7 @@ func diagnoseConnection(err error, endpoints ...string) (found, fix string) {
 		certificate := untrusted.Err.Error()
 		if invalid, ok := errors.AsType[x509.CertificateInvalidError](untrusted); ok && invalid.Reason == x509.Expired {
 			return "the certificate is not trusted: " + certificate,
-				"a node or proxy is running there; renew its certificate (see docs/certificates.md, \"Renew a certificate\"; in a cluster made by init, invite the node again), or correct this machine's clock"
+				"a node or proxy is running there; renew its certificate (see docs/operating/certificates.md, \"Renew a certificate\"; in a cluster made by init, invite the node again), or correct this machine's clock"
 		}
 		return "the certificate is not trusted: " + certificate,
 			"a node or proxy is running there; pass --cacert with the CA of its certificate, or give it a certificate for this " +

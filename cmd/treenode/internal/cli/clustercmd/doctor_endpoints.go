@@ -133,7 +133,7 @@ func checkEndpoints(all []endpointStatus, c wire.Cluster, fromLogin bool, f *fin
 			diagnosis.TroubleOf(wire.Member{ID: e.status.NodeID, Trouble: e.status.Trouble, TroubleCode: e.status.TroubleCode}, f)
 		case e.status.ClusterID != c.ClusterID:
 			f.Bad(verdictFail, "endpoint", e.url, "it belongs to another cluster, "+e.status.ClusterID+"; the two clusters do not share claims",
-				"find out which cluster your services use, and stop the nodes of the other (see docs/trouble.md, \"Two clusters\")")
+				"find out which cluster your services use, and stop the nodes of the other (see docs/operating/troubleshooting.md, \"Two clusters\")")
 		default:
 			matching++
 		}
@@ -172,7 +172,7 @@ func diagnoseAuth(err error) (found, fix string) {
 	if !errors.As(err, &failed) || failed.WireError == nil {
 		return "", ""
 	}
-	const token = "a token that has the role admin, or reader with system scope (see docs/access.md)"
+	const token = "a token that has the role admin, or reader with system scope (see docs/operating/users.md)"
 	switch failed.Code {
 	case wire.CodeUnauthenticated:
 		return "it is running, but requires authentication: " + failed.Message, "log in (treenode login), or pass --token-file with " + token

@@ -50,7 +50,7 @@ func checkDirectory(dir string, f *findings) {
 func checkFailureMarkers(dir string, f *findings) {
 	switch d, err := datadir.ReadDivergence(dir); {
 	case err != nil:
-		f.Bad(verdictFail, "divergence", dir, "the node halted, and does not start: "+err.Error(), "see docs/disks.md, \"A node that halted\"")
+		f.Bad(verdictFail, "divergence", dir, "the node halted, and does not start: "+err.Error(), "see docs/operating/disks.md, \"A node that halted\"")
 	case d != nil:
 		code := fault.Halted
 		if d.Agreed == (datadir.Digest{}) {

@@ -124,7 +124,7 @@ func (o *initOptions) howToAdd(cmd *cobra.Command, c *setup.Cluster, stage setup
 		return "To change that node's address:" + invite
 	case stage == setup.StageUnknown, holder >= 0 && len(c.Nodes) == 1:
 		return fmt.Sprintf("If the cluster holds nothing that you need, start again: run \"sudo treenode leave --delete-data --force\" on each machine that has joined, "+
-			"move %s away, and repeat this command with --ca-dir %s. Otherwise, see \"Later\" in docs/install.md", o.caDir, render.ShellQuote(o.caDir))
+			"move %s away, and repeat this command with --ca-dir %s. Otherwise, see \"Add, renew and remove machines\" in docs/operating/install.md", o.caDir, render.ShellQuote(o.caDir))
 	case !c.Answered():
 		return "No node responds. Start the cluster, and repeat this command to learn how to add the node"
 	case holder >= 0:
