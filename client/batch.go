@@ -124,7 +124,8 @@ func (c *Client) batchOrSend(ctx context.Context, a *attempt, r *request, token 
 		}()
 	}
 	q := b.queue(key)
-	if q.senders == 0 && q.unbatched < maxUnbatched || large || a.start.at.Before(b.disabledUntil) {
+	noBacklog := q.senders == 0 && q.unbatched < maxUnbatched
+	if noBacklog || large || a.start.at.Before(b.disabledUntil) {
 		q.unbatched++
 		b.mu.Unlock()
 		defer b.finishUnbatched(q)

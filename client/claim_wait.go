@@ -83,7 +83,8 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 		if retryID != "" && (unknown != nil || c.renewer.now()-sent < keepIDFor) {
 			requestCtx = WithRequestID(ctx, retryID)
 		} else if !fixedID {
-			retryID, sent = "", c.renewer.now()
+			retryID = ""
+			sent = c.renewer.now()
 			poll.withoutTerms = false
 		}
 		result, err := c.mutateAs(requestCtx, poll.request(), nil)
@@ -92,8 +93,11 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 				return result, sent, nil
 			}
 			// The cluster never executes a request to which it has given this response.
-			unknown, retryID, f.Ticket = nil, "", result.Waiting.Ticket
-			poll.withoutTerms, repeated = false, false
+			unknown = nil
+			retryID = ""
+			f.Ticket = result.Waiting.Ticket
+			poll.withoutTerms = false
+			repeated = false
 			progress(*result.Waiting)
 			continue
 		}
@@ -113,10 +117,13 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 		case e.Code == wire.CodeClusterMismatch && settingsOf(ctx).followRestore && wait > 0:
 			// The request id stays: the backup may have its result.
 			c.renewer.followRestore(c)
-			unknown, e = nil, errorf(wire.CodeNotReady, "", "the cluster was restored or replaced while the claim was waiting")
+			unknown = nil
+			e = errorf(wire.CodeNotReady, "", "the cluster was restored or replaced while the claim was waiting")
 		case f.LeaseSeconds != 0 && settingsOf(ctx).followRestore && !fixedID && wait > 0 && e.IsUnknown() && e.Status == wire.StatusOf(wire.CodeRequestIDExpired):
 			// The cluster has forgotten the ID. A lease that it may have got ends by itself, so start anew.
-			unknown, retryID, e = nil, "", errorf(wire.CodeNotReady, "", "the cluster no longer knows the outcome of the request")
+			unknown = nil
+			retryID = ""
+			e = errorf(wire.CodeNotReady, "", "the cluster no longer knows the outcome of the request")
 		case unknown != nil && (e.IsNotApplied() || e.Status == http.StatusUnauthorized || e.Status == http.StatusForbidden):
 			err = unknown // this error says nothing about the earlier attempt
 		}
@@ -137,6 +144,9 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 // worthRetrying reports whether a waiting claim can succeed after e. An unknown outcome stays
 // unknown if the cluster rejects the retry, for example because the request id has expired.
 func worthRetrying(e *Error) bool {
+	if e.IsNotApplied() {
+		return true
+	}
 	rejected := e.Status/100 == 4 && e.Status != http.StatusRequestTimeout && e.Status != http.StatusTooManyRequests
-	return e.IsNotApplied() || e.IsUnknown() && !rejected
+	return e.IsUnknown() && !rejected
 }

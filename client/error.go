@@ -133,7 +133,13 @@ func (e *Error) Is(target error) bool {
 		return errors.Is(e.lastAttempt, target)
 	}
 	s, ok := target.(*sentinel)
-	return ok && (s.kind != "" && s.kind == e.Kind || slices.Contains(s.codes, e.Code) || slices.Contains(s.codes, e.alsoCode))
+	if !ok {
+		return false
+	}
+	if s.kind != "" && s.kind == e.Kind {
+		return true
+	}
+	return slices.Contains(s.codes, e.Code) || slices.Contains(s.codes, e.alsoCode)
 }
 
 // otherCall is a cause that holds the error of another call, as the context of an errgroup

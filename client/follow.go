@@ -120,10 +120,14 @@ func (f *follower) update(is wire.Consumer, at time.Time) {
 
 func (f *follower) emit(uuid string, after wire.Consumer, at time.Time) {
 	before := f.known[uuid]
-	if f.known[uuid] = after; after.UUID == "" {
+	if after.UUID == "" {
 		delete(f.known, uuid)
+	} else {
+		f.known[uuid] = after
 	}
-	f.enough = f.enough || !f.yield(ConsumerChange{Consumer: uuid, Before: before, After: after, At: at}, nil)
+	if !f.enough {
+		f.enough = !f.yield(ConsumerChange{Consumer: uuid, Before: before, After: after, At: at}, nil)
+	}
 }
 
 // cursorIndex returns the log index of a cursor, or 0 if it has none.

@@ -159,7 +159,9 @@ func (c *Client) Hold(ctx context.Context, f FindClaim, o HoldOptions) (*Held, e
 	if offer, ok := handover.From(ctx); ok {
 		return c.takeOver(ctx, offer, f, o)
 	}
-	f.LeaseSeconds, f.ForSeconds, f.GraceSeconds = int64(o.Lease/time.Second), wholeSeconds(o.For), wholeSeconds(o.Grace)
+	f.LeaseSeconds = int64(o.Lease / time.Second)
+	f.ForSeconds = wholeSeconds(o.For)
+	f.GraceSeconds = wholeSeconds(o.Grace)
 	if o.Persistent {
 		ctx = WithFollowRestore(ctx)
 	}
@@ -173,7 +175,8 @@ func (c *Client) Hold(ctx context.Context, f FindClaim, o HoldOptions) (*Held, e
 		}
 		ticket := f.Ticket
 		result, sent, err := c.claimInTurn(ctx, f, wait, func(w wire.Waiting) {
-			if ticket = w.Ticket; o.Waiting != nil {
+			ticket = w.Ticket
+			if o.Waiting != nil {
 				o.Waiting(w)
 			}
 		})
@@ -185,7 +188,9 @@ func (c *Client) Hold(ctx context.Context, f FindClaim, o HoldOptions) (*Held, e
 		}
 		h := c.newHeld(o, result.Chosen[0], sent, result.Index)
 		h.owner = wire.ConsumerClaim{Project: f.Project, User: f.User, Type: f.Type, Details: f.Details}
-		h.ticket, h.granted, h.below = ticket, result.Claim, f.Question.Below
+		h.ticket = ticket
+		h.granted = result.Claim
+		h.below = f.Question.Below
 		h.requestID = result.RequestID
 		h.learnHolder(result)
 		if limit := h.chosen.ForSeconds; limit > 0 {
@@ -354,7 +359,9 @@ func (h *Held) SetEnd(ctx context.Context, d time.Duration) error {
 	if h.declared != 0 && (earlier == 0 || h.declared < earlier) {
 		earlier = h.declared
 	}
-	h.end, h.declared, h.endUnsaved = r.now()+d, 0, true
+	h.end = r.now() + d
+	h.declared = 0
+	h.endUnsaved = true
 	r.mu.Unlock()
 	err := h.saveEnd(h.forLaterWrite(ctx))
 	if code := CodeOf(err); (code == wire.CodeLimitExceeded || code == wire.CodeCapacityExceeded) && earlier != 0 {
@@ -392,10 +399,14 @@ func (h *Held) release(ctx context.Context) (missing bool, _ error) {
 	h.writing <- struct{}{} // wait for a reclaim in flight
 	defer func() { <-h.writing }()
 	r.mu.Lock()
-	unclaimed, lost := h.unclaimed, h.err != nil && !h.resumable
+	unclaimed := h.unclaimed
+	lost := h.err != nil && !h.resumable
 	r.mu.Unlock()
-	if h.watched || unclaimed && lost {
-		return !h.watched, nil
+	if h.watched {
+		return false, nil
+	}
+	if unclaimed && lost {
+		return true, nil
 	}
 	_, err := h.c.Txn(h.forLaterWrite(ctx), h.asHolder(wire.Txn{Ops: []wire.Op{{Release: &wire.Release{Consumers: []string{h.Chosen().Consumer}}}}}))
 	// A conflict means another holder. Members of a project get "forbidden" for a claim that does not exist.

@@ -52,7 +52,8 @@ func (h *Held) Refuse(ctx context.Context, devices []RefusedDevice) (Refusal, er
 	for retry(err) {
 		resp, err = h.c.postRefusal(ctx, req)
 	}
-	if r.Withheld = err == nil && len(devices) > 0; resp.Ticket != "" {
+	r.Withheld = err == nil && len(devices) > 0
+	if resp.Ticket != "" {
 		r.Ticket = resp.Ticket
 	}
 	return r, h.releaseRefused(context.WithoutCancel(ctx), retry)

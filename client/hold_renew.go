@@ -113,7 +113,9 @@ func (r *renewer) check(lastErr error, failedAt time.Duration) (due bool) {
 		if end := h.expiry(); end != 0 && now >= end {
 			h.expire()
 		}
-		due = due || !h.done && silence >= h.renewInterval(now) && now-failedAt >= h.backoff(silence, lastErr)
+		if !due && !h.done {
+			due = silence >= h.renewInterval(now) && now-failedAt >= h.backoff(silence, lastErr)
+		}
 	}
 	return due
 }
@@ -134,7 +136,9 @@ func (h *Held) backoff(silence time.Duration, err error) time.Duration {
 	switch {
 	case err == nil && !h.unclaimed:
 		return 0
-	case err == nil || IsRejected(err) || h.watched && silence < h.lease:
+	case err == nil || IsRejected(err):
+		return watchInterval
+	case h.watched && silence < h.lease:
 		return watchInterval
 	case silence < h.lease:
 		return 0

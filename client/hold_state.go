@@ -59,14 +59,17 @@ func (h *Held) update(ctx context.Context, s claimState, sent time.Duration) {
 	}
 	if s = h.own(s); s.taken {
 		if !h.undoTakeover() {
-			h.unclaimed, h.resumable = true, false
+			h.unclaimed = true
+			h.resumable = false
 			r.finish(h, errorf(wire.CodeConsumerNotFound, "", "the claim of consumer %s is gone: another holder has that UUID now", h.chosen.Consumer))
 		}
 		r.mu.Unlock()
 		return
 	}
 	intact := s.hold != nil && len(missingProviders(h.chosen.Allocations, s.hold.Allocations)) == 0
-	confirmed := intact || s.now.IsZero() && (s.leased || h.watched)
+	leaseOnly := s.now.IsZero() // the node reported only whether there is a lease
+	assumedIntact := leaseOnly && (s.leased || h.watched)
+	confirmed := intact || assumedIntact
 	if confirmed {
 		h.renewed = max(h.renewed, sent)
 	}
@@ -81,7 +84,7 @@ func (h *Held) update(ctx context.Context, s claimState, sent time.Duration) {
 		go h.repair(ctx, s, confirmed)
 	}
 	r.mu.Unlock()
-	if h.watched && s.now.IsZero() && !s.leased {
+	if h.watched && leaseOnly && !s.leased {
 		h.report(errorf(wire.CodeNotReady, "", "the node runs a version that can't report the state of the claim; upgrade the node"))
 	} else if confirmed {
 		h.report(nil)
@@ -91,7 +94,10 @@ func (h *Held) update(ctx context.Context, s claimState, sent time.Duration) {
 // adopt takes over the fence, lease and end of an intact claim. The caller holds renewer.mu.
 func (h *Held) adopt(s claimState) {
 	hold, restored := s.hold, h.restored
-	h.index, h.unclaimed, h.resumable, h.restored = s.index, false, false, false
+	h.index = s.index
+	h.unclaimed = false
+	h.resumable = false
+	h.restored = false
 	h.limit.follow(s, h.c.renewer.now(), restored || h.endUnsaved)
 	if hold.Fence != 0 {
 		h.chosen.Fence = hold.Fence
@@ -110,17 +116,10 @@ func (h *Held) adopt(s claimState) {
 		return
 	}
 	hold = s.hold
-	if hold.Latest != nil {
-		// As for the end, a time that differs only because the server's clock has jumped is ignored.
-		latest, moved := max(1, h.c.renewer.now()+hold.Latest.Sub(s.now)), !hold.Latest.Equal(h.latestAt)
-		if h.latestAt = *hold.Latest; h.latest == 0 || moved && (latest-h.latest).Abs() > endTolerance {
-			h.latest = latest
-		}
-	} else if s.resumableFrom != 0 || hold.Until != nil && !hold.Until.Equal(h.until) && h.c.renewer.now()+hold.Until.Sub(s.now) > h.latest+endTolerance {
-		h.latest = 0 // the limit is gone; an older node shows that only by a later end
-	}
+	h.adoptLatest(s)
 	if hold.Until == nil && h.watched {
-		h.end, h.endUnsaved = 0, false
+		h.end = 0
+		h.endUnsaved = false
 	}
 	if hold.Until == nil || h.endUnsaved || h.declared != 0 {
 		return
@@ -129,12 +128,37 @@ func (h *Held) adopt(s claimState) {
 	// does not release a leased claim at its end, so the holder can go by its own clock.
 	timeJumped := hold.LeaseSeconds != 0 && hold.Until.Equal(h.until)
 	h.until = *hold.Until
-	if end := max(1, h.c.renewer.now()+cmp.Or(hold.GraceUntil, hold.Until).Sub(s.now)); h.end == 0 || (end-h.end).Abs() > endTolerance && !timeJumped {
+	end := max(1, h.c.renewer.now()+cmp.Or(hold.GraceUntil, hold.Until).Sub(s.now))
+	moved := (end-h.end).Abs() > endTolerance && !timeJumped
+	if h.end == 0 || moved {
 		h.end = end
 	}
 	// An end that was set without a lease replaced the lease. Put the lease back, so that the
 	// resources are still freed if this holder dies.
 	h.endUnsaved = hold.LeaseSeconds == 0 && h.opts.Persistent && !h.watched
+}
+
+// adoptLatest takes over the latest time at which the holder must stop. The caller holds renewer.mu.
+func (h *Held) adoptLatest(s claimState) {
+	hold := s.hold
+	switch {
+	case hold.Latest != nil:
+		// As for the end, a time that differs only because the server's clock has jumped is ignored.
+		latest := max(1, h.c.renewer.now()+hold.Latest.Sub(s.now))
+		moved := !hold.Latest.Equal(h.latestAt) && (latest-h.latest).Abs() > endTolerance
+		h.latestAt = *hold.Latest
+		if h.latest == 0 || moved {
+			h.latest = latest
+		}
+	case s.resumableFrom != 0:
+		h.latest = 0 // the limit is gone
+	case hold.Until != nil && !hold.Until.Equal(h.until):
+		// An older node shows that the limit is gone only by a later end.
+		end := h.c.renewer.now() + hold.Until.Sub(s.now)
+		if end > h.latest+endTolerance {
+			h.latest = 0
+		}
+	}
 }
 
 // missingProviders returns the names of the providers of which have lacks something in want.
@@ -219,7 +243,12 @@ func (h *Held) judgeLoss(ctx context.Context, s claimState) (reclaim bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	h.unclaimed = s.hold == nil
-	expired, onPurpose := loss == nil && s.resumable || loss != nil && loss.Expired, h.endedOnPurpose(s)
+	expired := s.resumable
+	if loss != nil {
+		expired = loss.Expired
+	}
+	presumedExpired := loss == nil && mayHaveExpired
+	onPurpose := h.endedOnPurpose(s)
 	pastEnd := h.watched && h.isExpired && r.now() >= h.end // it expires a grace period before that
 	var reason string
 	switch {
@@ -236,7 +265,7 @@ func (h *Held) judgeLoss(ctx context.Context, s claimState) (reclaim bool) {
 		reason = "the claim has reached its end"
 	case onPurpose && (loss == nil || expired):
 		reason = fmt.Sprintf("the claim of consumer %s is gone: somebody released it", consumer)
-	case h.fenced && (expired || loss == nil && mayHaveExpired):
+	case h.fenced && (expired || presumedExpired):
 		return true
 	case expired:
 		reason = fmt.Sprintf("the cluster released the claim because its lease of %v expired, or it reached its end", h.lease)
@@ -288,10 +317,16 @@ func (h *Held) saveEnd(ctx context.Context) error {
 	result, err := h.c.mutate(ctx, http.MethodPut, path("consumers", consumer, "hold"), h.holderQuery(), end)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err == nil || IsRejected(err) && CodeOf(err) != wire.CodeUnauthenticated {
-		h.endUnsaved, h.index = false, max(h.index, result.Index)
+	if err == nil || isFinalRejection(err) {
+		h.endUnsaved = false
+		h.index = max(h.index, result.Index)
 	}
 	return err
+}
+
+// isFinalRejection reports whether err is a rejection that a new token would not change.
+func isFinalRejection(err error) bool {
+	return IsRejected(err) && CodeOf(err) != wire.CodeUnauthenticated
 }
 
 // resume restores the claim from the store's record of its expired lease. The caller holds h.writing.
@@ -351,10 +386,16 @@ func (h *Held) reclaimed(result wire.Result, sent time.Duration, err error) {
 	}
 	fenced := h.fenced
 	if err == nil {
-		h.endUnsaved = h.endUnsaved || h.restored && h.resumable && h.end != 0 // the backup may predate an extension
-		h.unclaimed, h.resumable, h.restored = false, false, false
+		if h.restored && h.resumable && h.end != 0 {
+			h.endUnsaved = true // the backup may predate an extension
+		}
+		h.unclaimed = false
+		h.resumable = false
+		h.restored = false
 		h.limit.until = time.Time{}
-		h.renewed, h.index, h.chosen.Fence = sent, result.Index, result.Revision
+		h.renewed = sent
+		h.index = result.Index
+		h.chosen.Fence = result.Revision
 	}
 	if h.watched && IsUnknown(err) {
 		h.unclaimed = false // the claim may exist, so its next loss must be judged again
@@ -367,7 +408,8 @@ func (h *Held) reclaimed(result wire.Result, sent time.Duration, err error) {
 	e := errorf(CodeOf(err), "", "the claim no longer exists in the cluster, and cannot be made again")
 	e.cause = err
 	// Only a fenced holder may go on while another consumer has the resources.
-	if !IsRejected(err) || CodeOf(err) == wire.CodeUnauthenticated || h.opts.Persistent && fenced {
+	mayGoOn := h.opts.Persistent && fenced
+	if !isFinalRejection(err) || mayGoOn {
 		h.report(e)
 		return
 	}

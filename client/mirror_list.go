@@ -23,9 +23,11 @@ type listing struct {
 // observe records the state that a read saw.
 func (l *listing) observe(s wire.State) {
 	if !l.begun {
-		l.begun, l.revision = true, s.Revision
+		l.begun = true
+		l.revision = s.Revision
 	}
-	if l.newest = s.Index; s.Revision == l.revision { // nothing has changed since the first read
+	l.newest = s.Index
+	if s.Revision == l.revision { // nothing has changed since the first read
 		l.index = s.Index
 	}
 }
@@ -33,7 +35,8 @@ func (l *listing) observe(s wire.State) {
 // list reads the objects of the mirror.
 func (m *Mirror) list(ctx context.Context) (*listing, error) {
 	ctx = WithConsistency(ctx, wire.Linearizable) // so that the mirror never goes back
-	l, cluster := &listing{mirrorState: newMirrorState(), startedAt: time.Now()}, m.c.pinnedCluster()
+	l := &listing{mirrorState: newMirrorState(), startedAt: time.Now()}
+	cluster := m.c.pinnedCluster()
 	var err error
 	switch {
 	case m.root != "":
@@ -44,7 +47,8 @@ func (m *Mirror) list(ctx context.Context) (*listing, error) {
 	if err == nil && m.opts.Consumers && (m.root == "" || len(l.providers.byUUID) > 0) {
 		err = m.listConsumers(ctx, l)
 	}
-	if l.cluster = m.c.pinnedCluster(); err == nil && cluster != "" && cluster != l.cluster {
+	l.cluster = m.c.pinnedCluster()
+	if err == nil && cluster != "" && cluster != l.cluster {
 		err = errorf(wire.CodeNotReady, "", "the cluster was replaced while the mirror was loading its data")
 	}
 	return l, err

@@ -76,7 +76,8 @@ func (t *objectTable[T]) set(uuid string, object *T) {
 		delete(t.byUUID, uuid)
 		return
 	}
-	if t.byUUID[uuid] = object; t.name(object) != "" {
+	t.byUUID[uuid] = object
+	if t.name(object) != "" {
 		t.byName[t.name(object)] = object
 	}
 }
@@ -196,7 +197,8 @@ func (u *mirrorUpdate) lacksValues(s *mirrorState, e *wire.Event) bool {
 	for _, c := range e.Consumers {
 		old := s.consumers.byUUID[c.UUID]
 		entersScope := old == nil && c.Generation > 1 && u.consumers.objects[c.UUID] != nil
-		if entersScope || old != nil && (old.Fence != 0 || old.Details != nil) {
+		hasFenceOrDetails := old != nil && (old.Fence != 0 || old.Details != nil)
+		if entersScope || hasFenceOrDetails {
 			return true
 		}
 	}
@@ -204,6 +206,7 @@ func (u *mirrorUpdate) lacksValues(s *mirrorState, e *wire.Event) bool {
 		if c.Kind == "consumer" && !slices.Contains([]string{"project", "user", "type", "generation"}, c.Field) {
 			return u.consumers.get(&s.consumers, c.Consumer) != nil
 		}
-		return c.Kind == "aggregate_name" || c.Kind == "class_name" && c.Before != "" && c.After != ""
+		classRenamed := c.Kind == "class_name" && c.Before != "" && c.After != ""
+		return c.Kind == "aggregate_name" || classRenamed
 	})
 }

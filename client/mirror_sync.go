@@ -86,7 +86,9 @@ func (s *mirrorSync) listAndFollow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.pending, s.degraded, s.listedAt = l, false, time.Now()
+	s.pending = l
+	s.degraded = false
+	s.listedAt = time.Now()
 	s.publishListing()
 	for {
 		err := s.connect(ctx)
@@ -274,7 +276,9 @@ func (s *mirrorSync) publishListing() {
 	u := mirrorUpdate{providers: old.providers.difference(&l.providers), consumers: old.consumers.difference(&l.consumers)}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s.pending, m.state, old.cluster = nil, old, l.cluster
+	s.pending = nil
+	m.state = old
+	old.cluster = l.cluster
 	m.update(&u, l.index)
 	m.confirmLocked(l.startedAt)
 }

@@ -61,7 +61,8 @@ func (c *Client) Providers(ctx context.Context, filter ProviderFilter) iter.Seq2
 	return func(yield func(Provider, error) bool) {
 		resolved := filter // all pages list the same aggregate, even if its name moves
 		var err error
-		if resolved.MemberOf, err = c.aggregateUUID(ctx, "member_of", filter.MemberOf); err != nil {
+		resolved.MemberOf, err = c.aggregateUUID(ctx, "member_of", filter.MemberOf)
+		if err != nil {
 			yield(Provider{}, err)
 			return
 		}
@@ -79,7 +80,8 @@ func (c *Client) ProvidersPage(ctx context.Context, filter ProviderFilter, limit
 	var resp wire.Providers
 	if filter.MemberOf != "" {
 		var err error
-		if filter.MemberOf, err = c.aggregateUUID(ctx, "member_of", filter.MemberOf); err != nil {
+		filter.MemberOf, err = c.aggregateUUID(ctx, "member_of", filter.MemberOf)
+		if err != nil {
 			return resp, err
 		}
 	}
@@ -209,7 +211,8 @@ func (c *Client) Changed(ctx context.Context, provider string, q ChangedQuery) (
 	q.Aggregates = slices.Clone(q.Aggregates)
 	for i, aggregate := range q.Aggregates {
 		var err error
-		if q.Aggregates[i], err = c.aggregateUUID(ctx, indexed("aggregates", i), aggregate); err != nil {
+		q.Aggregates[i], err = c.aggregateUUID(ctx, indexed("aggregates", i), aggregate)
+		if err != nil {
 			return resp, err
 		}
 	}

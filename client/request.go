@@ -130,7 +130,9 @@ func (c *Client) setConsistency(ctx context.Context, r *request) error {
 	if level == wire.Session {
 		r.rawQuery += "&" + wire.ParamIndex + "=" + strconv.FormatUint(max(c.Index(), s.minIndex), 10)
 	}
-	r.effect, r.allowedInDryRun, r.position = repeatable, true, s.position
+	r.effect = repeatable
+	r.allowedInDryRun = true
+	r.position = s.position
 	return nil
 }
 
@@ -151,10 +153,12 @@ func (c *Client) mutateAs(ctx context.Context, r request, body any) (wire.Result
 		if r.bodyFor != nil {
 			body = r.bodyFor(id)
 		}
-		if r.body, err = encode(body); err != nil {
+		r.body, err = encode(body)
+		if err != nil {
 			return err
 		}
-		r.requestID, r.reusedID = id, reused
+		r.requestID = id
+		r.reusedID = reused
 		err = c.sendWrite(ctx, r, &result)
 		if first, ok := errors.AsType[*Error](err); ok && r.simplify != nil && r.simplify(first) {
 			body = r.bodyFor(id)
@@ -194,11 +198,13 @@ func (c *Client) mutateAs(ctx context.Context, r request, body any) (wire.Result
 func (c *Client) sendOnce(ctx context.Context, method, route string, body, out any) (err error) {
 	r := request{effect: unrepeatable, method: method, path: route}
 	if s := settingsOf(ctx); s.requestID != "" {
-		if r.requestID, r.reusedID, err = c.requestIDFor(s); err != nil {
+		r.requestID, r.reusedID, err = c.requestIDFor(s)
+		if err != nil {
 			return err
 		}
 	}
-	if r.body, err = encode(body); err != nil {
+	r.body, err = encode(body)
+	if err != nil {
 		return err
 	}
 	return c.send(ctx, r, out)
@@ -215,7 +221,8 @@ func rejectedField(err error, suffix string) *Error {
 // resend repeats a write with the same request ID and a body for older nodes, after one of them
 // responded with first.
 func (c *Client) resend(ctx context.Context, r request, body any, result *wire.Result, first *Error) (err error) {
-	if r.body, err = encode(body); err != nil {
+	r.body, err = encode(body)
+	if err != nil {
 		return err
 	}
 	err = c.sendWrite(ctx, r, result)

@@ -139,7 +139,7 @@ func (c *Client) transportFailure(ctx context.Context, a *attempt, r *request) *
 	}
 
 	// A cancellation is not the endpoint's fault, and a deadline only if it serves nobody else.
-	if ctx.Err() == nil || deadlinePassed(ctx) && e.successes.gaveUp(a.start) {
+	if ctx.Err() == nil || (deadlinePassed(ctx) && e.successes.gaveUp(a.start)) {
 		c.endpoints.markFailed(e, time.Now())
 	}
 	f := &failure{cause: res.err, failover: true, err: &wire.Error{Kind: wire.NotApplied, Code: wire.CodeNotReady, Message: res.withObstacle("no response")}}
@@ -147,7 +147,9 @@ func (c *Client) transportFailure(ctx context.Context, a *attempt, r *request) *
 		f.err.Message = "the response belongs to another request (is a proxy caching or repeating responses?)"
 	}
 	if res.maybeSent && r.effect != repeatable {
-		f.maybeApplied, f.err.Kind, f.err.Code = true, wire.Unknown, wire.CodeOutcomeUnknown
+		f.maybeApplied = true
+		f.err.Kind = wire.Unknown
+		f.err.Code = wire.CodeOutcomeUnknown
 	} else if ctx.Err() != nil && !errors.Is(res.err, errAttemptTimeout) {
 		f.err.Code = wire.CodeDeadline
 	}
@@ -204,13 +206,16 @@ func nodeError(err *wire.Error) *failure {
 	f := &failure{err: err}
 	switch err.Kind {
 	case wire.Rejected:
-		f.final, f.authoritative = true, isAuthoritative(err.Code)
+		f.final = true
+		f.authoritative = isAuthoritative(err.Code)
 	case wire.NotApplied:
 	case wire.Unknown:
 		f.maybeApplied = true
 	default: // wire.Internal, or a kind that a newer server added
 		err.Kind = wire.Internal
-		f.maybeApplied, f.failover, f.permanent = true, true, true
+		f.maybeApplied = true
+		f.failover = true
+		f.permanent = true
 	}
 	return f
 }
@@ -241,7 +246,8 @@ func foreignError(r *request, res *result) *failure {
 		f.err.Code = wire.CodeInvalid
 		f.err.Message = fmt.Sprintf("redirect (status %d) to %q, which the client does not follow", res.status, excerpt([]byte(res.location)))
 	case res.status == http.StatusRequestTimeout, res.status == http.StatusTooManyRequests:
-		f.err.Code, f.permanent = wire.CodeBusy, false
+		f.err.Code = wire.CodeBusy
+		f.permanent = false
 	case res.status == http.StatusNotFound:
 		f.err.Code = wire.CodeNotFound
 	case res.status == http.StatusMethodNotAllowed:
@@ -251,9 +257,12 @@ func foreignError(r *request, res *result) *failure {
 	case res.status < 500:
 		f.err.Code = wire.CodeInvalid
 	case r.effect == repeatable:
-		f.err.Code, f.permanent = wire.CodeNotReady, false
+		f.err.Code = wire.CodeNotReady
+		f.permanent = false
 	default:
-		f.err.Code, f.permanent, f.maybeApplied = wire.CodeOutcomeUnknown, false, true
+		f.err.Code = wire.CodeOutcomeUnknown
+		f.permanent = false
+		f.maybeApplied = true
 	}
 	f.err.Kind = wire.KindOf(f.err.Code)
 	return f

@@ -170,7 +170,10 @@ func (k *call) loop(ctx context.Context) error {
 // Once ctx has ended, it waits for the canceled attempts: only they know whether
 // the request was sent.
 func (k *call) wait(ctx context.Context, delay time.Duration) *attempt {
-	if len(k.finished) > 0 || ctx.Err() != nil && len(k.running) > 0 {
+	if len(k.finished) > 0 {
+		return <-k.finished
+	}
+	if ctx.Err() != nil && len(k.running) > 0 {
 		return <-k.finished
 	}
 	timer := time.NewTimer(delay)
@@ -375,8 +378,13 @@ func (k *call) mismatchError() error {
 // backoff returns the delay after a failure. There is none if the response named
 // an untried leader, or if the endpoint was at fault and another one is untried.
 func (k *call) backoff(leader *endpoint) time.Duration {
-	if k.pinned == nil && (leader != nil && !slices.Contains(k.tried, leader) || k.last.failover && !k.triedAll()) {
-		return 0
+	if k.pinned == nil {
+		if leader != nil && !slices.Contains(k.tried, leader) {
+			return 0
+		}
+		if k.last.failover && !k.triedAll() {
+			return 0
+		}
 	}
 	d := k.client.maxBackoff
 	if k.backoffs < 30 {

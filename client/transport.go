@@ -106,7 +106,8 @@ func (c *Client) roundTrip(ctx context.Context, a *attempt, r *request, token st
 		case deadlinePassed(caller):
 			// The node was asked to respond earlier. If it serves other requests, only a long
 			// wait on a connection that had been idle for as long points to the network.
-			suspect = pool.responses.gaveUp(start) || slow && tracker.idleTime() >= c.hedgeDelay()
+			slowAfterIdle := slow && tracker.idleTime() >= c.hedgeDelay()
+			suspect = pool.responses.gaveUp(start) || slowAfterIdle
 		default:
 			// An attempt that loses to a hedged one is canceled. That counts as a
 			// timeout unless other responses show that the endpoint is merely slow.
@@ -142,7 +143,8 @@ func (c *Client) roundTrip(ctx context.Context, a *attempt, r *request, token st
 	timer.Stop()
 	body := &progressReader{r: resp.Body, timer: timer, timeout: max(c.attemptTimeout, r.streamIdleTimeout)}
 	if r.stream == nil || res.status/100 != 2 {
-		if res.body, err = readBody(body, resp.ContentLength); err != nil {
+		res.body, err = readBody(body, resp.ContentLength)
+		if err != nil {
 			res.err = causeOr(ctx, err)
 		}
 	} else if c.acceptCluster(r, &res) == "" {
@@ -161,8 +163,10 @@ func (c *Client) roundTrip(ctx context.Context, a *attempt, r *request, token st
 // isTimeout reports whether a request with context ctx failed with err because of the
 // attempt timeout, or a limit of the caller's http.Client.
 func isTimeout(ctx context.Context, err error) bool {
-	netErr, ok := errors.AsType[net.Error](err)
-	return ok && netErr.Timeout() || errors.Is(context.Cause(ctx), errAttemptTimeout)
+	if netErr, ok := errors.AsType[net.Error](err); ok && netErr.Timeout() {
+		return true
+	}
+	return errors.Is(context.Cause(ctx), errAttemptTimeout)
 }
 
 // deadlinePassed reports whether ctx ended because time ran out. Batches and streams pass

@@ -144,17 +144,22 @@ func (t *Tree) addLoaded(resp wire.Providers) error {
 		if err := t.now.freeName("provider", r.name); err != nil {
 			return err
 		}
-		if _, ok := t.now.records[r.parent]; !ok && i > 0 && !seen[r.parent] && r.parent != "" || named[r.name] {
+		_, parentLoaded := t.now.records[r.parent]
+		beforeParent := i > 0 && r.parent != "" && !parentLoaded && !seen[r.parent]
+		if beforeParent || named[r.name] {
 			return &Error{WireError: &wire.Error{
 				Kind: wire.Internal, Code: wire.CodeInternal, Provider: r.uuid,
 				Message: "invalid response: a provider is listed before its parent, or two providers have the same name",
 			}}
 		}
-		seen[r.uuid], named[r.name], records[i] = true, true, r
+		seen[r.uuid] = true
+		named[r.name] = true
+		records[i] = r
 	}
 	for i, r := range records {
 		if _, ok := t.now.records[r.parent]; !ok && r.parent != "" {
-			t.now.outside[r.parent], t.loaded.outside[r.parent] = resp.Providers[i].Root, resp.Providers[i].Root
+			t.now.outside[r.parent] = resp.Providers[i].Root
+			t.loaded.outside[r.parent] = resp.Providers[i].Root
 		}
 		t.now.put(r)
 		t.loaded.put(r)

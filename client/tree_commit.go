@@ -110,9 +110,12 @@ func (t *Tree) resolvePending(ctx context.Context, p *pending) (wire.Result, err
 	if isError && !e.IsUnknown() {
 		wireErr := *e.WireError
 		wireErr.Message = fmt.Sprintf("an earlier commit may have been applied, and this attempt could not determine its outcome: %s: %s", wireErr.Code, wireErr.Message)
-		wireErr.Kind, wireErr.Code, wireErr.RequestID = wire.Unknown, wire.CodeOutcomeUnknown, p.requestID
+		wireErr.Kind = wire.Unknown
+		wireErr.Code = wire.CodeOutcomeUnknown
+		wireErr.RequestID = p.requestID
 		unknown := *e
-		unknown.WireError, unknown.alsoCode = &wireErr, e.Code
+		unknown.WireError = &wireErr
+		unknown.alsoCode = e.Code
 		return wire.Result{}, &unknown
 	}
 	return wire.Result{}, err

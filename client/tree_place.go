@@ -31,7 +31,8 @@ func (t *Tree) Create(p CreateProvider) (string, error) {
 		r.parent = parent.uuid
 	}
 	var err *Error
-	if r.uuid, err = t.now.newUUID("uuid", p.UUID); err != nil {
+	r.uuid, err = t.now.newUUID("uuid", p.UUID)
+	if err != nil {
 		return "", err
 	}
 	if err := t.now.freeName("name", p.Name); err != nil {

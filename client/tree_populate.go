@@ -61,8 +61,11 @@ func (p *populator) identify() *Error {
 		next := &record{inventories: map[string]wire.Inventory{}, devices: devices{}}
 		if old != nil {
 			*next = *old
-		} else if next.uuid, err = p.f.newUUID(field(i, "uuid"), g.UUID); err != nil {
-			return err
+		} else {
+			next.uuid, err = p.f.newUUID(field(i, "uuid"), g.UUID)
+			if err != nil {
+				return err
+			}
 		}
 		next.name = g.Name
 		if _, duplicate := p.byUUID[next.uuid]; duplicate {
@@ -129,7 +132,9 @@ func (p *populator) findParents() *Error {
 // provider's current one.
 func (p *populator) resolve(ref, have string) (string, bool) {
 	if u, ok := canonicalUUID(ref); ok {
-		if _, given := p.byUUID[u]; given || p.f.records[u] != nil && p.obsolete[u] == nil {
+		_, given := p.byUUID[u]
+		kept := p.f.records[u] != nil && p.obsolete[u] == nil
+		if given || kept {
 			return u, true
 		}
 		if _, outside := p.f.outside[u]; outside && u == have {
@@ -186,22 +191,26 @@ func (p *populator) fill() *Error {
 	for i, g := range p.given {
 		r := p.records[i]
 		if g.Inventories != nil {
-			if r.inventories, err = checkInventories(field(i, ""), g.Inventories); err != nil {
+			r.inventories, err = checkInventories(field(i, ""), g.Inventories)
+			if err != nil {
 				return err
 			}
 		}
 		if g.Traits != nil {
-			if r.traits, err = checkTerms(field(i, "traits"), g.Traits); err != nil {
+			r.traits, err = checkTerms(field(i, "traits"), g.Traits)
+			if err != nil {
 				return err
 			}
 		}
 		if g.Aggregates != nil {
-			if r.aggregates, err = checkAggregates(field(i, "aggregates"), g.Aggregates); err != nil {
+			r.aggregates, err = checkAggregates(field(i, "aggregates"), g.Aggregates)
+			if err != nil {
 				return err
 			}
 		}
 		if g.Resources != nil {
-			if r.devices, err = checkResources(field(i, ""), g.Resources); err != nil {
+			r.devices, err = checkResources(field(i, ""), g.Resources)
+			if err != nil {
 				return err
 			}
 		}
@@ -219,8 +228,10 @@ func (p *populator) removeObsolete() {
 	}
 	for key, list := range p.f.children {
 		left := slices.DeleteFunc(list, func(u string) bool { return p.obsolete[u] != nil })
-		if p.f.children[key] = left; len(left) == 0 {
+		if len(left) == 0 {
 			delete(p.f.children, key)
+		} else {
+			p.f.children[key] = left
 		}
 	}
 }

@@ -272,7 +272,8 @@ func (w *watch) read(body io.Reader) error {
 			w.report(nil)
 		}
 		if change := e.Change; change != nil {
-			if change.Index < w.index || change.Index == w.index && change.Command <= w.command {
+			seenInEntry := change.Index == w.index && change.Command <= w.command
+			if change.Index < w.index || seenInEntry {
 				continue
 			}
 			w.index, w.command = change.Index, change.Command

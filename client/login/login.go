@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"unicode"
 
 	"github.com/treenode/treenode/client"
 )
@@ -95,7 +96,7 @@ func (l Login) check() error {
 			return fmt.Errorf("endpoints: %q is not an address", e)
 		}
 	}
-	if strings.ContainsFunc(l.User, func(r rune) bool { return r < ' ' || r >= 0x7f && r < 0xa0 }) {
+	if strings.ContainsFunc(l.User, unicode.IsControl) {
 		return fmt.Errorf("user: %q has a control character", l.User)
 	}
 	if !isWord(l.Token) {

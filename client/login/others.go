@@ -83,7 +83,9 @@ func (l Login) keepLatest(path string) error {
 // removeOthers removes the other logins to l's cluster, and those beyond maxOthers.
 func (l Login) removeOthers() error {
 	for i, path := range otherFiles() {
-		if other, err := read(path); i >= maxOthers || err == nil && other.SameCluster(l) {
+		other, err := read(path)
+		sameCluster := err == nil && other.SameCluster(l)
+		if i >= maxOthers || sameCluster {
 			if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
