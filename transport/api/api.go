@@ -409,7 +409,8 @@ func (b routeHandler) fail(out *responseWriter, r *http.Request, action string, 
 	err = b.s.confirmForbidden(r.Context(), &out.identity, err)
 	code := wireError(err).Code
 	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
-	if b.audited || denied && !isRead && out.identity.User != "" {
+	deniedWrite := denied && !isRead && out.identity.User != ""
+	if b.audited || deniedWrite {
 		b.recordAudit(out, r, action, string(code))
 	}
 	b.s.fail(out, err)

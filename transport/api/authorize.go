@@ -145,7 +145,9 @@ func (c *call) refreshIdentity(r *route) error {
 	if u, valid := view.Tree.UserByToken(id.Token); !valid {
 		id.Revoked = c.s.now()
 	} else if u.Project != id.Project || !slices.Equal(u.Roles, id.Roles) {
-		id.Project, id.Roles, id.System = u.Project, u.Roles, u.Project == ""
+		id.Project = u.Project
+		id.Roles = u.Roles
+		id.System = u.Project == ""
 	} else {
 		return nil
 	}
@@ -183,10 +185,14 @@ func (c *call) authorizeTxn(txn tree.Txn) (tree.Txn, error) {
 			return txn, err
 		}
 		txn.Caller = caller
-		if c.action == policy.WriteOwnJobs && (view.Tree.Rules() < tree.RulesFifth || view.Unused(c.requestID) && !view.Tree.ChangesOnlyOwnJobs(&txn)) {
-			return txn, c.route.forbiddenFor(c.s.policy, c.out.identity) // so that a revoked token can't fill the log
+		oldRules := view.Tree.Rules() < tree.RulesFifth
+		if c.action == policy.WriteOwnJobs {
+			// Reject these before they are proposed, so that a revoked token can't fill the log.
+			if oldRules || (view.Unused(c.requestID) && !view.Tree.ChangesOnlyOwnJobs(&txn)) {
+				return txn, c.route.forbiddenFor(c.s.policy, c.out.identity)
+			}
 		}
-		if view.Tree.Rules() < tree.RulesFifth {
+		if oldRules {
 			txn = c.pinned(txn)
 		}
 	}

@@ -53,8 +53,12 @@ func (c *call) backup() (response, error) {
 	}
 	status := c.s.node.Status()
 	h := archive.HeaderOf(view)
-	h.ClusterID, h.NodeID, h.Term, h.Time = c.s.node.ClusterID(), status.NodeID, status.Term, c.s.now().UTC()
-	h.Consistency, h.Program = string(consistencyOf(level)), c.s.version
+	h.ClusterID = c.s.node.ClusterID()
+	h.NodeID = status.NodeID
+	h.Term = status.Term
+	h.Time = c.s.now().UTC()
+	h.Consistency = string(consistencyOf(level))
+	h.Program = c.s.version
 	c.out.Header().Set("Content-Disposition", `attachment; filename="treenode.archive"`)
 	if c.out.isHead {
 		return response{mediaType: archive.MediaType, direct: func() error { return nil }}, nil

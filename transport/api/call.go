@@ -160,7 +160,8 @@ func (c *call) loadBody(r route) error {
 	}
 	media, parameters, err := mime.ParseMediaType(c.r.Header.Get("Content-Type"))
 	charset := parameters["charset"]
-	if err != nil || media != "application/json" || charset != "" && !strings.EqualFold(charset, "utf-8") {
+	otherCharset := charset != "" && !strings.EqualFold(charset, "utf-8")
+	if err != nil || media != "application/json" || otherCharset {
 		return reject(wire.CodeUnsupportedMedia, "", "the body's Content-Type must be application/json, not %q", excerpt(c.r.Header.Get("Content-Type")))
 	}
 	c.bodyBytes = body
@@ -175,8 +176,10 @@ func (c *call) readBody() ([]byte, error) {
 		}
 		return data, nil
 	}
-	if c.r.ContentLength > maxDrainBytes ||
-		c.r.ContentLength > wire.BodyBytesMax && c.r.Header.Get("Expect") != "" { // the client has not sent it yet
+	if c.r.ContentLength > maxDrainBytes {
+		return nil, c.tooLarge()
+	}
+	if c.r.ContentLength > wire.BodyBytesMax && c.r.Header.Get("Expect") != "" { // the client has not sent it yet
 		return nil, c.tooLarge()
 	}
 	// A context can't interrupt a blocked read, so set a read deadline. That fails only if the writer
@@ -193,7 +196,8 @@ func (c *call) readBody() ([]byte, error) {
 			n = wire.BodyBytesMax
 		}
 		var ok bool
-		if c.releaseBody, ok = c.s.memory.TakeBody(c.r, n); !ok {
+		c.releaseBody, ok = c.s.memory.TakeBody(c.r, n)
+		if !ok {
 			return nil, reject(wire.CodeBusy, "", "too many large requests are in progress; try again")
 		}
 		var rest []byte

@@ -92,12 +92,14 @@ func (c *call) candidates(q wire.Question) (response, error) {
 		return response{}, err
 	}
 	found := wire.Candidates{State: scope.state, Candidates: []wire.Candidate{}}
-	if found.Exceeds = c.exceededLimit(scope.tree, q, r); found.Exceeds != nil {
+	found.Exceeds = c.exceededLimit(scope.tree, q, r)
+	if found.Exceeds != nil {
 		found.Complete = true
 		return response{body: found}, nil
 	}
 	r.Limit = int(q.Limit) + 1 // one extra reveals whether the list is complete
-	if found.Complete, err = c.search(scope.tree, r, int(q.Limit), &found.Candidates); err != nil {
+	found.Complete, err = c.search(scope.tree, r, int(q.Limit), &found.Candidates)
+	if err != nil {
 		return response{}, err
 	}
 	return response{body: found}, nil

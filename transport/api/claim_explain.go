@@ -85,7 +85,8 @@ func (c *call) nothingFitsError(view *fsm.View, choice *candidates.Choice, noRoo
 		}
 	}
 	var err error
-	if apiErr.Explanation, err = unmet.Explain(noRoom.State, &noRoom.Request, c.explanationDetails(view.Tree)); err != nil {
+	apiErr.Explanation, err = unmet.Explain(noRoom.State, &noRoom.Request, c.explanationDetails(view.Tree))
+	if err != nil {
 		return err
 	}
 	apiErr.Explanation.State = stateOf(view)

@@ -76,7 +76,8 @@ func (c *call) findClaim(f wire.FindClaim) (response, error) {
 func (c *call) parseFind(f wire.FindClaim) (*findRequest, error) {
 	req := &findRequest{FindClaim: f, waitUntil: c.s.now().Add(time.Duration(f.WaitSeconds) * time.Second)}
 	var err error
-	if req.consumers, err = c.claimants(f); err != nil {
+	req.consumers, err = c.claimants(f)
+	if err != nil {
 		return nil, prefixErrorField("find", err)
 	}
 	if err := c.authorizeFind(f, req.consumers); err != nil {
@@ -92,16 +93,20 @@ func (c *call) parseFind(f wire.FindClaim) (*findRequest, error) {
 		}
 		req.details = op.Details
 	}
-	if req.dryRun, err = c.boolParam(wire.ParamDryRun); err != nil {
+	req.dryRun, err = c.boolParam(wire.ParamDryRun)
+	if err != nil {
 		return nil, err
 	}
-	if req.withChanges, err = c.boolParam(wire.ParamChanges); err != nil {
+	req.withChanges, err = c.boolParam(wire.ParamChanges)
+	if err != nil {
 		return nil, err
 	}
-	if req.fingerprint, err = fingerprintOf(f); err != nil {
+	req.fingerprint, err = fingerprintOf(f)
+	if err != nil {
 		return nil, err
 	}
-	if req.Question, err = expandQuestion(f.Question); err != nil {
+	req.Question, err = expandQuestion(f.Question)
+	if err != nil {
 		return nil, prefixErrorField("find.question", err)
 	}
 	if f.WaitSeconds < 0 || f.WaitSeconds > wire.FindClaimWaitMax {
@@ -111,7 +116,8 @@ func (c *call) parseFind(f wire.FindClaim) (*findRequest, error) {
 		return nil, reject(wire.CodeInvalid, "find.within", "\"within\" can list at most %d claims", wire.FindClaimWithinMax)
 	}
 	var rejected *wire.Error
-	if req.within, rejected = parseUUIDList("find.within", f.Within); rejected != nil {
+	req.within, rejected = parseUUIDList("find.within", f.Within)
+	if rejected != nil {
 		return nil, rejected
 	}
 	if req.Question.After != nil {
@@ -191,7 +197,9 @@ func (c *call) findResponse(req *findRequest, result fsm.Result) (response, erro
 // fingerprintOf identifies a request for deduplication. It does not depend on the order of keys, on
 // white space, or on the wait time and ticket, which change between retries.
 func fingerprintOf(f wire.FindClaim) (fsm.Question, error) {
-	f.WaitSeconds, f.Ticket, f.Details = 0, "", nil
+	f.WaitSeconds = 0
+	f.Ticket = ""
+	f.Details = nil
 	text, err := json.Marshal(f)
 	return sha256.Sum256(text), err
 }
@@ -233,7 +241,8 @@ func (c *call) claimants(f wire.FindClaim) ([]tree.ConsumerClaim, error) {
 		claim := tree.ConsumerClaim{Project: f.Project, User: f.User, Type: f.Type}
 		if i < len(f.Consumers) {
 			var rejected *wire.Error
-			if claim.Consumer, rejected = parseUUID(fmt.Sprintf("consumers[%d]", i), f.Consumers[i]); rejected != nil {
+			claim.Consumer, rejected = parseUUID(fmt.Sprintf("consumers[%d]", i), f.Consumers[i])
+			if rejected != nil {
 				return nil, rejected
 			}
 		} else {
@@ -295,7 +304,8 @@ func choiceOf(s *tree.State, f wire.FindClaim, consumers []tree.ConsumerClaim) (
 
 // declaresJob reports whether a claim has fields that need tree.RulesFifth.
 func declaresJob(f wire.FindClaim) bool {
-	return f.ForSeconds != 0 && f.LeaseSeconds != 0 || f.GraceSeconds != 0 || len(f.Within) > 0
+	leasedWithDuration := f.ForSeconds != 0 && f.LeaseSeconds != 0
+	return leasedWithDuration || f.GraceSeconds != 0 || len(f.Within) > 0
 }
 
 // dryRunChoice runs the search and the claim locally, without proposing anything.

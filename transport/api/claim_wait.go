@@ -22,7 +22,10 @@ func (c *call) chooseInQueue(s *tree.State, req *findRequest, choice *candidates
 	turn := turnOf(req.FindClaim, req.waitUntil.Sub(c.s.now()))
 	within := slices.DeleteFunc(slices.Clone(req.within), func(id tree.UUID) bool {
 		outer, ok := s.FindConsumer(id)
-		return !ok || c.caller().Confined() && outer.User() != c.caller().User
+		if !ok {
+			return true
+		}
+		return c.caller().Confined() && outer.User() != c.caller().User
 	})
 	if len(within) > 0 {
 		turn.Within = &within
@@ -57,7 +60,8 @@ func (c *call) waitingResponse(w *cluster.Waiting) (response, error) {
 		return response{}, err
 	}
 	resp := &wire.Waiting{Ticket: w.Ticket, Ahead: int64(w.Ahead), Cause: string(w.Cause), ExpectedStart: expectedStart(w.Start), FitsForSeconds: w.FitsFor, Incomplete: w.Incomplete}
-	if resp.Reason, resp.Obstacle = waitReason(view.Tree, w); !c.s.policy.Allows(policy.ReadProviders, c.out.identity, "") {
+	resp.Reason, resp.Obstacle = waitReason(view.Tree, w)
+	if !c.s.policy.Allows(policy.ReadProviders, c.out.identity, "") {
 		resp.Obstacle = nil
 	}
 	if machine, ok := view.Tree.Find(tree.ByUUID(w.Machine)); ok {

@@ -30,8 +30,10 @@ func (c *call) digest() (response, error) {
 
 func (c *call) cluster() (response, error) {
 	resp := showStatus(c.s.node.Status())
-	if resp.Invited = c.s.invited; resp.Trouble == "" {
-		if resp.Trouble = c.s.policy.Trouble(); resp.Trouble != "" {
+	resp.Invited = c.s.invited
+	if resp.Trouble == "" {
+		resp.Trouble = c.s.policy.Trouble()
+		if resp.Trouble != "" {
 			resp.TroubleCode = string(fault.PolicyInvalid)
 		}
 	}

@@ -97,9 +97,12 @@ func (c *call) checkConfusableNames(t wire.Txn) error {
 
 // removesOrRenames reports whether t removes or renames the provider, which frees its name.
 func removesOrRenames(t wire.Txn, name string, uuid tree.UUID) bool {
+	matches := func(ref string) bool { return ref == name || ref == uuid.String() }
 	for _, o := range t.Ops {
-		if o.RemoveProvider != nil && (o.RemoveProvider.Provider == name || o.RemoveProvider.Provider == uuid.String()) ||
-			o.RenameProvider != nil && (o.RenameProvider.Provider == name || o.RenameProvider.Provider == uuid.String()) {
+		if o.RemoveProvider != nil && matches(o.RemoveProvider.Provider) {
+			return true
+		}
+		if o.RenameProvider != nil && matches(o.RenameProvider.Provider) {
 			return true
 		}
 	}

@@ -49,7 +49,8 @@ func convertCordon(o wire.CordonProvider) (tree.Op, *wire.Error) {
 	op := tree.CordonProvider{Provider: tree.ParseRef(o.Provider), Reason: o.Reason, By: o.By}
 	switch {
 	case o.Since != nil:
-		if op.Since = tree.Time(o.Since.UnixMicro()); op.Since <= 0 {
+		op.Since = tree.Time(o.Since.UnixMicro())
+		if op.Since <= 0 {
 			return op, reject(wire.CodeInvalid, "since", "the time must not be before 1970")
 		}
 	case o.By != "":
@@ -85,11 +86,15 @@ func showOutage(service tree.Service, p tree.Provider) *wire.Outage {
 	outage := &wire.Outage{Cause: wire.OutageDisabled, Provider: cause.Provider.UUID().String(), Name: cause.Provider.Name()}
 	if cause.SilentSince != 0 {
 		since := timeOf(cause.SilentSince)
-		outage.Cause, outage.Since = wire.OutageSilent, &since
+		outage.Cause = wire.OutageSilent
+		outage.Since = &since
 	}
 	if c := cause.Cordon; c != nil {
 		since := timeOf(c.Since)
-		outage.Cause, outage.By, outage.Since, outage.Reason = wire.OutageCordon, c.By, &since, c.Reason
+		outage.Cause = wire.OutageCordon
+		outage.By = c.By
+		outage.Since = &since
+		outage.Reason = c.Reason
 	}
 	return outage
 }

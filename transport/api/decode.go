@@ -226,7 +226,8 @@ func (d *decoder) number(text string, v reflect.Value) *wire.Error {
 	if v.Kind() == reflect.Float64 {
 		f, err := strconv.ParseFloat(text, 64)
 		mantissa, _, _ := strings.Cut(strings.ToLower(text), "e")
-		if err != nil || f == 0 && strings.ContainsAny(mantissa, "123456789") {
+		underflow := f == 0 && strings.ContainsAny(mantissa, "123456789")
+		if err != nil || underflow {
 			return d.errorf("%s is out of range", excerpt(text))
 		}
 		v.SetFloat(f)

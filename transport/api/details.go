@@ -19,7 +19,8 @@ func parseDetails(d wire.ConsumerDetails) (tree.SetDetails, *wire.Error) {
 	}
 	op := tree.SetDetails{Details: tree.Details{Login: d.Login, Host: d.Host, PID: uint32(d.PID), Command: d.Command}}
 	if !d.StartedAt.IsZero() {
-		if op.Started = tree.Time(d.StartedAt.UnixMicro()); op.Started <= 0 {
+		op.Started = tree.Time(d.StartedAt.UnixMicro())
+		if op.Started <= 0 {
 			return op, reject(wire.CodeInvalid, "details.started_at", "the start time must be after 1970")
 		}
 	}

@@ -72,7 +72,10 @@ func fit(s *tree.State, q wire.Question) (wire.Fitting, error) {
 	fitting := wire.Fitting{Times: count.Times, Exact: count.Exact, Trees: int64(count.Trees), Ends: count.Ends}
 	if allowed, by := candidates.Allowed(s, q.Project, r); allowed < fitting.Times {
 		limit := showLimit(*by)
-		fitting.Times, fitting.Exact, fitting.Ends, fitting.Limit = allowed, true, by.Class, &limit
+		fitting.Times = allowed
+		fitting.Exact = true
+		fitting.Ends = by.Class
+		fitting.Limit = &limit
 	}
 	return fitting, nil
 }

@@ -34,7 +34,9 @@ func (c *call) history() (response, error) {
 		}
 	}
 	q, current := historyQuery(view.Tree, subject)
-	q.Since, q.Limit, q.After = since, limit, c.query.Get("after")
+	q.Since = since
+	q.Limit = limit
+	q.After = c.query.Get("after")
 	known := audit.Known{}
 	page, err := c.searchAudit(view.Index, func() (audit.Page, error) {
 		var err error
@@ -95,7 +97,9 @@ func historyQuery(s *tree.State, subject string) (q audit.HistoryQuery, current 
 		}
 	}
 	if kind == "" || kind == "project" {
-		if q.Project, q.Consumers = name, projectConsumers(s, name); len(q.Consumers) > 0 {
+		q.Project = name
+		q.Consumers = projectConsumers(s, name)
+		if len(q.Consumers) > 0 {
 			current = &wire.HistoryOf{Kind: "project", Name: name}
 		}
 	}

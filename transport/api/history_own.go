@@ -29,7 +29,9 @@ func (c *call) ownHistory(s *tree.State, q audit.HistoryQuery) (audit.Page, erro
 				own = append(own, page.Records[i])
 			}
 		}
-		if read, q.After = read+len(page.Records), page.Next; q.After == "" {
+		read += len(page.Records)
+		q.After = page.Next
+		if q.After == "" {
 			break
 		}
 	}
@@ -91,9 +93,12 @@ func (f *ownerFilter) keep(r *audit.Record) bool {
 		}
 	}
 	r.Changes = slices.DeleteFunc(r.Changes, func(v audit.Value) bool { return !own[v.Consumer] })
-	r.Targets, r.More, r.MoreChanges = nil, 0, 0
+	r.Targets = nil
+	r.More = 0
+	r.MoreChanges = 0
 	if r.User != f.caller.User {
-		r.Client, r.GlobalRequest = "", ""
+		r.Client = ""
+		r.GlobalRequest = ""
 	}
 	return len(r.Changes) > 0
 }

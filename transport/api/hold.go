@@ -188,7 +188,9 @@ func showHold(c tree.Consumer) wire.Hold {
 	hold := wire.Hold{Consumer: c.UUID().String(), Name: c.Name(), Allocations: showChosen(c), Details: showDetails(c)}
 	hold.Project, hold.User, _ = ownerOrDefault(c.Project(), c.User(), "")
 	if h, ends := c.Hold(); ends {
-		hold.Until, hold.LeaseSeconds, hold.Fence = untilOf(h), int64(h.Lease), h.Fence
+		hold.Until = untilOf(h)
+		hold.LeaseSeconds = int64(h.Lease)
+		hold.Fence = h.Fence
 		hold.Latest = untilOf(tree.Hold{Until: c.LatestStop()})
 	}
 	return hold
@@ -217,7 +219,7 @@ func holdEnd(forSeconds, leaseSeconds int64) (tree.SetHold, *wire.Error) {
 	switch {
 	case forSeconds < 0 || forSeconds > wire.ForSecondsMax:
 		return tree.SetHold{}, reject(wire.CodeInvalid, "for_seconds", "the duration is %d seconds; a claim may last from 1 second to 10 years", forSeconds)
-	case leaseSeconds < 0 || leaseSeconds != 0 && leaseSeconds < wire.LeaseSecondsMin || leaseSeconds > wire.LeaseSecondsMax:
+	case leaseSeconds != 0 && (leaseSeconds < wire.LeaseSecondsMin || leaseSeconds > wire.LeaseSecondsMax):
 		return tree.SetHold{}, reject(wire.CodeInvalid, "lease_seconds", "the lease is %d seconds; it must be from %d to %d seconds", leaseSeconds, wire.LeaseSecondsMin, wire.LeaseSecondsMax)
 	}
 	return tree.SetHold{For: forSeconds * microsPerSecond, Lease: uint32(leaseSeconds)}, nil

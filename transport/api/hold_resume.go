@@ -30,7 +30,12 @@ func (c *call) resumeHold() (response, error) {
 		conditions = []tree.Precondition{{Kind: tree.ConsumerHolder, Consumer: u, Value: holder}}
 	}
 	resp, err := c.mutateTreeOp(tree.Resume{Consumer: u}, conditions...)
-	if e, ok := errors.AsType[*wire.Error](err); ok && (e.Code == wire.CodeConsumerNotFound || e.Code == wire.CodeForbidden && e.Consumer != "") {
+	e, ok := errors.AsType[*wire.Error](err)
+	if !ok {
+		return resp, err
+	}
+	consumerForbidden := e.Code == wire.CodeForbidden && e.Consumer != ""
+	if e.Code == wire.CodeConsumerNotFound || consumerForbidden {
 		// The response does not tell whether the claim is another's.
 		err = reject(wire.CodeConsumerNotFound, "consumer", "consumer %s has no expired lease that you can resume; if the claim has ended, make a new one", u)
 	}

@@ -42,7 +42,8 @@ func convertLimit(l wire.SetLimit) (tree.Op, *wire.Error) {
 	if l.Limit == nil {
 		return converted, nil
 	}
-	if converted.Amount = *l.Limit; converted.Amount < 0 {
+	converted.Amount = *l.Limit
+	if converted.Amount < 0 {
 		return nil, reject(wire.CodeInvalid, "limit", "the limit is %d; it must not be negative", converted.Amount)
 	}
 	return converted, nil

@@ -125,7 +125,8 @@ func (c *call) parseProviderFilter() (*providerFilter, error) {
 		device: c.query.Get("device"), below: c.query.Get("below"),
 	}
 	var err error
-	if f.rootsOnly, err = c.boolParam("root"); err != nil {
+	f.rootsOnly, err = c.boolParam("root")
+	if err != nil {
 		return nil, err
 	}
 	for _, u := range []struct {
@@ -133,7 +134,8 @@ func (c *call) parseProviderFilter() (*providerFilter, error) {
 		into *tree.UUID
 	}{{"uuid", &f.uuid}, {"member_of", &f.memberOf}} {
 		var rejected *wire.Error
-		if *u.into, rejected = optionalUUID(u.name, c.query.Get(u.name)); rejected != nil {
+		*u.into, rejected = optionalUUID(u.name, c.query.Get(u.name))
+		if rejected != nil {
 			return nil, rejected
 		}
 	}
@@ -200,12 +202,22 @@ func (f *providerFilter) candidates(view *fsm.View) (func(after uint32) iter.Seq
 }
 
 func (f *providerFilter) matches(p tree.Provider) bool {
-	if f.name != "" && p.Name() != f.name ||
-		f.like != "" && !strings.Contains(strings.ToLower(p.Name()), f.like) ||
-		!f.uuid.IsZero() && p.UUID() != f.uuid ||
-		f.rootsOnly && !p.IsRoot() ||
-		f.inTree != "" && p.Root().UUID() != f.root ||
-		!f.memberOf.IsZero() && !p.InAggregate(f.memberOf) {
+	if f.name != "" && p.Name() != f.name {
+		return false
+	}
+	if f.like != "" && !strings.Contains(strings.ToLower(p.Name()), f.like) {
+		return false
+	}
+	if !f.uuid.IsZero() && p.UUID() != f.uuid {
+		return false
+	}
+	if f.rootsOnly && !p.IsRoot() {
+		return false
+	}
+	if f.inTree != "" && p.Root().UUID() != f.root {
+		return false
+	}
+	if !f.memberOf.IsZero() && !p.InAggregate(f.memberOf) {
 		return false
 	}
 	if f.below != "" && !f.isInSubtree(p) {

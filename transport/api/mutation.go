@@ -24,7 +24,9 @@ func (c *call) parseRequestID() error {
 		c.requestID = id
 	case 1:
 		id, ok := tree.ParseUUID(values[0])
-		if version := id[6] >> 4; !ok || version != 7 && version != 8 || id[8]>>6 != 0b10 {
+		version, variant := id[6]>>4, id[8]>>6
+		knownVersion := version == 7 || version == 8
+		if !ok || !knownVersion || variant != 0b10 {
 			return reject(wire.CodeInvalid, wire.HeaderRequestID, "%q is not a UUID of version 7 or 8", excerpt(values[0]))
 		}
 		c.requestID = id
@@ -94,7 +96,8 @@ func (c *call) commit(t wire.Txn, txn tree.Txn, details []tree.Op, rewriteField 
 	if result.Refused == nil {
 		resp := c.result(result)
 		resp.OutOfService = c.outOfService(txn.Ops, result.Index, dryRun)
-		if resp.DryRun = dryRun; withChanges || dryRun {
+		resp.DryRun = dryRun
+		if withChanges || dryRun {
 			c.addChanges(&resp, result)
 		}
 		return response{body: resp}, nil
@@ -145,7 +148,8 @@ func (c *call) mutateTreeOp(op tree.Op, conditions ...tree.Precondition) (respon
 		return response{}, rejected
 	}
 	resp := c.result(result)
-	if resp.DryRun = dryRun; dryRun || withChanges {
+	resp.DryRun = dryRun
+	if dryRun || withChanges {
 		c.addChanges(&resp, result)
 	}
 	return response{body: resp}, nil

@@ -144,7 +144,8 @@ func (c *call) changed() (response, error) {
 	aggregates := make([]tree.UUID, len(body.Aggregates))
 	for i, s := range body.Aggregates {
 		var rejected *wire.Error
-		if aggregates[i], rejected = parseUUID(fmt.Sprintf("aggregates[%d]", i), s); rejected != nil {
+		aggregates[i], rejected = parseUUID(fmt.Sprintf("aggregates[%d]", i), s)
+		if rejected != nil {
 			return response{}, rejected
 		}
 	}

@@ -44,8 +44,13 @@ func parsePlacementQuery(q wire.Question) (wire.Question, error) {
 	if err != nil {
 		return q, err
 	}
-	parsed.Query, parsed.Below, parsed.InOne, parsed.Prefer, parsed.After = q.Query, q.Below, q.InOne, q.Prefer, q.After
-	parsed.Avoid, parsed.GPUs = q.Avoid, q.GPUs
+	parsed.Query = q.Query
+	parsed.Below = q.Below
+	parsed.InOne = q.InOne
+	parsed.Prefer = q.Prefer
+	parsed.After = q.After
+	parsed.Avoid = q.Avoid
+	parsed.GPUs = q.GPUs
 	if q.Limit != 0 {
 		parsed.Limit = q.Limit
 	}
@@ -73,14 +78,17 @@ func requestOf(s *tree.State, q wire.Question) (*candidates.Request, error) {
 		return nil, reject(wire.CodeInvalid, "prefer", "the preference must be pack or spread, not %q", excerpt(q.Prefer))
 	}
 	var err error
-	if r.Below, err = providerUUID(s, "below", q.Below); err != nil {
+	r.Below, err = providerUUID(s, "below", q.Below)
+	if err != nil {
 		return nil, err
 	}
-	if r.Avoid, err = avoidedProviders(s, q.Avoid); err != nil {
+	r.Avoid, err = avoidedProviders(s, q.Avoid)
+	if err != nil {
 		return nil, err
 	}
 	if q.GPUs != nil {
-		if r.GPUs, err = gpusOf(s, *q.GPUs); err != nil {
+		r.GPUs, err = gpusOf(s, *q.GPUs)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -159,7 +167,8 @@ func groupOf(s *tree.State, g wire.Group) (candidates.Group, error) {
 		group.MemberOf = append(group.MemberOf, anyOf)
 	}
 	var err error
-	if group.NotMember, err = resolveAggregates(s, "not_aggregates", g.NotAggregates); err != nil {
+	group.NotMember, err = resolveAggregates(s, "not_aggregates", g.NotAggregates)
+	if err != nil {
 		return group, err
 	}
 	group.InTree, err = providerUUID(s, "in_tree", g.InTree)

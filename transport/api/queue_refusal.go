@@ -57,7 +57,8 @@ func parseRefusal(body wire.RefusalRequest) (_ *cluster.Refusal, rejected *wire.
 		return nil, reject(wire.CodeInvalid, "devices", "the request can list at most %d devices", wire.MaxRefusedDevices)
 	}
 	r := &cluster.Refusal{Ticket: shortText(body.Ticket)}
-	if r.Consumer, rejected = parseUUID("consumer", body.Consumer); rejected != nil {
+	r.Consumer, rejected = parseUUID("consumer", body.Consumer)
+	if rejected != nil {
 		return nil, rejected
 	}
 	for i, d := range body.Devices {

@@ -83,7 +83,9 @@ func showConsumer(c tree.Consumer, include func(tree.Provider) bool) wire.Consum
 		Allocations: []wire.Allocation{}, CreatedAt: timeOf(c.CreatedAt()), UpdatedAt: timeOf(c.UpdatedAt()), Details: showDetails(c),
 	}
 	if h, ends := c.Hold(); ends {
-		consumer.Until, consumer.LeaseSeconds, consumer.Fence = untilOf(h), int64(h.Lease), h.Fence
+		consumer.Until = untilOf(h)
+		consumer.LeaseSeconds = int64(h.Lease)
+		consumer.Fence = h.Fence
 	}
 	for _, attr := range []struct {
 		name, fallback string

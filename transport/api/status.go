@@ -53,15 +53,19 @@ func (c *call) status() (response, error) {
 		}
 		live, leaderErr = c.live(ctx, cluster.LiveRequest{Withheld: true, AllStops: true, Idle: filter.Idle, Owner: owner, Hosts: hosts, QueueLimit: maxStatusWaiting, Viewer: c.viewer(owner)})
 	}
-	filter.Withheld, filter.Reserved = live.Withheld, live.Reserved
-	filter.Samples, filter.Now = live.Usage, c.s.node.Now()
+	filter.Withheld = live.Withheld
+	filter.Reserved = live.Reserved
+	filter.Samples = live.Usage
+	filter.Now = c.s.node.Now()
 	release, err := c.acquireSearchSlot()
 	if err != nil {
 		return response{}, err
 	}
 	resp := status.Build(view.Tree, filter)
 	release()
-	resp.State, resp.Caller, resp.Stale = stateOf(view), c.out.identity.User, stale
+	resp.State = stateOf(view)
+	resp.Caller = c.out.identity.User
+	resp.Stale = stale
 
 	gpus := status.Providers(resp)
 	var measured cluster.LiveResponse
@@ -114,14 +118,17 @@ func (c *call) viewOrStale() (view *fsm.View, leaderErr, err error) {
 func (c *call) statusFilter(view *fsm.View, owner cluster.Owner) (f status.Filter, err error) {
 	f = status.Filter{Owner: owner, Login: cmp.Or(c.query.Get("login"), owner.User), MaxHosts: wire.DefaultStatusHosts}
 	if c.query.Has("limit") {
-		if f.MaxHosts, err = c.limitParam(wire.MaxStatusHosts); err != nil {
+		f.MaxHosts, err = c.limitParam(wire.MaxStatusHosts)
+		if err != nil {
 			return f, err
 		}
 	}
-	if f.Free, err = c.boolParam("free"); err != nil {
+	f.Free, err = c.boolParam("free")
+	if err != nil {
 		return f, err
 	}
-	if f.Idle, err = c.boolParam("idle"); err != nil {
+	f.Idle, err = c.boolParam("idle")
+	if err != nil {
 		return f, err
 	}
 	if f.Free && f.Idle {

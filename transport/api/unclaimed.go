@@ -63,10 +63,12 @@ func parseUses(in []wire.UnclaimedUse) ([]tree.UnclaimedUse, *wire.Error) {
 		// One odd process must not keep the others from being reported.
 		uses[i] = tree.UnclaimedUse{Job: u.Job, PID: uint32(u.PID), User: shortText(u.User), Command: shortText(u.Command)}
 		var rejected *wire.Error
-		if uses[i].Consumer, rejected = optionalUUID(field+"consumer", u.Consumer); rejected != nil {
+		uses[i].Consumer, rejected = optionalUUID(field+"consumer", u.Consumer)
+		if rejected != nil {
 			return nil, rejected
 		}
-		if uses[i].Providers, rejected = parseUUIDList(field+"providers", u.Providers); rejected != nil {
+		uses[i].Providers, rejected = parseUUIDList(field+"providers", u.Providers)
+		if rejected != nil {
 			return nil, rejected
 		}
 	}

@@ -55,7 +55,9 @@ func (c *call) usageHours() (response, error) {
 		return response{}, err
 	}
 	resp := showHours(result, q.Since, limit)
-	resp.Node, resp.ResourceClass, resp.By = c.s.node.Status().NodeID, q.Class, by
+	resp.Node = c.s.node.Status().NodeID
+	resp.ResourceClass = q.Class
+	resp.By = by
 	return response{body: resp}, nil
 }
 
@@ -69,10 +71,12 @@ func (c *call) hoursQuery(by []string) (q audit.HoursQuery, err error) {
 			return q, reject(wire.CodeInvalid, "by", "%s is given twice", part)
 		}
 	}
-	if q.Since, err = c.timeParam("since"); err != nil {
+	q.Since, err = c.timeParam("since")
+	if err != nil {
 		return q, err
 	}
-	if q.Until, err = c.timeParam("until"); err != nil {
+	q.Until, err = c.timeParam("until")
+	if err != nil {
 		return q, err
 	}
 	if !q.Until.IsZero() && !q.Until.After(q.Since) {
@@ -127,7 +131,9 @@ func (c *call) sumHours(q audit.HoursQuery) (result audit.HoursResult, err error
 	if q.Class != gpu.Class && !view.Tree.HasResourceClass(q.Class) {
 		return result, reject(wire.CodeClassNotFound, "resource_class", "there is no resource class %q", excerpt(q.Class))
 	}
-	q.State, q.Index, q.Now = view.Tree, view.Index, timeOf(max(c.s.node.Now(), view.LogTime()))
+	q.State = view.Tree
+	q.Index = view.Index
+	q.Now = timeOf(max(c.s.node.Now(), view.LogTime()))
 	if node, ok := c.s.node.(auditFlusher); ok {
 		if err := node.FlushAudit(ctx, view.Index); err != nil {
 			return result, err

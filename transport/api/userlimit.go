@@ -37,7 +37,8 @@ func convertUserLimit(l wire.SetUserLimit) (tree.Op, *wire.Error) {
 	if l.Limit == nil {
 		return op, nil
 	}
-	if op.Amount = *l.Limit; op.Amount < 0 {
+	op.Amount = *l.Limit
+	if op.Amount < 0 {
 		return nil, reject(wire.CodeInvalid, "limit", "the limit is %d; it must not be negative", op.Amount)
 	}
 	return op, nil

@@ -74,14 +74,17 @@ func (c *call) watch() (response, error) {
 		return response{}, err
 	}
 	// A new node may have joined its cluster only during the read.
-	w.format.clusterID, w.format.sse = c.s.node.Status().ClusterID, strings.Contains(c.r.Header.Get("Accept"), mediaTypeSSE)
-	if w.format.filter, err = c.eventFilter(view); err != nil {
+	w.format.clusterID = c.s.node.Status().ClusterID
+	w.format.sse = strings.Contains(c.r.Header.Get("Accept"), mediaTypeSSE)
+	w.format.filter, err = c.eventFilter(view)
+	if err != nil {
 		return response{}, err
 	}
 	// Accept-Encoding does not turn compression on: many HTTP libraries send it unasked, and some of
 	// them hold back what they decompress.
 	compress := c.query.Get("compress")
-	if w.gzip = compress == "gzip"; !w.gzip && compress != "" {
+	w.gzip = compress == "gzip"
+	if !w.gzip && compress != "" {
 		return response{}, reject(wire.CodeInvalid, "compress", "%q is not supported; use gzip", excerpt(compress))
 	}
 	w.prompt.enabled, err = c.marksParam()
@@ -89,9 +92,12 @@ func (c *call) watch() (response, error) {
 		return response{}, err
 	}
 	after := c.watchStart()
-	w.sentIndex, w.requestIndex, w.owesMark = view.Index, view.Index, w.format.filter.mirror != ""
+	w.sentIndex = view.Index
+	w.requestIndex = view.Index
+	w.owesMark = w.format.filter.mirror != ""
 	if after != "" {
-		if w.sentIndex, err = w.parseCursor(after); err != nil {
+		w.sentIndex, err = w.parseCursor(after)
+		if err != nil {
 			return response{}, err
 		}
 	}
@@ -281,7 +287,9 @@ func (w *watcher) catchUp(page feed.Page) error {
 		if covered < n {
 			end = entries[covered-1].Index
 		}
-		if w.sentIndex, entries = end, entries[covered:]; time.Since(start) > maxCatchUpTime {
+		w.sentIndex = end
+		entries = entries[covered:]
+		if time.Since(start) > maxCatchUpTime {
 			return nil
 		}
 	}

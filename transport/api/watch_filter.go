@@ -28,28 +28,36 @@ type eventFilter struct {
 func (c *call) eventFilter(view *fsm.View) (eventFilter, error) {
 	f := eventFilter{project: c.query.Get("project")}
 	var err error
-	if f.objects, err = c.boolParam("objects"); err != nil {
+	f.objects, err = c.boolParam("objects")
+	if err != nil {
 		return f, err
 	}
-	if f.mirror, err = c.mirrorParam(); err != nil {
+	f.mirror, err = c.mirrorParam()
+	if err != nil {
 		return f, err
 	}
-	f.objects = f.objects || f.mirror != ""
-	if f.kinds, err = parseKinds(c.query.Get("kinds")); err != nil {
+	if f.mirror != "" {
+		f.objects = true
+	}
+	f.kinds, err = parseKinds(c.query.Get("kinds"))
+	if err != nil {
 		return f, err
 	}
 	if below := c.query.Get("below"); below != "" {
-		if f.below, err = c.resolveWatchRoot(view, below); err != nil {
+		f.below, err = c.resolveWatchRoot(view, below)
+		if err != nil {
 			return f, err
 		}
 	}
 	if text := c.query.Get("consumer"); text != "" {
-		var named bool
-		if f.consumer, named = view.Tree.Named(tree.OfConsumer, text); !named {
-			if f.consumer, named = tree.ParseUUID(text); !named {
-				return f, reject(wire.CodeInvalid, "consumer", "no consumer is named %q; to watch one that does not exist yet, give its UUID", excerpt(text))
-			}
+		id, ok := view.Tree.Named(tree.OfConsumer, text)
+		if !ok {
+			id, ok = tree.ParseUUID(text)
 		}
+		if !ok {
+			return f, reject(wire.CodeInvalid, "consumer", "no consumer is named %q; to watch one that does not exist yet, give its UUID", excerpt(text))
+		}
+		f.consumer = id
 	}
 	f.rights = c.s.rightsOf(c.out.identity)
 	if f.needsConsumers() && !f.consumers {
@@ -105,7 +113,10 @@ func (f *eventFilter) events(e *watchEntry) ([]wire.Event, error) {
 	}
 	var events []wire.Event
 	for i := range records {
-		if i >= len(e.Results) || e.Results[i].Touched == nil || f.scoped() && !f.matchesTouched(e.Results[i].Touched) {
+		if i >= len(e.Results) || e.Results[i].Touched == nil {
+			continue // the command changed nothing
+		}
+		if f.scoped() && !f.matchesTouched(e.Results[i].Touched) {
 			continue // the command changed nothing that is watched
 		}
 		r := records[i]
@@ -203,8 +214,11 @@ func (f *eventFilter) matchingUnclaimed(t *tree.Touched) (ids []tree.UUID) {
 				ids = append(ids, c.Provider)
 			}
 		case "amount":
+			if !f.matchesOwner(c.Consumer, project) {
+				continue
+			}
 			p, ok := t.FindProvider(c.Provider)
-			if f.matchesOwner(c.Consumer, project) && (f.below.IsZero() || ok && subtree.matchesProvider(p)) {
+			if f.below.IsZero() || (ok && subtree.matchesProvider(p)) {
 				ids = append(ids, c.Consumer)
 			}
 		}

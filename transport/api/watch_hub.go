@@ -148,9 +148,12 @@ func (h *watchHub) remove(s *subscription) {
 	}
 	g := s.group
 	last := len(g.subs) - 1
-	g.subs[s.position], g.subs[last].position = g.subs[last], s.position
+	moved := g.subs[last]
+	moved.position = s.position
+	g.subs[s.position] = moved
 	g.subs[last] = nil
-	if g.subs = g.subs[:last]; last > 0 {
+	g.subs = g.subs[:last]
+	if last > 0 {
 		return
 	}
 	delete(h.groups, g.format)
@@ -253,7 +256,9 @@ func (h *watchHub) deliver(stop <-chan struct{}, page feed.Page, err error) hubR
 		return hubRound{caughtUp: true}
 	}
 	h.encoded.Store(reached)
-	r, now, pending := hubRound{caughtUp: page.More != nil && reached == page.Reached}, time.Now(), h.pending
+	r := hubRound{caughtUp: page.More != nil && reached == page.Reached}
+	now := time.Now()
+	pending := h.pending
 	h.pending = nil
 	for _, g := range pending {
 		switch {
@@ -262,7 +267,8 @@ func (h *watchHub) deliver(stop <-chan struct{}, page feed.Page, err error) hubR
 			r.groups++
 			h.flush(g, now)
 		default:
-			if h.pending = append(h.pending, g); r.next.IsZero() || g.pausedUntil.Before(r.next) {
+			h.pending = append(h.pending, g)
+			if r.next.IsZero() || g.pausedUntil.Before(r.next) {
 				r.next = g.pausedUntil
 			}
 		}
@@ -291,7 +297,9 @@ func (h *watchHub) flush(g *watchGroup, now time.Time) {
 		}
 	}
 	g.pausedUntil = now.Add(watchPause(len(g.subs), g.changes, maxGroupPause))
-	g.pending, g.ends, g.changes = bytes.Buffer{}, nil, 0
+	g.pending = bytes.Buffer{}
+	g.ends = nil
+	g.changes = 0
 }
 
 // encodePage adds the entries of a page to the pending events of the groups that they affect. It returns

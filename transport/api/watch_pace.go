@@ -55,14 +55,16 @@ func newWatchPacer() *watchPacer {
 
 // wait blocks until one of the given number of watches may send n bytes, or until cancel is closed.
 func (p *watchPacer) wait(share *watchShare, watches, n int, cancel <-chan struct{}) {
-	now, cost := time.Now(), time.Duration(int64(n)*int64(time.Second)/p.bytesPerSecond)
+	now := time.Now()
+	cost := time.Duration(int64(n) * int64(time.Second) / p.bytesPerSecond)
 	debt := min(max(share.due.Sub(now), 0), maxShareDebt)
 	share.due = now.Add(debt + cost*time.Duration(max(watches, 1)))
 	w := &pacedWrite{due: share.due, cost: cost, granted: make(chan struct{})}
 
 	p.mu.Lock()
 	at := sort.Search(len(p.waiting), func(i int) bool { return p.waiting[i].due.After(w.due) })
-	if p.waiting = slices.Insert(p.waiting, at, w); len(p.waiting) == 1 {
+	p.waiting = slices.Insert(p.waiting, at, w)
+	if len(p.waiting) == 1 {
 		p.dispatch()
 	}
 	p.mu.Unlock()
@@ -83,7 +85,8 @@ func (p *watchPacer) dispatch() {
 		p.next = p.next.Add(p.waiting[granted].cost)
 		close(p.waiting[granted].granted)
 	}
-	if p.waiting = slices.Delete(p.waiting, 0, granted); len(p.waiting) > 0 {
+	p.waiting = slices.Delete(p.waiting, 0, granted)
+	if len(p.waiting) > 0 {
 		time.AfterFunc(p.next.Sub(now), func() {
 			p.mu.Lock()
 			defer p.mu.Unlock()

@@ -27,7 +27,8 @@ func (c *call) beginQuery(after *wire.Txn) (*queryScope, error) {
 	if after == nil {
 		return b, nil
 	}
-	if b.tree, err = c.applyWhatIf(view.Tree, *after); err != nil {
+	b.tree, err = c.applyWhatIf(view.Tree, *after)
+	if err != nil {
 		release()
 		return nil, err
 	}

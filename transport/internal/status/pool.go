@@ -36,7 +36,11 @@ func (b *builder) pools() (pools []wire.PoolStatus, omitted int64) {
 					reserved = max(0, min(reserved+r.Amount, inventory.Capacity()-inventory.Used))
 				}
 			}
-			if inventory.Class == gpu.Class || b.Free && (inventory.Used+reserved >= inventory.Capacity() || b.service.Out(p)) {
+			if inventory.Class == gpu.Class {
+				continue
+			}
+			full := inventory.Used+reserved >= inventory.Capacity()
+			if b.Free && (full || b.service.Out(p)) {
 				continue
 			}
 			pool := wire.PoolStatus{
@@ -83,7 +87,8 @@ func (b *builder) addShares(pool *wire.PoolStatus, p tree.Provider) {
 		if amount == 0 {
 			continue
 		}
-		if pool.More = len(pool.Shares) == maxPoolShares; pool.More {
+		pool.More = len(pool.Shares) == maxPoolShares
+		if pool.More {
 			break
 		}
 		pool.Shares = append(pool.Shares, wire.PoolShare{Amount: amount, Holder: holderOf(c)})

@@ -31,7 +31,10 @@ func (b *builder) appendShares(shares []share, p tree.Provider) []share {
 	if inventory.Used > 0 && !b.Free {
 		onlyGPUs := countClasses(p) == 1
 		for c := range p.Claims(tree.UUID{}) {
-			if !b.owns(c) && !slices.ContainsFunc(others, b.selectsProcess) || b.Idle && !b.leavesIdle(c, p) {
+			if !b.owns(c) && !slices.ContainsFunc(others, b.selectsProcess) {
+				continue
+			}
+			if b.Idle && !b.leavesIdle(c, p) {
 				continue
 			}
 			amount := int64(1)
@@ -39,19 +42,27 @@ func (b *builder) appendShares(shares []share, p tree.Provider) []share {
 				amount = amountOf(c, p, gpu.Class)
 			}
 			if amount > 0 {
-				shares, others = append(shares, share{state: wire.GPUClaimed, amount: amount, consumer: c, others: others}), nil
+				shares = append(shares, share{state: wire.GPUClaimed, amount: amount, consumer: c, others: others})
+				others = nil
 			}
 		}
 	}
 	for _, r := range b.reserved[p.UUID()] {
 		if amount := min(r.Amount, rest.amount); r.Class == gpu.Class && rest.state == wire.GPUFree && amount > 0 {
-			if rest.amount -= amount; !b.Free && !b.Idle && b.Owner.Matches(r.User, r.Login) {
+			rest.amount -= amount
+			if !b.Free && !b.Idle && b.Owner.Matches(r.User, r.Login) {
 				shares = append(shares, share{state: wire.GPUReserved, amount: amount, reserved: r})
 			}
 		}
 	}
-	selected := b.Owner == cluster.Owner{} || rest.process != nil && slices.ContainsFunc(append([]*process{rest.process}, rest.others...), b.selectsProcess)
-	if rest.amount <= 0 || b.Idle || b.Free && rest.state != wire.GPUFree || !selected {
+	selected := b.Owner == cluster.Owner{}
+	if !selected && rest.process != nil {
+		selected = b.selectsProcess(rest.process) || slices.ContainsFunc(rest.others, b.selectsProcess)
+	}
+	if rest.amount <= 0 || b.Idle || !selected {
+		return shares
+	}
+	if b.Free && rest.state != wire.GPUFree {
 		return shares
 	}
 	return append(shares, rest)
@@ -72,10 +83,13 @@ func (b *builder) restOf(p tree.Provider, capacity, used, total int64) (rest sha
 		return rest, processes
 	}
 	if len(processes) > 0 {
-		rest.state, rest.process, rest.others = wire.GPUUnclaimed, processes[0], processes[1:]
+		rest.state = wire.GPUUnclaimed
+		rest.process = processes[0]
+		rest.others = processes[1:]
 	} else if named := cordonedFor(p); named != nil {
 		named.host = b.hosts.hostOf(p)
-		rest.state, rest.process = wire.GPUUnclaimed, named
+		rest.state = wire.GPUUnclaimed
+		rest.process = named
 	}
 	return rest, nil
 }
@@ -167,7 +181,8 @@ func holderOf(c tree.Consumer) wire.StatusHolder {
 		Command: details.Command, PID: int64(details.PID), Since: timeOf(c.CreatedAt()),
 	}
 	if hold, ok := c.Hold(); ok {
-		if h.LeaseSeconds = int64(hold.Lease); hold.Until != 0 {
+		h.LeaseSeconds = int64(hold.Lease)
+		if hold.Until != 0 {
 			h.Until = new(timeOf(hold.Until))
 		}
 	}

@@ -54,7 +54,9 @@ func reported(s *tree.State) (all []*process) {
 
 // describeExpired completes a job with the record of its claim.
 func (p *process) describeExpired(r *tree.ExpiredClaim) {
-	p.job, p.user, p.login = true, r.User, cmp.Or(r.Details.Login, p.login)
+	p.job = true
+	p.user = r.User
+	p.login = cmp.Or(r.Details.Login, p.login)
 	p.holder = wire.StatusHolder{
 		Consumer: r.Consumer.String(), Name: r.Name, Project: r.Project, User: cmp.Or(r.User, p.login),
 		Command: cmp.Or(r.Details.Command, p.holder.Command), PID: cmp.Or(int64(r.Details.PID), p.holder.PID), Since: timeOf(r.Started),

@@ -53,8 +53,11 @@ func AddUsage(status *wire.Status, s *tree.State, samples []cluster.Sample) {
 		for i := range h.GPUs {
 			g := &h.GPUs[i]
 			sample, ok := byProvider[g.Provider]
+			if !ok {
+				continue
+			}
 			at := timeOf(sample.At)
-			if !ok || g.State == wire.GPUClaimed && at.Before(g.Holder.Since) { // the sample predates the current claim
+			if g.State == wire.GPUClaimed && at.Before(g.Holder.Since) { // the sample predates the current claim
 				continue
 			}
 			reading := driverCalls * time.Duration(min(sample.DriverSeconds, maxDriverSeconds)) * time.Second
