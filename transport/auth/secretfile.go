@@ -38,6 +38,10 @@ func ReadPrivate(path string, maxBytes int64) ([]byte, error) {
 
 func isPrivate(info os.FileInfo) bool {
 	mode := info.Mode().Perm()
+	if mode&0o077 == 0 {
+		return true
+	}
 	owner, ok := info.Sys().(*syscall.Stat_t)
-	return mode&0o077 == 0 || mode&0o037 == 0 && ok && owner.Uid == 0
+	ownedByRoot := ok && owner.Uid == 0
+	return ownedByRoot && mode&0o037 == 0
 }

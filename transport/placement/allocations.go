@@ -238,7 +238,10 @@ func withHoldsCleared(s *tree.State, claims []tree.ConsumerClaim, op tree.Op) []
 // its consumer has now.
 func unchangedClaim(s *tree.State, claim *tree.ConsumerClaim) bool {
 	current, ok := s.FindConsumer(claim.Consumer)
-	if !ok || claim.Project != "" && claim.Project != current.Project() {
+	if !ok {
+		return false
+	}
+	if claim.Project != "" && claim.Project != current.Project() {
 		return false
 	}
 	have := current.Allocations()

@@ -185,7 +185,8 @@ func (c *call) parseGroupParameter(g *groupQuery, key, name string, values []str
 	switch key {
 	case "resources":
 		for _, value := range values {
-			if g.needs, f = parseResources(value); f != nil {
+			g.needs, f = parseResources(value)
+			if f != nil {
 				return f
 			}
 		}

@@ -61,7 +61,8 @@ func (p *claimParser) parseMany() ([]consumerRequest, bool) {
 		if !ok {
 			return false
 		}
-		if seen[u] = struct{}{}; len(seen) == len(requests) {
+		seen[u] = struct{}{}
+		if len(seen) == len(requests) {
 			return false // duplicate consumer
 		}
 		r, ok := p.consumer(u, 0)
@@ -103,9 +104,11 @@ func (p *claimParser) consumer(u tree.UUID, minProviders int) (consumerRequest, 
 			member = hasUser
 			r.user, ok = p.identifier()
 		case "consumer_generation":
-			member, ok = hasGeneration, p.version >= 28 && p.generation(&r)
+			member = hasGeneration
+			ok = p.version >= 28 && p.generation(&r)
 		case "mappings":
-			member, ok = hasMappings, p.version >= 34 && p.mappings()
+			member = hasMappings
+			ok = p.version >= 34 && p.mappings()
 		case "consumer_type":
 			member = hasConsumerType
 			r.consumerType, ok = p.identifier()

@@ -250,7 +250,9 @@ func (c *call) serve() *apiError {
 	if f != nil {
 		return f
 	}
-	c.params, c.route, c.action = params, r.name, r.policy
+	c.params = params
+	c.route = r.name
+	c.action = r.policy
 	media := c.checkMediaTypes(r)
 	switch {
 	case r.mediaFirst && media != nil:
@@ -355,12 +357,14 @@ func (c *call) readBodyOnce() *apiError {
 		_, err = io.ReadFull(c.r.Body, c.rawBody)
 	} else {
 		body := http.MaxBytesReader(c.w, c.r.Body, maxBodyBytes)
-		if c.rawBody, err = io.ReadAll(io.LimitReader(body, maxPreallocatedBodyBytes)); err == nil && len(c.rawBody) == maxPreallocatedBodyBytes {
+		c.rawBody, err = io.ReadAll(io.LimitReader(body, maxPreallocatedBodyBytes))
+		if err == nil && len(c.rawBody) == maxPreallocatedBodyBytes {
 			if n < 0 || n > maxBodyBytes {
 				n = maxBodyBytes
 			}
 			var ok bool
-			if c.releaseBody, ok = c.config.Memory.TakeBody(c.r, int(n)); !ok {
+			c.releaseBody, ok = c.config.Memory.TakeBody(c.r, int(n))
+			if !ok {
 				return outOfMemoryError()
 			}
 			var rest []byte

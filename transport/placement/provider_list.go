@@ -41,11 +41,15 @@ func (c *call) parseProviderFilter() (providerFilter, *apiError) {
 	if f != nil {
 		return filter, f
 	}
-	filter.name, filter.uuid, filter.inTree = lastValue(values, "name"), lastValue(values, "uuid"), lastValue(values, "in_tree")
-	if filter.members, f = c.parseMembers("member_of", values["member_of"]); f != nil {
+	filter.name = lastValue(values, "name")
+	filter.uuid = lastValue(values, "uuid")
+	filter.inTree = lastValue(values, "in_tree")
+	filter.members, f = c.parseMembers("member_of", values["member_of"])
+	if f != nil {
 		return filter, f
 	}
-	if filter.traits, f = c.parseTraits(values["required"]); f != nil {
+	filter.traits, f = c.parseTraits(values["required"])
+	if f != nil {
 		return filter, f
 	}
 	if values.Has("resources") {
@@ -156,7 +160,10 @@ func (filter providerFilter) candidates(s *tree.State) iter.Seq[tree.Provider] {
 }
 
 func (filter providerFilter) matches(p tree.Provider) bool {
-	if filter.name != "" && p.Name() != filter.name || filter.uuid != "" && p.UUID().String() != filter.uuid {
+	if filter.name != "" && p.Name() != filter.name {
+		return false
+	}
+	if filter.uuid != "" && p.UUID().String() != filter.uuid {
 		return false
 	}
 	if filter.inTree != "" && p.Root().UUID() != filter.root {

@@ -68,7 +68,8 @@ func (s *stream) fail(f *apiError) {
 func (s *stream) flush() {
 	if s.out == nil {
 		var ok bool
-		if s.releaseMemory, ok = s.c.config.Memory.Take(s.c.r, s.reservedBytes); !ok {
+		s.releaseMemory, ok = s.c.config.Memory.Take(s.c.r, s.reservedBytes)
+		if !ok {
 			s.fail(outOfMemoryError())
 			return
 		}

@@ -117,7 +117,10 @@ func (c comparison) allows(_ rules, id auth.Identity, t target, _ int) bool {
 	case "roles":
 		return slices.Contains(id.Roles, with)
 	case "system_scope":
-		return id.System && with == "all" || !id.System && with == "None"
+		if id.System {
+			return with == "all"
+		}
+		return with == "None"
 	case "system": // older name; unset, not "None", for other callers
 		return id.System && with == "all"
 	case "domain_id":

@@ -74,7 +74,10 @@ func ruleValue(v document.Value) (any, error) {
 	rules := []any{}
 	for _, item := range list {
 		inner, ok := item.List()
-		if text, isText := item.Text(); item.Empty() || isText && text == "" || ok && len(inner) == 0 {
+		text, isText := item.Text()
+		emptyText := isText && text == ""
+		emptyList := ok && len(inner) == 0
+		if item.Empty() || emptyText || emptyList {
 			continue // oslo.policy skips empty entries
 		}
 		if !ok {

@@ -112,7 +112,8 @@ func compile(d defaults, files []ruleFile) (*ruleSet, error) {
 		if h.rules[name] != nil {
 			continue
 		}
-		if h.rules[name], err = parseCheck(text); err != nil {
+		h.rules[name], err = parseCheck(text)
+		if err != nil {
 			return nil, fmt.Errorf("policy rule %s: %w", name, err)
 		}
 	}
@@ -179,7 +180,11 @@ func (p *Policy) Unknown() []string {
 // Allows reports whether id may perform action. The action's target is the caller's own project and
 // user, except for PlacementUsages, whose target is the given project.
 func (p *Policy) Allows(action string, id auth.Identity, project string) bool {
-	if id.Domain != "" || (action == WriteHolds || action == WriteOwnClaims) && (id.Project == "" || id.User == "") {
+	if id.Domain != "" {
+		return false
+	}
+	needsOwner := action == WriteHolds || action == WriteOwnClaims
+	if needsOwner && (id.Project == "" || id.User == "") {
 		return false
 	}
 	if (id.Host() != "") != (action == OwnHost) {

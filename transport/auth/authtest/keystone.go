@@ -146,8 +146,9 @@ func (k *Keystone) validate(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	g, ok := k.grants[r.Header.Get("X-Subject-Token")]
-	if !ok || !k.now().Before(g.Expires) && r.URL.Query().Get("allow_expired") != "1" ||
-		g.AccessRules != nil && r.Header.Get("Openstack-Identity-Access-Rules") == "" {
+	expired := ok && !k.now().Before(g.Expires) && r.URL.Query().Get("allow_expired") != "1"
+	rulesUnsupported := g.AccessRules != nil && r.Header.Get("Openstack-Identity-Access-Rules") == ""
+	if !ok || expired || rulesUnsupported {
 		http.Error(w, "{}", http.StatusNotFound)
 		return
 	}

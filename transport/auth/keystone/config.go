@@ -183,9 +183,7 @@ func (c *Config) check() error {
 		if *u.value == "" && u.key != "auth_url" {
 			*u.value = c.AuthURL
 		}
-		parsed, err := url.Parse(*u.value)
-		if err != nil || parsed.Host == "" || parsed.Scheme != "http" && parsed.Scheme != "https" ||
-			parsed.User != nil || parsed.RawQuery != "" || parsed.Fragment != "" || strings.ContainsAny(*u.value, "\"\\ ") {
+		if !isPlainHTTPURL(*u.value) {
 			return fmt.Errorf("%s: must be http://host… or https://host…, without a user or query", u.key)
 		}
 	}
@@ -230,6 +228,19 @@ func (c *Config) check() error {
 		return errors.New("token_cache_time: must be at most one day (86400 seconds)")
 	}
 	return nil
+}
+
+// isPlainHTTPURL reports whether text is an HTTP or HTTPS URL that has a host, has no user, query or
+// fragment, and can be quoted in a header as it is.
+func isPlainHTTPURL(text string) bool {
+	u, err := url.Parse(text)
+	if err != nil || u.Host == "" {
+		return false
+	}
+	if u.Scheme != "http" && u.Scheme != "https" {
+		return false
+	}
+	return u.User == nil && u.RawQuery == "" && u.Fragment == "" && !strings.ContainsAny(text, "\"\\ ")
 }
 
 func (c *Config) checkLogin() error {

@@ -214,8 +214,10 @@ func (s *service) send(r *http.Request) (resp response, err error) {
 			if s.wait(r.Context(), retryDelay<<(attempt-1)) != nil {
 				return resp, err
 			}
-			if r = r.Clone(r.Context()); r.GetBody != nil {
-				if r.Body, err = r.GetBody(); err != nil {
+			r = r.Clone(r.Context())
+			if r.GetBody != nil {
+				r.Body, err = r.GetBody()
+				if err != nil {
 					return response{}, err
 				}
 			}

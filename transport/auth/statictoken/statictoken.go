@@ -71,10 +71,12 @@ func open(path string, attempts *auth.Attempts, log hclog.Logger, now func() tim
 		path: path, idAttempts: attempts, secretAttempts: attempts.Apart(), log: log, now: now, digest: auth.NewDigester(), hashSlots: make(chan struct{}, maxConcurrentHashes), lastCheck: now(),
 	}
 	var err error
-	if a.formerlyValid, err = lru.New[auth.Digest, struct{}](maxVerified); err != nil {
+	a.formerlyValid, err = lru.New[auth.Digest, struct{}](maxVerified)
+	if err != nil {
 		return nil, err
 	}
-	if a.lastStat, err = os.Stat(path); err != nil {
+	a.lastStat, err = os.Stat(path)
+	if err != nil {
 		return nil, err
 	}
 	a.file, err = read(path)

@@ -25,7 +25,8 @@ func ParseCases(text string) (preamble string, cases []Case, err error) {
 		var exchange string
 		c.Title, exchange, _ = strings.Cut(part, "\n")
 		c.Text, c.Want, _ = strings.Cut(exchange, "\n---\n")
-		if c.Request, err = parseRequest(c.Text); err != nil {
+		c.Request, err = parseRequest(c.Text)
+		if err != nil {
 			return "", nil, fmt.Errorf("case %q: %w", c.Title, err)
 		}
 		cases = append(cases, c)

@@ -122,9 +122,10 @@ func (n *node) compileConstraint(keyword string, value any) {
 	case "pattern":
 		n.pattern = regexp.MustCompile(as[string](value))
 	case "format":
-		if n.uuid = value == "uuid"; !n.uuid {
+		if value != "uuid" {
 			panic(fmt.Sprintf("schema: unknown format %v", value))
 		}
+		n.uuid = true
 	default:
 		panic("schema: unknown keyword " + keyword)
 	}
