@@ -77,7 +77,8 @@ func (c *conn) NetConn() net.Conn { return c.Conn }
 func (c *conn) nextRequest() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.recording = true; cap(c.header) > maxIdleBufferBytes {
+	c.recording = true
+	if cap(c.header) > maxIdleBufferBytes {
 		c.header = nil
 	}
 	c.header = c.header[:0]

@@ -87,7 +87,9 @@ func parseInvalidLength(header []byte) *http.Request {
 	if err != nil {
 		return nil
 	}
-	r.ContentLength, r.TransferEncoding, r.Body = -1, nil, http.NoBody
+	r.ContentLength = -1
+	r.TransferEncoding = nil
+	r.Body = http.NoBody
 	r.Header[lengthHeader] = []string{length}
 	return r
 }

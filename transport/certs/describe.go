@@ -73,7 +73,8 @@ func describe(block *pem.Block) Description {
 		Algorithm: c.PublicKeyAlgorithm.String(), Fingerprint: hex.EncodeToString(sum[:]),
 	}
 	id, peer := PeerName(c)
-	if d.Node = id; peer && id == "" {
+	d.Node = id
+	if peer && id == "" {
 		d.Problem = errNoNodeID.Error()
 	}
 	return d

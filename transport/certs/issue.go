@@ -113,7 +113,8 @@ func sign(template *x509.Certificate, issuer *Authority) (Pair, error) {
 	if err != nil {
 		return Pair{}, err
 	}
-	if template.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120)); err != nil {
+	template.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120))
+	if err != nil {
 		return Pair{}, err
 	}
 	template.NotBefore = notBefore(time.Now().Add(-backdate), template.NotAfter)

@@ -73,7 +73,8 @@ func loadPeer(nodeID string, f PeerFiles, c contents) (peerState, error) {
 	}
 	s := peerState{pair: pair, authorities: poolOf(authorities)}
 	if f.CRL != "" {
-		if s.revoked, err = parseRevoked(f.CRL, c[3], authorities); err != nil {
+		s.revoked, err = parseRevoked(f.CRL, c[3], authorities)
+		if err != nil {
 			return peerState{}, fmt.Errorf("%s: %w", flagPeerCRL, err)
 		}
 	}

@@ -98,7 +98,8 @@ func parseCRLs(path string, b []byte) ([]*x509.RevocationList, error) {
 		if block.Type != blockCRL {
 			return nil, block.Refuse("the file contains a PEM block of type %q, but must contain only revocation lists", block.Type)
 		}
-		if lists[i], err = x509.ParseRevocationList(block.Bytes); err != nil {
+		lists[i], err = x509.ParseRevocationList(block.Bytes)
+		if err != nil {
 			return nil, block.Refuse("%w", err)
 		}
 	}

@@ -110,7 +110,9 @@ func (w *reloader[T]) watch(ctx context.Context, interval time.Duration) {
 func (w *reloader[T]) reload() {
 	c, err := w.read()
 	if err == nil && c.equal(w.seen) {
-		w.bad, w.badErr, w.badLogged = nil, "", false
+		w.bad = nil
+		w.badErr = ""
+		w.badLogged = false
 		return
 	}
 	var value T
@@ -118,17 +120,23 @@ func (w *reloader[T]) reload() {
 		value, err = w.parse(c)
 	}
 	if err != nil {
-		repeated := w.bad != nil && c.equal(w.bad) || c == nil && w.badErr == err.Error()
+		sameContents := w.bad != nil && c.equal(w.bad)
+		sameReadError := c == nil && w.badErr == err.Error()
+		repeated := sameContents || sameReadError
 		if repeated && !w.badLogged {
 			w.log.Error("cannot load the changed certificate files; keeping the previous certificates", "error", err)
 			w.badLogged = true
 		} else if !repeated {
 			w.badLogged = false
 		}
-		w.bad, w.badErr = c, err.Error()
+		w.bad = c
+		w.badErr = err.Error()
 		return
 	}
-	w.seen, w.bad, w.badErr, w.badLogged = c, nil, "", false
+	w.seen = c
+	w.bad = nil
+	w.badErr = ""
+	w.badLogged = false
 	w.current.Store(&value)
 	w.warnAboutKeyMode()
 	if cert := value.certificate(); cert != nil {
@@ -163,7 +171,8 @@ func (w *reloader[T]) warnAboutValidity(now time.Time) {
 // warnAboutKeyMode logs if a private key is accessible to all users.
 func (w *reloader[T]) warnAboutKeyMode() {
 	for _, f := range w.files {
-		if f.flag != flagTLSKey && f.flag != flagPeerKey || f.path == "" {
+		isKey := f.flag == flagTLSKey || f.flag == flagPeerKey
+		if !isKey || f.path == "" {
 			continue
 		}
 		if info, err := os.Stat(f.path); err == nil && info.Mode().Perm()&0o007 != 0 {

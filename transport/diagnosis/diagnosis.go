@@ -41,7 +41,9 @@ func Of(c wire.Cluster, now time.Time) Findings {
 		Member(m, c.Commit, &f)
 		Certificates(m, now, &f)
 		if m.ID == c.NodeID && own != "" {
-			m.Trouble, m.TroubleCode, own = own, c.TroubleCode, ""
+			m.Trouble = own
+			m.TroubleCode = c.TroubleCode
+			own = ""
 		}
 		if m.Trouble != "" {
 			TroubleOf(m, &f)

@@ -39,7 +39,8 @@ func IsDiskFull(trouble string) bool { return fault.IsDiskFull("", trouble) }
 // leads, and the others follow on their reserve.
 func fullVoters(members []wire.Member) (full []wire.Member) {
 	for _, m := range members {
-		if m.Role != "voter" || !m.Healthy && !m.Leader { // a leader that responds late may have space
+		responds := m.Healthy || m.Leader // a leader that responds late may have space
+		if m.Role != "voter" || !responds {
 			continue
 		}
 		if !fault.IsDiskFull(m.TroubleCode, m.Trouble) {

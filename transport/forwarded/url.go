@@ -51,7 +51,8 @@ func Prefix(r *http.Request) string {
 
 // sanitized clears the parts that are not valid in a link.
 func (u clientURL) sanitized(r *http.Request) clientURL {
-	if u.scheme = strings.ToLower(u.scheme); u.scheme != schemeHTTP && u.scheme != schemeHTTPS {
+	u.scheme = strings.ToLower(u.scheme)
+	if u.scheme != schemeHTTP && u.scheme != schemeHTTPS {
 		u.scheme = ""
 	}
 	if !isValidHost(u.host) {

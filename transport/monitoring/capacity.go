@@ -74,7 +74,10 @@ func (c *classSums) recompute(s *tree.State, asOf time.Time) {
 	sums := sumClasses(s)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.sums, c.revision, c.asOf, c.took = sums, s.Revision(), asOf, time.Since(start)
+	c.sums = sums
+	c.revision = s.Revision()
+	c.asOf = asOf
+	c.took = time.Since(start)
 	close(c.walking)
 	c.walking = nil
 }

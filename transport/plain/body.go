@@ -25,7 +25,8 @@ func (b *body) Read(p []byte) (int, error) {
 	p = p[:min(len(p), b.remaining)]
 	if buffered := b.c.unread; len(buffered) > 0 {
 		n := copy(p, buffered)
-		b.c.unread, b.remaining = buffered[n:], b.remaining-n
+		b.c.unread = buffered[n:]
+		b.remaining -= n
 		return n, nil
 	}
 	if !b.deadlineSet {
@@ -35,7 +36,8 @@ func (b *body) Read(p []byte) (int, error) {
 		}
 	}
 	n, err := b.c.Conn.Read(p)
-	if b.remaining -= n; b.remaining == 0 {
+	b.remaining -= n
+	if b.remaining == 0 {
 		b.c.watch.arm(b.cancel)
 		return n, nil
 	}

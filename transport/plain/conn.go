@@ -105,7 +105,8 @@ func (c *conn) awaitRequest() bool {
 			return false
 		}
 	}
-	for c.unread = c.skipEmptyLines(c.unread); len(c.unread) == 0; {
+	c.unread = c.skipEmptyLines(c.unread)
+	for len(c.unread) == 0 {
 		if c.buf == nil {
 			c.buf = make([]byte, readBufferBytes)
 		}
@@ -114,10 +115,16 @@ func (c *conn) awaitRequest() bool {
 		if n > 0 || err == nil {
 			continue
 		}
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			return false
+		}
 		// The deadline may be left over from an earlier request: it is renewed when
 		// it expires, not for every request.
 		until := deadline(c.lastUsed, timeout)
-		if !errors.Is(err, os.ErrDeadlineExceeded) || !until.IsZero() && !time.Now().Before(until) || c.SetReadDeadline(until) != nil {
+		if !until.IsZero() && !time.Now().Before(until) {
+			return false
+		}
+		if c.SetReadDeadline(until) != nil {
 			return false
 		}
 	}
@@ -188,7 +195,8 @@ func (r *prefixedConn) Read(p []byte) (int, error) {
 		return r.Conn.Read(p)
 	}
 	n := copy(p, r.prefix)
-	if r.prefix = r.prefix[n:]; len(r.prefix) == 0 {
+	r.prefix = r.prefix[n:]
+	if len(r.prefix) == 0 {
 		r.prefix = nil
 	}
 	return n, nil
@@ -202,7 +210,8 @@ func (r *prefixedConn) NetConn() net.Conn { return r.Conn }
 func (c *conn) handle(r *http.Request, cancel context.CancelFunc) (reusable bool) {
 	defer cancel()
 	reqBody := &body{c: c, remaining: int(r.ContentLength), cancel: cancel}
-	if r.Body = http.NoBody; r.ContentLength > 0 {
+	r.Body = http.NoBody
+	if r.ContentLength > 0 {
 		r.Body = reqBody
 	}
 	if reqBody.remaining <= len(c.unread) {

@@ -95,7 +95,9 @@ func isHeaderName(s string) bool {
 
 func isHeaderValue(s string) bool {
 	for i := range len(s) {
-		if c := s[i]; c < ' ' && c != '\t' || c >= 0x7f {
+		c := s[i]
+		isControl := c < ' ' && c != '\t'
+		if isControl || c >= 0x7f {
 			return false
 		}
 	}

@@ -132,15 +132,21 @@ func (a *response) finishHeader(first []byte, length int64) {
 	}
 	a.headerDone = true
 	if a.framing == framingUnknown {
-		if a.framing, a.length = framingLength, length; length < 0 {
+		a.length = length
+		if length < 0 {
 			a.framing = framingChunked
 			a.out = append(a.out, "Transfer-Encoding: chunked\r\n"...)
 		} else {
-			a.out = append(strconv.AppendInt(append(a.out, "Content-Length: "...), length, 10), "\r\n"...)
+			a.framing = framingLength
+			a.out = append(a.out, "Content-Length: "...)
+			a.out = strconv.AppendInt(a.out, length, 10)
+			a.out = append(a.out, "\r\n"...)
 		}
 	}
 	if _, hasType := a.header["Content-Type"]; !hasType && len(first) > 0 && a.header["Content-Encoding"] == nil {
-		a.out = append(append(append(a.out, "Content-Type: "...), http.DetectContentType(first)...), "\r\n"...)
+		a.out = append(a.out, "Content-Type: "...)
+		a.out = append(a.out, http.DetectContentType(first)...)
+		a.out = append(a.out, "\r\n"...)
 	}
 	a.out = append(a.out, "\r\n"...)
 }
@@ -213,7 +219,8 @@ func (a *response) send(p []byte) {
 		}
 		if a.writeDeadline.Before(earliest) {
 			a.writeDeadline = due
-			if a.err = a.c.SetWriteDeadline(due); a.err != nil {
+			a.err = a.c.SetWriteDeadline(due)
+			if a.err != nil {
 				return
 			}
 		}

@@ -33,7 +33,9 @@ func (n *Net) adoptTLS(l *trackedConn, conn *tls.Conn, want string) error {
 	}
 	l.n.mu.Lock()
 	defer l.n.mu.Unlock()
-	l.Conn, l.peer, l.chain = conn, peer, chain
+	l.Conn = conn
+	l.peer = peer
+	l.chain = chain
 	return nil
 }
 

@@ -86,7 +86,8 @@ func readPreamble(r io.Reader) (preamble, error) {
 	if version != protocolVersion {
 		return preamble{}, rejection(peer.CodeBadRequest, "peer protocol version %d is not supported; this node supports only version %d", version, protocolVersion)
 	}
-	if k != kindRaft && k != kindCall || idLen > maxClusterIDLen {
+	knownKind := k == kindRaft || k == kindCall
+	if !knownKind || idLen > maxClusterIDLen {
 		return preamble{}, errNotProtocol
 	}
 	rest := b[preambleLen : preambleLen+idLen+1]
@@ -145,8 +146,10 @@ func readHandshakeReply(r io.Reader) error {
 // The verb is 0 during the handshake of a call connection. Nodes of different
 // clusters may only query each other's identity.
 func admit(own, theirs string, k kind, verb peer.Verb) *peer.Error {
+	otherCluster := own != "" && theirs != "" && own != theirs
+	verbNeedsSameCluster := verb != 0 && !verb.AcrossClusters()
 	switch {
-	case own != "" && theirs != "" && own != theirs && (k == kindRaft || verb != 0 && !verb.AcrossClusters()):
+	case otherCluster && (k == kindRaft || verbNeedsSameCluster):
 		return rejection(peer.CodeOtherCluster, "this node belongs to cluster %q, but the caller belongs to cluster %q", own, theirs)
 	case k == kindRaft && own == "":
 		return rejection(peer.CodeNotReady, "this node does not belong to a cluster yet")
@@ -182,7 +185,8 @@ func truncateMessage(message string) string {
 // safe to log.
 func printable(b []byte) string {
 	return strings.Map(func(r rune) rune {
-		if r < ' ' && r != '\n' && r != '\t' || r == 0x7f {
+		isControl := r < ' ' || r == 0x7f
+		if isControl && r != '\n' && r != '\t' {
 			return utf8.RuneError
 		}
 		return r

@@ -94,7 +94,8 @@ func (s *session) read() (req request, rejected *peer.Error, err error) {
 	if err := s.link.SetReadDeadline(time.Now().Add(s.n.limits.CallReadTimeout)); err != nil {
 		return req, nil, err
 	}
-	if req.requestHeader, err = readRequestHeader(s.r); err != nil {
+	req.requestHeader, err = readRequestHeader(s.r)
+	if err != nil {
 		return req, nil, err
 	}
 	s.n.counters.received.Add(1)

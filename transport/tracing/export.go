@@ -45,7 +45,8 @@ type collector struct {
 // default OTLP path to a URL that has no path.
 func parseEndpoint(rawURL string, asIs bool) (string, error) {
 	u, err := url.Parse(rawURL)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
 		return "", fmt.Errorf("%q is not a URL of the form http://host:port or https://host:port", rawURL)
 	}
 	if !asIs && (u.Path == "" || u.Path == "/") {
@@ -128,10 +129,11 @@ func (c *collector) post(ctx context.Context, body []byte) (retry bool, err erro
 	if _, err := io.CopyN(io.Discard, resp.Body, maxResponseBytes); err != nil && err != io.EOF { //nolint:errorlint // CopyN returns it as it is
 		return true, err
 	}
-	switch status := resp.StatusCode; {
-	case status/100 == 2:
+	if resp.StatusCode/100 == 2 {
 		return false, nil
-	case status == http.StatusTooManyRequests || status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout:
+	}
+	switch resp.StatusCode {
+	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		retry = true
 	}
 	return retry, fmt.Errorf("the trace collector at %s returned status %s", c.url, resp.Status)

@@ -88,7 +88,8 @@ func (m *Memory) Take(r *http.Request, bytes int) (release func(), ok bool) {
 		defer m.mu.Unlock()
 		m.used -= bytes
 		for _, q := range quotas {
-			if m.usedBy[q.prefix] -= bytes; m.usedBy[q.prefix] == 0 {
+			m.usedBy[q.prefix] -= bytes
+			if m.usedBy[q.prefix] == 0 {
 				delete(m.usedBy, q.prefix)
 			}
 		}

@@ -51,8 +51,11 @@ func (d *ConsumerDetails) Person(user string) string {
 // a server of Nova. d may be nil.
 func (d *ConsumerDetails) Label(uuid, name, user string) string {
 	person := cmp.Or(d.Person(user), unknownUser)
-	if name != "" || d == nil && (person == unknownUser || isID(person)) {
-		return cmp.Or(name, uuid)
+	if name != "" {
+		return name
+	}
+	if d == nil && (person == unknownUser || isID(person)) {
+		return uuid
 	}
 	if d != nil && d.Command != "" {
 		return person + ": " + d.Command

@@ -40,7 +40,10 @@ func (e *Error) Why() (reason Reason, value string) {
 
 // NoLeader reports whether the node is not ready because it knows no leader.
 func (r Ready) NoLeader() bool {
-	return r.Code == CodeNoLeader || r.Code == "" && strings.Contains(r.Reason, string(CodeNoLeader)+":")
+	if r.Code != "" {
+		return r.Code == CodeNoLeader
+	}
+	return strings.Contains(r.Reason, string(CodeNoLeader)+":")
 }
 
 // firstQuoted returns the first value that message quotes with %q, or "".
