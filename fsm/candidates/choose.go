@@ -119,7 +119,9 @@ func (m *Chooser) Choose(s *tree.State, at tree.Time, c *Choice) (claim tree.Cla
 		return claim, nil, err
 	}
 	if c.Level == "" {
-		m.lastState, m.lastRequest, m.lastAllocations = p.state, c.Request, p.lastAllocations
+		m.lastState = p.state
+		m.lastRequest = c.Request
+		m.lastAllocations = p.lastAllocations
 	}
 	return p.claim, p.state, nil
 }
@@ -207,7 +209,10 @@ func (p *choiceBuilder) findFirst(r *Request, found *Candidate) (bool, error) {
 		return false, err
 	}
 	ok := search.Into(found)
-	if err := p.spend(search.Stats().Steps); err != nil || !ok && search.GaveUp() {
+	if err := p.spend(search.Stats().Steps); err != nil {
+		return false, err
+	}
+	if !ok && search.GaveUp() {
 		return false, ErrTooHard
 	}
 	return ok, nil
@@ -261,7 +266,8 @@ func (p *choiceBuilder) spend(steps int) error {
 	if p.choice.Request.MaxSteps == 0 {
 		return nil
 	}
-	if p.stepsLeft -= steps; p.stepsLeft <= 0 {
+	p.stepsLeft -= steps
+	if p.stepsLeft <= 0 {
 		return ErrTooHard
 	}
 	return nil
@@ -357,7 +363,8 @@ func (p *choiceBuilder) areaRequests(field string) ([]*Request, error) {
 	}
 	level := plan{state: s, areaSelector: areaSelector{level: trait, hasLevel: true}}
 	if !c.Request.Below.IsZero() {
-		if level.below, level.hasBelow = s.Find(tree.ByUUID(c.Request.Below)); !level.hasBelow {
+		level.below, level.hasBelow = s.Find(tree.ByUUID(c.Request.Below))
+		if !level.hasBelow {
 			return nil, invalid("below", "there is no provider %s", c.Request.Below)
 		}
 	}

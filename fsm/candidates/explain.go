@@ -142,7 +142,8 @@ func newExplainer(s *tree.State, r *Request) (*explainer, error) {
 		return nil, err
 	}
 	e := &explainer{state: s, request: r, plan: p, work: stepBudget{maxSteps: r.MaxSteps}, out: &Explanation{}, space: p.newSearchSpace(), rooms: make([]room, len(p.classes))}
-	if e.criteria, e.kinds, err = p.criteria(); err != nil {
+	e.criteria, e.kinds, err = p.criteria()
+	if err != nil {
 		return nil, err
 	}
 	for i := range e.criteria {
@@ -151,7 +152,9 @@ func newExplainer(s *tree.State, r *Request) (*explainer, error) {
 		}
 	}
 	n := len(e.criteria)
-	e.byFirstFailure, e.unverified, e.lowerable = make([]int, n+2), make([][]uint32, n), make([][]reducedAmount, n)
+	e.byFirstFailure = make([]int, n+2)
+	e.unverified = make([][]uint32, n)
+	e.lowerable = make([][]reducedAmount, n)
 	e.independent = p.slotsIndependent()
 	e.findShared()
 	return e, nil
@@ -208,7 +211,9 @@ func (e *explainer) findShared() {
 // examine determines which criteria a provider fails, reusing the memory of into.
 func (e *explainer) examine(provider tree.Provider, into providerCheck) providerCheck {
 	p := e.plan
-	into.provider, into.fails, into.unmetRequirements = provider, into.fails[:0], 0
+	into.provider = provider
+	into.fails = into.fails[:0]
+	into.unmetRequirements = 0
 	p.loadRooms(provider, e.rooms)
 	for k := range p.kinds {
 		fails := uint64(0)
@@ -323,7 +328,8 @@ func (e *explainer) firstFailed(rootFails uint64) int {
 // kinds in droppedKinds are disregarded.
 func (e *explainer) meetsRequirement(bit int, ignored uint64, droppedKinds []bool) bool {
 	for k := range e.kinds {
-		if e.plan.kinds[k].group.Suffix != "" || droppedKinds != nil && droppedKinds[k] {
+		dropped := droppedKinds != nil && droppedKinds[k]
+		if dropped || e.plan.kinds[k].group.Suffix != "" {
 			continue
 		}
 		for i := range e.examined {
@@ -357,7 +363,10 @@ func (e *explainer) countProviders(first int) {
 // hasCandidate reports whether a tree in which each slot has a target has a
 // candidate. It skips the search if certain is set.
 func (e *explainer) hasCandidate(top tree.Provider, certain bool, sp *searchSpace) bool {
-	return certain || sp.enter(top) && sp.start(&e.work).next() != nil
+	if certain {
+		return true
+	}
+	return sp.enter(top) && sp.start(&e.work).next() != nil
 }
 
 // finish checks the unverified trees and completes the Explanation.

@@ -170,7 +170,8 @@ func (p *plan) groupIndex(g *Group) int {
 // setDropMask determines what is dropped together with criterion i.
 func (p *plan) setDropMask(all []criterion, kinds []kindCriteria, i int) {
 	c := &all[i]
-	c.dropMask, c.dropsKind = 1<<i, make([]bool, len(kinds))
+	c.dropMask = 1 << i
+	c.dropsKind = make([]bool, len(kinds))
 	if c.Stage != StageCapacity {
 		return
 	}
@@ -180,11 +181,16 @@ func (p *plan) setDropMask(all []criterion, kinds []kindCriteria, i int) {
 	for k := range kinds {
 		same := p.kinds[k].group == g
 		c.dropsKind[k] = same && slices.Contains(kinds[k].needs, uint8(i)) && len(kinds[k].needs) == 1 //nolint:gosec // bounded by maxCriteria
-		others = others || len(p.kinds[k].needs) > 0 && !(same && only)
+		dropped := same && only
+		if len(p.kinds[k].needs) > 0 && !dropped {
+			others = true
+		}
 	}
 	c.essential = !others
 	for j := range all {
-		if only && all[j].group == c.group || c.Detail == gpu.Class && all[j].Stage.aboutGPUs() {
+		inDroppedGroup := only && all[j].group == c.group
+		aboutDroppedGPUs := c.Detail == gpu.Class && all[j].Stage.aboutGPUs()
+		if inDroppedGroup || aboutDroppedGPUs {
 			c.dropMask |= 1 << j
 		}
 	}
@@ -222,16 +228,20 @@ func (c *criterion) withAmount(r *Request, amount int64) *Request {
 			if amount > 0 {
 				g.Resources = slices.Clone(g.Resources)
 				g.Resources[c.index].Amount = amount
-			} else if g.Resources = withoutIndex(g.Resources, c.index); len(g.Resources) == 0 {
-				dropped = append(dropped, g.Suffix)
-				continue
+			} else {
+				g.Resources = withoutIndex(g.Resources, c.index)
+				if len(g.Resources) == 0 {
+					dropped = append(dropped, g.Suffix)
+					continue
+				}
 			}
 		case StageTraits:
 			g.Required = withoutIndex(g.Required, c.index)
 		case StageForbidden:
 			g.Forbidden = nil
 		case StageAggregates:
-			if g.MemberOf = withoutIndex(g.MemberOf, c.index); r.Rules == PerClass { // these rules treat MemberOf as one condition
+			g.MemberOf = withoutIndex(g.MemberOf, c.index)
+			if r.Rules == PerClass { // these rules treat MemberOf as one condition
 				g.MemberOf = nil
 			}
 		case StageNotAggregates:

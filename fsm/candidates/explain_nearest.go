@@ -78,7 +78,9 @@ func (e *explainer) nearestFor(k int) (at, fails int, shortage int64) {
 			missing = e.shortage(k, &e.examined[i])
 		}
 		if at < 0 || n < fails || missing < shortage {
-			at, fails, shortage = i, n, missing
+			at = i
+			fails = n
+			shortage = missing
 		}
 		if fails == 0 {
 			break

@@ -18,7 +18,10 @@ type reducedAmount struct {
 func (e *explainer) recordRelaxations(top tree.Provider, rootFails uint64) {
 	for i := range e.criteria {
 		crit := &e.criteria[i]
-		if crit.essential && crit.Amount <= 1 || rootFails&^crit.dropMask != 0 || !e.possibleWithout(crit) {
+		if crit.essential && crit.Amount <= 1 {
+			continue // it can be neither dropped nor lowered
+		}
+		if rootFails&^crit.dropMask != 0 || !e.possibleWithout(crit) {
 			continue
 		}
 		if !crit.essential {

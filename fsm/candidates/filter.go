@@ -109,7 +109,10 @@ func (f *memberFilter) Check(p tree.Provider) bool {
 	if len(f.forbidden) > 0 {
 		return !inAny(p, f.forbidden) && !(f.includeRoot && !p.IsRoot() && inAny(p.Root(), f.forbidden))
 	}
-	return f.inAll(p) || f.includeRoot && !p.IsRoot() && f.inAll(p.Root())
+	if f.inAll(p) {
+		return true
+	}
+	return f.includeRoot && !p.IsRoot() && f.inAll(p.Root())
 }
 
 func (f *memberFilter) inAll(p tree.Provider) bool {

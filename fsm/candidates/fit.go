@@ -150,8 +150,10 @@ func (f *treeFiller) countExhausted() {
 			has, enough := false, false
 			for _, m := range sp.members {
 				p.loadRooms(m, sp.rooms)
-				has = has || sp.rooms[n.class].present
-				enough = enough || sp.rooms[n.class].present && sp.rooms[n.class].Free >= n.amount
+				if room := &sp.rooms[n.class]; room.present {
+					has = true
+					enough = enough || room.Free >= n.amount
+				}
 			}
 			if has && !enough {
 				f.exhaustedBy[n.class]++

@@ -129,12 +129,16 @@ func (f *gpuFilter) Check(p tree.Provider) bool {
 
 func (f *gpuFilter) Rejects() (Stage, string) { return f.stage, f.detail }
 
+// treatsGPUsAlike reports whether r is a Placement search without Request.GPUs, to
+// which PGPU is a class like any other.
+func (r *Request) treatsGPUsAlike() bool { return r.Rules == PerClass && r.GPUs == nil }
+
 // addGPUFilters sets p.gpus, and appends its filters to the kinds that need PGPU.
 // Placement searches without Request.GPUs are left alone.
 func (p *plan) addGPUFilters() {
 	r := p.request
 	index := slices.IndexFunc(p.classes, func(c class) bool { return c.name == gpu.Class })
-	if index < 0 || r.Rules == PerClass && r.GPUs == nil {
+	if index < 0 || r.treatsGPUsAlike() {
 		return
 	}
 	p.gpus = newGPUPlan(p.state, r)
@@ -296,7 +300,7 @@ func (g *gpuPlan) accepts(p tree.Provider) bool {
 // of r in place of chosen, judging only by what kind of GPU it is. For other classes
 // than PGPU, every provider could.
 func Substitutes(s *tree.State, r *Request, class string, chosen tree.Provider) func(tree.Provider) bool {
-	if class != gpu.Class || r.Rules == PerClass && r.GPUs == nil {
+	if class != gpu.Class || r.treatsGPUsAlike() {
 		return func(tree.Provider) bool { return true }
 	}
 	g := newGPUPlan(s, r)

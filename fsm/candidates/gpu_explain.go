@@ -113,7 +113,7 @@ func (e *machineExplainer) failedGPUCriterion(d *demand) uint64 {
 // none of them has the requested model and memory.
 func (p *plan) existingGPUModels() []GPUModel {
 	g := p.gpus
-	if g == nil || g.Model == "" && g.MemoryMiB == 0 {
+	if g == nil || (g.Model == "" && g.MemoryMiB == 0) {
 		return nil
 	}
 	type tally struct {
@@ -125,7 +125,10 @@ func (p *plan) existingGPUModels() []GPUModel {
 	index := map[gpuModel]int{}
 	for provider := range p.state.ProvidersWithClass(gpu.Class, 0) {
 		inventory, ok := provider.Inventory(gpu.Class)
-		if !ok || p.hasBelow && !isWithin(provider, p.below) && !isWithin(p.below, provider) {
+		if !ok {
+			continue
+		}
+		if p.hasBelow && !isWithin(provider, p.below) && !isWithin(p.below, provider) {
 			continue
 		}
 		d := g.device(provider)

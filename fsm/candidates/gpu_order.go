@@ -38,7 +38,9 @@ func (g *gpuPlan) passes(maxLoad gpuLoad) []gpuPass {
 	sizes = append(sizes, gpuPass{sources: [][]tree.Index{{g.state.IndexOfClass(g.number)}}})
 	var all []gpuPass
 	for _, pass := range sizes {
-		if pass.gib*1024 < g.MemoryMiB || g.only != nil && pass.gib != g.only.gib {
+		tooSmall := pass.gib*1024 < g.MemoryMiB
+		otherSize := g.only != nil && pass.gib != g.only.gib
+		if tooSmall || otherSize {
 			continue
 		}
 		pass.maxLoad = maxLoad

@@ -41,7 +41,10 @@ func (g *gpuGroup) contains(n *gpuNode) bool {
 // addGPUTest makes the machines' views prefer some GPUs to others, if the request
 // or the state tells GPUs apart. The test exists already if one model is required.
 func (m *machinePlan) addGPUTest() {
-	if m.gpus == nil || m.gpuTest >= 0 || len(m.gpus.traits) == 0 && m.request.GPUs == nil {
+	if m.gpus == nil || m.gpuTest >= 0 {
+		return
+	}
+	if len(m.gpus.traits) == 0 && m.request.GPUs == nil {
 		return
 	}
 	anyGPU := &gpuFilter{plan: m.gpus, accepts: func(*gpuDevice) bool { return true }}
@@ -125,7 +128,12 @@ func (v *machineView) preferredGPUs() []gpuGroup {
 	for i := range v.gpuNodes {
 		n := &v.gpuNodes[i]
 		free := v.supplyOf(n.nodeIdx, v.gpus.class).maxAmount
-		if free <= 0 || service >= 0 && !v.passed(n.nodeIdx, service) || v.pass != nil && n.model.gib != v.pass.gib {
+		if free <= 0 {
+			continue
+		}
+		outOfService := service >= 0 && !v.passed(n.nodeIdx, service)
+		otherSize := v.pass != nil && n.model.gib != v.pass.gib
+		if outOfService || otherSize {
 			continue
 		}
 		if wanted == 1 || n.link.number > 0 {
@@ -137,7 +145,8 @@ func (v *machineView) preferredGPUs() []gpuGroup {
 	}
 	v.work.chargeVisits(len(v.gpuNodes) * len(v.gpuGroups) / visitsPerStep)
 	linkRank := func(g gpuGroup) int {
-		if g.anyLink || wanted == 1 && g.link.number > 0 {
+		wastesLink := wanted == 1 && g.link.number > 0
+		if g.anyLink || wastesLink {
 			return 1
 		}
 		return 0
@@ -159,7 +168,10 @@ func (v *machineView) bestWithGPUs(c *Candidate) bool {
 		return v.descend(c)
 	})
 	v.selectGPUs(nil)
-	return found || !v.gpus.OneModel && v.descend(c)
+	if found {
+		return true
+	}
+	return !v.gpus.OneModel && v.descend(c)
 }
 
 // satisfiable reports whether the machine has a candidate.

@@ -79,7 +79,8 @@ func explainMachines(s *tree.State, r *Request) (*Explanation, error) {
 	if r.InOne != Tree && e.sawSubtree {
 		apart := *r
 		apart.InOne, apart.Rules = Tree, OneMachine
-		if e.out.Apart = e.countMatching(&apart); e.out.Apart > 0 && r.Rules == OneMachineFirst {
+		e.out.Apart = e.countMatching(&apart)
+		if e.out.Apart > 0 && r.Rules == OneMachineFirst {
 			return explainMachines(s, &apart) // the tree-wide request has candidates
 		}
 	}
@@ -95,7 +96,8 @@ func newMachineExplainer(s *tree.State, r *Request) (*machineExplainer, error) {
 	e := &machineExplainer{machineChecker: m, request: r, serviceBit: -1, out: &Explanation{}}
 	v := m.view
 	var rejected *Error
-	if e.criteria, e.kinds, rejected = v.plan.criteria(); rejected != nil {
+	e.criteria, e.kinds, rejected = v.plan.criteria()
+	if rejected != nil {
 		return nil, rejected
 	}
 	n := len(e.criteria)
@@ -112,7 +114,9 @@ func newMachineExplainer(s *tree.State, r *Request) (*machineExplainer, error) {
 			e.requirementBits[crit.requirement-1] = i
 		}
 	}
-	e.byFirstFailure, e.unverified, e.lowerable = make([]int, n+2), make([][]uint32, n), make([][]reducedAmount, n)
+	e.byFirstFailure = make([]int, n+2)
+	e.unverified = make([][]uint32, n)
+	e.lowerable = make([][]reducedAmount, n)
 	return e, nil
 }
 
@@ -121,7 +125,9 @@ func newMachineExplainer(s *tree.State, r *Request) (*machineExplainer, error) {
 func (e *machineExplainer) fits(with Suppose) bool {
 	v := e.view
 	if with == AsIs {
-		v.assumption, v.targetsValid, v.sumsValid = AsIs, false, false
+		v.assumption = AsIs
+		v.targetsValid = false
+		v.sumsValid = false
 		v.examine()
 	} else {
 		v.assume(with)

@@ -135,7 +135,10 @@ func (v *machineView) needBound(s *slot, n need, demandIdx int32) (times int64, 
 	exact = true
 	for nodeIdx := range int32(len(v.nodes)) { //nolint:gosec // provider numbers have 32 bits
 		supply := v.supplyOf(nodeIdx, n.class)
-		if supply.maxAmount < supply.minAmount || !v.passesAll(nodeIdx, s.kind) || demandIdx >= 0 && !v.canSupply(nodeIdx, demandIdx) {
+		if supply.maxAmount < supply.minAmount || !v.passesAll(nodeIdx, s.kind) {
+			continue
+		}
+		if demandIdx >= 0 && !v.canSupply(nodeIdx, demandIdx) {
 			continue
 		}
 		v.loadRooms(v.nodes[nodeIdx].provider, v.rooms)

@@ -18,7 +18,10 @@ func (v *machineView) findTargets() {
 	}
 	v.targetsValid = true
 	sp := v.allSlots
-	sp.top, sp.targets, sp.sorted, v.nodeOf = v.nodes[v.from].provider, sp.targets[:0], sp.sorted[:0], v.nodeOf[:0]
+	sp.top = v.nodes[v.from].provider
+	sp.targets = sp.targets[:0]
+	sp.sorted = sp.sorted[:0]
+	v.nodeOf = v.nodeOf[:0]
 	sp.requirements = sp.requirements[:0]
 	for _, i := range v.openRequirements {
 		sp.requirements = append(sp.requirements, v.requirements[i])
@@ -57,7 +60,9 @@ func (v *machineView) fitsKind(at, kind int32) bool {
 func (v *machineView) suffixedSpace(subtree int32) *searchSpace {
 	v.findTargets()
 	sp := v.suffixedSlots
-	sp.top, sp.targets, sp.sorted = v.allSlots.top, v.allSlots.targets, sp.sorted[:0]
+	sp.top = v.allSlots.top
+	sp.targets = v.allSlots.targets
+	sp.sorted = sp.sorted[:0]
 	for i := range v.suffixedPlan.slots {
 		k := v.suffixedPlan.slots[i].kind
 		sp.domains[k] = sp.domains[k][:0]
@@ -86,7 +91,9 @@ func (v *machineView) reserve(assigned []int32, sign int64) {
 // buildCandidate builds c from the suffixed groups' targets and the demands'
 // grants.
 func (v *machineView) buildCandidate(c *Candidate, assigned []int32) {
-	c.Allocations, c.Mappings, c.mappingBuf = c.Allocations[:0], make([]Mapping, len(v.machinePlan.plan.groups)), nil
+	c.Allocations = c.Allocations[:0]
+	c.Mappings = make([]Mapping, len(v.machinePlan.plan.groups))
+	c.mappingBuf = nil
 	for i, grp := range v.machinePlan.plan.groups {
 		c.Mappings[i].Suffix = grp.suffix
 	}

@@ -98,7 +98,9 @@ func (m *machinePlan) allowsCrossMachine() bool {
 // treeWide returns the same plan with whole trees as machines.
 func (m *machinePlan) treeWide() *machinePlan {
 	w := *m
-	w.wholeTrees, w.markerTraits, w.useUnmarked = true, nil, false
+	w.wholeTrees = true
+	w.markerTraits = nil
+	w.useUnmarked = false
 	return &w
 }
 
@@ -122,12 +124,17 @@ func (p *plan) suffixedOnly() *plan {
 		return nil
 	}
 	n := *p
-	n.slots, n.allSlotIndexes, n.unsuffixed, n.requirements, n.subtrees = nil, nil, nil, nil, nil
+	n.slots = nil
+	n.allSlotIndexes = nil
+	n.unsuffixed = nil
+	n.requirements = nil
+	n.subtrees = nil
 	moved := make([]int32, len(p.slots))
 	for i := range p.slots {
 		if p.slots[i].suffixed {
 			moved[i] = int32(len(n.slots)) //nolint:gosec // bounded by check
-			n.slots, n.allSlotIndexes = append(n.slots, p.slots[i]), append(n.allSlotIndexes, moved[i])
+			n.slots = append(n.slots, p.slots[i])
+			n.allSlotIndexes = append(n.allSlotIndexes, moved[i])
 		}
 	}
 	for _, set := range p.subtrees {
@@ -235,8 +242,9 @@ func (l *machineIter) findMachines(top tree.Provider) {
 	if m.hasBelow {
 		top = m.below
 	}
+	treeIsMachine := m.markerTraits == nil && m.wholeTrees
 	for up, ok := top, true; ok; up, ok = up.Parent() {
-		if m.markerTraits == nil && m.wholeTrees || m.isMarked(up) {
+		if treeIsMachine || m.isMarked(up) {
 			l.found = append(l.found, top)
 			return
 		}
@@ -257,7 +265,8 @@ func (l *machineIter) findMachines(top tree.Provider) {
 		}
 	}
 	for _, b := range all {
-		if b.marked || m.useUnmarked && !b.markedBelow && (b.parent < 0 || all[b.parent].markedBelow) {
+		topOfUnmarked := m.useUnmarked && !b.markedBelow && (b.parent < 0 || all[b.parent].markedBelow)
+		if b.marked || topOfUnmarked {
 			l.found = append(l.found, b.Provider)
 		}
 	}

@@ -170,12 +170,21 @@ func (e *machineExplainer) countProviders(first int) {
 			kind, fails := &v.kinds[k], uint64(0)
 			all := e.kinds[k].all
 			for i, test := range v.kindTests[k] {
-				if bit := e.kinds[k].filters[i]; int(bit) == e.serviceBit && e.outOfService[nodeIdx] || int(bit) != e.serviceBit && !v.passed(nodeIdx, test) {
+				bit := e.kinds[k].filters[i]
+				var failed bool
+				if int(bit) == e.serviceBit {
+					failed = e.outOfService[nodeIdx]
+				} else {
+					failed = !v.passed(nodeIdx, test)
+				}
+				if failed {
 					fails |= 1 << bit
 				}
 			}
 			for i, n := range kind.needs {
-				if s := e.currentSupply(nodeIdx, n.class); s.maxAmount < s.minAmount || kind.group.Suffix != "" && !s.allows(n.amount) {
+				s := e.currentSupply(nodeIdx, n.class)
+				exhausted := s.maxAmount < s.minAmount
+				if exhausted || (kind.group.Suffix != "" && !s.allows(n.amount)) {
 					fails |= 1 << e.kinds[k].needs[i]
 				}
 			}

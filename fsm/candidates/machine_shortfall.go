@@ -313,8 +313,11 @@ func (e *machineExplainer) outOfServiceCauses() []tree.Provider {
 	var all []tree.Provider
 	for nodeIdx := range int32(len(v.nodes)) { //nolint:gosec // provider numbers have 32 bits
 		s := &v.nodes[nodeIdx]
-		if !e.outOfService[nodeIdx] || s.parent >= 0 && e.outOfService[s.parent] || len(all) == maxMisses {
+		if !e.outOfService[nodeIdx] || len(all) == maxMisses {
 			continue
+		}
+		if s.parent >= 0 && e.outOfService[s.parent] {
+			continue // the cause is further up
 		}
 		for below := nodeIdx; below < s.end; below++ {
 			if v.hasRequestedClass(below) {

@@ -52,11 +52,15 @@ func (s *sumSearch) add(from, count int) bool {
 		if s.minSum+o.minAmount > s.amount {
 			continue
 		}
-		s.chosen, s.minSum, s.maxSum = append(s.chosen, o), s.minSum+o.minAmount, s.maxSum+o.maxAmount
+		s.chosen = append(s.chosen, o)
+		s.minSum += o.minAmount
+		s.maxSum += o.maxAmount
 		if s.add(i+1, count-1) {
 			return true
 		}
-		s.chosen, s.minSum, s.maxSum = s.chosen[:len(s.chosen)-1], s.minSum-o.minAmount, s.maxSum-o.maxAmount
+		s.chosen = s.chosen[:len(s.chosen)-1]
+		s.minSum -= o.minAmount
+		s.maxSum -= o.maxAmount
 	}
 	return false
 }
@@ -90,7 +94,8 @@ func (s *sumSearch) distribute(rest int64) bool {
 		o := &s.chosen[i]
 		x := &all[slices.IndexFunc(all, func(x stepGroup) bool { return x.step == o.step })]
 		part := min(x.taken, o.maxAmount-o.minAmount)
-		o.maxAmount, x.taken = o.minAmount+part, x.taken-part
+		o.maxAmount = o.minAmount + part
+		x.taken -= part
 	}
 	return true
 }
@@ -102,7 +107,10 @@ func (s *sumSearch) distributeBySteps(all []stepGroup, rest int64) bool {
 		others += o.slack
 	}
 	for x.taken = min(x.slack, rest/x.step*x.step); x.taken >= 0 && rest-x.taken <= others && s.work.step(); x.taken -= x.step {
-		if rest == x.taken || len(all) > 1 && s.distributeBySteps(all[1:], rest-x.taken) {
+		if rest == x.taken {
+			return true
+		}
+		if len(all) > 1 && s.distributeBySteps(all[1:], rest-x.taken) {
 			return true
 		}
 	}

@@ -121,7 +121,9 @@ func (v *machineView) computePrefixSums() {
 					free -= taken[c]
 				}
 				s := &v.prefixSums[i+nc]
-				s.free, s.capacity, s.present = s.free+free, s.capacity+capacity, s.present+1
+				s.free += free
+				s.capacity += capacity
+				s.present++
 			}
 		}
 	}

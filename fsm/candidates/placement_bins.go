@@ -134,7 +134,8 @@ func (b *problem) binsOf(targetIdx int32, eligibleSlots []int32) ([]bin, bool) {
 			slots = append(slots, s)
 			amounts = append(amounts, amount)
 		}
-		if sum <= free || p.isolate && unsuffixedSum+largest <= free {
+		fitsIsolated := p.isolate && unsuffixedSum+largest <= free
+		if sum <= free || fitsIsolated {
 			continue
 		}
 		n, exact := countFitting(amounts, free)

@@ -37,7 +37,9 @@ type frame struct {
 // start begins enumerating the solutions of the area that was last entered.
 func (sp *searchSpace) start(work *stepBudget) *solutionIter {
 	w := &sp.iter
-	w.space, w.work, w.inLeaf = sp, work, false
+	w.space = sp
+	w.work = work
+	w.inLeaf = false
 	w.constraints = sp.constraints()
 	w.findIndependentLevels()
 	w.frames = w.frames[:0]
@@ -211,7 +213,10 @@ type assignmentIter struct {
 
 func (l *assignmentIter) start(domains [][]int32, s solver) {
 	n := len(domains)
-	l.domains, l.solver, l.order, l.depth = domains, s, s.order(), 0
+	l.domains = domains
+	l.solver = s
+	l.order = s.order()
+	l.depth = 0
 	if len(l.assigned) != n {
 		l.assigned, l.cursor = make([]int32, n), make([]int32, n)
 	}

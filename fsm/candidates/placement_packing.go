@@ -143,7 +143,9 @@ func (p *packingSolver) fits(s, targetIdx int32) bool {
 func (p *packingSolver) assign(s, targetIdx int32) {
 	slot := &p.space.plan.slots[s]
 	p.targetOf[s] = targetIdx
-	p.busy[targetIdx] = p.busy[targetIdx] || slot.suffixed && p.space.plan.isolate
+	if slot.suffixed && p.space.plan.isolate {
+		p.busy[targetIdx] = true
+	}
 	for _, n := range slot.needs {
 		p.free[targetIdx][n.class] -= n.amount
 	}

@@ -115,7 +115,8 @@ func compile(s *tree.State, r *Request, o Observer) (*plan, *Error) {
 	}
 	if !r.Below.IsZero() {
 		var ok bool
-		if p.below, ok = s.Find(tree.ByUUID(r.Below)); !ok {
+		p.below, ok = s.Find(tree.ByUUID(r.Below))
+		if !ok {
 			return nil, invalid("below", "there is no provider %s", r.Below)
 		}
 		p.hasBelow = true
@@ -128,7 +129,8 @@ func compile(s *tree.State, r *Request, o Observer) (*plan, *Error) {
 		p.level, p.hasLevel = marks[0], true
 	}
 	// With a single slot, a sharing provider is found through its own tree.
-	if len(p.slots) > 1 || len(p.rootFilters) > 0 || p.selectsSubtrees() || r.Rules != PerClass && len(p.requirements) > 0 {
+	hasMachineRequirements := r.Rules != PerClass && len(p.requirements) > 0
+	if len(p.slots) > 1 || len(p.rootFilters) > 0 || p.selectsSubtrees() || hasMachineRequirements {
 		p.findSharing()
 	}
 	return p, nil

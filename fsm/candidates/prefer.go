@@ -114,7 +114,10 @@ func (r *ranker) enterAll() {
 // enter adds a tree's candidates, and reports whether the search may continue.
 func (r *ranker) enter(top tree.Provider) bool {
 	search := r.search
-	if limit := search.plan.request.MaxGenerated; !search.work.step() || limit > 0 && search.work.Generated >= limit {
+	if !search.work.step() {
+		return false
+	}
+	if limit := search.plan.request.MaxGenerated; limit > 0 && search.work.Generated >= limit {
 		return false
 	}
 	if r.cannotImprove(top) {
@@ -199,7 +202,10 @@ func (r *ranker) scoreOf(c *Candidate) score {
 		free, capacity, _ := a.Provider.FreeOf(number)
 		one := score{free - a.Amount, capacity, a.Provider.UUID()}
 		order := compareShares(one.remaining, one.capacity, s.remaining, s.capacity)
-		if i == 0 || order < 0 || order == 0 && compareUUID(one.uuid, s.uuid) > 0 {
+		if order == 0 {
+			order = compareUUID(s.uuid, one.uuid) // the larger UUID wins a tie
+		}
+		if i == 0 || order < 0 {
 			s = one
 		}
 	}

@@ -54,7 +54,8 @@ func (v *machineView) remark(c *Candidate) {
 			}
 		}
 	}
-	if c.Remarks = nil; r.Apart.Branches != nil || r.Untaken != nil {
+	c.Remarks = nil
+	if r.Apart.Branches != nil || r.Untaken != nil {
 		c.Remarks = &r
 	}
 }

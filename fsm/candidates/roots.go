@@ -234,7 +234,10 @@ func (r *rootIter) next() (tree.Provider, bool) {
 			r.at++
 			top, _ := r.plan.state.ByNumber(number)
 			area := top.RootNumber()
-			if !r.isAllowed(area) || r.accepts != nil && !r.accepts(top) {
+			if !r.isAllowed(area) {
+				continue
+			}
+			if r.accepts != nil && !r.accepts(top) {
 				continue
 			}
 			if r.plan.selectsSubtrees() {

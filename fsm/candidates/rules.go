@@ -60,7 +60,10 @@ func (r *Request) isFlat(s *tree.State) bool {
 
 // hasLevel reports whether InOne names a trait.
 func (r *Request) hasLevel() bool {
-	return r.InOne != "" && (r.Rules == PerClass || r.InOne != Machine && r.InOne != Tree)
+	if r.InOne == Machine || r.InOne == Tree {
+		return r.Rules == PerClass // to these rules, they are ordinary names
+	}
+	return r.InOne != ""
 }
 
 // levelTraits returns the traits that mark a level of the trees, or nil if the

@@ -110,7 +110,8 @@ func newByMachineRules(s *tree.State, r *Request) (*Search, error) {
 		search.remaining = r.Limit
 	}
 	var err *Error
-	if search.machines, err = newMachineSearch(s, r, &search.work); err != nil {
+	search.machines, err = newMachineSearch(s, r, &search.work)
+	if err != nil {
 		return nil, err
 	}
 	return search, nil
@@ -176,11 +177,13 @@ func (search *Search) nextUnlimited(c *Candidate) bool {
 	}
 	if search.plan.request.Prefer != Any {
 		if !search.hasPreselected {
-			search.hasPreselected, search.preselected = true, search.preferred()
+			search.preselected = search.preferred()
+			search.hasPreselected = true
 		}
 		return search.nextPreselected(c)
 	}
-	if search.random == nil || search.plan.request.MaxGenerated == 0 || search.remaining < 0 && !search.hasPreselected {
+	unlimited := search.remaining < 0 && !search.hasPreselected
+	if search.random == nil || search.plan.request.MaxGenerated == 0 || unlimited {
 		return search.generate(c)
 	}
 	if !search.hasPreselected {
@@ -296,7 +299,8 @@ func (search *Search) enterNextTree() (*solutionIter, []int32) {
 		}
 		search.work.Trees++
 		sp := search.spare
-		if search.spare = nil; sp == nil {
+		search.spare = nil
+		if sp == nil {
 			sp = search.plan.newSearchSpace()
 		}
 		if !sp.enter(top) {
