@@ -82,7 +82,11 @@ func (b *Batch) Touched() *Touched { return b.last }
 // changed. Apply panics if an operation on the shared draft fails after its first write, because that
 // cannot be undone.
 func (b *Batch) Apply(at Time, txn Txn, hook StepHook) (Effect, error) {
-	b.last, b.lookups, b.ignoreLimits, b.confined, b.caller = nil, b.lookups[:0], false, nil, txn.Caller
+	b.last = nil
+	b.lookups = b.lookups[:0]
+	b.ignoreLimits = false
+	b.confined = nil
+	b.caller = txn.Caller
 	if err := b.checkRequest(&txn); err != nil {
 		return Effect{}, err
 	}

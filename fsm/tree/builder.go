@@ -59,8 +59,11 @@ type loadingOwner struct {
 func NewBuilder(m Meta, runTask Beside) *Builder {
 	t := newTables()
 	t.classes, t.traits = newVocabulary(nil), newVocabulary(nil)
-	t.nextProvider, t.classes.next, t.traits.next = m.NextProvider, m.NextClass, m.NextTrait
-	t.rules, t.resumableFrom = m.Rules, m.ResumableFrom
+	t.nextProvider = m.NextProvider
+	t.classes.next = m.NextClass
+	t.traits.next = m.NextTrait
+	t.rules = m.Rules
+	t.resumableFrom = m.ResumableFrom
 	e := &persistent.Edit{}
 	return &Builder{
 		s: &State{tables: t, revision: m.Revision}, runTask: runTask, edit: e,
@@ -144,7 +147,10 @@ func (b *Builder) AddConsumer(r ConsumerRecord) {
 	b.finishProviders()
 	loading := b.ownerOf(owner{r.Project, r.User, r.Type})
 	c := newConsumer(len(r.Allocations))
-	c.owner, c.generation, c.created, c.updated = loading.key.owner, r.Generation, r.Created, r.Updated
+	c.owner = loading.key.owner
+	c.generation = r.Generation
+	c.created = r.Created
+	c.updated = r.Updated
 	for i, a := range r.Allocations {
 		c.allocations[i] = allocation{a.Provider, a.Class, a.Amount}
 	}

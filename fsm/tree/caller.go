@@ -91,13 +91,19 @@ func (c *Caller) SetOwner(claim *ConsumerClaim) {
 // withOwners returns the claims with the owners that they omit. An existing claim keeps its owner,
 // unless a confined caller takes it over.
 func (d *draft) withOwners(claims []ConsumerClaim) []ConsumerClaim {
-	if d.caller == nil || !d.caller.Confined() && (!d.caller.Stored() || d.imports) {
+	if d.caller == nil {
+		return claims
+	}
+	confined := d.caller.Confined()
+	claimsAsStoredUser := d.caller.Stored() && !d.imports
+	if !confined && !claimsAsStoredUser {
 		return claims
 	}
 	claims = slices.Clone(claims)
 	for i := range claims {
 		old := d.lookupConsumer(i, claims[i].Consumer)
-		if old == nil || d.caller.Confined() && !d.caller.Owns(old.owner.project, old.owner.user) {
+		takesOver := confined && old != nil && !d.caller.Owns(old.owner.project, old.owner.user)
+		if old == nil || takesOver {
 			d.caller.SetOwner(&claims[i])
 		}
 	}

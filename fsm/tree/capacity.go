@@ -48,9 +48,9 @@ func (r Ratio) times(n int64) int64 {
 		q := shiftRight(hi, lo, over)
 		restHi, restLo := lowBits(hi, lo, over)
 		halfHi, halfLo := bitAt(over - 1)
-		switch {
-		case restHi > halfHi || restHi == halfHi && restLo > halfLo,
-			restHi == halfHi && restLo == halfLo && q&1 == 1:
+		aboveHalf := restHi > halfHi || (restHi == halfHi && restLo > halfLo)
+		halfAndOdd := restHi == halfHi && restLo == halfLo && q&1 == 1
+		if aboveHalf || halfAndOdd {
 			q++
 		}
 		lo = q

@@ -145,7 +145,9 @@ type changeEmitter struct {
 // emitIfChanged completes the change with the field and values, and yields it if the values differ.
 func (w *changeEmitter) emitIfChanged(of Change, field, before, after string) {
 	if before != after {
-		of.Field, of.Before, of.After = field, before, after
+		of.Field = field
+		of.Before = before
+		of.After = after
 		w.emit(of)
 	}
 }
@@ -271,7 +273,9 @@ func (w *changeEmitter) provider(before, after *provider) {
 	of := Change{Kind: ChangedProvider, Provider: present.uuid, Name: present.name}
 	w.emitIfChanged(of, "name", prev.name, cur.name)
 	if prev.parent != cur.parent {
-		of.Field, of.Before, of.After = "parent", w.prev.recordOrNone(prev.parent).name, w.cur.recordOrNone(cur.parent).name
+		of.Field = "parent"
+		of.Before = w.prev.recordOrNone(prev.parent).name
+		of.After = w.cur.recordOrNone(cur.parent).name
 		w.emit(of)
 	}
 	joinSorted(prev.inventories, cur.inventories, compareInventory, func(before, after *inventory) { w.inventory(of, before, after) })
@@ -319,9 +323,10 @@ func formatAmount(n int64) string { return strconv.FormatInt(n, 10) }
 func (w *changeEmitter) inventory(of Change, before, after *inventory) {
 	present := cmp.Or(after, before)
 	of.Kind, of.Class = ChangedInventory, w.class(present.class)
+	inBoth := before != nil && after != nil
 	for _, f := range inventoryFields {
 		prev, cur := formatOptional(before, f.format), formatOptional(after, f.format)
-		if before != nil && after != nil || f.format(*present) != f.format(defaultInventory) {
+		if inBoth || f.format(*present) != f.format(defaultInventory) {
 			w.emitIfChanged(of, f.name, prev, cur)
 		}
 	}
@@ -334,7 +339,10 @@ func (w *changeEmitter) device(of Change, before, after *device) {
 	w.emitIfChanged(of, "", formatOptional(before, identifier), formatOptional(after, identifier))
 	metadata := func(d device) string { return d.metadata }
 	if prev, cur := formatOptional(before, metadata), formatOptional(after, metadata); prev != cur {
-		of.Kind, of.Field, of.Before, of.After = ChangedMetadata, present.identifier, hide(prev), hide(cur)
+		of.Kind = ChangedMetadata
+		of.Field = present.identifier
+		of.Before = hide(prev)
+		of.After = hide(cur)
 		w.emit(of)
 	}
 }

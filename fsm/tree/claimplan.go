@@ -76,9 +76,13 @@ const (
 // planClaim resolves and validates the claims. It does not check capacity.
 func (d *draft) planClaim(claims []ConsumerClaim) (*claimPlan, error) {
 	plan := &d.plan
-	plan.consumers, plan.usages, plan.released, plan.unitViolation = plan.consumers[:0], plan.usages[:0], false, false
+	plan.consumers = plan.consumers[:0]
+	plan.usages = plan.usages[:0]
+	plan.released = false
+	plan.unitViolation = false
 	if len(claims) > 1 { // a single consumer cannot be a duplicate
-		if clear(plan.seen); plan.seen == nil || len(claims) > maxReusedSeen {
+		clear(plan.seen)
+		if plan.seen == nil || len(claims) > maxReusedSeen {
 			plan.seen = make(map[UUID]struct{}, len(claims))
 		}
 	}
@@ -88,7 +92,8 @@ func (d *draft) planClaim(claims []ConsumerClaim) (*claimPlan, error) {
 			return nil, invalid(consumerField(i, ".uuid"), "a consumer UUID is needed")
 		}
 		if len(claims) > 1 {
-			if plan.seen[c.Consumer] = struct{}{}; len(plan.seen) == i {
+			plan.seen[c.Consumer] = struct{}{}
+			if len(plan.seen) == i {
 				return nil, invalid(consumerField(i, ".uuid"), "consumer %s is given twice", c.Consumer)
 			}
 		}
@@ -128,14 +133,16 @@ func (plan *claimPlan) addConsumer(d *draft, i int, c *ConsumerClaim) error {
 	next.allocations = next.allocations[:0]
 	next.created, next.updated = d.at, d.at
 	if known {
-		next.created, next.generation = old.created, old.generation+1
+		next.created = old.created
+		next.generation = old.generation + 1
 	} else {
 		next.generation = d.deletedConsumers.firstGeneration(c.Consumer, 1)
 	}
 	if err := plan.setOwner(d, i, c, old, next); err != nil {
 		return err
 	}
-	if plan.claimed = nil; len(c.Allocations) > maxLinearAllocations {
+	plan.claimed = nil
+	if len(c.Allocations) > maxLinearAllocations {
 		plan.claimed = make(map[pair]struct{}, len(c.Allocations))
 	}
 	var p *provider // most claims name one provider, so look it up once
@@ -308,9 +315,13 @@ func (plan *claimPlan) merge() {
 				continue
 			}
 			m := &merged[last]
-			m.delta, m.bump = m.delta+u.delta, m.bump || u.bump
+			m.delta += u.delta
+			m.bump = m.bump || u.bump
 			if u.allocation >= 0 {
-				m.consumer, m.allocation, m.record, m.inventoryIndex = u.consumer, u.allocation, u.record, u.inventoryIndex
+				m.consumer = u.consumer
+				m.allocation = u.allocation
+				m.record = u.record
+				m.inventoryIndex = u.inventoryIndex
 			}
 		}
 	}

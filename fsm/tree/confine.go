@@ -27,7 +27,7 @@ func (c *Caller) MaySend(op Op) bool {
 	case SetOperator:
 		return !c.Confined() || (op == SetOperator{User: c.User} && c.Action != WriteOwnJobs)
 	case SetName:
-		return !c.Confined() || op.Of == OfConsumer && c.Action != WriteOwnJobs
+		return !c.Confined() || (op.Of == OfConsumer && c.Action != WriteOwnJobs)
 	}
 	return !c.Confined()
 }
@@ -213,9 +213,15 @@ func (t *tables) checkClaim(c *Caller, uuid UUID) *Error {
 	var started Time
 	hold, ends := t.holds.get(uuid)
 	if claim, ok := t.consumer(uuid); ok {
-		project, user, started = claim.owner.project, claim.owner.user, claim.created
+		project = claim.owner.project
+		user = claim.owner.user
+		started = claim.created
 	} else if r, ok := t.expired.get(uuid); ok {
-		project, user, started, hold, ends = r.Project, r.User, r.Started, r.Hold, true
+		project = r.Project
+		user = r.User
+		started = r.Started
+		hold = r.Hold
+		ends = true
 	} else if c.Action != WriteOwnJobs {
 		return nil
 	}
@@ -301,8 +307,12 @@ func (d *draft) checkClaimResult(c *Caller, uuid UUID) *Error {
 		return nil
 	}
 	// Everything is new to a caller who takes a claim over, or releases it and claims again.
-	if before != nil && (before.owner.user != c.User || before.created != after.created && !c.precondition) {
-		before = nil
+	if before != nil {
+		takenOver := before.owner.user != c.User
+		claimedAgain := before.created != after.created && !c.precondition
+		if takenOver || claimedAgain {
+			before = nil
+		}
 	}
 	owns := c.Owns(after.owner.project, after.owner.user)
 	switch {

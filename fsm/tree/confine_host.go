@@ -189,8 +189,12 @@ func (t *tables) operatorData(p *provider) (o operatorData) {
 	o.traits = slices.DeleteFunc(slices.Clone(p.traits), func(trait uint32) bool { return IsHardwareTrait(t.traits.name(trait)) })
 	o.devices = slices.DeleteFunc(slices.Clone(p.devices), func(v device) bool { return IsHardwareClass(t.classes.name(v.class)) })
 	for _, i := range p.inventories {
-		if i.used = 0; IsHardwareClass(t.classes.name(i.class)) {
-			i.total, i.reserved, i.maxUnit = 0, 0, 0 // they follow the hardware
+		i.used = 0
+		if IsHardwareClass(t.classes.name(i.class)) {
+			// These fields follow the hardware.
+			i.total = 0
+			i.reserved = 0
+			i.maxUnit = 0
 		}
 		if i != (inventory{class: i.class, minUnit: 1, stepSize: 1, ratio: One}) {
 			o.inventories = append(o.inventories, i)

@@ -80,7 +80,8 @@ func (c *Choice) matches(s *State, r *consumer) bool {
 	}
 	class, known := s.classes.number(c.Class)
 	for _, a := range r.allocations {
-		if (c.Class == "" || known && a.class == class) && (c.In == nil || c.In.has(a.provider)) {
+		classMatches := c.Class == "" || (known && a.class == class)
+		if classMatches && (c.In == nil || c.In.has(a.provider)) {
 			return true
 		}
 	}

@@ -166,11 +166,18 @@ const (
 	machineTrait  = "COMPUTE_NODE" // not specific to Nova
 )
 
+func isNovaTrait(name string) bool {
+	if name == novaTrait {
+		return true
+	}
+	return strings.HasPrefix(name, computePrefix) && name != machineTrait
+}
+
 // managedByNova returns p or its nearest ancestor that Nova manages, or nil.
 func (t *tables) managedByNova(p *provider) *provider {
 	for ; p.number != 0; p = t.recordOrNone(p.parent) {
 		for _, number := range p.traits {
-			if name := t.traits.name(number); name == novaTrait || strings.HasPrefix(name, computePrefix) && name != machineTrait {
+			if isNovaTrait(t.traits.name(number)) {
 				return p
 			}
 		}

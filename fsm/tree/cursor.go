@@ -57,7 +57,8 @@ func (s *State) mergeCursors(from []cursor, after UUID) iter.Seq[Consumer] {
 	return func(yield func(Consumer) bool) {
 		all := make(cursorHeap, 0, len(from))
 		for _, f := range from {
-			if f.next = after; f.advance(s) {
+			f.next = after
+			if f.advance(s) {
 				all = append(all, f)
 			}
 		}

@@ -79,9 +79,18 @@ func (m *Memory) forBatch() *Memory {
 // begin resets the draft for the next transaction and keeps its tables. Slices returned in an Effect
 // are not reused.
 func (d *draft) begin(at Time) {
-	d.at, d.changed, d.created = at, false, nil
-	d.providerLog, d.consumerLog, d.nameLog, d.holdLog = d.providerLog[:0], d.consumerLog[:0], d.nameLog[:0], d.holdLog[:0]
-	d.pulseLog, d.detailsLog, d.expiredLog, d.releasedLog, d.unclaimedLog = d.pulseLog[:0], d.detailsLog[:0], nil, nil, nil
+	d.at = at
+	d.changed = false
+	d.created = nil
+	d.providerLog = d.providerLog[:0]
+	d.consumerLog = d.consumerLog[:0]
+	d.nameLog = d.nameLog[:0]
+	d.holdLog = d.holdLog[:0]
+	d.pulseLog = d.pulseLog[:0]
+	d.detailsLog = d.detailsLog[:0]
+	d.expiredLog = nil
+	d.releasedLog = nil
+	d.unclaimedLog = nil
 }
 
 func (d *draft) step(name string) error {

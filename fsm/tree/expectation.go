@@ -65,10 +65,11 @@ func (t *tables) hasInventories(p *provider, want []InventoryOf, only []string) 
 func (t *tables) hasExactTraits(p *provider, want []string) bool {
 	numbers := make([]uint32, len(want))
 	for i, name := range want {
-		var ok bool
-		if numbers[i], ok = t.traits.number(name); !ok {
+		number, ok := t.traits.number(name)
+		if !ok {
 			return false
 		}
+		numbers[i] = number
 	}
 	slices.Sort(numbers)
 	return slices.Equal(p.traits, slices.Compact(numbers))

@@ -28,11 +28,19 @@ func IsHardwareClass(class string) bool {
 
 // IsHardwareTrait reports whether a host's agent may set and remove a trait.
 func IsHardwareTrait(trait string) bool {
-	vendor, model, _ := strings.Cut(between(trait, "CUSTOM_PCI_", ""), "_")
-	return slices.Contains(hardwareTraits[:], trait) || strings.HasPrefix(trait, "HW_ARCH_") || strings.HasPrefix(trait, "HW_CPU_") ||
-		len(vendor) == 4 && len(model) == 4 && consistsOf(vendor+model, upperHex) ||
+	return slices.Contains(hardwareTraits[:], trait) ||
+		strings.HasPrefix(trait, "HW_ARCH_") ||
+		strings.HasPrefix(trait, "HW_CPU_") ||
+		isPCIID(between(trait, "CUSTOM_PCI_", "")) ||
 		strings.Trim(between(trait, "CUSTOM_GPU_MODEL_", ""), "_") != "" ||
-		isSmallNumber(between(trait, "CUSTOM_GPU_MEMORY_", "GB")) || isSmallNumber(between(trait, "CUSTOM_GPU_LINK_", ""))
+		isSmallNumber(between(trait, "CUSTOM_GPU_MEMORY_", "GB")) ||
+		isSmallNumber(between(trait, "CUSTOM_GPU_LINK_", ""))
+}
+
+// isPCIID reports whether s is a PCI vendor and model, as in 10DE_20B0.
+func isPCIID(s string) bool {
+	vendor, model, _ := strings.Cut(s, "_")
+	return len(vendor) == 4 && len(model) == 4 && consistsOf(vendor+model, upperHex)
 }
 
 // between returns s without the prefix and the suffix, or "" if it lacks either.

@@ -68,7 +68,7 @@ func (o SetHold) check(rules Rules) *Error {
 		return invalid("consumer", "a UUID other than zero is needed")
 	case o.For != 0 && o.Lease != 0 && rules < RulesFourth:
 		return invalid("lease_seconds", "a claim ends at a time, or with its holder: not both")
-	case o.For < 0 || o.For > maxHold || o.For != 0 && o.For < second:
+	case o.For != 0 && (o.For < second || o.For > maxHold):
 		return invalid("for_seconds", "a claim may last from 1 second to 10 years")
 	case o.Lease != 0 && (o.Lease < minLease || o.Lease > maxLease):
 		return invalid("lease_seconds", "a lease is from %d to %d seconds", minLease, maxLease)
@@ -189,7 +189,10 @@ func (o EndHolds) apply(d *draft) error {
 	expired := make([]ConsumerClaim, 0, len(o.Holds))
 	for _, h := range o.Holds {
 		hold, known := d.holds.get(h.Consumer)
-		if !known || hold.Revision != h.Revision || hold.Lease == 0 && hold.Until > d.at {
+		if !known || hold.Revision != h.Revision {
+			continue
+		}
+		if hold.Lease == 0 && hold.Until > d.at {
 			continue
 		}
 		if err := d.recordExpiry(h.Consumer, hold); err != nil {
@@ -255,8 +258,11 @@ func (s *State) checkHolds() error {
 		if _, exists := s.consumers.Get(consumer); !exists {
 			return fmt.Errorf("there is a hold for consumer %s, which does not exist", consumer)
 		}
-		neither, both := h.Until == 0 && h.Lease == 0, h.Until != 0 && h.Lease != 0
-		if neither || both && s.rules < RulesFourth || h.Until < 0 || h.Lease > maxLease || h.Fence == 0 || h.Fence > h.Revision || h.Revision > s.revision {
+		neither := h.Until == 0 && h.Lease == 0
+		bothTooEarly := h.Until != 0 && h.Lease != 0 && s.rules < RulesFourth
+		outOfRange := h.Until < 0 || h.Lease > maxLease
+		badRevisions := h.Fence == 0 || h.Fence > h.Revision || h.Revision > s.revision
+		if neither || bothTooEarly || outOfRange || badRevisions {
 			return fmt.Errorf("consumer %s has an invalid hold: %+v", consumer, h)
 		}
 	}

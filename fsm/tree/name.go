@@ -198,7 +198,9 @@ func (b *Builder) AddName(r NameRecord) {
 
 func (s *State) checkNames() error {
 	for r := range s.NameRecords() {
-		if _, exists := s.consumers.Get(r.UUID); r.UUID.IsZero() || r.Of == OfConsumer && !exists {
+		_, isConsumer := s.consumers.Get(r.UUID)
+		orphaned := r.Of == OfConsumer && !isConsumer
+		if r.UUID.IsZero() || orphaned {
 			return fmt.Errorf("%s %s does not exist, but has the name %q", r.Of.Noun(), r.UUID, r.Name)
 		}
 		if err := checkName("name", r.Name); err != nil {

@@ -27,7 +27,9 @@ func (n *Narrowing) Among(parts ...Index) {
 		size += part.Len()
 	}
 	if size < n.size {
-		n.size, n.parts, n.numbers = size, parts, nil
+		n.size = size
+		n.parts = parts
+		n.numbers = nil
 	}
 }
 
@@ -75,7 +77,9 @@ func (n *Narrowing) InTreeOf(p Provider) {
 	}
 	if len(numbers) < n.size {
 		slices.Sort(numbers)
-		n.size, n.parts, n.numbers = len(numbers), nil, numbers
+		n.size = len(numbers)
+		n.parts = nil
+		n.numbers = numbers
 	}
 }
 

@@ -121,7 +121,9 @@ func (t *tables) updateHolding(c *consumer, sign int32) *holding {
 	if !known || h.edit != t.holdings.edit {
 		next := &holding{owner: c.owner, edit: t.holdings.edit}
 		if known {
-			next.owner, next.consumers, next.amounts = h.owner, h.consumers, slices.Clone(h.amounts)
+			next.owner = h.owner
+			next.consumers = h.consumers
+			next.amounts = slices.Clone(h.amounts)
 		} else {
 			next.consumers = persistent.NewLedger(SearchUUID[struct{}], SearchUUID)
 			next.amounts = make([]classAmount, 0, len(c.allocations))

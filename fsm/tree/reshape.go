@@ -75,9 +75,11 @@ func (o Reshape) apply(d *draft) error {
 		if err != nil {
 			return err
 		}
-		if err := d.checkUnits(plan, func(provider, class uint32) bool {
-			return d.rules >= RulesThird && containsClass(given[provider], class) || plan.grows(provider, class)
-		}); err != nil {
+		mustCheck := func(provider, class uint32) bool {
+			reshaped := d.rules >= RulesThird && containsClass(given[provider], class)
+			return reshaped || plan.grows(provider, class)
+		}
+		if err := d.checkUnits(plan, mustCheck); err != nil {
 			return err
 		}
 		if err := d.applyClaim(plan); err != nil {
@@ -124,13 +126,15 @@ func union(given, old []inventory) []inventory {
 	all := make([]inventory, 0, len(given)+len(old))
 	for len(given) > 0 || len(old) > 0 {
 		switch {
-		case len(old) == 0 || len(given) > 0 && given[0].class <= old[0].class:
+		case len(old) == 0, len(given) > 0 && given[0].class <= old[0].class:
 			if len(old) > 0 && old[0].class == given[0].class {
 				old = old[1:]
 			}
-			all, given = append(all, given[0]), given[1:]
+			all = append(all, given[0])
+			given = given[1:]
 		default:
-			all, old = append(all, old[0]), old[1:]
+			all = append(all, old[0])
+			old = old[1:]
 		}
 	}
 	return all

@@ -40,7 +40,13 @@ func (v Service) Full() bool { return !v.cordons && !v.silences && v.disabled ==
 // Ends reports whether the provider itself is cordoned, silent or disabled. It ignores ancestors, which
 // suits a top-down walk.
 func (v Service) Ends(p Provider) bool {
-	return v.cordons && p.r.cordon != nil || v.disabled != 0 && containsTrait(p.r.traits, v.disabled) || v.silences && v.silentSince(p) != 0
+	if v.cordons && p.r.cordon != nil {
+		return true
+	}
+	if v.disabled != 0 && containsTrait(p.r.traits, v.disabled) {
+		return true
+	}
+	return v.silences && v.silentSince(p) != 0
 }
 
 func (v Service) silentSince(p Provider) Time {

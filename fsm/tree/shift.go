@@ -40,7 +40,9 @@ func (s Shift) shiftRecords(d *draft) error {
 	}
 	for _, r := range before.allExpired() {
 		next := *r
-		next.Started, next.Expired, next.Counted = s.Of(r.Started), s.Of(r.Expired), s.Of(r.Counted)
+		next.Started = s.Of(r.Started)
+		next.Expired = s.Of(r.Expired)
+		next.Counted = s.Of(r.Counted)
 		if s.movesEnd(r.Hold, r.Started) {
 			next.Hold.Until = s.Of(r.Hold.Until)
 		}

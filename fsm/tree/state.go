@@ -129,17 +129,35 @@ func (t *tables) dropConsumers() {
 func (t *tables) freeze() {
 	t.classes.freeze()
 	t.traits.freeze()
-	t.providers.edit, t.byUUID.edit, t.holdings.edit, t.holds.edit, t.quotas.edit = nil, nil, nil, nil, nil
-	t.ledgers.edit, t.ledgers.permanent = nil, false
-	t.silent.edit, t.pulses.edit, t.expired.edit, t.unclaimed.edit = nil, nil, nil, nil
-	t.users.edit, t.usersByToken.edit, t.revokedTokens.edit = nil, nil, nil
-	t.details.edit, t.userLimits.edit, t.userUsage.edit, t.gpuTimes.edit = nil, nil, nil, nil
+	t.providers.edit = nil
+	t.byUUID.edit = nil
+	t.holdings.edit = nil
+	t.holds.edit = nil
+	t.quotas.edit = nil
+	t.ledgers.edit = nil
+	t.ledgers.permanent = false
+	t.silent.edit = nil
+	t.pulses.edit = nil
+	t.expired.edit = nil
+	t.unclaimed.edit = nil
+	t.users.edit = nil
+	t.usersByToken.edit = nil
+	t.revokedTokens.edit = nil
+	t.details.edit = nil
+	t.userLimits.edit = nil
+	t.userUsage.edit = nil
+	t.gpuTimes.edit = nil
 	t.holders.edit = nil
 	t.deletedProviders.freeze()
 	t.deletedConsumers.freeze()
 	t.aggregateNames.freeze()
 	t.consumerNames.freeze()
-	t.byName.edit, t.children.edit, t.byClass.edit, t.byTrait.edit, t.byAggregate.edit, t.cordoned.edit = nil, nil, nil, nil, nil, nil
+	t.byName.edit = nil
+	t.children.edit = nil
+	t.byClass.edit = nil
+	t.byTrait.edit = nil
+	t.byAggregate.edit = nil
+	t.cordoned.edit = nil
 }
 
 // New returns the initial state of every cluster, which has only the standard resource classes and

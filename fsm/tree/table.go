@@ -84,7 +84,7 @@ func SearchUUID[V any](items []persistent.Item[UUID, V], key UUID) (int, bool) {
 	for from < to {
 		middle := int(uint(from+to) >> 1)
 		h, l := items[middle].Key.halves()
-		if h < high || h == high && l < low {
+		if h < high || (h == high && l < low) {
 			from = middle + 1
 		} else {
 			to = middle
@@ -122,7 +122,7 @@ func searchClaim[V any](items []persistent.Item[claimKey, V], key claimKey) (int
 		below := k.provider < key.provider
 		if k.provider == key.provider {
 			h, l := k.consumer.halves()
-			below = h < high || h == high && l < low
+			below = h < high || (h == high && l < low)
 		}
 		if below {
 			from = middle + 1

@@ -101,7 +101,8 @@ func (s *State) checkTombstones() error {
 		{"consumer", &s.deletedConsumers, func(u UUID) bool { _, ok := s.consumers.Get(u); return ok }},
 	} {
 		newer, older := c.g.newer.len(), c.g.older.len()
-		if newer >= tombstoneLimit || older > tombstoneLimit || s.rules < RulesSecond && newer+older > 0 {
+		tooEarly := s.rules < RulesSecond && newer+older > 0
+		if newer >= tombstoneLimit || older > tombstoneLimit || tooEarly {
 			return fmt.Errorf("too many tombstones: %d newer and %d older ones for deleted %ss", newer, older, c.noun)
 		}
 		var err error

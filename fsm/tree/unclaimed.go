@@ -210,7 +210,7 @@ func (u *UnclaimedUse) bestMatch(records []*ExpiredClaim, rules Rules) UUID {
 		default:
 			continue
 		}
-		if rank > bestRank || rank == bestRank && r.Expired > best.Expired {
+		if rank > bestRank || (rank == bestRank && r.Expired > best.Expired) {
 			best, bestRank = r, rank
 		}
 	}
@@ -294,9 +294,14 @@ func (d *draft) countUse(r *ExpiredClaim, until Time) {
 		d.addGPUs(r.User, -n, until)
 	}
 	add := func(c Change, field, value string) {
-		if c.Kind, c.Consumer, c.Field, c.After = ChangedUnclaimed, r.Consumer, field, value; value != "" {
-			d.unclaimedLog = append(d.unclaimedLog, c)
+		if value == "" {
+			return
 		}
+		c.Kind = ChangedUnclaimed
+		c.Consumer = r.Consumer
+		c.Field = field
+		c.After = value
+		d.unclaimedLog = append(d.unclaimedLog, c)
 	}
 	add(Change{}, "from", r.Counted.rfc3339Micros())
 	add(Change{}, "until", until.rfc3339Micros())

@@ -99,7 +99,8 @@ func (u *User) check() *Error {
 		if err := checkIdentifier("token_name", "a token's name", t.Name); err != nil {
 			return err
 		}
-		if t.Hash == (TokenHash{}) || i > 0 && u.Tokens[i-1].Name >= t.Name {
+		outOfOrder := i > 0 && u.Tokens[i-1].Name >= t.Name
+		if t.Hash == (TokenHash{}) || outOfOrder {
 			return invalid("token_sha256", "each token needs a hash and a name of its own")
 		}
 	}
@@ -127,12 +128,22 @@ func (u *User) checkName() *Error {
 func checkIdentifier(field, what, s string) *Error {
 	ok := s != "" && len(s) <= maxIdentifierLen
 	for i, c := range []byte(s) {
-		ok = ok && ('a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '_' || i > 0 && strings.IndexByte(".@+-", c) >= 0)
+		if !isIdentifierByte(c, i == 0) {
+			ok = false
+		}
 	}
 	if !ok {
 		return invalid(field, "%s must have 1 to %d ASCII letters, digits or _ . @ + -, and start with a letter, digit or _", what, maxIdentifierLen)
 	}
 	return nil
+}
+
+func isIdentifierByte(c byte, first bool) bool {
+	switch {
+	case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9', c == '_':
+		return true
+	}
+	return !first && strings.IndexByte(".@+-", c) >= 0
 }
 
 func isOneLine(s string, maxBytes int) bool {

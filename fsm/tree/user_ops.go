@@ -229,11 +229,13 @@ func (o RemoveUser) apply(d *draft) error {
 		claims = d.consumersOf(o.Name, d.consumers.Len())
 	}
 	old, err := d.requireUser(o.Name)
-	switch {
-	case err == nil:
+	if err == nil {
 		err = d.putUser(old, nil)
-	case (len(claims) > 0 || o.Release && d.hasExpired(o.Name)) && d.hasRevokedToken(o.Name): // not for users of token files or Keystone
-		err = nil
+	} else {
+		leftClaims := len(claims) > 0 || (o.Release && d.hasExpired(o.Name))
+		if leftClaims && d.hasRevokedToken(o.Name) { // not for users of token files or Keystone
+			err = nil
+		}
 	}
 	if err == nil && o.Release {
 		err = d.dropExpiredOf(o.Name)

@@ -278,8 +278,11 @@ func (s *State) UserLimitsOf(user string) []UserLimit {
 		if k.user != EveryUser {
 			return user, k.user == user
 		}
+		if user == EveryUser {
+			return user, true
+		}
 		_, overridden := s.userLimits.get(userClass{k.class, user})
-		return user, user == EveryUser || !overridden && !s.exemptFromDefaults(user)
+		return user, !overridden && !s.exemptFromDefaults(user)
 	})
 }
 

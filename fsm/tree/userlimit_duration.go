@@ -107,7 +107,8 @@ func (d *draft) limitDuration(uuid UUID) error {
 		granted, _ := d.base.holds.get(uuid)
 		latest = max(latest, granted.Until)
 	}
-	if hold.Until > latest || grows && d.at > latest {
+	growsTooLate := grows && d.at > latest
+	if hold.Until > latest || growsTooLate {
 		e := durationExceeded(c.owner.user, seconds, (int64(d.at-c.created)+second-1)/second, int64(hold.Until-d.at)/second)
 		if grows {
 			e.Limit.More = max(0, e.Limit.More)
@@ -147,7 +148,8 @@ func formatSeconds(seconds int64) string {
 		seconds int64
 		name    string
 	}{{24 * 60 * 60, "d"}, {60 * 60, "h"}, {60, "m"}, {1, "s"}} {
-		if n := seconds / unit.seconds; n > 0 || unit.seconds == 1 && b.Len() == 0 {
+		onlyUnit := unit.seconds == 1 && b.Len() == 0
+		if n := seconds / unit.seconds; n > 0 || onlyUnit {
 			b.WriteString(strconv.FormatInt(n, 10) + unit.name)
 		}
 		seconds %= unit.seconds
@@ -169,7 +171,8 @@ func (s *State) BeyondDuration(user string, duration int64) *Error {
 // more time than its holder needs to stop. A claim that got in by backfill is overdue that long after its
 // declared end, because another claim waits for that.
 func (s *State) Overdue(consumer UUID, h Hold, at Time) bool {
-	if s.userLimits.len() == 0 && !h.Backfill || h.Until == 0 {
+	unlimited := s.userLimits.len() == 0 && !h.Backfill
+	if unlimited || h.Until == 0 {
 		return false
 	}
 	c, ok := s.consumer(consumer)

@@ -93,7 +93,10 @@ func (a *Array[V, N]) Set(e *Edit, i uint32, v *V) {
 	t := a.branches[top].mutable(e)
 	u := t.children[upper].mutable(e)
 	l := u.children[lower].mutable(e)
-	a.branches[top], t.children[upper], u.children[lower], l.children[slot] = t, u, l, v
+	a.branches[top] = t
+	t.children[upper] = u
+	u.children[lower] = l
+	l.children[slot] = v
 	if l.summary.Load() != nil {
 		l.summary.Store(nil)
 	}
@@ -111,24 +114,33 @@ func (a *Array[V, N]) Set(e *Edit, i uint32, v *V) {
 // Ascend calls f for every record numbered from or higher, in order, until f
 // returns false.
 func (a *Array[V, N]) Ascend(from uint32, f func(uint32, *V) bool) {
-	top, upper, lower, slot := splitIndex(from)
-	for ; int(top) < len(a.branches); top, upper, lower, slot = top+1, 0, 0, 0 {
+	// Each child of a node covers 1<<shift numbers.
+	const (
+		lowerShift = leafBits
+		upperShift = lowerShift + tierBits
+		topShift   = upperShift + tierBits
+	)
+	// first returns the first child to visit in a node whose numbers start at base.
+	first := func(base, shift uint32) uint32 { return (max(from, base) - base) >> shift }
+	for top := first(0, topShift); int(top) < len(a.branches); top++ {
 		t := a.branches[top]
 		if t == nil {
 			continue
 		}
-		for ; upper < 1<<tierBits; upper, lower, slot = upper+1, 0, 0 {
+		topBase := top << topShift
+		for upper := first(topBase, upperShift); upper < 1<<tierBits; upper++ {
 			u := t.children[upper]
 			if u == nil {
 				continue
 			}
-			for ; lower < 1<<tierBits; lower, slot = lower+1, 0 {
+			upperBase := topBase | upper<<upperShift
+			for lower := first(upperBase, lowerShift); lower < 1<<tierBits; lower++ {
 				l := u.children[lower]
 				if l == nil {
 					continue
 				}
-				base := ((top<<tierBits|upper)<<tierBits | lower) << leafBits
-				for ; slot < 1<<leafBits; slot++ {
+				base := upperBase | lower<<lowerShift
+				for slot := first(base, 0); slot < 1<<leafBits; slot++ {
 					if v := l.children[slot]; v != nil && !f(base|slot, v) {
 						return
 					}

@@ -160,7 +160,10 @@ func (m *Map[K, V]) All(f func(K, V) bool) {
 
 func all[K, V any](nodes []*node[K, V], f func(K, V) bool) bool {
 	for _, n := range nodes {
-		if n.children == nil && !each(n.items, f) || !all(n.children, f) {
+		if n.children == nil && !each(n.items, f) {
+			return false
+		}
+		if !all(n.children, f) {
 			return false
 		}
 	}
@@ -259,7 +262,9 @@ func (m *Map[K, V]) set(e *Edit, n *node[K, V], it Item[K, V]) (right *node[K, V
 	at := splitPoint(i+1, len(n.items)) - 1
 	from = n.items[at].Key
 	right = &node[K, V]{e, cloneWithSpare(n.items[at+1:]), cloneWithSpare(n.children[at+1:]), count(n.children[at+1:])}
-	n.items, n.children, n.subtreeLen = cloneWithSpare(n.items[:at]), cloneWithSpare(n.children[:at+1]), n.subtreeLen-right.subtreeLen
+	n.items = cloneWithSpare(n.items[:at])
+	n.children = cloneWithSpare(n.children[:at+1])
+	n.subtreeLen -= right.subtreeLen
 	return right, from
 }
 
