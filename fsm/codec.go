@@ -237,7 +237,8 @@ func list[T any](c *codec, v *[]T, element func(*codec, *T)) {
 			c.fail(errTruncated)
 			return
 		}
-		if *v = (*v)[:0]; n > 0 && cap(*v) == 0 {
+		*v = (*v)[:0]
+		if n > 0 && cap(*v) == 0 {
 			*v = make([]T, 0, min(n, maxListPrealloc))
 		}
 	}
@@ -264,7 +265,8 @@ func reusedList[T any](c *codec, v *[]T, element func(*codec, *T)) {
 	if n > uint64(len(c.buf)) {
 		c.fail(errTruncated)
 	}
-	if *v = (*v)[:0]; c.err == nil && n > uint64(cap(*v)) {
+	*v = (*v)[:0]
+	if c.err == nil && n > uint64(cap(*v)) {
 		*v = slices.Grow(*v, int(min(n, maxListPrealloc)))
 	}
 	for i := 0; c.err == nil && uint64(i) < n; i++ {

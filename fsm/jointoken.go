@@ -143,7 +143,8 @@ func (t JoinToken) Admits(hash [sha256.Size]byte, node, server string, at tree.T
 
 // checkJoinTokens validates the tokens of a snapshot.
 func checkJoinTokens(tokens []JoinToken, version int) error {
-	if len(tokens) > JoinTokensMax || version == snapshotTokens && len(tokens) == 0 {
+	missing := version == snapshotTokens && len(tokens) == 0
+	if missing || len(tokens) > JoinTokensMax {
 		return fmt.Errorf("the snapshot has an invalid number of join tokens: %d", len(tokens))
 	}
 	if !slices.IsSortedFunc(tokens, func(a, b JoinToken) int {
@@ -164,7 +165,9 @@ func changeJoinTokens(tokens []JoinToken, change JoinTokenChange, now tree.Time)
 	switch {
 	case change.Op == JoinTokenMake && !found && len(next) < JoinTokensMax:
 		created := change.Token
-		created.Made, created.UsedBy, created.Used = now, "", 0
+		created.Made = now
+		created.UsedBy = ""
+		created.Used = 0
 		next = slices.Insert(next, i, created)
 	case change.Op == JoinTokenRevoke && found:
 		next = slices.Delete(next, i, i+1)

@@ -159,8 +159,11 @@ func (r *requestTable) add(a storedResult, now tree.Time) {
 	r.bytes += a.size()
 	for {
 		oldest, ok := r.byID.Min()
-		if !ok || r.byID.Len() <= maxStoredResults && r.bytes <= maxStoredResultBytes &&
-			max(timeOf(oldest.Key), oldest.Value.at) >= now-RequestWindow {
+		if !ok {
+			return
+		}
+		withinLimits := r.byID.Len() <= maxStoredResults && r.bytes <= maxStoredResultBytes
+		if withinLimits && max(timeOf(oldest.Key), oldest.Value.at) >= now-RequestWindow {
 			return
 		}
 		r.byID.Delete(r.writer, oldest.Key)

@@ -315,7 +315,8 @@ func put[T any](w *recordWriter, kind uint8, v *T, fields func(*codec, *T)) bool
 func putAll[T any](w *recordWriter, kind uint8, all iter.Seq[T], fields func(*codec, *T)) {
 	current := new(T)
 	for r := range all {
-		if *current = r; !put(w, kind, current, fields) {
+		*current = r
+		if !put(w, kind, current, fields) {
 			return
 		}
 	}

@@ -281,7 +281,8 @@ func (r *recordReader) size() (uint64, error) {
 		if err != nil {
 			return 0, err
 		}
-		if number[n] = b[0]; b[0] < 0x80 {
+		number[n] = b[0]
+		if b[0] < 0x80 {
 			var size uint64
 			c := codec{buf: number[:n+1], decoding: true}
 			c.uint64(&size)

@@ -25,7 +25,9 @@ func EncodeLevelWithSecret(at tree.Time, level int, secret [16]byte) []byte {
 
 // levelSecret encodes or decodes the optional last field of a KindLevel entry.
 func (c *codec) levelSecret(e *Entry) {
-	if e.Level >= LevelLab && (c.decoding && len(c.buf) > 0 || e.secret != [16]byte{}) {
+	hasMoreInput := c.decoding && len(c.buf) > 0
+	hasSecret := e.secret != [16]byte{}
+	if e.Level >= LevelLab && (hasMoreInput || hasSecret) {
 		c.fixed(e.secret[:])
 	}
 }
@@ -35,7 +37,8 @@ func (v *View) setTicketKey(secret [16]byte) {
 	if v.ticketKey.Secret != [16]byte{} || secret == [16]byte{} {
 		return
 	}
-	if v.ticketKey.Secret = secret; v.Tree.Revision() > 0 {
+	v.ticketKey.Secret = secret
+	if v.Tree.Revision() > 0 {
 		v.ticketKey.UnsignedUntil = v.logTime
 	}
 }
