@@ -43,5 +43,5 @@ func isNormalASCII(name string) bool {
 			return false
 		}
 	}
-	return name == "" || name[0] != ' ' && name[len(name)-1] != ' '
+	return !strings.HasPrefix(name, " ") && !strings.HasSuffix(name, " ")
 }

@@ -87,7 +87,10 @@ func parse(rules []phraseRule, code, message string) Code {
 
 // IsDiskFull reports whether a node runs, but accepts no changes because its disk is full or read-only.
 func IsDiskFull(code, message string) bool {
-	return Code(code) == DiskFull || Code(code) == DiskReadOnly || code == "" && strings.HasPrefix(message, diskFullPhrase)
+	if code == "" {
+		return strings.HasPrefix(message, diskFullPhrase)
+	}
+	return Code(code) == DiskFull || Code(code) == DiskReadOnly
 }
 
 // IsWaiting reports whether a node waits for clearance to vote.
@@ -100,5 +103,8 @@ func IsWaiting(code, message string) bool {
 
 // IsEmptyCluster reports whether a node's own cluster is empty, and the node tries to join another.
 func IsEmptyCluster(code, message string) bool {
-	return Code(code) == JoinBlocked || Code(code) == Dissolved || code == "" && strings.Contains(message, emptyClusterPhrase)
+	if code == "" {
+		return strings.Contains(message, emptyClusterPhrase)
+	}
+	return Code(code) == JoinBlocked || Code(code) == Dissolved
 }

@@ -48,7 +48,8 @@ var joiners = strings.NewReplacer("-", " ", "_", " ", ".", " ", "+", " ")
 func CheckPattern(pattern string) error {
 	for term := range strings.SplitSeq(pattern, ",") {
 		names, negated := strings.CutPrefix(strings.TrimSpace(term), "!")
-		if strings.Contains(names, "!") || negated && strings.Contains(names, "|") {
+		negatesSeveral := negated && strings.Contains(names, "|")
+		if negatesSeveral || strings.Contains(names, "!") {
 			return fmt.Errorf("%q is ambiguous: ! applies to a single name; to exclude several, separate them with commas, as in !h100,!a100", term)
 		}
 		for name := range strings.SplitSeq(names, "|") {
@@ -137,7 +138,10 @@ func (f Facts) hasName(text string) bool {
 		if size > 0 && size == gib {
 			continue
 		}
-		if !slices.Contains(have, word) || size > 0 && gib > 0 && slices.Contains(have, "MIG") {
+		if !slices.Contains(have, word) {
+			return false
+		}
+		if size > 0 && gib > 0 && slices.Contains(have, "MIG") {
 			return false
 		}
 	}
@@ -184,8 +188,10 @@ func (f Facts) ShortName() string {
 	card, profile, _ := strings.Cut(f.Model, " MIG ")
 	words := slices.DeleteFunc(splitWords(card), func(word string) bool {
 		word = strings.ToUpper(word)
-		return slices.Contains(omittedWords, word) || strings.HasPrefix(word, "SXM") || strings.HasPrefix(word, "HBM") ||
-			parseSize(word) > 0 && f.NominalGiB() > 0
+		if slices.Contains(omittedWords, word) || strings.HasPrefix(word, "SXM") || strings.HasPrefix(word, "HBM") {
+			return true
+		}
+		return parseSize(word) > 0 && f.NominalGiB() > 0
 	})
 	if len(words) == 0 {
 		words = splitWords(card)

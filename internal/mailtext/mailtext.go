@@ -27,7 +27,8 @@ func Readings(text, punctuation string) []string {
 	})
 	decoded = dashes.Replace(markup.ReplaceAllString(decoded, ""))
 	keep := func(r rune) rune {
-		if 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune(punctuation, r) {
+		switch {
+		case 'a' <= r && r <= 'z', 'A' <= r && r <= 'Z', '0' <= r && r <= '9', strings.ContainsRune(punctuation, r):
 			return r
 		}
 		return -1

@@ -366,7 +366,7 @@ func (e *endpoint) handle(ctx context.Context, from *endpoint, verb peer.Verb, b
 	h, ours := e.handler, e.clusterID
 	e.mu.Unlock()
 	switch {
-	case h == nil || ours == "" && !verb.BeforeMembership():
+	case h == nil, ours == "" && !verb.BeforeMembership():
 		return nil, &peer.Error{Code: peer.CodeNotReady, Message: "not ready"}
 	case ours != "" && theirs != "" && ours != theirs && !verb.AcrossClusters():
 		return nil, &peer.Error{Code: peer.CodeOtherCluster, Message: "another cluster"}

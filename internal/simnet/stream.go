@@ -112,7 +112,8 @@ func (w *pipe) tryRead(b []byte) (n int, wait time.Duration, changed <-chan stru
 			return 0, 0, nil, io.EOF
 		default:
 			n = copy(b, s.data)
-			if s.data = s.data[n:]; len(s.data) == 0 {
+			s.data = s.data[n:]
+			if len(s.data) == 0 {
 				w.segments = w.segments[1:]
 			}
 		}
