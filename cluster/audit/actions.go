@@ -71,10 +71,12 @@ func summarize(values []Value) []string {
 			actions[uncordoned] = actions[uncordoned] || v.After == ""
 		case tree.ChangedConsumer: // a value that appears or disappears is part of a claim or release
 			if v.Field == "name" {
-				actions[renamed] = actions[renamed] || gained[v.Consumer] == nil && lost[v.Consumer] == nil
-				continue
+				if gained[v.Consumer] == nil && lost[v.Consumer] == nil {
+					actions[renamed] = true
+				}
+			} else if v.Before != "" && v.After != "" {
+				actions[changed] = true
 			}
-			actions[changed] = actions[changed] || v.Before != "" && v.After != ""
 		default:
 		}
 	}

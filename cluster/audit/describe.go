@@ -64,8 +64,13 @@ func (e *Entry) Records() ([]Record, error) {
 		// An origin from a newer version cannot be decoded here; it remains in the
 		// Raft log.
 		if o, known, err := entry.Origin(i); err == nil && known {
-			r.User, r.Project, r.System, r.Action, r.APIRequest = o.User, o.Project, o.System, o.Action, o.Request
-			r.Client, r.GlobalRequest = o.Client, o.GlobalRequest
+			r.User = o.User
+			r.Project = o.Project
+			r.System = o.System
+			r.Action = o.Action
+			r.APIRequest = o.Request
+			r.Client = o.Client
+			r.GlobalRequest = o.GlobalRequest
 		}
 		result := e.Results[i]
 		switch {

@@ -119,7 +119,8 @@ func parseTail(path string, f io.ReaderAt, size int64) (t chainTail, err error) 
 	if !found {
 		return chainTail{torn: size}, nil
 	}
-	if t.header, _, _, err = parseLine(first); err == nil && t.header.Kind != Begin {
+	t.header, _, _, err = parseLine(first)
+	if err == nil && t.header.Kind != Begin {
 		err = errMalformed
 	}
 	if err != nil {

@@ -53,8 +53,13 @@ func History(ctx context.Context, dir string, q HistoryQuery) (Page, error) {
 		}
 	}
 	about := func(v *Value) bool {
-		return uuids[v.Consumer] || uuids[v.Provider] || q.Project != "" && v.isProjectChange(q.Project) ||
-			slices.ContainsFunc(q.Names, func(name string) bool { return v.mentions(name) })
+		if uuids[v.Consumer] || uuids[v.Provider] {
+			return true
+		}
+		if q.Project != "" && v.isProjectChange(q.Project) {
+			return true
+		}
+		return slices.ContainsFunc(q.Names, func(name string) bool { return v.mentions(name) })
 	}
 	terms := append([]string{string(Gap), string(Rewound), moreTargets, moreChanges}, q.Names...)
 	if q.Project != "" {
@@ -65,7 +70,10 @@ func History(ctx context.Context, dir string, q HistoryQuery) (Page, error) {
 		terms = append(terms, q.Called)
 	}
 	named := func(r *Record) bool {
-		return slices.ContainsFunc(q.Names, r.mentions) || q.Called != "" && len(r.Changes) == 0 && r.mentions(q.Called)
+		if slices.ContainsFunc(q.Names, r.mentions) {
+			return true
+		}
+		return q.Called != "" && len(r.Changes) == 0 && r.mentions(q.Called)
 	}
 	page, err := runSearch(ctx, dir, filter{after: q.After, since: q.Since, limit: q.Limit, terms: terms, match: func(r *Record) bool {
 		switch r.Kind {
@@ -114,7 +122,8 @@ func (q *HistoryQuery) addFormerUUIDs(ctx context.Context, dir string, uuids map
 	}
 	for {
 		page, err := runSearch(ctx, dir, w)
-		if w.after = page.Next; err != nil || w.after == "" {
+		w.after = page.Next
+		if err != nil || w.after == "" {
 			return err
 		}
 	}

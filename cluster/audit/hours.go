@@ -136,7 +136,8 @@ func (s *hoursScan) addPart(line []byte) error {
 	if err != nil || r.Index != s.large.Index || r.Command != s.large.Command || r.Part == nil || r.Part[0] != r.Part[1]-len(s.parts) {
 		return err
 	}
-	if s.parts = append(s.parts, r.Changes); r.Part[0] == 1 {
+	s.parts = append(s.parts, r.Changes)
+	if r.Part[0] == 1 {
 		slices.Reverse(s.parts)
 		s.undo(slices.Concat(s.parts...), s.oldest)
 		s.large, s.parts = nil, nil
@@ -156,6 +157,14 @@ func (s *hoursScan) undoLarge() {
 	s.large, s.parts = nil, nil
 }
 
+// exceedsLimits reports whether the scan has used up its memory or its time.
+func (s *hoursScan) exceedsLimits() bool {
+	if len(s.gaps) >= maxHoursGaps || s.entries > maxHoursEntries || len(s.sums) > maxHoursGroups {
+		return true
+	}
+	return !s.q.Deadline.IsZero() && time.Now().After(s.q.Deadline)
+}
+
 // visit processes one line, and reports whether the scan is done.
 func (s *hoursScan) visit(line []byte) (done bool, err error) {
 	if isKind(line, more) {
@@ -169,14 +178,17 @@ func (s *hoursScan) visit(line []byte) (done bool, err error) {
 			return false, err
 		}
 	}
-	if r.Kind == Rewound || r.Kind == Gap && r.Gap != nil && (s.started || r.Gap[0] <= s.q.Index) {
-		s.started, s.inGap = true, true
+	relevantGap := r.Kind == Gap && r.Gap != nil && (s.started || r.Gap[0] <= s.q.Index)
+	if r.Kind == Rewound || relevantGap {
+		s.started = true
+		s.inGap = true
 	}
-	if !isChange || !s.started && r.Index > s.q.Index {
+	tooNew := !s.started && r.Index > s.q.Index
+	if !isChange || tooNew {
 		return false, nil
 	}
-	if s.stopped = len(s.gaps) >= maxHoursGaps || s.entries > maxHoursEntries || len(s.sums) > maxHoursGroups ||
-		!s.q.Deadline.IsZero() && time.Now().After(s.q.Deadline); s.stopped {
+	s.stopped = s.exceedsLimits()
+	if s.stopped {
 		return true, nil
 	}
 	at = earlier(s.corrections.pass(&r, at), s.oldest) // a restore can set the log's time back

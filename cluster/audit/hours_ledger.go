@@ -103,7 +103,9 @@ func (l *ledger) claim(uuid string) *ledgerClaim {
 		c = &ledgerClaim{}
 		if consumer, ok := l.findConsumer(uuid); ok {
 			details, _ := consumer.Details()
-			c.user, c.login, c.project = consumer.User(), details.Login, consumer.Project()
+			c.user = consumer.User()
+			c.login = details.Login
+			c.project = consumer.Project()
 		}
 		l.claims[uuid] = c
 		l.entries++

@@ -111,8 +111,12 @@ func (x *indexer) update(ctx context.Context, number int, closed bool) (err erro
 		return err
 	}
 	defer file.Close() //nolint:errcheck // opened for reading only
-	if grown, err := file.Stat(); err != nil || !closed && grown.Size()-before.to < minSectionBytes {
+	grown, err := file.Stat()
+	if err != nil {
 		return err
+	}
+	if !closed && grown.Size()-before.to < minSectionBytes {
+		return nil
 	}
 	index, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -185,7 +189,9 @@ func buildSection(file io.ReaderAt, from int64, closed bool) (*section, error) {
 		for _, k := range slices.Compact(keys) {
 			s.entries = append(s.entries, k|uint32(len(s.ends))) //nolint:gosec // below maxBlocks
 		}
-		s.ends, blockStart, keys = append(s.ends, s.size), s.size, keys[:0]
+		s.ends = append(s.ends, s.size)
+		blockStart = s.size
+		keys = keys[:0]
 	}
 	for len(s.ends) < maxBlocks {
 		line, err := r.ReadSlice('\n')

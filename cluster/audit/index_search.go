@@ -44,7 +44,8 @@ func (s *search) scanIndexed(f *os.File, path string, end int64) error {
 				return err
 			}
 		}
-		if s.done = section.newest.before(s.since); s.done {
+		s.done = section.newest.before(s.since)
+		if s.done {
 			return nil
 		}
 		if err := s.scanBlocks(f, section, end); err != nil || s.done {

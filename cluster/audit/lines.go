@@ -149,11 +149,15 @@ func (w *walker) verifyNext(l *Line, b []byte) error {
 		return errBrokenChain
 	}
 	next := r.position()
-	if r.Kind == Change && w.started && (next.index < w.pos.index || next.index == w.pos.index && (w.pos.complete || next.commands <= w.pos.commands)) {
+	if r.Kind == Change && w.started && w.pos.covers(next.index, next.commands) {
 		return errIndexDecreased
 	}
-	w.started, w.file, w.last, w.pos = true, l.File, hashLine(b), next
+	w.started = true
+	w.file = l.File
+	w.last = hashLine(b)
+	w.pos = next
 	l.sum = hex.EncodeToString(w.last[:])
-	l.Record, l.content = r, bytes.Clone(content)
+	l.Record = r
+	l.content = bytes.Clone(content)
 	return nil
 }

@@ -24,8 +24,10 @@ func moreRecords(r *Record, t *tree.Touched) []Record {
 		}
 		c.Name = ""
 		v := valueOf(c)
-		if budget -= v.size(); budget < 0 {
-			parts, budget = append(parts, Record{}), maxChangeBytes-v.size()
+		budget -= v.size()
+		if budget < 0 {
+			parts = append(parts, Record{})
+			budget = maxChangeBytes - v.size()
 		}
 		last := &parts[len(parts)-1]
 		last.Changes = append(last.Changes, v)
@@ -35,7 +37,11 @@ func moreRecords(r *Record, t *tree.Touched) []Record {
 	}
 	for i := range parts {
 		p := &parts[i]
-		p.Kind, p.Index, p.Term, p.Command, p.Part = more, r.Index, r.Term, r.Command, &[2]int{i + 1, len(parts)}
+		p.Kind = more
+		p.Index = r.Index
+		p.Term = r.Term
+		p.Command = r.Command
+		p.Part = &[2]int{i + 1, len(parts)}
 	}
 	return parts
 }

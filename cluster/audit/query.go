@@ -66,8 +66,11 @@ func (r *Record) mentions(wanted string) bool {
 // mentions reports whether v concerns the wanted object, by its UUID or by its old
 // or new name.
 func (v *Value) mentions(wanted string) bool {
-	return v.uuidForName(wanted) != "" || matchesName(wanted, "provider", v.Provider) || matchesName(wanted, "consumer", v.Consumer) ||
-		v.Kind == string(tree.ChangedConsumer) && v.Field == "project" && (matchesName(wanted, "project", v.Before) || matchesName(wanted, "project", v.After))
+	if v.uuidForName(wanted) != "" || matchesName(wanted, "provider", v.Provider) || matchesName(wanted, "consumer", v.Consumer) {
+		return true
+	}
+	changesProject := v.Kind == string(tree.ChangedConsumer) && v.Field == "project"
+	return changesProject && (matchesName(wanted, "project", v.Before) || matchesName(wanted, "project", v.After))
 }
 
 // uuidForName returns the UUID of the object that has or had the wanted name

@@ -109,7 +109,8 @@ const (
 // partial reports whether the command may have changed objects that the line does
 // not name.
 func (r *Record) partial() bool {
-	return r.MoreChanges > 0 || r.More > 0 && len(r.Changes) == 0
+	omitsTargets := r.More > 0 && len(r.Changes) == 0
+	return r.MoreChanges > 0 || omitsTargets
 }
 
 // before reports whether this line and all earlier ones are older than since. Log
@@ -202,6 +203,15 @@ type position struct {
 	// is whether that is all of them.
 	commands int
 	complete bool
+}
+
+// covers reports whether the log has got at least as far as the given number of
+// commands of the entry at index.
+func (p position) covers(index uint64, commands int) bool {
+	if index != p.index {
+		return index < p.index
+	}
+	return p.complete || commands <= p.commands
 }
 
 // position returns the position of an audit log that ends with r.

@@ -106,7 +106,8 @@ func runSearch(ctx context.Context, dir string, w filter) (Page, error) {
 	}
 	if w.after != "" {
 		var err error
-		if s.from, err = parseCursor(w.after); err != nil {
+		s.from, err = parseCursor(w.after)
+		if err != nil {
 			return Page{}, err
 		}
 	}
@@ -170,7 +171,8 @@ func (s *search) searchFile(path string) error {
 		s.cluster = header.Cluster
 		s.replaced()
 	}
-	if s.done = header.Cluster != s.cluster; s.done {
+	s.done = header.Cluster != s.cluster
+	if s.done {
 		return nil
 	}
 	if cursorOf(&header).compare(s.from) >= 0 {
@@ -284,13 +286,17 @@ func (s *search) scanLines(b []byte) error {
 		b = b[:begin]
 		if s.visit != nil {
 			var err error
-			if s.done, err = s.visit(line); err != nil || s.done {
+			s.done, err = s.visit(line)
+			if err != nil || s.done {
 				return s.wrapBroken(err)
 			}
 			continue
 		}
 		oldest := len(b) == 0 // always parse this one, to learn how far the search has got
-		if isKind(line, more) || !oldest && !s.mayMatch(line) {
+		if isKind(line, more) {
+			continue
+		}
+		if !oldest && !s.mayMatch(line) {
 			continue
 		}
 		r, _, _, err := parseLine(line)
@@ -298,7 +304,8 @@ func (s *search) scanLines(b []byte) error {
 			return &BrokenError{File: s.file, Reason: err}
 		}
 		if s.match(&r) {
-			s.page.Records, s.size = append(s.page.Records, r), s.size+len(line)
+			s.page.Records = append(s.page.Records, r)
+			s.size += len(line)
 		}
 		switch {
 		case r.before(s.since):

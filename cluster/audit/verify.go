@@ -77,11 +77,14 @@ func (r *Report) add(l *Line) {
 	r.LastLine = l.sum
 	switch rec.Kind {
 	case Begin:
-		if r.Files++; r.Files == 1 {
+		r.Files++
+		if r.Files == 1 {
 			r.Begins, r.After = l.File, rec.Continues
 		}
 		if r.Cluster != rec.Cluster || r.Files == 1 {
-			r.history, r.from, r.Gaps = r.Lines, rec.Index+1, nil
+			r.history = r.Lines
+			r.from = rec.Index + 1
+			r.Gaps = nil
 		}
 		r.Node, r.Cluster = rec.Node, rec.Cluster
 	case Gap:
@@ -165,18 +168,25 @@ func Compare(a, b Report) (Comparison, error) {
 		case okX && okY && bytes.Equal(x.content, y.content):
 			c.Lines++
 			continue
-		case (!okX || !okY) && (okX && x.Record.Index == c.To || okY && y.Record.Index == c.To):
+		case okX && !okY && x.Record.Index == c.To, okY && !okX && y.Record.Index == c.To:
 			return c, nil // the rest of the newest entry is still being written
 		}
 		d := &Difference{}
 		before := func(p, q *Line) bool {
-			return p.Record.Index < q.Record.Index || p.Record.Index == q.Record.Index && p.Record.Command < q.Record.Command
+			if p.Record.Index != q.Record.Index {
+				return p.Record.Index < q.Record.Index
+			}
+			return p.Record.Command < q.Record.Command
 		}
 		if okX && (!okY || !before(&y, &x)) {
-			d.A, d.Index, d.Command = &x.Record, x.Record.Index, x.Record.Command
+			d.A = &x.Record
+			d.Index = x.Record.Index
+			d.Command = x.Record.Command
 		}
 		if okY && (!okX || !before(&x, &y)) {
-			d.B, d.Index, d.Command = &y.Record, y.Record.Index, y.Record.Command
+			d.B = &y.Record
+			d.Index = y.Record.Index
+			d.Command = y.Record.Command
 		}
 		c.Difference = d
 		return c, nil
@@ -194,7 +204,8 @@ func replicatedLines(r Report, c Comparison, inGap func(uint64) bool) iter.Seq2[
 			}
 			number++
 			k, index := l.Record.Kind, l.Record.Index
-			if number <= r.history || k != Change && k != Members && k != JoinToken || index < c.From || index > c.To || inGap(index) {
+			replicated := k == Change || k == Members || k == JoinToken
+			if number <= r.history || !replicated || index < c.From || index > c.To || inGap(index) {
 				continue
 			}
 			if !yield(l, nil) {

@@ -287,8 +287,11 @@ func (w *Writer) process(i item) error {
 // appendRequests appends the pending request records, unless an entry is only
 // partly written.
 func (w *Writer) appendRequests() error {
-	if err := w.ensureFile(); err != nil || !w.tail.pos.complete && w.tail.pos.index > 0 {
+	if err := w.ensureFile(); err != nil {
 		return err
+	}
+	if !w.tail.pos.complete && w.tail.pos.index > 0 {
+		return nil
 	}
 	for _, r := range w.requests {
 		r.Index, r.Term = w.tail.pos.index, w.tail.pos.term
@@ -331,7 +334,7 @@ func (w *Writer) appendEntry(e *Entry) error {
 		}
 	}
 	for i := range records {
-		if at := w.tail.pos; e.Index < at.index || e.Index == at.index && (at.complete || i < at.commands) {
+		if w.tail.pos.covers(e.Index, i+1) {
 			continue // already written before the restart
 		}
 		if records[i].Kind == Change {
@@ -387,7 +390,10 @@ func (w *Writer) rotate(cluster string) error {
 	}
 	torn := w.tail.torn
 	w.file = f
-	w.tail.number, w.tail.size, w.tail.header, w.tail.torn = w.tail.number+1, 0, header, 0
+	w.tail.number++
+	w.tail.size = 0
+	w.tail.header = header
+	w.tail.torn = 0
 	err = w.append(&header)
 	if err == nil && torn > 0 {
 		err = w.append(w.tail.pos.stamp(&Record{Kind: Torn, TornBytes: torn}))
@@ -427,7 +433,8 @@ func (w *Writer) rotateIfFull() error {
 func (w *Writer) append(r *Record) error {
 	before := len(w.buf)
 	var err error
-	if w.buf, w.tail.last, err = appendLine(w.buf, w.tail.last, r); err != nil {
+	w.buf, w.tail.last, err = appendLine(w.buf, w.tail.last, r)
+	if err != nil {
 		return err
 	}
 	w.tail.size += int64(len(w.buf) - before)
