@@ -123,7 +123,11 @@ func (m *Membership) memberToJoin(peers []peer.Hello, allResponded bool) (_ peer
 	if i := slices.IndexFunc(peers, func(p peer.Hello) bool { return p.Member && p.ClusterID == own }); own != "" && i >= 0 {
 		return peers[i], true
 	}
-	if i := slices.IndexFunc(peers, func(p peer.Hello) bool { return p.Member && !p.Leaving }); i >= 0 && (own == "" || m.Joining() && allResponded) {
+	i := slices.IndexFunc(peers, func(p peer.Hello) bool { return p.Member && !p.Leaving })
+	if i < 0 {
+		return peer.Hello{}, false
+	}
+	if own == "" || (m.Joining() && allResponded) {
 		return peers[i], true
 	}
 	return peer.Hello{}, false
@@ -188,7 +192,9 @@ func (m *Membership) setCluster(clusterID, pledgedTo string) error {
 		if m.Replica.IsMember() {
 			return errs.New(errs.ClusterMismatch, nil, "this node belongs to cluster %s", id.ClusterID)
 		}
-		id.ClusterID, id.PledgedTo, id.Joining = clusterID, pledgedTo, pledgedTo == ""
+		id.ClusterID = clusterID
+		id.PledgedTo = pledgedTo
+		id.Joining = pledgedTo == ""
 		changed = true
 		return nil
 	})

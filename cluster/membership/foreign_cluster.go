@@ -113,7 +113,8 @@ func (m *Membership) findForeignMembers() (members []peer.Hello, allResponded bo
 			continue
 		}
 		members = append(members, h)
-		if reason == "" || !h.Yields && !h.Leaving { // otherwise that cluster will dissolve
+		willDissolve := reason != "" && (h.Yields || h.Leaving)
+		if !willDissolve {
 			found = append(found, OtherCluster{h.ClusterID, h.Peer, h.NodeID})
 		}
 	}
@@ -186,7 +187,7 @@ func (m *Membership) StaysFor() string {
 	switch {
 	case len(m.Join) == 0:
 		return "this node has no --join addresses"
-	case err != nil || m.Replica.Leads() == nil && len(servers) == 1:
+	case err != nil, m.Replica.Leads() == nil && len(servers) == 1:
 		return "this node's cluster has no leader yet"
 	case len(servers) != 1:
 		return fmt.Sprintf("this node's cluster has %d members", len(servers))

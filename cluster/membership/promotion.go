@@ -233,9 +233,14 @@ func (p promoter) countAbsence(ctx context.Context, c replacement.Cluster, s raf
 	}
 	elapsed := time.Since(since)
 	p.uncounted[s.ID] = time.Now()
-	if h, err := p.Roster.Greet(ctx, string(s.Address)); p.silence(s.ID) < elapsed || err == nil && h.RaftID == string(s.ID) {
+	h, err := p.Roster.Greet(ctx, string(s.Address))
+	responded := err == nil && h.RaftID == string(s.ID)
+	if p.silence(s.ID) < elapsed || responded {
 		r.Absent = 0 // it was there, although it could not be promoted
-	} else if r.Absent += elapsed.Truncate(time.Millisecond); r.Absent >= p.RemoveAfter {
+		return p.updateRecord(s.ID, r)
+	}
+	r.Absent += elapsed.Truncate(time.Millisecond)
+	if r.Absent >= p.RemoveAfter {
 		p.Log.Warn("removing a replaced member that has not returned", "server", s.ID, "absent", r.Absent)
 		return p.removeMember(ctx, string(s.ID))
 	}

@@ -15,7 +15,8 @@ import (
 
 // replacements returns the members and their records. It does not say which are lost.
 func (m *Membership) replacements() (c replacement.Cluster, err error) {
-	if c.Now, err = m.Roster.Stamp(); err != nil {
+	c.Now, err = m.Roster.Stamp()
+	if err != nil {
 		return c, err
 	}
 	c.Records = replacement.Decode(m.Replica.View().JoinTokens())
@@ -132,7 +133,8 @@ func (m *Membership) findDisplaced(ctx context.Context, j joinRequest, servers [
 			continue // it has moved, as its response at the new address has shown
 		case node == nodeID && sameAddr: // it has lost its directory
 		case node == nodeID:
-			if !j.Rebuilt && r.State != replacement.Replaced || m.responds(ctx, s) {
+			replaceable := j.Rebuilt || r.State == replacement.Replaced
+			if !replaceable || m.responds(ctx, s) {
 				return nil, errs.New(errs.MemberExists, nil, "node id %s belongs to server %s at %s; remove that server or choose another id", nodeID, s.ID, s.Address)
 			}
 		case node == j.Replaces:
@@ -140,7 +142,8 @@ func (m *Membership) findDisplaced(ctx context.Context, j joinRequest, servers [
 				return nil, errs.New(errs.MemberExists, nil, "node %s cannot replace %s, which is still running: stop the old node first", nodeID, node)
 			}
 		case sameAddr:
-			if !succeeds && r.State != replacement.Replaced || m.responds(ctx, s) {
+			replaceable := succeeds || r.State == replacement.Replaced
+			if !replaceable || m.responds(ctx, s) {
 				return nil, errs.New(errs.MemberExists, nil, "address %s belongs to server %s; remove that server first", j.Peer, s.ID)
 			}
 		default:

@@ -106,7 +106,9 @@ func (b *batcher) withdraw(p *proposal) bool {
 		return false
 	}
 	b.queuedBytes.release(p.size())
-	p.command, p.note, p.source = nil, nil, nil
+	p.command = nil
+	p.note = nil
+	p.source = nil
 	return true
 }
 
@@ -146,14 +148,17 @@ func (b *batcher) run() {
 	for {
 		batch, size := []*proposal(nil), 0
 		if overflow != nil {
-			batch, size, overflow = append(batch, overflow), overflow.size(), nil
+			batch = append(batch, overflow)
+			size = overflow.size()
+			overflow = nil
 		} else {
 			select {
 			case p := <-b.queue:
 				if !b.take(p) {
 					continue
 				}
-				batch, size = append(batch, p), p.size()
+				batch = append(batch, p)
+				size = p.size()
 			case <-b.stopped:
 				return
 			}

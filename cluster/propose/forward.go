@@ -106,7 +106,9 @@ func (pr *Proposer) chooseFormat(ctx context.Context, leader string, batch []*pr
 	}
 	id := pr.LeaderID()
 	cached := pr.leaderLevel.Load()
-	if cached == nil || cached.raftID != string(id) || cached.level < fsm.LevelOrigins && time.Since(cached.checkedAt) > levelRecheckInterval {
+	known := cached != nil && cached.raftID == string(id)
+	stale := known && cached.level < fsm.LevelOrigins && time.Since(cached.checkedAt) > levelRecheckInterval
+	if !known || stale {
 		hello, err := pr.Greet(ctx, leader)
 		if err == nil && hello.RaftID != string(id) {
 			err = fmt.Errorf("a different server, %s, responds at the leader's address %s", hello.RaftID, leader)
@@ -166,7 +168,8 @@ func (pr *Proposer) enqueueForwarded(ctx context.Context, f forwardedCommand, fo
 	if err := pr.CommandRead(ctx, cmd, f.command); err != nil {
 		return nil, unsupportedError(err)
 	}
-	if f.command, err = pr.restrict(ctx, cmd, f.command, from); err != nil {
+	f.command, err = pr.restrict(ctx, cmd, f.command, from)
+	if err != nil {
 		return nil, err
 	}
 	var span Span

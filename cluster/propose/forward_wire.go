@@ -77,7 +77,8 @@ func decodeForward(body []byte, format forwardFormat) ([]forwardedCommand, error
 		var ok bool
 		f.command, body, ok = cutLengthPrefixed(body)
 		if ok && format == formatWithOrigins {
-			if f.origin, body, ok = cutLengthPrefixed(body); ok {
+			f.origin, body, ok = cutLengthPrefixed(body)
+			if ok {
 				f.span, body, ok = cutLengthPrefixed(body)
 			}
 			ok = ok && len(f.span) <= maxSpanContextBytes
@@ -145,7 +146,8 @@ func decodeResults(resp []byte, commands int) ([]proposalResult, error) {
 			continue
 		}
 		var err error
-		if results[i].result, err = fsm.DecodeResult(body); err != nil {
+		results[i].result, err = fsm.DecodeResult(body)
+		if err != nil {
 			results[i].err = errs.New(errs.OutcomeUnknown, err, "cannot decode the leader's response")
 		}
 	}

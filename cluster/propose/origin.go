@@ -215,7 +215,8 @@ func decodeSource(b []byte) (*source, error) {
 	}
 	s := &source{}
 	var err error
-	if s.logged, err = fsm.DecodeOrigin(logged); err != nil {
+	s.logged, err = fsm.DecodeOrigin(logged)
+	if err != nil {
 		return nil, err
 	}
 	for len(rest) > 0 {

@@ -89,7 +89,8 @@ func claimsIn(txn tree.Txn) []tree.ConsumerClaim {
 
 // checkQueued rejects a scheduling request that would bypass the queue, if its caller must respect it.
 func (pr *Proposer) checkQueued(q *Question, from *source) error {
-	if !from.respectsQueue() || q.wait != nil && !q.wait.NoWait {
+	waits := q.wait != nil && !q.wait.NoWait
+	if !from.respectsQueue() || waits {
 		return nil
 	}
 	if q.wait == nil {
@@ -119,7 +120,8 @@ func (pr *Proposer) NoteExpiring(op tree.EndHolds) {
 	for _, ended := range op.Holds {
 		hold, _ := s.HoldOf(ended.Consumer)
 		claim, ok := s.FindConsumer(ended.Consumer)
-		if !ok || hold.Lease == 0 || hold.Until != 0 && hold.Until <= now {
+		reachedEnd := hold.Until != 0 && hold.Until <= now
+		if !ok || hold.Lease == 0 || reachedEnd {
 			continue
 		}
 		lease := expiredLease{start: claim.CreatedAt(), end: now, user: claim.User()}

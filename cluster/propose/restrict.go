@@ -70,7 +70,10 @@ func (pr *Proposer) restrict(ctx context.Context, cmd fsm.Command, encoded []byt
 // the choice because of the restriction, a cordon was committed first, and the next attempt avoids the
 // cordoned provider.
 func (pr *Proposer) restrictChosen(cmd fsm.Command, req *chooseRequest) (fsm.Command, error) {
-	if !req.source.restricted() || pr.logChecksCallers() && !req.question.ignoresCordons() {
+	if !req.source.restricted() {
+		return cmd, nil
+	}
+	if pr.logChecksCallers() && !req.question.ignoresCordons() {
 		return cmd, nil
 	}
 	restricted := req.source.withOwnHolds(cmd)

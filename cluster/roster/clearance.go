@@ -239,6 +239,7 @@ func (r *Roster) requestClearance() (_ fault.Fault, err error) {
 		c.originalAddr = cmp.Or(c.originalAddr, s.duplicateAddr)
 	}
 	removalConfirmed := c.isRemoved(s.evidence)
+	unlisted := !c.claim.Trusted && !slices.ContainsFunc(s.latest, r.IsSelf)
 	switch original := cmp.Or(c.originalAddr, s.duplicateAddr); {
 	case original != "":
 		return fault.Fault{Code: fault.Duplicate, Message: "server " + r.Self + " is already running at " + original + ", and this is a copy of its directory; give this node an empty data directory and a different node id"}, nil
@@ -248,7 +249,7 @@ func (r *Roster) requestClearance() (_ fault.Fault, err error) {
 		return fault.Fault{}, r.outdatedError("this is an older copy of the data directory: the node has been rebuilt since the copy was made")
 	case joined && removalConfirmed:
 		return fault.Fault{}, replica.ErrRemoved
-	case joined && (s.removed || !c.claim.Trusted && !slices.ContainsFunc(s.latest, r.IsSelf)):
+	case joined && (s.removed || unlisted):
 		return fault.Fault{Code: fault.AwaitLeader, Message: "other members no longer list this node; to learn whether it was removed, it waits for a majority of the others to have a leader"}, nil
 	case copied:
 		return r.clearCopy(s)

@@ -141,7 +141,8 @@ func (r *Roster) reportTo(ctx context.Context, addr string, report clearanceRequ
 	if err != nil || !slices.ContainsFunc(servers, func(s raft.Server) bool { return r.IsSelf(s) && s.Suffrage == raft.Voter }) {
 		return a, err // the entry that added a non-voter may have been lost with its leader
 	}
-	if report.ConfigurationIndex, err = r.ConfigurationIndex(); err != nil {
+	report.ConfigurationIndex, err = r.ConfigurationIndex()
+	if err != nil {
 		return nil, err
 	}
 	return r.sendReport(ctx, addr, report)

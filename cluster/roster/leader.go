@@ -50,7 +50,9 @@ func (r *Roster) WatchLeaderAPI() {
 func (r *Roster) findLeaderAPI() {
 	address, _, _ := r.Leader()
 	id := r.LeaderID()
-	if known := r.leaderAPI.Load(); id == "" || known != nil && known.raftID == string(id) {
+	known := r.leaderAPI.Load()
+	upToDate := known != nil && known.raftID == string(id)
+	if id == "" || upToDate {
 		return
 	}
 	if string(id) == r.Self {

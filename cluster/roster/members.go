@@ -97,8 +97,14 @@ func (r *Roster) fillStatus(ctx context.Context, m *Member) {
 	case h.RaftID != m.RaftID:
 		m.Error, m.ErrorCode = "a different server, "+h.RaftID+", responds at its address", string(fault.Other)
 	default:
-		m.Healthy, m.API, m.Applied, m.Version, m.Trouble = true, h.API, h.Applied, h.Version, h.Trouble
-		m.TroubleCode, m.Certificates, m.FairQueue = h.TroubleCode, h.Certificates, h.FairQueue
+		m.Healthy = true
+		m.API = h.API
+		m.Applied = h.Applied
+		m.Version = h.Version
+		m.Trouble = h.Trouble
+		m.TroubleCode = h.TroubleCode
+		m.Certificates = h.Certificates
+		m.FairQueue = h.FairQueue
 		r.apis.Store(m.RaftID, h.API)
 		if h.Clock != 0 {
 			// Assume that the member read its clock halfway through the round trip.

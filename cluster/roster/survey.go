@@ -142,9 +142,13 @@ func (r *Roster) findLatest(s *survey) {
 	for _, a := range s.respondents {
 		switch {
 		case a.Log == nil:
-			unknown = unknown || !a.Suspect && a.hello.Last > own.LastIndex
+			if !a.Suspect && a.hello.Last > own.LastIndex {
+				unknown = true
+			}
 		case cmp.Or(cmp.Compare(a.Log.Term, term), cmp.Compare(a.Log.Index, index)) > 0:
-			term, index, s.latest = a.Log.Term, a.Log.Index, a.Log.servers()
+			term = a.Log.Term
+			index = a.Log.Index
+			s.latest = a.Log.servers()
 		}
 	}
 	s.outdated = unknown || !maps.Equal(suffrages(s.own), suffrages(s.latest))
