@@ -111,7 +111,7 @@ func (c *Config) requestRebuild(ctx context.Context, listen func() (peer.Network
 		case err != nil:
 			failures = append(failures, err)
 			continue
-		case !hello.Member || known.ClusterID != "" && hello.ClusterID != known.ClusterID:
+		case !hello.Member, known.ClusterID != "" && hello.ClusterID != known.ClusterID:
 			failures = append(failures, fmt.Errorf("node %s at %s is not a member of this cluster", hello.NodeID, addr))
 			continue
 		}

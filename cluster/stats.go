@@ -123,7 +123,9 @@ func (s *Stats) countNonVoter(r replacement.Record) {
 func (n *Node) follower(server raft.Server, term, last uint64) Follower {
 	f := Follower{NodeID: peer.NodeOf(string(server.ID)), Lag: last}
 	if known, ok := n.replica.Follower(term, server.ID); ok {
-		f.Heard, f.Match, f.Silent = true, known.Match, time.Since(known.Contact)
+		f.Heard = true
+		f.Match = known.Match
+		f.Silent = time.Since(known.Contact)
 		f.Lag = last - min(last, known.Match)
 	}
 	return f

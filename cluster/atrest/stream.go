@@ -255,7 +255,8 @@ func (r *Reader) readChunk() {
 	last := have < len(r.sealed)
 	chunk := r.sealed[:min(have, chunkLen+tagLen)]
 	r.plain, err = r.chunks.aead.Open(r.plainBuf[:0], r.chunks.nonce(last), chunk, nil)
-	if err != nil || len(r.plain) == 0 && r.chunks.next > 1 {
+	emptyAfterFirst := len(r.plain) == 0 && r.chunks.next > 1
+	if err != nil || emptyAfterFirst {
 		r.plain, r.err = nil, fmt.Errorf("chunk %d: %w", r.chunks.next-1, ErrForged)
 		return
 	}

@@ -119,7 +119,8 @@ func (k *Checker) Run(ctx context.Context) {
 		case <-tick.C:
 		}
 		newEntries, since := k.View().Index-k.Newest(), time.Since(last)
-		if newEntries == 0 || since < cooldownFactor*took || since < k.Interval && newEntries < k.Entries {
+		due := since >= k.Interval || newEntries >= k.Entries
+		if newEntries == 0 || since < cooldownFactor*took || !due {
 			continue
 		}
 		start := time.Now()

@@ -80,7 +80,8 @@ func (c *marks) next() (*mark, *fsm.View) {
 		}
 		newest = m
 	}
-	if c.workerRunning = newest != nil; !c.workerRunning {
+	c.workerRunning = newest != nil
+	if !c.workerRunning {
 		return nil, nil
 	}
 	return newest, newest.view

@@ -36,10 +36,12 @@ func set(text string) error {
 		return fmt.Errorf("clock: %q is not of the form TIME OFFSET RATE: %w", text, err)
 	}
 	var err error
-	if w.since, err = time.Parse(time.RFC3339Nano, since); err != nil {
+	w.since, err = time.Parse(time.RFC3339Nano, since)
+	if err != nil {
 		return fmt.Errorf("clock: %w", err)
 	}
-	if w.offset, err = time.ParseDuration(offset); err != nil {
+	w.offset, err = time.ParseDuration(offset)
+	if err != nil {
 		return fmt.Errorf("clock: %w", err)
 	}
 	current.Store(w)

@@ -24,11 +24,14 @@ func (l Level) Save(dir string) error { return save(filepath.Join(dir, LevelFile
 func ReadLevel(dir, clusterID string) (int, error) {
 	var l Level
 	err := load(filepath.Join(dir, LevelFile), &l)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && (clusterID == "" || l.ClusterID != clusterID) {
+	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}
 	if err != nil {
 		return 0, err
+	}
+	if clusterID == "" || l.ClusterID != clusterID {
+		return 0, nil
 	}
 	return l.Level, nil
 }

@@ -50,10 +50,12 @@ func CheckLogIsThere(path string, engine logstore.Engine, id Identity) error {
 // PlanAside prepares a quarantine. It sets the mark's target directory, and the
 // instance and cluster of the replacement server.
 func (m *Mark) PlanAside(dir, clusterID string) (err error) {
-	if m.Instance, err = NewInstance(); err != nil {
+	m.Instance, err = NewInstance()
+	if err != nil {
 		return err
 	}
-	if m.Aside, err = newQuarantineName(dir); err != nil {
+	m.Aside, err = newQuarantineName(dir)
+	if err != nil {
 		return err
 	}
 	m.ClusterID = clusterID

@@ -80,7 +80,8 @@ func RenewUnusedCopy(dir string, id Identity) (Identity, error) {
 	if err != nil || len(seat.Traces.Moved(now)) == 0 {
 		return id, err
 	}
-	if id.Instance, err = NewInstance(); err != nil {
+	id.Instance, err = NewInstance()
+	if err != nil {
 		return id, err
 	}
 	if err := id.Save(dir); err != nil {

@@ -56,7 +56,10 @@ func (s Starts) Save(dir string) error { return save(filepath.Join(dir, StartsFi
 
 // Fail records a failure.
 func (s *Starts) Fail(cause string, explained bool, now time.Time) {
-	s.Failures, s.Cause, s.At, s.Explained = s.Failures+1, cause, now.UTC(), explained
+	s.Failures++
+	s.Cause = cause
+	s.At = now.UTC()
+	s.Explained = explained
 }
 
 // Pause returns how long to wait after the last failure. The delay doubles from

@@ -121,12 +121,15 @@ func (r *Room) Watch() {
 		}
 		slow := r.Flushes.Slow() > 0
 		if r.obstacle != "" && spaceErr == nil && !slow {
-			if r.obstacle = ""; previous == nil {
+			r.obstacle = ""
+			if previous == nil {
 				r.Log.Info("the disk is fast again")
 			}
 		}
 		if r.State() == raft.Leader {
-			if spaceErr != nil && time.Since(lastAttempt) >= fullTransferInterval || slow && time.Since(lastAttempt) >= slowTransferInterval {
+			dueToSpace := spaceErr != nil && time.Since(lastAttempt) >= fullTransferInterval
+			dueToSpeed := slow && time.Since(lastAttempt) >= slowTransferInterval
+			if dueToSpace || dueToSpeed {
 				r.transferLeadership(slow && spaceErr == nil)
 				lastAttempt = time.Now()
 			}

@@ -92,7 +92,10 @@ func (f *Feed) wake() {
 func (f *Feed) Restart(index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.entries, f.bytes, f.floor, f.reached = nil, 0, index, index
+	f.entries = nil
+	f.bytes = 0
+	f.floor = index
+	f.reached = index
 	f.wake()
 }
 

@@ -137,9 +137,14 @@ func (g *Gate) Reads(level int, entry func(tree.Time) []byte) (bool, error) {
 	g.mu.Lock()
 	first := g.term != term.Number || g.level != level
 	if first {
-		g.term, g.level, g.done, g.nextAttempt, g.backoff = term.Number, level, nil, time.Time{}, Pause
+		g.term = term.Number
+		g.level = level
+		g.done = nil
+		g.nextAttempt = time.Time{}
+		g.backoff = Pause
 	}
-	if g.done == nil || signal.Closed(g.done) && time.Now().After(g.nextAttempt) {
+	retryDue := g.done != nil && signal.Closed(g.done) && time.Now().After(g.nextAttempt)
+	if g.done == nil || retryDue {
 		g.done = make(chan struct{})
 		go g.raise(level, entry, g.done)
 	}

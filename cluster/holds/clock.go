@@ -21,7 +21,8 @@ func (c *leaseClock) now() time.Duration {
 // tick advances the clock, and reports whether the node was responsive since the last tick.
 func (c *leaseClock) tick() (now time.Duration, responsive bool) {
 	step := time.Since(c.lastTick)
-	if c.lastTick = time.Now(); step < maxClockStep {
+	c.lastTick = time.Now()
+	if step < maxClockStep {
 		c.elapsed += step
 	}
 	return c.elapsed, step < maxClockStep

@@ -22,7 +22,8 @@ func Certificates(name string, content []byte) ([]*x509.Certificate, error) {
 		if b.Type != blockCertificate {
 			return nil, b.Refuse("the file contains a PEM block of type %q, but must contain only certificates", b.Type)
 		}
-		if certs[i], err = x509.ParseCertificate(b.Bytes); err != nil {
+		certs[i], err = x509.ParseCertificate(b.Bytes)
+		if err != nil {
 			return nil, b.Refuse("%w", err)
 		}
 	}
@@ -46,7 +47,8 @@ func KeyPair(certName string, cert []byte, keyName string, key []byte) (*tls.Cer
 	if err != nil {
 		return nil, fmt.Errorf("%s, %s: %w", certName, keyName, err)
 	}
-	if pair.Leaf, err = x509.ParseCertificate(pair.Certificate[0]); err != nil {
+	pair.Leaf, err = x509.ParseCertificate(pair.Certificate[0])
+	if err != nil {
 		return nil, errorAt(certName, 0, "%w", err)
 	}
 	return &pair, nil

@@ -71,7 +71,8 @@ func parseUnsigned(text string, ratio bool) (Number, error) {
 		return Number{Value: new(big.Rat).SetInt(integer)}, nil
 	}
 	parts := decimalPattern.FindStringSubmatch(text)
-	if parts == nil || parts[1] == "" && parts[2] == "" {
+	hasDigits := parts != nil && (parts[1] != "" || parts[2] != "")
+	if !hasDigits {
 		return Number{}, commaError(text)
 	}
 	digits, fraction, exponent, unit := parts[1], parts[2], parts[3], parts[4]
@@ -81,7 +82,7 @@ func parseUnsigned(text string, ratio bool) (Number, error) {
 	case !grouped:
 	case !hasUniformSeparator(digits):
 		return Number{}, errNotNumber
-	case digits[0] == '0' || ratio && strings.Contains(digits, ","):
+	case digits[0] == '0', ratio && strings.Contains(digits, ","):
 		return Number{}, commaError(text)
 	}
 	if len(fraction) == 3 && !grouped && !ratio && exponent == "" && strings.Trim(integer, "0") != "" && len(integer) <= 3 {

@@ -80,10 +80,12 @@ func PEM(name string, content []byte) ([]Block, error) {
 		if boundary == nil || boundary[1] == "BEGIN" {
 			continue
 		}
-		if current.Block, _ = pem.Decode([]byte(lines.String())); current.Block == nil {
+		current.Block, _ = pem.Decode([]byte(lines.String()))
+		if current.Block == nil {
 			return nil, current.Refuse("cannot decode the %s block: its content is not valid PEM", boundary[2])
 		}
-		blocks, current = append(blocks, *current), nil
+		blocks = append(blocks, *current)
+		current = nil
 	}
 	if current != nil {
 		return nil, current.Refuse("the PEM block has no END line")

@@ -37,8 +37,10 @@ func (u keyUsage) withKey(key *atrest.Key, first, next uint64) (keyUsage, bool) 
 	if key != nil {
 		ref = key.Ref()
 	}
-	if i := slices.IndexFunc(u, func(r keyRange) bool { return r.ref.ID == ref.ID }); i >= 0 && u[i].to == math.MaxUint64 && u[i].from <= next ||
-		len(u) == 0 && ref.IsPlain() {
+	i := slices.IndexFunc(u, func(r keyRange) bool { return r.ref.ID == ref.ID })
+	alreadyInUse := i >= 0 && u[i].to == math.MaxUint64 && u[i].from <= next
+	neverEncrypted := len(u) == 0 && ref.IsPlain()
+	if alreadyInUse || neverEncrypted {
 		return u, false
 	}
 	after := keyUsage{}

@@ -132,10 +132,12 @@ func New(path string, inner Inner, opts Options) (*Store, error) {
 }
 
 func (s *Store) load() (err error) {
-	if s.first, err = s.inner.FirstIndex(); err != nil {
+	s.first, err = s.inner.FirstIndex()
+	if err != nil {
 		return err
 	}
-	if s.last, err = s.inner.LastIndex(); err != nil {
+	s.last, err = s.inner.LastIndex()
+	if err != nil {
 		return err
 	}
 	if err := s.loadHeader(); err != nil {
@@ -292,7 +294,8 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 			}
 			next = l.Index
 			var err error
-			if sealed[i], err = sealLog(l, key); err != nil {
+			sealed[i], err = sealLog(l, key)
+			if err != nil {
 				return nil, err
 			}
 		}

@@ -96,7 +96,8 @@ func openWAL(path string, segmentBytes int) (Inner, error) {
 		}
 		return nil, err
 	}
-	if w.end, err = openEndMark(path); err == nil {
+	w.end, err = openEndMark(path)
+	if err == nil {
 		err = restrictPermissions(path)
 	}
 	if err == nil {

@@ -259,7 +259,8 @@ func (w *pageWalker) logEntry(e element) error {
 		return &CorruptError{Path: w.path, Reason: fmt.Sprintf("a log entry's key has an invalid length of %d bytes", len(e.key))}
 	}
 	index := binary.BigEndian.Uint64(e.key)
-	if index == 0 || w.last != 0 && index != w.last+1 {
+	outOfSequence := w.last != 0 && index != w.last+1
+	if index == 0 || outOfSequence {
 		return &CorruptError{Path: w.path, Index: w.last + 1, Reason: fmt.Sprintf("the entry is missing; the next one is %d", index)}
 	}
 	w.last = index

@@ -37,7 +37,8 @@ func (l *segmentList) Load(dir string) (types.PersistentState, error) {
 			return state, err
 		}
 	}
-	if l.current, err = checksumOf(state); err != nil {
+	l.current, err = checksumOf(state)
+	if err != nil {
 		return state, err
 	}
 	sealed, err := l.GetStable(segmentsKey)

@@ -74,7 +74,9 @@ func CompareDirectories(a, b *Directory) (Comparison, error) {
 		return *c, err
 	}
 	if c.Part != PartState && mismatch != 0 {
-		c.Same, c.Part, c.Index = false, PartEntry, mismatch
+		c.Same = false
+		c.Part = PartEntry
+		c.Index = mismatch
 		if err := c.explainEntryMismatch(dirs); err != nil {
 			return *c, err
 		}
@@ -199,7 +201,9 @@ func (c *Comparison) compareStates(dirs [2]*Directory, mismatch uint64) error {
 }
 
 func (c *Comparison) setStateMismatch(p statePair) {
-	c.Same, c.Part, c.Index = false, PartState, p.index
+	c.Same = false
+	c.Part = PartState
+	c.Index = p.index
 	for i, v := range p.views {
 		c.Sides[i].Digest = v.Digest()
 	}

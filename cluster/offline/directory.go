@@ -69,7 +69,8 @@ func OpenDirectory(path string, keys *atrest.Keys) (*Directory, error) {
 		return nil, fail(cluster.CodeInvalid, nil, "the last step of restoring or recovering %s was interrupted: start the node once with this directory to finish that step", path)
 	}
 	var err error
-	if d.identity, err = datadir.ReadAny(path); err != nil {
+	d.identity, err = datadir.ReadAny(path)
+	if err != nil {
 		if corruption := datadir.DamageIn(err); corruption != nil {
 			return nil, fail(cluster.CodeInternal, corruption, "data directory %s is damaged", path)
 		}
@@ -78,7 +79,8 @@ func OpenDirectory(path string, keys *atrest.Keys) (*Directory, error) {
 		}
 		return nil, cluster.OfDirectory(err)
 	}
-	if d.diverged, err = datadir.ReadDivergence(path); err != nil {
+	d.diverged, err = datadir.ReadDivergence(path)
+	if err != nil {
 		return nil, cluster.OfDirectory(err)
 	}
 	at, engine, err := datadir.LogAt(path, "")
@@ -86,7 +88,8 @@ func OpenDirectory(path string, keys *atrest.Keys) (*Directory, error) {
 		return nil, cluster.OfDirectory(err)
 	}
 	d.engine = engine
-	if d.log, err = logstore.OpenCopy(at, engine, keys); err != nil {
+	d.log, err = logstore.OpenCopy(at, engine, keys)
+	if err != nil {
 		var corrupt *logstore.CorruptError
 		switch {
 		case errors.As(err, &corrupt):
@@ -122,7 +125,8 @@ func (d *Directory) findSnapshots() error {
 			err = json.Unmarshal(b, &s.meta)
 		}
 		if err == nil {
-			if s.key, err = snapstore.StateKey(filepath.Join(s.dir, snapstore.StateFile)); err == nil {
+			s.key, err = snapstore.StateKey(filepath.Join(s.dir, snapstore.StateFile))
+			if err == nil {
 				if err := d.keys.Need(s.dir, s.key); err != nil {
 					return err
 				}
@@ -179,7 +183,8 @@ func (s *directorySnapshot) read() (*fsm.View, error) {
 // oldestState returns the oldest state from which the log can be replayed: a valid
 // snapshot, or the empty initial state.
 func (d *Directory) oldestState() (index uint64, v *fsm.View, err error) {
-	if d.first == 1 || d.first == 0 && len(d.snapshots) == 0 {
+	neverWritten := d.first == 0 && len(d.snapshots) == 0
+	if d.first == 1 || neverWritten {
 		return 0, fsm.New(nil).View(), nil
 	}
 	for _, s := range d.snapshots {

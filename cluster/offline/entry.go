@@ -99,7 +99,9 @@ func describeCommand(e *LogEntry, data []byte) {
 		e.Unreadable = err.Error()
 		return
 	}
-	e.Time, e.Marked, e.Digest = time.UnixMicro(int64(entry.At)).UTC(), entry.Marked, entry.Digest
+	e.Time = time.UnixMicro(int64(entry.At)).UTC()
+	e.Marked = entry.Marked
+	e.Digest = entry.Digest
 	for i, command := range entry.Commands {
 		cmd, err := fsm.DecodeCommand(command)
 		if err != nil {

@@ -152,10 +152,12 @@ func (d *Directory) readVotes(r *DirectoryReport) error {
 		return v, err
 	}
 	var err error
-	if r.Term, err = number(raftfix.KeyTerm); err != nil {
+	r.Term, err = number(raftfix.KeyTerm)
+	if err != nil {
 		return err
 	}
-	if r.VoteTerm, err = number("LastVoteTerm"); err != nil {
+	r.VoteTerm, err = number("LastVoteTerm")
+	if err != nil {
 		return err
 	}
 	// Raft stores the address or ID of the candidate that it voted for.

@@ -116,10 +116,12 @@ func Restore(r Restoration) (Founded, error) {
 // create writes the new cluster's files and moves them into place.
 func (f newCluster) create(raise fsm.Raise) (Founded, error) {
 	var err error
-	if f.view, err = f.view.Raised(raise); err != nil {
+	f.view, err = f.view.Raised(raise)
+	if err != nil {
 		return Founded{}, fail(cluster.CodeInvalid, err, "cannot increase the generations and the revision of the restored state")
 	}
-	if f.view, err = f.withJoinExemptions(); err != nil {
+	f.view, err = f.withJoinExemptions()
+	if err != nil {
 		return Founded{}, fail(cluster.CodeInternal, err, "cannot generate random bytes")
 	}
 	f.term = max(f.term, 1)

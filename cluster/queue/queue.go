@@ -88,7 +88,9 @@ func (q *Queue) Join(t Ticket, c Claim, now time.Time) (*Place, error) {
 	} else if q.scheduler.Replace(p.entry, claim) != nil {
 		return nil, ErrFull
 	}
-	p.claim, p.present, p.lastSeen = c, true, now
+	p.claim = c
+	p.present = true
+	p.lastSeen = now
 	return p, nil
 }
 

@@ -62,7 +62,8 @@ func (f *Followers) nextNotice(id raft.ServerID, term uint64) *raft.AppendEntrie
 func (f *Followers) noticeLocked(id raft.ServerID) *raft.AppendEntriesRequest {
 	known := f.byID[id]
 	index := known.pendingCommit
-	if known.notifying = known.needsNotice(); known.notifying {
+	known.notifying = known.needsNotice()
+	if known.notifying {
 		known.pendingCommit = 0
 	}
 	f.byID[id] = known

@@ -137,7 +137,8 @@ type throttledWriter struct {
 func (p *throttledWriter) Write(b []byte) (int, error) {
 	n, err := p.w.Write(b)
 	p.total += n
-	if p.chunkBytes += n; err != nil || p.chunkBytes < persistChunkBytes {
+	p.chunkBytes += n
+	if err != nil || p.chunkBytes < persistChunkBytes {
 		return n, err
 	}
 	if err := p.flush(); err != nil {

@@ -131,7 +131,8 @@ func (r *Replica) RemembersNow(c *witness.Claim) error {
 
 // Remembers fills in the term and last entry of c from this server's disk.
 func (r *Replica) Remembers(c *witness.Claim) (err error) {
-	if c.Term, err = r.store.GetUint64([]byte(raftfix.KeyTerm)); err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
+	c.Term, err = r.store.GetUint64([]byte(raftfix.KeyTerm))
+	if err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return err
 	}
 	last, err := r.store.LastIndex()

@@ -78,7 +78,8 @@ func (s *Store) decrypt(meta *raft.SnapshotMeta, r io.ReadCloser) (*raft.Snapsho
 		state, err = atrest.Open(r, s.keys.Keys(), StateContext(meta.ID))
 	}
 	if decrypter, ok := state.(*atrest.Reader); err == nil && ok {
-		if meta.Size, ok = decrypter.PlainSize(info.Size()); !ok {
+		meta.Size, ok = decrypter.PlainSize(info.Size())
+		if !ok {
 			err = s.corruptionError(meta.ID, StateFile, "the file is truncated", nil)
 		}
 	}
@@ -107,7 +108,8 @@ func (s *Store) newSink(inner raft.SnapshotSink, index uint64) (*sink, error) {
 	}
 	k.key = key.Ref()
 	var err error
-	if k.encrypter, err = atrest.NewWriter(inner, key, StateContext(inner.ID())); err != nil {
+	k.encrypter, err = atrest.NewWriter(inner, key, StateContext(inner.ID()))
+	if err != nil {
 		k.releaseKey()
 		return nil, err
 	}

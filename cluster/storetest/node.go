@@ -218,8 +218,11 @@ func (n *Node) EndHolds() error {
 func (n *Node) ChooseInTurn(ctx context.Context, q cluster.Question, t cluster.Turn) (fsm.Result, *cluster.Waiting, error) {
 	for deadline := time.Now().Add(min(t.For, maxQueueWait)); ; time.Sleep(queuePollInterval) {
 		r, err := n.Choose(ctx, q)
-		if err != nil || r.Refused == nil || r.Refused.Code != tree.CodeCapacityExceeded && r.Refused.Code != tree.CodeLimitExceeded {
+		if err != nil || r.Refused == nil {
 			return r, nil, err
+		}
+		if r.Refused.Code != tree.CodeCapacityExceeded && r.Refused.Code != tree.CodeLimitExceeded {
+			return r, nil, nil
 		}
 		if ctx.Err() != nil || !time.Now().Before(deadline) {
 			w := &cluster.Waiting{Ticket: cmp.Or(t.Ticket, "0-"+q.RequestID.String()), Cause: "room", Limit: r.Refused.Limit}
@@ -246,7 +249,8 @@ func (n *Node) apply(c fsm.Command, origin *fsm.Origin, note func([]byte) []byte
 	if noteCommand := note(command); noteCommand != nil {
 		commands = append(commands, noteCommand)
 	}
-	if n.views = append(n.views, n.machine.View()); len(n.views) > n.Behind {
+	n.views = append(n.views, n.machine.View())
+	if len(n.views) > n.Behind {
 		n.views = n.views[len(n.views)-max(n.Behind, 1):]
 	}
 	n.index++

@@ -13,7 +13,9 @@ import (
 // other input. The YAML parser accepts most JSON, but not the escape \/ or UTF-16
 // surrogate pairs.
 func FromJSON(text []byte) *yaml.Node {
-	if trimmed := bytes.TrimSpace(text); len(trimmed) == 0 || trimmed[0] != '{' && trimmed[0] != '[' || !json.Valid(text) {
+	trimmed := bytes.TrimSpace(text)
+	isCollection := len(trimmed) > 0 && (trimmed[0] == '{' || trimmed[0] == '[')
+	if !isCollection || !json.Valid(text) {
 		return nil
 	}
 	r := &jsonReader{text: text, line: 1, tokens: json.NewDecoder(bytes.NewReader(text))}
@@ -48,9 +50,13 @@ func (r *jsonReader) value() *yaml.Node {
 		}
 		_, _ = r.tokens.Token() // the closing bracket
 	case string:
-		node.Tag, node.Value, node.Style = "!!str", token, yaml.DoubleQuotedStyle
+		node.Tag = "!!str"
+		node.Value = token
+		node.Style = yaml.DoubleQuotedStyle
 	case json.Number:
-		if node.Tag, node.Value = "!!int", token.String(); strings.ContainsAny(node.Value, ".eE") {
+		node.Tag = "!!int"
+		node.Value = token.String()
+		if strings.ContainsAny(node.Value, ".eE") {
 			node.Tag = "!!float"
 		}
 	case bool:

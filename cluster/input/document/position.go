@@ -37,7 +37,9 @@ func (v Value) step(path string) (next Value, rest string, ok bool) {
 	for key, value := range keys { // longest match: a key may contain dots or be a prefix of another
 		after, hasPrefix := strings.CutPrefix(path, key)
 		if hasPrefix && len(key) > longest && (after == "" || after[0] == '.' || after[0] == '[') {
-			next, rest, longest = value, after, len(key)
+			next = value
+			rest = after
+			longest = len(key)
 		}
 	}
 	return next, rest, longest > 0

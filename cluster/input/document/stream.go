@@ -84,7 +84,10 @@ func streamYAML(text []byte, key string, yield func(*yaml.Node) bool) bool {
 		}
 		text = text[len(piece):]
 		docs, err := parse(piece)
-		if err != nil || len(docs) != 1 || len(text) > 0 && bytes.Contains(piece, []byte("\n...")) {
+		if err != nil || len(docs) != 1 {
+			return false
+		}
+		if len(text) > 0 && bytes.Contains(piece, []byte("\n...")) {
 			return false
 		}
 		list := docs[0].Content[0]

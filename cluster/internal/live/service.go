@@ -168,18 +168,22 @@ func (s *Service) serve(ctx context.Context, req Request) (resp Response, err er
 	}
 	resp.Stops = s.stops.serve(req)
 	if req.Cancel != nil {
-		if resp.Canceled, err = queue.Cancel(ctx, *req.Cancel); err != nil {
+		resp.Canceled, err = queue.Cancel(ctx, *req.Cancel)
+		if err != nil {
 			return resp, err
 		}
 	}
 	if req.CancelAll != nil {
-		if resp.Queue, err = queue.CancelAll(ctx, *req.CancelAll); err != nil {
+		resp.Queue, err = queue.CancelAll(ctx, *req.CancelAll)
+		if err != nil {
 			return resp, err
 		}
-		resp.Waiting, resp.CanceledAll = len(resp.Queue), true
+		resp.Waiting = len(resp.Queue)
+		resp.CanceledAll = true
 	}
 	if req.Refusal != nil {
-		if resp.Ticket, err = queue.Refuse(ctx, *req.Refusal); err != nil {
+		resp.Ticket, err = queue.Refuse(ctx, *req.Refusal)
+		if err != nil {
 			return resp, err
 		}
 		resp.Refused = true
@@ -191,17 +195,21 @@ func (s *Service) serve(ctx context.Context, req Request) (resp Response, err er
 // readQueue serves the parts of a request that only read the queue.
 func readQueue(ctx context.Context, queue *waitqueue.Queue, req *Request, resp *Response) (err error) {
 	if req.QueueLimit > 0 {
-		resp.Fair, resp.Incomplete = queue.Fair(), queue.Rebuilt() != nil
+		resp.Fair = queue.Fair()
+		resp.Incomplete = queue.Rebuilt() != nil
 		selection := waitqueue.Selection{Owner: req.Owner, Hosts: req.Hosts, Limit: req.QueueLimit, Viewer: req.Viewer}
-		if resp.Queue, resp.Waiting, err = queue.List(ctx, selection); err != nil {
+		resp.Queue, resp.Waiting, err = queue.List(ctx, selection)
+		if err != nil {
 			return err
 		}
 	}
 	if req.Withheld {
-		if resp.Withheld, err = queue.Withheld(ctx); err != nil {
+		resp.Withheld, err = queue.Withheld(ctx)
+		if err != nil {
 			return err
 		}
-		if resp.Reserved, err = queue.Reserved(ctx); err != nil {
+		resp.Reserved, err = queue.Reserved(ctx)
+		if err != nil {
 			return err
 		}
 	}

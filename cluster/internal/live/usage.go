@@ -58,7 +58,8 @@ func (s *samples) put(state *tree.State, now tree.Time, batch []Sample) {
 		s.latest = map[tree.UUID]Sample{}
 	}
 	for _, sample := range batch {
-		if sample.At = now; exists(sample.Provider) {
+		sample.At = now
+		if exists(sample.Provider) {
 			s.latest[sample.Provider] = sample
 		}
 	}

@@ -32,7 +32,8 @@ func (s *idSet) has(id tree.UUID) bool {
 // expire forgets the older generation if the newer one is old or large.
 func (s *idSet) expire(now tree.Time) {
 	if now < s.started { // the cluster time was set back
-		s.started, s.horizon = now, min(s.horizon, now)
+		s.started = now
+		s.horizon = min(s.horizon, now)
 	}
 	if now-s.started < idSetPeriod && len(s.current) < maxIDsPerPeriod {
 		return
@@ -40,7 +41,9 @@ func (s *idSet) expire(now tree.Time) {
 	if s.previous != nil {
 		s.horizon = s.started
 	}
-	s.current, s.previous, s.started = nil, s.current, now
+	s.previous = s.current
+	s.current = nil
+	s.started = now
 }
 
 // timeOf returns the time in a request id, which is a UUID of version 7 or 8, rounded down to
