@@ -195,7 +195,7 @@ func mutations() []mutation {
 			bug:  "a member that was replaced keeps a newcomer from using its address",
 			edits: []edit{{
 				file: "cluster/membership/replacement.go",
-				old:  "if !succeeds && r.State != replacement.Replaced || m.responds(ctx, s) {",
+				old:  "replaceable := succeeds || r.State == replacement.Replaced\n\t\t\tif !replaceable || m.responds(ctx, s) {",
 				new:  "if !succeeds || s.Suffrage != raft.Voter {",
 			}},
 			whyNoFaults: "the campaign's nodes never share an address",
@@ -217,8 +217,8 @@ func mutations() []mutation {
 			bug:  "a step of the clocks shortens the time until a replaced member is removed",
 			edits: []edit{{
 				file: "cluster/membership/promotion.go",
-				old:  "r.Absent += elapsed.Truncate(time.Millisecond);",
-				new:  "r.Absent = time.Duration(c.Now-r.Since) * time.Microsecond;",
+				old:  "r.Absent += elapsed.Truncate(time.Millisecond)",
+				new:  "r.Absent = time.Duration(c.Now-r.Since) * time.Microsecond",
 			}},
 			whyNoFaults: "the campaign removes replaced members itself",
 			test:        target{"./cluster/simulation", "TestReplacedMemberIsRemoved"},
