@@ -82,7 +82,7 @@ func TestAdviceOnCertificates(t *testing.T) {
 	made := func(args ...string) {
 		t.Helper()
 		if _, errs, code := run(t, append(append([]string{"cert"}, args...), "--dir", w.certs)...); code != 0 {
-			t.Fatal(errs)
+			t.Fatalf("cert %q: got exit code %d, want 0: %s", args, code, errs)
 		}
 	}
 	made("ca")
@@ -145,7 +145,7 @@ func TestAdviceOnCertificates(t *testing.T) {
 
 	text, errs, code := run(t, "cluster", "token", "new", "--endpoint", three[0].API)
 	if code != 0 {
-		t.Fatal(errs)
+		t.Fatalf("cluster token new: got exit code %d, want 0: %s", code, errs)
 	}
 	token := filepath.Join(dir, "join.token")
 	if err := os.WriteFile(token, []byte(text), 0o600); err != nil {

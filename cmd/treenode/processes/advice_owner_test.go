@@ -43,7 +43,7 @@ func TestAdviceOnOwners(t *testing.T) {
 	}
 	command := strings.Fields(advice)[:4]                                                                                                   // chown -R USER:GROUP DIRECTORY
 	if out, err := exec.Command(command[0], command[1:]...).CombinedOutput(); err != nil || command[0] != "chown" || command[3] != n3.Dir { //nolint:gosec // of the program under test
-		t.Fatalf("%q: %v, %s", command, err, out)
+		t.Fatalf("the advised command %q returned %v, want a successful chown of %s: %s", command, err, n3.Dir, out)
 	}
 	w.followAdvice(n3, "no answer from")
 	w.waitHealthy("after a directory was somebody else's")

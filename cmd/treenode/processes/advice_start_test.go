@@ -126,7 +126,7 @@ func TestAdviceOnTheOnlyCopy(t *testing.T) {
 	w := startAdviceCluster(t, 1)
 	only, archive := w.cluster.Nodes[0], filepath.Join(t.TempDir(), "archive")
 	if _, errs, code := run(t, "backup", archive, "--endpoint", only.API); code != 0 {
-		t.Fatal(errs)
+		t.Fatalf("backup: got exit code %d, want 0: %s", code, errs)
 	}
 	if err := w.damage(only); err != nil {
 		t.Fatal(err)
@@ -137,7 +137,7 @@ func TestAdviceOnTheOnlyCopy(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, errs, code := run(t, "restore", archive, "--node-id", only.ID, "--data-dir", only.Dir); code != 0 {
-		t.Fatal(errs)
+		t.Fatalf("restore: got exit code %d, want 0: %s", code, errs)
 	}
 	w.start(only)
 	w.waitHealthy("after the only copy was damaged")
@@ -166,7 +166,7 @@ func TestAdviceOnTwoClusters(t *testing.T) {
 	emptied()
 	ready(t, w.cluster)
 	if _, errs, code := run(t, "provider", "create", "its-own", "--endpoint", n4.API); code != 0 {
-		t.Fatal(errs)
+		t.Fatalf("provider create: got exit code %d, want 0: %s", code, errs)
 	}
 	w.stop(n4)
 	n4.Join, n4.Expect = all, 0

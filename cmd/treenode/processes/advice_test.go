@@ -40,7 +40,7 @@ func (w *adviceCluster) doctor(first int) (all []wire.Finding, code int) {
 	out, errs, code := run(w.t, "doctor", "-o", "json", "--endpoint", strings.Join(e, ","))
 	var told struct{ Findings []wire.Finding }
 	if err := json.Unmarshal([]byte(out), &told); err != nil {
-		w.t.Fatalf("%v: %s%s", err, out, errs)
+		w.t.Fatalf("doctor printed\n%s%s\nwant JSON: %v", out, errs, err)
 	}
 	return told.Findings, code
 }
@@ -255,7 +255,7 @@ func TestAdvice(t *testing.T) {
 		{"an old copy was restored", "may not be used", []*local.Node{n2}, func() error { return w.restoreOldCopy(n2) }},
 	} {
 		if err := c.cause(); err != nil {
-			t.Fatalf("%s: %v", c.fault, err)
+			t.Fatalf("cannot cause the fault %q: %v", c.fault, err)
 		}
 		for _, faulty := range c.faulty {
 			w.followAdvice(faulty, c.found)

@@ -109,7 +109,7 @@ func TestAdviceOnJoining(t *testing.T) {
 	<-n4.Exited()
 	before, err := filepath.Glob(filepath.Join(n4.Dir, "replaced-by-*"))
 	if err != nil || len(before) != 1 {
-		t.Fatalf("%v, %v", before, err)
+		t.Fatalf("got %q and error %v, want one directory of replaced files", before, err)
 	}
 	if err := errors.Join(os.Rename(before[0], n4.Dir+".before"), os.RemoveAll(n4.Dir), os.Rename(n4.Dir+".before", n4.Dir)); err != nil {
 		t.Fatal(err)

@@ -178,7 +178,7 @@ func digestsAgree(t *testing.T, cluster *local.Cluster, c *client.Client) string
 		at := client.WithMinIndex(client.WithConsistency(client.WithEndpoint(ctx, n.API), wire.Session), first.Index)
 		d, err := c.Digest(at)
 		if err != nil {
-			t.Fatalf("%s: %v", n.ID, err)
+			t.Fatalf("node %s: got error %v, want its digest", n.ID, err)
 		}
 		if d.Index != first.Index || d.Digest != first.Digest {
 			t.Errorf("%s has %s at index %d, another node %s at %d", n.ID, d.Digest, d.Index, first.Digest, first.Index)

@@ -95,7 +95,7 @@ func (c *cloud) at(version string) *gophercloud.ServiceClient {
 func (c *cloud) ok(what string, err error) {
 	c.Helper()
 	if err != nil {
-		c.Fatalf("%s: %v", what, err)
+		c.Fatalf("%s: got error %v, want success", what, err)
 	}
 }
 

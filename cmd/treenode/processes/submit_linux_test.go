@@ -143,7 +143,7 @@ func (l *sshLab) must(t *testing.T, dir, script string) string {
 	t.Helper()
 	stdout, stderr, err := l.sh(dir, script)
 	if err != nil {
-		t.Fatalf("%s: %v\n%s", script, err, stderr)
+		t.Fatalf("the script %q failed: %v\n%s", script, err, stderr)
 	}
 	return stdout
 }

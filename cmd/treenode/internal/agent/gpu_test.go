@@ -79,7 +79,7 @@ func TestFactsAreAddedToExistingProvider(t *testing.T) {
 
 	m := gpuMachine()
 	if r := expectOffered(t, c, m, o, 0); r.Changed != 1 || r.GPUs[before.UUID] != m.PCI[0].GPU {
-		t.Errorf("%+v", r)
+		t.Errorf("got report %+v, want 1 provider changed, and the card's GPU under its earlier UUID %s", r, before.UUID)
 	}
 	expectPublish(t, c, withoutSMI(), o, 0, 0, 0)
 	expectOffered(t, c, machineWithoutGPU(), o, 0)
@@ -87,7 +87,7 @@ func TestFactsAreAddedToExistingProvider(t *testing.T) {
 	expectOffered(t, c, m, o, 0)
 	want := []string{"CUSTOM_GPU_MEMORY_80GB", operators, "CUSTOM_GPU_MODEL_NVIDIA_A100", gpu.TraitUnusable, "CUSTOM_PCI_10DE_20B5"}
 	if p := must(c.Provider(t.Context(), before.UUID))(t); !slices.Equal(slices.Sorted(slices.Values(p.Traits)), want) || p.Inventories["PGPU"].Used != 1 || p.Name != cardName {
-		t.Errorf("%+v", p)
+		t.Errorf("got provider %+v, want %s with the traits %q and 1 PGPU in use", p, cardName, want)
 	}
 }
 

@@ -52,7 +52,7 @@ func TestClonedImage(t *testing.T) {
 	expectPublish(t, c, machine(), web1, numProviders, 0, 0)
 	noError(t, claim(t, c, '1', "web-1_NUMA0", "VCPU", 2))
 	if e := expectHostError(t, c, machine(), web2, "web-2"); e.Name != "web-1" || !e.SameIdentity || e.SameName {
-		t.Errorf("%+v", e)
+		t.Errorf("got %+v, want a conflict with web-1 over the identity, not the name", *e)
 	}
 	expectPublish(t, c, machine(), web1, 0, 0, 0)
 	distinct := web2
@@ -68,7 +68,7 @@ func TestClonedImage(t *testing.T) {
 	expectHostError(t, c, machine(), web1, "web-3")
 	renamed.HostName = "web-2"
 	if e := expectHostError(t, c, machine(), renamed, "can't take the name"); !e.Taken {
-		t.Errorf("%+v", e)
+		t.Errorf("got %+v, want Taken to be set", *e)
 	}
 }
 
@@ -96,7 +96,7 @@ func TestReinstalled(t *testing.T) {
 	noError(t, claim(t, c, '1', gpuName, "PGPU", 1))
 	old := must(c.Provider(t.Context(), gpuName))(t)
 	if e := expectHostError(t, c, machine(), after, "reinstalled"); e.SameIdentity || !e.SameName {
-		t.Errorf("%+v", e)
+		t.Errorf("got %+v, want a conflict over the name, not the identity", *e)
 	}
 	adopting := after
 	adopting.Adopt = true

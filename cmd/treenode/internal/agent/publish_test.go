@@ -234,7 +234,7 @@ func TestCordonedDeviceStays(t *testing.T) {
 	report, err := Publish(ctx, c, without, hardware.Options{})
 	noError(t, err)
 	if report.Removed != 0 || len(report.Notes) != 1 || !strings.Contains(report.Notes[0], "stays while it is cordoned") {
-		t.Errorf("%+v", report)
+		t.Errorf("got report %+v, want nothing removed, and one note that the cordoned GPU stays", report)
 	}
 	expectPublish(t, c, machine(), hardware.Options{}, 0, 0, 0)
 	if p := must(c.Provider(ctx, gpuName))(t); p.Cordon == nil || p.Cordon.Reason != "fan broken" || p.Inventories["PGPU"].Capacity == 0 {

@@ -85,7 +85,7 @@ func TestEveryWorkload(t *testing.T) {
 	}
 	for _, r := range result.Rows {
 		if r.Errors != 0 || r.Work == 0 || r.Runs != 2 || r.PerSecond <= 0 || r.P50Millis <= 0 || r.P50Millis > r.MaxMillis {
-			t.Errorf("%+v", r)
+			t.Errorf("got row %+v, want 2 runs with work, no errors, a positive rate and a positive median up to the maximum", r)
 		}
 	}
 	for _, path := range []string{"/resource_providers", "/resource_classes", "/traits"} {
@@ -107,7 +107,7 @@ func TestRowSelection(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(result.Rows) != 2 || result.Rows[0].Skipped || !result.Rows[1].Skipped || result.Rows[1].Work != 0 {
-		t.Errorf("%+v", result.Rows)
+		t.Errorf("got rows %+v, want two, of which only the second is skipped and has no work", result.Rows)
 	}
 	if left := get(t, target, "/resource_providers"); strings.Count(left, `"bench-`) != o.Hosts {
 		t.Errorf("kept: %.300s", left)
@@ -128,7 +128,7 @@ func TestInterrupted(t *testing.T) {
 	}
 	result, err := Run(ctx, target, o)
 	if err == nil || len(result.Rows) != 0 {
-		t.Errorf("%v, %+v", err, result.Rows)
+		t.Errorf("a canceled run returned rows %+v and error %v, want no rows and an error", result.Rows, err)
 	}
 	if left := get(t, target, "/resource_providers"); strings.Contains(left, "bench") {
 		t.Errorf("left behind: %.300s", left)
@@ -149,7 +149,7 @@ func TestCleanUpFails(t *testing.T) {
 	for _, workload := range []string{"groups", "claims"} { // its own fixture, and a shared one
 		o.Workloads = []string{workload}
 		if _, err := Run(t.Context(), target, o); err == nil || !strings.Contains(err.Error(), "cleaning up") {
-			t.Errorf("%s: %v", workload, err)
+			t.Errorf("workload %s: got error %v, want one about cleaning up", workload, err)
 		}
 	}
 }
@@ -167,7 +167,7 @@ func TestAlternatingWrites(t *testing.T) {
 	}
 	for _, r := range result.Rows {
 		if r.Errors != 0 {
-			t.Errorf("%+v", r)
+			t.Errorf("got row %+v, want no errors", r)
 		}
 	}
 }
@@ -206,7 +206,7 @@ func TestCheck(t *testing.T) {
 		o := smallOptions()
 		change(&o)
 		if err := o.Check(); err == nil || !strings.HasPrefix(err.Error(), name) {
-			t.Errorf("%s %v", name, err)
+			t.Errorf("Check() = %v, want an error that starts with %q", err, name)
 		}
 	}
 	o := smallOptions()
@@ -218,7 +218,7 @@ func TestCheck(t *testing.T) {
 		"": false, "ftp://h": false, "http://": false, "http://h?x=1": false, "http://u:p@h": false,
 	} {
 		if err := (&Target{URLs: []string{text}}).Check(); (err == nil) != fine {
-			t.Errorf("%q: %v", text, err)
+			t.Errorf("Check() of the URL %q = %v, want accepted: %t", text, err, fine)
 		}
 	}
 	if err := (&Target{URLs: []string{"h:1"}, Token: "a\r\nb"}).Check(); err == nil {

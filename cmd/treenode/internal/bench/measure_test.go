@@ -65,7 +65,7 @@ func TestErrorsAreNotWork(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := measureRow(t, serve(t, c.handler), o, c.of)
 			if r.Errors == 0 || r.Work != 0 || r.PerSecond != 0 || !strings.Contains(strings.Join(r.ErrorTexts, "\n"), c.want) {
-				t.Errorf("%+v", r)
+				t.Errorf("got row %+v, want no work, and errors that include %q", r, c.want)
 			}
 		})
 	}
@@ -123,7 +123,7 @@ func TestRowBudget(t *testing.T) {
 	start := time.Now()
 	r := measureRow(t, target, o, claimRow)
 	if r.Runs == 0 || r.Runs > 10 || r.Work == 0 || time.Since(start) > 20*time.Second {
-		t.Errorf("%v: %+v", time.Since(start), r)
+		t.Errorf("got row %+v after %v, want 1 to 10 runs with work within 20s", r, time.Since(start))
 	}
 }
 
@@ -227,6 +227,6 @@ func TestCompare(t *testing.T) {
 	}}
 	want := []Ratio{{"a", 10, 15, false}, {"slow", 1500, 1500, true}}
 	if got := Compare(first, second); !slices.Equal(got, want) {
-		t.Errorf("%+v", got)
+		t.Errorf("Compare() = %+v, want %+v", got, want)
 	}
 }

@@ -86,7 +86,7 @@ func TestFragmentedResponse(t *testing.T) {
 	for range 3 {
 		a, closes, err := c.receive(http.MethodGet)
 		if err != nil || closes || a.status != http.StatusOK || string(a.body) != "hello" {
-			t.Fatalf("%d %q %v %v", a.status, a.body, closes, err)
+			t.Fatalf("got status %d, body %q, closes %t, error %v; want 200 and \"hello\" on a connection that stays open", a.status, a.body, closes, err)
 		}
 	}
 	if _, _, err := c.receive(http.MethodGet); err == nil {
@@ -104,7 +104,7 @@ func TestLateResponse(t *testing.T) {
 	c := target.connect(t.Context(), 0, 100*time.Millisecond)
 	defer c.close()
 	if _, err := c.call(request{http.MethodGet, "/", nil}); err == nil || !strings.Contains(err.Error(), errTimeout.Error()) {
-		t.Error(err)
+		t.Errorf("got error %v, want one with %q", err, errTimeout)
 	}
 }
 

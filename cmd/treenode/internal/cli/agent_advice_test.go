@@ -77,14 +77,14 @@ func TestAgentIdentifiesHostByHardware(t *testing.T) {
 	put("sys/class/dmi/id/product_uuid", "4c4c4544-0042-4a10-8051-b8c04f4d4e32\n")
 	succeed(t, n, "agent", "--once", "--root", root)
 	if list := succeed(t, n, "provider", "list", "--device", "net:02:00:00:00:00:01"); !strings.Contains(list, "small") {
-		t.Errorf("%s", list)
+		t.Errorf("got the providers\n%s\nwant small, which has the device", list)
 	}
 	put("proc/sys/kernel/hostname", "renamed\n")
 	for _, id := range []string{"fedcba9876543210fedcba9876543210\n", "", "00000000000000000000000000000000\n"} {
 		put("etc/machine-id", id)
 		errs := fails(t, n, cmdutil.ExitRejected, "agent", "--once", "--root", root)
 		if !strings.Contains(errs, "small") || !strings.Contains(errs, "this machine's hardware") {
-			t.Errorf("%s", errs)
+			t.Errorf("got error %q, want it to say that small has this machine's hardware", errs)
 		}
 	}
 	runSuggested(t, suggestedCommands(t, fails(t, n, cmdutil.ExitRejected, "agent", "--once", "--root", root), 2)[0], "renamed: 0 created, 1 changed")
@@ -94,7 +94,7 @@ func TestAgentIdentifiesHostByHardware(t *testing.T) {
 	put("etc/machine-id", "11111111111111111111111111111111\n")
 	put("proc/sys/kernel/hostname", "second\n")
 	if out := succeed(t, n, "agent", "--once", "--root", root); !strings.Contains(out, "second: 1 created") {
-		t.Errorf("%s", out)
+		t.Errorf("got output %q, want the host second to be created", out)
 	}
 }
 

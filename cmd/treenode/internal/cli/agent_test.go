@@ -69,13 +69,13 @@ func TestAgent(t *testing.T) {
 		t.Errorf("the tree is:\n%s", out)
 	}
 	if errs := fails(t, n, cmdutil.ExitUsage, "agent", "--root", root, "--host-name", "a b"); !strings.Contains(errs, "host name") {
-		t.Errorf("%s", errs)
+		t.Errorf("got error %q, want one about the host name", errs)
 	}
 	if errs := fails(t, n, cmdutil.ExitRejected, "agent", "--once", "--root", root, "--host-name", "other", "--parent", "nowhere"); !strings.Contains(errs, "provider_not_found") {
-		t.Errorf("%s", errs)
+		t.Errorf("got error %q, want provider_not_found", errs)
 	}
 	if errs := fails(t, n, cmdutil.ExitFailure, "agent", "--once", "--root", t.TempDir()); !strings.Contains(errs, "/proc/cpuinfo") {
-		t.Errorf("%s", errs)
+		t.Errorf("got error %q, want it to name /proc/cpuinfo", errs)
 	}
 }
 
@@ -92,7 +92,7 @@ func TestAgentWritesRunDir(t *testing.T) {
 		return errs
 	}
 	if errs := publish(dir); errs != "" {
-		t.Error(errs)
+		t.Errorf("got %q on standard error, want nothing", errs)
 	}
 	host, err := devicelock.Dir(dir).Host()
 	if err != nil || !strings.Contains(succeed(t, n, "provider", "show", "small"), host) {
@@ -103,10 +103,10 @@ func TestAgentWritesRunDir(t *testing.T) {
 	}
 	publish(dir, "--no-locks")
 	if _, err := devicelock.Dir(dir).Locks(nil); !errors.Is(err, devicelock.ErrNoLocks) {
-		t.Errorf("%v", err)
+		t.Errorf("Locks after --no-locks: got error %v, want ErrNoLocks", err)
 	}
 	if errs := publish("/dev/null/x"); !strings.Contains(errs, "cannot save") {
-		t.Errorf("%q", errs)
+		t.Errorf("got %q on standard error, want a warning with \"cannot save\"", errs)
 	}
 }
 

@@ -48,7 +48,7 @@ func TestVerbFirst(t *testing.T) {
 		}
 	}
 	if errs := fails(t, n, cmdutil.ExitUsage, "delete", "node1"); !strings.Contains(errs, "treenode provider remove node1") {
-		t.Errorf("%s", errs)
+		t.Errorf("got error %q, want it to suggest \"treenode provider remove node1\"", errs)
 	}
 	fails(t, n, cmdutil.ExitRejected, "delete", "provider", "node1") // it has children
 	succeed(t, n, "create", "provider", "node2", "--parent", "node1")
@@ -131,7 +131,7 @@ func TestErrorsAsJSON(t *testing.T) {
 	}
 	t.Setenv("TREENODE_OUTPUT", "json")
 	if errs := fails(t, n, cmdutil.ExitRejected, "provider", "show", "nowhere"); !json.Valid([]byte(errs)) {
-		t.Errorf("%s", errs)
+		t.Errorf("got error %q, want JSON", errs)
 	}
 }
 
@@ -146,21 +146,21 @@ func TestVersionFlag(t *testing.T) {
 func TestAggregateNames(t *testing.T) {
 	n := furnished(t)
 	if out := succeed(t, n, "aggregate", "create", "farm"); !strings.HasPrefix(out, "aggregate ") {
-		t.Errorf("%s", out)
+		t.Errorf("got output %q, want it to start with \"aggregate \"", out)
 	}
 	succeed(t, n, "aggregate", "add", "node1", "farm")
 	if out := succeed(t, n, "aggregate", "list", "node1"); out != "farm\n" {
-		t.Errorf("%s", out)
+		t.Errorf("got the aggregates %q for node1, want only farm", out)
 	}
 	if out := succeed(t, n, "provider", "list", "--member-of", "farm"); !strings.Contains(out, "node1 ") || strings.Contains(out, "NUMA0") {
-		t.Errorf("%s", out)
+		t.Errorf("got the members\n%s\nwant node1 without its NUMA node", out)
 	}
 	succeed(t, n, "aggregate", "rename", "farm", "gpu-farm")
 	if out := succeed(t, n, "aggregate", "list"); !strings.Contains(out, "gpu-farm") || !strings.Contains(out, uuidA) {
-		t.Errorf("%s", out)
+		t.Errorf("got the aggregates\n%s\nwant gpu-farm and %s", out, uuidA)
 	}
 	if errs := fails(t, n, cmdutil.ExitRejected, "aggregate", "add", "node1", "gpufarm"); !strings.Contains(errs, "did you mean gpu-farm?") {
-		t.Errorf("%s", errs)
+		t.Errorf("got error %q, want it to suggest gpu-farm", errs)
 	}
 	succeed(t, n, "aggregate", "remove", "node1", "gpu-farm")
 }

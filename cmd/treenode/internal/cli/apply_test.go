@@ -43,10 +43,10 @@ func TestApply(t *testing.T) {
 	fails(t, n, cmdutil.ExitRejected, "provider", "show", "rack-1") // diff changed nothing
 	fails(t, n, cmdutil.ExitFailure, "diff", "-f", file, "--exit-code")
 	if out := succeed(t, n, "apply", "-f", file); !strings.Contains(out, "+ host-1 VCPU 64") {
-		t.Errorf("%s", out)
+		t.Errorf("got the changes\n%s\nwant host-1 to gain 64 VCPU", out)
 	}
 	if out := succeed(t, n, "apply", "-f", file); !strings.Contains(out, "Nothing to change") {
-		t.Errorf("%s", out)
+		t.Errorf("the second apply printed\n%s\nwant \"Nothing to change\"", out)
 	}
 
 	// What the file omits is kept and listed.
@@ -61,11 +61,11 @@ func TestApply(t *testing.T) {
 
 	// It is removed only after confirmation.
 	if errs := fails(t, n, cmdutil.ExitUsage, "apply", "-f", less, "--prune"); !strings.Contains(errs, "--yes") {
-		t.Errorf("%s", errs)
+		t.Errorf("got error %q, want it to ask for --yes", errs)
 	}
 	succeed(t, n, "provider", "show", "gpu-2")
 	if out := succeed(t, n, "apply", "-f", less, "--prune", "--yes"); !strings.Contains(out, "- gpu-2") || !strings.Contains(out, "- rack-1 trait CUSTOM_RACK") {
-		t.Errorf("%s", out)
+		t.Errorf("got the changes\n%s\nwant gpu-2 and the trait CUSTOM_RACK of rack-1 to be removed", out)
 	}
 	fails(t, n, cmdutil.ExitRejected, "provider", "show", "gpu-2")
 	succeed(t, n, "provider", "show", "node1_NUMA0") // another tree
@@ -131,6 +131,6 @@ func TestChangeOutput(t *testing.T) {
 	}
 	errs := fails(t, n, cmdutil.ExitRejected, "apply", "--prune", "--yes", "-f", applied(t, "providers: [{name: node1, children: []}]\n"))
 	if !strings.Contains(errs, "provider_in_use") || strings.Contains(errs, "field: ops") {
-		t.Errorf("%s", errs)
+		t.Errorf("got error %q, want provider_in_use without the path of a generated operation", errs)
 	}
 }

@@ -34,7 +34,7 @@ func TestBackup(t *testing.T) {
 	out := succeed(t, n, "backup", path)
 	info, err := os.Stat(path)
 	if err != nil || info.Mode().Perm() != 0o600 {
-		t.Fatal(info, err)
+		t.Fatalf("got archive file %v and error %v, want mode 0600", info, err)
 	}
 	v, err := n.Node.Read(t.Context(), cluster.Stale, 0)
 	if err != nil {
@@ -48,10 +48,10 @@ func TestBackup(t *testing.T) {
 	}
 
 	if errs := fails(t, n, cmdutil.ExitUsage, "backup", path); !strings.Contains(errs, "--force") {
-		t.Error(errs)
+		t.Errorf("got error %q, want it to suggest --force", errs)
 	}
 	if errs := fails(t, n, cmdutil.ExitUsage, "backup", "--force", dir); !strings.Contains(errs, "not a regular file") {
-		t.Error(errs)
+		t.Errorf("got error %q, want \"not a regular file\"", errs)
 	}
 	var a datacmd.BackupResult
 	if err := json.Unmarshal([]byte(succeed(t, n, "backup", "--force", path, "-o", "json")), &a); err != nil {
@@ -62,7 +62,7 @@ func TestBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	if a.File != path || a.Digest != digest || a.Index == 0 || a.Term != 3 || a.Bytes != info.Size() || a.Providers == 0 {
-		t.Errorf("%+v", a)
+		t.Errorf("got report %+v, want file %s of %d bytes with digest %s, term 3, an index and providers", a, path, info.Size(), digest)
 	}
 	if names := dirEntries(t, dir); len(names) != 1 {
 		t.Errorf("left over: %q", names)
@@ -106,7 +106,7 @@ func TestBackupFails(t *testing.T) {
 	} {
 		n.Always(serve(c.body, c.cut))
 		if errs := fails(t, n, c.code, "backup", path); !strings.Contains(errs, c.want) {
-			t.Errorf("%s: %s", name, errs)
+			t.Errorf("%s: got error %q, want %q in it", name, errs, c.want)
 		}
 		if names := dirEntries(t, dir); len(names) != 0 {
 			t.Errorf("%s: left over: %q", name, names)
@@ -114,7 +114,7 @@ func TestBackupFails(t *testing.T) {
 	}
 	n.Always(nil)
 	if errs := fails(t, n, cmdutil.ExitUsage, "backup", filepath.Join(dir, "none", "state.archive")); !strings.Contains(errs, "none") {
-		t.Error(errs)
+		t.Errorf("got error %q, want it to name the missing directory", errs)
 	}
 	if full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0); err == nil {
 		defer full.Close()
@@ -139,7 +139,7 @@ func TestInspectArchive(t *testing.T) {
 	var a datacmd.ArchiveReport
 	inspectJSON(t, cmdutil.ExitOK, &a, path)
 	if a.State == nil || a.State.Digest.String() != a.Digest || a.State.Providers != a.Providers || a.State.Violation != "" || a.File != path {
-		t.Errorf("%+v", a)
+		t.Errorf("got report %+v, want one of %s whose state is valid and has the header's digest and number of providers", a, path)
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {

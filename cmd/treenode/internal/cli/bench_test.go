@@ -77,20 +77,20 @@ func TestBenchCompare(t *testing.T) {
 		t.Fatalf("exit code %d, %v: %s%s", code, err, errs, out)
 	}
 	if len(report.Results) != 2 || report.Results[0].Rows[0].Work == 0 || report.Results[0].Rows[1].Skipped || !report.Results[1].Rows[1].Skipped {
-		t.Errorf("%+v", report.Results)
+		t.Errorf("got results %+v, want two, with work in the first, and the second row skipped only in the second", report.Results)
 	}
 	if len(report.Ratios) != 1 || report.Ratios[0].Row != "claims@1" || report.Ratios[0].PerSecond <= 0 || report.Ratios[0].Latency <= 0 {
-		t.Errorf("%+v", report.Ratios)
+		t.Errorf("got ratios %+v, want only positive ones for claims@1", report.Ratios)
 	}
 	if report.Machine.Cores == 0 || report.Machine.FdatasyncMillis <= 0 || report.Machine.MemoryBytes == 0 {
-		t.Errorf("%+v", report.Machine)
+		t.Errorf("got machine %+v, want its cores, memory and fdatasync time", report.Machine)
 	}
 	out, errs, code = run(t, "", append(short, "--target", fine, "--compare", broken)...)
 	if code != cmdutil.ExitFailure || !strings.Contains(errs, "errors; see the errors column") || !strings.Contains(out, "claims@1: error: PUT /allocations/{}: status 409") {
 		t.Errorf("exit code %d: %s%s", code, errs, out)
 	}
 	if !strings.Contains(out, "how many times better") || !strings.Contains(out, "fdatasync") {
-		t.Errorf("%s", out)
+		t.Errorf("got output\n%s\nwant the comparison and the fdatasync time", out)
 	}
 	// The target is unreachable.
 	_, errs, code = run(t, "", append(short, "--target", "127.0.0.1:1")...)

@@ -86,7 +86,7 @@ func TestCert(t *testing.T) {
 	bad("", "revoke", filepath.Join(dir, "again", "api.crt"), "--dir", dir)
 	files.CRL = filepath.Join(dir, "peer-ca.crl")
 	if _, err := certs.OpenPeer("n1", files, nil); err == nil || !strings.Contains(err.Error(), "revoked") {
-		t.Error(err)
+		t.Errorf("OpenPeer: got error %v, want one that says the certificate is revoked", err)
 	}
 	out := good("show", files.Cert, files.Key, files.CRL, "-o", "json")
 	var shown []certs.Description
@@ -94,7 +94,7 @@ func TestCert(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(shown) != 3 || shown[0].Node != "n1" || shown[1].Kind != "key" || len(shown[2].Revoked) != 2 {
-		t.Errorf("%+v", shown)
+		t.Errorf("got %+v, want the certificate of n1, a key, and a list of 2 revoked certificates", shown)
 	}
 	table := good("show", files.Cert, files.Key)
 	for _, want := range []string{"treenode://peer/n1", "peer", "364 days", "key"} {

@@ -31,7 +31,7 @@ func TestClaimNewFind(t *testing.T) {
 		}
 	}
 	if list := succeed(t, n, "claim", "list"); strings.Count(list, "web") != 4 {
-		t.Errorf("%s", list)
+		t.Errorf("got the claims\n%s\nwant web 4 times", list)
 	}
 	out, errs, code := run(t, "", append(strings.Fields("claim new --find VCPU=2 --count 5 --together rack"), "--endpoint", n.URL)...)
 	if code != cmdutil.ExitRejected || !strings.Contains(out, "VCPU=2") || !strings.Contains(errs, "nothing_fits") || !strings.Contains(errs, "the best one has room for 2") {
@@ -39,14 +39,14 @@ func TestClaimNewFind(t *testing.T) {
 	}
 	out = succeed(t, n, strings.Fields("claim new --group a:VCPU=1 --prefer pack --dry-run")...)
 	if !strings.Contains(out, "Dry run") || !regexp.MustCompile(`host-\d VCPU 1 for`).MatchString(out) {
-		t.Errorf("%s", out)
+		t.Errorf("got output\n%s\nwant a dry run that claims 1 VCPU of a host", out)
 	}
 	if list := succeed(t, n, "claim", "list"); strings.Count(list, "VCPU") != 4 {
-		t.Errorf("%s", list)
+		t.Errorf("after the dry run, got the claims\n%s\nwant still 4", list)
 	}
 	out = succeed(t, n, strings.Fields("claim new --find VCPU=1 --name train-7")...)
 	if !regexp.MustCompile(`NAME .*\n.* train-7 +host-\d:VCPU=1\n`).MatchString(out) {
-		t.Errorf("%s", out)
+		t.Errorf("got output\n%s\nwant a table with train-7 and its 1 VCPU", out)
 	}
 	holder := strings.Fields(out)[3]
 	_, errs, code = run(t, "", append(strings.Fields("claim new --find VCPU=1 --name train-7"), "--endpoint", n.URL)...)

@@ -69,7 +69,7 @@ func TestOpenStackVariables(t *testing.T) {
 			t.Errorf("%q: exit code %d, %d logins\n%s%s", args, code, logins.Load(), out, errs)
 		}
 		if args[1] == "list" && !strings.Contains(out, `"guest"`) {
-			t.Errorf("%q: %s", args, out)
+			t.Errorf("%q printed %s, want \"guest\" in it", args, out)
 		}
 	}
 	if out, errs, _ := run(t, "", "doctor"); !strings.Contains(out, "openstack role add --project service --user nova service") {
@@ -136,10 +136,10 @@ func TestImportWarnsOfMissingNovaRole(t *testing.T) {
 	to := clienttest.New(t)
 	to.Node.Cluster = "c2"
 	if out := succeed(t, to, "import"); !strings.Contains(out, "openstack role add --project service --user nova service") {
-		t.Error(out)
+		t.Errorf("import printed\n%s\nwant the command that gives nova the role service", out)
 	}
 	if out := succeed(t, to, "provider", "list"); !strings.Contains(out, "host") {
-		t.Error(out)
+		t.Errorf("got the providers\n%s\nwant the imported host", out)
 	}
 }
 
@@ -148,18 +148,18 @@ func TestUnauthenticatedHint(t *testing.T) {
 	n, _ := withKeystone(t)
 	t.Setenv("OS_PASSWORD", "wr0ng")
 	if errs := fails(t, n, cmdutil.ExitRejected, "provider", "list"); !strings.Contains(errs, "401 Unauthorized: The request you have made") || strings.Contains(errs, "wr0ng") {
-		t.Error(errs)
+		t.Errorf("got error %q, want Keystone's 401 message without the password", errs)
 	}
 	t.Setenv("OS_PASSWORD", "")
 	if errs := fails(t, n, cmdutil.ExitRejected, "provider", "list"); !strings.Contains(errs, "OS_PASSWORD is needed") {
-		t.Error(errs)
+		t.Errorf("got error %q, want it to ask for OS_PASSWORD", errs)
 	}
 	t.Setenv("OS_AUTH_URL", "")
 	if errs := fails(t, n, cmdutil.ExitRejected, "provider", "list"); !strings.Contains(errs, "--os-cloud") {
-		t.Error(errs)
+		t.Errorf("got error %q, want it to suggest --os-cloud", errs)
 	}
 	if errs := fails(t, n, cmdutil.ExitUsage, "provider", "list", "--os-cloud", "none"); !strings.Contains(errs, "os-cloud: ") {
-		t.Error(errs)
+		t.Errorf("got error %q, want one about the option os-cloud", errs)
 	}
 }
 

@@ -153,7 +153,7 @@ func TestMutations(t *testing.T) {
 	step("class delete CUSTOM_LICENCE")
 	generation := render.Number(provider("node1_NUMA0").Generation)
 	if errs := fails(t, n, cmdutil.ExitRejected, "trait", "add", "node1_NUMA0", "COMPUTE_NODE", "--if-generation", "1"); !strings.Contains(errs, "conflict") {
-		t.Errorf("%s", errs)
+		t.Errorf("got error %q, want a conflict", errs)
 	}
 	step("trait add node1_NUMA0 COMPUTE_NODE --if-generation " + generation)
 	step("provider rename node1 renamed")
@@ -245,11 +245,11 @@ func TestDigest(t *testing.T) {
 	one.Node.Describe = append(members, cluster.Member{RaftID: "n2@b", NodeID: "n2", Voter: true, Healthy: true, API: other.URL})
 	// The stores were made at different times, which is part of their state.
 	if errs := fails(t, one, cmdutil.ExitFailure, "cluster", "digest"); !strings.Contains(errs, "differ at index 9") {
-		t.Errorf("%s", errs)
+		t.Errorf("got error %q, want the digests to differ at index 9", errs)
 	}
 	one.Node.Describe[1] = cluster.Member{RaftID: "n2@b", NodeID: "n2", Error: "connection refused"}
 	if errs := fails(t, one, cmdutil.ExitNotApplied, "cluster", "digest"); !strings.Contains(errs, "1 of 2 members did not respond") {
-		t.Errorf("%s", errs)
+		t.Errorf("got error %q, want \"1 of 2 members did not respond\"", errs)
 	}
 }
 
@@ -262,6 +262,6 @@ func TestClusterTokenNew(t *testing.T) {
 		t.Errorf("exit code %d: %q, %q", code, out, errs)
 	}
 	if calls := n.Node.Calls(); len(calls) != 1 || calls[0] != "make a join token for n4" {
-		t.Errorf("%v", calls)
+		t.Errorf("the node got the calls %q, want only one that makes a join token for n4", calls)
 	}
 }

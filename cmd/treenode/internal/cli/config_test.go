@@ -55,7 +55,7 @@ func TestConfigurationFiles(t *testing.T) {
 			continue
 		}
 		if err != nil {
-			t.Errorf("%s: %v", c.file, err)
+			t.Errorf("%s: got error %v, want the file to be accepted", c.file, err)
 		}
 		for name, want := range c.want {
 			if got := flagOf(t, cmd, name); got != want {
@@ -143,7 +143,7 @@ func TestStoredNodeIDWins(t *testing.T) {
 		t.Fatal(err)
 	}
 	if id, err := cmdutil.DefaultNodeID(dir); err != nil || id != "as-it-was-called" {
-		t.Error(id, err)
+		t.Errorf("DefaultNodeID() = %q, %v; want the stored as-it-was-called", id, err)
 	}
 	host, err := os.Hostname()
 	if err != nil {

@@ -60,7 +60,7 @@ func TestApplyDetectsRenamedHost(t *testing.T) {
 				}
 			}
 			if out := succeed(t, n, "apply", "-f", file); !strings.HasPrefix(out, "Nothing to change") {
-				t.Error(out)
+				t.Errorf("after the advised commands, apply printed\n%s\nwant \"Nothing to change\"", out)
 			}
 		})
 	}
@@ -79,12 +79,12 @@ func TestApplyDetectsRenamedRoot(t *testing.T) {
 		host("web-1", "") + host("host-2", ""): "treenode provider rename host-1 web-1 --children\n",
 	} {
 		if errs := fails(t, n, cmdutil.ExitUsage, "diff", "-f", applied(t, "providers:\n"+file)); !strings.Contains(withoutEndpoint(errs, n), "\n  "+advice) || strings.Count(errs, "treenode provider rename") != 1 {
-			t.Error(errs)
+			t.Errorf("got error\n%s\nwant it to advise only %q", errs, advice)
 		}
 	}
 	succeed(t, n, "provider", "remove", "host-2", "--subtree")
 	if out := succeed(t, n, "diff", "-f", applied(t, "providers:\n"+host("web-1", ""))); !strings.Contains(out, "Note: web-1 is new, and has the same hardware as host-1") {
-		t.Error(out)
+		t.Errorf("diff printed\n%s\nwant a note that web-1 has the hardware of host-1", out)
 	}
 }
 
@@ -104,7 +104,7 @@ func TestApplyFindsFormerNameInAudit(t *testing.T) {
 		_ = json.NewEncoder(w).Encode(wire.History{Records: []wire.AuditRecord{{Changes: changes}}})
 	})
 	if errs := fails(t, n, cmdutil.ExitUsage, "diff", "-f", applied(t, farmWith("host-2"))); !strings.Contains(errs, "was renamed to web-1") {
-		t.Error(errs)
+		t.Errorf("got error %q, want \"was renamed to web-1\"", errs)
 	}
 	succeed(t, n, "diff", "-f", applied(t, farmWith("host-4")))
 }
@@ -132,7 +132,7 @@ func TestApplyRejectsDuplicateSerial(t *testing.T) {
 	succeed(t, n, "apply", "-f", applied(t, gpu("a-gpu-0", unique)))
 	errs := fails(t, n, cmdutil.ExitUsage, "apply", "-f", applied(t, gpu("b-gpu-0", unique)))
 	if !strings.Contains(errs, "a-gpu-0 already has the device "+unique) || !strings.Contains(errs, "treenode provider rename a-gpu-0 b-gpu-0") {
-		t.Error(errs)
+		t.Errorf("got error %q, want it to say that a-gpu-0 has the device, and how to rename it to b-gpu-0", errs)
 	}
 	// All hosts have the same slots.
 	succeed(t, n, "apply", "-f", applied(t, gpu("c-gpu-0", "0000:18:00.0")))

@@ -81,7 +81,7 @@ func TestSimilarNames(t *testing.T) {
 	succeed(t, n, "provider", "create", "NODE 1")
 	wantDoctor(t, cmdutil.ExitOK, verdicts{"names": wire.FindingWarn}, "--endpoint", n.URL)
 	if out := succeed(t, to, "import", "--from", n.URL, "--from-noauth"); !strings.Contains(out, `"NODE 1", "Node1", "node1"`) {
-		t.Errorf("%s", out)
+		t.Errorf("import printed\n%s\nwant it to list the three similar names", out)
 	}
 }
 
@@ -92,7 +92,7 @@ func TestZeroRatioRoundTrip(t *testing.T) {
 	succeed(t, n, "inventory", "set", "a", "VCPU=4,ratio=0")
 	text := succeed(t, n, "export")
 	if !strings.Contains(text, `"allocation_ratio":0`) {
-		t.Errorf("%s", text)
+		t.Errorf("got the export\n%s\nwant an allocation_ratio of 0 in it", text)
 	}
 	if out, errs, code := run(t, text, "import", "--file", "-", "--endpoint", to.URL); code != cmdutil.ExitOK {
 		t.Fatalf("exit code %d: %s%s", code, out, errs)

@@ -89,11 +89,11 @@ func TestErrorKinds(t *testing.T) {
 	n := furnished(t)
 	n.Node.Fail(cluster.CodeNoLeader, "nobody leads")
 	if errs := failsAtTimeout(t, n, cmdutil.ExitNotApplied, "trait", "create", "CUSTOM_A"); !strings.Contains(errs, "safe to try again") {
-		t.Errorf("%s", errs)
+		t.Errorf("got error %q, want \"safe to try again\"", errs)
 	}
 	failsAtTimeout(t, n, cmdutil.ExitNotApplied, "tree")
 	if errs := fails(t, n, cmdutil.ExitNotApplied, "health"); !strings.Contains(errs, "not ready") {
-		t.Errorf("%s", errs)
+		t.Errorf("got error %q, want \"not ready\"", errs)
 	}
 	n.Node.Fail(cluster.CodeHalted, "an invariant broke")
 	failsAtTimeout(t, n, cmdutil.ExitInternal, "tree")
@@ -164,7 +164,7 @@ func TestHealthUnready(t *testing.T) {
 		fmt.Fprint(w, `{"status": "unavailable", "reason": "catching \u001b[31mup"}`)
 	})
 	if errs := fails(t, n, cmdutil.ExitNotApplied, "health"); errs != "treenode: not ready: catching \\x1b[31mup\n" {
-		t.Errorf("%q", errs)
+		t.Errorf("got error %q, want only \"not ready\" and the reason, with its control character escaped", errs)
 	}
 }
 

@@ -42,17 +42,17 @@ func TestQuestionExamples(t *testing.T) {
 		}
 	}
 	if out := succeed(t, n, "why", "PGPU=6,VCPU=2", "--in-one", "host"); !strings.Contains(out, "any of 4 hosts") {
-		t.Errorf("%s", out)
+		t.Errorf("why printed\n%s\nwant \"any of 4 hosts\"", out)
 	}
 	if out := succeed(t, n, "why", "VCPU=60,PGPU=4", "--in-one", "host", "--below", "rack-1"); !strings.Contains(out, "on 2 hosts") {
-		t.Errorf("%s", out)
+		t.Errorf("why printed\n%s\nwant \"on 2 hosts\"", out)
 	}
 	// The licence pool is no machine, but is explained if it is all that was searched.
 	if out := succeed(t, n, "why", "PGPU=9"); !strings.Contains(out, "any of 4 machines") {
-		t.Errorf("%s", out)
+		t.Errorf("why printed\n%s\nwant \"any of 4 machines\"", out)
 	}
 	if out := succeed(t, n, "why", "VCPU=1", "--below", "licences"); !strings.Contains(out, "never: no VCPU") {
-		t.Errorf("%s", out)
+		t.Errorf("why printed\n%s\nwant \"never: no VCPU\"", out)
 	}
 }
 

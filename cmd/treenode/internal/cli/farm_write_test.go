@@ -24,7 +24,7 @@ func TestFarmRoundTrip(t *testing.T) {
 		file := succeed(t, n, args...)
 		out := succeed(t, n, "diff", "-f", applied(t, file), "--exit-code")
 		if !strings.HasPrefix(out, "Nothing to change: ") && args[len(args)-1] != "host-1" { // host-1 has a parent
-			t.Errorf("%q:\n%s\n%s", args, out, file)
+			t.Errorf("%q: diff printed\n%s\nwant nothing to change for the file\n%s", args, out, file)
 		}
 	}
 	// The file recreates the same providers in another cluster.
@@ -118,7 +118,7 @@ func TestSeveralFiles(t *testing.T) {
 	n := furnished(t)
 	succeed(t, n, "apply", "-f", applied(t, "providers: [{name: a, parent: b}]"), "-f", applied(t, "providers: [{name: b}]"))
 	if errs := fails(t, n, cmdutil.ExitUsage, "apply", "-f", applied(t, "providers: [{name: a}]"), "-f", applied(t, "providers: [{name: a}]")); !strings.Contains(errs, "twice") {
-		t.Error(errs)
+		t.Errorf("got error %q, want it to say that a is given twice", errs)
 	}
 }
 

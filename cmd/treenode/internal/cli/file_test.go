@@ -79,10 +79,10 @@ providers:
 	}
 	a, b := p.Providers[0], p.Providers[1]
 	if a.Name != "007" || a.Traits == nil || a.Aggregates != nil || a.Resources != nil || b.Traits != nil {
-		t.Errorf("%+v", p)
+		t.Errorf("got %+v, want a first provider named 007 whose traits are not nil, and nil for each list that is left out", p)
 	}
 	if b.Inventories["VCPU"] != (wire.Inventory{Total: 8, AllocationRatio: 1.5}) {
-		t.Errorf("%+v", b.Inventories)
+		t.Errorf("got the inventories %+v, want 8 VCPU with a ratio of 1.5", b.Inventories)
 	}
 }
 
@@ -107,7 +107,7 @@ ops:
 	if txn.Preconditions[0].ProviderGeneration.Generation != 1<<64-1 || txn.Preconditions[2].StateRevision == nil ||
 		txn.Ops[0].Claim.Consumers[0].Allocations[0].Resources["VCPU"] != 1 || txn.Ops[3].Reshape.Inventories["a"] == nil ||
 		txn.Ops[4].RenameResourceClass.NewName != "B" {
-		t.Errorf("%+v", txn)
+		t.Errorf("got transaction %+v, want the preconditions and operations of\n%s", txn, text)
 	}
 }
 
@@ -148,6 +148,6 @@ func TestTxnFiles(t *testing.T) {
 	}
 	succeed(t, n, "txn", "-f", savedFile("escapes.json"))
 	if out := succeed(t, n, "provider", "show", "shelf 📦 ä//"); !strings.Contains(out, "shelf 📦 ä//") {
-		t.Error(out)
+		t.Errorf("provider show printed\n%s\nwant the name with its escapes decoded", out)
 	}
 }

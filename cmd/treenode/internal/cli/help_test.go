@@ -69,13 +69,13 @@ func TestExamplesParse(t *testing.T) {
 			}
 			found, rest, err := newRoot().Find(words[1:])
 			if err != nil {
-				t.Errorf("%q: %v", line, err)
+				t.Errorf("example %q: got error %v, want a known command", line, err)
 				continue
 			}
 			if err := found.ParseFlags(rest); err != nil {
-				t.Errorf("%q: %v", line, err)
+				t.Errorf("example %q: got error %v, want valid flags", line, err)
 			} else if err := found.ValidateArgs(found.Flags().Args()); err != nil {
-				t.Errorf("%q: %v", line, err)
+				t.Errorf("example %q: got error %v, want valid arguments", line, err)
 			}
 		}
 	})

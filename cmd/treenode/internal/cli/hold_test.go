@@ -28,7 +28,7 @@ func TestClaimExpiry(t *testing.T) {
 	}
 	ok("claim extend eva-notebook --for 90m")
 	if out := ok("claim show eva-notebook"); !strings.Contains(out, "in 1h30m") {
-		t.Errorf("%s", out)
+		t.Errorf("after the extension, got\n%s\nwant the claim to end in 1h30m", out)
 	}
 	// The undo has the time that was left, to the second.
 	undo := regexp.MustCompile(`(?m)^  treenode (claim replace .*--for (?:1h30m|1h29m\d+s).*)$`).FindStringSubmatch(ok("claim release eva-notebook"))
@@ -37,10 +37,10 @@ func TestClaimExpiry(t *testing.T) {
 	}
 	ok(undo[1])
 	if out := ok("claim show eva-notebook"); !strings.Contains(out, "in 1h30m") || !strings.Contains(out, "ml") {
-		t.Errorf("%s", out)
+		t.Errorf("after the undo, got\n%s\nwant a claim of ml that ends in 1h30m", out)
 	}
 	if errs := fails(t, n, cmdutil.ExitRejected, "claim", "extend", "stays", "--for", "2h"); !strings.Contains(errs, "claim_without_end") {
-		t.Errorf("%s", errs)
+		t.Errorf("got error %q, want claim_without_end", errs)
 	}
 	for _, line := range []string{"claim extend placed", "claim extend placed --for 0", "claim extend placed --for -1h", "claim extend placed --for 11y", "claim new --find VCPU=1 --for 4"} {
 		fails(t, n, cmdutil.ExitUsage, strings.Fields(line)...)

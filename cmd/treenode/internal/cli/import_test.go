@@ -21,7 +21,7 @@ func TestImportAndExport(t *testing.T) {
 	with := func(more ...string) []string { return append(append([]string(nil), source...), more...) }
 
 	if out := succeed(t, to, with("--dry-run")...); !strings.Contains(out, "nothing was written") {
-		t.Error(out)
+		t.Errorf("the dry run printed\n%s\nwant \"nothing was written\"", out)
 	}
 	out, errs, code := run(t, "", with("--verify", "--endpoint", to.URL)...)
 	if code != cmdutil.ExitFailure || !strings.Contains(errs, "differs from the source") {
@@ -30,7 +30,7 @@ func TestImportAndExport(t *testing.T) {
 	golden(t, "import_verify", out)
 	golden(t, "import", succeed(t, to, source...))
 	if errs := fails(t, to, cmdutil.ExitRejected, source...); !strings.Contains(errs, "the target is not empty") {
-		t.Error(errs)
+		t.Errorf("got error %q, want \"the target is not empty\"", errs)
 	}
 	succeed(t, to, with("--resume")...)
 	golden(t, "import_equal", succeed(t, to, with("--verify")...))
@@ -60,7 +60,7 @@ func TestImportRefusesItselfFromCatalog(t *testing.T) {
 	succeed(t, n, "provider", "create", "host")
 	for _, flag := range []string{"--verify", "--prune", "--resume", "--merge"} {
 		if errs := fails(t, n, cmdutil.ExitUsage, "import", flag); !strings.Contains(errs, "is this cluster itself") {
-			t.Errorf("%s: %s", flag, errs)
+			t.Errorf("import %s: got error %q, want it to say that the source is this cluster itself", flag, errs)
 		}
 	}
 	succeed(t, n, "import", "--verify", "--from", n.URL+"/placement")
@@ -107,11 +107,11 @@ func TestImportFails(t *testing.T) {
 	from, to := furnished(t), clienttest.New(t)
 	rejectPath(to, "/v1/txn")
 	if errs := fails(t, to, cmdutil.ExitRejected, "import", "--from", from.URL, "--from-noauth"); !strings.Contains(errs, "--resume to continue") {
-		t.Error(errs)
+		t.Errorf("got error %q, want the advice to continue with --resume", errs)
 	}
 	for _, flag := range []string{"--prune", "--merge"} { // neither can be combined with --resume
 		if errs := fails(t, to, cmdutil.ExitRejected, "import", "--from", from.URL, "--from-noauth", flag); !strings.Contains(errs, "command again to continue") {
-			t.Errorf("%s: %s", flag, errs)
+			t.Errorf("import %s: got error %q, want the advice to run the command again", flag, errs)
 		}
 	}
 }
@@ -145,6 +145,6 @@ func TestImportUsage(t *testing.T) {
 	}
 	t.Setenv("OS_AUTH_URL", "http://127.0.0.1:1")
 	if errs := fails(t, n, cmdutil.ExitUsage, "import"); !strings.Contains(errs, "OS_USERNAME or OS_USER_ID is needed") {
-		t.Error(errs)
+		t.Errorf("got error %q, want it to ask for OS_USERNAME or OS_USER_ID", errs)
 	}
 }

@@ -81,7 +81,7 @@ func TestInspect(t *testing.T) {
 	var r offline.DirectoryReport
 	inspectJSON(t, cmdutil.ExitOK, &r, dir)
 	if r.State == nil || r.State.Digest != digest || r.State.Providers != 1 || r.State.Allocations != 1 || len(r.Snapshots) != 1 || len(r.Checkpoints) != 1 {
-		t.Errorf("%+v", r)
+		t.Errorf("got report %+v, want digest %v, and one provider, allocation, snapshot and checkpoint", r, digest)
 	}
 	out, errs, code := run(t, "", "inspect", dir)
 	if code != cmdutil.ExitOK || errs != "" {
@@ -101,7 +101,7 @@ func TestInspect(t *testing.T) {
 	var one offline.LogEntry
 	inspectJSON(t, cmdutil.ExitOK, &one, dir, "--entries", "2")
 	if one.Index != 2 {
-		t.Errorf("%+v", one)
+		t.Errorf("got entry %+v, want the one at index 2", one)
 	}
 	for _, bad := range []string{"x", "3:2", "-1:", "900:"} {
 		if _, errs, code := run(t, "", "inspect", dir, "--entries", bad); code != cmdutil.ExitUsage || !strings.Contains(errs, "entries") {
@@ -126,7 +126,7 @@ func TestInspect(t *testing.T) {
 	var c offline.Comparison
 	inspectJSON(t, cmdutil.ExitFailure, &c, dir, other)
 	if c.Same || c.Part != offline.PartEntry || c.Index <= r.Last || c.Sides[0].Entry == nil || c.Sides[1].Entry == nil {
-		t.Errorf("%+v", c)
+		t.Errorf("got comparison %+v, want a difference between two entries after index %d", c, r.Last)
 	}
 
 	// A node that halted on divergence stays halted, with the matching exit code.
@@ -145,7 +145,7 @@ func TestInspect(t *testing.T) {
 	// Flip a bit in the snapshot.
 	state, err := filepath.Glob(filepath.Join(other, "snapshots", "*", "state.bin"))
 	if err != nil || len(state) == 0 {
-		t.Fatal(state, err)
+		t.Fatalf("got the snapshots %q and error %v, want at least one", state, err)
 	}
 	b, err := os.ReadFile(state[0])
 	if err != nil {

@@ -139,7 +139,7 @@ func TestKubernetes(t *testing.T) {
 			t.Errorf("serve has no option for %s", e.Name)
 		} else if e.Value != "" {
 			if err := f.Value.Set(e.Value); err != nil {
-				t.Errorf("%s: %v", e.Name, err)
+				t.Errorf("%s: got error %v, want serve to accept the value %q", e.Name, err, e.Value)
 			}
 		}
 	}

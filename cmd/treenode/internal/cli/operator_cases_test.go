@@ -78,7 +78,7 @@ func TestWhatOperatorsRead(t *testing.T) {
 - {name: -n2, traits: [COMPUTE_NODE], aggregates: [lab], inventories: {PGPU: 1}}
 - {name: seats, traits: [MISC_SHARES_VIA_AGGREGATE], aggregates: [lab], inventories: {CUSTOM_SEAT: 5}}`
 	if _, errs, code := run(t, farm, "apply", "-f", "-", "--endpoint", n.URL); code != cmdutil.ExitOK {
-		t.Fatal(errs)
+		t.Fatalf("apply: got exit code %d, want 0: %s", code, errs)
 	}
 	endpoint := " --endpoint " + n.URL
 	for _, c := range []struct{ command, want string }{
@@ -135,7 +135,7 @@ func TestUndoWithFormerFile(t *testing.T) {
 		{former, "--prune --yes", "pool rack"},
 	} {
 		if _, errs, code := run(t, c.file, strings.Fields("apply -f - --endpoint "+n.URL+" "+c.flags)...); code != cmdutil.ExitOK {
-			t.Fatal(errs)
+			t.Fatalf("apply %s: got exit code %d, want 0: %s", c.flags, code, errs)
 		}
 		var names []string
 		for line := range strings.Lines(succeed(t, n, "farm")) {
@@ -175,7 +175,7 @@ func TestRunRecordsLoginName(t *testing.T) {
 	}()
 	_, errs, code := run(t, "", "run", "--anywhere", "--find", "VCPU=1", "--name", "job", "--run-dir", t.TempDir(), "--endpoint", n.URL, "--", "cat", fifo)
 	if code != cmdutil.ExitOK {
-		t.Fatal(errs)
+		t.Fatalf("run: got exit code %d, want 0: %s", code, errs)
 	}
 	if out := <-shown; !strings.Contains(strings.Join(strings.Fields(out), " "), "user "+me.Username+" ") {
 		t.Errorf("want the user %s in:\n%s", me.Username, out)

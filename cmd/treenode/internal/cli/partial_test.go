@@ -61,7 +61,7 @@ func TestReleaseMineWithoutAccessToQueue(t *testing.T) {
 	line, _ := u.do(cmdutil.ExitOK, "user", "add", "bob", "--roles", "member", "--project", "vision")
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	if _, errs, code := run(t, line, "login"); code != cmdutil.ExitOK {
-		t.Fatal(errs)
+		t.Fatalf("login: got exit code %d, want 0: %s", code, errs)
 	}
 	const want = "stop the commands"
 	if _, errs := u.do(cmdutil.ExitRejected, "claim", "release", "--mine"); !strings.Contains(errs, want) {

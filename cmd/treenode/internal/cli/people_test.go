@@ -276,7 +276,7 @@ func TestSearchesNoteReservations(t *testing.T) {
 	}
 	for _, line := range []string{"find PGPU=1 --below small", "find PGPU=1 -o json", "claim new --dry-run small:PGPU=1"} {
 		if out := l.expect("", line, 0); strings.Contains(out, note) {
-			t.Errorf("%s:\n%s", line, out)
+			t.Errorf("%s printed\n%s\nwant it without %q", line, out, note)
 		}
 	}
 }

@@ -83,7 +83,7 @@ func TestQuestions(t *testing.T) {
 		t.Errorf("it proposes twice, or nothing: %s", errs)
 	}
 	if errs := fails(t, n, cmdutil.ExitUsage, "find", "VCPU=1,MEMORY_MB=0"); !strings.Contains(errs, "MEMORY_MB=0: the amount must be at least 1") {
-		t.Error(errs)
+		t.Errorf("got error %q, want it to say that the amount of MEMORY_MB must be at least 1", errs)
 	}
 	if errs := fails(t, n, cmdutil.ExitRejected, "find", "VCPU=1", "--trait", "AVX512F"); !strings.Contains(errs, "did you mean HW_CPU_X86_AVX512F") {
 		t.Errorf("no suggestion: %s", errs)
@@ -156,7 +156,7 @@ func TestUnmet(t *testing.T) {
 		}
 	}
 	if q := told.Questions[0]; q.Request != answer.Header.Get("X-OpenStack-Request-ID") || q.Global != "req-nova" || q.Explanation.Conditions[0].Trees != 0 {
-		t.Errorf("%+v %+v", q, q.Explanation)
+		t.Errorf("got query %+v with explanation %+v, want the request's ID, the global ID req-nova, and no tree that meets the first condition", q, q.Explanation)
 	}
 	if out := succeed(t, n, "why", "--request", "req-nova"); !strings.Contains(out, "MEMORY_MB=65536 instead of 131072: 2 trees") {
 		t.Errorf("told %s", out)

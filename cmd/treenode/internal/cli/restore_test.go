@@ -38,7 +38,7 @@ func TestRestoreByRoot(t *testing.T) {
 		files := 0
 		err := filepath.WalkDir(at, func(path string, _ fs.DirEntry, err error) error {
 			if of := cmdutil.OwnerOf(path); err != nil || of == nil || *of != (cmdutil.Owner{User: 4711, Group: 4712}) {
-				t.Errorf("%s: %+v, %v", path, of, err)
+				t.Errorf("%s: got owner %+v and error %v, want user 4711 and group 4712", path, of, err)
 			}
 			files++
 			return nil
@@ -49,7 +49,7 @@ func TestRestoreByRoot(t *testing.T) {
 	}
 	fresh := filepath.Join(t.TempDir(), "fresh")
 	if out, _, _ := run(t, "", "restore", path, "--node-id", "n1", "--data-dir", fresh); !strings.Contains(out, "chown -R USER: "+fresh) {
-		t.Error(out)
+		t.Errorf("restore printed\n%s\nwant the advice to chown %s", out, fresh)
 	}
 }
 
@@ -94,12 +94,12 @@ func TestRestore(t *testing.T) {
 		t.Fatalf("exit code %d, %v\n%s%s", code, err, out, errs)
 	}
 	if r.Archive.Index == 0 || r.Cluster.NodeID != "n1" || r.Cluster.RaisedBy.Generations < offline.RaiseLeast || r.Cluster.Providers != r.Archive.Providers {
-		t.Errorf("%+v", r)
+		t.Errorf("got result %+v, want an archive index, and node n1 with all providers and generations raised by at least %d", r, offline.RaiseLeast)
 	}
 	var report offline.DirectoryReport
 	inspectJSON(t, cmdutil.ExitOK, &report, at)
 	if report.State.Digest != r.Cluster.Digest {
-		t.Errorf("%+v", report)
+		t.Errorf("got digest %v in the directory, want %v, which restore reported", report.State.Digest, r.Cluster.Digest)
 	}
 	populateDataDir(t, at, func(node *cluster.Node) {
 		v, err := node.Read(t.Context(), cluster.Linearizable, 0)
@@ -132,7 +132,7 @@ func TestRecover(t *testing.T) {
 		t.Fatalf("exit code %d, %v\n%s%s", code, err, out, errs)
 	}
 	if r.Recovered != nil || r.Survivor.Last == 0 || r.Survivor.State.Providers != 1 || r.Survivor.LastTime.IsZero() || len(r.Survivor.Members) != 1 {
-		t.Errorf("%+v", r)
+		t.Errorf("got result %+v, want nothing recovered, and a survivor with a last entry and its time, one provider and one member", r)
 	}
 	var before offline.DirectoryReport
 	inspectJSON(t, cmdutil.ExitOK, &before, dir)
@@ -146,7 +146,7 @@ func TestRecover(t *testing.T) {
 	var after offline.DirectoryReport
 	inspectJSON(t, cmdutil.ExitOK, &after, dir)
 	if after.ClusterID == before.ClusterID || after.RaftID == before.RaftID || after.State.Providers != 1 {
-		t.Errorf("%+v", after)
+		t.Errorf("got report %+v, want one provider, a cluster ID other than %v and a Raft ID other than %v", after, before.ClusterID, before.RaftID)
 	}
 	populateDataDir(t, dir, nil, "provider create host-2")
 

@@ -84,7 +84,7 @@ func (b *gpuBox) lock(providers ...string) (unlock func()) {
 	}
 	b.t.Cleanup(locks.Close)
 	if busy, err := locks.TryLock(); len(busy) > 0 || err != nil {
-		b.t.Fatal(busy, err)
+		b.t.Fatalf("TryLock() = %v, %v; want no busy device", busy, err)
 	}
 	return locks.Unlock
 }
@@ -470,7 +470,7 @@ func TestRunOnExistingClaimRecordsJob(t *testing.T) {
 	idle := b.hold("notebook").Details
 	host, err := os.Hostname()
 	if err != nil || idle == nil {
-		t.Fatal(idle, err)
+		t.Fatalf("got details %+v, and error %v for the host name; want details and no error", idle, err)
 	}
 	j := b.start("--claim notebook").awaitStart()
 	d := b.hold("notebook").Details

@@ -42,7 +42,7 @@ func TestStatusFilters(t *testing.T) {
 	}
 	fails(t, n, cmdutil.ExitUsage, "status", "--free", "--mine")
 	if errs := fails(t, n, cmdutil.ExitRejected, "status", "host-["); !strings.Contains(errs, "not a valid pattern") {
-		t.Error(errs)
+		t.Errorf("got error %q, want \"not a valid pattern\"", errs)
 	}
 	n.LoseLeader()
 	if out := succeed(t, n, "status"); !strings.Contains(out, "train-7") || !strings.Contains(out, "may be out of date") {

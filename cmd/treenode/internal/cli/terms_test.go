@@ -42,17 +42,17 @@ func TestTermResolutionInFiles(t *testing.T) {
 	succeed(t, n, "reshape", "-f", applied(t, "inventories: {h: {vcpu: 9, memory_mb: 64GiB}}\nconsumers: ["+claim+"]"))
 	for _, word := range []string{"batch", "Batch", "BATCH"} {
 		if out := succeed(t, n, "usage", "--type", word); !strings.Contains(out, "MEMORY_MB  1          1024") || !strings.Contains(out, "VCPU       1          1") {
-			t.Errorf("%s:\n%s", word, out)
+			t.Errorf("usage --type %s printed\n%s\nwant one claim of 1024 MEMORY_MB and one of 1 VCPU", word, out)
 		}
 		if out := succeed(t, n, "claim", "list", "--type", word); strings.Count(out, "h:") != 2 {
-			t.Errorf("%s:\n%s", word, out)
+			t.Errorf("claim list --type %s printed\n%s\nwant both claims", word, out)
 		}
 	}
 	if out := succeed(t, n, "fit", "-f", applied(t, "[{name: s, resources: vcpu=2, traits: [compute_node]}]")); !strings.Contains(out, "s       4 ") {
-		t.Error(out)
+		t.Errorf("fit printed\n%s\nwant room for 4 of the flavor s", out)
 	}
 	if errs := fails(t, n, cmdutil.ExitUsage, "reshape", "-f", applied(t, "inventories:\n  h:\n    vcpu: 9\n    VCPU: 8\n")); !strings.Contains(errs, "farm.yaml:4: inventories.h.VCPU: VCPU is given twice") {
-		t.Error(errs)
+		t.Errorf("got error %q, want it to say that line 4 gives VCPU twice", errs)
 	}
 }
 
@@ -64,7 +64,7 @@ func TestProjectNameNormalization(t *testing.T) {
 	succeed(t, n, "limit", "set", "Größe", "VCPU=2") // warns unless the project has a claim
 	fails(t, n, cmdutil.ExitRejected, "claim", "new", "h:VCPU=1", "--project", "Größe\u00a0")
 	if out := succeed(t, n, "usage", "--by", "project", "--below", "h"); strings.Count(out, "Gr") != 1 {
-		t.Error(out)
+		t.Errorf("usage printed\n%s\nwant one project for all spellings", out)
 	}
 }
 

@@ -28,22 +28,22 @@ func TestTokens(t *testing.T) {
 	}
 	code, admin, errs := call("", "token", "new", "--user", "boss", "--project", "p", "--roles", "admin", "--file", file)
 	if code != 0 || !strings.HasPrefix(admin, "tn_") {
-		t.Fatalf("%d %s %s", code, admin, errs)
+		t.Fatalf("token new: got exit code %d and output %q, want 0 and a token: %s", code, admin, errs)
 	}
 	code, watch, errs := call("", "token", "new", "--user", "watch", "--system", "--roles", "reader", "--lifetime", "1h", "--file", file)
 	if code != 0 {
-		t.Fatalf("%d %s", code, errs)
+		t.Fatalf("token new --system: got exit code %d, want 0: %s", code, errs)
 	}
 	text, err := os.ReadFile(file)
 	if err != nil || strings.Contains(string(text), admin) || strings.Contains(string(text), watch) || strings.Count(string(text), "- id:") != 2 {
 		t.Errorf("the file is %s (%v)", text, err)
 	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("%v %v", info, err)
+		t.Errorf("got token file %v and error %v, want mode 0600", info, err)
 	}
 	code, entry, _ := call(admin+"\n", "token", "hash", "--user", "boss", "--project", "p", "--roles", "admin")
 	if code != 0 || strings.Contains(entry, admin) || !strings.Contains(entry, "$argon2id$") {
-		t.Errorf("%d %s", code, entry)
+		t.Errorf("token hash: got exit code %d and output %q, want 0 and an Argon2id hash without the token", code, entry)
 	}
 	for _, bad := range [][]string{
 		{"token", "new", "--roles", "admin"}, {"token", "new", "--user", "u", "--roles", "r"},
@@ -90,13 +90,13 @@ func TestTokenIntoFiles(t *testing.T) {
 		}
 		known, err := statictoken.Open(path, nil, nil)
 		if err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got error %v, want a token file that can be opened", name, err)
 			continue
 		}
 		r := httptest.NewRequest(http.MethodGet, "/", nil)
 		r.Header.Set(auth.TokenHeader, strings.TrimSpace(token))
 		if id, err := known.Authenticate(r); err != nil || id.User != "second" {
-			t.Errorf("%s: %+v, %v", name, id, err)
+			t.Errorf("%s: got identity %+v and error %v, want the user second", name, id, err)
 		}
 	}
 	// If the entry cannot be appended, or the file is already invalid, nothing changes.

@@ -19,7 +19,7 @@ func TestTopOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	if l.Leader != "n1" || len(l.Nodes) != 1 || l.Nodes[0].Role != "leader" || l.Nodes[0].Error != "" {
-		t.Fatalf("%+v", l)
+		t.Fatalf("got sample %+v, want n1 as the leader and only node, without an error", l)
 	}
 	// The command's own metrics request is counted between the two samples.
 	if node := l.Nodes[0]; node.Requests <= 0 || node.P50 <= 0 || node.P99 < node.P50 {

@@ -146,7 +146,7 @@ func TestLoadExampleTwice(t *testing.T) {
 	for name := range servecmd.Examples {
 		for range 2 {
 			if err := servecmd.LoadExample(t.Context(), c, name); err != nil {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("LoadExample(%q) = %v, want nil", name, err)
 			}
 		}
 	}

@@ -21,7 +21,7 @@ func TestUsageSinceRejectsBadFlags(t *testing.T) {
 		"--since 1d --below rack-1": "cannot be combined with --since",
 	} {
 		if got := fails(t, n, cmdutil.ExitUsage, strings.Fields("usage "+flags)...); !strings.Contains(got, want) {
-			t.Errorf("%s: %s", flags, got)
+			t.Errorf("usage %s: got error %q, want %q in it", flags, got, want)
 		}
 	}
 	if _, errs, code := run(t, "", "usage", "--since", "30d", "--endpoint", n.URL); code == 0 || !strings.Contains(errs, "serve --audit-dir") {

@@ -35,7 +35,7 @@ func newUserStore(t *testing.T) *userStore {
 	u.onWrite(nil)
 	line, _ := u.do(cmdutil.ExitOK, "user", "add", "olga", "--roles", "admin", "--endpoint", u.URL)
 	if _, errs, code := run(t, line, "login"); code != cmdutil.ExitOK {
-		t.Fatal(errs)
+		t.Fatalf("login: got exit code %d, want 0: %s", code, errs)
 	}
 	return u
 }

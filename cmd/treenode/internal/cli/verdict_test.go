@@ -53,6 +53,6 @@ func TestWhyByMachine(t *testing.T) {
   host-1  never: only PGPU=2 in total
   host-2  never: only PGPU=2 in total
 ` && !strings.Contains(got, "host-2  never: only PGPU=2 in total\n  host-1") {
-		t.Error(got)
+		t.Errorf("why printed\n%s\nwant both hosts to have only PGPU=2 in total, in either order", got)
 	}
 }

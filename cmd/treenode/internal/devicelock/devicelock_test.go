@@ -28,7 +28,7 @@ func newDir(t *testing.T) Dir {
 		}
 	}
 	if host, err := d.Host(); host != hostUUID || err != nil {
-		t.Fatalf("%q, %v", host, err)
+		t.Fatalf("Host() = %q, %v; want %q", host, err, hostUUID)
 	}
 	return d
 }
@@ -40,13 +40,13 @@ func TestHostChangesAndInvalidFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	if host, err := d.Host(); host != cardUUID || err != nil {
-		t.Errorf("%q, %v", host, err)
+		t.Errorf("Host() = %q, %v; want %q", host, err, cardUUID)
 	}
 	if err := os.WriteFile(d.path(hostFile), []byte("gpu-1\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := d.Host(); err == nil || !strings.Contains(err.Error(), `"gpu-1" is not`) {
-		t.Errorf("%v", err)
+		t.Errorf("Host: got error %v, want one that rejects \"gpu-1\"", err)
 	}
 }
 
@@ -86,7 +86,7 @@ func TestInheritedLock(t *testing.T) {
 	}
 	_ = child.Wait() // it was killed
 	if busy, err := second.TryLock(); len(busy) != 0 || err != nil {
-		t.Errorf("%v, %v", busy, err)
+		t.Errorf("after the holder was killed, TryLock() = %v, %v; want no busy device", busy, err)
 	}
 }
 
@@ -132,7 +132,7 @@ func TestNoLocks(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := d.Locks(exclusiveCard); !errors.Is(err, ErrNoLocks) {
-		t.Errorf("%v", err)
+		t.Errorf("Locks: got error %v, want ErrNoLocks", err)
 	}
 	if _, err := os.Stat(d.path(locksDir, cardUUID)); err != nil {
 		t.Error(err)
@@ -162,6 +162,6 @@ func TestOnlySingleDevicesHaveLocks(t *testing.T) {
 
 func TestHoldersNotVisible(t *testing.T) {
 	if got := Holders("no-such-file"); got != "a process of another user" {
-		t.Errorf("%q", got)
+		t.Errorf("Holders() = %q, want \"a process of another user\"", got)
 	}
 }

@@ -178,7 +178,7 @@ func summarize(t *testing.T, m *Machine) string {
 func TestUnknownMedia(t *testing.T) {
 	f := loadFixture(t, "flat").with("/sys/devices/pci0000:00/0000:00:02.0/virtio1/block/vda/queue/rotational", deleted)
 	if tree := summarize(t, f.read(t)); !strings.Contains(tree, "host/disk_vda DISK_GB 256;\n") {
-		t.Error(tree)
+		t.Errorf("got the tree\n%s\nwant disk_vda with 256 DISK_GB and no trait", tree)
 	}
 }
 
@@ -193,7 +193,7 @@ func TestMinimalMachine(t *testing.T) {
 	}
 	m := f.read(t)
 	if tree := summarize(t, m); !strings.Contains(tree, "host VCPU 1;") || !strings.Contains(tree, "host MEMORY_MB 2;") {
-		t.Error(tree)
+		t.Errorf("got the tree\n%s\nwant a host with 1 VCPU and 2 MEMORY_MB", tree)
 	}
 	if len(m.Notes) != 2 { // about sockets and cores
 		t.Errorf("notes %q", m.Notes)

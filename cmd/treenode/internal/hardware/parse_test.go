@@ -22,7 +22,7 @@ func TestParseCPUList(t *testing.T) {
 		{"65535", []int{65535}},
 	} {
 		if got, err := parseCPUList(c.text); err != nil || !slices.Equal(got, c.want) {
-			t.Errorf("%q: %v, %v", c.text, got, err)
+			t.Errorf("parseCPUList(%q) = %v, %v; want %v", c.text, got, err, c.want)
 		}
 	}
 	for _, text := range []string{
@@ -67,7 +67,7 @@ func TestParseMemTotal(t *testing.T) {
 		{"Node 12 MemUsed: 3 kB\nNode 12 MemTotal: 0 kB\n", 0},
 	} {
 		if got, err := parseMemTotal([]byte(c.text)); err != nil || got != c.want {
-			t.Errorf("%q: %d, %v", c.text, got, err)
+			t.Errorf("parseMemTotal(%q) = %d, %v; want %d", c.text, got, err, c.want)
 		}
 	}
 	for _, text := range []string{
@@ -112,7 +112,7 @@ func TestParseCPUInfo(t *testing.T) {
 		{"POWER", "processor\t: 0\ncpu\t\t: POWER9\n", cpuInfo{[]int{0}, "", "POWER9", nil}},
 	} {
 		if got, err := parseCPUInfo([]byte(c.text)); err != nil || !reflect.DeepEqual(got, c.want) {
-			t.Errorf("%s: %+v, %v", c.name, got, err)
+			t.Errorf("%s: parseCPUInfo() = %+v, %v; want %+v", c.name, got, err, c.want)
 		}
 	}
 	for _, text := range []string{"", "\x00\x01", "flags: sse\n", "processor: x\n", "processor: -1\n", "processor: 70000\n"} {

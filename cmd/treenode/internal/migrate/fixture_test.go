@@ -56,7 +56,7 @@ func call(t testing.TB, base, version, method, path string, body any) {
 	}
 	defer resp.Body.Close()
 	if text, _ := io.ReadAll(resp.Body); resp.StatusCode >= 300 {
-		t.Fatalf("%s %s: %d %s", method, path, resp.StatusCode, text)
+		t.Fatalf("%s %s: got status %d, want success: %s", method, path, resp.StatusCode, text)
 	}
 }
 
@@ -135,7 +135,7 @@ func getJSON(t testing.TB, base, path string, into any) {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		t.Fatalf("%s: %s", path, resp.Status)
+		t.Fatalf("%s: got status %s, want 200", path, resp.Status)
 	}
 	if err := json.NewDecoder(resp.Body).Decode(into); err != nil {
 		t.Fatal(err)
@@ -206,7 +206,7 @@ var exact = migrate.CompareOptions{Usages: true, Resources: true, Behind: true}
 func wantEqual(t testing.TB, source, target *migrate.Contents, o migrate.CompareOptions) {
 	t.Helper()
 	for _, d := range migrate.Compare(source, target, o) {
-		t.Errorf("%+v", d)
+		t.Errorf("got difference %+v, want source and target to be equal", d)
 	}
 }
 

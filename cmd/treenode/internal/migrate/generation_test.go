@@ -35,7 +35,7 @@ func TestImportPreservesGenerations(t *testing.T) {
 	}
 	source := readSource(t, from.URL)
 	if summary := runImport(t, source, to, migrate.PlanOptions{}); summary.GenerationsRaised == 0 {
-		t.Errorf("%+v", summary)
+		t.Errorf("got summary %+v, want some generations raised", summary)
 	}
 	target, _ := readCluster(t, connect(t, to.URL))
 	wantEqual(t, source, target, exact)
@@ -69,16 +69,16 @@ func TestGenerationsBehind(t *testing.T) {
 	}
 	higher := &migrate.Contents{ResourceClasses: source.ResourceClasses, Traits: source.Traits, Providers: raised, Consumers: source.Consumers}
 	if s := runImport(t, higher, without, migrate.PlanOptions{NoGenerations: true}); s.GenerationsRaised != 0 {
-		t.Errorf("%+v", s)
+		t.Errorf("with NoGenerations, got summary %+v, want no generation raised", s)
 	}
 	target, _ := readCluster(t, connect(t, without.URL))
 	if found := migrate.Compare(higher, target, exact); len(found) != len(raised) || found[0].Field != "generation" {
-		t.Errorf("%+v", found)
+		t.Errorf("got the differences %+v, want %d, starting with a generation", found, len(raised))
 	}
 	wantEqual(t, higher, target, migrate.CompareOptions{Usages: true})
 	// Only the generations are written.
 	if s := runImport(t, higher, without, migrate.PlanOptions{Resume: true}); s.Transactions != 1 || s.GenerationsRaised != len(raised) || s.ProvidersChanged != 0 {
-		t.Errorf("%+v", s)
+		t.Errorf("got summary %+v, want one transaction that raises %d generations and changes no provider", s, len(raised))
 	}
 	target, _ = readCluster(t, connect(t, without.URL))
 	wantEqual(t, higher, target, exact)

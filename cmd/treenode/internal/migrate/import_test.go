@@ -29,7 +29,7 @@ func TestImportIsComplete(t *testing.T) {
 	}
 	summary := runImport(t, source, to, migrate.PlanOptions{})
 	if summary.ProvidersCreated != 7 || summary.ConsumersCreated != 60 || summary.ResourceClassesCreated != 2 || summary.TraitsCreated != 2 {
-		t.Errorf("%+v", summary)
+		t.Errorf("got summary %+v, want 7 providers, 60 consumers, 2 resource classes and 2 traits created", summary)
 	}
 	// Compare through both APIs.
 	target, _ := readCluster(t, connect(t, to.URL))
@@ -247,7 +247,7 @@ func TestImportAddsUnknownStandardNames(t *testing.T) {
 	}
 	written, _, _, err := migrate.ReadCluster(t.Context(), c, noProgress)
 	if found := migrate.Compare(source, written, migrate.CompareOptions{}); err != nil || len(found) > 0 {
-		t.Errorf("%v, %v", found, err)
+		t.Errorf("after the import, got the differences %v and error %v, want neither", found, err)
 	}
 }
 
@@ -301,7 +301,7 @@ func TestImportPreservesCordons(t *testing.T) {
 	text := export(t, from)
 	source, _, err := migrate.ReadStream(strings.NewReader(text))
 	if err != nil || !strings.Contains(text, `"version":2,`) {
-		t.Fatalf("%v: %s", err, text)
+		t.Fatalf("got error %v for the export\n%s\nwant a valid one of version 2", err, text)
 	}
 	for _, want := range []int{1, 0} {
 		target, known, _, err := migrate.ReadCluster(t.Context(), to, noProgress)
@@ -329,7 +329,7 @@ func TestImportPreservesCordons(t *testing.T) {
 	}
 	written, _, _, err := migrate.ReadCluster(t.Context(), to, noProgress)
 	if found := migrate.Compare(source, written, migrate.CompareOptions{}); err != nil || len(found) > 0 {
-		t.Errorf("%v, %v", found, err)
+		t.Errorf("after the import, got the differences %v and error %v, want neither", found, err)
 	}
 }
 
@@ -360,7 +360,7 @@ func TestImportPreservesExpiry(t *testing.T) {
 		text := export(t, from)
 		source, _, err := migrate.ReadStream(strings.NewReader(text))
 		if err != nil || !strings.Contains(text, version) {
-			t.Fatalf("%v: %s", err, text)
+			t.Fatalf("got error %v for the export\n%s\nwant a valid one with %s", err, text, version)
 		}
 		target, known, _, err := migrate.ReadCluster(t.Context(), to, noProgress)
 		if err != nil {

@@ -42,7 +42,7 @@ func TestImportPreservesLimits(t *testing.T) {
 		text := export(t, from)
 		source, _, err := migrate.ReadStream(strings.NewReader(text))
 		if err != nil || !strings.Contains(text, `"version":2,`) {
-			t.Fatalf("%v: %s", err, text)
+			t.Fatalf("got error %v for the export\n%s\nwant a valid one of version 2", err, text)
 		}
 		target, known, _, err := migrate.ReadCluster(ctx, to, noProgress)
 		if err != nil {
@@ -57,7 +57,7 @@ func TestImportPreservesLimits(t *testing.T) {
 		}
 		written, _, _, err := migrate.ReadCluster(ctx, to, noProgress)
 		if found := migrate.Compare(source, written, migrate.CompareOptions{}); err != nil || len(found) > 0 {
-			t.Errorf("%v, %v", found, err)
+			t.Errorf("after the import, got the differences %v and error %v, want neither", found, err)
 		}
 		if want := []migrate.Limit{{Project: "ml", ResourceClass: "PGPU", Limit: 2}, {Project: "own", ResourceClass: "PGPU", Limit: 5}}; !slices.Equal(written.Limits, want) {
 			t.Errorf("the limits are %v", written.Limits)

@@ -122,7 +122,7 @@ func TestSourceIsOlder(t *testing.T) {
 	})
 	for _, c := range readSource(t, from.URL).Consumers {
 		if c.Type != "" || c.Project == "" {
-			t.Errorf("%+v", c)
+			t.Errorf("got consumer %+v, want a project and no type", c)
 		}
 	}
 	for version, part := range map[string]string{"1.27": "only up to 1.27", "2.1": "is not of the form 1.N", "": "is not of the form 1.N"} {
@@ -139,7 +139,7 @@ func keystone(t *testing.T, source func() string, check func(body map[string]any
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var body map[string]any
 		if err := json.NewDecoder(r.Body).Decode(&body); err != nil || r.URL.Path != "/identity/v3/auth/tokens" {
-			t.Errorf("%s %s: %v", r.Method, r.URL, err)
+			t.Errorf("Keystone got %s %s (decoding: %v), want JSON at /identity/v3/auth/tokens", r.Method, r.URL, err)
 		}
 		check(body)
 		if strings.Contains(fmt.Sprint(body), "wrong") {
@@ -290,12 +290,12 @@ func TestSourceWithInconsistentConsumers(t *testing.T) {
 	more = true
 	have := readSource(t, from.URL)
 	if len(have.Faults) != 1 || !strings.Contains(have.Faults[0], host) || !strings.Contains(have.Faults[0], "16 VCPU") {
-		t.Errorf("%q", have.Faults)
+		t.Errorf("got the faults %q, want one that names %s and 16 VCPU", have.Faults, host)
 	}
 	_, err := migrate.NewPlan(have, &migrate.Contents{}, migrate.Known{}, migrate.PlanOptions{})
 	wantPart(t, err, host)
 	more, spelt = false, true
 	if have := readSource(t, from.URL); len(have.Faults) != 1 || !strings.Contains(have.Faults[0], other) {
-		t.Errorf("%q", have.Faults)
+		t.Errorf("got the faults %q, want one that names %s", have.Faults, other)
 	}
 }

@@ -233,7 +233,7 @@ func FuzzReadStream(f *testing.F) {
 			t.Fatal(err)
 		}
 		for _, d := range migrate.Compare(contents, again, migrate.CompareOptions{Generations: true, Resources: true}) {
-			t.Errorf("%+v", d)
+			t.Errorf("got difference %+v, want the stream to read back as it was written", d)
 		}
 	})
 }

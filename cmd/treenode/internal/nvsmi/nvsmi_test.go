@@ -144,7 +144,7 @@ func TestInstancesAfterLostCard(t *testing.T) {
 	}
 	want := []Instance{{UUID: "MIG-x", Profile: "1g.10gb+me", Usage: Usage{MemoryMiB: 10240}}}
 	if err != nil || !reflect.DeepEqual(report.Cards[0].Instances, want) || len(report.Cards[1].Instances) > 0 {
-		t.Errorf("%+v, %v", report, err)
+		t.Errorf("got report %+v and error %v, want the instances %+v on the first card and none on the second", report, err, want)
 	}
 }
 
@@ -195,7 +195,7 @@ func TestQueryJoinsInstances(t *testing.T) {
 		{Index: 1, UUID: "MIG-GPU-b/8/0", Profile: "1g.10gb", Usage: Usage{MemoryMiB: 9728, Processes: []Process{{5, "C", "train", 300}}}},
 	}
 	if got := report.Cards[1].Instances; !reflect.DeepEqual(got, want) || len(report.Cards[0].Instances) > 0 || report.IndicesAreCUDAs() {
-		t.Errorf("%+v", report)
+		t.Errorf("got report %+v, want no instances on the first card, %+v on the second, and indices that are not CUDA's", report, want)
 	}
 	if _, err := (&Runner{Program: fake.Program + "-missing"}).Query(t.Context()); !errors.Is(err, ErrNotInstalled) {
 		t.Errorf("without the program: %v", err)
@@ -269,7 +269,7 @@ func startNamed(t *testing.T, name string) int {
 	// Once it responds, the kernel has set its command line.
 	_, writeErr := in.Write([]byte("echo\n"))
 	if _, err := out.Read(make([]byte, 1)); err != nil || writeErr != nil {
-		t.Fatal(err, writeErr)
+		t.Fatalf("got write error %v and read error %v, want the process to echo", writeErr, err)
 	}
 	return cmd.Process.Pid
 }

@@ -113,7 +113,7 @@ func TestFind(t *testing.T) {
 				t.Errorf("%s: error %v, want one with %q", what, err, c.want)
 			}
 		case err != nil:
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got error %v, want a login at %s", what, err, c.url)
 		default:
 			auth, err := json.Marshal(l.auth)
 			if err != nil || l.url != c.url || string(auth) != c.want {

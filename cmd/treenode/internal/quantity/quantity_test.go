@@ -94,7 +94,7 @@ func FuzzParse(f *testing.F) {
 // A claim for less than one unit is a claim for one.
 func TestDownToOneRoundsUpToOne(t *testing.T) {
 	if got, err := Parse("DISK_GB", "500MiB", DownToOne); err != nil || got != 1 {
-		t.Errorf("%d, %v", got, err)
+		t.Errorf("Parse(500MiB of DISK_GB) = %d, %v; want 1", got, err)
 	}
 }
 

@@ -169,7 +169,7 @@ func (l *load) check(t *testing.T) {
 		}
 		defer resp.Body.Close()
 		if err := json.NewDecoder(resp.Body).Decode(into); err != nil || resp.StatusCode != http.StatusOK {
-			t.Fatalf("%s: %d, %v", url, resp.StatusCode, err)
+			t.Fatalf("%s: got status %d and error %v, want 200 with JSON", url, resp.StatusCode, err)
 		}
 		if resp.TLS == nil || resp.TLS.Version != tls.VersionTLS13 || resp.ProtoMajor != 1 {
 			t.Errorf("%s over %+v", resp.Proto, resp.TLS)

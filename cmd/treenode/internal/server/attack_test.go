@@ -220,7 +220,7 @@ func (b *attackEnv) runAttacks(attacks []attack) {
 			t.Logf("%-52s | %-76s | %v", a.name, observed, gap.Round(time.Millisecond))
 			last := time.Now().After(deadline)
 			if err != nil && (last || !errors.Is(err, errTooSlow)) {
-				t.Errorf("%s: %v", a.name, err)
+				t.Errorf("%s: got error %v, want the node to withstand it", a.name, err)
 				break
 			}
 			if err == nil && gap <= allowed && len(failed) == 0 {

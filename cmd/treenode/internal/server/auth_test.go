@@ -22,7 +22,7 @@ func TestLeaderAuthorizesRaisingGenerations(t *testing.T) {
 	for role, want := range map[string]bool{"admin": true, "service": false} {
 		o := cluster.Origin{User: "u", Project: "p", Roles: []string{role}, Action: policy.Transact}
 		if err := allowed(o, raise); (err == nil) != want {
-			t.Errorf("%s: %v", role, err)
+			t.Errorf("role %s: got error %v, want allowed: %t", role, err, want)
 		}
 		if err := allowed(o, fsm.Command{}); err != nil {
 			t.Errorf("%s: without that operation %v", role, err)

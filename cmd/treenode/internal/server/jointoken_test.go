@@ -16,7 +16,7 @@ func TestJoinTokenFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := readJoinToken(path); err != nil || got != token {
-			t.Errorf("%q: %q, %v", text, got, err)
+			t.Errorf("readJoinToken of %q = %q, %v; want %q", text, got, err, token)
 		}
 	}
 }

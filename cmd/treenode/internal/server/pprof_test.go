@@ -15,7 +15,7 @@ func TestPprofIsLoopbackOnly(t *testing.T) {
 		"0.0.0.0:6060": false, ":6060": false, "10.0.0.1:6060": false, "127.0.0.1": false, "example.org:6060": false,
 	} {
 		if err := checkPprof(addr); (err == nil) != fine {
-			t.Errorf("%q: %v", addr, err)
+			t.Errorf("checkPprof(%q) = %v, want accepted: %t", addr, err, fine)
 		}
 	}
 	// Insecure does not override the check.

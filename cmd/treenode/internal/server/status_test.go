@@ -63,7 +63,7 @@ func TestStatusOnThreeNodes(t *testing.T) {
 				return status
 			}
 			if ctx.Err() != nil {
-				t.Fatalf("%s: %+v, %v", what, status, err)
+				t.Fatalf("timed out waiting for a status (%s); last got %+v and error %v", what, status, err)
 			}
 		}
 	}

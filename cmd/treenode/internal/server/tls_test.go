@@ -245,11 +245,11 @@ func TestSlowHandshake(t *testing.T) {
 	go s.Serve(l)
 	defer s.Close()
 	if got := roundTrip(t, inner.Addr().String(), nil, "\x16\x03\x01\x00\xff"); got != "" {
-		t.Errorf("%q", got)
+		t.Errorf("got response %q to an unfinished handshake, want none", got)
 	}
 	for deadline := time.Now().Add(testTimeout); !strings.Contains(log.String(), "TLS connection refused"); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatal(log.String())
+			t.Fatalf("got the log\n%s\nwant \"TLS connection refused\" in it", log.String())
 		}
 	}
 }
@@ -284,11 +284,11 @@ func TestHandlersSeeTLS(t *testing.T) {
 		roundTrip(t, addr, &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{ops}}, request)
 		state := <-seen
 		if state == nil || len(state.VerifiedChains) != 1 || state.VerifiedChains[0][0].Subject.CommonName != "ops" {
-			t.Errorf("%s: %+v", name, state)
+			t.Errorf("%s: got TLS state %+v, want one verified chain, for ops", name, state)
 		}
 		roundTrip(t, addr, &tls.Config{InsecureSkipVerify: true}, request)
 		if state := <-seen; state == nil || len(state.VerifiedChains) != 0 {
-			t.Errorf("%s: %+v", name, state)
+			t.Errorf("%s: without a client certificate, got TLS state %+v, want one with no verified chain", name, state)
 		}
 	}
 }
@@ -301,7 +301,7 @@ func TestBareAnswerOverTLS(t *testing.T) {
 	got := roundTrip(t, addr, &tls.Config{InsecureSkipVerify: true},
 		"PUT /resource_providers/x HTTP/1.1\r\nHost: x\r\nX-Auth-Token: admin\r\nContent-Length: many\r\n\r\n")
 	if !strings.HasPrefix(got, "HTTP/1.1 400 Bad Request\r\n") || !strings.Contains(got, "application/json") {
-		t.Errorf("%q", got)
+		t.Errorf("got response %q, want a 400 in JSON", got)
 	}
 }
 
@@ -421,7 +421,7 @@ func TestInsecureListenersAreRejected(t *testing.T) {
 	} {
 		err := c.config.checkListeners()
 		if (err == nil) != (c.want == nil) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: checkListeners() = %v, want an error: %t", name, err, c.want != nil)
 			continue
 		}
 		for _, want := range c.want {

@@ -170,7 +170,7 @@ func TestReadInvitationRejectsBadInput(t *testing.T) {
 	text := string(inv.Encode())
 	for _, good := range []string{text, "Hello,\n" + text + "Bye\n", strings.ReplaceAll(text, "\n", "\r\n")} {
 		if got, err := ReadInvitation(strings.NewReader(good)); err != nil || string(got.Encode()) != text {
-			t.Errorf("%.20q: %v", good, err)
+			t.Errorf("ReadInvitation(%.20q...): got error %v or another invitation, want the one that was encoded", good, err)
 		}
 	}
 	line, _ := c.AdminLogin().Line()

@@ -24,6 +24,6 @@ func TestPrintGPUs(t *testing.T) {
 `
 	var out strings.Builder
 	if err := printGPUs(&out, m); err != nil || !strings.HasSuffix(out.String(), want) {
-		t.Errorf("%v\n%s", err, &out)
+		t.Errorf("got error %v and output\n%s\nwant it to end with\n%s", err, &out, want)
 	}
 }

@@ -41,7 +41,7 @@ func TestSubjectChangesFirst(t *testing.T) {
 			of = "renamed"
 		}
 		if have := subjectChangesFirst(of, resolved, changes); len(have) != len(changes) || have[0] != last || have[1] != changes[0] {
-			t.Errorf("%s: %v", of, have)
+			t.Errorf("subject %s: got %v, want all %d changes, starting with %v and %v", of, have, len(changes), last, changes[0])
 		}
 	}
 }

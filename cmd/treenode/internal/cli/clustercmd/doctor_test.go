@@ -52,7 +52,7 @@ func TestCheckDirectory(t *testing.T) {
 		}
 	}
 	if worst := sample(); worst["directory"] != wire.FindingWarn || worst["divergence"] != wire.FindingFail || worst["damage"] != wire.FindingWarn {
-		t.Errorf("%v", worst)
+		t.Errorf("got the findings %v, want warnings for directory and damage, and a failure for divergence", worst)
 	}
 }
 

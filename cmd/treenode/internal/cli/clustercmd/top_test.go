@@ -16,7 +16,7 @@ func TestTopNodeDown(t *testing.T) {
 	}
 	lines := strings.Split(out.String(), "\n")
 	if len(lines) < 6 || len(strings.Fields(lines[3])) != 8 || strings.Join(strings.Fields(lines[4]), " ") != "n3 voter - - - - - -" || lines[5] != "n3: "+why {
-		t.Errorf("%s", out.String())
+		t.Errorf("got\n%s\nwant rows of 8 columns, dashes for n3, and below them \"n3: %s\"", out.String(), why)
 	}
 }
 

@@ -43,7 +43,7 @@ func TestNovaFlavors(t *testing.T) {
 	} {
 		q, err := c.flavor.question()
 		if err != nil {
-			t.Errorf("%+v: %v", c.flavor, err)
+			t.Errorf("flavor %+v: got error %v, want a query", c.flavor, err)
 			continue
 		}
 		if got, err := json.Marshal(q); err != nil || string(got) != c.want {
@@ -52,7 +52,7 @@ func TestNovaFlavors(t *testing.T) {
 		// The Placement API parses the query string to the same request.
 		read, refused := placement.Question(placementQuery(q))
 		if refused != nil {
-			t.Errorf("%+v: %v", c.flavor, refused)
+			t.Errorf("flavor %+v: got error %v, want the Placement API to accept its query", c.flavor, refused)
 		} else if got, err := json.Marshal(read); err != nil || string(got) != c.want {
 			t.Errorf("%s:\ngot  %s\nwant %s", placementQuery(q), got, c.want)
 		}

@@ -17,7 +17,7 @@ func TestYAMLQuotesAmbiguousStrings(t *testing.T) {
 	} {
 		var b bytes.Buffer
 		if err := YAML(&b, map[string]any{text: text, "number": 8}); err != nil {
-			t.Errorf("%q: %v", text, err)
+			t.Errorf("YAML of %q: got error %v, want none", text, err)
 			continue
 		}
 		plain := strings.ReplaceAll(b.String(), "'", `"`)

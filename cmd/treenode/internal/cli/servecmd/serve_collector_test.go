@@ -33,7 +33,7 @@ func TestHeapExpected(t *testing.T) {
 		}
 	}
 	if got := expectedHeapSize(dir); got != 2*minHeadroom+9000 {
-		t.Errorf("%d", got)
+		t.Errorf("expectedHeapSize() = %d, want %d", got, 2*minHeadroom+9000)
 	}
 }
 

@@ -26,7 +26,7 @@ func TestAdviseHugePages(t *testing.T) {
 		again := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^"+t.Name()+"$")
 		again.Env = append(os.Environ(), freshProcess+"=1")
 		if out, err := again.CombinedOutput(); err != nil {
-			t.Errorf("%v: %s", err, out)
+			t.Errorf("the test failed in a fresh process: %v\n%s", err, out)
 		}
 		return
 	}

@@ -61,7 +61,7 @@ func TestOTelVariables(t *testing.T) {
 			err = proto.Unmarshal(b, &data)
 		}
 		if err != nil || len(data.GetResourceSpans()) != 1 {
-			t.Errorf("%v, %v", err, &data)
+			t.Errorf("the collector got %v and error %v, want the spans of one resource", &data, err)
 			return
 		}
 		got.path, got.key = r.URL.Path, r.Header.Get("X-Key")

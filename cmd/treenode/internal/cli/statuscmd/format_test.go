@@ -104,7 +104,7 @@ func TestFormatEscapesUserText(t *testing.T) {
 	s.OmittedHosts, s.Summary.Users = 1, []wire.UserCount{{User: text}}
 	got := format(s, client.StatusFilter{Limit: 2}, layout{wide: true}) + format(&wire.Status{}, client.StatusFilter{OwnerFilter: client.OwnerFilter{User: text}}, layout{})
 	if strings.ContainsAny(got, "\x1b\r\u202e\u009b") || strings.Contains(got, "\nb") {
-		t.Errorf("%q", got)
+		t.Errorf("got %q, want every control character of the fields escaped", got)
 	}
 }
 
@@ -114,7 +114,7 @@ func TestIndices(t *testing.T) {
 		gpus = append(gpus, wire.GPUStatus{Index: index, Count: 1})
 	}
 	if got := indices(append(gpus, wire.GPUStatus{Count: 2})); got != "0-1,3,4:0-1,5-7,2x" {
-		t.Error(got)
+		t.Errorf("indices() = %q, want 0-1,3,4:0-1,5-7,2x", got)
 	}
 }
 
