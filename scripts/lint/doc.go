@@ -6,7 +6,7 @@
 //     of maps or selects in package fsm and below;
 //   - layout_test.go: every package has a doc.go, no file is too long;
 //   - architecture_test.go: docs/internals/architecture.md names every package;
-//   - words_test.go: words that must not appear in the repository;
+//   - statements_test.go: one step to a statement, and words in the failure of a test;
 //   - links_test.go: documents link to files that exist;
 //   - manual_test.go: the manual has the pages that messages and scripts name, and an index of all;
 //   - commands_test.go: every command in a document is tested;
