@@ -23,8 +23,8 @@ func setupMutations() []mutation {
 			bug:  "a machine that is to run only an agent gets a node's certificates",
 			edits: []edit{{
 				file: dir + "/invite.go",
-				old:  "\tif isNode {\n\t\tif inv.Node, err",
-				new:  "\tif node.Name = r.Name; true {\n\t\tnode.Host = cmp.Or(node.Host, r.Name)\n\t\tif inv.Node, err",
+				old:  "\tif isNode {\n\t\tinv.Node, err",
+				new:  "\tif node.Name = r.Name; true {\n\t\tnode.Host = cmp.Or(node.Host, r.Name)\n\t\tinv.Node, err",
 			}},
 			whyNoFaults: notCovered,
 			test:        target{"./" + dir, "TestOldCopyInAnOutage"},
