@@ -107,7 +107,11 @@ func (g generator) randomInventory() object {
 // requests a class of this history, so that other histories do not affect the response.
 func (g generator) candidates(version int) string {
 	for {
-		if q := g.candidateQuery(version); ownResources.MatchString(q) || g.oneIn(4) && !strings.Contains(q, "resources") {
+		q := g.candidateQuery(version)
+		if ownResources.MatchString(q) {
+			return q
+		}
+		if g.oneIn(4) && !strings.Contains(q, "resources") {
 			return q
 		}
 	}
@@ -124,7 +128,7 @@ func (g generator) candidateQuery(version int) string {
 		if !noResources {
 			add("resources"+suffix, g.resourcesParam(i == 0))
 		}
-		if version >= 17 && (g.oneIn(4) || noResources && g.often()) {
+		if version >= 17 && g.wantsTraits(noResources) {
 			for range 1 + g.IntN(2) {
 				add("required"+suffix, g.requiredParam(version))
 				if version < 39 {
@@ -144,7 +148,7 @@ func (g generator) candidateQuery(version int) string {
 			add("in_tree"+suffix, g.uuidVariant(g.provider()))
 		}
 	}
-	if version >= 25 && (len(suffixes) > 2 && g.IntN(20) > 0 || g.oneIn(8)) {
+	if version >= 25 && g.wantsGroupPolicy(len(suffixes)) {
 		add("group_policy", pick(g, "none", "none", "isolate"))
 	}
 	if version >= 16 && g.oneIn(5) {
@@ -166,6 +170,22 @@ func (g generator) candidateQuery(version int) string {
 		g.mutateCandidateQuery(&all)
 	}
 	return g.joinQuery(all)
+}
+
+// wantsTraits draws whether a group names traits. Most groups without resources do.
+func (g generator) wantsTraits(noResources bool) bool {
+	if g.oneIn(4) {
+		return true
+	}
+	return noResources && g.often()
+}
+
+// wantsGroupPolicy draws whether a query has a group_policy. Nearly all with more than two groups do.
+func (g generator) wantsGroupPolicy(groups int) bool {
+	if groups > 2 && g.IntN(20) > 0 {
+		return true
+	}
+	return g.oneIn(8)
 }
 
 // suffixes returns the group suffixes for a query.

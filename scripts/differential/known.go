@@ -139,7 +139,8 @@ var knownDifferences = []struct {
 		reason:   "The reference's patterns let a newline at the end through, in names of classes and traits that nobody can then ask for.",
 		evidence: "PUT /traits/CUSTOM_X%0A: 201; the location has no newline.",
 		matches: func(s step, reference, ours placementtest.Answer) bool {
-			stored := reference.Status < 300 || reference.Status == 500 && strings.Contains(reference.Body, "control characters")
+			crashed := reference.Status == 500 && strings.Contains(reference.Body, "control characters")
+			stored := reference.Status < 300 || crashed
 			return stored && ours.Status == 400 && (strings.HasSuffix(strings.ToUpper(s.path), "%0A") || strings.Contains(s.body, `\n"`))
 		},
 		verdict: diverged,
@@ -191,8 +192,11 @@ var knownDifferences = []struct {
 		reason:   reasonUUIDForms,
 		evidence: "GET /resource_providers?member_of=, GET and DELETE /allocations/ of a UUID without dashes that was written with dashes: nothing is found.",
 		matches: func(s step, reference, ours placementtest.Answer) bool {
-			return s.method == http.MethodGet && reference.Status == 200 && ours.Status == 200 && sameHeaders(reference, ours) &&
-				(strings.Contains(s.path, "member_of") && oddUUID("e").MatchString(s.path) || oddUUID("c").MatchString(s.path))
+			if s.method != http.MethodGet || reference.Status != 200 || ours.Status != 200 || !sameHeaders(reference, ours) {
+				return false
+			}
+			oddAggregate := strings.Contains(s.path, "member_of") && oddUUID("e").MatchString(s.path)
+			return oddAggregate || oddUUID("c").MatchString(s.path)
 		},
 		verdict: equivalent,
 	},
@@ -200,7 +204,8 @@ var knownDifferences = []struct {
 		reason:   reasonUUIDForms,
 		evidence: "DELETE /allocations/ of a UUID without dashes that was written with dashes: 404.",
 		matches: func(s step, reference, ours placementtest.Answer) bool {
-			return oddUUID("c").MatchString(s.path+s.body) && (reference.Status == 404 && ours.Status == 204 || strings.Contains(ours.Body, "consumer"))
+			deletedOnlyHere := reference.Status == 404 && ours.Status == 204
+			return oddUUID("c").MatchString(s.path+s.body) && (deletedOnlyHere || strings.Contains(ours.Body, "consumer"))
 		},
 		verdict: diverged,
 	},
@@ -232,7 +237,8 @@ var knownDifferences = []struct {
 		reason:   "The reference keeps half of a surrogate pair as it is, and can neither store it nor show it as UTF-8; here it is the replacement character.",
 		evidence: `A member "\ud800x": its refusal shows \ud800x.`,
 		matches: func(s step, reference, ours placementtest.Answer) bool {
-			return strings.Contains(s.body, `\ud800`) && (reference.Status == 500 || reference.Status == 400 && ours.Status == 400 && strings.Contains(ours.Body, "\ufffd"))
+			replaced := reference.Status == 400 && ours.Status == 400 && strings.Contains(ours.Body, "\ufffd")
+			return strings.Contains(s.body, `\ud800`) && (reference.Status == 500 || replaced)
 		},
 		verdict: diverged,
 	},
@@ -286,7 +292,8 @@ func oddForm(kind string) *regexp.Regexp {
 
 // divergesSilently reports whether the states differ although the responses were equal.
 func divergesSilently(s step, ours placementtest.Answer) bool {
-	if ours.Status >= 300 || s.method != http.MethodPut && s.method != http.MethodPost {
+	stores := s.method == http.MethodPut || s.method == http.MethodPost
+	if ours.Status >= 300 || !stores {
 		return false
 	}
 	if strings.Contains(s.path, "/aggregates") {

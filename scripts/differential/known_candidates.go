@@ -58,14 +58,19 @@ func (p *pair) judgeCandidates(namespace string, s step, reference, ours *placem
 	if limit > 0 {
 		var err error
 		limitedReference, limited := *reference, *ours
-		if *reference, err = p.send(p.referenceURL, namespace, all); err != nil {
+		*reference, err = p.send(p.referenceURL, namespace, all)
+		if err != nil {
 			return "", differs, err
 		}
-		if *ours, err = p.send(p.ours[p.turn%len(p.ours)], namespace, all); err != nil {
+		*ours, err = p.send(p.ours[p.turn%len(p.ours)], namespace, all)
+		if err != nil {
 			return "", differs, err
+		}
+		if !isValidSubset(limited, *ours, limit) {
+			return "", differs, nil
 		}
 		failed := limitedReference.Status == http.StatusInternalServerError
-		if !isValidSubset(limited, *ours, limit) || !failed && !sameHeaders(limitedReference, limited) {
+		if !failed && !sameHeaders(limitedReference, limited) {
 			return "", differs, nil
 		}
 		if reference.String() == ours.String() {
@@ -149,7 +154,9 @@ func newCandidateDifference(s step, reference, ours placementtest.Answer) candid
 	}
 	d.headersOK = sameHeaders(reference, ours)
 	inReference, inOurs := r.texts(), o.texts()
-	d.wrongAmounts, d.shared, d.plausible = true, true, true
+	d.wrongAmounts = true
+	d.shared = true
+	d.plausible = true
 	for text := range inReference {
 		if !inOurs[text] {
 			d.onlyReference = append(d.onlyReference, text)
@@ -332,7 +339,10 @@ var knownCandidateDifferences = []struct {
 				if d.query.Has("resources" + suffix) {
 					continue
 				}
-				if !d.requiresAny(suffix) && d.referenceHasFewer() || d.query.Has("in_tree"+suffix) && d.referenceHasMore() {
+				if !d.requiresAny(suffix) && d.referenceHasFewer() {
+					return true
+				}
+				if d.query.Has("in_tree"+suffix) && d.referenceHasMore() {
 					return true
 				}
 			}

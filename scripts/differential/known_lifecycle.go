@@ -40,7 +40,10 @@ func onlyHigher(_ step, reference, ours placementtest.Answer) bool {
 	for i := range theirs {
 		a, errA := strconv.ParseUint(theirs[i][2], 10, 64)
 		b, errB := strconv.ParseUint(own[i][2], 10, 64)
-		if errA != nil || errB != nil || a != b && (a == 0 || b < a) {
+		if errA != nil || errB != nil {
+			return false
+		}
+		if a != b && (a == 0 || b < a) {
 			return false
 		}
 	}

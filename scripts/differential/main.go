@@ -43,7 +43,9 @@ func parse() options {
 	flag.BoolVar(&o.all, "all", false, "continue after a difference, without shrinking; similar differences are shown once")
 	flag.Parse()
 	o.references, o.ours = list(references), list(ours)
-	if (len(o.references) > 0) == (o.oracles > 0) || len(o.ours) > 0 && o.cluster > 0 || flag.NArg() > 0 || o.steps < 1 || o.length < 8 {
+	oneReference := (len(o.references) > 0) != (o.oracles > 0)
+	twoTargets := len(o.ours) > 0 && o.cluster > 0
+	if !oneReference || twoTargets || flag.NArg() > 0 || o.steps < 1 || o.length < 8 {
 		fmt.Fprintln(os.Stderr, "either -real or -oracles; not both -ours and -cluster; no arguments; -steps 1 and -length 8 at least")
 		flag.Usage()
 		os.Exit(2)

@@ -85,8 +85,11 @@ func onlyOwn(body, namespace string, strict bool) string {
 			if json.Unmarshal(entry, &class) != nil && json.Unmarshal(entry, &trait) != nil {
 				return false
 			}
+			if foreign.MatchString(class.Name) {
+				return true
+			}
 			// The set of standard traits depends on the release.
-			return foreign.MatchString(class.Name) || trait != "" && trait != "HW_CPU_X86_VMX" && trait != "HW_CPU_X86_SGX"
+			return trait != "" && trait != "HW_CPU_X86_VMX" && trait != "HW_CPU_X86_SGX"
 		})
 	}
 	return compact(lists)

@@ -288,7 +288,9 @@ func (p *pair) shrink(ctx context.Context, history []step, d *difference) ([]ste
 				from += size
 				continue
 			}
-			history, d, removed = shorter[:again.at+1], again, true
+			history = shorter[:again.at+1]
+			d = again
+			removed = true
 		}
 		if !removed || size > 1 {
 			size /= 2

@@ -94,10 +94,12 @@ func parse(args []string, out io.Writer) (options, error) {
 		return o, err
 	}
 	var err error
-	if o.Writers, err = parseCounts(writers); err != nil {
+	o.Writers, err = parseCounts(writers)
+	if err != nil {
 		return o, fmt.Errorf("writers: %w", err)
 	}
-	if o.Readers, err = parseCounts(readers); err != nil {
+	o.Readers, err = parseCounts(readers)
+	if err != nil {
 		return o, fmt.Errorf("readers: %w", err)
 	}
 	for _, n := range o.Readers {
@@ -186,11 +188,13 @@ func run(ctx context.Context, args []string, out, log io.Writer) (err error) {
 	for n := range o.Rounds {
 		var result round
 		fmt.Fprintf(log, "round %d of %d: etcd\n", n+1, o.Rounds)
-		if result.etcd, result.version, err = measureEtcd(ctx, o); err != nil {
+		result.etcd, result.version, err = measureEtcd(ctx, o)
+		if err != nil {
 			return fmt.Errorf("etcd: %w", err)
 		}
 		fmt.Fprintf(log, "round %d of %d: treenode\n", n+1, o.Rounds)
-		if result.treenode, err = measureTreenode(ctx, o); err != nil {
+		result.treenode, err = measureTreenode(ctx, o)
+		if err != nil {
 			return fmt.Errorf("treenode: %w", err)
 		}
 		rounds = append(rounds, result)

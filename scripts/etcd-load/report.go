@@ -101,7 +101,9 @@ func newSystemResult(rows []row) (s systemResult) {
 			p50, p99 = append(p50, r.P50Millis), append(p99, r.P99Millis)
 		}
 	}
-	s.PerSecond, s.P50Millis, s.P99Millis = median(s.PerSecondRounds), median(p50), median(p99)
+	s.PerSecond = median(s.PerSecondRounds)
+	s.P50Millis = median(p50)
+	s.P99Millis = median(p99)
 	return s
 }
 

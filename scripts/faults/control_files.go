@@ -46,10 +46,12 @@ func (o *options) buildMissing(ctx context.Context, dir string) error {
 	}
 	if o.previous != "" {
 		var err error
-		if o.previous, err = stage.Previous(ctx, o.repository, o.previous, o.out); err != nil {
+		o.previous, err = stage.Previous(ctx, o.repository, o.previous, o.out)
+		if err != nil {
 			return err
 		}
-		if o.entryLevel, err = stage.Level(ctx, o.previous); err != nil {
+		o.entryLevel, err = stage.Level(ctx, o.previous)
+		if err != nil {
 			return err
 		}
 	}

@@ -105,7 +105,8 @@ func entriesOf(path string, b []byte) (entries []entry, batches []int) {
 		from := record
 		for i := range head {
 			var n int
-			if head[i], n = binary.Uvarint(b[from:]); n <= 0 {
+			head[i], n = binary.Uvarint(b[from:])
+			if n <= 0 {
 				return entries, batches
 			}
 			from += n

@@ -84,7 +84,8 @@ func (r *run) corruptStopped(ctx context.Context, record recordFunc, choose func
 	}
 	b.What += ": " + w.what
 	if !w.used && w.file != "" {
-		if w.used, err = r.isCorrupt(ctx, node); err != nil {
+		w.used, err = r.isCorrupt(ctx, node)
+		if err != nil {
 			return err
 		}
 	}
@@ -162,7 +163,8 @@ func lastLine(text string) string {
 	lines := strings.Split(strings.TrimSpace(text), "\n")
 	for _, word := range []string{"panic: ", "treenode: ", "[ERROR]"} {
 		for i := len(lines) - 1; i >= 0; i-- {
-			if strings.HasPrefix(lines[i], word) || word[0] == '[' && strings.Contains(lines[i], word) {
+			isLogLevel := word[0] == '[' // follows the time, so it does not start the line
+			if strings.HasPrefix(lines[i], word) || (isLogLevel && strings.Contains(lines[i], word)) {
 				return lines[i]
 			}
 		}

@@ -66,7 +66,8 @@ func runHolders(ctx context.Context, r *run, record recordFunc) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, opened.Close()) }()
-	if h.fleet, err = stage.NewCluster(opened, 3); err != nil {
+	h.fleet, err = stage.NewCluster(opened, 3)
+	if err != nil {
 		return err
 	}
 	if err := h.startCluster(ctx); err != nil {

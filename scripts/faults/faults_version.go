@@ -213,7 +213,12 @@ func needsBothBuilds(chosen []string) bool {
 	needsFailpoints, older := false, false
 	for _, name := range chosen {
 		f := faultNamed(name)
-		needsFailpoints, older = needsFailpoints || f.usesFailpoints, older || f.older != nil
+		if f.usesFailpoints {
+			needsFailpoints = true
+		}
+		if f.older != nil {
+			older = true
+		}
 	}
 	return needsFailpoints && older
 }

@@ -105,9 +105,11 @@ func parse(args []string, out io.Writer) (options, error) {
 	flags.IntVar(&o.jobs, "jobs", 1, "`number` of concurrent runs; each takes about half a CPU")
 	flags.DurationVar(&o.timeLimit, "for", 0, "start no run after this `time`; -runs then has no default")
 	flags.Func("seed", "`seed` of the first run; later runs count up from it (default fresh: random)", func(s string) (err error) {
-		if o.seed = 0; s != "fresh" {
-			o.seed, err = strconv.ParseUint(s, 10, 63)
+		if s == "fresh" {
+			o.seed = 0
+			return nil
 		}
+		o.seed, err = strconv.ParseUint(s, 10, 63)
 		return err
 	})
 	summing := flags.Bool("sum", false, "run nothing; print the statistics of the given files, which hold the output of -o json")
@@ -130,9 +132,11 @@ func parse(args []string, out io.Writer) (options, error) {
 	if err := flags.Parse(withRelease(args)); err != nil {
 		return o, err
 	}
-	if o.sum = flags.Args(); *summing && len(o.sum) == 0 {
+	o.sum = flags.Args()
+	if *summing && len(o.sum) == 0 {
 		return o, fmt.Errorf("sum: no file is given: %w", errUsage)
-	} else if !*summing && len(o.sum) > 0 {
+	}
+	if !*summing && len(o.sum) > 0 {
 		return o, fmt.Errorf("unexpected argument %q: %w", flags.Arg(0), errUsage)
 	}
 	for n := range strings.SplitSeq(nodes, ",") {
@@ -186,7 +190,10 @@ func parse(args []string, out io.Writer) (options, error) {
 // withRelease gives a bare -previous the last release as its value.
 func withRelease(args []string) []string {
 	i := slices.IndexFunc(args, func(a string) bool { return a == "-previous" || a == "--previous" })
-	if i < 0 || i+1 < len(args) && !strings.HasPrefix(args[i+1], "-") {
+	if i < 0 {
+		return args
+	}
+	if i+1 < len(args) && !strings.HasPrefix(args[i+1], "-") { // the flag has a value
 		return args
 	}
 	return slices.Insert(slices.Clone(args), i+1, stage.LastRelease)

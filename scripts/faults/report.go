@@ -87,7 +87,9 @@ func (p *report) measure() {
 		}
 		return float64(n) / seconds
 	}
-	p.RateBefore, p.RateDuring, p.RateAfter = rate(0, p.Warm), rate(p.Warm, p.Healed), rate(p.Healed, p.Done)
+	p.RateBefore = rate(0, p.Warm)
+	p.RateDuring = rate(p.Warm, p.Healed)
+	p.RateAfter = rate(p.Healed, p.Done)
 	var writes []int64
 	for _, o := range p.ops {
 		if o.Written() {

@@ -157,7 +157,8 @@ func execute(ctx context.Context, p plan) (_ *report, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, opened.Close()) }()
-	if r.fleet, err = stage.NewCluster(opened, p.Nodes); err != nil {
+	r.fleet, err = stage.NewCluster(opened, p.Nodes)
+	if err != nil {
 		return nil, err
 	}
 	for _, name := range p.Faults {

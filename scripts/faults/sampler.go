@@ -60,7 +60,9 @@ func (w *sampler) node(ctx context.Context, i int) {
 		if w.fleet.Running(i) {
 			reqCtx, cancel := context.WithTimeout(ctx, 2*sampleInterval)
 			if status, err := c.Cluster(client.WithEndpoint(reqCtx, w.fleet.Endpoint(i))); err == nil {
-				l.State, l.Term, l.Applied = status.State, status.Term, status.Applied
+				l.State = status.State
+				l.Term = status.Term
+				l.Applied = status.Applied
 			}
 			cancel()
 		}

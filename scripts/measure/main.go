@@ -71,7 +71,8 @@ func run() error {
 	defer os.RemoveAll(dir) //nolint:errcheck // a temporary directory
 	w.dir = dir
 	if w.target == "" {
-		if w.binary, err = stage.Program(ctx, w.binary, dir); err != nil {
+		w.binary, err = stage.Program(ctx, w.binary, dir)
+		if err != nil {
 			return err
 		}
 	}

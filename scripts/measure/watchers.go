@@ -101,10 +101,12 @@ func treenodeWatchers(ctx context.Context, w workload) (_ watchFigures, failed e
 }
 
 func (s *watchedStore) measure(ctx context.Context, w workload) (f watchFigures, err error) {
-	if f.unwatched, _, err = s.writeFully(ctx, w); err != nil {
+	f.unwatched, _, err = s.writeFully(ctx, w)
+	if err != nil {
 		return f, err
 	}
-	if f.watched, f.narrowLag, err = s.measureFullLoad(ctx, w); err != nil {
+	f.watched, f.narrowLag, err = s.measureFullLoad(ctx, w)
+	if err != nil {
 		return f, err
 	}
 	f.followedRate, err = highestRate(func(rate int) (bool, error) { return s.keepsUp(ctx, w, rate) })

@@ -51,7 +51,8 @@ func (f *filler) read(path string, into any) {
 		return
 	}
 	var text []byte
-	if text, f.err = f.o.request(f.ctx, http.MethodGet, "1.39", path, nil); f.err == nil {
+	text, f.err = f.o.request(f.ctx, http.MethodGet, "1.39", path, nil)
+	if f.err == nil {
 		f.err = json.Unmarshal(text, into)
 	}
 }

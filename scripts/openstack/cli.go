@@ -83,7 +83,8 @@ func (c *cli) run(name string, args ...string) (stdout, stderr string, failed bo
 	}, strings.Fields(name), args)
 	out, errs, err := c.exec(all...)
 	var exit *exec.ExitError
-	if err != nil && !errors.As(err, &exit) || c.ctx.Err() != nil {
+	didNotRun := err != nil && !errors.As(err, &exit)
+	if didNotRun || c.ctx.Err() != nil {
 		c.fail("%s: %v", name, err)
 		return "", "", false
 	}

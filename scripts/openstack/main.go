@@ -57,7 +57,8 @@ func run(ctx context.Context, c commands, names []string) error {
 		return err
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // a temporary directory
-	if c.treenode, err = stage.Program(ctx, c.treenode, dir); err != nil {
+	c.treenode, err = stage.Program(ctx, c.treenode, dir)
+	if err != nil {
 		return err
 	}
 	for _, name := range names {

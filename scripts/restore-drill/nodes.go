@@ -33,7 +33,8 @@ func (d *drill) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if d.nodes, err = stage.NewCluster(fleet, clusterSize); err != nil {
+	d.nodes, err = stage.NewCluster(fleet, clusterSize)
+	if err != nil {
 		return errors.Join(err, fleet.Close())
 	}
 	certs := filepath.Join(d.dir, "certs")

@@ -48,7 +48,8 @@ func (d *drill) play(ctx context.Context) error {
 		return err
 	}
 	// A client is pinned to its cluster's ID, so a restore needs a new client.
-	if d.nodes, err = stage.NewCluster(d.nodes.Fleet, clusterSize); err != nil {
+	d.nodes, err = stage.NewCluster(d.nodes.Fleet, clusterSize)
+	if err != nil {
 		return err
 	}
 	founded, err := d.restore(ctx, p)
@@ -63,7 +64,8 @@ func (d *drill) runAndLoseCluster(ctx context.Context, c *client.Client) (p lost
 	if err := d.nodes.Voters(ctx, clusterSize); err != nil {
 		return p, err
 	}
-	if p.requestID, err = client.NewRequestID(); err != nil {
+	p.requestID, err = client.NewRequestID()
+	if err != nil {
 		return p, err
 	}
 	if _, err := c.CreateProvider(client.WithRequestID(ctx, p.requestID), wire.CreateProvider{Name: trackedProvider}); err != nil {

@@ -219,7 +219,9 @@ func (c *Cluster) Leader(ctx context.Context) (leader int, err error) {
 				continue
 			}
 			if s, err := c.Status(ctx, i); err == nil && s.State == "leader" && s.Term > term {
-				leader, term, found = i, s.Term, true
+				leader = i
+				term = s.Term
+				found = true
 			}
 		}
 		if !found {

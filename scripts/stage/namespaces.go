@@ -62,7 +62,8 @@ func openNamespaces(nodes int) (*namespaces, error) {
 		return nil, err
 	}
 	defer unlock()
-	if n.net, err = freeNet(n.tag); err != nil {
+	n.net, err = freeNet(n.tag)
+	if err != nil {
 		return nil, err
 	}
 	hub := n.tag + "h"

@@ -56,12 +56,14 @@ func (w *Wire) check(nodes int) error {
 			return fmt.Errorf("wire: there is no node %d", n)
 		}
 	}
+	reorderWithoutHoldBack := w.Reorder > 0 && w.HoldBack == 0
+	queueTooSmall := w.Rate > 0 && w.Queue < packetBytes
 	switch {
 	case w.Delay < 0 || w.Jitter < 0 || w.Jitter > w.Delay:
 		return fmt.Errorf("wire: jitter of %v around a delay of %v", w.Jitter, w.Delay)
-	case w.HoldBack < 0 || w.Reorder > 0 && w.HoldBack == 0:
+	case w.HoldBack < 0 || reorderWithoutHoldBack:
 		return fmt.Errorf("wire: held back for %v", w.HoldBack)
-	case w.Rate < 0 || w.Rate > 0 && w.Queue < packetBytes:
+	case w.Rate < 0 || queueTooSmall:
 		return fmt.Errorf("wire: %d bits a second, with a buffer of %d bytes", w.Rate, w.Queue)
 	}
 	return nil

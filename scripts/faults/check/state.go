@@ -186,7 +186,8 @@ func (s *State) remove(p int8) string {
 }
 
 func (s *State) move(p, parent int8) string {
-	if !s.exists(p) || parent != NoParent && !s.exists(parent) {
+	parentMissing := parent != NoParent && !s.exists(parent)
+	if !s.exists(p) || parentMissing {
 		return codeProviderNotFound
 	}
 	for ancestor := parent; ancestor != NoParent; ancestor = s.Providers[ancestor].Parent {

@@ -32,7 +32,8 @@ func WatchFindings(ops []*Op, spans []Span) []Finding {
 	var all []Position
 	for _, s := range spans {
 		for i, p := range s.Changes {
-			if p.Index <= s.From || p.Index > s.To || i > 0 && s.Changes[i-1].compare(p) >= 0 {
+			outOfOrder := i > 0 && s.Changes[i-1].compare(p) >= 0
+			if p.Index <= s.From || p.Index > s.To || outOfOrder {
 				c.addFinding(RuleWatch, "watcher %d, from index %d to %d: change %v was duplicated or out of order", s.Watcher, s.From, s.To, p)
 			}
 		}

@@ -43,7 +43,8 @@ type witnessSearch struct {
 // floating reports whether o's response has no revision, so that only its timing constrains its
 // position.
 func floating(o *Op) bool {
-	return o.Outcome == Rejected || o.Kind == ReadConsumer && o.Outcome == OK
+	consumerRead := o.Kind == ReadConsumer && o.Outcome == OK
+	return o.Outcome == Rejected || consumerRead
 }
 
 // findWitness returns a witness or the reason why none exists. On timeout it returns neither.

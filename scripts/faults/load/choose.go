@@ -100,24 +100,32 @@ func (c *chooser) write() *check.Op {
 	o := &check.Op{}
 	switch n := c.r.IntN(100); {
 	case n < 30:
-		o.Kind, o.Args.Claims = check.Claim, c.consumers()
+		o.Kind = check.Claim
+		o.Args.Claims = c.consumers()
 		for i := range o.Args.Claims {
 			o.Args.Claims[i].Amounts = c.amounts()
 		}
 	case n < 50:
-		o.Kind, o.Args.Claims = check.Release, c.consumers()
+		o.Kind = check.Release
+		o.Args.Claims = c.consumers()
 		if c.r.IntN(3) == 0 {
 			o.Kind = check.Claim // an empty claim also releases
 		}
 	case n < 58:
-		o.Kind, o.Args.Provider, o.Args.Parent = check.Move, c.host(), c.parent()
+		o.Kind = check.Move
+		o.Args.Provider = c.host()
+		o.Args.Parent = c.parent()
 	case n < 66:
-		o.Kind, o.Args.Provider = check.SetInventory, c.varied()
+		o.Kind = check.SetInventory
+		o.Args.Provider = c.varied()
 		o.Args.Total = c.total(o.Args.Provider)
 	case n < 72:
-		o.Kind, o.Args.Provider = check.Remove, c.host()
+		o.Kind = check.Remove
+		o.Args.Provider = c.host()
 	case n < 80:
-		o.Kind, o.Args.Provider, o.Args.Parent = check.Create, c.host(), c.parent()
+		o.Kind = check.Create
+		o.Args.Provider = c.host()
+		o.Args.Parent = c.parent()
 		o.Args.Total = c.total(o.Args.Provider)
 	case n < 86:
 		o.Kind = check.Reshape

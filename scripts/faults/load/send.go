@@ -19,7 +19,9 @@ func send(ctx context.Context, c *client.Client, o *check.Op) error {
 	if err != nil {
 		return err
 	}
-	o.Index, o.Revision, o.Replayed = result.Index, result.Revision, result.Replayed
+	o.Index = result.Index
+	o.Revision = result.Revision
+	o.Replayed = result.Replayed
 	for _, g := range result.Providers {
 		if p, ok := check.ProviderOf(g.UUID); ok {
 			o.Reported = append(o.Reported, check.Reported{Number: int8(p), Generation: int32(g.Generation)}) //nolint:gosec // small
@@ -164,7 +166,9 @@ func read(ctx context.Context, c *client.Client, o *check.Op) error {
 }
 
 func recordProviders(o *check.Op, page wire.Providers) error {
-	o.Index, o.Revision, o.Providers = page.Index, page.Revision, &[check.Providers]check.ProviderState{}
+	o.Index = page.Index
+	o.Revision = page.Revision
+	o.Providers = &[check.Providers]check.ProviderState{}
 	for _, shown := range page.Providers {
 		p, ok := check.ProviderOf(shown.UUID)
 		if !ok {

@@ -104,7 +104,8 @@ func (s *cloud) startServices(ctx context.Context) error {
 	if err := s.startCompute(ctx); err != nil {
 		return err
 	}
-	if s.apis, err = s.connect(ctx); err != nil {
+	s.apis, err = s.connect(ctx)
+	if err != nil {
 		return err
 	}
 	return errors.Join(s.waitForHosts(ctx, s.nova), s.awaitConsistent(ctx, 0))

@@ -42,7 +42,9 @@ func (p *processes) start(name string, env []string, command ...string) error {
 	}
 	defer log.Close()                                                            //nolint:errcheck // the service has it open
 	s := &service{exec.Command(command[0], command[1:]...), make(chan struct{})} //nolint:gosec // Debian's programs
-	s.cmd.Env, s.cmd.Stdout, s.cmd.Stderr = environment(env...), log, log
+	s.cmd.Env = environment(env...)
+	s.cmd.Stdout = log
+	s.cmd.Stderr = log
 	if err := local.StartBound(s.cmd, syscall.SIGTERM); err != nil {
 		return fmt.Errorf("%s does not start: %w", name, err)
 	}
