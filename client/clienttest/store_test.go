@@ -117,7 +117,7 @@ func TestPlacement(t *testing.T) {
 			t.Fatal(err)
 		}
 		if answer.Body.Close(); answer.StatusCode != http.StatusOK {
-			t.Errorf("%s: %s", path, answer.Status)
+			t.Errorf("%s: status %s; want 200", path, answer.Status)
 		}
 	}
 }

@@ -24,7 +24,7 @@ func TestBackup(t *testing.T) {
 	}
 	got, err := archive.Verify(&b)
 	if err != nil || got.Providers != 1 || got.Consistency != "linearizable" {
-		t.Errorf("%+v, %v", got, err)
+		t.Errorf("Verify() = %+v, %v; want a linearizable backup with 1 provider", got, err)
 	}
 	if err := c.Backup(client.WithConsistency(t.Context(), "none"), &b); err == nil || b.Len() > 0 {
 		t.Errorf("%v, %d bytes", err, b.Len())
@@ -58,7 +58,7 @@ func TestBackupInterrupted(t *testing.T) {
 	cluster.nodes[0].failAlways(nil)
 	cluster.nodes[1].failAlways(nil)
 	if err := c.Backup(t.Context(), fullDisk{}); !errors.Is(err, errFull) {
-		t.Errorf("%v", err)
+		t.Errorf("Backup() to a full disk = %v; want %v", err, errFull)
 	}
 }
 

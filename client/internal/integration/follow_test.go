@@ -156,7 +156,7 @@ func TestDocumentedBillingProgram(t *testing.T) {
 		t.Fatal(err)
 	}
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", binary, source).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("the documented program does not build: %v\n%s", err, out)
 	}
 
 	first := clienttest.New(t)

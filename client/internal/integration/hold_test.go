@@ -126,7 +126,7 @@ func TestHoldsAreRenewedTogether(t *testing.T) {
 		time.Sleep(5 * time.Minute)
 		for _, h := range all {
 			if isLost(h) {
-				t.Errorf("%v", h.Err())
+				t.Errorf("the hold was lost: %v; want it renewed for 5 minutes", h.Err())
 			}
 		}
 		if n := r.renewals(); n < 28 || n > 31 || len(r.asked[0]) != 3 {
@@ -163,7 +163,7 @@ func TestHoldIsLostBySilence(t *testing.T) {
 			t.Errorf("lost after %v", d)
 		}
 		if err := h.Err(); !client.IsNotApplied(err) || !strings.Contains(err.Error(), "no_leader") {
-			t.Errorf("%v", err)
+			t.Errorf("Err() = %v; want a not-applied error that names no_leader", err)
 		}
 		r.fail(nil)
 		ok(t, h.Release(t.Context()))
@@ -179,7 +179,7 @@ func TestHoldAfterSuspend(t *testing.T) {
 		h := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{}))(t)
 		time.Sleep(time.Minute)
 		if isLost(h) {
-			t.Fatal(h.Err())
+			t.Fatalf("the hold was lost: %v; want it held before the suspension", h.Err())
 		}
 		r.mu.Lock()
 		r.slept = 8 * time.Hour
@@ -217,7 +217,7 @@ func TestFencedHold(t *testing.T) {
 		r.fail(says(wire.CodeNoLeader))
 		time.Sleep(2 * time.Minute)
 		if isLost(first) || isLost(second) {
-			t.Fatalf("%v, %v", first.Err(), second.Err())
+			t.Fatalf("Err() = %v and %v; want both fenced holds to outlast the outage", first.Err(), second.Err())
 		}
 		ok(t, r.nodes[0].EndHolds())
 		other := "0190b3a4-0000-7000-8000-000000000001"
@@ -227,14 +227,14 @@ func TestFencedHold(t *testing.T) {
 		r.fail(nil)
 		<-second.Lost()
 		if client.CodeOf(second.Err()) != wire.CodeCapacityExceeded {
-			t.Errorf("%v", second.Err())
+			t.Errorf("Err() = %v after another consumer took the GPU; want %s", second.Err(), wire.CodeCapacityExceeded)
 		}
 		time.Sleep(time.Minute)
 		if isLost(first) {
-			t.Fatal(first.Err())
+			t.Fatalf("the first hold was lost: %v; want it held again after the outage", first.Err())
 		}
 		if now := must(c.Consumer(t.Context(), "job"))(t); now.UUID != first.Chosen().Consumer || len(now.Allocations) != 1 {
-			t.Errorf("%+v", now)
+			t.Errorf("Consumer(job) = %+v; want consumer %s with 1 allocation", now, first.Chosen().Consumer)
 		}
 		ok(t, first.Release(t.Context()))
 	})
@@ -346,7 +346,7 @@ func TestHoldAfterReleaseIsRenewed(t *testing.T) {
 		second := must(c.Hold(t.Context(), gpus(1), short))(t)
 		time.Sleep(time.Minute)
 		if isLost(second) {
-			t.Fatal(second.Err())
+			t.Fatalf("the second hold was lost: %v; want it renewed", second.Err())
 		}
 		ok(t, second.Release(t.Context()))
 	})
@@ -425,7 +425,7 @@ func TestHoldLosesOneProvider(t *testing.T) {
 		}}))(t)
 		time.Sleep(11 * time.Second)
 		if !isLost(h) || !strings.Contains(h.Err().Error(), " removed "+got.Allocations[1].Name+" from") {
-			t.Errorf("%v", h.Err())
+			t.Errorf("Err() = %v; want the hold lost because %s was removed", h.Err(), got.Allocations[1].Name)
 		}
 		if ok(t, h.Release(t.Context())); r.has(got.Consumer) {
 			t.Error("the rest was not released")
@@ -439,7 +439,7 @@ func TestHoldSurvivesLosingItsLease(t *testing.T) {
 		must(c.Txn(t.Context(), wire.Txn{Ops: []wire.Op{{Hold: &wire.HoldConsumer{Consumer: h.Chosen().Consumer}}}}))(t)
 		time.Sleep(5 * time.Minute)
 		if isLost(h) {
-			t.Fatal(h.Err())
+			t.Fatalf("the hold was lost: %v; want it to survive the removal of its lease", h.Err())
 		}
 		if ok(t, h.Release(t.Context())); r.has(h.Chosen().Consumer) {
 			t.Error("the claim was not released")
@@ -608,7 +608,7 @@ func TestExpiredHoldResumes(t *testing.T) {
 		before := must(c.Consumer(t.Context(), h.Chosen().Consumer))(t)
 		r.expire(t, func() { must(c.SetLimit(t.Context(), "lab", "PGPU", 1))(t) })
 		if isLost(h) {
-			t.Fatal(h.Err())
+			t.Fatalf("the hold was lost: %v; want it resumed after its lease expired", h.Err())
 		}
 		after := must(c.Consumer(t.Context(), h.Chosen().Consumer))(t)
 		if !after.Until.Equal(*before.Until) || !after.Details.StartedAt.Equal(before.Details.StartedAt) {
@@ -636,7 +636,7 @@ func TestReleaseStopsAnOldJobThatCannotResume(t *testing.T) {
 			_, _ = io.WriteString(w, strings.Replace(recorded.Body.String(), `"resumable_from":`, `"resumable_from":1000`, 1))
 		})
 		if isLost(h) {
-			t.Fatal(h.Err())
+			t.Fatalf("the hold was lost: %v; want it held until it is released", h.Err())
 		}
 		must(c.Release(t.Context(), h.Chosen().Consumer, other.Chosen[0].Consumer))(t)
 		time.Sleep(time.Minute)

@@ -149,7 +149,7 @@ func TestRoutes(t *testing.T) {
 			uuids = append(uuids, got.UUID)
 		}
 		if !slices.Equal(uuids, []string{consumer, consumer2}) {
-			t.Errorf("%s %v", name, uuids)
+			t.Errorf("%s lists %v; want [%s %s]", name, uuids, consumer, consumer2)
 		}
 	}
 	if page := must(c.ConsumersOfPage(ctx, client.ConsumerFilter{}, 1, consumer))(t); len(page.Consumers) != 1 || page.Consumers[0].UUID != consumer2 {

@@ -79,7 +79,7 @@ func TestNodeBecomesSlow(t *testing.T) {
 				case e.Kind == wire.Unknown:
 					unknown++
 				case callers == 1 || e.Kind != wire.NotApplied: // a queued call may not have been sent
-					t.Error(err)
+					t.Errorf("error %v has kind %s; want an unknown outcome, or not applied if the call was queued", err, e.Kind)
 				}
 			}
 			if unknown == 0 {

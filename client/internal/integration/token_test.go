@@ -85,7 +85,7 @@ func TestTokenIsNotLeaked(t *testing.T) {
 	} {
 		_, err := client.New([]string{endpoint}, client.WithToken("secret-token"))
 		if (err == nil) != want || err != nil && (client.CodeOf(err) != wire.CodeInvalid || strings.Contains(err.Error(), "secret-token")) {
-			t.Errorf("%s: %v", endpoint, err)
+			t.Errorf("New(%s) = %v; want accepted = %t, and otherwise an invalid error without the token", endpoint, err, want)
 		}
 		if _, err := client.New([]string{endpoint}, client.WithTokenOverHTTP(), client.WithToken("secret-token")); err != nil {
 			t.Errorf("%s, though it is wanted: %v", endpoint, err)
@@ -127,7 +127,7 @@ func TestAuthErrorMapping(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := c.Traits(t.Context()); client.CodeOf(err) != code || !client.IsRejected(err) || len(tokens()) != 1 {
-			t.Errorf("%s: %v", code, err)
+			t.Errorf("Traits() = %v after %d requests; want a rejection with %s after 1", err, len(tokens()), code)
 		}
 	}
 	synctest.Test(t, func(t *testing.T) {

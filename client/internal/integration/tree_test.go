@@ -210,7 +210,7 @@ func TestTreeQueries(t *testing.T) {
 		{"sharing, no trait", false, func() (bool, error) { return tree.HasSharingProvider("VCPU"), nil }},
 	} {
 		if got := must(q.got())(t); got != q.want {
-			t.Errorf("%s: %v", q.name, got)
+			t.Errorf("%s: got %v; want %v", q.name, got, q.want)
 		}
 	}
 	ok(t, tree.AddTraits("numa0", "MISC_SHARES_VIA_AGGREGATE"))

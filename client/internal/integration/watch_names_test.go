@@ -119,7 +119,7 @@ func TestMirrorWaitReturnsRunError(t *testing.T) {
 	m := client.NewMirror(c, "nowhere")
 	go func() { _ = m.Run(ctx) }()
 	if err := m.Wait(ctx, 0); client.CodeOf(err) != wire.CodeProviderNotFound {
-		t.Errorf("%v", err)
+		t.Errorf("Wait() = %v; want %s", err, wire.CodeProviderNotFound)
 	}
 }
 
@@ -143,6 +143,6 @@ func TestMirrorOfAUUIDThatIsAlsoAName(t *testing.T) {
 		t.Fatal(err)
 	}
 	if p, ok := m.Provider("rack"); !ok || p.Inventories["VCPU"].Total != 8 {
-		t.Errorf("%+v", p)
+		t.Errorf("Provider(rack) = %+v, %t; want a provider with 8 VCPU", p, ok)
 	}
 }

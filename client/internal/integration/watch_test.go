@@ -65,7 +65,7 @@ func TestWatch(t *testing.T) {
 
 	names, cursor := watched(t, c, client.WatchOptions{After: "0"}, "c")
 	if !slices.Equal(names, []string{"rack", "a", "b", "c"}) {
-		t.Errorf("%v", names)
+		t.Errorf("the watch reported %v; want [rack a b c]", names)
 	}
 	if names, _ := watched(t, c, client.WatchOptions{After: "0", Below: "a"}, "c"); !slices.Equal(names, []string{"a", "c"}) {
 		t.Errorf("below a: %v", names)
@@ -115,7 +115,7 @@ func TestMirror(t *testing.T) {
 	r := result(c.PutInventories(ctx, "host", map[string]wire.Inventory{"VCPU": {Total: 8}}))
 	holds(r.Index, "host", "rack")
 	if p, ok := m.Provider("host"); !ok || p.Inventories["VCPU"].Total != 8 {
-		t.Errorf("%+v", p)
+		t.Errorf("Provider(host) = %+v, %t; want a provider with 8 VCPU", p, ok)
 	}
 	// A subtree that moves in is added completely, and removed completely when it
 	// moves out.
