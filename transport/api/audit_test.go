@@ -18,7 +18,7 @@ import (
 func TestAudit(t *testing.T) {
 	dir := t.TempDir()
 	w, err := audit.Open(dir, audit.Options{
-		Node: "n1", Cluster: func() string { return "c" }, FileBytes: 1 << 20, Files: 2, Stall: time.Minute, Failed: func(err error) { t.Error(err) },
+		Node: "n1", Cluster: func() string { return "c" }, FileBytes: 1 << 20, Files: 2, Stall: time.Minute, Failed: func(err error) { t.Errorf("the audit writer failed: %v", err) },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -45,7 +45,7 @@ func TestAudit(t *testing.T) {
 		}
 		var e wire.ErrorBody
 		if err := json.Unmarshal(out.Body.Bytes(), &e); err != nil {
-			t.Fatalf("%s: %v", out.Body, err)
+			t.Fatalf("the response %s is not an error body: %v", out.Body, err)
 		}
 		return page, e.Error.Code
 	}
@@ -67,7 +67,7 @@ func TestAudit(t *testing.T) {
 	}
 	for _, query := range []string{"?since=yesterday", "?after=x", "?limit=0", "?limit=10001", "?who=u"} {
 		if _, failed := get(query); failed != wire.CodeInvalid {
-			t.Errorf("%s: %v", query, failed)
+			t.Errorf("%s: code %q; want %s", query, failed, wire.CodeInvalid)
 		}
 	}
 	for query, want := range map[string]wire.Code{"": wire.CodeInvalid, "?of=project:": wire.CodeInvalid, "?of=x&since=1": wire.CodeInvalid, "?of=x&after=x": wire.CodeInvalid, "?of=x": ""} {
@@ -107,7 +107,7 @@ func (n lateAuditNode) FlushAudit(context.Context, uint64) error { return n.writ
 func TestAuditSearchIncludesQueuedEntries(t *testing.T) {
 	dir := t.TempDir()
 	w, err := audit.Open(dir, audit.Options{
-		Node: "n1", Cluster: func() string { return "c" }, FileBytes: 1 << 20, Files: 2, Stall: time.Minute, Failed: func(err error) { t.Error(err) },
+		Node: "n1", Cluster: func() string { return "c" }, FileBytes: 1 << 20, Files: 2, Stall: time.Minute, Failed: func(err error) { t.Errorf("the audit writer failed: %v", err) },
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -159,7 +159,7 @@ func TestTransactionAuthorizesEachOperation(t *testing.T) {
 	} {
 		resp, body := send(t, request(t, "POST", served.URL+"/v1/txn", strings.NewReader(`{"ops": [`+c.ops+`]}`)))
 		if resp.StatusCode != c.want {
-			t.Errorf("%s: %d %s", c.ops, resp.StatusCode, body)
+			t.Errorf("%s: got %d %s; want status %d", c.ops, resp.StatusCode, body, c.want)
 		}
 		if c.want == 403 && decodeAuthError(t, body).Op == nil {
 			t.Errorf("%s: no operation is named: %s", c.ops, body)
@@ -253,7 +253,7 @@ func TestChangesHaveAnOrigin(t *testing.T) {
 		o := origins[before]
 		if o.User != "a" || o.Project != "p" || !slices.Equal(o.Roles, []string{"admin"}) || o.System || o.Action != c.action ||
 			o.Request != resp.Header.Get(wire.HeaderRequestID) {
-			t.Errorf("%s %s: %+v", c.method, c.path, o)
+			t.Errorf("%s %s: origin = %+v; want admin a of project p, action %s and the response's request ID", c.method, c.path, o, c.action)
 		}
 	}
 }
@@ -290,7 +290,7 @@ func TestAuthErrorMapping(t *testing.T) {
 		served.Close()
 		if e := decodeAuthError(t, body); e.Code != c.code || e.Kind != c.kind || resp.Header.Get("Retry-After") != c.retryAfter ||
 			resp.StatusCode != wire.StatusOf(c.code) {
-			t.Errorf("%+v: %d %+v %v", c.err, resp.StatusCode, e, resp.Header)
+			t.Errorf("%+v: got %d %+v with header %v; want %d, code %s, kind %s and Retry-After %q", c.err, resp.StatusCode, e, resp.Header, wire.StatusOf(c.code), c.code, c.kind, c.retryAfter)
 		}
 	}
 }

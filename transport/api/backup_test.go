@@ -27,7 +27,7 @@ func createHost(t *testing.T, n *storetest.Node, number uint32) {
 	create := tree.CreateProvider{UUID: requestID(number + 1000), Name: "host-" + strconv.Itoa(int(number))}
 	r, err := n.Propose(t.Context(), fsm.Command{RequestID: requestID(number), Txn: tree.Txn{Ops: []tree.Op{create}}})
 	if err != nil || r.Refused != nil {
-		t.Fatal(err, r.Refused)
+		t.Fatalf("Propose() = rejection %v, error %v; want neither", r.Refused, err)
 	}
 }
 
@@ -39,7 +39,7 @@ func TestBackup(t *testing.T) {
 	for query, consistency := range map[string]string{"": "linearizable", "?consistency=stale": "stale", "?consistency=session&index=1": "session"} {
 		resp, body := send(t, request(t, "GET", served.URL+"/v1/backup"+query, nil))
 		if resp.StatusCode != 200 || resp.Header.Get("Content-Type") != archive.MediaType || resp.Header.Get(wire.HeaderIndex) != "1" {
-			t.Fatalf("%s: %v", query, resp)
+			t.Fatalf("GET /v1/backup%s = %d with header %v; want 200, type %s and index 1", query, resp.StatusCode, resp.Header, archive.MediaType)
 		}
 		c, v, err := archive.Read(bytes.NewReader(body))
 		if err != nil {
@@ -47,7 +47,7 @@ func TestBackup(t *testing.T) {
 		}
 		h := c.Header
 		if h.ClusterID != "c1" || h.NodeID != "n1" || h.Term != 3 || h.Index != 1 || h.Providers != 1 || h.Consistency != consistency || h.Program != "1.2.3" || time.Since(h.Time) > time.Hour {
-			t.Errorf("%s: %+v", query, h)
+			t.Errorf("%s: header = %+v; want a recent %s backup of 1 provider at term 3 and index 1, by version 1.2.3 on n1 of c1", query, h, consistency)
 		}
 		if v.Digest() != node.View().Digest() {
 			t.Error("another state")
@@ -58,13 +58,13 @@ func TestBackup(t *testing.T) {
 	}
 	for query, status := range map[string]int{"?consistency=some": 400, "?consistency=session": 400, "?limit=1": 400, "?consistency=session&index=9": 503} {
 		if resp, body := send(t, request(t, "GET", served.URL+"/v1/backup"+query, nil)); resp.StatusCode != status {
-			t.Errorf("%s: %s %s", query, resp.Status, body)
+			t.Errorf("GET /v1/backup%s = %s %s; want status %d", query, resp.Status, body, status)
 		}
 	}
 	node.Fail(cluster.CodeNoLeader, "no leader")
 	resp, body := send(t, request(t, "GET", served.URL+"/v1/backup", nil))
 	if e := decodeError(t, resp, body); e.Code != wire.CodeNoLeader {
-		t.Errorf("%+v", e)
+		t.Errorf("error = %+v; want %s", e, wire.CodeNoLeader)
 	}
 }
 
@@ -154,7 +154,7 @@ func TestBackupOutlastsServerTimeouts(t *testing.T) {
 		}}
 		r, err := node.Propose(t.Context(), fsm.Command{RequestID: requestID(n), Txn: tree.Txn{Ops: []tree.Op{create, describe}}})
 		if err != nil || r.Refused != nil {
-			t.Fatal(err, r.Refused)
+			t.Fatalf("Propose() = rejection %v, error %v; want neither", r.Refused, err)
 		}
 	}
 	const timeout = 100 * time.Millisecond
@@ -224,7 +224,7 @@ func TestBackupWhileWriting(t *testing.T) {
 		t.Fatal(err)
 	}
 	if c.Index != 1 || v.Digest() != before.Digest() || c.Providers != 1 {
-		t.Errorf("%+v", c)
+		t.Errorf("the backup has %+v and digest %x; want index 1, 1 provider and digest %x", c, v.Digest(), before.Digest())
 	}
 }
 

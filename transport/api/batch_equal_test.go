@@ -115,7 +115,7 @@ func TestBatchEqualsSingleCalls(t *testing.T) {
 			const hosts = `{"providers":[{"name":"a","inventories":{"VCPU":{"total":8},"DISK_GB":{"total":8}}},` +
 				`{"name":"b","inventories":{"VCPU":{"total":8},"DISK_GB":{"total":8}}}]}`
 			if status, body := doRequest(t, newTestServer(t, node.Node, Config{}), "POST", "/v1/populate", hosts); status != http.StatusOK {
-				t.Fatal(body)
+				t.Fatalf("POST /v1/populate = %d %s; want 200", status, body)
 			}
 			counted := &countedAuth{id: auth.Identity{User: "ann", System: true, Roles: []string{role}}}
 			limited, err := auth.NewLimited(counted, 0.001, len(calls)+1)

@@ -90,7 +90,7 @@ func TestBatchChecksPolicy(t *testing.T) {
 	)
 	for _, a := range got {
 		if a.Status != http.StatusForbidden || codeOf(t, a) != wire.CodeForbidden {
-			t.Errorf("%d %s", a.Status, a.Body)
+			t.Errorf("a reader's batched write = %d %s; want 403 forbidden", a.Status, a.Body)
 		}
 	}
 }
@@ -106,7 +106,7 @@ func TestBatchLimits(t *testing.T) {
 		w := httptest.NewRecorder()
 		s.ServeHTTP(w, r)
 		if !strings.Contains(w.Body.String(), string(code)) {
-			t.Errorf("%.30s: %d %s", body, w.Code, w.Body)
+			t.Errorf("%.30s: got %d %s; want code %s", body, w.Code, w.Body, code)
 		}
 	}
 }
@@ -128,7 +128,7 @@ func TestBatchCountsTowardRateLimit(t *testing.T) {
 		if a.Status == http.StatusNotFound {
 			served++
 		} else if a.Status != http.StatusTooManyRequests || a.RetryAfter == 0 {
-			t.Errorf("%+v", a)
+			t.Errorf("batched call = %+v; want 404, or 429 with a time to retry", a)
 		}
 	}
 	if served != burst {

@@ -50,13 +50,13 @@ func TestClaimFoundByAnotherNode(t *testing.T) {
 		`{"ops": [{"claim": {"consumers": [{"uuid": "` + holder + `", "allocations": [{"provider": "host", "resources": {"PGPU": 1}}]}]}}]}`,
 	} {
 		if code, text := ask(requestID(uint32(len(body))).String(), "/v1/txn", body); code != http.StatusOK {
-			t.Fatal(text)
+			t.Fatalf("POST /v1/txn = %d %s; want 200", code, text)
 		}
 	}
 	var other string
 	node.happens = func() {
 		if code, text := ask(second, "/v1/txn", `{"ops": [{"release": {"consumers": ["`+holder+`"]}}]}`); code != http.StatusOK {
-			t.Error(text)
+			t.Errorf("releasing the holder = %d %s; want 200", code, text)
 		}
 		_, other = ask(first, "/v1/claims", find)
 	}

@@ -25,7 +25,7 @@ func encoded(t *testing.T, id tree.UUID, body string) []byte {
 	}
 	txn, rejected := convert(id, given)
 	if rejected != nil {
-		t.Fatal(rejected)
+		t.Fatalf("convert(%s) = %v; want no error", body, rejected)
 	}
 	b, err := fsm.Command{RequestID: id, Txn: txn}.Encode()
 	if err != nil {
@@ -121,7 +121,7 @@ func TestEveryOperationConverts(t *testing.T) {
 		v.Set(reflect.New(v.Type().Elem()))
 		txn, rejected := convert(requestID(1), wire.Txn{Ops: []wire.Op{o}})
 		if rejected != nil {
-			t.Errorf("%s: %v", f.name, rejected)
+			t.Errorf("convert(%s) = %v; want no error", f.name, rejected)
 		} else if kind := txn.Ops[0].Kind(); kind != f.name {
 			t.Errorf("%s became %s", f.name, kind)
 		}

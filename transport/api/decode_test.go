@@ -98,7 +98,7 @@ func TestDecodeValidInput(t *testing.T) {
 		{`{"raft_id": "a", "peer": "b", "nonvoter": true}`, &wire.AddMember{}, &wire.AddMember{RaftID: "a", Peer: "b", NonVoter: true}},
 	} {
 		if err := decode([]byte(c.body), c.into); err != nil {
-			t.Errorf("%s: %v", c.body, err)
+			t.Errorf("decode(%s) = %v; want no error", c.body, err)
 		} else if !reflect.DeepEqual(c.into, c.want) {
 			t.Errorf("%s became %+v, want %+v", c.body, c.into, c.want)
 		}

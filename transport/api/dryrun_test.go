@@ -34,29 +34,29 @@ func TestDryRun(t *testing.T) {
 	result := func(status int, body string) (r wire.Result) {
 		t.Helper()
 		if err := json.Unmarshal([]byte(body), &r); err != nil || status >= 300 {
-			t.Fatalf("%d %s", status, body)
+			t.Fatalf("got %d %s; want success with a result", status, body)
 		}
 		return r
 	}
 	would := result(doRequest(t, s, "POST", "/v1/providers?dry_run=true", create))
 	if !would.DryRun || len(would.Changes) != 1 || would.Changes[0].After != "rack" {
-		t.Errorf("%+v", would)
+		t.Errorf("dry run = %+v; want DryRun, and 1 change that names rack", would)
 	}
 	if status, _ := doRequest(t, s, "GET", "/v1/providers/rack", ""); status != 404 {
 		t.Errorf("it is there: %d", status)
 	}
 	did := result(doRequest(t, s, "POST", "/v1/providers?changes=true", create))
 	if did.DryRun || !slices.Equal(did.Changes, []wire.Change{{Kind: "provider", Provider: did.Created[0], Name: "rack", Field: "name", After: "rack"}}) {
-		t.Errorf("%+v", did)
+		t.Errorf("result = %+v; want no DryRun, and only the change that names the new provider rack", did)
 	}
 	if plain := result(doRequest(t, s, "POST", "/v1/providers", `{"name": "other"}`)); plain.Changes != nil {
 		t.Errorf("nobody asked for changes: %+v", plain)
 	}
 	if status, body := doRequest(t, s, "POST", "/v1/providers?dry_run=true", create); status != 409 || !strings.Contains(body, "duplicate_name") {
-		t.Errorf("%d %s", status, body)
+		t.Errorf("dry run of a duplicate = %d %s; want 409 duplicate_name", status, body)
 	}
 	if status, body := doRequest(t, s, "POST", "/v1/providers?dry_run=maybe", create); status != 400 || !strings.Contains(body, `"field":"dry_run"`) {
-		t.Errorf("%d %s", status, body)
+		t.Errorf("dry_run=maybe: got %d %s; want 400 for the field dry_run", status, body)
 	}
 }
 
@@ -65,16 +65,16 @@ func TestWatchFormats(t *testing.T) {
 	s := newTestServer(t, newNode(), Config{})
 	for _, name := range []string{"a", "b"} {
 		if status, body := doRequest(t, s, "POST", "/v1/providers", `{"name": "`+name+`"}`); status != 201 {
-			t.Fatal(body)
+			t.Fatalf("POST /v1/providers = %d %s; want 201", status, body)
 		}
 	}
 	status, lines := doRequest(t, s, "GET", "/v1/watch?after=1", "")
 	if status != 200 || strings.Count(lines, "\n") != 2 || !strings.HasPrefix(lines, `{"cursor":"c1:1"}`) || !strings.Contains(lines, `{"cursor":"c1:2","change":{`) || !strings.Contains(lines, `"after":"b"`) {
-		t.Errorf("%d\n%s", status, lines)
+		t.Errorf("got %d\n%s\nwant 200 with two lines: the mark c1:1, and the change c1:2 that creates b", status, lines)
 	}
 	_, events := doRequest(t, s, "GET", "/v1/watch", "", "Accept", "text/event-stream", "Last-Event-Id", "c1:1")
 	if !strings.HasPrefix(events, "id: c1:1\nevent: mark\ndata: {") || !strings.Contains(events, "\n\nid: c1:2\nevent: change\ndata: {") {
-		t.Errorf("%s", events)
+		t.Errorf("got\n%s\nwant the events mark c1:1 and change c1:2", events)
 	}
 	if _, resumed := doRequest(t, s, "GET", "/v1/watch?after=0", "", "Accept", "text/event-stream", "Last-Event-Id", "c1:1"); resumed != events {
 		t.Errorf("with after and Last-Event-Id, got\n%s\nwant\n%s", resumed, events)
@@ -83,7 +83,7 @@ func TestWatchFormats(t *testing.T) {
 		"after=other:1": "changes_gone", "after=x": "invalid", "below=nowhere": "provider_not_found", "consumer=x": "invalid",
 	} {
 		if status, body := doRequest(t, s, "GET", "/v1/watch?"+query, ""); status < 400 || !strings.Contains(body, want) {
-			t.Errorf("%s: %d %s", query, status, body)
+			t.Errorf("%s: got %d %s; want the error %s", query, status, body, want)
 		}
 	}
 }
@@ -102,7 +102,7 @@ func TestChangesRequireReadAccess(t *testing.T) {
 		{"PUT", consumer, `{"project": "secret", "allocations": [{"provider": "host", "resources": {"VCPU": 2}}]}`},
 	} {
 		if status, body := doRequest(t, s, c.method, c.path, c.body, auth.TokenHeader, "admin"); status >= 300 {
-			t.Fatalf("%s %s: %d %s", c.method, c.path, status, body)
+			t.Fatalf("%s %s = %d %s; want success", c.method, c.path, status, body)
 		}
 	}
 	for _, c := range []struct {
@@ -111,7 +111,7 @@ func TestChangesRequireReadAccess(t *testing.T) {
 	}{{"service", "?dry_run=true", false}, {"admin", "?dry_run=true", true}, {"service", "?changes=true", false}} {
 		status, body := doRequest(t, s, "DELETE", consumer+c.query, "", auth.TokenHeader, c.consumers)
 		if status != 200 || strings.Contains(body, "secret") != c.sees || strings.Contains(body, `"before":"2"`) != c.sees {
-			t.Errorf("%s %s: %d %s", c.consumers, c.query, status, body)
+			t.Errorf("DELETE%s as %s = %d %s; want 200, with project and amount shown = %t", c.query, c.consumers, status, body, c.sees)
 		}
 	}
 }

@@ -74,7 +74,7 @@ func mustCall(t *testing.T, s http.Handler, method, path string, body, resp any)
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, r)
 	if w.Code != http.StatusOK {
-		t.Fatalf("%s %s: %d %s", method, path, w.Code, w.Body)
+		t.Fatalf("%s %s = %d %s; want 200", method, path, w.Code, w.Body)
 	}
 	if resp == nil {
 		return

@@ -311,7 +311,7 @@ func createTree(t *testing.T, node *storetest.Node, n int) {
 	}
 	result, err := node.Propose(t.Context(), fsm.Command{RequestID: requestID(999), Txn: tree.Txn{Ops: []tree.Op{p}}})
 	if err != nil || result.Refused != nil {
-		t.Fatal(err, result.Refused)
+		t.Fatalf("Propose() = rejection %v, error %v; want neither", result.Refused, err)
 	}
 }
 
@@ -419,7 +419,7 @@ func TestMembershipReachesTheNode(t *testing.T) {
 		r.Header.Set("Content-Type", "application/json")
 		w := httptest.NewRecorder()
 		if s.ServeHTTP(w, r); w.Code != 200 {
-			t.Errorf("%s %s: %s", c.method, c.path, w.Body)
+			t.Errorf("%s %s = %d %s; want 200", c.method, c.path, w.Code, w.Body)
 		}
 	}
 	want := []string{"add n3@c at 127.0.0.1:7003 as voter", "add n4@d at 127.0.0.1:7004 as nonvoter", "remove n3@c", "transfer to n2", "transfer to "}

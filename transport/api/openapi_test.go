@@ -383,7 +383,7 @@ func TestDocumentHasExamples(t *testing.T) {
 		}
 		for _, e := range examples {
 			if err := read(e, reflect.New(reflect.TypeOf(v)).Interface()); err != nil {
-				t.Errorf("%s: %s: %v", nameOf(v), e, err)
+				t.Errorf("the example %s is not a valid %s: %v", e, nameOf(v), err)
 			}
 		}
 	}

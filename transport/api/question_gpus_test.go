@@ -25,7 +25,7 @@ func TestGPUCountBecomesAmount(t *testing.T) {
 	} {
 		_, err := expandQuestion(q)
 		if rejected, ok := errors.AsType[*wire.Error](err); !ok || rejected.Field != "gpus.count" {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: expandQuestion() = %v; want a rejection of gpus.count", name, err)
 		}
 	}
 }

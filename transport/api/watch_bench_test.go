@@ -48,7 +48,7 @@ func BenchmarkWatch(b *testing.B) {
 			propose := func(i int, ops ...tree.Op) {
 				r, err := node.Propose(b.Context(), fsm.Command{RequestID: requestID(uint32(i)), Txn: tree.Txn{Ops: ops}}) //nolint:gosec // small
 				if err != nil || r.Refused != nil {
-					b.Fatal(err, r.Refused)
+					b.Fatalf("Propose() = rejection %v, error %v; want neither", r.Refused, err)
 				}
 			}
 			for i := range n {

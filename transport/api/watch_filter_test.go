@@ -23,7 +23,7 @@ func watchEvents(t *testing.T, s *server, query string) (all []wire.Event) {
 	t.Helper()
 	status, text := doRequest(t, s, "GET", "/v1/watch?"+query, "")
 	if status != 200 {
-		t.Fatalf("%s: %d %s", query, status, text)
+		t.Fatalf("GET /v1/watch?%s = %d %s; want 200", query, status, text)
 	}
 	for line := range strings.Lines(text) {
 		var e wire.Event
@@ -47,7 +47,7 @@ func TestWatchReportsMovesOnce(t *testing.T) {
 	doRequest(t, s, "PATCH", "/v1/providers/host", `{"parent": null}`)
 	events := watchEvents(t, s, "after=3&below=rack&objects=true")
 	if len(events) != 2 || len(events[0].Providers) != 2 || len(events[1].RemovedProviders) != 2 {
-		t.Errorf("%+v", events)
+		t.Errorf("events = %+v; want one that adds 2 providers, then one that removes 2", events)
 	}
 }
 
@@ -61,7 +61,7 @@ func TestWatchReportsLargeChanges(t *testing.T) {
 			fmt.Sprintf(`{"set_inventories": {"provider": "host-%d", "inventories": {"VCPU": {"total": 8}}}}`, i))
 	}
 	if status, body := doRequest(t, s, "POST", "/v1/txn", `{"ops": [`+strings.Join(ops, ",")+`]}`); status != 200 {
-		t.Fatal(body)
+		t.Fatalf("POST /v1/txn = %d %s; want 200", status, body)
 	}
 	for query, want := range map[string]int{"after=0": 2 * hosts, "after=0&below=host-999": 2, "after=0&kinds=inventory": hosts} {
 		resp := watchChanges(t, s, query)
@@ -91,7 +91,7 @@ func TestWatchKindsFilter(t *testing.T) {
 		}
 	}
 	if status, body := doRequest(t, s, "GET", "/v1/watch?kinds=claims", ""); status != 400 || !strings.Contains(body, `"field":"kinds"`) || !strings.Contains(body, "allocation") {
-		t.Errorf("%d %s", status, body)
+		t.Errorf("kinds=claims: got %d %s; want 400 for the field kinds, naming the kind allocation", status, body)
 	}
 }
 
@@ -106,7 +106,7 @@ func TestWatchResumesOnRemovedProvider(t *testing.T) {
 	doRequest(t, s, "DELETE", "/v1/providers/host", "")
 	query := fmt.Sprintf("below=%s&after=%d", result.Created[0], result.Index)
 	if resp := watchChanges(t, s, query); len(resp) != 1 || resp[0].Changes[0].Before != "host" {
-		t.Errorf("%+v", resp)
+		t.Errorf("changes = %+v; want only the removal of host", resp)
 	}
 	if status, body := doRequest(t, s, "GET", "/v1/watch?below="+result.Created[0], ""); status != 404 {
 		t.Errorf("from now on: %d %s", status, body)
@@ -119,7 +119,7 @@ func TestWatchAheadOfTheLog(t *testing.T) {
 	doRequest(t, s, "POST", "/v1/providers", `{"name": "host"}`)
 	for _, after := range []string{"1000", s.node.Status().ClusterID + ":1000"} {
 		if status, body := doRequest(t, s, "GET", "/v1/watch?after="+after, ""); status != 410 || !strings.Contains(body, `"code":"changes_gone"`) {
-			t.Errorf("%s: %d %s", after, status, body)
+			t.Errorf("after=%s: got %d %s; want 410 changes_gone", after, status, body)
 		}
 	}
 }

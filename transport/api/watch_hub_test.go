@@ -112,7 +112,7 @@ func TestHubMatchesCatchUp(t *testing.T) {
 		later := newTestServer(t, node, Config{}) // its watches end once they have caught up
 		change := func(method, path, body string) {
 			if status, resp := doRequest(t, s, method, path, body); status >= 500 {
-				t.Fatal(resp)
+				t.Fatalf("%s %s = %d %s; want a status below 500", method, path, status, resp)
 			}
 		}
 		for i := range 3 {
@@ -203,7 +203,7 @@ func TestHubDropsSlowReader(t *testing.T) {
 		const changes = 1500
 		for i := range changes {
 			if status, body := doRequest(t, s, "POST", "/v1/providers", fmt.Sprintf(`{"name": "%s-%d"}`, name, i)); status != 201 {
-				t.Fatal(body)
+				t.Fatalf("POST /v1/providers = %d %s; want 201", status, body)
 			}
 			synctest.Wait()
 			for _, seat := range s.hub.groups[watchFormat{clusterID: "c1", filter: eventFilter{rights: rights{true, true, true, true}}}].subs {
@@ -278,7 +278,7 @@ func TestWatchFollowsChangedRights(t *testing.T) {
 			{"POST", "/v1/providers", `{"name": "host"}`}, {"PUT", "/v1/providers/host/inventories", `{"inventories": {"VCPU": {"total": 8}}}`},
 		} {
 			if status, body := doRequest(t, writes, c.method, c.path, c.body); status >= 300 {
-				t.Fatal(body)
+				t.Fatalf("%s %s = %d %s; want success", c.method, c.path, status, body)
 			}
 		}
 		r := startWatch(t, s, "")
@@ -289,7 +289,7 @@ func TestWatchFollowsChangedRights(t *testing.T) {
 			synctest.Wait()
 			if status, body := doRequest(t, writes, "PUT", fmt.Sprintf("/v1/consumers/0a3e3a52-0000-4000-8000-00000000000%d", i),
 				`{"project": "web", "allocations": [{"provider": "host", "resources": {"VCPU": 1}}]}`); status >= 300 {
-				t.Fatal(body)
+				t.Fatalf("claim %d = %d %s; want success", i, status, body)
 			}
 			time.Sleep(time.Second)
 		}

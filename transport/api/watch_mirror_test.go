@@ -24,7 +24,7 @@ func TestMirrorGetsMarkWhenFeedLags(t *testing.T) {
 		node, ending := nodeWithOwnFeed{newNode(), feed.New(0)}, make(chan struct{})
 		s := newTestServer(t, node, Config{Ending: ending})
 		if status, body := doRequest(t, s, "POST", "/v1/providers", `{"name": "host"}`); status >= 300 {
-			t.Fatal(body)
+			t.Fatalf("POST /v1/providers = %d %s; want success", status, body)
 		}
 		time.AfterFunc(progressInterval/3, func() { node.feed.Reach(node.View().Index) })
 		time.AfterFunc(progressInterval/2, func() { close(ending) })

@@ -136,7 +136,7 @@ func TestPacedWatchesFallBehind(t *testing.T) {
 		live.hold <- struct{}{} // let a backlog form
 		for i := range changes {
 			if status, resp := doRequest(t, s, "POST", "/v1/providers", fmt.Sprintf(`{"name": "host-%d"}`, i)); status >= 300 {
-				t.Fatal(resp)
+				t.Fatalf("POST /v1/providers = %d %s; want success", status, resp)
 			}
 			time.Sleep(time.Millisecond)
 		}

@@ -27,7 +27,7 @@ func TestWatchShowsWhatIsAllowed(t *testing.T) {
 		{"PUT", "/v1/consumers/0a3e3a52-0000-4000-8000-0000000000c1", `{"project": "hidden", "allocations": [{"provider": "host", "resources": {"VCPU": 2}}]}`},
 	} {
 		if status, body := doRequest(t, s, c.method, c.path, c.body, auth.TokenHeader, "admin"); status >= 300 {
-			t.Fatal(body)
+			t.Fatalf("%s %s = %d %s; want success", c.method, c.path, status, body)
 		}
 	}
 	for token, want := range map[string]int{"admin": 4, "watcher": 2} {
@@ -79,7 +79,7 @@ func TestWatchEndsWithItsToken(t *testing.T) {
 		return start.Add(time.Duration(looks) * rightsCheckInterval)
 	}
 	if _, resp := doRequest(t, s, "GET", "/v1/watch", ""); !strings.Contains(resp, `"code":"unauthenticated"`) {
-		t.Errorf("%s", resp)
+		t.Errorf("the watch sent %s; want it to end with the error unauthenticated", resp)
 	}
 }
 

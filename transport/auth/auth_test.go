@@ -38,13 +38,13 @@ func TestNoAuth(t *testing.T) {
 	id, err := NoAuth{}.Authenticate(request("X-Auth-Token", "jane", "X-User-Domain-Id", "d1", "X-Service-Roles", "a, b", "X-Service-Roles", "c",
 		"X-Is-Admin-Project", "no", "X-Domain-Id", "d2"))
 	if got := fmt.Sprint(id.Attributes, id.Domain); err != nil || got != "[user_domain_id=d1 service_roles=a service_roles=b service_roles=c is_admin_project=False]d2" {
-		t.Errorf("%s %v", got, err)
+		t.Errorf("attributes and domain = %s, %v; want user domain d1, service roles a, b and c, no admin project, and domain d2", got, err)
 	}
 	if _, err := (NoAuth{}).Authenticate(request()); err == nil {
 		t.Error("a request without a token was accepted")
 	}
 	if id, err := (NoAuth{Missing: Admin()}).Authenticate(request()); err != nil || !id.HasRole("admin") {
-		t.Errorf("%+v %v", id, err)
+		t.Errorf("Authenticate() without a token = %+v, %v; want the role admin", id, err)
 	}
 }
 
@@ -92,7 +92,7 @@ func TestAttempts(t *testing.T) {
 	}
 	var authErr *Error
 	if err := a.Begin(requestFrom("192.0.2.1:3")); !errors.As(err, &authErr) || authErr.Status != 429 || Seconds(authErr.RetryAfter) != "1" {
-		t.Errorf("%v", err)
+		t.Errorf("Begin() after too many failures = %v; want 429 with a retry after 1 second", err)
 	}
 	if err := a.Begin(requestFrom("[::ffff:192.0.2.1]:3")); err == nil {
 		t.Error("an IPv4-mapped address was counted separately")
@@ -187,7 +187,7 @@ func TestLimited(t *testing.T) {
 	}
 	var authErr *Error
 	if err := authenticate("jane:demo"); !errors.As(err, &authErr) || authErr.Status != 429 || authErr.RetryAfter != 500*time.Millisecond {
-		t.Errorf("%v", err)
+		t.Errorf("the request over the limit = %v; want 429 with a retry after 500ms", err)
 	}
 	if authenticate("jane:other") != nil || authenticate("john:demo") != nil {
 		t.Error("other principals were rate-limited")
@@ -197,7 +197,7 @@ func TestLimited(t *testing.T) {
 		t.Error("half a second is good for one request")
 	}
 	if err := authenticate(""); !errors.As(err, &authErr) || authErr.Status != 401 {
-		t.Errorf("%v", err)
+		t.Errorf("a request without a token = %v; want 401", err)
 	}
 	for i := range maxPrincipals + 100 {
 		if err := authenticate(fmt.Sprint("u", i)); err != nil {

@@ -70,7 +70,7 @@ func roundTrip(t testing.TB, addr net.Addr, requests ...string) (*http.Response,
 		}
 		method, _, _ := strings.Cut(strings.TrimLeft(request, "\r\n"), " ")
 		if response, err = http.ReadResponse(reader, &http.Request{Method: method}); err != nil {
-			t.Fatalf("%q: %v", request, err)
+			t.Fatalf("reading the response to %q: %v", request, err)
 		}
 		body, err = io.ReadAll(response.Body)
 		response.Body.Close()
@@ -159,7 +159,7 @@ func TestPipelined(t *testing.T) {
 	}
 	text, err := io.ReadAll(c)
 	if err != nil || strings.Count(string(text), "served POST /good abc") != 2 || !strings.HasSuffix(string(text), "Content-Length: 15"+bareHeaders+"400 Bad Request") {
-		t.Errorf("%s (%v)", text, err)
+		t.Errorf("got %q, %v; want two served requests, then a bare 400", text, err)
 	}
 }
 

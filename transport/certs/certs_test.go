@@ -180,7 +180,7 @@ func TestPeerName(t *testing.T) {
 			cert.URIs = append(cert.URIs, u)
 		}
 		if id, ok := PeerName(&cert); id != c.id || ok != c.ok {
-			t.Errorf("%q: %q, %v", c.uris, id, ok)
+			t.Errorf("PeerName(%q) = %q, %t; want %q, %t", c.uris, id, ok, c.id, c.ok)
 		}
 	}
 }
@@ -302,7 +302,7 @@ func TestPeerCertificateCannotServeAPI(t *testing.T) {
 	ca, caPair := authority(t, "all")
 	pair := must(t)(ca.NewPeer("n1", inAnHour()))
 	if _, err := OpenAPI(apiFiles(t, pair, nil), nil); err == nil || !strings.Contains(err.Error(), "tls-cert") {
-		t.Error(err)
+		t.Errorf("OpenAPI() with a peer certificate = %v; want an error that names tls-cert", err)
 	}
 	trusted := poolOf([]*x509.Certificate{parse(t, caPair)})
 	for _, host := range []string{"n1", "127.0.0.1", "peer"} {
@@ -359,7 +359,7 @@ func TestOpenErrors(t *testing.T) {
 			}
 		}
 		if text := err.Error(); strings.Contains(text, "-----") || len(text) > 400 {
-			t.Errorf("%s: %q", name, text)
+			t.Errorf("%s: error %q; want at most 400 bytes, and no PEM text", name, text)
 		}
 	}
 	for name, c := range map[string]struct {
@@ -379,7 +379,7 @@ func TestOpenErrors(t *testing.T) {
 	old := peerFiles(t, caPair.Cert, must(t)(ca.NewPeer("n1", time.Now().Add(-time.Minute))))
 	var log buffer
 	if _, err := OpenPeer("n1", old, log.logger()); err != nil || !strings.Contains(log.String(), "has expired") {
-		t.Error(err, log.String())
+		t.Errorf("OpenPeer() = %v with the log %q; want no error, and a log that says \"has expired\"", err, log.String())
 	}
 }
 
@@ -428,7 +428,7 @@ func TestRotation(t *testing.T) {
 		for i := range peers {
 			s, c := handshake(t, peers[i].ServerTLS(), peers[1-i].ClientTLS())
 			if (s == nil && c == nil) != want {
-				t.Errorf("%s: %v, %v", step, s, c)
+				t.Errorf("%s: handshake errors = %v (server), %v (client); want success = %t", step, s, c, want)
 			}
 		}
 	}
@@ -511,11 +511,11 @@ func TestWatch(t *testing.T) {
 			break
 		}
 		if time.Now().After(deadline) {
-			t.Fatal(s, c)
+			t.Fatalf("handshake errors = %v (server), %v (client); want the second certificate served within %v", s, c, testTimeout)
 		}
 	}
 	if !a.Ends().Equal(parse(t, second).NotAfter) {
-		t.Error(a.Ends())
+		t.Errorf("Ends() = %v; want %v", a.Ends(), parse(t, second).NotAfter)
 	}
 }
 
@@ -540,7 +540,7 @@ func TestRevokeAccumulates(t *testing.T) {
 	for _, form := range [][]byte{list, block.Bytes} {
 		revoked, err := parseRevoked("crl", form, authorities)
 		if err != nil || len(revoked) != 3 || !revoked[certIDOf(all[0])] {
-			t.Errorf("%v, %v", revoked, err)
+			t.Errorf("parseRevoked() = %v, %v; want 3 certificates, including the first", revoked, err)
 		}
 	}
 	if _, err := other.Revoke(list, nil, inAnHour()); err == nil {
@@ -571,11 +571,11 @@ func TestConcatenatedCRLs(t *testing.T) {
 		p := openPeer(t, "n3", files)
 		for _, revoked := range []Pair{first, second} {
 			if err := p.Trusted([]*x509.Certificate{parse(t, revoked)}); err == nil || !strings.Contains(err.Error(), "revoked") {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: Trusted() of a revoked certificate = %v; want an error that says \"revoked\"", name, err)
 			}
 		}
 		if err := p.Trusted([]*x509.Certificate{parse(t, own)}); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Trusted() of the node's own certificate = %v; want no error", name, err)
 		}
 	}
 	files.CRL = write(t, filepath.Join(t.TempDir(), "crl"), bytes.Replace(joined, []byte("\ufeff-"), nil, 1))
@@ -601,13 +601,13 @@ func TestIssue(t *testing.T) {
 		kinds = append(kinds, d.Kind)
 	}
 	if got := strings.Join(kinds, " "); got != "ca server peer client key" {
-		t.Error(got)
+		t.Errorf("kinds = %q; want \"ca server peer client key\"", got)
 	}
 	if got := strings.Join(all[1].Names, " "); got != "a.example 10.0.0.1 ::1" {
-		t.Error(got)
+		t.Errorf("the server's names = %q; want \"a.example 10.0.0.1 ::1\"", got)
 	}
 	if all[2].Node != "n1" || strings.Join(all[2].Names, " ") != "treenode://peer/n1" {
-		t.Errorf("%+v", all[2])
+		t.Errorf("the peer's description = %+v; want node n1 with the name treenode://peer/n1", all[2])
 	}
 	if _, err := ca.NewPeer("n 1", inAnHour()); err == nil {
 		t.Error("a node id with a space")

@@ -40,7 +40,7 @@ func TestQuorumLostToCertificates(t *testing.T) {
 	}
 	for _, f := range Of(wire.Cluster{NodeID: "n1", Members: []wire.Member{member("n1", true), member("n2", false), member("n3", false)}}, time.Now()) {
 		if f.Check != "leader" && f.Check != "lag" && !strings.Contains(f.Fix, "renew") && !strings.Contains(f.Fix, "treenode cert node") || strings.Contains(f.Fix, "lost for good") {
-			t.Errorf("%+v", f)
+			t.Errorf("finding = %+v; want a fix that renews certificates (except for leader and lag), and no \"lost for good\"", f)
 		}
 	}
 }

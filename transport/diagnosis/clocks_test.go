@@ -62,7 +62,7 @@ func TestSilentHosts(t *testing.T) {
 			continue
 		}
 		if len(f) != 1 || f[0].Check != "hosts" || f[0].Verdict != wire.FindingWarn || f[0].Fix == "" {
-			t.Fatalf("%+v: %+v", c.status, f)
+			t.Fatalf("findings for %+v = %+v; want one warning about hosts, with a fix", c.status, f)
 		}
 		for _, want := range c.want {
 			if !strings.Contains(f[0].Found, want) {

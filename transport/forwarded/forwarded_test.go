@@ -104,7 +104,7 @@ func FuzzClient(f *testing.F) {
 		r.Header = http.Header{"Forwarded": {forwarded}, "X-Forwarded-For": {other}, "X-Forwarded-Prefix": {prefix}, "X-Forwarded-Host": {other}}
 		r = proxies.Client(r)
 		if u, err := r.URL.Parse(Scheme(r) + "://" + r.Host + Prefix(r) + "/x"); err != nil || u.Host != r.Host || !strings.HasSuffix(u.Path, "/x") {
-			t.Fatalf("%q %q %q: %v %v", forwarded, other, prefix, u, err)
+			t.Fatalf("headers %q, %q, %q give the URL %v, %v; want host %q and a path that ends in /x", forwarded, other, prefix, u, err, r.Host)
 		}
 	})
 }

@@ -59,7 +59,7 @@ func TestProbes(t *testing.T) {
 		status, body := get(c.handler)
 		var got wire.Ready
 		if err := json.Unmarshal([]byte(body), &got); err != nil || status != c.status || got != c.want {
-			t.Errorf("%s: %d %s, %v", c.name, status, body, err)
+			t.Errorf("%s: got %d %s, %v; want %d %+v", c.name, status, body, err, c.status, c.want)
 		}
 	}
 }

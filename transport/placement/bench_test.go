@@ -33,7 +33,7 @@ func benchNode(b testing.TB, nested bool) (http.Handler, *storetest.Node) {
 		}
 		r, err := node.Propose(context.Background(), fsm.Command{RequestID: tree.UUID(id), Txn: tree.Txn{Ops: []tree.Op{op}}})
 		if err != nil || r.Refused != nil {
-			b.Fatal(err, r.Refused)
+			b.Fatalf("Propose() = rejection %v, error %v; want neither", r.Refused, err)
 		}
 	}
 	of := func(classes ...string) *[]tree.InventoryOf {

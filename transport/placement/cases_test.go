@@ -61,7 +61,7 @@ func readCases(t *testing.T, path string) (head string, all []placementtest.Case
 		t.Fatal(err)
 	}
 	if head, all, err = placementtest.ParseCases(string(text)); err != nil {
-		t.Fatalf("%s: %v", path, err)
+		t.Fatalf("parsing the cases in %s: %v", path, err)
 	}
 	return head, all
 }

@@ -122,7 +122,7 @@ func TestClaimParserMatchesSlowPath(t *testing.T) {
 		}
 		taken++
 		if rejected != nil || !reflect.DeepEqual(normalizeEmpty(fast), normalizeEmpty(slow)) {
-			t.Fatalf("%v: %q: %v\n%+v\n%+v", version, body, rejected, fast, slow)
+			t.Fatalf("version %v, body %q: the fast path gives\n%+v\nwant the same and no rejection from the slow path, which gives\n%+v, %v", version, body, fast, slow, rejected)
 		}
 	}
 	if taken < 1000 {
@@ -144,7 +144,7 @@ func TestClaimParserFallsBack(t *testing.T) {
 	r, body = send(t, "GET", url+"/allocations/"+uuid2, "1.39", "")
 	wantStatus(t, 200, r, body)
 	if !strings.Contains(body, `"VCPU": 2`) || !strings.Contains(body, `"project_id": "\u00e9"`) {
-		t.Error(body)
+		t.Errorf("allocations = %s; want 2 VCPU and the project \\u00e9", body)
 	}
 }
 

@@ -82,7 +82,7 @@ func BenchmarkClaims(b *testing.B) {
 				i++
 				w := &countingWriter{header: http.Header{}}
 				if h.ServeHTTP(w, r); w.status != http.StatusNoContent {
-					b.Fatal(w.status)
+					b.Fatalf("status = %d; want 204", w.status)
 				}
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*c.consumers), "ns/consumer")

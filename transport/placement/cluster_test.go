@@ -132,7 +132,7 @@ func checkSameDigest(t *testing.T, members []member) {
 		v, err := m.Read(ctx, cluster.Session, index)
 		cancel()
 		if err != nil {
-			t.Fatalf("%s: %v", m.Status().NodeID, err)
+			t.Fatalf("reading index %d on %s: %v", index, m.Status().NodeID, err)
 		}
 		digest := v.Digest()
 		if i == 0 {

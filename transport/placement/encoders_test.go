@@ -121,7 +121,7 @@ func encoderPairs(t testing.TB) []encoderPair {
 		"/?resources=DISK_GB:3&resources_C=VCPU:1,MEMORY_MB:2&resources_F=FPGA:1&same_subtree=_C,_F&group_policy=none", nil)}
 	q, f := c.parseCandidateQuery()
 	if f != nil {
-		t.Fatal(f.message)
+		t.Fatalf("the query was rejected: %s", f.message)
 	}
 	eachCandidate := func(add func(*candidates.Candidate)) {
 		r, _ := q.request(true, c.config.Candidates)
@@ -189,7 +189,7 @@ func TestEncodersMatchEncodingJSON(t *testing.T) {
 		own, standard := pair.own(), pair.standard()
 		var got, want any
 		if err := errors.Join(json.Unmarshal(own, &got), json.Unmarshal(standard, &want)); err != nil {
-			t.Fatalf("%s: %v", pair.name, err)
+			t.Fatalf("%s: an encoder wrote invalid JSON: %v", pair.name, err)
 		}
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %.600s\nwant %.600s", pair.name, own, standard)

@@ -18,7 +18,7 @@ func TestTenThousandConsumers(t *testing.T) {
 	do := func(want int, method, path, body string) {
 		t.Helper()
 		if resp, text := send(t, method, url+path, "1.39", body); resp.StatusCode != want {
-			t.Fatalf("%s %s: %d %.500s", method, path, resp.StatusCode, text)
+			t.Fatalf("%s %s = %d %.500s; want status %d", method, path, resp.StatusCode, text, want)
 		}
 	}
 	all := func(generation, where string) string {

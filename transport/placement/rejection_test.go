@@ -95,7 +95,7 @@ func TestRejectionMapping(t *testing.T) {
 		{"PUT", "/resource_providers/" + uuid1 + "/traits", `{"resource_provider_generation":2,"traits":["HW_CPU_X86_AVX"]}`},
 	} {
 		if response, text := do(r[0], r[1], r[2]); response.StatusCode >= 300 {
-			t.Fatalf("%s: %d %s", r, response.StatusCode, text)
+			t.Fatalf("%s: got %d %s; want success", r, response.StatusCode, text)
 		}
 	}
 	providerUUID, _ := tree.ParseUUID(uuid1)

@@ -13,7 +13,7 @@ func TestConcurrentSearchLimit(t *testing.T) {
 	c := &call{handler: h, ctx: ctx}
 	for range 2 {
 		if f := c.acquireSearchSlot(); f != nil {
-			t.Fatal(f)
+			t.Fatalf("acquireSearchSlot() = %v; want a free slot", f)
 		}
 	}
 	got := make(chan *apiError)

@@ -30,7 +30,7 @@ func populatedNode(t *testing.T, n int) *storetest.Node {
 			t.Fatal(err)
 		}
 		if r, err := node.Propose(context.Background(), fsm.Command{RequestID: tree.UUID(id), Txn: tree.Txn{Ops: ops}}); err != nil || r.Refused != nil {
-			t.Fatal(err, r.Refused)
+			t.Fatalf("Propose() = rejection %v, error %v; want neither", r.Refused, err)
 		}
 	}
 	first, _ := tree.ParseUUID(uuid1)

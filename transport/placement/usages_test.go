@@ -22,7 +22,7 @@ func propose(t *testing.T, node *storetest.Node, ops ...tree.Op) {
 	t.Helper()
 	r, err := node.Propose(t.Context(), fsm.Command{RequestID: tree.UUID(uuid.Must(uuid.NewV7())), Txn: tree.Txn{Ops: ops}})
 	if err != nil || r.Refused != nil {
-		t.Fatal(err, r.Refused)
+		t.Fatalf("Propose() = rejection %v, error %v; want neither", r.Refused, err)
 	}
 }
 

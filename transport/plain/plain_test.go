@@ -246,7 +246,7 @@ func TestTruncatedBody(t *testing.T) {
 	fmt.Fprint(c, header)
 	c.(*net.TCPConn).CloseWrite() //nolint:errcheck,forcetypeassert // the handler reports the result
 	if err := <-readErr; !errors.Is(err, io.ErrUnexpectedEOF) {
-		t.Error(err)
+		t.Errorf("reading a truncated body = %v; want %v", err, io.ErrUnexpectedEOF)
 	}
 	shortTimeout := startServer(t, true, &http.Server{ReadTimeout: 50 * time.Millisecond, Handler: handler})
 	for len(readErr) == 0 { // on a busy machine, the timeout may expire before the header arrives
@@ -255,7 +255,7 @@ func TestTruncatedBody(t *testing.T) {
 		awaitClosed(t, c)
 	}
 	if err, netErr := (<-readErr), net.Error(nil); !errors.As(err, &netErr) || !netErr.Timeout() {
-		t.Error(err)
+		t.Errorf("reading a stalled body = %v; want a timeout", err)
 	}
 }
 
@@ -328,12 +328,12 @@ func TestClientDisconnect(t *testing.T) {
 	proceed <- struct{}{}
 	in := bufio.NewReader(c)
 	if r, err := http.ReadResponse(in, nil); err != nil || r.StatusCode != http.StatusOK {
-		t.Fatal(r, err)
+		t.Fatalf("first response = %v, %v; want 200", r, err)
 	}
 	<-contexts
 	proceed <- struct{}{}
 	if r, err := http.ReadResponse(in, nil); err != nil || r.StatusCode != http.StatusOK {
-		t.Fatal(r, err)
+		t.Fatalf("second response = %v, %v; want 200", r, err)
 	}
 }
 
@@ -347,7 +347,7 @@ func TestPanic(t *testing.T) {
 	})})
 	got := exchange(t, s.addr, "GET /a HTTP/1.1\r\nHost: h\r\n\r\n", "GET /panic HTTP/1.1\r\nHost: h\r\n\r\n", "GET /a HTTP/1.1\r\nHost: h\r\n\r\n")
 	if !strings.HasPrefix(got, "200 OK") || strings.Count(got, "200 OK") != 1 || !strings.HasSuffix(got, "closed\n") {
-		t.Error(got)
+		t.Errorf("got %q; want one 200 OK, then a closed connection", got)
 	}
 }
 
@@ -382,12 +382,12 @@ func TestShutdown(t *testing.T) {
 	}
 	proceed["/busy"] <- struct{}{}
 	if r, err := http.ReadResponse(bufio.NewReader(busy), nil); err != nil || r.StatusCode != http.StatusOK || !r.Close {
-		t.Error(r, err)
+		t.Errorf("response during shutdown = %v, %v; want 200 with Connection: close", r, err)
 	}
 	ended, cancel := context.WithCancel(context.Background())
 	cancel()
 	if err := s.plain.Drain(ended); !errors.Is(err, context.Canceled) {
-		t.Error(err)
+		t.Errorf("Drain() with a canceled context = %v; want %v", err, context.Canceled)
 	}
 	if _, err := cut.Read(make([]byte, 1)); err == nil {
 		t.Error("a request that was cut off is answered")
@@ -417,7 +417,7 @@ func TestRetire(t *testing.T) {
 			return r.Close, r.Body.Close()
 		}
 		if last, err := send(); last || err != nil {
-			t.Fatal(last, err)
+			t.Fatalf("send() = %t, %v; want a response that keeps the connection open", last, err)
 		}
 		clients.Go(func() {
 			for {

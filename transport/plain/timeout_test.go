@@ -26,6 +26,6 @@ func TestRequestTimeout(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := <-ended; !errors.Is(err, context.DeadlineExceeded) {
-		t.Error(err)
+		t.Errorf("the request's context ended with %v; want %v", err, context.DeadlineExceeded)
 	}
 }

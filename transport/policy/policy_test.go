@@ -63,7 +63,7 @@ func TestModes(t *testing.T) {
 	} {
 		p, err := New(c.mode, []byte(c.file))
 		if err != nil {
-			t.Errorf("%s %q: %v", c.mode, c.file, err)
+			t.Errorf("New(%s, %q) = %v; want no error", c.mode, c.file, err)
 			continue
 		}
 		if got := p.Allows(c.action, c.id, c.target); got != c.want {
@@ -152,7 +152,7 @@ func TestInvalidPolicyIsRejected(t *testing.T) {
 func TestUnknownRules(t *testing.T) {
 	p, err := New(Secure, []byte("placement:b: '@'\nplacement:a: '!'\nours: '@'\nplacement:usages: '@'"))
 	if err != nil || !slices.Equal(p.Unknown(), []string{"placement:a", "placement:b"}) {
-		t.Errorf("%v %v", p.Unknown(), err)
+		t.Errorf("Unknown() = %v, %v; want [placement:a placement:b]", p.Unknown(), err)
 	}
 }
 
@@ -226,7 +226,7 @@ func TestPolicyLanguage(t *testing.T) {
 	} {
 		p, err := New(Legacy, []byte("default_x: 'role:reader'\n"+list+": "+c.rule))
 		if err != nil {
-			t.Errorf("%s: %v", c.rule, err)
+			t.Errorf("New() with the rule %s = %v; want no error", c.rule, err)
 			continue
 		}
 		got := ""
@@ -263,7 +263,7 @@ func TestPolicyFiles(t *testing.T) {
 	} {
 		p, err := New(Secure, []byte(c.file))
 		if err != nil {
-			t.Errorf("%q: %v", c.file, err)
+			t.Errorf("New(%q) = %v; want no error", c.file, err)
 			continue
 		}
 		if got := p.Allows(list, reader, ""); got != c.reader {

@@ -72,7 +72,7 @@ func TestOtherClusterErrorNamesBothIDs(t *testing.T) {
 	for range 5 {
 		_, err := a.Call(testContext(t), b.Addr(), peer.VerbJoin, nil)
 		if m := wantPeerError(t, err, peer.CodeOtherCluster).Message; !strings.Contains(m, `"green"`) || !strings.Contains(m, `"blue"`) {
-			t.Errorf("%q", m)
+			t.Errorf("message = %q; want it to name the clusters green and blue", m)
 		}
 	}
 	eventually(t, "all are counted", func() bool { return b.Stats().OtherCluster == 5 })

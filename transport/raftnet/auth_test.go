@@ -133,7 +133,7 @@ func TestWrongNodeAtAddress(t *testing.T) {
 	target := peer.StreamTarget("n3@1", raft.ServerAddress(b.Addr()))
 	_, err := a.Raft().Dial(target, testTimeout)
 	if failed := wantCallError(t, err, false); !strings.Contains(failed.Error(), `the node at that address is "n2", not the expected "n3"`) {
-		t.Error(failed)
+		t.Errorf("Dial() = %v; want an error that the node is n2, not n3", failed)
 	}
 	b.SetServer("n2@1")
 	conn, err := a.Raft().Dial(peer.StreamTarget("n2@1", raft.ServerAddress(b.Addr())), testTimeout)
@@ -145,7 +145,7 @@ func TestWrongNodeAtAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	if named, ok := accepted.(peer.NamedStream); !ok || named.PeerName() != "n1" {
-		t.Errorf("%T", accepted)
+		t.Errorf("accepted a %T; want a NamedStream of the peer n1", accepted)
 	}
 	if layer, ok := b.Raft().(peer.NamesPeers); !ok || !layer.NamesPeers() {
 		t.Error("the layer does not say that its streams have names")
@@ -221,7 +221,7 @@ func TestUntrustedPeersRejected(t *testing.T) {
 	}
 	a := listen(t, "c", o.configFor("n1"))
 	if resp, err := a.Call(testContext(t), b.Addr(), peer.VerbHello, nil); err != nil || string(resp) != "n1 true" {
-		t.Errorf("%q, %v", resp, err)
+		t.Errorf("Call() by a trusted peer = %q, %v; want \"n1 true\"", resp, err)
 	}
 	// The dialer also rejects a node of another CA, and one without TLS.
 	c := listen(t, "c", other.configFor("n2"))
@@ -230,7 +230,7 @@ func TestUntrustedPeersRejected(t *testing.T) {
 		_, err := a.Call(testContext(t), n.Addr(), peer.VerbHello, nil)
 		wantCallError(t, err, false)
 		if name == "another CA" && !strings.Contains(err.Error(), "unknown authority") {
-			t.Error(err)
+			t.Errorf("Call() to a node of another CA = %v; want \"unknown authority\"", err)
 		}
 	}
 	if strings.Contains(log.String(), "-----") {

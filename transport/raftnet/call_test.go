@@ -62,7 +62,7 @@ func TestOversize(t *testing.T) {
 	_, err = a.Call(testContext(t), b.Addr(), peer.VerbForward, make([]byte, peer.CallBytesMax))
 	wantPeerError(t, err, peer.CodeInternal)
 	if got, err := a.Call(testContext(t), b.Addr(), peer.VerbForward, []byte("a")); err != nil || string(got) != "ax" {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("Call() after oversize calls = %q, %v; want \"ax\"", got, err)
 	}
 	if s := a.Stats(); s.Dialed != 1 {
 		t.Errorf("the connection did not survive: %+v", s)
@@ -120,7 +120,7 @@ func TestHandlerErrors(t *testing.T) {
 		t.Errorf("the connection did not survive: %+v", s)
 	}
 	if s := b.Stats(); s.CallsPanicked != 2 || s.CallsInFlight != 0 {
-		t.Errorf("%+v", s)
+		t.Errorf("Stats() = %+v; want 2 calls panicked and none in flight", s)
 	}
 	if got := log.String(); strings.Count(got, "panic while handling") != 2 || !strings.Contains(got, "call_test.go") {
 		t.Errorf("the log does not say where it panicked: %s", got)
@@ -149,7 +149,7 @@ func TestNotServing(t *testing.T) {
 	}
 	b.Serve(handlerFunc(echo))
 	if got, err := a.Call(testContext(t), b.Addr(), peer.VerbHello, []byte("!")); err != nil || string(got) != "\x01!" {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("Call() after Serve = %q, %v; want %q", got, err, "\x01!")
 	}
 	_, err := a.Call(testContext(t), b.Addr(), 0, nil)
 	wantPeerError(t, err, peer.CodeBadRequest)
@@ -208,7 +208,7 @@ func TestCallCancellation(t *testing.T) {
 		}()
 		_, err := a.Call(ctx, b.Addr(), peer.VerbForward, nil)
 		if failed := wantCallError(t, err, true); !errors.Is(failed, context.Canceled) || failed.Addr != b.Addr() {
-			t.Error(err)
+			t.Errorf("Call() = %v; want %v, with the address %s", err, context.Canceled, b.Addr())
 		}
 		if err := recv(t, ended); !errors.Is(err, context.Canceled) {
 			t.Errorf("the handler's context: %v", err)
@@ -217,7 +217,7 @@ func TestCallCancellation(t *testing.T) {
 		// With a canceled context, nothing is sent.
 		_, err = a.Call(ctx, b.Addr(), peer.VerbForward, nil)
 		if failed := wantCallError(t, err, false); !errors.Is(failed, context.Canceled) {
-			t.Error(err)
+			t.Errorf("Call() with a canceled context = %v; want %v", err, context.Canceled)
 		}
 
 		// The deadline expires while the handler runs, and either side may notice
@@ -236,7 +236,7 @@ func TestCallCancellation(t *testing.T) {
 		var rejected *peer.Error
 		if !errors.As(err, &rejected) {
 			if failed := wantCallError(t, err, true); !errors.Is(failed, context.DeadlineExceeded) {
-				t.Error(err)
+				t.Errorf("Call() = %v; want %v", err, context.DeadlineExceeded)
 			}
 		}
 		recv(t, started)
@@ -255,7 +255,7 @@ func TestUnreachable(t *testing.T) {
 	for _, addr := range []string{gone.Addr().String(), "no port", "", "127.0.0.1:99999"} {
 		_, err := a.Call(testContext(t), addr, peer.VerbHello, nil)
 		if failed := wantCallError(t, err, false); failed.Addr != addr {
-			t.Errorf("%q: %v", addr, err)
+			t.Errorf("Call() = %v, with the address %q; want %q", err, failed.Addr, addr)
 		}
 		_, err = a.Raft().Dial("x", time.Second)
 		wantCallError(t, err, false)
@@ -271,12 +271,12 @@ func TestUnreachable(t *testing.T) {
 	defer cancel()
 	_, err = a.Call(ctx, unresponsive.Addr().String(), peer.VerbHello, nil)
 	if failed := wantCallError(t, err, false); !errors.Is(failed, context.DeadlineExceeded) {
-		t.Error(err)
+		t.Errorf("Call() to an unresponsive peer = %v; want %v", err, context.DeadlineExceeded)
 	}
 	shortTimeout := listen(t, "c", func(c *Config) { c.Limits.HandshakeTimeout = 20 * time.Millisecond })
 	_, err = shortTimeout.Call(context.Background(), unresponsive.Addr().String(), peer.VerbHello, nil)
 	if failed := wantCallError(t, err, false); errors.Is(failed, context.DeadlineExceeded) || !errors.Is(failed, errHandshakeTimeout) {
-		t.Error(err)
+		t.Errorf("Call() = %v; want %v, and not the context's deadline", err, errHandshakeTimeout)
 	}
 	_, err = a.Raft().Dial("127.0.0.1:1", 20*time.Millisecond)
 	wantCallError(t, err, false)
@@ -322,7 +322,7 @@ func TestManyCalls(t *testing.T) {
 		close(release)
 		callers.Wait()
 		if s := a.Stats(); s.CallsMade != calls || s.Dialed > calls {
-			t.Errorf("%+v", s)
+			t.Errorf("Stats() = %+v; want %d calls made, and no more dials than calls", s, calls)
 		}
 	})
 }
@@ -359,7 +359,7 @@ func TestBusy(t *testing.T) {
 		wantPeerError(t, err, peer.CodeBusy)
 	}
 	if s := b.Stats(); s.CallsBusy != 4 || s.CallsInFlight != 3 {
-		t.Errorf("%+v", s)
+		t.Errorf("Stats() = %+v; want 4 calls busy and 3 in flight", s)
 	}
 	close(release)
 	callers.Wait()
@@ -412,7 +412,7 @@ func TestCloseWithCallsInFlight(t *testing.T) {
 				for range calls {
 					failed := wantCallError(t, recv(t, results), true)
 					if side == "caller" && !errors.Is(failed, ErrClosed) {
-						t.Error(failed)
+						t.Errorf("Call() while the caller closes = %v; want %v", failed, ErrClosed)
 					}
 				}
 			})

@@ -100,7 +100,7 @@ func FuzzConnection(f *testing.F) {
 			t.Error("places are lost")
 		}
 		if got, err := n.Call(t.Context(), n.Addr(), peer.VerbTerm, []byte("x")); err != nil || string(got) != "\x03x" {
-			t.Errorf("%q, %v", got, err)
+			t.Errorf("Call() after the fuzzed connection = %q, %v; want %q", got, err, "\x03x")
 		}
 	})
 }

@@ -205,14 +205,14 @@ func TestAddresses(t *testing.T) {
 	noLeaks(t)
 	n := listen(t, "c", func(c *Config) { c.Listen, c.Advertise = "0.0.0.0:0", "node1.example:7000" })
 	if n.Addr() != "node1.example:7000" || n.Raft().Addr().String() != "node1.example:7000" || n.Raft().Addr().Network() != "tcp" {
-		t.Error(n.Addr(), n.Raft().Addr())
+		t.Errorf("Addr() = %s, Raft's address = %s on %s; want node1.example:7000 for both, on tcp", n.Addr(), n.Raft().Addr(), n.Raft().Addr().Network())
 	}
 	if _, port, err := net.SplitHostPort(n.ListenAddr()); err != nil || port == "0" {
-		t.Error(n.ListenAddr(), err)
+		t.Errorf("ListenAddr() = %s (%v); want a host and the port that was bound", n.ListenAddr(), err)
 	}
 	plain := listen(t, "c")
 	if plain.Addr() != plain.ListenAddr() {
-		t.Error(plain.Addr(), plain.ListenAddr())
+		t.Errorf("Addr() = %s; want the listen address %s", plain.Addr(), plain.ListenAddr())
 	}
 }
 
@@ -251,14 +251,14 @@ func TestUseAfterClose(t *testing.T) {
 	}
 	_, err := a.Call(testContext(t), b.Addr(), peer.VerbTerm, nil)
 	if failed := wantCallError(t, err, false); !errors.Is(failed, ErrClosed) {
-		t.Error(err)
+		t.Errorf("Call() after Close = %v; want %v", err, ErrClosed)
 	}
 	_, err = a.Raft().Dial("127.0.0.1:1", time.Second)
 	if failed := wantCallError(t, err, false); !errors.Is(failed, ErrClosed) {
-		t.Error(err)
+		t.Errorf("Dial() after Close = %v; want %v", err, ErrClosed)
 	}
 	if _, err := a.Raft().Accept(); !errors.Is(err, net.ErrClosed) {
-		t.Error(err)
+		t.Errorf("Accept() after Close = %v; want %v", err, net.ErrClosed)
 	}
 	if _, err := b.Call(testContext(t), a.Addr(), peer.VerbTerm, nil); err == nil {
 		t.Error("a closed port answers")

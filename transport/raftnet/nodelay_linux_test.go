@@ -10,7 +10,7 @@ func noDelay(t *testing.T, conn net.Conn) bool {
 	t.Helper()
 	s, ok := conn.(syscall.Conn)
 	if !ok {
-		t.Fatalf("%T", conn)
+		t.Fatalf("the connection is a %T; want a syscall.Conn", conn)
 	}
 	raw, err := s.SyscallConn()
 	if err != nil {
@@ -20,7 +20,7 @@ func noDelay(t *testing.T, conn net.Conn) bool {
 	if controlErr := raw.Control(func(fd uintptr) {
 		value, err = syscall.GetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_NODELAY)
 	}); controlErr != nil || err != nil {
-		t.Fatal(controlErr, err)
+		t.Fatalf("reading TCP_NODELAY: %v, %v", controlErr, err)
 	}
 	return value != 0
 }

@@ -47,7 +47,7 @@ func TestCallsPerPeerLimit(t *testing.T) {
 	defer cancel()
 	_, err := a.Call(ctx, b.Addr(), peer.VerbForward, nil)
 	if failed := wantCallError(t, err, false); !errors.Is(failed, context.DeadlineExceeded) {
-		t.Error(err)
+		t.Errorf("Call() with no free slot = %v; want %v", err, context.DeadlineExceeded)
 	}
 	// A priority call does not wait for a slot.
 	if _, err := a.Call(testContext(t), b.Addr(), peer.VerbRenew, nil); err != nil {
@@ -63,7 +63,7 @@ func TestCallsPerPeerLimit(t *testing.T) {
 		t.Errorf("%d calls at a time", peak.Load())
 	}
 	if s := a.Stats(); s.CallsMade != 7 || s.Dialed != 3 {
-		t.Errorf("%+v", s)
+		t.Errorf("Stats() = %+v; want 7 calls made and 3 dials", s)
 	}
 }
 
@@ -176,18 +176,18 @@ func TestBurst(t *testing.T) {
 			entered.Done()
 			body := fmt.Append(nil, i)
 			if got, err := a.Call(testContext(t), b.Addr(), peer.VerbForward, body); err != nil || !bytes.Equal(got, body) {
-				t.Errorf("%q, %v", got, err)
+				t.Errorf("Call() = %q, %v; want %q", got, err, body)
 			}
 		})
 	}
 	callers.Wait()
 	if s := a.Stats(); s.CallsMade != calls || s.Dialed > calls/2 {
-		t.Errorf("%+v", s)
+		t.Errorf("Stats() = %+v; want %d calls made and at most %d dials", s, calls, calls/2)
 	}
 	a.pool.mu.Lock()
 	defer a.pool.mu.Unlock()
 	if q := a.pool.peers[b.Addr()]; q == nil || q.calls != 0 || q.callSlots.inUse() != 0 || q.dialSlots.inUse() != 0 || len(q.idle) != int(a.Stats().Dialed) {
-		t.Errorf("%+v", q)
+		t.Errorf("the peer's pool = %+v; want no calls, no slots in use, and every dialed connection idle", q)
 	}
 }
 

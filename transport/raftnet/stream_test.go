@@ -67,7 +67,7 @@ func TestRaftTransport(t *testing.T) {
 				t.Fatal(err)
 			}
 			if !response.Success || response.LastLog != i || response.Term != 7 {
-				t.Fatalf("%+v", response)
+				t.Fatalf("AppendEntries() = %+v; want success at term 7 with LastLog %d", response, i)
 			}
 		}
 		pipeline, err := from.AppendEntriesPipeline("b", target)
@@ -84,7 +84,7 @@ func TestRaftTransport(t *testing.T) {
 		for i := range uint64(50) {
 			f := <-pipeline.Consumer()
 			if err := f.Error(); err != nil || f.Response().LastLog != i {
-				t.Fatal(i, err, f.Response())
+				t.Fatalf("pipelined response = %+v, %v; want LastLog %d", f.Response(), err, i)
 			}
 		}
 		if err := pipeline.Close(); err != nil {
@@ -93,11 +93,11 @@ func TestRaftTransport(t *testing.T) {
 		var response raft.InstallSnapshotResponse
 		request := &raft.InstallSnapshotRequest{Size: int64(len(snapshot))}
 		if err := from.InstallSnapshot("b", target, request, &response, bytes.NewReader(snapshot)); err != nil || !response.Success {
-			t.Fatal(err, response)
+			t.Fatalf("InstallSnapshot() = %+v, %v; want success", response, err)
 		}
 		recv(t, done)
 		if s := a.Stats(); s.Dialed < 2 || s.CallsMade != 0 {
-			t.Errorf("%+v", s)
+			t.Errorf("Stats() = %+v; want at least 2 dials and no calls", s)
 		}
 		if err := errors.Join(a.Close(), b.Close()); err != nil {
 			t.Error(err)
@@ -126,7 +126,7 @@ func wantEnded(t *testing.T, conns ...net.Conn) {
 	for _, c := range conns {
 		// Setting a deadline fails on a connection that this side has closed.
 		if err := c.SetReadDeadline(time.Now().Add(testTimeout)); err != nil && !errors.Is(err, net.ErrClosed) {
-			t.Error(err)
+			t.Errorf("SetReadDeadline() = %v; want no error, or %v", err, net.ErrClosed)
 		}
 		_, err := c.Read(make([]byte, 1))
 		var timeout net.Error
@@ -149,7 +149,7 @@ func TestStream(t *testing.T) {
 				go ends[0].Write([]byte("hello"))
 				got := make([]byte, 5)
 				if _, err := io.ReadFull(ends[1], got); err != nil || string(got) != "hello" {
-					t.Fatalf("%q, %v", got, err)
+					t.Fatalf("read %q, %v; want \"hello\"", got, err)
 				}
 			}
 		}
@@ -160,7 +160,7 @@ func TestStream(t *testing.T) {
 		}
 		var timeout net.Error
 		if _, err := client.Read(make([]byte, 1)); !errors.As(err, &timeout) || !timeout.Timeout() {
-			t.Error(err)
+			t.Errorf("Read() past its deadline = %v; want a timeout", err)
 		}
 		if err := client.SetReadDeadline(time.Time{}); err != nil {
 			t.Fatal(err)
@@ -174,7 +174,7 @@ func TestStream(t *testing.T) {
 			t.Error(err)
 		}
 		if s := b.Stats(); s.RaftStreams != 0 {
-			t.Errorf("%+v", s)
+			t.Errorf("Stats() = %+v; want no Raft streams", s)
 		}
 	})
 }
@@ -195,14 +195,14 @@ func TestStreamLayerClose(t *testing.T) {
 		}
 	}
 	if err := <-accepting; !errors.Is(err, net.ErrClosed) {
-		t.Error(err)
+		t.Errorf("Accept() during Close = %v; want %v", err, net.ErrClosed)
 	}
 	wantEnded(t, client, server)
 	_, err := a.raftDial(b.Addr(), testTimeout)
 	wantPeerError(t, err, peer.CodeNotReady)
 	_, err = b.raftDial(a.Addr(), testTimeout)
 	if failed := wantCallError(t, err, false); !errors.Is(failed, ErrClosed) {
-		t.Error(err)
+		t.Errorf("raftDial() after Close = %v; want %v", err, ErrClosed)
 	}
 	if _, err := a.Call(testContext(t), b.Addr(), peer.VerbHello, nil); err != nil {
 		t.Errorf("calls must go on: %v", err)
@@ -254,7 +254,7 @@ func TestRaftStreamsMax(t *testing.T) {
 	_, err = other.Call(testContext(t), b.Addr(), peer.VerbHello, nil)
 	wantPeerError(t, err, peer.CodeBusy)
 	if s := b.Stats(); s.Full != 2 || s.RaftStreams != 2 || s.CallConns != 1 {
-		t.Errorf("%+v", s)
+		t.Errorf("Stats() = %+v; want Full = 2, 2 Raft streams and 1 call connection", s)
 	}
 	client.Close()
 	// Normally Raft's read notices the close; here, close the other end by hand.

@@ -95,7 +95,7 @@ func TestOversizeOnTheWire(t *testing.T) {
 		wantEnded(t, conn)
 	}
 	if s := n.Stats(); s.CallsInFlight != 0 {
-		t.Errorf("%+v", s)
+		t.Errorf("Stats() = %+v; want no calls in flight", s)
 	}
 }
 
@@ -124,7 +124,7 @@ func TestGarbage(t *testing.T) {
 	}
 	eventually(t, "the health check is over", func() bool { return n.handshakes.inUse() == 0 })
 	if s := n.Stats(); s.Handshakes != 0 || s.Garbage != uint64(len(inputs)+1) {
-		t.Errorf("%+v", s)
+		t.Errorf("Stats() = %+v; want no failed handshakes and Garbage = %d", s, len(inputs)+1)
 	}
 }
 
@@ -252,7 +252,7 @@ func TestTLSRejectsUntrustedClients(t *testing.T) {
 	wantCallError(t, err, false)
 	eventually(t, "all are counted", func() bool { return n.Stats().Handshakes == 3 })
 	if s := n.Stats(); s.CallsAnswered != 0 {
-		t.Errorf("%+v", s)
+		t.Errorf("Stats() = %+v; want no calls answered", s)
 	}
 }
 

@@ -70,7 +70,7 @@ func startCluster(t *testing.T, n int, spans *tracetest.InMemoryExporter) []*mem
 				break
 			}
 			if time.Now().After(deadline) {
-				t.Fatal(err)
+				t.Fatalf("Ready() = %v; want the node ready before the deadline", err)
 			}
 		}
 	}
@@ -94,7 +94,7 @@ func (m *member) request(t *testing.T, method, path, body, parent string) {
 	w := httptest.NewRecorder()
 	m.api.ServeHTTP(w, r)
 	if w.Code/100 != 2 {
-		t.Fatalf("%s %s: %d %s", method, path, w.Code, w.Body)
+		t.Fatalf("%s %s = %d %s; want success", method, path, w.Code, w.Body)
 	}
 }
 
@@ -216,7 +216,7 @@ func TestExport(t *testing.T) {
 			err = proto.Unmarshal(b, &data)
 		}
 		if err != nil || r.URL.Path != "/v1/traces" || r.Method != "POST" || r.Header.Get("Content-Type") != "application/x-protobuf" {
-			t.Errorf("%s %s, %v", r.Method, r.URL, err)
+			t.Errorf("the collector got %s %s of type %q, %v; want POST /v1/traces with valid application/x-protobuf", r.Method, r.URL, r.Header.Get("Content-Type"), err)
 		}
 		got <- &data
 	}))

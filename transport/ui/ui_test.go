@@ -21,7 +21,7 @@ func get(t *testing.T, path string, header http.Header) *httptest.ResponseRecord
 func TestPageIsServed(t *testing.T) {
 	page := get(t, Path, http.Header{})
 	if page.Code != http.StatusOK || !strings.Contains(page.Body.String(), `<script type="module" src="main.js">`) {
-		t.Fatalf("%d %s", page.Code, page.Body)
+		t.Fatalf("got %d %s; want 200 with a page that loads main.js", page.Code, page.Body)
 	}
 	if policy := page.Header().Get("Content-Security-Policy"); !strings.HasPrefix(policy, "default-src 'none'") || strings.Contains(policy, "unsafe") {
 		t.Errorf("security policy %q", policy)

@@ -83,7 +83,7 @@ func TestCertificates(t *testing.T) {
 		}
 		id, err := a.Authenticate(r)
 		if id.User != c.want || (err == nil) != (c.want != "") {
-			t.Errorf("%s: %+v %v", c.name, id, err)
+			t.Errorf("%s: Authenticate() = %+v, %v; want user %q, or an error if that is empty", c.name, id, err, c.want)
 		}
 	}
 }

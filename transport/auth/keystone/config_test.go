@@ -28,16 +28,16 @@ func TestLoad(t *testing.T) {
 		c, err := Load(writeFile(t, "k.yaml", text, 0o600))
 		if err != nil || c.Password != "pa55" || c.AuthURL != "http://k:5000/v3" || c.WWWAuthenticateURI != "http://k:5000/" ||
 			c.TokenCacheTime != 300 || c.ServiceType != "placement" || len(c.ServiceTokenRoles) != 1 || !c.Plain() {
-			t.Errorf("%s: %+v %v", name, c, err)
+			t.Errorf("%s: Load() = %+v, %v; want password pa55, the plain URLs http://k:5000/v3 and http://k:5000/, and the defaults", name, c, err)
 		}
 	}
 	t.Setenv(PasswordVariable, "fr0m-the-environment")
 	if c, err := Load(writeFile(t, "k.yaml", minimalConfig, 0o600)); err != nil || c.Password != "fr0m-the-environment" {
-		t.Errorf("%v", err)
+		t.Errorf("Load() = %+v, %v; want the password from the environment", c, err)
 	}
 	c, err := Load(writeFile(t, "k.yaml", "auth_url: https://k/identity/v3\nauth_type: v3applicationcredential\napplication_credential_id: i\n", 0o600))
 	if err != nil || c.ApplicationCredentialSecret != "fr0m-the-environment" || c.AuthURL != "https://k/identity/v3" || c.Plain() {
-		t.Errorf("%+v %v", c, err)
+		t.Errorf("Load() = %+v, %v; want the secret from the environment, and https://k/identity/v3, which is not plain", c, err)
 	}
 }
 

@@ -143,15 +143,15 @@ func TestIdentity(t *testing.T) {
 		"X-Roles", "admin", "X-User-Id", "root", "X-Project-Id", "other", "X-Identity-Status", "Confirmed", "Openstack-System-Scope", "all"))
 	if err != nil || id.User != "u" || id.Project != "p" || fmt.Sprint(id.Roles) != "[reader member]" || id.System ||
 		fmt.Sprint(id.Attributes) != "[user_domain_id=default project_domain_id=default]" || id.Domain != "" || id.Method != "keystone" {
-		t.Errorf("%+v %v", id, err)
+		t.Errorf("Authenticate() = %+v, %v; want keystone user u of project p in the default domain with the roles reader and member, whatever the headers say", id, err)
 	}
 	id, err = w.Authenticate(request(w.Issue(authtest.Grant{User: "u", System: true, Roles: []string{"admin"}})))
 	if err != nil || !id.System || id.Project != "" {
-		t.Errorf("%+v %v", id, err)
+		t.Errorf("Authenticate() = %+v, %v; want system scope and no project", id, err)
 	}
 	id, err = w.Authenticate(request(w.Issue(authtest.Grant{User: "u", Domain: "d", Roles: []string{"admin"}})))
 	if err != nil || id.Domain != "d" || id.System {
-		t.Errorf("%+v %v", id, err)
+		t.Errorf("Authenticate() = %+v, %v; want domain d and no system scope", id, err)
 	}
 	r := request("")
 	r.Header.Set("Authorization", "Bearer "+w.Issue(authtest.Grant{User: "u", Project: "p"}))
@@ -166,7 +166,7 @@ func TestAdminProject(t *testing.T) {
 	for field, want := range map[string]string{"": "", `"is_admin_project": true,`: "", `"is_admin_project": false,`: "False"} {
 		got, err := decodeToken([]byte(`{"token": {` + field + ` "user": {"id": "u"}, "expires_at": "2030-01-01T00:00:00.000000Z"}}`))
 		if err != nil || got.identity.Attribute(auth.AdminProject) != want {
-			t.Errorf("%s: %+v %v", field, got, err)
+			t.Errorf("decodeToken() with %q = %+v, %v; want %s = %q", field, got, err, auth.AdminProject, want)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func TestPathPattern(t *testing.T) {
 	} {
 		re, err := pathPattern(c.pattern)
 		if err != nil {
-			t.Errorf("%q: %v", c.pattern, err)
+			t.Errorf("pathPattern(%q) = %v; want no error", c.pattern, err)
 			continue
 		}
 		if got := re.MatchString(c.path); got != c.want {

@@ -83,7 +83,7 @@ func TestTokens(t *testing.T) {
 	other, unlisted := New()
 	w := newFixture(t, nil, withIdentity(e))
 	if id := w.wantStatus("valid", token, 200); id.User != "nova" || id.Project != "service" || fmt.Sprint(id.Roles) != "[service]" || id.System || id.Method != "token" {
-		t.Errorf("%+v", id)
+		t.Errorf("identity = %+v; want user nova with project and role service, no system scope, and the method token", id)
 	}
 	for range 5 {
 		w.wantStatus("again", token, 200)
@@ -224,7 +224,7 @@ func TestOf(t *testing.T) {
 	token, _ := New()
 	e, err := Of(token)
 	if err != nil || withIdentity(e).Check() != nil {
-		t.Fatalf("%+v %v", e, err)
+		t.Fatalf("Of() = %+v, %v; want an entry that passes Check", e, err)
 	}
 	for _, bad := range []string{"", "tn_a_short", "x_a_01234567890123456789", "tn__01234567890123456789"} {
 		if _, err := Of(bad); err == nil {

@@ -13,7 +13,7 @@ func TestParse(t *testing.T) {
 	} {
 		v, err := Parse([]byte(text))
 		if err != nil {
-			t.Errorf("%s: %v", text, err)
+			t.Errorf("Parse(%s) = %v; want no error", text, err)
 			continue
 		}
 		got, err := Marshal(v)

@@ -39,7 +39,7 @@ func FuzzMarshalString(f *testing.F) {
 		}
 		var back map[string][]string
 		if err := json.Unmarshal(text, &back); err != nil {
-			t.Fatalf("%q: %s: %v", s, text, err)
+			t.Fatalf("Marshal() of %q = %s; want valid JSON: %v", s, text, err)
 		}
 		want := s
 		if !utf8.ValidString(s) {
