@@ -75,7 +75,7 @@ func TestMedianAndQuantile(t *testing.T) {
 	}
 	sorted := []time.Duration{time.Millisecond, 2 * time.Millisecond, 3 * time.Millisecond}
 	if p50, p99 := quantile(sorted, 0.5), quantile(sorted, 0.99); p50 != 2 || p99 != 3 {
-		t.Errorf("p50 %v, p99 %v", p50, p99)
+		t.Errorf("p50 = %v, p99 = %v; want 2 and 3", p50, p99)
 	}
 }
 
@@ -84,7 +84,7 @@ func TestFillCountsErrorsOfTheWarmUp(t *testing.T) {
 	r.fill([]clientResult{{errors: 2, lastError: "no"}}, time.Second)
 	r.fill([]clientResult{{latencies: []time.Duration{time.Millisecond, 3 * time.Millisecond}}, {errors: 1, lastError: "no"}}, 2*time.Second)
 	if r.PerSecond != 1 || r.Errors != 3 || !slices.Equal(r.ErrorTexts, []string{"no"}) {
-		t.Errorf("%+v", r)
+		t.Errorf("row = %+v; want 1 per second, and 3 errors with the one text \"no\"", r)
 	}
 }
 
@@ -101,7 +101,7 @@ func TestReport(t *testing.T) {
 	r := newReport(options{Rounds: 3}, []round{turn(100, 300, 0.1, 0), turn(200, 100, 0.5, 0), turn(150, 400, 0.2, 0)})
 	l := r.Lines[0]
 	if len(r.Lines) != 1 || l.Etcd.PerSecond != 150 || l.Treenode.PerSecond != 300 || l.PerSecondRatio != 2 || l.P50Ratio != 2 || r.FdatasyncMillis != 0.2 {
-		t.Errorf("%+v", r)
+		t.Errorf("report = %+v; want 1 line with 150 and 300 per second and ratios of 2, and an fdatasync of 0.2 ms", r)
 	}
 	var out bytes.Buffer
 	if err := printReport(r, options{output: "table"}, &out); err != nil {

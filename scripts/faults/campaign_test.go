@@ -39,13 +39,13 @@ func TestParse(t *testing.T) {
 		_, err := parse(strings.Fields(c.args), io.Discard)
 		switch {
 		case c.bad == "" && err != nil:
-			t.Errorf("%q: %v", c.args, err)
+			t.Errorf("parse(%q) = %v; want no error", c.args, err)
 		case c.bad != "" && (!errors.Is(err, errUsage) || !strings.Contains(err.Error(), c.bad)):
 			t.Errorf("%q: %v, want an error that names %q", c.args, err, c.bad)
 		}
 	}
 	if _, err := parse([]string{"-h"}, io.Discard); !errors.Is(err, flag.ErrHelp) {
-		t.Errorf("-h: %v", err)
+		t.Errorf("parse(-h) = %v; want %v", err, flag.ErrHelp)
 	}
 }
 
@@ -56,11 +56,11 @@ func TestReproCommand(t *testing.T) {
 	o, err := parse(words[3:], io.Discard)
 	if err != nil || o.seed != 9 || !slices.Equal(o.nodes, []int{5}) || !slices.Equal(o.faults, p.Faults) ||
 		o.duration != p.Duration || o.clients != 6 || o.rate != 300 || o.runs != 1 || o.mix {
-		t.Errorf("%q: %+v, %v", p.reproCommand(), o, err)
+		t.Errorf("parse(%q) = %+v, %v; want one unmixed run of the plan %+v", p.reproCommand(), o, err, p)
 	}
 	p.Faults = []string{"loss", "kill-all"}
 	if o, err := parse(strings.Fields(p.reproCommand())[3:], io.Discard); err != nil || !o.mix || !slices.Equal(o.faults, p.Faults) {
-		t.Errorf("%q: %+v, %v", p.reproCommand(), o, err)
+		t.Errorf("parse(%q) = %+v, %v; want a mix of the faults %v", p.reproCommand(), o, err, p.Faults)
 	}
 }
 
@@ -191,7 +191,7 @@ func TestReportFiles(t *testing.T) {
 				if _, err := d.Token(); errors.Is(err, io.EOF) {
 					break
 				} else if err != nil {
-					t.Fatalf("%s: %v", name, err)
+					t.Fatalf("%s is not well-formed XML: %v", name, err)
 				}
 			}
 		}

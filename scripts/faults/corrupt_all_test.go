@@ -53,7 +53,7 @@ func TestDamageOfAllCopies(t *testing.T) {
 		for n := from; n < to; n++ {
 			w, err := r.corruptFile(n, isLog, flipEntry)
 			if err != nil || !w.used {
-				t.Fatalf("%+v: %v", w, err)
+				t.Fatalf("corruptFile(%d) = %+v, %v; want corruption of data that is in use", n, w, err)
 			}
 			t.Log(nodes.Name(n), w.what)
 		}

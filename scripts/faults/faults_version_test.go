@@ -35,7 +35,7 @@ func TestClashes(t *testing.T) {
 		{[]string{inside, "mixed-versions"}, true},
 	} {
 		if got := needsBothBuilds(c.chosen); got != c.want {
-			t.Errorf("%v: %v", c.chosen, got)
+			t.Errorf("needsBothBuilds(%v) = %t; want %t", c.chosen, got, c.want)
 		}
 	}
 }

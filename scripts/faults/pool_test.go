@@ -170,6 +170,6 @@ func TestJSONRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 	if *again[0].Bands[0] != *p.Bands[0] || again[0].Done != p.Done || again[0].Plan.label() != "kill-all" {
-		t.Errorf("%+v", again[0])
+		t.Errorf("read back %+v; want a run of kill-all with Done = %v and the band %+v", again[0], p.Done, *p.Bands[0])
 	}
 }

@@ -49,7 +49,7 @@ func TestAlerts(t *testing.T) {
 		}
 		names[r.Alert] = true
 		for _, finding := range queryFindings(all, r.Expr) {
-			t.Errorf("%s: %s: %s", r.Alert, finding, r.Expr)
+			t.Errorf("alert %s: %s, in the query %s", r.Alert, finding, r.Expr)
 		}
 		if !strings.Contains(r.Expr, `job=~"treenode.*"`) {
 			t.Errorf("%s looks at every job", r.Alert)

@@ -203,7 +203,7 @@ func TestWireCheck(t *testing.T) {
 	}
 	good := Wire{Nodes: []int{2}, Delay: 2, Jitter: 2, Reorder: 100, HoldBack: 1, Duplicate: 100, Loss: 100, Rate: 1, Queue: packetBytes}
 	if err := good.check(3); err != nil {
-		t.Errorf("%+v: %v", good, err)
+		t.Errorf("check(%+v) = %v; want no error", good, err)
 	}
 	// The zero Wire works even on a fleet that cannot shape traffic.
 	l := &loopback{reason: "plain"}

@@ -260,7 +260,7 @@ func TestReadFromBefore(t *testing.T) {
 		o := s.read(level)
 		o.Revision, o.Index, o.Providers = 0, 0, &[Providers]ProviderState{}
 		if v := Check(s.h, timeout); v.Earlier != 1 {
-			t.Errorf("%s: %+v", level, v)
+			t.Errorf("%s: Check() = %+v; want Earlier = 1", level, v)
 		}
 		switch level {
 		case Linearizable:
@@ -436,6 +436,6 @@ func TestLongHistory(t *testing.T) {
 func TestUndecided(t *testing.T) {
 	v := Check(randomHistory(1, 4000), time.Nanosecond)
 	if !v.Undecided || v.Good() {
-		t.Fatalf("%+v", v)
+		t.Fatalf("Check() with no time = %+v; want undecided, and not good", v)
 	}
 }

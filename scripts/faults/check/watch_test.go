@@ -24,7 +24,7 @@ func TestWatched(t *testing.T) {
 		{"one from before", []Span{{From: 5, To: 9, Changes: whole}}, false},
 	} {
 		if found := WatchFindings(ops, c.spans); (len(found) == 0) != c.good {
-			t.Errorf("%s: %+v", c.what, found)
+			t.Errorf("%s: WatchFindings() = %+v; want no findings = %t", c.what, found, c.good)
 		}
 	}
 }
