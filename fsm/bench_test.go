@@ -93,7 +93,7 @@ func BenchmarkApplyClaims(b *testing.B) {
 			}
 			for _, r := range j.apply(commands...) {
 				if r.Refused != nil {
-					b.Fatal(r.Refused)
+					b.Fatalf("a claim was rejected: %v", r.Refused)
 				}
 			}
 			n++

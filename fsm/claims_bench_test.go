@@ -110,7 +110,7 @@ func applyBusy(b *testing.B, users int) {
 				}
 				for _, r := range results {
 					if r.Refused != nil {
-						b.Fatal(r.Refused)
+						b.Fatalf("a command was rejected: %v", r.Refused)
 					}
 				}
 			}

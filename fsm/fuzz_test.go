@@ -132,7 +132,7 @@ func FuzzApply(f *testing.F) {
 		case err != nil && (m.Halted() == nil || m.View() != before || results != nil):
 			t.Errorf("error %v, but halted %v", err, m.Halted())
 		case err != nil && strings.HasPrefix(m.Halted().Cause, "panic"):
-			t.Errorf("%v\n%s", err, m.Halted().Stack)
+			t.Errorf("Apply() panicked, want a result or an ordinary error: %v\n%s", err, m.Halted().Stack)
 		case err == nil:
 			if err := m.View().Tree.Check(); err != nil {
 				t.Error(err)

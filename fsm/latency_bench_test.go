@@ -119,7 +119,7 @@ func BenchmarkBeside(b *testing.B) {
 				start := time.Now()
 				j.index++
 				if r, err := j.m.Apply(j.index, entry); err != nil || r[0].Refused != nil {
-					b.Fatal(err, r)
+					b.Fatalf("Apply() = %+v, %v; want the claim applied", r, err)
 				}
 				took, w := time.Since(start), gc.read()
 				waits = append(waits, latencySample{took, start.Sub(began), w.cycles - before.cycles, w.assisted - before.assisted, w.stopped - before.stopped})

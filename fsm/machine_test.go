@@ -183,7 +183,7 @@ func TestLogTimeNeverGoesBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		if results[0].Refused != nil {
-			t.Fatalf("%s: %v", c.name, results[0].Refused)
+			t.Fatalf("creating provider %s was rejected: %v", c.name, results[0].Refused)
 		}
 		if have := updated(c.name); have != c.want || m.View().logTime != c.want {
 			t.Errorf("%s: created at %d, log time %d, want %d", c.name, have, m.View().logTime, c.want)

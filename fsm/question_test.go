@@ -40,7 +40,7 @@ func TestAsked(t *testing.T) {
 	}
 	first := j.choose(id, q, little)
 	if first.Refused != nil {
-		t.Fatal(first.Refused)
+		t.Fatalf("the claim that fits was rejected: %v", first.Refused)
 	}
 	late := tree.Claim{Consumers: []tree.ConsumerClaim{claim(201, "spare", "VCPU", 1)}}
 	wantRejection(t, j.apply(encoded(t, next, tree.Txn{Ops: []tree.Op{late}}))[0], tree.CodeRequestIDReused)
@@ -52,7 +52,7 @@ func TestAsked(t *testing.T) {
 			t.Fatalf("%+v, %v; want %+v", again, err, first)
 		}
 		if again, _, err = j.m.View().Asked(id, other); err != nil || again == nil {
-			t.Fatal(again, err)
+			t.Fatalf("Asked() with another request under the same ID = %+v, %v; want a result", again, err)
 		}
 		wantRejection(t, *again, tree.CodeRequestIDReused)
 		wantRejection(t, j.apply(encoded(t, id, tree.Txn{Ops: []tree.Op{little}}))[0], tree.CodeRequestIDReused)
@@ -71,7 +71,7 @@ func TestAsked(t *testing.T) {
 		j.apply(encoded(t, used, tree.Txn{Ops: []tree.Op{op}}))
 		answer, _, err := j.m.View().Asked(used, q)
 		if err != nil || answer == nil {
-			t.Fatal(answer, err)
+			t.Fatalf("Asked() with the ID of an ordinary claim = %+v, %v; want a result", answer, err)
 		}
 		wantRejection(t, *answer, tree.CodeRequestIDReused)
 	}
@@ -83,7 +83,7 @@ func TestAskedWithExpiredID(t *testing.T) {
 	j.seedState()
 	q, id := Question{1}, j.id()
 	if r := j.choose(id, q, tree.Claim{Consumers: []tree.ConsumerClaim{claim(200, "spare", "VCPU", 1)}}); r.Refused != nil {
-		t.Fatal(r.Refused)
+		t.Fatalf("the claim that fits was rejected: %v", r.Refused)
 	}
 	v := *j.m.View()
 	for _, of := range []*requestTable{&v.requests, &v.clusterRequests} {
@@ -95,7 +95,7 @@ func TestAskedWithExpiredID(t *testing.T) {
 	}
 	answer, _, err := v.Asked(id, q)
 	if err != nil || answer == nil {
-		t.Fatal(answer, err)
+		t.Fatalf("Asked() with an expired ID = %+v, %v; want a result", answer, err)
 	}
 	wantRejection(t, *answer, tree.CodeRequestIDExpired)
 }

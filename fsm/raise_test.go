@@ -120,7 +120,7 @@ func TestRaisedOverflow(t *testing.T) {
 		"the index": {Index: math.MaxInt64}, "generation of": {Generations: math.MaxInt64}, "by 18446744073709551615": {Index: math.MaxUint64},
 	} {
 		if v, err := j.m.View().Raised(r); err == nil || v != nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%+v: %v", r, err)
+			t.Errorf("Raised(%+v) = %p, %v; want no view and an error with %q", r, v, err, want)
 		}
 	}
 }

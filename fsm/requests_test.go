@@ -136,7 +136,7 @@ func TestRequestIDWindow(t *testing.T) {
 			r := j.apply(command)[0]
 			if c.want == 0 {
 				if r.Refused != nil {
-					t.Fatal(r.Refused)
+					t.Fatalf("got rejection %v, want the request ID accepted", r.Refused)
 				}
 				j.wantReplay(command, r)
 				return

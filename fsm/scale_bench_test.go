@@ -144,7 +144,7 @@ func BenchmarkScale(b *testing.B) {
 		for _, e := range entries {
 			j.index++
 			if r, err := j.m.Apply(j.index, e); err != nil || r[0].Refused != nil {
-				b.Fatal(err, r)
+				b.Fatalf("Apply() = %+v, %v; want the claim applied", r, err)
 			}
 		}
 		b.ReportMetric(float64(time.Since(began).Nanoseconds())/claims, "ns/claim")

@@ -221,7 +221,7 @@ func TestGiveUp(t *testing.T) {
 	r := j.apply(refused)[0]
 	wantRejection(t, r, tree.CodeGivenUp)
 	if !strings.Contains(r.Refused.Message, "for cluster other") {
-		t.Error(r.Refused)
+		t.Errorf("got rejection %v, want one that names the cluster other", r.Refused)
 	}
 	v, err := ReadSnapshot(bytes.NewReader(snapshot(t, j.m.View())))
 	if err != nil {

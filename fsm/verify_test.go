@@ -23,7 +23,7 @@ func TestSnapshotSum(t *testing.T) {
 				n = 1 + random.IntN(40)
 			}
 			if m, err := s.Write(b[:n]); m != n || err != nil {
-				t.Fatal(m, err)
+				t.Fatalf("Write() = %d, %v; want %d, nil", m, err, n)
 			}
 			b = b[n:]
 		}
@@ -45,6 +45,6 @@ func TestSnapshotSum(t *testing.T) {
 		}
 	}
 	if err := check(append(bytes.Clone(whole), 0)); !errors.Is(err, ErrSnapshot) {
-		t.Fatal(err)
+		t.Fatalf("a snapshot with an extra byte: got error %v, want ErrSnapshot", err)
 	}
 }

@@ -213,7 +213,7 @@ func TestChooseValidation(t *testing.T) {
 		}
 		var invalidErr *Error
 		if _, _, err := Choose(s, 3, &c); !errors.As(err, &invalidErr) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Choose() error = %v, want an *Error", name, err)
 		}
 	}
 	hard := Choice{Request: one, Consumers: consumer(500)}

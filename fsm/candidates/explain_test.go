@@ -134,7 +134,7 @@ func BenchmarkExplain(b *testing.B) {
 				r.Groups[0].Required = traits
 				for b.Loop() {
 					if result, err := Explain(s, r); err != nil || result.Found > 0 {
-						b.Fatal(result, err)
+						b.Fatalf("Explain() = %+v, %v; want nothing found", result, err)
 					}
 				}
 			})

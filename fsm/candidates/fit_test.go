@@ -1,7 +1,6 @@
 package candidates
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -109,12 +108,12 @@ func TestFitEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	if *result != (Fitting{Times: 96, Exact: true, Trees: 3, Ends: "VCPU"}) {
-		t.Errorf("%+v", result)
+		t.Errorf("Fit() = %+v, want exactly 96 times in 3 trees, ended by VCPU", result)
 	}
 	// It also does so for a machine on which nothing fits.
 	few := &Request{Nested: true, Rules: OneMachine, Groups: []Group{newGroup("", Resource{"PGPU", 3}, Resource{"VCPU", 2})}}
 	if result, err = Fit(numa(3).state(t), few); err != nil || *result != (Fitting{Exact: true, Ends: "PGPU"}) {
-		t.Errorf("%+v %v", result, err)
+		t.Errorf("Fit() = %+v, %v; want exactly 0 times, ended by PGPU", result, err)
 	}
 }
 
@@ -126,7 +125,7 @@ func BenchmarkFit(b *testing.B) {
 			r := flatRequest()
 			r.Groups[0].Resources[0].Amount = 1 + i
 			if result, err := Fit(s, r); err != nil || result.Times == 0 {
-				b.Fatal(fmt.Sprint(result, err))
+				b.Fatalf("Fit() = %+v, %v; want at least 1 time", result, err)
 			}
 		}
 	}

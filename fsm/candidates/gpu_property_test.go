@@ -264,7 +264,7 @@ func TestGPUChoicesAgainstBruteForce(t *testing.T) {
 			}
 		}
 		if err != nil {
-			t.Fatalf("%+v:\n%v", f, err)
+			t.Fatalf("Choose() does not agree with brute force on %+v:\n%v", f, err)
 		}
 	}
 	if met < 500 || refused < 500 {

@@ -301,7 +301,7 @@ func BenchmarkMachines(b *testing.B) {
 		b.Run(c.name+"/fit", func(b *testing.B) {
 			for b.Loop() {
 				if result, err := Fit(s, c.request); err != nil || result.Times == 0 {
-					b.Fatal(result, err)
+					b.Fatalf("Fit() = %+v, %v; want at least 1 time", result, err)
 				}
 			}
 		})

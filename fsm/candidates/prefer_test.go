@@ -146,7 +146,7 @@ func BenchmarkBest(b *testing.B) {
 					n++
 				}
 				if n != 100 {
-					b.Fatal(n)
+					b.Fatalf("got %d candidates, want 100", n)
 				}
 			}
 		})

@@ -405,7 +405,7 @@ func searchAll(t testing.TB, s *tree.State, r *Request) ([]string, Stats) {
 	t.Helper()
 	f, err := New(s, r, nil)
 	if err != nil {
-		t.Fatalf("%+v: %v", r, err)
+		t.Fatalf("New(%+v) failed: %v", r, err)
 	}
 	var all []string
 	for c := range f.All() {

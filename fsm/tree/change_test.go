@@ -21,7 +21,7 @@ func changeStrings(t *testing.T, s *State, ops ...Op) []string {
 	t.Helper()
 	b := s.Batch()
 	if _, err := b.Apply(now, Txn{Ops: ops}, nil); err != nil {
-		t.Fatal(describe(err))
+		t.Fatalf("Apply() failed: %s", describe(err))
 	}
 	var all []string
 	for c := range b.Touched().Changes() {

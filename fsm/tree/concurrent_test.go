@@ -30,7 +30,7 @@ func TestConcurrentUse(t *testing.T) {
 			for range 20 {
 				next, _, err := s.Apply(now, Txn{Ops: ops}, nil)
 				if err != nil {
-					t.Error(err.Error())
+					t.Errorf("the first Apply() failed: %v", err)
 					return
 				}
 				if dump(next) != want {
@@ -38,7 +38,7 @@ func TestConcurrentUse(t *testing.T) {
 				}
 				third, _, err := next.Apply(now, Txn{Ops: []Op{create(100+i, fmt.Sprint("n", i), "host"), Release{[]UUID{testUUID(guest)}}}}, nil)
 				if err != nil || third.Check() != nil {
-					t.Error(fmt.Sprint("the third state: ", err))
+					t.Errorf("the second Apply() returned error %v or an invalid state; want a valid state", err)
 				}
 				if dump(next) != want {
 					t.Error("a state changed")
@@ -52,10 +52,10 @@ func TestConcurrentUse(t *testing.T) {
 					t.Error("a reader saw a change")
 				}
 				if with := s.TreesWith([]ClassAmount{{0, 1}}); len(with) != trees {
-					t.Error(len(with), " trees with processors")
+					t.Errorf("TreesWith() found %d trees, want %d", len(with), trees)
 				}
 				if err := s.Check(); err != nil {
-					t.Error(err.Error())
+					t.Errorf("Check() during writes = %v, want nil", err)
 				}
 				if _, _, err := s.Apply(now, Txn{Ops: []Op{create(9, "x", "host"), RemoveProvider{ByName("host"), true}}}, nil); err == nil {
 					t.Error("a refusal was expected")

@@ -21,7 +21,7 @@ func TestMissedHeartbeats(t *testing.T) {
 		for name, out := range map[string]bool{"host": true, "nic": true, "storage": false} {
 			why, is := s.Service().Outage(mustFind(t, s, name))
 			if is != out || is && (why.Provider.Name() != "host" || why.SilentSince != now-5 || why.Cordon != nil) {
-				t.Errorf("%s: %t, %+v", name, is, why)
+				t.Errorf("Outage(%s) = %+v, %t; want %t, and as the cause of an outage only the silence of host since %d", name, why, is, out, now-5)
 			}
 		}
 		ended := 0

@@ -11,7 +11,7 @@ func TestNames(t *testing.T) {
 	equal(t, "aggregates", slices.Collect(s.Aggregates(UUID{})), []Aggregate{{testUUID(150), "later", 0}, s.Aggregate(testUUID(201))})
 	equal(t, "behind the first", slices.Collect(s.Aggregates(testUUID(150))), []Aggregate{s.Aggregate(testUUID(201))})
 	if a := s.Aggregate(testUUID(201)); a.Name != "rack" || a.Providers == 0 {
-		t.Errorf("%+v", a)
+		t.Errorf("Aggregate() = %+v, want the name rack and some providers", a)
 	}
 	for _, c := range []struct {
 		op   SetName
@@ -29,6 +29,6 @@ func TestNames(t *testing.T) {
 	// Deleting the consumer frees its name.
 	s = mustApply(t, s, Release{[]UUID{testUUID(guest)}}, SetName{OfConsumer, testUUID(tunnel), "rack"})
 	if u, ok := s.Named(OfConsumer, "rack"); !ok || u != testUUID(tunnel) {
-		t.Errorf("%v %v", u, ok)
+		t.Errorf("Named(rack) = %v, %t; want %v", u, ok, testUUID(tunnel))
 	}
 }

@@ -111,7 +111,7 @@ func TestLongestDuration(t *testing.T) {
 		next, e := applyAfter(t, s, 40, Txn{Preconditions: ann, Ops: c.ops})
 		if e != nil {
 			if c.until != 0 || e.Code != CodeLimitExceeded || e.Limit.Class != DurationClass {
-				t.Errorf("%s: %v", c.name, e)
+				t.Errorf("%s: got rejection %v; want an end after %d s, or the duration limit if that is 0", c.name, e, c.until)
 			}
 			continue
 		}

@@ -182,7 +182,7 @@ func TestUnitsOfAReshape(t *testing.T) {
 			if !c.refused {
 				apply(t, s, c.op)
 			} else if e := mustReject(t, s, c.op); e.Code != CodeAmountInvalid {
-				t.Error(e)
+				t.Errorf("got rejection %v, want CodeAmountInvalid", e)
 			}
 		})
 	}

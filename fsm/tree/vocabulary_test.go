@@ -95,7 +95,7 @@ func TestNewerNames(t *testing.T) {
 		mustApply(t, New(), names)
 	}
 	if parsed, err := parseNewer("# A comment\nclass A\n\ntrait B\ntrait C"); err != nil || len(parsed.Classes) != 1 || len(parsed.Traits) != 2 {
-		t.Errorf("%v, %v", parsed, err)
+		t.Errorf("parseNewer() = %v, %v; want 1 class and 2 traits", parsed, err)
 	}
 	if _, err := parseNewer("A"); err == nil {
 		t.Error("a name without a kind is read")
