@@ -86,7 +86,7 @@ func TestAuditsAreEqual(t *testing.T) {
 	nodes[1].propose(again)
 	refused := createRoot(t, "a0")
 	if r, err := nodes[2].proposeAs(operator, refused); err != nil || r.Refused == nil {
-		t.Fatalf("%+v, %v", r, err)
+		t.Fatalf("creating a provider twice = %+v, %v; want a rejection", r, err)
 	}
 	last := refused.RequestID.String()
 	reports := make([]audit.Report, len(nodes))

@@ -96,7 +96,7 @@ func checkHalted(t *testing.T, n *testNode, d *cluster.Divergence) {
 		var e *cluster.Error
 		if !errors.As(err, &e) || e.Code != cluster.CodeHalted ||
 			!strings.Contains(e.Error(), d.Own.String()) || !strings.Contains(e.Error(), d.Agreed.String()) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got error %v, want CodeHalted with the digests %s and %s", what, err, d.Own, d.Agreed)
 		}
 	}
 }

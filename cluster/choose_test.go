@@ -48,7 +48,7 @@ func (n *testNode) choose(q cluster.Question) fsm.Result {
 	defer cancel()
 	r, err := n.Choose(ctx, q)
 	if err != nil {
-		n.t.Errorf("%s: %v", n.config.NodeID, err)
+		n.t.Errorf("Choose() on %s failed: %v", n.config.NodeID, err)
 	}
 	return r
 }
@@ -150,7 +150,7 @@ func TestChoiceRetryAfterLeaderLoss(t *testing.T) {
 	for _, n := range rest {
 		r := n.choose(q)
 		if !r.Replayed || r.Refused != nil || len(r.Effect.Consumers) != 3 {
-			t.Errorf("%s: %+v", n.config.NodeID, r)
+			t.Errorf("retry on %s = %+v, want the replayed claim of 3 consumers", n.config.NodeID, r)
 		}
 		other := q
 		other.Print[31]++
@@ -169,13 +169,13 @@ func TestChoiceIsAtomic(t *testing.T) {
 	n := start(t, 1, nil)[0]
 	createHosts(t, n, 3, 4)
 	if r := n.choose(vcpuQuestion(t, 3, 4)); r.Refused == nil || r.Refused.Code != tree.CodeCapacityExceeded {
-		t.Errorf("%+v", r)
+		t.Errorf("Choose() of more than fits = %+v, want CodeCapacityExceeded", r)
 	}
 	if s := n.read(cluster.Stale, 0).Tree; s.NumConsumers() != 0 {
 		t.Errorf("%d consumers", s.NumConsumers())
 	}
 	if r := n.choose(vcpuQuestion(t, 2, 6)); r.Refused != nil || len(r.Effect.Consumers) != 6 {
-		t.Errorf("%+v", r)
+		t.Errorf("Choose() of what fits = %+v, want a claim of 6 consumers", r)
 	}
 }
 
@@ -205,7 +205,7 @@ func TestLeaderAuthorizesChoices(t *testing.T) {
 	_, err = follower.Choose(ctx, q)
 	expectCode(t, err, cluster.CodeForbidden)
 	if r, err := follower.Choose(cluster.WithOrigin(ctx, operator), q); err != nil || r.Refused != nil || r.Replayed {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("Choose() by the operator = %+v, %v; want a new claim", r, err)
 	}
 	if asked.Load() != 1 {
 		t.Errorf("the policy was asked %d times", asked.Load())
@@ -266,7 +266,7 @@ func TestConsumerNameIsUnique(t *testing.T) {
 	full := vcpuQuestion(t, 1000, 1)
 	full.Choice.Names = []string{"job-1"}
 	if r := nodes[0].choose(full); r.Refused == nil || r.Refused.Code != tree.CodeDuplicateName {
-		t.Errorf("%+v", r)
+		t.Errorf("Choose() with a taken name and no room = %+v, want CodeDuplicateName", r)
 	}
 	sameDigests(t, nodes)
 }
@@ -309,7 +309,7 @@ func TestNewChoiceFeaturesWaitForOldMembers(t *testing.T) {
 		q := named(i)
 		q.Choice.Lease = 30
 		if r := n.choose(q); r.Refused != nil {
-			t.Errorf("%s: %+v", n.config.NodeID, r)
+			t.Errorf("Choose() on %s after the upgrade = %+v, want a claim", n.config.NodeID, r)
 		}
 	}
 	if s := old.read(cluster.Linearizable, 0).Tree; s.NumNames() != 3 || s.NumHolds() != 3 || s.NumConsumers() != 6 {
@@ -340,7 +340,7 @@ func TestChooseUnsupportedByLeader(t *testing.T) {
 	_, err := others(nodes, leader)[0].Choose(ctx, q)
 	expectCode(t, err, cluster.CodeNotReady)
 	if r := leader.choose(q); r.Refused != nil || r.Replayed {
-		t.Errorf("%+v", r)
+		t.Errorf("Choose() on the leader = %+v, want a new claim", r)
 	}
 }
 
@@ -369,6 +369,6 @@ func TestChooseFallsBackOnOlderLeader(t *testing.T) {
 	q := vcpuQuestion(t, 1, 1)
 	q.Choice.Request.Rules, q.Choice.Request.InOne = candidates.OneMachine, candidates.Machine
 	if r, err := others(nodes, leaderOf(t, nodes))[0].Choose(ctx, q); err != nil || r.Refused != nil || refused.Load() == 0 {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("Choose() = %+v, %v after %d rejected calls; want a claim after at least one", r, err, refused.Load())
 	}
 }

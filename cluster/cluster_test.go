@@ -501,7 +501,7 @@ func TestMalformedForwardRejected(t *testing.T) {
 		_, err := forward(body)
 		var refused *peer.Error
 		if !errors.As(err, &refused) || refused.Code != peer.CodeBadRequest {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("forwarding %s: got error %v, want CodeBadRequest", name, err)
 		}
 	}
 	// A malformed command does not affect the others in its call.
@@ -520,7 +520,7 @@ func TestMalformedForwardRejected(t *testing.T) {
 		}
 		answer, err := forward(append(counted(c.command), counted(good)...))
 		if err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("forwarding %s with a valid command: got error %v, want a result for each", name, err)
 			continue
 		}
 		if answer[0] != byte(c.code) {

@@ -126,7 +126,7 @@ func TestDirectoryReport(t *testing.T) {
 			if err := d.Entries(0, 1<<62, func(e offline.LogEntry) error {
 				kinds[e.Kind]++
 				if e.Unreadable != "" {
-					t.Errorf("%+v", e)
+					t.Errorf("got entry %+v, want it readable", e)
 				}
 				return nil
 			}); err != nil {
@@ -307,7 +307,7 @@ func TestWrongSnapshotIsFound(t *testing.T) {
 	}
 	r := openDirectory(t, deviant.config.DataDir).Report()
 	if len(r.Contradictions) == 0 || !strings.Contains(r.Contradictions[0], "replaying the log") || r.Diverged == nil || r.Diverged.Own != d.Own {
-		t.Errorf("%+v", r)
+		t.Errorf("Report() = %+v, want a contradiction from replaying the log, and a divergence with own digest %s", r, d.Own)
 	}
 	if r := openDirectory(t, leader.config.DataDir).Report(); len(r.Contradictions)+len(r.Damage) > 0 {
 		t.Errorf("the leader's: %q %q", r.Contradictions, r.Damage)
@@ -340,7 +340,7 @@ func TestInMemoryDivergence(t *testing.T) {
 	stopAll(t, nodes)
 	c := compareDirectories(t, deviant.config.DataDir, leader.config.DataDir)
 	if !c.Same || !strings.Contains(strings.Join(c.Notes, "\n"), "was in the memory of that process") {
-		t.Errorf("%+v", c)
+		t.Errorf("comparison = %+v, want the same state, and a note that the divergence was in memory", c)
 	}
 }
 
@@ -414,7 +414,7 @@ func TestEntriesThatDiffer(t *testing.T) {
 	// The checkpoint in its own log contradicts the forged one.
 	r := openDirectory(t, dirs[1]).Report()
 	if len(r.Contradictions) != 1 || !strings.Contains(r.Contradictions[0], fmt.Sprintf("the state at index %d ", c.Marked)) {
-		t.Errorf("%q", r.Contradictions)
+		t.Errorf("contradictions = %q, want one about the state at index %d", r.Contradictions, c.Marked)
 	}
 }
 
@@ -429,19 +429,19 @@ func TestInvalidDirectories(t *testing.T) {
 		return e.Code
 	}
 	if _, err := offline.OpenDirectory(empty, nil); code(err) != cluster.CodeInvalid {
-		t.Error(err)
+		t.Errorf("OpenDirectory() of an empty directory: got error %v, want CodeInvalid", err)
 	}
 	nodes := start(t, 1, nil)
 	stopAll(t, nodes)
 	other := start(t, 1, nil)
 	stopAll(t, other)
 	if c := compareDirectories(t, nodes[0].config.DataDir, other[0].config.DataDir); c.Same || c.Part != offline.PartCluster {
-		t.Errorf("%+v", c)
+		t.Errorf("comparison of two clusters = %+v, want a difference in PartCluster", c)
 	}
 	dir := nodes[0].config.DataDir
 	segments, err := filepath.Glob(filepath.Join(dir, "raft-wal", "*.wal"))
 	if err != nil || len(segments) != 1 {
-		t.Fatal(segments, err)
+		t.Fatalf("log segments = %q, %v; want one", segments, err)
 	}
 	b, err := os.ReadFile(segments[0])
 	if err != nil {
@@ -455,13 +455,13 @@ func TestInvalidDirectories(t *testing.T) {
 	if err != nil {
 		var corrupt *logstore.CorruptError
 		if code(err) != cluster.CodeInternal || !errors.As(err, &corrupt) || !strings.HasPrefix(corrupt.Path, dir) {
-			t.Errorf("%v", err)
+			t.Errorf("OpenDirectory() error = %v, want CodeInternal with a CorruptError below %s", err, dir)
 		}
 		return
 	}
 	defer func() { _ = d.Close() }()
 	if r := d.Report(); len(r.Damage) == 0 || !strings.Contains(strings.Join(r.Damage, " "), dir) {
-		t.Errorf("%+v", r)
+		t.Errorf("Report() = %+v, want corruption below %s", r, dir)
 	}
 }
 

@@ -205,7 +205,7 @@ func TestAllDisksFull(t *testing.T) {
 	})
 	for _, k := range nodes {
 		if _, err := k.Read(t.Context(), cluster.Linearizable, 0); err != nil {
-			t.Errorf("%s: %v", k.config.NodeID, err)
+			t.Errorf("linearizable read on %s with all disks full: got error %v, want none", k.config.NodeID, err)
 		}
 	}
 	for _, d := range disks {
@@ -317,7 +317,7 @@ func TestFullFileSystem(t *testing.T) {
 		_, err = ballast.Write(piece)
 	}
 	if !errors.Is(err, syscall.ENOSPC) {
-		t.Fatal(err)
+		t.Fatalf("filling the file system: got error %v, want ENOSPC", err)
 	}
 	awaitFailover(t, nodes, full, "second")
 	full.awaitTrouble("disk full")

@@ -188,7 +188,7 @@ func TestEncryptedCluster(t *testing.T) {
 		first.config.Keys = keys
 		err := first.tryOpen("")
 		if err == nil {
-			t.Fatal(first.Close(), "it starts with key:", name)
+			t.Fatalf("keys %s: the node started, want a MissingKeyError (Close() = %v)", name, first.Close())
 		}
 		if !errors.As(err, new(*atrest.MissingKeyError)) || !strings.Contains(err.Error(), `"april2"`) || errors.As(err, new(*cluster.DamageError)) {
 			t.Errorf("key %s: %v", name, err)
@@ -211,7 +211,7 @@ func TestEncryptedCluster(t *testing.T) {
 	}
 	report := d.Report()
 	if err := d.Close(); err != nil || len(report.Damage) > 0 || report.State == nil || report.State.Violation != "" || len(report.Keys) != 1 || report.Keys[0].Name != "april2" {
-		t.Errorf("%v: %+v", err, report)
+		t.Errorf("Report() = %+v, Close() = %v; want a valid state, no corruption and only the key april2", report, err)
 	}
 	first.config.Keys = r
 	first.open()
@@ -225,7 +225,7 @@ func TestEncryptedCluster(t *testing.T) {
 	}
 	states, err := filepath.Glob(first.path("snapshots", "*", "state.bin"))
 	if err != nil || len(states) == 0 {
-		t.Fatal(states, err)
+		t.Fatalf("snapshot state files = %q, %v; want at least one", states, err)
 	}
 	for _, path := range states {
 		b, err := os.ReadFile(path)

@@ -133,7 +133,7 @@ func steps(t *testing.T, op tree.Op) int {
 	}
 	count := 0
 	if _, _, err := s.Apply(0, tree.Txn{Ops: []tree.Op{op}}, func(int, string) error { count++; return nil }); err != nil {
-		t.Fatalf("%s: %v", op.Kind(), err)
+		t.Fatalf("Apply(%s) failed: %v", op.Kind(), err)
 	}
 	if count == 0 {
 		t.Fatalf("%s has no steps", op.Kind())

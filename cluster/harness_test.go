@@ -319,7 +319,7 @@ func (n *testNode) propose(cmd fsm.Command) fsm.Result {
 	defer cancel()
 	r, err := n.Propose(ctx, cmd)
 	if err != nil {
-		n.t.Fatalf("%s: %v", n.config.NodeID, err)
+		n.t.Fatalf("Propose() on %s failed: %v", n.config.NodeID, err)
 	}
 	if r.Refused != nil {
 		n.t.Fatalf("%s: refused: %v", n.config.NodeID, r.Refused)
@@ -333,7 +333,7 @@ func (n *testNode) read(level cluster.Level, index uint64) *cluster.View {
 	defer cancel()
 	v, err := n.Read(ctx, level, index)
 	if err != nil {
-		n.t.Fatalf("%s: %v", n.config.NodeID, err)
+		n.t.Fatalf("Read() on %s failed: %v", n.config.NodeID, err)
 	}
 	return v
 }
@@ -353,7 +353,7 @@ func sameDigests(t testing.TB, nodes []*testNode) [32]byte {
 		wg.Go(func() {
 			digests[i] = v.Digest()
 			if err := v.Tree.Check(); err != nil {
-				t.Errorf("%s: %v", n.config.NodeID, err)
+				t.Errorf("Check() of the state of %s = %v, want nil", n.config.NodeID, err)
 			}
 		})
 	}

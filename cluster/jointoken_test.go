@@ -106,7 +106,7 @@ func TestJoinTokens(t *testing.T) {
 		return cluster.JoinToken{}
 	}
 	if by := used(); by.UsedBy != fourth.Status().RaftID || by.Used.IsZero() {
-		t.Errorf("%+v", by)
+		t.Errorf("got token %+v, want it used by %s, with a time", by, fourth.Status().RaftID)
 	}
 
 	// After losing its directory it is a new server, but still needs no token.
@@ -150,7 +150,7 @@ func TestJoinTokenLimits(t *testing.T) {
 		var refused *cluster.Error
 		if _, _, err := one.MakeJoinToken(t.Context(), c.node, c.ttl); !errors.As(err, &refused) ||
 			refused.Code != cluster.CodeInvalid || !strings.HasPrefix(refused.Message, c.want) {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("MakeJoinToken(%q, %v) error = %v, want CodeInvalid that starts with %q", c.node, c.ttl, err, c.want)
 		}
 	}
 	if cluster.CheckJoinToken("tnj-x") == nil {

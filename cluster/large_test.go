@@ -61,7 +61,7 @@ func TestLargeCommands(t *testing.T) {
 		_, err := n.Propose(t.Context(), largeClaim(t, 40_000, true))
 		expectCode(t, err, cluster.CodeTooLarge)
 		if !strings.Contains(err.Error(), "the limit is 2097152") {
-			t.Error(err)
+			t.Errorf("Propose() error = %v, want one that gives the limit 2097152", err)
 		}
 	}
 	sameDigests(t, nodes)
@@ -76,7 +76,7 @@ func TestLargeCommandsWaitForOldMembers(t *testing.T) {
 		_, err := n.Propose(t.Context(), largeClaim(t, 10_000, false))
 		expectCode(t, err, cluster.CodeTooLarge)
 		if !strings.Contains(err.Error(), "the limit is 458752; split it") {
-			t.Error(err)
+			t.Errorf("Propose() error = %v, want one that gives the limit 458752 and says to split the command", err)
 		}
 	}
 }

@@ -69,7 +69,7 @@ func TestRemovalPreservesMajority(t *testing.T) {
 	left[0].propose(createRoot(t, "still written"))
 	for _, id := range []string{down.config.NodeID, left[1].config.NodeID} {
 		if err := left[0].RemoveMember(t.Context(), id); err != nil {
-			t.Fatalf("%s: %v", id, err)
+			t.Fatalf("RemoveMember(%s) = %v, want nil", id, err)
 		}
 	}
 	awaitMembers(t, left[0], left[0].config.NodeID)
@@ -82,7 +82,7 @@ func TestRemovesItself(t *testing.T) {
 	nodes := start(t, 4, nil)
 	for _, n := range others(nodes, leaderOf(t, nodes))[:2] {
 		if err := n.RemoveMember(t.Context(), n.config.NodeID); err != nil {
-			t.Errorf("%s: %v", n.config.NodeID, err)
+			t.Errorf("%s removing itself: got error %v, want none", n.config.NodeID, err)
 		}
 	}
 }

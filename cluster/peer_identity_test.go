@@ -109,11 +109,11 @@ func TestClusterWithPeerIdentities(t *testing.T) {
 	sameDigests(t, append(nodes, joins))
 	members, err := joins.Members(t.Context())
 	if err != nil || len(members) != 4 {
-		t.Fatal(members, err)
+		t.Fatalf("Members() = %+v, %v; want 4 members", members, err)
 	}
 	for _, m := range members {
 		if !m.Healthy {
-			t.Errorf("%+v", m)
+			t.Errorf("got member %+v, want it healthy", m)
 		}
 	}
 }
@@ -165,7 +165,7 @@ func TestStolenKey(t *testing.T) {
 	wantRefused(t, "n2 begins as n1", call(stolen, nodes[2], peer.VerbPledge, map[string]string{"cluster_id": "x", "from": stolen.Addr(), "node": "n1"}), "in the name of node n1")
 	wantRefused(t, "n3 begins with n1", call(dialWithKey(t, status.ClusterID, as("n3")), nodes[0], peer.VerbPledge, map[string]string{"cluster_id": "x", "from": stolen.Addr(), "node": "n3"}), "the lowest id may")
 	if members, err := nodes[0].Members(t.Context()); err != nil || len(members) != 3 {
-		t.Error(members, err)
+		t.Errorf("Members() = %+v, %v; want still 3 members", members, err)
 	}
 
 	// Raft messages that n2 sends in the name of n1: a vote request and AppendEntries.

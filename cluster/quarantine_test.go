@@ -84,7 +84,7 @@ func removeOne(k *supervisedNode, parts ...string) {
 	k.t.Helper()
 	found, err := filepath.Glob(k.path(parts...))
 	if err != nil || len(found) == 0 {
-		k.t.Fatal(found, err)
+		k.t.Fatalf("Glob(%s) = %q, %v; want at least one file", k.path(parts...), found, err)
 	}
 	if err := os.Remove(found[0]); err != nil {
 		k.t.Fatal(err)
@@ -96,11 +96,11 @@ func replace(k *supervisedNode, old, by string) {
 	k.t.Helper()
 	found, err := filepath.Glob(k.path("snapshots", "*", "meta.json"))
 	if err != nil || len(found) == 0 {
-		k.t.Fatal(found, err)
+		k.t.Fatalf("snapshot metadata files = %q, %v; want at least one", found, err)
 	}
 	b, err := os.ReadFile(found[0])
 	if err != nil || !strings.Contains(string(b), old) {
-		k.t.Fatalf("%s: %v", b, err)
+		k.t.Fatalf("ReadFile(%s) = %q, %v; want it to contain %q", found[0], b, err, old)
 	}
 	if err := os.WriteFile(found[0], []byte(strings.Replace(string(b), old, by, 1)), 0o600); err != nil {
 		k.t.Fatal(err)

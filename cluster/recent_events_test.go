@@ -21,11 +21,11 @@ func TestRecentEventsSurviveRestart(t *testing.T) {
 	for _, h := range node.Status().Lately {
 		counts[h.Kind] += h.Count
 		if h.What == "" || h.First.After(h.Last) || time.Since(h.First) > time.Hour {
-			t.Errorf("%+v", h)
+			t.Errorf("got event %+v, want a description, and a first time within the past hour and not after the last", h)
 		}
 	}
 	if counts[cluster.HappenedStart] != 2 || counts[cluster.HappenedElection] < 2 {
-		t.Errorf("%v", counts)
+		t.Errorf("event counts = %v, want 2 starts and at least 2 elections", counts)
 	}
 }
 

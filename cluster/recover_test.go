@@ -57,7 +57,7 @@ func TestRecover(t *testing.T) {
 		t.Fatal(err)
 	}
 	if founded.ClusterID == oldCluster || founded.RaftID == survivor.Status().RaftID || founded.Replaced == "" || founded.RaisedBy.Generations < offline.RaiseLeast {
-		t.Errorf("%+v", founded)
+		t.Errorf("recovery = %+v, want new cluster and Raft IDs, a replaced directory, and generations raised by at least %d", founded, offline.RaiseLeast)
 	}
 	if _, err := os.Stat(filepath.Join(founded.Replaced, "node.json")); err != nil {
 		t.Error(err)
@@ -73,7 +73,7 @@ func TestRecover(t *testing.T) {
 		t.Error("the state is not what the survivor had")
 	}
 	if again := survivor.propose(known); !again.Replayed {
-		t.Errorf("%+v", again)
+		t.Errorf("repeating a request from before the recovery = %+v, want it replayed", again)
 	}
 	survivor.refused(staleWrite(t, "host-1", 0), tree.CodeConflict)
 	survivor.propose(createRoot(t, "host-2"))
@@ -100,7 +100,7 @@ func TestRecover(t *testing.T) {
 	}
 	all, err := survivor.Members(t.Context())
 	if err != nil || len(all) != 3 {
-		t.Errorf("%+v, %v", all, err)
+		t.Errorf("Members() = %+v, %v; want 3 members", all, err)
 	}
 }
 

@@ -53,7 +53,7 @@ func checkDirectory(t *testing.T, path string) offline.DirectoryReport {
 	defer d.Close()
 	r := d.Report()
 	if len(r.Damage) > 0 || len(r.Contradictions) > 0 || r.State == nil || r.State.Violation != "" {
-		t.Fatalf("%s: %+v", path, r)
+		t.Fatalf("Report() of %s = %+v, want a valid state without corruption or contradictions", path, r)
 	}
 	return r
 }
@@ -121,17 +121,17 @@ func TestRestore(t *testing.T) {
 				t.Fatal(err)
 			}
 			if founded.ClusterID == old.Status().ClusterID || founded.Index != view.Index+500_000 || founded.Term != 7 || founded.Providers != 2 || founded.Replaced != "" {
-				t.Errorf("%+v", founded)
+				t.Errorf("Restore() = %+v, want a new cluster ID, index %d, term 7, 2 providers and nothing replaced", founded, view.Index+500_000)
 			}
 			if report := checkDirectory(t, at); report.State.Digest != founded.Digest || report.Term != 7 || report.RaftLog != string(engine) || len(report.Members) != 1 {
-				t.Errorf("%+v", report)
+				t.Errorf("Report() = %+v, want digest %s, term 7, log %s and 1 member", report, founded.Digest, engine)
 			}
 			info, err := os.Stat(at)
 			if err != nil || info.Mode().Perm() != 0o700 {
-				t.Error(info, err)
+				t.Errorf("Stat() of the restored directory = %+v, %v; want mode 0700", info, err)
 			}
 			if entries, _ := os.ReadDir(at); len(entries) != 3 {
-				t.Errorf("%v", entries)
+				t.Errorf("the restored directory contains %v, want 3 entries", entries)
 			}
 
 			n := &testNode{t: t, addr: clustertest.FreeAddr(t), config: cluster.Config{
@@ -144,17 +144,17 @@ func TestRestore(t *testing.T) {
 				t.Error("the state is not that of the archive")
 			}
 			if s := n.Status(); s.ClusterID != founded.ClusterID || s.RaftID != founded.RaftID || s.Term <= 7 {
-				t.Errorf("%+v", s)
+				t.Errorf("Status() = %+v, want cluster %s, server %s and a term above 7", s, founded.ClusterID, founded.RaftID)
 			}
 			// A generation from the old cluster causes a conflict.
 			n.refused(staleWrite(t, "host-1", generation), tree.CodeConflict)
 			n.propose(staleWrite(t, "host-1", generation+5000))
 			// A request recorded in the backup is not executed again, but a later one is.
 			if again := n.propose(known); !again.Replayed || again.Index != first.Index {
-				t.Errorf("%+v", again)
+				t.Errorf("repeating a request from before the backup = %+v, want it replayed from index %d", again, first.Index)
 			}
 			if again := n.propose(lost); again.Replayed {
-				t.Errorf("%+v", again)
+				t.Errorf("repeating a request from after the backup = %+v, want it executed again", again)
 			}
 			if engine == logstore.EngineBolt {
 				return
@@ -201,14 +201,14 @@ func TestRestoreRefuses(t *testing.T) {
 		_, err := offline.Restore(r)
 		var e *cluster.Error
 		if !errors.As(err, &e) || e.Code != cluster.CodeInvalid {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Restore() error = %v, want CodeInvalid", name, err)
 		}
 		if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("%s: the directory is there", name)
 		}
 	}
 	if entries, err := os.ReadDir(used); err != nil || len(entries) != 1 {
-		t.Error(entries, err)
+		t.Errorf("the directory in use contains %v, %v; want still 1 entry", entries, err)
 	}
 	// The root of a new file system counts as empty.
 	mounted := t.TempDir()
@@ -228,7 +228,7 @@ func TestRaiseSince(t *testing.T) {
 		0: 1_000_000, -time.Hour: 1_000_000, time.Second: 1_001_000, 24 * time.Hour: 87_400_000,
 	} {
 		if r := offline.RaiseSince(taken, taken.Add(d)); r.Generations != want || r.Index != 100*want {
-			t.Errorf("%v: %+v", d, r)
+			t.Errorf("RaiseSince() after %v = %+v, want generations %d and index %d", d, r, want, 100*want)
 		}
 	}
 }

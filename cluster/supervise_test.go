@@ -87,7 +87,7 @@ func (k *supervisedNode) propose(names ...string) {
 		await(k.t, "provider "+name+" is there", func(ctx context.Context) error {
 			r, err := k.Propose(ctx, cmd)
 			if err == nil && r.Refused != nil {
-				k.t.Fatal(r.Refused)
+				k.t.Fatalf("creating provider %s was rejected: %v", name, r.Refused)
 			}
 			return err
 		})
@@ -207,7 +207,7 @@ func flipByte(t testing.TB, path, text string) {
 	t.Helper()
 	found, err := filepath.Glob(path)
 	if err != nil || len(found) == 0 {
-		t.Fatalf("%s: %v, %v", path, found, err)
+		t.Fatalf("Glob(%s) = %q, %v; want at least one file", path, found, err)
 	}
 	for _, file := range slices.Backward(found) {
 		b, err := os.ReadFile(file)

@@ -16,7 +16,7 @@ func timedHold(t *testing.T, n *testNode, d time.Duration) tree.UUID {
 	q := vcpuQuestion(t, 1, 1)
 	q.Choice.For = d.Microseconds()
 	if r := n.choose(q); r.Refused != nil {
-		t.Fatal(r.Refused)
+		t.Fatalf("a claim for %v was rejected: %v", d, r.Refused)
 	}
 	return q.Choice.Consumers[0].Consumer
 }

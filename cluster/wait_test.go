@@ -23,7 +23,7 @@ func (n *testNode) chooseUntilServed(q cluster.Question) fsm.Result {
 	for {
 		r, waiting, err := n.ChooseInTurn(ctx, q, turn)
 		if err != nil {
-			n.t.Errorf("%s: %v", n.config.NodeID, err)
+			n.t.Errorf("ChooseInTurn() on %s failed: %v", n.config.NodeID, err)
 			return r
 		}
 		if waiting == nil {

@@ -33,7 +33,7 @@ func testView(t testing.TB, providers int) *fsm.View {
 		at := tree.Time(1<<40) * 1000
 		results, err := m.Apply(uint64(i)+5, fsm.EncodeBatch(at, [][]byte{command}))
 		if err != nil || results[0].Refused != nil {
-			t.Fatal(err, results)
+			t.Fatalf("Apply() = %+v, %v; want the provider created", results, err)
 		}
 	}
 	return m.View()
@@ -64,14 +64,14 @@ func TestRoundTrip(t *testing.T) {
 		} {
 			c, back, err := Read(from)
 			if err != nil {
-				t.Fatalf("%d, %s: %v", n, name, err)
+				t.Fatalf("%d providers, %s: Read() failed: %v", n, name, err)
 			}
 			if c.Header != h || c.Bytes != int64(len(b)) || c.Digest != hex.EncodeToString(digest[:]) || back.Digest() != digest || back.Index != v.Index {
-				t.Errorf("%d, %s: %+v", n, name, c)
+				t.Errorf("%d providers, %s: Read() = %+v and a state at index %d with digest %x; want header %+v, %d bytes, index %d and digest %x", n, name, c, back.Index, back.Digest(), h, len(b), v.Index, digest)
 			}
 		}
 		if c, err := Verify(bytes.NewReader(b)); err != nil || c.Header != h || c.Bytes != int64(len(b)) {
-			t.Errorf("%d: %+v, %v", n, c, err)
+			t.Errorf("%d providers: Verify() = %+v, %v; want header %+v and %d bytes", n, c, err, h, len(b))
 		}
 	}
 }
@@ -84,14 +84,14 @@ func TestCorruptionDetected(t *testing.T) {
 	expectRejected := func(what string, b []byte) {
 		t.Helper()
 		if _, err := Verify(bytes.NewReader(b)); !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrVersion) {
-			t.Fatalf("%s: %v", what, err)
+			t.Fatalf("%s: Verify() error = %v, want ErrDamaged or ErrVersion", what, err)
 		}
 		tried++
 		if tried%41 != 0 { // Read builds the state, so run it only now and then
 			return
 		}
 		if _, v, err := Read(bytes.NewReader(b)); v != nil || !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrVersion) {
-			t.Fatalf("%s: %v", what, err)
+			t.Fatalf("%s: Read() = %p, %v; want no view, and ErrDamaged or ErrVersion", what, v, err)
 		}
 	}
 	offsets := func(yield func(int) bool) { // every offset near both ends, and a sample in between
@@ -135,7 +135,7 @@ func TestHeaderMustMatchState(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, _, err := Read(&b); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "metadata gives the "+what) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("wrong %s: Read() error = %v, want ErrDamaged that names this field", what, err)
 		}
 	}
 }
@@ -200,12 +200,12 @@ func FuzzRead(f *testing.F) {
 		c, v, err := Read(bytes.NewReader(sealed))
 		if err != nil {
 			if v != nil || !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrVersion) {
-				t.Fatal(v, err)
+				t.Fatalf("Read() = %p, %v; want no view, and ErrDamaged or ErrVersion", v, err)
 			}
 			return
 		}
 		if c.Index != v.Index || c.Bytes != int64(len(sealed)) || v.Tree.Check() != nil {
-			t.Fatalf("%+v", c)
+			t.Fatalf("Read() = %+v and a state whose Check() = %v; want index %d, %d bytes and a valid state", c, v.Tree.Check(), v.Index, len(sealed))
 		}
 		if _, err := Verify(bytes.NewReader(sealed)); err != nil {
 			t.Fatal(err)

@@ -104,7 +104,7 @@ func seal(t testing.TB, k *Key, context string, text []byte, writeSize int) []by
 	for len(text) > 0 {
 		n := min(writeSize, len(text))
 		if m, err := w.Write(text[:n]); err != nil || m != n {
-			t.Fatal(m, err)
+			t.Fatalf("Write() = %d, %v; want %d, nil", m, err, n)
 		}
 		text = text[n:]
 	}
@@ -129,7 +129,7 @@ func headerLen(t testing.TB, sealed []byte) int {
 	t.Helper()
 	_, size, ok, err := StreamHead(sealed[:min(len(sealed), StreamHeadMax)])
 	if !ok || err != nil {
-		t.Fatal(ok, err)
+		t.Fatalf("StreamHead() = %t, %v; want a header", ok, err)
 	}
 	return size
 }
@@ -182,7 +182,7 @@ func TestTamperedStreams(t *testing.T) {
 	} {
 		got, err := open(bytes.Join(b, nil), keys, "7")
 		if !errors.Is(err, ErrForged) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got error %v, want ErrForged", name, err)
 		}
 		if !bytes.HasPrefix(text, got) {
 			t.Errorf("%s: gave %d bytes that are not authentic", name, len(got))
@@ -208,7 +208,7 @@ func TestMissingKeysAreNamed(t *testing.T) {
 	} {
 		var missing *MissingKeyError
 		if _, err := open(sealed, keys, ""); !errors.As(err, &missing) || !strings.Contains(err.Error(), `"march" (`) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got error %v, want a MissingKeyError that names the key march", name, err)
 		}
 	}
 	// Keys are matched by fingerprint, not by name.
@@ -247,7 +247,7 @@ func TestParse(t *testing.T) {
 		k, err := Parse([]byte(c.text))
 		if err != nil {
 			if !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "Secret") || strings.Contains(err.Error(), "AAAA") {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: Parse() error = %v, want one that contains %q and quotes no key", name, err, c.want)
 			}
 			continue
 		}
@@ -295,7 +295,7 @@ func TestReadFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	if k, err := ReadFile(path); err != nil || k.ActiveRef().Name != "k1" {
-		t.Fatal(k, err)
+		t.Fatalf("ReadFile() = %v, %v; want k1 as the active key", k, err)
 	}
 	if err := os.Chmod(path, 0o440); err != nil {
 		t.Fatal(err)

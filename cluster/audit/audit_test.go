@@ -221,15 +221,15 @@ func TestRequestRecords(t *testing.T) {
 	w.close()
 	wantLines(t, dir, "begin 0", "request 0", "1.0", "1.1", "2.0", "2.1", "request 2", "3.0", "3.1", "request 3", "4.0")
 	if r := mustVerify(t, dir); r.Changes != 7 || len(r.Gaps) != 0 {
-		t.Errorf("%+v", r)
+		t.Errorf("Verify() = %+v, want 7 changes and no gaps", r)
 	}
 	page, err := Search(t.Context(), dir, Query{User: "mallory", Limit: 10})
 	if err != nil || len(page.Records) != 3 || !reflect.DeepEqual(page.Records[0].Ops, request.Ops) || page.Records[0].Outcome != "forbidden" {
-		t.Errorf("%+v, %v", page, err)
+		t.Errorf("Search() = %+v, %v; want 3 records, the first forbidden and with the ops %q", page, err, request.Ops)
 	}
 	files, err := filepath.Glob(filepath.Join(dir, "*.jsonl"))
 	if err != nil || len(files) == 0 {
-		t.Fatal(files, err)
+		t.Fatalf("audit files = %q, %v; want at least one", files, err)
 	}
 	for _, f := range files {
 		if b, err := os.ReadFile(f); err != nil || bytes.Contains(b, []byte(`"kind":"request"`)) {
@@ -350,7 +350,7 @@ func TestRotation(t *testing.T) {
 	for _, path := range append(files, indexesIn(t, dir)...) {
 		info, err := os.Stat(path)
 		if err != nil || info.Mode().Perm() != 0o600 || info.Size() > 5000 {
-			t.Errorf("%s: %v, %v", path, info, err)
+			t.Errorf("Stat(%s) = %+v, %v; want mode 0600 and at most 5000 bytes", path, info, err)
 		}
 	}
 }

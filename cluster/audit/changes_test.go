@@ -27,7 +27,7 @@ func applyOps(t testing.TB, level int, ops ...tree.Op) []Record {
 		}
 		e := Entry{Index: uint64(i + 2), Term: 1, Data: fsm.EncodeBatch(1e15, [][]byte{command})} //nolint:gosec // a few
 		if e.Results, err = m.Apply(e.Index, e.Data); err != nil || e.Results[0].Refused != nil {
-			t.Fatalf("%s: %v, %+v", op.Kind(), err, e.Results)
+			t.Fatalf("Apply(%s) = %+v, %v; want it applied", op.Kind(), e.Results, err)
 		}
 		records, err := e.Records()
 		if err != nil {

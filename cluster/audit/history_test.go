@@ -34,7 +34,7 @@ func writeAudit(t testing.TB, dir string, ops ...tree.Op) *tree.State {
 		last++
 		e := Entry{Index: last, Term: 1, Data: fsm.EncodeBatch(1e15, [][]byte{command})}
 		if e.Results, err = m.Apply(e.Index, e.Data); err != nil {
-			t.Fatalf("%s: %v", op.Kind(), err)
+			t.Fatalf("Apply(%s) failed: %v", op.Kind(), err)
 		}
 		if err := w.Add(e); err != nil {
 			t.Fatal(err)

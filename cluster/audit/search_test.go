@@ -102,7 +102,7 @@ func TestSearchErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	if have := searchAll(t, dir, Query{Limit: 100}); len(have) != 9 {
-		t.Errorf("%q", have)
+		t.Errorf("with a partly written line, Search() found %q, want the 9 complete records", have)
 	}
 	changed := strings.Replace(string(content), "CUSTOM_5_0", "CUSTOM_5_9", 1)
 	if err := os.WriteFile(path, []byte(changed), 0o600); err != nil {

@@ -36,7 +36,7 @@ func TestMajority(t *testing.T) {
 		}
 		have, ok := majority(votes, c.voters)
 		if ok != (c.want != 0) || have != digest(c.want) {
-			t.Errorf("%s: %v %v", c.name, have, ok)
+			t.Errorf("%s: majority() = %v, %t; want %v, %t", c.name, have, ok, digest(c.want), c.want != 0)
 		}
 		if differ(votes) != c.differ {
 			t.Errorf("%s: differ %v", c.name, differ(votes))

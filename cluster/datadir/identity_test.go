@@ -30,7 +30,7 @@ func TestIdentityDetectsBitFlips(t *testing.T) {
 		return Read(dir, "n1")
 	}
 	if got, err := read(good); err != nil || got != id {
-		t.Fatalf("%+v, %v", got, err)
+		t.Fatalf("Read() = %+v, %v; want %+v", got, err, id)
 	}
 	for i := range good {
 		for bit := range 8 {

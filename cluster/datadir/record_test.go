@@ -43,7 +43,7 @@ func TestReleasedFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := f(dir); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("reading and rewriting %s failed: %v", name, err)
 		}
 		if got, err := os.ReadFile(path); err != nil || string(got) != string(old) {
 			t.Errorf("%s is written as %s, %v", name, got, err)
@@ -64,7 +64,7 @@ func TestReleasedFiles(t *testing.T) {
 func TestMark(t *testing.T) {
 	dir := t.TempDir()
 	if m, err := ReadMark(dir); m != nil || err != nil {
-		t.Fatalf("%+v, %v", m, err)
+		t.Fatalf("ReadMark() of an empty directory = %+v, %v; want nil, nil", m, err)
 	}
 	first := &DamageError{Path: "raft-wal", Index: 7, Reason: "flipped"}
 	for _, d := range []*DamageError{first, {Path: "another", Reason: "later"}} {
@@ -74,12 +74,12 @@ func TestMark(t *testing.T) {
 	}
 	m, err := ReadMark(dir)
 	if err != nil || !reflect.DeepEqual(m.Damage(), first) || time.Since(m.Found) > time.Hour {
-		t.Fatalf("%+v, %v", m, err)
+		t.Fatalf("ReadMark() = %+v, %v; want a recent mark of the first corruption, %+v", m, err, first)
 	}
 	if err := os.WriteFile(filepath.Join(dir, MarkFile), []byte(`{"format": 1}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if m, err := ReadMark(dir); err != nil || m == nil || m.Aside != "" {
-		t.Errorf("%+v, %v", m, err)
+		t.Errorf("ReadMark() of a mark with only a format = %+v, %v; want a mark without Aside", m, err)
 	}
 }

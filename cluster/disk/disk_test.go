@@ -76,7 +76,7 @@ func TestFreeSpaceHysteresis(t *testing.T) {
 		{Space{Free: 99 << 20}, false, true}, {Space{Free: 1 << 40, ReadOnly: true}, false, true},
 	} {
 		if wantErr := d.spaceError(c.space, c.wasLow); (wantErr != nil) != c.wantErr {
-			t.Errorf("%+v: %v", c, wantErr)
+			t.Errorf("spaceError(%+v, %t) = %v, want an error: %t", c.space, c.wasLow, wantErr, c.wantErr)
 		}
 	}
 }

@@ -20,6 +20,6 @@ func TestNoEffectWithoutBuildTag(t *testing.T) {
 	cmd.Env = append(os.Environ(), iterationsEnv+"=5", "TREENODE_FAILPOINT_FILE="+file)
 	out, err := cmd.Output()
 	if err != nil || !strings.HasSuffix(string(out), "\n5\n") {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("the child printed %q and ended with %v; want all 5 iterations and no error", out, err)
 	}
 }

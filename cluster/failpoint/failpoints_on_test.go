@@ -50,7 +50,7 @@ func TestKillsAtArmedPoint(t *testing.T) {
 		}
 		var exit *exec.ExitError
 		if err := cmd.Wait(); !errors.As(err, &exit) || exit.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
-			t.Fatalf("%v: %s", err, &stderr)
+			t.Fatalf("the child ended with %v, want SIGKILL; stderr: %s", err, &stderr)
 		}
 		if !armLate && passed != 2 || armLate && passed < 12 || !strings.Contains(stderr.String(), "failpoint: apply-before") {
 			t.Errorf("killed after it passed %d times, armed later: %v, and said %q", passed, armLate, &stderr)

@@ -31,7 +31,7 @@ func indexes(p Page) []uint64 {
 func TestResumeHasNoGapsOrDuplicates(t *testing.T) {
 	f := New(10)
 	if _, err := f.After(9); !errors.Is(err, ErrGone) {
-		t.Errorf("%v", err)
+		t.Errorf("After(9) on a feed that starts at 10: got error %v, want ErrGone", err)
 	}
 	f.Add(newEntry(t, 11, 1))
 	f.Add(Entry{Index: 12}) // changed nothing
@@ -95,9 +95,9 @@ func TestEvictionAtByteLimit(t *testing.T) {
 		t.Errorf("%d bytes in %d entries", f.bytes, len(f.entries))
 	}
 	if _, err := f.After(2); !errors.Is(err, ErrGone) {
-		t.Errorf("%v", err)
+		t.Errorf("After(2) error = %v, want ErrGone", err)
 	}
 	if p, err := f.After(3); err != nil || len(p.Entries) != 2 {
-		t.Errorf("%v, %v", indexes(p), err)
+		t.Errorf("After(3) = %v, %v; want 2 entries", indexes(p), err)
 	}
 }

@@ -69,7 +69,7 @@ func (w *testCluster) append(entry []byte) {
 	defer w.mu.Unlock()
 	results, err := w.machine.Apply(w.machine.View().Index+1, entry)
 	if err != nil || len(results) > 0 && results[0].Refused != nil {
-		w.t.Fatal(results, err)
+		w.t.Fatalf("Apply() = %+v, %v; want the entry applied", results, err)
 	}
 	w.view = w.machine.View()
 }

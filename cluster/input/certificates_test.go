@@ -15,7 +15,7 @@ func TestKeyWithPassphrase(t *testing.T) {
 		"-----BEGIN RSA PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-256-CBC,00\n\nAAAA\n-----END RSA PRIVATE KEY-----\n",
 	} {
 		if _, err := input.KeyPair("n.crt", []byte(cert), "n.key", []byte(key)); err == nil || !strings.Contains(err.Error(), "n.key:1: the key is protected by a passphrase") {
-			t.Error(err)
+			t.Errorf("KeyPair() error = %v, want one that says that n.key is protected by a passphrase", err)
 		}
 	}
 }

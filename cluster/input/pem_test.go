@@ -62,7 +62,7 @@ func TestPEMErrors(t *testing.T) {
 	b, key := newCert(t, "b")
 	lines := strings.Count(a, "\n")
 	if lines < 5 {
-		t.Fatal(a)
+		t.Fatalf("the test certificate has %d lines, want at least 5:\n%s", lines, a)
 	}
 	for name, c := range map[string]struct{ text, want string }{
 		"a dash too few":       {a + b[1:], "damaged"},
@@ -96,13 +96,13 @@ func TestKeyPair(t *testing.T) {
 	other, _ := newCert(t, "b")
 	both := []byte("\ufeff" + key + "\ufeff" + cert)
 	if pair, err := input.KeyPair("c", both, "k", both); err != nil || pair.Leaf.Subject.CommonName != "a" {
-		t.Error(err)
+		t.Errorf("KeyPair() of one file with both = %v, %v; want the certificate of a", pair, err)
 	}
 	if _, err := input.KeyPair("c", []byte(other), "k", []byte(key)); err == nil || !strings.HasPrefix(err.Error(), "c, k: ") {
-		t.Error(err)
+		t.Errorf("KeyPair() with another certificate: got error %v, want one that names both files", err)
 	}
 	if _, err := input.KeyPair("c", []byte(cert), "k", []byte(key[1:])); err == nil || !strings.HasPrefix(err.Error(), "k:1: ") {
-		t.Error(err)
+		t.Errorf("KeyPair() with a malformed key: got error %v, want one at k:1", err)
 	}
 }
 

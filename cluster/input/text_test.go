@@ -38,7 +38,7 @@ func TestText(t *testing.T) {
 		"UTF-16 of Windows": encodeUTF16LE("\ufeff" + strings.ReplaceAll(plain, "\n", "\r\n")),
 	} {
 		if got, err := input.Text("f", []byte(content)); err != nil || string(got) != plain {
-			t.Errorf("%s: %q, %v", name, got, err)
+			t.Errorf("%s: Text() = %q, %v; want %q", name, got, err, plain)
 		}
 	}
 	for content, want := range map[string]string{
@@ -57,7 +57,7 @@ func TestText(t *testing.T) {
 func TestSecret(t *testing.T) {
 	for _, content := range []string{"s3 cret", "s3 cret\n", "\ufeffs3 cret\r\n", " s3 cret \u00a0\n\n", encodeUTF16LE("\ufeffs3 cret\r\n"), "\u200bs3 cret"} {
 		if got, err := input.Secret("f", []byte(content)); err != nil || got != "s3 cret" {
-			t.Errorf("%q: %q, %v", content, got, err)
+			t.Errorf("Secret(%q) = %q, %v; want %q", content, got, err, "s3 cret")
 		}
 	}
 	for content, want := range map[string]string{"": "f: the value is empty", " \n\ufeff": "f: the value is empty", "s3cret\ns3cret": "f: the value has several lines"} {
@@ -69,9 +69,9 @@ func TestSecret(t *testing.T) {
 
 func TestList(t *testing.T) {
 	if got := input.List("a, b ,,c", "", " ,", "\u00a0d\n"); !slices.Equal(got, []string{"a", "b", "c", "d"}) {
-		t.Errorf("%q", got)
+		t.Errorf("List() = %q, want a, b, c and d", got)
 	}
 	if got := input.List("", " "); got != nil {
-		t.Errorf("%q", got)
+		t.Errorf("List() of blanks = %q, want nil", got)
 	}
 }

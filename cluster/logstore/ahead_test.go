@@ -199,7 +199,7 @@ func TestAheadAfterAFailedWrite(t *testing.T) {
 	}
 	for name, call := range calls {
 		if err := call(); !errors.Is(err, broken) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s after a failed write: got error %v, want %v", name, err, broken)
 		}
 	}
 	a.Close()
@@ -215,7 +215,7 @@ func TestAheadWrittenCanceled(t *testing.T) {
 	end := a.expectBlocked("Written", func() error { return a.Written(2, cancel) })
 	close(cancel)
 	if err := end(); !errors.Is(err, logstore.ErrClosed) {
-		t.Error(err)
+		t.Errorf("canceled Written() = %v, want ErrClosed", err)
 	}
 	a.log.pass <- nil
 	a.Close()
@@ -241,7 +241,7 @@ func TestAheadRejectsOutOfOrderEntries(t *testing.T) {
 	var order *logstore.OrderError
 	for _, logs := range [][]*raft.Log{commands(5, 5), commands(3, 3), {commands(4, 4)[0], commands(6, 6)[0]}, {nil}} {
 		if err := a.StoreLogs(logs); !errors.As(err, &order) {
-			t.Errorf("%v: %v", logs, err)
+			t.Errorf("StoreLogs(%v) = %v, want an OrderError", logs, err)
 		}
 	}
 	if err := a.StoreLogs(commands(4, 5)); err != nil {

@@ -222,7 +222,7 @@ func TestMovedWithItsIndex(t *testing.T) {
 	}
 	var corrupt *CorruptError
 	if err := s.GetLog(5, &raft.Log{}); !errors.As(err, &corrupt) || corrupt.Index != 5 {
-		t.Fatal(err)
+		t.Fatalf("GetLog(5) = %v, want a CorruptError at index 5", err)
 	}
 }
 
@@ -260,7 +260,7 @@ func TestHoleWhileOpen(t *testing.T) {
 	}
 	var corrupt *CorruptError
 	if err := s.GetLog(5, &raft.Log{}); !errors.As(err, &corrupt) || corrupt.Index != 5 {
-		t.Fatal(err)
+		t.Fatalf("GetLog(5) = %v, want a CorruptError at index 5", err)
 	}
 }
 
@@ -386,7 +386,7 @@ func TestNoDatabase(t *testing.T) {
 		}
 		_, err := Open(path, Options{})
 		if !errors.As(err, new(*CorruptError)) && !errors.As(err, new(*OpenError)) || !strings.Contains(err.Error(), path) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Open() error = %v, want a CorruptError or OpenError that names %s", name, err, path)
 		}
 		if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, data) {
 			t.Errorf("%s: the file was changed (%v)", name, err)
@@ -416,12 +416,12 @@ func TestScrub(t *testing.T) {
 		}
 		return nil
 	}); !errors.Is(err, stop) {
-		t.Fatal(err)
+		t.Fatalf("Scrub() = %v, want the callback's error, %v", err, stop)
 	}
 
 	ctx, cancel := context.WithCancel(t.Context())
 	if err := s.Scrub(ctx, func(uint64) error { cancel(); return nil }); !errors.Is(err, context.Canceled) {
-		t.Fatal(err)
+		t.Fatalf("canceled Scrub() = %v, want context.Canceled", err)
 	}
 
 	// Compact the log past the scrub's position, and truncate its end.

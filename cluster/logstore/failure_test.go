@@ -212,7 +212,7 @@ func TestFailedDeletionMayHaveHappened(t *testing.T) {
 		return errors.Join(errDisk, inner.Inner.DeleteRange(1, 3))
 	})
 	if err := s.DeleteRange(1, 3); !errors.Is(err, errDisk) {
-		t.Fatal(err)
+		t.Fatalf("DeleteRange() = %v, want %v", err, errDisk)
 	}
 	if err := s.GetLog(2, &raft.Log{}); !errors.Is(err, errDisk) {
 		t.Errorf("an entry that may be deleted: %v", err)
@@ -231,7 +231,7 @@ func TestFailedReadIsCorruption(t *testing.T) {
 		var corrupt *CorruptError
 		for range 3 {
 			if err := s.GetLog(4, &raft.Log{}); !errors.As(err, &corrupt) || corrupt.Index != 4 {
-				t.Fatal(err)
+				t.Fatalf("GetLog(4) = %v, want a CorruptError at index 4", err)
 			}
 		}
 		if len(reported.all()) != 1 {
@@ -263,7 +263,7 @@ func TestOnFailureRunsBeforeCallReturns(t *testing.T) {
 	close(release)
 	for range 2 {
 		if err := <-results; !errors.As(err, new(*CorruptError)) {
-			t.Error(err)
+			t.Errorf("the call returned %v, want a CorruptError", err)
 		}
 	}
 }
@@ -346,7 +346,7 @@ func TestStallDuringOpen(t *testing.T) {
 	inner.inject(func(op Op) error {
 		if op == OpSet {
 			if err := <-reported; !errors.As(err, new(*StallError)) {
-				t.Error(err)
+				t.Errorf("the store reported %v, want a StallError", err)
 			}
 		}
 		return nil
@@ -369,7 +369,7 @@ func TestNewFails(t *testing.T) {
 		inner.inject(failOn(op))
 		var open *OpenError
 		if _, err := New("some file", inner, Options{}); !errors.As(err, &open) || open.Path != "some file" || !errors.Is(err, errDisk) {
-			t.Errorf("%s: %v", op, err)
+			t.Errorf("New() with a failing %s: got error %v, want an OpenError with the path that wraps %v", op, err, errDisk)
 		}
 		if err := bolt.Close(); err != nil {
 			t.Fatal(err)

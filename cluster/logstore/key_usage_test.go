@@ -211,11 +211,11 @@ func TestEncryptedEntryBoundToHeader(t *testing.T) {
 		putChecksum(&o)
 		var l raft.Log
 		if reason := verifyLog(o.Index, &o); reason != "" {
-			t.Fatal(reason)
+			t.Fatalf("changed %s: verifyLog() = %q, want the new checksum accepted", name, reason)
 		}
 		reason, missing := openLog(&o, &l, k)
 		if (reason == "") != (name == "nothing") || missing != (atrest.ID{}) {
-			t.Errorf("%s: %q, %v", name, reason, missing)
+			t.Errorf("changed %s: openLog() = %q, %v; want no missing key, and a reason only if something changed", name, reason, missing)
 		}
 	}
 }

@@ -33,7 +33,7 @@ func TestFullDisk(t *testing.T) {
 	cmd.Env = append(os.Environ(), childVar+"=1")
 	out, err := cmd.CombinedOutput()
 	if err != nil || !bytes.Contains(out, []byte("all as it should be")) {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("the child ended with %v, want it to report success; output:\n%s", err, out)
 	}
 	t.Logf("%s", out)
 }
@@ -144,7 +144,7 @@ func asNobody(t *testing.T, f func() error) error {
 	go func() {
 		runtime.LockOSThread() // never unlocked: the thread ends with the goroutine
 		if _, _, errno := syscall.RawSyscall(syscall.SYS_SETFSUID, 65534, 0, 0); errno != 0 {
-			t.Error(errno)
+			t.Errorf("setfsuid failed: %v", errno)
 		}
 		result <- f()
 	}()

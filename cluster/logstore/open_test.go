@@ -43,7 +43,7 @@ func TestLocked(t *testing.T) {
 	took := time.Since(start)
 	var open *OpenError
 	if !errors.As(err, &open) || !errors.Is(err, ErrLocked) || !strings.Contains(err.Error(), path) {
-		t.Fatal(err)
+		t.Fatalf("Open() of a locked store: got error %v, want an OpenError that wraps ErrLocked and names %s", err, path)
 	}
 	if took > 3*time.Second {
 		t.Errorf("it took %v", took)
@@ -67,7 +67,7 @@ func TestCannotOpen(t *testing.T) {
 	} {
 		var open *OpenError
 		if _, err := Open(path, Options{}); !errors.As(err, &open) || !strings.Contains(err.Error(), path) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Open() error = %v, want an OpenError that names %s", name, err, path)
 		} else {
 			t.Logf("%s: %v", name, err)
 		}

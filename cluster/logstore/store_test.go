@@ -153,26 +153,26 @@ func testRoundTripAndReopen(t *testing.T, engine Engine) {
 			}
 		}
 		if v, err := s.Get([]byte("k")); err != nil || string(v) != "v" {
-			t.Fatalf("%q, %v", v, err)
+			t.Fatalf("Get(k) = %q, %v; want v", v, err)
 		}
 		if v, err := s.Get([]byte("empty")); err != nil || len(v) != 0 {
-			t.Fatalf("%q, %v", v, err)
+			t.Fatalf("Get(empty) = %q, %v; want an empty value", v, err)
 		}
 		if n, err := s.GetUint64([]byte("n")); err != nil || n != 1<<63+5 {
-			t.Fatalf("%d, %v", n, err)
+			t.Fatalf("GetUint64(n) = %d, %v; want 1<<63+5", n, err)
 		}
 		if _, err := s.GetUint64([]byte("none")); err == nil || err.Error() != "not found" { // Raft compares the text
-			t.Fatal(err)
+			t.Fatalf("GetUint64(none) error = %v, want the text %q", err, "not found")
 		}
 		var bad *KeyError
 		if _, err := s.GetUint64([]byte("k")); !errors.As(err, &bad) {
-			t.Fatal(err)
+			t.Fatalf("GetUint64() of a value that is not a number: got error %v, want a KeyError", err)
 		}
 		mustClose(t, s)
 		s = mustOpen(t, path, Options{Engine: engine})
 	}
 	if !s.IsMonotonic() || s.Path() != path || s.Err() != nil {
-		t.Fatal(s.IsMonotonic(), s.Path(), s.Err())
+		t.Fatalf("IsMonotonic(), Path(), Err() = %t, %q, %v; want true, %q, nil", s.IsMonotonic(), s.Path(), s.Err(), path)
 	}
 }
 
@@ -213,7 +213,7 @@ func testOrder(t *testing.T, engine Engine) {
 	for name, call := range rejected {
 		var order *OrderError
 		if err := call(); !errors.As(err, &order) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got error %v, want an OrderError", name, err)
 		}
 		wantRange(t, s, 5, 14)
 	}
@@ -282,13 +282,13 @@ func testStableKeys(t *testing.T, engine Engine) {
 		}
 	}
 	if err := s.Set([]byte("one more"), nil); !errors.As(err, &rejected) {
-		t.Error(err)
+		t.Errorf("Set() of one key too many = %v, want a %T", err, rejected)
 	}
 	if err := s.SetUint64([]byte("key 5"), 55); err != nil {
 		t.Error(err)
 	}
 	if n, err := s.GetUint64([]byte("key 5")); err != nil || n != 55 {
-		t.Error(n, err)
+		t.Errorf("GetUint64() = %d, %v; want 55", n, err)
 	}
 }
 
@@ -309,7 +309,7 @@ func testClosed(t *testing.T, engine Engine) {
 		"Scrub": s.Scrub(t.Context(), nil),
 	} {
 		if !errors.Is(err, ErrClosed) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s on a closed store: got error %v, want ErrClosed", name, err)
 		}
 	}
 }
@@ -338,12 +338,12 @@ func testConcurrentReadersSeeNoHoles(t *testing.T, engine Engine) {
 				for index := first; index <= last+2; index++ {
 					var l raft.Log
 					if err := s.GetLog(index, &l); err != nil && !errors.Is(err, raft.ErrLogNotFound) {
-						t.Error(err)
+						t.Errorf("GetLog(%d) = %v, want nil or ErrLogNotFound", index, err)
 						return
 					}
 				}
 				if _, err := s.Get([]byte("k")); err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
-					t.Error(err)
+					t.Errorf("Get(k) error = %v, want nil or ErrKeyNotFound", err)
 					return
 				}
 			}
@@ -412,10 +412,10 @@ func TestOptionsAreChecked(t *testing.T) {
 	for _, opts := range []Options{{StallTimeout: -1}, {ScrubPerSecond: -1}, {Engine: "paper"}} {
 		var open *OpenError
 		if _, err := Open(path, opts); !errors.As(err, &open) || open.Path != path {
-			t.Errorf("%+v: %v", opts, err)
+			t.Errorf("Open(%+v) error = %v, want an OpenError for %s", opts, err, path)
 		}
 		if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
-			t.Errorf("%+v: %v", opts, err)
+			t.Errorf("after Open(%+v), Stat() error = %v, want no file", opts, err)
 		}
 	}
 }

@@ -38,7 +38,7 @@ func FuzzInspect(f *testing.F) {
 		bad := bytes.Clone(good)
 		copy(bad[offset:], with)
 		if err := inspectFile(bytes.NewReader(bad), path, boltBuckets); err != nil && !errors.As(err, new(*CorruptError)) {
-			t.Errorf("%T: %v", err, err)
+			t.Errorf("inspectFile() = %T: %v; want nil or a CorruptError", err, err)
 		}
 	})
 }

@@ -140,7 +140,7 @@ func TestFoundersJoinInAnyOrder(t *testing.T) {
 			}
 			for node := range strings.FieldsSeq(order) {
 				if err := m.handleJoin(t.Context(), joinRequest{RaftID: node + "@a", Peer: node + ":1"}); err != nil {
-					t.Errorf("%s: %v", node, err)
+					t.Errorf("handleJoin(%s) = %v, want nil", node, err)
 				}
 			}
 			w.nodes["n4:1"] = peer.Hello{NodeID: "n4", RaftID: "n4@a", Peer: "n4:1", Level: fsm.Level}

@@ -34,7 +34,7 @@ func TestQuestionRoundTrip(t *testing.T) {
 	}
 	got, claim, from, err := unmarshalQuestion(body)
 	if err != nil || from != nil || claim.RequestID != q.RequestID {
-		t.Fatal(claim, from, err)
+		t.Fatalf("unmarshalQuestion() = claim %+v, source %+v, %v; want request ID %s and no source", claim, from, err, q.RequestID)
 	}
 	for i := range got.Choice.Consumers {
 		got.Choice.Consumers[i].Allocations = nil // empty and nil are equivalent

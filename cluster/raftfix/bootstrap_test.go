@@ -34,7 +34,7 @@ func TestInterruptedBootstrapIsReset(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := BeginAgain(Storage{Log: store, Stable: store, Snapshots: snaps}); err != nil {
-			t.Fatalf("%s: %v", c.name, err)
+			t.Fatalf("%s: BeginAgain() = %v, want nil", c.name, err)
 		}
 		if has, err := raft.HasExistingState(store, store, snaps); err != nil || has != c.hasState {
 			t.Errorf("%s: state %t, %v; want %t", c.name, has, err, c.hasState)

@@ -257,7 +257,7 @@ func TestClampCommit(t *testing.T) {
 	} {
 		args := &raft.AppendEntriesRequest{PrevLogEntry: c.prev, Entries: make([]*raft.Log, c.entries), LeaderCommitIndex: c.commit}
 		if clampCommit(args); args.LeaderCommitIndex != c.want {
-			t.Errorf("%+v: %d", c, args.LeaderCommitIndex)
+			t.Errorf("commit index %d with %d entries after %d was clamped to %d, want %d", c.commit, c.entries, c.prev, args.LeaderCommitIndex, c.want)
 		}
 	}
 }

@@ -77,7 +77,7 @@ func testAllRead(t *testing.T) {
 		err := c.r.AllRead(ctx, 7)
 		cancel()
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v", c.name, err)
+			t.Errorf("%s: AllRead() = %v, want an error with %q (none if that is empty)", c.name, err, c.want)
 		}
 	}
 }

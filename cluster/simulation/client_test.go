@@ -117,7 +117,7 @@ func (h *history) checkError(name string, err error) {
 	switch e.Code {
 	case cluster.CodeNoLeader, cluster.CodeNotReady, cluster.CodeBusy, cluster.CodeDeadline, cluster.CodeStopping, cluster.CodeOutcomeUnknown:
 	default:
-		h.t.Errorf("%s: %v", name, err)
+		h.t.Errorf("%s: got error %v with code %v, want only errors that an outage explains", name, err, e.Code)
 	}
 }
 

@@ -283,7 +283,7 @@ func (h *history) end(first *cluster.View) {
 			return
 		}
 		if err := views[i].Tree.Check(); err != nil {
-			h.t.Errorf("%s: %v", s.config.NodeID, err)
+			h.t.Errorf("Check() of the state of %s = %v, want nil", s.config.NodeID, err)
 		}
 		if views[i].Digest() != views[0].Digest() {
 			h.t.Errorf("%s and %s differ", s.config.NodeID, h.nodes[0].config.NodeID)

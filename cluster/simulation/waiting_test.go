@@ -265,7 +265,7 @@ func (h *waitingHistory) runClient(ctx context.Context, r role, id uint64) {
 			}
 		}
 		if err != nil && !r.leaves && ctx.Err() == nil {
-			h.t.Errorf("%s: %v", f.User, err)
+			h.t.Errorf("the claim of %s failed with %v, want it served", f.User, err)
 			sleep(ctx, time.Minute)
 		}
 		cancel()

@@ -40,7 +40,7 @@ func TestStringsStayAsTyped(t *testing.T) {
 	for _, text := range []string{"1.10", "0012", "no", "1e3", "2027-06-30", "0x1F", "1_000", "true", "12:30"} {
 		s := settings{}
 		if err := read(t, "name: "+text+"\nwords: ["+text+"]\n", &s); err != nil || s.Name != text || s.Words[0] != text {
-			t.Errorf("%s: %+v, %v", text, s, err)
+			t.Errorf("read %+v, %v; want %q as the name and the first word", s, err, text)
 		}
 	}
 }
@@ -49,14 +49,14 @@ func TestStringsStayAsTyped(t *testing.T) {
 func TestEmptyIsDefault(t *testing.T) {
 	s := settings{Name: "n", Words: []string{"w"}, On: true, Count: 3}
 	if err := read(t, "name:\nwords:\n# - a\non: ~\ncount: null\n", &s); err != nil || s.Name != "n" || len(s.Words) != 1 || !s.On || s.Count != 3 {
-		t.Errorf("%+v, %v", s, err)
+		t.Errorf("empty values gave %+v, %v; want the defaults unchanged", s, err)
 	}
 	if err := read(t, "name: \"\"\nwords: []\n", &s); err != nil || s.Name != "" || len(s.Words) != 0 || s.Words == nil {
-		t.Errorf("%+v, %v", s, err)
+		t.Errorf("an empty string and list gave %+v, %v; want no name, and an empty list that is not nil", s, err)
 	}
 	for _, text := range []string{"", "# nothing\n", "---\n", "null", "---\n---\n# end\n"} {
 		if v, err := document.Read("f", []byte(text)); err != nil || !v.Empty() || v.Into(&s) != nil {
-			t.Errorf("%q: %v", text, err)
+			t.Errorf("Read(%q) = %+v, %v; want an empty value that Into accepts", text, v, err)
 		}
 	}
 }
@@ -124,7 +124,7 @@ func TestRequiredFields(t *testing.T) {
 	}
 	c := change{}
 	if err := read(t, "traits: []\nof:\n", &c); err != nil || c.Traits == nil || c.Of != nil {
-		t.Errorf("%+v, %v", c, err)
+		t.Errorf("read %+v, %v; want Traits set and Of nil", c, err)
 	}
 }
 
@@ -133,7 +133,7 @@ func TestJSON(t *testing.T) {
 	s := settings{}
 	text := "\ufeff{\r\n\t\"name\": \"rack \\ud83d\\ude80 \\/ \\\\u00e4\",\r\n\t\"count\": 7, \"on\": false, \"ratio\": 1.50, \"words\": [\"\\u00e4\"]}"
 	if err := read(t, text, &s); err != nil || s.Name != `rack 🚀 / \u00e4` || s.Count != 7 || s.Ratio != 1.5 || s.Words[0] != "ä" {
-		t.Errorf("%+v, %v", s, err)
+		t.Errorf("read %+v, %v; want the name %q, count 7, ratio 1.5 and the word ä", s, err, `rack 🚀 / \u00e4`)
 	}
 	for text, want := range map[string]string{
 		"{\"name\": \"a\",\n \"name\": \"b\"}":   `f.yaml:2: key "name" is given twice`,
@@ -161,10 +161,10 @@ func TestMerge(t *testing.T) {
 	var all []settings
 	text := "- &first\n  name: a\n  user: u\n- <<: *first\n  name: b\n- <<: [*first, {on: yes}]\n"
 	if err := read(t, text, &all); err != nil || len(all) != 3 || all[1].Name != "b" || all[1].User != "u" || !all[2].On {
-		t.Errorf("%+v, %v", all, err)
+		t.Errorf("read %+v, %v; want 3 entries, the second with name b and user u, the third on", all, err)
 	}
 	if err := read(t, "- name: a\n- count: x\n", &all); err == nil || !strings.HasPrefix(err.Error(), "f.yaml:2: entry 2: count: ") {
-		t.Error(err)
+		t.Errorf("got error %v, want one about count in entry 2 at f.yaml:2", err)
 	}
 }
 
@@ -172,7 +172,7 @@ func TestPrivateErrorsQuoteNoValues(t *testing.T) {
 	for _, text := range []string{"count: s3cret\n", "ends: s3cret\n", "name: *s3cret\n", "words: s3cret\n", "name: @s3cret\n", "name: a: s3cret\n"} {
 		err := read(t, text, &settings{}, document.Private())
 		if err == nil || strings.Contains(err.Error(), "s3cret") || !strings.Contains(err.Error(), "f.yaml:1: ") {
-			t.Errorf("%q: %v", text, err)
+			t.Errorf("%q: got error %v, want one at f.yaml:1 that does not quote the value", text, err)
 		}
 	}
 }
@@ -197,7 +197,7 @@ a: list false of 0, single true "text", text true, empty false
 c: list false of 0, single true "text", text true, empty false
 d: list false of 0, single false "", text false, empty true
 `; got.String() != want {
-		t.Errorf("%s", got.String())
+		t.Errorf("got values:\n%swant:\n%s", got.String(), want)
 	}
 }
 

@@ -17,7 +17,7 @@ func TestAgentVersions(t *testing.T) {
 			tree.CreateProvider{UUID: one, Name: "gpu-1"}, tree.CreateProvider{UUID: two, Name: "gpu-2"},
 		}}, nil)
 		if rejected != nil {
-			t.Fatal(rejected)
+			t.Fatalf("creating the hosts failed: %v", rejected)
 		}
 		var a agents
 		for _, agent := range []Agent{{one, "1.0.0", 60}, {two, "1.0.0", 10}, {one, "1.1.0", 60}, {tree.UUID{3}, "0.1.0", 60}} {
