@@ -69,3 +69,19 @@ func TestExampleFiles(t *testing.T) {
 		t.Errorf("usage prints\n%s\nwant\n%s", got, want)
 	}
 }
+
+// The example's racks have different GPU models, so --gpus cannot spread over them although both have room.
+func TestUnevenSpreadOfOneModel(t *testing.T) {
+	n := gpuFarm(t)
+	warning := func(flags string) string {
+		_, errs, code := run(t, "", strings.Fields("claim new --count 2 --spread rack --dry-run --endpoint "+n.URL+" "+flags)...)
+		if code != 0 {
+			t.Fatalf("%s: got exit code %d, want 0: %s", flags, code, errs)
+		}
+		return errs
+	}
+	hasInOrder(t, warning("--gpus 1"), "no single GPU model has room", "use --find PGPU=1")
+	if got := warning("--find PGPU=1"); got != "" {
+		t.Errorf("with the advised flag, got %q, want no warning", got)
+	}
+}

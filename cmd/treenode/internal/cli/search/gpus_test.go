@@ -59,8 +59,8 @@ func TestUnevenSpread(t *testing.T) {
 			{Kind: "allocation", Consumer: "a", Provider: "r1-host"}, {Kind: "allocation", Consumer: "b", Provider: tt.second},
 		}})
 		counts, err := countByArea(t.Context(), c, wire.FindClaim{Question: wire.Question{Below: tt.below}, Spread: "rack"}, chosen)
-		if got := unevenText(counts); err != nil || got != tt.want {
-			t.Errorf("%+v: got %q, %v", tt, got, err)
+		if got := unevenText(counts, nil); err != nil || got != tt.want {
+			t.Errorf("below %q, on %s: got %q, %v; want %q", tt.below, tt.second, got, err, tt.want)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -24,7 +25,7 @@ func WarnIfUneven(ctx context.Context, s *session.Session, claim wire.FindClaim,
 		return
 	}
 	counts, err := countByArea(ctx, s.Client, claim, providers)
-	text := unevenText(counts)
+	text := unevenText(counts, claim.Question.GPUs)
 	if err != nil {
 		text = fmt.Sprintf("could not check whether the claims are spread evenly: %v", err)
 	}
@@ -50,13 +51,20 @@ func providersByConsumer(result *wire.Result) map[string][]string {
 }
 
 // unevenText describes counts of consumers, by the name of their area, unless they differ by at most one.
-func unevenText(counts map[string]int) string {
+// gpus is the claim's request for GPUs, if any.
+func unevenText(counts map[string]int, gpus *wire.GPUs) string {
 	names := slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b)) })
 	if len(names) == 0 || counts[names[0]]-counts[names[len(names)-1]] <= 1 {
 		return ""
 	}
 	most, least := names[0], names[len(names)-1]
-	return fmt.Sprintf("there is no room to spread the claims evenly: %s has %d, and %s has %d", most, counts[most], least, counts[least])
+	spread := fmt.Sprintf("%s has %d, and %s has %d", most, counts[most], least, counts[least])
+	if gpus == nil || gpus.Count == 0 {
+		return "there is no room to spread the claims evenly: " + spread
+	}
+	// The emptier area may well have free GPUs, of another model.
+	return fmt.Sprintf("no single GPU model has room to spread the claims evenly: %s. To allow different models, use --find %s=%d in place of --gpus",
+		spread, gpu.Class, gpus.Count)
 }
 
 // countByArea counts the consumers below each topmost provider that has the trait in claim.Spread and
