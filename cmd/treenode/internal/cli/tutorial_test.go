@@ -135,6 +135,15 @@ func runDocument(t *testing.T, path string, least int) {
 	}
 }
 
+// The first command that dev suggests shows who has which GPU.
+func TestExampleSuggestsStatus(t *testing.T) {
+	line, _, _ := strings.Cut(servecmd.Examples["gpu-farm"][0], "#")
+	if got := strings.TrimSpace(line); got != "treenode status" {
+		t.Fatalf("got the suggestion %q, want \"treenode status\"", got)
+	}
+	hasInOrder(t, succeed(t, gpuFarm(t), strings.Fields(line)[1:]...), "GPU", "USER", "host-1")
+}
+
 // The example can be loaded twice, as happens when --dir is reused.
 func TestLoadExampleTwice(t *testing.T) {
 	n := clienttest.New(t)

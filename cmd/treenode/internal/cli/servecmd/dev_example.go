@@ -25,7 +25,7 @@ var exampleFiles embed.FS
 // Examples maps the values of "treenode dev --example" to commands to try.
 var Examples = map[string][]string{
 	"gpu-farm": {
-		"treenode claim list --class PGPU          # who has which GPU",
+		"treenode status                           # who has which GPU",
 		"treenode find --gpus 2 --model h100       # two that are free, in one machine",
 		"treenode run --gpus 2 -- printenv CUDA_VISIBLE_DEVICES",
 		"treenode claim new --gpus 2 --find VCPU=8,CUSTOM_LICENCE=1 --name my-job",
