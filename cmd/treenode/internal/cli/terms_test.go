@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -68,7 +67,7 @@ func TestProjectNameNormalization(t *testing.T) {
 	}
 }
 
-// One command undoes the release of several claims.
+// The undo of a release has one command for each claim.
 func TestUndoOfReleases(t *testing.T) {
 	n := furnished(t)
 	succeed(t, n, "apply", "-f", applied(t, "providers: [{name: h, inventories: {VCPU: 8, PGPU: 2}}]"))
@@ -76,16 +75,9 @@ func TestUndoOfReleases(t *testing.T) {
 	succeed(t, n, "claim", "new", "h:VCPU=2", "--name", "b")
 	before := succeed(t, n, "claim", "list", "h", "-o", "wide")
 	out := succeed(t, n, "claim", "release", "jane's", "b")
-	_, line, ok := strings.Cut(out, "To undo it:\n  ")
-	line, _, piped := strings.Cut(line, " | treenode txn -f -\n")
-	if !ok || !piped {
-		t.Fatalf("no command in\n%s", out)
+	if commands := undo(t, n, out); len(commands) != 2 {
+		t.Fatalf("got %d commands in\n%s\nwant 2", len(commands), out)
 	}
-	text, err := exec.CommandContext(t.Context(), "sh", "-c", line).Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	succeed(t, n, "txn", "-f", applied(t, string(text)))
 	if after := succeed(t, n, "claim", "list", "h", "-o", "wide"); after != before {
 		t.Errorf("%s\nbecame\n%s", before, after)
 	}

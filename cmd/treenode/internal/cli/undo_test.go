@@ -7,9 +7,29 @@ import (
 	"testing"
 	"time"
 
+	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/slowtest"
 )
+
+// undo runs the commands that follow "To undo it:" in out, as a shell reads them, and returns them.
+func undo(t *testing.T, n *clienttest.Store, out string) (commands []string) {
+	t.Helper()
+	_, hint, _ := strings.Cut(out, "To undo it:\n")
+	for line := range strings.Lines(hint) {
+		command, ok := strings.CutPrefix(line, "  treenode ")
+		if !ok {
+			break
+		}
+		words, err := exec.CommandContext(t.Context(), "sh", "-c", `printf '%s\n' `+command).Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+		succeed(t, n, strings.Split(strings.TrimSuffix(string(words), "\n"), "\n")...)
+		commands = append(commands, command)
+	}
+	return commands
+}
 
 // The printed undo gives each claim the time that it had left, and no end to one that had none.
 func TestUndoRestoresEnds(t *testing.T) {
@@ -20,17 +40,7 @@ func TestUndoRestoresEnds(t *testing.T) {
 		succeed(t, n, "claim", "new", "node1_NUMA0:VCPU=1", "--name", "long", "--for", "49h25m")
 		succeed(t, n, "claim", "new", "node1_NUMA0:VCPU=1", "--name", "endless")
 		before, start := n.Node.View().Tree, time.Now()
-		_, line, _ := strings.Cut(succeed(t, n, append([]string{"claim", "release"}, released...)...), "To undo it:\n  ")
-		line, _, _ = strings.Cut(line, "\n")
-		if printf, piped := strings.CutSuffix(line, " | treenode txn -f -"); piped {
-			text, err := exec.CommandContext(t.Context(), "sh", "-c", printf).Output()
-			if err != nil {
-				t.Fatal(err)
-			}
-			succeed(t, n, "txn", "-f", applied(t, string(text)))
-		} else {
-			succeed(t, n, strings.Fields(strings.TrimPrefix(line, "treenode "))...)
-		}
+		undo(t, n, succeed(t, n, append([]string{"claim", "release"}, released...)...))
 		after := n.Node.View().Tree
 		for _, name := range released {
 			id, there := after.Named(tree.OfConsumer, name)

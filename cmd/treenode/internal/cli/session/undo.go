@@ -13,8 +13,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// undoHint returns a command that restores the claims, cordons or inventories that a change removed
-// or replaced, or "" if there is no such command. "claim replace" and "inventory put" replace whole
+// undoHint returns the commands that restore the claims, cordons or inventories that a change removed
+// or replaced, or "" if there are none. "claim replace" and "inventory put" replace whole
 // objects, so a small mistake can lose a lot.
 func (s *Session) undoHint(result *wire.Result) string {
 	if result.DryRun || result.MoreChanges > 0 || len(result.Changes) == 0 {
@@ -30,8 +30,8 @@ func (s *Session) undoHint(result *wire.Result) string {
 	if !permitted {
 		return ""
 	}
-	if line := undoReleases(changes, s.Now()); line != "" {
-		return "To undo it:\n  " + s.WithConnection(line) + "\n"
+	if commands := s.undoReleases(ctx, changes); len(commands) > 0 {
+		return s.undoText(commands...)
 	}
 	for i := range result.Changes {
 		switch c := &result.Changes[i]; {
@@ -53,7 +53,16 @@ func (s *Session) undoHint(result *wire.Result) string {
 	if line == "" {
 		return ""
 	}
-	return "To undo it:\n  " + s.WithConnection(line) + "\n"
+	return s.undoText(line)
+}
+
+// undoText formats the hint that lists commands.
+func (s *Session) undoText(commands ...string) string {
+	text := "To undo it:\n"
+	for _, command := range commands {
+		text += "  " + s.WithConnection(command) + "\n"
+	}
+	return text
 }
 
 // undoCordons returns a hint that restores removed or replaced cordons, if they all had the same
@@ -72,24 +81,40 @@ func (s *Session) undoCordons(changes []wire.Change) string {
 	if reason != tree.NoReason {
 		flags = []string{"--reason", reason}
 	}
-	return "To undo it:\n  " + s.WithConnection(render.ShellCommand("treenode cordon", names, flags...)) + "\n"
+	return s.undoText(render.ShellCommand("treenode cordon", names, flags...))
 }
 
-// undoClaim returns the command that restores a consumer's previous allocations.
-func (s *Session) undoClaim(ctx context.Context, changes []wire.Change) string {
-	id := changes[0].Consumer
+// currentAmounts returns a consumer's allocations by provider name and class. It reports whether it could
+// find them out.
+func (s *Session) currentAmounts(ctx context.Context, id string) (map[string]map[string]int64, bool) {
 	current, names, err := lookup.Consumer(ctx, s.Client, id)
 	code := client.CodeOf(err)
 	if err != nil && code != wire.CodeConsumerNotFound && code != wire.CodeForbidden {
-		return "" // the change succeeded; the hint is optional
+		return nil, false
 	}
-	previous := map[string]map[string]int64{}
+	amounts := map[string]map[string]int64{}
 	for _, a := range current.Allocations {
 		name := names[a.Provider] // a member may not read providers, but the hold names its own
 		if name == "" {
 			name = s.nameOf(a.Provider)
 		}
-		previous[name] = a.Resources
+		amounts[name] = a.Resources
+	}
+	return amounts, true
+}
+
+// undoClaim returns the command that restores a consumer's previous allocations.
+func (s *Session) undoClaim(ctx context.Context, changes []wire.Change) string {
+	id := changes[0].Consumer
+	previous := map[string]map[string]int64{}
+	// The changes of a release list the whole claim, so releasing many claims needs no request for each.
+	released := slices.ContainsFunc(changes, func(c wire.Change) bool { return removesField(c, "user") })
+	if !released {
+		var ok bool
+		previous, ok = s.currentAmounts(ctx, id)
+		if !ok {
+			return "" // the change succeeded; the hint is optional
+		}
 	}
 	var flags []string
 	for i := range changes {
