@@ -39,9 +39,8 @@ func TestClaimExpiry(t *testing.T) {
 	if out := ok("claim show eva-notebook"); !strings.Contains(out, "in 1h30m") || !strings.Contains(out, "ml") {
 		t.Errorf("after the undo, got\n%s\nwant a claim of ml that ends in 1h30m", out)
 	}
-	if errs := fails(t, n, cmdutil.ExitRejected, "claim", "extend", "stays", "--for", "2h"); !strings.Contains(errs, "claim_without_end") {
-		t.Errorf("got error %q, want claim_without_end", errs)
-	}
+	hasInOrder(t, fails(t, n, cmdutil.ExitRejected, "claim", "extend", "stays", "--for", "2h"),
+		"claim_without_end: claim stays was made without an expiry", "make a new one with --for")
 	for _, line := range []string{"claim extend placed", "claim extend placed --for 0", "claim extend placed --for -1h", "claim extend placed --for 11y", "claim new --find VCPU=1 --for 4"} {
 		fails(t, n, cmdutil.ExitUsage, strings.Fields(line)...)
 	}

@@ -52,6 +52,8 @@ func (s *Session) advice(e *client.WireError) string {
 		}
 	case wire.CodeChangesGone:
 		return "Omit --after to start from now. For past changes: treenode history NAME"
+	case wire.CodeClaimWithoutEnd:
+		return "For a claim that expires, release this one and make a new one with --for."
 	case wire.CodeManagedByNova:
 		return "Disable it in Nova, so that Nova's schedulers skip it:\n  " + forProvider("openstack compute service set --disable --disable-reason REASON") + " nova-compute"
 	case wire.CodeProviderHasChild:
@@ -152,4 +154,15 @@ func (s *Session) nameOf(provider string) string {
 	ctx, cancel := context.WithTimeout(s.Cmd.Context(), lookup.Timeout)
 	defer cancel()
 	return lookup.Names(ctx, s.Client, nil, provider).Name(provider)
+}
+
+// claimName returns the name of a consumer, or its UUID if it has none or the lookup fails.
+func (s *Session) claimName(consumer string) string {
+	ctx, cancel := context.WithTimeout(s.Cmd.Context(), lookup.Timeout)
+	defer cancel()
+	details, err := s.DescribeClaim(ctx, consumer, "")
+	if err != nil {
+		return consumer
+	}
+	return cmp.Or(details.Hold.Name, consumer)
 }

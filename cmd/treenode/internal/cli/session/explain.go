@@ -40,6 +40,9 @@ func (s *Session) ExplainError(err error) error {
 	if e.Provider != "" {
 		message = strings.ReplaceAll(message, e.Provider, provider)
 	}
+	if e.Code == wire.CodeClaimWithoutEnd && e.Consumer != "" {
+		message = strings.ReplaceAll(message, e.Consumer, s.claimName(e.Consumer))
+	}
 	if name, ok := s.unknownConsumer(e); ok {
 		message = fmt.Sprintf("no consumer named %q", name)
 	}
