@@ -78,9 +78,12 @@ func (c *call) findError(rejected *tree.Error) error {
 func (c *call) nothingFitsError(view *fsm.View, choice *candidates.Choice, noRoom *candidates.NoRoom) error {
 	count := len(choice.Consumers)
 	apiErr := reject(wire.CodeNothingFits, "find", "there is room for %d of %d", noRoom.Chosen, count)
+	if count == 1 {
+		apiErr.Message = "there is no room for the claim"
+	}
 	if choice.Level != "" {
 		apiErr.Message += fmt.Sprintf(" below providers with the trait %s", excerpt(choice.Level))
-		if choice.Together {
+		if choice.Together && count > 1 {
 			apiErr.Message = fmt.Sprintf("no provider with the trait %s has room for %d consumers in its subtree; the best one has room for %d", excerpt(choice.Level), count, noRoom.Chosen)
 		}
 	}

@@ -76,3 +76,17 @@ func TestClaimFindOnOlderNode(t *testing.T) {
 		t.Errorf("exit code %d: %s", code, errs)
 	}
 }
+
+func TestNoRoomCountsOnlySeveralClaims(t *testing.T) {
+	n := gpuFarm(t)
+	for flags, want := range map[string]string{
+		"":                "there is no room for the claim\n",
+		"--together rack": "there is no room for the claim below providers with the trait rack\n",
+		"--count 2":       "there is room for 0 of 2\n",
+	} {
+		_, errs, code := run(t, "", strings.Fields("claim new --gpus 9 --endpoint "+n.URL+" "+flags)...)
+		if code != cmdutil.ExitRejected || !strings.Contains(errs, want) {
+			t.Errorf("flags %q: got exit code %d and %q, want a rejection with %q", flags, code, errs, want)
+		}
+	}
+}
