@@ -276,7 +276,10 @@ func TestSubmit(t *testing.T) {
 	}
 
 	t.Run("locked GPU", func(t *testing.T) {
-		paths, _ := filepath.Glob(l.dir + "/gpu-2/run/locks/*")
+		paths, err := filepath.Glob(l.dir + "/gpu-2/run/locks/*")
+		if err != nil || len(paths) == 0 {
+			t.Fatalf("got the lock files %q and error %v, want at least one file", paths, err)
+		}
 		for _, path := range paths {
 			lock, err := os.Open(path)
 			if err != nil {
@@ -331,6 +334,17 @@ func TestSubmit(t *testing.T) {
 			if after := l.must(t, "work", "ls -A"); after != before {
 				t.Errorf("%s: the files were %q, and are %q", script, before, after)
 			}
+		}
+	})
+
+	t.Run("flag warnings", func(t *testing.T) {
+		// The waiter finds that no machine has two GPUs.
+		_, stderr, err := l.sh("work", "treenode submit --gpus 2 --model '' -- true")
+		if err == nil || !strings.Contains(err.Error(), "exit status 122") {
+			t.Fatalf("got %v, %q; want the waiter's exit status 122", err, stderr)
+		}
+		if got := strings.Count(stderr, "an empty value asks for nothing"); got != 1 {
+			t.Errorf("got the warning %d times in %q, want once", got, stderr)
 		}
 	})
 

@@ -93,7 +93,9 @@ func newEmptyRoot() *cobra.Command {
 				return nil // TREENODE_VERSION must not act as --version
 			}
 			err := cmdutil.ApplyEnvironment(cmd)
-			if cmd.Name() != "run" || job.IsSupervisor() { // the supervisor parses run's flags again
+			// run and submit parse their flags again in a second process, and only one of the two warns.
+			isFront := cmd.Name() == "run" && !job.IsSupervisor()
+			if !isFront && !runcmd.IsWaiter() {
 				for _, text := range cmdutil.FlagWarnings(cmd) {
 					render.Linef(cmd.ErrOrStderr(), "warning: %s", text)
 				}

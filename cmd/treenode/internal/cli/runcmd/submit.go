@@ -59,7 +59,7 @@ func NewSubmit() *cobra.Command {
 				return acceptJob(cmd, &o)
 			case command.Grace < 0:
 				return cmdutil.Usagef("--grace: %v must not be negative", command.Grace)
-			case os.Args[0] == waiterName:
+			case IsWaiter():
 				return waitAndOffer(cmd, &o, command, log)
 			}
 			if err := o.resolve(cmd); err != nil {

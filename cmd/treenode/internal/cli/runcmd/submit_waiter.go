@@ -69,6 +69,9 @@ type waiter struct {
 	offeredSize int64
 }
 
+// IsWaiter reports whether "treenode submit" has started this process to wait for its job.
+func IsWaiter() bool { return os.Args[0] == waiterName }
+
 // waitAndOffer is the work of the waiter.
 func waitAndOffer(cmd *cobra.Command, flags *claimFlags, command job.Command, log string) error {
 	syscall.CloseOnExec(detachedDescriptor)
