@@ -52,7 +52,7 @@ func (r *runner) announce(ctx context.Context, held *client.Held) {
 		defer cancel()
 		_ = jobstop.Of(r.client).Report(ctx, consumer, stop)
 	}
-	for running := true; running; running = pause(ctx, graceInterval) {
+	for running := true; running; running = Pause(ctx, graceInterval) {
 		in, pending := r.pendingStop(held)
 		changed := pending == stop.Withdrawn || (pending && in == 0 && stop.InMillis != 0)
 		if changed || (pending && time.Since(sent) >= announceInterval) {

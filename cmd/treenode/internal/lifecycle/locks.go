@@ -137,7 +137,7 @@ func (r *runner) learnEnd(ctx context.Context) error {
 	defer cancel()
 	for {
 		err := r.held.Refresh(ctx)
-		if !isOutage(err) || !pause(ctx, lockRetryInterval) {
+		if !isOutage(err) || !Pause(ctx, lockRetryInterval) {
 			return err
 		}
 	}
@@ -147,7 +147,7 @@ func (r *runner) learnEnd(ctx context.Context) error {
 // returns the devices that were busy at the last attempt.
 func (r *runner) lock(ctx context.Context) (busy []devicelock.Device, err error) {
 	for r.locks != nil {
-		if busy, err = r.locks.TryLock(); err != nil || len(busy) == 0 || !pause(ctx, lockRetryInterval) {
+		if busy, err = r.locks.TryLock(); err != nil || len(busy) == 0 || !Pause(ctx, lockRetryInterval) {
 			break
 		}
 	}

@@ -30,7 +30,9 @@ const (
 	withheldProbeTime = 2 * time.Minute
 )
 
-var errDeviceFree = errors.New("a device that was skipped earlier has become free")
+// errAvoidedChanged ends a waiting request so that it can be replaced: a refused device has become free, or a
+// submitted job must avoid other machines.
+var errAvoidedChanged = errors.New("the providers to avoid have changed")
 
 // refusedDevice is a device that the job has given back. Either lock or gpu is set, unless the device is on
 // another machine.
@@ -130,7 +132,7 @@ func (r *runner) watchRefused(ctx context.Context, retry func()) (stop func()) {
 	go func() {
 		defer close(done)
 		q, checked := &r.queue, time.Now()
-		for len(q.refused) > 0 && pause(ctx, lockProbeInterval) {
+		for len(q.refused) > 0 && Pause(ctx, lockProbeInterval) {
 			free := r.freeLocks()
 			if newest := q.refused[len(q.refused)-1]; time.Since(checked) >= backoff(newest.at) {
 				free, checked = append(free, r.freeGPUs(ctx)...), time.Now()

@@ -155,7 +155,7 @@ func (r *runner) awaitAgent(ctx context.Context) (string, error) {
 	r.warn("waiting for \"treenode agent\" to start on this machine")
 	wait, cancel := r.waitContext(ctx)
 	defer cancel()
-	for began := time.Now(); pause(wait, agentProbeInterval); {
+	for began := time.Now(); Pause(wait, agentProbeInterval); {
 		if host, err := r.machine.Dir.Host(); err != nil || host != "" {
 			return host, err
 		} else if r.AgentWait > 0 && time.Since(began) >= r.AgentWait {
@@ -219,8 +219,8 @@ func (r *runner) waitContext(ctx context.Context) (context.Context, context.Canc
 	return context.WithDeadline(ctx, r.deadline)
 }
 
-// pause waits for d, and reports whether the context is still alive.
-func pause(ctx context.Context, d time.Duration) bool {
+// Pause waits for d, and reports whether the context is still alive.
+func Pause(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
 		return true

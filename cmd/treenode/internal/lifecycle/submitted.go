@@ -143,7 +143,7 @@ func (r *runner) revoke(ctx context.Context, offer handover.Offer, declined bool
 		cancel()
 		awaitsToken := client.CodeOf(err) == wire.CodeUnauthenticated && !r.FixedToken
 		givesUp := declined && r.remainingWait() == 0
-		if !(isOutage(err) || awaitsToken) || givesUp || !pause(ctx, minBackoff) {
+		if !(isOutage(err) || awaitsToken) || givesUp || !Pause(ctx, minBackoff) {
 			return err
 		}
 	}

@@ -121,12 +121,12 @@ func (r *runner) pauseAfter(ctx context.Context, err error) bool {
 	}
 	wait, cancel := r.waitContext(ctx)
 	defer cancel()
-	pause(wait, delay)
+	Pause(wait, delay)
 	return ctx.Err() == nil
 }
 
 // holdAvoiding requests a claim without the refused devices. It gives up, and asks for a retry, as soon
-// as one that the request avoids is free.
+// as one that the request avoids is free, or the fleet avoids other machines.
 func (r *runner) holdAvoiding(ctx context.Context) (_ *client.Held, retry bool, _ error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -147,7 +147,7 @@ func (r *runner) holdAvoiding(ctx context.Context) (_ *client.Held, retry bool, 
 			unusable = true
 		}
 	}
-	defer r.watchRefused(ctx, func() { cancel(errDeviceFree) })()
+	defer r.watchRefused(ctx, func() { cancel(errAvoidedChanged) })()
 	var (
 		bypassed  *client.Held
 		bypassErr error
@@ -167,7 +167,7 @@ func (r *runner) holdAvoiding(ctx context.Context) (_ *client.Held, retry bool, 
 		}
 		r.progress(ctx, status)
 		if r.fleetChanged(status) {
-			cancel(errDeviceFree)
+			cancel(errAvoidedChanged)
 		}
 	}
 	held, err := r.client.Hold(ctx, request, waiting)
@@ -184,7 +184,7 @@ func (r *runner) holdAvoiding(ctx context.Context) (_ *client.Held, retry bool, 
 		<-wait.Done()
 		err = &Error{Code: job.CodeNoRoom, Err: errors.New(r.queue.refusedText)}
 	}
-	return held, errors.Is(context.Cause(ctx), errDeviceFree), err
+	return held, errors.Is(context.Cause(ctx), errAvoidedChanged), err
 }
 
 // progress reports what the job waits for.

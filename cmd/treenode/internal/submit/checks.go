@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 )
 
 // This file shares the checks of machines between a user's jobs, so that a sweep checks each machine once. Each
@@ -98,7 +100,7 @@ func lockCheck(ctx context.Context, path string) (unlock func()) {
 	for {
 		// A call that blocks would occupy a thread.
 		err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-		if !errors.Is(err, syscall.EWOULDBLOCK) || !pause(ctx, lockInterval) {
+		if !errors.Is(err, syscall.EWOULDBLOCK) || !lifecycle.Pause(ctx, lockInterval) {
 			return func() { _ = file.Close() }
 		}
 	}

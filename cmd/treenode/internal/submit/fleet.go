@@ -125,7 +125,7 @@ func (f *Fleet) Prune(ctx context.Context) (pruned bool) {
 
 // Recheck checks the machines with a problem again and again, until the context ends.
 func (f *Fleet) Recheck(ctx context.Context) {
-	for pause(ctx, time.Second) {
+	for lifecycle.Pause(ctx, time.Second) {
 		delays := map[*machine]time.Duration{}
 		due := f.where(func(m *machine) bool {
 			delays[m] = m.delay

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
@@ -77,7 +78,7 @@ func (f *Fleet) exchange(ctx context.Context, m *machine, order *Order) (them Id
 		dials = checkDials
 	}
 	for i := range dials {
-		if i > 0 && !pause(ctx, mathrand.N(firstRedial<<i)) { //nolint:gosec // not secret
+		if i > 0 && !lifecycle.Pause(ctx, mathrand.N(firstRedial<<i)) { //nolint:gosec // not secret
 			break
 		}
 		them, r, p = f.dial(ctx, m, order)
@@ -208,14 +209,4 @@ func (t *tail) Write(b []byte) (int, error) {
 	all := append(*t, b...)
 	*t = all[max(0, len(all)-maxStderrBytes):]
 	return len(b), nil
-}
-
-// pause waits for d, and reports whether the context is still alive.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
