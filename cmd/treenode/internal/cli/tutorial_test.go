@@ -20,7 +20,8 @@ var tutorialDocs = map[string]int{
 	"../../../../README.md":                      2,
 	"../../../../docs/tutorial.md":               15,
 	"../../../../docs/using/find.md":             3,
-	"../../../../docs/using/status.md":           2,
+	"../../../../docs/using/status.md":           3,
+	"../../../../docs/operating/farm-files.md":   1,
 	"../../../../docs/using/claims.md":           3,
 	"../../../../docs/operating/usage-limits.md": 4,
 }
