@@ -57,9 +57,9 @@ func (m manual) citationFindings(name, content string) []string {
 				found = append(found, fmt.Sprintf("%s:%d: names %s, which does not exist", name, i+1, match[2]))
 				continue
 			}
-			for _, section := range []string{match[1], match[3], match[4]} {
-				if section != "" && !headingsOf(page)[anchorOf(section)] {
-					found = append(found, fmt.Sprintf("%s:%d: names the section %q, which %s lacks", name, i+1, section, match[2]))
+			for _, heading := range []string{match[1], match[3], match[4]} {
+				if heading != "" && !headingsOf(page)[anchorOf(heading)] {
+					found = append(found, fmt.Sprintf("%s:%d: names the section %q, which %s lacks", name, i+1, heading, match[2]))
 				}
 			}
 		}
@@ -136,4 +136,42 @@ func TestPageFindings(t *testing.T) {
 		"docs/using/ui.png":    "",
 	}
 	wantFindings(t, m.pageFindings(), []string{`begins with "trouble"`, "untitled.md has no title", "lacks [Web UI](using/web-ui.md)"})
+}
+
+// guaranteeLine matches an item of the list of guarantees.
+var guaranteeLine = regexp.MustCompile(`(?m)^- \*\*.*$`)
+
+// section returns the text from a heading to the next heading of level two.
+func section(content, heading string) string {
+	_, text, _ := strings.Cut("\n"+content, "\n"+heading+"\n")
+	text, _, _ = strings.Cut(text, "\n## ")
+	return text
+}
+
+// The README and the manual give the same list of guarantees, and it has every promise that the manual defines.
+func TestGuarantees(t *testing.T) {
+	const page = "docs/reference/guarantees.md"
+	readme := readText(t, "README.md")
+	guarantees := readText(t, page)
+
+	got := guaranteeLine.FindAllString(section(readme, "## Guarantees"), -1)
+	want := guaranteeLine.FindAllString(section(guarantees, "# Guarantees"), -1)
+	if !slices.Equal(got, want) {
+		t.Errorf("README.md lists\n%s\nwant the list of %s:\n%s", strings.Join(got, "\n"), page, strings.Join(want, "\n"))
+	}
+
+	promises := regexp.MustCompile(`(?m)^\| \*\*(.+?)\*\* \|`).FindAllStringSubmatch(guarantees, -1)
+	if len(promises) == 0 {
+		t.Errorf("got no promises in %s, want a table of them", page)
+	}
+	for _, promise := range promises {
+		listed := slices.ContainsFunc(want, func(line string) bool { return strings.HasPrefix(line, "- **"+promise[1]+".**") })
+		if !listed {
+			t.Errorf("%s defines the promise %q, want it in the list at the top too", page, promise[1])
+		}
+	}
+
+	if claim := "nothing is ever given out twice ([exceptions](" + page + "#exceptions))"; !strings.Contains(readme, claim) {
+		t.Errorf("README.md lacks %q", claim)
+	}
 }
