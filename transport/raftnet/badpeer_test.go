@@ -95,7 +95,7 @@ func TestMalformedResponses(t *testing.T) {
 		a := listen(t, "c")
 		_, err := a.Call(testContext(t), addr, peer.VerbHello, nil)
 		if failed, ok := err.(*peer.CallError); !ok || !failed.Sent { //nolint:errorlint // the error must not be wrapped
-			t.Errorf("%s: Call() = %#v; want a *CallError of a call that was sent", name, err)
+			t.Errorf("%s: Call() = %T: %v; want a *CallError of a call that was sent", name, err, err)
 		}
 		eventually(t, "the connection is closed", func() bool {
 			a.mu.Lock()
@@ -129,7 +129,7 @@ func TestMalformedHandshakeReplies(t *testing.T) {
 		a := listen(t, "c")
 		_, err = a.Call(testContext(t), l.Addr().String(), peer.VerbHello, nil)
 		if failed, ok := err.(*peer.CallError); !ok || failed.Sent { //nolint:errorlint // the error must not be wrapped
-			t.Errorf("%s: Call() = %#v; want a *CallError of a call that was not sent", name, err)
+			t.Errorf("%s: Call() = %T: %v; want a *CallError of a call that was not sent", name, err, err)
 		}
 		l.Close()
 	}
