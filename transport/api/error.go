@@ -64,10 +64,10 @@ func fromTree(e *tree.Error) *wire.Error {
 	apiErr := reject(code, e.Field, "%s", e.Message)
 	apiErr.Provider, apiErr.Consumer = e.Provider, e.Consumer
 	if e.Code == tree.CodeClaimWithoutEnd {
-		// The state stores its own wording with the request ID, so that wording must be the same in all versions.
-		apiErr.Message = fmt.Sprintf("claim %s was made without an expiry, and cannot be given one later", e.Consumer)
+		// Reworded here, because the message from fsm is replicated state and cannot change between versions.
+		apiErr.Message = fmt.Sprintf("claim %s has no expiry, and cannot be given one", e.Consumer)
 	}
-	apiErr.Reason, apiErr.Value = apiErr.Why() // the state stores a rejection with its code and message only
+	apiErr.Reason, apiErr.Value = apiErr.Why() // the state stores no reason with a rejection
 	if e.Op >= 0 {
 		apiErr.Op = &e.Op
 	}

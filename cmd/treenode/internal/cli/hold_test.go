@@ -40,7 +40,7 @@ func TestClaimExpiry(t *testing.T) {
 		t.Errorf("after the undo, got\n%s\nwant a claim of ml that ends in 1h30m", out)
 	}
 	hasInOrder(t, fails(t, n, cmdutil.ExitRejected, "claim", "extend", "stays", "--for", "2h"),
-		"claim_without_end: claim stays was made without an expiry", "make a new one with --for")
+		"claim_without_end: claim stays has no expiry", "make a new one with --for")
 	for _, line := range []string{"claim extend placed", "claim extend placed --for 0", "claim extend placed --for -1h", "claim extend placed --for 11y", "claim new --find VCPU=1 --for 4"} {
 		fails(t, n, cmdutil.ExitUsage, strings.Fields(line)...)
 	}
