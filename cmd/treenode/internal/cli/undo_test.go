@@ -31,6 +31,23 @@ func undo(t *testing.T, n *clienttest.Store, out string) (commands []string) {
 	return commands
 }
 
+// A claim without a user belongs to the login name in its details, also after somebody else has undone its release.
+func TestUndoRestoresLogins(t *testing.T) {
+	n := furnished(t)
+	const ofEva, ofNobody = "cccccccc-0000-4000-8000-000000000001", "cccccccc-0000-4000-8000-000000000002"
+	const allocations = "allocations: [{provider: node1_NUMA0, resources: {VCPU: 1}}]"
+	succeed(t, n, "txn", "-f", applied(t, "ops: [{claim: {consumers: ["+
+		"{uuid: "+ofEva+", details: {login: eva}, "+allocations+"}, {uuid: "+ofNobody+", "+allocations+"}]}}]"))
+	before := succeed(t, n, "claim", "list", "node1_NUMA0")
+	hasInOrder(t, before, "eva")
+	for _, released := range [][]string{{ofEva, ofNobody}, {ofEva}} {
+		commands := undo(t, n, succeed(t, n, append([]string{"claim", "release"}, released...)...))
+		if after := succeed(t, n, "claim", "list", "node1_NUMA0"); after != before {
+			t.Fatalf("after %q, got the claims\n%s\nwant\n%s", commands, after, before)
+		}
+	}
+}
+
 // The printed undo gives each claim the time that it had left, and no end to one that had none.
 func TestUndoRestoresEnds(t *testing.T) {
 	slowtest.Skip(t)

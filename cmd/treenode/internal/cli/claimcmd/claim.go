@@ -74,6 +74,7 @@ func claimNew() *cobra.Command {
 				return cmdutil.Usagef("--wait: requires --find")
 			}
 			claim.UUID = newConsumer(s.Cmd)
+			claim.Details = cmdutil.LoginDetails()
 			// A retry must use the same consumer.
 			s.RetryCommand = append([]string{"treenode", "claim", "set", claim.UUID}, args...)
 			return sendClaim(ctx, s, claim, name, forSeconds, args)
@@ -97,7 +98,7 @@ func newConsumer(cmd *cobra.Command) string {
 
 func claimReplace() *cobra.Command {
 	var claim wire.ConsumerClaim
-	var name string
+	var name, login string
 	var end time.Duration
 	cmd := &cobra.Command{
 		Use:   "replace CONSUMER PROVIDER:CLASS=AMOUNT[,CLASS=AMOUNT]...",
@@ -116,6 +117,10 @@ func claimReplace() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			claim.Details = cmdutil.LoginDetails()
+			if s.Cmd.Flags().Changed(session.LoginFlag) {
+				claim.Details = &wire.ConsumerDetails{Login: login}
+			}
 			s.RetryCommand = append([]string{"treenode", "claim", "set", claim.UUID}, args[1:]...)
 			return sendClaim(ctx, s, claim, name, forSeconds, args[1:])
 		}),
@@ -123,11 +128,13 @@ func claimReplace() *cobra.Command {
 	cmdutil.AddOwnerFlags(cmd, &claim)
 	addForFlag(cmd, &end, "unchanged; never for a new claim")
 	cmd.Flags().StringVar(&name, "name", "", "unique name for the consumer (default: unchanged)")
+	cmd.Flags().StringVar(&login, session.LoginFlag, "", "for the undo of a release: the login name of a new consumer")
+	cmd.Flags().Lookup(session.LoginFlag).Hidden = true
+	cmdutil.IgnoreEnvironment(cmd, session.LoginFlag)
 	return session.AddMutationFlags(cmd)
 }
 
 func sendClaim(ctx context.Context, s *session.Session, claim wire.ConsumerClaim, name string, forSeconds int64, args []string) error {
-	claim.Details = cmdutil.LoginDetails()
 	for _, arg := range args {
 		a, err := parseAllocation(arg)
 		if err != nil {

@@ -108,8 +108,9 @@ func (s *Session) undoClaim(ctx context.Context, changes []wire.Change) string {
 	id := changes[0].Consumer
 	previous := map[string]map[string]int64{}
 	// The changes of a release list the whole claim, so releasing many claims needs no request for each.
-	released := slices.ContainsFunc(changes, func(c wire.Change) bool { return removesField(c, "user") })
-	if !released {
+	user := removedValue(changes, "user")
+	login := removedValue(changes, "login")
+	if user == "" && login == "" {
 		var ok bool
 		previous, ok = s.currentAmounts(ctx, id)
 		if !ok {
@@ -117,6 +118,12 @@ func (s *Session) undoClaim(ctx context.Context, changes []wire.Change) string {
 		}
 	}
 	var flags []string
+	// The command would record the login name of its caller, and a claim without a user would become theirs.
+	released := len(previous) == 0
+	keepsLogin := login != "" || user == ""
+	if released && keepsLogin && login != ownLogin() {
+		flags = append(flags, "--"+LoginFlag, login)
+	}
 	for i := range changes {
 		switch c := &changes[i]; {
 		case c.Kind == "allocation" && c.Before == "":

@@ -5,8 +5,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/transport/wire"
 )
+
+// LoginFlag is the flag of "claim replace" with which an undo restores the login name of a claim.
+const LoginFlag = "login"
 
 // undoReleases returns one command for each of several released consumers, which restores its claim for the
 // time it had left. It returns nil for any other change.
@@ -38,6 +42,23 @@ func (s *Session) undoReleases(ctx context.Context, changes []wire.Change) []str
 // removesField reports whether a change takes a field from a consumer.
 func removesField(c wire.Change, field string) bool {
 	return c.Kind == "consumer" && c.Field == field && c.Before != "" && c.After == ""
+}
+
+// removedValue returns the value of a field that the changes take from a consumer, or "".
+func removedValue(changes []wire.Change, field string) string {
+	i := slices.IndexFunc(changes, func(c wire.Change) bool { return removesField(c, field) })
+	if i < 0 {
+		return ""
+	}
+	return changes[i].Before
+}
+
+// ownLogin returns the login name that the caller's new claims record.
+func ownLogin() string {
+	if details := cmdutil.LoginDetails(); details != nil {
+		return details.Login
+	}
+	return ""
 }
 
 // withPermittedOwners returns the changes of claims with owners that the caller may give them again. Only
