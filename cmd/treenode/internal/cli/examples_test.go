@@ -81,7 +81,12 @@ func TestUnevenSpreadOfOneModel(t *testing.T) {
 		return errs
 	}
 	hasInOrder(t, warning("--gpus 1"), "no single GPU model has room", "use --find PGPU=1")
+	hasInOrder(t, warning("--gpus 2"), "use --find PGPU=2")
 	if got := warning("--find PGPU=1"); got != "" {
 		t.Errorf("with the advised flag, got %q, want no warning", got)
+	}
+	// Only rack-1 has this model, so the advice would not help.
+	if got := warning("--gpus 1 --model h100"); !strings.Contains(got, "there is no room") || strings.Contains(got, "--find") {
+		t.Errorf("with --model, got %q, want \"there is no room\" without advice", got)
 	}
 }

@@ -59,7 +59,7 @@ func TestUnevenSpread(t *testing.T) {
 			{Kind: "allocation", Consumer: "a", Provider: "r1-host"}, {Kind: "allocation", Consumer: "b", Provider: tt.second},
 		}})
 		counts, err := countByArea(t.Context(), c, wire.FindClaim{Question: wire.Question{Below: tt.below}, Spread: "rack"}, chosen)
-		if got := unevenText(counts, nil); err != nil || got != tt.want {
+		if got := unevenText(t.Context(), c, wire.Question{}, counts); err != nil || got != tt.want {
 			t.Errorf("below %q, on %s: got %q, %v; want %q", tt.below, tt.second, got, err, tt.want)
 		}
 	}

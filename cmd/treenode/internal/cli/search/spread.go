@@ -25,7 +25,7 @@ func WarnIfUneven(ctx context.Context, s *session.Session, claim wire.FindClaim,
 		return
 	}
 	counts, err := countByArea(ctx, s.Client, claim, providers)
-	text := unevenText(counts, claim.Question.GPUs)
+	text := unevenText(ctx, s.Client, claim.Question, counts)
 	if err != nil {
 		text = fmt.Sprintf("could not check whether the claims are spread evenly: %v", err)
 	}
@@ -51,20 +51,33 @@ func providersByConsumer(result *wire.Result) map[string][]string {
 }
 
 // unevenText describes counts of consumers, by the name of their area, unless they differ by at most one.
-// gpus is the claim's request for GPUs, if any.
-func unevenText(counts map[string]int, gpus *wire.GPUs) string {
+// q is what each consumer asked for.
+func unevenText(ctx context.Context, c *client.Client, q wire.Question, counts map[string]int) string {
 	names := slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b)) })
 	if len(names) == 0 || counts[names[0]]-counts[names[len(names)-1]] <= 1 {
 		return ""
 	}
 	most, least := names[0], names[len(names)-1]
 	spread := fmt.Sprintf("%s has %d, and %s has %d", most, counts[most], least, counts[least])
-	if gpus == nil || gpus.Count == 0 {
+	if !fitsWithOtherModels(ctx, c, q, least) {
 		return "there is no room to spread the claims evenly: " + spread
 	}
-	// The emptier area may well have free GPUs, of another model.
 	return fmt.Sprintf("no single GPU model has room to spread the claims evenly: %s. To allow different models, use --find %s=%d in place of --gpus",
-		spread, gpu.Class, gpus.Count)
+		spread, gpu.Class, q.GPUs.Count)
+}
+
+// fitsWithOtherModels reports whether q asks for GPUs of one model, and would fit below area without that condition.
+func fitsWithOtherModels(ctx context.Context, c *client.Client, q wire.Question, area string) bool {
+	if q.GPUs == nil || q.GPUs.Count == 0 {
+		return false
+	}
+	anyModel := *q.GPUs
+	anyModel.Count = 0 // the groups have the number too
+	q.GPUs = &anyModel
+	q.Below = area
+	q.Limit = 1
+	found, err := c.Find(ctx, q)
+	return err == nil && len(found.Candidates) > 0 // the advice is optional
 }
 
 // countByArea counts the consumers below each topmost provider that has the trait in claim.Spread and
