@@ -24,9 +24,10 @@ func formatRow(row string) string {
 		for longNumber.MatchString(word) {
 			word = longNumber.ReplaceAllString(word, "$1,$2")
 		}
-		if words[i] = word; hadComma {
-			words[i] += ","
+		if hadComma {
+			word += ","
 		}
+		words[i] = word
 	}
 	return strings.Join(words, " ")
 }

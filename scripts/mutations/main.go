@@ -160,7 +160,8 @@ func check(ctx context.Context, o options, errs io.Writer) ([]result, error) {
 	// Check that all mutations apply and compile before trying any.
 	overlays, stale := make([]string, len(o.chosen)), error(nil)
 	for i, m := range o.chosen {
-		if overlays[i], err = writeOverlay(m, root, dir); err == nil {
+		overlays[i], err = writeOverlay(m, root, dir)
+		if err == nil {
 			err = compile(ctx, m, root, overlays[i])
 		}
 		stale = errors.Join(stale, err)
@@ -212,7 +213,9 @@ func (c *campaign) try(ctx context.Context, m mutation, overlay string) (result,
 			}
 		}
 		if how != "" {
-			r.CaughtBy, r.How, r.Known = by, how, ""
+			r.CaughtBy = by
+			r.How = how
+			r.Known = ""
 			return r, nil
 		}
 	}

@@ -78,7 +78,8 @@ var seedOnlyLine = regexp.MustCompile(`(?i)seed(s from |[ =])\d+$`)
 func failure(out string) string {
 	for line := range strings.Lines(out) {
 		line = strings.TrimSpace(line)
-		if strings.HasPrefix(line, "panic: ") || strings.Contains(line, "_test.go:") && !seedOnlyLine.MatchString(line) {
+		isTestMessage := strings.Contains(line, "_test.go:") && !seedOnlyLine.MatchString(line)
+		if strings.HasPrefix(line, "panic: ") || isTestMessage {
 			return line
 		}
 	}
