@@ -43,7 +43,7 @@ func TestRun(t *testing.T) {
 	b, err := os.ReadFile(page) //nolint:gosec // a file of this test
 	text := string(b)
 	if err != nil || !strings.Contains(text, ":\n\n| a |\n|---|\n| 1 |\n\n- a note\n\n## Another") || strings.Contains(text, "| 0 |") || strings.Contains(text, "\nnoise") {
-		t.Errorf("%v: %s", err, text)
+		t.Errorf("got error %v and the page\n%s\nwant the new table and its note, without the old row or other output", err, text)
 	}
 	if err := run(t.Context(), page, []string{"another"}, io.Discard); err == nil || !strings.Contains(err.Error(), "another: exit status 3") {
 		t.Errorf("a command that fails: %v", err)

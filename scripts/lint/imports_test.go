@@ -366,7 +366,7 @@ func TestImports(t *testing.T) {
 				}
 				checked++
 				for _, finding := range importFindings(p.relPath(), imported) {
-					t.Errorf("%s:%d: %s", path, fset.Position(spec.Pos()).Line, finding)
+					t.Errorf("%s:%d: forbidden import: %s", path, fset.Position(spec.Pos()).Line, finding)
 				}
 			}
 		}

@@ -57,7 +57,7 @@ func TestLazyPatternsCompile(t *testing.T) {
 			if pattern, ok := constantString(e, constants); !ok {
 				t.Errorf("%s: the pattern is not a constant", fset.Position(e.Pos()))
 			} else if _, err := regexp.Compile(pattern); err != nil {
-				t.Errorf("%s: %v", fset.Position(e.Pos()), err)
+				t.Errorf("%s: got error %v, want a pattern that compiles", fset.Position(e.Pos()), err)
 			}
 		}
 	}

@@ -39,7 +39,7 @@ func TestEveryMutationFits(t *testing.T) {
 		}
 		for path, with := range o.Replace {
 			if _, err := parser.ParseFile(token.NewFileSet(), with, nil, 0); err != nil {
-				t.Errorf("%s: %s: %v", m.name, path, err)
+				t.Errorf("%s: got error %v, want the mutated %s to parse", m.name, err, path)
 			}
 		}
 	}
@@ -90,7 +90,7 @@ func TestEditRequiresUniqueMatch(t *testing.T) {
 	for content, found := range map[string]int{"ad": 0, "abdb": 2} {
 		var unfit *staleEditError
 		if _, err := e.apply("m", content); !errors.As(err, &unfit) || unfit.found != found || unfit.mutation != "m" {
-			t.Errorf("%q: %v", content, err)
+			t.Errorf("apply(%q) = %v, want a stale edit of m with %d matches", content, err, found)
 		}
 	}
 }
@@ -102,7 +102,7 @@ func TestParse(t *testing.T) {
 	}
 	for _, wrong := range []string{"-only=none", "-by=luck", "-runs=0", "-nodes=4", "-duration=1s", "-o=yaml", "more"} {
 		if _, err := parse([]string{wrong}, io.Discard); !errors.Is(err, errUsage) {
-			t.Errorf("%s: %v", wrong, err)
+			t.Errorf("parse(%q) = %v, want a usage error", wrong, err)
 		}
 	}
 }
