@@ -138,17 +138,17 @@ func extendUnderJob(a *action) {
 	}
 }
 
-// mayMissRelease reports whether a job can't tell a release before level 9 from the end of its lease: it was
-// released during an outage, and its user may not read the claim's history. See docs/operating/upgrades.md.
+// mayMissRelease reports whether a job from before level 9 can't tell a release from the end of its lease: it was
+// released while it could not renew, and its user may not read the claim's history. See docs/operating/upgrades.md.
 func (j *labJob) mayMissRelease() bool {
 	l := j.lab
 	released, ok := l.journal.released[j.consumer]
-	if !ok || l.journal.since(released)[0].upgraded || !j.alive() {
+	if !ok || !j.alive() || l.journal.since(j.submitted)[0].upgraded {
 		return false
 	}
 	nextRenewal := released.Add(lease/3 + atOnce)
 	overlaps := func(o *outage) bool { return o.lengthSince(released) > o.lengthSince(nextRenewal) }
-	inOutage := overlaps(&j.machine.unreachable) || overlaps(&l.leadership.absent) || overlaps(&l.unreachable)
+	inOutage := overlaps(&j.machine.unreachable) || overlaps(&l.leadership.absent) || overlaps(&l.unreachable) || overlaps(&j.user.barred)
 	mayNotRead := func(a account) bool { return a.role != roleAdmin && (a.role != roleUser || j.grants[0].user == "") }
 	return inOutage && slices.ContainsFunc(j.user.accounts, mayNotRead)
 }
