@@ -1,5 +1,6 @@
 // Package holds releases claims whose lease or fixed duration has expired, and tracks the heartbeats of
 // hosts.
+// This package is not meant for use outside treenode: programs use package client.
 //
 // The replicated state records which claims expire (tree.Hold), and only a log entry releases one.
 // Renewals are not written to the log; only the leader tracks them, in memory. The package makes two

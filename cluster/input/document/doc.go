@@ -1,4 +1,5 @@
 // Package document reads YAML and JSON files.
+// This package is not meant for use outside treenode: programs use package client.
 //
 // # Guarantees
 //
