@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// defaultVersion is the version of a build from a checkout. Its last number counts the builds that have
+// defaultVersion is the version of a build without a tag. Its last number counts the builds that have
 // been handed out, so that doctor can tell which of two is older.
 const defaultVersion = "0.2.0-dev.4"
 
@@ -23,21 +23,29 @@ func buildInfo() *debug.BuildInfo {
 	return info
 }
 
-// pseudoVersionPrefix starts the version that the go command gives a commit with no earlier tag.
-const pseudoVersionPrefix = "v0.0.0-"
-
-// versionOf returns the release version, or the version given to "go install …@VERSION". A build
-// from a checkout or an untagged commit gets defaultVersion.
-func versionOf(released string, info *debug.BuildInfo) string {
-	installed := info.Main.Version
-	switch {
-	case released != "":
-		return released
-	case installed == "" || installed == "(devel)" || strings.HasPrefix(installed, pseudoVersionPrefix) || revisionOf(info) != "":
-		return defaultVersion
-	default:
-		return strings.TrimPrefix(installed, "v")
+// pseudoCommit returns the commit in a pseudo-version, which the go command gives to a commit without
+// a tag: v0.2.1-0.20261218000000-0123456789ab. It returns "" for other versions.
+func pseudoCommit(version string) string {
+	const timeLength, commitLength = 14, 12
+	fields := strings.FieldsFunc(version, func(r rune) bool { return r == '-' || r == '.' })
+	n := len(fields)
+	if n < 2 || len(fields[n-2]) != timeLength || len(fields[n-1]) != commitLength {
+		return ""
 	}
+	return fields[n-1]
+}
+
+// versionOf returns the release version, or the tag that the go command has built, from a checkout or
+// with "go install …@VERSION". A commit without a tag, or with uncommitted changes, gets defaultVersion.
+func versionOf(released string, info *debug.BuildInfo) string {
+	if released != "" {
+		return released
+	}
+	version, known := strings.CutPrefix(info.Main.Version, "v")
+	if !known || strings.HasSuffix(version, "+dirty") || pseudoCommit(version) != "" {
+		return defaultVersion
+	}
+	return version
 }
 
 func revisionOf(info *debug.BuildInfo) string {
@@ -46,10 +54,7 @@ func revisionOf(info *debug.BuildInfo) string {
 			return s.Value
 		}
 	}
-	if commit, is := strings.CutPrefix(info.Main.Version, pseudoVersionPrefix); is {
-		return commit[strings.LastIndex(commit, "-")+1:]
-	}
-	return ""
+	return pseudoCommit(info.Main.Version)
 }
 
 // Revision returns the commit that the binary was built from.
