@@ -134,7 +134,7 @@ func (d *departure) uninstall(ctx context.Context) error {
 	switch {
 	case in.dir != "":
 	case packageInstalled():
-		in.Report("The package is still installed. To remove it: sudo apt remove treenode")
+		in.Report("The package is still installed. To remove it: sudo %s remove treenode", packageManager())
 	case exists(localProgram):
 		in.Report("The program is still installed. To remove it: sudo rm %s", localProgram)
 	}

@@ -47,6 +47,14 @@ func (s service) masked() bool {
 
 func packageInstalled() bool { return exists(agentService.packageUnit()) }
 
+// packageManager returns the command that removes the installed package. Only the rpm has this directory.
+func packageManager() string {
+	if exists("/usr/share/licenses/treenode") {
+		return "dnf"
+	}
+	return "apt"
+}
+
 func exists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil

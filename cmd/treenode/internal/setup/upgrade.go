@@ -63,7 +63,7 @@ func Upgrade(ctx context.Context, timeout time.Duration, report func(format stri
 		for _, s := range services {
 			names = append(names, s.name)
 		}
-		report("The services no longer use the package. Purging the package may delete their settings. To remove it without purging: sudo apt remove treenode && sudo systemctl enable --now %s", strings.Join(names, " "))
+		report("The services no longer use the package. Purging the package may delete their settings. To remove it without purging: sudo %s remove treenode && sudo systemctl enable --now %s", packageManager(), strings.Join(names, " "))
 	}
 	if slices.Contains(d.restarted, nodeService) {
 		if err := in.awaitCatchUp(ctx, timeout); err != nil {
