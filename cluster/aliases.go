@@ -144,6 +144,8 @@ func OriginOf(ctx context.Context) (Origin, bool) { return propose.OriginOf(ctx)
 
 // Overtaken reports whether a choice was rejected because of a concurrent write, and should be made
 // again.
+//
+// Deprecated: Use [propose.Overtaken].
 func Overtaken(r *fsm.Result) bool { return propose.Overtaken(r) }
 
 // CheckJoinToken returns an error if text is not a well-formed join token. The error never includes
@@ -154,6 +156,8 @@ func CheckJoinToken(text string) error { return membership.CheckJoinToken(text) 
 func SpaceOf(dir string) (Space, error) { return disk.SpaceOf(dir) }
 
 // Codes returns every code of this package.
+//
+// Deprecated: Only treenode's tests use this.
 func Codes() []Code { return errs.Codes() }
 
 // OfDirectory wraps an error about a data directory in an *Error with the matching code.

@@ -21,6 +21,8 @@ type Limits struct {
 }
 
 // LimitsOf returns the limits of this version.
+//
+// Deprecated: Only treenode's tests use this.
 func LimitsOf() Limits {
 	return Limits{
 		Queue: propose.QueueMax, QueueBytes: propose.QueueBytesMax, HeldBytes: propose.HeldBytesMax,

@@ -235,6 +235,8 @@ func newOpCodec[T tree.Op](fields func(*codec, *T)) opCodec {
 
 // Ops returns an empty operation of every kind the log knows, in the order of
 // their numbers.
+//
+// Deprecated: Only treenode's tests use this.
 func Ops() []tree.Op {
 	all := make([]tree.Op, 0, len(opCodecs)-1)
 	for _, o := range opCodecs[1:] {

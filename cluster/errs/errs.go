@@ -45,6 +45,8 @@ const (
 )
 
 // Codes returns every code of this package.
+//
+// Deprecated: Only treenode's tests use this.
 func Codes() []Code {
 	return []Code{
 		NoLeader, NotReady, Busy, Deadline, Stopping, OutcomeUnknown,

@@ -76,6 +76,8 @@ const (
 )
 
 // All returns every point, in declaration order.
+//
+// Deprecated: Only treenode's tests use this.
 func All() []Point {
 	return []Point{
 		AppendBefore, AppendUnmarked, AppendAfter,

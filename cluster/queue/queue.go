@@ -22,9 +22,13 @@ const (
 )
 
 // ErrFull is the error of Join if the queue, or the project's share of it, is full.
+//
+// Deprecated: No node uses a [Queue].
 var ErrFull = errors.New("the queue of waiting claims is full")
 
 // Claim is what a client waits for.
+//
+// Deprecated: No node uses a [Queue].
 type Claim interface {
 	// Choice returns what the claim requests.
 	Choice() *candidates.Choice
@@ -35,6 +39,8 @@ type Claim interface {
 }
 
 // Place is one client's entry in a Queue.
+//
+// Deprecated: No node uses a [Queue].
 type Place struct {
 	Ticket
 	entry    *scheduler.Entry
@@ -47,6 +53,8 @@ type Place struct {
 func (p *Place) Busy() bool { return p.entry != nil && p.entry.Skip }
 
 // Queue is the queue of one leader.
+//
+// Deprecated: No node uses this type. To wait for resources, use package client.
 type Queue struct {
 	start, now time.Time
 	scheduler  *scheduler.Scheduler
@@ -60,6 +68,8 @@ type Queue struct {
 
 // New returns the queue of a leader whose term starts now. The function expires reports whether a
 // consumer's claim ends by itself.
+//
+// Deprecated: No node uses a [Queue].
 func New(now time.Time, expires func(s *tree.State, consumer tree.UUID) bool) *Queue {
 	q := &Queue{start: now, now: now, byTicket: map[Ticket]*Place{}, byEntry: map[*scheduler.Entry]*Place{}}
 	q.scheduler = scheduler.New(expires)
@@ -134,6 +144,8 @@ func (q *Queue) Waiting(p *Place) Waiting {
 
 // Turn is a decision of Serve: either to propose a claim, with the providers that its last call of On
 // chose, or to reject it.
+//
+// Deprecated: No node uses a [Queue].
 type Turn struct {
 	*Place
 	Refused *tree.Error

@@ -8,6 +8,8 @@ import (
 // These types are not aliases of the scheduler's, because released types must stay in their package.
 
 // Ticket is a position in the queue. The earlier ticket is served first.
+//
+// Deprecated: No node uses a [Queue].
 type Ticket struct {
 	// Since is the cluster's time when the client arrived.
 	Since tree.Time
@@ -19,6 +21,8 @@ type Ticket struct {
 func (t Ticket) String() string { return waitqueue.Ticket(t).String() }
 
 // ParseTicket parses the result of Ticket.String.
+//
+// Deprecated: No node uses a [Queue].
 func ParseTicket(text string) (Ticket, error) {
 	t, err := waitqueue.ParseTicket(text)
 	return Ticket(t), err

@@ -19,6 +19,8 @@ const (
 type Limits struct{ ProviderName, VocabularyName, Amount, ProjectLimits int }
 
 // LimitsOf returns the limits that every state has.
+//
+// Deprecated: Only treenode's tests use this.
 func LimitsOf() Limits {
 	return Limits{ProviderName: maxProviderNameLen, VocabularyName: maxVocabularyNameLen, Amount: maxAmount, ProjectLimits: maxLimits}
 }

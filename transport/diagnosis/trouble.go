@@ -58,9 +58,13 @@ const trustAdvice = "Only if they are lost for good, run this on each node that 
 
 // HasNothing reports whether a node's message means that its own cluster is empty
 // and that it is trying to join another. Such a node holds no claims. It is for nodes that send no code.
+//
+// Deprecated: Nodes send a code with their message.
 func HasNothing(trouble string) bool { return fault.IsEmptyCluster("", trouble) }
 
 // RemedyFor returns advice for a fault that a node reports without a code.
+//
+// Deprecated: Use [Remedy].
 func RemedyFor(trouble string) string { return Remedy("", trouble) }
 
 // Remedy returns advice for the fault that a node reports. The message counts only if code is empty.
@@ -74,6 +78,8 @@ var sameRemedy = map[fault.Code]fault.Code{fault.WriteNoSpace: fault.DiskFull, f
 
 // Trouble adds the fault that a node reports, with advice. It adds no duplicate if
 // the node was queried more than once.
+//
+// Deprecated: Use [TroubleOf].
 func Trouble(node, trouble string, f *Findings) {
 	TroubleOf(wire.Member{ID: node, Trouble: trouble}, f)
 }
