@@ -1,16 +1,18 @@
-# One static binary and an empty data directory. Both are made outside, by
-# "scripts/cluster build": nothing is pulled, and what was tested is what ships.
+# One static binary, its licences and an empty data directory. The binary is built outside, by
+# "scripts/cluster build" or scripts/release: nothing is pulled, and what was tested is what ships.
 FROM scratch
+
+# A COPY comes first: after a LABEL, Docker's legacy builder forgets --platform.
+# Root owns the binary, so that the node can't replace it.
+COPY dist/image/treenode /treenode
+COPY LICENSE THIRD_PARTY_LICENSES /licenses/
 
 ARG VERSION=dev
 LABEL org.opencontainers.image.title="treenode" \
       org.opencontainers.image.description="Consensus-replicated store of resource provider trees" \
       org.opencontainers.image.source="https://github.com/treenode/treenode" \
-      org.opencontainers.image.licenses="Apache-2.0" \
+      org.opencontainers.image.licenses="Apache-2.0 AND BSD-2-Clause AND BSD-3-Clause AND MIT AND MPL-2.0" \
       org.opencontainers.image.version="${VERSION}"
-
-# Root owns the binary, so that the node can't replace it.
-COPY dist/image/treenode /treenode
 
 # A new named volume takes its owner from the directory that it covers.
 COPY --chown=65532:65532 dist/image/data /data

@@ -18,12 +18,12 @@ concurrency:
 
 jobs:
   ci:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 60 || 360 }}
     env:
       SIZE: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 'nightly' || '' }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6.0.2
         with:
           # The api, bench, upgrade and faults steps compare with earlier commits.
           fetch-depth: 0
@@ -41,7 +41,7 @@ jobs:
               git config --global --add safe.directory "$PWD"
               .ci/run $SIZE'
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7.0.0
         with:
           name: logs
           path: dist/ci/*.log

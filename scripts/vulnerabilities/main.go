@@ -4,6 +4,9 @@
 // It fetches the vuln.go.dev database as a Go module (golang.org/x/vulndb), so the database is pinned
 // like any dependency and only the module proxy is needed. It checks the standard library of the
 // toolchain in go.mod, which releases are built with.
+//
+// With -binary it scans built programs, as their users would. A released program has no symbol table, so
+// that scan reports every vulnerability of a linked module, called or not.
 package main
 
 import (
@@ -28,23 +31,39 @@ const (
 
 func main() {
 	database := flag.String("database", "v0.0.0-20261105234957-e22db6528018", "version of the module "+vulndb+"; latest for the newest")
+	binary := flag.Bool("binary", false, "scan the programs that the arguments name, instead of packages")
 	flag.Usage = func() {
-		fmt.Fprintf(flag.CommandLine.Output(), "Usage: go run ./scripts/vulnerabilities [-database VERSION] [PACKAGES]\n\n"+
-			"Exit codes: 0 no known vulnerabilities, 1 some were found or the check failed.\n\n")
+		fmt.Fprintf(flag.CommandLine.Output(), "Usage: go run ./scripts/vulnerabilities [-database VERSION] [PACKAGES | -binary PROGRAMS]\n\n"+
+			"Exit codes: 0 no known vulnerabilities, 1 some were found or the check failed, 2 wrong usage.\n\n")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
-	packages := flag.Args()
-	if len(packages) == 0 {
-		packages = []string{"./..."}
+	if *binary && flag.NArg() == 0 {
+		flag.Usage()
+		os.Exit(2)
 	}
-	if err := run(*database, packages); err != nil {
+	if err := run(*database, scanArguments(*binary, flag.Args())); err != nil {
 		fmt.Fprintln(os.Stderr, "vulnerabilities:", err)
 		os.Exit(1)
 	}
 }
 
-func run(version string, packages []string) error {
+// scanArguments returns the arguments for each run of govulncheck, which takes one program at a time.
+func scanArguments(binary bool, targets []string) [][]string {
+	if len(targets) == 0 {
+		return [][]string{{"./..."}}
+	}
+	if !binary {
+		return [][]string{targets}
+	}
+	var scans [][]string
+	for _, program := range targets {
+		scans = append(scans, []string{"-mode=binary", program})
+	}
+	return scans
+}
+
+func run(version string, scans [][]string) error {
 	toolchain, err := moduleToolchain()
 	if err != nil {
 		return err
@@ -72,13 +91,15 @@ func run(version string, packages []string) error {
 	if err != nil {
 		return err
 	}
-	scan := exec.Command(filepath.Join(tools, "govulncheck"), append([]string{"-db", "file://" + dir}, packages...)...) //nolint:gosec // what was just installed, and the caller's packages
-	scan.Env = append(os.Environ(), "GOTOOLCHAIN="+toolchain)
-	scan.Stdout, scan.Stderr = os.Stdout, os.Stderr
-	if err := scan.Run(); err != nil {
-		return fmt.Errorf("govulncheck: %w", err)
+	for _, args := range scans {
+		scan := exec.Command(filepath.Join(tools, "govulncheck"), append([]string{"-db", "file://" + dir}, args...)...) //nolint:gosec // what was just installed, and the caller's arguments
+		scan.Env = append(os.Environ(), "GOTOOLCHAIN="+toolchain)
+		scan.Stdout, scan.Stderr = os.Stdout, os.Stderr
+		if err := scan.Run(); err != nil {
+			return fmt.Errorf("govulncheck %s: %w", strings.Join(args, " "), err)
+		}
 	}
-	fmt.Printf("no known vulnerabilities in what %s calls, with %s: checked %d reports of %s\n", strings.Join(packages, " "), toolchain, count, version)
+	fmt.Printf("no known vulnerabilities: checked %d reports of %s\n", count, version)
 	return nil
 }
 
