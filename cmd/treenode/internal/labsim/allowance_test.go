@@ -111,6 +111,8 @@ type leadership struct {
 	// offset is how far the cluster's time is ahead of the real one, and jumpedAt is when that last changed.
 	offset   time.Duration
 	jumpedAt time.Time
+	// behindAt is when it may last have been behind. A leader can be too brief for its offset to be seen.
+	behindAt time.Time
 }
 
 // watchLeader keeps l.leadership up to date, and checks the jobs' deadlines, until the history ends.
@@ -171,6 +173,10 @@ func (l *lab) findLeader() {
 	// A restored cluster begins with one node.
 	if len(wrong) > 0 && 2*len(wrong) >= len(up) || l.restoring && slices.Contains(wrong, members[0]) {
 		l.mostClocksWereWrong = true
+	}
+	anyBehind := slices.ContainsFunc(wrong, func(n *node) bool { return n.skew.Load() < 0 })
+	if s.offset < 0 || (anyBehind && l.mostClocksWereWrong) {
+		s.behindAt = time.Now()
 	}
 	if leader != nil {
 		l.checkClock(time.Until(time.UnixMicro(int64(leader.running().Now()))))

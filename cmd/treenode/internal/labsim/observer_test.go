@@ -488,7 +488,7 @@ func (l *lab) compareEnd(j *labJob, renewal allowance) {
 		lag.length += maxRenewal
 	}
 	// A job that has not heard the store's end yet takes a jump backwards for an extension; see docs/operating/clocks.md.
-	ownClock := len(j.ends) == 1 && (j.knowsEnd || j.claim != nil || l.leadership.offset >= 0)
+	ownClock := len(j.ends) == 1 && (j.knowsEnd || j.claim != nil || l.leadership.behindAt.Before(j.submitted))
 	if _, end := j.limitBounds(); !end.IsZero() && now.After(end) && j.stopped.IsZero() && (steady || ownClock) {
 		l.differs(accurate, lag, "%s runs beyond its --for", j)
 	}
