@@ -143,12 +143,12 @@ func extendUnderJob(a *action) {
 func (j *labJob) mayMissRelease() bool {
 	l := j.lab
 	released, ok := l.journal.released[j.consumer]
-	if !ok || !j.alive() || l.journal.since(j.submitted)[0].upgraded {
+	if !ok || !j.alive() || j.claim != nil || l.journal.since(j.submitted)[0].upgraded {
 		return false
 	}
 	nextRenewal := released.Add(lease/3 + atOnce)
 	overlaps := func(o *outage) bool { return o.lengthSince(released) > o.lengthSince(nextRenewal) }
 	inOutage := overlaps(&j.machine.unreachable) || overlaps(&l.leadership.absent) || overlaps(&l.unreachable) || overlaps(&j.user.barred)
 	mayNotRead := func(a account) bool { return a.role != roleAdmin && (a.role != roleUser || j.grants[0].user == "") }
-	return inOutage && slices.ContainsFunc(j.user.accounts, mayNotRead)
+	return inOutage && (slices.ContainsFunc(j.user.accounts, mayNotRead) || j.user.barred.since(released))
 }

@@ -510,12 +510,24 @@ func (l *lab) compareEnd(j *labJob, renewal allowance) {
 			lag.length += l.uncertainty(l.realTime(c.created))
 			l.differs(freed, lag, "%s does not stop, and still has its claim", j)
 		}
-	case now.After(l.realTime(c.end)) && len(j.holder().ends) == 1 && c.hold.Grace > 0 && c.hold.Backfill:
+	case c.hold.Backfill && c.hold.Grace > 0 && len(j.holder().ends) == 1 && now.After(l.latestDeclaredEnd(c)):
 		l.differs(served, allowance{j.connectedSince(), atOnce}, "%s got in by backfill, and runs beyond its declared end", j)
 	}
 	if j.claim != nil && c == nil && !j.restored() && j.stopped.IsZero() {
 		l.differs(accurate, renewal, "%s runs on, although the claim in its --claim has ended", j)
 	}
+}
+
+// latestDeclaredEnd returns the latest declared end that a claim has had with its present expiry. A longest duration
+// that is set later can come too late for the job's grace period.
+func (l *lab) latestDeclaredEnd(c *storedClaim) time.Time {
+	end := c.end
+	for _, e := range l.journal.since(l.realTime(c.created)) {
+		if earlier := e.claims[c.id]; earlier != nil && earlier.hold.Until == c.hold.Until {
+			end = max(end, earlier.end)
+		}
+	}
+	return l.realTime(end)
 }
 
 // mayLackItsEnd reports whether a job's claim has its first end, because the job's token could not record the end
