@@ -287,6 +287,35 @@ func TestHoursOfAReleasedJobInABackup(t *testing.T) {
 	l.check(l.query(0, 12), "0-12 gap 4-8: eva H100=7")
 }
 
+// Each of three clusters reports the job's time without a claim, from its expiry on and in several pieces.
+func TestHoursOfAJobInTwoBackups(t *testing.T) {
+	cluster := "first"
+	l := newHoursLab(t, func(o *Options) { o.Cluster = func() string { return cluster } })
+	job := tree.UUID{2}
+	l.at(1, claimGPUs(2, "eva", "h100", 1), tree.SetHold{Consumer: job, Lease: 30})
+	l.at(2, tree.EndHolds{Holds: []tree.EndedHold{{Consumer: job, Revision: l.m.View().Tree.Revision()}}})
+	backup := l.m.View()
+	l.at(3, tree.Resume{Consumer: job})
+	for i, name := range []string{"second", "third"} {
+		start := 4 + 3*i
+		l.sum(l.query(0, start))
+		raised, err := backup.Raised(fsm.Raise{Index: uint64(1000 * (i + 1))})
+		var snapshot bytes.Buffer
+		if err != nil || raised.WriteSnapshot(&snapshot) != nil {
+			t.Fatal("no backup:", err)
+		}
+		cluster, l.m = name, fsm.New(nil)
+		if err := l.m.Restore(&snapshot); err != nil {
+			t.Fatal(err)
+		}
+		l.catchUp()
+		l.at(start+1, tree.SetUnclaimed{Host: tree.ByName("h100"), Uses: []tree.UnclaimedUse{{Job: true, Consumer: job}}})
+		l.idleUntil(start + 2)
+		l.at(start+2, tree.Resume{Consumer: job})
+	}
+	l.check(l.query(0, 12), "0-12 gap 3-5 gap 6-8: eva H100=11")
+}
+
 func TestHoursOfJobsWithoutAClaim(t *testing.T) {
 	l := newHoursLab(t)
 	var ended tree.EndHolds

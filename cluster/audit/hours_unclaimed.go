@@ -99,16 +99,32 @@ type period struct {
 	gaps int
 }
 
-// countPeriod counts a period. If a backup has the job's record, both the restored cluster and its
-// predecessor report a period with the same start. Only the predecessor knows what happened until the restore.
+// countPeriod counts a period, and joins it with the later ones that it touches. If a backup has the job's record,
+// both the restored cluster and its predecessor report the time from then on, each in pieces of its own. Only the
+// predecessor knows what happened until the restore.
 func (l *ledger) countPeriod(c *ledgerClaim, key allocationKey, amount int64, from, until time.Time) {
-	if p, ok := l.periods[key]; ok && p.from.Equal(from) && p.gaps < len(l.gaps) {
-		l.count(c, key.provider, -amount, from, earlier(p.until, l.gaps[p.gaps].To))
-		delete(l.periods, key)
+	if !until.After(from) {
+		return
 	}
 	l.count(c, key.provider, amount, from, until)
-	if until.After(from) && len(l.periods) < maxHoursEntries {
-		l.periods[key] = period{from, until, c.user, c.project, len(l.gaps)}
+	joined := period{from, until, c.user, c.project, len(l.gaps)}
+	p, ok := l.periods[key]
+	isSuccessors := p.gaps < len(l.gaps)
+	switch {
+	case !ok || p.from.After(until):
+	case isSuccessors && p.from.Before(until):
+		l.count(c, key.provider, -amount, later(from, p.from), earlier(p.until, l.gaps[p.gaps].To))
+		if !p.until.Before(from) {
+			joined.from = earlier(from, p.from)
+		}
+	case isSuccessors: // the backup was made after this piece
+	default: // the start of p may be left from a successor
+		l.count(c, key.provider, -amount, later(from, p.from), earlier(until, p.until))
+		joined.from = earlier(from, p.from)
+		joined.until = later(until, p.until)
+	}
+	if ok || len(l.periods) < maxHoursEntries {
+		l.periods[key] = joined
 	}
 }
 
