@@ -37,7 +37,8 @@ type Replica interface {
 
 // Members is the part of package roster that a Gate uses.
 type Members interface {
-	// AllRead queries every other member and returns nil if all of them support level.
+	// AllRead queries every other member and returns nil if all of them support level. The error matches
+	// errors.ErrUnsupported if a member has responded that it does not.
 	AllRead(ctx context.Context, level int) error
 	// Stamp returns the cluster time for a new entry.
 	Stamp() (tree.Time, error)
@@ -219,6 +220,9 @@ func (g *Gate) raiseToNewest(ctx context.Context) (firstErr error) {
 		}
 		if firstErr == nil {
 			firstErr = err
+		}
+		if !errors.Is(err, errors.ErrUnsupported) {
+			break // all may support this level, so a lower one would only add a step to the upgrade
 		}
 	}
 	return firstErr

@@ -2,6 +2,7 @@ package gate
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"testing"
@@ -19,6 +20,8 @@ type fakeCluster struct {
 	mu        sync.Mutex
 	events    []string
 	onAllRead func() // called while the members are queried
+	// results has the errors of the next queries.
+	results []error
 }
 
 func (c *fakeCluster) record(what string) {
@@ -27,10 +30,17 @@ func (c *fakeCluster) record(what string) {
 	c.events = append(c.events, what)
 }
 
-func (*fakeCluster) Leads() *replica.Term                 { return &replica.Term{Number: 1} }
-func (*fakeCluster) Stopped() <-chan struct{}             { return nil }
-func (*fakeCluster) Stamp() (tree.Time, error)            { return 1, nil }
-func (c *fakeCluster) AllRead(context.Context, int) error { c.onAllRead(); return nil }
+func (*fakeCluster) Leads() *replica.Term      { return &replica.Term{Number: 1} }
+func (*fakeCluster) Stopped() <-chan struct{}  { return nil }
+func (*fakeCluster) Stamp() (tree.Time, error) { return 1, nil }
+
+func (c *fakeCluster) AllRead(context.Context, int) (err error) {
+	c.onAllRead()
+	if len(c.results) > 0 {
+		err, c.results = c.results[0], c.results[1:]
+	}
+	return err
+}
 
 func (c *fakeCluster) Append([]byte) func() (replica.Applied, error) {
 	return func() (replica.Applied, error) {
@@ -64,6 +74,18 @@ func TestJoinWaitsForGatedEntry(t *testing.T) {
 		<-joined
 		if !slices.Equal(c.events, []string{"applied", "joined"}) {
 			t.Fatalf("what happened: %v", c.events)
+		}
+	}
+}
+
+// A member that misses one query may well support the newest level.
+func TestLowerLevelOnlyForOlderMembers(t *testing.T) {
+	for first, wantEntries := range map[error]int{errors.ErrUnsupported: 1, context.DeadlineExceeded: 0} {
+		c := &fakeCluster{onAllRead: func() {}, results: []error{first}}
+		g := New(Config{Replica: c, Members: c, Owner: datadir.NewOwner(t.TempDir(), datadir.Identity{}), Log: hclog.NewNullLogger(), Newest: fsm.Level})
+		err := g.raiseToNewest(t.Context())
+		if !errors.Is(err, first) || len(c.events) != wantEntries {
+			t.Errorf("after %q: got %d entries and the error %v; want %d and the same error", first, len(c.events), err, wantEntries)
 		}
 	}
 }

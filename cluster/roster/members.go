@@ -3,6 +3,7 @@ package roster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -126,6 +127,7 @@ func (r *Roster) AllRead(ctx context.Context, level int) error {
 	records := replacement.Decode(r.View().JoinTokens())
 	isReplaced := func(s raft.Server) bool { return records[string(s.ID)].State == replacement.Replaced }
 	var problems []string // list them all, for the operator who upgrades them
+	anyTooOld := false
 	for i, g := range r.helloEach(ctx, servers) {
 		switch s := servers[i]; {
 		case r.IsSelf(s), isReplaced(s) && g.RaftID != string(s.ID):
@@ -134,14 +136,24 @@ func (r *Roster) AllRead(ctx context.Context, level int) error {
 		case g.RaftID != string(s.ID):
 			problems = append(problems, fmt.Sprintf("a different server, %s, responds at the address of member %s", g.RaftID, s.ID))
 		case LevelOf(g.Hello) < level:
+			anyTooOld = true
 			problems = append(problems, fmt.Sprintf("member %s (version %s) does not support log format level %d: upgrade it first", s.ID, g.Version, level))
 		}
 	}
 	if len(problems) == 0 {
 		return nil
 	}
-	return errs.New(errs.NotReady, nil, "%s", strings.Join(problems, "; "))
+	text := strings.Join(problems, "; ")
+	if anyTooOld {
+		return unsupportedError{errs.New(errs.NotReady, nil, "%s", text)}
+	}
+	return errs.New(errs.NotReady, nil, "%s", text)
 }
+
+// unsupportedError is an error that also matches errors.ErrUnsupported.
+type unsupportedError struct{ error }
+
+func (e unsupportedError) Unwrap() []error { return []error{e.error, errors.ErrUnsupported} }
 
 // LevelOf returns the newest entry level that a node can read. Versions that
 // predate levels report none, and count as fsm.LevelFirst.
