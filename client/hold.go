@@ -94,6 +94,7 @@ type Held struct {
 	latestAt   time.Time     // the stored time from which latest was last taken
 	store      storeClock    // relates the stored times to renewer.now
 	limit      watchLimit
+	staleEnd   endWatch  // follows the store's end while endUnsaved is set
 	endUnsaved bool      // the store lacks the end, or the lease
 	restored   bool      // the cluster was replaced since the last confirmation
 	unclaimed  bool      // the store has no such claim
@@ -361,7 +362,7 @@ func (h *Held) SetEnd(ctx context.Context, d time.Duration) error {
 	}
 	h.end = r.now() + d
 	h.declared = 0
-	h.endUnsaved = true
+	h.markEndUnsaved()
 	r.mu.Unlock()
 	err := h.saveEnd(h.forLaterWrite(ctx))
 	if code := CodeOf(err); (code == wire.CodeLimitExceeded || code == wire.CodeCapacityExceeded) && earlier != 0 {

@@ -8,33 +8,54 @@ import (
 // A hold has up to two ends. The holder must begin to stop at Held.end. It must have stopped at the
 // hard end, if there is one: the end of a watched claim, or of its user's longest duration.
 
-// A watchLimit is when the holder of a watched claim must begin to stop. It lasts until somebody gives the
-// claim a new end. Times of type time.Duration are readings of renewer.now.
-type watchLimit struct {
-	at time.Duration // 0 for none
-	// until is the claim's stored end, and untilAt is when that was due when it was first seen. until is zero
-	// if the next one is not somebody's extension.
+// An endWatch notices when a claim gets a new end. Its zero value takes the next end that it sees as given.
+// Times of type time.Duration are readings of renewer.now.
+type endWatch struct {
+	seen bool
+	// until is the claim's stored end, or zero for none. untilAt is when that was due when it was first seen.
 	until   time.Time
 	untilAt time.Duration
 }
 
+// moved reports whether the claim has got a new end since the last call. An end is not new if it has moved
+// along with the cluster's time.
+func (w *endWatch) moved(s claimState, now time.Duration) bool {
+	last := *w
+	if s.hold.Until == nil {
+		*w = endWatch{seen: true}
+		return false
+	}
+	until := *s.hold.Until
+	if until.Equal(last.until) {
+		return false
+	}
+	*w = endWatch{seen: true, until: until, untilAt: now + until.Sub(s.now)}
+	shifted := until.Sub(last.until).Abs() > 2*endTolerance && (w.untilAt-last.untilAt).Abs() <= endTolerance
+	return last.seen && !shifted
+}
+
+// A watchLimit is when the holder of a watched claim must begin to stop. It lasts until somebody gives the
+// claim a new end.
+type watchLimit struct {
+	at  time.Duration // a reading of renewer.now; 0 for none
+	end endWatch
+}
+
 // follow drops the limit if the claim has got a new end. It is not new if the holder has put it back after
-// a restore, or if it has moved along with the cluster's time.
+// a restore.
 func (l *watchLimit) follow(s claimState, now time.Duration, restoring bool) {
-	until := s.hold.Until
-	if until == nil || restoring {
-		l.until = time.Time{}
-		return
-	}
-	if until.Equal(l.until) {
-		return
-	}
-	at := now + until.Sub(s.now)
-	shifted := until.Sub(l.until).Abs() > 2*endTolerance && (at-l.untilAt).Abs() <= endTolerance
-	if !l.until.IsZero() && !shifted {
+	if s.hold.Until == nil || restoring {
+		l.end = endWatch{}
+	} else if l.end.moved(s, now) {
 		l.at = 0
 	}
-	l.until, l.untilAt = *until, at
+}
+
+// markEndUnsaved makes the holder write its end to the store, until that succeeds or somebody else has set a new
+// one. The caller holds renewer.mu.
+func (h *Held) markEndUnsaved() {
+	h.endUnsaved = true
+	h.staleEnd = endWatch{}
 }
 
 // SetLimit makes Expired of a watched claim close after d at the latest, and leaves the claim as it is. Like

@@ -109,7 +109,10 @@ func (h *Held) adopt(s claimState) {
 		h.lease = time.Duration(hold.LeaseSeconds) * time.Second
 	}
 	if restored && h.end != 0 {
-		h.endUnsaved = true // the backup may predate an extension
+		h.markEndUnsaved() // the backup may predate an extension
+	}
+	if h.endUnsaved && h.staleEnd.moved(s, h.c.renewer.now()) {
+		h.endUnsaved = false // somebody has decided later than the holder
 	}
 	s, believable := h.onOwnClock(s)
 	if !believable {
@@ -135,7 +138,9 @@ func (h *Held) adopt(s claimState) {
 	}
 	// An end that was set without a lease replaced the lease. Put the lease back, so that the
 	// resources are still freed if this holder dies.
-	h.endUnsaved = hold.LeaseSeconds == 0 && h.opts.Persistent && !h.watched
+	if hold.LeaseSeconds == 0 && h.opts.Persistent && !h.watched {
+		h.markEndUnsaved()
+	}
 }
 
 // adoptLatest takes over the latest time at which the holder must stop. The caller holds renewer.mu.
@@ -387,12 +392,12 @@ func (h *Held) reclaimed(result wire.Result, sent time.Duration, err error) {
 	fenced := h.fenced
 	if err == nil {
 		if h.restored && h.resumable && h.end != 0 {
-			h.endUnsaved = true // the backup may predate an extension
+			h.markEndUnsaved() // the backup may predate an extension
 		}
 		h.unclaimed = false
 		h.resumable = false
 		h.restored = false
-		h.limit.until = time.Time{}
+		h.limit.end = endWatch{}
 		h.renewed = sent
 		h.index = result.Index
 		h.chosen.Fence = result.Revision

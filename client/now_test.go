@@ -59,3 +59,26 @@ func TestHeldIgnoresTimeJump(t *testing.T) {
 		}
 	})
 }
+
+// A holder that can't write its end back after a restore must not overwrite an end that somebody sets meanwhile.
+func TestHeldGivesUpUnsavedEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		h := &Held{c: &Client{renewer: newRenewer()}, end: 4 * time.Hour, restored: true}
+		for _, step := range []struct {
+			name            string
+			now, until, end time.Duration
+			unsaved         bool
+		}{
+			{"the backup's end", 0, time.Hour, 4 * time.Hour, true},
+			{"the same again", 0, time.Hour, 4 * time.Hour, true},
+			{"a correction of the time", -time.Minute, time.Hour - time.Minute, 4 * time.Hour, true},
+			{"a new end", -time.Minute, 2*time.Hour - time.Minute, 2 * time.Hour, false},
+		} {
+			h.adopt(claimState{now: start.Add(step.now), hold: &Hold{LeaseSeconds: 30, Until: new(start.Add(step.until))}})
+			if h.end != step.end || h.endUnsaved != step.unsaved {
+				t.Errorf("after %s: got the end %v, unsaved: %t; want %v, %t", step.name, h.end, h.endUnsaved, step.end, step.unsaved)
+			}
+		}
+	})
+}
