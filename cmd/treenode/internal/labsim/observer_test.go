@@ -268,10 +268,11 @@ func (l *lab) compareDeadJob(j *labJob, consumer string) {
 	case !j.killed && j.consumer == consumer && j.connectedSince().Before(j.ended.Add(-lease)) && !j.barredSince(j.submitted) && !j.restored():
 		lag = l.storeLag() // it has released the claim itself
 	case !j.lostPower:
-		// The kernel delivers the job's last renewal when the machine is reachable again. That matters while
+		// The kernel delivers the job's last renewal when its node is reachable again. That matters while
 		// the lease lasts, which a new leader has started anew.
 		expiry := later(j.ended, lag.from).Add(lease + 5*time.Second)
-		if reachable := j.machine.unreachable.lastOfPeriodBefore(j.ended); !reachable.IsZero() {
+		reachable := later(j.machine.unreachable.lastOfPeriodBefore(j.ended), l.unreachable.lastOfPeriodBefore(j.ended))
+		if !reachable.IsZero() {
 			lag.from = later(lag.from, earlier(reachable, expiry))
 		}
 	}
