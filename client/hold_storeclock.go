@@ -25,6 +25,8 @@ const (
 type storeClock struct {
 	// origin is the cluster's time when renewer.now was 0. It is zero before the first response.
 	origin time.Time
+	// minOrigin and maxOrigin limit it, by the start of the claim. They are zero if that is not known.
+	minOrigin, maxOrigin time.Time
 	// jumpedAt is when the time jumped without an explanation, or 0.
 	jumpedAt time.Duration
 	// ahead is the last result of observe, and until the claim's end in that response.
@@ -32,14 +34,29 @@ type storeClock struct {
 	until time.Time
 }
 
-// startAt takes the cluster's time from a new claim whose response came late. Such a claim may have been made
+// startAt learns about the cluster's time from a new claim. One whose response came late may have been made
 // before an outage, so the time that it has lost since is real, and not the error of a clock.
 func (c *storeClock) startAt(claim *ClaimDetails, sent, received time.Duration) {
-	if claim == nil || claim.Hold.Details == nil || received-sent <= lateGrant {
+	if claim == nil || claim.Hold.Details == nil || claim.Hold.Details.StartedAt.IsZero() {
 		return
 	}
-	if started := claim.Hold.Details.StartedAt; !started.IsZero() {
-		c.origin = started.Add(-sent)
+	started := claim.Hold.Details.StartedAt
+	c.minOrigin = started.Add(-received)
+	c.maxOrigin = started.Add(-sent)
+	if received-sent > lateGrant {
+		c.origin = c.maxOrigin
+	}
+}
+
+// startAtEnd takes the cluster's time from the stored end, which the holder has set to end. If that contradicts the
+// claim's start, somebody has moved the end since.
+func (c *storeClock) startAtEnd(until time.Time, end time.Duration) {
+	c.origin = until.Add(-end)
+	if c.maxOrigin.IsZero() {
+		return
+	}
+	if c.origin.Before(c.minOrigin.Add(-endTolerance)) || c.origin.After(c.maxOrigin.Add(endTolerance)) {
+		c.origin = c.minOrigin
 	}
 }
 
@@ -83,7 +100,7 @@ func (h *Held) onOwnClock(s claimState) (claimState, bool) {
 	uncertain := time.Duration(s.hold.UncertainSeconds) * time.Second
 	endIsStored := h.end != 0 && !h.endUnsaved && s.hold.Until != nil
 	if h.store.origin.IsZero() && endIsStored && uncertain != 0 {
-		h.store.origin = s.hold.Until.Add(-h.end) // the servers have restarted before the first renewal
+		h.store.startAtEnd(*s.hold.Until, h.end) // the servers have restarted before the first renewal
 	}
 	if h.store.origin.IsZero() && h.watched && uncertain != 0 {
 		h.store.startAtWall(time.Now(), s.now, h.c.renewer.now(), uncertain)

@@ -80,6 +80,23 @@ func TestLateGrantIsNoJump(t *testing.T) {
 	}
 }
 
+// Before a job's first renewal, somebody moves its end of four hours, and all servers restart.
+func TestEndThatMovedBeforeFirstRenewal(t *testing.T) {
+	for _, c := range []struct{ ahead, until time.Duration }{{0, 2 * time.Hour}, {8 * time.Hour, 2 * time.Hour}, {8 * time.Hour, 5 * time.Hour}} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			h := &Held{c: &Client{renewer: newRenewer()}, end: 4 * time.Hour}
+			h.store.startAt(&ClaimDetails{Hold: Hold{Details: &ConsumerDetails{StartedAt: start}}}, 0, 0)
+			time.Sleep(time.Minute)
+			hold := &Hold{LeaseSeconds: 30, Until: new(start.Add(c.until)), UncertainSeconds: 9 * 60 * 60}
+			h.adopt(claimState{now: time.Now().Add(c.ahead), sent: time.Minute, hold: hold})
+			if got := h.expiry(); got != c.until {
+				t.Errorf("with clocks %v ahead: the hold expires after %v, want %v", c.ahead, got, c.until)
+			}
+		})
+	}
+}
+
 // A job on a claim of four hours is cut off for one. Meanwhile the store ends the claim.
 func TestWatchedClaimThatExpiredEarlyIsMadeAgain(t *testing.T) {
 	const consumer = "00000000-0000-4000-8000-000000000001"
