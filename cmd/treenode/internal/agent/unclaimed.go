@@ -75,14 +75,16 @@ func (c *hostClaim) beganAfter(started time.Time) bool {
 	return !started.IsZero() && started.Add(startTolerance).Before(cmp.Or(c.details().StartedAt, c.CreatedAt))
 }
 
-// runs reports whether a job runs on the claim.
-func (c *hostClaim) runs(job LockHolder) bool {
+// runs reports whether a job runs on the claim. lockable are the GPUs whose locks were looked at.
+func (c *hostClaim) runs(job LockHolder, lockable []string) bool {
 	d := c.details()
 	switch {
 	case slices.ContainsFunc(job.Providers, func(id string) bool { return !c.has(id) }):
 		return false
 	case d.PID != 0 && d.PID == int64(job.RunPID):
 		return true
+	case len(job.Providers) == 0 && slices.ContainsFunc(lockable, c.has): // a job on it would have locked a GPU
+		return false
 	// A job may be unable to record itself on a claim without an end, whose login is then its maker's.
 	case (c.Until != nil || c.LeaseSeconds != 0) && d.Login != "" && !c.mayBeOf(job.User):
 		return false
@@ -115,7 +117,7 @@ func (p *plan) findUnclaimed() error {
 	// before and after the claims were read, and whose claim was not there, has lost it.
 	holders = stillHeld(holders, p.system.Locks.Holders(lockable))
 	for i, h := range holders {
-		holders[i].lost = h.Job && !slices.ContainsFunc(claims, func(c *hostClaim) bool { return c.runs(h) })
+		holders[i].lost = h.Job && !slices.ContainsFunc(claims, func(c *hostClaim) bool { return c.runs(h, lockable) })
 		if holders[i].lost {
 			p.unclaimed.add(h.Process, wire.UnclaimedUse{Job: true, PID: int64(cmp.Or(h.RunPID, h.PID)), Providers: h.Providers})
 		}

@@ -53,6 +53,7 @@ func TestFindUnclaimed(t *testing.T) {
 		{name: "job without a claim", holder: &job, want: &lostJob},
 		{name: "idle job without a claim", holder: &job, idle: true, want: &lostJob},
 		{name: "job without a claim or a device", holder: &job, noGPU: true, want: &lostJob},
+		{name: "job without a device, whose user has a timed claim of one", claim: &evasClaim, holder: &job, noGPU: true, want: &lostJob},
 		{name: "job whose GPU another job has claimed", claim: &bobsJob, holder: &job, want: &lostJob},
 		{name: "job whose GPU has a newer timed claim", claim: &bobsClaim, older: true, holder: &job, want: &lostJob},
 		{name: "job whose GPU has a restored claim of another user", claim: &bobsClaim, holder: &job, want: &lostJob},
