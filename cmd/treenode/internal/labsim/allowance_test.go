@@ -244,7 +244,28 @@ func (l *lab) queueLag() allowance { return allowance{l.servesSince(), atOnce} }
 
 // lag is for what the API shows about a machine.
 func (m *machine) lag() allowance {
-	return allowance{slices.MaxFunc([]time.Time{m.lab.reconnectedSince(), m.unreachable.last(), m.slow.last()}, time.Time.Compare), twoHeartbeats}
+	return allowance{later(later(m.lab.reconnectedSince(), m.foundNodeSince()), m.slow.last()), twoHeartbeats}
+}
+
+// foundNodeSince returns when the machine's last outage was over for its clients. If a node had failed by then, they
+// have yet to find another. It may be in the future.
+func (m *machine) foundNodeSince() time.Time {
+	back := m.unreachable.last()
+	if nodeBack := m.lab.unreachable.lastOfPeriodBefore(back); nodeBack.After(back) {
+		return earlier(nodeBack, back.Add(reconnection))
+	}
+	return back
+}
+
+// cutOffUntil returns until when a request that the machine has sent at t may have been stuck on its way to a node.
+func (m *machine) cutOffUntil(t time.Time) time.Time {
+	for {
+		next := later(m.unreachable.lastOfPeriodBefore(t), m.lab.unreachable.lastOfPeriodBefore(t))
+		if !next.After(t) {
+			return t
+		}
+		t = next
+	}
 }
 
 // connectedSince returns since when the client of a request must have been connected. It may be in the future.
@@ -252,7 +273,7 @@ func (r *request) connectedSince() time.Time {
 	if r.job == nil {
 		return r.lab.reconnectedSince()
 	}
-	return later(r.lab.reconnectedSince(), r.machine.unreachable.last().Add(atOnce))
+	return later(r.lab.reconnectedSince(), r.machine.foundNodeSince().Add(atOnce))
 }
 
 // mayMissRenewals reports whether an outage explains that no renewal of a job has just succeeded in time.

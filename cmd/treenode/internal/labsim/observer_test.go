@@ -271,10 +271,7 @@ func (l *lab) compareDeadJob(j *labJob, consumer string) {
 		// The kernel delivers the job's last renewal when its node is reachable again. That matters while
 		// the lease lasts, which a new leader has started anew.
 		expiry := later(j.ended, lag.from).Add(lease + 5*time.Second)
-		reachable := later(j.machine.unreachable.lastOfPeriodBefore(j.ended), l.unreachable.lastOfPeriodBefore(j.ended))
-		if !reachable.IsZero() {
-			lag.from = later(lag.from, earlier(reachable, expiry))
-		}
+		lag.from = later(lag.from, earlier(j.machine.cutOffUntil(j.ended), expiry))
 	}
 	l.differs(freed, lag, "%s is dead, and still has its claim", j)
 }
