@@ -89,6 +89,14 @@ func (n *Nest) dryRun(ctx context.Context, request wire.FindClaim) *client.Error
 // Check returns an error that wraps ErrNestedWait if a request can be met only after an enclosing job has
 // ended. The real request reports any other problem.
 func (n *Nest) Check(ctx context.Context, request wire.FindClaim) error {
+	if n.checkOnce(ctx, request) == nil {
+		return nil
+	}
+	// The dry runs of one check may have seen different states, so confirm the result.
+	return n.checkOnce(ctx, request)
+}
+
+func (n *Nest) checkOnce(ctx context.Context, request wire.FindClaim) error {
 	outer := n.outerClaims(ctx)
 	if len(outer) == 0 {
 		return nil
@@ -166,10 +174,6 @@ func (n *Nest) Recheck(ctx context.Context, request wire.FindClaim, status wire.
 	}
 	ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
 	defer cancel()
-	if n.Check(ctx, request) == nil {
-		return nil
-	}
-	// The dry runs of one check may have seen different states, so confirm the result.
 	return n.Check(ctx, request)
 }
 

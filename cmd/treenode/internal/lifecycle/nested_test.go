@@ -29,27 +29,34 @@ func TestNestedJobOutlastsCordon(t *testing.T) {
 			})
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			simulate(t, func(t *testing.T, b *box) {
-				b.start(named("outer")).awaitState(Running)
-				b.must(b.admin.AddTraits(t.Context(), hostUUID, []string{"COMPUTE_NODE"}))
-				b.must(b.admin.CreateProvider(t.Context(), wire.CreateProvider{Name: "gpu-1", Parent: hostUUID}))
-				b.must(b.admin.SetInventories(t.Context(), "gpu-1", map[string]wire.Inventory{gpu.Class: {Total: 1}}))
-				b.must(b.admin.ClaimFound(t.Context(), oneGPU()))
-				j := b.start(func(s *Spec) {
-					s.Outer = []string{b.consumer("outer")}
-					s.Request.Question.InOne, s.Request.Question.GPUs = "machine", &wire.GPUs{}
-				}).awaitState(Waiting)
-				time.Sleep(20 * time.Second)
-				fault(b)
-				time.Sleep(time.Minute)
-				select {
-				case <-j.done:
-					t.Errorf("the job has ended with %v, want it to wait", j.err)
-				default:
-				}
+		for _, when := range []string{"at the start", "while it waits"} {
+			t.Run(name+" "+when, func(t *testing.T) {
+				simulate(t, func(t *testing.T, b *box) {
+					b.start(named("outer")).awaitState(Running)
+					b.must(b.admin.AddTraits(t.Context(), hostUUID, []string{"COMPUTE_NODE"}))
+					b.must(b.admin.CreateProvider(t.Context(), wire.CreateProvider{Name: "gpu-1", Parent: hostUUID}))
+					b.must(b.admin.SetInventories(t.Context(), "gpu-1", map[string]wire.Inventory{gpu.Class: {Total: 1}}))
+					b.must(b.admin.ClaimFound(t.Context(), oneGPU()))
+					if when == "at the start" {
+						fault(b)
+					}
+					j := b.start(func(s *Spec) {
+						s.Outer = []string{b.consumer("outer")}
+						s.Request.Question.InOne, s.Request.Question.GPUs = "machine", &wire.GPUs{}
+					}).awaitState(Waiting)
+					time.Sleep(20 * time.Second)
+					if when == "while it waits" {
+						fault(b)
+					}
+					time.Sleep(time.Minute)
+					select {
+					case <-j.done:
+						t.Errorf("the job has ended with %v, want it to wait", j.err)
+					default:
+					}
+				})
 			})
-		})
+		}
 	}
 }
 
