@@ -90,10 +90,8 @@ func isBareAnd(e ast.Expr) bool {
 }
 
 func TestOneStepToAStatement(t *testing.T) {
-	isProduct := func(path string) bool {
-		return !strings.HasSuffix(path, "_test.go") && !strings.HasPrefix(path, "scripts/")
-	}
-	checkGoFiles(t, isProduct, packedStatement)
+	isNotTest := func(path string) bool { return !strings.HasSuffix(path, "_test.go") }
+	checkGoFiles(t, isNotTest, packedStatement)
 }
 
 // formatVerb matches a verb of package fmt, with its flags, width and argument index.
