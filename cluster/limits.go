@@ -7,6 +7,8 @@ import (
 )
 
 // Limits lists the fixed limits of a node, for documentation and tests. Values are bytes or counts.
+//
+// Deprecated: Only treenode's tests use this.
 type Limits struct {
 	Queue, QueueBytes, HeldBytes int
 	CommandBytes, EntryBytes     int

@@ -182,12 +182,16 @@ func (n *Node) JoinTokens(ctx context.Context) ([]JoinToken, error) {
 // Checkpoint compares the voters' states and appends the majority's digest to the log, where every node
 // checks it against its own. This node must be the leader. An error is an *Error. It wraps a
 // *Divergence if no digest has a majority, in which case this node has halted.
+//
+// Deprecated: Only treenode's tests use this.
 func (n *Node) Checkpoint(ctx context.Context) (Checkpoint, error) {
 	return n.checkpoints.Checkpoint(ctx)
 }
 
 // Snapshot writes a snapshot and truncates the log, except for Config.TrailingLogs entries. It returns
 // nil if there is nothing new to write.
+//
+// Deprecated: Only treenode's tests use this.
 func (n *Node) Snapshot() error { return n.replica.Snapshot() }
 
 // ShortenStart writes a snapshot at full speed if that is faster than replaying the log at the next

@@ -230,6 +230,8 @@ func (r *Room) Answer(raftID string, needFast bool) error {
 }
 
 // Trouble describes what is wrong with the disk, or returns "" if it is healthy.
+//
+// Deprecated: Use [Room.Fault].
 func (r *Room) Trouble() string {
 	if err := r.Fault(); err != nil {
 		return err.Error()
@@ -237,7 +239,7 @@ func (r *Room) Trouble() string {
 	return ""
 }
 
-// Fault is like Trouble, but returns an error that can be classified, or nil.
+// Fault returns what is wrong with the disk as an error that can be classified, or nil if it is healthy.
 func (r *Room) Fault() error {
 	if spaceErr := r.spaceErr.Load(); spaceErr != nil {
 		return spaceErr

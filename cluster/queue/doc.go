@@ -1,6 +1,5 @@
-// Package queue schedules claims that wait for free resources. It exposes the scheduler of a node's
-// wait queue to callers that drive one themselves; a node uses only its types. A Queue has no
-// goroutine, no clock and no lock.
+// Package queue describes claims that wait for free resources. Its deprecated Queue wraps the scheduler
+// of a node's wait queue, and has no goroutine, no clock and no lock.
 // This package is not meant for use outside treenode: programs use package client.
 //
 // # Guarantees

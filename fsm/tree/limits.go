@@ -16,6 +16,8 @@ const (
 
 // Limits lists the maximum name lengths, amount, and number of project limits, for documentation and
 // tests.
+//
+// Deprecated: Only treenode's tests use this.
 type Limits struct{ ProviderName, VocabularyName, Amount, ProjectLimits int }
 
 // LimitsOf returns the limits that every state has.
