@@ -11,7 +11,7 @@ import (
 	"slices"
 )
 
-// units are also the ones that the Debian package installs.
+// units are also the ones that the packages install.
 //
 //go:embed units/*.service
 var units embed.FS

@@ -63,7 +63,12 @@ func Upgrade(ctx context.Context, timeout time.Duration, report func(format stri
 		for _, s := range services {
 			names = append(names, s.name)
 		}
-		report("The services no longer use the package. Purging the package may delete their settings. To remove it without purging: sudo %s remove treenode && sudo systemctl enable --now %s", packageManager(), strings.Join(names, " "))
+		manager := packageManager()
+		advice := "To remove it"
+		if manager == "apt" { // an rpm can't be purged
+			advice = "Purging the package may delete their settings. To remove it without purging"
+		}
+		report("The services no longer use the package. %s: sudo %s remove treenode && sudo systemctl enable --now %s", advice, manager, strings.Join(names, " "))
 	}
 	if slices.Contains(d.restarted, nodeService) {
 		if err := in.awaitCatchUp(ctx, timeout); err != nil {

@@ -44,7 +44,7 @@ func NewJoin() *cobra.Command {
 		Use:   "join",
 		Short: "Make this machine part of a cluster",
 		Long: "Read an invitation of \"treenode invite\" from standard input, write its files, start the services treenode and\n" +
-			"treenode-agent, wait until they work, and report the GPUs. Without the Debian package, join also creates the\n" +
+			"treenode-agent, wait until they work, and report the GPUs. Without the deb or rpm package, join also creates the\n" +
 			"services' users and units, and copies itself to /usr/local/bin. It needs Linux, root and systemd.\n\n" +
 			"It is safe to repeat, keeps the options that you added, and never overwrites another cluster's data. If a\n" +
 			"check fails or a service does not start, the machine stays as it was. Run with a new program, it\n" +

@@ -19,7 +19,7 @@ func NewUpgrade() *cobra.Command {
 		Use:   "upgrade",
 		Short: "Make this machine's services run this program",
 		Long: "Copy this program to /usr/local/bin, and restart the services treenode and treenode-agent with it. Settings\n" +
-			"stay, and jobs keep running. The Debian package runs this command by itself, and the services then use its\n" +
+			"stay, and jobs keep running. The deb or rpm package runs this command by itself, and the services then use its\n" +
 			"program. It needs root and systemd.\n\n" +
 			"The node's configuration is checked first: if the new program rejects it, nothing is stopped. If the node\n" +
 			"still does not start, the old program comes back.\n\n" +
