@@ -15,6 +15,7 @@ import (
 
 var (
 	errNoLicense   = errors.New("no licence file")
+	errNoNotice    = errors.New("the notice that goNotices expects is missing")
 	errNotAccepted = errors.New("not one of the accepted licences")
 	errReplaced    = errors.New("the module is replaced, so its published source is not what is linked")
 )
@@ -55,10 +56,35 @@ func identify(text string) string {
 	return ""
 }
 
+// goNotices lists the notices of others in Go's source that must accompany a program, with one file for each.
+// Go's LICENSE does not include them.
+var goNotices = []struct {
+	file string
+	text *regexp.Regexp
+}{
+	{"src/runtime/memmove_amd64.s", regexp.MustCompile(`(?s)// Derived from Inferno.*?\n// THE SOFTWARE\.`)},
+	{"src/math/exp.go", sunNotice},
+	{"src/math/log.go", sunNotice},
+}
+
+var sunNotice = regexp.MustCompile(`(?s)// Copyright \(C\) \d+ by Sun Microsystems.*?is preserved\.`)
+
 func goComponent(goroot string) (component, error) {
 	c := component{name: "Go", source: "https://go.dev/dl/", texts: map[string]string{}}
 	if err := c.addRoot(goroot); err != nil {
 		return component{}, fmt.Errorf("%s: %w", goroot, err)
+	}
+	for _, notice := range goNotices {
+		path := filepath.Join(goroot, notice.file)
+		source, err := os.ReadFile(path)
+		if err != nil {
+			return component{}, err
+		}
+		text := notice.text.FindString(string(source))
+		if text == "" {
+			return component{}, fmt.Errorf("%s: %w", path, errNoNotice)
+		}
+		c.add(goroot, path, text)
 	}
 	return c, nil
 }
