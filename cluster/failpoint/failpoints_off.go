@@ -3,6 +3,8 @@
 package failpoint
 
 // Active reports whether this binary was built with failpoints.
+//
+// Deprecated: No node uses this.
 const Active = false
 
 // Reach does nothing.

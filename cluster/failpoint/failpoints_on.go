@@ -12,6 +12,8 @@ import (
 )
 
 // Active reports whether this binary was built with failpoints.
+//
+// Deprecated: No node uses this.
 const Active = true
 
 // pollInterval is how often Watch reads its file.
