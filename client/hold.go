@@ -239,7 +239,7 @@ func wholeSeconds(d time.Duration) int64 {
 }
 
 // confirm reports whether a new claim still exists. It renews the claim if a renewal is already
-// due. If renewals fail and the lease may have run out, it retries for up to one more lease and
+// due. If renewals fail and the lease is nearly over, it retries for up to one more lease and
 // then returns the error. It also returns an error if somebody has released the claim.
 func (h *Held) confirm(ctx context.Context) (alive bool, err error) {
 	if len(h.chosen.Allocations) == 0 {
@@ -256,7 +256,7 @@ func (h *Held) confirm(ctx context.Context) (alive bool, err error) {
 			return false, h.checkNotReleased(ctx)
 		case err == nil:
 			h.renewed = sent
-		case now()-h.renewed < h.safeLease():
+		case now()-h.renewed < h.safeLease()-renewTimeout(h.lease): // there is time for another attempt
 			return true, nil
 		case IsRejected(err) || now()-start >= h.lease || !pause(ctx, tickInterval):
 			return false, withContextErr(ctx, err)

@@ -292,6 +292,24 @@ func TestHoldAfterSlowResponse(t *testing.T) {
 	})
 }
 
+// Work that began with so little of its lease left would be stopped at once.
+func TestHoldWaitsForRenewalOfNearlyExpiredLease(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		r.fail(says(wire.CodeNoLeader))
+		r.nodes[0].Next(func(store http.Handler, w http.ResponseWriter, q *http.Request) {
+			time.Sleep(18 * time.Second)
+			store.ServeHTTP(w, q)
+		})
+		time.AfterFunc(27*time.Second, func() { r.fail(nil) })
+		h := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{}))(t)
+		time.Sleep(time.Minute)
+		if isLost(h) {
+			t.Errorf("the hold is lost with %v, want it renewed", h.Err())
+		}
+		ok(t, h.Release(t.Context()))
+	})
+}
+
 // The first response is lost, and the retry gets it again much later. The lease still counts from
 // the first request.
 func TestHoldLeaseCountsFromFirstRequest(t *testing.T) {
