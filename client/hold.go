@@ -94,13 +94,14 @@ type Held struct {
 	latestAt   time.Time     // the stored time from which latest was last taken
 	store      storeClock    // relates the stored times to renewer.now
 	limit      watchLimit
-	staleEnd   endWatch  // follows the store's end while endUnsaved is set
-	endUnsaved bool      // the store lacks the end, or the lease
-	restored   bool      // the cluster was replaced since the last confirmation
-	unclaimed  bool      // the store has no such claim
-	resumable  bool      // it has a record of the expired lease instead
-	repairing  bool      // a call of repair is running
-	reported   wire.Code // of the last error passed to Unconfirmed
+	ends       knownEnds
+	unsaved    unsavedEnd // valid while endUnsaved is set
+	endUnsaved bool       // the store lacks the end, or the lease
+	restored   bool       // the cluster was replaced since the last confirmation
+	unclaimed  bool       // the store has no such claim
+	resumable  bool       // it has a record of the expired lease instead
+	repairing  bool       // a call of repair is running
+	reported   wire.Code  // of the last error passed to Unconfirmed
 	isExpired  bool
 	done       bool // lost or released
 	err        error
@@ -197,9 +198,11 @@ func (c *Client) Hold(ctx context.Context, f FindClaim, o HoldOptions) (*Held, e
 		if limit := h.chosen.ForSeconds; limit > 0 {
 			h.end = c.renewer.now() + time.Duration(limit)*time.Second
 			h.latest = h.end
+			h.ends.add(sent+time.Duration(limit)*time.Second, h.end)
 		}
 		if o.For > 0 {
 			h.declared = c.renewer.now() + o.For
+			h.ends.add(sent+o.For, h.declared)
 		}
 		if result.Claim != nil && result.Claim.Hold.Latest != nil {
 			h.latestAt = *result.Claim.Hold.Latest
@@ -362,7 +365,8 @@ func (h *Held) SetEnd(ctx context.Context, d time.Duration) error {
 	}
 	h.end = r.now() + d
 	h.declared = 0
-	h.markEndUnsaved()
+	h.ends.add(h.end, h.end)
+	h.markEndUnsaved(false)
 	r.mu.Unlock()
 	err := h.saveEnd(h.forLaterWrite(ctx))
 	if code := CodeOf(err); (code == wire.CodeLimitExceeded || code == wire.CodeCapacityExceeded) && earlier != 0 {

@@ -51,13 +51,6 @@ func (l *watchLimit) follow(s claimState, now time.Duration, restoring bool) {
 	}
 }
 
-// markEndUnsaved makes the holder write its end to the store, until that succeeds or somebody else has set a new
-// one. The caller holds renewer.mu.
-func (h *Held) markEndUnsaved() {
-	h.endUnsaved = true
-	h.staleEnd = endWatch{}
-}
-
 // SetLimit makes Expired of a watched claim close after d at the latest, and leaves the claim as it is. Like
 // the end of SetEnd, the limit is replaced by a later Client.ExtendHold. It has no effect on other holds.
 func (h *Held) SetLimit(d time.Duration) {

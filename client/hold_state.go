@@ -109,16 +109,16 @@ func (h *Held) adopt(s claimState) {
 		h.lease = time.Duration(hold.LeaseSeconds) * time.Second
 	}
 	if restored && h.end != 0 {
-		h.markEndUnsaved() // the backup may predate an extension
-	}
-	if h.endUnsaved && h.staleEnd.moved(s, h.c.renewer.now()) {
-		h.endUnsaved = false // somebody has decided later than the holder
+		h.markEndUnsaved(true) // the backup may predate an extension
 	}
 	s, believable := h.onOwnClock(s)
 	if !believable {
 		return
 	}
 	hold = s.hold
+	if h.endUnsaved && h.hasNewerEnd(s) {
+		h.endUnsaved = false
+	}
 	h.adoptLatest(s)
 	if hold.Until == nil && h.watched {
 		h.end = 0
@@ -135,11 +135,12 @@ func (h *Held) adopt(s claimState) {
 	moved := (end-h.end).Abs() > endTolerance && !timeJumped
 	if h.end == 0 || moved {
 		h.end = end
+		h.ends.add(end, end)
 	}
 	// An end that was set without a lease replaced the lease. Put the lease back, so that the
 	// resources are still freed if this holder dies.
 	if hold.LeaseSeconds == 0 && h.opts.Persistent && !h.watched {
-		h.markEndUnsaved()
+		h.markEndUnsaved(false)
 	}
 }
 
@@ -392,7 +393,7 @@ func (h *Held) reclaimed(result wire.Result, sent time.Duration, err error) {
 	fenced := h.fenced
 	if err == nil {
 		if h.restored && h.resumable && h.end != 0 {
-			h.markEndUnsaved() // the backup may predate an extension
+			h.markEndUnsaved(true) // the backup may predate an extension
 		}
 		h.unclaimed = false
 		h.resumable = false

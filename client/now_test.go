@@ -65,6 +65,7 @@ func TestHeldGivesUpUnsavedEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		h := &Held{c: &Client{renewer: newRenewer()}, end: 4 * time.Hour, restored: true}
+		h.ends.add(time.Hour, time.Hour)
 		for _, step := range []struct {
 			name            string
 			now, until, end time.Duration
@@ -81,4 +82,24 @@ func TestHeldGivesUpUnsavedEnd(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A job was extended from one hour to four. It returns to a restored cluster, whose end it has to judge.
+func TestHeldTellsBackupsEndFromNewOne(t *testing.T) {
+	for stored, want := range map[time.Duration]time.Duration{time.Hour: 4 * time.Hour, 2 * time.Hour: 2 * time.Hour, 5 * time.Hour: 5 * time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			h := &Held{c: &Client{renewer: newRenewer()}}
+			renew := func(until time.Duration) {
+				h.adopt(claimState{now: start, hold: &Hold{LeaseSeconds: 30, Until: new(start.Add(until))}})
+			}
+			renew(time.Hour)
+			renew(4 * time.Hour)
+			h.restored = true
+			renew(stored)
+			if h.end != want {
+				t.Errorf("with the stored end %v: got the end %v, want %v", stored, h.end, want)
+			}
+		})
+	}
 }
