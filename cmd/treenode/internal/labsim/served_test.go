@@ -542,6 +542,10 @@ func (l *lab) checkPassing(c *change, r *request, claim *storedClaim) {
 		return e != c.after && e.hasRoomFor(claim) && fits && !o.exceeds(r, anyQuota)
 	})
 	for _, first := range filter(l.allRequests(), (*request).present) {
+		neverFits := func(b *facts) bool { return queueState{b, l, c.after.logTime}.neverFits(first) }
+		if l.journal.anySince(time.Now().Add(-clockError), neverFits) { // its rejection may be on its way
+			continue
+		}
 		harms, backfills := 0, 0
 		for _, e := range states {
 			if first == r || !first.goesFirst(r, e) || first.claimIn(e.facts) != nil {
