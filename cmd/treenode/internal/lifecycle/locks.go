@@ -39,14 +39,14 @@ func (r *runner) check(ctx context.Context) (State, error) {
 	if err == nil {
 		busy, err = r.lockBriefly(ctx)
 	}
+	tooLate := isOutage(err)
 	if err == nil && len(busy)+len(r.rejected) == 0 && r.For > 0 {
 		r.held.SetFenced(r.location.fenced())
-		// The time counts from here, unless that would delay a reservation. On failure, the limit still
-		// applies locally, and the client retries the write.
-		_ = r.held.SetEnd(ctx, r.duration(ctx, granted))
+		tooLate = !r.setEnd(ctx, r.duration(ctx, granted))
 	}
+	tooLate = tooLate || client.CodeOf(r.held.Err()) == wire.CodeDeadline
 	switch {
-	case (isOutage(err) || client.CodeOf(r.held.Err()) == wire.CodeDeadline) && ctx.Err() == nil && r.remainingWait() != 0:
+	case tooLate && ctx.Err() == nil && r.remainingWait() != 0:
 		// The connection was lost just after the grant. Nothing has started, so wait on. A refusal of no
 		// device keeps the job's place, which a release would give up.
 		r.rejected = nil
@@ -55,6 +55,18 @@ func (r *runner) check(ctx context.Context) (State, error) {
 		return Running, err
 	}
 	return Waiting, r.refuse(ctx, r.refusedDevices(busy))
+}
+
+// setEnd makes the job's time count from now, unless that would delay a reservation. It reports whether any time
+// is left. If the cluster does not respond, the limit still applies locally, and the client retries the write.
+func (r *runner) setEnd(ctx context.Context, d time.Duration) bool {
+	if client.CodeOf(r.held.SetEnd(ctx, d)) != wire.CodeCapacityExceeded {
+		return true
+	}
+	// The time counts from the claim, of which the job may have heard late.
+	_ = r.held.Refresh(ctx) // otherwise the next renewal tells the end
+	left, _ := r.held.Expiry()
+	return left > graceInterval
 }
 
 // noUser is how the API shows the user of a claim that has none.

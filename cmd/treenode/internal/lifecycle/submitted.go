@@ -192,8 +192,8 @@ func (r *runner) accept(ctx context.Context) (State, error) {
 		return "", err
 	}
 	if r.For > 0 && r.held.Err() == nil {
-		r.location.details.Hold.Until = r.Offer.Until        // so that an extension since the offer counts
-		_ = r.held.SetEnd(ctx, r.duration(ctx, time.Time{})) // as in check
+		r.location.details.Hold.Until = r.Offer.Until // so that an extension since the offer counts
+		r.setEnd(ctx, r.duration(ctx, time.Time{}))
 	}
 	return Running, nil
 }

@@ -103,3 +103,35 @@ func TestCommandDoesNotStartOnClaimThatUserMayNotRenew(t *testing.T) {
 		}
 	})
 }
+
+// A job gets in by backfill, but hears of its claim only after the claim's end.
+func TestJobWaitsAgainIfItsTimeIsOverAtItsStart(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		claims := 0
+		b.store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+			isClaim := r.URL.Path == "/v1/claims" && !strings.Contains(r.URL.RawQuery, wire.ParamDryRun)
+			first := false
+			b.set(func() {
+				if isClaim {
+					claims++
+				}
+				first = claims == 1
+			})
+			if first && r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, "/hold") {
+				clienttest.Refuse(wire.CodeCapacityExceeded)(store, w, r)
+				return
+			}
+			store.ServeHTTP(w, r)
+			if first && isClaim {
+				time.Sleep(4 * time.Second)
+			}
+		})
+		j := b.start(func(s *Spec) { s.For = 3 * time.Second })
+		j.awaitState(Running)
+		b.set(func() {
+			if claims != 2 {
+				t.Errorf("the command starts on claim number %d, want 2", claims)
+			}
+		})
+	})
+}
