@@ -235,9 +235,11 @@ func (f *forecast) compareStarts(l *lab) {
 			}
 		}
 	}
+	tied := f.hasCloseScores(l)
 	for r, start := range f.starts {
 		started := r.lastGranted.After(f.taken)
 		switch {
+		case start != f.next && tied: // the order of the next round depends on microseconds
 		case start != f.next && started && r.lastGranted.Before(f.due.Add(atOnce)):
 			l.fail(accurate, "%s has started %v after a forecast that expected no start of it for %v", r, r.lastGranted.Sub(f.taken), f.due.Sub(f.taken)+forecastMargin)
 		case start != f.next:
