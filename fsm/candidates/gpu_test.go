@@ -273,7 +273,7 @@ func TestGPUSearchExaminesOneMachine(t *testing.T) {
 }
 
 func TestUnreadGPUMayHaveAnyMemory(t *testing.T) {
-	for reason, want := range map[string]int{tree.AgentReason + gpu.Unread.Reason(): 1, "repair": 0} {
+	for reason, want := range map[string]int{tree.AgentReason + gpu.Unread.Reason(): 1, tree.AgentReason + "in use without a claim": 1, "repair": 0} {
 		s, _, err := gpuFarm("CUSTOM_GPU_MODEL_A100").state(t).Apply(2, tree.Txn{Ops: []tree.Op{tree.CordonProvider{Provider: tree.ByName("a0"), Reason: reason}}}, nil)
 		if err != nil {
 			t.Fatal(err)

@@ -37,11 +37,6 @@ func (f Fault) Reason() string {
 	return fmt.Sprintf("%s%.*s%s%s", faultPrefix, maxProblemRunes, f.Problem, remedySeparator, f.Remedy)
 }
 
-// IsFaultReason reports whether reason is the Reason of a Fault.
-func IsFaultReason(reason string) bool {
-	return strings.HasPrefix(reason, faultPrefix) || reason == Unread.Reason()
-}
-
 // ParseFault returns the fault at the end of a reason in a status, if it needs a remedy.
 func ParseFault(reason string) (Fault, bool) {
 	if reason == Missing {
