@@ -413,8 +413,9 @@ func (l *lab) compareGPU(d *device, entries []wire.GPUStatus) {
 		attributed := (p.job == nil || !m.locks) && slices.ContainsFunc(claims, func(h wire.StatusHolder) bool {
 			return h.Since.Before(p.started.Add(max(0, l.leadership.offset) + atOnce))
 		})
-		// Before level 9 the store has only the agent's cordon, and a claim or an operator's cordon is shown in its place.
-		hidden := !l.observer.entry.upgraded && (len(claims) > 0 || inventory.operatorCordon)
+		// Before level 9 the store has only the agent's cordon, which names one process. A claim or an operator's
+		// cordon is shown in its place.
+		hidden := !l.observer.entry.upgraded && (len(claims)+len(unclaimed) > 0 || inventory.operatorCordon)
 		if !shown && !attributed && !hidden {
 			l.differs(accurate, m.lag(), "process %d of %s (job %v) runs on %s, which is shown as %s", p.pid, p.user.name, p.job, d, states(entries))
 		}
