@@ -279,7 +279,8 @@ func (c *Client) WatchClaim(claim ClaimDetails, o HoldOptions) *Held {
 	chosen := wire.Chosen{Consumer: hold.Consumer, Name: hold.Name, Allocations: hold.Allocations, Fence: hold.Fence}
 	// The first check is due at once: it tells the end by the cluster's time.
 	h := c.newHeld(o, chosen, c.renewer.now()-watchInterval, claim.Index)
-	h.watched, h.owner = true, wire.ConsumerClaim{Project: hold.Project, User: hold.User, Details: hold.Details}
+	h.watched = true
+	h.owner = wire.ConsumerClaim{Project: storedOwner(hold.Project), User: storedOwner(hold.User), Details: hold.Details}
 	if _, ok := canonicalUUID(hold.Consumer); !ok { // the node would reject the renewals of all holds
 		h.done, h.err = true, errorf(wire.CodeInvalid, "consumer", "the claim's consumer %q is not a UUID", hold.Consumer)
 		close(h.lost)
@@ -287,6 +288,14 @@ func (c *Client) WatchClaim(claim ClaimDetails, o HoldOptions) *Held {
 	}
 	c.renewer.add(h)
 	return h
+}
+
+// storedOwner returns the user or project of a claim, given how the API shows it.
+func storedOwner(shown string) string {
+	if shown == unsetOwner {
+		return ""
+	}
+	return shown
 }
 
 // safeLease is how long after a renewal was sent the holder may use the resources.

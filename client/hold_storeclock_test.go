@@ -122,6 +122,9 @@ func TestWatchedClaimThatExpiredEarlyIsMadeAgain(t *testing.T) {
 				switch {
 				case len(txn.Ops) > 1:
 					claimedFor.Store(txn.Ops[1].Hold.ForSeconds)
+					if got := txn.Ops[0].Claim.Consumers[0]; got.User != "" || got.Project != "" {
+						t.Errorf("the new claim has the user %q and the project %q, want none, as before", got.User, got.Project)
+					}
 				case elapsed < time.Minute || claimedFor.Load() != 0:
 					resp.Holds = []wire.Hold{{Consumer: consumer, Until: new(start.Add(4 * time.Hour))}}
 				case elapsed < time.Hour:
@@ -138,7 +141,7 @@ func TestWatchedClaimThatExpiredEarlyIsMadeAgain(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer client.Close()
-			h := client.WatchClaim(ClaimDetails{Hold: Hold{Consumer: consumer}}, HoldOptions{Persistent: true})
+			h := client.WatchClaim(ClaimDetails{Hold: Hold{Consumer: consumer, User: "unknown", Project: "unknown"}}, HoldOptions{Persistent: true})
 			time.Sleep(time.Hour + time.Minute)
 			left := (time.Duration(claimedFor.Load()) * time.Second).Round(time.Hour)
 			if got := h.Err() == nil; got != c.want || got != (left == 3*time.Hour) {

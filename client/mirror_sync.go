@@ -11,8 +11,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// unsetProject is shown for a consumer that has no project. A watch cannot filter by it.
-const unsetProject = "unknown"
+// unsetOwner is shown for a consumer that has no project or user. A watch cannot filter by it.
+const unsetOwner = "unknown"
 
 var (
 	// errMustRelist ends a connection after a change that its event does not describe.
@@ -148,7 +148,7 @@ func (s *mirrorSync) watchOptions(mode watchMode) WatchOptions {
 		o.mirror = "providers"
 	default:
 		o.mirror = "consumers"
-		if !opts.holdsProviders() && opts.Project != unsetProject { // a watch of a project has no providers
+		if !opts.holdsProviders() && opts.Project != unsetOwner { // a watch of a project has no providers
 			o.Project = opts.Project
 		}
 	}
