@@ -204,6 +204,9 @@ func (c *Client) Hold(ctx context.Context, f FindClaim, o HoldOptions) (*Held, e
 			h.declared = c.renewer.now() + o.For
 			h.ends.add(sent+o.For, h.declared)
 		}
+		if result.Claim != nil {
+			h.ends.addStored(result.Claim.Hold.Until)
+		}
 		if result.Claim != nil && result.Claim.Hold.Latest != nil {
 			h.latestAt = *result.Claim.Hold.Latest
 		}

@@ -119,6 +119,7 @@ func (h *Held) adopt(s claimState) {
 	if h.endUnsaved && h.hasNewerEnd(s) {
 		h.endUnsaved = false
 	}
+	h.ends.addStored(hold.Until)
 	h.adoptLatest(s)
 	if hold.Until == nil && h.watched {
 		h.end = 0

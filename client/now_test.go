@@ -103,3 +103,27 @@ func TestHeldTellsBackupsEndFromNewOne(t *testing.T) {
 		})
 	}
 }
+
+// The backup's end is a former one, also if the restored cluster's time differs from its predecessor's.
+func TestHeldKnowsBackupsEndByAnyClock(t *testing.T) {
+	for _, offset := range []time.Duration{-time.Minute, -2 * time.Second, 2 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			h := &Held{c: &Client{renewer: newRenewer()}}
+			renew := func(offset, until time.Duration) {
+				hold := &Hold{LeaseSeconds: 30, Until: new(start.Add(until))}
+				h.adopt(claimState{now: time.Now().Add(offset), sent: time.Since(start), hold: hold})
+			}
+			renew(0, time.Hour)
+			renew(0, 4*time.Hour)
+			time.Sleep(10 * time.Minute)
+			h.restored = true
+			for range 2 {
+				renew(offset, time.Hour)
+				if h.end != 4*time.Hour || !h.endUnsaved {
+					t.Fatalf("with the time off by %v: got the end %v, unsaved: %t; want 4h, true", offset, h.end, h.endUnsaved)
+				}
+			}
+		})
+	}
+}
