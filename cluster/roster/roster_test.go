@@ -79,6 +79,9 @@ func testAllRead(t *testing.T) {
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: AllRead() = %v, want an error with %q (none if that is empty)", c.name, err, c.want)
 		}
+		if got, want := errors.Is(err, errors.ErrUnsupported), c.name == "one does not"; got != want {
+			t.Errorf("%s: the error matches errors.ErrUnsupported: %t, want %t", c.name, got, want)
+		}
 	}
 }
 
