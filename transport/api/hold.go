@@ -222,7 +222,7 @@ func holdEnd(forSeconds, leaseSeconds int64) (tree.SetHold, *wire.Error) {
 	case leaseSeconds != 0 && (leaseSeconds < wire.LeaseSecondsMin || leaseSeconds > wire.LeaseSecondsMax):
 		return tree.SetHold{}, reject(wire.CodeInvalid, "lease_seconds", "the lease is %d seconds; it must be from %d to %d seconds", leaseSeconds, wire.LeaseSecondsMin, wire.LeaseSecondsMax)
 	}
-	return tree.SetHold{For: forSeconds * microsPerSecond, Lease: uint32(leaseSeconds)}, nil
+	return tree.SetHold{For: forSeconds * microsPerSecond, Lease: uint32(leaseSeconds)}, nil //nolint:gosec // checked above
 }
 
 // showConsumerWithGrace is like showConsumer, and adds the grace period that a claim gets after an
