@@ -149,6 +149,13 @@ func (n *Nest) checkOnce(ctx context.Context, request wire.FindClaim) error {
 			sum.GPUs = &sameKind
 		}
 		rejection = dryRun(sum)
+		if rejection != nil && rejection.Limit != nil { // it has counted the jobs' amounts twice, and hides the reason
+			explanation, err := n.Client.Explain(ctx, sum)
+			if err != nil {
+				return nil // a later check decides
+			}
+			rejection.Explanation = &explanation
+		}
 	}
 	switch {
 	case rejection != nil && !rejection.IsRejected(): // a later check decides

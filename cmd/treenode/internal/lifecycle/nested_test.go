@@ -99,3 +99,19 @@ func TestNestedJobOnTheSameClaimOfASharedGPU(t *testing.T) {
 		}
 	})
 }
+
+// The other GPU is cordoned. The limit has room for the nested job, but not for the enclosing job twice.
+func TestNestedJobNearItsLimitWaitsForCordon(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		b.must(b.admin.SetLimit(t.Context(), "vision", gpu.Class, 2))
+		b.start(func(s *Spec) { s.Request.Name, s.Request.Project = "outer", "vision" }).awaitState(Running)
+		b.must(b.admin.AddTraits(t.Context(), hostUUID, []string{"COMPUTE_NODE"}))
+		b.must(b.admin.CreateProvider(t.Context(), wire.CreateProvider{Name: "gpu-1", Parent: hostUUID}))
+		b.must(b.admin.SetInventories(t.Context(), "gpu-1", map[string]wire.Inventory{gpu.Class: {Total: 1}}))
+		b.must(b.admin.Cordon(t.Context(), "gpu-1", "repair"))
+		b.start(func(s *Spec) {
+			s.Outer, s.Request.Project = []string{b.consumer("outer")}, "vision"
+			s.Request.Question.InOne, s.Request.Question.GPUs = "machine", &wire.GPUs{}
+		}).awaitWarning("out of service").awaitState(Waiting)
+	})
+}
