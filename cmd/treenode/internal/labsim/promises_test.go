@@ -179,8 +179,12 @@ func (j *labJob) stopTimes() (stop, hardEnd time.Time) {
 		if c.hold.Backfill && j.limit > 0 { // its time may count from the claim
 			stop = earlier(stop, start.Add(j.limit))
 		}
-		// A longest duration at the time of the claim gives the job an end. A later one only makes its end a hard limit.
-		if longest := l.journal.since(start.Add(clockError))[0].longest(c.user); longest > 0 || c.hold.Until != 0 && j.limit == 0 {
+		// A longest duration before the command's start gives the job an end. A later one only makes its end a hard limit.
+		longest := l.journal.since(start.Add(clockError))[0].longest(c.user)
+		if j.limit > 0 {
+			longest = max(longest, l.journal.since(j.started)[0].longest(c.user))
+		}
+		if longest > 0 || c.hold.Until != 0 && j.limit == 0 {
 			stop = earlier(stop, l.realTime(c.hold.Until))
 		}
 	}

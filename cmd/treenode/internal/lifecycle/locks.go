@@ -42,7 +42,9 @@ func (r *runner) check(ctx context.Context) (State, error) {
 	tooLate := isOutage(err)
 	if err == nil && len(busy)+len(r.rejected) == 0 && r.For > 0 {
 		r.held.SetFenced(r.location.fenced())
-		tooLate = !r.setEnd(ctx, r.duration(ctx, granted))
+		hasTime := r.setEnd(ctx, r.duration(ctx, granted))
+		tooLate = !hasTime && !r.queue.wasLate // a slow driver could use up the time of every claim
+		r.queue.wasLate = !hasTime
 	}
 	tooLate = tooLate || client.CodeOf(r.held.Err()) == wire.CodeDeadline
 	switch {
@@ -57,10 +59,11 @@ func (r *runner) check(ctx context.Context) (State, error) {
 	return Waiting, r.refuse(ctx, r.refusedDevices(busy))
 }
 
-// setEnd makes the job's time count from now, unless that would delay a reservation. It reports whether any time
-// is left. If the cluster does not respond, the limit still applies locally, and the client retries the write.
+// setEnd makes the job's time count from now, unless that would delay a reservation or exceed a longest duration. It
+// reports whether any time is left. If the cluster does not respond, the end still applies locally, and the client
+// retries the write.
 func (r *runner) setEnd(ctx context.Context, d time.Duration) bool {
-	if client.CodeOf(r.held.SetEnd(ctx, d)) != wire.CodeCapacityExceeded {
+	if code := client.CodeOf(r.held.SetEnd(ctx, d)); code != wire.CodeCapacityExceeded && code != wire.CodeLimitExceeded {
 		return true
 	}
 	// The time counts from the claim, of which the job may have heard late.

@@ -32,6 +32,8 @@ type queueState struct {
 	// describes the latest ones.
 	refused     []refusedDevice
 	refusedText string
+	// wasLate is set if the time of the last claim was over before the command could start.
+	wasLate bool
 	// doubted are the providers that were withheld for a problem that only this job may have.
 	doubted []string
 }

@@ -104,8 +104,14 @@ func TestCommandDoesNotStartOnClaimThatUserMayNotRenew(t *testing.T) {
 	})
 }
 
-// A job gets in by backfill, but hears of its claim only after the claim's end.
+// A job hears of its claim only after the claim's end, which a reservation or a longest duration keeps it from moving.
 func TestJobWaitsAgainIfItsTimeIsOverAtItsStart(t *testing.T) {
+	for _, code := range []wire.Code{wire.CodeCapacityExceeded, wire.CodeLimitExceeded} {
+		t.Run(string(code), func(t *testing.T) { testLateClaim(t, code) })
+	}
+}
+
+func testLateClaim(t *testing.T, code wire.Code) {
 	simulate(t, func(t *testing.T, b *box) {
 		claims := 0
 		b.store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
@@ -118,7 +124,7 @@ func TestJobWaitsAgainIfItsTimeIsOverAtItsStart(t *testing.T) {
 				first = claims == 1
 			})
 			if first && r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, "/hold") {
-				clienttest.Refuse(wire.CodeCapacityExceeded)(store, w, r)
+				clienttest.Refuse(code)(store, w, r)
 				return
 			}
 			store.ServeHTTP(w, r)
