@@ -433,3 +433,18 @@ func TestNoBackfillBehindLongestDuration(t *testing.T) {
 		t.Errorf("got the start %d, want %d", got, want)
 	}
 }
+
+func TestReservationTakesAddedGPU(t *testing.T) {
+	inBothOrders(t, 1, 2, func(t *testing.T, f *farm) {
+		f.join("first", 1)
+		f.join("second", 1)
+		f.join("large", 2)
+		f.join("small", 1)
+		f.want("with two GPUs", f.serve(), "first second")
+		f.apply(tree.CreateProvider{UUID: num(20_000), Name: "added", Parent: tree.ByName("m1")},
+			tree.SetInventories{Provider: tree.ByName("added"), Inventories: inventory(gpu, 1)})
+		f.want("with three", f.serve(), "")
+		f.release("first")
+		f.want("after the first job", f.serve(), "large")
+	})
+}

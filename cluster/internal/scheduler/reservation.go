@@ -261,10 +261,23 @@ func (r *Round) nextReservation(c *Claim, old *reservation) *reservation {
 	if next == nil {
 		return old
 	}
-	if !r.fair && !old.behind && !behind && r.certain(old) <= r.certain(next) {
+	if !r.fair && !old.behind && !behind && !next.widens(old) && r.certain(old) <= r.certain(next) {
 		return old
 	}
 	return next
+}
+
+// widens reports whether a reservation may use all providers of another, and more. So it is after a GPU was added.
+func (res *reservation) widens(old *reservation) bool {
+	more := false
+	for _, a := range old.parts {
+		i := slices.IndexFunc(res.parts, func(b *part) bool { return a.machine == b.machine && a.class == b.class })
+		if i < 0 || slices.ContainsFunc(a.usable, func(id tree.UUID) bool { return !slices.Contains(res.parts[i].usable, id) }) {
+			return false
+		}
+		more = more || len(res.parts[i].usable) > len(a.usable)
+	}
+	return more
 }
 
 // suits reports whether a claim still accepts the devices of its reservation. It does not once a GPU has broken.
