@@ -115,3 +115,23 @@ func TestNestedJobNearItsLimitWaitsForCordon(t *testing.T) {
 		}).awaitWarning("out of service").awaitState(Waiting)
 	})
 }
+
+// The machine has three CPUs, and each job needs two. The limit has room for both, but not for the outer one twice.
+func TestNestedJobNearItsLimitSeesDeadlock(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		b.noLocks = true
+		b.must(b.admin.AddTraits(t.Context(), hostUUID, []string{"COMPUTE_NODE"}))
+		b.must(b.admin.SetInventories(t.Context(), hostUUID, map[string]wire.Inventory{"VCPU": {Total: 3}}))
+		b.must(b.admin.SetLimit(t.Context(), "vision", "VCPU", 5))
+		twoCPUs := func(s *Spec) {
+			s.Request.Project = "vision"
+			s.Request.Question = wire.Question{Groups: []wire.Group{{Resources: map[string]int64{"VCPU": 2}}}, InOne: "machine"}
+		}
+		b.start(func(s *Spec) { twoCPUs(s); s.Request.Name = "outer" }).awaitState(Running)
+		inner := b.start(func(s *Spec) { twoCPUs(s); s.Outer = []string{b.consumer("outer")} }).awaitState(Done)
+		<-inner.done
+		if !errors.Is(inner.err, ErrNestedWait) {
+			t.Errorf("got %v, want %v", inner.err, ErrNestedWait)
+		}
+	})
+}
