@@ -261,10 +261,14 @@ func (r *Round) nextReservation(c *Claim, old *reservation) *reservation {
 	if next == nil {
 		return old
 	}
-	if !r.fair && !old.behind && !behind && !next.widens(old) && r.certain(old) <= r.certain(next) {
-		return old
+	if r.fair || old.behind || behind {
+		return next
 	}
-	return next
+	oldAt, nextAt := r.certain(old), r.certain(next)
+	if nextAt < oldAt || (nextAt == oldAt && next.widens(old)) {
+		return next
+	}
+	return old
 }
 
 // widens reports whether a reservation may use all providers of another, and more. So it is after a GPU was added.
