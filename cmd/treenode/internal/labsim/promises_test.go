@@ -184,7 +184,9 @@ func (j *labJob) stopTimes() (stop, hardEnd time.Time) {
 		if j.limit > 0 {
 			longest = max(longest, l.journal.since(j.started)[0].longest(c.user))
 		}
-		if longest > 0 || c.hold.Until != 0 && j.limit == 0 {
+		// With --for, that end counts only if the job's own would be too late.
+		tooLate := j.limit == 0 || j.started.Add(j.limit+endTolerance).After(start.Add(longest))
+		if (longest > 0 && tooLate) || c.hold.Until != 0 && j.limit == 0 {
 			stop = earlier(stop, l.realTime(c.hold.Until))
 		}
 	}
