@@ -523,6 +523,10 @@ func (l *lab) checkTurn(c *change, r *request, claim *storedClaim) {
 		if d == nil || time.Since(d.refused) > heartbeat || l.reconnectedSince().After(d.refused.Add(-atOnce)) || d.machine.unreachable.since(d.refused.Add(-lease)) {
 			continue
 		}
+		// A cordon takes the place of the refusal, and an operator can lift it.
+		if l.journal.anySince(d.refused, func(b *facts) bool { return !b.inventory(slot).inService() }) {
+			continue
+		}
 		remain := filter(d.blockers, func(p *process) bool { return p.job == nil && slices.Contains(d.processes(), p) })
 		if len(remain) > 0 && len(remain) == len(d.blockers) {
 			l.fail(served, "%s has got %s, which a job has refused %v ago and which is still in use", r, d, time.Since(d.refused))
