@@ -52,6 +52,17 @@ func setupMutations() []mutation {
 			test:        target{"./" + dir, "TestClusterThatHasRunIsNotFoundedAgain"},
 		},
 		{
+			name: "setup-old-copy-revives-token",
+			bug:  "a copy of the CA directory from before the founding founds a cluster with the tokens of init, however old",
+			edits: []edit{{
+				file: dir + "/invite.go",
+				old:  "if c.foundingExpired(inv.Issued) {",
+				new:  "if false {",
+			}},
+			whyNoFaults: notCovered,
+			test:        target{"./" + dir, "TestLateFoundingGetsNewTokens"},
+		},
+		{
 			name: "setup-emptied-node-founds",
 			bug:  "a node that has lost its data founds a cluster with its first invitation",
 			edits: []edit{{

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/internal/founding"
 	"github.com/treenode/treenode/transport/auth"
@@ -105,8 +106,15 @@ func (in *Installation) keepAgentToken(ctx context.Context) error {
 	if !inv.Unconfirmed {
 		return nil
 	}
-	if inv.Founds() && !in.hasData() { // a new cluster knows only the founding tokens
+	if inv.Founds() && (!in.hasData() || in.foundersChanged) { // a new cluster knows only the founding tokens
 		return nil
+	}
+	if inv.FormerAgentToken != "" && in.cluster.exists() {
+		ctx, cancel := context.WithTimeout(ctx, optionalCallTimeout)
+		defer cancel()
+		if checkLogin(ctx, login.Login{Endpoints: in.cluster.endpoints, CA: inv.CA, Token: inv.FormerAgentToken}) == nil {
+			inv.AgentToken = inv.FormerAgentToken
+		}
 	}
 	text, err := readIfExists(in.agentFile("token"))
 	if err != nil {

@@ -52,7 +52,12 @@ type Cluster struct {
 	// cleared once the cluster is known to have run: from then on, a node that has lost its data must
 	// join the others and never found a cluster. See hasRun.
 	Founding []founding.Credential `json:"founding,omitempty"`
-	Machines map[string]Machine    `json:"machines"`
+	// FoundingRenewed is when Founding got new tokens. It is zero while they are as old as the CAs.
+	FoundingRenewed time.Time `json:"founding_renewed,omitzero"`
+	// AdminTokens are the administrator's founding tokens, oldest first, from the first renewal until a
+	// cluster has shown which of them it has.
+	AdminTokens []string           `json:"admin_tokens,omitempty"`
+	Machines    map[string]Machine `json:"machines"`
 	// QueueOrder is the order of waiting claims that each new node starts with. It is empty for a cluster
 	// of an earlier version, which keeps the default of "treenode serve".
 	QueueOrder string `json:"queue_order,omitempty"`
@@ -73,8 +78,8 @@ type Machine struct {
 	// AgentToken is kept so that a new invitation does not lock out the running agent,
 	// and can be written while the cluster is down.
 	AgentToken string `json:"agent_token"`
-	// PendingToken is an agent's token whose request had an unknown outcome. The next
-	// invitation uses it if the cluster accepts it.
+	// PendingToken is an agent's token that the cluster may not have: its request had an unknown outcome,
+	// or it is a renewed founding token. The next invitation uses it if the cluster accepts it.
 	PendingToken string `json:"pending_token,omitempty"`
 	// Invited is the time of the latest invitation, or zero.
 	Invited time.Time `json:"invited,omitzero"`

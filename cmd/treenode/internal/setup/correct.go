@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -84,6 +85,6 @@ func (c *Cluster) setFounders(admin founding.Credential, nodes []Node) {
 			m.AgentToken = usertoken.New()
 		}
 		c.Machines[n.Name] = m
-		c.Founding = append(c.Founding, founding.Agent(n.Name, m.AgentToken))
+		c.Founding = append(c.Founding, founding.Agent(n.Name, cmp.Or(m.PendingToken, m.AgentToken)))
 	}
 }

@@ -31,7 +31,7 @@ func (c *Cluster) hasRun(tokens ...string) bool {
 	}
 	for _, token := range tokens {
 		isFounding := slices.ContainsFunc(c.Founding, func(f founding.Credential) bool { return f.TokenHash == usertoken.Hash(token) })
-		if token != "" && !isFounding { // only a running cluster issues other tokens
+		if token != "" && !isFounding && !slices.Contains(c.AdminTokens, token) { // only a running cluster issues other tokens
 			return true
 		}
 	}

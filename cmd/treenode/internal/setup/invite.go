@@ -153,7 +153,17 @@ func (c *Cluster) newDraft(ctx context.Context, r InviteRequest) (*draft, error)
 }
 
 // found lets the node create the cluster with the other nodes.
-func (d *draft) found() { d.inv.Node.Founding = d.cluster.Founding }
+func (d *draft) found() {
+	c, inv := d.cluster, d.inv
+	if c.foundingExpired(inv.Issued) {
+		c.renewFounding(d.request.Login, inv.Issued)
+		d.machine.PendingToken = c.Machines[inv.Name].PendingToken
+	}
+	if m := d.machine; m.PendingToken != "" {
+		inv.AgentToken, inv.FormerAgentToken = m.PendingToken, m.AgentToken
+	}
+	inv.Node.Founding = c.Founding
+}
 
 // renew checks the recorded token, and reuses it unchecked if the cluster has trouble.
 func (d *draft) renew(ctx context.Context) error {
@@ -205,7 +215,7 @@ func (d *draft) record() {
 		m.PeerCerts = append(slices.DeleteFunc(m.PeerCerts, isExpired), inv.Node.PeerCert)
 	}
 	m.Invited, m.AgentOnly = inv.Issued, inv.Node == nil
-	if inv.AgentToken != "" {
+	if inv.AgentToken != "" && !inv.Founds() { // a cluster with the former token may exist after all
 		m.AgentToken, m.PendingToken = inv.AgentToken, ""
 	}
 	c.Nodes, c.Machines[inv.Name] = d.nodes, m

@@ -57,7 +57,7 @@ func (c *Cluster) learn(ctx context.Context, r InviteRequest) (d discovery, ms m
 		return d, ms, nil
 	}
 	endpoints := slices.Concat(Endpoints(c.Nodes), r.Endpoints)
-	first, firstErr := c.readAdminLogin()
+	first, _ := c.readAdminLogin() // a second administrator's copy has none
 	if c.hasRun(first.Token, r.Login.Token) {
 		c.Founding = nil
 	}
@@ -67,6 +67,11 @@ func (c *Cluster) learn(ctx context.Context, r InviteRequest) (d discovery, ms m
 	if err != nil || !d.exists() {
 		return d, ms, err
 	}
+	c.Founding = nil
+	if err := c.settleAdminToken(ctx, r.Login, d.endpoints); err != nil {
+		r.Warn(fmt.Sprintf("the administrator's token can't be stored in the logins: %v", err))
+	}
+	first, firstErr := c.readAdminLogin()
 	ms, err = readMembership(ctx, func() (*client.Client, error) { return r.Connect(d.endpoints) })
 	if code := client.CodeOf(err); firstErr == nil && (code == wire.CodeUnauthenticated || code == wire.CodeForbidden) {
 		first.Endpoints = d.endpoints
@@ -83,7 +88,7 @@ func (c *Cluster) learn(ctx context.Context, r InviteRequest) (d discovery, ms m
 	if !ms.current {
 		return d, ms, nil
 	}
-	c.confirmed, c.Founding = true, nil
+	c.confirmed = true
 	if err := c.finishReplacements(r, &ms); err != nil {
 		return d, ms, err
 	}
@@ -155,9 +160,6 @@ func (c *Cluster) addMembers(r InviteRequest, ms *membership) {
 				continue
 			}
 			c.Nodes, m.MovedFrom = nodes, ""
-			if !known {
-				c.Founding = nil
-			}
 		}
 		if ms.current {
 			m.MemberOf = ms.clusterID

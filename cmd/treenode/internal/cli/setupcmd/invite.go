@@ -166,6 +166,9 @@ func (o *inviteOptions) invite(cmd *cobra.Command, c *setup.Cluster, req setup.I
 		render.Linef(stderr, "No cluster answers at %s. This invitation only renews the setup of %s, from the records in the CA directory; it does not create a cluster.\n%s "+
 			"If all nodes are lost, add --restore ARCHIVE.", nodes, name, elsewhere)
 	}
+	if err := o.useRenewedLogin(cmd, c, req); err != nil {
+		return err
+	}
 	if advice := o.restoredLoginAdvice(); advice != "" && c.Answered() && inv.Unconfirmed {
 		render.Linef(stderr, "The cluster has not confirmed this invitation, so log in and invite %s again. %s", name, advice)
 	}
@@ -187,6 +190,34 @@ func (o *inviteOptions) invite(cmd *cobra.Command, c *setup.Cluster, req setup.I
 		o.adviseInvitations(stderr, lead, others, inv.Nodes)
 	}
 	return updateLogins(cmd, c, before)
+}
+
+// useRenewedLogin logs the user in to the cluster that the invitation founds, if that has other tokens than
+// those of init. The first administrator's file keeps its token, because the cluster may only be unreachable.
+func (o *inviteOptions) useRenewedLogin(cmd *cobra.Command, c *setup.Cluster, req setup.InviteRequest) (err error) {
+	next, renewed := c.RenewedLogin()
+	own, found := ownLogin(c)
+	switch {
+	case !renewed || own.Token == next.Token:
+		return nil
+	case found:
+		next.Endpoints = own.Endpoints
+		err = next.Replace(own)
+	default:
+		err = next.Save()
+	}
+	stderr, path := cmd.ErrOrStderr(), render.ShellQuote(filepath.Join(o.caDir, setup.AdminLoginFile))
+	if err != nil {
+		return fmt.Errorf("a new cluster gets new tokens, but your login can't be stored: %w\nCorrect the cause, and run the command again", err)
+	}
+	render.Linef(stderr, "The first tokens are too old for a new cluster, so it gets new ones, and your login has changed. Back up %s again.\n"+
+		"The next invite that a cluster answers gives your login and %s the token that works. If the cluster exists already, you can also run: treenode login < %s",
+		o.caDir, setup.AdminLoginFile, path)
+	others := slices.DeleteFunc(c.JoinedMachines(cmd.Context(), req), func(other string) bool { return other == req.Name })
+	if len(others) > 0 {
+		render.Linef(stderr, "For a new cluster, first invite these nodes again, also if they are already waiting:%s", inviteCommands(others, o.flags))
+	}
+	return nil
 }
 
 // runRevoke locks a machine out, as far as the cluster can be reached.
