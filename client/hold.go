@@ -77,34 +77,34 @@ type Held struct {
 	writing chan struct{}
 
 	// The remaining fields are guarded by renewer.mu. Times are readings of renewer.now.
-	chosen     wire.Chosen
-	owner      wire.ConsumerClaim // project, user, type and details, for reclaiming
-	holder     uint64             // as in wire.Hold; 0 if the claim has none
-	offeredBy  uint64             // the holder from which the claim was taken over, or 0
-	revoker    uint64             // the holder that revokes an offer, or 0
-	lease      time.Duration
-	fenced     bool
-	renewed    time.Duration // when the last successful renewal was sent
-	index      uint64        // log index at which the claim was last seen intact
-	end        time.Duration // when the holder must stop; 0 for never
-	declared   time.Duration // the end that the queue was told, until SetEnd; 0 for none
-	latest     time.Duration // end of the user's longest duration; 0 for none
-	grace      time.Duration // how long the holder needs to stop
-	until      time.Time     // the stored end from which end was last taken
-	latestAt   time.Time     // the stored time from which latest was last taken
-	store      storeClock    // relates the stored times to renewer.now
-	limit      watchLimit
-	ends       knownEnds
-	unsaved    unsavedEnd // valid while endUnsaved is set
-	endUnsaved bool       // the store lacks the end, or the lease
-	restored   bool       // the cluster was replaced since the last confirmation
-	unclaimed  bool       // the store has no such claim
-	resumable  bool       // it has a record of the expired lease instead
-	repairing  bool       // a call of repair is running
-	reported   wire.Code  // of the last error passed to Unconfirmed
-	isExpired  bool
-	done       bool // lost or released
-	err        error
+	chosen    wire.Chosen
+	owner     wire.ConsumerClaim // project, user, type and details, for reclaiming
+	holder    uint64             // as in wire.Hold; 0 if the claim has none
+	offeredBy uint64             // the holder from which the claim was taken over, or 0
+	revoker   uint64             // the holder that revokes an offer, or 0
+	lease     time.Duration
+	fenced    bool
+	renewed   time.Duration // when the last successful renewal was sent
+	index     uint64        // log index at which the claim was last seen intact
+	end       time.Duration // when the holder must stop; 0 for never
+	declared  time.Duration // the end that the queue was told, until SetEnd; 0 for none
+	latest    time.Duration // end of the user's longest duration; 0 for none
+	grace     time.Duration // how long the holder needs to stop
+	until     time.Time     // the stored end from which end was last taken
+	latestAt  time.Time     // the stored time from which latest was last taken
+	store     storeClock    // relates the stored times to renewer.now
+	limit     watchLimit
+	revision  uint64    // of the newest stored end that the holder knows
+	unsaved   *endWatch // watches the stored end while the store lacks the holder's end or lease
+	restored  bool      // the cluster was replaced since the last confirmation
+	endJudged bool      // judgeRestoredEnd has run since then
+	unclaimed bool      // the store has no such claim
+	resumable bool      // it has a record of the expired lease instead
+	repairing bool      // a call of repair is running
+	reported  wire.Code // of the last error passed to Unconfirmed
+	isExpired bool
+	done      bool // lost or released
+	err       error
 }
 
 func (c *Client) newHeld(o HoldOptions, chosen wire.Chosen, renewed time.Duration, index uint64) *Held {
@@ -194,18 +194,14 @@ func (c *Client) Hold(ctx context.Context, f FindClaim, o HoldOptions) (*Held, e
 		h.granted = result.Claim
 		h.below = f.Question.Below
 		h.requestID = result.RequestID
+		h.revision = result.Revision
 		h.learnHolder(result)
 		if limit := h.chosen.ForSeconds; limit > 0 {
 			h.end = c.renewer.now() + time.Duration(limit)*time.Second
 			h.latest = h.end
-			h.ends.add(sent+time.Duration(limit)*time.Second, h.end)
 		}
 		if o.For > 0 {
 			h.declared = c.renewer.now() + o.For
-			h.ends.add(sent+o.For, h.declared)
-		}
-		if result.Claim != nil {
-			h.ends.addStored(result.Claim.Hold.Until)
 		}
 		if result.Claim != nil && result.Claim.Hold.Latest != nil {
 			h.latestAt = *result.Claim.Hold.Latest
@@ -377,8 +373,7 @@ func (h *Held) SetEnd(ctx context.Context, d time.Duration) error {
 	}
 	h.end = r.now() + d
 	h.declared = 0
-	h.ends.add(h.end, h.end)
-	h.markEndUnsaved(false)
+	h.markEndUnsaved()
 	r.mu.Unlock()
 	err := h.saveEnd(h.forLaterWrite(ctx))
 	if code := CodeOf(err); (code == wire.CodeLimitExceeded || code == wire.CodeCapacityExceeded) && earlier != 0 {

@@ -118,7 +118,7 @@ func (h *Held) renewFirst(ctx context.Context) (own bool, _ error) {
 	r := h.c.renewer
 	for {
 		sent := r.now()
-		s, _, err := h.recentLoss(ctx, maxRenewTimeout)
+		s, _, err := h.askLoss(ctx, maxRenewTimeout)
 		switch {
 		case err != nil:
 		case s.hold != nil:

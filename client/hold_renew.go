@@ -239,6 +239,7 @@ func (r *renewer) followRestore(c *Client) {
 	defer r.mu.Unlock()
 	for h := range r.holds {
 		h.restored, h.index = true, 0
+		h.endJudged = false
 	}
 	c.clusterID.Store(nil)
 	c.index.Store(0)

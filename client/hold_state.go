@@ -28,7 +28,8 @@ type claimState struct {
 	hold *wire.Hold // nil if the claim does not exist, or now is zero
 	// taken is set if another holder has a claim with the UUID. hold is then nil.
 	taken bool
-	// resumable and resumableFrom are as in wire.RenewedHolds.
+	// revision, resumable and resumableFrom are as in wire.RenewedHolds.
+	revision      uint64
 	resumable     bool
 	resumableFrom uint64
 }
@@ -44,7 +45,10 @@ func claimStates(resp wire.RenewedHolds) func(consumer string) claimState {
 		holds[resp.Holds[i].Consumer] = &resp.Holds[i]
 	}
 	return func(id string) claimState {
-		return claimState{index: resp.Index, leased: !gone[id], now: resp.Time, hold: holds[id], resumable: slices.Contains(resp.Resumable, id), resumableFrom: resp.ResumableFrom}
+		return claimState{
+			index: resp.Index, leased: !gone[id], now: resp.Time, hold: holds[id],
+			revision: resp.Revisions[id], resumable: slices.Contains(resp.Resumable, id), resumableFrom: resp.ResumableFrom,
+		}
 	}
 }
 
@@ -78,8 +82,10 @@ func (h *Held) update(ctx context.Context, s claimState, sent time.Duration) {
 		h.adopt(s)
 	} else if confirmed {
 		h.unclaimed = false
+	} else if s.resumable {
+		h.judgeRestoredEnd(s)
 	}
-	if !h.repairing && (!confirmed || h.endUnsaved) {
+	if !h.repairing && (!confirmed || h.endUnsaved()) {
 		h.repairing = true
 		go h.repair(ctx, s, confirmed)
 	}
@@ -93,12 +99,13 @@ func (h *Held) update(ctx context.Context, s claimState, sent time.Duration) {
 
 // adopt takes over the fence, lease and end of an intact claim. The caller holds renewer.mu.
 func (h *Held) adopt(s claimState) {
-	hold, restored := s.hold, h.restored
+	h.judgeRestoredEnd(s)
+	hold := s.hold
 	h.index = s.index
 	h.unclaimed = false
 	h.resumable = false
 	h.restored = false
-	h.limit.follow(s, h.c.renewer.now(), restored || h.endUnsaved)
+	h.limit.follow(s, h.c.renewer.now(), h.endUnsaved())
 	if hold.Fence != 0 {
 		h.chosen.Fence = hold.Fence
 	}
@@ -108,24 +115,24 @@ func (h *Held) adopt(s claimState) {
 	if hold.LeaseSeconds != 0 {
 		h.lease = time.Duration(hold.LeaseSeconds) * time.Second
 	}
-	if restored && h.end != 0 {
-		h.markEndUnsaved(true) // the backup may predate an extension
-	}
 	s, believable := h.onOwnClock(s)
 	if !believable {
 		return
 	}
 	hold = s.hold
-	if h.endUnsaved && h.hasNewerEnd(s) {
-		h.endUnsaved = false
+	if h.endUnsaved() && h.unsaved.moved(s, h.c.renewer.now()) {
+		h.unsaved = nil
 	}
-	h.ends.addStored(hold.Until)
 	h.adoptLatest(s)
 	if hold.Until == nil && h.watched {
 		h.end = 0
-		h.endUnsaved = false
+		h.unsaved = nil
 	}
-	if hold.Until == nil || h.endUnsaved || h.declared != 0 {
+	if h.endUnsaved() {
+		return
+	}
+	h.revision = s.revision
+	if hold.Until == nil || h.declared != 0 {
 		return
 	}
 	// If the same end is suddenly nearer or further, a server has started with a wrong clock. The store
@@ -136,12 +143,11 @@ func (h *Held) adopt(s claimState) {
 	moved := (end-h.end).Abs() > endTolerance && !timeJumped
 	if h.end == 0 || moved {
 		h.end = end
-		h.ends.add(end, end)
 	}
 	// An end that was set without a lease replaced the lease. Put the lease back, so that the
 	// resources are still freed if this holder dies.
 	if hold.LeaseSeconds == 0 && h.opts.Persistent && !h.watched {
-		h.markEndUnsaved(false)
+		h.markEndUnsaved()
 	}
 }
 
@@ -195,7 +201,7 @@ func (h *Held) repair(ctx context.Context, s claimState, confirmed bool) {
 		h.repairing = false
 	}()
 	r.mu.Lock()
-	done, unsaved := h.done, h.endUnsaved
+	done, unsaved := h.done, h.endUnsaved()
 	// A record that has disappeared may have been released, even if the fence is too old to tell.
 	retry := h.unclaimed && s.hold == nil && !h.endedOnPurpose(s) && (s.resumable || !h.resumable)
 	if h.unrecorded(s) { // an attempt whose response was lost may have made a claim, and somebody released that
@@ -237,12 +243,12 @@ func (h *Held) judgeLoss(ctx context.Context, s claimState) (reclaim bool) {
 	var err error
 	if !s.now.IsZero() {
 		// After an error the cause stays unknown, which must not delay stopping the holder.
-		_, loss, err = h.recentLoss(ctx, watchInterval)
+		_, loss, err = h.askLoss(ctx, watchInterval)
 	}
 	if needsEvidence && loss == nil {
-		var auditErr error
-		loss, auditErr = h.auditedLoss(ctx)
-		if loss == nil && (auditErr != nil || isUndecided(err)) {
+		var othersErr error
+		loss, othersErr = h.lossOnAnyNode(ctx)
+		if loss == nil && (othersErr != nil || isUndecided(err)) {
 			return false // the next renewal asks again
 		}
 	}
@@ -325,8 +331,11 @@ func (h *Held) saveEnd(ctx context.Context) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err == nil || isFinalRejection(err) {
-		h.endUnsaved = false
+		h.unsaved = nil
+	}
+	if err == nil {
 		h.index = max(h.index, result.Index)
+		h.revision = result.Revision
 	}
 	return err
 }
@@ -393,9 +402,6 @@ func (h *Held) reclaimed(result wire.Result, sent time.Duration, err error) {
 	}
 	fenced := h.fenced
 	if err == nil {
-		if h.restored && h.resumable && h.end != 0 {
-			h.markEndUnsaved(true) // the backup may predate an extension
-		}
 		h.unclaimed = false
 		h.resumable = false
 		h.restored = false

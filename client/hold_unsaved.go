@@ -1,81 +1,26 @@
 package client
 
-import (
-	"slices"
-	"time"
-)
-
 // A holder writes its end to the store after SetEnd, and again after a restore. Until that has succeeded, somebody
-// else may give the claim a new end, which the holder must follow and not overwrite. This file notices that. Times of
-// type time.Duration are readings of renewer.now.
-
-// maxKnownEnds limits the memory of a hold that is extended often.
-const maxKnownEnds = 32
-
-// unsavedEnd is what a holder knows about the store's end while it has yet to write its own.
-type unsavedEnd struct {
-	stored endWatch
-	// restored is set if the store's end may be a backup's.
-	restored bool
-}
-
-// knownEnds are the ends that a claim has had, as far as its holder knows.
-type knownEnds struct {
-	// stored are the latest ends that the store has shown. They identify a backup's end even if the restored
-	// cluster's time is off, or its response is slow.
-	stored []time.Time
-	// due also covers the ends that the holder has set, and the store has not shown.
-	due []endRange
-}
-
-// endRange has the earliest and the latest time at which an end may be due.
-type endRange struct{ from, to time.Duration }
-
-func (k *knownEnds) add(from, to time.Duration) {
-	if len(k.due) < maxKnownEnds {
-		k.due = append(k.due, endRange{from, to})
-		return
-	}
-	last := &k.due[maxKnownEnds-1]
-	*last = endRange{min(last.from, from), max(last.to, to)}
-}
-
-// addStored remembers a claim's stored end, if it has one.
-func (k *knownEnds) addStored(until *time.Time) {
-	if until == nil || slices.ContainsFunc(k.stored, until.Equal) {
-		return
-	}
-	if len(k.stored) == maxKnownEnds {
-		k.stored = slices.Delete(k.stored, 0, 1)
-	}
-	k.stored = append(k.stored, *until)
-}
-
-// has reports whether the claim has had the stored end until, which is due at the given time.
-func (k *knownEnds) has(until time.Time, due time.Duration) bool {
-	if slices.ContainsFunc(k.stored, until.Equal) {
-		return true
-	}
-	return slices.ContainsFunc(k.due, func(r endRange) bool { return due >= r.from-endTolerance && due <= r.to+endTolerance })
-}
+// else may give the claim a new end, which the holder must follow and not overwrite. This file notices that.
 
 // markEndUnsaved makes the holder write its end to the store. The caller holds renewer.mu.
-func (h *Held) markEndUnsaved(restored bool) {
-	h.endUnsaved = true
-	h.unsaved = unsavedEnd{restored: restored}
-}
+func (h *Held) markEndUnsaved() { h.unsaved = &endWatch{} }
 
-// hasNewerEnd reports whether somebody has given the claim an end that the holder must not overwrite. The caller
-// holds renewer.mu.
-func (h *Held) hasNewerEnd(s claimState) bool {
-	now, until := h.c.renewer.now(), s.hold.Until
-	seen := h.unsaved.stored.seen
-	if moved := h.unsaved.stored.moved(s, now); seen {
-		return moved
+// endUnsaved reports whether the store lacks the holder's end or lease. The caller holds renewer.mu.
+func (h *Held) endUnsaved() bool { return h.unsaved != nil }
+
+// judgeRestoredEnd decides whether the holder's end or that of a restored cluster counts. It must get the first
+// state of the claim or of its expired lease, because resuming changes the revision. The caller holds renewer.mu.
+func (h *Held) judgeRestoredEnd(s claimState) {
+	if !h.restored || h.endJudged {
+		return
 	}
-	// A backup can have any former end. The holder of a watched claim does not know them all.
-	if !h.unsaved.restored || h.watched || until == nil {
-		return false
+	h.endJudged = true
+	// Two restores of one backup use the same revisions, so the holder's may be higher than a later one.
+	setSinceRestore := s.resumableFrom != 0 && s.revision >= s.resumableFrom
+	if setSinceRestore || s.revision > h.revision {
+		h.unsaved = nil
+	} else if h.end != 0 {
+		h.markEndUnsaved()
 	}
-	return !h.ends.has(*until, now+until.Sub(s.now))
 }

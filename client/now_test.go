@@ -65,7 +65,6 @@ func TestHeldGivesUpUnsavedEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		h := &Held{c: &Client{renewer: newRenewer()}, end: 4 * time.Hour, restored: true}
-		h.ends.add(time.Hour, time.Hour)
 		for _, step := range []struct {
 			name            string
 			now, until, end time.Duration
@@ -77,53 +76,49 @@ func TestHeldGivesUpUnsavedEnd(t *testing.T) {
 			{"a new end", -time.Minute, 2*time.Hour - time.Minute, 2 * time.Hour, false},
 		} {
 			h.adopt(claimState{now: start.Add(step.now), hold: &Hold{LeaseSeconds: 30, Until: new(start.Add(step.until))}})
-			if h.end != step.end || h.endUnsaved != step.unsaved {
-				t.Errorf("after %s: got the end %v, unsaved: %t; want %v, %t", step.name, h.end, h.endUnsaved, step.end, step.unsaved)
+			if h.end != step.end || h.endUnsaved() != step.unsaved {
+				t.Errorf("after %s: got the end %v, unsaved: %t; want %v, %t", step.name, h.end, h.endUnsaved(), step.end, step.unsaved)
 			}
 		}
 	})
 }
 
-// A job was extended from one hour to four. It returns to a restored cluster, whose end it has to judge.
+// A job knows an end in four hours, from revision 20. It returns to a restored cluster, whose end it has to judge.
 func TestHeldTellsBackupsEndFromNewOne(t *testing.T) {
-	for stored, want := range map[time.Duration]time.Duration{time.Hour: 4 * time.Hour, 2 * time.Hour: 2 * time.Hour, 5 * time.Hour: 5 * time.Hour} {
-		synctest.Test(t, func(t *testing.T) {
-			start := time.Now()
-			h := &Held{c: &Client{renewer: newRenewer()}}
-			renew := func(until time.Duration) {
-				h.adopt(claimState{now: start, hold: &Hold{LeaseSeconds: 30, Until: new(start.Add(until))}})
-			}
-			renew(time.Hour)
-			renew(4 * time.Hour)
-			h.restored = true
-			renew(stored)
-			if h.end != want {
-				t.Errorf("with the stored end %v: got the end %v, want %v", stored, h.end, want)
-			}
-		})
-	}
-}
-
-// The backup's end is a former one, also if the restored cluster's time differs from its predecessor's.
-func TestHeldKnowsBackupsEndByAnyClock(t *testing.T) {
-	for _, offset := range []time.Duration{-time.Minute, -2 * time.Second, 2 * time.Second} {
-		synctest.Test(t, func(t *testing.T) {
-			start := time.Now()
-			h := &Held{c: &Client{renewer: newRenewer()}}
-			renew := func(offset, until time.Duration) {
-				hold := &Hold{LeaseSeconds: 30, Until: new(start.Add(until))}
-				h.adopt(claimState{now: time.Now().Add(offset), sent: time.Since(start), hold: hold})
-			}
-			renew(0, time.Hour)
-			renew(0, 4*time.Hour)
-			time.Sleep(10 * time.Minute)
-			h.restored = true
-			for range 2 {
-				renew(offset, time.Hour)
-				if h.end != 4*time.Hour || !h.endUnsaved {
-					t.Fatalf("with the time off by %v: got the end %v, unsaved: %t; want 4h, true", offset, h.end, h.endUnsaved)
+	const own, stored = 4 * time.Hour, 2 * time.Hour
+	for _, test := range []struct {
+		name     string
+		restored []claimState
+		want     time.Duration
+	}{
+		{"an older end, which the job has never seen", []claimState{{revision: 15, resumableFrom: 1000}}, own},
+		{"a newer end in the backup", []claimState{{revision: 25, resumableFrom: 1000}}, stored},
+		{"an end from after the restore", []claimState{{revision: 1005, resumableFrom: 1000}}, stored},
+		{"an end from after a second restore", []claimState{{revision: 18, resumableFrom: 16}}, stored},
+		{"an older end, resumed", []claimState{{revision: 15, resumableFrom: 1000, resumable: true}, {revision: 1005, resumableFrom: 1000}}, own},
+		{"a newer end, resumed", []claimState{{revision: 1002, resumableFrom: 1000, resumable: true}, {revision: 1005, resumableFrom: 1000}}, stored},
+		{"a node of an earlier version", []claimState{{}}, own},
+	} {
+		for _, watched := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				start := time.Now()
+				h := &Held{c: &Client{renewer: newRenewer()}, watched: watched, repairing: true}
+				renew := func(s claimState, until time.Duration) {
+					s.now = start
+					if !s.resumable {
+						s.hold = &Hold{Until: new(start.Add(until))}
+					}
+					h.update(t.Context(), s, 0)
 				}
-			}
-		})
+				renew(claimState{revision: 20}, own)
+				h.restored = true
+				for _, s := range test.restored {
+					renew(s, stored)
+				}
+				if h.end != test.want || h.endUnsaved() != (test.want == own) {
+					t.Errorf("%s, watched: %t: got the end %v, unsaved: %t; want %v, and only the job's own end unsaved", test.name, watched, h.end, h.endUnsaved(), test.want)
+				}
+			})
+		}
 	}
 }

@@ -9,6 +9,7 @@ import "github.com/treenode/treenode/transport/wire"
 //	Time          time.Time
 //	Holds         []Hold
 //	Losses        []HoldLoss
+//	Revisions     map[string]uint64
 //	Resumable     []string
 //	ResumableFrom uint64
 type RenewedHolds = wire.RenewedHolds

@@ -249,6 +249,17 @@ func labMutations() []mutation {
 			test:        lab,
 		},
 		{
+			name: "release-forgotten",
+			bug:  "Durable: a job from before level 9 claims again, because the nodes have restarted since its release",
+			edits: []edit{{
+				file: "transport/api/hold_loss.go",
+				old:  "if exists || expired {",
+				new:  "if exists || expired || after > 0 {",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
 			name: "grace-cut-short",
 			bug:  "Undisturbed: SIGTERM comes at the end of a claim, which leaves no time for the grace period",
 			edits: []edit{{

@@ -77,21 +77,13 @@ func TestRenewalReportsClaimsAndLosses(t *testing.T) {
 // A holder needs the end of the claim that expired last to tell whether somebody has shortened it.
 func TestLossHasTheEndOfTheLastExpiredClaim(t *testing.T) {
 	l := newStoredLab(t)
-	renew := func() (resp wire.RenewedHolds) {
-		t.Helper()
-		text := l.want(200, "ann", "POST /v1/holds/renew", `{"consumers": ["`+claimID(1)+`"], "losses_after": 0}`)
-		if err := json.Unmarshal([]byte(text), &resp); err != nil {
-			t.Fatal(err)
-		}
-		return resp
-	}
 	for _, end := range []string{forAnHour, `"for_seconds": 600`} {
 		l.txn(200, "ann", claimOp(1, "other", oneCPU), holdOp(1, leased+", "+end))
-		want := *renew().Holds[0].Until
+		want := *l.renew("ann", 0).Holds[0].Until
 		if err := l.node.EndHolds(); err != nil {
 			t.Fatal(err)
 		}
-		if got := renew().Losses; len(got) != 1 || !got[0].Expired || !got[0].Until.Equal(want) {
+		if got := l.renew("ann", 0).Losses; len(got) != 1 || !got[0].Expired || !got[0].Until.Equal(want) {
 			t.Errorf("%s: got the losses %+v, want an expiry with the end %v", end, got, want)
 		}
 	}

@@ -129,6 +129,7 @@ func (c *call) addResumable(resp *wire.RenewedHolds, s *tree.State, leases []clu
 			resp.ResumableFrom = max(resp.ResumableFrom, r.Hold.Fence+1) // it was not released
 		default:
 			resp.Resumable = append(resp.Resumable, l.Consumer.String())
+			resp.Revisions[l.Consumer.String()] = r.Hold.Revision
 		}
 	}
 }

@@ -109,9 +109,14 @@ type RenewedHolds struct {
 	// Holds is the current state of each requested claim that exists, including those in Gone
 	// that only lost their lease.
 	Holds []Hold `json:"holds,omitempty"`
-	// Losses holds the last change that took resources from each claim, if the node still has a record
-	// of it. An expiry is reported only if no user's change came before. See RenewRequest.LossesAfter.
+	// Losses holds the last change that took resources from each claim, if that is among the node's recent
+	// changes. For a request with one consumer whose claim is gone, the node also looks in its audit log.
+	// An expiry is reported only if no user's change came before. See RenewRequest.LossesAfter.
 	Losses []HoldLoss `json:"losses,omitempty"`
+	// Revisions has, for each claim in Holds or Resumable that has an end or a lease, the revision at which those or
+	// its allocations were last set. After a restore, a holder can tell from it whether its own end is the newer
+	// one. Nodes of earlier versions leave it out.
+	Revisions map[string]uint64 `json:"revisions,omitempty"`
 	// Resumable lists the consumers in Gone whose lease has expired, and which can be resumed with
 	// POST /v1/consumers/{c}/resume.
 	Resumable []string `json:"resumable,omitempty"`

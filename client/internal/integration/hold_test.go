@@ -491,6 +491,16 @@ func TestHoldEnd(t *testing.T) {
 	})
 }
 
+// raiseResumableFrom responds as a store does whose claims are all from before an upgrade or a restore.
+func raiseResumableFrom(store http.Handler, w http.ResponseWriter, q *http.Request) {
+	recorded := httptest.NewRecorder()
+	store.ServeHTTP(recorded, q)
+	maps.Copy(w.Header(), recorded.Header())
+	w.Header().Del("Content-Length")
+	w.WriteHeader(recorded.Code)
+	_, _ = io.WriteString(w, strings.Replace(recorded.Body.String(), `"resumable_from":`, `"resumable_from":1000`, 1))
+}
+
 // restore replaces the cluster by one that has a hold's provider and no claims. It returns a
 // client of the new cluster.
 func (r *renewing) restore(t *testing.T, h *client.Held) *client.Client {
@@ -499,7 +509,7 @@ func (r *renewing) restore(t *testing.T, h *client.Held) *client.Client {
 	restored.Node.Cluster, restored.Node.Clock = "restored", r.nodes[0].Node.Clock
 	admin := connect(t, []string{restored.URL}, client.WithHTTPClient(&http.Client{Transport: restored}))
 	must(admin.Populate(t.Context(), wire.PopulateProvider{UUID: h.Chosen().Allocations[0].Provider, Name: "gpu", Inventories: map[string]wire.Inventory{"PGPU": {Total: 1}}}))(t)
-	r.nodes[0].Always(func(_ http.Handler, w http.ResponseWriter, q *http.Request) { restored.ServeHTTP(w, q) })
+	r.nodes[0].Always(func(_ http.Handler, w http.ResponseWriter, q *http.Request) { raiseResumableFrom(restored, w, q) })
 	return admin
 }
 
@@ -646,13 +656,7 @@ func TestReleaseStopsAnOldJobThatCannotResume(t *testing.T) {
 		h := must(c.Hold(t.Context(), gpus(3), client.HoldOptions{Fenced: true, Persistent: true}))(t)
 		var other wire.Result
 		r.expire(t, func() { other = must(c.ClaimFound(t.Context(), gpus(1)))(t) })
-		r.fail(func(store http.Handler, w http.ResponseWriter, q *http.Request) {
-			recorded := httptest.NewRecorder()
-			store.ServeHTTP(recorded, q)
-			maps.Copy(w.Header(), recorded.Header())
-			w.Header().Del("Content-Length")
-			_, _ = io.WriteString(w, strings.Replace(recorded.Body.String(), `"resumable_from":`, `"resumable_from":1000`, 1))
-		})
+		r.fail(raiseResumableFrom)
 		if isLost(h) {
 			t.Fatalf("the hold was lost: %v; want it held until it is released", h.Err())
 		}

@@ -40,7 +40,8 @@
 //   - Two requests have no known order unless one had its ticket before the other was sent. Two scores have none
 //     within a second of each other.
 //   - Expected starts are compared with real ones for the next step of a forecast, and not if two of the times that
-//     decide it are within four seconds of each other (forecast_test.go).
+//     decide it are within four seconds of each other (forecast_test.go). If two users' scores are tied, only
+//     the starts that the forecast expects are compared, because microseconds decide the next round's order.
 //   - In the fair order, a waiter has no known rank while another of its user's may get GPUs in the same round.
 //   - The cluster's time may be off by two seconds after an election, because the new leader has it from a
 //     message. Once half of the clocks have been wrong it may jump further. An end or a place is not judged

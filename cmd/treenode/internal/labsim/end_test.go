@@ -1,7 +1,6 @@
 package labsim
 
 import (
-	"slices"
 	"time"
 
 	"github.com/treenode/treenode/transport/wire"
@@ -138,17 +137,16 @@ func extendUnderJob(a *action) {
 	}
 }
 
-// mayMissRelease reports whether a job from before level 9 can't tell a release from the end of its lease: it was
-// released while it could not renew, and its user may not read the claim's history. See docs/operating/upgrades.md.
-func (j *labJob) mayMissRelease() bool {
-	l := j.lab
-	released, ok := l.journal.released[j.consumer]
-	if !ok || !j.alive() || j.claim != nil || l.journal.since(j.submitted)[0].upgraded {
-		return false
+// releaseCutOff releases a job whose machine is cut off until the nodes have restarted, and so forgotten their
+// recent changes.
+func (a *action) releaseCutOff() {
+	j := pickIf(a.Rand, a.jobs, hasOwnClaim)
+	if j == nil {
+		return
 	}
-	nextRenewal := released.Add(lease/3 + atOnce)
-	overlaps := func(o *outage) bool { return o.lengthSince(released) > o.lengthSince(nextRenewal) }
-	inOutage := overlaps(&j.machine.unreachable) || overlaps(&l.leadership.absent) || overlaps(&l.unreachable) || overlaps(&j.user.barred)
-	mayNotRead := func(a account) bool { return a.role != roleAdmin && (a.role != roleUser || j.grants[0].user == "") }
-	return inOutage && (slices.ContainsFunc(j.user.accounts, mayNotRead) || j.user.barred.since(released))
+	length := between(a.Rand, 2*lease, 4*lease)
+	a.background(func() { a.cutMachine(j.machine, length) })
+	a.sleep(time.Second)
+	a.happens("%s is released", j)
+	a.release(a.admin, &j.request, j.consumer)
 }

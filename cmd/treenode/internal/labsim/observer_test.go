@@ -233,7 +233,7 @@ func (l *lab) compareClaims() {
 	for _, c := range l.observer.consumers {
 		r := l.holderOf(c)
 		switch j := r.job; {
-		case r.releasedAt.After(l.restoredAt) && r.submitted.After(l.restoredAt) && (j == nil || (j.consumer == c.UUID && !j.mayMissRelease())):
+		case r.releasedAt.After(l.restoredAt) && r.submitted.After(l.restoredAt) && (j == nil || j.consumer == c.UUID):
 			l.differs(durable, l.storeLag(), "%s has its claim, although the release was acknowledged", r)
 		case j == nil:
 			l.compareTimedClaim(r)
@@ -451,7 +451,7 @@ func (l *lab) compareJob(j *labJob) {
 	}
 	// A job notices a change of its claim with the next renewal.
 	renewal := allowance{j.connectedSince(), lease/3 + atOnce}
-	if j.holder().releasedAt.After(l.restoredAt) && !j.lost && !j.mayMissRelease() {
+	if j.holder().releasedAt.After(l.restoredAt) && !j.lost {
 		l.differs(durable, renewal, "%s runs on, although its release was acknowledged", j)
 	}
 	l.compareEnd(j, renewal)

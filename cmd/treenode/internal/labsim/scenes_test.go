@@ -408,6 +408,9 @@ func (a *action) blackout(m *machine, length time.Duration) {
 func upgrade(a *action) {
 	a.fillSceneMachine(80 * time.Second)
 	a.sleep(between(a.Rand, 0, 15*time.Second))
+	if a.IntN(4) == 0 {
+		a.releaseCutOff()
+	}
 	a.maintain(func() {
 		a.level = 0
 		for _, n := range a.members() {

@@ -524,7 +524,8 @@ func (l *lab) checkTurn(c *change, r *request, claim *storedClaim) {
 			continue
 		}
 		// A cordon takes the place of the refusal, and an operator can lift it.
-		if l.journal.anySince(d.refused, func(b *facts) bool { return !b.inventory(slot).inService() }) {
+		cordoned := func(b *facts) bool { return b.inventory(slot).operatorCordon || b.inventory(slot).agentCordon }
+		if l.journal.anySince(d.refused, cordoned) {
 			continue
 		}
 		remain := filter(d.blockers, func(p *process) bool { return p.job == nil && slices.Contains(d.processes(), p) })
