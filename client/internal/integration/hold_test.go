@@ -541,6 +541,37 @@ func TestUnfencedHoldYieldsAfterRestore(t *testing.T) {
 	})
 }
 
+// A new claim would get the end of the longest duration, which must not apply to a job that already runs.
+func TestNewLongestDurationDoesNotShortenReclaimedHold(t *testing.T) {
+	for _, test := range []struct {
+		end, longest time.Duration
+		claimed      bool
+	}{
+		{end: 0, longest: time.Minute},
+		{end: time.Hour, longest: time.Minute},
+		{end: time.Hour, longest: time.Hour - time.Second, claimed: true},
+	} {
+		holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+			f := gpus(1)
+			f.Project, f.User, f.Details = "lab", "eva", &wire.ConsumerDetails{Login: "eva"}
+			h := must(c.Hold(t.Context(), f, client.HoldOptions{Fenced: true, Persistent: true}))(t)
+			if test.end != 0 {
+				ok(t, h.SetEnd(t.Context(), test.end))
+			}
+			admin := r.restore(t, h)
+			must(admin.SetUserLimit(t.Context(), "eva", wire.DurationClass, int64(test.longest/time.Second)))(t)
+			time.Sleep(10 * time.Minute)
+			if left, ends := h.Expiry(); isLost(h) || (ends && left < 49*time.Minute) {
+				t.Errorf("%+v: got the error %v and %v left, want the hold to keep its end", test, h.Err(), left)
+			}
+			if _, err := admin.Consumer(t.Context(), h.Chosen().Consumer); (err == nil) != test.claimed {
+				t.Errorf("%+v: got the error %v when reading the claim, want one only if it is not claimed", test, err)
+			}
+			ok(t, h.Release(t.Context()))
+		})
+	}
+}
+
 // watchTimed makes a claim of one GPU that ends after d, and watches it.
 func watchTimed(t *testing.T, c *client.Client, d time.Duration) *client.Held {
 	t.Helper()
