@@ -28,9 +28,8 @@ var endings = map[string]func(*Request){
 	"last request": func(r *Request) { r.Last = true },
 }
 
-// missResponse sends a request that end has changed, and discards the response.
-func (v *visitor) missResponse(end func(*Request)) {
-	v.t.Helper()
+// request returns the visitor's next request.
+func (v *visitor) request() Request {
 	id := tree.UUID{6: 0x70, 8: 0x80}
 	millis := time.Now().UnixMilli()
 	for i := range 6 {
@@ -44,7 +43,13 @@ func (v *visitor) missResponse(end func(*Request)) {
 		Request:   candidates.Request{Rules: candidates.OneMachine, Groups: []candidates.Group{{Resources: []candidates.Resource{{Class: "PGPU", Amount: v.gpus}}}}},
 		Consumers: []tree.ConsumerClaim{{Consumer: id, Project: "lab", User: v.user}}, Lease: 30,
 	}
-	request := Request{ID: id, Claim: scheduler.NewClaim(choice), Ticket: ticket, Timeout: time.Second, Choose: v.chooser(choice)}
+	return Request{ID: id, Claim: scheduler.NewClaim(choice), Ticket: ticket, Timeout: time.Second, Choose: v.chooser(choice)}
+}
+
+// missResponse sends a request that end has changed, and discards the response.
+func (v *visitor) missResponse(end func(*Request)) {
+	v.t.Helper()
+	request := v.request()
 	end(&request)
 	_, _, _ = v.queue.Wait(v.t.Context(), request)
 	synctest.Wait()

@@ -60,6 +60,8 @@ type Decision struct {
 type call struct {
 	Request
 	done chan response // buffered
+	// timer fires after Timeout, unless the queue moves it forward.
+	timer *time.Timer
 
 	// These belong to the queue's goroutine.
 	waiter *waiter // nil before the call is attached, and after its response
@@ -76,7 +78,8 @@ type response struct {
 // Wait queues a request. It returns the claim's result, or what the claim still waits for, or an
 // *errs.Error that says whether the claim may have been made.
 func (q *Queue) Wait(ctx context.Context, req Request) (fsm.Result, *Waiting, error) {
-	c := &call{Request: req, done: make(chan response, 1)}
+	c := &call{Request: req, done: make(chan response, 1), timer: time.NewTimer(req.Timeout)}
+	defer c.timer.Stop()
 	select {
 	case q.events <- func() { q.join(c) }:
 	case <-q.stopped:
@@ -85,13 +88,11 @@ func (q *Queue) Wait(ctx context.Context, req Request) (fsm.Result, *Waiting, er
 		return fsm.Result{}, nil, errs.New(errs.Deadline, ctx.Err(), "timed out adding the request to the queue")
 	}
 	// From here on the queue responds, at the latest when it stops.
-	timer := time.NewTimer(req.Timeout)
-	defer timer.Stop()
 	for {
 		select {
 		case r := <-c.done:
 			return r.result, r.waiting, r.err
-		case <-timer.C:
+		case <-c.timer.C:
 			q.send(func() { q.timeOut(c) })
 		case <-ctx.Done():
 			q.send(func() { q.cancel(c, ctx.Err()) })

@@ -34,6 +34,8 @@ type waiter struct {
 	request Request
 	// calls are the open copies of request. A polling waiter has some, and a proposed one may.
 	calls []*call
+	// pollEnds is when the first copy of request times out. It is zero once request has had a Waiting response.
+	pollEnds time.Time
 
 	decision  Decision // of the latest choice
 	conflicts int      // number of choices rejected because of concurrent writes
@@ -53,6 +55,7 @@ func (q *Queue) join(c *call) {
 		c.done <- *r
 		return
 	}
+	w.limitPoll(c)
 	if w.state != polling && w.state != proposed {
 		w.request, w.conflicts = c.Request, 0
 		w.entry.Transient = c.NoWait
@@ -68,6 +71,19 @@ func (q *Queue) join(c *call) {
 	// Thousands of clients poll all the time, and a round would only repeat the last.
 	if !repeats || w != known {
 		q.rounds.dirty = true
+	}
+}
+
+// limitPoll makes a copy of a request time out no later than the first, even if that is closed meanwhile. A late
+// duplicate does not show that the client is still there, so it must not keep the client in the queue for longer.
+// A last request keeps its time, because its end is that of the wait.
+func (w *waiter) limitPoll(c *call) {
+	left := time.Until(w.pollEnds)
+	switch {
+	case c.ID != w.request.ID || w.pollEnds.IsZero():
+		w.pollEnds = time.Now().Add(c.Timeout)
+	case !c.Last && left < c.Timeout:
+		c.timer.Reset(left)
 	}
 }
 
@@ -250,6 +266,7 @@ func (q *Queue) waitingResponse(w *waiter, requestID tree.UUID) *response {
 // respondWaiting ends a waiter's calls, and keeps its place and its room for the next request.
 func (q *Queue) respondWaiting(w *waiter) {
 	q.respond(w, *q.waitingResponse(w, w.request.ID))
+	w.pollEnds = time.Time{} // a client may use one id for all its polls
 	q.await(w, ExpireAfter)
 }
 

@@ -1,0 +1,55 @@
+package waitqueue
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// A poll is closed early, as by a follower that shuts down, and the network delivers a copy of it late.
+func TestDuplicateDoesNotProlongPoll(t *testing.T) {
+	const copyAfter = 3 * time.Second
+	for name, tc := range map[string]struct {
+		closedAfter time.Duration
+		last        bool
+		want        time.Duration
+	}{
+		"closed before the copy": {time.Second, false, PollTimeout},
+		"closed after the copy":  {4 * time.Second, false, PollTimeout},
+		"last request":           {time.Second, true, copyAfter + PollTimeout},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				_, ann, _ := line(t, 4, 4)
+				request := ann.request()
+				request.Timeout = PollTimeout
+				start := time.Now()
+				ctx, cancel := context.WithTimeout(t.Context(), tc.closedAfter)
+				defer cancel()
+				go func(first Request) { _, _, _ = ann.queue.Wait(ctx, first) }(request)
+				time.Sleep(copyAfter)
+				request.Last = tc.last
+				_, waiting, err := ann.queue.Wait(t.Context(), request)
+				if got := time.Since(start); waiting == nil || got != tc.want {
+					t.Errorf("got %+v, %v after %v, want a Waiting response after %v", waiting, err, got, tc.want)
+				}
+			})
+		})
+	}
+}
+
+func TestEachPollWithOneIDGetsItsTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, ann, _ := line(t, 4, 4)
+		request := (&visitor{rig: ann.rig, user: "cyd", gpus: 4}).request()
+		for range 3 {
+			start := time.Now()
+			_, waiting, err := ann.queue.Wait(t.Context(), request)
+			if got := time.Since(start); waiting == nil || got != request.Timeout {
+				t.Fatalf("got %+v, %v after %v, want a Waiting response after %v", waiting, err, got, request.Timeout)
+			}
+			request.Ticket, _ = ParseTicket(waiting.Ticket)
+		}
+	})
+}
