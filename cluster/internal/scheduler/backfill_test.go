@@ -441,10 +441,63 @@ func TestReservationTakesAddedGPU(t *testing.T) {
 		f.join("large", 2)
 		f.join("small", 1)
 		f.want("with two GPUs", f.serve(), "first second")
-		f.apply(tree.CreateProvider{UUID: num(20_000), Name: "added", Parent: tree.ByName("m1")},
-			tree.SetInventories{Provider: tree.ByName("added"), Inventories: inventory(gpu, 1)})
+		f.addGPU()
 		f.want("with three", f.serve(), "")
 		f.release("first")
 		f.want("after the first job", f.serve(), "large")
 	})
+}
+
+// addGPU adds a GPU to m1.
+func (f *farm) addGPU() {
+	f.t.Helper()
+	f.apply(tree.CreateProvider{UUID: num(20_000), Name: "added", Parent: tree.ByName("m1")},
+		tree.SetInventories{Provider: tree.ByName("added"), Inventories: inventory(gpu, 1)})
+}
+
+// A new plan would choose m2, which lacks fewer GPUs. But no declared end guarantees room there.
+func TestKeptReservationTakesAddedGPU(t *testing.T) {
+	f := newFarm(t, 2, 3)
+	f.join("one on m1", 1, below(1))
+	f.join("two on m1", 2, below(1))
+	f.join("one on m2", 1, below(2))
+	f.join("two on m2", 2, below(2))
+	f.join("large", 3)
+	f.serve()
+	f.release("two on m2")
+	f.addGPU()
+	f.join("small", 1, below(1))
+	f.want("with the added GPU", f.serve(), "")
+	f.release("two on m1")
+	f.want("after a job on m1", f.serve(), "large")
+}
+
+// A new plan would cover the added GPU too, but take a licence from a job without an end.
+func TestAddedGPUDoesNotDelayReservation(t *testing.T) {
+	const licence = "CUSTOM_LICENCE"
+	f := newFarm(t, 2, 2)
+	fillPool := func(n int, seats int64) {
+		pool := tree.ByUUID(num(n))
+		f.apply(tree.SetInventories{Provider: pool, Inventories: inventory(licence, seats)},
+			tree.ChangeTraits{Provider: pool, Traits: []string{sharingTrait}},
+			tree.ChangeAggregates{Provider: pool, Aggregates: []tree.UUID{num(90)}})
+	}
+	f.apply(tree.CreateResourceClass{Class: licence},
+		tree.CreateProvider{UUID: num(98), Name: "preferred pool"}, tree.CreateProvider{UUID: num(99), Name: "pool"},
+		tree.ChangeAggregates{Provider: tree.ByName("m1"), Aggregates: []tree.UUID{num(90)}},
+		tree.ChangeAggregates{Provider: tree.ByName("m2"), Aggregates: []tree.UUID{num(90)}})
+	fillPool(99, 2)
+	f.join("hour", 1, also(licence, 2), below(2), lasts(time.Hour))
+	f.join("pair", 1, also(licence, 1), below(1), count(2))
+	f.want("at first", f.serve(), "hour")
+	fillPool(98, 1)
+	seat := tree.AllocationOf{Provider: tree.ByUUID(num(98)), Class: licence, Amount: 1}
+	f.apply(tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: num(97), Project: "p", Allocations: []tree.AllocationOf{seat}}}},
+		tree.SetHold{Consumer: num(97), Lease: 30})
+	f.addGPU()
+	f.want("with the added GPU", f.serve(), "")
+	declaredEnd := func(c tree.Consumer) tree.Time { return f.last.endOf(c, never) }
+	if got, want := f.last.inForce[0].roomAt(f.state, true, declaredEnd), f.after(time.Hour); got != want {
+		t.Errorf("the reservation is certain to have room at %d, want %d", got, want)
+	}
 }

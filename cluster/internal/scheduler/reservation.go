@@ -258,30 +258,30 @@ func (r *Round) nextReservation(c *Claim, old *reservation) *reservation {
 	if old == nil || isNoRoom(err) || !r.valid(old) || !r.suits(old, c) {
 		return next
 	}
+	kept := r.renewed(old, c)
 	if next == nil {
-		return old
+		return kept
 	}
-	if r.fair || old.behind || behind {
+	if r.fair || old.behind || behind || r.certain(next) < r.certain(kept) {
 		return next
 	}
-	oldAt, nextAt := r.certain(old), r.certain(next)
-	if nextAt < oldAt || (nextAt == oldAt && next.widens(old)) {
-		return next
-	}
-	return old
+	return kept
 }
 
-// widens reports whether a reservation may use all providers of another, and more. So it is after a GPU was added.
-func (res *reservation) widens(old *reservation) bool {
-	more := false
-	for _, a := range old.parts {
-		i := slices.IndexFunc(res.parts, func(b *part) bool { return a.machine == b.machine && a.class == b.class })
-		if i < 0 || slices.ContainsFunc(a.usable, func(id tree.UUID) bool { return !slices.Contains(res.parts[i].usable, id) }) {
-			return false
+// renewed returns a reservation of the same amounts as a valid one, with the providers that could supply them now.
+// So it also covers a GPU that was added to its machine.
+func (r *Round) renewed(old *reservation, c *Claim) *reservation {
+	var planned []tree.AllocationOf
+	for _, p := range old.parts {
+		for i, amount := range p.amounts {
+			if amount > 0 {
+				planned = append(planned, tree.AllocationOf{Provider: tree.ByUUID(p.usable[i]), Class: p.class, Amount: amount})
+			}
 		}
-		more = more || len(res.parts[i].usable) > len(a.usable)
 	}
-	return more
+	res := r.newReservation(c, tree.Claim{Consumers: []tree.ConsumerClaim{{Allocations: planned}}})
+	res.behind = old.behind
+	return res
 }
 
 // suits reports whether a claim still accepts the devices of its reservation. It does not once a GPU has broken.
