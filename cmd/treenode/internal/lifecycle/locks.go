@@ -39,18 +39,20 @@ func (r *runner) check(ctx context.Context) (State, error) {
 	if err == nil {
 		busy, err = r.lockBriefly(ctx)
 	}
-	tooLate := isOutage(err)
+	disconnected := isOutage(err)
+	timeIsOver := false
 	if err == nil && len(busy)+len(r.rejected) == 0 && r.For > 0 {
 		r.held.SetFenced(r.location.fenced())
 		hasTime := r.setEnd(ctx, r.duration(ctx, granted))
-		tooLate = !hasTime && !r.queue.wasLate // a slow driver could use up the time of every claim
+		timeIsOver = !hasTime && !r.queue.wasLate // a slow driver could use up the time of every claim
 		r.queue.wasLate = !hasTime
 	}
-	tooLate = tooLate || client.CodeOf(r.held.Err()) == wire.CodeDeadline
+	unrenewed := client.CodeOf(r.held.Err()) == wire.CodeDeadline
+	needsNewClaim := disconnected || timeIsOver || unrenewed
 	switch {
-	case tooLate && ctx.Err() == nil && r.remainingWait() != 0:
-		// The connection was lost just after the grant. Nothing has started, so wait on. A refusal of no
-		// device keeps the job's place, which a release would give up.
+	case needsNewClaim && ctx.Err() == nil && r.remainingWait() != 0:
+		// The job can't use this claim, but no device is at fault and nothing has started, so it waits on.
+		// A refusal of no device keeps the job's place, which a release would give up.
 		r.rejected = nil
 		return Waiting, r.refuse(ctx, nil)
 	case err != nil || len(busy)+len(r.rejected) == 0:
