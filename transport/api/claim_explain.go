@@ -58,13 +58,28 @@ func (c *call) explainNoChoice(req *findRequest, choice *candidates.Choice) erro
 	case errors.As(err, &invalid):
 		return c.invalidChoiceError(view.Tree, choice, invalid)
 	case errors.As(err, &rejected):
+		if req.dryRun && rejected.Limit != nil {
+			return c.limitPreviewError(view, choice, rejected)
+		}
 		return c.findError(rejected)
 	}
 	return err
 }
 
+// limitPreviewError returns the error for a dry run that exceeds a limit. It has an explanation only if nothing fits
+// either. A nested job needs that to tell whether it would wait for ever, and may lack the right to search.
+func (c *call) limitPreviewError(view *fsm.View, choice *candidates.Choice, rejected *tree.Error) error {
+	apiErr := c.findError(rejected)
+	explanation, err := unmet.Explain(view.Tree, &choice.Request, c.explanationDetails(view.Tree))
+	if err == nil && explanation.Found == 0 { // an invalid question is reported once the limit allows it
+		explanation.State = stateOf(view)
+		apiErr.Explanation = explanation
+	}
+	return apiErr
+}
+
 // findError returns the error for a claim that the state has rejected.
-func (c *call) findError(rejected *tree.Error) error {
+func (c *call) findError(rejected *tree.Error) *wire.Error {
 	apiErr := fromTree(rejected)
 	c.addLimitHolders(apiErr)
 	apiErr.Field, apiErr.Op = "find", nil

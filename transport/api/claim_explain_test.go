@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -28,5 +29,17 @@ func TestRejectionForADurationKeepsItsReason(t *testing.T) {
 	const tooLarge = `{"find": {"question": {"groups": [{"resources": {"VCPU": 100000}}]}, "for_seconds": 600, "wait_seconds": 60}}`
 	if got, want := l.want(409, "ann", "POST /v1/claims", tooLarge), "limit_exceeded"; !strings.Contains(got, want) {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestDryRunBeyondALimitSaysIfNothingFits(t *testing.T) {
+	l := newStoredLab(t)
+	l.apply(tree.SetUserLimit{User: "ann", Class: "VCPU", Amount: 1})
+	for amount, want := range map[int]bool{2: false, 100000: true} {
+		body := fmt.Sprintf(`{"find": {"question": {"groups": [{"resources": {"VCPU": %d}}]}, "lease_seconds": 30}}`, amount)
+		got := l.want(409, "ann", "POST /v1/claims?dry_run=true", body)
+		if !strings.Contains(got, "limit_exceeded") || strings.Contains(got, `"explanation"`) != want {
+			t.Errorf("%d CPUs: got %s, want limit_exceeded with an explanation: %v", amount, got, want)
+		}
 	}
 }

@@ -129,7 +129,8 @@ type Error struct {
 	// Conflicts lists every failed precondition.
 	Conflicts []Conflict `json:"conflicts,omitempty"`
 	// Explanation says why nothing fits, for CodeNothingFits. This rejection is not stored with the
-	// request ID, so the same request may succeed later.
+	// request ID, so the same request may succeed later. A dry run that exceeds a limit has it too, if
+	// nothing fits.
 	Explanation *Explanation `json:"explanation,omitempty"`
 	// Limit is the exceeded project limit, for CodeLimitExceeded.
 	Limit *LimitExceeded `json:"limit,omitempty"`

@@ -86,26 +86,6 @@ func (n *Nest) dryRun(ctx context.Context, request wire.FindClaim) *client.Error
 	return rejection
 }
 
-// dryRunBeside is like dryRun, for a question that includes amounts of the enclosing jobs. A limit counts those
-// twice, so its rejection is returned only if the cluster does not explain the question either.
-func (n *Nest) dryRunBeside(ctx context.Context, request wire.FindClaim, q wire.Question) *client.Error {
-	request.Question = q
-	rejection := n.dryRun(ctx, request)
-	if rejection == nil || rejection.Limit == nil {
-		return rejection
-	}
-	explanation, err := n.Client.Explain(ctx, q)
-	if err != nil {
-		return rejection
-	}
-	if explanation.Found > 0 {
-		return nil
-	}
-	rejection.Limit = nil
-	rejection.Explanation = &explanation
-	return rejection
-}
-
 // Check returns an error that wraps ErrNestedWait if a request can be met only after an enclosing job has
 // ended. The real request reports any other problem.
 func (n *Nest) Check(ctx context.Context, request wire.FindClaim) error {
@@ -152,9 +132,11 @@ func (n *Nest) checkOnce(ctx context.Context, request wire.FindClaim) error {
 	case !fitsLater(rejection):
 		return nil
 	}
-	rejection = n.dryRunBeside(ctx, request, queryWithClaims(q, outer, true))
+	// A limit may reject the next questions, because it counts the enclosing jobs' amounts twice. So only the
+	// explanation matters, which such a rejection has too if nothing fits, except from an older node.
+	rejection = dryRun(queryWithClaims(q, outer, true))
 	if rejection != nil && rejection.Code == wire.CodeInvalid { // a member of the cluster is too old to avoid providers
-		rejection = n.dryRunBeside(ctx, request, queryWithClaims(q, outer, false))
+		rejection = dryRun(queryWithClaims(q, outer, false))
 	}
 	if rejection == nil || rejection.Explanation == nil || rejection.Explanation.Cut || fitsLater(rejection) {
 		return nil
@@ -168,10 +150,10 @@ func (n *Nest) checkOnce(ctx context.Context, request wire.FindClaim) error {
 			sameKind.Count = 0
 			sum.GPUs = &sameKind
 		}
-		rejection = n.dryRunBeside(ctx, request, sum)
+		rejection = dryRun(sum)
 	}
 	switch {
-	case rejection != nil && (!rejection.IsRejected() || rejection.Limit != nil): // a later check decides
+	case rejection != nil && !rejection.IsRejected(): // a later check decides
 	case rejection == nil || rejection.Explanation == nil || rejection.Explanation.OutOfService == 0:
 		return errNestedWait(strings.Join(names, ", "))
 	case !n.toldOutOfService && n.Warn != nil:

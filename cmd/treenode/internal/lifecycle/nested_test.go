@@ -100,9 +100,21 @@ func TestNestedJobOnTheSameClaimOfASharedGPU(t *testing.T) {
 	})
 }
 
+// denyExplain acts as a policy that lets a job claim, but not search.
+func (b *box) denyExplain() {
+	b.store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/explain" {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		store.ServeHTTP(w, r)
+	})
+}
+
 // The other GPU is cordoned. The limit has room for the nested job, but not for the enclosing job twice.
 func TestNestedJobNearItsLimitWaitsForCordon(t *testing.T) {
 	simulate(t, func(t *testing.T, b *box) {
+		b.denyExplain()
 		b.must(b.admin.SetLimit(t.Context(), "vision", gpu.Class, 2))
 		b.start(func(s *Spec) { s.Request.Name, s.Request.Project = "outer", "vision" }).awaitState(Running)
 		b.must(b.admin.AddTraits(t.Context(), hostUUID, []string{"COMPUTE_NODE"}))
@@ -122,6 +134,7 @@ func TestNestedJobNearItsLimitSeesDeadlock(t *testing.T) {
 		b.noLocks = true
 		b.must(b.admin.AddTraits(t.Context(), hostUUID, []string{"COMPUTE_NODE"}))
 		b.must(b.admin.SetInventories(t.Context(), hostUUID, map[string]wire.Inventory{"VCPU": {Total: 3}}))
+		b.denyExplain()
 		b.must(b.admin.SetLimit(t.Context(), "vision", "VCPU", 5))
 		twoCPUs := func(s *Spec) {
 			s.Request.Project = "vision"
