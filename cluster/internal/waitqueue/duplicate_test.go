@@ -53,3 +53,23 @@ func TestEachPollWithOneIDGetsItsTime(t *testing.T) {
 		}
 	})
 }
+
+// Ann's first request to a new leader arrives again after a rejection that she has not heard of.
+func TestDuplicateWithAnEarlierTicketCostsNoPlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, ann, bob := line(t, 4, 4)
+		ann.elect()
+		first := ann.request()
+		_, waiting, err := ann.queue.Wait(t.Context(), first)
+		if waiting == nil {
+			t.Fatalf("got the error %v, want a Waiting response", err)
+		}
+		ann.ticket = waiting.Ticket
+		stay(RebuildFor+time.Second, ann, bob)
+		ann.missResponse(endings["rejection"])
+		_, _, _ = ann.queue.Wait(t.Context(), first)
+		stay(time.Minute, bob)
+		stay(time.Second, ann)
+		ann.wantOrder("ann", "bob")
+	})
+}

@@ -184,6 +184,10 @@ func (q *Queue) add(c *call) (*waiter, error) {
 		since++
 	}
 	ticket := newTicket(view.TicketKey(), since)
+	if returns && c.Ticket.ID != kept.ticket.ID && since == kept.ticket.Since {
+		// The call has an earlier ticket, so it may be a late duplicate. The client then has the kept one.
+		ticket = kept.ticket
+	}
 	entry, err := q.scheduler.Add(ticket.arrival(), c.Claim)
 	if err != nil {
 		return nil, err
