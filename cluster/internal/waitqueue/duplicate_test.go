@@ -54,8 +54,8 @@ func TestEachPollWithOneIDGetsItsTime(t *testing.T) {
 	})
 }
 
-// Ann's first request to a new leader arrives again after a rejection that she has not heard of.
-func TestDuplicateWithAnEarlierTicketCostsNoPlace(t *testing.T) {
+// Ann's first request to a new leader arrives again after a rejection that she has not heard of. So does the rejected one.
+func TestDuplicatesAfterARejection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, ann, bob := line(t, 4, 4)
 		ann.elect()
@@ -66,8 +66,14 @@ func TestDuplicateWithAnEarlierTicketCostsNoPlace(t *testing.T) {
 		}
 		ann.ticket = waiting.Ticket
 		stay(RebuildFor+time.Second, ann, bob)
+		rejected, start := ann.request(), time.Now()
 		ann.missResponse(endings["rejection"])
+		time.Sleep(rejected.Timeout / 2)
 		_, _, _ = ann.queue.Wait(t.Context(), first)
+		_, _, _ = ann.queue.Wait(t.Context(), rejected)
+		if got := time.Since(start); got > rejected.Timeout {
+			t.Errorf("the rejected request was open until %v, want at most %v", got, rejected.Timeout)
+		}
 		stay(time.Minute, bob)
 		stay(time.Second, ann)
 		ann.wantOrder("ann", "bob")

@@ -23,6 +23,8 @@ type place struct {
 	unserved bool
 	// refusal is the client's latest, if it has refused a claim.
 	refusal *refusal
+	// poll is the waiter's, because a copy of that request can still arrive.
+	poll poll
 	// item describes the claim of a client that is absent, so that it can be canceled. It is nil for other places.
 	item *Item
 }
@@ -139,7 +141,7 @@ func (p *place) open(s *tree.State) bool {
 
 // place returns the rank of a waiter that is leaving the queue.
 func (w *waiter) place() *place {
-	return &place{ticket: w.ticket, origin: w.origin, owner: w.owner(), expires: time.Now().Add(KeepPlaceFor), refusal: w.refusal}
+	return &place{ticket: w.ticket, origin: w.origin, owner: w.owner(), expires: time.Now().Add(KeepPlaceFor), refusal: w.refusal, poll: w.poll}
 }
 
 // keepAbsentPlace remembers the rank of a waiter that has been absent for ExpireAfter.

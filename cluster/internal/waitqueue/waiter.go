@@ -34,14 +34,20 @@ type waiter struct {
 	request Request
 	// calls are the open copies of request. A polling waiter has some, and a proposed one may.
 	calls []*call
-	// pollEnds is when the first copy of request times out. It is zero once request has had a Waiting response.
-	pollEnds time.Time
+	// poll is the latest request that was open. It is zero once that has had a Waiting response.
+	poll poll
 
 	decision  Decision // of the latest choice
 	conflicts int      // number of choices rejected because of concurrent writes
 
 	// Without a new request, the waiter is absent from keepRoomUntil on, and gone after expires.
 	keepRoomUntil, expires time.Time
+}
+
+// A poll is a request, and the time at which its first copy times out.
+type poll struct {
+	id   tree.UUID
+	ends time.Time
 }
 
 func (w *waiter) compareArrival(o *waiter) int { return w.ticket.arrival().Compare(o.ticket.arrival()) }
@@ -78,10 +84,10 @@ func (q *Queue) join(c *call) {
 // duplicate does not show that the client is still there, so it must not keep the client in the queue for longer.
 // A last request keeps its time, because its end is that of the wait.
 func (w *waiter) limitPoll(c *call) {
-	left := time.Until(w.pollEnds)
+	left := time.Until(w.poll.ends)
 	switch {
-	case c.ID != w.request.ID || w.pollEnds.IsZero():
-		w.pollEnds = time.Now().Add(c.Timeout)
+	case c.ID != w.poll.id:
+		w.poll = poll{c.ID, time.Now().Add(c.Timeout)}
 	case !c.Last && left < c.Timeout:
 		c.timer.Reset(left)
 	}
@@ -196,6 +202,7 @@ func (q *Queue) add(c *call) (*waiter, error) {
 	entry.Skip = true
 	if returns {
 		w.refusal = kept.refusal
+		w.poll = kept.poll
 		q.past.places.remove(kept)
 	}
 	q.waiters.add(w)
@@ -270,7 +277,7 @@ func (q *Queue) waitingResponse(w *waiter, requestID tree.UUID) *response {
 // respondWaiting ends a waiter's calls, and keeps its place and its room for the next request.
 func (q *Queue) respondWaiting(w *waiter) {
 	q.respond(w, *q.waitingResponse(w, w.request.ID))
-	w.pollEnds = time.Time{} // a client may use one id for all its polls
+	w.poll = poll{} // a client may use one id for all its polls
 	q.await(w, ExpireAfter)
 }
 
