@@ -148,7 +148,7 @@ func TestMutationsCoverEveryKind(t *testing.T) {
 	for _, op := range []tree.Op{tree.AddUserToken{}, tree.SetOperator{}, tree.AdoptClaims{}} {
 		seen[fmt.Sprintf("%T", op)] = true // they have the steps of SetUserToken or Claim, and package tree breaks each
 	}
-	seen[fmt.Sprintf("%T", tree.SetLastSeen{})] = true // it has no step on its own
+	seen[fmt.Sprintf("%T", tree.SetLastSeen{})] = true // it has steps only after an outage
 	for _, op := range mutations {
 		seen[fmt.Sprintf("%T", op)] = true
 	}

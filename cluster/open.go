@@ -120,7 +120,7 @@ func open(config Config) (_ *Node, err error) {
 		WaitApplied: n.replica.Wait, ReadIndex: n.quorum.Index, FairQueue: config.FairQueue,
 	})
 	n.holds = holds.New(holds.Config{
-		Replica: n.replica, Others: n.roster, Confirm: n.quorum.Confirm, Write: n.appendLocal, WriteAll: n.appendAllLocal, Heartbeat: n.writeHeartbeat,
+		Replica: n.replica, Others: n.roster, Confirm: n.quorum.Confirm, Write: n.appendLocal, Heartbeat: n.writeHeartbeat,
 		Log: n.log, Observe: config.observe, Timeout: config.Timing.Request,
 	})
 	n.live = live.New(live.Config{Leader: n.replica.Leader, Call: n.roster.Call, View: n.replica.View, Now: n.roster.Now, Queue: n.proposer.Queue})

@@ -41,10 +41,7 @@ func (n *Node) addStandardNames(ctx context.Context) {
 
 // appendLocal appends an operation about missed heartbeats to this node's log, and fails if this node
 // is not the leader. Propose would forward it to a new leader, which may have newer heartbeats.
-func (n *Node) appendLocal(op tree.Op) error { return n.appendAllLocal(op) }
-
-// appendAllLocal is like appendLocal for a transaction of one or more operations.
-func (n *Node) appendAllLocal(ops ...tree.Op) error {
+func (n *Node) appendLocal(op tree.Op) error {
 	if n.gate.Level() < fsm.LevelCordons { // upgradeCluster raises the level
 		return errs.New(errs.NotReady, nil, "not every member supports log format level %d yet", fsm.LevelCordons)
 	}
@@ -52,16 +49,16 @@ func (n *Node) appendAllLocal(ops ...tree.Op) error {
 	if err != nil {
 		return err
 	}
-	command := fsm.Command{RequestID: id, Txn: tree.Txn{Ops: ops}}
+	command := fsm.Command{RequestID: id, Txn: tree.Txn{Ops: []tree.Op{op}}}
 	encoded, err := command.Encode()
 	if err != nil {
-		return errs.New(errs.Internal, err, "%s can't be encoded", ops[0].Kind())
+		return errs.New(errs.Internal, err, "%s can't be encoded", op.Kind())
 	}
 	at, err := n.roster.Stamp()
 	if err != nil {
 		return err
 	}
-	if ending, ok := ops[0].(tree.EndHolds); ok {
+	if ending, ok := op.(tree.EndHolds); ok {
 		n.proposer.NoteExpiring(ending)
 	}
 	_, err = n.replica.Append(fsm.EncodeBatch(at, [][]byte{encoded}))()

@@ -210,11 +210,16 @@ func smallViewWithJobs(t testing.TB) *View {
 	return v
 }
 
-// smallViewWithGaps is smallViewWithJobs after a restart.
+// smallViewWithGaps is smallViewWithJobs after a restart, from which a job has returned.
 func smallViewWithGaps(t testing.TB) *View {
 	t.Helper()
 	v := smallViewWithJobs(t)
 	v.Tree = v.Tree.WithRules(tree.RulesSixth).AfterGap(start+6, start+9, true)
+	state, _, err := v.Tree.Apply(start+9, tree.Txn{Ops: []tree.Op{tree.SetLastSeen{Claims: []tree.LastSeen{{Consumer: uuid(901), At: start + 9}}}}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	v.Tree = state
 	return v
 }
 

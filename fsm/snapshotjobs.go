@@ -135,6 +135,7 @@ func (c *codec) gap(g *tree.GapRecord) {
 	c.time(&g.Until)
 	c.bool(&g.Restart)
 	list(c, &g.GPUTimes, (*codec).gpuTime)
+	list(c, &g.Returned, (*codec).uuid)
 }
 
 func (w *recordWriter) holders(t *tree.State) {

@@ -40,7 +40,7 @@ func eachStep(t *testing.T, f func(t *testing.T, j *testLog, b *faultInjector, o
 	total := 0
 	for _, d := range opSamples() {
 		if _, ok := d.op.(tree.SetLastSeen); ok {
-			continue // it has steps only after a release in its transaction, which the tests of package tree cover
+			continue // it has steps only after an outage, which the tests of package tree cover
 		}
 		t.Run(d.name, func(t *testing.T) {
 			b := &faultInjector{at: -1}

@@ -124,6 +124,9 @@ func (r *Record) addTarget(kind, name string) {
 
 // addTargets adds the objects that op refers to.
 func (r *Record) addTargets(op tree.Op) {
+	if _, ok := op.(tree.SetLastSeen); ok { // it changes no claim, so no history must show it
+		return
+	}
 	for t := range tree.Targets(op) {
 		r.addTarget(string(t.Noun), t.Name())
 	}

@@ -243,7 +243,8 @@ func TestHoursOfOutdatedClaimsInABackup(t *testing.T) {
 	l := newHoursLab(t, func(o *Options) { o.Cluster = func() string { return cluster } })
 	job := tree.UUID{2}
 	l.at(1, claimGPUs(1, "ended", "h100", 1), claimGPUs(2, "resumes", "h100", 1), tree.SetHold{Consumer: job, Lease: 30})
-	l.at(2, tree.EndHolds{Holds: []tree.EndedHold{{Consumer: job, Revision: l.m.View().Tree.Revision()}}})
+	l.idleUntil(2)
+	l.expire(2, 2)
 	backup, err := l.m.View().Raised(fsm.Raise{Index: 1000})
 	var snapshot bytes.Buffer
 	if err != nil || backup.WriteSnapshot(&snapshot) != nil {
@@ -268,7 +269,8 @@ func TestHoursOfAReleasedJobInABackup(t *testing.T) {
 	l := newHoursLab(t, func(o *Options) { o.Cluster = func() string { return cluster } })
 	job := tree.UUID{2}
 	l.at(1, claimGPUs(2, "eva", "h100", 1), tree.SetHold{Consumer: job, Lease: 30})
-	l.at(2, tree.EndHolds{Holds: []tree.EndedHold{{Consumer: job, Revision: l.m.View().Tree.Revision()}}})
+	l.idleUntil(2)
+	l.expire(2, 2)
 	backup, err := l.m.View().Raised(fsm.Raise{Index: 1000})
 	var snapshot bytes.Buffer
 	if err != nil || backup.WriteSnapshot(&snapshot) != nil {
@@ -293,7 +295,8 @@ func TestHoursOfAJobInTwoBackups(t *testing.T) {
 	l := newHoursLab(t, func(o *Options) { o.Cluster = func() string { return cluster } })
 	job := tree.UUID{2}
 	l.at(1, claimGPUs(2, "eva", "h100", 1), tree.SetHold{Consumer: job, Lease: 30})
-	l.at(2, tree.EndHolds{Holds: []tree.EndedHold{{Consumer: job, Revision: l.m.View().Tree.Revision()}}})
+	l.idleUntil(2)
+	l.expire(2, 2)
 	backup := l.m.View()
 	l.at(3, tree.Resume{Consumer: job})
 	for i, name := range []string{"second", "third"} {
@@ -331,6 +334,7 @@ func TestHoursOfJobsWithoutAClaim(t *testing.T) {
 		}
 		return op
 	}
+	l.idleUntil(2)
 	l.at(2, ended)
 	l.at(3, report(1, 2, 3))
 	l.idleUntil(4)
@@ -452,13 +456,12 @@ func TestHoursMatchHourlySamples(t *testing.T) {
 	}
 }
 
-// endUnseen ends a hold at one hour, and lets it count until another.
-func (l *hoursLab) endUnseen(n int, consumer byte, seen int) {
+// expire ends the lease of a claim.
+func (l *hoursLab) expire(n int, consumer byte) {
 	l.t.Helper()
 	id := tree.UUID{consumer}
 	hold, _ := l.m.View().Tree.HoldOf(id)
-	l.at(n, tree.EndHolds{Holds: []tree.EndedHold{{Consumer: id, Revision: hold.Revision}}},
-		tree.SetLastSeen{Claims: []tree.LastSeen{{Consumer: id, At: tree.Time(hour(seen).UnixMicro())}}})
+	l.at(n, tree.EndHolds{Holds: []tree.EndedHold{{Consumer: id, Revision: hold.Revision}}})
 }
 
 // checkGPUTime checks that the fair order has the same hours, but for their decay.
@@ -478,14 +481,18 @@ func TestHoursOfAnOutage(t *testing.T) {
 			id := byte(i + 1)
 			l.at(1, claimGPUs(id, user, "h100", 1), tree.SetHold{Consumer: tree.UUID{id}, Lease: 30})
 		}
+		l.at(1, claimGPUs(4, "released", "h100", 1), tree.SetHold{Consumer: tree.UUID{4}, Lease: 30})
+		l.idleUntil(3)
 		l.at(3, claimGPUs(3, "stays", "h100", 1))
-		l.endUnseen(boot, 1, 3)
-		l.endUnseen(boot, 2, 3)
+		l.at(boot, releaseClaim(4))
+		l.expire(boot, 1)
+		l.expire(boot, 2)
 		l.at(boot+1, tree.Resume{Consumer: tree.UUID{2}})
 		l.setTime(boot, boot+2, 12)
-		l.check(l.query(0, 13), "0-13: died H100=2, resumes H100=12, stays H100=10")
+		l.check(l.query(0, 13), "0-13: died H100=2, released H100=2, resumes H100=12, stays H100=10")
 		l.check(l.query(5, 13), "5-13: resumes H100=8, stays H100=8")
 		l.checkGPUTime("died", 13, 2)
+		l.checkGPUTime("released", 13, 2)
 		l.checkGPUTime("resumes", 13, 12)
 		l.checkGPUTime("stays", 13, 10)
 	}
@@ -512,8 +519,8 @@ func TestHoursOfAnOutageBeforeARestore(t *testing.T) {
 	}
 	l.catchUp()
 	l.at(8, claimGPUs(3, "other", "a100", 0))
-	l.endUnseen(9, 1, 1)
-	l.endUnseen(9, 2, 1)
+	l.expire(9, 1)
+	l.expire(9, 2)
 	l.at(10, tree.Resume{Consumer: tree.UUID{2}})
 	l.check(l.query(0, 12), "0-12 gap 4-8: died H100=3, resumes H100=11")
 }

@@ -59,7 +59,7 @@ func (l *ledger) addUnclaimed(values []Value) {
 }
 
 // lastSeen returns the times up to which the claims that a command has ended count, by consumer, if those
-// are earlier than the command; see tree.SetLastSeen.
+// are earlier than the command; see tree.State.BeforeOutage.
 func (l *ledger) lastSeen(values []Value) (times map[string]time.Time) {
 	for i := range values {
 		v := &values[i]

@@ -3,7 +3,7 @@
 // This package is not meant for use outside treenode: programs use package client.
 //
 // The replicated state records which claims expire (tree.Hold), and only a log entry releases one.
-// Renewals are not written to the log; only the leader tracks them, in memory. The package makes two
+// Only the leader tracks renewals, in memory; an ordinary one writes nothing to the log. The package makes two
 // guarantees. A leased claim never expires while its holder keeps renewing it, whatever happens to the
 // cluster. A dead holder loses its claim after one lease, once one node has been the leader for that
 // long.
@@ -36,8 +36,8 @@
 // # Outages and GPU time
 //
 // While a job uses a GPU, the leader writes an entry at least every 20 seconds, so a longer gap in the log is an
-// outage. A claim that ends without a renewal since an outage counts only until the outage began; see
-// tree.SetLastSeen.
+// outage. The leader records each such job's first renewal after an outage (tree.SetLastSeen). A claim that ends
+// without one counts only until the outage began, whether it expires or is released.
 //
 // # Renewals
 //

@@ -53,10 +53,15 @@ func (w *testCluster) now() tree.Time {
 
 func (w *testCluster) apply(ops ...tree.Op) {
 	w.t.Helper()
+	w.applyTxn(tree.Txn{Ops: ops})
+}
+
+func (w *testCluster) applyTxn(txn tree.Txn) {
+	w.t.Helper()
 	var id tree.UUID // version 8, with the cluster time
 	binary.BigEndian.PutUint64(id[:], uint64(w.now()/1000)<<16|0x8000)
 	binary.BigEndian.PutUint64(id[8:], 1<<63|w.requests.Add(1))
-	command, err := fsm.Command{RequestID: id, Txn: tree.Txn{Ops: ops}}.Encode()
+	command, err := fsm.Command{RequestID: id, Txn: txn}.Encode()
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -127,7 +132,7 @@ func (n *node) waitUntilThawed() {
 func (w *testCluster) join(name string) *node {
 	n := &node{testCluster: w, name: name, depose: func() {}}
 	n.Keeper = New(Config{
-		Replica: n, Others: n, Log: hclog.NewNullLogger(), Timeout: 10 * time.Second, Confirm: n.confirm, Write: n.write, WriteAll: n.writeAll, Heartbeat: n.heartbeat,
+		Replica: n, Others: n, Log: hclog.NewNullLogger(), Timeout: 10 * time.Second, Confirm: n.confirm, Write: n.write, Heartbeat: n.heartbeat,
 		Observe: func(e event.Event) { w.mu.Lock(); w.expiredLeases += e.Count; w.mu.Unlock() },
 	})
 	return n
@@ -199,18 +204,16 @@ func (n *node) heartbeat() error {
 	return nil
 }
 
-func (n *node) write(op tree.Op) error { return n.writeAll(op) }
-
-func (n *node) writeAll(ops ...tree.Op) error {
+func (n *node) write(op tree.Op) error {
 	if n.beforeWrite != nil {
-		if err := n.beforeWrite(ops[0]); err != nil {
+		if err := n.beforeWrite(op); err != nil {
 			return err
 		}
 	}
 	if _, self, _ := n.Leader(); !self {
 		return errs.New(errs.NoLeader, nil, "this node does not lead")
 	}
-	n.apply(ops...)
+	n.apply(op)
 	return nil
 }
 

@@ -17,8 +17,8 @@ import (
 const (
 	// scanInterval is how often the leader checks for expired claims.
 	scanInterval = time.Second
-	// maxExpiredPerEntry limits the claims released by one log entry.
-	maxExpiredPerEntry = 1000
+	// maxClaimsPerEntry limits the claims in one log entry.
+	maxClaimsPerEntry = 1000
 	// writeRetryDelay is the delay before retrying a write whose outcome is unknown.
 	writeRetryDelay = 100 * time.Millisecond
 )
@@ -56,9 +56,6 @@ type Config struct {
 	Observe   func(event.Event)
 	// Timeout limits a renewal whose context has no deadline.
 	Timeout time.Duration
-	// WriteAll is like Write for several operations in one transaction. Without it, an outage counts as GPU time
-	// even for a job that does not return.
-	WriteAll func(...tree.Op) error
 }
 
 // Keeper tracks leases and host heartbeats on the leader. On a follower it forwards renewals and
@@ -147,16 +144,16 @@ func (k *Keeper) scan(ctx context.Context, t *term) {
 			timed = 0 // this may be an outage; the next scan retries
 		}
 	}
-	k.releaseExpired(ctx, t, t.findExpired(k.View(), timed), now)
+	k.releaseExpired(ctx, t.findExpired(k.View(), timed))
 	if err == nil && ctx.Err() == nil {
 		k.writeHostChanges(t, now)
 	}
 }
 
-func (k *Keeper) releaseExpired(ctx context.Context, t *term, e expired, now tree.Time) {
+func (k *Keeper) releaseExpired(ctx context.Context, e expired) {
 	for ctx.Err() == nil && len(e.holds) > 0 {
-		chunk := e.holds[:min(len(e.holds), maxExpiredPerEntry)]
-		err := k.writeEnds(t, chunk, now)
+		chunk := e.holds[:min(len(e.holds), maxClaimsPerEntry)]
+		err := k.Write(tree.EndHolds{Holds: chunk})
 		switch code := errs.CodeIn(err); {
 		case err == nil:
 			e.holds = e.holds[len(chunk):]

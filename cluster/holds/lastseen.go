@@ -1,42 +1,24 @@
 package holds
 
 import (
-	"time"
+	"slices"
 
+	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// This file keeps an outage out of the GPU time of the jobs that did not return from it.
-
-// electionSlack is how long elections may take, beyond one lease, without hiding an outage from the next leader.
-const electionSlack = 5 * time.Second
-
-// lastSeen returns until when the holds count that are about to end, where that is earlier than the cluster time at.
-func (t *term) lastSeen(s *tree.State, ending []tree.EndedHold, at tree.Time) (op tree.SetLastSeen) {
-	for _, h := range ending {
-		if _, running := t.asked[h.Consumer]; running {
-			continue
-		}
-		silentSince, margin := t.leases[h.Consumer].logTime, time.Duration(0)
-		if silentSince == 0 {
-			// An earlier leader may have had renewals. If it had a whole lease, it did, or the claim would be gone.
-			hold, _ := s.HoldOf(h.Consumer)
-			silentSince = at - tree.Time(t.clock.now().Microseconds())
-			margin = time.Duration(hold.Lease)*time.Second + electionSlack
-		}
-		if until := s.BeforeOutage(h.Consumer, silentSince, tree.Time(margin.Microseconds())); until != 0 {
-			op.Claims = append(op.Claims, tree.LastSeen{Consumer: h.Consumer, At: until})
+// recordReturns writes which of the jobs that have just renewed, or asked about their timed claims, have
+// thereby returned from an outage. It writes nothing for any other renewal.
+func (k *Keeper) recordReturns(v *fsm.View, leases []Lease) {
+	var returned []tree.LastSeen
+	for _, l := range leases {
+		if v.Tree.BeforeOutage(l.Consumer) != 0 && !l.hasOtherHolder(v.Tree) {
+			returned = append(returned, tree.LastSeen{Consumer: l.Consumer, At: v.LogTime()})
 		}
 	}
-	return op
-}
-
-// writeEnds ends holds. now is the cluster time, or 0 if that is unknown.
-func (k *Keeper) writeEnds(t *term, ending []tree.EndedHold, now tree.Time) error {
-	view := k.View()
-	seen := t.lastSeen(view.Tree, ending, max(now, view.LogTime()))
-	if len(seen.Claims) == 0 || k.WriteAll == nil {
-		return k.Write(tree.EndHolds{Holds: ending})
+	for chunk := range slices.Chunk(returned, maxClaimsPerEntry) {
+		if k.Write(tree.SetLastSeen{Claims: chunk}) != nil {
+			return // the renewals are valid all the same, and the next ones try again
+		}
 	}
-	return k.WriteAll(tree.EndHolds{Holds: ending}, seen)
 }

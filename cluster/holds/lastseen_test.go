@@ -1,10 +1,12 @@
 package holds
 
 import (
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/fsm/tree"
 )
 
@@ -26,6 +28,7 @@ func TestOutageIsChargedOnlyToJobsThatReturn(t *testing.T) {
 		tolerance = 25 * time.Second
 	)
 	job := tree.UUID{7}
+	release := tree.Release{Consumers: []tree.UUID{job}}
 	for _, c := range []struct {
 		name    string
 		history func(w *testCluster, a, b *node)
@@ -50,6 +53,35 @@ func TestOutageIsChargedOnlyToJobsThatReturn(t *testing.T) {
 			b.renewFor(job, 3*lease)
 			w.outage(time.Second, a)
 		}, before + outage + 4*lease},
+		{"dies, and its lease spans several elections", func(w *testCluster, a, b *node) {
+			w.outage(outage, b)
+			for _, next := range []*node{a, b, a} {
+				time.Sleep(lease * 3 / 4)
+				w.outage(time.Second, next)
+			}
+		}, before},
+		{"dies, and is released", func(w *testCluster, _, b *node) {
+			w.outage(outage, b)
+			w.apply(release)
+		}, before},
+		{"returns, and is released under the next leader", func(w *testCluster, a, b *node) {
+			w.outage(outage, b)
+			b.renewFor(job, time.Second)
+			w.outage(time.Second, a)
+			w.apply(release)
+		}, before + outage},
+		{"returns only to release its claim", func(w *testCluster, _, b *node) {
+			w.outage(outage, b)
+			holder := tree.Precondition{Kind: tree.ConsumerHolder, Consumer: job, Value: b.View().Tree.HolderOf(job)}
+			w.applyTxn(tree.Txn{Preconditions: []tree.Precondition{holder}, Ops: []tree.Op{release}})
+		}, before + outage},
+		{"dies, and another holder renews", func(w *testCluster, _, b *node) {
+			w.outage(outage, b)
+			time.Sleep(time.Second)
+			if _, err := b.RenewAs(w.t.Context(), []Lease{{Consumer: job, Holder: 1 << 40}}); err != nil {
+				w.t.Fatal(err)
+			}
+		}, before},
 		{"resumes later", func(w *testCluster, _, b *node) {
 			w.outage(outage, b)
 			time.Sleep(3 * lease)
@@ -72,6 +104,27 @@ func TestOutageIsChargedOnlyToJobsThatReturn(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestReturnIsWrittenOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t)
+		a, b := w.join("a"), w.join("b")
+		var attempts atomic.Int64
+		b.beforeWrite = func(tree.Op) error {
+			if attempts.Add(1) == 1 {
+				return errs.New(errs.Busy, nil, "the first write fails")
+			}
+			return nil
+		}
+		w.elect(a)
+		job := w.hold(tree.SetHold{Consumer: tree.UUID{7}, Lease: 10})
+		w.outage(time.Hour, b)
+		b.renewFor(job, time.Minute)
+		if got := attempts.Load(); got != 2 {
+			t.Errorf("the renewals have made %d writes, want one that fails and one that succeeds", got)
+		}
+	})
 }
 
 func TestTimedClaimIsNotChargedForAnOutageAfterItsEnd(t *testing.T) {

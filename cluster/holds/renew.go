@@ -27,6 +27,11 @@ type Lease struct {
 	Holder   uint64
 }
 
+// hasOtherHolder reports whether the lease names a holder that its claim does not have.
+func (l Lease) hasOtherHolder(s *tree.State) bool {
+	return l.Holder != 0 && l.Holder != s.HolderOf(l.Consumer)
+}
+
 // batchResult is the leader's response to keepalives.
 type batchResult struct {
 	gone  []Lease
@@ -130,7 +135,9 @@ func (k *Keeper) renewAsLeader(ctx context.Context, s keepalives) (batchResult, 
 	}
 	k.term.recordHeartbeats(s.beats)
 	view := k.View()
-	return batchResult{k.term.renew(view, s.leases), view.Index}, nil
+	gone := k.term.renew(view, s.leases)
+	k.recordReturns(view, s.leases) // before the response, so that a release after it counts the outage
+	return batchResult{gone, view.Index}, nil
 }
 
 const (

@@ -18,8 +18,6 @@ type term struct {
 	asked map[tree.UUID]time.Duration
 	hosts map[tree.UUID]*hostState // by provider
 	scans uint64
-	// scanned is the state of the last scan, or nil.
-	scanned *tree.State
 	// responsive is false if the node stalled before the last clock tick.
 	responsive bool
 }
@@ -30,9 +28,6 @@ type lease struct {
 	revision  uint64 // revision of the hold
 	scan      uint64 // last scan that saw the hold
 	renewedAt time.Duration
-	// logTime is the log's time at the last renewal or when a timed claim got the lease, or 0 if this leader has
-	// seen neither.
-	logTime tree.Time
 }
 
 func newTerm(ctx context.Context) *term {
@@ -65,14 +60,10 @@ func (t *term) findExpired(v *fsm.View, at tree.Time) expired {
 		}
 		leased++
 		last, known := t.leases[consumer]
-		logTime := last.logTime // a change of the hold is no sign of life
-		if !known && t.wasHeld(consumer) {
-			logTime = v.LogTime() // it had no lease before, so earlier gaps in the log say nothing about its holder
-		}
 		if !known || last.revision != h.Revision {
 			last = lease{revision: h.Revision, renewedAt: now}
 		}
-		last.scan, last.logTime = t.scans, logTime
+		last.scan = t.scans
 		t.leases[consumer] = last
 		// After a stall, skip one scan so that pending renewals are processed first.
 		if responsive && now > last.renewedAt+time.Duration(h.Lease)*time.Second {
@@ -83,7 +74,6 @@ func (t *term) findExpired(v *fsm.View, at tree.Time) expired {
 			o.byTime++
 		}
 	}
-	t.scanned = v.Tree
 	maps.DeleteFunc(t.asked, func(_ tree.UUID, asked time.Duration) bool { return now-asked > maxJobSilence })
 	if len(t.leases) > leased {
 		for consumer, last := range t.leases {
@@ -95,27 +85,18 @@ func (t *term) findExpired(v *fsm.View, at tree.Time) expired {
 	return o
 }
 
-// wasHeld reports whether the consumer had a hold at the last scan.
-func (t *term) wasHeld(consumer tree.UUID) bool {
-	if t.scanned == nil {
-		return false
-	}
-	_, held := t.scanned.HoldOf(consumer)
-	return held
-}
-
 // renew restarts leases, and returns those whose consumer has no leased claim of that holder.
 func (t *term) renew(v *fsm.View, leases []Lease) (gone []Lease) {
 	now := t.clock.now()
 	for _, l := range leases {
 		consumer := l.Consumer
-		if l.Holder != 0 && l.Holder != v.Tree.HolderOf(consumer) {
+		if l.hasOtherHolder(v.Tree) {
 			gone = append(gone, l)
 			continue
 		}
 		h, _ := v.Tree.HoldOf(consumer)
 		if h.Lease != 0 {
-			t.leases[consumer] = lease{revision: h.Revision, scan: t.scans, renewedAt: now, logTime: v.LogTime()}
+			t.leases[consumer] = lease{revision: h.Revision, scan: t.scans, renewedAt: now}
 			continue
 		}
 		if h.Until != 0 {

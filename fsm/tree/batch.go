@@ -94,7 +94,7 @@ func (b *Batch) Apply(at Time, txn Txn, hook StepHook) (Effect, error) {
 		return Effect{}, invalid("ops", "a transaction needs at least one operation")
 	}
 	if hook == nil && b.confined == nil && len(txn.Ops) == 1 && validatesBeforeWriting(txn.Ops[0]) {
-		return b.applyShared(at, txn.Ops[0])
+		return b.applyShared(at, txn.Ops[0], txn.Preconditions...)
 	}
 	b.freeze() // the new draft copies on write, so b's tables stay intact
 	next := &State{tables: *b.tables}
@@ -108,6 +108,9 @@ func (b *Batch) Apply(at Time, txn Txn, hook StepHook) (Effect, error) {
 		if err := op.apply(d); err != nil {
 			return Effect{}, withOpIndex(err, i)
 		}
+	}
+	if err := d.takeBackOutages(txn.Preconditions); err != nil {
+		return Effect{}, withOpIndex(err, d.op)
 	}
 	for _, c := range b.confined {
 		if e := d.checkResult(c); e != nil {
@@ -151,11 +154,15 @@ func (b *Batch) commit(next *State, d *draft) Effect {
 }
 
 // applyShared executes an operation on the batch's own draft.
-func (b *Batch) applyShared(at Time, op Op) (Effect, error) {
+func (b *Batch) applyShared(at Time, op Op, conditions ...Precondition) (Effect, error) {
 	b.begin(at)
 	b.nextRevision = b.revision + 1
 	b.permanent, b.writesOnce = b.authoritative, true // claims and releases write each record once
-	if err := op.apply(&b.draft); err != nil {
+	err := op.apply(&b.draft)
+	if err == nil {
+		err = b.takeBackOutages(conditions)
+	}
+	if err != nil {
 		if b.changed {
 			panic(fmt.Sprintf("operation %s was rejected after it had already changed the state: %v", op.Kind(), err))
 		}

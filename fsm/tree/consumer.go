@@ -166,6 +166,7 @@ func (d *draft) writeConsumer(c consumerPlan) error {
 		}
 	}
 	if c.next == nil {
+		d.noteEnd(c.uuid, c.old)
 		if err := d.dropConsumer("remove consumer", c.uuid, c.old); err != nil {
 			return err
 		}

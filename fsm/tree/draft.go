@@ -56,6 +56,7 @@ type Memory struct {
 	expiredLog   []*ExpiredClaim // those that were removed
 	releasedLog  []*ExpiredClaim // those that Release or RemoveUser removed
 	unclaimedLog []Change
+	unseenLog    []unseenEnd
 
 	// lookups caches the consumers that the preconditions read. It is valid until the first write.
 	lookups []consumerPlan
@@ -91,6 +92,7 @@ func (d *draft) begin(at Time) {
 	d.expiredLog = nil
 	d.releasedLog = nil
 	d.unclaimedLog = nil
+	d.unseenLog = nil
 }
 
 func (d *draft) step(name string) error {

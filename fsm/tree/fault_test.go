@@ -70,7 +70,7 @@ var faultCases = []struct {
 		FoundUsers{[]AddUser{addUser("root", "admin", 1)}}, addUser("user", "member", 2), UpdateUser{Name: "user", Project: "p"},
 		SetUserToken{"user", "ci", TokenHash{3}}, AddUserToken{"user", "laptop", TokenHash{4}}, SetOperator{"user", true}, RemoveUser{"user", true},
 	}},
-	{"last seen", []Op{Release{[]UUID{testUUID(guest)}}, SetLastSeen{[]LastSeen{{testUUID(guest), 1}}}}},
+	{"last seen", []Op{SetLastSeen{[]LastSeen{{testUUID(guest), 1}}}, Release{[]UUID{testUUID(guest)}}}},
 	{"adopt", []Op{
 		Claim{[]ConsumerClaim{{Consumer: testUUID(absent), Allocations: []AllocationOf{alloc("numa1", "VCPU", 1)}}}}, AdoptClaims{"ann", []UUID{testUUID(absent)}},
 	}},

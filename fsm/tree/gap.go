@@ -28,6 +28,8 @@ type gap struct {
 	// gpuTimes are the GPU times with only the changes that date from before until. The table is never
 	// written in place, because states share it.
 	gpuTimes table[string, *GPUTimeRecord]
+	// returned are the consumers whose jobs have been seen since; see SetLastSeen. States share it too.
+	returned table[UUID, struct{}]
 }
 
 // AfterGap returns the state for a log entry at until, if the previous entry was at from. restart says that
@@ -42,7 +44,7 @@ func (s *State) AfterGap(from, until Time, restart bool) *State {
 		oldest := max(0, slices.IndexFunc(gaps, func(g gap) bool { return !g.restart }))
 		gaps = slices.Delete(gaps, oldest, oldest+1)
 	}
-	gaps = append(gaps, gap{from: from, until: until, restart: restart, gpuTimes: s.gpuTimes})
+	gaps = append(gaps, gap{from: from, until: until, restart: restart, gpuTimes: s.gpuTimes, returned: newTable[UUID, struct{}](SearchUUID)})
 	next := *s
 	next.gaps = gaps
 	return &next
@@ -135,6 +137,8 @@ type GapRecord struct {
 	Restart     bool
 	// GPUTimes are sorted by user.
 	GPUTimes []GPUTimeRecord
+	// Returned are the consumers whose jobs have been seen since, in order.
+	Returned []UUID
 }
 
 // GapRecords iterates over the recent gaps, oldest first.
@@ -144,6 +148,10 @@ func (s *State) GapRecords() iter.Seq[GapRecord] {
 			record := GapRecord{From: g.from, Until: g.until, Restart: g.restart}
 			g.gpuTimes.ascend("", func(_ string, r *GPUTimeRecord) bool {
 				record.GPUTimes = append(record.GPUTimes, *r)
+				return true
+			})
+			g.returned.ascend(UUID{}, func(consumer UUID, _ struct{}) bool {
+				record.Returned = append(record.Returned, consumer)
 				return true
 			})
 			if !yield(record) {
@@ -164,6 +172,11 @@ func (b *Builder) AddGap(r GapRecord) {
 		g.gpuTimes.set(t.User, &t)
 	}
 	g.gpuTimes.edit = nil
+	g.returned = newTable[UUID, struct{}](SearchUUID)
+	for _, consumer := range r.Returned {
+		g.returned.set(consumer, struct{}{})
+	}
+	g.returned.edit = nil
 	b.s.gaps = append(b.s.gaps, g)
 }
 

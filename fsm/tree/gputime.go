@@ -15,7 +15,7 @@ import (
 // GPUs change; its value at any later time follows from it.
 //
 // From RulesSixth on, it counts the same time as the changes do, from which the GPU-hours are summed: also that
-// of a job without its claim (countUse), but not an outage that a claim did not survive (SetLastSeen).
+// of a job without its claim (countUse), but not an outage that a claim did not survive (takeBackOutages).
 
 const (
 	// gpuTimeHalfLife is the age at which GPU time counts half, in microseconds.

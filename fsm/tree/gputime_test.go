@@ -180,6 +180,41 @@ func TestJobWithoutItsClaimPaysForAnOutageOnlyIfItReturns(t *testing.T) {
 	equal(t, "the next report is news", reportJob(7).IsNews(returned, back+hourMicros), false)
 }
 
+// The claim is made in hour 1, and the outage lasts from hour 3 to hour 10.
+func TestOutageIsTakenBackHoweverAClaimEnds(t *testing.T) {
+	const back = 10 * hourMicros
+	job := testUUID(10)
+	release := Release{[]UUID{job}}
+	leased := applyAt(t, leaseGPU(t, hourMicros), hourMicros, addUser("ann", "member", 1))
+	timed := applyAt(t, leased, hourMicros, holdFor(10, 4*60*60))
+	permanent := applyAt(t, leased, hourMicros, lease(10, 0))
+	seen := func(at Time) Op { return SetLastSeen{[]LastSeen{{job, at}}} }
+	for _, c := range []struct {
+		name  string
+		state *State
+		ops   []Op
+		want  float64
+	}{
+		{"expiry", leased, []Op{endHold(leased, 10)}, heldFor(9) - heldFor(7)},
+		{"release", leased, []Op{release}, heldFor(9) - heldFor(7)},
+		{"claim of nothing", leased, []Op{Claim{[]ConsumerClaim{{Consumer: job}}}}, heldFor(9) - heldFor(7)},
+		{"removal of the user", leased, []Op{RemoveUser{"ann", true}}, heldFor(9) - heldFor(7)},
+		{"seen before the outage", leased, []Op{seen(3 * hourMicros), release}, heldFor(9) - heldFor(7)},
+		{"seen after the outage", leased, []Op{seen(back), release}, heldFor(9)},
+		{"made again", leased, []Op{release, claimGPUs(10, "ann", 1)}, heldFor(9)},
+		{"timed", timed, []Op{release}, heldFor(9) - heldFor(5)},
+		{"timed, with a job", timed, []Op{seen(back), release}, heldFor(9)},
+		{"permanent", permanent, []Op{release}, heldFor(9)},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := c.state.AfterGap(3*hourMicros, back, true)
+			awaited := s.BeforeOutage(job)
+			wantGPUHours(t, applyAt(t, s, back, c.ops...), "ann", back, c.want)
+			equal(t, "BeforeOutage of the earlier state", s.BeforeOutage(job), awaited)
+		})
+	}
+}
+
 func TestUnusedRecordIsNotCharged(t *testing.T) {
 	s := leaseGPU(t, hourMicros)
 	s = applyAt(t, s, 2*hourMicros, endHold(s, 10))

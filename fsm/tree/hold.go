@@ -107,6 +107,12 @@ func (o SetHold) apply(d *draft) error {
 			return err
 		}
 	}
+	// Without a lease, earlier gaps in the log may have been idle time. They say nothing about the new holder.
+	if known && old.Lease == 0 && o.Lease != 0 {
+		if err := d.noteReturn(o.Consumer, d.at); err != nil {
+			return err
+		}
+	}
 	if err := d.step("put hold"); err != nil {
 		return err
 	}
@@ -198,6 +204,8 @@ func (o EndHolds) apply(d *draft) error {
 		if err := d.recordExpiry(h.Consumer, hold); err != nil {
 			return err
 		}
+		c, _ := d.consumer(h.Consumer)
+		d.noteEnd(h.Consumer, c)
 		if err := d.dropHold(h.Consumer); err != nil { // so that a duplicate entry is skipped
 			return err
 		}

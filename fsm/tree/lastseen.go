@@ -2,14 +2,17 @@ package tree
 
 import "slices"
 
-// SetLastSeen makes claims that the transaction has ended count only until earlier times, in GPU time and in
-// GPU-hours. If the job of such a claim turns up again, the rest counts after all. Other claims are skipped.
-// Only the leader proposes it, after EndHolds.
+// An outage counts as GPU time only for the jobs that return from it. Each gap lists the claims whose jobs have
+// returned. Any other claim counts only until the outage, however it ends. If its job turns up again, the rest
+// counts after all; see countUse.
+
+// SetLastSeen records that the jobs of claims have returned from the outages before the given times. It skips
+// consumers that do not exist. Only the leader proposes it, at a job's first renewal after an outage.
 type SetLastSeen struct {
 	Claims []LastSeen
 }
 
-// LastSeen is the time until which a claim counts.
+// LastSeen is a time at which the job of a claim was alive.
 type LastSeen struct {
 	Consumer UUID
 	At       Time
@@ -29,18 +32,102 @@ func (o SetLastSeen) targets(visit visitor) {
 func (o SetLastSeen) summary() string { return formatCount(len(o.Claims), "consumers") }
 
 func (o SetLastSeen) apply(d *draft) error {
-	done := map[UUID]bool{}
 	for i, seen := range o.Claims {
 		if seen.At <= 0 {
 			return invalid(indexed("claims", i), "the time must be after 1970")
 		}
-		c, existed := d.base.consumer(seen.Consumer)
-		_, exists := d.consumer(seen.Consumer)
-		if !existed || exists || done[seen.Consumer] {
+		if err := d.noteReturn(seen.Consumer, seen.At); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// noteReturn adds a claim of GPUs to the gaps that it has outlasted by the given time.
+func (d *draft) noteReturn(uuid UUID, at Time) error {
+	c, _ := d.consumer(uuid)
+	if c.gpus() == 0 {
+		return nil
+	}
+	gaps := slices.Clone(d.gaps)
+	for i := range gaps {
+		g := &gaps[i]
+		if g.until > at || !g.awaits(uuid, c) {
 			continue
 		}
-		done[seen.Consumer] = true
-		if err := d.countUntil(seen.Consumer, c, max(seen.At, c.updated)); err != nil {
+		if err := d.step("note return"); err != nil {
+			return err
+		}
+		g.returned.set(uuid, struct{}{})
+		g.returned.edit = nil
+	}
+	d.gaps = gaps
+	return nil
+}
+
+// awaits reports whether a claim is older than the gap, and its job has not been seen since.
+func (g *gap) awaits(uuid UUID, c *consumer) bool {
+	if g.from < c.updated {
+		return false
+	}
+	_, returned := g.returned.get(uuid)
+	return !returned
+}
+
+// BeforeOutage returns until when a claim of GPUs counts if it ends now, or 0 if it counts in full. A leased
+// claim counts until the start of the first outage from which its job has not returned. A timed claim counts
+// until its end, if that has passed in such an outage.
+func (s *State) BeforeOutage(consumer UUID) Time {
+	c, _ := s.consumer(consumer)
+	return s.beforeOutage(consumer, c)
+}
+
+// beforeOutage implements BeforeOutage. c may be nil.
+func (t *tables) beforeOutage(uuid UUID, c *consumer) Time {
+	// Most claims are newer than the last gap, and need no lookup.
+	if len(t.gaps) == 0 || c == nil || t.gaps[len(t.gaps)-1].from < c.updated || c.gpus() == 0 {
+		return 0
+	}
+	hold, held := t.holds.get(uuid)
+	if !held {
+		return 0
+	}
+	for i := range t.gaps {
+		switch g := &t.gaps[i]; {
+		case !g.awaits(uuid, c):
+		case hold.Lease != 0:
+			return g.from
+		case hold.Until < g.until:
+			return max(hold.Until, c.updated)
+		}
+	}
+	return 0
+}
+
+// An unseenEnd is the end of a claim whose job has not returned from an outage.
+type unseenEnd struct {
+	uuid     UUID
+	consumer *consumer
+	until    Time // up to which it counts
+}
+
+// noteEnd must be called for each claim that ends, before its hold is dropped.
+func (d *draft) noteEnd(uuid UUID, c *consumer) {
+	if until := d.beforeOutage(uuid, c); until != 0 {
+		d.unseenLog = append(d.unseenLog, unseenEnd{uuid, c, until})
+	}
+}
+
+// takeBackOutages finishes a transaction. The claims that it has ended count only until their outages, unless
+// it has made them again, or comes from their holder, who has then returned.
+func (d *draft) takeBackOutages(conditions []Precondition) error {
+	for _, end := range d.unseenLog {
+		_, madeAgain := d.consumer(end.uuid)
+		byHolder := slices.ContainsFunc(conditions, func(p Precondition) bool { return p.Kind == ConsumerHolder && p.Consumer == end.uuid })
+		if madeAgain || byHolder {
+			continue
+		}
+		if err := d.countUntil(end.uuid, end.consumer, end.until); err != nil {
 			return err
 		}
 	}
@@ -49,16 +136,14 @@ func (o SetLastSeen) apply(d *draft) error {
 
 // countUntil takes back what a claim that has just ended was charged after the given time.
 func (d *draft) countUntil(uuid UUID, c *consumer, until Time) error {
-	if until >= d.at || d.rules < RulesSixth {
+	if until >= d.at {
 		return nil
 	}
 	if err := d.step("take back GPU time"); err != nil {
 		return err
 	}
-	if n := c.gpus(); n > 0 {
-		d.addGPUs(c.owner.user, n, d.at) // first, so that the number of GPUs is never negative
-		d.addGPUs(c.owner.user, -n, until)
-	}
+	d.addGPUs(c.owner.user, c.gpus(), d.at) // first, so that the number of GPUs is never negative
+	d.addGPUs(c.owner.user, -c.gpus(), until)
 	d.unclaimedLog = append(d.unclaimedLog, Change{Kind: ChangedUnclaimed, Consumer: uuid, Field: "last_seen", After: until.rfc3339Micros()})
 	r, ok := d.expired.get(uuid)
 	if !ok {
@@ -67,31 +152,4 @@ func (d *draft) countUntil(uuid UUID, c *consumer, until Time) error {
 	next := *r
 	next.Counted = until
 	return d.putExpired(&next)
-}
-
-// BeforeOutage returns until when a claim of GPUs counts if it ends now, or 0 if it counts in full.
-//
-// A timed claim whose end has passed in an outage counts until that end. A leased claim counts until the start
-// of the outages after which its holder has not renewed it. The holder is known to be silent from the time
-// silentSince on. It is taken for silent during an earlier outage too, if that was over at most margin before.
-func (s *State) BeforeOutage(consumer UUID, silentSince, margin Time) (until Time) {
-	c, _ := s.consumer(consumer)
-	hold, held := s.holds.get(consumer)
-	if !held || c.gpus() == 0 {
-		return 0
-	}
-	if hold.Lease == 0 {
-		if slices.ContainsFunc(s.gaps, func(g gap) bool { return g.until > hold.Until }) {
-			return hold.Until
-		}
-		return 0
-	}
-	for _, g := range slices.Backward(s.gaps) {
-		if g.until+margin <= silentSince || g.from < c.updated {
-			break
-		}
-		until = g.from
-		silentSince = min(silentSince, g.from)
-	}
-	return until
 }

@@ -42,12 +42,34 @@ func usageMutations() []mutation {
 			name: "outage-charged",
 			bug:  "Accurate: a job that has died in an outage is charged for all of it",
 			edits: []edit{{
-				file: "cluster/holds/lastseen.go",
-				old:  "len(seen.Claims) == 0 ||",
-				new:  "len(seen.Claims) >= 0 ||",
+				file: "fsm/tree/hold.go",
+				old:  "d.noteEnd(h.Consumer, c)",
+				new:  "_ = c",
 			}},
 			whyNoFaults: noJobs,
 			test:        lab,
+		},
+		{
+			name: "outage-charged-at-release",
+			bug:  "Accurate: a job that has died in an outage is charged for all of it if somebody releases its claim",
+			edits: []edit{{
+				file: "fsm/tree/consumer.go",
+				old:  "\t\td.noteEnd(c.uuid, c.old)\n",
+				new:  "",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "return-not-recorded",
+			bug:  "Accurate: a job that has returned from an outage is not charged for it",
+			edits: []edit{{
+				file: "cluster/holds/renew.go",
+				old:  "k.recordReturns(view, s.leases)",
+				new:  "k.recordReturns(view, nil)",
+			}},
+			whyNoFaults: noJobs,
+			test:        target{"./cluster/holds", "TestOutageIsChargedOnlyToJobsThatReturn"},
 		},
 		{
 			name: "wrong-clock-charged",

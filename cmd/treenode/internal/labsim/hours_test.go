@@ -3,6 +3,7 @@ package labsim
 import (
 	"cmp"
 	"context"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -161,17 +162,17 @@ func (j *journal) outageBefore(i int) *entry {
 	return nil
 }
 
-// checkOutages checks how far the claims count that an entry has ended. An outage counts only for a job that has
-// returned from it.
+// checkOutages checks how far the claims count that an entry has ended, by expiry or release. An outage counts only
+// for a job that has returned from it.
 func (l *lab) checkOutages(c *change) {
 	for _, v := range c.unclaimed {
 		if v.Field == "last_seen" {
 			l.journal.lastPeriod(v.Consumer.String()).lastSeen = parseTime(v.After)
 		}
 	}
-	for _, id := range c.ended {
+	for _, id := range slices.Sorted(maps.Keys(c.before.claims)) {
 		claim := c.before.claims[id]
-		if claim == nil || c.after.claims[id] != nil || claim.amount(gpuClass) == 0 {
+		if c.after.claims[id] != nil || claim.amount(gpuClass) == 0 {
 			continue
 		}
 		if r := l.requestNamed(claim.label); r != nil && l.timeSteadySince(r.submitted) && r.submitted.After(l.restoredAt) {
@@ -188,11 +189,18 @@ func (l *lab) checkOutage(c *change, r *request, claim *storedClaim, lastSeen tr
 		l.fail(accurate, "%s counts only until %v before its end, although there was no outage", r, elapsed(lastSeen, c.after.logTime))
 	case before == nil || j == nil:
 	case lastSeen != 0:
-		// A new leader does not know of the renewals that the one before it had in its first lease.
-		if returned := j.renewed.Sub(back.applied); j.consumer == claim.id && returned > lease+5*time.Second+atOnce {
+		margin := time.Duration(0)
+		if back.term != c.after.term { // a leader that is being replaced accepts renewals that it can no longer record
+			margin = atOnce
+		}
+		if returned := j.renewed.Sub(back.applied); j.consumer == claim.id && returned > margin {
 			l.fail(accurate, "%s is not charged for an outage, although it has renewed its lease %v after it", j, returned)
 		}
-	case j.lostPower && back.applied.Sub(j.ended) > commandTimeout && back.term == c.after.term && before.claims[claim.id].user == claim.user:
+		releasedByJob := slices.Contains(c.released, claim.id) && !r.released && !j.started.IsZero()
+		if releasedByJob && !l.beforeUpgrade(r.submitted) { // a claim from before the upgrade has no holder
+			l.fail(accurate, "%s is not charged for an outage, although it has released its claim after it", j)
+		}
+	case j.lostPower && back.applied.Sub(j.ended) > commandTimeout && before.claims[claim.id].user == claim.user:
 		l.fail(accurate, "%s is charged for an outage of %v, in which it has died", j, elapsed(before.logTime, back.logTime))
 	}
 }

@@ -386,7 +386,8 @@ func longOutage(a *action) {
 	}
 }
 
-// blackout cuts the power of all nodes and, a second later, of a machine.
+// blackout cuts the power of all nodes and, a second later, of a machine. Sometimes an administrator then releases
+// the claims of the dead jobs, before their leases run out.
 func (a *action) blackout(m *machine, length time.Duration) {
 	a.background(func() {
 		if !a.sleep(time.Second) || !m.on {
@@ -402,6 +403,14 @@ func (a *action) blackout(m *machine, length time.Duration) {
 		}
 	})
 	a.restart(a.members(), true, length)
+	if a.IntN(2) == 0 {
+		return
+	}
+	for _, j := range a.jobs {
+		if j.machine == m && j.lostPower && j.claim == nil && a.journal.latest().claims[j.consumer] != nil {
+			a.release(a.admin, &j.request, j.consumer)
+		}
+	}
 }
 
 // upgrade restarts the nodes one by one with the present log level. The cluster switches after the last.
