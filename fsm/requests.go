@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/fsm/tree/persistent"
@@ -94,6 +95,21 @@ func (v *View) storeResult(w *codec, a storedResult, r *Result) {
 	}
 	a.at = v.logTime
 	v.requests.add(a, v.logTime)
+}
+
+// LastCommand returns the request ID and the index of the last command that was executed, or zeros. The index
+// is that of the cluster which executed it, even after Raised. It reads all stored results.
+func (v *View) LastCommand() (id tree.UUID, index uint64) {
+	last := &storedResult{}
+	visit := func(_ tree.UUID, r *storedResult) bool {
+		if cmp.Or(cmp.Compare(r.index, last.index), cmp.Compare(r.revision, last.revision)) > 0 {
+			last = r
+		}
+		return true
+	}
+	v.requests.byID.All(visit)
+	v.clusterRequests.byID.All(visit)
+	return last.id, last.index
 }
 
 // find implements View.find for tree.RulesFirst, which allows only version 7 IDs.

@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/treenode/treenode/fsm"
 )
 
 // Spare is a best-effort audit log: the node continues if it cannot be written. It
@@ -105,6 +107,14 @@ func (s *Spare) Restored(index uint64) error {
 	s.writerAfterGap(index)
 	s.last.Store(index)
 	return nil
+}
+
+// RestoredView is like Writer.RestoredView, or like Restored while writing has stopped.
+func (s *Spare) RestoredView(v *fsm.View) error {
+	if w := s.writer.Load(); w != nil {
+		_ = w.RestoredView(v) // reopenLoop handles the error
+	}
+	return s.Restored(v.Index)
 }
 
 // writerAfterGap records any missing entries up to index as a gap, and returns the

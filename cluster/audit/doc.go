@@ -40,6 +40,9 @@
 // as a Through line with an outcome and further fields, which older versions
 // ignore.
 //
+// A gap line at the start of a cluster names the last command of the snapshot, in
+// fields that older versions ignore.
+//
 // # Searching
 //
 // Search and History scan the files from newest to oldest. Each file has an index

@@ -111,7 +111,9 @@ type hoursScan struct {
 	inGap bool
 	// inRestore is set if that gap is a restore.
 	inRestore bool
-	stopped   bool
+	// backup is the last command before the lines of the cluster being scanned, if those name it.
+	backup  commandID
+	stopped bool
 	// large is the last change visited, if its line is incomplete. parts are the lines with all its
 	// values that were visited since, last first.
 	large *Record
@@ -121,10 +123,16 @@ type hoursScan struct {
 // replaced passes from the first line of a cluster to the last of the one before it.
 func (s *hoursScan) replaced() {
 	s.undoLarge()
+	if !s.inRestore { // a cluster without changes is part of its successor's gap
+		s.passRestore(s.oldest, s.backup)
+		if s.backup.request != "" {
+			s.hints = append(s.hints, []byte(s.backup.request))
+		}
+	}
+	s.backup = commandID{}
 	s.started, s.inGap = true, true
 	s.inRestore = true
 	s.corrections = nil // the earlier cluster had its own time
-	s.passRestore(s.oldest)
 }
 
 // addPart processes a line of kind more. It ignores those of other commands, which a crash can leave.
@@ -183,6 +191,9 @@ func (s *hoursScan) visit(line []byte) (done bool, err error) {
 		s.started = true
 		s.inGap = true
 	}
+	if r.LastRequest != "" {
+		s.backup = commandID{r.LastRequest, r.LastIndex}
+	}
 	tooNew := !s.started && r.Index > s.q.Index
 	if !isChange || tooNew {
 		return false, nil
@@ -203,6 +214,7 @@ func (s *hoursScan) visit(line []byte) (done bool, err error) {
 	if at.Before(s.q.Since) && len(s.gaps) == 0 {
 		return true, nil
 	}
+	s.passCommand(commandID{r.RequestID, r.Index})
 	switch {
 	case r.Outcome != Applied || r.Replayed:
 	case r.MoreChanges > 0 || r.lacksAllocations():

@@ -24,10 +24,10 @@ type ledger struct {
 	entries int
 	// gaps are those passed so far, newest first.
 	gaps []HoursGap
-	// beginnings are the allocations that were made last in the scan. reclaimed has those that were made
-	// soon after the last restore that it has passed.
+	// restores are the gaps that were restores, newest first.
+	restores []restore
+	// beginnings are the allocations that were made last in the scan.
 	beginnings []beginning
-	reclaimed  map[allocationKey]time.Time
 	// periods are the times without a claim whose start the scan has not passed yet.
 	periods map[allocationKey]period
 	// corrections are those of the log's time that concern the line being undone.

@@ -100,7 +100,7 @@ func (l *hoursLab) idleUntil(n int) {
 // catchUp ends an offline period with a snapshot.
 func (l *hoursLab) catchUp() {
 	l.offline = false
-	if err := l.w.Restored(l.m.View().Index); err != nil {
+	if err := l.w.RestoredView(l.m.View()); err != nil {
 		l.t.Fatal(err)
 	}
 }
@@ -317,6 +317,40 @@ func TestHoursOfAJobInTwoBackups(t *testing.T) {
 		l.at(start+2, tree.Resume{Consumer: job})
 	}
 	l.check(l.query(0, 12), "0-12 gap 3-5 gap 6-8: eva H100=11")
+}
+
+// The second cluster starts from a late backup of the first, and the third from an early one.
+func TestHoursOfClaimsThatASecondRestoreLoses(t *testing.T) {
+	for _, missedLateBackup := range []bool{false, true} {
+		cluster := "first"
+		l := newHoursLab(t, func(o *Options) { o.Cluster = func() string { return cluster } })
+		restore := func(name string, backup *fsm.View, raise uint64) {
+			l.sum(l.query(0, 0))
+			raised, err := backup.Raised(fsm.Raise{Index: raise})
+			if err != nil {
+				t.Fatal(err)
+			}
+			cluster, l.m = name, fsm.NewDryRun(raised)
+			l.catchUp()
+		}
+		early := l.m.View()
+		l.at(1, claimGPUs(1, "survives", "h100", 1), claimGPUs(2, "reclaims", "h100", 1))
+		l.offline = missedLateBackup
+		l.at(2, claimGPUs(9, "other", "a100", 0))
+		late := l.m.View()
+		l.at(3, claimGPUs(3, "lost", "h100", 1))
+		l.at(4, releaseClaim(9))
+		restore("second", late, 1000)
+		l.at(6, releaseClaim(9))
+		l.at(10, claimGPUs(9, "other", "a100", 0))
+		restore("third", early, 2000)
+		l.at(12, claimGPUs(2, "reclaims", "h100", 1))
+		want := "0-20 gap 4-6 gap 10-12: lost H100=1, reclaims H100=19, survives H100=9"
+		if missedLateBackup { // the claims may have ended before it
+			want = "0-20 gap 1-6 gap 10-12: reclaims H100=8"
+		}
+		l.check(l.query(0, 20), want)
+	}
 }
 
 func TestHoursOfJobsWithoutAClaim(t *testing.T) {

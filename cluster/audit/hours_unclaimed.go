@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"slices"
 	"strconv"
 	"time"
 
@@ -144,16 +145,47 @@ func (l *ledger) noteBeginning(v *Value, at time.Time) {
 	l.beginnings = append(l.beginnings, beginning{allocationKey{v.Consumer, v.Provider}, at})
 }
 
+// A commandID identifies the execution of a command, across clusters.
+type commandID struct {
+	request string
+	index   uint64
+}
+
+// A restore is the start of a cluster from a backup.
+type restore struct {
+	// gap is its position in ledger.gaps.
+	gap int
+	// backup is the last command in the backup, or zero if that is unknown. inBackup is set once the scan has
+	// reached that command, so that the backup includes the line being undone.
+	backup   commandID
+	inBackup bool
+	// reclaimed has the allocations that were made soon after the restore.
+	reclaimed map[allocationKey]time.Time
+}
+
 // passRestore moves the ledger from the start of a restored cluster to the end of its predecessor.
-func (l *ledger) passRestore(start time.Time) {
-	l.reclaimed = make(map[allocationKey]time.Time, len(l.beginnings))
+func (l *ledger) passRestore(start time.Time, backup commandID) {
+	reclaimed := make(map[allocationKey]time.Time, len(l.beginnings))
 	for _, b := range l.beginnings {
 		if p, ok := l.periods[b.allocationKey]; ok { // the restored cluster has counted the time from then on
 			b.at = earlier(b.at, later(p.from, start))
 		}
-		l.reclaimed[b.allocationKey] = b.at
+		reclaimed[b.allocationKey] = b.at
 	}
+	if n := len(l.restores); n > 0 { // only the last one is exempt from the limit, like beginnings
+		l.entries += len(l.restores[n-1].reclaimed)
+	}
+	l.restores = append(l.restores, restore{gap: len(l.gaps), backup: backup, reclaimed: reclaimed})
 	l.beginnings = nil
+}
+
+// passCommand notes the backups that end with a command.
+func (l *ledger) passCommand(id commandID) {
+	for i := range l.restores {
+		if id.request != "" && l.restores[i].backup == id {
+			l.restores[i].inBackup = true
+		}
+	}
 }
 
 // extendHoldings lets all holdings last until the last change of a restored cluster's predecessor. The restored
@@ -168,12 +200,21 @@ func (l *ledger) extendHoldings(until time.Time) {
 }
 
 // knownUntil returns until when an allocation is known to have lasted whose end is missing because of a
-// gap. A job whose claim was not in the backup has run until it made the claim again.
+// gap. It has outlasted each restore whose backup had it. A job whose claim was not in the backup has run
+// until it made the claim again.
 func (l *ledger) knownUntil(v *Value) time.Time {
 	key := allocationKey{v.Consumer, v.Provider}
-	if at, ok := l.reclaimed[key]; ok {
-		delete(l.reclaimed, key)
-		return at
+	gap := len(l.gaps) - 1 // the earliest in which it may have ended
+	for _, r := range slices.Backward(l.restores) {
+		if at, ok := r.reclaimed[key]; ok {
+			delete(r.reclaimed, key)
+			return at
+		}
+		survived := r.gap == gap && r.inBackup
+		if !survived || gap == 0 {
+			break
+		}
+		gap--
 	}
-	return l.gaps[len(l.gaps)-1].From
+	return l.gaps[gap].From
 }

@@ -89,6 +89,10 @@ type Record struct {
 	Did []string `json:"-"`
 	// Gap holds the first and last index of a gap.
 	Gap *[2]uint64 `json:"gap,omitempty"`
+	// LastRequest and LastIndex identify the last command in the snapshot that a
+	// cluster's lines start from. After a restore, that is the backup's last command.
+	LastRequest string `json:"last_request_id,omitempty"`
+	LastIndex   uint64 `json:"last_index,omitempty"`
 	// TornBytes is the number of bytes that were truncated.
 	TornBytes int64 `json:"torn_bytes,omitempty"`
 	// In a Begin line: the format number, the names of this file and the previous

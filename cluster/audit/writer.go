@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster/wholefile"
+	"github.com/treenode/treenode/fsm"
 )
 
 const (
@@ -29,6 +30,7 @@ const (
 type item struct {
 	entry    *Entry
 	restored uint64     // a snapshot replaced the state up to this index
+	view     *fsm.View  // of that snapshot, or nil
 	through  uint64     // record that nothing is missing up to this index, and sync
 	done     chan error // receives the result for through
 	request  *Record
@@ -129,6 +131,10 @@ func (w *Writer) Note(r Record) {
 
 // Restored records that a snapshot replaced the state up to index.
 func (w *Writer) Restored(index uint64) error { return w.send(item{restored: index}) }
+
+// RestoredView is like Restored. If the cluster has no lines yet, it also records
+// the view's last command, by which Hours tells what a restored backup contained.
+func (w *Writer) RestoredView(v *fsm.View) error { return w.send(item{restored: v.Index, view: v}) }
 
 // Sync blocks until everything added so far is on disk. The Raft log may then drop
 // the entries up to index.
@@ -281,7 +287,13 @@ func (w *Writer) process(i item) error {
 		return err
 	}
 	at := w.tail.pos
-	return w.append(&Record{Kind: Gap, Index: i.restored, Term: at.term, Gap: &[2]uint64{at.firstMissing(), i.restored}})
+	gap := Record{Kind: Gap, Index: i.restored, Term: at.term, Gap: &[2]uint64{at.firstMissing(), i.restored}}
+	if i.view != nil && at.index == 0 {
+		if id, index := i.view.LastCommand(); index != 0 {
+			gap.LastRequest, gap.LastIndex = id.String(), index
+		}
+	}
+	return w.append(&gap)
 }
 
 // appendRequests appends the pending request records, unless an entry is only

@@ -13,7 +13,7 @@ import (
 // auditLog is an *audit.Writer or an *audit.Spare.
 type auditLog interface {
 	Add(e audit.Entry) error
-	Restored(index uint64) error
+	RestoredView(v *fsm.View) error
 	Sync(index uint64) error
 	Flush() error
 	Close() error
@@ -101,9 +101,9 @@ func (r *Replica) NoteRequest(o fsm.Origin, what, outcome string) {
 }
 
 // auditRestored records that a snapshot replaced the state.
-func (r *Replica) auditRestored(index uint64) {
+func (r *Replica) auditRestored(v *fsm.View) {
 	if r.audit != nil {
-		_ = r.audit.Restored(index)
+		_ = r.audit.RestoredView(v)
 	}
 }
 

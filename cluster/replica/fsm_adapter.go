@@ -92,7 +92,7 @@ func (a fsmAdapter) Restore(r io.ReadCloser) error {
 	a.r.observe(event.Event{Kind: event.Restore, Took: time.Since(start), Err: err})
 	if err == nil {
 		a.r.lastDryRun.Store(nil)
-		a.r.auditRestored(a.r.machine.View().Index)
+		a.r.auditRestored(a.r.machine.View())
 		a.r.feed.Restart(a.r.machine.View().Index)
 		a.r.hooks.Restored()
 		a.r.applied.reset(a.r.machine.View().Index)

@@ -24,8 +24,6 @@ type period struct {
 	// restored is set if it began with a restore, and so in a gap of the audit.
 	restored bool
 	resumed  bool
-	// undone is set if it ended with a restore.
-	undone bool
 }
 
 // lastPeriod returns the latest period of a consumer, or nil.
@@ -43,9 +41,7 @@ func (l *lab) recordPeriods(before, after *entry, resumed []string) {
 	j, now := &l.journal, max(before.logTime, after.logTime)
 	for id, c := range before.claims {
 		if after.claims[id] == nil && c.amount(gpuClass) > 0 {
-			last := j.lastPeriod(id)
-			last.to = now
-			last.undone = after.epoch != before.epoch
+			j.lastPeriod(id).to = now
 		}
 	}
 	for id, c := range after.claims {
@@ -307,13 +303,7 @@ func (l *lab) hoursOf(p *person, hours wire.UsageHours) (least, most time.Durati
 		// Of a claim that began or ended in a gap, the audit may know nothing.
 		known := !s.restored && inGaps(from, from.Add(time.Microsecond))+inGaps(to.Add(-time.Microsecond), to) == 0
 		if known {
-			until := counted
-			for _, gap := range hours.Gaps {
-				if s.undone && gap.From.After(from) { // no line says which restore has ended it
-					until = earlier(until, gap.From)
-				}
-			}
-			least += gpuTime(until.Sub(from) - inGaps(from, until))
+			least += gpuTime(counted.Sub(from) - inGaps(from, counted))
 		}
 		if inGaps(counted, to) > 0 || !known {
 			counted = to
