@@ -100,29 +100,35 @@ type period struct {
 	gaps int
 }
 
-// countPeriod counts a period, and joins it with the later ones that it touches. If a backup has the job's record,
-// both the restored cluster and its predecessor report the time from then on, each in pieces of its own. Only the
-// predecessor knows what happened until the restore.
+// countPeriod counts a period, and takes back the time that is thereby counted twice.
+//
+// That happens if a backup has the job's record: both the restored cluster and its predecessor then report the time
+// from the backup on, each in pieces of its own. The scan goes back in time, so it has already counted the pieces of
+// the restored cluster when it meets those of the predecessor. l.periods has the piece that it met last, joined with
+// those that touch it.
 func (l *ledger) countPeriod(c *ledgerClaim, key allocationKey, amount int64, from, until time.Time) {
 	if !until.After(from) {
 		return
 	}
 	l.count(c, key.provider, amount, from, until)
 	joined := period{from, until, c.user, c.project, len(l.gaps)}
-	p, ok := l.periods[key]
-	isSuccessors := p.gaps < len(l.gaps)
+	counted, ok := l.periods[key]
+	gapBetween := counted.gaps < len(l.gaps)
 	switch {
-	case !ok || p.from.After(until):
-	case isSuccessors && p.from.Before(until):
-		l.count(c, key.provider, -amount, later(from, p.from), earlier(p.until, l.gaps[p.gaps].To))
-		if !p.until.Before(from) {
-			joined.from = earlier(from, p.from)
+	case !ok:
+	case gapBetween && counted.from.Before(until):
+		// A restored cluster has reported time from before its own start. Only the predecessor knows what
+		// happened then. If counted began at until or later, the backup was made after this piece.
+		restoredAt := l.gaps[counted.gaps].To
+		l.count(c, key.provider, -amount, later(from, counted.from), earlier(counted.until, restoredAt))
+		if !counted.until.Before(from) {
+			joined.from = earlier(from, counted.from)
 		}
-	case isSuccessors: // the backup was made after this piece
-	default: // the start of p may be left from a successor
-		l.count(c, key.provider, -amount, later(from, p.from), earlier(until, p.until))
-		joined.from = earlier(from, p.from)
-		joined.until = later(until, p.until)
+	case !gapBetween && !counted.from.After(until):
+		// The pieces of one cluster only touch. They overlap if the case above has extended counted.
+		l.count(c, key.provider, -amount, later(from, counted.from), earlier(until, counted.until))
+		joined.from = earlier(from, counted.from)
+		joined.until = later(until, counted.until)
 	}
 	if ok || len(l.periods) < maxHoursEntries {
 		l.periods[key] = joined
