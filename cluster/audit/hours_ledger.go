@@ -194,14 +194,15 @@ func (l *ledger) assignRevived(values []Value, at time.Time) {
 
 // undoAllocation undoes a change at the given time. seen is zero unless the allocation counts only until then.
 func (l *ledger) undoAllocation(v *Value, at, seen time.Time) {
-	end := at
+	end, lastSeen := at, at
 	if !seen.IsZero() {
 		end = l.countedUntil(v, seen, at)
+		lastSeen = earlier(seen, at)
 	}
 	key := allocationKey{v.Consumer, v.Provider}
 	// A restored cluster's period may have begun before an end that only its predecessor has; see countPeriod.
 	p := l.periods[key]
-	beganEarlier := p.gaps < len(l.gaps) && seen.IsZero() && p.from.Before(at)
+	beganEarlier := p.gaps < len(l.gaps) && p.from.Before(lastSeen)
 	if v.After == "" && !beganEarlier {
 		delete(l.periods, key)
 	}

@@ -265,28 +265,33 @@ func TestHoursOfOutdatedClaimsInABackup(t *testing.T) {
 
 // The backup has the record of a job that has since resumed, and whose claim was then released. It runs on.
 func TestHoursOfAReleasedJobInABackup(t *testing.T) {
-	cluster := "old"
-	l := newHoursLab(t, func(o *Options) { o.Cluster = func() string { return cluster } })
-	job := tree.UUID{2}
-	l.at(1, claimGPUs(2, "eva", "h100", 1), tree.SetHold{Consumer: job, Lease: 30})
-	l.idleUntil(2)
-	l.expire(2, 2)
-	backup, err := l.m.View().Raised(fsm.Raise{Index: 1000})
-	var snapshot bytes.Buffer
-	if err != nil || backup.WriteSnapshot(&snapshot) != nil {
-		t.Fatal("no backup:", err)
+	for outage, want := range map[bool]string{false: "0-12 gap 4-8: eva H100=7", true: "0-12 gap 4-8: eva H100=6"} {
+		cluster := "old"
+		l := newHoursLab(t, func(o *Options) { o.Cluster = func() string { return cluster } })
+		job := tree.UUID{2}
+		l.at(1, claimGPUs(2, "eva", "h100", 1), tree.SetHold{Consumer: job, Lease: 30})
+		l.idleUntil(2)
+		l.expire(2, 2)
+		backup, err := l.m.View().Raised(fsm.Raise{Index: 1000})
+		var snapshot bytes.Buffer
+		if err != nil || backup.WriteSnapshot(&snapshot) != nil {
+			t.Fatal("no backup:", err)
+		}
+		l.at(3, tree.Resume{Consumer: job})
+		if !outage {
+			l.idleUntil(4)
+		}
+		l.at(4, releaseClaim(2))
+		l.sum(l.query(0, 4))
+		cluster, l.m = "new", fsm.New(nil)
+		if err := l.m.Restore(&snapshot); err != nil {
+			t.Fatal(err)
+		}
+		l.catchUp()
+		l.at(8, claimGPUs(3, "other", "a100", 0))
+		l.at(10, tree.Resume{Consumer: job})
+		l.check(l.query(0, 12), want)
 	}
-	l.at(3, tree.Resume{Consumer: job})
-	l.at(4, releaseClaim(2))
-	l.sum(l.query(0, 4))
-	cluster, l.m = "new", fsm.New(nil)
-	if err := l.m.Restore(&snapshot); err != nil {
-		t.Fatal(err)
-	}
-	l.catchUp()
-	l.at(8, claimGPUs(3, "other", "a100", 0))
-	l.at(10, tree.Resume{Consumer: job})
-	l.check(l.query(0, 12), "0-12 gap 4-8: eva H100=7")
 }
 
 // Each of three clusters reports the job's time without a claim, from its expiry on and in several pieces.
