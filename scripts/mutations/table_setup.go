@@ -55,9 +55,9 @@ func setupMutations() []mutation {
 			name: "setup-old-copy-revives-token",
 			bug:  "a copy of the CA directory from before the founding founds a cluster with the tokens of init, however old",
 			edits: []edit{{
-				file: dir + "/invite.go",
-				old:  "if c.foundingExpired(inv.Issued) {",
-				new:  "if false {",
+				file: dir + "/founding_tokens.go",
+				old:  "if !interrupted && !c.foundingExpired(now) {",
+				new:  "if !interrupted {",
 			}},
 			whyNoFaults: notCovered,
 			test:        target{"./" + dir, "TestLateFoundingGetsNewTokens"},

@@ -53,11 +53,8 @@ type Cluster struct {
 	// join the others and never found a cluster. See hasRun.
 	Founding []founding.Credential `json:"founding,omitempty"`
 	// FoundingRenewed is when Founding got new tokens. It is zero while they are as old as the CAs.
-	FoundingRenewed time.Time `json:"founding_renewed,omitzero"`
-	// AdminTokens are the administrator's founding tokens, oldest first, from the first renewal until a
-	// cluster has shown which of them it has.
-	AdminTokens []string           `json:"admin_tokens,omitempty"`
-	Machines    map[string]Machine `json:"machines"`
+	FoundingRenewed time.Time          `json:"founding_renewed,omitzero"`
+	Machines        map[string]Machine `json:"machines"`
 	// QueueOrder is the order of waiting claims that each new node starts with. It is empty for a cluster
 	// of an earlier version, which keeps the default of "treenode serve".
 	QueueOrder string `json:"queue_order,omitempty"`
@@ -65,7 +62,7 @@ type Cluster struct {
 	dir           string
 	peerCA, apiCA certs.Pair
 	peerCRL       []byte      // nil until a certificate is revoked
-	adminToken    string      // known only after NewCluster
+	adminToken    string      // known only after NewCluster or a renewal
 	found         discovery   // see Answered
 	restoreLogin  login.Login // see RestoreLoginFile; zero unless Invite has restored
 	confirmed     bool        // a leader has listed the members

@@ -30,13 +30,16 @@ func (c *Cluster) hasRun(tokens ...string) bool {
 		}
 	}
 	for _, token := range tokens {
-		isFounding := slices.ContainsFunc(c.Founding, func(f founding.Credential) bool { return f.TokenHash == usertoken.Hash(token) })
-		if token != "" && !isFounding && !slices.Contains(c.AdminTokens, token) { // only a running cluster issues other tokens
+		if token != "" && !c.isFoundingToken(token) && !containsToken(c.formerLogins(), token) { // only a running cluster issues other tokens
 			return true
 		}
 	}
 	dir, err := DefaultDir()
 	return err == nil && exists(foundedMarker(dir, c.CA()))
+}
+
+func (c *Cluster) isFoundingToken(token string) bool {
+	return slices.ContainsFunc(c.Founding, func(f founding.Credential) bool { return f.TokenHash == usertoken.Hash(token) })
 }
 
 // foundedMarker returns the file that MarkFounded writes. It lies beside the default CA directory, so that

@@ -52,7 +52,7 @@ func serveNode(t *testing.T, c *Cluster, n Node, token string) {
 		w.Header().Set("Content-Type", "application/json")
 		if auth.Token(r) != token {
 			w.WriteHeader(http.StatusUnauthorized)
-			fmt.Fprintf(w, `{"error":{"code":%q,"message":"no"}}`, wire.CodeUnauthenticated)
+			fmt.Fprintf(w, `{"error":{"kind":%q,"code":%q,"message":"no"}}`, wire.Rejected, wire.CodeUnauthenticated)
 			return
 		}
 		fmt.Fprint(w, "{}")
@@ -128,6 +128,32 @@ func TestLateFoundingGetsNewTokens(t *testing.T) {
 	}
 }
 
+// The record goes to a second administrator, and earlier versions drop its unknown fields.
+func TestLateFoundingKeepsItsTokenOnlyInTheAdminLogin(t *testing.T) {
+	for _, interrupted := range []bool{false, true} {
+		t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+		c := newSavedCluster(t, freeNode(t, "a"))
+		ofInit := c.AdminLogin()
+		inv := inviteLate(t, c, "a", ofInit)
+		if interrupted {
+			err := c.writeAdminLogin(ofInit)
+			if err == nil {
+				inv, err = c.Invite(t.Context(), InviteRequest{Name: "a", Connect: clusterDown, Login: ofInit})
+			}
+			if err != nil || !inv.Founds() {
+				t.Fatalf("got the error %v or an invitation that founds nothing, want one that founds", err)
+			}
+		}
+		first, err := c.readAdminLogin()
+		if got, want := usertoken.Hash(first.Token), inv.Node.Founding[0].TokenHash; err != nil || got != want {
+			t.Errorf("interrupted: %v: got %v and the hash %s in %s, want %s", interrupted, err, got, AdminLoginFile, want)
+		}
+		if record := string(c.record()); strings.Contains(record, first.Token) || strings.Contains(record, ofInit.Token) {
+			t.Errorf("interrupted: %v: got an administrator's token in %s, want none", interrupted, clusterFile)
+		}
+	}
+}
+
 func TestLoginsGetTheTokenThatTheClusterHas(t *testing.T) {
 	for generation := range 3 {
 		t.Setenv("XDG_CONFIG_HOME", t.TempDir())
@@ -139,9 +165,6 @@ func TestLoginsGetTheTokenThatTheClusterHas(t *testing.T) {
 			inviteLate(t, c, "a", own)
 			own, _ = c.RenewedLogin()
 			tokens = append(tokens, own.Token)
-		}
-		if first, _ := c.readAdminLogin(); first.Token != tokens[0] {
-			t.Errorf("got another token in %s before a cluster has answered, want that of init", AdminLoginFile)
 		}
 		if err := own.Save(); err != nil {
 			t.Fatal(err)
@@ -156,8 +179,8 @@ func TestLoginsGetTheTokenThatTheClusterHas(t *testing.T) {
 		if want := []int{generation, generation}; !slices.Equal(got, want) {
 			t.Errorf("got the tokens number %v in the logins, want %v", got, want)
 		}
-		if c.Founding != nil || c.AdminTokens != nil {
-			t.Errorf("got %d founding credentials and %d tokens in the record, want none", len(c.Founding), len(c.AdminTokens))
+		if former := c.formerLogins(); c.Founding != nil || former != nil {
+			t.Errorf("got %d founding credentials and %d former logins, want none", len(c.Founding), len(former))
 		}
 	}
 }

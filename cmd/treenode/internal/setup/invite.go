@@ -55,9 +55,9 @@ func (r InviteRequest) command(args ...string) string {
 }
 
 // Invite learns the cluster's members if it responds, and returns an invitation with new certificates.
-// It updates the record in memory. A machine that is already known can be invited while the cluster is
-// down, so that expired certificates can be renewed. After an error of kind unknown, the record may hold
-// a pending token, and should be saved too.
+// It updates the record in memory, and saves it only for new founding tokens. A machine that is already
+// known can be invited while the cluster is down, so that expired certificates can be renewed. After an
+// error of kind unknown, the record may hold a pending token, and should be saved too.
 func (c *Cluster) Invite(ctx context.Context, r InviteRequest) (*Invitation, error) {
 	if err := CheckName(r.Name); err != nil {
 		return nil, err
@@ -70,7 +70,7 @@ func (c *Cluster) Invite(ctx context.Context, r InviteRequest) (*Invitation, err
 	case caseAwaitCluster:
 		return c.inviteOnceRunning(ctx, r)
 	case caseFound:
-		d.found()
+		err = d.found()
 	case caseRestore:
 		err = d.restore()
 	case caseRenewOffline: // the draft has new certificates and the recorded token
@@ -153,16 +153,17 @@ func (c *Cluster) newDraft(ctx context.Context, r InviteRequest) (*draft, error)
 }
 
 // found lets the node create the cluster with the other nodes.
-func (d *draft) found() {
+func (d *draft) found() error {
 	c, inv := d.cluster, d.inv
-	if c.foundingExpired(inv.Issued) {
-		c.renewFounding(d.request.Login, inv.Issued)
-		d.machine.PendingToken = c.Machines[inv.Name].PendingToken
+	if err := c.renewFounding(d.request.Login, inv.Issued); err != nil {
+		return err
 	}
+	d.machine.PendingToken = c.Machines[inv.Name].PendingToken
 	if m := d.machine; m.PendingToken != "" {
 		inv.AgentToken, inv.FormerAgentToken = m.PendingToken, m.AgentToken
 	}
 	inv.Node.Founding = c.Founding
+	return nil
 }
 
 // renew checks the recorded token, and reuses it unchecked if the cluster has trouble.

@@ -193,7 +193,7 @@ func (o *inviteOptions) invite(cmd *cobra.Command, c *setup.Cluster, req setup.I
 }
 
 // useRenewedLogin logs the user in to the cluster that the invitation founds, if that has other tokens than
-// those of init. The first administrator's file keeps its token, because the cluster may only be unreachable.
+// those of init.
 func (o *inviteOptions) useRenewedLogin(cmd *cobra.Command, c *setup.Cluster, req setup.InviteRequest) (err error) {
 	next, renewed := c.RenewedLogin()
 	own, found := ownLogin(c)
@@ -206,16 +206,17 @@ func (o *inviteOptions) useRenewedLogin(cmd *cobra.Command, c *setup.Cluster, re
 	default:
 		err = next.Save()
 	}
-	stderr, path := cmd.ErrOrStderr(), render.ShellQuote(filepath.Join(o.caDir, setup.AdminLoginFile))
+	stderr := cmd.ErrOrStderr()
 	if err != nil {
 		return fmt.Errorf("a new cluster gets new tokens, but your login can't be stored: %w\nCorrect the cause, and run the command again", err)
 	}
-	render.Linef(stderr, "The first tokens are too old for a new cluster, so it gets new ones, and your login has changed. Back up %s again.\n"+
-		"The next invite that a cluster answers gives your login and %s the token that works. If the cluster exists already, you can also run: treenode login < %s",
-		o.caDir, setup.AdminLoginFile, path)
+	render.Linef(stderr, "The first tokens are too old for a new cluster, so it gets new ones, and your login and %s have changed. Back up %s again.\n"+
+		"If the cluster exists already, it rejects the new token. Then repeat this command once the cluster answers: that restores both logins.",
+		setup.AdminLoginFile, o.caDir)
 	others := slices.DeleteFunc(c.JoinedMachines(cmd.Context(), req), func(other string) bool { return other == req.Name })
 	if len(others) > 0 {
-		render.Linef(stderr, "For a new cluster, first invite these nodes again, also if they are already waiting:%s", inviteCommands(others, o.flags))
+		render.Linef(stderr, "For a new cluster, invite these nodes again, also if they are already waiting:%s\n"+
+			"If the cluster starts before that, it may reject the token of %s. Then invite that node again too.", inviteCommands(others, o.flags), req.Name)
 	}
 	return nil
 }

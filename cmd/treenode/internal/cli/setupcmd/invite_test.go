@@ -46,8 +46,10 @@ func TestLateInvitationLogsInToItsCluster(t *testing.T) {
 		if got, want := usertoken.Hash(own.Token), inv.Node.Founding[0].TokenHash; err != nil || got != want {
 			t.Errorf("logged in before: %v: got %v and a login with the hash %s, want %s", loggedIn, err, got, want)
 		}
-		if got, want := messages.String(), "treenode invite b"; !strings.Contains(got, want) {
-			t.Errorf("got the messages\n%s\nwant the advice %q", got, want)
+		for _, want := range []string{"treenode invite b", "it may reject the token of a"} {
+			if got := messages.String(); !strings.Contains(got, want) {
+				t.Errorf("got the messages\n%s\nwant the advice %q", got, want)
+			}
 		}
 	}
 }
