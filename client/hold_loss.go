@@ -31,7 +31,7 @@ func (h *Held) askLoss(ctx context.Context, timeout time.Duration) (claimState, 
 }
 
 // lossOnAnyNode asks all nodes for the change that ended the claim, because each lacks what happened while it
-// was away for long. It returns an error only if none responds.
+// was away for long. It returns an error if none responds, or if one that may have the change is too busy to look.
 func (h *Held) lossOnAnyNode(ctx context.Context) (*wire.HoldLoss, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -48,19 +48,23 @@ func (h *Held) lossOnAnyNode(ctx context.Context) (*wire.HoldLoss, error) {
 		}()
 	}
 	var failures []error
+	var busy error
 	for range endpoints {
 		r := <-results
 		if r.loss != nil {
 			return r.loss, nil
 		}
-		if r.err != nil {
+		switch code := CodeOf(r.err); {
+		case code == wire.CodeBusy || code == wire.CodeRateLimited:
+			busy = r.err
+		case r.err != nil && !IsInternal(r.err): // an audit log that can't be read counts as none
 			failures = append(failures, r.err)
 		}
 	}
 	if len(failures) == len(endpoints) {
 		return nil, failures[0]
 	}
-	return nil, nil //nolint:nilnil // no node has the change
+	return nil, busy
 }
 
 // isUndecided reports whether err is that of a request which the cluster has neither served nor rejected.

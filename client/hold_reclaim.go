@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"time"
 
@@ -14,15 +15,22 @@ import (
 const roundingSeconds = 2
 
 // resume restores the claim from the store's record of its expired lease. The caller holds h.writing.
-func (h *Held) resume() {
-	ctx, cancel := context.WithTimeout(context.Background(), maxRenewTimeout) // see reclaim
+func (h *Held) resume(ctx context.Context) {
+	attempt, cancel := context.WithTimeout(context.Background(), maxRenewTimeout) // see reclaim
 	defer cancel()
 	sent := h.c.renewer.now()
-	result, err := h.postResume(ctx)
+	result, err := h.postResume(attempt)
 	if code := CodeOf(err); code == wire.CodeConsumerNotFound || code == wire.CodeConflict {
 		return // released, or resumed by an earlier attempt; the next renewal tells which
 	}
 	h.reclaimed(result, sent, err)
+	h.c.renewer.mu.Lock()
+	unsaved := !h.done && h.endUnsaved()
+	h.c.renewer.mu.Unlock()
+	if err == nil && unsaved {
+		// The next renewal could not tell the record's end from one that somebody has set since.
+		_ = h.saveEnd(ctx) // retried after that renewal
+	}
 }
 
 func (h *Held) postResume(ctx context.Context) (wire.Result, error) {
@@ -48,6 +56,9 @@ func (h *Held) reclaim() {
 	send := func(name string) (wire.Result, error) {
 		if needed.ForSeconds > 0 {
 			_, err := h.c.Txn(WithDryRun(ctx), h.asHolder(reclaimTxn(claim, needed, name)))
+			if e, ok := errors.AsType[*Error](err); ok && e.Limit != nil && e.Limit.ResourceClass == wire.DurationClass {
+				return wire.Result{}, errorf(e.Code, "", "the longest duration of user %s would end a new claim too early", e.Limit.User)
+			}
 			if CodeOf(err) == wire.CodeLimitExceeded || isUndecided(err) {
 				return wire.Result{}, err
 			}

@@ -101,11 +101,12 @@ func (h *Held) update(ctx context.Context, s claimState, sent time.Duration) {
 func (h *Held) adopt(s claimState) {
 	h.judgeRestoredEnd(s)
 	hold := s.hold
+	putBack := h.restored && h.hasOwnEnd(s) // by another holder, or by a request whose response was lost
 	h.index = s.index
 	h.unclaimed = false
 	h.resumable = false
 	h.restored = false
-	h.limit.follow(s, h.c.renewer.now(), h.endUnsaved())
+	h.limit.follow(s, h.c.renewer.now(), putBack || h.endUnsaved())
 	if hold.Fence != 0 {
 		h.chosen.Fence = hold.Fence
 	}
@@ -216,7 +217,7 @@ func (h *Held) repair(ctx context.Context, s claimState, confirmed bool) {
 	case confirmed:
 	case !retry && !h.judgeLoss(ctx, s):
 	case s.resumable:
-		h.resume()
+		h.resume(ctx)
 	default:
 		h.reclaim()
 	}
@@ -237,6 +238,8 @@ func (h *Held) judgeLoss(ctx context.Context, s claimState) (reclaim bool) {
 	mayHaveExpired := !h.watched && r.now()-h.renewed >= h.lease
 	// With no evidence, such a hold would claim again.
 	needsEvidence := h.fenced && mayHaveExpired && h.unrecorded(s)
+	// So would this one, but it asks all nodes only if the first fails, because many return at once.
+	lacksRestoredClaim := h.restored && (h.fenced || h.watched) && s.hold == nil && !s.resumable
 	consumer := h.chosen.Consumer
 	r.mu.Unlock()
 	var loss *wire.HoldLoss
@@ -245,10 +248,8 @@ func (h *Held) judgeLoss(ctx context.Context, s claimState) (reclaim bool) {
 		// After an error the cause stays unknown, which must not delay stopping the holder.
 		_, loss, err = h.askLoss(ctx, watchInterval)
 	}
-	if needsEvidence && loss == nil {
-		var othersErr error
-		loss, othersErr = h.lossOnAnyNode(ctx)
-		if loss == nil && (othersErr != nil || isUndecided(err)) {
+	if (needsEvidence && loss == nil) || (lacksRestoredClaim && isUndecided(err)) {
+		if loss, err = h.lossOnAnyNode(ctx); err != nil {
 			return false // the next renewal asks again
 		}
 	}

@@ -9,6 +9,15 @@ func (h *Held) markEndUnsaved() { h.unsaved = &endWatch{} }
 // endUnsaved reports whether the store lacks the holder's end or lease. The caller holds renewer.mu.
 func (h *Held) endUnsaved() bool { return h.unsaved != nil }
 
+// hasOwnEnd reports whether an intact claim has the end that the holder knows. The caller holds renewer.mu.
+func (h *Held) hasOwnEnd(s claimState) bool {
+	if s.hold.Until == nil {
+		return false
+	}
+	end := h.c.renewer.now() + s.hold.Until.Sub(s.now)
+	return (end - h.end).Abs() <= endTolerance
+}
+
 // judgeRestoredEnd decides whether the holder's end or that of a restored cluster counts. It must get the first
 // state of the claim or of its expired lease, because resuming changes the revision. The caller holds renewer.mu.
 func (h *Held) judgeRestoredEnd(s claimState) {
@@ -18,7 +27,8 @@ func (h *Held) judgeRestoredEnd(s claimState) {
 	h.endJudged = true
 	// Two restores of one backup use the same revisions, so the holder's may be higher than a later one.
 	setSinceRestore := s.resumableFrom != 0 && s.revision >= s.resumableFrom
-	if setSinceRestore || s.revision > h.revision {
+	newerInBackup := h.revision != 0 && s.revision > h.revision // a node of an earlier version tells no revision
+	if setSinceRestore || newerInBackup {
 		h.unsaved = nil
 	} else if h.end != 0 {
 		h.markEndUnsaved()

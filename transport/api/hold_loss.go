@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -55,49 +56,89 @@ func (c *call) auditedLosses(view *fsm.View, consumer tree.UUID, after uint64) (
 	if err != nil {
 		return nil, err
 	}
-	records := slices.DeleteFunc(page.Records, func(r audit.Record) bool {
-		return r.Kind != audit.Change || r.Index > view.Index || slices.Contains(r.Did, audit.Unknown)
-	})
-	claim, ok := endedClaimIn(records)
-	if !ok || !c.mayHaveHeld(view.Tree, &claim) {
+	claim, records := lastClaimIn(slices.DeleteFunc(page.Records, func(r audit.Record) bool { return r.Index > view.Index }))
+	if len(records) == 0 || !c.mayHaveHeld(view.Tree, &claim) {
 		return nil, nil
 	}
-	var losses []wire.HoldLoss
-	for _, r := range records {
-		expired := slices.Contains(r.Ops, tree.EndHolds{}.Kind())
-		ended := endsClaim(r) || slices.Contains(r.Ops, tree.Release{}.Kind()) // releasing an expired lease changes no values
-		switch {
-		case r.Index <= after || !ended:
-		case !expired:
-			return []wire.HoldLoss{{Consumer: consumer.String(), User: r.User, Client: r.Client}}, nil
-		case losses == nil:
-			until, _ := time.Parse(time.RFC3339, valueBefore(r, "until")) // zero if it had no end
-			losses = []wire.HoldLoss{{Consumer: consumer.String(), Expired: true, Until: until}}
+	complete := startsClaim(records[len(records)-1])
+	records = slices.DeleteFunc(records, func(r audit.Record) bool { return r.Index <= after })
+	loss, ok := listedLoss(records)
+	if !ok && complete {
+		loss, ok = unlistedRelease(records)
+	}
+	if !ok {
+		return nil, nil
+	}
+	loss.Consumer = consumer.String()
+	return []wire.HoldLoss{loss}, nil
+}
+
+// lastClaimIn returns the last owner and the start of a claim that has ended, and the part of its history that is
+// certainly that owner's. Histories are newest first. If one lacks the beginning, the start is too late.
+func lastClaimIn(history []audit.Record) (claim tree.ExpiredClaim, own []audit.Record) {
+	otherOwner := false
+	for i, r := range history {
+		if isListed(r) {
+			claim.Started = tree.Time(r.Time.UnixMicro())
+		}
+		project, user := consumerValue(r, "project"), consumerValue(r, "user")
+		showsOwner := (startsClaim(r) || endsClaim(r)) && (r.MoreChanges == 0 || user != "")
+		if !showsOwner || otherOwner {
+			continue
+		}
+		otherOwner = own != nil && (project != claim.Project || user != claim.User)
+		if !otherOwner {
+			claim.Project, claim.User = project, user
+			own = history[:i+1]
 		}
 	}
-	return losses, nil
+	return claim, own
 }
 
-// endedClaimIn returns the last owner and the start of a claim that has ended, from its history. If that lacks
-// the beginning, the start is too late.
-func endedClaimIn(records []audit.Record) (claim tree.ExpiredClaim, ok bool) {
-	i := slices.IndexFunc(records, endsClaim)
-	if i < 0 {
-		return claim, false
+// listedLoss returns the change that the records show to have ended a claim. A release takes precedence.
+func listedLoss(records []audit.Record) (loss wire.HoldLoss, ok bool) {
+	for _, r := range records {
+		ended := endsClaim(r) || isRelease(r) // releasing an expired lease changes no values
+		switch {
+		case !isListed(r) || !ended:
+		case !isExpiry(r):
+			return wire.HoldLoss{User: r.User, Client: r.Client}, true
+		case !ok:
+			until, _ := time.Parse(time.RFC3339, consumerValue(r, "until")) // zero if it had no end
+			loss, ok = wire.HoldLoss{Expired: true, Until: until}, true
+		}
 	}
-	claim.Project = valueBefore(records[i], "project")
-	claim.User = valueBefore(records[i], "user")
-	claim.Started = tree.Time(records[len(records)-1].Time.UnixMicro())
-	return claim, true
+	return loss, ok
 }
 
-func endsClaim(r audit.Record) bool { return slices.Contains(r.Did, "released") }
+// unlistedRelease returns a release of more claims than its record lists, if no expiry can have ended the claim.
+func unlistedRelease(records []audit.Record) (wire.HoldLoss, bool) {
+	mayHaveExpired := slices.ContainsFunc(records, func(r audit.Record) bool { return r.Kind != audit.Change || isExpiry(r) })
+	i := slices.IndexFunc(records, isRelease)
+	if mayHaveExpired || i < 0 {
+		return wire.HoldLoss{}, false
+	}
+	if slices.ContainsFunc(records[i+1:], isRelease) {
+		return wire.HoldLoss{}, true // by one of several users
+	}
+	return wire.HoldLoss{User: records[i].User, Client: records[i].Client}, true
+}
 
-// valueBefore returns what a field of the consumer was before a record of its history changed it, or "".
-func valueBefore(r audit.Record, field string) string {
+// isListed reports whether a record of a claim's history is certainly about that claim.
+func isListed(r audit.Record) bool {
+	return r.Kind == audit.Change && !slices.Contains(r.Did, audit.Unknown)
+}
+
+func startsClaim(r audit.Record) bool { return slices.Contains(r.Did, "claimed") }
+func endsClaim(r audit.Record) bool   { return slices.Contains(r.Did, "released") }
+func isRelease(r audit.Record) bool   { return slices.Contains(r.Ops, tree.Release{}.Kind()) }
+func isExpiry(r audit.Record) bool    { return slices.Contains(r.Ops, tree.EndHolds{}.Kind()) }
+
+// consumerValue returns the value that a record of a consumer's history gave to a field or removed from it, or "".
+func consumerValue(r audit.Record, field string) string {
 	for _, v := range r.Changes {
 		if v.Kind == string(tree.ChangedConsumer) && v.Field == field {
-			return v.Before
+			return cmp.Or(v.After, v.Before)
 		}
 	}
 	return ""

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -48,9 +49,14 @@ func (l *storedLab) restart() {
 	l.s = newTestServer(l.t, restartedNode{l.node, l.node.View().Index}, Config{Auth: l, AuditDir: dir})
 }
 
-func (l *storedLab) renew(token string, lossesAfter uint64) (resp wire.RenewedHolds) {
+func (l *storedLab) renew(token string, lossesAfter uint64) wire.RenewedHolds {
 	l.t.Helper()
-	text := l.want(200, token, "POST /v1/holds/renew", fmt.Sprintf(`{"consumers": [%q], "losses_after": %d}`, claimID(1), lossesAfter))
+	return l.renewClaim(token, 1, lossesAfter)
+}
+
+func (l *storedLab) renewClaim(token string, n int, lossesAfter uint64) (resp wire.RenewedHolds) {
+	l.t.Helper()
+	text := l.want(200, token, "POST /v1/holds/renew", fmt.Sprintf(`{"consumers": [%q], "losses_after": %d}`, claimID(n), lossesAfter))
 	if err := json.Unmarshal([]byte(text), &resp); err != nil {
 		l.t.Fatal(err)
 	}
@@ -80,6 +86,73 @@ func TestReleaseIsFoundAfterRestart(t *testing.T) {
 		if got := l.renew("bob", seen).Losses; len(got) != 1 {
 			t.Errorf("expired first: %t: the owner's revoked token got the losses %+v, want the release", expired, got)
 		}
+	}
+}
+
+// A line of the audit log has no room for the values of so many claims.
+func TestReleaseOfManyClaimsIsFoundAfterRestart(t *testing.T) {
+	const claims = 100
+	for _, expired := range []bool{false, true} {
+		l := newStoredLab(t)
+		l.want(200, "olga", "POST /v1/populate", `{"providers": [{"name": "large", "inventories": {"VCPU": {"total": 100}}}]}`)
+		var all []string
+		for n := 1; n <= claims; n++ {
+			l.txn(200, "bob", claimOp(n, "large", oneCPU), holdOp(n, leased))
+			all = append(all, `"`+claimID(n)+`"`)
+		}
+		seen := l.node.View().Index
+		if expired {
+			if err := l.node.EndHolds(); err != nil {
+				t.Fatal(err)
+			}
+			all = all[claims-1:]
+		}
+		l.txn(200, "olga", `{"release": {"consumers": [`+strings.Join(all, ", ")+`]}}`)
+		l.restart()
+		if got := l.renewClaim("bob", claims, seen).Losses; len(got) != 1 || got[0].Expired || got[0].User != "olga" {
+			t.Errorf("expired first: %t: the owner got the losses %+v, want olga's release", expired, got)
+		}
+		if got := l.renewClaim("ann", claims, seen).Losses; len(got) != 0 {
+			t.Errorf("expired first: %t: another user got the losses %+v, want none", expired, got)
+		}
+	}
+}
+
+// The claim has reached its end together with many others, so a later release of many claims is not its own.
+func TestUnlistedExpiryIsNoRelease(t *testing.T) {
+	const claims = 200
+	l := newStoredLab(t)
+	l.want(200, "olga", "POST /v1/populate", `{"providers": [{"name": "large", "inventories": {"VCPU": {"total": 200}}}]}`)
+	var ended tree.EndHolds
+	var others []string
+	for n := 1; n <= claims; n++ {
+		l.txn(200, "bob", claimOp(n, "large", oneCPU), holdOp(n, `"for_seconds": 1`))
+		consumer, _ := tree.ParseUUID(claimID(n))
+		if n > claims/2 {
+			others = append(others, `"`+claimID(n)+`"`)
+		} else {
+			ended.Holds = append(ended.Holds, tree.EndedHold{Consumer: consumer, Revision: l.node.View().Tree.Revision()})
+		}
+	}
+	seen := l.node.View().Index
+	l.apply(ended)
+	l.txn(200, "olga", `{"release": {"consumers": [`+strings.Join(others, ", ")+`]}}`)
+	l.restart()
+	if got := l.renewClaim("bob", claims/2, seen).Losses; len(got) != 0 && !got[0].Expired {
+		t.Errorf("got the losses %+v, want no release", got)
+	}
+}
+
+func TestLossOfAFormerOwnerIsNotShown(t *testing.T) {
+	l := newStoredLab(t)
+	l.txn(200, "bob", claimOp(1, "other", oneCPU), holdOp(1, leased))
+	l.txn(200, "olga", releaseOp(1))
+	l.txn(200, "ann", claimOp(1, "other", oneCPU), holdOp(1, `"for_seconds": 1`))
+	consumer, _ := tree.ParseUUID(claimID(1))
+	l.apply(tree.EndHolds{Holds: []tree.EndedHold{{Consumer: consumer, Revision: l.node.View().Tree.Revision()}}})
+	l.restart()
+	if got := l.renew("ann", 0).Losses; len(got) != 1 || !got[0].Expired {
+		t.Errorf("got the losses %+v, want only the expiry of ann's own claim", got)
 	}
 }
 

@@ -554,7 +554,12 @@ func TestNewLongestDurationDoesNotShortenReclaimedHold(t *testing.T) {
 		holding(t, func(t *testing.T, r *renewing, c *client.Client) {
 			f := gpus(1)
 			f.Project, f.User, f.Details = "lab", "eva", &wire.ConsumerDetails{Login: "eva"}
-			h := must(c.Hold(t.Context(), f, client.HoldOptions{Fenced: true, Persistent: true}))(t)
+			o := client.HoldOptions{Fenced: true, Persistent: true, Unconfirmed: func(err error) {
+				if client.CodeOf(err) == wire.CodeLimitExceeded && !strings.Contains(err.Error(), "longest duration of user eva") {
+					t.Errorf("%+v: got the warning %q, want one that names the longest duration", test, err)
+				}
+			}}
+			h := must(c.Hold(t.Context(), f, o))(t)
 			if test.end != 0 {
 				ok(t, h.SetEnd(t.Context(), test.end))
 			}
