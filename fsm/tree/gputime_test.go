@@ -204,6 +204,9 @@ func TestOutageIsTakenBackHoweverAClaimEnds(t *testing.T) {
 		{"made again", leased, []Op{release, claimGPUs(10, "ann", 1)}, heldFor(9)},
 		{"timed", timed, []Op{release}, heldFor(9) - heldFor(5)},
 		{"timed, with a job", timed, []Op{seen(back), release}, heldFor(9)},
+		{"timed, and given a lease", timed, []Op{lease(10, 30), release}, heldFor(9)},
+		{"timed, and given a lease in two steps", timed, []Op{lease(10, 0), lease(10, 30), release}, heldFor(9)},
+		{"given a new lease at once", leased, []Op{lease(10, 30), release}, heldFor(9) - heldFor(7)},
 		{"permanent", permanent, []Op{release}, heldFor(9)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -213,6 +216,26 @@ func TestOutageIsTakenBackHoweverAClaimEnds(t *testing.T) {
 			equal(t, "BeforeOutage of the earlier state", s.BeforeOutage(job), awaited)
 		})
 	}
+}
+
+// Each change of a hold restarts its lease, so its owner can keep a claim without a renewal.
+func TestClaimThatIsKeptByExtensionsCountsInFull(t *testing.T) {
+	const back, end = 10 * hourMicros, 20 * hourMicros
+	s := leaseGPU(t, hourMicros).AfterGap(3*hourMicros, back, true)
+	for at := Time(back); at < end; at += 20 * second {
+		s = applyAt(t, s, at, lease(10, 30))
+	}
+	wantGPUHours(t, applyAt(t, s, end, Release{[]UUID{testUUID(10)}}), "ann", end, heldFor(19))
+}
+
+// The claim's end passes in the first outage. Its job returns from that, but not from the second.
+func TestTimedClaimCountsThroughAnOutageFromWhichItsJobReturned(t *testing.T) {
+	const back, end = 10 * hourMicros, 20 * hourMicros
+	job := testUUID(10)
+	s := applyAt(t, leaseGPU(t, hourMicros), hourMicros, holdFor(10, 4*60*60))
+	s = applyAt(t, s.AfterGap(3*hourMicros, back, true), back, SetLastSeen{[]LastSeen{{job, back}}})
+	s = applyAt(t, s.AfterGap(back, end, true), end, Release{[]UUID{job}})
+	wantGPUHours(t, s, "ann", end, heldFor(19)-heldFor(10))
 }
 
 func TestUnusedRecordIsNotCharged(t *testing.T) {

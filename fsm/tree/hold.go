@@ -107,9 +107,10 @@ func (o SetHold) apply(d *draft) error {
 			return err
 		}
 	}
-	// Without a lease, earlier gaps in the log may have been idle time. They say nothing about the new holder.
-	if known && old.Lease == 0 && o.Lease != 0 {
-		if err := d.noteReturn(o.Consumer, d.at); err != nil {
+	// A claim that has outlasted a gap by its whole lease is in use, since changes like this one keep it. For a claim
+	// that had no lease, that is every gap: those may have been idle time.
+	if before, held := d.base.holds.get(o.Consumer); held && o.Lease != 0 {
+		if err := d.noteReturn(o.Consumer, d.at-Time(before.Lease)*second); err != nil {
 			return err
 		}
 	}

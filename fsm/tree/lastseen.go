@@ -76,7 +76,7 @@ func (g *gap) awaits(uuid UUID, c *consumer) bool {
 
 // BeforeOutage returns until when a claim of GPUs counts if it ends now, or 0 if it counts in full. A leased
 // claim counts until the start of the first outage from which its job has not returned. A timed claim counts
-// until its end, if that has passed in such an outage.
+// until its end or its job's last return, whichever is later, if its end has passed before such an outage was over.
 func (s *State) BeforeOutage(consumer UUID) Time {
 	c, _ := s.consumer(consumer)
 	return s.beforeOutage(consumer, c)
@@ -92,13 +92,15 @@ func (t *tables) beforeOutage(uuid UUID, c *consumer) Time {
 	if !held {
 		return 0
 	}
+	seen := c.updated
 	for i := range t.gaps {
 		switch g := &t.gaps[i]; {
 		case !g.awaits(uuid, c):
+			seen = max(seen, g.until)
 		case hold.Lease != 0:
 			return g.from
 		case hold.Until < g.until:
-			return max(hold.Until, c.updated)
+			return max(hold.Until, seen)
 		}
 	}
 	return 0
