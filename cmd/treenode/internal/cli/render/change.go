@@ -63,6 +63,10 @@ func ChangeLine(c *wire.Change, names map[string]string) string {
 			words = append(words, c.Name, "runs without a claim:", value)
 			break
 		}
+		if c.Field == "last_seen" {
+			words = append(words, named(c.Consumer), "counts only until", value, "because of an outage")
+			break
+		}
 		words = append(words, named(c.Consumer), "ran without a claim:", cmp.Or(strings.TrimSpace(c.Name+" "+c.Class), c.Field), value)
 	case "aggregate":
 		words = append(words, c.Name, "aggregate", named(cmp.Or(c.After, c.Before)))

@@ -18,6 +18,9 @@ func (s *Session) undoReleases(ctx context.Context, changes []wire.Change) []str
 	var order []string
 	byConsumer := map[string][]wire.Change{}
 	for _, c := range changes {
+		if c.Kind == "unclaimed" { // it only says what time counts
+			continue
+		}
 		ofClaim := c.Kind == "allocation" || c.Kind == "consumer"
 		if !ofClaim || c.After != "" {
 			return nil
