@@ -501,3 +501,20 @@ func TestAddedGPUDoesNotDelayReservation(t *testing.T) {
 		t.Errorf("the reservation is certain to have room at %d, want %d", got, want)
 	}
 }
+
+// The GPU that was planned for a claim loses the trait that the claim needs.
+func TestReservationLeavesGPUThatLosesItsTrait(t *testing.T) {
+	const fast = "CUSTOM_FAST"
+	f := newFarm(t, 2, 2)
+	f.apply(tree.CreateTrait{Trait: fast}, tree.ChangeTraits{Provider: tree.ByName("m1-gpu0"), Traits: []string{fast}})
+	f.join("first", 1, trait(fast))
+	f.join("both on m2", 2, below(2))
+	f.join("second", 1, trait(fast))
+	f.want("at first", f.serve(), "first both on m2")
+	f.apply(tree.ChangeTraits{Provider: tree.ByName("m1-gpu0"), Mode: tree.Remove, Traits: []string{fast}},
+		tree.ChangeTraits{Provider: tree.ByName("m2-gpu0"), Traits: []string{fast}})
+	f.join("any", 1)
+	f.want("with the trait on m2", f.serve(), "any")
+	f.release("both on m2")
+	f.want("after the job on m2", f.serve(), "second")
+}

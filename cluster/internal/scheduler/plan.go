@@ -183,6 +183,7 @@ func (r *Round) newReservation(c *Claim, placed tree.Claim) *reservation {
 	for _, p := range res.parts {
 		p.setMost(r.state, request, len(c.choice.Consumers))
 	}
+	res.marks = res.plannedMarks(r.state, request)
 	if i := slices.IndexFunc(res.parts, func(p *part) bool { return p.match(p.supply(r.state), false) == nil }); i >= 0 {
 		res.machine = res.parts[i].machine
 	}
@@ -234,10 +235,28 @@ func isMachine(p tree.Provider) bool { return machinemark.IsMarked(p.HasTrait) }
 // interchangeable reports whether a request can use b in place of a: they agree in every trait and
 // aggregate that it names. So a claim for one model of GPU does not reserve a machine's other models.
 func interchangeable(a, b tree.Provider, request *candidates.Request) bool {
-	traitDiffers := func(trait string) bool { return a.HasTrait(trait) != b.HasTrait(trait) }
-	aggregateDiffers := func(aggregate tree.UUID) bool { return a.InAggregate(aggregate) != b.InAggregate(aggregate) }
-	return !slices.Contains(request.Avoid, b.UUID()) && !slices.ContainsFunc(request.Groups, func(g candidates.Group) bool {
-		return slices.ContainsFunc(slices.Concat(g.Required...), traitDiffers) || slices.ContainsFunc(g.Forbidden, traitDiffers) ||
-			slices.ContainsFunc(slices.Concat(g.MemberOf...), aggregateDiffers) || slices.ContainsFunc(g.NotMember, aggregateDiffers)
-	})
+	return !slices.Contains(request.Avoid, b.UUID()) && slices.Equal(marksOf(a, request), marksOf(b, request))
+}
+
+// marksOf returns, for each trait and aggregate that a request names, whether a provider has it.
+func marksOf(p tree.Provider, request *candidates.Request) (marks []bool) {
+	for _, g := range request.Groups {
+		for _, trait := range append(slices.Concat(g.Required...), g.Forbidden...) {
+			marks = append(marks, p.HasTrait(trait))
+		}
+		for _, aggregate := range append(slices.Concat(g.MemberOf...), g.NotMember...) {
+			marks = append(marks, p.InAggregate(aggregate))
+		}
+	}
+	return marks
+}
+
+// plannedMarks returns the marks that the planned providers of a reservation have in s.
+func (res *reservation) plannedMarks(s *tree.State, request *candidates.Request) (marks []bool) {
+	for _, a := range res.planned() {
+		if provider, ok := s.Find(a.Provider); ok {
+			marks = append(marks, marksOf(provider, request)...)
+		}
+	}
+	return marks
 }

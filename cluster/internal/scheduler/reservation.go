@@ -14,6 +14,8 @@ import (
 type reservation struct {
 	machine tree.UUID // the first machine that lacks room
 	parts   []*part
+	// marks are the plannedMarks at the time of the plan.
+	marks []bool
 	// refused is the claim from which the reservation was made, if it was not planned.
 	refused tree.UUID
 	// behind is set if the claim also needs what earlier ones have reserved. It reserves what they leave.
@@ -271,20 +273,25 @@ func (r *Round) nextReservation(c *Claim, old *reservation) *reservation {
 // renewed returns a reservation of the same amounts as a valid one, with the providers that could supply them now.
 // So it also covers a GPU that was added to its machine.
 func (r *Round) renewed(old *reservation, c *Claim) *reservation {
-	var planned []tree.AllocationOf
-	for _, p := range old.parts {
+	res := r.newReservation(c, tree.Claim{Consumers: []tree.ConsumerClaim{{Allocations: old.planned()}}})
+	res.behind = old.behind
+	return res
+}
+
+// planned returns what the plan takes of each provider.
+func (res *reservation) planned() (planned []tree.AllocationOf) {
+	for _, p := range res.parts {
 		for i, amount := range p.amounts {
 			if amount > 0 {
 				planned = append(planned, tree.AllocationOf{Provider: tree.ByUUID(p.usable[i]), Class: p.class, Amount: amount})
 			}
 		}
 	}
-	res := r.newReservation(c, tree.Claim{Consumers: []tree.ConsumerClaim{{Allocations: planned}}})
-	res.behind = old.behind
-	return res
+	return planned
 }
 
-// suits reports whether a claim still accepts the devices of its reservation. It does not once a GPU has broken.
+// suits reports whether a claim still accepts the devices of its reservation. It does not once a GPU has broken,
+// or a planned provider has changed in a trait or an aggregate that the claim names.
 func (r *Round) suits(res *reservation, c *Claim) bool {
 	for _, p := range res.parts {
 		for _, id := range p.usable {
@@ -294,7 +301,7 @@ func (r *Round) suits(res *reservation, c *Claim) bool {
 			}
 		}
 	}
-	return true
+	return slices.Equal(res.marks, res.plannedMarks(r.state, &c.choice.Request))
 }
 
 // valid reports whether a reservation will still be fulfilled by waiting. One whose parts are
