@@ -86,6 +86,24 @@ func (n *Nest) dryRun(ctx context.Context, request wire.FindClaim) *client.Error
 	return rejection
 }
 
+// dryRunBeside is like dryRun, for a question that includes amounts of the enclosing jobs. A limit counts those
+// twice, so only the explanation matters. An older node gives none with such a rejection, so it is asked for one.
+func (n *Nest) dryRunBeside(ctx context.Context, request wire.FindClaim, q wire.Question) *client.Error {
+	request.Question = q
+	rejection := n.dryRun(ctx, request)
+	if rejection == nil || rejection.Limit == nil || rejection.Explanation != nil {
+		return rejection
+	}
+	explanation, err := n.Client.Explain(ctx, q)
+	if e, failed := errors.AsType[*client.Error](err); failed && !e.IsRejected() {
+		return e
+	}
+	if err == nil && explanation.Found == 0 { // a policy may deny the search
+		rejection.Explanation = &explanation
+	}
+	return rejection
+}
+
 // Check returns an error that wraps ErrNestedWait if a request can be met only after an enclosing job has
 // ended. The real request reports any other problem.
 func (n *Nest) Check(ctx context.Context, request wire.FindClaim) error {
@@ -132,11 +150,9 @@ func (n *Nest) checkOnce(ctx context.Context, request wire.FindClaim) error {
 	case !fitsLater(rejection):
 		return nil
 	}
-	// A limit may reject the next questions, because it counts the enclosing jobs' amounts twice. So only the
-	// explanation matters, which such a rejection has too if nothing fits, except from an older node.
-	rejection = dryRun(queryWithClaims(q, outer, true))
+	rejection = n.dryRunBeside(ctx, request, queryWithClaims(q, outer, true))
 	if rejection != nil && rejection.Code == wire.CodeInvalid { // a member of the cluster is too old to avoid providers
-		rejection = dryRun(queryWithClaims(q, outer, false))
+		rejection = n.dryRunBeside(ctx, request, queryWithClaims(q, outer, false))
 	}
 	if rejection == nil || rejection.Explanation == nil || rejection.Explanation.Cut || fitsLater(rejection) {
 		return nil
@@ -150,7 +166,7 @@ func (n *Nest) checkOnce(ctx context.Context, request wire.FindClaim) error {
 			sameKind.Count = 0
 			sum.GPUs = &sameKind
 		}
-		rejection = dryRun(sum)
+		rejection = n.dryRunBeside(ctx, request, sum)
 	}
 	switch {
 	case rejection != nil && !rejection.IsRejected(): // a later check decides
