@@ -300,6 +300,8 @@ func requesterName(loss *wire.HoldLoss) string {
 		return "somebody"
 	case loss.User != "":
 		name = "user " + loss.User
+	case loss.Client == "":
+		return "an unknown user"
 	}
 	if loss.Client != "" {
 		name += " at " + loss.Client
