@@ -119,27 +119,21 @@ func TestReleaseOfUnheardClaimEndsJob(t *testing.T) {
 	})
 }
 
-// A node forgets its recent changes when it restarts, and an old cluster keeps no record of expired leases.
-func TestAuditTellsReleaseFromExpiry(t *testing.T) {
-	for op, want := range map[string]State{"release": Done, "end_holds": Running} {
+// An old cluster keeps no record of expired leases, so only the change that a node looks up tells why a claim is gone.
+func TestLossTellsReleaseFromExpiry(t *testing.T) {
+	for expired, want := range map[bool]State{false: Done, true: Running} {
 		simulate(t, func(t *testing.T, b *box) {
 			j := b.start(named("a")).awaitState(Running)
 			b.release("a")
 			b.store.Always(clienttest.LostRequest)
 			time.Sleep(2 * time.Minute)
 			b.store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
-				var resp any
-				switch r.URL.Path {
-				case "/v1/history":
-					resp = wire.History{Records: []wire.AuditRecord{{Kind: "change", Index: 1000, Outcome: "applied", Ops: []string{op}}}}
-				case "/v1/holds/renew":
-					resp = withoutEvidence(t, store, r)
-				default:
+				if r.URL.Path != "/v1/holds/renew" {
 					store.ServeHTTP(w, r)
 					return
 				}
 				w.Header().Set("Content-Type", "application/json")
-				_ = json.NewEncoder(w).Encode(resp) // the job may have given up the request
+				_ = json.NewEncoder(w).Encode(withLossOnly(t, store, r, expired)) // the job may have given up the request
 			})
 			time.Sleep(time.Minute)
 			j.awaitState(want)
@@ -148,14 +142,17 @@ func TestAuditTellsReleaseFromExpiry(t *testing.T) {
 	}
 }
 
-// withoutEvidence returns the response to a renewal without what tells why a claim is gone.
-func withoutEvidence(t *testing.T, store http.Handler, r *http.Request) (resp wire.RenewedHolds) {
+// withLossOnly returns the response to a renewal in which only the losses tell why a claim is gone.
+func withLossOnly(t *testing.T, store http.Handler, r *http.Request, expired bool) (resp wire.RenewedHolds) {
 	w := httptest.NewRecorder()
 	store.ServeHTTP(w, r)
 	if err := json.Unmarshal(w.Body.Bytes(), &resp); err != nil {
 		t.Error(err)
 	}
-	resp.Losses, resp.ResumableFrom = nil, 0
+	resp.ResumableFrom = 0
+	for i := range resp.Losses {
+		resp.Losses[i].Expired = expired
+	}
 	return resp
 }
 
