@@ -114,8 +114,8 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 		switch {
 		case repeated && e.Code == wire.CodeUnauthenticated && e.IsRejected():
 			return result, sent, err // the caller must learn that it needs a new token
-		case e.Code == wire.CodeClusterMismatch && settingsOf(ctx).followRestore && wait > 0:
-			// The request id stays: the backup may have its result.
+		case (e.Code == wire.CodeClusterMismatch || e.clusterReplaced) && settingsOf(ctx).followRestore && wait > 0:
+			retryID = cmp.Or(retryID, e.RequestID) // the backup may have its result
 			c.renewer.followRestore(c)
 			unknown = nil
 			e = errorf(wire.CodeNotReady, "", "the cluster was restored or replaced while the claim was waiting")

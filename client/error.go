@@ -92,8 +92,10 @@ type Error struct {
 
 	cause error
 	// alsoCode is a second code for Is, if programs rely on a Code that is less precise.
-	alsoCode    Code
-	lastAttempt error // why the last attempt failed, if the context then ended
+	alsoCode Code
+	// clusterReplaced is set if the outcome is unknown, and the endpoints now answer as another cluster.
+	clusterReplaced bool
+	lastAttempt     error // why the last attempt failed, if the context then ended
 	// authoritative is set for a rejection that also holds for earlier calls with the same request ID.
 	authoritative bool
 }

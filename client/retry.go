@@ -447,7 +447,9 @@ func (k *call) unknownError(cause error) error {
 	if f := k.mostInformative(); f != nil {
 		e.Message += "; one attempt failed with " + string(f.err.Code) + ": " + f.summary()
 	}
-	return k.newError(e, cause)
+	err := k.newError(e, cause)
+	err.clusterReplaced = k.clusterReplaced()
+	return err
 }
 
 func (k *call) newError(e *wire.Error, cause error) *Error {

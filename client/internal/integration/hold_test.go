@@ -529,6 +529,25 @@ func TestPersistentHoldFollowsRestore(t *testing.T) {
 	}
 }
 
+// The old cluster may have executed the open request, but the restored one has given that up.
+func TestWaitFollowsRestoreAfterUnknownOutcome(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		h := must(c.Hold(t.Context(), gpus(3), client.HoldOptions{}))(t)
+		r.nodes[0].Always(says(wire.CodeOutcomeUnknown))
+		done := make(chan error, 1)
+		go func() {
+			_, err := c.ClaimInTurn(client.WithFollowRestore(t.Context()), gpus(1), time.Minute, func(wire.Waiting) {})
+			done <- err
+		}()
+		synctest.Wait()
+		r.restore(t, h)
+		if err := <-done; err != nil {
+			t.Errorf("got the error %v, want a claim in the restored cluster", err)
+		}
+		ok(t, h.Release(t.Context()))
+	})
+}
+
 func TestUnfencedHoldYieldsAfterRestore(t *testing.T) {
 	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
 		h := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{Persistent: true}))(t)
