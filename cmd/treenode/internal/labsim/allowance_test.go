@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// This file says how long a promise may take. Each wait is one that the manual states.
+// This file says how long a promise may take. Each wait is one that the manual states, or a margin that doc.go lists.
 
 const (
 	// atOnce is how long something may take that is promised at once.
@@ -37,6 +37,8 @@ const (
 	silence = time.Minute
 	// stopAllowance is how long, beyond one lease, the cluster keeps the claim of a job that does not stop.
 	stopAllowance = time.Minute
+	// longestElection is the time between two log entries from which a timed claim gets extra time.
+	longestElection = 8 * time.Second
 	// maxExtraTime limits the extra time that a timed claim gets after an outage.
 	maxExtraTime = 5 * time.Minute
 )

@@ -33,6 +33,18 @@ func (c *timedClaim) held() bool {
 	return c.consumer != "" && !c.released && time.Now().Before(end)
 }
 
+// mayHaveExtraTime reports whether a timed claim has met an outage. An election alone is none.
+func (r *request) mayHaveExtraTime() bool {
+	entries := r.lab.journal.since(r.submitted)
+	for i, e := range entries[1:] {
+		before := entries[i]
+		if r.claimIn(before.facts) != nil && (e.restarts || elapsed(before.logTime, e.logTime) >= longestElection) {
+			return true
+		}
+	}
+	return r.lab.restoredAt.After(r.submitted)
+}
+
 // heldClaim returns a timed claim that is held, and makes one if there is none. It may return nil.
 func (a *action) heldClaim() *timedClaim {
 	if c := pickIf(a.Rand, a.claims, (*timedClaim).held); c != nil {
@@ -91,7 +103,7 @@ func (a *action) claim(c *timedClaim) *timedClaim {
 		end.sent, end.acknowledged = later(end.sent, c.heard.Add(-clockError)), time.Now()
 	case isRefusal(err) && c.barredSince(c.submitted), client.IsUnknown(err) && c.barredSince(c.submitted):
 	case client.CodeOf(err) == wire.CodeLimitExceeded && c.tooLong():
-	case a.restoredAt.After(c.submitted): // only a job follows a restore
+	case c.wait == 0 && client.CodeOf(err) == wire.CodeClusterMismatch && a.restoredAt.After(c.submitted):
 	case c.named != nil && client.IsRejected(err):
 		c.checkNamedRejection(err)
 	default:
@@ -147,7 +159,7 @@ func (c *timedClaim) prepare() {
 		if c.wait == 0 {
 			ctx = client.WithRequestID(ctx, requestID)
 		}
-		result, err := api.ClaimInTurn(ctx, find, c.wait, func(w wire.Waiting) { c.lab.locked(func() { c.hear(w) }) })
+		result, err := api.ClaimInTurn(client.WithFollowRestore(ctx), find, c.wait, func(w wire.Waiting) { c.lab.locked(func() { c.hear(w) }) })
 		if err != nil {
 			return wire.Chosen{}, err
 		}
@@ -222,9 +234,12 @@ func (a *action) extend(r *request, consumer string, length time.Duration) {
 
 // checkRefusedExtension checks that only a longest duration or a backfill keeps a claim from being extended.
 func (l *lab) checkRefusedExtension(r *request, consumer string, end *endRequest, err error) {
+	othersWait := slices.ContainsFunc(l.allRequests(), func(other *request) bool {
+		return other != r && (other.asking || other.lingers() || other.returning() || later(other.lastGranted, other.ended).After(end.sent.Add(-clockError)))
+	})
 	explained := l.journal.anySince(end.sent.Add(-clockError), func(b *facts) bool {
 		c := b.claims[consumer]
-		if c == nil || c.hold.Backfill {
+		if c == nil || (c.hold.Backfill && othersWait) {
 			return true
 		}
 		longest := b.longest(c.user)

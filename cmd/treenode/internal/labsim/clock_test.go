@@ -98,6 +98,11 @@ func (l *lab) uncertainty(t time.Time) (sum time.Duration) {
 	return sum
 }
 
+// restartedSince reports whether the cluster has taken its time from the clocks since t, after a boot or a restore.
+func (l *lab) restartedSince(t time.Time) bool {
+	return l.restoredAt.After(t) || slices.ContainsFunc(l.journal.since(t), func(e *entry) bool { return e.restarts })
+}
+
 // mayBeKeptForJob reports whether the cluster may keep a timed claim beyond its end, because a job runs on it.
 func (l *lab) mayBeKeptForJob(r *request, end time.Time) bool {
 	if time.Since(end) >= l.uncertainty(r.submitted) {

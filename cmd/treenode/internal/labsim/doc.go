@@ -48,6 +48,18 @@
 //     if any jump came during its life, nor are the GPU-hours of such a history. The scene bootAhead does check
 //     that its jumps stop no job early.
 //   - Any administrator may run a job on a claim without a user, so only the one who made it does.
+//   - A job that has lost its connection may have learned of anything late. So its fence and its longest duration
+//     are judged only by the store's states, and a lease only once the command runs. A job that has refused a
+//     claim may find no room by the end of its --wait.
+//   - Five sixths of a lease count from a renewal's first attempt. The checks see only the one that succeeds, which
+//     can be a sixth later.
+//   - A watch need not end in time during a fault of any node, because its own may not have heard of the change.
+//   - A restore makes the time since the backup an outage, and a gap of the audit. A claim may get that much extra time,
+//     and a job's time without a claim has no lower bound in the GPU-hours.
+//   - Elections and restarts have generous limits (maxElection, recoveryTime), because Raft's timeouts are longer
+//     here. The fault campaign checks the manual's times of recovery.
+//   - Times have margins for whole seconds in the store (endTolerance, and a second on a longest duration and on a
+//     new leader's wait), for the network and for the intervals of timers (clockError, sweepError, reportLag).
 //   - The commands of one log entry are not told apart. A limit or a cordon counts only if it holds both before
 //     and after the entry.
 //   - A random transaction is judged by what the API shows before and after it, so only if nothing else changed

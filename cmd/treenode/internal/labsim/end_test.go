@@ -1,6 +1,7 @@
 package labsim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/treenode/treenode/transport/wire"
@@ -23,9 +24,8 @@ func (j *labJob) limitBounds() (earliest, latest time.Time) {
 	if j.claim == nil {
 		return earliest, latest
 	}
-	// After a restore the job writes the claim's end again, and a late copy of that request is a new end too.
 	// An extension cannot be told from a correction of the cluster's time.
-	if j.restored() || !l.timeSteadySince(j.claim.submitted) {
+	if j.mayMistakeRestoredEnd() || !l.timeSteadySince(j.claim.submitted) {
 		return earliest, time.Time{}
 	}
 	for _, e := range j.claim.ends[1:] {
@@ -38,6 +38,15 @@ func (j *labJob) limitBounds() (earliest, latest time.Time) {
 		}
 	}
 	return earliest, latest
+}
+
+// mayMistakeRestoredEnd reports whether a job with --claim can take the end that is put back after a restore for an
+// extension: if another job on the claim puts it back too, or its own first attempt arrives late.
+func (j *labJob) mayMistakeRestoredEnd() bool {
+	l := j.lab
+	shared := slices.ContainsFunc(l.jobs, func(other *labJob) bool { return other != j && other.claim == j.claim })
+	late := l.lossy.since(l.restoredAt) || l.unreachable.since(l.restoredAt) || j.machine.unreachable.since(l.restoredAt)
+	return j.restored() && (shared || late)
 }
 
 // holderShownFor returns how the status shows the claim of a job, or nil. It shows one job of each claim.

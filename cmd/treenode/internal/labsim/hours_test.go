@@ -193,7 +193,7 @@ func (l *lab) checkOutage(c *change, r *request, claim *storedClaim, lastSeen tr
 			l.fail(accurate, "%s is not charged for an outage, although it has renewed its lease %v after it", j, returned)
 		}
 		releasedByJob := slices.Contains(c.released, claim.id) && !r.released && !j.started.IsZero()
-		if releasedByJob && !l.beforeUpgrade(r.submitted) { // a claim from before the upgrade has no holder
+		if releasedByJob && c.before.state.HolderOf(mustParse(claim.id)) != 0 { // a claim from before level 10 has none
 			l.fail(accurate, "%s is not charged for an outage, although it has released its claim after it", j)
 		}
 	case j.lostPower && back.applied.Sub(j.ended) > commandTimeout && before.claims[claim.id].user == claim.user:

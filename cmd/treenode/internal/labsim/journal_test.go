@@ -274,8 +274,9 @@ func (l *lab) checkExtraTime(c *change, r *request, claim *storedClaim) {
 	for i, e := range entries[1:] {
 		before := entries[i]
 		extra, old := min(maxExtraTime, elapsed(before.logTime, e.logTime)-poll), before.claims[claim.id]
-		// A leader that has started since may have lost the extra time with a snapshot.
-		promised := extra > poll && e.term == c.after.term && e.epoch == before.epoch && before.index != 0 && e.epoch == c.after.epoch
+		// Below level 10, a leader that has started since may have lost the extra time with a snapshot.
+		remembered := before.chargesJobs() || e.term == c.after.term
+		promised := extra > poll && remembered && e.epoch == before.epoch && before.index != 0 && e.epoch == c.after.epoch
 		if promised && old != nil && old.hold == claim.hold && elapsed(e.logTime, c.after.logTime) < extra && l.timeSteadySince(r.submitted) {
 			l.fail(durable, "%s has ended %v after an outage of %v, without its extra time", r, elapsed(e.logTime, c.after.logTime), extra+poll)
 		}

@@ -253,7 +253,7 @@ func (l *lab) compareTimedClaim(r *request) {
 	// The extra time is at most the length of the outage. The leader measures that from its last log entry,
 	// which it writes every few seconds. After a restore, that entry is the backup's last.
 	lag := l.storeLag()
-	if l.leadership.absent.since(r.submitted) {
+	if r.mayHaveExtraTime() {
 		lag.length += min(maxExtraTime, l.leadership.absent.lengthSince(r.submitted)+poll)
 	}
 	if l.restoredAt.After(r.submitted) {
@@ -494,7 +494,7 @@ func (l *lab) compareEnd(j *labJob, renewal allowance) {
 	c := l.observer.entry.claims[j.consumer]
 	switch {
 	case c == nil || c.end == 0 || !steady:
-	case j.claim != nil && l.leadership.absent.since(j.claim.submitted): // it may have extra time
+	case j.claim != nil && j.claim.mayHaveExtraTime():
 	case now.After(l.realTime(c.hold.Until)) && j.stopped.IsZero():
 		if !j.mayLackItsEnd(c) {
 			l.differs(accurate, renewal, "%s has no SIGTERM after the end of its claim", j)
@@ -503,7 +503,7 @@ func (l *lab) compareEnd(j *labJob, renewal allowance) {
 		if due := l.overdueAt(c); !due.IsZero() && now.After(due) && l.journal.since(l.realTime(c.created))[0].upgraded {
 			// After all nodes were off, a claim that seems to be over gets extra time: the clocks may be wrong.
 			lag := allowance{l.respondsSince(), atOnce}
-			if l.leadership.absent.lengthSince(later(l.start, now.Add(-maxExtraTime))) > clockError {
+			if l.restartedSince(now.Add(-maxExtraTime - atOnce)) {
 				lag.length += maxExtraTime
 			}
 			lag.length += l.uncertainty(l.realTime(c.created))

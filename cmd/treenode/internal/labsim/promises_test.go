@@ -142,7 +142,7 @@ func (j *labJob) checkDeadlines() {
 	if j.hung() || !l.timeSteadySince(j.holder().submitted) {
 		return
 	}
-	if j.claim != nil && len(j.claim.ends) == 1 && !l.leadership.absent.since(j.claim.submitted) {
+	if j.claim != nil && len(j.claim.ends) == 1 && !j.claim.mayHaveExtraTime() {
 		if _, end := j.claim.ends.bounds(now, l.restoredAt); now.After(later(end, j.started.Add(atOnce)).Add(clockError)) {
 			l.fail(accurate, "%s runs beyond the end that its --claim had from the start", j)
 		}
@@ -218,12 +218,14 @@ func (j *labJob) checkStop(stop job.Stop) {
 		slack += endTolerance
 	}
 	steady := l.timeSteadySince(j.holder().submitted)
-	// The claim in --claim may have been shortened, and any hard limit may have been too near from the start.
-	shortened := j.claim != nil && (len(j.claim.ends) > 1 || j.restored() || !steady)
+	// The claim in --claim may have got an end that is too near, and any hard limit may have been so from the start.
+	tooNear := func(e *endRequest) bool { return e.length < j.grace+slack+atOnce || j.connectedSince().After(e.sent) }
+	shortened := j.claim != nil && (slices.ContainsFunc(j.claim.ends[1:], tooNear) || j.restored() || !steady)
 	noRoomForGrace := !hardEnd.IsZero() && (hardEnd.Sub(j.started) < j.grace+slack || shortened)
 	if stop.Result.Cause == job.Lost {
-		// A leader that has started from a snapshot may not grant the rest of a claim's extra time; see docs/using/claims.md.
-		inExtraTime := j.claim != nil && !hardEnd.IsZero() && now.After(hardEnd) && l.leaderStartedAfter(j.claim.submitted)
+		// Below level 10, a leader that has started from a snapshot may not grant the rest of a claim's extra time.
+		mayLoseExtraTime := j.claim != nil && l.leaderStartedAfter(j.claim.submitted) && !l.journal.since(j.claim.submitted)[0].chargesJobs()
+		inExtraTime := mayLoseExtraTime && !hardEnd.IsZero() && now.After(hardEnd)
 		j.checkLoss(stop, inExtraTime || noRoomForGrace && (now.After(hardEnd.Add(-slack)) || !steady))
 		return
 	}
@@ -361,7 +363,9 @@ func (j *labJob) mayNotUseClaim(err error) bool {
 	_, elsewhere := errors.AsType[*lifecycle.ElsewhereError](err)
 	waited := j.wait >= 0 && time.Since(j.submitted) >= j.wait
 	forbidden := c.user != j.user || j.user.mayLackRightTo(c)
-	return forbidden || elsewhere && c.machine != j.machine || j.restored() || over || unreadable || faulty || waited
+	missing := l.journal.anySince(j.submitted, func(b *facts) bool { return b.claims[c.consumer] == nil })
+	restoredAway := j.restored() && (missing || client.CodeOf(err) == wire.CodeClusterMismatch)
+	return forbidden || elsewhere && c.machine != j.machine || restoredAway || over || unreadable || faulty || waited
 }
 
 // mustSeeDeadlock reports whether the job lacks only what the job around it holds.
