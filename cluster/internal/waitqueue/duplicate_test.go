@@ -79,3 +79,18 @@ func TestDuplicatesAfterARejection(t *testing.T) {
 		ann.wantOrder("ann", "bob")
 	})
 }
+
+// Ann's wait ends at a new leader, and a copy of her last request follows. Nobody is shown such a request.
+func TestDuplicateOfLastRequestKeepsNoRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		holder, ann, bob := line(t, 4, 4)
+		ann.elect()
+		last := ann.request()
+		last.Last, last.NoWait = true, true
+		_, _, _ = ann.queue.Wait(t.Context(), last)
+		_, _, _ = ann.queue.Wait(t.Context(), last)
+		holder.release()
+		time.Sleep(RebuildFor + time.Second)
+		bob.want(true, "after ann has left")
+	})
+}

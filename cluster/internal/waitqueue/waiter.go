@@ -129,7 +129,8 @@ func (q *Queue) admit(c *call) (*waiter, *response) {
 	switch {
 	case !q.executable(c, w):
 		w.expires = time.Now().Add(ExpireAfter)
-		if q.term.rebuilding() && w.request.Choose == nil && q.term.follows(w.ticket) {
+		firstContact := w.request.Choose == nil && !q.past.spent.has(c.ID) // not a late copy of a wait that has ended
+		if q.term.rebuilding() && firstContact && q.term.follows(w.ticket) {
 			// The client waited under an earlier leader, so it keeps its room as between any two polls.
 			w.request = c.Request
 			q.await(w, ExpireAfter)
