@@ -66,13 +66,14 @@ func (n *Node) HandlePeer(ctx context.Context, verb peer.Verb, body []byte) ([]b
 
 // hello returns this node's description of itself for its peers.
 func (n *Node) hello() peer.Hello {
+	applied := n.replica.View().Index // first, so that the time includes its corrections
 	now, _ := n.roster.Time()
 	trouble := n.trouble()
 	return peer.Hello{
 		NodeID: n.config.NodeID, RaftID: n.raftID, ClusterID: n.ClusterID(), Peer: n.config.Network.Addr(),
 		API: n.config.APIURL, Version: n.config.Version, Member: n.replica.IsMember(),
 		Expect: n.config.BootstrapExpect, NonVoter: n.config.NonVoter,
-		Term: n.replica.CurrentTerm(), Last: n.replica.LastIndex(), Applied: n.replica.View().Index,
+		Term: n.replica.CurrentTerm(), Last: n.replica.LastIndex(), Applied: applied,
 		Level: n.config.Level, Clock: n.config.Clock().UnixMicro(), Time: int64(now), Start: n.roster.Start(),
 		Trouble: trouble.Message, TroubleCode: string(trouble.Code),
 		Leaving: n.membership.IsLeaving(), Yields: n.membership.StaysFor() == "", NeedsToken: n.config.RequireJoinToken,

@@ -71,6 +71,8 @@ type clearanceResponse struct {
 	// Time is the cluster time if the responder is the leader, and otherwise 0. See
 	// time.go.
 	Time int64 `json:"time,omitempty"`
+	// Applied is a log index that the responder had applied before it read Time. Older versions omit it.
+	Applied uint64 `json:"applied,omitempty"`
 	// Waiting means that the responder is not cleared to vote yet.
 	Waiting bool `json:"waits,omitempty"`
 	// Removed means that the responder is the leader and the caller is no longer a
@@ -124,7 +126,7 @@ func (r *Roster) reportToVoters(ctx context.Context, servers []raft.Server, c wi
 			t.waiting++
 		}
 		t.addEvidence(a)
-		r.adoptLeaderTime(a.Time)
+		r.adoptLeaderTime(a.Time, a.Applied)
 	}
 	return t
 }
@@ -266,6 +268,7 @@ func (r *Roster) AnswerSeat(ctx context.Context, body []byte) ([]byte, error) {
 	if rollback != nil {
 		a.Rollback = rollback.Error()
 	}
+	a.Applied = r.Replica.View().Index
 	if now, ok := r.Time(); ok && r.Leads() != nil {
 		a.Time = int64(now)
 	}

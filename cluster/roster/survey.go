@@ -108,7 +108,7 @@ func (r *Roster) queryAll(s *survey, addresses []string) (aliases []string) {
 			case resp != nil:
 				s.respondents[h.RaftID] = respondent{addr, h, *resp}
 				s.addEvidence(resp)
-				r.adoptLeaderTime(resp.Time)
+				r.adoptLeaderTime(resp.Time, resp.Applied)
 			case h.RaftID == r.Self && h.Start == r.Start():
 				aliases = append(aliases, addr)
 			case h.RaftID == r.Self && !h.Unseated:

@@ -24,7 +24,7 @@ func (r *Roster) votersWithClocks() ([]clustertime.Voter, error) {
 	var voters []clustertime.Voter
 	for _, s := range servers {
 		if s.Suffrage == raft.Voter {
-			read := func(ctx context.Context) (time.Time, tree.Time, bool) { return r.readClock(ctx, s) }
+			read := func(ctx context.Context) (time.Time, clustertime.Reading, bool) { return r.readClock(ctx, s) }
 			voters = append(voters, clustertime.Voter{NodeID: peer.NodeOf(string(s.ID)), Read: read})
 		}
 	}
@@ -33,18 +33,19 @@ func (r *Roster) votersWithClocks() ([]clustertime.Voter, error) {
 
 // readClock queries a voter for its wall clock and the cluster time. A version that does not report its
 // clock is assumed to have the same clock as this node.
-func (r *Roster) readClock(ctx context.Context, s raft.Server) (wall time.Time, now tree.Time, ok bool) {
+func (r *Roster) readClock(ctx context.Context, s raft.Server) (wall time.Time, now clustertime.Reading, ok bool) {
 	if r.IsSelf(s) {
-		return r.Clock(), 0, true
+		return r.Clock(), now, true
 	}
 	h, err := r.Greet(ctx, string(s.Address))
+	now = clustertime.Reading{Time: tree.Time(h.Time), Applied: h.Applied}
 	switch {
 	case err != nil || h.RaftID != string(s.ID):
-		return time.Time{}, 0, false
+		return time.Time{}, clustertime.Reading{}, false
 	case h.Clock == 0:
-		return r.Clock(), tree.Time(h.Time), true
+		return r.Clock(), now, true
 	}
-	return time.UnixMicro(h.Clock), tree.Time(h.Time), true
+	return time.UnixMicro(h.Clock), now, true
 }
 
 func (r *Roster) askLeaderForTime() (asked bool) {
@@ -53,15 +54,16 @@ func (r *Roster) askLeaderForTime() (asked bool) {
 		return false
 	}
 	if h, err := r.Greet(context.Background(), leader); err == nil {
-		r.adoptLeaderTime(h.Time)
+		r.adoptLeaderTime(h.Time, h.Applied)
 	}
 	return true
 }
 
-// adoptLeaderTime sets a follower's cluster time to the value that the leader reported.
-func (r *Roster) adoptLeaderTime(now int64) {
+// adoptLeaderTime sets a follower's cluster time to the value that the leader reported after it had applied
+// a log index.
+func (r *Roster) adoptLeaderTime(now int64, applied uint64) {
 	if now != 0 && r.Leads() == nil {
-		r.time.Adopt(tree.Time(now))
+		r.time.Adopt(clustertime.Reading{Time: tree.Time(now), Applied: applied})
 	}
 }
 

@@ -26,7 +26,7 @@ type sample struct {
 	nodeID    string
 	responded bool
 	ahead     time.Duration // of the local start time plus elapsed time
-	now       tree.Time     // 0 if unknown
+	now       Reading
 }
 
 func takeSample(ctx context.Context, v Voter, start time.Time) sample {
@@ -58,17 +58,19 @@ func (c *Clock) Agree(ctx context.Context, urgent bool) error {
 		go func() { samples <- takeSample(ctx, v, start) }()
 	}
 	_, known := c.Time()
-	peerTime := tree.Time(0)
+	var peerTime Reading
 	var clocks []time.Duration
 	skews := make(map[string]time.Duration, len(voters))
 	for range voters {
 		if s := <-samples; s.responded {
 			clocks = append(clocks, s.ahead)
 			skews[s.nodeID] = s.ahead
-			peerTime = max(peerTime, s.now)
+			if s.now.Time > peerTime.Time {
+				peerTime = s.now
+			}
 		}
 		// If no voter has reported the cluster time so far, a slower one still might.
-		if urgent && (known || peerTime != 0) && len(clocks) > len(voters)/2 {
+		if urgent && (known || peerTime.Time != 0) && len(clocks) > len(voters)/2 {
 			break
 		}
 	}
@@ -84,11 +86,11 @@ func (c *Clock) Agree(ctx context.Context, urgent bool) error {
 	now := start.Round(0).Add(median + time.Since(start))
 	switch {
 	case known:
-	case peerTime != 0:
+	case peerTime.Time != 0:
 		c.time.set(peerTime, false)
 	default:
 		newest := c.config.Replica.NewestTime()
-		c.time.set(max(newest, tree.Time(now.UnixMicro())), newest != 0)
+		c.time.set(Reading{Time: max(newest, tree.Time(now.UnixMicro()))}, newest != 0)
 	}
 	c.time.slewTo(now, skews, agreeing > len(voters)/2)
 	return nil

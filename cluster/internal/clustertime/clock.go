@@ -22,12 +22,19 @@ type Replica interface {
 	NewestTime() tree.Time
 }
 
+// A Reading is the cluster time as another node has reported it.
+type Reading struct {
+	// Time is 0 if the node has none to offer.
+	Time tree.Time
+	// Applied is a log index up to which Time includes all corrections, or 0.
+	Applied uint64
+}
+
 // Voter is a member whose wall clock counts.
 type Voter struct {
 	NodeID string
-	// Read returns its wall clock and its cluster time, which is 0 if it has none to offer. It returns
-	// false if the voter does not respond.
-	Read func(context.Context) (wall time.Time, now tree.Time, ok bool)
+	// Read returns its wall clock and its cluster time. It returns false if the voter does not respond.
+	Read func(context.Context) (wall time.Time, now Reading, ok bool)
 }
 
 // Config holds the dependencies of a Clock.
@@ -100,7 +107,7 @@ func (c *Clock) fetch() (tree.Time, bool) {
 }
 
 // Adopt sets a follower's time to the one that the leader has reported.
-func (c *Clock) Adopt(now tree.Time) { c.time.set(now, false) }
+func (c *Clock) Adopt(r Reading) { c.time.set(r, false) }
 
 // Resuming reports whether this node took the time from the clocks, and has not called Resumed since.
 func (c *Clock) Resuming() bool { return c.time.isResuming() }

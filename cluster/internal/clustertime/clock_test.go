@@ -14,15 +14,17 @@ func TestFollow(t *testing.T) {
 	const minute, hour, at = tree.Time(60e6), tree.Time(3600e6), tree.Time(1 << 50)
 	for _, c := range []struct {
 		name           string
+		applied        uint64
 		received, want tree.Time
 	}{
-		{"received before the correction", at + 8*hour, at + minute},
-		{"received after it", at, at + minute},
-		{"replayed after a restart, when the wrong time has come", at + 9*hour, at + 9*hour + minute},
+		{"received before the correction", 0, at + 8*hour, at + minute},
+		{"received after it", 0, at, at + minute},
+		{"replayed after a restart, when the wrong time has come", 0, at + 9*hour, at + 9*hour + minute},
+		{"replayed at the very moment of the wrong time", 1, at + 8*hour, at + 8*hour + minute},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var clock steadyTime
-			clock.set(c.received, false)
+			clock.set(Reading{c.received, c.applied}, false)
 			time.Sleep(time.Minute)
 			if got, _, _ := clock.now(fsm.TimeSet{Index: 1, At: at, By: -8 * hour}); got != c.want {
 				t.Errorf("%s: the time is %v after the correction, want %v", c.name, duration(got-at), duration(c.want-at))
@@ -46,7 +48,7 @@ func TestResumeIsNotBehindTheLog(t *testing.T) {
 		const stamp, logTime = tree.Time(1 << 50), tree.Time(1<<50 + 8*3600e6)
 		machine := fsm.New(nil)
 		c := New(Config{Replica: replayedLog{machine: machine}})
-		c.time.set(stamp, true)
+		c.time.set(Reading{Time: stamp}, true)
 		if _, err := machine.Apply(1, fsm.EncodeResume(logTime)); err != nil {
 			t.Fatal(err)
 		}

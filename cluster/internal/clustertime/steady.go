@@ -34,8 +34,8 @@ type steadyTime struct {
 	resuming bool
 	// stampOffset is added to stamps while the time is about to be set back.
 	stampOffset tree.Time
-	// followed is the index of the last KindSetTime entry seen, and setAt the local time at which one last
-	// changed base.
+	// followed is the log index up to which base includes the KindSetTime entries, and setAt the local time at
+	// which one last changed base.
 	followed uint64
 	setAt    time.Time
 	// received is the time that was last taken from a peer or the clocks, as corrected since.
@@ -59,8 +59,8 @@ func (s *steadyTime) now(set fsm.TimeSet) (now, stamp tree.Time, known bool) {
 	return now, now + s.stampOffset, true
 }
 
-// follow applies a correction, unless the time already includes it: this node may have received the leader's
-// time first, or be replaying an old entry.
+// follow applies a correction, unless the time seems to include it already. A leader of an earlier version does
+// not always say so; see Reading.Applied.
 func (s *steadyTime) follow(set fsm.TimeSet) {
 	s.followed = set.Index
 	now := s.nowLocked()
@@ -89,18 +89,19 @@ func (s *steadyTime) nowLocked() tree.Time {
 	return s.base + tree.Time((elapsed + min(max(s.offset, -limit), limit)).Microseconds())
 }
 
-// set steps the cluster time to now. It ignores a time that a peer may have reported before the last
+// set steps the cluster time to r. It ignores a time that a peer may have reported before the last
 // correction.
-func (s *steadyTime) set(now tree.Time, resuming bool) {
+func (s *steadyTime) set(r Reading, resuming bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.setAt.IsZero() && time.Since(s.setAt) <= peer.HelloTimeout {
 		return
 	}
 	s.known, s.resuming = true, resuming
-	s.baseLocal, s.base = time.Now(), now
+	s.baseLocal, s.base = time.Now(), r.Time
 	s.offset = 0
-	s.received = now
+	s.received = r.Time
+	s.followed = max(s.followed, r.Applied)
 }
 
 // slewTo starts slewing the cluster time towards clocks, the median wall clock.
