@@ -186,7 +186,8 @@ func (v *View) setTime(old *View, e *Entry, batch *tree.Batch) (Result, error) {
 		v.addResume(resume{at: v.logTime - s.By, step: s.By, since: s.Since, revision: s.Revision})
 	}
 	for i, r := range v.resumes {
-		v.resumes[i].at, v.resumes[i].since = s.Of(r.at), s.Of(r.since)
+		v.resumes[i].at = s.Of(r.at)
+		v.resumes[i].since = min(s.Of(r.since), v.logTime) // a correction can go TimeTolerance too far back
 		v.resumes[i].confirmed = r.confirmed || s.By > 0
 	}
 	for i, g := range v.graces {

@@ -192,3 +192,19 @@ func TestEveryJumpOfRunningClocksIsTakenBack(t *testing.T) {
 		j.entry(EncodeSetTime(right, shift))
 	}
 }
+
+// The first correction goes back to just before an earlier resume. The second must still move what follows.
+func TestSecondCorrectionCoversWhatTheFirstWentBackTo(t *testing.T) {
+	j := resumedAhead(t)
+	first := j.at
+	j.at += minute
+	j.entry(EncodeResume(j.at))
+	for _, clock := range []tree.Time{first - TimeTolerance/2, first - wrongBy} {
+		now := j.m.View().LogTime()
+		shift, ok := j.m.View().ShiftBack(now, clock)
+		if !ok || shift.Since > now {
+			t.Fatalf("at %d: got the correction %+v, %t; want one that includes the present", now, shift, ok)
+		}
+		j.entry(EncodeSetTime(clock, shift))
+	}
+}

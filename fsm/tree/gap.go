@@ -97,6 +97,9 @@ func (s Shift) shiftGPUTimes(d *draft) {
 		wrong = &d.base.gaps[i]
 	}
 	d.gpuTimes = s.shiftedGPUTimes(d.gpuTimes, wrong)
+	if d.rules >= RulesSixth {
+		d.backdateGPUTimes()
+	}
 	d.gaps = slices.Clone(d.gaps)
 	for i := range d.gaps {
 		g := &d.gaps[i]
@@ -104,8 +107,22 @@ func (s Shift) shiftGPUTimes(d *draft) {
 			g.from = s.Of(g.from)
 			g.gpuTimes = s.shiftedGPUTimes(g.gpuTimes, wrong)
 		}
-		g.until = s.Of(g.until)
+		g.until = min(s.Of(g.until), d.at) // like the start of the wrong times, by which it is found
 	}
+}
+
+// backdateGPUTimes moves the records that lie in the future to now, because they would not count until then. A
+// correction can go back a few seconds further than the wrong times.
+func (d *draft) backdateGPUTimes() {
+	shifted := d.gpuTimes
+	shifted.ascend("", func(user string, r *GPUTimeRecord) bool {
+		if r.At > d.at {
+			next := *r
+			next.At = d.at
+			d.gpuTimes.set(user, &next)
+		}
+		return true
+	})
 }
 
 // shiftedGPUTimes returns a corrected copy of a table. A record that was written at a wrong time includes the

@@ -269,6 +269,12 @@ func TestCorrectionTakesBackGPUTime(t *testing.T) {
 	}
 }
 
+func TestGPUTimeCountsOnAfterACorrectionThatGoesTooFar(t *testing.T) {
+	s := leaseGPU(t, 2*hourMicros).AfterGap(2*hourMicros, 9*hourMicros, true)
+	s = shifted(t, s, hourMicros, Shift{By: -8 * hourMicros, Since: 9 * hourMicros})
+	wantGPUHours(t, s, "ann", 2*hourMicros, heldFor(1))
+}
+
 func TestGapsAreLimited(t *testing.T) {
 	s := leaseGPU(t, 1).AfterGap(1, 2, true)
 	for i := range Time(2 * maxGaps) {
