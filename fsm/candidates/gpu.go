@@ -76,7 +76,7 @@ type gpuDevice struct {
 	name          string // of the model; empty if unknown
 	link          int
 	mig, unusable bool
-	// unread is set if the driver has never described it, and the agent has cordoned it. It may have
+	// unread is set if the driver has never described it, and it is cordoned. It may have
 	// any model and memory, so a request waits for it.
 	unread bool
 }
@@ -238,7 +238,8 @@ func (g *gpuPlan) device(p tree.Provider) *gpuDevice {
 		}
 	})
 	if cordon := p.Cordon(); cordon != nil && d.model.gib == 0 {
-		d.unread = strings.HasPrefix(cordon.Reason, tree.AgentReason) // another reason can take the place of its fault
+		// Any other reason can take the place of its fault, even an operator's. Only an agent adds a PCI trait.
+		d.unread = pci != 0 || strings.HasPrefix(cordon.Reason, tree.AgentReason)
 	}
 	switch {
 	case d.name != "":

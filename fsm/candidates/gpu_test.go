@@ -272,6 +272,17 @@ func TestGPUSearchExaminesOneMachine(t *testing.T) {
 	}
 }
 
+func TestUnreadGPUStaysSoUnderAnOperatorsCordon(t *testing.T) {
+	cordon := tree.CordonProvider{Provider: tree.ByName("a0"), Reason: "repair"}
+	s, _, err := gpuFarm(pciTraitPrefix+"10DE_20B0").state(t).Apply(2, tree.Txn{Ops: []tree.Op{cordon}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if e, err := Explain(s, oneModel(1, "", 40)); err != nil || e.OutOfService != 1 {
+		t.Errorf("got %+v, %v; want one machine out of service", e, err)
+	}
+}
+
 func TestUnreadGPUMayHaveAnyMemory(t *testing.T) {
 	for reason, want := range map[string]int{tree.AgentReason + gpu.Unread.Reason(): 1, tree.AgentReason + "in use without a claim": 1, "repair": 0} {
 		s, _, err := gpuFarm("CUSTOM_GPU_MODEL_A100").state(t).Apply(2, tree.Txn{Ops: []tree.Op{tree.CordonProvider{Provider: tree.ByName("a0"), Reason: reason}}}, nil)
