@@ -88,6 +88,7 @@ func (e *Entry) Records() ([]Record, error) {
 			}
 			r.addTargets(op)
 		}
+		r.addReleasedRecords(result.Touched)
 		r.addChanges(result.Touched)
 	}
 	return all, nil
@@ -129,5 +130,16 @@ func (r *Record) addTargets(op tree.Op) {
 	}
 	for t := range tree.Targets(op) {
 		r.addTarget(string(t.Noun), t.Name())
+	}
+}
+
+// addReleasedRecords adds the expired leases that a command has released, because removing their user does not
+// name them, and changes none of their values. Members of earlier versions would write another line.
+func (r *Record) addReleasedRecords(t *tree.Touched) {
+	if t == nil || t.Rules() < tree.RulesSixth || !slices.Contains(r.Ops, tree.RemoveUser{}.Kind()) {
+		return
+	}
+	for _, expired := range t.ReleasedExpired() {
+		r.addTarget("consumer", expired.Consumer.String())
 	}
 }

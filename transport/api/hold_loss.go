@@ -98,7 +98,8 @@ func lastClaimIn(history []audit.Record) (claim tree.ExpiredClaim, own []audit.R
 // listedLoss returns the change that the records show to have ended a claim. A release takes precedence.
 func listedLoss(records []audit.Record) (loss wire.HoldLoss, ok bool) {
 	for _, r := range records {
-		ended := endsClaim(r) || isRelease(r) // releasing an expired lease changes no values
+		// Releasing an expired lease changes no values.
+		ended := endsClaim(r) || isRelease(r) || slices.Contains(r.Ops, tree.RemoveUser{}.Kind())
 		switch {
 		case !isListed(r) || !ended:
 		case !isExpiry(r):

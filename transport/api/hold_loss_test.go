@@ -156,6 +156,20 @@ func TestLossOfAFormerOwnerIsNotShown(t *testing.T) {
 	}
 }
 
+func TestReleaseWithTheUserIsFoundAfterRestart(t *testing.T) {
+	l := newStoredLab(t)
+	l.txn(200, "bob", claimOp(1, "other", oneCPU), holdOp(1, leased))
+	seen := l.node.View().Index
+	if err := l.node.EndHolds(); err != nil {
+		t.Fatal(err)
+	}
+	l.apply(tree.RemoveUser{Name: "bob", Release: true})
+	l.restart()
+	if got := l.renew("bob", seen).Losses; len(got) != 1 || got[0].Expired {
+		t.Errorf("got the losses %+v, want a release", got)
+	}
+}
+
 func TestExpiryIsFoundAfterRestart(t *testing.T) {
 	l := newStoredLab(t)
 	l.txn(200, "ann", claimOp(1, "other", oneCPU), holdOp(1, `"for_seconds": 1`)) // the test node's entries are a second apart
