@@ -535,6 +535,11 @@ func (j *labJob) mayLackItsEnd(c *storedClaim) bool {
 	if j.claim != nil || j.limit == 0 || c.hold.Until != j.grants[len(j.grants)-1].hold.Until {
 		return false
 	}
+	return j.barredAtStart()
+}
+
+// barredAtStart reports whether the job's token may have been unable to record its start.
+func (j *labJob) barredAtStart() bool {
 	barred := &j.user.barred
 	return barred.lengthSince(j.granted) > barred.lengthSince(j.started.Add(atOnce))
 }

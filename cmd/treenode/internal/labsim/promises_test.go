@@ -176,7 +176,7 @@ func (j *labJob) stopTimes() (stop, hardEnd time.Time) {
 	}
 	for _, c := range j.grants {
 		start := l.realTime(c.created)
-		if c.hold.Backfill && j.limit > 0 { // its time may count from the claim
+		if (c.hold.Backfill || j.barredAtStart()) && j.limit > 0 { // its time may count from the claim
 			stop = earlier(stop, start.Add(j.limit))
 		}
 		// A longest duration before the command's start gives the job an end. A later one only makes its end a hard limit.
