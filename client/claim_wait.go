@@ -40,7 +40,8 @@ type unansweredClaim struct {
 // If onWaiting is not nil, it is called every few seconds with the reason for the wait. When the wait
 // is over, the error is that of ClaimFound. One call makes at most one claim. If a response is
 // lost and the cluster stays unreachable, the error is of kind unknown and has the request id to
-// retry with. WithFollowRestore makes an exception for a leased claim, which may be made again.
+// retry with. WithFollowRestore makes exceptions: a leased claim may be made again, and so may any claim
+// whose request id a restored cluster no longer knows.
 func (c *Client) ClaimInTurn(ctx context.Context, f FindClaim, wait time.Duration, onWaiting func(Waiting)) (Result, error) {
 	result, _, err := c.claimInTurn(ctx, f, wait, onWaiting)
 	return result, err
@@ -68,6 +69,7 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 	if unanswered == nil || fixedID { // no later call continues this wait, or it brings the ID itself
 		unanswered = new(atomic.Pointer[unansweredClaim])
 	}
+	replaceable := "" // the ID that was open at a restore
 	repeated := false // an earlier call has returned the unknown outcome
 	if u := unanswered.Swap(nil); u != nil {
 		unknown, retryID = u.err, u.err.RequestID
@@ -111,16 +113,21 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 		if unknown != nil && e.Status == http.StatusUnauthorized && wait > 0 {
 			unanswered.Store(&unansweredClaim{err: unknown, sent: sent, withoutTerms: poll.withoutTerms})
 		}
+		forgotten := e.IsUnknown() && e.Status == wire.StatusOf(wire.CodeRequestIDExpired)
+		mayStartAnew := f.LeaseSeconds != 0 || (retryID != "" && retryID == replaceable)
 		switch {
 		case repeated && e.Code == wire.CodeUnauthenticated && e.IsRejected():
 			return result, sent, err // the caller must learn that it needs a new token
 		case (e.Code == wire.CodeClusterMismatch || e.clusterReplaced) && settingsOf(ctx).followRestore && wait > 0:
 			retryID = cmp.Or(retryID, e.RequestID) // the backup may have its result
+			replaceable = retryID
 			c.renewer.followRestore(c)
-			unknown = nil
+			if f.LeaseSeconds != 0 { // any other claim would stay beside a second one, so its ID is kept however old it is
+				unknown = nil
+			}
 			e = errorf(wire.CodeNotReady, "", "the cluster was restored or replaced while the claim was waiting")
-		case f.LeaseSeconds != 0 && settingsOf(ctx).followRestore && !fixedID && wait > 0 && e.IsUnknown() && e.Status == wire.StatusOf(wire.CodeRequestIDExpired):
-			// The cluster has forgotten the ID. A lease that it may have got ends by itself, so start anew.
+		case forgotten && mayStartAnew && settingsOf(ctx).followRestore && !fixedID && wait > 0:
+			// A lease that the ID may have got ends by itself, and a backup rarely has a request that was still open.
 			unknown = nil
 			retryID = ""
 			e = errorf(wire.CodeNotReady, "", "the cluster no longer knows the outcome of the request")

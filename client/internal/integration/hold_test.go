@@ -548,6 +548,38 @@ func TestWaitFollowsRestoreAfterUnknownOutcome(t *testing.T) {
 	})
 }
 
+// The response to a timed claim is lost, and the cluster returns much later under another ID.
+func TestWaitMakesOneClaimAcrossLateRestore(t *testing.T) {
+	for _, tc := range []struct {
+		name   string
+		first  fault
+		outage time.Duration
+	}{
+		{"the backup has the claim", clienttest.LostAnswer, 5 * time.Minute},
+		{"the request ID has expired", clienttest.LostRequest, 2 * time.Hour},
+	} {
+		holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+			r.nodes[0].Next(tc.first)
+			r.nodes[0].Always(clienttest.LostRequest)
+			claim := gpus(1)
+			claim.ForSeconds = 24 * 60 * 60
+			done := make(chan error, 1)
+			go func() {
+				_, err := c.ClaimInTurn(client.WithFollowRestore(t.Context()), claim, 3*time.Hour, nil)
+				done <- err
+			}()
+			time.Sleep(tc.outage)
+			synctest.Wait()
+			r.nodes[0].Node.Cluster = "restored"
+			r.nodes[0].Always(r.serve)
+			err := <-done
+			if n := r.nodes[0].Node.View().Tree.NumHolds(); err != nil || n != 1 {
+				t.Errorf("%s: got %d claims and the error %v, want one claim", tc.name, n, err)
+			}
+		})
+	}
+}
+
 func TestUnfencedHoldYieldsAfterRestore(t *testing.T) {
 	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
 		h := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{Persistent: true}))(t)
