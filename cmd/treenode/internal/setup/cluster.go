@@ -52,6 +52,9 @@ type Cluster struct {
 	// cleared once the cluster is known to have run: from then on, a node that has lost its data must
 	// join the others and never found a cluster. See hasRun.
 	Founding []founding.Credential `json:"founding,omitempty"`
+	// FoundingExpires is unset in a record of an earlier version. That kept Founding although its cluster was in
+	// daily use, so new tokens would replace logins that work.
+	FoundingExpires bool `json:"founding_expires,omitempty"`
 	// FoundingRenewed is when Founding got new tokens. It is zero while they are as old as the CAs.
 	FoundingRenewed time.Time          `json:"founding_renewed,omitzero"`
 	Machines        map[string]Machine `json:"machines"`
@@ -105,7 +108,7 @@ func NewCluster(admin string, nodes []Node) (c *Cluster, err error) {
 	if err := checkNodes(nodes); err != nil {
 		return nil, err
 	}
-	c = &Cluster{Machines: map[string]Machine{}, QueueOrder: wire.OrderFair, adminToken: usertoken.New()}
+	c = &Cluster{Machines: map[string]Machine{}, QueueOrder: wire.OrderFair, FoundingExpires: true, adminToken: usertoken.New()}
 	c.setFounders(founding.Admin(admin, c.adminToken), nodes)
 	// A unique name makes another cluster's certificate fail as "unknown authority".
 	name := "treenode " + strings.ToLower(rand.Text()[:8])

@@ -26,6 +26,9 @@ const setUpLifetime = 30 * 24 * time.Hour
 
 // foundingExpired reports whether the founding tokens are too old to found a cluster at now.
 func (c *Cluster) foundingExpired(now time.Time) bool {
+	if !c.FoundingExpires {
+		return false
+	}
 	made := c.FoundingRenewed
 	if made.IsZero() {
 		ca, _ := certs.LoadAuthority(c.apiCA) // validated when the record was made or opened

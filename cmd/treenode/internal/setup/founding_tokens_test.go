@@ -62,6 +62,16 @@ func serveNode(t *testing.T, c *Cluster, n Node, token string) {
 	t.Cleanup(server.Close)
 }
 
+// A lab of an earlier version renews a certificate while its cluster is down.
+func TestRecordOfAnEarlierVersionKeepsItsTokens(t *testing.T) {
+	t.Parallel()
+	c := newTestCluster(t, Node{"a", "10.0.0.1", 8778})
+	c.FoundingExpires = false
+	if c.foundingExpired(time.Now().Add(365 * oneDay)) {
+		t.Error("the founding tokens have expired, want them to stay")
+	}
+}
+
 func TestFoundingExpiry(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
