@@ -114,7 +114,7 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 			unanswered.Store(&unansweredClaim{err: unknown, sent: sent, withoutTerms: poll.withoutTerms})
 		}
 		forgotten := e.IsUnknown() && e.Status == wire.StatusOf(wire.CodeRequestIDExpired)
-		mayStartAnew := f.LeaseSeconds != 0 || (retryID != "" && retryID == replaceable)
+		mayStartAnew := f.LeaseSeconds != 0 || (e.idExpired && retryID != "" && retryID == replaceable) // a mismatch has the same status
 		switch {
 		case repeated && e.Code == wire.CodeUnauthenticated && e.IsRejected():
 			return result, sent, err // the caller must learn that it needs a new token
@@ -124,6 +124,8 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 			c.renewer.followRestore(c)
 			if f.LeaseSeconds != 0 { // any other claim would stay beside a second one, so its ID is kept however old it is
 				unknown = nil
+			} else if unknown != nil {
+				err = unknown // if the wait ends here, the backup may still have the claim
 			}
 			e = errorf(wire.CodeNotReady, "", "the cluster was restored or replaced while the claim was waiting")
 		case forgotten && mayStartAnew && settingsOf(ctx).followRestore && !fixedID && wait > 0:

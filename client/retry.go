@@ -449,6 +449,7 @@ func (k *call) unknownError(cause error) error {
 	}
 	err := k.newError(e, cause)
 	err.clusterReplaced = k.clusterReplaced()
+	err.idExpired = k.last != nil && k.last.err.Code == wire.CodeRequestIDExpired
 	return err
 }
 
