@@ -62,6 +62,7 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 	}
 	deadline := time.Now().Add(wait)
 	fixedID := settingsOf(ctx).requestID != ""
+	followRestore := settingsOf(ctx).followRestore && wait > 0
 	var unknown *Error // the last error of a request that may have been executed
 	retryID := ""
 	sent = c.renewer.now()
@@ -69,7 +70,7 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 	if unanswered == nil || fixedID { // no later call continues this wait, or it brings the ID itself
 		unanswered = new(atomic.Pointer[unansweredClaim])
 	}
-	replaceable := "" // the ID that was open at a restore
+	restoreID := ""   // the ID that was open at a restore
 	repeated := false // an earlier call has returned the unknown outcome
 	if u := unanswered.Swap(nil); u != nil {
 		unknown, retryID = u.err, u.err.RequestID
@@ -113,14 +114,13 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 		if unknown != nil && e.Status == http.StatusUnauthorized && wait > 0 {
 			unanswered.Store(&unansweredClaim{err: unknown, sent: sent, withoutTerms: poll.withoutTerms})
 		}
-		forgotten := e.IsUnknown() && e.Status == wire.StatusOf(wire.CodeRequestIDExpired)
-		mayStartAnew := f.LeaseSeconds != 0 || (e.idExpired && retryID != "" && retryID == replaceable) // a mismatch has the same status
+		openAtRestore := retryID != "" && retryID == restoreID
 		switch {
 		case repeated && e.Code == wire.CodeUnauthenticated && e.IsRejected():
 			return result, sent, err // the caller must learn that it needs a new token
-		case (e.Code == wire.CodeClusterMismatch || e.clusterReplaced) && settingsOf(ctx).followRestore && wait > 0:
+		case (e.Code == wire.CodeClusterMismatch || e.clusterReplaced) && followRestore:
 			retryID = cmp.Or(retryID, e.RequestID) // the backup may have its result
-			replaceable = retryID
+			restoreID = retryID
 			c.renewer.followRestore(c)
 			if f.LeaseSeconds != 0 { // any other claim would stay beside a second one, so its ID is kept however old it is
 				unknown = nil
@@ -128,8 +128,7 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 				err = unknown // if the wait ends here, the backup may still have the claim
 			}
 			e = errorf(wire.CodeNotReady, "", "the cluster was restored or replaced while the claim was waiting")
-		case forgotten && mayStartAnew && settingsOf(ctx).followRestore && !fixedID && wait > 0:
-			// A lease that the ID may have got ends by itself, and a backup rarely has a request that was still open.
+		case followRestore && !fixedID && mayStartAnew(&f, e, openAtRestore):
 			unknown = nil
 			retryID = ""
 			e = errorf(wire.CodeNotReady, "", "the cluster no longer knows the outcome of the request")
@@ -150,11 +149,23 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 	}
 }
 
+// mayStartAnew reports whether a waiting claim may give up a request whose outcome the cluster cannot tell.
+// A lease that the request may have got ends by itself, and a backup rarely has a request that was still open.
+func mayStartAnew(f *wire.FindClaim, e *Error, openAtRestore bool) bool {
+	if f.LeaseSeconds != 0 {
+		return e.IsUnknown() && e.Status == http.StatusConflict
+	}
+	return openAtRestore && e.lastCode == wire.CodeRequestIDExpired
+}
+
 // worthRetrying reports whether a waiting claim can succeed after e. An unknown outcome stays
 // unknown if the cluster rejects the retry, for example because the request id has expired.
 func worthRetrying(e *Error) bool {
 	if e.IsNotApplied() {
 		return true
+	}
+	if e.lastCode == wire.CodeClusterMismatch {
+		return !e.clusterReplaced // a node of the request's cluster may still respond
 	}
 	rejected := e.Status/100 == 4 && e.Status != http.StatusRequestTimeout && e.Status != http.StatusTooManyRequests
 	return e.IsUnknown() && !rejected

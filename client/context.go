@@ -101,7 +101,8 @@ func WithDistinctNames(ctx context.Context) context.Context {
 // answer as another cluster, as they do after a restore. The Client then switches to
 // that cluster, for all of its calls. A leased claim also waits on if the cluster has
 // forgotten the outcome of its request; a claim that it may have got ends with its lease.
-// After a restore, so does any other claim, which may then be made twice.
+// Any other claim does so only if its request was open at the restore, and may then be
+// made twice.
 //
 // It also lets Mirror.Run go on with the restored cluster.
 func WithFollowRestore(ctx context.Context) context.Context {

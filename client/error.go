@@ -95,8 +95,8 @@ type Error struct {
 	alsoCode Code
 	// clusterReplaced is set if the outcome is unknown, and the endpoints now answer as another cluster.
 	clusterReplaced bool
-	// idExpired is set if the outcome is unknown, and the last attempt found the request ID expired.
-	idExpired   bool
+	// lastCode is the code of the last attempt, if the outcome is unknown.
+	lastCode    Code
 	lastAttempt error // why the last attempt failed, if the context then ended
 	// authoritative is set for a rejection that also holds for earlier calls with the same request ID.
 	authoritative bool

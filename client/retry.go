@@ -449,7 +449,9 @@ func (k *call) unknownError(cause error) error {
 	}
 	err := k.newError(e, cause)
 	err.clusterReplaced = k.clusterReplaced()
-	err.idExpired = k.last != nil && k.last.err.Code == wire.CodeRequestIDExpired
+	if k.last != nil {
+		err.lastCode = k.last.err.Code
+	}
 	return err
 }
 

@@ -548,6 +548,15 @@ func TestWaitFollowsRestoreAfterUnknownOutcome(t *testing.T) {
 	})
 }
 
+// lostAfterASecond loses a request. The delay keeps the number of attempts small during a long outage.
+func lostAfterASecond(store http.Handler, w http.ResponseWriter, q *http.Request) {
+	select {
+	case <-time.After(time.Second):
+	case <-q.Context().Done():
+	}
+	clienttest.LostRequest(store, w, q)
+}
+
 // The response to a timed claim is lost, and the cluster returns much later under another ID.
 func TestWaitMakesOneClaimAcrossLateRestore(t *testing.T) {
 	for _, tc := range []struct {
@@ -560,7 +569,7 @@ func TestWaitMakesOneClaimAcrossLateRestore(t *testing.T) {
 	} {
 		holding(t, func(t *testing.T, r *renewing, c *client.Client) {
 			r.nodes[0].Next(tc.first)
-			r.nodes[0].Always(clienttest.LostRequest)
+			r.nodes[0].Always(lostAfterASecond)
 			claim := gpus(1)
 			claim.ForSeconds = 24 * 60 * 60
 			done := make(chan error, 1)
@@ -578,6 +587,45 @@ func TestWaitMakesOneClaimAcrossLateRestore(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The response to a timed claim is lost, and one of two endpoints then answers as another cluster.
+func TestWaitOutlastsOneMismatchedEndpoint(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, _ *client.Client) {
+		r.joinInMemory()
+		c := connect(t, r.endpoints(), client.WithHTTPClient(&http.Client{Transport: r.fakeCluster}))
+		must(c.Populate(t.Context(), wire.PopulateProvider{Name: "spare"}))(t) // binds the client to the cluster
+		r.nodes[0].Next(clienttest.LostAnswer)
+		r.nodes[0].Always(lostAfterASecond)
+		r.nodes[1].Node.Cluster = "restored"
+		claim := gpus(1)
+		claim.ForSeconds = 24 * 60 * 60
+		recovery := time.AfterFunc(10*time.Minute, func() { r.nodes[0].Always(r.serve) })
+		defer recovery.Stop()
+		_, err := c.ClaimInTurn(client.WithFollowRestore(t.Context()), claim, time.Hour, nil)
+		if n := r.state().NumHolds(); err != nil || n != 1 {
+			t.Errorf("got %d claims and the error %v, want one claim", n, err)
+		}
+	})
+}
+
+// The response to a timed claim is lost, and the wait is over when the client learns of a restore.
+func TestWaitThatEndsAtRestoreStaysUnknown(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		r.nodes[0].Next(clienttest.LostAnswer)
+		r.nodes[0].Always(lostAfterASecond)
+		restore := func(wire.Waiting) {
+			r.nodes[0].Node.Cluster = "restored"
+			r.nodes[0].Always(r.serve)
+			time.Sleep(time.Hour)
+		}
+		claim := gpus(1)
+		claim.ForSeconds = 24 * 60 * 60
+		_, err := c.ClaimInTurn(client.WithFollowRestore(t.Context()), claim, time.Hour, restore)
+		if !client.IsUnknown(err) {
+			t.Errorf("got the error %v, want an unknown outcome", err)
+		}
+	})
 }
 
 func TestUnfencedHoldYieldsAfterRestore(t *testing.T) {
