@@ -114,7 +114,8 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 		if unknown != nil && e.Status == http.StatusUnauthorized && wait > 0 {
 			unanswered.Store(&unansweredClaim{err: unknown, sent: sent, withoutTerms: poll.withoutTerms})
 		}
-		openAtRestore := retryID != "" && retryID == restoreID
+		// A lease that the ID may have got ends by itself, and a backup rarely has a request that was open at the restore.
+		mayStartAnew := f.LeaseSeconds != 0 || (retryID != "" && retryID == restoreID)
 		switch {
 		case repeated && e.Code == wire.CodeUnauthenticated && e.IsRejected():
 			return result, sent, err // the caller must learn that it needs a new token
@@ -128,11 +129,11 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 				err = unknown // if the wait ends here, the backup may still have the claim
 			}
 			e = errorf(wire.CodeNotReady, "", "the cluster was restored or replaced while the claim was waiting")
-		case followRestore && !fixedID && mayStartAnew(&f, e, openAtRestore):
+		case e.lastCode == wire.CodeRequestIDExpired && mayStartAnew && followRestore && !fixedID:
 			unknown = nil
 			retryID = ""
 			e = errorf(wire.CodeNotReady, "", "the cluster no longer knows the outcome of the request")
-		case unknown != nil && (e.IsNotApplied() || e.Status == http.StatusUnauthorized || e.Status == http.StatusForbidden):
+		case unknown != nil && failedBeforeLookup(e):
 			err = unknown // this error says nothing about the earlier attempt
 		}
 		if e.IsRejected() && !IsUnknown(err) {
@@ -149,17 +150,14 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 	}
 }
 
-// mayStartAnew reports whether a waiting claim may give up a request whose outcome the cluster cannot tell.
-// A lease that the request may have got ends by itself, and a backup rarely has a request that was still open.
-func mayStartAnew(f *wire.FindClaim, e *Error, openAtRestore bool) bool {
-	if f.LeaseSeconds != 0 {
-		return e.IsUnknown() && e.Status == http.StatusConflict
-	}
-	return openAtRestore && e.lastCode == wire.CodeRequestIDExpired
+// failedBeforeLookup reports whether a request failed before the cluster looked up its ID.
+func failedBeforeLookup(e *Error) bool {
+	denied := e.Status == http.StatusUnauthorized || e.Status == http.StatusForbidden
+	return denied || e.IsNotApplied() || e.Code == wire.CodeClusterMismatch
 }
 
 // worthRetrying reports whether a waiting claim can succeed after e. An unknown outcome stays
-// unknown if the cluster rejects the retry, for example because the request id has expired.
+// unknown if its own cluster rejects the retry, for example because the request id has expired.
 func worthRetrying(e *Error) bool {
 	if e.IsNotApplied() {
 		return true

@@ -589,41 +589,75 @@ func TestWaitMakesOneClaimAcrossLateRestore(t *testing.T) {
 	}
 }
 
-// The response to a timed claim is lost, and one of two endpoints then answers as another cluster.
+// The response to a claim is lost, and one of two endpoints then answers as another cluster.
 func TestWaitOutlastsOneMismatchedEndpoint(t *testing.T) {
-	holding(t, func(t *testing.T, r *renewing, _ *client.Client) {
-		r.joinInMemory()
-		c := connect(t, r.endpoints(), client.WithHTTPClient(&http.Client{Transport: r.fakeCluster}))
-		must(c.Populate(t.Context(), wire.PopulateProvider{Name: "spare"}))(t) // binds the client to the cluster
-		r.nodes[0].Next(clienttest.LostAnswer)
-		r.nodes[0].Always(lostAfterASecond)
-		r.nodes[1].Node.Cluster = "restored"
-		claim := gpus(1)
-		claim.ForSeconds = 24 * 60 * 60
-		recovery := time.AfterFunc(10*time.Minute, func() { r.nodes[0].Always(r.serve) })
-		defer recovery.Stop()
-		_, err := c.ClaimInTurn(client.WithFollowRestore(t.Context()), claim, time.Hour, nil)
-		if n := r.state().NumHolds(); err != nil || n != 1 {
-			t.Errorf("got %d claims and the error %v, want one claim", n, err)
-		}
-	})
+	timed, leased := gpus(1), gpus(1)
+	timed.ForSeconds = 24 * 60 * 60
+	leased.LeaseSeconds = 600
+	for name, claim := range map[string]wire.FindClaim{"timed": timed, "leased": leased} {
+		holding(t, func(t *testing.T, r *renewing, _ *client.Client) {
+			r.joinInMemory()
+			c := connect(t, r.endpoints(), client.WithHTTPClient(&http.Client{Transport: r.fakeCluster}))
+			must(c.Populate(t.Context(), wire.PopulateProvider{Name: "spare"}))(t) // binds the client to the cluster
+			r.nodes[0].Next(clienttest.LostAnswer)
+			r.nodes[0].Always(lostAfterASecond)
+			r.nodes[1].Node.Cluster = "restored"
+			recovery := time.AfterFunc(5*time.Minute, func() { r.nodes[0].Always(r.serve) })
+			defer recovery.Stop()
+			_, err := c.ClaimInTurn(client.WithFollowRestore(t.Context()), claim, time.Hour, nil)
+			if n := r.state().NumHolds(); err != nil || n != 1 {
+				t.Errorf("%s: got %d claims and the error %v, want one claim", name, n, err)
+			}
+		})
+	}
 }
 
-// The response to a timed claim is lost, and the wait is over when the client learns of a restore.
+// The response to a timed claim is lost, and the wait ends when the client learns of a restore.
 func TestWaitThatEndsAtRestoreStaysUnknown(t *testing.T) {
+	const wait = time.Hour
+	for _, tc := range []struct {
+		name   string
+		follow bool
+		delay  time.Duration // between the first report and the restore
+	}{
+		{"the wait is over", true, wait},
+		{"the client does not follow restores", false, 0},
+	} {
+		holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+			r.nodes[0].Next(clienttest.LostAnswer)
+			r.nodes[0].Always(lostAfterASecond)
+			reports := 0
+			restore := func(wire.Waiting) {
+				reports++
+				time.Sleep(tc.delay)
+				r.nodes[0].Node.Cluster = "restored"
+				r.nodes[0].Always(r.serve)
+			}
+			ctx := t.Context()
+			if tc.follow {
+				ctx = client.WithFollowRestore(ctx)
+			}
+			claim := gpus(1)
+			claim.ForSeconds = 24 * 60 * 60
+			_, err := c.ClaimInTurn(ctx, claim, wait, restore)
+			if !client.IsUnknown(err) || reports != 1 {
+				t.Errorf("%s: got the error %v after %d reports, want an unknown outcome after 1", tc.name, err, reports)
+			}
+		})
+	}
+}
+
+// Without WithFollowRestore, nobody is left who knows the outcome.
+func TestWaitEndsAtRestoreDuringItsRequest(t *testing.T) {
 	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
-		r.nodes[0].Next(clienttest.LostAnswer)
-		r.nodes[0].Always(lostAfterASecond)
-		restore := func(wire.Waiting) {
+		r.nodes[0].Next(clienttest.LostAnswer, func(store http.Handler, w http.ResponseWriter, q *http.Request) {
 			r.nodes[0].Node.Cluster = "restored"
-			r.nodes[0].Always(r.serve)
-			time.Sleep(time.Hour)
-		}
-		claim := gpus(1)
-		claim.ForSeconds = 24 * 60 * 60
-		_, err := c.ClaimInTurn(client.WithFollowRestore(t.Context()), claim, time.Hour, restore)
-		if !client.IsUnknown(err) {
-			t.Errorf("got the error %v, want an unknown outcome", err)
+			store.ServeHTTP(w, q)
+		})
+		reports := 0
+		_, err := c.ClaimInTurn(t.Context(), gpus(1), time.Hour, func(wire.Waiting) { reports++ })
+		if !client.IsUnknown(err) || reports != 0 {
+			t.Errorf("got the error %v after %d reports, want an unknown outcome at once", err, reports)
 		}
 	})
 }
