@@ -153,7 +153,7 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 // failedBeforeLookup reports whether a request failed before the cluster looked up its ID.
 func failedBeforeLookup(e *Error) bool {
 	denied := e.Status == http.StatusUnauthorized || e.Status == http.StatusForbidden
-	return denied || e.IsNotApplied() || e.Code == wire.CodeClusterMismatch
+	return denied || e.IsNotApplied() || (e.IsRejected() && !e.authoritative)
 }
 
 // worthRetrying reports whether a waiting claim can succeed after e. An unknown outcome stays

@@ -228,7 +228,7 @@ func (c *Client) resend(ctx context.Context, r request, body any, result *wire.R
 	err = c.sendWrite(ctx, r, result)
 	if second, ok := errors.AsType[*Error](err); ok && second.IsNotApplied() && first.Attempts > 1 {
 		// A newer node may have executed an earlier attempt of the first request.
-		return (&call{request: r, attempts: first.Attempts + second.Attempts}).unknownError(err)
+		return (&call{client: c, request: r, attempts: first.Attempts + second.Attempts}).unknownError(err)
 	}
 	return err
 }

@@ -647,7 +647,7 @@ func TestWaitThatEndsAtRestoreStaysUnknown(t *testing.T) {
 	}
 }
 
-// Without WithFollowRestore, nobody is left who knows the outcome.
+// Without WithFollowRestore, the client does not ask the restored cluster for the outcome.
 func TestWaitEndsAtRestoreDuringItsRequest(t *testing.T) {
 	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
 		r.nodes[0].Next(clienttest.LostAnswer, func(store http.Handler, w http.ResponseWriter, q *http.Request) {
@@ -658,6 +658,37 @@ func TestWaitEndsAtRestoreDuringItsRequest(t *testing.T) {
 		_, err := c.ClaimInTurn(t.Context(), gpus(1), time.Hour, func(wire.Waiting) { reports++ })
 		if !client.IsUnknown(err) || reports != 0 {
 			t.Errorf("got the error %v after %d reports, want an unknown outcome at once", err, reports)
+		}
+	})
+}
+
+// The response to a timed claim is lost, and a proxy then refuses the retries.
+func TestWaitStaysUnknownIfProxyRejectsRetry(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		r.nodes[0].Next(clienttest.LostAnswer)
+		r.nodes[0].Always(lostAfterASecond)
+		removeBackend := func(wire.Waiting) {
+			r.nodes[0].Always(func(_ http.Handler, w http.ResponseWriter, q *http.Request) { http.NotFound(w, q) })
+		}
+		_, err := c.ClaimInTurn(t.Context(), gpus(1), time.Hour, removeBackend)
+		if !client.IsUnknown(err) {
+			t.Errorf("got the error %v, want an unknown outcome", err)
+		}
+	})
+}
+
+// An older node rejects a claim's terms at the second attempt, and the cluster then has no leader for a while.
+func TestWaitOutlastsOutageWhileItResendsForOlderNode(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		r.nodes[0].Next(says(wire.CodeNotReady), says(wire.CodeInvalid))
+		r.nodes[0].Always(says(wire.CodeNotReady))
+		claim := gpus(1)
+		claim.LeaseSeconds = 60
+		claim.GraceSeconds = 10
+		electLeader := func(wire.Waiting) { r.nodes[0].Always(r.serve) }
+		_, err := c.ClaimInTurn(client.WithJobID(t.Context(), "0123abcd"), claim, time.Hour, electLeader)
+		if n := r.state().NumHolds(); err != nil || n != 1 {
+			t.Errorf("got %d claims and the error %v, want one claim", n, err)
 		}
 	})
 }
