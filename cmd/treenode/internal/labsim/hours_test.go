@@ -193,12 +193,19 @@ func (l *lab) checkOutage(c *change, r *request, claim *storedClaim, lastSeen tr
 			l.fail(accurate, "%s is not charged for an outage, although it has renewed its lease %v after it", j, returned)
 		}
 		releasedByJob := slices.Contains(c.released, claim.id) && !r.released && !j.started.IsZero()
-		if releasedByJob && c.before.state.HolderOf(mustParse(claim.id)) != 0 { // a claim from before level 10 has none
+		if releasedByJob && l.journal.beganWithHolder(claim.id) {
 			l.fail(accurate, "%s is not charged for an outage, although it has released its claim after it", j)
 		}
 	case j.lostPower && back.applied.Sub(j.ended) > commandTimeout && before.claims[claim.id].user == claim.user:
 		l.fail(accurate, "%s is charged for an outage of %v, in which it has died", j, elapsed(before.logTime, back.logTime))
 	}
+}
+
+// beganWithHolder reports whether a consumer's first claim had a holder. A job from before log level 10 names
+// none in its requests, even if a claim that it has made again has one.
+func (j *journal) beganWithHolder(id string) bool {
+	first := pickFirst(j.entries, func(e *entry) bool { return e.claims[id] != nil })
+	return first.state.HolderOf(mustParse(id)) != 0
 }
 
 // lastOutage returns the entries around the latest outage in the life of a claim, or nil.
