@@ -1,11 +1,13 @@
 package candidates
 
 import (
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
+	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/testseed"
 )
 
@@ -52,6 +54,36 @@ func TestPruneFullTrees(t *testing.T) {
 	}
 	if narrowed < 20 {
 		t.Errorf("seed %d: only %d searches left something out", first, narrowed)
+	}
+}
+
+// The search prunes after it has read all of the first aggregate, whose last machine is free.
+func TestPruneKeepsTreesOfEarlierAggregate(t *testing.T) {
+	var w world
+	add := func(name string, used int64, aggregates ...int) {
+		gpu := testInventory{class: "PGPU", total: 1, used: used}
+		w = append(w, &testProvider{name: name, aggregates: aggregates})
+		w = append(w, &testProvider{name: name + ".gpu", parent: name, inventories: []testInventory{gpu}})
+	}
+	add("first", 0, 0)
+	for i := range missesBeforePruning {
+		add(fmt.Sprint("full", i), 1, 0)
+	}
+	add("last", 0, 0)
+	add("other", 0, 1)
+	add("outside", 0)
+	group := newGroup("", Resource{"PGPU", 1})
+	group.MemberOf = [][]tree.UUID{{testUUID(1000), testUUID(1001)}}
+	f, err := New(w.state(t), &Request{Nested: true, Rules: OneMachine, Groups: []Group{group}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for c := range f.All() {
+		got = append(got, c.Allocations[0].Provider.Name())
+	}
+	if want := []string{"first.gpu", "last.gpu", "other.gpu"}; !slices.Equal(got, want) {
+		t.Errorf("got the candidates %q, want %q", got, want)
 	}
 }
 

@@ -129,6 +129,7 @@ type rootIter struct {
 	plan     *plan
 	size     int // of the source; 0 when listing all areas
 	parts    []tree.Index
+	part     int // the one that is being read
 	after    uint32
 	batch    []uint32
 	at       int
@@ -199,7 +200,7 @@ const maxDirectLookups = 256
 // restrictTo skips the trees whose roots are not in list. The order of the others
 // is unchanged.
 func (r *rootIter) restrictTo(list []uint32) {
-	if len(list) > maxDirectLookups || len(r.parts) != 1 {
+	if len(list) > maxDirectLookups || len(r.parts) != 1 || r.part > 0 {
 		var in bitset
 		for _, root := range list {
 			in.add(root)
@@ -260,7 +261,7 @@ func (r *rootIter) next() (tree.Provider, bool) {
 			}
 			return top, true
 		}
-		if len(r.parts) == 0 {
+		if r.part == len(r.parts) {
 			return tree.Provider{}, false
 		}
 		r.fill()
@@ -284,12 +285,13 @@ func (r *rootIter) fill() {
 		r.batch = make([]uint32, 0, size)
 	}
 	r.batch, r.at = r.batch[:0], 0
-	r.parts[0].Each(r.after, func(number uint32) bool {
+	r.parts[r.part].Each(r.after, func(number uint32) bool {
 		r.batch = append(r.batch, number)
 		return len(r.batch) < size
 	})
 	if len(r.batch) < size {
-		r.parts, r.after = r.parts[1:], 0
+		r.part++
+		r.after = 0
 		return
 	}
 	r.after = r.batch[size-1]
