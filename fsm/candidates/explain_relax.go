@@ -18,20 +18,18 @@ type reducedAmount struct {
 func (e *explainer) recordRelaxations(top tree.Provider, rootFails uint64) {
 	for i := range e.criteria {
 		crit := &e.criteria[i]
-		if crit.essential && crit.Amount <= 1 {
-			continue // it can be neither dropped nor lowered
-		}
-		if rootFails&^crit.dropMask != 0 || !e.possibleWithout(crit) {
+		if rootFails&^crit.dropMask != 0 {
 			continue
 		}
-		if !crit.essential {
+		if !crit.essential && e.possibleWithout(crit.dropMask, crit.dropsKind) {
 			if e.independent && e.requirementsTrivial() {
 				crit.Without++
 			} else {
 				e.unverified[i] = append(e.unverified[i], top.Number())
 			}
 		}
-		if crit.Amount > 1 {
+		// A lower amount keeps its provider, which may meet a requirement of the group.
+		if crit.Amount > 1 && e.possibleWithout(1<<i, nil) {
 			if amount := e.largestLowerAmount(i); amount > 0 {
 				e.lowerable[i] = append(e.lowerable[i], reducedAmount{top.Number(), amount})
 			}
@@ -39,19 +37,19 @@ func (e *explainer) recordRelaxations(top tree.Provider, rootFails uint64) {
 	}
 }
 
-// possibleWithout reports whether each kind has a provider if a criterion is
-// dropped.
-func (e *explainer) possibleWithout(crit *criterion) bool {
+// possibleWithout reports whether each kind has a provider if some criteria are
+// ignored, and some kinds dropped. droppedKinds may be nil.
+func (e *explainer) possibleWithout(ignored uint64, droppedKinds []bool) bool {
 	for k := range e.kinds {
-		if crit.dropsKind[k] {
+		if droppedKinds != nil && droppedKinds[k] {
 			continue
 		}
-		if !slices.ContainsFunc(e.examined, func(s providerCheck) bool { return s.fails[k]&^crit.dropMask == 0 }) {
+		if !slices.ContainsFunc(e.examined, func(s providerCheck) bool { return s.fails[k]&^ignored == 0 }) {
 			return false
 		}
 	}
-	for left := e.requirementMask &^ crit.dropMask; left != 0; left &= left - 1 {
-		if !e.meetsRequirement(bits.TrailingZeros64(left), crit.dropMask, crit.dropsKind) {
+	for left := e.requirementMask &^ ignored; left != 0; left &= left - 1 {
+		if !e.meetsRequirement(bits.TrailingZeros64(left), ignored, droppedKinds) {
 			return false
 		}
 	}

@@ -122,6 +122,23 @@ func TestExplain(t *testing.T) {
 	}
 }
 
+// Only the provider that has too little of a class has the required trait.
+func TestExplainLowersAmountOfProviderWithRequiredTrait(t *testing.T) {
+	w := world{
+		{name: "host", inventories: []testInventory{{class: "VCPU", total: 4}}},
+		{name: "gpu", parent: "host", inventories: []testInventory{{class: "VGPU", total: 1}}, traits: []string{"CUSTOM_A"}},
+	}
+	group := newGroup("", Resource{"VCPU", 1}, Resource{"VGPU", 2})
+	group.Required = [][]string{{"CUSTOM_A"}}
+	result, err := Explain(w.state(t), &Request{Nested: true, Groups: []Group{group}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c := result.Conditions[1]; c.Amount != 2 || c.Lower != 1 || c.LowerTrees != 1 {
+		t.Errorf("got the condition %+v, want one tree if its amount of 2 is lowered to 1", c)
+	}
+}
+
 // BenchmarkExplain explains a request that fits on no host of a large cloud.
 func BenchmarkExplain(b *testing.B) {
 	s := flat(100_000).state(b)
