@@ -52,7 +52,14 @@ func TestVerdicts(t *testing.T) {
 	first := testseed.Get(t)
 	counts := map[Verdict]int{}
 	without, lower := 0, 0
-	for i := range uint64(*farms) {
+	enough := func() bool {
+		return counts[Taken] >= *farms/20 && counts[OutOfService] >= *farms/40 && without >= *farms/10 && lower >= *farms/20
+	}
+	// Few machines are out of service, so some seeds need more farms.
+	for i := range 10 * uint64(*farms) {
+		if i >= uint64(*farms) && enough() {
+			break
+		}
 		seed := first + i
 		rng := rand.New(rand.NewPCG(seed, 2))
 		w := randomFarm(rng)
@@ -146,7 +153,7 @@ func TestVerdicts(t *testing.T) {
 		}
 	}
 	t.Logf("seed %d: %v, %d without a condition, %d lower amounts", first, counts, without, lower)
-	if counts[Taken] < *farms/20 || counts[OutOfService] < *farms/40 || without < *farms/10 || lower < *farms/20 {
+	if !enough() {
 		t.Errorf("seed %d: %v, %d without a condition, %d lower amounts: little was compared", first, counts, without, lower)
 	}
 }

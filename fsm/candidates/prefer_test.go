@@ -82,7 +82,14 @@ func TestPreferOrder(t *testing.T) {
 			slices.SortFunc(list, order)
 			groups = append(groups, list)
 		}
+		if slices.ContainsFunc(groups, func(list []ranked) bool { return len(list) > maxCandidatesPerTree }) {
+			continue // only some of them are ranked
+		}
 		slices.SortFunc(groups, func(a, b []ranked) int { return order(a[0], b[0]) })
+		tied := func(a, b []ranked) bool { return order(a[0], b[0]) == 0 }
+		if len(slices.CompactFunc(slices.Clone(groups), tied)) < len(groups) {
+			continue // one sharing provider ranks several trees, and their order is unspecified
+		}
 		var want []string
 		for turn := 0; ; turn++ {
 			before := len(want)
