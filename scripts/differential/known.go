@@ -1,6 +1,7 @@
 package main
 
 import (
+	"math"
 	"net/http"
 	"regexp"
 	"slices"
@@ -269,7 +270,40 @@ var knownDifferences = []struct {
 		},
 		verdict: equivalent,
 	},
+	{
+		reason:   "The reference shows capacities of any size; here they end at the largest 64-bit integer.",
+		evidence: `GET /allocation_candidates after PUT inventories with {"total": 2, "allocation_ratio": 3.40282e38}: a capacity of 39 digits.`,
+		matches: func(_ step, reference, ours placementtest.Answer) bool {
+			reference.Body = hugeCapacity.ReplaceAllString(reference.Body, `"capacity":`+strconv.Itoa(math.MaxInt64))
+			return reference.String() == ours.String()
+		},
+		verdict: equivalent,
+	},
+	{
+		reason:   "The reference fails on an amount that its database can't hold; here no provider has so much.",
+		evidence: "GET /resource_providers?resources=VCPU:99999999999999999999: 500.",
+		matches: func(_ step, reference, ours placementtest.Answer) bool {
+			return reference.Status == 500 && strings.Contains(reference.Body, "too large to convert to SQLite INTEGER") &&
+				ours.Status == 200 && ours.Body == `{"resource_providers":[]}`
+		},
+		verdict: equivalent,
+	},
+	{
+		reason:   "If a provider has none of the classes of a request, the reference also names those that the request gives up; here it is those that it asks for.",
+		evidence: `POST /allocations that empties a consumer of DISK_GB and asks for VCPU: 409 "Inventory for 'DISK_GB, VCPU'".`,
+		matches: func(s step, reference, ours placementtest.Answer) bool {
+			reference.Body = lackingClasses.ReplaceAllString(reference.Body, "")
+			ours.Body = lackingClasses.ReplaceAllString(ours.Body, "")
+			return strings.Contains(s.body, `"allocations":{}`) && reference.Status == 409 && reference.String() == ours.String()
+		},
+		verdict: equivalent,
+	},
 }
+
+var (
+	hugeCapacity   = regexp.MustCompile(`"capacity":[0-9]{20,}`)
+	lackingClasses = regexp.MustCompile(`Inventory for '[^']*'`)
+)
 
 var unknownTrait = regexp.MustCompile(`No such trait\(s\): ([^ ,]+)\.`)
 

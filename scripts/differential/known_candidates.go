@@ -145,7 +145,7 @@ type candidateDifference struct {
 func newCandidateDifference(s step, reference, ours placementtest.Answer) candidateDifference {
 	d := candidateDifference{step: s, reference: reference, ours: ours}
 	_, raw, _ := strings.Cut(s.path, "?")
-	d.query, _ = url.ParseQuery(raw)
+	d.query, _ = url.ParseQuery(strings.ReplaceAll(raw, ";", "&")) // both services take either separator
 	r, ok := parseCandidates(reference)
 	o, alsoOK := parseCandidates(ours)
 	d.bothOK = ok && alsoOK
