@@ -133,7 +133,7 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 			unknown = nil
 			retryID = ""
 			e = errorf(wire.CodeNotReady, "", "the cluster no longer knows the outcome of the request")
-		case unknown != nil && failedBeforeLookup(e):
+		case unknown != nil && (failedBeforeLookup(e) || e.Status == http.StatusForbidden):
 			err = unknown // this error says nothing about the earlier attempt
 		}
 		if e.IsRejected() && !IsUnknown(err) {
@@ -148,12 +148,6 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 			return result, sent, withContextErr(ctx, err)
 		}
 	}
-}
-
-// failedBeforeLookup reports whether a request failed before the cluster looked up its ID.
-func failedBeforeLookup(e *Error) bool {
-	denied := e.Status == http.StatusUnauthorized || e.Status == http.StatusForbidden
-	return denied || e.IsNotApplied() || (e.IsRejected() && !e.authoritative)
 }
 
 // worthRetrying reports whether a waiting claim can succeed after e. An unknown outcome stays

@@ -102,6 +102,12 @@ type Error struct {
 	authoritative bool
 }
 
+// failedBeforeLookup reports whether a request failed before the cluster looked up its ID. The error then
+// says nothing about earlier requests with that ID.
+func failedBeforeLookup(e *Error) bool {
+	return e.IsNotApplied() || (e.IsRejected() && !e.authoritative)
+}
+
 // Error implements error. It omits the cause and the endpoint if the message already
 // contains them.
 func (e *Error) Error() string {

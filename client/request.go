@@ -225,12 +225,27 @@ func (c *Client) resend(ctx context.Context, r request, body any, result *wire.R
 	if err != nil {
 		return err
 	}
-	err = c.sendWrite(ctx, r, result)
-	if second, ok := errors.AsType[*Error](err); ok && second.IsNotApplied() && first.Attempts > 1 {
-		// A newer node may have executed an earlier attempt of the first request.
-		return (&call{client: c, request: r, attempts: first.Attempts + second.Attempts}).unknownError(err)
+	return c.fallbackError(r, first, c.sendWrite(ctx, r, result))
+}
+
+// fallbackError returns the error of a write that an older node rejected with first, and whose repetition
+// returned err. A newer node may have executed an earlier attempt of the first request.
+func (c *Client) fallbackError(r request, first *Error, err error) error {
+	second, ok := errors.AsType[*Error](err)
+	if !ok || first.Attempts <= 1 || !failedBeforeLookup(second) {
+		return err
 	}
-	return err
+	if second.ClusterTime != 0 {
+		return err // the ID's timestamp is wrong, so no attempt was executed
+	}
+	k := &call{client: c, request: r, attempts: first.Attempts + second.Attempts}
+	unknown := k.unknownError(err)
+	if second.IsRejected() { // a waiting claim must know that a retry will not help
+		unknown.Status = second.Status
+		unknown.lastCode = second.Code
+		unknown.clusterReplaced = second.Code == wire.CodeClusterMismatch
+	}
+	return unknown
 }
 
 // sendWrite sends a write with the options in the context.
@@ -255,7 +270,7 @@ func (c *Client) sendWrite(ctx context.Context, r request, result *wire.Result) 
 	if rejected, ok := errors.AsType[*Error](err); ok && !s.dryRun && rejected.Code == wire.CodeInvalid && rejected.Field == wire.ParamChanges {
 		// An older node rejects the unknown parameter before it executes anything.
 		r.query = baseQuery
-		return c.send(ctx, r, result)
+		return c.fallbackError(r, rejected, c.send(ctx, r, result))
 	}
 	return err
 }

@@ -435,7 +435,7 @@ func (k *call) contextError(ctx context.Context) error {
 }
 
 // unknownError returns the error of a call that may have been executed.
-func (k *call) unknownError(cause error) error {
+func (k *call) unknownError(cause error) *Error {
 	advice := "retry with the same request id"
 	if k.request.effect == unrepeatable && k.request.requestID == "" {
 		advice = "check whether it took effect before trying again"

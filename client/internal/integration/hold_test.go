@@ -693,6 +693,33 @@ func TestWaitOutlastsOutageWhileItResendsForOlderNode(t *testing.T) {
 	})
 }
 
+// A newer node executes a write, an older one rejects its retry, and the form for older nodes fails too.
+func TestFailedFallbackStaysUnknown(t *testing.T) {
+	rejectField := func(field string) fault {
+		return func(_ http.Handler, w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			w.WriteHeader(http.StatusBadRequest)
+			io.WriteString(w, `{"error":{"kind":"rejected","code":"invalid","message":"unknown","field":"`+field+`"}}`)
+		}
+	}
+	claim := gpus(1)
+	claim.LeaseSeconds = 60
+	claim.GraceSeconds = 10
+	for _, code := range []wire.Code{wire.CodeNotReady, wire.CodeUnauthenticated, wire.CodeNotFound} {
+		holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+			r.nodes[0].Always(says(code))
+			r.nodes[0].Next(clienttest.LostAnswer, rejectField("find.grace_seconds"))
+			if _, err := c.ClaimInTurn(client.WithJobID(t.Context(), "0123abcd"), claim, 0, nil); !client.IsUnknown(err) {
+				t.Errorf("%s for a claim without terms: got the error %v, want an unknown outcome", code, err)
+			}
+			r.nodes[0].Next(clienttest.LostAnswer, rejectField(wire.ParamChanges))
+			if _, err := c.Populate(client.WithChanges(t.Context()), wire.PopulateProvider{Name: "spare"}); !client.IsUnknown(err) {
+				t.Errorf("%s for a write without changes: got the error %v, want an unknown outcome", code, err)
+			}
+		})
+	}
+}
+
 func TestUnfencedHoldYieldsAfterRestore(t *testing.T) {
 	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
 		h := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{Persistent: true}))(t)
