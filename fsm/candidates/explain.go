@@ -60,8 +60,8 @@ type Condition struct {
 	Without int
 	// Lower is the largest amount below Amount for which more trees match, all else
 	// being equal, and LowerTrees is how many more. Both are 0 if there is no such
-	// amount. If the amounts of several groups add up, Lower may not be the
-	// largest.
+	// amount. If the amounts of several groups add up, or if the group has
+	// requirements that only a smaller provider meets, Lower may be less, or 0.
 	Lower      int64
 	LowerTrees int
 }

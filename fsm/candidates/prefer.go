@@ -14,7 +14,7 @@ type Prefer uint8
 
 // The preferences. A candidate is ranked by its scarcest inventory: the one of
 // which it leaves the smallest fraction free. Ties are broken by the UUID of that
-// inventory's provider.
+// inventory's provider. Trees that tie on one sharing provider have no defined order.
 const (
 	Any    Prefer = iota // in the order found
 	Pack                 // fullest afterwards, which preserves large free blocks elsewhere

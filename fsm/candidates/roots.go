@@ -261,7 +261,7 @@ func (r *rootIter) next() (tree.Provider, bool) {
 			}
 			return top, true
 		}
-		if r.part == len(r.parts) {
+		if r.part >= len(r.parts) {
 			return tree.Provider{}, false
 		}
 		r.fill()

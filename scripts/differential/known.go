@@ -291,19 +291,31 @@ var knownDifferences = []struct {
 	{
 		reason:   "If a provider has none of the classes of a request, the reference also names those that the request gives up; here it is those that it asks for.",
 		evidence: `POST /allocations that empties a consumer of DISK_GB and asks for VCPU: 409 "Inventory for 'DISK_GB, VCPU'".`,
-		matches: func(s step, reference, ours placementtest.Answer) bool {
-			reference.Body = lackingClasses.ReplaceAllString(reference.Body, "")
-			ours.Body = lackingClasses.ReplaceAllString(ours.Body, "")
-			return strings.Contains(s.body, `"allocations":{}`) && reference.Status == 409 && reference.String() == ours.String()
-		},
-		verdict: equivalent,
+		matches:  namesFewerClasses,
+		verdict:  equivalent,
 	},
 }
 
 var (
 	hugeCapacity   = regexp.MustCompile(`"capacity":[0-9]{20,}`)
-	lackingClasses = regexp.MustCompile(`Inventory for '[^']*'`)
+	lackingClasses = regexp.MustCompile(`Unable to allocate inventory: Inventory for '([^']+)'`)
 )
+
+// namesFewerClasses reports whether two refusals of a request that empties a consumer differ only in classes
+// that ours leaves out.
+func namesFewerClasses(s step, reference, ours placementtest.Answer) bool {
+	all, some := lackingClasses.FindStringSubmatch(reference.Body), lackingClasses.FindStringSubmatch(ours.Body)
+	if all == nil || some == nil || !strings.Contains(s.body, `"allocations":{}`) {
+		return false
+	}
+	for class := range strings.SplitSeq(some[1], ", ") {
+		if !slices.Contains(strings.Split(all[1], ", "), class) {
+			return false
+		}
+	}
+	reference.Body = strings.Replace(reference.Body, all[0], some[0], 1)
+	return reference.String() == ours.String()
+}
 
 var unknownTrait = regexp.MustCompile(`No such trait\(s\): ([^ ,]+)\.`)
 
