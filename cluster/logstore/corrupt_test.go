@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"github.com/hashicorp/raft-wal/metadb"
 	"go.etcd.io/bbolt"
 
 	"github.com/treenode/treenode/internal/slowtest"
@@ -437,6 +438,47 @@ func TestScrub(t *testing.T) {
 	}
 	if want := []uint64{10, 11, 12, 51, 52}; !reflect.DeepEqual(visited, want) {
 		t.Fatalf("visited %v, want %v", visited, want)
+	}
+}
+
+// A running store never reads these values, but it could not be opened again.
+func TestScrubChecksValuesThatOnlyOpenReads(t *testing.T) {
+	for _, before := range []string{`"Segments":`, `"BaseIndex":`, string(segmentsKey), string(floorKey)} {
+		path := filepath.Join(t.TempDir(), "raft-wal")
+		s := mustOpen(t, path, Options{Engine: EngineWAL, ScrubPerSecond: 1e6})
+		mustStore(t, s, makeLogs(10, 3)...)
+		if err := s.SetUint64([]byte("CurrentTerm"), 2); err != nil { // stores the floor
+			t.Fatal(err)
+		}
+		if err := s.Scrub(t.Context(), nil); err != nil {
+			t.Fatalf("Scrub() of an intact log = %v, want nil", err)
+		}
+		flipBitsAfter(t, filepath.Join(path, metadb.FileName), before)
+		if err := s.Scrub(t.Context(), nil); !errors.As(err, new(*CorruptError)) {
+			t.Errorf("Scrub() with a flipped bit after %s = %v, want a *CorruptError", before, err)
+		}
+	}
+}
+
+// flipBitsAfter flips a bit in the byte after each occurrence of text in a file, in place.
+func flipBitsAfter(t *testing.T, path, text string) {
+	t.Helper()
+	data, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := len(text); i < len(data); i++ {
+		if bytes.HasSuffix(data[:i], []byte(text)) {
+			data[i] ^= 2
+		}
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = f.Write(data)
+	if err := errors.Join(err, f.Close()); err != nil {
+		t.Fatal(err)
 	}
 }
 

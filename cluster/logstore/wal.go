@@ -39,9 +39,10 @@ const (
 // the first index of its batch in the outer term field; see inspectTail.
 type walInner struct {
 	*wal.WAL
-	path  string
-	floor uint64 // as stored
-	end   *endMark
+	path     string
+	floor    uint64 // as stored
+	end      *endMark
+	segments segmentList
 	// stableMu keeps the library's file of stable values from being closed during a
 	// read. The library does that only for entries.
 	stableMu sync.RWMutex
@@ -122,28 +123,36 @@ func checkNoSegments(path string) error {
 }
 
 func (w *walInner) open(segmentBytes int) (err error) {
-	w.WAL, err = wal.Open(w.path, wal.WithLogger(hclog.NewNullLogger()), wal.WithSegmentSize(segmentBytes), wal.WithMetaStore(&segmentList{}),
+	w.WAL, err = wal.Open(w.path, wal.WithLogger(hclog.NewNullLogger()), wal.WithSegmentSize(segmentBytes), wal.WithMetaStore(&w.segments),
 		wal.WithSegmentFiler(segment.NewFiler(w.path, privateFiles{walfs.New()})))
 	return err
 }
 
+// readFloor returns the stored floor, or 0 if there is none.
+func (w *walInner) readFloor() (uint64, error) {
+	sealed, err := w.Get(floorKey)
+	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	value, reason := openValue(floorKey, sealed)
+	if reason == "" && len(value) != 8 {
+		reason = fmt.Sprintf("the value has %d bytes, expected 8", len(value))
+	}
+	if reason != "" {
+		return 0, &CorruptError{Path: w.stableFile(), Key: string(floorKey), Reason: reason}
+	}
+	return binary.BigEndian.Uint64(value), nil
+}
+
 // checkEnd verifies the log's last index against the floor, the end mark and the
 // last segment.
-func (w *walInner) checkEnd() error {
-	sealed, err := w.Get(floorKey)
-	switch {
-	case errors.Is(err, raftboltdb.ErrKeyNotFound):
-	case err != nil:
+func (w *walInner) checkEnd() (err error) {
+	w.floor, err = w.readFloor()
+	if err != nil {
 		return err
-	default:
-		value, reason := openValue(floorKey, sealed)
-		if reason == "" && len(value) != 8 {
-			reason = fmt.Sprintf("the value has %d bytes, expected 8", len(value))
-		}
-		if reason != "" {
-			return &CorruptError{Path: w.stableFile(), Key: string(floorKey), Reason: reason}
-		}
-		w.floor = binary.BigEndian.Uint64(value)
 	}
 	last, err := w.LastIndex()
 	if err != nil {
@@ -262,7 +271,7 @@ func (w *walInner) DeleteRange(lo, hi uint64) error {
 }
 
 // inspectOpen implements structureChecker. It checks the file of stable values,
-// which is small.
+// which is small, and those of its values that are otherwise read only at the start.
 func (w *walInner) inspectOpen() error {
 	path := w.stableFile()
 	f, err := os.Open(path)
@@ -270,7 +279,14 @@ func (w *walInner) inspectOpen() error {
 		return &CorruptError{Path: path, Reason: "the log cannot be reopened", Err: err}
 	}
 	defer f.Close() //nolint:errcheck // opened for reading only
-	return inspectFile(f, path, walBuckets)
+	if err := inspectFile(f, path, walBuckets); err != nil {
+		return err
+	}
+	if _, _, err := w.segments.read(); err != nil {
+		return err
+	}
+	_, err = w.readFloor()
+	return err
 }
 
 // stableFile returns the path of the file of stable values.

@@ -26,41 +26,52 @@ type segmentList struct {
 var _ types.MetaStore = (*segmentList)(nil)
 
 // Load implements types.MetaStore.
-func (l *segmentList) Load(dir string) (types.PersistentState, error) {
+func (l *segmentList) Load(dir string) (state types.PersistentState, err error) {
 	l.path = dir
-	state, err := l.BoltMetaDB.Load(dir)
+	state, l.current, err = l.read()
+	return state, err
+}
+
+// read returns the stored list and its verified checksum.
+func (l *segmentList) read() (state types.PersistentState, sum uint32, err error) {
+	state, err = l.BoltMetaDB.Load(l.path)
 	if err != nil {
-		return state, err
+		return state, 0, err
 	}
 	if len(state.Segments) == 0 {
-		if err := checkNoSegments(dir); err != nil {
-			return state, err
+		if err := checkNoSegments(l.path); err != nil {
+			return state, 0, err
 		}
 	}
-	l.current, err = checksumOf(state)
+	sum, err = checksumOf(state)
 	if err != nil {
-		return state, err
+		return state, 0, err
 	}
+	return state, sum, l.verify(state, sum)
+}
+
+// verify compares the checksum of a list with the stored ones.
+func (l *segmentList) verify(state types.PersistentState, sum uint32) error {
 	sealed, err := l.GetStable(segmentsKey)
 	if err != nil {
-		return state, err
+		return err
 	}
 	if sealed == nil {
 		if len(state.Segments) > 0 || state.NextSegmentID > 0 {
-			return state, l.corrupt("the checksum of the segment list is missing")
+			return l.corrupt("the checksum of the segment list is missing")
 		}
-		return state, nil
+		return nil
 	}
 	sums, reason := openValue(segmentsKey, sealed)
 	switch {
 	case reason != "":
-		return state, l.corrupt(reason)
+		return l.corrupt(reason)
 	case len(sums) != 8:
-		return state, l.corrupt(fmt.Sprintf("the checksum record of the segment list has %d bytes, expected 8", len(sums)))
-	case binary.BigEndian.Uint32(sums) != l.current && binary.BigEndian.Uint32(sums[4:]) != l.current:
-		return state, l.corrupt("the checksum of the segment list does not match")
+		return l.corrupt(fmt.Sprintf("the checksum record of the segment list has %d bytes, expected 8", len(sums)))
+	case binary.BigEndian.Uint32(sums) != sum && binary.BigEndian.Uint32(sums[4:]) != sum:
+		return l.corrupt("the checksum of the segment list does not match")
 	}
-	return state, nil
+	return nil
 }
 
 func (l *segmentList) corrupt(reason string) error {
