@@ -100,6 +100,8 @@ type Error struct {
 	lastAttempt error // why the last attempt failed, if the context then ended
 	// authoritative is set for a rejection that also holds for earlier calls with the same request ID.
 	authoritative bool
+	// maybeApplied is set if an attempt was lost or still running. An older node's rejection does not cover it.
+	maybeApplied bool
 }
 
 // failedBeforeLookup reports whether a request failed before the cluster looked up its ID. The error then

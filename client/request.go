@@ -232,13 +232,14 @@ func (c *Client) resend(ctx context.Context, r request, body any, result *wire.R
 // returned err. A newer node may have executed an earlier attempt of the first request.
 func (c *Client) fallbackError(r request, first *Error, err error) error {
 	second, ok := errors.AsType[*Error](err)
-	if !ok || first.Attempts <= 1 || !failedBeforeLookup(second) {
+	if !ok || !first.maybeApplied {
 		return err
 	}
-	if second.ClusterTime != 0 {
-		return err // the ID's timestamp is wrong, so no attempt was executed
+	if !failedBeforeLookup(second) {
+		second.maybeApplied = true // for the next fallback
+		return err
 	}
-	k := &call{client: c, request: r, attempts: first.Attempts + second.Attempts}
+	k := &call{client: c, request: r, attempts: first.Attempts + second.Attempts, maybeApplied: true}
 	unknown := k.unknownError(err)
 	if second.IsRejected() { // a waiting claim must know that a retry will not help
 		unknown.Status = second.Status

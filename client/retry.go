@@ -457,6 +457,7 @@ func (k *call) unknownError(cause error) *Error {
 
 func (k *call) newError(e *wire.Error, cause error) *Error {
 	err := &Error{WireError: e, Attempts: k.attempts, cause: cause}
+	err.maybeApplied = k.maybeApplied || len(k.running) > 0
 	if k.last != nil {
 		err.Status, err.Endpoint = k.last.status, k.last.endpoint
 	}

@@ -680,7 +680,7 @@ func TestWaitStaysUnknownIfProxyRejectsRetry(t *testing.T) {
 // An older node rejects a claim's terms at the second attempt, and the cluster then has no leader for a while.
 func TestWaitOutlastsOutageWhileItResendsForOlderNode(t *testing.T) {
 	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
-		r.nodes[0].Next(says(wire.CodeNotReady), says(wire.CodeInvalid))
+		r.nodes[0].Next(clienttest.LostRequest, says(wire.CodeInvalid))
 		r.nodes[0].Always(says(wire.CodeNotReady))
 		claim := gpus(1)
 		claim.LeaseSeconds = 60
@@ -705,7 +705,7 @@ func TestFailedFallbackStaysUnknown(t *testing.T) {
 	claim := gpus(1)
 	claim.LeaseSeconds = 60
 	claim.GraceSeconds = 10
-	for _, code := range []wire.Code{wire.CodeNotReady, wire.CodeUnauthenticated, wire.CodeNotFound} {
+	for _, code := range []wire.Code{wire.CodeNotReady, wire.CodeUnauthenticated, wire.CodeNotFound, wire.CodeRequestIDExpired} {
 		holding(t, func(t *testing.T, r *renewing, c *client.Client) {
 			r.nodes[0].Always(says(code))
 			r.nodes[0].Next(clienttest.LostAnswer, rejectField("find.grace_seconds"))
@@ -715,6 +715,14 @@ func TestFailedFallbackStaysUnknown(t *testing.T) {
 			r.nodes[0].Next(clienttest.LostAnswer, rejectField(wire.ParamChanges))
 			if _, err := c.Populate(client.WithChanges(t.Context()), wire.PopulateProvider{Name: "spare"}); !client.IsUnknown(err) {
 				t.Errorf("%s for a write without changes: got the error %v, want an unknown outcome", code, err)
+			}
+			r.nodes[0].Next(clienttest.LostAnswer, rejectField(wire.ParamChanges), rejectField("find.grace_seconds"))
+			if _, err := c.ClaimInTurn(client.WithChanges(client.WithJobID(t.Context(), "0123abce")), claim, 0, nil); !client.IsUnknown(err) {
+				t.Errorf("%s after two fallbacks: got the error %v, want an unknown outcome", code, err)
+			}
+			r.nodes[0].Next(says(wire.CodeNotReady), rejectField(wire.ParamChanges))
+			if _, err := c.Populate(client.WithChanges(t.Context()), wire.PopulateProvider{Name: "other"}); client.CodeOf(err) != code {
+				t.Errorf("no attempt was lost: got the error %v, want %s", err, code)
 			}
 		})
 	}
