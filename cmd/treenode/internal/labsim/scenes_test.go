@@ -66,6 +66,7 @@ func (p *plan) addScenes() {
 
 // firstScenes need an idle machine. They are keyed by the seed's place in seedCycle.
 var firstScenes = map[uint64]*event{
+	0:            {"claim beyond a limit", 1, 1, claimBeyondLimit},
 	2:            {"release before the start", 1, 1, releaseBeforeStart},
 	backfillSeed: &backfillEvent,
 	6:            {"extension under a job", 1, 1, extendUnderJob},
@@ -199,6 +200,21 @@ func rushUnderLimit(a *action) {
 		}
 	})
 	a.sleep(seconds(a.Rand, 5, 25))
+}
+
+// claimBeyondLimit names more GPUs than a project may hold. Only the store can refuse that, because no
+// search and no queue sees the claim.
+func claimBeyondLimit(a *action) {
+	user, m := pick(a.Rand, a.people), a.sceneMachine()
+	if len(m.gpus) < 2 {
+		return
+	}
+	key := a.projectLimit(user.account().project, gpuClass)
+	_ = a.set(key, 1)
+	defer a.set(key, 0)
+	c := a.newClaim(user, m)
+	c.gpus, c.named = 2, m.gpus[:2]
+	a.claim(c)
 }
 
 func rushUnderDuration(a *action) {
