@@ -47,7 +47,7 @@ func queueMutations() []mutation {
 				new:  "\t\t\t\treturn result, c.renewer.now(), nil\n",
 			}},
 			whyNoFaults: queueNotCovered,
-			test:        simulation,
+			test:        target{"./client/internal/integration", "TestHoldLeaseCountsFromFirstRequest"},
 		},
 		{
 			name: "places-never-expire",
