@@ -133,7 +133,7 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 			unknown = nil
 			retryID = ""
 			e = errorf(wire.CodeNotReady, "", "the cluster no longer knows the outcome of the request")
-		case unknown != nil && (failedBeforeLookup(e) || e.Status == http.StatusForbidden):
+		case unknown != nil && failedBeforeLookup(e):
 			err = unknown // this error says nothing about the earlier attempt
 		}
 		if e.IsRejected() && !IsUnknown(err) {

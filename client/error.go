@@ -100,7 +100,8 @@ type Error struct {
 	lastAttempt error // why the last attempt failed, if the context then ended
 	// authoritative is set for a rejection that also holds for earlier calls with the same request ID.
 	authoritative bool
-	// maybeApplied is set if an attempt was lost or still running. An older node's rejection does not cover it.
+	// maybeApplied is set if an attempt of this write may have been executed, even if an older node
+	// then rejected another attempt.
 	maybeApplied bool
 }
 

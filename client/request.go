@@ -47,6 +47,9 @@ type request struct {
 	requestID string
 	// reusedID is true if an earlier call may have sent the request ID.
 	reusedID bool
+	// originalMaybeApplied is true if this request repeats a write in a form for older nodes, and
+	// a newer node may have executed the original form.
+	originalMaybeApplied bool
 
 	// position, if not nil, records the index of a successful read.
 	position *ListPosition
@@ -225,28 +228,8 @@ func (c *Client) resend(ctx context.Context, r request, body any, result *wire.R
 	if err != nil {
 		return err
 	}
-	return c.fallbackError(r, first, c.sendWrite(ctx, r, result))
-}
-
-// fallbackError returns the error of a write that an older node rejected with first, and whose repetition
-// returned err. A newer node may have executed an earlier attempt of the first request.
-func (c *Client) fallbackError(r request, first *Error, err error) error {
-	second, ok := errors.AsType[*Error](err)
-	if !ok || !first.maybeApplied {
-		return err
-	}
-	if !failedBeforeLookup(second) {
-		second.maybeApplied = true // for the next fallback
-		return err
-	}
-	k := &call{client: c, request: r, attempts: first.Attempts + second.Attempts, maybeApplied: true}
-	unknown := k.unknownError(err)
-	if second.IsRejected() { // a waiting claim must know that a retry will not help
-		unknown.Status = second.Status
-		unknown.lastCode = second.Code
-		unknown.clusterReplaced = second.Code == wire.CodeClusterMismatch
-	}
-	return unknown
+	r.originalMaybeApplied = first.maybeApplied
+	return c.sendWrite(ctx, r, result)
 }
 
 // sendWrite sends a write with the options in the context.
@@ -271,7 +254,8 @@ func (c *Client) sendWrite(ctx context.Context, r request, result *wire.Result) 
 	if rejected, ok := errors.AsType[*Error](err); ok && !s.dryRun && rejected.Code == wire.CodeInvalid && rejected.Field == wire.ParamChanges {
 		// An older node rejects the unknown parameter before it executes anything.
 		r.query = baseQuery
-		return c.fallbackError(r, rejected, c.send(ctx, r, result))
+		r.originalMaybeApplied = rejected.maybeApplied
+		return c.send(ctx, r, result)
 	}
 	return err
 }

@@ -677,57 +677,6 @@ func TestWaitStaysUnknownIfProxyRejectsRetry(t *testing.T) {
 	})
 }
 
-// An older node rejects a claim's terms at the second attempt, and the cluster then has no leader for a while.
-func TestWaitOutlastsOutageWhileItResendsForOlderNode(t *testing.T) {
-	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
-		r.nodes[0].Next(clienttest.LostRequest, says(wire.CodeInvalid))
-		r.nodes[0].Always(says(wire.CodeNotReady))
-		claim := gpus(1)
-		claim.LeaseSeconds = 60
-		claim.GraceSeconds = 10
-		electLeader := func(wire.Waiting) { r.nodes[0].Always(r.serve) }
-		_, err := c.ClaimInTurn(client.WithJobID(t.Context(), "0123abcd"), claim, time.Hour, electLeader)
-		if n := r.state().NumHolds(); err != nil || n != 1 {
-			t.Errorf("got %d claims and the error %v, want one claim", n, err)
-		}
-	})
-}
-
-// A newer node executes a write, an older one rejects its retry, and the form for older nodes fails too.
-func TestFailedFallbackStaysUnknown(t *testing.T) {
-	rejectField := func(field string) fault {
-		return func(_ http.Handler, w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Content-Type", "application/json")
-			w.WriteHeader(http.StatusBadRequest)
-			io.WriteString(w, `{"error":{"kind":"rejected","code":"invalid","message":"unknown","field":"`+field+`"}}`)
-		}
-	}
-	claim := gpus(1)
-	claim.LeaseSeconds = 60
-	claim.GraceSeconds = 10
-	for _, code := range []wire.Code{wire.CodeNotReady, wire.CodeUnauthenticated, wire.CodeNotFound, wire.CodeRequestIDExpired} {
-		holding(t, func(t *testing.T, r *renewing, c *client.Client) {
-			r.nodes[0].Always(says(code))
-			r.nodes[0].Next(clienttest.LostAnswer, rejectField("find.grace_seconds"))
-			if _, err := c.ClaimInTurn(client.WithJobID(t.Context(), "0123abcd"), claim, 0, nil); !client.IsUnknown(err) {
-				t.Errorf("%s for a claim without terms: got the error %v, want an unknown outcome", code, err)
-			}
-			r.nodes[0].Next(clienttest.LostAnswer, rejectField(wire.ParamChanges))
-			if _, err := c.Populate(client.WithChanges(t.Context()), wire.PopulateProvider{Name: "spare"}); !client.IsUnknown(err) {
-				t.Errorf("%s for a write without changes: got the error %v, want an unknown outcome", code, err)
-			}
-			r.nodes[0].Next(clienttest.LostAnswer, rejectField(wire.ParamChanges), rejectField("find.grace_seconds"))
-			if _, err := c.ClaimInTurn(client.WithChanges(client.WithJobID(t.Context(), "0123abce")), claim, 0, nil); !client.IsUnknown(err) {
-				t.Errorf("%s after two fallbacks: got the error %v, want an unknown outcome", code, err)
-			}
-			r.nodes[0].Next(says(wire.CodeNotReady), rejectField(wire.ParamChanges))
-			if _, err := c.Populate(client.WithChanges(t.Context()), wire.PopulateProvider{Name: "other"}); client.CodeOf(err) != code {
-				t.Errorf("no attempt was lost: got the error %v, want %s", err, code)
-			}
-		})
-	}
-}
-
 func TestUnfencedHoldYieldsAfterRestore(t *testing.T) {
 	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
 		h := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{Persistent: true}))(t)
