@@ -200,6 +200,7 @@ const maxDirectLookups = 256
 // restrictTo skips the trees whose roots are not in list. The order of the others
 // is unchanged.
 func (r *rootIter) restrictTo(list []uint32) {
+	// Direct lookups need a source of one part, and gain nothing once all of it has been read.
 	if len(list) > maxDirectLookups || len(r.parts) != 1 || r.part > 0 {
 		var in bitset
 		for _, root := range list {

@@ -202,8 +202,8 @@ func rushUnderLimit(a *action) {
 	a.sleep(seconds(a.Rand, 5, 25))
 }
 
-// claimBeyondLimit names more GPUs than a project may hold. Only the store can refuse that, because no
-// search and no queue sees the claim.
+// claimBeyondLimit names more GPUs than a project may hold. Only the store checks the limit, because
+// the claim needs no search and nobody waits.
 func claimBeyondLimit(a *action) {
 	user, m := pick(a.Rand, a.people), a.sceneMachine()
 	if len(m.gpus) < 2 {
