@@ -47,9 +47,8 @@ type request struct {
 	requestID string
 	// reusedID is true if an earlier call may have sent the request ID.
 	reusedID bool
-	// originalMaybeApplied is true if this request repeats a write in a form for older nodes, and
-	// a newer node may have executed the original form.
-	originalMaybeApplied bool
+	// original, if not nil, is the error of the write that this request repeats in a form for older nodes.
+	original *Error
 
 	// position, if not nil, records the index of a successful read.
 	position *ListPosition
@@ -75,6 +74,9 @@ type request struct {
 	// The request must not be batchable.
 	cluster string
 }
+
+// originalMaybeApplied reports whether a newer node may have executed the write that r repeats.
+func (r *request) originalMaybeApplied() bool { return r.original != nil && r.original.maybeApplied }
 
 // path escapes the segments and joins them below /v1. The caller must have
 // rejected empty segments.
@@ -228,7 +230,7 @@ func (c *Client) resend(ctx context.Context, r request, body any, result *wire.R
 	if err != nil {
 		return err
 	}
-	r.originalMaybeApplied = first.maybeApplied
+	r.original = first
 	return c.sendWrite(ctx, r, result)
 }
 
@@ -254,7 +256,7 @@ func (c *Client) sendWrite(ctx context.Context, r request, result *wire.Result) 
 	if rejected, ok := errors.AsType[*Error](err); ok && !s.dryRun && rejected.Code == wire.CodeInvalid && rejected.Field == wire.ParamChanges {
 		// An older node rejects the unknown parameter before it executes anything.
 		r.query = baseQuery
-		r.originalMaybeApplied = rejected.maybeApplied
+		r.original = rejected
 		return c.send(ctx, r, result)
 	}
 	return err

@@ -91,7 +91,10 @@ func (k *call) run(ctx context.Context, cancel context.CancelFunc) error {
 	defer cancel()
 	defer k.holdHedges(0)
 	c, r := k.client, &k.request
-	k.maybeApplied = r.originalMaybeApplied
+	if r.originalMaybeApplied() {
+		k.maybeApplied = true
+		k.attempts = r.original.Attempts
+	}
 	if r.method != http.MethodGet && !r.allowedInDryRun {
 		if err := refuseDryRun(ctx); err != nil {
 			return err
@@ -300,7 +303,7 @@ func (k *call) recordFailure(ctx context.Context, f *failure) error {
 	if f.err.Code == wire.CodeClusterMismatch {
 		k.mismatch = f
 	}
-	if f.err.Code == wire.CodeRequestIDReused && k.request.originalMaybeApplied {
+	if f.err.Code == wire.CodeRequestIDReused && k.request.originalMaybeApplied() {
 		f.authoritative = false // the original form may be what used the ID
 	}
 	if k.request.effect == deduplicated && f.final && !f.authoritative {

@@ -2,6 +2,7 @@ package integration
 
 import (
 	"encoding/json"
+	"errors"
 	"net/http"
 	"testing"
 	"time"
@@ -48,7 +49,10 @@ func TestFailedFallbackStaysUnknown(t *testing.T) {
 	claim := gpus(1)
 	claim.LeaseSeconds = 60
 	claim.GraceSeconds = 10
-	codes := []wire.Code{wire.CodeNotReady, wire.CodeUnauthenticated, wire.CodeNotFound, wire.CodeRequestIDExpired, wire.CodeRequestIDReused}
+	codes := []wire.Code{
+		wire.CodeNotReady, wire.CodeUnauthenticated, wire.CodeForbidden, wire.CodeNotFound,
+		wire.CodeClusterMismatch, wire.CodeRequestIDExpired, wire.CodeRequestIDReused,
+	}
 	for _, code := range codes {
 		holding(t, func(t *testing.T, r *renewing, c *client.Client) {
 			r.nodes[0].Always(says(code))
@@ -79,6 +83,29 @@ func TestExpiredFallbackGetsNoNewID(t *testing.T) {
 		r.nodes[0].Next(clienttest.LostAnswer, rejectField(wire.ParamChanges), expired)
 		_, err := c.ClaimFound(client.WithChanges(t.Context()), gpus(1))
 		if n := r.state().NumConsumers(); !client.IsUnknown(err) || n != 1 {
+			t.Errorf("got %d claims and the error %v, want one claim and an unknown outcome", n, err)
+		}
+		// The command apply takes a new ID if only one attempt was made.
+		if e, ok := errors.AsType[*client.Error](err); !ok || e.Attempts != 3 {
+			t.Errorf("got the error %v, want one that counts 3 attempts", err)
+		}
+	})
+}
+
+// The store executes a claim with its terms, and a later request of the wait has the same ID without them.
+func TestWaitStaysUnknownIfItsIDWasUsedWithTerms(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		r.nodes[0].Next(clienttest.LostAnswer)
+		r.nodes[0].Always(lostAfterASecond)
+		reachOlderNode := func(wire.Waiting) {
+			r.nodes[0].Next(rejectField("find.grace_seconds"))
+			r.nodes[0].Always(r.serve)
+		}
+		claim := gpus(1)
+		claim.LeaseSeconds = 600
+		claim.GraceSeconds = 10
+		_, err := c.ClaimInTurn(client.WithJobID(t.Context(), "0123abcd"), claim, time.Hour, reachOlderNode)
+		if n := r.state().NumHolds(); !client.IsUnknown(err) || n != 1 {
 			t.Errorf("got %d claims and the error %v, want one claim and an unknown outcome", n, err)
 		}
 	})
