@@ -117,7 +117,11 @@ func (r *Round) earliestUnder(p limitPart, c *Claim) tree.Time {
 	}
 	left, end := limit.Limit-p.amount, r.endIfStarted(c)
 	for _, use := range slices.Backward(r.usesOf(p.key)) {
-		if use.share != nil && (end <= use.until || use.share.yieldsTo(c)) {
+		if use.share != nil && use.share.yieldsTo(c) {
+			continue
+		}
+		if use.share != nil && end <= use.until {
+			r.noteBackfillUntil(end, use.until)
 			continue
 		}
 		left -= use.amount
@@ -126,6 +130,14 @@ func (r *Round) earliestUnder(p limitPart, c *Claim) tree.Time {
 		}
 	}
 	return 0
+}
+
+// noteBackfillUntil notes that an estimate counts on a claim that would end at end if it started now, and must end by
+// until. Once it is too late for that, the claim's earliest start moves, and others may use its share for longer.
+func (r *Round) noteBackfillUntil(end, until tree.Time) {
+	if until != never {
+		r.estimatesChange = min(r.estimatesChange, r.at+until-end+1)
+	}
 }
 
 // latestEndUnder returns the latest end with which more of a limit can be used beside the shares. It is never if they

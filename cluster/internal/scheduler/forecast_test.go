@@ -225,23 +225,37 @@ func TestClaimsStartWhenTheyWereTold(t *testing.T) {
 	t.Parallel()
 	first := testseed.Get(t)
 	for seed := first; seed < first+16; seed++ {
-		h := newHistory(t, seed)
-		h.setLimit()
-		for range 20 {
-			h.arrive(lasts(h.randomDuration()), grace(10))
-			h.pass(time.Duration(h.random.IntN(100)) * time.Second)
-			h.serve()
-		}
-		forecast, last := h.forecast(), h.at
-		for e := range forecast.Order() {
-			last = max(last, forecast.Start(e))
-		}
-		starts := h.playOut(forecast, last)
-		for e := range forecast.Order() {
-			name := h.claims[e].name
-			if got, want := starts[name], forecast.Start(e); got != want {
-				t.Errorf("seed %d: claim %s has started at %d, want %d as forecast", seed, name, got, want)
-			}
+		checkForecast(t, seed)
+	}
+}
+
+// In these histories, a claim starts while none ends: it has become too late for another to backfill, so that
+// one's share of a limit can be used for longer.
+func TestForecastFollowsMissedBackfill(t *testing.T) {
+	for _, seed := range []uint64{697, 825, 953, 1172935450} {
+		checkForecast(t, seed)
+	}
+}
+
+// checkForecast fills a queue at random, and compares its forecast with what then happens.
+func checkForecast(t *testing.T, seed uint64) {
+	t.Helper()
+	h := newHistory(t, seed)
+	h.setLimit()
+	for range 20 {
+		h.arrive(lasts(h.randomDuration()), grace(10))
+		h.pass(time.Duration(h.random.IntN(100)) * time.Second)
+		h.serve()
+	}
+	forecast, last := h.forecast(), h.at
+	for e := range forecast.Order() {
+		last = max(last, forecast.Start(e))
+	}
+	starts := h.playOut(forecast, last)
+	for e := range forecast.Order() {
+		name := h.claims[e].name
+		if got, want := starts[name], forecast.Start(e); got != want {
+			t.Errorf("seed %d: claim %s has started at %d, want %d as forecast", seed, name, got, want)
 		}
 	}
 }

@@ -71,6 +71,8 @@ type Round struct {
 	outerShares map[limitKey]int64
 	// shares are set aside for the earlier entries that still wait.
 	shares shares
+	// estimatesChange is when time alone next changes the earliest start of a share's owner, or never.
+	estimatesChange tree.Time
 	// advice is nil unless the round is the first of a simulation.
 	advice *advice
 }
@@ -108,7 +110,7 @@ func (r *Round) run() {
 func (s *Scheduler) begin(in Input, h Handler) *Round {
 	r := &Round{
 		Scheduler: s, handler: h, pacer: in.Pacer, at: in.At, fair: in.isFair(), base: in.State, open: in.State,
-		outer: map[tree.UUID]bool{}, outerShares: map[limitKey]int64{}, shares: newShares(),
+		outer: map[tree.UUID]bool{}, outerShares: map[limitKey]int64{}, shares: newShares(), estimatesChange: never,
 	}
 	if s.latest == nil || s.latest.base != r.base {
 		s.epoch++

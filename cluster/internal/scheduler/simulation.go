@@ -180,7 +180,7 @@ func (sim *Simulation) step(first bool) bool {
 	case kept && left < before: // the queue has another round after each change
 		return true
 	}
-	return sim.advance(kept)
+	return sim.advance(kept, r.estimatesChange)
 }
 
 // commit carries out the decisions of a round.
@@ -223,14 +223,14 @@ func (sim *Simulation) removeIf(leaves func(*Entry) bool) {
 }
 
 // advance moves on to the next time at which a round may decide otherwise, and reports whether there is one. If
-// something is kept, that can also be when it passes to another entry.
-func (sim *Simulation) advance(kept bool) bool {
+// something is kept, that can also be when it passes to another entry, or when it can be lent for longer.
+func (sim *Simulation) advance(kept bool, estimatesChange tree.Time) bool {
 	end := never
 	if len(sim.endings) > 0 {
 		end = max(sim.in.At, sim.endings[0].at)
 	}
 	if kept {
-		if at := min(sim.nextReordering(end), sim.nextLapse()); at < end {
+		if at := min(sim.nextReordering(end), sim.nextLapse(), estimatesChange); at < end {
 			sim.in.At = at
 			return true
 		}
