@@ -136,7 +136,7 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 		case unknown != nil && failedBeforeLookup(e):
 			err = unknown // this error says nothing about the earlier attempt
 		case unknown != nil && e.Code == wire.CodeRequestIDReused && poll.withoutTerms:
-			err = unknown // the earlier attempt, which had the terms, may be what used the ID
+			err = unknown // the earlier attempt may have used the ID with the terms
 		}
 		if e.IsRejected() && !IsUnknown(err) {
 			return result, sent, err

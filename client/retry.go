@@ -93,7 +93,7 @@ func (k *call) run(ctx context.Context, cancel context.CancelFunc) error {
 	c, r := k.client, &k.request
 	if r.originalMaybeApplied() {
 		k.maybeApplied = true
-		k.attempts = r.original.Attempts
+		k.attempts = r.original.Attempts // a count of 1 would tell the caller that no attempt was lost
 	}
 	if r.method != http.MethodGet && !r.allowedInDryRun {
 		if err := refuseDryRun(ctx); err != nil {

@@ -42,7 +42,7 @@
 //
 // # The forecast
 //
-// A [Simulation] plays the same rounds forward on a copy, from one declared end to the next. Its [Forecast] is the
+// A [Simulation] plays the same rounds forward on a copy, at each time when one may decide otherwise. Its [Forecast] is the
 // only source of the order that people see, of expected starts, and of the advice about shorter durations.
 //
 // # Between rounds

@@ -106,7 +106,28 @@ func (r *Round) earliestStart(s *share) tree.Time {
 	for _, p := range c.limitParts() {
 		start = max(start, r.earliestUnder(p, c))
 	}
+	for _, p := range c.limitParts() {
+		r.estimatesChange = min(r.estimatesChange, r.missesBackfill(p, c, start))
+	}
 	return start
+}
+
+// missesBackfill returns when it becomes too late for a claim to use a share that its earliest start counts on, or
+// never. That start may then move, so that others can use the claim's own share for longer.
+func (r *Round) missesBackfill(p limitPart, c *Claim, start tree.Time) tree.Time {
+	if r.limitOf(p.key) == nil {
+		return never
+	}
+	at, end := never, r.endIfStarted(c)
+	for _, use := range slices.Backward(r.usesOf(p.key)) {
+		if use.until <= start || use.until < end {
+			break
+		}
+		if use.share != nil && use.until != never {
+			at = r.at + use.until - end + 1
+		}
+	}
+	return at
 }
 
 // earliestUnder returns the time before which a limit has no room for its part of a claim, or 0.
@@ -117,11 +138,7 @@ func (r *Round) earliestUnder(p limitPart, c *Claim) tree.Time {
 	}
 	left, end := limit.Limit-p.amount, r.endIfStarted(c)
 	for _, use := range slices.Backward(r.usesOf(p.key)) {
-		if use.share != nil && use.share.yieldsTo(c) {
-			continue
-		}
-		if use.share != nil && end <= use.until {
-			r.noteBackfillUntil(end, use.until)
+		if use.share != nil && (end <= use.until || use.share.yieldsTo(c)) {
 			continue
 		}
 		left -= use.amount
@@ -130,14 +147,6 @@ func (r *Round) earliestUnder(p limitPart, c *Claim) tree.Time {
 		}
 	}
 	return 0
-}
-
-// noteBackfillUntil notes that an estimate counts on a claim that would end at end if it started now, and must end by
-// until. Once it is too late for that, the claim's earliest start moves, and others may use its share for longer.
-func (r *Round) noteBackfillUntil(end, until tree.Time) {
-	if until != never {
-		r.estimatesChange = min(r.estimatesChange, r.at+until-end+1)
-	}
 }
 
 // latestEndUnder returns the latest end with which more of a limit can be used beside the shares. It is never if they

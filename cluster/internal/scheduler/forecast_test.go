@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -232,13 +233,17 @@ func TestClaimsStartWhenTheyWereTold(t *testing.T) {
 // In these histories, a claim starts while none ends: it has become too late for another to backfill, so that
 // one's share of a limit can be used for longer.
 func TestForecastFollowsMissedBackfill(t *testing.T) {
-	for _, seed := range []uint64{697, 825, 953, 1172935450} {
-		checkForecast(t, seed)
+	for _, seed := range []uint64{697, 825, 953, 2059798231} {
+		// Other events are one microsecond past a whole second, and a backfill is missed a microsecond later.
+		starts := slices.Collect(maps.Values(checkForecast(t, seed)))
+		if !slices.ContainsFunc(starts, func(at tree.Time) bool { return at%1e6 == 2 }) {
+			t.Errorf("seed %d: got the starts %v, want one after a missed backfill", seed, starts)
+		}
 	}
 }
 
-// checkForecast fills a queue at random, and compares its forecast with what then happens.
-func checkForecast(t *testing.T, seed uint64) {
+// checkForecast fills a queue at random, and compares its forecast with the starts that follow. It returns those.
+func checkForecast(t *testing.T, seed uint64) map[string]tree.Time {
 	t.Helper()
 	h := newHistory(t, seed)
 	h.setLimit()
@@ -258,6 +263,7 @@ func checkForecast(t *testing.T, seed uint64) {
 			t.Errorf("seed %d: claim %s has started at %d, want %d as forecast", seed, name, got, want)
 		}
 	}
+	return starts
 }
 
 // BenchmarkForecast measures a forecast for 4,000 claims of 100 users.

@@ -71,7 +71,7 @@ type Round struct {
 	outerShares map[limitKey]int64
 	// shares are set aside for the earlier entries that still wait.
 	shares shares
-	// estimatesChange is when time alone next changes the earliest start of a share's owner, or never.
+	// estimatesChange is when time alone may next change an earliest start that this round has found, or never.
 	estimatesChange tree.Time
 	// advice is nil unless the round is the first of a simulation.
 	advice *advice
