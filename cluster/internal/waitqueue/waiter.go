@@ -217,8 +217,16 @@ func (q *Queue) trusts(t Ticket) bool {
 		return false
 	}
 	key := q.config.View().TicketKey()
+	if t.signedWith(key) {
+		return true
+	}
+	// A new claim has an unsigned ticket too. After the time was set back, that looks like one of an earlier
+	// leader, and may be dated before the arrivals that were moved to the present.
+	if q.past.redated {
+		return false
+	}
 	upgrading := key.Secret == [16]byte{} || int64(q.config.Now()-key.UnsignedUntil) < KeepPlaceFor.Microseconds()
-	return t.signedWith(key) || upgrading || time.Since(q.term.start) < unsignedTrustPeriod
+	return upgrading || time.Since(q.term.start) < unsignedTrustPeriod
 }
 
 // remove takes a waiter out of the queue that has no calls, and no proposal without a result.
