@@ -191,13 +191,14 @@ func (c *call) parseTraitList(text string, anyAllowed bool) (traitFilter, *apiEr
 		switch {
 		case trait == "":
 			return w, badRequest("Invalid query string parameters: Expected 'required' parameter value of the form: %s. Got an empty trait in: %s", form, text)
-		case negated && c.version < 22:
-			return w, badRequest("Invalid query string parameters: Expected 'required' parameter value of the form: %s. Got: %s", form, text)
 		case negated:
 			w.forbidden = append(w.forbidden, trait)
 		default:
 			w.required = append(w.required, []string{trait})
 		}
+	}
+	if len(w.forbidden) > 0 && c.version < 22 {
+		return w, badRequest("Invalid query string parameters: Expected 'required' parameter value of the form: %s. Got: %s", form, text)
 	}
 	return w, nil
 }
@@ -210,13 +211,13 @@ func parseAnyTrait(text, rest string, allowed bool) ([]string, *apiError) {
 	var set []string
 	for _, name := range strings.Split(rest, ",") {
 		name = strings.TrimSpace(name)
-		switch {
-		case strings.HasPrefix(name, "!"):
-			return nil, badRequest("Invalid query string parameters: The format '%s' does not support forbidden traits. Got: %s", form, text)
-		case name == "":
+		if name == "" {
 			return nil, badRequest("Invalid query string parameters: Expected 'required' parameter value of the form: %s. Got an empty trait in: %s", form, text)
 		}
 		set = append(set, name)
+	}
+	if slices.ContainsFunc(set, func(name string) bool { return strings.HasPrefix(name, "!") }) {
+		return nil, badRequest("Invalid query string parameters: The format '%s' does not support forbidden traits. Got: %s", form, text)
 	}
 	return set, nil
 }
