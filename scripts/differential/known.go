@@ -120,11 +120,11 @@ var knownDifferences = []struct {
 		verdict: diverged,
 	},
 	{
-		reason:   "The reference accepts reserved above total where a negative allocation_ratio makes the capacity positive again.",
+		reason:   "The reference accepts reserved above total where an allocation_ratio of 0 or less keeps the capacity from being negative.",
 		evidence: `PUT inventories with {"total": 4, "reserved": 5, "allocation_ratio": -1}: 200.`,
 		matches: func(s step, reference, ours placementtest.Answer) bool {
 			return reference.Status < 300 && ours.Status == 400 && strings.Contains(ours.Body, "is more than total") &&
-				strings.Contains(s.body, `"allocation_ratio":-`)
+				ratioUpToZero.MatchString(s.body)
 		},
 		verdict: diverged,
 	},
@@ -143,6 +143,15 @@ var knownDifferences = []struct {
 			crashed := reference.Status == 500 && strings.Contains(reference.Body, "control characters")
 			stored := reference.Status < 300 || crashed
 			return stored && ours.Status == 400 && (strings.HasSuffix(strings.ToUpper(s.path), "%0A") || strings.Contains(s.body, `\n"`))
+		},
+		verdict: diverged,
+	},
+	{
+		reason:   "The reference ignores a newline at the end of the class that is to be renamed; here it is part of the name.",
+		evidence: "PUT /resource_classes/CUSTOM_X%0A at 1.4: 404 No such resource class CUSTOM_X, without the newline.",
+		matches: func(s step, _, ours placementtest.Answer) bool {
+			return s.method == http.MethodPut && strings.HasPrefix(s.path, "/resource_classes/") && strings.HasSuffix(s.path, "%0A") &&
+				ours.Status == http.StatusNotFound
 		},
 		verdict: diverged,
 	},
@@ -297,6 +306,7 @@ var knownDifferences = []struct {
 }
 
 var (
+	ratioUpToZero  = regexp.MustCompile(`"allocation_ratio":(-|0[,}])`)
 	hugeCapacity   = regexp.MustCompile(`"capacity":[0-9]{20,}`)
 	lackingClasses = regexp.MustCompile(`Unable to allocate inventory: Inventory for '([^']+)'`)
 )

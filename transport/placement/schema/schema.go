@@ -70,7 +70,8 @@ func precedence(p problem) int {
 
 // memberOrder is the order in which the original validates members.
 var memberOrder = []string{
-	"resource_provider_generation", "inventories", "allocations", "total", "reserved", "min_unit", "max_unit", "step_size", "allocation_ratio",
+	"traits", "aggregates", "resource_provider_generation", "inventories", "allocations",
+	"total", "reserved", "min_unit", "max_unit", "step_size", "allocation_ratio",
 	"project_id", "user_id", "consumer_generation", "mappings", "consumer_type",
 }
 
@@ -96,7 +97,7 @@ func (s *Schema) rank(p problem) int {
 		return 3
 	case "required":
 		return 2
-	case "minLength": // a pattern error is more informative
+	case "minLength", "maxLength": // a pattern error is more informative
 		return 5
 	}
 	return 4
