@@ -63,8 +63,6 @@ type past struct {
 	// cutoffs are in the order of their cancellations.
 	cutoffs []cutoff
 	places  places
-	// redated is set once redateArrivals has moved arrivals.
-	redated bool
 }
 
 // New returns an empty queue for a new leader term. The caller must call Run.

@@ -25,7 +25,6 @@ func (q *Queue) redateArrivals() {
 	}
 	future = slices.DeleteFunc(future, func(t *Ticket) bool { return t.Since <= now })
 	slices.SortFunc(future, func(a, b *Ticket) int { return a.arrival().Compare(b.arrival()) })
-	q.past.redated = true
 	q.waiters.lastArrival = now
 	for i := range q.past.cutoffs { // or they would cancel claims that arrive later
 		q.past.cutoffs[i].arrival = min(q.past.cutoffs[i].arrival, now)

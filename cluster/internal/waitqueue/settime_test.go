@@ -31,25 +31,27 @@ func TestArrivalsAfterTimeIsSetBack(t *testing.T) {
 	}
 }
 
-// A node dates a new claim when it receives it. The queue notices the correction a moment later.
-func TestNewClaimPassesNoRedatedArrival(t *testing.T) {
-	const corrected, wrong = tree.Time(1000e6), tree.Time(9000e6)
-	now := wrong
-	q := New(Config{View: fsm.New(nil).View, Now: func() tree.Time { return now }})
-	q.term.first = false
-	arrive := func(stamped tree.Time) *waiter {
-		request := Request{Claim: scheduler.NewClaim(&candidates.Choice{}), Ticket: Ticket{Since: stamped}}
-		w, err := q.add(&call{Request: request})
-		if err != nil {
-			t.Fatal(err)
+// A node dates a new claim when it receives it, a moment before the queue does. The small correction redates nobody.
+func TestNewClaimGoesLastAfterTimeIsSetBack(t *testing.T) {
+	const corrected = tree.Time(1000e6)
+	for _, wrong := range []tree.Time{corrected + 4e6, corrected + 3600e6} {
+		now := wrong
+		q := New(Config{View: fsm.New(nil).View, Now: func() tree.Time { return now }})
+		q.term.first = false
+		arrive := func(stamped tree.Time) tree.Time {
+			request := Request{Claim: scheduler.NewClaim(&candidates.Choice{}), Ticket: Ticket{Since: stamped}}
+			w, err := q.add(&call{Request: request})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return w.ticket.Since
 		}
-		return w
-	}
-	first := arrive(wrong)
-	now = corrected
-	second := arrive(corrected - 1000)
-	if second.ticket.Since <= first.ticket.Since {
-		t.Errorf("the second claim arrived at %d, want after the first at %d", second.ticket.Since, first.ticket.Since)
+		arrive(wrong)
+		now = corrected
+		second := arrive(corrected - 1000)
+		if want := q.waiters.lastArrival; second != want {
+			t.Errorf("set back from %d: the second claim arrived at %d, want the last place, %d", wrong, second, want)
+		}
 	}
 }
 

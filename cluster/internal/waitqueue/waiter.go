@@ -220,9 +220,9 @@ func (q *Queue) trusts(t Ticket) bool {
 	if t.signedWith(key) {
 		return true
 	}
-	// A new claim has an unsigned ticket too. After the time was set back, that looks like one of an earlier
-	// leader, and may be dated before the arrivals that were moved to the present.
-	if q.past.redated {
+	// A new claim has an unsigned ticket too. If the time was set back to before this term, that looks like
+	// one of an earlier leader, and would go ahead of claims that have arrived since.
+	if q.config.Now() < q.term.startedAt {
 		return false
 	}
 	upgrading := key.Secret == [16]byte{} || int64(q.config.Now()-key.UnsignedUntil) < KeepPlaceFor.Microseconds()
