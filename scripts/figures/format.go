@@ -9,7 +9,7 @@ import (
 
 var (
 	goDuration = regexp.MustCompile(`^(\d+(\.\d+)?(h|m|s|ms|µs))+$`)
-	longNumber = regexp.MustCompile(`^(\(?\d+)(\d{3}(,\d{3})*(x|/s)?)$`)
+	longNumber = regexp.MustCompile(`^(\(?\d+)(\d{3}(,\d{3})*(x|/s)?\)?)$`)
 )
 
 // formatRow makes the numbers in a table row or note uniform, whichever program printed it: durations have
