@@ -82,6 +82,7 @@ var laterReleases = map[string]tree.Rules{
 	"c0e6fce": tree.RulesThird,
 	"66a29ee": tree.RulesFourth,
 	"d6cf691": tree.RulesFifth,
+	"22a478e": tree.RulesSixth,
 }
 
 func TestLastReleaseHasFixtures(t *testing.T) {
