@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/treenode/treenode/internal/jobstop"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -60,6 +61,7 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 	if err != nil {
 		return wire.Result{}, 0, err
 	}
+	poll.cancelable = jobstop.IsCancelable(ctx)
 	deadline := time.Now().Add(wait)
 	fixedID := settingsOf(ctx).requestID != ""
 	followRestore := settingsOf(ctx).followRestore && wait > 0

@@ -77,34 +77,35 @@ type Held struct {
 	writing chan struct{}
 
 	// The remaining fields are guarded by renewer.mu. Times are readings of renewer.now.
-	chosen    wire.Chosen
-	owner     wire.ConsumerClaim // project, user, type and details, for reclaiming
-	holder    uint64             // as in wire.Hold; 0 if the claim has none
-	offeredBy uint64             // the holder from which the claim was taken over, or 0
-	revoker   uint64             // the holder that revokes an offer, or 0
-	lease     time.Duration
-	fenced    bool
-	renewed   time.Duration // when the last successful renewal was sent
-	index     uint64        // log index at which the claim was last seen intact
-	end       time.Duration // when the holder must stop; 0 for never
-	declared  time.Duration // the end that the queue was told, until SetEnd; 0 for none
-	latest    time.Duration // end of the user's longest duration; 0 for none
-	grace     time.Duration // how long the holder needs to stop
-	until     time.Time     // the stored end from which end was last taken
-	latestAt  time.Time     // the stored time from which latest was last taken
-	store     storeClock    // relates the stored times to renewer.now
-	limit     watchLimit
-	revision  uint64    // of the newest stored end that the holder knows
-	unsaved   *endWatch // watches the stored end while the store lacks the holder's end or lease
-	restored  bool      // the cluster was replaced since the last confirmation
-	endJudged bool      // judgeRestoredEnd has run since then
-	unclaimed bool      // the store has no such claim
-	resumable bool      // it has a record of the expired lease instead
-	repairing bool      // a call of repair is running
-	reported  wire.Code // of the last error passed to Unconfirmed
-	isExpired bool
-	done      bool // lost or released
-	err       error
+	chosen     wire.Chosen
+	owner      wire.ConsumerClaim // project, user, type and details, for reclaiming
+	holder     uint64             // as in wire.Hold; 0 if the claim has none
+	offeredBy  uint64             // the holder from which the claim was taken over, or 0
+	revoker    uint64             // the holder that revokes an offer, or 0
+	lease      time.Duration
+	fenced     bool
+	renewed    time.Duration // when the last successful renewal was sent
+	index      uint64        // log index at which the claim was last seen intact
+	end        time.Duration // when the holder must stop; 0 for never
+	declared   time.Duration // the end that the queue was told, until SetEnd; 0 for none
+	latest     time.Duration // end of the user's longest duration; 0 for none
+	grace      time.Duration // how long the holder needs to stop
+	until      time.Time     // the stored end from which end was last taken
+	latestAt   time.Time     // the stored time from which latest was last taken
+	store      storeClock    // relates the stored times to renewer.now
+	limit      watchLimit
+	revision   uint64    // of the newest stored end that the holder knows
+	unsaved    *endWatch // watches the stored end while the store lacks the holder's end or lease
+	restored   bool      // the cluster was replaced since the last confirmation
+	endJudged  bool      // judgeRestoredEnd has run since then
+	unclaimed  bool      // the store has no such claim
+	resumable  bool      // it has a record of the expired lease instead
+	repairing  bool      // a call of repair is running
+	reported   wire.Code // of the last error passed to Unconfirmed
+	canceledBy string    // see Canceled
+	isExpired  bool
+	done       bool // lost or released
+	err        error
 }
 
 func (c *Client) newHeld(o HoldOptions, chosen wire.Chosen, renewed time.Duration, index uint64) *Held {
@@ -307,7 +308,7 @@ func (h *Held) safeLease() time.Duration { return h.lease - h.lease/leaseMargin 
 func (h *Held) Lost() <-chan struct{} { return h.lost }
 
 // Expired is closed at the hold's end, if it has one: from SetEnd, Client.ExtendHold or its user's
-// longest duration. See also SetGrace.
+// longest duration. It also closes when its job is canceled. See also SetGrace.
 func (h *Held) Expired() <-chan struct{} { return h.expired }
 
 // Err returns why the hold was lost. It is nil before that, and after Release. The error is of
@@ -402,8 +403,9 @@ func (h *Held) forLaterWrite(ctx context.Context) context.Context {
 	return ctx
 }
 
-// release implements Release. It also reports whether there may have been nothing left to release.
-func (h *Held) release(ctx context.Context) (missing bool, _ error) {
+// release implements Release. It also reports whether there may have been nothing left to release. The
+// operations in first go into the same transaction.
+func (h *Held) release(ctx context.Context, first ...wire.Op) (missing bool, _ error) {
 	r := h.c.renewer
 	r.mu.Lock()
 	r.finish(h, nil)
@@ -420,7 +422,8 @@ func (h *Held) release(ctx context.Context) (missing bool, _ error) {
 	if unclaimed && lost {
 		return true, nil
 	}
-	_, err := h.c.Txn(h.forLaterWrite(ctx), h.asHolder(wire.Txn{Ops: []wire.Op{{Release: &wire.Release{Consumers: []string{h.Chosen().Consumer}}}}}))
+	ops := append(first, wire.Op{Release: &wire.Release{Consumers: []string{h.Chosen().Consumer}}})
+	_, err := h.c.Txn(h.forLaterWrite(ctx), h.asHolder(wire.Txn{Ops: ops}))
 	// A conflict means another holder. Members of a project get "forbidden" for a claim that does not exist.
 	if code := CodeOf(err); code == wire.CodeConsumerNotFound || code == wire.CodeConflict || (code == wire.CodeForbidden && unclaimed) {
 		return true, nil

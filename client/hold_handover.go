@@ -18,6 +18,11 @@ import (
 func init() {
 	handover.Cluster = func(ctx context.Context, client any) (string, error) { return client.(*Client).clusterWithHolders(ctx) }
 	handover.OfferOf = func(held any) (handover.Offer, bool) { return held.(*Held).offer() }
+	handover.PinnedCluster = func(client any) string { return client.(*Client).pinnedCluster() }
+	handover.FollowRestore = func(client any) { client.(*Client).renewer.followRestore(client.(*Client)) }
+	handover.Release = func(ctx context.Context, held any, outcome wire.EndJob) (bool, error) {
+		return held.(*Held).release(ctx, wire.Op{EndJob: &outcome})
+	}
 	handover.Abandon = func(held any) { held.(*Held).abandon() }
 	handover.Revoke = func(ctx context.Context, held any, o handover.Offer) error { return held.(*Held).revoke(ctx, o) }
 }
@@ -87,11 +92,15 @@ func (c *Client) takeOver(ctx context.Context, offer handover.Offer, f FindClaim
 	if f.Details != nil {
 		details.SetDetails.Details = *f.Details
 	}
-	err := c.handOver(ctx, offer, h.holder, details)
+	ops := []wire.Op{details}
+	if offer.Start != nil {
+		ops = append(ops, wire.Op{StartJob: offer.Start})
+	}
+	err := c.handOver(ctx, offer, h.holder, ops...)
 	uncertain := false
 	for isUndecided(err) && pause(ctx, waitRetryDelay) {
 		uncertain = uncertain || IsUnknown(err)
-		err = c.handOver(ctx, offer, h.holder, details)
+		err = c.handOver(ctx, offer, h.holder, ops...)
 	}
 	// An earlier attempt may have succeeded, and its lease may have expired since.
 	mayHaveExpired := uncertain && CodeOf(err) == wire.CodeConsumerNotFound

@@ -107,6 +107,10 @@ func (h *Held) adopt(s claimState) {
 	h.resumable = false
 	h.restored = false
 	h.limit.follow(s, h.c.renewer.now(), putBack || h.endUnsaved())
+	if hold.CanceledBy != "" {
+		h.canceledBy = hold.CanceledBy
+		h.expire()
+	}
 	if hold.Fence != 0 {
 		h.chosen.Fence = hold.Fence
 	}
@@ -267,6 +271,7 @@ func (h *Held) judgeLoss(ctx context.Context, s claimState) (reclaim bool) {
 	var reason string
 	switch {
 	case s.hold != nil:
+		h.canceledBy = cancelerName(loss)
 		reason = fmt.Sprintf("%s removed %s from the claim", requesterName(loss), strings.Join(missingProviders(h.chosen.Allocations, s.hold.Allocations), ", "))
 	case h.restored && !pastEnd && (loss == nil || expired):
 		return true // the backup predates the claim, or its extension
@@ -278,18 +283,28 @@ func (h *Held) judgeLoss(ctx context.Context, s claimState) (reclaim bool) {
 	case onPurpose && expired && h.isExpired:
 		reason = "the claim has reached its end"
 	case onPurpose && (loss == nil || expired):
+		h.canceledBy = cmp.Or(h.canceledBy, cancelerName(nil))
 		reason = fmt.Sprintf("the claim of consumer %s is gone: somebody released it", consumer)
 	case h.fenced && (expired || presumedExpired):
 		return true
 	case expired:
 		reason = fmt.Sprintf("the cluster released the claim because its lease of %v expired, or it reached its end", h.lease)
 	case loss != nil:
+		h.canceledBy = cancelerName(loss)
 		reason = fmt.Sprintf("the claim of consumer %s is gone: somebody released it (%s)", consumer, requesterName(loss))
 	default:
 		reason = fmt.Sprintf("the claim of consumer %s is gone: somebody released it, or the cluster received no renewal for %v", consumer, h.lease)
 	}
 	r.finish(h, errorf(wire.CodeConsumerNotFound, "", "%s", reason))
 	return false
+}
+
+// cancelerName returns the user who caused a loss, which may be nil, for Held.Canceled.
+func cancelerName(loss *wire.HoldLoss) string {
+	if loss == nil || loss.User == "" {
+		return "somebody"
+	}
+	return loss.User
 }
 
 // requesterName describes who requested the change that caused a loss.

@@ -781,6 +781,7 @@ type OverviewOutage = wire.OverviewOutage
 //	Fence            uint64
 //	Holder           uint64
 //	Allocations      []ChosenAllocation
+//	CanceledBy       string
 //	Details          *ConsumerDetails
 type Hold = wire.Hold
 

@@ -50,6 +50,8 @@ type Txn = wire.Txn
 //	SetUserLimit        *SetUserLimit
 //	SetDetails          *SetDetails
 //	HandOver            *HandOver
+//	StartJob            *StartJob
+//	EndJob              *EndJob
 type Op = wire.Op
 
 // Precondition is a condition on the state before the transaction. Exactly one of its

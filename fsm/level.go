@@ -30,8 +30,10 @@ const (
 	// LevelJobs adds tree.RulesSixth, tree.AddUserToken, tree.SetOperator, tree.AdoptClaims,
 	// tree.SetLastSeen, tree.HandOver and the precondition tree.ConsumerHolder.
 	LevelJobs = 10
+	// LevelRecords adds tree.RulesSeventh, tree.SubmitJob, tree.StartJob, tree.EndJob and tree.CancelJobs.
+	LevelRecords = 11
 	// Level is the highest level that this binary supports.
-	Level = LevelJobs
+	Level = LevelRecords
 )
 
 // levels lists the highest entry, operation and precondition kind of each level. A new kind needs a new
@@ -53,6 +55,7 @@ var levels = [...]struct {
 	LevelOwnHolds:    {KindGiveUp, 35, tree.OwnHost, tree.RulesFourth},
 	LevelLab:         {KindSetTime, 38, tree.ProviderHas, tree.RulesFifth},
 	LevelJobs:        {KindSetTime, 43, tree.ConsumerHolder, tree.RulesSixth},
+	LevelRecords:     {KindSetTime, 47, tree.ConsumerHolder, tree.RulesSeventh},
 }
 
 // LevelOf returns the level required to read a log entry of a known kind. It does not inspect batches,
@@ -74,6 +77,8 @@ func LevelOf(entry []byte) int {
 func (v *View) Level() int {
 	level := LevelFirst
 	switch {
+	case v.hasRecords():
+		level = LevelRecords
 	case v.hasJobs():
 		level = LevelLab
 	case v.hasPeople():

@@ -177,6 +177,10 @@ var opCodecs = [...]opCodec{
 		c.uint64(&o.From)
 		c.uint64(&o.To)
 	}),
+	44: newOpCodec((*codec).submitJob), // LevelRecords, as are the next three
+	45: newOpCodec((*codec).startJob),
+	46: newOpCodec((*codec).endJob),
+	47: newOpCodec((*codec).cancelJobs),
 }
 
 func (c *codec) inventory(i *tree.InventoryOf) {

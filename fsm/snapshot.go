@@ -34,6 +34,8 @@ const (
 	snapshotJobs = 7
 	// snapshotGaps adds the recent gaps in the log's time, its resumes, the grace periods and the holders.
 	snapshotGaps = 8
+	// snapshotRecords adds the records of jobs; see snapshotrecords.go.
+	snapshotRecords = 9
 
 	recordHeader   = 1
 	recordClass    = 2
@@ -73,6 +75,11 @@ const (
 	recordResume = 28
 	recordGrace  = 29
 	recordHolder = 30
+	// From version snapshotRecords on.
+	recordJobTotals     = 33
+	recordJob           = 34
+	recordCancellation  = 35
+	recordFooterRecords = 48
 )
 
 // ErrSnapshot is wrapped by every error about a snapshot's content.
@@ -128,25 +135,25 @@ func (c *codec) rules(r *tree.Rules) {
 }
 
 // recordCounts are the numbers of records by kind.
-type recordCounts [recordFooterPeople]uint64
+type recordCounts [recordFooterRecords]uint64
 
 // snapshotFormat is what differs between versions of the format.
 type snapshotFormat struct {
 	header func(*codec, *snapshotHeader)
 	result func(*codec, *storedResult)
-	counts func(*codec, *recordCounts)
 	footer uint8
 }
 
 var snapshotFormats = [...]snapshotFormat{
-	snapshotVersion: {(*codec).header, (*codec).storedResult, (*codec).counts, recordFooter},
-	snapshotTokens:  {(*codec).headerWithTokens, (*codec).storedResult, (*codec).counts, recordFooter},
-	snapshotRules:   {(*codec).headerWithRules, (*codec).storedResultWithTime, (*codec).countsWithRules, recordFooterRules},
-	snapshotNames:   {(*codec).headerWithNames, (*codec).storedResultWithTime, (*codec).countsWithNames, recordFooterNames},
-	snapshotCordons: {(*codec).headerWithNames, (*codec).storedResultWithTime, (*codec).countsWithCordons, recordFooterCordons},
-	snapshotPeople:  {(*codec).headerWithNames, (*codec).storedResultWithTime, (*codec).countsOfAll, recordFooterPeople},
-	snapshotJobs:    {(*codec).headerWithJobs, (*codec).storedResultWithTime, (*codec).countsOfAll, recordFooterPeople},
-	snapshotGaps:    {(*codec).headerWithJobs, (*codec).storedResultWithTime, (*codec).countsOfAll, recordFooterPeople},
+	snapshotVersion: {(*codec).header, (*codec).storedResult, recordFooter},
+	snapshotTokens:  {(*codec).headerWithTokens, (*codec).storedResult, recordFooter},
+	snapshotRules:   {(*codec).headerWithRules, (*codec).storedResultWithTime, recordFooterRules},
+	snapshotNames:   {(*codec).headerWithNames, (*codec).storedResultWithTime, recordFooterNames},
+	snapshotCordons: {(*codec).headerWithNames, (*codec).storedResultWithTime, recordFooterCordons},
+	snapshotPeople:  {(*codec).headerWithNames, (*codec).storedResultWithTime, recordFooterPeople},
+	snapshotJobs:    {(*codec).headerWithJobs, (*codec).storedResultWithTime, recordFooterPeople},
+	snapshotGaps:    {(*codec).headerWithJobs, (*codec).storedResultWithTime, recordFooterPeople},
+	snapshotRecords: {(*codec).headerWithJobs, (*codec).storedResultWithTime, recordFooterRecords},
 }
 
 func (c *codec) meta(m *tree.Meta) {
@@ -369,6 +376,8 @@ func (v *View) WriteSnapshotDigest(to io.Writer) ([sha256.Size]byte, error) {
 // snapshotVersion returns the oldest format version that can represent the view.
 func (v *View) snapshotVersion() uint8 {
 	switch {
+	case v.hasRecords():
+		return snapshotRecords
 	case v.hasGaps(), v.hasTimeMarks(), v.Tree.NumHolders() > 0:
 		return snapshotGaps
 	case v.hasJobs():
@@ -410,6 +419,7 @@ func (v *View) writeSnapshot(to io.Writer, digest hash.Hash) error {
 	putAll(w, recordGap, v.Tree.GapRecords(), (*codec).gap)
 	w.timeMarks(v)
 	w.withDigest(digest, func() { w.holders(v.Tree) })
+	w.withDigest(digest, func() { w.jobRecords(v.Tree) })
 	put(w, format.footer, &w.counts, format.counts)
 	w.flush()
 	if w.err == nil {
@@ -431,27 +441,9 @@ func (w *recordWriter) withDigest(digest hash.Hash, write func()) {
 	w.digest = nil
 }
 
-// counts encodes or decodes the record counts of the kinds below recordFooter.
-func (c *codec) counts(v *recordCounts) {
-	for i := range recordFooter {
-		c.uint64(&v[i])
-	}
-}
-
-func (c *codec) countsWithRules(v *recordCounts) {
-	for i := range recordFooterRules {
-		c.uint64(&v[i])
-	}
-}
-
-func (c *codec) countsWithNames(v *recordCounts) {
-	for i := range recordFooterNames {
-		c.uint64(&v[i])
-	}
-}
-
-func (c *codec) countsOfAll(v *recordCounts) {
-	for i := range v {
+// counts encodes or decodes the record counts of the kinds below the footer's.
+func (f snapshotFormat) counts(c *codec, v *recordCounts) {
+	for i := range f.footer {
 		c.uint64(&v[i])
 	}
 }
@@ -479,6 +471,7 @@ func (v *View) DigestThrough(to io.Writer) ([sha256.Size]byte, error) {
 	w.people(v.Tree)
 	w.jobs(v.Tree)
 	w.holders(v.Tree)
+	w.jobRecords(v.Tree)
 	w.flush()
 	return [sha256.Size]byte(w.sum.Sum(nil)), w.err
 }

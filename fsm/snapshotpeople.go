@@ -74,9 +74,3 @@ func (c *codec) userLimit(r *tree.UserLimitRecord) {
 	c.string(&r.User)
 	c.int64(&r.Amount)
 }
-
-func (c *codec) countsWithCordons(v *recordCounts) {
-	for i := range recordFooterCordons {
-		c.uint64(&v[i])
-	}
-}

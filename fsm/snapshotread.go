@@ -218,6 +218,8 @@ func (r *recordReader) add(b *tree.Builder, v *View) error {
 		return r.addResume(v)
 	case recordHolder:
 		return r.addHolder(b)
+	case recordJobTotals, recordJob, recordCancellation:
+		return r.addJobRecord(b)
 	case recordGrace:
 		return r.addGrace(v)
 	default:
@@ -298,7 +300,7 @@ func decode[T any](r *recordReader, kind uint8, v *T, fields func(*codec, *T)) e
 	}
 	c := &r.codec
 	*c = codec{buf: r.body, decoding: true}
-	if kind == recordConsumer {
+	if kind == recordConsumer || kind == recordJob {
 		c.interned = r.owners
 	}
 	fields(c, v)

@@ -179,7 +179,7 @@ func (g *Gate) raise(level int, entry func(tree.Time) []byte, done chan<- struct
 // targetLevels lists the levels that a leader tries to raise the log to, highest first. The others are
 // fallbacks: each enables its version of the state machine's rules even if some member does not support
 // the newest level.
-var targetLevels = [...]int{fsm.Level, fsm.LevelLab, fsm.LevelOwnHolds, fsm.LevelCordons}
+var targetLevels = [...]int{fsm.Level, fsm.LevelJobs, fsm.LevelLab, fsm.LevelOwnHolds, fsm.LevelCordons}
 
 // KeepNewest raises the log to this version's level as soon as every member supports it, so that the
 // state machine uses its newest rules. It retries until it succeeds or ctx ends.

@@ -230,7 +230,7 @@ func (b *Builder) Build() (*State, error) {
 	}
 	for _, check := range []func() error{
 		b.s.checkVocabularies, b.s.checkTombstones, b.s.checkNames, b.s.checkCordons, b.s.checkHolds, b.s.checkLimits, b.s.checkPulses,
-		b.s.checkDetails, b.s.checkUserLimits, b.s.checkUsers, b.s.checkGPUTimes, b.s.checkGaps, func() error { return usageErr },
+		b.s.checkDetails, b.s.checkUserLimits, b.s.checkUsers, b.s.checkGPUTimes, b.s.checkGaps, b.s.checkJobs, func() error { return usageErr },
 	} {
 		if err := check(); err != nil {
 			return nil, fmt.Errorf("state invariant: %w", err)

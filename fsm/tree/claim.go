@@ -104,10 +104,7 @@ func (o Release) apply(d *draft) error {
 		return err
 	}
 	for _, uuid := range expired {
-		if r, ok := d.expired.get(uuid); ok {
-			d.releasedLog = append(d.releasedLog, r)
-		}
-		if err := d.dropExpired(uuid); err != nil {
+		if err := d.releaseExpired(uuid); err != nil {
 			return err
 		}
 	}

@@ -20,9 +20,9 @@ func (c *Caller) MaySend(op Op) bool {
 		return changesOnlyHardware(op)
 	}
 	switch op := op.(type) {
-	case Release, Resume:
+	case Release, Resume, EndJob:
 		return true
-	case Claim, SetHold, SetHoldTerms, SetDetails, HandOver:
+	case Claim, SetHold, SetHoldTerms, SetDetails, HandOver, SubmitJob, StartJob, CancelJobs:
 		return c.Action != WriteOwnJobs
 	case SetOperator:
 		return !c.Confined() || (op == SetOperator{User: c.User} && c.Action != WriteOwnJobs)
@@ -169,7 +169,7 @@ func (t *tables) checkOps(c *Caller, ops []Op) (e *Error) {
 			}
 		})
 		if e == nil {
-			e = t.checkJobMayRun(c, op)
+			e = cmp.Or(t.checkJobMayRun(c, op), t.checkJobRights(c, op))
 		}
 		if e != nil {
 			return e

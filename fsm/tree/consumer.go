@@ -176,8 +176,12 @@ func (d *draft) writeConsumer(c consumerPlan) error {
 		if err := d.dropHold(c.uuid); err != nil {
 			return err
 		}
-		if d.holders.len() > 0 && !d.known(c.uuid) { // an ExpiredClaim keeps the holder
+		hasJobs := d.holders.len()+d.cancellations.len()+d.numUnfinishedJobs() > 0
+		if hasJobs && !d.known(c.uuid) { // an ExpiredClaim keeps the holder, and its job may still run
 			if err := d.putHolder(c.uuid, 0); err != nil {
+				return err
+			}
+			if err := d.endJobOf(c.uuid, false); err != nil {
 				return err
 			}
 		}

@@ -52,6 +52,10 @@ const (
 	// CodeTokenRevoked and CodeAccountChanged reject a Caller who is no longer as they were authorized.
 	CodeTokenRevoked   Code = 33
 	CodeAccountChanged Code = 34
+	// CodeCanceled rejects the start of a job that no longer waits.
+	CodeCanceled Code = 35
+	// CodeTooManyJobs rejects a job beyond the limit of unfinished records.
+	CodeTooManyJobs Code = 36
 )
 
 var codeNames = [...]string{
@@ -89,6 +93,8 @@ var codeNames = [...]string{
 	CodeLastAdministrator: "last_administrator",
 	CodeTokenRevoked:      "unauthenticated",
 	CodeAccountChanged:    "not_ready",
+	CodeCanceled:          "canceled",
+	CodeTooManyJobs:       "too_many_jobs",
 }
 
 // String returns the code's name on the wire.

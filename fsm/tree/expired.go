@@ -36,10 +36,10 @@ const (
 // tooOld reports whether the record has outlived its use.
 func (r *ExpiredClaim) tooOld(at Time) bool { return r.RunsOn.IsZero() && at-r.Expired > maxExpiredAge }
 
-// recordExpiry keeps a record of a leased claim that is about to be released.
+// recordExpiry keeps a record of a leased claim that is about to be released, unless its job was canceled.
 func (d *draft) recordExpiry(uuid UUID, hold Hold) error {
 	c, _ := d.consumer(uuid)
-	if d.rules < RulesFifth || hold.Lease == 0 {
+	if _, canceled := d.cancellations.get(uuid); canceled || d.rules < RulesFifth || hold.Lease == 0 {
 		return nil
 	}
 	r := &ExpiredClaim{
@@ -79,16 +79,28 @@ func (d *draft) dropExpired(uuid UUID) error {
 	return d.putHolder(uuid, 0)
 }
 
+// releaseExpired is like dropExpired for a claim that somebody ends on purpose.
+func (d *draft) releaseExpired(uuid UUID) error {
+	r, ok := d.expired.get(uuid)
+	if !ok {
+		return nil
+	}
+	d.releasedLog = append(d.releasedLog, r)
+	if err := d.dropExpired(uuid); err != nil {
+		return err
+	}
+	return d.endJobOf(uuid, false)
+}
+
 // dropExpiredOf releases the records of a user.
 func (d *draft) dropExpiredOf(user string) error {
 	for _, r := range d.allExpired() {
 		if r.User != user {
 			continue
 		}
-		if err := d.dropExpired(r.Consumer); err != nil {
+		if err := d.releaseExpired(r.Consumer); err != nil {
 			return err
 		}
-		d.releasedLog = append(d.releasedLog, r)
 	}
 	return nil
 }
@@ -112,6 +124,9 @@ func (d *draft) pruneExpired() error {
 			continue
 		}
 		if err := d.dropExpired(r.Consumer); err != nil {
+			return err
+		}
+		if err := d.endJobOf(r.Consumer, true); err != nil {
 			return err
 		}
 		d.resumableFrom = max(d.resumableFrom, r.Hold.Fence+1)

@@ -236,5 +236,12 @@ func (s *State) Renumbered(revision uint64, generation func(what string, of Gene
 	for r := range s.GapRecords() {
 		b.AddGap(r)
 	}
+	b.SetJobTotals(s.jobTotals)
+	for j := range s.Jobs() {
+		b.AddJob(*j)
+	}
+	for r := range s.CancellationRecords() {
+		b.AddCancellation(r)
+	}
 	return b.Build()
 }

@@ -56,6 +56,9 @@ func (s Shift) shiftRecords(d *draft) error {
 			d.revokedTokens.set(string(r.Hash[:]), &r)
 		}
 	}
+	if err := s.shiftJobs(d); err != nil {
+		return err
+	}
 	s.shiftGPUTimes(d)
 	if err := s.shiftPulses(d); err != nil {
 		return err
@@ -70,6 +73,22 @@ func (s Shift) shiftRecords(d *draft) error {
 		next := *p.r
 		next.created, next.updated = s.Of(next.created), s.Of(next.updated)
 		d.providers.set(next.number, &next)
+	}
+	return nil
+}
+
+func (s Shift) shiftJobs(d *draft) error {
+	for j := range d.base.allJobs() {
+		if max(j.Submitted, j.Started, j.Ended) < s.Since {
+			continue
+		}
+		next := *j
+		next.Submitted = s.Of(j.Submitted)
+		next.Started = s.Of(j.Started)
+		next.Ended = s.Of(j.Ended)
+		if err := d.putJob(&next); err != nil {
+			return err
+		}
 	}
 	return nil
 }

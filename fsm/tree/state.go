@@ -48,6 +48,8 @@ type tables struct {
 	users         table[string, *User]         // by name
 	revokedTokens table[string, *RevokedToken] // by hash
 
+	jobTables
+
 	// The indexes below are derived from the records; Check verifies them.
 	byUUID         table[UUID, uint32]
 	byName         table[string, uint32]
@@ -114,7 +116,7 @@ func newTables() tables {
 	return t
 }
 
-// dropConsumers clears all consumer data except names.
+// dropConsumers clears the records of jobs, and all consumer data except names.
 func (t *tables) dropConsumers() {
 	t.consumers, t.deletedConsumers = persistent.NewLedger[UUID, *consumer](SearchUUID, SearchUUID), newTombstones()
 	t.claims, t.holdings = persistent.NewLedger(searchClaim[struct{}], searchClaim), newTable(searchOwner)
@@ -123,6 +125,7 @@ func (t *tables) dropConsumers() {
 	t.gpuTimes = newTable[string, *GPUTimeRecord](searchOrdered)
 	t.holders = newTable[UUID, uint64](SearchUUID)
 	t.gaps = nil
+	t.jobTables = newJobTables()
 }
 
 // freeze marks every table as shared, so that the next write copies it.
@@ -148,6 +151,7 @@ func (t *tables) freeze() {
 	t.userUsage.edit = nil
 	t.gpuTimes.edit = nil
 	t.holders.edit = nil
+	t.freezeJobs()
 	t.deletedProviders.freeze()
 	t.deletedConsumers.freeze()
 	t.aggregateNames.freeze()

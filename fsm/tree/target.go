@@ -25,6 +25,8 @@ const (
 	ProjectTarget Noun = "project"
 	// UserTarget is a stored user, or a user that is given a limit.
 	UserTarget Noun = "user"
+	// JobTarget is the record of a job, named by its ID.
+	JobTarget Noun = "job"
 )
 
 // Name is the target's name, or its UUID if the operation has no name.

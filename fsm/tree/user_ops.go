@@ -203,7 +203,7 @@ func (o SetUserToken) apply(d *draft) error {
 }
 
 // RemoveUser removes a user and their tokens. With Release it also releases every consumer of that
-// user, in all projects, even if the user was removed earlier and left them behind.
+// user, in all projects, and cancels their jobs, even if the user was removed earlier and left them behind.
 type RemoveUser struct {
 	Name    string
 	Release bool
@@ -225,20 +225,25 @@ func (o RemoveUser) summary() string {
 
 func (o RemoveUser) apply(d *draft) error {
 	var claims []ConsumerClaim
+	var waiting []JobID
 	if o.Release {
 		claims = d.consumersOf(o.Name, d.consumers.Len())
+		waiting = d.waitingJobsOf(o.Name)
 	}
 	old, err := d.requireUser(o.Name)
 	if err == nil {
 		err = d.putUser(old, nil)
 	} else {
-		leftClaims := len(claims) > 0 || (o.Release && d.hasExpired(o.Name))
+		leftClaims := len(claims)+len(waiting) > 0 || (o.Release && d.hasExpired(o.Name))
 		if leftClaims && d.hasRevokedToken(o.Name) { // not for users of token files or Keystone
 			err = nil
 		}
 	}
 	if err == nil && o.Release {
 		err = d.dropExpiredOf(o.Name)
+	}
+	if err == nil && len(waiting) > 0 {
+		err = CancelJobs{By: d.callerName(), Jobs: waiting}.apply(d)
 	}
 	if err != nil || len(claims) == 0 {
 		return err

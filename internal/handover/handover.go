@@ -13,6 +13,8 @@ type Offer struct {
 	// Holder is the claim's holder. It is the offer's nonce: no other claim of the consumer has it.
 	Holder uint64
 	Chosen wire.Chosen
+	// Start, if not nil, is part of the takeover. The process that takes over sets it.
+	Start *wire.StartJob `json:"-"`
 }
 
 type offerKey struct{}
@@ -33,6 +35,13 @@ var (
 	// Cluster returns the ID of the cluster of a *client.Client. The error has the code wire.CodeNotReady if
 	// that cluster's claims have no holders yet.
 	Cluster func(ctx context.Context, client any) (string, error)
+	// PinnedCluster returns the ID of the cluster that a *client.Client has last heard from, or "". It sends nothing.
+	PinnedCluster func(client any) string
+	// FollowRestore lets a *client.Client use the cluster that now responds at its endpoints.
+	FollowRestore func(client any)
+	// Release is Release of a *client.Held, with a job's outcome in the same transaction. If missing is set, the claim
+	// may have been gone, and the outcome is not recorded.
+	Release func(ctx context.Context, held any, outcome wire.EndJob) (missing bool, _ error)
 	// OfferOf returns an offer of a *client.Held, and false if it cannot be handed over.
 	OfferOf func(held any) (Offer, bool)
 	// Abandon stops the renewals of a *client.Held, and leaves its claim as it is.

@@ -1,10 +1,10 @@
-// Package jobid makes and recognizes the short IDs of jobs.
+// Package jobid makes and recognizes the short IDs of jobs, and describes what a job asks for.
 //
-// An ID is stored nowhere by itself: it is the first eight hexadecimal digits of the UUID of the job's
+// An ID is the first eight hexadecimal digits of the UUID of the job's
 // claim. A job can ask for several claims before it starts, as when it refuses a GPU. Each has a UUID of
 // its own, which [Consumer] begins with the same ID. So the ID needs no support from the log, and
 // survives whatever the claim survives.
 //
-// IDs are random, and nothing keeps two jobs from having the same. Code that looks one up must expect
-// several matches.
+// IDs are random. The store refuses a taken one only to a submitted job, which has a record from the start, so
+// code that looks one up must expect several matches.
 package jobid

@@ -5,6 +5,8 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 )
 
@@ -12,6 +14,8 @@ const (
 	idBytes = 4
 	// mark follows the ID in a UUID from Consumer. It tells such a UUID from others of version 8.
 	mark = "\x10\xb5"
+	// cancelableMark ends a UUID from Cancelable.
+	cancelableMark = "\xca\x2c\xe1"
 	// versionByte and variantByte are the positions of a UUID's version and variant; see RFC 9562.
 	versionByte, variantByte = 6, 8
 	customVersion            = 8
@@ -47,4 +51,39 @@ func Chosen(consumer [16]byte) (id string, ok bool) {
 		return "", false
 	}
 	return hex.EncodeToString(consumer[:idBytes]), true
+}
+
+// Cancelable returns a UUID from Consumer with a mark: the claim's holder obeys a cancellation, and reports its
+// outcome. The store has nothing else by which to tell a job of "treenode run" from one of an earlier release.
+func Cancelable(consumer string) string {
+	tail := hex.EncodeToString([]byte(cancelableMark))
+	return consumer[:len(consumer)-len(tail)] + tail
+}
+
+// IsCancelable reports whether a UUID is from Cancelable.
+func IsCancelable(consumer [16]byte) bool {
+	_, chosen := Chosen(consumer)
+	return chosen && strings.HasSuffix(string(consumer[:]), cancelableMark)
+}
+
+// Clean returns the ID that a person has typed or pasted: in either letter case, and with white space around it.
+// It returns any other text as it is.
+func Clean(text string) string {
+	id := strings.ToLower(strings.TrimSpace(text))
+	if !Valid(id) {
+		return text
+	}
+	return id
+}
+
+// Wants describes the resources of a job, as in "PGPU=2,VCPU=8 (a100)". model may be empty.
+func Wants(amounts map[string]int64, model string) string {
+	var parts []string
+	for _, class := range slices.Sorted(maps.Keys(amounts)) {
+		parts = append(parts, fmt.Sprintf("%s=%d", class, amounts[class]))
+	}
+	if model == "" {
+		return strings.Join(parts, ",")
+	}
+	return strings.Join(parts, ",") + " (" + model + ")"
 }

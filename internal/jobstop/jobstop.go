@@ -27,3 +27,13 @@ type Owner struct {
 // Of returns the calls of a *client.Client. Package client sets it during initialization, so this package
 // cannot name that type.
 var Of func(client any) Calls
+
+type cancelableKey struct{}
+
+// WithCancelable makes the claims of client.WithJobID those of jobid.Cancelable.
+func WithCancelable(ctx context.Context) context.Context {
+	return context.WithValue(ctx, cancelableKey{}, true)
+}
+
+// IsCancelable reports whether a context is from WithCancelable.
+func IsCancelable(ctx context.Context) bool { return ctx.Value(cancelableKey{}) != nil }

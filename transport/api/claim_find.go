@@ -153,6 +153,9 @@ func (c *call) attemptFind(req *findRequest) (findAttempt, error) {
 	if view.Tree.Rules() >= tree.RulesFourth { // older members cannot store details
 		choice.Details = req.details
 	}
+	if canceled := canceledJobError(view.Tree, req); canceled != nil && c.previousSuccess(view, req) == nil {
+		return findAttempt{}, canceled
+	}
 	attempt := findAttempt{choice: choice}
 	switch {
 	case req.dryRun:

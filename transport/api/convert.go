@@ -230,6 +230,10 @@ func convertOp(ids uuidSource, o *wire.Op) (tree.Op, *wire.Error) {
 		return convertUserLimit(*o.SetUserLimit)
 	case o.HandOver != nil:
 		return convertHandOver(*o.HandOver)
+	case o.StartJob != nil:
+		return convertStartJob(*o.StartJob)
+	case o.EndJob != nil:
+		return convertEndJob(*o.EndJob)
 	case o.SetDetails != nil:
 		return convertDetails(*o.SetDetails)
 	case o.CreateTrait != nil:

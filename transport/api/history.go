@@ -28,12 +28,16 @@ func (c *call) history() (response, error) {
 		return response{}, err
 	}
 	ownOnly := c.action == policy.ReadOwnHistory
-	if ownOnly {
+	job := c.jobHistorySubject(view, subject)
+	if ownOnly && job == nil {
 		if subject, err = c.ownHistorySubject(view.Tree, subject); err != nil {
 			return response{}, err
 		}
 	}
 	q, current := historyQuery(view.Tree, subject)
+	if job != nil {
+		q, current = jobHistoryQuery(job)
+	}
 	q.Since = since
 	q.Limit = limit
 	q.After = c.query.Get("after")
@@ -106,6 +110,20 @@ func historyQuery(s *tree.State, subject string) (q audit.HistoryQuery, current 
 	q.Gone = kind != "project"
 	return q, current
 }
+
+// jobHistoryQuery is historyQuery for the record of a job, and the claim with which it has started.
+func jobHistoryQuery(j *tree.Job) (audit.HistoryQuery, *wire.HistoryOf) {
+	q := audit.HistoryQuery{Names: []string{jobTargetPrefix + j.ID.String()}}
+	of := &wire.HistoryOf{Kind: string(tree.JobTarget), Name: j.ID.String()}
+	if !j.Consumer.IsZero() {
+		of.UUID = j.Consumer.String()
+		q.Names = append(q.Names, "consumer:"+of.UUID)
+	}
+	return q, of
+}
+
+// jobTargetPrefix precedes the ID of a job in the targets of an audit record.
+const jobTargetPrefix = string(tree.JobTarget) + ":"
 
 // projectConsumers returns the UUIDs of a project's consumers.
 func projectConsumers(s *tree.State, project string) []string {

@@ -3,6 +3,7 @@ package api
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/treenode/treenode/cluster/audit"
 	"github.com/treenode/treenode/fsm/tree"
@@ -12,12 +13,15 @@ import (
 // maxOwnHistoryRecords limits the audit records that one request for a user's own history reads.
 const maxOwnHistoryRecords = 10_000
 
-// ownHistory is history for a caller with policy.ReadOwnHistory. The subject must be a claim. Others
+// ownHistory is history for a caller with policy.ReadOwnHistory. The subject must be a claim or a job. Others
 // may have had its name or UUID, so only the records from the time of the caller's ownership count.
 func (c *call) ownHistory(s *tree.State, q audit.HistoryQuery) (audit.Page, error) {
 	limit, after := q.Limit, q.After
 	q.Limit, q.After = wire.PageAuditMax, ""
 	filter := ownerFilter{caller: c.caller(), state: s, owners: map[string]claimOwner{}}
+	if strings.HasPrefix(q.Names[0], jobTargetPrefix) {
+		filter.job = q.Names[0]
+	}
 	var own []audit.Record
 	for read := 0; read < maxOwnHistoryRecords; {
 		page, err := audit.History(c.r.Context(), c.s.auditDir, q)
@@ -79,6 +83,7 @@ type ownerFilter struct {
 	caller *tree.Caller
 	state  *tree.State
 	owners map[string]claimOwner // by consumer UUID, before the last record
+	job    string                // the target that names the caller's job, if that is the subject
 }
 
 // keep reduces a record to the caller's claims, and reports whether anything is left.
@@ -93,6 +98,7 @@ func (f *ownerFilter) keep(r *audit.Record) bool {
 		}
 	}
 	r.Changes = slices.DeleteFunc(r.Changes, func(v audit.Value) bool { return !own[v.Consumer] })
+	aboutJob := slices.Contains(r.Targets, f.job)
 	r.Targets = nil
 	r.More = 0
 	r.MoreChanges = 0
@@ -100,7 +106,7 @@ func (f *ownerFilter) keep(r *audit.Record) bool {
 		r.Client = ""
 		r.GlobalRequest = ""
 	}
-	return len(r.Changes) > 0
+	return len(r.Changes) > 0 || aboutJob
 }
 
 // ownedDuring reports whether the caller owned a consumer just before or after a record.

@@ -237,6 +237,7 @@ func showConsumerWithGrace(view *fsm.View, c tree.Consumer, include func(tree.Pr
 func showHoldWithGrace(view *fsm.View, c tree.Consumer) wire.Hold {
 	hold := showHold(c)
 	hold.Holder = view.Tree.HolderOf(c.UUID())
+	hold.CanceledBy = view.Tree.CanceledBy(c.UUID())
 	hold.GraceUntil = graceUntil(view, c)
 	hold.UncertainSeconds = (int64(view.Uncertainty(c)) + microsPerSecond - 1) / microsPerSecond
 	return hold

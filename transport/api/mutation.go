@@ -49,6 +49,9 @@ func (c *call) mutate(t wire.Txn, rewriteField func(*wire.Error) *wire.Error) (r
 	if rejected != nil {
 		return response{}, c.rewriteRejection(rejected, rewriteField)
 	}
+	if err := c.requireRecordsFor(t); err != nil {
+		return response{}, err
+	}
 	txn, err := c.authorizeTxn(txn)
 	if err != nil {
 		return response{}, err

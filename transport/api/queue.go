@@ -52,11 +52,16 @@ func statusRoutes() []route {
 
 // ownerParams reads the query parameters that select claims by person.
 func (c *call) ownerParams() (cluster.Owner, error) {
-	user, login := c.query.Get("user"), c.query.Get("login")
 	mine, err := c.boolParam("mine")
-	switch {
-	case err != nil:
+	if err != nil {
 		return cluster.Owner{}, err
+	}
+	return c.ownerOf(c.query.Get("user"), c.query.Get("login"), mine)
+}
+
+// ownerOf returns the person that those parameters select.
+func (c *call) ownerOf(user, login string, mine bool) (cluster.Owner, error) {
+	switch {
 	case mine && user != "":
 		return cluster.Owner{}, reject(wire.CodeInvalid, "mine", "the parameters \"mine\" and \"user\" can't be combined")
 	case mine && c.out.identity.User == "" && login == "":
@@ -218,6 +223,11 @@ func showQueued(s *tree.State, item *cluster.QueueItem) wire.QueuedClaim {
 		ID: item.ID, Position: int64(item.Position), Since: timeOf(item.Since), Name: item.Name, Project: item.Project,
 		User: (&wire.ConsumerDetails{Login: item.Login}).Person(item.User), Command: item.Command, Resources: map[string]int64{}, Cause: string(item.Cause),
 		Model: item.Model, ExpectedStart: expectedStart(item.Start),
+	}
+	if id, isJob := tree.ParseJobID(item.ID); isJob && claim.Name == "" { // a submitted job's name is only in its record
+		if j, ok := s.Job(id); ok && j.State == tree.JobWaiting && j.User == item.User {
+			claim.Name = j.Name
+		}
 	}
 	claim.Reason, claim.Obstacle = waitReason(s, &cluster.Waiting{Cause: queue.Cause(item.Cause), Withheld: item.Withheld, Outlook: item.Outlook})
 	if below, ok := s.Find(tree.ByUUID(item.Below)); ok {

@@ -60,7 +60,7 @@ type route struct {
 }
 
 // repeatableParams are the query parameters that may be given more than once.
-var repeatableParams = []string{"host", "trait", "resource_class"}
+var repeatableParams = []string{"host", "trait", "resource_class", "job", "state"}
 
 // parameters returns all query parameters that the route accepts.
 func (r route) parameters() []string {
@@ -90,6 +90,7 @@ func routes() []route {
 		withActions(policy.ReadConsumers, policy.WriteConsumers, holdRoutes()),
 		withActions(policy.ReadConsumers, policy.WriteConsumers, stopRoutes()),
 		withActions(policy.ReadConsumers, policy.WriteConsumers, statusRoutes()),
+		withActions(policy.ReadConsumers, policy.WriteConsumers, jobRoutes()),
 		withActions(policy.ReadCluster, policy.WriteCluster, clusterRoutes()),
 		withActions(policy.ReadCluster, policy.WriteCluster, nodeRoutes()),
 		withActions(policy.Backup, policy.Backup, backupRoutes()),

@@ -79,3 +79,16 @@ func (f *families) scrapeGauge(name, help string, labels ...string) scrapeGauge 
 func (p scrapeGauge) send(out chan<- prometheus.Metric, value float64, labels ...string) {
 	out <- prometheus.MustNewConstMetric(p.desc, prometheus.GaugeValue, value, labels...)
 }
+
+// scrapeCounter is a counter whose value is read on each scrape.
+type scrapeCounter struct{ desc *prometheus.Desc }
+
+func (f *families) scrapeCounter(name, help string, labels ...string) scrapeCounter {
+	f.document("counter", name, help, labels)
+	return scrapeCounter{prometheus.NewDesc(name, help, labels, nil)}
+}
+
+// send adds a value to a scrape.
+func (p scrapeCounter) send(out chan<- prometheus.Metric, value float64, labels ...string) {
+	out <- prometheus.MustNewConstMetric(p.desc, prometheus.CounterValue, value, labels...)
+}

@@ -9,6 +9,7 @@ import (
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/tree"
 )
 
 // Source is the part of cluster.Node that metrics are read from. A Source that also
@@ -51,7 +52,8 @@ type stateCollector struct {
 	snapshotIndex, snapshotBytes, snapshotAt, checkpointIndex, checkpointAt           scrapeGauge
 	free, total, reserve, diskLow, readOnly, clock                                    scrapeGauge
 	down, failures                                                                    scrapeGauge
-	expiredClaims, unclaimedHosts                                                     scrapeGauge
+	jobsEnded                                                                         scrapeCounter
+	expiredClaims, unclaimedHosts, jobsUnfinished                                     scrapeGauge
 	providers, consumers, cordons, holds, allocations, revision, index                scrapeGauge
 	answers, maxAnswers, answerBytes, maxAnswerBytes                                  scrapeGauge
 	capacity, used, reserved, capacityAge                                             scrapeGauge
@@ -105,6 +107,8 @@ func newStateCollector(f *families, m *Metrics) *stateCollector {
 		consumers:      f.scrapeGauge("treenode_consumers", "Consumers with allocations in the node's state."),
 		expiredClaims:  f.scrapeGauge("treenode_expired_claims", "Records of expired leases, from which jobs can resume, in the node's state."),
 		unclaimedHosts: f.scrapeGauge("treenode_hosts_with_unclaimed_use", "Hosts whose agent reports a process without a claim, in the node's state."),
+		jobsEnded:      f.scrapeCounter("treenode_jobs_ended_total", "Jobs whose end is in the node's state, by outcome. A lost job counts only after seven days.", "state"),
+		jobsUnfinished: f.scrapeGauge("treenode_jobs_unfinished", "Submitted jobs that have not ended, in the node's state."),
 		holds:          f.scrapeGauge("treenode_holds", "Claims with an expiry or a lease in the node's state."),
 		cordons:        f.scrapeGauge("treenode_cordons", "Resource providers with a cordon of their own in the node's state."),
 		allocations:    f.scrapeGauge("treenode_allocations", "Pairs of a consumer and a provider that it has allocations on, in the node's state."),
@@ -230,6 +234,12 @@ func (c *stateCollector) collectView(out chan<- prometheus.Metric, view *fsm.Vie
 	c.holds.send(out, float64(view.Tree.NumHolds()))
 	c.expiredClaims.send(out, float64(view.Tree.NumExpiredClaims()))
 	c.unclaimedHosts.send(out, float64(view.Tree.NumUnclaimedHosts()))
+	_, unfinished := view.Tree.NumJobs()
+	c.jobsUnfinished.send(out, float64(unfinished))
+	totals := view.Tree.JobTotals()
+	for state := tree.JobDone; state <= tree.JobLost; state++ {
+		c.jobsEnded.send(out, float64(totals[state]), state.String())
+	}
 	c.limits.send(out, float64(view.Tree.NumLimits()))
 	c.userLimits.send(out, float64(view.Tree.NumUserLimits()))
 	c.users.send(out, float64(view.Tree.NumUsers()))

@@ -22,11 +22,13 @@ const (
 	// WriteOwnClaims is WriteHolds for the caller's own claims only. It does not allow taking what is
 	// reserved for a waiting claim.
 	WriteOwnClaims = "treenode:holds:own"
-	// WriteOwnJobs renews, resumes and releases the caller's own leased claims. It is not a rule: every
-	// stored person has it, even with a revoked token.
+	// WriteOwnJobs renews, resumes and releases the caller's own leased claims, and reports how their jobs
+	// have ended. It is not a rule: every stored person has it, even with a revoked token.
 	WriteOwnJobs = "treenode:jobs:own"
-	Reshape      = "treenode:reshape"
-	Transact     = "treenode:txn"
+	// ReadJobs reads other people's ended jobs, and the paths of their logs.
+	ReadJobs = "treenode:jobs:read"
+	Reshape  = "treenode:reshape"
+	Transact = "treenode:txn"
 	// WriteGenerations raises generations, which are otherwise assigned by the server.
 	WriteGenerations = "treenode:generations:write"
 	// ReadCluster reads the members, their status and the state digest.
@@ -65,6 +67,7 @@ var nativeActions = map[string]string{
 	WriteConsumers:     writers,
 	WriteHolds:         writers + " or role:member",
 	WriteOwnClaims:     "rule:" + WriteHolds,
+	ReadJobs:           writers,
 	Reshape:            writers,
 	Transact:           writers,
 	WriteGenerations:   "rule:admin_api",

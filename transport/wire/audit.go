@@ -28,8 +28,8 @@ type History struct {
 
 // HistoryOf identifies the subject of a History.
 type HistoryOf struct {
-	Kind string `json:"kind"`           // provider, consumer or project
-	UUID string `json:"uuid,omitempty"` // set for providers and consumers
+	Kind string `json:"kind"`           // provider, consumer, project or job
+	UUID string `json:"uuid,omitempty"` // of a provider, a consumer or a job's claim
 	Name string `json:"name,omitempty"`
 }
 

@@ -32,6 +32,8 @@ type Hold struct {
 	// claim is released or handed over. It is 0 for a claim from before all members used log level 10.
 	Holder      uint64             `json:"holder,omitempty"`
 	Allocations []ChosenAllocation `json:"allocations"`
+	// CanceledBy is set once somebody has canceled the claim's job, which must then stop and release it.
+	CanceledBy string `json:"canceled_by,omitempty"`
 	// Details say who made the claim and what runs on it, if that was recorded.
 	Details *ConsumerDetails `json:"details,omitempty"`
 }

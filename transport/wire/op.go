@@ -44,6 +44,8 @@ type Op struct {
 	SetUserLimit        *SetUserLimit       `json:"set_user_limit,omitempty"`
 	SetDetails          *SetDetails         `json:"set_details,omitempty"`
 	HandOver            *HandOver           `json:"hand_over,omitempty"`
+	StartJob            *StartJob           `json:"start_job,omitempty"`
+	EndJob              *EndJob             `json:"end_job,omitempty"`
 }
 
 // Precondition is a condition on the state before the transaction. Exactly one field must be set. If

@@ -25,7 +25,8 @@ type section struct {
 // "treenode help" describes all.
 var sections = []section{
 	{"Look", []string{"status", "tree", "find", "why", "usage", "history"}},
-	{"Claim and change", []string{"login", "claim", "run", "submit", "provider", "inventory", "trait", "apply"}},
+	{"Run jobs", []string{"login", "run", "submit", "jobs", "logs", "wait", "cancel"}},
+	{"Claim and change", []string{"claim", "provider", "inventory", "trait", "apply"}},
 	{"Run a cluster", []string{"dev", "init", "invite", "join", "cluster", "doctor"}},
 }
 

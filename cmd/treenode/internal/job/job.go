@@ -20,6 +20,7 @@ const (
 
 // Variables that describe a job to its command.
 const (
+	IDVariable        = "TREENODE_JOB_ID"
 	ProvidersVariable = "TREENODE_PROVIDERS"
 	ConsumerVariable  = "TREENODE_CONSUMER"
 	FenceVariable     = "TREENODE_FENCE"
@@ -65,9 +66,10 @@ type Cause int
 
 // The causes of a job's end. The first to occur counts.
 const (
-	Exited  Cause = iota + 1 // the command exited, or a signal killed it
-	Lost                     // the claim was lost
-	Expired                  // the job's time was over
+	Exited   Cause = iota + 1 // the command exited, or a signal killed it
+	Lost                      // the claim was lost
+	Expired                   // the job's time was over
+	Canceled                  // somebody has canceled the job
 )
 
 // Result describes how a job ended.

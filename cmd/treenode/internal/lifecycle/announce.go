@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/treenode/treenode/client"
@@ -22,16 +23,18 @@ const (
 	announceTimeout = time.Second
 )
 
-func (r *runner) startAnnouncing() {
+// startReports starts what keeps the cluster informed while the command runs.
+func (r *runner) startReports() {
 	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan struct{})
-	go func(held *client.Held) {
-		defer close(done)
-		r.announce(ctx, held)
-	}(r.held)
-	r.command.stopAnnouncing = func() {
+	held, start := r.held, r.record.start
+	var reports sync.WaitGroup
+	reports.Go(func() { r.announce(ctx, held) })
+	if r.Offer != nil && r.Offer.Recorded {
+		reports.Go(func() { r.keepRecord(ctx, start, r.Offer.Cluster) })
+	}
+	r.command.stopReports = func() {
 		cancel()
-		<-done
+		reports.Wait()
 	}
 }
 

@@ -7,8 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -31,8 +33,9 @@ type command struct {
 	done    chan struct{} // closed once result and err are set
 	result  job.Result
 	err     error
-	// stopAnnouncing ends runner.announce, and waits for that. It is nil until the command has started.
-	stopAnnouncing func()
+	// stopReports ends runner.announce and runner.keepRecord, and waits for that. It is nil until the command has
+	// started.
+	stopReports func()
 
 	mayOverrun bool      // see runner.mayOverrun
 	limit      time.Time // when For is over on an existing claim, until the claim gets a new end
@@ -40,6 +43,7 @@ type command struct {
 
 // run does the work of Running.
 func (r *runner) run(ctx context.Context) (State, error) {
+	r.record.started, r.record.start = time.Now(), r.startOf(r.held.Chosen().Consumer)
 	if err := r.confirm(ctx); err != nil {
 		return "", err
 	}
@@ -52,7 +56,7 @@ func (r *runner) run(ctx context.Context) (State, error) {
 		case <-started:
 			started = nil
 			r.limitOnClaim()
-			r.startAnnouncing()
+			r.startReports()
 			continue
 		case <-plan.C:
 			r.planGrace()
@@ -115,6 +119,9 @@ func (r *runner) confirm(ctx context.Context) error {
 	if err := r.held.Err(); err != nil {
 		return lostBeforeStart(err)
 	}
+	if by, canceled := r.held.Canceled(); canceled {
+		return &Error{Code: job.CodeLost, Err: fmt.Errorf("%w by %s", errCanceled, by)}
+	}
 	if r.Claim != "" {
 		r.showOnClaim(r.location.details.Hold)
 	}
@@ -155,6 +162,9 @@ func (r *runner) lostStop() job.Stop {
 }
 
 func (r *runner) expiredStop() job.Stop {
+	if by, canceled := r.held.Canceled(); canceled {
+		return job.Stop{Result: job.Result{Cause: job.Canceled, Code: job.CodeLost}, Reason: "canceled by " + treeview.Printable(by), Grace: r.expiredGrace()}
+	}
 	return job.Stop{Result: job.Result{Cause: job.Expired, Code: job.CodeExpired}, Reason: "time limit reached", Grace: r.expiredGrace()}
 }
 
@@ -171,13 +181,13 @@ func AllocationNames(allocations []wire.ChosenAllocation) []string {
 func jobEnvironment(env []string, claim wire.Chosen, outer []string) []string {
 	env = slices.DeleteFunc(slices.Clone(env), func(setting string) bool {
 		name, _, _ := strings.Cut(setting, "=")
-		return name == job.ProvidersVariable || name == job.ConsumerVariable || name == job.FenceVariable || name == job.OuterVariable
+		return slices.Contains([]string{job.IDVariable, job.ProvidersVariable, job.ConsumerVariable, job.FenceVariable, job.OuterVariable}, name)
 	})
 	if len(outer) > 0 {
 		env = append(env, job.OuterVariable+"="+strings.Join(outer, ","))
 	}
 	return append(env, job.ProvidersVariable+"="+strings.Join(AllocationNames(claim.Allocations), ","),
-		job.ConsumerVariable+"="+claim.Consumer, fmt.Sprintf("%s=%d", job.FenceVariable, claim.Fence))
+		job.IDVariable+"="+jobid.Of(claim.Consumer), job.ConsumerVariable+"="+claim.Consumer, fmt.Sprintf("%s=%d", job.FenceVariable, claim.Fence))
 }
 
 // duration returns how long the command may run on a new claim. That is For, unless somebody has given the
@@ -198,5 +208,9 @@ func (r *runner) duration(ctx context.Context, granted time.Time) time.Duration 
 
 // lostBeforeStart returns the error of a job that has lost its claim for the given reason.
 func lostBeforeStart(reason error) error {
-	return &Error{Code: job.CodeLost, Err: fmt.Errorf("%w: %s", errLost, ErrorText(reason))}
+	err := fmt.Errorf("%w: %s", errLost, ErrorText(reason))
+	if client.CodeOf(reason) == wire.CodeConsumerNotFound { // somebody has released it
+		err = canceledError{err}
+	}
+	return &Error{Code: job.CodeLost, Err: err}
 }

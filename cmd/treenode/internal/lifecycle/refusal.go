@@ -98,7 +98,11 @@ func (r *runner) refuse(ctx context.Context, devices []refusedDevice) error {
 	}
 	// Later requests may be cancelled midway. With a fixed consumer UUID, a conflict shows that a
 	// cancelled request did make a claim.
-	r.Request.Consumers, r.Request.Ticket = []string{jobid.Consumer(r.ID, uuid.NewString())}, refusal.Ticket
+	consumer := jobid.Consumer(r.ID, uuid.NewString())
+	if r.Fleet == nil {
+		consumer = jobid.Cancelable(consumer)
+	}
+	r.Request.Consumers, r.Request.Ticket = []string{consumer}, refusal.Ticket
 	return nil
 }
 

@@ -36,6 +36,7 @@ type runner struct {
 	fromAgent bool
 	queue     queueState
 	nest      Nest
+	record    recordState
 
 	held     *client.Held // nil without a claim
 	location claimLocation
@@ -54,11 +55,16 @@ type runner struct {
 }
 
 // Run waits for the job's resources, claims them, runs its command, and releases them. The context
-// limits only the wait: a command that has started runs until it exits, its time is over or its claim is
-// lost. Run returns an error only if the command did not start.
+// limits only the wait, and the attempts to deliver a submitted job's outcome: a command that has started runs
+// until it exits, its time is over, it is canceled or its claim is lost. Run returns an error only if the command
+// did not start.
 func Run(ctx context.Context, c *client.Client, spec Spec, m Machine, events Events) (job.Result, error) {
 	r := &runner{Spec: spec, client: c, machine: m, events: events, deadline: time.Now().Add(spec.Wait)}
 	r.ID = cmp.Or(r.ID, jobid.New())
+	r.record.began = time.Now()
+	if r.Recorded { // the claim gets the name at the start, if it is free then
+		r.label, r.Request.Name = r.Request.Name, ""
+	}
 	r.nest = Nest{Client: c, Outer: spec.Outer, Warn: events.Warn}
 	for next := Preparing; ; next = r.step(ctx) {
 		if r.enter(next); next == Done {
@@ -98,7 +104,7 @@ func (r *runner) step(ctx context.Context) State {
 	case Stopping:
 		next, err = r.stop()
 	case Releasing:
-		r.release()
+		r.release(ctx)
 	case Done:
 	}
 	switch {
@@ -172,15 +178,6 @@ func (r *runner) useExampleHost(ctx context.Context) bool {
 	}
 	r.Below, r.fromAgent = r.ExampleHost(ctx), false
 	return r.Below != ""
-}
-
-// release does the work of Releasing. It leaves an existing claim. If the store does not respond, the
-// lease ends a new one.
-func (r *runner) release() {
-	r.giveBack(func(ctx context.Context) error { return r.held.Release(ctx) })
-	if c := r.command; c != nil && c.stopAnnouncing != nil {
-		c.stopAnnouncing() // last, so that the next job does not wait for it
-	}
 }
 
 // giveBack unlocks the devices and, if the job has a claim, ends it with release.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/gpuenv"
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -27,6 +28,11 @@ type Spec struct {
 	// Fleet, if not nil, makes the job wait for any of its machines, and start there. Run then returns no
 	// result, and no error once that machine has the claim.
 	Fleet Fleet
+	// Recorded is the result of CheckRecord for a job with a Fleet, and Log the path of its output.
+	Recorded bool
+	Log      string
+	// label is the job's name if Request does not have it.
+	label string
 	// Offer, if not nil, is the claim to take over. Of Request, only the owner then matters.
 	Offer *Offer
 	// ExampleHost, if not nil, returns a provider to use as Below if the cluster does not know this
@@ -62,6 +68,8 @@ type Events struct {
 	Waiting func(context.Context, wire.Question, wire.Waiting)
 	// Acquired is called just before the command starts.
 	Acquired func(Grant)
+	// Ended is called with what Run will return, before the cluster hears of the end. That can take a day.
+	Ended func(job.Result, error)
 	// Unconfirmed is client.HoldOptions.Unconfirmed. It may be called concurrently with the others.
 	Unconfirmed func(error)
 	// Warn is called with a message for the user, which can quote other users.
@@ -89,6 +97,14 @@ var ErrNoHost = errors.New("cannot tell which provider this machine is")
 var ErrNestedWait = errors.New("this command runs inside a job, and would wait forever for resources that the job itself holds")
 
 var errLost = errors.New("the claim was lost before the command started")
+
+// errCanceled is wrapped by the error of a job that somebody has ended just before its start.
+var errCanceled = errors.New("canceled")
+
+// canceledError wraps errCanceled besides its own error, whose text it keeps.
+type canceledError struct{ error }
+
+func (e canceledError) Unwrap() []error { return []error{e.error, errCanceled} }
 
 // Error is a failure that has an exit code of its own: job.CodeNoRoom or job.CodeLost.
 type Error struct {

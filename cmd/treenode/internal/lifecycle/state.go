@@ -19,9 +19,9 @@ const (
 	Locking State = "locking"
 	// Running has started the command, or is about to.
 	Running State = "running"
-	// Stopping has sent SIGTERM, because the claim is lost or the time is over.
+	// Stopping has sent SIGTERM, because the claim is lost, the time is over or the job is canceled.
 	Stopping State = "stopping"
-	// Releasing has no process left. It gives back the locks and the claim, if it has any.
+	// Releasing has no process left. It gives back the locks and the claim, if it has any, and reports the outcome.
 	Releasing State = "releasing"
 	// Done holds nothing.
 	Done State = "done"

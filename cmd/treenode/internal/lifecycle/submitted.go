@@ -45,6 +45,9 @@ type Offer struct {
 	handover.Offer
 	// Until is the end with which the claim was made, if any.
 	Until *time.Time
+	// Job describes the job for its record. Recorded is set if it has one. Earlier releases send neither.
+	Job      wire.JobSpec
+	Recorded bool
 }
 
 // Declined reports that a machine will not start the command of an Offer.
@@ -52,6 +55,8 @@ type Declined struct {
 	Reason string
 	// Devices are those that are broken or in use, if that is the reason.
 	Devices []DeclinedDevice
+	// Canceled is set if the job no longer waits, so that it can start nowhere.
+	Canceled bool
 }
 
 // Error implements error.
@@ -67,6 +72,8 @@ type DeclinedDevice struct {
 
 // ErrMayHaveStarted means that the store no longer tells whether an offer was taken.
 var ErrMayHaveStarted = errors.New("the job may have started, so it is not tried again")
+
+var errRestoredWhileStarting = fmt.Errorf("the cluster was restored while it was starting; %w", ErrMayHaveStarted)
 
 // avoidMachines keeps the next request away from the machines on which a submitted job cannot start.
 func (r *runner) avoidMachines() error {
@@ -103,7 +110,7 @@ func (r *runner) offer(ctx context.Context) (State, error) {
 	// A file server that hangs can block the offer beyond its time. The lease then frees the GPUs.
 	held := r.held
 	stop := context.AfterFunc(attempt, func() { handover.Abandon(held) })
-	failure := r.Fleet.Offer(attempt, Offer{claim, details.Hold.Until}, details)
+	failure := r.Fleet.Offer(attempt, Offer{claim, details.Hold.Until, r.jobSpec(), r.Recorded}, details)
 	stop()
 	cancel()
 	if failure == nil {
@@ -116,6 +123,9 @@ func (r *runner) offer(ctx context.Context) (State, error) {
 		return Releasing, unrevoked(err)
 	}
 
+	if certain && declined.Canceled {
+		return "", canceledError{failure}
+	}
 	var devices []refusedDevice
 	if certain {
 		for _, d := range declined.Devices {
@@ -155,9 +165,9 @@ func unrevoked(err error) error {
 	case wire.CodeConflict:
 		return nil // the machine has taken the claim over, and only its response was lost
 	case wire.CodeConsumerNotFound:
-		return fmt.Errorf("its claim was released while it was starting; %w", ErrMayHaveStarted)
+		return canceledError{fmt.Errorf("its claim was released while it was starting; %w", ErrMayHaveStarted)}
 	case wire.CodeClusterMismatch:
-		return fmt.Errorf("the cluster was restored while it was starting; %w", ErrMayHaveStarted)
+		return errRestoredWhileStarting
 	default:
 		return fmt.Errorf("%s; %w", ErrorText(err), ErrMayHaveStarted)
 	}
@@ -187,7 +197,14 @@ func (r *runner) accept(ctx context.Context) (State, error) {
 	request := r.Request
 	request.Details = r.Details
 	options := client.HoldOptions{Lease: r.Lease, Fenced: r.location.fenced(), Persistent: true, Unconfirmed: r.events.Unconfirmed}
-	r.held, err = r.client.Hold(handover.With(ctx, r.Offer.Offer), request, options)
+	offer := r.Offer.Offer
+	if r.Offer.Recorded {
+		offer.Start = new(r.startOf(offer.Chosen.Consumer))
+	}
+	r.held, err = r.client.Hold(handover.With(ctx, offer), request, options)
+	if client.CodeOf(err) == wire.CodeCanceled {
+		return "", &Declined{Reason: ErrorText(err), Canceled: true}
+	}
 	if err != nil {
 		return "", err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
+	"github.com/treenode/treenode/internal/jobstop"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -69,6 +70,9 @@ func (r *runner) checkDuration(ctx context.Context) error {
 // wait does the work of Waiting.
 func (r *runner) wait(ctx context.Context) (State, error) {
 	ctx = client.WithJobID(ctx, r.ID)
+	if r.Fleet == nil { // another machine may run an earlier release
+		ctx = jobstop.WithCancelable(ctx)
+	}
 	for {
 		if err := r.avoidMachines(); err != nil {
 			return "", err
@@ -76,7 +80,10 @@ func (r *runner) wait(ctx context.Context) (State, error) {
 		held, retry, err := r.holdAvoiding(ctx)
 		switch rejection, _ := errors.AsType[*client.Error](err); {
 		case err == nil:
-			r.held, r.queue.accepted = held, true
+			r.held = held
+			if err := r.accepted(ctx); err != nil {
+				return "", err
+			}
 			if r.Request.Name != "" && held.Chosen().Name == "" {
 				r.warn("warning: somebody else has taken the name %q while this job waited; it runs without a name", r.Request.Name)
 			}
@@ -89,6 +96,8 @@ func (r *runner) wait(ctx context.Context) (State, error) {
 		case client.CodeOf(err) == wire.CodeConsumerNotFound: // released before the job heard of its claim
 			return "", lostBeforeStart(err)
 		case retry:
+		case client.CodeOf(err) == wire.CodeDuplicateName && r.Fleet != nil && r.Request.Name != "": // a cluster without records
+			r.label, r.Request.Name = r.Request.Name, ""
 		case client.CodeOf(err) == wire.CodeProviderNotFound && r.Fleet != nil && r.Fleet.Prune(ctx):
 		case rejectsUsableOnly(r.Request.Question, rejection):
 			r.Request.Question.GPUs = nil
@@ -163,6 +172,9 @@ func (r *runner) holdAvoiding(ctx context.Context) (_ *client.Held, retry bool, 
 		if bypassErr == nil && isBlocked(status) && r.nest.needsBypass(ctx, request) {
 			bypassed, bypassErr = r.bypassQueue(ctx, immediate, options)
 		}
+		if bypassed == nil && bypassErr == nil && status.Cause != client.WaitingForCluster {
+			bypassErr = r.accepted(ctx)
+		}
 		if bypassed != nil || bypassErr != nil {
 			cancel(nil)
 			return
@@ -195,7 +207,7 @@ func (r *runner) progress(ctx context.Context, status wire.Waiting) {
 		r.Request.Ticket = status.Ticket // a retry keeps the place in the queue
 	}
 	if status.Cause != client.WaitingForCluster {
-		r.queue.accepted, r.queue.unauthenticated = true, time.Time{}
+		r.queue.unauthenticated = time.Time{}
 	}
 	if r.events.Waiting != nil {
 		r.events.Waiting(ctx, r.Request.Question, status)

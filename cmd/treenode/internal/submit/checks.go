@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -39,7 +40,7 @@ func (f *Fleet) checkFile(m *machine) string {
 		return ""
 	}
 	here, _ := os.Hostname() // the directory may be shared
-	key := sha256.Sum256(fmt.Appendf(nil, "%q", append(f.sharedDirs(), here, f.cluster(), f.Self.User, m.name, m.uuid)))
+	key := sha256.Sum256(fmt.Appendf(nil, "%q", append(f.sharedDirs(), here, f.cluster(), f.Self.User, m.name, m.uuid, strconv.FormatBool(f.Recorded))))
 	return filepath.Join(cache, "treenode", "submit", fmt.Sprintf("%x", key[:16]))
 }
 
@@ -64,7 +65,7 @@ func writeCheck(path string, c check) {
 
 // check returns a recent check of a machine, or makes one.
 func (f *Fleet) check(ctx context.Context, m *machine, problemAge time.Duration) check {
-	if m.uuid == f.Self.Host {
+	if f.isLocal(m) {
 		return check{KillsProcesses: f.Self.KillsProcesses}
 	}
 	path := f.checkFile(m)

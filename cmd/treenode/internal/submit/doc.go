@@ -8,7 +8,7 @@
 //	  └ ssh HOST treenode submit --accept
 //	    └ treenode run --submitted   is the job, in a session of its own
 //
-// For its own machine, the waiter starts the last one directly.
+// For its own machine, and for a simulated one, the waiter starts the last one directly.
 //
 // # Protocol
 //

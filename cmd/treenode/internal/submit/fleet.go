@@ -29,6 +29,8 @@ type Fleet struct {
 	Client *client.Client
 	Self   Identity
 	Order  Order
+	// Recorded is set if the job has a record, which its machine must keep.
+	Recorded bool
 	// RunFlags are given to "treenode run" on this machine.
 	RunFlags []string
 	// Offering is called before the order goes to a machine. The log is then that machine's, until the offer
@@ -46,7 +48,9 @@ type Fleet struct {
 type machine struct {
 	name, uuid string
 	// unfit is set if the job could never fit there, so that it is not checked.
-	unfit          bool
+	unfit bool
+	// simulated is set for a machine of "treenode dev --example".
+	simulated      bool
 	killsProcesses bool
 	problem        *problem
 	// The machine is checked again at recheckAt, which is delay after the problem was found.
@@ -78,6 +82,9 @@ func (f *Fleet) where(ok func(*machine) bool) []*machine {
 	defer f.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(f.machines), func(m *machine) bool { return !ok(m) })
 }
+
+// isLocal reports whether a machine's jobs run here, without ssh.
+func (f *Fleet) isLocal(m *machine) bool { return m.uuid == f.Self.Host || m.simulated }
 
 func (m *machine) avoided() bool { return m.unfit || m.problem != nil }
 
@@ -164,7 +171,7 @@ func (f *Fleet) Offer(ctx context.Context, offer lifecycle.Offer, claim client.C
 	case p != nil:
 	case r.Declined == nil:
 		return nil
-	case len(r.Declined.Devices) > 0:
+	case len(r.Declined.Devices) > 0, r.Declined.Canceled:
 		return r.Declined
 	default:
 		p = problemf("%s", r.Declined.Reason)
@@ -179,7 +186,10 @@ func (f *Fleet) Offer(ctx context.Context, offer lifecycle.Offer, claim client.C
 
 // start sends an order to a machine, unless another job has just failed to reach that.
 func (f *Fleet) start(ctx context.Context, m *machine, order Order) (reply, *problem) {
-	if m.uuid == f.Self.Host {
+	if m.simulated {
+		order.Simulated = m.uuid
+	}
+	if f.isLocal(m) {
 		for _, dir := range f.sharedDirs() {
 			if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
 				return reply{}, lasting("%s no longer exists", dir)

@@ -33,6 +33,8 @@ type Identity struct {
 	Cluster string
 	// KillsProcesses is set if the machine ends a login's processes at logout.
 	KillsProcesses bool
+	// Records is set by a program that keeps the record of a job.
+	Records bool
 	// Error, if not empty, says why the other fields are unknown.
 	Error string
 }
@@ -51,6 +53,8 @@ type Order struct {
 	Args, Env [][]byte
 	Dir, Log  []byte
 	Umask     int
+	// Simulated is the UUID of a simulated machine, whose job runs where it was submitted.
+	Simulated string
 }
 
 // request is the second message.

@@ -154,6 +154,8 @@ func (f *Fleet) compare(m *machine, them Identity) *problem {
 		return problemf("treenode uses another cluster there. Run \"treenode login\" there")
 	case them.User != f.Self.User:
 		return problemf("treenode acts as user %q there, not as %q. Run \"treenode login\" there", them.User, f.Self.User)
+	case f.Recorded && !them.Records:
+		return problemf("its treenode is too old to report how a job ends. Upgrade it")
 	case them.Host == "":
 		return problemf("no agent runs there. Start \"treenode agent\"")
 	case them.Host != m.uuid:

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/internal/machinemark"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -26,6 +27,9 @@ const (
 // the eligible ones, and of those among them that end a login's processes. It fails if none is eligible.
 func (f *Fleet) Survey(ctx context.Context, q wire.Question) (eligible, killing []string, _ error) {
 	if err := f.list(ctx, q.Below); err != nil {
+		return nil, nil, err
+	}
+	if err := f.markSimulated(ctx); err != nil {
 		return nil, nil, err
 	}
 	f.markUnfit(ctx, q)
@@ -103,6 +107,21 @@ func (f *Fleet) ancestry(ctx context.Context, provider string) (uuids []string, 
 		uuids, provider = append(uuids, p.UUID), p.Parent
 	}
 	return uuids, nil
+}
+
+// markSimulated marks the machines whose GPUs are simulated.
+func (f *Fleet) markSimulated(ctx context.Context) error {
+	for p, err := range f.Client.Providers(ctx, client.ProviderFilter{Traits: []string{gpu.TraitSimulated}}) {
+		if client.CodeOf(err) == wire.CodeTraitNotFound {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		for _, m := range f.machines {
+			m.simulated = m.simulated || m.uuid == p.Parent
+		}
+	}
+	return nil
 }
 
 // markUnfit marks the machines that are known to be too small for a question. If all are, it marks none, and

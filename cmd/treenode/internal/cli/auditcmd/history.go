@@ -23,11 +23,12 @@ func NewHistory() *cobra.Command {
 	var since string
 	var last int
 	cmd := session.AddFlags(&cobra.Command{
-		Use:   "history PROVIDER|CONSUMER|PROJECT",
+		Use:   "history PROVIDER|CONSUMER|JOB|PROJECT",
 		Short: "Show who claimed, resized, moved or removed something",
 		Long: "Show who changed a provider, a consumer or a project's consumers, with old and\n" +
 			"new values, newest last. Deleted objects are found by their former name or\n" +
-			"UUID. If names collide, use provider:web, consumer:web or project:web.\n\n" +
+			"UUID, and a job by its ID. If names collide, use provider:web, consumer:web or\n" +
+			"project:web.\n\n" +
 			"Administrators see everything, and users their own claims. The result comes\n" +
 			"from one node's audit log, and states how far back that goes; try another node\n" +
 			"with --endpoint.",

@@ -3,6 +3,7 @@ package claimcmd
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"io"
 
 	"github.com/treenode/treenode/client"
@@ -33,7 +34,7 @@ func cancelWaiting(ctx context.Context, s *session.Session, refs []string, notFo
 			}
 		}
 		if matches > 1 {
-			return cmdutil.Usagef("%d waiting claims are named %q; use an ID from \"treenode status\"", matches, ref)
+			return cmdutil.Usagef("%d waiting claims are named %q; use an ID from \"treenode status\", or \"treenode cancel\" for all your jobs of that name", matches, ref)
 		}
 		if matches == 0 {
 			unmatched = ref
@@ -70,7 +71,11 @@ func showCanceled(s *session.Session, claims []wire.QueuedClaim) error {
 	}
 	return s.Show(wire.Queue{Claims: claims}, func(out io.Writer) error {
 		for _, c := range claims {
-			render.Linef(out, "%s the waiting claim %s of %s for %s", verb, c.ID, treeview.Printable(cmp.Or(c.User, "unknown")), render.Amounts(c.Resources))
+			text := fmt.Sprintf("%s the waiting claim %s of %s", verb, c.ID, treeview.Printable(cmp.Or(c.User, "unknown")))
+			if len(c.Resources) > 0 {
+				text += " for " + render.Amounts(c.Resources)
+			}
+			render.Linef(out, "%s", text)
 		}
 		return nil
 	})

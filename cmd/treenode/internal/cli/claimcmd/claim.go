@@ -3,6 +3,7 @@ package claimcmd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -20,6 +21,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/quantity"
+	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -34,7 +36,7 @@ func NewClaim() *cobra.Command {
 		Long:  "Claim resources for consumers, show and release them. CONSUMER is a UUID, a name, or an ID from \"treenode status\".\n\n" + claimSyntax,
 		Example: "  treenode claim new node1_NUMA0:VCPU=2,MEMORY_MB=4096 node1_disk_sda:DISK_GB=20\n" +
 			"  treenode claim list node1_NUMA0\n  treenode claim release 6f9619ff-8b86-4011-b42d-00c04fc964ff\n" +
-			"  treenode claim release 53999fda    # a job that waits or runs, by its ID in \"treenode status\"",
+			"  treenode claim extend 53999fda --for 4h    # a running job, by its ID in \"treenode status\"",
 	}, claimNew(), claimReplace(), claimExtend(), claimShow(), claimList(), claimRelease()))
 }
 
@@ -267,7 +269,7 @@ func claimRelease() *cobra.Command {
 		Use:   "release [CONSUMER...]",
 		Short: "Release everything that consumers have claimed, or cancel waiting claims",
 		Long: "Release the claims of consumers, or cancel waiting claims, by UUID, name, or ID in \"treenode status\". " +
-			"A job whose claim is released is stopped.\n\n" +
+			"A job whose claim is released is stopped at once; \"treenode cancel\" gives it its grace period.\n\n" +
 			"--mine cancels all your waiting claims, and releases all your jobs and timed claims. It spares claims without an end.",
 		Example: "  treenode claim release 6f9619ff-8b86-4011-b42d-00c04fc964ff\n  treenode claim release --mine --waiting    # running jobs go on\n" +
 			"  treenode claim release --user ann --dry-run",
@@ -279,35 +281,51 @@ func claimRelease() *cobra.Command {
 				return releaseAll(ctx, s, person)
 			}
 			s.RetryCommand = []string{"treenode", "claim", "release"}
-			var consumers []string
-			var waiting []wire.QueuedClaim
-			for _, ref := range args {
-				uuid, err := consumerUUID(ctx, s, ref)
-				if e, ok := errors.AsType[*waitingError](err); ok {
-					waiting = append(waiting, e.claim)
-					continue
-				}
-				if code := client.CodeOf(err); code == wire.CodeConsumerNotFound || code == wire.CodeInvalid { // no consumer has that name
-					uuid = expiredJob(ctx, s, ref)
-					if uuid == "" && mayBeAbsentJob(ctx, s, ref) {
-						waiting = slices.Insert(waiting, 0, wire.QueuedClaim{ID: ref}) // first, so that a mistyped ID fails early
-						continue
-					}
-					if uuid == "" {
-						return cancelWaiting(ctx, s, args, err)
-					}
-				} else if err != nil {
-					return err
-				}
-				consumers = append(consumers, uuid)
-			}
-			return releaseAndCancel(ctx, s, consumers, waiting)
+			return releaseNamed(ctx, s, args)
 		}),
 	}
 	cmd.Flags().BoolVar(&person.mine, "mine", false, "all your jobs, timed claims and waiting claims")
 	cmd.Flags().StringVar(&person.user, "user", "", "all those of this user; for administrators")
 	cmd.Flags().BoolVar(&person.waiting, "waiting", false, "with --mine or --user, only the waiting claims")
 	return session.AddMutationFlags(cmd)
+}
+
+// releaseNamed ends the claims and jobs that refs name. A job that has ended is an error, but spares no other.
+func releaseNamed(ctx context.Context, s *session.Session, refs []string) error {
+	var consumers []string
+	var waiting []wire.QueuedClaim
+	var ended []error
+	for _, ref := range refs {
+		uuid, err := consumerUUID(ctx, s, ref)
+		if e, ok := errors.AsType[*waitingError](err); ok {
+			waiting = append(waiting, e.claim)
+			continue
+		}
+		if _, ok := errors.AsType[*lookup.EndedError](err); ok {
+			ended = append(ended, err)
+			continue
+		}
+		if code := client.CodeOf(err); code == wire.CodeConsumerNotFound || code == wire.CodeInvalid { // no consumer has that name
+			uuid = expiredJob(ctx, s, ref)
+			if id := jobid.Clean(ref); uuid == "" && mayBeAbsentJob(ctx, s, id) {
+				waiting = slices.Insert(waiting, 0, wire.QueuedClaim{ID: id}) // first, so that a mistyped ID fails early
+				continue
+			}
+			if uuid == "" {
+				return cancelWaiting(ctx, s, refs, err)
+			}
+		} else if err != nil {
+			return err
+		}
+		consumers = append(consumers, uuid)
+	}
+	if err := releaseAndCancel(ctx, s, refs, consumers, waiting); err != nil || len(ended) == 0 {
+		return err
+	}
+	if len(ended) < len(refs) {
+		s.PartialResult = fmt.Sprintf("Of the %d named, %d had ended; the others were released or canceled.", len(refs), len(ended))
+	}
+	return ended[0]
 }
 
 // expiredJob returns the consumer of the job with that name that runs after its lease has expired. It

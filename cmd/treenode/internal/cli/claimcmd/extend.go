@@ -67,6 +67,10 @@ func extend(ctx context.Context, s *session.Session, consumer string, seconds in
 		return err
 	}
 	isJob := hold.LeaseSeconds != 0
+	if hold.CanceledBy != "" {
+		err := fmt.Errorf("the job was canceled by %s: a new end cannot save it", treeview.Printable(hold.CanceledBy))
+		return &cmdutil.CodeError{Code: cmdutil.ExitRejected, Err: err}
+	}
 	if isJob && slices.ContainsFunc(jobStops(ctx, s, consumer), isStopping) {
 		err := errors.New("the job has already got SIGTERM, and its claim ends with it: a new end cannot save it")
 		return &cmdutil.CodeError{Code: cmdutil.ExitRejected, Err: err}

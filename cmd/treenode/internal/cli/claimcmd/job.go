@@ -3,6 +3,7 @@ package claimcmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -35,7 +36,7 @@ func consumerOfJob(ctx context.Context, s *session.Session, id string) (string, 
 
 // releaseAndCancel cancels waiting jobs, and releases claims. It releases the claim of a job that was served in
 // the meantime.
-func releaseAndCancel(ctx context.Context, s *session.Session, consumers []string, waiting []wire.QueuedClaim) error {
+func releaseAndCancel(ctx context.Context, s *session.Session, refs, consumers []string, waiting []wire.QueuedClaim) error {
 	var canceled []wire.QueuedClaim
 	var err error
 	for _, claim := range waiting {
@@ -58,7 +59,23 @@ func releaseAndCancel(ctx context.Context, s *session.Session, consumers []strin
 		}
 	}
 	s.RetryCommand = append(s.RetryCommand, consumers...)
-	return s.ShowResult(s.Release(ctx, consumers...))
+	return s.ShowResult(releaseRemaining(ctx, s, refs, consumers))
+}
+
+// releaseRemaining releases consumers, except those of the jobs in refs that end meanwhile.
+func releaseRemaining(ctx context.Context, s *session.Session, refs, consumers []string) (wire.Result, error) {
+	for {
+		result, err := s.Release(ctx, consumers...)
+		e, _ := errors.AsType[*client.Error](err)
+		if client.CodeOf(err) != wire.CodeConsumerNotFound || len(consumers) == 1 || s.Cmd.Flags().Changed("request-id") {
+			return result, err
+		}
+		i := slices.Index(consumers, e.Consumer)
+		if i < 0 || !slices.ContainsFunc(refs, func(ref string) bool { return jobid.Clean(ref) == jobid.Of(e.Consumer) }) {
+			return result, err
+		}
+		consumers = slices.Delete(consumers, i, i+1)
+	}
 }
 
 // mayBeAbsentJob reports whether a reference that names no claim may be the ID of a waiting job that is not
@@ -76,6 +93,17 @@ func mayBeAbsentJob(ctx context.Context, s *session.Session, ref string) bool {
 func cancelJob(ctx context.Context, s *session.Session, claim *wire.QueuedClaim) (served string, _ error) {
 	if isDryRun(s) {
 		return "", nil
+	}
+	if claim.Resources != nil || claim.User != "" { // it is listed, or has a record
+		selection := lookup.OwnJobs()
+		selection.Jobs, selection.States = []string{claim.ID}, []string{wire.JobWaiting}
+		jobs, err := s.CancelJobs(ctx, selection)
+		if len(jobs.Forbidden) > 0 && claim.Resources == nil {
+			return "", lookup.Rejection(wire.CodeForbidden, "the waiting job belongs to %s; ask them or an administrator to cancel it", claim.User)
+		}
+		if len(jobs.Waiting) > 0 || (err != nil && !isUnavailable(err)) {
+			return "", err
+		}
 	}
 	canceled, err := s.CancelWaiting(client.WithRequestID(ctx, ""), claim.ID) // the request ID is for the release
 	if err == nil && claim.Resources == nil {
@@ -97,9 +125,13 @@ func showJob(s *session.Session, job lookup.Job) error {
 		return func(out io.Writer) error { return render.Pairs(out, rows) }
 	}
 	if w := job.Waiting; w != nil {
+		place := fmt.Sprintf("at place %d", w.Position)
+		if w.Position == 0 {
+			place = "out of touch"
+		}
 		return s.Show(w, pairs([][]string{
 			{"id", w.ID}, {"name", render.OrDash(w.Name)}, {"project", render.OrDash(w.Project)}, {"user", render.OrDash(w.User)},
-			{"state", fmt.Sprintf("waiting for %s, at place %d", render.Duration(s.Now().Sub(w.Since)), w.Position)},
+			{"state", fmt.Sprintf("waiting for %s, %s", render.Duration(s.Now().Sub(w.Since)), place)},
 			{"command", render.OrDash(w.Command)}, {"wants", render.Amounts(w.Resources)}, {"on", cmp.Or(w.Below, "any machine")},
 		}))
 	}

@@ -81,6 +81,9 @@ func releaseAll(ctx context.Context, s *session.Session, f personFlags) error {
 		if err == nil && pass == 0 && !result.DryRun {
 			err = result.cancelAbsent(ctx, s, who)
 		}
+		if err == nil && pass == 0 {
+			err = result.cancelRecords(ctx, s, who)
+		}
 		if client.CodeOf(err) == wire.CodeForbidden && f.mine { // a member sees no queue, but can release
 			who.login = "" // they may change the claims of their project, but own only those with their name
 			s.PartialResult = "Your role cannot cancel waiting claims. If you have any, stop the commands that are waiting for them."
@@ -166,6 +169,31 @@ func (r *releasedAll) cancelAbsent(ctx context.Context, s *session.Session, who 
 	returned, err := jobstop.Of(s.Client).CancelAll(ctx, jobstop.Owner(who.filter))
 	for i := range returned {
 		r.Canceled = append(r.Canceled, returned[i].ID)
+	}
+	if isUnavailable(err) {
+		return nil
+	}
+	return err
+}
+
+// cancelRecords cancels the submitted jobs that still count as waiting, as after a reboot of their machine.
+func (r *releasedAll) cancelRecords(ctx context.Context, s *session.Session, who person) error {
+	selection := wire.JobSelection{User: who.filter.User, Mine: who.filter.Mine, Login: who.filter.Login, States: []string{wire.JobWaiting}}
+	var jobs wire.CanceledJobs
+	var err error
+	if r.DryRun {
+		var list wire.JobList
+		list, err = s.Jobs(ctx, wire.JobQuery{JobSelection: selection})
+		for i := range list.Jobs {
+			jobs.Waiting = append(jobs.Waiting, list.Jobs[i].ID)
+		}
+	} else {
+		jobs, err = s.CancelJobs(ctx, selection)
+	}
+	for _, id := range jobs.Waiting {
+		if !slices.Contains(r.Canceled, id) {
+			r.Canceled = append(r.Canceled, id)
+		}
 	}
 	if isUnavailable(err) {
 		return nil

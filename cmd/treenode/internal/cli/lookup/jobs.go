@@ -39,14 +39,18 @@ type Job struct {
 // precedence, because any text can be one.
 func MayBeID(ref string, err error) bool {
 	notFound := []wire.Code{wire.CodeConsumerNotFound, wire.CodeInvalid, wire.CodeForbidden}
-	return jobid.Valid(ref) && slices.Contains(notFound, client.CodeOf(err))
+	return jobid.Valid(jobid.Clean(ref)) && slices.Contains(notFound, client.CodeOf(err))
 }
 
 // FindJob returns the job or the claim with an ID. If there is none that the caller may see, the error has
-// the code wire.CodeConsumerNotFound.
+// the code wire.CodeConsumerNotFound, and may be an *EndedError.
 func FindJob(ctx context.Context, c *client.Client, id string) (Job, error) {
+	id = jobid.Clean(id)
 	for start := time.Now(); ; {
 		job, queue, err := findJobOnce(ctx, c, id)
+		if err == nil && job == (Job{}) {
+			job, err = findRecord(ctx, c, id)
+		}
 		if err != nil || job != (Job{}) {
 			return job, err
 		}
@@ -73,7 +77,7 @@ func jobNotFound(id string, queue wire.Queue) error {
 	if len(queue.Claims) > 0 && !slices.ContainsFunc(queue.Claims, hasJobID) {
 		hint = `wait under a longer ID because the cluster is not upgraded yet: see "treenode status"`
 	}
-	return rejection(wire.CodeConsumerNotFound, "no job or claim has the ID or name %s; it may have ended, or %s", id, hint)
+	return Rejection(wire.CodeConsumerNotFound, "no job or claim has the ID or name %s; it may have ended, or %s", id, hint)
 }
 
 // findJobOnce returns the zero Job if it finds none, and the queue that it has searched.
@@ -119,7 +123,7 @@ func ClaimWithID(ctx context.Context, c *client.Client, id string) (string, erro
 		}
 	}
 	if ambiguous {
-		return "", rejection(wire.CodeConflict, "several claims have the ID %s; use one of their UUIDs: %s", id, strings.Join(uuids, " "))
+		return "", Rejection(wire.CodeConflict, "several claims have the ID %s; use one of their UUIDs: %s", id, strings.Join(uuids, " "))
 	}
 	return latest.UUID, nil
 }
@@ -152,7 +156,7 @@ func sameProcess(a, b *wire.Consumer) bool {
 	return a.User == b.User && a.Details.Host == b.Details.Host && a.Details.PID == b.Details.PID
 }
 
-// rejection returns an error that is printed, and sets the exit code, as one of the cluster does.
-func rejection(code wire.Code, format string, args ...any) error {
+// Rejection returns an error that is printed, and sets the exit code, as one of the cluster does.
+func Rejection(code wire.Code, format string, args ...any) error {
 	return &client.Error{WireError: &wire.Error{Kind: wire.Rejected, Code: code, Message: fmt.Sprintf(format, args...)}}
 }

@@ -23,10 +23,10 @@ const claimHelp = "Wait until the resources are free on this machine, claim them
 	"takes another.\n\n" +
 	"The command sees only its own GPUs, through CUDA_VISIBLE_DEVICES or\n" +
 	"ROCR_VISIBLE_DEVICES. It also gets TREENODE_PROVIDERS (comma-separated names),\n" +
-	"TREENODE_CONSUMER and TREENODE_FENCE. If any part of the claim is released, the\n" +
-	"command gets SIGTERM and soon after SIGKILL. \"treenode claim extend\" changes\n" +
-	"its time limit. That command, \"claim release\" and \"claim show\" take the job's\n" +
-	"ID, which run prints.\n\n" +
+	"TREENODE_JOB_ID, TREENODE_CONSUMER and TREENODE_FENCE. \"treenode cancel\" stops\n" +
+	"the job, and \"treenode claim extend\" changes its time limit. Both take the job's\n" +
+	"ID, which run prints. If any part of the claim is released, the command gets\n" +
+	"SIGTERM and soon after SIGKILL.\n\n" +
 	"\"treenode agent\" must run on this machine to identify its provider. Without the\n" +
 	"agent, name the provider with --below."
 

@@ -61,9 +61,9 @@ func NewRun() *cobra.Command {
 			"the rest get SIGTERM, and SIGKILL after --grace. The claim lasts until the last\n" +
 			"one has exited.\n\n" +
 			"Exit codes: that of the command, or 128 plus the number of the signal that\n" +
-			"killed it; 122 nothing was free in time, 123 the claim was lost, 124 --for\n" +
-			"expired, 125 any other error, 126 the command can't be run, 127 command not\n" +
-			"found.",
+			"killed it; 122 nothing was free in time, 123 the job was canceled or lost its\n" +
+			"claim, 124 --for expired, 125 any other error, 126 the command can't be run, 127\n" +
+			"command not found.",
 		Example: runExamples,
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -128,6 +128,8 @@ func supervise(cmd *cobra.Command, flags claimFlags, command job.Command) error 
 		return startFailure(waitCtx, report.explain(waitCtx, err))
 	case result.Cause == job.Lost:
 		return &cmdutil.CodeError{Code: result.Code, Err: errors.New("the claim was lost, and the command was stopped")}
+	case result.Cause == job.Canceled:
+		return &cmdutil.CodeError{Code: result.Code, Err: errors.New("the job was canceled, and the command was stopped")}
 	case result.Cause == job.Expired:
 		return &cmdutil.CodeError{Code: result.Code, Err: errors.New("the command was stopped at its time limit")}
 	}
@@ -168,13 +170,13 @@ func newSpec(ctx context.Context, s *session.Session, o *claimFlags, command job
 
 // claimOfID returns the UUID of the claim whose ID is ref. It returns any other reference as it is.
 func claimOfID(ctx context.Context, s *session.Session, ref string) (string, error) {
-	if !jobid.Valid(ref) {
+	if !jobid.Valid(jobid.Clean(ref)) {
 		return ref, nil
 	}
 	if _, err := s.DescribeClaim(ctx, ref, ""); !lookup.MayBeID(ref, err) {
 		return ref, nil // it is a name, or the job reports the error
 	}
-	consumer, err := lookup.ClaimWithID(ctx, s.Client, ref)
+	consumer, err := lookup.ClaimWithID(ctx, s.Client, jobid.Clean(ref))
 	return cmp.Or(consumer, ref), s.ExplainError(err)
 }
 

@@ -26,16 +26,17 @@ const submitHelp = "Put a job into the queue, and return. When it is its turn on
 	"does not survive a reboot of this machine. The command starts at most once.\n\n" +
 	"Another machine needs the same working directory, your treenode login, and ssh\n" +
 	"without a prompt or an agent. submit names each machine that it leaves out.\n\n" +
-	"The log has the command's output and, in its last line, the exit code or why\n" +
-	"the job never started. \"treenode status\" shows the job, and \"treenode claim\n" +
-	"release ID\" ends it."
+	"\"treenode jobs\" shows the job, also after its end. \"treenode logs\" prints its\n" +
+	"output, \"treenode wait\" waits for it, and \"treenode cancel\" ends it. They take\n" +
+	"its ID, which the command gets as TREENODE_JOB_ID, or a --name that many jobs\n" +
+	"may share."
 
 // NewSubmit returns the "submit" command.
 func NewSubmit() *cobra.Command {
 	var (
 		o       claimFlags
 		command job.Command
-		log     string
+		w       waiter
 		accept  bool
 	)
 	cmd := &cobra.Command{
@@ -43,7 +44,8 @@ func NewSubmit() *cobra.Command {
 		Short: "Run a command in the background, on whichever machine is free",
 		Long:  submitHelp,
 		Example: "  treenode submit --gpus 2 --for 8h -- python train.py\n" +
-			"  treenode submit --gpus 1 --model a100 --log seed-7.log -- python train.py --seed 7",
+			"  treenode submit --gpus 1 --model a100 --name lr-sweep --log lr-%j.log -- python train.py --lr 0.1\n" +
+			"  id=$(treenode submit -q --gpus 1 -- python train.py) && treenode wait $id",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if accept {
 				return nil
@@ -60,7 +62,7 @@ func NewSubmit() *cobra.Command {
 			case command.Grace < 0:
 				return cmdutil.Usagef("--grace: %v must not be negative", command.Grace)
 			case IsWaiter():
-				return waitAndOffer(cmd, &o, command, log)
+				return w.waitAndOffer(cmd, &o, command)
 			}
 			if err := o.resolve(cmd); err != nil {
 				return err
@@ -73,7 +75,10 @@ func NewSubmit() *cobra.Command {
 	f := cmd.Flags()
 	f.Lookup("below").Usage = "claim only in this provider's subtree, such as one machine or a rack (default: on any machine)"
 	f.Lookup("lease").Usage = "how long the job's machine may be unreachable before the claim is released"
-	f.StringVar(&log, "log", "", "append the job's output to this `file` (default: a new treenode-ID.log)")
+	f.Lookup("name").Usage = "name of the job, which others may share; it selects them all in jobs, wait and cancel"
+	f.StringVar(&w.logPattern, "log", "", "append the job's output to this `file`, in which %j is the job's ID (default: a new treenode-%j.log)")
+	f.BoolVarP(&w.quiet, "quiet", "q", false, "print only the job's ID")
+	cmdutil.IgnoreEnvironment(cmd, "quiet")
 	addHiddenFlag(cmd, &accept, submit.AcceptFlag)
 	f.SetInterspersed(false) // flags after the command belong to the command
 	return session.AddFlags(cmd)
@@ -163,6 +168,7 @@ func identify(ctx context.Context, s *session.Session, flags *claimFlags) (id su
 	}
 	caller, err := s.WhoAmI(ctx)
 	id.User = cmp.Or(caller.User, login)
+	id.Records = true
 	id.KillsProcesses = submit.KillsProcesses(os.DirFS("/"), login)
 	return id, err
 }

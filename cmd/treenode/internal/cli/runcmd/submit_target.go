@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
 	"strings"
 	"syscall"
 	"time"
@@ -23,6 +24,9 @@ import (
 
 // identifyTimeout leaves "treenode submit --accept" the time to say that it cannot reach the cluster.
 const identifyTimeout = 7 * time.Second
+
+// lastLineTimeout is how long the release of a claim waits for the last line of the log.
+const lastLineTimeout = 2 * time.Second
 
 // acceptJob is "treenode submit --accept".
 func acceptJob(cmd *cobra.Command, flags *claimFlags) error {
@@ -46,55 +50,70 @@ func superviseSubmitted(cmd *cobra.Command, flags claimFlags) error {
 	supervisor, ctx := job.Supervise(cmd.Context())
 	cmd.SetErr(supervisor.Stderr())
 	order, respond, err := submit.ReceiveOrder()
-	j := &submittedJob{Order: order, respond: respond}
-	var result job.Result
+	j := &submittedJob{Order: order, respond: respond, supervisor: supervisor}
 	if err == nil {
-		result, err = j.run(ctx, cmd, &flags, supervisor)
+		err = j.run(ctx, cmd, &flags)
+	}
+	if j.tookOver {
+		return &ExitError{j.code}
 	}
 	supervisor.Close()
-	if !j.tookOver {
-		declined, _ := errors.AsType[*lifecycle.Declined](err)
-		respond(cmp.Or(declined, &lifecycle.Declined{Reason: lifecycle.ErrorText(startFailure(ctx, err))}))
-		return &ExitError{ExitFailed}
-	}
-
-	outcome := "has ended"
-	switch {
-	case err != nil:
-		err = startFailure(ctx, err)
-		outcome, result.Code = fmt.Sprintf("never started (%s), and has ended", lifecycle.ErrorText(err)), ExitFailed
-		if coded, ok := errors.AsType[*cmdutil.CodeError](err); ok {
-			result.Code = coded.Code
-		} else if coded, ok := errors.AsType[*lifecycle.Error](err); ok {
-			result.Code = coded.Code
-		}
-	case result.Cause == job.Lost:
-		outcome = "has lost its claim, and has ended"
-	case result.Cause == job.Expired:
-		outcome = "has reached its time limit, and has ended"
-	}
-	last := fmt.Sprintf("job %s %s with exit code %d", order.ID, outcome, result.Code)
-	if submit.Log(order.Log).Printf("%s", last) != nil { // the file may have been moved
-		_, _ = io.WriteString(os.Stderr, submit.Line("%s", last))
-	}
-	return &ExitError{result.Code}
+	declined, _ := errors.AsType[*lifecycle.Declined](err)
+	respond(cmp.Or(declined, &lifecycle.Declined{Reason: lifecycle.ErrorText(startFailure(ctx, err))}))
+	return &ExitError{ExitFailed}
 }
 
 type submittedJob struct {
 	submit.Order
-	respond  func(*lifecycle.Declined)
-	tookOver bool
+	respond    func(*lifecycle.Declined)
+	supervisor *job.Supervisor
+	tookOver   bool
+	// ended is set, with the exit code, once the log is due its last line.
+	ended bool
+	code  int
 }
 
-func (j *submittedJob) run(ctx context.Context, cmd *cobra.Command, flags *claimFlags, supervisor *job.Supervisor) (job.Result, error) {
+// end writes the last line of the log. That comes before the release, so a log is complete once its job's record
+// has ended. A file server that hangs does not keep the claim for long.
+func (j *submittedJob) end(result job.Result, err error) (written <-chan struct{}) {
+	outcome := "has ended"
+	switch {
+	case err != nil:
+		outcome, result.Code = fmt.Sprintf("never started (%s), and has ended", lifecycle.ErrorText(err)), lifecycle.ExitCode(err)
+	case result.Cause == job.Lost:
+		outcome = "has lost its claim, and has ended"
+	case result.Cause == job.Expired:
+		outcome = "has reached its time limit, and has ended"
+	case result.Cause == job.Canceled:
+		outcome = "was canceled, and has ended"
+	}
+	j.code = result.Code
+	j.ended = true
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		j.supervisor.Close()
+		last := fmt.Sprintf("job %s %s with exit code %d", j.ID, outcome, result.Code)
+		if submit.Log(j.Log).Printf("%s", last) != nil { // the file may have been moved
+			_, _ = io.WriteString(os.Stderr, submit.Line("%s", last))
+		}
+	}()
+	select {
+	case <-done:
+	case <-time.After(lastLineTimeout):
+	}
+	return done
+}
+
+func (j *submittedJob) run(ctx context.Context, cmd *cobra.Command, flags *claimFlags) error {
 	s, err := connectHere(ctx, cmd, flags)
 	if err != nil {
-		return job.Result{}, err
+		return err
 	}
 	defer s.Close()
 	syscall.Umask(j.Umask)
 	spec := lifecycle.Spec{
-		ID: j.ID, Offer: &j.Offer, Request: j.Owner, Lease: j.Lease, For: j.For, Grace: j.Grace, Naming: j.Naming,
+		ID: j.ID, Offer: &j.Offer, Below: j.Simulated, Request: j.Owner, Lease: j.Lease, For: j.For, Grace: j.Grace, Naming: j.Naming,
 		Args: submit.Convert[string](j.Args), Env: submit.Convert[string](j.Env),
 	}
 	if dir, set := os.LookupEnv(submit.RunDirVariable); set {
@@ -104,13 +123,21 @@ func (j *submittedJob) run(ctx context.Context, cmd *cobra.Command, flags *claim
 	spec.Details.Command = j.Command // this process has another PATH
 	report := &reporter{session: s, flags: &claimFlags{lease: j.Lease, maxDuration: j.For}}
 	var early []string
+	var written <-chan struct{}
+	ctx, stopDelivery := context.WithCancel(ctx)
+	defer stopDelivery()
 	events := lifecycle.Events{
 		Acquired: report.describeGrant, Unconfirmed: report.reportUnconfirmed,
 		Warn: func(text string) {
-			if j.tookOver {
-				warn(s, "%s", text)
-			} else {
+			if !j.tookOver {
 				early = append(early, text)
+			} else if !j.ended {
+				warn(s, "%s", text)
+			}
+		},
+		Ended: func(result job.Result, err error) {
+			if j.tookOver {
+				written = j.end(result, err)
 			}
 		},
 		Entered: func(state lifecycle.State) {
@@ -118,6 +145,7 @@ func (j *submittedJob) run(ctx context.Context, cmd *cobra.Command, flags *claim
 				return
 			}
 			j.tookOver = true
+			onSIGTERM(stopDelivery) // or a cluster that is down would hold up this machine's shutdown
 			_, _ = io.WriteString(cmd.ErrOrStderr(), submit.Line("job %s starts on %s", j.ID, spec.Details.Host))
 			j.respond(nil)
 			for _, text := range early {
@@ -125,5 +153,18 @@ func (j *submittedJob) run(ctx context.Context, cmd *cobra.Command, flags *claim
 			}
 		},
 	}
-	return lifecycle.Run(ctx, s.Client, spec, thisMachine(flags.dir, supervisor), events)
+	_, err = lifecycle.Run(ctx, s.Client, spec, thisMachine(flags.dir, j.supervisor), events)
+	if written != nil {
+		<-written
+	}
+	return err
+}
+
+func onSIGTERM(f func()) {
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGTERM)
+	go func() {
+		<-signals
+		f()
+	}()
 }

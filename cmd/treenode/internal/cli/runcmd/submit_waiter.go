@@ -1,10 +1,12 @@
 package runcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -27,6 +29,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
+	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -39,6 +42,11 @@ const (
 	// detachedDescriptor is the pipe on which it tells "treenode submit" to return.
 	detachedDescriptor = 3
 	maxWaiterThreads   = 6
+
+	// idPattern stands for the job's ID in --log.
+	idPattern          = "%j"
+	defaultLogPattern  = "treenode-%j.log"
+	unbufferedVariable = "PYTHONUNBUFFERED"
 )
 
 var (
@@ -58,8 +66,12 @@ type submission struct {
 
 type waiter struct {
 	submission
+	logPattern string // --log
+	quiet      bool
+
 	session *session.Session
 	log     submit.Log
+	ownsLog bool   // the job has created it
 	wants   string // what the job waits for, in words
 	giveUp  context.CancelCauseFunc
 
@@ -73,13 +85,13 @@ type waiter struct {
 func IsWaiter() bool { return os.Args[0] == waiterName }
 
 // waitAndOffer is the work of the waiter.
-func waitAndOffer(cmd *cobra.Command, flags *claimFlags, command job.Command, log string) error {
+func (w *waiter) waitAndOffer(cmd *cobra.Command, flags *claimFlags, command job.Command) error {
 	syscall.CloseOnExec(detachedDescriptor)
 	runtime.GOMAXPROCS(1) // further processors would only add threads
 	cmdutil.FavorMemory()
 	ctx, giveUp := context.WithCancelCause(context.WithoutCancel(cmd.Context()))
 	defer giveUp(nil)
-	w := &waiter{giveUp: giveUp}
+	w.giveUp = giveUp
 	w.watchForEnd()
 	s, err := connectHere(ctx, cmd, flags)
 	if err != nil {
@@ -91,35 +103,63 @@ func waitAndOffer(cmd *cobra.Command, flags *claimFlags, command job.Command, lo
 	if err != nil {
 		return startFailure(ctx, s.ExplainError(err))
 	}
-	w.ID, w.Log = spec.ID, log
-	if log == "" {
-		w.Log = "treenode-" + spec.ID + ".log"
-	}
-	fleet, err := w.newFleet(ctx, flags, spec)
+	fleet, err := w.newFleet(ctx, flags, &spec)
 	if err != nil {
 		return startFailure(ctx, s.ExplainError(err))
 	}
-	if err := w.log.Create(log == ""); err != nil {
+	if err := w.beginLog(fleet.Order.Dir, spec.Details.Host); err != nil {
 		return err
 	}
 	go fleet.Recheck(ctx)
-
 	spec.Fleet, spec.Outer = fleet, nil
 	spec.Details.PID = int64(os.Getpid())
-	_, err = lifecycle.Run(ctx, s.Client, spec, thisMachine(flags.dir, nil), lifecycle.Events{Entered: w.entered, Waiting: w.waiting, Warn: w.say})
+	events := lifecycle.Events{Entered: w.entered, Waiting: w.waiting, Warn: w.say, Ended: func(_ job.Result, err error) { w.ended(ctx, err) }}
+	_, err = lifecycle.Run(ctx, s.Client, spec, thisMachine(flags.dir, nil), events)
+	if err == nil || w.submitted(ctx) {
+		return nil
+	}
+	return startFailure(ctx, (&reporter{session: s, flags: flags}).explain(ctx, err))
+}
+
+// submitted reports whether the user has been told of the job.
+func (w *waiter) submitted(ctx context.Context) bool {
+	return w.detached.Load() && !errors.Is(context.Cause(ctx), errUnprinted)
+}
+
+// beginLog creates the log, and writes what one needs to submit the job again.
+func (w *waiter) beginLog(dir []byte, host string) error {
+	_, err := os.Lstat(string(w.log))
+	w.ownsLog = errors.Is(err, fs.ErrNotExist)
+	if err := w.log.Create(w.logPattern == ""); err != nil {
+		return err
+	}
+	line := "cd " + render.ShellQuote(string(dir)) + " && treenode"
+	for _, arg := range os.Args[1:] {
+		line += " " + render.ShellQuote(arg)
+	}
+	if err := w.log.Printf("job %s is submitted on %s: %s", w.ID, host, line); err != nil {
+		w.removeLog()
+		return fmt.Errorf("the job is not submitted, because its log cannot be written: %w", err)
+	}
+	return nil
+}
+
+// removeLog removes the log of a job that was not submitted, unless another job may use it.
+func (w *waiter) removeLog() bool {
+	unique := w.logPattern == "" || strings.Contains(w.logPattern, idPattern)
+	return w.ownsLog && unique && os.Remove(string(w.log)) == nil
+}
+
+// ended completes the log of a job that has not started.
+func (w *waiter) ended(ctx context.Context, err error) {
+	text := fmt.Sprintf("job %s never started: %s", w.ID, lifecycle.ErrorText(startFailure(ctx, err)))
 	switch {
-	case err == nil:
-	case !w.detached.Load(), errors.Is(context.Cause(ctx), errUnprinted):
-		if log == "" {
-			_ = os.Remove(string(w.log)) // nobody has been told of it
-		}
-		return startFailure(ctx, (&reporter{session: s, flags: flags}).explain(ctx, err))
+	case err == nil, !w.submitted(ctx) && w.removeLog():
 	case !errors.Is(err, lifecycle.ErrMayHaveStarted):
-		w.say(fmt.Sprintf("job %s never started: %s", w.ID, lifecycle.ErrorText(startFailure(ctx, err))))
+		_ = w.log.Printf("%s", text) // the record or the exit code has it too
 	case w.log.Size() == w.offeredSize: // otherwise it has started, and the log is its machine's
 		w.say(fmt.Sprintf("job %s is given up: %v", w.ID, err))
 	}
-	return nil
 }
 
 // watchForEnd gives the job up after a signal, or if "treenode submit" ends before the job is in the queue.
@@ -139,28 +179,48 @@ func (w *waiter) watchForEnd() {
 	}()
 }
 
+// chooseID gives the job an ID that no record has, and the log that goes with it.
+func (w *waiter) chooseID(ctx context.Context, spec *lifecycle.Spec, dir string) (err error) {
+	for {
+		w.ID = spec.ID
+		w.Log = strings.ReplaceAll(cmp.Or(w.logPattern, defaultLogPattern), idPattern, spec.ID)
+		spec.Log = w.Log
+		if !filepath.IsAbs(w.Log) {
+			spec.Log = strings.TrimSuffix(dir, "/") + "/" + w.Log // filepath.Join would take ".." out of a symbolic link
+		}
+		w.log = submit.Log(spec.Log)
+		spec.Recorded, err = lifecycle.CheckRecord(ctx, w.session.Client, *spec)
+		if !errors.Is(err, lifecycle.ErrIDTaken) {
+			return err
+		}
+		spec.ID = jobid.New()
+	}
+}
+
 // newFleet finds the job's machines, and tells the user of problems.
-func (w *waiter) newFleet(ctx context.Context, flags *claimFlags, spec lifecycle.Spec) (*submit.Fleet, error) {
+func (w *waiter) newFleet(ctx context.Context, flags *claimFlags, spec *lifecycle.Spec) (*submit.Fleet, error) {
 	dir, err := os.Getwd()
 	if err != nil {
 		return nil, err
 	}
-	log := w.Log
-	if !filepath.IsAbs(log) {
-		log = strings.TrimSuffix(dir, "/") + "/" + log // filepath.Join would take ".." out of a symbolic link
+	if err := w.chooseID(ctx, spec, dir); err != nil {
+		return nil, err
 	}
-	w.log = submit.Log(log)
 	if _, err := os.Stat(filepath.Dir(w.Log)); err != nil {
 		return nil, cmdutil.Usagef("--log: %w", err)
+	}
+	env := submit.Portable(spec.Env)
+	if _, set := os.LookupEnv(unbufferedVariable); !set { // or a job that is stopped loses what Python has printed
+		env = append(env, unbufferedVariable+"=1")
 	}
 	umask := syscall.Umask(0)
 	syscall.Umask(umask)
 	owner := wire.FindClaim{Project: spec.Request.Project, User: spec.Request.User, Type: spec.Request.Type}
 	fleet := &submit.Fleet{
-		Client: w.session.Client, RunFlags: connectionFlags(w.session.Cmd, flags.dir), Offering: w.offering,
+		Client: w.session.Client, RunFlags: connectionFlags(w.session.Cmd, flags.dir), Offering: w.offering, Recorded: spec.Recorded,
 		Order: submit.Order{
 			ID: spec.ID, Owner: owner, Lease: spec.Lease, For: spec.For, Grace: spec.Grace, Naming: spec.Naming, Command: spec.Details.Command,
-			Args: submit.Convert[[]byte](spec.Args), Env: submit.Convert[[]byte](submit.Portable(spec.Env)), Dir: []byte(dir), Log: []byte(log), Umask: umask,
+			Args: submit.Convert[[]byte](spec.Args), Env: submit.Convert[[]byte](env), Dir: []byte(dir), Log: []byte(spec.Log), Umask: umask,
 		},
 	}
 	fleet.Self, err = identify(ctx, w.session, flags)
@@ -180,7 +240,7 @@ func (w *waiter) newFleet(ctx context.Context, flags *claimFlags, spec lifecycle
 	for _, line := range w.LeftOut {
 		w.say(line)
 	}
-	w.warnOfRisks(spec, fleet.Self, killing)
+	w.warnOfRisks(*spec, fleet.Self, killing)
 	return fleet, nil
 }
 
@@ -271,8 +331,12 @@ func (w *waiter) detach() {
 		w.say(line)
 	}
 	err := w.session.Show(w.submission, func(out io.Writer) error {
-		render.Linef(out, "%s. Its output goes to %s", waits, w.Log)
-		return nil
+		text := waits + ". Its output goes to " + w.Log
+		if w.quiet {
+			text = w.ID
+		}
+		_, err := fmt.Fprintln(out, text)
+		return err
 	})
 	if err == nil {
 		err = closeOutput()

@@ -28,8 +28,10 @@ var Examples = map[string][]string{
 		"treenode status                           # who has which GPU",
 		"treenode find --gpus 2 --model h100       # two that are free, in one machine",
 		"treenode run --gpus 2 -- printenv CUDA_VISIBLE_DEVICES",
-		"treenode claim new --gpus 2 --find VCPU=8,CUSTOM_LICENCE=1 --name my-job",
-		"treenode claim release my-job",
+		"treenode submit --gpus 1 --name demo -- sleep 5",
+		"treenode wait demo && treenode jobs",
+		"treenode claim new --gpus 2 --find VCPU=8,CUSTOM_LICENCE=1 --name my-claim",
+		"treenode claim release my-claim",
 	},
 }
 

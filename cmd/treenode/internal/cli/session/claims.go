@@ -7,6 +7,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -17,10 +18,9 @@ func (s *Session) PrintClaims(out io.Writer, list []wire.Consumer, names lookup.
 	now, anyExpires := s.Now(), false
 	shortIDs := map[string]bool{}
 	for _, c := range list {
-		if c.Name == "" && (c.Details == nil || c.Details.Command == "") {
-			uuids = uuids || shortIDs[c.Label()] // UUIDs that are not random can begin alike
-			shortIDs[c.Label()] = true
-		}
+		id := jobid.Of(c.UUID)
+		uuids = uuids || (shortIDs[id] && c.Name == "") // UUIDs that are not random can begin alike
+		shortIDs[id] = true
 		ends := render.EndText(&c, now)
 		anyExpires = anyExpires || ends != ""
 		for _, a := range c.Allocations {
@@ -28,7 +28,7 @@ func (s *Session) PrintClaims(out io.Writer, list []wire.Consumer, names lookup.
 			if filter.Provider == "" {
 				claimed = names.Name(a.Provider) + ":" + claimed
 			}
-			rows = append(rows, []string{c.Label(), c.UUID, c.Project, c.Person(), c.Type, ends, claimed})
+			rows = append(rows, []string{c.Label(), id, c.UUID, c.Project, c.Person(), c.Type, ends, claimed})
 		}
 	}
 	var wide []string
@@ -39,15 +39,9 @@ func (s *Session) PrintClaims(out io.Writer, list []wire.Consumer, names lookup.
 			wide = append(wide, column)
 		}
 	}
-	err := render.Table(render.NoWrap(out, out), []string{"consumer", "uuid", "project", "user", "type", "ends", "claims"}, rows, wide...)
+	err := render.Table(render.NoWrap(out, out), []string{"consumer", "id", "uuid", "project", "user", "type", "ends", "claims"}, rows, wide...)
 	if err == nil && slices.ContainsFunc(list, func(c wire.Consumer) bool { return c.GraceUntil != nil }) {
 		_, err = io.WriteString(out, "\ngrace: the claim got extra time, because it could not be extended during an outage of the cluster.\n")
-	}
-	if page, ok := out.(*render.Page); ok && page.Wide {
-		uuids = true
-	}
-	if err == nil && !uuids && slices.ContainsFunc(list, func(c wire.Consumer) bool { return c.Name == "" && c.Label() != c.UUID }) {
-		_, err = io.WriteString(out, "\nTo extend or release a claim that has no name, get its UUID with \"claim list --uuids\".\n")
 	}
 	return err
 }

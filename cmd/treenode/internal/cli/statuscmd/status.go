@@ -34,8 +34,8 @@ func NewStatus() *cobra.Command {
 		Short: "Show who has which GPU and licence, and who waits",
 		Long: "Show each GPU with its user, command, end and load, then licences and other shared pools, then the\n" +
 			"claims that wait. HOST is a host, a rack or a pattern. A large farm gets a summary.\n\n" +
-			"IN USE is what the host's agent last measured; an old measurement shows its age. \"treenode claim\n" +
-			"release\", \"extend\" and \"show\" take an ID. For the cluster's nodes, see \"treenode cluster status\".",
+			"IN USE is what the host's agent last measured; an old measurement shows its age. \"treenode cancel\"\n" +
+			"and \"treenode claim extend\" take an ID. For the cluster's nodes, see \"treenode cluster status\".",
 		Example: "  treenode status\n  treenode status gpu-1 'a100-*'\n  treenode status --mine -o wide    # with the claims' UUIDs\n" +
 			"  treenode status --free --watch\n  treenode status --idle            # forgotten claims",
 		RunE: session.Run(func(ctx context.Context, s *session.Session, hosts []string) error {

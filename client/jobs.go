@@ -1,0 +1,54 @@
+package client
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// Jobs returns the jobs of "treenode submit" and "treenode run" that q selects, the oldest first. The caller sees
+// everybody's waiting and running jobs, but ended ones and logs only if they are the caller's, or with the
+// permission treenode:jobs:read.
+//
+// Jobs, CancelJobs and SubmitJob fail with CodeNotReady until all members of the cluster use log level 11.
+func (c *Client) Jobs(ctx context.Context, q JobQuery) (JobList, error) {
+	var resp wire.JobList
+	body, err := encode(q)
+	if err != nil {
+		return resp, err
+	}
+	err = c.read(ctx, request{method: http.MethodPost, path: path("jobs", "search"), body: body}, &resp)
+	return resp, notReadyIfUnknownRoute(err)
+}
+
+// CancelJobs cancels the selected jobs as far as the caller may, and does not wait for them. A waiting job never
+// starts. A running one hears of it with its next renewal, and gets its whole grace period. If it is disconnected,
+// or of an earlier version, its claim is released. The call can be repeated after any error.
+func (c *Client) CancelJobs(ctx context.Context, selection JobSelection) (CanceledJobs, error) {
+	var resp wire.CanceledJobs
+	if err := refuseDryRun(ctx); err != nil {
+		return resp, err
+	}
+	body, err := encode(selection)
+	if err != nil {
+		return resp, err
+	}
+	err = c.send(ctx, request{effect: repeatable, method: http.MethodPost, path: path("jobs", "cancel"), body: body}, &resp)
+	return resp, notReadyIfUnknownRoute(err)
+}
+
+// SubmitJob adds the record of a waiting job. It starts nothing: the caller waits for a claim with WithJobID, and
+// reports with the operations StartJob and EndJob. The error has CodeConflict if the ID is taken.
+func (c *Client) SubmitJob(ctx context.Context, job JobSpec) (Result, error) {
+	result, err := c.mutate(ctx, http.MethodPost, path("jobs"), nil, job)
+	return result, notReadyIfUnknownRoute(err)
+}
+
+// Canceled reports whether somebody has ended the hold, with Client.CancelJobs or by releasing any part of its
+// claim, and who; that may be "somebody". CancelJobs closes Expired, so that the holder can stop in its own time.
+func (h *Held) Canceled() (by string, canceled bool) {
+	h.c.renewer.mu.Lock()
+	defer h.c.renewer.mu.Unlock()
+	return h.canceledBy, h.canceledBy != ""
+}

@@ -1,0 +1,125 @@
+package client
+
+import "github.com/treenode/treenode/transport/wire"
+
+// The states of a job; see Job.State.
+const (
+	JobWaiting  = wire.JobWaiting
+	JobRunning  = wire.JobRunning
+	JobDone     = wire.JobDone
+	JobFailed   = wire.JobFailed
+	JobTimeout  = wire.JobTimeout
+	JobCanceled = wire.JobCanceled
+	JobLost     = wire.JobLost
+)
+
+// Limits on a list of jobs, and on the path of a log and the reason of an end.
+const (
+	MaxJobsLimit    = wire.MaxJobsLimit
+	MaxJobTextBytes = wire.MaxJobTextBytes
+)
+
+// Job describes a job of "treenode submit" or "treenode run". ExitCode is that of "treenode wait", and nil
+// until the end and for a lost job.
+//
+//	ID            string
+//	Name          string
+//	User          string
+//	Project       string
+//	State         string
+//	ExitCode      *int64
+//	Reason        string
+//	OutOfTouch    bool
+//	Stopping      bool
+//	Machine       string
+//	Consumer      string
+//	Host          string
+//	Log           string
+//	Command       string
+//	Wants         string
+//	Position      int64
+//	ExpectedStart *time.Time
+//	SubmittedAt   time.Time
+//	StartedAt     *time.Time
+//	EndedAt       *time.Time
+type Job = wire.Job
+
+// JobSelection selects jobs by ID or name, by owner and by state. The zero value selects all.
+//
+//	Jobs   []string
+//	User   string
+//	Mine   bool
+//	Login  string
+//	States []string
+type JobSelection = wire.JobSelection
+
+// JobQuery is a JobSelection for Client.Jobs. Since leaves out the jobs that ended earlier. Group counts a
+// user's jobs of one name instead of listing them, if there are more than five.
+//
+//	JobSelection
+//	Since time.Time
+//	Group bool
+//	Limit int64
+type JobQuery = wire.JobQuery
+
+// JobList lists jobs in the order of their submission. Unknown has the IDs and names that select none.
+//
+//	State
+//	Now        time.Time
+//	Jobs       []Job
+//	Groups     []JobGroup
+//	Omitted    int64
+//	Unknown    []string
+//	Incomplete bool
+type JobList = wire.JobList
+
+// JobGroup counts the jobs of one user and name by state.
+//
+//	Name        string
+//	User        string
+//	States      map[string]int64
+//	SubmittedAt time.Time
+type JobGroup = wire.JobGroup
+
+// CanceledJobs lists the IDs of the jobs that Client.CancelJobs has canceled, and of those that it may not.
+//
+//	Waiting   []string
+//	Running   []string
+//	Ended     int64
+//	Forbidden []string
+//	Unknown   []string
+type CanceledJobs = wire.CanceledJobs
+
+// JobSpec is what a job's owner says about it. ID is eight hexadecimal digits.
+//
+//	ID      string
+//	Name    string
+//	Project string
+//	User    string
+//	Login   string
+//	Host    string
+//	Command string
+//	Wants   string
+//	Log     string
+type JobSpec = wire.JobSpec
+
+// StartJob records that a waiting job starts with a leased claim. It fails with CodeCanceled if the job no
+// longer waits.
+//
+//	Job      JobSpec
+//	Consumer string
+//	Machine  string
+type StartJob = wire.StartJob
+
+// EndJob records the outcome of a job. It needs no claim, and releases none.
+//
+//	Job          JobSpec
+//	Consumer     string
+//	Machine      string
+//	State        string
+//	ExitCode     int64
+//	Reason       string
+//	WaitedMillis int64
+//	RanMillis    int64
+//	AgoMillis    int64
+type EndJob = wire.EndJob

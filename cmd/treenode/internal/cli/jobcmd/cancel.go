@@ -1,0 +1,107 @@
+package jobcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// NewCancel returns the "cancel" command.
+func NewCancel() *cobra.Command {
+	var mine bool
+	var given []string
+	unfinished := []string{wire.JobWaiting, wire.JobRunning}
+	cmd := &cobra.Command{
+		Use:   "cancel [JOB...]",
+		Short: "Cancel waiting and running jobs",
+		Long: "Cancel jobs, and return without waiting for them. " + jobHelp + "\n\n" +
+			"A waiting job never starts. A running one gets SIGTERM within a third of its --lease, and SIGKILL after its --grace. " +
+			"A job that has ended is no error. An unknown one is, after the others were canceled.",
+		Example: "  treenode cancel 53999fda\n  treenode cancel lr-sweep --state waiting    # running jobs go on\n  treenode cancel --mine",
+		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
+			if len(args) == 0 && !mine && len(given) == 0 {
+				return cmdutil.Usagef("name the jobs to cancel, or use --mine")
+			}
+			if len(args) > 0 && mine {
+				return cmdutil.Usagef("either name the jobs to cancel, or use --mine, not both")
+			}
+			selection, err := selectOwn(args, given, unfinished)
+			if err != nil {
+				return err
+			}
+			result, err := s.CancelJobs(ctx, selection)
+			if err != nil {
+				return explainOldCluster(err)
+			}
+			if len(given) == 0 || slices.Contains(selection.States, wire.JobWaiting) {
+				cancelAbsent(ctx, s, &result)
+			}
+			if len(args) == 0 {
+				result.Ended = 0 // nobody has asked for them
+			}
+			return showCanceled(s, result)
+		}),
+	}
+	cmd.Flags().BoolVar(&mine, "mine", false, "all your jobs")
+	cmdutil.IgnoreEnvironment(cmd, "mine")
+	addStateFlag(cmd, &given, unfinished)
+	return session.AddFlags(cmd)
+}
+
+// cancelAbsent tries the first few unknown IDs in the queue. It keeps the place of a disconnected "treenode run",
+// but does not list it.
+func cancelAbsent(ctx context.Context, s *session.Session, result *wire.CanceledJobs) {
+	tried := 0
+	result.Unknown = slices.DeleteFunc(result.Unknown, func(ref string) bool {
+		id := jobid.Clean(ref)
+		if !jobid.Valid(id) || tried == maxNamed {
+			return false
+		}
+		tried++
+		if _, err := s.CancelWaiting(ctx, id); err != nil {
+			return false // it is reported as unknown
+		}
+		result.Waiting = append(result.Waiting, id)
+		return true
+	})
+}
+
+func showCanceled(s *session.Session, result wire.CanceledJobs) error {
+	failure := unknownError(result.Unknown)
+	if len(result.Forbidden) > 0 {
+		text := fmt.Sprintf("you may not cancel the job %s: ask its owner or an administrator", someOf(result.Forbidden))
+		if failure != nil {
+			text += "; and no job has the ID or name " + someOf(result.Unknown)
+		}
+		failure = lookup.Rejection(wire.CodeForbidden, "%s", text)
+	}
+	var parts []string
+	if n := int64(len(result.Waiting)); n > 0 {
+		parts = append(parts, "canceled "+render.Count(n, "waiting job"))
+	}
+	if n := int64(len(result.Running)); n > 0 {
+		parts = append(parts, "stopping "+render.Count(n, "running job"))
+	}
+	if result.Ended > 0 {
+		parts = append(parts, render.Count(result.Ended, "job")+" had already ended")
+	}
+	if len(parts) == 0 && failure != nil {
+		return failure
+	}
+	return cmp.Or(s.Show(result, func(out io.Writer) error {
+		_, err := fmt.Fprintln(out, cmp.Or(strings.Join(parts, "; "), "no job to cancel"))
+		return err
+	}), failure)
+}

@@ -1,0 +1,2 @@
+// Package jobcmd implements the commands that look after jobs: jobs, logs, wait and cancel.
+package jobcmd

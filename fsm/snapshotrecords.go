@@ -1,0 +1,125 @@
+package fsm
+
+import (
+	"encoding/binary"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// This file encodes the records of jobs: their operations, and the content of version snapshotRecords.
+
+// hasRecords reports whether the view has any content of version snapshotRecords. Totals come only with
+// records.
+func (v *View) hasRecords() bool {
+	jobs, _ := v.Tree.NumJobs()
+	for range v.Tree.CancellationRecords() {
+		return true
+	}
+	return jobs > 0
+}
+
+// jobRecords writes the tree's records of version snapshotRecords, in the order of their kinds.
+func (w *recordWriter) jobRecords(t *tree.State) {
+	if totals := t.JobTotals(); totals != (tree.JobTotals{}) {
+		put(w, recordJobTotals, &totals, (*codec).jobTotals)
+	}
+	for j := range t.Jobs() {
+		if !put(w, recordJob, j, (*codec).job) {
+			return
+		}
+	}
+	putAll(w, recordCancellation, t.CancellationRecords(), (*codec).cancellation)
+}
+
+// addJobRecord adds one record of version snapshotRecords to the builder.
+func (r *recordReader) addJobRecord(b *tree.Builder) error {
+	switch r.kind {
+	case recordJobTotals:
+		var totals tree.JobTotals
+		if err := decode(r, r.kind, &totals, (*codec).jobTotals); err != nil {
+			return err
+		}
+		b.SetJobTotals(totals)
+		return r.checkOrder([]byte{0}) // there is only one
+	case recordJob:
+		var j tree.Job
+		if err := decode(r, r.kind, &j, (*codec).job); err != nil {
+			return err
+		}
+		b.AddJob(j)
+		return r.checkOrder(binary.BigEndian.AppendUint32(r.number[:0], uint32(j.ID)))
+	}
+	var c tree.CancellationRecord
+	if err := decode(r, recordCancellation, &c, (*codec).cancellation); err != nil {
+		return err
+	}
+	b.AddCancellation(c)
+	return r.checkOrder(c.Consumer[:])
+}
+
+func (c *codec) jobTotals(t *tree.JobTotals) {
+	for state := tree.JobDone; state <= tree.JobLost; state++ {
+		c.uint64(&t[state])
+	}
+}
+
+func (c *codec) cancellation(r *tree.CancellationRecord) {
+	c.uuid(&r.Consumer)
+	c.string(&r.By)
+}
+
+func (c *codec) jobID(id *tree.JobID) { c.uint32((*uint32)(id)) }
+
+func (c *codec) jobSpec(j *tree.JobSpec) {
+	c.jobID(&j.ID)
+	c.string(&j.Project)
+	c.string(&j.User)
+	c.string(&j.Name)
+	c.string(&j.Login)
+	c.string(&j.Host)
+	c.string(&j.Command)
+	c.string(&j.Wants)
+	c.string(&j.Log)
+}
+
+func (c *codec) job(j *tree.Job) {
+	c.jobSpec(&j.JobSpec)
+	c.enum((*uint8)(&j.State), tree.NumJobStates)
+	c.uint8(&j.ExitCode)
+	c.string(&j.Reason)
+	c.uuid(&j.Consumer)
+	c.string(&j.Machine)
+	c.time(&j.Submitted)
+	c.time(&j.Started)
+	c.time(&j.Ended)
+	c.uint64(&j.EndNumber)
+}
+
+func (c *codec) submitJob(o *tree.SubmitJob) { c.jobSpec(&o.Job) }
+
+func (c *codec) startJob(o *tree.StartJob) {
+	c.jobSpec(&o.Job)
+	c.uuid(&o.Consumer)
+	c.string(&o.Machine)
+}
+
+func (c *codec) endJob(o *tree.EndJob) {
+	c.jobSpec(&o.Job)
+	c.uuid(&o.Consumer)
+	c.string(&o.Machine)
+	c.enum((*uint8)(&o.State), tree.NumJobStates)
+	c.uint8(&o.ExitCode)
+	c.string(&o.Reason)
+	c.int64(&o.Waited)
+	c.int64(&o.Ran)
+	c.int64(&o.Ago)
+}
+
+func (c *codec) cancelJobs(o *tree.CancelJobs) {
+	c.string(&o.By)
+	list(c, &o.Jobs, (*codec).jobID)
+	list(c, &o.Claims, func(c *codec, claim *tree.CanceledClaim) {
+		c.uuid(&claim.Consumer)
+		c.bool(&claim.Release)
+	})
+}

@@ -1,0 +1,242 @@
+package api
+
+import (
+	"cmp"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/machinemark"
+	"github.com/treenode/treenode/transport/internal/joblist"
+	"github.com/treenode/treenode/transport/policy"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+const (
+	// jobEntryBytes is the approximate memory of one job in a list.
+	jobEntryBytes = 1024
+	// absentAfter is how old a waiting job must be to count as out of touch if the queue lacks it.
+	absentAfter = 5 * microsPerSecond
+)
+
+// jobRoutes list, submit and cancel jobs. A job starts and ends by operations of a transaction.
+func jobRoutes() []route {
+	return []route{
+		readRoute("/v1/jobs", wire.JobList{}, (*call).listJobs, "job", "user", "mine", "login", "state", "since", "group", "limit").orHolds(),
+		{method: http.MethodPost, path: "/v1/jobs/search", reads: true, body: wire.JobQuery{}, response: wire.JobList{}, serve: (*call).searchJobs, allowsHolds: true},
+		writeRoute(http.MethodPost, "/v1/jobs", wire.JobSpec{}, (*call).submitJob).orHolds(),
+		{method: http.MethodPost, path: "/v1/jobs/cancel", audited: true, body: wire.JobSelection{}, response: wire.CanceledJobs{}, serve: (*call).cancelJobs, allowsHolds: true},
+	}
+}
+
+// requireRecords rejects a request about jobs while old members are present. The code is the one with which those
+// members respond, so that a client falls back at once, whichever it reaches.
+func (c *call) requireRecords(code wire.Code) error {
+	upgraded, err := c.usesRules(tree.RulesSeventh)
+	if err == nil && !upgraded {
+		return reject(code, "", "the cluster keeps records of jobs once all its members use log level %d", fsm.LevelRecords)
+	}
+	return err
+}
+
+func (c *call) listJobs() (response, error) {
+	q := wire.JobQuery{JobSelection: wire.JobSelection{Jobs: c.query["job"], User: c.query.Get("user"), Login: c.query.Get("login"), States: c.query["state"]}}
+	var err error
+	q.Mine, err = c.boolParam("mine")
+	if err != nil {
+		return response{}, err
+	}
+	q.Group, err = c.boolParam("group")
+	if err != nil {
+		return response{}, err
+	}
+	if text := c.query.Get("since"); text != "" {
+		q.Since, err = time.Parse(time.RFC3339, text)
+		if err != nil {
+			return response{}, reject(wire.CodeInvalid, "since", "%q is not a time such as 2026-01-31T12:00:00Z", excerpt(text))
+		}
+	}
+	if c.query.Has("limit") {
+		limit, err := c.limitParam(wire.MaxJobsLimit)
+		if err != nil {
+			return response{}, err
+		}
+		q.Limit = int64(limit)
+	}
+	return c.respondWithJobs(q)
+}
+
+func (c *call) searchJobs() (response, error) {
+	var q wire.JobQuery
+	if err := c.decode(&q); err != nil {
+		return response{}, err
+	}
+	if q.Limit < 0 || q.Limit > wire.MaxJobsLimit {
+		return response{}, reject(wire.CodeInvalid, "limit", "the limit must be from 1 to %d", wire.MaxJobsLimit)
+	}
+	return c.respondWithJobs(q)
+}
+
+// foundJobs is the result of findJobs.
+type foundJobs struct {
+	joblist.Source
+	view       *fsm.View
+	entries    []joblist.Entry
+	unknown    []string
+	incomplete bool // the queue is
+}
+
+// findJobs returns the selected jobs that the caller may see.
+func (c *call) findJobs(selection wire.JobSelection, since time.Time) (*foundJobs, error) {
+	filter, err := c.jobFilter(selection, since)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.requireRecords(wire.CodeNotFound); err != nil {
+		return nil, err
+	}
+	view, err := c.view() // it also waits for a leader
+	if err != nil {
+		return nil, err
+	}
+	var live cluster.LiveResponse
+	if filter.NeedsQueue(view.Tree) {
+		req := cluster.LiveRequest{QueueLimit: wire.MaxQueueLimit}
+		if len(filter.Refs) == 0 {
+			req.Owner = filter.Owner
+		}
+		if live, err = c.live(c.r.Context(), req); err != nil {
+			return nil, err
+		}
+		if view, err = c.view(); err != nil {
+			return nil, err
+		}
+	}
+	release, err := c.acquireSearchSlot()
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	found := &foundJobs{Source: c.jobSource(view), view: view, incomplete: live.Incomplete}
+	found.Queue = live.Queue
+	found.entries, found.unknown = found.Find(filter)
+	return found, nil
+}
+
+func (c *call) jobSource(view *fsm.View) joblist.Source {
+	return joblist.Source{State: view.Tree, Now: c.s.node.Now(), MachineOf: func(p tree.Provider) (tree.Provider, bool) {
+		machine := machineOf(p)
+		return machine, machinemark.IsMarked(machine.HasTrait)
+	}}
+}
+
+func (c *call) jobFilter(selection wire.JobSelection, since time.Time) (*joblist.Filter, error) {
+	if len(selection.Jobs) > wire.MaxJobsLimit {
+		return nil, reject(wire.CodeTooLarge, "jobs", "%d jobs are named; the limit is %d", len(selection.Jobs), wire.MaxJobsLimit)
+	}
+	owner, err := c.ownerOf(selection.User, selection.Login, selection.Mine)
+	if err != nil {
+		return nil, err
+	}
+	f := &joblist.Filter{Refs: selection.Jobs, Owner: owner}
+	if !since.IsZero() {
+		f.Since = tree.Time(since.UnixMicro())
+	}
+	for _, ref := range f.Refs {
+		if ref == "" {
+			return nil, reject(wire.CodeInvalid, "jobs", "an ID or a name must not be empty")
+		}
+	}
+	for _, name := range selection.States {
+		state, ok := joblist.ParseState(name)
+		if !ok {
+			return nil, reject(wire.CodeInvalid, "states", "%q is none of waiting, running, done, failed, timeout, canceled and lost", excerpt(name))
+		}
+		f.States = append(f.States, state)
+	}
+	private, caller := c.seesPrivateJob(), c.caller()
+	seesOthers := c.s.policy.Allows(policy.ReadConsumers, c.out.identity, "")
+	f.Visible = func(e *joblist.Entry) bool {
+		return private(e.Job) || (!e.State.Ended() && (seesOthers || e.Project == caller.Project))
+	}
+	return f, nil
+}
+
+// seesPrivateJob returns a function that reports whether the caller may see a job's log and its end.
+func (c *call) seesPrivateJob() func(*tree.Job) bool {
+	caller, all := c.caller(), c.s.policy.Allows(policy.ReadJobs, c.out.identity, "")
+	return func(j *tree.Job) bool { return all || caller.Owns(j.Project, j.User) }
+}
+
+func (c *call) respondWithJobs(q wire.JobQuery) (response, error) {
+	found, err := c.findJobs(q.JobSelection, q.Since)
+	if err != nil {
+		return response{}, err
+	}
+	resp := wire.JobList{State: stateOf(found.view), Now: timeOf(found.Now), Unknown: found.unknown, Incomplete: found.incomplete}
+	entries, limit := found.entries, int(cmp.Or(q.Limit, wire.MaxJobsLimit))
+	if q.Group {
+		entries, resp.Groups = joblist.Group(entries)
+	}
+	for ; len(resp.Groups) > limit; resp.Groups = resp.Groups[1:] {
+		for _, n := range resp.Groups[0].States {
+			resp.Omitted += n
+		}
+	}
+	omitted := max(0, len(entries)-limit)
+	resp.Omitted += int64(omitted)
+	entries = entries[omitted:]
+	release, err := c.out.reserveMemory(jobEntryBytes * len(entries))
+	if err != nil {
+		return response{}, err
+	}
+	defer release()
+	private := c.seesPrivateJob()
+	resp.Jobs = make([]wire.Job, len(entries))
+	for i := range entries {
+		e, j := &entries[i], &resp.Jobs[i]
+		*j = found.Show(e)
+		if private(e.Job) {
+			j.Log = e.Log
+		}
+		if e.State == tree.JobWaiting {
+			c.describeWait(found, e, j)
+		}
+	}
+	return response{body: resp}, nil
+}
+
+// describeWait says what a waiting job waits for.
+func (c *call) describeWait(found *foundJobs, e *joblist.Entry, j *wire.Job) {
+	switch {
+	case e.Queued != nil:
+		claim := showQueued(found.State, e.Queued)
+		if !c.s.policy.Allows(policy.ReadProviders, c.out.identity, "") {
+			claim.Obstacle = nil
+		}
+		j.Position, j.ExpectedStart = claim.Position, claim.ExpectedStart
+		j.Reason = waitText(&claim)
+	case joblist.HasClaim(found.State, e.ID):
+		j.Reason = "it is starting"
+	case !found.incomplete && found.Now-e.Submitted > absentAfter:
+		j.OutOfTouch = true
+		j.Reason = strings.TrimSuffix("out of touch: no process waits for it on "+e.Host, " on ")
+	}
+}
+
+func waitText(claim *wire.QueuedClaim) string {
+	switch {
+	case claim.Obstacle != nil:
+		return claim.Obstacle.Name + " is out of service: " + claim.Obstacle.Reason
+	case claim.Reason == wire.BecauseOutOfService:
+		return "what it needs is out of service"
+	case claim.Reason == wire.BecauseLimit:
+		return "its user or project is at a limit"
+	case claim.Reason == wire.BecauseTurn:
+		return "it is not its turn yet"
+	}
+	return "not enough is free"
+}

@@ -1,0 +1,223 @@
+package api
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/transport/internal/joblist"
+	"github.com/treenode/treenode/transport/policy"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file changes the records of jobs.
+
+// cancelBatch is how many jobs one command cancels.
+const cancelBatch = 5000
+
+func (c *call) submitJob() (response, error) {
+	var body wire.JobSpec
+	if err := c.decode(&body); err != nil {
+		return response{}, err
+	}
+	spec, rejected := convertJobSpec(body)
+	if rejected != nil {
+		return response{}, rejected
+	}
+	if err := c.requireRecords(wire.CodeNotFound); err != nil {
+		return response{}, err
+	}
+	return c.mutateTreeOp(tree.SubmitJob{Job: spec})
+}
+
+func convertJobSpec(j wire.JobSpec) (tree.JobSpec, *wire.Error) {
+	id, ok := tree.ParseJobID(j.ID)
+	if !ok {
+		return tree.JobSpec{}, reject(wire.CodeInvalid, "id", "%q is not eight hexadecimal digits", excerpt(j.ID))
+	}
+	return tree.JobSpec{ID: id, Project: j.Project, User: j.User, Name: j.Name, Login: j.Login, Host: j.Host, Command: j.Command, Wants: j.Wants, Log: j.Log}, nil
+}
+
+func convertStartJob(o wire.StartJob) (tree.Op, *wire.Error) {
+	spec, err := convertJobSpec(o.Job)
+	if err != nil {
+		return nil, prefixField("job", err)
+	}
+	consumer, err := parseUUID("consumer", o.Consumer)
+	return tree.StartJob{Job: spec, Consumer: consumer, Machine: o.Machine}, err
+}
+
+func convertEndJob(o wire.EndJob) (tree.Op, *wire.Error) {
+	spec, err := convertJobSpec(o.Job)
+	if err != nil {
+		return nil, prefixField("job", err)
+	}
+	state, ok := joblist.ParseState(o.State)
+	switch {
+	case !ok:
+		return nil, reject(wire.CodeInvalid, "state", "a job ends as done, failed, timeout or canceled, not as %q", excerpt(o.State))
+	case o.ExitCode < 0 || o.ExitCode > math.MaxUint8:
+		return nil, reject(wire.CodeInvalid, "exit_code", "an exit code is from 0 to 255")
+	case min(o.WaitedMillis, o.RanMillis, o.AgoMillis) < 0 || max(o.WaitedMillis, o.RanMillis, o.AgoMillis) > wire.ForSecondsMax*1000:
+		return nil, reject(wire.CodeInvalid, "", "a job's times must be from 0 to 10 years")
+	}
+	op := tree.EndJob{
+		Job: spec, Machine: o.Machine, State: state, ExitCode: uint8(o.ExitCode), Reason: o.Reason,
+		Waited: o.WaitedMillis * 1000, Ran: o.RanMillis * 1000, Ago: o.AgoMillis * 1000,
+	}
+	op.Consumer, err = optionalUUID("consumer", o.Consumer)
+	return op, err
+}
+
+// requireRecordsFor rejects a transaction that changes records while old members are present.
+func (c *call) requireRecordsFor(t wire.Txn) error {
+	if !slices.ContainsFunc(t.Ops, func(op wire.Op) bool { return op.StartJob != nil || op.EndJob != nil }) {
+		return nil
+	}
+	return c.requireRecords(wire.CodeInvalid)
+}
+
+// cancelJobs cancels the selected jobs as far as the caller may. A repetition does no harm, so it has no request ID.
+func (c *call) cancelJobs() (response, error) {
+	var selection wire.JobSelection
+	if err := c.decode(&selection); err != nil {
+		return response{}, err
+	}
+	if len(selection.Jobs) == 0 && selection.User == "" && selection.Login == "" && !selection.Mine {
+		return response{}, reject(wire.CodeInvalid, "jobs", "one of \"jobs\", \"mine\", \"user\" and \"login\" must say which jobs to cancel")
+	}
+	found, err := c.findJobs(selection, time.Time{})
+	if err != nil {
+		return response{}, err
+	}
+	resp := wire.CanceledJobs{Waiting: []string{}, Running: []string{}, Unknown: found.unknown}
+	var allowed []joblist.Entry
+	for _, e := range found.entries {
+		switch {
+		case e.State.Ended():
+			resp.Ended++
+		case !found.State.ReachesJob(c.caller(), e.Job):
+			resp.Forbidden = append(resp.Forbidden, e.ID.String())
+		case e.State == tree.JobWaiting:
+			allowed = append(allowed, e)
+			resp.Waiting = append(resp.Waiting, e.ID.String())
+		default:
+			allowed = append(allowed, e)
+			resp.Running = append(resp.Running, e.ID.String())
+		}
+	}
+	// The newest first, so that none starts on what an older one frees.
+	slices.Reverse(allowed)
+	by := cmp.Or(c.callerAsOwner(selection.Login).User, selection.Login, "somebody")
+	if err := c.proposeCancellations(allowed, shortText(by)); err != nil {
+		return response{}, err
+	}
+	if err := c.cancelQueued(allowed, shortText(by)); err != nil {
+		return response{}, err
+	}
+	if found.incomplete && len(found.unknown) > 0 {
+		return response{}, reject(wire.CodeNotReady, "", "the leader has changed, and waiting jobs are still returning to its queue; try again")
+	}
+	return response{body: resp}, nil
+}
+
+// proposeCancellations cancels the records of jobs, and the claims of those without a record.
+func (c *call) proposeCancellations(entries []joblist.Entry, by string) error {
+	for batch := range slices.Chunk(entries, cancelBatch) {
+		op := tree.CancelJobs{By: by}
+		for _, e := range batch {
+			if e.Recorded {
+				op.Jobs = append(op.Jobs, e.ID)
+			} else if !e.Consumer.IsZero() {
+				op.Claims = append(op.Claims, tree.CanceledClaim{Consumer: e.Consumer, Release: !jobid.IsCancelable(e.Consumer)})
+			}
+		}
+		if len(op.Jobs)+len(op.Claims) == 0 {
+			continue
+		}
+		id, err := c.s.newRequestID()
+		if err != nil {
+			return err
+		}
+		result, err := c.s.node.Propose(c.originContext(), fsm.Command{RequestID: id, Txn: tree.Txn{Ops: []tree.Op{op}}})
+		if err != nil {
+			return err
+		}
+		if result.Refused != nil {
+			return fromTree(result.Refused)
+		}
+	}
+	return nil
+}
+
+// cancelQueued takes jobs out of the queue. If one without a record was served meanwhile, it cancels its claim.
+func (c *call) cancelQueued(entries []joblist.Entry, by string) error {
+	var served []string
+	for _, e := range entries {
+		if e.Queued == nil {
+			continue
+		}
+		// Several waiters can have one ID, so the leader checks the caller's rights too.
+		cancel := &cluster.Cancellation{ID: e.Queued.ID, By: by, OwnOnly: c.action == policy.WriteOwnClaims}
+		if c.action == policy.WriteHolds {
+			cancel.Project = e.Project
+		}
+		live, err := c.live(c.r.Context(), cluster.LiveRequest{Cancel: cancel})
+		if err != nil {
+			return err
+		}
+		if live.Canceled == nil && !e.Recorded {
+			served = append(served, e.Queued.ID)
+		}
+	}
+	if len(served) == 0 {
+		return nil
+	}
+	found, err := c.findJobs(wire.JobSelection{Jobs: served, States: []string{wire.JobRunning}}, time.Time{})
+	if err != nil {
+		return err
+	}
+	return c.proposeCancellations(slices.DeleteFunc(found.entries, func(e joblist.Entry) bool {
+		return !slices.Contains(served, e.ID.String()) || !found.State.ReachesJob(c.caller(), e.Job)
+	}), by)
+}
+
+// canceledJobError returns the rejection of a request whose job was canceled while its waiter was away, or nil.
+func canceledJobError(s *tree.State, req *findRequest) *wire.Error {
+	consumer := req.consumers[0].Consumer
+	if _, isJob := jobid.Chosen(consumer); !isJob || jobid.IsCancelable(consumer) {
+		return nil // a job of "treenode run" has no record yet, so one with its ID is another job's
+	}
+	j, ok := s.Job(tree.JobOf(consumer))
+	if !ok || j.State != tree.JobCanceled || j.Started != 0 || j.Login != req.details.Login || j.Host != req.details.Host {
+		return nil
+	}
+	return reject(wire.CodeCanceled, "", "%s", j.Reason)
+}
+
+// jobHistorySubject returns the job that the subject of a history names by its ID, or nil. Other objects of that name
+// take precedence.
+func (c *call) jobHistorySubject(view *fsm.View, subject string) *tree.Job {
+	kind, name := splitSubject(subject)
+	name = jobid.Clean(name)
+	id, isID := tree.ParseJobID(name)
+	if !isID || kind == "provider" || kind == "project" {
+		return nil
+	}
+	if _, current := historyQuery(view.Tree, subject); current != nil {
+		return nil
+	}
+	source, private := c.jobSource(view), c.seesPrivateJob()
+	found, _ := source.Find(&joblist.Filter{Refs: []string{name}, Visible: func(e *joblist.Entry) bool {
+		return e.ID == id && (c.action != policy.ReadOwnHistory || private(e.Job))
+	}})
+	if len(found) == 0 {
+		return nil
+	}
+	return found[0].Job
+}

@@ -1,0 +1,312 @@
+package joblist
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/transport/internal/status"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// Source is what the cluster knows of jobs.
+type Source struct {
+	State *tree.State
+	Now   tree.Time
+	// Queue must have been read before State, so that a job that starts meanwhile is in one of them.
+	Queue []cluster.QueueItem
+	// MachineOf returns the machine of a provider, and false if it is on none.
+	MachineOf func(tree.Provider) (tree.Provider, bool)
+}
+
+// Entry is a job.
+type Entry struct {
+	// Job is its record, or stands in for one. It must not be modified.
+	*tree.Job
+	// State replaces that of the record.
+	State    tree.JobState
+	Recorded bool
+	// Queued is set while the job is in the queue.
+	Queued *cluster.QueueItem
+	// Expired is set if its lease has run out. Reported is set if an agent sees the job nevertheless.
+	Expired  *tree.ExpiredClaim
+	Reported bool
+}
+
+// Person returns the job's user or, if it has none, its login name.
+func (e *Entry) Person() string { return cmp.Or(e.User, e.Login) }
+
+// Filter selects jobs.
+type Filter struct {
+	// Refs are IDs and names, and Owner selects among all jobs that no ID names; see wire.JobSelection.
+	Refs  []string
+	Owner cluster.Owner
+	// States is empty for all. Since leaves out the jobs that ended earlier.
+	States []tree.JobState
+	Since  tree.Time
+	// Visible reports whether the caller may see a job.
+	Visible func(*Entry) bool
+}
+
+// NeedsQueue reports whether the filter may select a waiting job.
+func (f *Filter) NeedsQueue(s *tree.State) bool {
+	if len(f.States) > 0 && !slices.Contains(f.States, tree.JobWaiting) {
+		return false
+	}
+	return len(f.Refs) == 0 || slices.ContainsFunc(f.Refs, func(ref string) bool {
+		id, isID := tree.ParseJobID(ref)
+		j, recorded := s.Job(id)
+		return !isID || !recorded || j.State == tree.JobWaiting
+	})
+}
+
+// Find returns the selected jobs in the order of their submission, and the references that select none.
+func (src *Source) Find(f *Filter) (found []Entry, unknown []string) {
+	ids, names := map[tree.JobID]bool{}, map[string]bool{} // true once they have selected a job
+	for _, ref := range f.Refs {
+		names[ref] = false
+		if id, ok := tree.ParseJobID(ref); ok {
+			ids[id] = false
+		}
+	}
+	src.each(func(e *Entry) {
+		_, byID := ids[e.ID]
+		_, byName := names[e.Name]
+		byOwner := (byName || len(f.Refs) == 0) && f.Owner.Matches(e.User, e.Login)
+		if !(byID || byOwner) || !f.Visible(e) {
+			return
+		}
+		if byID {
+			ids[e.ID] = true
+		}
+		if byName && byOwner {
+			names[e.Name] = true
+		}
+		inState := len(f.States) == 0 || slices.Contains(f.States, e.State)
+		if inState && (!e.State.Ended() || e.ended() >= f.Since) {
+			found = append(found, *e)
+		}
+	})
+	for _, ref := range f.Refs {
+		id, isID := tree.ParseJobID(ref)
+		if !names[ref] && !(isID && ids[id]) {
+			unknown = append(unknown, ref)
+		}
+	}
+	slices.SortFunc(found, func(a, b Entry) int {
+		if a.Submitted != b.Submitted {
+			return cmp.Compare(a.Submitted, b.Submitted)
+		}
+		return cmp.Compare(a.ID, b.ID)
+	})
+	return found, unknown
+}
+
+// ended returns when a job that has ended did so. For a lost one, that is when its lease ran out.
+func (e *Entry) ended() tree.Time {
+	if e.Expired != nil {
+		return e.Expired.Expired
+	}
+	return e.Ended
+}
+
+// each visits every job. The entry is valid only during the call.
+func (src *Source) each(visit func(*Entry)) {
+	queued := make(map[tree.JobID]*cluster.QueueItem, len(src.Queue))
+	for i := range src.Queue {
+		if id, ok := tree.ParseJobID(src.Queue[i].ID); ok {
+			queued[id] = &src.Queue[i]
+		}
+	}
+	alive := src.mayBeAlive()
+	e := new(Entry)
+	for j := range src.State.Jobs() {
+		*e = Entry{Job: j, State: j.State, Recorded: true}
+		if j.State == tree.JobWaiting {
+			e.Queued = queued[j.ID]
+		}
+		if j.State == tree.JobRunning {
+			r, _ := src.State.ExpiredClaim(j.Consumer)
+			e.setExpired(r, alive)
+		}
+		visit(e)
+	}
+	src.eachUnrecorded(alive, visit)
+}
+
+// mayBeAlive returns the expired claims for whose jobs "treenode drain" would wait, and whether an agent
+// confirms each.
+func (src *Source) mayBeAlive() map[tree.UUID]bool {
+	if src.State.NumExpiredClaims() == 0 {
+		return nil
+	}
+	alive := map[tree.UUID]bool{}
+	for _, u := range status.ListUnclaimed(src.State, src.Now, status.Filter{}) {
+		if consumer, ok := tree.ParseUUID(u.Holder.Consumer); ok {
+			alive[consumer] = !u.Unconfirmed
+		}
+	}
+	return alive
+}
+
+// setExpired completes a running job with the record of its expired lease, which may be nil.
+func (e *Entry) setExpired(r *tree.ExpiredClaim, alive map[tree.UUID]bool) {
+	if r == nil {
+		return
+	}
+	reported, mayRun := alive[r.Consumer]
+	e.Expired, e.Reported = r, reported
+	if !mayRun {
+		e.State = tree.JobLost
+	}
+}
+
+// eachUnrecorded visits the jobs that have no record. A job whose response was lost has a second claim for a
+// while, so each is visited only for the first thing that shows it.
+func (src *Source) eachUnrecorded(alive map[tree.UUID]bool, visit func(*Entry)) {
+	type identity struct {
+		id   tree.JobID
+		user string
+	}
+	seen := map[identity]bool{}
+	once := func(e Entry) {
+		j, recorded := src.State.Job(e.ID)
+		if key := (identity{e.ID, e.User}); !seen[key] && !(recorded && j.User == e.User) {
+			seen[key] = true
+			visit(&e)
+		}
+	}
+	for _, c := range src.jobClaims() {
+		once(Entry{Job: src.ofClaim(c), State: tree.JobRunning})
+	}
+	for i := range src.Queue {
+		item := &src.Queue[i]
+		if id, ok := tree.ParseJobID(item.ID); ok {
+			once(Entry{Job: ofQueued(id, item), Queued: item})
+		}
+	}
+	for _, wantAlive := range [...]bool{true, false} {
+		for r := range src.State.ExpiredClaims() {
+			_, isAlive := alive[r.Consumer]
+			// Only a job that reports its outcome is lost without one.
+			if isAlive != wantAlive || !isJob(r.Consumer, r.Details) || !(isAlive || jobid.IsCancelable(r.Consumer)) {
+				continue
+			}
+			e := Entry{Job: src.ofExpired(&r), State: tree.JobRunning}
+			e.setExpired(&r, alive)
+			once(e)
+		}
+	}
+}
+
+func isJob(consumer tree.UUID, details tree.Details) bool {
+	_, chosen := jobid.Chosen(consumer)
+	return chosen || details.PID != 0
+}
+
+// jobClaims returns the leased claims of jobs, the newest first.
+func (src *Source) jobClaims() (all []tree.Consumer) {
+	for consumer, hold := range src.State.Holds(tree.UUID{}) {
+		if hold.Lease == 0 {
+			continue
+		}
+		c, _ := src.State.FindConsumer(consumer)
+		if details, _ := c.Details(); isJob(consumer, details) {
+			all = append(all, c)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b tree.Consumer) int { return cmp.Compare(b.CreatedAt(), a.CreatedAt()) })
+	return all
+}
+
+func (src *Source) ofClaim(c tree.Consumer) *tree.Job {
+	r := &tree.ExpiredClaim{ConsumerClaim: tree.ConsumerClaim{Consumer: c.UUID(), Project: c.Project(), User: c.User()}, Name: c.Name(), Started: c.CreatedAt()}
+	r.Details, _ = c.Details()
+	for _, a := range c.Allocations() {
+		r.Allocations = append(r.Allocations, tree.AllocationOf{Provider: tree.ByUUID(a.Provider.UUID()), Class: a.Class, Amount: a.Amount})
+	}
+	return src.ofExpired(r)
+}
+
+func (src *Source) ofExpired(r *tree.ExpiredClaim) *tree.Job {
+	d := r.Details
+	j := &tree.Job{
+		JobSpec:  tree.JobSpec{ID: tree.JobOf(r.Consumer), Project: r.Project, User: r.User, Name: r.Name, Login: d.Login, Host: d.Host, Command: d.Command},
+		Consumer: r.Consumer, Machine: d.Host, Submitted: r.Started, Started: r.Started,
+	}
+	amounts := map[string]int64{}
+	for _, a := range r.Allocations {
+		amounts[a.Class] += a.Amount
+		if p, exists := src.State.Find(a.Provider); exists {
+			if machine, ok := src.MachineOf(p); ok {
+				j.Machine = machine.Name()
+			}
+		}
+	}
+	j.Wants = jobid.Wants(amounts, "")
+	return j
+}
+
+func ofQueued(id tree.JobID, item *cluster.QueueItem) *tree.Job {
+	amounts := map[string]int64{}
+	for _, a := range item.Amounts {
+		amounts[a.Class] += a.Amount
+	}
+	return &tree.Job{Submitted: item.Since, JobSpec: tree.JobSpec{
+		ID: id, Project: item.Project, User: item.User, Name: item.Name, Login: item.Login, Command: item.Command, Wants: jobid.Wants(amounts, item.Model),
+	}}
+}
+
+// ParseState returns the state with a name, in either letter case.
+func ParseState(name string) (tree.JobState, bool) {
+	for state := range tree.JobState(tree.NumJobStates) {
+		if strings.EqualFold(name, state.String()) {
+			return state, true
+		}
+	}
+	return 0, false
+}
+
+// maxUngrouped is how many jobs of one name Group leaves as they are.
+const maxUngrouped = 5
+
+// Group replaces a person's jobs of one name by their counts, if there are more than maxUngrouped. The groups
+// are in the order of their newest jobs.
+func Group(all []Entry) (single []Entry, groups []wire.JobGroup) {
+	type key struct{ person, name string }
+	type counts struct {
+		total, last int
+		byState     [tree.NumJobStates]int64
+	}
+	byName := map[key]*counts{}
+	for i := range all {
+		k := key{all[i].Person(), all[i].Name}
+		c := byName[k]
+		if c == nil {
+			c = new(counts)
+			byName[k] = c
+		}
+		c.total++
+		c.last = i
+		c.byState[all[i].State]++
+	}
+	for i := range all {
+		e := &all[i]
+		switch c := byName[key{e.Person(), e.Name}]; {
+		case e.Name == "" || c.total <= maxUngrouped:
+			single = append(single, *e)
+		case c.last == i:
+			g := wire.JobGroup{Name: e.Name, User: e.Person(), States: map[string]int64{}, SubmittedAt: timeOf(e.Submitted)}
+			for state := range tree.JobState(tree.NumJobStates) {
+				if n := c.byState[state]; n > 0 {
+					g.States[state.String()] = n
+				}
+			}
+			groups = append(groups, g)
+		}
+	}
+	return single, groups
+}

@@ -1,0 +1,91 @@
+package joblist
+
+import (
+	"cmp"
+	"strconv"
+	"time"
+
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// The exit codes of "treenode run" for these ends.
+const (
+	exitCanceled = 123
+	exitTimeout  = 124
+)
+
+// signalHints explain the exit codes that a shell gives for common signals.
+var signalHints = map[uint8]string{
+	130: ", as after Ctrl-C",
+	134: ", as after SIGABRT",
+	137: ", as after SIGKILL; perhaps memory ran out",
+	139: ", as after SIGSEGV",
+	143: ", as after SIGTERM",
+}
+
+func timeOf(t tree.Time) time.Time { return time.UnixMicro(int64(t)).UTC() }
+
+func optionalTime(t tree.Time) *time.Time {
+	if t == 0 {
+		return nil
+	}
+	return new(timeOf(t))
+}
+
+// Show returns a job without its log, and without what the queue says of it.
+func (src *Source) Show(e *Entry) wire.Job {
+	j := wire.Job{
+		ID: e.ID.String(), Name: e.Name, User: e.Person(), Project: e.Project, State: e.State.String(), Reason: e.Reason,
+		Machine: e.Machine, Host: e.Host, Command: e.Command, Wants: e.Wants,
+		SubmittedAt: timeOf(e.Submitted), StartedAt: optionalTime(e.Started),
+	}
+	if !e.Consumer.IsZero() {
+		j.Consumer = e.Consumer.String()
+	}
+	if e.State.Ended() {
+		j.EndedAt = optionalTime(e.ended())
+	}
+	switch e.State {
+	case tree.JobWaiting:
+	case tree.JobRunning:
+		j.OutOfTouch = e.Expired != nil && !e.Reported
+		by := src.State.CanceledBy(e.Consumer)
+		j.Stopping = by != ""
+		j.Reason = runningReason(e, by)
+	case tree.JobDone:
+		j.ExitCode = new(int64(0))
+	case tree.JobFailed:
+		j.ExitCode = new(int64(e.ExitCode))
+		j.Reason = cmp.Or(e.Reason, "exit code "+strconv.Itoa(int(e.ExitCode))+signalHints[e.ExitCode])
+	case tree.JobTimeout:
+		j.ExitCode = new(int64(exitTimeout))
+		j.Reason = cmp.Or(e.Reason, "its time was over")
+	case tree.JobCanceled:
+		j.ExitCode = new(int64(exitCanceled))
+	case tree.JobLost:
+		j.Reason = "it is gone without an exit code, as after a power cut"
+	}
+	return j
+}
+
+func runningReason(e *Entry, canceledBy string) string {
+	switch {
+	case canceledBy != "":
+		return "canceled by " + canceledBy
+	case e.Reported:
+		return "it runs without its claim, whose lease ran out"
+	case e.Expired != nil:
+		return "out of touch: its machine does not respond"
+	}
+	return ""
+}
+
+// HasClaim reports whether the UUID of a claim begins with a job's ID.
+func HasClaim(s *tree.State, id tree.JobID) bool {
+	first, _ := tree.ParseUUID(id.String() + "-0000-0000-0000-000000000000")
+	for c := range s.Consumers(first) {
+		return tree.JobOf(c.UUID()) == id
+	}
+	return false
+}

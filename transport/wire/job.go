@@ -1,0 +1,163 @@
+package wire
+
+import "time"
+
+// The states of a job. All but the first two are ends.
+const (
+	JobWaiting  = "waiting"
+	JobRunning  = "running"
+	JobDone     = "done"     // the command has exited with 0
+	JobFailed   = "failed"   // it has exited with another code, or never started
+	JobTimeout  = "timeout"  // its time was over
+	JobCanceled = "canceled" // somebody has ended it, whatever its exit code
+	JobLost     = "lost"     // it has started, and is gone without an outcome; one may still arrive
+)
+
+// Job describes a job of "treenode submit" or "treenode run".
+type Job struct {
+	// ID is eight lowercase hexadecimal digits.
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	// User is the job's user or, if it has none, its login name.
+	User    string `json:"user"`
+	Project string `json:"project,omitempty"`
+	State   string `json:"state"`
+	// ExitCode is 0 for JobDone, that of "treenode run" for JobFailed, 124 for JobTimeout and 123 for
+	// JobCanceled. It is nil in the other states.
+	ExitCode *int64 `json:"exit_code,omitempty"`
+	// Reason says why the job waits, why it has not succeeded, or what is unusual about it.
+	Reason string `json:"reason"`
+	// OutOfTouch is set if the cluster does not hear from a job that waits or runs.
+	OutOfTouch bool `json:"out_of_touch,omitempty"`
+	// Stopping is set if a running job has been canceled.
+	Stopping bool `json:"stopping,omitempty"`
+	// Machine is where the job has started, and Consumer the UUID of its claim there.
+	Machine  string `json:"machine"`
+	Consumer string `json:"consumer,omitempty"`
+	// Host is the machine on which the job was submitted.
+	Host string `json:"host,omitempty"`
+	// Log is the absolute path of a submitted job's output. It is empty for other people's jobs.
+	Log string `json:"log"`
+	// Command is as in ConsumerDetails, and Wants describes the resources that the job asks for.
+	Command string `json:"command,omitempty"`
+	Wants   string `json:"wants,omitempty"`
+	// Position and ExpectedStart are as in QueuedClaim.
+	Position      int64      `json:"position,omitempty"`
+	ExpectedStart *time.Time `json:"expected_start,omitempty"`
+	SubmittedAt   time.Time  `json:"submitted_at"`
+	StartedAt     *time.Time `json:"started_at"`
+	EndedAt       *time.Time `json:"ended_at"`
+}
+
+// Ended reports whether the job neither waits nor runs.
+func (j *Job) Ended() bool { return j.State != JobWaiting && j.State != JobRunning }
+
+// JobSelection selects jobs. The zero value selects all that the caller may see.
+type JobSelection struct {
+	// Jobs are IDs, in either letter case, and names. An ID selects its job whoever owns it.
+	Jobs []string `json:"jobs,omitempty"`
+	// User selects the jobs of a user, and Mine those of the caller. Login selects jobs without a user by their
+	// login name; it defaults to the selected user.
+	User  string `json:"user,omitempty"`
+	Mine  bool   `json:"mine,omitempty"`
+	Login string `json:"login,omitempty"`
+	// States, if not empty, selects only jobs in these states.
+	States []string `json:"states,omitempty"`
+}
+
+// JobQuery is the body of POST /v1/jobs/search.
+type JobQuery struct {
+	JobSelection
+	// Since leaves out the jobs that ended earlier.
+	Since time.Time `json:"since,omitzero"`
+	// Group counts a user's jobs of one name instead of listing them, if there are more than five.
+	Group bool `json:"group,omitempty"`
+	// Limit is the most jobs to list, and the most groups. 0 means MaxJobsLimit.
+	Limit int64 `json:"limit,omitempty"`
+}
+
+// MaxJobsLimit limits JobQuery.Limit and JobSelection.Jobs.
+const MaxJobsLimit = 100_000
+
+// JobList lists jobs in the order of their submission.
+type JobList struct {
+	State
+	// Now is the cluster's time.
+	Now    time.Time  `json:"now"`
+	Jobs   []Job      `json:"jobs"`
+	Groups []JobGroup `json:"groups,omitempty"`
+	// Omitted is the number of older jobs beyond the limit.
+	Omitted int64 `json:"omitted,omitempty"`
+	// Unknown lists the given IDs and names that select no job, in any state and at any time.
+	Unknown []string `json:"unknown,omitempty"`
+	// Incomplete is set for a few seconds after a change of leader. Waiting jobs of "treenode run" may then be missing.
+	Incomplete bool `json:"incomplete,omitempty"`
+}
+
+// JobGroup counts the jobs of one user and name.
+type JobGroup struct {
+	Name string `json:"name"`
+	User string `json:"user"`
+	// States has the number of jobs in each state that has any.
+	States map[string]int64 `json:"states"`
+	// SubmittedAt is that of the newest job.
+	SubmittedAt time.Time `json:"submitted_at"`
+}
+
+// CanceledJobs is the response to POST /v1/jobs/cancel. All lists but Unknown have IDs.
+type CanceledJobs struct {
+	// Waiting are the jobs that now never start. Running are those that stop when they hear of it.
+	Waiting []string `json:"waiting"`
+	Running []string `json:"running"`
+	// Ended is the number of selected jobs that had ended before.
+	Ended int64 `json:"ended"`
+	// Forbidden are the selected jobs that the caller may not cancel. Unknown is as in JobList.
+	Forbidden []string `json:"forbidden,omitempty"`
+	Unknown   []string `json:"unknown,omitempty"`
+}
+
+// JobSpec is what a job's owner says about it. It is the body of POST /v1/jobs, which adds the record of a
+// waiting job. Log has at most MaxJobTextBytes bytes, Name 200 characters, and the other texts MaxDetailBytes.
+type JobSpec struct {
+	// ID is eight hexadecimal digits. The UUID of the job's claim must begin with them.
+	ID   string `json:"id"`
+	Name string `json:"name,omitempty"`
+	// Project and User default as in ConsumerClaim.
+	Project string `json:"project,omitempty"`
+	User    string `json:"user,omitempty"`
+	// Login is as in ConsumerDetails, and the other fields are as in Job.
+	Login   string `json:"login,omitempty"`
+	Host    string `json:"host,omitempty"`
+	Command string `json:"command,omitempty"`
+	Wants   string `json:"wants,omitempty"`
+	Log     string `json:"log,omitempty"`
+}
+
+// MaxJobTextBytes limits the path of a job's log, its machine, and the reason of its end.
+const MaxJobTextBytes = 1024
+
+// StartJob records that a waiting job starts with a leased claim, which gets the job's name if that is free. It
+// fails with CodeCanceled if the job has ended or has started with another claim. It can be repeated. A missing
+// record is made from Job.
+type StartJob struct {
+	Job      JobSpec `json:"job"`
+	Consumer string  `json:"consumer"` // UUID
+	Machine  string  `json:"machine,omitempty"`
+}
+
+// EndJob records the outcome of a job. It needs no claim, and releases none. It does nothing if the job has ended
+// already, unless it was lost. A missing record is made from Job.
+type EndJob struct {
+	Job JobSpec `json:"job"`
+	// Consumer and Machine are set if the job has started.
+	Consumer string `json:"consumer,omitempty"` // UUID
+	Machine  string `json:"machine,omitempty"`
+	// State is JobDone, JobFailed, JobTimeout or JobCanceled. ExitCode is from 1 to 255 for JobFailed, and else 0.
+	State    string `json:"state"`
+	ExitCode int64  `json:"exit_code,omitempty"`
+	Reason   string `json:"reason,omitempty"`
+	// The job has waited, has run, and has been over for these times. They need no clock that agrees with the cluster's.
+	WaitedMillis int64 `json:"waited_millis,omitempty"`
+	RanMillis    int64 `json:"ran_millis,omitempty"`
+	AgoMillis    int64 `json:"ago_millis,omitempty"`
+}
