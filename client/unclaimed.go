@@ -34,10 +34,12 @@ func (c *Client) ListUnclaimed(ctx context.Context, below string) ([]Unclaimed, 
 }
 
 // notReadyIfUnknownRoute replaces the error of a node that lacks a route by the one that a newer
-// node gives while old members are present.
+// node gives while old members are present. Its reason tells it from an outage, which has the same code.
 func notReadyIfUnknownRoute(err error) error {
 	if code := CodeOf(err); code != wire.CodeNotFound && code != wire.CodeMethodNotAllowed {
 		return err
 	}
-	return errorf(wire.CodeNotReady, "", "the node runs an older version: upgrade all members first")
+	e := errorf(wire.CodeNotReady, "", "the node runs an older version: upgrade all members first")
+	e.Reason = wire.ReasonUnknownRoute
+	return e
 }

@@ -50,11 +50,11 @@ func CheckRecord(ctx context.Context, c *client.Client, spec Spec) (bool, error)
 	return err == nil, err
 }
 
-// KeepsNoRecords reports whether a call about jobs has failed because a member of the cluster is too old. The client
-// makes that error itself, so it has no HTTP status.
+// KeepsNoRecords reports whether a call about jobs has failed because a member of the cluster is too old. An outage
+// has the same code, without the reason.
 func KeepsNoRecords(err error) bool {
 	e, ok := errors.AsType[*client.Error](err)
-	return ok && e.Code == wire.CodeNotReady && e.Status == 0
+	return ok && e.Code == wire.CodeNotReady && e.Reason == wire.ReasonUnknownRoute
 }
 
 // jobSpec returns what the job's record says of it.

@@ -153,6 +153,5 @@ func isUnavailable(err error) bool {
 	if !ok {
 		return false
 	}
-	unknownRoute := e.Code == wire.CodeNotReady && e.Status == 0 // the client's own error
-	return unknownRoute || e.Code == wire.CodeNotFound || e.Code == wire.CodeForbidden
+	return e.Reason == wire.ReasonUnknownRoute || e.Code == wire.CodeNotFound || e.Code == wire.CodeForbidden
 }
