@@ -74,7 +74,7 @@ func singleField(union any) (string, *wire.Error) {
 	set := make([]string, 0, 1)
 	v := reflect.ValueOf(union).Elem()
 	for _, f := range fieldsOf(v.Type()) {
-		if !v.Field(f.index).IsNil() {
+		if !v.FieldByIndex(f.index).IsNil() {
 			set = append(set, f.name)
 		}
 	}

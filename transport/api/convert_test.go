@@ -117,8 +117,13 @@ func TestEveryOperationConverts(t *testing.T) {
 	known := map[string]bool{}
 	for _, f := range fields {
 		var o wire.Op
-		v := reflect.ValueOf(&o).Elem().Field(f.index)
+		v := reflect.ValueOf(&o).Elem().FieldByIndex(f.index)
 		v.Set(reflect.New(v.Type().Elem()))
+		if o.StartJob != nil {
+			o.StartJob.Job.ID, o.StartJob.Consumer = "c0000000", claimID(1)
+		} else if o.EndJob != nil {
+			o.EndJob.Job.ID, o.EndJob.State = "c0000000", wire.JobDone
+		}
 		txn, rejected := convert(requestID(1), wire.Txn{Ops: []wire.Op{o}})
 		if rejected != nil {
 			t.Errorf("convert(%s) = %v; want no error", f.name, rejected)
@@ -129,6 +134,7 @@ func TestEveryOperationConverts(t *testing.T) {
 	}
 	known["end_holds"], known["silence"], known["hold_terms"] = true, true, true // for leaders only
 	known["resume"], known["set_unclaimed"] = true, true                         // they have routes of their own
+	known["submit_job"], known["cancel_jobs"] = true, true                       // so have these
 	known["last_seen"] = true                                                    // for leaders only
 	known["adopt"], known["set_operator"] = true, true                           // a node adds them by itself
 	for _, op := range fsm.Ops() {

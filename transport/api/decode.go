@@ -157,7 +157,7 @@ func (d *decoder) object(fields []field, v reflect.Value) *wire.Error {
 			return reject(wire.CodeMalformed, d.fieldPath(), "the field is given twice")
 		}
 		seen[i] = true
-		if err := d.value(v.Field(fields[i].index)); err != nil {
+		if err := d.value(v.FieldByIndex(fields[i].index)); err != nil {
 			return err
 		}
 		d.leave()
@@ -165,7 +165,7 @@ func (d *decoder) object(fields []field, v reflect.Value) *wire.Error {
 	for i, f := range fields {
 		if f.required && !seen[i] {
 			d.enter(pathElement{name: f.name})
-			return d.errorf("the field is missing; %s is needed", describeType(v.Field(f.index).Type()))
+			return d.errorf("the field is missing; %s is needed", describeType(v.FieldByIndex(f.index).Type()))
 		}
 	}
 	d.next() // the closing brace
@@ -265,7 +265,7 @@ type structLayout struct {
 
 type field struct {
 	name     string
-	index    int
+	index    []int // for reflect.Value.FieldByIndex
 	required bool
 }
 
@@ -282,9 +282,14 @@ func layoutOf(t reflect.Type) *structLayout {
 			s.present = i
 		case s.nullable:
 			s.value = i
+		case f.Anonymous:
+			for _, inner := range fieldsOf(f.Type) {
+				inner.index = append([]int{i}, inner.index...)
+				s.fields = append(s.fields, inner)
+			}
 		default:
 			name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
-			s.fields = append(s.fields, field{name, i, !strings.Contains(options, "omit")})
+			s.fields = append(s.fields, field{name, f.Index, !strings.Contains(options, "omit")})
 		}
 	}
 	layouts.Store(t, s)

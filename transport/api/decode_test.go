@@ -163,10 +163,10 @@ func TestDecoderKnowsEveryType(t *testing.T) {
 		case reflect.Struct:
 			for i := range typ.NumField() {
 				f := typ.Field(i)
-				if f.Anonymous {
+				if f.Anonymous && f.Type.Kind() != reflect.Struct {
 					t.Errorf("%s embeds %s, which the decoder does not know", typ, f.Type)
 				}
-				if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name == "" && !isNullable(typ) {
+				if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name == "" && !isNullable(typ) && !f.Anonymous {
 					t.Errorf("%s.%s has no name in JSON", typ, f.Name)
 				}
 				walk(f.Type)
