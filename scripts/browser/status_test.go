@@ -17,7 +17,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-var screenshots = flag.String("screenshots", "", "directory for pictures of the Status tab; status-4.png is docs/using/web-page.png")
+var screenshots = flag.String("screenshots", "", "directory for pictures of the page; docs/using/web-page.png is the top 1018 rows of status-4.png, in 256 colours")
 
 type object = map[string]any
 
@@ -128,11 +128,14 @@ func (l lab) addHost(n int) {
 	l.send("PUT", "providers/"+name+"/heartbeat", object{"every_seconds": 600, "usage": object{"gpus": samples}})
 }
 
-// wait keeps a claim for eight GPUs in the queue until the test ends.
-func (l lab) wait(user, command string) {
+// wait keeps a claim for eight GPUs in the queue until the test ends. With an ID, the claim is a job's.
+func (l lab) wait(id, user, command string) {
 	find := object{
 		"question": object{"groups": []object{{"resources": object{"PGPU": 8}}}}, "project": "lab", "user": user,
 		"for_seconds": 3600, "wait_seconds": 3600, "details": object{"command": command},
+	}
+	if id != "" {
+		find["consumers"] = []string{consumerOf(id)}
 	}
 	go func() {
 		var resp struct{ Waiting struct{ Ticket string } }
@@ -173,7 +176,7 @@ func TestStatusAsUser(t *testing.T) {
 	}
 	l.send("POST", "txn", object{"ops": append(ops, object{"populate": object{"providers": []object{{"name": "licences", "inventories": object{"CUSTOM_MATLAB": object{"total": 10}}}}}})})
 	l.addHost(0)
-	l.wait("ida", "python pretrain.py")
+	l.wait("7d87bfb5", "ida", "python pretrain.py")
 
 	b := open(t, "Failed to load resource: the server responded with a status of 40")
 	b.do(chromedp.Navigate(l.url + "/"))
@@ -181,6 +184,7 @@ func TestStatusAsUser(t *testing.T) {
 	b.becomes(`String(document.body.innerText.includes('openstack'))`, "false")
 	b.do(chromedp.SendKeys(chromedp.CSS(`#token`), l.user+"\r"))
 	b.sees("0 of 8 GPUs free", "4 reserved", "for ida", "H100 80GB", "python train.py", "61 GiB, 99%", "6 of 10 free", "gpu-1 is reserved for this job")
+	b.becomes(`document.querySelector('.waiting h2 small').textContent`, "To cancel: treenode cancel ID")
 	b.screenshot("status-1")
 
 	for n := 1; n < 40; n++ {
@@ -196,11 +200,11 @@ func TestStatusAsUser(t *testing.T) {
 	b.screenshot("status-40")
 
 	const markup = `<img src=x onerror=alert(1)>`
-	l.wait(markup, markup)
+	l.wait("", markup, markup)
 	l.send("POST", "claims", object{"find": object{
 		"question": object{"below": "gpu-4", "groups": []object{{"resources": object{"PGPU": 1}}}}, "project": "lab", "user": "<b>x</b>", "details": object{"command": "<i>y</i>"},
 	}})
-	b.sees(markup, "<b>x</b>", "<i>y</i>")
+	b.sees(markup, "<b>x</b>", "<i>y</i>", "treenode cancel ID, or for a longer ID treenode claim release ID")
 	b.chartShows("90", "<b>x</b>,ann,eva,li,omar")
 	b.becomes(`String(document.querySelectorAll('main img, main i').length)`, "0")
 

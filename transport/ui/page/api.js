@@ -81,12 +81,12 @@ async function send(path, { query, body, signal }) {
 }
 
 // reads are the paths that show the store, which a node can do from what it has itself.
-const reads = /^(overview|providers|consumers|limits|usage$|candidates|explain|traits|resource-classes|aggregates)/;
+const reads = /^(overview|providers|consumers|jobs|limits|usage$|candidates|explain|traits|resource-classes|aggregates)/;
 
 function address(path, query) {
   const url = new URL(path, root);
   for (const [key, value] of Object.entries(query)) {
-    if (value !== '' && value !== undefined && value !== null) url.searchParams.set(key, value);
+    for (const one of [value].flat()) if (one !== '' && one !== undefined && one !== null) url.searchParams.append(key, one);
   }
   return url;
 }

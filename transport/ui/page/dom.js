@@ -81,9 +81,18 @@ export function amount(cls, n) {
 // amounts are those of several classes.
 export const amounts = (resources) => Object.entries(resources).sort().map(([cls, n]) => `${cls} ${amount(cls, n)}`).join(', ');
 
+// duration formats milliseconds as the command line does: 45s, 12m, 2h10m, 3d4h.
+export function duration(millis) {
+  const seconds = Math.max(0, Math.round(millis / 1000)), minutes = Math.round(seconds / 60), hours = Math.round(minutes / 60);
+  const pair = (large, unit, small, smallUnit) => `${Math.floor(large)}${unit}${small ? small + smallUnit : ''}`;
+  if (seconds < 60) return `${seconds}s`;
+  if (minutes < 60) return `${minutes}m`;
+  return minutes < 1440 ? pair(minutes / 60, 'h', minutes % 60, 'm') : pair(hours / 24, 'd', hours % 24, 'h');
+}
+
 // The store's times are in cluster time, which may be far from this machine's clock.
 let clusterAhead = 0;
-const clusterNow = () => Date.now() + clusterAhead;
+export const clusterNow = () => Date.now() + clusterAhead;
 export function setClusterTime(millis) { clusterAhead = millis - Date.now(); }
 
 // ago tells a time as people remember it; the time itself is beside it.

@@ -8,6 +8,7 @@ import { consumerOf } from './projects.js';
 
 const views = {
   status: () => import('./status.js'),
+  jobs: () => import('./jobs.js'),
   capacity: () => import('./capacity.js'),
   find: () => import('./find.js'),
   projects: () => import('./projects.js'),
@@ -34,7 +35,7 @@ async function show() {
     if (here) a.setAttribute('aria-current', 'page');
     else a.removeAttribute('aria-current');
   }
-  const subject = ['at', 'in', 'project', 'consumer', 'target'].map((key) => parameters.get(key)).find(Boolean);
+  const subject = ['at', 'in', 'project', 'consumer', 'target', 'name'].map((key) => parameters.get(key)).find(Boolean);
   document.title = `${subject || view} · treenode`;
   const all = document.getElementById('view'), focused = document.activeElement;
   // Another order or class of the same thing leaves the reader where he is.
@@ -92,7 +93,7 @@ function trouble(error, subject) {
 // whoMay says which credentials the default policy accepts.
 const whoMay = () => (authMode() === 'keystone'
   ? ['This needs an administrator or, except for the audit, a reader of the whole system: ', h('code', {}, 'openstack --os-system-scope all token issue -f value -c id')]
-  : 'The role user may see Status, Capacity, Find and Projects. The rest needs an administrator.');
+  : 'The role user may see Status, Jobs, Capacity, Find and Projects. The rest needs an administrator.');
 
 // The line under the head says how it is with the node, while it is not well.
 let since = null, others = [];

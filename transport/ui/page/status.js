@@ -1,6 +1,6 @@
 // Who has which GPU and which share of a pool, and who waits: the content of "treenode status".
 
-import { h, address, amount, link, number, plural, sum, table, update } from './dom.js';
+import { h, address, amount, duration, link, number, plural, sum, table, update } from './dom.js';
 import { ask, every, tell } from './api.js';
 import { hoursChart } from './hours.js';
 
@@ -134,15 +134,6 @@ function endOf(holder, now) {
 
 const startOf = ({ expected_start: start }, now) => (start ? `, starts in ${duration(new Date(start) - now)}` : '');
 
-// duration formats milliseconds as the command line does: 45s, 12m, 2h10m, 3d4h.
-function duration(millis) {
-  const seconds = Math.max(0, Math.round(millis / 1000)), minutes = Math.round(seconds / 60), hours = Math.round(minutes / 60);
-  const pair = (large, unit, small, smallUnit) => `${Math.floor(large)}${unit}${small ? small + smallUnit : ''}`;
-  if (seconds < 60) return `${seconds}s`;
-  if (minutes < 60) return `${minutes}m`;
-  return minutes < 1440 ? pair(minutes / 60, 'h', minutes % 60, 'm') : pair(hours / 24, 'd', hours % 24, 'h');
-}
-
 // colourOf returns a person's class. The first people on the page get different colours, and keep them.
 const colourIndex = new Map();
 function colourOf(user = '') {
@@ -163,13 +154,20 @@ function waitingList({ queue, leader_error: missing, now }) {
   };
   if (!queue.claims.length) return [h('h2', {}, 'Waiting ', h('small', {}, 'nobody'))];
   return [
-    h('h2', {}, 'Waiting ', h('small', {}, 'To cancel: ', h('code', {}, 'treenode claim release ID'))),
+    h('h2', {}, 'Waiting ', h('small', {}, cancelAdvice(queue.claims))),
     table(['>#', 'User', ...(queue.order === 'fair' ? ['>Recent GPU-hours'] : []), 'Wants', 'Waited', 'Why', 'Command', 'ID'], queue.claims.map((c) => [
       c.position, h('b', {}, c.user || 'unknown'), ...used(c.recent_gpu_hours), h('bdi', {}, wants(c)), duration(new Date(now) - new Date(c.since)),
       h('bdi', {}, cause(c) + startOf(c, new Date(now))), h('bdi', {}, label(c)), h('code', {}, c.id),
     ])),
     queue.omitted && h('p', { class: 'hint' }, `and ${number(queue.omitted)} more`),
   ];
+}
+
+// cancelAdvice names the command that ends a wait. A waiting claim that is no job has a longer ID.
+function cancelAdvice(claims) {
+  const jobs = claims.filter((c) => /^[0-9a-f]{8}$/.test(c.id)).length, release = h('code', {}, 'treenode claim release ID');
+  if (!jobs) return ['To cancel: ', release];
+  return ['To cancel: ', h('code', {}, 'treenode cancel ID'), jobs < claims.length && [', or for a longer ID ', release]];
 }
 
 function poolList({ pools, omitted_pools: omitted, now }) {
