@@ -24,9 +24,8 @@ type section struct {
 // sections are the common commands that "treenode --help" describes. It only names the others;
 // "treenode help" describes all.
 var sections = []section{
-	{"Look", []string{"status", "tree", "find", "why", "usage", "history"}},
 	{"Run jobs", []string{"login", "run", "submit", "jobs", "logs", "wait", "cancel"}},
-	{"Claim and change", []string{"claim", "provider", "inventory", "trait", "apply"}},
+	{"Look and change", []string{"status", "tree", "find", "usage", "claim", "provider"}},
 	{"Run a cluster", []string{"dev", "init", "invite", "join", "cluster", "doctor"}},
 }
 
