@@ -65,6 +65,12 @@ func TestIDOfSeveralClaimsIsRejected(t *testing.T) {
 	hasInOrder(t, b.do("claim show 53999fda"), "VCPU=3")
 }
 
+func TestClaimListShowsUUIDsIfIDIsShared(t *testing.T) {
+	const unnamed = "53999fda-0000-4000-8000-000000000001"
+	b := newGPUBox(t, "claim replace "+unnamed+" box:VCPU=1 --user eva", "claim replace 53999fda-0000-4000-8000-000000000002 box:VCPU=1 --name web")
+	hasInOrder(t, b.do("claim list"), "UUID", unnamed)
+}
+
 func TestNewClaimIsRepeatedWithItsRequestID(t *testing.T) {
 	b := newGPUBox(t)
 	line := "claim new box:VCPU=1 --for 1h --name a --request-id " + uuid.Must(uuid.NewV7()).String()

@@ -158,7 +158,7 @@ func TestClaimsWithoutCommandShowPerson(t *testing.T) {
 			t.Errorf("%s shows a UUID:\n%s", line, out)
 		}
 	}
-	l.expect("", "claim list", 0, server, "--uuids")
+	l.expect("", "claim list", 0, server, "ID", " c0000000 ")
 	l.expect("", "claim list --uuids", 0, byAPI, byCommand)
 	if out := l.expect("", "why VCPU=3 -o json", 0, byAPI); strings.Contains(out, "eva") {
 		t.Errorf("the JSON has the user of a claim without details:\n%s", out)

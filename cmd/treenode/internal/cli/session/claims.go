@@ -16,11 +16,12 @@ import (
 func (s *Session) PrintClaims(out io.Writer, list []wire.Consumer, names lookup.NameIndex, filter client.ConsumerFilter, uuids bool) error {
 	var rows [][]string
 	now, anyExpires := s.Now(), false
-	shortIDs := map[string]bool{}
+	unnamed := map[string]bool{} // by ID: whether a claim with it has no name
 	for _, c := range list {
 		id := jobid.Of(c.UUID)
-		uuids = uuids || (shortIDs[id] && c.Name == "") // UUIDs that are not random can begin alike
-		shortIDs[id] = true
+		before, shared := unnamed[id] // UUIDs that are not random can begin alike
+		unnamed[id] = before || c.Name == ""
+		uuids = uuids || (shared && unnamed[id])
 		ends := render.EndText(&c, now)
 		anyExpires = anyExpires || ends != ""
 		for _, a := range c.Allocations {
