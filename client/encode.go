@@ -133,7 +133,7 @@ func appendMap(b []byte, v reflect.Value) ([]byte, *Error) {
 func appendStruct(b []byte, v reflect.Value) ([]byte, *Error) {
 	b = append(b, '{')
 	for _, f := range jsonFields(v.Type()) {
-		value := v.Field(f.index)
+		value := v.FieldByIndex(f.index)
 		if f.omitted(value) {
 			continue
 		}
@@ -151,7 +151,7 @@ func appendStruct(b []byte, v reflect.Value) ([]byte, *Error) {
 // jsonField describes how a struct field is encoded.
 type jsonField struct {
 	name                string
-	index               int
+	index               []int
 	omitEmpty, omitZero bool
 }
 
@@ -171,10 +171,13 @@ func jsonFields(t reflect.Type) []jsonField {
 	if known, ok := fieldTables.Load(t); ok {
 		return known.([]jsonField) //nolint:errcheck // nothing else is stored
 	}
-	fields := make([]jsonField, t.NumField())
-	for i := range fields {
-		name, options, _ := strings.Cut(t.Field(i).Tag.Get("json"), ",")
-		fields[i] = jsonField{name, i, strings.Contains(options, "omitempty"), strings.Contains(options, "omitzero")}
+	var fields []jsonField
+	for _, f := range reflect.VisibleFields(t) {
+		if f.Anonymous { // its fields follow
+			continue
+		}
+		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
+		fields = append(fields, jsonField{name, f.Index, strings.Contains(options, "omitempty"), strings.Contains(options, "omitzero")})
 	}
 	fieldTables.Store(t, fields)
 	return fields
