@@ -57,14 +57,18 @@ func simulate(t *testing.T, test func(*testing.T, *box)) {
 		b := &box{t: t, store: clienttest.InMemory(), host: hostUUID}
 		t.Cleanup(b.store.Close)
 		b.admin = b.connect()
-		ctx := t.Context()
-		b.must(b.admin.CreateResourceClass(ctx, "CUSTOM_HARDWARE_ID"))
-		b.must(b.admin.CreateProvider(ctx, wire.CreateProvider{UUID: hostUUID, Name: "box"}))
-		b.must(b.admin.CreateProvider(ctx, wire.CreateProvider{UUID: gpuUUID, Name: "gpu-0", Parent: hostUUID}))
-		b.must(b.admin.SetInventories(ctx, gpuUUID, map[string]wire.Inventory{gpu.Class: {Total: 1}, "CUSTOM_HARDWARE_ID": {Total: 1}}))
-		b.must(b.admin.SetResources(ctx, gpuUUID, map[string][]wire.Device{"CUSTOM_HARDWARE_ID": {{Identifier: "gpu:GPU-0"}}}))
+		b.addMachine()
 		test(t, b)
 	})
+}
+
+func (b *box) addMachine() {
+	ctx := b.t.Context()
+	b.must(b.admin.CreateResourceClass(ctx, "CUSTOM_HARDWARE_ID"))
+	b.must(b.admin.CreateProvider(ctx, wire.CreateProvider{UUID: hostUUID, Name: "box"}))
+	b.must(b.admin.CreateProvider(ctx, wire.CreateProvider{UUID: gpuUUID, Name: "gpu-0", Parent: hostUUID}))
+	b.must(b.admin.SetInventories(ctx, gpuUUID, map[string]wire.Inventory{gpu.Class: {Total: 1}, "CUSTOM_HARDWARE_ID": {Total: 1}}))
+	b.must(b.admin.SetResources(ctx, gpuUUID, map[string][]wire.Device{"CUSTOM_HARDWARE_ID": {{Identifier: "gpu:GPU-0"}}}))
 }
 
 func (b *box) must(_ wire.Result, err error) {
@@ -161,6 +165,7 @@ type testJob struct {
 	box    *box
 	cancel context.CancelFunc
 	exit   chan struct{}
+	code   int // set before exit is closed
 	done   chan struct{}
 	result job.Result
 	err    error
@@ -217,10 +222,18 @@ func (j *testJob) Run(c job.Command, control job.Control) (job.Result, error) {
 		case <-kill:
 			j.box.set(func() { j.killed = time.Now() })
 		case <-j.exit:
+			if kill == nil {
+				result.Code = j.code
+			}
 		case <-j.box.t.Context().Done():
 		}
 		return result, nil
 	}
+}
+
+func (j *testJob) exitWith(code int) {
+	j.code = code
+	close(j.exit)
 }
 
 // await returns once a condition holds. It calls the condition with box.mu held.
