@@ -17,8 +17,11 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
+// asTreenode is the variable that makes the test binary act as treenode.
+const asTreenode = "TEST_BINARY_IS_TREENODE"
+
 func TestMain(m *testing.M) {
-	if job.IsSupervisor() {
+	if job.IsSupervisor() || os.Getenv(asTreenode) != "" {
 		os.Exit(Main(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 	}
 	// Keep the agent's run directory inside the test's.

@@ -1,12 +1,14 @@
 package cli
 
 import (
-	"bytes"
+	"context"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
@@ -17,8 +19,8 @@ import (
 
 // tutorialDocs maps the documents that use the example farm to their minimum number of commands.
 var tutorialDocs = map[string]int{
-	"../../../../README.md":                      2,
-	"../../../../docs/tutorial.md":               15,
+	"../../../../README.md":                      4,
+	"../../../../docs/tutorial.md":               19,
 	"../../../../docs/using/find.md":             3,
 	"../../../../docs/using/status.md":           3,
 	"../../../../docs/operating/farm-files.md":   1,
@@ -63,7 +65,7 @@ func docCommands(lines []string) []docCommand {
 }
 
 // volatileOutput matches the output that differs between runs.
-var volatileOutput = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|\b[0-9a-f]{8}\b|20\d\d-\d\d-\d\dT[0-9:.]+Z|127\.0\.0\.1:\d+|index \d+, revision \d+|since \d\d:\d\d|  \d+[sm]  +`)
+var volatileOutput = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|\b[0-9a-f]{8}\b|20\d\d-\d\d-\d\d(T[0-9:.]+Z| [0-9:]+)|127\.0\.0\.1:\d+|index \d+, revision \d+|since \d\d:\d\d|  \d+[sm]  +`)
 
 func same(a, b string) bool {
 	return volatileOutput.ReplaceAllString(a, "…") == volatileOutput.ReplaceAllString(b, "…")
@@ -108,23 +110,19 @@ func runDocument(t *testing.T, path string, least int) {
 	}
 	var shown []string
 	at := 0
+	dir := t.TempDir()
+	var ids []string // pairs of an ID in the document and the real one
 	for _, c := range commands {
-		words := strings.Fields(c.line)
-		if words[0] != "treenode" {
-			t.Fatalf("%q is no command of treenode", c.line)
+		out := runInShell(t, dir, strings.NewReplacer(ids...).Replace(c.line), c.in)
+		if got, want := printedID.FindStringSubmatch(out), printedID.FindStringSubmatch(c.said); got != nil && want != nil {
+			ids = append(ids, want[1], got[1])
 		}
-		var out bytes.Buffer   // as in a terminal, both streams
-		if words[1] == "run" { // a job takes over its process
-			runJob(t, &out, &out, words[1:]...)
-		} else {
-			Main(words[1:], strings.NewReader(c.in), &out, &out)
-		}
-		if !same(out.String(), c.said) {
+		if !same(out, c.said) {
 			if !*update {
-				t.Errorf("$ %s\nprints\n%s\nand the document shows\n%s", c.line, out.String(), c.said)
+				t.Errorf("$ %s\nprints\n%s\nand the document shows\n%s", c.line, out, c.said)
 			}
 			shown = append(shown, lines[at:c.from]...)
-			shown = append(shown, strings.Split(strings.TrimSuffix(out.String(), "\n"), "\n")...)
+			shown = append(shown, strings.Split(strings.TrimSuffix(out, "\n"), "\n")...)
 			at = c.through
 		}
 	}
@@ -134,6 +132,25 @@ func runDocument(t *testing.T, path string, least int) {
 			t.Fatal(err)
 		}
 	}
+}
+
+// runInShell runs a line in a directory, and returns both its streams, as a terminal shows them.
+func runInShell(t *testing.T, dir, line, in string) string {
+	t.Helper()
+	program, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "sh", "-c", `treenode() { "$0" "$@"; }; `+line, program)
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), asTreenode+"=1")
+	cmd.Stdin, cmd.WaitDelay = strings.NewReader(in), time.Minute
+	out, err := cmd.CombinedOutput()
+	if cmd.ProcessState == nil || ctx.Err() != nil {
+		t.Fatalf("$ %s: got the error %v after %q, want an exit code", line, err, out)
+	}
+	return string(out)
 }
 
 // The first command that dev suggests shows who has which GPU.
