@@ -130,10 +130,14 @@ func (r *runner) release(ctx context.Context) {
 			pending = nil
 			return nil
 		}
-		// The claim is gone, or the outcome was rejected, as by an older cluster.
-		if client.CodeOf(err) == wire.CodeInvalid || r.send(ctx, pending) {
-			pending = nil
+		// The claim is gone, the cluster was restored, or the outcome was rejected, as by an older cluster.
+		if client.CodeOf(err) == wire.CodeClusterMismatch {
+			handover.FollowRestore(r.client)
 		}
+		if client.CodeOf(err) != wire.CodeInvalid && !r.send(ctx, pending) {
+			return err // a release without the outcome would record the job as canceled
+		}
+		pending = nil
 		return r.held.Release(ctx)
 	})
 	if c := r.command; c != nil && c.stopReports != nil {

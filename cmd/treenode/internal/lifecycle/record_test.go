@@ -235,6 +235,19 @@ func TestRestoreRecreatesRecordOfWaitingJob(t *testing.T) {
 	})
 }
 
+func TestOutcomeSurvivesRestoreJustBeforeEnd(t *testing.T) {
+	simulate(t, func(_ *testing.T, b *box) {
+		s := b.submit("")
+		j := s.accept()
+		b.store.Node.Cluster = "restored" // the backup has the claim, and the running record
+		b.admin = b.connect()
+		j.exitWith(3)
+		j.wantEnd(3)
+		b.wantRecord(s.id, wire.JobFailed, 3)
+		b.wantClaims(0)
+	})
+}
+
 func TestSubmitWithoutRecords(t *testing.T) {
 	simulate(t, func(t *testing.T, b *box) {
 		// This is how a cluster below log level 11 responds.
