@@ -137,19 +137,36 @@ func (src *Source) each(visit func(*Entry)) {
 	src.eachUnrecorded(alive, visit)
 }
 
-// mayBeAlive returns the expired claims for whose jobs "treenode drain" would wait, and whether an agent
-// confirms each.
+// mayBeAlive returns the expired claims for whose jobs "treenode drain" would wait, or whose agent has yet to
+// report, and whether an agent confirms each.
 func (src *Source) mayBeAlive() map[tree.UUID]bool {
 	if src.State.NumExpiredClaims() == 0 {
 		return nil
 	}
 	alive := map[tree.UUID]bool{}
+	for r := range src.State.ExpiredClaims() {
+		if !r.Absent && src.hasAgent(&r) { // an election delays the finding that its host is silent
+			alive[r.Consumer] = false
+		}
+	}
 	for _, u := range status.ListUnclaimed(src.State, src.Now, status.Filter{}) {
 		if consumer, ok := tree.ParseUUID(u.Holder.Consumer); ok {
 			alive[consumer] = !u.Unconfirmed
 		}
 	}
 	return alive
+}
+
+// hasAgent reports whether any provider of an expired claim is on a host that has sent heartbeats.
+func (src *Source) hasAgent(r *tree.ExpiredClaim) bool {
+	for _, a := range r.Allocations {
+		for p, ok := src.State.Find(a.Provider); ok; p, ok = p.Parent() {
+			if _, has := p.Pulse(); has {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // setExpired completes a running job with the record of its expired lease, which may be nil.
