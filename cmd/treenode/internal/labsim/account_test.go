@@ -84,6 +84,8 @@ type person struct {
 	removing, releasing bool
 	// canceling counts the requests that may still cancel all of the user's waiters.
 	canceling int
+	// canceledAll has the periods with such a request, or with a removal.
+	canceledAll outage
 	// changing has the requests that change the account. barred has the periods in which the stored login
 	// may be unable to claim, and those in which a waiting job has not yet noticed their end.
 	changing, barred outage
@@ -410,12 +412,14 @@ func (a *action) remove(p *person, release bool) {
 	a.whileBarred(p, func() {
 		existing, sent := mark(), time.Now()
 		p.removing, p.releasing = true, release
+		endRemoval := p.canceledAll.begin()
 		var result wire.Result
 		a.store(p, "remove", account{}, func(ctx context.Context, c *client.Client) (_ string, err error) {
 			result, err = c.RemoveUser(ctx, p.name, release)
 			return "", err
 		})
 		p.removing, p.releasing = false, false
+		endRemoval()
 		mark()
 		for _, r := range existing {
 			if release && !r.isAmong(result.Unowned) { // it must release each claim, or say that it cannot

@@ -275,7 +275,15 @@ func (r *request) connectedSince() time.Time {
 	if r.job == nil {
 		return r.lab.reconnectedSince()
 	}
-	return later(r.lab.reconnectedSince(), r.machine.foundNodeSince().Add(atOnce))
+	if s := r.job.submission; s != nil {
+		return later(r.machine.connectedSince(), s.delayedUntil())
+	}
+	return r.machine.connectedSince()
+}
+
+// connectedSince returns since when the machine's clients must have been connected. It may be in the future.
+func (m *machine) connectedSince() time.Time {
+	return later(m.lab.reconnectedSince(), m.foundNodeSince().Add(atOnce))
 }
 
 // mayMissRenewals reports whether an outage explains that no renewal of a job has just succeeded in time.

@@ -286,6 +286,7 @@ func (a *action) cancelCutOff(r *request) {
 	defer r.machine.unreachable.begin()()
 	defer a.cut(r.machine.name)()
 	a.sleep(between(a.Rand, time.Second, 3*lease))
+	defer p.canceledAll.begin()()
 	p.canceling++
 	defer func() { p.canceling-- }()
 	for _, other := range a.allRequests() {

@@ -1,6 +1,7 @@
 // Package labsim tests a whole lab in virtual time: real servers with stored users and the default log
-// engine, real Raft on a lossy network, the real client, and the real logic of "treenode run" and of the
-// agent. docs/internals/testing.md says how to run it, and what is replaced by test code.
+// engine, real Raft on a lossy network, the real client, and the real logic of "treenode run", of a
+// submitted job and of the agent. docs/internals/testing.md says how to run it, and what is replaced by test
+// code.
 //
 // One run is called a history. Its seed picks a small lab, a subset of the events, a few scenes, and when each
 // happens. Small labs and subsets make rare pairs of events frequent. At the end the faults stop, the commands
@@ -19,6 +20,9 @@
 //     two. A difference fails the history if it lasts longer than its promise allows (observer_test.go,
 //     allowance_test.go).
 //
+// The observer also compares each job's record with what has happened on its machine (records_test.go). A
+// submitted job is an ordinary job with several programs: its waiter, and one for each offer (waiter_test.go).
+//
 // Authorized is judged by places in the log. Each write is marked with its token, so that the audit can be
 // compared with the accounts that the administrator stored.
 //
@@ -35,6 +39,12 @@
 //     one counts as backfill.
 //     A claim that is not in the queue may be refused for any waiter that needs the same kind of device, because
 //     that waiter may have reserved it.
+//   - A job that may go to any machine may have a reservation on each. It is protected from a later claim only if
+//     that delays it whichever machine the queue picks. Its start is not judged while it may avoid a machine or a
+//     device after a failed offer; its place is. Times that depend on the job do not count while it makes an offer.
+//   - If somebody with the right has tried to cancel or release a job, its record may say canceled or give the
+//     real outcome. A job of "treenode run" tries once to record its end, so it needs a record only if it was
+//     connected. A restore may undo an outcome that was delivered before it.
 //   - A waiter is not judged for 15 seconds after a change of its account, because the queue learns of that
 //     from its next request.
 //   - Two requests have no known order unless one had its ticket before the other was sent. Two scores have none

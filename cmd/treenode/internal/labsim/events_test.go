@@ -131,8 +131,10 @@ func (a *action) newJob() *labJob {
 }
 
 func (a *action) run(j *labJob) {
-	if j.machine.on {
-		a.submit(j)
+	if a.prefersSubmit(j) {
+		a.submit(j, a.submissions.IntN(2) == 0)
+	} else if j.machine.on {
+		a.startRun(j)
 		a.happens("%s", j.describe())
 	}
 }
@@ -209,8 +211,8 @@ func killJob(a *action) {
 	default:
 		m := j.machine
 		worker := m.startProcess(j.user, j.process.gpus, nil)
-		worker.started = j.started
-		i := slices.IndexFunc(m.held, func(s *lockSet) bool { return s.job == j })
+		worker.started, j.orphan = j.started, worker
+		i := slices.IndexFunc(m.held, func(s *lockSet) bool { return s.owner == j.supervisor })
 		if how == 2 && i >= 0 {
 			worker.locks = m.held[i]
 		}
@@ -479,7 +481,7 @@ func rebootMachine(a *action) {
 	m.boot()
 	if j := a.newJob(); a.IntN(2) == 0 { // as from a service that starts at boot
 		j.machine, j.gpus = m, 1
-		a.submit(j)
+		a.startRun(j)
 		a.logf("at boot: %s", j.describe())
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -194,7 +193,7 @@ func (f *forecast) isAsSupposed(r *request, since time.Time) bool {
 		return false
 	}
 	if r.lastGranted.After(f.taken) { // a job that checks its GPUs may yet refuse them
-		return r.job == nil || r.job.state != lifecycle.Checking
+		return r.job == nil || !r.job.checking()
 	}
 	return r.present()
 }

@@ -29,9 +29,7 @@ const (
 )
 
 var (
-	holderEvents = []event{{"workers share a UUID", 1, 1, shareUUID}, {"submit", 1, 1, submitJobs}}
-	// holderCounts must each happen in the default histories.
-	holderCounts = []string{countSuperseded, countSubmitted, countDeclined, countTooLate, countUnheard}
+	holderEvents = []event{{"workers share a UUID", 1, 1, shareUUID}}
 	holderFaults = []string{
 		"machine cut off briefly", "machine cut off", "node cut off", "lossy network", "election", "restart of all nodes", "nodes lose power",
 		"back up and restore",
@@ -58,16 +56,21 @@ func (p *plan) useHolderSteps() {
 }
 
 func TestHolders(t *testing.T) {
+	playSeeds(t, holderSeeds, defaultHolderHistories, []string{countSuperseded})
+}
+
+// playSeeds plays histories whose seeds have a bit set. Each of the counts must happen in the default number of them.
+func playSeeds(t *testing.T, bit uint64, defaultNumber int, wanted []string) {
 	if *histories == 0 {
 		slowtest.Skip(t)
 	}
-	n := cmp.Or(*histories, defaultHolderHistories)
+	n := cmp.Or(*histories, defaultNumber)
 	if underRace {
 		n = min(n, fewHistories)
 	}
 	specs, first := make([]spec, n), testseed.Get(t)
 	for i := range specs {
-		specs[i].Seed = holderSeeds | (first + uint64(i)) //nolint:gosec // small
+		specs[i].Seed = bit | (first + uint64(i)) //nolint:gosec // small
 	}
 	total := counts{}
 	playAll(specs, func(o spec, result outcome) bool {
@@ -79,9 +82,9 @@ func TestHolders(t *testing.T) {
 		}
 		return result.Violation == nil || *keepGoing
 	})
-	for _, what := range holderCounts {
+	for _, what := range wanted {
 		t.Logf("%d %s", total[what], what)
-		if total[what] == 0 && n >= defaultHolderHistories && !t.Failed() {
+		if total[what] == 0 && n >= defaultNumber && !t.Failed() {
 			t.Error("want some")
 		}
 	}

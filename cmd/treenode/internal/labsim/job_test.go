@@ -1,30 +1,33 @@
 package labsim
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
-	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
-	"github.com/treenode/treenode/transport/wire"
+	"github.com/treenode/treenode/internal/jobid"
 )
 
-// labJob is one call of "treenode run". It implements lifecycle.Processes and lifecycle.RunDir.
+// labJob is one call of "treenode run" or "treenode submit". It implements lifecycle.Processes.
 type labJob struct {
 	request
-	pid    int
+	id     string
+	pid    int           // of its supervisor, or else of its waiter
 	claim  *timedClaim   // --claim
 	length time.Duration // how long the command works
 	// hangs is set if the command hangs in the kernel when its time is over, so that SIGKILL does not end it.
 	hangs bool
 
-	sockets *sockets
-	cancel  context.CancelFunc
-	signal  chan struct{} // closed to end the command at once
+	// programs are all that it has had. supervisor is the one that runs the command; a submitted job has none until
+	// a machine has taken its claim over.
+	programs   []*program
+	supervisor *program
+	submission *submission   // nil for "treenode run"
+	signal     chan struct{} // closed to end the command at once
 
 	state    lifecycle.State
 	consumer string
@@ -41,16 +44,27 @@ type labJob struct {
 	lost bool
 	// knowsEnd is set once a renewal has told it the store's end, before any jump of the cluster's time.
 	knowsEnd bool
-	// lacksCPUs is set if it has found the CPUs of its latest claim locked.
-	lacksCPUs bool
+	// lacksCPUs is the machine on which it has found the CPUs of its latest claim locked, or nil.
+	lacksCPUs *machine
 	// wasOverdue is set if the cluster has ended its claim, because it did not stop.
 	wasOverdue bool
 	// releasedEarly is when the release of a claim was acknowledged on which its command had not started.
 	releasedEarly time.Time
 	// found are the processes that ran on its machine when it last got a claim.
 	found []*process
-	// result is how its command has ended.
-	result job.Result
+	// result is how its command has ended, at finished. That is zero if it was killed with its supervisor.
+	result   job.Result
+	finished time.Time
+	// judged is set once its ended record has been checked.
+	judged bool
+	// err is why its command has not started.
+	err error
+	// orphan is a process of its command that has outlived the supervisor, or nil.
+	orphan *process
+	// stopAsked is set once somebody with the right has tried Client.CancelJobs on it. stopAcknowledged is when such
+	// a request was sent that was then acknowledged.
+	stopAsked        bool
+	stopAcknowledged time.Time
 }
 
 // hung reports whether the command has ignored its SIGKILL, or will.
@@ -60,6 +74,9 @@ func (j *labJob) running() bool { return j.process != nil }
 
 func (j *labJob) describe() string {
 	text := fmt.Sprintf("%s by %s on %s, for %v of work: %v", j.name, j.user.name, j.machine.name, j.length, j.resources())
+	if j.submission != nil {
+		text += fmt.Sprint(" submitted to ", j.eligible)
+	}
 	if j.claim != nil {
 		text += " --claim " + j.claim.name
 	}
@@ -75,22 +92,25 @@ func (j *labJob) describe() string {
 	return text + fmt.Sprint(" --grace ", j.grace)
 }
 
-// submit starts "treenode run".
-func (l *lab) submit(j *labJob) {
-	l.lastPID++
-	j.lab, j.name, j.pid, j.submitted = l, fmt.Sprint("j", len(l.jobs)+1), l.lastPID, time.Now()
-	j.sockets, j.signal = l.newSockets(j.machine.name), make(chan struct{})
-	j.job = j
-	j.sockets.renewed = func(sent time.Time) { l.locked(func() { j.recordRenewal(sent) }) }
+// register makes a new job known to the checks.
+func (l *lab) register(j *labJob) {
+	j.lab, j.job = l, j
+	j.name, j.id = fmt.Sprint("j", len(l.jobs)+1), jobid.New()
+	j.submitted, j.signal = time.Now(), make(chan struct{})
 	l.jobs, l.byName[j.name] = append(l.jobs, j), &j.request
 	j.canceled, j.released = j.user.removing || j.user.canceling > 0, j.user.releasing
 	if len(l.jobs)%4 == 0 {
 		j.fixedToken = j.user.token
 	}
-	spec := lifecycle.Spec{
-		Lease: lease, For: j.limit, Wait: j.wait, Grace: j.grace, Args: []string{j.name}, FixedToken: j.fixedToken != "",
-		Details: &wire.ConsumerDetails{Login: j.user.name, Host: j.machine.name, PID: int64(j.pid), Command: j.name},
-	}
+}
+
+// startRun starts "treenode run".
+func (l *lab) startRun(j *labJob) {
+	l.register(j)
+	p := j.newProgram(j.machine)
+	j.supervisor, j.pid = p, p.pid
+	spec := p.spec()
+	spec.Wait, spec.FixedToken = j.wait, j.fixedToken != ""
 	if j.claim != nil {
 		spec.Claim = j.claim.name
 	} else {
@@ -99,67 +119,31 @@ func (l *lab) submit(j *labJob) {
 	if j.outer != nil {
 		spec.Outer = []string{j.outer.consumer}
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	j.cancel = cancel
-	c := l.connectWith(j.sockets, client.WithTokenSource(j.currentToken))
-	l.tasks.Go(func() {
-		result, err := lifecycle.Run(ctx, c, spec, lifecycle.Machine{Dir: j, Driver: j, Processes: j, Clock: j.machine}, j.events())
-		cancel()
-		j.sockets.close()
-		l.locked(func() {
-			if j.killed {
-				return
-			}
-			l.logf("%s has ended: code %d, %v", j, result.Code, err)
-			j.ended = time.Now()
-			if err != nil {
-				j.checkFailure(err)
-			} else if result != j.result {
-				l.fail(undisturbed, "%s has ended with %+v, want %+v", j, result, j.result)
-			}
-		})
-	})
+	l.spawn(func() { p.exit(p.run(spec, p.events(j.enter))) })
 }
 
-func (j *labJob) events() lifecycle.Events {
-	l, cause := j.lab, ""
-	unlessKilled := func(f func()) {
-		l.locked(func() {
-			if !j.killed {
-				f()
-			}
-		})
+// end judges a job whose supervisor has exited.
+func (j *labJob) end(result job.Result, err error) {
+	j.lab.logf("%s has ended: code %d, %v", j, result.Code, err)
+	j.ended = time.Now()
+	if err != nil {
+		j.checkFailure(err)
+	} else if result != j.result {
+		j.lab.fail(undisturbed, "%s has ended with %+v, want %+v", j, result, j.result)
 	}
-	return lifecycle.Events{
-		Entered: func(s lifecycle.State) { unlessKilled(func() { j.enter(s) }) },
-		Waiting: func(_ context.Context, _ wire.Question, w wire.Waiting) {
-			unlessKilled(func() {
-				j.hear(w)
-				if w.Cause != client.WaitingForCluster {
-					j.checkNotReleased()
-				}
-				if w.Cause != cause {
-					cause = w.Cause
-					l.logf("%s waits for: %s", j, cause)
-				}
-			})
-		},
-		Unconfirmed: func(err error) {
-			unlessKilled(func() {
-				l.logf("%s is unconfirmed: %v", j, err)
-			})
-		},
-		Warn: func(text string) { unlessKilled(func() { l.logf("%s: %s", j, text) }) },
-	}
+}
+
+// checking reports whether the job has a new claim, which it may yet give back.
+func (j *labJob) checking() bool {
+	return j.state == lifecycle.Checking || j.state == lifecycle.Offering
 }
 
 func (j *labJob) enter(s lifecycle.State) {
-	j.lab.logf("%s is %s", j, s)
-	if j.state == lifecycle.Checking && s == lifecycle.Waiting {
+	if j.checking() && s == lifecycle.Waiting {
 		j.recordRefusal()
 	}
 	j.state, j.asking = s, s == lifecycle.Waiting
-	if s == lifecycle.Checking || s == lifecycle.Locking {
+	if j.checking() || s == lifecycle.Locking {
 		j.granted, j.found = time.Now(), slices.Clone(j.machine.processes)
 	}
 }
@@ -178,15 +162,18 @@ func (j *labJob) recordRenewal(sent time.Time) {
 func (j *labJob) recordRefusal() {
 	j.refused = time.Now()
 	j.firstRefused = earlier(j.firstRefused, j.refused)
-	if j.lacksCPUs {
-		j.machine.cpusRefused = time.Now()
+	if j.lacksCPUs != nil {
+		j.lacksCPUs.cpusRefused = time.Now()
 	}
-	j.lacksCPUs = false
+	j.lacksCPUs = nil
+	if s := j.submission; s != nil && !s.devicesDeclined {
+		return
+	}
 	for s := range j.grants[len(j.grants)-1].amounts {
 		if d := j.lab.device(s.provider); d != nil {
 			d.refused, d.blockers = time.Now(), nil
 			// The queue accepts no refusal of a claim that somebody else has released.
-			if j.lab.journal.latest().inventory(s).capacity == 1 && j.checked.After(j.granted) && !j.wasReleased() {
+			if j.lab.journal.latest().inventory(s).capacity == 1 && j.checked.After(j.granted) && !j.wasReleased() && !j.machine.unreachable.since(j.granted) {
 				d.blockers = filter(j.found, func(p *process) bool { return slices.Contains(p.gpus, d) })
 			}
 		}
@@ -207,24 +194,31 @@ func (j *labJob) recordEnd() {
 
 // interrupt is Ctrl-C, or kill -9 of the process that the user started.
 func (j *labJob) interrupt() {
-	if !j.interrupted {
-		j.interrupted = true
-		j.cancel()
-		close(j.signal)
+	if j.interrupted {
+		return
+	}
+	j.interrupted = true
+	for _, p := range j.programs {
+		p.cancel(&job.SignalError{Signal: syscall.SIGINT})
+	}
+	close(j.signal)
+}
+
+// kill ends the job's supervisor, or else its waiter.
+func (j *labJob) kill() {
+	if j.supervisor != nil {
+		j.supervisor.kill()
+	} else {
+		j.submission.waiter.kill()
 	}
 }
 
-// kill ends the job's supervisor without a chance to release anything. The command dies too.
-func (j *labJob) kill() {
-	if !j.alive() {
-		return
-	}
+// die records that the job has ended without a chance to release anything. The command dies too.
+func (j *labJob) die() {
 	j.killed, j.ended = true, time.Now()
 	j.asking = false
-	j.sockets.close()
 	j.interrupt()
 	j.endCommand()
-	j.machine.held = filter(j.machine.held, func(s *lockSet) bool { return s.job != j })
 }
 
 func (j *labJob) endCommand() {
@@ -261,6 +255,9 @@ func (j *labJob) Run(command job.Command, control job.Control) (result job.Resul
 		if j.killed {
 			return
 		}
+		if !j.started.IsZero() {
+			l.fail(atMostOnce, "%s starts a second time", j)
+		}
 		visible := strings.Split(variable(command.Env, "NVIDIA_VISIBLE_DEVICES"), ",")
 		gpus := filter(j.machine.gpus, func(d *device) bool { return slices.Contains(visible, d.uuid()) })
 		j.consumer, j.started = variable(command.Env, job.ConsumerVariable), time.Now()
@@ -272,7 +269,9 @@ func (j *labJob) Run(command job.Command, control job.Control) (result job.Resul
 		j.checkEnvironment(command.Env)
 	})
 	defer l.locked(func() {
-		j.result = result
+		if !j.killed {
+			j.result, j.finished = result, time.Now()
+		}
 		j.endCommand()
 	})
 	control.Started()

@@ -9,6 +9,7 @@ import (
 	"github.com/treenode/treenode/cluster/feed"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/jobid"
 )
 
 // This file records every state that a node applies, and checks each against the one before it. So the
@@ -121,6 +122,8 @@ type change struct {
 	setsTime      bool
 	// These are the consumers that its accepted commands named.
 	resumed, released, ended []string
+	// canceled are the IDs of the jobs that they canceled.
+	canceled []string
 	// releasesUser is set if it removed a user with their claims.
 	releasesUser bool
 	// unclaimed are its changes of the kind tree.ChangedUnclaimed.
@@ -163,9 +166,21 @@ func (c *change) addOp(op tree.Op) {
 		for _, h := range op.Holds {
 			c.ended = append(c.ended, h.Consumer.String())
 		}
+	case tree.CancelJobs:
+		for _, id := range op.Jobs {
+			c.canceled = append(c.canceled, id.String())
+		}
+		for _, claim := range op.Claims {
+			c.canceled = append(c.canceled, tree.JobOf(claim.Consumer).String())
+		}
 	case tree.RemoveUser:
 		c.releasesUser = c.releasesUser || op.Release
 	}
+}
+
+// cancels reports whether the entry has canceled the job of a consumer.
+func (c *change) cancels(consumer string) bool {
+	return slices.Contains(c.canceled, jobid.Of(consumer))
 }
 
 // checkChange checks the claims that an entry has made, changed or removed.
@@ -203,7 +218,7 @@ func (l *lab) checkChange(c *change) {
 		if r := l.requestNamed(l.journal.claims[id].label); r != nil && expired.reported {
 			r.job.mayBeReported = time.Now()
 		}
-		if after.expired[id] == nil && after.claims[id] == nil && (c.releasesUser || slices.Contains(c.released, id)) {
+		if after.expired[id] == nil && after.claims[id] == nil && (c.releasesUser || slices.Contains(c.released, id) || c.cancels(id)) {
 			l.journal.released[id] = time.Now()
 		}
 	}
@@ -229,7 +244,7 @@ func (l *lab) checkChange(c *change) {
 func (l *lab) checkRemoval(c *change, claim *storedClaim) {
 	r := l.requestNamed(claim.label)
 	released := slices.Contains(c.released, claim.id) || c.releasesUser && !slices.Contains(c.ended, claim.id)
-	if released {
+	if released || c.cancels(claim.id) || c.before.state.CanceledBy(mustParse(claim.id)) != "" {
 		l.journal.released[claim.id] = time.Now()
 	}
 	if r == nil {
@@ -245,6 +260,7 @@ func (l *lab) checkRemoval(c *change, claim *storedClaim) {
 	case released && !r.released && (j == nil || j.running() && j.consumer == claim.id):
 		l.fail(undisturbed, "the claim of %s was released, although nobody with the right has asked for that", r)
 	case released:
+	case c.cancels(claim.id) && j.submission != nil && !j.submission.hasRecord(): // as a job of an earlier release
 	case j == nil:
 		if end, _ := r.ends.bounds(time.Now(), l.restoredAt); time.Now().Before(end.Add(-clockError)) && l.timeSteadySince(r.submitted) {
 			l.fail(durable, "%s has ended %v before its end", r, time.Until(end))
@@ -325,7 +341,7 @@ func (l *lab) checkGrant(c *change, r *request, claim *storedClaim, again bool) 
 	for s := range claim.amounts {
 		before, after := c.before.inventory(s), c.after.inventory(s)
 		switch {
-		case after.root != r.machine.name && after.root != licencePool.root:
+		case r.needs()[pool{after.root, s.class}] == 0:
 			l.fail(exclusive, "%s has got %s, which is not on its machine", r, s.provider)
 		case !namesProviders && !l.journal.anySince(l.chosenSince(r), func(b *facts) bool { return b.inventory(s).inService() }):
 			l.fail(accurate, "%s has got %s, which is out of service: %+v", r, s.provider, after)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -57,6 +58,9 @@ type lab struct {
 	lastPID  int
 	// spareTokens are those of the agents that send random transactions, by host.
 	spareTokens map[string]string
+
+	// submissions decides which jobs are submitted, and what their ssh does.
+	submissions *rand.Rand
 
 	byName map[string]*request
 
@@ -322,7 +326,7 @@ func play(p plan, dir string) outcome {
 			entries: []*entry{{facts: &facts{}}}, byIndex: map[position]*entry{}, claims: map[string]*storedClaim{}, released: map[string]time.Time{},
 		},
 	}
-	l.level = p.firstLevel
+	l.level, l.submissions = p.firstLevel, newRandom(p.seed, submitStream)
 	var virtual time.Duration
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.locked(func() {
@@ -465,7 +469,7 @@ func (l *lab) finish() {
 func (l *lab) awaitJobs() {
 	const maxIdle = maxExtraTime + 2*time.Minute
 	for lastStep := time.Now(); l.sleep(time.Second); {
-		alive := filter(l.jobs, (*labJob).alive)
+		alive := filter(l.jobs, (*labJob).hasProgram)
 		if len(alive) == 0 {
 			return
 		}

@@ -145,6 +145,9 @@ func summarize(t *testing.T, n int, total counts) {
 		}
 	}
 	t.Logf("mirrors were compared with the store %d times, %d of them during a fault", total[countMirrored], total[countMirroredFault])
+	for _, what := range submitCounts {
+		t.Logf("%d %s", total[what], what)
+	}
 	table, never := meetings(total)
 	t.Logf("how often each event met each kind of thing in flight:\n%s", table)
 	if n >= coveringHistories && len(never) > 0 {
@@ -158,7 +161,7 @@ func meetings(total counts) (table string, never []string) {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "\t"+strings.Join(kinds, "\t"))
-	for _, e := range slices.Concat(events, accessEvents, scenes, mirrorEvents) {
+	for _, e := range slices.Concat(events, accessEvents, submitEvents, scenes, mirrorEvents) {
 		fmt.Fprint(w, e.name)
 		for _, kind := range kinds {
 			key := meeting(e.name, kind)

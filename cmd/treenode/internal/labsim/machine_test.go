@@ -37,6 +37,7 @@ type machine struct {
 	on        bool
 	stopAgent func()
 	processes []*process
+	programs  []*program // all that it has had
 	held      []*lockSet // the locks that are taken
 	// host and lockFiles are the run directory, which a power cut empties.
 	host      string
@@ -51,6 +52,8 @@ type machine struct {
 	cpusRefused  time.Time // when a job last gave back a claim because its CPUs were locked
 	firstReading time.Time // when the driver answered after the latest boot; heartbeats begin then
 }
+
+func (m *machine) String() string { return m.name }
 
 // device is a GPU.
 type device struct {
@@ -134,12 +137,10 @@ func (m *machine) powerOff() {
 	}
 	m.stopAgent()
 	for _, j := range m.lab.jobs {
-		if j.machine == m {
-			if j.alive() { // a renewal that is stuck must not arrive when the machine is back
-				j.sockets.dropUndelivered()
-				j.lostPower = true
-			}
-			j.kill()
+		for _, p := range filter(j.programs, func(p *program) bool { return p.machine == m && !p.exited }) {
+			p.sockets.dropUndelivered() // a renewal that is stuck must not arrive when the machine is back
+			j.lostPower = j.lostPower || p == j.supervisor
+			p.kill()
 		}
 	}
 	m.on, m.processes, m.held, m.host, m.lockFiles = false, nil, nil, "", nil
@@ -211,9 +212,13 @@ func (m *machine) Sample(ctx context.Context) (*hardware.Machine, error) {
 }
 
 // Check implements lifecycle.Driver.
-func (j *labJob) Check(ctx context.Context, gpus []gpuenv.GPU) ([]gpuenv.GPU, error) {
-	m := j.machine
-	defer m.lab.locked(func() { j.checked = time.Now() })
+func (p *program) Check(ctx context.Context, gpus []gpuenv.GPU) ([]gpuenv.GPU, error) {
+	m := p.machine
+	defer m.lab.locked(func() {
+		if p.isCurrent() {
+			p.job.checked = time.Now()
+		}
+	})
 	gpus = slices.Clone(gpus)
 	return gpus, m.callDriver(ctx, func() {
 		for i := range gpus {
@@ -248,8 +253,8 @@ func (m *machine) Started(pid int) time.Time {
 	if i := slices.IndexFunc(m.processes, func(p *process) bool { return p.pid == pid }); i >= 0 {
 		return m.processes[i].started
 	}
-	if i := slices.IndexFunc(m.lab.jobs, func(j *labJob) bool { return j.pid == pid && j.alive() }); i >= 0 {
-		return m.lab.jobs[i].submitted
+	if p := pickFirst(m.programs, func(p *program) bool { return p.pid == pid && !p.exited }); p != nil {
+		return p.started
 	}
 	return time.Time{}
 }
@@ -273,12 +278,12 @@ func (m *machine) Publish(host string, providers []string, locks bool) error {
 func (m *machine) Holders(providers []string) (holders []agent.LockHolder) {
 	m.lab.mu.Lock()
 	defer m.lab.mu.Unlock()
-	for _, j := range m.lab.jobs {
-		sets := filter(m.held, func(s *lockSet) bool { return s.job == j })
-		if len(sets) == 0 || j.killed {
+	for _, p := range m.programs {
+		sets := filter(m.held, func(s *lockSet) bool { return s.owner == p })
+		if len(sets) == 0 || p.killed {
 			continue
 		}
-		h := agent.LockHolder{Process: gpu.Process{PID: j.pid, User: j.user.name, Program: "treenode run"}, Started: j.submitted, Job: true, RunPID: j.pid}
+		h := agent.LockHolder{Process: gpu.Process{PID: p.pid, User: p.job.user.name, Program: "treenode run"}, Started: p.started, Job: true, RunPID: p.pid}
 		for _, s := range sets {
 			for _, d := range filter(s.devices, func(d devicelock.Device) bool { return d != devicelock.JobMark && !d.Pooled() }) {
 				h.Providers = append(h.Providers, d.Provider)
@@ -297,7 +302,7 @@ func (m *machine) Holders(providers []string) (holders []agent.LockHolder) {
 
 // lockSet is a job's open lock files. It implements lifecycle.Locks.
 type lockSet struct {
-	job              *labJob
+	owner            *program
 	devices, missing []devicelock.Device
 }
 
@@ -312,15 +317,15 @@ func (s *lockSet) share(like devicelock.Device) devicelock.Device {
 }
 
 // Open implements lifecycle.RunDir.
-func (j *labJob) Open(devices []devicelock.Device) (lifecycle.Locks, error) {
-	j.lab.mu.Lock()
-	defer j.lab.mu.Unlock()
-	if len(j.machine.lockFiles) == 0 {
+func (p *program) Open(devices []devicelock.Device) (lifecycle.Locks, error) {
+	p.machine.lab.mu.Lock()
+	defer p.machine.lab.mu.Unlock()
+	if len(p.machine.lockFiles) == 0 {
 		return nil, devicelock.ErrNoLocks
 	}
-	s := &lockSet{job: j}
+	s := &lockSet{owner: p}
 	for _, d := range devices {
-		if slices.Contains(j.machine.lockFiles, d.Provider) {
+		if slices.Contains(p.machine.lockFiles, d.Provider) {
 			s.devices = append(s.devices, d)
 		} else {
 			s.missing = append(s.missing, d)
@@ -330,13 +335,13 @@ func (j *labJob) Open(devices []devicelock.Device) (lifecycle.Locks, error) {
 }
 
 // Host implements lifecycle.RunDir.
-func (j *labJob) Host() (host string, _ error) {
-	j.lab.locked(func() { host = j.machine.host })
+func (p *program) Host() (host string, _ error) {
+	p.machine.lab.locked(func() { host = p.machine.host })
 	return host, nil
 }
 
 // Holders implements lifecycle.RunDir.
-func (*labJob) Holders(string) string { return "a process of another user" }
+func (*program) Holders(string) string { return "a process of another user" }
 
 // Now implements lifecycle.Clock.
 func (*machine) Now() time.Time { return time.Now() }
@@ -362,13 +367,16 @@ func (m *machine) busy(d devicelock.Device, own *lockSet) bool {
 }
 
 func (s *lockSet) TryLock() (busy []devicelock.Device, _ error) {
-	m := s.job.machine
+	p, m := s.owner, s.owner.machine
 	m.lab.locked(func() {
 		busy = filter(s.devices, func(d devicelock.Device) bool { return m.busy(d, s) })
-		if s.job.state == lifecycle.Checking {
-			s.job.lacksCPUs = slices.ContainsFunc(busy, devicelock.Device.Pooled)
+		if p.job.checking() && p.isCurrent() {
+			p.job.lacksCPUs = nil
+			if slices.ContainsFunc(busy, devicelock.Device.Pooled) {
+				p.job.lacksCPUs = m
+			}
 		}
-		if len(busy) == 0 && !s.job.killed && !slices.Contains(m.held, s) {
+		if len(busy) == 0 && !p.killed && !slices.Contains(m.held, s) {
 			m.held = append(m.held, s)
 		}
 	})
@@ -380,9 +388,9 @@ func (m *machine) unlock(s *lockSet) {
 }
 
 func (s *lockSet) Unlock() {
-	s.job.lab.locked(func() {
-		if !s.job.killed { // a dead process makes no system calls
-			s.job.machine.unlock(s)
+	s.owner.machine.lab.locked(func() {
+		if !s.owner.killed { // a dead process makes no system calls
+			s.owner.machine.unlock(s)
 		}
 	})
 }

@@ -43,6 +43,8 @@ type sample struct {
 	status    wire.Status
 	consumers []wire.Consumer
 	unclaimed []wire.Unclaimed
+	// jobs is nil if the cluster keeps no records yet.
+	jobs map[string]wire.Job
 	// entry has the state that status shows.
 	entry *entry
 	// These are read less often. traits is nil if they were not.
@@ -63,6 +65,9 @@ func (s *sample) read(ctx context.Context, c *client.Client, settings bool) (err
 	s.status.Queue.Claims = filter(s.status.Queue.Claims, func(q wire.QueuedClaim) bool { return q.Resources[seatClass] == 0 })
 	ctx = client.WithConsistency(ctx, wire.Session)
 	if s.unclaimed, err = c.ListUnclaimed(ctx, ""); err != nil {
+		return err
+	}
+	if s.jobs, err = readJobs(ctx, c); err != nil {
 		return err
 	}
 	page, err := c.ConsumersPage(ctx, 0, "")
@@ -177,6 +182,7 @@ func (l *lab) compare() {
 	}
 	for _, j := range l.jobs {
 		l.compareJob(j)
+		l.compareRecord(j)
 	}
 	for d := range o.differences {
 		if !o.seen[d] {
@@ -241,6 +247,8 @@ func (l *lab) compareClaims() {
 			l.compareDeadJob(j, c.UUID)
 		case j.consumer != "" && j.consumer != c.UUID, j.asking:
 			l.differs(freed, allowance{j.connectedSince(), lease + 5*time.Second}, "%s has a claim that it does not use, %s", j, c.UUID)
+		case j.state == lifecycle.Offering && !j.submission.waiter.exited && !j.barredSince(j.granted):
+			l.differs(freed, allowance{j.machine.connectedSince(), maxUnusedClaim}, "%s is kept by %s, which does not start", c.UUID, j)
 		}
 	}
 }
@@ -427,6 +435,7 @@ func (l *lab) compareGPU(d *device, entries []wire.GPUStatus) {
 	}
 	if len(processes)+len(claims) == 0 && len(entries) > 0 && !free && entries[0].State != wire.GPUReserved && !inventory.operatorCordon {
 		lag := m.lag()
+		lag.from = later(lag.from, d.refused.Add(atOnce)) // as in wasRefused
 		if inventory.silent {
 			lag.from = later(m.unreachable.last(), l.reconnectedSince())
 			lag.length += silence

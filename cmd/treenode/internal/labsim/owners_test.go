@@ -14,8 +14,9 @@ import (
 
 var earlyJobEvent = event{"an administrator's job meets an upgrade", 1, 1, changeEarlyAdministrator}
 
-// lastReleaseSeed selects the histories that start at the level of the last release; see seedCycle.
-const lastReleaseSeed = 1
+// levelNineSeed selects the histories that start at log level 9; see seedCycle. Half of those with lastReleaseSeed
+// start at the level of the last release, which keeps no records of jobs.
+const levelNineSeed, lastReleaseSeed = 1, 6
 
 // addUpgradeSteps sets the level at which the nodes start.
 func (p *plan) addUpgradeSteps() {
@@ -24,9 +25,12 @@ func (p *plan) addUpgradeSteps() {
 	case p.upgrades:
 		p.firstLevel = previousLevel
 		p.steps = append(p.steps, step{event: &earlyJobEvent, stream: stream})
-	case p.seed%seedCycle == lastReleaseSeed:
+	case p.seed%seedCycle == levelNineSeed:
 		p.firstLevel = fsm.LevelLab
 		p.steps = append(p.steps, step{event: &upgradeEvent, stream: stream, needed: true})
+	case p.seed%(2*seedCycle) == lastReleaseSeed:
+		p.firstLevel = fsm.LevelJobs
+		p.steps = append(p.steps, step{at: 5 * time.Second, event: &upgradeEvent, stream: stream, needed: true})
 	}
 }
 

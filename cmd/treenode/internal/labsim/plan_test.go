@@ -12,9 +12,10 @@ import (
 type plan struct {
 	seed                    uint64
 	nodes, machines, people int
-	fair                    bool // the order of the queue
-	upgrades                bool // the nodes begin at previousLevel
-	firstLevel              int  // the log level at which they begin, or 0 for the present one
+	fair                    bool    // the order of the queue
+	upgrades                bool    // the nodes begin at previousLevel
+	firstLevel              int     // the log level at which they begin, or 0 for the present one
+	submitShare             float64 // of the jobs that could be submitted instead of run
 	longestJob              time.Duration
 	steps                   []step
 }
@@ -45,6 +46,7 @@ func newPlan(seed uint64) plan {
 	p.fair = seed%2 == 1
 	p.addAccessSteps()
 	p.addScenes()
+	p.addSubmitSteps(at)
 	p.addUpgradeSteps()
 	p.addBootScene(at)
 	p.addMirrorStep()

@@ -28,6 +28,7 @@ const (
 	placeKept   promise = "Place kept"
 	served      promise = "Served"
 	authorized  promise = "Authorized"
+	atMostOnce  promise = "At most once"
 )
 
 const (
@@ -230,6 +231,8 @@ func (j *labJob) checkStop(stop job.Stop) {
 		return
 	}
 	switch {
+	case stop.Result.Cause == job.Canceled:
+		j.checkCanceled(stop, hardEnd)
 	case stop.Result.Code != job.CodeExpired:
 		l.fail(undisturbed, "%s is out of time, and exits with %d; want %d", j, stop.Result.Code, job.CodeExpired)
 	case end.IsZero() || now.Before(end.Add(-slack)) && steady:
@@ -264,7 +267,8 @@ func (j *labJob) checkFailure(err error) {
 	coded, _ := errors.AsType[*lifecycle.Error](err)
 	_, tooLong := errors.AsType[*lifecycle.DurationError](err)
 	switch {
-	case j.interrupted, j.holder().wasReleased(), j.mayStopWaiting(err), j.mayLoseClaimAtRemoval(coded):
+	case j.interrupted, j.holder().wasReleased(), j.mayStopWaiting(err), j.mayLoseClaimAtRemoval(coded), j.stopAsked && isCancellation(err):
+	case j.submission != nil && j.submission.mayFail(err):
 	case j.claim != nil:
 		if !j.mayNotUseClaim(err) {
 			l.fail(undisturbed, "%s cannot use its claim: %v", j, err)

@@ -1,6 +1,7 @@
 package labsim
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -14,8 +15,10 @@ type request struct {
 	job  *labJob // nil for a timed claim
 
 	// What was asked for.
-	user       *person
+	user *person
+	// machine is where it runs. A submitted job is on its waiter's machine until another has taken its claim over.
 	machine    *machine
+	eligible   []*machine // where a submitted job may run
 	gpus, cpus int64
 	licence    bool
 	named      []*device // set if a timed claim names its providers
@@ -83,7 +86,8 @@ func (r *request) claimIn(b *facts) *storedClaim {
 
 // wasReleased reports whether somebody's release has ended the request's latest claim.
 func (r *request) wasReleased() bool {
-	if !r.released || len(r.grants) == 0 {
+	asked := r.released || (r.job != nil && r.job.stopAsked)
+	if !asked || len(r.grants) == 0 {
 		return false
 	}
 	_, ok := r.lab.journal.released[r.grants[len(r.grants)-1].id]
@@ -98,13 +102,30 @@ func (r *request) resources() map[string]int64 {
 	return resources
 }
 
+// places returns the machines on which the request may get its claim.
+func (r *request) places() []*machine {
+	if r.eligible != nil {
+		return r.eligible
+	}
+	return []*machine{r.machine}
+}
+
+// needs returns what the request may take of each pool, on any of its places.
 func (r *request) needs() map[pool]int64 {
 	needs := map[pool]int64{}
+	for _, m := range r.places() {
+		maps.Copy(needs, r.needsOn(m))
+	}
+	return needs
+}
+
+func (r *request) needsOn(m *machine) map[pool]int64 {
+	needs := map[pool]int64{}
 	if r.gpus > 0 {
-		needs[pool{r.machine.name, gpuClass}] = r.gpus
+		needs[pool{m.name, gpuClass}] = r.gpus
 	}
 	if r.cpus > 0 {
-		needs[pool{r.machine.name, cpuClass}] = r.cpus
+		needs[pool{m.name, cpuClass}] = r.cpus
 	}
 	if r.licence {
 		needs[licencePool] = 1

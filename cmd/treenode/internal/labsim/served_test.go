@@ -34,18 +34,22 @@ func (o queueState) offered(s inventory) bool {
 // wasRefused reports whether a job has lately refused a GPU or CPUs, or may be refusing them now.
 func (o queueState) wasRefused(s inventory) bool {
 	if m := pickFirst(o.lab.machines, func(m *machine) bool { return m.name == s.root }); m != nil && s.class == cpuClass {
-		refusing := slices.ContainsFunc(o.lab.jobs, func(j *labJob) bool { return j.alive() && j.machine == m && j.lacksCPUs })
+		refusing := slices.ContainsFunc(o.lab.jobs, func(j *labJob) bool { return j.alive() && j.lacksCPUs == m })
 		return refusing || time.Since(m.cpusRefused) < twoHeartbeats+atOnce
 	}
 	d := o.lab.device(s.provider)
 	return d != nil && (time.Since(d.refused) < twoHeartbeats+atOnce || slices.ContainsFunc(o.lab.jobs, func(j *labJob) bool {
-		return j.alive() && j.state == lifecycle.Checking && j.checked.After(j.granted) && j.grants[len(j.grants)-1].amounts[s.slot] > 0
+		return j.alive() && j.checking() && j.checked.After(j.granted) && j.grants[len(j.grants)-1].amounts[s.slot] > 0
 	}))
 }
 
 // fits reports whether r fits beside the claims that count.
 func (o queueState) fits(r *request, usable func(inventory) bool, counts func(*storedClaim) bool) bool {
-	for p, amount := range r.needs() {
+	return slices.ContainsFunc(r.places(), func(m *machine) bool { return o.fitsOn(m, r, usable, counts) })
+}
+
+func (o queueState) fitsOn(m *machine, r *request, usable func(inventory) bool, counts func(*storedClaim) bool) bool {
+	for p, amount := range r.needsOn(m) {
 		if o.room(p, usable, counts) < amount {
 			return false
 		}
@@ -185,8 +189,12 @@ func (o queueState) setAside(q quota, ahead []*request) (sum int64) {
 	return sum
 }
 
-// returning reports whether the queue may still keep a refused claim for r, even if r is not in the queue.
-func (r *request) returning() bool { return time.Since(r.refused) < poll+atOnce }
+// returning reports whether the queue may still keep a refused claim for r, even if r is not in the queue. It is
+// also true while r avoids what it has refused.
+func (r *request) returning() bool {
+	revokes := r.job != nil && r.job.state == lifecycle.Offering && r.alive() && !r.refused.Before(r.job.granted)
+	return time.Since(r.refused) < poll+atOnce || revokes || r.mayAvoid()
+}
 
 // unsettled reports whether the person's waiters may still be known by an earlier account.
 func (p *person) unsettled() bool { return p.changing.since(time.Now().Add(-poll - absence)) }
@@ -224,7 +232,12 @@ func (o queueState) mustStart(r *request, ahead []*request) bool {
 		return false
 	}
 	ahead = filter(ahead, func(first *request) bool { return o.mayReserve(first, r) })
-	for p, amount := range r.needs() {
+	return slices.ContainsFunc(r.places(), func(m *machine) bool { return o.fitsBehind(r.needsOn(m), ahead) })
+}
+
+// fitsBehind reports whether there is room for some needs, whatever the requests ahead reserve.
+func (o queueState) fitsBehind(needs map[pool]int64, ahead []*request) bool {
+	for p, amount := range needs {
 		var reserved, rivals int64
 		for _, first := range ahead {
 			reserved += first.needs()[p]
@@ -254,7 +267,7 @@ func (r *request) present() bool {
 	// The first response after an absence only tells the client to ask again.
 	connected := r.heard.After(later(lastFault, r.refused)) && now.Sub(r.heard) < poll+clockError && now.Sub(r.returned) > clockError
 	ending := r.wait >= 0 && now.Sub(r.submitted) > r.wait-atOnce
-	return r.waiting() && connected && !ending && !r.user.unsettled() && !r.barredSince(r.heard) && r.claimIn(l.journal.latest().facts) == nil
+	return r.waiting() && connected && !ending && !r.mayAvoid() && !r.user.unsettled() && !r.barredSince(r.heard) && r.claimIn(l.journal.latest().facts) == nil
 }
 
 // compareServed checks each waiter of a sample against those that may be ahead of it.
@@ -351,7 +364,7 @@ func (l *lab) compareReason(o queueState, r *request, q wire.QueuedClaim, ahead 
 	var wrong bool
 	switch q.Reason {
 	case wire.BecauseOutOfService:
-		wrong = inService && !o.withholds(r.machine)
+		wrong = inService && !slices.ContainsFunc(r.places(), o.withholds)
 	case wire.BecauseLimit:
 		wrong = o.withinLimits(r, ahead)
 	case wire.BecauseRoom:
@@ -377,15 +390,12 @@ func (o queueState) withholds(m *machine) bool {
 // compareReservation checks what is shown as reserved for a waiter, and its expected start.
 func (l *lab) compareReservation(o queueState, r *request, q wire.QueuedClaim, ahead []*request) {
 	var kept, free int64
-	for _, d := range r.machine.gpus {
-		for _, g := range l.observer.entries(d) {
-			if g.Reservation != nil && g.Reservation.ID == q.ID {
-				kept += g.Count
-			}
-			if s := o.inventory(slot{g.Name, gpuClass}); isFree(g) && s.capacity == 1 && o.offered(s) {
-				free++
-			}
-		}
+	// The queue may choose any machine that is large enough, so each must leave something free.
+	leavesFree := true
+	for _, m := range r.places() {
+		keptHere, freeHere := o.reservedAndFree(m, q.ID)
+		kept, free = kept+keptHere, free+freeHere
+		leavesFree = leavesFree && (freeHere > 0 || !o.fitsOn(m, r, inventory.inService, noClaim))
 	}
 	if kept > r.gpus {
 		l.differs(served, l.queueLag(), "%s waits for %d GPUs, and %d are reserved for it", r, r.gpus, kept)
@@ -394,9 +404,24 @@ func (l *lab) compareReservation(o queueState, r *request, q wire.QueuedClaim, a
 	if slices.ContainsFunc(ahead, r.competes) || !o.reserves(r, ahead) {
 		return
 	}
-	if kept < r.gpus && free > 0 {
+	if kept < r.gpus && leavesFree {
 		l.differs(served, l.queueLag(), "%s is first in line, and has %d of its %d GPUs reserved while %d are free", r, kept, r.gpus, free)
 	}
+}
+
+// reservedAndFree counts a machine's GPUs that are shown as reserved for a waiter, and as free.
+func (o queueState) reservedAndFree(m *machine, id string) (kept, free int64) {
+	for _, d := range m.gpus {
+		for _, g := range o.lab.observer.entries(d) {
+			if g.Reservation != nil && g.Reservation.ID == id {
+				kept += g.Count
+			}
+			if s := o.inventory(slot{g.Name, gpuClass}); isFree(g) && s.capacity == 1 && o.offered(s) {
+				free++
+			}
+		}
+	}
+	return kept, free
 }
 
 // compareExpectedStart checks that a waiter is not expected before the declared ends leave room for it, and no later
@@ -436,7 +461,7 @@ func (o queueState) reserves(r *request, ahead []*request) bool {
 	refused := slices.ContainsFunc(append([]*request{r}, ahead...), func(other *request) bool {
 		return other.competes(r) && time.Since(other.refused) < refusalReserves+atOnce
 	})
-	return !o.withholds(r.machine) && !refused && o.fits(r, inventory.inService, noClaim) && o.withinLimits(r, ahead)
+	return !slices.ContainsFunc(r.places(), o.withholds) && !refused && o.fits(r, inventory.inService, noClaim) && o.withinLimits(r, ahead)
 }
 
 // cameBefore reports whether r must have the earlier ticket.
@@ -631,15 +656,23 @@ func (o queueState) mayWaitForNested(first *request, ahead []*request) bool {
 	return len(ahead) > 0 || len(o.quotasOf(first)) > 0 || !o.fits(first, o.offered, isOuter)
 }
 
-// takesFrom reports whether first lacks more of some pool with a claim than without.
+// takesFrom reports whether first lacks more of some pool with a claim than without, whichever machine the queue
+// has chosen for it.
 func (o queueState) takesFrom(claim *storedClaim, first *request) bool {
-	with := o.edited(claim.id, claim)
-	for p, amount := range first.needs() {
-		if left := with.room(p, inventory.inService, everyClaim); left < amount && left < o.room(p, inventory.inService, everyClaim) {
-			return true
-		}
+	with := queueState{o.edited(claim.id, claim), o.lab, o.now}
+	if o.fits(first, inventory.inService, everyClaim) {
+		return !with.fits(first, inventory.inService, everyClaim)
 	}
-	return false
+	takesOn := func(m *machine) bool {
+		for p, amount := range first.needsOn(m) {
+			if left := with.room(p, inventory.inService, everyClaim); left < amount && left < o.room(p, inventory.inService, everyClaim) {
+				return true
+			}
+		}
+		return false
+	}
+	spares := func(m *machine) bool { return o.fitsOn(m, first, inventory.inService, noClaim) && !takesOn(m) }
+	return slices.ContainsFunc(first.places(), takesOn) && !slices.ContainsFunc(first.places(), spares)
 }
 
 // takesRefused reports whether a claim without an end takes a GPU of the claim that first has refused, which is
@@ -650,7 +683,7 @@ func (o queueState) takesRefused(r *request, claim *storedClaim, first *request,
 		return false
 	}
 	refused := first.grants[len(first.grants)-1]
-	whole := first.gpus == int64(len(first.machine.gpus)) // otherwise it may have been given other GPUs
+	whole := len(first.places()) == 1 && first.gpus == int64(len(first.places()[0].gpus)) // otherwise it may have been given other GPUs
 	return whole && slices.ContainsFunc(o.inventories, func(s inventory) bool {
 		return s.class == gpuClass && s.capacity == 1 && claim.amounts[s.slot] > 0 && refused.amounts[s.slot] > 0
 	})

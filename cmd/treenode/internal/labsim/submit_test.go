@@ -1,0 +1,104 @@
+package labsim
+
+import (
+	"testing"
+	"time"
+)
+
+// This file decides when a history submits and cancels jobs.
+
+const (
+	submitStream = 1 << 23
+	// submitSeeds is set in the seeds of the histories that submit most of their jobs.
+	submitSeeds = 1 << 41
+
+	defaultSubmitHistories = 24
+
+	countSubmitted = "submitted jobs started"
+	countMoved     = "of them started on another machine than their waiter's"
+	countDeclined  = "connections for an offer were refused"
+	countTooLate   = "machines declined an offer without the waiter hearing of it"
+	countUnheard   = "machines took an offer without the waiter hearing of it"
+	countCanceled  = "running jobs were stopped by a cancellation"
+	countRecords   = "records of ended jobs were judged"
+	countDelivered = "outcomes were delivered after an outage"
+)
+
+// submitCounts must each happen in the default histories of TestSubmitted.
+var submitCounts = []string{countSubmitted, countMoved, countDeclined, countTooLate, countUnheard, countCanceled, countRecords, countDelivered}
+
+var submitEvents = []event{
+	{"submit", 1, 1, func(a *action) { a.submit(a.newJob(), true) }},
+	{"cancel a job", 2, 1, cancelJob},
+}
+
+var submitScenes = []event{
+	{"end during an outage", 1, 1, endDuringOutage},
+	{"restore under submitted jobs", 1, 1, restoreUnderSubmitted},
+	{"line of submitted jobs", 1, 1, lineOfSubmitted},
+}
+
+// TestSubmitted plays histories as TestLab does, but submits most jobs.
+func TestSubmitted(t *testing.T) { playSeeds(t, submitSeeds, defaultSubmitHistories, submitCounts) }
+
+// addSubmitSteps adds steps until end. They have their own random stream, and take no step away from the other events.
+func (p *plan) addSubmitSteps(end time.Duration) {
+	r := newRandom(p.seed, submitStream+1)
+	add := func(at time.Duration, e *event) {
+		p.steps = append(p.steps, step{at: at, event: e, stream: submitStream + uint64(len(p.steps))}) //nolint:gosec // small
+	}
+	p.submitShare = pick(r, []float64{0, 0, 0.3})
+	steps := r.IntN(5)
+	if p.seed&submitSeeds != 0 {
+		p.submitShare, steps = 0.8, steps+3
+	}
+	enabled := subset(r, submitEvents)
+	for range steps {
+		add(between(r, 0, end+time.Second), pick(r, enabled))
+	}
+	if p.submitShare > 0 {
+		add(between(r, 0, 5*time.Second), pick(r, subset(r, submitScenes)))
+	}
+}
+
+// endDuringOutage lets a submitted job end while it cannot reach the cluster.
+func endDuringOutage(a *action) {
+	j := a.newJob()
+	j.length = between(a.Rand, 3*time.Second, 2*lease)
+	a.submit(j, true)
+	if j.submission == nil {
+		return
+	}
+	for i := 0; i < 30 && j.started.IsZero(); i++ {
+		a.sleep(time.Second)
+	}
+	if length := j.length + between(a.Rand, lease, 4*lease); a.IntN(2) == 0 {
+		a.cutMachine(j.machine, length)
+	} else {
+		a.maintain(func() { a.restart(a.members(), false, length) })
+	}
+}
+
+// restoreUnderSubmitted restores a backup while submitted jobs run and wait. It has the records of some of them.
+func restoreUnderSubmitted(a *action) {
+	for i := range 4 {
+		if i == 2 {
+			restore := &action{a.lab, newRandom(a.seed, a.Uint64()), "back up and restore"}
+			a.background(func() { backUpAndRestore(restore) })
+			a.sleep(time.Second)
+		}
+		a.submit(a.sceneJob(a.wholeMachine(), between(a.Rand, 10*time.Second, time.Minute), 0), i%2 == 0)
+		a.sleep(time.Second)
+	}
+}
+
+// lineOfSubmitted queues a user's jobs for one machine, so that a job whose offer fails has others behind it.
+func lineOfSubmitted(a *action) {
+	user := pick(a.Rand, a.people)
+	for range 5 {
+		j := a.sceneJob(a.wholeMachine(), 15*time.Second, 0)
+		j.user = user
+		a.submit(j, false)
+		a.sleep(500 * time.Millisecond)
+	}
+}
