@@ -248,6 +248,12 @@ func dump(s *State) string {
 	for r := range s.ExpiredClaims() {
 		fmt.Fprintf(&b, "expired %+v\n", r)
 	}
+	for j := range s.Jobs() {
+		fmt.Fprintf(&b, "job %+v of %v\n", *j, s.JobTotals())
+	}
+	for r := range s.CancellationRecords() {
+		fmt.Fprintf(&b, "cancellation %+v\n", r)
+	}
 	for r := range s.UnclaimedRecords() {
 		fmt.Fprintf(&b, "unclaimed %+v\n", r)
 	}

@@ -190,6 +190,9 @@ func TestHistoriesCoverAllOpsAndCodes(t *testing.T) {
 		if op == "hand_over" { // it needs newer rules than these histories have; see TestHandOverSucceedsOnce
 			continue
 		}
+		if strings.Contains(op, "_job") { // the model has no records; see TestJobHistories
+			continue
+		}
 		if accepted[op] == 0 || refusedKinds[op] == 0 && op != "end_holds" && op != "silence" { // these are never rejected
 			t.Errorf("%s: %d accepted, %d refused", op, accepted[op], refusedKinds[op])
 		}

@@ -99,6 +99,10 @@ var kindsOf = map[string][]Op{
 	"SetOperator":         {SetOperator{}},
 	"SetLastSeen":         {SetLastSeen{}},
 	"HandOver":            {HandOver{}},
+	"SubmitJob":           {SubmitJob{}},
+	"StartJob":            {StartJob{}},
+	"EndJob":              {EndJob{}},
+	"CancelJobs":          {CancelJobs{}},
 	"AdoptClaims":         {AdoptClaims{}},
 	"SetHoldTerms":        {SetHoldTerms{}},
 	"Resume":              {Resume{}},
@@ -116,7 +120,7 @@ func TestKinds(t *testing.T) {
 		"remove_resources", "raise_generations", "add_standard_names", "name_aggregate", "name_consumer", "set_traits", "add_traits", "remove_traits",
 		"cordon", "uncordon", "hold", "end_holds", "set_limit", "silence", "set_details", "set_user_limit",
 		"add_user", "found_users", "update_user", "set_user_token", "remove_user", "resume", "set_unclaimed", "hold_terms",
-		"add_user_token", "set_operator", "adopt", "last_seen", "hand_over",
+		"add_user_token", "set_operator", "adopt", "last_seen", "hand_over", "submit_job", "start_job", "end_job", "cancel_jobs",
 	}
 	got := everyKind(t)
 	slices.Sort(got)

@@ -19,6 +19,7 @@ func TestRejections(t *testing.T) {
 		CodeFault:        true,                                                    // fault_test.go
 		CodeUserNotFound: true, CodeUserExists: true, CodeLastAdministrator: true, // user_test.go
 		CodeTokenRevoked: true, CodeAccountChanged: true, // people_test.go
+		CodeCanceled: true, CodeTooManyJobs: true, // job_test.go
 		// Package fsm returns these.
 		CodeRequestIDReused: true, CodeRequestIDExpired: true, CodeRequestIDInFuture: true, CodeGivenUp: true,
 	}
@@ -83,5 +84,5 @@ func TestCodes(t *testing.T) {
 	}
 	equal(t, "an unknown code", Code(999).String(), "code_999")
 	equal(t, "code zero", Code(0).String(), "code_0")
-	equal(t, "codes", len(seen), 34)
+	equal(t, "codes", len(seen), 36)
 }
