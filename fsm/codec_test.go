@@ -20,7 +20,7 @@ func (f *filler) fill(t testing.TB, v reflect.Value) {
 	f.n++
 	// Enums have few values; use one other than zero.
 	switch v.Interface().(type) {
-	case tree.ChangeMode, tree.PutMode:
+	case tree.ChangeMode, tree.PutMode, tree.JobState:
 		v.SetUint(2)
 		return
 	case tree.NameOf:
@@ -56,6 +56,8 @@ func (f *filler) fill(t testing.TB, v reflect.Value) {
 		v.SetString(strings.Repeat("x", int(f.n%5)) + string(rune('a'+f.n%26)) + string(rune('α'+f.n/26)))
 	case reflect.Int, reflect.Int64:
 		v.SetInt(1000*f.n - 2000*f.n*(f.n%2)) // every second one negative
+	case reflect.Uint8:
+		v.SetUint(uint64(100 + f.n%100)) //nolint:gosec // positive
 	case reflect.Uint16, reflect.Uint32, reflect.Uint64:
 		v.SetUint(uint64(300 + f.n)) //nolint:gosec // positive
 	case reflect.Bool:

@@ -289,6 +289,10 @@ func opSamples() []opSample {
 		{"record an operator", tree.SetOperator{User: "user", Operator: true}},
 		{"set when a claim was last seen", tree.SetLastSeen{Claims: []tree.LastSeen{{Consumer: uuid(103), At: start}}}},
 		{"adopt a claim", tree.AdoptClaims{User: "user", Consumers: []tree.UUID{uuid(103)}}},
+		{"submit a job", tree.SubmitJob{Job: tree.JobSpec{ID: 1}}},
+		{"start a job", tree.StartJob{Job: tree.JobSpec{ID: tree.JobOf(uuid(102)), Name: "train"}, Consumer: uuid(102)}},
+		{"end a job", tree.EndJob{Job: tree.JobSpec{ID: 1}, State: tree.JobFailed, ExitCode: 1}},
+		{"cancel a job", tree.CancelJobs{By: "ann", Claims: []tree.CanceledClaim{{Consumer: uuid(102)}}}},
 		{"remove a user", tree.RemoveUser{Name: "user", Release: true}},
 	}
 }

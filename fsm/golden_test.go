@@ -78,6 +78,9 @@ func goldenOps() []tree.Op {
 	}
 	devices := []tree.Device{{Class: "PCI_DEVICE", Identifier: "0000:01", Metadata: `{"a":1}`}, {Class: "CUSTOM_PMEM"}}
 	traits, none := []string{"CUSTOM_FAST", "HW_CPU_X86_AVX"}, []tree.UUID(nil)
+	job := tree.JobSpec{
+		ID: 0xee000000, Project: "ml", User: "ann", Name: "sweep", Login: "eva", Host: "login-1", Command: "python train.py", Wants: "PGPU=1", Log: "/home/eva/1.log",
+	}
 	return []tree.Op{
 		tree.CreateProvider{UUID: uuid(1), Name: "host", Parent: ref(2, "rack")},
 		tree.RemoveProvider{Provider: ref(1, "host"), Subtree: true},
@@ -133,6 +136,10 @@ func goldenOps() []tree.Op {
 		tree.AdoptClaims{User: "ann", Consumers: []tree.UUID{uuid(20), uuid(21)}},
 		tree.SetLastSeen{Claims: []tree.LastSeen{{Consumer: uuid(20), At: start}}},
 		tree.HandOver{Consumer: uuid(20), From: 7, To: 1<<52 + 1},
+		tree.SubmitJob{Job: job},
+		tree.StartJob{Job: job, Consumer: uuid(20), Machine: "gpu-1"},
+		tree.EndJob{Job: job, Consumer: uuid(20), Machine: "gpu-1", State: tree.JobFailed, ExitCode: 137, Reason: "no memory", Waited: 1, Ran: 3_600_000_000, Ago: 300},
+		tree.CancelJobs{By: "ann", Jobs: []tree.JobID{job.ID, 1}, Claims: []tree.CanceledClaim{{Consumer: uuid(20), Release: true}, {Consumer: uuid(21)}}},
 	}
 }
 
@@ -251,7 +258,7 @@ func TestGolden(t *testing.T) {
 		}
 	}
 
-	for suffix, small := range map[string]*View{"": smallView(t), "_rules": smallViewSecondRules(t), "_names": smallViewWithNames(t), "_cordons": smallViewWithCordons(t), "_people": smallViewWithPeople(t), "_users": smallViewWithUsers(t), "_jobs": smallViewWithJobs(t), "_gaps": smallViewWithGaps(t), "_resumes": smallViewWithResumes(t), "_holders": smallViewWithHolders(t), "_limits": smallViewWithLimits(t), "_pulses": smallViewWithPulses(t)} {
+	for suffix, small := range map[string]*View{"": smallView(t), "_rules": smallViewSecondRules(t), "_names": smallViewWithNames(t), "_cordons": smallViewWithCordons(t), "_people": smallViewWithPeople(t), "_users": smallViewWithUsers(t), "_jobs": smallViewWithJobs(t), "_gaps": smallViewWithGaps(t), "_resumes": smallViewWithResumes(t), "_holders": smallViewWithHolders(t), "_records": smallViewWithRecords(t), "_limits": smallViewWithLimits(t), "_pulses": smallViewWithPulses(t)} {
 		want := checked(t, "snapshot"+suffix, snapshot(t, small))
 		v, err := ReadSnapshot(bytes.NewReader(want))
 		if err != nil {

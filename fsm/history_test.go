@@ -56,6 +56,11 @@ func newHistory(t testing.TB, r *rand.Rand, n, level int) *history {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if level >= LevelRecords { // the histories of package tree lack records
+			if err := h.m.View().Tree.Check(); err != nil {
+				t.Fatalf("after command %d: got %v, want a valid state", len(h.commands), err)
+			}
+		}
 		if results[0].Refused == nil {
 			h.missing = slices.DeleteFunc(h.missing, func(kind opKind) bool { return kind == l.kind })
 		}
@@ -106,6 +111,9 @@ func (h *history) canHappen(kind opKind) bool {
 	if kind == kindOf(tree.HandOver{}) {
 		return h.level >= LevelJobs
 	}
+	if kind >= kindOf(tree.SubmitJob{}) {
+		return h.level >= LevelRecords
+	}
 	return h.level >= LevelLab || kind != kindOf(tree.Resume{}) && kind != kindOf(tree.SetHoldTerms{})
 }
 
@@ -131,9 +139,45 @@ func (h *history) provider() tree.Ref {
 func (h *history) consumer() tree.UUID {
 	c, ok := choose(h.r, h.m.View().Tree.Consumers(tree.UUID{}))
 	if !ok || h.r.Intn(2) == 0 {
-		return uuid(100 + h.r.Intn(20))
+		return h.anyConsumer()
 	}
 	return c.UUID()
+}
+
+// anyConsumer returns a UUID from a small set. If the history has records, every two belong to one job, and the
+// jobs change over time, since each starts only once.
+func (h *history) anyConsumer() tree.UUID {
+	n := h.r.Intn(20)
+	consumer := uuid(100 + n)
+	if h.level >= LevelRecords {
+		consumer[1], consumer[3] = byte(len(h.commands)/200), byte(n/2) //nolint:gosec // small numbers
+	}
+	return consumer
+}
+
+// jobOp returns an operation on the records of jobs. It usually concerns a leased claim.
+func (h *history) jobOp(kind opKind) tree.Op {
+	consumer := h.consumer()
+	if r, ok := choose(h.r, h.m.View().Tree.HolderRecords()); ok && h.r.Intn(4) > 0 {
+		consumer = r.Consumer
+	}
+	job := tree.JobSpec{ID: tree.JobOf(consumer), Project: pick(h.r, "", "p"), User: pick(h.r, "", "u"), Name: pick(h.r, "", "a", "b")}
+	switch kind {
+	case 44:
+		job.ID += pick[tree.JobID](h.r, 0, 0, 100)
+		return tree.SubmitJob{Job: job}
+	case 45:
+		return tree.StartJob{Job: job, Consumer: consumer, Machine: h.name()}
+	case 46:
+		end := tree.EndJob{Job: job, Consumer: pick(h.r, consumer, tree.UUID{}), State: pick(h.r, tree.JobDone, tree.JobFailed, tree.JobTimeout), Ran: 5, Ago: 2}
+		if end.State == tree.JobFailed {
+			end.ExitCode = 1
+		}
+		return end
+	}
+	return tree.CancelJobs{By: "ann", Jobs: []tree.JobID{job.ID + pick[tree.JobID](h.r, 0, 100)}, Claims: some(h, 1, func() tree.CanceledClaim {
+		return tree.CanceledClaim{Consumer: h.consumer(), Release: h.r.Intn(2) == 0}
+	})}
 }
 
 // allocation usually refers to an existing inventory.
@@ -254,7 +298,12 @@ func (h *history) op() tree.Op {
 	} else if len(h.missing) > 0 && h.r.Intn(4) == 0 { // some kinds are seldom accepted
 		kind = pick(h.r, h.missing...)
 	}
+	if kind >= kindOf(tree.SubmitJob{}) && h.level < LevelRecords {
+		return h.op()
+	}
 	switch kind {
+	case 44, 45, 46, 47:
+		return h.jobOp(kind)
 	case 1:
 		return tree.CreateProvider{UUID: h.fresh(), Name: h.name(), Parent: h.parent()}
 	case 2:

@@ -246,3 +246,25 @@ func smallViewWithHolders(t testing.TB) *View {
 	v.Tree = state
 	return v
 }
+
+// smallViewWithRecords is smallViewWithHolders with a waiting job, a failed one, and a running one that was canceled.
+func smallViewWithRecords(t testing.TB) *View {
+	t.Helper()
+	v := smallViewWithHolders(t)
+	running := tree.JobSpec{
+		ID: tree.JobOf(uuid(900)), Project: "ml", User: "ann", Name: "sweep", Login: "eva", Host: "login-1", Command: "python", Wants: "PGPU=1", Log: "/1.log",
+	}
+	state, _, err := v.Tree.WithRules(tree.RulesSeventh).Apply(start+8, tree.Txn{Ops: []tree.Op{
+		tree.SubmitJob{Job: tree.JobSpec{ID: 1}},
+		tree.EndJob{
+			Job: tree.JobSpec{ID: 2}, Consumer: tree.UUID{3: 2}, Machine: "gpu-2", State: tree.JobFailed, ExitCode: 137, Reason: "no memory", Waited: 3, Ran: 2, Ago: 1,
+		},
+		tree.StartJob{Job: running, Consumer: uuid(900), Machine: "gpu-1"},
+		tree.CancelJobs{By: "root", Jobs: []tree.JobID{running.ID}},
+	}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	v.Tree = state
+	return v
+}

@@ -30,6 +30,8 @@ func TestRecordsRoundTrip(t *testing.T) {
 	roundTrip(t, snapshotHeader{1000, start, later, uuid(7), nil, uuid(8), "other", TicketKey{[16]byte{1}, start}}, (*codec).headerWithJobs)
 	roundTrip(t, filled[tree.ExpiredClaim](t), (*codec).expiredClaim)
 	roundTrip(t, filled[tree.UnclaimedRecord](t), (*codec).unclaimedRecord)
+	roundTrip(t, filled[tree.Job](t), (*codec).job)
+	roundTrip(t, filled[tree.CancellationRecord](t), (*codec).cancellation)
 	later.ResumableFrom = 0 // older headers lack it
 	first := later
 	first.Rules = tree.RulesFirst
@@ -42,7 +44,7 @@ func TestRecordsRoundTrip(t *testing.T) {
 	roundTrip(t, snapshotHeader{1000, start, first, uuid(7), tokens, tree.UUID{}, "", TicketKey{}}, (*codec).headerWithTokens)
 	roundTrip(t, snapshotHeader{1000, start, later, uuid(7), tokens, uuid(8), "other", TicketKey{}}, (*codec).headerWithRules)
 	roundTrip(t, storedResult{id: uuid(1), fingerprint: fingerprint{0: 1, 15: 2}, index: 3000, revision: 4000, outcome: []byte("outcome")}, (*codec).storedResult)
-	roundTrip(t, recordCounts{0, 1, 2, 300, 4, 5, 6}, (*codec).counts)
+	roundTrip(t, recordCounts{0, 1, 2, 300, 4, 5, 6}, snapshotFormats[snapshotVersion].counts)
 }
 
 func TestSnapshotRoundTrips(t *testing.T) {

@@ -98,7 +98,7 @@ func recount(all []record) []record {
 		}
 	}
 	all = slices.Clone(all)
-	all[len(all)-1] = record{recordFooter, bytesOf(counts, (*codec).counts)}
+	all[len(all)-1] = record{recordFooter, bytesOf(counts, snapshotFormats[snapshotVersion].counts)}
 	return all
 }
 
@@ -237,7 +237,7 @@ func TestSnapshotInvalidRecords(t *testing.T) {
 	for kind := range uint8(recordFooter) {
 		for _, by := range []uint64{1, ^uint64(0)} {
 			changes = append(changes, change{"wrong count", func(all []record) []record {
-				edit(t, &all[len(all)-1], (*codec).counts, func(v *recordCounts) { v[kind] += by })
+				edit(t, &all[len(all)-1], snapshotFormats[snapshotVersion].counts, func(v *recordCounts) { v[kind] += by })
 				return all
 			}, "lists the record counts"})
 		}
@@ -281,8 +281,8 @@ func TestNotASnapshot(t *testing.T) {
 	m := New(nil)
 	good := snapshot(t, smallView(t))
 	version := bytes.Clone(good[:len(good)-sha256.Size])
-	version[len(snapshotMagic)] = snapshotGaps + 1
-	wantCorrupt(t, m, withChecksum(version), "has format version 9, but this program reads up to version 8")
+	version[len(snapshotMagic)] = snapshotRecords + 1
+	wantCorrupt(t, m, withChecksum(version), "has format version 10, but this program reads up to version 9")
 	version[len(snapshotMagic)] = 0
 	wantCorrupt(t, m, withChecksum(version), "format version 0")
 	wantCorrupt(t, m, nil, "")
