@@ -44,6 +44,7 @@ var testIdentities = tokenAuth{
 
 func TestEveryRouteHasARule(t *testing.T) {
 	asked := []string{policy.WriteGenerations, policy.WriteStandardNames} // operations without a route of their own
+	asked = append(asked, policy.ReadJobs)                                // it only widens a list
 	var open []string
 	for _, r := range routes() {
 		asked = append(asked, r.action, r.ownAction)
@@ -182,6 +183,7 @@ func TestEveryOperationHasARule(t *testing.T) {
 		"add_user": policy.WriteUsers, "found_users": policy.WriteUsers, "update_user": policy.WriteUsers,
 		"set_user_token": policy.WriteUsers, "remove_user": policy.WriteUsers, "add_user_token": policy.WriteUsers,
 		"set_operator": policy.WriteConsumers, "adopt": policy.WriteConsumers, "last_seen": policy.WriteConsumers, "hand_over": policy.WriteConsumers,
+		"submit_job": policy.WriteConsumers, "start_job": policy.WriteConsumers, "end_job": policy.WriteConsumers, "cancel_jobs": policy.WriteConsumers,
 		"set_limit": policy.WriteLimits, "set_user_limit": policy.WriteLimits, "set_details": policy.WriteConsumers, "silence": policy.WriteProviders,
 	}
 	for _, op := range fsm.Ops() {

@@ -117,6 +117,8 @@ func inventory(class string, total, reserved int64, ratio float64) tree.Inventor
 // labels.
 func TestAllDocumentedSeriesExported(t *testing.T) {
 	state := stateWith(t,
+		tree.SubmitJob{Job: tree.JobSpec{ID: 1}}, tree.SubmitJob{Job: tree.JobSpec{ID: 2}}, tree.SubmitJob{Job: tree.JobSpec{ID: 3}},
+		tree.EndJob{Job: tree.JobSpec{ID: 1}, State: tree.JobFailed, ExitCode: 1},
 		tree.CreateProvider{UUID: tree.UUID{1}, Name: "a"},
 		tree.SetInventories{Provider: tree.Ref{Name: "a"}, Inventories: []tree.InventoryOf{inventory("VCPU", 10, 2, 2)}})
 	registry := prometheus.NewRegistry()
@@ -189,6 +191,7 @@ func TestAllDocumentedSeriesExported(t *testing.T) {
 		`treenode_snapshot_last_timestamp_seconds 1000`, `treenode_checkpoint_last_timestamp_seconds 2000`, `treenode_disk_free_bytes 7`,
 		`treenode_inventory_capacity{resource_class="VCPU"} 16`, `treenode_inventory_reserved{resource_class="VCPU"} 2`, `treenode_inventory_used{resource_class="VCPU"} 0`,
 		`treenode_certificate_expiry_timestamp_seconds{use="peer"} 8000`, `treenode_auth_failures_total{reason="forbidden"} 1`, `treenode_auth_failures_total{reason="unauthenticated"} 1`,
+		`treenode_jobs_ended_total{state="failed"} 1`, `treenode_jobs_ended_total{state="lost"} 0`, `treenode_jobs_unfinished 2`,
 		`treenode_candidates_searches_total{outcome="steps"} 1`, `treenode_remembered_answers_max 524288`, `treenode_raft_state{state="leader"} 1`,
 	} {
 		if !strings.Contains(body, line+"\n") {
