@@ -60,10 +60,11 @@
 //
 //   - HoldOf, RenewHolds, ExtendHold, WatchClaim, DescribeClaim, SetDetails, NameConsumer,
 //     PutConsumer, DeleteConsumer, CancelWaiting, Now
+//   - the records of jobs: SubmitJob, CancelJobs
 //
 // For displays:
 //
-//   - the farm: Status, Overview, Devices, Roots, Outages, Queue, Holds, Consumers,
+//   - the farm: Status, Overview, Devices, Roots, Outages, Queue, Jobs, Holds, Consumers,
 //     Allocations, ListUnclaimed, Aggregates, Traits, ResourceClasses, WhoAmI
 //   - capacity and use: Fit, FitAfter, FlavorFits, Unmet, Usage, UsageHours
 //   - changes: History, FollowConsumers, Index

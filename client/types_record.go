@@ -104,14 +104,15 @@ type CanceledJobs = wire.CanceledJobs
 type JobSpec = wire.JobSpec
 
 // StartJob records that a waiting job starts with a leased claim. It fails with CodeCanceled if the job no
-// longer waits.
+// longer waits. Consumer is a UUID that begins with the job's ID.
 //
 //	Job      JobSpec
 //	Consumer string
 //	Machine  string
 type StartJob = wire.StartJob
 
-// EndJob records the outcome of a job. It needs no claim, and releases none.
+// EndJob records the outcome of a job. It needs no claim, and releases none. Consumer is the UUID of the claim
+// with which the job has started, if it has.
 //
 //	Job          JobSpec
 //	Consumer     string

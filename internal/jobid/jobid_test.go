@@ -34,3 +34,32 @@ func TestValid(t *testing.T) {
 		}
 	}
 }
+
+func TestCancelableKeepsTheID(t *testing.T) {
+	plain := Consumer("53999fda", "a")
+	marked := uuid.MustParse(Cancelable(plain))
+	if id, _ := Chosen(marked); id != "53999fda" {
+		t.Errorf("Chosen(%s) = %q, want 53999fda", marked, id)
+	}
+	for consumer, want := range map[string]bool{marked.String(): true, plain: false, Cancelable("53999fda-0000-4000-8000-000000000001"): false} {
+		if got := IsCancelable(uuid.MustParse(consumer)); got != want {
+			t.Errorf("IsCancelable(%s) = %v, want %v", consumer, got, want)
+		}
+	}
+}
+
+func TestClean(t *testing.T) {
+	for text, want := range map[string]string{" 53999FDA\n": "53999fda", " Sweep ": " Sweep ", "53999FD": "53999FD"} {
+		if got := Clean(text); got != want {
+			t.Errorf("Clean(%q) = %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestWants(t *testing.T) {
+	for model, want := range map[string]string{"": "PGPU=2,VCPU=8", "a100": "PGPU=2,VCPU=8 (a100)"} {
+		if got := Wants(map[string]int64{"VCPU": 8, "PGPU": 2}, model); got != want {
+			t.Errorf("Wants with the model %q = %q, want %q", model, got, want)
+		}
+	}
+}

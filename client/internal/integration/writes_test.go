@@ -28,7 +28,7 @@ var reads = strings.Fields(`
 	Client.Cluster Client.Consumer Client.Consumers Client.ConsumersOf Client.ConsumersOfPage Client.ConsumersPage
 	Client.DescribeClaim Client.Devices Client.Digest Client.Explain Client.Find Client.Fit Client.FitAfter Client.FlavorFits
 	Client.FollowConsumers Client.HasSharingProvider Client.History Client.HistoryPage Client.HoldOf Client.Holds
-	Client.JoinTokens Client.Limits Client.LoadSubtree Client.LoadTree Client.LogLevels Client.Members Client.Metrics
+	Client.Jobs Client.JoinTokens Client.Limits Client.LoadSubtree Client.LoadTree Client.LogLevels Client.Members Client.Metrics
 	Client.Outages Client.Overview Client.Provider Client.ProviderAggregates Client.ProviderInventories
 	Client.ProviderResources Client.ProviderTraits Client.Providers Client.ProvidersPage Client.Queue
 	Client.ResourceClasses Client.Roots Client.RootsPage Client.Status Client.Subtree Client.Traits Client.Tree
@@ -74,6 +74,9 @@ func writes() map[string]write {
 		"Client.AddResources":  result(func(c ctx, l *lab) (wire.Result, error) { return l.AddResources(c, "spare", devices("b")) }),
 		"Client.AddTraits":     result(func(c ctx, l *lab) (wire.Result, error) { return l.AddTraits(c, "spare", sse) }),
 		"Client.AddUser":       {call: func(c ctx, l *lab) (string, error) { return l.AddUser(c, client.NewUser{Name: "bob"}) }},
+		"Client.CancelJobs": idempotent(func(c ctx, l *lab) error {
+			return errorOf(l.CancelJobs(c, wire.JobSelection{Jobs: []string{l.consumer[:8]}}))
+		}),
 		"Client.CancelWaiting": refusing(func(c ctx, l *lab) error { return errorOf(l.CancelWaiting(c, "w1")) }),
 		"Client.Claim": result(func(c ctx, l *lab) (wire.Result, error) {
 			return l.Claim(c, wire.ConsumerClaim{UUID: consumer2, Allocations: allocations})
@@ -146,6 +149,7 @@ func writes() map[string]write {
 		"Client.SetResources":       result(func(c ctx, l *lab) (wire.Result, error) { return l.SetResources(c, "spare", devices("b")) }),
 		"Client.SetTraits":          result(func(c ctx, l *lab) (wire.Result, error) { return l.SetTraits(c, "spare", sse) }),
 		"Client.SetUserLimit":       result(func(c ctx, l *lab) (wire.Result, error) { return l.SetUserLimit(c, "ann", "VCPU", 1) }),
+		"Client.SubmitJob":          result(func(c ctx, l *lab) (wire.Result, error) { return l.SubmitJob(c, wire.JobSpec{ID: "53999fda"}) }),
 		"Client.TransferLeadership": refusing(func(c ctx, l *lab) error { return l.TransferLeadership(c, "") }),
 		"Client.Txn": result(func(c ctx, l *lab) (wire.Result, error) {
 			return l.Txn(c, wire.Txn{Ops: []wire.Op{{CreateProvider: &wire.CreateProvider{Name: "new"}}}})
