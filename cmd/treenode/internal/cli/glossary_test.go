@@ -18,11 +18,11 @@ func TestGlossaryExplainsColumns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := gpuFarm(t)
+	n := newJobStore(t).Store
 	succeed(t, n, "limit", "set", "vision", "PGPU=8")
 	for _, line := range []string{
 		"status -o wide", "find --gpus 1", "fit -f " + applied(t, "[{name: s, resources: VCPU=2}]"), "usage", "claim list -o wide",
-		"limit list", "provider list -o wide", "inventory list host-1", "device list host-1-gpu-0",
+		"jobs -o wide", "limit list", "provider list -o wide", "inventory list host-1", "device list host-1-gpu-0",
 	} {
 		out := succeed(t, n, strings.Fields(line)...)
 		headers := tableHeader.FindAllString(out, -1)

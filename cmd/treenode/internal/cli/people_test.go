@@ -59,7 +59,7 @@ func TestUsersChangeOnlyTheirOwnClaims(t *testing.T) {
 	l.expect("ida", "claim new node1_NUMA0:VCPU=1", cmdutil.ExitRejected, "add --for")
 	l.expect("ida", "claim new node1_NUMA0:VCPU=1 --for 1h --user bob", cmdutil.ExitRejected, "leave out --user")
 	l.expect("ida", "claim new node1_NUMA0:VCPU=1 --for 1h --name notebook", 0)
-	l.expect("bob", "claim list", 0, "notebook vision ida")
+	l.expect("bob", "claim list", 0, "notebook", "vision ida")
 	l.expect("bob", "find VCPU=1", 0)
 	l.expect("bob", "claim release notebook", cmdutil.ExitRejected, "belongs to user ida")
 	l.expect("bob", "claim extend notebook --for 1m", cmdutil.ExitRejected, "belongs to user ida")

@@ -40,7 +40,7 @@ func addStateFlag(cmd *cobra.Command, given *[]string, allowed []string) {
 }
 
 // stateAliases are other spellings of states, as in Slurm.
-var stateAliases = map[string]string{"pending": wire.JobWaiting, "completed": wire.JobDone, "cancelled": wire.JobCanceled} //nolint:misspell // Slurm's spelling
+var stateAliases = map[string]string{"pending": wire.JobWaiting, "completed": wire.JobDone, "cancelled": wire.JobCanceled}
 
 // selectOwn returns the selection of the jobs that args name, or of all the caller's.
 func selectOwn(args, givenStates, allowed []string) (wire.JobSelection, error) {

@@ -1,0 +1,329 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/runcmd"
+	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// jobStore is the example farm with records of jobs that have no processes.
+type jobStore struct {
+	*clienttest.Store
+	t      *testing.T
+	client *client.Client
+	dir    string // of the logs
+}
+
+// newJobStore returns a store in which the caller has a job in each state that is stored.
+func newJobStore(t *testing.T) *jobStore {
+	t.Helper()
+	s := &jobStore{Store: gpuFarm(t), t: t, dir: t.TempDir()}
+	var err error
+	if s.client, err = client.New([]string{s.URL}); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.client.Close)
+	s.end("a0000001", "good", wire.JobDone, 0)
+	s.end("a0000002", "bad", wire.JobFailed, 3)
+	s.end("a0000003", "bad", wire.JobTimeout, 0)
+	s.end("a0000004", "", wire.JobCanceled, 0)
+	s.start("a0000005", "live")
+	s.submit(s.spec("a0000006", "live"))
+	return s
+}
+
+func (s *jobStore) spec(id, name string) wire.JobSpec {
+	return wire.JobSpec{ID: id, Name: name, Login: cmdutil.LoginDetails().Login, Host: "desk", Command: "train.py", Wants: "1 GPU", Log: filepath.Join(s.dir, id)}
+}
+
+func consumerOfID(id string) string { return id + "-0000-4000-8000-000000000000" }
+
+func (s *jobStore) apply(op wire.Op) {
+	s.t.Helper()
+	if _, err := s.client.Txn(s.t.Context(), wire.Txn{Ops: []wire.Op{op}}); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *jobStore) submit(spec wire.JobSpec) {
+	s.t.Helper()
+	if _, err := s.client.SubmitJob(s.t.Context(), spec); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *jobStore) start(id, name string) {
+	s.t.Helper()
+	succeed(s.t, s.Store, "claim", "replace", consumerOfID(id), "host-2:VCPU=1", "--for", "1h")
+	s.apply(wire.Op{Hold: &wire.HoldConsumer{Consumer: consumerOfID(id), LeaseSeconds: 600}})
+	s.apply(wire.Op{StartJob: &wire.StartJob{Job: s.spec(id, name), Consumer: consumerOfID(id), Machine: "host-2"}})
+}
+
+func (s *jobStore) end(id, name, state string, code int64) {
+	s.t.Helper()
+	s.apply(wire.Op{EndJob: &wire.EndJob{Job: s.spec(id, name), Consumer: consumerOfID(id), Machine: "host-2", State: state, ExitCode: code}})
+}
+
+// expect checks a command's exit code, and all lines of its standard output and error. In a line, * stands for any text.
+func (s *jobStore) expect(command string, want int, lines ...string) {
+	s.t.Helper()
+	out, errs, code := run(s.t, "", strings.Fields(command+" --endpoint "+s.URL)...)
+	if code != want || !matchLines(out+errs, lines...) {
+		s.t.Errorf("treenode %s: got exit code %d and\n%s\nwant %d and\n%s", command, code, out+errs, want, strings.Join(lines, "\n"))
+	}
+}
+
+// expectListed checks the IDs and states in the JSON of "treenode jobs".
+func (s *jobStore) expectListed(args, want string) {
+	s.t.Helper()
+	var list struct{ Jobs []wire.Job }
+	if err := json.Unmarshal([]byte(succeed(s.t, s.Store, strings.Fields("jobs -o json "+args)...)), &list); err != nil {
+		s.t.Fatal(err)
+	}
+	var got []string
+	for _, j := range list.Jobs {
+		got = append(got, j.ID+" "+j.State)
+	}
+	if strings.Join(got, ", ") != want {
+		s.t.Errorf("treenode jobs %s: got %q, want %q", args, got, want)
+	}
+}
+
+// background starts a command in this process.
+func (s *jobStore) background(command string) *backgroundJob {
+	j := &backgroundJob{t: s.t, done: make(chan struct{})}
+	go func() {
+		defer close(j.done)
+		j.code = Main(strings.Fields(command+" --endpoint "+s.URL), strings.NewReader(""), j, j)
+	}()
+	return j
+}
+
+func TestJobsTable(t *testing.T) {
+	s := newJobStore(t)
+	const header = "ID NAME STATE MACHINE TOOK COMMAND"
+	s.expect("jobs", 0, header,
+		"a0000001 good done host-2 * train.py", "a0000002 bad failed (exit 3) host-2 *", "a0000003 bad timeout host-2 *",
+		"a0000004 - canceled host-2 *", "a0000005 live running host-2 *", "a0000006 live waiting* - - train.py")
+	s.expect("jobs --state lost", 0, "No such job waits, runs, or has ended since *")
+	s.expect("jobs A0000002", 0, "id a0000002", "name bad", "user *", "state failed (exit 3)", "reason exit code 3", "command train.py", "wants 1 GPU",
+		"submitted *", "from desk", "started *", "machine host-2", "ended *", "took *", "consumer a0000002-*", "log "+s.dir+"/a0000002")
+	s.expect("jobs good typo", cmdutil.ExitRejected, header, "a0000001 good *", `*no job that you may see has the ID or name "typo"*`)
+	s.expect("jobs --state over", cmdutil.ExitUsage, `*--state: "over" is not one of done, *`)
+}
+
+func TestJobsGroupsMoreThanFive(t *testing.T) {
+	s := newJobStore(t)
+	for i := range 5 {
+		s.end(fmt.Sprint("b000000", i), "sweep", wire.JobDone, 0)
+	}
+	hasInOrder(t, succeed(t, s.Store, "jobs"), "b0000000", "b0000004")
+	s.end("b0000005", "sweep", wire.JobFailed, 1)
+	s.expect("jobs --state done,failed", 0, "ID *", "a0000001 *", "a0000002 *", "6 jobs sweep 5 done, 1 failed")
+	hasInOrder(t, succeed(t, s.Store, "jobs", "sweep"), "b0000000", "b0000005")
+	hasInOrder(t, succeed(t, s.Store, "jobs", "-o", "json"), "b0000000", "b0000005")
+}
+
+func TestJobsFilters(t *testing.T) {
+	s := newJobStore(t)
+	s.submit(wire.JobSpec{ID: "b0000001", Name: "live", User: "eva"})
+	s.apply(wire.Op{EndJob: &wire.EndJob{Job: s.spec("b0000002", "old"), State: wire.JobCanceled, AgoMillis: (48 * time.Hour).Milliseconds()}})
+	for args, want := range map[string]string{
+		"live":                        "a0000005 running, a0000006 waiting",
+		"bad --state TIMEOUT":         "a0000003 timeout",
+		"--state pending":             "a0000006 waiting",
+		"--state waiting --all":       "a0000006 waiting, b0000001 waiting",
+		"--user eva":                  "b0000001 waiting",
+		"b0000001 good":               "a0000001 done, b0000001 waiting",
+		"--state canceled":            "a0000004 canceled",
+		"--state canceled --since 7d": "b0000002 canceled, a0000004 canceled",
+		"old":                         "b0000002 canceled",
+		"old --since 1h":              "",
+	} {
+		s.expectListed(args, want)
+	}
+	hasInOrder(t, succeed(t, s.Store, "jobs", "--all"), "USER", "eva")
+}
+
+func TestJobsJSON(t *testing.T) {
+	s := newJobStore(t)
+	var list struct{ Jobs []map[string]any }
+	if err := json.Unmarshal([]byte(succeed(t, s.Store, "jobs", "-o", "json")), &list); err != nil {
+		t.Fatal(err)
+	}
+	var codes []any
+	for _, j := range list.Jobs {
+		codes = append(codes, j["exit_code"])
+		for key := range strings.FieldsSeq("id name user state reason machine log submitted_at started_at ended_at") {
+			if _, ok := j[key]; !ok {
+				t.Errorf("got %v, want the key %s", j, key)
+			}
+		}
+	}
+	if got, want := fmt.Sprint(codes), "[0 3 124 123 <nil> <nil>]"; got != want {
+		t.Errorf("got the exit codes %s, want %s", got, want)
+	}
+	hasInOrder(t, succeed(t, s.Store, "jobs", "--state", "lost", "-o", "json"), `"jobs": []`)
+}
+
+func TestWaitExitCodes(t *testing.T) {
+	s := newJobStore(t)
+	s.expect("wait good", 0)
+	s.expect("wait a0000002", 3, "treenode: job a0000002 has failed on host-2: exit code 3")
+	s.expect("wait good bad", 3, "*a0000002*; in all, 1 done, 1 failed, 1 timeout")
+	s.expect("wait A0000003 a0000002", runcmd.ExitTimeout, "*a0000003 has timed out*")
+	s.expect("wait a0000004", runcmd.ExitLost, "*a0000004 was canceled*")
+	s.expect("wait good typo", runcmd.ExitFailed, `*"typo"*`)
+	s.expect("wait bad live --wait 0", runcmd.ExitNoRoom, "*--wait is over: 1 failed, 1 timeout, 1 running, 1 waiting")
+	hasInOrder(t, succeed(t, s.Store, "wait", "good", "-o", "json"), `"jobs"`, "a0000001")
+
+	for i := range 6 { // the cluster reports these as a group
+		s.end(fmt.Sprint("b000000", i), "sweep", wire.JobFailed, int64(10+i))
+	}
+	s.expect("wait sweep", 10, "*b0000000*; in all, 6 failed")
+}
+
+func TestWaitOutlastsOutage(t *testing.T) {
+	slowtest.Skip(t)
+	s := newJobStore(t)
+	s.Always(clienttest.NotApplied)
+	wait := s.background("wait a0000005").awaitOutput("still waiting")
+	s.Always(nil)
+	s.end("a0000005", "live", wire.JobFailed, 7)
+	wait.awaitExit(7)
+}
+
+func TestCancel(t *testing.T) {
+	s := newJobStore(t)
+	s.submit(wire.JobSpec{ID: "b0000001", Name: "live", User: "eva"})
+	s.expect("cancel", cmdutil.ExitUsage, "*name the jobs to cancel, or use --mine")
+	s.expect("cancel live --mine", cmdutil.ExitUsage, "*not both")
+	s.expect("cancel bad", 0, "2 jobs had already ended")
+	s.expect("cancel live --state waiting", 0, "canceled 1 waiting job")
+	s.expect("jobs live", 0, "ID *", "a0000005 live running host-2 *", "a0000006 live canceled *")
+
+	s.submit(s.spec("b0000002", ""))
+	s.expect("cancel ffffffff B0000002", cmdutil.ExitRejected, "canceled 1 waiting job", `*"ffffffff"*`)
+	s.expect("cancel --mine", 0, "stopping 1 running job")
+	s.expect("jobs --state running", 0, "ID *", "a0000005 live running (stopping) *")
+	s.expect("claim extend a0000005 --for 1h", cmdutil.ExitRejected, "*the job was canceled by *")
+	s.expectListed("--all --state waiting", "b0000001 waiting")
+	hasInOrder(t, succeed(t, s.Store, "cancel", "b0000001", "-o", "json"), `"waiting"`, "b0000001", `"running": []`)
+}
+
+func TestLogs(t *testing.T) {
+	s := newJobStore(t)
+	long := strings.Repeat("x", 64<<10-1) + "\n" // one block of the search for the last lines
+	for _, c := range []struct{ log, flags, want string }{
+		{"a\nb\nc\n", "", "a\nb\nc\n"},
+		{"a\nb\nc\n", "--tail 2", "b\nc\n"},
+		{"a\nb\nc", "--tail 2", "b\nc"},
+		{"a\nb\n", "--tail 3", "a\nb\n"},
+		{"a\n\n\n", "--tail 2", "\n\n"},
+		{"a\n", "--tail 0", ""},
+		{"", "--tail 1", ""},
+		{"a\nb\n", "-f -n 1", "b\n"},
+		{"a\n" + long, "--tail 1", long},
+		{"a\nb" + long, "--tail 1", "b" + long},
+		{"a\nb\n" + long + long + "c", "--tail 4", "b\n" + long + long + "c"},
+	} {
+		writeTestFile(t, filepath.Join(s.dir, "a0000001"), c.log)
+		if got := succeed(t, s.Store, strings.Fields("logs good "+c.flags)...); got != c.want {
+			t.Errorf("%s of %.20q: got %.20q (%d bytes), want %.20q (%d bytes)", c.flags, c.log, got, len(got), c.want, len(c.want))
+		}
+	}
+	writeTestFile(t, filepath.Join(s.dir, "a0000005"), "epoch 1\n")
+	s.expect("logs live", 0, "epoch 1", "treenode: 2 jobs have this name; this is the log of a0000005")
+	s.expect("logs a0000002", cmdutil.ExitFailure, "*is "+s.dir+"/a0000002 on desk, and this machine cannot read it: no such file or directory")
+	s.expect("logs typo", cmdutil.ExitRejected, `*"typo"*`)
+	s.submit(wire.JobSpec{ID: "b0000001"})
+	s.expect("logs b0000001", cmdutil.ExitFailure, "*has no log*")
+	s.submit(wire.JobSpec{ID: "b0000002", Log: s.dir})
+	s.expect("logs b0000002", cmdutil.ExitFailure, "*not a regular file")
+}
+
+func TestLogsFollow(t *testing.T) {
+	s := newJobStore(t)
+	log, err := os.Create(filepath.Join(s.dir, "a0000005"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	fmt.Fprintln(log, "first")
+	logs := s.background("logs -f a0000005").awaitOutput("first")
+	fmt.Fprintln(log, "second")
+	logs.awaitOutput("second")
+	fmt.Fprintln(log, "last")
+	s.end("a0000005", "live", wire.JobFailed, 1)
+	if got, want := logs.awaitExit(0).output(), "first\nsecond\nlast\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestJobCompletion(t *testing.T) {
+	s := newJobStore(t)
+	t.Setenv(cmdutil.EndpointsVariable, s.URL)
+	for line, want := range map[string]string{
+		"jobs b": "bad", "wait a0000001": "a0000001", "logs g": "good", "logs good g": "",
+		"cancel ": "live a0000006 a0000005", "cancel --state ": "waiting running",
+	} {
+		out, _, _ := run(t, "", strings.Split("__complete "+line, " ")...)
+		if offered, _, _ := strings.Cut(out, ":"); strings.Join(strings.Fields(offered), " ") != want {
+			t.Errorf("%q: got %q, want %q", line, offered, want)
+		}
+	}
+}
+
+func TestEndedJobInClaimCommands(t *testing.T) {
+	s := newJobStore(t)
+	s.expect("claim show A0000002", cmdutil.ExitRejected, "*job a0000002 has failed on host-2: exit code 3; it has no claim any more")
+	hasInOrder(t, succeed(t, s.Store, "claim", "list"), "ID", "live", "a0000005")
+
+	fails(t, s.Store, cmdutil.ExitRejected, "claim", "release", "a0000005", consumerOfID("ffffffff"))
+	fails(t, s.Store, cmdutil.ExitRejected, "claim", "release", "a0000005", consumerOfID("a0000002"))
+	s.expectListed("live", "a0000005 running, a0000006 waiting")
+}
+
+func TestJobCommandsOnOlderNode(t *testing.T) {
+	s := newJobStore(t)
+	s.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		r.URL.Path = strings.Replace(r.URL.Path, "/v1/jobs", "/v1/unknown", 1)
+		store.ServeHTTP(w, r)
+	})
+	for command, code := range map[string]int{"jobs": cmdutil.ExitNotApplied, "logs": cmdutil.ExitNotApplied, "cancel": cmdutil.ExitNotApplied, "wait": runcmd.ExitFailed} {
+		s.expect(command+" good", code, "*upgraded to log level 11*")
+	}
+}
+
+func TestJobsOfRun(t *testing.T) {
+	slowtest.Skip(t)
+	l := newTestLab(t)
+	l.addUser("ann", "lab")
+	l.addUser("bob", "lab")
+	l.addHost("box", 1, "Tesla T4", 15360)
+	first := l.startJob("ann", "box", "a.sh", "--gpus=1", "--lease=6s").awaitStart()
+	second := l.startJob("ann", "box", "b.sh", "--gpus=1").awaitOutput("in the queue")
+	l.expect("bob", "jobs --user ann", "ID *", first.id()+" - running box * sh a.sh", second.id()+" - waiting (place 1) - - sh b.sh")
+	l.expectRefusal("bob", "cancel "+first.id(), "you may not cancel")
+	l.expect("ann", "cancel --mine", "canceled 1 waiting job; stopping 1 running job")
+	first.awaitExit(runcmd.ExitLost)
+	second.awaitExit(runcmd.ExitFailed)
+
+	l.expect("ann", "jobs", "ID *", first.id()+" - canceled box *", second.id()+" - canceled - - sh b.sh")
+	l.expectRefusal("ann", "wait "+first.id(), "canceled by ann")
+	hasInOrder(t, l.do("ann", "history", first.id()), "PGPU", "PGPU")
+	l.expectRefusal("bob", "jobs "+first.id(), "no job that you may see")
+	l.expectRefusal("bob", "history "+first.id(), "forbidden")
+}
