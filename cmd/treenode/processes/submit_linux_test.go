@@ -85,6 +85,7 @@ func newSSHLab(t *testing.T) *sshLab {
 		"PROGRAM=" + self(t), "FAKE_MACHINE=" + fakeMachine, "PORT=" + strings.TrimPrefix(address, "127.0.0.1:"), "PROXY=" + l.startProxy(t, endpoint),
 	}
 	l.must(t, ".", sshLabScript)
+	t.Cleanup(func() { awaitSupervisors(t, l.dir+"/work") })
 	sshd := exec.CommandContext(t.Context(), sshdPath, "-D", "-e", "-f", l.dir+"/sshd_config") //nolint:gosec // the test's own file
 	if err := sshd.Start(); err != nil {
 		t.Fatal(err)
@@ -197,11 +198,20 @@ func (l *sshLab) cutSSH() {
 }
 
 // waiters returns the directories in /proc of the lab's waiting jobs.
-func (l *sshLab) waiters() (dirs []string) {
+func (l *sshLab) waiters() []string { return processesIn(l.dir+"/work", "tn-waiter") }
+
+// awaitSupervisors waits for the jobs of a working directory. One that outlives its cluster tries to report for a day.
+func awaitSupervisors(t *testing.T, workDir string) {
+	t.Helper()
+	await(t, "the jobs' supervisors have exited", func() bool { return len(processesIn(workDir, "tn-supervisor")) == 0 })
+}
+
+// processesIn returns the directories in /proc of the processes with a working directory and a name.
+func processesIn(workDir, name string) (dirs []string) {
 	all, _ := filepath.Glob("/proc/[0-9]*")
 	for _, dir := range all {
 		args, _ := os.ReadFile(dir + "/cmdline")
-		if cwd, _ := os.Readlink(dir + "/cwd"); cwd == l.dir+"/work" && bytes.HasPrefix(args, []byte("tn-waiter\x00")) {
+		if cwd, _ := os.Readlink(dir + "/cwd"); cwd == workDir && bytes.HasPrefix(args, []byte(name+"\x00")) {
 			dirs = append(dirs, dir)
 		}
 	}
@@ -269,7 +279,7 @@ func TestSubmit(t *testing.T) {
 			l.awaitEnd(t, j, "exit code 0")
 			await(t, "the waiter has ended", func() bool { return len(l.waiters()) == 0 })
 			log := l.read(j.Log)
-			if runs, offers := strings.Count(log, "I ran"), strings.Count(log, "starting on gpu-2"); runs != 1 || offers != c.offers || l.takeover.Load() != nil {
+			if runs, offers := strings.Count(log, "\nI ran"), strings.Count(log, "starting on gpu-2"); runs != 1 || offers != c.offers || l.takeover.Load() != nil {
 				t.Errorf("got %d runs after %d offers, want 1 after %d, with the fault", runs, offers, c.offers)
 			}
 		})
