@@ -86,6 +86,11 @@ func limits() [][2]string {
 		{"waiting claims of a project", formatCount(c.WaitingPerProject) + " or " + formatSize(c.WaitingBytesPerProject)},
 		{"waiting claims", formatCount(c.Waiting) + " or " + formatSize(c.WaitingBytes)},
 		{"users whose recent GPU time is kept", formatCount(tree.MaxGPUTimes) + ", and all who hold a GPU"},
+		{"submitted jobs that wait or run", "10,000 in a project, 50,000 in all"}, // package tree exports neither these nor the next
+		{"records of ended jobs", "50,000"},
+		{"name of a job", formatCount(state.ProviderName) + " characters"},
+		{"log path of a job, and reason for its end", formatCount(wire.MaxJobTextBytes) + " bytes each"},
+		{"jobs in a list", formatCount(wire.MaxJobsLimit)},
 		{"hosts in a status", formatCount(wire.MaxStatusHosts)},
 		{"GPUs in a heartbeat", formatCount(wire.MaxHeartbeatGPUs)},
 		{"a claim with an end", "1 second to " + formatCount(wire.ForSecondsMax/(366*24*3600)) + " years"},
