@@ -23,6 +23,7 @@ func init() {
 	handover.Release = func(ctx context.Context, held any, outcome wire.EndJob) (bool, error) {
 		return held.(*Held).release(ctx, wire.Op{EndJob: &outcome})
 	}
+	handover.Reopen = func(client any, o handover.Offer, ticket string) any { return client.(*Client).reopen(o, ticket) }
 	handover.Abandon = func(held any) { held.(*Held).abandon() }
 	handover.Revoke = func(ctx context.Context, held any, o handover.Offer) error { return held.(*Held).revoke(ctx, o) }
 }
@@ -55,6 +56,14 @@ func (c *Client) handOver(ctx context.Context, o handover.Offer, to uint64, more
 	r := request{effect: deduplicated, method: http.MethodPost, path: path("txn"), cluster: o.Cluster}
 	_, err := c.mutateAs(ctx, r, wire.Txn{Ops: append(ops, more...)})
 	return err
+}
+
+func (c *Client) reopen(o handover.Offer, ticket string) *Held {
+	h := c.newHeld(HoldOptions{Wait: -1}, o.Chosen, 0, 0)
+	h.holder, h.ticket = o.Holder, ticket
+	h.done = true
+	close(h.lost)
+	return h
 }
 
 func (h *Held) abandon() {

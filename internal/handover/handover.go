@@ -44,6 +44,9 @@ var (
 	Release func(ctx context.Context, held any, outcome wire.EndJob) (missing bool, _ error)
 	// OfferOf returns an offer of a *client.Held, and false if it cannot be handed over.
 	OfferOf func(held any) (Offer, bool)
+	// Reopen returns the *client.Held of an offer that an earlier process of the same job has made with a
+	// *client.Client. It is not renewed, and is good only for Revoke and what may follow that.
+	Reopen func(client any, o Offer, ticket string) any
 	// Abandon stops the renewals of a *client.Held, and leaves its claim as it is.
 	Abandon func(held any)
 	// Revoke stops the renewals of a *client.Held, and makes sure that nobody takes its offer any more. The Held

@@ -65,7 +65,7 @@ func Main(args []string, in io.Reader, out, stderr io.Writer) int {
 // need neither the others nor Main's signal handler, and skipping those saves a third of the start-up
 // time.
 func lightRoot(args []string) *cobra.Command {
-	standalone := map[string]func() *cobra.Command{"run": runcmd.NewRun, "submit": runcmd.NewSubmit, "version": newVersion}
+	standalone := map[string]func() *cobra.Command{"run": runcmd.NewRun, "submit": runcmd.NewSubmit, job.WaiterCommand: runcmd.NewWaiter, "version": newVersion}
 	if len(args) == 0 || standalone[args[0]] == nil {
 		return nil
 	}
@@ -94,9 +94,8 @@ func newEmptyRoot() *cobra.Command {
 				return nil // TREENODE_VERSION must not act as --version
 			}
 			err := cmdutil.ApplyEnvironment(cmd)
-			// run and submit parse their flags again in a second process, and only one of the two warns.
-			isFront := cmd.Name() == "run" && !job.IsSupervisor()
-			if !isFront && !runcmd.IsWaiter() {
+			// run parses its flags again in a second process, and only one of the two warns.
+			if isFront := cmd.Name() == "run" && !job.IsSupervisor(); !isFront {
 				for _, text := range cmdutil.FlagWarnings(cmd) {
 					render.Linef(cmd.ErrOrStderr(), "warning: %s", text)
 				}

@@ -2,6 +2,7 @@ package job
 
 import (
 	"os"
+	"slices"
 	"strconv"
 	"syscall"
 )
@@ -33,7 +34,12 @@ func init() {
 			syscall.Exit(CodeFailed) // the front has died
 		}
 		os.Args = append(os.Args[:1], args...)
+	case os.Args[1] == WaiterCommand:
+		setProcessName(&append([]byte(WaiterName), 0)[0])
 	case os.Args[1] == "run":
+		if i := slices.Index(os.Args, "--"); i > 0 && os.Args[i-1] == "--"+SubmittedFlag {
+			setProcessName(&append([]byte(SubmittedName), 0)[0])
+		}
 		syscall.Exit(Front(os.Args[1:]))
 	}
 }

@@ -33,6 +33,19 @@ const (
 // one sent to the process group, and the supervisor must survive to end the job.
 const SupervisorName = "tn-supervisor"
 
+// WaiterName is the name of a user's waiter, and SubmittedName that of the front of a submitted job. Neither process,
+// nor any below it, is part of a job that has started it.
+const (
+	WaiterName    = "tn-waiter"
+	SubmittedName = "treenode-job"
+)
+
+// The arguments that select those processes.
+const (
+	WaiterCommand = "waiter"
+	SubmittedFlag = "submitted"
+)
+
 // Control connects a job's processes to the holder of its claim.
 type Control struct {
 	// Locks are the descriptors of the locks that must outlive the job.

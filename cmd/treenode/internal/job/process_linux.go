@@ -76,6 +76,9 @@ func (p process) sameAs(other process) bool { return p.pid == other.pid && p.sta
 
 func (p process) isChild() bool { return p.parent == os.Getpid() }
 
+// isIndependent reports whether the process waits for submitted jobs, or is one.
+func (p process) isIndependent() bool { return p.name == WaiterName || p.name == SubmittedName }
+
 // signal signals the process, and never another one that has been given its PID since.
 func (p process) signal(sig syscall.Signal) error {
 	if p.isChild() {
@@ -97,8 +100,8 @@ func (p process) signal(sig syscall.Signal) error {
 	return nil
 }
 
-// descendants lists the descendants of this process, without the spared ones and theirs. Parents
-// come first, so that a shell is signaled before it can react to the death of its child.
+// descendants lists the descendants of this process, without the spared and the independent ones, and
+// theirs. Parents come first, so that a shell is signaled before it can react to the death of its child.
 func descendants(spared []process) []process {
 	self := os.Getpid()
 	byParent := map[int][]process{}
@@ -124,7 +127,7 @@ func descendants(spared []process) []process {
 	all, seen := []process{{pid: self}}, map[int]bool{self: true}
 	for i := 0; i < len(all); i++ {
 		for _, p := range byParent[all[i].pid] {
-			if !seen[p.pid] {
+			if !seen[p.pid] && !p.isIndependent() {
 				seen[p.pid] = true
 				all = append(all, p)
 			}

@@ -113,7 +113,7 @@ func (s *Supervisor) Run(c Command, control Control) (Result, error) {
 	}
 	control.Started()
 
-	for reap(s.reaped) {
+	for s.hasProcesses() {
 		select {
 		case <-children:
 		case m, open := <-s.messages:
@@ -131,6 +131,15 @@ func (s *Supervisor) Run(c Command, control Control) (Result, error) {
 		}
 	}
 	return s.result, nil
+}
+
+// hasProcesses reaps, and reports whether the job has a process left. Each descends from a child of this process,
+// which stays its child until the next call.
+func (s *Supervisor) hasProcesses() bool {
+	if !reap(s.reaped) {
+		return false
+	}
+	return s.command != 0 || !slices.ContainsFunc(childPIDs(), isIndependent) || len(descendants(nil)) > 0
 }
 
 func (s *Supervisor) start(c Command) (err error) {
@@ -238,7 +247,7 @@ func (s *Supervisor) replaceStop(sig syscall.Signal) syscall.Signal {
 
 // stop terminates the job. If it is already ending, only the grace period can change.
 func (s *Supervisor) stop(result Result, reason string, grace time.Duration) {
-	if !reap(s.reaped) {
+	if !s.hasProcesses() {
 		return // it has just ended by itself
 	}
 	if s.result.Cause == 0 {

@@ -2,6 +2,7 @@ package job
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -64,7 +65,7 @@ func (t *terminator) kill() (onlyRefused bool) {
 	all := descendants(t.spared)
 	// Also kill the direct children by PID. A scan of /proc is too slow to catch a process that keeps
 	// forking and exiting.
-	if len(t.spared) == 0 {
+	if len(t.spared) == 0 && !slices.ContainsFunc(childPIDs(), isIndependent) {
 		for _, pid := range childPIDs() {
 			signalChild(pid, syscall.SIGKILL)
 		}
@@ -97,6 +98,11 @@ func (t *terminator) kill() (onlyRefused bool) {
 		t.out.print("still waiting for " + describe(append(killed, refused...)) + " to exit; the job keeps its devices until then")
 	}
 	return onlyRefused
+}
+
+func isIndependent(pid int) bool {
+	p, _ := readProcess(pid) // one that is gone is not
+	return p.isIndependent()
 }
 
 // describe names the processes that have not exited, as in "processes 7 (python), 9 (sleep)".

@@ -51,7 +51,7 @@ func (r *runner) hasOutcome() bool {
 
 // outcome returns how the job has ended, or nil if that is not recorded.
 func (r *runner) outcome(ctx context.Context) *outcome {
-	if !r.hasOutcome() {
+	if !r.hasOutcome() || errors.Is(context.Cause(ctx), ErrSuspended) {
 		return nil
 	}
 	o := &outcome{EndJob: wire.EndJob{Job: r.jobSpec()}, at: time.Now()}

@@ -141,6 +141,9 @@ func (r *runner) prepare(ctx context.Context) (State, error) {
 		return Accepting, nil
 	}
 	r.Request.Question.Below, r.Request.Details = r.Below, r.Details
+	if r.Resumed {
+		return r.resume(ctx)
+	}
 	if err := r.checkDuration(ctx); err != nil {
 		return "", err
 	}

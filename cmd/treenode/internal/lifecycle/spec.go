@@ -9,6 +9,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/gpuenv"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
+	"github.com/treenode/treenode/internal/handover"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -31,6 +32,11 @@ type Spec struct {
 	// Recorded is the result of CheckRecord for a job with a Fleet, and Log the path of its output.
 	Recorded bool
 	Log      string
+	// Resumed is set if an earlier call of Run has had the job in the queue, and its process has died or has
+	// suspended it. Request then has that call's latest ticket. Unsettled is its latest offer, unless it has
+	// entered Waiting after that: the caller must store each offer durably before the offer goes to a machine.
+	Resumed   bool
+	Unsettled *handover.Offer
 	// label is the job's name if Request does not have it.
 	label string
 	// Offer, if not nil, is the claim to take over. Of Request, only the owner then matters.

@@ -3,10 +3,10 @@
 //
 // # Processes
 //
-//	treenode submit                  returns once the job is in the queue
-//	└ tn-waiter                      waits in a session of its own, and ends when the job has started
-//	  └ ssh HOST treenode submit --accept
-//	    └ treenode run --submitted   is the job, in a session of its own
+//	treenode submit                  returns once the waiter has stored the job
+//	tn-waiter                        waits for all of a user's jobs on this machine; see package waiter
+//	└ ssh HOST treenode submit --accept
+//	  └ treenode run --submitted     is the job, in a session of its own and, with systemd, in a scope
 //
 // For its own machine, and for a simulated one, the waiter starts the last one directly.
 //
@@ -16,9 +16,9 @@
 //
 //  1. The other machine sends its [Identity].
 //  2. If that is the expected one, the waiter creates a file with a new name in the working directory and beside
-//     the log. It sends their paths and, unless it only checks the machine, the [Order].
-//  3. The other machine looks for the files, starts the job, and replies once that has taken the claim over or has
-//     declined it.
+//     the log. It sends their paths, the job's [Needs] and, unless it only checks the machine, the [Order].
+//  3. The other machine looks for the files and the programs, starts the job, and replies once that has taken the
+//     claim over or has declined it.
 //
 // Only the first step's command is interpreted by a shell, and it is constant.
 package submit

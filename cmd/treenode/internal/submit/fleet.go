@@ -1,14 +1,17 @@
 package submit
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/treenode/treenode/client"
@@ -18,100 +21,214 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// The time until a machine with a problem is checked again doubles from minRecheck to maxRecheck.
-const (
-	minRecheck = 5 * time.Second
-	maxRecheck = time.Minute
-)
+// MissingFor is how long a job waits for what the submitting machine had at its submission.
+const MissingFor = time.Hour
 
-// Fleet is the machines on which one job may start. It implements lifecycle.Fleet. Call Survey first.
+// Fleet is the machines on which one job may start. It implements lifecycle.Fleet. Call Survey or Resume first.
 type Fleet struct {
+	Hosts  *Hosts
 	Client *client.Client
 	Self   Identity
-	Order  Order
+	Order  *Order
 	// Recorded is set if the job has a record, which its machine must keep.
 	Recorded bool
-	// RunFlags are given to "treenode run" on this machine.
-	RunFlags []string
-	// Offering is called before the order goes to a machine. The log is then that machine's, until the offer
-	// has been revoked.
-	Offering func(machine string)
+	// Area is the result of AreaOf.
+	Area string
+	// RunFlags and RunEnv are for "treenode run" on this machine. It gets the job's environment too.
+	RunFlags, RunEnv []string
+	// Offering is called before the order goes to a machine, which it does not after an error. The log is then that
+	// machine's, until the offer has been revoked.
+	Offering func(machine string, offer lifecycle.Offer) error
 
-	// latestCluster is that of the latest offer or recheck. It differs from Self.Cluster after a restore.
-	latestCluster atomic.Pointer[string]
+	// ctx ends the checks in the background.
+	ctx context.Context //nolint:containedctx // Avoided has none
+	// needsKey and areaKey are the job's parts of its keys.
+	needsKey, areaKey string
 
 	mu       sync.Mutex
 	machines []*machine
+	// origin is a problem of the submitting machine, which keeps the job from all. It began at originSince.
+	origin      finding
+	originSince time.Time
 }
 
-// machine is a machine of the cluster. Fleet.mu guards the fields that change.
+// Machine is a machine of the cluster, as a survey has found it.
+type Machine struct {
+	Name, UUID string
+	// Unfit is set if the job could never fit there, so that it is not checked.
+	Unfit bool `json:",omitempty"`
+	// Simulated is set for a machine of "treenode dev --example".
+	Simulated bool `json:",omitempty"`
+}
+
 type machine struct {
-	name, uuid string
-	// unfit is set if the job could never fit there, so that it is not checked.
-	unfit bool
-	// simulated is set for a machine of "treenode dev --example".
-	simulated      bool
-	killsProcesses bool
-	problem        *problem
-	// The machine is checked again at recheckAt, which is delay after the problem was found.
-	recheckAt time.Time
-	delay     time.Duration
+	Machine
+
+	// failed is the latest failure of this job alone, which is not checked but only waited for. Fleet.mu guards it.
+	failed finding
 }
 
-func (f *Fleet) cluster() string {
-	if id := f.latestCluster.Load(); id != nil {
-		return *id
+// Resume prepares a Fleet with the machines of an earlier survey. The context ends its checks.
+func (f *Fleet) Resume(ctx context.Context, machines []Machine) {
+	f.ctx = ctx
+	exact, near := f.sharedDirs(), []string{f.Area}
+	for _, dir := range exact {
+		if !strings.HasPrefix(dir+"/", f.Area+"/") {
+			near = append(near, dir)
+		}
 	}
-	return f.Self.Cluster
-}
-
-// record notes a machine's problem, or that it has none.
-func (f *Fleet) record(m *machine, p *problem) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	m.problem = p
-	if p != nil {
-		m.delay = min(max(2*m.delay, minRecheck), maxRecheck)
-		m.recheckAt = time.Now().Add(m.delay)
+	for _, p := range f.Order.Needs.Programs {
+		exact = append(exact, string(p.Name), string(p.Path))
+		if !strings.HasPrefix(string(p.Path), string(f.Order.Dir)+"/") {
+			near = append(near, string(p.Name), string(p.Path))
+		}
+	}
+	digest := func(texts []string) string { return fmt.Sprintf("%.12x", sha256.Sum256(fmt.Appendf(nil, "%q", texts))) }
+	f.needsKey, f.areaKey = digest(exact), digest(near)
+	for _, m := range machines {
+		f.machines = append(f.machines, &machine{Machine: m})
 	}
 }
 
-// where returns the machines that satisfy a condition.
-func (f *Fleet) where(ok func(*machine) bool) []*machine {
+// AreaOf returns the topmost directory that is probably shared if dir is: the last of the user's own, on the same
+// file system.
+func AreaOf(dir string) string {
+	device := func(path string) (uint64, bool) {
+		var s syscall.Stat_t
+		err := syscall.Stat(path, &s)
+		return uint64(s.Dev), err == nil && int(s.Uid) == os.Getuid() && s.Mode&0o002 == 0 //nolint:unconvert,gosec // its type depends on the system
+	}
+	own, _ := device(dir)
+	for parent := filepath.Dir(dir); parent != "/"; parent = filepath.Dir(dir) {
+		if other, ok := device(parent); !ok || other != own {
+			break
+		}
+		dir = parent
+	}
+	return dir
+}
+
+// cluster returns the cluster that the job waits in. It differs from Self.Cluster after a restore.
+func (f *Fleet) cluster() string { return cmp.Or(handover.PinnedCluster(f.Client), f.Self.Cluster) }
+
+func (f *Fleet) keys(m *machine) keys {
+	identity := fmt.Sprint(f.cluster(), " ", m.UUID, " ", f.Recorded, " ", f.Self.User)
+	login := "login"
+	if f.isLocal(m) {
+		login = "local"
+		identity += " local"
+	}
+	return keys{problems: [scopes]string{login, identity, f.needsKey + " " + identity}, success: "ok " + f.areaKey + " " + identity}
+}
+
+// all returns the machines.
+func (f *Fleet) all() []*machine {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(f.machines), func(m *machine) bool { return !ok(m) })
+	return slices.Clone(f.machines)
 }
 
 // isLocal reports whether a machine's jobs run here, without ssh.
-func (f *Fleet) isLocal(m *machine) bool { return m.uuid == f.Self.Host || m.simulated }
+func (f *Fleet) isLocal(m *machine) bool { return m.UUID == f.Self.Host || m.Simulated }
 
-func (m *machine) avoided() bool { return m.unfit || m.problem != nil }
+// problem returns why the job stays away from a machine for now, or nil.
+func (f *Fleet) problem(m *machine) *problem {
+	f.mu.Lock()
+	failed := m.failed
+	f.mu.Unlock()
+	switch {
+	case m.Unfit:
+		return nil
+	case failed.Problem != nil && age(failed.At) < recheckDelay(failed.Repeats):
+		return cmp.Or(f.Hosts.host(m.Name).finding(f.keys(m)).Problem, failed.Problem)
+	}
+	return f.Hosts.host(m.Name).finding(f.keys(m)).Problem
+}
 
-func (m *machine) mayReturn() bool { return m.problem != nil && !m.problem.Lasting }
+func (f *Fleet) avoids(m *machine) bool { return m.Unfit || f.problem(m) != nil }
 
-// Avoided implements lifecycle.Fleet.
+// Avoided implements lifecycle.Fleet. It also starts the checks that are due, so it must be called every few seconds.
 func (f *Fleet) Avoided() (uuids []string, _ error) {
-	if len(f.where(func(m *machine) bool { return !m.avoided() || m.mayReturn() })) == 0 {
-		return nil, f.noMachineError()
+	origin, err := f.originProblem()
+	for _, m := range f.all() {
+		if origin != nil || f.avoids(m) {
+			uuids = append(uuids, m.UUID)
+		}
+		if origin != nil || m.Unfit {
+			continue
+		}
+		h := f.Hosts.host(m.Name)
+		if found := h.finding(f.keys(m)); found.Problem != nil && h.beginRecheck(found) {
+			go func() {
+				defer func() { <-h.checking }()
+				f.check(f.ctx, m)
+			}()
+		}
 	}
-	for _, m := range f.where((*machine).avoided) {
-		uuids = append(uuids, m.uuid)
+	return uuids, err
+}
+
+// originProblem returns the submitting machine's problem, and an error once a check has found it after MissingFor.
+func (f *Fleet) originProblem() (*problem, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch o := &f.origin; {
+	case o.Problem == nil, o.Problem.transient:
+	case o.At.Sub(f.originSince) >= MissingFor:
+		return o.Problem, fmt.Errorf("for an hour, %s", o.Problem.Text)
+	case age(o.At) >= recheckDelay(o.Repeats):
+		o.Problem = &problem{Text: o.Problem.Text, transient: true} // so that only one check runs
+		go func() { f.setOrigin(f.checkOrigin()) }()
 	}
-	return uuids, nil
+	return f.origin.Problem, nil
+}
+
+// checkOrigin returns a problem if the submitting machine has lost a directory or a program of the job.
+func (f *Fleet) checkOrigin() *problem {
+	defer UseFiles(f.Area)()
+	for _, dir := range f.sharedDirs() {
+		if _, err := os.Stat(dir); err != nil {
+			return problemf("the submitting machine has lacked the directory %s (%v)", dir, errors.Unwrap(err))
+		}
+	}
+	if lacks := f.Order.Needs.foundAtOrigin().lacking(); lacks != "" {
+		return problemf("the submitting machine has lacked a program: %s", lacks)
+	}
+	return nil
+}
+
+func (f *Fleet) setOrigin(p *problem) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.origin.Problem == nil {
+		f.originSince, f.origin.Repeats = time.Now(), -1
+	}
+	f.origin = finding{At: time.Now(), Problem: p, Repeats: f.origin.Repeats + 1}
+}
+
+// Hindrance says why the job can start on no machine for now, or returns "".
+func (f *Fleet) Hindrance() string {
+	f.mu.Lock()
+	origin, since := f.origin.Problem, f.originSince
+	f.mu.Unlock()
+	switch {
+	case origin != nil:
+		return fmt.Sprintf("since %s, %s; the job fails if that lasts for an hour", since.Format(time.DateTime), origin.Text)
+	case slices.ContainsFunc(f.all(), func(m *machine) bool { return !f.avoids(m) }):
+		return ""
+	}
+	return f.noMachineError().Error()
 }
 
 func (f *Fleet) noMachineError() error {
-	return errors.New(strings.Join(append([]string{"the job can start on no machine"}, f.LeftOut()...), "; "))
+	return errors.New(strings.Join(append([]string{"the job can start on no machine"}, f.leftOut()...), "; "))
 }
 
-// LeftOut returns a sentence for each machine that has a problem.
-func (f *Fleet) LeftOut() (lines []string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, m := range f.machines {
-		if m.problem != nil {
-			lines = append(lines, m.name+" is left out: "+m.problem.Text)
+// leftOut returns a sentence for each machine that has a problem.
+func (f *Fleet) leftOut() (lines []string) {
+	for _, m := range f.all() {
+		if p := f.problem(m); p != nil {
+			lines = append(lines, m.Name+" is left out: "+p.Text)
 		}
 	}
 	return lines
@@ -119,8 +236,8 @@ func (f *Fleet) LeftOut() (lines []string) {
 
 // Prune implements lifecycle.Fleet.
 func (f *Fleet) Prune(ctx context.Context) (pruned bool) {
-	for _, m := range f.where((*machine).avoided) {
-		if _, err := f.Client.Provider(ctx, m.uuid); client.CodeOf(err) == wire.CodeProviderNotFound {
+	for _, m := range f.all() {
+		if _, err := f.Client.Provider(ctx, m.UUID); client.CodeOf(err) == wire.CodeProviderNotFound {
 			f.mu.Lock()
 			f.machines = slices.DeleteFunc(f.machines, func(other *machine) bool { return other == m })
 			f.mu.Unlock()
@@ -130,29 +247,27 @@ func (f *Fleet) Prune(ctx context.Context) (pruned bool) {
 	return pruned
 }
 
-// Recheck checks the machines with a problem again and again, until the context ends.
-func (f *Fleet) Recheck(ctx context.Context) {
-	for lifecycle.Pause(ctx, time.Second) {
-		delays := map[*machine]time.Duration{}
-		due := f.where(func(m *machine) bool {
-			delays[m] = m.delay
-			return m.mayReturn() && !time.Now().Before(m.recheckAt)
-		})
-		if len(due) > 0 {
-			f.followRestore(ctx)
-		}
-		for _, m := range due {
-			f.record(m, f.check(ctx, m, delays[m]).Problem)
-		}
-	}
-}
-
-// followRestore learns which cluster the job waits in. Without a response, the checks expect the earlier one.
-func (f *Fleet) followRestore(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+// check checks a machine, and records the result. The caller holds host.checking.
+func (f *Fleet) check(ctx context.Context, m *machine) {
+	h, k, began := f.Hosts.host(m.Name), f.keys(m), time.Now()
+	attempt, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	if id, err := handover.Cluster(ctx, f.Client); err == nil && id != "" {
-		f.latestCluster.Store(&id)
+	result := make(chan *problem, 1)
+	go func() {
+		_, p := f.exchange(attempt, m, nil)
+		result <- p
+	}()
+	var p *problem
+	select {
+	case p = <-result:
+	case <-time.After(checkTimeout + 3*exitDelay): // jobs on other file systems need their checks
+		p = problemf("the job's files have not responded in time").in(scopeNeeds)
+	}
+	if ctx.Err() != nil || (p != nil && p.transient) {
+		return
+	}
+	if h.record(k, began, p); !f.isLocal(m) {
+		h.save()
 	}
 }
 
@@ -163,10 +278,7 @@ func (f *Fleet) Offer(ctx context.Context, offer lifecycle.Offer, claim client.C
 		<-ctx.Done() // no machine is avoided for it, so the next claim would follow at once
 		return &lifecycle.Declined{Reason: err.Error()}
 	}
-	f.latestCluster.Store(&offer.Cluster)
-	order := f.Order
-	order.Offer = offer
-	r, p := f.start(ctx, m, order)
+	r, p := f.start(ctx, m, offer)
 	switch {
 	case p != nil:
 	case r.Declined == nil:
@@ -176,53 +288,60 @@ func (f *Fleet) Offer(ctx context.Context, offer lifecycle.Offer, claim client.C
 	default:
 		p = problemf("%s", r.Declined.Reason)
 	}
-	f.record(m, p)
-	text := fmt.Sprintf("the job could not start on %s: %s", m.name, p.Text)
+	if f.Hosts.host(m.Name).finding(f.keys(m)).Problem == nil {
+		f.mu.Lock()
+		if m.failed.Problem != nil {
+			m.failed.Repeats++
+		}
+		m.failed.At, m.failed.Problem = time.Now(), p
+		f.mu.Unlock()
+	}
+	text := fmt.Sprintf("the job could not start on %s: %s", m.Name, p.Text)
 	if p.mayStart {
 		return errors.New(text)
 	}
 	return &lifecycle.Declined{Reason: text}
 }
 
-// start sends an order to a machine, unless another job has just failed to reach that.
-func (f *Fleet) start(ctx context.Context, m *machine, order Order) (reply, *problem) {
-	if m.simulated {
-		order.Simulated = m.uuid
+// start sends the order to a machine, unless another job has found a problem that concerns this one.
+func (f *Fleet) start(ctx context.Context, m *machine, offer lifecycle.Offer) (reply, *problem) {
+	h, k := f.Hosts.host(m.Name), f.keys(m)
+	p := f.checkOrigin()
+	if f.setOrigin(p); p != nil {
+		return reply{}, p
 	}
-	if f.isLocal(m) {
-		for _, dir := range f.sharedDirs() {
-			if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
-				return reply{}, lasting("%s no longer exists", dir)
-			}
-		}
-		f.Offering(m.name)
-		r, err := launch(ctx, order, f.RunFlags)
-		if err != nil {
-			return r, &problem{Text: err.Error(), mayStart: true}
-		}
-		return r, nil
+	if p := h.finding(k).Problem; p != nil {
+		return reply{}, p
 	}
-	path := f.checkFile(m)
-	if c, ok := readCheck(path, rememberProblem); ok && c.Problem != nil {
-		return reply{}, c.Problem
+	if err := context.Cause(ctx); err != nil {
+		return reply{}, problemf("%v", err)
 	}
-	f.Offering(m.name)
-	_, r, p := f.exchange(ctx, m, &order)
+	if err := f.Offering(m.Name, offer); err != nil {
+		return reply{}, problemf("%v", err)
+	}
+	order, began := *f.Order, time.Now()
+	order.Offer = offer
+	if m.Simulated {
+		order.Simulated = m.UUID
+	}
+	r, p := f.exchange(ctx, m, &order)
 	switch {
-	case p == nil, errors.Is(ctx.Err(), context.Canceled):
+	case p == nil, p.transient, errors.Is(ctx.Err(), context.Canceled):
 	case p.mayStart && ctx.Err() == nil: // one broken connection says little about the next
 	default:
-		writeCheck(path, check{At: time.Now(), Problem: p})
+		h.record(k, began, p)
+		h.save()
 	}
 	return r, p
 }
 
 // machineOf returns the machine of a claim. For a claim on pools alone, any will do.
 func (f *Fleet) machineOf(ctx context.Context, claim client.ClaimDetails) (*machine, error) {
+	machines := f.all()
 	for _, a := range claim.Hold.Allocations {
 		name := claim.Machines[a.Provider]
-		if known := f.where(func(m *machine) bool { return m.name == name }); len(known) > 0 {
-			return known[0], nil
+		if i := slices.IndexFunc(machines, func(m *machine) bool { return m.Name == name }); i >= 0 {
+			return machines[i], nil
 		}
 		if !devicelock.HasGPU(a.Resources) && a.Resources["VCPU"]+a.Resources["MEMORY_MB"] == 0 {
 			continue
@@ -231,16 +350,16 @@ func (f *Fleet) machineOf(ctx context.Context, claim client.ClaimDetails) (*mach
 		if err != nil {
 			return nil, errors.New(lifecycle.ErrorText(err))
 		}
-		m := &machine{name: p.Name, uuid: p.UUID}
+		m := &machine{Machine: Machine{Name: p.Name, UUID: p.UUID}}
 		f.mu.Lock()
-		f.machines = append(f.machines, m)
+		f.machines = append(slices.DeleteFunc(f.machines, func(old *machine) bool { return old.UUID == m.UUID }), m)
 		f.mu.Unlock()
 		return m, nil
 	}
-	usable := f.where(func(m *machine) bool { return !m.avoided() })
+	usable := slices.DeleteFunc(machines, f.avoids)
 	if len(usable) == 0 {
 		return nil, f.noMachineError()
 	}
-	here := slices.IndexFunc(usable, func(m *machine) bool { return m.uuid == f.Self.Host })
+	here := slices.IndexFunc(usable, func(m *machine) bool { return m.UUID == f.Self.Host })
 	return usable[max(0, here)], nil
 }

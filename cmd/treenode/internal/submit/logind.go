@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// KillsProcesses reports whether systemd-logind, by its configuration below root, ends a user's processes when the
+// killsProcesses reports whether systemd-logind, by its configuration below root, ends a user's processes when the
 // login that started them ends.
-func KillsProcesses(root fs.FS, user string) bool {
+func killsProcesses(root fs.FS, user string) bool {
 	main, dropIns := "", map[string]string{}
 	for _, dir := range []string{"usr/lib", "usr/local/lib", "run", "etc"} { // a later file hides one of the same name
 		file := dir + "/systemd/logind.conf"
@@ -26,17 +26,24 @@ func KillsProcesses(root fs.FS, user string) bool {
 	for _, name := range slices.Sorted(maps.Keys(dropIns)) {
 		files = append(files, dropIns[name])
 	}
-	kills, excluded := false, []string(nil)
+	kills, users := false, map[string][]string{}
 	for _, file := range files {
 		text, _ := fs.ReadFile(root, file) // the result is only a warning
 		for line := range strings.Lines(string(text)) {
 			switch key, value, _ := strings.Cut(line, "="); strings.TrimSpace(key) {
 			case "KillUserProcesses":
 				kills = slices.Contains([]string{"yes", "true", "on", "1"}, strings.ToLower(strings.TrimSpace(value)))
-			case "KillExcludeUsers":
-				excluded = append(excluded, strings.Fields(value)...)
+			case "KillExcludeUsers", "KillOnlyUsers":
+				key, names := strings.TrimSpace(key), strings.Fields(value)
+				if len(names) == 0 { // an empty value clears the list
+					users[key] = nil
+				}
+				users[key] = append(users[key], names...)
 			}
 		}
 	}
-	return kills && !slices.Contains(excluded, user)
+	if only := users["KillOnlyUsers"]; len(only) > 0 { // it overrides KillUserProcesses
+		kills = slices.Contains(only, user)
+	}
+	return kills && !slices.Contains(users["KillExcludeUsers"], user)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/gpuenv"
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -31,12 +32,16 @@ type Identity struct {
 	Host    string
 	User    string
 	Cluster string
-	// KillsProcesses is set if the machine ends a login's processes at logout.
+	// KillsProcesses is the result of EndsAtLogout.
 	KillsProcesses bool
+	// Lingers is set if the user has just begun to linger there; see Linger.
+	Lingers bool
 	// Records is set by a program that keeps the record of a job.
 	Records bool
 	// Error, if not empty, says why the other fields are unknown.
 	Error string
+	// Unreachable is set with Error if a login would not help.
+	Unreachable bool
 }
 
 // Order is all that a machine needs to start a job. JSON would corrupt strings that are not UTF-8, so those of the
@@ -53,6 +58,8 @@ type Order struct {
 	Args, Env [][]byte
 	Dir, Log  []byte
 	Umask     int
+	Limits    []Limit
+	Needs     Needs
 	// Simulated is the UUID of a simulated machine, whose job runs where it was submitted.
 	Simulated string
 }
@@ -61,13 +68,17 @@ type Order struct {
 type request struct {
 	// Probes are files that must exist.
 	Probes [][]byte
-	Order  *Order
+	// Needs is nil from an earlier release, whose machines ignore it too.
+	Needs *Needs
+	Order *Order
 }
 
-// reply is the last message. Both fields are empty after success.
+// reply is the last message. All fields are empty after success.
 type reply struct {
 	// Unshared is the directory of a probe that was not found.
 	Unshared string
+	// Lacks is the result of Needs.lacking.
+	Lacks    string
 	Declined *lifecycle.Declined
 }
 
@@ -118,6 +129,7 @@ var localVariables = []string{
 	"DISPLAY", "WAYLAND_DISPLAY", "XAUTHORITY", "DBUS_SESSION_BUS_ADDRESS", "XDG_SESSION_", "XDG_RUNTIME_DIR", "XDG_SEAT", "XDG_VTNR",
 	"TMUX", "TMUX_PANE", "STY", "WINDOW", "VSCODE_", "INVOCATION_ID", "JOURNAL_STREAM", "NOTIFY_SOCKET",
 	"CUDA_VISIBLE_DEVICES", "NVIDIA_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES", RunDirVariable,
+	job.IDVariable, job.ProvidersVariable, job.ConsumerVariable, job.FenceVariable, job.OuterVariable,
 }
 
 // RunDirVariable names a machine's run directory. A job gets that of the machine where it runs.

@@ -2,13 +2,13 @@ package submit
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	mathrand "math/rand/v2"
 	"os"
 	"os/exec"
@@ -43,6 +43,7 @@ const (
 var sshOptions = []string{
 	"-T", "-a", "-x", "-k", "-o", "BatchMode=yes", "-o", "IdentityAgent=none", "-o", "ControlMaster=no", "-o", "ControlPath=none",
 	"-o", "ClearAllForwardings=yes", "-o", "Tunnel=no", "-o", "PermitLocalCommand=no", "-o", "RemoteCommand=none",
+	"-o", "PreferredAuthentications=publickey,hostbased,gssapi-keyex,gssapi-with-mic", // a ticket expires, so it comes last
 }
 
 // hostName matches the names that mean nothing else to ssh, or to the shell of a ProxyCommand.
@@ -51,9 +52,14 @@ var hostName = lazyregexp.New(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)
 // A problem is why a job cannot start on a machine.
 type problem struct {
 	// Text has the reason and the remedy.
-	Text string
-	// Lasting is set if checking again would not help.
-	Lasting bool
+	Text  string
+	Scope scope
+	// Refused is set if sshd may count the connection as a failed login.
+	Refused bool
+	// lacksProgram is set if nothing else is wrong.
+	lacksProgram bool
+	// transient is set if the problem says nothing about the machine, and is not recorded.
+	transient bool
 	// redial is set if another connection may succeed at once.
 	redial bool
 	// mayStart is set if the order was sent, and no reply came.
@@ -64,14 +70,22 @@ func problemf(format string, args ...any) *problem {
 	return &problem{Text: fmt.Sprintf(format, args...)}
 }
 
-func lasting(format string, args ...any) *problem {
-	return &problem{Text: fmt.Sprintf(format, args...), Lasting: true}
+func (p *problem) in(s scope) *problem {
+	p.Scope = s
+	return p
+}
+
+func lacksProgram(text string) *problem {
+	return &problem{Text: text, Scope: scopeNeeds, lacksProgram: true}
 }
 
 // exchange checks a machine, and sends it the order unless that is nil.
-func (f *Fleet) exchange(ctx context.Context, m *machine, order *Order) (them Identity, r reply, p *problem) {
-	if !hostName.MatchString(m.name) {
-		return them, r, lasting("its name is not a host name. Give its agent another with --host-name")
+func (f *Fleet) exchange(ctx context.Context, m *machine, order *Order) (r reply, p *problem) {
+	switch {
+	case f.isLocal(m):
+		return f.exchangeHere(ctx, order)
+	case !hostName.MatchString(m.Name):
+		return r, problemf("its name is not a host name. Give its agent another with --host-name")
 	}
 	dials := offerDials
 	if order == nil {
@@ -81,28 +95,57 @@ func (f *Fleet) exchange(ctx context.Context, m *machine, order *Order) (them Id
 		if i > 0 && !lifecycle.Pause(ctx, mathrand.N(firstRedial<<i)) { //nolint:gosec // not secret
 			break
 		}
-		them, r, p = f.dial(ctx, m, order)
+		r, p = f.dial(ctx, m, order)
 		if p == nil || !p.redial {
 			break
 		}
 	}
-	return them, r, p
+	return r, p
+}
+
+// exchangeHere is exchange with the submitting machine.
+func (f *Fleet) exchangeHere(ctx context.Context, order *Order) (reply, *problem) {
+	done := UseFiles(f.Area)
+	lacks := f.Order.Needs.lacking()
+	done()
+	if lacks != "" {
+		return reply{}, lacksProgram(lacks)
+	}
+	if order == nil {
+		return reply{}, nil
+	}
+	r, err := launch(ctx, order, f.RunFlags, append(Convert[string](order.Env), f.RunEnv...))
+	if err != nil {
+		return r, &problem{Text: err.Error(), mayStart: true, transient: true}
+	}
+	return r, nil
 }
 
 // dial is exchange with one connection.
-func (f *Fleet) dial(ctx context.Context, m *machine, order *Order) (Identity, reply, *problem) {
+func (f *Fleet) dial(ctx context.Context, m *machine, order *Order) (reply, *problem) {
+	path, err := f.Order.Needs.find("ssh")
+	if err != nil {
+		if path, err = exec.LookPath("ssh"); err != nil {
+			return reply{}, problemf("this machine has no ssh. Install OpenSSH's client")
+		}
+	}
+	h := f.Hosts.host(m.Name)
+	loggedIn, p := h.awaitLogin(ctx)
+	if p != nil {
+		return reply{}, p
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	ssh := exec.CommandContext(ctx, "ssh", slices.Concat(sshOptions, []string{"--", m.name, "treenode submit --" + AcceptFlag})...) //nolint:gosec // see hostName
-	var stderr tail
-	ssh.Env, ssh.Stderr = Portable(os.Environ()), &stderr
+	ssh := exec.CommandContext(ctx, path, slices.Concat(sshOptions, []string{"-v", "--", m.Name, "treenode submit --" + AcceptFlag})...) //nolint:gosec // see hostName
+	var stderr sshMessages
+	ssh.Env, ssh.Stderr = Convert[string](f.Order.Env), &stderr
 	ssh.WaitDelay = exitDelay
 	in, inErr := ssh.StdinPipe()
 	out, outErr := ssh.StdoutPipe()
-	if err := cmp.Or(inErr, outErr, ssh.Start()); errors.Is(err, exec.ErrNotFound) {
-		return Identity{}, reply{}, lasting("this machine has no ssh. Install OpenSSH's client")
-	} else if err != nil {
-		return Identity{}, reply{}, problemf("cannot run ssh: %v", err)
+	if err := cmp.Or(inErr, outErr, ssh.Start()); err != nil {
+		p := problemf("cannot run ssh: %v", err)
+		loggedIn(p)
+		return reply{}, p
 	}
 	// A child of ssh, such as a ProxyCommand, may keep the pipes open.
 	defer context.AfterFunc(ctx, func() { _, _ = in.Close(), out.Close() })()
@@ -116,14 +159,22 @@ func (f *Fleet) dial(ctx context.Context, m *machine, order *Order) (Identity, r
 	if err != nil {
 		timedOut := ctx.Err() != nil
 		finish()
-		return them, reply{}, sshProblem(m.name, timedOut, ssh.ProcessState.ExitCode(), string(stderr))
+		p := sshProblem(m.Name, timedOut, ssh.ProcessState.ExitCode(), stderr.String())
+		loggedIn(p)
+		return reply{}, p
 	}
-	defer finish()
+	loggedIn(nil)
+	defer func() {
+		finish()
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.Risks = Risks{EndsAtLogout: them.KillsProcesses, Kerberos: stderr.kerberos}
+		h.beganToLinger = h.beganToLinger || them.Lingers
+	}()
 	if p := f.compare(m, them); p != nil {
-		return them, reply{}, p
+		return reply{}, p.in(scopeIdentity)
 	}
-	r, p := f.ask(in, messages, order)
-	return them, r, p
+	return f.ask(in, messages, order)
 }
 
 // sshProblem explains a connection on which treenode has not introduced itself. ssh tells the cause only as text.
@@ -136,9 +187,9 @@ func sshProblem(host string, timedOut bool, code int, stderr string) *problem {
 	case code != sshFailed && code >= 0:
 		return problemf("ssh finds no treenode there that has \"submit\" (%s). Install or upgrade it, in the PATH of \"ssh %s treenode version\"", last, host)
 	case strings.Contains(stderr, "Host key verification failed"):
-		return problemf("ssh does not know its host key, or knows another. Run \"ssh %s\" once, and check the key", host)
-	case strings.Contains(stderr, "Permission denied"):
-		return problemf("ssh cannot log in without a prompt or an agent. Make a key without a passphrase, and run \"ssh-copy-id %s\"", host)
+		return &problem{Refused: true, Text: fmt.Sprintf("ssh does not know its host key, or knows another. Run \"ssh %s\" once, and check the key", host)}
+	case strings.Contains(stderr, "Permission denied"), strings.Contains(stderr, "Too many authentication failures"):
+		return &problem{Refused: true, Text: fmt.Sprintf("ssh cannot log in without a prompt or an agent. Make a key without a passphrase, and run \"ssh-copy-id %s\"", host)}
 	}
 	p := problemf("ssh failed (%s). Check that \"ssh %s\" works", cmp.Or(last, "no message"), host)
 	p.redial = true
@@ -148,6 +199,8 @@ func sshProblem(host string, timedOut bool, code int, stderr string) *problem {
 // compare returns a problem unless the other side is the machine, and acts as this process does.
 func (f *Fleet) compare(m *machine, them Identity) *problem {
 	switch {
+	case them.Unreachable:
+		return problemf("treenode cannot reach the cluster from there (%s)", them.Error)
 	case them.Error != "":
 		return problemf("treenode cannot use the cluster there (%s). Run \"treenode login\" there", them.Error)
 	case them.Cluster != f.cluster():
@@ -158,23 +211,29 @@ func (f *Fleet) compare(m *machine, them Identity) *problem {
 		return problemf("its treenode is too old to report how a job ends. Upgrade it")
 	case them.Host == "":
 		return problemf("no agent runs there. Start \"treenode agent\"")
-	case them.Host != m.uuid:
-		return lasting("ssh reaches another machine by that name. Give it the right HostName in ~/.ssh/config")
+	case them.Host != m.UUID:
+		return problemf("ssh reaches another machine by that name. Give it the right HostName in ~/.ssh/config")
 	}
 	return nil
 }
 
 // ask sends the request, with new probes, and returns the reply.
 func (f *Fleet) ask(in io.Writer, messages *bufio.Scanner, order *Order) (reply, *problem) {
-	req := request{Order: order}
+	req := request{Needs: &f.Order.Needs, Order: order}
+	defer func() {
+		defer UseFiles(f.Area)()
+		for _, probe := range req.Probes {
+			_ = os.Remove(string(probe)) // it is empty and hidden
+		}
+	}()
 	for _, dir := range f.sharedDirs() {
 		probe := dir + "/.treenode-" + rand.Text()
-		if err := os.WriteFile(probe, nil, 0o600); err != nil {
-			p := problemf("no file can be made to see whether it shares %s (%v). Use a directory in which you can write", dir, errors.Unwrap(err))
-			p.Lasting = errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission)
-			return reply{}, p
+		done := UseFiles(f.Area)
+		err := os.WriteFile(probe, nil, 0o600)
+		done()
+		if err != nil {
+			return reply{}, problemf("no file can be made to see whether it shares %s (%v). Use a directory in which you can write", dir, errors.Unwrap(err)).in(scopeNeeds)
 		}
-		defer os.Remove(probe) //nolint:errcheck // it is empty and hidden
 		req.Probes = append(req.Probes, []byte(probe))
 	}
 	var r reply
@@ -184,11 +243,13 @@ func (f *Fleet) ask(in io.Writer, messages *bufio.Scanner, order *Order) (reply,
 	}
 	switch {
 	case err != nil:
-		p := problemf("the connection broke, or the machine has not responded in time")
+		p := problemf("the connection broke, or the machine has not responded in time").in(scopeNeeds)
 		p.mayStart = order != nil
 		return r, p
 	case r.Unshared != "":
-		return r, lasting("it does not see the same %s. Use a directory that the machines share", r.Unshared)
+		return r, problemf("it does not see the same %s. Use a directory that the machines share", r.Unshared).in(scopeNeeds)
+	case r.Lacks != "":
+		return r, lacksProgram(r.Lacks)
 	}
 	return r, nil
 }
@@ -204,11 +265,31 @@ func (f *Fleet) sharedDirs() []string {
 	return slices.Compact([]string{dir, cmp.Or(strings.TrimSuffix(logDir, "/"), "/")})
 }
 
-// tail keeps the last maxStderrBytes that are written to it.
-type tail []byte
+// sshMessages reads the standard error of "ssh -v". It keeps the end of what ssh would print without -v.
+type sshMessages struct {
+	kept, partial []byte
+	// kerberos is set if ssh has logged in with a ticket.
+	kerberos bool
+}
 
-func (t *tail) Write(b []byte) (int, error) {
-	all := append(*t, b...)
-	*t = all[max(0, len(all)-maxStderrBytes):]
+// verboseLine matches the lines that -v adds.
+var verboseLine = lazyregexp.New(`^(debug\d: |OpenSSH_|Authenticated (to|using) |Transferred: |Bytes per second: )`)
+
+// kerberosLine matches how OpenSSH reports such a login, from version 8.7 on and before.
+var kerberosLine = lazyregexp.New(`^(Authenticated to .* using "|debug1: Authentication succeeded \()gssapi`)
+
+func (s *sshMessages) Write(b []byte) (int, error) {
+	tail := func(b []byte) []byte { return b[max(0, len(b)-maxStderrBytes):] }
+	rest := append(s.partial, b...)
+	for line, after, ok := bytes.Cut(rest, []byte("\n")); ok; line, after, ok = bytes.Cut(rest, []byte("\n")) {
+		s.kerberos = s.kerberos || kerberosLine.MatchString(string(line))
+		if !verboseLine.MatchString(string(line)) {
+			s.kept = tail(slices.Concat(s.kept, line, []byte("\n")))
+		}
+		rest = after
+	}
+	s.partial = tail(rest)
 	return len(b), nil
 }
+
+func (s *sshMessages) String() string { return string(s.kept) + string(s.partial) }

@@ -3,15 +3,15 @@ package submit
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
-	"sync"
+	"time"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/internal/machinemark"
 	"github.com/treenode/treenode/transport/wire"
+	"golang.org/x/sync/errgroup"
 )
 
 // This file finds the machines of a job that is being submitted.
@@ -23,44 +23,95 @@ const (
 	parallelChecks = 16
 )
 
-// Survey finds the machines on which a question could ever be satisfied, and checks them. It returns the names of
-// the eligible ones, and of those among them that end a login's processes. It fails if none is eligible.
-func (f *Fleet) Survey(ctx context.Context, q wire.Question) (eligible, killing []string, _ error) {
+// Survey is what Fleet.Survey has found.
+type Survey struct {
+	// Machines are for Fleet.Resume.
+	Machines []Machine
+	// Eligible has the names of those on which the job can start, and LeftOut says why it can't on others.
+	Eligible, LeftOut []string
+	// EndsAtLogout and Kerberos name the eligible ones that have these Risks.
+	EndsAtLogout, Kerberos []string
+	// Lingers names those on which the user has begun to linger.
+	Lingers []string
+}
+
+// Survey finds the machines on which a question could ever be satisfied, and checks them. It fails if none is
+// eligible. The context also ends later checks.
+func (f *Fleet) Survey(ctx context.Context, q wire.Question) (s Survey, _ error) {
+	began := time.Now()
+	f.Resume(ctx, nil)
 	if err := f.list(ctx, q.Below); err != nil {
-		return nil, nil, err
+		return s, err
 	}
 	if err := f.markSimulated(ctx); err != nil {
-		return nil, nil, err
+		return s, err
 	}
 	f.markUnfit(ctx, q)
-	var checks sync.WaitGroup
-	slots := make(chan struct{}, parallelChecks)
-	for _, m := range f.where(func(m *machine) bool { return !m.unfit }) {
-		slots <- struct{}{}
-		checks.Go(func() {
-			c := f.check(ctx, m, rememberProblem)
-			m.killsProcesses = c.KillsProcesses
-			if c.Problem != nil {
-				m.delay = maxRecheck / 3 // so that the next check comes after a sweep has been submitted
-			}
-			f.record(m, c.Problem)
-			<-slots
-		})
+	f.checkAll(ctx, began, false)
+	if f.Hindrance() != "" {
+		f.checkAll(ctx, began, true)
 	}
-	checks.Wait()
-	for _, m := range f.where(func(m *machine) bool { return !m.avoided() }) {
-		eligible = append(eligible, m.name)
-		if m.killsProcesses {
-			killing = append(killing, m.name)
+	onlyPrograms := true
+	for _, m := range f.machines {
+		s.Machines = append(s.Machines, m.Machine)
+		if p := f.problem(m); p != nil {
+			onlyPrograms = onlyPrograms && p.lacksProgram
+		} else if !m.Unfit {
+			s.addEligible(m.Name, f.Hosts.host(m.Name), f.isLocal(m))
 		}
 	}
-	if len(eligible) > 0 {
-		return eligible, killing, nil
+	s.LeftOut = f.leftOut()
+	switch remedy := f.Order.Needs.Remedy(); {
+	case len(s.Eligible) > 0:
+		return s, context.Cause(ctx)
+	case remedy == "":
+		return s, f.noMachineError()
+	case onlyPrograms:
+		return s, fmt.Errorf("no machine can run the command; %s\n%s", s.LeftOut[0], remedy)
+	default:
+		return s, fmt.Errorf("%w\n%s", f.noMachineError(), remedy)
 	}
+}
+
+func (s *Survey) addEligible(name string, h *host, local bool) {
+	s.Eligible = append(s.Eligible, name)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.Risks.EndsAtLogout && !local {
+		s.EndsAtLogout = append(s.EndsAtLogout, name)
+	}
+	if h.Risks.Kerberos && !local {
+		s.Kerberos = append(s.Kerberos, name)
+	}
+	if h.beganToLinger {
+		s.Lingers, h.beganToLinger = append(s.Lingers, name), false
+	}
+}
+
+// checkAll checks the machines of which a submission knows too little; see dueAtSubmission.
+func (f *Fleet) checkAll(ctx context.Context, began time.Time, lastResort bool) {
+	var checks errgroup.Group
+	checks.SetLimit(parallelChecks)
 	for _, m := range f.machines {
-		_ = os.Remove(f.checkFile(m)) // the user will fix something, and try again
+		h := f.Hosts.host(m.Name)
+		due := func() bool { return f.isLocal(m) || h.dueAtSubmission(h.finding(f.keys(m)), began, lastResort) }
+		if m.Unfit || !due() {
+			continue
+		}
+		checks.Go(func() error {
+			select {
+			case h.checking <- struct{}{}:
+			case <-ctx.Done():
+				return nil
+			}
+			defer func() { <-h.checking }()
+			if due() { // another job may have checked it meanwhile
+				f.check(ctx, m)
+			}
+			return nil
+		})
 	}
-	return nil, nil, f.noMachineError()
+	_ = checks.Wait() // none returns an error
 }
 
 // list reads the machines at, above or below a provider, or all.
@@ -88,12 +139,12 @@ func (f *Fleet) list(ctx context.Context, below string) error {
 		if len(f.machines) == maxMachines {
 			return fmt.Errorf("a job can choose from at most %d machines: name a rack or a machine with --below", maxMachines)
 		}
-		f.machines = append(f.machines, &machine{name: p.Name, uuid: p.UUID})
+		f.machines = append(f.machines, &machine{Machine: Machine{Name: p.Name, UUID: p.UUID}})
 	}
 	if len(f.machines) == 0 {
 		return fmt.Errorf("the cluster knows no machine for the job: start %q on those that should run it", "treenode agent")
 	}
-	slices.SortFunc(f.machines, func(a, b *machine) int { return strings.Compare(a.name, b.name) })
+	slices.SortFunc(f.machines, func(a, b *machine) int { return strings.Compare(a.Name, b.Name) })
 	return nil
 }
 
@@ -118,7 +169,7 @@ func (f *Fleet) markSimulated(ctx context.Context) error {
 			return err
 		}
 		for _, m := range f.machines {
-			m.simulated = m.simulated || m.uuid == p.Parent
+			m.Simulated = m.Simulated || m.UUID == p.Parent
 		}
 	}
 	return nil
@@ -129,13 +180,13 @@ func (f *Fleet) markSimulated(ctx context.Context) error {
 func (f *Fleet) markUnfit(ctx context.Context, q wire.Question) {
 	var unfit []*machine
 	for _, m := range f.machines {
-		q.Below = m.uuid
+		q.Below = m.UUID
 		e, err := f.Client.Explain(ctx, q)
 		if err == nil && !e.Cut && e.Found+e.Taken+e.OutOfService == 0 {
 			unfit = append(unfit, m)
 		}
 	}
 	for _, m := range unfit {
-		m.unfit = len(unfit) < len(f.machines)
+		m.Unfit = len(unfit) < len(f.machines)
 	}
 }

@@ -9,21 +9,26 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"sync"
 	"syscall"
+	"time"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
+	"golang.org/x/sys/unix"
 )
 
 // This file is the side of the machine on which a job starts.
 
-// The hidden flags of "treenode submit" and "treenode run" that select this side.
-const (
-	AcceptFlag    = "accept"
-	SubmittedFlag = "submitted"
-)
+// AcceptFlag is the hidden flag of "treenode submit" that selects this side.
+const AcceptFlag = "accept"
 
 // The descriptors on which "treenode run --submitted" gets its order and replies.
 const orderDescriptor, replyDescriptor = 3, 4
+
+// reapInterval is how often Reap looks at its child.
+const reapInterval = time.Second
 
 // Accept serves one connection of a waiter. It returns an error, and sends no reply, if it does not know whether
 // the job has started.
@@ -36,34 +41,69 @@ func Accept(ctx context.Context, self Identity, in io.Reader, out io.Writer) err
 		return err
 	}
 	for _, probe := range Convert[string](req.Probes) {
-		if _, err := os.Lstat(probe); err != nil {
+		if !sees(probe) {
 			return send(out, reply{Unshared: filepath.Dir(probe)})
+		}
+	}
+	if req.Needs != nil {
+		if lacks := req.Needs.lacking(); lacks != "" {
+			return send(out, reply{Lacks: lacks})
 		}
 	}
 	if req.Order == nil {
 		return send(out, reply{})
 	}
-	r, err := launch(ctx, *req.Order, nil)
+	r, err := launch(ctx, req.Order, nil, os.Environ())
 	if err != nil {
 		return err
 	}
 	return send(out, r)
 }
 
-// launch starts "treenode run" with the given flags for an order, and returns its reply. The job does not depend on
-// this process. After an error it may still start.
-func launch(ctx context.Context, o Order, flags []string) (reply, error) {
+// sees reports whether a file exists. NFS remembers a directory that has been replaced until its parent is opened.
+func sees(path string) bool {
+	for i := range len(path) {
+		if path[i] != '/' {
+			continue
+		}
+		if exists(path) {
+			return true
+		}
+		if dir, err := os.Open(path[:i+1]); err == nil {
+			_ = dir.Close() // nothing was written
+		}
+	}
+	return exists(path)
+}
+
+// startedAs is the path of this program at its start. The kernel's would follow a file that an upgrade moves away.
+var startedAs = sync.OnceValue(func() string {
+	path, _ := os.Executable() // Executable then uses the other path
+	return path
+})
+
+// Executable returns a path with which this process and its children can run treenode, also after an upgrade.
+func Executable() string {
+	if path := startedAs(); unix.Access(path, unix.X_OK) == nil {
+		return path
+	}
+	return "/proc/" + strconv.Itoa(os.Getpid()) + "/exe"
+}
+
+// launch starts "treenode run" with the given flags and environment for an order, and returns its reply. The job does
+// not depend on this process. After an error it may still start.
+func launch(ctx context.Context, o *Order, flags, env []string) (reply, error) {
 	if cause := context.Cause(ctx); cause != nil {
 		return reply{Declined: &lifecycle.Declined{Reason: cause.Error()}}, nil //nolint:nilerr // the reply has it
 	}
-	orders, replies, err := startRun(o, flags)
+	orders, replies, err := startRun(ctx, o, flags, env)
 	if err != nil {
 		return reply{Declined: &lifecycle.Declined{Reason: err.Error()}}, nil //nolint:nilerr // the reply has it
 	}
 	closePipes := func() { _, _ = orders.Close(), replies.Close() }
 	defer closePipes()
 	defer context.AfterFunc(ctx, closePipes)()
-	_ = send(orders, o) // a job that does not read it replies why
+	_ = send(orders, *o) // a job that does not read it replies why
 	r, err := receive[reply](newScanner(replies))
 	if err != nil {
 		return r, errors.New("\"treenode run\" has not responded")
@@ -72,11 +112,7 @@ func launch(ctx context.Context, o Order, flags []string) (reply, error) {
 }
 
 // startRun starts the process of launch, and returns the pipes to and from it.
-func startRun(o Order, flags []string) (orders, replies *os.File, _ error) {
-	program, err := os.Executable()
-	if err != nil {
-		return nil, nil, err
-	}
+func startRun(ctx context.Context, o *Order, flags, env []string) (orders, replies *os.File, _ error) {
 	log, err := os.OpenFile(string(o.Log), os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		return nil, nil, err
@@ -93,15 +129,28 @@ func startRun(o Order, flags []string) (orders, replies *os.File, _ error) {
 	}
 	defer theirReplies.Close() //nolint:errcheck // nothing was written
 	run := &exec.Cmd{
-		Path: program, Args: slices.Concat([]string{"treenode", "run"}, flags, []string{"--" + SubmittedFlag, "--", o.ID}),
+		Path: Executable(), Args: slices.Concat([]string{"treenode", "run"}, flags, []string{"--" + job.SubmittedFlag, "--", o.ID}),
 		Dir: string(o.Dir), Stdout: log, Stderr: log, ExtraFiles: []*os.File{theirOrders, theirReplies},
-		SysProcAttr: &syscall.SysProcAttr{Setsid: true},
+		Env: env,
 	}
+	Detach(ctx, run)
 	if err := run.Start(); err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("cannot start in %s: %w", o.Dir, err), orders.Close(), replies.Close())
 	}
-	go func() { _ = run.Wait() }() // its reply and its log tell the outcome
+	go Reap(run.Process)
 	return orders, replies, nil
+}
+
+// Reap waits for a child whose exit code does not matter. Unlike Process.Wait, it occupies no thread.
+func Reap(child *os.Process) {
+	pid := child.Pid
+	_ = child.Release() // it cannot fail on Unix
+	for {
+		time.Sleep(reapInterval)
+		if reaped, err := syscall.Wait4(pid, nil, syscall.WNOHANG, nil); reaped != 0 && !errors.Is(err, syscall.EINTR) {
+			return
+		}
+	}
 }
 
 // ReceiveOrder returns the order of "treenode run --submitted", and the function with which to reply once: with nil

@@ -52,6 +52,7 @@ func NewJobs() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			reviveWaiter(ctx, s)
 			list, err := listJobs(ctx, s, q)
 			if err != nil {
 				return err

@@ -13,7 +13,9 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -75,6 +77,13 @@ func listJobs(ctx context.Context, s *session.Session, q wire.JobQuery) (wire.Jo
 		if err != nil || !mayReturn || !lifecycle.Pause(ctx, queueRebuildPause) {
 			return list, explainOldCluster(err)
 		}
+	}
+}
+
+// reviveWaiter starts the user's waiter on this machine if it is missing. The command can do without it.
+func reviveWaiter(ctx context.Context, s *session.Session) {
+	if err := waiter.Revive(ctx); err != nil {
+		s.Terms.Warn(treeview.Printable(err.Error()))
 	}
 }
 

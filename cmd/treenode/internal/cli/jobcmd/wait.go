@@ -30,6 +30,8 @@ const (
 	// pollInterval is how often the cluster is asked whether jobs have ended, and pollTimeout limits one such request.
 	pollInterval = time.Second
 	pollTimeout  = 5 * time.Second
+	// reviveInterval is how often the user's waiter is started if it is missing.
+	reviveInterval = 10 * time.Second
 	// vanishedFor is how long a job may be in no list. A job of "treenode run" whose claim is released has its record
 	// only once it has noticed that, and has stopped.
 	vanishedFor = 30 * time.Second
@@ -93,7 +95,11 @@ func (w *watcher) wait(ctx context.Context) ([]wire.Job, error) {
 	w.session.StopProgress()
 	w.session.StopProgress = render.ProgressFunc(w.session.Cmd.ErrOrStderr(), w.describe)
 	defer w.session.StopProgress()
-	for {
+	for revived := (time.Time{}); ; {
+		if time.Since(revived) >= reviveInterval {
+			reviveWaiter(ctx, w.session)
+			revived = time.Now()
+		}
 		list, ended, err := w.poll(ctx, true)
 		if ended && len(list.Groups) > 0 {
 			list, ended, err = w.poll(ctx, false)

@@ -18,7 +18,6 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/setup"
-	"github.com/treenode/treenode/cmd/treenode/internal/submit"
 	"github.com/treenode/treenode/internal/jobid"
 )
 
@@ -80,7 +79,7 @@ func NewRun() *cobra.Command {
 	}
 	o.add(cmd)
 	addGraceFlag(cmd, &grace)
-	addHiddenFlag(cmd, &submitted, submit.SubmittedFlag)
+	addHiddenFlag(cmd, &submitted, job.SubmittedFlag)
 	cmd.Flags().SetInterspersed(false) // flags after the command belong to the command
 	return session.AddFlags(cmd)
 }

@@ -4,28 +4,28 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"os"
-	"os/exec"
 	"runtime"
-	"strconv"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
+	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
 	"github.com/treenode/treenode/internal/handover"
 )
 
 const submitHelp = "Put a job into the queue, and return. When it is its turn on any machine, it\n" +
 	"starts there as \"treenode run\" would, with your arguments, working directory,\n" +
-	"environment and umask. You can log out meanwhile, but a job that still waits\n" +
-	"does not survive a reboot of this machine. The command starts at most once.\n\n" +
-	"Another machine needs the same working directory, your treenode login, and ssh\n" +
-	"without a prompt or an agent. submit names each machine that it leaves out.\n\n" +
+	"environment, umask and limits. You can log out meanwhile, and waiting jobs\n" +
+	"survive a reboot. The command starts at most once. Its files are not copied: it\n" +
+	"runs them as they are at its start.\n\n" +
+	"Another machine needs the same working directory, the same program, your\n" +
+	"treenode login, and ssh without a prompt or an agent. submit names each machine\n" +
+	"that it leaves out.\n\n" +
 	"\"treenode jobs\" shows the job, also after its end. \"treenode logs\" prints its\n" +
 	"output, \"treenode wait\" waits for it, and \"treenode cancel\" ends it. They take\n" +
 	"its ID, which the command gets as TREENODE_JOB_ID, or a --name that many jobs\n" +
@@ -36,7 +36,7 @@ func NewSubmit() *cobra.Command {
 	var (
 		o       claimFlags
 		command job.Command
-		w       waiter
+		w       submitter
 		accept  bool
 	)
 	cmd := &cobra.Command{
@@ -61,13 +61,13 @@ func NewSubmit() *cobra.Command {
 				return acceptJob(cmd, &o)
 			case command.Grace < 0:
 				return cmdutil.Usagef("--grace: %v must not be negative", command.Grace)
-			case IsWaiter():
-				return w.waitAndOffer(cmd, &o, command)
+			case w.logPattern == "--":
+				return cmdutil.Usagef("--log: the file's name is missing")
 			}
 			if err := o.resolve(cmd); err != nil {
 				return err
 			}
-			return startWaiter(cmd.Context())
+			return w.submit(cmd, &o, command)
 		},
 	}
 	o.addNewClaim(cmd)
@@ -91,47 +91,9 @@ func addHiddenFlag(cmd *cobra.Command, value *bool, name string) {
 	cmdutil.IgnoreEnvironment(cmd, name)
 }
 
-// startWaiter runs this command line again as the waiter, and returns once that has detached or failed. The waiter
-// gives the job up if its standard input ends before that, so this process needs no signal handler.
-func startWaiter(ctx context.Context) error {
-	program, err := os.Executable()
-	if err != nil {
-		return err
-	}
-	// The waiter must not keep the caller's pipes or locks open.
-	inherited, err := os.ReadDir("/proc/self/fd")
-	if err != nil {
-		return err
-	}
-	for _, e := range inherited {
-		if fd, err := strconv.Atoi(e.Name()); err == nil && fd > syscall.Stderr {
-			syscall.CloseOnExec(fd)
-		}
-	}
-	detached, theirs, err := os.Pipe()
-	if err != nil {
-		return err
-	}
-	defer detached.Close() //nolint:errcheck // it was only read
-	waiter := &exec.Cmd{
-		Path: program, Args: append([]string{waiterName}, os.Args[1:]...), Stdout: os.Stdout, Stderr: os.Stderr,
-		ExtraFiles: []*os.File{theirs}, SysProcAttr: &syscall.SysProcAttr{Setsid: true},
-	}
-	present, err := waiter.StdinPipe()
-	if err == nil {
-		err = waiter.Start()
-	}
-	if err := errors.Join(err, theirs.Close()); err != nil {
-		return err
-	}
-	defer context.AfterFunc(ctx, func() { _ = present.Close() })()
-	if n, _ := detached.Read(make([]byte, 1)); n == 1 {
-		return nil
-	}
-	if err := waiter.Wait(); waiter.ProcessState == nil || !waiter.ProcessState.Exited() {
-		return err
-	}
-	return &ExitError{waiter.ProcessState.ExitCode()}
+// NewWaiter returns the hidden "waiter" command.
+func NewWaiter() *cobra.Command {
+	return waiter.NewCommand(func(runDir string) lifecycle.Machine { return thisMachine(runDir, nil) })
 }
 
 // connectHere connects as a job on this machine does.
@@ -169,6 +131,5 @@ func identify(ctx context.Context, s *session.Session, flags *claimFlags) (id su
 	caller, err := s.WhoAmI(ctx)
 	id.User = cmp.Or(caller.User, login)
 	id.Records = true
-	id.KillsProcesses = submit.KillsProcesses(os.DirFS("/"), login)
 	return id, err
 }

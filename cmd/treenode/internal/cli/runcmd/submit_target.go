@@ -8,16 +8,20 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
+	"golang.org/x/sys/unix"
 )
 
 // This file has the processes on the machine where a submitted job starts.
@@ -33,6 +37,7 @@ func acceptJob(cmd *cobra.Command, flags *claimFlags) error {
 	ctx, cancel := context.WithTimeout(cmd.Context(), identifyTimeout)
 	defer cancel()
 	var self submit.Identity
+	lingers := submit.Linger(ctx)
 	s, err := connectHere(ctx, cmd, flags)
 	if err == nil {
 		self, err = identify(ctx, s, flags)
@@ -40,7 +45,10 @@ func acceptJob(cmd *cobra.Command, flags *claimFlags) error {
 	}
 	if err != nil {
 		self.Error, _, _ = strings.Cut(lifecycle.ErrorText(err), "\n")
+		// Without a login, the client tries an address at which nothing may listen.
+		self.Unreachable = s != nil && (s.UsesLogin() || len(remote.LoginOverrides()) > 0) && (client.IsNotApplied(err) || client.IsUnknown(err))
 	}
+	self.Lingers, self.KillsProcesses = lingers, submit.EndsAtLogout(ctx)
 	return submit.Accept(context.WithoutCancel(ctx), self, cmd.InOrStdin(), cmd.OutOrStdout())
 }
 
@@ -112,6 +120,9 @@ func (j *submittedJob) run(ctx context.Context, cmd *cobra.Command, flags *claim
 	}
 	defer s.Close()
 	syscall.Umask(j.Umask)
+	if err := submit.SetLimits(j.Limits); err != nil {
+		return err
+	}
 	spec := lifecycle.Spec{
 		ID: j.ID, Offer: &j.Offer, Below: j.Simulated, Request: j.Owner, Lease: j.Lease, For: j.For, Grace: j.Grace, Naming: j.Naming,
 		Args: submit.Convert[string](j.Args), Env: submit.Convert[string](j.Env),
@@ -123,6 +134,14 @@ func (j *submittedJob) run(ctx context.Context, cmd *cobra.Command, flags *claim
 	spec.Details.Command = j.Command // this process has another PATH
 	report := &reporter{session: s, flags: &claimFlags{lease: j.Lease, maxDuration: j.For}}
 	var early []string
+	spec.Env = slices.DeleteFunc(spec.Env, func(setting string) bool {
+		dir, ok := strings.CutPrefix(setting, "TMPDIR=")
+		if !ok || dir == "" || unix.Access(dir, unix.W_OK|unix.X_OK) == nil {
+			return false
+		}
+		early = append(early, "TMPDIR is not set, because this machine has no "+dir+" in which you can write")
+		return true
+	})
 	var written <-chan struct{}
 	ctx, stopDelivery := context.WithCancel(ctx)
 	defer stopDelivery()
@@ -138,6 +157,9 @@ func (j *submittedJob) run(ctx context.Context, cmd *cobra.Command, flags *claim
 		Ended: func(result job.Result, err error) {
 			if j.tookOver {
 				written = j.end(result, err)
+			}
+			if j.Simulated != "" { // an example cluster that has stopped does not come back
+				time.AfterFunc(lastLineTimeout, stopDelivery)
 			}
 		},
 		Entered: func(state lifecycle.State) {

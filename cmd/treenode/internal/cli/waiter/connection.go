@@ -1,0 +1,154 @@
+package waiter
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/cmd/treenode/internal/submit"
+)
+
+// This file lets the waiter reach the cluster as "treenode submit" has.
+
+// Connection is what decides which cluster a command reaches, and as whom.
+type Connection struct {
+	Flags []string
+	// Env has the variables for which isConnectionVariable is true. It may have a token.
+	Env    []string
+	RunDir string
+	// Cluster and User identify the stored login, if that is used. The user may log in elsewhere while the job waits.
+	Cluster *devicelock.Cluster
+	User    string
+}
+
+// isConnectionVariable reports whether a variable has a meaning for remote.Connect, other than as a flag's value.
+func isConnectionVariable(setting string) bool {
+	name, _, _ := strings.Cut(setting, "=")
+	return strings.HasPrefix(name, "OS_") || strings.HasSuffix(strings.ToUpper(name), "_PROXY") || slices.Contains([]string{
+		cmdutil.TokenVariable, cmdutil.EndpointsVariable, submit.RunDirVariable, "HOME", "XDG_CONFIG_HOME", "SSL_CERT_FILE", "SSL_CERT_DIR",
+	}, name)
+}
+
+// ConnectionOf returns the Connection of a session.
+func ConnectionOf(s *session.Session, runDir string) (c Connection, err error) {
+	if c.RunDir, err = filepath.Abs(runDir); err != nil {
+		return c, err
+	}
+	c.Env = slices.DeleteFunc(os.Environ(), func(setting string) bool { return !isConnectionVariable(setting) })
+	slices.Sort(c.Env)
+	s.Cmd.PersistentFlags().VisitAll(func(f *pflag.Flag) {
+		value := f.Value.String()
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			value = strings.Join(list.GetSlice(), ",")
+		}
+		if slices.Contains([]string{"cacert", "cert", "key", "token-file"}, f.Name) && value != "" {
+			dir, dirErr := os.Getwd()
+			value, err = submit.Join(dir, value), errors.Join(err, dirErr)
+		}
+		if f.Changed && f.Name != "output" {
+			c.Flags = append(c.Flags, "--"+f.Name+"="+value)
+		}
+	})
+	if l, ok := s.StoredLogin(); ok && err == nil {
+		c.Cluster, c.User = new(devicelock.Cluster), l.User
+		*c.Cluster, err = s.MachineCluster()
+	}
+	return c, err
+}
+
+func (c *Connection) key() string {
+	text, _ := json.Marshal(c) // it has only strings
+	return string(text)
+}
+
+// clients shares one client among the jobs with the same Connection.
+type clients struct {
+	mu    sync.Mutex
+	byKey map[string]*sharedClient
+}
+
+type sharedClient struct {
+	*client.Client
+
+	users int
+}
+
+// get returns the client for a connection, and the function to call when the job no longer needs it.
+func (cs *clients) get(ctx context.Context, c *Connection) (*client.Client, func(), error) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	key := c.key()
+	shared := cs.byKey[key]
+	if shared == nil {
+		conn, err := connect(ctx, c)
+		if err != nil {
+			return nil, nil, err
+		}
+		shared = &sharedClient{Client: conn.Client}
+		cs.byKey[key] = shared
+	}
+	shared.users++
+	return shared.Client, func() {
+		cs.mu.Lock()
+		defer cs.mu.Unlock()
+		if shared.users--; shared.users == 0 {
+			delete(cs.byKey, key)
+			shared.Close()
+		}
+	}, nil
+}
+
+var errOtherLogin = errors.New("the login with which the job was submitted is no longer stored; run \"treenode login\" with it again")
+
+// connect changes the variables of this process, so it must not be called concurrently. It leaves them set, because
+// a client reads the stored login again later.
+func connect(ctx context.Context, c *Connection) (*remote.Conn, error) {
+	var err error
+	for _, setting := range os.Environ() {
+		if name, _, _ := strings.Cut(setting, "="); isConnectionVariable(setting) && name != "HOME" {
+			err = errors.Join(err, os.Unsetenv(name))
+		}
+	}
+	for _, setting := range c.Env {
+		name, value, _ := strings.Cut(setting, "=")
+		err = errors.Join(err, os.Setenv(name, value))
+	}
+	if c.Cluster != nil {
+		ctx = remote.WithMachineCluster(ctx, *c.Cluster)
+	}
+	// As for a command that changes the cluster, remote.Connect must not guess which one is meant.
+	cmd := session.AddMutationFlags(remote.AddFlags(new(cobra.Command)))
+	cmd.SetContext(ctx)
+	cmd.SetErr(io.Discard)
+	if err := errors.Join(err, cmd.ParseFlags(c.Flags)); err != nil {
+		return nil, err
+	}
+	conn, err := remote.Connect(cmd, nil)
+	if err != nil || c.Cluster == nil {
+		return conn, err
+	}
+	l, _ := conn.StoredLogin()
+	reached, err := conn.MachineCluster()
+	shares := func(a, b []string) bool {
+		return slices.ContainsFunc(a, func(s string) bool { return slices.Contains(b, s) })
+	}
+	if err != nil || l.User != c.User || !(shares(reached.CAs, c.Cluster.CAs) || shares(reached.Endpoints, c.Cluster.Endpoints)) {
+		conn.Close()
+		return nil, errOtherLogin
+	}
+	return conn, nil
+}

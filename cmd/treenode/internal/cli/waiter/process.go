@@ -1,0 +1,171 @@
+package waiter
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"math"
+	"net"
+	"os"
+	"os/exec"
+	"os/signal"
+	"runtime"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
+	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
+	"github.com/treenode/treenode/cmd/treenode/internal/submit"
+)
+
+// This file starts and ends the waiter's process.
+
+const (
+	lockFile = "lock"
+	// exitTemporary makes systemd start the waiter again. It is EX_TEMPFAIL.
+	exitTemporary = 75
+	maxThreads    = 10
+	// probeTimeout limits the test of a newer program.
+	probeTimeout = 10 * time.Second
+)
+
+// NewCommand returns the hidden "waiter" command. machine returns this machine, given its run directory.
+func NewCommand(machine func(runDir string) lifecycle.Machine) *cobra.Command {
+	return &cobra.Command{
+		Use:    job.WaiterCommand + " [DIRECTORY]",
+		Short:  "Wait for your submitted jobs, and start them",
+		Long:   "Wait for the jobs that you have submitted on this machine, and start them. submit, jobs and wait start this command as needed, and so does systemd after a reboot.",
+		Hidden: true,
+		Args:   cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			d, _ := dirs()
+			if len(args) > 0 {
+				d = Dir(args[0])
+			}
+			if err := serve(cmd.Context(), d, len(args) > 0, machine); err != nil {
+				return &cmdutil.CodeError{Code: exitTemporary, Err: err}
+			}
+			return nil
+		},
+	}
+}
+
+// serve is the waiter. If it is spawned, it closes its standard error once it listens, and has written nothing to it.
+func serve(ctx context.Context, d Dir, spawned bool, machine func(string) lifecycle.Machine) error {
+	if d == "" {
+		return errors.New("your home directory is missing")
+	}
+	if !d.isPrivate() {
+		return nil // the user has never submitted a job here
+	}
+	runtime.GOMAXPROCS(1) // further processors would only add threads
+	cmdutil.FavorMemory()
+	syscall.Umask(0o077)
+	// The limits of the command that has started the waiter are only for that command's job.
+	var unlimited []submit.Limit
+	for _, resource := range []int{unix.RLIMIT_AS, unix.RLIMIT_CPU, unix.RLIMIT_DATA, unix.RLIMIT_FSIZE, unix.RLIMIT_NPROC} {
+		unlimited = append(unlimited, submit.Limit{Resource: resource, Soft: math.MaxUint64})
+	}
+	if err := submit.SetLimits(unlimited); err != nil {
+		return err
+	}
+	self := &program{path: submit.Executable(), env: os.Environ()}
+	lock, listener, err := d.listen()
+	if errors.Is(err, syscall.EWOULDBLOCK) && (spawned || d.answers()) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer lock.Close()     //nolint:errcheck // only this machine reads it
+	defer listener.Close() //nolint:errcheck // callers try again
+	if spawned {
+		if err := closeStderr(); err != nil {
+			return err
+		}
+	}
+	job.LimitThreads(maxThreads, nil)
+	s := &server{
+		dir: d, program: self, machine: machine, hosts: submit.NewHosts(d.path("hosts")), clients: clients{byKey: map[string]*sharedClient{}},
+		jobs: map[string]*entry{}, queued: map[string]int{},
+	}
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
+	done := make(chan error, 1)
+	// The jobs must not see an end: they would report it as theirs.
+	go func() { done <- s.run(context.WithoutCancel(ctx), listener) }()
+	select {
+	case err := <-done:
+		return err
+	case sig := <-signals:
+		return fmt.Errorf("the waiter has stopped (%v); the next one resumes its jobs", sig)
+	}
+}
+
+func (d Dir) answers() bool {
+	conn := d.dial()
+	return conn != nil && conn.Close() == nil
+}
+
+// listen makes this process the only waiter of the directory, for as long as lock is open.
+func (d Dir) listen() (lock *os.File, _ *net.UnixListener, _ error) {
+	lock, err := os.OpenFile(d.path(lockFile), os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+		return nil, nil, errors.Join(fmt.Errorf("cannot lock %s: %w", lock.Name(), err), lock.Close())
+	}
+	// Another user may have taken the last waiter's name. All names have the same length, and the file is
+	// overwritten, so that a full disk is no obstacle.
+	name := "@treenode-waiter-" + rand.Text()[:26]
+	listener, err := net.ListenUnix("unix", &net.UnixAddr{Net: "unix", Name: name})
+	if err != nil {
+		return nil, nil, errors.Join(err, lock.Close())
+	}
+	if _, err := lock.WriteString(name); err != nil {
+		return nil, nil, errors.Join(err, listener.Close(), lock.Close())
+	}
+	return lock, listener, nil
+}
+
+// closeStderr replaces standard error by /dev/null, so that its reader sees its end.
+func closeStderr() error {
+	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(unix.Dup2(int(null.Fd()), syscall.Stderr), null.Close())
+}
+
+// program is how the waiter was started.
+type program struct {
+	path string
+	env  []string
+}
+
+// upgrade executes the file that has replaced this program, or else the caller's if that is newer. It returns if there
+// is neither, or they do not work.
+func (p *program) upgrade(ctx context.Context, callers string) {
+	running, err := os.Stat("/proc/self/exe")
+	if err != nil {
+		return
+	}
+	for _, path := range []string{p.path, callers} {
+		info, err := os.Stat(path)
+		if err != nil || os.SameFile(info, running) || (path != p.path && !info.ModTime().After(running.ModTime())) {
+			continue
+		}
+		// An earlier release has no such command, and a file that is being copied cannot be run.
+		probe, cancel := context.WithTimeout(ctx, probeTimeout)
+		err = exec.CommandContext(probe, path, job.WaiterCommand, os.DevNull).Run() //nolint:gosec // the user's own treenode
+		cancel()
+		if err == nil {
+			_ = syscall.Exec(path, os.Args, p.env) //nolint:gosec // as above
+		}
+	}
+}

@@ -1,0 +1,319 @@
+package waiter
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
+	"github.com/treenode/treenode/cmd/treenode/internal/submit"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file accepts calls, and decides which jobs are in the cluster's queue.
+//
+// A job in the queue costs a request every few seconds, and the queue has a limit. So of many similar jobs, only the
+// oldest are in it. The others are parked: they have a record and a ticket, and are only on disk until their turn.
+
+const (
+	// maxQueuedOfShape limits the similar jobs in the queue. From crowdedAt jobs on, the limit is maxCrowdedOfShape, so
+	// that there is room for other shapes up to maxQueued.
+	maxQueuedOfShape, maxCrowdedOfShape = 256, 2
+	crowdedAt, maxQueued                = 384, 512
+
+	// maxCallers limits the calls that are served at once. Others wait in the socket's backlog.
+	maxCallers = 64
+	// callTimeout limits the time for a call to arrive, and for a caller to take a notice.
+	callTimeout = 10 * time.Second
+	// idleFor is how long a waiter without jobs stays, so that a loop of submissions needs only one.
+	idleFor = time.Second
+	// housekeepingInterval is how often the waiter looks for an upgrade and for old orders.
+	housekeepingInterval = time.Minute
+	// retryInterval is the pause after a job's order or login could not be read.
+	retryInterval = 10 * time.Second
+)
+
+// entry is what the waiter keeps of a job, also while it is parked.
+type entry struct {
+	id        string
+	submitted time.Time
+	// shape is the same for jobs that the cluster and the machines can't tell apart.
+	shape string
+	// scripts are those of the order, until a submission has warned of their change.
+	scripts []Script
+}
+
+func entryOf(o *Order) *entry {
+	shape, _ := json.Marshal(struct { // as the order has been
+		Question wire.Question
+		For      time.Duration
+		Machines []submit.Machine
+		Cluster  string
+	}{o.Request.Question, o.Job.For, o.Machines, o.Self.Cluster})
+	return &entry{id: o.Job.ID, submitted: o.Submitted, shape: fmt.Sprintf("%.12x", sha256.Sum256(append(shape, o.Area...))), scripts: o.Scripts}
+}
+
+type server struct {
+	dir     Dir
+	program *program
+	machine func(runDir string) lifecycle.Machine
+	hosts   *submit.Hosts
+	clients clients
+
+	mu sync.Mutex
+	// jobs are those with an order. Each is either parked, oldest first, or counted in queued by its shape.
+	jobs    map[string]*entry
+	parked  []*entry
+	queued  map[string]int
+	callers int
+}
+
+// run resumes the stored jobs, and serves calls until it is idle.
+func (s *server) run(ctx context.Context, listener *net.UnixListener) error {
+	if err := s.recover(ctx); err != nil {
+		return err
+	}
+	go func() {
+		for s.dir.prune(); lifecycle.Pause(ctx, housekeepingInterval); s.dir.prune() {
+			s.program.upgrade(ctx, "")
+		}
+	}()
+	slots := make(chan struct{}, maxCallers)
+	for {
+		slots <- struct{}{}
+		_ = listener.SetDeadline(time.Now().Add(idleFor)) // Accept reports a closed listener
+		conn, err := listener.AcceptUnix()
+		switch {
+		case err == nil && isSameUser(conn):
+			s.countCaller(1)
+			go func() {
+				release := sync.OnceFunc(func() {
+					_ = conn.Close() // the caller has its result, or tries again
+					s.countCaller(-1)
+					<-slots
+				})
+				defer release()
+				s.serveCall(ctx, conn, release)
+			}()
+			continue
+		case err == nil:
+			_ = conn.Close() // nothing was sent
+		case s.isIdle():
+			return nil
+		case !errors.Is(err, os.ErrDeadlineExceeded): // it may be out of descriptors
+			lifecycle.Pause(ctx, idleFor)
+		}
+		<-slots
+	}
+}
+
+func (s *server) countCaller(n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.callers += n
+}
+
+func (s *server) isIdle() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.callers == 0 && len(s.jobs) == 0
+}
+
+// recover parks the stored jobs, and resumes the oldest.
+func (s *server) recover(ctx context.Context) error {
+	leftovers, _ := fs.Glob(os.DirFS(string(s.dir)), "*"+orderSuffix+".new") // the pattern is valid
+	for _, name := range leftovers {
+		_ = os.Remove(s.dir.path(name)) // the next waiter tries again
+	}
+	ids, err := s.dir.ids()
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, id := range ids {
+		o, err := s.dir.load(id)
+		if errors.Is(err, errUnknownOrder) {
+			fmt.Fprintln(os.Stderr, "treenode:", err) // "treenode jobs" shows the job as out of touch
+			continue
+		} else if err != nil {
+			return err
+		}
+		e := entryOf(o)
+		s.jobs[id] = e
+		s.parked = append(s.parked, e)
+	}
+	slices.SortFunc(s.parked, func(a, b *entry) int { return a.submitted.Compare(b.submitted) })
+	s.unpark(ctx)
+	return nil
+}
+
+// hasRoom reports whether one more job may be in the queue. The caller holds mu.
+func (s *server) hasRoom(e *entry, total int) bool {
+	return total < maxQueued && (s.queued[e.shape] < maxCrowdedOfShape || (total < crowdedAt && s.queued[e.shape] < maxQueuedOfShape))
+}
+
+// unpark resumes the parked jobs for which there is room. The caller holds mu.
+func (s *server) unpark(ctx context.Context) {
+	total := len(s.jobs) - len(s.parked)
+	s.parked = slices.DeleteFunc(s.parked, func(e *entry) bool {
+		if !s.hasRoom(e, total) {
+			return false
+		}
+		s.queued[e.shape]++
+		total++
+		go s.resume(ctx, e)
+		return true
+	})
+}
+
+// admit stores a new job. It reports true if it has parked the job, which it does only if mayPark is set.
+func (s *server) admit(o *Order, mayPark bool) (e *entry, parked bool, _ error) {
+	e = entryOf(o)
+	s.mu.Lock()
+	parked = mayPark && !s.hasRoom(e, len(s.jobs)-len(s.parked))
+	s.mu.Unlock()
+	if parked {
+		o.Queued = time.Time{}
+	}
+	if err := s.dir.save(o); err != nil {
+		return nil, false, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.jobs[e.id] = e
+	s.queued[e.shape]++ // until leave
+	return e, parked, nil
+}
+
+// leave notes that a job is no longer in the queue, because it is parked or no longer waits.
+func (s *server) leave(ctx context.Context, e *entry, parked bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.queued[e.shape]--; s.queued[e.shape] == 0 {
+		delete(s.queued, e.shape)
+	}
+	if parked {
+		s.parked = append(s.parked, e)
+	} else {
+		delete(s.jobs, e.id)
+	}
+	s.unpark(ctx)
+}
+
+// resume waits for a stored job.
+func (s *server) resume(ctx context.Context, e *entry) {
+	defer s.leave(ctx, e, false)
+	// The home may be missing for a while. If it stays so, the next waiter finds the order.
+	for began := time.Now(); time.Since(began) < submit.MissingFor; lifecycle.Pause(ctx, retryInterval) {
+		if o, err := s.dir.load(e.id); err == nil {
+			(&waitingJob{Order: o, server: s, entry: e}).resume(ctx)
+			return
+		}
+	}
+}
+
+// serveCall serves one connection. A job that is accepted calls release, and goes on waiting.
+func (s *server) serveCall(ctx context.Context, conn net.Conn, release func()) {
+	var c call
+	_ = conn.SetReadDeadline(time.Now().Add(callTimeout)) // Decode reports a closed connection
+	if json.NewDecoder(io.LimitReader(conn, maxCallBytes)).Decode(&c) != nil {
+		return
+	}
+	s.program.upgrade(ctx, c.Program)
+	if c.Submission == nil {
+		return
+	}
+	from := newCaller(conn, release)
+	o := &c.Submission.Order
+	from.send(notice{})
+	switch earlier := s.find(o.Job.ID); {
+	case o.Format != orderFormat:
+		from.send(notice{Failure: failureOf(errors.New("your waiter is of another version; end the process tn-waiter, and try again"))})
+	case earlier != nil && c.Submission.Repeated:
+		from.send(notice{Accepted: earlier.accepted()})
+	case earlier != nil:
+		from.send(notice{Failure: failureOf(errors.New("another of your jobs has had the same ID; try again"))})
+	default:
+		(&waitingJob{Order: o, server: s, caller: from}).submit(ctx, c.Submission)
+	}
+}
+
+// find returns the order of a job that has been accepted before, or nil.
+func (s *server) find(id string) *Order {
+	defer submit.UseFiles(string(s.dir))()
+	for _, sub := range []string{"", endedDir} {
+		if o, err := readOrder(s.dir.path(sub, id+orderSuffix)); err == nil {
+			return o
+		}
+	}
+	return nil
+}
+
+// changedScripts returns a warning for each script of a new job that waiting jobs have named in another version. It
+// counts each of those jobs once.
+func (s *server) changedScripts(scripts []Script) (warnings []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, script := range scripts {
+		var ids []string
+		for _, e := range s.jobs {
+			if slices.ContainsFunc(e.scripts, script.supersedes) {
+				ids = append(ids, e.id)
+				e.scripts = nil
+			}
+		}
+		if len(ids) == 0 {
+			continue
+		}
+		who := render.Count(int64(len(ids)), "waiting job")
+		if slices.Sort(ids); len(ids) <= 3 {
+			who += " (" + strings.Join(ids, ", ") + ")"
+		}
+		warnings = append(warnings, fmt.Sprintf("warning: %s has changed since the submission of %s. A job runs the file as it is at "+
+			"its start, so give each its own file, or pass values as arguments", script.Path, who))
+	}
+	return warnings
+}
+
+// confirmation is the byte with which a caller says that the user has the job's ID.
+const confirmation = '.'
+
+// caller is the waiter's end of a submission.
+type caller struct {
+	conn net.Conn
+	// detach closes the connection.
+	detach func()
+	// confirmed gets one value: false if the caller has gone without a confirmation.
+	confirmed chan bool
+}
+
+func newCaller(conn net.Conn, release func()) *caller {
+	c := &caller{conn: conn, detach: release, confirmed: make(chan bool, 1)}
+	_ = conn.SetReadDeadline(time.Time{}) // Read reports a closed connection
+	go func() {
+		b, err := [1]byte{}, error(nil)
+		for err == nil && b[0] != confirmation { // the call ends with a newline
+			_, err = conn.Read(b[:])
+		}
+		c.confirmed <- err == nil || errors.Is(err, net.ErrClosed) // by detach
+	}()
+	return c
+}
+
+// send ignores errors: confirmed tells of a caller that has gone.
+func (c *caller) send(n notice) {
+	_ = c.conn.SetWriteDeadline(time.Now().Add(callTimeout))
+	_ = json.NewEncoder(c.conn).Encode(n)
+}

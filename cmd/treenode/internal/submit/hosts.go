@@ -1,0 +1,278 @@
+package submit
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+)
+
+// This file has what a waiter knows of the machines, for all its jobs, and decides when it may ask one again.
+
+const (
+	rememberSuccess = 5 * time.Minute
+	// The time until a machine with a problem is checked again doubles from minRecheck to maxRecheck.
+	minRecheck = 5 * time.Second
+	maxRecheck = time.Minute
+	// forgetAfter is when a finding that no job has renewed is dropped.
+	forgetAfter = time.Hour
+	// quickCheck is the longest that a check may have taken if the next submission is to repeat it at once.
+	quickCheck = 2 * time.Second
+
+	// By default, fail2ban bans a machine after five refused logins within refusalWindow. OpenSSH's
+	// PerSourcePenalties do so after four within five seconds. Both count the logins of all its users.
+	refusalWindow = 10 * time.Minute
+	// refusalRecheck is the time until a waiting job repeats a login that was refused.
+	refusalRecheck = 15 * time.Minute
+	// refusalPause is the time until a submission may cause a third refusal.
+	refusalPause = 30 * time.Second
+	// trustLoginFor is how long after a successful login several may be tried at once.
+	trustLoginFor = 10 * time.Second
+)
+
+// A scope is how many jobs a problem concerns.
+type scope int
+
+const (
+	scopeLogin    scope = iota // all
+	scopeIdentity              // those with the same Identity
+	scopeNeeds                 // those with the same directories and programs too
+	scopes
+)
+
+// keys name the findings that concern one job.
+type keys struct {
+	problems [scopes]string
+	// success is shared with jobs in nearby directories. That may be wrong, which only costs a failed offer.
+	success string
+}
+
+// A finding is the result of the latest exchange with a machine.
+type finding struct {
+	At      time.Time
+	Took    time.Duration
+	Problem *problem
+	// Repeats counts the problems since the last success, less one.
+	Repeats int
+}
+
+// Hosts is what a user's jobs know of the machines. It is safe for concurrent use.
+type Hosts struct {
+	dir string
+
+	mu     sync.Mutex
+	byName map[string]*host
+}
+
+// NewHosts returns Hosts that keeps its knowledge in a directory, for the next waiter. Errors of that directory
+// are ignored: they only cause further checks.
+func NewHosts(dir string) *Hosts { return &Hosts{dir: dir, byName: map[string]*host{}} }
+
+// host is one machine.
+type host struct {
+	file string // empty if nothing is stored
+	// checking is held during a check, and loggingIn during a login that may be refused.
+	checking, loggingIn chan struct{}
+
+	mu        sync.Mutex
+	rechecked time.Time // when the latest check in the background began
+	// beganToLinger is set until a submission has told the user.
+	beganToLinger bool
+	hostHistory
+}
+
+// hostHistory is the part of a host that is stored.
+type hostHistory struct {
+	Findings map[string]finding
+	LoggedIn time.Time
+	Refusals []time.Time
+	// KeysChanged is the result of keysChanged at the latest refusal.
+	KeysChanged time.Time
+	Risks       Risks
+}
+
+// Risks are what may keep a job from starting or ending well on a machine that is eligible.
+type Risks struct {
+	// EndsAtLogout is as in Identity.KillsProcesses.
+	EndsAtLogout bool
+	// Kerberos is set if ssh could log in only with a ticket.
+	Kerberos bool
+}
+
+func (hs *Hosts) host(name string) *host {
+	hs.mu.Lock()
+	defer hs.mu.Unlock()
+	if h := hs.byName[name]; h != nil {
+		return h
+	}
+	h := &host{checking: make(chan struct{}, 1), loggingIn: make(chan struct{}, 1)}
+	if hostName.MatchString(name) {
+		h.file = filepath.Join(hs.dir, name)
+		if text, err := os.ReadFile(h.file); err != nil || json.Unmarshal(text, &h.hostHistory) != nil {
+			h.hostHistory = hostHistory{}
+		}
+	}
+	if h.Findings == nil {
+		h.Findings = map[string]finding{}
+	}
+	hs.byName[name] = h
+	return h
+}
+
+// save stores the history, without the problems of single directories, of which there may be thousands.
+func (h *host) save() {
+	h.mu.Lock()
+	maps.DeleteFunc(h.Findings, func(_ string, f finding) bool { return age(f.At) > forgetAfter })
+	stored := h.hostHistory
+	stored.Findings = maps.Clone(h.Findings)
+	maps.DeleteFunc(stored.Findings, func(_ string, f finding) bool { return f.Problem != nil && f.Problem.Scope == scopeNeeds })
+	text, err := json.Marshal(stored)
+	h.mu.Unlock()
+	if err == nil && h.file != "" && os.MkdirAll(filepath.Dir(h.file), 0o700) == nil {
+		_ = os.WriteFile(h.file, text, 0o600)
+	}
+}
+
+// age is like time.Since, but counts a clock that was set back as time that has passed.
+func age(t time.Time) time.Duration { return time.Since(t).Abs() }
+
+// finding returns a job's problem with the machine or, if it has none, its latest success.
+func (h *host) finding(k keys) finding {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, key := range k.problems {
+		if f, ok := h.Findings[key]; ok {
+			return f
+		}
+	}
+	return h.Findings[k.success]
+}
+
+// record notes the result of an exchange that began at the given time.
+func (h *host) record(k keys, began time.Time, p *problem) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	f, key, passed := finding{At: time.Now(), Took: time.Since(began), Problem: p}, k.success, scopes
+	if p != nil {
+		key, passed = k.problems[p.Scope], p.Scope
+		if earlier, ok := h.Findings[key]; ok {
+			f.Repeats = earlier.Repeats + 1
+		}
+	}
+	if earlier := h.Findings[k.problems[scopeNeeds]].Problem; p == nil && earlier != nil {
+		// A file system that has come back usually has the directories and programs of other jobs too.
+		maps.DeleteFunc(h.Findings, func(_ string, f finding) bool { return f.Problem != nil && f.Problem.Scope == scopeNeeds })
+	}
+	for _, key := range k.problems[:passed] {
+		delete(h.Findings, key)
+	}
+	h.Findings[key] = f
+}
+
+// awaitLogin waits until a login may be tried, and returns the function to call with its result. Unless one has just
+// succeeded, only one is tried at a time, and none after a refusal that has come meanwhile.
+func (h *host) awaitLogin(ctx context.Context) (done func(*problem), _ *problem) {
+	began := time.Now()
+	select {
+	case h.loggingIn <- struct{}{}:
+	case <-ctx.Done():
+		return nil, &problem{Text: "ssh has not responded in time to an earlier login", transient: true}
+	}
+	release := sync.OnceFunc(func() { <-h.loggingIn })
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if n := len(h.Refusals); n > 0 && h.Refusals[n-1].After(began) && h.Refusals[n-1].Before(time.Now()) {
+		release()
+		return nil, &problem{Text: "ssh has just refused another login", transient: true}
+	}
+	if age(h.LoggedIn) < trustLoginFor {
+		release()
+	}
+	return func(p *problem) {
+		defer release()
+		h.loggedIn(p)
+	}, nil
+}
+
+func (h *host) loggedIn(p *problem) {
+	var changed time.Time
+	if p != nil && p.Refused {
+		changed = keysChanged()
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	switch {
+	case p == nil:
+		h.LoggedIn = time.Now()
+	case p.Refused:
+		h.Refusals = append(h.recentRefusals(), time.Now())
+		h.KeysChanged = changed
+	}
+}
+
+// recentRefusals returns the refusals that sshd may still count. The caller holds mu.
+func (h *host) recentRefusals() []time.Time {
+	return slices.DeleteFunc(slices.Clone(h.Refusals), func(at time.Time) bool { return age(at) > refusalWindow })
+}
+
+// keysChanged returns when the user last changed their files for ssh.
+func keysChanged() (latest time.Time) {
+	home, _ := os.UserHomeDir() // without one, nothing is found
+	for _, name := range []string{"", "config", "known_hosts", "authorized_keys"} {
+		if info, err := os.Stat(filepath.Join(home, ".ssh", name)); err == nil && info.ModTime().After(latest) {
+			latest = info.ModTime()
+		}
+	}
+	return latest
+}
+
+// recheckDelay returns the time between a problem and the next check.
+func recheckDelay(repeats int) time.Duration { return min(minRecheck<<min(repeats, 8), maxRecheck) }
+
+// beginRecheck reports whether a waiting job should check its problem now. If so, the caller holds checking.
+func (h *host) beginRecheck(f finding) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delay := recheckDelay(f.Repeats)
+	switch {
+	case !f.Problem.Refused:
+	case !h.LoggedIn.IsZero() && f.Repeats == 0: // the keys may be on a file system that is late after a reboot
+		delay = maxRecheck
+	default:
+		delay = refusalRecheck
+	}
+	if age(f.At) < delay || age(h.rechecked) < minRecheck {
+		return false
+	}
+	select {
+	case h.checking <- struct{}{}:
+		h.rechecked = time.Now()
+		return true
+	default:
+		return false
+	}
+}
+
+// dueAtSubmission reports whether a submission that began at the given time should check the machine, because the
+// user may have followed the advice. With lastResort, it has found no other machine.
+func (h *host) dueAtSubmission(f finding, began time.Time, lastResort bool) bool {
+	switch {
+	case f.At.After(began) && f.At.Before(time.Now()):
+		return false
+	case f.Problem == nil:
+		return age(f.At) >= rememberSuccess
+	case !f.Problem.Refused && f.Took > quickCheck:
+		return lastResort || age(f.At) >= maxRecheck
+	case !f.Problem.Refused:
+		return lastResort || f.Repeats == 0 || age(f.At) >= minRecheck
+	}
+	changed := keysChanged()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	n := len(h.recentRefusals())
+	return n < 2 || (n < 3 && age(f.At) >= refusalPause) || (n < 4 && !changed.Equal(h.KeysChanged))
+}
