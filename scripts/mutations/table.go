@@ -268,7 +268,7 @@ func mutations() []mutation {
 			bug:  "a state's digest covers its counters and none of its records",
 			edits: []edit{{
 				file: "fsm/snapshot.go",
-				old:  "\tw.records(v.Tree)\n\tw.tombstones(v.Tree)\n\tw.names(v.Tree)\n\tw.cordons(v.Tree)\n\tw.holds(v.Tree)\n\tw.limits(v.Tree)\n\tw.pulses(v.Tree)\n\tw.people(v.Tree)\n\tw.jobs(v.Tree)\n\tw.holders(v.Tree)\n\tw.flush()\n\treturn ",
+				old:  "\tw.records(v.Tree)\n\tw.tombstones(v.Tree)\n\tw.names(v.Tree)\n\tw.cordons(v.Tree)\n\tw.holds(v.Tree)\n\tw.limits(v.Tree)\n\tw.pulses(v.Tree)\n\tw.people(v.Tree)\n\tw.jobs(v.Tree)\n\tw.holders(v.Tree)\n\tw.jobRecords(v.Tree)\n\tw.flush()\n\treturn ",
 				new:  "\tw.flush()\n\treturn ",
 			}},
 			whyNoFaults: "the digests of equal states stay equal, and no fault makes states differ",
@@ -341,5 +341,5 @@ func mutations() []mutation {
 			faults: []string{"transfer-leader"},
 			test:   target{"./fsm/tree", "TestClaimGenerations"},
 		},
-	}, slices.Concat(queueMutations(), labMutations(), setupMutations(), clockMutations(), usageMutations(), holderMutations())...)
+	}, slices.Concat(queueMutations(), labMutations(), setupMutations(), clockMutations(), usageMutations(), holderMutations(), submitMutations())...)
 }

@@ -14,7 +14,7 @@ func holderMutations() []mutation {
 				new:  "case holder != 0:",
 			}},
 			whyNoFaults: noHolders,
-			test:        lab,
+			test:        target{lab.dir, "TestSubmitted"},
 		},
 		{
 			name: "late-release-frees-successor",

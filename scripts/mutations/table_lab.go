@@ -286,8 +286,8 @@ func labMutations() []mutation {
 			bug:  "Place kept: a job that refuses a device goes to the end of the queue",
 			edits: []edit{{
 				file: "cmd/treenode/internal/lifecycle/refusal.go",
-				old:  "uuid.NewString())}, refusal.Ticket",
-				new:  "uuid.NewString())}, \"\"",
+				old:  "[]string{consumer}, refusal.Ticket",
+				new:  "[]string{consumer}, \"\"",
 			}},
 			whyNoFaults: noJobs,
 			test:        lab,

@@ -36,6 +36,7 @@ var submitScenes = []event{
 	{"end during an outage", 1, 1, endDuringOutage},
 	{"restore under submitted jobs", 1, 1, restoreUnderSubmitted},
 	{"line of submitted jobs", 1, 1, lineOfSubmitted},
+	{"submit to a busy GPU", 1, 1, submitToBusyGPU},
 }
 
 // TestSubmitted plays histories as TestLab does, but submits most jobs.
@@ -57,7 +58,7 @@ func (p *plan) addSubmitSteps(end time.Duration) {
 		add(between(r, 0, end+time.Second), pick(r, enabled))
 	}
 	if p.submitShare > 0 {
-		add(between(r, 0, 5*time.Second), pick(r, subset(r, submitScenes)))
+		add(between(r, 0, pick(r, []time.Duration{100 * time.Millisecond, 5 * time.Second})), pick(r, subset(r, submitScenes)))
 	}
 }
 
@@ -101,4 +102,13 @@ func lineOfSubmitted(a *action) {
 		a.submit(j, false)
 		a.sleep(500 * time.Millisecond)
 	}
+}
+
+// submitToBusyGPU submits a job for a GPU on which a program has just started unnoticed.
+func submitToBusyGPU(a *action) {
+	j := a.sceneJob(a.wholeMachine(), 5*time.Second, 0)
+	d, length := j.machine.gpus[0], seconds(a.Rand, 10, 30)
+	a.background(func() { a.compute(j.user, d, length) })
+	a.sleep(10 * time.Millisecond)
+	a.submit(j, false)
 }

@@ -1,0 +1,71 @@
+package main
+
+// submitMutations each break a submitted job, or the record of a job.
+func submitMutations() []mutation {
+	const (
+		noJobs    = "it submits no jobs, and reads no records"
+		lifecycle = "cmd/treenode/internal/lifecycle/"
+	)
+	lab := target{"./cmd/treenode/internal/labsim", "TestSubmitted"}
+	return []mutation{
+		{
+			name: "failure-recorded-as-done",
+			bug:  "Accurate: the record of a job whose command has exited with 1 says done",
+			edits: []edit{{
+				file: lifecycle + "outcome.go",
+				old:  "case result.Code == 0:",
+				new:  "case result.Code <= 1:",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "outcome-dropped-in-outage",
+			bug:  "Accurate: a submitted job that ends during an outage gives up its exit code",
+			edits: []edit{{
+				file: lifecycle + "outcome.go",
+				old:  "deliverFor = 24 * time.Hour",
+				new:  "deliverFor = time.Second",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "offer-taken-on-busy-gpu",
+			bug:  "Exclusive: a machine takes an offer although its GPU is in use, so two commands run on it",
+			edits: []edit{{
+				file: lifecycle + "submitted.go",
+				old:  "if len(busy)+len(r.rejected) > 0 {",
+				new:  "if len(r.rejected) > 0 {",
+			}, {
+				file: lifecycle + "gpus.go",
+				old:  "r.rejected = withProblems(gpus)",
+				new:  "r.rejected = slices.DeleteFunc(withProblems(gpus), func(g gpuenv.GPU) bool { return r.Offer != nil && g.Unusable == \"\" })",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "failed-offer-loses-place",
+			bug:  "Place kept: a submitted job goes to the end of the queue after an offer that has failed",
+			edits: []edit{{
+				file: lifecycle + "submitted.go",
+				old:  "return Waiting, r.refuse(ctx, devices)",
+				new:  "err = r.refuse(ctx, devices)\n\tr.Request.Ticket = \"\"\n\treturn Waiting, err",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "restore-ends-submitted-waiters",
+			bug:  "Undisturbed: a restore ends every submitted job that waits",
+			edits: []edit{{
+				file: lifecycle + "record.go",
+				old:  "if first && err != nil {\n\t\treturn err",
+				new:  "if !first || err != nil {\n\t\treturn cmp.Or(err, ErrIDTaken)",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+	}
+}
