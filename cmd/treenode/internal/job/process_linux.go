@@ -31,7 +31,8 @@ type process struct {
 	name        string // safe to print
 	state       byte
 	// exited is false for a zombie with other threads, one of which may hang in a GPU driver.
-	exited bool
+	exited       bool
+	leadsSession bool
 	// handled has bit N-1 set if the process catches or ignores signal N.
 	handled uint64
 }
@@ -47,7 +48,7 @@ func readProcess(pid int) (process, bool) {
 
 func parseStat(pid int, stat []byte) (process, bool) {
 	// Fields are counted from the end of the name.
-	const stateField, parentField, threadsField, startField, ignoredField, caughtField = 0, 1, 17, 19, 30, 31
+	const stateField, parentField, sessionField, threadsField, startField, ignoredField, caughtField = 0, 1, 3, 17, 19, 30, 31
 	begin, end := bytes.IndexByte(stat, '('), bytes.LastIndexByte(stat, ')')
 	fields := bytes.Fields(stat[end+1:])
 	if begin < 0 || end < begin || len(fields) <= caughtField {
@@ -66,7 +67,7 @@ func parseStat(pid int, stat []byte) (process, bool) {
 	state := fields[stateField][0]
 	return process{
 		pid: pid, parent: parent, started: string(fields[startField]), name: string(name), state: state,
-		exited: state == stateZombie && threads <= 1, handled: ignored | caught,
+		exited: state == stateZombie && threads <= 1, leadsSession: string(fields[sessionField]) == strconv.Itoa(pid), handled: ignored | caught,
 	}, errors.Join(err, threadsErr, ignoredErr, caughtErr) == nil
 }
 
@@ -76,8 +77,11 @@ func (p process) sameAs(other process) bool { return p.pid == other.pid && p.sta
 
 func (p process) isChild() bool { return p.parent == os.Getpid() }
 
-// isIndependent reports whether the process waits for submitted jobs, or is one.
-func (p process) isIndependent() bool { return p.name == WaiterName || p.name == SubmittedName }
+// isIndependent reports whether the process waits for submitted jobs, or is one. A script that happens to have such a
+// name does not lead a session.
+func (p process) isIndependent() bool {
+	return p.leadsSession && (p.name == WaiterName || p.name == SubmittedName)
+}
 
 // signal signals the process, and never another one that has been given its PID since.
 func (p process) signal(sig syscall.Signal) error {

@@ -21,8 +21,12 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// MissingFor is how long a job waits for what the submitting machine had at its submission.
-const MissingFor = time.Hour
+const (
+	// MissingFor is how long a job waits for what the submitting machine had at its submission.
+	MissingFor = time.Hour
+	// originInterval is how often a job looks for that.
+	originInterval = 30 * time.Second
+)
 
 // Fleet is the machines on which one job may start. It implements lifecycle.Fleet. Call Survey or Resume first.
 type Fleet struct {
@@ -48,8 +52,9 @@ type Fleet struct {
 	mu       sync.Mutex
 	machines []*machine
 	// origin is a problem of the submitting machine, which keeps the job from all. It began at originSince.
-	origin      finding
-	originSince time.Time
+	origin       finding
+	originSince  time.Time
+	checksOrigin bool
 }
 
 // Machine is a machine of the cluster, as a survey has found it.
@@ -172,15 +177,23 @@ func (f *Fleet) Avoided() (uuids []string, _ error) {
 func (f *Fleet) originProblem() (*problem, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	switch o := &f.origin; {
-	case o.Problem == nil, o.Problem.transient:
-	case o.At.Sub(f.originSince) >= MissingFor:
+	o, delay := f.origin, originInterval
+	if o.Problem != nil && o.At.Sub(f.originSince) >= MissingFor {
 		return o.Problem, fmt.Errorf("for an hour, %s", o.Problem.Text)
-	case age(o.At) >= recheckDelay(o.Repeats):
-		o.Problem = &problem{Text: o.Problem.Text, transient: true} // so that only one check runs
-		go func() { f.setOrigin(f.checkOrigin()) }()
 	}
-	return f.origin.Problem, nil
+	if o.Problem != nil {
+		delay = min(delay, recheckDelay(o.Repeats))
+	}
+	if !f.checksOrigin && age(o.At) >= delay {
+		f.checksOrigin = true
+		go func() {
+			f.setOrigin(f.checkOrigin())
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			f.checksOrigin = false
+		}()
+	}
+	return o.Problem, nil
 }
 
 // checkOrigin returns a problem if the submitting machine has lost a directory or a program of the job.

@@ -65,7 +65,8 @@ func (w *submitter) submit(cmd *cobra.Command, flags *claimFlags, command job.Co
 		return s.ExplainError(err)
 	}
 	request := &waiter.Submission{Order: *order, Header: header(order)}
-	if request.Groups, err = os.Getgroups(); err != nil {
+	request.Groups, err = os.Getgroups()
+	if err != nil {
 		return err
 	}
 	// This process creates the log, so that it gets the caller's umask and group.
@@ -125,7 +126,8 @@ func (w *submitter) newOrder(ctx context.Context, s *session.Session, flags *cla
 		return nil, fmt.Errorf("cannot find the working directory: %w", err)
 	}
 	o := &waiter.Order{Details: spec.Details, Wait: spec.Wait, FixedToken: spec.FixedToken, Area: submit.AreaOf(dir)}
-	if o.Self, err = identify(ctx, s, flags); err != nil {
+	o.Self, err = identify(ctx, s, flags)
+	if err != nil {
 		return nil, err
 	}
 	o.Details.PID = 0 // no process is this job's alone
@@ -140,7 +142,8 @@ func (w *submitter) newOrder(ctx context.Context, s *session.Session, flags *cla
 	if _, err := os.Stat(filepath.Dir(w.Log)); err != nil {
 		return nil, cmdutil.Usagef("--log: %w", err)
 	}
-	if o.Connection, err = waiter.ConnectionOf(s, flags.dir); err != nil {
+	o.Connection, err = waiter.ConnectionOf(s, flags.dir)
+	if err != nil {
 		return nil, err
 	}
 	env := jobEnvironment(spec.Env, dir)

@@ -45,7 +45,8 @@ func isConnectionVariable(setting string) bool {
 
 // ConnectionOf returns the Connection of a session.
 func ConnectionOf(s *session.Session, runDir string) (c Connection, err error) {
-	if c.RunDir, err = filepath.Abs(runDir); err != nil {
+	c.RunDir, err = filepath.Abs(runDir)
+	if err != nil {
 		return c, err
 	}
 	c.Env = slices.DeleteFunc(os.Environ(), func(setting string) bool { return !isConnectionVariable(setting) })

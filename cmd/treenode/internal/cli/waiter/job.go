@@ -104,7 +104,8 @@ func (j *waitingJob) prepare(ctx context.Context, c *client.Client, s *Submissio
 	}
 	j.warnOfGroups(s.Groups)
 	j.fleet = j.newFleet(c)
-	if j.survey, err = j.fleet.Survey(ctx, j.Request.Question); err != nil {
+	j.survey, err = j.fleet.Survey(ctx, j.Request.Question)
+	if err != nil {
 		return err
 	}
 	j.Machines = j.survey.Machines
@@ -120,6 +121,10 @@ func (j *waitingJob) prepare(ctx context.Context, c *client.Client, s *Submissio
 	remedy := ". Ask an administrator to run there: sudo loginctl enable-linger " + submit.LoginName()
 	if names := j.survey.Lingers; len(names) > 0 {
 		j.say(lingerText(strings.Join(names, ", ")))
+	}
+	if _, fallback := dirs(); j.server.dir == fallback {
+		j.say(fmt.Sprintf("warning: the job is stored in %s, because ~/.local/state/treenode cannot be made, or others can write in it. "+
+			"After a reboot, it waits until you run \"treenode jobs\" here", fallback))
 	}
 	if submit.EndsAtLogout(ctx) {
 		j.say("warning: systemd ends your processes on this machine when you log out, so jobs that run here end, and others wait until you are back" + remedy)
@@ -197,8 +202,9 @@ func (j *waitingJob) resume(outer context.Context) {
 		lifecycle.Pause(ctx, retryInterval)
 	}
 	defer release()
-	if j.Queued.IsZero() {
+	if j.Queued.IsZero() && j.Wait > 0 {
 		j.Queued = time.Now()
+		j.update()
 	}
 	if j.Offer != nil {
 		j.offeredSize = -1 // the log may be another machine's
@@ -311,7 +317,8 @@ func (j *waitingJob) accept(ctx context.Context, mayPark bool) {
 	}
 	var parked bool
 	var err error
-	if j.entry, parked, err = j.server.admit(j.Order, mayPark); err != nil {
+	j.entry, parked, err = j.server.admit(j.Order, mayPark)
+	if err != nil {
 		j.stop(err)
 		return
 	}

@@ -156,7 +156,8 @@ func (d Dir) save(o *Order) error {
 // an error leaves behind is harmless: the next waiter finds that the job has started or ended.
 func (d Dir) retire(o Order) {
 	defer submit.UseFiles(string(d))()
-	o.Job.Env, o.Connection.Env, o.Request.Ticket = nil, nil, ""
+	o.Job.Env, o.Connection.Env = nil, nil
+	o.Request.Ticket = ""
 	o.Offer, o.Hindrance = nil, ""
 	name := o.Job.ID + orderSuffix
 	if text, err := json.Marshal(o); err == nil && os.MkdirAll(d.path(endedDir), 0o700) == nil {

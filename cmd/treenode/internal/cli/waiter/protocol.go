@@ -66,7 +66,8 @@ func failureOf(err error) *failure {
 		f.Code, f.Question = e.Code, e.Question
 	}
 	if e, ok := errors.AsType[*client.Error](err); ok {
-		f.Wire, f.Status, f.Attempts, f.Endpoint = e.WireError, e.Status, e.Attempts, e.Endpoint
+		f.Wire, f.Status = e.WireError, e.Status
+		f.Attempts, f.Endpoint = e.Attempts, e.Endpoint
 	}
 	return f
 }

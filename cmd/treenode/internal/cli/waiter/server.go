@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
@@ -70,6 +71,8 @@ type server struct {
 	machine func(runDir string) lifecycle.Machine
 	hosts   *submit.Hosts
 	clients clients
+	// stranded is set once the waiter has given up reading an order.
+	stranded atomic.Bool
 
 	mu sync.Mutex
 	// jobs are those with an order. Each is either parked, oldest first, or counted in queued by its shape.
@@ -109,6 +112,8 @@ func (s *server) run(ctx context.Context, listener *net.UnixListener) error {
 			continue
 		case err == nil:
 			_ = conn.Close() // nothing was sent
+		case s.isIdle() && s.stranded.Load():
+			return errors.New("some orders cannot be read; the next waiter tries again")
 		case s.isIdle():
 			return nil
 		case !errors.Is(err, os.ErrDeadlineExceeded): // it may be out of descriptors
@@ -222,6 +227,7 @@ func (s *server) resume(ctx context.Context, e *entry) {
 			return
 		}
 	}
+	s.stranded.Store(true)
 }
 
 // serveCall serves one connection. A job that is accepted calls release, and goes on waiting.
