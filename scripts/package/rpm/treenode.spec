@@ -23,6 +23,7 @@ Requires(post): coreutils
 Requires(preun): grep
 Requires(postun): coreutils
 Recommends: ca-certificates
+Recommends: polkit
 
 %description
 treenode keeps trees of resource providers (hosts, NUMA nodes, GPUs, storage
@@ -36,6 +37,7 @@ cp -a "%{root}/." "%{buildroot}"
 %files
 /usr/bin/treenode
 /usr/lib/systemd/system/*.service
+/usr/lib/systemd/user/*.service
 /usr/share/treenode
 /usr/share/bash-completion/completions/treenode
 /usr/share/fish/vendor_completions.d/treenode.fish

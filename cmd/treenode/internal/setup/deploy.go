@@ -136,7 +136,11 @@ func (d *deployment) installUnit(ctx context.Context, s service, keepEdits bool)
 		return false, err
 	}
 	if isEdited(next) {
-		d.Report("Kept your changes in %s, and updated only the program's path in it. To get other updates of the unit, make your changes with \"systemctl edit %s\" instead.", s.ownUnit(), s.name)
+		edit := s.name
+		if s == waiterService {
+			edit = "--global " + edit
+		}
+		d.Report("Kept your changes in %s, and updated only the program's path in it. To get other updates of the unit, make your changes with \"systemctl edit %s\" instead.", s.ownUnit(), edit)
 	}
 	// The link that enables a service names the unit's file.
 	relink := (next == nil || current == nil) && s.is(ctx, "enabled")

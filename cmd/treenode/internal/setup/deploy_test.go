@@ -49,7 +49,10 @@ func fakeSystem(t *testing.T, systemctl string) *Installation {
 	t.Helper()
 	own, packaged := unitDir, packageUnitDir
 	t.Cleanup(func() { unitDir, packageUnitDir = own, packaged })
-	unitDir, packageUnitDir = t.TempDir(), t.TempDir()
+	unitDir, packageUnitDir = filepath.Join(t.TempDir(), "system"), filepath.Join(t.TempDir(), "system")
+	if err := errors.Join(os.Mkdir(unitDir, 0o700), os.Mkdir(packageUnitDir, 0o700)); err != nil {
+		t.Fatal(err)
+	}
 	t.Setenv("PATH", filepath.Dir(writeScript(t, t.TempDir(), "systemctl", systemctl)))
 	return &Installation{Layout: layoutBelow(t.TempDir()), Report: t.Logf}
 }

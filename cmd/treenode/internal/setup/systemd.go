@@ -37,13 +37,16 @@ var (
 	agentService = service{"treenode-agent", "/nonexistent"}
 )
 
-// installServices installs and starts the node, if the machine is one, and then the agent.
+// installServices installs the waiter's unit. It then installs and starts the node, if the machine is one, and the agent.
 func (in *Installation) installServices(ctx context.Context, changes *undoLog) (err error) {
 	d, err := in.deploy(ctx, changes, in.joinsWithPackage())
 	if err != nil {
 		return err
 	}
 	defer func() { err = d.abort(err) }()
+	if err := d.installWaiter(ctx, in.previous != nil); err != nil {
+		return err
+	}
 	for _, s := range []service{nodeService, agentService} {
 		files := in.agentFiles
 		if s == nodeService {
@@ -80,6 +83,7 @@ func (in *Installation) installServices(ctx context.Context, changes *undoLog) (
 	if d.postponed != nil {
 		in.Report("%v", d.postponed)
 	}
+	in.warnWithoutPolkit()
 	return in.recordInvitation(changes)
 }
 

@@ -101,7 +101,7 @@ func (d *departure) uninstall(ctx context.Context) error {
 		paths = append(paths, needrestartFile)
 	}
 	if in.dir == "" {
-		paths = append(paths, in.Run, agentService.ownUnit())
+		paths = append(paths, in.Run, agentService.ownUnit(), waiterLink(), waiterService.ownUnit())
 	} else if err := devicelock.Dir(in.Run).Withdraw(hardware.RecordFile); err != nil { // it may be older than the join
 		return err
 	}

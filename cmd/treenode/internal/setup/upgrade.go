@@ -101,6 +101,9 @@ func (in *Installation) upgradeServices(ctx context.Context, changes *undoLog, s
 	if err := d.checkAgent(ctx); err != nil {
 		return nil, err
 	}
+	if err := d.installWaiter(ctx, true); err != nil {
+		return nil, err
+	}
 	for _, s := range services {
 		if err := d.upgrade(ctx, s); err != nil {
 			return nil, d.abort(err)

@@ -20,7 +20,7 @@ import (
 
 func TestNextUnit(t *testing.T) {
 	t.Parallel()
-	for _, s := range []service{nodeService, agentService} {
+	for _, s := range []service{nodeService, agentService, waiterService} {
 		unit, err := s.nextUnit(nil, localProgram)
 		if err != nil || !bytes.Contains(unit, []byte("ExecStart="+localProgram+" ")) {
 			t.Fatalf("%s: got %s, %v; want a unit that runs %s", s.name, unit, err, localProgram)
