@@ -45,6 +45,8 @@
 //   - If somebody with the right has tried to cancel or release a job, its record may say canceled or give the
 //     real outcome. A job of "treenode run" tries once to record its end, so it needs a record only if it was
 //     connected. A restore may undo an outcome that was delivered before it.
+//   - The agent knows a job by its supervisor's lock. So a job may be lost while a process that has outlived its
+//     supervisor runs, or, on a machine without locks, while it delivers its outcome or hangs after SIGKILL.
 //   - A waiter is not judged for 15 seconds after a change of its account, because the queue learns of that
 //     from its next request.
 //   - Two requests have no known order unless one had its ticket before the other was sent. Two scores have none

@@ -211,7 +211,7 @@ func killJob(a *action) {
 	default:
 		m := j.machine
 		worker := m.startProcess(j.user, j.process.gpus, nil)
-		worker.started, j.orphan = j.started, worker
+		worker.started = j.started
 		i := slices.IndexFunc(m.held, func(s *lockSet) bool { return s.owner == j.supervisor })
 		if how == 2 && i >= 0 {
 			worker.locks = m.held[i]

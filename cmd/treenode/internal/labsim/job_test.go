@@ -59,8 +59,6 @@ type labJob struct {
 	judged bool
 	// err is why its command has not started.
 	err error
-	// orphan is a process of its command that has outlived the supervisor, or nil.
-	orphan *process
 	// stopAsked is set once somebody with the right has tried Client.CancelJobs on it. stopAcknowledged is when such
 	// a request was sent that was then acknowledged.
 	stopAsked        bool

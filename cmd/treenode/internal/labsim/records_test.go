@@ -45,7 +45,9 @@ var canceledEnding = ending{wire.JobCanceled, job.CodeLost}
 
 // endings returns what the record of a job may say of its end. It is empty while nothing has ended the job.
 func (j *labJob) endings() (all []ending) {
-	byUser := j.stopAsked || j.released || j.canceled || (j.killed && j.user.canceledAll.since(j.ended))
+	// A record stays open after the job's end if its outcome was not delivered, or a restore has undone that.
+	mayBeOpen := !j.alive() && !j.mustHaveOutcome()
+	byUser := j.stopAsked || j.released || j.canceled || (mayBeOpen && j.user.canceledAll.since(j.ended))
 	if byUser || (j.interrupted && !j.killed && j.started.IsZero()) {
 		all = append(all, canceledEnding)
 	}
@@ -115,18 +117,18 @@ func (l *lab) checkEnding(j *labJob, record wire.Job) {
 	}
 }
 
-// checkLost checks a job that is listed as lost. A supervisor that still delivers the outcome is seen by its lock.
+// checkLost checks a job that is listed as lost. The agent knows a job by the lock of its supervisor, which lasts
+// while that delivers the outcome. Without locks, a job lives beyond its claim only if its command hangs.
 func (l *lab) checkLost(j *labJob) {
-	delivers := j.submission != nil && j.supervisor != nil && !j.supervisor.exited && j.machine.locks
-	if j.running() || delivers {
+	delivers := j.submission != nil && j.supervisor != nil && !j.supervisor.exited
+	lives := j.running() || delivers
+	if !j.machine.locks {
+		lives = j.running() && !j.hung()
+	}
+	if lives {
 		l.fail(accurate, "%s is listed as lost, although it is %s on %s", j, j.state, j.machine)
 	}
-	if j.hasOrphan() && len(j.orphan.gpus) > 0 {
-		l.differs(accurate, j.machine.lag(), "%s is listed as lost, although its process %d runs", j, j.orphan.pid)
-	}
 }
-
-func (j *labJob) hasOrphan() bool { return slices.Contains(j.machine.processes, j.orphan) }
 
 // mustHaveOutcome reports whether the job's program has exited, and must have recorded the outcome before.
 func (j *labJob) mustHaveOutcome() bool {
