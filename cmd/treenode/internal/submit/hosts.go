@@ -24,8 +24,9 @@ const (
 	quickCheck = 2 * time.Second
 
 	// By default, fail2ban bans a machine after five refused logins within refusalWindow. OpenSSH's
-	// PerSourcePenalties do so after four within five seconds. Both count the logins of all its users.
+	// PerSourcePenalties do so after four within penaltyWindow. Both count the logins of all its users.
 	refusalWindow = 10 * time.Minute
+	penaltyWindow = 5 * time.Second
 	// refusalRecheck is the time until a waiting job repeats a login that was refused.
 	refusalRecheck = 15 * time.Minute
 	// refusalPause is the time until a submission may cause a third refusal.
@@ -273,6 +274,10 @@ func (h *host) dueAtSubmission(f finding, began time.Time, lastResort bool) bool
 	changed := keysChanged()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	n := len(h.recentRefusals())
+	recent := h.recentRefusals()
+	n := len(recent)
+	if n == 3 && age(recent[0]) <= penaltyWindow {
+		return false
+	}
 	return n < 2 || (n < 3 && age(f.At) >= refusalPause) || (n < 4 && !changed.Equal(h.KeysChanged))
 }
