@@ -5,18 +5,14 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/fstest"
-	"time"
 
-	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/internal/handover"
 )
 
 func TestMessagesSurviveNoiseAndBytes(t *testing.T) {
@@ -47,19 +43,21 @@ func TestAcceptStartsNothingInAnotherDirectory(t *testing.T) {
 }
 
 func TestCompare(t *testing.T) {
-	f, m := &Fleet{Self: Identity{User: "ann", Cluster: "c"}}, &machine{uuid: "h"}
+	f, m := &Fleet{Client: newClient(t), Self: Identity{User: "ann", Cluster: "c"}, Recorded: true}, &machine{Machine: Machine{UUID: "h"}}
 	for want, them := range map[string]Identity{
 		"not logged in":   {Error: "not logged in"},
 		"another cluster": {Host: "h", User: "ann", Cluster: "d"},
 		`user "bob"`:      {Host: "h", User: "bob", Cluster: "c"},
-		"no agent":        {User: "ann", Cluster: "c"},
-		"another machine": {Host: "g", User: "ann", Cluster: "c"},
+		"cannot reach":    {Error: "no route", Unreachable: true},
+		"too old":         {Host: "h", User: "ann", Cluster: "c"},
+		"no agent":        {User: "ann", Cluster: "c", Records: true},
+		"another machine": {Host: "g", User: "ann", Cluster: "c", Records: true},
 	} {
 		if p := f.compare(m, them); p == nil || !strings.Contains(p.Text, want) {
 			t.Errorf("%+v: got %+v, want a problem with %q", them, p, want)
 		}
 	}
-	if p := f.compare(m, Identity{Host: "h", User: "ann", Cluster: "c"}); p != nil {
+	if p := f.compare(m, Identity{Host: "h", User: "ann", Cluster: "c", Records: true}); p != nil {
 		t.Errorf("got %+v, want no problem", p)
 	}
 }
@@ -67,7 +65,7 @@ func TestCompare(t *testing.T) {
 func TestOddHostNameNeverReachesSSH(t *testing.T) {
 	t.Setenv("PATH", "")
 	for _, name := range []string{"-oProxyCommand=true", "root@gpu-1", "ssh://gpu-1", "a;b", "a b", "$(true)", "a\n", ""} {
-		if _, _, p := new(Fleet).exchange(t.Context(), &machine{name: name}, nil); p == nil || !strings.Contains(p.Text, "not a host name") {
+		if _, p := new(Fleet).exchange(t.Context(), &machine{Machine: Machine{Name: name, UUID: "h"}}, nil); p == nil || !strings.Contains(p.Text, "not a host name") {
 			t.Errorf("%q: got %+v, want it rejected", name, p)
 		}
 	}
@@ -82,7 +80,7 @@ func TestProbesFollowSymbolicLinks(t *testing.T) {
 	if err := send(&replies, reply{}); err != nil {
 		t.Fatal(err)
 	}
-	f := &Fleet{Order: Order{Dir: []byte(root + "/link"), Log: []byte(root + "/link/../logs/a.log")}}
+	f := &Fleet{Order: &Order{Dir: []byte(root + "/link"), Log: []byte(root + "/link/../logs/a.log")}}
 	if _, p := f.ask(io.Discard, newScanner(&replies), nil); p != nil {
 		t.Errorf("got %+v, want no problem", p)
 	}
@@ -91,30 +89,16 @@ func TestProbesFollowSymbolicLinks(t *testing.T) {
 func TestLaunchStartsNothingForCanceledJob(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(errors.New("interrupted"))
-	if r, err := launch(ctx, Order{}, nil); err != nil || r.Declined == nil || r.Declined.Reason != "interrupted" {
+	if r, err := launch(ctx, &Order{}, nil, nil); err != nil || r.Declined == nil || r.Declined.Reason != "interrupted" {
 		t.Errorf("got %+v, %v; want it declined as interrupted", r.Declined, err)
 	}
 }
 
-func TestRecheckFollowsRestore(t *testing.T) {
-	store := clienttest.InMemory()
-	defer store.Close()
-	c, err := client.New([]string{store.URL}, client.WithHTTPClient(&http.Client{Transport: store}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	f := &Fleet{Client: c, Self: Identity{Host: "h", Cluster: "lost"}, machines: []*machine{{uuid: "h", problem: problemf("down")}}}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	var recheck sync.WaitGroup
-	recheck.Go(func() { f.Recheck(ctx) })
-	for len(f.LeftOut()) > 0 && ctx.Err() == nil {
-		time.Sleep(10 * time.Millisecond)
-	}
-	cancel()
-	recheck.Wait()
-	if got := f.cluster(); got == "lost" {
-		t.Errorf("the checks expect cluster %q, want the one that responds now", got)
+func TestChecksFollowRestore(t *testing.T) {
+	f := &Fleet{Client: newClient(t), Self: Identity{Cluster: "lost"}}
+	want, err := handover.Cluster(t.Context(), f.Client)
+	if got := f.cluster(); err != nil || got != want {
+		t.Errorf("got the cluster %q, %v; want %q, which responds now", got, err, want)
 	}
 }
 
@@ -134,6 +118,13 @@ func TestKillsProcesses(t *testing.T) {
 		{nil, false},
 		{map[string]string{"etc/systemd/logind.conf": "#" + no + yes}, true},
 		{map[string]string{"etc/systemd/logind.conf": yes + "KillExcludeUsers=root ann"}, false},
+		// KillOnlyUsers overrides KillUserProcesses, and KillExcludeUsers overrides both. An empty value clears a list.
+		{map[string]string{"etc/systemd/logind.conf": no + "KillOnlyUsers=bob ann"}, true},
+		{map[string]string{"etc/systemd/logind.conf": yes + "KillOnlyUsers=bob"}, false},
+		{map[string]string{"etc/systemd/logind.conf": "KillOnlyUsers=ann\nKillOnlyUsers=bob"}, true},
+		{map[string]string{"etc/systemd/logind.conf": "KillOnlyUsers=ann\nKillExcludeUsers=ann"}, false},
+		{map[string]string{"etc/systemd/logind.conf": yes + "KillOnlyUsers=bob\nKillOnlyUsers="}, true},
+		{map[string]string{"etc/systemd/logind.conf": yes + "KillExcludeUsers=ann\nKillExcludeUsers="}, true},
 		{map[string]string{"etc/systemd/logind.conf": no, "usr/lib/systemd/logind.conf.d/a.conf": yes}, true},
 		{map[string]string{"etc/systemd/logind.conf.d/a.conf": "", "usr/lib/systemd/logind.conf.d/a.conf": yes}, false},
 	} {
@@ -141,7 +132,7 @@ func TestKillsProcesses(t *testing.T) {
 		for name, text := range c.files {
 			root[name] = &fstest.MapFile{Data: []byte(text)}
 		}
-		if got := KillsProcesses(root, "ann"); got != c.want {
+		if got := killsProcesses(root, "ann"); got != c.want {
 			t.Errorf("%q: got %v, want %v", c.files, got, c.want)
 		}
 	}
