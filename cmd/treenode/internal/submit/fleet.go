@@ -101,7 +101,7 @@ func AreaOf(dir string) string {
 	device := func(path string) (uint64, bool) {
 		var s syscall.Stat_t
 		err := syscall.Stat(path, &s)
-		return uint64(s.Dev), err == nil && int(s.Uid) == os.Getuid() && s.Mode&0o002 == 0 //nolint:unconvert,gosec // its type depends on the system
+		return uint64(s.Dev), err == nil && int(s.Uid) == os.Getuid() && s.Mode&0o002 == 0 //nolint:unconvert // its type depends on the system
 	}
 	own, _ := device(dir)
 	for parent := filepath.Dir(dir); parent != "/"; parent = filepath.Dir(dir) {

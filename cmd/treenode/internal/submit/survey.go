@@ -7,11 +7,12 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/internal/machinemark"
 	"github.com/treenode/treenode/transport/wire"
-	"golang.org/x/sync/errgroup"
 )
 
 // This file finds the machines of a job that is being submitted.

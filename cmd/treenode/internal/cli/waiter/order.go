@@ -66,7 +66,7 @@ func dirs() (inHome, fallback Dir) {
 	if host == "" || host[0] == '.' {
 		host = "_" + host
 	}
-	if home := os.Getenv("HOME"); filepath.IsAbs(home) && isOwn(os.Stat(home)) {
+	if home := os.Getenv("HOME"); filepath.IsAbs(home) && isOwn(os.Stat(home)) { //nolint:gosec // the user's own home
 		inHome = Dir(filepath.Join(home, ".local/state/treenode", host))
 	}
 	return inHome, Dir(filepath.Join("/var/tmp", "treenode-"+strconv.Itoa(os.Getuid()), host))
