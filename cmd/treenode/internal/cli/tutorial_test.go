@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -103,6 +104,7 @@ func runDocument(t *testing.T, path string, least int) {
 	n := gpuFarm(t)
 	t.Setenv("TREENODE_ENDPOINTS", n.URL)
 	t.Setenv("TREENODE_RUN_DIR", t.TempDir()) // without the host file of the agent tests
+	useTemporaryHome(t)
 	lines := strings.Split(string(text), "\n")
 	commands := docCommands(lines)
 	if len(commands) < least {
@@ -132,6 +134,30 @@ func runDocument(t *testing.T, path string, least int) {
 			t.Fatal(err)
 		}
 	}
+}
+
+// useTemporaryHome keeps the orders of submitted jobs out of the developer's home. At its end, the test waits for the
+// waiter and the jobs, which have that home in their environment.
+func useTemporaryHome(t *testing.T) {
+	t.Helper()
+	home := t.TempDir()
+	t.Setenv("HOME", home)
+	usesHome := func(path string) bool {
+		env, _ := os.ReadFile(path)
+		return slices.Contains(strings.Split(string(env), "\x00"), "HOME="+home)
+	}
+	t.Cleanup(func() {
+		for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
+			all, _ := filepath.Glob("/proc/[0-9]*/environ")
+			i := slices.IndexFunc(all, usesHome)
+			if i < 0 {
+				return
+			}
+			if time.Now().After(end) {
+				t.Fatalf("got the process %s, want none left of the document's commands", filepath.Dir(all[i]))
+			}
+		}
+	})
 }
 
 // runInShell runs a line in a directory, and returns both its streams, as a terminal shows them.
