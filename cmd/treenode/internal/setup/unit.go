@@ -32,7 +32,7 @@ var unitChecksums = []string{
 	"e6ea0e2da2e69f3323ea9d417c833fa5448116c8192c582ff16d28829cbc28f1",
 	"289a67d9f702b2dc42ee056e2d800c51412b4b111f923112e0e2cf24099fc278",
 	"b707da613c2f8c82e278c7b9304c9ca80a2c532d46391fac1f3367660cfdd295",
-	"88685209f28394908e18b4029902fc9fdfe9be1d5a46545c98bda3e61199a1c3",
+	"641007b71d0ec05f8b8f933061b117b4644653f846ee0fc79c5bd2a2c7f94b96",
 }
 
 // ownUnit returns the path of the unit that join writes. It takes precedence over the package's.

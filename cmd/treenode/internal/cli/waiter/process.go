@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"runtime"
 	"syscall"
 	"time"
@@ -32,7 +33,13 @@ const (
 	maxThreads    = 10
 	// probeTimeout limits the test of a newer program.
 	probeTimeout = 10 * time.Second
+	// homeTimeout is how long a waiter that systemd has started waits for the home directory, and homeInterval how
+	// often it checks.
+	homeTimeout  = 10 * time.Minute
+	homeInterval = time.Second
 )
+
+var errStopped = errors.New("the waiter has stopped")
 
 // NewCommand returns the hidden "waiter" command. machine returns this machine, given its run directory.
 func NewCommand(machine func(runDir string) lifecycle.Machine) *cobra.Command {
@@ -43,15 +50,37 @@ func NewCommand(machine func(runDir string) lifecycle.Machine) *cobra.Command {
 		Hidden: true,
 		Args:   cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx, spawned := cmd.Context(), len(args) > 0
+			isUnit := !spawned && os.Getenv("INVOCATION_ID") != "" // systemd sets it
 			d, _ := dirs()
-			if len(args) > 0 {
+			if spawned {
 				d = Dir(args[0])
+			} else if isUnit {
+				d = awaitHome(ctx)
 			}
-			if err := serve(cmd.Context(), d, len(args) > 0, machine); err != nil {
-				return &cmdutil.CodeError{Code: exitTemporary, Err: err}
+			err := serve(ctx, d, spawned, machine)
+			if err == nil {
+				return nil
 			}
-			return nil
+			if isUnit && !errors.Is(err, errStopped) {
+				lifecycle.Pause(ctx, retryInterval) // systemd restarts the waiter after only a second
+			}
+			return &cmdutil.CodeError{Code: exitTemporary, Err: err}
 		},
+	}
+}
+
+// awaitHome returns the Dir in the user's home, once that seems to be mounted. Until then the home is missing, or is a
+// mount point that may belong to the user. Waiting here keeps a restart every few seconds out of the journal.
+func awaitHome(ctx context.Context) Dir {
+	ctx, cancel := context.WithTimeout(ctx, homeTimeout)
+	defer cancel()
+	for {
+		d, _ := dirs()
+		mounted := d != "" && isOwn(os.Stat(filepath.Dir(string(d))))
+		if mounted || !lifecycle.Pause(ctx, homeInterval) {
+			return d
+		}
 	}
 }
 
@@ -95,6 +124,7 @@ func serve(ctx context.Context, d Dir, spawned bool, machine func(string) lifecy
 	}
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
+	defer signal.Stop(signals)
 	done := make(chan error, 1)
 	// The jobs must not see an end: they would report it as theirs.
 	go func() { done <- s.run(context.WithoutCancel(ctx), listener) }()
@@ -102,7 +132,7 @@ func serve(ctx context.Context, d Dir, spawned bool, machine func(string) lifecy
 	case err := <-done:
 		return err
 	case sig := <-signals:
-		return fmt.Errorf("the waiter has stopped (%v); the next one resumes its jobs", sig)
+		return fmt.Errorf("%w (%v); the next one resumes its jobs", errStopped, sig)
 	}
 }
 
