@@ -24,7 +24,8 @@ func (c *Client) Jobs(ctx context.Context, q JobQuery) (JobList, error) {
 
 // CancelJobs cancels the selected jobs as far as the caller may, and does not wait for them. A waiting job never
 // starts. A running one hears of it with its next renewal, and gets its whole grace period. If it is disconnected,
-// or of an earlier version, its claim is released. The call can be repeated after any error.
+// or of an earlier version, its claim is released. A selection of all of a person's waiting jobs also cancels their
+// other waiting claims. The call can be repeated after any error.
 func (c *Client) CancelJobs(ctx context.Context, selection JobSelection) (CanceledJobs, error) {
 	var resp wire.CanceledJobs
 	if err := refuseDryRun(ctx); err != nil {

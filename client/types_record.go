@@ -70,6 +70,7 @@ type JobQuery = wire.JobQuery
 //	Groups     []JobGroup
 //	Omitted    int64
 //	Unknown    []string
+//	Unrecorded []string
 //	Incomplete bool
 type JobList = wire.JobList
 
@@ -78,6 +79,8 @@ type JobList = wire.JobList
 //	Name        string
 //	User        string
 //	States      map[string]int64
+//	OutOfTouch  int64
+//	WaitingOn   map[string]int64
 //	SubmittedAt time.Time
 type JobGroup = wire.JobGroup
 

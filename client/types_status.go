@@ -5,20 +5,21 @@ import "github.com/treenode/treenode/transport/wire"
 // Status is the result of Client.Status.
 //
 //	State
-//	Now           time.Time
-//	Caller        string
-//	Stale         bool
-//	LeaderError   string
-//	Warnings      []string
-//	Summary       StatusSummary
-//	Hosts         []HostStatus
-//	OmittedHosts  int64
-//	Pools         []PoolStatus
-//	OmittedPools  int64
-//	Queue         Queue
-//	Unclaimed     []Unclaimed
-//	Others        []OtherClaim
-//	OmittedOthers int64
+//	Now            time.Time
+//	Caller         string
+//	Stale          bool
+//	LeaderError    string
+//	Warnings       []string
+//	Summary        StatusSummary
+//	Hosts          []HostStatus
+//	OmittedHosts   int64
+//	Pools          []PoolStatus
+//	OmittedPools   int64
+//	Queue          Queue
+//	WaitingOutside int64
+//	Unclaimed      []Unclaimed
+//	Others         []OtherClaim
+//	OmittedOthers  int64
 type Status = wire.Status
 
 // OtherClaim is a claim in a Status that has no GPU and no share of a pool.

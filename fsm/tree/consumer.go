@@ -181,7 +181,7 @@ func (d *draft) writeConsumer(c consumerPlan) error {
 			if err := d.putHolder(c.uuid, 0); err != nil {
 				return err
 			}
-			if err := d.endJobOf(c.uuid, false); err != nil {
+			if err := d.endJobOf(c.uuid, 0); err != nil {
 				return err
 			}
 		}

@@ -89,7 +89,31 @@ func (d *draft) releaseExpired(uuid UUID) error {
 	if err := d.dropExpired(uuid); err != nil {
 		return err
 	}
-	return d.endJobOf(uuid, false)
+	if !d.mayRun(r) {
+		return d.endJobOf(uuid, r.Expired)
+	}
+	return d.endJobOf(uuid, 0)
+}
+
+// MayRun reports whether the job of an expired claim may be alive: an agent sees it, or has yet to report.
+func (s *State) MayRun(r *ExpiredClaim) bool { return s.mayRun(r) }
+
+func (t *tables) mayRun(r *ExpiredClaim) bool {
+	if !r.RunsOn.IsZero() {
+		return true
+	}
+	return !r.Absent && slices.ContainsFunc(r.Allocations, func(a AllocationOf) bool { return t.hasAgent(a.Provider) })
+}
+
+// hasAgent reports whether a provider is on a host that has sent heartbeats.
+func (t *tables) hasAgent(ref Ref) bool {
+	p, ok := t.find(ref)
+	for ; ok && p.number != 0; p = t.recordOrNone(p.parent) {
+		if _, has := t.pulses.get(p.number); has {
+			return true
+		}
+	}
+	return false
 }
 
 // dropExpiredOf releases the records of a user.
@@ -126,7 +150,7 @@ func (d *draft) pruneExpired() error {
 		if err := d.dropExpired(r.Consumer); err != nil {
 			return err
 		}
-		if err := d.endJobOf(r.Consumer, true); err != nil {
+		if err := d.endJobOf(r.Consumer, r.Expired); err != nil {
 			return err
 		}
 		d.resumableFrom = max(d.resumableFrom, r.Hold.Fence+1)

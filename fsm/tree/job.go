@@ -43,7 +43,7 @@ const (
 	JobFailed
 	JobTimeout
 	JobCanceled
-	// JobLost is stored only once the job's ExpiredClaim is forgotten. Until then the record is JobRunning.
+	// JobLost is stored only once the job's ExpiredClaim is removed. Until then the record is JobRunning.
 	JobLost
 
 	// NumJobStates is the number of states.

@@ -275,8 +275,8 @@ func (d *draft) cancelClaim(c CanceledClaim, by string) error {
 }
 
 // endJobOf must be called when a consumer has lost both its claim and its ExpiredClaim. It ends the job that runs
-// with that claim, which is lost if the ExpiredClaim was only forgotten.
-func (d *draft) endJobOf(consumer UUID, forgotten bool) error {
+// with that claim, as lost if lostAt is not 0.
+func (d *draft) endJobOf(consumer UUID, lostAt Time) error {
 	by, canceled := d.cancellations.get(consumer)
 	if canceled {
 		if err := d.step("drop cancellation"); err != nil {
@@ -290,8 +290,11 @@ func (d *draft) endJobOf(consumer UUID, forgotten bool) error {
 		return nil
 	case canceled:
 		return d.endJob(j, JobCanceled, canceledReason(by))
-	case forgotten:
-		return d.endJob(j, JobLost, "")
+	case lostAt != 0:
+		lost := *j
+		lost.State = JobLost
+		lost.Ended = max(lostAt, j.Started)
+		return d.putEndedJob(lost)
 	}
 	return d.endJob(j, JobCanceled, "its claim was released by "+d.callerName())
 }

@@ -67,6 +67,7 @@ func TestJobTransitions(t *testing.T) {
 	byOtherClaim := endTrain(JobDone)
 	byOtherClaim.Consumer = secondClaim
 	after := func(s *State, ops ...Op) *State { return mustApply(t, s, ops...) }
+	unreported := after(expired, SetPulses{[]PulseOf{pulse(1, 60, now)}})
 	const released = "canceled, its claim was released by somebody"
 	for _, c := range []struct {
 		name string
@@ -106,13 +107,14 @@ func TestJobTransitions(t *testing.T) {
 		{"lost, and its outcome arrives", after(lost, endTrain(JobFailed)), "failed, 3"},
 		{"released", after(running, release), released},
 		{"released by an empty claim", after(running, claimOp(absent)), released},
-		{"released after its expiry", after(expired, release), released},
+		{"released after its expiry", after(expired, release), "lost"},
+		{"released while it may be alive", after(unreported, release), released},
 		{"released, and its outcome arrives", after(running, release, endTrain(JobFailed)), released},
 		{"its user is removed while it waits", after(waiting, removal...), "canceled, canceled by somebody"},
 		{"its user is removed while it runs", after(running, removal...), released},
-		{"its user is removed after its expiry", after(expired, removal...), released},
-		{"its user is removed without a release", after(waiting, release, removal[0], RemoveUser{Name: "user"}), "waiting"},
-		{"its user is removed again with one", after(waiting, release, removal[0], RemoveUser{Name: "user"}, removal[1]), "canceled, canceled by somebody"},
+		{"its user is removed after its expiry", after(expired, removal...), "lost"},
+		{"its user is removed while it may be alive", after(unreported, removal...), released},
+		{"its user is removed without a release", after(waiting, release, removal[0], RemoveUser{Name: "user"}), "canceled, canceled by somebody"},
 	} {
 		equal(t, c.name, outcome(c.s), c.want)
 	}
@@ -171,6 +173,10 @@ func TestJobTimes(t *testing.T) {
 	equal(t, "times of a late outcome", jobTimes(ended), []Time{now, now + 10, now + 70})
 	equal(t, "times of an end before the start", jobTimes(applyAt(t, running, now+20, end)), []Time{now, now + 10, now + 10})
 	equal(t, "times without a record", jobTimes(applyAt(t, sample(t), now+100, end)), []Time{now + 67, now + 68, now + 70})
+
+	expired := expire(t, running)
+	lease, _ := expired.ExpiredClaim(job)
+	equal(t, "the end of a lost job", jobTimes(applyAt(t, expired, now+3600*second, Release{[]UUID{job}}))[2], max(lease.Expired, now+10))
 
 	b := ended.Batch()
 	if _, err := b.ShiftTimes(now+95, Shift{By: -5, Since: now + 10}); err != nil {

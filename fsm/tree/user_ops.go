@@ -202,8 +202,8 @@ func (o SetUserToken) apply(d *draft) error {
 	return d.putUser(old, &next)
 }
 
-// RemoveUser removes a user and their tokens. With Release it also releases every consumer of that
-// user, in all projects, and cancels their jobs, even if the user was removed earlier and left them behind.
+// RemoveUser removes a user and their tokens, and cancels their waiting jobs. With Release it also releases every
+// consumer of that user, in all projects, even if the user was removed earlier and left them behind.
 type RemoveUser struct {
 	Name    string
 	Release bool
@@ -225,11 +225,10 @@ func (o RemoveUser) summary() string {
 
 func (o RemoveUser) apply(d *draft) error {
 	var claims []ConsumerClaim
-	var waiting []JobID
 	if o.Release {
 		claims = d.consumersOf(o.Name, d.consumers.Len())
-		waiting = d.waitingJobsOf(o.Name)
 	}
+	waiting := d.waitingJobsOf(o.Name)
 	old, err := d.requireUser(o.Name)
 	if err == nil {
 		err = d.putUser(old, nil)

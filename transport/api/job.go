@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/treenode/treenode/cluster"
@@ -15,12 +14,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-const (
-	// jobEntryBytes is the approximate memory of one job in a list.
-	jobEntryBytes = 1024
-	// absentAfter is how old a waiting job must be to count as out of touch if the queue lacks it.
-	absentAfter = 5 * microsPerSecond
-)
+// jobEntryBytes is the approximate memory of one job in a list.
+const jobEntryBytes = 1024
 
 // jobRoutes list, submit and cancel jobs. A job starts and ends by operations of a transaction.
 func jobRoutes() []route {
@@ -83,10 +78,10 @@ func (c *call) searchJobs() (response, error) {
 // foundJobs is the result of findJobs.
 type foundJobs struct {
 	joblist.Source
-	view       *fsm.View
-	entries    []joblist.Entry
-	unknown    []string
-	incomplete bool // the queue is
+	view    *fsm.View
+	entries []joblist.Entry
+	unknown []string
+	filter  *joblist.Filter
 }
 
 // findJobs returns the selected jobs that the caller may see.
@@ -120,8 +115,8 @@ func (c *call) findJobs(selection wire.JobSelection, since time.Time) (*foundJob
 		return nil, err
 	}
 	defer release()
-	found := &foundJobs{Source: c.jobSource(view), view: view, incomplete: live.Incomplete}
-	found.Queue = live.Queue
+	found := &foundJobs{Source: c.jobSource(view), view: view, filter: filter}
+	found.Queue, found.Incomplete = live.Queue, live.Incomplete
 	found.entries, found.unknown = found.Find(filter)
 	return found, nil
 }
@@ -172,14 +167,23 @@ func (c *call) seesPrivateJob() func(*tree.Job) bool {
 }
 
 func (c *call) respondWithJobs(q wire.JobQuery) (response, error) {
-	found, err := c.findJobs(q.JobSelection, q.Since)
+	since := q.Since
+	if q.Group {
+		since = time.Time{} // a group counts earlier jobs too
+	}
+	found, err := c.findJobs(q.JobSelection, since)
 	if err != nil {
 		return response{}, err
 	}
-	resp := wire.JobList{State: stateOf(found.view), Now: timeOf(found.Now), Unknown: found.unknown, Incomplete: found.incomplete}
+	resp := wire.JobList{State: stateOf(found.view), Now: timeOf(found.Now), Unknown: found.unknown, Incomplete: found.Incomplete}
+	for i := range found.entries {
+		if e := &found.entries[i]; !e.Recorded && !e.State.Ended() {
+			resp.Unrecorded = append(resp.Unrecorded, e.ID.String())
+		}
+	}
 	entries, limit := found.entries, int(cmp.Or(q.Limit, wire.MaxJobsLimit))
 	if q.Group {
-		entries, resp.Groups = joblist.Group(entries)
+		entries, resp.Groups = joblist.Group(entries, tree.Time(q.Since.UnixMicro()))
 	}
 	for ; len(resp.Groups) > limit; resp.Groups = resp.Groups[1:] {
 		for _, n := range resp.Groups[0].States {
@@ -202,29 +206,21 @@ func (c *call) respondWithJobs(q wire.JobQuery) (response, error) {
 		if private(e.Job) {
 			j.Log = e.Log
 		}
-		if e.State == tree.JobWaiting {
-			c.describeWait(found, e, j)
+		if e.Queued != nil {
+			c.describeWait(found.State, e.Queued, j)
 		}
 	}
 	return response{body: resp}, nil
 }
 
-// describeWait says what a waiting job waits for.
-func (c *call) describeWait(found *foundJobs, e *joblist.Entry, j *wire.Job) {
-	switch {
-	case e.Queued != nil:
-		claim := showQueued(found.State, e.Queued)
-		if !c.s.policy.Allows(policy.ReadProviders, c.out.identity, "") {
-			claim.Obstacle = nil
-		}
-		j.Position, j.ExpectedStart = claim.Position, claim.ExpectedStart
-		j.Reason = waitText(&claim)
-	case joblist.HasClaim(found.State, e.ID):
-		j.Reason = "it is starting"
-	case !found.incomplete && found.Now-e.Submitted > absentAfter:
-		j.OutOfTouch = true
-		j.Reason = strings.TrimSuffix("out of touch: no process waits for it on "+e.Host, " on ")
+// describeWait says what a job in the queue waits for.
+func (c *call) describeWait(s *tree.State, item *cluster.QueueItem, j *wire.Job) {
+	claim := showQueued(s, item)
+	if !c.s.policy.Allows(policy.ReadProviders, c.out.identity, "") {
+		claim.Obstacle = nil
 	}
+	j.Position, j.ExpectedStart = claim.Position, claim.ExpectedStart
+	j.Reason = waitText(&claim)
 }
 
 func waitText(claim *wire.QueuedClaim) string {

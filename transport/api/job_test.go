@@ -27,13 +27,25 @@ type queueNode struct {
 	incomplete bool
 	// served, if not nil, replaces the next cancellation, as if the claim had just been made.
 	served func()
+	// absent are the IDs of claims that the queue does not list. canceledAll has the requests for all of a person's.
+	absent      []string
+	canceledAll []cluster.OwnerCancellation
 }
 
 func (n *queueNode) Live(_ context.Context, req cluster.LiveRequest) (cluster.LiveResponse, error) {
+	if req.CancelAll != nil {
+		n.canceledAll = append(n.canceledAll, *req.CancelAll)
+		return cluster.LiveResponse{CanceledAll: true}, nil
+	}
 	if req.Cancel == nil {
-		return cluster.LiveResponse{Queue: slices.Clone(n.queue), Incomplete: n.incomplete}, nil
+		return cluster.LiveResponse{Queue: slices.Clone(n.queue), Waiting: len(n.queue), Incomplete: n.incomplete}, nil
 	}
 	i := slices.IndexFunc(n.queue, func(item cluster.QueueItem) bool { return item.ID == req.Cancel.ID })
+	if slices.Contains(n.absent, req.Cancel.ID) {
+		return cluster.LiveResponse{Canceled: &cluster.QueueItem{ID: req.Cancel.ID}}, nil
+	} else if i < 0 || (req.Cancel.Project != "" && req.Cancel.Project != n.queue[i].Project) {
+		return cluster.LiveResponse{}, nil
+	}
 	item := n.queue[i]
 	n.queue = slices.Delete(n.queue, i, i+1)
 	if n.served != nil {
@@ -278,9 +290,23 @@ func TestWaitingJobWithoutWaiterIsOutOfTouch(t *testing.T) {
 	l.wantJobs("ann", "", "1 waiting, 2 waiting, 3 waiting")
 	l.Clock = func(index uint64) tree.Time { return epoch + tree.Time(60+index)*1e6 }
 	l.apply(tree.CreateTrait{Trait: "CUSTOM_LATER"})
-	l.wantJobs("ann", "", "1 waiting out of touch, 2 waiting, 3 waiting")
-	l.incomplete = true
 	l.wantJobs("ann", "", "1 waiting, 2 waiting, 3 waiting")
+	if got := l.list("ann", "job=00000001").Jobs[0].Reason; !strings.Contains(got, "earlier jobs on login") {
+		t.Errorf("got the reason %q, want that it waits behind earlier jobs", got)
+	}
+	if got := decoded[wire.Status](t, l.want(200, "olga", "GET /v1/status", "")).WaitingOutside; got != 1 {
+		t.Errorf("got %d jobs outside the queue in the status, want 1", got)
+	}
+	elsewhere := jobSpec(4, "")
+	elsewhere.Host = "desk"
+	l.apply(tree.SubmitJob{Job: elsewhere})
+	l.Clock = func(index uint64) tree.Time { return epoch + tree.Time(120+index)*1e6 }
+	l.apply(tree.CreateTrait{Trait: "CUSTOM_EVEN_LATER"})
+	l.wantJobs("ann", "", "1 waiting, 2 waiting, 3 waiting, 4 waiting out of touch")
+	l.queue = nil
+	l.wantJobs("ann", "limit=3", "2 waiting out of touch, 3 waiting, 4 waiting out of touch, 1 omitted")
+	l.incomplete = true
+	l.wantJobs("ann", "", "1 waiting, 2 waiting, 3 waiting, 4 waiting")
 }
 
 func TestEndedJobsAndLogsArePrivate(t *testing.T) {
@@ -312,6 +338,13 @@ func TestJobsAreGrouped(t *testing.T) {
 	}
 	l.start(0x16, "sweep", "other")
 	l.wantJobs("olga", "group=true&job=sweep", "21 waiting, ann/sweep map[failed:5 running:1]")
+
+	const later = "group=true&user=ann&since=2030-01-01T00:00:00Z"
+	l.wantJobs("olga", later, "16 running")
+	for n := range tree.JobID(5) {
+		l.apply(tree.SubmitJob{Job: jobSpec(0x31+n, "sweep")})
+	}
+	l.wantJobs("olga", later, "ann/sweep map[failed:5 running:1 waiting:5]")
 }
 
 func TestCancelJobs(t *testing.T) {
@@ -354,6 +387,29 @@ func TestCancelReachesJobThatStartsMeanwhile(t *testing.T) {
 
 	l.incomplete = true // job 2 may be about to return to the queue
 	l.want(503, "ann", "POST /v1/jobs/cancel", `{"jobs": ["00000002"]}`)
+}
+
+func TestCancelReachesJobsThatAreAway(t *testing.T) {
+	l := newJobLab(t)
+	l.absent = []string{"0000000a"}
+	l.wantCanceled("ann", `{"jobs": ["0000000A", "0000000b"]}`, "{Waiting:[a] Running:[] Ended:0 Forbidden:[] Unknown:[b]}")
+	l.want(200, "ann", "POST /v1/jobs/cancel", `{"mine": true, "states": ["running"]}`)
+	l.want(200, "cy", "POST /v1/jobs/cancel", `{"user": "ann"}`)
+	l.want(200, "ann", "POST /v1/jobs/cancel", `{"mine": true, "login": "root"}`)
+	if want := []cluster.OwnerCancellation{{Owner: cluster.Owner{User: "ann"}, By: "ann"}}; !slices.Equal(l.canceledAll, want) {
+		t.Errorf("got the cancellations %+v, want %+v", l.canceledAll, want)
+	}
+}
+
+func TestRoleWithoutClaimsCancelsWaitingJobs(t *testing.T) {
+	l := newJobLab(t)
+	l.apply(tree.SubmitJob{Job: jobSpec(1, "")})
+	l.start(2, "", "other")
+	l.want(200, "olga", "PATCH /v1/users/ann", `{"roles": ["member"], "project": "web"}`)
+	l.want(200, "olga", "PATCH /v1/users/ann?dry_run=true", `{"roles": ["reader"]}`)
+	l.wantJobs("olga", "state=canceled", "")
+	l.want(200, "olga", "PATCH /v1/users/ann", `{"roles": ["reader"]}`)
+	l.wantJobs("olga", "", "1 canceled 123, 2 running")
 }
 
 // beforeLevel11 is a node of a cluster with a member that knows no records.

@@ -17,8 +17,12 @@ import (
 
 // This file changes the records of jobs.
 
-// cancelBatch is how many jobs one command cancels.
-const cancelBatch = 5000
+const (
+	// cancelBatch is how many jobs one command cancels.
+	cancelBatch = 5000
+	// maxAbsentIDs limits the unknown IDs that one request tries to cancel in the queue.
+	maxAbsentIDs = 100
+)
 
 func (c *call) submitJob() (response, error) {
 	var body wire.JobSpec
@@ -113,14 +117,19 @@ func (c *call) cancelJobs() (response, error) {
 	}
 	// The newest first, so that none starts on what an older one frees.
 	slices.Reverse(allowed)
-	by := cmp.Or(c.callerAsOwner(selection.Login).User, selection.Login, "somebody")
-	if err := c.proposeCancellations(allowed, shortText(by)); err != nil {
+	by := shortText(cmp.Or(c.callerAsOwner(selection.Login).User, selection.Login, "somebody"))
+	if err := c.proposeCancellations(allowed, by); err != nil {
 		return response{}, err
 	}
-	if err := c.cancelQueued(allowed, shortText(by)); err != nil {
+	if err := c.cancelQueued(allowed, by); err != nil {
 		return response{}, err
 	}
-	if found.incomplete && len(found.unknown) > 0 {
+	if states := found.filter.States; len(states) == 0 || slices.Contains(states, tree.JobWaiting) {
+		if err := c.cancelUnlisted(found.filter, by, &resp); err != nil {
+			return response{}, err
+		}
+	}
+	if found.Incomplete && len(resp.Unknown) > 0 {
 		return response{}, reject(wire.CodeNotReady, "", "the leader has changed, and waiting jobs are still returning to its queue; try again")
 	}
 	return response{body: resp}, nil
@@ -162,16 +171,11 @@ func (c *call) cancelQueued(entries []joblist.Entry, by string) error {
 		if e.Queued == nil {
 			continue
 		}
-		// Several waiters can have one ID, so the leader checks the caller's rights too.
-		cancel := &cluster.Cancellation{ID: e.Queued.ID, By: by, OwnOnly: c.action == policy.WriteOwnClaims}
-		if c.action == policy.WriteHolds {
-			cancel.Project = e.Project
-		}
-		live, err := c.live(c.r.Context(), cluster.LiveRequest{Cancel: cancel})
+		canceled, err := c.cancelInQueue(e.Queued.ID, e.Project, by)
 		if err != nil {
 			return err
 		}
-		if live.Canceled == nil && !e.Recorded {
+		if !canceled && !e.Recorded {
 			served = append(served, e.Queued.ID)
 		}
 	}
@@ -185,6 +189,49 @@ func (c *call) cancelQueued(entries []joblist.Entry, by string) error {
 	return c.proposeCancellations(slices.DeleteFunc(found.entries, func(e joblist.Entry) bool {
 		return !slices.Contains(served, e.ID.String()) || !found.State.ReachesJob(c.caller(), e.Job)
 	}), by)
+}
+
+// cancelInQueue ends one wait, and reports whether the queue knew it. Several waiters can have one ID, so the leader
+// checks the caller's rights too. For a member, those extend to the given project.
+func (c *call) cancelInQueue(id, project, by string) (bool, error) {
+	cancel := &cluster.Cancellation{ID: id, By: by, OwnOnly: c.action == policy.WriteOwnClaims}
+	switch c.action {
+	case policy.WriteHolds:
+		cancel.Project = project
+		cancel.OwnOnly = project == ""
+	case policy.WriteOwnClaims:
+		cancel.Project = c.cancelsWithin()
+	}
+	live, err := c.live(c.r.Context(), cluster.LiveRequest{Cancel: cancel})
+	return live.Canceled != nil, err
+}
+
+// cancelUnlisted cancels the selected jobs of "treenode run" that the queue does not list, because they are
+// disconnected or have yet to return to a new leader. It finds them by owner or by ID, but not by name.
+func (c *call) cancelUnlisted(f *joblist.Filter, by string, resp *wire.CanceledJobs) error {
+	if owner, allowed := c.cancelableOwner(f.Owner); allowed && len(f.Refs) == 0 {
+		live, err := c.live(c.r.Context(), cluster.LiveRequest{CancelAll: &cluster.OwnerCancellation{Owner: owner, By: by, Project: c.cancelsWithin()}})
+		for i := range live.Queue {
+			resp.Waiting = append(resp.Waiting, live.Queue[i].ID)
+		}
+		return err
+	}
+	var unknown []string
+	for i, ref := range resp.Unknown {
+		if id, isID := tree.ParseJobID(ref); isID && i < maxAbsentIDs {
+			canceled, err := c.cancelInQueue(id.String(), c.out.identity.Project, by)
+			if err != nil && wireError(err).Code != wire.CodeForbidden {
+				return err
+			}
+			if canceled {
+				resp.Waiting = append(resp.Waiting, id.String())
+				continue
+			}
+		}
+		unknown = append(unknown, ref)
+	}
+	resp.Unknown = unknown
+	return nil
 }
 
 // canceledJobError returns the rejection of a request whose job was canceled while its waiter was away, or nil.

@@ -132,6 +132,15 @@ func (c *call) cancelsWithin() string {
 	return project
 }
 
+// cancelableOwner reports whether the caller may cancel all waiting claims of a person, and how to select them.
+func (c *call) cancelableOwner(owner cluster.Owner) (_ cluster.Owner, allowed bool) {
+	if c.action == policy.WriteConsumers {
+		return owner, true
+	}
+	user := c.out.identity.User
+	return cluster.Owner{User: user}, user != "" && owner.User == user // all their claims name them
+}
+
 // cancelAllWaiting cancels a person's waiting claims, also those whose clients are not connected.
 func (c *call) cancelAllWaiting() (response, error) {
 	owner, err := c.ownerParams()
@@ -139,19 +148,16 @@ func (c *call) cancelAllWaiting() (response, error) {
 		return response{}, err
 	}
 	view, err := c.viewForCancel()
-	by := c.out.identity.User
+	cancelable, allowed := c.cancelableOwner(owner)
 	switch {
 	case err != nil:
 		return response{}, notFoundIfTooOld(err)
 	case owner == cluster.Owner{}:
 		return response{}, reject(wire.CodeInvalid, "user", "one of the parameters \"mine\", \"user\" and \"login\" must say whose claims to cancel")
-	case c.action == policy.WriteConsumers:
-	case by == "" || owner.User != by:
+	case !allowed:
 		return response{}, reject(wire.CodeForbidden, "user", "you can cancel only your own waiting claims; ask an administrator")
-	default:
-		owner.Login = "" // all their claims name them
 	}
-	live, err := c.live(c.r.Context(), cluster.LiveRequest{CancelAll: &cluster.OwnerCancellation{Owner: owner, By: by, Project: c.cancelsWithin()}})
+	live, err := c.live(c.r.Context(), cluster.LiveRequest{CancelAll: &cluster.OwnerCancellation{Owner: cancelable, By: c.out.identity.User, Project: c.cancelsWithin()}})
 	if err != nil || !live.CanceledAll {
 		return response{}, notFoundIfTooOld(err)
 	}

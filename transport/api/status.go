@@ -11,6 +11,7 @@ import (
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/transport/internal/joblist"
 	"github.com/treenode/treenode/transport/internal/status"
 	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
@@ -78,6 +79,10 @@ func (c *call) status() (response, error) {
 		resp.LeaderError = wireError(leaderErr).Message
 	}
 	resp.Now, resp.Queue = timeOf(c.s.node.Now()), showQueue(view.Tree, live)
+	if leaderErr == nil && len(c.query["host"]) == 0 && !filter.Free && !filter.Idle {
+		jobs := joblist.Source{State: view.Tree, Queue: live.Queue, Incomplete: live.Incomplete}
+		resp.WaitingOutside = max(0, jobs.CountUnqueued(owner)-resp.Queue.Omitted)
+	}
 	resp.Warnings = c.warnings()
 	status.AddGrace(resp, view)
 	status.AddStops(resp, live.Stops)

@@ -11,6 +11,8 @@ import (
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/usertoken"
+	"github.com/treenode/treenode/transport/auth"
+	"github.com/treenode/treenode/transport/internal/joblist"
 	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -86,7 +88,43 @@ func (c *call) updateUser() (response, error) {
 	if body.Project == "" && len(body.Roles) == 0 {
 		return response{}, reject(wire.CodeInvalid, "", "the request must set \"project\", \"roles\" or both")
 	}
-	return c.mutateTreeOp(tree.UpdateUser{Name: c.r.PathValue("user"), Project: body.Project, Roles: body.Roles})
+	op := tree.UpdateUser{Name: c.r.PathValue("user"), Project: body.Project, Roles: body.Roles}
+	resp, err := c.mutateTreeOp(op)
+	result, _ := resp.body.(wire.Result)
+	if err != nil || result.DryRun {
+		return resp, err
+	}
+	if err := c.cancelJobsWithoutRights(op.Name, result.Index); err != nil {
+		return response{}, reject(wire.CodeOutcomeUnknown, "", "the user was changed, but may have waiting jobs that can never start; retry with the same request id")
+	}
+	return resp, nil
+}
+
+// cancelJobsWithoutRights cancels the submitted jobs that wait for a user who may not claim at an index. Their waiter
+// can't end their records, and the state does not know the policy.
+func (c *call) cancelJobsWithoutRights(name string, index uint64) error {
+	view, err := c.s.node.Read(c.r.Context(), cluster.Session, index)
+	if err != nil {
+		return err
+	}
+	id := auth.Identity{User: name}
+	for u := range view.Tree.Users() {
+		if u.Name == name {
+			id.Project, id.Roles = u.Project, u.Roles
+			id.System = u.Project == ""
+		}
+	}
+	claiming := route{action: policy.WriteConsumers, allowsHolds: true}
+	if _, mayClaim := claiming.allowedAction(c.s.policy, id); mayClaim {
+		return nil
+	}
+	var waiting []joblist.Entry
+	for j := range view.Tree.Jobs() {
+		if j.State == tree.JobWaiting && j.User == name {
+			waiting = append(waiting, joblist.Entry{Job: j, Recorded: true})
+		}
+	}
+	return c.proposeCancellations(waiting, shortText(cmp.Or(c.out.identity.User, "somebody")))
 }
 
 func (c *call) removeUser() (response, error) {

@@ -26,6 +26,9 @@ type Status struct {
 	Pools        []PoolStatus `json:"pools"`
 	OmittedPools int64        `json:"omitted_pools,omitempty"`
 	Queue        Queue        `json:"queue"`
+	// WaitingOutside is the number of submitted jobs that wait outside the queue. It is a lower bound if the queue
+	// omits claims, and 0 with a filter other than by person.
+	WaitingOutside int64 `json:"waiting_outside,omitempty"`
 	// Unclaimed lists the jobs that run without a claim and use no GPU.
 	Unclaimed []Unclaimed `json:"unclaimed,omitempty"`
 	// Others lists the jobs whose claims have no GPU and no share of a pool. With a filter by person, it

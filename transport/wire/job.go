@@ -34,7 +34,7 @@ type Job struct {
 	// Machine is where the job has started, and Consumer the UUID of its claim there.
 	Machine  string `json:"machine"`
 	Consumer string `json:"consumer,omitempty"`
-	// Host is the machine on which the job was submitted.
+	// Host is the machine on which the job was submitted, and where a submitted job waits.
 	Host string `json:"host,omitempty"`
 	// Log is the absolute path of a submitted job's output. It is empty for other people's jobs.
 	Log string `json:"log"`
@@ -71,6 +71,7 @@ type JobQuery struct {
 	// Since leaves out the jobs that ended earlier.
 	Since time.Time `json:"since,omitzero"`
 	// Group counts a user's jobs of one name instead of listing them, if there are more than five.
+	// The counts then include the jobs that ended before Since.
 	Group bool `json:"group,omitempty"`
 	// Limit is the most jobs to list, and the most groups. 0 means MaxJobsLimit.
 	Limit int64 `json:"limit,omitempty"`
@@ -90,6 +91,9 @@ type JobList struct {
 	Omitted int64 `json:"omitted,omitempty"`
 	// Unknown lists the given IDs and names that select no job, in any state and at any time.
 	Unknown []string `json:"unknown,omitempty"`
+	// Unrecorded lists the IDs of the selected jobs that wait or run without a record, as those of "treenode run" do.
+	// Such a job can vanish, so a caller that waits for a name should select them by ID too.
+	Unrecorded []string `json:"unrecorded,omitempty"`
 	// Incomplete is set for a few seconds after a change of leader. Waiting jobs of "treenode run" may then be missing.
 	Incomplete bool `json:"incomplete,omitempty"`
 }
@@ -100,6 +104,10 @@ type JobGroup struct {
 	User string `json:"user"`
 	// States has the number of jobs in each state that has any.
 	States map[string]int64 `json:"states"`
+	// OutOfTouch is the number of jobs with Job.OutOfTouch.
+	OutOfTouch int64 `json:"out_of_touch,omitempty"`
+	// WaitingOn has the number of waiting jobs for each Job.Host.
+	WaitingOn map[string]int64 `json:"waiting_on,omitempty"`
 	// SubmittedAt is that of the newest job.
 	SubmittedAt time.Time `json:"submitted_at"`
 }

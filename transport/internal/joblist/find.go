@@ -18,6 +18,8 @@ type Source struct {
 	Now   tree.Time
 	// Queue must have been read before State, so that a job that starts meanwhile is in one of them.
 	Queue []cluster.QueueItem
+	// Incomplete is set while the clients of the queue return to a new leader.
+	Incomplete bool
 	// MachineOf returns the machine of a provider, and false if it is on none.
 	MachineOf func(tree.Provider) (tree.Provider, bool)
 }
@@ -34,6 +36,10 @@ type Entry struct {
 	// Expired is set if its lease has run out. Reported is set if an agent sees the job nevertheless.
 	Expired  *tree.ExpiredClaim
 	Reported bool
+	// OutOfTouch is as in wire.Job.
+	OutOfTouch bool
+	// A waiting job that is not in the queue is Starting if it has a claim, and Parked if its waiter has others there.
+	Starting, Parked bool
 }
 
 // Person returns the job's user or, if it has none, its login name.
@@ -72,6 +78,7 @@ func (src *Source) Find(f *Filter) (found []Entry, unknown []string) {
 			ids[id] = false
 		}
 	}
+	present := src.presentWaiters()
 	src.each(func(e *Entry) {
 		_, byID := ids[e.ID]
 		_, byName := names[e.Name]
@@ -86,7 +93,10 @@ func (src *Source) Find(f *Filter) (found []Entry, unknown []string) {
 			names[e.Name] = true
 		}
 		inState := len(f.States) == 0 || slices.Contains(f.States, e.State)
-		if inState && (!e.State.Ended() || e.ended() >= f.Since) {
+		if inState && !e.endedBefore(f.Since) {
+			if e.State == tree.JobWaiting && e.Queued == nil {
+				src.setUnqueued(e, present)
+			}
 			found = append(found, *e)
 		}
 	})
@@ -111,6 +121,65 @@ func (e *Entry) ended() tree.Time {
 		return e.Expired.Expired
 	}
 	return e.Ended
+}
+
+func (e *Entry) endedBefore(t tree.Time) bool { return e.State.Ended() && e.ended() < t }
+
+// absentAfter is how old a waiting job must be to count as out of touch if the queue lacks it: 5 seconds.
+const absentAfter tree.Time = 5_000_000
+
+// waiter identifies the process that waits for a person's submitted jobs on one machine.
+type waiter struct{ person, host string }
+
+func waiterOf(j *tree.Job) waiter { return waiter{cmp.Or(j.User, j.Login), j.Host} }
+
+// presentWaiters returns the waiters that have a job in the queue.
+func (src *Source) presentWaiters() map[waiter]bool {
+	present := map[waiter]bool{}
+	for i := range src.Queue {
+		if j := src.recordOf(&src.Queue[i]); j != nil {
+			present[waiterOf(j)] = true
+		}
+	}
+	return present
+}
+
+// recordOf returns the record of a submitted job in the queue, or nil.
+func (src *Source) recordOf(item *cluster.QueueItem) *tree.Job {
+	id, isJob := tree.ParseJobID(item.ID)
+	if j, ok := src.State.Job(id); isJob && ok && j.User == item.User {
+		return j
+	}
+	return nil
+}
+
+// setUnqueued finds out why a waiting job is not in the queue.
+func (src *Source) setUnqueued(e *Entry, present map[waiter]bool) {
+	switch {
+	case hasClaim(src.State, e.ID):
+		e.Starting = true
+	case present[waiterOf(e.Job)]:
+		e.Parked = true
+	default:
+		e.OutOfTouch = !src.Incomplete && src.Now-e.Submitted > absentAfter
+	}
+}
+
+// CountUnqueued returns the number of an owner's waiting records that are neither in Queue nor starting.
+func (src *Source) CountUnqueued(owner cluster.Owner) (n int64) {
+	if _, unfinished := src.State.NumJobs(); unfinished == 0 || src.Incomplete {
+		return 0
+	}
+	queued := map[*tree.Job]bool{}
+	for i := range src.Queue {
+		queued[src.recordOf(&src.Queue[i])] = true
+	}
+	for j := range src.State.Jobs() {
+		if j.State == tree.JobWaiting && owner.Matches(j.User, j.Login) && !queued[j] && !hasClaim(src.State, j.ID) {
+			n++
+		}
+	}
+	return n
 }
 
 // each visits every job. The entry is valid only during the call.
@@ -145,7 +214,7 @@ func (src *Source) mayBeAlive() map[tree.UUID]bool {
 	}
 	alive := map[tree.UUID]bool{}
 	for r := range src.State.ExpiredClaims() {
-		if !r.Absent && src.hasAgent(&r) { // an election delays the finding that its host is silent
+		if src.State.MayRun(&r) { // an election delays the finding that its host is silent
 			alive[r.Consumer] = false
 		}
 	}
@@ -157,18 +226,6 @@ func (src *Source) mayBeAlive() map[tree.UUID]bool {
 	return alive
 }
 
-// hasAgent reports whether any provider of an expired claim is on a host that has sent heartbeats.
-func (src *Source) hasAgent(r *tree.ExpiredClaim) bool {
-	for _, a := range r.Allocations {
-		for p, ok := src.State.Find(a.Provider); ok; p, ok = p.Parent() {
-			if _, has := p.Pulse(); has {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 // setExpired completes a running job with the record of its expired lease, which may be nil.
 func (e *Entry) setExpired(r *tree.ExpiredClaim, alive map[tree.UUID]bool) {
 	if r == nil {
@@ -176,6 +233,7 @@ func (e *Entry) setExpired(r *tree.ExpiredClaim, alive map[tree.UUID]bool) {
 	}
 	reported, mayRun := alive[r.Consumer]
 	e.Expired, e.Reported = r, reported
+	e.OutOfTouch = mayRun && !reported
 	if !mayRun {
 		e.State = tree.JobLost
 	}
@@ -290,33 +348,51 @@ func ParseState(name string) (tree.JobState, bool) {
 // maxUngrouped is how many jobs of one name Group leaves as they are.
 const maxUngrouped = 5
 
-// Group replaces a person's jobs of one name by their counts, if there are more than maxUngrouped. The groups
-// are in the order of their newest jobs.
-func Group(all []Entry) (single []Entry, groups []wire.JobGroup) {
+// Group replaces a person's jobs of one name by their counts, if more than maxUngrouped have not ended before since.
+// Jobs that have are in those counts, but never single. The groups are in the order of their newest jobs.
+func Group(all []Entry, since tree.Time) (single []Entry, groups []wire.JobGroup) {
 	type key struct{ person, name string }
 	type counts struct {
-		total, last int
-		byState     [tree.NumJobStates]int64
+		recent, last int
+		byState      [tree.NumJobStates]int64
+		outOfTouch   int64
+		waitingOn    map[string]int64
 	}
 	byName := map[key]*counts{}
 	for i := range all {
-		k := key{all[i].Person(), all[i].Name}
+		e := &all[i]
+		k := key{e.Person(), e.Name}
 		c := byName[k]
 		if c == nil {
 			c = new(counts)
 			byName[k] = c
 		}
-		c.total++
 		c.last = i
-		c.byState[all[i].State]++
+		c.byState[e.State]++
+		if !e.endedBefore(since) {
+			c.recent++
+		}
+		if e.OutOfTouch {
+			c.outOfTouch++
+		}
+		if e.State == tree.JobWaiting && e.Host != "" {
+			if c.waitingOn == nil {
+				c.waitingOn = map[string]int64{}
+			}
+			c.waitingOn[e.Host]++
+		}
 	}
 	for i := range all {
 		e := &all[i]
 		switch c := byName[key{e.Person(), e.Name}]; {
-		case e.Name == "" || c.total <= maxUngrouped:
-			single = append(single, *e)
+		case e.Name == "" || c.recent <= maxUngrouped:
+			if !e.endedBefore(since) {
+				single = append(single, *e)
+			}
 		case c.last == i:
-			g := wire.JobGroup{Name: e.Name, User: e.Person(), States: map[string]int64{}, SubmittedAt: timeOf(e.Submitted)}
+			g := wire.JobGroup{
+				Name: e.Name, User: e.Person(), States: map[string]int64{}, OutOfTouch: c.outOfTouch, WaitingOn: c.waitingOn, SubmittedAt: timeOf(e.Submitted),
+			}
 			for state := range tree.JobState(tree.NumJobStates) {
 				if n := c.byState[state]; n > 0 {
 					g.States[state.String()] = n

@@ -37,7 +37,7 @@ func optionalTime(t tree.Time) *time.Time {
 func (src *Source) Show(e *Entry) wire.Job {
 	j := wire.Job{
 		ID: e.ID.String(), Name: e.Name, User: e.Person(), Project: e.Project, State: e.State.String(), Reason: e.Reason,
-		Machine: e.Machine, Host: e.Host, Command: e.Command, Wants: e.Wants,
+		Machine: e.Machine, Host: e.Host, Command: e.Command, Wants: e.Wants, OutOfTouch: e.OutOfTouch,
 		SubmittedAt: timeOf(e.Submitted), StartedAt: optionalTime(e.Started),
 	}
 	if !e.Consumer.IsZero() {
@@ -48,8 +48,8 @@ func (src *Source) Show(e *Entry) wire.Job {
 	}
 	switch e.State {
 	case tree.JobWaiting:
+		j.Reason = unqueuedReason(e)
 	case tree.JobRunning:
-		j.OutOfTouch = e.Expired != nil && !e.Reported
 		by := src.State.CanceledBy(e.Consumer)
 		j.Stopping = by != ""
 		j.Reason = runningReason(e, by)
@@ -64,9 +64,22 @@ func (src *Source) Show(e *Entry) wire.Job {
 	case tree.JobCanceled:
 		j.ExitCode = new(int64(exitCanceled))
 	case tree.JobLost:
-		j.Reason = "it is gone without an exit code, as after a power cut"
+		j.Reason = "it is gone without an exit code, as after a power cut, or if it ended while it could not reach the cluster"
 	}
 	return j
+}
+
+func unqueuedReason(e *Entry) string {
+	host := cmp.Or(e.Host, "its machine")
+	switch {
+	case e.Starting:
+		return "it is starting"
+	case e.Parked:
+		return "it waits behind its user's earlier jobs on " + host
+	case e.OutOfTouch:
+		return "out of touch: its waiter on " + host + " is away"
+	}
+	return ""
 }
 
 func runningReason(e *Entry, canceledBy string) string {
@@ -81,8 +94,8 @@ func runningReason(e *Entry, canceledBy string) string {
 	return ""
 }
 
-// HasClaim reports whether the UUID of a claim begins with a job's ID.
-func HasClaim(s *tree.State, id tree.JobID) bool {
+// hasClaim reports whether the UUID of a claim begins with a job's ID.
+func hasClaim(s *tree.State, id tree.JobID) bool {
 	first, _ := tree.ParseUUID(id.String() + "-0000-0000-0000-000000000000")
 	for c := range s.Consumers(first) {
 		return tree.JobOf(c.UUID()) == id

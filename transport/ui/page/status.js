@@ -141,7 +141,7 @@ function colourOf(user = '') {
   return 'person-' + colourIndex.get(user);
 }
 
-function waitingList({ queue, leader_error: missing, now }) {
+function waitingList({ queue, waiting_outside: outside, leader_error: missing, now }) {
   if (missing) return [];
   const wants = ({ resources: { PGPU: gpus, ...others }, model, below }) => [gpus && plural(gpus, 'GPU') + (model ? ` (${model})` : ''),
     ...Object.entries(others).sort().map(([cls, n]) => `${cls} ${amount(cls, n)}`)].filter(Boolean).join(', ') + (below ? ` on ${below}` : '');
@@ -152,7 +152,8 @@ function waitingList({ queue, leader_error: missing, now }) {
     if (c.machine) return `${c.machine} is reserved for this job`;
     return c.cause === 'room' && c.reason !== 'turn' ? 'not enough is free' : 'waits for its turn';
   };
-  if (!queue.claims.length) return [h('h2', {}, 'Waiting ', h('small', {}, 'nobody'))];
+  const others = outside && h('p', { class: 'hint' }, `Waiting outside the queue: ${queue.omitted ? 'at least ' : ''}${plural(outside, 'submitted job')}.`);
+  if (!queue.claims.length) return [h('h2', {}, 'Waiting ', !outside && h('small', {}, 'nobody')), others];
   return [
     h('h2', {}, 'Waiting ', h('small', {}, cancelAdvice(queue.claims))),
     table(['>#', 'User', ...(queue.order === 'fair' ? ['>Recent GPU-hours'] : []), 'Wants', 'Waited', 'Why', 'Command', 'ID'], queue.claims.map((c) => [
@@ -160,6 +161,7 @@ function waitingList({ queue, leader_error: missing, now }) {
       h('bdi', {}, cause(c) + startOf(c, new Date(now))), h('bdi', {}, label(c)), h('code', {}, c.id),
     ])),
     queue.omitted && h('p', { class: 'hint' }, `and ${number(queue.omitted)} more`),
+    others,
   ];
 }
 
