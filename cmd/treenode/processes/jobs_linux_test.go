@@ -86,7 +86,7 @@ func TestSubmittedJobs(t *testing.T) {
 			until [ -e started ]; do sleep 0.05; done
 			treenode cancel $id
 			treenode wait $id || echo "exit $?"
-			treenode logs $id | grep -x -m 1 saved`, []string{"stopping 1 running job", "*job ID was canceled on host-*: canceled by *", "exit 123", "saved"}},
+			treenode logs $id | grep -x -m 1 saved`, []string{"stopping 1 running job", "*job ID was canceled by * on host-* at *", "exit 123", "saved"}},
 		{"release after an ended job", `submit() { treenode submit -q --gpus 4 --below host-4 --lease 6s -- "$@"; }
 			ended=$(submit true); treenode wait $ended
 			running=$(submit sh -c 'touch started; exec sleep 60'); waiting=$(submit true)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,6 +15,8 @@ import (
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/runcmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
+	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -116,8 +119,11 @@ func TestJobsTable(t *testing.T) {
 	const header = "ID NAME STATE MACHINE TOOK COMMAND"
 	s.expect("jobs", 0, header,
 		"a0000001 good done host-2 * train.py", "a0000002 bad failed (exit 3) host-2 *", "a0000003 bad timeout host-2 *",
-		"a0000004 - canceled host-2 *", "a0000005 live running host-2 *", "a0000006 live waiting* - - train.py")
-	s.expect("jobs --state lost", 0, "No such job waits, runs, or has ended since *")
+		"a0000004 - canceled host-2 *", "a0000005 live running host-2 *", "a0000006 live waiting* waits on desk - train.py")
+	s.expect("jobs --state lost", 0, "You have no job in the state lost since *. --since 7d looks further back.")
+	s.expect("jobs good --state running", 0, "Among those, there is no job in the state running.")
+	s.expect("jobs --user eva --since 1h", 0, "eva has no job since *")
+	s.expect("jobs --mine --state done", 0, header, "a0000001 *")
 	s.expect("jobs A0000002", 0, "id a0000002", "name bad", "user *", "state failed (exit 3)", "reason exit code 3", "command train.py", "wants 1 GPU",
 		"submitted *", "from desk", "started *", "machine host-2", "ended *", "took *", "consumer a0000002-*", "log "+s.dir+"/a0000002")
 	s.expect("jobs good typo", cmdutil.ExitRejected, header, "a0000001 good *", `*no job that you may see has the ID or name "typo"*`)
@@ -181,7 +187,7 @@ func TestJobsJSON(t *testing.T) {
 func TestWaitExitCodes(t *testing.T) {
 	s := newJobStore(t)
 	s.expect("wait good", 0)
-	s.expect("wait a0000002", 3, "treenode: job a0000002 has failed on host-2: exit code 3")
+	s.expect("wait a0000002", 3, "treenode: job a0000002 has failed on host-2 at *: exit code 3")
 	s.expect("wait good bad", 3, "*a0000002*; in all, 1 done, 1 failed, 1 timeout")
 	s.expect("wait A0000003 a0000002", runcmd.ExitTimeout, "*a0000003 has timed out*")
 	s.expect("wait a0000004", runcmd.ExitLost, "*a0000004 was canceled*")
@@ -203,6 +209,112 @@ func TestWaitOutlastsOutage(t *testing.T) {
 	s.Always(nil)
 	s.end("a0000005", "live", wire.JobFailed, 7)
 	wait.awaitExit(7)
+}
+
+func TestWaitSince(t *testing.T) {
+	s := newJobStore(t)
+	s.apply(wire.Op{EndJob: &wire.EndJob{Job: s.spec("b0000001", "good"), State: wire.JobFailed, ExitCode: 9, AgoMillis: (48 * time.Hour).Milliseconds()}})
+	s.expect("wait good", 9, "*job b0000001 has failed at *: --since leaves out *")
+	s.expect("wait good --since 1h", 0)
+	s.expect("wait b0000001 --since 1h", runcmd.ExitFailed, "*--since leaves none")
+}
+
+// startRun makes the claim of a job of "treenode run", which has no record.
+func (s *jobStore) startRun(id, name string) (consumer string) {
+	s.t.Helper()
+	consumer = jobid.Cancelable(jobid.Consumer(id, "seed"))
+	succeed(s.t, s.Store, "claim", "replace", consumer, "host-2:VCPU=1", "--for", "1h", "--name", name)
+	s.apply(wire.Op{Hold: &wire.HoldConsumer{Consumer: consumer, LeaseSeconds: 600}})
+	return consumer
+}
+
+// afterSearch calls change once, after the next search for jobs.
+func (s *jobStore) afterSearch(change func()) {
+	var changed atomic.Bool
+	s.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		store.ServeHTTP(w, r)
+		if r.URL.Path == "/v1/jobs/search" && !changed.Swap(true) {
+			change()
+		}
+	})
+}
+
+func TestWaitNoticesVanishedJob(t *testing.T) {
+	slowtest.Skip(t)
+	s := newJobStore(t)
+	consumer := s.startRun("b0000001", "good")
+	s.afterSearch(func() { s.apply(wire.Op{Release: &wire.Release{Consumers: []string{consumer}}}) })
+	s.expect("wait good --wait 1500ms", runcmd.ExitNoRoom, "*--wait is over: 1 done, 1 running")
+}
+
+func TestWaitOutlastsDroppedRecords(t *testing.T) {
+	slowtest.Skip(t)
+	s := newJobStore(t)
+	s.afterSearch(func() {
+		for batch := range 100 {
+			var txn wire.Txn
+			for i := range 500 {
+				txn.Ops = append(txn.Ops, wire.Op{EndJob: &wire.EndJob{Job: wire.JobSpec{ID: fmt.Sprintf("%08x", batch*500+i+1)}, State: wire.JobCanceled}})
+			}
+			if _, err := s.client.Txn(t.Context(), txn); err != nil {
+				t.Error(err)
+			}
+		}
+		s.end("a0000005", "live", wire.JobDone, 0)
+	})
+	s.expect("wait good A0000002 a0000005", 3, "*a0000002 has failed*; in all, 2 done, 1 failed")
+}
+
+func TestWaitWarnsOfAbsentWaiter(t *testing.T) {
+	slowtest.Skip(t)
+	s := newJobStore(t)
+	for i := range 5 {
+		s.submit(s.spec(fmt.Sprint("b000000", i), "live"))
+	}
+	wait := s.background("wait live --wait 13s").awaitOutput(`job a0000006 is out of touch, like 5 more: it waits on desk, and "treenode jobs" there`)
+	if out := wait.awaitExit(runcmd.ExitNoRoom).output(); strings.Count(out, "out of touch") != 1 {
+		t.Errorf("got %q, want one warning", out)
+	}
+	s.expect("jobs --state waiting", 0, "ID *", "6 jobs live 6 waiting (6 out of touch) waits on desk")
+}
+
+func TestJobsShowsOrders(t *testing.T) {
+	s, home := newJobStore(t), t.TempDir()
+	t.Setenv("HOME", home)
+	dir := filepath.Join(home, ".local/state/treenode/desk")
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	order := waiter.Order{Format: 1, Hindrance: "no machine has /data"}
+	order.Job.ID, order.Job.Args = "a0000006", [][]byte{[]byte("train.py"), []byte("a b"), []byte("\x1b"), []byte(strings.Repeat("x", 60))}
+	text, _ := json.Marshal(order)
+	writeTestFile(t, filepath.Join(dir, "a0000006.json"), string(text))
+	s.expect("jobs --state waiting", 0, "ID *", `a0000006 live waiting (cannot start) waits on desk - train.py 'a b' $'\033' x*x…`)
+	hasInOrder(t, succeed(t, s.Store, "jobs", "a0000006"), order.Hindrance, strings.Repeat("x", 60))
+	hasInOrder(t, succeed(t, s.Store, "jobs", "-o", "json"), order.Hindrance, `"command_line": "train.py 'a b'`)
+}
+
+func TestDrainAndStatusNameWaitingJobs(t *testing.T) {
+	s := newJobStore(t)
+	for i := range 7 {
+		s.submit(wire.JobSpec{ID: fmt.Sprint("b000000", i), Name: "sweep", User: []string{"ann", "eva"}[i/6], Host: "login"})
+	}
+	succeed(t, s.Store, "provider", "create", "login")
+	s.expect("drain login --wait 1s", 0, "login is out of service.", "Waiting on login: 7 submitted jobs (ann 6, eva 1). *", "login has no claims. *")
+	hasInOrder(t, succeed(t, s.Store, "status"), "Waiting outside the queue: 8 submitted jobs.")
+	hasInOrder(t, succeed(t, s.Store, "status", "--user", "eva"), "Waiting outside the queue: 1 submitted job.")
+}
+
+func TestCancelAndReleaseNameEachOther(t *testing.T) {
+	s := newJobStore(t)
+	succeed(t, s.Store, "claim", "replace", consumerOfID("b0000001"), "host-2:VCPU=1", "--for", "1h")
+	s.expect("cancel b0000001", cmdutil.ExitRejected, `*b0000001 is a claim, which "treenode claim release b0000001" ends`)
+	s.submit(wire.JobSpec{ID: "b0000002", Name: "sweep", User: "eva"})
+	s.expect("cancel sweep", cmdutil.ExitRejected, "*a name selects only your own jobs; for the IDs of others: treenode jobs --all sweep")
+	s.startRun("b0000003", "mine")
+	s.submit(s.spec("b0000004", "mine"))
+	_, errs, _ := run(t, "", "claim", "release", "mine", "--endpoint", s.URL)
+	hasInOrder(t, errs, "you still have 1 job of that name; to end all: treenode cancel mine")
 }
 
 func TestCancel(t *testing.T) {
@@ -288,7 +400,7 @@ func TestJobCompletion(t *testing.T) {
 
 func TestEndedJobInClaimCommands(t *testing.T) {
 	s := newJobStore(t)
-	s.expect("claim show A0000002", cmdutil.ExitRejected, "*job a0000002 has failed on host-2: exit code 3; it has no claim any more")
+	s.expect("claim show A0000002", cmdutil.ExitRejected, "*job a0000002 has failed on host-2 at *: exit code 3; it has no claim any more")
 	hasInOrder(t, succeed(t, s.Store, "claim", "list"), "ID", "live", "a0000005")
 
 	fails(t, s.Store, cmdutil.ExitRejected, "claim", "release", "a0000005", consumerOfID("ffffffff"))
@@ -323,7 +435,8 @@ func TestJobsOfRun(t *testing.T) {
 
 	l.expect("ann", "jobs", "ID *", first.id()+" - canceled box *", second.id()+" - canceled - - sh b.sh")
 	l.expectRefusal("ann", "wait "+first.id(), "canceled by ann")
-	hasInOrder(t, l.do("ann", "history", first.id()), "PGPU", "PGPU")
+	hasInOrder(t, l.do("ann", "history", first.id()), "PGPU", "PGPU", "The job "+first.id()+" was canceled by ann on box")
+	l.expectRefusal("ann", "wait "+second.id(), "job "+second.id()+" was canceled by ann at ")
 	l.expectRefusal("bob", "jobs "+first.id(), "no job that you may see")
 	l.expectRefusal("bob", "history "+first.id(), "forbidden")
 }

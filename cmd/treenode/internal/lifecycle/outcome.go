@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/treenode/treenode/client"
@@ -92,7 +93,7 @@ func (o *outcome) setResult(result job.Result, held *client.Held) {
 func (o *outcome) setError(err error) {
 	_, signaled := errors.AsType[*job.SignalError](err)
 	if signaled || errors.Is(err, errCanceled) || client.CodeOf(err) == wire.CodeCanceled {
-		o.State, o.Reason = wire.JobCanceled, ErrorText(err)
+		o.State, o.Reason = wire.JobCanceled, strings.TrimPrefix(ErrorText(err), "the waiting claim was ")
 		return
 	}
 	o.State, o.ExitCode = wire.JobFailed, int64(ExitCode(err))
@@ -150,7 +151,12 @@ func (r *runner) release(ctx context.Context) {
 	case !triedOnce:
 		attempt, cancel := context.WithTimeout(context.WithoutCancel(ctx), briefDeliverTimeout)
 		defer cancel()
-		r.send(attempt, pending)
+		if r.send(attempt, pending) {
+			pending = nil
+		}
+	}
+	if pending != nil && !patient && pending.Consumer != "" {
+		r.warn("the job's outcome could not be recorded, so %q may show it as lost", "treenode jobs")
 	}
 	r.mark = mark
 	r.closeLocks()

@@ -139,6 +139,15 @@ func TestOutcomeOfJobThatNeverStarts(t *testing.T) {
 	})
 }
 
+func TestRunWarnsOfUnrecordedOutcome(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		j := b.start(func(s *Spec) { s.ID = "0123abcd" }).awaitState(Running)
+		b.store.Always(clienttest.NotApplied)
+		j.exitWith(3)
+		j.awaitWarning("outcome could not be recorded").wantEnd(3)
+	})
+}
+
 func TestOutcomeIsDeliveredAfterOutage(t *testing.T) {
 	simulate(t, func(t *testing.T, b *box) {
 		s := b.submit("")

@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -79,10 +80,28 @@ func showHistory(ctx context.Context, s *session.Session, subject string, since 
 				return err
 			}
 		}
+		if resp.Of != nil && resp.Of.Kind == "job" {
+			printOutcome(ctx, s, out, resp.Of.Name)
+		}
 		_, err := fmt.Fprintln(out, coverageNote(subject, &resp, since))
 		return err
 	})
 }
+
+// printOutcome says how a job has ended, if it has. Only its record knows that.
+func printOutcome(ctx context.Context, s *session.Session, out io.Writer, id string) {
+	ctx, cancel := context.WithTimeout(ctx, lookup.Timeout)
+	defer cancel()
+	list, _ := s.Jobs(ctx, wire.JobQuery{JobSelection: wire.JobSelection{Jobs: []string{id}}}) // the audit log needs no leader
+	for i := range list.Jobs {
+		if j := &list.Jobs[i]; j.ID == id && j.Ended() {
+			render.Linef(out, "The %s.", treeview.Printable(lookup.DescribeEnd(j)))
+		}
+	}
+}
+
+// jobVerbs replaces the kinds of operations on records, which have no values to summarize.
+var jobVerbs = strings.NewReplacer("submit_job", "submitted", "start_job", "started", "cancel_jobs", "canceled", "end_job", "ended")
 
 // isDefiniteChange reports whether r is known to concern the subject, as opposed to a gap or a
 // truncated record that might.
@@ -125,7 +144,7 @@ func subjectChangesFirst(subject string, resolved *wire.HistoryOf, changes []wir
 }
 
 func historyRow(r *wire.AuditRecord) []string {
-	project, what := r.Project, strings.Join(r.Did, ", ")
+	project, what := r.Project, jobVerbs.Replace(strings.Join(r.Did, ", "))
 	if r.System {
 		project = "system"
 	}

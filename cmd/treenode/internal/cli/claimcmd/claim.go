@@ -292,7 +292,7 @@ func claimRelease() *cobra.Command {
 
 // releaseNamed ends the claims and jobs that refs name. A job that has ended is an error, but spares no other.
 func releaseNamed(ctx context.Context, s *session.Session, refs []string) error {
-	var consumers []string
+	var consumers, jobNames []string
 	var waiting []wire.QueuedClaim
 	var ended []error
 	for _, ref := range refs {
@@ -318,9 +318,18 @@ func releaseNamed(ctx context.Context, s *session.Session, refs []string) error 
 			return err
 		}
 		consumers = append(consumers, uuid)
+		if isJobName(ref, uuid) && !isDryRun(s) && s.Format == "table" {
+			jobNames = append(jobNames, ref)
+		}
 	}
-	if err := releaseAndCancel(ctx, s, refs, consumers, waiting); err != nil || len(ended) == 0 {
+	if err := releaseAndCancel(ctx, s, refs, consumers, waiting); err != nil {
 		return err
+	}
+	for _, name := range jobNames {
+		noteOtherJobs(ctx, s, name)
+	}
+	if len(ended) == 0 {
+		return nil
 	}
 	if len(ended) < len(refs) {
 		s.PartialResult = fmt.Sprintf("Of the %d named, %d had ended; the others were released or canceled.", len(refs), len(ended))

@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -94,11 +96,13 @@ func cancelJob(ctx context.Context, s *session.Session, claim *wire.QueuedClaim)
 	if isDryRun(s) {
 		return "", nil
 	}
-	if claim.Resources != nil || claim.User != "" { // it is listed, or has a record
+	listed := claim.Resources != nil
+	recorded := !listed && claim.User != ""
+	if listed || recorded {
 		selection := lookup.OwnJobs()
 		selection.Jobs, selection.States = []string{claim.ID}, []string{wire.JobWaiting}
 		jobs, err := s.CancelJobs(ctx, selection)
-		if len(jobs.Forbidden) > 0 && claim.Resources == nil {
+		if len(jobs.Forbidden) > 0 && recorded {
 			return "", lookup.Rejection(wire.CodeForbidden, "the waiting job belongs to %s; ask them or an administrator to cancel it", claim.User)
 		}
 		if len(jobs.Waiting) > 0 || (err != nil && !isUnavailable(err)) {
@@ -106,7 +110,7 @@ func cancelJob(ctx context.Context, s *session.Session, claim *wire.QueuedClaim)
 		}
 	}
 	canceled, err := s.CancelWaiting(client.WithRequestID(ctx, ""), claim.ID) // the request ID is for the release
-	if err == nil && claim.Resources == nil {
+	if err == nil && !listed {
 		*claim = canceled
 	}
 	if client.CodeOf(err) != wire.CodeConsumerNotFound {
@@ -119,6 +123,23 @@ func cancelJob(ctx context.Context, s *session.Session, claim *wire.QueuedClaim)
 	return job.Consumer, nil
 }
 
+// noteOtherJobs tells the user if a released job's name is that of others that go on.
+func noteOtherJobs(ctx context.Context, s *session.Session, name string) {
+	q := wire.JobQuery{JobSelection: lookup.OwnJobs(), Limit: 1}
+	q.Jobs, q.States = []string{name}, []string{wire.JobWaiting, wire.JobRunning}
+	list, _ := s.Jobs(ctx, q) // the release has succeeded anyway
+	if n := int64(len(list.Jobs)) + list.Omitted; n > 0 {
+		render.Linef(s.Cmd.ErrOrStderr(), "treenode: you still have %s of that name; to end all: %s", render.Count(n, "job"), render.ShellCommand("treenode cancel", q.Jobs))
+	}
+}
+
+// isJobName reports whether a reference to a job's claim is neither its UUID nor its ID.
+func isJobName(ref, consumer string) bool {
+	uuid, _ := tree.ParseUUID(consumer)
+	id, isJob := jobid.Chosen(uuid)
+	return isJob && jobid.Clean(ref) != id && !strings.EqualFold(ref, consumer)
+}
+
 // showJob shows a job that waits, or runs without its claim.
 func showJob(s *session.Session, job lookup.Job) error {
 	pairs := func(rows [][]string) func(io.Writer) error {
@@ -127,7 +148,7 @@ func showJob(s *session.Session, job lookup.Job) error {
 	if w := job.Waiting; w != nil {
 		place := fmt.Sprintf("at place %d", w.Position)
 		if w.Position == 0 {
-			place = "out of touch"
+			place = "outside the queue"
 		}
 		return s.Show(w, pairs([][]string{
 			{"id", w.ID}, {"name", render.OrDash(w.Name)}, {"project", render.OrDash(w.Project)}, {"user", render.OrDash(w.User)},

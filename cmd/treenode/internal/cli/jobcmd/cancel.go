@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -22,7 +21,6 @@ import (
 func NewCancel() *cobra.Command {
 	var mine bool
 	var given []string
-	unfinished := []string{wire.JobWaiting, wire.JobRunning}
 	cmd := &cobra.Command{
 		Use:   "cancel [JOB...]",
 		Short: "Cancel waiting and running jobs",
@@ -45,41 +43,39 @@ func NewCancel() *cobra.Command {
 			if err != nil {
 				return explainOldCluster(err)
 			}
-			if len(given) == 0 || slices.Contains(selection.States, wire.JobWaiting) {
-				cancelAbsent(ctx, s, &result)
-			}
 			if len(args) == 0 {
 				result.Ended = 0 // nobody has asked for them
 			}
-			return showCanceled(s, result)
+			return showCanceled(s, result, explainUnknown(ctx, s, result.Unknown))
 		}),
 	}
-	cmd.Flags().BoolVar(&mine, "mine", false, "all your jobs")
+	cmd.Flags().BoolVar(&mine, "mine", false, "all your jobs, and your other waiting claims")
 	cmdutil.IgnoreEnvironment(cmd, "mine")
 	addStateFlag(cmd, &given, unfinished)
 	return session.AddFlags(cmd)
 }
 
-// cancelAbsent tries the first few unknown IDs in the queue. It keeps the place of a disconnected "treenode run",
-// but does not list it.
-func cancelAbsent(ctx context.Context, s *session.Session, result *wire.CanceledJobs) {
-	tried := 0
-	result.Unknown = slices.DeleteFunc(result.Unknown, func(ref string) bool {
-		id := jobid.Clean(ref)
-		if !jobid.Valid(id) || tried == maxNamed {
-			return false
+// explainUnknown is unknownError, but gives the remedy if the first reference names a claim, or other people's jobs.
+func explainUnknown(ctx context.Context, s *session.Session, refs []string) error {
+	if len(refs) == 0 {
+		return nil
+	}
+	// If a lookup fails, the error only lacks the remedy.
+	if id := jobid.Clean(refs[0]); jobid.Valid(id) {
+		if consumer, _ := lookup.ClaimWithID(ctx, s.Client, id); consumer != "" {
+			return lookup.Rejection(wire.CodeConsumerNotFound, "no job has the ID or name %s; %s is a claim, which %q ends", someOf(refs), id, "treenode claim release "+id)
 		}
-		tried++
-		if _, err := s.CancelWaiting(ctx, id); err != nil {
-			return false // it is reported as unknown
-		}
-		result.Waiting = append(result.Waiting, id)
-		return true
-	})
+	}
+	others, _ := s.Jobs(ctx, wire.JobQuery{JobSelection: wire.JobSelection{Jobs: refs[:1], States: unfinished}, Limit: 1})
+	if len(others.Jobs) == 0 {
+		return unknownError(refs)
+	}
+	return lookup.Rejection(wire.CodeConsumerNotFound, "you have no job with the ID or name %s, and a name selects only your own jobs; for the IDs of others: %s",
+		someOf(refs), render.ShellCommand("treenode jobs --all", refs[:1]))
 }
 
-func showCanceled(s *session.Session, result wire.CanceledJobs) error {
-	failure := unknownError(result.Unknown)
+// showCanceled prints a result. failure is the error for its unknown jobs.
+func showCanceled(s *session.Session, result wire.CanceledJobs, failure error) error {
 	if len(result.Forbidden) > 0 {
 		text := fmt.Sprintf("you may not cancel the job %s: ask its owner or an administrator", someOf(result.Forbidden))
 		if failure != nil {

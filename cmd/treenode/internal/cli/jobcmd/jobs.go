@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -22,16 +24,18 @@ const (
 	defaultSince = "24h"
 	// maxRows limits the jobs in a table for which no job is named.
 	maxRows = 1000
+	// maxCommandRunes limits a command line in a table.
+	maxCommandRunes = 60
 )
 
 // jobList is the JSON output of "treenode jobs".
 type jobList struct {
-	Jobs    []wire.Job `json:"jobs"`
+	Jobs    []shownJob `json:"jobs"`
 	Omitted int64      `json:"omitted,omitempty"`
 }
 
 type listFlags struct {
-	all         bool
+	all, mine   bool
 	user, since string
 	states      []string
 }
@@ -48,6 +52,9 @@ func NewJobs() *cobra.Command {
 			"those that have ended.",
 		Example: "  treenode jobs\n  treenode jobs lr-sweep --state failed\n  treenode jobs 53999fda\n  treenode jobs --all --since 7d -o json",
 		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
+			if flags.mine && (flags.all || flags.user != "") {
+				return cmdutil.Usagef("--mine cannot be combined with --all or --user")
+			}
 			q, err := flags.query(args, s.Format == "table")
 			if err != nil {
 				return err
@@ -60,21 +67,24 @@ func NewJobs() *cobra.Command {
 			if len(list.Unknown) > 0 && len(list.Jobs) == 0 {
 				return unknownError(list.Unknown)
 			}
-			err = s.Show(jobList{list.Jobs, list.Omitted}, func(out io.Writer) error {
+			jobs := shown(list.Jobs)
+			addOrders(jobs, s.Format == "table")
+			err = s.Show(jobList{jobs, list.Omitted}, func(out io.Writer) error {
 				if len(q.Jobs) == 1 && len(list.Jobs) == 1 && strings.EqualFold(q.Jobs[0], list.Jobs[0].ID) {
-					return printJob(out, &list.Jobs[0], list.Now)
+					return printJob(out, &jobs[0], list.Now)
 				}
-				return flags.printList(out, &list, &q)
+				return flags.printList(out, &list, jobs, &q, s.Wide)
 			})
 			return cmp.Or(err, unknownError(list.Unknown))
 		}),
 	}
 	f := cmd.Flags()
 	f.BoolVarP(&flags.all, "all", "a", false, "everybody's jobs")
+	f.BoolVar(&flags.mine, "mine", false, "your jobs, which is the default")
 	f.StringVarP(&flags.user, "user", "u", "", "the jobs of this user")
 	f.StringVar(&flags.since, "since", "", "leave out the jobs that ended before: "+cmdutil.SinceHelp+" (default: "+defaultSince+", unless you name jobs)")
 	addStateFlag(cmd, &flags.states, states)
-	cmdutil.IgnoreEnvironment(cmd, "all", "user", "since")
+	cmdutil.IgnoreEnvironment(cmd, "all", "mine", "user", "since")
 	return session.AddFlags(cmd)
 }
 
@@ -98,13 +108,35 @@ func (f *listFlags) query(args []string, table bool) (q wire.JobQuery, err error
 	return q, err
 }
 
-func (f *listFlags) printList(out io.Writer, list *wire.JobList, q *wire.JobQuery) error {
-	if len(list.Jobs)+len(list.Groups) == 0 {
-		text := "No such job."
-		if len(q.Jobs) == 0 {
-			text = fmt.Sprintf("No such job waits, runs, or has ended since %s. --since 7d looks further back.", render.Clock(q.Since, time.Now()))
-		}
-		_, err := fmt.Fprintln(out, text)
+// noJobText says what a query has not found.
+func (f *listFlags) noJobText(q *wire.JobQuery) string {
+	text := "You have no job"
+	switch {
+	case len(q.Jobs) > 0:
+		text = "Among those, there is no job"
+	case f.user != "":
+		text = treeview.Printable(f.user) + " has no job"
+	case f.all:
+		text = "There is no job"
+	}
+	if len(q.States) > 0 {
+		text += " in the state " + strings.Join(q.States, " or ")
+	}
+	selectsEnded := len(q.States) == 0 || slices.ContainsFunc(q.States, func(state string) bool { return !slices.Contains(unfinished, state) })
+	if q.Since.IsZero() || !selectsEnded {
+		return text + "."
+	}
+	text += " since " + render.Clock(q.Since, time.Now()) + "."
+	if f.since == "" {
+		text += " --since 7d looks further back."
+	}
+	return text
+}
+
+// printList prints the groups of a list, and its jobs. whole keeps long command lines.
+func (f *listFlags) printList(out io.Writer, list *wire.JobList, jobs []shownJob, q *wire.JobQuery, whole bool) error {
+	if len(jobs)+len(list.Groups) == 0 {
+		_, err := fmt.Fprintln(out, f.noJobText(q))
 		return err
 	}
 	type row struct {
@@ -114,12 +146,22 @@ func (f *listFlags) printList(out io.Writer, list *wire.JobList, q *wire.JobQuer
 	var rows []row
 	for _, g := range list.Groups {
 		text, total := summary(g.States)
-		rows = append(rows, row{g.SubmittedAt, []string{render.Count(total, "job"), g.User, g.Name, text}})
+		if g.OutOfTouch > 0 {
+			text += " (" + render.Number(g.OutOfTouch) + " out of touch)"
+		}
+		rows = append(rows, row{g.SubmittedAt, []string{render.Count(total, "job"), g.User, g.Name, text, waitsOn(slices.Sorted(maps.Keys(g.WaitingOn))...)}})
 	}
-	for i := range list.Jobs {
-		j := &list.Jobs[i]
+	for i := range jobs {
+		j := &jobs[i]
+		machine, command := j.Machine, cmp.Or(j.CommandLine, j.Command)
+		if j.State == wire.JobWaiting {
+			machine = waitsOn(j.Host)
+		}
+		if runes := []rune(command); len(runes) > maxCommandRunes && !whole {
+			command = string(runes[:maxCommandRunes-1]) + "…"
+		}
 		rows = append(rows, row{j.SubmittedAt, []string{
-			j.ID, j.User, render.OrDash(j.Name), stateText(j), render.OrDash(j.Machine), took(j, list.Now), render.OrDash(j.Command),
+			j.ID, j.User, render.OrDash(j.Name), stateText(j), render.OrDash(machine), took(j.Job, list.Now), render.OrDash(command),
 			render.Clock(j.SubmittedAt, time.Now()), render.OrDash(j.Reason), render.OrDash(j.Log),
 		}})
 	}
@@ -142,11 +184,21 @@ func (f *listFlags) printList(out io.Writer, list *wire.JobList, q *wire.JobQuer
 	return nil
 }
 
+// waitsOn formats the machines on which jobs were submitted and wait. A job of "treenode run" has none.
+func waitsOn(hosts ...string) string {
+	if text := strings.Join(hosts, ", "); text != "" {
+		return "waits on " + text
+	}
+	return ""
+}
+
 // stateText returns a job's state, with the most useful detail that fits into a column.
-func stateText(j *wire.Job) string {
+func stateText(j *shownJob) string {
 	switch {
 	case j.OutOfTouch:
 		return j.State + " (out of touch)"
+	case j.hindered:
+		return j.State + " (cannot start)"
 	case j.State == wire.JobFailed && j.StartedAt == nil:
 		return j.State + " (never started)"
 	case j.State == wire.JobFailed && j.ExitCode != nil:
@@ -168,7 +220,7 @@ func took(j *wire.Job, now time.Time) string {
 }
 
 // printJob prints everything about a job.
-func printJob(out io.Writer, j *wire.Job, now time.Time) error {
+func printJob(out io.Writer, j *shownJob, now time.Time) error {
 	var rows [][]string
 	add := func(name, value string) {
 		if value != "" && value != "-" {
@@ -186,7 +238,7 @@ func printJob(out io.Writer, j *wire.Job, now time.Time) error {
 	add("project", j.Project)
 	add("state", stateText(j))
 	add("reason", j.Reason)
-	add("command", j.Command)
+	add("command", cmp.Or(j.CommandLine, j.Command))
 	add("wants", j.Wants)
 	addTime("submitted", &j.SubmittedAt)
 	add("from", j.Host)
@@ -194,7 +246,7 @@ func printJob(out io.Writer, j *wire.Job, now time.Time) error {
 	addTime("started", j.StartedAt)
 	add("machine", j.Machine)
 	addTime("ended", j.EndedAt)
-	add("took", took(j, now))
+	add("took", took(j.Job, now))
 	add("consumer", j.Consumer)
 	add("log", j.Log)
 	return render.Pairs(out, rows)

@@ -34,6 +34,8 @@ const (
 // states are in the order in which a summary lists them.
 var states = []string{wire.JobDone, wire.JobFailed, wire.JobTimeout, wire.JobCanceled, wire.JobLost, wire.JobRunning, wire.JobWaiting}
 
+var unfinished = []string{wire.JobWaiting, wire.JobRunning}
+
 // addStateFlag adds --state, which takes some of the allowed states.
 func addStateFlag(cmd *cobra.Command, given *[]string, allowed []string) {
 	cmd.Flags().StringSliceVar(given, "state", nil, "only jobs in these `states`: "+strings.Join(allowed, ", "))

@@ -23,6 +23,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/handover"
+	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -35,11 +36,16 @@ const (
 	// vanishedFor is how long a job may be in no list. A job of "treenode run" whose claim is released has its record
 	// only once it has noticed that, and has stopped.
 	vanishedFor = 30 * time.Second
+	// outOfTouchFor is how long jobs are out of touch before a warning. A waiter that was just started needs some time.
+	outOfTouchFor = 5 * time.Second
+	// A job that ended earlierRunAge before the newest of its name was submitted is probably of an earlier run.
+	earlierRunAge = 10 * time.Minute
 )
 
 // NewWait returns the "wait" command.
 func NewWait() *cobra.Command {
 	var limit time.Duration
+	var since string
 	cmd := &cobra.Command{
 		Use:   "wait JOB...",
 		Short: "Wait until jobs have ended",
@@ -47,8 +53,9 @@ func NewWait() *cobra.Command {
 			"Exit codes: 0 if all are done. Otherwise the first job that is not decides: the code of \"treenode run\" if it has " +
 			"failed, 123 if it was canceled, 124 if its time was over, 125 if it is lost. 122 means that --wait is over, and 125 " +
 			"also that a job is unknown.",
-		Example: "  treenode wait lr-sweep && python plot.py\n  treenode wait 53999fda 7d87bfb5 --wait 2h",
-		Args:    cobra.MinimumNArgs(1),
+		Example: "  treenode wait lr-sweep && python plot.py\n  treenode wait 53999fda 7d87bfb5 --wait 2h\n" +
+			"  treenode wait nightly --since 1h    # without the earlier jobs of that name",
+		Args: cobra.MinimumNArgs(1),
 		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			selection, err := selectOwn(args, nil, nil)
 			if err != nil {
@@ -58,6 +65,10 @@ func NewWait() *cobra.Command {
 				return cmdutil.Usagef("--wait: %v must not be negative", limit)
 			}
 			w := &watcher{session: s, selection: selection}
+			w.since, err = cmdutil.ParseRecent(since, 0)
+			if err != nil {
+				return err
+			}
 			if s.Cmd.Flags().Changed("wait") {
 				w.deadline = time.Now().Add(limit)
 			}
@@ -73,7 +84,8 @@ func NewWait() *cobra.Command {
 	}
 	cmd.Flags().DurationVar(&limit, "wait", 0, "give up after this long (default: no limit)")
 	cmd.Flags().Lookup("wait").DefValue = ""
-	cmdutil.IgnoreEnvironment(cmd, "wait") // TREENODE_WAIT is for the queue
+	cmd.Flags().StringVar(&since, "since", "", "leave out the jobs that ended before: "+cmdutil.SinceHelp)
+	cmdutil.IgnoreEnvironment(cmd, "wait", "since") // TREENODE_WAIT is for the queue
 	return session.AddFlags(cmd)
 }
 
@@ -81,6 +93,7 @@ func NewWait() *cobra.Command {
 type watcher struct {
 	session   *session.Session
 	selection wire.JobSelection
+	since     time.Time // as in wire.JobQuery
 	deadline  time.Time // zero for none
 
 	// progress describes the jobs as they were last seen. It is nil until then.
@@ -88,6 +101,17 @@ type watcher struct {
 	// missingSince is when some of them began to be in no list.
 	missingSince time.Time
 	warned       bool // of the present outage
+	// unrecorded are the IDs of the jobs that had no record. They are selected too, or one could vanish behind another
+	// job of its name.
+	unrecorded []string
+	// deciding has a job for each reference, by refKey, as it was last seen: one that had not ended, or else the first
+	// that was not done, or else any.
+	deciding map[string]wire.Job
+	// total is the number of jobs in the last list, and beforeRestore what it was when the cluster was restored.
+	total, beforeRestore int64
+
+	outOfTouchSince  time.Time
+	warnedOutOfTouch bool
 }
 
 // wait returns the jobs once all have ended.
@@ -104,11 +128,14 @@ func (w *watcher) wait(ctx context.Context) ([]wire.Job, error) {
 		if ended && len(list.Groups) > 0 {
 			list, ended, err = w.poll(ctx, false)
 		}
+		w.warnIfOutOfTouch(ctx, &list)
 		pause := pollInterval
 		if !w.deadline.IsZero() {
 			pause = min(pause, time.Until(w.deadline))
 		}
 		switch {
+		case ended && len(list.Jobs) == 0:
+			return nil, fmt.Errorf("all those jobs ended before %s, so --since leaves none", render.Clock(w.since, time.Now()))
 		case ended:
 			return list.Jobs, nil
 		case err != nil && ctx.Err() == nil:
@@ -129,12 +156,15 @@ func (w *watcher) describe() string {
 func (w *watcher) poll(ctx context.Context, group bool) (_ wire.JobList, ended bool, _ error) {
 	attempt, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	list, err := w.session.Jobs(attempt, wire.JobQuery{JobSelection: w.selection, Group: group})
+	q := wire.JobQuery{JobSelection: w.selection, Since: w.since, Group: group}
+	q.Jobs = slices.Concat(q.Jobs, w.unrecorded)
+	list, err := w.session.Jobs(attempt, q)
 	switch {
 	case lifecycle.KeepsNoRecords(err):
 		return list, false, errors.New(explainOldCluster(err).Error())
 	case client.CodeOf(err) == wire.CodeClusterMismatch:
 		handover.FollowRestore(w.session.Client)
+		w.beforeRestore = max(w.beforeRestore, w.total)
 		return list, false, nil
 	case client.IsNotApplied(err), client.IsUnknown(err):
 		w.warnOfOutage(ctx, err)
@@ -143,27 +173,114 @@ func (w *watcher) poll(ctx context.Context, group bool) (_ wire.JobList, ended b
 		return list, false, err
 	}
 	w.warned = false
+	w.remember(&list)
 	if len(list.Unknown) > 0 {
-		return list, false, w.missing(&list)
+		return list, false, w.missing(ctx, &list)
 	}
-	w.missingSince = time.Time{}
 	counts := countStates(list.Jobs)
 	for _, g := range list.Groups {
 		for state, n := range g.States {
 			counts[state] += n
 		}
 	}
-	text, _ := summary(counts)
+	text, total := summary(counts)
 	w.progress.Store(&text)
-	return list, counts[wire.JobWaiting]+counts[wire.JobRunning] == 0 && !list.Incomplete, nil
+	ended = counts[wire.JobWaiting]+counts[wire.JobRunning] == 0 && !list.Incomplete
+	if group {
+		w.total = total
+		if ended && total < w.beforeRestore { // waiters and running jobs may yet add their records again
+			return list, false, w.missing(ctx, &list)
+		}
+	}
+	w.missingSince = time.Time{}
+	return list, ended, nil
 }
+
+// remember notes the jobs that could vanish from later lists. If a reference has become unknown because the cluster has
+// dropped old records, it puts the deciding job back into the list.
+func (w *watcher) remember(list *wire.JobList) {
+	if w.deciding == nil {
+		w.deciding = map[string]wire.Job{}
+		for _, ref := range w.selection.Jobs {
+			w.deciding[refKey(ref)] = wire.Job{}
+		}
+	}
+	seen := map[string]bool{}
+	for _, j := range list.Jobs {
+		for _, key := range [...]string{j.ID, j.Name} {
+			if old, named := w.deciding[key]; named && (!seen[key] || old.State == wire.JobDone || !j.Ended()) {
+				w.deciding[key], seen[key] = j, true
+			}
+		}
+	}
+	var unknown []string
+	unrecorded := list.Unrecorded
+	for _, ref := range list.Unknown {
+		if j := w.deciding[refKey(ref)]; j.ID != "" && j.Ended() {
+			list.Jobs = append(list.Jobs, j)
+		} else if !slices.Contains(unknown, ref) {
+			unknown = append(unknown, ref)
+			if slices.Contains(w.unrecorded, ref) {
+				unrecorded = append(unrecorded, ref)
+			}
+		}
+	}
+	list.Unknown, w.unrecorded = unknown, unrecorded
+}
+
+// refKey returns a name as it is, and an ID in lowercase.
+func refKey(ref string) string {
+	if id := jobid.Clean(ref); jobid.Valid(id) {
+		return id
+	}
+	return ref
+}
+
+// warn prints a message in place of the progress line, unless the format is for programs.
+func (w *watcher) warn(text string) {
+	if out := w.session.Cmd.ErrOrStderr(); w.session.Format == "table" {
+		fmt.Fprintf(out, "%streenode: %s\n", clearLine(out), treeview.Printable(text))
+	}
+}
+
+// warnIfOutOfTouch warns once if jobs stay out of touch.
+func (w *watcher) warnIfOutOfTouch(ctx context.Context, list *wire.JobList) {
+	if !slices.ContainsFunc(list.Jobs, isOutOfTouch) && !slices.ContainsFunc(list.Groups, func(g wire.JobGroup) bool { return g.OutOfTouch > 0 }) {
+		w.outOfTouchSince = time.Time{}
+		return
+	}
+	if w.outOfTouchSince.IsZero() {
+		w.outOfTouchSince = time.Now()
+	}
+	if w.warnedOutOfTouch || time.Since(w.outOfTouchSince) < outOfTouchFor {
+		return
+	}
+	all, _, _ := w.poll(ctx, false) // the next poll meets any error again
+	away := slices.DeleteFunc(all.Jobs, func(j wire.Job) bool { return !j.OutOfTouch })
+	if len(away) == 0 {
+		return
+	}
+	w.warnedOutOfTouch = true
+	j := &away[0]
+	text := "job " + j.ID + " is out of touch"
+	if len(away) > 1 {
+		text += fmt.Sprintf(", like %d more", len(away)-1)
+	}
+	if j.State == wire.JobWaiting {
+		w.warn(fmt.Sprintf("%s: it waits on %s, and %q there starts its waiter again. After a restore of the cluster it may have run already: see %q",
+			text, cmp.Or(j.Host, "the machine where it was submitted"), "treenode jobs", "treenode logs "+j.ID))
+	} else {
+		w.warn(fmt.Sprintf("%s: %s does not respond. If that is down for good, %q ends the job", text, cmp.Or(j.Machine, "its machine"), "treenode cancel "+j.ID))
+	}
+}
+
+func isOutOfTouch(j wire.Job) bool { return j.OutOfTouch }
 
 func (w *watcher) warnOfOutage(ctx context.Context, err error) {
 	w.missingSince = time.Time{}
-	if !w.warned && ctx.Err() == nil && w.session.Format == "table" {
+	if !w.warned && ctx.Err() == nil {
 		w.warned = true
-		fmt.Fprintf(w.session.Cmd.ErrOrStderr(), "%streenode: the cluster does not respond (%s); still waiting\n",
-			clearLine(w.session.Cmd.ErrOrStderr()), lifecycle.ErrorText(err))
+		w.warn("the cluster does not respond (" + lifecycle.ErrorText(err) + "); still waiting")
 	}
 }
 
@@ -176,7 +293,7 @@ func clearLine(out io.Writer) string {
 }
 
 // missing returns the error for jobs that are in no list, unless they may return.
-func (w *watcher) missing(list *wire.JobList) error {
+func (w *watcher) missing(ctx context.Context, list *wire.JobList) error {
 	if w.missingSince.IsZero() || list.Incomplete {
 		w.missingSince = time.Now()
 	}
@@ -187,6 +304,13 @@ func (w *watcher) missing(list *wire.JobList) error {
 		return unknownError(list.Unknown)
 	case time.Since(w.missingSince) < vanishedFor:
 		return nil
+	case len(list.Unknown) == 0:
+		return errors.New("the cluster was restored from a backup that lacks some of the jobs; their logs say how they have ended")
+	}
+	if j := w.deciding[refKey(list.Unknown[0])]; strings.EqualFold(j.ID, list.Unknown[0]) {
+		if me, _ := w.session.WhoAmI(ctx); me.User != "" && me.User != j.User { // an error leaves the general message
+			return fmt.Errorf("job %s of %s no longer waits or runs, and only its owner may see how it has ended", j.ID, treeview.Printable(j.User))
+		}
 	}
 	return fmt.Errorf("the job %s is gone, and has left no record of its end", someOf(list.Unknown))
 }
@@ -202,7 +326,7 @@ func countStates(jobs []wire.Job) map[string]int64 {
 // showEnds prints the jobs if the format is for programs. It returns the error for the first job that is not done,
 // in the order of refs.
 func showEnds(s *session.Session, refs []string, jobs []wire.Job) error {
-	if err := s.Show(jobList{Jobs: jobs}, func(io.Writer) error { return nil }); err != nil {
+	if err := s.Show(jobList{Jobs: shown(jobs)}, func(io.Writer) error { return nil }); err != nil {
 		return err
 	}
 	text, total := summary(countStates(jobs))
@@ -216,8 +340,18 @@ func showEnds(s *session.Session, refs []string, jobs []wire.Job) error {
 		if total > 1 {
 			message += "; in all, " + text
 		}
+		if failed[i].Name == ref && isOfEarlierRun(&failed[i], jobs) {
+			message += ". That was long before the newest job of this name was submitted: --since leaves out the jobs that ended earlier"
+		}
 		code := cmp.Or(failed[i].ExitCode, new(int64(job.CodeFailed)))
 		return &cmdutil.CodeError{Code: int(*code), Err: errors.New(treeview.Printable(message))}
 	}
 	return nil
+}
+
+// isOfEarlierRun reports whether the name of an ended job was used again much later.
+func isOfEarlierRun(old *wire.Job, jobs []wire.Job) bool {
+	return old.EndedAt != nil && slices.ContainsFunc(jobs, func(j wire.Job) bool {
+		return j.Name == old.Name && j.SubmittedAt.Sub(*old.EndedAt) > earlierRunAge
+	})
 }

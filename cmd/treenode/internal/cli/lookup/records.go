@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -45,16 +47,26 @@ type EndedError struct{ error }
 // Unwrap returns the rejection.
 func (e *EndedError) Unwrap() error { return e.error }
 
-// DescribeEnd says how and where a job has ended, as in "job 53999fda has failed on gpu-2: exit code 3".
+// DescribeEnd says how, where and when a job has ended, as in "job 53999fda has failed on gpu-2 at 12:03: exit code 3".
 func DescribeEnd(j *wire.Job) string {
-	text := "job " + j.ID + " " + map[string]string{
-		wire.JobDone: "is done", wire.JobFailed: "has failed", wire.JobTimeout: "has timed out", wire.JobCanceled: "was canceled", wire.JobLost: "is lost",
-	}[j.State]
+	verb, reason := map[string]string{
+		wire.JobDone: "is done", wire.JobFailed: "has failed", wire.JobTimeout: "has timed out", wire.JobCanceled: "was canceled", wire.JobLost: "was lost",
+	}[j.State], j.Reason
+	switch {
+	case j.State == wire.JobTimeout:
+		reason = ""
+	case j.State == wire.JobCanceled && strings.HasPrefix(reason, "canceled"):
+		verb, reason = "was "+reason, ""
+	}
+	text := "job " + j.ID + " " + verb
 	if j.Machine != "" {
 		text += " on " + j.Machine
 	}
-	if j.Reason != "" {
-		text += ": " + j.Reason
+	if j.EndedAt != nil {
+		text += " at " + render.Clock(*j.EndedAt, time.Now())
+	}
+	if reason != "" {
+		text += ": " + reason
 	}
 	return text
 }
@@ -68,7 +80,7 @@ func findRecord(ctx context.Context, c *client.Client, id string) (Job, error) {
 		case j.Ended():
 			message := fmt.Sprintf("%s; it has no claim any more", treeview.Printable(DescribeEnd(&j)))
 			return Job{}, &EndedError{Rejection(wire.CodeConsumerNotFound, "%s", message)}
-		case j.OutOfTouch && j.State == wire.JobWaiting:
+		case j.State == wire.JobWaiting && j.Position == 0 && j.Reason != "": // without a reason, it is on its way to the queue
 			return Job{Waiting: &wire.QueuedClaim{ID: id, Since: j.SubmittedAt, Name: j.Name, Project: j.Project, User: j.User, Command: j.Command}}, nil
 		}
 	}

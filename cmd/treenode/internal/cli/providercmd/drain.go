@@ -56,6 +56,8 @@ type drainResult struct {
 	// Released lists the consumers whose claims this command released.
 	Released []string `json:"released"`
 	DryRun   bool     `json:"dry_run,omitempty"`
+	// Waiting counts the submitted jobs that wait there at the end.
+	Waiting []waitingJobs `json:"waiting,omitempty"`
 }
 
 // NewDrain returns the "drain" command.
@@ -67,7 +69,8 @@ func NewDrain() *cobra.Command {
 		Long: "Cordon a provider, list the claims on its subtree, and wait until there are\n" +
 			"none. treenode can't stop the programs that use them: stop them, or wait until\n" +
 			"they exit. Ctrl-C stops waiting and leaves the provider cordoned. It also\n" +
-			"waits for the jobs and GPU processes that the agent reports without a claim.\n\n" +
+			"waits for the jobs and GPU processes that the agent reports without a claim.\n" +
+			"Submitted jobs that wait there are only named: they return after a reboot.\n\n" +
 			"If programs exited without releasing their claims, add --release. The command\n" +
 			"asks for confirmation, waits for --wait, and releases what is left, except\n" +
 			"claims made after the confirmation. This stops jobs under \"treenode run\"; the\n" +
@@ -136,7 +139,11 @@ func (d *drain) vacate(ctx context.Context, dryRun bool) error {
 			return err
 		}
 	}
+	done.Waiting = d.waitingJobs(ctx)
 	return d.s.Show(done, func(out io.Writer) error {
+		for _, w := range done.Waiting {
+			render.Linef(out, "%s", treeview.Printable(w.String()))
+		}
 		if done.DryRun {
 			return nil
 		}

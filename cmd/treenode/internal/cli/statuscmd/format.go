@@ -42,7 +42,7 @@ func format(status *wire.Status, filter client.StatusFilter, l layout) string {
 	join := func(sections ...string) string {
 		return strings.Join(slices.DeleteFunc(sections, func(text string) bool { return text == "" }), "\n")
 	}
-	return fitLines(join(gpus, s.summary(), s.others(), s.unclaimed(), s.pools()), join(s.waiting(), s.notes()), l.height)
+	return fitLines(join(gpus, s.summary(), s.others(), s.unclaimed(), s.pools()), join(s.waiting()+s.waitingOutside(), s.notes()), l.height)
 }
 
 func (s screen) emptyMessage() string {

@@ -40,6 +40,18 @@ func (s screen) waiting() string {
 	return "Waiting:\n" + text
 }
 
+// waitingOutside counts the submitted jobs that the queue lacks.
+func (s screen) waitingOutside() string {
+	if s.WaitingOutside == 0 {
+		return ""
+	}
+	count := render.Count(s.WaitingOutside, "submitted job")
+	if s.Queue.Omitted > 0 {
+		count = "at least " + count
+	}
+	return "Waiting outside the queue: " + count + ". \"treenode jobs --all\" lists them.\n"
+}
+
 // gpuHours formats a user's recent GPU-hours, with enough digits to tell light users apart.
 func gpuHours(hours *float64) string {
 	switch {
