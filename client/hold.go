@@ -81,7 +81,6 @@ type Held struct {
 	owner      wire.ConsumerClaim // project, user, type and details, for reclaiming
 	holder     uint64             // as in wire.Hold; 0 if the claim has none
 	offeredBy  uint64             // the holder from which the claim was taken over, or 0
-	revoker    uint64             // the holder that revokes an offer, or 0
 	lease      time.Duration
 	fenced     bool
 	renewed    time.Duration // when the last successful renewal was sent

@@ -5,10 +5,12 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"net/http"
+	"net/url"
 
 	"github.com/google/uuid"
 
 	"github.com/treenode/treenode/internal/handover"
+	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -24,16 +26,28 @@ func init() {
 		return held.(*Held).release(ctx, wire.Op{EndJob: &outcome})
 	}
 	handover.Reopen = func(client any, o handover.Offer, ticket string) any { return client.(*Client).reopen(o, ticket) }
+	handover.Untaken = func(ctx context.Context, client any, jobID string) ([]handover.Offer, error) {
+		return client.(*Client).untaken(ctx, jobID)
+	}
 	handover.Abandon = func(held any) { held.(*Held).abandon() }
 	handover.Revoke = func(ctx context.Context, held any, o handover.Offer) error { return held.(*Held).revoke(ctx, o) }
 }
 
+// holderBits is the number of random bits in a holder. The next higher bit is set, so that none is 0.
+const holderBits = 52
+
 // newHolder returns a holder for wire.HandOver.
 func newHolder() uint64 {
-	const bits = 52
 	var random [8]byte
 	_, _ = rand.Read(random[:]) // it never fails
-	return 1<<bits | binary.BigEndian.Uint64(random[:])>>(64-bits)
+	return 1<<holderBits | binary.BigEndian.Uint64(random[:])>>(64-holderBits)
+}
+
+// revokerOf returns the holder that revokes an offer. It is the same in every process, so that one which repeats the
+// revocation of a dead process does not mistake that for a takeover.
+func revokerOf(o handover.Offer) uint64 {
+	const mask = 1<<holderBits - 1
+	return 1<<holderBits | (^o.Holder & mask)
 }
 
 func (c *Client) clusterWithHolders(ctx context.Context) (string, error) {
@@ -66,6 +80,28 @@ func (c *Client) reopen(o handover.Offer, ticket string) *Held {
 	return h
 }
 
+// untaken implements handover.Untaken. The UUIDs of a job's claims begin with its ID, so they are on one page.
+func (c *Client) untaken(ctx context.Context, jobID string) (offers []handover.Offer, _ error) {
+	const maxClaims = 8
+	q := url.Values{}
+	if err := page(q, maxClaims, jobID+"-0000-0000-0000-000000000000"); err != nil {
+		return nil, err
+	}
+	var resp wire.HoldsAnswer
+	if err := c.get(ctx, path("holds"), q, &resp); err != nil {
+		return nil, err
+	}
+	for _, hold := range resp.Holds {
+		consumer, _ := uuid.Parse(hold.Consumer) // the zero UUID is no job's
+		id, _ := jobid.Chosen(consumer)
+		// A job of "treenode run" may have the same ID by chance.
+		if id == jobID && !jobid.IsCancelable(consumer) && hold.Holder == hold.Fence {
+			offers = append(offers, handover.Offer{Cluster: c.pinnedCluster(), Holder: hold.Holder, Chosen: wire.Chosen{Consumer: hold.Consumer}})
+		}
+	}
+	return offers, nil
+}
+
 func (h *Held) abandon() {
 	h.c.renewer.mu.Lock()
 	defer h.c.renewer.mu.Unlock()
@@ -74,13 +110,7 @@ func (h *Held) abandon() {
 
 func (h *Held) revoke(ctx context.Context, o handover.Offer) error {
 	h.abandon()
-	r := h.c.renewer
-	r.mu.Lock()
-	if h.revoker == 0 {
-		h.revoker = newHolder()
-	}
-	to := h.revoker
-	r.mu.Unlock()
+	r, to := h.c.renewer, revokerOf(o)
 	if err := h.c.handOver(ctx, o, to); err != nil {
 		return err
 	}

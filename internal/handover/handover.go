@@ -47,6 +47,8 @@ var (
 	// Reopen returns the *client.Held of an offer that an earlier process of the same job has made with a
 	// *client.Client. It is not renewed, and is good only for Revoke and what may follow that.
 	Reopen func(client any, o Offer, ticket string) any
+	// Untaken returns an offer, for Reopen, of each claim of a submitted job that still has its first holder.
+	Untaken func(ctx context.Context, client any, jobID string) ([]Offer, error)
 	// Abandon stops the renewals of a *client.Held, and leaves its claim as it is.
 	Abandon func(held any)
 	// Revoke stops the renewals of a *client.Held, and makes sure that nobody takes its offer any more. The Held

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/internal/handover"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -27,21 +28,25 @@ func (r *runner) resume(ctx context.Context) (State, error) {
 		unsettled = r.settle(ctx)
 	}
 	code := client.CodeOf(unsettled)
-	decided := unsettled == nil || code == wire.CodeConflict || code == wire.CodeConsumerNotFound
+	// Members of a project get "forbidden" for a claim that does not exist.
+	decided := unsettled == nil || code == wire.CodeConflict || code == wire.CodeConsumerNotFound || code == wire.CodeForbidden
 	switch {
 	case !r.Recorded && unsettled == nil:
+		r.refuseLeftovers(ctx)
 		return Waiting, nil
 	case !r.Recorded, !decided && code != wire.CodeClusterMismatch:
 		return Releasing, unrevoked(unsettled)
 	}
 	record, cluster, err := r.readRecord(ctx)
 	switch {
+	case err != nil && unsettled != nil:
+		return "", fmt.Errorf("%s; %w", ErrorText(err), ErrMayHaveStarted)
 	case err != nil:
 		return "", err
 	case record != nil && record.StartedAt != nil:
 		return Releasing, nil
 	case record != nil && record.Ended():
-		return "", canceledError{errors.New(record.Reason)}
+		return "", canceledError{&Error{Code: job.CodeLost, Err: errors.New(record.Reason)}}
 	case unsettled != nil && cluster != r.Unsettled.Cluster:
 		return "", errRestoredWhileStarting
 	case unsettled != nil && record == nil:
@@ -50,6 +55,7 @@ func (r *runner) resume(ctx context.Context) (State, error) {
 		r.record.cluster = cluster
 	}
 	r.record.sent = true
+	r.refuseLeftovers(ctx)
 	return Waiting, nil
 }
 
@@ -66,25 +72,57 @@ func (r *runner) settle(ctx context.Context) error {
 	return nil
 }
 
-// readRecord returns the job's record, or nil, and the cluster that has responded. It outlasts an outage.
-func (r *runner) readRecord(ctx context.Context) (*wire.Job, string, error) {
-	for {
+// refuseLeftovers gives back the claims that an earlier waiter has got, and has not offered. While such a claim lasts,
+// the queue counts the job's ticket as used, and would put the job last. After an error, the leases end them.
+func (r *runner) refuseLeftovers(ctx context.Context) {
+	var leftovers []handover.Offer
+	_ = r.outlastOutage(ctx, func() (err error) {
+		leftovers, err = handover.Untaken(ctx, r.client, r.ID)
+		return err
+	})
+	for _, claim := range leftovers {
+		r.held = handover.Reopen(r.client, claim, r.Request.Ticket).(*client.Held) //nolint:errcheck // as documented
+		_ = r.refuse(ctx, nil)
+	}
+}
+
+// readRecord returns the job's record, or nil, and the cluster that has responded.
+func (r *runner) readRecord(ctx context.Context) (record *wire.Job, cluster string, _ error) {
+	err := r.outlastOutage(ctx, func() error {
+		record = nil
+		// The list shows a job without a record too: as waiting if it is in the queue, and as running if it has a claim.
+		_, err := CheckRecord(ctx, r.client, r.Spec)
+		if err == nil || client.CodeOf(err) == wire.CodeTooManyJobs {
+			cluster = handover.PinnedCluster(r.client)
+			return nil
+		}
+		if !errors.Is(err, ErrIDTaken) {
+			return err
+		}
 		list, err := r.client.Jobs(ctx, wire.JobQuery{JobSelection: wire.JobSelection{Jobs: []string{r.ID}}})
-		switch code := client.CodeOf(err); {
-		case err == nil:
-			for i := range list.Jobs {
-				if list.Jobs[i].ID == r.ID { // others have the ID as their name
-					return &list.Jobs[i], handover.PinnedCluster(r.client), nil
-				}
+		cluster = handover.PinnedCluster(r.client)
+		for i := range list.Jobs {
+			if list.Jobs[i].ID == r.ID { // others have the ID as their name
+				record = &list.Jobs[i]
 			}
-			return nil, handover.PinnedCluster(r.client), nil
+		}
+		return err
+	})
+	return record, cluster, err
+}
+
+// outlastOutage repeats a read through an outage, a restore, and a rejected token that its user can still replace.
+func (r *runner) outlastOutage(ctx context.Context, read func() error) error {
+	for {
+		err := read()
+		switch code := client.CodeOf(err); {
 		case code == wire.CodeClusterMismatch:
 			handover.FollowRestore(r.client)
 		case !isOutage(err) && (code != wire.CodeUnauthenticated || r.FixedToken):
-			return nil, "", err
+			return err
 		}
 		if !Pause(ctx, minBackoff) {
-			return nil, "", context.Cause(ctx)
+			return context.Cause(ctx)
 		}
 	}
 }
