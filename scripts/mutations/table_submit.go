@@ -57,6 +57,17 @@ func submitMutations() []mutation {
 			test:        lab,
 		},
 		{
+			name: "unsettled-offer-ignored-after-restore",
+			bug:  "At most once: after a restore, a waiter resumes a job whose noted offer a machine has taken",
+			edits: []edit{{
+				file: lifecycle + "resume.go",
+				old:  "unsettled = r.settle(ctx)",
+				new:  "if unsettled = r.settle(ctx); client.CodeOf(unsettled) == wire.CodeClusterMismatch {\nunsettled = nil\n}",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
 			name: "restore-ends-submitted-waiters",
 			bug:  "Undisturbed: a restore ends every submitted job that waits",
 			edits: []edit{{

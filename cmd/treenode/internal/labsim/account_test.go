@@ -129,7 +129,7 @@ func (j *labJob) currentToken(context.Context) (token string, _ error) {
 // taggingTransport marks each write with its token, so that the audit tells which token made a change.
 type taggingTransport struct {
 	next    http.RoundTripper
-	renewed func(sent time.Time) // as in sockets
+	sockets *sockets
 }
 
 func tagOf(token string) string { return "req-" + uuid.NewSHA1(uuid.Nil, []byte(token)).String() }
@@ -162,8 +162,11 @@ func (t taggingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	sent := time.Now()
 	resp, err := t.next.RoundTrip(r)
-	if err == nil && resp.StatusCode == http.StatusOK && r.URL.Path == "/v1/holds/renew" && t.renewed != nil {
-		t.renewed(sent)
+	if err == nil && resp.StatusCode == http.StatusOK && r.URL.Path == "/v1/holds/renew" && t.sockets.renewed != nil {
+		t.sockets.renewed(sent)
+	}
+	if err == nil && t.sockets.responded != nil {
+		t.sockets.responded()
 	}
 	return resp, err
 }

@@ -21,7 +21,8 @@
 //     allowance_test.go).
 //
 // The observer also compares each job's record with what has happened on its machine (records_test.go). A
-// submitted job is an ordinary job with several programs: its waiter, and one for each offer (waiter_test.go).
+// submitted job is an ordinary job with several programs: its waiters, and one for each offer (waiter_test.go).
+// A waiter can die at any step, and the next one has only what is in the order (order_test.go).
 //
 // Authorized is judged by places in the log. Each write is marked with its token, so that the audit can be
 // compared with the accounts that the administrator stored.
@@ -42,6 +43,8 @@
 //   - A job that may go to any machine may have a reservation on each. It is protected from a later claim only if
 //     that delays it whichever machine the queue picks. Its start is not judged while it may avoid a machine or a
 //     device after a failed offer; its place is. Times that depend on the job do not count while it makes an offer.
+//   - A job whose waiter has died before it stored a ticket may be in the queue twice, so its place is not judged
+//     until the old request has left. Nor is the place of a job whose claim was released while it had no waiter.
 //   - If somebody with the right has tried to cancel or release a job, its record may say canceled or give the
 //     real outcome. A job of "treenode run" tries once to record its end, so it needs a record only if it was
 //     connected. A restore may undo an outcome that was delivered before it.

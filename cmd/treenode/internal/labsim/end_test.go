@@ -99,7 +99,7 @@ func (j *labJob) recordEarlyRelease(consumer string, sent time.Time) {
 
 // checkNotReleased checks a job that is in the queue, or has got a new claim.
 func (j *labJob) checkNotReleased() {
-	if j.releasedEarly.IsZero() || j.interrupted {
+	if j.releasedEarly.IsZero() || j.interrupted || j.awaySince(j.submitted) { // a later waiter may not know the claim
 		return
 	}
 	// The job learns of the release from its request's outcome, which a restore or a jump of time can erase,

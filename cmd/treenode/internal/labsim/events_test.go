@@ -199,7 +199,7 @@ func sweep(a *action) {
 }
 
 func killJob(a *action) {
-	j := pickIf(a.Rand, a.jobs, func(j *labJob) bool { return j.running() || j.waiting() && a.IntN(3) == 0 })
+	j := pickIf(a.Rand, a.jobs, func(j *labJob) bool { return j.running() || (j.waiting() && !j.isAway() && a.IntN(3) == 0) })
 	switch how := a.IntN(4); {
 	case j == nil:
 	case how == 0:
@@ -326,13 +326,17 @@ func (j *journal) nextChange(epoch int, last *wire.AuditRecord) (wire.AuditRecor
 	return wire.AuditRecord{}, false
 }
 
-func backUpAndRestore(a *action) {
+func backUpAndRestore(a *action) { a.restoreAfter(func() {}) }
+
+// restoreAfter makes a backup, calls meanwhile, and later restores the backup.
+func (a *action) restoreAfter(meanwhile func()) {
 	var backup bytes.Buffer
 	ledger, epoch, began := slices.Clone(a.ledger), a.epoch, time.Now()
 	if a.command(a.admin, func(ctx context.Context, c *client.Client) error { return c.Backup(ctx, &backup) }) != nil || a.epoch != epoch {
 		return
 	}
 	age, downtime := between(a.Rand, 0, 30*time.Second), between(a.Rand, 0, 2*lease)
+	meanwhile()
 	a.sleep(age)
 	a.maintain(func() {
 		if a.accountChanges.since(began) {
@@ -340,7 +344,7 @@ func backUpAndRestore(a *action) {
 		}
 		a.restoring = true
 		defer func() { a.restoring = false }()
-		a.happens("a backup that is %v old, after %v without nodes", age, downtime)
+		a.happens("a backup that is %v old, after %v without nodes", time.Since(began), downtime)
 		a.restore(backup.Bytes(), epoch, downtime, func() { a.ledger = ledger })
 		a.awaitHealthy()
 	})

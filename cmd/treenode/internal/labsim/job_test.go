@@ -197,7 +197,9 @@ func (j *labJob) interrupt() {
 	}
 	j.interrupted = true
 	for _, p := range j.programs {
-		p.cancel(&job.SignalError{Signal: syscall.SIGINT})
+		if !p.isWaiter || j.supervisor == nil {
+			p.cancel(&job.SignalError{Signal: syscall.SIGINT})
+		}
 	}
 	close(j.signal)
 }

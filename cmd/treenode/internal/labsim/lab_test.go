@@ -61,6 +61,8 @@ type lab struct {
 
 	// submissions decides which jobs are submitted, and what their ssh does.
 	submissions *rand.Rand
+	// deaths decides when their waiters die and return.
+	deaths *rand.Rand
 
 	byName map[string]*request
 
@@ -236,6 +238,8 @@ type sockets struct {
 	host    string
 	// renewed, if not nil, is called after each successful renewal of a lease, with the time of its request.
 	renewed func(sent time.Time)
+	// responded, if not nil, is called with each response, before the process reads it.
+	responded func()
 
 	mu     sync.Mutex
 	conns  []net.Conn
@@ -293,7 +297,7 @@ func (l *lab) connectWith(s *sockets, token client.Option, nodes ...*node) *clie
 		endpoints = append(endpoints, n.apiAddr())
 	}
 	transport := &http.Transport{DialContext: s.dial, DisableCompression: true, MaxIdleConnsPerHost: 8}
-	c, err := client.New(endpoints, client.WithHTTPClient(&http.Client{Transport: taggingTransport{transport, s.renewed}}), client.WithBatching(true),
+	c, err := client.New(endpoints, client.WithHTTPClient(&http.Client{Transport: taggingTransport{transport, s}}), client.WithBatching(true),
 		token, client.WithTokenOverHTTP())
 	must(err)
 	return c
@@ -327,6 +331,7 @@ func play(p plan, dir string) outcome {
 		},
 	}
 	l.level, l.submissions = p.firstLevel, newRandom(p.seed, submitStream)
+	l.deaths = newRandom(p.seed, submitStream+2)
 	var virtual time.Duration
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.locked(func() {

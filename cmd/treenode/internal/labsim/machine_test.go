@@ -135,6 +135,7 @@ func (m *machine) powerOff() {
 	if !m.on {
 		return
 	}
+	m.on = false
 	m.stopAgent()
 	for _, j := range m.lab.jobs {
 		for _, p := range filter(j.programs, func(p *program) bool { return p.machine == m && !p.exited }) {
@@ -143,7 +144,7 @@ func (m *machine) powerOff() {
 			p.kill()
 		}
 	}
-	m.on, m.processes, m.held, m.host, m.lockFiles = false, nil, nil, "", nil
+	m.processes, m.held, m.host, m.lockFiles = nil, nil, "", nil
 }
 
 func (m *machine) startProcess(user *person, gpus []*device, j *labJob) *process {

@@ -243,6 +243,8 @@ func (l *lab) compareClaims() {
 			l.differs(durable, l.storeLag(), "%s has its claim, although the release was acknowledged", r)
 		case j == nil:
 			l.compareTimedClaim(r)
+		case j.submission != nil && j.submission.isLeftBehind(c.UUID):
+			l.compareLeftBehind(j.submission, c.UUID)
 		case !j.alive():
 			l.compareDeadJob(j, c.UUID)
 		case j.consumer != "" && j.consumer != c.UUID, j.asking:
@@ -297,6 +299,10 @@ func (l *lab) compareQueue() {
 		switch at := place(r); {
 		case at >= 0 && cutOff:
 			l.differs(placeKept, allowance{later(l.respondsSince(), r.machine.unreachable.began), poll + absence + sweepError}, "%s has no connection, and is still in the queue", r)
+		case r.mayBeQueuedTwice():
+		case at >= 0 && r.isAway() && r.job.submission.replacing:
+			lag := allowance{later(l.respondsSince(), r.job.submission.departed), poll + absence + sweepError}
+			l.differs(placeKept, lag, "%s has no waiter, and is still in the queue", r)
 		case at >= 0 && !r.alive():
 			lag := allowance{l.respondsSince(), absence + sweepError}
 			// The end of its connection may not have arrived, or only at a node that has forwarded the request.
@@ -309,7 +315,7 @@ func (l *lab) compareQueue() {
 			l.differs(placeKept, allowance{r.connectedSince(), atOnce}, "%s waits, but is not in the queue", r)
 		default:
 			for _, first := range all {
-				if first.waiting() && place(first) > at && first.goesFirst(r, o.entry) && !first.mayHaveLostPlace() && o.listsByRank(queue[at], queue[place(first)]) {
+				if first.waiting() && place(first) > at && first.goesFirst(r, o.entry) && !first.mayHaveLostPlace() && !first.mayBeQueuedTwice() && o.listsByRank(queue[at], queue[place(first)]) {
 					l.differs(placeKept, l.storeLag(), "%s is ahead of %s, which should go first", r, first)
 				}
 			}
@@ -338,6 +344,9 @@ func (l *lab) compareWait(r *request) {
 		// In an outage, the last request ends with the client's timeout. And a job checks the GPUs that it has got.
 		lastRequest := later(later(r.submitted.Add(r.wait), r.heard), l.leadership.absent.ended)
 		from := later(earlier(r.connectedSince(), lastRequest.Add(commandTimeout)), r.machine.slow.last())
+		if r.awaySince(r.submitted) { // the next waiter tries once more
+			from = later(from, earlier(r.connectedSince(), r.job.submission.away.last().Add(commandTimeout)))
+		}
 		lag := allowance{from, atOnce}
 		if l.servesSince().After(r.submitted) { // a request that is repeated may wait for one more poll
 			lag.length += poll

@@ -17,6 +17,8 @@ type program struct {
 	machine *machine
 	pid     int
 	started time.Time
+	// isWaiter is set for a waiter of a submitted job.
+	isWaiter bool
 
 	sockets *sockets
 	client  *client.Client
@@ -44,11 +46,18 @@ func (j *labJob) newProgram(m *machine) *program {
 	return p
 }
 
-// isCurrent reports whether the job has started no later program. An earlier one has an offer that was revoked.
-func (p *program) isCurrent() bool { return p == p.job.programs[len(p.job.programs)-1] }
+// isCurrent reports whether the job has started no later program but waiters. An earlier one has an offer that
+// was revoked.
+func (p *program) isCurrent() bool {
+	others := filter(p.job.programs, func(other *program) bool { return !other.isWaiter })
+	return len(others) > 0 && p == others[len(others)-1]
+}
 
-// hasProgram reports whether any program of the job has yet to exit.
+// hasProgram reports whether any program of the job has yet to exit, or to start.
 func (j *labJob) hasProgram() bool {
+	if j.submission != nil && j.submission.replacing {
+		return true
+	}
 	return pickFirst(j.programs, func(p *program) bool { return !p.exited }) != nil
 }
 
@@ -146,9 +155,13 @@ func (p *program) kill() {
 	p.killed = true
 	p.close()
 	p.machine.held = filter(p.machine.held, func(s *lockSet) bool { return s.owner != p })
-	if j := p.job; p == j.supervisor {
+	switch j := p.job; {
+	case p == j.supervisor:
 		j.die()
-	} else {
+	case p.isWaiter:
+		p.logf("is killed")
+		j.submission.waiterKilled()
+	default:
 		p.logf("is killed")
 		j.submission.endIfAbandoned()
 	}

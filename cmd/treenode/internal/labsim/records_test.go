@@ -43,13 +43,23 @@ type ending struct {
 
 var canceledEnding = ending{wire.JobCanceled, job.CodeLost}
 
+// mayBeCanceledByRoles reports whether a submitted job may have waited when its user lost the right to claim.
+func (j *labJob) mayBeCanceledByRoles() bool {
+	return j.submission != nil && j.user.hadNoRights && j.barredSince(j.submitted) && (j.started.IsZero() || j.restored())
+}
+
 // endings returns what the record of a job may say of its end. It is empty while nothing has ended the job.
 func (j *labJob) endings() (all []ending) {
 	// A record stays open after the job's end if its outcome was not delivered, or a restore has undone that.
 	mayBeOpen := !j.alive() && !j.mustHaveOutcome()
-	byUser := j.stopAsked || j.released || j.canceled || (mayBeOpen && j.user.canceledAll.since(j.ended))
+	byUser := j.stopAsked || j.released || j.canceled || j.mayBeCanceledByRoles() || (mayBeOpen && j.user.canceledAll.since(j.ended))
 	if byUser || (j.interrupted && !j.killed && j.started.IsZero()) {
 		all = append(all, canceledEnding)
+	}
+	if s := j.submission; s != nil && j.started.IsZero() {
+		for _, err := range s.earlierErrs {
+			all = append(all, ending{wire.JobFailed, lifecycle.ExitCode(err)})
+		}
 	}
 	switch {
 	case j.err != nil && j.started.IsZero():
@@ -66,6 +76,7 @@ func (j *labJob) endings() (all []ending) {
 
 // compareRecord checks what the list of jobs says of a job.
 func (l *lab) compareRecord(j *labJob) {
+	l.compareResumption(j)
 	if l.observer.jobs == nil {
 		return
 	}

@@ -192,8 +192,8 @@ func (o queueState) setAside(q quota, ahead []*request) (sum int64) {
 // returning reports whether the queue may still keep a refused claim for r, even if r is not in the queue. It is
 // also true while r avoids what it has refused.
 func (r *request) returning() bool {
-	revokes := r.job != nil && r.job.state == lifecycle.Offering && r.alive() && !r.refused.Before(r.job.granted)
-	return time.Since(r.refused) < poll+atOnce || revokes || r.mayAvoid()
+	revokes := r.job != nil && r.job.state == lifecycle.Offering && r.alive() && !r.isAway() && !r.refused.Before(r.job.granted)
+	return time.Since(r.refused) < poll+atOnce || revokes || r.mayAvoid() || r.changesWaiter() || r.mayBeQueuedTwice()
 }
 
 // unsettled reports whether the person's waiters may still be known by an earlier account.
@@ -266,6 +266,9 @@ func (r *request) present() bool {
 	}
 	// The first response after an absence only tells the client to ask again.
 	connected := r.heard.After(later(lastFault, r.refused)) && now.Sub(r.heard) < poll+clockError && now.Sub(r.returned) > clockError
+	if r.awaySince(r.heard.Add(-clockError)) || r.mayBeQueuedTwice() {
+		return false
+	}
 	ending := r.wait >= 0 && now.Sub(r.submitted) > r.wait-atOnce
 	return r.waiting() && connected && !ending && !r.mayAvoid() && !r.user.unsettled() && !r.barredSince(r.heard) && r.claimIn(l.journal.latest().facts) == nil
 }
@@ -471,7 +474,9 @@ func (r *request) cameBefore(other *request) bool {
 	// Before level 9, a waiter starts anew if its lease runs out before it has heard of its claim, and so does a
 	// nested one that refuses its claim.
 	lostAtOldLevel := (r.lastGranted.After(r.refused) || r.outer != nil && len(r.grants) > 0) && l.plan.upgrades && (l.upgradedAt.IsZero() || r.lastGranted.Before(l.upgradedAt))
-	return !r.queued.IsZero() && r.queued.Before(other.submitted) && steady && !lostAtOldLevel
+	// The release of a claim that a dead waiter has left behind uses up the job's ticket.
+	usedUp := r.released && r.awaySince(r.submitted)
+	return !r.queued.IsZero() && r.queued.Before(other.submitted) && steady && !lostAtOldLevel && !usedUp
 }
 
 // goesFirst reports whether the lab's order certainly puts r before other, in the state of an entry.

@@ -22,10 +22,19 @@ const (
 	countCanceled  = "running jobs were stopped by a cancellation"
 	countRecords   = "records of ended jobs were judged"
 	countDelivered = "outcomes were delivered after an outage"
+
+	countParked              = "jobs were parked"
+	countResumed             = "waiters resumed a job"
+	countResumedAfterRestore = "of them found an offer from before a restore"
 )
 
 // submitCounts must each happen in the default histories of TestSubmitted.
-var submitCounts = []string{countSubmitted, countMoved, countDeclined, countTooLate, countUnheard, countCanceled, countRecords, countDelivered}
+var submitCounts = []string{
+	countSubmitted, countMoved, countDeclined, countTooLate, countUnheard, countCanceled, countRecords, countDelivered,
+	countParked, countResumed, countResumedAfterRestore,
+	string(beforeOrder), string(whileQueued), string(beforeNote), string(beforeSend), string(afterSend), string(beforeReply),
+	string(whileRevoking), string(beforeClearing), string(beforeRemoval), string(whileResuming), string(atResponse),
+}
 
 var submitEvents = []event{
 	{"submit", 1, 1, func(a *action) { a.submit(a.newJob(), true) }},
@@ -38,6 +47,8 @@ var submitScenes = []event{
 	{"line of submitted jobs", 1, 1, lineOfSubmitted},
 	{"submit to a busy GPU", 1, 1, submitToBusyGPU},
 }
+
+var absentWaiterScene = event{"restore without a waiter", 1, 1, restoreWithoutWaiter}
 
 // TestSubmitted plays histories as TestLab does, but submits most jobs.
 func TestSubmitted(t *testing.T) { playSeeds(t, submitSeeds, defaultSubmitHistories, submitCounts) }
@@ -59,6 +70,9 @@ func (p *plan) addSubmitSteps(end time.Duration) {
 	}
 	if p.submitShare > 0 {
 		add(between(r, 0, pick(r, []time.Duration{100 * time.Millisecond, 5 * time.Second})), pick(r, subset(r, submitScenes)))
+	}
+	if p.seed&submitSeeds != 0 && r.IntN(3) == 0 {
+		add(between(r, 0, end+time.Second), &absentWaiterScene)
 	}
 }
 
@@ -111,4 +125,24 @@ func submitToBusyGPU(a *action) {
 	a.background(func() { a.compute(j.user, d, length) })
 	a.sleep(10 * time.Millisecond)
 	a.submit(j, false)
+}
+
+// restoreWithoutWaiter kills waiters around a start, and restores a backup from before it while they are away.
+func restoreWithoutWaiter(a *action) {
+	over := false
+	defer func() { over = true }()
+	a.restoreAfter(func() {
+		for i := range 3 {
+			j := a.newJob()
+			j.length = between(a.Rand, time.Second, lease)
+			if i > 0 { // CPUs are more likely to be free
+				j.gpus, j.cpus = 0, 1
+			}
+			a.submit(j, true, pick(a.Rand, []waiterStep{beforeSend, afterSend, beforeReply, beforeRemoval}))
+			if j.submission != nil {
+				j.submission.staysAway = func() bool { return !over }
+			}
+			a.sleep(300 * time.Millisecond)
+		}
+	})
 }

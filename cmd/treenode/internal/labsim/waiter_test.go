@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/handover"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -30,14 +30,41 @@ const (
 
 var errBroken = errors.New("the connection broke")
 
-// submission is what only a submitted job has. It implements lifecycle.Fleet.
+// submission is what only a submitted job has.
 type submission struct {
-	job    *labJob
+	job  *labJob
+	home *machine // where it was submitted
+	// waiter is the latest one, and state is where that has got to.
 	waiter *program
+	state  lifecycle.State
 	// recorded is the result of lifecycle.CheckRecord.
 	recorded bool
 	// left is set once the waiter has left the job to a machine, and gaveUp once it has ended the job.
 	left, gaveUp bool
+
+	order *order // nil until the job is accepted, and after its removal
+	// resumed is set from the second waiter on, and replacing while the next one has yet to start.
+	resumed, replacing bool
+	// noted is the latest offer that a waiter has found in the order.
+	noted *handover.Offer
+	// claimed has the waiter that has offered each claim.
+	claimed map[string]*program
+	// earlierErrs are the errors of the waiters that have died after they had given up.
+	earlierErrs []error
+	// away lasts from a waiter's death, or from parking, until another has resumed the job.
+	away    outage
+	endAway func()
+	// departed is when the last waiter has gone, and lostTicket when one has left no ticket in the order.
+	departed, lostTicket time.Time
+
+	// staysAway, if not nil, keeps the next waiter from starting while it returns true.
+	staysAway func() bool
+	// parks is set if the job is parked when the queue has accepted it.
+	parks bool
+	// The waiter dies at the step diesAt, after it has passed that skips times. fates has the steps of later ones.
+	diesAt waiterStep
+	skips  int
+	fates  []waiterStep
 
 	// faultyOffers is how many of its next offers may meet a fault of ssh.
 	faultyOffers int
@@ -51,6 +78,12 @@ type submission struct {
 	delayed time.Time
 }
 
+// waiterFleet is the lifecycle.Fleet of one waiter.
+type waiterFleet struct {
+	*submission
+	caller *program
+}
+
 // prefersSubmit reports whether a job is submitted instead of run.
 func (l *lab) prefersSubmit(j *labJob) bool {
 	return j.claim == nil && j.outer == nil && l.canSubmit() && l.submissions.Float64() < l.submitShare
@@ -60,7 +93,8 @@ func (l *lab) prefersSubmit(j *labJob) bool {
 func (l *lab) canSubmit() bool { return l.journal.latest().chargesJobs() }
 
 // submit starts "treenode submit" on some machine. Unless the job may go anywhere, --below names j.machine.
-func (a *action) submit(j *labJob, anywhere bool) {
+// Its waiters die at the given steps, or else at random ones.
+func (a *action) submit(j *labJob, anywhere bool, fates ...waiterStep) {
 	from := pickIf(a.submissions, append([]*machine{j.machine}, a.machines...), func(m *machine) bool { return m.on })
 	if from == nil || !a.canSubmit() {
 		return
@@ -70,52 +104,24 @@ func (a *action) submit(j *labJob, anywhere bool) {
 		j.eligible = a.machines
 	}
 	j.machine = from
-	j.submission = &submission{job: j, avoidedUntil: map[string]time.Time{}}
+	j.submission = &submission{job: j, home: from, claimed: map[string]*program{}, avoidedUntil: map[string]time.Time{}}
+	a.register(j)
 	if a.submitShare > 0 { // a failed offer limits what can be judged of other waiters, so most histories have none
 		j.submission.faultyOffers = a.submissions.IntN(maxFailedOffers + 1)
+		j.submission.chooseFates()
 	}
-	a.register(j)
+	if fates != nil {
+		j.submission.fates = fates
+	}
 	j.submission.startWaiter()
 	a.happens("%s", j.describe())
-}
-
-// startWaiter starts the program that waits for the job's claim, on the submitting machine.
-func (s *submission) startWaiter() {
-	j := s.job
-	p := j.newProgram(j.machine)
-	s.waiter, j.pid = p, p.pid
-	spec := p.spec()
-	spec.Fleet, spec.Request.Question = s, j.question()
-	spec.Wait, spec.FixedToken = j.wait, j.fixedToken != ""
-	if len(j.eligible) == 1 {
-		spec.Below = j.eligible[0].name
-	}
-	events := p.events(func(state lifecycle.State) {
-		if j.supervisor == nil {
-			j.enter(state)
-		}
-	})
-	events.Ended = func(_ job.Result, err error) { p.unlessKilled(func() { s.stopWaiting(err) }) }
-	j.lab.spawn(func() {
-		var err error
-		j.lab.unlocked(func() { spec.Recorded, err = lifecycle.CheckRecord(p.ctx, p.client, spec) })
-		switch {
-		case p.killed:
-		case err != nil:
-			s.stopWaiting(err)
-			p.exit(job.Result{}, err)
-		default:
-			s.recorded, j.submitted = spec.Recorded, time.Now() // --wait counts from here
-			p.exit(p.run(spec, events))
-		}
-	})
 }
 
 // stopWaiting judges the result of the waiter, which may still have to deliver it.
 func (s *submission) stopWaiting(err error) {
 	j := s.job
 	s.left, s.gaveUp = err == nil, err != nil
-	if err != nil && j.supervisor == nil {
+	if err != nil && j.supervisor == nil && j.alive() {
 		s.waiter.logf("gives up: %v", err)
 		j.err = err
 		j.checkFailure(err)
@@ -126,20 +132,20 @@ func (s *submission) stopWaiting(err error) {
 // offering reports whether a program has an offer that it has neither taken nor declined.
 func (s *submission) offering() bool {
 	j := s.job
-	return j.supervisor == nil && slices.ContainsFunc(j.programs, func(p *program) bool { return p != s.waiter && !p.exited })
+	return j.supervisor == nil && slices.ContainsFunc(j.programs, func(p *program) bool { return !p.isWaiter && !p.exited })
 }
 
 // endIfAbandoned ends a job that no program is left to start.
 func (s *submission) endIfAbandoned() {
 	j := s.job
-	waits := !s.left && !s.gaveUp && !s.waiter.killed
+	waits := s.replacing || (!s.left && !s.gaveUp && !s.waiter.killed)
 	if !j.alive() || j.supervisor != nil || waits || s.offering() {
 		return
 	}
 	switch {
 	case s.gaveUp:
 		j.ended = time.Now()
-	case j.interrupted || j.wasReleased() || j.restored() || slices.ContainsFunc(j.programs, func(p *program) bool { return p.killed }):
+	case j.interrupted, j.wasReleased(), j.restored(), s.waiter.killed, slices.ContainsFunc(j.programs, func(p *program) bool { return p.killed && !p.isWaiter }):
 		j.die()
 	default:
 		j.lab.fail(undisturbed, "%s was left to a machine that has not taken it", j)
@@ -149,6 +155,9 @@ func (s *submission) endIfAbandoned() {
 // mayFail reports whether the manual explains an error that only a submitted job can have.
 func (s *submission) mayFail(err error) bool {
 	j, l := s.job, s.job.lab
+	if s.mayFailOnResumption(err) {
+		return true
+	}
 	if errors.Is(err, lifecycle.ErrMayHaveStarted) {
 		// An offer names the cluster that has made the claim.
 		return l.restoredAt.After(j.lastGranted) || j.barredSince(j.granted)
@@ -167,7 +176,10 @@ func (s *submission) delayedUntil() time.Time {
 	if s.offering() || s.job.state == lifecycle.Offering {
 		return time.Now()
 	}
-	return s.delayed
+	if s.job.supervisor != nil || s.departed.IsZero() {
+		return s.delayed
+	}
+	return later(s.delayed, s.away.last().Add(time.Second))
 }
 
 // mayAvoid reports whether the request of a submitted job may leave out some of its machines or devices. The
@@ -206,17 +218,24 @@ func (l *lab) providerUUID(name string) string {
 func (*submission) Prune(context.Context) bool { return false }
 
 // Offer implements lifecycle.Fleet.
-func (s *submission) Offer(ctx context.Context, offer lifecycle.Offer, claim client.ClaimDetails) error {
-	l := s.job.lab
+func (f waiterFleet) Offer(ctx context.Context, offer lifecycle.Offer, claim client.ClaimDetails) error {
+	s, l, waiter := f.submission, f.job.lab, f.caller
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if s.reach(waiter, beforeNote); waiter.killed {
+		return errBroken
+	}
+	s.order.offer, s.claimed[offer.Chosen.Consumer] = &offer.Offer, waiter
+	s.devicesDeclined = false
+	if s.reach(waiter, beforeSend); waiter.killed {
+		return errBroken
+	}
 	m := pickFirst(l.machines, func(m *machine) bool {
 		return slices.ContainsFunc(claim.Hold.Allocations, func(a wire.ChosenAllocation) bool { return claim.Machines[a.Provider] == m.name })
 	})
-	s.devicesDeclined = false
 	err := s.connect(ctx, m, offer)
-	if err == nil {
-		return nil
+	if err == nil || waiter.killed {
+		return err
 	}
 	s.delayed, s.job.refused = time.Now(), time.Now()
 	if declined, ok := errors.AsType[*lifecycle.Declined](err); ok && len(declined.Devices) > 0 {
@@ -230,10 +249,10 @@ func (s *submission) Offer(ctx context.Context, offer lifecycle.Offer, claim cli
 
 // connect plays one connection, and returns what the waiter hears.
 func (s *submission) connect(ctx context.Context, m *machine, offer lifecycle.Offer) error {
-	l, from := s.job.lab, s.waiter.machine
+	l, from, waiter := s.job.lab, s.home, s.waiter
 	// The machine gets the order after delay, and the connection breaks after cut.
 	delay, cut, losesReply := time.Duration(0), time.Hour, false
-	refused := s.waiter.killed || !m.on || (m != from && m.unreachable.active+from.unreachable.active > 0)
+	refused := !m.on || (m != from && m.unreachable.active+from.unreachable.active > 0)
 	s.faultyOffers--
 	switch fault := l.submissions.IntN(7); {
 	case s.faultyOffers < 0:
@@ -248,7 +267,10 @@ func (s *submission) connect(ctx context.Context, m *machine, offer lifecycle.Of
 	case fault == 4:
 		losesReply = true
 	}
-	s.waiter.logf("offers its claim to %s: refused %t, delay %v, cut after %v, loses the reply %t", m, refused, delay, cut, losesReply)
+	if s.diesAt == whileRevoking || s.diesAt == beforeClearing {
+		refused = true
+	}
+	waiter.logf("offers its claim to %s: refused %t, delay %v, cut after %v, loses the reply %t", m, refused, delay, cut, losesReply)
 	if refused {
 		l.counts[countDeclined]++
 		return &lifecycle.Declined{Reason: "the connection was refused"}
@@ -257,6 +279,9 @@ func (s *submission) connect(ctx context.Context, m *machine, offer lifecycle.Of
 	l.spawn(func() {
 		l.sleep(delay)
 		s.accept(p, offer, func(err error) {
+			if err == nil {
+				s.reach(waiter, beforeReply)
+			}
 			if broken && err == nil {
 				l.counts[countUnheard]++
 			} else if broken {
@@ -268,6 +293,7 @@ func (s *submission) connect(ctx context.Context, m *machine, offer lifecycle.Of
 			replies <- err
 		})
 	})
+	s.reach(waiter, afterSend)
 	err := errBroken
 	l.unlocked(func() {
 		select {
@@ -316,11 +342,14 @@ func (s *submission) takeOver(p *program) {
 		return
 	}
 	l.counts[countSubmitted]++
-	if p.machine != s.waiter.machine {
+	if p.machine != s.home {
 		l.counts[countMoved]++
 	}
 	s.delayed = later(s.delayed, earlier(j.machine.connectedSince(), time.Now()))
 	if p.started.Before(time.Now().Add(-atOnce)) {
+		s.delayed = time.Now()
+	}
+	if j.isAway() { // nobody has renewed the claim meanwhile
 		s.delayed = time.Now()
 	}
 	j.supervisor, j.pid = p, p.pid
