@@ -62,7 +62,7 @@ func TestSubmitRejectsAtOnce(t *testing.T) {
 		{"--gpus 1 --log -- true", 2, "--log: the file's name is missing"},
 		{"--gpus 1 -- ready.sh", 1, "write ./ready.sh"},
 		{"--gpus 1 -- ./plain.sh", 1, "chmod +x ./plain.sh"},
-		{"--gpus 1 -- ./orphan.py", 1, `no machine can run the command; gpu-1 is left out: it has no program "/missing/python"`},
+		{"--gpus 1 -- ./orphan.py", 1, `no machine can run the command; for example, gpu-1 is left out: it has no program "/missing/python"`},
 	} {
 		l.expectRejected(t, "treenode submit "+c.args, c.code, c.want)
 	}

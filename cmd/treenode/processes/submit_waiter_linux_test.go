@@ -1,6 +1,7 @@
 package processes
 
 import (
+	"regexp"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -94,6 +95,82 @@ func TestJobsOutliveTheirWaiter(t *testing.T) {
 	l.must(t, ".", "treenode uncordon gpu-1; treenode wait "+last.ID)
 	l.awaitNoWaiter(t)
 	l.expectRan(t, "1", "2", "3", "4")
+}
+
+func TestResumedJobsTakeAFreeGPUInOrder(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	l.must(t, ".", "treenode cordon gpu-1")
+	want := []string{"1", "2", "3", "4", "5"}
+	for _, word := range want {
+		l.submitEcho(t, word)
+	}
+	l.stopWaiter(t, syscall.SIGKILL)
+	await(t, "the queue has dropped the jobs", func() bool {
+		var list wire.JobList // on another machine, "jobs" starts no waiter
+		err := json.Unmarshal([]byte(l.must(t, ".", "HOME=$PWD/work treenode jobs -o json")), &list)
+		return err == nil && !slices.ContainsFunc(list.Jobs, func(j wire.Job) bool { return !j.OutOfTouch })
+	})
+	l.must(t, ".", "treenode uncordon gpu-1; treenode wait echo")
+	l.expectRan(t, want...)
+}
+
+func TestRestrictedWaiterMakesWay(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	l.must(t, "work", `treenode cordon gpu-1
+		(ulimit -t 100; nice treenode submit --gpus 1 --name limits -- sh -c 'ulimit -t >restricted')
+		treenode submit --gpus 1 --name limits -- sh -c 'echo $(ulimit -H -t) $(nice) >got'
+		echo $(ulimit -H -t) $(nice) >want
+		treenode uncordon gpu-1; treenode wait limits`)
+	if got, want := l.read("got")+l.read("restricted"), l.read("want")+"100\n"; got != want {
+		t.Errorf("got the limits and nice value %q, want %q", got, want)
+	}
+}
+
+func TestJobOutlastsALoweredLimit(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	l.must(t, ".", "treenode cordon gpu-1")
+	submit := "treenode submit --gpus 1 --project lab -o json -- true"
+	kept, canceled := l.submit(t, submit), l.submit(t, submit)
+	l.must(t, ".", "treenode limit set lab PGPU=0")
+	l.awaitLog(t, kept, "the cluster rejects the job for now")
+	l.awaitLog(t, canceled, "the cluster rejects the job for now")
+	l.must(t, ".", "treenode cancel "+canceled.ID)
+	l.awaitEnd(t, canceled, "never started: canceled by")
+	l.must(t, ".", "treenode limit set lab PGPU=1; treenode uncordon gpu-1; treenode wait "+kept.ID)
+}
+
+func TestJobIsStartedByTheWaitersOwnProgram(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	l.must(t, ".", `rm bin/treenode; cp "$PROGRAM" bin/treenode; treenode cordon gpu-1`)
+	l.submitEcho(t, "1")
+	l.must(t, ".", `rm bin/treenode; cp /bin/false bin/treenode; "$PROGRAM" uncordon gpu-1; "$PROGRAM" wait echo`)
+	l.expectRan(t, "1")
+}
+
+func TestParkedJobsFollowTheirRecords(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	l.must(t, ".", "treenode cordon gpu-1")
+	model, last := l.submit(t, "treenode submit --gpus 1 --log /dev/null -o json -- true"), l.submit(t, "treenode submit --gpus 1 -o json -- true")
+	l.stopWaiter(t, syscall.SIGKILL)
+	// Copies of an order are jobs without records, as after a restore. One more than the queue takes is parked.
+	const copies = 257
+	paths, _ := filepath.Glob(l.dir + "/.local/state/treenode/*/" + model.ID + ".json")
+	order := l.must(t, ".", "cat "+strings.Join(paths, " "))
+	for i := range copies {
+		id := fmt.Sprintf("%08d", i+1)
+		text := regexp.MustCompile(`"ticket":"[^"]*"`).ReplaceAllString(strings.ReplaceAll(order, model.ID, id), `"ticket":""`)
+		if err := os.WriteFile(filepath.Join(filepath.Dir(paths[0]), id+".json"), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	l.must(t, ".", "treenode jobs; treenode cancel "+last.ID)
+	l.awaitEnd(t, last, "never started: canceled by")
+	await(t, "every job has a record", func() bool { return len(l.records(t, "--state waiting")) == copies+1 })
 }
 
 // A waiter that dies between a start and the removal of the order leaves the order behind.

@@ -56,7 +56,7 @@ func (r *runner) resume(ctx context.Context) (State, error) {
 	}
 	r.record.sent = true
 	r.refuseLeftovers(ctx)
-	return Waiting, nil
+	return Waiting, r.accepted(ctx) // a restore may have taken the record, and the job may be parked before any request
 }
 
 // settle revokes Spec.Unsettled, and gives its claim back without giving up the job's place.

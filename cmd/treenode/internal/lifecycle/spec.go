@@ -72,6 +72,8 @@ type Events struct {
 	Entered func(State)
 	// Waiting is called every few seconds with what the request waits for.
 	Waiting func(context.Context, wire.Question, wire.Waiting)
+	// Rejected is called while a submitted job outlasts a rejection; see RejectedFor.
+	Rejected func(error)
 	// Acquired is called just before the command starts.
 	Acquired func(Grant)
 	// Ended is called with what Run will return, before the cluster hears of the end. That can take a day.

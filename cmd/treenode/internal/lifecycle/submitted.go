@@ -26,6 +26,8 @@ const (
 	revokeTimeout = 5 * time.Second
 	// declinedFor is how long a job stays away from a device that another machine has declined.
 	declinedFor = 30 * time.Second
+	// RejectedFor is how long a submitted job waits for a limit to be raised again, or for its machines to return.
+	RejectedFor = time.Hour
 )
 
 // Fleet is the machines on which a submitted job may start.
@@ -83,6 +85,32 @@ func (r *runner) avoidMachines() error {
 	avoided, err := r.Fleet.Avoided()
 	r.Request.Question.Avoid = avoided
 	return err
+}
+
+// outlastRejection returns the error with which a request's failure ends the job. It pauses and returns nil instead if
+// the queue has accepted the submitted job before: nobody is there to submit it anew once a change has been undone.
+func (r *runner) outlastRejection(ctx context.Context, err error) error {
+	q := &r.queue
+	mayPass := slices.Contains([]wire.Code{wire.CodeNothingFits, wire.CodeLimitExceeded, wire.CodeProviderNotFound}, client.CodeOf(err))
+	if !mayPass || !r.Recorded || !q.accepted || r.remainingWait() == 0 {
+		return r.noRoom(err)
+	}
+	if q.rejected.IsZero() {
+		q.rejected = time.Now()
+	}
+	switch record, _, readErr := r.readRecord(ctx); {
+	case record != nil && record.Ended(): // outside the queue, only the record tells of a cancellation
+		return canceledError{&Error{Code: job.CodeLost, Err: errors.New(record.Reason)}}
+	case readErr != nil, time.Since(q.rejected) >= RejectedFor:
+		return r.noRoom(err)
+	}
+	if r.events.Rejected != nil {
+		r.events.Rejected(err)
+	}
+	wait, cancel := r.waitContext(ctx)
+	defer cancel()
+	Pause(wait, backoff(q.rejected))
+	return context.Cause(ctx)
 }
 
 // fleetChanged reports whether a waiting request should be replaced, because other machines are to be avoided.

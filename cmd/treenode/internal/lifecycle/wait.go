@@ -29,6 +29,8 @@ type queueState struct {
 	accepted bool
 	// unauthenticated is when the cluster began to reject the job's token; zero if it does not.
 	unauthenticated time.Time
+	// rejected is when the cluster began to reject the request of a submitted job; zero if it does not.
+	rejected time.Time
 	// refused are the devices that the job has given back, oldest first, until they are free. refusedText
 	// describes the latest ones.
 	refused     []refusedDevice
@@ -109,7 +111,9 @@ func (r *runner) wait(ctx context.Context) (State, error) {
 			}
 		case r.queue.accepted && r.pauseAfter(ctx, err):
 		default:
-			return "", r.noRoom(err)
+			if err := r.outlastRejection(ctx, err); err != nil {
+				return "", err
+			}
 		}
 	}
 }
@@ -207,7 +211,7 @@ func (r *runner) progress(ctx context.Context, status wire.Waiting) {
 		r.Request.Ticket = status.Ticket // a retry keeps the place in the queue
 	}
 	if status.Cause != client.WaitingForCluster {
-		r.queue.unauthenticated = time.Time{}
+		r.queue.unauthenticated, r.queue.rejected = time.Time{}, time.Time{}
 	}
 	if r.events.Waiting != nil {
 		r.events.Waiting(ctx, r.Request.Question, status)

@@ -166,7 +166,9 @@ func (f *Fleet) Avoided() (uuids []string, _ error) {
 		if found := h.finding(f.keys(m)); found.Problem != nil && h.beginRecheck(found) {
 			go func() {
 				defer func() { <-h.checking }()
-				f.check(f.ctx, m)
+				if h.recheckDue(found) {
+					f.check(f.ctx, m)
+				}
 			}()
 		}
 	}
@@ -205,7 +207,7 @@ func (f *Fleet) checkOrigin() *problem {
 		}
 	}
 	if lacks := f.Order.Needs.foundAtOrigin().lacking(); lacks != "" {
-		return problemf("the submitting machine has lacked a program: %s", lacks)
+		return problemf("the submitting machine has lacked the job's program (%s)", lacks)
 	}
 	return nil
 }
@@ -230,18 +232,20 @@ func (f *Fleet) Hindrance() string {
 	case slices.ContainsFunc(f.all(), func(m *machine) bool { return !f.avoids(m) }):
 		return ""
 	}
-	return f.noMachineError().Error()
+	return noMachineError(f.leftOut()).Error()
 }
 
-func (f *Fleet) noMachineError() error {
-	return errors.New(strings.Join(append([]string{"the job can start on no machine"}, f.leftOut()...), "; "))
+func noMachineError(leftOut []string) error {
+	return errors.New(strings.Join(append([]string{"the job can start on no machine"}, leftOut...), "; "))
 }
+
+func leftOut(m *machine, p *problem) string { return m.Name + " is left out: " + p.Text }
 
 // leftOut returns a sentence for each machine that has a problem.
 func (f *Fleet) leftOut() (lines []string) {
 	for _, m := range f.all() {
 		if p := f.problem(m); p != nil {
-			lines = append(lines, m.Name+" is left out: "+p.Text)
+			lines = append(lines, leftOut(m, p))
 		}
 	}
 	return lines
@@ -371,7 +375,7 @@ func (f *Fleet) machineOf(ctx context.Context, claim client.ClaimDetails) (*mach
 	}
 	usable := slices.DeleteFunc(machines, f.avoids)
 	if len(usable) == 0 {
-		return nil, f.noMachineError()
+		return nil, noMachineError(f.leftOut())
 	}
 	here := slices.IndexFunc(usable, func(m *machine) bool { return m.UUID == f.Self.Host })
 	return usable[max(0, here)], nil

@@ -171,9 +171,10 @@ func (l *lab) expectAvoided(want ...string) {
 }
 
 // expectNoLockout checks the logins, all of which were refused, against the defaults of fail2ban and PerSourcePenalties.
+// It leaves room for one refusal of somebody else.
 func (l *lab) expectNoLockout() {
 	l.t.Helper()
-	for count, window := range map[int]time.Duration{5: 10 * time.Minute, 4: 5 * time.Second} {
+	for count, window := range map[int]time.Duration{4: 10 * time.Minute} {
 		for i := count - 1; i < len(l.logins); i++ {
 			if took := l.logins[i].Sub(l.logins[i-count+1]); took <= window {
 				l.t.Errorf("got %d refused logins within %v, want fewer within %v", count, took, window)
@@ -234,7 +235,7 @@ func TestSubmissionChecksAgainAfterAFix(t *testing.T) {
 		fix      func(*lab)
 	}{
 		{"at once after one refusal", 1, func(*lab) {}},
-		{"on the other machine after a sweep", 10, func(*lab) { time.Sleep(refusalPause) }},
+		{"on the other machine after a sweep", 10, func(*lab) { time.Sleep(refusalWindow + time.Second) }},
 		{"in the user's files after a sweep", 10, (*lab).changeKeys},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -289,6 +290,24 @@ func TestWaitingJobsRarelyRepeatARefusedLogin(t *testing.T) {
 	})
 }
 
+func TestWaitingJobsNoticeARepairedKey(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.failWith(loginRefused)
+		var last Survey
+		for range 3 {
+			time.Sleep(time.Millisecond)
+			last = l.submit("work")
+		}
+		if want := "not tried again until"; len(last.LeftOut) != 1 || !strings.Contains(last.LeftOut[0], want) {
+			t.Errorf("got %q, want a line with %q", last.LeftOut, want)
+		}
+		l.failWith("")
+		l.changeKeys()
+		_ = l.pass(maxRecheck)
+		l.expectAvoided()
+	})
+}
+
 func TestSweepOfDirectoriesLogsInOnce(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		for i := range 20 {
@@ -326,7 +345,7 @@ func TestSurveyNamesKerberosLogins(t *testing.T) {
 func TestJobFailsAfterAnHourWithoutItsFiles(t *testing.T) {
 	for name, want := range map[string]string{
 		"work":      "the submitting machine has lacked the directory HOME/work",
-		"bin/train": "the submitting machine has lacked a program: it has no HOME/bin/train",
+		"bin/train": "the submitting machine has lacked the job's program (it has no HOME/bin/train)",
 	} {
 		inLab(t, func(t *testing.T, l *lab) {
 			l.submit("work")

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/treenode/treenode/cluster/wholefile"
 )
 
 // This file has what a waiter knows of the machines, for all its jobs, and decides when it may ask one again.
@@ -24,13 +26,12 @@ const (
 	quickCheck = 2 * time.Second
 
 	// By default, fail2ban bans a machine after five refused logins within refusalWindow. OpenSSH's
-	// PerSourcePenalties do so after four within penaltyWindow. Both count the logins of all its users.
+	// PerSourcePenalties do so after four within five seconds. Both count the logins of all its users, so one user's
+	// jobs cause at most maxRefusals. The last of those is kept until the user has changed something.
 	refusalWindow = 10 * time.Minute
-	penaltyWindow = 5 * time.Second
+	maxRefusals   = 3
 	// refusalRecheck is the time until a waiting job repeats a login that was refused.
 	refusalRecheck = 15 * time.Minute
-	// refusalPause is the time until a submission may cause a third refusal.
-	refusalPause = 30 * time.Second
 	// trustLoginFor is how long after a successful login several may be tried at once.
 	trustLoginFor = 10 * time.Second
 )
@@ -78,6 +79,7 @@ type host struct {
 	file string // empty if nothing is stored
 	// checking is held during a check, and loggingIn during a login that may be refused.
 	checking, loggingIn chan struct{}
+	saving              sync.Mutex
 
 	mu        sync.Mutex
 	rechecked time.Time // when the latest check in the background began
@@ -126,6 +128,8 @@ func (hs *Hosts) host(name string) *host {
 
 // save stores the history, without the problems of single directories, of which there may be thousands.
 func (h *host) save() {
+	h.saving.Lock()
+	defer h.saving.Unlock()
 	h.mu.Lock()
 	maps.DeleteFunc(h.Findings, func(_ string, f finding) bool { return age(f.At) > forgetAfter })
 	stored := h.hostHistory
@@ -134,7 +138,7 @@ func (h *host) save() {
 	text, err := json.Marshal(stored)
 	h.mu.Unlock()
 	if err == nil && h.file != "" && os.MkdirAll(filepath.Dir(h.file), 0o700) == nil {
-		_ = os.WriteFile(h.file, text, 0o600)
+		_ = wholefile.Write(h.file, text)
 	}
 }
 
@@ -157,7 +161,8 @@ func (h *host) finding(k keys) finding {
 func (h *host) record(k keys, began time.Time, p *problem) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	f, key, passed := finding{At: time.Now(), Took: time.Since(began), Problem: p}, k.success, scopes
+	f := finding{At: time.Now(), Took: time.Since(began), Problem: p}
+	key, passed := k.success, scopes // an exchange has passed the wider scopes before it meets a problem
 	if p != nil {
 		key, passed = k.problems[p.Scope], p.Scope
 		if earlier, ok := h.Findings[key]; ok {
@@ -234,19 +239,23 @@ func keysChanged() (latest time.Time) {
 // recheckDelay returns the time between a problem and the next check.
 func recheckDelay(repeats int) time.Duration { return min(minRecheck<<min(repeats, 8), maxRecheck) }
 
-// beginRecheck reports whether a waiting job should check its problem now. If so, the caller holds checking.
+// recheckDue reports whether a waiting job should check its problem now. It may read files.
+func (h *host) recheckDue(f finding) bool {
+	if !f.Problem.Refused {
+		return true
+	}
+	h.mu.Lock()
+	// The keys may be on a file system that is late after a reboot.
+	mayPass := !h.LoggedIn.IsZero() && f.Repeats == 0
+	h.mu.Unlock()
+	return h.mayRepeatRefused(age(f.At) >= refusalRecheck || (mayPass && age(f.At) >= maxRecheck))
+}
+
+// beginRecheck reports whether it is time to call recheckDue. If so, the caller holds checking.
 func (h *host) beginRecheck(f finding) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	delay := recheckDelay(f.Repeats)
-	switch {
-	case !f.Problem.Refused:
-	case !h.LoggedIn.IsZero() && f.Repeats == 0: // the keys may be on a file system that is late after a reboot
-		delay = maxRecheck
-	default:
-		delay = refusalRecheck
-	}
-	if age(f.At) < delay || age(h.rechecked) < minRecheck {
+	if age(f.At) < recheckDelay(f.Repeats) || age(h.rechecked) < minRecheck {
 		return false
 	}
 	select {
@@ -271,13 +280,30 @@ func (h *host) dueAtSubmission(f finding, began time.Time, lastResort bool) bool
 	case !f.Problem.Refused:
 		return lastResort || f.Repeats == 0 || age(f.At) >= minRecheck
 	}
+	return h.mayRepeatRefused(true)
+}
+
+// mayRepeatRefused reports whether a refused login may be tried again, because the user has changed their files for ssh
+// or, if asked is set, has only submitted a job.
+func (h *host) mayRepeatRefused(asked bool) bool {
 	changed := keysChanged()
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	left := maxRefusals - len(h.recentRefusals())
+	return (left > 1 && asked) || (left > 0 && !changed.Equal(h.KeysChanged))
+}
+
+// refusalNote tells a user whose submission has not repeated a refused login when one will.
+func (h *host) refusalNote(f finding, began time.Time) string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	recent := h.recentRefusals()
-	n := len(recent)
-	if n == 3 && age(recent[0]) <= penaltyWindow {
-		return false
+	if f.Problem == nil || !f.Problem.Refused || f.At.After(began) || len(recent) < maxRefusals-1 {
+		return ""
 	}
-	return n < 2 || (n < 3 && age(f.At) >= refusalPause) || (n < 4 && !changed.Equal(h.KeysChanged))
+	until := recent[len(recent)-(maxRefusals-1)].Add(refusalWindow + time.Minute).Format("15:04")
+	if len(recent) < maxRefusals {
+		until += ", or until ~/.ssh changes"
+	}
+	return ". So that sshd does not lock this machine out, it is not tried again until " + until
 }

@@ -42,6 +42,9 @@ func killsProcesses(root fs.FS, user string) bool {
 			}
 		}
 	}
+	if _, set := users["KillExcludeUsers"]; !set {
+		users["KillExcludeUsers"] = []string{"root"}
+	}
 	if only := users["KillOnlyUsers"]; len(only) > 0 { // it overrides KillUserProcesses
 		kills = slices.Contains(only, user)
 	}

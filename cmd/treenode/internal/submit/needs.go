@@ -163,6 +163,10 @@ func (n *Needs) Remedy() string {
 		return fmt.Sprintf("The lines of %s end as on Windows. Run: sed -i 's/\\r$//' %s", command, command)
 	case i > 0:
 		return fmt.Sprintf("The first line of %s names that program. Correct the line, or activate the environment that has it", command)
+	case name == "":
+		return "The command is empty; a variable may not be set"
+	case strings.HasPrefix(name, "~"):
+		return "The shell expands \"~\" only outside quotes"
 	case errors.Is(err, fs.ErrPermission):
 		return "Make it executable: chmod +x " + name
 	case errHere == nil:

@@ -57,20 +57,21 @@ func (f *Fleet) Survey(ctx context.Context, q wire.Question) (s Survey, _ error)
 		s.Machines = append(s.Machines, m.Machine)
 		if p := f.problem(m); p != nil {
 			onlyPrograms = onlyPrograms && p.lacksProgram
+			h := f.Hosts.host(m.Name)
+			s.LeftOut = append(s.LeftOut, leftOut(m, p)+h.refusalNote(h.finding(f.keys(m)), began))
 		} else if !m.Unfit {
 			s.addEligible(m.Name, f.Hosts.host(m.Name), f.isLocal(m))
 		}
 	}
-	s.LeftOut = f.leftOut()
 	switch remedy := f.Order.Needs.Remedy(); {
 	case len(s.Eligible) > 0:
 		return s, context.Cause(ctx)
 	case remedy == "":
-		return s, f.noMachineError()
+		return s, noMachineError(s.LeftOut)
 	case onlyPrograms:
-		return s, fmt.Errorf("no machine can run the command; %s\n%s", s.LeftOut[0], remedy)
+		return s, fmt.Errorf("no machine can run the command; for example, %s\n%s", s.LeftOut[0], remedy)
 	default:
-		return s, fmt.Errorf("%w\n%s", f.noMachineError(), remedy)
+		return s, fmt.Errorf("%w\n%s", noMachineError(s.LeftOut), remedy)
 	}
 }
 

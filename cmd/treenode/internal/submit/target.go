@@ -10,11 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"sync"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
@@ -77,19 +74,9 @@ func sees(path string) bool {
 	return exists(path)
 }
 
-// startedAs is the path of this program at its start. The kernel's would follow a file that an upgrade moves away.
-var startedAs = sync.OnceValue(func() string {
-	path, _ := os.Executable() // Executable then uses the other path
-	return path
-})
-
-// Executable returns a path with which this process and its children can run treenode, also after an upgrade.
-func Executable() string {
-	if path := startedAs(); unix.Access(path, unix.X_OK) == nil {
-		return path
-	}
-	return "/proc/" + strconv.Itoa(os.Getpid()) + "/exe"
-}
+// Executable returns a path with which this process and its children can run this very program. Its file may have
+// been replaced, by an earlier release or by another user.
+func Executable() string { return "/proc/" + strconv.Itoa(os.Getpid()) + "/exe" }
 
 // launch starts "treenode run" with the given flags and environment for an order, and returns its reply. The job does
 // not depend on this process. After an error it may still start.

@@ -65,10 +65,6 @@ func (w *submitter) submit(cmd *cobra.Command, flags *claimFlags, command job.Co
 		return s.ExplainError(err)
 	}
 	request := &waiter.Submission{Order: *order, Header: header(order)}
-	request.Groups, err = os.Getgroups()
-	if err != nil {
-		return err
-	}
 	// This process creates the log, so that it gets the caller's umask and group.
 	log := string(order.Job.Log)
 	_, err = os.Lstat(log)
@@ -83,6 +79,10 @@ func (w *submitter) submit(cmd *cobra.Command, flags *claimFlags, command job.Co
 	err = waiter.Submit(ctx, request, func(text string) { warn(s, "%s", text) }, func(a waiter.Accepted) error { return w.show(s, order, a) })
 	if err == nil {
 		return nil
+	}
+	if errors.Is(err, waiter.ErrUnstable) && order.Recorded { // a later waiter may find the order
+		_, cancelErr := s.CancelJobs(ctx, wire.JobSelection{Jobs: []string{w.ID}})
+		err = errors.Join(err, cancelErr)
 	}
 	if request.RemoveLog {
 		_ = os.Remove(log) // the waiter may have done so

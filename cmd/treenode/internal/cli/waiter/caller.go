@@ -11,6 +11,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -39,6 +40,9 @@ const (
 	maxReportBytes = 4096
 )
 
+// ErrUnstable means that one waiter after the other has stopped during a submission. The job may be stored.
+var ErrUnstable = errors.New("the job is not submitted, because your waiter has stopped again and again")
+
 // Submit gives a job to the waiter, which it starts if necessary. It calls say with each message for the user, and
 // accept once the job is stored. The job is canceled if accept fails, or this process ends before that.
 func Submit(ctx context.Context, s *Submission, say func(string), accept func(Accepted) error) error {
@@ -49,7 +53,7 @@ func Submit(ctx context.Context, s *Submission, say func(string), accept func(Ac
 	if submit.Linger(ctx) {
 		say(lingerText("this machine"))
 	}
-	s.Order.Format = orderFormat
+	s.Order.Format, s.Allowance = orderFormat, ownAllowance()
 	for range maxCalls {
 		conn, err := d.reach(ctx)
 		if err != nil {
@@ -59,7 +63,7 @@ func Submit(ctx context.Context, s *Submission, say func(string), accept func(Ac
 			return err
 		}
 	}
-	return fmt.Errorf("your waiter has stopped again and again; \"treenode jobs\" shows whether it has the job %s", s.Order.Job.ID)
+	return ErrUnstable
 }
 
 func lingerText(where string) string {
@@ -70,11 +74,14 @@ func lingerText(where string) string {
 func converse(ctx context.Context, conn net.Conn, s *Submission, say func(string), accept func(Accepted) error) (over bool, _ error) {
 	defer conn.Close() //nolint:errcheck // the waiter has all that was sent, or nothing
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	err := json.NewEncoder(conn).Encode(call{Program: submit.Executable(), Submission: s})
-	for notices := json.NewDecoder(conn); err == nil; s.Repeated = s.Repeated || err == nil {
+	err := json.NewEncoder(conn).Encode(call{Program: programPath(), Submission: s})
+	for notices := json.NewDecoder(conn); err == nil; {
 		var n notice
-		switch err = notices.Decode(&n); {
-		case err != nil:
+		if notices.Decode(&n) != nil {
+			break
+		}
+		s.Repeated = true // for the next call: this waiter has begun with the job
+		switch {
 		case n.Failure != nil:
 			return true, n.Failure.err()
 		case n.Accepted != nil:
@@ -96,14 +103,17 @@ func Revive(ctx context.Context) error {
 	defer cancel()
 	inHome, fallback := dirs()
 	for _, d := range []Dir{inHome, fallback} {
-		if ids, _ := d.ids(); len(ids) == 0 || !d.isPrivate() { // most users have neither directory
+		if ids, _ := d.ids(); len(ids) == 0 || !isOwn(os.Lstat(string(d))) { // most users have neither directory
 			continue
+		}
+		if parent := filepath.Dir(string(d)); !d.isPrivate() {
+			return fmt.Errorf("your waiter does not start, because others can change its jobs. If nobody has, run: chmod -R go= %s", parent)
 		}
 		conn, err := d.reach(ctx)
 		if err != nil {
 			return err
 		}
-		_ = json.NewEncoder(conn).Encode(call{Program: submit.Executable()}) // it runs, which is what matters
+		_ = json.NewEncoder(conn).Encode(call{Program: programPath()}) // it runs, which is what matters
 		_ = conn.Close()
 	}
 	return nil

@@ -16,6 +16,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/reload"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
@@ -73,7 +74,7 @@ func ConnectionOf(s *session.Session, runDir string) (c Connection, err error) {
 
 func (c *Connection) key() string {
 	text, _ := json.Marshal(c) // it has only strings
-	return string(text)
+	return digest(text)
 }
 
 // clients shares one client among the jobs with the same Connection.
@@ -115,12 +116,13 @@ func (cs *clients) get(ctx context.Context, c *Connection) (*client.Client, func
 
 var errOtherLogin = errors.New("the login with which the job was submitted is no longer stored; run \"treenode login\" with it again")
 
-// connect changes the variables of this process, so it must not be called concurrently. It leaves them set, because
-// a client reads the stored login again later.
-func connect(ctx context.Context, c *Connection) (*remote.Conn, error) {
-	var err error
+// envMu guards the variables of this process that setEnv changes.
+var envMu sync.Mutex
+
+// setEnv gives this process the variables of a connection, until the caller unlocks envMu.
+func (c *Connection) setEnv() (err error) {
 	for _, setting := range os.Environ() {
-		if name, _, _ := strings.Cut(setting, "="); isConnectionVariable(setting) && name != "HOME" {
+		if name, _, _ := strings.Cut(setting, "="); isConnectionVariable(setting) && name != "HOME" && !slices.Contains(c.Env, setting) {
 			err = errors.Join(err, os.Unsetenv(name))
 		}
 	}
@@ -128,6 +130,13 @@ func connect(ctx context.Context, c *Connection) (*remote.Conn, error) {
 		name, value, _ := strings.Cut(setting, "=")
 		err = errors.Join(err, os.Setenv(name, value))
 	}
+	return err
+}
+
+func connect(ctx context.Context, c *Connection) (*remote.Conn, error) {
+	envMu.Lock()
+	defer envMu.Unlock()
+	err := c.setEnv()
 	if c.Cluster != nil {
 		ctx = remote.WithMachineCluster(ctx, *c.Cluster)
 	}
@@ -151,5 +160,16 @@ func connect(ctx context.Context, c *Connection) (*remote.Conn, error) {
 		conn.Close()
 		return nil, errOtherLogin
 	}
-	return conn, nil
+	// The variables say where a later login is stored.
+	token, env := reload.LoginToken(l), Connection{Env: c.Env}
+	conn.Close()
+	conn.Client, err = client.New(conn.Addresses, append(conn.Options, client.WithTokenSource(func(ctx context.Context) (string, error) {
+		envMu.Lock()
+		defer envMu.Unlock()
+		if err := env.setEnv(); err != nil {
+			return "", err
+		}
+		return token(ctx)
+	}))...)
+	return conn, err
 }

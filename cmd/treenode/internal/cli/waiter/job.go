@@ -40,6 +40,9 @@ type waitingJob struct {
 	entry  *entry // nil until the order is stored
 	fleet  *submit.Fleet
 	stop   context.CancelCauseFunc
+	// park is set if the job is to be parked again before its first request.
+	park bool
+	turn *turn
 
 	// caller is nil once the user has been told of the job. Until then, the next fields are set.
 	caller    *caller
@@ -50,8 +53,6 @@ type waitingJob struct {
 	exampleTimer *time.Timer
 
 	reason string // of the wait, as last logged
-	// offeredSize is the size of the log at the latest offer.
-	offeredSize int64
 }
 
 // submit admits a new job, and waits for it.
@@ -73,17 +74,25 @@ func (j *waitingJob) submit(outer context.Context, s *Submission) {
 			err = j.wait(ctx, c, s.Repeated)
 		}
 	}
-	parked := errors.Is(context.Cause(ctx), lifecycle.ErrSuspended)
 	if j.caller != nil {
 		j.reject(s, err, context.Cause(ctx))
 	}
-	if j.entry == nil {
-		return
+	if j.entry != nil {
+		j.leave(outer, cmp.Or(context.Cause(ctx), err))
 	}
+}
+
+// leave parks or retires a stored job, given what has ended its wait.
+func (j *waitingJob) leave(ctx context.Context, err error) {
+	parked := errors.Is(err, lifecycle.ErrSuspended)
 	if !parked {
+		j.Hindrance = ""
+		if err != nil { // it is shown only if the cluster has not taken the outcome
+			j.Hindrance = "its waiter has given it up (" + lifecycle.ErrorText(err) + "); see its log, and cancel it"
+		}
 		j.server.dir.retire(*j.Order)
 	}
-	j.server.leave(outer, j.entry, parked)
+	j.server.leave(ctx, j.entry, parked)
 }
 
 // reject tells the caller why the job was not submitted.
@@ -102,7 +111,7 @@ func (j *waitingJob) prepare(ctx context.Context, c *client.Client, s *Submissio
 	if pinned := handover.PinnedCluster(c); pinned != "" && pinned != j.Self.Cluster {
 		handover.FollowRestore(c) // the other jobs of this client have not noticed yet
 	}
-	j.warnOfGroups(s.Groups)
+	j.warnOfGroups(s.Allowance)
 	j.fleet = j.newFleet(c)
 	j.survey, err = j.fleet.Survey(ctx, j.Request.Question)
 	if err != nil {
@@ -140,18 +149,17 @@ func (j *waitingJob) prepare(ctx context.Context, c *client.Client, s *Submissio
 }
 
 // warnOfGroups warns if the waiter lacks one of the caller's groups. It has those with which it was started.
-func (j *waitingJob) warnOfGroups(callers []int) {
-	own, _ := os.Getgroups() // without them, it warns
-	i := slices.IndexFunc(callers, func(id int) bool { return id != os.Getegid() && !slices.Contains(own, id) })
-	if i < 0 {
+func (j *waitingJob) warnOfGroups(callers Allowance) {
+	id, lacks := j.server.program.allowance.missingGroup(callers)
+	if !lacks {
 		return
 	}
-	name := strconv.Itoa(callers[i])
+	name := strconv.Itoa(id)
 	if group, err := user.LookupGroupId(name); err == nil {
 		name = group.Name
 	}
 	remedy := fmt.Sprintf("Run \"kill %d\", and then \"treenode jobs\"", os.Getpid())
-	if submit.HasUnit() && submit.Lingers() {
+	if !j.server.program.spawned {
 		remedy = fmt.Sprintf("When no job of yours runs here, ask an administrator to run: sudo systemctl restart user@%d", os.Getuid())
 	}
 	j.say(fmt.Sprintf("warning: your waiter was started without your group %s, so it and the jobs on this machine can't use that group's files. %s", name, remedy))
@@ -186,32 +194,29 @@ func (o *Order) accepted() *Accepted {
 	return &a
 }
 
-// resume waits for a job that has been accepted before.
-func (j *waitingJob) resume(outer context.Context) {
+// resume waits for a job that has been accepted before, and returns what has ended the wait.
+func (j *waitingJob) resume(outer context.Context) error {
 	ctx, stop := context.WithCancelCause(outer)
 	defer stop(nil)
 	j.stop = stop
-	defer func() { j.server.dir.retire(*j.Order) }()
 	c, release, err := j.server.clients.get(outer, &j.Connection)
 	for ; err != nil; c, release, err = j.server.clients.get(outer, &j.Connection) {
 		if time.Since(j.Submitted) > keepEnded {
 			j.log("job %s never started: %v", j.Job.ID, err)
-			return
+			return err
 		}
 		j.setHindrance("its waiter cannot use the cluster: " + err.Error())
 		lifecycle.Pause(ctx, retryInterval)
 	}
 	defer release()
-	if j.Queued.IsZero() && j.Wait > 0 {
+	if j.Queued.IsZero() && j.Wait > 0 && !j.park {
 		j.Queued = time.Now()
 		j.update()
 	}
-	if j.Offer != nil {
-		j.offeredSize = -1 // the log may be another machine's
-	}
 	j.fleet = j.newFleet(c)
 	j.fleet.Resume(ctx, j.Machines)
-	_ = j.wait(ctx, c, true) // the log and the record have the error
+	err = j.wait(ctx, c, true)
+	return cmp.Or(context.Cause(ctx), err)
 }
 
 func (j *waitingJob) newFleet(c *client.Client) *submit.Fleet {
@@ -237,6 +242,9 @@ func (j *waitingJob) wait(ctx context.Context, c *client.Client, resumed bool) e
 	}
 	_, err := lifecycle.Run(ctx, c, spec, j.server.machine(j.Connection.RunDir), lifecycle.Events{
 		Entered: func(s lifecycle.State) { j.entered(ctx, s) }, Waiting: j.waiting, Warn: j.say,
+		Rejected: func(err error) {
+			j.setHindrance("the cluster rejects the job for now, and it fails if that lasts for an hour: " + lifecycle.ErrorText(err))
+		},
 		Ended: func(_ job.Result, err error) { j.ended(context.Cause(ctx), err) },
 	})
 	return err
@@ -279,13 +287,20 @@ func (j *waitingJob) setHindrance(text string) {
 }
 
 func (j *waitingJob) entered(ctx context.Context, s lifecycle.State) {
-	switch {
-	case s == lifecycle.Offering:
+	if s == lifecycle.Offering {
 		j.accept(ctx, false)
-	case s == lifecycle.Waiting && j.Offer != nil:
+	}
+	if s != lifecycle.Waiting {
+		return
+	}
+	if j.Offer != nil {
 		j.Offer = nil
 		j.update()
 	}
+	if j.park {
+		j.stop(lifecycle.ErrSuspended)
+	}
+	j.turn.take()
 }
 
 // waiting logs why the job waits, whenever that changes. Its place changes too often for that.
@@ -344,10 +359,12 @@ func (j *waitingJob) accept(ctx context.Context, mayPark bool) {
 
 // offering notes an offer before it goes to a machine, so that no later waiter can repeat a start.
 func (j *waitingJob) offering(machine string, offer lifecycle.Offer) error {
+	j.logOffer(machine)
 	j.Offer, j.Hindrance = &offer.Offer, ""
-	if err := j.server.dir.save(j.Order); err != nil {
-		return err
-	}
+	return j.server.dir.save(j.Order)
+}
+
+func (j *waitingJob) logOffer(machine string) {
 	defer submit.UseFiles(j.Area)()
 	log := submit.Log(j.Job.Log)
 	_ = log.Create(false) // the user may have removed it; the machine declines the job if this fails
@@ -359,8 +376,7 @@ func (j *waitingJob) offering(machine string, offer lifecycle.Offer) error {
 		}
 	}
 	_ = log.Printf("starting on %s", machine)
-	j.offeredSize = log.Size()
-	return nil
+	j.OfferedSize = log.Size()
 }
 
 // ended completes the log of an accepted job that has not started.
@@ -369,7 +385,7 @@ func (j *waitingJob) ended(cause, err error) {
 	case err == nil, j.caller != nil, errors.Is(cause, lifecycle.ErrSuspended):
 	case !errors.Is(err, lifecycle.ErrMayHaveStarted):
 		j.log("job %s never started: %s", j.Job.ID, lifecycle.ErrorText(cmp.Or(cause, err)))
-	case submit.Log(j.Job.Log).Size() == j.offeredSize: // otherwise it has started, and the log is its machine's
+	case submit.Log(j.Job.Log).Size() == j.OfferedSize: // otherwise it has started, and the log is its machine's
 		j.log("job %s is given up: %v", j.Job.ID, err)
 	}
 }

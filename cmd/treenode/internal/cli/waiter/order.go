@@ -52,7 +52,9 @@ type Order struct {
 	Submitted, Queued time.Time
 	// Offer is the latest offer, until it is known not to be taken.
 	Offer *handover.Offer
-	// Hindrance says why the job can start on no machine for now.
+	// OfferedSize is the size of the log at that offer.
+	OfferedSize int64 `json:",omitempty"`
+	// Hindrance says why the job can start on no machine for now, or why the waiter has given it up.
 	Hindrance string
 }
 
@@ -74,11 +76,11 @@ func dirs() (inHome, fallback Dir) {
 
 // isOwn reports whether a result of os.Stat is a directory of this user.
 func isOwn(info fs.FileInfo, err error) bool {
-	if err != nil {
-		return false
-	}
-	stat, ok := info.Sys().(*syscall.Stat_t)
-	return ok && info.IsDir() && int(stat.Uid) == os.Getuid()
+	return err == nil && info.IsDir() && ownerOf(info) == os.Getuid()
+}
+
+func ownerOf(info fs.FileInfo) int {
+	return int(info.Sys().(*syscall.Stat_t).Uid) //nolint:errcheck // on every Unix
 }
 
 // isPrivate reports whether nobody else can change the directory, or replace it. Orders are commands.
@@ -158,7 +160,7 @@ func (d Dir) retire(o Order) {
 	defer submit.UseFiles(string(d))()
 	o.Job.Env, o.Connection.Env = nil, nil
 	o.Request.Ticket = ""
-	o.Offer, o.Hindrance = nil, ""
+	o.Offer = nil
 	name := o.Job.ID + orderSuffix
 	if text, err := json.Marshal(o); err == nil && os.MkdirAll(d.path(endedDir), 0o700) == nil {
 		_ = os.WriteFile(d.path(endedDir, name), text, 0o600)

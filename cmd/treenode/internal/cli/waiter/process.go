@@ -8,7 +8,6 @@ import (
 	"math"
 	"net"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"runtime"
@@ -31,8 +30,6 @@ const (
 	// exitTemporary makes systemd start the waiter again. It is EX_TEMPFAIL.
 	exitTemporary = 75
 	maxThreads    = 10
-	// probeTimeout limits the test of a newer program.
-	probeTimeout = 10 * time.Second
 	// homeTimeout is how long a waiter that systemd has started waits for the home directory, and homeInterval how
 	// often it checks.
 	homeTimeout  = 10 * time.Minute
@@ -103,7 +100,7 @@ func serve(ctx context.Context, d Dir, spawned bool, machine func(string) lifecy
 	if err := submit.SetLimits(unlimited); err != nil {
 		return err
 	}
-	self := &program{path: submit.Executable(), env: os.Environ()}
+	self := &program{path: programPath(), env: os.Environ(), allowance: ownAllowance(), spawned: spawned}
 	lock, listener, err := d.listen()
 	if errors.Is(err, syscall.EWOULDBLOCK) && (spawned || d.answers()) {
 		return nil
@@ -170,32 +167,4 @@ func closeStderr() error {
 		return err
 	}
 	return errors.Join(unix.Dup2(int(null.Fd()), syscall.Stderr), null.Close())
-}
-
-// program is how the waiter was started.
-type program struct {
-	path string
-	env  []string
-}
-
-// upgrade executes the file that has replaced this program, or else the caller's if that is newer. It returns if there
-// is neither, or they do not work.
-func (p *program) upgrade(ctx context.Context, callers string) {
-	running, err := os.Stat("/proc/self/exe")
-	if err != nil {
-		return
-	}
-	for _, path := range []string{p.path, callers} {
-		info, err := os.Stat(path)
-		if err != nil || os.SameFile(info, running) || (path != p.path && !info.ModTime().After(running.ModTime())) {
-			continue
-		}
-		// An earlier release has no such command, and a file that is being copied cannot be run.
-		probe, cancel := context.WithTimeout(ctx, probeTimeout)
-		err = exec.CommandContext(probe, path, job.WaiterCommand, os.DevNull).Run() //nolint:gosec // the user's own treenode
-		cancel()
-		if err == nil {
-			_ = syscall.Exec(path, os.Args, p.env) //nolint:gosec // as above
-		}
-	}
 }

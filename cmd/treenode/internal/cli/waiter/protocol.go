@@ -27,8 +27,8 @@ type Submission struct {
 	// Header is the first line of the log. RemoveLog is set if the log is of no use without the job.
 	Header    []byte
 	RemoveLog bool
-	// Groups are the caller's.
-	Groups []int
+	// Allowance is the caller's. Submit sets it.
+	Allowance Allowance
 	// Repeated is set if a waiter has died with the same submission, so that the job may have its record.
 	Repeated bool
 }

@@ -19,7 +19,6 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
-	"github.com/treenode/treenode/transport/wire"
 )
 
 // This file accepts calls, and decides which jobs are in the cluster's queue.
@@ -29,9 +28,10 @@ import (
 
 const (
 	// maxQueuedOfShape limits the similar jobs in the queue. From crowdedAt jobs on, the limit is maxCrowdedOfShape, so
-	// that there is room for other shapes up to maxQueued.
+	// that there is room for other shapes up to maxQueued. Up to maxDistinct, the first job with its directory and
+	// programs has room too, because the similar ones may be unable to start.
 	maxQueuedOfShape, maxCrowdedOfShape = 256, 2
-	crowdedAt, maxQueued                = 384, 512
+	crowdedAt, maxDistinct, maxQueued   = 384, 448, 512
 
 	// maxCallers limits the calls that are served at once. Others wait in the socket's backlog.
 	maxCallers = 64
@@ -49,21 +49,26 @@ const (
 type entry struct {
 	id        string
 	submitted time.Time
-	// shape is the same for jobs that the cluster and the machines can't tell apart.
-	shape string
+	// shape is the same for jobs that the cluster can't tell apart, and kind for those that machines can't either.
+	shape, kind string
+	connection  string // Connection.key
 	// scripts are those of the order, until a submission has warned of their change.
 	scripts []Script
 }
 
 func entryOf(o *Order) *entry {
-	shape, _ := json.Marshal(struct { // as the order has been
-		Question wire.Question
-		For      time.Duration
-		Machines []submit.Machine
-		Cluster  string
-	}{o.Request.Question, o.Job.For, o.Machines, o.Self.Cluster})
-	return &entry{id: o.Job.ID, submitted: o.Submitted, shape: fmt.Sprintf("%.12x", sha256.Sum256(append(shape, o.Area...))), scripts: o.Scripts}
+	// All of these have been JSON before.
+	question, _ := json.Marshal(o.Request.Question)
+	machines, _ := json.Marshal(o.Machines)
+	e := &entry{id: o.Job.ID, submitted: o.Submitted, connection: o.Connection.key(), scripts: o.Scripts}
+	e.shape = digest(fmt.Appendf(nil, "%s %s %v %s %q", question, machines, o.Job.For, e.connection, o.Area))
+	e.kind = digest(fmt.Appendf(nil, "%s %q %q", e.shape, o.Job.Dir, o.Job.Needs.Programs))
+	return e
 }
+
+func bySubmission(a, b *entry) int { return a.submitted.Compare(b.submitted) }
+
+func digest(text []byte) string { return fmt.Sprintf("%.16x", sha256.Sum256(text)) }
 
 type server struct {
 	dir     Dir
@@ -75,7 +80,7 @@ type server struct {
 	stranded atomic.Bool
 
 	mu sync.Mutex
-	// jobs are those with an order. Each is either parked, oldest first, or counted in queued by its shape.
+	// jobs are those with an order. Each is either parked, oldest first, or counted in queued by its shape and kind.
 	jobs    map[string]*entry
 	parked  []*entry
 	queued  map[string]int
@@ -92,6 +97,7 @@ func (s *server) run(ctx context.Context, listener *net.UnixListener) error {
 			s.program.upgrade(ctx, "")
 		}
 	}()
+	go s.watchParked(ctx)
 	slots := make(chan struct{}, maxCallers)
 	for {
 		slots <- struct{}{}
@@ -159,26 +165,44 @@ func (s *server) recover(ctx context.Context) error {
 		s.jobs[id] = e
 		s.parked = append(s.parked, e)
 	}
-	slices.SortFunc(s.parked, func(a, b *entry) int { return a.submitted.Compare(b.submitted) })
+	slices.SortFunc(s.parked, bySubmission)
 	s.unpark(ctx)
 	return nil
 }
 
 // hasRoom reports whether one more job may be in the queue. The caller holds mu.
 func (s *server) hasRoom(e *entry, total int) bool {
-	return total < maxQueued && (s.queued[e.shape] < maxCrowdedOfShape || (total < crowdedAt && s.queued[e.shape] < maxQueuedOfShape))
+	switch similar := s.queued[e.shape]; {
+	case similar < maxCrowdedOfShape:
+		return total < maxQueued
+	case s.queued[e.kind] == 0:
+		return total < maxDistinct
+	default:
+		return total < crowdedAt && similar < maxQueuedOfShape
+	}
+}
+
+// count changes the number of queued jobs that are like e. The caller holds mu.
+func (s *server) count(e *entry, n int) {
+	for _, key := range []string{e.shape, e.kind} {
+		if s.queued[key] += n; s.queued[key] == 0 {
+			delete(s.queued, key)
+		}
+	}
 }
 
 // unpark resumes the parked jobs for which there is room. The caller holds mu.
 func (s *server) unpark(ctx context.Context) {
 	total := len(s.jobs) - len(s.parked)
+	var previous *turn
 	s.parked = slices.DeleteFunc(s.parked, func(e *entry) bool {
 		if !s.hasRoom(e, total) {
 			return false
 		}
-		s.queued[e.shape]++
+		s.count(e, 1)
 		total++
-		go s.resume(ctx, e)
+		previous = newTurn(previous)
+		go s.resume(ctx, e, previous)
 		return true
 	})
 }
@@ -198,7 +222,7 @@ func (s *server) admit(o *Order, mayPark bool) (e *entry, parked bool, _ error) 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.jobs[e.id] = e
-	s.queued[e.shape]++ // until leave
+	s.count(e, 1) // until leave
 	return e, parked, nil
 }
 
@@ -206,28 +230,29 @@ func (s *server) admit(o *Order, mayPark bool) (e *entry, parked bool, _ error) 
 func (s *server) leave(ctx context.Context, e *entry, parked bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.queued[e.shape]--; s.queued[e.shape] == 0 {
-		delete(s.queued, e.shape)
-	}
+	s.count(e, -1)
 	if parked {
-		s.parked = append(s.parked, e)
+		i, _ := slices.BinarySearchFunc(s.parked, e, bySubmission)
+		s.parked = slices.Insert(s.parked, i, e)
 	} else {
 		delete(s.jobs, e.id)
 	}
 	s.unpark(ctx)
 }
 
-// resume waits for a stored job.
-func (s *server) resume(ctx context.Context, e *entry) {
-	defer s.leave(ctx, e, false)
+// resume waits for a stored job. Without a turn, it parks the job again once that has its record.
+func (s *server) resume(ctx context.Context, e *entry, t *turn) {
+	defer t.take() // the next job must not pass the earlier ones if this one makes no request
 	// The home may be missing for a while. If it stays so, the next waiter finds the order.
 	for began := time.Now(); time.Since(began) < submit.MissingFor; lifecycle.Pause(ctx, retryInterval) {
 		if o, err := s.dir.load(e.id); err == nil {
-			(&waitingJob{Order: o, server: s, entry: e}).resume(ctx)
+			j := &waitingJob{Order: o, server: s, entry: e, turn: t, park: t == nil}
+			j.leave(ctx, j.resume(ctx))
 			return
 		}
 	}
 	s.stranded.Store(true)
+	s.leave(ctx, e, false)
 }
 
 // serveCall serves one connection. A job that is accepted calls release, and goes on waiting.
@@ -241,6 +266,7 @@ func (s *server) serveCall(ctx context.Context, conn net.Conn, release func()) {
 	if c.Submission == nil {
 		return
 	}
+	s.program.makeWayFor(c.Submission.Allowance)
 	from := newCaller(conn, release)
 	o := &c.Submission.Order
 	from.send(notice{})

@@ -38,7 +38,7 @@ func fill(s *server, count int, gpus int64) (entries []*entry) {
 	for range count {
 		e := entryOf(newOrder(s, 1000+len(s.jobs), gpus))
 		s.jobs[e.id] = e
-		s.queued[e.shape]++
+		s.count(e, 1)
 		entries = append(entries, e)
 	}
 	return entries
@@ -68,7 +68,7 @@ func TestShape(t *testing.T) {
 		"GPUs":      {func(o *Order) { o.Request.Question.GPUs.Count = 1 }, false},
 		"duration":  {func(o *Order) { o.Job.For = 0 }, false},
 		"machines":  {func(o *Order) { o.Machines = o.Machines[1:] }, false},
-		"cluster":   {func(o *Order) { o.Self.Cluster = "other" }, false},
+		"cluster":   {func(o *Order) { o.Connection.Flags = []string{"--endpoint=other"} }, false},
 		"area":      {func(o *Order) { o.Area = "/scratch" }, false},
 	} {
 		o := sampleOrder()
@@ -102,6 +102,24 @@ func TestAdmitParksBeyondTheLimits(t *testing.T) {
 		}
 		if o, err := s.dir.load(e.id); err != nil || o.Queued.IsZero() != c.want {
 			t.Errorf("%+v: got the order %+v, %v; want Queued to be zero exactly if it is parked", c, o, err)
+		}
+	}
+}
+
+// A sweep whose program or directory is missing must not keep other jobs out of the queue.
+func TestJobOfAnotherKindIsNotParked(t *testing.T) {
+	for name, change := range map[string]func(*Order){
+		"directory": func(o *Order) { o.Job.Dir = []byte("/other") },
+		"program":   func(o *Order) { o.Job.Needs.Programs = []submit.Program{{Name: []byte("other")}} },
+	} {
+		s := newServer(t)
+		fill(s, maxQueuedOfShape, 1)
+		for n, want := range []bool{false, true} {
+			o := newOrder(s, n, 1)
+			change(o)
+			if _, got, err := s.admit(o, true); err != nil || got != want {
+				t.Errorf("job %d with another %s: got parked %v, %v; want %v", n, name, got, err, want)
+			}
 		}
 	}
 }
