@@ -66,7 +66,7 @@ func docCommands(lines []string) []docCommand {
 }
 
 // volatileOutput matches the output that differs between runs.
-var volatileOutput = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|\b[0-9a-f]{8}\b|20\d\d-\d\d-\d\d(T[0-9:.]+Z| [0-9:]+)|127\.0\.0\.1:\d+|index \d+, revision \d+|since \d\d:\d\d|  \d+[sm]  +`)
+var volatileOutput = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|\b[0-9a-f]{8}\b|20\d\d-\d\d-\d\d(T[0-9:.]+Z| [0-9:]+)|127\.0\.0\.1:\d+|index \d+, revision \d+|(since|at) \d\d:\d\d|  \d+[sm]  +`)
 
 func same(a, b string) bool {
 	return volatileOutput.ReplaceAllString(a, "…") == volatileOutput.ReplaceAllString(b, "…")
