@@ -19,8 +19,7 @@ import (
 func (l *submitLab) addRemoteMachine(t *testing.T) {
 	t.Helper()
 	l.must(t, ".", `"$FAKE_MACHINE" "$PWD/gpu-2" gpu-2 1; : >hidden
-cat >bin/ssh <<'END'
-#!/bin/sh
+echo '#!/bin/sh' >bin/ssh; cat >>bin/ssh <<'END'
 cd "$HOME"
 if [ -e hang ]; then touch work/hanging; exec sleep 60; fi
 echo 'Authenticated to gpu-2 (via proxy) using "gssapi-with-mic".' >&2

@@ -1,13 +1,13 @@
 package processes
 
 import (
-	"regexp"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
