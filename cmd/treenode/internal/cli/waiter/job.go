@@ -4,21 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"os"
-	"os/user"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
-	"github.com/treenode/treenode/internal/handover"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -55,33 +48,6 @@ type waitingJob struct {
 	reason string // of the wait, as last logged
 }
 
-// submit admits a new job, and waits for it.
-func (j *waitingJob) submit(outer context.Context, s *Submission) {
-	ctx, stop := context.WithCancelCause(outer)
-	defer stop(nil)
-	j.stop, j.confirmed = stop, make(chan struct{})
-	go func(from *caller) {
-		if !<-from.confirmed {
-			stop(errInterrupted)
-		}
-		close(j.confirmed)
-	}(j.caller)
-	j.Submitted, j.Queued = time.Now(), time.Now()
-	c, release, err := j.server.clients.get(outer, &j.Connection)
-	if err == nil {
-		defer release()
-		if err = j.prepare(ctx, c, s); err == nil {
-			err = j.wait(ctx, c, s.Repeated)
-		}
-	}
-	if j.caller != nil {
-		j.reject(s, err, context.Cause(ctx))
-	}
-	if j.entry != nil {
-		j.leave(outer, cmp.Or(context.Cause(ctx), err))
-	}
-}
-
 // leave parks or retires a stored job, given what has ended its wait.
 func (j *waitingJob) leave(ctx context.Context, err error) {
 	parked := errors.Is(err, lifecycle.ErrSuspended)
@@ -93,105 +59,6 @@ func (j *waitingJob) leave(ctx context.Context, err error) {
 		j.server.dir.retire(*j.Order)
 	}
 	j.server.leave(ctx, j.entry, parked)
-}
-
-// reject tells the caller why the job was not submitted.
-func (j *waitingJob) reject(s *Submission, err, cause error) {
-	err = cmp.Or(cause, err, lifecycle.ErrMayHaveStarted)
-	if s.RemoveLog {
-		_ = os.Remove(string(j.Job.Log)) // it is only in the way
-	} else if j.survey.Eligible != nil {
-		j.log("job %s never started: %s", j.Job.ID, lifecycle.ErrorText(err))
-	}
-	j.caller.send(notice{Failure: failureOf(err)})
-}
-
-// prepare finds the machines of a new job, begins its log, and warns of what may go wrong.
-func (j *waitingJob) prepare(ctx context.Context, c *client.Client, s *Submission) (err error) {
-	if pinned := handover.PinnedCluster(c); pinned != "" && pinned != j.Self.Cluster {
-		handover.FollowRestore(c) // the other jobs of this client have not noticed yet
-	}
-	j.warnOfGroups(s.Allowance)
-	j.fleet = j.newFleet(c)
-	j.survey, err = j.fleet.Survey(ctx, j.Request.Question)
-	if err != nil {
-		return err
-	}
-	j.Machines = j.survey.Machines
-	done := submit.UseFiles(j.Area)
-	err = submit.Log(j.Job.Log).Printf("%s", s.Header)
-	done()
-	if err != nil {
-		return fmt.Errorf("the job is not submitted, because its log cannot be written: %w", err)
-	}
-	for _, line := range slices.Concat(j.survey.LeftOut, j.server.changedScripts(j.Scripts)) {
-		j.say(line)
-	}
-	remedy := ". Ask an administrator to run there: sudo loginctl enable-linger " + submit.LoginName()
-	if names := j.survey.Lingers; len(names) > 0 {
-		j.say(lingerText(strings.Join(names, ", ")))
-	}
-	if _, fallback := dirs(); j.server.dir == fallback {
-		j.say(fmt.Sprintf("warning: the job is stored in %s, because ~/.local/state/treenode cannot be made, or others can write in it. "+
-			"After a reboot, it waits until you run \"treenode jobs\" here", fallback))
-	}
-	if submit.EndsAtLogout(ctx) {
-		j.say("warning: systemd ends your processes on this machine when you log out, so jobs that run here end, and others wait until you are back" + remedy)
-	}
-	if names := j.survey.EndsAtLogout; len(names) > 0 {
-		j.say("warning: a job that starts on " + AnyOf(names) + " ends with its login, because of KillUserProcesses=yes" + remedy)
-	}
-	if names := j.survey.Kerberos; len(names) > 0 {
-		j.say("warning: ssh logs in to " + AnyOf(names) + " only with your Kerberos ticket, so the job can't start there once that has expired. " +
-			"Make a key without a passphrase, and run \"ssh-copy-id " + names[0] + "\"")
-	}
-	return nil
-}
-
-// warnOfGroups warns if the waiter lacks one of the caller's groups. It has those with which it was started.
-func (j *waitingJob) warnOfGroups(callers Allowance) {
-	id, lacks := j.server.program.allowance.missingGroup(callers)
-	if !lacks {
-		return
-	}
-	name := strconv.Itoa(id)
-	if group, err := user.LookupGroupId(name); err == nil {
-		name = group.Name
-	}
-	remedy := fmt.Sprintf("Run \"kill %d\", and then \"treenode jobs\"", os.Getpid())
-	if !j.server.program.spawned {
-		remedy = fmt.Sprintf("When no job of yours runs here, ask an administrator to run: sudo systemctl restart user@%d", os.Getuid())
-	}
-	j.say(fmt.Sprintf("warning: your waiter was started without your group %s, so it and the jobs on this machine can't use that group's files. %s", name, remedy))
-}
-
-// AnyOf joins names, as in "a, b or c".
-func AnyOf(names []string) string {
-	last := len(names) - 1
-	if last <= 0 {
-		return strings.Join(names, "")
-	}
-	return strings.Join(names[:last], ", ") + " or " + names[last]
-}
-
-// Waits returns the sentence that tells the user of an accepted job.
-func (o *Order) Waits(machines []string) string {
-	wants := "its resources"
-	if gpus := o.Request.Question.GPUs; gpus != nil && gpus.Count > 0 {
-		wants = render.Count(gpus.Count, "GPU")
-	}
-	return fmt.Sprintf("job %s waits for %s on %s", o.Job.ID, wants, AnyOf(machines))
-}
-
-// accepted describes a job whose waiter has died before it could tell the caller.
-func (o *Order) accepted() *Accepted {
-	var a Accepted
-	for _, m := range o.Machines {
-		if !m.Unfit {
-			a.Machines = append(a.Machines, m.Name)
-		}
-	}
-	return &a
 }
 
 // resume waits for a job that has been accepted before, and returns what has ended the wait.
@@ -322,38 +189,6 @@ func (j *waitingJob) waiting(ctx context.Context, _ wire.Question, status wire.W
 	if reason := status.Cause + status.Reason; reason != j.reason && j.Hindrance == "" {
 		j.reason = reason
 		j.say(search.WaitingText(status))
-	}
-}
-
-// accept stores a new job, and lets "treenode submit" return. It does so once.
-func (j *waitingJob) accept(ctx context.Context, mayPark bool) {
-	if j.caller == nil || j.entry != nil || ctx.Err() != nil {
-		return
-	}
-	var parked bool
-	var err error
-	j.entry, parked, err = j.server.admit(j.Order, mayPark)
-	if err != nil {
-		j.stop(err)
-		return
-	}
-	j.log("%s", j.Waits(j.survey.Eligible))
-	for _, line := range j.survey.LeftOut {
-		j.log("%s", line)
-	}
-	j.caller.send(notice{Accepted: &Accepted{Machines: j.survey.Eligible, LeftOut: j.survey.LeftOut}})
-	select {
-	case <-j.confirmed:
-	case <-time.After(callTimeout): // the caller is stopped, or its reader is slow
-	}
-	if ctx.Err() != nil {
-		return
-	}
-	j.caller.detach()
-	j.caller, j.survey = nil, submit.Survey{}
-	if parked {
-		j.log("waiting behind earlier jobs of yours, before the queue")
-		j.stop(lifecycle.ErrSuspended)
 	}
 }
 

@@ -6,22 +6,19 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
 )
 
-// This file accepts calls, and decides which jobs are in the cluster's queue.
+// This file accepts connections, and decides which jobs are in the cluster's queue.
 //
 // A job in the queue costs a request every few seconds, and the queue has a limit. So of many similar jobs, only the
 // oldest are in it. The others are parked: they have a record and a ticket, and are only on disk until their turn.
@@ -253,99 +250,4 @@ func (s *server) resume(ctx context.Context, e *entry, t *turn) {
 	}
 	s.stranded.Store(true)
 	s.leave(ctx, e, false)
-}
-
-// serveCall serves one connection. A job that is accepted calls release, and goes on waiting.
-func (s *server) serveCall(ctx context.Context, conn net.Conn, release func()) {
-	var c call
-	_ = conn.SetReadDeadline(time.Now().Add(callTimeout)) // Decode reports a closed connection
-	if json.NewDecoder(io.LimitReader(conn, maxCallBytes)).Decode(&c) != nil {
-		return
-	}
-	s.program.upgrade(ctx, c.Program)
-	if c.Submission == nil {
-		return
-	}
-	s.program.makeWayFor(c.Submission.Allowance)
-	from := newCaller(conn, release)
-	o := &c.Submission.Order
-	from.send(notice{})
-	switch earlier := s.find(o.Job.ID); {
-	case o.Format != orderFormat:
-		from.send(notice{Failure: failureOf(errors.New("your waiter is of another version; end the process tn-waiter, and try again"))})
-	case earlier != nil && c.Submission.Repeated:
-		from.send(notice{Accepted: earlier.accepted()})
-	case earlier != nil:
-		from.send(notice{Failure: failureOf(errors.New("another of your jobs has had the same ID; try again"))})
-	default:
-		(&waitingJob{Order: o, server: s, caller: from}).submit(ctx, c.Submission)
-	}
-}
-
-// find returns the order of a job that has been accepted before, or nil.
-func (s *server) find(id string) *Order {
-	defer submit.UseFiles(string(s.dir))()
-	for _, sub := range []string{"", endedDir} {
-		if o, err := readOrder(s.dir.path(sub, id+orderSuffix)); err == nil {
-			return o
-		}
-	}
-	return nil
-}
-
-// changedScripts returns a warning for each script of a new job that waiting jobs have named in another version. It
-// counts each of those jobs once.
-func (s *server) changedScripts(scripts []Script) (warnings []string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, script := range scripts {
-		var ids []string
-		for _, e := range s.jobs {
-			if slices.ContainsFunc(e.scripts, script.supersedes) {
-				ids = append(ids, e.id)
-				e.scripts = nil
-			}
-		}
-		if len(ids) == 0 {
-			continue
-		}
-		who := render.Count(int64(len(ids)), "waiting job")
-		if slices.Sort(ids); len(ids) <= 3 {
-			who += " (" + strings.Join(ids, ", ") + ")"
-		}
-		warnings = append(warnings, fmt.Sprintf("warning: %s has changed since the submission of %s. A job runs the file as it is at "+
-			"its start, so give each its own file, or pass values as arguments", script.Path, who))
-	}
-	return warnings
-}
-
-// confirmation is the byte with which a caller says that the user has the job's ID.
-const confirmation = '.'
-
-// caller is the waiter's end of a submission.
-type caller struct {
-	conn net.Conn
-	// detach closes the connection.
-	detach func()
-	// confirmed gets one value: false if the caller has gone without a confirmation.
-	confirmed chan bool
-}
-
-func newCaller(conn net.Conn, release func()) *caller {
-	c := &caller{conn: conn, detach: release, confirmed: make(chan bool, 1)}
-	_ = conn.SetReadDeadline(time.Time{}) // Read reports a closed connection
-	go func() {
-		b, err := [1]byte{}, error(nil)
-		for err == nil && b[0] != confirmation { // the call ends with a newline
-			_, err = conn.Read(b[:])
-		}
-		c.confirmed <- err == nil || errors.Is(err, net.ErrClosed) // by detach
-	}()
-	return c
-}
-
-// send ignores errors: confirmed tells of a caller that has gone.
-func (c *caller) send(n notice) {
-	_ = c.conn.SetWriteDeadline(time.Now().Add(callTimeout))
-	_ = json.NewEncoder(c.conn).Encode(n)
 }
