@@ -37,6 +37,9 @@ type Spec struct {
 	// entered Waiting after that: the caller must store each offer durably before the offer goes to a machine.
 	Resumed   bool
 	Unsettled *handover.Offer
+	// RejectedFor is how long an accepted job with a record waits for a limit to be raised again, or for its machines to
+	// return to the cluster.
+	RejectedFor time.Duration
 	// label is the job's name if Request does not have it.
 	label string
 	// Offer, if not nil, is the claim to take over. Of Request, only the owner then matters.
@@ -72,7 +75,7 @@ type Events struct {
 	Entered func(State)
 	// Waiting is called every few seconds with what the request waits for.
 	Waiting func(context.Context, wire.Question, wire.Waiting)
-	// Rejected is called while a submitted job outlasts a rejection; see RejectedFor.
+	// Rejected is called while a submitted job outlasts a rejection; see Spec.RejectedFor.
 	Rejected func(error)
 	// Acquired is called just before the command starts.
 	Acquired func(Grant)

@@ -26,8 +26,6 @@ const (
 	revokeTimeout = 5 * time.Second
 	// declinedFor is how long a job stays away from a device that another machine has declined.
 	declinedFor = 30 * time.Second
-	// RejectedFor is how long a submitted job waits for a limit to be raised again, or for its machines to return.
-	RejectedFor = time.Hour
 )
 
 // Fleet is the machines on which a submitted job may start.
@@ -92,7 +90,7 @@ func (r *runner) avoidMachines() error {
 func (r *runner) outlastRejection(ctx context.Context, err error) error {
 	q := &r.queue
 	mayPass := slices.Contains([]wire.Code{wire.CodeNothingFits, wire.CodeLimitExceeded, wire.CodeProviderNotFound}, client.CodeOf(err))
-	if !mayPass || !r.Recorded || !q.accepted || r.remainingWait() == 0 {
+	if !mayPass || r.RejectedFor == 0 || !r.Recorded || !q.accepted || r.remainingWait() == 0 {
 		return r.noRoom(err)
 	}
 	if q.rejected.IsZero() {
@@ -101,7 +99,7 @@ func (r *runner) outlastRejection(ctx context.Context, err error) error {
 	switch record, _, readErr := r.readRecord(ctx); {
 	case record != nil && record.Ended(): // outside the queue, only the record tells of a cancellation
 		return canceledError{&Error{Code: job.CodeLost, Err: errors.New(record.Reason)}}
-	case readErr != nil, time.Since(q.rejected) >= RejectedFor:
+	case readErr != nil, time.Since(q.rejected) >= r.RejectedFor:
 		return r.noRoom(err)
 	}
 	if r.events.Rejected != nil {

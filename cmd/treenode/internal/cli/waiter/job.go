@@ -98,7 +98,7 @@ func (j *waitingJob) wait(ctx context.Context, c *client.Client, resumed bool) e
 	spec := lifecycle.Spec{
 		ID: j.Job.ID, Request: j.Request, Below: j.Request.Question.Below, Fleet: j.fleet, Recorded: j.Recorded, Log: string(j.Job.Log),
 		Resumed: resumed, Unsettled: j.Offer, Lease: j.Job.Lease, For: j.Job.For, Wait: j.Wait, Grace: j.Job.Grace,
-		FixedToken: j.FixedToken, Details: j.Details,
+		FixedToken: j.FixedToken, Details: j.Details, RejectedFor: submit.MissingFor,
 	}
 	if j.Wait > 0 && resumed { // it gets one more chance if its time has run out without a waiter
 		spec.Wait = max(j.Wait-time.Since(j.Queued), min(j.Wait, time.Second))

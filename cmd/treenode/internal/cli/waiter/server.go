@@ -182,7 +182,8 @@ func (s *server) hasRoom(e *entry, total int) bool {
 // count changes the number of queued jobs that are like e. The caller holds mu.
 func (s *server) count(e *entry, n int) {
 	for _, key := range []string{e.shape, e.kind} {
-		if s.queued[key] += n; s.queued[key] == 0 {
+		s.queued[key] += n
+		if s.queued[key] == 0 {
 			delete(s.queued, key)
 		}
 	}
