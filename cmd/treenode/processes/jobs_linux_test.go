@@ -79,7 +79,7 @@ func TestSubmittedJobs(t *testing.T) {
 			done
 			treenode wait sweep
 			treenode jobs sweep | grep -c done`, []string{"ID", "ID", "ID", "3"}},
-		{"unwritable log", `head -c 2000000 /dev/zero >log; ulimit -f 1000
+		{"unwritable log", `head -c 2000000 /dev/zero >log; ulimit -f 1000; export HOME=$PWD # for a waiter with that limit
 			treenode submit --gpus 1 --name full --log log -- true || echo "exit $?"
 			treenode jobs full || true`, []string{"*its log cannot be written*", "exit 1", "*no job*"}},
 		{"cancel", `id=$(treenode submit -q --gpus 1 --lease 6s -- timeout 60 sh -c 'trap "echo saved; exit" TERM; touch started; while sleep 0.05; do :; done; echo saved')

@@ -262,7 +262,8 @@ func TestWaitOutlastsDroppedRecords(t *testing.T) {
 		}
 		s.end("a0000005", "live", wire.JobDone, 0)
 	})
-	s.expect("wait good A0000002 a0000005", 3, "*a0000002 has failed*; in all, 2 done, 1 failed")
+	// The writes hold up a request, which wait may report as an outage first.
+	hasInOrder(t, s.background("wait good A0000002 a0000005").awaitExit(3).output(), "a0000002 has failed", "; in all, 2 done, 1 failed")
 }
 
 func TestWaitWarnsOfAbsentWaiter(t *testing.T) {
