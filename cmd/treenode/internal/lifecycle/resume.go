@@ -16,8 +16,8 @@ import (
 // In one cluster, the record decides: the store starts a job only once. A restored cluster may have forgotten a
 // start, so there only a job without an unsettled offer waits on.
 
-// ErrSuspended, as the cause of a submitted job's context, makes Run return without an outcome, so that a later call
-// can resume the job. Events.Waiting is where a job has nothing to lose by that.
+// ErrSuspended makes Run return without an outcome if it is the cause of a submitted job's context, so that a later
+// call can resume the job. Events.Waiting is where a job has nothing to lose by that.
 var ErrSuspended = errors.New("the job is suspended")
 
 // resume does the work of Preparing for Spec.Resumed.
