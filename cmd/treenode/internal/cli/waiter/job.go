@@ -155,6 +155,7 @@ func (j *waitingJob) setHindrance(text string) {
 
 func (j *waitingJob) entered(ctx context.Context, s lifecycle.State) {
 	if s == lifecycle.Offering {
+		j.turn.pass()
 		j.accept(ctx, false)
 	}
 	if s != lifecycle.Waiting {

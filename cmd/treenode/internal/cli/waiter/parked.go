@@ -15,9 +15,12 @@ import (
 const (
 	// parkedInterval is how often the waiter asks for the records of parked jobs.
 	parkedInterval = 10 * time.Second
-	// turnGap is the time between the first requests of two jobs, and maxTurnWait how long one waits for the others.
-	turnGap     = 20 * time.Millisecond
-	maxTurnWait = 15 * time.Second
+	// A job's turn ends with its claim, or after a gap, because the queue is silent while nothing is free. The first
+	// few jobs get the long gap, which even a busy machine does not need for a request.
+	longTurns         = 6
+	longGap, shortGap = time.Second, 20 * time.Millisecond
+	// maxTurnWait is how long a job waits for the others.
+	maxTurnWait = 20 * time.Second
 )
 
 // A turn makes jobs that are resumed together enter the queue in order. Their tickets are not enough: what is free
@@ -26,26 +29,34 @@ type turn struct {
 	previous <-chan struct{}
 	passed   chan struct{}
 	once     sync.Once
+	number   int
 }
 
 func newTurn(previous *turn) *turn {
 	t := &turn{passed: make(chan struct{})}
 	if previous != nil {
-		t.previous = previous.passed
+		t.previous, t.number = previous.passed, previous.number+1
 	}
 	return t
 }
 
 // take returns when the job may make its first request.
 func (t *turn) take() {
-	if t != nil && t.previous != nil {
+	if t == nil {
+		return
+	}
+	if t.previous != nil {
 		select {
 		case <-t.previous:
 		case <-time.After(maxTurnWait):
 		}
 		t.previous = nil
 	}
-	time.AfterFunc(turnGap, t.pass)
+	gap := shortGap
+	if t.number < longTurns {
+		gap = longGap
+	}
+	time.AfterFunc(gap, t.pass)
 }
 
 func (t *turn) pass() {
