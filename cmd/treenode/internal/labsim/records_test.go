@@ -53,7 +53,9 @@ func (j *labJob) endings() (all []ending) {
 	// A record stays open after the job's end if its outcome was not delivered, or a restore has undone that.
 	mayBeOpen := !j.alive() && !j.mustHaveOutcome()
 	byUser := j.stopAsked || j.released || j.canceled || j.mayBeCanceledByRoles() || (mayBeOpen && j.user.canceledAll.since(j.ended))
-	if byUser || (j.interrupted && !j.killed && j.started.IsZero()) {
+	// A restored record shows a job that has started as waiting, which the removal of its user cancels.
+	removed := j.submission != nil && j.restored() && j.barredSince(j.lab.restoredAt)
+	if byUser || removed || (j.interrupted && !j.killed && j.started.IsZero()) {
 		all = append(all, canceledEnding)
 	}
 	if s := j.submission; s != nil && j.started.IsZero() {
@@ -226,7 +228,9 @@ func (l *lab) compareCancellation(j *labJob) {
 	// Only the leader knows that a waiter without a record is canceled. One with a rejected token hears nothing.
 	recorded := j.submission != nil && j.submission.hasRecord()
 	forgotten := !recorded && l.leadership.absent.since(j.stopAcknowledged) && (!j.running() || j.started.After(j.stopAcknowledged))
-	if !forgotten && (j.running() || !j.barredSince(time.Now())) {
+	// A job from before level 9 cannot tell why its claim is gone if the lease has run out, and claims again.
+	claimedAgain := l.plan.upgrades && j.running() && j.started.Before(l.upgradedAt) && j.lastGranted.After(j.stopAcknowledged)
+	if !forgotten && !claimedAgain && (j.running() || !j.barredSince(time.Now())) {
 		l.differs(durable, allowance{later(j.connectedSince(), j.machine.slow.last()), lease/3 + atOnce}, "%s is still %s, although it was canceled", j, j.state)
 	}
 }

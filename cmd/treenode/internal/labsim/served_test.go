@@ -513,6 +513,9 @@ func (r *request) goesFirst(other *request, e *entry) bool {
 
 // lingers reports whether the queue may still keep a waiter whose client has gone.
 func (r *request) lingers() bool {
+	if r.isAway() && r.job.submission.mayKeepRequestSince(r.job.submission.departed) {
+		return true
+	}
 	goneWaiting := !r.alive() && (len(r.grants) == 0 || !r.refused.IsZero() || r.heard.After(r.lastGranted))
 	return goneWaiting && (time.Since(r.ended) < poll+absence+atOnce || r.connectedSince().After(time.Now().Add(-absence)))
 }
