@@ -527,6 +527,7 @@ func (l *lab) compareEnd(j *labJob, renewal allowance) {
 			lag.length += l.uncertainty(l.realTime(c.created))
 			l.differs(freed, lag, "%s does not stop, and still has its claim", j)
 		}
+	case j.submission != nil && j.limit > 0 && j.started.Sub(l.realTime(c.created)) > j.limit: // its offer outlasted its --for
 	case c.hold.Backfill && c.hold.Grace > 0 && len(j.holder().ends) == 1 && now.After(l.latestDeclaredEnd(c)):
 		l.differs(served, allowance{j.connectedSince(), atOnce}, "%s got in by backfill, and runs beyond its declared end", j)
 	}
