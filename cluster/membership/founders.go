@@ -30,11 +30,10 @@ func (m *Membership) founderCount() int { return max(m.BootstrapExpect, len(m.Jo
 
 // revokeExemption removes an exemption from the join token requirement. The caller
 // must be the leader and hold the gate's lock.
-func (m *Membership) revokeExemption(ctx context.Context, id string) {
+func (m *Membership) revokeExemption(ctx context.Context, id string) error {
 	if _, found := m.Replica.View().JoinToken(id); !found {
-		return
+		return nil
 	}
-	if _, err := m.proposeJoinToken(ctx, joinTokenRequest{Op: fsm.JoinTokenRevoke, Token: fsm.JoinToken{ID: id}}); err != nil {
-		m.Log.Warn("cannot revoke a temporary exemption from join tokens; a node may still join without a token for a few days", "note", id, "reason", err)
-	}
+	_, err := m.proposeJoinToken(ctx, joinTokenRequest{Op: fsm.JoinTokenRevoke, Token: fsm.JoinToken{ID: id}})
+	return err
 }

@@ -113,7 +113,8 @@ func (m *Membership) admit(ctx context.Context, j joinRequest, authorized bool) 
 		return err
 	}
 	if isNew && len(servers)+1 >= m.founderCount() {
-		m.revokeExemption(ctx, fsm.FoundersID)
+		// After an error the node asks again, and is a member. The exemption admits nobody to a complete cluster.
+		return m.revokeExemption(ctx, fsm.FoundersID)
 	}
 	return nil
 }

@@ -26,10 +26,11 @@ import (
 type fakeCluster struct {
 	Replica
 	Others
-	machine *fsm.Machine
-	index   uint64
-	servers []raft.Server
-	nodes   map[string]peer.Hello // reachable nodes, by address
+	machine  *fsm.Machine
+	index    uint64
+	servers  []raft.Server
+	nodes    map[string]peer.Hello // reachable nodes, by address
+	stampErr error
 }
 
 var leaderTerm = &replica.Term{Number: 1}
@@ -41,9 +42,9 @@ func (*fakeCluster) Stopped() <-chan struct{}             { return nil }
 func (*fakeCluster) Usable() error                        { return nil }
 func (*fakeCluster) LastIndex() uint64                    { return 0 }
 func (*fakeCluster) IsSelf(s raft.Server) bool            { return s.ID == "n1@a" }
-func (*fakeCluster) Stamp() (tree.Time, error)            { return 1, nil }
 func (*fakeCluster) AllRead(context.Context, int) error   { return nil }
 
+func (w *fakeCluster) Stamp() (tree.Time, error)          { return 1, w.stampErr }
 func (w *fakeCluster) View() *fsm.View                    { return w.machine.View() }
 func (w *fakeCluster) Servers() ([]raft.Server, error)    { return w.servers, nil }
 func (w *fakeCluster) Configured() ([]raft.Server, error) { return w.servers, nil }
@@ -164,5 +165,24 @@ func TestRemoveMemberKeepsMajority(t *testing.T) {
 		if errs.CodeIn(err) != c.want || err != nil && !strings.Contains(err.Error(), "Start n3 first") {
 			t.Errorf("%q is down, %s is removed: %v", c.down, c.remove, err)
 		}
+	}
+}
+
+// A node that is removed while it still has an exemption could join again without a token.
+func TestRemovalFailsIfExemptionStays(t *testing.T) {
+	t.Parallel()
+	w, m := newLeader(t, "n1", "n2", "n3")
+	w.servers[2].Suffrage = raft.Nonvoter
+	exemption := fsm.JoinToken{ID: fsm.ReturnID("n3"), Hash: [sha256.Size]byte{1}, Node: "n3", Expires: 1 << 40}
+	if _, err := w.Append(fsm.EncodeJoinToken(1, fsm.JoinTokenChange{Op: fsm.JoinTokenMake, Token: exemption}))(); err != nil {
+		t.Fatal(err)
+	}
+	w.stampErr = errors.New("the time is unknown")
+	if err := m.removeMember(t.Context(), "n3"); !errors.Is(err, w.stampErr) || len(w.servers) != 3 {
+		t.Errorf("got %v and %d members, want %v and 3", err, len(w.servers), w.stampErr)
+	}
+	w.stampErr = nil
+	if err := m.removeMember(t.Context(), "n3"); err != nil || m.hasExemption(exemption.ID) {
+		t.Errorf("got %v and the exemption %t, want neither", err, m.hasExemption(exemption.ID))
 	}
 }

@@ -70,8 +70,12 @@ func (m *Membership) removeMember(ctx context.Context, id string) error {
 		}
 	}
 	m.Log.Info("removing a member", "server", s.ID)
-	m.revokeExemption(ctx, fsm.FoundersID)
-	m.revokeExemption(ctx, fsm.ReturnID(peer.NodeOf(string(s.ID))))
+	// With either exemption, the removed node could join again without a token.
+	for _, exemption := range []string{fsm.FoundersID, fsm.ReturnID(peer.NodeOf(string(s.ID)))} {
+		if err := m.revokeExemption(ctx, exemption); err != nil {
+			return err
+		}
+	}
 	c, err := m.replacements()
 	if err != nil {
 		return err
