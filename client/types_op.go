@@ -50,6 +50,7 @@ type Txn = wire.Txn
 //	SetUserLimit        *SetUserLimit
 //	SetDetails          *SetDetails
 //	HandOver            *HandOver
+//	SubmitJob           *JobSpec
 //	StartJob            *StartJob
 //	EndJob              *EndJob
 type Op = wire.Op

@@ -37,6 +37,10 @@ const (
 //	Log           string
 //	Command       string
 //	Wants         string
+//	After         string
+//	MaxRunning    int64
+//	Held          bool
+//	RetriedAs     string
 //	Position      int64
 //	ExpectedStart *time.Time
 //	SubmittedAt   time.Time
@@ -54,12 +58,14 @@ type Job = wire.Job
 type JobSelection = wire.JobSelection
 
 // JobQuery is a JobSelection for Client.Jobs. Since leaves out the jobs that ended earlier. Group counts a
-// user's jobs of one name instead of listing them, if there are more than five.
+// user's jobs of one name instead of listing them, if there are more than five, with those before Since. Active leaves
+// out the jobs that wait before the queue.
 //
 //	JobSelection
-//	Since time.Time
-//	Group bool
-//	Limit int64
+//	Since  time.Time
+//	Group  bool
+//	Active bool
+//	Limit  int64
 type JobQuery = wire.JobQuery
 
 // JobList lists jobs in the order of their submission. Unknown has the IDs and names that select none.
@@ -95,15 +101,18 @@ type CanceledJobs = wire.CanceledJobs
 
 // JobSpec is what a job's owner says about it. ID is eight hexadecimal digits.
 //
-//	ID      string
-//	Name    string
-//	Project string
-//	User    string
-//	Login   string
-//	Host    string
-//	Command string
-//	Wants   string
-//	Log     string
+//	ID         string
+//	Name       string
+//	Project    string
+//	User       string
+//	Login      string
+//	Host       string
+//	Command    string
+//	Wants      string
+//	Log        string
+//	After      string
+//	MaxRunning int64
+//	RetryOf    string
 type JobSpec = wire.JobSpec
 
 // StartJob records that a waiting job starts with a leased claim. It fails with CodeCanceled if the job no

@@ -80,6 +80,7 @@ func goldenOps() []tree.Op {
 	traits, none := []string{"CUSTOM_FAST", "HW_CPU_X86_AVX"}, []tree.UUID(nil)
 	job := tree.JobSpec{
 		ID: 0xee000000, Project: "ml", User: "ann", Name: "sweep", Login: "eva", Host: "login-1", Command: "python train.py", Wants: "PGPU=1", Log: "/home/eva/1.log",
+		After: "prepare", MaxRunning: 8,
 	}
 	return []tree.Op{
 		tree.CreateProvider{UUID: uuid(1), Name: "host", Parent: ref(2, "rack")},
@@ -136,7 +137,7 @@ func goldenOps() []tree.Op {
 		tree.AdoptClaims{User: "ann", Consumers: []tree.UUID{uuid(20), uuid(21)}},
 		tree.SetLastSeen{Claims: []tree.LastSeen{{Consumer: uuid(20), At: start}}},
 		tree.HandOver{Consumer: uuid(20), From: 7, To: 1<<52 + 1},
-		tree.SubmitJob{Job: job},
+		tree.SubmitJob{Job: job, RetryOf: 5},
 		tree.StartJob{Job: job, Consumer: uuid(20), Machine: "gpu-1"},
 		tree.EndJob{Job: job, Consumer: uuid(20), Machine: "gpu-1", State: tree.JobFailed, ExitCode: 137, Reason: "no memory", Waited: 1, Ran: 3_600_000_000, Ago: 300},
 		tree.CancelJobs{By: "ann", Jobs: []tree.JobID{job.ID, 1}, Claims: []tree.CanceledClaim{{Consumer: uuid(20), Release: true}, {Consumer: uuid(21)}}},

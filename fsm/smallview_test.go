@@ -255,7 +255,7 @@ func smallViewWithRecords(t testing.TB) *View {
 		ID: tree.JobOf(uuid(900)), Project: "ml", User: "ann", Name: "sweep", Login: "eva", Host: "login-1", Command: "python", Wants: "PGPU=1", Log: "/1.log",
 	}
 	state, _, err := v.Tree.WithRules(tree.RulesSeventh).Apply(start+8, tree.Txn{Ops: []tree.Op{
-		tree.SubmitJob{Job: tree.JobSpec{ID: 1}},
+		tree.SubmitJob{Job: tree.JobSpec{ID: 1, After: "prepare", MaxRunning: 8}},
 		tree.EndJob{
 			Job: tree.JobSpec{ID: 2}, Consumer: tree.UUID{3: 2}, Machine: "gpu-2", State: tree.JobFailed, ExitCode: 137, Reason: "no memory", Waited: 3, Ran: 2, Ago: 1,
 		},

@@ -80,6 +80,8 @@ func (c *codec) jobSpec(j *tree.JobSpec) {
 	c.string(&j.Command)
 	c.string(&j.Wants)
 	c.string(&j.Log)
+	c.string(&j.After)
+	c.uint32(&j.MaxRunning)
 }
 
 func (c *codec) job(j *tree.Job) {
@@ -93,9 +95,13 @@ func (c *codec) job(j *tree.Job) {
 	c.time(&j.Started)
 	c.time(&j.Ended)
 	c.uint64(&j.EndNumber)
+	c.jobID(&j.RetriedAs)
 }
 
-func (c *codec) submitJob(o *tree.SubmitJob) { c.jobSpec(&o.Job) }
+func (c *codec) submitJob(o *tree.SubmitJob) {
+	c.jobSpec(&o.Job)
+	c.jobID(&o.RetryOf)
+}
 
 func (c *codec) startJob(o *tree.StartJob) {
 	c.jobSpec(&o.Job)

@@ -85,7 +85,7 @@ var faultCases = []struct {
 		claimOp(absent, alloc("numa1", "VCPU", 1)), lease(absent, 30), EndHolds{[]EndedHold{{testUUID(absent), 2}}}, Resume{testUUID(absent)},
 		HandOver{testUUID(absent), 2, 100},
 	}},
-	{"run a job", append(leasedJob(), SubmitJob{train}, startTrain, CancelJobs{By: "ann", Jobs: []JobID{train.ID}}, endTrain(JobDone), Release{[]UUID{job}})},
+	{"run a job", append(leasedJob(), SubmitJob{Job: train}, startTrain, CancelJobs{By: "ann", Jobs: []JobID{train.ID}}, endTrain(JobDone), Release{[]UUID{job}})},
 	{"all that a machine needs", []Op{
 		CreateResourceClass{"CUSTOM_GPU"}, CreateTrait{"CUSTOM_X"},
 		create(9, "x", "numa1"), setInventories("x", inv("CUSTOM_GPU", 4)),

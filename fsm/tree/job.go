@@ -1,6 +1,7 @@
 package tree
 
 import (
+	"cmp"
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
@@ -60,11 +61,13 @@ func (s JobState) Ended() bool { return s >= JobDone }
 
 // The limits of records.
 const (
-	maxUnfinishedJobsOfProject = 10_000
+	// One person's largest sweep leaves room for the rest of the project.
+	maxUnfinishedJobsOfPerson  = 10_000
+	maxUnfinishedJobsOfProject = 25_000
 	maxUnfinishedJobs          = 50_000
 	// maxEndedJobs is how many ended records are kept. The one that ended first is dropped first.
 	maxEndedJobs = 50_000
-	// maxJobTextBytes limits the path of a log and a reason.
+	// maxJobTextBytes limits the path of a log, a reason, and JobSpec.After.
 	maxJobTextBytes = 1024
 )
 
@@ -81,7 +84,13 @@ type JobSpec struct {
 	Wants string
 	// Log is the path of its output.
 	Log string
+	// After and MaxRunning tell people what the job waits for before the queue. The store does not enforce them.
+	After      string
+	MaxRunning uint32
 }
+
+// personKey identifies the job's user or, if it has none, its login name, within its project.
+func (j *JobSpec) personKey() string { return j.Project + "\x00" + cmp.Or(j.User, j.Login) }
 
 // Job is the record of a job.
 type Job struct {
@@ -97,6 +106,8 @@ type Job struct {
 	Submitted, Started, Ended Time
 	// EndNumber counts the ends of all jobs, up to and including this one's.
 	EndNumber uint64
+	// RetriedAs is the job that has been submitted in place of this one, or 0.
+	RetriedAs JobID
 }
 
 // JobTotals counts, by state, how often a job has ever ended. A lost job whose outcome arrives counts twice.
@@ -116,8 +127,9 @@ type jobTables struct {
 	cancellations table[UUID, string] // who has canceled, by consumer
 
 	// Indexes.
-	endedJobs      table[uint64, JobID] // by EndNumber
-	unfinishedJobs table[string, int]   // by project
+	endedJobs table[uint64, JobID] // by EndNumber
+	// unfinishedJobs counts each job twice: for its project, and for its personKey.
+	unfinishedJobs table[string, int]
 }
 
 func newJobTables() jobTables {
@@ -157,7 +169,7 @@ func (j *JobSpec) check(prefix string) *Error {
 			return e
 		}
 	}
-	return checkJobText(prefix+"log", j.Log, maxJobTextBytes)
+	return cmp.Or(checkJobText(prefix+"log", j.Log, maxJobTextBytes), checkJobText(prefix+"after", j.After, maxJobTextBytes))
 }
 
 // indexJob adds a record to the indexes if sign is 1, and removes it if sign is -1.
@@ -170,10 +182,12 @@ func (t *jobTables) indexJob(j *Job, sign int) {
 		t.endedJobs.delete(j.EndNumber)
 		return
 	}
-	if n, _ := t.unfinishedJobs.get(j.Project); n+sign == 0 {
-		t.unfinishedJobs.delete(j.Project)
-	} else {
-		t.unfinishedJobs.set(j.Project, n+sign)
+	for _, key := range [...]string{j.Project, j.personKey()} {
+		if n, _ := t.unfinishedJobs.get(key); n+sign == 0 {
+			t.unfinishedJobs.delete(key)
+		} else {
+			t.unfinishedJobs.set(key, n+sign)
+		}
 	}
 }
 
@@ -286,8 +300,8 @@ func (s *State) checkJobs() error {
 		unfinished += n
 		return true
 	})
-	if ended != s.endedJobs.len() || ended+unfinished != s.jobs.len() {
-		return fmt.Errorf("the indexes have %d ended and %d unfinished jobs, but %d of %d have ended", s.endedJobs.len(), unfinished, ended, s.jobs.len())
+	if ended != s.endedJobs.len() || unfinished != 2*(s.jobs.len()-ended) {
+		return fmt.Errorf("the indexes have %d ended and %d unfinished jobs, but %d of %d have ended", s.endedJobs.len(), unfinished/2, ended, s.jobs.len())
 	}
 	for r := range s.CancellationRecords() {
 		if _, exists := s.consumer(r.Consumer); !exists || r.By == "" {

@@ -8,6 +8,8 @@ import (
 // SubmitJob adds the record of a waiting job. It is rejected with CodeConflict if the ID is taken.
 type SubmitJob struct {
 	Job JobSpec
+	// RetryOf, if not 0, is the job that this one replaces. A job can be replaced once.
+	RetryOf JobID
 }
 
 // Kind implements Op.
@@ -15,7 +17,12 @@ func (SubmitJob) Kind() string { return "submit_job" }
 
 func (SubmitJob) action() string { return writeConsumers }
 
-func (o SubmitJob) targets(visit visitor) { visit.job(o.Job.ID) }
+func (o SubmitJob) targets(visit visitor) {
+	visit.job(o.Job.ID)
+	if o.RetryOf != 0 {
+		visit.job(o.RetryOf)
+	}
+}
 
 func (o SubmitJob) summary() string { return o.Job.ID.String() }
 
@@ -27,13 +34,38 @@ func (o SubmitJob) apply(d *draft) error {
 	if e != nil {
 		return e
 	}
-	if n, _ := d.unfinishedJobs.get(j.Project); n >= maxUnfinishedJobsOfProject {
-		return reject(CodeTooManyJobs, "the project has %d submitted jobs that wait or run, which is the limit; wait for some, or cancel them", n)
+	ofPerson, _ := d.unfinishedJobs.get(j.personKey())
+	ofProject, _ := d.unfinishedJobs.get(j.Project)
+	switch {
+	case ofPerson >= maxUnfinishedJobsOfPerson:
+		return tooManyJobs("a user", maxUnfinishedJobsOfPerson)
+	case ofProject >= maxUnfinishedJobsOfProject:
+		return tooManyJobs("a project", maxUnfinishedJobsOfProject)
+	case d.numUnfinishedJobs() >= maxUnfinishedJobs:
+		return tooManyJobs("the cluster", maxUnfinishedJobs)
 	}
-	if n := d.numUnfinishedJobs(); n >= maxUnfinishedJobs {
-		return reject(CodeTooManyJobs, "the cluster has %d submitted jobs that wait or run, which is the limit; wait for some, or cancel them", n)
+	if err := o.markRetried(d); err != nil {
+		return err
 	}
 	return d.putJob(&j)
+}
+
+func tooManyJobs(who string, limit int) *Error {
+	return reject(CodeTooManyJobs, "%s can have at most %d submitted jobs that wait or run; submit fewer, wait for some, or cancel them", who, limit)
+}
+
+// markRetried notes the new job in the record of the one that it replaces, unless that has been dropped.
+func (o SubmitJob) markRetried(d *draft) error {
+	old, ok := d.jobs.get(o.RetryOf)
+	switch {
+	case !ok || o.RetryOf == 0:
+		return nil
+	case old.RetriedAs != 0:
+		return invalid("retry_of", "job %s has been retried before, as %s", old.ID, old.RetriedAs)
+	}
+	next := *old
+	next.RetriedAs = o.Job.ID
+	return d.putJob(&next)
 }
 
 // newJob returns a waiting record with the owner that a new claim of the caller would get.

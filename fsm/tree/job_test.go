@@ -25,7 +25,7 @@ func endTrain(state JobState) EndJob {
 // waitingJob returns a state in which train waits, and has a claim to start with.
 func waitingJob(t *testing.T) *State {
 	t.Helper()
-	return mustApply(t, sample(t).WithRules(RulesSeventh), append(leasedJob(), SubmitJob{train})...)
+	return mustApply(t, sample(t).WithRules(RulesSeventh), append(leasedJob(), SubmitJob{Job: train})...)
 }
 
 // forgetExpired lets another lease run out a week later, which drops the older records of expired leases.
@@ -145,9 +145,9 @@ func TestInvalidJobOps(t *testing.T) {
 		op   Op
 		want Code
 	}{
-		"a taken ID":             {SubmitJob{train}, CodeConflict},
-		"a long path":            {SubmitJob{JobSpec{ID: 1, Log: strings.Repeat("x", maxJobTextBytes+1)}}, CodeInvalid},
-		"a NUL":                  {SubmitJob{JobSpec{ID: 1, Command: "a\x00"}}, CodeInvalid},
+		"a taken ID":             {SubmitJob{Job: train}, CodeConflict},
+		"a long path":            {SubmitJob{Job: JobSpec{ID: 1, Log: strings.Repeat("x", maxJobTextBytes+1)}}, CodeInvalid},
+		"a NUL":                  {SubmitJob{Job: JobSpec{ID: 1, Command: "a\x00"}}, CodeInvalid},
 		"another job's claim":    {StartJob{JobSpec{ID: 1}, job, "host"}, CodeInvalid},
 		"a claim without lease":  {StartJob{train, testUUID(guest), "host"}, CodeConsumerNotFound},
 		"an end as lost":         {endTrain(JobLost), CodeInvalid},
@@ -188,7 +188,7 @@ func TestJobTimes(t *testing.T) {
 }
 
 func TestRenumberedKeepsJobs(t *testing.T) {
-	s := mustApply(t, waitingJob(t), startTrain, cancelTrain, SubmitJob{JobSpec{ID: 1}}, EndJob{Job: JobSpec{ID: 2}, State: JobCanceled})
+	s := mustApply(t, waitingJob(t), startTrain, cancelTrain, SubmitJob{Job: JobSpec{ID: 1}}, EndJob{Job: JobSpec{ID: 2}, State: JobCanceled})
 	restored, err := s.Renumbered(s.Revision(), func(_ string, g Generation) uint64 { return g.Generation })
 	if err != nil {
 		t.Fatal(err)
@@ -198,25 +198,40 @@ func TestRenumberedKeepsJobs(t *testing.T) {
 }
 
 func TestLimitsOfUnfinishedJobs(t *testing.T) {
-	submit := func(id int, project string) SubmitJob { return SubmitJob{JobSpec{ID: JobID(id), Project: project}} } //nolint:gosec // small numbers
+	submit := func(id int, project, user string) SubmitJob {
+		return SubmitJob{Job: JobSpec{ID: JobID(id), Project: project, User: user}} //nolint:gosec // small numbers
+	}
 	var ops []Op
 	for id := range 50_000 {
-		ops = append(ops, submit(id, fmt.Sprint("p", id/10_000)))
+		ops = append(ops, submit(id, fmt.Sprint("p", id/25_000), fmt.Sprint("u", id/10_000)))
 	}
 	code := func(s *State, ops ...Op) Code {
 		_, code := applyChecked(t, s, Txn{Ops: ops})
 		return code
 	}
-	one, cancel := mustApply(t, New(), ops[:10_000]...), CancelJobs{By: "ann", Jobs: []JobID{7}}
-	equal(t, "beyond the project's limit", code(one, submit(50_000, "p0")), CodeTooManyJobs)
-	equal(t, "after one has ended", code(one, cancel, submit(50_000, "p0")), 0)
-	all := mustApply(t, one, ops[10_000:]...)
-	equal(t, "beyond the cluster's limit", code(all, submit(50_000, "other")), CodeTooManyJobs)
-	equal(t, "after one has ended in another project", code(all, cancel, submit(50_000, "other")), 0)
+	user, cancel := mustApply(t, New(), ops[:10_000]...), CancelJobs{By: "ann", Jobs: []JobID{7}}
+	equal(t, "beyond the user's limit", code(user, submit(50_000, "p0", "u0")), CodeTooManyJobs)
+	equal(t, "another user of the project", code(user, submit(50_000, "p0", "other")), 0)
+	equal(t, "after one has ended", code(user, cancel, submit(50_000, "p0", "u0")), 0)
+	project := mustApply(t, user, ops[10_000:25_000]...)
+	equal(t, "beyond the project's limit", code(project, submit(50_000, "p0", "other")), CodeTooManyJobs)
+	all := mustApply(t, project, ops[25_000:]...)
+	equal(t, "beyond the cluster's limit", code(all, submit(50_000, "other", "")), CodeTooManyJobs)
+	equal(t, "after one has ended in another project", code(all, cancel, submit(50_000, "other", "")), 0)
+}
+
+func TestJobIsRetriedOnce(t *testing.T) {
+	s := mustApply(t, New(), EndJob{Job: JobSpec{ID: 1}, State: JobCanceled}, SubmitJob{Job: JobSpec{ID: 2}, RetryOf: 1})
+	old, _ := s.Job(1)
+	equal(t, "the job that has replaced it", old.RetriedAs, 2)
+	_, code := applyChecked(t, s, Txn{Ops: []Op{SubmitJob{Job: JobSpec{ID: 3}, RetryOf: 1}}})
+	equal(t, "a second retry", code, CodeInvalid)
+	_, code = applyChecked(t, s, Txn{Ops: []Op{SubmitJob{Job: JobSpec{ID: 3}, RetryOf: 9}}})
+	equal(t, "the retry of a job whose record is gone", code, 0)
 }
 
 func TestFirstEndedJobIsDropped(t *testing.T) {
-	ops := []Op{SubmitJob{JobSpec{ID: 0}}}
+	ops := []Op{SubmitJob{Job: JobSpec{ID: 0}}}
 	for id := JobID(50_000); id > 0; id-- {
 		ops = append(ops, EndJob{Job: JobSpec{ID: id}, State: JobCanceled, Ago: 50_000 - int64(id)}) // neither ID nor time is in log order
 	}
@@ -254,8 +269,8 @@ func TestJobRights(t *testing.T) {
 		op      Op
 		allowed []*Caller
 	}{
-		{"submit", waiting, SubmitJob{other}, []*Caller{owner, colleague, member, outsider, admin}},
-		{"submit in the owner's name", waiting, SubmitJob{JobSpec{ID: 1, Project: "project", User: "user"}}, []*Caller{owner, admin}},
+		{"submit", waiting, SubmitJob{Job: other}, []*Caller{owner, colleague, member, outsider, admin}},
+		{"submit in the owner's name", waiting, SubmitJob{Job: JobSpec{ID: 1, Project: "project", User: "user"}}, []*Caller{owner, admin}},
 		{"end a job without a record", waiting, EndJob{Job: other, State: JobCanceled}, []*Caller{owner, colleague, member, outsider, admin}},
 		{"start", waiting, startTrain, []*Caller{owner, member, admin}},
 		{"cancel a waiting job", waiting, cancelTrain, []*Caller{owner, member, admin}},
@@ -266,7 +281,7 @@ func TestJobRights(t *testing.T) {
 		{"end it after a revocation", mustApply(t, running, revoke), endTrain(JobDone), []*Caller{owner, revoked, member, admin}},
 		{"end it after its user's removal", mustApply(t, expire(t, running), RemoveUser{Name: "user"}), endTrain(JobDone), []*Caller{owner, revoked, member, admin}},
 		{"end one that started after a revocation", startedLater, endTrain(JobDone), []*Caller{member, admin}},
-		{"submit after a revocation", startedLater, SubmitJob{other}, []*Caller{colleague, member, outsider, admin}},
+		{"submit after a revocation", startedLater, SubmitJob{Job: other}, []*Caller{colleague, member, outsider, admin}},
 	} {
 		want := map[*Caller]bool{}
 		for _, caller := range c.allowed {
@@ -279,7 +294,7 @@ func TestJobRights(t *testing.T) {
 			}
 		}
 	}
-	s, _ := applyChecked(t, running, Txn{Ops: []Op{SubmitJob{other}, Release{[]UUID{job}}}, Caller: member})
+	s, _ := applyChecked(t, running, Txn{Ops: []Op{SubmitJob{Job: other}, Release{[]UUID{job}}}, Caller: member})
 	j, _ := s.Job(other.ID)
 	equal(t, "the owner of a new record", j.Project+" "+j.User, "project bob")
 	equal(t, "after a member's release", outcome(s), "canceled, its claim was released by bob")

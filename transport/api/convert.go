@@ -230,6 +230,8 @@ func convertOp(ids uuidSource, o *wire.Op) (tree.Op, *wire.Error) {
 		return convertUserLimit(*o.SetUserLimit)
 	case o.HandOver != nil:
 		return convertHandOver(*o.HandOver)
+	case o.SubmitJob != nil:
+		return convertSubmitJob(*o.SubmitJob)
 	case o.StartJob != nil:
 		return convertStartJob(*o.StartJob)
 	case o.EndJob != nil:

@@ -119,7 +119,9 @@ func TestEveryOperationConverts(t *testing.T) {
 		var o wire.Op
 		v := reflect.ValueOf(&o).Elem().FieldByIndex(f.index)
 		v.Set(reflect.New(v.Type().Elem()))
-		if o.StartJob != nil {
+		if o.SubmitJob != nil {
+			o.SubmitJob.ID = "c0000000"
+		} else if o.StartJob != nil {
 			o.StartJob.Job.ID, o.StartJob.Consumer = "c0000000", claimID(1)
 		} else if o.EndJob != nil {
 			o.EndJob.Job.ID, o.EndJob.State = "c0000000", wire.JobDone

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/treenode/treenode/cluster"
@@ -20,7 +21,7 @@ const jobEntryBytes = 1024
 // jobRoutes list, submit and cancel jobs. A job starts and ends by operations of a transaction.
 func jobRoutes() []route {
 	return []route{
-		readRoute("/v1/jobs", wire.JobList{}, (*call).listJobs, "job", "user", "mine", "login", "state", "since", "group", "limit").orHolds(),
+		readRoute("/v1/jobs", wire.JobList{}, (*call).listJobs, "job", "user", "mine", "login", "state", "since", "group", "active", "limit").orHolds(),
 		{method: http.MethodPost, path: "/v1/jobs/search", reads: true, body: wire.JobQuery{}, response: wire.JobList{}, serve: (*call).searchJobs, allowsHolds: true},
 		writeRoute(http.MethodPost, "/v1/jobs", wire.JobSpec{}, (*call).submitJob).orHolds(),
 		{method: http.MethodPost, path: "/v1/jobs/cancel", audited: true, body: wire.JobSelection{}, response: wire.CanceledJobs{}, serve: (*call).cancelJobs, allowsHolds: true},
@@ -45,6 +46,10 @@ func (c *call) listJobs() (response, error) {
 		return response{}, err
 	}
 	q.Group, err = c.boolParam("group")
+	if err != nil {
+		return response{}, err
+	}
+	q.Active, err = c.boolParam("active")
 	if err != nil {
 		return response{}, err
 	}
@@ -174,6 +179,9 @@ func (c *call) respondWithJobs(q wire.JobQuery) (response, error) {
 	found, err := c.findJobs(q.JobSelection, since)
 	if err != nil {
 		return response{}, err
+	}
+	if q.Active {
+		found.entries = slices.DeleteFunc(found.entries, func(e joblist.Entry) bool { return e.State == tree.JobWaiting && e.Queued == nil && !e.Starting })
 	}
 	resp := wire.JobList{State: stateOf(found.view), Now: timeOf(found.Now), Unknown: found.unknown, Incomplete: found.Incomplete}
 	for i := range found.entries {

@@ -29,14 +29,23 @@ func (c *call) submitJob() (response, error) {
 	if err := c.decode(&body); err != nil {
 		return response{}, err
 	}
-	spec, rejected := convertJobSpec(body)
+	op, rejected := convertSubmitJob(body)
 	if rejected != nil {
 		return response{}, rejected
 	}
 	if err := c.requireRecords(wire.CodeNotFound); err != nil {
 		return response{}, err
 	}
-	return c.mutateTreeOp(tree.SubmitJob{Job: spec})
+	return c.mutateTreeOp(op)
+}
+
+func convertSubmitJob(j wire.JobSpec) (tree.Op, *wire.Error) {
+	spec, err := convertJobSpec(j)
+	retryOf, ok := tree.ParseJobID(j.RetryOf)
+	if !ok && j.RetryOf != "" {
+		return nil, reject(wire.CodeInvalid, "retry_of", "%q is not eight hexadecimal digits", excerpt(j.RetryOf))
+	}
+	return tree.SubmitJob{Job: spec, RetryOf: retryOf}, err
 }
 
 func convertJobSpec(j wire.JobSpec) (tree.JobSpec, *wire.Error) {
@@ -44,7 +53,13 @@ func convertJobSpec(j wire.JobSpec) (tree.JobSpec, *wire.Error) {
 	if !ok {
 		return tree.JobSpec{}, reject(wire.CodeInvalid, "id", "%q is not eight hexadecimal digits", excerpt(j.ID))
 	}
-	return tree.JobSpec{ID: id, Project: j.Project, User: j.User, Name: j.Name, Login: j.Login, Host: j.Host, Command: j.Command, Wants: j.Wants, Log: j.Log}, nil
+	if j.MaxRunning < 0 || j.MaxRunning > math.MaxInt32 {
+		return tree.JobSpec{}, reject(wire.CodeInvalid, "max_running", "the number must be from 0 to %d", math.MaxInt32)
+	}
+	return tree.JobSpec{
+		ID: id, Project: j.Project, User: j.User, Name: j.Name, Login: j.Login, Host: j.Host, Command: j.Command, Wants: j.Wants, Log: j.Log,
+		After: j.After, MaxRunning: uint32(j.MaxRunning),
+	}, nil
 }
 
 func convertStartJob(o wire.StartJob) (tree.Op, *wire.Error) {
@@ -80,7 +95,7 @@ func convertEndJob(o wire.EndJob) (tree.Op, *wire.Error) {
 
 // requireRecordsFor rejects a transaction that changes records while old members are present.
 func (c *call) requireRecordsFor(t wire.Txn) error {
-	if !slices.ContainsFunc(t.Ops, func(op wire.Op) bool { return op.StartJob != nil || op.EndJob != nil }) {
+	if !slices.ContainsFunc(t.Ops, func(op wire.Op) bool { return op.SubmitJob != nil || op.StartJob != nil || op.EndJob != nil }) {
 		return nil
 	}
 	return c.requireRecords(wire.CodeInvalid)

@@ -41,6 +41,12 @@ type Job struct {
 	// Command is as in ConsumerDetails, and Wants describes the resources that the job asks for.
 	Command string `json:"command,omitempty"`
 	Wants   string `json:"wants,omitempty"`
+	// After and MaxRunning are as in JobSpec. Held is set while one of them keeps the job out of the queue.
+	After      string `json:"after,omitempty"`
+	MaxRunning int64  `json:"max_running,omitempty"`
+	Held       bool   `json:"held,omitempty"`
+	// RetriedAs is the ID of the job that has been submitted in place of this one.
+	RetriedAs string `json:"retried_as,omitempty"`
 	// Position and ExpectedStart are as in QueuedClaim.
 	Position      int64      `json:"position,omitempty"`
 	ExpectedStart *time.Time `json:"expected_start,omitempty"`
@@ -73,6 +79,8 @@ type JobQuery struct {
 	// Group counts a user's jobs of one name instead of listing them, if there are more than five.
 	// The counts then include the jobs that ended before Since.
 	Group bool `json:"group,omitempty"`
+	// Active leaves out the waiting jobs that are neither in the queue nor starting.
+	Active bool `json:"active,omitempty"`
 	// Limit is the most jobs to list, and the most groups. 0 means MaxJobsLimit.
 	Limit int64 `json:"limit,omitempty"`
 }
@@ -124,8 +132,8 @@ type CanceledJobs struct {
 	Unknown   []string `json:"unknown,omitempty"`
 }
 
-// JobSpec is what a job's owner says about it. It is the body of POST /v1/jobs, which adds the record of a
-// waiting job. Log has at most MaxJobTextBytes bytes, Name 200 characters, and the other texts MaxDetailBytes.
+// JobSpec is what a job's owner says about it. As the body of POST /v1/jobs, or as an operation, it adds the record
+// of a waiting job. Log and After have at most MaxJobTextBytes bytes, Name 200 characters, and the other texts MaxDetailBytes.
 type JobSpec struct {
 	// ID is eight hexadecimal digits. The UUID of the job's claim must begin with them.
 	ID   string `json:"id"`
@@ -139,6 +147,12 @@ type JobSpec struct {
 	Command string `json:"command,omitempty"`
 	Wants   string `json:"wants,omitempty"`
 	Log     string `json:"log,omitempty"`
+	// After has the IDs and names of the jobs that must succeed first, with commas between them. MaxRunning is how
+	// many jobs of its name may be in the queue or running. They explain a wait; the cluster enforces neither.
+	After      string `json:"after,omitempty"`
+	MaxRunning int64  `json:"max_running,omitempty"`
+	// RetryOf is the ID of the job that this one replaces, which can be done once. It counts only in a submission.
+	RetryOf string `json:"retry_of,omitempty"`
 }
 
 // MaxJobTextBytes limits the path of a job's log, its machine, and the reason of its end.

@@ -44,6 +44,7 @@ type Op struct {
 	SetUserLimit        *SetUserLimit       `json:"set_user_limit,omitempty"`
 	SetDetails          *SetDetails         `json:"set_details,omitempty"`
 	HandOver            *HandOver           `json:"hand_over,omitempty"`
+	SubmitJob           *JobSpec            `json:"submit_job,omitempty"`
 	StartJob            *StartJob           `json:"start_job,omitempty"`
 	EndJob              *EndJob             `json:"end_job,omitempty"`
 }

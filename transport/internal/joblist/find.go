@@ -38,8 +38,9 @@ type Entry struct {
 	Reported bool
 	// OutOfTouch is as in wire.Job.
 	OutOfTouch bool
-	// A waiting job that is not in the queue is Starting if it has a claim, and Parked if its waiter has others there.
-	Starting, Parked bool
+	// A waiting job that is not in the queue is Starting if it has a claim. Otherwise it may wait for the jobs of its After,
+	// be Capped by its MaxRunning, or be Parked if its waiter has others there.
+	Starting, AwaitsOthers, Capped, Parked bool
 }
 
 // Person returns the job's user or, if it has none, its login name.
@@ -78,7 +79,7 @@ func (src *Source) Find(f *Filter) (found []Entry, unknown []string) {
 			ids[id] = false
 		}
 	}
-	present := src.presentWaiters()
+	present, activity := src.presentWaiters(), new(activity)
 	src.each(func(e *Entry) {
 		_, byID := ids[e.ID]
 		_, byName := names[e.Name]
@@ -95,7 +96,7 @@ func (src *Source) Find(f *Filter) (found []Entry, unknown []string) {
 		inState := len(f.States) == 0 || slices.Contains(f.States, e.State)
 		if inState && !e.endedBefore(f.Since) {
 			if e.State == tree.JobWaiting && e.Queued == nil {
-				src.setUnqueued(e, present)
+				src.setUnqueued(e, present, activity)
 			}
 			found = append(found, *e)
 		}
@@ -154,10 +155,14 @@ func (src *Source) recordOf(item *cluster.QueueItem) *tree.Job {
 }
 
 // setUnqueued finds out why a waiting job is not in the queue.
-func (src *Source) setUnqueued(e *Entry, present map[waiter]bool) {
+func (src *Source) setUnqueued(e *Entry, present map[waiter]bool, a *activity) {
 	switch {
 	case hasClaim(src.State, e.ID):
 		e.Starting = true
+	case e.After != "" && a.of(src).hasPredecessor(e):
+		e.AwaitsOthers = true
+	case e.MaxRunning > 0 && a.of(src).active[label{e.Person(), e.Name}]:
+		e.Capped = true
 	case present[waiterOf(e.Job)]:
 		e.Parked = true
 	default:

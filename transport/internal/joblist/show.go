@@ -38,10 +38,14 @@ func (src *Source) Show(e *Entry) wire.Job {
 	j := wire.Job{
 		ID: e.ID.String(), Name: e.Name, User: e.Person(), Project: e.Project, State: e.State.String(), Reason: e.Reason,
 		Machine: e.Machine, Host: e.Host, Command: e.Command, Wants: e.Wants, OutOfTouch: e.OutOfTouch,
+		After: e.After, MaxRunning: int64(e.MaxRunning), Held: e.AwaitsOthers || e.Capped,
 		SubmittedAt: timeOf(e.Submitted), StartedAt: optionalTime(e.Started),
 	}
 	if !e.Consumer.IsZero() {
 		j.Consumer = e.Consumer.String()
+	}
+	if e.RetriedAs != 0 {
+		j.RetriedAs = e.RetriedAs.String()
 	}
 	if e.State.Ended() {
 		j.EndedAt = optionalTime(e.ended())
@@ -74,10 +78,14 @@ func unqueuedReason(e *Entry) string {
 	switch {
 	case e.Starting:
 		return "it is starting"
+	case e.AwaitsOthers:
+		return "after " + e.After
+	case e.Capped:
+		return "at most " + strconv.FormatUint(uint64(e.MaxRunning), 10) + " at once"
 	case e.Parked:
 		return "it waits behind its user's earlier jobs on " + host
 	case e.OutOfTouch:
-		return "out of touch: its waiter on " + host + " is away"
+		return "out of touch: its waiter on " + host + " is away, or the cluster rejects the job; see its log"
 	}
 	return ""
 }

@@ -1,0 +1,58 @@
+package joblist
+
+import (
+	"strings"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// This file explains why a waiter holds a job back. The cluster does not hear from a waiter whose jobs are all held,
+// so such a job is out of touch only once nothing is left for which it could wait.
+
+// label is a person's name or ID of a job.
+type label struct{ person, text string }
+
+// activity has the labels of the jobs for which others may wait. A job counts until absentAfter its end, because
+// waiters need time to notice that.
+type activity struct {
+	// unfinished counts the jobs with each label. active has the names of those that are not held or parked.
+	unfinished map[label]int
+	active     map[label]bool
+}
+
+// of fills a on its first call, because most lists have no job that needs it.
+func (a *activity) of(src *Source) *activity {
+	if a.active != nil {
+		return a
+	}
+	a.unfinished, a.active = map[label]int{}, map[label]bool{}
+	src.each(func(e *Entry) {
+		if e.endedBefore(src.Now - absentAfter) {
+			return
+		}
+		name := label{e.Person(), e.Name}
+		a.unfinished[name]++
+		a.unfinished[label{e.Person(), e.ID.String()}]++
+		if e.State != tree.JobWaiting || e.Queued != nil {
+			a.active[name] = true
+		}
+	})
+	return a
+}
+
+// moreJobs ends an After that is too long for a record.
+const moreJobs = "..."
+
+// hasPredecessor reports whether the job's After names an unfinished job other than itself.
+func (a *activity) hasPredecessor(e *Entry) bool {
+	for ref := range strings.SplitSeq(e.After, ",") {
+		others := a.unfinished[label{e.Person(), ref}]
+		if ref == e.Name {
+			others--
+		}
+		if others > 0 || ref == moreJobs {
+			return true
+		}
+	}
+	return false
+}
