@@ -167,8 +167,12 @@ func (c *codec) meta(m *tree.Meta) {
 // of older states are unchanged.
 func (c *codec) digestedMeta(m *tree.Meta) {
 	c.meta(m)
-	if m.Rules != tree.RulesFirst {
-		c.rules(&m.Rules)
+	rules := m.Rules
+	if rules == tree.RulesSeventh { // an archive may have RulesSixth in their place, and must have the same digest
+		rules = tree.RulesSixth
+	}
+	if rules != tree.RulesFirst {
+		c.rules(&rules)
 	}
 	// ResumableFrom is left out. No transaction depends on it, and a restored state with its counters
 	// lowered again must have the archive's digest.

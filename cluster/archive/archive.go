@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"github.com/treenode/treenode/fsm/tree"
 	"hash"
 	"io"
 	"time"
@@ -81,7 +82,7 @@ func Write(to io.Writer, h Header, v *fsm.View) error {
 	w.write(append([]byte(magic), version))
 	w.writeJSON(h)
 	p := chunkWriter{w: w, buf: make([]byte, 4, 4+chunkBytes)}
-	digest, err := v.WriteSnapshotDigest(&p)
+	digest, err := withOldestRules(v).WriteSnapshotDigest(&p)
 	if err != nil {
 		return err
 	}
@@ -90,6 +91,20 @@ func Write(to io.Writer, h Header, v *fsm.View) error {
 	w.writeJSON(Footer{hex.EncodeToString(digest[:]), p.bytes})
 	w.write(w.sum.Sum(nil))
 	return w.err
+}
+
+// withOldestRules lets the previous release read an archive that has no content of fsm.LevelRecords, as in a cluster
+// without jobs. A restored cluster raises its rules again.
+func withOldestRules(v *fsm.View) *fsm.View {
+	if v.Tree.Rules() != tree.RulesSeventh {
+		return v
+	}
+	older := *v
+	older.Tree = v.Tree.WithRules(tree.RulesSixth)
+	if older.Level() >= fsm.LevelRecords {
+		return v
+	}
+	return &older
 }
 
 // writer hashes the data that it writes, and remembers the first error.
