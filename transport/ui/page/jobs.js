@@ -27,7 +27,8 @@ export async function draw(place, parameters, signal) {
     const caller = await ask('whoami', { signal });
     const anonymous = !caller.user || caller.method === 'noauth2', seesAll = anonymous || caller.roles.includes('admin');
     const mine = !chosen.user && !anonymous && (!seesAll || Boolean(chosen.mine));
-    const since = new Date(clusterNow() - (chosen.days || 1) * dayMillis).toISOString();
+    // A name's counts include its older jobs, so its lists do too, unless a period is chosen.
+    const since = chosen.name && !chosen.days ? '' : new Date(clusterNow() - (chosen.days || 1) * dayMillis).toISOString();
     const list = (query) => ask('jobs', { query: { job: chosen.name, user: chosen.user, mine: mine || '', since, limit: maxJobs, ...query }, signal });
     const grouped = !chosen.name && !chosen.state;
     let found;
@@ -41,7 +42,7 @@ export async function draw(place, parameters, signal) {
     // Each request reads all records, so a name's failures are requested again only when its counts change.
     const groups = [], latest = new Map();
     for (const group of found.groups || []) {
-      const key = JSON.stringify(group), query = { job: group.name, user: group.user, mine: '', state: failures, limit: maxFailures };
+      const key = JSON.stringify(group), query = { job: group.name, user: group.user, mine: '', since: '', state: failures, limit: maxFailures };
       latest.set(key, known.get(key) || (count(group.states, failures) ? (await list(query)).jobs : []));
       groups.push({ ...group, jobs: latest.get(key) });
     }
