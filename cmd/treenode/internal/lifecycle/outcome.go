@@ -55,7 +55,7 @@ func (r *runner) outcome(ctx context.Context) *outcome {
 	if !r.hasOutcome() || errors.Is(context.Cause(ctx), ErrSuspended) {
 		return nil
 	}
-	o := &outcome{EndJob: wire.EndJob{Job: r.jobSpec()}, at: time.Now()}
+	o := &outcome{EndJob: wire.EndJob{Job: r.Record()}, at: time.Now()}
 	started := r.record.started
 	if started.IsZero() {
 		started = o.at

@@ -40,7 +40,7 @@ type recordState struct {
 // CheckRecord reports whether the cluster would add the record of a submitted job, which is false without an
 // error if it keeps none yet. The error may be ErrIDTaken.
 func CheckRecord(ctx context.Context, c *client.Client, spec Spec) (bool, error) {
-	_, err := c.SubmitJob(client.WithDryRun(ctx), spec.jobSpec())
+	_, err := c.SubmitJob(client.WithDryRun(ctx), spec.Record())
 	switch {
 	case client.CodeOf(err) == wire.CodeConflict:
 		return false, ErrIDTaken
@@ -57,8 +57,8 @@ func KeepsNoRecords(err error) bool {
 	return ok && e.Code == wire.CodeNotReady && e.Reason == wire.ReasonUnknownRoute
 }
 
-// jobSpec returns what the job's record says of it.
-func (s *Spec) jobSpec() wire.JobSpec {
+// Record returns what the job's record says of it.
+func (s *Spec) Record() wire.JobSpec {
 	if s.Offer != nil {
 		return s.Offer.Job
 	}
@@ -79,6 +79,7 @@ func (s *Spec) jobSpec() wire.JobSpec {
 	return wire.JobSpec{
 		ID: s.ID, Name: cmp.Or(s.label, s.Request.Name), Project: s.Request.Project, User: s.Request.User, Login: d.Login, Host: d.Host, Command: d.Command,
 		Wants: recordText(jobid.Wants(amounts, model), wire.MaxDetailBytes), Log: recordText(s.Log, wire.MaxJobTextBytes),
+		After: recordText(s.After, wire.MaxJobTextBytes), MaxRunning: int64(s.MaxRunning),
 	}
 }
 
@@ -101,7 +102,7 @@ func (r *runner) accepted(ctx context.Context) error {
 		ctx, cancel = context.WithTimeout(ctx, optionalTimeout)
 		defer cancel()
 	}
-	_, err := r.client.SubmitJob(ctx, r.jobSpec())
+	_, err := r.client.SubmitJob(ctx, r.Record())
 	r.record.sent = r.record.sent || !(client.IsRejected(err) || client.IsNotApplied(err))
 	if err == nil || (!first && client.IsRejected(err)) { // after a restore, the backup may have the record
 		r.record.cluster = cluster
@@ -122,7 +123,7 @@ func (r *runner) startOf(consumer string) wire.StartJob {
 	if local := r.location.local; len(local) > 0 && !r.Anywhere {
 		machine = cmp.Or(r.location.details.Machines[local[0].UUID], machine)
 	}
-	return wire.StartJob{Job: r.jobSpec(), Consumer: consumer, Machine: recordText(machine, wire.MaxJobTextBytes)}
+	return wire.StartJob{Job: r.Record(), Consumer: consumer, Machine: recordText(machine, wire.MaxJobTextBytes)}
 }
 
 // keepRecord records the start of a submitted job again in each restored cluster, until the context ends.

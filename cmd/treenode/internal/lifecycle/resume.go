@@ -55,6 +55,10 @@ func (r *runner) resume(ctx context.Context) (State, error) {
 		r.record.cluster = cluster
 	}
 	r.record.sent = true
+	if r.Prevented != nil {
+		r.record.cluster = cluster // the outcome adds a missing record, and is delivered through an outage
+		return "", canceledError{r.Prevented}
+	}
 	r.refuseLeftovers(ctx)
 	return Waiting, r.accepted(ctx) // a restore may have taken the record, and the job may be parked before any request
 }

@@ -27,13 +27,13 @@ func (b *box) orphan(recorded bool) *orphan {
 	o := &orphan{testSubmission: &testSubmission{box: b, id: jobid.New(), offers: make(chan Offer, 1), replies: make(chan error, 1)}}
 	spec, c := Spec{ID: o.id, Request: oneGPU()}, b.connect()
 	if recorded {
-		b.must(c.SubmitJob(b.t.Context(), spec.jobSpec()))
+		b.must(c.SubmitJob(b.t.Context(), spec.Record()))
 	}
 	held, err := c.Hold(client.WithJobID(b.t.Context(), o.id), spec.Request, client.HoldOptions{Lease: 30 * time.Second, Wait: -1, Persistent: true})
 	b.must(wire.Result{}, err)
 	claim, _ := handover.OfferOf(held)
 	handover.Abandon(held)
-	o.offer = Offer{Offer: claim, Job: spec.jobSpec(), Recorded: recorded}
+	o.offer = Offer{Offer: claim, Job: spec.Record(), Recorded: recorded}
 	return o
 }
 

@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -141,11 +142,18 @@ func (r *runner) prepare(ctx context.Context) (State, error) {
 		return Accepting, nil
 	}
 	r.Request.Question.Below, r.Request.Details = r.Below, r.Details
+	if r.RecordedIn != "" && r.Prevented == nil {
+		r.queue.accepted = true
+		r.record.sent, r.record.cluster = true, r.RecordedIn
+		return Waiting, nil
+	}
 	if r.Resumed {
 		return r.resume(ctx)
 	}
-	if err := r.checkDuration(ctx); err != nil {
-		return "", err
+	if r.For > 0 { // the real request reports any other problem
+		if tooLong, ok := errors.AsType[*DurationError](Preview(ctx, r.client, &r.Spec)); ok {
+			return "", tooLong
+		}
 	}
 	if r.Wait != 0 {
 		if err := r.nest.Check(ctx, r.Request); err != nil {

@@ -32,6 +32,14 @@ type Spec struct {
 	// Recorded is the result of CheckRecord for a job with a Fleet, and Log the path of its output.
 	Recorded bool
 	Log      string
+	// After and MaxRunning are for the record; see package gate.
+	After      string
+	MaxRunning int
+	// RecordedIn, if not empty, is the cluster in which the caller has added the record of a job that has never been
+	// in the queue. That saves the requests of Resumed.
+	RecordedIn string
+	// Prevented, if not nil, is the reason with which a resumed job is canceled unless it has started.
+	Prevented error
 	// Resumed is set if an earlier call of Run has had the job in the queue, and its process has died or has
 	// suspended it. Request then has that call's latest ticket. Unsettled is its latest offer, unless it has
 	// entered Waiting after that: the caller must store each offer durably before the offer goes to a machine.

@@ -136,7 +136,7 @@ func (r *runner) offer(ctx context.Context) (State, error) {
 	// A file server that hangs can block the offer beyond its time. The lease then frees the GPUs.
 	held := r.held
 	stop := context.AfterFunc(attempt, func() { handover.Abandon(held) })
-	failure := r.Fleet.Offer(attempt, Offer{claim, details.Hold.Until, r.jobSpec(), r.Recorded}, details)
+	failure := r.Fleet.Offer(attempt, Offer{claim, details.Hold.Until, r.Record(), r.Recorded}, details)
 	stop()
 	cancel()
 	if failure == nil {

@@ -52,23 +52,6 @@ func isOutage(err error) bool {
 	return ok && (e.IsNotApplied() || e.IsUnknown())
 }
 
-// checkDuration rejects a For above the user's duration limit, before the job starts to wait. It
-// uses a dry run of a timed claim, which needs no more permission than claiming.
-func (r *runner) checkDuration(ctx context.Context) error {
-	if r.For <= 0 {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(client.WithDryRun(ctx), optionalTimeout)
-	defer cancel()
-	request := r.Request
-	request.ForSeconds = min(wire.ForSecondsMax, int64((r.For+time.Second-1)/time.Second))
-	_, err := r.client.ClaimFound(ctx, request)
-	if e, ok := errors.AsType[*client.Error](err); ok && e.Limit != nil && e.Limit.ResourceClass == wire.DurationClass {
-		return &DurationError{User: e.Limit.User, Longest: time.Duration(e.Limit.Limit.Limit) * time.Second}
-	}
-	return nil // the real request reports any other problem
-}
-
 // wait does the work of Waiting.
 func (r *runner) wait(ctx context.Context) (State, error) {
 	ctx = client.WithJobID(ctx, r.ID)

@@ -28,7 +28,7 @@ const (
 	originInterval = 30 * time.Second
 )
 
-// Fleet is the machines on which one job may start. It implements lifecycle.Fleet. Call Survey or Resume first.
+// Fleet is the machines on which one job may start. It implements lifecycle.Fleet. Call Init first.
 type Fleet struct {
 	Hosts  *Hosts
 	Client *client.Client
@@ -38,8 +38,12 @@ type Fleet struct {
 	Recorded bool
 	// Area is the result of AreaOf.
 	Area string
+	// Script is the file with Order.Script, or "". It is read for each offer, so that waiting jobs need no memory for it.
+	Script string
 	// RunFlags and RunEnv are for "treenode run" on this machine. It gets the job's environment too.
 	RunFlags, RunEnv []string
+	// Blocked, if not nil, returns why the job can start nowhere for now, or nil.
+	Blocked func() error
 	// Offering is called before the order goes to a machine, which it does not after an error. The log is then that
 	// machine's, until the offer has been revoked.
 	Offering func(machine string, offer lifecycle.Offer) error
@@ -57,7 +61,7 @@ type Fleet struct {
 	checksOrigin bool
 }
 
-// Machine is a machine of the cluster, as a survey has found it.
+// Machine is a machine of the cluster, as FindMachines has found it.
 type Machine struct {
 	Name, UUID string
 	// Unfit is set if the job could never fit there, so that it is not checked.
@@ -73,8 +77,8 @@ type machine struct {
 	failed finding
 }
 
-// Resume prepares a Fleet with the machines of an earlier survey. The context ends its checks.
-func (f *Fleet) Resume(ctx context.Context, machines []Machine) {
+// Init gives a Fleet the result of FindMachines. The context ends its checks.
+func (f *Fleet) Init(ctx context.Context, machines []Machine) {
 	f.ctx = ctx
 	exact, near := f.sharedDirs(), []string{f.Area}
 	for _, dir := range exact {
@@ -94,6 +98,9 @@ func (f *Fleet) Resume(ctx context.Context, machines []Machine) {
 		f.machines = append(f.machines, &machine{Machine: m})
 	}
 }
+
+// NeedsKey is the same for jobs that need the same directories and programs.
+func (f *Fleet) NeedsKey() string { return f.needsKey }
 
 // AreaOf returns the topmost directory that is probably shared if dir is: the last of the user's own, on the same
 // file system.
@@ -155,8 +162,9 @@ func (f *Fleet) avoids(m *machine) bool { return m.Unfit || f.problem(m) != nil 
 // Avoided implements lifecycle.Fleet. It also starts the checks that are due, so it must be called every few seconds.
 func (f *Fleet) Avoided() (uuids []string, _ error) {
 	origin, err := f.originProblem()
+	blocked := f.blocked() != nil
 	for _, m := range f.all() {
-		if origin != nil || f.avoids(m) {
+		if origin != nil || blocked || f.avoids(m) {
 			uuids = append(uuids, m.UUID)
 		}
 		if origin != nil || m.Unfit {
@@ -173,6 +181,13 @@ func (f *Fleet) Avoided() (uuids []string, _ error) {
 		}
 	}
 	return uuids, err
+}
+
+func (f *Fleet) blocked() error {
+	if f.Blocked == nil {
+		return nil
+	}
+	return f.Blocked()
 }
 
 // originProblem returns the submitting machine's problem, and an error once a check has found it after MissingFor.
@@ -226,13 +241,19 @@ func (f *Fleet) Hindrance() string {
 	f.mu.Lock()
 	origin, since := f.origin.Problem, f.originSince
 	f.mu.Unlock()
-	switch {
+	switch err := f.blocked(); {
+	case err != nil:
+		return err.Error()
 	case origin != nil:
 		return fmt.Sprintf("since %s, %s; the job fails if that lasts for an hour", since.Format(time.DateTime), origin.Text)
-	case slices.ContainsFunc(f.all(), func(m *machine) bool { return !f.avoids(m) }):
+	case f.hasMachine():
 		return ""
 	}
 	return noMachineError(f.leftOut()).Error()
+}
+
+func (f *Fleet) hasMachine() bool {
+	return slices.ContainsFunc(f.all(), func(m *machine) bool { return !f.avoids(m) })
 }
 
 func noMachineError(leftOut []string) error {
@@ -330,14 +351,21 @@ func (f *Fleet) start(ctx context.Context, m *machine, offer lifecycle.Offer) (r
 	if p := h.finding(k).Problem; p != nil {
 		return reply{}, p
 	}
-	if err := context.Cause(ctx); err != nil {
+	if err := cmp.Or(context.Cause(ctx), f.blocked()); err != nil {
 		return reply{}, problemf("%v", err)
+	}
+	order := *f.Order
+	order.Offer = offer
+	if f.Script != "" {
+		var err error
+		if order.Script, err = os.ReadFile(f.Script); err != nil {
+			return reply{}, problemf("cannot read the job's script: %v", err)
+		}
 	}
 	if err := f.Offering(m.Name, offer); err != nil {
 		return reply{}, problemf("%v", err)
 	}
-	order, began := *f.Order, time.Now()
-	order.Offer = offer
+	began := time.Now()
 	if m.Simulated {
 		order.Simulated = m.UUID
 	}

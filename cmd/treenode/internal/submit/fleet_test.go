@@ -119,7 +119,12 @@ func (l *lab) newJob(dir string) *Fleet {
 
 // survey submits a job, which may use the machines below a provider, or all.
 func (l *lab) survey(f *Fleet, below string) (Survey, error) {
-	return f.Survey(l.t.Context(), wire.Question{Query: "resources=VCPU:1", Below: below})
+	machines, err := FindMachines(l.t.Context(), l.client, wire.Question{Query: "resources=VCPU:1", Below: below})
+	if err != nil {
+		return Survey{}, err
+	}
+	f.Init(l.t.Context(), machines)
+	return f.Survey(l.t.Context())
 }
 
 // submit submits a job to all machines. The first few jobs go on waiting.
@@ -303,7 +308,25 @@ func TestWaitingJobsNoticeARepairedKey(t *testing.T) {
 		}
 		l.failWith("")
 		l.changeKeys()
-		_ = l.pass(maxRecheck)
+		_ = l.pass(refusalWindow + maxRecheck)
+		l.expectAvoided()
+	})
+}
+
+// ssh-keygen changes ~/.ssh a while before ssh-copy-id has made the login work.
+func TestLastLoginIsKeptForASubmission(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.failWith(loginRefused)
+		for range 3 {
+			time.Sleep(time.Millisecond)
+			l.submit("work")
+		}
+		l.changeKeys()
+		_ = l.pass(2 * maxRecheck)
+		l.failWith("")
+		if got := l.submit("work"); len(got.LeftOut) != 0 {
+			t.Errorf("got %q, want no machine left out", got.LeftOut)
+		}
 		l.expectAvoided()
 	})
 }

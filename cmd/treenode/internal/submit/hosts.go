@@ -27,7 +27,8 @@ const (
 
 	// By default, fail2ban bans a machine after five refused logins within refusalWindow. OpenSSH's
 	// PerSourcePenalties do so after four within five seconds. Both count the logins of all its users, so one user's
-	// jobs cause at most maxRefusals. The last of those is kept until the user has changed something.
+	// jobs cause at most maxRefusals. The last of those is kept for a submission after the user has changed something:
+	// a waiting job would spend it on a repair that is half done.
 	refusalWindow = 10 * time.Minute
 	maxRefusals   = 3
 	// refusalRecheck is the time until a waiting job repeats a login that was refused.
@@ -248,7 +249,8 @@ func (h *host) recheckDue(f finding) bool {
 	// The keys may be on a file system that is late after a reboot.
 	mayPass := !h.LoggedIn.IsZero() && f.Repeats == 0
 	h.mu.Unlock()
-	return h.mayRepeatRefused(age(f.At) >= refusalRecheck || (mayPass && age(f.At) >= maxRecheck))
+	left, changed := h.refusalsLeft()
+	return left > 1 && (changed || age(f.At) >= refusalRecheck || (mayPass && age(f.At) >= maxRecheck))
 }
 
 // beginRecheck reports whether it is time to call recheckDue. If so, the caller holds checking.
@@ -280,17 +282,17 @@ func (h *host) dueAtSubmission(f finding, began time.Time, lastResort bool) bool
 	case !f.Problem.Refused:
 		return lastResort || f.Repeats == 0 || age(f.At) >= minRecheck
 	}
-	return h.mayRepeatRefused(true)
+	left, changed := h.refusalsLeft()
+	return left > 1 || (left > 0 && changed)
 }
 
-// mayRepeatRefused reports whether a refused login may be tried again, because the user has changed their files for ssh
-// or, if asked is set, has only submitted a job.
-func (h *host) mayRepeatRefused(asked bool) bool {
-	changed := keysChanged()
+// refusalsLeft returns how many more logins may be refused, and whether the user has changed their files for ssh since
+// the last.
+func (h *host) refusalsLeft() (left int, changed bool) {
+	latest := keysChanged()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	left := maxRefusals - len(h.recentRefusals())
-	return (left > 1 && asked) || (left > 0 && !changed.Equal(h.KeysChanged))
+	return maxRefusals - len(h.recentRefusals()), !latest.Equal(h.KeysChanged)
 }
 
 // refusalNote tells a user whose submission has not repeated a refused login when one will.
@@ -303,7 +305,7 @@ func (h *host) refusalNote(f finding, began time.Time) string {
 	}
 	until := recent[len(recent)-(maxRefusals-1)].Add(refusalWindow + time.Minute).Format("15:04")
 	if len(recent) < maxRefusals {
-		until += ", or until ~/.ssh changes"
+		until += ", or until you change ~/.ssh and submit again"
 	}
 	return ". So that sshd does not lock this machine out, it is not tried again until " + until
 }

@@ -1,11 +1,9 @@
 package submit
 
 import (
-	"context"
 	"fmt"
-	"os/exec"
-	"strconv"
-	"strings"
+	"sync"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -17,22 +15,24 @@ type Limit struct {
 }
 
 // SoftLimits returns the limits that a child of this process would get.
-func SoftLimits(ctx context.Context) (limits []Limit) {
+var SoftLimits = sync.OnceValue(func() (limits []Limit) {
+	// Go has raised this process's limit on open files, and restores it only for another program. So an Exec that
+	// fails reveals it, in far less time than a child would.
+	var raised unix.Rlimit
+	_ = unix.Getrlimit(unix.RLIMIT_NOFILE, &raised) // the resource is valid
+	_ = syscall.Exec("", nil, nil)
 	for _, resource := range []int{
-		unix.RLIMIT_AS, unix.RLIMIT_CORE, unix.RLIMIT_CPU, unix.RLIMIT_DATA, unix.RLIMIT_FSIZE, unix.RLIMIT_MEMLOCK, unix.RLIMIT_NPROC, unix.RLIMIT_STACK,
+		unix.RLIMIT_AS, unix.RLIMIT_CORE, unix.RLIMIT_CPU, unix.RLIMIT_DATA, unix.RLIMIT_FSIZE, unix.RLIMIT_MEMLOCK, unix.RLIMIT_NOFILE,
+		unix.RLIMIT_NPROC, unix.RLIMIT_STACK,
 	} {
 		var l unix.Rlimit
 		if unix.Getrlimit(resource, &l) == nil {
 			limits = append(limits, Limit{resource, l.Cur})
 		}
 	}
-	// Go has raised this process's limit on open files, and restores it only in children.
-	out, _ := exec.CommandContext(ctx, "/bin/sh", "-c", "ulimit -S -n").Output() // without it, the job gets its machine's limit
-	if n, err := strconv.ParseUint(strings.TrimSpace(string(out)), 10, 64); err == nil {
-		limits = append(limits, Limit{unix.RLIMIT_NOFILE, n})
-	}
+	_ = unix.Setrlimit(unix.RLIMIT_NOFILE, &raised) // it has been allowed before
 	return limits
-}
+})
 
 // SetLimits gives this process the soft limits, up to its hard ones.
 func SetLimits(limits []Limit) error {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
@@ -29,20 +30,26 @@ func (l Log) Create(exclusive bool) error {
 	return file.Close()
 }
 
-// Printf adds a line with the time. It first ends the command's last line, if necessary.
-func (l Log) Printf(format string, args ...any) error {
+// Printf is Print of one formatted line.
+func (l Log) Printf(format string, args ...any) error { return l.Print(fmt.Sprintf(format, args...)) }
+
+// Print adds lines with the time. It first ends the command's last line, if necessary.
+func (l Log) Print(lines ...string) error {
 	file, err := os.OpenFile(string(l), os.O_RDWR|os.O_APPEND, 0)
 	if err != nil {
 		return err
 	}
-	line := Line(format, args...)
+	var text strings.Builder
 	if info, err := file.Stat(); err == nil && info.Size() > 0 {
 		var last [1]byte
 		if _, err := file.ReadAt(last[:], info.Size()-1); err == nil && last[0] != '\n' {
-			line = "\n" + line
+			text.WriteByte('\n')
 		}
 	}
-	_, err = file.WriteString(line)
+	for _, line := range lines {
+		text.WriteString(Line("%s", line))
+	}
+	_, err = file.WriteString(text.String())
 	return errors.Join(err, file.Close())
 }
 

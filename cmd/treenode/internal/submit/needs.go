@@ -30,6 +30,9 @@ type Needs struct {
 	Dir, SearchPath []byte
 	// Programs are the command's program and, if that is a script, its interpreters.
 	Programs []Program
+	// Due is set if an earlier job may still make a program that the submitting machine lacks. That machine must
+	// then have it at the start.
+	Due bool `json:",omitempty"`
 }
 
 // Program is a program that a machine must have.
@@ -43,13 +46,17 @@ type Program struct {
 // NeedsOf returns the needs of a command that is submitted on this machine.
 func NeedsOf(program, dir string, env []string) Needs {
 	n := Needs{Dir: []byte(dir), SearchPath: []byte(searchPath(env))}
-	path, _ := n.find(program) // another machine may have it
-	n.Programs = []Program{{Name: []byte(program), Path: []byte(path)}}
-	for _, name := range interpreters(path) {
-		path, _ := n.find(name)
+	n.Add(program)
+	n.Add(Interpreters(firstLine(string(n.Programs[0].Path)))...)
+	return n
+}
+
+// Add adds programs, with their paths on this machine.
+func (n *Needs) Add(names ...string) {
+	for _, name := range names {
+		path, _ := n.find(name) // another machine may have it
 		n.Programs = append(n.Programs, Program{Name: []byte(name), Path: []byte(path)})
 	}
-	return n
 }
 
 func searchPath(env []string) string {
@@ -106,9 +113,9 @@ func firstLine(path string) string {
 	return string(line)
 }
 
-// interpreters returns the program in a script's first line and, if that is env, the program that env runs.
-func interpreters(script string) []string {
-	line, ok := strings.CutPrefix(firstLine(script), "#!")
+// Interpreters returns the program in a script's first line and, if that is env, the program that env runs.
+func Interpreters(firstLine string) []string {
+	line, ok := strings.CutPrefix(firstLine, "#!")
 	words := strings.FieldsFunc(line, func(r rune) bool { return r == ' ' || r == '\t' })
 	if !ok || len(words) == 0 {
 		return nil
@@ -142,9 +149,9 @@ func (n *Needs) lacking() string {
 	return ""
 }
 
-// foundAtOrigin returns the needs that the submitting machine had at the submission.
+// foundAtOrigin returns the needs that the submitting machine had at the submission, or that are due there.
 func (n Needs) foundAtOrigin() *Needs {
-	n.Programs = slices.DeleteFunc(slices.Clone(n.Programs), func(p Program) bool { return len(p.Path) == 0 })
+	n.Programs = slices.DeleteFunc(slices.Clone(n.Programs), func(p Program) bool { return len(p.Path) == 0 && !n.Due })
 	return &n
 }
 

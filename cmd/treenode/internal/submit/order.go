@@ -26,24 +26,6 @@ const (
 	maxStreamBytes = 16 << 20
 )
 
-// Identity tells where and for whom a process acts.
-type Identity struct {
-	// Host is the UUID of the machine's provider, or "" if no agent has recorded it.
-	Host    string
-	User    string
-	Cluster string
-	// KillsProcesses is the result of EndsAtLogout.
-	KillsProcesses bool
-	// Lingers is set if the user has just begun to linger there; see Linger.
-	Lingers bool
-	// Records is set by a program that keeps the record of a job.
-	Records bool
-	// Error, if not empty, says why the other fields are unknown.
-	Error string
-	// Unreachable is set with Error if a login would not help.
-	Unreachable bool
-}
-
 // Order is all that a machine needs to start a job. JSON would corrupt strings that are not UTF-8, so those of the
 // operating system are bytes.
 type Order struct {
@@ -57,9 +39,11 @@ type Order struct {
 	Command   string
 	Args, Env [][]byte
 	Dir, Log  []byte
-	Umask     int
-	Limits    []Limit
-	Needs     Needs
+	// Script, if not empty, is the text of a file whose path is to follow Args.
+	Script []byte `json:",omitempty"`
+	Umask  int
+	Limits []Limit
+	Needs  Needs
 	// Simulated is the UUID of a simulated machine, whose job runs where it was submitted.
 	Simulated string
 }

@@ -26,9 +26,7 @@ const (
 
 // Survey is what Fleet.Survey has found.
 type Survey struct {
-	// Machines are for Fleet.Resume.
-	Machines []Machine
-	// Eligible has the names of those on which the job can start, and LeftOut says why it can't on others.
+	// Eligible has the names of the machines on which the job can start, and LeftOut says why it can't on others.
 	Eligible, LeftOut []string
 	// EndsAtLogout and Kerberos name the eligible ones that have these Risks.
 	EndsAtLogout, Kerberos []string
@@ -36,26 +34,26 @@ type Survey struct {
 	Lingers []string
 }
 
-// Survey finds the machines on which a question could ever be satisfied, and checks them. It fails if none is
-// eligible. The context also ends later checks.
-func (f *Fleet) Survey(ctx context.Context, q wire.Question) (s Survey, _ error) {
+// FindMachines returns the machines below a question's provider, and marks those on which it could never be satisfied.
+func FindMachines(ctx context.Context, c *client.Client, q wire.Question) ([]Machine, error) {
+	machines, err := listMachines(ctx, c, q.Below)
+	if err != nil {
+		return nil, err
+	}
+	markUnfit(ctx, c, q, machines)
+	return machines, markSimulated(ctx, c, machines)
+}
+
+// Survey checks the machines of a job that is being submitted, and fails if none is eligible.
+func (f *Fleet) Survey(ctx context.Context) (s Survey, _ error) {
 	began := time.Now()
-	f.Resume(ctx, nil)
-	if err := f.list(ctx, q.Below); err != nil {
-		return s, err
-	}
-	if err := f.markSimulated(ctx); err != nil {
-		return s, err
-	}
-	f.markUnfit(ctx, q)
 	f.checkAll(ctx, began, false)
-	if f.Hindrance() != "" {
+	if !f.hasMachine() {
 		f.checkAll(ctx, began, true)
 	}
 	onlyPrograms := true
 	for _, m := range f.machines {
-		s.Machines = append(s.Machines, m.Machine)
-		if p := f.problem(m); p != nil {
+		if p := f.problem(m); p != nil && !(p.lacksProgram && f.Order.Needs.Due) {
 			onlyPrograms = onlyPrograms && p.lacksProgram
 			h := f.Hosts.host(m.Name)
 			s.LeftOut = append(s.LeftOut, leftOut(m, p)+h.refusalNote(h.finding(f.keys(m)), began))
@@ -116,44 +114,41 @@ func (f *Fleet) checkAll(ctx context.Context, began time.Time, lastResort bool) 
 	_ = checks.Wait() // none returns an error
 }
 
-// list reads the machines at, above or below a provider, or all.
-func (f *Fleet) list(ctx context.Context, below string) error {
-	var path []string
-	if below != "" {
-		var err error
-		if path, err = f.ancestry(ctx, below); err != nil {
-			return err
-		}
+// listMachines reads the machines at, above or below a provider, or all.
+func listMachines(ctx context.Context, c *client.Client, below string) (machines []Machine, _ error) {
+	path, err := ancestry(ctx, c, below)
+	if err != nil {
+		return nil, err
 	}
-	for p, err := range f.Client.Providers(ctx, client.ProviderFilter{Traits: []string{machinemark.ComputeNode}, InTree: below}) {
+	for p, err := range c.Providers(ctx, client.ProviderFilter{Traits: []string{machinemark.ComputeNode}, InTree: below}) {
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if below != "" && !slices.Contains(path, p.UUID) {
-			above, err := f.ancestry(ctx, p.Parent)
+			above, err := ancestry(ctx, c, p.Parent)
 			if err != nil {
-				return err
+				return nil, err
 			}
 			if !slices.Contains(above, path[0]) {
 				continue
 			}
 		}
-		if len(f.machines) == maxMachines {
-			return fmt.Errorf("a job can choose from at most %d machines: name a rack or a machine with --below", maxMachines)
+		if len(machines) == maxMachines {
+			return nil, fmt.Errorf("a job can choose from at most %d machines: name a rack or a machine with --below", maxMachines)
 		}
-		f.machines = append(f.machines, &machine{Machine: Machine{Name: p.Name, UUID: p.UUID}})
+		machines = append(machines, Machine{Name: p.Name, UUID: p.UUID})
 	}
-	if len(f.machines) == 0 {
-		return fmt.Errorf("the cluster knows no machine for the job: start %q on those that should run it", "treenode agent")
+	if len(machines) == 0 {
+		return nil, fmt.Errorf("the cluster knows no machine for the job: start %q on those that should run it", "treenode agent")
 	}
-	slices.SortFunc(f.machines, func(a, b *machine) int { return strings.Compare(a.Name, b.Name) })
-	return nil
+	slices.SortFunc(machines, func(a, b Machine) int { return strings.Compare(a.Name, b.Name) })
+	return machines, nil
 }
 
 // ancestry returns the UUIDs of a provider and its ancestors, the root last.
-func (f *Fleet) ancestry(ctx context.Context, provider string) (uuids []string, _ error) {
+func ancestry(ctx context.Context, c *client.Client, provider string) (uuids []string, _ error) {
 	for provider != "" {
-		p, err := f.Client.Provider(ctx, provider)
+		p, err := c.Provider(ctx, provider)
 		if err != nil {
 			return nil, err
 		}
@@ -163,15 +158,15 @@ func (f *Fleet) ancestry(ctx context.Context, provider string) (uuids []string, 
 }
 
 // markSimulated marks the machines whose GPUs are simulated.
-func (f *Fleet) markSimulated(ctx context.Context) error {
-	for p, err := range f.Client.Providers(ctx, client.ProviderFilter{Traits: []string{gpu.TraitSimulated}}) {
+func markSimulated(ctx context.Context, c *client.Client, machines []Machine) error {
+	for p, err := range c.Providers(ctx, client.ProviderFilter{Traits: []string{gpu.TraitSimulated}}) {
 		if client.CodeOf(err) == wire.CodeTraitNotFound {
 			return nil
 		} else if err != nil {
 			return err
 		}
-		for _, m := range f.machines {
-			m.Simulated = m.Simulated || m.UUID == p.Parent
+		for i := range machines {
+			machines[i].Simulated = machines[i].Simulated || machines[i].UUID == p.Parent
 		}
 	}
 	return nil
@@ -179,16 +174,16 @@ func (f *Fleet) markSimulated(ctx context.Context) error {
 
 // markUnfit marks the machines that are known to be too small for a question. If all are, it marks none, and
 // leaves it to the queue to explain why.
-func (f *Fleet) markUnfit(ctx context.Context, q wire.Question) {
-	var unfit []*machine
-	for _, m := range f.machines {
+func markUnfit(ctx context.Context, c *client.Client, q wire.Question, machines []Machine) {
+	var unfit []int
+	for i, m := range machines {
 		q.Below = m.UUID
-		e, err := f.Client.Explain(ctx, q)
+		e, err := c.Explain(ctx, q)
 		if err == nil && !e.Cut && e.Found+e.Taken+e.OutOfService == 0 {
-			unfit = append(unfit, m)
+			unfit = append(unfit, i)
 		}
 	}
-	for _, m := range unfit {
-		m.Unfit = len(unfit) < len(f.machines)
+	for _, i := range unfit {
+		machines[i].Unfit = len(unfit) < len(machines)
 	}
 }

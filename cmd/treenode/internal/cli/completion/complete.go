@@ -53,6 +53,7 @@ func argCompletions() map[string]cobra.CompletionFunc {
 		"logs":              firstThen(fromCluster("", lookup.JobNames()), cobra.NoFileCompletions),
 		"wait":              fromCluster("", lookup.JobNames()),
 		"cancel":            fromCluster("", lookup.JobNames(wire.JobWaiting, wire.JobRunning)),
+		"retry":             fromCluster("", lookup.JobNames(wire.JobFailed, wire.JobTimeout, wire.JobCanceled, wire.JobLost)),
 		"find":              fromCluster("=", lookup.ClassNames),
 		"why":               fromCluster("=", lookup.ClassNames),
 		"user set":          fromCluster("", userNames),
@@ -68,7 +69,7 @@ func flagCompletions() map[string]cobra.CompletionFunc {
 		return Providers(0, 0, "")(cmd, nil, prefix)
 	}
 	return map[string]cobra.CompletionFunc{
-		"parent": provider, "in-tree": provider, "below": provider,
+		"after": fromCluster("", lookup.JobNames()), "parent": provider, "in-tree": provider, "below": provider,
 		"class": fromCluster("", lookup.ClassNames), "trait": fromCluster("", lookup.TraitNames), "member-of": fromCluster("", aggregateNames),
 	}
 }

@@ -63,7 +63,7 @@ func explainUnknown(ctx context.Context, s *session.Session, refs []string) erro
 	// If a lookup fails, the error only lacks the remedy.
 	if id := jobid.Clean(refs[0]); jobid.Valid(id) {
 		if consumer, _ := lookup.ClaimWithID(ctx, s.Client, id); consumer != "" {
-			return lookup.Rejection(wire.CodeConsumerNotFound, "no job has the ID or name %s; %s is a claim, which %q ends", someOf(refs), id, "treenode claim release "+id)
+			return lookup.Rejection(wire.CodeConsumerNotFound, "no job has the ID or name %s; %s is a claim, which %q ends", SomeOf(refs), id, "treenode claim release "+id)
 		}
 	}
 	others, _ := s.Jobs(ctx, wire.JobQuery{JobSelection: wire.JobSelection{Jobs: refs[:1], States: unfinished}, Limit: 1})
@@ -71,15 +71,15 @@ func explainUnknown(ctx context.Context, s *session.Session, refs []string) erro
 		return unknownError(refs)
 	}
 	return lookup.Rejection(wire.CodeConsumerNotFound, "you have no job with the ID or name %s, and a name selects only your own jobs; for the IDs of others: %s",
-		someOf(refs), render.ShellCommand("treenode jobs --all", refs[:1]))
+		SomeOf(refs), render.ShellCommand("treenode jobs --all", refs[:1]))
 }
 
 // showCanceled prints a result. failure is the error for its unknown jobs.
 func showCanceled(s *session.Session, result wire.CanceledJobs, failure error) error {
 	if len(result.Forbidden) > 0 {
-		text := fmt.Sprintf("you may not cancel the job %s: ask its owner or an administrator", someOf(result.Forbidden))
+		text := fmt.Sprintf("you may not cancel the job %s: ask its owner or an administrator", SomeOf(result.Forbidden))
 		if failure != nil {
-			text += "; and no job has the ID or name " + someOf(result.Unknown)
+			text += "; and no job has the ID or name " + SomeOf(result.Unknown)
 		}
 		failure = lookup.Rejection(wire.CodeForbidden, "%s", text)
 	}

@@ -24,8 +24,8 @@ const (
 	defaultSince = "24h"
 	// maxRows limits the jobs in a table for which no job is named.
 	maxRows = 1000
-	// maxCommandRunes limits a command line in a table.
-	maxCommandRunes = 60
+	// These limit a command line in a table, and a reason beside a state.
+	maxCommandRunes, maxReasonRunes = 60, 30
 )
 
 // jobList is the JSON output of "treenode jobs".
@@ -68,7 +68,7 @@ func NewJobs() *cobra.Command {
 				return unknownError(list.Unknown)
 			}
 			jobs := shown(list.Jobs)
-			addOrders(jobs, s.Format == "table")
+			addOrders(jobs, len(args) > 0, s.Format == "table")
 			err = s.Show(jobList{jobs, list.Omitted}, func(out io.Writer) error {
 				if len(q.Jobs) == 1 && len(list.Jobs) == 1 && strings.EqualFold(q.Jobs[0], list.Jobs[0].ID) {
 					return printJob(out, &jobs[0], list.Now)
@@ -157,8 +157,11 @@ func (f *listFlags) printList(out io.Writer, list *wire.JobList, jobs []shownJob
 		if j.State == wire.JobWaiting {
 			machine = waitsOn(j.Host)
 		}
-		if runes := []rune(command); len(runes) > maxCommandRunes && !whole {
-			command = string(runes[:maxCommandRunes-1]) + "…"
+		if j.valuesText != "" && len(q.Jobs) > 0 && !whole { // the rest of their commands is the same
+			command = j.valuesText
+		}
+		if !whole {
+			command = shorten(command, maxCommandRunes)
 		}
 		rows = append(rows, row{j.SubmittedAt, []string{
 			j.ID, j.User, render.OrDash(j.Name), stateText(j), render.OrDash(machine), took(j.Job, list.Now), render.OrDash(command),
@@ -184,6 +187,13 @@ func (f *listFlags) printList(out io.Writer, list *wire.JobList, jobs []shownJob
 	return nil
 }
 
+func shorten(text string, maxRunes int) string {
+	if runes := []rune(text); len(runes) > maxRunes {
+		return string(runes[:maxRunes-1]) + "…"
+	}
+	return text
+}
+
 // waitsOn formats the machines on which jobs were submitted and wait. A job of "treenode run" has none.
 func waitsOn(hosts ...string) string {
 	if text := strings.Join(hosts, ", "); text != "" {
@@ -195,10 +205,14 @@ func waitsOn(hosts ...string) string {
 // stateText returns a job's state, with the most useful detail that fits into a column.
 func stateText(j *shownJob) string {
 	switch {
-	case j.OutOfTouch:
-		return j.State + " (out of touch)"
 	case j.hindered:
 		return j.State + " (cannot start)"
+	case j.OutOfTouch:
+		return j.State + " (out of touch)"
+	case j.Held:
+		return j.State + " (" + shorten(j.Reason, maxReasonRunes) + ")"
+	case j.RetriedAs != "":
+		return j.State + " (retried)"
 	case j.State == wire.JobFailed && j.StartedAt == nil:
 		return j.State + " (never started)"
 	case j.State == wire.JobFailed && j.ExitCode != nil:
@@ -239,7 +253,13 @@ func printJob(out io.Writer, j *shownJob, now time.Time) error {
 	add("state", stateText(j))
 	add("reason", j.Reason)
 	add("command", cmp.Or(j.CommandLine, j.Command))
+	add("values", j.valuesText)
 	add("wants", j.Wants)
+	add("after", j.After)
+	if j.MaxRunning > 0 {
+		add("max running", render.Number(j.MaxRunning))
+	}
+	add("retried as", j.RetriedAs)
 	addTime("submitted", &j.SubmittedAt)
 	add("from", j.Host)
 	addTime("expected", j.ExpectedStart)

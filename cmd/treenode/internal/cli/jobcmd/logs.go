@@ -6,11 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"github.com/treenode/treenode/internal/jobid"
 	"io"
 	"io/fs"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -64,23 +64,19 @@ func NewLogs() *cobra.Command {
 
 // jobWithLog returns the job that an argument selects.
 func jobWithLog(ctx context.Context, s *session.Session, args []string) (*wire.Job, error) {
-	selection, err := selectOwn(args, nil, nil)
+	jobs, err := Select(ctx, s, args)
 	if err != nil {
 		return nil, err
 	}
-	list, err := listJobs(ctx, s, wire.JobQuery{JobSelection: selection})
-	if err != nil || len(list.Jobs) == 0 {
-		return nil, cmp.Or(err, unknownError(args))
-	}
 	s.StopProgress()
-	i := slices.IndexFunc(list.Jobs, func(j wire.Job) bool { return strings.EqualFold(j.ID, selection.Jobs[0]) })
+	i := slices.IndexFunc(jobs, func(j wire.Job) bool { return j.ID == jobid.Clean(args[0]) })
 	if i < 0 {
-		i = lastStarted(list.Jobs)
-		if len(list.Jobs) > 1 {
-			render.Linef(s.Cmd.ErrOrStderr(), "treenode: %d jobs have this name; this is the log of %s", len(list.Jobs), list.Jobs[i].ID)
+		i = lastStarted(jobs)
+		if len(jobs) > 1 {
+			render.Linef(s.Cmd.ErrOrStderr(), "treenode: %d jobs have this name; this is the log of %s", len(jobs), jobs[i].ID)
 		}
 	}
-	j := &list.Jobs[i]
+	j := &jobs[i]
 	if j.Log == "" {
 		return nil, fmt.Errorf("job %s has no log that you may see: only a submitted job has one, and only for its owner", j.ID)
 	}

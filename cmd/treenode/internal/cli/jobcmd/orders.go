@@ -1,6 +1,9 @@
 package jobcmd
 
 import (
+	"context"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"strings"
 	"time"
 
@@ -12,9 +15,9 @@ import (
 // This file adds to jobs what only their orders know. None of it reaches the cluster.
 
 const (
-	// maxOrders limits the jobs whose orders one command looks for.
-	maxOrders = 1000
-	// ordersTimeout limits that for a table, because the home may be on a slow file server.
+	// maxOrders limits the jobs whose orders one command looks for, and maxNamedOrders those that the user has named.
+	maxOrders, maxNamedOrders = 1000, 10_000
+	// ordersTimeout limits the search for a table of all jobs, because the home may be on a slow file server.
 	ordersTimeout = 200 * time.Millisecond
 )
 
@@ -23,6 +26,9 @@ type shownJob struct {
 	*wire.Job
 	// CommandLine is the whole command, quoted for a shell.
 	CommandLine string `json:"command_line,omitempty"`
+	// Values are those of --each, and valuesText has them in their order.
+	Values     map[string]string `json:"values,omitempty"`
+	valuesText string
 	// hindered is set if the job can start on no machine for now. Its reason says why.
 	hindered bool
 }
@@ -36,15 +42,19 @@ func shown(jobs []wire.Job) []shownJob {
 }
 
 // addOrders completes the user's submitted jobs: first those in the queue, which may be hindered, and then the newest.
-func addOrders(jobs []shownJob, table bool) {
+func addOrders(jobs []shownJob, named, table bool) {
 	orders, start, tried := waiter.OpenOrders(), time.Now(), 0
+	limit := maxOrders
+	if named {
+		limit = maxNamedOrders
+	}
 	for _, queued := range [...]bool{true, false} {
 		for i := len(jobs) - 1; i >= 0; i-- {
 			j := &jobs[i]
 			if j.Log == "" || (j.Position > 0) != queued {
 				continue
 			}
-			if tried == maxOrders || (table && tried > 0 && time.Since(start) > ordersTimeout) {
+			if tried == limit || (table && !named && tried > 0 && time.Since(start) > ordersTimeout) {
 				return
 			}
 			tried++
@@ -61,11 +71,49 @@ func (j *shownJob) add(o *waiter.Order) {
 		words[i] = render.ShellQuote(string(arg))
 	}
 	j.CommandLine = strings.Join(words, " ")
+	if o.ScriptFile != "" {
+		j.CommandLine += " SCRIPT"
+	}
+	j.Values = o.ValueMap()
+	for _, v := range o.Values {
+		j.valuesText = strings.TrimSpace(j.valuesText + " " + v.Name + "=" + render.ShellQuote(string(v.Text)))
+	}
 	j.hindered = j.State == wire.JobWaiting && o.Hindrance != ""
 	switch {
 	case j.hindered && j.OutOfTouch: // the hindrance may be outdated, or the cause
-		j.Reason += "; last noted: " + o.Hindrance
+		j.Reason = o.Hindrance + " (as last noted; it is not in the queue)"
 	case j.hindered:
 		j.Reason = o.Hindrance
 	}
+}
+
+// reportAbandoned ends the records of the jobs that a waiter has given up because its token was revoked. Only a new
+// token can. After an error, the next command tries again.
+func reportAbandoned(ctx context.Context, s *session.Session) {
+	orders := waiter.OpenOrders()
+	ids := orders.Unreported()
+	if len(ids) == 0 {
+		return
+	}
+	list, _ := s.Jobs(ctx, wire.JobQuery{JobSelection: wire.JobSelection{Jobs: ids}})
+	var txn wire.Txn
+	ids = nil
+	for i := range list.Jobs {
+		j := &list.Jobs[i]
+		if o := orders.Find(j); o == nil || o.Hindrance == "" {
+			continue // it is another job, of another cluster or by its name
+		}
+		ids = append(ids, j.ID)
+		if j.State == wire.JobWaiting {
+			txn.Ops = append(txn.Ops, wire.Op{EndJob: &wire.EndJob{
+				Job: wire.JobSpec{ID: j.ID}, State: wire.JobFailed, ExitCode: job.CodeFailed, Reason: "it never started: the token with which it was submitted is revoked",
+			}})
+		}
+	}
+	if len(txn.Ops) > 0 {
+		if _, err := s.Txn(ctx, txn); err != nil {
+			return
+		}
+	}
+	orders.MarkReported(ids)
 }

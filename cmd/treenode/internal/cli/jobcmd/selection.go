@@ -1,6 +1,7 @@
 package jobcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -71,6 +72,16 @@ func selectOwn(args, givenStates, allowed []string) (wire.JobSelection, error) {
 	return selection, nil
 }
 
+// Select returns the jobs that IDs and names select, oldest first. It fails if one of those selects none.
+func Select(ctx context.Context, s *session.Session, refs []string) ([]wire.Job, error) {
+	selection, err := selectOwn(refs, nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	list, err := listJobs(ctx, s, wire.JobQuery{JobSelection: selection})
+	return list.Jobs, cmp.Or(err, unknownError(list.Unknown))
+}
+
 // listJobs is Client.Jobs, but reports no job as unknown while it may only be missing from a new leader's queue.
 func listJobs(ctx context.Context, s *session.Session, q wire.JobQuery) (wire.JobList, error) {
 	for start := time.Now(); ; {
@@ -82,8 +93,10 @@ func listJobs(ctx context.Context, s *session.Session, q wire.JobQuery) (wire.Jo
 	}
 }
 
-// reviveWaiter starts the user's waiter on this machine if it is missing. The command can do without it.
+// reviveWaiter starts the user's waiter on this machine if it is missing, and reports for one that could not. The command
+// can do without both.
 func reviveWaiter(ctx context.Context, s *session.Session) {
+	reportAbandoned(ctx, s)
 	if err := waiter.Revive(ctx); err != nil {
 		s.Terms.Warn(treeview.Printable(err.Error()))
 	}
@@ -103,11 +116,11 @@ func unknownError(refs []string) error {
 	if len(refs) == 0 {
 		return nil
 	}
-	return lookup.Rejection(wire.CodeConsumerNotFound, "no job that you may see has the ID or name %s; \"treenode jobs\" lists yours", someOf(refs))
+	return lookup.Rejection(wire.CodeConsumerNotFound, "no job that you may see has the ID or name %s; \"treenode jobs\" lists yours", SomeOf(refs))
 }
 
-// someOf quotes the first few texts.
-func someOf(texts []string) string {
+// SomeOf quotes the first few texts.
+func SomeOf(texts []string) string {
 	if len(texts) <= maxNamed {
 		return render.QuotedList(texts)
 	}

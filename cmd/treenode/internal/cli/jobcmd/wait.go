@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
 	"io"
 	"slices"
 	"strings"
@@ -266,7 +267,9 @@ func (w *watcher) warnIfOutOfTouch(ctx context.Context, list *wire.JobList) {
 	if len(away) > 1 {
 		text += fmt.Sprintf(", like %d more", len(away)-1)
 	}
-	if j.State == wire.JobWaiting {
+	if o := waiter.OpenOrders().Find(j); j.State == wire.JobWaiting && o != nil && o.Hindrance != "" {
+		w.warn("job " + j.ID + " cannot start: " + o.Hindrance)
+	} else if j.State == wire.JobWaiting {
 		w.warn(fmt.Sprintf("%s: it waits on %s, and %q there starts its waiter again. After a restore of the cluster it may have run already: see %q",
 			text, cmp.Or(j.Host, "the machine where it was submitted"), "treenode jobs", "treenode logs "+j.ID))
 	} else {
@@ -312,7 +315,7 @@ func (w *watcher) missing(ctx context.Context, list *wire.JobList) error {
 			return fmt.Errorf("job %s of %s no longer waits or runs, and only its owner may see how it has ended", j.ID, treeview.Printable(j.User))
 		}
 	}
-	return fmt.Errorf("the job %s is gone, and has left no record of its end", someOf(list.Unknown))
+	return fmt.Errorf("the job %s is gone, and has left no record of its end", SomeOf(list.Unknown))
 }
 
 func countStates(jobs []wire.Job) map[string]int64 {
@@ -340,7 +343,9 @@ func showEnds(s *session.Session, refs []string, jobs []wire.Job) error {
 		if total > 1 {
 			message += "; in all, " + text
 		}
-		if failed[i].Name == ref && isOfEarlierRun(&failed[i], jobs) {
+		if failed[i].RetriedAs != "" {
+			message += ". It was retried as " + failed[i].RetriedAs + ": wait for the IDs that \"treenode retry -q\" prints, or use --since"
+		} else if failed[i].Name == ref && isOfEarlierRun(&failed[i], jobs) {
 			message += ". That was long before the newest job of this name was submitted: --since leaves out the jobs that ended earlier"
 		}
 		code := cmp.Or(failed[i].ExitCode, new(int64(job.CodeFailed)))

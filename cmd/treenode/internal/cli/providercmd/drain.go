@@ -70,7 +70,7 @@ func NewDrain() *cobra.Command {
 			"none. treenode can't stop the programs that use them: stop them, or wait until\n" +
 			"they exit. Ctrl-C stops waiting and leaves the provider cordoned. It also\n" +
 			"waits for the jobs and GPU processes that the agent reports without a claim.\n" +
-			"Submitted jobs that wait there are only named: they return after a reboot.\n\n" +
+			"Submitted jobs that wait there are only named: a reboot loses none.\n\n" +
 			"If programs exited without releasing their claims, add --release. The command\n" +
 			"asks for confirmation, waits for --wait, and releases what is left, except\n" +
 			"claims made after the confirmation. This stops jobs under \"treenode run\"; the\n" +

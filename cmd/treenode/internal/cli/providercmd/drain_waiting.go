@@ -24,7 +24,7 @@ func (w waitingJobs) String() string {
 		total += w.Users[user]
 		users = append(users, render.OrDash(user)+" "+render.Number(w.Users[user]))
 	}
-	return fmt.Sprintf("Waiting on %s: %s (%s). Such jobs cannot start while it is down, and return after its reboot.",
+	return fmt.Sprintf("Waiting on %s: %s (%s). Such jobs cannot start while it is down, and are kept through its reboot.",
 		w.Host, render.Count(total, "submitted job"), strings.Join(users, ", "))
 }
 

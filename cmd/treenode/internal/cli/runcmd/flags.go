@@ -38,6 +38,8 @@ const runExamples = "  treenode run --gpus 2 -- python train.py\n" +
 
 const defaultLease = 30 * time.Second
 
+const runDirUsage = "directory in which the agent records this machine's provider"
+
 // claimFlags are the flags of "treenode run" that describe the claim.
 type claimFlags struct {
 	query             search.ClaimFlags
@@ -79,7 +81,7 @@ func (o *claimFlags) addNewClaim(cmd *cobra.Command) {
 	f.DurationVar(&o.wait, "wait", 0, "how long to wait for resources and locks; 0 to fail at once (default: no limit)")
 	f.StringVar(&o.gpuIDs, "gpu-ids", "", "name GPUs in the command's variables by index or uuid (default: index with --gpus, if that is unambiguous)")
 	cmdutil.CompleteFlag(cmd, "gpu-ids", gpuIDsIndex, gpuIDsUUID)
-	f.StringVar(&o.dir, "run-dir", devicelock.Default, "directory in which the agent records this machine's provider")
+	f.StringVar(&o.dir, "run-dir", devicelock.Default, runDirUsage)
 	for _, name := range []string{"for", "wait"} {
 		f.Lookup(name).DefValue = "" // the usage text states the default
 	}

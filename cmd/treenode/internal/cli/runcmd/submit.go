@@ -1,7 +1,6 @@
 package runcmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"runtime"
@@ -11,25 +10,27 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
-	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
-	"github.com/treenode/treenode/internal/handover"
 )
 
 const submitHelp = "Put a job into the queue, and return. When it is its turn on any machine, it\n" +
 	"starts there as \"treenode run\" would, with your arguments, working directory,\n" +
-	"environment, umask and limits. You can log out meanwhile, and waiting jobs\n" +
-	"survive a reboot. The command starts at most once. Its files are not copied: it\n" +
-	"runs them as they are at its start.\n\n" +
+	"environment, umask and limits. You can log out meanwhile, and a reboot loses no\n" +
+	"waiting job. The command starts at most once. Its files are not copied: it\n" +
+	"runs them as they are at its start. Without a command, submit keeps standard\n" +
+	"input as the job's script, and runs it with its #! line, or with sh.\n\n" +
+	"--each submits a job for each value, and for each combination if you repeat it,\n" +
+	"all or none. {NAME} in the arguments and in --log becomes the job's value, which\n" +
+	"it also gets as TREENODE_EACH_NAME.\n\n" +
 	"Another machine needs the same working directory, the same program, your\n" +
 	"treenode login, and ssh without a prompt or an agent. submit names each machine\n" +
 	"that it leaves out.\n\n" +
 	"\"treenode jobs\" shows the job, also after its end. \"treenode logs\" prints its\n" +
-	"output, \"treenode wait\" waits for it, and \"treenode cancel\" ends it. They take\n" +
-	"its ID, which the command gets as TREENODE_JOB_ID, or a --name that many jobs\n" +
-	"may share."
+	"output, \"treenode wait\" waits for it, \"treenode cancel\" ends it, and \"treenode\n" +
+	"retry\" submits it again. They take its ID, which the command gets as\n" +
+	"TREENODE_JOB_ID, or a --name that many jobs may share."
 
 // NewSubmit returns the "submit" command.
 func NewSubmit() *cobra.Command {
@@ -44,14 +45,10 @@ func NewSubmit() *cobra.Command {
 		Short: "Run a command in the background, on whichever machine is free",
 		Long:  submitHelp,
 		Example: "  treenode submit --gpus 2 --for 8h -- python train.py\n" +
-			"  treenode submit --gpus 1 --model a100 --name lr-sweep --log lr-%j.log -- python train.py --lr 0.1\n" +
+			"  treenode submit --gpus 1 --name lr --each lr=0.1,0.01 --each seed=1..50 --max-running 8 -- python train.py --lr {lr} --seed {seed}\n" +
+			"  treenode submit --find VCPU=1 --after lr -- python plot.py\n" +
+			"  treenode submit --gpus 1 --log out-%j.log <job.sh\n" +
 			"  id=$(treenode submit -q --gpus 1 -- python train.py) && treenode wait $id",
-		Args: func(cmd *cobra.Command, args []string) error {
-			if accept {
-				return nil
-			}
-			return cobra.MinimumNArgs(1)(cmd, args)
-		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			command.Args = args
 			switch {
@@ -59,12 +56,8 @@ func NewSubmit() *cobra.Command {
 				return errors.New("submit needs Linux")
 			case accept:
 				return acceptJob(cmd, &o)
-			case command.Grace < 0:
-				return cmdutil.Usagef("--grace: %v must not be negative", command.Grace)
-			case w.logPattern == "--":
-				return cmdutil.Usagef("--log: the file's name is missing")
 			}
-			if err := o.resolve(cmd); err != nil {
+			if err := w.resolve(cmd, &o, &command); err != nil {
 				return err
 			}
 			return w.submit(cmd, &o, command)
@@ -77,8 +70,11 @@ func NewSubmit() *cobra.Command {
 	f.Lookup("lease").Usage = "how long the job's machine may be unreachable before the claim is released"
 	f.Lookup("name").Usage = "name of the job, which others may share; it selects them all in jobs, wait and cancel"
 	f.StringVar(&w.logPattern, "log", "", "append the job's output to this `file`, in which %j is the job's ID (default: a new treenode-%j.log)")
-	f.BoolVarP(&w.quiet, "quiet", "q", false, "print only the job's ID")
-	cmdutil.IgnoreEnvironment(cmd, "quiet")
+	f.BoolVarP(&w.quiet, "quiet", "q", false, "print only the job's ID, one to a line")
+	f.StringArrayVar(&w.each, eachFlag, nil, "submit a job for each value in `NAME=VALUES`, which are a,b,c or 1..200 or @FILE with one to a line; may be repeated")
+	f.IntVar(&w.maxRunning, "max-running", 0, "wait until fewer than this `number` of your jobs of its name are in the queue or running")
+	f.StringSliceVar(&w.after, "after", nil, "wait until these `jobs`, by ID or name, have succeeded; if one does not, this job is canceled")
+	cmdutil.IgnoreEnvironment(cmd, "quiet", eachFlag, "max-running", "after")
 	addHiddenFlag(cmd, &accept, submit.AcceptFlag)
 	f.SetInterspersed(false) // flags after the command belong to the command
 	return session.AddFlags(cmd)
@@ -112,24 +108,4 @@ func connectHere(ctx context.Context, cmd *cobra.Command, flags *claimFlags) (*s
 		return nil, err
 	}
 	return s, nil
-}
-
-// identify returns where and for whom a session acts.
-func identify(ctx context.Context, s *session.Session, flags *claimFlags) (id submit.Identity, err error) {
-	id.Host, err = devicelock.Dir(flags.dir).Host()
-	if err != nil {
-		return id, err
-	}
-	id.Cluster, err = handover.Cluster(ctx, s.Client)
-	if err != nil {
-		return id, err
-	}
-	login := ""
-	if details := cmdutil.LoginDetails(); details != nil {
-		login = details.Login
-	}
-	caller, err := s.WhoAmI(ctx)
-	id.User = cmp.Or(caller.User, login)
-	id.Records = true
-	return id, err
 }

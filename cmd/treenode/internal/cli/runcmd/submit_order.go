@@ -1,185 +1,209 @@
 package runcmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 
-	"github.com/spf13/cobra"
-
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
-	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
 	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// This file makes the order of a new job, and gives it to the user's waiter.
+// This file gives the orders of "treenode submit" and "treenode retry" to the user's waiter. It sends nothing to the
+// cluster: the waiter has a connection already.
 
 const (
-	// idPattern stands for the job's ID in --log.
-	idPattern          = "%j"
-	defaultLogPattern  = "treenode-%j.log"
 	unbufferedVariable = "PYTHONUNBUFFERED"
+	// maxDraws limits the attempts to find free IDs. For the largest sweep, about one in six fails.
+	maxDraws = 20
 )
 
-// submission is the output of "treenode submit".
+// submittedJobs is the output for several jobs.
+type submittedJobs struct {
+	Jobs []submission `json:"jobs"`
+}
+
+// submission is the output for one job.
 type submission struct {
-	ID  string `json:"id"`
-	Log string `json:"log"`
-	// Machines are those that are eligible, and LeftOut says why others are not.
-	Machines []string `json:"machines"`
+	ID      string            `json:"id"`
+	Name    string            `json:"name,omitempty"`
+	Log     string            `json:"log"`
+	Values  map[string]string `json:"values,omitempty"`
+	RetryOf string            `json:"retry_of,omitempty"`
+	// Machines are those that are eligible, and LeftOut says why others are not. In a list, only the first job has them.
+	Machines []string `json:"machines,omitempty"`
 	LeftOut  []string `json:"left_out,omitempty"`
 }
 
-// submitter is one run of "treenode submit".
-type submitter struct {
-	submission
+// batch is jobs that are submitted together.
+type batch struct {
+	waiter.Submission
 
-	logPattern string // --log
-	quiet      bool
+	session *session.Session
+	flags   *claimFlags
+	quiet   bool
+	// summary, if not nil, makes the output a list, and returns its text for people.
+	summary func(waiter.Accepted) string
+
+	env      []string
+	umask    int
+	versions waiter.Versions
+	// logs has each order's log as the user would write it.
+	logs []string
 }
 
-func (w *submitter) submit(cmd *cobra.Command, flags *claimFlags, command job.Command) error {
-	ctx := cmd.Context()
-	s, err := connectHere(ctx, cmd, flags)
-	if err != nil {
-		return err
+func newBatch(s *session.Session, flags *claimFlags, quiet bool) (b *batch, err error) {
+	b = &batch{session: s, flags: flags, quiet: quiet, versions: waiter.Versions{}, umask: syscall.Umask(0)}
+	syscall.Umask(b.umask)
+	b.env = slices.DeleteFunc(submit.Portable((&exec.Cmd{Env: os.Environ()}).Environ()), func(setting string) bool { return strings.HasPrefix(setting, "PWD=") })
+	if _, set := os.LookupEnv(unbufferedVariable); !set { // or a job that is stopped loses what Python has printed
+		b.env = append(b.env, unbufferedVariable+"=1")
 	}
-	defer s.Close()
-	order, err := w.newOrder(ctx, s, flags, command)
-	if err != nil {
-		return s.ExplainError(err)
+	b.Env = submit.Convert[[]byte](b.env)
+	b.Connection, err = waiter.ConnectionOf(s, flags.dir)
+	return b, err
+}
+
+// add completes an order with the state of this process, and adds it.
+func (b *batch) add(o *waiter.Order, log string) {
+	dir, program := string(o.Job.Dir), string(o.Job.Args[0])
+	o.Job.Log = []byte(submit.Join(dir, log))
+	o.Job.Env = append(eachSettings(o.Values), []byte("PWD="+dir))
+	o.Job.Umask, o.Job.Limits = b.umask, submit.SoftLimits()
+	o.Job.Needs = submit.NeedsOf(program, dir, b.env)
+	if o.ScriptFile != "" && len(o.Job.Args) > 1 {
+		o.Job.Needs.Add(submit.Interpreters("#!" + program + " " + string(o.Job.Args[1]))[1:]...)
 	}
-	request := &waiter.Submission{Order: *order, Header: header(order)}
-	// This process creates the log, so that it gets the caller's umask and group.
-	log := string(order.Job.Log)
-	_, err = os.Lstat(log)
-	request.RemoveLog = errors.Is(err, fs.ErrNotExist) && (w.logPattern == "" || strings.Contains(w.logPattern, idPattern))
-	if err := submit.Log(log).Create(w.logPattern == ""); err != nil {
-		return err
-	}
-	for _, line := range daemonWarning(command.Args) {
-		warn(s, "%s", line)
-	}
+	o.Job.Needs.Due = o.AfterFile != "" && o.Job.Needs.Remedy() != ""
+	o.Scripts = b.versions.ScriptsOf(&o.Job)
+	o.FixedToken = !tokenIsReplaceable(b.session)
+	b.Orders, b.logs = append(b.Orders, o), append(b.logs, log)
+}
+
+// send submits n jobs, all or none. fill adds them with the given IDs, and is called again if one of those is taken.
+func (b *batch) send(ctx context.Context, n int, fill func(ids []string) error) (err error) {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // the output may have lost its reader
-	err = waiter.Submit(ctx, request, func(text string) { warn(s, "%s", text) }, func(a waiter.Accepted) error { return w.show(s, order, a) })
+	err = lifecycle.ErrIDTaken
+	for draw := 0; draw < maxDraws && errors.Is(err, lifecycle.ErrIDTaken); draw++ {
+		b.Orders, b.logs = nil, nil
+		if err = fill(newIDs(n)); err == nil {
+			err = b.sendOnce(ctx)
+		}
+	}
 	if err == nil {
 		return nil
 	}
-	if errors.Is(err, waiter.ErrUnstable) && order.Recorded { // a later waiter may find the order
-		_, cancelErr := s.CancelJobs(ctx, wire.JobSelection{Jobs: []string{w.ID}})
-		err = errors.Join(err, cancelErr)
-	}
-	if request.RemoveLog {
-		_ = os.Remove(log) // the waiter may have done so
-	}
-	return (&reporter{session: s, flags: flags}).explain(ctx, err)
+	return (&reporter{session: b.session, flags: b.flags}).explain(ctx, err)
 }
 
-// header returns the first line of a log, which has what one needs to submit the job again.
-func header(o *waiter.Order) []byte {
-	line := fmt.Appendf(nil, "job %s is submitted on %s: cd %s && treenode", o.Job.ID, o.Details.Host, render.ShellQuote(string(o.Job.Dir)))
-	for _, arg := range os.Args[1:] {
-		line = append(line, " "+render.ShellQuote(arg)...)
-	}
-	return line
-}
-
-func (w *submitter) show(s *session.Session, o *waiter.Order, a waiter.Accepted) error {
-	w.Machines, w.LeftOut = a.Machines, a.LeftOut
-	err := s.Show(w.submission, func(out io.Writer) error {
-		text := o.Waits(a.Machines) + ". Its output goes to " + w.Log
-		if w.quiet {
-			text = w.ID
+// newIDs returns IDs in ascending order, in which the cluster lists jobs that were submitted together.
+func newIDs(n int) (ids []string) {
+	for len(ids) < n {
+		for len(ids) < n {
+			ids = append(ids, jobid.New())
 		}
-		_, err := fmt.Fprintln(out, text)
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("the job is canceled, because its ID could not be printed: %w", err)
+		slices.Sort(ids)
+		ids = slices.Compact(ids)
+	}
+	return ids
+}
+
+func (b *batch) sendOnce(ctx context.Context) error {
+	s := b.session
+	stopProgress := render.Progress(s.Cmd.ErrOrStderr(), "submitting "+render.Count(int64(len(b.Orders)), "job"))
+	defer stopProgress()
+	say := func(text string) {
+		stopProgress()
+		warn(s, "%s", text)
+	}
+	err := b.createLogs()
+	if err == nil {
+		if needs := &b.Orders[0].Job.Needs; needs.Due {
+			say("warning: the command cannot be run here yet, and the job fails unless an earlier one changes that. " + needs.Remedy())
+		}
+		err = waiter.Submit(ctx, &b.Submission, say, func(a waiter.Accepted) error {
+			stopProgress()
+			return b.show(a)
+		})
+	}
+	if err == nil {
+		return nil
+	}
+	var ids []string
+	for i, remove := range b.RemoveLogs {
+		ids = append(ids, b.Orders[i].Job.ID)
+		if remove {
+			_ = os.Remove(string(b.Orders[i].Job.Log)) // the waiter may have done so
+		}
+	}
+	if errors.Is(err, waiter.ErrUnstable) { // a later waiter may find the orders
+		if _, cancelErr := s.CancelJobs(ctx, wire.JobSelection{Jobs: ids}); !lifecycle.KeepsNoRecords(cancelErr) {
+			err = errors.Join(err, cancelErr)
+		}
+	}
+	return err
+}
+
+// createLogs creates the logs here, so that they get the caller's umask and group.
+func (b *batch) createLogs() error {
+	b.RemoveLogs = nil
+	for _, o := range b.Orders {
+		log := string(o.Job.Log)
+		if _, err := os.Stat(filepath.Dir(log)); err != nil {
+			return cmdutil.Usagef("--log: %w", err)
+		}
+		_, err := os.Lstat(log)
+		isNew, hasID := errors.Is(err, fs.ErrNotExist), strings.Contains(log, o.Job.ID)
+		if err == nil && hasID {
+			return lifecycle.ErrIDTaken
+		}
+		if err := submit.Log(log).Create(hasID); err != nil {
+			return err
+		}
+		b.RemoveLogs = append(b.RemoveLogs, isNew && (hasID || len(b.Orders) > 1))
 	}
 	return nil
 }
 
-// newOrder returns the order of the job that the flags and this process's state describe.
-func (w *submitter) newOrder(ctx context.Context, s *session.Session, flags *claimFlags, command job.Command) (*waiter.Order, error) {
-	spec, err := newSpec(ctx, s, flags, command)
-	if err != nil {
-		return nil, err
+func (b *batch) show(a waiter.Accepted) (err error) {
+	jobs, ids := make([]submission, len(b.Orders)), make([]string, len(b.Orders))
+	for i, o := range b.Orders {
+		ids[i] = o.Job.ID
+		jobs[i] = submission{ID: o.Job.ID, Name: o.Request.Name, Log: b.logs[i], Values: o.ValueMap(), RetryOf: o.RetryOf}
 	}
-	dir, err := syscall.Getwd() // without links, which may be changed while the job waits
-	if err != nil {
-		return nil, fmt.Errorf("cannot find the working directory: %w", err)
-	}
-	o := &waiter.Order{Details: spec.Details, Wait: spec.Wait, FixedToken: spec.FixedToken, Area: submit.AreaOf(dir)}
-	o.Self, err = identify(ctx, s, flags)
-	if err != nil {
-		return nil, err
-	}
-	o.Details.PID = 0 // no process is this job's alone
-	if o.Self.Host != "" {
-		if p, err := s.Provider(ctx, o.Self.Host); err == nil { // otherwise the host name will do
-			o.Details.Host = p.Name // by which "treenode drain" finds the job
+	jobs[0].Machines, jobs[0].LeftOut = a.Machines, a.LeftOut
+	printText := func(out io.Writer) error {
+		text := b.Orders[0].Waits(a.Machines) + ". Its output goes to " + b.logs[0]
+		if b.quiet {
+			text = strings.Join(ids, "\n")
+		} else if b.summary != nil {
+			text = b.summary(a)
 		}
+		_, err := fmt.Fprintln(out, text)
+		return err
 	}
-	if err := w.chooseID(ctx, s, &spec, dir); err != nil {
-		return nil, err
+	if b.summary == nil {
+		err = b.session.Show(jobs[0], printText)
+	} else {
+		err = b.session.Show(submittedJobs{jobs}, printText)
 	}
-	if _, err := os.Stat(filepath.Dir(w.Log)); err != nil {
-		return nil, cmdutil.Usagef("--log: %w", err)
-	}
-	o.Connection, err = waiter.ConnectionOf(s, flags.dir)
 	if err != nil {
-		return nil, err
+		return fmt.Errorf("the job is canceled, because its ID could not be printed: %w", err)
 	}
-	env := jobEnvironment(spec.Env, dir)
-	umask := syscall.Umask(0)
-	syscall.Umask(umask)
-	o.Request, o.Recorded = spec.Request, spec.Recorded
-	o.Request.Question.Below = spec.Below
-	o.Job = submit.Order{
-		ID: spec.ID, Owner: wire.FindClaim{Project: spec.Request.Project, User: spec.Request.User, Type: spec.Request.Type},
-		Lease: spec.Lease, For: spec.For, Grace: spec.Grace, Naming: spec.Naming, Command: spec.Details.Command,
-		Args: submit.Convert[[]byte](spec.Args), Env: submit.Convert[[]byte](env), Dir: []byte(dir), Log: []byte(spec.Log), Umask: umask,
-		Limits: submit.SoftLimits(ctx), Needs: submit.NeedsOf(spec.Args[0], dir, env),
-	}
-	o.Scripts = waiter.ScriptsOf(&o.Job)
-	return o, nil
-}
-
-// jobEnvironment returns the environment of a job that is submitted in dir.
-func jobEnvironment(env []string, dir string) []string {
-	env = slices.DeleteFunc(submit.Portable(env), func(setting string) bool { return strings.HasPrefix(setting, "PWD=") })
-	if _, set := os.LookupEnv(unbufferedVariable); !set { // or a job that is stopped loses what Python has printed
-		env = append(env, unbufferedVariable+"=1")
-	}
-	return append(env, "PWD="+dir)
-}
-
-// chooseID gives the job an ID that no record has, and the log that goes with it.
-func (w *submitter) chooseID(ctx context.Context, s *session.Session, spec *lifecycle.Spec, dir string) (err error) {
-	for {
-		w.ID = spec.ID
-		w.Log = strings.ReplaceAll(cmp.Or(w.logPattern, defaultLogPattern), idPattern, spec.ID)
-		spec.Log = submit.Join(dir, w.Log)
-		spec.Recorded, err = lifecycle.CheckRecord(ctx, s.Client, *spec)
-		if !errors.Is(err, lifecycle.ErrIDTaken) {
-			return err
-		}
-		spec.ID = jobid.New()
-	}
+	return nil
 }

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"io"
 	"os"
 	"os/signal"
@@ -40,7 +42,10 @@ func acceptJob(cmd *cobra.Command, flags *claimFlags) error {
 	lingers := submit.Linger(ctx)
 	s, err := connectHere(ctx, cmd, flags)
 	if err == nil {
-		self, err = identify(ctx, s, flags)
+		var host string
+		if host, err = devicelock.Dir(flags.dir).Host(); err == nil {
+			self, err = submit.Identify(ctx, s.Client, host, lookup.OwnJobs().Login)
+		}
 		s.Close()
 	}
 	if err != nil {
@@ -142,6 +147,14 @@ func (j *submittedJob) run(ctx context.Context, cmd *cobra.Command, flags *claim
 		early = append(early, "TMPDIR is not set, because this machine has no "+dir+" in which you can write")
 		return true
 	})
+	removeScript := func() {}
+	if len(j.Script) > 0 {
+		var path string
+		if path, removeScript, err = writeScript(j.Script, spec.Env); err != nil {
+			return err
+		}
+		spec.Args = append(spec.Args, path)
+	}
 	var written <-chan struct{}
 	ctx, stopDelivery := context.WithCancel(ctx)
 	defer stopDelivery()
@@ -155,6 +168,7 @@ func (j *submittedJob) run(ctx context.Context, cmd *cobra.Command, flags *claim
 			}
 		},
 		Ended: func(result job.Result, err error) {
+			removeScript()
 			if j.tookOver {
 				written = j.end(result, err)
 			}

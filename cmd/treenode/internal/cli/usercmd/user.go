@@ -72,7 +72,7 @@ func newSet() *cobra.Command {
 	cmd := session.AddMutationFlags(&cobra.Command{
 		Use:     "set NAME",
 		Short:   "Change a user's roles or project",
-		Long:    "Change a user's roles or project. Their tokens stay valid, and their claims stay in the old project.",
+		Long:    "Change a user's roles or project. Their tokens stay valid, and their claims stay in the old project. A user who may no longer claim loses their waiting jobs.",
 		Example: "  treenode user set ann --roles admin\n  treenode user set ann --project speech",
 		Args:    cobra.ExactArgs(1),
 		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {

@@ -5,26 +5,60 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"os"
-	"os/user"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
-	"github.com/treenode/treenode/internal/handover"
+	"github.com/treenode/treenode/transport/wire"
 )
 
-// This file admits a new job, and tells the caller of the result.
+// This file admits new jobs, all or none, and tells the caller of the result.
+//
+// A single job of a new shape goes to the queue directly, so that the queue decides whether it is accepted. Other jobs
+// are stored, get their records, and enter the queue after the caller has returned. Orders come before records: a
+// waiter adds a record that is missing, but nobody would end a record without an order.
 
-// serveCall serves one connection. A job that is accepted calls release, and goes on waiting.
+const (
+	// maxRecordBytes limits the JSON of the records in one transaction, which is larger than their log entry.
+	maxRecordBytes = 1 << 20
+	// withdrawFor is how long the waiter tries to cancel the records of a submission that has failed.
+	withdrawFor = time.Hour
+	// maxMessages limits the messages for one submission, whose jobs may each have their own.
+	maxMessages = 30
+)
+
+var (
+	errInterrupted = errors.New("\"treenode submit\" was interrupted, or could not print the job's ID")
+	// errQueueSilent ends the direct way of a job whose queue is full, or does not respond.
+	errQueueSilent = errors.New("the queue has not responded")
+)
+
+// admission is a submission that the waiter has yet to accept.
+type admission struct {
+	*Submission
+
+	server *server
+	caller *caller
+	client *sharedClient
+	stop   context.CancelCauseFunc
+	// confirmed is closed when the caller has printed the IDs, or has gone and has stopped the admission.
+	confirmed chan struct{}
+
+	// surveys has one for each order that has been checked.
+	surveys []*submit.Survey
+	said    map[string]bool
+	// logged counts the orders whose logs have begun, and recorded those that may have a record.
+	logged, recorded int
+	// resumed is set if an earlier waiter has added the record of the only job.
+	resumed bool
+}
+
+// serveCall serves one connection. A job that goes on waiting calls release.
 func (s *server) serveCall(ctx context.Context, conn net.Conn, release func()) {
 	var c call
 	_ = conn.SetReadDeadline(time.Now().Add(callTimeout)) // Decode reports a closed connection
@@ -36,177 +70,216 @@ func (s *server) serveCall(ctx context.Context, conn net.Conn, release func()) {
 		return
 	}
 	s.program.makeWayFor(c.Submission.Allowance)
-	from := newCaller(conn, release)
-	o := &c.Submission.Order
-	from.send(notice{})
-	switch earlier := s.find(o.Job.ID); {
-	case o.Format != orderFormat:
-		from.send(notice{Failure: failureOf(errors.New("your waiter is of another version; end the process tn-waiter, and try again"))})
-	case earlier != nil && c.Submission.Repeated:
-		from.send(notice{Accepted: earlier.accepted()})
-	case earlier != nil:
-		from.send(notice{Failure: failureOf(errors.New("another of your jobs has had the same ID; try again"))})
+	a := &admission{Submission: c.Submission, server: s, caller: newCaller(conn, release), said: map[string]bool{}}
+	a.caller.send(notice{})
+	if len(a.Orders) == 0 || a.Orders[0].Format != orderFormat {
+		a.caller.send(notice{Failure: failureOf(errors.New("your waiter is of another version; end the process tn-waiter, and try again"))})
+		return
+	}
+	switch earlier := s.dir.find(a.Orders[0].Job.ID); {
+	case earlier != nil && a.Repeated:
+		a.caller.send(notice{Accepted: earlier.accepted()})
+	case earlier != nil, s.hasAny(a.Orders):
+		a.caller.send(notice{Failure: failureOf(lifecycle.ErrIDTaken)})
 	default:
-		(&waitingJob{Order: o, server: s, caller: from}).submit(ctx, c.Submission)
+		a.run(ctx)
 	}
 }
 
-// find returns the order of a job that has been accepted before, or nil.
-func (s *server) find(id string) *Order {
-	defer submit.UseFiles(string(s.dir))()
-	for _, sub := range []string{"", endedDir} {
-		if o, err := readOrder(s.dir.path(sub, id+orderSuffix)); err == nil {
-			return o
-		}
-	}
-	return nil
-}
-
-// submit admits a new job, and waits for it.
-func (j *waitingJob) submit(outer context.Context, s *Submission) {
+func (a *admission) run(outer context.Context) {
 	ctx, stop := context.WithCancelCause(outer)
 	defer stop(nil)
-	j.stop, j.confirmed = stop, make(chan struct{})
-	go func(from *caller) {
-		if !<-from.confirmed {
+	a.stop, a.confirmed = stop, make(chan struct{})
+	go func() {
+		if !<-a.caller.confirmed {
 			stop(errInterrupted)
 		}
-		close(j.confirmed)
-	}(j.caller)
-	j.Submitted, j.Queued = time.Now(), time.Now()
-	c, release, err := j.server.clients.get(outer, &j.Connection)
+		close(a.confirmed)
+	}()
+	now := time.Now()
+	for i, o := range a.Orders {
+		o.Connection, o.Job.Env = a.Connection, slices.Concat(a.Env, o.Job.Env)
+		o.Submitted = now.Add(time.Duration(i)) // which keeps them in order
+	}
+	var err error
+	a.client, err = a.server.clients.get(outer, &a.Connection)
 	if err == nil {
-		defer release()
-		if err = j.prepare(ctx, c, s); err == nil {
-			err = j.wait(ctx, c, s.Repeated)
-		}
+		defer a.client.release()
+		err = a.admit(ctx, outer)
 	}
-	if j.caller != nil {
-		j.reject(s, err, context.Cause(ctx))
-	}
-	if j.entry != nil {
-		j.leave(outer, cmp.Or(context.Cause(ctx), err))
+	if err != nil {
+		a.reject(cmp.Or(context.Cause(ctx), err))
 	}
 }
 
-// prepare finds the machines of a new job, begins its log, and warns of what may go wrong.
-func (j *waitingJob) prepare(ctx context.Context, c *client.Client, s *Submission) (err error) {
-	if pinned := handover.PinnedCluster(c); pinned != "" && pinned != j.Self.Cluster {
-		handover.FollowRestore(c) // the other jobs of this client have not noticed yet
+// admit returns an error if the caller has yet to be told of it. ctx ends with a caller that has not confirmed.
+func (a *admission) admit(ctx, outer context.Context) error {
+	if err := a.check(ctx); err != nil {
+		return err
 	}
-	j.warnOfGroups(s.Allowance)
-	j.fleet = j.newFleet(c)
-	j.survey, err = j.fleet.Survey(ctx, j.Request.Question)
+	checked := map[string]bool{}
+	for _, o := range a.Orders {
+		e := entryOf(o)
+		if checked[e.shape] {
+			continue
+		}
+		checked[e.shape] = true
+		if over, err := a.checkRequest(ctx, outer, o, e); over || err != nil {
+			return err
+		}
+	}
+	entries, err := a.store()
 	if err != nil {
 		return err
 	}
-	j.Machines = j.survey.Machines
-	done := submit.UseFiles(j.Area)
-	err = submit.Log(j.Job.Log).Printf("%s", s.Header)
-	done()
+	if err = a.addRecords(ctx); err == nil {
+		a.confirm()
+		err = context.Cause(ctx)
+	}
 	if err != nil {
-		return fmt.Errorf("the job is not submitted, because its log cannot be written: %w", err)
+		a.withdraw(outer, cmp.Or(context.Cause(ctx), err))
+		return nil
 	}
-	for _, line := range slices.Concat(j.survey.LeftOut, j.server.changedScripts(j.Scripts)) {
-		j.say(line)
+	a.server.add(outer, entries, a.Orders[0].Self.Cluster)
+	return nil
+}
+
+// checkRequest has the queue decide about a job, unless it has just accepted one of that shape whose claim would have
+// had the same result. It reports true if the job has gone to the queue directly, and no longer waits.
+func (a *admission) checkRequest(ctx, outer context.Context, o *Order, e *entry) (over bool, _ error) {
+	spec := o.spec()
+	preview := lifecycle.Preview(ctx, a.client.Client, &spec)
+	if _, tooLong := errors.AsType[*lifecycle.DurationError](preview); tooLong {
+		return false, preview
 	}
-	remedy := ". Ask an administrator to run there: sudo loginctl enable-linger " + submit.LoginName()
-	if names := j.survey.Lingers; len(names) > 0 {
-		j.say(lingerText(strings.Join(names, ", ")))
+	key := e.shape + " " + resultKey(preview)
+	_, known := a.client.accepted.get(key)
+	mayGoDirectly := len(a.Orders) == 1 && !o.isGated() && o.RetryOf == ""
+	if mayGoDirectly && (a.mustGoDirectly() || (!known && a.server.hasRoomNow(e))) {
+		j := &waitingJob{Order: o, server: a.server, admission: a, turn: a.server.nextTurn(), onAccept: func() { a.client.accepted.put(key, true) }}
+		if err := j.waitDirectly(ctx, outer); !errors.Is(err, errQueueSilent) {
+			return true, err
+		}
 	}
-	if _, fallback := dirs(); j.server.dir == fallback {
-		j.say(fmt.Sprintf("warning: the job is stored in %s, because ~/.local/state/treenode cannot be made, or others can write in it. "+
-			"After a reboot, it waits until you run \"treenode jobs\" here", fallback))
+	if known {
+		return false, nil
 	}
-	if submit.EndsAtLogout(ctx) {
-		j.say("warning: systemd ends your processes on this machine when you log out, so jobs that run here end, and others wait until you are back" + remedy)
+	if preview != nil {
+		if err := lifecycle.CheckRequest(ctx, a.client.Client, &spec); err != nil {
+			return false, err
+		}
 	}
-	if names := j.survey.EndsAtLogout; len(names) > 0 {
-		j.say("warning: a job that starts on " + anyOf(names) + " ends with its login, because of KillUserProcesses=yes" + remedy)
+	a.client.accepted.put(key, true)
+	return false, nil
+}
+
+// mustGoDirectly reports whether only the queue can accept the job: it does not wait, or has no record to add.
+func (a *admission) mustGoDirectly() bool {
+	return a.resumed || !a.Orders[0].Recorded || a.Orders[0].Wait == 0
+}
+
+// resultKey is the same for results of lifecycle.Preview that differ only in what is used at the moment.
+func resultKey(err error) string {
+	e, ok := errors.AsType[*client.Error](err)
+	switch {
+	case !ok:
+		return ""
+	case e.Limit != nil:
+		limit, _ := json.Marshal(e.Limit.Limit) // it has been JSON before
+		return string(limit)
 	}
-	if names := j.survey.Kerberos; len(names) > 0 {
-		j.say("warning: ssh logs in to " + anyOf(names) + " only with your Kerberos ticket, so the job can't start there once that has expired. " +
-			"Make a key without a passphrase, and run \"ssh-copy-id " + names[0] + "\"")
+	return string(e.Code)
+}
+
+// store stores the orders and their files.
+func (a *admission) store() (entries []*entry, _ error) {
+	for _, o := range a.Orders {
+		entries = append(entries, entryOf(o))
+	}
+	return entries, a.server.dir.saveAll(a.Orders, a.Files)
+}
+
+func (a *admission) addRecords(ctx context.Context) error {
+	var txn wire.Txn
+	size := 0
+	for i, o := range a.Orders {
+		record := o.record()
+		text, _ := json.Marshal(record) // it has only strings and numbers
+		size += len(text)
+		txn.Ops = append(txn.Ops, wire.Op{SubmitJob: &record})
+		if size < maxRecordBytes && i < len(a.Orders)-1 {
+			continue
+		}
+		_, err := a.client.Txn(ctx, txn)
+		if !client.IsRejected(err) && !client.IsNotApplied(err) {
+			a.recorded = i + 1
+		}
+		if err != nil {
+			return recordError(err)
+		}
+		txn, size = wire.Txn{}, 0
 	}
 	return nil
 }
 
-// warnOfGroups warns if the waiter lacks one of the caller's groups. It has those with which it was started.
-func (j *waitingJob) warnOfGroups(callers Allowance) {
-	id, lacks := j.server.program.allowance.missingGroup(callers)
-	if !lacks {
-		return
+// recordError returns the error for a transaction that adds records.
+func recordError(err error) error {
+	if client.CodeOf(err) == wire.CodeConflict {
+		return lifecycle.ErrIDTaken
 	}
-	name := strconv.Itoa(id)
-	if group, err := user.LookupGroupId(name); err == nil {
-		name = group.Name
+	if e, ok := errors.AsType[*client.Error](err); ok && e.WireError != nil {
+		e.Op, e.Field = nil, "" // the user has not written the operations
 	}
-	remedy := fmt.Sprintf("Run \"kill %d\", and then \"treenode jobs\"", os.Getpid())
-	if !j.server.program.spawned {
-		remedy = fmt.Sprintf("When no job of yours runs here, ask an administrator to run: sudo systemctl restart user@%d", os.Getuid())
-	}
-	j.say(fmt.Sprintf("warning: your waiter was started without your group %s, so it and the jobs on this machine can't use that group's files. %s", name, remedy))
+	return err
 }
 
-// accept stores a new job, and lets "treenode submit" return. It does so once.
-func (j *waitingJob) accept(ctx context.Context, mayPark bool) {
-	if j.caller == nil || j.entry != nil || ctx.Err() != nil {
-		return
-	}
-	var parked bool
-	var err error
-	j.entry, parked, err = j.server.admit(j.Order, mayPark)
-	if err != nil {
-		j.stop(err)
-		return
-	}
-	j.log("%s", j.Waits(j.survey.Eligible))
-	for _, line := range j.survey.LeftOut {
-		j.log("%s", line)
-	}
-	j.caller.send(notice{Accepted: &Accepted{Machines: j.survey.Eligible, LeftOut: j.survey.LeftOut}})
+// confirm tells the caller that the jobs are accepted, and returns when it has printed their IDs or has gone.
+func (a *admission) confirm() {
+	first := a.surveys[0]
+	a.caller.send(notice{Accepted: &Accepted{Machines: first.Eligible, LeftOut: first.LeftOut}})
 	select {
-	case <-j.confirmed:
+	case <-a.confirmed:
 	case <-time.After(callTimeout): // the caller is stopped, or its reader is slow
 	}
-	if ctx.Err() != nil {
-		return
+}
+
+// withdraw undoes store and addRecords, and tells the caller why.
+func (a *admission) withdraw(ctx context.Context, cause error) {
+	selection := a.Orders[0].owner()
+	for i, o := range a.Orders {
+		if i < a.recorded {
+			a.server.dir.retire(*o)
+			selection.Jobs = append(selection.Jobs, o.Job.ID)
+		} else {
+			_ = os.Remove(a.server.dir.path(o.Job.ID + orderSuffix)) // otherwise the next waiter finds it
+		}
 	}
-	j.caller.detach()
-	j.caller, j.survey = nil, submit.Survey{}
-	if parked {
-		j.log("waiting behind earlier jobs of yours, before the queue")
-		j.stop(lifecycle.ErrSuspended)
+	a.reject(cause)
+	for began := time.Now(); len(selection.Jobs) > 0 && time.Since(began) < withdrawFor; lifecycle.Pause(ctx, retryInterval) {
+		if _, err := a.client.CancelJobs(ctx, selection); err == nil || client.IsRejected(err) {
+			return
+		}
 	}
 }
 
-// reject tells the caller why the job was not submitted.
-func (j *waitingJob) reject(s *Submission, err, cause error) {
-	err = cmp.Or(cause, err, lifecycle.ErrMayHaveStarted)
-	if s.RemoveLog {
-		_ = os.Remove(string(j.Job.Log)) // it is only in the way
-	} else if j.survey.Eligible != nil {
-		j.log("job %s never started: %s", j.Job.ID, lifecycle.ErrorText(err))
+// reject tells the caller why no job was submitted.
+func (a *admission) reject(err error) {
+	for i, o := range a.Orders {
+		if a.RemoveLogs[i] {
+			_ = os.Remove(string(o.Job.Log)) // it is only in the way
+		} else if i < a.logged {
+			o.log("job %s never started: %s", o.Job.ID, lifecycle.ErrorText(err))
+		}
 	}
-	j.caller.send(notice{Failure: failureOf(err)})
+	a.caller.send(notice{Failure: failureOf(err)})
 }
 
-// Waits returns the sentence that tells the user of an accepted job.
-func (o *Order) Waits(machines []string) string {
-	wants := "its resources"
-	if gpus := o.Request.Question.GPUs; gpus != nil && gpus.Count > 0 {
-		wants = render.Count(gpus.Count, "GPU")
+// say tells the caller something, once.
+func (a *admission) say(text string) {
+	if !a.said[text] && len(a.said) < maxMessages {
+		a.said[text] = true
+		a.caller.send(notice{Say: text})
 	}
-	return fmt.Sprintf("job %s waits for %s on %s", o.Job.ID, wants, anyOf(machines))
-}
-
-// anyOf joins names, as in "a, b or c".
-func anyOf(names []string) string {
-	last := len(names) - 1
-	if last <= 0 {
-		return strings.Join(names, "")
-	}
-	return strings.Join(names[:last], ", ") + " or " + names[last]
 }
 
 // accepted describes a job whose waiter has died before it could tell the caller.
@@ -218,32 +291,6 @@ func (o *Order) accepted() *Accepted {
 		}
 	}
 	return &a
-}
-
-// changedScripts returns a warning for each script of a new job that waiting jobs have named in another version. It
-// counts each of those jobs once.
-func (s *server) changedScripts(scripts []Script) (warnings []string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, script := range scripts {
-		var ids []string
-		for _, e := range s.jobs {
-			if slices.ContainsFunc(e.scripts, script.supersedes) {
-				ids = append(ids, e.id)
-				e.scripts = nil
-			}
-		}
-		if len(ids) == 0 {
-			continue
-		}
-		who := render.Count(int64(len(ids)), "waiting job")
-		if slices.Sort(ids); len(ids) <= 3 {
-			who += " (" + strings.Join(ids, ", ") + ")"
-		}
-		warnings = append(warnings, fmt.Sprintf("warning: %s has changed since the submission of %s. A job runs the file as it is at "+
-			"its start, so give each its own file, or pass values as arguments", script.Path, who))
-	}
-	return warnings
 }
 
 // confirmation is the byte with which a caller says that the user has the job's ID.
@@ -262,10 +309,7 @@ func newCaller(conn net.Conn, release func()) *caller {
 	c := &caller{conn: conn, detach: release, confirmed: make(chan bool, 1)}
 	_ = conn.SetReadDeadline(time.Time{}) // Read reports a closed connection
 	go func() {
-		b, err := [1]byte{}, error(nil)
-		for err == nil && b[0] != confirmation { // the call ends with a newline
-			_, err = conn.Read(b[:])
-		}
+		_, err := conn.Read(make([]byte, 1))
 		c.confirmed <- err == nil || errors.Is(err, net.ErrClosed) // by detach
 	}()
 	return c

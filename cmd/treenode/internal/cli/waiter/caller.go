@@ -43,8 +43,8 @@ const (
 // ErrUnstable means that one waiter after the other has stopped during a submission. The job may be stored.
 var ErrUnstable = errors.New("the job is not submitted, because your waiter has stopped again and again")
 
-// Submit gives a job to the waiter, which it starts if necessary. It calls say with each message for the user, and
-// accept once the job is stored. The job is canceled if accept fails, or this process ends before that.
+// Submit gives jobs to the waiter, which it starts if necessary. It calls say with each message for the user, and
+// accept once they are stored. They are canceled if accept fails, or this process ends before that.
 func Submit(ctx context.Context, s *Submission, say func(string), accept func(Accepted) error) error {
 	d, err := openDir()
 	if err != nil {
@@ -53,13 +53,23 @@ func Submit(ctx context.Context, s *Submission, say func(string), accept func(Ac
 	if submit.Linger(ctx) {
 		say(lingerText("this machine"))
 	}
-	s.Order.Format, s.Allowance = orderFormat, ownAllowance()
+	s.Allowance, s.Repeated = ownAllowance(), false
+	for _, o := range s.Orders {
+		o.Format = orderFormat
+	}
 	for range maxCalls {
+		request, err := json.Marshal(call{Program: programPath(), Submission: s})
+		if err != nil {
+			return err
+		}
+		if len(request) > maxCallBytes {
+			return cmdutil.Usagef("the jobs' commands have more than %d MiB in all; submit fewer at once", maxCallBytes>>20)
+		}
 		conn, err := d.reach(ctx)
 		if err != nil {
 			return err
 		}
-		if over, err := converse(ctx, conn, s, say, accept); over {
+		if over, err := converse(ctx, conn, request, s, say, accept); over {
 			return err
 		}
 	}
@@ -71,10 +81,10 @@ func lingerText(where string) string {
 }
 
 // converse makes one call, and reports false if the waiter has stopped before its result.
-func converse(ctx context.Context, conn net.Conn, s *Submission, say func(string), accept func(Accepted) error) (over bool, _ error) {
+func converse(ctx context.Context, conn net.Conn, request []byte, s *Submission, say func(string), accept func(Accepted) error) (over bool, _ error) {
 	defer conn.Close() //nolint:errcheck // the waiter has all that was sent, or nothing
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	err := json.NewEncoder(conn).Encode(call{Program: programPath(), Submission: s})
+	_, err := conn.Write(request)
 	for notices := json.NewDecoder(conn); err == nil; {
 		var n notice
 		if notices.Decode(&n) != nil {
@@ -97,7 +107,8 @@ func converse(ctx context.Context, conn net.Conn, s *Submission, say func(string
 	return ctx.Err() != nil, context.Cause(ctx)
 }
 
-// Revive starts the user's waiter on this machine, if jobs wait and it does not run.
+// Revive starts the user's waiter on this machine, if jobs wait and it does not run. The error says why they
+// cannot start.
 func Revive(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, reviveTimeout)
 	defer cancel()
@@ -115,6 +126,9 @@ func Revive(ctx context.Context) error {
 		}
 		_ = json.NewEncoder(conn).Encode(call{Program: programPath()}) // it runs, which is what matters
 		_ = conn.Close()
+		if err := d.checkWritable(); err != nil {
+			return fmt.Errorf("no job that waits on this machine can start, because your waiter cannot note the start: %w", err)
+		}
 	}
 	return nil
 }

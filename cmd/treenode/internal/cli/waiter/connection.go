@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -86,11 +87,18 @@ type clients struct {
 type sharedClient struct {
 	*client.Client
 
-	users int
+	// release is for each result of clients.get, once it is no longer needed.
+	release func()
+	users   int
+
+	// These save a loop of submissions most requests; see admission.
+	origins  recent[origin]
+	machines recent[[]submit.Machine]
+	accepted recent[bool]
 }
 
-// get returns the client for a connection, and the function to call when the job no longer needs it.
-func (cs *clients) get(ctx context.Context, c *Connection) (*client.Client, func(), error) {
+// get returns the client for a connection. It stays open for a while after its last use.
+func (cs *clients) get(ctx context.Context, c *Connection) (*sharedClient, error) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	key := c.key()
@@ -98,20 +106,24 @@ func (cs *clients) get(ctx context.Context, c *Connection) (*client.Client, func
 	if shared == nil {
 		conn, err := connect(ctx, c)
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		shared = &sharedClient{Client: conn.Client}
+		shared.release = func() { time.AfterFunc(recentFor, func() { cs.put(key) }) }
 		cs.byKey[key] = shared
 	}
 	shared.users++
-	return shared.Client, func() {
-		cs.mu.Lock()
-		defer cs.mu.Unlock()
-		if shared.users--; shared.users == 0 {
-			delete(cs.byKey, key)
-			shared.Close()
-		}
-	}, nil
+	return shared, nil
+}
+
+func (cs *clients) put(key string) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	shared := cs.byKey[key]
+	if shared.users--; shared.users == 0 {
+		delete(cs.byKey, key)
+		shared.Close()
+	}
 }
 
 var errOtherLogin = errors.New("the login with which the job was submitted is no longer stored; run \"treenode login\" with it again")

@@ -10,6 +10,9 @@
 //
 //	ID.json        the Order of a job that waits
 //	ended/ID.json  the same, without secrets, for 30 days after it has left the waiter
+//	ID.partial     lists orders that are being written, and that count as not submitted
+//	files/DIGEST   a script, or a list of predecessors, which orders share
+//	unreported/ID  marks an ended job whose record waits; see Orders.Unreported
 //	hosts/NAME     what the waiter knows of a machine; see submit.Hosts
 //	lock           locked by the waiter, and has the name of its socket
 //
@@ -19,8 +22,8 @@
 // be too long. Anybody can connect to it or take its name, so both sides check the other's user. Messages are JSON.
 //
 //  1. The command sends a call.
-//  2. The waiter sends an empty notice, any number with a message, and one with the result. It has then stored the order.
-//  3. The command prints the job's ID, and sends a byte. If the connection ends before that, the job is canceled.
+//  2. The waiter sends an empty notice, any number with a message, and one with the result. It has then stored the orders.
+//  3. The command prints the IDs, and sends a byte. If the connection ends before that, the jobs are canceled.
 //
-// If the waiter dies meanwhile, the command repeats the call, with the same job.
+// If the waiter dies meanwhile, the command repeats the call, with the same jobs.
 package waiter

@@ -20,10 +20,7 @@ import (
 // exampleTimeout is how long a job waits for an example cluster that does not respond.
 const exampleTimeout = time.Minute
 
-var (
-	errInterrupted    = errors.New("\"treenode submit\" was interrupted, or could not print the job's ID")
-	errExampleStopped = errors.New("the example cluster has stopped")
-)
+var errExampleStopped = errors.New("the example cluster has stopped")
 
 // waitingJob is a job that is in the queue, or is being submitted.
 type waitingJob struct {
@@ -37,10 +34,9 @@ type waitingJob struct {
 	park bool
 	turn *turn
 
-	// caller is nil once the user has been told of the job. Until then, the next fields are set.
-	caller    *caller
-	survey    submit.Survey
-	confirmed chan struct{}
+	// admission is set while a job that goes to the queue directly is not accepted yet. onAccept is called when it is.
+	admission *admission
+	onAccept  func()
 
 	// exampleTimer ends a job that has only simulated machines. Their cluster does not come back once it has stopped.
 	exampleTimer *time.Timer
@@ -57,17 +53,60 @@ func (j *waitingJob) leave(ctx context.Context, err error) {
 			j.Hindrance = "its waiter has given it up (" + lifecycle.ErrorText(err) + "); see its log, and cancel it"
 		}
 		j.server.dir.retire(*j.Order)
+		if client.CodeOf(err) == wire.CodeUnauthenticated && j.Recorded && j.Offer == nil {
+			j.server.dir.markUnreported(j.Job.ID)
+		}
 	}
 	j.server.leave(ctx, j.entry, parked)
 }
 
+// waitDirectly waits for a new job, which is accepted once the queue has it. It returns an error unless it was.
+func (j *waitingJob) waitDirectly(ctx, outer context.Context) error {
+	defer j.turn.skip()
+	ctx, j.stop = context.WithCancelCause(ctx)
+	defer j.stop(nil)
+	j.Queued = time.Now()
+	spec := j.spec()
+	spec.Resumed = j.admission.resumed
+	err := j.wait(ctx, j.admission.client.Client, spec)
+	err = cmp.Or(context.Cause(ctx), err)
+	if j.entry != nil {
+		j.leave(outer, err)
+	}
+	if j.admission == nil {
+		return nil
+	}
+	j.Queued = time.Time{}
+	return cmp.Or(err, lifecycle.ErrMayHaveStarted)
+}
+
+// accept stores a job that has gone to the queue directly, and lets "treenode submit" return. It does so once.
+func (j *waitingJob) accept(ctx context.Context) {
+	a := j.admission
+	if a == nil || j.entry != nil || ctx.Err() != nil {
+		return
+	}
+	entries, err := a.store()
+	if err != nil {
+		j.stop(err)
+		return
+	}
+	j.entry = entries[0]
+	j.server.addQueued(j.entry)
+	j.onAccept()
+	if a.confirm(); ctx.Err() == nil {
+		a.caller.detach()
+		j.admission = nil
+	}
+}
+
 // resume waits for a job that has been accepted before, and returns what has ended the wait.
-func (j *waitingJob) resume(outer context.Context) error {
+func (j *waitingJob) resume(outer context.Context, recordedIn string, prevented error) error {
 	ctx, stop := context.WithCancelCause(outer)
 	defer stop(nil)
 	j.stop = stop
-	c, release, err := j.server.clients.get(outer, &j.Connection)
-	for ; err != nil; c, release, err = j.server.clients.get(outer, &j.Connection) {
+	c, err := j.server.clients.get(outer, &j.Connection)
+	for ; err != nil; c, err = j.server.clients.get(outer, &j.Connection) {
 		if time.Since(j.Submitted) > keepEnded {
 			j.log("job %s never started: %v", j.Job.ID, err)
 			return err
@@ -75,34 +114,37 @@ func (j *waitingJob) resume(outer context.Context) error {
 		j.setHindrance("its waiter cannot use the cluster: " + err.Error())
 		lifecycle.Pause(ctx, retryInterval)
 	}
-	defer release()
-	if j.Queued.IsZero() && j.Wait > 0 && !j.park {
-		j.Queued = time.Now()
-		j.update()
+	defer c.release()
+	if j.Queued.IsZero() && !j.park && prevented == nil {
+		j.Queued = time.Now() // it is stored with the ticket or the offer
 	}
-	j.fleet = j.newFleet(c)
-	j.fleet.Resume(ctx, j.Machines)
-	err = j.wait(ctx, c, true)
+	spec := j.spec()
+	spec.Resumed, spec.RecordedIn, spec.Prevented = true, recordedIn, prevented
+	if j.Wait > 0 { // it gets one more chance if its time has run out without a waiter
+		spec.Wait = max(j.Wait-time.Since(j.Queued), min(j.Wait, time.Second))
+	}
+	err = j.wait(ctx, c.Client, spec)
 	return cmp.Or(context.Cause(ctx), err)
 }
 
-func (j *waitingJob) newFleet(c *client.Client) *submit.Fleet {
-	return &submit.Fleet{
-		Hosts: j.server.hosts, Client: c, Self: j.Self, Order: &j.Job, Recorded: j.Recorded, Area: j.Area, Offering: j.offering,
-		RunFlags: append([]string{"--run-dir=" + j.Connection.RunDir}, j.Connection.Flags...), RunEnv: j.Connection.Env,
+// newFleet returns the machines of a job. The context ends their checks.
+func (s *server) newFleet(ctx context.Context, o *Order, c *client.Client) *submit.Fleet {
+	f := &submit.Fleet{
+		Hosts: s.hosts, Client: c, Self: o.Self, Order: &o.Job, Recorded: o.Recorded, Area: o.Area, Blocked: s.storeError,
+		RunFlags: append([]string{"--run-dir=" + o.Connection.RunDir}, o.Connection.Flags...), RunEnv: o.Connection.Env,
 	}
+	if o.ScriptFile != "" {
+		f.Script = s.dir.path(filesDir, o.ScriptFile)
+	}
+	f.Init(ctx, o.Machines)
+	return f
 }
 
 // wait returns when the job has started, has ended or is parked.
-func (j *waitingJob) wait(ctx context.Context, c *client.Client, resumed bool) error {
-	spec := lifecycle.Spec{
-		ID: j.Job.ID, Request: j.Request, Below: j.Request.Question.Below, Fleet: j.fleet, Recorded: j.Recorded, Log: string(j.Job.Log),
-		Resumed: resumed, Unsettled: j.Offer, Lease: j.Job.Lease, For: j.Job.For, Wait: j.Wait, Grace: j.Job.Grace,
-		FixedToken: j.FixedToken, Details: j.Details, RejectedFor: submit.MissingFor,
-	}
-	if j.Wait > 0 && resumed { // it gets one more chance if its time has run out without a waiter
-		spec.Wait = max(j.Wait-time.Since(j.Queued), min(j.Wait, time.Second))
-	}
+func (j *waitingJob) wait(ctx context.Context, c *client.Client, spec lifecycle.Spec) error {
+	j.fleet = j.server.newFleet(ctx, j.Order, c)
+	j.fleet.Offering = j.offering
+	spec.Fleet = j.fleet
 	if !slices.ContainsFunc(j.Machines, func(m submit.Machine) bool { return !m.Simulated }) {
 		j.exampleTimer = time.AfterFunc(exampleTimeout, func() { j.stop(errExampleStopped) })
 		defer j.exampleTimer.Stop()
@@ -117,16 +159,10 @@ func (j *waitingJob) wait(ctx context.Context, c *client.Client, resumed bool) e
 	return err
 }
 
-// log adds a line to the job's log. There is nowhere to report an error to.
-func (j *waitingJob) log(format string, args ...any) {
-	defer submit.UseFiles(j.Area)()
-	_ = submit.Log(j.Job.Log).Printf(format, args...)
-}
-
 // say tells the user something.
 func (j *waitingJob) say(text string) {
-	if j.caller != nil {
-		j.caller.send(notice{Say: text})
+	if j.admission != nil {
+		j.admission.say(text)
 	} else {
 		j.log("%s", text)
 	}
@@ -137,7 +173,7 @@ func (j *waitingJob) update() {
 	if j.entry == nil {
 		return
 	}
-	if err := j.server.dir.save(j.Order); err != nil {
+	if err := j.server.save(j.Order); err != nil {
 		j.log("warning: %v", err)
 	}
 }
@@ -156,7 +192,7 @@ func (j *waitingJob) setHindrance(text string) {
 func (j *waitingJob) entered(ctx context.Context, s lifecycle.State) {
 	if s == lifecycle.Offering {
 		j.turn.pass()
-		j.accept(ctx, false)
+		j.accept(ctx)
 	}
 	if s != lifecycle.Waiting {
 		return
@@ -173,6 +209,7 @@ func (j *waitingJob) entered(ctx context.Context, s lifecycle.State) {
 
 // waiting logs why the job waits, whenever that changes. Its place changes too often for that.
 func (j *waitingJob) waiting(ctx context.Context, _ wire.Question, status wire.Waiting) {
+	j.turn.pass()
 	if status.Ticket != "" && status.Ticket != j.Request.Ticket {
 		j.Request.Ticket = status.Ticket
 		j.update()
@@ -181,7 +218,9 @@ func (j *waitingJob) waiting(ctx context.Context, _ wire.Question, status wire.W
 		if j.exampleTimer != nil {
 			j.exampleTimer.Reset(exampleTimeout)
 		}
-		j.accept(ctx, j.Recorded) // a job without a record is only in the queue
+		j.accept(ctx)
+	} else if j.admission != nil && !j.admission.mustGoDirectly() {
+		j.stop(errQueueSilent)
 	}
 	if ctx.Err() != nil {
 		return
@@ -197,7 +236,7 @@ func (j *waitingJob) waiting(ctx context.Context, _ wire.Question, status wire.W
 func (j *waitingJob) offering(machine string, offer lifecycle.Offer) error {
 	j.logOffer(machine)
 	j.Offer, j.Hindrance = &offer.Offer, ""
-	return j.server.dir.save(j.Order)
+	return j.server.save(j.Order)
 }
 
 func (j *waitingJob) logOffer(machine string) {
@@ -218,7 +257,7 @@ func (j *waitingJob) logOffer(machine string) {
 // ended completes the log of an accepted job that has not started.
 func (j *waitingJob) ended(cause, err error) {
 	switch {
-	case err == nil, j.caller != nil, errors.Is(cause, lifecycle.ErrSuspended):
+	case err == nil, j.admission != nil, errors.Is(cause, lifecycle.ErrSuspended):
 	case !errors.Is(err, lifecycle.ErrMayHaveStarted):
 		j.log("job %s never started: %s", j.Job.ID, lifecycle.ErrorText(cmp.Or(cause, err)))
 	case submit.Log(j.Job.Log).Size() == j.OfferedSize: // otherwise it has started, and the log is its machine's

@@ -120,6 +120,27 @@ func TestUnknownOrdersAreLeftAlone(t *testing.T) {
 	}
 }
 
+func TestSweepIsStoredWholeOrNotAtAll(t *testing.T) {
+	s := newServer(t)
+	orders := []*Order{newOrder(s, 1, 1), newOrder(s, 2, 1), newOrder(s, 3, 1)}
+	writeFile(t, s.dir.path("00000003.json/obstacle"), "")
+	if err := s.dir.saveAll(orders, nil); err == nil {
+		t.Fatal("got no error for an order that cannot be written")
+	}
+	if err := os.RemoveAll(s.dir.path("00000003.json")); err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(s.dir.save(orders[1]), s.recover(t.Context())); err != nil || !s.isIdle() { // as after a crash
+		t.Errorf("got the error %v and the jobs %v, want neither", err, s.jobs)
+	}
+	expectFiles(t, string(s.dir))
+
+	if err := s.dir.saveAll(orders, map[string][]byte{"script": []byte("true")}); err != nil {
+		t.Fatal(err)
+	}
+	expectFiles(t, string(s.dir), "00000001.json", "00000002.json", "00000003.json", filesDir)
+}
+
 func TestPrune(t *testing.T) {
 	d := Dir(t.TempDir())
 	put := func(name string, age time.Duration) {
@@ -132,16 +153,20 @@ func TestPrune(t *testing.T) {
 	put("waiting.json", 31*day)
 	put("ended/old.json", 31*day)
 	put("ended/recent.json", 29*day)
-	d.prune()
-	expectFiles(t, string(d), endedDir, "waiting.json")
+	put("files/old", 31*day)
+	put("files/used", 31*day)
+	inUse := func() map[string]bool { return map[string]bool{"used": true} }
+	d.prune(inUse)
+	expectFiles(t, string(d), endedDir, filesDir, "waiting.json")
+	expectFiles(t, d.path(filesDir), "used")
 	expectFiles(t, d.path(endedDir), "pruned", "recent.json")
 
 	put("ended/old.json", 31*day)
-	d.prune() // it has just done so
+	d.prune(inUse) // it has just done so
 	expectFiles(t, d.path(endedDir), "old.json", "pruned", "recent.json")
 
 	put("ended/pruned", 2*day)
-	d.prune()
+	d.prune(inUse)
 	expectFiles(t, d.path(endedDir), "pruned", "recent.json")
 }
 

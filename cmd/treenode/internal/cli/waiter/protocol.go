@@ -10,8 +10,8 @@ import (
 
 // This file has the messages between a command and the waiter.
 
-// maxCallBytes limits a call. The kernel limits arguments and environment to less.
-const maxCallBytes = 32 << 20
+// maxCallBytes limits a call. That is about 6 KiB for each job of the largest sweep.
+const maxCallBytes = 64 << 20
 
 // call is the first message.
 type call struct {
@@ -21,16 +21,30 @@ type call struct {
 	Submission *Submission
 }
 
-// Submission is a new job.
+// Submission is new jobs, which are accepted all or none.
 type Submission struct {
-	Order Order
-	// Header is the first line of the log. RemoveLog is set if the log is of no use without the job.
-	Header    []byte
-	RemoveLog bool
+	// Orders lack what they share: each gets Connection, and Env before its own.
+	Orders     []*Order
+	Connection Connection
+	Env        [][]byte
+	// Files are those that the orders name.
+	Files map[string][]byte
+	// RemoveLogs says of each order whether its log is of no use without the job.
+	RemoveLogs []bool
 	// Allowance is the caller's. Submit sets it.
 	Allowance Allowance
-	// Repeated is set if a waiter has died with the same submission, so that the job may have its record.
+	// Repeated is set if a waiter has died with the same submission, so that it may be stored.
 	Repeated bool
+}
+
+// AddFile adds a file, and returns its name.
+func (s *Submission) AddFile(content []byte) string {
+	if s.Files == nil {
+		s.Files = map[string][]byte{}
+	}
+	name := digest(content)
+	s.Files[name] = content
+	return name
 }
 
 // notice is a message of the waiter. At most one field is set.
@@ -40,7 +54,7 @@ type notice struct {
 	Failure  *failure  `json:",omitempty"`
 }
 
-// Accepted describes a job that the waiter has stored.
+// Accepted describes the first of the jobs that the waiter has stored.
 type Accepted struct {
 	// Machines are those that are eligible, and LeftOut says why others are not.
 	Machines, LeftOut []string
@@ -49,6 +63,8 @@ type Accepted struct {
 // failure is the error of a job that was not submitted, with what a command needs to explain it.
 type failure struct {
 	Text string
+	// IDTaken is set for lifecycle.ErrIDTaken.
+	IDTaken bool
 	// Code and Question are those of a *lifecycle.Error.
 	Code     int
 	Question *wire.Question
@@ -60,7 +76,7 @@ type failure struct {
 }
 
 func failureOf(err error) *failure {
-	f := &failure{Text: err.Error()}
+	f := &failure{Text: err.Error(), IDTaken: errors.Is(err, lifecycle.ErrIDTaken)}
 	f.Duration, _ = errors.AsType[*lifecycle.DurationError](err)
 	if e, ok := errors.AsType[*lifecycle.Error](err); ok {
 		f.Code, f.Question = e.Code, e.Question
@@ -75,6 +91,8 @@ func failureOf(err error) *failure {
 func (f *failure) err() error {
 	err := errors.New(f.Text)
 	switch {
+	case f.IDTaken:
+		err = lifecycle.ErrIDTaken
 	case f.Duration != nil:
 		err = f.Duration
 	case f.Wire != nil:

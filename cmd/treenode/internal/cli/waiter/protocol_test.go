@@ -21,6 +21,7 @@ func TestFailureRoundTrip(t *testing.T) {
 	duration := &lifecycle.DurationError{User: "ann", Longest: time.Hour}
 	for _, want := range []error{
 		errors.New("the job can start on no machine"),
+		lifecycle.ErrIDTaken,
 		rejection,
 		duration,
 		&lifecycle.Error{Code: 122, Err: rejection, Question: &wire.Question{GPUs: &wire.GPUs{Count: 2}}},

@@ -30,18 +30,27 @@ var (
 	scriptSuffixes = []string{".py", ".sh", ".bash", ".sbatch", ".slurm", ".r", ".jl", ".m", ".pl", ".rb", ".js", ".lua", ".ipynb"}
 )
 
+// IsShell reports whether a program is a shell.
+func IsShell(program string) bool { return slices.Contains(shells, filepath.Base(program)) }
+
+// Versions has the versions of the files that a submission has read, by path.
+type Versions map[string]string
+
 // ScriptsOf returns a job's program, and the first of its arguments that is a script. Other files may be its output.
-func ScriptsOf(o *submit.Order) (scripts []Script) {
+func (v Versions) ScriptsOf(o *submit.Order) (scripts []Script) {
 	add := func(path string) {
-		if version := versionOf(path); version != "" {
-			scripts = append(scripts, Script{Path: []byte(path), Version: version})
+		if v[path] == "" {
+			v[path] = versionOf(path)
+		}
+		if v[path] != "" {
+			scripts = append(scripts, Script{Path: []byte(path), Version: v[path]})
 		}
 	}
 	add(string(o.Needs.Programs[0].Path))
 	args := submit.Convert[string](o.Args)
 	for i, arg := range args[1:] {
 		path := submit.Join(string(o.Dir), arg)
-		isScript := slices.Contains(shells, filepath.Base(args[i])) || slices.Contains(scriptSuffixes, strings.ToLower(filepath.Ext(arg)))
+		isScript := IsShell(args[i]) || slices.Contains(scriptSuffixes, strings.ToLower(filepath.Ext(arg)))
 		if info, err := os.Stat(path); isScript && err == nil && info.Mode().IsRegular() {
 			add(path)
 			break
@@ -74,4 +83,8 @@ func versionOf(path string) string {
 // supersedes reports whether s is another version of the same file.
 func (s Script) supersedes(earlier Script) bool {
 	return bytes.Equal(s.Path, earlier.Path) && s.Version != earlier.Version
+}
+
+func (s Script) equal(other Script) bool {
+	return bytes.Equal(s.Path, other.Path) && s.Version == other.Version
 }

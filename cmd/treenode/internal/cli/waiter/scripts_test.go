@@ -29,7 +29,7 @@ func TestScriptsOf(t *testing.T) {
 		args := strings.Fields(command)
 		o := &submit.Order{Args: submit.Convert[[]byte](args), Dir: []byte(dir), Needs: submit.NeedsOf(args[0], dir, []string{"PATH=" + dir + "/bin"})}
 		var names []string
-		for _, s := range ScriptsOf(o) {
+		for _, s := range (Versions{}).ScriptsOf(o) {
 			names = append(names, strings.TrimPrefix(string(s.Path), dir+"/"))
 		}
 		if got := strings.Join(names, " "); got != want {

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"os"
 	"slices"
@@ -21,7 +20,7 @@ import (
 // This file accepts connections, and decides which jobs are in the cluster's queue.
 //
 // A job in the queue costs a request every few seconds, and the queue has a limit. So of many similar jobs, only the
-// oldest are in it. The others are parked: they have a record and a ticket, and are only on disk until their turn.
+// oldest are in it. The others are parked: they have a record, and are only on disk until their turn.
 
 const (
 	// maxQueuedOfShape limits the similar jobs in the queue. From crowdedAt jobs on, the limit is maxCrowdedOfShape, so
@@ -40,6 +39,8 @@ const (
 	housekeepingInterval = time.Minute
 	// retryInterval is the pause after a job's order or login could not be read.
 	retryInterval = 10 * time.Second
+	// writeTestInterval is how often the waiter tests a directory that it could not write.
+	writeTestInterval = 5 * time.Second
 )
 
 // entry is what the waiter keeps of a job, also while it is parked.
@@ -48,7 +49,17 @@ type entry struct {
 	submitted time.Time
 	// shape is the same for jobs that the cluster can't tell apart, and kind for those that machines can't either.
 	shape, kind string
-	connection  string // Connection.key
+	// account is the same for jobs with the same connection and user.
+	account string
+	// recordedIn is as in lifecycle.Spec, until the job is first resumed.
+	recordedIn string
+
+	// held is set while package gate keeps the job parked, and prevented if it must be canceled instead.
+	held            bool
+	prevented       error
+	name, afterFile string
+	maxRunning      int
+	files           []string
 	// scripts are those of the order, until a submission has warned of their change.
 	scripts []Script
 }
@@ -57,8 +68,11 @@ func entryOf(o *Order) *entry {
 	// All of these have been JSON before.
 	question, _ := json.Marshal(o.Request.Question)
 	machines, _ := json.Marshal(o.Machines)
-	e := &entry{id: o.Job.ID, submitted: o.Submitted, connection: o.Connection.key(), scripts: o.Scripts}
-	e.shape = digest(fmt.Appendf(nil, "%s %s %v %s %q", question, machines, o.Job.For, e.connection, o.Area))
+	e := &entry{
+		id: o.Job.ID, submitted: o.Submitted, account: o.Connection.key() + o.Request.User, scripts: o.Scripts,
+		held: o.isGated() && o.Queued.IsZero(), name: o.Request.Name, afterFile: o.AfterFile, maxRunning: o.MaxRunning, files: o.files(),
+	}
+	e.shape = digest(fmt.Appendf(nil, "%s %s %v %q %q %q", question, machines, o.Job.For, e.account, o.Request.Project, o.Area))
 	e.kind = digest(fmt.Appendf(nil, "%s %q %q", e.shape, o.Job.Dir, o.Job.Needs.Programs))
 	return e
 }
@@ -75,6 +89,10 @@ type server struct {
 	clients clients
 	// stranded is set once the waiter has given up reading an order.
 	stranded atomic.Bool
+	// unwritable is the error of the latest attempt to change an order, until a test has succeeded.
+	unwritable atomic.Pointer[error]
+	// newlyHeld wakes watchGates.
+	newlyHeld chan struct{}
 
 	mu sync.Mutex
 	// jobs are those with an order. Each is either parked, oldest first, or counted in queued by its shape and kind.
@@ -82,6 +100,8 @@ type server struct {
 	parked  []*entry
 	queued  map[string]int
 	callers int
+	// lastTurn is that of the job that has last been sent to the queue.
+	lastTurn *turn
 }
 
 // run resumes the stored jobs, and serves calls until it is idle.
@@ -90,11 +110,12 @@ func (s *server) run(ctx context.Context, listener *net.UnixListener) error {
 		return err
 	}
 	go func() {
-		for s.dir.prune(); lifecycle.Pause(ctx, housekeepingInterval); s.dir.prune() {
+		for s.dir.prune(s.filesInUse); lifecycle.Pause(ctx, housekeepingInterval); s.dir.prune(s.filesInUse) {
 			s.program.upgrade(ctx, "")
 		}
 	}()
 	go s.watchParked(ctx)
+	go s.watchGates(ctx)
 	slots := make(chan struct{}, maxCallers)
 	for {
 		slots <- struct{}{}
@@ -126,6 +147,28 @@ func (s *server) run(ctx context.Context, listener *net.UnixListener) error {
 	}
 }
 
+// save stores a change of an order. After an error, no job takes a claim until the directory can be written again: each
+// would have to give it back.
+func (s *server) save(o *Order) error {
+	err := s.dir.save(o)
+	if err != nil && s.unwritable.Swap(&err) == nil {
+		go func() {
+			for time.Sleep(writeTestInterval); s.dir.checkWritable() != nil; {
+				time.Sleep(writeTestInterval)
+			}
+			s.unwritable.Store(nil)
+		}()
+	}
+	return err
+}
+
+func (s *server) storeError() error {
+	if err := s.unwritable.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
 func (s *server) countCaller(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -140,9 +183,8 @@ func (s *server) isIdle() bool {
 
 // recover parks the stored jobs, and resumes the oldest.
 func (s *server) recover(ctx context.Context) error {
-	leftovers, _ := fs.Glob(os.DirFS(string(s.dir)), "*"+orderSuffix+".new") // the pattern is valid
-	for _, name := range leftovers {
-		_ = os.Remove(s.dir.path(name)) // the next waiter tries again
+	if err := s.dir.removeLeftovers(); err != nil {
+		return err
 	}
 	ids, err := s.dir.ids()
 	if err != nil {
@@ -170,7 +212,7 @@ func (s *server) recover(ctx context.Context) error {
 // hasRoom reports whether one more job may be in the queue. The caller holds mu.
 func (s *server) hasRoom(e *entry, total int) bool {
 	switch similar := s.queued[e.shape]; {
-	case similar < maxCrowdedOfShape:
+	case similar < maxCrowdedOfShape, e.prevented != nil:
 		return total < maxQueued
 	case s.queued[e.kind] == 0:
 		return total < maxDistinct
@@ -189,39 +231,89 @@ func (s *server) count(e *entry, n int) {
 	}
 }
 
+// hasRoomNow is hasRoom for a caller that does not hold mu.
+func (s *server) hasRoomNow(e *entry) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.hasRoom(e, len(s.jobs)-len(s.parked))
+}
+
 // unpark resumes the parked jobs for which there is room. The caller holds mu.
 func (s *server) unpark(ctx context.Context) {
 	total := len(s.jobs) - len(s.parked)
-	var previous *turn
+	var full string // a kind that has no room; those of a sweep follow each other
 	s.parked = slices.DeleteFunc(s.parked, func(e *entry) bool {
+		if e.held || (e.kind == full && e.prevented == nil) {
+			return false
+		}
 		if !s.hasRoom(e, total) {
+			full = e.kind
 			return false
 		}
 		s.count(e, 1)
 		total++
-		previous = newTurn(previous)
-		go s.resume(ctx, e, previous)
+		s.lastTurn = newTurn(s.lastTurn)
+		go s.resume(ctx, e, s.lastTurn)
 		return true
 	})
 }
 
-// admit stores a new job. It reports true if it has parked the job, which it does only if mayPark is set.
-func (s *server) admit(o *Order, mayPark bool) (e *entry, parked bool, _ error) {
-	e = entryOf(o)
+func (s *server) nextTurn() *turn {
 	s.mu.Lock()
-	parked = mayPark && !s.hasRoom(e, len(s.jobs)-len(s.parked))
-	s.mu.Unlock()
-	if parked {
-		o.Queued = time.Time{}
+	defer s.mu.Unlock()
+	s.lastTurn = newTurn(s.lastTurn)
+	return s.lastTurn
+}
+
+// hasAny reports whether one of the orders has the ID of a job that waits.
+func (s *server) hasAny(orders []*Order) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(orders, func(o *Order) bool { return s.jobs[o.Job.ID] != nil })
+}
+
+func (s *server) filesInUse() map[string]bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	used := map[string]bool{}
+	for _, e := range s.jobs {
+		for _, name := range e.files {
+			used[name] = true
+		}
 	}
-	if err := s.dir.save(o); err != nil {
-		return nil, false, err
+	return used
+}
+
+// add parks new jobs that have their records in the given cluster, and resumes those for which there is room.
+func (s *server) add(ctx context.Context, entries []*entry, cluster string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, e := range entries {
+		e.recordedIn = cluster
+		s.jobs[e.id] = e
+		s.park(e)
+		if e.held {
+			select {
+			case s.newlyHeld <- struct{}{}:
+			default:
+			}
+		}
 	}
+	s.unpark(ctx)
+}
+
+// addQueued adds a new job that is in the queue.
+func (s *server) addQueued(e *entry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.jobs[e.id] = e
 	s.count(e, 1) // until leave
-	return e, parked, nil
+}
+
+// park inserts a job into parked. The caller holds mu.
+func (s *server) park(e *entry) {
+	i, _ := slices.BinarySearchFunc(s.parked, e, bySubmission)
+	s.parked = slices.Insert(s.parked, i, e)
 }
 
 // leave notes that a job is no longer in the queue, because it is parked or no longer waits.
@@ -230,8 +322,7 @@ func (s *server) leave(ctx context.Context, e *entry, parked bool) {
 	defer s.mu.Unlock()
 	s.count(e, -1)
 	if parked {
-		i, _ := slices.BinarySearchFunc(s.parked, e, bySubmission)
-		s.parked = slices.Insert(s.parked, i, e)
+		s.park(e)
 	} else {
 		delete(s.jobs, e.id)
 	}
@@ -240,12 +331,19 @@ func (s *server) leave(ctx context.Context, e *entry, parked bool) {
 
 // resume waits for a stored job. Without a turn, it parks the job again once that has its record.
 func (s *server) resume(ctx context.Context, e *entry, t *turn) {
-	defer t.take() // the next job must not pass the earlier ones if this one makes no request
+	defer t.skip()
+	s.mu.Lock()
+	recordedIn, prevented := e.recordedIn, e.prevented
+	e.recordedIn = ""
+	s.mu.Unlock()
+	if t == nil {
+		recordedIn = "" // its record has changed
+	}
 	// The home may be missing for a while. If it stays so, the next waiter finds the order.
 	for began := time.Now(); time.Since(began) < submit.MissingFor; lifecycle.Pause(ctx, retryInterval) {
 		if o, err := s.dir.load(e.id); err == nil {
 			j := &waitingJob{Order: o, server: s, entry: e, turn: t, park: t == nil}
-			j.leave(ctx, j.resume(ctx))
+			j.leave(ctx, j.resume(ctx, recordedIn, prevented))
 			return
 		}
 	}

@@ -79,29 +79,24 @@ func TestShape(t *testing.T) {
 	}
 }
 
-func TestAdmitParksBeyondTheLimits(t *testing.T) {
+func TestJobsAreParkedBeyondTheLimits(t *testing.T) {
 	for _, c := range []struct {
 		similar, others int
-		mayPark, want   bool
+		want            bool
 	}{
-		{maxQueuedOfShape - 1, 0, true, false},
-		{maxQueuedOfShape, 0, true, true},
-		{maxQueuedOfShape, 0, false, false},
-		{maxCrowdedOfShape, crowdedAt - maxCrowdedOfShape - 1, true, false},
-		{maxCrowdedOfShape, crowdedAt - maxCrowdedOfShape, true, true},
-		{maxCrowdedOfShape - 1, crowdedAt, true, false},
-		{0, maxQueued - 1, true, false},
-		{0, maxQueued, true, true},
+		{maxQueuedOfShape - 1, 0, true},
+		{maxQueuedOfShape, 0, false},
+		{maxCrowdedOfShape, crowdedAt - maxCrowdedOfShape - 1, true},
+		{maxCrowdedOfShape, crowdedAt - maxCrowdedOfShape, false},
+		{maxCrowdedOfShape - 1, crowdedAt, true},
+		{0, maxQueued - 1, true},
+		{0, maxQueued, false},
 	} {
 		s := newServer(t)
 		fill(s, c.similar, 1)
 		fill(s, c.others, 2)
-		e, got, err := s.admit(newOrder(s, 1, 1), c.mayPark)
-		if err != nil || got != c.want {
-			t.Fatalf("%+v: got parked %v, %v; want %v", c, got, err, c.want)
-		}
-		if o, err := s.dir.load(e.id); err != nil || o.Queued.IsZero() != c.want {
-			t.Errorf("%+v: got the order %+v, %v; want Queued to be zero exactly if it is parked", c, o, err)
+		if got := s.hasRoomNow(entryOf(newOrder(s, 1, 1))); got != c.want {
+			t.Errorf("beside %d similar jobs and %d others: got room %v, want %v", c.similar, c.others, got, c.want)
 		}
 	}
 }
@@ -114,12 +109,13 @@ func TestJobOfAnotherKindIsNotParked(t *testing.T) {
 	} {
 		s := newServer(t)
 		fill(s, maxQueuedOfShape, 1)
-		for n, want := range []bool{false, true} {
+		for n, want := range []bool{true, false} {
 			o := newOrder(s, n, 1)
 			change(o)
-			if _, got, err := s.admit(o, true); err != nil || got != want {
-				t.Errorf("job %d with another %s: got parked %v, %v; want %v", n, name, got, err, want)
+			if got := s.hasRoomNow(entryOf(o)); got != want {
+				t.Errorf("job %d with another %s: got room %v, want %v", n, name, got, want)
 			}
+			s.addQueued(entryOf(o))
 		}
 	}
 }
@@ -139,11 +135,10 @@ func TestJobsAreUnparkedOldestFirst(t *testing.T) {
 		}
 		expectParked(t, s, "5", "4", "3") // job 2 has another shape
 
-		e, parked, err := s.admit(newOrder(s, 1, 1), true)
-		if err != nil {
+		if err := s.dir.save(newOrder(s, 1, 1)); err != nil {
 			t.Fatal(err)
 		}
-		s.leave(t.Context(), e, parked)
+		s.add(t.Context(), []*entry{entryOf(newOrder(s, 1, 1))}, "cluster")
 		expectParked(t, s, "5", "4", "3", "1")
 
 		time.Sleep(2 * time.Minute) // job 2 leaves, which makes no room for the others

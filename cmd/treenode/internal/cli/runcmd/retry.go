@@ -1,0 +1,197 @@
+package runcmd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/jobcmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/cmd/treenode/internal/submit"
+	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// NewRetry returns the "retry" command.
+func NewRetry() *cobra.Command {
+	flags := claimFlags{wait: -1}
+	var quiet bool
+	cmd := &cobra.Command{
+		Use:   "retry JOB...",
+		Short: "Submit the jobs that have not succeeded again",
+		Long: "Submit again the jobs that have failed, timed out or been canceled. A JOB is an ID, or a name, which selects all your jobs that have it.\n\n" +
+			"Each gets a new ID and your present environment, and keeps its name, flags, command and directory. A job that came after others " +
+			"waits for their retries. A job is retried only once, and a lost one only by its ID, because it may have done its work.",
+		Example: "  treenode retry lr-sweep\n  treenode retry lr-sweep plot\n  ids=$(treenode retry -q lr-sweep) && treenode wait $ids",
+		Args:    cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s, err := connectHere(cmd.Context(), cmd, &flags)
+			if err != nil {
+				return err
+			}
+			defer s.Close()
+			b, err := newBatch(s, &flags, quiet)
+			if err != nil {
+				return err
+			}
+			return (&retry{batch: b}).run(cmd.Context(), args)
+		},
+	}
+	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "print only the new IDs")
+	cmd.Flags().StringVar(&flags.dir, "run-dir", devicelock.Default, runDirUsage)
+	cmdutil.IgnoreEnvironment(cmd, "quiet")
+	return session.AddFlags(cmd)
+}
+
+// retry is one run of "treenode retry".
+type retry struct {
+	*batch
+
+	// old are the orders of the jobs to submit again, oldest first.
+	old []*waiter.Order
+	// pending has the predecessors of each of their AfterFiles.
+	pending map[string][]wire.Job
+}
+
+func (r *retry) run(ctx context.Context, refs []string) error {
+	jobs, err := jobcmd.Select(ctx, r.session, refs)
+	if err != nil {
+		return r.session.ExplainError(err)
+	}
+	unusable := r.choose(jobs, refs)
+	if len(r.old) == 0 && unusable != nil {
+		return unusable
+	}
+	if len(r.old) == 0 {
+		return r.session.Show(submittedJobs{[]submission{}}, func(out io.Writer) (err error) {
+			if !r.quiet {
+				_, err = fmt.Fprintln(out, "no job to retry: each has succeeded, has not ended, or has been retried before")
+			}
+			return err
+		})
+	}
+	if len(r.old) > maxSweep {
+		return cmdutil.Usagef("%d jobs are to be retried; the limit is %d", len(r.old), maxSweep)
+	}
+	if err := r.readFiles(ctx); err != nil {
+		return r.session.ExplainError(err)
+	}
+	r.summary = func(waiter.Accepted) string {
+		if first := r.Orders[0]; len(r.Orders) == 1 {
+			return fmt.Sprintf("job %s is submitted again as %s. Its output goes to %s", first.RetryOf, first.Job.ID, r.logs[0])
+		}
+		return render.Count(int64(len(r.Orders)), "job") + " are submitted again"
+	}
+	return errors.Join(r.send(ctx, len(r.old), r.fill), unusable)
+}
+
+// choose sets old. It returns an error if a job that should be retried has no order.
+func (r *retry) choose(jobs []wire.Job, refs []string) error {
+	orders := waiter.OpenOrders()
+	var lost, without []string
+	for i := range jobs {
+		j := &jobs[i]
+		if !j.Ended() || j.State == wire.JobDone || j.RetriedAs != "" {
+			continue
+		}
+		if j.State == wire.JobLost && !slices.ContainsFunc(refs, func(ref string) bool { return jobid.Clean(ref) == j.ID }) {
+			lost = append(lost, j.ID)
+		} else if o := orders.Find(j); o != nil {
+			r.old = append(r.old, o)
+		} else {
+			without = append(without, j.ID)
+		}
+	}
+	if len(lost) > 0 {
+		warn(r.session, "a lost job may have done its work, so it is retried only by its ID: %s", jobcmd.SomeOf(lost))
+	}
+	if len(without) == 0 {
+		return nil
+	}
+	return fmt.Errorf("cannot retry %s: only your submitted jobs can be, for 30 days, where you have submitted them or share that home", jobcmd.SomeOf(without))
+}
+
+// readFiles reads the scripts and predecessors of the old orders, and checks their directories.
+func (r *retry) readFiles(ctx context.Context) error {
+	r.pending = map[string][]wire.Job{}
+	for _, o := range r.old {
+		if _, err := os.Stat(string(o.Job.Dir)); err != nil {
+			return fmt.Errorf("the directory of job %s is missing: %w", o.Job.ID, err)
+		}
+		if o.ScriptFile != "" && r.Files[o.ScriptFile] == nil {
+			script, err := o.ReadFile(o.ScriptFile)
+			if err != nil {
+				return fmt.Errorf("cannot read the script of job %s: %w", o.Job.ID, err)
+			}
+			r.AddFile(script)
+		}
+		if _, read := r.pending[o.AfterFile]; o.AfterFile == "" || read {
+			continue
+		}
+		r.pending[o.AfterFile] = nil
+		if !o.Queued.IsZero() { // they had succeeded, and the cluster may have forgotten them
+			continue
+		}
+		ids, err := o.ReadFile(o.AfterFile)
+		if err == nil {
+			r.pending[o.AfterFile], err = findPredecessors(ctx, r.session, strings.Fields(string(ids)))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fill adds the new orders.
+func (r *retry) fill(ids []string) error {
+	newID := map[string]string{}
+	for i, o := range r.old {
+		newID[o.Job.ID] = ids[i]
+	}
+	afterFiles := map[string]string{}
+	for file, pending := range r.pending {
+		pending = slices.Clone(pending)
+		for i, j := range pending {
+			if id, ok := newID[j.ID]; ok {
+				pending[i] = wire.Job{ID: id, State: wire.JobWaiting}
+			}
+		}
+		if failed := failedOf(pending); failed != nil {
+			return fmt.Errorf("one of these jobs comes after job %s, which has not succeeded (%s); retry that one too", failed.ID, failed.State)
+		}
+		if len(pending) > 0 {
+			afterFiles[file] = r.AddFile(idLines(pending))
+		}
+	}
+	for i, old := range r.old {
+		o := &waiter.Order{
+			Job: old.Job, Request: old.Request, Wait: old.Wait, Area: submit.AreaOf(string(old.Job.Dir)), CommandLine: old.CommandLine, Values: old.Values,
+			ScriptFile: old.ScriptFile, AfterFile: afterFiles[old.AfterFile], MaxRunning: old.MaxRunning, RetryOf: old.Job.ID,
+			Details: cmdutil.JobDetails(0, submit.Convert[string](old.Job.Args)),
+		}
+		o.Job.ID, o.Details.Command = ids[i], old.Job.Command
+		o.Request.Ticket = ""
+		if o.AfterFile != "" {
+			refs := strings.Split(old.After, ",")
+			for i, ref := range refs {
+				refs[i] = cmp.Or(newID[ref], ref)
+			}
+			o.After = afterText(refs)
+		}
+		r.add(o, string(bytes.ReplaceAll(old.Job.Log, []byte(old.Job.ID), []byte(o.Job.ID))))
+	}
+	return nil
+}

@@ -1,0 +1,181 @@
+package runcmd
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/treenode/treenode/cluster/input"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
+	"github.com/treenode/treenode/internal/lazyregexp"
+)
+
+// This file turns --each into the values of a sweep's jobs.
+
+const (
+	eachFlag = "each"
+	// maxSweep is the number of jobs that a user may have.
+	maxSweep           = 10_000
+	maxValuesFileBytes = 8 << 20
+	eachVariablePrefix = cmdutil.EnvPrefix + "EACH_"
+)
+
+var (
+	eachName = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_-]*$`)
+	// eachRange does not match leading zeros, which a sequence of numbers would lose.
+	eachRange = lazyregexp.New(`^(-?(?:0|[1-9][0-9]{0,17}))\.\.(-?(?:0|[1-9][0-9]{0,17}))$`)
+	// likeRange matches what the user has probably meant as a range.
+	likeRange = lazyregexp.New(`^\{?-?[0-9.]*[0-9] *\.\.+ *-?[0-9][0-9.]*\}?$`)
+)
+
+// axis is one --each.
+type axis struct {
+	name   string
+	values []string
+}
+
+// sweep is all --each. Without any, it has one job.
+type sweep []axis
+
+func parseSweep(flags []string) (s sweep, _ error) {
+	for _, text := range flags {
+		name, list, ok := strings.Cut(text, "=")
+		if !ok || !eachName.MatchString(name) {
+			return nil, cmdutil.Usagef("--each: %q is not NAME=VALUES, as in lr=0.1,0.01 or seed=1..50 or file=@list.txt; a name has letters, digits, _ and -", text)
+		}
+		if slices.ContainsFunc(s, func(a axis) bool { return eachVariable(a.name) == eachVariable(name) }) {
+			return nil, cmdutil.Usagef("--each: the name %s is given twice; put all its values into one list, with commas", name)
+		}
+		values, err := parseValues(list)
+		if err != nil {
+			return nil, cmdutil.Usagef("--each %s: %w", name, err)
+		}
+		if len(values) == 0 {
+			return nil, cmdutil.Usagef("--each %s: the list of values is empty", name)
+		}
+		s = append(s, axis{name, values})
+		if n := s.size(); n > maxSweep {
+			return nil, cmdutil.Usagef("--each: that makes at least %d jobs; the limit is %d", n, maxSweep)
+		}
+	}
+	return s, nil
+}
+
+// parseValues returns the values of a list, or enough of them to exceed maxSweep.
+func parseValues(list string) (values []string, _ error) {
+	if path, ok := strings.CutPrefix(list, "@"); ok {
+		return readValues(path)
+	}
+	for item := range strings.SplitSeq(list, ",") {
+		item = strings.TrimSpace(item)
+		ends := eachRange.FindStringSubmatch(item)
+		switch {
+		case ends == nil && likeRange.MatchString(item):
+			return nil, fmt.Errorf("%q is no range: write two whole numbers without leading zeros, as in 1..50, or list the values", item)
+		case item == "" && strings.Trim(list, ", ") != "":
+			return nil, fmt.Errorf("%q has an empty value; a variable may not be set", list)
+		case item == "":
+		case ends == nil:
+			values = append(values, item)
+		default:
+			first, _ := strconv.ParseInt(ends[1], 10, 64) // the pattern admits only those that fit
+			last, _ := strconv.ParseInt(ends[2], 10, 64)
+			if last < first {
+				return nil, fmt.Errorf("the range %s is empty", item)
+			}
+			for n := first; n <= last && len(values) <= maxSweep; n++ {
+				values = append(values, strconv.FormatInt(n, 10))
+			}
+		}
+	}
+	return values, nil
+}
+
+// readValues returns the lines of a file that are not blank.
+func readValues(path string) (values []string, _ error) {
+	content, err := cmdutil.ReadSmallFile(path, maxValuesFileBytes)
+	if err != nil {
+		return nil, err
+	}
+	text, err := input.Text(path, content)
+	for line := range strings.Lines(string(text)) {
+		if strings.TrimSpace(line) != "" {
+			values = append(values, strings.TrimSuffix(line, "\n"))
+		}
+	}
+	return values, err
+}
+
+func (s sweep) size() int {
+	n := 1
+	for _, a := range s {
+		n *= len(a.values)
+	}
+	return n
+}
+
+// valuesOf returns the values of job n. Those of the last axis change fastest, as in nested loops.
+func (s sweep) valuesOf(n int) []waiter.Value {
+	values := make([]waiter.Value, len(s))
+	for i, a := range slices.Backward(s) {
+		values[i] = waiter.Value{Name: a.name, Text: []byte(a.values[n%len(a.values)])}
+		n /= len(a.values)
+	}
+	return values
+}
+
+// warnings returns what is probably a mistake in a sweep of the given command, or of a script.
+func (s sweep) warnings(args []string, script []byte) (texts []string) {
+	all := strings.Join(args, "\x00")
+	for _, a := range s {
+		placeholder, variable := "{"+a.name+"}", eachVariable(a.name)
+		used := strings.Contains(strings.ReplaceAll(all, "$"+placeholder, ""), placeholder)
+		if !used && !strings.Contains(strings.ToUpper(all+string(script)), variable) {
+			texts = append(texts, fmt.Sprintf("warning: --each %s: no argument has %s, so the jobs get its value only as the variable %s", a.name, placeholder, variable))
+		}
+		if i := slices.IndexFunc(a.values, isSpecialInShell); i >= 0 && strings.Contains(shellCode(args), placeholder) {
+			texts = append(texts, fmt.Sprintf("warning: --each %s: your %s will read the value %q as code; write \"$%s\" in place of %s", a.name, args[0], a.values[i], variable, placeholder))
+		}
+		if sorted := slices.Sorted(slices.Values(a.values)); len(slices.Compact(sorted)) < len(a.values) {
+			texts = append(texts, fmt.Sprintf("warning: --each %s: a value is repeated, and so are its jobs", a.name))
+		}
+	}
+	return texts
+}
+
+func isSpecialInShell(value string) bool { return strings.ContainsAny(value, " \t$`\"'\\;&|<>()*?[#~") }
+
+// shellCode returns the argument that a command such as "sh -c" runs, or "".
+func shellCode(args []string) string {
+	if len(args) > 2 && waiter.IsShell(args[0]) && strings.HasPrefix(args[1], "-") && strings.HasSuffix(args[1], "c") {
+		return args[2]
+	}
+	return ""
+}
+
+func eachVariable(name string) string {
+	return eachVariablePrefix + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
+}
+
+// eachSettings returns the variables with a job's values.
+func eachSettings(values []waiter.Value) (env [][]byte) {
+	for _, v := range values {
+		env = append(env, append([]byte(eachVariable(v.Name)+"="), v.Text...))
+		if typed := eachVariablePrefix + v.Name; typed != eachVariable(v.Name) && !strings.Contains(typed, "-") {
+			env = append(env, append([]byte(typed+"="), v.Text...))
+		}
+	}
+	return env
+}
+
+// newReplacer replaces each {NAME} by a job's value, and further pairs. It never changes what it has put in, or a
+// shell's ${NAME}.
+func newReplacer(values []waiter.Value, pairs ...string) *strings.Replacer {
+	for _, v := range values {
+		placeholder := "{" + v.Name + "}"
+		pairs = append(pairs, "$"+placeholder, "$"+placeholder, placeholder, string(v.Text))
+	}
+	return strings.NewReplacer(pairs...)
+}

@@ -1,0 +1,89 @@
+package runcmd
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestParseSweep(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for name, text := range map[string]string{"saved": "\uFEFFa b\r\n\r\n  \r\n1..3\r\nc,d", "blank": "\n\n", "latin1": "ok\n\xe4\n"} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for flags, want := range map[string]string{
+		"lr=0.1, 0.01":        `["0.1" "0.01"]`,
+		"n=-1..1,5":           `["-1" "0" "1" "5"]`,
+		"dir=../a,b..c,x=y":   `["../a" "b..c" "x=y"]`,
+		"f=@saved":            `["a b" "1..3" "c,d"]`,
+		"f=@blank":            "is empty",
+		"f=@latin1":           "latin1:2",
+		"f=@missing":          "no such file",
+		"lr":                  "is not NAME=VALUES",
+		"1x=a":                "is not NAME=VALUES",
+		"lr=":                 "is empty",
+		"lr=a,,b":             "an empty value",
+		"n=3..1":              "is empty",
+		"n=01..10":            "is no range",
+		"n=0.1..0.5":          "is no range",
+		"n={1..5}":            "is no range",
+		"a-b=1;A_B=2":         "given twice",
+		"a=1..101;b=1..100":   "10100 jobs",
+		"a=1..99999999999999": "the limit is 10000",
+	} {
+		s, err := parseSweep(strings.Split(flags, ";"))
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprintf("%q", s[0].values)
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("--each %s: got %s, want %s", flags, got, want)
+		}
+	}
+}
+
+func TestValuesAreReplacedOnce(t *testing.T) {
+	s := sweep{{"a", []string{"{b}", "%j"}}, {"b", []string{"1", "2"}}}
+	var got []string
+	for n := range s.size() {
+		got = append(got, newReplacer(s.valuesOf(n), idPattern, "ID").Replace("{a} {b} ${b} {c} %j"))
+	}
+	if want := []string{"{b} 1 ${b} {c} ID", "{b} 2 ${b} {c} ID", "%j 1 ${b} {c} ID", "%j 2 ${b} {c} ID"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestSweepWarnings(t *testing.T) {
+	for _, c := range []struct{ values, args, script, want string }{
+		{"1,2", "train|--x={x}", "", ""},
+		{"1,2", "sh|-c|echo $TREENODE_EACH_X", "", ""},
+		{"1,2", "sh", "echo $TREENODE_EACH_X", ""},
+		{"a;b", `sh|-c|echo "$1"|sh|{x}`, "", ""},
+		{"1,2", "train|{y}|${x}", "", "no argument has {x}"},
+		{"1,2", "sh", "echo {x}", "no argument has {x}"},
+		{"a;b", "bash|-ec|echo {x}", "", "as code"},
+		{"1,1", "train|{x}", "", "repeated"},
+	} {
+		got := strings.Join(sweep{{"x", strings.Split(c.values, ",")}}.warnings(strings.Split(c.args, "|"), []byte(c.script)), "\n")
+		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%+v: got the warnings %q", c, got)
+		}
+	}
+}
+
+func TestInterpreterOf(t *testing.T) {
+	for script, want := range map[string][]string{
+		"echo":                             {"sh"},
+		"#!\necho":                         {"sh"},
+		"#! /bin/bash \necho":              {"/bin/bash"},
+		"#!/usr/bin/env  -S python3 -u\n1": {"/usr/bin/env", "-S python3 -u"},
+	} {
+		if got := interpreterOf([]byte(script)); !slices.Equal(got, want) {
+			t.Errorf("%q: got %q, want %q", script, got, want)
+		}
+	}
+}

@@ -1,0 +1,184 @@
+package runcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
+	"github.com/treenode/treenode/cmd/treenode/internal/submit"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file makes the orders that the flags of "treenode submit" describe.
+
+const (
+	// idPattern stands for the job's ID in --log.
+	idPattern         = "%j"
+	defaultLogPattern = "treenode-%j.log"
+)
+
+// submitter is one run of "treenode submit".
+type submitter struct {
+	logPattern  string // --log
+	quiet       bool
+	each, after []string
+	maxRunning  int
+
+	sweep  sweep
+	script []byte
+	// typedFlags are the words of the command line before the command.
+	typedFlags []string
+}
+
+// resolve checks the flags that only submit has, and reads the script if there is no command.
+func (w *submitter) resolve(cmd *cobra.Command, flags *claimFlags, command *job.Command) (err error) {
+	if len(command.Args) == 0 {
+		if w.script, err = readScript(cmd); err != nil {
+			return err
+		}
+		if w.script == nil {
+			return cmdutil.ArgsError(cmd, nil, cobra.MinimumNArgs(1)(cmd, nil))
+		}
+	}
+	switch f := cmd.Flags(); {
+	case command.Grace < 0:
+		return cmdutil.Usagef("--grace: %v must not be negative", command.Grace)
+	case w.logPattern == "--":
+		return cmdutil.Usagef("--log: the file's name is missing")
+	case f.Changed("max-running") && (w.maxRunning < 1 || w.maxRunning > maxSweep):
+		return cmdutil.Usagef("--max-running: %d must be from 1 to %d", w.maxRunning, maxSweep)
+	case w.maxRunning > 0 && flags.name == "" && len(w.each) == 0:
+		return cmdutil.Usagef("--max-running limits the jobs of one name: give --name or --each")
+	case f.Changed("after"):
+		if err := checkAfter(w.after); err != nil {
+			return err
+		}
+	}
+	w.typedFlags = os.Args[1:max(1, len(os.Args)-len(command.Args))]
+	if w.script != nil {
+		command.Args = interpreterOf(w.script)
+	}
+	w.sweep, err = parseSweep(w.each)
+	return cmp.Or(err, flags.resolve(cmd))
+}
+
+func (w *submitter) submit(cmd *cobra.Command, flags *claimFlags, command job.Command) error {
+	ctx := cmd.Context()
+	s, err := connectHere(ctx, cmd, flags)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	b, err := newBatch(s, flags, w.quiet)
+	if err != nil {
+		return err
+	}
+	model, err := w.newModel(ctx, b, command)
+	if err != nil {
+		return s.ExplainError(err)
+	}
+	for _, line := range slices.Concat(w.sweep.warnings(command.Args, w.script), scriptWarnings(w.script), daemonWarning(command.Args)) {
+		warn(s, "%s", line)
+	}
+	if len(w.sweep) > 0 {
+		b.summary = func(a waiter.Accepted) string {
+			first := b.Orders[0]
+			return fmt.Sprintf("%s named %s wait %s. Their output goes to %s", render.Count(int64(len(b.Orders)), "job"), first.Request.Name,
+				first.WaitsFor(a.Machines), cmp.Or(w.logPattern, defaultLogPattern))
+		}
+	}
+	return b.send(ctx, w.sweep.size(), func(ids []string) error {
+		if len(w.sweep) > 0 {
+			model.Request.Name = cmp.Or(flags.name, ids[0])
+		}
+		for i, id := range ids {
+			b.add(w.newOrder(*model, id, w.sweep.valuesOf(i), command.Args))
+		}
+		return nil
+	})
+}
+
+// newModel returns what the orders of all jobs have in common.
+func (w *submitter) newModel(ctx context.Context, b *batch, command job.Command) (*waiter.Order, error) {
+	spec, err := newSpec(ctx, b.session, b.flags, command)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := syscall.Getwd() // without links, which may be changed while the job waits
+	if err != nil {
+		return nil, fmt.Errorf("cannot find the working directory: %w", err)
+	}
+	o := &waiter.Order{Request: spec.Request, Wait: spec.Wait, Area: submit.AreaOf(dir), MaxRunning: w.maxRunning}
+	o.Request.Question.Below = spec.Below
+	o.Job = submit.Order{
+		Owner: wire.FindClaim{Project: spec.Request.Project, User: spec.Request.User, Type: spec.Request.Type},
+		Lease: spec.Lease, For: spec.For, Grace: spec.Grace, Naming: spec.Naming, Dir: []byte(dir),
+	}
+	if w.script != nil {
+		o.ScriptFile = b.AddFile(w.script)
+	}
+	if len(w.after) == 0 {
+		return o, nil
+	}
+	pending, err := findPredecessors(ctx, b.session, w.after)
+	if failed := failedOf(pending); failed != nil {
+		warn(b.session, "warning: --after selects job %s, which has not succeeded (%s), so what comes after it is canceled", failed.ID, failed.State)
+	}
+	if len(pending) > 0 {
+		o.After, o.AfterFile = afterText(w.after), b.AddFile(idLines(pending))
+	}
+	return o, err
+}
+
+// newOrder returns the order of one job, and its log.
+func (w *submitter) newOrder(o waiter.Order, id string, values []waiter.Value, command []string) (*waiter.Order, string) {
+	args, replacer := slices.Clone(command), newReplacer(values)
+	for i, arg := range args {
+		if w.script == nil {
+			args[i] = replacer.Replace(arg)
+		}
+	}
+	o.Details = cmdutil.JobDetails(0, args) // no process is this job's alone
+	o.Job.ID, o.Job.Args = id, submit.Convert[[]byte](args)
+	o.Job.Command = o.Details.Command
+	o.Values = values
+	o.CommandLine = w.commandLine(&o, replacer)
+	return &o, newReplacer(values, idPattern, id).Replace(cmp.Or(w.logPattern, defaultLogPattern))
+}
+
+// commandLine returns how a shell would submit one job again, without the rest of its sweep.
+func (w *submitter) commandLine(o *waiter.Order, replacer *strings.Replacer) []byte {
+	words := []string{"cd", render.ShellQuote(string(o.Job.Dir)), "&&"}
+	for _, v := range o.Values {
+		words = append(words, eachVariable(v.Name)+"="+render.ShellQuote(string(v.Text)))
+	}
+	words = append(words, "treenode")
+	for i := 0; i < len(w.typedFlags); i++ {
+		switch word := w.typedFlags[i]; {
+		case word == "--"+eachFlag:
+			i++
+		case strings.HasPrefix(word, "--"+eachFlag+"="):
+		case word == "submit" && len(o.Values) > 0 && !slices.ContainsFunc(w.typedFlags, func(f string) bool { return strings.HasPrefix(f, "--name") }):
+			words = append(words, word, "--name", o.Request.Name)
+		default:
+			words = append(words, render.ShellQuote(replacer.Replace(word)))
+		}
+	}
+	if w.script != nil {
+		return []byte(strings.Join(words, " ") + " <SCRIPT")
+	}
+	for _, arg := range o.Job.Args {
+		words = append(words, render.ShellQuote(string(arg)))
+	}
+	return []byte(strings.Join(words, " "))
+}

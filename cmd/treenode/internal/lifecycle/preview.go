@@ -1,0 +1,51 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file tries a job's request before the job waits.
+
+// Preview returns the error that a job's claim would get now, which is a *DurationError if For is above the user's
+// limit. It uses a dry run of a timed claim, which needs no more permission than claiming.
+func Preview(ctx context.Context, c *client.Client, spec *Spec) error {
+	ctx, cancel := context.WithTimeout(client.WithDryRun(ctx), optionalTimeout)
+	defer cancel()
+	request := spec.Request
+	request.ForSeconds = min(wire.ForSecondsMax, max(1, int64((spec.For+time.Second-1)/time.Second)))
+	_, err := c.ClaimFound(ctx, request)
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Limit != nil && e.Limit.ResourceClass == wire.DurationClass {
+		return &DurationError{User: e.Limit.User, Longest: time.Duration(e.Limit.Limit.Limit) * time.Second}
+	}
+	return err
+}
+
+// CheckRequest returns the error of Run if the queue would reject a job, as one that can never fit. Only the queue
+// knows that, so it enters under another ID, and leaves at once. A queue that is full rejects nothing.
+func CheckRequest(ctx context.Context, c *client.Client, spec *Spec) error {
+	id, waits := jobid.New(), false
+	attempt, cancel := context.WithCancel(client.WithJobID(ctx, id))
+	defer cancel()
+	held, err := c.Hold(attempt, spec.Request, client.HoldOptions{Lease: spec.Lease, For: spec.For, Grace: spec.Grace, Wait: -1, Waiting: func(wire.Waiting) {
+		waits = true
+		cancel()
+	}})
+	// If leaving fails, the lease or the queue's timeout has the same effect.
+	ctx, stop := context.WithTimeout(ctx, optionalTimeout)
+	defer stop()
+	switch {
+	case err == nil:
+		_ = held.Release(ctx)
+	case waits:
+		_, _ = c.CancelWaiting(ctx, id)
+	default:
+		return (&runner{Spec: *spec}).noRoom(err)
+	}
+	return nil
+}
