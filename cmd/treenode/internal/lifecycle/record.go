@@ -17,8 +17,8 @@ import (
 
 // This file keeps the record of a job until its end; outcome.go ends it.
 //
-// A submitted job gets its record once the queue has accepted it, so a rejected one leaves none. The record
-// becomes running with the takeover. A job of "treenode run" has a record only from its end on.
+// A submitted job gets its record once the queue has accepted it or one like it, so a rejected one leaves none. The
+// record becomes running with the takeover. A job of "treenode run" has a record only from its end on.
 
 // recordRetryInterval is the pause after a failed attempt to write a record.
 const recordRetryInterval = 2 * time.Second

@@ -50,6 +50,7 @@ func (j *waitingJob) leave(ctx context.Context, err error) {
 	if !parked {
 		j.Hindrance = ""
 		if err != nil { // it is shown only if the cluster has not taken the outcome
+			wake(j.server.jobEnded) // the rest of its sweep may be canceled too
 			j.Hindrance = "its waiter has given it up (" + lifecycle.ErrorText(err) + "); see its log, and cancel it"
 		}
 		j.server.dir.retire(*j.Order)

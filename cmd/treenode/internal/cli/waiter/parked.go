@@ -15,8 +15,8 @@ import (
 // This file keeps parked jobs in step with their records, and in order when they return to the queue.
 
 const (
-	// parkedInterval is how often the waiter asks for the records of parked jobs.
-	parkedInterval = 10 * time.Second
+	// The waiter asks for the records of parked jobs after the sum of these, and at most once in the first.
+	minParkedInterval, parkedInterval = time.Second, 9 * time.Second
 	// A job's turn ends with a response, or after a gap, because the queue is silent to a known ticket while nothing is free. The first
 	// few jobs get the long gap, which even a busy machine does not need for a request.
 	longTurns         = 6
@@ -82,16 +82,15 @@ func (t *turn) pass() {
 	}
 }
 
-// watchParked briefly resumes each parked job whose record has ended or, after a restore, is missing. The job then
-// ends, or gets its record back and is parked again.
+// watchParked compares the parked jobs with their records, from time to time and when a job in the queue is canceled.
 func (s *server) watchParked(ctx context.Context) {
-	for lifecycle.Pause(ctx, parkedInterval) {
+	for lifecycle.Pause(ctx, minParkedInterval) {
+		select {
+		case <-s.jobEnded:
+		case <-time.After(parkedInterval):
+		}
 		for _, ids := range s.parkedByAccount() {
-			for _, id := range s.changedRecords(ctx, ids) {
-				if e := s.takeParked(id); e != nil {
-					s.resume(ctx, e, nil)
-				}
-			}
+			s.followRecords(ctx, ids)
 		}
 	}
 }
@@ -106,19 +105,33 @@ func (s *server) parkedByAccount() map[string][]string {
 	return ids
 }
 
-// changedRecords returns those of an account's jobs whose records do not wait. It returns none after an error.
-func (s *server) changedRecords(ctx context.Context, ids []string) (changed []string) {
-	s.ask(ctx, ids[len(ids)-1], func(c *client.Client, o *Order) error {
-		owner := o.owner()
-		owner.Jobs, owner.States = ids, []string{wire.JobCanceled, wire.JobFailed}
-		list, err := c.Jobs(ctx, wire.JobQuery{JobSelection: owner})
-		changed = list.Unknown
-		for i := range list.Jobs {
-			changed = append(changed, list.Jobs[i].ID)
-		}
+// followRecords retires those of an account's parked jobs that have ended without a start. It briefly resumes those
+// whose record is missing, as after a restore, so that they get it back.
+func (s *server) followRecords(ctx context.Context, ids []string) {
+	var list wire.JobList
+	s.ask(ctx, ids[len(ids)-1], func(c *client.Client, o *Order) (err error) {
+		selection := o.owner()
+		selection.Jobs, selection.States = ids, []string{wire.JobCanceled, wire.JobFailed}
+		list, err = c.Jobs(ctx, wire.JobQuery{JobSelection: selection})
 		return err
 	})
-	return changed
+	changed := map[string]*wire.Job{}
+	for _, id := range list.Unknown {
+		changed[id] = nil
+	}
+	for i := range list.Jobs {
+		changed[list.Jobs[i].ID] = &list.Jobs[i]
+	}
+	for _, e := range s.takeParked(changed) {
+		o, err := s.dir.load(e.id)
+		if record := changed[e.id]; err != nil || record == nil || record.StartedAt != nil || o.Offer != nil {
+			s.resume(ctx, e, nil)
+		} else {
+			o.log("job %s never started: %s", e.id, record.Reason)
+			s.dir.retire(*o)
+			s.leave(ctx, e, false)
+		}
+	}
 }
 
 // ask calls f with the client and the order of a parked job, unless they can't be had. Errors are for the next call
@@ -138,16 +151,16 @@ func (s *server) ask(ctx context.Context, id string, f func(*client.Client, *Ord
 	}
 }
 
-// takeParked counts a parked job as queued. It returns nil if the job is not parked.
-func (s *server) takeParked(id string) *entry {
+// takeParked takes the parked jobs with the given IDs aside, until each calls leave.
+func (s *server) takeParked(ids map[string]*wire.Job) (taken []*entry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	e := s.jobs[id]
-	i := slices.Index(s.parked, e)
-	if i < 0 {
-		return nil
-	}
-	s.parked = slices.Delete(s.parked, i, i+1)
-	s.count(e, 1)
-	return e
+	s.parked = slices.DeleteFunc(s.parked, func(e *entry) bool {
+		_, named := ids[e.id]
+		if named {
+			taken = append(taken, e)
+		}
+		return named
+	})
+	return taken
 }

@@ -117,7 +117,7 @@ func serve(ctx context.Context, d Dir, spawned bool, machine func(string) lifecy
 	job.LimitThreads(maxThreads, nil)
 	s := &server{
 		dir: d, program: self, machine: machine, hosts: submit.NewHosts(d.path("hosts")), clients: clients{byKey: map[string]*sharedClient{}},
-		jobs: map[string]*entry{}, queued: map[string]int{}, newlyHeld: make(chan struct{}, 1),
+		jobs: map[string]*entry{}, queued: map[string]int{}, newlyHeld: make(chan struct{}, 1), jobEnded: make(chan struct{}, 1),
 	}
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)

@@ -54,6 +54,8 @@ type entry struct {
 	// recordedIn is as in lifecycle.Spec, until the job is first resumed.
 	recordedIn string
 
+	// isQueued is set while server.queued counts the job.
+	isQueued bool
 	// held is set while package gate keeps the job parked, and prevented if it must be canceled instead.
 	held            bool
 	prevented       error
@@ -91,11 +93,12 @@ type server struct {
 	stranded atomic.Bool
 	// unwritable is the error of the latest attempt to change an order, until a test has succeeded.
 	unwritable atomic.Pointer[error]
-	// newlyHeld wakes watchGates.
-	newlyHeld chan struct{}
+	// newlyHeld wakes watchGates, and jobEnded watchParked.
+	newlyHeld, jobEnded chan struct{}
 
 	mu sync.Mutex
-	// jobs are those with an order. Each is either parked, oldest first, or counted in queued by its shape and kind.
+	// jobs are those with an order. Each is parked, oldest first, or counted in queued by its shape and kind and under "",
+	// or is with followRecords.
 	jobs    map[string]*entry
 	parked  []*entry
 	queued  map[string]int
@@ -210,8 +213,8 @@ func (s *server) recover(ctx context.Context) error {
 }
 
 // hasRoom reports whether one more job may be in the queue. The caller holds mu.
-func (s *server) hasRoom(e *entry, total int) bool {
-	switch similar := s.queued[e.shape]; {
+func (s *server) hasRoom(e *entry) bool {
+	switch total, similar := s.queued[""], s.queued[e.shape]; {
 	case similar < maxCrowdedOfShape, e.prevented != nil:
 		return total < maxQueued
 	case s.queued[e.kind] == 0:
@@ -223,7 +226,8 @@ func (s *server) hasRoom(e *entry, total int) bool {
 
 // count changes the number of queued jobs that are like e. The caller holds mu.
 func (s *server) count(e *entry, n int) {
-	for _, key := range []string{e.shape, e.kind} {
+	e.isQueued = n > 0
+	for _, key := range []string{"", e.shape, e.kind} {
 		s.queued[key] += n
 		if s.queued[key] == 0 {
 			delete(s.queued, key)
@@ -235,23 +239,21 @@ func (s *server) count(e *entry, n int) {
 func (s *server) hasRoomNow(e *entry) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.hasRoom(e, len(s.jobs)-len(s.parked))
+	return s.hasRoom(e)
 }
 
 // unpark resumes the parked jobs for which there is room. The caller holds mu.
 func (s *server) unpark(ctx context.Context) {
-	total := len(s.jobs) - len(s.parked)
 	var full string // a kind that has no room; those of a sweep follow each other
 	s.parked = slices.DeleteFunc(s.parked, func(e *entry) bool {
 		if e.held || (e.kind == full && e.prevented == nil) {
 			return false
 		}
-		if !s.hasRoom(e, total) {
+		if !s.hasRoom(e) {
 			full = e.kind
 			return false
 		}
 		s.count(e, 1)
-		total++
 		s.lastTurn = newTurn(s.lastTurn)
 		go s.resume(ctx, e, s.lastTurn)
 		return true
@@ -293,13 +295,17 @@ func (s *server) add(ctx context.Context, entries []*entry, cluster string) {
 		s.jobs[e.id] = e
 		s.park(e)
 		if e.held {
-			select {
-			case s.newlyHeld <- struct{}{}:
-			default:
-			}
+			wake(s.newlyHeld)
 		}
 	}
 	s.unpark(ctx)
+}
+
+func wake(watcher chan<- struct{}) {
+	select {
+	case watcher <- struct{}{}:
+	default:
+	}
 }
 
 // addQueued adds a new job that is in the queue.
@@ -320,13 +326,18 @@ func (s *server) park(e *entry) {
 func (s *server) leave(ctx context.Context, e *entry, parked bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.count(e, -1)
+	makesRoom := e.isQueued
+	if makesRoom {
+		s.count(e, -1)
+	}
 	if parked {
 		s.park(e)
 	} else {
 		delete(s.jobs, e.id)
 	}
-	s.unpark(ctx)
+	if makesRoom || parked {
+		s.unpark(ctx)
+	}
 }
 
 // resume waits for a stored job. Without a turn, it parks the job again once that has its record.
