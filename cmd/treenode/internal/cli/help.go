@@ -43,10 +43,13 @@ var rareCommands = map[string][]string{
 // flagSections groups the common flags of commands that have many.
 var flagSections = map[string][]section{
 	"treenode run": {
-		{"What to claim", []string{"gpus", "model", "gpu-memory", "find", "anywhere", "claim"}},
-		{"Time", []string{"wait", "for", "grace", "lease"}},
-		{"Name and owner", []string{"name", "project", "user", "type"}},
-		{"This machine", []string{"gpu-ids", "below", "run-dir"}},
+		{"What to claim", []string{"gpus", "model", "gpu-memory", "cpus", "mem", "find", "anywhere", "claim"}},
+		{"The job", []string{"wait", "for", "grace", "name"}},
+	},
+	"treenode submit": {
+		{"What to claim", []string{"gpus", "model", "gpu-memory", "cpus", "mem", "exclude"}},
+		{"The job", []string{"attach", "for", "name", "log"}},
+		{"Many jobs", []string{"each", "max-running", "after"}},
 	},
 	"treenode serve": {
 		{"Start", []string{"config", "node-id", "data-dir", "listen", "peer-listen", "bootstrap-expect", "join", "join-token-file", "nonvoter", "insecure-listen"}},

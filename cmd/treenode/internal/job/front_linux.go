@@ -45,7 +45,7 @@ func Front(args []string) int {
 	awaitChild(f.sentinel.pid) // a container's PID 1 may not reap orphans
 	if f.interrupted {
 		// A shell abandons a loop or a script only if its child dies of SIGINT.
-		raise(syscall.SIGINT)
+		Raise(syscall.SIGINT)
 	}
 	return code
 }
@@ -131,7 +131,7 @@ func (f *front) handle(m message, open bool) {
 				return // PID 1 cannot stop itself, and msgResumed would continue the command
 			}
 			began := time.Now()
-			raise(m.signal())
+			Raise(m.signal())
 			f.sentinel.discount(time.Since(began))
 		}
 		f.link.send(msgResumed, 0)

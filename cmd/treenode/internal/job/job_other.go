@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"syscall"
 )
 
 // IsSupervisor reports whether this process is the supervisor of a job.
@@ -17,6 +18,9 @@ func Front([]string) int {
 	_, _ = os.Stderr.WriteString("treenode: run needs Linux\n")
 	return CodeFailed
 }
+
+// Raise does nothing.
+func Raise(syscall.Signal) {}
 
 // LimitThreads does nothing.
 func LimitThreads(int, <-chan struct{}) {}
@@ -35,3 +39,6 @@ func (*Supervisor) Run(Command, Control) (Result, error) { return Result{}, erro
 
 // Close does nothing.
 func (*Supervisor) Close() {}
+
+// Detach does nothing.
+func (*Supervisor) Detach(int) {}

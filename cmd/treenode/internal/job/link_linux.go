@@ -27,7 +27,7 @@ const (
 	msgStopped     // the value is the signal that stopped the command
 	msgInterrupted // SIGINT ended the job
 	msgOver        // the job's last process has exited
-	msgDetach      // the job cannot be killed; the value is the code to exit with now
+	msgDetach      // the supervisor has to go on; the value is the code to exit with now
 
 	// The message that the sentinel sends to the front.
 	msgReceived // the value is a signal

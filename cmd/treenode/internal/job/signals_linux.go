@@ -83,9 +83,9 @@ func number(sig os.Signal) syscall.Signal {
 	return n
 }
 
-// raise has this process take the default action for a signal. For a stop signal, it returns when
+// Raise has this process take the default action for a signal. For a stop signal, it returns when
 // the process has been continued. The kernel exempts PID 1, for which it returns at once.
-func raise(sig syscall.Signal) {
+func Raise(sig syscall.Signal) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	previous := swapAction(sig, &sigaction{})

@@ -261,9 +261,12 @@ func (s *Supervisor) stop(result Result, reason string, grace time.Duration) {
 func (s *Supervisor) detach() {
 	if s.messages != nil {
 		s.wakeFront()
-		frontLink.send(msgDetach, int64(s.result.Code))
+		s.Detach(s.result.Code)
 	}
 }
+
+// Detach lets the front exit with a code while this process goes on. It may be called at any time after Close.
+func (*Supervisor) Detach(code int) { frontLink.send(msgDetach, int64(code)) }
 
 // suspendFront has the front stop like the command, so that the shell sees it.
 func (s *Supervisor) suspendFront() {

@@ -69,6 +69,8 @@ func (r *runner) run(ctx context.Context) (State, error) {
 			c.stops <- r.lostStop()
 		case <-r.held.Expired():
 			c.stops <- r.expiredStop()
+		case <-r.CallerGone:
+			c.stops <- job.Stop{Result: job.Result{Cause: job.Canceled, Code: job.CodeLost}, Reason: errCallerGone.Error(), Grace: r.expiredGrace()}
 		}
 		return Stopping, nil
 	}
@@ -121,6 +123,9 @@ func (r *runner) confirm(ctx context.Context) error {
 	}
 	if by, canceled := r.held.Canceled(); canceled {
 		return &Error{Code: job.CodeLost, Err: fmt.Errorf("%w by %s", errCanceled, by)}
+	}
+	if r.hasLostCaller() {
+		return &Error{Code: job.CodeLost, Err: errCallerGone}
 	}
 	if r.Claim != "" {
 		r.showOnClaim(r.location.details.Hold)

@@ -43,6 +43,8 @@ func (r *runner) hasOutcome() bool {
 		return false
 	case r.Offer != nil:
 		return !r.record.started.IsZero() && r.Offer.Job.ID != "" // a waiter of an earlier release describes no job
+	case r.Attached:
+		return r.queue.accepted && r.err != nil && !errors.Is(r.err, ErrMayHaveStarted)
 	case r.Fleet != nil:
 		// A restored record may show a running job as waiting, and so must stay open.
 		return r.record.sent && r.err != nil && !errors.Is(r.err, errRestoredWhileStarting)
@@ -66,19 +68,21 @@ func (r *runner) outcome(ctx context.Context) *outcome {
 	if r.err != nil {
 		o.setError(cmp.Or(context.Cause(ctx), r.err))
 	} else {
-		o.setResult(r.result, r.held)
+		o.setResult(r.result, r.held, r.hasLostCaller())
 	}
 	o.Reason = recordText(o.Reason, wire.MaxJobTextBytes)
 	return o
 }
 
-func (o *outcome) setResult(result job.Result, held *client.Held) {
+func (o *outcome) setResult(result job.Result, held *client.Held, lostCaller bool) {
 	by, canceled := held.Canceled()
 	switch {
 	case result.Cause == job.Expired:
 		o.State = wire.JobTimeout
 	case result.Cause != job.Exited && canceled:
 		o.State, o.Reason = wire.JobCanceled, "canceled by "+by
+	case lostCaller && result.Cause != job.Lost: // the hang-up may have ended the command before it was stopped
+		o.State, o.Reason = wire.JobCanceled, errCallerGone.Error()
 	case result.Code == 0:
 		o.State = wire.JobDone
 	default:

@@ -18,7 +18,8 @@ import (
 // This file keeps the record of a job until its end; outcome.go ends it.
 //
 // A submitted job gets its record once the queue has accepted it or one like it, so a rejected one leaves none. The
-// record becomes running with the takeover. A job of "treenode run" has a record only from its end on.
+// record becomes running with the takeover. An attached job has a record only from then on, and a job of
+// "treenode run" only from its end on.
 
 // recordRetryInterval is the pause after a failed attempt to write a record.
 const recordRetryInterval = 2 * time.Second
@@ -93,7 +94,7 @@ func recordText(text string, maxBytes int) string {
 // job has its record. Only the first attempt can fail.
 func (r *runner) accepted(ctx context.Context) error {
 	first, cluster := !r.queue.accepted, handover.PinnedCluster(r.client)
-	if !r.Recorded || (!first && cluster == r.record.cluster) {
+	if !r.Recorded || r.Attached || (!first && cluster == r.record.cluster) {
 		r.queue.accepted = true
 		return nil
 	}

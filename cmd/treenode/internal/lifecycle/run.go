@@ -63,7 +63,7 @@ func Run(ctx context.Context, c *client.Client, spec Spec, m Machine, events Eve
 	r := &runner{Spec: spec, client: c, machine: m, events: events, deadline: time.Now().Add(spec.Wait)}
 	r.ID = cmp.Or(r.ID, jobid.New())
 	r.record.began = time.Now()
-	if r.Recorded { // the claim gets the name at the start, if it is free then
+	if r.Recorded && !r.Attached { // the claim gets the name at the start, if it is free then
 		r.label, r.Request.Name = r.Request.Name, ""
 	}
 	r.nest = Nest{Client: c, Outer: spec.Outer, Warn: events.Warn}

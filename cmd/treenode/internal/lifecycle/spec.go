@@ -32,6 +32,9 @@ type Spec struct {
 	// Recorded is the result of CheckRecord for a job with a Fleet, and Log the path of its output.
 	Recorded bool
 	Log      string
+	// Attached is set if the user waits for a job with a Fleet. Until its start it is then like a job without one: it
+	// has the same rank in the queue, and no record that would outlast its process.
+	Attached bool
 	// After and MaxRunning are for the record; see package gate.
 	After      string
 	MaxRunning int
@@ -52,6 +55,8 @@ type Spec struct {
 	label string
 	// Offer, if not nil, is the claim to take over. Of Request, only the owner then matters.
 	Offer *Offer
+	// CallerGone, if not nil, cancels the job of an Offer when it is closed.
+	CallerGone <-chan struct{}
 	// ExampleHost, if not nil, returns a provider to use as Below if the cluster does not know this
 	// machine, or "".
 	ExampleHost func(context.Context) string

@@ -75,6 +75,18 @@ var ErrMayHaveStarted = errors.New("the job may have started, so it is not tried
 
 var errRestoredWhileStarting = fmt.Errorf("the cluster was restored while it was starting; %w", ErrMayHaveStarted)
 
+var errCallerGone = canceledError{errors.New("its caller has gone")}
+
+// hasLostCaller reports whether CallerGone is closed.
+func (r *runner) hasLostCaller() bool {
+	select {
+	case <-r.CallerGone:
+		return true
+	default:
+		return false
+	}
+}
+
 // avoidMachines keeps the next request away from the machines on which a submitted job cannot start.
 func (r *runner) avoidMachines() error {
 	if r.Fleet == nil {
@@ -219,6 +231,9 @@ func (r *runner) accept(ctx context.Context) (State, error) {
 	}
 	if len(busy)+len(r.rejected) > 0 {
 		return "", r.decline(busy)
+	}
+	if r.hasLostCaller() { // it may only have lost the connection, and then tries again
+		return "", errCallerGone
 	}
 	request := r.Request
 	request.Details = r.Details

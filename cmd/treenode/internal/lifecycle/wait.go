@@ -55,7 +55,7 @@ func isOutage(err error) bool {
 // wait does the work of Waiting.
 func (r *runner) wait(ctx context.Context) (State, error) {
 	ctx = client.WithJobID(ctx, r.ID)
-	if r.Fleet == nil { // another machine may run an earlier release
+	if r.Fleet == nil || r.Attached { // another machine may run an earlier release
 		ctx = jobstop.WithCancelable(ctx)
 	}
 	for {
@@ -69,7 +69,7 @@ func (r *runner) wait(ctx context.Context) (State, error) {
 			if err := r.accepted(ctx); err != nil {
 				return "", err
 			}
-			if r.Request.Name != "" && held.Chosen().Name == "" {
+			if r.Request.Name != "" && held.Chosen().Name == "" && !r.Recorded {
 				r.warn("warning: somebody else has taken the name %q while this job waited; it runs without a name", r.Request.Name)
 			}
 			if r.Fleet != nil {
@@ -81,7 +81,7 @@ func (r *runner) wait(ctx context.Context) (State, error) {
 		case client.CodeOf(err) == wire.CodeConsumerNotFound: // released before the job heard of its claim
 			return "", lostBeforeStart(err)
 		case retry:
-		case client.CodeOf(err) == wire.CodeDuplicateName && r.Fleet != nil && r.Request.Name != "": // a cluster without records
+		case client.CodeOf(err) == wire.CodeDuplicateName && r.Fleet != nil && r.Request.Name != "": // attached, or without records
 			r.label, r.Request.Name = r.Request.Name, ""
 		case client.CodeOf(err) == wire.CodeProviderNotFound && r.Fleet != nil && r.Fleet.Prune(ctx):
 		case rejectsUsableOnly(r.Request.Question, rejection):

@@ -10,6 +10,9 @@
 //
 // For its own machine, and for a simulated one, the waiter starts the last one directly.
 //
+// For an attached job, "treenode submit --attach" takes the waiter's place, and "treenode submit --accept" stays as the
+// relay of the job's streams, also on the caller's own machine. The job ends when the relay or its connection does.
+//
 // # Protocol
 //
 // Each message is one line: a marker and JSON. Other lines, as from a shell's start-up files, are skipped.
@@ -19,6 +22,7 @@
 //     the log. It sends their paths, the job's [Needs] and, unless it only checks the machine, the [Order].
 //  3. The other machine looks for the files and the programs, starts the job, and replies once that has taken the
 //     claim over or has declined it.
+//  4. For an attached job, both sides then send frames: the streams, signals, heartbeats, and last the exit code.
 //
 // Only the first step's command is interpreted by a shell, and it is constant.
 package submit

@@ -44,9 +44,11 @@ type Fleet struct {
 	RunFlags, RunEnv []string
 	// Blocked, if not nil, returns why the job can start nowhere for now, or nil.
 	Blocked func() error
-	// Offering is called before the order goes to a machine, which it does not after an error. The log is then that
-	// machine's, until the offer has been revoked.
+	// Offering, if not nil, is called before the order goes to a machine, which it does not after an error. The log is
+	// then that machine's, until the offer has been revoked.
 	Offering func(machine string, offer lifecycle.Offer) error
+	// Caller, if not nil, makes the job an attached one.
+	Caller *Caller
 
 	// ctx ends the checks in the background.
 	ctx context.Context //nolint:containedctx // Avoided has none
@@ -64,7 +66,7 @@ type Fleet struct {
 // Machine is a machine of the cluster, as FindMachines has found it.
 type Machine struct {
 	Name, UUID string
-	// Unfit is set if the job could never fit there, so that it is not checked.
+	// Unfit is set if the job could never fit there, or excludes it, so that it is not checked.
 	Unfit bool `json:",omitempty"`
 	// Simulated is set for a machine of "treenode dev --example".
 	Simulated bool `json:",omitempty"`
@@ -362,8 +364,13 @@ func (f *Fleet) start(ctx context.Context, m *machine, offer lifecycle.Offer) (r
 			return reply{}, problemf("cannot read the job's script: %v", err)
 		}
 	}
-	if err := f.Offering(m.Name, offer); err != nil {
-		return reply{}, problemf("%v", err)
+	if f.Caller != nil {
+		order.Streams = f.Caller.describe()
+	}
+	if f.Offering != nil {
+		if err := f.Offering(m.Name, offer); err != nil {
+			return reply{}, problemf("%v", err)
+		}
 	}
 	began := time.Now()
 	if m.Simulated {

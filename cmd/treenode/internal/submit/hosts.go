@@ -71,8 +71,8 @@ type Hosts struct {
 	byName map[string]*host
 }
 
-// NewHosts returns Hosts that keeps its knowledge in a directory, for the next waiter. Errors of that directory
-// are ignored: they only cause further checks.
+// NewHosts returns Hosts that keeps its knowledge in a directory, if any, for the next process. Errors of that
+// directory are ignored: they only cause further checks.
 func NewHosts(dir string) *Hosts { return &Hosts{dir: dir, byName: map[string]*host{}} }
 
 // host is one machine.
@@ -114,7 +114,7 @@ func (hs *Hosts) host(name string) *host {
 		return h
 	}
 	h := &host{checking: make(chan struct{}, 1), loggingIn: make(chan struct{}, 1)}
-	if hostName.MatchString(name) {
+	if hs.dir != "" && hostName.MatchString(name) {
 		h.file = filepath.Join(hs.dir, name)
 		if text, err := os.ReadFile(h.file); err != nil || json.Unmarshal(text, &h.hostHistory) != nil {
 			h.hostHistory = hostHistory{}

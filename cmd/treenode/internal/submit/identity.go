@@ -20,6 +20,8 @@ type Identity struct {
 	Lingers bool
 	// Records is set by a program that keeps the record of a job.
 	Records bool
+	// Attaches is set by a program that understands Order.Streams.
+	Attaches bool
 	// Error, if not empty, says why the other fields are unknown.
 	Error string
 	// Unreachable is set with Error if a login would not help.
@@ -34,5 +36,5 @@ func Identify(ctx context.Context, c *client.Client, host, login string) (Identi
 		return Identity{}, err
 	}
 	caller, err := c.WhoAmI(ctx)
-	return Identity{Host: host, User: cmp.Or(caller.User, login), Cluster: cluster, Records: true}, err
+	return Identity{Host: host, User: cmp.Or(caller.User, login), Cluster: cluster, Records: true, Attaches: true}, err
 }

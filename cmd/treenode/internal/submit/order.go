@@ -22,8 +22,8 @@ import (
 const (
 	// marker begins each message. Its number is the version of the protocol.
 	marker = "treenode-submit-1 "
-	// maxStreamBytes limits what is read from the other side. The kernel limits arguments and environment to less.
-	maxStreamBytes = 16 << 20
+	// maxMessageBytes limits a line from the other side. The kernel limits arguments and environment to less.
+	maxMessageBytes = 16 << 20
 )
 
 // Order is all that a machine needs to start a job. JSON would corrupt strings that are not UTF-8, so those of the
@@ -46,6 +46,11 @@ type Order struct {
 	Needs  Needs
 	// Simulated is the UUID of a simulated machine, whose job runs where it was submitted.
 	Simulated string
+	// Streams is set in the offer of an attached job, which does not use Log.
+	Streams *Streams `json:",omitempty"`
+
+	// CallerGone is set by ReceiveOrder for an attached job. It is closed when the caller has gone, or the relay has died.
+	CallerGone <-chan struct{} `json:"-"`
 }
 
 // request is the second message.
@@ -66,7 +71,7 @@ type reply struct {
 	Declined *lifecycle.Declined
 }
 
-func send[T Identity | Order | request | reply](w io.Writer, message T) error {
+func send[T Identity | Order | request | reply | frame](w io.Writer, message T) error {
 	text, err := json.Marshal(message)
 	if err != nil {
 		return err
@@ -76,15 +81,15 @@ func send[T Identity | Order | request | reply](w io.Writer, message T) error {
 }
 
 func newScanner(r io.Reader) *bufio.Scanner {
-	s := bufio.NewScanner(io.LimitReader(r, maxStreamBytes))
-	s.Buffer(nil, maxStreamBytes)
+	s := bufio.NewScanner(r)
+	s.Buffer(nil, maxMessageBytes)
 	return s
 }
 
 // errInvalidMessage does not quote the message, which may have secrets.
 var errInvalidMessage = errors.New("the other side has sent an invalid message")
 
-func receive[T Identity | Order | request | reply](s *bufio.Scanner) (message T, _ error) {
+func receive[T Identity | Order | request | reply | frame](s *bufio.Scanner) (message T, _ error) {
 	for s.Scan() {
 		text, ok := bytes.CutPrefix(s.Bytes(), []byte(marker))
 		if !ok {

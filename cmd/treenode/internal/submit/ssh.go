@@ -30,20 +30,32 @@ const (
 	// pause. Its limit begins at firstRedial, and doubles.
 	checkDials, offerDials = 3, 7
 	firstRedial            = 250 * time.Millisecond
-	// exitDelay is how long ssh may take to exit once the exchange is over.
-	exitDelay = time.Second
 	// sshFailed is the exit code of ssh if it has not run the command.
 	sshFailed = 255
 	// maxStderrBytes is how much of the end of ssh's messages is kept.
 	maxStderrBytes = 4096
 )
 
-// sshOptions override the user's configuration. They rule out prompts, the agent, forwarding, a terminal and shared
+// sshOptions override the user's configuration. They rule out prompts, forwarding, a terminal and shared
 // connections, all of which end with the login. Host keys are checked as the user has configured.
 var sshOptions = []string{
-	"-T", "-a", "-x", "-k", "-o", "BatchMode=yes", "-o", "IdentityAgent=none", "-o", "ControlMaster=no", "-o", "ControlPath=none",
+	"-T", "-a", "-x", "-k", "-o", "BatchMode=yes", "-o", "ControlMaster=no", "-o", "ControlPath=none",
 	"-o", "ClearAllForwardings=yes", "-o", "Tunnel=no", "-o", "PermitLocalCommand=no", "-o", "RemoteCommand=none",
 	"-o", "PreferredAuthentications=publickey,hostbased,gssapi-keyex,gssapi-with-mic", // a ticket expires, so it comes last
+}
+
+// sshCommand returns the arguments and the environment of ssh. Only an attached job, whose user is present, may use
+// the agent. Its ssh gives up on a silent machine after maxSilence, as that machine does.
+func (f *Fleet) sshCommand(host string) (args, env []string) {
+	options, remote := []string{"-o", "IdentityAgent=none"}, "treenode submit --"+AcceptFlag
+	env = Convert[string](f.Order.Env)
+	if f.Caller != nil {
+		options = []string{
+			"-o", fmt.Sprint("ServerAliveInterval=", heartbeatInterval.Seconds()), "-o", fmt.Sprint("ServerAliveCountMax=", int(maxSilence/heartbeatInterval)),
+		}
+		remote, env = remote+" "+AttachedArg, os.Environ()
+	}
+	return slices.Concat([]string{"ssh"}, sshOptions, options, []string{"-v", "--", host, remote}), env
 }
 
 // hostName matches the names that mean nothing else to ssh, or to the shell of a ProxyCommand.
@@ -114,6 +126,9 @@ func (f *Fleet) exchangeHere(ctx context.Context, order *Order) (reply, *problem
 	if order == nil {
 		return reply{}, nil
 	}
+	if f.Caller != nil {
+		return f.attachHere(ctx, order)
+	}
 	r, err := launch(ctx, order, f.RunFlags, append(Convert[string](order.Env), f.RunEnv...))
 	if err != nil {
 		return r, &problem{Text: err.Error(), mayStart: true, transient: true}
@@ -121,8 +136,21 @@ func (f *Fleet) exchangeHere(ctx context.Context, order *Order) (reply, *problem
 	return r, nil
 }
 
+// attachHere starts an attached job on the submitting machine. Its relay is a process too, and so outlives the caller.
+func (f *Fleet) attachHere(ctx context.Context, order *Order) (reply, *problem) {
+	c, err := f.connect(ctx, Executable(), append([]string{"treenode", "submit", "--" + AcceptFlag, HereArg}, f.RunFlags...), os.Environ())
+	if err != nil {
+		return reply{}, &problem{Text: err.Error(), transient: true}
+	}
+	r, p := reply{}, brokenConnection(order)
+	if _, err := receive[Identity](c.messages); err == nil {
+		r, p = roundTrip(c.in, c.messages, request{Order: order})
+	}
+	return r, f.finish(c, order, r, p)
+}
+
 // dial is exchange with one connection.
-func (f *Fleet) dial(ctx context.Context, m *machine, order *Order) (reply, *problem) {
+func (f *Fleet) dial(ctx context.Context, m *machine, order *Order) (r reply, _ *problem) {
 	path, err := f.Order.Needs.find("ssh")
 	if err != nil {
 		if path, err = exec.LookPath("ssh"); err != nil {
@@ -134,51 +162,39 @@ func (f *Fleet) dial(ctx context.Context, m *machine, order *Order) (reply, *pro
 	if p != nil {
 		return reply{}, p
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	ssh := exec.CommandContext(ctx, path, slices.Concat(sshOptions, []string{"-v", "--", m.Name, "treenode submit --" + AcceptFlag})...) //nolint:gosec // see hostName
-	var stderr sshMessages
-	ssh.Env, ssh.Stderr = Convert[string](f.Order.Env), &stderr
-	ssh.WaitDelay = exitDelay
-	in, inErr := ssh.StdinPipe()
-	out, outErr := ssh.StdoutPipe()
-	if err := cmp.Or(inErr, outErr, ssh.Start()); err != nil {
+	args, env := f.sshCommand(m.Name)
+	c, err := f.connect(ctx, path, args, env)
+	if err != nil {
 		p := problemf("cannot run ssh: %v", err)
 		loggedIn(p)
 		return reply{}, p
 	}
-	// A child of ssh, such as a ProxyCommand, may keep the pipes open.
-	defer context.AfterFunc(ctx, func() { _, _ = in.Close(), out.Close() })()
-	finish := func() {
-		_ = in.Close()
-		defer time.AfterFunc(exitDelay, cancel).Stop()
-		_ = ssh.Wait() // the messages tell the outcome
-	}
-	messages := newScanner(out)
-	them, err := receive[Identity](messages)
+	them, err := receive[Identity](c.messages)
 	if err != nil {
 		timedOut := ctx.Err() != nil
-		finish()
-		p := sshProblem(m.Name, timedOut, ssh.ProcessState.ExitCode(), stderr.String())
+		c.close()
+		p := f.sshProblem(m.Name, timedOut, c.cmd.ProcessState.ExitCode(), c.stderr.String())
 		loggedIn(p)
 		return reply{}, p
 	}
 	loggedIn(nil)
-	defer func() {
-		finish()
+	if p = f.compare(m, them); p != nil {
+		p.in(scopeIdentity)
+	} else {
+		r, p = f.ask(c.in, c.messages, order)
+	}
+	p = f.finish(c, order, r, p)
+	if f.Caller == nil { // an attached job has none of the risks, and its ssh may still run
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.Risks = Risks{EndsAtLogout: them.KillsProcesses, Kerberos: stderr.kerberos}
+		h.Risks = Risks{EndsAtLogout: them.KillsProcesses, Kerberos: c.stderr.kerberos}
 		h.beganToLinger = h.beganToLinger || them.Lingers
-	}()
-	if p := f.compare(m, them); p != nil {
-		return reply{}, p.in(scopeIdentity)
 	}
-	return f.ask(in, messages, order)
+	return r, p
 }
 
 // sshProblem explains a connection on which treenode has not introduced itself. ssh tells the cause only as text.
-func sshProblem(host string, timedOut bool, code int, stderr string) *problem {
+func (f *Fleet) sshProblem(host string, timedOut bool, code int, stderr string) *problem {
 	lines := strings.Split(strings.TrimSpace(stderr), "\n")
 	last := strings.TrimRight(lines[len(lines)-1], ".\r")
 	switch {
@@ -189,6 +205,9 @@ func sshProblem(host string, timedOut bool, code int, stderr string) *problem {
 	case strings.Contains(stderr, "Host key verification failed"):
 		return &problem{Refused: true, Text: fmt.Sprintf("ssh does not know its host key, or knows another. Run \"ssh %s\" once, and check the key", host)}
 	case strings.Contains(stderr, "Permission denied"), strings.Contains(stderr, "Too many authentication failures"):
+		if f.Caller != nil {
+			return &problem{Refused: true, Text: fmt.Sprintf("ssh cannot log in without a prompt. Run \"ssh-copy-id %s\", and \"ssh-add\" if the key has a passphrase", host)}
+		}
 		return &problem{Refused: true, Text: fmt.Sprintf("ssh cannot log in without a prompt or an agent. Make a key without a passphrase, and run \"ssh-copy-id %s\"", host)}
 	}
 	p := problemf("ssh failed (%s). Check that \"ssh %s\" works", cmp.Or(last, "no message"), host)
@@ -207,6 +226,8 @@ func (f *Fleet) compare(m *machine, them Identity) *problem {
 		return problemf("treenode uses another cluster there. Run \"treenode login\" there")
 	case them.User != f.Self.User:
 		return problemf("treenode acts as user %q there, not as %q. Run \"treenode login\" there", them.User, f.Self.User)
+	case f.Caller != nil && !them.Attaches:
+		return problemf("its treenode is too old for --attach. Upgrade it")
 	case f.Recorded && !them.Records:
 		return problemf("its treenode is too old to report how a job ends. Upgrade it")
 	case them.Host == "":
@@ -236,16 +257,22 @@ func (f *Fleet) ask(in io.Writer, messages *bufio.Scanner, order *Order) (reply,
 		}
 		req.Probes = append(req.Probes, []byte(probe))
 	}
-	var r reply
+	return roundTrip(in, messages, req)
+}
+
+func brokenConnection(order *Order) *problem {
+	return &problem{Text: "the connection broke, or the machine has not responded in time", Scope: scopeNeeds, mayStart: order != nil}
+}
+
+// roundTrip sends a request, and returns the reply.
+func roundTrip(in io.Writer, messages *bufio.Scanner, req request) (r reply, _ *problem) {
 	err := send(in, req)
 	if err == nil {
 		r, err = receive[reply](messages)
 	}
 	switch {
 	case err != nil:
-		p := problemf("the connection broke, or the machine has not responded in time").in(scopeNeeds)
-		p.mayStart = order != nil
-		return r, p
+		return r, brokenConnection(req.Order)
 	case r.Unshared != "":
 		return r, problemf("it does not see the same %s. Use a directory that the machines share", r.Unshared).in(scopeNeeds)
 	case r.Lacks != "":

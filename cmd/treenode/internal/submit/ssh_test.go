@@ -52,7 +52,7 @@ func TestSSHProblem(t *testing.T) {
 		{"Connection reset by 192.0.2.2 port 22\r\n", "ssh failed (Connection reset by 192.0.2.2 port 22)", sshFailed, false, true},
 		{"", "ssh failed (no message)", -1, false, true},
 	} {
-		if p := sshProblem("gpu-2", false, c.code, c.stderr); !strings.Contains(p.Text, c.want) || p.Refused != c.refused || p.redial != c.redial {
+		if p := new(Fleet).sshProblem("gpu-2", false, c.code, c.stderr); !strings.Contains(p.Text, c.want) || p.Refused != c.refused || p.redial != c.redial {
 			t.Errorf("%q: got %+v, want %q, Refused %v and redial %v", c.stderr, p, c.want, c.refused, c.redial)
 		}
 	}

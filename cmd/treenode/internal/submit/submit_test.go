@@ -32,7 +32,7 @@ func TestAcceptStartsNothingInAnotherDirectory(t *testing.T) {
 	if err := send(&in, request{Probes: [][]byte{[]byte(dir + "/.treenode-probe")}, Order: &Order{}}); err != nil {
 		t.Fatal(err)
 	}
-	if err := Accept(t.Context(), Identity{User: "ann"}, &in, &out); err != nil {
+	if err := Accept(t.Context(), Identity{User: "ann"}, nil, &in, &out); err != nil {
 		t.Fatal(err)
 	}
 	messages := newScanner(&out)

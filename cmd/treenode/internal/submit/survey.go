@@ -2,6 +2,7 @@ package submit
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -34,13 +35,22 @@ type Survey struct {
 	Lingers []string
 }
 
-// FindMachines returns the machines below a question's provider, and marks those on which it could never be satisfied.
+// FindMachines returns the machines below a question's provider, and marks those on which it could never be satisfied,
+// and those that it avoids.
 func FindMachines(ctx context.Context, c *client.Client, q wire.Question) ([]Machine, error) {
 	machines, err := listMachines(ctx, c, q.Below)
 	if err != nil {
 		return nil, err
 	}
+	excluded := q.Avoid
+	q.Avoid = nil
 	markUnfit(ctx, c, q, machines)
+	for i, m := range machines {
+		machines[i].Unfit = m.Unfit || slices.Contains(excluded, m.UUID)
+	}
+	if !slices.ContainsFunc(machines, func(m Machine) bool { return !m.Unfit }) {
+		return nil, errors.New("--exclude leaves no machine on which the job fits")
+	}
 	return machines, markSimulated(ctx, c, machines)
 }
 

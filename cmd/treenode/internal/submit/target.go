@@ -28,13 +28,14 @@ const orderDescriptor, replyDescriptor = 3, 4
 // reapInterval is how often Reap looks at its child.
 const reapInterval = time.Second
 
-// Accept serves one connection of a waiter. It returns an error, and sends no reply, if it does not know whether
-// the job has started.
-func Accept(ctx context.Context, self Identity, in io.Reader, out io.Writer) error {
+// Accept serves one connection of a Fleet, and for an attached job returns only when that has ended. The flags are for
+// "treenode run". It returns an error, and sends no reply, if it does not know whether the job has started.
+func Accept(ctx context.Context, self Identity, flags []string, in io.Reader, out io.Writer) error {
 	if err := send(out, self); err != nil {
 		return err
 	}
-	req, err := receive[request](newScanner(in))
+	messages := newScanner(in)
+	req, err := receive[request](messages)
 	if err != nil {
 		return err
 	}
@@ -51,7 +52,10 @@ func Accept(ctx context.Context, self Identity, in io.Reader, out io.Writer) err
 	if req.Order == nil {
 		return send(out, reply{})
 	}
-	r, err := launch(ctx, req.Order, nil, os.Environ())
+	if req.Order.Streams != nil {
+		return relayJob(req.Order, flags, messages, out)
+	}
+	r, err := launch(ctx, req.Order, flags, os.Environ())
 	if err != nil {
 		return err
 	}
@@ -82,15 +86,31 @@ func Executable() string { return "/proc/" + strconv.Itoa(os.Getpid()) + "/exe" 
 // not depend on this process. After an error it may still start.
 func launch(ctx context.Context, o *Order, flags, env []string) (reply, error) {
 	if cause := context.Cause(ctx); cause != nil {
-		return reply{Declined: &lifecycle.Declined{Reason: cause.Error()}}, nil //nolint:nilerr // the reply has it
+		return declined(cause), nil
 	}
-	orders, replies, err := startRun(ctx, o, flags, env)
+	log, err := os.OpenFile(string(o.Log), os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
-		return reply{Declined: &lifecycle.Declined{Reason: err.Error()}}, nil //nolint:nilerr // the reply has it
+		return declined(err), nil
 	}
+	run := runCommand(o, flags, env)
+	run.Stdout, run.Stderr = log, log
+	Detach(ctx, run)
+	orders, replies, err := startRun(run)
+	_ = log.Close() // nothing was written
+	if err != nil {
+		return declined(err), nil
+	}
+	go Reap(run.Process)
 	closePipes := func() { _, _ = orders.Close(), replies.Close() }
 	defer closePipes()
 	defer context.AfterFunc(ctx, closePipes)()
+	return instruct(o, orders, replies)
+}
+
+func declined(err error) reply { return reply{Declined: &lifecycle.Declined{Reason: err.Error()}} }
+
+// instruct gives "treenode run" its order, and returns its reply.
+func instruct(o *Order, orders io.Writer, replies io.Reader) (reply, error) {
 	_ = send(orders, *o) // a job that does not read it replies why
 	r, err := receive[reply](newScanner(replies))
 	if err != nil {
@@ -99,13 +119,14 @@ func launch(ctx context.Context, o *Order, flags, env []string) (reply, error) {
 	return r, nil
 }
 
-// startRun starts the process of launch, and returns the pipes to and from it.
-func startRun(ctx context.Context, o *Order, flags, env []string) (orders, replies *os.File, _ error) {
-	log, err := os.OpenFile(string(o.Log), os.O_WRONLY|os.O_APPEND, 0)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer log.Close() //nolint:errcheck // nothing was written
+// runCommand returns the "treenode run" for an order, without its standard streams.
+func runCommand(o *Order, flags, env []string) *exec.Cmd {
+	args := slices.Concat([]string{"treenode", "run"}, flags, []string{"--" + job.SubmittedFlag, "--", o.ID})
+	return &exec.Cmd{Path: Executable(), Args: args, Dir: string(o.Dir), Env: env}
+}
+
+// startRun starts the result of runCommand, and returns the pipes to and from it.
+func startRun(run *exec.Cmd) (orders, replies *os.File, _ error) {
 	theirOrders, orders, err := os.Pipe()
 	if err != nil {
 		return nil, nil, err
@@ -116,16 +137,10 @@ func startRun(ctx context.Context, o *Order, flags, env []string) (orders, repli
 		return nil, nil, errors.Join(err, orders.Close())
 	}
 	defer theirReplies.Close() //nolint:errcheck // nothing was written
-	run := &exec.Cmd{
-		Path: Executable(), Args: slices.Concat([]string{"treenode", "run"}, flags, []string{"--" + job.SubmittedFlag, "--", o.ID}),
-		Dir: string(o.Dir), Stdout: log, Stderr: log, ExtraFiles: []*os.File{theirOrders, theirReplies},
-		Env: env,
-	}
-	Detach(ctx, run)
+	run.ExtraFiles = []*os.File{theirOrders, theirReplies}
 	if err := run.Start(); err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("cannot start in %s: %w", o.Dir, err), orders.Close(), replies.Close())
+		return nil, nil, errors.Join(fmt.Errorf("cannot start in %s: %w", run.Dir, err), orders.Close(), replies.Close())
 	}
-	go Reap(run.Process)
 	return orders, replies, nil
 }
 
@@ -144,9 +159,9 @@ func Reap(child *os.Process) {
 // ReceiveOrder returns the order of "treenode run --submitted", and the function with which to reply once: with nil
 // if the job has taken its claim over, or else with the reason why it never will.
 func ReceiveOrder() (Order, func(*lifecycle.Declined), error) {
+	syscall.CloseOnExec(orderDescriptor)
 	syscall.CloseOnExec(replyDescriptor)
 	in, out := os.NewFile(orderDescriptor, "order"), os.NewFile(replyDescriptor, "reply")
-	defer in.Close() //nolint:errcheck // it was only read
 	respond := func(declined *lifecycle.Declined) {
 		_ = send(out, reply{Declined: declined}) // without it, the waiter asks the store
 		_ = out.Close()
@@ -155,5 +170,15 @@ func ReceiveOrder() (Order, func(*lifecycle.Declined), error) {
 	if err == nil && len(o.Args) == 0 {
 		err = errInvalidMessage
 	}
+	if o.Streams == nil {
+		_ = in.Close() // it was only read
+		return o, respond, err
+	}
+	gone := make(chan struct{})
+	o.CallerGone = gone
+	go func() {
+		defer close(gone)
+		_, _ = io.Copy(io.Discard, in) // the relay sends nothing more, and keeps the pipe open
+	}()
 	return o, respond, err
 }

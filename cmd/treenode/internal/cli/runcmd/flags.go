@@ -32,7 +32,7 @@ const claimHelp = "Wait until the resources are free on this machine, claim them
 
 const runExamples = "  treenode run --gpus 2 -- python train.py\n" +
 	"  treenode run --gpus 1 --model a100 --gpu-memory 40GiB -- jupyter lab\n" +
-	"  treenode run --gpus 1 --find VCPU=8 --wait 10m --for 4h --name eva -- jupyter lab\n" +
+	"  treenode run --gpus 1 --cpus 8 --mem 64GiB --wait 10m --for 4h --name eva -- jupyter lab\n" +
 	"  treenode run --claim eva-notebook -- python evaluate.py\n" +
 	"  treenode run --anywhere --find CUSTOM_LICENCE=1 -- make synthesis"
 
@@ -51,6 +51,8 @@ type claimFlags struct {
 	anywhere          bool
 	dir               string
 	gpuIDs            string
+	cpus, memory      string
+	exclude           []string // only of "treenode submit"
 }
 
 func (o *claimFlags) add(cmd *cobra.Command) {
@@ -75,6 +77,9 @@ func (o *claimFlags) addNewClaim(cmd *cobra.Command) {
 	f.Lookup("project").Usage = "project of the claim (default: yours, or unknown if you are an administrator)"
 	f.Lookup("user").Usage = "user of the claim (default: you, if the cluster stores your account)"
 	f.Lookup("type").Usage = "consumer type of the claim (default: INSTANCE)"
+	f.StringVar(&o.cpus, "cpus", "", "`number` of CPUs; the same as --find VCPU=number")
+	f.StringVar(&o.memory, "mem", "", "`amount` of memory, such as 64GiB; the same as --find MEMORY_MB=amount")
+	cmdutil.WarnIfEmpty(f, "cpus", "mem")
 	f.StringVar(&o.name, "name", "", "unique name for the claim")
 	f.DurationVar(&o.lease, "lease", defaultLease, "how long this machine may be unreachable before the claim is released")
 	f.DurationVar(&o.maxDuration, "for", 0, "stop the command after this long (default: never)")
@@ -105,7 +110,7 @@ func (o *claimFlags) resolve(cmd *cobra.Command) error {
 		// drain derives a job's time to stop from its lease. An existing claim has none, so use the
 		// default that drain assumes.
 		o.lease = defaultLease
-	case o.query.Find == "" && len(o.query.Groups) == 0 && !o.query.AsksForGPUs():
+	case len(o.amounts()) == 0 && len(o.query.Groups) == 0 && !o.query.AsksForGPUs():
 		if cmd.Flags().Lookup("claim") == nil {
 			return cmdutil.Usagef("nothing to claim: give --gpus N or --find CLASS=AMOUNT")
 		}
@@ -138,13 +143,23 @@ func rejectNewClaimFlags(cmd *cobra.Command) (err error) {
 	return err
 }
 
+// amounts returns what --find, --cpus and --mem ask for.
+func (o *claimFlags) amounts() (amounts []string) {
+	if o.query.Find != "" {
+		amounts = append(amounts, o.query.Find)
+	}
+	if o.cpus != "" {
+		amounts = append(amounts, "VCPU="+o.cpus)
+	}
+	if o.memory != "" {
+		amounts = append(amounts, "MEMORY_MB="+o.memory)
+	}
+	return amounts
+}
+
 // request returns the new claim that the flags describe.
 func (o *claimFlags) request() (wire.FindClaim, error) {
-	var amounts []string
-	if o.query.Find != "" {
-		amounts = []string{o.query.Find}
-	}
-	q, err := o.query.Question(amounts)
+	q, err := o.query.Question(o.amounts())
 	q.Prefer = o.query.Prefer
 	if q.GPUs == nil && search.HasPGPU(q) {
 		q.GPUs = &wire.GPUs{} // an empty GPUs filter excludes unusable GPUs

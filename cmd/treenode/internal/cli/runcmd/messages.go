@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -39,6 +40,22 @@ type reporter struct {
 	queued         bool // the job has had a place in the queue
 	suggested      bool
 	warnedOfDaemon bool
+}
+
+// newReporter returns the reporter of a job that is about to wait, and the context for that wait.
+func newReporter(ctx context.Context, s *session.Session, flags *claimFlags, args []string) (*reporter, context.Context) {
+	ctx, giveUp := context.WithCancelCause(ctx)
+	c := &reporter{session: s, flags: flags, args: args, giveUp: giveUp}
+	c.wait = search.NewWaitPrinter(ctx, s, func(text string) { warn(s, "%s", text) })
+	c.trustCheck = time.AfterFunc(trustCheckDelay, func() { c.checkTrust(ctx) })
+	return c, ctx
+}
+
+// close ends the messages of newReporter, and its context.
+func (c *reporter) close() {
+	c.wait.Stop()
+	c.trustCheck.Stop()
+	c.giveUp(nil)
 }
 
 func (c *reporter) events() lifecycle.Events {
@@ -86,14 +103,16 @@ func (c *reporter) warnOfDaemon() {
 	}
 }
 
-// suggestMachines prints, once, other machines that have enough free.
+// suggestMachines prints, once, other machines that have enough free, and the command that uses them. Only "treenode
+// run" is bound to a machine.
 func (c *reporter) suggestMachines(ctx context.Context, q wire.Question) {
-	if c.suggested || c.flags.anywhere || c.session.Format != "table" {
+	if c.suggested || c.session.Cmd.Name() != "run" || c.flags.anywhere || c.session.Format != "table" {
 		return
 	}
 	c.suggested = true
 	if names := machinesWithCapacity(ctx, c.session, q); len(names) > 0 {
 		warn(c.session, "other machines have room now: %s", strings.Join(names, ", "))
+		warn(c.session, "to start there: %s", attachCommand(os.Args[1:len(os.Args)-len(c.args)], c.args))
 	}
 }
 

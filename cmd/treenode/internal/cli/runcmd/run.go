@@ -7,18 +7,19 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/setup"
 	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/internal/machinemark"
 )
 
 // Exit codes of "treenode run" itself. Package job defines those for a command that cannot be
@@ -84,9 +85,13 @@ func NewRun() *cobra.Command {
 	return session.AddFlags(cmd)
 }
 
-// MapError gives errors of "treenode run" exit codes that are unlikely to clash with the command's.
+// MapError gives errors of "treenode run" and "treenode submit --attach" exit codes that are unlikely to clash with the
+// command's.
 func MapError(cmd *cobra.Command, err error) error {
-	if err == nil || cmd == nil || cmd.CommandPath() != "treenode run" {
+	if err == nil || cmd == nil {
+		return err
+	}
+	if attach, _ := cmd.Flags().GetBool(attachFlag); !attach && cmd.CommandPath() != "treenode run" { // most commands lack the flag
 		return err
 	}
 	var coded *cmdutil.CodeError
@@ -109,22 +114,24 @@ func supervise(cmd *cobra.Command, flags claimFlags, command job.Command) error 
 		return startFailure(waitCtx, err)
 	}
 	defer s.Close()
-	wait := search.NewWaitPrinter(waitCtx, s, func(text string) { warn(s, "%s", text) })
-	defer wait.Stop()
+	report, waitCtx := newReporter(waitCtx, s, &flags, command.Args)
+	defer report.close()
 	spec, err := newSpec(waitCtx, s, &flags, command)
 	if err != nil {
 		return startFailure(waitCtx, err)
 	}
-	waitCtx, giveUp := context.WithCancelCause(waitCtx)
-	defer giveUp(nil)
-	report := &reporter{session: s, flags: &flags, wait: wait, id: spec.ID, args: command.Args, giveUp: giveUp}
+	report.id = spec.ID
 	report.warnOfDaemon()
-	report.trustCheck = time.AfterFunc(trustCheckDelay, func() { report.checkTrust(waitCtx) })
-	defer report.trustCheck.Stop()
 	result, err := lifecycle.Run(waitCtx, s.Client, spec, thisMachine(flags.dir, supervisor), report.events())
-	switch {
-	case err != nil:
+	if err != nil {
 		return startFailure(waitCtx, report.explain(waitCtx, err))
+	}
+	return cmp.Or[error](stopError(result), &ExitError{result.Code})
+}
+
+// stopError returns the error of a job whose command was stopped, or nil.
+func stopError(result job.Result) error {
+	switch {
 	case result.Cause == job.Lost:
 		return &cmdutil.CodeError{Code: result.Code, Err: errors.New("the claim was lost, and the command was stopped")}
 	case result.Cause == job.Canceled:
@@ -132,7 +139,7 @@ func supervise(cmd *cobra.Command, flags claimFlags, command job.Command) error 
 	case result.Cause == job.Expired:
 		return &cmdutil.CodeError{Code: result.Code, Err: errors.New("the command was stopped at its time limit")}
 	}
-	return &ExitError{result.Code}
+	return nil
 }
 
 // newSpec returns the job that the flags describe.
@@ -163,8 +170,26 @@ func newSpec(ctx context.Context, s *session.Session, o *claimFlags, command job
 	if err != nil {
 		return spec, err
 	}
-	err = s.Terms.ResolveIn(ctx, &spec.Request)
+	if err := s.Terms.ResolveIn(ctx, &spec.Request); err != nil {
+		return spec, err
+	}
+	spec.Request.Question.Avoid, err = excludedMachines(ctx, s, o.exclude)
 	return spec, err
+}
+
+// excludedMachines returns the UUIDs of the machines that --exclude names.
+func excludedMachines(ctx context.Context, s *session.Session, names []string) (uuids []string, _ error) {
+	for _, name := range names {
+		p, err := s.Provider(ctx, name)
+		if err != nil {
+			return nil, fmt.Errorf("--exclude: %w", s.ExplainError(err))
+		}
+		if !slices.Contains(p.Traits, machinemark.ComputeNode) {
+			return nil, cmdutil.Usagef("--exclude: %s is not a machine", name)
+		}
+		uuids = append(uuids, p.UUID)
+	}
+	return uuids, nil
 }
 
 // claimOfID returns the UUID of the claim whose ID is ref. It returns any other reference as it is.

@@ -21,6 +21,9 @@ const submitHelp = "Put a job into the queue, and return. When it is its turn on
 	"waiting job. The command starts at most once. Its files are not copied: it\n" +
 	"runs them as they are at its start. Without a command, submit keeps standard\n" +
 	"input as the job's script, and runs it with its #! line, or with sh.\n\n" +
+	"--attach stays in the foreground instead, as \"treenode run\" does, and has the\n" +
+	"same exit codes. The command gets your input, output and terminal, and is\n" +
+	"stopped when submit ends. Without a command, it is your shell.\n\n" +
 	"--each submits a job for each value, and for each combination if you repeat it,\n" +
 	"all or none. {NAME} in the arguments and in --log becomes the job's value, which\n" +
 	"it also gets as TREENODE_EACH_NAME.\n\n" +
@@ -39,14 +42,16 @@ func NewSubmit() *cobra.Command {
 		command job.Command
 		w       submitter
 		accept  bool
+		attach  bool
 	)
 	cmd := &cobra.Command{
 		Use:   "submit [flags] -- COMMAND [ARGUMENT]...",
-		Short: "Run a command in the background, on whichever machine is free",
+		Short: "Run a command or a shell on whichever machine is free",
 		Long:  submitHelp,
 		Example: "  treenode submit --gpus 2 --for 8h -- python train.py\n" +
+			"  treenode submit --attach --gpus 1 --cpus 8 --mem 64GiB --for 2h\n" +
 			"  treenode submit --gpus 1 --name lr --each lr=0.1,0.01 --each seed=1..50 --max-running 8 -- python train.py --lr {lr} --seed {seed}\n" +
-			"  treenode submit --find VCPU=1 --after lr -- python plot.py\n" +
+			"  treenode submit --cpus 1 --after lr -- python plot.py\n" +
 			"  treenode submit --gpus 1 --log out-%j.log <job.sh\n" +
 			"  id=$(treenode submit -q --gpus 1 -- python train.py) && treenode wait $id",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -55,7 +60,9 @@ func NewSubmit() *cobra.Command {
 			case runtime.GOOS != "linux":
 				return errors.New("submit needs Linux")
 			case accept:
-				return acceptJob(cmd, &o)
+				return acceptJob(cmd, &o, args)
+			case attach:
+				return w.attach(cmd, &o, command)
 			}
 			if err := w.resolve(cmd, &o, &command); err != nil {
 				return err
@@ -69,12 +76,14 @@ func NewSubmit() *cobra.Command {
 	f.Lookup("below").Usage = "claim only in this provider's subtree, such as one machine or a rack (default: on any machine)"
 	f.Lookup("lease").Usage = "how long the job's machine may be unreachable before the claim is released"
 	f.Lookup("name").Usage = "name of the job, which others may share; it selects them all in jobs, wait and cancel"
-	f.StringVar(&w.logPattern, "log", "", "append the job's output to this `file`, in which %j is the job's ID (default: a new treenode-%j.log)")
+	f.StringVar(&w.logPattern, "log", "", "append the job's output to this `file`, in which %j is the job's ID (default: a new treenode-%j.log, or none with --attach)")
 	f.BoolVarP(&w.quiet, "quiet", "q", false, "print only the job's ID, one to a line")
 	f.StringArrayVar(&w.each, eachFlag, nil, "submit a job for each value in `NAME=VALUES`, which are a,b,c or 1..200 or @FILE with one to a line; may be repeated")
 	f.IntVar(&w.maxRunning, "max-running", 0, "wait until fewer than this `number` of your jobs of its name are in the queue or running")
 	f.StringSliceVar(&w.after, "after", nil, "wait until these `jobs`, by ID or name, have succeeded; if one does not, this job is canceled")
-	cmdutil.IgnoreEnvironment(cmd, "quiet", eachFlag, "max-running", "after")
+	f.BoolVar(&attach, attachFlag, false, "stay in the foreground, and give the command your input, output and terminal; without a command, start your shell")
+	f.StringSliceVar(&o.exclude, "exclude", nil, "never start on these `machines`, separated by commas")
+	cmdutil.IgnoreEnvironment(cmd, attachFlag, "quiet", eachFlag, "max-running", "after")
 	addHiddenFlag(cmd, &accept, submit.AcceptFlag)
 	f.SetInterspersed(false) // flags after the command belong to the command
 	return session.AddFlags(cmd)

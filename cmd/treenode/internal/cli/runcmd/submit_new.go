@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
+	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -114,16 +115,12 @@ func (w *submitter) newModel(ctx context.Context, b *batch, command job.Command)
 	if err != nil {
 		return nil, err
 	}
-	dir, err := syscall.Getwd() // without links, which may be changed while the job waits
+	order, err := orderOf(&spec)
 	if err != nil {
-		return nil, fmt.Errorf("cannot find the working directory: %w", err)
+		return nil, err
 	}
-	o := &waiter.Order{Request: spec.Request, Wait: spec.Wait, Area: submit.AreaOf(dir), MaxRunning: w.maxRunning}
+	o := &waiter.Order{Job: order, Request: spec.Request, Wait: spec.Wait, Area: submit.AreaOf(string(order.Dir)), MaxRunning: w.maxRunning}
 	o.Request.Question.Below = spec.Below
-	o.Job = submit.Order{
-		Owner: wire.FindClaim{Project: spec.Request.Project, User: spec.Request.User, Type: spec.Request.Type},
-		Lease: spec.Lease, For: spec.For, Grace: spec.Grace, Naming: spec.Naming, Dir: []byte(dir),
-	}
 	if w.script != nil {
 		o.ScriptFile = b.AddFile(w.script)
 	}
@@ -138,6 +135,18 @@ func (w *submitter) newModel(ctx context.Context, b *batch, command job.Command)
 		o.After, o.AfterFile = afterText(w.after), b.AddFile(idLines(pending))
 	}
 	return o, err
+}
+
+// orderOf returns the beginning of an order: the terms of a job's claim, and the working directory.
+func orderOf(spec *lifecycle.Spec) (submit.Order, error) {
+	dir, err := syscall.Getwd() // without links, which may be changed while the job waits
+	if err != nil {
+		return submit.Order{}, fmt.Errorf("cannot find the working directory: %w", err)
+	}
+	return submit.Order{
+		Owner: wire.FindClaim{Project: spec.Request.Project, User: spec.Request.User, Type: spec.Request.Type},
+		Lease: spec.Lease, For: spec.For, Grace: spec.Grace, Naming: spec.Naming, Dir: []byte(dir),
+	}, nil
 }
 
 // newOrder returns the order of one job, and its log.

@@ -68,15 +68,25 @@ type batch struct {
 }
 
 func newBatch(s *session.Session, flags *claimFlags, quiet bool) (b *batch, err error) {
-	b = &batch{session: s, flags: flags, quiet: quiet, versions: waiter.Versions{}, umask: syscall.Umask(0)}
-	syscall.Umask(b.umask)
-	b.env = slices.DeleteFunc(submit.Portable((&exec.Cmd{Env: os.Environ()}).Environ()), func(setting string) bool { return strings.HasPrefix(setting, "PWD=") })
+	b = &batch{session: s, flags: flags, quiet: quiet, versions: waiter.Versions{}, env: portableEnv(), umask: currentUmask()}
 	if _, set := os.LookupEnv(unbufferedVariable); !set { // or a job that is stopped loses what Python has printed
 		b.env = append(b.env, unbufferedVariable+"=1")
 	}
 	b.Env = submit.Convert[[]byte](b.env)
 	b.Connection, err = waiter.ConnectionOf(s, flags.dir)
 	return b, err
+}
+
+// portableEnv returns the variables of this process that a job gets, except PWD.
+func portableEnv() []string {
+	env := submit.Portable((&exec.Cmd{Env: os.Environ()}).Environ())
+	return slices.DeleteFunc(env, func(setting string) bool { return strings.HasPrefix(setting, "PWD=") })
+}
+
+func currentUmask() int {
+	umask := syscall.Umask(0)
+	syscall.Umask(umask)
+	return umask
 }
 
 // add completes an order with the state of this process, and adds it.

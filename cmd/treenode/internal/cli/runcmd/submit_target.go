@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
-	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"io"
 	"os"
 	"os/signal"
@@ -20,7 +18,10 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
@@ -34,12 +35,19 @@ const identifyTimeout = 7 * time.Second
 // lastLineTimeout is how long the release of a claim waits for the last line of the log.
 const lastLineTimeout = 2 * time.Second
 
+// outcomeTimeout is how long the caller of an attached job waits for the cluster to record the job's end.
+const outcomeTimeout = 10 * time.Second
+
 // acceptJob is "treenode submit --accept".
-func acceptJob(cmd *cobra.Command, flags *claimFlags) error {
+func acceptJob(cmd *cobra.Command, flags *claimFlags, args []string) error {
+	if len(args) > 0 && args[0] == submit.HereArg {
+		return submit.Accept(cmd.Context(), submit.Identity{}, args[1:], cmd.InOrStdin(), cmd.OutOrStdout())
+	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), identifyTimeout)
 	defer cancel()
 	var self submit.Identity
-	lingers := submit.Linger(ctx)
+	outlivesLogin := !slices.Contains(args, submit.AttachedArg)
+	lingers := outlivesLogin && submit.Linger(ctx)
 	s, err := connectHere(ctx, cmd, flags)
 	if err == nil {
 		var host string
@@ -53,12 +61,12 @@ func acceptJob(cmd *cobra.Command, flags *claimFlags) error {
 		// Without a login, the client tries an address at which nothing may listen.
 		self.Unreachable = s != nil && (s.UsesLogin() || len(remote.LoginOverrides()) > 0) && (client.IsNotApplied(err) || client.IsUnknown(err))
 	}
-	self.Lingers, self.KillsProcesses = lingers, submit.EndsAtLogout(ctx)
-	return submit.Accept(context.WithoutCancel(ctx), self, cmd.InOrStdin(), cmd.OutOrStdout())
+	self.Lingers, self.KillsProcesses = lingers, outlivesLogin && submit.EndsAtLogout(ctx)
+	return submit.Accept(context.WithoutCancel(ctx), self, nil, cmd.InOrStdin(), cmd.OutOrStdout())
 }
 
 // superviseSubmitted is supervise for "treenode run --submitted". Its standard output and error are the job's log,
-// in which it writes nothing until it has taken the claim over.
+// or its caller's, to which it writes nothing until it has taken the claim over.
 func superviseSubmitted(cmd *cobra.Command, flags claimFlags) error {
 	supervisor, ctx := job.Supervise(cmd.Context())
 	cmd.SetErr(supervisor.Stderr())
@@ -86,13 +94,39 @@ type submittedJob struct {
 	code  int
 }
 
-// end writes the last line of the log. That comes before the release, so a log is complete once its job's record
-// has ended. A file server that hangs does not keep the claim for long.
+// end writes the job's last line. That comes before the release, so a log is complete once its job's record
+// has ended. A file server or a caller that hangs does not keep the claim for long.
 func (j *submittedJob) end(result job.Result, err error) (written <-chan struct{}) {
+	j.code = result.Code
+	if err != nil {
+		j.code = lifecycle.ExitCode(err)
+	}
+	j.ended = true
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		j.supervisor.Close()
+		if j.Streams == nil {
+			j.logEnd(result, err)
+			return
+		}
+		if err := cmp.Or(err, stopError(result)); err != nil {
+			render.Linef(os.Stderr, "treenode: %s", lifecycle.ErrorText(err))
+		}
+		time.AfterFunc(outcomeTimeout, func() { j.supervisor.Detach(j.code) })
+	}()
+	select {
+	case <-done:
+	case <-time.After(lastLineTimeout):
+	}
+	return done
+}
+
+func (j *submittedJob) logEnd(result job.Result, err error) {
 	outcome := "has ended"
 	switch {
 	case err != nil:
-		outcome, result.Code = fmt.Sprintf("never started (%s), and has ended", lifecycle.ErrorText(err)), lifecycle.ExitCode(err)
+		outcome = fmt.Sprintf("never started (%s), and has ended", lifecycle.ErrorText(err))
 	case result.Cause == job.Lost:
 		outcome = "has lost its claim, and has ended"
 	case result.Cause == job.Expired:
@@ -100,22 +134,10 @@ func (j *submittedJob) end(result job.Result, err error) (written <-chan struct{
 	case result.Cause == job.Canceled:
 		outcome = "was canceled, and has ended"
 	}
-	j.code = result.Code
-	j.ended = true
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		j.supervisor.Close()
-		last := fmt.Sprintf("job %s %s with exit code %d", j.ID, outcome, result.Code)
-		if submit.Log(j.Log).Printf("%s", last) != nil { // the file may have been moved
-			_, _ = io.WriteString(os.Stderr, submit.Line("%s", last))
-		}
-	}()
-	select {
-	case <-done:
-	case <-time.After(lastLineTimeout):
+	last := fmt.Sprintf("job %s %s with exit code %d", j.ID, outcome, j.code)
+	if submit.Log(j.Log).Printf("%s", last) != nil { // the file may have been moved
+		_, _ = io.WriteString(os.Stderr, submit.Line("%s", last))
 	}
-	return done
 }
 
 func (j *submittedJob) run(ctx context.Context, cmd *cobra.Command, flags *claimFlags) error {
@@ -130,7 +152,7 @@ func (j *submittedJob) run(ctx context.Context, cmd *cobra.Command, flags *claim
 	}
 	spec := lifecycle.Spec{
 		ID: j.ID, Offer: &j.Offer, Below: j.Simulated, Request: j.Owner, Lease: j.Lease, For: j.For, Grace: j.Grace, Naming: j.Naming,
-		Args: submit.Convert[string](j.Args), Env: submit.Convert[string](j.Env),
+		Args: submit.Convert[string](j.Args), Env: submit.Convert[string](j.Env), CallerGone: j.CallerGone,
 	}
 	if dir, set := os.LookupEnv(submit.RunDirVariable); set {
 		spec.Env = append(spec.Env, submit.RunDirVariable+"="+dir)
@@ -182,7 +204,9 @@ func (j *submittedJob) run(ctx context.Context, cmd *cobra.Command, flags *claim
 			}
 			j.tookOver = true
 			onSIGTERM(stopDelivery) // or a cluster that is down would hold up this machine's shutdown
-			_, _ = io.WriteString(cmd.ErrOrStderr(), submit.Line("job %s starts on %s", j.ID, spec.Details.Host))
+			if j.Streams == nil {
+				_, _ = io.WriteString(cmd.ErrOrStderr(), submit.Line("job %s starts on %s", j.ID, spec.Details.Host))
+			}
 			j.respond(nil)
 			for _, text := range early {
 				warn(s, "%s", text)

@@ -3,9 +3,11 @@ package runcmd
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/internal/machinemark"
@@ -20,6 +22,26 @@ const (
 	// maxSuggested is how many machines the hint names.
 	maxSuggested = 5
 )
+
+// attachCommand returns the command line that does what one of "treenode run" does, on any machine. typedFlags are the
+// words between the program's name and the command.
+func attachCommand(typedFlags, command []string) string {
+	words := []string{"treenode", "submit", "--" + attachFlag}
+	run := slices.Index(typedFlags, "run")
+	for i := 0; i < len(typedFlags); i++ {
+		switch word := typedFlags[i]; {
+		case word == "--below":
+			i++
+		case i != run && word != "--" && !strings.HasPrefix(word, "--below="):
+			words = append(words, word)
+		}
+	}
+	words = slices.Concat(words, []string{"--"}, command)
+	for i, word := range words {
+		words[i] = render.ShellQuote(word)
+	}
+	return strings.Join(words, " ")
+}
 
 // machinesWithCapacity returns a few machines outside q.Below on which q fits without reserved GPUs. It
 // returns none if the caller may not read providers, or the search fails.

@@ -1,0 +1,243 @@
+package runcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
+	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
+	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
+	"github.com/treenode/treenode/cmd/treenode/internal/submit"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file is "treenode submit --attach", which waits for its job itself, and then stands in for the command.
+
+const (
+	attachFlag = "attach"
+	// maxPendingSignals is how many signals may wait to be passed on.
+	maxPendingSignals = 16
+)
+
+// attach runs an attached job. Like "treenode run", this process dies of a SIGINT that has ended the job.
+func (w *submitter) attach(cmd *cobra.Command, flags *claimFlags, command job.Command) error {
+	for _, name := range []string{eachFlag, "after", "max-running", "quiet"} {
+		if cmd.Flags().Changed(name) {
+			return cmdutil.Usagef("--%s is for jobs in the background, and can't be combined with --attach", name)
+		}
+	}
+	if len(command.Args) == 0 {
+		if !render.IsTerminal(os.Stdin) {
+			return cmdutil.Usagef("--attach takes no script on standard input, and its shell needs a terminal: give a command, such as \"-- sh\"")
+		}
+		command.Args = []string{cmp.Or(os.Getenv("SHELL"), "sh")}
+	}
+	if err := w.resolve(cmd, flags, &command); err != nil {
+		return err
+	}
+	a := &attachedJob{flags: flags, logPattern: w.logPattern, signals: make(chan os.Signal, maxPendingSignals)}
+	exit, err := a.run(cmd, command)
+	if err == nil { // otherwise output may still arrive
+		if err := a.log.close(); err != nil {
+			render.Linef(cmd.ErrOrStderr(), "treenode: warning: the log is incomplete: %v", err)
+		}
+	}
+	if signaled, ok := errors.AsType[*job.SignalError](err); ok {
+		exit, err = submit.Exit{Code: lifecycle.ExitCode(signaled), Interrupted: signaled.Signal == syscall.SIGINT}, nil
+	}
+	if exit.Interrupted {
+		job.Raise(syscall.SIGINT)
+	}
+	return cmp.Or[error](err, &ExitError{exit.Code})
+}
+
+// attachedJob is one run of "treenode submit --attach".
+type attachedJob struct {
+	flags      *claimFlags
+	logPattern string
+	log        logCopy
+	signals    chan os.Signal
+}
+
+func (a *attachedJob) run(cmd *cobra.Command, command job.Command) (submit.Exit, error) {
+	for _, sig := range []os.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM} {
+		if !signal.Ignored(sig) { // as under nohup
+			signal.Notify(a.signals, sig)
+		}
+	}
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(cmd.Context()))
+	watched := make(chan struct{})
+	go func() {
+		defer close(watched)
+		select {
+		case sig := <-a.signals:
+			number, _ := sig.(syscall.Signal)
+			cancel(&job.SignalError{Signal: number})
+		case <-ctx.Done():
+		}
+	}()
+	caller := &submit.Caller{Copy: &a.log}
+	err := a.wait(ctx, cmd, command, caller)
+	cancel(nil)
+	<-watched
+	if signaled, ok := errors.AsType[*job.SignalError](context.Cause(ctx)); ok {
+		err = signaled // a job that has just started is stopped when this process exits
+	}
+	if err != nil {
+		return submit.Exit{}, err
+	}
+	return caller.Attach(a.signals)
+}
+
+// wait returns nil once a machine has taken the job over. Nothing depends on this process's client after that.
+func (a *attachedJob) wait(ctx context.Context, cmd *cobra.Command, command job.Command, caller *submit.Caller) error {
+	s, err := connectHere(ctx, cmd, a.flags)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	report, ctx := newReporter(ctx, s, a.flags, command.Args)
+	defer report.close()
+	spec, fleet, err := a.prepare(ctx, s, command, caller)
+	if err != nil {
+		return startFailure(ctx, s.ExplainError(err))
+	}
+	report.id = spec.ID
+	report.warnOfDaemon()
+	events, hindrance := report.events(), ""
+	events.Waiting = func(ctx context.Context, q wire.Question, status wire.Waiting) {
+		report.waiting(ctx, q, status)
+		if text := fleet.Hindrance(); text != hindrance && text != "" {
+			hindrance = text
+			warn(s, "%s", text)
+		}
+	}
+	if _, err := lifecycle.Run(ctx, s.Client, spec, thisMachine(a.flags.dir, nil), events); err != nil {
+		return startFailure(ctx, report.explain(ctx, err))
+	}
+	return nil
+}
+
+// prepare returns the job, with the machines on which it can start, and opens its log.
+func (a *attachedJob) prepare(ctx context.Context, s *session.Session, command job.Command, caller *submit.Caller) (lifecycle.Spec, *submit.Fleet, error) {
+	spec, err := newSpec(ctx, s, a.flags, command)
+	if err != nil {
+		return spec, nil, err
+	}
+	spec.Attached, spec.Details.PID = true, int64(os.Getpid())
+	spec.Request.Question.Below = spec.Below
+	spec.Recorded, err = lifecycle.CheckRecord(ctx, s.Client, spec)
+	for draw := 1; draw < maxDraws && errors.Is(err, lifecycle.ErrIDTaken); draw++ {
+		spec.ID = newIDs(1)[0]
+		spec.Recorded, err = lifecycle.CheckRecord(ctx, s.Client, spec)
+	}
+	if err != nil {
+		return spec, nil, err
+	}
+	fleet, err := a.newFleet(ctx, s, &spec)
+	if err != nil {
+		return spec, nil, err
+	}
+	fleet.Caller, spec.Fleet = caller, fleet
+	survey, err := fleet.Survey(ctx)
+	if err != nil {
+		return spec, nil, err
+	}
+	for _, line := range survey.LeftOut {
+		warn(s, "%s", line)
+	}
+	if a.logPattern != "" {
+		spec.Log = submit.Join(string(fleet.Order.Dir), strings.ReplaceAll(a.logPattern, idPattern, spec.ID))
+		err = a.log.open(spec.Log)
+	}
+	return spec, fleet, err
+}
+
+func (a *attachedJob) newFleet(ctx context.Context, s *session.Session, spec *lifecycle.Spec) (*submit.Fleet, error) {
+	order, err := attachedOrder(spec)
+	if err != nil {
+		return nil, err
+	}
+	connection, err := waiter.ConnectionOf(s, a.flags.dir)
+	if err != nil {
+		return nil, err
+	}
+	host, err := devicelock.Dir(a.flags.dir).Host()
+	if err != nil {
+		return nil, err
+	}
+	self, err := submit.Identify(ctx, s.Client, host, spec.Details.Login)
+	if err != nil {
+		return nil, err
+	}
+	machines, err := submit.FindMachines(ctx, s.Client, spec.Request.Question)
+	if err != nil {
+		return nil, err
+	}
+	// What the waiter knows does not apply, because it logs in without the agent.
+	hostsDir := ""
+	if cache, err := os.UserCacheDir(); err == nil {
+		hostsDir = filepath.Join(cache, "treenode", "hosts", spec.Details.Host)
+	}
+	fleet := &submit.Fleet{
+		Hosts: submit.NewHosts(hostsDir), Client: s.Client, Self: self, Order: order, Recorded: spec.Recorded, Area: submit.AreaOf(string(order.Dir)),
+		RunFlags: append([]string{"--run-dir=" + connection.RunDir}, connection.Flags...),
+	}
+	fleet.Init(ctx, machines)
+	return fleet, nil
+}
+
+// attachedOrder returns what a machine needs to start a job with the state of this process.
+func attachedOrder(spec *lifecycle.Spec) (*submit.Order, error) {
+	o, err := orderOf(spec)
+	if err != nil {
+		return nil, err
+	}
+	env := append(portableEnv(), "PWD="+string(o.Dir))
+	o.ID, o.Command, o.Log = spec.ID, spec.Details.Command, []byte(os.DevNull)
+	o.Args, o.Env = submit.Convert[[]byte](spec.Args), submit.Convert[[]byte](env)
+	o.Umask, o.Limits = currentUmask(), submit.SoftLimits()
+	o.Needs = submit.NeedsOf(spec.Args[0], string(o.Dir), env)
+	return &o, nil
+}
+
+// logCopy is the file of --log, if any. Its first error ends the copy, but not the job.
+type logCopy struct {
+	file *os.File
+	err  error
+}
+
+func (l *logCopy) open(path string) (err error) {
+	if err := submit.Log(path).Create(false); err != nil {
+		return err
+	}
+	l.file, err = os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
+	return err
+}
+
+// Write implements io.Writer.
+func (l *logCopy) Write(b []byte) (int, error) {
+	if l.file != nil && l.err == nil {
+		_, l.err = l.file.Write(b)
+	}
+	return len(b), nil
+}
+
+func (l *logCopy) close() error {
+	if l.file == nil {
+		return nil
+	}
+	return errors.Join(l.err, l.file.Close())
+}
