@@ -32,6 +32,8 @@ type sshLab struct {
 
 	// takeover, if not nil, handles the next takeover of gpu-2, in place of the node.
 	takeover atomic.Pointer[func(node http.Handler, w http.ResponseWriter, r *http.Request)]
+	// cutOff keeps the requests of gpu-2 from the node.
+	cutOff atomic.Bool
 }
 
 // sshLabScript makes the lab's files. Its ssh records each process, and the shell of gpu-2 prints at start-up.
@@ -95,6 +97,9 @@ func (l *sshLab) startProxy(t *testing.T, endpoint string) string {
 		return nil
 	}
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if l.cutOff.Load() {
+			panic(http.ErrAbortHandler)
+		}
 		body, _ := io.ReadAll(r.Body)
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		if bytes.Contains(body, []byte(`"hand_over"`)) {

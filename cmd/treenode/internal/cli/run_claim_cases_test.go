@@ -495,6 +495,7 @@ func TestRunOnWrongMachine(t *testing.T) {
 	t.Parallel()
 	b := newGPUBox(t, append(slices.Clone(secondBox), "claim new gpu-0:PGPU=1 gpu-1:PGPU=1")...)
 	b.expect("--find PGPU=1 --wait 0", runcmd.ExitNoRoom, "other machines have room now: far\n")
+	b.expect("--find PGPU=1 --wait 0", runcmd.ExitNoRoom, "to start there: treenode submit --attach ")
 	b.expect("--find PGPU=1 --anywhere", cmdutil.ExitOK, "the GPUs are on far, not on this machine")
 	b.expect("--find PGPU=1 --below far", cmdutil.ExitOK, "the GPUs are on far, not on this machine")
 }

@@ -57,6 +57,10 @@ func TestCompare(t *testing.T) {
 			t.Errorf("%+v: got %+v, want a problem with %q", them, p, want)
 		}
 	}
+	attached := &Fleet{Client: f.Client, Self: f.Self, Caller: &Caller{}}
+	if p := attached.compare(m, Identity{Host: "h", User: "ann", Cluster: "c", Records: true}); p == nil || !strings.Contains(p.Text, "too old for --attach. Upgrade") {
+		t.Errorf("got the problem %+v for an attached job, want that the machine is too old", p)
+	}
 	if p := f.compare(m, Identity{Host: "h", User: "ann", Cluster: "c", Records: true}); p != nil {
 		t.Errorf("got %+v, want no problem", p)
 	}
