@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/gpuenv"
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -49,9 +51,24 @@ type refusedDevice struct {
 	refusal *client.Refusal
 }
 
+// canceledBy returns who has canceled a job that has a claim but no record, or "". The store notes that only on the
+// claim, and so forgets it when the claim is given back.
+func (r *runner) canceledBy(ctx context.Context) string {
+	if r.held == nil || (r.Fleet != nil && !r.Attached) {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
+	defer cancel()
+	hold, _, _ := r.client.HoldOf(ctx, r.held.Chosen().Consumer, "") // the refusal meets any error again
+	return hold.CanceledBy
+}
+
 // refuse gives back the claim because of the given devices, if any. The job keeps its place in the queue. It
-// returns an error, which ends the job, if somebody has released the claim meanwhile.
+// returns an error, which ends the job, if somebody has released the claim or canceled the job meanwhile.
 func (r *runner) refuse(ctx context.Context, devices []refusedDevice) error {
+	if by := r.canceledBy(ctx); by != "" {
+		return &Error{Code: job.CodeLost, Err: fmt.Errorf("%w by %s", errCanceled, by)}
+	}
 	// A GPU that the driver does not list may be gone, or only hidden from this job. If the queue offers it
 	// again, the agent has not confirmed the first refusal, so leave it to other jobs.
 	q := &r.queue

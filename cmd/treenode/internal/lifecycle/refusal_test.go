@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
@@ -198,5 +199,16 @@ func TestFirstRequestOutlastsItsID(t *testing.T) {
 	simulate(t, func(_ *testing.T, b *box) {
 		b.store.Next(clienttest.LostRequest, clienttest.Refuse(wire.CodeRequestIDExpired))
 		b.start(nil).awaitState(Running)
+	})
+}
+
+func TestJobCanceledWhileItRefusesDoesNotWaitAgain(t *testing.T) {
+	simulate(t, func(_ *testing.T, b *box) {
+		const id = "0badcafe"
+		b.holder, b.delay = &fakeLocks{}, 5*time.Second
+		j := b.start(func(s *Spec) { s.ID = id }).awaitState(Checking)
+		b.cancelJob(id)
+		j.wantEnd(job.CodeLost)
+		b.wantRecord(id, wire.JobCanceled, job.CodeLost)
 	})
 }
