@@ -307,6 +307,8 @@ func TestAttachRejects(t *testing.T) {
 	} {
 		l.expectRejected(t, "treenode submit --attach --gpus 1 "+args, 125, text)
 	}
+	l.expectRejected(t, "treenode submit --attach --gpus 1 -- /etc/passwd", 126, "not executable")
+	l.expectRejected(t, "treenode submit --attach --gpus 1 -- nosuchprogram", 127, "Check its spelling")
 }
 
 func TestRetryKeepsAmountsAndExclusions(t *testing.T) {

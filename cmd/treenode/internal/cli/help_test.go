@@ -119,7 +119,7 @@ func TestRunHelpGroupsFlags(t *testing.T) {
 	}
 	got := usageText(cmd, 80, false)
 	rest := got
-	for _, want := range []string{"\nWhat to claim:\n      --gpus ", "\nTime:\n      --wait ", "\nName and owner:\n", "\nThis machine:\n", "\nMore (", " --trait"} {
+	for _, want := range []string{"\nWhat to claim:\n      --gpus ", "\n      --mem ", "\nThe job:\n      --wait ", "\nMore (", " --project", " --trait"} {
 		var found bool
 		if _, rest, found = strings.Cut(rest, want); !found {
 			t.Fatalf("the help lacks %q, or has it out of order:\n%s", want, got)

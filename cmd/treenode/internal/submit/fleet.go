@@ -359,10 +359,11 @@ func (f *Fleet) start(ctx context.Context, m *machine, offer lifecycle.Offer) (r
 	order := *f.Order
 	order.Offer = offer
 	if f.Script != "" {
-		var err error
-		if order.Script, err = os.ReadFile(f.Script); err != nil {
+		script, err := os.ReadFile(f.Script)
+		if err != nil {
 			return reply{}, problemf("cannot read the job's script: %v", err)
 		}
+		order.Script = script
 	}
 	if f.Caller != nil {
 		order.Streams = f.Caller.describe()

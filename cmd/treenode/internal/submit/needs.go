@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
 )
 
 // This file finds out whether a machine has the programs of a job.
@@ -153,6 +155,18 @@ func (n *Needs) lacking() string {
 func (n Needs) foundAtOrigin() *Needs {
 	n.Programs = slices.DeleteFunc(slices.Clone(n.Programs), func(p Program) bool { return len(p.Path) == 0 && !n.Due })
 	return &n
+}
+
+// ExitCode returns the exit code of "treenode run" on this machine if it cannot run the command, or else 0.
+func (n *Needs) ExitCode() int {
+	for _, p := range n.Programs {
+		if _, err := n.find(string(p.Name)); errors.Is(err, fs.ErrPermission) {
+			return job.CodeNotRunnable
+		} else if err != nil {
+			return job.CodeNotFound
+		}
+	}
+	return 0
 }
 
 // Remedy returns the likely remedy for a command that the submitting machine cannot run, or "" if it can.

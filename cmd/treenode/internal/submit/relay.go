@@ -63,12 +63,15 @@ func relayJob(o *Order, flags []string, messages *bufio.Scanner, out io.Writer) 
 // start starts "treenode run" in a session of its own, with new streams.
 func (r *relay) start(s *Streams) (orders, replies *os.File, err error) {
 	var in, out, errs *os.File
-	defer func() { _, _, _ = in.Close(), out.Close(), errs.Close() }() // the job has copies
+	defer func() { _ = errors.Join(in.Close(), out.Close(), errs.Close()) }() // the job has copies
 	if r.terminal {
 		r.input, in, err = s.Terminal.open()
 		r.output, out = r.input, in
-	} else if in, r.input, err = os.Pipe(); err == nil {
-		r.output, out, err = os.Pipe()
+	} else {
+		in, r.input, err = os.Pipe()
+		if err == nil {
+			r.output, out, err = os.Pipe()
+		}
 	}
 	errs = out
 	if err == nil && !s.Merged {
@@ -77,7 +80,8 @@ func (r *relay) start(s *Streams) (orders, replies *os.File, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	r.run.Stdin, r.run.Stdout, r.run.Stderr = in, out, errs
+	r.run.Stdin = in
+	r.run.Stdout, r.run.Stderr = out, errs
 	r.run.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: r.terminal}
 	return startRun(r.run)
 }

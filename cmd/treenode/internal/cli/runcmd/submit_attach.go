@@ -153,7 +153,7 @@ func (a *attachedJob) prepare(ctx context.Context, s *session.Session, command j
 	fleet.Caller, spec.Fleet = caller, fleet
 	survey, err := fleet.Survey(ctx)
 	if err != nil {
-		return spec, nil, err
+		return spec, nil, &cmdutil.CodeError{Code: cmp.Or(fleet.Order.Needs.ExitCode(), ExitFailed), Err: err}
 	}
 	for _, line := range survey.LeftOut {
 		warn(s, "%s", line)
@@ -206,7 +206,8 @@ func attachedOrder(spec *lifecycle.Spec) (*submit.Order, error) {
 		return nil, err
 	}
 	env := append(portableEnv(), "PWD="+string(o.Dir))
-	o.ID, o.Command, o.Log = spec.ID, spec.Details.Command, []byte(os.DevNull)
+	o.ID, o.Command = spec.ID, spec.Details.Command
+	o.Log = []byte(os.DevNull) // the caller writes any log, so the machine need not share its directory
 	o.Args, o.Env = submit.Convert[[]byte](spec.Args), submit.Convert[[]byte](env)
 	o.Umask, o.Limits = currentUmask(), submit.SoftLimits()
 	o.Needs = submit.NeedsOf(spec.Args[0], string(o.Dir), env)
