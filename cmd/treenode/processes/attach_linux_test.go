@@ -124,7 +124,7 @@ func TestAttach(t *testing.T) {
 }
 
 func testAttachedStreams(t *testing.T, l *sshLab, machine string) {
-	data := make([]byte, 17<<20) // more than any one message, and than the window for input
+	data := make([]byte, 13<<20) // encoded, more than a message may have
 	_, _ = rand.Read(data)
 	if err := os.WriteFile(l.dir+"/work/in", data, 0o600); err != nil {
 		t.Fatal(err)
