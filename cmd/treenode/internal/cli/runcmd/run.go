@@ -131,15 +131,16 @@ func supervise(cmd *cobra.Command, flags claimFlags, command job.Command) error 
 
 // stopError returns the error of a job whose command was stopped, or nil.
 func stopError(result job.Result) error {
-	switch {
-	case result.Cause == job.Lost:
+	switch result.Cause {
+	case job.Lost:
 		return &cmdutil.CodeError{Code: result.Code, Err: errors.New("the claim was lost, and the command was stopped")}
-	case result.Cause == job.Canceled:
+	case job.Canceled:
 		return &cmdutil.CodeError{Code: result.Code, Err: errors.New("the job was canceled, and the command was stopped")}
-	case result.Cause == job.Expired:
+	case job.Expired:
 		return &cmdutil.CodeError{Code: result.Code, Err: errors.New("the command was stopped at its time limit")}
+	default:
+		return nil
 	}
-	return nil
 }
 
 // newSpec returns the job that the flags describe.
