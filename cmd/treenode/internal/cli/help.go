@@ -25,7 +25,7 @@ type section struct {
 // "treenode help" describes all.
 var sections = []section{
 	{"Run jobs", []string{"login", "run", "submit", "jobs", "logs", "wait", "cancel", "retry"}},
-	{"Look and change", []string{"status", "tree", "find", "usage", "claim", "provider"}},
+	{"Look and change", []string{"status", "tree", "find", "usage", "claim"}},
 	{"Run a cluster", []string{"dev", "init", "invite", "join", "cluster", "doctor"}},
 }
 

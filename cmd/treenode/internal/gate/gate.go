@@ -1,4 +1,3 @@
-// Package gate decides when a job that was submitted with --after or --max-running may enter the queue.
 package gate
 
 import (

@@ -41,7 +41,7 @@ func NewCancel() *cobra.Command {
 			}
 			result, err := s.CancelJobs(ctx, selection)
 			if err != nil {
-				return explainOldCluster(err)
+				return lookup.ExplainOldCluster(err)
 			}
 			if len(args) == 0 {
 				result.Ended = 0 // nobody has asked for them
@@ -55,7 +55,7 @@ func NewCancel() *cobra.Command {
 	return session.AddFlags(cmd)
 }
 
-// explainUnknown is unknownError, but gives the remedy if the first reference names a claim, or other people's jobs.
+// explainUnknown is lookup.UnknownJobsError, but gives the remedy if the first reference names a claim, or other people's jobs.
 func explainUnknown(ctx context.Context, s *session.Session, refs []string) error {
 	if len(refs) == 0 {
 		return nil
@@ -63,23 +63,23 @@ func explainUnknown(ctx context.Context, s *session.Session, refs []string) erro
 	// If a lookup fails, the error only lacks the remedy.
 	if id := jobid.Clean(refs[0]); jobid.Valid(id) {
 		if consumer, _ := lookup.ClaimWithID(ctx, s.Client, id); consumer != "" {
-			return lookup.Rejection(wire.CodeConsumerNotFound, "no job has the ID or name %s; %s is a claim, which %q ends", SomeOf(refs), id, "treenode claim release "+id)
+			return lookup.Rejection(wire.CodeConsumerNotFound, "no job has the ID or name %s; %s is a claim, which %q ends", lookup.SomeOf(refs), id, "treenode claim release "+id)
 		}
 	}
 	others, _ := s.Jobs(ctx, wire.JobQuery{JobSelection: wire.JobSelection{Jobs: refs[:1], States: unfinished}, Limit: 1})
 	if len(others.Jobs) == 0 {
-		return unknownError(refs)
+		return lookup.UnknownJobsError(refs)
 	}
 	return lookup.Rejection(wire.CodeConsumerNotFound, "you have no job with the ID or name %s, and a name selects only your own jobs; for the IDs of others: %s",
-		SomeOf(refs), render.ShellCommand("treenode jobs --all", refs[:1]))
+		lookup.SomeOf(refs), render.ShellCommand("treenode jobs --all", refs[:1]))
 }
 
 // showCanceled prints a result. failure is the error for its unknown jobs.
 func showCanceled(s *session.Session, result wire.CanceledJobs, failure error) error {
 	if len(result.Forbidden) > 0 {
-		text := fmt.Sprintf("you may not cancel the job %s: ask its owner or an administrator", SomeOf(result.Forbidden))
+		text := fmt.Sprintf("you may not cancel the job %s: ask its owner or an administrator", lookup.SomeOf(result.Forbidden))
 		if failure != nil {
-			text += "; and no job has the ID or name " + SomeOf(result.Unknown)
+			text += "; and no job has the ID or name " + lookup.SomeOf(result.Unknown)
 		}
 		failure = lookup.Rejection(wire.CodeForbidden, "%s", text)
 	}

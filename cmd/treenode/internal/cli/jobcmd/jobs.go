@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
@@ -60,12 +61,12 @@ func NewJobs() *cobra.Command {
 				return err
 			}
 			reviveWaiter(ctx, s)
-			list, err := listJobs(ctx, s, q)
+			list, err := lookup.ListJobs(ctx, s.Client, q)
 			if err != nil {
 				return err
 			}
 			if len(list.Unknown) > 0 && len(list.Jobs) == 0 {
-				return unknownError(list.Unknown)
+				return lookup.UnknownJobsError(list.Unknown)
 			}
 			jobs := shown(list.Jobs)
 			addOrders(jobs, len(args) > 0, s.Format == "table")
@@ -75,7 +76,7 @@ func NewJobs() *cobra.Command {
 				}
 				return flags.printList(out, &list, jobs, &q, s.Wide)
 			})
-			return cmp.Or(err, unknownError(list.Unknown))
+			return cmp.Or(err, lookup.UnknownJobsError(list.Unknown))
 		}),
 	}
 	f := cmd.Flags()

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
@@ -64,7 +65,7 @@ func NewLogs() *cobra.Command {
 
 // jobWithLog returns the job that an argument selects.
 func jobWithLog(ctx context.Context, s *session.Session, args []string) (*wire.Job, error) {
-	jobs, err := Select(ctx, s, args)
+	jobs, err := lookup.FindJobs(ctx, s.Client, args)
 	if err != nil {
 		return nil, err
 	}

@@ -162,7 +162,7 @@ func (w *watcher) poll(ctx context.Context, group bool) (_ wire.JobList, ended b
 	list, err := w.session.Jobs(attempt, q)
 	switch {
 	case lifecycle.KeepsNoRecords(err):
-		return list, false, errors.New(explainOldCluster(err).Error())
+		return list, false, errors.New(lookup.ExplainOldCluster(err).Error())
 	case client.CodeOf(err) == wire.CodeClusterMismatch:
 		handover.FollowRestore(w.session.Client)
 		w.beforeRestore = max(w.beforeRestore, w.total)
@@ -304,7 +304,7 @@ func (w *watcher) missing(ctx context.Context, list *wire.JobList) error {
 	case list.Incomplete:
 		return nil
 	case !seenBefore:
-		return unknownError(list.Unknown)
+		return lookup.UnknownJobsError(list.Unknown)
 	case time.Since(w.missingSince) < vanishedFor:
 		return nil
 	case len(list.Unknown) == 0:
@@ -315,7 +315,7 @@ func (w *watcher) missing(ctx context.Context, list *wire.JobList) error {
 			return fmt.Errorf("job %s of %s no longer waits or runs, and only its owner may see how it has ended", j.ID, treeview.Printable(j.User))
 		}
 	}
-	return fmt.Errorf("the job %s is gone, and has left no record of its end", SomeOf(list.Unknown))
+	return fmt.Errorf("the job %s is gone, and has left no record of its end", lookup.SomeOf(list.Unknown))
 }
 
 func countStates(jobs []wire.Job) map[string]int64 {

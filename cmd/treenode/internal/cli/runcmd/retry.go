@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/jobcmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
@@ -66,7 +66,7 @@ type retry struct {
 }
 
 func (r *retry) run(ctx context.Context, refs []string) error {
-	jobs, err := jobcmd.Select(ctx, r.session, refs)
+	jobs, err := lookup.FindJobs(ctx, r.session.Client, refs)
 	if err != nil {
 		return r.session.ExplainError(err)
 	}
@@ -115,12 +115,12 @@ func (r *retry) choose(jobs []wire.Job, refs []string) error {
 		}
 	}
 	if len(lost) > 0 {
-		warn(r.session, "a lost job may have done its work, so it is retried only by its ID: %s", jobcmd.SomeOf(lost))
+		warn(r.session, "a lost job may have done its work, so it is retried only by its ID: %s", lookup.SomeOf(lost))
 	}
 	if len(without) == 0 {
 		return nil
 	}
-	return fmt.Errorf("cannot retry %s: only your submitted jobs can be, for 30 days, where you have submitted them or share that home", jobcmd.SomeOf(without))
+	return fmt.Errorf("cannot retry %s: only your submitted jobs can be, for 30 days, where you have submitted them or share that home", lookup.SomeOf(without))
 }
 
 // readFiles reads the scripts and predecessors of the old orders, and checks their directories.

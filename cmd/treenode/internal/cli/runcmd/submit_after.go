@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/jobcmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/internal/jobid"
@@ -23,7 +22,7 @@ func findPredecessors(ctx context.Context, s *session.Session, refs []string) (p
 		return nil, err
 	}
 	for seen := map[string]bool{}; len(refs) > 0; {
-		jobs, err := jobcmd.Select(ctx, s, refs)
+		jobs, err := lookup.FindJobs(ctx, s.Client, refs)
 		if err != nil {
 			return nil, err
 		}

@@ -44,7 +44,8 @@ type submitter struct {
 // resolve checks the flags that only submit has, and reads the script if there is no command.
 func (w *submitter) resolve(cmd *cobra.Command, flags *claimFlags, command *job.Command) (err error) {
 	if len(command.Args) == 0 {
-		if w.script, err = readScript(cmd); err != nil {
+		w.script, err = readScript(cmd)
+		if err != nil {
 			return err
 		}
 		if w.script == nil {

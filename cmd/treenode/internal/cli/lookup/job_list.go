@@ -1,0 +1,87 @@
+package lookup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
+	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file finds the jobs that a command's arguments select.
+
+const (
+	// After a change of leader, the queue lacks the waiting jobs of "treenode run" for up to queueRebuildTime.
+	queueRebuildTime  = 10 * time.Second
+	queueRebuildPause = time.Second / 4
+	// maxNamed limits the jobs that a message names.
+	maxNamed = 10
+)
+
+// OwnJobsBy selects the jobs that IDs and names stand for, or without any, all the user's.
+func OwnJobsBy(args []string) (wire.JobSelection, error) {
+	selection := OwnJobs()
+	for _, arg := range args {
+		if strings.TrimSpace(arg) == "" {
+			return selection, cmdutil.Usagef("the ID or name of a job must not be empty")
+		}
+		if id := jobid.Clean(arg); jobid.Valid(id) {
+			arg = strings.TrimSpace(arg) // the cluster takes either case, and it may be a name too
+		}
+		selection.Jobs = append(selection.Jobs, arg)
+	}
+	return selection, nil
+}
+
+// FindJobs returns the jobs that IDs and names select, oldest first. It fails if one of those selects none.
+func FindJobs(ctx context.Context, c *client.Client, refs []string) ([]wire.Job, error) {
+	selection, err := OwnJobsBy(refs)
+	if err != nil {
+		return nil, err
+	}
+	list, err := ListJobs(ctx, c, wire.JobQuery{JobSelection: selection})
+	return list.Jobs, cmp.Or(err, UnknownJobsError(list.Unknown))
+}
+
+// ListJobs is Client.Jobs, but reports no job as unknown while it may only be missing from a new leader's queue.
+func ListJobs(ctx context.Context, c *client.Client, q wire.JobQuery) (wire.JobList, error) {
+	for start := time.Now(); ; {
+		list, err := c.Jobs(ctx, q)
+		mayReturn := len(list.Unknown) > 0 && list.Incomplete && time.Since(start) < queueRebuildTime
+		if err != nil || !mayReturn || !lifecycle.Pause(ctx, queueRebuildPause) {
+			return list, ExplainOldCluster(err)
+		}
+	}
+}
+
+// ExplainOldCluster replaces the error of a cluster that keeps no records yet.
+func ExplainOldCluster(err error) error {
+	if !lifecycle.KeepsNoRecords(err) {
+		return err
+	}
+	return &cmdutil.CodeError{Code: cmdutil.ExitNotApplied, Err: fmt.Errorf(
+		"this command needs a cluster whose nodes are all upgraded to log level 11. Until then, %q shows jobs, and %q ends one", "treenode status", "treenode claim release ID")}
+}
+
+// UnknownJobsError returns the error for IDs and names that select no job, or nil if there are none.
+func UnknownJobsError(refs []string) error {
+	if len(refs) == 0 {
+		return nil
+	}
+	return Rejection(wire.CodeConsumerNotFound, "no job that you may see has the ID or name %s; \"treenode jobs\" lists yours", SomeOf(refs))
+}
+
+// SomeOf quotes the first few texts.
+func SomeOf(texts []string) string {
+	if len(texts) <= maxNamed {
+		return render.QuotedList(texts)
+	}
+	return fmt.Sprintf("%s and %d more", render.QuotedList(texts[:maxNamed]), len(texts)-maxNamed)
+}

@@ -1,0 +1,6 @@
+// Package gate decides when a job that was submitted with --after or --max-running may enter the queue.
+//
+// It asks the cluster, which enforces neither condition. A job passes only after all its predecessors were seen as done.
+// The limit on running jobs holds among the jobs of one caller. Two callers may fill the last place at the same moment,
+// and a restored cluster may not know all running jobs for a while.
+package gate
