@@ -85,13 +85,8 @@ type Held struct {
 	fenced     bool
 	renewed    time.Duration // when the last successful renewal was sent
 	index      uint64        // log index at which the claim was last seen intact
-	end        time.Duration // when the holder must stop; 0 for never
-	declared   time.Duration // the end that the queue was told, until SetEnd; 0 for none
-	latest     time.Duration // end of the user's longest duration; 0 for none
-	grace      time.Duration // how long the holder needs to stop
-	until      time.Time     // the stored end from which end was last taken
-	latestAt   time.Time     // the stored time from which latest was last taken
-	store      storeClock    // relates the stored times to renewer.now
+	end        holdEnd
+	store      storeClock // relates the stored times to renewer.now
 	limit      watchLimit
 	revision   uint64    // of the newest stored end that the holder knows
 	unsaved    *endWatch // watches the stored end while the store lacks the holder's end or lease
@@ -197,14 +192,14 @@ func (c *Client) Hold(ctx context.Context, f FindClaim, o HoldOptions) (*Held, e
 		h.revision = result.Revision
 		h.learnHolder(result)
 		if limit := h.chosen.ForSeconds; limit > 0 {
-			h.end = c.renewer.now() + time.Duration(limit)*time.Second
-			h.latest = h.end
+			h.end.at = c.renewer.now() + time.Duration(limit)*time.Second
+			h.end.latest = h.end.at
 		}
 		if o.For > 0 {
-			h.declared = c.renewer.now() + o.For
+			h.end.declared = c.renewer.now() + o.For
 		}
 		if result.Claim != nil && result.Claim.Hold.Latest != nil {
-			h.latestAt = *result.Claim.Hold.Latest
+			h.end.storedLatest = *result.Claim.Hold.Latest
 		}
 		h.store.startAt(result.Claim, sent, c.renewer.now())
 		h.chosen.Fence = cmp.Or(h.chosen.Fence, result.Revision) // a replayed response has none for a claim that is gone
@@ -367,18 +362,13 @@ func (h *Held) SetEnd(ctx context.Context, d time.Duration) error {
 	defer func() { <-h.writing }()
 	r := h.c.renewer
 	r.mu.Lock()
-	earlier := h.end
-	if h.declared != 0 && (earlier == 0 || h.declared < earlier) {
-		earlier = h.declared
-	}
-	h.end = r.now() + d
-	h.declared = 0
+	earlier := h.end.set(r.now() + d)
 	h.markEndUnsaved()
 	r.mu.Unlock()
 	err := h.saveEnd(h.forLaterWrite(ctx))
 	if code := CodeOf(err); (code == wire.CodeLimitExceeded || code == wire.CodeCapacityExceeded) && earlier != 0 {
 		r.mu.Lock()
-		h.end = min(h.end, earlier)
+		h.end.at = min(h.end.at, earlier)
 		r.mu.Unlock()
 	}
 	return err

@@ -1,12 +1,68 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"time"
 )
 
-// A hold has up to two ends. The holder must begin to stop at Held.end. It must have stopped at the
-// hard end, if there is one: the end of a watched claim, or of its user's longest duration.
+// A holdEnd is when the holder of a claim must stop. Times of type time.Duration are readings of renewer.now,
+// and 0 means never. It keeps these invariants:
+//
+//   - A time that is taken from the store is at least 1, so that one in the past does not mean never.
+//   - While declared is set, at is not taken from the store, whose end is then only the declared one.
+//   - The store moves at or latest only by more than endTolerance. A jump of the store's clock alone moves
+//     neither for a leased claim: stored and storedLatest tell it from a new end.
+type holdEnd struct {
+	at       time.Duration // when the holder must begin to stop
+	declared time.Duration // the end that the queue was told, until set is called
+	latest   time.Duration // the end of the user's longest duration
+	grace    time.Duration // how long the holder needs to stop
+
+	stored, storedLatest time.Time // the store's times from which at and latest were last taken
+}
+
+// set gives the hold an end of the holder's choice. It returns the end that applies if the store rejects it.
+func (e *holdEnd) set(at time.Duration) (earlier time.Duration) {
+	earlier = earliest(e.at, e.declared)
+	e.at, e.declared = at, 0
+	return earlier
+}
+
+// adopt takes over the end of a claim that has one.
+func (e *holdEnd) adopt(s claimState, now time.Duration) {
+	hold := s.hold
+	// If the same end is suddenly nearer or further, a server has started with a wrong clock. The store
+	// does not release a leased claim at its end, so the holder can go by its own clock.
+	timeJumped := hold.LeaseSeconds != 0 && hold.Until.Equal(e.stored)
+	e.stored = *hold.Until
+	at := max(1, now+cmp.Or(hold.GraceUntil, hold.Until).Sub(s.now))
+	moved := (at-e.at).Abs() > endTolerance && !timeJumped
+	if e.at == 0 || moved {
+		e.at = at
+	}
+}
+
+// adoptLatest takes over the end of the user's longest duration. It must be called before adopt.
+func (e *holdEnd) adoptLatest(s claimState, now time.Duration) {
+	hold := s.hold
+	switch {
+	case hold.Latest != nil:
+		latest := max(1, now+hold.Latest.Sub(s.now))
+		moved := !hold.Latest.Equal(e.storedLatest) && (latest-e.latest).Abs() > endTolerance
+		e.storedLatest = *hold.Latest
+		if e.latest == 0 || moved {
+			e.latest = latest
+		}
+	case s.resumableFrom != 0:
+		e.latest = 0 // the limit is gone
+	case hold.Until != nil && !hold.Until.Equal(e.stored):
+		// An older node shows that the limit is gone only by a later end.
+		if now+hold.Until.Sub(s.now) > e.latest+endTolerance {
+			e.latest = 0
+		}
+	}
+}
 
 // An endWatch notices when a claim gets a new end. Its zero value takes the next end that it sees as given.
 // Times of type time.Duration are readings of renewer.now.
@@ -78,7 +134,7 @@ func (h *Held) Expiry() (time.Duration, bool) {
 func (h *Held) SetGrace(d time.Duration) {
 	h.c.renewer.mu.Lock()
 	defer h.c.renewer.mu.Unlock()
-	h.grace = max(0, d)
+	h.end.grace = max(0, d)
 }
 
 // TimeLeft returns the time until the holder must have stopped: the end of a watched claim, or of its
@@ -99,16 +155,16 @@ func (h *Held) Refresh(ctx context.Context) error {
 // hardEnd returns when the holder must have stopped, or 0. The caller holds renewer.mu.
 func (h *Held) hardEnd() time.Duration {
 	if h.watched {
-		return h.end
+		return h.end.at
 	}
-	return h.latest
+	return h.end.latest
 }
 
 // expiry returns when Expired closes, or 0 for never. The caller holds renewer.mu.
 func (h *Held) expiry() time.Duration {
-	at := earliest(h.end, h.limit.at)
+	at := earliest(h.end.at, h.limit.at)
 	if hard := h.hardEnd(); hard != 0 {
-		return earliest(at, max(1, hard-h.grace))
+		return earliest(at, max(1, hard-h.end.grace))
 	}
 	return at
 }

@@ -128,54 +128,23 @@ func (h *Held) adopt(s claimState) {
 	if h.endUnsaved() && h.unsaved.moved(s, h.c.renewer.now()) {
 		h.unsaved = nil
 	}
-	h.adoptLatest(s)
+	h.end.adoptLatest(s, h.c.renewer.now())
 	if hold.Until == nil && h.watched {
-		h.end = 0
+		h.end.at = 0
 		h.unsaved = nil
 	}
 	if h.endUnsaved() {
 		return
 	}
 	h.revision = s.revision
-	if hold.Until == nil || h.declared != 0 {
+	if hold.Until == nil || h.end.declared != 0 {
 		return
 	}
-	// If the same end is suddenly nearer or further, a server has started with a wrong clock. The store
-	// does not release a leased claim at its end, so the holder can go by its own clock.
-	timeJumped := hold.LeaseSeconds != 0 && hold.Until.Equal(h.until)
-	h.until = *hold.Until
-	end := max(1, h.c.renewer.now()+cmp.Or(hold.GraceUntil, hold.Until).Sub(s.now))
-	moved := (end-h.end).Abs() > endTolerance && !timeJumped
-	if h.end == 0 || moved {
-		h.end = end
-	}
+	h.end.adopt(s, h.c.renewer.now())
 	// An end that was set without a lease replaced the lease. Put the lease back, so that the
 	// resources are still freed if this holder dies.
 	if hold.LeaseSeconds == 0 && h.opts.Persistent && !h.watched {
 		h.markEndUnsaved()
-	}
-}
-
-// adoptLatest takes over the latest time at which the holder must stop. The caller holds renewer.mu.
-func (h *Held) adoptLatest(s claimState) {
-	hold := s.hold
-	switch {
-	case hold.Latest != nil:
-		// As for the end, a time that differs only because the server's clock has jumped is ignored.
-		latest := max(1, h.c.renewer.now()+hold.Latest.Sub(s.now))
-		moved := !hold.Latest.Equal(h.latestAt) && (latest-h.latest).Abs() > endTolerance
-		h.latestAt = *hold.Latest
-		if h.latest == 0 || moved {
-			h.latest = latest
-		}
-	case s.resumableFrom != 0:
-		h.latest = 0 // the limit is gone
-	case hold.Until != nil && !hold.Until.Equal(h.until):
-		// An older node shows that the limit is gone only by a later end.
-		end := h.c.renewer.now() + hold.Until.Sub(s.now)
-		if end > h.latest+endTolerance {
-			h.latest = 0
-		}
 	}
 }
 
@@ -267,7 +236,7 @@ func (h *Held) judgeLoss(ctx context.Context, s claimState) (reclaim bool) {
 	}
 	presumedExpired := loss == nil && mayHaveExpired
 	onPurpose := h.endedOnPurpose(s)
-	pastEnd := h.watched && h.isExpired && r.now() >= h.end // it expires a grace period before that
+	pastEnd := h.watched && h.isExpired && r.now() >= h.end.at // it expires a grace period before that
 	var reason string
 	switch {
 	case s.hold != nil:
@@ -331,8 +300,8 @@ func (h *Held) storedEnd() wire.HoldRequest {
 	if !h.watched {
 		end.LeaseSeconds = int64(h.lease / time.Second)
 	}
-	if h.end != 0 {
-		end.ForSeconds = min(wire.ForSecondsMax, max(1, int64((h.end-h.c.renewer.now()).Round(time.Second)/time.Second)))
+	if h.end.at != 0 {
+		end.ForSeconds = min(wire.ForSecondsMax, max(1, int64((h.end.at-h.c.renewer.now()).Round(time.Second)/time.Second)))
 	}
 	return end
 }

@@ -98,9 +98,9 @@ func (c *storeClock) observe(now time.Time, sent, received, uncertain time.Durat
 // returns false if the state's times should be ignored. The caller holds renewer.mu.
 func (h *Held) onOwnClock(s claimState) (claimState, bool) {
 	uncertain := time.Duration(s.hold.UncertainSeconds) * time.Second
-	endIsStored := h.end != 0 && !h.endUnsaved() && s.hold.Until != nil
+	endIsStored := h.end.at != 0 && !h.endUnsaved() && s.hold.Until != nil
 	if h.store.origin.IsZero() && endIsStored && uncertain != 0 {
-		h.store.startAtEnd(*s.hold.Until, h.end) // the servers have restarted before the first renewal
+		h.store.startAtEnd(*s.hold.Until, h.end.at) // the servers have restarted before the first renewal
 	}
 	if h.store.origin.IsZero() && h.watched && uncertain != 0 {
 		h.store.startAtWall(time.Now(), s.now, h.c.renewer.now(), uncertain)
@@ -134,6 +134,6 @@ func (h *Held) expiredEarly(loss *wire.HoldLoss) bool {
 	if loss == nil || !loss.Expired || loss.Until.IsZero() {
 		return false
 	}
-	sameEnd := loss.Until.Unix() == h.until.Unix() // the audit log has whole seconds
-	return sameEnd && h.end-h.c.renewer.now() > minJump
+	sameEnd := loss.Until.Unix() == h.end.stored.Unix() // the audit log has whole seconds
+	return sameEnd && h.end.at-h.c.renewer.now() > minJump
 }

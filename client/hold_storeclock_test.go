@@ -51,7 +51,7 @@ func TestHeldGoesByOwnClock(t *testing.T) {
 			h := &Held{c: &Client{renewer: &renewer{start: start, suspended: func() time.Duration { return 0 }}}, watched: !c.leased}
 			lease := int64(0)
 			if c.leased {
-				h.end, lease = 4*hour, 30
+				h.end.at, lease = 4*hour, 30
 			}
 			for _, r := range c.renewals {
 				time.Sleep(jumpDelay)
@@ -72,7 +72,7 @@ func TestLateGrantIsNoJump(t *testing.T) {
 	hold := Hold{Until: &until, UncertainSeconds: 60, Details: &ConsumerDetails{StartedAt: started}}
 	r := newRenewer()
 	r.start = r.start.Add(-time.Minute)
-	h := &Held{c: &Client{renewer: r}, end: 90 * time.Second}
+	h := &Held{c: &Client{renewer: r}, end: holdEnd{at: 90 * time.Second}}
 	h.store.startAt(&ClaimDetails{Hold: hold}, 0, time.Minute)
 	now := started.Add(time.Minute)
 	if got, ok := h.onOwnClock(claimState{sent: time.Minute, now: now, hold: &hold}); !ok || !got.now.Equal(now) {
@@ -85,7 +85,7 @@ func TestEndThatMovedBeforeFirstRenewal(t *testing.T) {
 	for _, c := range []struct{ ahead, until time.Duration }{{0, 2 * time.Hour}, {8 * time.Hour, 2 * time.Hour}, {8 * time.Hour, 5 * time.Hour}} {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
-			h := &Held{c: &Client{renewer: newRenewer()}, end: 4 * time.Hour}
+			h := &Held{c: &Client{renewer: newRenewer()}, end: holdEnd{at: 4 * time.Hour}}
 			h.store.startAt(&ClaimDetails{Hold: Hold{Details: &ConsumerDetails{StartedAt: start}}}, 0, 0)
 			time.Sleep(time.Minute)
 			hold := &Hold{LeaseSeconds: 30, Until: new(start.Add(c.until)), UncertainSeconds: 9 * 60 * 60}

@@ -15,7 +15,7 @@ func (h *Held) hasOwnEnd(s claimState) bool {
 		return false
 	}
 	end := h.c.renewer.now() + s.hold.Until.Sub(s.now)
-	return (end - h.end).Abs() <= endTolerance
+	return (end - h.end.at).Abs() <= endTolerance
 }
 
 // judgeRestoredEnd decides whether the holder's end or that of a restored cluster counts. It must get the first
@@ -30,7 +30,7 @@ func (h *Held) judgeRestoredEnd(s claimState) {
 	newerInBackup := h.revision != 0 && s.revision > h.revision // a node of an earlier version tells no revision
 	if setSinceRestore || newerInBackup {
 		h.unsaved = nil
-	} else if h.end != 0 {
+	} else if h.end.at != 0 {
 		h.markEndUnsaved()
 	}
 }

@@ -19,8 +19,8 @@ func TestEndFromOldNodeOutlastsRestore(t *testing.T) {
 		h.adopt(timedState(4*time.Hour, 0, 1))
 		h.restored = true
 		h.adopt(timedState(time.Hour, 15, 1000))
-		if h.end != 4*time.Hour || !h.endUnsaved() {
-			t.Errorf("got the end %v, unsaved: %t; want 4h, true", h.end, h.endUnsaved())
+		if h.end.at != 4*time.Hour || !h.endUnsaved() {
+			t.Errorf("got the end %v, unsaved: %t; want 4h, true", h.end.at, h.endUnsaved())
 		}
 	})
 }

@@ -53,8 +53,8 @@ func TestHeldIgnoresTimeJump(t *testing.T) {
 				time.Sleep(jumpDelay)
 				h.adopt(claimState{now: time.Now().Add(step.now), sent: time.Since(start), hold: &wire.Hold{LeaseSeconds: 30, Until: new(start.Add(step.until))}})
 			}
-			if h.end != step.want {
-				t.Errorf("%s: the job ends after %v, want %v", step.name, h.end, step.want)
+			if h.end.at != step.want {
+				t.Errorf("%s: the job ends after %v, want %v", step.name, h.end.at, step.want)
 			}
 		}
 	})
@@ -64,7 +64,7 @@ func TestHeldIgnoresTimeJump(t *testing.T) {
 func TestHeldGivesUpUnsavedEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
-		h := &Held{c: &Client{renewer: newRenewer()}, end: 4 * time.Hour, restored: true}
+		h := &Held{c: &Client{renewer: newRenewer()}, end: holdEnd{at: 4 * time.Hour}, restored: true}
 		for _, step := range []struct {
 			name            string
 			now, until, end time.Duration
@@ -76,8 +76,8 @@ func TestHeldGivesUpUnsavedEnd(t *testing.T) {
 			{"a new end", -time.Minute, 2*time.Hour - time.Minute, 2 * time.Hour, false},
 		} {
 			h.adopt(claimState{now: start.Add(step.now), hold: &Hold{LeaseSeconds: 30, Until: new(start.Add(step.until))}})
-			if h.end != step.end || h.endUnsaved() != step.unsaved {
-				t.Errorf("after %s: got the end %v, unsaved: %t; want %v, %t", step.name, h.end, h.endUnsaved(), step.end, step.unsaved)
+			if h.end.at != step.end || h.endUnsaved() != step.unsaved {
+				t.Errorf("after %s: got the end %v, unsaved: %t; want %v, %t", step.name, h.end.at, h.endUnsaved(), step.end, step.unsaved)
 			}
 		}
 	})
@@ -115,8 +115,8 @@ func TestHeldTellsBackupsEndFromNewOne(t *testing.T) {
 				for _, s := range test.restored {
 					renew(s, stored)
 				}
-				if h.end != test.want || h.endUnsaved() != (test.want == own) {
-					t.Errorf("%s, watched: %t: got the end %v, unsaved: %t; want %v, and only the job's own end unsaved", test.name, watched, h.end, h.endUnsaved(), test.want)
+				if h.end.at != test.want || h.endUnsaved() != (test.want == own) {
+					t.Errorf("%s, watched: %t: got the end %v, unsaved: %t; want %v, and only the job's own end unsaved", test.name, watched, h.end.at, h.endUnsaved(), test.want)
 				}
 			})
 		}
