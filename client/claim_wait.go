@@ -137,8 +137,6 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 			e = errorf(wire.CodeNotReady, "", "the cluster no longer knows the outcome of the request")
 		case unknown != nil && failedBeforeLookup(e):
 			err = unknown // this error says nothing about the earlier attempt
-		case unknown != nil && e.Code == wire.CodeRequestIDReused && poll.withoutTerms:
-			err = unknown // the earlier attempt may have used the ID with the terms
 		}
 		if e.IsRejected() && !IsUnknown(err) {
 			return result, sent, err

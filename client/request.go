@@ -47,8 +47,9 @@ type request struct {
 	requestID string
 	// reusedID is true if an earlier call may have sent the request ID.
 	reusedID bool
-	// original, if not nil, is the error of the write that this request repeats in a form for older nodes.
-	original *Error
+	// maybeApplied is set if this request repeats a write in a form for older nodes, and a newer node may have
+	// executed that write.
+	maybeApplied bool
 
 	// position, if not nil, records the index of a successful read.
 	position *ListPosition
@@ -74,9 +75,6 @@ type request struct {
 	// The request must not be batchable.
 	cluster string
 }
-
-// originalMaybeApplied reports whether a newer node may have executed the write that r repeats.
-func (r *request) originalMaybeApplied() bool { return r.original != nil && r.original.maybeApplied }
 
 // path escapes the segments and joins them below /v1. The caller must have
 // rejected empty segments.
@@ -230,7 +228,7 @@ func (c *Client) resend(ctx context.Context, r request, body any, result *wire.R
 	if err != nil {
 		return err
 	}
-	r.original = first
+	r.maybeApplied = first.maybeApplied
 	return c.sendWrite(ctx, r, result)
 }
 
@@ -256,7 +254,7 @@ func (c *Client) sendWrite(ctx context.Context, r request, result *wire.Result) 
 	if rejected, ok := errors.AsType[*Error](err); ok && !s.dryRun && rejected.Code == wire.CodeInvalid && rejected.Field == wire.ParamChanges {
 		// An older node rejects the unknown parameter before it executes anything.
 		r.query = baseQuery
-		r.original = rejected
+		r.maybeApplied = rejected.maybeApplied
 		return c.send(ctx, r, result)
 	}
 	return err

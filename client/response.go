@@ -223,12 +223,13 @@ func nodeError(err *wire.Error) *failure {
 // isAuthoritative reports whether a rejection comes from the state machine, which
 // stores it under the request ID. No earlier attempt with that ID was or will be
 // executed. Other rejections happen before the state machine is reached, and say
-// nothing about earlier attempts.
+// nothing about earlier attempts. Nor does a reused ID: an earlier attempt may have
+// used it, in a form for newer nodes or with the token of another user.
 func isAuthoritative(code wire.Code) bool {
 	switch code {
 	case wire.CodeMalformed, wire.CodeTooLarge, wire.CodeNotFound, wire.CodeMethodNotAllowed, wire.CodeUnsupportedMedia,
 		wire.CodeUnauthenticated, wire.CodeForbidden, wire.CodeClusterMismatch,
-		wire.CodeRequestIDExpired, wire.CodeRequestIDInFuture:
+		wire.CodeRequestIDExpired, wire.CodeRequestIDInFuture, wire.CodeRequestIDReused:
 		return false
 	default:
 		return true

@@ -91,10 +91,7 @@ func (k *call) run(ctx context.Context, cancel context.CancelFunc) error {
 	defer cancel()
 	defer k.holdHedges(0)
 	c, r := k.client, &k.request
-	if r.originalMaybeApplied() {
-		k.maybeApplied = true
-		k.attempts = r.original.Attempts // a count of 1 would tell the caller that no attempt was lost
-	}
+	k.maybeApplied = r.maybeApplied
 	if r.method != http.MethodGet && !r.allowedInDryRun {
 		if err := refuseDryRun(ctx); err != nil {
 			return err
@@ -303,9 +300,6 @@ func (k *call) recordFailure(ctx context.Context, f *failure) error {
 	if f.err.Code == wire.CodeClusterMismatch {
 		k.mismatch = f
 	}
-	if f.err.Code == wire.CodeRequestIDReused && k.request.originalMaybeApplied() {
-		f.authoritative = false // the original form may be what used the ID
-	}
 	if k.request.effect == deduplicated && f.final && !f.authoritative {
 		k.rejection = f
 	}
@@ -318,9 +312,12 @@ func (k *call) recordFailure(ctx context.Context, f *failure) error {
 
 	switch {
 	case k.request.effect == unrepeatable && k.maybeApplied,
-		f.final && k.maybeApplied && !f.authoritative,
-		f.final && f.err.Code == wire.CodeRequestIDExpired && k.request.reusedID:
+		f.final && k.maybeApplied && !f.authoritative:
 		return k.unknownError(f.cause)
+	case f.final && f.err.Code == wire.CodeRequestIDExpired && k.request.reusedID: // an earlier call may have been executed
+		err := k.unknownError(f.cause)
+		err.alsoCode = wire.CodeRequestIDExpired
+		return err
 	case f.final:
 		err := k.newError(f.err, f.cause)
 		err.authoritative = f.authoritative

@@ -102,7 +102,7 @@ func (t *Tree) resolvePending(ctx context.Context, p *pending) (wire.Result, err
 		t.pending = nil
 		t.committed(p.plan, result)
 		return result, nil
-	case isError && e.authoritative && e.Code != wire.CodeRequestIDReused: // another user may have sent the first attempt
+	case isError && e.authoritative:
 		t.pending = nil
 		return wire.Result{}, p.plan.toConflictError(err)
 	}

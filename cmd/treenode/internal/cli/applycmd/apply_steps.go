@@ -23,7 +23,7 @@ import (
 func (p *plan) commit(ctx context.Context, s *session.Session) (wire.Result, error) {
 	if p.steps == nil {
 		result, err := sendTxn(ctx, s, p.all)
-		if isExpiredID(err) { // the rest of a change that was interrupted long ago
+		if errors.Is(err, client.ErrRequestIDExpired) { // the rest of a change that was interrupted long ago
 			s.StopProgress()
 			fmt.Fprintln(s.Cmd.ErrOrStderr(), "The request id has expired; applying the remaining differences with a new one.")
 			result, err = sendTxn(withoutRequestID(ctx), s, p.all)
@@ -59,13 +59,6 @@ func (p *plan) commit(ctx context.Context, s *session.Session) (wire.Result, err
 		fmt.Fprintf(s.Cmd.ErrOrStderr(), "Step %d of %d is done.\n", i+1, len(p.steps))
 	}
 	return total, nil
-}
-
-// isExpiredID reports whether the cluster rejected the request ID as too old.
-func isExpiredID(err error) bool {
-	e, ok := errors.AsType[*client.Error](err)
-	// The client reports the rejection of an expired ID as an unknown outcome.
-	return ok && e.IsUnknown() && e.Attempts == 1 && e.Status == wire.StatusOf(wire.CodeRequestIDExpired)
 }
 
 // rerunLine returns the current command, without its request ID, as an indented line to append to a message.
