@@ -65,7 +65,7 @@ func (h *Held) update(ctx context.Context, s claimState, sent time.Duration) {
 		if !h.undoTakeover() {
 			h.unclaimed = true
 			h.resumable = false
-			r.finish(h, errorf(wire.CodeConsumerNotFound, "", "the claim of consumer %s is gone: another holder has that UUID now", h.chosen.Consumer))
+			r.finish(h, errorf(wire.CodeConsumerNotFound, "", "the claim of consumer %s is gone: another holder has that UUID now, or had it in a restored backup", h.chosen.Consumer))
 		}
 		r.mu.Unlock()
 		return

@@ -438,9 +438,12 @@ func (k *call) contextError(ctx context.Context) error {
 	return err
 }
 
+// retryAdvice says how to learn the outcome of most writes.
+const retryAdvice = "retry with the same request id"
+
 // unknownError returns the error of a call that may have been executed.
 func (k *call) unknownError(cause error) *Error {
-	advice := "retry with the same request id"
+	advice := retryAdvice
 	if k.request.effect == unrepeatable && k.request.requestID == "" {
 		advice = "check whether it took effect before trying again"
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/treenode/treenode/internal/jitter"
 	"github.com/treenode/treenode/transport/wire"
@@ -21,6 +22,8 @@ const maxEditAttempts = 10
 // attempts, EditTree returns the *ConflictError. It returns all other errors at once.
 // The error matches ErrExists if a provider of another tree has the name or UUID of a
 // new one. On a farm that is in use, pass IgnoreClaims.
+//
+// Only what edit changes is guarded. Others may change what it merely reads.
 //
 // After ErrOutcomeUnknown, edit is not called again. To learn the outcome, keep the
 // Tree that edit last received, and call its Commit.
@@ -46,15 +49,19 @@ func (c *Client) EditTree(ctx context.Context, provider string, edit func(*Tree)
 		t.editing = false
 
 		result, err := t.Commit(ctx, opts...)
+		if e, ok := errors.AsType[*Error](err); ok && e.IsUnknown() { // another call would load the edited tree
+			e.Message = strings.Replace(e.Message, retryAdvice, "to find out, call Commit on the edited Tree, and not EditTree again", 1)
+		}
 		conflict, isConflict := errors.AsType[*ConflictError](err)
-		if !isConflict {
+		parentRemoved := CodeOf(err) == wire.CodeProviderNotFound // no precondition guards an unchanged parent
+		if !isConflict && !parentRemoved {
 			return result, err
 		}
 		if err := conflict.takenElsewhere(previous); err != nil {
 			return wire.Result{}, err
 		}
 		if attempt == maxEditAttempts {
-			return wire.Result{}, conflict
+			return wire.Result{}, err
 		}
 		pause(ctx, jitter.Shorten(delay)) // if ctx has ended, the next load reports that
 		previous = conflict
@@ -78,9 +85,9 @@ func (c *Client) loadForEdit(ctx context.Context, provider string) (*Tree, error
 }
 
 // takenElsewhere returns an error if a new provider existed both in e and in the conflict before it,
-// which may be nil. The tree was loaded in between and did not have that provider, so no retry can help.
+// either of which may be nil. The tree was loaded in between and did not have that provider, so no retry can help.
 func (e *ConflictError) takenElsewhere(previous *ConflictError) error {
-	if previous == nil {
+	if e == nil || previous == nil {
 		return nil
 	}
 	for _, c := range e.Conflicts {

@@ -117,7 +117,7 @@ func (c *call) nothingFitsError(view *fsm.View, choice *candidates.Choice, noRoo
 // invalidChoiceError converts a search error to an API error with the request's field paths.
 func (c *call) invalidChoiceError(s *tree.State, choice *candidates.Choice, e *candidates.Error) error {
 	if e.Code == candidates.CodeConsumerExists {
-		apiErr := reject(wire.CodeConflict, "find."+e.Field, "%s; release them first", e.Message)
+		apiErr := reject(wire.CodeConflict, "find."+e.Field, "%s; try again once they have ended, or use another consumer", e.Message)
 		apiErr.Consumer = e.Value
 		return apiErr
 	}
