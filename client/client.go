@@ -3,6 +3,7 @@ package client
 import (
 	"crypto/tls"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -16,7 +17,8 @@ import (
 // Create a Client with New and share it. All methods are safe for concurrent use.
 // Every error is, or wraps, an *Error.
 type Client struct {
-	endpoints *endpoints
+	endpoints      *endpoints
+	endpointSource func() []string // nil if the endpoints never change
 
 	customHTTP     *http.Client // from WithHTTPClient, or nil
 	tls            *tls.Config
@@ -69,23 +71,12 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 			return nil, err
 		}
 	}
-	switch {
-	case c.customHTTP != nil && c.tls != nil:
+	if c.customHTTP != nil && c.tls != nil {
 		return nil, errorf(wire.CodeInvalid, "tls", "a TLS configuration can't be combined with a custom HTTP client; configure TLS in the HTTP client")
-	case len(endpoints) == 0:
-		return nil, errorf(wire.CodeInvalid, "endpoints", "at least one endpoint is needed")
 	}
-	urls := make([]string, len(endpoints))
-	for i, s := range endpoints {
-		u, err := parseEndpoint(s, c.scheme())
-		if err == nil {
-			err = c.checkTokenTarget(u)
-		}
-		if err != nil {
-			err.Field = indexed("endpoints", i)
-			return nil, err
-		}
-		urls[i] = u
+	urls, err := c.parseEndpoints(endpoints)
+	if err != nil {
+		return nil, err
 	}
 	if !c.batchingSet {
 		c.batching = c.customHTTP == nil
@@ -96,6 +87,37 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 	}
 	c.endpoints = newEndpoints(urls, c.newConnPool)
 	return c, nil
+}
+
+// parseEndpoints returns the distinct URLs of the endpoints.
+func (c *Client) parseEndpoints(endpoints []string) (urls []string, _ *Error) {
+	if len(endpoints) == 0 {
+		return nil, errorf(wire.CodeInvalid, "endpoints", "at least one endpoint is needed")
+	}
+	for i, s := range endpoints {
+		u, err := parseEndpoint(s, c.scheme())
+		if err == nil {
+			err = c.checkTokenTarget(u)
+		}
+		if err != nil {
+			err.Field = indexed("endpoints", i)
+			return nil, err
+		}
+		if !slices.Contains(urls, u) {
+			urls = append(urls, u)
+		}
+	}
+	return urls, nil
+}
+
+// refreshEndpoints implements WithEndpointSource.
+func (c *Client) refreshEndpoints() {
+	if c.endpointSource == nil {
+		return
+	}
+	if urls, err := c.parseEndpoints(c.endpointSource()); err == nil && !slices.Equal(urls, c.endpoints.configured()) {
+		c.endpoints.configure(urls)
+	}
 }
 
 // scheme returns the scheme for endpoints that have none.

@@ -77,13 +77,23 @@ func parseEndpoint(s, scheme string) (string, *Error) {
 
 func newEndpoints(urls []string, newPool func() *connPool) *endpoints {
 	s := &endpoints{newPool: newPool, otherPool: newPool()}
-	for _, u := range urls {
-		if s.lookup(u) == nil {
-			s.all = append(s.all, &endpoint{url: u, pool: newPool()})
+	s.configure(urls)
+	return s
+}
+
+// configure replaces all endpoints with urls, which must be distinct and not empty. Those that stay keep their
+// connections.
+func (s *endpoints) configure(urls []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := make([]*endpoint, len(urls))
+	for i, u := range urls {
+		all[i] = s.lookup(u)
+		if all[i] == nil || all[i].discovered {
+			all[i] = &endpoint{url: u, pool: s.newPool()}
 		}
 	}
-	s.current = s.all[0]
-	return s
+	s.all, s.current = all, all[0]
 }
 
 // lookup returns the endpoint with the given URL, or nil. The caller holds s.mu.
@@ -94,7 +104,7 @@ func (s *endpoints) lookup(u string) *endpoint {
 	return nil
 }
 
-// configured returns the URLs that were given to New.
+// configured returns the URLs that were not discovered.
 func (s *endpoints) configured() (urls []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

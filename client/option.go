@@ -143,3 +143,13 @@ func WithUserAgent(agent string) Option {
 		return nil
 	}
 }
+
+// WithEndpointSource is for a cluster that may move. After each failed attempt, the client calls source, and
+// replaces its endpoints if the result differs from them. It ignores a result that New would reject. source must be
+// safe for concurrent use, and return quickly.
+func WithEndpointSource(source func() []string) Option {
+	return func(c *Client) *Error {
+		c.endpointSource = source
+		return nil
+	}
+}

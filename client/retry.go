@@ -324,6 +324,7 @@ func (k *call) recordFailure(ctx context.Context, f *failure) error {
 		return err
 	}
 	k.retryable = k.retryable || !f.permanent
+	k.client.refreshEndpoints()
 	switch {
 	case len(k.running) > 0 || !k.triedAll():
 	case k.maybeApplied && k.clusterReplaced(): // nobody is left who knows the outcome

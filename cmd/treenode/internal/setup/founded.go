@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/internal/founding"
 	"github.com/treenode/treenode/internal/usertoken"
 	"github.com/treenode/treenode/transport/wire"
@@ -54,21 +53,16 @@ func NoticeFounded(ca string) {
 	if err != nil || ca == "" {
 		return
 	}
-	if marker := foundedMarker(dir, ca); !exists(marker) && isInitAuthority(ca) {
+	if marker := foundedMarker(dir, ca); !exists(marker) && founding.HasInitAuthority(ca) {
 		_ = os.WriteFile(marker, nil, 0o600) // a command that only reads must work in a read-only home
 	}
-}
-
-func isInitAuthority(ca string) bool {
-	all, err := input.Certificates("ca", []byte(ca))
-	return err == nil && founding.IsInitAuthority(all[0].Subject.CommonName)
 }
 
 // MarkFounded records that the cluster of an API CA has run. Call it after a change of the cluster's users.
 // It does nothing for a CA that "treenode init" has not made.
 func MarkFounded(ca string) error {
 	dir, err := DefaultDir()
-	if err != nil || !isInitAuthority(ca) {
+	if err != nil || !founding.HasInitAuthority(ca) {
 		return nil //nolint:nilerr // no CA directory of that cluster can be meant
 	}
 	marker := file{foundedMarker(dir, ca), nil, 0o600, noGroup}

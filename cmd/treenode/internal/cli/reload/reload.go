@@ -1,17 +1,13 @@
 package reload
 
 import (
-	"context"
-	"errors"
+	"github.com/treenode/treenode/internal/founding"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/login"
 )
-
-var errOtherLogin = errors.New("the stored login is for another user or cluster")
 
 // interval is how long a value read from a file is cached.
 const interval = time.Second
@@ -35,19 +31,31 @@ func Value[T any](first T, read func() (T, error)) func() (T, error) {
 	}
 }
 
-// LoginToken returns the stored login's token, and follows a login that replaces it. It ignores a
-// login as another user or to another cluster, whose token would be useless here or must not be sent here.
-func LoginToken(first login.Login) client.TokenSource {
-	current := Value(first.Token, func() (string, error) {
+// Login returns a function that returns first, or the stored login that has replaced it. It ignores a login as
+// another user or to another cluster, whose token would be useless here or must not be sent here.
+func Login(first login.Login) func() login.Login {
+	last := first // guarded by the lock of Value
+	current := Value(first, func() (login.Login, error) {
 		all, _ := login.LoadAll() // an unreadable login is not followed
-		for _, next := range all {
-			// Without a CA of its own, a token may go only to the endpoints of its login.
-			allKnown := !slices.ContainsFunc(first.Endpoints, func(e string) bool { return !slices.Contains(next.Endpoints, e) })
-			if next.User == first.User && next.SameCluster(first) && (next.CA != "" || allKnown) {
-				return next.Token, nil
-			}
+		if i := slices.IndexFunc(all, func(next login.Login) bool { return replaces(next, last) }); i >= 0 {
+			last = all[i]
 		}
-		return "", errOtherLogin
+		return last, nil
 	})
-	return func(context.Context) (string, error) { return current() }
+	return func() login.Login {
+		l, _ := current() // it never fails
+		return l
+	}
+}
+
+// replaces reports whether next is a login of the same user to the same cluster as old.
+func replaces(next, old login.Login) bool {
+	switch {
+	case next.User != old.User || next.CA != old.CA:
+		return false
+	case next.CA == "": // only the endpoints identify the cluster
+		return !slices.ContainsFunc(old.Endpoints, func(e string) bool { return !slices.Contains(next.Endpoints, e) })
+	}
+	// An organisation may use one CA for many clusters, but "treenode init" makes one for each.
+	return next.SameCluster(old) || next.Token == old.Token || founding.HasInitAuthority(next.CA)
 }

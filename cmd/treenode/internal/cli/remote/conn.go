@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"net/http"
@@ -85,7 +86,11 @@ func Connect(cmd *cobra.Command, newHTTPClient func(*tls.Config, []string) *http
 	if len(token) > 0 {
 		target.storedToken = ""
 	} else if target.storedToken != "" {
-		token = []client.Option{client.WithTokenSource(reload.LoginToken(target.login))}
+		current := reload.Login(target.login)
+		token = []client.Option{client.WithTokenSource(func(context.Context) (string, error) { return current().Token, nil })}
+		if target.storedEndpoints && newHTTPClient == nil {
+			options = append(options, client.WithEndpointSource(func() []string { return current().Endpoints }))
+		}
 	}
 	if inCloud && !endpointGiven(cmd) {
 		if endpoints, err = cloud.Find(cmd, timeout, endpoints); err != nil {

@@ -16,7 +16,6 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/login"
-	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/internal/fault"
@@ -78,11 +77,7 @@ func (c *Conn) UsesLoginEndpoints() bool { return c.target.storedEndpoints }
 // TrustsInitAuthority reports whether the connection's CA is one that "treenode init" has made.
 func (c *Conn) TrustsInitAuthority() bool {
 	l, err := c.Login("", "")
-	if err != nil || l.CA == "" {
-		return false
-	}
-	all, _ := input.Certificates("ca", []byte(l.CA)) // the connection was made from it
-	return slices.ContainsFunc(all, func(cert *x509.Certificate) bool { return founding.IsInitAuthority(cert.Subject.CommonName) })
+	return err == nil && founding.HasInitAuthority(l.CA)
 }
 
 // CredentialHint returns advice if the probe failed because of the user's login or a node's certificate, and

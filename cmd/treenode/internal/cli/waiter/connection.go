@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"github.com/treenode/treenode/client/login"
 	"io"
 	"os"
 	"path/filepath"
@@ -173,15 +174,26 @@ func connect(ctx context.Context, c *Connection) (*remote.Conn, error) {
 		return nil, errOtherLogin
 	}
 	// The variables say where a later login is stored.
-	token, env := reload.LoginToken(l), Connection{Env: c.Env}
-	conn.Close()
-	conn.Client, err = client.New(conn.Addresses, append(conn.Options, client.WithTokenSource(func(ctx context.Context) (string, error) {
+	reloaded, env := reload.Login(l), Connection{Env: c.Env}
+	current := func() (login.Login, error) {
 		envMu.Lock()
 		defer envMu.Unlock()
 		if err := env.setEnv(); err != nil {
-			return "", err
+			return login.Login{}, err
 		}
-		return token(ctx)
-	}))...)
+		return reloaded(), nil
+	}
+	options := append(conn.Options, client.WithTokenSource(func(context.Context) (string, error) {
+		l, err := current()
+		return l.Token, err
+	}))
+	if conn.UsesLoginEndpoints() {
+		options = append(options, client.WithEndpointSource(func() []string {
+			l, _ := current() // the token source reports the error
+			return l.Endpoints
+		}))
+	}
+	conn.Close()
+	conn.Client, err = client.New(conn.Addresses, options...)
 	return conn, err
 }
