@@ -20,7 +20,7 @@ func (q *Queue) withoutOccupied(s *tree.State, txn tree.Txn) (_ tree.Txn, left b
 	if !ok {
 		return txn, true
 	}
-	devices, machines := q.occupiedBy(s, claim)
+	devices, machines := q.occupiedBy(s, claim, detailsOf(txn))
 	claim.Allocations = slices.DeleteFunc(slices.Clone(claim.Allocations), func(a tree.AllocationOf) bool {
 		p, exists := s.Find(a.Provider)
 		if !exists {
@@ -62,12 +62,26 @@ func newLeasedClaim(s *tree.State, txn tree.Txn) (_ tree.ConsumerClaim, leased b
 	return claim.Consumers[0], leased && !exists
 }
 
+// detailsOf returns what a transaction says about the process that makes its claim.
+func detailsOf(txn tree.Txn) tree.Details {
+	for _, op := range txn.Ops {
+		if set, ok := op.(tree.SetDetails); ok {
+			return set.Details
+		}
+	}
+	return tree.Details{}
+}
+
 // occupiedBy returns the devices and the machines on which a claim's job has been seen.
-func (q *Queue) occupiedBy(s *tree.State, claim tree.ConsumerClaim) (devices, machines map[tree.UUID]bool) {
+func (q *Queue) occupiedBy(s *tree.State, claim tree.ConsumerClaim, details tree.Details) (devices, machines map[tree.UUID]bool) {
 	devices, machines = map[tree.UUID]bool{}, map[tree.UUID]bool{}
 	for host, uses := range s.Unclaimed() {
 		for _, use := range uses {
-			if !use.Job || use.Consumer != claim.Consumer {
+			// After a restore, the state may have no record from which the report could get its consumer.
+			sameProcess := use.PID != 0 && use.PID == details.PID
+			sameLogin := use.Consumer.IsZero() && use.User != "" && use.User == details.Login // a container has other PIDs
+			isClaimant := use.Consumer == claim.Consumer || sameProcess || sameLogin
+			if !use.Job || !isClaimant {
 				continue
 			}
 			machines[scheduler.MachineOf(host)] = true

@@ -11,11 +11,17 @@ import (
 // admits reports whether the queue lets a user make a leased claim for a consumer on some GPUs.
 func (r *rig) admits(consumer tree.UUID, gpus ...tree.UUID) bool {
 	r.t.Helper()
+	return r.admitsProcess(consumer, tree.Details{}, gpus...)
+}
+
+// admitsProcess is like admits for a claim with details.
+func (r *rig) admitsProcess(consumer tree.UUID, details tree.Details, gpus ...tree.UUID) bool {
+	r.t.Helper()
 	claim := tree.ConsumerClaim{Consumer: consumer, Project: "lab", User: "cyd"}
 	for _, id := range gpus {
 		claim.Allocations = append(claim.Allocations, tree.AllocationOf{Provider: tree.ByUUID(id), Class: "PGPU", Amount: 1})
 	}
-	txn := tree.Txn{Ops: []tree.Op{tree.Claim{Consumers: []tree.ConsumerClaim{claim}}, tree.SetHold{Consumer: consumer, Lease: 30}}}
+	txn := tree.Txn{Ops: []tree.Op{tree.Claim{Consumers: []tree.ConsumerClaim{claim}}, tree.SetHold{Consumer: consumer, Lease: 30}, tree.SetDetails{Consumer: consumer, Details: details}}}
 	rejected, err := r.queue.Admit(r.t.Context(), txn, false)
 	if err != nil {
 		r.t.Fatal(err)
@@ -53,6 +59,29 @@ func TestJobThatAWaiterHasMetGetsItsClaimBack(t *testing.T) {
 		}
 		if ann.admits(tree.UUID{7}, device, gpuUUID(3)) {
 			t.Error("it may take another reserved GPU too")
+		}
+	})
+}
+
+// A backup that is older than the job has no record by which the agent's report could name its consumer.
+func TestJobThatTheBackupLacksGetsItsClaimBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		holder, ann, _ := line(t, 4, 4)
+		holder.release()
+		ann.apply(tree.SetUnclaimed{Host: tree.ByName("host"), Uses: []tree.UnclaimedUse{{Job: true, PID: 1, User: "cyd", Providers: []tree.UUID{gpuUUID(0)}}}})
+		for _, test := range []struct {
+			details tree.Details
+			gpu     tree.UUID
+			want    bool
+		}{
+			{tree.Details{PID: 1}, gpuUUID(0), true},
+			{tree.Details{PID: 2, Login: "cyd"}, gpuUUID(0), true},
+			{tree.Details{PID: 2, Login: "dan"}, gpuUUID(0), false},
+			{tree.Details{PID: 1, Login: "cyd"}, gpuUUID(1), false},
+		} {
+			if got := ann.admitsProcess(tree.UUID{7}, test.details, test.gpu); got != test.want {
+				t.Errorf("%+v on %v: got admitted: %t, want %t", test.details, test.gpu, got, test.want)
+			}
 		}
 	})
 }
