@@ -3,6 +3,7 @@ package datadir
 import (
 	"errors"
 	"fmt"
+	"github.com/treenode/treenode/internal/fault"
 	"io/fs"
 	"path/filepath"
 	"time"
@@ -45,6 +46,9 @@ func (e *DamageError) Unwrap() error { return e.Err }
 
 // DamageIn returns the corruption that err reports, or nil if it reports none.
 func DamageIn(err error) *DamageError {
+	if fault.IsOutOfFiles(err) {
+		return nil
+	}
 	var damageErr *DamageError
 	if errors.As(err, &damageErr) {
 		return damageErr

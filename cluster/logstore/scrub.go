@@ -7,6 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"github.com/treenode/treenode/internal/fault"
 )
 
 // scrubPause is how long Scrub sleeps between batches of entries.
@@ -18,7 +20,8 @@ const scrubPause = 10 * time.Millisecond
 // add and remove entries meanwhile.
 //
 // Scrub returns the first *CorruptError (after calling Options.OnFailure), the
-// error from visit, ctx.Err(), ErrClosed, or nil at the end of the log.
+// error from visit, ctx.Err(), ErrClosed, or nil at the end of the log. A lack of
+// file descriptors is returned too, but is not passed to Options.OnFailure.
 func (s *Store) Scrub(ctx context.Context, visit func(index uint64) error) error {
 	// Check the structure first, without the library, which crashes on some
 	// corruption.
@@ -95,6 +98,8 @@ func (s *Store) scrubStructure(ctx context.Context) error {
 			return nil
 		case s.closed.Load():
 			return ErrClosed
+		case fault.IsOutOfFiles(err):
+			return err
 		case try < structureCheckAttempts:
 		case errors.As(err, &corrupt):
 			return s.watch.reportCorrupt(corrupt)

@@ -2,10 +2,14 @@ package replica
 
 import (
 	"context"
+	"github.com/treenode/treenode/internal/fault"
 	"time"
 
 	"github.com/treenode/treenode/cluster/event"
 )
+
+// scrubRetryInterval is the pause after a scrub that could not open a file.
+const scrubRetryInterval = time.Minute
 
 // scrub periodically reads node.json, the whole log and the snapshots, so that
 // corruption is found while the other copies are still good.
@@ -24,16 +28,22 @@ func (r *Replica) scrub() {
 		if err == nil {
 			err = r.snapshots.Scrub(ctx)
 		}
-		if ctx.Err() == nil {
+		pause := r.config.Timing.Scrub
+		switch {
+		case ctx.Err() != nil:
+		case fault.IsOutOfFiles(err):
+			pause = min(pause, scrubRetryInterval)
+			r.log.Warn("the check of the node's files is postponed, because no file descriptor is free", "retry_in", pause)
+		default:
 			r.observe(event.Event{Kind: event.Scrub, Took: time.Since(start), Err: err})
-		}
-		if err != nil && ctx.Err() == nil {
-			r.Stop(err)
-			return
+			if err != nil {
+				r.Stop(err)
+				return
+			}
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(r.config.Timing.Scrub):
+		case <-time.After(pause):
 		}
 	}
 }

@@ -93,8 +93,8 @@ func (s *Store) Scrub(ctx context.Context) error {
 		if err == nil {
 			err = s.checkState(ctx, id)
 		}
-		var d *datadir.DamageError
-		if !errors.As(err, &d) {
+		d := datadir.DamageIn(err)
+		if d == nil {
 			if err != nil {
 				return err
 			}

@@ -201,8 +201,7 @@ func (s *Store) reportUnlessOutdated(id string, err error) error {
 	if s.outdated(id) {
 		return fmt.Errorf("snapshot %s was removed because newer ones exist", id)
 	}
-	var d *datadir.DamageError
-	if errors.As(err, &d) {
+	if d := datadir.DamageIn(err); d != nil {
 		return s.report(d)
 	}
 	return err

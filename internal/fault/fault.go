@@ -100,6 +100,11 @@ func Marked(err error) Code {
 	return ""
 }
 
+// IsOutOfFiles reports whether err means that no file descriptor was free. That says nothing about the file.
+func IsOutOfFiles(err error) bool {
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+}
+
 // OfConnection classifies the error of a call to a peer.
 func OfConnection(err error) Code {
 	if code := Marked(err); code != "" {
