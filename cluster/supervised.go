@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"github.com/treenode/treenode/internal/fault"
 	"time"
 
 	"github.com/treenode/treenode/cluster/errs"
@@ -31,9 +32,9 @@ func (s *Supervised) serving() (*Node, error) {
 	case t == nil:
 		return nil, errs.New(errs.NotReady, nil, "the node is starting")
 	case t.State == "":
-		return nil, errs.New(errs.NotReady, t.err, "the node is down")
+		return nil, errs.New(errs.NotReady, fault.Mark(t.code, t.err), "the node is down")
 	}
-	return nil, errs.New(errs.NotReady, t.err, "the node is down (%s)", t.State)
+	return nil, errs.New(errs.NotReady, fault.Mark(t.code, t.err), "the node is down (%s)", t.State)
 }
 
 // delegate runs call on the active node, or returns an error if it is down.

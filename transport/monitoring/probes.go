@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"github.com/treenode/treenode/internal/fault"
 	"net/http"
 	"time"
 
@@ -38,7 +39,7 @@ func ReadyWithCode(check func(context.Context) error, note func() (warning, code
 		ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
 		defer cancel()
 		if err := check(ctx); err != nil {
-			unavailable := wire.Ready{Status: "unavailable", Reason: err.Error()}
+			unavailable := wire.Ready{Status: "unavailable", Reason: err.Error(), TroubleCode: string(fault.Marked(err))}
 			if cause := new(cluster.Error); errors.As(err, &cause) {
 				unavailable.Code = wire.Code(cause.Code)
 			}

@@ -201,6 +201,6 @@ type Ready struct {
 	Reason string `json:"reason,omitempty"` // why the node is not ready, or a warning if it is
 	// Code classifies why the node is not ready, such as CodeNoLeader. Older nodes send none.
 	Code Code `json:"code,omitempty"`
-	// TroubleCode classifies a warning, as in Cluster.
+	// TroubleCode classifies a warning, or the fault of a node that is down, as in Cluster.
 	TroubleCode string `json:"trouble_code,omitempty"`
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"github.com/treenode/treenode/internal/fault"
+	"github.com/treenode/treenode/transport/diagnosis"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -90,10 +92,11 @@ func (a *storedTokens) Authenticate(r *http.Request) (auth.Identity, error) {
 	state, err := a.read(ctx, cluster.Linearizable)
 	awaitsFounders := err == nil && a.hasFoundingUsers && !state.HasAdministrator()
 	if err != nil || awaitsFounders {
-		return auth.Identity{}, &auth.Error{
-			Status: http.StatusServiceUnavailable, Message: "the token cannot be verified until the cluster has a leader and this node has caught up",
-			RetryAfter: time.Second, Err: err,
+		message := "the token cannot be verified until the cluster has a leader and this node has caught up"
+		if code := fault.Marked(err); code != "" { // /readyz tells anybody as much
+			message = fmt.Sprintf("the token cannot be verified: %v. Remedy: %s", err, diagnosis.Remedy(string(code), ""))
 		}
+		return auth.Identity{}, &auth.Error{Status: http.StatusServiceUnavailable, Message: message, RetryAfter: time.Second, Err: err}
 	}
 	if id, ok := identify(state, hash, r); ok {
 		return id, nil

@@ -119,6 +119,9 @@ func (in *Installation) checkPrevious() (err error) {
 	return nil
 }
 
+// ArchivesWarning must follow any advice to run "treenode leave --delete-data".
+const ArchivesWarning = "--delete-data also deletes the node's automatic backups, which may be the last archives. Copy them away first."
+
 func (in *Installation) howToLeave() string {
 	leave := "sudo treenode leave"
 	switch {
@@ -128,7 +131,7 @@ func (in *Installation) howToLeave() string {
 		return fmt.Sprintf("To leave that cluster, run \"systemctl disable --now %s %s\", and move %s, %s and %s away.",
 			nodeService.name, agentService.name, in.Data, in.NodeConfig, in.AgentConfig)
 	case in.Invitation.Node != nil && exists(filepath.Join(in.Data, datadir.IdentityFile)):
-		return "To leave the cluster and delete the node's data, run: " + leave + " --delete-data"
+		return "To leave the cluster and delete the node's data, run: " + leave + " --delete-data\n" + ArchivesWarning
 	}
 	return "To leave the cluster, run: " + leave
 }
@@ -219,11 +222,15 @@ func (in *Installation) checkCluster(ctx context.Context) error {
 		return fmt.Errorf("the cluster rejects the invitation's token, which was revoked or replaced: invite %s again", inv.Name)
 	case err != nil && inv.Node != nil && !in.cluster.exists():
 		return fmt.Errorf("the cluster at %s can't be used from this machine: %w\nIf all nodes are lost, %s", strings.Join(endpoints, ","), err, restoreAdvice(inv.Name))
+	case inv.Node != nil && isUnavailable(err):
+		return fmt.Errorf("the cluster at %s can't be used from this machine: %w\n%s", strings.Join(endpoints, ","), err, recoverAdvice)
 	case err != nil:
 		return fmt.Errorf("the cluster at %s can't be used from this machine: %w", strings.Join(endpoints, ","), err)
 	}
 	return in.checkHardware(ctx, endpoints)
 }
+
+const recoverAdvice = "If most nodes have lost their data, waiting does not help: see \"treenode recover\" in docs/operating/backup.md"
 
 func restoreAdvice(name string) string {
 	return fmt.Sprintf("restore a backup from the administrator's computer:\n  treenode invite %s --restore ARCHIVE | ssh %[1]s sudo treenode join", name)

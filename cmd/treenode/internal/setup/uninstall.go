@@ -121,7 +121,7 @@ func (d *departure) uninstall(ctx context.Context) error {
 			return err
 		}
 	} else if exists(in.keptCA()) {
-		in.Report("Kept the data in %s and the audit log in %s. To delete them, run \"treenode leave\" again with --delete-data.", in.Data, in.Audit)
+		in.Report("Kept the data in %s and the audit log in %s. To delete them, run \"treenode leave\" again with --delete-data.\n%s", in.Data, in.Audit, ArchivesWarning)
 	}
 	if err := os.Remove(in.invitation()); err != nil {
 		return err

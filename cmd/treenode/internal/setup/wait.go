@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"github.com/treenode/treenode/transport/diagnosis"
 	"io"
 	"net"
 	"net/http"
@@ -102,7 +103,8 @@ func (in *Installation) portAdvice(ctx context.Context) string {
 		})
 	}
 	wg.Wait()
-	return strings.Join(closed, "") + fmt.Sprintf("\nThis machine's firewall must let the other nodes reach TCP port %d.", in.Invitation.Self().Port+1)
+	return strings.Join(closed, "") + fmt.Sprintf("\nThis machine's firewall must let the other nodes reach TCP port %d.", in.Invitation.Self().Port+1) +
+		"\nIf the other nodes' certificates have expired, invite those nodes too.\n" + recoverAdvice
 }
 
 func (in *Installation) journal(ctx context.Context, s service) string {
@@ -156,6 +158,9 @@ func probe(ctx context.Context, web *http.Client, n Node) error {
 		ready.Reason = resp.Status
 	}
 	if resp.StatusCode != http.StatusOK {
+		if ready.TroubleCode != "" {
+			ready.Reason += "\nRemedy: " + diagnosis.Remedy(ready.TroubleCode, ready.Reason)
+		}
 		return fmt.Errorf("%w: %s", errNotReady, ready.Reason)
 	}
 	return nil

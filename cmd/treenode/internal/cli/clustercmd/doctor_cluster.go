@@ -94,6 +94,7 @@ func checkGPUs(ctx context.Context, s *session.Session, f *findings) {
 
 // reportNoMembers explains why no node has listed the members. err is the error of that request.
 func reportNoMembers(ctx context.Context, s *session.Session, all []endpointStatus, err error, f *findings) {
+	const noneReady, seeNodes = "no responding node is ready", "see the findings for each node"
 	found, fix := diagnoseConnection(err, s.Addresses...)
 	for _, e := range all {
 		if found == "" { // the last request may have timed out before it met the cause
@@ -101,7 +102,7 @@ func reportNoMembers(ctx context.Context, s *session.Session, all []endpointStat
 		}
 		if e.err == nil && e.status.State == "down" {
 			reportDown(e.status, f)
-			found, fix = "no responding node is ready", "see the findings for each node"
+			found, fix = noneReady, seeNodes
 		}
 	}
 	probe := s.Probe(ctx)
@@ -113,10 +114,15 @@ func reportNoMembers(ctx context.Context, s *session.Session, all []endpointStat
 		found = probe.Cause() + "; a node is running at " + strings.Join(running, ", ") + ", but did not report its status: " + err.Error()
 		fix = "bring back the nodes that do not answer, and see the log of the others (journalctl -u treenode). " +
 			"Without a leader, a node accepts only the tokens that it has stored: try an administrator's"
+		faults := s.Faults(probe)
+		*f = append(*f, faults...)
+		if len(faults) == len(running) {
+			found, fix = noneReady, seeNodes
+		}
 	}
 	fix = cmp.Or(s.CredentialHint(probe), fix)
 	f.Bad(verdictFail, "cluster", "", cmp.Or(found, "no node answers: "+err.Error()),
-		cmp.Or(fix, "check that the nodes are running (systemctl status treenode), that --endpoint is right, and that no firewall "+
+		cmp.Or(fix, "check that the nodes are running (systemctl status treenode, which also shows why one has exited), that --endpoint is right, and that no firewall "+
 			"blocks them"))
 }
 

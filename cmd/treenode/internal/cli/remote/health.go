@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"github.com/treenode/treenode/transport/diagnosis"
 	"io"
 	"net/http"
 
@@ -19,7 +20,10 @@ const (
 
 // CheckReady returns nil if the node reports that it is ready.
 func CheckReady(ctx context.Context, c *http.Client, url string) error {
-	_, err := checkReady(ctx, c, url)
+	ready, err := checkReady(ctx, c, url)
+	if err != nil && ready.TroubleCode != "" {
+		return fmt.Errorf("%w\nRemedy: %s", err, diagnosis.Remedy(ready.TroubleCode, ready.Reason))
+	}
 	return err
 }
 

@@ -6,6 +6,8 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/transport/diagnosis"
 	"net"
 	"net/http"
 	"net/url"
@@ -121,6 +123,22 @@ func (c *Conn) CheckTrust(ctx context.Context) error {
 	return cmdutil.Usagef("%s. %s Or pass the cluster's CA with --cacert.", l.Cause(), loginAdvice())
 }
 
+// Faults returns a finding, with its remedy, for each node that names a fault as the reason why it is not ready.
+// That needs no token, which a node without its data could not verify.
+func (c *Conn) Faults(l ProbeResult) (all diagnosis.Findings) {
+	for _, n := range l {
+		isFault := n.ready.TroubleCode != "" || fault.Parse("", n.ready.Reason) != fault.Other
+		if n.err == nil || n.ready.Reason == "" || !isFault {
+			continue
+		}
+		// The response does not have the node's name.
+		m := wire.Member{ID: "NAME", API: n.endpoint, Trouble: treeview.Printable(n.ready.Reason), TroubleCode: n.ready.TroubleCode, Invited: c.TrustsInitAuthority()}
+		diagnosis.TroubleOf(m, &all)
+		all[len(all)-1].About = n.endpoint
+	}
+	return all
+}
+
 // hint returns advice for a probe that found no ready node, or "".
 func (c *Conn) hint(l ProbeResult) string {
 	if hint := c.CredentialHint(l); hint != "" {
@@ -128,6 +146,9 @@ func (c *Conn) hint(l ProbeResult) string {
 			hint += "\nTo start a local cluster: treenode dev"
 		}
 		return hint
+	}
+	if faults := c.Faults(l); len(faults) > 0 {
+		return "Remedy for " + faults[0].About + ": " + faults[0].Fix + "."
 	}
 	var hosts, ports []string
 	for _, n := range l {
@@ -168,6 +189,9 @@ func (c *Conn) machineHasAgent() bool {
 func (c *Conn) Outage(ctx context.Context) string {
 	l := c.Probe(ctx)
 	if cause := l.Cause(); cause != "" {
+		if faults := c.Faults(l); len(faults) > 0 {
+			cause += ": " + faults[0].Found
+		}
 		return strings.TrimSuffix(cause+". "+strings.ReplaceAll(c.hint(l), "\n", " "), ". ")
 	}
 	if l.all(func(n nodeProbe) bool { return n.err != nil || fault.IsDiskFull(n.ready.TroubleCode, n.ready.Reason) }) {

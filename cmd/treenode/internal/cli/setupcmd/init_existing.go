@@ -124,11 +124,11 @@ func (o *initOptions) howToAdd(cmd *cobra.Command, c *setup.Cluster, stage setup
 		return "To change that node's address:" + invite
 	case stage == setup.StageUnknown, holder >= 0 && len(c.Nodes) == 1:
 		return fmt.Sprintf("If the cluster holds nothing that you need, start again: run \"sudo treenode leave --delete-data --force\" on each machine that has joined, "+
-			"move %s away, and repeat this command with --ca-dir %s. Otherwise, see \"Add, renew and remove machines\" in docs/operating/install.md", o.caDir, render.ShellQuote(o.caDir))
+			"move %s away, and repeat this command with --ca-dir %s. Otherwise, see \"Add, renew and remove machines\" in docs/operating/install.md.\n%s", o.caDir, render.ShellQuote(o.caDir), setup.ArchivesWarning)
 	case !c.Answered():
 		return "No node responds. Start the cluster, and repeat this command to learn how to add the node"
 	case holder >= 0:
-		return fmt.Sprintf("That is the address of %s. To rename the machine, run \"sudo treenode leave --delete-data\" on it, then the commands that it prints, and then:%s", c.Nodes[holder].Name, invite)
+		return fmt.Sprintf("That is the address of %s. To rename the machine, run \"sudo treenode leave --delete-data\" on it, then the commands that it prints, and then:%s\n%s", c.Nodes[holder].Name, invite, setup.ArchivesWarning)
 	}
 	return "To add that node:" + invite
 }
