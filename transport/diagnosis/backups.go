@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/treenode/treenode/transport/wire"
@@ -23,6 +24,9 @@ func Backups(node string, b *wire.Backups, f *Findings) {
 		found = fmt.Sprintf("the newest archive is %s old; %s in %s", formatAge(age), pluralize(b.Archives, "archive"), b.Dir)
 	}
 	switch {
+	case isMistakenDir(b.Dir):
+		f.Bad(wire.FindingWarn, "backup", node, fmt.Sprintf("backup_dir is %q, which the node takes for a directory below its working directory", b.Dir),
+			"set backup_dir to an absolute path on the node's machine, or remove the option to turn backups off; then restart the node"+manual)
 	case b.ErrorCode == wire.BackupNoSpace:
 		f.Bad(wire.FindingWarn, "backup", node, found+"; the last backup was skipped: "+b.Error,
 			"free some space, move old archives away, or set backup_dir to another disk: the node tries again every five minutes"+manual)
@@ -35,6 +39,12 @@ func Backups(node string, b *wire.Backups, f *Findings) {
 	default:
 		f.OK("backup", node, "%s", found)
 	}
+}
+
+// isMistakenDir reports whether a value such as "off", "~/x" or "s3://x" is unlikely to be meant as a relative path.
+func isMistakenDir(dir string) bool {
+	first, _, _ := strings.Cut(dir, "/")
+	return first != "" && first != "." && first != ".."
 }
 
 func formatAge(age time.Duration) string {

@@ -125,7 +125,7 @@ func (r *Runner) addCard(ctx context.Context, report *Report, index string) erro
 		return fmt.Errorf("nvidia-smi -q -x -i %s: it reports the card %s again", index, card.Address)
 	}
 	card.Index = int(parseNumber(index, 0))
-	report.DriverVersion = strings.TrimSpace(log.DriverVersion)
+	report.DriverVersion = strings.TrimSpace(cmp.Or(log.KMDVersion, log.DriverVersion))
 	report.Cards = append(report.Cards, card)
 	return nil
 }

@@ -116,6 +116,7 @@ func (r Report) HasProcess(pid int) bool {
 type (
 	xmlLog struct {
 		DriverVersion string `xml:"driver_version"`
+		KMDVersion    string `xml:"kmd_version"` // driver 610 announces that only this will remain
 		Attached      string `xml:"attached_gpus"`
 	}
 	xmlCard struct {
@@ -175,7 +176,7 @@ func ParseReport(out string) (Report, error) {
 	if s.isAmbiguous(parseNumber(log.Attached, math.MaxInt32)) {
 		return report, errAmbiguous
 	}
-	report.DriverVersion = strings.TrimSpace(log.DriverVersion)
+	report.DriverVersion = strings.TrimSpace(cmp.Or(log.KMDVersion, log.DriverVersion))
 	omitted := slices.Compact(slices.Sorted(slices.Values(report.Lost)))
 	for i := range s.cards {
 		card, err := parseCard(s.card(i))

@@ -30,7 +30,7 @@ func (in *Installation) fitToCluster(ctx context.Context) (err error) {
 	isMember := id.ClusterID != "" && (id.PledgedTo == "" || id.Logged)
 	// Until the cluster is founded, "treenode init" may correct the founders.
 	stillFounding := old != nil && old.Founds() && inv.Founds() && !isMember
-	in.foundersChanged = stillFounding && !bytes.Equal(founding.Marshal(old.Node.Founding), founding.Marshal(inv.Node.Founding))
+	in.startFilesChanged = stillFounding && !bytes.Equal(founding.Marshal(old.Node.Founding), founding.Marshal(inv.Node.Founding))
 	known := inv.Nodes
 	if old != nil && !stillFounding {
 		for _, n := range old.Nodes {
@@ -66,6 +66,7 @@ func (in *Installation) fitToCluster(ctx context.Context) (err error) {
 	}
 	switch {
 	case inv.Node.JoinToken != "":
+		in.startFilesChanged = old != nil && old.Node != nil && old.Node.JoinToken != inv.Node.JoinToken
 		return in.checkRemoved(ctx, id)
 	case isMember && old != nil && old.Node != nil && slices.Equal(old.Nodes, inv.Nodes):
 		// A member ignores the options with which it became one, but removing them would restart it.
@@ -106,7 +107,7 @@ func (in *Installation) keepAgentToken(ctx context.Context) error {
 	if !inv.Unconfirmed {
 		return nil
 	}
-	if inv.Founds() && (!in.hasData() || in.foundersChanged) { // a new cluster knows only the founding tokens
+	if inv.Founds() && (!in.hasData() || in.startFilesChanged) { // a new cluster knows only the founding tokens
 		return nil
 	}
 	if inv.FormerAgentToken != "" && in.cluster.exists() {

@@ -35,8 +35,8 @@ type Installation struct {
 	cluster  discovery   // what Check has found at the nodes
 	// removedData is the instance ID of data from before the node was removed, or "".
 	removedData string
-	// foundersChanged is set if a waiting node must restart, because it reads its founding file only once.
-	foundersChanged bool
+	// startFilesChanged is set if a waiting node must restart: it reads its founding file and its join token only once.
+	startFilesChanged bool
 	// The files to write. The last one in each list is the service's configuration file.
 	nodeFiles, agentFiles []file
 }
@@ -91,7 +91,7 @@ func (in *Installation) Install(ctx context.Context) (err error) {
 	if err := in.makeNodeDirs(&changes); err != nil {
 		return err
 	}
-	restart := in.foundersChanged
+	restart := in.startFilesChanged
 	for _, files := range [][]file{in.nodeFiles, in.agentFiles} {
 		changed, err := writeFiles(&changes, files, noGroup)
 		if err != nil {

@@ -70,7 +70,7 @@ func (in *Installation) installServices(ctx context.Context, changes *undoLog) (
 			}
 			d.addedKeys = addsKeys
 		}
-		if err := d.start(ctx, s, changed || in.foundersChanged); err != nil {
+		if err := d.start(ctx, s, changed || in.startFilesChanged); err != nil {
 			return err
 		}
 	}

@@ -33,7 +33,8 @@ func NewDoctor() *cobra.Command {
 		Long: "Check the cluster and each node for common problems: nodes that are\n" +
 			"unreachable, lag or have diverged, a majority that one more failure would end,\n" +
 			"wrong clocks, mixed versions, certificates that expire soon, names that differ\n" +
-			"only in case or spaces, the age of automatic backups, and each node's failures\n" +
+			"only in case or spaces, missing or old automatic backups, a node that lacks\n" +
+			"the others' encryption, broken GPUs, and each node's failures\n" +
 			"in the last day. It also works without a majority. With --data-dir, also check\n" +
 			"a node's directory on this machine: disk latency, free space, file modes, and\n" +
 			"failures that the node recorded there. The command changes nothing, except that\n" +

@@ -59,18 +59,21 @@ func checkCluster(ctx context.Context, s *session.Session, f *findings) {
 		return
 	}
 	var reached []memberDigest
+	var statuses []wire.Cluster
 	for _, m := range c.Members {
 		if !checkPeerPort(ctx, s, m, f) {
 			diagnosis.Member(m, c.Commit, f)
 		}
 		diagnosis.Certificates(m, time.Now(), f)
-		if m.API != "" && checkNode(ctx, s, m, f) {
+		if m.API == "" {
+			continue
+		}
+		if status, ok := checkNode(ctx, s, m, f); ok {
 			reached = append(reached, memberDigest{ID: m.ID, API: m.API})
+			statuses = append(statuses, status)
 		}
 	}
-	if len(reached) > 0 && !slices.ContainsFunc(*f, func(one wire.Finding) bool { return one.Check == "backup" }) {
-		f.OK("backup", "", "not checked, because automatic backups are off; the option backup_dir turns them on")
-	}
+	checkProtection(statuses, c.Invited || invited, f)
 	if c.LeaderID == "" {
 		return // the remaining checks read the latest state, and would only time out
 	}
@@ -143,9 +146,9 @@ func checkPeerPort(ctx context.Context, s *session.Session, m wire.Member, f *fi
 	return true
 }
 
-// checkNode queries a member directly and reports whether it responds. A member that its peers
-// cannot reach may still be able to report why.
-func checkNode(ctx context.Context, s *session.Session, m wire.Member, f *findings) bool {
+// checkNode queries a member directly and returns its status if it responds. A member that its
+// peers cannot reach may still be able to report why.
+func checkNode(ctx context.Context, s *session.Session, m wire.Member, f *findings) (wire.Cluster, bool) {
 	reqCtx, cancel := withCheckTimeout(client.WithEndpoint(ctx, m.API), s, doctorTimeout)
 	defer cancel()
 	status, err := s.Cluster(reqCtx)
@@ -154,7 +157,7 @@ func checkNode(ctx context.Context, s *session.Session, m wire.Member, f *findin
 			status.Invited = m.Invited
 			reportDown(status, f)
 		}
-		return false
+		return status, false
 	}
 	found, fix := diagnoseConnection(err, m.API)
 	switch {
@@ -174,7 +177,7 @@ func checkNode(ctx context.Context, s *session.Session, m wire.Member, f *findin
 	if len(m.Certificates) == 0 {
 		checkCertificates(reqCtx, s, m, f)
 	}
-	return err == nil
+	return status, err == nil
 }
 
 // isEndpoint reports whether api is one of the command's endpoints, which have been queried

@@ -3,6 +3,7 @@ package render
 import (
 	"cmp"
 	"fmt"
+	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi"
 	"slices"
 	"strings"
 
@@ -39,6 +40,9 @@ func GPUFaults(hosts []wire.HostStatus) []gpu.Fault {
 			list = append(list[:maxFaultyHosts], "and "+Count(int64(more), "more host"))
 		}
 		faults[i].Problem = strings.Join(list, ", ") + ": " + fault.Problem
+		if fault.Problem == nvsmi.LostGPU {
+			faults[i].Remedy += "; until then, its other cards may fail too, so drain it"
+		}
 	}
 	return faults
 }

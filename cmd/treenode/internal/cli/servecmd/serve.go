@@ -143,6 +143,7 @@ func NewServe() *cobra.Command {
 			if err := t.apply(&c); err != nil {
 				return err
 			}
+			warnOfBackupDir(c)
 			if checkOnly {
 				return checkServer(cmd, c)
 			}
