@@ -55,9 +55,9 @@ func setupMutations() []mutation {
 			name: "setup-old-copy-revives-token",
 			bug:  "a copy of the CA directory from before the founding founds a cluster with the tokens of init, however old",
 			edits: []edit{{
-				file: dir + "/founding_tokens.go",
-				old:  "if !interrupted && !c.foundingExpired(now) {",
-				new:  "if !interrupted {",
+				file: dir + "/invite.go",
+				old:  "len(c.Founding) > 0 && !c.FoundingExpired(),",
+				new:  "len(c.Founding) > 0,",
 			}},
 			whyNoFaults: notCovered,
 			test:        target{"./" + dir, "TestLateFoundingGetsNewTokens"},

@@ -13,7 +13,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// AdminLogin returns the first administrator's login. It is valid only after NewCluster.
+// AdminLogin returns the first administrator's login. It has a token only after NewCluster or RenewFounding.
 func (c *Cluster) AdminLogin() login.Login {
 	return login.Login{Endpoints: Endpoints(c.Nodes), CA: c.CA(), User: c.Admin, Token: c.adminToken}
 }

@@ -15,7 +15,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/internal/founding"
 	"github.com/treenode/treenode/transport/auth"
@@ -109,13 +108,6 @@ func (in *Installation) keepAgentToken(ctx context.Context) error {
 	}
 	if inv.Founds() && (!in.hasData() || in.startFilesChanged) { // a new cluster knows only the founding tokens
 		return nil
-	}
-	if inv.FormerAgentToken != "" && in.cluster.exists() {
-		ctx, cancel := context.WithTimeout(ctx, optionalCallTimeout)
-		defer cancel()
-		if checkLogin(ctx, login.Login{Endpoints: in.cluster.endpoints, CA: inv.CA, Token: inv.FormerAgentToken}) == nil {
-			inv.AgentToken = inv.FormerAgentToken
-		}
 	}
 	text, err := readIfExists(in.agentFile("token"))
 	if err != nil {

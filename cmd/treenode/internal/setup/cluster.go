@@ -79,7 +79,7 @@ type Machine struct {
 	// and can be written while the cluster is down.
 	AgentToken string `json:"agent_token"`
 	// PendingToken is an agent's token that the cluster may not have: its request had an unknown outcome,
-	// or it is a renewed founding token. The next invitation uses it if the cluster accepts it.
+	// or an earlier version has made it for a late founding. The next invitation uses it if the cluster accepts it.
 	PendingToken string `json:"pending_token,omitempty"`
 	// Invited is the time of the latest invitation, or zero.
 	Invited time.Time `json:"invited,omitzero"`

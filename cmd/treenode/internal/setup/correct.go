@@ -38,8 +38,8 @@ func (c *Cluster) Survey(ctx context.Context, r InviteRequest) (Stage, error) {
 	return StageUnfounded, nil
 }
 
-// Correct gives a cluster of StageUnfounded other nodes and another name for its administrator, and saves
-// it. The CAs and the tokens stay, so a machine that is already waiting needs only a new invitation. It
+// Correct gives a cluster that has not been founded other nodes and another name for its administrator, and
+// saves it. The CAs and the tokens stay, so a machine that is already waiting needs only a new invitation. It
 // returns the machines that were invited and are no longer nodes. Their peer certificates are revoked.
 func (c *Cluster) Correct(admin string, nodes []Node) (dropped []string, err error) {
 	if err := checkNodes(nodes); err != nil {
@@ -60,18 +60,19 @@ func (c *Cluster) Correct(admin string, nodes []Node) (dropped []string, err err
 	first := c.Founding[0]
 	first.Name = admin
 	c.setFounders(first, nodes)
+	kept, err := c.readAdminLogin()
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
 	if err := c.Save(); err != nil {
 		return nil, err
 	}
-	kept, err := c.readAdminLogin()
-	if errors.Is(err, fs.ErrNotExist) {
+	next := c.AdminLogin()
+	next.Token = cmp.Or(next.Token, kept.Token)
+	if next.Token == "" { // a second administrator's copy has no login
 		return dropped, nil
 	}
-	if err != nil {
-		return nil, err
-	}
-	kept.User, kept.Endpoints = admin, Endpoints(nodes)
-	return dropped, c.writeAdminLogin(kept)
+	return dropped, c.writeAdminLogin(next)
 }
 
 // setFounders records the administrator and the nodes that the cluster starts with. A node that has no

@@ -29,7 +29,7 @@ func (c *Cluster) hasRun(tokens ...string) bool {
 		}
 	}
 	for _, token := range tokens {
-		if token != "" && !c.isFoundingToken(token) && !containsToken(c.formerLogins(), token) { // only a running cluster issues other tokens
+		if token != "" && !c.isFoundingToken(token) { // only a running cluster issues other tokens
 			return true
 		}
 	}
@@ -58,7 +58,7 @@ func NoticeFounded(ca string) {
 	}
 }
 
-// MarkFounded records that the cluster of an API CA has run. Call it after a change of the cluster's users.
+// MarkFounded records that the cluster of an API CA has run. Call it after a login, or a change of the cluster's users.
 // It does nothing for a CA that "treenode init" has not made.
 func MarkFounded(ca string) error {
 	dir, err := DefaultDir()
@@ -84,6 +84,12 @@ func MarkFounded(ca string) error {
 	if len(c.Founding) == 0 || !c.hasRun() {
 		return nil
 	}
+	return c.MarkFounded()
+}
+
+// MarkFounded records in the directory, and for its copies on this computer, that the cluster has run.
+func (c *Cluster) MarkFounded() error {
+	NoticeFounded(c.CA())
 	c.Founding = nil
 	return c.Save()
 }

@@ -1,66 +1,17 @@
 package setup
 
 import (
-	"crypto/tls"
-	"fmt"
-	"net"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/internal/founding"
-	"github.com/treenode/treenode/internal/usertoken"
-	"github.com/treenode/treenode/transport/auth"
-	"github.com/treenode/treenode/transport/wire"
 )
 
 const oneDay = 24 * time.Hour
-
-// inviteLate invites a node with founding tokens that have expired.
-func inviteLate(t *testing.T, c *Cluster, name string, own login.Login) *Invitation {
-	t.Helper()
-	c.FoundingRenewed = time.Now().Add(-365 * oneDay)
-	inv, err := c.Invite(t.Context(), InviteRequest{Name: name, Connect: clusterDown, Login: own})
-	if err != nil || !inv.Founds() {
-		t.Fatalf("got the error %v or an invitation that founds nothing, want one that founds", err)
-	}
-	return inv
-}
-
-// serveNode makes n respond as a member of a cluster that accepts one token.
-func serveNode(t *testing.T, c *Cluster, n Node, token string) {
-	secrets, err := c.nodeSecrets(n)
-	if err != nil {
-		t.Fatal(err)
-	}
-	pair, err := tls.X509KeyPair([]byte(secrets.APICert), []byte(secrets.APIKey))
-	if err != nil {
-		t.Fatal(err)
-	}
-	l, err := net.Listen("tcp", n.API())
-	if err != nil {
-		t.Fatal(err)
-	}
-	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set(wire.HeaderCluster, "this")
-		w.Header().Set("Content-Type", "application/json")
-		if auth.Token(r) != token {
-			w.WriteHeader(http.StatusUnauthorized)
-			fmt.Fprintf(w, `{"error":{"kind":%q,"code":%q,"message":"no"}}`, wire.Rejected, wire.CodeUnauthenticated)
-			return
-		}
-		fmt.Fprint(w, "{}")
-	})
-	server := &httptest.Server{Listener: l, Config: &http.Server{Handler: handler, ReadHeaderTimeout: time.Minute}, TLS: &tls.Config{Certificates: []tls.Certificate{pair}}}
-	server.StartTLS()
-	t.Cleanup(server.Close)
-}
 
 // A lab of an earlier version renews a certificate while its cluster is down.
 func TestRecordOfAnEarlierVersionKeepsItsTokens(t *testing.T) {
@@ -112,7 +63,15 @@ func TestLateFoundingGetsNewTokens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := inviteLate(t, c, "b", c.AdminLogin())
+	c.FoundingRenewed = time.Now().Add(-365 * oneDay)
+	if mustInvite(t, c, "b").Founds() {
+		t.Fatal("got a founding invitation with expired tokens, want one that founds nothing")
+	}
+	c.RenewFounding()
+	if _, err := c.Correct(c.Admin, c.Nodes); err != nil {
+		t.Fatal(err)
+	}
+	b := mustInvite(t, c, "b")
 	again, err := c.Invite(t.Context(), InviteRequest{Name: "a", Connect: clusterDown, Login: c.AdminLogin()})
 	if err == nil {
 		err = join(t, again, dir)
@@ -120,7 +79,7 @@ func TestLateFoundingGetsNewTokens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	admin, _ := c.RenewedLogin()
+	admin, _ := c.readAdminLogin()
 	installed, _ := os.ReadFile(in.agentFile("token"))
 	want := founding.Marshal([]founding.Credential{
 		founding.Admin("ops", admin.Token), founding.Agent("a", strings.TrimSpace(string(installed))), founding.Agent("b", b.AgentToken),
@@ -138,76 +97,13 @@ func TestLateFoundingGetsNewTokens(t *testing.T) {
 	}
 }
 
-// The record goes to a second administrator, and earlier versions drop its unknown fields.
-func TestLateFoundingKeepsItsTokenOnlyInTheAdminLogin(t *testing.T) {
-	for _, interrupted := range []bool{false, true} {
-		t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-		c := newSavedCluster(t, freeNode(t, "a"))
-		ofInit := c.AdminLogin()
-		inv := inviteLate(t, c, "a", ofInit)
-		if interrupted {
-			err := c.writeAdminLogin(ofInit)
-			if err == nil {
-				inv, err = c.Invite(t.Context(), InviteRequest{Name: "a", Connect: clusterDown, Login: ofInit})
-			}
-			if err != nil || !inv.Founds() {
-				t.Fatalf("got the error %v or an invitation that founds nothing, want one that founds", err)
-			}
+func TestInvitationDoesNotProlongExpiredTokens(t *testing.T) {
+	t.Parallel()
+	c := newTestCluster(t, Node{"a", "10.0.0.1", 8778}, Node{"b", "10.0.0.2", 8778})
+	c.FoundingRenewed = time.Now().Add(-2 * oneDay)
+	for _, name := range []string{"a", "b", "a"} {
+		if mustInvite(t, c, name).Founds() {
+			t.Errorf("%s: got a founding invitation, want one that founds nothing", name)
 		}
-		first, err := c.readAdminLogin()
-		if got, want := usertoken.Hash(first.Token), inv.Node.Founding[0].TokenHash; err != nil || got != want {
-			t.Errorf("interrupted: %v: got %v and the hash %s in %s, want %s", interrupted, err, got, AdminLoginFile, want)
-		}
-		if record := string(c.record()); strings.Contains(record, first.Token) || strings.Contains(record, ofInit.Token) {
-			t.Errorf("interrupted: %v: got an administrator's token in %s, want none", interrupted, clusterFile)
-		}
-	}
-}
-
-func TestLoginsGetTheTokenThatTheClusterHas(t *testing.T) {
-	for generation := range 3 {
-		t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-		a := freeNode(t, "a")
-		c := newSavedCluster(t, a)
-		own := c.AdminLogin()
-		tokens := []string{own.Token}
-		for range 2 {
-			inviteLate(t, c, "a", own)
-			own, _ = c.RenewedLogin()
-			tokens = append(tokens, own.Token)
-		}
-		if err := own.Save(); err != nil {
-			t.Fatal(err)
-		}
-		serveNode(t, c, a, tokens[generation])
-		if _, err := c.Survey(t.Context(), InviteRequest{Login: own, Connect: clusterDown, Warn: func(string) {}}); err != nil {
-			t.Fatal(err)
-		}
-		first, _ := c.readAdminLogin()
-		own, _ = login.Load()
-		got := []int{slices.Index(tokens, first.Token), slices.Index(tokens, own.Token)}
-		if want := []int{generation, generation}; !slices.Equal(got, want) {
-			t.Errorf("got the tokens number %v in the logins, want %v", got, want)
-		}
-		if former := c.formerLogins(); c.Founding != nil || former != nil {
-			t.Errorf("got %d founding credentials and %d former logins, want none", len(c.Founding), len(former))
-		}
-	}
-}
-
-func TestReinstalledNodeKeepsTheTokenOfAClusterThatInviteCannotReach(t *testing.T) {
-	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-	b := freeNode(t, "b")
-	c := newSavedCluster(t, Node{"a", "127.0.0.2", b.Port}, b)
-	want := c.Machines["a"].AgentToken
-	inviteLate(t, c, "a", login.Login{})
-	in := &Installation{Layout: layoutBelow(t.TempDir()), Invitation: inviteLate(t, c, "a", login.Login{}), Report: t.Logf}
-	serveNode(t, c, b, want)
-	err := in.fitToCluster(t.Context())
-	if err == nil {
-		err = in.keepAgentToken(t.Context())
-	}
-	if got := in.Invitation.AgentToken; err != nil || got != want {
-		t.Errorf("got %v and the token with the hash %s, want %s", err, usertoken.Hash(got), usertoken.Hash(want))
 	}
 }

@@ -46,8 +46,6 @@ type Invitation struct {
 	// CA is the API's CA certificate.
 	CA         string `json:"ca"`
 	AgentToken string `json:"agent_token"`
-	// FormerAgentToken is set if AgentToken is a renewed founding token. A cluster that exists already may have this one.
-	FormerAgentToken string `json:"former_agent_token,omitempty"`
 	// Unconfirmed is set if Nodes or AgentToken come only from the CA directory, which may be an old copy.
 	// A node's AgentToken may then be empty.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
@@ -219,9 +217,6 @@ func (inv *Invitation) check() error {
 	}
 	if onlyCertificates := inv.AgentToken == "" && inv.Unconfirmed && inv.Node != nil; !onlyCertificates && !auth.Plausible(inv.AgentToken) {
 		return errors.New("agent_token: the value is not a valid token")
-	}
-	if inv.FormerAgentToken != "" && !auth.Plausible(inv.FormerAgentToken) {
-		return errors.New("former_agent_token: the value is not a valid token")
 	}
 	if _, isNode := findNode(inv.Nodes, inv.Name); isNode != (inv.Node != nil) {
 		return errors.New("node: the invitation is inconsistent: this field and the list of nodes disagree on whether the machine is a node")

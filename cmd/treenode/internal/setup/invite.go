@@ -55,7 +55,7 @@ func (r InviteRequest) command(args ...string) string {
 }
 
 // Invite learns the cluster's members if it responds, and returns an invitation with new certificates.
-// It updates the record in memory, and saves it only for new founding tokens. A machine that is already
+// It updates the record in memory. A machine that is already
 // known can be invited while the cluster is down, so that expired certificates can be renewed. After an
 // error of kind unknown, the record may hold a pending token, and should be saved too.
 func (c *Cluster) Invite(ctx context.Context, r InviteRequest) (*Invitation, error) {
@@ -70,7 +70,7 @@ func (c *Cluster) Invite(ctx context.Context, r InviteRequest) (*Invitation, err
 	case caseAwaitCluster:
 		return c.inviteOnceRunning(ctx, r)
 	case caseFound:
-		err = d.found()
+		d.inv.Node.Founding = c.Founding
 	case caseRestore:
 		err = d.restore()
 	case caseRenewOffline: // the draft has new certificates and the recorded token
@@ -125,7 +125,7 @@ func (c *Cluster) newDraft(ctx context.Context, r InviteRequest) (*draft, error)
 	_, isMember := findMember(ms.members, r.Name)
 	facts := inviteFacts{
 		wasNode: wasNode, isNode: isNode, isMember: isMember, hasToken: m.AgentToken != "", replaces: r.Replace != "",
-		restores: r.Archive != nil, mayFound: len(c.Founding) > 0, answered: found.exists(), hasLeader: ms.current, waited: r.waited,
+		restores: r.Archive != nil, mayFound: len(c.Founding) > 0 && !c.FoundingExpired(), answered: found.exists(), hasLeader: ms.current, waited: r.waited,
 	}
 	// An earlier --replace lasts until the node is added anew, or the node to be replaced is back.
 	if old, _ := findMember(ms.members, m.Replaces); facts.addsNode() || old.Healthy || facts.replaces {
@@ -150,20 +150,6 @@ func (c *Cluster) newDraft(ctx context.Context, r InviteRequest) (*draft, error)
 		endpoints = Endpoints(c.Nodes)
 	}
 	return &draft{cluster: c, request: r, facts: facts, inv: inv, endpoints: endpoints, clusterID: ms.clusterID, nodes: nodes, machine: m}, nil
-}
-
-// found lets the node create the cluster with the other nodes.
-func (d *draft) found() error {
-	c, inv := d.cluster, d.inv
-	if err := c.renewFounding(d.request.Login, inv.Issued); err != nil {
-		return err
-	}
-	d.machine.PendingToken = c.Machines[inv.Name].PendingToken
-	if m := d.machine; m.PendingToken != "" {
-		inv.AgentToken, inv.FormerAgentToken = m.PendingToken, m.AgentToken
-	}
-	inv.Node.Founding = c.Founding
-	return nil
 }
 
 // renew checks the recorded token, and reuses it unchecked if the cluster has trouble.
@@ -215,7 +201,10 @@ func (d *draft) record() {
 		}
 		m.PeerCerts = append(slices.DeleteFunc(m.PeerCerts, isExpired), inv.Node.PeerCert)
 	}
-	m.Invited, m.AgentOnly = inv.Issued, inv.Node == nil
+	if !c.FoundingExpired() { // the time of an invitation could make the tokens valid again
+		m.Invited = inv.Issued
+	}
+	m.AgentOnly = inv.Node == nil
 	if inv.AgentToken != "" && !inv.Founds() { // a cluster with the former token may exist after all
 		m.AgentToken, m.PendingToken = inv.AgentToken, ""
 	}

@@ -36,7 +36,7 @@ type inviteFacts struct {
 	hasToken  bool // the record has a token for the machine's agent
 	replaces  bool // the request names a node to replace
 	restores  bool // the request has an archive
-	mayFound  bool // the record has the founding credentials
+	mayFound  bool // the record has founding credentials that have not expired
 	answered  bool // a node of the cluster has responded
 	hasLeader bool // a leader has confirmed the members
 	waited    bool // the request has already waited for the cluster

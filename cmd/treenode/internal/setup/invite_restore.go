@@ -42,7 +42,7 @@ func (d *draft) restore() error {
 		return fmt.Errorf("restore: %s does not list %s as a node: add --node with its address", clusterFile, r.Name)
 	}
 	first, _ := c.readAdminLogin() // a second administrator's copy has none
-	logins := append([]login.Login{r.Login, first}, c.formerLogins()...)
+	logins := []login.Login{r.Login, first}
 	users := archivedUsers{r.Archive.View.Tree, r.Archive.View.LogTime()}
 	if len(c.archivedHosts(r.Archive)) == 0 && !users.hasAnyToken(logins) {
 		return fmt.Errorf("restore: the archive is of another cluster: none of its machines was invited with the CA in %s", c.dir)

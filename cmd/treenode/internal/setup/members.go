@@ -57,7 +57,7 @@ func (c *Cluster) learn(ctx context.Context, r InviteRequest) (d discovery, ms m
 		return d, ms, nil
 	}
 	endpoints := slices.Concat(Endpoints(c.Nodes), r.Endpoints)
-	first, _ := c.readAdminLogin() // a second administrator's copy has none
+	first, firstErr := c.readAdminLogin() // a second administrator's copy has none
 	if c.hasRun(first.Token, r.Login.Token) {
 		c.Founding = nil
 	}
@@ -68,10 +68,6 @@ func (c *Cluster) learn(ctx context.Context, r InviteRequest) (d discovery, ms m
 		return d, ms, err
 	}
 	c.Founding = nil
-	if err := c.settleAdminToken(ctx, r.Login, d.endpoints); err != nil {
-		r.Warn(fmt.Sprintf("the administrator's token can't be stored in the logins: %v", err))
-	}
-	first, firstErr := c.readAdminLogin()
 	ms, err = readMembership(ctx, func() (*client.Client, error) { return r.Connect(d.endpoints) })
 	if code := client.CodeOf(err); firstErr == nil && (code == wire.CodeUnauthenticated || code == wire.CodeForbidden) {
 		first.Endpoints = d.endpoints

@@ -33,8 +33,8 @@ func NewInit() *cobra.Command {
 			"for the API, or the port of its address, and the next port for the other nodes. TLS, authentication and the\n" +
 			"audit are on.\n\n" +
 			"Without --node, this machine becomes the only node and joins at once, which needs root.\n\n" +
-			"To correct a name or an address, repeat the command with all nodes. Once they have started the cluster, init\n" +
-			"changes nothing and describes it.",
+			"To correct a name or an address, or to renew first tokens that have expired, repeat the command with all\n" +
+			"nodes. Once they have started the cluster, init changes nothing and describes it.",
 		Example: "  treenode init --node gpu-1=10.0.0.1 --node gpu-2=10.0.0.2 --node gpu-3=10.0.0.3\n" +
 			"  sudo treenode init    # a single server",
 		Args: cobra.NoArgs,
@@ -184,9 +184,14 @@ func (o *initOptions) initSingle(cmd *cobra.Command, invoker setup.Invoker, admi
 	if err := install(ctx, in); err != nil {
 		return errors.Join(err, invoker.Do(func() error { return errors.Join(c.Remove(), restoreLogin()) }))
 	}
+	if !in.FilesOnly { // the only node founds the cluster as it starts
+		if err := invoker.Do(c.MarkFounded); err != nil {
+			return fmt.Errorf("the node is installed, but %s does not record that: %w", o.caDir, err)
+		}
+	}
 	render.Linef(out, "You are logged in as the administrator %s. Add people with \"treenode user add NAME --project PROJECT\".", admin)
-	render.Linef(out, "The cluster's CA keys are in %s. Anyone who can read them controls the cluster, so move that\n"+
-		"directory to your own computer. It is needed only there, for \"treenode invite NAME --ca-dir DIR\".", o.caDir)
+	render.Linef(out, "The cluster's CA keys are in %s. Anyone who can read them controls the cluster, and they are lost with this disk,\n"+
+		"so move that directory to your own computer, and back it up. It is needed only there, for \"treenode invite NAME --ca-dir DIR\".", o.caDir)
 	return o.machine.finish(cmd, in)
 }
 

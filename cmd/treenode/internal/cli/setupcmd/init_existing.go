@@ -29,7 +29,8 @@ func (o *initOptions) handleExisting(cmd *cobra.Command, wanted []setup.Node) (e
 		return false, nil
 	case errors.Is(err, setup.ErrNoCluster) && loginErr == nil:
 		return false, cmdutil.Usagef("you are already logged in as %v, but that cluster's CA keys are not in %s. Nothing was changed.\n"+
-			"To create another cluster, repeat the command with --ca-dir %s. Your current login will be kept", stored, o.caDir, render.ShellQuote(o.caDir))
+			"To create another cluster, repeat the command with --ca-dir %s. Your current login will be kept.\n"+
+			"If the keys are lost, see \"If the CA directory is lost\" in docs/operating/backup.md", stored, o.caDir, render.ShellQuote(o.caDir))
 	case errors.Is(err, setup.ErrNoCluster):
 		return false, loginErr
 	case err != nil:
@@ -39,6 +40,15 @@ func (o *initOptions) handleExisting(cmd *cobra.Command, wanted []setup.Node) (e
 	stage, err := o.survey(cmd, c)
 	if err != nil {
 		return true, err
+	}
+	if c.Answered() {
+		if err := c.MarkFounded(); err != nil {
+			render.Linef(cmd.ErrOrStderr(), "warning: cannot record that the cluster has run: %v", err)
+		}
+	}
+	if c.FoundingExpired() && len(wanted) > 0 {
+		c.RenewFounding()
+		return true, o.correct(cmd, c, wanted)
 	}
 	missing := slices.IndexFunc(wanted, func(n setup.Node) bool { return !slices.Contains(c.Nodes, n) })
 	differs := missing >= 0 || len(wanted) != len(c.Nodes) || cmp.Or(o.admin, c.Admin) != c.Admin
@@ -79,15 +89,24 @@ func (o *initOptions) correct(cmd *cobra.Command, c *setup.Cluster, wanted []set
 	if err != nil {
 		return cmdutil.Usagef("%w", err)
 	}
+	next := c.AdminLogin()
+	renewed := next.Token != ""
 	if own, found := ownLogin(c); found {
-		next := own
-		next.User, next.Endpoints = c.Admin, setup.Endpoints(c.Nodes)
-		if err := next.Replace(own); err != nil {
-			return err
-		}
+		next.Token = cmp.Or(next.Token, own.Token)
+		err = next.Replace(own)
+	} else if renewed {
+		err = next.Save()
+	}
+	if err != nil {
+		return err
 	}
 	out := cmd.OutOrStdout()
-	render.Linef(out, "The cluster in %s has not started yet, so it was corrected. Its administrator is %s. Back up that directory again.", o.caDir, c.Admin)
+	if renewed {
+		render.Linef(out, "The first tokens of the cluster in %s had expired, so it has new ones. You are logged in as its administrator %s. Back up that directory again.\n"+
+			"The next invitations create an empty cluster. If this lab has run before, don't use them: see \"Restoring a lab\" in docs/operating/backup.md.", o.caDir, c.Admin)
+	} else {
+		render.Linef(out, "The cluster in %s has not started yet, so it was corrected. Its administrator is %s. Back up that directory again.", o.caDir, c.Admin)
+	}
 	for _, name := range dropped {
 		render.Linef(out, "%s is no longer a node. If it has joined, run this there first: sudo treenode leave --delete-data", name)
 	}

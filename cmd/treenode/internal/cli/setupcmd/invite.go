@@ -134,6 +134,9 @@ func (o *inviteOptions) invite(cmd *cobra.Command, c *setup.Cluster, req setup.I
 	stop := render.Progress(stderr, "asking the cluster")
 	inv, err := c.Invite(cmd.Context(), req)
 	stop()
+	if c.Answered() {
+		setup.NoticeFounded(c.CA())
+	}
 	if client.IsUnknown(err) {
 		return errors.Join(fmt.Errorf("%w\nNo invitation was written. Run the command again: it keeps the agent's token if the cluster has stored it",
 			setup.Brief(err)), c.Save())
@@ -166,8 +169,8 @@ func (o *inviteOptions) invite(cmd *cobra.Command, c *setup.Cluster, req setup.I
 		render.Linef(stderr, "No cluster answers at %s. This invitation only renews the setup of %s, from the records in the CA directory; it does not create a cluster.\n%s "+
 			"If all nodes are lost, add --restore ARCHIVE.", nodes, name, elsewhere)
 	}
-	if err := o.useRenewedLogin(cmd, c, req); err != nil {
-		return err
+	if c.FoundingExpired() {
+		render.Linef(stderr, "If the cluster has never run, its first tokens have expired. Renew them, and invite again:\n  treenode init%s%s", nodeFlags(c.Nodes), o.flags)
 	}
 	if advice := o.restoredLoginAdvice(); advice != "" && c.Answered() && inv.Unconfirmed {
 		render.Linef(stderr, "The cluster has not confirmed this invitation, so log in and invite %s again. %s", name, advice)
@@ -190,35 +193,6 @@ func (o *inviteOptions) invite(cmd *cobra.Command, c *setup.Cluster, req setup.I
 		o.adviseInvitations(stderr, lead, others, inv.Nodes)
 	}
 	return updateLogins(cmd, c, before)
-}
-
-// useRenewedLogin logs the user in to the cluster that the invitation founds, if that has other tokens than
-// those of init.
-func (o *inviteOptions) useRenewedLogin(cmd *cobra.Command, c *setup.Cluster, req setup.InviteRequest) (err error) {
-	next, renewed := c.RenewedLogin()
-	own, found := ownLogin(c)
-	switch {
-	case !renewed || own.Token == next.Token:
-		return nil
-	case found:
-		next.Endpoints = own.Endpoints
-		err = next.Replace(own)
-	default:
-		err = next.Save()
-	}
-	stderr := cmd.ErrOrStderr()
-	if err != nil {
-		return fmt.Errorf("a new cluster gets new tokens, but your login can't be stored: %w\nCorrect the cause, and run the command again", err)
-	}
-	render.Linef(stderr, "The first tokens are too old for a new cluster, so it gets new ones, and your login and %s have changed. Back up %s again.\n"+
-		"If the cluster exists already, it rejects the new token. Then repeat this command once the cluster answers: that restores both logins.",
-		setup.AdminLoginFile, o.caDir)
-	others := slices.DeleteFunc(c.JoinedMachines(cmd.Context(), req), func(other string) bool { return other == req.Name })
-	if len(others) > 0 {
-		render.Linef(stderr, "For a new cluster, invite these nodes again, also if they are already waiting:%s\n"+
-			"If the cluster starts before that, it may reject the token of %s. Then invite that node again too.", inviteCommands(others, o.flags), req.Name)
-	}
-	return nil
 }
 
 // runRevoke locks a machine out, as far as the cluster can be reached.
@@ -289,6 +263,9 @@ func (o *inviteOptions) explain(err error, name string, nodes []setup.Node, answ
 		if _, statErr := os.Stat(path); statErr != nil { // a second administrator's copy has none
 			advice = "Ask an administrator for a login line with the role admin."
 		}
+		if former, _ := filepath.Glob(filepath.Join(o.caDir, "former-*.login")); len(former) > 0 { // left by an earlier version
+			advice += "\nIf that fails, try " + strings.Join(former, ", ")
+		}
 		advice = cmp.Or(o.restoredLoginAdvice(), advice)
 		return fmt.Errorf("inviting %s needs an administrator's login: %w\n%s%s", name, err, advice, remote.OverriddenLoginHint())
 	case failed.IsRejected():
@@ -317,6 +294,15 @@ func inviteCommands(names []string, flags string) string {
 	var b strings.Builder
 	for _, name := range names {
 		fmt.Fprintf(&b, "\n  treenode invite %s%s | ssh %[1]s sudo treenode join", name, flags)
+	}
+	return b.String()
+}
+
+// nodeFlags returns the flags of init for nodes, each after a space.
+func nodeFlags(nodes []setup.Node) string {
+	var b strings.Builder
+	for _, n := range nodes {
+		b.WriteString(" --node " + render.ShellQuote(n.Name+"="+n.API()))
 	}
 	return b.String()
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/treenode/treenode/internal/usertoken"
 )
 
-func TestLateInvitationLogsInToItsCluster(t *testing.T) {
+func TestOnlyInitRenewsExpiredTokens(t *testing.T) {
 	for _, loggedIn := range []bool{true, false} {
 		t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 		c, err := setup.NewCluster("ops", []setup.Node{{Name: "a", Host: "127.0.0.2", Port: 28778}, {Name: "b", Host: "127.0.0.3", Port: 28778}})
@@ -29,27 +29,46 @@ func TestLateInvitationLogsInToItsCluster(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var out, messages bytes.Buffer
-		root := &cobra.Command{}
-		root.AddCommand(NewInvite())
-		root.SetArgs([]string{"invite", "a", "--ca-dir", dir})
-		root.SetOut(&out)
-		root.SetErr(&messages)
-		if err := root.ExecuteContext(t.Context()); err != nil {
-			t.Fatal(err)
+		inv, messages := runInvite(t, "a", "--ca-dir", dir)
+		_, advice, _ := strings.Cut(messages, "\n  treenode init ")
+		if inv.Founds() || advice == "" {
+			t.Fatalf("got founding: %t and the messages\n%s\nwant no founding, and an init command", inv.Founds(), messages)
 		}
-		inv, err := setup.ReadInvitation(&out)
-		if err != nil {
-			t.Fatal(err)
+		out, _ := execute(t, NewInit(), strings.Fields(advice)...)
+		if inv, _ = runInvite(t, "a", "--ca-dir", dir); !inv.Founds() {
+			t.Fatalf("got an invitation that founds nothing after init printed\n%s\nwant one that founds", out)
 		}
 		own, err := login.Load()
 		if got, want := usertoken.Hash(own.Token), inv.Node.Founding[0].TokenHash; err != nil || got != want {
 			t.Errorf("logged in before: %v: got %v and a login with the hash %s, want %s", loggedIn, err, got, want)
 		}
-		for _, want := range []string{"treenode invite b", "it may reject the token of a"} {
-			if got := messages.String(); !strings.Contains(got, want) {
-				t.Errorf("got the messages\n%s\nwant the advice %q", got, want)
-			}
+		if own.Token == c.AdminLogin().Token || !strings.Contains(out, "treenode invite b") {
+			t.Errorf("got the first token, or the output\n%s\nwant a new token, and the advice to invite b", out)
 		}
 	}
+}
+
+// execute runs a command, and returns its two outputs.
+func execute(t *testing.T, cmd *cobra.Command, args ...string) (stdout, stderr string) {
+	t.Helper()
+	var out, messages bytes.Buffer
+	root := &cobra.Command{}
+	root.AddCommand(cmd)
+	root.SetArgs(append([]string{cmd.Name()}, args...))
+	root.SetOut(&out)
+	root.SetErr(&messages)
+	if err := root.ExecuteContext(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return out.String(), messages.String()
+}
+
+func runInvite(t *testing.T, args ...string) (inv *setup.Invitation, messages string) {
+	t.Helper()
+	out, messages := execute(t, NewInvite(), args...)
+	inv, err := setup.ReadInvitation(strings.NewReader(out))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return inv, messages
 }

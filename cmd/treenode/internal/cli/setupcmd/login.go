@@ -105,6 +105,11 @@ func (o *loginOptions) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	if o.status {
+		setup.NoticeFounded(l.CA)
+	} else if err := setup.MarkFounded(l.CA); err != nil {
+		render.Linef(cmd.ErrOrStderr(), "warning: cannot record that the cluster has run: %v", err)
+	}
 	for _, other := range all {
 		switch {
 		case other.Token == l.Token:
