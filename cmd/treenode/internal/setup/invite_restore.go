@@ -44,8 +44,13 @@ func (d *draft) restore() error {
 	first, _ := c.readAdminLogin() // a second administrator's copy has none
 	logins := []login.Login{r.Login, first}
 	users := archivedUsers{r.Archive.View.Tree, r.Archive.View.LogTime()}
-	if len(c.archivedHosts(r.Archive)) == 0 && !users.hasAnyToken(logins) {
-		return fmt.Errorf("restore: the archive is of another cluster: none of its machines was invited with the CA in %s", c.dir)
+	if r.NewCA {
+		if err := users.adoptHosts(c.CA()); err != nil {
+			return fmt.Errorf("restore: %w", err)
+		}
+	} else if len(c.archivedHosts(r.Archive)) == 0 && !users.hasAnyToken(logins) {
+		return fmt.Errorf("restore: the archive is of another cluster: none of its machines was invited with the CA in %s. "+
+			"If it is this lab's, and its CA directory is lost, add --new-ca (see \"If the CA directory is lost\" in docs/operating/backup.md)", c.dir)
 	}
 	admin, err := users.admitAdministrator(logins)
 	if err != nil {
@@ -87,7 +92,11 @@ func (c *Cluster) archivedHosts(a *Archive) (hosts []string) {
 			continue
 		}
 		provider, published := a.View.Tree.Find(tree.ByName(u.Host()))
-		if want, err := joinedUUID(c.CA(), u.Host()); err == nil && published && provider.UUID().String() == want {
+		want, err := joinedUUID(c.CA(), u.Host())
+		if err != nil || !published {
+			continue
+		}
+		if provider.UUID().String() == want || slices.Contains(provider.Devices(), hostMark(want)) {
 			hosts = append(hosts, u.Host())
 		}
 	}
@@ -102,7 +111,7 @@ func (c *Cluster) MachinesToRestore(inv *Invitation) []string {
 	return slices.DeleteFunc(c.withNodesFirst(hosts), func(name string) bool { return name == inv.Name || c.hasSuccessor(name) })
 }
 
-// archivedUsers changes the stored users of a state that no cluster runs.
+// archivedUsers changes the stored users, and the hosts of agents, in a state that no cluster runs.
 type archivedUsers struct {
 	state *tree.State
 	at    tree.Time
@@ -113,6 +122,35 @@ func (a *archivedUsers) hasAnyToken(logins []login.Login) bool {
 		_, found := a.state.UserByToken(usertoken.Sum(l.Token))
 		return found
 	})
+}
+
+// adoptHosts gives the agents' hosts the identities that invitations of ca will bring, as "treenode agent --adopt"
+// would. The hosts keep their UUIDs and claims. Their agents' default tokens are replaced, because the lost
+// directory has them.
+func (a *archivedUsers) adoptHosts(ca string) error {
+	for u := range a.state.Users() {
+		host, published := a.state.Find(tree.ByName(u.Host()))
+		if CheckName(u.Host()) != nil || !published {
+			continue
+		}
+		id, err := joinedUUID(ca, u.Host())
+		if err != nil {
+			return err
+		}
+		devices := slices.DeleteFunc(host.Devices(), func(d tree.Device) bool { return strings.HasPrefix(d.Identifier, hostMark("").Identifier) })
+		if len(devices) == len(host.Devices()) { // no agent has published it
+			continue
+		}
+		op := tree.ChangeResources{Mode: tree.Set, Provider: tree.ByUUID(host.UUID()), Devices: append(devices, hostMark(id))}
+		a.state, _, err = a.state.Apply(a.at, tree.Txn{Ops: []tree.Op{op}}, nil)
+		if err != nil {
+			return fmt.Errorf("cannot take over the host %s: %w", u.Host(), err)
+		}
+		if _, err := a.admit(founding.Agent(u.Host(), ""), ""); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // admitAdministrator returns a user and a token that the state accepts as an administrator's. It prefers

@@ -3,6 +3,7 @@ package setup
 import (
 	"context"
 	"fmt"
+	"github.com/treenode/treenode/fsm/tree"
 	"maps"
 	"slices"
 
@@ -94,7 +95,14 @@ func hasJoined(ctx context.Context, admin *client.Client, ca, host string) (bool
 		return false, err
 	}
 	want, err := joinedUUID(ca, host)
-	return provider.UUID == want, err
+	mark := hostMark(want)
+	adopted := slices.ContainsFunc(provider.Resources[mark.Class], func(d wire.Device) bool { return d.Identifier == mark.Identifier })
+	return provider.UUID == want || adopted, err
+}
+
+// hostMark returns the device by which an agent that derives the UUID id recognises its host, also if the host has another UUID.
+func hostMark(id string) tree.Device {
+	return tree.Device{Class: hardware.ClassID, Identifier: hardware.KindHost + ":" + id}
 }
 
 // joinedUUID returns the UUID of a host that has joined with an invitation of the CA.

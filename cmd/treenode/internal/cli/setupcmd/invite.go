@@ -27,7 +27,7 @@ import (
 type inviteOptions struct {
 	node, replace, caDir string
 	restore, keyFile     string
-	revoke               bool
+	revoke, newCA        bool
 	flags                string // for the invite commands that are advised
 }
 
@@ -59,8 +59,9 @@ func NewInvite() *cobra.Command {
 	cmd.Flags().StringVar(&o.replace, "replace", "", "with --node: the lost node whose place it takes")
 	cmd.Flags().BoolVar(&o.revoke, "revoke", false, "write no invitation: remove the machine from the cluster, and revoke its certificates and tokens")
 	cmd.Flags().StringVar(&o.restore, "restore", "", "after the loss of all nodes: the archive from which this node starts the cluster again")
+	cmd.Flags().BoolVar(&o.newCA, "new-ca", false, "with --restore: the archive's CA directory is lost, and this new one takes its place")
 	cmd.Flags().StringVar(&o.keyFile, "encryption-key-file", "", "file (mode 0600) with the keys that encrypt the node's data and open the archive; join installs it")
-	cmdutil.IgnoreEnvironment(cmd, "restore", "encryption-key-file")
+	cmdutil.IgnoreEnvironment(cmd, "restore", "new-ca", "encryption-key-file")
 	cmd.MarkFlagsMutuallyExclusive("revoke", "node")
 	cmd.MarkFlagsMutuallyExclusive("revoke", "replace", "restore")
 	cmd.MarkFlagsMutuallyExclusive("revoke", "encryption-key-file")
@@ -73,6 +74,9 @@ func (o *inviteOptions) run(cmd *cobra.Command, name string) (err error) {
 	if err := setup.CheckName(name); err != nil {
 		return cmdutil.Usagef("%w", err)
 	}
+	if o.newCA && o.restore == "" {
+		return cmdutil.Usagef("--new-ca requires --restore")
+	}
 	if o.caDir != "" {
 		o.flags = " --ca-dir " + render.ShellQuote(o.caDir)
 	} else {
@@ -81,7 +85,7 @@ func (o *inviteOptions) run(cmd *cobra.Command, name string) (err error) {
 			return err
 		}
 	}
-	req := setup.InviteRequest{Name: name, Replace: o.replace, Flags: o.flags, Warn: func(message string) { render.Linef(stderr, "warning: %s", message) }}
+	req := setup.InviteRequest{Name: name, Replace: o.replace, NewCA: o.newCA, Flags: o.flags, Warn: func(message string) { render.Linef(stderr, "warning: %s", message) }}
 	typed := name
 	if o.node != "" {
 		n, err := setup.ParseNode(name, strings.TrimPrefix(o.node, name+"="))
@@ -96,6 +100,9 @@ func (o *inviteOptions) run(cmd *cobra.Command, name string) (err error) {
 	if o.restore != "" {
 		typed += " --restore " + render.ShellQuote(o.restore)
 	}
+	if o.newCA {
+		typed += " --new-ca"
+	}
 	typed += o.keyFlag()
 	if render.IsTerminal(cmd.OutOrStdout()) && !o.revoke {
 		return cmdutil.Usagef("an invitation holds secrets, and is not written to a terminal. Use one of:\n"+
@@ -105,6 +112,9 @@ func (o *inviteOptions) run(cmd *cobra.Command, name string) (err error) {
 		return err
 	}
 	c, err := setup.OpenCluster(o.caDir)
+	if errors.Is(err, setup.ErrNoCluster) && o.restore != "" {
+		return cmdutil.Usagef("%w: name a copy of the lab's CA directory with --ca-dir. Without one, see \"If the CA directory is lost\" in docs/operating/backup.md", err)
+	}
 	if errors.Is(err, setup.ErrNoCluster) {
 		return cmdutil.Usagef("%w: run \"treenode init\" first, or name the directory of the CA keys with --ca-dir", err)
 	}

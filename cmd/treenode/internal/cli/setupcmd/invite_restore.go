@@ -68,6 +68,13 @@ func (o *inviteOptions) adviseRestore(stderr io.Writer, c *setup.Cluster, inv *s
 	if commands != "" {
 		render.Linef(stderr, "Then invite the other machines. Add --node ADDRESS for a node that has moved, or that the CA directory does not list:%s", commands)
 	}
+	if o.newCA {
+		render.Linef(stderr, "A machine that has the old CA must first run \"sudo treenode leave --force\". Each user needs a new login line, and must then restart their waiting jobs:\n"+
+			"  treenode user add NAME --new-token")
+		return
+	}
+	render.Linef(stderr, "If the nodes' addresses have changed, users must run this, with all nodes that are back. Their jobs then follow:\n  treenode login --set-endpoints %s\n"+
+		"A user whose token is newer than the archive needs a new login line.", render.ShellQuote(inv.Self().API()))
 }
 
 // restoredLoginAdvice says how to log in after a restore. It returns "" unless that login is still to be used.
