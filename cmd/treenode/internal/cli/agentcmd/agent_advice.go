@@ -3,6 +3,7 @@ package agentcmd
 import (
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/agent"
@@ -40,7 +41,11 @@ func explainHostConflict(s *session.Session, err error) error {
 	b.WriteString(treeview.Printable(e.Error()))
 	b.WriteString("\nNothing was changed.")
 	if !e.Taken {
-		fmt.Fprintf(&b, " If they are the same host, take over that provider and its claims:\n  %s", s.CommandLine("--once", "true", "--adopt", "true"))
+		adoptFlags := []string{"--once", "true", "--adopt", "true"}
+		if os.Getenv(cmdutil.EndpointsVariable) != "" { // a shell lacks the variables of the agent's service
+			adoptFlags = append(adoptFlags, "--endpoint", strings.Join(s.Addresses, ","))
+		}
+		fmt.Fprintf(&b, " If they are the same host, take over that provider and its claims:\n  %s", s.CommandLine(adoptFlags...))
 	}
 	if len(distinguishingFlags) > 0 {
 		fmt.Fprintf(&b, "\nIf they are different hosts, start this agent with these flags from now on:\n  %s", s.CommandLine(distinguishingFlags...))
