@@ -2,6 +2,8 @@ package client
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"testing"
 	"time"
@@ -20,7 +22,7 @@ func TestLeaderOfAnotherScheme(t *testing.T) {
 }
 
 func TestDiscoveryIsBounded(t *testing.T) {
-	s := newEndpoints([]string{"http://a:1", "http://b:1", "http://a:1"}, noPool)
+	s := newEndpoints([]string{"http://a:1", "http://b:1"}, noPool)
 	for i := range 100 {
 		s.markHealthy(s.all[0], fmt.Sprintf("http://leader%d:1", i), time.Now())
 	}
@@ -62,3 +64,26 @@ func TestEndpointCooldown(t *testing.T) {
 }
 
 func noPool() *connPool { return nil }
+
+func TestClientFollowsItsEndpointSource(t *testing.T) {
+	gone := httptest.NewServer(http.NotFoundHandler())
+	gone.Close()
+	moved := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprint(w, "{}")
+	}))
+	defer moved.Close()
+	results := [][]string{nil, {"nonsense"}, {moved.URL, moved.URL}}
+	c, err := New([]string{gone.URL}, WithEndpointSource(func() []string {
+		next := results[0]
+		results = results[min(1, len(results)-1):]
+		return next
+	}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.WhoAmI(t.Context()); err != nil || !slices.Equal(c.Endpoints(), []string{moved.URL}) {
+		t.Errorf("got %v and the endpoints %v, want success and only %s", err, c.Endpoints(), moved.URL)
+	}
+}

@@ -52,7 +52,7 @@ func TestErrorsIs(t *testing.T) {
 		"_not_found": ErrNotFound, "_exists": ErrExists, "_in_use": ErrInUse, "conflict": ErrConflict,
 		"capacity_exceeded": ErrCapacityExceeded, "nothing_fits": ErrNothingFits, "limit_exceeded": ErrLimitExceeded,
 		"invalid": ErrInvalid, "too_large": ErrTooLarge, "unauthenticated": ErrUnauthenticated, "forbidden": ErrForbidden,
-		"no_leader": ErrNoLeader, "changes_gone": ErrChangesGone,
+		"no_leader": ErrNoLeader, "changes_gone": ErrChangesGone, "request_id_expired": ErrRequestIDExpired,
 	}
 	others := map[Code]error{CodeDuplicateName: ErrExists, CodeProviderHasChild: ErrInUse, CodeMalformed: ErrInvalid}
 	for _, code := range wire.Codes() {

@@ -150,3 +150,26 @@ func asNobody(t *testing.T, f func() error) error {
 	}()
 	return <-result
 }
+
+func TestScrubWithoutFileDescriptorsFindsNoCorruption(t *testing.T) {
+	var failure error
+	s := mustOpen(t, dbPath(t), Options{OnFailure: func(err error) { failure = err }})
+	mustStore(t, s, makeLogs(1, 10)...)
+	var limit syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
+		t.Fatal(err)
+	}
+	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Max: limit.Max}); err != nil {
+		t.Fatal(err)
+	}
+	err := s.Scrub(t.Context(), nil)
+	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
+		t.Fatal(err)
+	}
+	if !errors.Is(err, syscall.EMFILE) || failure != nil {
+		t.Errorf("got %v and the failure %v, want EMFILE and no failure", err, failure)
+	}
+	if err := s.Scrub(t.Context(), nil); err != nil {
+		t.Errorf("got %v from the next scrub, want nil", err)
+	}
+}

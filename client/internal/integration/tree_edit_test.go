@@ -115,3 +115,26 @@ func TestCommitStaysUnknown(t *testing.T) {
 		})
 	}
 }
+
+func TestEditTreeReloadsIfTheParentIsRemoved(t *testing.T) {
+	inMirrorTest(t, func(t *mirrorTest) {
+		_, err := t.writer.EditTree(t.Context(), "b", func(tree *client.Tree) error {
+			_, err := tree.NewChild("card", "b")
+			return err
+		})
+		ok(t.T, err)
+		calls := 0
+		_, err = t.reader.EditTree(t.Context(), "b", func(tree *client.Tree) error {
+			calls++
+			if !tree.Exists("card") {
+				return nil
+			}
+			t.index(t.writer.RemoveSubtree(t.Context(), "card"))
+			_, err := tree.NewChild("port", "card")
+			return err
+		})
+		if err != nil || calls != 2 {
+			t.Errorf("got %v after %d calls, want success after 2", err, calls)
+		}
+	})
+}

@@ -207,3 +207,44 @@ func TestJoinAcceptsRestoredDataUntilANodeHasRunOnIt(t *testing.T) {
 	}
 	wantError(t, join(t, mustInvite(t, c, "a"), used), "of another cluster")
 }
+
+func TestRestoreWithANewCAKeepsTheHosts(t *testing.T) {
+	t.Parallel()
+	c := newSavedCluster(t, Node{"a", "10.0.0.1", 8778})
+	lost := newTestCluster(t, c.Nodes...).CA()
+	oldID, _ := joinedUUID(lost, "box")
+	newID, _ := joinedUUID(c.CA(), "box")
+	a := archiveOf(t, lost)
+	var err error
+	a.View.Tree, _, err = a.View.Tree.Apply(a.View.LogTime(), tree.Txn{Ops: []tree.Op{
+		tree.CreateClass{Name: hostMark("").Class},
+		tree.ChangeResources{Mode: tree.Add, Provider: tree.ByName("box"), Devices: []tree.Device{hostMark(oldID)}},
+	}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	inv := inviteAndRead(t, c, InviteRequest{Name: "a", Archive: a, NewCA: true})
+	box, _ := inv.Archive.View.Tree.Find(tree.ByName("box"))
+	if want := []tree.Device{hostMark(newID)}; box.UUID().String() != oldID || !slices.Equal(box.Devices(), want) {
+		t.Errorf("got the host %v with %v, want %s with %v", box.UUID(), box.Devices(), oldID, want)
+	}
+	if got := c.MachinesToRestore(inv); !slices.Equal(got, []string{"box"}) {
+		t.Errorf("got the other machines %v, want box", got)
+	}
+}
+
+func TestSecondJoinTokenRestartsTheNode(t *testing.T) {
+	t.Parallel()
+	c := newSavedCluster(t, freeNode(t, "a"))
+	withToken := func(token string) *Invitation {
+		inv := mustInvite(t, c, "a")
+		inv.Node.Founding, inv.Node.JoinToken = nil, token
+		return inv
+	}
+	for token, want := range map[string]bool{"first": false, "second": true} {
+		in := &Installation{Layout: layoutBelow(t.TempDir()), previous: withToken("first"), Invitation: withToken(token)}
+		if err := in.fitToCluster(t.Context()); err != nil || in.startFilesChanged != want {
+			t.Errorf("the %s token: got %v and a restart: %t, want %t", token, err, in.startFilesChanged, want)
+		}
+	}
+}

@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client/login"
+	"github.com/treenode/treenode/transport/certs"
 )
 
 func TestReplacedLoginIsPickedUp(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	synctest.Test(t, func(t *testing.T) {
 		first := login.Login{Endpoints: []string{"a:1"}, User: "eva", Token: "first"}
-		source := LoginToken(first)
+		source := Login(first)
 		for _, c := range []struct{ endpoint, user, token, want string }{
 			{"b:1", "eva", "other-cluster", "first"},
 			{"a:1", "bob", "other-user", "first"},
@@ -22,9 +23,32 @@ func TestReplacedLoginIsPickedUp(t *testing.T) {
 				t.Fatal(err)
 			}
 			time.Sleep(interval)
-			if got, err := source(t.Context()); got != c.want || err != nil {
-				t.Errorf("after a login with the token %q: got %q, %v; want %q", c.token, got, err, c.want)
+			if got := source().Token; got != c.want {
+				t.Errorf("after a login with the token %q: got %q, want %q", c.token, got, c.want)
 			}
 		}
 	})
+}
+
+func TestLoginFollowsOnlyItsOwnClusterToOtherEndpoints(t *testing.T) {
+	lab, err := certs.NewAuthority("treenode abcdefgh API", time.Now().Add(time.Hour))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, test := range map[string]struct {
+		ca, nextCA, token string
+		want              bool
+	}{
+		"new endpoints":                  {"shared", "shared", "first", true},
+		"another cluster of a shared CA": {"shared", "shared", "second", false},
+		"a new line of the same lab":     {string(lab.Cert), string(lab.Cert), "second", true},
+		"another CA":                     {"shared", string(lab.Cert), "first", false},
+		"no CA":                          {"", "", "first", false},
+	} {
+		old := login.Login{Endpoints: []string{"a:1"}, CA: test.ca, User: "eva", Token: "first"}
+		next := login.Login{Endpoints: []string{"b:1"}, CA: test.nextCA, User: "eva", Token: test.token}
+		if got := replaces(next, old); got != test.want {
+			t.Errorf("%s: got followed: %t, want %t", name, got, test.want)
+		}
+	}
 }
