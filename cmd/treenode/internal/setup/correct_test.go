@@ -63,8 +63,8 @@ func TestCorrectedFounders(t *testing.T) {
 	if got, want := string(founding.Marshal(in.Invitation.Node.Founding)), string(founding.Marshal(want)); got != want {
 		t.Errorf("got the founding file\n%s\nwant\n%s", got, want)
 	}
-	if got := in.Invitation.Nodes; !slices.Equal(got, c.Nodes) || !in.foundersChanged {
-		t.Errorf("got the nodes %v and a restart: %v, want %v and a restart", got, in.foundersChanged, c.Nodes)
+	if got := in.Invitation.Nodes; !slices.Equal(got, c.Nodes) || !in.startFilesChanged {
+		t.Errorf("got the nodes %v and a restart: %v, want %v and a restart", got, in.startFilesChanged, c.Nodes)
 	}
 	if l, err := c.readAdminLogin(); err != nil || l.User != "olga" || strings.Join(l.Endpoints, ",") != a.API()+","+spare.API() {
 		t.Errorf("got the login %v and %v, want olga's at the corrected nodes", l, err)

@@ -217,7 +217,7 @@ func TestRestoreWithANewCAKeepsTheHosts(t *testing.T) {
 	a := archiveOf(t, lost)
 	var err error
 	a.View.Tree, _, err = a.View.Tree.Apply(a.View.LogTime(), tree.Txn{Ops: []tree.Op{
-		tree.CreateClass{Name: hostMark("").Class},
+		tree.CreateResourceClass{Class: hostMark("").Class},
 		tree.ChangeResources{Mode: tree.Add, Provider: tree.ByName("box"), Devices: []tree.Device{hostMark(oldID)}},
 	}}, nil)
 	if err != nil {
