@@ -85,9 +85,8 @@ func TestExpiredFallbackGetsNoNewID(t *testing.T) {
 		if n := r.state().NumConsumers(); !client.IsUnknown(err) || n != 1 {
 			t.Errorf("got %d claims and the error %v, want one claim and an unknown outcome", n, err)
 		}
-		// The command apply takes a new ID if only one attempt was made.
-		if e, ok := errors.AsType[*client.Error](err); !ok || e.Attempts != 3 {
-			t.Errorf("got the error %v, want one that counts 3 attempts", err)
+		if errors.Is(err, client.ErrRequestIDExpired) { // the command apply would take a new ID
+			t.Errorf("got the error %v, want one that does not match ErrRequestIDExpired", err)
 		}
 	})
 }
