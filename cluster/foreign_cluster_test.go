@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"github.com/treenode/treenode/internal/slowtest"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -147,6 +148,27 @@ func TestClustersWithDataDoNotMerge(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+func TestStoppedClusterIsNoLongerReported(t *testing.T) {
+	t.Parallel()
+	slowtest.Skip(t)
+	nodes := bootstrapSeparately(t, 2, map[int]string{0: "east", 1: "west"})
+	for _, k := range nodes {
+		k.config.Join = addressesOf(nodes)
+		k.open()
+	}
+	reports := func(want int) func(context.Context) error {
+		return func(context.Context) error {
+			if got := nodes[0].Status().OtherClusters; len(got) != want {
+				return fmt.Errorf("got the other clusters %+v, want %d", got, want)
+			}
+			return nil
+		}
+	}
+	await(t, "east reports west", reports(1))
+	nodes[1].close()
+	await(t, "east forgets west", reports(0))
 }
 
 // A node whose cluster has dissolved accepts no writes, and asks for join addresses until it gets them.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"github.com/treenode/treenode/internal/fault"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -126,8 +127,11 @@ func (m *Membership) findForeignMembers() (members []peer.Hello, allResponded bo
 			}
 		}
 	}
-	for _, o := range m.OtherClusters() { // assume that an unreachable node has not changed clusters
-		if _, unreachable := problems[o.Peer]; unreachable && !slices.ContainsFunc(found, func(f OtherCluster) bool { return f.Peer == o.Peer }) {
+	for _, o := range m.OtherClusters() {
+		// Assume that an unreachable node has not changed clusters. A closed port shows that it was stopped.
+		err, unreachable := problems[o.Peer]
+		mayRun := unreachable && fault.OfConnection(err) != fault.ConnectionRefused
+		if mayRun && !slices.ContainsFunc(found, func(f OtherCluster) bool { return f.Peer == o.Peer }) {
 			found = append(found, o)
 		}
 	}
