@@ -19,6 +19,7 @@ import (
 type Client struct {
 	endpoints      *endpoints
 	endpointSource func() []string // nil if the endpoints never change
+	firstEndpoints []string        // the URLs that were given to New
 
 	customHTTP     *http.Client // from WithHTTPClient, or nil
 	tls            *tls.Config
@@ -85,6 +86,7 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 		c.customHTTP = new(*c.customHTTP)
 		c.customHTTP.CheckRedirect = noRedirects
 	}
+	c.firstEndpoints = urls
 	c.endpoints = newEndpoints(urls, c.newConnPool)
 	return c, nil
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/treenode/treenode/transport/wire"
 )
 
 func TestLeaderOfAnotherScheme(t *testing.T) {
@@ -85,5 +87,23 @@ func TestClientFollowsItsEndpointSource(t *testing.T) {
 	defer c.Close()
 	if _, err := c.WhoAmI(t.Context()); err != nil || !slices.Equal(c.Endpoints(), []string{moved.URL}) {
 		t.Errorf("got %v and the endpoints %v, want success and only %s", err, c.Endpoints(), moved.URL)
+	}
+}
+
+func TestOneNewEndpointShowsThatTheClusterWasReplaced(t *testing.T) {
+	const old, other = "http://a:1", "http://b:1"
+	for _, first := range [][]string{{old}, {old, other}} {
+		c, err := New(first, WithEndpointSource(func() []string { return []string{old, other} }))
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.refreshEndpoints()
+		k := &call{client: c, failures: []*failure{
+			{endpoint: old, err: &wire.Error{Code: wire.CodeNotReady}},
+			{endpoint: other, err: &wire.Error{Code: wire.CodeClusterMismatch}, status: http.StatusConflict},
+		}}
+		if got, want := k.clusterReplaced(), len(first) == 1; got != want {
+			t.Errorf("started with %v: got replaced: %t, want %t", first, got, want)
+		}
 	}
 }

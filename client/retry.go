@@ -361,18 +361,21 @@ func (k *call) reportFailedPass(ctx context.Context) {
 }
 
 // clusterReplaced reports whether most of the configured endpoints belong to another cluster, and the
-// rest have not responded. After a restore, a node that stays down must not hide that.
+// rest have not responded. After a restore, a node that stays down must not hide that. One endpoint is
+// enough if WithEndpointSource has added it: the cluster has then moved there, and the others may be gone for good.
 func (k *call) clusterReplaced() bool {
 	configured, others := k.client.endpoints.configured(), 0
+	moved := false
 	for _, f := range k.failures {
 		switch mismatch := f.err.Code == wire.CodeClusterMismatch; {
 		case mismatch && slices.Contains(configured, f.endpoint):
 			others++
+			moved = moved || !slices.Contains(k.client.firstEndpoints, f.endpoint)
 		case !mismatch && f.status != 0:
 			return false
 		}
 	}
-	return 2*others > len(configured)
+	return moved || 2*others > len(configured)
 }
 
 func (k *call) mismatchError() error {
