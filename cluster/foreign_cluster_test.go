@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"github.com/treenode/treenode/internal/slowtest"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // bootstrapSeparately starts each node as its own cluster, creates providers on some of them, and stops

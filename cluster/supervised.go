@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"github.com/treenode/treenode/internal/fault"
 	"time"
 
 	"github.com/treenode/treenode/cluster/errs"
@@ -11,6 +10,7 @@ import (
 	"github.com/treenode/treenode/cluster/signal"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/fault"
 )
 
 // The methods in this file delegate to the active node, or report why it is down.

@@ -3,12 +3,12 @@ package datadir
 import (
 	"errors"
 	"fmt"
-	"github.com/treenode/treenode/internal/fault"
 	"io/fs"
 	"path/filepath"
 	"time"
 
 	"github.com/treenode/treenode/cluster/logstore"
+	"github.com/treenode/treenode/internal/fault"
 )
 
 // DamageError reports corruption in a node's data directory. The node never serves

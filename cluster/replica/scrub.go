@@ -2,10 +2,10 @@ package replica
 
 import (
 	"context"
-	"github.com/treenode/treenode/internal/fault"
 	"time"
 
 	"github.com/treenode/treenode/cluster/event"
+	"github.com/treenode/treenode/internal/fault"
 )
 
 // scrubRetryInterval is the pause after a scrub that could not open a file.

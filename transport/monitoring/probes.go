@@ -4,11 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"github.com/treenode/treenode/internal/fault"
 	"net/http"
 	"time"
 
 	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/internal/fault"
 	"github.com/treenode/treenode/transport/wire"
 )
 

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"github.com/treenode/treenode/internal/fault"
-	"github.com/treenode/treenode/transport/diagnosis"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -15,8 +13,10 @@ import (
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/fault"
 	"github.com/treenode/treenode/internal/usertoken"
 	"github.com/treenode/treenode/transport/auth"
+	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
 )
 

@@ -3,12 +3,12 @@ package setup
 import (
 	"context"
 	"fmt"
-	"github.com/treenode/treenode/fsm/tree"
 	"maps"
 	"slices"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
+	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/wire"
 )
 

@@ -1,12 +1,12 @@
 package reload
 
 import (
-	"github.com/treenode/treenode/internal/founding"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/treenode/treenode/client/login"
+	"github.com/treenode/treenode/internal/founding"
 )
 
 // interval is how long a value read from a file is cached.

@@ -6,8 +6,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
-	"github.com/treenode/treenode/transport/diagnosis"
 	"net"
 	"net/http"
 	"net/url"
@@ -20,8 +18,10 @@ import (
 	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/fault"
 	"github.com/treenode/treenode/internal/founding"
+	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
 )
 

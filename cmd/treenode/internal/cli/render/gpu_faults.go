@@ -3,10 +3,10 @@ package render
 import (
 	"cmp"
 	"fmt"
-	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi"
 	"slices"
 	"strings"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi"
 	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/transport/wire"
 )

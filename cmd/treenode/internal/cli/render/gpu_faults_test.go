@@ -1,11 +1,11 @@
 package render
 
 import (
-	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi"
 	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/transport/wire"
 )

@@ -2,12 +2,12 @@ package servecmd
 
 import (
 	"github.com/spf13/cobra"
-	"github.com/treenode/treenode/transport/diagnosis"
-	"github.com/treenode/treenode/transport/wire"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/server"
+	"github.com/treenode/treenode/transport/diagnosis"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 // checkServer implements --check.
