@@ -167,7 +167,9 @@ func TestStoppedClusterIsNoLongerReported(t *testing.T) {
 		}
 	}
 	await(t, "east reports west", reports(1))
-	nodes[1].close()
+	if err := nodes[1].Close(); err != nil {
+		t.Fatal(err)
+	}
 	await(t, "east forgets west", reports(0))
 }
 

@@ -158,7 +158,7 @@ var rules = []rule{
 		relPath: "cluster/datadir",
 		only: []string{
 			module + "/cluster/datadir", module + "/cluster/wholefile", module + "/cluster/logstore", module + "/cluster/failpoint",
-			module + "/cluster/witness", "github.com/google/uuid", "github.com/hashicorp/raft-wal/metadb",
+			module + "/cluster/witness", module + "/internal/fault", "github.com/google/uuid", "github.com/hashicorp/raft-wal/metadb",
 		},
 		onlyReason: "who a directory belongs to depends on no node and no state",
 	},
