@@ -153,7 +153,7 @@ func asNobody(t *testing.T, f func() error) error {
 
 func TestScrubWithoutFileDescriptorsFindsNoCorruption(t *testing.T) {
 	var failure error
-	s := mustOpen(t, dbPath(t), Options{OnFailure: func(err error) { failure = err }})
+	s := mustOpen(t, dbPath(t), Options{Engine: EngineWAL, OnFailure: func(err error) { failure = err }})
 	mustStore(t, s, makeLogs(1, 10)...)
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
