@@ -34,8 +34,8 @@ func NewDoctor() *cobra.Command {
 			"unreachable, lag or have diverged, a majority that one more failure would end,\n" +
 			"wrong clocks, mixed versions, certificates that expire soon, names that differ\n" +
 			"only in case or spaces, missing or old automatic backups, a node that lacks\n" +
-			"the others' encryption, broken GPUs, and each node's failures\n" +
-			"in the last day. It also works without a majority. With --data-dir, also check\n" +
+			"the others' encryption, broken GPUs, and each node's failures in the last day.\n" +
+			"It also works without a majority. With --data-dir, also check\n" +
 			"a node's directory on this machine: disk latency, free space, file modes, and\n" +
 			"failures that the node recorded there. The command changes nothing, except that\n" +
 			"it writes and removes a temporary file.\n\n" +

@@ -108,7 +108,7 @@ func (o *initOptions) correct(cmd *cobra.Command, c *setup.Cluster, wanted []set
 		render.Linef(out, "The cluster in %s has not started yet, so it was corrected. Its administrator is %s. Back up that directory again.", o.caDir, c.Admin)
 	}
 	for _, name := range dropped {
-		render.Linef(out, "%s is no longer a node. If it has joined, run this there first: sudo treenode leave --delete-data", name)
+		render.Linef(out, "%s is no longer a node. If it has joined, run this there first: sudo treenode leave --delete-data\n%s", name, setup.ArchivesWarning)
 	}
 	// A waiting node must get the new founders before a new node completes the cluster.
 	var waiting, others []string
