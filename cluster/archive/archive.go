@@ -7,12 +7,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"github.com/treenode/treenode/fsm/tree"
 	"hash"
 	"io"
 	"time"
 
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/tree"
 )
 
 const (

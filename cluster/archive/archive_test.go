@@ -77,20 +77,6 @@ func TestRoundTrip(t *testing.T) {
 }
 
 // Truncation at any length, and a change to any byte, are detected.
-// The previous release can read the archive of a cluster without jobs.
-func TestArchiveHasOldestLevel(t *testing.T) {
-	v := *testView(t, 1)
-	v.Tree = v.Tree.WithRules(tree.RulesSeventh)
-	data, _ := archiveOf(t, &v)
-	_, back, err := Read(bytes.NewReader(data))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got, want := back.Level(), fsm.LevelRecords-1; got != want || back.Digest() != v.Digest() {
-		t.Errorf("got level %d and the digest %x, want %d and %x", got, back.Digest(), want, v.Digest())
-	}
-}
-
 func TestCorruptionDetected(t *testing.T) {
 	slowtest.Skip(t)
 	b, _ := archiveOf(t, testView(t, 3))
@@ -225,4 +211,18 @@ func FuzzRead(f *testing.F) {
 			t.Fatal(err)
 		}
 	})
+}
+
+// The previous release can read the archive of a cluster without jobs.
+func TestArchiveHasOldestLevel(t *testing.T) {
+	v := *testView(t, 1)
+	v.Tree = v.Tree.WithRules(tree.RulesSeventh)
+	data, _ := archiveOf(t, &v)
+	_, back, err := Read(bytes.NewReader(data))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := back.Level(), fsm.LevelRecords-1; got != want || back.Digest() != v.Digest() {
+		t.Errorf("got level %d and the digest %x, want %d and %x", got, back.Digest(), want, v.Digest())
+	}
 }

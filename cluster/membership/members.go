@@ -113,7 +113,8 @@ func (m *Membership) admit(ctx context.Context, j joinRequest, authorized bool) 
 		return err
 	}
 	if isNew && len(servers)+1 >= m.founderCount() {
-		// After an error the node asks again, and is a member. The exemption admits nobody to a complete cluster.
+		// If this fails, the node is a member all the same. The exemption admits nobody to a complete cluster, and a
+		// removal revokes it first.
 		return m.revokeExemption(ctx, fsm.FoundersID)
 	}
 	return nil

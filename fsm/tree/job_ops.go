@@ -60,6 +60,8 @@ func (o SubmitJob) markRetried(d *draft) error {
 	switch {
 	case !ok || o.RetryOf == 0:
 		return nil
+	case old.State == JobWaiting, old.State == JobDone, old.State == JobRunning && d.hasLease(old.Consumer):
+		return invalid("retry_of", "job %s is %s, so it can't be retried", old.ID, old.State)
 	case old.RetriedAs != 0:
 		return invalid("retry_of", "job %s has been retried before, as %s", old.ID, old.RetriedAs)
 	}
@@ -110,6 +112,11 @@ func (o StartJob) targets(visit visitor) {
 
 func (o StartJob) summary() string { return o.Job.ID.String() + " on " + o.Machine }
 
+func (t *tables) hasLease(consumer UUID) bool {
+	hold, _ := t.holds.get(consumer)
+	return hold.Lease != 0
+}
+
 // checkStart validates where a job has started.
 func checkStart(id JobID, consumer UUID, machine string) *Error {
 	if consumer.IsZero() || JobOf(consumer) != id {
@@ -122,7 +129,7 @@ func (o StartJob) apply(d *draft) error {
 	if e := checkStart(o.Job.ID, o.Consumer, o.Machine); e != nil {
 		return e
 	}
-	if hold, _ := d.holds.get(o.Consumer); hold.Lease == 0 {
+	if !d.hasLease(o.Consumer) {
 		e := reject(CodeConsumerNotFound, "consumer %s has no claim with a lease", o.Consumer).withField("consumer")
 		e.Consumer = o.Consumer.String()
 		return e
@@ -353,6 +360,10 @@ func (t *jobTables) waitingJobsOf(user string) (ids []JobID) {
 func (t *tables) checkJobRights(c *Caller, op Op) *Error {
 	var ids []JobID
 	switch op := op.(type) {
+	case SubmitJob:
+		if op.RetryOf != 0 {
+			ids = []JobID{op.RetryOf}
+		}
 	case StartJob:
 		ids = []JobID{op.Job.ID}
 	case CancelJobs:

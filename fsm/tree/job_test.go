@@ -226,6 +226,8 @@ func TestJobIsRetriedOnce(t *testing.T) {
 	equal(t, "the job that has replaced it", old.RetriedAs, 2)
 	_, code := applyChecked(t, s, Txn{Ops: []Op{SubmitJob{Job: JobSpec{ID: 3}, RetryOf: 1}}})
 	equal(t, "a second retry", code, CodeInvalid)
+	_, code = applyChecked(t, s, Txn{Ops: []Op{SubmitJob{Job: JobSpec{ID: 3}, RetryOf: 2}}})
+	equal(t, "the retry of a waiting job", code, CodeInvalid)
 	_, code = applyChecked(t, s, Txn{Ops: []Op{SubmitJob{Job: JobSpec{ID: 3}, RetryOf: 9}}})
 	equal(t, "the retry of a job whose record is gone", code, 0)
 }
@@ -272,6 +274,7 @@ func TestJobRights(t *testing.T) {
 		{"submit", waiting, SubmitJob{Job: other}, []*Caller{owner, colleague, member, outsider, admin}},
 		{"submit in the owner's name", waiting, SubmitJob{Job: JobSpec{ID: 1, Project: "project", User: "user"}}, []*Caller{owner, admin}},
 		{"end a job without a record", waiting, EndJob{Job: other, State: JobCanceled}, []*Caller{owner, colleague, member, outsider, admin}},
+		{"retry", mustApply(t, waiting, cancelTrain), SubmitJob{Job: other, RetryOf: JobOf(job)}, []*Caller{owner, member, admin}},
 		{"start", waiting, startTrain, []*Caller{owner, member, admin}},
 		{"cancel a waiting job", waiting, cancelTrain, []*Caller{owner, member, admin}},
 		{"end a waiting job", waiting, endTrain(JobDone), []*Caller{owner, member, admin}},

@@ -61,15 +61,18 @@ func TestSweepIsRejectedAsAWhole(t *testing.T) {
 		{"--gpus 1 --max-running 2 -- true", 2, "give --name or --each"},
 		{"--gpus 1 --after '' -- true", 2, "is missing"},
 		{"--gpus 1 --after nothing -- true", 3, "nothing"},
+		{"--gpus 1 --lease 100h --each n=1..3 -- echo {n}", 3, "lease"},
+		{"--gpus 1 -- <$FAKE_MACHINE", 2, "requires at least 1 arg"},
 		{"--gpus 1 </dev/null", 2, "requires at least 1 arg"},
 		{"--gpus 1 <$PROGRAM", 2, "1 MiB"},
 	} {
 		l.expectRejected(t, "treenode submit "+c.args, c.code, c.want)
 	}
 	l.expectStates(t, "", "")
-	l.expectRejected(t, "treenode submit --gpus 1 --each n=1..3 -- touch {n} >/dev/full", 1, "could not be printed")
+	l.expectRejected(t, "treenode submit --gpus 1 --name s --each n=1..3 -- touch {n} >/dev/full", 1, "could not be printed")
 	l.awaitNoWaiter(t)
 	l.expectStates(t, "", "canceled canceled canceled")
+	l.expectOutput(t, "treenode retry s", "no job to retry")
 	if got, _ := filepath.Glob(l.dir + "/work/a/*"); len(got) != 0 {
 		t.Errorf("got the logs %q, want none", got)
 	}
@@ -80,12 +83,39 @@ func TestHeldJobsOutliveTheirWaiter(t *testing.T) {
 	l := newSubmitLab(t, 3)
 	l.must(t, "work", `printf '%s\n' 'mkdir only; touch began; until [ -e go ]; do sleep 0.05; done; echo $1 >>ran; cp /bin/true made; rmdir only' >job.sh
 		treenode submit --gpus 1 --name s --max-running 1 --each n=1..3 -- sh -e job.sh {n}`)
-	l.expectOutput(t, "treenode submit --gpus 1 --name last --after s -- ./made", "cannot be run here yet")
+	l.expectOutput(t, "treenode submit --gpus 1 --name last --after s -- ./made", "no machine can run the command yet")
 	l.awaitFile(t, "began")
 	l.stopWaiter(t, syscall.SIGKILL)
 	l.expectOutput(t, "treenode jobs s last", "waiting (at most 1 at once)", "waiting (after s)")
-	l.must(t, "work", "treenode wait $(treenode submit -q --gpus 1 -- true); touch go; treenode wait s last")
+	l.must(t, "work", "treenode wait $(treenode submit -q --gpus 1 --name s --each n=1,2 -- echo {n}); touch go; treenode wait s last")
 	l.expectRan(t, "1", "2", "3")
+}
+
+// The waiter dies between the orders of a sweep and their records, so that submit repeats its call.
+func TestSweepIsCompletedByTheNextWaiter(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	l.must(t, "work", "treenode cordon gpu-1; treenode submit --gpus 1 --name s --log /dev/null --each n=1..300 -- echo {n}; treenode cancel s")
+	l.awaitNoWaiter(t)
+	l.submitEcho(t, "keeps the waiter")
+	waiter, done := l.waiter(t), make(chan struct{})
+	go func() {
+		for stored := false; ; {
+			partial, _ := filepath.Glob(l.dir + "/.local/state/treenode/*/*.partial")
+			if stored && len(partial) == 0 {
+				_ = syscall.Kill(waiter, syscall.SIGKILL)
+				return
+			}
+			stored = len(partial) > 0
+			select {
+			case <-done:
+				return
+			default:
+			}
+		}
+	}()
+	defer close(done)
+	l.expectOutput(t, "treenode retry s; treenode retry s; treenode cancel s", "300 jobs are submitted again", "no job to retry", "canceled 300 waiting jobs")
 }
 
 func TestScriptOnStandardInput(t *testing.T) {

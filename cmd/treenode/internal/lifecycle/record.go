@@ -80,7 +80,7 @@ func (s *Spec) Record() wire.JobSpec {
 	return wire.JobSpec{
 		ID: s.ID, Name: cmp.Or(s.label, s.Request.Name), Project: s.Request.Project, User: s.Request.User, Login: d.Login, Host: d.Host, Command: d.Command,
 		Wants: recordText(jobid.Wants(amounts, model), wire.MaxDetailBytes), Log: recordText(s.Log, wire.MaxJobTextBytes),
-		After: recordText(s.After, wire.MaxJobTextBytes), MaxRunning: int64(s.MaxRunning),
+		After: recordText(s.After, wire.MaxJobTextBytes), MaxRunning: int64(s.MaxRunning), RetryOf: s.RetryOf,
 	}
 }
 

@@ -35,9 +35,9 @@ type Spec struct {
 	// Attached is set if the user waits for a job with a Fleet. Until its start it is then like a job without one: it
 	// has the same rank in the queue, and no record that would outlast its process.
 	Attached bool
-	// After and MaxRunning are for the record; see package gate.
-	After      string
-	MaxRunning int
+	// After, RetryOf and MaxRunning are for the record; see wire.JobSpec.
+	After, RetryOf string
+	MaxRunning     int
 	// RecordedIn, if not empty, is the cluster in which the caller has added the record of a job that has never been
 	// in the queue. That saves the requests of Resumed.
 	RecordedIn string

@@ -101,6 +101,16 @@ func (f *Fleet) Init(ctx context.Context, machines []Machine) {
 	}
 }
 
+// ForgetLacks lets the job try the machines that have lacked its directories or programs.
+func (f *Fleet) ForgetLacks() {
+	for _, m := range f.all() {
+		h, key := f.Hosts.host(m.Name), f.keys(m).problems[scopeNeeds]
+		h.mu.Lock()
+		delete(h.Findings, key)
+		h.mu.Unlock()
+	}
+}
+
 // NeedsKey is the same for jobs that need the same directories and programs.
 func (f *Fleet) NeedsKey() string { return f.needsKey }
 

@@ -33,6 +33,8 @@ type Survey struct {
 	EndsAtLogout, Kerberos []string
 	// Lingers names those on which the user has begun to linger.
 	Lingers []string
+	// ProgramIsDue is what Needs.Due must become: it is false if a machine has the program already.
+	ProgramIsDue bool
 }
 
 // FindMachines returns the machines below a question's provider, and marks those on which it could never be satisfied,
@@ -61,9 +63,10 @@ func (f *Fleet) Survey(ctx context.Context) (s Survey, _ error) {
 	if !f.hasMachine() {
 		f.checkAll(ctx, began, true)
 	}
+	s.ProgramIsDue = f.Order.Needs.Due && !f.hasMachine()
 	onlyPrograms := true
 	for _, m := range f.machines {
-		if p := f.problem(m); p != nil && !(p.lacksProgram && f.Order.Needs.Due) {
+		if p := f.problem(m); p != nil && !(p.lacksProgram && s.ProgramIsDue) {
 			onlyPrograms = onlyPrograms && p.lacksProgram
 			h := f.Hosts.host(m.Name)
 			s.LeftOut = append(s.LeftOut, leftOut(m, p)+h.refusalNote(h.finding(f.keys(m)), began))

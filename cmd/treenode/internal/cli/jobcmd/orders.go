@@ -2,13 +2,13 @@ package jobcmd
 
 import (
 	"context"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
-	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"strings"
 	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/transport/wire"
 )
 

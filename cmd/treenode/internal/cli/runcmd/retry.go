@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -24,34 +25,51 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
+var retriedStates = []string{wire.JobFailed, wire.JobTimeout, wire.JobCanceled, wire.JobLost}
+
 // NewRetry returns the "retry" command.
 func NewRetry() *cobra.Command {
 	flags := claimFlags{wait: -1}
-	var quiet bool
+	var (
+		r     retry
+		quiet bool
+		since string
+	)
 	cmd := &cobra.Command{
 		Use:   "retry JOB...",
 		Short: "Submit the jobs that have not succeeded again",
 		Long: "Submit again the jobs that have failed, timed out or been canceled. A JOB is an ID, or a name, which selects all your jobs that have it.\n\n" +
 			"Each gets a new ID and your present environment, and keeps its name, flags, command and directory. A job that came after others " +
 			"waits for their retries. A job is retried only once, and a lost one only by its ID, because it may have done its work.",
-		Example: "  treenode retry lr-sweep\n  treenode retry lr-sweep plot\n  ids=$(treenode retry -q lr-sweep) && treenode wait $ids",
+		Example: "  treenode retry lr-sweep\n  treenode retry lr-sweep plot --since 1d\n  ids=$(treenode retry -q lr-sweep) && treenode wait $ids",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			var err error
+			r.since, err = cmdutil.ParseRecent(since, 0)
+			if err != nil {
+				return err
+			}
+			if i := slices.IndexFunc(r.states, func(state string) bool { return !slices.Contains(retriedStates, state) }); i >= 0 {
+				return cmdutil.Usagef("--state: %q is not one of %s", r.states[i], strings.Join(retriedStates, ", "))
+			}
 			s, err := connectHere(cmd.Context(), cmd, &flags)
 			if err != nil {
 				return err
 			}
 			defer s.Close()
-			b, err := newBatch(s, &flags, quiet)
+			r.batch, err = newBatch(s, &flags, quiet)
 			if err != nil {
 				return err
 			}
-			return (&retry{batch: b}).run(cmd.Context(), args)
+			return r.run(cmd.Context(), args)
 		},
 	}
 	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "print only the new IDs")
 	cmd.Flags().StringVar(&flags.dir, "run-dir", devicelock.Default, runDirUsage)
-	cmdutil.IgnoreEnvironment(cmd, "quiet")
+	cmd.Flags().StringSliceVar(&r.states, "state", nil, "only jobs in these `states`: "+strings.Join(retriedStates, ", "))
+	cmdutil.CompleteFlag(cmd, "state", retriedStates...)
+	cmd.Flags().StringVar(&since, "since", "", "leave out the jobs that ended before: "+cmdutil.SinceHelp)
+	cmdutil.IgnoreEnvironment(cmd, "quiet", "state", "since")
 	return session.AddFlags(cmd)
 }
 
@@ -59,6 +77,10 @@ func NewRetry() *cobra.Command {
 type retry struct {
 	*batch
 
+	states []string
+	since  time.Time
+	// counts has the number of old jobs in each state.
+	counts map[string]int64
 	// old are the orders of the jobs to submit again, oldest first.
 	old []*waiter.Order
 	// pending has the predecessors of each of their AfterFiles.
@@ -92,7 +114,13 @@ func (r *retry) run(ctx context.Context, refs []string) error {
 		if first := r.Orders[0]; len(r.Orders) == 1 {
 			return fmt.Sprintf("job %s is submitted again as %s. Its output goes to %s", first.RetryOf, first.Job.ID, r.logs[0])
 		}
-		return render.Count(int64(len(r.Orders)), "job") + " are submitted again"
+		var parts []string
+		for _, state := range retriedStates {
+			if n := r.counts[state]; n > 0 {
+				parts = append(parts, render.Number(n)+" "+state)
+			}
+		}
+		return fmt.Sprintf("%d jobs are submitted again: %s", len(r.Orders), strings.Join(parts, ", "))
 	}
 	return errors.Join(r.send(ctx, len(r.old), r.fill), unusable)
 }
@@ -100,18 +128,24 @@ func (r *retry) run(ctx context.Context, refs []string) error {
 // choose sets old. It returns an error if a job that should be retried has no order.
 func (r *retry) choose(jobs []wire.Job, refs []string) error {
 	orders := waiter.OpenOrders()
+	r.counts = map[string]int64{}
+	if len(r.states) == 0 {
+		r.states = retriedStates
+	}
 	var lost, without []string
 	for i := range jobs {
 		j := &jobs[i]
-		if !j.Ended() || j.State == wire.JobDone || j.RetriedAs != "" {
+		if !slices.Contains(r.states, j.State) || j.RetriedAs != "" || (j.EndedAt != nil && j.EndedAt.Before(r.since)) {
 			continue
 		}
-		if j.State == wire.JobLost && !slices.ContainsFunc(refs, func(ref string) bool { return jobid.Clean(ref) == j.ID }) {
+		switch o := orders.Find(j); {
+		case j.State == wire.JobLost && !slices.ContainsFunc(refs, func(ref string) bool { return jobid.Clean(ref) == j.ID }):
 			lost = append(lost, j.ID)
-		} else if o := orders.Find(j); o != nil {
-			r.old = append(r.old, o)
-		} else {
+		case o == nil:
 			without = append(without, j.ID)
+		case !o.Withdrawn:
+			r.old = append(r.old, o)
+			r.counts[j.State]++
 		}
 	}
 	if len(lost) > 0 {

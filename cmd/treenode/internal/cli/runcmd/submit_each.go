@@ -1,6 +1,8 @@
 package runcmd
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -27,7 +29,9 @@ var (
 	// eachRange does not match leading zeros, which a sequence of numbers would lose.
 	eachRange = lazyregexp.New(`^(-?(?:0|[1-9][0-9]{0,17}))\.\.(-?(?:0|[1-9][0-9]{0,17}))$`)
 	// likeRange matches what the user has probably meant as a range.
-	likeRange = lazyregexp.New(`^\{?-?[0-9.]*[0-9] *\.\.+ *-?[0-9][0-9.]*\}?$`)
+	likeRange = lazyregexp.New(`^\{?-?[0-9.]*[0-9] *\.\.+ *-?[0-9][0-9.]*([%:][0-9]+)?\}?$`)
+	// slurmRange may be meant as a value, such as a month.
+	slurmRange = lazyregexp.New(`^[0-9]+-[0-9]+([%:][0-9]+)*$`)
 )
 
 // axis is one --each.
@@ -73,7 +77,9 @@ func parseValues(list string) (values []string, _ error) {
 		ends := eachRange.FindStringSubmatch(item)
 		switch {
 		case ends == nil && likeRange.MatchString(item):
-			return nil, fmt.Errorf("%q is no range: write two whole numbers without leading zeros, as in 1..50, or list the values", item)
+			return nil, fmt.Errorf("%q is no range: write two whole numbers without leading zeros, as in 1..50, or list the values; for %%N, use --max-running", item)
+		case strings.Contains(item, "\n"):
+			return nil, errors.New("the list has several lines; put commas between the values, or use @FILE")
 		case item == "" && strings.Trim(list, ", ") != "":
 			return nil, fmt.Errorf("%q has an empty value; a variable may not be set", list)
 		case item == "":
@@ -98,6 +104,9 @@ func readValues(path string) (values []string, _ error) {
 	content, err := cmdutil.ReadSmallFile(path, maxValuesFileBytes)
 	if err != nil {
 		return nil, err
+	}
+	if hasMark := bytes.HasPrefix(content, []byte("\xff\xfe")) || bytes.HasPrefix(content, []byte("\xfe\xff")); !hasMark && bytes.IndexByte(content, 0) >= 0 {
+		return nil, fmt.Errorf("%s has a zero byte; put one value on each line, in UTF-8", path)
 	}
 	text, err := input.Text(path, content)
 	for line := range strings.Lines(string(text)) {
@@ -137,6 +146,9 @@ func (s sweep) warnings(args []string, script []byte) (texts []string) {
 		}
 		if i := slices.IndexFunc(a.values, isSpecialInShell); i >= 0 && strings.Contains(shellCode(args), placeholder) {
 			texts = append(texts, fmt.Sprintf("warning: --each %s: your %s will read the value %q as code; write \"$%s\" in place of %s", a.name, args[0], a.values[i], variable, placeholder))
+		}
+		if len(a.values) == 1 && slurmRange.MatchString(a.values[0]) {
+			texts = append(texts, fmt.Sprintf("warning: --each %s: %q is one value; a range is written as 1..50", a.name, a.values[0]))
 		}
 		if sorted := slices.Sorted(slices.Values(a.values)); len(slices.Compact(sorted)) < len(a.values) {
 			texts = append(texts, fmt.Sprintf("warning: --each %s: a value is repeated, and so are its jobs", a.name))

@@ -10,7 +10,7 @@ import (
 
 func TestParseSweep(t *testing.T) {
 	t.Chdir(t.TempDir())
-	for name, text := range map[string]string{"saved": "\uFEFFa b\r\n\r\n  \r\n1..3\r\nc,d", "blank": "\n\n", "latin1": "ok\n\xe4\n"} {
+	for name, text := range map[string]string{"saved": "\uFEFFa b\r\n\r\n  \r\n1..3\r\nc,d", "zeros": "a\x00b\x00", "blank": "\n\n", "latin1": "ok\n\xe4\n"} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -30,6 +30,9 @@ func TestParseSweep(t *testing.T) {
 		"n=3..1":              "is empty",
 		"n=01..10":            "is no range",
 		"n=0.1..0.5":          "is no range",
+		"n=1..10%2":           "--max-running",
+		"n=1\n2":              "several lines",
+		"f=@zeros":            "zero byte",
 		"n={1..5}":            "is no range",
 		"a-b=1;A_B=2":         "given twice",
 		"a=1..101;b=1..100":   "10100 jobs",
@@ -66,6 +69,7 @@ func TestSweepWarnings(t *testing.T) {
 		{"1,2", "train|{y}|${x}", "", "no argument has {x}"},
 		{"1,2", "sh", "echo {x}", "no argument has {x}"},
 		{"a;b", "bash|-ec|echo {x}", "", "as code"},
+		{"1-10", "train|{x}", "", "is one value"},
 		{"1,1", "train|{x}", "", "repeated"},
 	} {
 		got := strings.Join(sweep{{"x", strings.Split(c.values, ",")}}.warnings(strings.Split(c.args, "|"), []byte(c.script)), "\n")

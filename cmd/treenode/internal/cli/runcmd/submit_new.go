@@ -44,7 +44,9 @@ type submitter struct {
 // resolve checks the flags that only submit has, and reads the script if there is no command.
 func (w *submitter) resolve(cmd *cobra.Command, flags *claimFlags, command *job.Command) (err error) {
 	if len(command.Args) == 0 {
-		w.script, err = readScript(cmd)
+		if cmd.ArgsLenAtDash() < 0 { // after "--", the command is probably a variable that is not set
+			w.script, err = readScript(cmd)
+		}
 		if err != nil {
 			return err
 		}
@@ -92,9 +94,18 @@ func (w *submitter) submit(cmd *cobra.Command, flags *claimFlags, command job.Co
 	for _, line := range slices.Concat(w.sweep.warnings(command.Args, w.script), scriptWarnings(w.script), daemonWarning(command.Args)) {
 		warn(s, "%s", line)
 	}
+	if w.sweep.size() > 1 && w.logPattern != "" && w.logPattern != os.DevNull && !strings.Contains(w.logPattern, idPattern) && !strings.Contains(w.logPattern, "{") {
+		warn(s, "warning: all jobs write to one log; put %s or {%s} into --log", idPattern, w.sweep[0].name)
+	}
+	if len(w.sweep) > 0 && strings.Contains(flags.name, "{") {
+		warn(s, "warning: --name is that of the whole sweep, so no value is put into it")
+	}
 	if len(w.sweep) > 0 {
 		b.summary = func(a waiter.Accepted) string {
 			first := b.Orders[0]
+			if len(b.Orders) == 1 {
+				return b.describeFirst(a)
+			}
 			return fmt.Sprintf("%s named %s wait %s. Their output goes to %s", render.Count(int64(len(b.Orders)), "job"), first.Request.Name,
 				first.WaitsFor(a.Machines), cmp.Or(w.logPattern, defaultLogPattern))
 		}

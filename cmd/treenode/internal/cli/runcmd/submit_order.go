@@ -141,13 +141,12 @@ func (b *batch) sendOnce(ctx context.Context) error {
 		stopProgress()
 		warn(s, "%s", text)
 	}
+	accepted := false
 	err := b.createLogs()
 	if err == nil {
-		if needs := &b.Orders[0].Job.Needs; needs.Due {
-			say("warning: the command cannot be run here yet, and the job fails unless an earlier one changes that. " + needs.Remedy())
-		}
 		err = waiter.Submit(ctx, &b.Submission, say, func(a waiter.Accepted) error {
 			stopProgress()
+			accepted = true
 			return b.show(a)
 		})
 	}
@@ -161,7 +160,8 @@ func (b *batch) sendOnce(ctx context.Context) error {
 			_ = os.Remove(string(b.Orders[i].Job.Log)) // the waiter may have done so
 		}
 	}
-	if errors.Is(err, waiter.ErrUnstable) { // a later waiter may find the orders
+	// A later waiter may find the orders, and this one keeps jobs whose IDs take too long to print.
+	if errors.Is(err, waiter.ErrUnstable) || accepted {
 		if _, cancelErr := s.CancelJobs(ctx, wire.JobSelection{Jobs: ids}); !lifecycle.KeepsNoRecords(cancelErr) {
 			err = errors.Join(err, cancelErr)
 		}
@@ -190,6 +190,10 @@ func (b *batch) createLogs() error {
 	return nil
 }
 
+func (b *batch) describeFirst(a waiter.Accepted) string {
+	return b.Orders[0].Waits(a.Machines) + ". Its output goes to " + b.logs[0]
+}
+
 func (b *batch) show(a waiter.Accepted) (err error) {
 	jobs, ids := make([]submission, len(b.Orders)), make([]string, len(b.Orders))
 	for i, o := range b.Orders {
@@ -198,7 +202,7 @@ func (b *batch) show(a waiter.Accepted) (err error) {
 	}
 	jobs[0].Machines, jobs[0].LeftOut = a.Machines, a.LeftOut
 	printText := func(out io.Writer) error {
-		text := b.Orders[0].Waits(a.Machines) + ". Its output goes to " + b.logs[0]
+		text := b.describeFirst(a)
 		if b.quiet {
 			text = strings.Join(ids, "\n")
 		} else if b.summary != nil {

@@ -26,6 +26,8 @@ import (
 const (
 	// maxRecordBytes limits the JSON of the records in one transaction, which is larger than their log entry.
 	maxRecordBytes = 1 << 20
+	// maxRecordAttempts limits the attempts to add records that resumed jobs add at the same time.
+	maxRecordAttempts = 20
 	// withdrawFor is how long the waiter tries to cancel the records of a submission that has failed.
 	withdrawFor = time.Hour
 	// maxMessages limits the messages for one submission, whose jobs may each have their own.
@@ -78,6 +80,9 @@ func (s *server) serveCall(ctx context.Context, conn net.Conn, release func()) {
 	}
 	switch earlier := s.dir.find(a.Orders[0].Job.ID); {
 	case earlier != nil && a.Repeated:
+		if err := a.addMissingRecords(ctx, earlier); err != nil {
+			a.say("warning: the jobs are stored, but some may not be listed yet: " + lifecycle.ErrorText(err))
+		}
 		a.caller.send(notice{Accepted: earlier.accepted()})
 	case earlier != nil, s.hasAny(a.Orders):
 		a.caller.send(notice{Failure: failureOf(lifecycle.ErrIDTaken)})
@@ -132,7 +137,7 @@ func (a *admission) admit(ctx, outer context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err = a.addRecords(ctx); err == nil {
+	if err = a.addRecords(ctx, a.Orders); err == nil {
 		a.confirm()
 		err = context.Cause(ctx)
 	}
@@ -199,15 +204,52 @@ func (a *admission) store() (entries []*entry, _ error) {
 	return entries, a.server.dir.saveAll(a.Orders, a.Files)
 }
 
-func (a *admission) addRecords(ctx context.Context) error {
+// addMissingRecords completes a submission whose waiter has died after it had stored the orders. Otherwise "cancel"
+// would miss the parked jobs for a while. The resumed ones add their records themselves.
+func (a *admission) addMissingRecords(ctx context.Context, first *Order) error {
+	if !first.Recorded {
+		return nil
+	}
+	c, err := a.server.clients.get(ctx, &a.Connection)
+	if err != nil {
+		return err
+	}
+	defer c.release()
+	a.client = c
+	query := wire.JobQuery{JobSelection: first.owner(), Limit: 1}
+	for _, o := range a.Orders {
+		query.Jobs = append(query.Jobs, o.Job.ID)
+	}
+	for range maxRecordAttempts {
+		var list wire.JobList
+		list, err = c.Jobs(ctx, query)
+		if err != nil {
+			return err
+		}
+		var missing []*Order
+		for _, id := range list.Unknown {
+			if o, err := a.server.dir.load(id); err == nil { // otherwise it no longer waits
+				missing = append(missing, o)
+			}
+		}
+		err = a.addRecords(ctx, missing)
+		if !errors.Is(err, lifecycle.ErrIDTaken) {
+			break
+		}
+		lifecycle.Pause(ctx, maxStartPause)
+	}
+	return err
+}
+
+func (a *admission) addRecords(ctx context.Context, orders []*Order) error {
 	var txn wire.Txn
 	size := 0
-	for i, o := range a.Orders {
+	for i, o := range orders {
 		record := o.record()
 		text, _ := json.Marshal(record) // it has only strings and numbers
 		size += len(text)
 		txn.Ops = append(txn.Ops, wire.Op{SubmitJob: &record})
-		if size < maxRecordBytes && i < len(a.Orders)-1 {
+		if size < maxRecordBytes && i < len(orders)-1 {
 			continue
 		}
 		_, err := a.client.Txn(ctx, txn)
@@ -248,6 +290,7 @@ func (a *admission) withdraw(ctx context.Context, cause error) {
 	selection := a.Orders[0].owner()
 	for i, o := range a.Orders {
 		if i < a.recorded {
+			o.Withdrawn = o.RetryOf == "" // a retry stands for the job that it has replaced
 			a.server.dir.retire(*o)
 			selection.Jobs = append(selection.Jobs, o.Job.ID)
 		} else {

@@ -44,7 +44,7 @@ func (a *admission) check(ctx context.Context) error {
 			return err
 		}
 		fleet := a.server.newFleet(ctx, o, a.client.Client)
-		key := string(question) + fleet.NeedsKey()
+		key := fmt.Sprint(string(question), fleet.NeedsKey(), o.Job.Needs.Due)
 		if surveys[key] == nil {
 			survey, err := fleet.Survey(ctx)
 			if err != nil {
@@ -53,7 +53,11 @@ func (a *admission) check(ctx context.Context) error {
 			}
 			surveys[key] = &survey
 			a.warnOf(&survey)
+			if survey.ProgramIsDue {
+				a.say("warning: no machine can run the command yet, and the job fails unless an earlier one changes that. " + o.Job.Needs.Remedy())
+			}
 		}
+		o.Job.Needs.Due = surveys[key].ProgramIsDue
 		a.surveys = append(a.surveys, surveys[key])
 	}
 	return a.beginLogs()

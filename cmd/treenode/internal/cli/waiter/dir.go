@@ -28,6 +28,9 @@ const (
 	filesDir      = "files"
 	unreportedDir = "unreported"
 	keepEnded     = 30 * 24 * time.Hour
+	// maxSyncedOrders limits the orders that are synced one by one. For more, one sync of the file system is faster,
+	// although it waits for everybody's files.
+	maxSyncedOrders = 64
 	// maxUnreported is how many ends fit into one transaction.
 	maxUnreported = 10_000
 )
@@ -157,18 +160,22 @@ func (d Dir) writeOrder(o *Order, write func(path string, content []byte) error)
 	return write(d.path(o.Job.ID+orderSuffix), text)
 }
 
-// writeOrders syncs once for all orders. Until then, a list of them marks them as partial.
+// writeOrders stores several orders. Until all are durable, a list of them marks them as partial.
 func (d Dir) writeOrders(orders []*Order) error {
 	var ids []byte
 	for _, o := range orders {
 		ids = append(ids, o.Job.ID+"\n"...)
 	}
 	list := orders[0].Job.ID + partialSuffix
+	write, syncsEach := wholefile.Write, len(orders) <= maxSyncedOrders
+	if !syncsEach {
+		write = writePrivate
+	}
 	err := wholefile.Create(d.path(list), ids)
 	for i := 0; i < len(orders) && err == nil; i++ {
-		err = d.writeOrder(orders[i], func(path string, content []byte) error { return os.WriteFile(path, content, 0o600) })
+		err = d.writeOrder(orders[i], write)
 	}
-	if err == nil {
+	if err == nil && !syncsEach {
 		err = syncFileSystem(string(d))
 	}
 	if err != nil {
@@ -177,6 +184,8 @@ func (d Dir) writeOrders(orders []*Order) error {
 	}
 	return errors.Join(os.Remove(d.path(list)), wholefile.SyncDir(string(d)))
 }
+
+func writePrivate(path string, content []byte) error { return os.WriteFile(path, content, 0o600) }
 
 // removePartial removes the orders that a list names, and then the list.
 func (d Dir) removePartial(list string) error {
@@ -243,8 +252,12 @@ func (d Dir) retire(o Order) {
 	o.Request.Ticket = ""
 	o.Offer = nil
 	name := o.Job.ID + orderSuffix
-	if text, err := json.Marshal(o); err == nil && os.MkdirAll(d.path(endedDir), 0o700) == nil {
-		_ = os.WriteFile(d.path(endedDir, name), text, 0o600)
+	text, _ := json.Marshal(o) // it has been JSON before
+	keep := func() error {
+		return errors.Join(os.MkdirAll(d.path(endedDir), 0o700), writePrivate(d.path(endedDir, name), text))
+	}
+	if keep() != nil && os.Remove(d.path(name)) == nil { // that makes room in a full home
+		_ = keep()
 	}
 	for _, file := range o.files() {
 		_ = d.touchFile(file) // so that it is kept as long as the copy
@@ -255,7 +268,7 @@ func (d Dir) retire(o Order) {
 // markUnreported notes a job whose end the cluster has not taken. Without the note, the user must cancel the job.
 func (d Dir) markUnreported(id string) {
 	if os.MkdirAll(d.path(unreportedDir), 0o700) == nil {
-		_ = os.WriteFile(d.path(unreportedDir, id), nil, 0o600)
+		_ = writePrivate(d.path(unreportedDir, id), nil)
 	}
 }
 
@@ -288,7 +301,7 @@ func (d Dir) prune(inUse func() map[string]bool) {
 			}
 		}
 	}
-	_ = os.WriteFile(stamp, nil, 0o600)
+	_ = writePrivate(stamp, nil)
 }
 
 // Orders finds the user's orders, also those of other machines that share the home.

@@ -72,6 +72,7 @@ func (j *waitingJob) waitDirectly(ctx, outer context.Context) error {
 	err := j.wait(ctx, j.admission.client.Client, spec)
 	err = cmp.Or(context.Cause(ctx), err)
 	if j.entry != nil {
+		j.Withdrawn = j.admission != nil
 		j.leave(outer, err)
 	}
 	if j.admission == nil {
@@ -146,6 +147,9 @@ func (s *server) newFleet(ctx context.Context, o *Order, c *client.Client) *subm
 func (j *waitingJob) wait(ctx context.Context, c *client.Client, spec lifecycle.Spec) error {
 	j.fleet = j.server.newFleet(ctx, j.Order, c)
 	j.fleet.Offering = j.offering
+	if j.Job.Needs.Due && !j.park { // its predecessors may have made the program
+		j.fleet.ForgetLacks()
+	}
 	spec.Fleet = j.fleet
 	if !slices.ContainsFunc(j.Machines, func(m submit.Machine) bool { return !m.Simulated }) {
 		j.exampleTimer = time.AfterFunc(exampleTimeout, func() { j.stop(errExampleStopped) })

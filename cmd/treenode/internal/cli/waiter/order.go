@@ -47,6 +47,8 @@ type Order struct {
 	OfferedSize int64 `json:",omitempty"`
 	// Hindrance says why the job can start on no machine for now, or why the waiter has given it up.
 	Hindrance string
+	// Withdrawn is set if the user was told that the submission had failed, so that the job is not to be retried.
+	Withdrawn bool `json:",omitempty"`
 
 	// dir is set by Orders.Find.
 	dir Dir
@@ -79,16 +81,15 @@ func (o *Order) needsRecord() bool { return o.isGated() || o.ScriptFile != "" }
 func (o *Order) spec() lifecycle.Spec {
 	return lifecycle.Spec{
 		ID: o.Job.ID, Request: o.Request, Below: o.Request.Question.Below, Recorded: o.Recorded, Log: string(o.Job.Log),
-		After: o.After, MaxRunning: o.MaxRunning, Unsettled: o.Offer, Lease: o.Job.Lease, For: o.Job.For, Wait: o.Wait, Grace: o.Job.Grace,
+		After: o.After, MaxRunning: o.MaxRunning, RetryOf: o.RetryOf, Unsettled: o.Offer,
+		Lease: o.Job.Lease, For: o.Job.For, Wait: o.Wait, Grace: o.Job.Grace,
 		FixedToken: o.FixedToken, Details: o.Details, RejectedFor: submit.MissingFor,
 	}
 }
 
 func (o *Order) record() wire.JobSpec {
 	spec := o.spec()
-	record := spec.Record()
-	record.RetryOf = o.RetryOf
-	return record
+	return spec.Record()
 }
 
 // owner selects the jobs of the order's user.

@@ -2,13 +2,13 @@ package waiter
 
 import (
 	"context"
-	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/internal/handover"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
+	"github.com/treenode/treenode/internal/handover"
 	"github.com/treenode/treenode/transport/wire"
 )
 
