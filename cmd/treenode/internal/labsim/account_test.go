@@ -89,6 +89,8 @@ type person struct {
 	// changing has the requests that change the account. barred has the periods in which the stored login
 	// may be unable to claim, and those in which a waiting job has not yet noticed their end.
 	changing, barred outage
+	// rightless has the periods in which the user may be removed or have roleNone.
+	rightless outage
 	// These count what is in flight.
 	requests, watches int
 }
@@ -371,6 +373,7 @@ func newRoles(a *action, p *person) {
 		return
 	}
 	a.whileBarred(p, func() {
+		defer p.rightless.begin()()
 		p.hadNoRights = true
 		a.update(p, old.project, roleNone)
 		a.aWhile()
@@ -413,6 +416,7 @@ func (a *action) remove(p *person, release bool) {
 		return existing
 	}
 	a.whileBarred(p, func() {
+		defer p.rightless.begin()()
 		existing, sent := mark(), time.Now()
 		p.removing, p.releasing = true, release
 		endRemoval := p.canceledAll.begin()

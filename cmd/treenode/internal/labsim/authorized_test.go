@@ -150,8 +150,8 @@ func (j *labJob) mayStopWaiting(err error) bool {
 	switch {
 	case !j.barredSince(j.submitted):
 		return false
-	case j.submission != nil && isCancellation(err): // the removal of its user has ended its record
-		return true
+	case j.submission != nil && isCancellation(err): // the removal of its user, or of their role, ends its record
+		return j.user.rightless.since(j.submitted)
 	case j.claim != nil && client.CodeOf(err) == "": // run words the refusal to read the claim itself
 		return j.user.hadNoRights
 	case client.IsUnknown(err): // the refusal followed an attempt without a response

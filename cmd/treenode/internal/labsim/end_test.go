@@ -99,12 +99,16 @@ func (j *labJob) recordEarlyRelease(consumer string, sent time.Time) {
 
 // checkNotReleased checks a job that is in the queue, or has got a new claim.
 func (j *labJob) checkNotReleased() {
-	if j.releasedEarly.IsZero() || j.interrupted || j.awaySince(j.submitted) { // a later waiter may not know the claim
+	if j.releasedEarly.IsZero() || j.interrupted {
+		return
+	}
+	created := j.lab.realTime(j.grants[0].created)
+	if j.awaySince(created) { // a later waiter may not know the claim
 		return
 	}
 	// The job learns of the release from its request's outcome, which a restore or a jump of time can erase,
 	// and which it needs its token for.
-	knowable := time.Since(j.lab.realTime(j.grants[0].created)) < maxKnownRequest && j.lab.timeSteadySince(j.submitted)
+	knowable := time.Since(created) < maxKnownRequest && j.lab.timeSteadySince(j.submitted)
 	if knowable && !j.restored() && !j.user.changing.since(j.submitted) {
 		j.lab.fail(durable, "%s asks again, although the release of its claim was acknowledged", j)
 	}

@@ -45,7 +45,7 @@ var canceledEnding = ending{wire.JobCanceled, job.CodeLost}
 
 // mayBeCanceledByRoles reports whether a submitted job may have waited when its user lost the right to claim.
 func (j *labJob) mayBeCanceledByRoles() bool {
-	return j.submission != nil && j.user.hadNoRights && j.barredSince(j.submitted) && (j.started.IsZero() || j.restored())
+	return j.submission != nil && j.user.hadNoRights && j.user.rightless.since(j.submitted) && (j.started.IsZero() || j.restored())
 }
 
 // endings returns what the record of a job may say of its end. It is empty while nothing has ended the job.
@@ -54,7 +54,7 @@ func (j *labJob) endings() (all []ending) {
 	mayBeOpen := !j.alive() && !j.mustHaveOutcome()
 	byUser := j.stopAsked || j.released || j.canceled || j.mayBeCanceledByRoles() || (mayBeOpen && j.user.canceledAll.since(j.ended))
 	// A restored record shows a job that has started as waiting, which the removal of its user cancels.
-	removed := j.submission != nil && j.restored() && j.barredSince(j.lab.restoredAt)
+	removed := j.submission != nil && j.restored() && j.user.rightless.since(j.lab.restoredAt)
 	if byUser || removed || (j.interrupted && !j.killed && j.started.IsZero()) {
 		all = append(all, canceledEnding)
 	}
