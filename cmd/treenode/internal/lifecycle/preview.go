@@ -12,12 +12,19 @@ import (
 
 // This file tries a job's request before the job waits.
 
+// trialRequest returns Request without its name, which the claim of another submitted job may have.
+func (s *Spec) trialRequest() wire.FindClaim {
+	request := s.Request
+	request.Name = ""
+	return request
+}
+
 // Preview returns the error that a job's claim would get now, which is a *DurationError if For is above the user's
 // limit. It uses a dry run of a timed claim, which needs no more permission than claiming.
 func Preview(ctx context.Context, c *client.Client, spec *Spec) error {
 	ctx, cancel := context.WithTimeout(client.WithDryRun(ctx), optionalTimeout)
 	defer cancel()
-	request := spec.Request
+	request := spec.trialRequest()
 	request.ForSeconds = min(wire.ForSecondsMax, max(1, int64((spec.For+time.Second-1)/time.Second)))
 	_, err := c.ClaimFound(ctx, request)
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Limit != nil && e.Limit.ResourceClass == wire.DurationClass {
@@ -32,7 +39,7 @@ func CheckRequest(ctx context.Context, c *client.Client, spec *Spec) error {
 	id, waits := jobid.New(), false
 	attempt, cancel := context.WithCancel(client.WithJobID(ctx, id))
 	defer cancel()
-	held, err := c.Hold(attempt, spec.Request, client.HoldOptions{Lease: spec.Lease, For: spec.For, Grace: spec.Grace, Wait: -1, Waiting: func(wire.Waiting) {
+	held, err := c.Hold(attempt, spec.trialRequest(), client.HoldOptions{Lease: spec.Lease, For: spec.For, Grace: spec.Grace, Wait: -1, Waiting: func(wire.Waiting) {
 		waits = true
 		cancel()
 	}})

@@ -301,3 +301,18 @@ func TestSubmittedJobsShareName(t *testing.T) {
 		}
 	})
 }
+
+func TestTrialsIgnoreTakenName(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		first := b.submit("sweep").accept()
+		defer close(first.exit)
+		spec := &Spec{Request: oneGPU(), Lease: time.Minute}
+		spec.Request.Name = "sweep"
+		if err := Preview(t.Context(), b.admin, spec); client.CodeOf(err) == wire.CodeDuplicateName {
+			t.Errorf("Preview: got %v, want that the name does not matter", err)
+		}
+		if err := CheckRequest(t.Context(), b.admin, spec); err != nil {
+			t.Errorf("CheckRequest: got %v, want no error", err)
+		}
+	})
+}
