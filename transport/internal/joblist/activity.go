@@ -33,7 +33,7 @@ func (a *activity) of(src *Source) *activity {
 		name := label{e.Person(), e.Name}
 		a.unfinished[name]++
 		a.unfinished[label{e.Person(), e.ID.String()}]++
-		if e.State != tree.JobWaiting || e.Queued != nil {
+		if e.State != tree.JobWaiting || e.Queued != nil || (!a.active[name] && hasClaim(src.State, e.ID)) {
 			a.active[name] = true
 		}
 	})
