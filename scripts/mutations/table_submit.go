@@ -5,6 +5,7 @@ func submitMutations() []mutation {
 	const (
 		noJobs    = "it submits no jobs, and reads no records"
 		lifecycle = "cmd/treenode/internal/lifecycle/"
+		gate      = "cmd/treenode/internal/gate/gate.go"
 	)
 	lab := target{"./cmd/treenode/internal/labsim", "TestSubmitted"}
 	return []mutation{
@@ -74,6 +75,28 @@ func submitMutations() []mutation {
 				file: lifecycle + "record.go",
 				old:  "if first && err != nil {\n\t\treturn err",
 				new:  "if !first || err != nil {\n\t\treturn cmp.Or(err, ErrIDTaken)",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "failed-predecessor-counts-as-done",
+			bug:  "Accurate: a job with --after starts although its predecessor has failed, or its time was over",
+			edits: []edit{{
+				file: gate,
+				old:  "case state == wire.JobDone:",
+				new:  "case state == wire.JobDone, state == wire.JobFailed, state == wire.JobTimeout:",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "cap-ignores-running-jobs",
+			bug:  "Accurate: --max-running counts only the jobs that have not started",
+			edits: []edit{{
+				file: gate,
+				old:  "owner.States = []string{wire.JobWaiting, wire.JobRunning}",
+				new:  "owner.States = []string{wire.JobWaiting}",
 			}},
 			whyNoFaults: noJobs,
 			test:        lab,

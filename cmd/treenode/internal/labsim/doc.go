@@ -22,7 +22,9 @@
 //
 // The observer also compares each job's record with what has happened on its machine (records_test.go). A
 // submitted job is an ordinary job with several programs: its waiters, and one for each offer (waiter_test.go).
-// A waiter can die at any step, and the next one has only what is in the order (order_test.go).
+// A waiter can die at any step, and the next one has only what is in the order (order_test.go). Many jobs get
+// their record before they enter the queue (admission_test.go). Jobs with --after or --max-running share a waiter
+// that asks the real package gate (gates_test.go), and are judged by what their commands did (gatechecks_test.go).
 //
 // Authorized is judged by places in the log. Each write is marked with its token, so that the audit can be
 // compared with the accounts that the administrator stored.
@@ -50,6 +52,9 @@
 //     connected. A restore may undo an outcome that was delivered before it.
 //   - The agent knows a job by its supervisor's lock. So a job may be lost while a process that has outlived its
 //     supervisor runs, or, on a machine without locks, while it delivers its outcome or hangs after SIGKILL.
+//   - A waiter knows a job that has started only by its record. So a command does not count for --max-running once
+//     its claim was released or it was listed as lost, or while a restore has undone its start. And a predecessor
+//     whose record may say canceled may count as failed, whatever its exit code.
 //   - A waiter is not judged for 15 seconds after a change of its account, because the queue learns of that
 //     from its next request.
 //   - Two requests have no known order unless one had its ticket before the other was sent. Two scores have none

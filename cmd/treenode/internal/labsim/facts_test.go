@@ -91,7 +91,7 @@ func readFacts(s *tree.State) *facts {
 	for c := range s.Consumers(tree.UUID{}) {
 		details, _ := c.Details()
 		claim := &storedClaim{
-			id: c.UUID().String(), label: cmp.Or(c.Name(), details.Command), user: c.User(), project: c.Project(),
+			id: c.UUID().String(), label: labelOf(c.Name(), details.Command), user: c.User(), project: c.Project(),
 			amounts: map[slot]int64{}, created: c.CreatedAt(),
 		}
 		claim.hold, _ = c.Hold()

@@ -27,6 +27,7 @@ type labJob struct {
 	programs   []*program
 	supervisor *program
 	submission *submission   // nil for "treenode run"
+	gating     *gating       // nil unless it shares its waiter
 	signal     chan struct{} // closed to end the command at once
 
 	state    lifecycle.State
@@ -266,6 +267,7 @@ func (j *labJob) Run(command job.Command, control job.Control) (result job.Resul
 		l.logf("%s runs on %v", j, gpus)
 		l.counts[countStarted]++
 		j.checkStart()
+		j.checkGates()
 		j.checkEnvironment(command.Env)
 	})
 	defer l.locked(func() {
@@ -275,7 +277,7 @@ func (j *labJob) Run(command job.Command, control job.Control) (result job.Resul
 		j.endCommand()
 	})
 	control.Started()
-	result, end := job.Result{Cause: job.Exited, Code: j.pid % 3}, time.Now().Add(j.length)
+	result, end := job.Result{Cause: job.Exited, Code: j.exitCode()}, time.Now().Add(j.length)
 	lastCall := l.lastCall
 	for {
 		select {

@@ -20,7 +20,18 @@ type knownFailure struct {
 	rare bool
 }
 
-var knownFailures = []knownFailure{}
+var knownFailures = []knownFailure{{
+	fault:  "a held job is shown as out of touch while it waits for a lost or unknown one, and briefly after an end that is reported late",
+	checks: []string{outOfTouchInDoubt, outOfTouchAfterLateEnd},
+	rare:   true,
+}, {
+	fault:  "a submitted job loses its place if its waiter dies before it has stored the ticket that a new leader has issued for a refusal",
+	checks: []string{"%s is ahead of %s, which should go first"},
+	affects: func(r *request) bool {
+		return r.job != nil && r.job.submission != nil && r.job.submission.mayHaveVoidTicket
+	},
+	rare: true,
+}}
 
 // knownFault returns the known fault that explains a violation with the given arguments, or "".
 func (l *lab) knownFault(v *violation, args []any) string {

@@ -479,7 +479,7 @@ func (l *lab) awaitJobs() {
 			return
 		}
 		for _, j := range l.jobs {
-			lastStep = later(lastStep, later(j.started, j.ended))
+			lastStep = later(later(lastStep, j.doubtEnds()), later(j.started, j.ended))
 		}
 		if time.Since(lastStep) > maxIdle {
 			l.fail(served, "%s is still %s, although the faults are over and no job has started or ended for %v", alive[0], alive[0].state, maxIdle)

@@ -1,7 +1,6 @@
 package labsim
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -226,7 +225,7 @@ func (l *lab) holderOf(c wire.Consumer) *request {
 	return l.requestNamed(l.journal.claims[c.UUID].label)
 }
 
-func queuedName(q wire.QueuedClaim) string { return cmp.Or(q.Name, q.Command) }
+func queuedName(q wire.QueuedClaim) string { return labelOf(q.Name, q.Command) }
 
 func (l *lab) queuedRequest(q wire.QueuedClaim) *request { return l.requestNamed(queuedName(q)) }
 

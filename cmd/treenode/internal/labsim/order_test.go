@@ -26,6 +26,8 @@ const (
 type order struct {
 	ticket string
 	offer  *handover.Offer
+	// queued is set once the job has been in the queue. Until then, each waiter holds a gated job anew.
+	queued bool
 }
 
 // waiterStep is a point at which a waiter can be killed. Its text is a key of counts.
@@ -122,7 +124,8 @@ func (s *submission) startWaiter() {
 			p.exit(job.Result{}, err)
 		default:
 			s.recorded, j.submitted = recorded, time.Now() // --wait counts from here
-			s.wait(p)
+			s.chooseWay()
+			s.serve(p)
 		}
 	})
 }
@@ -132,7 +135,11 @@ func (s *submission) spec(p *program) lifecycle.Spec {
 	j, spec := s.job, p.spec()
 	spec.Fleet, spec.Request.Question = waiterFleet{s, p}, j.question()
 	spec.Wait, spec.FixedToken = j.wait, j.fixedToken != ""
-	spec.Recorded, spec.Resumed = s.recorded, s.resumed
+	spec.Recorded, spec.Resumed = s.recorded, s.resumed || s.indirect
+	spec.RecordedIn, spec.RejectedFor = s.recordedIn, rejectedFor
+	if j.gating != nil {
+		j.gating.describeTo(&spec)
+	}
 	if len(j.eligible) == 1 {
 		spec.Below = j.eligible[0].name
 	}
@@ -147,7 +154,6 @@ func (s *submission) spec(p *program) lifecycle.Spec {
 
 // wait runs a waiter until it has removed the order, has parked the job or is dead.
 func (s *submission) wait(p *program) {
-	s.chooseDeath()
 	parked := false
 	events := p.events(func(state lifecycle.State) { s.entered(p, state) })
 	hear := events.Waiting
@@ -155,6 +161,7 @@ func (s *submission) wait(p *program) {
 		hear(ctx, q, w)
 		p.unlessKilled(func() { parked = s.waiting(p, w) || parked })
 	}
+	events.Rejected = func(err error) { p.unlessKilled(func() { s.outlast(p, err) }) }
 	events.Ended = func(_ job.Result, err error) {
 		p.unlessKilled(func() {
 			if !parked {
@@ -219,7 +226,7 @@ func (s *submission) waiting(p *program, w wire.Waiting) (parked bool) {
 		return false
 	}
 	if w.Ticket != "" {
-		s.order.ticket = w.Ticket
+		s.order.ticket, s.order.queued, s.rejected = w.Ticket, true, time.Time{}
 	}
 	if isNew && s.parks && s.recorded && !s.job.interrupted {
 		p.logf("parks the job")
@@ -243,6 +250,9 @@ func (s *submission) responded(p *program) {
 // waiterKilled starts another waiter, unless nothing is left to tell that one of the job.
 func (s *submission) waiterKilled() {
 	j := s.job
+	if j.gating != nil {
+		j.gating.waiter.die()
+	}
 	interrupted := j.interrupted && j.supervisor == nil
 	if interrupted || (s.order == nil && (!s.home.on || s.gaveUp)) {
 		s.order = nil
@@ -258,10 +268,14 @@ func (s *submission) replaceWaiter() {
 	s.recordDeparture()
 	delay := time.Duration(0)
 	if s.order != nil {
-		delay = between(l.deaths, 0, pick(l.deaths, []time.Duration{100 * time.Millisecond, 3 * time.Second, 2 * lease, 5 * lease}))
+		delay = l.waiterAbsence()
 	}
 	s.replacing = true
 	l.spawn(func() {
+		if j.gating != nil {
+			j.gating.waiter.awaitReturn()
+			delay = 0
+		}
 		for l.sleep(delay) && (!s.home.on || (s.staysAway != nil && s.staysAway())) {
 			delay = time.Second
 		}
@@ -276,8 +290,13 @@ func (s *submission) replaceWaiter() {
 			}
 		}
 		s.resumed = true
-		s.wait(s.newWaiter())
+		s.serve(s.newWaiter())
 	})
+}
+
+// waiterAbsence returns a random time between two waiters.
+func (l *lab) waiterAbsence() time.Duration {
+	return between(l.deaths, 0, pick(l.deaths, []time.Duration{100 * time.Millisecond, 3 * time.Second, 2 * lease, 5 * lease}))
 }
 
 // recordDeparture tells the checks that the job has no waiter.
@@ -292,6 +311,9 @@ func (s *submission) recordDeparture() {
 		j.ended, j.err = time.Time{}, nil
 	}
 	s.left, s.gaveUp = false, false
+	if j.lastGranted.After(j.heard) && j.lab.leadership.absent.since(j.lastGranted) {
+		s.mayHaveVoidTicket = true
+	}
 	if s.order == nil || s.order.ticket == "" {
 		j.queued, s.lostTicket = time.Time{}, time.Now()
 	}
@@ -349,7 +371,7 @@ func (s *submission) mayFailOnResumption(err error) bool {
 		return !s.recorded && s.noted != nil && !j.lab.journal.released[s.noted.Chosen.Consumer].IsZero()
 	}
 	ended := j.canceled || j.released || len(s.earlierErrs) > 0
-	return ((s.resumed && ended) || j.mayBeCanceledByRoles()) && (isCancellation(err) || client.CodeOf(err) == wire.CodeCanceled)
+	return (((s.resumed || s.admitted) && ended) || j.mayBeCanceledByRoles()) && (isCancellation(err) || client.CodeOf(err) == wire.CodeCanceled)
 }
 
 // isLeftBehind reports whether a claim was made for a waiter that has gone, and no machine has taken it or still may.
@@ -373,7 +395,6 @@ func (l *lab) compareLeftBehind(s *submission, consumer string) {
 // compareResumption checks that a waiter resumes its job at once.
 func (l *lab) compareResumption(j *labJob) {
 	if s := j.submission; j.isAway() && !s.waiter.exited && !j.barredSince(time.Now()) {
-		from := later(later(s.home.connectedSince(), s.waiter.started), j.user.barred.last())
-		l.differs(served, allowance{from, maxResumption}, "%s is not resumed by its waiter", j)
+		l.differs(served, allowance{s.ableSince(), maxResumption}, "%s is not resumed by its waiter", j)
 	}
 }

@@ -47,6 +47,7 @@ func newPlan(seed uint64) plan {
 	p.addAccessSteps()
 	p.addScenes()
 	p.addSubmitSteps(at)
+	p.addGateSteps(at)
 	p.addUpgradeSteps()
 	p.addBootScene(at)
 	p.addMirrorStep()

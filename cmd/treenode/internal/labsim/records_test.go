@@ -55,7 +55,8 @@ func (j *labJob) endings() (all []ending) {
 	byUser := j.stopAsked || j.released || j.canceled || j.mayBeCanceledByRoles() || (mayBeOpen && j.user.canceledAll.since(j.ended))
 	// A restored record shows a job that has started as waiting, which the removal of its user cancels.
 	removed := j.submission != nil && j.restored() && j.user.rightless.since(j.lab.restoredAt)
-	if byUser || removed || (j.interrupted && !j.killed && j.started.IsZero()) {
+	byWaiter := (j.gating != nil && j.gating.wasPrevented) || (j.submission != nil && j.submission.withdrawn)
+	if byUser || byWaiter || removed || (j.interrupted && !j.killed && j.started.IsZero()) {
 		all = append(all, canceledEnding)
 	}
 	if s := j.submission; s != nil && j.started.IsZero() {
@@ -64,6 +65,8 @@ func (j *labJob) endings() (all []ending) {
 		}
 	}
 	switch {
+	case j.isPrevention(j.err):
+		return all
 	case j.err != nil && j.started.IsZero():
 		return append(all, ending{wire.JobFailed, lifecycle.ExitCode(j.err)})
 	case j.finished.IsZero(), j.result.Cause == job.Canceled:
@@ -84,6 +87,8 @@ func (l *lab) compareRecord(j *labJob) {
 	}
 	record, listed := l.observer.jobs[j.id]
 	l.compareCancellation(j)
+	l.compareAdmitted(j)
+	l.compareGates(j)
 	if listed && record.User != j.user.name {
 		l.fail(accurate, "%s is listed as a job of %q, want %s", j, record.User, j.user.name)
 	}
@@ -149,7 +154,7 @@ func (j *labJob) mustHaveOutcome() bool {
 	if j.hasProgram() || j.killed || j.claim != nil || !l.journal.since(j.submitted)[0].keepsRecords() || l.restoredAt.After(j.ended.Add(-atOnce)) {
 		return false
 	}
-	if j.queued.IsZero() && j.granted.IsZero() { // the cluster has rejected it
+	if j.queued.IsZero() && j.granted.IsZero() && !j.isAdmitted() { // the cluster has rejected it
 		return false
 	}
 	// A revoked token may end only a record that it has started.
@@ -172,6 +177,7 @@ func (l *lab) compareUnfinished(j *labJob, record wire.Job) {
 	mayLackRecord := j.restored() && (j.barredSince(l.restoredAt) || l.journal.latest().claims[j.consumer] == nil)
 	got := fmt.Sprintf("%q on %q", record.State, record.Machine)
 	switch {
+	case record.State == wire.JobLost && j.running(): // checkLost has judged that
 	case j.running() && !mayLackRecord && (record.State != wire.JobRunning || record.Machine != j.machine.name):
 		l.differs(accurate, lag, "%s runs on %s, and is listed as %s", j, j.machine, got)
 	case j.present() && record.State != wire.JobWaiting:
@@ -231,7 +237,13 @@ func (l *lab) compareCancellation(j *labJob) {
 	// A job from before level 9 cannot tell why its claim is gone if the lease has run out, and claims again.
 	claimedAgain := l.plan.upgrades && j.running() && j.started.Before(l.upgradedAt) && j.lastGranted.After(j.stopAcknowledged)
 	if !forgotten && !claimedAgain && (j.running() || !j.barredSince(time.Now())) {
-		l.differs(durable, allowance{later(j.connectedSince(), j.machine.slow.last()), lease/3 + atOnce}, "%s is still %s, although it was canceled", j, j.state)
+		lag := allowance{later(j.connectedSince(), j.machine.slow.last()), lease/3 + atOnce}
+		if j.isHeld() { // its record has ended, and only its order is left
+			lag = allowance{j.submission.ableSince(), parkedInterval + atOnce}
+		} else if j.gating != nil {
+			lag.from = later(lag.from, j.gating.decidedAt)
+		}
+		l.differs(durable, lag, "%s is still %s, although it was canceled", j, j.state)
 	}
 }
 

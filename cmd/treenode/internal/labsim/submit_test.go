@@ -1,6 +1,7 @@
 package labsim
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -51,7 +52,9 @@ var submitScenes = []event{
 var absentWaiterScene = event{"restore without a waiter", 1, 1, restoreWithoutWaiter}
 
 // TestSubmitted plays histories as TestLab does, but submits most jobs.
-func TestSubmitted(t *testing.T) { playSeeds(t, submitSeeds, defaultSubmitHistories, submitCounts) }
+func TestSubmitted(t *testing.T) {
+	playSeeds(t, submitSeeds, defaultSubmitHistories, slices.Concat(submitCounts, gateCounts))
+}
 
 // addSubmitSteps adds steps until end. They have their own random stream, and take no step away from the other events.
 func (p *plan) addSubmitSteps(end time.Duration) {

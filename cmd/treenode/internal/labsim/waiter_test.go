@@ -32,6 +32,7 @@ var errBroken = errors.New("the connection broke")
 
 // submission is what only a submitted job has.
 type submission struct {
+	admission
 	job  *labJob
 	home *machine // where it was submitted
 	// waiter is the latest one, and state is where that has got to.
@@ -56,6 +57,8 @@ type submission struct {
 	endAway func()
 	// departed is when the last waiter has gone, and lostTicket when one has left no ticket in the order.
 	departed, lostTicket time.Time
+	// mayHaveVoidTicket is set if a waiter has died while it gave a claim of an earlier leader back.
+	mayHaveVoidTicket bool
 
 	// staysAway, if not nil, keeps the next waiter from starting while it returns true.
 	staysAway func() bool
@@ -96,7 +99,10 @@ func (l *lab) canSubmit() bool { return l.journal.latest().chargesJobs() }
 // Its waiters die at the given steps, or else at random ones.
 func (a *action) submit(j *labJob, anywhere bool, fates ...waiterStep) {
 	from := pickIf(a.submissions, append([]*machine{j.machine}, a.machines...), func(m *machine) bool { return m.on })
-	if from == nil || !a.canSubmit() {
+	if j.gating != nil {
+		from = j.gating.waiter.home
+	}
+	if from == nil || !from.on || !a.canSubmit() {
 		return
 	}
 	j.eligible = []*machine{j.machine}
@@ -112,6 +118,9 @@ func (a *action) submit(j *labJob, anywhere bool, fates ...waiterStep) {
 	}
 	if fates != nil {
 		j.submission.fates = fates
+	}
+	if j.gating != nil {
+		j.gating.waiter.add(j)
 	}
 	j.submission.startWaiter()
 	a.happens("%s", j.describe())
@@ -155,7 +164,7 @@ func (s *submission) endIfAbandoned() {
 // mayFail reports whether the manual explains an error that only a submitted job can have.
 func (s *submission) mayFail(err error) bool {
 	j, l := s.job, s.job.lab
-	if s.mayFailOnResumption(err) {
+	if s.mayFailOnResumption(err) || j.isPrevention(err) {
 		return true
 	}
 	if errors.Is(err, lifecycle.ErrMayHaveStarted) {
@@ -163,7 +172,7 @@ func (s *submission) mayFail(err error) bool {
 		return l.restoredAt.After(j.lastGranted) || j.barredSince(j.granted)
 	}
 	// Until the job is in the queue, "treenode submit" has not returned, and fails as any command does.
-	accepted := !j.queued.IsZero() || !j.granted.IsZero()
+	accepted := s.admitted || !j.queued.IsZero() || !j.granted.IsZero()
 	undecided := client.IsUnknown(err) || client.IsNotApplied(err) || client.CodeOf(err) == wire.CodeClusterMismatch
 	return !accepted && undecided && (j.connectedSince().After(j.submitted) || !l.timeSteadySince(j.submitted))
 }
@@ -226,6 +235,7 @@ func (f waiterFleet) Offer(ctx context.Context, offer lifecycle.Offer, claim cli
 		return errBroken
 	}
 	s.order.offer, s.claimed[offer.Chosen.Consumer] = &offer.Offer, waiter
+	s.order.queued, s.rejected = true, time.Time{}
 	s.devicesDeclined = false
 	if s.reach(waiter, beforeSend); waiter.killed {
 		return errBroken

@@ -1,0 +1,225 @@
+package labsim
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file has the scenes with --after and --max-running.
+
+const (
+	countFollowed = "jobs started after their predecessors"
+	countCapped   = "jobs took the last place of their name while others were held"
+
+	countAfterFailed   = "jobs were canceled after one that had failed"
+	countAfterTimeout  = "jobs were canceled after one whose time was over"
+	countAfterCanceled = "jobs were canceled after one that was canceled"
+	countAfterLost     = "jobs were canceled after one that was lost"
+)
+
+// gateCounts must each happen in the default histories of TestSubmitted.
+var gateCounts = []string{
+	countIndirect, countProbed, countOutlasts, countFollowed, countCapped,
+	countAfterFailed, countAfterTimeout, countAfterCanceled, countAfterLost,
+	string(beforeRecord), string(afterRecord), string(whileHeld), string(afterRelease),
+}
+
+var (
+	chainScene = event{"chain of jobs", 1, 1, chainOfJobs}
+	sweepScene = event{"sweep with a cap", 1, 1, cappedSweep}
+	// gateScenes take turns by the seed. Their number differs from seedCycle, so that each meets all of its events.
+	gateScenes = []*event{&sweepScene, &chainScene, &chainScene, &sweepScene, &chainScene, {"cancel a held job", 1, 1, cancelHeldJob}}
+	gateFaults = []string{
+		"election", "restart of all nodes", "node cut off", "machine cut off", "machine loses power", "back up and restore",
+	}
+)
+
+// addGateSteps adds one of gateScenes to each history of TestSubmitted, and a fault to half of them.
+func (p *plan) addGateSteps(end time.Duration) {
+	if p.seed&submitSeeds == 0 {
+		return
+	}
+	const stream = 1 << 24
+	r := newRandom(p.seed, stream)
+	at := between(r, 0, pick(r, []time.Duration{time.Second, end/2 + time.Second}))
+	scene := gateScenes[p.seed%uint64(len(gateScenes))]
+	p.steps = append(p.steps, step{at: at, event: scene, stream: stream + 1})
+	if r.IntN(2) == 0 {
+		fault := pick(r, filter(events, func(e event) bool { return slices.Contains(gateFaults, e.name) }))
+		p.steps = append(p.steps, step{at: at + between(r, 0, lease), event: &fault, stream: stream + 2})
+	}
+}
+
+// newSharedWaiter returns a waiter of the user on some machine, once the cluster keeps records.
+func (a *action) newSharedWaiter(user *person) *sharedWaiter {
+	for !a.journal.latest().keepsRecords() && a.sleep(time.Second) { //nolint:revive // the condition waits
+	}
+	w := &sharedWaiter{lab: a.lab, user: user, home: pick(a.Rand, a.machines)}
+	if a.IntN(4) == 0 {
+		w.fixedToken = user.token
+	}
+	return w
+}
+
+// newGatedJob returns a short job. Most ask for a CPU, so that several can run at once.
+func (a *action) newGatedJob(g gating) *labJob {
+	j := a.sceneJob(1, between(a.Rand, time.Second, 8*time.Second), 0)
+	j.user, j.gating = g.waiter.user, &g
+	if a.IntN(4) > 0 {
+		j.gpus, j.cpus = 0, 1
+	}
+	return j
+}
+
+// submitGated returns when "treenode submit" does, and reports whether that has accepted the job.
+func (a *action) submitGated(j *labJob) bool {
+	if a.submit(j, j.eligible == nil); j.submission == nil {
+		return false
+	}
+	a.logf("%s has --name %q --max-running %d --after %v", j, j.gating.label, j.gating.maxRunning, j.gating.after)
+	for j.alive() && !j.isAdmitted() && j.queued.IsZero() && a.sleep(50*time.Millisecond) { //nolint:revive // the condition waits
+	}
+	if j.isAdmitted() {
+		a.spawn(func() { a.cancelIfStuck(j) })
+	}
+	return j.isAdmitted()
+}
+
+// chainOfJobs submits a job that succeeds and two that do not, a successor of each, and a job that comes after some
+// of those.
+func chainOfJobs(a *action) {
+	user := pick(a.Rand, a.people)
+	waiters := []*sharedWaiter{a.newSharedWaiter(user), a.newSharedWaiter(user)}
+	newJob := func(after ...*labJob) *labJob {
+		return a.newGatedJob(gating{waiter: waiters[a.IntN(4)/3], after: filter(after, (*labJob).isAdmitted)})
+	}
+	ends := []string{wire.JobFailed, wire.JobTimeout, wire.JobCanceled, wire.JobLost}
+	a.Shuffle(len(ends), func(i, k int) { ends[i], ends[k] = ends[k], ends[i] })
+	var all []*labJob
+	for _, end := range []string{wire.JobDone, ends[0], ends[1]} {
+		first := newJob()
+		if a.submitToEndAs(first, end) {
+			next := newJob(first)
+			a.submitGated(next)
+			all = append(all, first, next)
+		}
+	}
+	if len(all) > 0 {
+		a.submitGated(newJob(all[1], pick(a.Rand, all[:1+a.IntN(len(all))])))
+	}
+}
+
+// submitToEndAs is submitGated for a job that ends in the given state, unless a fault comes first.
+func (a *action) submitToEndAs(j *labJob, state string) bool {
+	if state == wire.JobFailed {
+		j.gating.code = 1
+	}
+	if state == wire.JobTimeout {
+		j.length, j.limit, j.hangs = time.Minute, seconds(a.Rand, 3, 6), false
+	}
+	if !a.submitGated(j) {
+		return false
+	}
+	if state == wire.JobCanceled {
+		a.cancelSoon(j)
+	}
+	if state == wire.JobLost {
+		a.killSoon(j)
+	}
+	return true
+}
+
+// cappedSweep submits jobs of one name with --max-running, and one that comes after them.
+func cappedSweep(a *action) {
+	w := a.newSharedWaiter(pick(a.Rand, a.people))
+	g := gating{waiter: w, label: fmt.Sprint(sharedPrefix, len(a.jobs)), maxRunning: 1 + a.IntN(2)}
+	var all []*labJob
+	for range 4 + a.IntN(3) {
+		if j := a.newGatedJob(g); a.submitGated(j) {
+			all = append(all, j)
+		}
+		a.sleep(pick(a.Rand, []time.Duration{0, 0, time.Second}))
+	}
+	if len(all) == 0 {
+		return
+	}
+	a.submitGated(a.newGatedJob(gating{waiter: w, after: all}))
+	if a.IntN(3) == 0 {
+		a.cancelSoon(pick(a.Rand, all))
+	}
+}
+
+// cancelHeldJob cancels a job shortly before its predecessor ends. It would have to wait in the queue.
+func cancelHeldJob(a *action) {
+	w := a.newSharedWaiter(pick(a.Rand, a.people))
+	a.fillSceneMachine(30 * time.Second)
+	first := a.newGatedJob(gating{waiter: w})
+	first.gpus, first.cpus, first.length = 0, 1, 5*time.Second
+	if !a.submitGated(first) || !a.awaitStart(first) {
+		return
+	}
+	j := a.newGatedJob(gating{waiter: w, after: []*labJob{first}})
+	j.gpus, j.cpus, j.eligible = a.wholeMachine(), 0, []*machine{a.sceneMachine()}
+	if a.submitGated(j) {
+		a.cancelAsAdmin(j)
+	}
+}
+
+// cancelSoon cancels a job, which may be held, in the queue or running by then.
+func (a *action) cancelSoon(j *labJob) {
+	delay := between(a.Rand, 0, 4*time.Second)
+	a.background(func() {
+		if a.sleep(delay) && j.alive() {
+			a.cancelAsAdmin(j)
+		}
+	})
+}
+
+// killSoon kills the supervisor of a job once it runs, so that the job is lost.
+func (a *action) killSoon(j *labJob) {
+	a.background(func() {
+		if a.awaitStart(j) {
+			a.happens("%s: its supervisor is killed", j)
+			j.kill()
+		}
+	})
+}
+
+// awaitStart waits for up to a minute until a job runs, and reports whether it does.
+func (l *lab) awaitStart(j *labJob) bool {
+	for began := time.Now(); j.alive() && !j.running() && time.Since(began) < time.Minute; {
+		if !l.sleep(500 * time.Millisecond) {
+			return false
+		}
+	}
+	return j.running()
+}
+
+func (l *lab) cancelAsAdmin(j *labJob) {
+	j.stopAsked, j.canceled = true, true
+	var resp wire.CanceledJobs
+	sent := time.Now()
+	err := l.command(l.admin, func(ctx context.Context, c *client.Client) (err error) {
+		resp, err = c.CancelJobs(ctx, client.JobSelection{Jobs: []string{j.id}})
+		return err
+	})
+	l.logf("cancellation of %s: %+v, %v", j, resp, err)
+	if len(resp.Waiting)+len(resp.Running) > 0 {
+		j.stopAcknowledged = sent
+	}
+}
+
+// cancelIfStuck cancels a job that is gone and is listed as waiting, as after a restore, until the history ends. The
+// jobs that come after it wait until somebody does that.
+func (l *lab) cancelIfStuck(j *labJob) {
+	for l.sleep(3 * lease) {
+		if !j.hasProgram() && time.Since(j.ended) > lease && l.observer.jobs[j.id].State == wire.JobWaiting {
+			l.cancelAsAdmin(j)
+		}
+	}
+}
