@@ -274,7 +274,7 @@ func TestJobRights(t *testing.T) {
 		{"submit", waiting, SubmitJob{Job: other}, []*Caller{owner, colleague, member, outsider, admin}},
 		{"submit in the owner's name", waiting, SubmitJob{Job: JobSpec{ID: 1, Project: "project", User: "user"}}, []*Caller{owner, admin}},
 		{"end a job without a record", waiting, EndJob{Job: other, State: JobCanceled}, []*Caller{owner, colleague, member, outsider, admin}},
-		{"retry", mustApply(t, waiting, cancelTrain), SubmitJob{Job: other, RetryOf: JobOf(job)}, []*Caller{owner, member, admin}},
+		{"retry", mustApply(t, waiting, EndJob{Job: JobSpec{ID: 2, Project: "project", User: "user"}, State: JobCanceled}), SubmitJob{Job: other, RetryOf: 2}, []*Caller{owner, member, admin}},
 		{"start", waiting, startTrain, []*Caller{owner, member, admin}},
 		{"cancel a waiting job", waiting, cancelTrain, []*Caller{owner, member, admin}},
 		{"end a waiting job", waiting, endTrain(JobDone), []*Caller{owner, member, admin}},

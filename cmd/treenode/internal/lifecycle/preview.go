@@ -25,6 +25,9 @@ func Preview(ctx context.Context, c *client.Client, spec *Spec) error {
 	ctx, cancel := context.WithTimeout(client.WithDryRun(ctx), optionalTimeout)
 	defer cancel()
 	request := spec.trialRequest()
+	if spec.Recorded { // older clusters can't combine it with ForSeconds
+		request.LeaseSeconds = int64((spec.Lease + time.Second - 1) / time.Second)
+	}
 	request.ForSeconds = min(wire.ForSecondsMax, max(1, int64((spec.For+time.Second-1)/time.Second)))
 	_, err := c.ClaimFound(ctx, request)
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Limit != nil && e.Limit.ResourceClass == wire.DurationClass {

@@ -73,13 +73,15 @@ var flagSynonyms = map[string][]string{
 	"under": {"--parent", "--in-tree"}, "below": {"--parent", "--in-tree"}, "in": {"--parent", "--in-tree"}, "to": {"--parent"},
 	"root": {"--to-root"}, "recursive": {"--subtree"}, "cascade": {"--subtree"}, "filename": {"--file"}, "ca-file": {"--cacert"}, "levels": {"--depth"}, "max-depth": {"--depth"},
 	"expires": {"--lifetime", "--days"}, "lifetime": {"--expires", "--days"}, "days": {"--expires", "--lifetime"}, "ttl": {"--expires", "--lifetime", "--days"},
+	// Those of Slurm.
+	"array": {"--each"}, "dependency": {"--after"}, "job-name": {"--name"}, "time": {"--for"}, "gres": {"--gpus"}, "cpus-per-task": {"--cpus"}, "pty": {"--attach"},
 }
 
 // commandSynonyms maps commonly guessed commands to the real ones.
 var commandSynonyms = map[string]string{
 	"treenode reserve": "treenode claim new", "treenode allocate": "treenode claim new", "treenode free": "treenode find", "treenode search": "treenode find",
 	"treenode capacity": "treenode tree", "treenode node": "treenode cluster", "treenode nodes": "treenode cluster status",
-	"treenode cluster drain": "treenode cluster transfer", "treenode cluster leave": "treenode cluster remove",
+	"treenode cluster drain": "treenode cluster transfer", "treenode cluster leave": "treenode cluster remove", "treenode requeue": "treenode retry",
 }
 
 // FlagError turns a flag parsing error into a usage error, with a suggestion if possible.
