@@ -72,6 +72,10 @@ func (in *Installation) fitToCluster(ctx context.Context) (err error) {
 		inv.Node.Founding = old.Node.Founding
 		inv.Node.JoinToken = old.Node.JoinToken
 		inv.Node.Replaces = old.Node.Replaces
+	case inv.Node.FoundingExpired && old != nil && old.Founds() && !isMember && !in.cluster.exists():
+		// A node that gives up its founding credentials concludes that the cluster has run, and refuses new ones.
+		return fmt.Errorf("%s is waiting to create a cluster, but the first tokens have expired. If the cluster has never run, "+
+			"repeat \"treenode init\" with its nodes, and invite %[1]s again. If all nodes have lost their data, %s", inv.Name, restoreAdvice(inv.Name))
 	case inv.Founds() && (isMember || in.cluster.exists()):
 		inv.Node.Founding = nil
 		inv.Nodes = known

@@ -107,3 +107,23 @@ func TestInvitationDoesNotProlongExpiredTokens(t *testing.T) {
 		}
 	}
 }
+
+func TestWaitingFounderStillFoundsAfterAnExpiredInvitation(t *testing.T) {
+	t.Parallel()
+	a := freeNode(t, "a")
+	c := newSavedCluster(t, a, Node{"b", "127.0.0.2", a.Port})
+	dir := t.TempDir()
+	if err := join(t, mustInvite(t, c, "a"), dir); err != nil {
+		t.Fatal(err)
+	}
+	c.FoundingRenewed = time.Now().Add(-365 * oneDay)
+	wantError(t, join(t, mustInvite(t, c, "a"), dir), "treenode init")
+	c.RenewFounding()
+	if err := join(t, mustInvite(t, c, "a"), dir); err != nil {
+		t.Fatal(err)
+	}
+	got, _ := os.ReadFile(layoutBelow(dir).nodeFile(foundingFile))
+	if want := founding.Marshal(c.Founding); !slices.Equal(got, want) {
+		t.Errorf("got the founding file\n%s\nwant\n%s", got, want)
+	}
+}

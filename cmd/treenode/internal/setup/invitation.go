@@ -71,6 +71,8 @@ type NodeSecrets struct {
 	Founding  []founding.Credential `json:"founding,omitempty"`
 	JoinToken string                `json:"join_token,omitempty"`
 	Replaces  string                `json:"replaces,omitempty"`
+	// FoundingExpired is set if Founding is missing only because of its age. The cluster may never have run.
+	FoundingExpired bool `json:"founding_expired,omitempty"`
 	// QueueOrder is that of Cluster.
 	QueueOrder string `json:"queue_order,omitempty"`
 }

@@ -76,6 +76,9 @@ func (c *Cluster) Invite(ctx context.Context, r InviteRequest) (*Invitation, err
 	case caseRestore:
 		err = d.restore()
 	case caseRenewOffline: // the draft has new certificates and the recorded token
+		if d.inv.Node != nil {
+			d.inv.Node.FoundingExpired = c.FoundingExpired()
+		}
 	case caseRenewNode, caseRenewAgent:
 		err = d.renew(ctx)
 	case caseReadmitNode:
