@@ -25,7 +25,11 @@ func Backups(node string, b *wire.Backups, f *Findings) {
 	}
 	switch {
 	case isMistakenDir(b.Dir):
-		f.Bad(wire.FindingWarn, "backup", node, fmt.Sprintf("backup_dir is %q, which the node takes for a directory below its working directory", b.Dir),
+		found = fmt.Sprintf("backup_dir is %q, which the node takes for a directory below its working directory", b.Dir)
+		if b.Error != "" {
+			found += "; the last backup failed: " + b.Error
+		}
+		f.Bad(wire.FindingWarn, "backup", node, found,
 			"set backup_dir to an absolute path on the node's machine, or remove the option to turn backups off; then restart the node"+manual)
 	case b.ErrorCode == wire.BackupNoSpace:
 		f.Bad(wire.FindingWarn, "backup", node, found+"; the last backup was skipped: "+b.Error,

@@ -19,6 +19,7 @@ func TestBackups(t *testing.T) {
 		{wire.Backups{Dir: "./backups"}, wire.FindingOK, "no archive"},
 		{wire.Backups{Dir: "off"}, wire.FindingWarn, `backup_dir is "off"`},
 		{wire.Backups{Dir: "~/x", Error: "denied"}, wire.FindingWarn, "backup_dir is"},
+		{wire.Backups{Dir: "backups", Error: "denied"}, wire.FindingWarn, "failed: denied"},
 		{wire.Backups{Dir: "s3://x"}, wire.FindingWarn, "backup_dir is"},
 		{wire.Backups{Error: "full", ErrorCode: wire.BackupNoSpace}, wire.FindingWarn, "skipped: full"},
 		{wire.Backups{Error: "denied", ErrorCode: wire.BackupFailed}, wire.FindingWarn, "failed: denied"},
