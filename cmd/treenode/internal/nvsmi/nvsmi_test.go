@@ -322,3 +322,17 @@ func FuzzProcessName(f *testing.F) {
 		}
 	})
 }
+
+func TestDriverVersionPrefersTheKernelModule(t *testing.T) {
+	t.Parallel()
+	for _, versions := range []string{
+		"<driver_version>610.1</driver_version>",
+		"<driver_version>deprecated</driver_version><kmd_version>610.1</kmd_version>",
+		"<kmd_version>610.1</kmd_version>",
+	} {
+		report, err := ParseReport("<nvidia_smi_log>" + versions + "<attached_gpus>0</attached_gpus></nvidia_smi_log>")
+		if err != nil || report.DriverVersion != "610.1" {
+			t.Errorf("%s: got %q and %v, want 610.1", versions, report.DriverVersion, err)
+		}
+	}
+}
