@@ -293,6 +293,8 @@ func opSamples() []opSample {
 		{"start a job", tree.StartJob{Job: tree.JobSpec{ID: tree.JobOf(uuid(102)), Name: "train"}, Consumer: uuid(102)}},
 		{"end a job", tree.EndJob{Job: tree.JobSpec{ID: 1}, State: tree.JobFailed, ExitCode: 1}},
 		{"cancel a job", tree.CancelJobs{By: "ann", Claims: []tree.CanceledClaim{{Consumer: uuid(102)}}}},
+		{"put a job inside another", tree.SetOuter{Consumer: uuid(102), Outer: uuid(103)}},
+		{"mark a claim as unused", tree.MarkUnused{Consumer: uuid(102)}},
 		{"remove a user", tree.RemoveUser{Name: "user", Release: true}},
 	}
 }

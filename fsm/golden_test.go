@@ -141,6 +141,8 @@ func goldenOps() []tree.Op {
 		tree.StartJob{Job: job, Consumer: uuid(20), Machine: "gpu-1"},
 		tree.EndJob{Job: job, Consumer: uuid(20), Machine: "gpu-1", State: tree.JobFailed, ExitCode: 137, Reason: "no memory", Waited: 1, Ran: 3_600_000_000, Ago: 300},
 		tree.CancelJobs{By: "ann", Jobs: []tree.JobID{job.ID, 1}, Claims: []tree.CanceledClaim{{Consumer: uuid(20), Release: true}, {Consumer: uuid(21)}}},
+		tree.SetOuter{Consumer: uuid(20), Outer: uuid(21)},
+		tree.MarkUnused{Consumer: uuid(20)},
 	}
 }
 

@@ -174,6 +174,10 @@ func (h *history) jobOp(kind opKind) tree.Op {
 			end.ExitCode = 1
 		}
 		return end
+	case 48:
+		return tree.SetOuter{Consumer: consumer, Outer: h.consumer()}
+	case 49:
+		return tree.MarkUnused{Consumer: consumer}
 	}
 	return tree.CancelJobs{By: "ann", Jobs: []tree.JobID{job.ID + pick[tree.JobID](h.r, 0, 100)}, Claims: some(h, 1, func() tree.CanceledClaim {
 		return tree.CanceledClaim{Consumer: h.consumer(), Release: h.r.Intn(2) == 0}

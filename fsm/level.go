@@ -30,7 +30,8 @@ const (
 	// LevelJobs adds tree.RulesSixth, tree.AddUserToken, tree.SetOperator, tree.AdoptClaims,
 	// tree.SetLastSeen, tree.HandOver and the precondition tree.ConsumerHolder.
 	LevelJobs = 10
-	// LevelRecords adds tree.RulesSeventh, tree.SubmitJob, tree.StartJob, tree.EndJob and tree.CancelJobs.
+	// LevelRecords adds tree.RulesSeventh, tree.SubmitJob, tree.StartJob, tree.EndJob, tree.CancelJobs,
+	// tree.SetOuter and tree.MarkUnused.
 	LevelRecords = 11
 	// Level is the highest level that this binary supports.
 	Level = LevelRecords
@@ -55,7 +56,7 @@ var levels = [...]struct {
 	LevelOwnHolds:    {KindGiveUp, 35, tree.OwnHost, tree.RulesFourth},
 	LevelLab:         {KindSetTime, 38, tree.ProviderHas, tree.RulesFifth},
 	LevelJobs:        {KindSetTime, 43, tree.ConsumerHolder, tree.RulesSixth},
-	LevelRecords:     {KindSetTime, 47, tree.ConsumerHolder, tree.RulesSeventh},
+	LevelRecords:     {KindSetTime, 49, tree.ConsumerHolder, tree.RulesSeventh},
 }
 
 // LevelOf returns the level required to read a log entry of a known kind. It does not inspect batches,

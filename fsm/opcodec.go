@@ -177,10 +177,12 @@ var opCodecs = [...]opCodec{
 		c.uint64(&o.From)
 		c.uint64(&o.To)
 	}),
-	44: newOpCodec((*codec).submitJob), // LevelRecords, as are the next three
+	44: newOpCodec((*codec).submitJob), // LevelRecords, as are the next five
 	45: newOpCodec((*codec).startJob),
 	46: newOpCodec((*codec).endJob),
 	47: newOpCodec((*codec).cancelJobs),
+	48: newOpCodec((*codec).outer),
+	49: newOpCodec(func(c *codec, o *tree.MarkUnused) { c.uuid(&o.Consumer) }),
 }
 
 func (c *codec) inventory(i *tree.InventoryOf) {

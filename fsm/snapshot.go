@@ -79,6 +79,8 @@ const (
 	recordJobTotals     = 33
 	recordJob           = 34
 	recordCancellation  = 35
+	recordOuter         = 36
+	recordStopping      = 37
 	recordFooterRecords = 48
 )
 

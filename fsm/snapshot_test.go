@@ -32,6 +32,7 @@ func TestRecordsRoundTrip(t *testing.T) {
 	roundTrip(t, filled[tree.UnclaimedRecord](t), (*codec).unclaimedRecord)
 	roundTrip(t, filled[tree.Job](t), (*codec).job)
 	roundTrip(t, filled[tree.CancellationRecord](t), (*codec).cancellation)
+	roundTrip(t, filled[tree.StoppingJobs](t), (*codec).stopping)
 	later.ResumableFrom = 0 // older headers lack it
 	first := later
 	first.Rules = tree.RulesFirst
@@ -102,8 +103,9 @@ func TestRestoreReplacesEverything(t *testing.T) {
 func TestDigestSeesEverything(t *testing.T) {
 	seen := map[[32]byte]string{}
 	sameEffect := map[[2]string]bool{
-		{"remove subtree", "remove provider"}:     true,
-		{"upsert inventories", "add inventories"}: true,
+		{"remove subtree", "remove provider"}:                        true,
+		{"upsert inventories", "add inventories"}:                    true,
+		{"mark a claim as unused", "set when a claim was last seen"}: true, // neither has an effect by itself
 	}
 	for _, d := range opSamples() {
 		j := newTestLog(t, nil)

@@ -218,7 +218,7 @@ func (r *recordReader) add(b *tree.Builder, v *View) error {
 		return r.addResume(v)
 	case recordHolder:
 		return r.addHolder(b)
-	case recordJobTotals, recordJob, recordCancellation:
+	case recordJobTotals, recordJob, recordCancellation, recordOuter, recordStopping:
 		return r.addJobRecord(b)
 	case recordGrace:
 		return r.addGrace(v)

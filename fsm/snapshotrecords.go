@@ -15,6 +15,12 @@ func (v *View) hasRecords() bool {
 	for range v.Tree.CancellationRecords() {
 		return true
 	}
+	for range v.Tree.OuterRecords() {
+		return true
+	}
+	for range v.Tree.Stopping() {
+		return true
+	}
 	return jobs > 0
 }
 
@@ -29,6 +35,8 @@ func (w *recordWriter) jobRecords(t *tree.State) {
 		}
 	}
 	putAll(w, recordCancellation, t.CancellationRecords(), (*codec).cancellation)
+	putAll(w, recordOuter, t.OuterRecords(), (*codec).outer)
+	putAll(w, recordStopping, t.Stopping(), (*codec).stopping)
 }
 
 // addJobRecord adds one record of version snapshotRecords to the builder.
@@ -48,6 +56,20 @@ func (r *recordReader) addJobRecord(b *tree.Builder) error {
 		}
 		b.AddJob(j)
 		return r.checkOrder(binary.BigEndian.AppendUint32(r.number[:0], uint32(j.ID)))
+	case recordOuter:
+		var link tree.SetOuter
+		if err := decode(r, r.kind, &link, (*codec).outer); err != nil {
+			return err
+		}
+		b.AddOuter(link)
+		return r.checkOrder(link.Consumer[:])
+	case recordStopping:
+		var stopping tree.StoppingJobs
+		if err := decode(r, r.kind, &stopping, (*codec).stopping); err != nil {
+			return err
+		}
+		b.AddStopping(stopping)
+		return r.checkOrder(binary.BigEndian.AppendUint64(nil, stopping.Revision))
 	}
 	var c tree.CancellationRecord
 	if err := decode(r, recordCancellation, &c, (*codec).cancellation); err != nil {
@@ -66,6 +88,21 @@ func (c *codec) jobTotals(t *tree.JobTotals) {
 func (c *codec) cancellation(r *tree.CancellationRecord) {
 	c.uuid(&r.Consumer)
 	c.string(&r.By)
+}
+
+func (c *codec) outer(o *tree.SetOuter) {
+	c.uuid(&o.Consumer)
+	c.uuid(&o.Outer)
+}
+
+func (c *codec) stopping(r *tree.StoppingJobs) {
+	c.uint64(&r.Revision)
+	c.time(&r.At)
+	list(c, &r.Jobs, func(c *codec, j *tree.StoppingJob) {
+		c.uuid(&j.Consumer)
+		c.uint32(&j.Lease)
+	})
+	list(c, &r.Allocations, (*codec).allocation)
 }
 
 func (c *codec) jobID(id *tree.JobID) { c.uint32((*uint32)(id)) }

@@ -42,6 +42,9 @@ func eachStep(t *testing.T, f func(t *testing.T, j *testLog, b *faultInjector, o
 		if _, ok := d.op.(tree.SetLastSeen); ok {
 			continue // it has steps only after an outage, which the tests of package tree cover
 		}
+		if _, ok := d.op.(tree.MarkUnused); ok {
+			continue // it writes nothing by itself
+		}
 		t.Run(d.name, func(t *testing.T) {
 			b := &faultInjector{at: -1}
 			j := newTestLog(t, b.step)

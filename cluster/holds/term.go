@@ -74,6 +74,7 @@ func (t *term) findExpired(v *fsm.View, at tree.Time) expired {
 			o.byTime++
 		}
 	}
+	o.holds = append(o.holds, t.findSilentJobs(v.Tree, now)...)
 	maps.DeleteFunc(t.asked, func(_ tree.UUID, asked time.Duration) bool { return now-asked > maxJobSilence })
 	if len(t.leases) > leased {
 		for consumer, last := range t.leases {
@@ -83,6 +84,25 @@ func (t *term) findExpired(v *fsm.View, at tree.Time) expired {
 		}
 	}
 	return o
+}
+
+// findSilentJobs returns the released jobs that have not reported their end within a lease of their last renewal.
+// They are dead or cut off.
+func (t *term) findSilentJobs(s *tree.State, now time.Duration) (silent []tree.EndedHold) {
+	for r := range s.Stopping() {
+		for _, j := range r.Jobs {
+			last, known := t.leases[j.Consumer]
+			if !known {
+				last.renewedAt = now
+			}
+			last.scan = t.scans
+			t.leases[j.Consumer] = last
+			if now > last.renewedAt+time.Duration(j.Lease)*time.Second {
+				silent = append(silent, tree.EndedHold{Consumer: j.Consumer})
+			}
+		}
+	}
+	return silent
 }
 
 // renew restarts leases, and returns those whose consumer has no leased claim of that holder.

@@ -28,6 +28,8 @@ type Choice struct {
 	Lease uint32
 	// Terms, if not zero, are those of each claim's hold.
 	Terms tree.HoldTerms
+	// Outer, if not zero, is recorded for each consumer, as in tree.SetOuter.
+	Outer tree.UUID
 	// Details, if not empty, are recorded for each consumer.
 	Details tree.Details
 	// Level, if not empty, is a trait that marks one level of the trees, such as
@@ -48,6 +50,9 @@ func (c *Choice) Ops(claim tree.Claim, from int) []tree.Op {
 		}
 		if c.Terms != (tree.HoldTerms{}) {
 			ops = append(ops, tree.SetHoldTerms{Consumer: claim.Consumers[i].Consumer, HoldTerms: c.Terms})
+		}
+		if !c.Outer.IsZero() {
+			ops = append(ops, tree.SetOuter{Consumer: claim.Consumers[i].Consumer, Outer: c.Outer})
 		}
 		if c.Details != (tree.Details{}) {
 			ops = append(ops, tree.SetDetails{Consumer: claim.Consumers[i].Consumer, Details: c.Details})

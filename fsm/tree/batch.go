@@ -109,7 +109,7 @@ func (b *Batch) Apply(at Time, txn Txn, hook StepHook) (Effect, error) {
 			return Effect{}, withOpIndex(err, i)
 		}
 	}
-	if err := d.takeBackOutages(txn.Preconditions); err != nil {
+	if err := d.finishReleases(txn.Preconditions); err != nil {
 		return Effect{}, withOpIndex(err, d.op)
 	}
 	for _, c := range b.confined {
@@ -121,6 +121,14 @@ func (b *Batch) Apply(at Time, txn Txn, hook StepHook) (Effect, error) {
 		return Effect{}, err
 	}
 	return b.commit(next, d), nil
+}
+
+// finishReleases must be called after the last operation of a transaction.
+func (d *draft) finishReleases(conditions []Precondition) error {
+	if err := d.takeBackOutages(conditions); err != nil {
+		return err
+	}
+	return d.listStoppingJobs(conditions)
 }
 
 // checkRequest checks the caller and the preconditions of a transaction.
@@ -160,7 +168,7 @@ func (b *Batch) applyShared(at Time, op Op, conditions ...Precondition) (Effect,
 	b.permanent, b.writesOnce = b.authoritative, true // claims and releases write each record once
 	err := op.apply(&b.draft)
 	if err == nil {
-		err = b.takeBackOutages(conditions)
+		err = b.finishReleases(conditions)
 	}
 	if err != nil {
 		if b.changed {

@@ -20,9 +20,9 @@ func (c *Caller) MaySend(op Op) bool {
 		return changesOnlyHardware(op)
 	}
 	switch op := op.(type) {
-	case Release, Resume, EndJob:
+	case Release, MarkUnused, Resume, EndJob:
 		return true
-	case Claim, SetHold, SetHoldTerms, SetDetails, HandOver, SubmitJob, StartJob, CancelJobs:
+	case Claim, SetHold, SetHoldTerms, SetOuter, SetDetails, HandOver, SubmitJob, StartJob, CancelJobs:
 		return c.Action != WriteOwnJobs
 	case SetOperator:
 		return !c.Confined() || (op == SetOperator{User: c.User} && c.Action != WriteOwnJobs)

@@ -160,6 +160,9 @@ func (d *draft) writeConsumer(c consumerPlan) error {
 			d.claims.Delete(d.writer(), claimKey{a.provider, c.uuid})
 		}
 	}
+	if d.details.len() > 0 && c.next == nil {
+		d.noteReleasedJob(c.uuid)
+	}
 	if d.details.len() > 0 && c.old != nil && (c.next == nil || c.next.owner.user != c.old.owner.user) {
 		if err := d.dropDetails(c.uuid); err != nil {
 			return err
@@ -170,13 +173,14 @@ func (d *draft) writeConsumer(c consumerPlan) error {
 		if err := d.dropConsumer("remove consumer", c.uuid, c.old); err != nil {
 			return err
 		}
+		d.takeBackUnused(c.old)
 		if err := d.removeName(OfConsumer, c.uuid); err != nil {
 			return err
 		}
 		if err := d.dropHold(c.uuid); err != nil {
 			return err
 		}
-		hasJobs := d.holders.len()+d.cancellations.len()+d.numUnfinishedJobs() > 0
+		hasJobs := d.holders.len()+d.outers.len()+d.cancellations.len()+d.numUnfinishedJobs() > 0
 		if hasJobs && !d.known(c.uuid) { // an ExpiredClaim keeps the holder, and its job may still run
 			if err := d.putHolder(c.uuid, 0); err != nil {
 				return err

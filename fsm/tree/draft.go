@@ -57,6 +57,8 @@ type Memory struct {
 	releasedLog  []*ExpiredClaim // those that Release or RemoveUser removed
 	unclaimedLog []Change
 	unseenLog    []unseenEnd
+	stoppingLog  []StoppingJob
+	unusedLog    []*consumer // see MarkUnused
 
 	// lookups caches the consumers that the preconditions read. It is valid until the first write.
 	lookups []consumerPlan
@@ -93,6 +95,8 @@ func (d *draft) begin(at Time) {
 	d.releasedLog = nil
 	d.unclaimedLog = nil
 	d.unseenLog = nil
+	d.stoppingLog = nil
+	d.unusedLog = nil
 }
 
 func (d *draft) step(name string) error {

@@ -86,6 +86,7 @@ var faultCases = []struct {
 		HandOver{testUUID(absent), 2, 100},
 	}},
 	{"run a job", append(leasedJob(), SubmitJob{Job: train}, startTrain, CancelJobs{By: "ann", Jobs: []JobID{train.ID}}, endTrain(JobDone), Release{[]UUID{job}})},
+	{"release an inner job", append(leasedJob(), SetOuter{job, testUUID(guest)}, MarkUnused{job}, Release{[]UUID{job}})},
 	{"all that a machine needs", []Op{
 		CreateResourceClass{"CUSTOM_GPU"}, CreateTrait{"CUSTOM_X"},
 		create(9, "x", "numa1"), setInventories("x", inv("CUSTOM_GPU", 4)),

@@ -254,6 +254,12 @@ func dump(s *State) string {
 	for r := range s.CancellationRecords() {
 		fmt.Fprintf(&b, "cancellation %+v\n", r)
 	}
+	for r := range s.OuterRecords() {
+		fmt.Fprintf(&b, "outer %+v\n", r)
+	}
+	for r := range s.Stopping() {
+		fmt.Fprintf(&b, "stopping %+v\n", r)
+	}
 	for r := range s.UnclaimedRecords() {
 		fmt.Fprintf(&b, "unclaimed %+v\n", r)
 	}

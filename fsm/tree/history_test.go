@@ -190,6 +190,9 @@ func TestHistoriesCoverAllOpsAndCodes(t *testing.T) {
 		if op == "hand_over" { // it needs newer rules than these histories have; see TestHandOverSucceedsOnce
 			continue
 		}
+		if op == "set_outer" || op == "mark_unused" { // the model has neither declared ends nor GPU time
+			continue
+		}
 		if strings.Contains(op, "_job") { // the model has no records; see TestJobHistories
 			continue
 		}

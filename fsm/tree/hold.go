@@ -168,7 +168,8 @@ type EndHolds struct {
 	Holds []EndedHold
 }
 
-// EndedHold identifies a hold by consumer and Hold.Revision.
+// EndedHold identifies a hold by consumer and Hold.Revision. With the revision 0, it is a StoppingJob whose lease
+// has run out.
 type EndedHold struct {
 	Consumer UUID
 	Revision uint64
@@ -181,7 +182,9 @@ func (EndHolds) action() string { return writeConsumers }
 
 func (o EndHolds) targets(visit visitor) {
 	for _, h := range o.Holds {
-		visit.consumer(h.Consumer)
+		if h.Revision != 0 { // the history of a released claim must not show an expiry
+			visit.consumer(h.Consumer)
+		}
 	}
 }
 
@@ -195,6 +198,11 @@ func (o EndHolds) summary() string {
 func (o EndHolds) apply(d *draft) error {
 	expired := make([]ConsumerClaim, 0, len(o.Holds))
 	for _, h := range o.Holds {
+		if h.Revision == 0 {
+			if err := d.noteStop(JobOf(h.Consumer)); err != nil {
+				return err
+			}
+		}
 		hold, known := d.holds.get(h.Consumer)
 		if !known || hold.Revision != h.Revision {
 			continue

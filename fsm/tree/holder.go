@@ -3,6 +3,7 @@ package tree
 import (
 	"fmt"
 	"iter"
+	"slices"
 )
 
 // A consumer's UUID can be used again, and its fence changes with each resumption or rewrite. So neither tells
@@ -23,6 +24,11 @@ func (t *tables) known(consumer UUID) bool {
 	_, exists := t.consumer(consumer)
 	_, expired := t.expired.get(consumer)
 	return exists || expired
+}
+
+// isByHolder reports whether a transaction with the given preconditions comes from the holder of a claim.
+func isByHolder(conditions []Precondition, consumer UUID) bool {
+	return slices.ContainsFunc(conditions, func(p Precondition) bool { return p.Kind == ConsumerHolder && p.Consumer == consumer })
 }
 
 // evaluateHolder evaluates the precondition ConsumerHolder.

@@ -58,9 +58,19 @@ func (o SetHoldTerms) apply(d *draft) error {
 	return nil
 }
 
-// DeclaredEnd returns when the consumer's resources will be free if it has the given hold, or 0 if the hold
-// has no end time. A grace period counts, except where it would pass the user's longest duration.
+// DeclaredEnd returns when the consumer's resources will be free if it has the given hold, or 0 if neither the hold
+// nor a job that it runs inside has an end time. A grace period counts, except where it would pass the user's longest
+// duration. A job whose outer job has lost its claim is probably being stopped, so it has no declared end either.
 func (c Consumer) DeclaredEnd(h Hold) Time {
+	end, _, orphan := c.earliestOf(h, Consumer.ownEnd)
+	if orphan {
+		return 0
+	}
+	return end
+}
+
+// ownEnd is like DeclaredEnd, but ignores outer jobs.
+func (c Consumer) ownEnd(h Hold) Time {
 	if h.Until == 0 || h.Lease == 0 {
 		return h.Until
 	}

@@ -216,8 +216,8 @@ func (o EndJob) apply(d *draft) error {
 	if e != nil {
 		return e
 	}
-	if !j.accepts(o.Consumer) {
-		return nil
+	if err := d.noteStop(j.ID); err != nil || !j.accepts(o.Consumer) {
+		return err
 	}
 	j.Ended = max(d.at-Time(o.Ago), j.Started, 1)
 	started := max(j.Ended-Time(o.Ran), 1)
@@ -316,6 +316,9 @@ func (d *draft) cancelClaim(c CanceledClaim, by string) error {
 // endJobOf must be called when a consumer has lost both its claim and its ExpiredClaim. It ends the job that runs
 // with that claim, as lost if lostAt is not 0.
 func (d *draft) endJobOf(consumer UUID, lostAt Time) error {
+	if err := d.dropOuter(consumer); err != nil {
+		return err
+	}
 	by, canceled := d.cancellations.get(consumer)
 	if canceled {
 		if err := d.step("drop cancellation"); err != nil {

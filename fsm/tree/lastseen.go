@@ -125,8 +125,7 @@ func (d *draft) noteEnd(uuid UUID, c *consumer) {
 func (d *draft) takeBackOutages(conditions []Precondition) error {
 	for _, end := range d.unseenLog {
 		_, madeAgain := d.consumer(end.uuid)
-		byHolder := slices.ContainsFunc(conditions, func(p Precondition) bool { return p.Kind == ConsumerHolder && p.Consumer == end.uuid })
-		if madeAgain || byHolder {
+		if madeAgain || isByHolder(conditions, end.uuid) {
 			continue
 		}
 		if err := d.countUntil(end.uuid, end.consumer, end.until); err != nil {

@@ -243,5 +243,11 @@ func (s *State) Renumbered(revision uint64, generation func(what string, of Gene
 	for r := range s.CancellationRecords() {
 		b.AddCancellation(r)
 	}
+	for r := range s.OuterRecords() {
+		b.AddOuter(r)
+	}
+	for r := range s.Stopping() {
+		b.AddStopping(r)
+	}
 	return b.Build()
 }

@@ -22,7 +22,7 @@ const (
 	// RulesSixth count the GPU time of jobs without their claims, honour User.Operator, and give leased
 	// claims a holder.
 	RulesSixth Rules = 5
-	// RulesSeventh change no earlier operation. They show that every member knows the records of jobs.
+	// RulesSeventh list StoppingJobs. They also show that every member knows the records of jobs.
 	RulesSeventh Rules = 6
 	// RulesNewest is the newest version that this binary supports.
 	RulesNewest = RulesSeventh

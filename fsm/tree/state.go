@@ -37,6 +37,8 @@ type tables struct {
 	expired   table[UUID, *ExpiredClaim]    // by consumer
 	holders   table[UUID, uint64]           // by consumer; see holder.go
 	unclaimed table[uint32, []UnclaimedUse] // by host
+	outers    table[UUID, UUID]             // by consumer; see outer.go
+	stopping  []StoppingJobs                // oldest first; never written in place
 	// resumableFrom is above the fence of every expired lease that has no record; see ResumableFrom.
 	resumableFrom uint64
 
@@ -124,7 +126,8 @@ func (t *tables) dropConsumers() {
 	t.details, t.userUsage = newTable[UUID, *Details](SearchUUID), newTable(searchUserClass)
 	t.gpuTimes = newTable[string, *GPUTimeRecord](searchOrdered)
 	t.holders = newTable[UUID, uint64](SearchUUID)
-	t.gaps = nil
+	t.outers = newTable[UUID, UUID](SearchUUID)
+	t.gaps, t.stopping = nil, nil
 	t.jobTables = newJobTables()
 }
 
@@ -151,6 +154,7 @@ func (t *tables) freeze() {
 	t.userUsage.edit = nil
 	t.gpuTimes.edit = nil
 	t.holders.edit = nil
+	t.outers.edit = nil
 	t.freezeJobs()
 	t.deletedProviders.freeze()
 	t.deletedConsumers.freeze()

@@ -1,0 +1,43 @@
+package holds
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// The release of a dead job's claim must not keep its resources from the queue for longer than its lease would have.
+func TestReleasedJobCountsAsStoppedOneLeaseAfterItsLastRenewal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		view, term := &fsm.View{Tree: tree.New().WithRules(tree.RulesSeventh)}, newTerm(t.Context())
+		apply := func(ops ...tree.Op) {
+			next, _, err := view.Tree.Apply(1, tree.Txn{Ops: ops}, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			view.Tree = next
+		}
+		inventory := tree.Inventory{Total: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, Ratio: tree.One}
+		apply(tree.CreateProvider{UUID: id(1), Name: "host"},
+			tree.SetInventories{Provider: tree.ByName("host"), Inventories: []tree.InventoryOf{{Class: "VCPU", Inventory: inventory}}},
+			tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: id(2), Allocations: []tree.AllocationOf{{Provider: tree.ByName("host"), Class: "VCPU", Amount: 1}}}}},
+			tree.SetHold{Consumer: id(2), Lease: 30}, tree.SetDetails{Consumer: id(2), Details: tree.Details{PID: 7}})
+		for seconds := range 32 {
+			if seconds == 20 {
+				apply(tree.Release{Consumers: []tree.UUID{id(2)}})
+			}
+			var want []tree.EndedHold
+			if seconds > 30 {
+				want = []tree.EndedHold{{Consumer: id(2)}}
+			}
+			if got := term.findExpired(view, 1).holds; !slices.Equal(got, want) {
+				t.Errorf("after %d s: got the expired holds %v, want %v", seconds, got, want)
+			}
+			time.Sleep(time.Second)
+		}
+	})
+}

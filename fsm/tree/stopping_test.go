@@ -1,0 +1,49 @@
+package tree
+
+import (
+	"slices"
+	"testing"
+)
+
+// describedJob returns a state in which the claim job has a lease and a process.
+func describedJob(t *testing.T, rules Rules) *State {
+	t.Helper()
+	return mustApply(t, sample(t).WithRules(rules), append(leasedJob(), SetDetails{Consumer: job, Details: Details{PID: 7}})...)
+}
+
+func TestStoppingJobs(t *testing.T) {
+	running, release := describedJob(t, RulesSeventh), Release{[]UUID{job}}
+	byHolder, _, err := running.Apply(now, Txn{Preconditions: []Precondition{{Kind: ConsumerHolder, Consumer: job, Value: running.HolderOf(job)}}, Ops: []Op{release}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	released := mustApply(t, running, release)
+	for name, c := range map[string]struct {
+		state *State
+		want  int
+	}{
+		"released by somebody else":  {released, 1},
+		"released by its holder":     {byHolder, 0},
+		"released under older rules": {mustApply(t, describedJob(t, RulesSixth), release), 0},
+		"released without a process": {mustApply(t, running, SetDetails{Consumer: job}, release), 0},
+		"expired":                    {expire(t, running), 0},
+		"released and ended":         {mustApply(t, released, endTrain(JobCanceled)), 0},
+		"released and silent":        {mustApply(t, released, EndHolds{[]EndedHold{{Consumer: job}}}), 0},
+	} {
+		if got := slices.Collect(c.state.Stopping()); len(got) != c.want {
+			t.Errorf("%s: got the stopping jobs %+v, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestReleaseIsListedUntilItsLastJobHasStopped(t *testing.T) {
+	other := UUID{9}
+	s := mustApply(t, describedJob(t, RulesSeventh), Claim{[]ConsumerClaim{{Consumer: other, Allocations: []AllocationOf{alloc("numa1", "VCPU", 1)}}}},
+		SetHold{Consumer: other, Lease: 60}, SetDetails{Consumer: other, Details: Details{PID: 8}})
+	s = mustApply(t, s, Release{[]UUID{job, other}})
+	all := slices.Collect(s.Stopping())[0].Allocations
+	got := slices.Collect(mustApply(t, s, endTrain(JobCanceled)).Stopping())
+	if want := []StoppingJob{{other, 60}}; len(got) != 1 || !slices.Equal(got[0].Jobs, want) || len(all) < 2 || !slices.Equal(got[0].Allocations, all) {
+		t.Errorf("got %+v, want the jobs %+v with the allocations of both", got, want)
+	}
+}
