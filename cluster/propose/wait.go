@@ -211,6 +211,9 @@ func (pr *Proposer) waitAsLeader(ctx context.Context, q *Question, from *source)
 	}
 	// The queue keeps the request, and may propose it for a duplicate, after this call has ended.
 	question := *q
+	if s := pr.View().Tree; q.Choice.Lease != 0 && s.Rules() >= tree.RulesSeventh {
+		question.Choice.Outer = innermost(s, q.wait.Within)
+	}
 	req := &chooseRequest{ctx: context.WithoutCancel(ctx), question: &question, source: from}
 	result, waiting, err := current.Wait(ctx, waitqueue.Request{
 		ID: q.RequestID, Fingerprint: q.Print, User: q.User, Claim: scheduler.NewClaim(&question.Choice, q.wait.Within...),
@@ -228,6 +231,17 @@ func (pr *Proposer) waitAsLeader(ctx context.Context, q *Question, from *source)
 		}
 	}
 	return fsm.Result{}, &stillWaiting{*waiting}
+}
+
+// innermost returns the newest of the claims of the jobs that a client runs in, or zero.
+func innermost(s *tree.State, within []tree.UUID) (newest tree.UUID) {
+	var started tree.Time
+	for _, id := range within {
+		if c, ok := s.FindConsumer(id); ok && c.CreatedAt() >= started {
+			newest, started = id, c.CreatedAt()
+		}
+	}
+	return newest
 }
 
 // decide makes a choice for the queue.

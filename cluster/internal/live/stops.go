@@ -27,6 +27,8 @@ type JobStop struct {
 	// In is the time until SIGTERM, or 0 if the job has reported that it was sent. It is a duration, so
 	// that it does not depend on anybody's clock being right.
 	In time.Duration `json:"In,omitzero"`
+	// BeforeEnd makes In the time from SIGTERM to the end of the claim.
+	BeforeEnd bool `json:"BeforeEnd,omitzero"`
 	// Withdrawn removes the job's report.
 	Withdrawn bool `json:"Withdrawn,omitzero"`
 }
@@ -98,11 +100,11 @@ func (s *stops) prune() {
 
 func (r stopRecord) lapsed() bool { return time.Since(r.reported) >= stopTTL }
 
-// of returns the reports of one claim, the earliest stop first.
+// of returns the reports of one claim that do not follow its end, the earliest stop first.
 func (s *stops) of(consumer tree.UUID) []JobStop {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return currentStops(s.latest[consumer])
+	return slices.DeleteFunc(currentStops(s.latest[consumer]), func(stop JobStop) bool { return stop.BeforeEnd })
 }
 
 // all returns the reports of all claims, without hosts and commands.
@@ -111,7 +113,7 @@ func (s *stops) all() (all []JobStop) {
 	defer s.mu.Unlock()
 	for _, jobs := range s.latest {
 		for _, stop := range currentStops(jobs) {
-			all = append(all, JobStop{Consumer: stop.Consumer, PID: stop.PID, In: stop.In})
+			all = append(all, JobStop{Consumer: stop.Consumer, PID: stop.PID, In: stop.In, BeforeEnd: stop.BeforeEnd})
 		}
 	}
 	return all
@@ -122,7 +124,7 @@ func currentStops(jobs map[stopKey]stopRecord) (all []JobStop) {
 		if r.lapsed() {
 			continue
 		}
-		if r.In > 0 { // only the job knows whether it has heard of a new end in time
+		if r.In > 0 && !r.BeforeEnd { // only the job knows whether it has heard of a new end in time
 			r.In = max(time.Millisecond, r.In-time.Since(r.reported))
 		}
 		all = append(all, r.JobStop)

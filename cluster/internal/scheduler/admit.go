@@ -12,19 +12,32 @@ import (
 // This file checks transactions that do not wait.
 
 // Admit checks a transaction that names its providers against a finished round. It returns a rejection if the
-// transaction would extend a claim that got in by backfill so far that it delays an entry, or if it fails anyway.
-// Without bypass, it also rejects one that would take what an entry gets or has reserved.
-func (r *Round) Admit(txn tree.Txn, bypass bool) *tree.Error {
-	next, rejected := outcomeOf(r.base, r.at, txn)
-	if rejected != nil {
-		return rejected
+// transaction fails anyway or, without bypass, if it would take what an entry gets or has reserved.
+//
+// It also rejects one that extends a claim that got in by backfill beyond its window. lateEnd is then the new end. The
+// caller may allow the transaction if forecasts up to that time show that it delays no entry.
+func (r *Round) Admit(txn tree.Txn, bypass bool) (_ *tree.Error, lateEnd tree.Time) {
+	next, rejected := outcomeOf(r.real, r.at, txn)
+	if rejected == nil && !bypass {
+		rejected = r.checkReserved(txn)
 	}
-	if rejected = r.checkExtensions(txn, next); rejected != nil || bypass {
-		return rejected
+	if rejected != nil {
+		return rejected, 0
+	}
+	return r.checkExtensions(txn, next)
+}
+
+// checkReserved returns a rejection if a transaction needs what an entry gets or has reserved.
+func (r *Round) checkReserved(txn tree.Txn) *tree.Error {
+	var ownerless []tree.UUID // the transaction may be that of the process which occupies something
+	for i, o := range r.occupied {
+		if o.User == "" {
+			ownerless = append(ownerless, standIn(i))
+		}
 	}
 	// Omit the preconditions. They hold on base, and those about generations would fail on a
 	// hypothetical state.
-	_, rejected = outcomeOf(r.state, r.at, tree.Txn{Ops: txn.Ops})
+	_, rejected := outcomeOf(r.release(r.state, slices.Values(ownerless)), r.at, tree.Txn{Ops: txn.Ops})
 	if rejected == nil || rejected.Code != tree.CodeCapacityExceeded {
 		return rejected
 	}
@@ -54,26 +67,27 @@ func ChangesBackfill(s *tree.State, txn tree.Txn) bool {
 }
 
 // checkExtensions returns a rejection if a transaction, which leads to next, lets a claim that got in by
-// backfill end too late for a reservation.
-func (r *Round) checkExtensions(txn tree.Txn, next *tree.State) *tree.Error {
+// backfill end too late for a reservation, and the latest such end.
+func (r *Round) checkExtensions(txn tree.Txn, next *tree.State) (rejected *tree.Error, lateEnd tree.Time) {
 	for i, op := range txn.Ops {
 		set, _ := op.(tree.SetHold)
 		before, _ := r.base.FindConsumer(set.Consumer)
 		after, _ := next.FindConsumer(set.Consumer)
 		old, _ := r.base.HoldOf(set.Consumer)
-		hold, ends := next.HoldOf(set.Consumer)
+		_, ends := next.HoldOf(set.Consumer)
 		if !old.Backfill || !ends {
 			continue
 		}
-		latest, end := max(r.neededFrom(before), before.DeclaredEnd(old)), after.DeclaredEnd(hold)
-		if old.Until == 0 || latest == never || (end != 0 && end <= latest) {
+		latest, end := max(r.neededFrom(before), r.certainEnd(before)), r.certainEnd(after)
+		if end <= latest {
 			continue
 		}
-		left := time.Duration(max(0, latest-r.at-(before.DeclaredEnd(old)-old.Until))) * time.Microsecond
-		return &tree.Error{Code: tree.CodeCapacityExceeded, Op: i, Field: "for_seconds", Consumer: set.Consumer.String(), Message: fmt.Sprintf(
-			"the claim was allowed to start early because it would end before a waiting claim needs its resources; it may last at most %v more", withMargin(left))}
+		left := time.Duration(max(0, latest-r.at-max(0, before.DeclaredEnd(old)-old.Until))) * time.Microsecond
+		lateEnd = max(lateEnd, end)
+		rejected = &tree.Error{Code: tree.CodeCapacityExceeded, Op: i, Field: "for_seconds", Consumer: set.Consumer.String(), Message: fmt.Sprintf(
+			"the claim was allowed to start early because it would end before a waiting claim needs its resources, and the new end would delay one; it may last at most %v more", withMargin(left))}
 	}
-	return nil
+	return rejected, lateEnd
 }
 
 // neededFrom returns the earliest time at which an entry may need a running claim's resources, or its part of a limit.

@@ -97,10 +97,10 @@ func (r *Round) window(e *Entry) tree.Time {
 	if e.group.shape.blockedIn == r.rounds || !r.fits(c, r.state) {
 		until = r.gapOf(e).until
 	}
-	if until == 0 || !r.hasLimits() {
-		return until
+	if until == 0 {
+		return 0
 	}
-	for _, p := range c.limitParts() {
+	for _, p := range r.limitPartsOf(c) {
 		until = min(until, r.latestEndUnder(p.key, p.amount, c.isNested()))
 	}
 	if until <= r.at {

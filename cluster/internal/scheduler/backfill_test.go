@@ -33,7 +33,7 @@ func (f *farm) extend(job string, d time.Duration) bool {
 	f.t.Helper()
 	f.want("before the extension", f.serve(), "")
 	txn := tree.Txn{Ops: []tree.Op{tree.SetHold{Consumer: f.consumer(job), For: d.Microseconds(), Lease: 30}}}
-	if ChangesBackfill(f.state, txn) && f.last.Admit(txn, true) != nil {
+	if rejected, _ := f.last.Admit(txn, true); ChangesBackfill(f.state, txn) && rejected != nil {
 		return false
 	}
 	f.apply(txn.Ops...)
@@ -62,8 +62,8 @@ func TestBackfillEndsInTime(t *testing.T) {
 	})
 }
 
-// A job without an end may finish at any moment, so nothing can be said to end before it.
-func TestNoBackfillBehindUndeclaredEnds(t *testing.T) {
+// A job without an end that has just started may finish at any moment.
+func TestNoBackfillBehindNewJobWithoutEnd(t *testing.T) {
 	inBothOrders(t, 1, 4, func(t *testing.T, f *farm) {
 		f.join("a", 1)
 		f.join("b", 1, lasts(time.Hour))
@@ -74,6 +74,52 @@ func TestNoBackfillBehindUndeclaredEnds(t *testing.T) {
 			t.Errorf("got %+v, want a start after an hour at the latest", w)
 		}
 	})
+}
+
+func TestJobWithoutEndRunsOnForItsAgeUpToAnHour(t *testing.T) {
+	for _, limited := range []bool{false, true} {
+		inBothOrders(t, 1, 4, func(t *testing.T, f *farm) {
+			size := int64(4)
+			if limited {
+				size = 3
+				f.apply(tree.SetLimit{Project: "p", Class: gpu, Amount: size})
+			}
+			f.join("jupyter", 1)
+			f.serve()
+			f.join("large", size)
+			f.join("too long", 1, lasts(time.Hour), grace(1))
+			f.join("an hour", 1, lasts(time.Hour))
+			short := f.join("short", 1, lasts(10*time.Minute))
+			f.want("at first", f.serve(), "")
+			if got, want := f.status(short).Start, f.after(10*time.Minute); got != want {
+				t.Errorf("the short claim starts at %d, want %d", got, want)
+			}
+			f.pass(10*time.Minute - time.Second)
+			f.want("a second too early", f.serve(), "")
+			f.pass(time.Second)
+			f.want("after ten minutes", f.serve(), "short")
+			f.release("short")
+			f.pass(24 * time.Hour)
+			f.want("after a day", f.serve(), "an hour")
+		})
+	}
+}
+
+func TestInnerJobEndsWithItsOuterJob(t *testing.T) {
+	f := newFarm(t, 1, 3)
+	f.join("outer", 1, lasts(time.Hour))
+	end := f.after(time.Hour)
+	f.serve()
+	f.pass(time.Second)
+	f.join("inner", 1, lasts(10*time.Hour), func(c *testClaim) { c.choice.Outer = f.consumer("outer") })
+	large := f.join("large", 3)
+	f.join("five hours", 1, lasts(5*time.Hour))
+	f.want("at first", f.serve(), "inner")
+	if got := f.status(large).Start; got != end {
+		t.Errorf("got the start %d, want %d", got, end)
+	}
+	f.extend("outer", 6*time.Hour)
+	f.want("after the extension", f.serve(), "five hours")
 }
 
 func TestExpectedStartIgnoresBrokenGPU(t *testing.T) {
@@ -384,18 +430,24 @@ func TestBackfillWithinLimit(t *testing.T) {
 	})
 }
 
-// The large claim waits for room. It may start as soon as any machine has some, not only the one that it has reserved.
-func TestBackfillWithinLimitOfReservation(t *testing.T) {
-	for other, want := range map[time.Duration]string{0: "", 2 * time.Hour: "short"} {
-		inBothOrders(t, 3, 2, func(_ *testing.T, f *farm) {
+// The owner of a share needs room too, whether the limit blocks it at present or not.
+func TestShareIsLentUntilItsOwnerHasRoom(t *testing.T) {
+	for _, atLimit := range []bool{false, true} {
+		inBothOrders(t, 2, 2, func(t *testing.T, f *farm) {
 			f.apply(tree.SetLimit{Project: "p", Class: gpu, Amount: 2})
-			f.join("reserved", 1, below(1), project("q"), lasts(time.Hour))
-			f.join("other", 1, below(2), project("q"), lasts(other))
-			f.join("third", 1, below(3), project("q"), lasts(3*time.Hour))
+			f.join("in the way", 1, below(1), project("q"), lasts(2*time.Hour))
+			if atLimit {
+				f.join("own", 1, below(2), lasts(time.Minute))
+			}
 			f.serve()
-			f.join("large", 2)
-			f.join("short", 1, below(3), lasts(time.Minute))
-			f.want(fmt.Sprint("beside a job for ", other), f.serve(), want)
+			large := f.join("large", 2, below(1))
+			tooLong := f.join("too long", 1, below(2), lasts(3*time.Hour))
+			f.want("behind the large claim", f.serve(), "")
+			if got := f.status(tooLong); got.KeptFor != large {
+				t.Errorf("got %+v, want the limit kept for the large claim", got)
+			}
+			f.join("short", 1, below(2), lasts(time.Hour))
+			f.want("with a short claim", f.serve(), "short")
 		})
 	}
 }
@@ -410,7 +462,6 @@ func TestNoBackfillWithinLimitBehindUndeclaredEnds(t *testing.T) {
 	f.want("who is served", f.serve(), "")
 }
 
-// A job that only its user's longest duration ends may finish at any moment.
 func TestBackfillBehindJobThatDeclaresLongestDuration(t *testing.T) {
 	f := newFarm(t, 1, 2)
 	f.apply(tree.SetUserLimit{User: "ann", Class: tree.DurationClass, Amount: 8 * 3600})
@@ -421,14 +472,16 @@ func TestBackfillBehindJobThatDeclaresLongestDuration(t *testing.T) {
 	f.want("who is served", f.serve(), "minute")
 }
 
-func TestNoBackfillBehindLongestDuration(t *testing.T) {
+// Backfill goes by the same end as the forecast.
+func TestBackfillBehindLongestDuration(t *testing.T) {
 	f := newFarm(t, 1, 2)
 	f.apply(tree.SetUserLimit{User: "ann", Class: tree.DurationClass, Amount: 48 * 3600})
 	f.join("running", 1, by("ann"))
 	f.serve()
 	large := f.join("large", 2)
+	f.join("three days", 1, lasts(72*time.Hour))
 	f.join("day", 1, lasts(24*time.Hour))
-	f.want("who is served", f.serve(), "")
+	f.want("who is served", f.serve(), "day")
 	if got, want := f.status(large).Start, f.after(48*time.Hour); got != want {
 		t.Errorf("got the start %d, want %d", got, want)
 	}
@@ -496,8 +549,7 @@ func TestAddedGPUDoesNotDelayReservation(t *testing.T) {
 		tree.SetHold{Consumer: num(97), Lease: 30})
 	f.addGPU()
 	f.want("with the added GPU", f.serve(), "")
-	declaredEnd := func(c tree.Consumer) tree.Time { return f.last.endOf(c, never) }
-	if got, want := f.last.inForce[0].roomAt(f.state, true, declaredEnd), f.after(time.Hour); got != want {
+	if got, want := f.last.inForce[0].roomAt(f.state, true, f.last.certainEnd), f.after(time.Hour); got != want {
 		t.Errorf("the reservation is certain to have room at %d, want %d", got, want)
 	}
 }

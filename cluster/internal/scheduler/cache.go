@@ -21,25 +21,21 @@ func (c *cache[K, V]) isCurrent(r *Round, key K) bool {
 
 func (c *cache[K, V]) put(key K, value V) { *c = cache[K, V]{key, value, true} }
 
-// shapeCaches are the caches of one shape. Each also depends on the shape, and on nothing else of a claim.
+// A planCache has the plan of a shape, which is nil if none is possible. That depends on Round.state and Round.open,
+// where the shape can use them. It is dropped when its owner, the first entry that found no room, leaves.
+type planCache struct {
+	cache[version, *plan]
+	owner *Entry
+}
+
+// shapeCaches are the other caches of one shape. Each also depends on the shape, and on nothing else of a claim.
 type shapeCaches struct {
-	// planned says for which states the shape's reservation was last planned. It depends on Round.state and
-	// Round.open, where the shape can use them.
-	planned cache[version, struct{}]
 	// verdict depends on Round.base, where the shape can use it.
 	verdict cache[version, verdict]
-	// earliestRoom depends on Round.base, where the shape can use it.
-	earliestRoom cache[version, tree.Time]
 	// machines says on which machines the shape would fit if they were idle. It depends on Round.base.
 	machines cache[epoch, map[tree.UUID]bool]
 	// gap depends on the round, and on the choices and reservations in it so far; see Scheduler.changes.
 	gap cache[uint64, gap]
-}
-
-// schedulerCaches are the caches that all shapes share.
-type schedulerCaches struct {
-	// running has the claims under each limit, with their ends. It depends on Round.base.
-	running cache[epoch, map[limitKey][]limitUse]
 }
 
 // An epoch counts the distinct states on which rounds have begun.
@@ -109,7 +105,7 @@ func (r *Round) reach(c *Claim) []tree.Provider {
 		providers = append(providers, p)
 	}
 	for p := range r.base.ProvidersWithTrait(sharingTrait, 0) {
-		if c.WantsClassOf(p) {
+		if c.wantsClassOf(p) {
 			providers = append(providers, p)
 		}
 	}
@@ -138,18 +134,16 @@ func (r *Round) digestOf(providers []tree.Provider, open, state *tree.State) dig
 		if service.Out(p) { // a cordon or a silent agent changes no generation
 			d.add(1)
 		}
+		if actual, _ := r.real.Find(tree.ByUUID(p.UUID())); actual.Cordon() != nil { // base may lack it
+			d.add(2)
+		}
 		unreserved, _ := state.Find(tree.ByUUID(p.UUID()))
 		unreserved.EachInventory(addInventory)
 		whole, _ := open.Find(tree.ByUUID(p.UUID()))
 		whole.EachInventory(addInventory)
 		for c := range whole.Claims(tree.UUID{}) {
 			d.addUUID(c.UUID())
-			if r.ends(open, c.UUID()) {
-				hold, _ := c.Hold()
-				d.addInt(int64(hold.Until))
-				d.addInt(int64(c.DeclaredEnd(hold)))
-				d.addInt(r.base.LongestDuration(c.User()))
-			}
+			d.addInt(int64(r.endOf(open, c)))
 		}
 	}
 	return d

@@ -137,10 +137,10 @@ func (h *history) changeFarm() {
 	id := h.randomGPU()
 	switch h.random.IntN(4) {
 	case 0:
-		h.withheld = []Amount{{id, gpu, math.MaxInt64}}
+		h.occupied = []Occupied{{Amount: Amount{id, gpu, math.MaxInt64}, Since: h.at}}
 		return
 	case 1:
-		h.withheld = nil
+		h.occupied = nil
 		return
 	}
 	for p := range h.state.Providers(0) {
@@ -157,9 +157,9 @@ func (h *history) decisions() []string {
 	all := []string{"served " + h.serve()}
 	for i, e := range h.entries {
 		why := h.scheduler.Explain(e)
-		limit := why.Limit
-		why.Limit = nil
-		all = append(all, fmt.Sprintf("claim %d: %+v, limit %+v", i, why, limit))
+		limit, keptFor := why.Limit, slices.Index(h.entries, why.KeptFor)
+		why.Limit, why.KeptFor = nil, nil
+		all = append(all, fmt.Sprintf("claim %d: %+v, limit %+v, kept for %d", i, why, limit, keptFor))
 	}
 	for _, res := range h.last.inForce {
 		all = append(all, fmt.Sprintf("claim %s may start from %d", h.claims[res.owner].name, res.backfillUntil))

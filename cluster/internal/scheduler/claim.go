@@ -1,15 +1,16 @@
 package scheduler
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
 	"slices"
-	"time"
 
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
 	gpuinfo "github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/internal/jobid"
 )
 
 // consumerBytes is the approximate memory of one consumer in a claim.
@@ -30,6 +31,9 @@ type Claim struct {
 	within []tree.UUID
 	// nesting identifies within.
 	nesting digest
+	// person is the user, or else the login name. submitted is set if that person does not wait at a terminal.
+	person    string
+	submitted bool
 }
 
 // NewClaim describes a choice, which must not change afterwards. within are the claims of the jobs that the
@@ -47,6 +51,8 @@ func NewClaim(choice *candidates.Choice, within ...tree.UUID) *Claim {
 	c := &Claim{choice: choice, shape: sha256.Sum256(encoded), size: len(encoded) + consumerBytes*len(choice.Consumers), within: within}
 	if len(choice.Consumers) > 0 {
 		c.project, c.user = choice.Consumers[0].Project, choice.Consumers[0].User
+		c.person = cmp.Or(c.user, choice.Details.Login)
+		c.submitted = jobid.IsSubmitted(choice.Consumers[0].Consumer)
 	}
 	for _, id := range within {
 		c.nesting.addUUID(id)
@@ -84,12 +90,15 @@ func (c *Claim) Amounts() []candidates.Resource { return c.amounts }
 func (c *Claim) GPUs() int64 { return c.gpus }
 
 type groupKey struct {
-	shape         Shape
-	project, user string
-	nesting       digest
+	shape                 Shape
+	project, user, person string
+	nesting               digest
+	submitted             bool
 }
 
-func (c *Claim) groupKey() groupKey { return groupKey{c.shape, c.project, c.user, c.nesting} }
+func (c *Claim) groupKey() groupKey {
+	return groupKey{c.shape, c.project, c.user, c.person, c.nesting, c.submitted}
+}
 
 // competes reports whether two claims may want the same resources.
 func (c *Claim) competes(o *Claim) bool {
@@ -108,8 +117,12 @@ func (c *Claim) SameAs(o *Claim) bool {
 // Below returns the provider to whose subtree the claim is limited, or zero.
 func (c *Claim) Below() tree.UUID { return c.choice.Request.Below }
 
-// WantsClassOf reports whether a provider has a class that the claim requests.
-func (c *Claim) WantsClassOf(p tree.Provider) bool {
+// MayUse reports whether a provider has a class that the claim requests, and is in the subtree that it is limited to.
+func (c *Claim) MayUse(p tree.Provider) bool {
+	return c.wantsClassOf(p) && (c.Below().IsZero() || slices.Contains(pathOf(p), c.Below()))
+}
+
+func (c *Claim) wantsClassOf(p tree.Provider) bool {
 	return slices.ContainsFunc(c.amounts, func(res candidates.Resource) bool { return p.HasClass(res.Class) })
 }
 
@@ -147,20 +160,17 @@ func (c *Claim) end(at tree.Time, longest int64) tree.Time {
 
 // Shorten cuts the declared end of a leased choice to its user's longest duration. So a limit that is set
 // during a wait shortens the job, and does not end the wait.
-//
-// The state gives a job without a declared end exactly the longest duration. A declared end stays a microsecond
-// before that, so that rounds can tell the two apart; see Round.earliestEnd.
 func Shorten(c *candidates.Choice, s *tree.State) {
 	if c.Lease == 0 || len(c.Consumers) == 0 {
 		return
 	}
 	if longest := s.LongestDuration(c.Consumers[0].User); longest != 0 {
-		c.For = min(c.For, longest-1)
+		c.For = min(c.For, longest)
 	}
 }
 
 // grace returns the claim's grace period in microseconds.
-func (c *Claim) grace() int64 { return int64(c.choice.Terms.Grace) * time.Second.Microseconds() }
+func (c *Claim) grace() int64 { return int64(c.choice.Terms.Grace) * int64(second) }
 
 // search returns a choice that only looks for room for the claim, in a limited number of steps. Any
 // candidate will do, and no limit applies. It is the same for all claims of a shape.
@@ -178,39 +188,31 @@ func (c *Claim) search(steps int) *candidates.Choice {
 // apply returns s after ops, or s itself if there are none or they are rejected. It is for
 // hypothetical states only.
 func apply(s *tree.State, at tree.Time, ops ...tree.Op) *tree.State {
-	if next, _, err := s.Apply(at, tree.Txn{Ops: ops}, nil); err == nil {
+	if next, rejected := outcomeOf(s, at, tree.Txn{Ops: ops}); rejected == nil {
 		return next
 	}
 	return s
 }
 
-// isUnder reports whether a limit applies to the claim.
-func (c *Claim) isUnder(l *tree.BeyondLimit) bool {
-	if l.User != "" {
-		return l.User == c.user
-	}
-	return l.Project == c.project
-}
-
 // claimOps returns the operations that repeat a claim which was made in s.
-func claimOps(c *Claim, s *tree.State, at tree.Time) []tree.Op {
+func claimOps(c *Claim, s *tree.State) []tree.Op {
 	claim := tree.Claim{Consumers: slices.Clone(c.choice.Consumers)}
-	ops := []tree.Op{claim}
 	for i := range claim.Consumers {
-		id := claim.Consumers[i].Consumer
-		consumer, ok := s.FindConsumer(id)
+		consumer, ok := s.FindConsumer(claim.Consumers[i].Consumer)
 		if !ok {
 			return nil
 		}
 		claim.Consumers[i].Allocations = AllocationsOf(consumer)
-		if hold, ends := consumer.Hold(); ends {
-			ops = append(ops, tree.SetHold{Consumer: id, For: max(0, int64(hold.Until-at)), Lease: hold.Lease})
-			if hold.HoldTerms != (tree.HoldTerms{}) {
-				ops = append(ops, tree.SetHoldTerms{Consumer: id, HoldTerms: hold.HoldTerms})
-			}
-		}
 	}
-	return ops
+	return c.choiceOn(s).Ops(claim, 0)
+}
+
+// choiceOn returns the choice, without names, with which the claim is made in a hypothetical state.
+func (c *Claim) choiceOn(s *tree.State) *candidates.Choice {
+	choice := *c.choice
+	choice.Names = nil
+	Shorten(&choice, s)
+	return &choice
 }
 
 // AllocationsOf returns the allocations of a consumer, with their providers by UUID.

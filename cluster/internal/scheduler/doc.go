@@ -8,11 +8,12 @@
 //   - An entry is a waiting [Claim] with its [Arrival].
 //   - A shape is what a claim requests, whoever asks and for however long. Claims of one shape fit on the
 //     same states.
-//   - A group is the entries of one shape, project and user, within the same jobs, in order of arrival.
+//   - A group is the entries of one shape, project and person, within the same jobs, in order of arrival.
+//     Submitted jobs have groups of their own.
 //   - A declared end is when a claim will have given back its resources, including its grace period. A claim
-//     with only a lease ends at an unknown time. One with neither is endless.
-//   - A reservation is the resources on which a claim will fit once the claims in its way have ended. It has a
-//     part for each class on each machine. What is free of it is idle.
+//     with only a lease ends at an unknown time. One with neither is endless. See ends.go.
+//   - A plan is the resources on which a claim will fit once the claims in its way have ended. It has a part for
+//     each class on each machine. A reservation is a plan in force for one round. What is free of it is idle.
 //   - A share is the part of a project's or user's limit that is set aside for an entry.
 //   - A nested claim is made from within a job, its outer job, which can't end while the claim waits. An entry
 //     is stuck if it can't start before such a job has ended.
@@ -23,8 +24,8 @@
 //
 // A [Round] visits the entries in order (order.go), on states that it derives from the real one:
 //
-//	base   the real state, with the claims that are proposed
-//	open   base, without what is unavailable, and with the claims that the round has accepted
+//	base   the real state, with the claims that are proposed, and with stand-ins for what is [Occupied]
+//	open   base, with the claims that the round has accepted
 //	state  open, without what earlier entries have reserved
 //
 // An entry is accepted if it is within its limits beside the earlier entries' shares (shares.go), and fits on
@@ -37,8 +38,8 @@
 //   - An entry that a limit blocks gets its share, but reserves no machine.
 //   - An entry that no end can help keeps nothing.
 //
-// A later entry may use a reservation or a share only if that can't delay the earlier one (backfill.go,
-// earliest.go). Transactions that do not wait are checked against the same round (admit.go).
+// A later entry may use a reservation or a share only if that can't delay the earlier one (backfill.go).
+// Transactions that do not wait are checked against the same round (admit.go).
 //
 // # The forecast
 //

@@ -19,8 +19,12 @@ type Explanation struct {
 	Limit *tree.BeyondLimit
 	// Machine is a machine that is reserved for the entry, or zero.
 	Machine tree.UUID
-	// Reserved is set if enough is free for the claim, or left of its limit, but kept for entries before it.
+	// Planned is the machine or pool that lacks room in the plan for the entry's shape, or zero.
+	Planned tree.UUID
+	// Reserved is set if enough is free for the claim, or left of its limit, but kept for entries before it. KeptFor
+	// is the first of those that a part of the limit is kept for, or nil.
 	Reserved bool
+	KeptFor  *Entry
 	// Obstacle is a provider that must return to service before the claim can fit, or zero.
 	Obstacle tree.UUID
 	// GPUTime is the recent GPU time of the claim's user. It is 0 in order of arrival.
@@ -38,7 +42,10 @@ func (s *Scheduler) Explain(e *Entry) Explanation {
 	}
 	why := g.why
 	why.GPUTime = g.user.gpuTime
-	if res := g.shape.reserved; res != nil && res.round == s.rounds && res.owner == e && !res.behind {
+	if pl := g.shape.planned.value; pl != nil {
+		why.Planned = pl.machine
+	}
+	if res := g.shape.reserved; res != nil && res.owner == e && !res.behind {
 		why.Machine = res.machine
 	}
 	return why
@@ -56,7 +63,9 @@ func (s *Scheduler) Rank(e *Entry) (ahead, least int) {
 		switch {
 		case g.why.isLimitOfOthers(e.claim) || !g.entries[0].claim.competes(e.claim):
 		case g.user.gpuTime == gpuTime || !g.wantsGPUs() || !e.group.wantsGPUs():
-			ahead += g.before(e.arrival)
+			if g.notBefore <= e.turn() {
+				ahead += g.before(e.arrival)
+			}
 		case g.user.gpuTime < gpuTime:
 			ahead += len(g.entries)
 		}
@@ -69,7 +78,11 @@ func (s *Scheduler) Rank(e *Entry) (ahead, least int) {
 
 // isLimitOfOthers reports whether the reason for a wait is a limit that does not apply to a claim.
 func (why *Explanation) isLimitOfOthers(c *Claim) bool {
-	return why.Cause == ForLimit && !c.isUnder(why.Limit)
+	l := why.Limit // set for ForLimit
+	if l != nil && l.User != "" {
+		return l.User != c.user
+	}
+	return l != nil && l.Project != c.project
 }
 
 // Idle calls f for each free amount that the latest round has reserved for an entry.

@@ -24,7 +24,8 @@ type farm struct {
 	at        tree.Time // the cluster's time
 	fair      bool
 	last      *Round
-	withheld  []Amount
+	occupied  []Occupied
+	handover  tree.Time
 	claims    map[*Entry]*testClaim
 	permanent map[tree.UUID]bool // consumers whose claims do not end
 	arrivals  int
@@ -51,7 +52,10 @@ func newFarm(t testing.TB, machines, gpus int) *farm {
 		}
 		f.apply(ops...)
 	}
-	f.scheduler = New(func(_ *tree.State, consumer tree.UUID) bool { return !f.permanent[consumer] })
+	f.scheduler = New(func(s *tree.State, consumer tree.UUID) bool {
+		_, ends := s.HoldOf(consumer)
+		return ends && !f.permanent[consumer]
+	})
 	return f
 }
 
@@ -177,7 +181,7 @@ func (f *farm) Reject(e *Entry, _ *tree.Error, _ error) {
 }
 
 func (f *farm) input() Input {
-	return Input{State: f.state, At: f.at, Fair: f.fair, Withheld: f.withheld}
+	return Input{State: f.state, At: f.at, Fair: f.fair, Occupied: f.occupied, handover: f.handover}
 }
 
 // status is what the scheduler says about an entry.

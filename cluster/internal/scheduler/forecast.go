@@ -1,9 +1,9 @@
 package scheduler
 
 import (
+	"cmp"
 	"iter"
 	"slices"
-	"time"
 
 	"github.com/treenode/treenode/fsm/tree"
 )
@@ -12,11 +12,11 @@ import (
 // simulation was made, and uses them only as keys. A nil Forecast knows none.
 type Forecast struct {
 	at tree.Time
-	// complete is set if no entry without a start would have got one in a longer simulation.
-	complete bool
-	order    []*prediction
-	of       map[*Entry]*prediction
-	groups   []*forecastGroup
+	// reach is the time before which the simulation has found all starts.
+	reach  tree.Time
+	order  []*prediction
+	of     map[*Entry]*prediction
+	groups []*forecastGroup
 }
 
 // A prediction is what a forecast knows of one entry.
@@ -121,7 +121,7 @@ func (f *Forecast) FitsFor(e *Entry, now tree.Time) int64 {
 	if p == nil || p.group.fitsUntil == 0 {
 		return 0
 	}
-	return max(0, (int64(p.group.fitsUntil-max(now, f.at))-p.claim.grace())/time.Second.Microseconds())
+	return max(0, (int64(p.group.fitsUntil-max(now, f.at))-p.claim.grace())/int64(second))
 }
 
 // Ahead returns how many entries are before an entry that the forecast knows, and may compete with it.
@@ -147,13 +147,14 @@ type Delay struct {
 	From, To tree.Time
 }
 
-// Delays returns the entries that start at least a second later in another forecast for the same entries, in order.
+// Reaches reports whether the forecast has all starts before a time.
+func (f *Forecast) Reaches(at tree.Time) bool { return f.reach >= at }
+
+// Delays returns the entries that start later in another forecast for the same entries, in order.
 func (f *Forecast) Delays(other *Forecast) (delays []Delay) {
-	const second = tree.Time(1e6)
 	for _, p := range f.order {
 		to := other.Start(p.entry)
-		unknown := to == 0 && other.complete
-		if p.start != 0 && (unknown || to >= p.start+second) {
+		if p.start != 0 && cmp.Or(to, other.reach) > p.start+scorePrecision {
 			delays = append(delays, Delay{p.entry, p.start, to})
 		}
 	}

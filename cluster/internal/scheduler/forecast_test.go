@@ -2,7 +2,6 @@ package scheduler
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -154,6 +153,19 @@ func TestAdviceHoldsForANewClaim(t *testing.T) {
 	}
 }
 
+// The real round comes a little after the first job's end, when the last claim no longer fits.
+func TestForecastPromisesNoExactBackfill(t *testing.T) {
+	f := newFarm(t, 1, 2)
+	f.join("one hour", 1, lasts(time.Hour))
+	f.join("two hours", 1, lasts(2*time.Hour))
+	f.join("whole", 2, lasts(time.Hour))
+	exact := f.join("exact", 1, lasts(time.Hour))
+	f.serve()
+	if got, want := f.status(exact).Start, f.after(3*time.Hour); got != want {
+		t.Errorf("got the start %d, want %d", got, want)
+	}
+}
+
 func TestDelaysOfAnExtension(t *testing.T) {
 	f := newFarm(t, 2, 1)
 	f.join("extended", 1, below(1), lasts(time.Hour))
@@ -208,13 +220,10 @@ func (h *history) playOut(forecast *Forecast, until tree.Time) map[string]tree.T
 				next.at = min(next.at, start)
 			}
 		}
-		for id, hold := range h.state.Holds(tree.UUID{}) {
-			c, _ := h.state.FindConsumer(id)
-			if e := (ending{at: c.DeclaredEnd(hold), consumer: id}); e.at != 0 && (e.at < next.at || (e.at == next.at && next.consumer.IsZero())) {
-				next = e
-			}
+		if ends := h.scheduler.endingsOf(h.state, allHolds(h.state)); len(ends) > 0 && ends[0].at <= next.at {
+			next = ends[0]
 		}
-		h.at = max(h.at, next.at)
+		h.at, h.handover = max(h.at, next.at), handover
 		if !next.consumer.IsZero() {
 			h.apply(tree.Release{Consumers: []tree.UUID{next.consumer}})
 		}
@@ -227,18 +236,6 @@ func TestClaimsStartWhenTheyWereTold(t *testing.T) {
 	first := testseed.Get(t)
 	for seed := first; seed < first+16; seed++ {
 		checkForecast(t, seed)
-	}
-}
-
-// In these histories, a claim starts while none ends: it has become too late for another to backfill, so that
-// one's share of a limit can be used for longer.
-func TestForecastFollowsMissedBackfill(t *testing.T) {
-	for _, seed := range []uint64{697, 825, 953, 2059798231} {
-		// Other events are one microsecond past a whole second, and a backfill is missed a microsecond later.
-		starts := slices.Collect(maps.Values(checkForecast(t, seed)))
-		if !slices.ContainsFunc(starts, func(at tree.Time) bool { return at%1e6 == 2 }) {
-			t.Errorf("seed %d: got the starts %v, want one after a missed backfill", seed, starts)
-		}
 	}
 }
 

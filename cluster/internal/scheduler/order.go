@@ -3,7 +3,7 @@ package scheduler
 import (
 	"bytes"
 	"cmp"
-	"container/heap"
+	"slices"
 
 	"github.com/treenode/treenode/fsm/tree"
 )
@@ -15,6 +15,9 @@ import (
 // Scores say nothing about other resources. So an entry that wants no GPU goes as soon as it has arrived before
 // the entry that would otherwise be next: no later arrival passes it, and it passes GPU entries only for as long
 // as one that arrived after it does.
+//
+// In the fair order, a person's submitted jobs count as having arrived after that person's other entries. So those
+// pass them, and nobody else.
 
 // turnTime is ten minutes, in microseconds.
 const turnTime = 10 * 60 * 1e6
@@ -41,8 +44,20 @@ func scoreAt(s *tree.State, user string, at tree.Time) int64 {
 	return s.GPUTime(user, at+lead)
 }
 
-// setScores gives the users the scores with which a round begins.
-func (s *Scheduler) setScores(in *Input) {
+// setOrder sets the users' scores and the groups' arrivals with which a round begins.
+func (s *Scheduler) setOrder(in *Input) {
+	afterTerminal := map[string]tree.Time{} // by person
+	for key, g := range s.groups {
+		if key.submitted || len(s.submitted) == 0 || !in.isFair() {
+			continue
+		}
+		afterTerminal[key.person] = max(afterTerminal[key.person], g.entries[len(g.entries)-1].arrival.Since+1)
+	}
+	for key, g := range s.groups {
+		if key.submitted {
+			g.notBefore = afterTerminal[key.person]
+		}
+	}
 	for name, u := range s.users {
 		u.gpuTime, u.score = 0, 0
 		if in.isFair() {
@@ -52,60 +67,54 @@ func (s *Scheduler) setScores(in *Input) {
 	}
 }
 
-// An itinerary has the entries that a round has yet to visit.
-type itinerary struct {
-	// scored are the groups that want GPUs, and unscored the others.
-	scored, unscored cursors
-}
-
-func (s *Scheduler) itinerary() *itinerary {
-	it := &itinerary{scored: make(cursors, 0, len(s.groups))}
+// visit calls f with the entry that is next, followed by the rest of its group, until none is left. f returns those
+// of them that are still to be visited. It may raise the score of their user.
+func (s *Scheduler) visit(f func(entries []*Entry) []*Entry) {
+	var scored, unscored [][]*Entry // the remaining entries of the groups that want GPUs, and of the others
 	for _, g := range s.groups {
 		switch entries := skip(g.entries); {
 		case len(entries) == 0:
 		case g.wantsGPUs():
-			it.scored = append(it.scored, entries)
+			scored = append(scored, entries)
 		default:
-			it.unscored = append(it.unscored, entries)
+			unscored = append(unscored, entries)
 		}
 	}
-	heap.Init(&it.scored)
-	heap.Init(&it.unscored)
-	return it
-}
-
-// visit calls f with the entry that is next, followed by the rest of its group, until none is left. f returns those
-// of them that are still to be visited. It may raise the score of their user.
-func (it *itinerary) visit(f func(entries []*Entry) []*Entry) {
-	for len(it.scored)+len(it.unscored) > 0 {
-		next := it.next()
-		entries := (*next)[0]
+	slices.SortFunc(scored, compareFirst)
+	slices.SortFunc(unscored, compareFirst)
+	for len(scored)+len(unscored) > 0 {
+		groups := &scored
+		if len(scored) == 0 || (len(unscored) > 0 && unscored[0][0].compareTurn(scored[0][0]) < 0) {
+			groups = &unscored
+		}
+		entries := (*groups)[0]
+		*groups = (*groups)[1:]
 		u := entries[0].group.user
 		score := u.score
-		if rest := skip(f(entries)); len(rest) > 0 {
-			(*next)[0] = rest
-			heap.Fix(next, 0)
-		} else {
-			heap.Pop(next)
-		}
+		rest := skip(f(entries))
 		if u.score != score && u.groups > 1 {
-			heap.Init(&it.scored)
+			slices.SortFunc(scored, compareFirst)
+		}
+		if len(rest) > 0 {
+			i, _ := slices.BinarySearchFunc(*groups, rest, compareFirst)
+			*groups = slices.Insert(*groups, i, rest)
 		}
 	}
 }
 
-// next returns the heap whose first entry is next.
-func (it *itinerary) next() *cursors {
-	switch {
-	case len(it.unscored) == 0:
-		return &it.scored
-	case len(it.scored) == 0, it.unscored[0][0].arrival.Compare(it.scored[0][0].arrival) < 0:
-		return &it.unscored
-	}
-	return &it.scored
+// compareFirst orders two groups by the first of their remaining entries.
+func compareFirst(a, b []*Entry) int {
+	return cmp.Or(cmp.Compare(a[0].score(), b[0].score()), a[0].compareTurn(b[0]))
 }
 
 func (g *group) wantsGPUs() bool { return g.entries[0].claim.gpus > 0 }
+
+// turn returns the time of arrival by which the entry is ordered.
+func (e *Entry) turn() tree.Time { return max(e.arrival.Since, e.group.notBefore) }
+
+func (e *Entry) compareTurn(o *Entry) int {
+	return cmp.Or(cmp.Compare(e.turn(), o.turn()), e.arrival.Compare(o.arrival))
+}
 
 // score returns the score by which the entry is ordered.
 func (e *Entry) score() int64 {
@@ -121,34 +130,4 @@ func skip(entries []*Entry) []*Entry {
 		entries = entries[1:]
 	}
 	return entries
-}
-
-// cursors is a heap of the remaining entries of some groups, ordered by the first of each.
-type cursors [][]*Entry
-
-// Len implements heap.Interface.
-func (c cursors) Len() int { return len(c) }
-
-// Less implements heap.Interface.
-func (c cursors) Less(i, j int) bool {
-	a, b := c[i][0], c[j][0]
-	if a.score() != b.score() {
-		return a.score() < b.score()
-	}
-	return a.arrival.Compare(b.arrival) < 0
-}
-
-// Swap implements heap.Interface.
-func (c cursors) Swap(i, j int) { c[i], c[j] = c[j], c[i] }
-
-// Push implements heap.Interface.
-func (c *cursors) Push(x any) {
-	entries, _ := x.([]*Entry)
-	*c = append(*c, entries)
-}
-
-// Pop implements heap.Interface. Rounds have no use for the value.
-func (c *cursors) Pop() any {
-	*c = (*c)[:len(*c)-1]
-	return nil
 }

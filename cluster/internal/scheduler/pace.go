@@ -23,8 +23,6 @@ const (
 	Search WorkKind = iota
 	// Plan finds the machines to reserve.
 	Plan
-	// Estimate finds the earliest time at which there can be room.
-	Estimate
 	// Judge finds out whether waiting can help a shape.
 	Judge
 	// Confirm checks that waiting still helps. Meanwhile the shape only keeps its place and its shares.

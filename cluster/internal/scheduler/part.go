@@ -2,15 +2,11 @@ package scheduler
 
 import (
 	"cmp"
-	"math"
 	"slices"
 
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
 )
-
-// never is the time of something that waiting does not bring about.
-const never tree.Time = math.MaxInt64
 
 // A part is what a reservation needs of one class on one machine, or in one shared pool.
 type part struct {
@@ -164,7 +160,12 @@ func hide(s *tree.State, at tree.Time, amounts []Amount) *tree.State {
 		default: // a reserved unit would hide all shares of a GPU
 			inventory.Ratio = tree.RatioOf((float64(left) + 0.5) / float64(usage.Total-usage.Reserved))
 		}
-		ops = append(ops, tree.PutInventories{Provider: tree.ByUUID(a.Provider), Mode: tree.UpdateOnly, Inventories: []tree.InventoryOf{{Class: a.Class, Inventory: inventory}}})
+		ops = append(ops, putInventory(a, inventory))
 	}
 	return apply(s, at, ops...)
+}
+
+// putInventory returns the operation that replaces the inventory of an amount.
+func putInventory(a Amount, inventory tree.Inventory) tree.Op {
+	return tree.PutInventories{Provider: tree.ByUUID(a.Provider), Mode: tree.UpdateOnly, Inventories: []tree.InventoryOf{{Class: a.Class, Inventory: inventory}}}
 }

@@ -1,7 +1,6 @@
 package scheduler
 
 import (
-	"cmp"
 	"errors"
 	"iter"
 	"maps"
@@ -12,7 +11,36 @@ import (
 	"github.com/treenode/treenode/internal/machinemark"
 )
 
-// This file finds the place on which a claim will fit once other claims have ended.
+// A plan is the resources on which a claim will fit once their current claims have ended. It is immutable.
+type plan struct {
+	machine tree.UUID // the first that lacked room, or zero
+	parts   []*part
+	// behind is set if the claim also needs what earlier ones have reserved. It reserves what they leave.
+	behind bool
+}
+
+// roomAt returns when all parts have room in s; see part.roomAt and part.match.
+func (pl *plan) roomAt(s *tree.State, substitute bool, endOf func(tree.Consumer) tree.Time) (at tree.Time) {
+	for _, p := range pl.parts {
+		at = max(at, p.roomAt(s, func(supply []int64) bool { return p.match(supply, substitute) != nil }, endOf))
+	}
+	return at
+}
+
+// awaited returns the providers that could supply the parts which lack room in s.
+func (pl *plan) awaited(s *tree.State) (providers []tree.Provider) {
+	for _, p := range pl.parts {
+		if p.match(p.supply(s), true) != nil {
+			continue
+		}
+		for _, id := range p.usable {
+			if provider, ok := s.Find(tree.ByUUID(id)); ok {
+				providers = append(providers, provider)
+			}
+		}
+	}
+	return providers
+}
 
 // perRelease is how many consumers one operation releases. It is below the limit.
 const perRelease = 1000
@@ -27,7 +55,11 @@ func (r *Round) place(c *Claim, s *tree.State) (tree.Claim, error) {
 	if !ok {
 		return placed, err
 	}
-	if placed, _, err := r.placeByEnds(s, choice, r.byDeclaredEnd(s, c)); !isNoRoom(err) {
+	consumers := allHolds(s)
+	if below, ok := s.Find(tree.ByUUID(c.Below())); ok {
+		consumers = consumersOf(below.Subtree())
+	}
+	if placed, err := r.placeByEnds(s, choice, r.endingsOf(s, consumers)); !isNoRoom(err) {
 		return placed, err
 	}
 	explained, err := candidates.Explain(noRoom.State, &noRoom.Request)
@@ -61,54 +93,31 @@ func isNoRoom(err error) bool {
 	return ok
 }
 
-// byDeclaredEnd returns the consumers with a declared end that may be in a claim's way, the earliest first.
-func (r *Round) byDeclaredEnd(s *tree.State, c *Claim) []tree.UUID {
-	consumers := allHolds(s)
-	if below, ok := s.Find(tree.ByUUID(c.Below())); ok {
-		consumers = consumersOf(below.Subtree())
-	}
-	type ending struct {
-		consumer tree.UUID
-		at       tree.Time
-	}
-	var all []ending
-	for id := range consumers {
-		if hold, _ := s.HoldOf(id); hold.Until != 0 && r.ends(s, id) {
-			consumer, _ := s.FindConsumer(id)
-			all = append(all, ending{id, consumer.DeclaredEnd(hold)})
-		}
-	}
-	slices.SortFunc(all, func(a, b ending) int {
-		return cmp.Or(cmp.Compare(a.at, b.at), slices.Compare(a.consumer[:], b.consumer[:]))
-	})
-	sorted := make([]tree.UUID, len(all))
-	for i, e := range all {
-		sorted[i] = e.consumer
-	}
-	return sorted
-}
-
 // placeByEnds returns where a choice fits after the fewest of the given consumers, in their order, have
-// ended, and the last of those. It doubles their number until it fits, and then halves the last step.
-func (r *Round) placeByEnds(s *tree.State, choice *candidates.Choice, ending []tree.UUID) (best tree.Claim, last tree.UUID, bestErr error) {
+// ended. It doubles their number until it fits, and then halves the last step.
+func (r *Round) placeByEnds(s *tree.State, choice *candidates.Choice, endings []ending) (best tree.Claim, bestErr error) {
+	consumers := make([]tree.UUID, len(endings))
+	for i, e := range endings {
+		consumers[i] = e.consumer
+	}
 	bestErr = &candidates.NoRoom{}
-	for n := 1; n > 0 && len(ending) > 0; {
-		n = min(n, len(ending))
-		later := r.release(s, slices.Values(ending[:n]))
+	for n := 1; n > 0 && len(consumers) > 0; {
+		n = min(n, len(consumers))
+		later := r.release(s, slices.Values(consumers[:n]))
 		switch placed, _, err := candidates.Choose(later, r.at, choice); {
 		case err == nil:
 			best, bestErr = placed, nil
-			last, ending = ending[n-1], ending[:n-1]
+			consumers = consumers[:n-1]
 		case !isNoRoom(err):
-			return placed, last, err
+			return placed, err
 		default:
-			s, ending = later, ending[n:]
+			s, consumers = later, consumers[n:]
 		}
 		if n *= 2; bestErr == nil {
-			n = (len(ending) + 1) / 2
+			n = (len(consumers) + 1) / 2
 		}
 	}
-	return best, last, bestErr
+	return best, bestErr
 }
 
 func allHolds(s *tree.State) iter.Seq[tree.UUID] {
@@ -145,17 +154,17 @@ func (r *Round) release(s *tree.State, consumers iter.Seq[tree.UUID]) *tree.Stat
 	return s
 }
 
-// newReservation returns the reservation of a place. Its machine is zero if all of the place is free.
-func (r *Round) newReservation(c *Claim, placed tree.Claim) *reservation {
+// newPlan returns the plan for a place in s.
+func newPlan(s *tree.State, c *Claim, placed tree.Claim, behind bool) *plan {
 	type key struct {
 		machine tree.UUID
 		class   string
 	}
-	res, parts := &reservation{}, map[key]*part{}
+	pl, parts := &plan{behind: behind}, map[key]*part{}
 	request := &c.choice.Request
 	for _, consumer := range placed.Consumers {
 		for _, a := range consumer.Allocations {
-			provider, _ := r.state.Find(a.Provider)
+			provider, _ := s.Find(a.Provider)
 			machine, scope := machineOf(provider, request.Below)
 			p := parts[key{machine.UUID(), a.Class}]
 			if p == nil {
@@ -163,10 +172,10 @@ func (r *Round) newReservation(c *Claim, placed tree.Claim) *reservation {
 				if isMachine(machine) {
 					p.path = pathOf(machine)
 				}
-				parts[key{p.machine, p.class}], res.parts = p, append(res.parts, p)
+				parts[key{p.machine, p.class}], pl.parts = p, append(pl.parts, p)
 			}
 			if !slices.Contains(p.usable, provider.UUID()) {
-				substitutes := candidates.Substitutes(r.state, request, a.Class, provider)
+				substitutes := candidates.Substitutes(s, request, a.Class, provider)
 				for _, other := range scope.Subtree() {
 					usable := other.HasClass(a.Class) && substitutes(other) && interchangeable(provider, other, request)
 					if usable && !slices.Contains(p.usable, other.UUID()) {
@@ -180,14 +189,13 @@ func (r *Round) newReservation(c *Claim, placed tree.Claim) *reservation {
 			p.amounts[slices.Index(p.usable, provider.UUID())] += a.Amount
 		}
 	}
-	for _, p := range res.parts {
-		p.setMost(r.state, request, len(c.choice.Consumers))
+	for _, p := range pl.parts {
+		p.setMost(s, request, len(c.choice.Consumers))
 	}
-	res.marks = res.plannedMarks(r.state, request)
-	if i := slices.IndexFunc(res.parts, func(p *part) bool { return p.match(p.supply(r.state), false) == nil }); i >= 0 {
-		res.machine = res.parts[i].machine
+	if i := slices.IndexFunc(pl.parts, func(p *part) bool { return p.match(p.supply(s), false) == nil }); i >= 0 {
+		pl.machine = pl.parts[i].machine
 	}
-	return res
+	return pl
 }
 
 // pathOf returns a provider and its ancestors.
@@ -235,28 +243,17 @@ func isMachine(p tree.Provider) bool { return machinemark.IsMarked(p.HasTrait) }
 // interchangeable reports whether a request can use b in place of a: they agree in every trait and
 // aggregate that it names. So a claim for one model of GPU does not reserve a machine's other models.
 func interchangeable(a, b tree.Provider, request *candidates.Request) bool {
-	return !slices.Contains(request.Avoid, b.UUID()) && slices.Equal(marksOf(a, request), marksOf(b, request))
-}
-
-// marksOf returns, for each trait and aggregate that a request names, whether a provider has it.
-func marksOf(p tree.Provider, request *candidates.Request) (marks []bool) {
 	for _, g := range request.Groups {
 		for _, trait := range append(slices.Concat(g.Required...), g.Forbidden...) {
-			marks = append(marks, p.HasTrait(trait))
+			if a.HasTrait(trait) != b.HasTrait(trait) {
+				return false
+			}
 		}
 		for _, aggregate := range append(slices.Concat(g.MemberOf...), g.NotMember...) {
-			marks = append(marks, p.InAggregate(aggregate))
+			if a.InAggregate(aggregate) != b.InAggregate(aggregate) {
+				return false
+			}
 		}
 	}
-	return marks
-}
-
-// plannedMarks returns the marks that the planned providers of a reservation have in s.
-func (res *reservation) plannedMarks(s *tree.State, request *candidates.Request) (marks []bool) {
-	for _, a := range res.planned() {
-		if provider, ok := s.Find(a.Provider); ok {
-			marks = append(marks, marksOf(provider, request)...)
-		}
-	}
-	return marks
+	return !slices.Contains(request.Avoid, b.UUID())
 }

@@ -8,46 +8,31 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// A reservation is a set of resources on which a claim will fit once their current claims have ended.
-// It is applied only to a round's hypothetical state, where it hides those resources from later
-// entries.
+// A reservation is what one round has kept for an entry, according to a plan. It is applied only to the round's
+// hypothetical state, where it hides those resources from later entries.
 type reservation struct {
-	machine tree.UUID // the first machine that lacks room
-	parts   []*part
-	// marks are the plannedMarks at the time of the plan.
-	marks []bool
-	// refused is the claim from which the reservation was made, if it was not planned.
-	refused tree.UUID
-	// behind is set if the claim also needs what earlier ones have reserved. It reserves what they leave.
-	behind bool
-
-	// The remaining fields describe the latest round in which the reservation was in force.
-	round uint64
+	*plan
 	owner *Entry
 	// lacking are the parts without room, and idle is what is free but kept for the owner.
 	lacking []*part
 	idle    []Amount
 	// substitute is false if other providers than the planned ones have turned out not to do.
 	substitute bool
-	// backfillUntil is the earliest time at which there may be room: that by the declared ends, if all
-	// other timed and leased claims ended now.
+	// backfillUntil is when there will be room by Round.backfillEnd, or 0.
 	backfillUntil tree.Time
 	// stuck is set if there will be no room before a nested claim has been served.
 	stuck bool
 }
 
-// reserve hides from later entries what e needs.
-func (r *Round) reserve(e *Entry) {
-	if !r.keepRefused(e) {
-		r.replan(e)
+// reserve hides from later entries what e needs. It returns nil if e gets no reservation.
+func (r *Round) reserve(e *Entry) *reservation {
+	res := &reservation{plan: r.replan(e), owner: e}
+	if res.plan == nil || r.yields(res) {
+		return nil
 	}
-	res := e.group.shape.reserved
-	if res == nil || r.yields(e, res) {
-		return
-	}
-	res.round, res.owner = r.rounds, e
 	r.inForce = append(r.inForce, res)
 	r.enforce(res)
+	return res
 }
 
 // enforce hides a reservation in the round's state, and notes what it keeps idle and when it will have room.
@@ -80,9 +65,6 @@ func (r *Round) enforce(res *reservation) {
 			}
 		}
 	}
-	if len(res.lacking) > 0 {
-		res.machine = res.lacking[0].machine
-	}
 	r.setTimes(res)
 	if len(res.idle) > 0 {
 		r.idle = append(r.idle, res)
@@ -94,17 +76,17 @@ func (r *Round) enforce(res *reservation) {
 
 // setTimes sets the times of a reservation that is about to be hidden.
 func (r *Round) setTimes(res *reservation) {
-	s := r.stateFor(res)
-	res.backfillUntil, res.stuck = 0, false
-	for _, p := range res.lacking {
-		res.backfillUntil = max(res.backfillUntil, p.roomAt(s, p.mightSuffice, func(c tree.Consumer) tree.Time { return max(r.at, r.earliestEnd(c)) }))
+	s := r.state
+	if res.behind {
+		s = r.open
 	}
+	res.backfillUntil, res.stuck = r.backfillTime(s, res.lacking), false
 	if len(r.outer) > 0 {
 		res.stuck = never == res.roomAt(s, res.substitute, func(c tree.Consumer) tree.Time {
 			if r.outer[c.UUID()] {
 				return never
 			}
-			return r.endOf(c, r.at)
+			return r.backfillEnd(c)
 		})
 	}
 	if res.behind { // it can't start before one of those that it waits for has
@@ -121,12 +103,12 @@ func (r *Round) setTimes(res *reservation) {
 	}
 }
 
-// stateFor returns the state on which a reservation was planned.
-func (r *Round) stateFor(res *reservation) *tree.State {
-	if res.behind {
-		return r.open
+// backfillTime returns when some parts may have room in s, as backfill sees it. It is 0 if they have room now.
+func (r *Round) backfillTime(s *tree.State, parts []*part) (at tree.Time) {
+	for _, p := range parts {
+		at = max(at, p.roomAt(s, p.mightSuffice, r.backfillEnd))
 	}
-	return r.state
+	return at
 }
 
 func (res *reservation) overlaps(o *reservation) bool {
@@ -135,35 +117,12 @@ func (res *reservation) overlaps(o *reservation) bool {
 	})
 }
 
-// certain returns the time at which declared ends guarantee room for a reservation that is behind no other, or never.
-func (r *Round) certain(res *reservation) tree.Time {
-	return res.roomAt(r.state, true, func(c tree.Consumer) tree.Time { return r.endOf(c, never) })
-}
-
-func (res *reservation) roomAt(s *tree.State, substitute bool, endOf func(tree.Consumer) tree.Time) (at tree.Time) {
-	for _, p := range res.parts {
-		at = max(at, p.roomAt(s, func(supply []int64) bool { return p.match(supply, substitute) != nil }, endOf))
-	}
-	return at
-}
-
-// endOf returns when a claim ends, or undeclared if it has only a lease.
-func (r *Round) endOf(c tree.Consumer, undeclared tree.Time) tree.Time {
-	switch hold, _ := c.Hold(); {
-	case !r.ends(r.state, c.UUID()):
-		return never
-	case hold.Until == 0:
-		return undeclared
-	default:
-		return max(r.at, c.DeclaredEnd(hold))
-	}
-}
-
 // yields reports whether an entry does without its reservation in this round. In the fair order, claims
 // that compete for the same machines have one reservation, that of the first: with one for each size of
 // claim, several machines would drain while light users wait.
-func (r *Round) yields(e *Entry, res *reservation) bool {
-	if !r.fair || !res.refused.IsZero() || e.claim.isOnOneMachine(r.base) {
+func (r *Round) yields(res *reservation) bool {
+	e := res.owner
+	if !r.fair || e.claim.isOnOneMachine(r.base) {
 		return false
 	}
 	for _, first := range r.roaming {
@@ -196,121 +155,53 @@ func (r *Round) couldUse(e *Entry, machine tree.UUID) bool {
 	return fits
 }
 
-// keepRefused reserves the claim that an entry had to give back, and reports whether it still may. No
-// plan would do that, because nothing says when the refused devices will be free.
-func (r *Round) keepRefused(e *Entry) bool {
-	sh, refused := e.group.shape, &e.Refused
-	isGone := func(a tree.AllocationOf) bool {
-		p, ok := r.state.Find(a.Provider)
-		return !ok || slices.Contains(e.claim.choice.Request.Avoid, MachineOf(p)) // the entry has given that machine up
-	}
-	if len(refused.Allocations) == 0 || r.at >= e.RefusedUntil || slices.ContainsFunc(refused.Allocations, isGone) {
-		if sh.reserved != nil && !sh.reserved.refused.IsZero() {
-			sh.dropPlan()
-		}
-		return false
-	}
-	if sh.reserved == nil || sh.reserved.refused != refused.Consumer {
-		res := r.newReservation(e.claim, tree.Claim{Consumers: []tree.ConsumerClaim{{Allocations: refused.Allocations}}})
-		res.refused = refused.Consumer
-		if res.machine.IsZero() {
-			res.machine = res.parts[0].machine
-		}
-		sh.owner, sh.reserved = e, res
-	}
-	return true
-}
-
-// replan makes the reservation of e's shape, unless it was made for the same states.
-func (r *Round) replan(e *Entry) {
+// replan returns the plan of e's shape, or nil. It makes a new one unless the last was made for the same states.
+func (r *Round) replan(e *Entry) *plan {
 	sh := e.group.shape
-	planned, key := &sh.cached.planned, r.planVersion(e.claim)
+	planned, key := &sh.planned, r.planVersion(e.claim)
 	if !planned.isCurrent(r, key) {
 		r.paced(Plan, e.claim, planned.filled, func() {
-			old := sh.reserved
-			sh.reserved = r.nextReservation(e.claim, old)
-			planned.put(key, struct{}{})
-			if old != nil && sh.reserved == nil { // the verdict must not be postponed
+			old := planned.value
+			planned.put(key, r.nextPlan(e.claim, old))
+			if old != nil && planned.value == nil { // the verdict must not be postponed
 				sh.cached.verdict = cache[version, verdict]{}
 			}
 		})
 	}
-	if planned.filled {
-		sh.owner = e
-	}
+	planned.owner = e
+	return planned.value
 }
 
-// nextReservation returns the reservation that follows old, which may be nil. In order of arrival, a claim
+// nextPlan returns the plan that follows old, which may be nil. In order of arrival, a claim
 // stays on its machine unless declared ends guarantee room sooner elsewhere, so that it never has to wait
 // for a later claim. In the fair order, which lets later claims go first anyway, it takes the best machine.
-func (r *Round) nextReservation(c *Claim, old *reservation) *reservation {
-	var next *reservation
+func (r *Round) nextPlan(c *Claim, old *plan) *plan {
 	placed, err := r.place(c, r.state)
 	behind := isNoRoom(err) && r.state != r.open
 	if behind {
 		placed, err = r.place(c, r.open)
 	}
-	if err == nil {
-		next = r.newReservation(c, placed)
-		next.behind = behind
-		if next.machine.IsZero() {
-			next = nil
+	if err != nil {
+		if old != nil && !isNoRoom(err) && old.roomAt(r.open, false, r.backfillEnd) != never { // the search has given up
+			return old
 		}
+		return nil
 	}
-	if old == nil || isNoRoom(err) || !r.valid(old) || !r.suits(old, c) {
+	next := newPlan(r.state, c, placed, behind)
+	if next.machine.IsZero() {
+		return nil
+	}
+	if old == nil || r.fair || old.behind || behind {
 		return next
 	}
-	kept := r.renewed(old, c)
-	if next == nil {
-		return kept
+	// Plan again behind only the claims that were in the way, because devices may have changed since.
+	placed, _, err = candidates.Choose(r.release(r.state, consumersOf(old.awaited(r.state))), r.at, c.search(planSteps))
+	if err != nil {
+		return next
 	}
-	if r.fair || old.behind || behind || r.certain(next) < r.certain(kept) {
+	kept := newPlan(r.state, c, placed, false)
+	if next.roomAt(r.state, true, r.certainEnd) < kept.roomAt(r.state, true, r.certainEnd) {
 		return next
 	}
 	return kept
-}
-
-// renewed returns a reservation of the same amounts as a valid one, with the providers that could supply them now.
-// So it also covers a GPU that was added to its machine.
-func (r *Round) renewed(old *reservation, c *Claim) *reservation {
-	res := r.newReservation(c, tree.Claim{Consumers: []tree.ConsumerClaim{{Allocations: old.planned()}}})
-	res.behind = old.behind
-	return res
-}
-
-// planned returns what the plan takes of each provider.
-func (res *reservation) planned() (planned []tree.AllocationOf) {
-	for _, p := range res.parts {
-		for i, amount := range p.amounts {
-			if amount > 0 {
-				planned = append(planned, tree.AllocationOf{Provider: tree.ByUUID(p.usable[i]), Class: p.class, Amount: amount})
-			}
-		}
-	}
-	return planned
-}
-
-// suits reports whether a claim still accepts the devices of its reservation. It does not once a GPU has broken,
-// or a planned provider has changed in a trait or an aggregate that the claim names.
-func (r *Round) suits(res *reservation, c *Claim) bool {
-	for _, p := range res.parts {
-		for _, id := range p.usable {
-			provider, ok := r.state.Find(tree.ByUUID(id))
-			if ok && !candidates.Substitutes(r.state, &c.choice.Request, p.class, provider)(provider) {
-				return false
-			}
-		}
-	}
-	return slices.Equal(res.marks, res.plannedMarks(r.state, &c.choice.Request))
-}
-
-// valid reports whether a reservation will still be fulfilled by waiting. One whose parts are
-// all free is not valid: the claim does not fit there, or it would have been served.
-func (r *Round) valid(res *reservation) bool {
-	endOf := func(c tree.Consumer) tree.Time { return r.endOf(c, 1) } // any time but 0 and never will do
-	at := res.roomAt(r.state, false, endOf)
-	if res.behind {
-		return at == never && res.roomAt(r.open, false, endOf) != never
-	}
-	return at != 0 && at != never
 }

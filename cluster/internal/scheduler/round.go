@@ -17,13 +17,13 @@ type Input struct {
 	Fair bool
 	// Given is how many GPUs each user counts as having got in this round already, if it continues an earlier one.
 	Given map[string]int64
-	// Withheld is what no entry may get.
-	Withheld []Amount
-	// Returning are refused claims whose holders are about to wait again. No entry may get their resources, or
-	// their share of a limit.
-	Returning []Refused
+	// Occupied is what no entry may get.
+	Occupied []Occupied
 	// Pacer may postpone expensive work. If it is nil, all work is done at once.
 	Pacer Pacer
+
+	// handover is how much later than At the round may really take place. Backfill leaves that much time.
+	handover tree.Time
 }
 
 // An Offer is what a round lets an entry choose from.
@@ -52,16 +52,19 @@ type Handler interface {
 // Round is one pass over the entries. It is valid until the next one begins.
 type Round struct {
 	*Scheduler
-	handler Handler
-	pacer   Pacer
-	at      tree.Time
-	fair    bool
+	handler  Handler
+	pacer    Pacer
+	at       tree.Time
+	handover tree.Time
+	fair     bool
 
-	base  *tree.State // at the start of the round
-	open  *tree.State // with the earlier entries' choices, and without what is unavailable
+	real  *tree.State // that of the input
+	base  *tree.State // real, with stand-ins for what is occupied
+	open  *tree.State // base, with the earlier entries' choices
 	state *tree.State // open, without what the earlier entries have reserved
 	// derivation identifies the steps that have led from base to open and state.
 	derivation digest
+	occupied   []Occupied // what base has stand-ins for
 
 	// inForce are the reservations in state, in their order. idle are those that keep something free, and
 	// roaming those that another machine could replace.
@@ -71,8 +74,6 @@ type Round struct {
 	outerShares map[limitKey]int64
 	// shares are set aside for the earlier entries that still wait.
 	shares shares
-	// estimatesChange is when time alone may next change an earliest start that this round has found, or never.
-	estimatesChange tree.Time
 	// advice is nil unless the round is the first of a simulation.
 	advice *advice
 }
@@ -93,7 +94,7 @@ func (r *Round) run() {
 			}
 		}
 	}
-	r.itinerary().visit(func(entries []*Entry) []*Entry {
+	r.visit(func(entries []*Entry) []*Entry {
 		if r.advice != nil {
 			r.adviseBefore(entries[0])
 		}
@@ -109,34 +110,19 @@ func (r *Round) run() {
 // begin returns a round that has evaluated no entry yet.
 func (s *Scheduler) begin(in Input, h Handler) *Round {
 	r := &Round{
-		Scheduler: s, handler: h, pacer: in.Pacer, at: in.At, fair: in.isFair(), base: in.State, open: in.State,
-		outer: map[tree.UUID]bool{}, outerShares: map[limitKey]int64{}, shares: newShares(), estimatesChange: never,
+		Scheduler: s, handler: h, pacer: in.Pacer, at: in.At, handover: in.handover, fair: in.isFair(), real: in.State,
+		outer: map[tree.UUID]bool{}, outerShares: map[limitKey]int64{}, shares: newShares(),
 	}
-	if s.latest == nil || s.latest.base != r.base {
-		s.epoch++
-	}
+	r.occupy(in.Occupied, s.latest)
+	r.open, r.state = r.base, r.base
 	s.latest = r
 	s.rounds++
 	s.changes++
-	for _, refused := range in.Returning {
-		for _, a := range refused.Allocations {
-			r.withhold(Amount{a.Provider.UUID, a.Class, a.Amount})
-		}
-		r.setAside(&share{parts: partsOf(refused.Project, refused.User, refused.Allocations)})
+	for _, sh := range s.shapes {
+		sh.reserved = nil
 	}
-	for _, a := range in.Withheld {
-		r.withhold(a)
-	}
-	r.state = r.open
-	s.setScores(&in)
+	s.setOrder(&in)
 	return r
-}
-
-// withhold keeps an amount from all entries.
-func (r *Round) withhold(a Amount) {
-	r.open = hide(r.open, r.at, []Amount{a})
-	r.derivation.addAmounts([]Amount{a})
-	r.derivation.add(0) // a reservation of the same amount leads to another open state
 }
 
 // addOuter notes the claim of a job whose nested claim waits.
@@ -174,6 +160,9 @@ func (r *Round) evaluate(entries []*Entry) []*Entry {
 		return entries[1:]
 	case l != nil:
 		g.why = Explanation{Cause: ForLimit, Limit: l, Reserved: l.Used+r.ownPart(e.claim, l) <= l.Limit}
+		if g.why.Reserved {
+			g.why.KeptFor = r.shares.first[keyOf(l)]
+		}
 	}
 	return r.block(entries)
 }
@@ -193,9 +182,9 @@ func (r *Round) block(entries []*Entry) []*Entry {
 	case v.helpless: // it may wait for long, and must not stop the rest of its project
 		return nil
 	case g.why.Limit != nil:
-		r.keepShareAtLimit(e, g.why.Limit)
-	case res != nil && res.round == r.rounds && (!res.behind || len(res.idle) > 0):
-		r.keepShareWithRoom(e, res)
+		r.keepShareAtLimit(e, g.why.Limit, v.plan)
+	case res != nil && (!res.behind || len(res.idle) > 0):
+		r.setAside(&share{owner: e, parts: r.limitPartsOf(e.claim), stuck: res.stuck, room: res.backfillUntil})
 	}
 	if r.advice != nil {
 		r.advice.pending = append(r.advice.pending, e)
@@ -219,7 +208,7 @@ func (r *Round) tryRoom(e *Entry) bool {
 	}
 	if first {
 		sh.blockedIn = r.rounds
-		r.reserve(e)
+		sh.reserved = r.reserve(e)
 	}
 	return false
 }
@@ -266,13 +255,13 @@ func (r *Round) take(e *Entry, s, next *tree.State) {
 		e.group.user.score += e.claim.gpus * turnTime
 	}
 	if sh := e.group.shape; sh.blockedIn != r.rounds {
-		sh.dropPlan()
+		sh.planned = planCache{}
 	}
 	if len(r.inForce) == 0 {
 		r.open, r.state = next, next
 		return
 	}
-	r.open = apply(r.open, r.at, claimOps(e.claim, next, r.at)...)
+	r.open = apply(r.open, r.at, claimOps(e.claim, next)...)
 	if s == r.state {
 		r.state = next
 		return

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -18,6 +19,8 @@ const (
 	MaxBytesPerProject = 16 << 20
 	// MaxBytes limits the approximate memory of all queued claims.
 	MaxBytes = 3 * MaxBytesPerProject
+	// A submitted job must leave one of so many parts of each limit to those who wait at a terminal.
+	terminalShare = 16
 )
 
 // ErrFull is wrapped by the error for a claim that exceeds a limit of the queue.
@@ -29,10 +32,6 @@ type Entry struct {
 	Skip bool
 	// Transient is set if the entry leaves after its first round. A forecast advises it, and does not count it.
 	Transient bool
-	// Refused is the last claim that the entry had to give back, or zero. It is reserved for the entry until
-	// RefusedUntil.
-	Refused      Refused
-	RefusedUntil tree.Time
 
 	arrival Arrival
 	claim   *Claim
@@ -42,19 +41,14 @@ type Entry struct {
 // Claim returns what the entry waits for.
 func (e *Entry) Claim() *Claim { return e.claim }
 
-// Refused is a claim that was granted and given back, because its holder could not use a device.
-type Refused struct {
-	Consumer      tree.UUID
-	Project, User string
-	Allocations   []tree.AllocationOf
-}
-
-// A group is the entries of one shape, project and user, within the same jobs. If the first of them cannot
-// be served, neither can the others, except by backfill.
+// A group is the entries with one groupKey. If the first of them cannot be served, neither can the others, except by
+// backfill.
 type group struct {
 	shape   *shape
 	user    *user
 	entries []*Entry // in order of arrival; never empty
+	// notBefore is the earliest arrival by which the latest round has ordered them; see order.go.
+	notBefore tree.Time
 
 	// blockedIn is the latest round in which an entry of the group had to wait, and why is the reason.
 	blockedIn uint64
@@ -78,31 +72,28 @@ type shape struct {
 	// searchedInVain is set if the shape's last long search found no room.
 	searchedInVain bool
 
-	owner    *Entry       // the first entry that found no room; nil before the first plan
-	reserved *reservation // for owner; nil if none is possible
+	reserved *reservation // of the latest round, or nil
 
-	cached shapeCaches
-}
-
-// dropPlan makes the next entry that finds no room plan anew.
-func (sh *shape) dropPlan() {
-	sh.owner, sh.reserved = nil, nil
-	sh.cached.planned.filled = false
+	planned planCache
+	cached  shapeCaches
 }
 
 // usage is what some entries take of the queue's limits.
 type usage struct{ claims, bytes int }
+
+func (u usage) plus(o usage) usage { return usage{u.claims + o.claims, u.bytes + o.bytes} }
 
 // Scheduler orders waiting claims and decides whose turn it is. It is not safe for concurrent use, and its
 // entries must not be added, moved, replaced or removed during a round.
 type Scheduler struct {
 	ends func(*tree.State, tree.UUID) bool
 
-	groups   map[groupKey]*group
-	shapes   map[Shape]*shape
-	users    map[string]*user
-	total    usage
-	projects map[string]usage
+	groups    map[groupKey]*group
+	shapes    map[Shape]*shape
+	users     map[string]*user
+	total     usage
+	projects  map[string]usage
+	submitted map[string]usage // by person
 
 	// latest is the latest round, or nil. rounds counts them.
 	latest *Round
@@ -112,7 +103,6 @@ type Scheduler struct {
 	// changes counts the rounds, and the choices and reservations in them.
 	changes uint64
 
-	cached schedulerCaches
 	// uncached makes rounds compute everything anew. Tests compare their decisions.
 	uncached bool
 }
@@ -120,7 +110,10 @@ type Scheduler struct {
 // New returns an empty scheduler. The function ends reports whether a consumer's claim ends by itself. Its
 // result must follow from its arguments.
 func New(ends func(s *tree.State, consumer tree.UUID) bool) *Scheduler {
-	return &Scheduler{ends: ends, groups: map[groupKey]*group{}, shapes: map[Shape]*shape{}, users: map[string]*user{}, projects: map[string]usage{}}
+	return &Scheduler{
+		ends: ends, groups: map[groupKey]*group{}, shapes: map[Shape]*shape{}, users: map[string]*user{},
+		projects: map[string]usage{}, submitted: map[string]usage{},
+	}
 }
 
 // Len returns the number of entries.
@@ -154,16 +147,22 @@ func (s *Scheduler) Replace(e *Entry, c *Claim) error {
 	return err
 }
 
-// checkRoom returns an error if one more claim would exceed a limit of the queue.
+// checkRoom returns an error if one more claim would exceed a limit of the queue. A submitted job must also leave as
+// much as its person's submitted jobs have, so that these never take more than half of what others have left.
 func (s *Scheduler) checkRoom(c *Claim) error {
-	project := s.projects[c.project]
-	switch {
-	case project.claims >= MaxPerProject || project.bytes+c.size > MaxBytesPerProject:
-		return fmt.Errorf("%w: the project has %d waiting claims that use %d bytes; the limit per project is %d claims or %d bytes", ErrFull, project.claims, project.bytes, MaxPerProject, MaxBytesPerProject)
-	case s.total.claims >= MaxTotal || s.total.bytes+c.size > MaxBytes:
-		return fmt.Errorf("%w: %d claims are waiting and use %d bytes; the limit is %d claims or %d bytes", ErrFull, s.total.claims, s.total.bytes, MaxTotal, MaxBytes)
+	check := func(where string, used, limit usage) error {
+		needed, note := used.plus(usage{1, c.size}), ""
+		if c.submitted {
+			needed = needed.plus(s.submitted[c.person]).plus(usage{limit.claims / terminalShare, limit.bytes / terminalShare})
+			note = ", and the rest is kept for other people and for jobs at a terminal"
+		}
+		if needed.claims <= limit.claims && needed.bytes <= limit.bytes {
+			return nil
+		}
+		return fmt.Errorf("%w: the %s has %d waiting claims that use %d bytes; the limit per %[2]s is %[5]d claims or %d bytes%s",
+			ErrFull, where, used.claims, used.bytes, limit.claims, limit.bytes, note)
 	}
-	return nil
+	return cmp.Or(check("project", s.projects[c.project], usage{MaxPerProject, MaxBytesPerProject}), check("cluster", s.total, usage{MaxTotal, MaxBytes}))
 }
 
 func (s *Scheduler) insert(e *Entry) {
@@ -211,8 +210,8 @@ func (s *Scheduler) Remove(e *Entry) {
 	g.entries = slices.Delete(g.entries, i, i+1)
 	e.group = nil
 	s.count(e.claim, -1)
-	if g.shape.owner == e {
-		g.shape.dropPlan()
+	if g.shape.planned.owner == e {
+		g.shape.planned = planCache{}
 	}
 	if len(g.entries) > 0 {
 		return
@@ -237,11 +236,17 @@ func (s *Scheduler) forgetIfEmpty() {
 }
 
 func (s *Scheduler) count(c *Claim, sign int) {
-	s.total = usage{s.total.claims + sign, s.total.bytes + sign*c.size}
-	project := s.projects[c.project]
-	s.projects[c.project] = usage{project.claims + sign, project.bytes + sign*c.size}
-	if project.claims+sign == 0 {
-		delete(s.projects, c.project)
+	change := usage{sign, sign * c.size}
+	add := func(sums map[string]usage, key string) {
+		sums[key] = sums[key].plus(change)
+		if sums[key].claims == 0 {
+			delete(sums, key)
+		}
+	}
+	s.total = s.total.plus(change)
+	add(s.projects, c.project)
+	if c.submitted {
+		add(s.submitted, c.person)
 	}
 }
 

@@ -1,8 +1,10 @@
 package scheduler
 
 import (
+	"cmp"
 	"math"
 	"slices"
+	"sort"
 
 	"github.com/treenode/treenode/fsm/tree"
 )
@@ -38,8 +40,11 @@ func partsOf(project, user string, allocations []tree.AllocationOf) (parts []lim
 	return parts
 }
 
-// limitParts returns what a claim counts towards limits, those of its user first.
-func (c *Claim) limitParts() []limitPart {
+// limitPartsOf returns what a claim counts towards limits, those of its user first.
+func (r *Round) limitPartsOf(c *Claim) []limitPart {
+	if r.base.NumLimits()+r.base.NumUserLimits() == 0 {
+		return nil
+	}
 	totals := make([]tree.AllocationOf, len(c.amounts))
 	for i, res := range c.amounts {
 		totals[i] = tree.AllocationOf{Class: res.Class, Amount: res.Amount}
@@ -64,32 +69,37 @@ func (r *Round) limitOf(key limitKey) *tree.BeyondLimit {
 	return nil
 }
 
-func (r *Round) hasLimits() bool { return r.base.NumLimits()+r.base.NumUserLimits() > 0 }
-
 // A share is what a round sets aside of some limits for one waiting claim.
 type share struct {
-	owner *Entry // nil for a refused claim whose holder is not back yet
+	owner *Entry
 	parts []limitPart
 	// stuck is set if the owner can't start before a nested claim has.
 	stuck bool
-	// notBefore is a time before which the owner is known not to start, or 0.
-	notBefore tree.Time
+	// room is when the owner will have room, as backfill sees it, or 0.
+	room tree.Time
 }
 
-// yieldsTo reports whether a claim may use the share, however long it lasts.
-func (s *share) yieldsTo(c *Claim) bool { return s.stuck && c.isNested() }
+// A limitUse is an amount of a limit that a running claim has until its Round.backfillEnd, or that is kept until the
+// owner of a share can start.
+type limitUse struct {
+	until  tree.Time
+	amount int64
+	share  *share // nil for a running claim
+}
 
 // shares are those of one round.
 type shares struct {
 	// needed has the sums of all shares, and stuck those of the stuck ones.
 	needed, stuck map[limitKey]int64
-	// untimed are the shares that are not in uses yet; see earliest.go.
+	// first has the owner of the first share of each limit.
+	first map[limitKey]*Entry
+	// untimed are the shares that are not in uses yet. A round needs their times only for an entry that has room.
 	untimed []*share
 	uses    map[limitKey][]limitUse
 }
 
 func newShares() shares {
-	return shares{needed: map[limitKey]int64{}, stuck: map[limitKey]int64{}, uses: map[limitKey][]limitUse{}}
+	return shares{needed: map[limitKey]int64{}, stuck: map[limitKey]int64{}, first: map[limitKey]*Entry{}, uses: map[limitKey][]limitUse{}}
 }
 
 // total returns how much of a limit a claim must leave to earlier ones. A nested claim need not leave
@@ -106,6 +116,7 @@ func (r *Round) setAside(s *share) {
 	s.parts = slices.DeleteFunc(s.parts, func(p limitPart) bool { return r.limitOf(p.key) == nil })
 	for _, p := range s.parts {
 		r.shares.needed[p.key] += p.amount
+		r.shares.first[p.key] = cmp.Or(r.shares.first[p.key], s.owner)
 		if s.stuck {
 			r.shares.stuck[p.key] += p.amount
 		}
@@ -117,10 +128,7 @@ func (r *Round) setAside(s *share) {
 
 // aboveLimit returns the rejection of a claim that exceeds a limit all by itself.
 func (r *Round) aboveLimit(c *Claim) *tree.Error {
-	if !r.hasLimits() {
-		return nil
-	}
-	for _, p := range c.limitParts() {
+	for _, p := range r.limitPartsOf(c) {
 		if rejected := beyond(r.base, p.key, p.amount); rejected != nil && p.amount > rejected.Limit.Limit {
 			return rejected
 		}
@@ -130,10 +138,7 @@ func (r *Round) aboveLimit(c *Claim) *tree.Error {
 
 // blockedByLimit returns the limit that leaves no room for a claim after the earlier ones.
 func (r *Round) blockedByLimit(c *Claim) *tree.BeyondLimit {
-	if !r.hasLimits() {
-		return nil
-	}
-	for _, p := range c.limitParts() {
+	for _, p := range r.limitPartsOf(c) {
 		if rejected := beyond(r.open, p.key, p.amount+r.shares.total(p.key, c.isNested())); rejected != nil {
 			return rejected.Limit
 		}
@@ -143,33 +148,21 @@ func (r *Round) blockedByLimit(c *Claim) *tree.BeyondLimit {
 
 // exceedsLimit reports whether the running claims leave too little of a limit for a claim.
 func (r *Round) exceedsLimit(c *Claim) bool {
-	if !r.hasLimits() {
-		return false
-	}
-	return slices.ContainsFunc(c.limitParts(), func(p limitPart) bool { return beyond(r.open, p.key, p.amount) != nil })
-}
-
-// keepShareWithRoom sets aside the share of an entry that has a reservation.
-func (r *Round) keepShareWithRoom(e *Entry, res *reservation) {
-	if !r.hasLimits() {
-		return
-	}
-	s := &share{owner: e, parts: e.claim.limitParts(), stuck: res.stuck}
-	if e.claim.isOnOneMachine(r.base) {
-		s.notBefore = res.backfillUntil
-	}
-	r.setAside(s)
+	return slices.ContainsFunc(r.limitPartsOf(c), func(p limitPart) bool { return beyond(r.open, p.key, p.amount) != nil })
 }
 
 // keepShareAtLimit sets aside the share of an entry that a limit blocks, unless endless claims leave too
-// little of that limit.
-func (r *Round) keepShareAtLimit(e *Entry, l *tree.BeyondLimit) {
+// little of that limit. pl may be nil.
+func (r *Round) keepShareAtLimit(e *Entry, l *tree.BeyondLimit, pl *plan) {
 	key := keyOf(l)
 	left := l.Limit - r.endlessShare(key) - r.ownPart(e.claim, l)
 	if left < 0 {
 		return
 	}
-	s := &share{owner: e, parts: e.claim.limitParts(), stuck: r.shares.stuck[key] > 0 || r.outerShares[key] > left}
+	s := &share{owner: e, parts: r.limitPartsOf(e.claim), stuck: r.shares.stuck[key] > 0 || r.outerShares[key] > left}
+	if pl != nil {
+		s.room = r.backfillTime(r.base, pl.parts)
+	}
 	if l.User != "" { // a user at their limit must not stop the project
 		s.parts = slices.DeleteFunc(s.parts, func(p limitPart) bool { return p.key.user == "" })
 	}
@@ -183,11 +176,100 @@ func (r *Round) ownPart(c *Claim, l *tree.BeyondLimit) int64 {
 
 // endlessShare returns how much of a limit endless claims use.
 func (r *Round) endlessShare(key limitKey) (sum int64) {
-	for _, use := range slices.Backward(r.runningUnder(key)) {
+	for _, use := range slices.Backward(r.usesOf(key)) {
 		if use.until != never {
 			break
 		}
-		sum += use.amount
+		if use.share == nil {
+			sum += use.amount
+		}
 	}
 	return sum
+}
+
+// usesOf returns the running claims under a limit, and the shares that have a time, the earliest first.
+func (r *Round) usesOf(key limitKey) []limitUse {
+	uses, known := r.shares.uses[key]
+	if known {
+		return uses
+	}
+	filter := &tree.Choice{Owned: tree.Owned{Projects: []string{key.project}}}
+	if key.user != "" {
+		filter.Owned = tree.Owned{Users: []string{key.user}}
+	}
+	for c := range r.base.ConsumersAmong(filter, tree.UUID{}) {
+		if !filter.Holds(c) {
+			continue
+		}
+		for _, a := range c.Allocations() {
+			if a.Class == key.class {
+				uses = append(uses, limitUse{until: r.backfillEnd(c), amount: a.Amount})
+			}
+		}
+	}
+	slices.SortFunc(uses, func(a, b limitUse) int { return cmp.Compare(a.until, b.until) })
+	r.shares.uses[key] = uses
+	return uses
+}
+
+// timeShares finds when the owner of each new share can start. That depends on the shares before it.
+func (r *Round) timeShares() {
+	for _, s := range r.shares.untimed {
+		start := s.room
+		for _, p := range r.limitPartsOf(s.owner.claim) {
+			start = max(start, r.roomUnder(p, s.owner.claim.isNested()))
+		}
+		for _, p := range s.parts {
+			uses := r.usesOf(p.key)
+			i := sort.Search(len(uses), func(i int) bool { return uses[i].until > start })
+			r.shares.uses[p.key] = slices.Insert(uses, i, limitUse{start, p.amount, s})
+		}
+	}
+	r.shares.untimed = nil
+}
+
+// roomUnder returns the time before which a limit has no room for a part, or 0. nested is as in shares.total.
+func (r *Round) roomUnder(p limitPart, nested bool) tree.Time {
+	limit := r.limitOf(p.key)
+	if limit == nil {
+		return 0
+	}
+	left := limit.Limit - p.amount
+	for _, use := range slices.Backward(r.usesOf(p.key)) {
+		if nested && use.share != nil && use.share.stuck {
+			continue
+		}
+		left -= use.amount
+		if left < 0 {
+			return use.until
+		}
+	}
+	return 0
+}
+
+// latestEndUnder returns the latest end with which more of a limit can be used beside the shares. It is never if they
+// leave enough, and 0 if the running claims don't. nested omits the shares of entries that are stuck.
+func (r *Round) latestEndUnder(key limitKey, more int64, nested bool) tree.Time {
+	limit := r.limitOf(key)
+	if limit == nil {
+		return never
+	}
+	left := limit.Limit - limit.Used - more
+	if left >= r.shares.total(key, nested) {
+		return never
+	}
+	if (left < 0 && more > 0) || r.base.Rules() < tree.RulesFifth { // older members can't record a backfill
+		return 0
+	}
+	r.timeShares()
+	for _, use := range r.usesOf(key) {
+		if use.share == nil || (nested && use.share.stuck) {
+			continue
+		}
+		left -= use.amount
+		if left < 0 {
+			return min(use.until, never-1) // some end must be declared
+		}
+	}
+	return never
 }

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"cmp"
 	"errors"
+	"iter"
 	"maps"
 	"slices"
 
@@ -19,6 +20,8 @@ const (
 	// how exactly it finds the time at which their order changes.
 	scoreHorizon   tree.Time = 30 * 24 * 60 * 60 * 1e6
 	scorePrecision tree.Time = 1e3
+	// handover is how long it can take for a claim's end to reach the queue. A forecast promises no backfill that needs it.
+	handover = second
 )
 
 var errStopped = errors.New("the simulation was stopped")
@@ -34,30 +37,15 @@ type Simulation struct {
 	// endings are those of the claims in the state, the earliest first. started are the entries that have started.
 	endings []ending
 	started []*prediction
+	// openSince are the starts of the jobs without a declared end. assumeEnds is set if those end too.
+	openSince  []tree.Time
+	assumeEnds bool
 
 	stop    func() bool
 	stopped bool
 	// These describe the current round: the operations of the latest choice, and the decisions so far.
 	ops       []tree.Op
 	decisions []decision
-}
-
-// An ending is the declared end of a claim.
-type ending struct {
-	at       tree.Time
-	leased   bool
-	consumer tree.UUID
-}
-
-// compare puts timed claims before jobs with the same end.
-func (e ending) compare(o ending) int {
-	if e.at == o.at && e.leased != o.leased {
-		if e.leased {
-			return 1
-		}
-		return -1
-	}
-	return cmp.Or(cmp.Compare(e.at, o.at), slices.Compare(e.consumer[:], o.consumer[:]))
 }
 
 // A decision accepts an entry with the operations that make its claim, or rejects it without any.
@@ -83,7 +71,7 @@ func (s *Scheduler) Simulate(in Input) *Simulation {
 	return sim
 }
 
-// copyGroup copies the entries of a group that rounds evaluate, and the reservation of their shape.
+// copyGroup copies the entries of a group that rounds evaluate, and the caches of their shape.
 func (sim *Simulation) copyGroup(g *group) {
 	first := skip(g.entries)
 	if len(first) == 0 {
@@ -91,10 +79,7 @@ func (sim *Simulation) copyGroup(g *group) {
 	}
 	copied := sim.scheduler.groupOf(first[0].claim)
 	if copied.shape.groups == 1 {
-		copied.shape.cached = g.shape.cached
-		if res := g.shape.reserved; res != nil {
-			copied.shape.reserved = new(*res)
-		}
+		copied.shape.cached, copied.shape.planned = g.shape.cached, g.shape.planned
 	}
 	summary := &forecastGroup{claim: first[0].claim, why: g.why}
 	sim.forecast.groups = append(sim.forecast.groups, summary)
@@ -107,11 +92,22 @@ func (sim *Simulation) copyGroup(g *group) {
 		entries[i].group = copied
 		copied.entries = append(copied.entries, &entries[i])
 		sim.scheduler.count(e.claim, 1)
-		if g.shape.owner == e {
-			copied.shape.owner = &entries[i]
+		if g.shape.planned.owner == e {
+			copied.shape.planned.owner = &entries[i]
 		}
 		predictions[i] = prediction{entry: e, claim: e.claim, group: summary, transient: e.Transient}
 		sim.of[&entries[i]] = &predictions[i]
+	}
+}
+
+// AssumeEnds makes the jobs without a declared end finish when backfill takes them to. Call it before Run.
+func (sim *Simulation) AssumeEnds() {
+	sim.assumeEnds = true
+	sim.in.Occupied = slices.Clone(sim.in.Occupied)
+	for i := range sim.in.Occupied {
+		if o := &sim.in.Occupied[i]; o.Until == 0 && sim.in.At < o.changesAt() {
+			o.Until = assumedEnd(o.Since, sim.in.At)
+		}
 	}
 }
 
@@ -125,15 +121,17 @@ func (sim *Simulation) Size() (entries, providers int) {
 func (sim *Simulation) Run(stop func() bool) *Forecast {
 	sim.stop = stop
 	ranked := sim.rank()
-	for id := range allHolds(sim.in.State) {
-		sim.endings = sim.appendEnding(sim.endings, id)
+	sim.noteClaims(allHolds(sim.in.State))
+	for _, o := range sim.in.Occupied {
+		sim.openSince = append(sim.openSince, o.Since)
 	}
-	slices.SortFunc(sim.endings, ending.compare)
-	for i := 0; i < maxSimulatedRounds && len(sim.started) < MaxForecast && !sim.isStopped(); i++ {
-		if !sim.step(i == 0) {
-			sim.forecast.complete = !sim.stopped
-			break
-		}
+	more := true
+	for i := 0; more && i < maxSimulatedRounds && len(sim.started) < MaxForecast && !sim.isStopped(); i++ {
+		more = sim.step(i == 0)
+	}
+	sim.forecast.reach = never
+	if more || sim.stopped {
+		sim.forecast.reach = sim.in.At
 	}
 	sim.forecast.arrange(sim.started, ranked)
 	return sim.forecast
@@ -142,8 +140,8 @@ func (sim *Simulation) Run(stop func() bool) *Forecast {
 // rank returns the entries in their present order.
 func (sim *Simulation) rank() []*prediction {
 	ranked := make([]*prediction, 0, len(sim.of))
-	sim.scheduler.setScores(&sim.in)
-	sim.scheduler.itinerary().visit(func(entries []*Entry) []*Entry {
+	sim.scheduler.setOrder(&sim.in)
+	sim.scheduler.visit(func(entries []*Entry) []*Entry {
 		ranked = append(ranked, sim.of[entries[0]])
 		return entries[1:]
 	})
@@ -172,7 +170,11 @@ func (sim *Simulation) step(first bool) bool {
 		for e, until := range r.advice.windows {
 			sim.of[e].group.fitsUntil = until
 		}
-		sim.removeIf(func(e *Entry) bool { return e.Transient })
+		for e := range sim.of {
+			if e.Transient {
+				sim.scheduler.Remove(e)
+			}
+		}
 	}
 	switch left := sim.scheduler.Len(); {
 	case left == 0:
@@ -180,7 +182,7 @@ func (sim *Simulation) step(first bool) bool {
 	case kept && left < before: // the queue has another round after each change
 		return true
 	}
-	return sim.advance(kept, r.estimatesChange)
+	return sim.advance(kept)
 }
 
 // commit carries out the decisions of a round.
@@ -195,45 +197,50 @@ func (sim *Simulation) commit() {
 		p.start = sim.in.At
 		sim.started = append(sim.started, p)
 		for _, c := range d.entry.claim.choice.Consumers {
-			for _, e := range sim.appendEnding(nil, c.Consumer) {
-				i, _ := slices.BinarySearchFunc(sim.endings, e, ending.compare)
-				sim.endings = slices.Insert(sim.endings, i, e)
-			}
+			sim.noteClaims(slices.Values([]tree.UUID{c.Consumer}))
 		}
 	}
 	sim.decisions = nil
 }
 
-// appendEnding appends the declared end of a claim, if it has one.
-func (sim *Simulation) appendEnding(endings []ending, id tree.UUID) []ending {
-	c, exists := sim.in.State.FindConsumer(id)
-	hold, _ := sim.in.State.HoldOf(id)
-	if !exists || hold.Until == 0 || !sim.scheduler.ends(sim.in.State, id) {
-		return endings
-	}
-	return append(endings, ending{at: c.DeclaredEnd(hold), leased: hold.Lease != 0, consumer: id})
-}
-
-func (sim *Simulation) removeIf(leaves func(*Entry) bool) {
-	for e := range sim.of {
-		if e.group != nil && leaves(e) {
-			sim.scheduler.Remove(e)
+// noteClaims adds the ends of new claims.
+func (sim *Simulation) noteClaims(consumers iter.Seq[tree.UUID]) {
+	s := sim.in.State
+	added := sim.scheduler.endingsOf(s, consumers)
+	for id := range consumers {
+		switch c, exists := s.FindConsumer(id); {
+		case !exists || sim.scheduler.endOf(s, c) != undeclared:
+		case sim.assumeEnds:
+			added = append(added, ending{at: assumedEnd(c.CreatedAt(), sim.in.At), jobSince: c.CreatedAt(), consumer: id})
+		case sim.in.At < c.CreatedAt()+hour:
+			sim.openSince = append(sim.openSince, c.CreatedAt())
 		}
+	}
+	for _, e := range added {
+		i, _ := slices.BinarySearchFunc(sim.endings, e, ending.compare)
+		sim.endings = slices.Insert(sim.endings, i, e)
 	}
 }
 
 // advance moves on to the next time at which a round may decide otherwise, and reports whether there is one. If
 // something is kept, that can also be when it passes to another entry, or when it can be lent for longer.
-func (sim *Simulation) advance(kept bool, estimatesChange tree.Time) bool {
-	end := never
+func (sim *Simulation) advance(kept bool) bool {
+	end, at := never, never
 	if len(sim.endings) > 0 {
 		end = max(sim.in.At, sim.endings[0].at)
 	}
-	if kept {
-		if at := min(sim.nextReordering(end), sim.nextLapse(), estimatesChange); at < end {
-			sim.in.At = at
-			return true
+	for i := range sim.in.Occupied {
+		if change := sim.in.Occupied[i].changesAt(); change > sim.in.At {
+			at = min(at, change)
 		}
+	}
+	if kept {
+		at = min(at, sim.nextReordering(end), sim.nextWindow())
+	}
+	sim.in.handover = handover
+	if at < end {
+		sim.in.At = at
+		return true
 	}
 	if end == never {
 		return false
@@ -248,7 +255,7 @@ func (sim *Simulation) releaseNext() {
 	first := sim.endings[0]
 	consumers := []tree.UUID{first.consumer}
 	for _, e := range sim.endings[1:min(len(sim.endings), perRelease)] {
-		if e.leased || e.at != first.at {
+		if e.jobSince != never || e.at != first.at {
 			break
 		}
 		consumers = append(consumers, e.consumer)
@@ -265,12 +272,22 @@ func (sim *Simulation) releaseNext() {
 	}
 }
 
-// nextLapse returns when the next reservation of a refused claim ends, or never.
-func (sim *Simulation) nextLapse() tree.Time {
+// nextWindow returns when a job without a declared end has next run for as long as an entry lasts that waits for
+// what is kept, or never. That entry may then backfill.
+func (sim *Simulation) nextWindow() tree.Time {
 	at := never
 	for _, g := range sim.scheduler.groups {
-		if until := g.entries[0].RefusedUntil; until > sim.in.At {
-			at = min(at, until)
+		if !g.why.Reserved || len(sim.openSince) == 0 {
+			continue
+		}
+		shortest, longest := never, sim.in.State.LongestDuration(g.entries[0].claim.user)
+		for _, e := range g.entries {
+			shortest = min(shortest, e.claim.end(0, longest))
+		}
+		for _, since := range sim.openSince {
+			if shortest <= hour && since+shortest > sim.in.At {
+				at = min(at, since+shortest)
+			}
 		}
 	}
 	return at
@@ -331,11 +348,9 @@ func (h *simulated) Choose(e *Entry, o Offer) (*tree.State, *tree.Error, error) 
 	if (*Simulation)(h).isStopped() {
 		return nil, nil, errStopped
 	}
-	choice := *e.claim.choice
-	choice.Request.MaxSteps, choice.Names = o.MaxSteps, nil
-	choice.Terms.Backfill = o.Backfill
-	Shorten(&choice, o.State)
-	placed, next, err := candidates.Choose(o.State, h.in.At, &choice)
+	choice := e.claim.choiceOn(o.State)
+	choice.Request.MaxSteps = o.MaxSteps
+	placed, next, err := candidates.Choose(o.State, h.in.At, choice)
 	if isNoRoom(err) {
 		return nil, &tree.Error{Code: tree.CodeCapacityExceeded}, nil
 	}

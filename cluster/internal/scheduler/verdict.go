@@ -15,17 +15,19 @@ const maxCopiedProviders = 250_000
 type verdict struct {
 	// never is set if the shape would not fit even if nothing were claimed and everything were in service.
 	never bool
-	// helpless is set if it would not fit after all timed and leased claims have ended. obstacle is then a
-	// provider whose return to service would help, or zero.
+	// helpless is set if it would not fit after all timed and leased claims have ended.
 	helpless bool
+	// obstacle is a provider that must return to service for the shape to fit, or zero.
 	obstacle tree.UUID
+	// plan is where the shape will fit, or nil if that is not known.
+	plan *plan
 }
 
 // judge returns the verdict on an entry's shape.
 func (r *Round) judge(e *Entry) verdict {
 	sh := e.group.shape
-	if sh.reserved != nil && sh.reserved.refused.IsZero() && sh.blockedIn == r.rounds { // a plan shows that waiting helps
-		return verdict{}
+	if planned := sh.planned.value; planned != nil && sh.blockedIn == r.rounds && r.base == r.real { // waiting helps
+		return verdict{plan: planned}
 	}
 	cached, key := &sh.cached.verdict, r.baseVersion(e.claim)
 	if cached.isCurrent(r, key) {
@@ -35,19 +37,27 @@ func (r *Round) judge(e *Entry) verdict {
 		*cached = cache[version, verdict]{}
 	}
 	kind := Judge
-	if cached.filled && cached.value == (verdict{}) {
+	if cached.filled && !cached.value.helpless && cached.value.obstacle.IsZero() {
 		kind = Confirm
 	}
-	r.paced(kind, e.claim, cached.filled, func() { cached.put(key, r.findVerdict(e.claim)) })
+	if !r.paced(kind, e.claim, cached.filled, func() { cached.put(key, r.findVerdict(e.claim)) }) {
+		return verdict{helpless: cached.value.helpless, obstacle: cached.value.obstacle} // no claim backfills on an old plan
+	}
 	return cached.value
 }
 
 func (r *Round) findVerdict(c *Claim) verdict {
-	_, err := r.place(c, r.base)
-	if err == nil {
-		return verdict{}
+	placed, err := r.place(c, r.base)
+	if err != nil {
+		return verdict{never: !feasible(r.base, r.at, c), helpless: isNoRoom(err), obstacle: obstacleOf(r.real, c)}
 	}
-	return verdict{never: !feasible(r.base, r.at, c), helpless: isNoRoom(err), obstacle: obstacleOf(r.base, c)}
+	v := verdict{plan: newPlan(r.base, c, placed, false)}
+	if r.base != r.real {
+		if _, err := r.place(c, r.real); err != nil {
+			v.obstacle = obstacleOf(r.real, c)
+		}
+	}
+	return v
 }
 
 // obstacleOf returns a provider that is out of service, on the machine that comes closest to fitting a claim
@@ -70,7 +80,7 @@ func obstacleOf(s *tree.State, c *Claim) tree.UUID {
 			providers = append(append(providers, lack.Provider), lack.Among...)
 		}
 		for _, p := range providers {
-			if p.Exists() && c.WantsClassOf(p) {
+			if p.Exists() && c.wantsClassOf(p) {
 				if outage, out := service.Outage(p); out {
 					return outage.Provider.UUID()
 				}

@@ -12,11 +12,17 @@ import (
 type admission struct {
 	txn    tree.Txn
 	bypass bool
-	done   chan *tree.Error // buffered
+	done   chan admitted // buffered
+}
+
+// admitted has the results of scheduler.Round.Admit.
+type admitted struct {
+	rejected *tree.Error
+	lateEnd  tree.Time
 }
 
 // Admit checks a transaction that names its providers against the queue. It returns a rejection if
-// the transaction would extend a claim that got in by backfill beyond a reservation, or if it fails anyway.
+// the transaction would extend a claim that got in by backfill and delay a waiting one, or if it fails anyway.
 // Without bypass, it also rejects one that would take what a waiting claim gets or has reserved, except for a
 // running job that claims what it uses; see running.go.
 //
@@ -27,24 +33,26 @@ func (q *Queue) Admit(ctx context.Context, txn tree.Txn, bypass bool) (*tree.Err
 	if err := q.Rebuilt(); err != nil || q.Len() == 0 {
 		return nil, err
 	}
-	a := admission{txn, bypass, make(chan *tree.Error, 1)}
-	enqueue := func() {
+	a := admission{txn, bypass, make(chan admitted, 1)}
+	err := q.do(ctx, func() {
 		q.rounds.admissions = append(q.rounds.admissions, a)
 		q.rounds.dirty = true
+	})
+	if err != nil {
+		return nil, err
 	}
-	events := q.events
-	for {
-		select {
-		case events <- enqueue:
-			events = nil
-		case rejected := <-a.done:
-			return rejected, nil
-		case <-q.stopped:
-			return nil, errs.New(errs.NoLeader, nil, "this node is no longer the leader")
-		case <-ctx.Done():
-			return nil, errs.New(errs.Deadline, ctx.Err(), "timed out checking the claim against the queue of waiting claims")
+	result, err := receive(ctx, q, a.done)
+	if result.lateEnd == 0 {
+		return result.rejected, err
+	}
+	// A claim behind a job without a declared end has an expected start only in the second pair of forecasts.
+	for _, assumeEnds := range []bool{false, true} {
+		without, with, err := q.compare(ctx, txn.Ops, assumeEnds)
+		if with == nil || !without.Reaches(result.lateEnd) || len(without.Delays(with)) > 0 || !with.Reaches(result.lateEnd) {
+			return result.rejected, err
 		}
 	}
+	return nil, nil
 }
 
 // Rebuilt returns errs.Busy while the reservations are unknown, because the clients of the previous
@@ -59,11 +67,11 @@ func (q *Queue) Rebuilt() error {
 // decideAdmissions responds to the calls of Admit, at the end of a round on s.
 func (q *Queue) decideAdmissions(r *scheduler.Round, s *tree.State) {
 	for _, a := range q.rounds.admissions {
+		var result admitted
 		if contested, left := q.withoutOccupied(s, a.txn); left {
-			a.done <- r.Admit(contested, a.bypass)
-		} else {
-			a.done <- nil
+			result.rejected, result.lateEnd = r.Admit(contested, a.bypass)
 		}
+		a.done <- result
 	}
 	q.rounds.admissions = nil
 }

@@ -39,11 +39,8 @@ type canceledTicket struct {
 // Cancel removes a claim from the queue and returns it, or nil if no such claim waits. The claim's
 // open requests, and later ones with its ticket, get a Waiting response with the cause Canceled.
 // A claim that is already proposed no longer waits. One whose client is absent does, while it has a place.
-func (q *Queue) Cancel(ctx context.Context, c Cancellation) (item *Item, err error) {
-	if stopped := q.do(ctx, func() { item, err = q.cancelWaiter(c) }); stopped != nil {
-		return nil, stopped
-	}
-	return item, err
+func (q *Queue) Cancel(ctx context.Context, c Cancellation) (*Item, error) {
+	return query(ctx, q, func() (*Item, error) { return q.cancelWaiter(c) })
 }
 
 func (q *Queue) cancelWaiter(c Cancellation) (*Item, error) {

@@ -36,11 +36,8 @@ type cutoff struct {
 
 // CancelAll is like Cancel for all claims of a person that have arrived so far, also those of absent
 // clients, whenever they return in this term. It returns the claims that List would have shown.
-func (q *Queue) CancelAll(ctx context.Context, c OwnerCancellation) (items []Item, err error) {
-	if stopped := q.do(ctx, func() { items, err = q.cancelAll(c) }); stopped != nil {
-		return nil, stopped
-	}
-	return items, err
+func (q *Queue) CancelAll(ctx context.Context, c OwnerCancellation) ([]Item, error) {
+	return query(ctx, q, func() ([]Item, error) { return q.cancelAll(c) })
 }
 
 func (q *Queue) cancelAll(c OwnerCancellation) (items []Item, _ error) {

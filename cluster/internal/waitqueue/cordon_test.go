@@ -30,8 +30,8 @@ func TestRefusalOfCordonedDeviceHoldsUpNoLimit(t *testing.T) {
 		large, small := &visitor{rig: r, user: "ann", gpus: 4}, &visitor{rig: r, user: "bob", gpus: 1}
 		large.want(true, "on an idle machine")
 		r.apply(tree.CordonProvider{Provider: tree.ByUUID(large.refuse())}, tree.SetLimit{Project: "lab", Class: "PGPU", Amount: 4})
-		stay(refusedReservationFor+2*time.Second, large)
-		(&visitor{rig: r, user: "cyd", gpus: 1}).want(true, "after the reservation has ended")
+		stay(2*time.Second, large)
+		(&visitor{rig: r, user: "cyd", gpus: 1}).want(true, "after the cordon")
 		stay(2*time.Second, large)
 		small.want(true, "while the large claim is over the limit, and needs the cordoned GPU")
 	})

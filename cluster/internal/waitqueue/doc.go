@@ -34,7 +34,8 @@
 // A client that can't use a device of its new claim calls [Queue.Refuse], releases the claim and
 // returns with its rank. The device is withheld from all waiting claims until the client reports
 // it free, its host's agent cordons it, or two heartbeats have passed. CPUs and memory are also offered
-// again once the job that uses them has its claim back.
+// again once the job that uses them has its claim back. What a released job may still use is withheld
+// too; see occupied.go.
 //
 // # At most one claim per wait
 //

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/internal/scheduler"
 	"github.com/treenode/treenode/fsm/tree"
 )
@@ -167,14 +166,8 @@ func (q *Queue) awaitForecast(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	select {
-	case <-done:
-		return nil
-	case <-q.stopped:
-		return errs.New(errs.NoLeader, nil, "this node is no longer the leader")
-	case <-ctx.Done():
-		return errs.New(errs.Deadline, ctx.Err(), "the queue of waiting claims did not respond in time")
-	}
+	_, err = receive(ctx, q, done)
+	return err
 }
 
 // inOrder returns the waiters that are listed, in the order of the latest forecast. Those that have come since follow.
@@ -201,12 +194,16 @@ func (q *Queue) outlookOf(w *waiter, why scheduler.Explanation) Outlook {
 	if q.forecasts.latest.incomplete {
 		f = nil
 	}
-	return OutlookOf(w.entry, why, f, q.config.Now())
+	outlook := OutlookOf(w.entry, why, f, q.config.Now())
+	if first := q.waiters.byEntry[why.KeptFor]; first != nil {
+		outlook.KeptFor = first.publicID()
+	}
+	return outlook
 }
 
 // OutlookOf returns the outlook of an entry, from why it waits and from a forecast, which may be nil.
 func OutlookOf(e *scheduler.Entry, why scheduler.Explanation, f *scheduler.Forecast, now tree.Time) Outlook {
-	outlook := Outlook{Reserved: why.Reserved, Obstacle: why.Obstacle}
+	outlook := Outlook{Reserved: why.Reserved, Obstacle: why.Obstacle, Planned: why.Planned}
 	if why.Cause != scheduler.ForTurn {
 		outlook.Start, outlook.FitsFor = f.Start(e), f.FitsFor(e, now)
 	}
@@ -231,29 +228,15 @@ type Delay struct {
 // Delays returns the waiting claims that an extension would delay, in the queue's order. It compares the forecasts
 // with and without the extension, so it knows only of claims that have an expected start.
 func (q *Queue) Delays(ctx context.Context, x Extension) (delays []Delay, err error) {
-	select {
-	case q.comparing <- struct{}{}:
-		defer func() { <-q.comparing }()
-	case <-ctx.Done():
-		return nil, errs.New(errs.Deadline, ctx.Err(), "the queue of waiting claims did not respond in time")
+	if q.Len() == 0 {
+		return nil, nil
 	}
-	var without, with *scheduler.Simulation
-	err = q.do(ctx, func() {
-		in := q.input(q.config.View())
-		extended, _, rejected := in.State.Apply(in.At, tree.Txn{Ops: []tree.Op{tree.SetHold(x)}}, nil)
-		if rejected != nil || q.scheduler.Len() == 0 {
-			return // it delays nobody
-		}
-		without = q.scheduler.Simulate(in)
-		in.State = extended
-		with = q.scheduler.Simulate(in)
-	})
+	without, with, err := q.compare(ctx, []tree.Op{tree.SetHold(x)}, false)
 	if with == nil {
 		return nil, err
 	}
-	delayed := RunForecast(without).Delays(RunForecast(with))
 	err = q.do(ctx, func() {
-		for _, d := range delayed {
+		for _, d := range without.Delays(with) {
 			if w := q.waiters.byEntry[d.Entry]; w != nil && w.isListed() {
 				item := q.item(w)
 				item.Start = d.From
@@ -262,4 +245,32 @@ func (q *Queue) Delays(ctx context.Context, x Extension) (delays []Delay, err er
 		}
 	})
 	return delays, err
+}
+
+// compare returns the forecasts without and with some operations, or nil if those are rejected. With assumeEnds, jobs
+// without a declared end finish when backfill takes them to.
+func (q *Queue) compare(ctx context.Context, ops []tree.Op, assumeEnds bool) (without, with *scheduler.Forecast, err error) {
+	select {
+	case q.comparing <- struct{}{}:
+		defer func() { <-q.comparing }()
+	case <-ctx.Done():
+		return nil, nil, errNoResponse(ctx)
+	}
+	var before, after *scheduler.Simulation
+	err = q.do(ctx, func() {
+		in := q.input(q.config.View())
+		if changed, _, rejected := in.State.Apply(in.At, tree.Txn{Ops: ops}, nil); rejected == nil {
+			before = q.scheduler.Simulate(in)
+			in.State = changed
+			after = q.scheduler.Simulate(in)
+		}
+	})
+	if after == nil {
+		return nil, nil, err
+	}
+	if assumeEnds {
+		before.AssumeEnds()
+		after.AssumeEnds()
+	}
+	return RunForecast(before), RunForecast(after), nil
 }

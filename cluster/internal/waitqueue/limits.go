@@ -30,8 +30,10 @@ const (
 
 	// refuseWithin is how long after its start a claim can be refused.
 	refuseWithin = 2 * time.Minute
-	// refusedReservationFor is how long a refused claim stays reserved for its holder.
-	refusedReservationFor = 5 * time.Minute
+	// maxWithholdFor limits how long one refusal withholds a device.
+	maxWithholdFor = 5 * time.Minute
+	// maxSpellGap is how long a device must be usable for its next problem to count as a new one.
+	maxSpellGap = 2 * time.Minute
 	// unwatchedRefusalFor is how long a device is withheld if its host has no agent, or once the client
 	// that refused it has left the queue.
 	unwatchedRefusalFor = 10 * time.Second

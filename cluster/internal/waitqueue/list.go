@@ -57,6 +57,8 @@ type Reserved struct {
 	User  string    `json:"User,omitzero"`
 	Login string    `json:"Login,omitzero"`
 	Start tree.Time `json:"Start,omitzero"`
+	// Stopping is set instead if the amount is kept until a released job has stopped.
+	Stopping bool `json:"Stopping,omitzero"`
 }
 
 // Hosts selects the claims that may use some machines. The zero value selects all. Its JSON is part of the
@@ -191,15 +193,19 @@ func (q *Queue) Reserved(ctx context.Context) (all []Reserved, err error) {
 	add := func(e *scheduler.Entry, a scheduler.Amount) {
 		if w := q.waiters.byEntry[e]; w != nil && len(all) < maxReserved {
 			item := q.item(w)
-			all = append(all, Reserved{a.Provider, a.Class, a.Amount, item.ID, item.User, item.Login, item.Start})
+			all = append(all, Reserved{a.Provider, a.Class, a.Amount, item.ID, item.User, item.Login, item.Start, false})
 		}
 	}
 	err = q.do(ctx, func() {
+		for _, o := range ofStoppingJobs(q.config.View().Tree, q.config.Now()) {
+			all = append(all, Reserved{Provider: o.Provider, Class: o.Class, Amount: o.Amount.Amount, Stopping: true})
+		}
+		all = all[:min(len(all), maxReserved)]
 		for _, w := range q.rounds.heldBack {
 			claim, _ := w.decision.Txn.Ops[0].(tree.Claim)
 			for _, consumer := range claim.Consumers {
 				for _, a := range consumer.Allocations {
-					add(w.entry, scheduler.Amount{Provider: a.Provider.UUID, Class: a.Class, Amount: a.Amount})
+					add(w.entry, amountOf(a))
 				}
 			}
 		}

@@ -132,7 +132,7 @@ func (ps *places) expire(s *tree.State, now time.Time) {
 // open reports whether the client may return now. One that was served may if it has refused its claim,
 // or if the lease ran out, as it does when the response is lost.
 func (p *place) open(s *tree.State) bool {
-	if p.consumer.IsZero() || (p.refusal != nil && p.refusal.Consumer == p.consumer) {
+	if p.consumer.IsZero() || (p.refusal != nil && p.refusal.consumer == p.consumer) {
 		return true
 	}
 	_, expired := s.ExpiredClaim(p.consumer)

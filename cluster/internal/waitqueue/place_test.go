@@ -277,7 +277,7 @@ func TestRefusedDeviceIsWithheld(t *testing.T) {
 			}
 		},
 		"until its cordon is lifted": func(ann, bob *visitor, device tree.UUID) {
-			ann.apply(tree.CordonProvider{Provider: tree.ByUUID(device)})
+			ann.apply(tree.CordonProvider{Provider: tree.ByUUID(device), Reason: inUse(7)})
 			stay(time.Second, ann, bob)
 			ann.apply(tree.UncordonProvider{Provider: tree.ByUUID(device)})
 		},
@@ -333,19 +333,6 @@ func TestReservationLastsWhileClaimIsGivenBack(t *testing.T) {
 		}
 		bob.want(false, "before ann has released her claim")
 		(&visitor{rig: ann.rig, user: "cyd", gpus: 1}).want(false, "behind bob")
-	})
-}
-
-func TestRefusedClaimIsReservedForFiveMinutes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		holder, ann, bob := line(t, 4, 1)
-		holder.release()
-		ann.want(true, "after the release")
-		ann.apply(tree.CordonProvider{Provider: tree.ByUUID(ann.refuse())})
-		stay(refusedReservationFor-2*time.Second, ann, bob)
-		time.Sleep(3 * time.Second)
-		bob.want(true, "after five minutes")
-		ann.wantOrder("ann")
 	})
 }
 

@@ -39,7 +39,7 @@ type Queue struct {
 	events        chan func() // unbuffered, so that no event is lost when the queue stops
 	stopped       chan struct{}
 	length, bytes atomic.Int64
-	// comparing is full during a call of Delays.
+	// comparing is full during a call of compare.
 	comparing chan struct{}
 
 	// The remaining fields belong to the goroutine of Run.
@@ -74,7 +74,7 @@ func New(c Config) *Queue {
 		scheduler: scheduler.New(hasHold),
 		waiters:   newRoster(),
 		rounds:    rounds{pacer: NewPacer(time.Now)},
-		refusals:  refusals{withheld: map[tree.UUID]*withholding{}, returning: map[tree.UUID]*refusal{}},
+		refusals:  refusals{withheld: map[tree.UUID]*withholding{}, returning: map[tree.UUID]*refusal{}, spells: map[tree.UUID]spell{}},
 		past:      past{spent: idSet{started: now}, voided: map[tree.UUID]bool{}, canceled: map[tree.UUID]canceledTicket{}},
 	}
 	if !q.term.first {

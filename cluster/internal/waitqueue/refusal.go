@@ -1,10 +1,9 @@
 package waitqueue
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"maps"
-	"math"
 	"slices"
 	"time"
 
@@ -35,15 +34,10 @@ type Withheld struct {
 
 // A refusal is a claim that its holder gives back in order to wait again.
 type refusal struct {
-	scheduler.Refused
-	// reservedUntil is how long the allocations stay reserved for the holder. Later refusals of the
-	// same wait do not extend it.
-	reservedUntil time.Time
-	// returnBy is how long they are hidden from everybody, until the holder is back in the queue.
-	returnBy time.Time
-	// obsolete is set once the state has a claim for what the holder found in use. An ordinary reservation then
-	// serves the holder better.
-	obsolete bool
+	consumer      tree.UUID
+	project, user string
+	allocations   []tree.AllocationOf
+	at            tree.Time
 }
 
 // refusals are those that keep resources from all waiters.
@@ -52,6 +46,8 @@ type refusals struct {
 	withheld map[tree.UUID]*withholding
 	// returning holds, by consumer, the refused claims whose holder is not back in the queue yet.
 	returning map[tree.UUID]*refusal
+	// spells are those of the devices that are unusable, or were a moment ago.
+	spells map[tree.UUID]spell
 }
 
 // A withholding is a refused device.
@@ -63,25 +59,23 @@ type withholding struct {
 
 // Refuse withholds devices from all waiting claims, or stops doing so. It returns the ticket with which
 // the holder gets its place back once it has released the claim.
-func (q *Queue) Refuse(ctx context.Context, r Refusal) (ticket string, err error) {
-	if stopped := q.do(ctx, func() {
+func (q *Queue) Refuse(ctx context.Context, r Refusal) (ticket string, _ error) {
+	return query(ctx, q, func() (string, error) {
 		q.rounds.dirty = true
+		if len(r.Free) == 0 {
+			return q.refuse(r)
+		}
 		for _, id := range r.Free {
-			if w := q.refusals.withheld[id]; w != nil && w.by.Consumer == r.Consumer && r.allows(w.by) {
+			if w := q.refusals.withheld[id]; w != nil && w.by.consumer == r.Consumer && r.allows(w.by) {
 				delete(q.refusals.withheld, id)
 			}
 		}
-		if len(r.Free) == 0 {
-			ticket, err = q.refuse(r)
-		}
-	}); stopped != nil {
-		return "", stopped
-	}
-	return ticket, err
+		return "", nil
+	})
 }
 
 func (r *Refusal) allows(of *refusal) bool {
-	return (r.Project == "" || r.Project == of.Project) && (r.User == "" || r.User == of.User)
+	return (r.Project == "" || r.Project == of.project) && (r.User == "" || r.User == of.user)
 }
 
 func (q *Queue) refuse(r Refusal) (ticket string, _ error) {
@@ -95,12 +89,8 @@ func (q *Queue) refuse(r Refusal) (ticket string, _ error) {
 		if earlier, err := ParseTicket(r.Ticket); err == nil && q.trusts(earlier) {
 			started, q.past.voided[earlier.ID] = earlier.Since, true
 		}
-		p = &place{ticket: newTicket(q.config.View().TicketKey(), started), owner: ownerOf(refused.Project, refused.User), consumer: r.Consumer}
+		p = &place{ticket: newTicket(q.config.View().TicketKey(), started), owner: ownerOf(refused.project, refused.user), consumer: r.Consumer}
 		q.past.places.add(p)
-	}
-	refused.reservedUntil, refused.returnBy = now.Add(refusedReservationFor), now.Add(PollTimeout)
-	if p.refusal != nil {
-		refused.reservedUntil = p.refusal.reservedUntil
 	}
 	p.refusal, p.expires = refused, now.Add(KeepPlaceFor)
 	if len(q.refusals.returning) < maxWithheld {
@@ -108,7 +98,7 @@ func (q *Queue) refuse(r Refusal) (ticket string, _ error) {
 	}
 	for _, d := range r.Devices {
 		provider, exists := s.Find(tree.ByUUID(d.Provider))
-		claimed := slices.ContainsFunc(refused.Allocations, func(a tree.AllocationOf) bool { return a.Provider.UUID == d.Provider })
+		claimed := slices.ContainsFunc(refused.allocations, func(a tree.AllocationOf) bool { return a.Provider.UUID == d.Provider })
 		if exists && claimed && len(q.refusals.withheld) < maxWithheld {
 			q.refusals.withheld[d.Provider] = &withholding{refused, d.Reason, now.Add(withholdFor(provider))}
 		}
@@ -120,24 +110,29 @@ func (q *Queue) refuse(r Refusal) (ticket string, _ error) {
 // returns nil for any other.
 func refusalOf(s *tree.State, consumer tree.UUID, now tree.Time) (_ *refusal, started tree.Time) {
 	if r, ok := s.ExpiredClaim(consumer); ok && int64(now-r.Started) <= KeepPlaceFor.Microseconds() {
-		return &refusal{Refused: scheduler.Refused{Consumer: consumer, Project: r.Project, User: r.User, Allocations: r.Allocations}}, r.Started
+		return &refusal{consumer, r.Project, r.User, r.Allocations, now}, r.Started
 	}
 	c, _ := s.FindConsumer(consumer)
 	if hold, _ := s.HoldOf(consumer); hold.Lease == 0 || int64(now-c.CreatedAt()) > refuseWithin.Microseconds() {
 		return nil, 0
 	}
-	return &refusal{Refused: scheduler.Refused{Consumer: consumer, Project: c.Project(), User: c.User(), Allocations: scheduler.AllocationsOf(c)}}, c.CreatedAt()
+	return &refusal{consumer, c.Project(), c.User(), scheduler.AllocationsOf(c), now}, c.CreatedAt()
 }
 
 // withholdFor returns how long a refusal lasts: two heartbeats of the device's agent, in which the agent
 // can confirm it with a cordon.
 func withholdFor(p tree.Provider) time.Duration {
+	return min(cmp.Or(2*heartbeatOf(p), unwatchedRefusalFor), maxWithholdFor)
+}
+
+// heartbeatOf returns the interval of the agent on a device's host, or 0 if none is running.
+func heartbeatOf(p tree.Provider) time.Duration {
 	for ok := true; ok; p, ok = p.Parent() {
 		if pulse, has := p.Pulse(); has {
-			return min(2*time.Duration(pulse.Every)*time.Second, refusedReservationFor)
+			return time.Duration(pulse.Every) * time.Second
 		}
 	}
-	return unwatchedRefusalFor
+	return 0
 }
 
 // stopWatching shortens the refusals of a waiter that leaves the queue, because nobody will report that
@@ -147,7 +142,7 @@ func (q *Queue) stopWatching(r *refusal) {
 		return
 	}
 	soon := time.Now().Add(unwatchedRefusalFor)
-	for _, a := range r.Allocations {
+	for _, a := range r.allocations {
 		if w := q.refusals.withheld[a.Provider.UUID]; w != nil && w.by == r && w.expires.After(soon) {
 			w.expires = soon
 		}
@@ -156,49 +151,26 @@ func (q *Queue) stopWatching(r *refusal) {
 
 // expireRefusals ends the refusals that have lapsed, and those that a cordon or a claim has replaced.
 func (q *Queue) expireRefusals(s *tree.State, now time.Time) {
-	maps.DeleteFunc(q.refusals.returning, func(_ tree.UUID, r *refusal) bool { return !now.Before(r.returnBy) })
+	at := q.config.Now()
+	maps.DeleteFunc(q.refusals.returning, func(_ tree.UUID, r *refusal) bool { return elapsed(r.at, at) >= PollTimeout })
+	maps.DeleteFunc(q.refusals.spells, func(_ tree.UUID, sp spell) bool { return elapsed(sp.last, at) > maxSpellGap })
 	maps.DeleteFunc(q.refusals.withheld, func(id tree.UUID, w *withholding) bool {
 		p, exists := s.Find(tree.ByUUID(id))
-		return !exists || p.Cordon() != nil || !now.Before(w.expires)
+		return !exists || p.Cordon() != nil || !now.Before(w.expires) || w.by.lacksRoomOn(s, p)
 	})
-	q.endObsoleteRefusals(s)
 }
 
-// endObsoleteRefusals stops withholding the CPUs or memory that a job has claimed again. The holder of the refusal
-// would never report them free, and the rest of them must not stay idle.
-func (q *Queue) endObsoleteRefusals(s *tree.State) {
-	ended := map[*refusal]bool{}
-	for id, w := range q.refusals.withheld {
-		if w.by.lacksRoomOn(s, id) {
-			delete(q.refusals.withheld, id)
-			ended[w.by] = true
-		}
-	}
-	for _, w := range q.refusals.withheld { // no plan could reserve that device
-		delete(ended, w.by)
-	}
-	if len(ended) == 0 {
-		return
-	}
-	for r := range ended {
-		r.obsolete = true
-	}
-	for _, w := range q.waiters.byEntry {
-		if ended[w.refusal] {
-			q.reserveRefused(w)
-		}
-	}
+// elapsed returns the time between two of the cluster's times, also if that was set back.
+func elapsed(from, to tree.Time) time.Duration {
+	return (time.Duration(to-from) * time.Microsecond).Abs()
 }
 
-// lacksRoomOn reports whether other claims leave too little of a provider for the refused one. GPUs do not
-// count, because they are also refused for faults.
-func (r *refusal) lacksRoomOn(s *tree.State, provider tree.UUID) bool {
-	p, exists := s.Find(tree.ByUUID(provider))
-	if !exists || hasHold(s, r.Consumer) {
-		return false
-	}
-	return slices.ContainsFunc(r.Allocations, func(a tree.AllocationOf) bool {
-		if a.Provider.UUID != provider || a.Class == gpu.Class {
+// lacksRoomOn reports whether other claims leave too little of a provider for the refused one, as when the job that
+// uses its CPUs has its claim back. The holder of the refusal would never report them free. GPUs do not count,
+// because they are also refused for faults.
+func (r *refusal) lacksRoomOn(s *tree.State, p tree.Provider) bool {
+	return !hasHold(s, r.consumer) && slices.ContainsFunc(r.allocations, func(a tree.AllocationOf) bool {
+		if a.Provider.UUID != p.UUID() || a.Class == gpu.Class {
 			return false
 		}
 		inventory, ok := p.Inventory(a.Class)
@@ -206,54 +178,13 @@ func (r *refusal) lacksRoomOn(s *tree.State, provider tree.UUID) bool {
 	})
 }
 
-// addTo adds what no waiting claim may get because of refusals to the input of a round.
-func (rs *refusals) addTo(in *scheduler.Input) {
-	for _, r := range rs.returning {
-		if !hasHold(in.State, r.Consumer) { // otherwise the state still counts it
-			in.Returning = append(in.Returning, r.Refused)
-		}
-	}
-	for id, w := range rs.withheld {
-		for _, a := range w.by.Allocations {
-			if a.Provider.UUID == id {
-				in.Withheld = append(in.Withheld, scheduler.Amount{Provider: id, Class: a.Class, Amount: math.MaxInt64})
-			}
-		}
-	}
-	// In another order, the scheduler would take them for new ones.
-	slices.SortFunc(in.Returning, func(a, b scheduler.Refused) int { return bytes.Compare(a.Consumer[:], b.Consumer[:]) })
-	slices.SortStableFunc(in.Withheld, func(a, b scheduler.Amount) int { return bytes.Compare(a.Provider[:], b.Provider[:]) })
-}
-
-// reserveRefused tells the scheduler of the claim that a waiter has refused, now that the waiter is back.
-func (q *Queue) reserveRefused(w *waiter) {
-	r := w.refusal
-	if r == nil {
-		return
-	}
-	delete(q.refusals.returning, r.Consumer)
-	if r.obsolete {
-		w.entry.Refused = scheduler.Refused{}
-		w.entry.RefusedUntil = 0
-		return
-	}
-	w.entry.Refused = r.Refused
-	w.entry.RefusedUntil = q.config.Now() + tree.Time(time.Until(r.reservedUntil).Microseconds())
-}
-
 // withheldFrom returns a withheld device that a claim might otherwise get, or nil.
 func (q *Queue) withheldFrom(c *scheduler.Claim, why scheduler.Explanation) *Withheld {
 	if why.Cause != scheduler.ForRoom || len(q.refusals.withheld) == 0 {
 		return nil
 	}
-	s, below := q.config.View().Tree, c.Below()
 	for _, w := range q.allWithheld() {
-		p, ok := s.Find(tree.ByUUID(w.Provider))
-		ok = ok && c.WantsClassOf(p)
-		for ok && !below.IsZero() && p.UUID() != below {
-			p, ok = p.Parent()
-		}
-		if ok {
+		if p, ok := q.config.View().Tree.Find(tree.ByUUID(w.Provider)); ok && c.MayUse(p) {
 			return &w
 		}
 	}
@@ -264,7 +195,7 @@ func (q *Queue) allWithheld() (all []Withheld) {
 	for id, w := range q.refusals.withheld {
 		all = append(all, Withheld{id, w.reason})
 	}
-	slices.SortFunc(all, func(a, b Withheld) int { return bytes.Compare(a.Provider[:], b.Provider[:]) })
+	slices.SortFunc(all, func(a, b Withheld) int { return compareUUIDs(a.Provider, b.Provider) })
 	return all
 }
 
@@ -272,4 +203,24 @@ func (q *Queue) allWithheld() (all []Withheld) {
 func (q *Queue) Withheld(ctx context.Context) (all []Withheld, err error) {
 	err = q.do(ctx, func() { all = q.allWithheld() })
 	return all, err
+}
+
+// Measured reports that an agent has just looked at devices, and cordoned those in use. That ends the
+// refusals that nobody watches, instead of leaving a free device withheld until they lapse.
+func (q *Queue) Measured(ctx context.Context, devices []tree.UUID) error {
+	return q.do(ctx, func() {
+		for _, id := range devices {
+			w := q.refusals.withheld[id]
+			if w == nil || time.Until(w.expires) > unwatchedRefusalFor {
+				continue
+			}
+			// A refusal that has never been longer may be new, and is meant to last for two heartbeats. But
+			// after "treenode agent --once" there are none.
+			p, ok := q.config.View().Tree.Find(tree.ByUUID(id))
+			if ok && (withholdFor(p) > unwatchedRefusalFor || heartbeatOf(p) == 0) {
+				delete(q.refusals.withheld, id)
+				q.rounds.dirty = true
+			}
+		}
+	})
 }

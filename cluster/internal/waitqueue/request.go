@@ -1,6 +1,7 @@
 package waitqueue
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -83,7 +84,7 @@ func (q *Queue) Wait(ctx context.Context, req Request) (fsm.Result, *Waiting, er
 	select {
 	case q.events <- func() { q.join(c) }:
 	case <-q.stopped:
-		return fsm.Result{}, nil, errs.New(errs.NoLeader, nil, "this node is no longer the leader")
+		return fsm.Result{}, nil, errStopped()
 	case <-ctx.Done():
 		return fsm.Result{}, nil, errs.New(errs.Deadline, ctx.Err(), "timed out adding the request to the queue")
 	}
@@ -118,8 +119,32 @@ func (q *Queue) do(ctx context.Context, f func()) error {
 		<-done
 		return nil
 	case <-q.stopped:
-		return errs.New(errs.NoLeader, nil, "this node is no longer the leader")
+		return errStopped()
 	case <-ctx.Done():
-		return errs.New(errs.Deadline, ctx.Err(), "the queue of waiting claims did not respond in time")
+		return errNoResponse(ctx)
 	}
+}
+
+// query is like do for a function with results.
+func query[T any](ctx context.Context, q *Queue, f func() (T, error)) (value T, err error) {
+	stopped := q.do(ctx, func() { value, err = f() })
+	return value, cmp.Or(stopped, err)
+}
+
+// receive waits for the queue's goroutine to send a value or close a channel.
+func receive[T any](ctx context.Context, q *Queue, from <-chan T) (value T, _ error) {
+	select {
+	case value = <-from:
+		return value, nil
+	case <-q.stopped:
+		return value, errStopped()
+	case <-ctx.Done():
+		return value, errNoResponse(ctx)
+	}
+}
+
+func errStopped() error { return errs.New(errs.NoLeader, nil, "this node is no longer the leader") }
+
+func errNoResponse(ctx context.Context) error {
+	return errs.New(errs.Deadline, ctx.Err(), "the queue of waiting claims did not respond in time")
 }

@@ -75,9 +75,8 @@ func (q *Queue) serve(ctx context.Context) {
 // input returns the input of a round that begins now.
 func (q *Queue) input(view *fsm.View) scheduler.Input {
 	at := q.config.Now()
-	in := scheduler.Input{State: q.withProposals(view.Tree, at), At: at, Fair: q.config.Fair, Given: maps.Clone(q.rounds.given), Pacer: q.rounds.pacer}
-	q.refusals.addTo(&in)
-	return in
+	s := q.withProposals(view.Tree, at)
+	return scheduler.Input{State: s, At: at, Fair: q.config.Fair, Given: maps.Clone(q.rounds.given), Occupied: q.refusals.occupied(s, at), Pacer: q.rounds.pacer}
 }
 
 // withProposals applies the in-flight choices to s. It skips those that s rejects: they are already

@@ -101,6 +101,9 @@ type Outlook struct {
 	Reserved bool `json:"Reserved,omitzero"`
 	// Obstacle is a provider that must return to service before the claim can fit, or zero.
 	Obstacle tree.UUID `json:"Obstacle,omitzero"`
+	// Planned and KeptFor are as in scheduler.Explanation. KeptFor is an Item.ID.
+	Planned tree.UUID `json:"Planned,omitzero"`
+	KeptFor string    `json:"KeptFor,omitzero"`
 	// Start is when the claim starts if nobody arrives, extends or ends early, or 0 if that is not known.
 	Start tree.Time `json:"Start,omitzero"`
 	// FitsFor is the longest duration, in seconds, with which the claim would start now, or 0.

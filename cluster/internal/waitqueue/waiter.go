@@ -70,7 +70,9 @@ func (q *Queue) join(c *call) {
 	c.waiter, c.round = w, q.rounds.count
 	w.calls = append(w.calls, c)
 	q.waiters.byRequest[c.ID] = w
-	q.reserveRefused(w)
+	if w.refusal != nil {
+		delete(q.refusals.returning, w.refusal.consumer)
+	}
 	if !w.waited && !c.NoWait {
 		q.rounds.newcomers = append(q.rounds.newcomers, w)
 	}
