@@ -13,9 +13,9 @@ import (
 // claims. A cluster with old members rejects them. The request is then repeated without them, and the next
 // one has them again. So nothing is decided for the whole wait, which may outlast an upgrade.
 type queuePoll struct {
-	claim      *wire.FindClaim
-	jobID      string // see WithJobID
-	cancelable bool   // see jobstop.WithCancelable
+	claim *wire.FindClaim
+	jobID string                       // see WithJobID
+	mark  func(consumer string) string // see jobstop.WithMark; may be nil
 	// withoutTerms is set once the terms were rejected. It must stay set for as long as the cluster may execute
 	// the request ID, because an ID can have only one body.
 	withoutTerms bool
@@ -41,8 +41,8 @@ func (p *queuePoll) body(requestID string) any {
 	f := *p.claim
 	if p.jobID != "" && len(f.Consumers) == 0 {
 		f.Consumers = []string{jobid.Consumer(p.jobID, requestID)}
-		if p.cancelable {
-			f.Consumers[0] = jobid.Cancelable(f.Consumers[0])
+		if p.mark != nil {
+			f.Consumers[0] = p.mark(f.Consumers[0])
 		}
 	}
 	if p.withoutTerms {

@@ -61,7 +61,7 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 	if err != nil {
 		return wire.Result{}, 0, err
 	}
-	poll.cancelable = jobstop.IsCancelable(ctx)
+	poll.mark = jobstop.MarkOf(ctx)
 	deadline := time.Now().Add(wait)
 	fixedID := settingsOf(ctx).requestID != ""
 	followRestore := settingsOf(ctx).followRestore && wait > 0

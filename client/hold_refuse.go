@@ -25,7 +25,7 @@ type Refusal struct {
 }
 
 // Refuse releases a new claim because some of its devices are broken or used by another process.
-// The holder keeps its place in the queue and, for five minutes, what was reserved for it.
+// The holder keeps its place in the queue and its reservation, and the claim adds nothing to its user's score.
 //
 // The devices are withheld from all waiting claims for two heartbeats of their host, in which its
 // agent can take them out of service, or until Refusal.Withdraw. During an outage, Refuse retries
@@ -56,16 +56,20 @@ func (h *Held) Refuse(ctx context.Context, devices []RefusedDevice) (Refusal, er
 	if resp.Ticket != "" {
 		r.Ticket = resp.Ticket
 	}
-	return r, h.releaseRefused(context.WithoutCancel(ctx), retry)
+	var first []wire.Op
+	if resp.MayMarkUnused {
+		first = []wire.Op{{MarkUnused: &wire.MarkUnused{Consumer: r.consumer}}}
+	}
+	return r, h.releaseRefused(context.WithoutCancel(ctx), retry, first)
 }
 
 // releaseRefused releases the claim, or finds out that somebody else has. It repeats a request for as long
-// as retry asks for that.
-func (h *Held) releaseRefused(ctx context.Context, retry func(error) bool) error {
+// as retry asks for that. first is as in release.
+func (h *Held) releaseRefused(ctx context.Context, retry func(error) bool, first []wire.Op) error {
 	release := func(ctx context.Context) (bool, error) {
 		ctx, cancel := context.WithTimeout(ctx, maxRenewTimeout)
 		defer cancel()
-		return h.release(ctx)
+		return h.release(ctx, first...)
 	}
 	missing, err := release(ctx)
 	for retry(err) {

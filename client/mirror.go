@@ -48,7 +48,7 @@ type MirrorOptions struct {
 //
 // A Mirror equals the state of the cluster at its Index, and lags by the time that
 // changes take to arrive. Use it to find candidates; a claim then verifies them. It
-// omits Provider.OutOfService and Consumer.GraceUntil, which change without a change
+// omits Provider.OutOfService, Consumer.GraceUntil and Consumer.StopsAt, which change without a change
 // of their object.
 //
 // Nodes of earlier releases send less. With them, Wait can take three seconds for a

@@ -147,7 +147,7 @@ func (m *Mirror) listConsumers(ctx context.Context, l *listing) error {
 		}
 		l.observe(page.State)
 		for _, c := range page.Consumers {
-			c.GraceUntil = nil
+			c.GraceUntil, c.StopsAt = nil, nil
 			l.consumers.set(c.UUID, &c)
 		}
 		return page.Next, nil

@@ -77,6 +77,7 @@ type Providers = wire.Providers
 //	Allocations  []Allocation
 //	Until        *time.Time
 //	GraceUntil   *time.Time
+//	StopsAt      *time.Time
 //	LeaseSeconds int64
 //	Fence        uint64
 //	CreatedAt    time.Time
@@ -776,6 +777,8 @@ type OverviewOutage = wire.OverviewOutage
 //	Until            *time.Time
 //	GraceUntil       *time.Time
 //	Latest           *time.Time
+//	StopsAt          *time.Time
+//	StopsWith        string
 //	UncertainSeconds int64
 //	LeaseSeconds     int64
 //	Fence            uint64

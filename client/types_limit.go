@@ -39,6 +39,8 @@ type LimitExceeded = wire.LimitExceeded
 //	ExpectedStart  *time.Time
 //	FitsForSeconds int64
 //	Incomplete     bool
+//	Shortage       *Shortage
+//	KeptFor        string
 type Waiting = wire.Waiting
 
 // FindClaimWithinMax limits FindClaim.Within.

@@ -51,6 +51,7 @@ type Txn = wire.Txn
 //	SetDetails          *SetDetails
 //	HandOver            *HandOver
 //	SubmitJob           *JobSpec
+//	MarkUnused          *MarkUnused
 //	StartJob            *StartJob
 //	EndJob              *EndJob
 type Op = wire.Op
@@ -83,6 +84,12 @@ type ConsumerHolder = wire.ConsumerHolder
 //	From     uint64
 //	To       uint64
 type HandOver = wire.HandOver
+
+// MarkUnused keeps a new claim that the same transaction releases from adding to its user's score. Held.Refuse
+// sends it.
+//
+//	Consumer string
+type MarkUnused = wire.MarkUnused
 
 // ProviderGeneration holds while the provider exists with that generation.
 //

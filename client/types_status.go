@@ -90,6 +90,7 @@ type GPUStatus = wire.GPUStatus
 //	GraceUntil   *time.Time
 //	LeaseSeconds int64
 //	StopsAt      *time.Time
+//	StopsWith    string
 //	JobID        string
 type StatusHolder = wire.StatusHolder
 
@@ -149,6 +150,8 @@ type Queue = wire.Queue
 //	Reason         string
 //	Obstacle       *Obstacle
 //	ExpectedStart  *time.Time
+//	Shortage       *Shortage
+//	KeptFor        string
 type QueuedClaim = wire.QueuedClaim
 
 // DelayedClaim is a waiting claim that starts later because another was extended; see ExtendHold.
@@ -203,6 +206,7 @@ type Replacement = wire.Replacement
 //
 //	ID            string
 //	User          string
+//	Stopping      bool
 //	ExpectedStart *time.Time
 type Reservation = wire.Reservation
 
@@ -211,6 +215,16 @@ type Reservation = wire.Reservation
 //	Name   string
 //	Reason string
 type Obstacle = wire.Obstacle
+
+// Shortage is a resource class of which too little is free for a waiting claim.
+//
+//	Provider      string
+//	ResourceClass string
+//	Needed        int64
+//	Free          int64
+//	Holders       []Holder
+//	MoreHolders   int64
+type Shortage = wire.Shortage
 
 // Values of Waiting.Reason.
 const (

@@ -28,12 +28,16 @@ type Owner struct {
 // cannot name that type.
 var Of func(client any) Calls
 
-type cancelableKey struct{}
+type markKey struct{}
 
-// WithCancelable makes the claims of client.WithJobID those of jobid.Cancelable.
-func WithCancelable(ctx context.Context) context.Context {
-	return context.WithValue(ctx, cancelableKey{}, true)
+// WithMark makes the client pass the UUIDs of client.WithJobID through mark, which is jobid.Cancelable or
+// jobid.Submitted.
+func WithMark(ctx context.Context, mark func(consumer string) string) context.Context {
+	return context.WithValue(ctx, markKey{}, mark)
 }
 
-// IsCancelable reports whether a context is from WithCancelable.
-func IsCancelable(ctx context.Context) bool { return ctx.Value(cancelableKey{}) != nil }
+// MarkOf returns the mark of a context from WithMark, or nil.
+func MarkOf(ctx context.Context) func(consumer string) string {
+	mark, _ := ctx.Value(markKey{}).(func(string) string)
+	return mark
+}

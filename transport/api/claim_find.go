@@ -59,7 +59,7 @@ func (c *call) findClaim(f wire.FindClaim) (response, error) {
 			return response{}, err
 		}
 		if attempt.waiting != nil {
-			return c.waitingResponse(attempt.waiting)
+			return c.waitingResponse(attempt.waiting, &attempt.choice.Request)
 		}
 		c.setIndexHeader(attempt.result.Index)
 		if attempt.result.Refused == nil {

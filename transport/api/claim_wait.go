@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -54,15 +55,26 @@ func turnOf(f wire.FindClaim, remaining time.Duration) cluster.Turn {
 }
 
 // waitingResponse reports what a claim waits for.
-func (c *call) waitingResponse(w *cluster.Waiting) (response, error) {
+func (c *call) waitingResponse(w *cluster.Waiting, request *candidates.Request) (response, error) {
 	view, err := c.s.node.Read(c.r.Context(), cluster.Stale, 0)
 	if err != nil {
 		return response{}, err
 	}
 	resp := &wire.Waiting{Ticket: w.Ticket, Ahead: int64(w.Ahead), Cause: string(w.Cause), ExpectedStart: expectedStart(w.Start), FitsForSeconds: w.FitsFor, Incomplete: w.Incomplete}
 	resp.Reason, resp.Obstacle = waitReason(view.Tree, w)
+	resp.KeptFor = w.KeptFor
+	if resp.Reason == wire.BecauseRoom {
+		var amounts []candidates.Resource
+		for _, g := range request.Groups {
+			amounts = append(amounts, g.Resources...)
+		}
+		resp.Shortage = shortageOf(view.Tree, cmp.Or(w.Planned, request.Below), amounts)
+	}
 	if !c.s.policy.Allows(policy.ReadProviders, c.out.identity, "") {
-		resp.Obstacle = nil
+		resp.Obstacle, resp.Shortage = nil, nil
+	}
+	if resp.Shortage != nil && !c.s.policy.Allows(policy.ReadConsumers, c.out.identity, "") {
+		resp.Shortage.Holders, resp.Shortage.MoreHolders = nil, 0
 	}
 	if machine, ok := view.Tree.Find(tree.ByUUID(w.Machine)); ok {
 		resp.Machine = machine.Name()

@@ -232,6 +232,9 @@ func convertOp(ids uuidSource, o *wire.Op) (tree.Op, *wire.Error) {
 		return convertHandOver(*o.HandOver)
 	case o.SubmitJob != nil:
 		return convertSubmitJob(*o.SubmitJob)
+	case o.MarkUnused != nil:
+		consumer, err := optionalUUID("consumer", o.MarkUnused.Consumer) // package tree rejects a zero UUID
+		return tree.MarkUnused{Consumer: consumer}, err
 	case o.StartJob != nil:
 		return convertStartJob(*o.StartJob)
 	case o.EndJob != nil:

@@ -137,7 +137,7 @@ func TestEveryOperationConverts(t *testing.T) {
 	known["end_holds"], known["silence"], known["hold_terms"] = true, true, true // for leaders only
 	known["resume"], known["set_unclaimed"] = true, true                         // they have routes of their own
 	known["submit_job"], known["cancel_jobs"] = true, true                       // so have these
-	known["last_seen"] = true                                                    // for leaders only
+	known["last_seen"], known["set_outer"] = true, true                          // for leaders only
 	known["adopt"], known["set_operator"] = true, true                           // a node adds them by itself
 	for _, op := range fsm.Ops() {
 		// Operations on users have routes of their own, so that no transaction or import carries them.

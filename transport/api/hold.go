@@ -230,6 +230,7 @@ func holdEnd(forSeconds, leaseSeconds int64) (tree.SetHold, *wire.Error) {
 func showConsumerWithGrace(view *fsm.View, c tree.Consumer, include func(tree.Provider) bool) wire.Consumer {
 	consumer := showConsumer(c, include)
 	consumer.GraceUntil = graceUntil(view, c)
+	consumer.StopsAt, _ = status.EarlyStop(c)
 	return consumer
 }
 
@@ -239,6 +240,7 @@ func showHoldWithGrace(view *fsm.View, c tree.Consumer) wire.Hold {
 	hold.Holder = view.Tree.HolderOf(c.UUID())
 	hold.CanceledBy = view.Tree.CanceledBy(c.UUID())
 	hold.GraceUntil = graceUntil(view, c)
+	hold.StopsAt, hold.StopsWith = status.EarlyStop(c)
 	hold.UncertainSeconds = (int64(view.Uncertainty(c)) + microsPerSecond - 1) / microsPerSecond
 	return hold
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -35,6 +36,9 @@ func (c *call) reportStop() (response, error) {
 	if !exists || !c.maySeeClaim(claim) || !view.Tree.Reaches(c.caller(), claim) {
 		return response{}, reject(wire.CodeConsumerNotFound, "consumer", "consumer %s has no claim that you can use", stop.Consumer)
 	}
+	if stop.BeforeEnd && view.Tree.Rules() < tree.RulesSeventh { // an older leader would take it for a time from now
+		stop.Withdrawn = true
+	}
 	return c.respondWithStops(cluster.LiveRequest{Stop: &stop, StopsOf: stop.Consumer})
 }
 
@@ -53,7 +57,7 @@ func parseStop(body wire.JobStopRequest) (cluster.JobStop, *wire.Error) {
 	}
 	return cluster.JobStop{
 		Consumer: consumer, Host: shortText(in.Host), PID: pid, Command: shortText(in.Command),
-		In: time.Duration(in.InMillis) * time.Millisecond, Withdrawn: in.Withdrawn,
+		In: time.Duration(in.InMillis) * time.Millisecond, BeforeEnd: in.BeforeEnd, Withdrawn: in.Withdrawn,
 	}, nil
 }
 

@@ -136,9 +136,5 @@ func (c *call) addLimitHolders(rejected *wire.Error) {
 			l.Holders = append(l.Holders, holder)
 		}
 	}
-	slices.SortFunc(l.Holders, func(a, b wire.Holder) int {
-		return cmp.Or(cmp.Compare(b.Amount, a.Amount), cmp.Compare(a.Consumer, b.Consumer))
-	})
-	l.MoreHolders = int64(max(0, len(l.Holders)-maxHolders))
-	l.Holders = l.Holders[:min(len(l.Holders), maxHolders)]
+	l.Holders, l.MoreHolders = largestHolders(l.Holders)
 }

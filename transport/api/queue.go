@@ -105,7 +105,7 @@ func (c *call) listQueue() (response, error) {
 	resp := showQueue(view.Tree, live)
 	if !c.s.policy.Allows(policy.ReadProviders, c.out.identity, "") {
 		for i := range resp.Claims {
-			resp.Claims[i].Obstacle = nil
+			resp.Claims[i].Obstacle, resp.Claims[i].Shortage = nil, nil
 		}
 	}
 	return response{body: resp}, nil
@@ -193,7 +193,7 @@ func (c *call) cancelWaiting() (response, error) {
 		return response{}, reject(wire.CodeConsumerNotFound, "", "no claim with the ID %q is waiting; it may have been served or canceled", excerpt(id))
 	}
 	canceled := showQueued(view.Tree, live.Canceled)
-	canceled.Obstacle = nil // the caller may not be allowed to read providers
+	canceled.Obstacle, canceled.Shortage = nil, nil // the caller may not be allowed to read providers
 	return response{body: canceled}, nil
 }
 
@@ -228,7 +228,7 @@ func showQueued(s *tree.State, item *cluster.QueueItem) wire.QueuedClaim {
 	claim := wire.QueuedClaim{
 		ID: item.ID, Position: int64(item.Position), Since: timeOf(item.Since), Name: item.Name, Project: item.Project,
 		User: (&wire.ConsumerDetails{Login: item.Login}).Person(item.User), Command: item.Command, Resources: map[string]int64{}, Cause: string(item.Cause),
-		Model: item.Model, ExpectedStart: expectedStart(item.Start),
+		Model: item.Model, ExpectedStart: expectedStart(item.Start), KeptFor: item.KeptFor,
 	}
 	if id, isJob := tree.ParseJobID(item.ID); isJob && claim.Name == "" { // a submitted job's name is only in its record
 		if j, ok := s.Job(id); ok && j.State == tree.JobWaiting && j.User == item.User {
@@ -236,6 +236,9 @@ func showQueued(s *tree.State, item *cluster.QueueItem) wire.QueuedClaim {
 		}
 	}
 	claim.Reason, claim.Obstacle = waitReason(s, &cluster.Waiting{Cause: queue.Cause(item.Cause), Withheld: item.Withheld, Outlook: item.Outlook})
+	if claim.Reason == wire.BecauseRoom {
+		claim.Shortage = shortageOf(s, cmp.Or(item.Planned, item.Below), item.Amounts)
+	}
 	if below, ok := s.Find(tree.ByUUID(item.Below)); ok {
 		claim.Below = below.Name()
 	}

@@ -36,7 +36,11 @@ func (c *call) refuseDevices() (response, error) {
 	case !live.Refused: // with the code of a node that lacks the route, so that the client falls back at once
 		return response{}, reject(wire.CodeNotFound, "", "this route is available only after the leader is upgraded")
 	}
-	return response{body: wire.RefusalAnswer{Ticket: live.Ticket}}, nil
+	view, err := c.s.node.Read(c.r.Context(), cluster.Stale, 0)
+	if err != nil {
+		return response{}, err
+	}
+	return response{body: wire.RefusalAnswer{Ticket: live.Ticket, MayMarkUnused: view.Tree.Rules() >= tree.RulesSeventh}}, nil
 }
 
 // requireEarlierJob returns an error unless the caller could release the claim. The leader's queue does

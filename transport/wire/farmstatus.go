@@ -134,6 +134,8 @@ type Reservation struct {
 	// ID and User are as in QueuedClaim.
 	ID   string `json:"id"`
 	User string `json:"user,omitempty"`
+	// Stopping is set instead if the GPU is kept from the queue until a released job has stopped.
+	Stopping bool `json:"stopping,omitempty"`
 	// ExpectedStart is as in Waiting.
 	ExpectedStart *time.Time `json:"expected_start,omitempty"`
 }
@@ -153,9 +155,10 @@ type StatusHolder struct {
 	Until        *time.Time `json:"until,omitempty"`
 	GraceUntil   *time.Time `json:"grace_until,omitempty"`
 	LeaseSeconds int64      `json:"lease_seconds,omitempty"`
-	// StopsAt is when the job gets SIGTERM, if it has reported that; see JobStop. It is Status.Now once that
-	// was sent.
-	StopsAt *time.Time `json:"stops_at,omitempty"`
+	// StopsAt is when the job gets SIGTERM, if it has reported that (see JobStop), or as in Hold. It is
+	// Status.Now once that was sent. StopsWith is as in Hold.
+	StopsAt   *time.Time `json:"stops_at,omitempty"`
+	StopsWith string     `json:"stops_with,omitempty"`
 	// JobID is set for a job whose lease has run out. The ID of any other job is the start of Consumer.
 	JobID string `json:"job_id,omitempty"`
 }

@@ -48,7 +48,8 @@ type FindClaim struct {
 	// and no WaitSeconds, the claim succeeds only if it is its turn now; see TicketNew.
 	Ticket string `json:"ticket,omitempty"`
 	// Within lists the UUIDs of the claims of the jobs that the caller runs in. They can't end while it waits,
-	// so it may use what is reserved for claims that wait for them. Other users' claims are ignored.
+	// so it may use what is reserved for claims that wait for them. Other users' claims are ignored. A leased
+	// claim that goes through the queue is expected to end with the last of them at the latest.
 	Within []string `json:"within,omitempty"`
 	// Details are recorded for each consumer. Their StartedAt is ignored.
 	Details *ConsumerDetails `json:"details,omitempty"`
@@ -89,6 +90,22 @@ type Waiting struct {
 	FitsForSeconds int64 `json:"fits_for_seconds,omitempty"`
 	// Incomplete is set for a few seconds after a change of leader. Ahead then lacks the claims that have not returned.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// Shortage is set if the claim waits for more of a resource other than GPUs.
+	Shortage *Shortage `json:"shortage,omitempty"`
+	// KeptFor is the ID of the first waiting claim for which the rest of the limit in Exceeds is kept.
+	KeptFor string `json:"kept_for,omitempty"`
+}
+
+// Shortage is a resource class of which too little is free for a waiting claim.
+type Shortage struct {
+	// Provider names the machine or the shared pool.
+	Provider      string `json:"provider"`
+	ResourceClass string `json:"resource_class"`
+	Needed        int64  `json:"needed"`
+	Free          int64  `json:"free"`
+	// Holders are the claims that have the most of it, and MoreHolders counts the others.
+	Holders     []Holder `json:"holders,omitempty"`
+	MoreHolders int64    `json:"more_holders,omitempty"`
 }
 
 // Obstacle is a provider that is out of service or withheld.

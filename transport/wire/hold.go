@@ -20,6 +20,10 @@ type Hold struct {
 	// Latest is set for a leased claim whose user has a longest duration. The holder must have stopped
 	// by then, including any time that it takes to stop.
 	Latest *time.Time `json:"latest,omitempty"`
+	// StopsAt is when the claim's job gets SIGTERM, if that is before Until or there is no Until. StopsWith is then
+	// the consumer of the job that it runs inside, if that one's end is the reason.
+	StopsAt   *time.Time `json:"stops_at,omitempty"`
+	StopsWith string     `json:"stops_with,omitempty"`
 	// UncertainSeconds is by how much the cluster's time may have run ahead since Until was set, because
 	// it was taken from the servers' clocks after all of them were off.
 	UncertainSeconds int64 `json:"uncertain_seconds,omitempty"`

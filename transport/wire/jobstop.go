@@ -9,6 +9,9 @@ type JobStop struct {
 	Command string `json:"command,omitempty"`
 	// InMillis is the time until SIGTERM. It is 0 once that was sent: no new end saves the job then.
 	InMillis int64 `json:"in_millis"`
+	// BeforeEnd, in a request, makes InMillis the time from SIGTERM to the end of a timed claim, whenever that is. Such
+	// a report only serves the status.
+	BeforeEnd bool `json:"before_end,omitempty"`
 	// Withdrawn, in a request, removes the job's report.
 	Withdrawn bool `json:"withdrawn,omitempty"`
 }

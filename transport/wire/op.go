@@ -45,6 +45,7 @@ type Op struct {
 	SetDetails          *SetDetails         `json:"set_details,omitempty"`
 	HandOver            *HandOver           `json:"hand_over,omitempty"`
 	SubmitJob           *JobSpec            `json:"submit_job,omitempty"`
+	MarkUnused          *MarkUnused         `json:"mark_unused,omitempty"`
 	StartJob            *StartJob           `json:"start_job,omitempty"`
 	EndJob              *EndJob             `json:"end_job,omitempty"`
 }

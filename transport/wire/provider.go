@@ -83,10 +83,11 @@ type Consumer struct {
 	Unset       []string     `json:"unset,omitempty"`
 	Generation  uint64       `json:"generation"`
 	Allocations []Allocation `json:"allocations"`
-	// Until, GraceUntil, LeaseSeconds and Fence are described at Hold. They are absent if the claim
+	// Until, GraceUntil, StopsAt, LeaseSeconds and Fence are described at Hold. They are absent if the claim
 	// does not expire.
 	Until        *time.Time `json:"until,omitempty"`
 	GraceUntil   *time.Time `json:"grace_until,omitempty"`
+	StopsAt      *time.Time `json:"stops_at,omitempty"`
 	LeaseSeconds int64      `json:"lease_seconds,omitempty"`
 	Fence        uint64     `json:"fence,omitempty"`
 	CreatedAt    time.Time  `json:"created_at"`

@@ -30,6 +30,8 @@ type QueuedClaim struct {
 	Reason        string         `json:"reason,omitempty"`
 	Obstacle      *Obstacle      `json:"obstacle,omitempty"`
 	ExpectedStart *time.Time     `json:"expected_start,omitempty"`
+	Shortage      *Shortage      `json:"shortage,omitempty"`
+	KeptFor       string         `json:"kept_for,omitempty"`
 }
 
 // DelayedClaim is a waiting claim that starts later because another was extended.
@@ -91,6 +93,14 @@ const MaxRefusedDevices = 1024
 type RefusalAnswer struct {
 	// Ticket is the place in the queue that the claim had. It is set if the claim was refused.
 	Ticket string `json:"ticket,omitempty"`
+	// MayMarkUnused is set if the cluster knows the operation MarkUnused.
+	MayMarkUnused bool `json:"may_mark_unused,omitempty"`
+}
+
+// MarkUnused declares that the holder of a new leased claim has not used it. If the same transaction then releases
+// the claim, within two minutes of its start, it adds nothing to its user's score in the fair order.
+type MarkUnused struct {
+	Consumer string `json:"consumer"` // UUID
 }
 
 // WithheldDevice is a device that the queue gives to nobody, because a job had to refuse it.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/internal/handover"
+	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/internal/jobstop"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -58,7 +59,7 @@ func TestTakeoverStartsASubmittedJob(t *testing.T) {
 
 func TestCanceledHoldKeepsItsClaimUntilItStops(t *testing.T) {
 	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
-		h := holdForTrain(jobstop.WithCancelable(t.Context()), t, c)
+		h := holdForTrain(jobstop.WithMark(t.Context(), jobid.Cancelable), t, c)
 		consumer := h.Chosen().Consumer
 		if by, canceled := h.Canceled(); canceled {
 			t.Errorf("a new hold: got a cancellation by %q, want none", by)

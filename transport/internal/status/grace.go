@@ -1,6 +1,10 @@
 package status
 
 import (
+	"cmp"
+	"slices"
+	"time"
+
 	"github.com/google/uuid"
 
 	"github.com/treenode/treenode/cluster"
@@ -24,22 +28,39 @@ func AddGrace(status *wire.Status, view *fsm.View) {
 	})
 }
 
-// AddStops sets StopsAt for the holders whose jobs have reported a stop. Of several jobs on one claim, the
-// one that is shown counts, or else the first to stop.
-func AddStops(status *wire.Status, stops []cluster.JobStop) {
-	if len(stops) == 0 {
-		return
+// EarlyStop returns the values of wire.Hold.StopsAt and StopsWith.
+func EarlyStop(c tree.Consumer) (_ *time.Time, with string) {
+	hold, _ := c.Hold()
+	at, by := c.StopsAt()
+	if at == hold.Until {
+		return nil, ""
 	}
+	if by != c.UUID() {
+		with = by.String()
+	}
+	return new(timeOf(at)), with
+}
+
+// AddStops sets StopsAt for the holders whose jobs have reported a stop. Of several jobs on one claim, the
+// one that is shown counts, or else the first to stop. A job without a report follows that of its outer job.
+func AddStops(status *wire.Status, stops []cluster.JobStop) {
 	byConsumer := map[string][]cluster.JobStop{}
 	for _, s := range stops {
 		byConsumer[s.Consumer.String()] = append(byConsumer[s.Consumer.String()], s)
 	}
 	eachHolder(status, func(h *wire.StatusHolder) {
-		for _, s := range byConsumer[h.Consumer] {
-			if h.PID == 0 || h.PID == int64(s.PID) {
-				h.StopsAt = new(status.Now.Add(s.In))
-				return
-			}
+		own := byConsumer[h.Consumer]
+		i := slices.IndexFunc(own, func(s cluster.JobStop) bool { return h.PID == 0 || h.PID == int64(s.PID) })
+		stop, end := cluster.JobStop{BeforeEnd: true}, h.StopsAt
+		if i >= 0 {
+			stop, end = own[i], cmp.Or(h.GraceUntil, h.Until)
+		} else if outer := byConsumer[h.StopsWith]; len(outer) == 1 {
+			stop = outer[0]
+		}
+		if !stop.BeforeEnd {
+			h.StopsAt = new(status.Now.Add(stop.In))
+		} else if end != nil { // only the job can tell that it has got SIGTERM, because it goes by its own clock
+			h.StopsAt = new(status.Now.Add(max(time.Millisecond, end.Sub(status.Now)-stop.In)))
 		}
 	})
 }

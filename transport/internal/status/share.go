@@ -156,7 +156,7 @@ func (s *share) reservation() *wire.Reservation {
 	if r == nil {
 		return nil
 	}
-	shown := &wire.Reservation{ID: r.ID, User: (&wire.ConsumerDetails{Login: r.Login}).Person(r.User)}
+	shown := &wire.Reservation{ID: r.ID, User: (&wire.ConsumerDetails{Login: r.Login}).Person(r.User), Stopping: r.Stopping}
 	if r.Start != 0 {
 		shown.ExpectedStart = new(timeOf(r.Start))
 	}
@@ -185,6 +185,7 @@ func holderOf(c tree.Consumer) wire.StatusHolder {
 		if hold.Until != 0 {
 			h.Until = new(timeOf(hold.Until))
 		}
+		h.StopsAt, h.StopsWith = EarlyStop(c)
 	}
 	return h
 }

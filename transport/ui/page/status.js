@@ -95,7 +95,7 @@ function tile(g, now, to) {
   const index = g.index && g.count === 1 ? g.index : `${g.count}× ${g.index || ''}`;
   const title = h('div', { class: 'device' }, h('a', { href: address('capacity', { at: g.name }), title: g.name }, index), ' ', line('span', null, g.model || ''));
   if (g.reservation) {
-    return h('li', { class: 'gpu kept' }, title, h('b', {}, 'reserved'), line('div', 'reason', `for ${g.reservation.user || 'a waiting job'}${startOf(g.reservation, now)}`));
+    return h('li', { class: 'gpu kept' }, title, h('b', {}, 'reserved'), line('div', 'reason', g.reservation.stopping ? 'until its released job has stopped' : `for ${g.reservation.user || 'a waiting job'}${startOf(g.reservation, now)}`));
   }
   if (!holder) {
     return h('li', { class: 'gpu ' + g.state }, title, h('b', {}, g.state === 'free' ? 'free' : 'out of service'), g.reason && line('div', 'reason', g.reason));
@@ -127,9 +127,16 @@ function load({ usage, memory_mib: total }, now) {
 }
 
 function endOf(holder, now) {
+  if (holder.stops_at && new Date(holder.stops_at) <= now) return 'stopping';
+  if (holder.stops_at) return `ends in ${duration(new Date(holder.stops_at) - now)}${holder.stops_with ? ` (with ${holder.stops_with.slice(0, 8)})` : ''}`;
   if (holder.grace_until) return `ends in ${duration(new Date(holder.grace_until) - now)} (grace)`;
   if (holder.until) return `ends in ${duration(new Date(holder.until) - now)}`;
   return holder.lease_seconds ? 'ends on exit' : 'no end';
+}
+
+function shortageOf({ resource_class: cls, needed, free, provider, holders = [] }) {
+  const held = holders.slice(0, 2).map((c) => `${c.user || c.name || c.consumer.slice(0, 8)} has ${amount(cls, c.amount)}`).join(', ');
+  return `needs ${cls} ${amount(cls, needed)}, ${amount(cls, free)} free on ${provider}${held && `: ${held}`}`;
 }
 
 const startOf = ({ expected_start: start }, now) => (start ? `, starts in ${duration(new Date(start) - now)}` : '');
@@ -148,6 +155,8 @@ function waitingList({ queue, waiting_outside: outside, leader_error: missing, n
   const used = (hours) => (queue.order === 'fair' ? [hours.toFixed(hours < 10 ? 2 : 0)] : []);
   const cause = (c) => {
     if (c.obstacle) return `${c.obstacle.name} is out of service (${c.obstacle.reason})`;
+    if (c.kept_for) return `waits behind job ${c.kept_for}, which needs the limit of ${c.exceeds.limit} ${c.exceeds.resource_class}`;
+    if (c.shortage) return shortageOf(c.shortage);
     if (c.exceeds) return `${c.reason === 'turn' ? 'waits for its turn at' : 'over'} a limit of ${c.exceeds.limit} ${c.exceeds.resource_class}`;
     if (c.machine) return `${c.machine} is reserved for this job`;
     return c.cause === 'room' && c.reason !== 'turn' ? 'not enough is free' : 'waits for its turn';

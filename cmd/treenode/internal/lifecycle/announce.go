@@ -46,28 +46,41 @@ func (r *runner) announce(ctx context.Context, held *client.Held) {
 	if d := r.Details; d != nil {
 		stop = wire.JobStop{Host: d.Host, PID: d.PID, Command: d.Command}
 	}
-	stop.Withdrawn = true
-	var sent time.Time
-	report := func(ctx context.Context, in time.Duration, withdrawn bool) {
-		stop.InMillis, stop.Withdrawn = in.Milliseconds(), withdrawn
-		sent = time.Now()
+	send := func(ctx context.Context, report wire.JobStop) {
 		ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 		defer cancel()
-		_ = jobstop.Of(r.client).Report(ctx, consumer, stop)
+		_ = jobstop.Of(r.client).Report(ctx, consumer, report)
 	}
+	withdrawal := stop
+	withdrawal.Withdrawn = true
+	var sent time.Time
+	wasPending, wasOver := false, false
 	for running := true; running; running = Pause(ctx, graceInterval) {
 		in, pending := r.pendingStop(held)
-		changed := pending == stop.Withdrawn || (pending && in == 0 && stop.InMillis != 0)
-		if changed || (pending && time.Since(sent) >= announceInterval) {
-			report(ctx, in, !pending)
+		changed := pending != wasPending || (pending && in == 0 && !wasOver)
+		if !changed && time.Since(sent) < announceInterval {
+			continue
 		}
+		sent = time.Now()
+		stop.InMillis, stop.BeforeEnd = in.Milliseconds(), !pending
+		switch left, limited := held.TimeLeft(); {
+		case pending:
+			send(ctx, stop)
+		case wasPending: // an older cluster rejects BeforeEnd, so that must not be what replaces a report
+			send(ctx, withdrawal)
+			sent = time.Time{}
+		case limited && r.Claim != "":
+			stop.InMillis = max(0, left-in).Milliseconds()
+			send(ctx, stop)
+		}
+		wasPending, wasOver = pending, in == 0
 	}
-	if r.Claim != "" && !stop.Withdrawn { // any other claim ends with the job
-		report(context.WithoutCancel(ctx), 0, true)
+	if r.Claim != "" { // any other claim ends with the job
+		send(context.WithoutCancel(ctx), withdrawal)
 	}
 }
 
-// pendingStop returns the time until SIGTERM, and whether the cluster must be told of it.
+// pendingStop returns the time until SIGTERM, and whether an extension has to know of it.
 func (r *runner) pendingStop(held *client.Held) (time.Duration, bool) {
 	in, ends := held.Expiry()
 	if !ends {

@@ -42,7 +42,8 @@ func TestExtensionReplacesLimitOnClaim(t *testing.T) {
 		b.must(b.admin.ExtendHold(t.Context(), b.consumer("notebook"), wire.HoldRequest{ForSeconds: 300}))
 		end := time.Now().Add(300 * time.Second)
 		j.awaitWarning("replaces --for").await("a withdrawal", func() bool { return stop.Withdrawn })
-		j.await("a report before SIGTERM", func() bool { return !stop.Withdrawn && stop.InMillis > 0 })
+		j.await("a report of the grace period", func() bool { return stop.BeforeEnd && stop.InMillis >= graceMargin.Milliseconds() })
+		j.await("a report before SIGTERM", func() bool { return !stop.Withdrawn && !stop.BeforeEnd && stop.InMillis > 0 })
 		j.awaitState(Stopping).await("a report of SIGTERM", func() bool { return !stop.Withdrawn && stop.InMillis == 0 })
 		j.wantEnd(job.CodeExpired)
 		if early := end.Sub(j.killed); early < 0 || early > 2*time.Second || !stop.Withdrawn {

@@ -115,10 +115,7 @@ func (r *runner) refuse(ctx context.Context, devices []refusedDevice) error {
 	}
 	// Later requests may be cancelled midway. With a fixed consumer UUID, a conflict shows that a
 	// cancelled request did make a claim.
-	consumer := jobid.Consumer(r.ID, uuid.NewString())
-	if r.Fleet == nil || r.Attached {
-		consumer = jobid.Cancelable(consumer)
-	}
+	consumer := r.markConsumer(jobid.Consumer(r.ID, uuid.NewString()))
 	r.Request.Consumers, r.Request.Ticket = []string{consumer}, refusal.Ticket
 	return nil
 }

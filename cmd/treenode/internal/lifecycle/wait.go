@@ -9,6 +9,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
+	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/internal/jobstop"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -52,12 +53,18 @@ func isOutage(err error) bool {
 	return ok && (e.IsNotApplied() || e.IsUnknown())
 }
 
+// markConsumer marks the UUID of a new claim with the kind of its job. A submitted job is not marked as cancelable,
+// because its machine may run an earlier release.
+func (r *runner) markConsumer(consumer string) string {
+	if r.Fleet != nil && !r.Attached {
+		return jobid.Submitted(consumer)
+	}
+	return jobid.Cancelable(consumer)
+}
+
 // wait does the work of Waiting.
 func (r *runner) wait(ctx context.Context) (State, error) {
-	ctx = client.WithJobID(ctx, r.ID)
-	if r.Fleet == nil || r.Attached { // another machine may run an earlier release
-		ctx = jobstop.WithCancelable(ctx)
-	}
+	ctx = jobstop.WithMark(client.WithJobID(ctx, r.ID), r.markConsumer)
 	for {
 		if err := r.avoidMachines(); err != nil {
 			return "", err

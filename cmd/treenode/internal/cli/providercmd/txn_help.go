@@ -51,6 +51,7 @@ var TxnOps = []txnPart{
 	{"set_details", "say who made a claim and what runs on it", "{consumer: " + exampleConsumer + ", details: {login: eva, command: jupyter}}"},
 	{"hand_over", "give a leased claim to another holder", "{consumer: 0190b3a4-0000-7000-8000-000000000003, from: 1, to: 4503599627370497}"},
 	{"submit_job", "add the record of a waiting job", "{id: 0190b3a4, name: lr-sweep}"},
+	{"mark_unused", "keep a new claim that is then released from adding to a score", "{consumer: " + exampleConsumer + "}"},
 	{"start_job", "record that a job starts with a leased claim", "{job: {id: 0190b3a4}, consumer: 0190b3a4-0000-7000-8000-000000000003, machine: gpu-1}"},
 	{"end_job", "record the outcome of a job", "{job: {id: 0190b3a4}, state: failed, exit_code: 125, reason: no data}"},
 }
