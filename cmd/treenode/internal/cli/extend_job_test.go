@@ -5,9 +5,11 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -65,5 +67,48 @@ func TestExtendRefusesStoppingJob(t *testing.T) {
 	errs := fails(t, n, cmdutil.ExitRejected, "claim", "extend", uuidB, "--for", "2h")
 	if after := n.Node.View().Tree.Revision(); !strings.Contains(errs, "already got SIGTERM") || after != before {
 		t.Errorf("got %q and revision %d, want a refusal and revision %d", errs, after, before)
+	}
+}
+
+func TestExtendWithPlusAddsTime(t *testing.T) {
+	n := furnished(t)
+	succeed(t, n, "claim", "new", "node1_NUMA0:VCPU=1", "--name", "nb", "--for", "24h")
+	wantLeft := func(when string, want time.Duration) {
+		t.Helper()
+		for _, hold := range n.Node.View().Tree.Holds(tree.UUID{}) {
+			if got := time.Until(time.UnixMicro(int64(hold.Until))); (got - want).Abs() > time.Minute {
+				t.Errorf("%s: got %v left, want %v", when, got, want)
+			}
+		}
+	}
+	succeed(t, n, "claim", "extend", "nb", "--for", "+3h")
+	wantLeft("after the extension", 27*time.Hour)
+
+	_, errs, _ := run(t, "", "claim", "extend", "nb", "--for", "3h", "--endpoint", n.URL)
+	wantLeft("after the shortening", 3*time.Hour)
+	_, undo, found := strings.Cut(errs, "To undo that: treenode ")
+	if !found || !strings.Contains(errs, "this shortens the claim") {
+		t.Fatalf("got %q, want a warning with a command", errs)
+	}
+	run(t, "", strings.Fields(undo)...)
+	wantLeft("after "+undo, 27*time.Hour)
+}
+
+func TestExtendWithPlusRefusesJobWithoutEnd(t *testing.T) {
+	n := furnished(t)
+	leaseFor(t, n, 0)
+	if errs := fails(t, n, cmdutil.ExitRejected, "claim", "extend", uuidB, "--for", "+3h"); !strings.Contains(errs, "has no end") {
+		t.Errorf("got %q, want it to say that the job has no end", errs)
+	}
+}
+
+func TestNegativeTimesAreRefused(t *testing.T) {
+	for _, line := range []string{
+		"run --gpus 1 --for -1h -- true", "run --gpus 1 --wait -1s -- true", "run --gpus 1 --grace -1s -- true",
+		"submit --gpus 1 --for -1h -- true", "claim new --gpus 1 --wait -1s", "claim extend nb --for -1h",
+	} {
+		if _, errs, code := run(t, "", strings.Fields(line)...); code == cmdutil.ExitOK || !strings.Contains(errs, "must not be negative") {
+			t.Errorf("%s: got exit code %d and %q, want a refusal of the negative time", line, code, errs)
+		}
 	}
 }

@@ -26,7 +26,9 @@ func TestClaimExpiry(t *testing.T) {
 			t.Errorf("%s lacks %q:\n%s", name, want, list)
 		}
 	}
-	ok("claim extend eva-notebook --for 90m")
+	if _, errs, code := run(t, "", "claim", "extend", "eva-notebook", "--for", "90m", "--endpoint", n.URL); code != 0 || !strings.Contains(errs, "shortens") {
+		t.Errorf("a shortening: got exit code %d and %q, want 0 and a warning", code, errs)
+	}
 	if out := ok("claim show eva-notebook"); !strings.Contains(out, "in 1h30m") {
 		t.Errorf("after the extension, got\n%s\nwant the claim to end in 1h30m", out)
 	}

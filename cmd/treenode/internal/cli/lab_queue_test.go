@@ -27,7 +27,7 @@ func TestLabQueue(t *testing.T) {
 	cordoned := l.startJob("cyd", "old", "c.sh", "--gpus=1", long).awaitOutput("old is out of service (cordoned: repair)")
 	l.expect("cyd", "status big",
 		"HOST GPU MODEL USER *", "big * H100 80GB ann *", "big * H100 80GB reserved for bob, starts in *",
-		"Waiting, fewest recent GPU-hours first:",
+		"Waiting, next to start first (fair order, by recent GPU-hours):",
 		"1 bob 0.00 GPU-h 2 GPUs (h100) on big * big is reserved for this job, starts in *",
 		"3 ann 0.* GPU-h 1 GPU on big * waits for its turn *")
 	l.expect("cyd", "status --free old", "No GPU is free.", "Waiting*", "2 cyd 0.00 GPU-h 1 GPU on old * old is out of service (cordoned: repair) *")

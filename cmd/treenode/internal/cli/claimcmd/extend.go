@@ -11,11 +11,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/internal/jobstop"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -34,10 +37,10 @@ func claimExtend() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "extend CONSUMER --for 2h",
 		Short: "Change when a claim expires",
-		Long: "Change when a claim expires. The duration counts from now, so it can also shorten the claim. For a job under " +
-			"\"treenode run\", this sets when the job is stopped. A claim made without an expiry cannot be given one, " +
-			"because its holder relies on that.",
-		Example: "  treenode claim extend eva-notebook --for 2h",
+		Long: "Change when a claim expires. --for +3h adds three hours. Without the plus, the duration counts from now, so it can " +
+			"also shorten the claim. For a job under \"treenode run\", this sets when the job is stopped. A claim made without an " +
+			"expiry cannot be given one, because its holder relies on that.",
+		Example: "  treenode claim extend eva-notebook --for +3h\n  treenode claim extend eva-notebook --for 2h",
 		Args:    cobra.ExactArgs(1),
 		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			seconds, err := forFlagSeconds(s.Cmd, end)
@@ -45,27 +48,36 @@ func claimExtend() *cobra.Command {
 				return err
 			}
 			if seconds == 0 {
-				return cmdutil.Usagef("--for is required: how long the claim lasts from now, such as 2h")
+				return cmdutil.Usagef("--for is required: how long the claim lasts from now, such as 2h, or how much longer, such as +2h")
 			}
 			consumer, err := consumerUUID(ctx, s, args[0])
 			if err != nil {
 				return err
 			}
-			s.RetryCommand = []string{"treenode", "claim", "extend", consumer, "--for", render.Duration(end)}
-			return extend(ctx, s, consumer, seconds)
+			return extend(ctx, s, consumer, seconds, cmdutil.HasPlus(s.Cmd, "for"))
 		}),
 	}
 	addForFlag(cmd, &end, "none; required")
 	return session.AddMutationFlags(cmd)
 }
 
-// extend gives a claim a new end, and says whom that delays, and which of its jobs do not follow it.
-func extend(ctx context.Context, s *session.Session, consumer string, seconds int64) error {
+// extend gives a claim a new end, which is so many seconds from now or, with add, after its present end. It says whom
+// that delays, and which of the claim's jobs do not follow it.
+func extend(ctx context.Context, s *session.Session, consumer string, seconds int64, add bool) error {
 	// A running job keeps its lease. If the read is rejected, the write reports the reason.
 	hold, _, err := s.HoldOf(ctx, consumer, "")
-	if err != nil && !client.IsRejected(err) {
+	if err != nil && (add || !client.IsRejected(err)) {
 		return err
 	}
+	left, ends := timeLeft(&hold, s.Now())
+	if add && !ends {
+		return &cmdutil.CodeError{Code: cmdutil.ExitRejected, Err: errNoEndToAddTo(&hold)}
+	}
+	if add {
+		seconds += int64(left / time.Second)
+	}
+	length := time.Duration(seconds) * time.Second
+	s.RetryCommand = []string{"treenode", "claim", "extend", consumer, "--for", exactDuration(length)} // a plus would add twice
 	isJob := hold.LeaseSeconds != 0
 	if hold.CanceledBy != "" {
 		err := fmt.Errorf("the job was canceled by %s: a new end cannot save it", treeview.Printable(hold.CanceledBy))
@@ -87,6 +99,10 @@ func extend(ctx context.Context, s *session.Session, consumer string, seconds in
 	if err := s.ShowResult(result, err); err != nil {
 		return err
 	}
+	warnOfShortening(s, &hold, length, result.DryRun)
+	if isJob && !result.DryRun {
+		warnOfOuterJob(ctx, s, consumer)
+	}
 	printDelays(s, &result)
 	stops := jobStops(ctx, s, consumer)
 	if result.DryRun {
@@ -100,6 +116,64 @@ func extend(ctx context.Context, s *session.Session, consumer string, seconds in
 		fmt.Fprintln(s.Cmd.ErrOrStderr(), "warning: the job's time was already over, so it has probably got SIGTERM and will still be stopped")
 	}
 	return nil
+}
+
+// timeLeft returns the time until a claim's own end, rounded up to seconds, and whether it has one.
+func timeLeft(hold *wire.Hold, now time.Time) (time.Duration, bool) {
+	end := cmp.Or(hold.GraceUntil, hold.Until)
+	if end == nil {
+		return 0, false
+	}
+	return (max(0, end.Sub(now)) + time.Second - 1).Truncate(time.Second), true
+}
+
+func errNoEndToAddTo(hold *wire.Hold) error {
+	if hold.StopsWith != "" {
+		return fmt.Errorf("the job has no end of its own: it is stopped with job %s, which it runs inside. Extend that one", jobid.Of(hold.StopsWith))
+	}
+	return errors.New("the job has no end, so there is none to add to; --for without the plus would give it one")
+}
+
+// exactDuration formats whole seconds for --for, without rounding.
+func exactDuration(d time.Duration) string {
+	if parsed, err := input.Duration(render.Duration(d)); err == nil && parsed == d {
+		return render.Duration(d)
+	}
+	return d.String()
+}
+
+// warnOfShortening says so if a claim that was as in hold ends sooner now, and how to undo that.
+func warnOfShortening(s *session.Session, hold *wire.Hold, length time.Duration, dryRun bool) {
+	verb, noun, ref := "shortens", "claim", hold.Consumer
+	if dryRun {
+		verb = "would shorten"
+	}
+	if hold.LeaseSeconds != 0 {
+		noun = "job"
+	}
+	uuid, _ := tree.ParseUUID(ref)
+	if id, ok := jobid.Chosen(uuid); ok {
+		ref = id
+	}
+	undo := func(by string) string { return s.WithConnection("treenode claim extend " + ref + " --for +" + by) }
+	out := s.Cmd.ErrOrStderr()
+	switch left, ends := timeLeft(hold, s.Now()); {
+	case ends && length < left-time.Second:
+		render.Linef(out, "warning: this %s the %s: it ends in %s instead of in %s. To undo that: %s", verb, noun, render.Duration(length), render.Duration(left), undo(exactDuration(left-length)))
+	case !ends && noun == "job":
+		render.Linef(out, "warning: this %s the job: it had no end, and is stopped in %s. An end can only be put off: %s", verb, render.Duration(length), undo("1y"))
+	}
+}
+
+// warnOfOuterJob says so if a job is stopped before its new end, with the job that it runs inside.
+func warnOfOuterJob(ctx context.Context, s *session.Session, consumer string) {
+	ctx, cancel := context.WithTimeout(ctx, lookup.Timeout)
+	defer cancel()
+	hold, _, _ := s.HoldOf(ctx, consumer, "") // the extension has succeeded anyway
+	if hold.StopsWith != "" {
+		render.Linef(s.Cmd.ErrOrStderr(), "warning: the job runs inside job %s, and is still stopped with it %s; extend that one too",
+			jobid.Of(hold.StopsWith), render.EndText(&wire.Consumer{Until: hold.StopsAt}, s.Now()))
+	}
 }
 
 // runsWithoutClaim reports whether a job is known to run on after its claim has expired.

@@ -150,11 +150,18 @@ func showJob(s *session.Session, job lookup.Job) error {
 		if w.Position == 0 {
 			place = "outside the queue"
 		}
-		return s.Show(w, pairs([][]string{
+		rows := [][]string{
 			{"id", w.ID}, {"name", render.OrDash(w.Name)}, {"project", render.OrDash(w.Project)}, {"user", render.OrDash(w.User)},
 			{"state", fmt.Sprintf("waiting for %s, %s", render.Duration(s.Now().Sub(w.Since)), place)},
 			{"command", render.OrDash(w.Command)}, {"wants", render.Amounts(w.Resources)}, {"on", cmp.Or(w.Below, "any machine")},
-		}))
+		}
+		if w.Position != 0 {
+			rows = append(rows, []string{"why", render.WaitReason(w)})
+		}
+		if w.ExpectedStart != nil {
+			rows = append(rows, []string{"starts", render.EndText(&wire.Consumer{Until: w.ExpectedStart}, s.Now())})
+		}
+		return s.Show(w, pairs(rows))
 	}
 	h := job.Unclaimed.Holder
 	state := "runs without its claim, whose lease ran out"

@@ -1,6 +1,7 @@
 package cmdutil
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -27,6 +28,17 @@ var flagParsers = map[string]func(string) (string, error){
 // keywordFlags take one of a few lower-case words, which may be written in any case.
 var keywordFlags = []string{"log-level", "log-format", "auth", "policy-mode", "candidates-order", "candidates-prefer"}
 
+// jobTimeFlags are the durations of jobs and claims. A negative one would be taken for "no limit".
+var jobTimeFlags = []string{"for", "wait", "grace"}
+
+func jobTime(text string) (time.Duration, error) {
+	d, err := input.Duration(text)
+	if err == nil && d < 0 {
+		return 0, errors.New("the duration must not be negative")
+	}
+	return d, err
+}
+
 // canonicalize wraps a parser so that it returns the value in the form that pflag accepts.
 func canonicalize[T int64 | uint64 | float64 | time.Duration | bool](read func(string) (T, error)) func(string) (string, error) {
 	return func(text string) (string, error) {
@@ -43,6 +55,8 @@ type typedValue struct {
 	pflag.Value
 	read  func(string) (string, error)
 	given []string
+	// plus is set if the last value began with a plus sign.
+	plus bool
 }
 
 // Set implements pflag.Value.
@@ -52,7 +66,14 @@ func (v *typedValue) Set(text string) error {
 		return err
 	}
 	v.given = append(v.given, canonical)
+	v.plus = strings.HasPrefix(input.Trim(text), "+")
 	return v.Value.Set(canonical)
+}
+
+// HasPlus reports whether the value of a flag was written with a plus sign. It needs AcceptTypedValues.
+func HasPlus(cmd *cobra.Command, name string) bool {
+	v, ok := cmd.Flag(name).Value.(*typedValue)
+	return ok && v.plus
 }
 
 // Accumulator is a flag value that combines what it is given, although it is no list.
@@ -124,6 +145,9 @@ func AcceptTypedValues(cmd *cobra.Command) {
 }
 
 func parserOf(f *pflag.Flag) func(string) (string, error) {
+	if f.Value.Type() == "duration" && slices.Contains(jobTimeFlags, f.Name) {
+		return canonicalize(jobTime)
+	}
 	if read := flagParsers[f.Value.Type()]; read != nil {
 		return read
 	}

@@ -50,7 +50,7 @@ func Consumer(ctx context.Context, c *client.Client, ref string) (wire.Consumer,
 func ConsumerWithHold(h wire.Hold) wire.Consumer {
 	c := wire.Consumer{
 		UUID: h.Consumer, Name: h.Name, Project: h.Project, User: h.User, Allocations: []wire.Allocation{},
-		Until: h.Until, GraceUntil: h.GraceUntil, LeaseSeconds: h.LeaseSeconds, Fence: h.Fence, Details: h.Details,
+		Until: h.Until, GraceUntil: h.GraceUntil, StopsAt: h.StopsAt, LeaseSeconds: h.LeaseSeconds, Fence: h.Fence, Details: h.Details,
 	}
 	for _, a := range h.Allocations {
 		c.Allocations = append(c.Allocations, wire.Allocation{Provider: a.Provider, Resources: a.Resources})

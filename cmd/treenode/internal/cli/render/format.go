@@ -186,6 +186,9 @@ func ExactDuration(d time.Duration) string {
 
 // EndText describes when a claim ends: "in 3h10m", "with its holder", or "" for never.
 func EndText(c *wire.Consumer, now time.Time) string {
+	if c.StopsAt != nil {
+		return EndText(&wire.Consumer{Until: c.StopsAt}, now)
+	}
 	if c.GraceUntil != nil {
 		return EndText(&wire.Consumer{Until: c.GraceUntil}, now) + " (grace)"
 	}

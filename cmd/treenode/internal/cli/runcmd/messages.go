@@ -161,7 +161,7 @@ func (c *reporter) describeGrant(g lifecycle.Grant) {
 		warn(c.session, "the command will be stopped after %s, the longest that your claims may last (including --grace)", render.Duration(longest))
 	}
 	if g.Chosen.Backfill {
-		warn(c.session, "this job starts early, by backfill, because it will end before a waiting job needs its resources: it can't be extended beyond that")
+		warn(c.session, "this job starts early, by backfill, because it will end before a waiting job needs its resources: it can't be extended so far that it delays one")
 	}
 	if slices.ContainsFunc(g.Details.Providers, func(p wire.Provider) bool { return slices.Contains(p.Traits, gpu.TraitSimulated) }) {
 		warn(c.session, "these GPUs are simulated: the command runs on this machine, with the same variables as for real GPUs")
@@ -181,6 +181,12 @@ func (c *reporter) warnAtStart(g lifecycle.Grant) {
 		// The job stops five sixths of a lease after its last renewal, which can be a third of a lease old.
 		warn(s, "warning: %s cannot be locked on this machine, so the command may be stopped if the cluster is unreachable for %v or more, before another job can get the same resources",
 			strings.Join(lifecycle.AllocationNames(g.Unprotected), ", "), (o.lease / 2).Round(time.Second))
+	}
+
+	if hold := g.Details.Hold; hold.StopsWith != "" {
+		outer := jobid.Of(hold.StopsWith)
+		warn(s, "warning: this job runs inside job %s, and is stopped with it %s; for more time: treenode claim extend %[1]s --for +1h",
+			outer, render.EndText(&wire.Consumer{Until: hold.StopsAt}, s.Now()))
 	}
 
 	length := assumedJobLength

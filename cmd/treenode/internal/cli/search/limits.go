@@ -53,7 +53,9 @@ func WaitingText(w wire.Waiting) string {
 		text = "waiting: what you need is out of service"
 	case w.Exceeds != nil:
 		text = "waiting: " + ExceedsText(w.Exceeds)
-		if w.Reason == wire.BecauseTurn {
+		if w.KeptFor != "" {
+			text += "; what is left of that is kept for the earlier job " + treeview.Printable(w.KeptFor)
+		} else if w.Reason == wire.BecauseTurn {
 			text += "; what is left of that is kept for claims before you"
 		}
 		if w.Ahead > 0 && !w.Incomplete {
@@ -65,6 +67,9 @@ func WaitingText(w wire.Waiting) string {
 		text += "; " + w.Machine + " is reserved for you until enough is free there"
 	case w.Cause == wire.WaitingForRoom && w.Reason == wire.BecauseTurn:
 		text += "; the free resources are reserved for those before you"
+	}
+	if w.Shortage != nil {
+		text += "; " + render.ShortageText(w.Shortage)
 	}
 	if w.ExpectedStart != nil {
 		text += "; expected start " + w.ExpectedStart.Local().Format("Mon Jan 2 15:04")

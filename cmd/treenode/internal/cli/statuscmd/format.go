@@ -181,6 +181,8 @@ func (s screen) stateCells(gpus []wire.GPUStatus) []string {
 			cells = append(cells, "(out of service: "+gpu.WithoutRemedy(g.Reason)+")")
 		}
 		return cells
+	case g.Reservation != nil && g.Reservation.Stopping:
+		return []string{"released; its job is stopping"}
 	case g.Reservation != nil:
 		return []string{"reserved for " + cmp.Or(g.Reservation.User, "a waiting job") + s.expected(g.Reservation.ExpectedStart)}
 	case g.State == wire.GPUOutOfService:
@@ -204,16 +206,25 @@ func (s screen) holderCells(h *wire.StatusHolder, claimed bool) []string {
 	case h.LeaseSeconds > 0:
 		ends = "on exit"
 	}
-	switch {
-	case h.StopsAt == nil:
-	case !h.StopsAt.After(s.Now) && h.LeaseSeconds > 0:
-		ends = "stopping"
-	case !h.StopsAt.After(s.Now):
-		ends = "stopping (claim: " + ends + ")"
-	case h.LeaseSeconds == 0:
-		ends = "in " + duration(h.StopsAt.Sub(s.Now)) + " (claim: " + ends + ")"
+	if h.StopsAt != nil {
+		ends = s.stopText(h, ends)
 	}
 	return []string{cmp.Or(h.User, "unknown"), duration(s.Now.Sub(h.Since)), ends}
+}
+
+// stopText returns ENDS for a job whose SIGTERM is known. claimEnds describes the end of its claim.
+func (s screen) stopText(h *wire.StatusHolder, claimEnds string) string {
+	text := "stopping"
+	if h.StopsAt.After(s.Now) {
+		text = "in " + duration(h.StopsAt.Sub(s.Now))
+	}
+	switch {
+	case h.StopsWith != "":
+		return text + " (with " + jobid.Of(h.StopsWith) + ")"
+	case h.LeaseSeconds == 0 && text != claimEnds:
+		return text + " (claim: " + claimEnds + ")"
+	}
+	return text
 }
 
 func (s screen) claimHeader() []string {
@@ -413,6 +424,9 @@ func (s screen) notes() string {
 	}
 	if s.filter.Mine && s.hasEndlessClaim() {
 		lines = append(lines, `Note: "claim release --mine" keeps the claims that never end. Release those by their IDs.`)
+	}
+	if s.Queue.Incomplete {
+		lines = append(lines, "Note: the leader has just changed, so waiting claims may be missing for a few seconds.")
 	}
 	if s.Stale {
 		lines = append(lines, "Note: this status comes from one node's copy of the data, and may be out of date.")

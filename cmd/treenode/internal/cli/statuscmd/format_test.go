@@ -161,3 +161,32 @@ func TestWatchKeepsQueueVisible(t *testing.T) {
 		}
 	}
 }
+
+func TestIDsAndReasonsFitIntoEightyColumns(t *testing.T) {
+	status := lab()
+	holder := status.Hosts[0].GPUs[0].Holder
+	holder.User, holder.StopsAt, holder.StopsWith = "eva.musterfrau", new(now.Add(time.Hour)), "0badcafe-0000-4000-8000-000000000001"
+	status.Hosts[0].Name = "gpu-server-in-the-basement"
+	first := &status.Queue.Claims[0]
+	first.Below, first.ExpectedStart = status.Hosts[0].Name, new(now.Add(50*time.Hour))
+	second := *first
+	first.Shortage = &wire.Shortage{
+		Provider: "gpu-1", ResourceClass: "MEMORY_MB", Needed: 65536, Free: 512,
+		Holders: []wire.Holder{{Consumer: holder.Consumer, User: "eva", Amount: 102400}},
+	}
+	second.ID, second.KeptFor = "0000beef", first.ID
+	second.Exceeds = &wire.LimitExceeded{Limit: wire.Limit{ResourceClass: "PGPU", Limit: 8}}
+	status.Queue.Claims = append(status.Queue.Claims, second)
+	if got, want := format(status, client.StatusFilter{}, layout{}), "in 1h (with 0badcafe)"; !strings.Contains(got, want) {
+		t.Errorf("got\n%s\nwant it to contain %q", got, want)
+	}
+	got := format(status, client.StatusFilter{}, layout{width: 80})
+	for _, want := range []string{
+		" 53999fda\n", "ID hp2k8w0c4f\n", "ID 0000beef\n",
+		"needs 64 GiB of memory, 512 MiB free on gpu-1: eva (53999fda) has 100 GiB", "waits behind job hp2k8w0c4f, which needs the limit of 8 PGPU",
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got\n%s\nwant it to contain %q", got, want)
+		}
+	}
+}

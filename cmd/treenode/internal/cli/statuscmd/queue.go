@@ -21,21 +21,30 @@ func (s screen) waiting() string {
 	var rows [][]string
 	for i := range s.Queue.Claims {
 		c := &s.Queue.Claims[i]
-		why, start := cause(c)+s.expected(c.ExpectedStart), ""
+		reason := render.WaitReason(c)
+		why, start := reason+s.expected(c.ExpectedStart), ""
 		if s.width > 0 { // in a column of its own, the start outlasts the end of a long cause
-			why, start = cause(c), strings.TrimPrefix(s.expected(c.ExpectedStart), ", ")
+			why, start = reason, strings.TrimPrefix(s.expected(c.ExpectedStart), ", ")
+		}
+		// A reason that names other jobs would lose those names in its column.
+		ownLine := s.width > 0 && (c.Shortage != nil || c.KeptFor != "")
+		if ownLine {
+			why = ""
 		}
 		rows = append(rows, []string{
 			render.Number(c.Position), cmp.Or(c.User, "unknown"), gpuHours(c.RecentGPUHours), wants(c), duration(s.Now.Sub(c.Since)),
 			why, start, label(c.Name, c.Command), "ID " + c.ID,
 		})
+		if ownLine {
+			rows = append(rows, []string{"", reason})
+		}
 	}
 	if s.Queue.Omitted > 0 {
 		rows = append(rows, []string{fmt.Sprintf("and %d more", s.Queue.Omitted)})
 	}
-	text := s.layOut([]string{"PLACE", "USER", "HOURS", "WANTS", "WAITED", "WHY", "START", "COMMAND", "ID"}, rows, "COMMAND,HOURS,WAITED,ID")
+	text := s.layOut([]string{"PLACE", "USER", "HOURS", "WANTS", "WAITED", "WHY", "START", "COMMAND", "ID"}, rows, "COMMAND,HOURS,WAITED")
 	if s.Queue.Order == wire.OrderFair {
-		return "Waiting, fewest recent GPU-hours first:\n" + text
+		return "Waiting, next to start first (fair order, by recent GPU-hours):\n" + text
 	}
 	return "Waiting:\n" + text
 }
@@ -78,22 +87,6 @@ func wants(c *wire.QueuedClaim) string {
 		text += " on " + c.Below
 	}
 	return text
-}
-
-func cause(c *wire.QueuedClaim) string {
-	switch {
-	case c.Obstacle != nil:
-		return fmt.Sprintf("%s is out of service (%s)", c.Obstacle.Name, c.Obstacle.Reason)
-	case c.Exceeds != nil && c.Reason == wire.BecauseTurn:
-		return fmt.Sprintf("waits for its turn under a limit of %d %s", c.Exceeds.Limit.Limit, c.Exceeds.ResourceClass)
-	case c.Exceeds != nil:
-		return fmt.Sprintf("over a limit of %d %s", c.Exceeds.Limit.Limit, c.Exceeds.ResourceClass)
-	case c.Machine != "":
-		return c.Machine + " is reserved for this job"
-	case c.Cause == wire.WaitingForRoom && c.Reason != wire.BecauseTurn:
-		return "not enough is free"
-	}
-	return "waits for its turn"
 }
 
 // expected formats an expected start, to follow other text. It returns "" for nil.

@@ -15,7 +15,7 @@ const (
 	// minCutWidth is the width down to which a column is cut.
 	minCutWidth = 12
 	// expendable lists the columns that a narrow screen drops, in that order.
-	expendable = "RUNNING,COMMAND,MODEL,ID,ENDS,OUT OF SERVICE,NO CLAIM"
+	expendable = "RUNNING,COMMAND,MODEL,ENDS,OUT OF SERVICE,NO CLAIM"
 )
 
 // table lays out rows, of which the first is the header.
@@ -26,7 +26,7 @@ func (s screen) table(rows [][]string) string { return s.layOut(rows[0], rows, e
 // columns is a remark on its row.
 //
 // If the screen is too narrow, it cuts the column COMMAND, then drops the columns in the comma-separated
-// list drop, and then cuts the widest of the rest.
+// list drop, and then cuts the widest of the rest, except ID.
 func (s screen) layOut(columns []string, rows [][]string, drop string) string {
 	columns = slices.Clone(columns)
 	widths := make([]int, len(columns)) // 0 for a column that is empty or dropped
@@ -81,8 +81,12 @@ func fitColumns(columns []string, widths []int, room int, drop []string) {
 			widths[i] = 0
 		}
 	}
-	for excess() > 0 && slices.Max(widths) > minCutWidth {
-		widths[slices.Index(widths, slices.Max(widths))]--
+	cuttable := widths
+	if columns[len(columns)-1] == "ID" { // elsewhere, IDs are narrower than minCutWidth
+		cuttable = widths[:len(widths)-1]
+	}
+	for excess() > 0 && slices.Max(cuttable) > minCutWidth {
+		cuttable[slices.Index(cuttable, slices.Max(cuttable))]--
 	}
 }
 
