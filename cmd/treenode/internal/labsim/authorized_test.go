@@ -64,7 +64,8 @@ func (l *lab) checkRecord(p *person, c account, r wire.AuditRecord) {
 		return
 	}
 	l.counts[countOutlived]++
-	otherOp := slices.ContainsFunc(r.Ops, func(op string) bool { return !slices.Contains([]string{"release", "resume", "adopt", "end_job"}, op) })
+	jobOps := []string{"release", "mark_unused", "resume", "adopt", "end_job"}
+	otherOp := slices.ContainsFunc(r.Ops, func(op string) bool { return !slices.Contains(jobOps, op) })
 	otherOwner := slices.ContainsFunc(r.Changes, func(c wire.Change) bool {
 		return c.Kind == "consumer" && c.Field == "user" && c.Before+c.After != p.name
 	})

@@ -36,10 +36,9 @@
 //
 //   - Times are not measured while all links are slow and lose messages, because a request can then take any
 //     time. What is checked for each state still applies.
-//   - Served is judged only where it is certain, whichever devices the queue picks. So a waiter is not
-//     protected from later ones while a GPU of its machine may be withheld, or while a job that has refused a
-//     claim may keep a reservation ahead of it. Behind another reservation, any declared end up to the latest
-//     one counts as backfill.
+//   - Served is judged only where it is certain, whichever devices the queue picks. Behind another reservation, any
+//     declared end up to the latest one counts as backfill. Beside a GPU that is used without a claim, or may be
+//     withheld, so does any up to the age of the history.
 //     A claim that is not in the queue may be refused for any waiter that needs the same kind of device, because
 //     that waiter may have reserved it.
 //   - A job that may go to any machine may have a reservation on each. It is protected from a later claim only if

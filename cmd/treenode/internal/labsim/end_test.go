@@ -71,7 +71,8 @@ func (l *lab) compareShownEnd(j *labJob) {
 	}
 	lag := allowance{later(j.connectedSince(), j.user.barred.last()), reportLag + atOnce}
 	shownStopping := h.StopsAt != nil && !h.StopsAt.After(o.status.Now)
-	if shownStopping == j.stopped.IsZero() {
+	stopsWithOuter := h.StopsWith != "" && !j.outer.stopped.IsZero() // a real job signals its inner jobs at once
+	if shownStopping == j.stopped.IsZero() && !(shownStopping && stopsWithOuter) {
 		l.differs(accurate, lag, "%s is shown as stopping: %t, want the opposite", j, shownStopping)
 	}
 	_, limit := j.limitBounds()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/treenode/treenode/fsm/tree"
@@ -38,6 +39,10 @@ type inventory struct {
 	capacity int64
 	// These also apply below the provider that has the cause.
 	operatorCordon, agentCordon, silent bool
+	// inUse is set if the agent's cordon is for a process without a claim.
+	inUse bool
+	// stoppingUntil is set if a job that somebody has released may still use it, at most until then.
+	stoppingUntil tree.Time
 	// watched is set if the cluster has had a heartbeat of its host.
 	watched bool
 	// broken is set if the agent has reported that the GPU cannot be used.
@@ -48,6 +53,12 @@ func (s inventory) works() bool { return !s.broken }
 
 func (s inventory) inService() bool {
 	return !s.broken && !s.operatorCordon && !s.agentCordon && !s.silent
+}
+
+// planned reports whether a reservation may wait for it. No process without a claim runs for an hour here.
+func (s inventory) planned() bool {
+	s.agentCordon = s.agentCordon && !s.inUse
+	return s.inService()
 }
 
 // storedClaim is a consumer with its allocations.
@@ -87,6 +98,9 @@ func readFacts(s *tree.State) *facts {
 	b := &facts{upgraded: s.Rules() >= tree.RulesFifth, claims: map[string]*storedClaim{}, expired: map[string]*storedClaim{}, settings: map[string]int64{}}
 	for p := range s.Providers(0) {
 		b.addProvider(p)
+	}
+	for r := range s.Stopping() {
+		b.addStopping(s, &r)
 	}
 	for c := range s.Consumers(tree.UUID{}) {
 		details, _ := c.Details()
@@ -133,6 +147,7 @@ func (b *facts) addProvider(p tree.Provider) {
 		case cordon == nil:
 		case isAgentReason(cordon.Reason):
 			common.agentCordon = true
+			_, common.inUse = gpu.ParseUnclaimed(strings.TrimPrefix(cordon.Reason, tree.AgentReason))
 		default:
 			common.operatorCordon = true
 			b.settings[cordonKey(above.Name())] = 1
@@ -148,6 +163,17 @@ func (b *facts) addProvider(p tree.Provider) {
 		b.inventories = append(b.inventories, s)
 		if i.Class == gpuClass {
 			b.settings[ratioKey(p.Name())] = int64(i.Ratio.Float64())
+		}
+	}
+}
+
+func (b *facts) addStopping(s *tree.State, r *tree.StoppingJobs) {
+	for _, a := range r.Allocations {
+		p, exists := s.Find(a.Provider)
+		for i := range b.inventories {
+			if exists && b.inventories[i].slot == (slot{p.Name(), a.Class}) {
+				b.inventories[i].stoppingUntil = after(r.At, lease)
+			}
 		}
 	}
 }

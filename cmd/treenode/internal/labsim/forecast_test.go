@@ -166,6 +166,9 @@ func (f *forecast) isUndisturbed(l *lab) bool {
 	if !l.servesSince().Before(since) || !l.timeSteadySince(since) || f.entry.epoch != l.epoch {
 		return false
 	}
+	if o := (queueState{f.entry.facts, l, f.entry.logTime}); slices.ContainsFunc(l.machines, o.withholds) || o.stoppingUntil() != 0 {
+		return false // that ends early
+	}
 	for _, r := range l.allRequests() {
 		if !f.isAsSupposed(r, since) {
 			return false
@@ -182,7 +185,7 @@ func (f *forecast) isUndisturbed(l *lab) bool {
 // isAsSupposed reports whether a waiter of the forecast has stayed until it got its claim, or whether any other request
 // has stayed out of the queue.
 func (f *forecast) isAsSupposed(r *request, since time.Time) bool {
-	if time.Since(r.refused) < refusalReserves+atOnce {
+	if r.returning() {
 		return false
 	}
 	if _, waited := f.starts[r]; !waited {

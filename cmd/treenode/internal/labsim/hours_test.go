@@ -111,7 +111,7 @@ func parseTime(text string) tree.Time {
 }
 
 // checkScores computes the scores of a new entry, and compares them with the store's. They must count what the
-// GPU-hours count, which checkHours compares with what has really run.
+// GPU-hours count, which checkHours compares with what has really run, except for refused claims.
 func (l *lab) checkScores(c *change) {
 	before, after := c.before, c.after
 	after.scores = map[string]time.Duration{}
@@ -126,6 +126,9 @@ func (l *lab) checkScores(c *change) {
 		if after.upgraded {
 			after.scores[claim.user] += scoreOf(claim, since, after.logTime, after.logTime)
 		}
+		if c.waives(claim) {
+			after.scores[claim.user] -= scoreOf(claim, claim.created, after.logTime, after.logTime)
+		}
 	}
 	for _, p := range l.people {
 		got := time.Duration(after.state.GPUTime(p.name, after.logTime)) * time.Microsecond
@@ -136,6 +139,16 @@ func (l *lab) checkScores(c *change) {
 			l.fail(served, "%s has a score of %v at index %d, want %v", p.name, got, after.index, want)
 		}
 	}
+}
+
+// waives reports whether the entry has given back a refused claim that adds nothing to a score: one that is at most two
+// minutes old, and has met no outage.
+func (c *change) waives(claim *storedClaim) bool {
+	if !slices.Contains(c.unused, claim.id) || elapsed(claim.created, c.after.logTime) > 2*time.Minute {
+		return false
+	}
+	stored, _ := c.before.state.FindConsumer(mustParse(claim.id))
+	return stored.UpdatedAt() == claim.created && c.before.state.BeforeOutage(stored.UUID()) == 0
 }
 
 func mustParse(id string) tree.UUID {

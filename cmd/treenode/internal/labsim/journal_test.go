@@ -121,7 +121,7 @@ type change struct {
 	before, after *entry
 	setsTime      bool
 	// These are the consumers that its accepted commands named.
-	resumed, released, ended []string
+	resumed, released, ended, unused []string
 	// canceled are the IDs of the jobs that they canceled.
 	canceled []string
 	// releasesUser is set if it removed a user with their claims.
@@ -164,8 +164,12 @@ func (c *change) addOp(op tree.Op) {
 		}
 	case tree.EndHolds:
 		for _, h := range op.Holds {
-			c.ended = append(c.ended, h.Consumer.String())
+			if h.Revision != 0 {
+				c.ended = append(c.ended, h.Consumer.String())
+			}
 		}
+	case tree.MarkUnused:
+		c.unused = append(c.unused, op.Consumer.String())
 	case tree.CancelJobs:
 		for _, id := range op.Jobs {
 			c.canceled = append(c.canceled, id.String())

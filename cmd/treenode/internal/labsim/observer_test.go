@@ -400,7 +400,11 @@ func (l *lab) compareGPU(d *device, entries []wire.GPUStatus) {
 	claims, unclaimed := holders(entries)
 	free := slices.ContainsFunc(entries, isFree)
 	for _, g := range entries {
-		if r := g.Reservation; r != nil && !slices.ContainsFunc(l.observer.status.Queue.Claims, func(q wire.QueuedClaim) bool { return q.ID == r.ID }) {
+		if r := g.Reservation; r != nil && r.Stopping {
+			if l.observer.entry.inventory(slot{d.String(), gpuClass}).stoppingUntil == 0 {
+				l.differs(accurate, l.queueLag(), "%s is shown as kept for a released job, but none is listed", d)
+			}
+		} else if r != nil && !slices.ContainsFunc(l.observer.status.Queue.Claims, func(q wire.QueuedClaim) bool { return q.ID == r.ID }) {
 			l.differs(accurate, l.queueLag(), "%s is shown as reserved for %s, which is not in the queue", d, r.ID)
 		}
 	}

@@ -1,6 +1,7 @@
 package labsim
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -15,9 +16,6 @@ import (
 // whichever devices the queue picks: so one check assumes that others reserve all that they may, and the
 // other that they reserve only what they must.
 
-// refusalReserves is how long a job keeps the reservation of a claim that it has refused.
-const refusalReserves = 5 * time.Minute
-
 // queueState is one state, as a waiter meets it.
 type queueState struct {
 	*facts
@@ -26,9 +24,9 @@ type queueState struct {
 }
 
 // offered reports whether the queue certainly offers what is free of an inventory. It withholds a GPU that a job
-// has refused for up to two heartbeats.
+// has refused for up to two heartbeats, and that of a released job for up to one lease.
 func (o queueState) offered(s inventory) bool {
-	return s.inService() && !o.wasRefused(s)
+	return s.inService() && !o.wasRefused(s) && s.stoppingUntil < o.now
 }
 
 // wasRefused reports whether a job has lately refused a GPU or CPUs, or may be refusing them now.
@@ -57,20 +55,23 @@ func (o queueState) fitsOn(m *machine, r *request, usable func(inventory) bool, 
 	return true
 }
 
-// unschedulable reports whether r would not fit even after all claims have ended. It then reserves nothing,
-// unless it keeps a claim that it has refused.
-func (o queueState) unschedulable(r *request) bool {
-	return !o.fits(r, inventory.inService, noClaim) && time.Since(r.refused) > refusalReserves
+// unschedulable reports whether r would not fit even after all claims and all use without a claim have ended. It then
+// reserves nothing.
+func (o queueState) unschedulable(r *request) bool { return !o.fits(r, inventory.planned, noClaim) }
+
+// certainEnd returns a claim's declared end, or never.
+func (o queueState) certainEnd(c *storedClaim) tree.Time { return max(o.now, cmp.Or(c.end, never)) }
+
+// backfillEnd returns a claim's declared end. A job without one runs on for as long as it has run, up to an hour.
+func (o queueState) backfillEnd(c *storedClaim) tree.Time {
+	if c.end == 0 {
+		return after(o.now, min(time.Hour, max(0, elapsed(c.created, o.now))))
+	}
+	return max(o.now, c.end)
 }
 
-// startOf returns when r fits, if each claim lasts until its declared end, or else until undeclared.
-func (o queueState) startOf(r *request, usable func(inventory) bool, undeclared tree.Time) tree.Time {
-	endOf := func(c *storedClaim) tree.Time {
-		if c.end == 0 || (undeclared != never && o.isOnlyCutOff(c)) {
-			return undeclared
-		}
-		return max(o.now, c.end)
-	}
+// startOf returns when r fits, if each claim lasts until endOf.
+func (o queueState) startOf(r *request, usable func(inventory) bool, endOf func(*storedClaim) tree.Time) tree.Time {
 	times := []tree.Time{o.now}
 	for _, c := range o.claims {
 		times = append(times, endOf(c))
@@ -84,26 +85,22 @@ func (o queueState) startOf(r *request, usable func(inventory) bool, undeclared 
 	return never
 }
 
-// isOnlyCutOff reports whether a job's end is that of its user's longest duration. It may then finish at any moment.
-func (o queueState) isOnlyCutOff(c *storedClaim) bool {
-	return c.hold.Lease != 0 && c.hold.Until == after(c.created, o.longest(c.user))
-}
-
-// earliestStart returns when r has room and is within its limits, if all claims without a declared end finish now.
+// earliestStart returns when r has room and is within its limits, as backfill sees it, if nothing without a claim is in
+// its way.
 func (o queueState) earliestStart(r *request) tree.Time {
-	start := o.startOf(r, inventory.inService, o.now)
+	start := o.startOf(r, inventory.planned, o.backfillEnd)
 	for q, amount := range o.quotasOf(r) {
 		usedAt := func(t tree.Time) (sum int64) {
 			for _, c := range o.claims {
-				if q.covers(c.user, c.project) && c.end > t && !o.isOnlyCutOff(c) {
+				if q.covers(c.user, c.project) && o.backfillEnd(c) > t {
 					sum += c.amount(q.class)
 				}
 			}
 			return sum
 		}
 		for _, c := range o.claims {
-			if usedAt(c.end-1)+amount > q.limit {
-				start = max(start, c.end)
+			if end := o.backfillEnd(c); usedAt(end-1)+amount > q.limit {
+				start = max(start, end)
 			}
 		}
 	}
@@ -181,7 +178,7 @@ func (o queueState) setAside(q quota, ahead []*request) (sum int64) {
 			sum += r.resources()[q.class]
 		case r.returning():
 			sum += o.quotasOf(r)[q]
-		case !o.fits(r, inventory.inService, noClaim), !q.ofUser && o.exceeds(r, userQuota):
+		case o.unschedulable(r), !q.ofUser && o.exceeds(r, userQuota):
 		default:
 			sum += o.quotasOf(r)[q]
 		}
@@ -206,12 +203,10 @@ func (o queueState) mayReserve(first, r *request) bool {
 		return true
 	case o.unschedulable(first), o.exceeds(first, anyQuota) && !first.user.unsettled():
 		return false
-	case time.Since(first.refused) < refusalReserves:
-		return true
-	case r.outer != nil && !o.fits(first, inventory.inService, r.isInside) && o.upgraded:
+	case r.outer != nil && !o.fits(first, inventory.planned, r.isInside) && o.upgraded:
 		return false
 	}
-	backfills := o.upgraded && o.endOf(r) != never && after(o.endOf(r), time.Second) < o.startOf(first, inventory.inService, o.now)
+	backfills := o.upgraded && o.endOf(r) != never && after(o.endOf(r), time.Second) < o.startOf(first, inventory.planned, o.backfillEnd)
 	return !backfills
 }
 
@@ -298,15 +293,16 @@ func (l *lab) compareServed() {
 // mayRankBefore reports whether a round may look at one listed waiter before another. The list itself is in the order
 // of the forecast.
 func (o queueState) mayRankBefore(a, b wire.QueuedClaim) bool {
+	mayCountAsEarlier := a.Since.Before(b.Since) || (b.RecentGPUHours != nil && o.lab.queuedRequest(b).mayBeDeferred())
 	switch {
 	case b.RecentGPUHours == nil || b.Resources[gpuClass] == 0:
-		return a.Since.Before(b.Since)
+		return mayCountAsEarlier
 	case a.Resources[gpuClass] == 0:
 		return true
 	case a.User != b.User && o.mayHaveHadTurn(o.lab.queuedRequest(b)):
 		return true
 	case *a.RecentGPUHours == *b.RecentGPUHours:
-		return a.Since.Before(b.Since)
+		return mayCountAsEarlier
 	}
 	return *a.RecentGPUHours < *b.RecentGPUHours
 }
@@ -398,7 +394,7 @@ func (l *lab) compareReservation(o queueState, r *request, q wire.QueuedClaim, a
 	for _, m := range r.places() {
 		keptHere, freeHere := o.reservedAndFree(m, q.ID)
 		kept, free = kept+keptHere, free+freeHere
-		leavesFree = leavesFree && (freeHere > 0 || !o.fitsOn(m, r, inventory.inService, noClaim))
+		leavesFree = leavesFree && (freeHere > 0 || !o.fitsOn(m, r, inventory.planned, noClaim))
 	}
 	if kept > r.gpus {
 		l.differs(served, l.queueLag(), "%s waits for %d GPUs, and %d are reserved for it", r, r.gpus, kept)
@@ -430,7 +426,7 @@ func (o queueState) reservedAndFree(m *machine, id string) (kept, free int64) {
 // compareExpectedStart checks that a waiter is not expected before the declared ends leave room for it, and no later
 // if nobody can come between.
 func (l *lab) compareExpectedStart(o queueState, r *request, q wire.QueuedClaim, ahead []*request) {
-	got, want := expectedStart(q), o.startOf(r, inventory.inService, never)
+	got, want := expectedStart(q), o.startOf(r, inventory.inService, o.certainEnd)
 	if got != never && (want == never || elapsed(got, want) > time.Second) {
 		l.differs(accurate, l.queueLag(), "%s is expected at %v, before there is room for it", r, q.ExpectedStart)
 	}
@@ -441,6 +437,9 @@ func (l *lab) compareExpectedStart(o queueState, r *request, q wire.QueuedClaim,
 		}
 	}
 	if slices.ContainsFunc(rivals, func(other *request) bool { return o.meets(r, other) }) || !o.reserves(r, ahead) || r.outer != nil || r.meetsNested() {
+		return
+	}
+	if slices.ContainsFunc(r.places(), o.withholds) || o.stoppingUntil() > o.now { // the forecast waits for those too
 		return
 	}
 	if want != never && want > after(o.now, atOnce) && (got == never || elapsed(want, got) > time.Second) {
@@ -458,13 +457,27 @@ func (r *request) meetsNested() bool {
 	})
 }
 
-// reserves reports whether a waiter that finds no room certainly has a reservation, or waits behind one of
-// its size. That of a job that has refused a claim is for the same devices, so it is not known.
+// reserves reports whether a waiter that finds no room certainly has a reservation, or waits behind one of its size.
 func (o queueState) reserves(r *request, ahead []*request) bool {
-	refused := slices.ContainsFunc(append([]*request{r}, ahead...), func(other *request) bool {
-		return other.competes(r) && time.Since(other.refused) < refusalReserves+atOnce
+	return !o.unschedulable(r) && o.withinLimits(r, ahead)
+}
+
+// stoppingUntil returns until when the queue may wait for released jobs, or 0.
+func (o queueState) stoppingUntil() (until tree.Time) {
+	for _, s := range o.inventories {
+		until = max(until, s.stoppingUntil)
+	}
+	return until
+}
+
+func (r *request) isSubmitted() bool { return r.job != nil && r.job.submission != nil }
+
+// mayBeDeferred reports whether r is a submitted job that the fair order may put behind a later request of its user.
+func (r *request) mayBeDeferred() bool {
+	return r.lab.fair && r.isSubmitted() && slices.ContainsFunc(r.lab.allRequests(), func(other *request) bool {
+		mayBeQueued := other.asking || other.lingers() || time.Since(other.lastGranted) < atOnce+sweepError+clockError
+		return other.user == r.user && !other.isSubmitted() && mayBeQueued
 	})
-	return !slices.ContainsFunc(r.places(), o.withholds) && !refused && o.fits(r, inventory.inService, noClaim) && o.withinLimits(r, ahead)
 }
 
 // cameBefore reports whether r must have the earlier ticket.
@@ -485,18 +498,25 @@ func (r *request) goesFirst(other *request, e *entry) bool {
 	if l.fair && l.plan.upgrades && (r.user.unsettled() || other.user.unsettled()) {
 		return false // the queue may still go by the score of claims without a user
 	}
-	if !l.fair || !e.upgraded || r.gpus == 0 {
+	if !l.fair || !e.upgraded {
 		return r.cameBefore(other)
+	}
+	if r.user == other.user && (r.gpus == 0) == (other.gpus == 0) {
+		if r.isSubmitted() == other.isSubmitted() {
+			return r.cameBefore(other)
+		}
+		return other.isSubmitted() && !r.queued.IsZero() && time.Since(r.queued) > atOnce
+	}
+	cameBefore := r.cameBefore(other) && !r.mayBeDeferred()
+	if r.gpus == 0 {
+		return cameBefore
 	}
 	if other.gpus == 0 { // it passes r while a later claim of a lighter user does
 		passes := func(g *request) bool {
 			mayBeQueued := g.asking || g.lingers() || time.Since(g.lastGranted) < atOnce+sweepError+clockError
-			return g != r && g.gpus > 0 && mayBeQueued && !g.cameBefore(other) && !r.goesFirst(g, e)
+			return g != r && g.gpus > 0 && mayBeQueued && (!g.cameBefore(other) || g.mayBeDeferred()) && !r.goesFirst(g, e)
 		}
-		return r.cameBefore(other) && !slices.ContainsFunc(l.allRequests(), passes)
-	}
-	if r.user == other.user {
-		return r.cameBefore(other)
+		return cameBefore && !slices.ContainsFunc(l.allRequests(), passes)
 	}
 	if (queueState{e.facts, l, e.logTime}).mayHaveHadTurn(r) {
 		return false
@@ -506,7 +526,7 @@ func (r *request) goesFirst(other *request, e *entry) bool {
 	most := e.state.GPUTime(r.user.name, after(now, time.Second))
 	least := e.state.GPUTime(other.user.name, after(now, -time.Second))
 	if most == 0 && e.state.GPUTime(other.user.name, after(now, time.Second)) == 0 {
-		return r.cameBefore(other)
+		return cameBefore
 	}
 	return most+time.Second.Microseconds() < least
 }
@@ -553,6 +573,9 @@ func (l *lab) checkTurn(c *change, r *request, claim *storedClaim) {
 	}
 	for slot := range claim.amounts {
 		d := l.device(slot.provider)
+		if d != nil && c.before.inventory(slot).capacity == 1 {
+			l.checkStopped(c, r, d)
+		}
 		if d == nil || time.Since(d.refused) > heartbeat || l.reconnectedSince().After(d.refused.Add(-atOnce)) || d.machine.unreachable.since(d.refused.Add(-lease)) {
 			continue
 		}
@@ -564,6 +587,21 @@ func (l *lab) checkTurn(c *change, r *request, claim *storedClaim) {
 		remain := filter(d.blockers, func(p *process) bool { return p.job == nil && slices.Contains(d.processes(), p) })
 		if len(remain) > 0 && len(remain) == len(d.blockers) {
 			l.fail(served, "%s has got %s, which a job has refused %v ago and which is still in use", r, d, time.Since(d.refused))
+		}
+	}
+}
+
+// checkStopped checks that the queue has not given r the GPU of a released job that still runs, and is in touch.
+func (l *lab) checkStopped(c *change, r *request, d *device) {
+	for _, p := range d.processes() {
+		j := p.job
+		if j == nil || j.claim != nil || !l.timeSteadySince(j.submitted) || j.restored() {
+			continue
+		}
+		released := l.journal.released[j.consumer]
+		listed := c.before.state.Rules() >= tree.RulesSeventh && !l.plan.upgrades
+		if listed && time.Since(released) < lease/2 && released.Sub(j.renewed) < lease/3 {
+			l.fail(served, "%s has got %s, on which %s still runs, %v after its release", r, d, j, time.Since(released))
 		}
 	}
 }
@@ -643,8 +681,6 @@ func (o queueState) judgePassing(r *request, claim *storedClaim, first *request,
 		return delays
 	}
 	switch {
-	case o.takesRefused(r, claim, first, ahead):
-		return delays
 	case takesQuota && !o.takesFrom(claim, first):
 		return endsInTime
 	case !o.takesFrom(claim, first) || !o.reserves(first, ahead):
@@ -668,7 +704,7 @@ func (o queueState) mayWaitForNested(first *request, ahead []*request) bool {
 // has chosen for it.
 func (o queueState) takesFrom(claim *storedClaim, first *request) bool {
 	with := queueState{o.edited(claim.id, claim), o.lab, o.now}
-	if o.fits(first, inventory.inService, everyClaim) {
+	if o.fits(first, o.offered, everyClaim) {
 		return !with.fits(first, inventory.inService, everyClaim)
 	}
 	takesOn := func(m *machine) bool {
@@ -679,22 +715,8 @@ func (o queueState) takesFrom(claim *storedClaim, first *request) bool {
 		}
 		return false
 	}
-	spares := func(m *machine) bool { return o.fitsOn(m, first, inventory.inService, noClaim) && !takesOn(m) }
+	spares := func(m *machine) bool { return o.fitsOn(m, first, inventory.planned, noClaim) && !takesOn(m) }
 	return slices.ContainsFunc(first.places(), takesOn) && !slices.ContainsFunc(first.places(), spares)
-}
-
-// takesRefused reports whether a claim without an end takes a GPU of the claim that first has refused, which is
-// still reserved for it.
-func (o queueState) takesRefused(r *request, claim *storedClaim, first *request, ahead []*request) bool {
-	kept := time.Since(first.firstRefused) < refusalReserves-atOnce && first.connectedSince().Before(first.firstRefused.Add(-lease))
-	if !kept || o.endOf(r) != never || slices.ContainsFunc(ahead, first.competes) || !o.withinLimits(first, ahead) {
-		return false
-	}
-	refused := first.grants[len(first.grants)-1]
-	whole := len(first.places()) == 1 && first.gpus == int64(len(first.places()[0].gpus)) // otherwise it may have been given other GPUs
-	return whole && slices.ContainsFunc(o.inventories, func(s inventory) bool {
-		return s.class == gpuClass && s.capacity == 1 && claim.amounts[s.slot] > 0 && refused.amounts[s.slot] > 0
-	})
 }
 
 // takesQuota reports whether a claim uses the part of a limit that is kept for first.
@@ -722,24 +744,34 @@ func (o queueState) takesQuota(claim *storedClaim, first *request, ahead []*requ
 // reservations, it may have to wait for any claim.
 func (o queueState) latestStart(first *request, ahead []*request) tree.Time {
 	if !slices.ContainsFunc(ahead, first.competes) {
-		return o.startOf(first, inventory.inService, o.now)
+		return max(o.startOf(first, inventory.planned, o.backfillEnd), o.latestUse(first))
 	}
-	return o.latestEnd(ahead)
+	return max(o.latestEnd(ahead), o.latestUse(first))
 }
 
-// latestStartUnderLimit is like latestStart, for a waiter whose part of a limit is kept.
+// latestStartUnderLimit is like latestStart, for a waiter whose part of a limit is kept. That goes by the machine that
+// the queue has planned for it.
 func (o queueState) latestStartUnderLimit(first *request, ahead []*request) tree.Time {
-	if !slices.ContainsFunc(ahead, func(other *request) bool { return o.meets(first, other) }) {
-		return o.earliestStart(first)
+	if len(first.places()) == 1 && !slices.ContainsFunc(ahead, func(other *request) bool { return o.meets(first, other) }) {
+		return max(o.earliestStart(first), o.latestUse(first))
 	}
-	return o.latestEnd(ahead)
+	return max(o.latestEnd(ahead), o.latestUse(first))
 }
 
-// latestEnd returns the latest declared end of the claims, and of the requests that may be served now.
+// latestUse returns the latest end that backfill can assume for what r may wait for although no claim has it, or 0.
+func (o queueState) latestUse(r *request) tree.Time {
+	inUse := slices.ContainsFunc(o.inventories, func(s inventory) bool { return s.inUse })
+	if inUse || slices.ContainsFunc(r.places(), o.withholds) {
+		return max(o.stoppingUntil(), after(o.now, time.Since(o.lab.start)))
+	}
+	return o.stoppingUntil()
+}
+
+// latestEnd returns the latest end of the claims as backfill sees it, and of the requests that may be served now.
 func (o queueState) latestEnd(ahead []*request) tree.Time {
 	latest := o.now
 	for _, c := range o.claims {
-		latest = max(latest, c.end)
+		latest = max(latest, o.backfillEnd(c))
 	}
 	for _, r := range ahead { // it may be served at this moment
 		if end := o.endOf(r); end != never && o.fits(r, inventory.inService, everyClaim) {
