@@ -26,6 +26,7 @@ type settings struct {
 	jobID         string
 	unanswered    *atomic.Pointer[unansweredClaim] // of the job's wait; nil without jobID
 	position      *ListPosition
+	unknownAdvice string // how to learn an unknown outcome, if not by a retry
 }
 
 type settingsKey struct{}

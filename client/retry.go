@@ -54,6 +54,8 @@ type call struct {
 	out     any
 	pinned  *endpoint // set by WithEndpoint
 	hedging bool      // several attempts may run at once
+	// unknownAdvice is that of the context's settings.
+	unknownAdvice string
 
 	running  []*attempt
 	hedges   int           // slots held in client.hedges
@@ -91,7 +93,7 @@ func (k *call) run(ctx context.Context, cancel context.CancelFunc) error {
 	defer cancel()
 	defer k.holdHedges(0)
 	c, r := k.client, &k.request
-	k.maybeApplied = r.maybeApplied
+	k.maybeApplied, k.unknownAdvice = r.maybeApplied, settingsOf(ctx).unknownAdvice
 	if r.method != http.MethodGet && !r.allowedInDryRun {
 		if err := refuseDryRun(ctx); err != nil {
 			return err
@@ -442,12 +444,9 @@ func (k *call) contextError(ctx context.Context) error {
 	return err
 }
 
-// retryAdvice says how to learn the outcome of most writes.
-const retryAdvice = "retry with the same request id"
-
 // unknownError returns the error of a call that may have been executed.
 func (k *call) unknownError(cause error) *Error {
-	advice := retryAdvice
+	advice := cmp.Or(k.unknownAdvice, "retry with the same request id")
 	if k.request.effect == unrepeatable && k.request.requestID == "" {
 		advice = "check whether it took effect before trying again"
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/treenode/treenode/internal/jitter"
 	"github.com/treenode/treenode/transport/wire"
@@ -48,10 +47,9 @@ func (c *Client) EditTree(ctx context.Context, provider string, edit func(*Tree)
 		}
 		t.editing = false
 
-		result, err := t.Commit(ctx, opts...)
-		if e, ok := errors.AsType[*Error](err); ok && e.IsUnknown() { // another call would load the edited tree
-			e.Message = strings.Replace(e.Message, retryAdvice, "to find out, call Commit on the edited Tree, and not EditTree again", 1)
-		}
+		result, err := t.Commit(with(ctx, func(s *settings) { // another call would load the edited tree
+			s.unknownAdvice = "to find out, call Commit on the edited Tree, and not EditTree again"
+		}), opts...)
 		conflict, isConflict := errors.AsType[*ConflictError](err)
 		parentRemoved := CodeOf(err) == wire.CodeProviderNotFound // no precondition guards an unchanged parent
 		if !isConflict && !parentRemoved {
