@@ -186,6 +186,7 @@ func (f *Fleet) Avoided() (uuids []string, _ error) {
 		if found := h.finding(f.keys(m)); found.Problem != nil && h.beginRecheck(found) {
 			go func() {
 				defer func() { <-h.checking }()
+				defer h.lockChecks(f.ctx)()
 				if h.recheckDue(found) {
 					f.check(f.ctx, m)
 				}

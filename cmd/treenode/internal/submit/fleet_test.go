@@ -233,6 +233,32 @@ func TestSimultaneousSubmissionsLogInOnce(t *testing.T) {
 	}
 }
 
+// newAttachedJob returns a job that shares only files with the others, as another process does.
+func (l *lab) newAttachedJob() *Fleet {
+	f := l.newJob("work")
+	f.Hosts = NewAttachedHosts(l.home + "/hosts")
+	return f
+}
+
+func TestSimultaneousAttachedJobsCauseNoLockout(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		l.failWith(loginRefused)
+		var all sync.WaitGroup
+		for range 10 {
+			f := l.newAttachedJob()
+			l.waiting = append(l.waiting, f)
+			all.Go(func() { _, _ = l.survey(f, "") })
+		}
+		all.Wait()
+		l.countLogins()
+		l.expectAvoided(remoteUUID)
+		_ = l.pass(refusalRecheck + time.Minute)
+		time.Sleep(checkTimeout) // for the checks that wait for the lock
+		l.countLogins()
+		l.expectNoLockout()
+	})
+}
+
 func TestSubmissionChecksAgainAfterAFix(t *testing.T) {
 	for _, c := range []struct {
 		name     string

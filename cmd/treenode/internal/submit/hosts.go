@@ -3,14 +3,17 @@ package submit
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/treenode/treenode/cluster/wholefile"
+	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 )
 
 // This file has what a waiter knows of the machines, for all its jobs, and decides when it may ask one again.
@@ -35,6 +38,8 @@ const (
 	refusalRecheck = 15 * time.Minute
 	// trustLoginFor is how long after a successful login several may be tried at once.
 	trustLoginFor = 10 * time.Second
+	// lockInterval is how often a process tries to get the lock of a machine's checks.
+	lockInterval = 20 * time.Millisecond
 )
 
 // A scope is how many jobs a problem concerns.
@@ -65,7 +70,8 @@ type finding struct {
 
 // Hosts is what a user's jobs know of the machines. It is safe for concurrent use.
 type Hosts struct {
-	dir string
+	dir      string
+	attached bool
 
 	mu     sync.Mutex
 	byName map[string]*host
@@ -75,9 +81,17 @@ type Hosts struct {
 // directory are ignored: they only cause further checks.
 func NewHosts(dir string) *Hosts { return &Hosts{dir: dir, byName: map[string]*host{}} }
 
+// NewAttachedHosts is NewHosts for an attached job. Several of those may use the directory at once.
+func NewAttachedHosts(dir string) *Hosts {
+	hs := NewHosts(dir)
+	hs.attached = true
+	return hs
+}
+
 // host is one machine.
 type host struct {
-	file string // empty if nothing is stored
+	file     string // empty if nothing is stored
+	attached bool   // see NewAttachedHosts
 	// checking is held during a check, and loggingIn during a login that may be refused.
 	checking, loggingIn chan struct{}
 	saving              sync.Mutex
@@ -113,7 +127,7 @@ func (hs *Hosts) host(name string) *host {
 	if h := hs.byName[name]; h != nil {
 		return h
 	}
-	h := &host{checking: make(chan struct{}, 1), loggingIn: make(chan struct{}, 1)}
+	h := &host{attached: hs.attached, checking: make(chan struct{}, 1), loggingIn: make(chan struct{}, 1)}
 	if hs.dir != "" && hostName.MatchString(name) {
 		h.file = filepath.Join(hs.dir, name)
 		if text, err := os.ReadFile(h.file); err != nil || json.Unmarshal(text, &h.hostHistory) != nil {
@@ -125,6 +139,32 @@ func (hs *Hosts) host(name string) *host {
 	}
 	hs.byName[name] = h
 	return h
+}
+
+// lockChecks waits until no other attached job checks the machine, and reads what those have found. It goes on without
+// the lock after checkTimeout, because the holder may be suspended. The caller holds checking.
+func (h *host) lockChecks(ctx context.Context) (unlock func()) {
+	if !h.attached || h.file == "" {
+		return func() {}
+	}
+	dir, name := filepath.Split(h.file)
+	_ = os.MkdirAll(dir, 0o700) // the next step then fails
+	lock, err := os.OpenFile(dir+"."+name+".lock", os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return func() {}
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	for errors.Is(syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK) {
+		if !lifecycle.Pause(ctx, lockInterval) {
+			break
+		}
+	}
+	text, _ := os.ReadFile(h.file) // without it, the history stays as it is
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	_ = json.Unmarshal(text, &h.hostHistory) // it keeps the findings that the file lacks
+	return func() { _ = lock.Close() }
 }
 
 // save stores the history, without the problems of single directories, of which there may be thousands.

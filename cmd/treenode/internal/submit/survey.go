@@ -118,6 +118,9 @@ func (f *Fleet) checkAll(ctx context.Context, began time.Time, lastResort bool) 
 				return nil
 			}
 			defer func() { <-h.checking }()
+			if !f.isLocal(m) {
+				defer h.lockChecks(ctx)()
+			}
 			if due() { // another job may have checked it meanwhile
 				f.check(ctx, m)
 			}

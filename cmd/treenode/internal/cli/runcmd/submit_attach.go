@@ -192,7 +192,7 @@ func (a *attachedJob) newFleet(ctx context.Context, s *session.Session, spec *li
 		hostsDir = filepath.Join(cache, "treenode", "hosts", spec.Details.Host)
 	}
 	fleet := &submit.Fleet{
-		Hosts: submit.NewHosts(hostsDir), Client: s.Client, Self: self, Order: order, Recorded: spec.Recorded, Area: submit.AreaOf(string(order.Dir)),
+		Hosts: submit.NewAttachedHosts(hostsDir), Client: s.Client, Self: self, Order: order, Recorded: spec.Recorded, Area: submit.AreaOf(string(order.Dir)),
 		RunFlags: append([]string{"--run-dir=" + connection.RunDir}, connection.Flags...),
 	}
 	fleet.Init(ctx, machines)
