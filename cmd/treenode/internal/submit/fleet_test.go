@@ -259,6 +259,22 @@ func TestSimultaneousAttachedJobsCauseNoLockout(t *testing.T) {
 	})
 }
 
+func TestAttachedJobChecksAgainAfterSSHAdd(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		t.Setenv("PATH", l.home+"/bin")
+		l.failWith(loginRefused)
+		for range maxRefusals {
+			_, _ = l.survey(l.newAttachedJob(), "")
+			time.Sleep(time.Second)
+		}
+		l.failWith("")
+		writeFile(t, l.home+"/bin/ssh-add", "#!/bin/sh\necho 256 SHA256:key\n", 0o700)
+		if got, err := l.survey(l.newAttachedJob(), ""); len(got.Eligible) != 2 {
+			t.Errorf("got %+v, %v; want both machines eligible", got, err)
+		}
+	})
+}
+
 func TestSubmissionChecksAgainAfterAFix(t *testing.T) {
 	for _, c := range []struct {
 		name     string

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -110,7 +111,9 @@ type hostHistory struct {
 	Refusals []time.Time
 	// KeysChanged is the result of keysChanged at the latest refusal.
 	KeysChanged time.Time
-	Risks       Risks
+	// AgentKeys is the result of agentKeys at that time.
+	AgentKeys string `json:",omitempty"`
+	Risks     Risks
 }
 
 // Risks are what may keep a job from starting or ending well on a machine that is eligible.
@@ -247,8 +250,9 @@ func (h *host) awaitLogin(ctx context.Context) (done func(*problem), _ *problem)
 
 func (h *host) loggedIn(p *problem) {
 	var changed time.Time
+	var agentKeys string
 	if p != nil && p.Refused {
-		changed = keysChanged()
+		changed, agentKeys = keysChanged(), h.agentKeys()
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -257,7 +261,7 @@ func (h *host) loggedIn(p *problem) {
 		h.LoggedIn = time.Now()
 	case p.Refused:
 		h.Refusals = append(h.recentRefusals(), time.Now())
-		h.KeysChanged = changed
+		h.KeysChanged, h.AgentKeys = changed, agentKeys
 	}
 }
 
@@ -275,6 +279,20 @@ func keysChanged() (latest time.Time) {
 		}
 	}
 	return latest
+}
+
+// agentKeys returns the fingerprints of the keys that ssh can get from the user's agent.
+func (h *host) agentKeys() string {
+	if !h.attached {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), quickCheck)
+	defer cancel()
+	keys, err := exec.CommandContext(ctx, "ssh-add", "-l").Output()
+	if err != nil { // also for an agent without keys
+		return ""
+	}
+	return string(keys)
 }
 
 // recheckDelay returns the time between a problem and the next check.
@@ -323,7 +341,15 @@ func (h *host) dueAtSubmission(f finding, began time.Time, lastResort bool) bool
 		return lastResort || f.Repeats == 0 || age(f.At) >= minRecheck
 	}
 	left, changed := h.refusalsLeft()
-	return left > 1 || (left > 0 && changed)
+	return left > 1 || (left > 0 && (changed || h.hasNewAgentKeys()))
+}
+
+// hasNewAgentKeys reports whether the user's agent has keys, and had others or none at the latest refusal.
+func (h *host) hasNewAgentKeys() bool {
+	keys := h.agentKeys()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return keys != "" && keys != h.AgentKeys
 }
 
 // refusalsLeft returns how many more logins may be refused, and whether the user has changed their files for ssh since
