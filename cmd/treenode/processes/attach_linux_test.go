@@ -291,6 +291,23 @@ func TestAttachWithCutConnection(t *testing.T) {
 	})
 }
 
+func TestAttachWithUnreadOutputEndsAfterSIGTERM(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	l.must(t, "work", "mkfifo unread.out")
+	unread, err := os.OpenFile(l.dir+"/work/unread.out", os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unread.Close()
+	// More than one pipe holds, and less than all on the way do.
+	cmd := l.background(t, "unread", `treenode submit --attach --gpus 1 -- sh -c 'head -c 100000 /dev/zero; touch written; exec sleep 300'`)
+	l.awaitFile(t, "written")
+	_ = cmd.Process.Signal(syscall.SIGTERM)
+	expectEnd(t, cmd, "exit status 143")
+}
+
 func TestAttachRejects(t *testing.T) {
 	t.Parallel()
 	l := newSubmitLab(t, 1)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -19,6 +20,9 @@ import (
 // ErrDetached means that the connection to an attached job has ended before the job. Its machine then stops it.
 var ErrDetached = errors.New("the connection to the job's machine broke, so the job is stopped")
 
+// maxStall is how long a write of the output may block after SIGTERM.
+const maxStall = 5 * time.Second
+
 // Caller gives an attached job the standard streams of this process.
 type Caller struct {
 	// Copy gets the output and the errors too. It must not fail.
@@ -30,6 +34,8 @@ type Caller struct {
 	sending sync.Mutex
 	// window has an element for each frame in inputWindow.
 	window chan struct{}
+	// writingSince is when the write of output that is under way began, or nil.
+	writingSince atomic.Pointer[time.Time]
 }
 
 // describe returns the streams for an offer. The job gets a terminal only if both input and output are one, because
@@ -45,7 +51,8 @@ func (c *Caller) describe() *Streams {
 }
 
 // Attach copies the streams of a job that its Fleet has started, and passes the signals on, until the job has ended.
-// After an error the job is stopped. That is a *job.SignalError after SIGHUP, or if the output has lost its reader.
+// After an error the job is stopped. That is a *job.SignalError after SIGHUP, if the output has lost its reader,
+// or if it stalls after SIGTERM.
 func (c *Caller) Attach(signals chan os.Signal) (Exit, error) {
 	if c.conn == nil { // the machine has taken the claim over, but its reply was lost
 		return Exit{}, ErrDetached
@@ -68,11 +75,15 @@ func (c *Caller) Attach(signals chan os.Signal) (Exit, error) {
 	go func() { ended <- c.receiveOutput(&exit) }()
 	heartbeat := time.NewTicker(heartbeatInterval)
 	defer heartbeat.Stop()
+	var terminated time.Time
 	for {
 		select {
 		case err := <-ended:
 			return exit, err
 		case <-heartbeat.C:
+			if !terminated.IsZero() && time.Since(terminated) >= maxStall && c.isStalled() { // the Exit is behind that output
+				return Exit{}, &job.SignalError{Signal: syscall.SIGTERM}
+			}
 			c.send(frame{})
 		case sig := <-signals:
 			switch number, _ := sig.(syscall.Signal); number {
@@ -83,11 +94,29 @@ func (c *Caller) Attach(signals chan os.Signal) (Exit, error) {
 				c.sendSize()
 			case syscall.SIGTSTP:
 				c.suspend()
+			case syscall.SIGTERM:
+				terminated = time.Now()
+				c.send(frame{Signal: number})
 			default:
 				c.send(frame{Signal: number})
 			}
 		}
 	}
+}
+
+// isStalled reports whether a write of the output has blocked for maxStall.
+func (c *Caller) isStalled() bool {
+	since := c.writingSince.Load()
+	return since != nil && time.Since(*since) >= maxStall
+}
+
+// write writes output of the job.
+func (c *Caller) write(file *os.File, b []byte) error {
+	_, _ = c.Copy.Write(b) // it does not fail
+	c.writingSince.Store(new(time.Now()))
+	defer c.writingSince.Store(nil)
+	_, err := file.Write(b)
+	return err
 }
 
 // send ignores errors: receiveOutput sees the connection end.
@@ -127,7 +156,6 @@ func (c *Caller) sendInput(signals chan<- os.Signal) {
 
 // receiveOutput handles the relay's frames, up to the one with the Exit.
 func (c *Caller) receiveOutput(exit *Exit) error {
-	out, errs := io.MultiWriter(c.Copy, os.Stdout), io.MultiWriter(c.Copy, os.Stderr)
 	for {
 		f, err := receive[frame](c.conn.messages)
 		switch {
@@ -141,9 +169,9 @@ func (c *Caller) receiveOutput(exit *Exit) error {
 		case f.InputTaken:
 			<-c.window
 		case f.Output != nil:
-			_, err = out.Write(f.Output)
+			err = c.write(os.Stdout, f.Output)
 		case f.Errors != nil:
-			_, err = errs.Write(f.Errors)
+			err = c.write(os.Stderr, f.Errors)
 		}
 		if errors.Is(err, syscall.EPIPE) {
 			return &job.SignalError{Signal: syscall.SIGPIPE}
