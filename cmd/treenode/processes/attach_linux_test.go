@@ -339,6 +339,11 @@ func TestRetryKeepsAmountsAndExclusions(t *testing.T) {
 	if list := l.must(t, ".", "treenode jobs kept -o json"); strings.Count(list, "MEMORY_MB=2048") != 2 {
 		t.Errorf("got %s, want two jobs with MEMORY_MB=2048", list)
 	}
+
+	l.must(t, "work", "treenode provider remove gpu-3 --subtree; treenode retry kept; treenode wait kept || true")
+	if got, want := l.read("where"), "gpu-2\ngpu-2\ngpu-2\n"; got != want {
+		t.Errorf("without an excluded machine: got the providers %q, want %q", got, want)
+	}
 }
 
 func TestAttachedJupyter(t *testing.T) {

@@ -34,6 +34,7 @@ func (a *admission) check(ctx context.Context) error {
 		return err
 	}
 	a.warnOfGroups()
+	a.dropRemovedExclusions(ctx)
 	surveys := map[string]*submit.Survey{}
 	for _, o := range a.Orders {
 		question, _ := json.Marshal(o.Request.Question) // it has been JSON before
@@ -61,6 +62,23 @@ func (a *admission) check(ctx context.Context) error {
 		a.surveys = append(a.surveys, surveys[key])
 	}
 	return a.beginLogs()
+}
+
+// dropRemovedExclusions lets jobs be retried although a machine of their --exclude has left the cluster, which rejects
+// a question that names it.
+func (a *admission) dropRemovedExclusions(ctx context.Context) {
+	removed := map[string]bool{}
+	isRemoved := func(uuid string) bool {
+		if _, known := removed[uuid]; !known {
+			_, err := a.client.Provider(ctx, uuid) // the request meets any other error again
+			removed[uuid] = client.CodeOf(err) == wire.CodeProviderNotFound
+		}
+		return removed[uuid]
+	}
+	for _, o := range a.Orders {
+		q := &o.Request.Question
+		q.Avoid = slices.DeleteFunc(slices.Clone(q.Avoid), isRemoved)
+	}
 }
 
 // origin is where and for whom jobs are submitted.
