@@ -168,7 +168,7 @@ func testAttachedSignals(t *testing.T, l *sshLab) {
 		expectEnd(t, cmd, want)
 	}
 	l.expectStates(t, "waits-2", "canceled")
-	l.expectRejected(t, "treenode submit --attach --gpus 1 --wait 0 -- true", 122, "treenode:")
+	l.expectRejected(t, "treenode submit --attach --gpus 1 --wait 0 -- true", 122, "excluded or left out for this request")
 	_ = holder.Process.Signal(syscall.SIGTERM)
 	expectEnd(t, holder, "exit status 7")
 	l.must(t, ".", "treenode cancel --mine") // the queue keeps the place of a killed job for some seconds

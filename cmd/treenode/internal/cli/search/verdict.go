@@ -140,8 +140,8 @@ func outageText(m wire.Miss, l wire.Lack) string {
 	if l.Provider != m.Provider {
 		text = l.Name + " "
 	}
-	if o == nil {
-		return text + "disabled by Nova"
+	if o == nil { // it is in service, but the question avoids it
+		return text + "excluded or left out for this request"
 	}
 	return text + render.OutageCause(o)
 }
