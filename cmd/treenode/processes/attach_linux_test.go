@@ -210,6 +210,7 @@ func testAttachedTerminal(t *testing.T, l *sshLab, machine string) {
 	term.enter(t, "typed", "read-typed")
 
 	term.enter(t, "clear; echo next-$?", "next-0")
+	term.enter(t, "treenode submit --attach --gpus 1 >/dev/null; echo redirected-$?", "redirected-125")
 	term.enter(t, "treenode submit --attach --gpus 1 --name hangup --grace 1h", "treenode: got ")
 	term.enter(t, "echo inside-$?; sleep 300", "inside-0")
 	term.tmux(t, "kill-server")

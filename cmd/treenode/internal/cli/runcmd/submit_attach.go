@@ -39,7 +39,7 @@ func (w *submitter) attach(cmd *cobra.Command, flags *claimFlags, command job.Co
 		}
 	}
 	if len(command.Args) == 0 {
-		if !render.IsTerminal(os.Stdin) {
+		if !render.IsTerminal(os.Stdin) || !render.IsTerminal(os.Stdout) {
 			return cmdutil.Usagef("--attach takes no script on standard input, and its shell needs a terminal: give a command, such as \"-- sh\"")
 		}
 		command.Args = []string{cmp.Or(os.Getenv("SHELL"), "sh")}
