@@ -332,7 +332,7 @@ func TestAttachRejects(t *testing.T) {
 func TestRetryKeepsAmountsAndExclusions(t *testing.T) {
 	t.Parallel()
 	l := newSSHLab(t)
-	l.must(t, "work", `treenode submit --cpus 1 --mem 2GiB --exclude gpu-1,gpu-3 --name kept -- sh -c 'echo $TREENODE_PROVIDERS >>where; false'
+	l.must(t, "work", `treenode submit --cpus 1 --mem 2G --exclude gpu-1,gpu-3 --name kept -- sh -c 'echo $TREENODE_PROVIDERS >>where; false'
 		treenode wait kept || treenode retry kept; treenode wait kept || true`)
 	if got, want := l.read("where"), "gpu-2\ngpu-2\n"; got != want {
 		t.Errorf("got the providers %q, want %q", got, want)

@@ -1,6 +1,7 @@
 package runcmd
 
 import (
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,6 +12,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/gpuenv"
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -37,6 +39,9 @@ const runExamples = "  treenode run --gpus 2 -- python train.py\n" +
 	"  treenode run --anywhere --find CUSTOM_LICENCE=1 -- make synthesis"
 
 const defaultLease = 30 * time.Second
+
+// slurmMemory matches the amounts of Slurm's --mem, whose units are powers of 1024.
+var slurmMemory = lazyregexp.New(`^[0-9]+[MGTmgt]$`)
 
 const runDirUsage = "directory in which the agent records this machine's provider"
 
@@ -78,7 +83,7 @@ func (o *claimFlags) addNewClaim(cmd *cobra.Command) {
 	f.Lookup("user").Usage = "user of the claim (default: you, if the cluster stores your account)"
 	f.Lookup("type").Usage = "consumer type of the claim (default: INSTANCE)"
 	f.StringVar(&o.cpus, "cpus", "", "`number` of CPUs; the same as --find VCPU=number")
-	f.StringVar(&o.memory, "mem", "", "`amount` of memory, such as 64GiB; the same as --find MEMORY_MB=amount")
+	f.StringVar(&o.memory, "mem", "", "`amount` of memory, such as 64GiB or 64G; the same as --find MEMORY_MB=amount")
 	cmdutil.WarnIfEmpty(f, "cpus", "mem")
 	f.StringVar(&o.name, "name", "", "unique name for the claim")
 	f.DurationVar(&o.lease, "lease", defaultLease, "how long this machine may be unreachable before the claim is released")
@@ -151,7 +156,9 @@ func (o *claimFlags) amounts() (amounts []string) {
 	if o.cpus != "" {
 		amounts = append(amounts, "VCPU="+o.cpus)
 	}
-	if o.memory != "" {
+	if slurmMemory.MatchString(o.memory) {
+		amounts = append(amounts, "MEMORY_MB="+strings.ToUpper(o.memory)+"iB")
+	} else if o.memory != "" {
 		amounts = append(amounts, "MEMORY_MB="+o.memory)
 	}
 	return amounts

@@ -194,7 +194,7 @@ func (d Dir) removePartial(list string) error {
 		return err
 	}
 	for id := range strings.FieldsSeq(string(ids)) {
-		if err := os.Remove(d.path(id + orderSuffix)); err != nil && !errors.Is(err, fs.ErrNotExist) { //nolint:gosec // only the user can write the list
+		if err := os.Remove(d.path(id + orderSuffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
