@@ -409,6 +409,26 @@ func TestCallerKeepsPlaceWhenClaimGetsUser(t *testing.T) {
 	}
 }
 
+// The waiter of a submitted job can die before it has stored a new ticket.
+func TestOldTicketKeepsPlaceAfterRefusalToNewLeader(t *testing.T) {
+	for _, hasReturned := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			holder, ann, bob := line(t, 4, 4)
+			holder.release()
+			ann.want(true, "after the release")
+			stored := ann.ticket
+			ann.elect()
+			ann.refuse()
+			if hasReturned {
+				stay(time.Second, ann)
+			}
+			ann.ticket = stored
+			stay(2*ExpireAfter, ann, bob)
+			ann.wantOrder("ann", "bob")
+		})
+	}
+}
+
 func TestRefusedCPUsAreOfferedOnceTheirJobHasResumed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)

@@ -86,10 +86,11 @@ func (q *Queue) refuse(r Refusal) (ticket string, _ error) {
 	}
 	p := q.past.places.byConsumer[r.Consumer]
 	if p == nil {
-		if earlier, err := ParseTicket(r.Ticket); err == nil && q.trusts(earlier) {
-			started, q.past.voided[earlier.ID] = earlier.Since, true
-		}
 		p = &place{ticket: newTicket(q.config.View().TicketKey(), started), owner: ownerOf(refused.project, refused.user), consumer: r.Consumer}
+		if earlier, err := ParseTicket(r.Ticket); err == nil && q.trusts(earlier) {
+			// The holder may never learn of another ticket. From now on, this one has its rank only through the place.
+			p.ticket, q.past.voided[earlier.ID] = earlier, true
+		}
 		q.past.places.add(p)
 	}
 	p.refusal, p.expires = refused, now.Add(KeepPlaceFor)

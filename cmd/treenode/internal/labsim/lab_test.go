@@ -144,7 +144,7 @@ func (l *lab) fail(p promise, format string, args ...any) {
 		return
 	}
 	v := &violation{Promise: p, Check: format, Text: fmt.Sprintf(format, args...)}
-	if fault := l.knownFault(v, args); fault != "" {
+	if fault := l.knownFault(v); fault != "" {
 		if !l.met[fault] {
 			l.logf("KNOWN FAULT, %s: %s", fault, v.Text)
 		}

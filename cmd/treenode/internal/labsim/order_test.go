@@ -311,9 +311,6 @@ func (s *submission) recordDeparture() {
 		j.ended, j.err = time.Time{}, nil
 	}
 	s.left, s.gaveUp = false, false
-	if j.lastGranted.After(j.heard) && j.lab.leadership.absent.since(j.lastGranted) {
-		s.mayHaveVoidTicket = true
-	}
 	if s.order == nil || s.order.ticket == "" {
 		j.queued, s.lostTicket = time.Time{}, time.Now()
 	}

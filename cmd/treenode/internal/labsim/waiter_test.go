@@ -57,8 +57,6 @@ type submission struct {
 	endAway func()
 	// departed is when the last waiter has gone, and lostTicket when one has left no ticket in the order.
 	departed, lostTicket time.Time
-	// mayHaveVoidTicket is set if a waiter has died while it gave a claim of an earlier leader back.
-	mayHaveVoidTicket bool
 
 	// staysAway, if not nil, keeps the next waiter from starting while it returns true.
 	staysAway func() bool
