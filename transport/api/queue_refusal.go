@@ -21,6 +21,7 @@ func (c *call) refuseDevices() (response, error) {
 	if rejected != nil {
 		return response{}, rejected
 	}
+	refusal.Caller = c.out.identity.User
 	if caller := c.caller(); caller.Confined() {
 		refusal.Project, refusal.User = caller.Owner()
 	}

@@ -147,7 +147,7 @@ func (v *visitor) refuse() tree.UUID {
 	v.t.Helper()
 	c, _ := v.view.Load().Tree.FindConsumer(v.consumer)
 	device := c.Allocations()[0].Provider.UUID()
-	ticket, err := v.queue.Refuse(v.t.Context(), Refusal{Consumer: v.consumer, User: v.user, Ticket: v.ticket, Devices: []Withheld{{device, "locked"}}})
+	ticket, err := v.queue.Refuse(v.t.Context(), Refusal{Consumer: v.consumer, User: v.user, Caller: v.caller, Ticket: v.ticket, Devices: []Withheld{{device, "locked"}}})
 	if err != nil {
 		v.t.Fatal(err)
 	}
@@ -407,6 +407,22 @@ func TestCallerKeepsPlaceWhenClaimGetsUser(t *testing.T) {
 			r.wantOrder("ann", "bob", "cyd")
 		})
 	}
+}
+
+func TestCallerKeepsPlaceAfterRefusingClaimWithoutUser(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		holder, ann, bob := &visitor{rig: r, user: "holder", gpus: 4}, &visitor{rig: r, caller: "ann", gpus: 4}, &visitor{rig: r, user: "bob", gpus: 4}
+		holder.want(true, "on an idle machine")
+		stay(time.Second, ann, bob)
+		holder.release()
+		ann.want(true, "after the release")
+		r.elect()
+		ann.refuse()
+		ann.user = "ann" // the cluster has switched to log level 9
+		stay(2*ExpireAfter, ann, bob)
+		r.wantOrder("ann", "bob")
+	})
 }
 
 // The waiter of a submitted job can die before it has stored a new ticket.

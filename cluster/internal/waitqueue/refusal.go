@@ -20,6 +20,8 @@ type Refusal struct {
 	// Project and User, if set, must be those of the claim.
 	Project string `json:"Project,omitzero"`
 	User    string `json:"User,omitzero"`
+	// Caller is the authenticated user, if any. It may use the ticket, whoever owns the claim.
+	Caller string `json:"Caller,omitzero"`
 	// Ticket is the holder's last, if it has one. It matters if an earlier leader served the claim.
 	Ticket  string      `json:"Ticket,omitzero"`
 	Devices []Withheld  `json:"Devices,omitzero"`
@@ -91,6 +93,7 @@ func (q *Queue) refuse(r Refusal) (ticket string, _ error) {
 			// The holder may never learn of another ticket. From now on, this one has its rank only through the place.
 			p.ticket, q.past.voided[earlier.ID] = earlier, true
 		}
+		p.owner.caller = r.Caller
 		q.past.places.add(p)
 	}
 	p.refusal, p.expires = refused, now.Add(KeepPlaceFor)
