@@ -176,13 +176,15 @@ func TestIDsAndReasonsFitIntoEightyColumns(t *testing.T) {
 	}
 	second.ID, second.KeptFor = "0000beef", first.ID
 	second.Exceeds = &wire.LimitExceeded{Limit: wire.Limit{ResourceClass: "PGPU", Limit: 8}}
-	status.Queue.Claims = append(status.Queue.Claims, second)
+	third := second
+	third.ID, third.Obstacle = "0000f00d", &wire.Obstacle{Name: "gpu-1_pci_0000_01_00_0", Reason: "in use without a claim by bob"}
+	status.Queue.Claims = append(status.Queue.Claims, second, third)
 	if got, want := format(status, client.StatusFilter{}, layout{}), "in 1h (with 0badcafe)"; !strings.Contains(got, want) {
 		t.Errorf("got\n%s\nwant it to contain %q", got, want)
 	}
 	got := format(status, client.StatusFilter{}, layout{width: 80})
 	for _, want := range []string{
-		" 53999fda\n", "ID hp2k8w0c4f\n", "ID 0000beef\n",
+		" 53999fda\n", "ID hp2k8w0c4f\n", "ID 0000beef\n", "is out of service (in use without a claim by bob)",
 		"needs 64 GiB of memory, 512 MiB free on gpu-1: eva (53999fda) has 100 GiB", "waits behind job hp2k8w0c4f, which needs the limit of 8 PGPU",
 	} {
 		if !strings.Contains(got, want) {

@@ -26,8 +26,8 @@ func (s screen) waiting() string {
 		if s.width > 0 { // in a column of its own, the start outlasts the end of a long cause
 			why, start = reason, strings.TrimPrefix(s.expected(c.ExpectedStart), ", ")
 		}
-		// A reason that names other jobs would lose those names in its column.
-		ownLine := s.width > 0 && (c.Shortage != nil || c.KeptFor != "")
+		// A reason that names other jobs or a process would lose those names in its column.
+		ownLine := s.width > 0 && (c.Shortage != nil || c.KeptFor != "" || c.Obstacle != nil)
 		if ownLine {
 			why = ""
 		}
