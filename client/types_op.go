@@ -86,7 +86,7 @@ type ConsumerHolder = wire.ConsumerHolder
 type HandOver = wire.HandOver
 
 // MarkUnused keeps a new claim that the same transaction releases from adding to its user's score. Held.Refuse
-// sends it.
+// sends it. Consumer is a UUID.
 //
 //	Consumer string
 type MarkUnused = wire.MarkUnused

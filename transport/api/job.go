@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -225,7 +226,7 @@ func (c *call) respondWithJobs(q wire.JobQuery) (response, error) {
 func (c *call) describeWait(s *tree.State, item *cluster.QueueItem, j *wire.Job) {
 	claim := showQueued(s, item)
 	if !c.s.policy.Allows(policy.ReadProviders, c.out.identity, "") {
-		claim.Obstacle = nil
+		claim.Obstacle, claim.Shortage = nil, nil
 	}
 	j.Position, j.ExpectedStart = claim.Position, claim.ExpectedStart
 	j.Reason = waitText(&claim)
@@ -237,10 +238,15 @@ func waitText(claim *wire.QueuedClaim) string {
 		return claim.Obstacle.Name + " is out of service: " + claim.Obstacle.Reason
 	case claim.Reason == wire.BecauseOutOfService:
 		return "what it needs is out of service"
+	case claim.KeptFor != "":
+		return "it waits behind job " + claim.KeptFor + ", which needs the rest of a limit"
 	case claim.Reason == wire.BecauseLimit:
 		return "its user or project is at a limit"
 	case claim.Reason == wire.BecauseTurn:
 		return "it is not its turn yet"
+	case claim.Shortage != nil:
+		s := claim.Shortage
+		return fmt.Sprintf("not enough is free: it needs %d %s, and %s has %d; \"treenode status\" shows who has the rest", s.Needed, s.ResourceClass, s.Provider, s.Free)
 	}
 	return "not enough is free"
 }
