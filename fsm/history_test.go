@@ -306,7 +306,7 @@ func (h *history) op() tree.Op {
 		return h.op()
 	}
 	switch kind {
-	case 44, 45, 46, 47:
+	case 44, 45, 46, 47, 48, 49:
 		return h.jobOp(kind)
 	case 1:
 		return tree.CreateProvider{UUID: h.fresh(), Name: h.name(), Parent: h.parent()}

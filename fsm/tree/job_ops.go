@@ -54,14 +54,13 @@ func tooManyJobs(who string, limit int) *Error {
 	return reject(CodeTooManyJobs, "%s can have at most %d submitted jobs that wait or run; submit fewer, wait for some, or cancel them", who, limit)
 }
 
-// markRetried notes the new job in the record of the one that it replaces, unless that has been dropped.
+// markRetried notes the new job in the record of the one that it replaces, unless that has been dropped. Its state does
+// not matter: a restored record may be from before its end.
 func (o SubmitJob) markRetried(d *draft) error {
 	old, ok := d.jobs.get(o.RetryOf)
 	switch {
 	case !ok || o.RetryOf == 0:
 		return nil
-	case old.State == JobWaiting, old.State == JobDone, old.State == JobRunning && d.hasLease(old.Consumer):
-		return invalid("retry_of", "job %s is %s, so it can't be retried", old.ID, old.State)
 	case old.RetriedAs != 0:
 		return invalid("retry_of", "job %s has been retried before, as %s", old.ID, old.RetriedAs)
 	}
@@ -112,11 +111,6 @@ func (o StartJob) targets(visit visitor) {
 
 func (o StartJob) summary() string { return o.Job.ID.String() + " on " + o.Machine }
 
-func (t *tables) hasLease(consumer UUID) bool {
-	hold, _ := t.holds.get(consumer)
-	return hold.Lease != 0
-}
-
 // checkStart validates where a job has started.
 func checkStart(id JobID, consumer UUID, machine string) *Error {
 	if consumer.IsZero() || JobOf(consumer) != id {
@@ -129,7 +123,7 @@ func (o StartJob) apply(d *draft) error {
 	if e := checkStart(o.Job.ID, o.Consumer, o.Machine); e != nil {
 		return e
 	}
-	if !d.hasLease(o.Consumer) {
+	if hold, _ := d.holds.get(o.Consumer); hold.Lease == 0 {
 		e := reject(CodeConsumerNotFound, "consumer %s has no claim with a lease", o.Consumer).withField("consumer")
 		e.Consumer = o.Consumer.String()
 		return e

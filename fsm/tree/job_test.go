@@ -227,7 +227,7 @@ func TestJobIsRetriedOnce(t *testing.T) {
 	_, code := applyChecked(t, s, Txn{Ops: []Op{SubmitJob{Job: JobSpec{ID: 3}, RetryOf: 1}}})
 	equal(t, "a second retry", code, CodeInvalid)
 	_, code = applyChecked(t, s, Txn{Ops: []Op{SubmitJob{Job: JobSpec{ID: 3}, RetryOf: 2}}})
-	equal(t, "the retry of a waiting job", code, CodeInvalid)
+	equal(t, "the retry of a job that a restored backup has as waiting", code, 0)
 	_, code = applyChecked(t, s, Txn{Ops: []Op{SubmitJob{Job: JobSpec{ID: 3}, RetryOf: 9}}})
 	equal(t, "the retry of a job whose record is gone", code, 0)
 }

@@ -38,7 +38,8 @@
 //   - An entry that a limit blocks gets its share, but reserves no machine.
 //   - An entry that no end can help keeps nothing.
 //
-// A later entry may use a reservation or a share only if that can't delay the earlier one (backfill.go).
+// A later entry may use a reservation or a share only if, by the expected ends, that can't delay the earlier one
+// (backfill.go).
 // Transactions that do not wait are checked against the same round (admit.go).
 //
 // # The forecast

@@ -131,7 +131,7 @@ func TestAdviceOnTheOnlyCopy(t *testing.T) {
 	if err := w.damage(only); err != nil {
 		t.Fatal(err)
 	}
-	w.wantAdvice(only, "no other member is known that could have another copy", "keep its data directory, and start an empty one from the newest archive")
+	w.wantAdvice(only, "no other member is known that could have another copy", "move its data directory aside, and restore the newest archive")
 	w.stop(only)
 	if err := os.Rename(only.Dir, only.Dir+".kept"); err != nil {
 		t.Fatal(err)

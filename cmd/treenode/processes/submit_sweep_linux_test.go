@@ -1,6 +1,7 @@
 package processes
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -98,24 +99,31 @@ func TestSweepIsCompletedByTheNextWaiter(t *testing.T) {
 	l.must(t, "work", "treenode cordon gpu-1; treenode submit --gpus 1 --name s --log /dev/null --each n=1..300 -- echo {n}; treenode cancel s")
 	l.awaitNoWaiter(t)
 	l.submitEcho(t, "keeps the waiter")
-	waiter, done := l.waiter(t), make(chan struct{})
+	waiter := l.waiter(t)
+	dirs, _ := filepath.Glob(l.dir + "/.local/state/treenode/*")
+	watch, err := syscall.InotifyInit1(syscall.IN_CLOEXEC | syscall.IN_NONBLOCK)
+	if err == nil {
+		_, err = syscall.InotifyAddWatch(watch, dirs[0], syscall.IN_DELETE)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	events, killed := os.NewFile(uintptr(watch), "inotify"), make(chan error, 1)
 	go func() {
-		for stored := false; ; {
-			partial, _ := filepath.Glob(l.dir + "/.local/state/treenode/*/*.partial")
-			if stored && len(partial) == 0 {
-				_ = syscall.Kill(waiter, syscall.SIGKILL)
+		for names := make([]byte, 1<<16); ; {
+			if n, err := events.Read(names); err != nil {
+				killed <- err
 				return
-			}
-			stored = len(partial) > 0
-			select {
-			case <-done:
+			} else if strings.Contains(string(names[:n]), ".partial") { // the orders are complete
+				killed <- syscall.Kill(waiter, syscall.SIGKILL)
 				return
-			default:
 			}
 		}
 	}()
-	defer close(done)
 	l.expectOutput(t, "treenode retry s; treenode retry s; treenode cancel s", "300 jobs are submitted again", "no job to retry", "canceled 300 waiting jobs")
+	if err := errors.Join(events.Close(), <-killed); err != nil {
+		t.Errorf("the waiter was not killed: %v", err)
+	}
 }
 
 func TestScriptOnStandardInput(t *testing.T) {

@@ -287,6 +287,15 @@ func TestRunWarnsOfTokenExpiry(t *testing.T) {
 	}
 }
 
+// shorten lets a claim end in a second, which must cause a warning.
+func (b *gpuBox) shorten(claim string) {
+	b.t.Helper()
+	_, stderr, code := run(b.t, "", "claim", "extend", claim, "--for", "1s", "--endpoint", b.store.URL)
+	if code != cmdutil.ExitOK || !strings.Contains(stderr, "this shortens the") {
+		b.t.Fatalf("claim extend %s: got exit code %d and %q, want 0 and a warning", claim, code, stderr)
+	}
+}
+
 func TestExtendMovesEndOfJob(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -302,7 +311,7 @@ func TestExtendMovesEndOfJob(t *testing.T) {
 	// This replaces the lease, as "claim extend" of an older version does. The job puts it back.
 	b.do("claim replace job gpu-0:PGPU=1 --for 6h")
 	j.await("the lease", func() bool { return b.hold("job").LeaseSeconds == 5 })
-	b.do("claim extend job --for 1s")
+	b.shorten("job")
 	j.awaitExit(runcmd.ExitTimeout)
 	if n := claims(t, b.store); n != 0 {
 		t.Errorf("%d claims are left", n)
@@ -455,7 +464,7 @@ func TestRunOnExistingClaim(t *testing.T) {
 
 	j := b.start("--claim set-1").awaitStart()
 	b.expect("--claim set-1 --wait 1s", runcmd.ExitNoRoom, "gpu-0 is in use by")
-	b.do("claim extend set-1 --for 1s")
+	b.shorten("set-1")
 	j.awaitExit(runcmd.ExitTimeout)
 
 	b.do("claim release set-2")

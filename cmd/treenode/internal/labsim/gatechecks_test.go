@@ -31,7 +31,7 @@ func (j *labJob) mayCountAsFailed() bool {
 	}
 	failed := !j.alive() && !j.hasSucceeded()
 	mayEndOtherwise := slices.ContainsFunc(j.endings(), func(e ending) bool { return e.state != wire.JobDone })
-	return failed || mayEndOtherwise || lasted(j.gating.lostSince, lostFor) || lasted(j.gating.unknownSince, unknownFor)
+	return failed || mayEndOtherwise || j.gating.stayedLost || lasted(j.gating.unknownSince, unknownFor)
 }
 
 // isPrevention reports whether err is the gate's reason to cancel the job, which checkDecision has judged.
@@ -114,6 +114,7 @@ func (l *lab) compareGates(j *labJob) {
 	record, listed := l.observer.jobs[j.id]
 	if record.State == wire.JobLost {
 		g.lostSince = earlier(g.lostSince, time.Now())
+		g.stayedLost = time.Since(g.lostSince) > lostFor-atOnce
 	}
 	if listed {
 		g.unknownSince = time.Time{}

@@ -52,6 +52,8 @@ type gating struct {
 	hidden []*labJob
 	// lostSince and unknownSince are when the observer first saw the job so.
 	lostSince, unknownSince time.Time
+	// stayedLost is set if it still saw the job as lost when that had lasted long enough for a failure.
+	stayedLost bool
 }
 
 // sharedWaiter is one process that waits for several jobs. Each job still has its own programs, but they die and

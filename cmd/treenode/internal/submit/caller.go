@@ -1,6 +1,7 @@
 package submit
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -95,7 +96,7 @@ func (c *Caller) Attach(signals chan os.Signal) (Exit, error) {
 			case syscall.SIGTSTP:
 				c.suspend()
 			case syscall.SIGTERM:
-				terminated = time.Now()
+				terminated = cmp.Or(terminated, time.Now())
 				c.send(frame{Signal: number})
 			default:
 				c.send(frame{Signal: number})

@@ -99,7 +99,7 @@ func (r *retry) run(ctx context.Context, refs []string) error {
 	if len(r.old) == 0 {
 		return r.session.Show(submittedJobs{[]submission{}}, func(out io.Writer) (err error) {
 			if !r.quiet {
-				_, err = fmt.Fprintln(out, "no job to retry: each has succeeded, has not ended, or has been retried before")
+				_, err = fmt.Fprintln(out, "no job to retry: each has succeeded, has not ended, was retried before, is left out by a flag, or is from a submission that failed")
 			}
 			return err
 		})
