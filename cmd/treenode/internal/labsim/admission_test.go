@@ -134,6 +134,7 @@ func (s *submission) checkRequest(p *program, spec lifecycle.Spec) (err error) {
 	p.logf("tries its request as %s", probe)
 	l.counts[countProbed]++
 	spec.Request.Details = &wire.ConsumerDetails{Login: j.user.name, Host: s.home.name, Command: probe.name}
+	spec.Request.Question.Avoid = l.hostsWithoutJobs(j)
 	l.unlocked(func() { err = lifecycle.CheckRequest(p.ctx, p.client, &spec) })
 	probe.asking, probe.ended = false, time.Now()
 	return err

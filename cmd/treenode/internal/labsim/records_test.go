@@ -135,6 +135,8 @@ func (l *lab) checkEnding(j *labJob, record wire.Job) {
 	}
 }
 
+const lostBesideMissingGPU = "%s lives on a machine with a missing GPU, and is listed as lost"
+
 // checkLost checks a job that is listed as lost. The agent knows a job by the lock of its supervisor, which lasts
 // while that delivers the outcome. Without locks, a job lives beyond its claim only if its command hangs.
 func (l *lab) checkLost(j *labJob) {
@@ -143,7 +145,9 @@ func (l *lab) checkLost(j *labJob) {
 	if !j.machine.locks {
 		lives = j.running() && !j.hung()
 	}
-	if lives {
+	if lives && slices.ContainsFunc(j.machine.gpus, func(d *device) bool { return d.missing.active > 0 }) {
+		l.fail(accurate, lostBesideMissingGPU, j)
+	} else if lives {
 		l.fail(accurate, "%s is listed as lost, although it is %s on %s", j, j.state, j.machine)
 	}
 }
@@ -207,8 +211,12 @@ func cancelJob(a *action) {
 	}
 	a.happens("%s by %s", j, by.name)
 	role := by.account().role
-	allowed := role == roleAdmin || by == j.user || (role == roleMember && slices.Contains(j.user.projects, by.account().project))
-	j.stopAsked, j.canceled = j.stopAsked || allowed, j.canceled || allowed
+	allowed := false
+	judge := func() {
+		allowed = role == roleAdmin || by == j.user || (role == roleMember && slices.Contains(j.user.projects, by.account().project))
+		j.stopAsked, j.canceled = j.stopAsked || allowed, j.canceled || allowed
+	}
+	judge()
 	var resp wire.CanceledJobs
 	sent := time.Now()
 	err := a.command(by, func(ctx context.Context, c *client.Client) (err error) {
@@ -216,6 +224,9 @@ func cancelJob(a *action) {
 		return err
 	})
 	a.logf("cancellation: %+v, %v", resp, err)
+	if !allowed && len(resp.Waiting)+len(resp.Running) > 0 {
+		judge() // its user may have joined the caller's project while the request was under way
+	}
 	switch done := len(resp.Waiting)+len(resp.Running) > 0; {
 	case done && !allowed:
 		a.fail(authorized, "%s, %s, could cancel %s of %s", by.name, role, j, j.user.name)

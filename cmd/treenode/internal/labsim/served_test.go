@@ -595,7 +595,8 @@ func (l *lab) checkTurn(c *change, r *request, claim *storedClaim) {
 func (l *lab) checkStopped(c *change, r *request, d *device) {
 	for _, p := range d.processes() {
 		j := p.job
-		if j == nil || j.claim != nil || !l.timeSteadySince(j.submitted) || j.restored() {
+		// Nobody releases a hung job: the cluster ends its claim because it has waited long enough.
+		if j == nil || j.claim != nil || j.hung() || !l.timeSteadySince(j.submitted) || j.restored() {
 			continue
 		}
 		released := l.journal.released[j.consumer]

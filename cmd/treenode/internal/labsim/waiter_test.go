@@ -172,6 +172,9 @@ func (s *submission) mayFail(err error) bool {
 	// Until the job is in the queue, "treenode submit" has not returned, and fails as any command does.
 	accepted := s.admitted || !j.queued.IsZero() || !j.granted.IsZero()
 	undecided := client.IsUnknown(err) || client.IsNotApplied(err) || client.CodeOf(err) == wire.CodeClusterMismatch
+	if !accepted && client.CodeOf(err) == wire.CodeInvalid && l.restoredAt.After(j.submitted) {
+		return true // the backup is from before records
+	}
 	return !accepted && undecided && (j.connectedSince().After(j.submitted) || !l.timeSteadySince(j.submitted))
 }
 
@@ -203,9 +206,7 @@ func (r *request) mayAvoid() bool {
 func (s *submission) Avoided() (uuids []string, _ error) {
 	l := s.job.lab
 	l.locked(func() {
-		if s.job.gpus == 0 && len(s.job.eligible) > 1 { // these have CPUs, but no operating system
-			uuids = []string{l.providerUUID(spareHost), l.providerUUID(neighbourHost)}
-		}
+		uuids = l.hostsWithoutJobs(s.job)
 		for id, until := range s.avoidedUntil {
 			if time.Now().Before(until) {
 				uuids = append(uuids, id)
@@ -214,6 +215,14 @@ func (s *submission) Avoided() (uuids []string, _ error) {
 	})
 	slices.Sort(uuids)
 	return uuids, nil
+}
+
+// hostsWithoutJobs returns the providers that a job must avoid because they have CPUs, but no operating system.
+func (l *lab) hostsWithoutJobs(j *labJob) []string {
+	if j.gpus > 0 || len(j.eligible) <= 1 {
+		return nil
+	}
+	return []string{l.providerUUID(spareHost), l.providerUUID(neighbourHost)}
 }
 
 func (l *lab) providerUUID(name string) string {

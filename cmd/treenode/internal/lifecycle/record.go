@@ -135,7 +135,8 @@ func (r *runner) keepRecord(ctx context.Context, start wire.StartJob, cluster st
 			continue
 		}
 		_, err := r.client.Txn(ctx, wire.Txn{Ops: []wire.Op{{StartJob: &start}}})
-		awaitsClaim := client.CodeOf(err) == wire.CodeConsumerNotFound
+		// Members of a project get "forbidden" for a claim that does not exist.
+		awaitsClaim := client.CodeOf(err) == wire.CodeConsumerNotFound || client.CodeOf(err) == wire.CodeForbidden
 		if !isOutage(err) && !awaitsClaim {
 			cluster = current // after a rejection, the outcome corrects the record
 		}
