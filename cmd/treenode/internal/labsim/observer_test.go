@@ -514,7 +514,7 @@ func (l *lab) compareEnd(j *labJob, renewal allowance) {
 	}
 	c := l.observer.entry.claims[j.consumer]
 	switch {
-	case c == nil || c.end == 0 || c.hold.Until == 0 || !steady: // an end from an outer job is judged with that
+	case c == nil || c.end == 0 || c.hold.Until == 0 || !steady: // the simulation itself stops an inner job
 	case j.claim != nil && j.claim.mayHaveExtraTime():
 	case now.After(l.realTime(c.hold.Until)) && j.stopped.IsZero():
 		if !j.mayLackItsEnd(c) {

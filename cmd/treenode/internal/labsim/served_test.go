@@ -595,8 +595,10 @@ func (l *lab) checkTurn(c *change, r *request, claim *storedClaim) {
 func (l *lab) checkStopped(c *change, r *request, d *device) {
 	for _, p := range d.processes() {
 		j := p.job
-		// Nobody releases a hung job: the cluster ends its claim because it has waited long enough.
-		if j == nil || j.claim != nil || j.hung() || !l.timeSteadySince(j.submitted) || j.restored() {
+		if j == nil || j.claim != nil || !l.timeSteadySince(j.submitted) || j.restored() {
+			continue
+		}
+		if j.hung() && time.Since(j.stopped) > j.grace { // the cluster has ended its claim, and has waited before that
 			continue
 		}
 		released := l.journal.released[j.consumer]

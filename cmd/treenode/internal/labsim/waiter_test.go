@@ -173,7 +173,7 @@ func (s *submission) mayFail(err error) bool {
 	accepted := s.admitted || !j.queued.IsZero() || !j.granted.IsZero()
 	undecided := client.IsUnknown(err) || client.IsNotApplied(err) || client.CodeOf(err) == wire.CodeClusterMismatch
 	if !accepted && client.CodeOf(err) == wire.CodeInvalid && l.restoredAt.After(j.submitted) {
-		return true // the backup is from before records
+		return slices.ContainsFunc(l.journal.since(j.submitted), func(e *entry) bool { return !e.keepsRecords() }) // the backup is that old
 	}
 	return !accepted && undecided && (j.connectedSince().After(j.submitted) || !l.timeSteadySince(j.submitted))
 }
