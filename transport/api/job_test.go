@@ -289,6 +289,7 @@ func TestLateReportDoesNotMakeAJobLost(t *testing.T) {
 	l.start(1, "", "box_NUMA0")
 	l.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: box.UUID(), Pulse: tree.Pulse{Every: 10, SilentSince: l.Now() - 1}}}})
 	l.expire(submittedClaim(1))
+	l.Clock = func(index uint64) tree.Time { return epoch + tree.Time(3600+index)*1e6 }
 	l.apply(tree.SetUnclaimed{Host: tree.ByName("box")})
 	l.wantJobs("ann", "", "1 running out of touch")
 	l.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: box.UUID(), Pulse: tree.Pulse{Every: 10}}}})
