@@ -245,8 +245,10 @@ func (l *lab) compareCancellation(j *labJob) {
 	// Only the leader knows that a waiter without a record is canceled. One with a rejected token hears nothing.
 	recorded := j.submission != nil && j.submission.hasRecord()
 	forgotten := !recorded && l.leadership.absent.since(j.stopAcknowledged) && (!j.running() || j.started.After(j.stopAcknowledged))
-	// A job from before level 9 cannot tell why its claim is gone if the lease has run out, and claims again.
-	claimedAgain := l.plan.upgrades && j.running() && j.started.Before(l.upgradedAt) && j.lastGranted.After(j.stopAcknowledged)
+	// A job from before level 9 cannot tell why its claim is gone if the lease has run out, and claims again. It also
+	// runs on while that is refused.
+	unclaimed := l.journal.latest().claims[j.consumer] == nil && !j.wasReleased()
+	claimedAgain := l.plan.upgrades && j.running() && j.started.Before(l.upgradedAt) && (j.lastGranted.After(j.stopAcknowledged) || unclaimed)
 	if !forgotten && !claimedAgain && (j.running() || !j.barredSince(time.Now())) {
 		lag := allowance{later(j.connectedSince(), j.machine.slow.last()), lease/3 + atOnce}
 		if j.isHeld() { // its record has ended, and only its order is left

@@ -602,7 +602,8 @@ func (l *lab) checkStopped(c *change, r *request, d *device) {
 			continue
 		}
 		released := l.journal.released[j.consumer]
-		listed := c.before.state.Rules() >= tree.RulesSeventh && !l.plan.upgrades
+		hasHolder := l.journal.since(j.lastGranted)[0].chargesJobs() // both come with log level 10
+		listed := c.before.state.Rules() >= tree.RulesSeventh && !l.plan.upgrades && hasHolder
 		if listed && time.Since(released) < lease/2 && released.Sub(j.renewed) < lease/3 {
 			l.fail(served, "%s has got %s, on which %s still runs, %v after its release", r, d, j, time.Since(released))
 		}
