@@ -282,20 +282,6 @@ func TestJobThatMayBeAliveIsNotLost(t *testing.T) {
 	l.wantJobs("ann", "", "1 lost, 2 lost, 3 failed 9")
 }
 
-// A report from before a machine was cut off can arrive when the network returns, before the next heartbeat.
-func TestLateReportDoesNotMakeAJobLost(t *testing.T) {
-	l := newJobLab(t)
-	box, _ := l.View().Tree.Find(tree.ByName("box"))
-	l.start(1, "", "box_NUMA0")
-	l.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: box.UUID(), Pulse: tree.Pulse{Every: 10, SilentSince: l.Now() - 1}}}})
-	l.expire(submittedClaim(1))
-	l.Clock = func(index uint64) tree.Time { return epoch + tree.Time(3600+index)*1e6 }
-	l.apply(tree.SetUnclaimed{Host: tree.ByName("box")})
-	l.wantJobs("ann", "", "1 running out of touch")
-	l.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: box.UUID(), Pulse: tree.Pulse{Every: 10}}}})
-	l.wantJobs("ann", "", "1 lost")
-}
-
 func TestWaitingJobWithoutWaiterIsOutOfTouch(t *testing.T) {
 	l := newJobLab(t)
 	l.apply(tree.SubmitJob{Job: jobSpec(1, "")}, tree.SubmitJob{Job: jobSpec(2, "")}, tree.SubmitJob{Job: jobSpec(3, "")})

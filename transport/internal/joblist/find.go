@@ -219,7 +219,7 @@ func (src *Source) mayBeAlive() map[tree.UUID]bool {
 	}
 	alive := map[tree.UUID]bool{}
 	for r := range src.State.ExpiredClaims() {
-		if src.State.MayRun(&r) || src.silentSinceExpiry(&r) { // an election delays the finding that its host is silent
+		if src.State.MayRun(&r) { // an election delays the finding that its host is silent
 			alive[r.Consumer] = false
 		}
 	}
@@ -229,19 +229,6 @@ func (src *Source) mayBeAlive() map[tree.UUID]bool {
 		}
 	}
 	return alive
-}
-
-// silentSinceExpiry reports whether the claim's host has sent no heartbeat since before the lease ran out. A report
-// that lacks the job may then be an old one that the network has delayed.
-func (src *Source) silentSinceExpiry(r *tree.ExpiredClaim) bool {
-	for _, a := range r.Allocations {
-		for host, ok := src.State.Find(a.Provider); ok; host, ok = host.Parent() {
-			if pulse, _ := host.Pulse(); pulse.SilentSince != 0 && pulse.SilentSince < r.Expired {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // setExpired completes a running job with the record of its expired lease, which may be nil.
