@@ -56,7 +56,10 @@ func TestWeekInALab(t *testing.T) {
 	pretraining := l.startJob("ida", "gpu-1", "pretrain.sh", "--gpus", "8").awaitOutput("aiting")
 	waiting := []string{header, evaRow, "gpu-1 4-7 H100 80GB reserved for ida", "Waiting*", "1 ida * 8 GPUs on gpu-1 * gpu-1 is reserved for this job*"}
 	awaitReservation := func() {
-		pretraining.await("the reservation", func() bool { return strings.Contains(l.do("bob", "status"), "is reserved") })
+		pretraining.await("the reservation in a complete queue", func() bool {
+			status := l.do("bob", "status")
+			return strings.Contains(status, "is reserved") && !strings.Contains(status, "the leader has just changed")
+		})
 		l.expect("bob", "status gpu-1", waiting...)
 	}
 	awaitReservation()
