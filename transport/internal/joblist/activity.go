@@ -9,6 +9,9 @@ import (
 // This file explains why a waiter holds a job back. The cluster does not hear from a waiter whose jobs are all held,
 // so such a job is out of touch only once nothing is left for which it could wait.
 
+// maxOffer is how long a waiter may offer a claim to a machine: 30 seconds.
+const maxOffer tree.Time = 30_000_000
+
 // label is a person's name or ID of a job.
 type label struct{ person, text string }
 
@@ -27,7 +30,8 @@ func (a *activity) of(src *Source) *activity {
 	}
 	a.unfinished, a.active = map[label]int{}, map[label]bool{}
 	src.each(func(e *Entry) {
-		if e.endedBefore(src.Now - absentAfter) {
+		// The waiter counts a job that is canceled during its offer until it has given the claim back.
+		if e.endedBefore(src.Now-absentAfter) && (e.endedBefore(src.Now-maxOffer) || !hasClaim(src.State, e.ID)) {
 			return
 		}
 		name := label{e.Person(), e.Name}
