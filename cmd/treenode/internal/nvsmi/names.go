@@ -16,6 +16,7 @@ const (
 	logStart     = "<nvidia_smi_log"
 	logEnd       = "</nvidia_smi_log>"
 	cardStart    = "<gpu"
+	cardEnd      = "</gpu>"
 	processStart = "<process_info>"
 	processEnd   = "</process_info>"
 	nameStart    = "<process_name>"
@@ -50,9 +51,9 @@ func splitReport(text string) sections {
 		if _, lost := cutLost(markup); offset > 0 && len(lost) > 0 {
 			s.lostLater = true
 		}
-		for i := range len(markup) {
-			if rest, ok := strings.CutPrefix(markup[i:], cardStart); ok && strings.IndexAny(rest, " >") == 0 {
-				s.cards = append(s.cards, offset+i)
+		for _, rest, found := strings.Cut(markup, cardStart); found; _, rest, found = strings.Cut(rest, cardStart) {
+			if strings.IndexAny(rest, " >") == 0 {
+				s.cards = append(s.cards, offset+len(markup)-len(rest)-len(cardStart))
 			}
 		}
 		offset += len(part)

@@ -1,7 +1,6 @@
 package nvsmi
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -24,6 +23,8 @@ const (
 	LongTimeout = 2 * time.Minute
 	// maxOutputBytes allows for 64 cards with long lists of supported clocks.
 	maxOutputBytes = 16 << 20
+	// usualOutputBytes holds the report of eight cards without a copy. Pages that it does not fill stay untouched.
+	usualOutputBytes = 512 << 10
 )
 
 // ErrNotInstalled means that there is no nvidia-smi in PATH.
@@ -176,13 +177,14 @@ func (r *Runner) output(ctx context.Context, args ...string) (string, error) {
 	} else {
 		go cmd.Wait() //nolint:errcheck // only reaps it
 	}
-	var out bytes.Buffer
+	var out strings.Builder
+	out.Grow(usualOutputBytes)
 	var readErr error
 	done := make(chan struct{})
 	r.done = done
 	go func() {
 		defer close(done)
-		_, readErr = out.ReadFrom(io.LimitReader(reader, maxOutputBytes))
+		_, readErr = io.Copy(&out, io.LimitReader(reader, maxOutputBytes))
 		readErr = errors.Join(readErr, reader.Close())
 	}()
 	select {

@@ -121,7 +121,7 @@ type (
 	}
 	xmlCard struct {
 		xmlHealth
-		Text           string        `xml:",innerxml"`
+		Text           string        `xml:"-"`
 		Address        string        `xml:"id,attr"`
 		Model          string        `xml:"product_name"`
 		UUID           string        `xml:"uuid"`
@@ -197,9 +197,13 @@ func ParseReport(out string) (Report, error) {
 
 // cutLost removes the lines that report a lost card, and returns the cards' addresses.
 func cutLost(text string) (rest string, lost []string) {
+	const message = "Unable to determine the device handle"
+	if !strings.Contains(text, message) {
+		return text, nil
+	}
 	var kept strings.Builder
 	for line := range strings.Lines(text) {
-		if strings.HasPrefix(strings.TrimSpace(line), "Unable to determine the device handle") {
+		if strings.HasPrefix(strings.TrimSpace(line), message) {
 			lost = append(lost, parseAddress(line))
 		} else {
 			kept.WriteString(line)
@@ -212,8 +216,10 @@ func cutLost(text string) (rest string, lost []string) {
 // name can change them.
 func parseCard(text string) (Card, error) {
 	readings, _, _ := strings.Cut(text, processStart)
-	var c xmlCard
-	if err := decodeElement(readings, "gpu", &c); err != nil {
+	readings, _, _ = strings.Cut(readings, cardEnd)
+	readings, _ = cutLost(readings)
+	c := xmlCard{Text: readings}
+	if err := decodeElement(withoutUnread(readings), "gpu", &c); err != nil {
 		return Card{}, err
 	}
 	c.Processes = parseProcesses(text, commandLine)
