@@ -130,6 +130,7 @@ func TestSubmittedJobSurroundings(t *testing.T) {
 	l.must(t, "work", "treenode cordon gpu-1; mkdir one two tmp gone; ln -s one current")
 	const showTemp = ` treenode submit --gpus 1 -o json -- sh -c 'echo "[${TMPDIR-unset}]"'`
 	const showLimits = `treenode submit --gpus 1 -o json -- sh -c 'echo "[$(ulimit -Sn) $(ulimit -Sf) $(ulimit -St)]"'`
+	const showTuning = `echo "[$(cat /proc/self/timerslack_ns) ${GOMAXPROCS-unset}]"`
 	cases := []struct {
 		name, script, want string
 		job                submittedJob
@@ -140,6 +141,7 @@ func TestSubmittedJobSurroundings(t *testing.T) {
 			name: "link", want: fmt.Sprintf("\n%s/work/one\n%[1]s/work/one\n", l.dir),
 			script: `cd current; treenode submit --gpus 1 --log ../link.log -o json -- sh -c 'pwd -P; printenv PWD' | sed 's|\.\./||'`,
 		},
+		{name: "settings of the job's own processes", script: "treenode submit --gpus 1 -o json -- sh -c '" + showTuning + "'", want: l.must(t, ".", showTuning)},
 		{name: "TMPDIR", script: "TMPDIR=$PWD/tmp" + showTemp, want: "\n[" + l.dir + "/work/tmp]\n"},
 		{name: "missing TMPDIR", script: "TMPDIR=$PWD/gone" + showTemp, want: "\n[unset]\n"},
 	}

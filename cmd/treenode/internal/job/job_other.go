@@ -25,6 +25,9 @@ func Raise(syscall.Signal) {}
 // LimitThreads does nothing.
 func LimitThreads(int, <-chan struct{}) {}
 
+// WithTimerSlack calls start.
+func WithTimerSlack(start func() error) error { return start() }
+
 // Supervisor exists only on Linux.
 type Supervisor struct{}
 

@@ -155,6 +155,7 @@ func (s *Supervisor) start(c Command) (err error) {
 	if err := context.Cause(s.waiting); err != nil {
 		return err
 	}
+	replaceTimerSlack(raisedSlack, defaultSlack)
 	s.command, err = startCommand(c.Args, c.Env)
 	if err != nil {
 		return err

@@ -122,6 +122,7 @@ func instruct(o *Order, orders io.Writer, replies io.Reader) (reply, error) {
 // runCommand returns the "treenode run" for an order, without its standard streams.
 func runCommand(o *Order, flags, env []string) *exec.Cmd {
 	args := slices.Concat([]string{"treenode", "run"}, flags, []string{"--" + job.SubmittedFlag, "--", o.ID})
+	env = append(slices.Clip(env), "GOMAXPROCS=1") // fewer threads start; the command has the order's variables
 	return &exec.Cmd{Path: Executable(), Args: args, Dir: string(o.Dir), Env: env}
 }
 
@@ -138,7 +139,7 @@ func startRun(run *exec.Cmd) (orders, replies *os.File, _ error) {
 	}
 	defer theirReplies.Close() //nolint:errcheck // nothing was written
 	run.ExtraFiles = []*os.File{theirOrders, theirReplies}
-	if err := run.Start(); err != nil {
+	if err := job.WithTimerSlack(run.Start); err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("cannot start in %s: %w", run.Dir, err), orders.Close(), replies.Close())
 	}
 	return orders, replies, nil
