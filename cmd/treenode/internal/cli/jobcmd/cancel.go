@@ -51,7 +51,7 @@ func NewCancel() *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&mine, "mine", false, "all your jobs, and your other waiting claims")
 	cmdutil.IgnoreEnvironment(cmd, "mine")
-	addStateFlag(cmd, &given, unfinished)
+	cmdutil.AddStateFlag(cmd, &given, unfinished)
 	return session.AddFlags(cmd)
 }
 

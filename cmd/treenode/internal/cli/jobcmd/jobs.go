@@ -84,7 +84,7 @@ func NewJobs() *cobra.Command {
 	f.BoolVar(&flags.mine, "mine", false, "your jobs, which is the default")
 	f.StringVarP(&flags.user, "user", "u", "", "the jobs of this user")
 	f.StringVar(&flags.since, "since", "", "leave out the jobs that ended before: "+cmdutil.SinceHelp+" (default: "+defaultSince+", unless you name jobs)")
-	addStateFlag(cmd, &flags.states, states)
+	cmdutil.AddStateFlag(cmd, &flags.states, states)
 	cmdutil.IgnoreEnvironment(cmd, "all", "mine", "user", "since")
 	return session.AddFlags(cmd)
 }

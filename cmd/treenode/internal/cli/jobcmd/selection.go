@@ -2,10 +2,7 @@ package jobcmd
 
 import (
 	"context"
-	"slices"
 	"strings"
-
-	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
@@ -24,33 +21,14 @@ var states = []string{wire.JobDone, wire.JobFailed, wire.JobTimeout, wire.JobCan
 
 var unfinished = []string{wire.JobWaiting, wire.JobRunning}
 
-// addStateFlag adds --state, which takes some of the allowed states.
-func addStateFlag(cmd *cobra.Command, given *[]string, allowed []string) {
-	cmd.Flags().StringSliceVar(given, "state", nil, "only jobs in these `states`: "+strings.Join(allowed, ", "))
-	cmdutil.CompleteFlag(cmd, "state", allowed...)
-	cmdutil.IgnoreEnvironment(cmd, "state")
-}
-
-// stateAliases are other spellings of states, as in Slurm.
-var stateAliases = map[string]string{"pending": wire.JobWaiting, "completed": wire.JobDone, "cancelled": wire.JobCanceled}
-
 // selectOwn returns the selection of the jobs that args name, or of all the caller's.
 func selectOwn(args, givenStates, allowed []string) (wire.JobSelection, error) {
 	selection, err := lookup.OwnJobsBy(args)
 	if err != nil {
 		return selection, err
 	}
-	for _, given := range givenStates {
-		state := strings.ToLower(given)
-		if alias, ok := stateAliases[state]; ok {
-			state = alias
-		}
-		if !slices.Contains(allowed, state) {
-			return selection, cmdutil.Usagef("--state: %q is not one of %s", given, strings.Join(allowed, ", "))
-		}
-		selection.States = append(selection.States, state)
-	}
-	return selection, nil
+	selection.States, err = cmdutil.ParseStates(givenStates, allowed)
+	return selection, err
 }
 
 // reviveWaiter starts the user's waiter on this machine if it is missing, and reports for one that could not. The command

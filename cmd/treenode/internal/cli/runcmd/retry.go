@@ -49,8 +49,9 @@ func NewRetry() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if i := slices.IndexFunc(r.states, func(state string) bool { return !slices.Contains(retriedStates, state) }); i >= 0 {
-				return cmdutil.Usagef("--state: %q is not one of %s", r.states[i], strings.Join(retriedStates, ", "))
+			r.states, err = cmdutil.ParseStates(r.states, retriedStates)
+			if err != nil {
+				return err
 			}
 			s, err := connectHere(cmd.Context(), cmd, &flags)
 			if err != nil {
@@ -66,10 +67,9 @@ func NewRetry() *cobra.Command {
 	}
 	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "print only the new IDs")
 	cmd.Flags().StringVar(&flags.dir, "run-dir", devicelock.Default, runDirUsage)
-	cmd.Flags().StringSliceVar(&r.states, "state", nil, "only jobs in these `states`: "+strings.Join(retriedStates, ", "))
-	cmdutil.CompleteFlag(cmd, "state", retriedStates...)
+	cmdutil.AddStateFlag(cmd, &r.states, retriedStates)
 	cmd.Flags().StringVar(&since, "since", "", "leave out the jobs that ended before: "+cmdutil.SinceHelp)
-	cmdutil.IgnoreEnvironment(cmd, "quiet", "state", "since")
+	cmdutil.IgnoreEnvironment(cmd, "quiet", "since")
 	return session.AddFlags(cmd)
 }
 

@@ -193,7 +193,7 @@ func (a *attachedJob) newFleet(ctx context.Context, s *session.Session, spec *li
 	}
 	fleet := &submit.Fleet{
 		Hosts: submit.NewAttachedHosts(hostsDir), Client: s.Client, Self: self, Order: order, Recorded: spec.Recorded, Area: submit.AreaOf(string(order.Dir)),
-		RunFlags: append([]string{"--run-dir=" + connection.RunDir}, connection.Flags...),
+		RunFlags: connection.RunFlags(),
 	}
 	fleet.Init(ctx, machines)
 	return fleet, nil

@@ -36,7 +36,7 @@ const (
 
 var (
 	errInterrupted = errors.New("\"treenode submit\" was interrupted, or could not print the job's ID")
-	// errQueueSilent ends the direct way of a job whose queue is full, or does not respond.
+	// errQueueSilent ends waitDirectly if the queue is full, or does not respond.
 	errQueueSilent = errors.New("the queue has not responded")
 )
 

@@ -74,6 +74,11 @@ func ConnectionOf(s *session.Session, runDir string) (c Connection, err error) {
 	return c, err
 }
 
+// RunFlags returns the flags with which "treenode run" makes the same connection.
+func (c *Connection) RunFlags() []string {
+	return append([]string{"--run-dir=" + c.RunDir}, c.Flags...)
+}
+
 func (c *Connection) key() string {
 	text, _ := json.Marshal(c) // it has only strings
 	return digest(text)

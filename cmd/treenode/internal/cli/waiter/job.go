@@ -134,7 +134,7 @@ func (j *waitingJob) resume(outer context.Context, recordedIn string, prevented 
 func (s *server) newFleet(ctx context.Context, o *Order, c *client.Client) *submit.Fleet {
 	f := &submit.Fleet{
 		Hosts: s.hosts, Client: c, Self: o.Self, Order: &o.Job, Recorded: o.Recorded, Area: o.Area, Blocked: s.storeError,
-		RunFlags: append([]string{"--run-dir=" + o.Connection.RunDir}, o.Connection.Flags...), RunEnv: o.Connection.Env,
+		RunFlags: o.Connection.RunFlags(), RunEnv: o.Connection.Env,
 	}
 	if o.ScriptFile != "" {
 		f.Script = s.dir.path(filesDir, o.ScriptFile)
