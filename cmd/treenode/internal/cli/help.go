@@ -161,11 +161,11 @@ func usageText(cmd *cobra.Command, width int, all bool) string {
 	if cmd.HasExample() {
 		fmt.Fprintf(&b, "\nExamples:\n%s\n", cmd.Example)
 	}
+	b.WriteString(commandsText(cmd, width, all))
+	b.WriteString(flagsText(cmd, width, all))
 	if !cmd.HasParent() {
 		b.WriteString("\n" + exitCodes + "\n")
 	}
-	b.WriteString(commandsText(cmd, width, all))
-	b.WriteString(flagsText(cmd, width, all))
 	if cmd.HasAvailableSubCommands() {
 		fmt.Fprintf(&b, "\nRun \"%s COMMAND --help\" for details.\n", cmd.CommandPath())
 	}

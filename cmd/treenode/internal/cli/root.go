@@ -79,11 +79,11 @@ func lightRoot(args []string) *cobra.Command {
 func newEmptyRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "treenode",
-		Short: "A replicated store of resource provider trees",
-		Long: "treenode keeps track of who uses which host, GPU or licence, and gives nothing out twice. Several nodes " +
-			"hold the same data, so that one can fail.",
-		Example: "  treenode status                             # who has which GPU, who waits\n" +
-			"  treenode run --gpus 2 -- python train.py    # wait for two GPUs, and use them",
+		Short: "A GPU queue, and the replicated store of resource trees below it",
+		Long: "treenode shares a lab's GPUs: jobs wait their turn, and run where there is room. It is built on a replicated " +
+			"store of hosts, GPUs, licences and claims.",
+		Example: "  treenode run --gpus 2 -- python train.py       # on this machine\n" +
+			"  treenode submit --gpus 2 -- python train.py    # on any, in the background",
 		Version:       cmdutil.Version,
 		SilenceErrors: true,
 		SilenceUsage:  true,
