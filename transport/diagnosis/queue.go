@@ -22,6 +22,6 @@ func checkQueueOrder(members []wire.Member, f *Findings) {
 	if len(fair) > 0 && len(arrival) > 0 {
 		f.Bad(wire.FindingWarn, "queue order", "",
 			fmt.Sprintf("the queue order is \"fair\" on %s but \"arrival\" on %s, so the order depends on which node leads", strings.Join(fair, ", "), strings.Join(arrival, ", ")),
-			"give every node the same --queue-order (queue_order in /etc/treenode/treenode.yaml), and restart one at a time; see docs/using/queue.md, \"Who goes first\"")
+			"give every node the same --queue-order (queue_order in /etc/treenode/treenode.yaml), and restart one at a time; see docs/operating/usage-limits.md, \"The order of the queue\"")
 	}
 }

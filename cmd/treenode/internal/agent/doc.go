@@ -1,12 +1,30 @@
 // Package agent publishes a host's hardware as a tree of resource providers and
 // keeps it up to date.
 //
-// Run is the agent's loop; docs/internals/architecture.md shows its states. It reaches the
-// operating system only through System, so it also runs in virtual time.
+// Run is the agent's loop. It reaches the operating system only through System, so it also
+// runs in virtual time.
 //
 // Publish compares the machine with the host's tree in the cluster, and sends the
 // difference as one transaction. The transaction is guarded against concurrent
 // changes. After a conflict, Publish reloads the tree and retries.
+//
+// # States
+//
+//	reading ──▶ publishing ──▶ reporting ──▶ pausing ──▶ reading
+//	                │              ▲
+//	                ▼              │
+//	           reconnecting ───────┘
+//
+// In these states, Run does the following:
+//
+//   - Reading reads the hardware and the processes on each GPU, in the background. After 3
+//     seconds it continues with the last reading; after a failure it skips publishing.
+//   - Publishing compares processes and locks with the claims, cordons, calls Publish, reports
+//     what runs without a claim, and writes the run directory.
+//   - Reconnecting switches to the cluster that has replaced the known one, as after a restore.
+//   - Reporting sends the heartbeat, once the host has been published.
+//   - Pausing waits for the interval, or at most 10 seconds after a failure or while a job lacks
+//     its claim. A late reading, or the exit of a process without a claim, ends the pause.
 //
 // # Ownership
 //

@@ -80,6 +80,9 @@ func TestManualNamesWhatThereIs(t *testing.T) {
 		"--only":            true, // scripts/release
 
 		"--no-persistence-mode": true, // nvidia-persistenced
+
+		// Slurm
+		"--array": true, "--cpus-per-task": true, "--dependency": true, "--gres": true, "--job-name": true, "--nodelist": true, "--parsable": true, "--time": true,
 	}
 	walk(newRoot(), func(cmd *cobra.Command) {
 		for word := range strings.FieldsSeq(cmd.Flags().FlagUsages()) {

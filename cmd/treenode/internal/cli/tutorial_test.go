@@ -20,12 +20,12 @@ import (
 
 // tutorialDocs maps the documents that use the example farm to their minimum number of commands.
 var tutorialDocs = map[string]int{
-	"../../../../README.md":                      4,
+	"../../../../README.md":                      5,
 	"../../../../docs/tutorial.md":               19,
-	"../../../../docs/using/find.md":             3,
-	"../../../../docs/using/status.md":           3,
+	"../../../../docs/using/find.md":             2,
+	"../../../../docs/using/status.md":           1,
 	"../../../../docs/operating/farm-files.md":   1,
-	"../../../../docs/using/claims.md":           3,
+	"../../../../docs/using/claims.md":           1,
 	"../../../../docs/operating/usage-limits.md": 4,
 }
 

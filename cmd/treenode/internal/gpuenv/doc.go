@@ -5,4 +5,8 @@
 // its own GPUs from 0. So indices come from the driver just before the job starts, and
 // UUIDs replace them if there is any doubt. If the driver is too slow, the agent's last
 // reading takes its place.
+//
+// That reading gives indices only if it succeeded and showed no lost card. A mismatch of the driver's versions makes
+// the job refuse its GPUs, unless no agent is running, or the agent finds the driver working: it is then only a
+// warning.
 package gpuenv

@@ -11,7 +11,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// This file checks Served by the rules of docs/using/queue.md: that nothing idles which a waiter could have, and
+// This file checks Served by docs/reference/job-behaviour.md: that nothing idles which a waiter could have, and
 // that no claim passes a waiter without the right. It does not schedule. It asks only what is certain,
 // whichever devices the queue picks: so one check assumes that others reserve all that they may, and the
 // other that they reserve only what they must.

@@ -25,4 +25,24 @@
 //  4. For an attached job, both sides then send frames: the streams, signals, heartbeats, and last the exit code.
 //
 // Only the first step's command is interpreted by a shell, and it is constant.
+//
+// # Streams and signals of an attached job
+//
+// If the caller's input and output are a terminal, the command gets one of the same size, as under "ssh -t", and Ctrl-C
+// and Ctrl-Z go to that. Otherwise it gets pipes that pass every byte unchanged. Ctrl-C then interrupts the command,
+// and Ctrl-Z suspends only the caller: the job goes on until its output is full. Errors stay apart from the output,
+// unless both go to the same place. SIGINT, SIGQUIT, SIGTERM, SIGUSR1 and SIGUSR2 reach the command. In the background
+// of a shell, the caller does not read the terminal.
+//
+// The caller's exit code is the command's, except in these cases:
+//
+//   - Ctrl-C while the job waits cancels it: 130.
+//   - The caller is hung up or killed, or its output loses its reader: 128 plus the signal. The job's terminal hangs
+//     up, and the job is stopped with its grace period, and recorded as canceled.
+//   - After SIGTERM, nobody reads the output for five to ten seconds: 143. The same follows, unless the signal has
+//     ended the job. The rest of the output is lost.
+//   - ssh ends, or is silent for two minutes, also because the caller is stopped: 125. The same follows.
+//
+// If the command ends while the cluster is unreachable, the caller returns after ten seconds, and the outcome is
+// recorded later.
 package submit
