@@ -9,7 +9,7 @@
 //   - architecture_test.go: docs/internals/architecture.md names every package;
 //   - statements_test.go: one step to a statement, and words in the failure of a test;
 //   - links_test.go: documents link to files that exist;
-//   - manual_test.go: the manual has the pages that messages and scripts name, and an index of all;
+//   - manual_test.go: the manual has the pages that messages and scripts name, an index of all, and not too many words;
 //   - commands_test.go: every command in a document is tested;
 //   - dependencies_test.go: every direct dependency is explained.
 //

@@ -175,3 +175,45 @@ func TestGuarantees(t *testing.T) {
 		t.Errorf("README.md lacks %q", claim)
 	}
 }
+
+// generatedPage is not written or read as a whole, so no budget counts it.
+const generatedPage = "docs/reference/commands.md"
+
+// budgetFindings reports the budgets that the pages exceed. A budget covers the pages whose paths begin with its key.
+// Words are counted as by "wc -w".
+func budgetFindings(pages map[string]string, budgets map[string]int) []string {
+	var found []string
+	for _, prefix := range slices.Sorted(maps.Keys(budgets)) {
+		words := 0
+		for name, content := range pages {
+			if strings.HasPrefix(name, prefix) && path.Ext(name) == ".md" && name != generatedPage {
+				words += len(strings.Fields(content))
+			}
+		}
+		if words == 0 || words > budgets[prefix] {
+			found = append(found, fmt.Sprintf("%s has %d words, want 1 to %d", prefix, words, budgets[prefix]))
+		}
+	}
+	return found
+}
+
+// The manual stays short enough to be read. Corner cases belong in the reference, or in a package's comment.
+func TestWordBudgets(t *testing.T) {
+	pages := readManual(t)
+	_, releases, _ := strings.Cut(readText(t, "CHANGELOG.md"), "\n## ")
+	newest, _, _ := strings.Cut(releases, "\n## ")
+	pages["CHANGELOG.md"] = newest
+	reportFindings(t, budgetFindings(pages, map[string]int{
+		"CHANGELOG.md":                650,
+		"docs/":                       66000,
+		"docs/using/":                 6000,
+		"docs/using/start.md":         700,
+		"docs/using/coding-agents.md": 399,
+	}))
+}
+
+func TestBudgetFindings(t *testing.T) {
+	pages := map[string]string{"docs/a.md": "one two\nthree", "docs/b/c.md": "four", "docs/d.yml": "five", generatedPage: "six"}
+	wantFindings(t, budgetFindings(pages, map[string]int{"docs/": 4, "docs/a.md": 3}), nil)
+	wantFindings(t, budgetFindings(pages, map[string]int{"docs/": 3, "docs/gone.md": 1}), []string{"docs/ has 4 words", "docs/gone.md has 0 words"})
+}
