@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -39,7 +40,8 @@ func claimExtend() *cobra.Command {
 		Short: "Change when a claim expires",
 		Long: "Change when a claim expires. --for +3h adds three hours. Without the plus, the duration counts from now, so it can " +
 			"also shorten the claim. For a job under \"treenode run\", this sets when the job is stopped. A claim made without an " +
-			"expiry cannot be given one, because its holder relies on that.",
+			"expiry cannot be given one, because its holder relies on that.\n\n" +
+			"One claim changes at a time. If more of your jobs have the name, as in a sweep, the command says how to change those.",
 		Example: "  treenode claim extend eva-notebook --for +3h\n  treenode claim extend eva-notebook --for 2h",
 		Args:    cobra.ExactArgs(1),
 		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
@@ -50,15 +52,70 @@ func claimExtend() *cobra.Command {
 			if seconds == 0 {
 				return cmdutil.Usagef("--for is required: how long the claim lasts from now, such as 2h, or how much longer, such as +2h")
 			}
-			consumer, err := consumerUUID(ctx, s, args[0])
-			if err != nil {
-				return err
-			}
-			return extend(ctx, s, consumer, seconds, cmdutil.HasPlus(s.Cmd, "for"))
+			return extendNamed(ctx, s, args[0], seconds, cmdutil.HasPlus(s.Cmd, "for"))
 		}),
 	}
 	addForFlag(cmd, &end, "none; required")
 	return session.AddMutationFlags(cmd)
+}
+
+// extendNamed extends the claim that ref names. Many jobs can have one name, but at most one claim has it, which may
+// be somebody else's. So it also says how to extend the caller's other jobs of that name.
+func extendNamed(ctx context.Context, s *session.Session, ref string, seconds int64, add bool) error {
+	consumer, err := consumerUUID(ctx, s, ref)
+	if err == nil {
+		err = extend(ctx, s, consumer, seconds, add)
+	}
+	missed := client.IsRejected(err) && (consumer == "" || client.CodeOf(err) == wire.CodeForbidden)
+	if err != nil && (!missed || s.Format != "table") { // in other formats, standard error has only the error
+		return err
+	}
+	length := exactDuration(time.Duration(seconds) * time.Second)
+	if add {
+		length = "+" + length
+	}
+	switch others := describeOtherJobs(ctx, s, ref, consumer, length); {
+	case others == "":
+	case missed:
+		render.Linef(s.Cmd.ErrOrStderr(), "note: none of your claims has that name now. You have %s", others)
+	default:
+		render.Linef(s.Cmd.ErrOrStderr(), "warning: this changes only %s. You also have %s", jobid.Of(consumer), others)
+	}
+	return err
+}
+
+// describeOtherJobs counts the caller's unfinished jobs that have a name, but not the given claim, and has the command
+// that gives them length as --for. It returns "" if there are none.
+func describeOtherJobs(ctx context.Context, s *session.Session, name, consumer, length string) string {
+	ctx, cancel := context.WithTimeout(ctx, lookup.Timeout)
+	defer cancel()
+	q := wire.JobQuery{JobSelection: lookup.OwnJobs()}
+	q.Jobs, q.States = []string{name}, []string{wire.JobWaiting, wire.JobRunning}
+	list, _ := s.Jobs(ctx, q) // it only improves a message
+	var running []string
+	var waiting int64
+	for _, j := range list.Jobs {
+		switch {
+		case j.Name != name, j.Stopping:
+		case j.State == wire.JobWaiting:
+			waiting++
+		case j.Consumer != consumer:
+			running = append(running, j.ID)
+		}
+	}
+	var parts []string
+	if waiting > 0 {
+		parts = append(parts, render.Count(waiting, "waiting job")+" of that name, which can be extended only after the start")
+	}
+	if len(running) > 0 {
+		command := func(id string) string { return s.WithConnection("treenode claim extend " + id + " --for " + length) }
+		advice := command(running[0])
+		if len(running) > 1 {
+			advice = "for id in " + strings.Join(running, " ") + "; do " + command("$id") + "; done"
+		}
+		parts = append(parts, render.Count(int64(len(running)), "running job")+" of that name; to extend by ID: "+advice)
+	}
+	return strings.Join(parts, ", and ")
 }
 
 // extend gives a claim a new end, which is so many seconds from now or, with add, after its present end. It says whom
