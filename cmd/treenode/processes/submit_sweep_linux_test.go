@@ -132,7 +132,7 @@ func TestScriptOnStandardInput(t *testing.T) {
 	l.expectOutput(t, `mkdir ../tmp; treenode cordon gpu-1
 		printf '%s\n' '#!/usr/bin/env bash' '#SBATCH --gpus 2' 'cat; echo ${BASH_VERSION:+bash}$TREENODE_EACH_N >>ran; test -e go' >job.sh
 		TMPDIR=$PWD/../tmp treenode submit --gpus 1 --name s --each n=1,2 <job.sh; rm job.sh`, "#SBATCH lines have no effect")
-	l.must(t, "work", "treenode uncordon gpu-1; treenode wait s || touch go; treenode wait $(treenode retry -q s)")
+	l.must(t, "work", "treenode uncordon gpu-1; treenode wait s || touch go; treenode retry s; treenode wait s")
 	l.expectRan(t, "bash1", "bash2", "bash1", "bash2")
 	if got, err := os.ReadDir(l.dir + "/tmp"); err != nil || len(got) != 0 {
 		t.Errorf("got the temporary files %v, %v; want none", got, err)

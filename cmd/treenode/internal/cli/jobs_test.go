@@ -201,6 +201,35 @@ func TestWaitExitCodes(t *testing.T) {
 	s.expect("wait sweep", 10, "*b0000000*; in all, 6 failed")
 }
 
+// retry records a job that replaces another.
+func (s *jobStore) retry(old, id, name string) {
+	s.t.Helper()
+	spec := s.spec(id, name)
+	spec.RetryOf = old
+	s.submit(spec)
+}
+
+func TestWaitCountsRetries(t *testing.T) {
+	s := newJobStore(t)
+	s.retry("a0000002", "b0000002", "bad")
+	s.end("b0000002", "bad", wire.JobDone, 0)
+	s.expect("wait bad", runcmd.ExitTimeout, "*a0000003 has timed out*; in all, 1 done, 1 timeout")
+	s.retry("a0000003", "b0000003", "bad")
+	s.expect("wait bad --wait 0", runcmd.ExitNoRoom, "*--wait is over: *1 waiting")
+	s.end("b0000003", "bad", wire.JobFailed, 5)
+	s.expect("wait bad", 5, "*b0000003 has failed*; in all, 1 done, 1 failed")
+	s.retry("b0000003", "c0000003", "bad")
+	s.end("c0000003", "bad", wire.JobDone, 0)
+	s.expect("wait bad", 0)
+	s.expect("wait bad A0000002", 3, "*a0000002 has failed*. It was retried as b0000002")
+	hasInOrder(t, succeed(t, s.Store, "wait", "bad", "-o", "json"), `"retried_as": "b0000002"`)
+
+	s.end("d0000001", "d0000001", wire.JobFailed, 1) // a sweep without --name
+	s.retry("d0000001", "d0000002", "d0000001")
+	s.end("d0000002", "d0000001", wire.JobDone, 0)
+	s.expect("wait d0000001", 0)
+}
+
 func TestWaitOutlastsOutage(t *testing.T) {
 	slowtest.Skip(t)
 	s := newJobStore(t)
@@ -316,6 +345,36 @@ func TestCancelAndReleaseNameEachOther(t *testing.T) {
 	s.submit(s.spec("b0000004", "mine"))
 	_, errs, _ := run(t, "", "claim", "release", "mine", "--endpoint", s.URL)
 	hasInOrder(t, errs, "you still have 1 job of that name; to end all: treenode cancel mine")
+}
+
+func TestExtendNamesOtherJobs(t *testing.T) {
+	s := newJobStore(t)
+	expect := func(ref string, wantCode int, want string) {
+		t.Helper()
+		_, errs, code := run(t, "", "claim", "extend", ref, "--for", "+3h", "--endpoint", s.URL)
+		if code != wantCode || !strings.Contains(errs, want) || (want == "" && errs != "") {
+			t.Errorf("claim extend %s: got exit code %d and %q, want %d and %q", ref, code, errs, wantCode, want)
+		}
+	}
+	s.start("a0000007", "live")
+	s.end("a0000005", "live", wire.JobDone, 0) // its claim has the name
+	s.apply(wire.Op{Release: &wire.Release{Consumers: []string{consumerOfID("a0000005")}}})
+	expect("live", cmdutil.ExitRejected, "You have 1 waiting job of that name, which can be extended only after the start, "+
+		"and 1 running job of that name; to extend by ID: treenode claim extend a0000007 --for +3h")
+
+	consumer := s.startRun("b0000001", "lr")
+	s.apply(wire.Op{Hold: &wire.HoldConsumer{Consumer: consumer, LeaseSeconds: 600, ForSeconds: 3600}})
+	expect("lr", 0, "")
+	s.start("b0000002", "lr")
+	s.start("b0000003", "lr")
+	expect("lr", 0, "this changes only b0000001. You also have 2 running jobs of that name; to extend by ID: "+
+		"for id in b0000002 b0000003; do treenode claim extend $id --for +3h")
+	expect("b0000001", 0, "")
+}
+
+func TestNothingToClaimNamesCPUs(t *testing.T) {
+	_, errs, _ := run(t, "", "submit", "--", "true")
+	hasInOrder(t, errs, "nothing to claim", "--gpus N", "--cpus N")
 }
 
 func TestCancel(t *testing.T) {

@@ -50,7 +50,8 @@ func NewWait() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "wait JOB...",
 		Short: "Wait until jobs have ended",
-		Long: "Wait until jobs have ended, also through an outage of the cluster. " + jobHelp + "\n\n" +
+		Long: "Wait until jobs have ended, also through an outage of the cluster. " + jobHelp +
+			" Under a name, a job that was retried counts as its retry.\n\n" +
 			"Exit codes: 0 if all are done. Otherwise the first job that is not decides: the code of \"treenode run\" if it has " +
 			"failed, 123 if it was canceled, 124 if its time was over, 125 if it is lost. 122 means that --wait is over, and 125 " +
 			"also that a job is unknown.",
@@ -209,6 +210,9 @@ func (w *watcher) remember(list *wire.JobList) {
 	seen := map[string]bool{}
 	for _, j := range list.Jobs {
 		for _, key := range [...]string{j.ID, j.Name} {
+			if key == j.Name && j.RetriedAs != "" {
+				continue
+			}
 			if old, named := w.deciding[key]; named && (!seen[key] || old.State == wire.JobDone || !j.Ended()) {
 				w.deciding[key], seen[key] = j, true
 			}
@@ -332,6 +336,7 @@ func showEnds(s *session.Session, refs []string, jobs []wire.Job) error {
 	if err := s.Show(jobList{Jobs: shown(jobs)}, func(io.Writer) error { return nil }); err != nil {
 		return err
 	}
+	jobs = withoutReplaced(jobs, refs)
 	text, total := summary(countStates(jobs))
 	failed := slices.DeleteFunc(slices.Clone(jobs), func(j wire.Job) bool { return j.State == wire.JobDone })
 	for _, ref := range refs {
@@ -344,7 +349,7 @@ func showEnds(s *session.Session, refs []string, jobs []wire.Job) error {
 			message += "; in all, " + text
 		}
 		if failed[i].RetriedAs != "" {
-			message += ". It was retried as " + failed[i].RetriedAs + ": wait for the IDs that \"treenode retry -q\" prints, or use --since"
+			message += ". It was retried as " + failed[i].RetriedAs
 		} else if failed[i].Name == ref && isOfEarlierRun(&failed[i], jobs) {
 			message += ". That was long before the newest job of this name was submitted: --since leaves out the jobs that ended earlier"
 		}
@@ -352,6 +357,21 @@ func showEnds(s *session.Session, refs []string, jobs []wire.Job) error {
 		return &cmdutil.CodeError{Code: int(*code), Err: errors.New(treeview.Printable(message))}
 	}
 	return nil
+}
+
+// withoutReplaced leaves out the jobs whose retries are listed too, unless refs has their IDs. The ID that is also the
+// name of a sweep counts as a name.
+func withoutReplaced(jobs []wire.Job, refs []string) []wire.Job {
+	listed, given := map[string]bool{}, map[string]bool{}
+	for i := range jobs {
+		listed[jobs[i].ID] = true
+	}
+	for _, ref := range refs {
+		given[refKey(ref)] = true
+	}
+	return slices.DeleteFunc(slices.Clone(jobs), func(j wire.Job) bool {
+		return listed[j.RetriedAs] && (!given[j.ID] || j.Name == j.ID)
+	})
 }
 
 // isOfEarlierRun reports whether the name of an ended job was used again much later.

@@ -117,9 +117,9 @@ func (o *claimFlags) resolve(cmd *cobra.Command) error {
 		o.lease = defaultLease
 	case len(o.amounts()) == 0 && len(o.query.Groups) == 0 && !o.query.AsksForGPUs():
 		if cmd.Flags().Lookup("claim") == nil {
-			return cmdutil.Usagef("nothing to claim: give --gpus N or --find CLASS=AMOUNT")
+			return cmdutil.Usagef("nothing to claim: give --gpus N, --cpus N or --find CLASS=AMOUNT")
 		}
-		return cmdutil.Usagef("nothing to claim: give --gpus N, --find CLASS=AMOUNT, or --claim NAME")
+		return cmdutil.Usagef("nothing to claim: give --gpus N, --cpus N, --find CLASS=AMOUNT, or --claim NAME")
 	case o.query.Count != 1 || o.query.Spread != "" || o.query.Together != "":
 		return cmdutil.Usagef("a command can have only one claim. For several machines, use \"treenode claim new --count\", and \"treenode run --claim\" on each")
 	case o.anywhere && o.query.Below != "":

@@ -41,7 +41,7 @@ func NewRetry() *cobra.Command {
 		Long: "Submit again the jobs that have failed, timed out or been canceled. A JOB is an ID, or a name, which selects all your jobs that have it.\n\n" +
 			"Each gets a new ID and your present environment, and keeps its name, flags, command and directory. A job that came after others " +
 			"waits for their retries. A job is retried only once, and a lost one only by its ID, because it may have done its work.",
-		Example: "  treenode retry lr-sweep\n  treenode retry lr-sweep plot --since 1d\n  ids=$(treenode retry -q lr-sweep) && treenode wait $ids",
+		Example: "  treenode retry lr-sweep\n  treenode retry lr-sweep plot --since 1d\n  treenode retry lr-sweep && treenode wait lr-sweep",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
