@@ -39,34 +39,51 @@ type canceledTicket struct {
 // Cancel removes a claim from the queue and returns it, or nil if no such claim waits. The claim's
 // open requests, and later ones with its ticket, get a Waiting response with the cause Canceled.
 // A claim that is already proposed no longer waits. One whose client is absent does, while it has a place.
+// The owner's other claims with the same ID are canceled too.
 func (q *Queue) Cancel(ctx context.Context, c Cancellation) (*Item, error) {
 	return query(ctx, q, func() (*Item, error) { return q.cancelWaiter(c) })
 }
 
 func (q *Queue) cancelWaiter(c Cancellation) (*Item, error) {
+	var item *Item
 	if w := q.waiterToCancel(c); w != nil {
-		item := q.item(w)
-		if err := q.checkCancellation(c, &item); err != nil {
-			return nil, err
-		}
-		q.endCanceled(w, c.By)
-		return &item, nil
-	}
-	p := q.past.places.find(c.ID)
-	if p == nil {
+		item = new(q.item(w))
+	} else if p := q.past.places.find(c.ID); p != nil {
+		item = p.item
+	} else {
 		return nil, nil
 	}
-	if err := q.checkCancellation(c, p.item); err != nil {
+	if err := q.checkCancellation(c, item); err != nil {
 		return nil, err
 	}
-	ticket := canceledTicket{c.By, time.Now().Add(cancellationTTL)}
+	// A job whose client has restarted without its ticket waits twice, and either entry may be the live one.
+	for _, w := range q.waiters.byEntry {
+		if w.state != proposed && w.publicID() == item.ID && item.isSameJob(new(w.summary())) {
+			q.endCanceled(w, c.By)
+		}
+	}
+	for _, p := range q.past.places.byTicket {
+		if p.item != nil && item.isSameJob(p.item) {
+			q.cancelPlace(p, c.By)
+		}
+	}
+	return item, nil
+}
+
+// isSameJob reports whether two claims have the same ID and the same owner.
+func (i *Item) isSameJob(o *Item) bool {
+	return i.ID == o.ID && i.Project == o.Project && i.User == o.User && i.Login == o.Login
+}
+
+// cancelPlace forgets the place of an absent client, and rejects its tickets from now on.
+func (q *Queue) cancelPlace(p *place, by string) {
+	ticket := canceledTicket{by, time.Now().Add(cancellationTTL)}
 	for _, id := range [...]tree.UUID{p.ticket.ID, p.origin} {
 		if q.past.places.byTicket[id] == p {
 			q.past.canceled[id] = ticket
 		}
 	}
 	q.past.places.remove(p)
-	return p.item, nil
 }
 
 func (q *Queue) checkCancellation(c Cancellation, item *Item) error {

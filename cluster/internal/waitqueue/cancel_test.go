@@ -43,6 +43,31 @@ func TestCancelAbsentClientByID(t *testing.T) {
 	})
 }
 
+func TestCancelJobThatWaitsTwice(t *testing.T) {
+	const job = "0000000a"
+	for name, absence := range map[string]time.Duration{"in the queue": 0, "with a place": time.Minute} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newRig(t)
+				holder := &visitor{rig: r, user: "holder", gpus: 4}
+				holder.want(true, "on an idle machine")
+				first := &visitor{rig: r, user: "ann", job: job, gpus: 4}
+				second := &visitor{rig: r, user: "ann", job: job, gpus: 4}
+				bob := &visitor{rig: r, user: "bob", job: job, gpus: 4}
+				stay(time.Second, first, second, bob)
+				stay(absence, first, bob)
+				if item, err := r.queue.Cancel(t.Context(), Cancellation{ID: job, By: "ann", OwnOnly: true}); err != nil || item == nil {
+					t.Fatalf("got %+v, %v, want a claim", item, err)
+				}
+				holder.release()
+				first.wantCanceled()
+				second.wantCanceled()
+				bob.want(true, "after ann has canceled her job of the same ID")
+			})
+		})
+	}
+}
+
 func TestCancelAll(t *testing.T) {
 	for name, c := range map[string]struct {
 		before, after time.Duration // ann's absence around the cancellation

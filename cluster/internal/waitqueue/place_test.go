@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/jobid"
 )
 
 // A rig is a queue on one machine with four GPUs, whose agent calls every 20 seconds. Use it in a
@@ -75,6 +76,7 @@ type visitor struct {
 	*rig
 	caller   string // the authenticated user, if any
 	user     string
+	job      string // the ID that it has chosen, if any
 	gpus     int64
 	cpus     int64 // instead of GPUs
 	lasts    time.Duration
@@ -101,16 +103,20 @@ func (v *visitor) poll() bool {
 		if v.cpus > 0 {
 			wanted = candidates.Resource{Class: "VCPU", Amount: v.cpus}
 		}
+		consumer := id
+		if v.job != "" {
+			consumer, _ = tree.ParseUUID(jobid.Consumer(v.job, id.String()))
+		}
 		choice := &candidates.Choice{
 			Request:   candidates.Request{Rules: candidates.OneMachine, Groups: []candidates.Group{{Resources: []candidates.Resource{wanted}}}},
-			Consumers: []tree.ConsumerClaim{{Consumer: id, Project: "lab", User: v.user}}, Lease: 30, For: v.lasts.Microseconds(),
+			Consumers: []tree.ConsumerClaim{{Consumer: consumer, Project: "lab", User: v.user}}, Lease: 30, For: v.lasts.Microseconds(),
 		}
 		_, waiting, err := v.queue.Wait(v.t.Context(), Request{ID: id, User: v.caller, Claim: scheduler.NewClaim(choice), Ticket: ticket, Timeout: time.Millisecond, Choose: v.chooser(choice)})
 		if err != nil {
 			v.t.Fatal(err)
 		}
 		if waiting == nil {
-			v.consumer = id
+			v.consumer = consumer
 			return true
 		}
 		if v.ticket, v.last = waiting.Ticket, *waiting; waiting.Cause != ForTurn || v.leaves {
