@@ -54,7 +54,7 @@
 //     RemoveInventories, RemoveAllInventories, ProviderTraits, SetTraits, AddTraits,
 //     RemoveTraits, ProviderAggregates, SetAggregates, AddAggregates, RemoveAggregates,
 //     ProviderResources, SetResources, AddResources, RemoveResources
-//   - reports: Heartbeat, HeartbeatWithUsage, ReportUnclaimed
+//   - reports: Heartbeat, HeartbeatWithUsage, ReportUnclaimed, ReportUnclaimedAsOf
 //
 // For agents that run jobs, as "treenode run" does:
 //

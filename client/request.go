@@ -66,6 +66,8 @@ type request struct {
 	batchable bool
 	// distinctNames asks the node to reject confusable names.
 	distinctNames bool
+	// observed, if not zero, is the cluster time for wire.HeaderObserved. The request must not be batchable.
+	observed time.Time
 	// allowedInDryRun marks a read, or a write that tells the node of a dry run. Under WithDryRun,
 	// no other request is sent unless its method is GET.
 	allowedInDryRun bool

@@ -236,6 +236,9 @@ func (c *Client) newHTTPRequest(ctx context.Context, e *endpoint, r *request, to
 	if r.distinctNames {
 		h.Set(wire.HeaderNames, wire.NamesDistinct)
 	}
+	if !r.observed.IsZero() {
+		h.Set(wire.HeaderObserved, strconv.FormatInt(r.observed.UnixMilli(), 10))
+	}
 	if ms := serverTimeout.Milliseconds(); ms > 0 && r.stream == nil {
 		h.Set(wire.HeaderTimeout, strconv.FormatInt(ms, 10))
 	}

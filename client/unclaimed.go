@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"time"
 
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -12,11 +13,21 @@ import (
 // host's agent, and writes nothing if the list is unchanged. The error has the code CodeNotReady
 // while a member of the cluster is too old for such reports.
 func (c *Client) ReportUnclaimed(ctx context.Context, host string, uses []UnclaimedUse) error {
+	return c.ReportUnclaimedAsOf(ctx, host, uses, time.Time{})
+}
+
+// ReportUnclaimedAsOf is like ReportUnclaimed, for a list that the caller began to make at a local time.
+// The cluster ignores the list if a lease on the host has run out since, because it may lack that job.
+// The time is left out if it is zero, or while the client does not know the cluster's; see Now.
+func (c *Client) ReportUnclaimedAsOf(ctx context.Context, host string, uses []UnclaimedUse, observed time.Time) error {
 	if err := need("host", host); err != nil {
 		return err
 	}
-	report := wire.UnclaimedReport{Uses: append([]UnclaimedUse{}, uses...)}
-	_, err := c.mutateAs(ctx, request{effect: deduplicated, method: http.MethodPut, path: path("providers", host, "unclaimed")}, report)
+	r := request{effect: deduplicated, method: http.MethodPut, path: path("providers", host, "unclaimed")}
+	if !observed.IsZero() && c.timeSeen.Load() != nil {
+		r.observed = c.Now().Add(-time.Since(observed))
+	}
+	_, err := c.mutateAs(ctx, r, wire.UnclaimedReport{Uses: append([]UnclaimedUse{}, uses...)})
 	return notReadyIfUnknownRoute(err)
 }
 

@@ -180,6 +180,14 @@ func (t *tables) expiredOn(host *provider) (records []*ExpiredClaim) {
 	return records
 }
 
+// LatestExpiryOn returns when the last lease of a host's ExpiredClaims ran out, or 0 if it has none.
+func (s *State) LatestExpiryOn(host Provider) (latest Time) {
+	for _, r := range s.expiredOn(host.r) {
+		latest = max(latest, r.Expired)
+	}
+	return latest
+}
+
 func (t *tables) isBelow(id UUID, top *provider) bool {
 	p, ok := t.find(ByUUID(id))
 	for ok && p.number != top.number {

@@ -282,6 +282,26 @@ func TestJobThatMayBeAliveIsNotLost(t *testing.T) {
 	l.wantJobs("ann", "", "1 lost, 2 lost, 3 failed 9")
 }
 
+// A report from before a machine was cut off can arrive when the network returns.
+func TestLateReportDoesNotMakeAJobLost(t *testing.T) {
+	l := newJobLab(t)
+	box, _ := l.View().Tree.Find(tree.ByName("box"))
+	l.start(1, "", "box_NUMA0")
+	l.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: box.UUID(), Pulse: tree.Pulse{Every: 10}}}})
+	report := func(status int, observed string) {
+		t.Helper()
+		l.want(status, "olga", "PUT /v1/providers/box/unclaimed", `{"uses": []}`, wire.HeaderObserved, observed)
+	}
+	beforeExpiry := fmt.Sprint(int64(l.Now())/1000 - 1)
+	l.expire(submittedClaim(1))
+	l.Clock = func(index uint64) tree.Time { return epoch + tree.Time(3600+index)*1e6 }
+	report(200, beforeExpiry)
+	report(400, "yesterday")
+	l.wantJobs("ann", "", "1 running out of touch")
+	report(200, fmt.Sprint(int64(l.Now())/1000))
+	l.wantJobs("ann", "", "1 lost")
+}
+
 func TestWaitingJobWithoutWaiterIsOutOfTouch(t *testing.T) {
 	l := newJobLab(t)
 	l.apply(tree.SubmitJob{Job: jobSpec(1, "")}, tree.SubmitJob{Job: jobSpec(2, "")}, tree.SubmitJob{Job: jobSpec(3, "")})

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"strconv"
 
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
@@ -12,21 +13,28 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
+const unclaimedReportPath = providerPath + "/unclaimed"
+
 // unclaimedRoutes report and list the processes that run without a claim.
 func unclaimedRoutes() []route {
-	report := writeRoute(http.MethodPut, providerPath+"/unclaimed", wire.UnclaimedReport{}, (*call).reportUnclaimed).withAction(policy.WriteProviders)
+	report := writeRoute(http.MethodPut, unclaimedReportPath, wire.UnclaimedReport{}, (*call).reportUnclaimed).withAction(policy.WriteProviders)
 	report.batchable = false
 	return []route{report, readRoute("/v1/unclaimed", wire.UnclaimedAnswer{}, (*call).listUnclaimed, "below").withAction(policy.ReadConsumers)}
 }
 
 // reportUnclaimed stores an agent's report. Agents send it with every heartbeat, so it proposes nothing
-// unless the report is news.
+// unless the report is news. Nor does it if a lease has run out since the agent looked: the report omits the jobs
+// that had their claims then, which would now count as gone.
 func (c *call) reportUnclaimed() (response, error) {
 	var body wire.UnclaimedReport
 	if err := c.decode(&body); err != nil {
 		return response{}, err
 	}
 	uses, rejected := parseUses(body.Uses)
+	if rejected != nil {
+		return response{}, rejected
+	}
+	observed, rejected := parseObserved(c.r.Header.Get(wire.HeaderObserved))
 	if rejected != nil {
 		return response{}, rejected
 	}
@@ -38,13 +46,26 @@ func (c *call) reportUnclaimed() (response, error) {
 		return response{}, err
 	}
 	op := tree.SetUnclaimed{Host: tree.ByUUID(host.UUID()), Uses: uses}
-	if !op.IsNews(view.Tree, c.s.node.Now()) {
+	outdated := observed != 0 && view.Tree.LatestExpiryOn(host) > observed
+	if outdated || !op.IsNews(view.Tree, c.s.node.Now()) {
 		c.setIndexHeader(view.Index)
 		resp := c.result(fsm.Result{Index: view.Index, Revision: view.Tree.Revision()})
 		resp.DryRun, err = c.boolParam(wire.ParamDryRun)
 		return response{body: resp}, err
 	}
 	return c.mutateTreeOp(op)
+}
+
+// parseObserved returns the time in a wire.HeaderObserved, or 0 if that is empty.
+func parseObserved(text string) (tree.Time, *wire.Error) {
+	if text == "" {
+		return 0, nil
+	}
+	millis, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || millis <= 0 || millis > math.MaxInt64/1000 {
+		return 0, reject(wire.CodeInvalid, wire.HeaderObserved, "%q is not a time in Unix milliseconds", excerpt(text))
+	}
+	return tree.Time(millis * 1000), nil
 }
 
 func parseUses(in []wire.UnclaimedUse) ([]tree.UnclaimedUse, *wire.Error) {

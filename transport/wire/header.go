@@ -14,8 +14,11 @@ const (
 	// HeaderIndex is a response header with the log index of the state that the response reflects.
 	HeaderIndex = "Treenode-Index"
 	// HeaderTime is a response header with the cluster time in Unix milliseconds. It accompanies
-	// consumers, holds, the overview and lists of changes.
+	// consumers, holds, the overview, lists of changes and the result of an UnclaimedReport.
 	HeaderTime = "Treenode-Time"
+	// HeaderObserved is a request header of an UnclaimedReport, with the cluster time in Unix milliseconds at
+	// which the agent began to look. The node ignores the report if a lease on the host has run out since.
+	HeaderObserved = "Treenode-Observed"
 	// HeaderLeader is a response header with the URL of the leader's API, if known.
 	HeaderLeader = "Treenode-Leader"
 	// HeaderCluster carries a cluster ID. In responses, including those of the Placement API, it

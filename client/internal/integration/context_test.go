@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"reflect"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -87,7 +88,7 @@ func TestEveryMethodReturnsItsContextsError(t *testing.T) {
 							t.Errorf("%s: got %v, want an error that matches %q and the cause", m.Name, err, want)
 						}
 						unknown := test.unknown && m.Name != "EditTree" // its first request is a read
-						if w, isWrite := writes()["Client."+m.Name]; isWrite && !w.idempotent && m.Name != "ReportUnclaimed" &&
+						if w, isWrite := writes()["Client."+m.Name]; isWrite && !w.idempotent && !strings.HasPrefix(m.Name, "ReportUnclaimed") &&
 							(errors.Is(err, client.ErrOutcomeUnknown) != unknown || errors.Is(err, client.ErrNotApplied) == unknown) {
 							t.Errorf("%s: got %v, want an unknown outcome: %v", m.Name, err, unknown)
 						}

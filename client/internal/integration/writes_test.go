@@ -162,6 +162,9 @@ func writes() map[string]write {
 		"Client.ReportUnclaimed": {call: func(c ctx, l *lab) (string, error) {
 			return "", l.ReportUnclaimed(c, "host", []wire.UnclaimedUse{{PID: 7}})
 		}},
+		"Client.ReportUnclaimedAsOf": {call: func(c ctx, l *lab) (string, error) {
+			return "", l.ReportUnclaimedAsOf(c, "host", []wire.UnclaimedUse{{PID: 7}}, time.Now())
+		}},
 		"Held.Refresh":     idempotent(func(c ctx, l *lab) error { return l.held.Refresh(c) }),
 		"Held.Refuse":      refusing(func(c ctx, l *lab) error { return errorOf(l.held.Refuse(c, nil)) }),
 		"Refusal.Withdraw": idempotent(func(c ctx, _ *lab) error { return client.Refusal{}.Withdraw(c) }),

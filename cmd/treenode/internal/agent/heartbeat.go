@@ -17,7 +17,7 @@ const reportTimeout = 2 * time.Second
 func (l *loop) reportUnclaimed(ctx context.Context, r Report) {
 	attempt, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	err := l.client.ReportUnclaimed(attempt, r.UUID, r.unclaimed.uses)
+	err := l.client.ReportUnclaimedAsOf(attempt, r.UUID, r.unclaimed.uses, r.unclaimed.observed)
 	if err != nil && ctx.Err() == nil && client.CodeOf(err) != wire.CodeNotReady { // a member is too old
 		l.events.NotReported(fmt.Errorf("cannot report the processes that run without a claim: %w", err))
 	}

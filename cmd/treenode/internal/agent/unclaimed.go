@@ -22,6 +22,8 @@ type unclaimed struct {
 	uses []wire.UnclaimedUse
 	// pids are the processes whose end is news.
 	pids []int
+	// observed is when the pass began to look at the locks and the claims.
+	observed time.Time
 }
 
 // add records that a process uses devices. A process on several GPUs gets one entry.
@@ -105,6 +107,7 @@ func (p *plan) findUnclaimed() error {
 			}
 		}
 	}
+	p.unclaimed.observed = time.Now()
 	holders := p.system.Locks.Holders(lockable)
 	if len(holders) == 0 && !slices.ContainsFunc(gpus, func(w *component) bool { return len(p.processesOn(w)) > 0 }) {
 		return nil

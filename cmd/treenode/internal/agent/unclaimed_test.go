@@ -1,8 +1,11 @@
 package agent
 
 import (
+	"net/http"
 	"reflect"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -103,3 +106,30 @@ func TestFindUnclaimed(t *testing.T) {
 		})
 	}
 }
+
+// The agent dates a report by the cluster's time at which it looked, however much later it sends that.
+func TestReportIsDated(t *testing.T) {
+	var dates []string
+	transport := roundTripFunc(func(r *http.Request) (*http.Response, error) {
+		if strings.HasSuffix(r.URL.Path, "/unclaimed") {
+			dates = append(dates, r.Header.Get(wire.HeaderObserved))
+		}
+		return http.DefaultTransport.RoundTrip(r)
+	})
+	c := must(client.New([]string{clienttest.New(t).URL}, client.WithHTTPClient(&http.Client{Transport: transport})))(t)
+	t.Cleanup(c.Close)
+	system := &fakeSystem{}
+	report := must(publish(t.Context(), c, gpuMachine(), Config{}, System{Processes: system, Locks: system}, func(Report) {}))(t)
+	report.unclaimed.observed = report.unclaimed.observed.Add(-time.Hour)
+	l := &loop{client: c, events: Events{NotReported: func(err error) { t.Error(err) }}}
+	l.reportUnclaimed(t.Context(), report) // its response has the cluster's time
+	l.reportUnclaimed(t.Context(), report)
+	millis := must(strconv.ParseInt(dates[len(dates)-1], 10, 64))(t)
+	if got := c.Now().Sub(time.UnixMilli(millis)).Round(time.Hour); got != time.Hour {
+		t.Errorf("the report is dated %v ago, want an hour", got)
+	}
+}
+
+type roundTripFunc func(*http.Request) (*http.Response, error)
+
+func (f roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
