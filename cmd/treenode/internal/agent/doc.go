@@ -76,9 +76,9 @@
 // # Missing hardware
 //
 // The agent removes a provider that it created once the hardware is gone, unless
-// the provider has claims, operator settings, an operator's provider under it, or an
-// operator's cordon on it or between it and the host. In those cases the agent keeps
-// it, takes it out of service and adds a note to the Report. Hardware that moves away
+// the provider has claims, a job that has lost its claim, operator settings, an operator's provider
+// under it, or an operator's cordon on it or between it and the host. In those cases the agent
+// keeps it, takes it out of service and adds a note to the Report. Hardware that moves away
 // from below such a cordon keeps its parent until the cordon is lifted. The cluster
 // requires both of an agent's token, and would refuse the whole transaction.
 //

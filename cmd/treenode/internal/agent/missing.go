@@ -133,6 +133,16 @@ func (p *plan) shouldRetain(k *storedProvider, hasRetainedChild bool) (bool, err
 			inUse = true
 		}
 	}
+	if !inUse {
+		var err error
+		inUse, err = p.mayHaveJob(k)
+		if err != nil {
+			return false, err
+		}
+		if inUse {
+			p.addNote("%s is gone from the machine; its provider stays while a job runs without its claim", k.Name)
+		}
+	}
 	customized, err := p.hasOperatorData(k)
 	switch cordoned := p.cordonedAncestor(k.UUID); {
 	case err != nil || inUse:
@@ -149,6 +159,26 @@ func (p *plan) shouldRetain(k *storedProvider, hasRetainedChild bool) (bool, err
 		return false, nil
 	}
 	return true, nil
+}
+
+// mayHaveJob reports whether a provider without claims may be that of a job whose lease has run out. The cluster
+// finds such a job's machine by that provider. A job that only delivers its outcome has no device locked.
+func (p *plan) mayHaveJob(k *storedProvider) (bool, error) {
+	jobs := slices.DeleteFunc(p.system.Locks.Holders(nil), func(h LockHolder) bool { return !h.Job })
+	if slices.ContainsFunc(jobs, func(h LockHolder) bool { return slices.Contains(h.Providers, k.UUID) }) {
+		return true, nil
+	}
+	jobs = slices.DeleteFunc(jobs, func(h LockHolder) bool { return len(h.Providers) > 0 })
+	if len(jobs) == 0 {
+		return false, nil
+	}
+	claims, err := p.loadClaims()
+	if err != nil {
+		return false, err
+	}
+	return slices.ContainsFunc(jobs, func(h LockHolder) bool {
+		return !slices.ContainsFunc(claims, func(c *hostClaim) bool { return c.runs(h, nil) })
+	}), nil
 }
 
 // withholdAmbiguous omits new devices that may be a retained missing device, such

@@ -107,6 +107,42 @@ func TestFindUnclaimed(t *testing.T) {
 	}
 }
 
+func TestMissingGPUStaysForJobWithoutClaim(t *testing.T) {
+	const front = 5
+	for name, test := range map[string]struct{ locksGPU, hasClaim, stays bool }{
+		"job on the GPU":                {locksGPU: true, stays: true},
+		"job that delivers its outcome": {stays: true},
+		"job with a claim of CPUs":      {hasClaim: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := connect(t, clienttest.New(t))
+			must(Publish(t.Context(), c, machine(), hardware.Options{}))(t)
+			system := &fakeSystem{holders: []LockHolder{{Job: true, RunPID: front}}}
+			if test.locksGPU {
+				system.holders[0].Providers = []string{must(c.Provider(t.Context(), gpuName))(t).UUID}
+			}
+			if test.hasClaim {
+				must(c.ClaimFound(t.Context(), wire.FindClaim{
+					Project: "lab", User: "eva", LeaseSeconds: 30, Details: &wire.ConsumerDetails{PID: front},
+					Question: client.Question{Groups: []wire.Group{{Resources: map[string]int64{"VCPU": 1}}}},
+				}))(t)
+			}
+			exists := func() bool {
+				must(publish(t.Context(), c, machineWithoutGPU(), Config{}, System{Processes: system, Locks: system}, func(Report) {}))(t)
+				_, err := c.Provider(t.Context(), gpuName)
+				return client.CodeOf(err) != wire.CodeProviderNotFound
+			}
+			if got := exists(); got != test.stays {
+				t.Errorf("the provider stays: %t, want %t", got, test.stays)
+			}
+			system.holders = nil
+			if exists() {
+				t.Error("the provider stays after the job has ended, want it removed")
+			}
+		})
+	}
+}
+
 // The agent dates a report by the cluster's time at which it looked, however much later it sends that.
 func TestReportIsDated(t *testing.T) {
 	var dates []string

@@ -20,10 +20,6 @@ var knownFailures = []knownFailure{{
 	fault:  "a held job is shown as out of touch while it waits for a lost or unknown one, and briefly after an end that is reported late",
 	checks: []string{outOfTouchInDoubt, outOfTouchAfterLateEnd},
 	rare:   true,
-}, {
-	fault:  "a job is listed as lost if its GPU has vanished and its lease runs out, because the agent then removes the GPU and its lock",
-	checks: []string{lostBesideMissingGPU},
-	rare:   true,
 }}
 
 // knownFault returns the known fault that explains a violation, or "".

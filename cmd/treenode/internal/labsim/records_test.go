@@ -135,8 +135,6 @@ func (l *lab) checkEnding(j *labJob, record wire.Job) {
 	}
 }
 
-const lostBesideMissingGPU = "%s lives although its GPU has vanished, and is listed as lost"
-
 // checkLost checks a job that is listed as lost. The agent knows a job by the lock of its supervisor, which lasts
 // while that delivers the outcome. Without locks, a job lives beyond its claim only if its command hangs.
 func (l *lab) checkLost(j *labJob) {
@@ -145,9 +143,7 @@ func (l *lab) checkLost(j *labJob) {
 	if !j.machine.locks {
 		lives = j.running() && !j.hung()
 	}
-	if lives && j.process != nil && slices.ContainsFunc(j.process.gpus, func(d *device) bool { return d.missing.since(j.started) }) {
-		l.fail(accurate, lostBesideMissingGPU, j)
-	} else if lives {
+	if lives {
 		l.fail(accurate, "%s is listed as lost, although it is %s on %s", j, j.state, j.machine)
 	}
 }
