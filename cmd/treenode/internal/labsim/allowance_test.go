@@ -110,11 +110,22 @@ type leadership struct {
 	// absent has the periods without a leader. A change of leader is one, however short.
 	absent    outage
 	endAbsent func()
-	// offset is how far the cluster's time is ahead of the real one, and jumpedAt is when that last changed.
-	offset   time.Duration
-	jumpedAt time.Time
+	// offset is how far the cluster's time is ahead of the real one, and jumpedAt is when that may last have
+	// changed by more than maxSmallJump. smallJumps are the other changes.
+	offset     time.Duration
+	jumpedAt   time.Time
+	smallJumps []jump
 	// behindAt is when it may last have been behind. A leader can be too brief for its offset to be seen.
 	behindAt time.Time
+}
+
+// maxSmallJump is the largest jump of the cluster's time that only widens margins. An election can cause it.
+const maxSmallJump = atOnce
+
+// jump is a change of the cluster's time against the real one, in either direction.
+type jump struct {
+	at   time.Time
+	size time.Duration
 }
 
 // watchLeader keeps l.leadership up to date, and checks the jobs' deadlines, until the history ends.
@@ -194,17 +205,40 @@ func (l *lab) leaderStartedAfter(t time.Time) bool {
 // from a message of the old one, which can have been late by as much as atOnce.
 func (l *lab) checkClock(offset time.Duration) {
 	s := &l.leadership
-	if jump := offset - s.offset; jump.Abs() > clockError {
-		s.offset, s.jumpedAt = offset, time.Now()
-		l.logf("the cluster's time has jumped by %v", jump)
-		if !l.mostClocksWereWrong && jump.Abs() > atOnce {
-			l.fail(accurate, "the cluster's time has jumped by %v, although most clocks were always right", jump)
-		}
+	by := offset - s.offset
+	if by.Abs() <= clockError {
+		return
+	}
+	s.offset = offset
+	l.logf("the cluster's time has jumped by %v", by)
+	if by.Abs() <= maxSmallJump {
+		s.smallJumps = append(s.smallJumps, jump{time.Now(), by.Abs()})
+		return
+	}
+	s.jumpedAt = time.Now()
+	if !l.mostClocksWereWrong {
+		l.fail(accurate, "the cluster's time has jumped by %v, although most clocks were always right", by)
 	}
 }
 
-// timeSteadySince reports whether the cluster's time has kept pace with the real one since t.
-func (l *lab) timeSteadySince(t time.Time) bool { return l.leadership.jumpedAt.Before(t) }
+// timeSteadySince reports whether the cluster's time has kept pace with the real one since t, except for driftSince.
+func (l *lab) timeSteadySince(t time.Time) bool {
+	return !l.excused(excuseLargeJump, !l.leadership.jumpedAt.Before(t))
+}
+
+// driftSince returns the sum of the small jumps since t. A check that compares the cluster's time with the real one
+// adds it to its margin.
+func (l *lab) driftSince(t time.Time) (sum time.Duration) {
+	for _, j := range l.leadership.smallJumps {
+		if !j.at.Before(t) {
+			sum += j.size
+		}
+	}
+	return sum
+}
+
+// drift returns driftSince for the life of the job's claim.
+func (j *labJob) drift() time.Duration { return j.lab.driftSince(j.holder().submitted) }
 
 // respondsSince returns since when a leader has responded without delay. A request on a lossy network can
 // take any time.

@@ -107,7 +107,7 @@ func (l *lab) watchAs(p *person) {
 	token, began := p.token, time.Now()
 	overdue := func(has func(account) bool) bool {
 		since := p.lost(token, has)
-		return !since.IsZero() && time.Since(since) > watchEnd && !l.faults.since(later(since, began).Add(-watchEnd))
+		return !since.IsZero() && time.Since(since) > watchEnd && !l.excused(excuseWatchFault, l.faults.since(later(since, began).Add(-watchEnd)))
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, 2*watchEnd)
 	defer cancel()
@@ -132,6 +132,9 @@ func (l *lab) watchAs(p *person) {
 	})
 	l.watches, p.watches = l.watches-1, p.watches-1
 	l.logf("the watch of %s has ended: %v", p.name, end)
+	if p.lost(token, account.mayRead).After(began) || isRefusal(end) {
+		l.judges(subjectWatch, !l.faults.since(began))
+	}
 	if !isRefusal(end) || errors.Is(end, context.DeadlineExceeded) {
 		return
 	}

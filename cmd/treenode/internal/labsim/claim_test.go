@@ -243,7 +243,7 @@ func (l *lab) checkRefusedExtension(r *request, consumer string, end *endRequest
 			return true
 		}
 		longest := b.longest(c.user)
-		return longest > 0 && time.Since(l.realTime(c.created))+end.length > longest-clockError
+		return longest > 0 && time.Since(l.realTime(c.created))+end.length > longest-clockError-l.driftSince(end.sent)
 	})
 	if isLackOfRoom(err) && !explained && l.timeSteadySince(r.submitted) {
 		l.fail(undisturbed, "%s cannot be extended: %v", r, err)
@@ -302,7 +302,7 @@ func (a *action) cancelCutOff(r *request) {
 	a.logf("cancellation: %v", err)
 	if err != nil {
 		a.sleep(commandTimeout) // the request may still be on its way
-	} else if len(r.grants) == 0 && a.timeSteadySince(r.submitted) {
+	} else if len(r.grants) == 0 && a.timeSteadySince(r.submitted) && sent.Sub(r.queued) > a.driftSince(r.submitted) {
 		r.canceledAt = sent
 	}
 }

@@ -66,7 +66,7 @@ func (l *lab) promisedStops() (all []promisedStop) {
 	for _, j := range filter(l.jobs, (*labJob).running) {
 		if j.stopped.IsZero() && !j.restored() && l.timeSteadySince(j.holder().submitted) {
 			stop, _ := j.stopTimes()
-			all = append(all, promisedStop{j, stop, len(j.holder().ends)})
+			all = append(all, promisedStop{j, stop.Add(-j.drift()), len(j.holder().ends)})
 		}
 	}
 	return all

@@ -32,13 +32,14 @@
 // # What is not judged
 //
 // A check may leave out a case for one of three reasons. The manual states an exception; or the fault is in
-// knownFailures; or the check cannot know the right result, as in these cases:
+// knownFailures; or the check cannot know the right result, as in the cases below. The summary counts
+// them, except for the margins that always apply (excuses_test.go).
 //
 //   - Times are not measured while all links are slow and lose messages, because a request can then take any
 //     time. What is checked for each state still applies.
 //   - Served is judged only where it is certain, whichever devices the queue picks. Behind another reservation, any
 //     declared end up to the latest one counts as backfill. Beside a GPU that is used without a claim, or may be
-//     withheld, so does any up to the age of the history.
+//     withheld, so does any up to the time for which that GPU may have been unusable.
 //     A claim that is not in the queue may be refused for any waiter that needs the same kind of device, because
 //     that waiter may have reserved it.
 //   - A job that may go to any machine may have a reservation on each. It is protected from a later claim only if
@@ -63,9 +64,9 @@
 //     the starts that the forecast expects are compared, because microseconds decide the next round's order.
 //   - In the fair order, a waiter has no known rank while another of its user's may get GPUs in the same round.
 //   - The cluster's time may be off by two seconds after an election, because the new leader has it from a
-//     message. Once half of the clocks have been wrong it may jump further. An end or a place is not judged
-//     if any jump came during its life, nor are the GPU-hours of such a history. The scene bootAhead does check
-//     that its jumps stop no job early.
+//     message. Such a jump widens margins by its size. Once half of the clocks have been wrong it may jump
+//     further. An end or a place is not judged if such a large jump may have come during its life, nor are the
+//     GPU-hours of that history. The scene bootAhead does check that its jumps stop no job early.
 //   - Any administrator may run a job on a claim without a user, so only the one who made it does.
 //   - A job that has lost its connection may have learned of anything late. So its fence and its longest duration
 //     are judged only by the store's states, and a lease only once the command runs. A job that has refused a

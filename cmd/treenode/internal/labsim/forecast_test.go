@@ -31,6 +31,8 @@ type forecast struct {
 	// next is the earliest of those, and of the declared ends. due is the same in real time.
 	next tree.Time
 	due  time.Time
+	// tooClose is the result of isClose. Such a forecast is followed only to count it.
+	tooClose bool
 }
 
 func expectedStart(q wire.QueuedClaim) tree.Time {
@@ -54,16 +56,20 @@ func (l *lab) compareForecast() {
 	if f := o.forecast; f != nil && !f.isUndisturbed(l) {
 		o.forecast = nil
 	}
-	if f := o.forecast; f != nil && time.Since(f.due) > atOnce {
+	if f := o.forecast; f != nil && time.Since(f.due) > atOnce+l.driftSince(f.taken) {
 		f.compareStarts(l)
 		o.forecast = nil
 	}
 	if o.forecast == nil {
 		o.forecast = l.newForecast()
+	} else if o.forecast.tooClose {
+		if next := l.newForecast(); next != nil && !next.tooClose {
+			o.forecast = next
+		}
 	}
 }
 
-// newForecast returns the forecast of the current sample, or nil if its next step can't be judged.
+// newForecast returns the forecast of the current sample, or nil if it has no next step that is undisturbed.
 func (l *lab) newForecast() *forecast {
 	s := &l.observer.sample
 	o := queueState{s.entry.facts, l, tree.Time(s.status.Now.UnixMicro())}
@@ -86,9 +92,10 @@ func (l *lab) newForecast() *forecast {
 		return nil
 	}
 	f.due = time.Now().Add(elapsed(o.now, f.next))
-	if !f.isUndisturbed(l) || f.isClose(queueState{o.facts, l, f.next}) {
+	if !f.isUndisturbed(l) {
 		return nil
 	}
+	f.tooClose = f.isClose(queueState{o.facts, l, f.next})
 	return f
 }
 
@@ -237,17 +244,23 @@ func (f *forecast) compareStarts(l *lab) {
 			}
 		}
 	}
-	tied := f.hasCloseScores(l)
+	if slices.Contains(slices.Collect(maps.Values(f.starts)), f.next) {
+		l.judges(subjectForecast, !f.tooClose)
+	}
+	if l.excused(excuseCloseTimes, f.tooClose) {
+		return
+	}
+	tied, drift := l.excused(excuseTiedScores, f.hasCloseScores(l)), l.driftSince(f.taken)
 	for r, start := range f.starts {
 		started := r.lastGranted.After(f.taken)
 		switch {
 		case start != f.next && tied: // the order of the next round depends on microseconds
-		case start != f.next && started && r.lastGranted.Before(f.due.Add(atOnce)):
+		case start != f.next && started && r.lastGranted.Before(f.due.Add(atOnce-drift)):
 			l.fail(accurate, "%s has started %v after a forecast that expected no start of it for %v", r, r.lastGranted.Sub(f.taken), f.due.Sub(f.taken)+forecastMargin)
 		case start != f.next:
 		case !started:
 			l.fail(accurate, "%s was expected to start %v ago, and still waits, although nobody has arrived, extended or ended early", r, time.Since(f.due))
-		case r.lastGranted.Before(f.due.Add(-endError - clockError)):
+		case r.lastGranted.Before(f.due.Add(-endError - clockError - drift)):
 			l.fail(accurate, "%s has started %v before it was expected to, although nobody has left or ended early", r, f.due.Sub(r.lastGranted))
 		default:
 			l.counts[countForecasts]++

@@ -31,7 +31,7 @@ func (j *labJob) mayCountAsFailed() bool {
 	}
 	failed := !j.alive() && !j.hasSucceeded()
 	mayEndOtherwise := slices.ContainsFunc(j.endings(), func(e ending) bool { return e.state != wire.JobDone })
-	return failed || mayEndOtherwise || j.gating.stayedLost || lasted(j.gating.unknownSince, unknownFor)
+	return failed || j.lab.excused(excuseMayHaveFailed, mayEndOtherwise) || j.gating.stayedLost || lasted(j.gating.unknownSince, unknownFor)
 }
 
 // isPrevention reports whether err is the gate's reason to cancel the job, which checkDecision has judged.
@@ -97,6 +97,7 @@ func (j *labJob) checkGates() {
 	others := filter(j.namesakes(), func(o *labJob) bool {
 		return o.running() && !o.wasReleased() && !slices.Contains(g.hidden, o) && o.gating.lostSince.IsZero()
 	})
+	l.judges(subjectMaxRunning, !l.excused(excuseNotCounted, len(others) < len(filter(j.namesakes(), (*labJob).running))))
 	if len(others) >= g.maxRunning {
 		l.fail(accurate, "%s starts beside %v, want at most %d of %s at once", j, others, g.maxRunning, g.label)
 	}

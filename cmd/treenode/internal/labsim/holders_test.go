@@ -88,6 +88,7 @@ func playSeeds(t *testing.T, bit uint64, defaultNumber int, wanted []string) {
 			t.Error("want some")
 		}
 	}
+	summarizeExcuses(t, total)
 }
 
 // populate creates providers as the administrator, and reports whether it could.

@@ -269,10 +269,10 @@ func (l *lab) checkHours() {
 	if err != nil {
 		l.fail(accurate, "the GPU-hours cannot be read: %v", err)
 	}
-	if !l.timeSteadySince(l.start) {
+	if !l.judges(subjectHours, l.timeSteadySince(l.start)) {
 		return
 	}
-	l.counts[countHours]++
+	l.excused(excuseAuditGap, len(hours.Gaps) > 0)
 	for _, p := range l.people {
 		var got time.Duration
 		if i := slices.IndexFunc(hours.Sums, func(s wire.HoursSum) bool { return s.User == p.name }); i >= 0 {
@@ -341,6 +341,8 @@ func (l *lab) hoursOf(p *person, hours wire.UsageHours) (least, most time.Durati
 			if j.restored() && inGaps(j.started, j.ended) > 0 { // a job that runs through the gap of a restore counts in full
 				possible = later(possible, j.ended)
 			}
+			// These two are by the real clock.
+			certain, possible = certain.Add(-l.driftSince(l.start)), possible.Add(l.driftSince(l.start))
 		}
 		if certain.After(to) && inGaps(to, certain) == 0 && !l.restoredAt.After(from) {
 			least += gpuTime(certain.Sub(counted))

@@ -266,7 +266,8 @@ func (l *lab) checkRemoval(c *change, claim *storedClaim) {
 	case released:
 	case c.cancels(claim.id) && j.submission != nil && !j.submission.hasRecord(): // as a job of an earlier release
 	case j == nil:
-		if end, _ := r.ends.bounds(time.Now(), l.restoredAt); time.Now().Before(end.Add(-clockError)) && l.timeSteadySince(r.submitted) {
+		end, _ := r.ends.bounds(time.Now(), l.restoredAt)
+		if l.judges(subjectTimedClaim, l.timeSteadySince(r.submitted)) && time.Until(end) > clockError+l.driftSince(r.submitted) {
 			l.fail(durable, "%s has ended %v before its end", r, time.Until(end))
 		}
 		l.checkExtraTime(c, r, claim)
@@ -379,7 +380,7 @@ func (l *lab) checkQuotas(c *change, r *request, claim *storedClaim, class strin
 	for _, q := range counted.quotas(claim.user, claim.project, class) {
 		l.counts[countLimited]++
 		unchanged := slices.ContainsFunc(earlier, func(old quota) bool { return old.owner == q.owner && old.limit == q.limit })
-		if unchanged && q.used > q.limit {
+		if l.judges(subjectLimit, !l.excused(excuseSameEntry, !unchanged)) && q.used > q.limit {
 			l.fail(accurate, "%s has got its claim, so that %s holds %d of %s; the limit is %d", r, q.owner, q.used, class, q.limit)
 		}
 	}

@@ -108,7 +108,7 @@ type lab struct {
 	violation     *violation // the first one
 	trace, played []string
 	counts        counts
-	met           map[string]bool // which known faults, and which of the constants such as metLimit, have happened
+	met           map[string]bool // which known faults, excuses, subjects and constants such as metLimit have happened
 }
 
 // outcome is the result of a history.

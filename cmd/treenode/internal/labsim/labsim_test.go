@@ -37,7 +37,6 @@ type counts map[string]int
 const (
 	countStarted    = "started"
 	countStopped    = "stopped"
-	countHours      = "hours"
 	countBackfilled = "backfilled"
 	countWaits      = "waits"
 	countForecasts  = "forecasts"
@@ -122,7 +121,7 @@ func summarize(t *testing.T, n int, total counts) {
 	t.Logf("%d jobs started, %d were stopped; %d claims were judged as backfill, and %d against a limit; waiters were judged %d times",
 		total[countStarted], total[countStopped], total[countBackfilled], total[countLimited], total[countWaits])
 	t.Logf("%d waiters started when they were told, with nothing in between", total[countForecasts])
-	t.Logf("GPU-hours were checked in %d histories; their bounds add up to %d s and %d s", total[countHours], total[countLeastHours]/1000, total[countMostHours]/1000)
+	t.Logf("the bounds of the GPU-hours add up to %d s and %d s", total[countLeastHours]/1000, total[countMostHours]/1000)
 	for _, what := range []string{metLimit, metLicence, metLongOutage, metUpgrade} {
 		t.Logf("in %d histories, %s", total[what], what)
 		if n >= defaultHistories && total[what] < n/10 {
@@ -148,6 +147,7 @@ func summarize(t *testing.T, n int, total counts) {
 	for _, what := range submitCounts {
 		t.Logf("%d %s", total[what], what)
 	}
+	summarizeExcuses(t, total)
 	table, never := meetings(total)
 	t.Logf("how often each event met each kind of thing in flight:\n%s", table)
 	if n >= coveringHistories && len(never) > 0 {

@@ -158,6 +158,7 @@ func (l *lab) differs(p promise, a allowance, format string, args ...any) {
 	if _, ok := o.differences[d]; !ok {
 		o.differences[d] = time.Now()
 	}
+	l.excused(excuseLossy, time.Since(o.differences[d]) > a.length && l.lossy.since(o.differences[d]))
 	if time.Since(later(o.differences[d], a.from)) > a.length {
 		l.fail(p, format+", for more than %v", append(args, a.length.Round(time.Second))...)
 		delete(o.seen, d) // if it is a known fault, the history goes on
@@ -262,6 +263,7 @@ func (l *lab) compareTimedClaim(r *request) {
 	// The extra time is at most the length of the outage. The leader measures that from its last log entry,
 	// which it writes every few seconds. After a restore, that entry is the backup's last.
 	lag := l.storeLag()
+	lag.length += l.driftSince(r.submitted)
 	if r.mayHaveExtraTime() {
 		lag.length += min(maxExtraTime, l.leadership.absent.lengthSince(r.submitted)+poll)
 	}
@@ -298,7 +300,7 @@ func (l *lab) compareQueue() {
 		switch at := place(r); {
 		case at >= 0 && cutOff:
 			l.differs(placeKept, allowance{later(l.respondsSince(), r.machine.unreachable.began), poll + absence + sweepError}, "%s has no connection, and is still in the queue", r)
-		case r.mayBeQueuedTwice():
+		case l.excused(excuseQueuedTwice, r.mayBeQueuedTwice()):
 		case at >= 0 && r.isAway() && r.job.submission.replacing:
 			lag := allowance{later(l.respondsSince(), r.job.submission.departed), poll + absence + sweepError}
 			l.differs(placeKept, lag, "%s has no waiter, and is still in the queue", r)
@@ -314,11 +316,20 @@ func (l *lab) compareQueue() {
 			l.differs(placeKept, allowance{r.connectedSince(), atOnce}, "%s waits, but is not in the queue", r)
 		default:
 			for _, first := range all {
-				if first.waiting() && place(first) > at && first.goesFirst(r, o.entry) && !first.mayHaveLostPlace() && !first.mayBeQueuedTwice() && o.listsByRank(queue[at], queue[place(first)]) {
-					l.differs(placeKept, l.storeLag(), "%s is ahead of %s, which should go first", r, first)
+				if first.waiting() && place(first) > at && o.listsByRank(queue[at], queue[place(first)]) {
+					l.compareOrder(r, first)
 				}
 			}
 		}
+	}
+}
+
+// compareOrder checks two waiters that are listed by their rank.
+func (l *lab) compareOrder(ahead, behind *request) {
+	wrong := behind.goesFirst(ahead, l.observer.entry)
+	unknown := l.excused(excuseUnknownOrder, !wrong && !ahead.goesFirst(behind, l.observer.entry))
+	if l.judges(subjectOrder, !unknown && !behind.mayHaveLostPlace() && !behind.mayBeQueuedTwice()) && wrong {
+		l.differs(placeKept, l.storeLag(), "%s is ahead of %s, which should go first", ahead, behind)
 	}
 }
 
@@ -500,7 +511,8 @@ func (l *lab) compareJob(j *labJob) {
 // compareEnd checks that a running job stops in time: by its --for and its extensions, and by the store's end.
 func (l *lab) compareEnd(j *labJob, renewal allowance) {
 	now, steady := time.Now(), l.timeSteadySince(j.holder().submitted)
-	lag := allowance{length: atOnce}
+	renewal.length += j.drift()
+	lag := allowance{length: atOnce + j.drift()}
 	if len(j.ends) > 1 {
 		lag = renewal
 	}
@@ -509,7 +521,7 @@ func (l *lab) compareEnd(j *labJob, renewal allowance) {
 	}
 	// A job that has not heard the store's end yet takes a jump backwards for an extension; see docs/operating/clocks.md.
 	ownClock := len(j.ends) == 1 && (j.knowsEnd || j.claim != nil || l.leadership.behindAt.Before(j.submitted))
-	if _, end := j.limitBounds(); !end.IsZero() && now.After(end) && j.stopped.IsZero() && (steady || ownClock) {
+	if _, end := j.limitBounds(); !end.IsZero() && l.judges(subjectLateStop, steady || ownClock) && now.After(end) && j.stopped.IsZero() {
 		l.differs(accurate, lag, "%s runs beyond its --for", j)
 	}
 	c := l.observer.entry.claims[j.consumer]
@@ -523,7 +535,7 @@ func (l *lab) compareEnd(j *labJob, renewal allowance) {
 	case j.hung():
 		if due := l.overdueAt(c); !due.IsZero() && now.After(due) && l.journal.since(l.realTime(c.created))[0].upgraded {
 			// After all nodes were off, a claim that seems to be over gets extra time: the clocks may be wrong.
-			lag := allowance{l.respondsSince(), atOnce}
+			lag := allowance{l.respondsSince(), atOnce + j.drift()}
 			if l.restartedSince(now.Add(-maxExtraTime - atOnce)) {
 				lag.length += maxExtraTime
 			}
@@ -532,7 +544,7 @@ func (l *lab) compareEnd(j *labJob, renewal allowance) {
 		}
 	case j.submission != nil && j.limit > 0 && j.started.Sub(l.realTime(c.created)) > j.limit: // its offer outlasted its --for
 	case c.hold.Backfill && c.hold.Grace > 0 && len(j.holder().ends) == 1 && now.After(l.latestDeclaredEnd(c)):
-		l.differs(served, allowance{j.connectedSince(), atOnce}, "%s got in by backfill, and runs beyond its declared end", j)
+		l.differs(served, allowance{j.connectedSince(), atOnce + j.drift()}, "%s got in by backfill, and runs beyond its declared end", j)
 	}
 	if j.claim != nil && c == nil && !j.restored() && j.stopped.IsZero() {
 		l.differs(accurate, renewal, "%s runs on, although the claim in its --claim has ended", j)

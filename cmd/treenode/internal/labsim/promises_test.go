@@ -122,7 +122,10 @@ func (j *labJob) checkEnvironment(env []string) {
 	for _, d := range j.process.gpus {
 		indices, uuids = append(indices, fmt.Sprint(d.index)), append(uuids, d.uuid())
 		// A new claim has a greater fence than all that have ended. Claims on a shared GPU start in any order.
-		if j.claim == nil && !j.restored() && !j.released && len(d.processes()) == 1 && j.connectedSince().Before(j.submitted) && (err != nil || fence <= d.endedFence) {
+		if j.claim != nil || len(d.processes()) > 1 {
+			continue
+		}
+		if j.lab.judges(subjectFence, !j.restored() && !j.released && j.wasAlwaysConnected()) && (err != nil || fence <= d.endedFence) {
 			j.lab.fail(exclusive, "%s has the fence %d, %v; want more than %d", j, fence, err, d.endedFence)
 		}
 	}
@@ -133,6 +136,11 @@ func (j *labJob) checkEnvironment(env []string) {
 	}
 }
 
+// wasAlwaysConnected reports whether the job has learned of everything in time.
+func (j *labJob) wasAlwaysConnected() bool {
+	return !j.lab.excused(excuseDisconnected, !j.connectedSince().Before(j.submitted))
+}
+
 // checkDeadlines checks what a running job must do by its own clock, also while there is no leader.
 func (j *labJob) checkDeadlines() {
 	l, now := j.lab, time.Now()
@@ -140,21 +148,26 @@ func (j *labJob) checkDeadlines() {
 	if silent := now.Sub(later(j.renewed, later(j.lastGranted, j.granted))); unprotected && !j.lost && silent > lease*5/6+clockError {
 		l.fail(exclusive, "%s has no lock, and runs on %v after its last renewal", j, silent)
 	}
-	if j.hung() || !l.timeSteadySince(j.holder().submitted) {
+	if j.hung() {
 		return
 	}
-	if j.claim != nil && len(j.claim.ends) == 1 && !j.claim.mayHaveExtraTime() {
-		if _, end := j.claim.ends.bounds(now, l.restoredAt); now.After(later(end, j.started.Add(atOnce)).Add(clockError)) {
+	steady := l.timeSteadySince(j.holder().submitted)
+	if steady && j.claim != nil && len(j.claim.ends) == 1 && !j.claim.mayHaveExtraTime() {
+		if _, end := j.claim.ends.bounds(now, l.restoredAt); now.After(later(end, j.started.Add(atOnce)).Add(clockError + j.drift())) {
 			l.fail(accurate, "%s runs beyond the end that its --claim had from the start", j)
 		}
 	}
-	if j.claim == nil && j.connectedSince().Before(j.submitted) {
-		start := l.realTime(j.grants[len(j.grants)-1].created)
-		longest := l.journal.latest().longest(j.grants[0].user)
-		changed := l.journal.anySince(start.Add(-clockError), func(b *facts) bool { return b.longest(j.grants[0].user) != longest })
-		if longest > 0 && !changed && now.Sub(start) > longest+endTolerance {
-			l.fail(accurate, "%s runs beyond the longest duration of %v", j, longest)
-		}
+	if j.claim != nil || len(j.grants) == 0 {
+		return
+	}
+	longest := l.journal.latest().longest(j.grants[0].user)
+	if longest == 0 {
+		return
+	}
+	start := l.realTime(j.grants[len(j.grants)-1].created)
+	changed := l.journal.anySince(start.Add(-clockError-j.drift()), func(b *facts) bool { return b.longest(j.grants[0].user) != longest })
+	if !changed && l.judges(subjectLongest, steady && j.wasAlwaysConnected()) && now.Sub(start) > longest+endTolerance+j.drift() {
+		l.fail(accurate, "%s runs beyond the longest duration of %v", j, longest)
 	}
 }
 
@@ -214,7 +227,7 @@ func (j *labJob) checkStop(stop job.Stop) {
 	j.stopped = earlier(j.stopped, now)
 	j.lost = j.lost || stop.Result.Cause == job.Lost
 	end, hardEnd := j.stopTimes()
-	slack := clockError
+	slack := clockError + j.drift()
 	if len(j.holder().ends) > 1 || j.restored() || !hardEnd.IsZero() {
 		slack += endTolerance
 	}
@@ -235,7 +248,7 @@ func (j *labJob) checkStop(stop job.Stop) {
 		j.checkCanceled(stop, hardEnd)
 	case stop.Result.Code != job.CodeExpired:
 		l.fail(undisturbed, "%s is out of time, and exits with %d; want %d", j, stop.Result.Code, job.CodeExpired)
-	case end.IsZero() || now.Before(end.Add(-slack)) && steady:
+	case end.IsZero() || (l.judges(subjectEarlyStop, steady) && now.Before(end.Add(-slack))):
 		l.fail(undisturbed, "%s is stopped after %v, before its time is over", j, now.Sub(j.started))
 	case stop.Grace < j.grace && !noRoomForGrace:
 		l.fail(undisturbed, "%s gets a grace of %v, want %v", j, stop.Grace, j.grace)
@@ -313,7 +326,7 @@ func (r *request) checkRejection(err error) {
 	case isRefusal(err) && r.barredSince(r.heard):
 	case !isLackOfRoom(err) && client.CodeOf(err) != wire.CodeForbidden:
 		l.fail(undisturbed, "%s has failed without an outage: %v", r, err)
-	case len(r.grants) > 0: // it has refused what there was
+	case l.excused(excuseRefusedClaim, len(r.grants) > 0):
 	case !r.mayBeRefused(time.Now().Add(-atOnce)):
 		l.fail(served, "%s is refused, although it fits and delays no reservation: %v", r, err)
 	}
@@ -335,10 +348,13 @@ func (r *request) exceededOtherAccount(t time.Time) bool {
 }
 
 // mayNotClaimAgain reports whether the restored cluster has lacked the job's claim, and may have refused a new one.
-func (j *labJob) mayNotClaimAgain() bool {
+func (j *labJob) mayNotClaimAgain() bool { return j.mayBeRefusedAgainSince(j.lab.restoredAt) }
+
+// mayBeRefusedAgainSince reports whether a state from t on lacks the job's claim, and has a reason to refuse a new one.
+func (j *labJob) mayBeRefusedAgainSince(t time.Time) bool {
 	l, r := j.lab, j.holder()
 	claim := l.journal.claims[j.consumer]
-	return slices.ContainsFunc(l.journal.since(l.restoredAt), func(e *entry) bool {
+	return slices.ContainsFunc(l.journal.since(t), func(e *entry) bool {
 		o := queueState{e.facts, l, e.logTime}
 		cordoned := slices.ContainsFunc(e.inventories, func(s inventory) bool { return claim.amounts[s.slot] > 0 && s.operatorCordon })
 		reserved := slices.ContainsFunc(l.mayBeAhead(r, nil, e), r.competes)
@@ -359,7 +375,7 @@ func (r *request) tooLong() bool {
 func (j *labJob) mayNotUseClaim(err error) bool {
 	l, c := j.lab, j.claim
 	end, _ := c.ends.bounds(j.submitted, l.restoredAt)
-	over := time.Now().After(end.Add(-clockError)) || !l.timeSteadySince(c.submitted)
+	over := time.Now().After(end.Add(-clockError-j.drift())) || !l.timeSteadySince(c.submitted)
 	unreadable := client.CodeOf(err) != "" && !client.IsRejected(err) && j.connectedSince().After(j.submitted)
 	faulty := slices.ContainsFunc(c.devices, func(d *device) bool {
 		return d.broken.since(j.submitted) || d.missing.since(j.submitted.Add(-twoHeartbeats))

@@ -96,10 +96,11 @@ func (l *lab) compareRecord(j *labJob) {
 	case record.State == wire.JobLost:
 		l.checkLost(j)
 	case listed && record.Ended():
+		l.judges(subjectOutcome, true)
 		l.checkEnding(j, record)
 		return
 	}
-	if j.mustHaveOutcome() {
+	if !j.hasProgram() && !j.killed && j.claim == nil && l.judges(subjectOutcome, j.mustHaveOutcome()) {
 		l.differs(accurate, allowance{length: atOnce}, "%s has ended, and is listed as %q; want one of %v", j, record.State, j.endings())
 	}
 	if s := j.submission; s != nil && s.recorded {
@@ -127,6 +128,7 @@ func (l *lab) checkEnding(j *labJob, record wire.Job) {
 		l.fail(accurate, "%s is recorded on %q with the claim %q, want %s and %s", j, record.Machine, record.Consumer, j.machine, j.consumer)
 	}
 	if !j.judged {
+		l.excused(excuseEitherEnding, len(j.endings()) > 1)
 		j.judged = true
 		l.counts[countRecords]++
 		if !j.finished.IsZero() && j.submission != nil && got != canceledEnding && time.Since(j.finished) > lease {
@@ -143,6 +145,7 @@ func (l *lab) checkLost(j *labJob) {
 	if !j.machine.locks {
 		lives = j.running() && !j.hung()
 	}
+	l.excused(excuseWithoutLock, !lives && (j.running() || delivers))
 	if lives {
 		l.fail(accurate, "%s is listed as lost, although it is %s on %s", j, j.state, j.machine)
 	}
@@ -151,7 +154,10 @@ func (l *lab) checkLost(j *labJob) {
 // mustHaveOutcome reports whether the job's program has exited, and must have recorded the outcome before.
 func (j *labJob) mustHaveOutcome() bool {
 	l, s := j.lab, j.submission
-	if j.hasProgram() || j.killed || j.claim != nil || !l.journal.since(j.submitted)[0].keepsRecords() || l.restoredAt.After(j.ended.Add(-atOnce)) {
+	if j.hasProgram() || j.killed || j.claim != nil || !l.journal.since(j.submitted)[0].keepsRecords() {
+		return false
+	}
+	if l.excused(excuseOutcomeUndone, l.restoredAt.After(j.ended.Add(-atOnce))) {
 		return false
 	}
 	if j.queued.IsZero() && j.granted.IsZero() && !j.isAdmitted() { // the cluster has rejected it
@@ -162,8 +168,8 @@ func (j *labJob) mustHaveOutcome() bool {
 		return false
 	}
 	connected := j.connectedSince().Before(j.ended.Add(-lease)) && !j.restored()
-	if s == nil || j.interrupted { // it tries once
-		return connected && l.timeSteadySince(j.submitted)
+	if s == nil || j.interrupted {
+		return !l.excused(excuseTriesOnce, !connected) && l.timeSteadySince(j.submitted)
 	}
 	return j.supervisor != nil || (s.recorded && !s.waiter.killed && !(j.restored() && errors.Is(j.err, lifecycle.ErrMayHaveStarted)))
 }
@@ -243,8 +249,11 @@ func (l *lab) compareCancellation(j *labJob) {
 	forgotten := !recorded && l.leadership.absent.since(j.stopAcknowledged) && (!j.running() || j.started.After(j.stopAcknowledged))
 	// A job from before level 9 cannot tell why its claim is gone if the lease has run out, and claims again. It also
 	// runs on while that is refused.
-	unclaimed := l.journal.latest().claims[j.consumer] == nil && !j.wasReleased()
-	claimedAgain := l.plan.upgrades && j.running() && j.started.Before(l.upgradedAt) && (j.lastGranted.After(j.stopAcknowledged) || unclaimed)
+	claimedAgain := false
+	if l.plan.upgrades && j.running() && j.started.Before(l.upgradedAt) {
+		unclaimed := l.journal.latest().claims[j.consumer] == nil && !j.wasReleased()
+		claimedAgain = j.lastGranted.After(j.stopAcknowledged) || (unclaimed && j.mayBeRefusedAgainSince(time.Now().Add(-maxRenewal)))
+	}
 	if !forgotten && !claimedAgain && (j.running() || !j.barredSince(time.Now())) {
 		lag := allowance{later(j.connectedSince(), j.machine.slow.last()), lease/3 + atOnce}
 		if j.isHeld() { // its record has ended, and only its order is left

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/transport/wire"
@@ -150,7 +151,7 @@ func (l *lab) judgePerson(x *exchange, p *person, token string) {
 	}
 	changed(x.before.described(), x.after.described(), func(_, _ *wire.Provider) { refuse("change a provider") })
 	changed(x.before.claims, x.after.claims, func(before, after *wire.Consumer) {
-		if problem := r.claimProblem(x.after, before, after, l.timeSteadySince(l.start)); problem != "" {
+		if problem := r.claimProblem(x.after, before, after, l.timeSteadySince(l.start), l.driftSince(l.start)); problem != "" {
 			refuse(fmt.Sprintf("%s, from %+v to %+v", problem, before, after))
 		}
 		namesUser := slices.ContainsFunc(x.txn.Ops, func(op wire.Op) bool { return op.Claim != nil && op.Claim.Consumers[0].User != "" })
@@ -178,7 +179,7 @@ func firstClaim(op wire.Op) string {
 }
 
 // claimProblem describes what the person may not do in a change to a claim, or returns "".
-func (r personRights) claimProblem(s *state, before, after *wire.Consumer, timeIsRight bool) string {
+func (r personRights) claimProblem(s *state, before, after *wire.Consumer, timeIsRight bool, drift time.Duration) string {
 	switch {
 	case r.role == roleAdmin:
 		return ""
@@ -186,7 +187,7 @@ func (r personRights) claimProblem(s *state, before, after *wire.Consumer, timeI
 		return "change a claim beyond their rights"
 	case !r.mayClaim() && after != nil:
 		return "do more than release a job"
-	case !r.revoked.since.IsZero() && timeIsRight && before.CreatedAt.After(r.revoked.since.Add(clockError)):
+	case !r.revoked.since.IsZero() && timeIsRight && before.CreatedAt.After(r.revoked.since.Add(clockError+drift)):
 		return "release a job that began after the token was revoked"
 	case after == nil:
 		return ""

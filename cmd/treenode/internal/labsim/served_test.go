@@ -274,7 +274,9 @@ func (l *lab) compareServed() {
 	o := queueState{s.entry.facts, l, tree.Time(s.status.Now.UnixMicro())}
 	for _, q := range s.status.Queue.Claims {
 		r := l.queuedRequest(q)
-		if !r.present() {
+		l.excused(excuseAvoids, r.mayAvoid())
+		l.excused(excuseNewAccount, r.user.unsettled())
+		if !r.waiting() || !l.judges(subjectWaiter, r.present()) {
 			continue
 		}
 		ahead := filter(l.allRequests(), func(first *request) bool { return first != r && first.returning() })
@@ -483,12 +485,13 @@ func (r *request) mayBeDeferred() bool {
 // cameBefore reports whether r must have the earlier ticket.
 func (r *request) cameBefore(other *request) bool {
 	l := r.lab
-	steady := l.timeSteadySince(r.queued) || !l.leadership.absent.since(r.queued)
+	// Only a new leader goes by the times in the tickets.
+	steady := !l.leadership.absent.since(r.queued) || (l.timeSteadySince(r.queued) && other.submitted.Sub(r.queued) > l.driftSince(r.queued))
 	// Before level 9, a waiter starts anew if its lease runs out before it has heard of its claim, and so does a
 	// nested one that refuses its claim.
 	lostAtOldLevel := (r.lastGranted.After(r.refused) || r.outer != nil && len(r.grants) > 0) && l.plan.upgrades && (l.upgradedAt.IsZero() || r.lastGranted.Before(l.upgradedAt))
 	// The release of a claim that a dead waiter has left behind uses up the job's ticket.
-	usedUp := r.released && r.awaySince(r.submitted)
+	usedUp := l.excused(excuseTicketUsedUp, r.released && r.awaySince(r.submitted))
 	return !r.queued.IsZero() && r.queued.Before(other.submitted) && steady && !lostAtOldLevel && !usedUp
 }
 
@@ -518,7 +521,7 @@ func (r *request) goesFirst(other *request, e *entry) bool {
 		}
 		return cameBefore && !slices.ContainsFunc(l.allRequests(), passes)
 	}
-	if (queueState{e.facts, l, e.logTime}).mayHaveHadTurn(r) {
+	if l.excused(excuseSameRound, queueState{e.facts, l, e.logTime}.mayHaveHadTurn(r)) {
 		return false
 	}
 	// The queue reads the scores for each round, which is at least every half second.
@@ -604,7 +607,7 @@ func (l *lab) checkStopped(c *change, r *request, d *device) {
 		released := l.journal.released[j.consumer]
 		hasHolder := l.journal.since(j.lastGranted)[0].chargesJobs() // both come with log level 10
 		listed := c.before.state.Rules() >= tree.RulesSeventh && !l.plan.upgrades && hasHolder
-		if listed && time.Since(released) < lease/2 && released.Sub(j.renewed) < lease/3 {
+		if listed && time.Since(released) < lease/2-l.driftSince(released) && released.Sub(j.renewed) < lease/3 {
 			l.fail(served, "%s has got %s, on which %s still runs, %v after its release", r, d, j, time.Since(released))
 		}
 	}
@@ -612,7 +615,13 @@ func (l *lab) checkStopped(c *change, r *request, d *device) {
 
 // checkPassing checks that a new claim takes nothing from a waiter that goes first.
 func (l *lab) checkPassing(c *change, r *request, claim *storedClaim) {
-	if r.bypasses(c.before.facts) || !l.servesSince().Before(time.Now()) {
+	if r.bypasses(c.before.facts) {
+		return
+	}
+	if slices.ContainsFunc(l.mayBeAhead(r, nil, c.before), (*request).waiting) {
+		l.judges(subjectPassing, false) // so far
+	}
+	if !l.servesSince().Before(time.Now()) {
 		return
 	}
 	// The queue has chosen a moment ago, in one of the states that had room for the claim.
@@ -631,6 +640,7 @@ func (l *lab) checkPassing(c *change, r *request, claim *storedClaim) {
 			if first == r || !first.goesFirst(r, e) || first.claimIn(e.facts) != nil {
 				continue
 			}
+			l.judges(subjectPassing, true)
 			o := queueState{e.facts, l, c.after.logTime}
 			switch o.judgePassing(r, claim, first, l.mayBeAhead(first, r, e)) {
 			case delays:
@@ -720,7 +730,7 @@ func (o queueState) takesFrom(claim *storedClaim, first *request) bool {
 		return false
 	}
 	spares := func(m *machine) bool { return o.fitsOn(m, first, inventory.planned, noClaim) && !takesOn(m) }
-	return slices.ContainsFunc(first.places(), takesOn) && !slices.ContainsFunc(first.places(), spares)
+	return slices.ContainsFunc(first.places(), takesOn) && !o.lab.excused(excuseAnyMachine, slices.ContainsFunc(first.places(), spares))
 }
 
 // takesQuota reports whether a claim uses the part of a limit that is kept for first.
@@ -744,47 +754,6 @@ func (o queueState) takesQuota(claim *storedClaim, first *request, ahead []*requ
 	return false
 }
 
-// latestStart returns the latest time that the queue can give for the earliest start of first. Behind other
-// reservations, it may have to wait for any claim.
-func (o queueState) latestStart(first *request, ahead []*request) tree.Time {
-	if !slices.ContainsFunc(ahead, first.competes) {
-		return max(o.startOf(first, inventory.planned, o.backfillEnd), o.latestUse(first))
-	}
-	return max(o.latestEnd(ahead), o.latestUse(first))
-}
-
-// latestStartUnderLimit is like latestStart, for a waiter whose part of a limit is kept. That goes by the machine that
-// the queue has planned for it.
-func (o queueState) latestStartUnderLimit(first *request, ahead []*request) tree.Time {
-	if len(first.places()) == 1 && !slices.ContainsFunc(ahead, func(other *request) bool { return o.meets(first, other) }) {
-		return max(o.earliestStart(first), o.latestUse(first))
-	}
-	return max(o.latestEnd(ahead), o.latestUse(first))
-}
-
-// latestUse returns the latest end that backfill can assume for what r may wait for although no claim has it, or 0.
-func (o queueState) latestUse(r *request) tree.Time {
-	inUse := slices.ContainsFunc(o.inventories, func(s inventory) bool { return s.inUse })
-	if inUse || slices.ContainsFunc(r.places(), o.withholds) {
-		return max(o.stoppingUntil(), after(o.now, time.Since(o.lab.start)))
-	}
-	return o.stoppingUntil()
-}
-
-// latestEnd returns the latest end of the claims as backfill sees it, and of the requests that may be served now.
-func (o queueState) latestEnd(ahead []*request) tree.Time {
-	latest := o.now
-	for _, c := range o.claims {
-		latest = max(latest, o.backfillEnd(c))
-	}
-	for _, r := range ahead { // it may be served at this moment
-		if end := o.endOf(r); end != never && o.fits(r, inventory.inService, everyClaim) {
-			latest = max(latest, end)
-		}
-	}
-	return latest
-}
-
 // neverFits reports whether r is too large for its machine or a limit.
 func (o queueState) neverFits(r *request) bool {
 	for q, amount := range o.quotasOf(r) {
@@ -806,6 +775,6 @@ func (r *request) mayBeRefused(t time.Time) bool {
 		// Without a wait, a request has no place of its own, and its end is not looked at.
 		unqueued := *r
 		unqueued.queued, unqueued.limit, unqueued.outer = time.Time{}, 0, nil
-		return !o.mustStart(&unqueued, l.mayBeAhead(&unqueued, r, e))
+		return !o.mustStart(&unqueued, nil) || l.excused(excuseUnqueued, !o.mustStart(&unqueued, l.mayBeAhead(&unqueued, r, e)))
 	})
 }

@@ -148,6 +148,7 @@ func (a *action) sendTransactions(kind string, next func(*state) (string, wire.T
 		})
 		a.requests--
 		a.counts[kind+countSent]++
+		a.judges(subjectTransaction, false) // so far
 		if x.err != nil && !client.IsRejected(x.err) {
 			return
 		}
@@ -156,11 +157,15 @@ func (a *action) sendTransactions(kind string, next func(*state) (string, wire.T
 		case x.after == nil:
 		case x.err != nil && x.after.Revision == x.before.Revision:
 			a.counts[kind+countRefused]++
+			a.judges(subjectTransaction, true)
 			judge(x)
 		// A transaction without effect may have the revision of somebody else's change.
 		case x.err == nil && x.after.Revision == result.Revision && result.Revision <= x.before.Revision+1 && (len(result.Changes) > 0 || result.Revision == x.before.Revision):
 			a.counts[kind+countAccepted]++
+			a.judges(subjectTransaction, true)
 			judge(x)
+		default:
+			a.excused(excuseOtherChange, true)
 		}
 	}
 }

@@ -183,7 +183,7 @@ func (s *submission) hasRecord() bool { return s.recorded && !s.job.restored() }
 
 // delayedUntil returns until when the way to its machine may have held the job up.
 func (s *submission) delayedUntil() time.Time {
-	if s.offering() || s.job.state == lifecycle.Offering {
+	if s.job.lab.excused(excuseOffering, s.offering() || s.job.state == lifecycle.Offering) {
 		return time.Now()
 	}
 	if s.job.supervisor != nil || s.departed.IsZero() {

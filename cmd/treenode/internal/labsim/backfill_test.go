@@ -1,0 +1,76 @@
+package labsim
+
+import (
+	"slices"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// This file bounds the start of a reservation, by which a claim that passes it must end.
+
+// latestStart returns the latest time that the queue can give for the earliest start of first. Behind other
+// reservations, it may have to wait for any claim.
+func (o queueState) latestStart(first *request, ahead []*request) tree.Time {
+	if !slices.ContainsFunc(ahead, first.competes) {
+		return max(o.startOf(first, inventory.planned, o.backfillEnd), o.latestUse(first))
+	}
+	return max(o.latestEnd(ahead), o.latestUse(first))
+}
+
+// latestStartUnderLimit is like latestStart, for a waiter whose part of a limit is kept. That goes by the machine that
+// the queue has planned for it.
+func (o queueState) latestStartUnderLimit(first *request, ahead []*request) tree.Time {
+	if len(first.places()) == 1 && !slices.ContainsFunc(ahead, func(other *request) bool { return o.meets(first, other) }) {
+		return max(o.earliestStart(first), o.latestUse(first))
+	}
+	return max(o.latestEnd(ahead), o.latestUse(first))
+}
+
+// latestUse returns the latest end that backfill can assume for what r may wait for although no claim has it, or 0.
+// Only the machines that r can use count, and the licences.
+func (o queueState) latestUse(r *request) (latest tree.Time) {
+	roots := map[string]bool{}
+	for p := range r.needs() {
+		roots[p.root] = true
+	}
+	for _, s := range o.inventories {
+		if !roots[s.root] {
+			continue
+		}
+		latest = max(latest, s.stoppingUntil)
+		if o.lab.excused(excuseUnclaimedUse, s.inUse || o.wasRefused(s)) {
+			latest = max(latest, o.backfillEnd(&storedClaim{created: o.firstUnusable(s.slot)}))
+		}
+	}
+	return latest
+}
+
+// firstUnusable returns the earliest time from which the queue can count a slot as unusable: that of its first cordon
+// for a process, or of the first claim of it that a job may have refused.
+func (o queueState) firstUnusable(s slot) tree.Time {
+	first := o.now
+	if e := pickFirst(o.lab.journal.entries, func(e *entry) bool { return e.inventory(s).inUse }); e != nil {
+		first = min(first, e.logTime)
+	}
+	for _, j := range filter(o.lab.jobs, func(j *labJob) bool { return !j.refused.IsZero() || (j.alive() && j.checking()) }) {
+		for _, c := range filter(j.grants, func(c *storedClaim) bool { return c.amounts[s] > 0 }) {
+			first = min(first, c.created)
+		}
+	}
+	return first
+}
+
+// latestEnd returns the latest end of the claims as backfill sees it, and of the requests that may be served now.
+func (o queueState) latestEnd(ahead []*request) tree.Time {
+	o.lab.excused(excuseBehindOthers, true)
+	latest := o.now
+	for _, c := range o.claims {
+		latest = max(latest, o.backfillEnd(c))
+	}
+	for _, r := range ahead { // it may be served at this moment
+		if end := o.endOf(r); end != never && o.fits(r, inventory.inService, everyClaim) {
+			latest = max(latest, end)
+		}
+	}
+	return latest
+}
