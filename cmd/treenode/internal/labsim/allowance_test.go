@@ -237,6 +237,11 @@ func (l *lab) driftSince(t time.Time) (sum time.Duration) {
 	return sum
 }
 
+// driftAround returns the sum of the small jumps that may have changed a stamp of about the time t.
+func (l *lab) driftAround(t time.Time) time.Duration {
+	return l.driftSince(t.Add(-2*maxSmallJump)) - l.driftSince(t.Add(2*maxSmallJump))
+}
+
 // drift returns driftSince for the life of the job's claim.
 func (j *labJob) drift() time.Duration { return j.lab.driftSince(j.holder().submitted) }
 

@@ -297,8 +297,8 @@ func (l *lab) jobOnAnothersClaim(p *person) *labJob {
 	})
 }
 
-// hoursOf returns the bounds of a person's GPU time. They differ only by the gaps of the audit, and by the
-// time for which a job had no claim.
+// hoursOf returns the bounds of a person's GPU time. They differ only by the gaps of the audit, by small jumps of
+// time, and by the time for which a job had no claim.
 func (l *lab) hoursOf(p *person, hours wire.UsageHours) (least, most time.Duration) {
 	inGaps := func(from, to time.Time) (sum time.Duration) {
 		for _, gap := range append([]wire.HoursGap{{To: hours.Since}}, hours.Gaps...) {
@@ -329,6 +329,9 @@ func (l *lab) hoursOf(p *person, hours wire.UsageHours) (least, most time.Durati
 			counted = to
 		}
 		most += gpuTime(counted.Sub(from))
+		// The audit has each entry's stamp, which is behind the log's time just after a jump backwards.
+		drift := gpuTime(l.driftAround(from) + l.driftAround(to))
+		least, most = least-drift, most+drift
 		// The time without the claim counts if the job resumes, and otherwise while the agent reports the job.
 		var certain, possible time.Time
 		if next := slices.IndexFunc(l.journal.periods[i+1:], func(o *period) bool { return o.claim.id == s.claim.id }); next >= 0 {

@@ -45,6 +45,8 @@ type labJob struct {
 	lost bool
 	// knowsEnd is set once a renewal has told it the store's end, before any jump of the cluster's time.
 	knowsEnd bool
+	// startedConnected is set if it had its connection from its latest claim until its command started.
+	startedConnected bool
 	// lacksCPUs is the machine on which it has found the CPUs of its latest claim locked, or nil.
 	lacksCPUs *machine
 	// wasOverdue is set if the cluster has ended its claim, because it did not stop.
@@ -263,6 +265,7 @@ func (j *labJob) Run(command job.Command, control job.Control) (result job.Resul
 		gpus := filter(j.machine.gpus, func(d *device) bool { return slices.Contains(visible, d.uuid()) })
 		j.consumer, j.started = variable(command.Env, job.ConsumerVariable), time.Now()
 		j.process = j.machine.startProcess(j.user, gpus, j)
+		j.startedConnected = j.machine.connectedSince().Before(j.lastGranted) && (j.submission == nil || j.submission.home.connectedSince().Before(j.lastGranted))
 		j.recordEnd()
 		l.logf("%s runs on %v", j, gpus)
 		l.counts[countStarted]++

@@ -166,7 +166,9 @@ func (j *labJob) checkDeadlines() {
 	}
 	start := l.realTime(j.grants[len(j.grants)-1].created)
 	changed := l.journal.anySince(start.Add(-clockError-j.drift()), func(b *facts) bool { return b.longest(j.grants[0].user) != longest })
-	if !changed && l.judges(subjectLongest, steady && j.wasAlwaysConnected()) && now.Sub(start) > longest+endTolerance+j.drift() {
+	// A job that has heard of its only end in time keeps to it by its own clock.
+	knowsEnd := j.startedConnected && len(j.grants) == 1 && len(j.ends) == 1 && !j.restored()
+	if !changed && l.judges(subjectLongest, steady && (knowsEnd || j.wasAlwaysConnected())) && now.Sub(start) > longest+endTolerance+j.drift() {
 		l.fail(accurate, "%s runs beyond the longest duration of %v", j, longest)
 	}
 }

@@ -485,6 +485,9 @@ func (r *request) mayBeDeferred() bool {
 // cameBefore reports whether r must have the earlier ticket.
 func (r *request) cameBefore(other *request) bool {
 	l := r.lab
+	if r.queued.IsZero() || !r.queued.Before(other.submitted) {
+		return false
+	}
 	// Only a new leader goes by the times in the tickets.
 	steady := !l.leadership.absent.since(r.queued) || (l.timeSteadySince(r.queued) && other.submitted.Sub(r.queued) > l.driftSince(r.queued))
 	// Before level 9, a waiter starts anew if its lease runs out before it has heard of its claim, and so does a
@@ -492,7 +495,7 @@ func (r *request) cameBefore(other *request) bool {
 	lostAtOldLevel := (r.lastGranted.After(r.refused) || r.outer != nil && len(r.grants) > 0) && l.plan.upgrades && (l.upgradedAt.IsZero() || r.lastGranted.Before(l.upgradedAt))
 	// The release of a claim that a dead waiter has left behind uses up the job's ticket.
 	usedUp := l.excused(excuseTicketUsedUp, r.released && r.awaySince(r.submitted))
-	return !r.queued.IsZero() && r.queued.Before(other.submitted) && steady && !lostAtOldLevel && !usedUp
+	return steady && !lostAtOldLevel && !usedUp
 }
 
 // goesFirst reports whether the lab's order certainly puts r before other, in the state of an entry.
