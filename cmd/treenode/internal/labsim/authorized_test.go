@@ -105,9 +105,14 @@ func (p *person) lost(token string, has func(account) bool) (since time.Time) {
 // time when it may not. Only administrators see accounts, and who made a change.
 func (l *lab) watchAs(p *person) {
 	token, began := p.token, time.Now()
+	// A node may be behind for a while after it was cut off. Maintenance lasts until all have caught up.
+	mayNotHaveHeard := func(lost time.Time) bool {
+		from := later(lost, began)
+		return l.faults.since(from) || l.unreachable.since(from.Add(-watchEnd)) || l.lossy.since(from.Add(-watchEnd))
+	}
 	overdue := func(has func(account) bool) bool {
 		since := p.lost(token, has)
-		return !since.IsZero() && time.Since(since) > watchEnd && !l.excused(excuseWatchFault, l.faults.since(later(since, began).Add(-watchEnd)))
+		return !since.IsZero() && time.Since(since) > watchEnd && !l.excused(excuseWatchFault, mayNotHaveHeard(since))
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, 2*watchEnd)
 	defer cancel()
@@ -132,8 +137,8 @@ func (l *lab) watchAs(p *person) {
 	})
 	l.watches, p.watches = l.watches-1, p.watches-1
 	l.logf("the watch of %s has ended: %v", p.name, end)
-	if p.lost(token, account.mayRead).After(began) || isRefusal(end) {
-		l.judges(subjectWatch, !l.faults.since(began))
+	if lost := p.lost(token, account.mayRead); !lost.IsZero() || isRefusal(end) {
+		l.judges(subjectWatch, !mayNotHaveHeard(lost))
 	}
 	if !isRefusal(end) || errors.Is(end, context.DeadlineExceeded) {
 		return

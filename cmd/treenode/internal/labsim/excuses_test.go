@@ -3,6 +3,7 @@ package labsim
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 	"text/tabwriter"
@@ -111,8 +112,9 @@ func isBlind(judged, n int) bool {
 	return shortfall > math.Sqrt(float64(n)*math.Log(1e6)/2)
 }
 
-// summarizeExcuses prints in how many histories each excuse has applied and each subject was judged, and checks the latter.
-func summarizeExcuses(t *testing.T, total counts) {
+// summarizeExcuses prints in how many histories each excuse has applied and each subject was judged. It checks
+// that the required subjects were judged often enough.
+func summarizeExcuses(t *testing.T, total counts, required ...subject) {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for _, e := range allExcuses {
@@ -124,7 +126,7 @@ func summarizeExcuses(t *testing.T, total counts) {
 	for _, s := range allSubjects {
 		judged, n := total[s.judged()], total[string(s)]
 		fmt.Fprintf(w, "%d of %d\t%s\n", judged, n, s)
-		if isBlind(judged, n) {
+		if slices.Contains(required, s) && isBlind(judged, n) {
 			t.Errorf("%s: judged in %d of the %d histories that have it, want half", s, judged, n)
 		}
 	}

@@ -88,7 +88,7 @@ func playSeeds(t *testing.T, bit uint64, defaultNumber int, wanted []string) {
 			t.Error("want some")
 		}
 	}
-	summarizeExcuses(t, total)
+	summarizeExcuses(t, total, subjectOutcome, subjectMaxRunning) // TestLab covers the others
 }
 
 // populate creates providers as the administrator, and reports whether it could.

@@ -147,7 +147,7 @@ func summarize(t *testing.T, n int, total counts) {
 	for _, what := range submitCounts {
 		t.Logf("%d %s", total[what], what)
 	}
-	summarizeExcuses(t, total)
+	summarizeExcuses(t, total, allSubjects...)
 	table, never := meetings(total)
 	t.Logf("how often each event met each kind of thing in flight:\n%s", table)
 	if n >= coveringHistories && len(never) > 0 {
