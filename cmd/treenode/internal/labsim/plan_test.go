@@ -53,6 +53,7 @@ func newPlan(seed uint64) plan {
 	p.addMirrorStep()
 	p.addFirstScene()
 	p.addForecastScene()
+	p.addBusyGPUScene()
 	p.useHolderSteps()
 	slices.SortStableFunc(p.steps, func(a, b step) int { return cmp.Compare(a.at, b.at) })
 	return p

@@ -46,8 +46,10 @@ var submitScenes = []event{
 	{"end during an outage", 1, 1, endDuringOutage},
 	{"restore under submitted jobs", 1, 1, restoreUnderSubmitted},
 	{"line of submitted jobs", 1, 1, lineOfSubmitted},
-	{"submit to a busy GPU", 1, 1, submitToBusyGPU},
+	busyGPUScene,
 }
+
+var busyGPUScene = event{"submit to a busy GPU", 1, 1, submitToBusyGPU}
 
 var absentWaiterScene = event{"restore without a waiter", 1, 1, restoreWithoutWaiter}
 
@@ -77,6 +79,19 @@ func (p *plan) addSubmitSteps(end time.Duration) {
 	if p.seed&submitSeeds != 0 && r.IntN(3) == 0 {
 		add(between(r, 0, end+time.Second), &absentWaiterScene)
 	}
+}
+
+// addBusyGPUScene begins one in eight histories of TestSubmitted with the scene, and delays their other steps. Later, a
+// limit or another job mostly keeps the scene's job from getting the GPU before the agent has noticed the program.
+func (p *plan) addBusyGPUScene() {
+	const busyGPUSeed = 6
+	if p.seed&submitSeeds == 0 || p.seed%8 != busyGPUSeed {
+		return
+	}
+	for i := range p.steps {
+		p.steps[i].at += time.Second
+	}
+	p.steps = append(p.steps, step{event: &busyGPUScene, stream: submitStream + 3})
 }
 
 // endDuringOutage lets a submitted job end while it cannot reach the cluster.
