@@ -16,6 +16,9 @@ import (
 // watchEnd is how long a watch may outlast its rights.
 const watchEnd = 10 * time.Second
 
+// maxWatch limits a watch that waits for the end of a fault.
+const maxWatch = 2 * time.Minute
+
 // confinedActions has, by role, the policy rule under which a person who is no administrator claims.
 var confinedActions = map[string]string{roleUser: "treenode:holds:own", roleMember: "treenode:holds:write"}
 
@@ -104,18 +107,26 @@ func (p *person) lost(token string, has func(account) bool) (since time.Time) {
 // watchAs watches with the person's present token. The watch must go on while that may read, and end in
 // time when it may not. Only administrators see accounts, and who made a change.
 func (l *lab) watchAs(p *person) {
-	token, began := p.token, time.Now()
+	token := p.token
 	// A node may be behind for a while after it was cut off. Maintenance lasts until all have caught up.
-	mayNotHaveHeard := func(lost time.Time) bool {
-		from := later(lost, began)
-		return l.faults.since(from) || l.unreachable.since(from.Add(-watchEnd)) || l.lossy.since(from.Add(-watchEnd))
+	due := func(lost time.Time) time.Time {
+		caughtUp := later(l.faults.last(), later(l.unreachable.last(), l.lossy.last()).Add(watchEnd))
+		return later(lost, caughtUp).Add(watchEnd)
 	}
 	overdue := func(has func(account) bool) bool {
 		since := p.lost(token, has)
-		return !since.IsZero() && time.Since(since) > watchEnd && !l.excused(excuseWatchFault, mayNotHaveHeard(since))
+		return !since.IsZero() && time.Since(since) > watchEnd && !l.excused(excuseWatchFault, !time.Now().After(due(since)))
 	}
-	ctx, cancel := context.WithTimeout(l.ctx, 2*watchEnd)
+	ctx, cancel := context.WithTimeout(l.ctx, maxWatch)
 	defer cancel()
+	l.spawn(func() { // a watch that has lost its rights goes on until it is overdue
+		defer cancel()
+		for pause := 2 * watchEnd; l.sleep(pause) && ctx.Err() == nil; pause = time.Second {
+			if lost := p.lost(token, account.mayRead); lost.IsZero() || time.Since(due(lost)) > watchEnd/2 {
+				return
+			}
+		}
+	})
 	s := l.newSockets(desk)
 	defer s.close()
 	c := l.connect(s, token)
@@ -138,9 +149,9 @@ func (l *lab) watchAs(p *person) {
 	l.watches, p.watches = l.watches-1, p.watches-1
 	l.logf("the watch of %s has ended: %v", p.name, end)
 	if lost := p.lost(token, account.mayRead); !lost.IsZero() || isRefusal(end) {
-		l.judges(subjectWatch, !mayNotHaveHeard(lost))
+		l.judges(subjectWatch, isRefusal(end) || time.Now().After(due(lost)))
 	}
-	if !isRefusal(end) || errors.Is(end, context.DeadlineExceeded) {
+	if !isRefusal(end) || errors.Is(end, context.DeadlineExceeded) || errors.Is(end, context.Canceled) {
 		return
 	}
 	l.counts[countWatchesEnded]++

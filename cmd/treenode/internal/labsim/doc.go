@@ -73,7 +73,7 @@
 //     claim may find no room by the end of its --wait.
 //   - Five sixths of a lease count from a renewal's first attempt. The checks see only the one that succeeds, which
 //     can be a sixth later.
-//   - A watch need not end in time during a fault of any node, because its own may not have heard of the change.
+//   - A watch's time to end counts from the end of a fault of any node, because its own may not have heard of the change.
 //   - A restore makes the time since the backup an outage, and a gap of the audit. A claim may get that much extra time,
 //     and a job's time without a claim has no lower bound in the GPU-hours.
 //   - Elections and restarts have generous limits (maxElection, recoveryTime), because Raft's timeouts are longer
