@@ -254,6 +254,9 @@ func (l *lab) checkRemoval(c *change, claim *storedClaim) {
 	if r == nil {
 		return
 	}
+	if r.job != nil && !released && !c.cancels(claim.id) && c.before.state.CanceledBy(mustParse(claim.id)) != "" {
+		r.job.expiredCanceled = true
+	}
 	l.logf("index %d: the claim of %s ends, released: %t", c.after.index, r, released)
 	for s := range claim.amounts {
 		if d := l.device(s.provider); d != nil && c.before.inventory(s).capacity == 1 {

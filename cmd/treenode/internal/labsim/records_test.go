@@ -251,7 +251,7 @@ func (l *lab) compareCancellation(j *labJob) {
 	// runs on while that is refused.
 	claimedAgain := false
 	if l.plan.upgrades && j.running() && j.started.Before(l.upgradedAt) {
-		unclaimed := l.journal.latest().claims[j.consumer] == nil && !j.wasReleased()
+		unclaimed := l.journal.latest().claims[j.consumer] == nil && (!j.wasReleased() || j.expiredCanceled)
 		claimedAgain = j.lastGranted.After(j.stopAcknowledged) || (unclaimed && j.mayBeRefusedAgainSince(time.Now().Add(-maxRenewal)))
 	}
 	if !forgotten && !claimedAgain && (j.running() || !j.barredSince(time.Now())) {
