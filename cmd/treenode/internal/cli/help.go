@@ -126,11 +126,16 @@ func help(cmd *cobra.Command, out io.Writer, all bool) {
 	fmt.Fprintf(out, "%s\n\n%s", rewrap(description, min(render.Width(out), render.MaxWidth)), usageText(cmd, min(render.Width(out), render.MaxWidth), all))
 }
 
-// rewrap wraps paragraphs to width. Paragraphs with indented lines are unchanged.
+// isPreformatted reports whether a paragraph of help has an indented line.
+func isPreformatted(paragraph string) bool {
+	return strings.HasPrefix(paragraph, " ") || strings.Contains(paragraph, "\n ")
+}
+
+// rewrap wraps paragraphs to width, except for preformatted ones.
 func rewrap(description string, width int) string {
 	var paragraphs []string
 	for paragraph := range strings.SplitSeq(strings.TrimSpace(description), "\n\n") {
-		if !strings.HasPrefix(paragraph, " ") && !strings.Contains(paragraph, "\n ") {
+		if !isPreformatted(paragraph) {
 			paragraph = text.WrapSoft(strings.ReplaceAll(paragraph, "\n", " "), width)
 			lines := strings.Split(paragraph, "\n")
 			for i, line := range lines {

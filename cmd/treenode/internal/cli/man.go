@@ -1,16 +1,22 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/cobra/doc"
+	"github.com/spf13/pflag"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/internal/lazyregexp"
 )
+
+// This file writes roff itself. Cobra's generator brings a Markdown parser, whose initialization would be a tenth of
+// the start of every command and job.
 
 // newMan returns the command that writes the manual pages. It honors SOURCE_DATE_EPOCH for
 // reproducible builds.
@@ -26,30 +32,97 @@ func newMan() *cobra.Command {
 			if info, err := os.Stat(args[0]); err != nil || !info.IsDir() {
 				return cmdutil.Usagef("%s is not a directory", args[0])
 			}
-			root := cmd.Root()
-			indentForMarkdown(root)
-			root.DisableAutoGenTag = true
-			header := &doc.GenManHeader{Title: "TREENODE", Section: "1", Source: "treenode " + cmdutil.Version, Manual: "treenode manual"}
-			if os.Getenv("SOURCE_DATE_EPOCH") == "" {
-				today := time.Now()
-				header.Date = &today
+			date := time.Now()
+			if text := os.Getenv("SOURCE_DATE_EPOCH"); text != "" {
+				seconds, err := strconv.ParseInt(text, 10, 64)
+				if err != nil {
+					return fmt.Errorf("SOURCE_DATE_EPOCH: %q is not a number of seconds", text)
+				}
+				date = time.Unix(seconds, 0).UTC()
 			}
-			if err := doc.GenManTree(root, header, args[0]); err != nil {
-				return fmt.Errorf("manual pages: %w", err)
-			}
-			return nil
+			return writeManPages(cmd.Root(), args[0], date)
 		},
 	}
 }
 
-// indentedLine matches a preformatted help line, such as YAML.
-var indentedLine = lazyregexp.New(`(?m)^  `)
-
-// indentForMarkdown turns preformatted help lines into Markdown code blocks, from which the pages
-// are generated.
-func indentForMarkdown(cmd *cobra.Command) {
-	cmd.Long = indentedLine.ReplaceAllString(cmd.Long, "      ")
-	for _, sub := range cmd.Commands() {
-		indentForMarkdown(sub)
+// writeManPages writes the pages of a command and of its subcommands.
+func writeManPages(cmd *cobra.Command, dir string, date time.Time) error {
+	var related []string
+	if cmd.HasParent() {
+		related = append(related, manName(cmd.Parent())+"(1)")
 	}
+	for _, sub := range cmd.Commands() {
+		if !sub.IsAvailableCommand() {
+			continue
+		}
+		related = append(related, manName(sub)+"(1)")
+		if err := writeManPages(sub, dir, date); err != nil {
+			return err
+		}
+	}
+	cmd.InitDefaultHelpFlag()
+	page := fmt.Sprintf(".nh\n.TH TREENODE 1 %q \"treenode %s\" \"treenode manual\"\n", date.Format("Jan 2006"), cmdutil.Version)
+	add := func(title, body string) {
+		if body != "" {
+			page += ".SH " + title + "\n" + body
+		}
+	}
+	add("NAME", roffLines(manName(cmd)+" - "+cmd.Short))
+	add("SYNOPSIS", roffLines(cmd.UseLine()))
+	add("DESCRIPTION", roffParagraphs(cmp.Or(cmd.Long, cmd.Short)))
+	add("OPTIONS", roffFlags(cmd.NonInheritedFlags()))
+	add("OPTIONS INHERITED FROM PARENT COMMANDS", roffFlags(cmd.InheritedFlags()))
+	add("EXAMPLE", roffParagraphs(cmd.Example))
+	add("SEE ALSO", roffLines(strings.Join(related, ", ")))
+	return os.WriteFile(filepath.Join(dir, manName(cmd)+".1"), []byte(page), 0o644) //nolint:gosec // everybody reads manual pages
+}
+
+func manName(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandPath(), " ", "-") }
+
+func roffFlags(flags *pflag.FlagSet) (roff string) {
+	flags.VisitAll(func(f *pflag.Flag) {
+		if f.Hidden {
+			return
+		}
+		value, usage := pflag.UnquoteUsage(f)
+		name := strings.TrimSpace("--" + f.Name + " " + value)
+		if f.Shorthand != "" {
+			name = "-" + f.Shorthand + ", " + name
+		}
+		switch f.DefValue {
+		case "", "0", "0s", "false", "[]":
+		default:
+			if !strings.Contains(usage, "(default") {
+				usage += " (default " + f.DefValue + ")"
+			}
+		}
+		roff += ".TP\n.B\n" + roffLines(name) + roffLines(usage)
+	})
+	return roff
+}
+
+// roffParagraphs formats help text. A paragraph with an indented line keeps its layout.
+func roffParagraphs(text string) (roff string) {
+	for paragraph := range strings.SplitSeq(text, "\n\n") {
+		switch {
+		case paragraph == "":
+		case isPreformatted(paragraph):
+			roff += ".PP\n.EX\n" + roffLines(paragraph) + ".EE\n"
+		default:
+			roff += ".PP\n" + roffLines(paragraph)
+		}
+	}
+	return roff
+}
+
+// roffLines escapes text, so that no line is a request and a command can be copied from the page.
+func roffLines(text string) (roff string) {
+	escaper := strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`)
+	for line := range strings.Lines(text) {
+		if strings.HasPrefix(line, ".") {
+			roff += `\&`
+		}
+		roff += escaper.Replace(strings.TrimSuffix(line, "\n")) + "\n"
+	}
+	return roff
 }
