@@ -152,6 +152,9 @@ func TestMutationsCoverEveryKind(t *testing.T) {
 	for _, op := range []tree.Op{tree.SubmitJob{}, tree.StartJob{}, tree.EndJob{}, tree.CancelJobs{}, tree.SetOuter{}, tree.MarkUnused{}} {
 		seen[fmt.Sprintf("%T", op)] = true // a record cannot be undone; package tree breaks each step
 	}
+	for _, op := range []tree.Op{tree.GiveIdleNotice{}, tree.WithdrawIdleNotice{}, tree.StopIdle{}} {
+		seen[fmt.Sprintf("%T", op)] = true // a stop cannot be undone; package tree breaks each step
+	}
 	for _, op := range mutations {
 		seen[fmt.Sprintf("%T", op)] = true
 	}

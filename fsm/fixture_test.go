@@ -295,6 +295,9 @@ func opSamples() []opSample {
 		{"cancel a job", tree.CancelJobs{By: "ann", Claims: []tree.CanceledClaim{{Consumer: uuid(102)}}}},
 		{"put a job inside another", tree.SetOuter{Consumer: uuid(102), Outer: uuid(103)}},
 		{"mark a claim as unused", tree.MarkUnused{Consumer: uuid(102)}},
+		{"give an idle notice", tree.GiveIdleNotice{Consumer: uuid(102), Revision: 1}},
+		{"withdraw an idle notice", tree.WithdrawIdleNotice{Consumer: uuid(102), Restart: true}},
+		{"stop an idle claim", tree.StopIdle{Consumer: uuid(102), Revision: 1}},
 		{"remove a user", tree.RemoveUser{Name: "user", Release: true}},
 	}
 }

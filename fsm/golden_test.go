@@ -139,10 +139,16 @@ func goldenOps() []tree.Op {
 		tree.HandOver{Consumer: uuid(20), From: 7, To: 1<<52 + 1},
 		tree.SubmitJob{Job: job, RetryOf: 5},
 		tree.StartJob{Job: job, Consumer: uuid(20), Machine: "gpu-1"},
-		tree.EndJob{Job: job, Consumer: uuid(20), Machine: "gpu-1", State: tree.JobFailed, ExitCode: 137, Reason: "no memory", Waited: 1, Ran: 3_600_000_000, Ago: 300},
+		tree.EndJob{
+			Job: job, Consumer: uuid(20), Machine: "gpu-1", State: tree.JobFailed, ExitCode: 137, Reason: "no memory", Waited: 1, Ran: 3_600_000_000, Ago: 300,
+			GPUUse: tree.GPUUse{Measured: true, MeanPercent: 87, PeakMiB: 40960},
+		},
 		tree.CancelJobs{By: "ann", Jobs: []tree.JobID{job.ID, 1}, Claims: []tree.CanceledClaim{{Consumer: uuid(20), Release: true}, {Consumer: uuid(21)}}},
 		tree.SetOuter{Consumer: uuid(20), Outer: uuid(21)},
 		tree.MarkUnused{Consumer: uuid(20)},
+		tree.GiveIdleNotice{Consumer: uuid(20), Revision: 300},
+		tree.WithdrawIdleNotice{Consumer: uuid(20), Restart: true},
+		tree.StopIdle{Consumer: uuid(20), Revision: 300, Release: true},
 	}
 }
 

@@ -178,10 +178,30 @@ func (h *history) jobOp(kind opKind) tree.Op {
 		return tree.SetOuter{Consumer: consumer, Outer: h.consumer()}
 	case 49:
 		return tree.MarkUnused{Consumer: consumer}
+	case 50, 51, 52:
+		return h.idleOp(kind, consumer)
 	}
 	return tree.CancelJobs{By: "ann", Jobs: []tree.JobID{job.ID + pick[tree.JobID](h.r, 0, 100)}, Claims: some(h, 1, func() tree.CanceledClaim {
 		return tree.CanceledClaim{Consumer: h.consumer(), Release: h.r.Intn(2) == 0}
 	})}
+}
+
+// idleOp returns an operation on a claim's notice, or first the limit that it needs.
+func (h *history) idleOp(kind opKind, consumer tree.UUID) tree.Op {
+	s := h.m.View().Tree
+	if r, ok := choose(h.r, s.IdleNoticeRecords()); ok && kind != 50 {
+		consumer = r.Consumer
+	}
+	hold, _ := s.HoldOf(consumer)
+	switch {
+	case !s.HasIdleLimits() && h.level >= LevelRecords:
+		return tree.SetUserLimit{User: tree.EveryUser, Class: tree.IdleClass, Amount: 900}
+	case kind == 50:
+		return tree.GiveIdleNotice{Consumer: consumer, Revision: hold.Revision}
+	case kind == 51:
+		return tree.WithdrawIdleNotice{Consumer: consumer, Restart: h.r.Intn(2) == 0}
+	}
+	return tree.StopIdle{Consumer: consumer, Revision: hold.Revision, Release: h.r.Intn(4) == 0}
 }
 
 // allocation usually refers to an existing inventory.
@@ -306,7 +326,7 @@ func (h *history) op() tree.Op {
 		return h.op()
 	}
 	switch kind {
-	case 44, 45, 46, 47, 48, 49:
+	case 44, 45, 46, 47, 48, 49, 50, 51, 52:
 		return h.jobOp(kind)
 	case 1:
 		return tree.CreateProvider{UUID: h.fresh(), Name: h.name(), Parent: h.parent()}

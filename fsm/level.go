@@ -31,7 +31,7 @@ const (
 	// tree.SetLastSeen, tree.HandOver and the precondition tree.ConsumerHolder.
 	LevelJobs = 10
 	// LevelRecords adds tree.RulesSeventh, tree.SubmitJob, tree.StartJob, tree.EndJob, tree.CancelJobs,
-	// tree.SetOuter and tree.MarkUnused.
+	// tree.SetOuter, tree.MarkUnused, and tree.IdleClass with its operations.
 	LevelRecords = 11
 	// Level is the highest level that this binary supports.
 	Level = LevelRecords
@@ -56,7 +56,7 @@ var levels = [...]struct {
 	LevelOwnHolds:    {KindGiveUp, 35, tree.OwnHost, tree.RulesFourth},
 	LevelLab:         {KindSetTime, 38, tree.ProviderHas, tree.RulesFifth},
 	LevelJobs:        {KindSetTime, 43, tree.ConsumerHolder, tree.RulesSixth},
-	LevelRecords:     {KindSetTime, 49, tree.ConsumerHolder, tree.RulesSeventh},
+	LevelRecords:     {KindSetTime, 52, tree.ConsumerHolder, tree.RulesSeventh},
 }
 
 // LevelOf returns the level required to read a log entry of a known kind. It does not inspect batches,
@@ -107,6 +107,9 @@ func (cmd *Command) Level() int {
 		}
 	}
 	for _, op := range cmd.Txn.Ops {
+		if limit, ok := op.(tree.SetUserLimit); ok && limit.Class == tree.IdleClass {
+			level = max(level, LevelRecords)
+		}
 		for kind := kindOf(op); level < Level && kind > levels[level].op; {
 			level++
 		}

@@ -183,6 +183,19 @@ var opCodecs = [...]opCodec{
 	47: newOpCodec((*codec).cancelJobs),
 	48: newOpCodec((*codec).outer),
 	49: newOpCodec(func(c *codec, o *tree.MarkUnused) { c.uuid(&o.Consumer) }),
+	50: newOpCodec(func(c *codec, o *tree.GiveIdleNotice) { // LevelRecords, as are the next two
+		c.uuid(&o.Consumer)
+		c.uint64(&o.Revision)
+	}),
+	51: newOpCodec(func(c *codec, o *tree.WithdrawIdleNotice) {
+		c.uuid(&o.Consumer)
+		c.bool(&o.Restart)
+	}),
+	52: newOpCodec(func(c *codec, o *tree.StopIdle) {
+		c.uuid(&o.Consumer)
+		c.uint64(&o.Revision)
+		c.bool(&o.Release)
+	}),
 }
 
 func (c *codec) inventory(i *tree.InventoryOf) {

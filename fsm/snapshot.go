@@ -81,6 +81,7 @@ const (
 	recordCancellation  = 35
 	recordOuter         = 36
 	recordStopping      = 37
+	recordIdleNotice    = 38
 	recordFooterRecords = 48
 )
 

@@ -28,7 +28,10 @@ func wantSameView(t testing.TB, want, have *View) {
 func TestRecordsRoundTrip(t *testing.T) {
 	later := filled[tree.Meta](t)
 	roundTrip(t, snapshotHeader{1000, start, later, uuid(7), nil, uuid(8), "other", TicketKey{[16]byte{1}, start}}, (*codec).headerWithJobs)
-	roundTrip(t, filled[tree.ExpiredClaim](t), (*codec).expiredClaim)
+	expired := filled[tree.ExpiredClaim](t)
+	expired.Hold.IdleStop = 0 // an expiry withdraws a notice
+	roundTrip(t, expired, (*codec).expiredClaim)
+	roundTrip(t, filled[tree.IdleNoticeRecord](t), (*codec).idleNotice)
 	roundTrip(t, filled[tree.UnclaimedRecord](t), (*codec).unclaimedRecord)
 	roundTrip(t, filled[tree.Job](t), (*codec).job)
 	roundTrip(t, filled[tree.CancellationRecord](t), (*codec).cancellation)
@@ -106,6 +109,8 @@ func TestDigestSeesEverything(t *testing.T) {
 		{"remove subtree", "remove provider"}:                        true,
 		{"upsert inventories", "add inventories"}:                    true,
 		{"mark a claim as unused", "set when a claim was last seen"}: true, // neither has an effect by itself
+		{"give an idle notice", "mark a claim as unused"}:            true, // nor have these, without a limit
+		{"stop an idle claim", "give an idle notice"}:                true,
 	}
 	for _, d := range opSamples() {
 		j := newTestLog(t, nil)

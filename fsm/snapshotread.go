@@ -218,7 +218,7 @@ func (r *recordReader) add(b *tree.Builder, v *View) error {
 		return r.addResume(v)
 	case recordHolder:
 		return r.addHolder(b)
-	case recordJobTotals, recordJob, recordCancellation, recordOuter, recordStopping:
+	case recordJobTotals, recordJob, recordCancellation, recordOuter, recordStopping, recordIdleNotice:
 		return r.addJobRecord(b)
 	case recordGrace:
 		return r.addGrace(v)

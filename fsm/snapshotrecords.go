@@ -21,7 +21,10 @@ func (v *View) hasRecords() bool {
 	for range v.Tree.Stopping() {
 		return true
 	}
-	return jobs > 0
+	for range v.Tree.IdleNoticeRecords() {
+		return true
+	}
+	return jobs > 0 || v.Tree.HasIdleLimits()
 }
 
 // jobRecords writes the tree's records of version snapshotRecords, in the order of their kinds.
@@ -37,6 +40,7 @@ func (w *recordWriter) jobRecords(t *tree.State) {
 	putAll(w, recordCancellation, t.CancellationRecords(), (*codec).cancellation)
 	putAll(w, recordOuter, t.OuterRecords(), (*codec).outer)
 	putAll(w, recordStopping, t.Stopping(), (*codec).stopping)
+	putAll(w, recordIdleNotice, t.IdleNoticeRecords(), (*codec).idleNotice)
 }
 
 // addJobRecord adds one record of version snapshotRecords to the builder.
@@ -70,6 +74,13 @@ func (r *recordReader) addJobRecord(b *tree.Builder) error {
 		}
 		b.AddStopping(stopping)
 		return r.checkOrder(binary.BigEndian.AppendUint64(nil, stopping.Revision))
+	case recordIdleNotice:
+		var notice tree.IdleNoticeRecord
+		if err := decode(r, r.kind, &notice, (*codec).idleNotice); err != nil {
+			return err
+		}
+		b.AddIdleNotice(notice)
+		return r.checkOrder(notice.Consumer[:])
 	}
 	var c tree.CancellationRecord
 	if err := decode(r, recordCancellation, &c, (*codec).cancellation); err != nil {
@@ -88,6 +99,18 @@ func (c *codec) jobTotals(t *tree.JobTotals) {
 func (c *codec) cancellation(r *tree.CancellationRecord) {
 	c.uuid(&r.Consumer)
 	c.string(&r.By)
+	c.int64(&r.IdleSeconds)
+}
+
+func (c *codec) idleNotice(r *tree.IdleNoticeRecord) {
+	c.uuid(&r.Consumer)
+	c.time(&r.Stop)
+}
+
+func (c *codec) gpuUse(u *tree.GPUUse) {
+	c.bool(&u.Measured)
+	c.uint8(&u.MeanPercent)
+	c.uint32(&u.PeakMiB)
 }
 
 func (c *codec) outer(o *tree.SetOuter) {
@@ -133,6 +156,7 @@ func (c *codec) job(j *tree.Job) {
 	c.time(&j.Ended)
 	c.uint64(&j.EndNumber)
 	c.jobID(&j.RetriedAs)
+	c.gpuUse(&j.GPUUse)
 }
 
 func (c *codec) submitJob(o *tree.SubmitJob) {
@@ -156,6 +180,7 @@ func (c *codec) endJob(o *tree.EndJob) {
 	c.int64(&o.Waited)
 	c.int64(&o.Ran)
 	c.int64(&o.Ago)
+	c.gpuUse(&o.GPUUse)
 }
 
 func (c *codec) cancelJobs(o *tree.CancelJobs) {

@@ -45,6 +45,9 @@ func eachStep(t *testing.T, f func(t *testing.T, j *testLog, b *faultInjector, o
 		if _, ok := d.op.(tree.MarkUnused); ok {
 			continue // it writes nothing by itself
 		}
+		if kind := d.op.Kind(); kind == (tree.GiveIdleNotice{}).Kind() || kind == (tree.StopIdle{}).Kind() {
+			continue // they need an idle limit; package tree breaks their steps
+		}
 		t.Run(d.name, func(t *testing.T) {
 			b := &faultInjector{at: -1}
 			j := newTestLog(t, b.step)

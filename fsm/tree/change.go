@@ -36,7 +36,7 @@ const (
 	ChangedAggregateName ChangeKind = "aggregate_name"
 	// ChangedLimit is the limit on Class for the project in Field.
 	ChangedLimit ChangeKind = "limit"
-	// ChangedUserLimit is the limit of the user Field on a class, which may be DurationClass.
+	// ChangedUserLimit is the limit of the user Field on a class, which may be DurationClass or IdleClass.
 	ChangedUserLimit ChangeKind = "user_limit"
 	// ChangedUser is the stored user Name, with the fields roles, project and "token NAME".
 	ChangedUser ChangeKind = "user"

@@ -42,6 +42,7 @@ func (d *draft) recordExpiry(uuid UUID, hold Hold) error {
 	if _, canceled := d.cancellations.get(uuid); canceled || d.rules < RulesFifth || hold.Lease == 0 {
 		return nil
 	}
+	hold.IdleStop = 0
 	r := &ExpiredClaim{
 		ConsumerClaim: ConsumerClaim{Consumer: uuid, Project: c.owner.project, User: c.owner.user, Type: c.owner.kind},
 		Hold:          hold, Started: c.created, Expired: d.at, Counted: d.at,

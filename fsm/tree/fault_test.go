@@ -86,6 +86,7 @@ var faultCases = []struct {
 		HandOver{testUUID(absent), 2, 100},
 	}},
 	{"run a job", append(leasedJob(), SubmitJob{Job: train}, startTrain, CancelJobs{By: "ann", Jobs: []JobID{train.ID}}, endTrain(JobDone), Release{[]UUID{job}})},
+	{"stop an idle job", append(leasedJob(), idleLimit, GiveIdleNotice{job, 2}, WithdrawIdleNotice{job, true}, GiveIdleNotice{job, 2}, StopIdle{Consumer: job, Revision: 2})},
 	{"release an inner job", append(leasedJob(), SetOuter{job, testUUID(guest)}, MarkUnused{job}, Release{[]UUID{job}})},
 	{"all that a machine needs", []Op{
 		CreateResourceClass{"CUSTOM_GPU"}, CreateTrait{"CUSTOM_X"},
@@ -102,6 +103,9 @@ var faultCases = []struct {
 // sampleFor returns the sample state, with rules under which the operations can succeed.
 func sampleFor(t *testing.T, ops []Op) *State {
 	t.Helper()
+	if _, stops := ops[len(ops)-1].(StopIdle); stops {
+		return sample(t).WithRules(RulesSeventh)
+	}
 	if _, handsOver := ops[len(ops)-1].(HandOver); handsOver {
 		return sample(t).WithRules(RulesSixth)
 	}

@@ -22,6 +22,9 @@ type Hold struct {
 	// skip a hold that has changed since.
 	Revision uint64
 	HoldTerms
+	// IdleStop is set while the claim has a notice: it is stopped after that time if its GPUs stay idle. It is for
+	// display, since the leader measures the period itself.
+	IdleStop Time
 }
 
 // The limits of holds.
@@ -84,6 +87,9 @@ func (o SetHold) apply(d *draft) error {
 		e := reject(CodeConsumerNotFound, "consumer %s has no allocations", o.Consumer).withField("consumer")
 		e.Consumer = o.Consumer.String()
 		return e
+	}
+	if err := d.rejectIfStoppedIdle(o.Consumer); err != nil {
+		return err
 	}
 	if o.For == 0 && o.Lease == 0 {
 		return d.dropHold(o.Consumer)
@@ -155,6 +161,7 @@ func (d *draft) renewFences(consumers []consumerPlan) error {
 			return err
 		}
 		hold.Fence, hold.Revision = d.nextRevision, d.nextRevision
+		hold.IdleStop = 0
 		d.holds.set(consumers[i].uuid, hold)
 	}
 	return nil

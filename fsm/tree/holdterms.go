@@ -46,9 +46,7 @@ func (o SetHoldTerms) apply(d *draft) error {
 	case o.Grace > maxGraceSeconds:
 		return invalid("grace_seconds", "the grace period must be at most 10 years")
 	case !known:
-		e := reject(CodeConsumerNotFound, "consumer %s has no claim with an expiry or a lease", o.Consumer).withField("consumer")
-		e.Consumer = o.Consumer.String()
-		return e
+		return noHold(o.Consumer)
 	}
 	if err := d.step("put hold terms"); err != nil {
 		return err
@@ -56,6 +54,12 @@ func (o SetHoldTerms) apply(d *draft) error {
 	hold.HoldTerms = o.HoldTerms
 	d.holds.set(o.Consumer, hold)
 	return nil
+}
+
+func noHold(consumer UUID) *Error {
+	e := reject(CodeConsumerNotFound, "consumer %s has no claim with an expiry or a lease", consumer).withField("consumer")
+	e.Consumer = consumer.String()
+	return e
 }
 
 // DeclaredEnd returns when the consumer's resources will be free if it has the given hold, or 0 if neither the hold

@@ -108,6 +108,16 @@ type Job struct {
 	EndNumber uint64
 	// RetriedAs is the job that has been submitted in place of this one, or 0.
 	RetriedAs JobID
+	GPUUse    GPUUse
+}
+
+// GPUUse sums up the readings of a job's GPUs.
+type GPUUse struct {
+	// Measured is false if there were none.
+	Measured bool
+	// MeanPercent is the mean utilization, and PeakMiB the most memory that was in use on one GPU.
+	MeanPercent uint8
+	PeakMiB     uint32
 }
 
 // JobTotals counts, by state, how often a job has ever ended. A lost job whose outcome arrives counts twice.
@@ -124,7 +134,7 @@ func (t *JobTotals) sum() (n uint64) {
 type jobTables struct {
 	jobs          table[JobID, *Job]
 	jobTotals     JobTotals
-	cancellations table[UUID, string] // who has canceled, by consumer
+	cancellations table[UUID, CancellationRecord] // by consumer
 
 	// Indexes.
 	endedJobs table[uint64, JobID] // by EndNumber
@@ -134,7 +144,7 @@ type jobTables struct {
 
 func newJobTables() jobTables {
 	return jobTables{
-		jobs: newTable[JobID, *Job](searchOrdered), cancellations: newTable[UUID, string](SearchUUID),
+		jobs: newTable[JobID, *Job](searchOrdered), cancellations: newTable[UUID, CancellationRecord](SearchUUID),
 		endedJobs: newTable[uint64, JobID](searchOrdered), unfinishedJobs: newTable[string, int](searchOrdered),
 	}
 }
@@ -254,25 +264,50 @@ func (s *State) JobTotals() JobTotals { return s.jobTotals }
 
 // CanceledBy returns who has canceled the job of a claim, or "" if nobody has.
 func (s *State) CanceledBy(consumer UUID) string {
-	by, _ := s.cancellations.get(consumer)
-	return by
+	c, _ := s.cancellations.get(consumer)
+	return c.By
 }
 
-// CancellationRecord is the cancellation of a claim's job in a snapshot.
+// CancellationRecord is the cancellation of a claim's job.
 type CancellationRecord struct {
 	Consumer UUID
 	By       string
+	// IdleSeconds is the limit for which StopIdle has stopped the claim, or 0 if a person has canceled it.
+	IdleSeconds int64
+}
+
+// state returns how the job ends, and reason why.
+func (c CancellationRecord) state() JobState {
+	if c.IdleSeconds != 0 {
+		return JobTimeout
+	}
+	return JobCanceled
+}
+
+func (c CancellationRecord) reason() string {
+	if c.IdleSeconds != 0 {
+		return "its GPUs were idle for more than " + formatSeconds(c.IdleSeconds) + ", and another job was waiting"
+	}
+	return canceledReason(c.By)
+}
+
+func (d *draft) putCancellation(c CancellationRecord) error {
+	if err := d.step("put cancellation"); err != nil {
+		return err
+	}
+	d.cancellations.set(c.Consumer, c)
+	return nil
 }
 
 // CancellationRecords iterates over the cancellations in consumer order.
 func (s *State) CancellationRecords() iter.Seq[CancellationRecord] {
 	return func(yield func(CancellationRecord) bool) {
-		s.cancellations.ascend(UUID{}, func(consumer UUID, by string) bool { return yield(CancellationRecord{consumer, by}) })
+		s.cancellations.ascend(UUID{}, func(_ UUID, c CancellationRecord) bool { return yield(c) })
 	}
 }
 
 // AddCancellation adds the cancellation of a claim's job.
-func (b *Builder) AddCancellation(r CancellationRecord) { b.s.cancellations.set(r.Consumer, r.By) }
+func (b *Builder) AddCancellation(r CancellationRecord) { b.s.cancellations.set(r.Consumer, r) }
 
 // SetJobTotals sets how many jobs have ever ended.
 func (b *Builder) SetJobTotals(t JobTotals) { b.s.jobTotals = t }
@@ -304,7 +339,7 @@ func (s *State) checkJobs() error {
 		return fmt.Errorf("the indexes have %d ended and %d unfinished jobs, but %d of %d have ended", s.endedJobs.len(), unfinished/2, ended, s.jobs.len())
 	}
 	for r := range s.CancellationRecords() {
-		if _, exists := s.consumer(r.Consumer); !exists || r.By == "" {
+		if _, exists := s.consumer(r.Consumer); !exists || r.By == "" || r.IdleSeconds < 0 {
 			return fmt.Errorf("consumer %s has an invalid cancellation", r.Consumer)
 		}
 	}

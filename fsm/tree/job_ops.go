@@ -150,7 +150,7 @@ func (o StartJob) apply(d *draft) error {
 }
 
 // EndJob records the outcome of a job. It needs no claim, and leaves any claim as it is. A job whose claim has
-// been canceled ends as JobCanceled, whatever State is. A missing record is made from Job.
+// been canceled ends as JobCanceled, whatever State is, and as JobTimeout after StopIdle. A missing record is made from Job.
 //
 // It does nothing if the record knows better; see Job.accepts. So it can be repeated.
 type EndJob struct {
@@ -164,6 +164,7 @@ type EndJob struct {
 	Reason   string
 	// The job ended Ago microseconds before the transaction. Waited and Ran give the times that its record lacks.
 	Waited, Ran, Ago int64
+	GPUUse           GPUUse
 }
 
 // Kind implements Op.
@@ -224,9 +225,10 @@ func (o EndJob) apply(d *draft) error {
 	}
 	j.State = o.State
 	j.ExitCode, j.Reason = o.ExitCode, o.Reason
-	if by, canceled := d.cancellations.get(o.Consumer); canceled {
-		j.State = JobCanceled
-		j.ExitCode, j.Reason = 0, canceledReason(by)
+	j.GPUUse = o.GPUUse
+	if c, canceled := d.cancellations.get(o.Consumer); canceled {
+		j.State = c.state()
+		j.ExitCode, j.Reason = 0, c.reason()
 	}
 	return d.putEndedJob(j)
 }
@@ -296,10 +298,9 @@ func (d *draft) cancelClaim(c CanceledClaim, by string) error {
 		return nil
 	}
 	if _, canceled := d.cancellations.get(c.Consumer); !canceled {
-		if err := d.step("put cancellation"); err != nil {
+		if err := d.putCancellation(CancellationRecord{Consumer: c.Consumer, By: by}); err != nil {
 			return err
 		}
-		d.cancellations.set(c.Consumer, by)
 	}
 	if hold, _ := d.holds.get(c.Consumer); hold.Lease != 0 && !c.Release {
 		return nil
@@ -313,7 +314,7 @@ func (d *draft) endJobOf(consumer UUID, lostAt Time) error {
 	if err := d.dropOuter(consumer); err != nil {
 		return err
 	}
-	by, canceled := d.cancellations.get(consumer)
+	c, canceled := d.cancellations.get(consumer)
 	if canceled {
 		if err := d.step("drop cancellation"); err != nil {
 			return err
@@ -325,7 +326,7 @@ func (d *draft) endJobOf(consumer UUID, lostAt Time) error {
 	case !ok || j.State != JobRunning || j.Consumer != consumer:
 		return nil
 	case canceled:
-		return d.endJob(j, JobCanceled, canceledReason(by))
+		return d.endJob(j, c.state(), c.reason())
 	case lostAt != 0:
 		lost := *j
 		lost.State = JobLost

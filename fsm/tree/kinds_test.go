@@ -105,6 +105,9 @@ var kindsOf = map[string][]Op{
 	"CancelJobs":          {CancelJobs{}},
 	"SetOuter":            {SetOuter{}},
 	"MarkUnused":          {MarkUnused{}},
+	"GiveIdleNotice":      {GiveIdleNotice{}},
+	"WithdrawIdleNotice":  {WithdrawIdleNotice{}},
+	"StopIdle":            {StopIdle{}},
 	"AdoptClaims":         {AdoptClaims{}},
 	"SetHoldTerms":        {SetHoldTerms{}},
 	"Resume":              {Resume{}},
@@ -123,7 +126,7 @@ func TestKinds(t *testing.T) {
 		"cordon", "uncordon", "hold", "end_holds", "set_limit", "silence", "set_details", "set_user_limit",
 		"add_user", "found_users", "update_user", "set_user_token", "remove_user", "resume", "set_unclaimed", "hold_terms",
 		"add_user_token", "set_operator", "adopt", "last_seen", "hand_over", "submit_job", "start_job", "end_job", "cancel_jobs",
-		"set_outer", "mark_unused",
+		"set_outer", "mark_unused", "give_idle_notice", "withdraw_idle_notice", "stop_idle",
 	}
 	got := everyKind(t)
 	slices.Sort(got)

@@ -27,10 +27,10 @@ const (
 
 // SetUserLimit limits the total amount of a resource class that one user's consumers may hold, across
 // all projects. It is enforced like SetLimit. With DurationClass it limits how long each of the user's
-// expiring claims may last; see userlimit_duration.go.
+// expiring claims may last; see userlimit_duration.go. For IdleClass, see idle.go.
 type SetUserLimit struct {
 	User   string // or EveryUser
-	Class  string // or DurationClass
+	Class  string // or DurationClass or IdleClass
 	Amount int64  // NoLimit for none
 }
 
@@ -41,7 +41,7 @@ func (SetUserLimit) action() string { return writeLimits }
 
 func (o SetUserLimit) targets(visit visitor) {
 	visit(Target{UserTarget, ByName(o.User)})
-	if o.Class != DurationClass {
+	if o.Class != DurationClass && o.Class != IdleClass {
 		visit.class(o.Class)
 	}
 }
@@ -103,25 +103,38 @@ func (k userClass) checkLimit(amount int64) *Error {
 	case amount == NoLimit:
 	case k.class == durationClass && (amount < 1 || amount > maxDurationSeconds):
 		return invalid("limit", "the longest duration must be from 1 second to 10 years")
+	case k.class == idleClass && (amount < minIdleSeconds || amount > maxDurationSeconds):
+		return invalid("limit", "the idle limit must be from 15 minutes to 10 years")
 	case amount < 0 || amount > maxLimitAmount:
 		return invalid("limit", "the limit is %d; it must be from 0 to %d", amount, maxLimitAmount)
 	}
 	return nil
 }
 
-// limitClass returns the number of a resource class or of DurationClass.
+// limitClass returns the number of a resource class, of DurationClass or of IdleClass.
 func (t *tables) limitClass(name string) (uint32, bool) {
 	if name == DurationClass {
 		return durationClass, true
+	}
+	if name == IdleClass && t.rules >= RulesSeventh {
+		return idleClass, true
 	}
 	return t.classes.number(name)
 }
 
 func (t *tables) limitClassName(class uint32) string {
-	if class == durationClass {
+	return cmp.Or(timeClassName(class), t.classes.name(class))
+}
+
+// timeClassName returns DurationClass or IdleClass for their numbers, and otherwise "".
+func timeClassName(class uint32) string {
+	switch class {
+	case durationClass:
 		return DurationClass
+	case idleClass:
+		return IdleClass
 	}
-	return t.classes.name(class)
+	return ""
 }
 
 // limitedUser returns a user, possibly EveryUser, that has a limit on the class.
@@ -256,9 +269,9 @@ func (s *State) BeyondUser(user, class string, more int64) *Error {
 // UserLimit is a user's limit on one class.
 type UserLimit struct {
 	User   string // or EveryUser
-	Class  string // or DurationClass
+	Class  string // or DurationClass or IdleClass
 	Amount int64
-	// Used is what the user holds. It is 0 for EveryUser and for DurationClass.
+	// Used is what the user holds. It is 0 for EveryUser, DurationClass and IdleClass.
 	Used int64
 	// Default is set if the limit is that of EveryUser.
 	Default bool
@@ -361,6 +374,6 @@ func (s *State) checkUserLimits() error {
 
 // userLimit emits the change to one user limit.
 func (w *changeEmitter) userLimit(l write[userClass, int64]) {
-	of := Change{Kind: ChangedUserLimit, Class: cmp.Or(w.class(l.key.class), DurationClass)}
+	of := Change{Kind: ChangedUserLimit, Class: cmp.Or(w.class(l.key.class), timeClassName(l.key.class))}
 	w.emitIfChanged(of, l.key.user, formatOptional(l.before, formatAmount), formatOptional(l.after, formatAmount))
 }

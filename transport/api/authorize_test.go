@@ -185,6 +185,7 @@ func TestEveryOperationHasARule(t *testing.T) {
 		"set_operator": policy.WriteConsumers, "adopt": policy.WriteConsumers, "last_seen": policy.WriteConsumers, "hand_over": policy.WriteConsumers,
 		"submit_job": policy.WriteConsumers, "start_job": policy.WriteConsumers, "end_job": policy.WriteConsumers, "cancel_jobs": policy.WriteConsumers,
 		"set_outer": policy.WriteConsumers, "mark_unused": policy.WriteConsumers,
+		"give_idle_notice": policy.WriteConsumers, "withdraw_idle_notice": policy.WriteConsumers, "stop_idle": policy.WriteConsumers,
 		"set_limit": policy.WriteLimits, "set_user_limit": policy.WriteLimits, "set_details": policy.WriteConsumers, "silence": policy.WriteProviders,
 	}
 	for _, op := range fsm.Ops() {

@@ -138,6 +138,8 @@ func TestEveryOperationConverts(t *testing.T) {
 	known["resume"], known["set_unclaimed"] = true, true                         // they have routes of their own
 	known["submit_job"], known["cancel_jobs"] = true, true                       // so have these
 	known["last_seen"], known["set_outer"] = true, true                          // for leaders only
+	known["give_idle_notice"], known["stop_idle"] = true, true                   // so are these
+	known["withdraw_idle_notice"] = true                                         // it is keep_end of a hold's route
 	known["adopt"], known["set_operator"] = true, true                           // a node adds them by itself
 	for _, op := range fsm.Ops() {
 		// Operations on users have routes of their own, so that no transaction or import carries them.
