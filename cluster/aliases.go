@@ -121,6 +121,7 @@ const (
 	EventFailure    = event.Failure
 	EventClock      = event.Clock
 	EventSilence    = event.Silence
+	EventIdleStop   = event.IdleStop
 )
 
 // Span names; see package propose.

@@ -19,6 +19,7 @@ func (n *Node) leaderTasks() []func(context.Context) {
 		n.membership.TendMembers,
 		n.membership.TakeVotes,
 		n.holds.Keep,
+		n.keepIdleLimits,
 		n.proposer.KeepQueue,
 	}
 }

@@ -51,6 +51,9 @@ const (
 	// Silence: this node, as leader, released claims whose holders stopped sending
 	// heartbeats. Count is the number of claims.
 	Silence
+	// IdleStop: this node, as leader, stopped claims whose GPUs were idle. Count is
+	// the number of claims.
+	IdleStop
 )
 
 // Event is one occurrence on a node, reported for metrics.

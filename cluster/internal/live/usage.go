@@ -31,6 +31,14 @@ type Sample struct {
 	IdleSeconds uint32 `json:"IdleSeconds,omitzero"`
 	// DriverSeconds is how long the driver took to respond, if it is slow.
 	DriverSeconds uint32 `json:"DriverSeconds,omitzero"`
+	// WatchedSeconds is the part of IdleSeconds in which the agent would also have seen short bursts of work.
+	WatchedSeconds uint32 `json:"WatchedSeconds,omitzero"`
+}
+
+// storedSample is a sample with its arrival by the monotonic clock.
+type storedSample struct {
+	Sample
+	received time.Time
 }
 
 // IdleSince returns since when a claim that began at the given time has left the GPU idle. It returns
@@ -43,7 +51,7 @@ func (s Sample) IdleSince(claimed, now tree.Time) (tree.Time, bool) {
 // samples holds the latest sample of each provider. Its size is limited by the number of providers.
 type samples struct {
 	mu     sync.Mutex
-	latest map[tree.UUID]Sample
+	latest map[tree.UUID]storedSample
 	pruned tree.Time
 }
 
@@ -55,18 +63,18 @@ func (s *samples) put(state *tree.State, now tree.Time, batch []Sample) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.latest == nil {
-		s.latest = map[tree.UUID]Sample{}
+		s.latest = map[tree.UUID]storedSample{}
 	}
 	for _, sample := range batch {
 		sample.At = now
 		if exists(sample.Provider) {
-			s.latest[sample.Provider] = sample
+			s.latest[sample.Provider] = storedSample{sample, time.Now()}
 		}
 	}
 	// The cluster time can be set back. A sample from the future would look fresh.
 	if max(now-s.pruned, s.pruned-now) >= tree.Time(pruneInterval.Microseconds()) {
 		s.pruned = now
-		maps.DeleteFunc(s.latest, func(provider tree.UUID, sample Sample) bool {
+		maps.DeleteFunc(s.latest, func(provider tree.UUID, sample storedSample) bool {
 			return max(now-sample.At, sample.At-now) > tree.Time(sampleTTL.Microseconds()) || !exists(provider)
 		})
 	}
@@ -79,7 +87,7 @@ func (s *samples) get(providers []tree.UUID) []Sample {
 	var found []Sample
 	for _, provider := range providers {
 		if sample, ok := s.latest[provider]; ok {
-			found = append(found, sample)
+			found = append(found, sample.Sample)
 		}
 	}
 	return found
@@ -99,7 +107,7 @@ func (s *samples) idle(state *tree.State, now tree.Time, limit int) (found []Sam
 		}
 		for c := range p.Claims(tree.UUID{}) {
 			if _, idle := sample.IdleSince(c.CreatedAt(), now); idle {
-				found = append(found, sample)
+				found = append(found, sample.Sample)
 				break
 			}
 		}

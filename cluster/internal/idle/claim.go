@@ -1,0 +1,95 @@
+package idle
+
+import (
+	"time"
+
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/internal/jobid"
+)
+
+// This file decides whether a claim is idle.
+
+// readingSlack is by how much a reading may be later than two of its agent's intervals.
+const readingSlack = 10 * time.Second
+
+// isIdle reports whether a claim has certainly been idle for its limit, and can be stopped with its grace period.
+func (k *keeper) isIdle(s *tree.State, c *claim) bool {
+	consumer, exists := s.FindConsumer(c.id)
+	if !exists || s.CanceledBy(c.id) != "" || !k.obeys(s, consumer) {
+		return false
+	}
+	limit := time.Duration(consumer.IdleLimit()) * time.Second
+	return limit > 0 && k.idleTime(s, c) >= limit
+}
+
+// obeys reports whether all that runs on a claim would show a notice and follow a stop. A job of an earlier release
+// would not, nor would a program that holds a claim through the client.
+func (k *keeper) obeys(s *tree.State, c tree.Consumer) bool {
+	if hold, _ := c.Hold(); hold.Lease == 0 {
+		details, _ := c.Details()
+		return details.PID == 0 || k.HasJob(c.UUID())
+	}
+	record, recorded := s.Job(tree.JobOf(c.UUID()))
+	return jobid.IsCancelable(c.UUID()) || (recorded && record.Consumer == c.UUID())
+}
+
+// outerJobs returns the claims of the jobs inside which others run. Those may work, and would be stopped too.
+func outerJobs(s *tree.State) map[tree.UUID]bool {
+	outers := map[tree.UUID]bool{}
+	for link := range s.OuterRecords() {
+		outers[link.Outer] = true
+	}
+	return outers
+}
+
+// idleTime returns for how long fresh readings rule out work on all GPUs of a claim, but at most for how long this
+// leader has known its hold. It is 0 if the claim has no GPU, or one that it may share.
+func (k *keeper) idleTime(s *tree.State, c *claim) (least time.Duration) {
+	for i, p := range gpusOf(s, c.id) {
+		inventory, _ := p.Inventory(gpu.Class)
+		idle, received := k.Watched(p.UUID())
+		if inventory.Capacity() > 1 || inventory.Used > 1 || time.Since(received) > 2*agentInterval(p)+readingSlack {
+			return 0
+		}
+		if i == 0 || idle < least {
+			least = idle
+		}
+	}
+	return min(least, k.scanned.Sub(c.since))
+}
+
+// isDue reports whether each GPU of a claim has a reading from after the end of its notice.
+func (k *keeper) isDue(s *tree.State, c *claim) bool {
+	return c.hold.IdleStop != 0 && k.oldestReading(s, c).Sub(c.noticed) >= noticePeriod
+}
+
+// oldestReading returns the earliest arrival among the latest readings of a claim's GPUs.
+func (k *keeper) oldestReading(s *tree.State, c *claim) (oldest time.Time) {
+	for i, p := range gpusOf(s, c.id) {
+		if _, received := k.Watched(p.UUID()); i == 0 || received.Before(oldest) {
+			oldest = received
+		}
+	}
+	return oldest
+}
+
+func gpusOf(s *tree.State, consumer tree.UUID) (gpus []tree.Provider) {
+	c, _ := s.FindConsumer(consumer)
+	for _, a := range c.Allocations() {
+		if a.Class == gpu.Class {
+			gpus = append(gpus, a.Provider)
+		}
+	}
+	return gpus
+}
+
+// agentInterval returns the time between two heartbeats of a provider's host, or 0 if it has no agent.
+func agentInterval(p tree.Provider) time.Duration {
+	for ok := true; ok; p, ok = p.Parent() {
+		if pulse, has := p.Pulse(); has {
+			return time.Duration(pulse.Every) * time.Second
+		}
+	}
+	return 0
+}

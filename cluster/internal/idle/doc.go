@@ -1,0 +1,18 @@
+// Package idle stops claims whose GPUs do no work while others wait. It runs on the leader.
+//
+// A claim is idle once its user's idle limit has passed in two ways: the agents have watched each of its GPUs for that
+// long without seeing work, and this leader has known its hold, unchanged, for that long. An idle claim gets a notice
+// if the queue's forecast starts a waiting claim sooner without it. It is stopped if all that still holds by readings
+// that arrive after the notice has run out. Otherwise the notice is withdrawn.
+//
+// Any doubt spares the claim:
+//
+//   - Times are measured by the leader's monotonic clock, never by the cluster's time.
+//   - A new leader, or one that was frozen, withdraws all notices and counts from zero. The owner may have been unable
+//     to object meanwhile.
+//   - A missing or late reading counts as work.
+//   - The operations name the hold's revision, so an extension that commits first wins. They are written only to this
+//     leader's log.
+//
+// Without an idle limit, a scan is one lookup.
+package idle

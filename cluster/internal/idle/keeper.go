@@ -1,0 +1,211 @@
+package idle
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/treenode/treenode/cluster/event"
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+const (
+	scanInterval = 5 * time.Second
+	// maxScanGap is the time between two scans from which the leader counts as having been frozen.
+	maxScanGap = time.Minute
+	// forecastInterval is how often the queue is asked whom the idle claims delay, unless a stop is due.
+	forecastInterval = time.Minute
+	// maxCandidates limits the claims about which the queue is asked.
+	maxCandidates = 32
+	noticePeriod  = tree.IdleNoticeSeconds * time.Second
+	// reportDelay is how long the jobs on a timed claim may need to report to a new leader.
+	reportDelay = 15 * time.Second
+)
+
+// Config is what Keep needs of its node.
+type Config struct {
+	// State returns the applied state.
+	State func() *tree.State
+	// Watched returns for how long the latest reading of a GPU rules out work, and when it arrived.
+	Watched func(provider tree.UUID) (idle time.Duration, received time.Time)
+	// HasJob reports whether a job on a timed claim has recently reported when it would stop.
+	HasJob func(consumer tree.UUID) bool
+	// Helps reports whether a waiting claim starts sooner if the claims in more end now, besides those in ended.
+	Helps func(ctx context.Context, ended, more []tree.UUID) (bool, error)
+	// Write appends an operation to this leader's log, and returns once it is applied.
+	Write   func(tree.Op) error
+	Log     hclog.Logger
+	Observe func(event.Event)
+}
+
+// claim is what the leader knows of a claim with an idle limit, a notice or a stop.
+type claim struct {
+	id   tree.UUID
+	hold tree.Hold
+	// since is when this leader first saw the hold's revision, and noticed when it first saw its notice.
+	since, noticed time.Time
+	// needed is set if the latest forecasts have shown that the claim's end helps.
+	needed bool
+}
+
+// keeper is the state of one term.
+type keeper struct {
+	Config
+	claims            map[tree.UUID]*claim // nil before the first scan
+	scanned, forecast time.Time
+}
+
+// Keep gives notices, withdraws them and stops claims until ctx ends, which must happen when the node loses leadership.
+func Keep(ctx context.Context, c Config) {
+	k := &keeper{Config: c}
+	tick := time.NewTicker(scanInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			k.scan(ctx)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (k *keeper) scan(ctx context.Context) {
+	s := k.State()
+	if k.claims != nil && len(k.claims) == 0 && !s.HasIdleLimits() {
+		return
+	}
+	k.track(s)
+	var idle []*claim
+	outers := outerJobs(s)
+	for _, c := range k.claims {
+		switch {
+		case s.IdleReason(c.id) != "":
+			k.releaseIfTimed(ctx, c)
+		case !outers[c.id] && k.isIdle(s, c):
+			idle = append(idle, c)
+		default:
+			c.needed = false
+		}
+	}
+	newlyDue := func(c *claim) bool { return k.isDue(s, c) && k.oldestReading(s, c).After(k.forecast) }
+	if len(idle) > 0 && (time.Since(k.forecast) >= forecastInterval || slices.ContainsFunc(idle, newlyDue)) {
+		k.decide(ctx, s, idle)
+	}
+	for _, c := range k.claims {
+		switch hasNotice := c.hold.IdleStop != 0; {
+		case c.needed && !hasNotice:
+			k.write(ctx, tree.GiveIdleNotice{Consumer: c.id, Revision: c.hold.Revision})
+		case !c.needed && hasNotice:
+			k.write(ctx, tree.WithdrawIdleNotice{Consumer: c.id})
+		}
+	}
+}
+
+// track brings k.claims in line with the state.
+func (k *keeper) track(s *tree.State) {
+	now, known := time.Now(), k.claims
+	if now.Sub(k.scanned) > maxScanGap {
+		known = nil
+	}
+	k.scanned = now
+	k.claims = map[tree.UUID]*claim{}
+	for id, hold := range s.Holds(tree.UUID{}) {
+		consumer, _ := s.FindConsumer(id)
+		if consumer.IdleLimit() == 0 && hold.IdleStop == 0 && s.IdleReason(id) == "" {
+			continue
+		}
+		c := known[id]
+		if c == nil || c.hold.Revision != hold.Revision {
+			c = &claim{id: id, since: now}
+		}
+		if c.hold.IdleStop != hold.IdleStop {
+			c.noticed = now
+		}
+		c.hold = hold
+		k.claims[id] = c
+	}
+}
+
+// decide finds out which of the idle claims are needed, and stops those whose notice has run out.
+func (k *keeper) decide(ctx context.Context, s *tree.State, idle []*claim) {
+	k.forecast = time.Now()
+	// Those that have a notice come first, so that it does not pass from one to another.
+	slices.SortFunc(idle, func(a, b *claim) int {
+		return cmp.Or(
+			cmp.Compare(min(b.hold.IdleStop, 1), min(a.hold.IdleStop, 1)),
+			cmp.Compare(k.idleTime(s, b), k.idleTime(s, a)),
+			slices.Compare(a.id[:], b.id[:]))
+	})
+	needed := k.needed(ctx, s, idle[:min(len(idle), maxCandidates)])
+	for _, c := range idle {
+		c.needed = slices.Contains(needed, c)
+	}
+	// A claim that helps only together with another waits for that one's notice to run out.
+	due := slices.DeleteFunc(needed, func(c *claim) bool { return !k.isDue(s, c) })
+	for _, c := range k.needed(ctx, s, due) {
+		s := k.State() // the forecasts have taken time
+		if outerJobs(s)[c.id] || !k.isIdle(s, c) || time.Since(k.scanned) > maxScanGap {
+			continue
+		}
+		k.write(ctx, tree.StopIdle{Consumer: c.id, Revision: c.hold.Revision})
+		if reason := k.State().IdleReason(c.id); reason != "" {
+			k.Log.Info("stopped an idle claim", "consumer", c.id, "reason", reason)
+			k.Observe(event.Event{Kind: event.IdleStop, Count: 1})
+		}
+	}
+}
+
+// needed returns those of the claims whose ends help a waiting claim, without any that the others make unnecessary.
+// It prefers the first. After an error it returns none.
+func (k *keeper) needed(ctx context.Context, s *tree.State, claims []*claim) []*claim {
+	var stopping []tree.UUID
+	for r := range s.CancellationRecords() {
+		stopping = append(stopping, r.Consumer)
+	}
+	if len(claims) == 0 || !k.helps(ctx, stopping, idsOf(claims)) {
+		return nil
+	}
+	claims = slices.Clone(claims)
+	for i := len(claims) - 1; i >= 0; i-- {
+		others := slices.Delete(slices.Clone(claims), i, i+1)
+		if !k.helps(ctx, slices.Concat(stopping, idsOf(others)), idsOf(claims[i:i+1])) {
+			claims = others
+		}
+	}
+	return claims
+}
+
+// helps is like Helps, but an error spares the claims.
+func (k *keeper) helps(ctx context.Context, ended, more []tree.UUID) bool {
+	helps, err := k.Helps(ctx, ended, more)
+	return helps && err == nil
+}
+
+func idsOf(claims []*claim) (ids []tree.UUID) {
+	for _, c := range claims {
+		ids = append(ids, c.id)
+	}
+	return ids
+}
+
+// releaseIfTimed releases a stopped timed claim once its jobs have had their grace period.
+func (k *keeper) releaseIfTimed(ctx context.Context, c *claim) {
+	c.needed = false
+	if c.hold.Lease == 0 && time.Since(c.since) >= reportDelay && !k.HasJob(c.id) {
+		k.write(ctx, tree.StopIdle{Consumer: c.id, Revision: c.hold.Revision, Release: true})
+	}
+}
+
+// write writes an operation. If that fails, a later scan decides again, by what the state then says.
+func (k *keeper) write(ctx context.Context, op tree.Op) {
+	if ctx.Err() != nil {
+		return
+	}
+	if err := k.Write(op); err != nil {
+		k.Log.Debug("cannot write a decision about an idle claim; will retry", "op", op.Kind(), "error", err)
+	}
+}

@@ -1,0 +1,218 @@
+package idle
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/treenode/treenode/cluster/event"
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/internal/jobid"
+)
+
+// lab is a leader with the GPUs a, b and c, an idle limit of 20 minutes, and an agent that reports each minute.
+type lab struct {
+	t      *testing.T
+	keeper *keeper
+	state  *tree.State
+	start  time.Time
+
+	// worked is when each GPU last worked, or could not be read. busy ones do so all the time.
+	worked map[string]time.Time
+	busy   string
+	silent bool
+	// idle and received are the latest report.
+	idle     map[tree.UUID]time.Duration
+	received time.Time
+	// wanted is how many GPUs the waiting job needs.
+	wanted int
+	hasJob bool
+	// log has the keeper's operations, with the minute of each. Those of one minute are compared in alphabetical order.
+	log []string
+}
+
+func providerOf(name string) tree.UUID { return tree.UUID{1, name[0]} }
+
+func consumerOf(name string) tree.UUID {
+	id, _ := tree.ParseUUID(jobid.Cancelable(jobid.Consumer(name+"0000000", name)))
+	return id
+}
+
+func newLab(t *testing.T) *lab {
+	l := &lab{t: t, state: tree.New().WithRules(tree.RulesSeventh), start: time.Now(), worked: map[string]time.Time{}, wanted: 1}
+	l.apply(tree.SetUserLimit{User: tree.EveryUser, Class: tree.IdleClass, Amount: 20 * 60})
+	for _, name := range []string{"a", "b", "c"} {
+		l.apply(tree.CreateProvider{UUID: providerOf(name), Name: name}, tree.SetPulses{Pulses: []tree.PulseOf{{Provider: providerOf(name), Pulse: tree.Pulse{Every: 60}}}})
+		l.setRatio(name, 1)
+		l.worked[name] = l.start
+	}
+	l.elect()
+	return l
+}
+
+func (l *lab) apply(ops ...tree.Op) {
+	l.t.Helper()
+	next, _, err := l.state.Apply(tree.Time(time.Now().UnixMicro()), tree.Txn{Ops: ops}, nil)
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	l.state = next
+}
+
+func (l *lab) setRatio(name string, ratio float64) {
+	inventory := tree.Inventory{Total: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, Ratio: tree.RatioOf(ratio)}
+	l.apply(tree.SetInventories{Provider: tree.ByName(name), Inventories: []tree.InventoryOf{{Class: gpu.Class, Inventory: inventory}}})
+}
+
+// claim claims the GPUs with the given letters.
+func (l *lab) claim(hold tree.SetHold, gpus string) {
+	c := tree.ConsumerClaim{Consumer: hold.Consumer, Project: "ml", User: "ann"}
+	for _, name := range strings.Split(gpus, "") {
+		c.Allocations = append(c.Allocations, tree.AllocationOf{Provider: tree.ByName(name), Class: gpu.Class, Amount: 1})
+	}
+	l.apply(tree.Claim{Consumers: []tree.ConsumerClaim{c}}, hold)
+}
+
+// run starts a job that is named after its first GPU.
+func (l *lab) run(gpus string) {
+	l.claim(tree.SetHold{Consumer: consumerOf(gpus[:1]), Lease: 30}, gpus)
+}
+
+func (l *lab) elect() {
+	l.keeper = &keeper{Config: Config{
+		State:   func() *tree.State { return l.state },
+		Watched: func(p tree.UUID) (time.Duration, time.Time) { return l.idle[p], l.received },
+		HasJob:  func(tree.UUID) bool { return l.hasJob },
+		Helps: func(_ context.Context, ended, more []tree.UUID) (bool, error) {
+			return len(ended) < l.wanted && len(ended)+len(more) >= l.wanted, nil
+		},
+		Write: func(op tree.Op) error {
+			verb, _, _ := strings.Cut(op.Kind(), "_")
+			if stop, _ := op.(tree.StopIdle); stop.Release {
+				verb = "release"
+			}
+			name := strings.TrimPrefix(tree.Summary(op), op.Kind()+" ")[:1]
+			l.log = append(l.log, fmt.Sprintf("%d: %s %s", time.Since(l.start)/time.Minute, verb, name))
+			l.apply(op)
+			return nil
+		},
+		Log: hclog.NewNullLogger(), Observe: func(event.Event) {},
+	}}
+}
+
+// until plays up to a minute.
+func (l *lab) until(minute time.Duration) {
+	for time.Since(l.start) < minute*time.Minute {
+		if time.Since(l.start)%time.Minute == 0 && !l.silent {
+			l.idle, l.received = map[tree.UUID]time.Duration{}, time.Now()
+			for name, worked := range l.worked {
+				if !strings.Contains(l.busy, name) {
+					l.idle[providerOf(name)] = time.Since(worked)
+				}
+			}
+		}
+		l.keeper.scan(l.t.Context())
+		time.Sleep(scanInterval)
+	}
+}
+
+func TestKeeper(t *testing.T) {
+	a := consumerOf("a")
+	// duringNotice does something in minute 30 of a job on a.
+	duringNotice := func(f func(*lab)) func(*lab) {
+		return func(l *lab) {
+			l.run("a")
+			l.until(30)
+			f(l)
+		}
+	}
+	timed := tree.SetHold{Consumer: a, For: (10 * time.Hour).Microseconds()}
+	for name, c := range map[string]struct {
+		play func(*lab)
+		want []string
+	}{
+		"idle":             {func(l *lab) { l.run("a") }, []string{"20: give a", "36: stop a"}},
+		"one GPU is busy":  {func(l *lab) { l.run("ab"); l.busy = "b" }, nil},
+		"nobody waits":     {func(l *lab) { l.run("a"); l.wanted = 0 }, nil},
+		"too few are idle": {func(l *lab) { l.run("a"); l.wanted = 2 }, nil},
+		"shared GPU":       {func(l *lab) { l.setRatio("a", 2); l.run("a") }, nil},
+		"earlier release":  {func(l *lab) { l.claim(tree.SetHold{Consumer: tree.UUID{0xa0}, Lease: 30}, "a") }, nil},
+		"no end":           {func(l *lab) { l.claim(tree.SetHold{Consumer: a}, "a") }, nil},
+		"a job inside": {func(l *lab) {
+			l.run("a")
+			l.run("b")
+			l.busy = "b"
+			l.apply(tree.SetOuter{Consumer: consumerOf("b"), Outer: a})
+		}, nil},
+		"idle before the claim":  {func(l *lab) { l.until(30); l.run("a") }, []string{"50: give a", "66: stop a"}},
+		"one of three is enough": {func(l *lab) { l.run("a"); l.run("b"); l.run("c") }, []string{"20: give a", "36: stop a"}},
+		"two of three are needed": {
+			func(l *lab) { l.run("a"); l.run("b"); l.run("c"); l.wanted = 2 },
+			[]string{"20: give a", "20: give b", "36: stop a", "36: stop b"},
+		},
+		"one of two is replaced": {
+			func(l *lab) {
+				l.run("a")
+				l.run("b")
+				l.run("c")
+				l.wanted = 2
+				l.until(30)
+				l.busy = "b"
+			},
+			[]string{"20: give a", "20: give b", "30: give c", "30: withdraw b", "46: stop a", "46: stop c"},
+		},
+		"work or a failed driver": {
+			duringNotice(func(l *lab) { l.worked["a"] = time.Now() }),
+			[]string{"20: give a", "30: withdraw a", "50: give a", "66: stop a"},
+		},
+		"extension": {
+			duringNotice(func(l *lab) { l.apply(tree.WithdrawIdleNotice{Consumer: a, Restart: true}) }),
+			[]string{"20: give a", "50: give a", "66: stop a"},
+		},
+		"election": {duringNotice((*lab).elect), []string{"20: give a", "30: withdraw a", "50: give a", "66: stop a"}},
+		"frozen leader": {
+			duringNotice(func(*lab) { time.Sleep(10 * time.Minute) }),
+			[]string{"20: give a", "40: withdraw a", "60: give a", "76: stop a"},
+		},
+		"the waiter leaves": {duringNotice(func(l *lab) { l.wanted = 0 }), []string{"20: give a", "30: withdraw a"}},
+		"the limit is removed": {
+			duringNotice(func(l *lab) {
+				l.apply(tree.SetUserLimit{User: tree.EveryUser, Class: tree.IdleClass, Amount: tree.NoLimit})
+			}),
+			[]string{"20: give a", "30: withdraw a"},
+		},
+		"the agent falls silent at last": {
+			duringNotice(func(l *lab) { l.until(36); l.silent = true }),
+			[]string{"20: give a", "37: withdraw a"},
+		},
+		"timed claim": {func(l *lab) { l.claim(timed, "a") }, []string{"20: give a", "36: release a", "36: stop a"}},
+		"timed claim with a job": {
+			func(l *lab) { l.claim(timed, "a"); l.hasJob = true; l.until(40); l.hasJob = false },
+			[]string{"20: give a", "36: stop a", "40: release a"},
+		},
+		"timed claim with a job of an earlier release": {
+			func(l *lab) {
+				l.claim(timed, "a")
+				l.apply(tree.SetDetails{Consumer: a, Details: tree.Details{PID: 7}})
+			}, nil,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newLab(t)
+				c.play(l)
+				l.until(90)
+				if slices.Sort(l.log); !slices.Equal(l.log, c.want) {
+					t.Errorf("got %q, want %q", l.log, c.want)
+				}
+			})
+		})
+	}
+}
