@@ -28,6 +28,7 @@ func (c *Client) HeartbeatWithUsage(ctx context.Context, provider string, every 
 			gpus = slices.Clone(gpus) // an older node takes the rest
 			for i := range gpus {
 				gpus[i].IdleSeconds, gpus[i].DriverSeconds = 0, 0
+				gpus[i].WatchedSeconds = 0
 			}
 			resp, err = c.heartbeat(ctx, provider, every, &wire.HostUsage{GPUs: gpus})
 		}

@@ -88,15 +88,17 @@ type Held struct {
 	end        holdEnd
 	store      storeClock // relates the stored times to renewer.now
 	limit      watchLimit
-	revision   uint64    // of the newest stored end that the holder knows
-	unsaved    *endWatch // watches the stored end while the store lacks the holder's end or lease
-	restored   bool      // the cluster was replaced since the last confirmation
-	endJudged  bool      // judgeRestoredEnd has run since then
-	unclaimed  bool      // the store has no such claim
-	resumable  bool      // it has a record of the expired lease instead
-	repairing  bool      // a call of repair is running
-	reported   wire.Code // of the last error passed to Unconfirmed
-	canceledBy string    // see Canceled
+	revision   uint64        // of the newest stored end that the holder knows
+	unsaved    *endWatch     // watches the stored end while the store lacks the holder's end or lease
+	restored   bool          // the cluster was replaced since the last confirmation
+	endJudged  bool          // judgeRestoredEnd has run since then
+	unclaimed  bool          // the store has no such claim
+	resumable  bool          // it has a record of the expired lease instead
+	repairing  bool          // a call of repair is running
+	reported   wire.Code     // of the last error passed to Unconfirmed
+	canceledBy string        // see Canceled
+	idleStop   time.Duration // see IdleNotice; 0 for none
+	idleReason string        // see StoppedIdle
 	isExpired  bool
 	done       bool // lost or released
 	err        error

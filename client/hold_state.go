@@ -107,8 +107,12 @@ func (h *Held) adopt(s claimState) {
 	h.resumable = false
 	h.restored = false
 	h.limit.follow(s, h.c.renewer.now(), putBack || h.endUnsaved())
+	h.idleStop = 0
+	if hold.IdleStopAt != nil {
+		h.idleStop = max(1, h.c.renewer.now()+hold.IdleStopAt.Sub(s.now))
+	}
 	if hold.CanceledBy != "" {
-		h.canceledBy = hold.CanceledBy
+		h.canceledBy, h.idleReason = hold.CanceledBy, hold.IdleReason
 		h.expire()
 	}
 	if hold.Fence != 0 {

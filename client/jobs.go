@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -52,4 +53,19 @@ func (h *Held) Canceled() (by string, canceled bool) {
 	h.c.renewer.mu.Lock()
 	defer h.c.renewer.mu.Unlock()
 	return h.canceledBy, h.canceledBy != ""
+}
+
+// IdleNotice reports whether the claim has a notice, and how soon it may be stopped if its GPUs stay idle. Of leased
+// claims, only those of jobs get one. Client.ExtendHold withdraws it.
+func (h *Held) IdleNotice() (in time.Duration, given bool) {
+	h.c.renewer.mu.Lock()
+	defer h.c.renewer.mu.Unlock()
+	return max(0, h.idleStop-h.c.renewer.now()), h.idleStop != 0
+}
+
+// StoppedIdle reports whether it was the idle limit that has canceled the hold, and why. See Canceled.
+func (h *Held) StoppedIdle() (reason string, stopped bool) {
+	h.c.renewer.mu.Lock()
+	defer h.c.renewer.mu.Unlock()
+	return h.idleReason, h.idleReason != ""
 }

@@ -57,7 +57,8 @@ func (c *Client) Limits(ctx context.Context, project string) iter.Seq2[Limit, er
 //
 // With the class DurationClass, limit is how many seconds each of the user's expiring claims may last,
 // counted from its start. A later end is rejected with CodeLimitExceeded, and a Held without an end
-// expires at that time.
+// expires at that time. With IdleClass, limit is for how many seconds the GPUs of the user's jobs and timed claims
+// may do no work while others wait.
 //
 // The call is not applied (CodeNotReady) while any member runs a version without user limits.
 func (c *Client) SetUserLimit(ctx context.Context, user, resourceClass string, limit int64) (Result, error) {

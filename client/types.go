@@ -702,6 +702,7 @@ type Heartbeat = wire.Heartbeat
 //
 //	State
 //	OutOfService *Outage
+//	Watch        bool
 type HeartbeatAnswer = wire.HeartbeatAnswer
 
 // OverviewOutage reports what is out of service in an Overview.
@@ -729,6 +730,8 @@ type OverviewOutage = wire.OverviewOutage
 //	Holder           uint64
 //	Allocations      []ChosenAllocation
 //	CanceledBy       string
+//	IdleStopAt       *time.Time
+//	IdleReason       string
 //	Details          *ConsumerDetails
 type Hold = wire.Hold
 
@@ -736,6 +739,7 @@ type Hold = wire.Hold
 //
 //	ForSeconds   int64
 //	LeaseSeconds int64
+//	KeepEnd      bool
 type HoldRequest = wire.HoldRequest
 
 // HoldConsumer sets the end of a claim in the same transaction, or changes that of an

@@ -38,6 +38,8 @@ const (
 	EveryUser = wire.EveryUser
 	// DurationClass is the class of the limit on a claim's duration, in seconds.
 	DurationClass = wire.DurationClass
+	// IdleClass is the class of the limit on how long a claim's GPUs may do no work while others wait, in seconds.
+	IdleClass = wire.IdleClass
 	// MaxDetailBytes limits each string of ConsumerDetails.
 	MaxDetailBytes = wire.MaxDetailBytes
 )

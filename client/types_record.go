@@ -31,6 +31,8 @@ const (
 //	Reason        string
 //	OutOfTouch    bool
 //	Stopping      bool
+//	IdleStopAt    *time.Time
+//	GPUUse        *JobGPUUse
 //	Machine       string
 //	Consumer      string
 //	Host          string
@@ -47,6 +49,12 @@ const (
 //	StartedAt     *time.Time
 //	EndedAt       *time.Time
 type Job = wire.Job
+
+// JobGPUUse sums up the agent's readings of a job's GPUs: the mean in percent, and the most memory on one GPU.
+//
+//	MeanUtilization int64
+//	PeakMemoryMiB   int64
+type JobGPUUse = wire.JobGPUUse
 
 // JobSelection selects jobs by ID or name, by owner and by state. The zero value selects all.
 //
@@ -135,4 +143,5 @@ type StartJob = wire.StartJob
 //	WaitedMillis int64
 //	RanMillis    int64
 //	AgoMillis    int64
+//	GPUUse       *JobGPUUse
 type EndJob = wire.EndJob

@@ -91,6 +91,7 @@ type GPUStatus = wire.GPUStatus
 //	LeaseSeconds int64
 //	StopsAt      *time.Time
 //	StopsWith    string
+//	IdleStopAt   *time.Time
 //	JobID        string
 type StatusHolder = wire.StatusHolder
 
@@ -171,11 +172,12 @@ type HostUsage = wire.HostUsage
 
 // GPUSample is a measurement of one GPU; see HeartbeatWithUsage.
 //
-//	Provider      string
-//	MemoryMiB     int64
-//	Utilization   *int64
-//	IdleSeconds   int64
-//	DriverSeconds int64
+//	Provider       string
+//	MemoryMiB      int64
+//	Utilization    *int64
+//	IdleSeconds    int64
+//	DriverSeconds  int64
+//	WatchedSeconds int64
 type GPUSample = wire.GPUSample
 
 // Values of GPUStatus.State.

@@ -217,5 +217,6 @@ func (c *call) heartbeat() (response, error) {
 		return response{}, err
 	}
 	c.reportSamples(samples, c.callingAgent(p, uint32(body.EverySeconds)))
-	return response{body: wire.HeartbeatAnswer{State: stateOf(view), OutOfService: showOutage(view.Tree.Service(), p)}}, nil
+	resp := wire.HeartbeatAnswer{State: stateOf(view), OutOfService: showOutage(view.Tree.Service(), p), Watch: needsWatch(view.Tree, samples)}
+	return response{body: resp}, nil
 }

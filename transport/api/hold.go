@@ -43,6 +43,12 @@ func (c *call) extendHold() (response, error) {
 	if err != nil {
 		return response{}, err
 	}
+	if body.KeepEnd {
+		if body != (wire.HoldRequest{KeepEnd: true}) || holder != 0 {
+			return response{}, reject(wire.CodeInvalid, "keep_end", "keep_end can't be combined with for_seconds, lease_seconds or a holder")
+		}
+		return c.mutateTreeOp(tree.WithdrawIdleNotice{Consumer: u, Restart: true})
+	}
 	txn := wire.Txn{Ops: []wire.Op{{Hold: &wire.HoldConsumer{Consumer: u.String(), ForSeconds: body.ForSeconds, LeaseSeconds: body.LeaseSeconds}}}}
 	if holder != 0 {
 		txn.Preconditions = []wire.Precondition{{ConsumerHolder: &wire.ConsumerHolder{Consumer: u.String(), Holder: holder}}}
@@ -191,6 +197,7 @@ func showHold(c tree.Consumer) wire.Hold {
 		hold.Until = untilOf(h)
 		hold.LeaseSeconds = int64(h.Lease)
 		hold.Fence = h.Fence
+		hold.IdleStopAt = untilOf(tree.Hold{Until: h.IdleStop})
 		hold.Latest = untilOf(tree.Hold{Until: c.LatestStop()})
 	}
 	return hold
@@ -239,6 +246,7 @@ func showHoldWithGrace(view *fsm.View, c tree.Consumer) wire.Hold {
 	hold := showHold(c)
 	hold.Holder = view.Tree.HolderOf(c.UUID())
 	hold.CanceledBy = view.Tree.CanceledBy(c.UUID())
+	hold.IdleReason = view.Tree.IdleReason(c.UUID())
 	hold.GraceUntil = graceUntil(view, c)
 	hold.StopsAt, hold.StopsWith = status.EarlyStop(c)
 	hold.UncertainSeconds = (int64(view.Uncertainty(c)) + microsPerSecond - 1) / microsPerSecond

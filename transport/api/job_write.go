@@ -89,6 +89,12 @@ func convertEndJob(o wire.EndJob) (tree.Op, *wire.Error) {
 		Job: spec, Machine: o.Machine, State: state, ExitCode: uint8(o.ExitCode), Reason: o.Reason,
 		Waited: o.WaitedMillis * 1000, Ran: o.RanMillis * 1000, Ago: o.AgoMillis * 1000,
 	}
+	if use := o.GPUUse; use != nil {
+		if use.MeanUtilization < 0 || use.MeanUtilization > 100 || use.PeakMemoryMiB < 0 || use.PeakMemoryMiB > wire.MaxSampleMiB {
+			return nil, reject(wire.CodeInvalid, "gpu_use", "the utilization must be from 0 to 100, and the memory from 0 to %d MiB", wire.MaxSampleMiB)
+		}
+		op.GPUUse = tree.GPUUse{Measured: true, MeanPercent: uint8(use.MeanUtilization), PeakMiB: uint32(use.PeakMemoryMiB)}
+	}
 	op.Consumer, err = optionalUUID("consumer", o.Consumer)
 	return op, err
 }

@@ -180,6 +180,7 @@ func parseSamples(s *tree.State, host tree.Provider, usage *wire.HostUsage) ([]c
 		id, rejected := parseUUID(field+"provider", g.Provider)
 		sample := cluster.Sample{Provider: id, MemoryMiB: g.MemoryMiB, Utilization: -1}
 		sample.IdleSeconds, sample.DriverSeconds = clampSeconds(g.IdleSeconds), clampSeconds(g.DriverSeconds)
+		sample.WatchedSeconds = min(sample.IdleSeconds, clampSeconds(g.WatchedSeconds))
 		switch {
 		case rejected != nil:
 			return nil, rejected
@@ -196,6 +197,25 @@ func parseSamples(s *tree.State, host tree.Provider, usage *wire.HostUsage) ([]c
 		}
 	}
 	return samples, nil
+}
+
+// needsWatch reports whether a claim with an idle limit has a GPU that the samples show as idle.
+func needsWatch(s *tree.State, samples []cluster.Sample) bool {
+	if !s.HasIdleLimits() {
+		return false
+	}
+	for _, sample := range samples {
+		p, exists := s.Find(tree.ByUUID(sample.Provider))
+		if !exists || sample.IdleSeconds == 0 {
+			continue
+		}
+		for c := range p.Claims(tree.UUID{}) {
+			if c.IdleLimit() != 0 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // clampSeconds limits a duration in a sample. A client would take a rejection for that of an older node.

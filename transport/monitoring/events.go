@@ -37,6 +37,7 @@ type eventMetrics struct {
 	corruptions       prometheus.Counter
 	quarantines       prometheus.Counter
 	expiredHolds      prometheus.Counter
+	idleStops         prometheus.Counter
 	divergences       prometheus.Counter
 	failures          prometheus.Counter
 	logOperation      *prometheus.HistogramVec
@@ -76,6 +77,7 @@ func newEventMetrics(f *families) eventMetrics {
 		divergences:       count("treenode_divergences_total", "Times that this node halted because its state differed from the other nodes'."),
 		failures:          count("treenode_node_failures_total", "Times that the node failed within this process."),
 		expiredHolds:      count("treenode_holds_silent_total", "Claims that this node, as the leader, has released because their leases were not renewed."),
+		idleStops:         count("treenode_idle_stops_total", "Claims that this node, as the leader, has stopped because their GPUs were idle."),
 		logOperation: f.histogram("treenode_log_operation_duration_seconds",
 			"Duration of operations on the Raft log on disk, by operation; StoreLogs appends entries and flushes them.", diskBuckets, "operation"),
 		now: time.Now,
@@ -136,6 +138,8 @@ func (m *Metrics) Observe(e cluster.Event) {
 	case cluster.EventClock: // clock offsets have their own metric
 	case cluster.EventSilence:
 		v.expiredHolds.Add(float64(e.Count))
+	case cluster.EventIdleStop:
+		v.idleStops.Add(float64(e.Count))
 	case cluster.EventFailure:
 		v.failures.Inc()
 	}

@@ -159,6 +159,8 @@ type StatusHolder struct {
 	// Status.Now once that was sent. StopsWith is as in Hold.
 	StopsAt   *time.Time `json:"stops_at,omitempty"`
 	StopsWith string     `json:"stops_with,omitempty"`
+	// IdleStopAt is as in Hold.
+	IdleStopAt *time.Time `json:"idle_stop_at,omitempty"`
 	// JobID is set for a job whose lease has run out. The ID of any other job is the start of Consumer.
 	JobID string `json:"job_id,omitempty"`
 }

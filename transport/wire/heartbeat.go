@@ -34,6 +34,9 @@ type GPUSample struct {
 	IdleSeconds int64 `json:"idle_seconds,omitempty"`
 	// DriverSeconds is how long the driver took to respond, if it is slow.
 	DriverSeconds int64 `json:"driver_seconds,omitempty"`
+	// WatchedSeconds is the part of IdleSeconds in which the sender has read the GPU often enough to see short bursts
+	// of work. Only that counts towards an idle limit. See HeartbeatAnswer.Watch.
+	WatchedSeconds int64 `json:"watched_seconds,omitempty"`
 }
 
 // HeartbeatSecondsMax is the maximum heartbeat interval: one day.
@@ -44,4 +47,6 @@ const HeartbeatSecondsMax = 24 * 60 * 60
 type HeartbeatAnswer struct {
 	State
 	OutOfService *Outage `json:"out_of_service,omitempty"`
+	// Watch asks for GPUSample.WatchedSeconds, because a claim with an idle limit has a GPU that was reported as idle.
+	Watch bool `json:"watch,omitempty"`
 }

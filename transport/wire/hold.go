@@ -38,6 +38,10 @@ type Hold struct {
 	Allocations []ChosenAllocation `json:"allocations"`
 	// CanceledBy is set once somebody has canceled the claim's job, which must then stop and release it.
 	CanceledBy string `json:"canceled_by,omitempty"`
+	// IdleStopAt is set while the claim has a notice: it is stopped after that time if its GPUs stay idle and somebody
+	// still waits. IdleReason is set, with CanceledBy, once that has happened.
+	IdleStopAt *time.Time `json:"idle_stop_at,omitempty"`
+	IdleReason string     `json:"idle_reason,omitempty"`
 	// Details say who made the claim and what runs on it, if that was recorded.
 	Details *ConsumerDetails `json:"details,omitempty"`
 }
@@ -66,10 +70,13 @@ const (
 )
 
 // HoldRequest is the body of PUT /v1/consumers/{c}/hold. It replaces the expiry of a claim that already
-// has one. At least one field must be set; see Hold for the meaning of both.
+// has one. At least one field must be set; see Hold for the meaning of both durations.
 type HoldRequest struct {
 	ForSeconds   int64 `json:"for_seconds,omitempty"`   // counted from now
 	LeaseSeconds int64 `json:"lease_seconds,omitempty"` // maximum time between renewals
+	// KeepEnd, in place of those, leaves the expiry as it is. Like any such request, it withdraws a notice for idle
+	// GPUs, and starts the idle time anew.
+	KeepEnd bool `json:"keep_end,omitempty"`
 }
 
 // HoldConsumer is the transaction form of HoldRequest. It can also set the expiry of a claim made in

@@ -8,7 +8,7 @@ const (
 	JobRunning  = "running"
 	JobDone     = "done"     // the command has exited with 0
 	JobFailed   = "failed"   // it has exited with another code, or never started
-	JobTimeout  = "timeout"  // its time was over
+	JobTimeout  = "timeout"  // its time was over, or its GPUs were idle for too long
 	JobCanceled = "canceled" // somebody has ended it, whatever its exit code
 	JobLost     = "lost"     // it has started, and is gone without an outcome; one may still arrive
 )
@@ -29,8 +29,12 @@ type Job struct {
 	Reason string `json:"reason"`
 	// OutOfTouch is set if the cluster does not hear from a job that waits or runs.
 	OutOfTouch bool `json:"out_of_touch,omitempty"`
-	// Stopping is set if a running job has been canceled.
+	// Stopping is set if a running job has been canceled, or stopped for its idle GPUs.
 	Stopping bool `json:"stopping,omitempty"`
+	// IdleStopAt is as in Hold.
+	IdleStopAt *time.Time `json:"idle_stop_at,omitempty"`
+	// GPUUse is set for an ended job if the agent has read its GPUs.
+	GPUUse *JobGPUUse `json:"gpu_use,omitempty"`
 	// Machine is where the job has started, and Consumer the UUID of its claim there.
 	Machine  string `json:"machine"`
 	Consumer string `json:"consumer,omitempty"`
@@ -53,6 +57,14 @@ type Job struct {
 	SubmittedAt   time.Time  `json:"submitted_at"`
 	StartedAt     *time.Time `json:"started_at"`
 	EndedAt       *time.Time `json:"ended_at"`
+}
+
+// JobGPUUse sums up the agent's readings of a job's GPUs.
+type JobGPUUse struct {
+	// MeanUtilization is in percent, over all GPUs and readings.
+	MeanUtilization int64 `json:"mean_utilization"`
+	// PeakMemoryMiB is the most memory that was in use on one GPU.
+	PeakMemoryMiB int64 `json:"peak_memory_mib"`
 }
 
 // Ended reports whether the job neither waits nor runs.
@@ -182,4 +194,6 @@ type EndJob struct {
 	WaitedMillis int64 `json:"waited_millis,omitempty"`
 	RanMillis    int64 `json:"ran_millis,omitempty"`
 	AgoMillis    int64 `json:"ago_millis,omitempty"`
+	// GPUUse is as in Job.
+	GPUUse *JobGPUUse `json:"gpu_use,omitempty"`
 }

@@ -48,14 +48,17 @@ const (
 	// DurationClass takes the place of the resource class in the limit on how long a user's expiring
 	// claims may last. Its amounts are seconds, counted from the start of a claim.
 	DurationClass = "duration"
+	// IdleClass takes its place in the limit on how long the GPUs of a user's expiring claim may do no work while
+	// others wait. Its amounts are seconds, at least 900.
+	IdleClass = "idle"
 )
 
 // UserLimit is the most that a user may hold of one resource class, across all projects.
 type UserLimit struct {
 	User          string `json:"user"`           // or EveryUser
-	ResourceClass string `json:"resource_class"` // or DurationClass
+	ResourceClass string `json:"resource_class"` // or DurationClass or IdleClass
 	Limit         int64  `json:"limit"`
-	// Used is what the user holds. It is 0 for EveryUser and for DurationClass.
+	// Used is what the user holds. It is 0 for EveryUser, DurationClass and IdleClass.
 	Used int64 `json:"used"`
 	// Default is set if the limit is that of EveryUser.
 	Default bool `json:"default,omitempty"`

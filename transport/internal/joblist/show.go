@@ -47,6 +47,9 @@ func (src *Source) Show(e *Entry) wire.Job {
 	if e.RetriedAs != 0 {
 		j.RetriedAs = e.RetriedAs.String()
 	}
+	if use := e.GPUUse; use.Measured {
+		j.GPUUse = &wire.JobGPUUse{MeanUtilization: int64(use.MeanPercent), PeakMemoryMiB: int64(use.PeakMiB)}
+	}
 	if e.State.Ended() {
 		j.EndedAt = optionalTime(e.ended())
 	}
@@ -56,7 +59,11 @@ func (src *Source) Show(e *Entry) wire.Job {
 	case tree.JobRunning:
 		by := src.State.CanceledBy(e.Consumer)
 		j.Stopping = by != ""
-		j.Reason = runningReason(e, by)
+		j.Reason = cmp.Or(src.State.IdleReason(e.Consumer), runningReason(e, by))
+		if hold, _ := src.State.HoldOf(e.Consumer); hold.IdleStop != 0 && !j.Stopping {
+			j.IdleStopAt = optionalTime(hold.IdleStop)
+			j.Reason = "its GPUs are idle, and another job waits; to keep it: treenode claim extend " + j.ID
+		}
 	case tree.JobDone:
 		j.ExitCode = new(int64(0))
 	case tree.JobFailed:

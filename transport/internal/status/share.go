@@ -185,6 +185,9 @@ func holderOf(c tree.Consumer) wire.StatusHolder {
 		if hold.Until != 0 {
 			h.Until = new(timeOf(hold.Until))
 		}
+		if hold.IdleStop != 0 {
+			h.IdleStopAt = new(timeOf(hold.IdleStop))
+		}
 		h.StopsAt, h.StopsWith = EarlyStop(c)
 	}
 	return h
