@@ -33,7 +33,10 @@ func (l *loop) heartbeat(ctx context.Context) {
 	if l.fresh && l.err == nil { // the cluster would take old measurements for new ones
 		samples = l.measure(time.Now())
 	}
-	_, err := l.client.HeartbeatWithUsage(ctx, l.host, every, samples)
+	resp, err := l.client.HeartbeatWithUsage(ctx, l.host, every, samples)
+	if err == nil && l.fresh && l.err == nil { // otherwise the cluster could not tell
+		l.watch.set(ctx, l.system, resp.Watch && !l.Once)
+	}
 	if err != nil && ctx.Err() == nil && client.CodeOf(err) != wire.CodeNotFound { // an older node has no such route
 		l.events.NotReported(fmt.Errorf("heartbeat failed: %w", err))
 	}
@@ -53,6 +56,7 @@ func (l *loop) measure(now time.Time) []wire.GPUSample {
 			continue
 		}
 		sample := wire.GPUSample{Provider: provider, MemoryMiB: g.UsedMiB, IdleSeconds: l.idle.seconds(g, now), DriverSeconds: driverSeconds}
+		sample.WatchedSeconds = min(sample.IdleSeconds, l.watch.seconds(g, now))
 		if g.Utilization >= 0 && g.Utilization <= 100 {
 			sample.Utilization = new(int64(g.Utilization))
 		}

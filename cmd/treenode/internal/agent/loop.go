@@ -74,6 +74,7 @@ type loop struct {
 	pending <-chan *sample
 	arrived *sample
 	idle    idleGPUs
+	watch   watch
 
 	// The results of the current pass. Unless fresh is set, machine is not a new reading of the driver.
 	machine *hardware.Machine
@@ -95,6 +96,7 @@ type sample struct {
 // A failed pass is tried again, unless Config.Once is set or the error is a *hardware.OptionError.
 func Run(ctx context.Context, c *client.Client, config Config, system System, events Events) error {
 	l := &loop{Config: config, client: c, system: system, events: events}
+	defer l.watch.set(ctx, system, false)
 	steps := [...]func(context.Context) (state, error){
 		reading: l.read, publishing: l.publish, reconnecting: l.reconnect, reporting: l.sendReport, pausing: l.pause,
 	}

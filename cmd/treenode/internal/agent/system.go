@@ -17,6 +17,8 @@ type System struct {
 	Driver Driver
 	// Files, if not nil, reads the hardware at once, without the facts that only a driver knows.
 	Files Driver
+	// Activity, if not nil, takes a quick reading of the cards. It is called concurrently with Driver.
+	Activity func(context.Context) (map[string]nvsmi.Activity, error)
 	// Record, if not nil, stores what "treenode run" needs to know of a reading.
 	Record    func(hardware.Record) error
 	Processes Processes
@@ -71,7 +73,7 @@ func LocalSystem(root hardware.Root, runDir string, timeout time.Duration) Syste
 	dir := devicelock.Dir(runDir)
 	return System{
 		Driver: localDriver{root, &nvsmi.Runner{Timeout: timeout}}, Files: localDriver{root: root},
-		Processes: root, Locks: localLocks{dir}, Clock: SystemClock{},
+		Processes: root, Locks: localLocks{dir}, Clock: SystemClock{}, Activity: new(nvsmi.Runner).Activity,
 		Record: func(r hardware.Record) error {
 			if r.NVIDIA == nil { // after a restart, the last reading serves until the driver has responded
 				last, _ := hardware.ReadRecord(runDir) // a damaged record is replaced
