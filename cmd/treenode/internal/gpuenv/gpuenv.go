@@ -8,6 +8,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
+	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi"
 	"github.com/treenode/treenode/internal/gpu"
 )
 
@@ -54,6 +55,15 @@ func (g GPU) Problem() string {
 		return g.Processes[0].UnclaimedReason()
 	}
 	return ""
+}
+
+// CardIn returns the GPU's card in a report. It reports false for a MIG instance.
+func (g GPU) CardIn(report nvsmi.Report) (nvsmi.Card, bool) {
+	i := slices.IndexFunc(report.Cards, func(c nvsmi.Card) bool { return g.uuid != "" && c.UUID == g.uuid })
+	if i < 0 {
+		return nvsmi.Card{}, false
+	}
+	return report.Cards[i], true
 }
 
 // FromClaim returns the GPUs among the claimed providers. It returns an error if

@@ -32,6 +32,9 @@ func (r *runner) startReports() {
 	if r.Offer != nil && r.Offer.Recorded {
 		reports.Go(func() { r.keepRecord(ctx, start, r.Offer.Cluster) })
 	}
+	if r.Claim == "" && len(r.gpus) > 0 && r.machine.LastReading != nil {
+		reports.Go(func() { r.followUse(ctx) })
+	}
 	r.command.stopReports = func() {
 		cancel()
 		reports.Wait()

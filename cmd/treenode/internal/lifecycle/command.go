@@ -37,8 +37,9 @@ type command struct {
 	// started.
 	stopReports func()
 
-	mayOverrun bool      // see runner.mayOverrun
-	limit      time.Time // when For is over on an existing claim, until the claim gets a new end
+	hasIdleNotice bool      // as last shown
+	mayOverrun    bool      // see runner.mayOverrun
+	limit         time.Time // when For is over on an existing claim, until the claim gets a new end
 }
 
 // run does the work of Running.
@@ -61,6 +62,7 @@ func (r *runner) run(ctx context.Context) (State, error) {
 		case <-plan.C:
 			r.planGrace()
 			r.noteNewEnd()
+			r.showIdleNotice()
 			continue
 		case <-c.done:
 			return r.finish()
@@ -167,6 +169,9 @@ func (r *runner) lostStop() job.Stop {
 }
 
 func (r *runner) expiredStop() job.Stop {
+	if reason, idle := r.held.StoppedIdle(); idle {
+		return job.Stop{Result: job.Result{Cause: job.Expired, Code: job.CodeExpired}, Reason: treeview.Printable(reason), Grace: r.expiredGrace()}
+	}
 	if by, canceled := r.held.Canceled(); canceled {
 		return job.Stop{Result: job.Result{Cause: job.Canceled, Code: job.CodeLost}, Reason: "canceled by " + treeview.Printable(by), Grace: r.expiredGrace()}
 	}

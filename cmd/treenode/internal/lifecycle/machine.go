@@ -6,6 +6,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/gpuenv"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 )
 
@@ -15,6 +16,8 @@ type Machine struct {
 	Driver    Driver
 	Processes Processes
 	Clock     Clock
+	// LastReading, if not nil, returns what the agent has last read from the driver, or nil.
+	LastReading func() *hardware.NVIDIAReading
 }
 
 // RunDir is the directory that the machine's agent maintains; see package devicelock.

@@ -18,6 +18,7 @@ import (
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/gpuenv"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/transport/wire"
@@ -44,6 +45,8 @@ type box struct {
 	hidden bool          // the driver does not list the GPU
 	checks int           // calls of the driver
 	delay  time.Duration // of the driver's next call
+
+	reading *hardware.NVIDIAReading // the agent's latest
 
 	noLocks bool // set before a job starts
 }
@@ -195,7 +198,7 @@ func (b *box) start(change func(*Spec)) *testJob {
 	}
 	go func() {
 		defer close(j.done)
-		j.result, j.err = Run(ctx, c, spec, Machine{Dir: b, Driver: b, Processes: j, Clock: b}, events)
+		j.result, j.err = Run(ctx, c, spec, Machine{Dir: b, Driver: b, Processes: j, Clock: b, LastReading: b.lastReading}, events)
 	}()
 	b.t.Cleanup(func() { <-j.done })
 	synctest.Wait()

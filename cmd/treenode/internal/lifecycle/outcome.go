@@ -57,7 +57,7 @@ func (r *runner) outcome(ctx context.Context) *outcome {
 	if !r.hasOutcome() || errors.Is(context.Cause(ctx), ErrSuspended) {
 		return nil
 	}
-	o := &outcome{EndJob: wire.EndJob{Job: r.Record()}, at: time.Now()}
+	o := &outcome{EndJob: wire.EndJob{Job: r.Record(), GPUUse: r.gpuUse.Load()}, at: time.Now()}
 	started := r.record.started
 	if started.IsZero() {
 		started = o.at
@@ -79,6 +79,7 @@ func (o *outcome) setResult(result job.Result, held *client.Held, lostCaller boo
 	switch {
 	case result.Cause == job.Expired:
 		o.State = wire.JobTimeout
+		o.Reason, _ = held.StoppedIdle()
 	case result.Cause != job.Exited && canceled:
 		o.State, o.Reason = wire.JobCanceled, "canceled by "+by
 	case lostCaller && result.Cause != job.Lost: // the hang-up may have ended the command before it was stopped

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/treenode/treenode/client"
@@ -50,6 +51,8 @@ type runner struct {
 	// idleDetails are the details to restore on an existing claim when the job ends; see showOnClaim.
 	idleDetails *wire.ConsumerDetails
 	command     *command
+	// gpuUse is set by followUse.
+	gpuUse atomic.Pointer[wire.JobGPUUse]
 
 	result job.Result
 	err    error

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -41,7 +42,8 @@ func claimExtend() *cobra.Command {
 		Long: "Change when a claim expires. --for +3h adds three hours. Without the plus, the duration counts from now, so it can " +
 			"also shorten the claim. For a job under \"treenode run\", this sets when the job is stopped. A claim made without an " +
 			"expiry cannot be given one, because its holder relies on that.\n\n" +
-			"One claim changes at a time. If more of your jobs have the name, as in a sweep, the command says how to change those.",
+			"One claim changes at a time. If more of your jobs have the name, as in a sweep, the command says how to change those.\n\n" +
+			"Any extension withdraws a notice for idle GPUs, and starts the idle time anew. A claim with a notice needs no --for.",
 		Example: "  treenode claim extend eva-notebook --for +3h\n  treenode claim extend eva-notebook --for 2h",
 		Args:    cobra.ExactArgs(1),
 		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
@@ -50,12 +52,12 @@ func claimExtend() *cobra.Command {
 				return err
 			}
 			if seconds == 0 {
-				return cmdutil.Usagef("--for is required: how long the claim lasts from now, such as 2h, or how much longer, such as +2h")
+				return withdrawIdleNotice(ctx, s, args[0])
 			}
 			return extendNamed(ctx, s, args[0], seconds, cmdutil.HasPlus(s.Cmd, "for"))
 		}),
 	}
-	addForFlag(cmd, &end, "none; required")
+	addForFlag(cmd, &end, "none; required without a notice")
 	return session.AddMutationFlags(cmd)
 }
 
@@ -116,6 +118,33 @@ func describeOtherJobs(ctx context.Context, s *session.Session, name, consumer, 
 		parts = append(parts, render.Count(int64(len(running)), "running job")+" of that name; to extend by ID: "+advice)
 	}
 	return strings.Join(parts, ", and ")
+}
+
+// withdrawIdleNotice keeps a claim that has a notice, with its present end. Any other claim needs --for.
+func withdrawIdleNotice(ctx context.Context, s *session.Session, ref string) error {
+	consumer, err := consumerUUID(ctx, s, ref)
+	if err != nil {
+		return err
+	}
+	hold, _, err := s.HoldOf(ctx, consumer, "")
+	if err != nil && !client.IsRejected(err) {
+		return err
+	}
+	if hold.IdleStopAt == nil && hold.IdleReason == "" {
+		return cmdutil.Usagef("--for is required: how long the claim lasts from now, such as 2h, or how much longer, such as +2h")
+	}
+	result, err := s.ExtendHold(ctx, consumer, wire.HoldRequest{KeepEnd: true})
+	if err != nil {
+		return s.ShowResult(result, err)
+	}
+	return s.Show(result, func(out io.Writer) error { // the result lists no change
+		text := "The notice is withdrawn, and the idle time starts anew."
+		if result.DryRun {
+			text = "Dry run. This would withdraw the notice, and start the idle time anew."
+		}
+		_, err := fmt.Fprintln(out, text)
+		return err
+	})
 }
 
 // extend gives a claim a new end, which is so many seconds from now or, with add, after its present end. It says whom

@@ -63,18 +63,19 @@ func (o *limitOwner) parse(ctx context.Context, s *session.Session, args []strin
 	return args, nil
 }
 
-// class returns the resource class that a word means, or wire.DurationClass.
+// class returns the resource class that a word means, wire.DurationClass or wire.IdleClass.
 func (o *limitOwner) class(ctx context.Context, s *session.Session, word string) (string, error) {
+	lower := strings.ToLower(word)
 	switch {
-	case !strings.EqualFold(word, wire.DurationClass):
+	case !render.IsTimeLimit(lower):
 		return s.Terms.Resolve(ctx, "class", []string{strings.ToUpper(word)})[0], nil
 	case o.user != "":
-		return wire.DurationClass, nil
+		return lower, nil
 	}
 	if class := s.Terms.Resolve(ctx, "class", []string{word})[0]; class != word {
-		return class, nil // a class CUSTOM_DURATION exists, and takes precedence
+		return class, nil // a class such as CUSTOM_DURATION exists, and takes precedence
 	}
-	return "", cmdutil.Usagef("a duration limit applies only to users: use --user NAME or --every-user instead of the project")
+	return "", cmdutil.Usagef("the %s limit applies only to users: use --user NAME or --every-user instead of the project", lower)
 }
 
 // op returns the operation that sets a limit, or removes it if limit is nil.
@@ -93,8 +94,10 @@ func limitSet() *cobra.Command {
 		Long: "Set how much of these classes a project or a user may hold. Existing claims stay: a holder over the limit can\n" +
 			"claim again once below it. Amounts may have a unit: MEMORY_MB=2TiB.\n\n" +
 			"For users, duration=48h limits how long each expiring claim may last, counted from its start. It also\n" +
-			"limits \"claim extend\", and stops jobs of \"treenode run\".",
-		Example: "  treenode limit set ml PGPU=10,MEMORY_MB=2TiB\n  treenode limit set --every-user PGPU=2,duration=48h\n  treenode limit set --user ann PGPU=4",
+			"limits \"claim extend\", and stops jobs of \"treenode run\".\n\n" +
+			"idle=2h stops a job or timed claim whose GPUs have all done no work for that long, if a waiting job would then\n" +
+			"start sooner. Its owner first gets 15 minutes' notice.",
+		Example: "  treenode limit set ml PGPU=10,MEMORY_MB=2TiB\n  treenode limit set --every-user PGPU=2,duration=48h,idle=2h\n  treenode limit set --user ann PGPU=4",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			args, err := owner.parse(ctx, s, args)
@@ -132,7 +135,7 @@ func limitSet() *cobra.Command {
 
 // parseLimit parses an amount of a class, or a duration in seconds.
 func parseLimit(class, text string) (int64, error) {
-	if class != wire.DurationClass {
+	if !render.IsTimeLimit(class) {
 		amount, err := quantity.Parse(class, text, quantity.Down)
 		if err != nil {
 			return 0, cmdutil.AmountError(class, err)
@@ -141,7 +144,10 @@ func parseLimit(class, text string) (int64, error) {
 	}
 	d, err := input.Duration(text)
 	if err != nil {
-		return 0, cmdutil.Usagef("duration: %w", err)
+		return 0, cmdutil.Usagef("%s: %w", class, err)
+	}
+	if class == wire.IdleClass && (d < 15*time.Minute || d > wire.ForSecondsMax*time.Second) {
+		return 0, cmdutil.Usagef("idle: %s must be from 15 minutes to 10 years", text)
 	}
 	if d < time.Second || d > wire.ForSecondsMax*time.Second {
 		return 0, cmdutil.Usagef("duration: %s must be from 1 second to 10 years", text)

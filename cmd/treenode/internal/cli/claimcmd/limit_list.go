@@ -82,7 +82,7 @@ func printUserLimits(out io.Writer, limits []wire.UserLimit) error {
 	rows := make([][]string, len(limits))
 	for i, l := range limits {
 		user, used, limit := l.User, render.Number(l.Used), render.Number(l.Limit)
-		if l.ResourceClass == wire.DurationClass {
+		if render.IsTimeLimit(l.ResourceClass) {
 			used, limit = "-", render.Duration(time.Duration(l.Limit)*time.Second)
 		}
 		if l.User == wire.EveryUser {

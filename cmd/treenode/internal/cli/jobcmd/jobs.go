@@ -165,7 +165,7 @@ func (f *listFlags) printList(out io.Writer, list *wire.JobList, jobs []shownJob
 			command = shorten(command, maxCommandRunes)
 		}
 		rows = append(rows, row{j.SubmittedAt, []string{
-			j.ID, j.User, render.OrDash(j.Name), stateText(j), render.OrDash(machine), took(j.Job, list.Now), render.OrDash(command),
+			j.ID, j.User, render.OrDash(j.Name), stateText(j), render.OrDash(machine), took(j.Job, list.Now), gpuUse(j.Job), render.OrDash(command),
 			render.Clock(j.SubmittedAt, time.Now()), render.OrDash(j.Reason), render.OrDash(j.Log),
 		}})
 	}
@@ -178,7 +178,10 @@ func (f *listFlags) printList(out io.Writer, list *wire.JobList, jobs []shownJob
 	if !f.all && !slices.ContainsFunc(cells, func(c []string) bool { return c[1] != cells[0][1] }) {
 		wide = append(wide, "user")
 	}
-	header := []string{"id", "user", "name", "state", "machine", "took", "command", "submitted", "reason", "log"}
+	if !slices.ContainsFunc(jobs, func(j shownJob) bool { return j.GPUUse != nil }) {
+		wide = append(wide, "gpu use")
+	}
+	header := []string{"id", "user", "name", "state", "machine", "took", "gpu use", "command", "submitted", "reason", "log"}
 	if err := render.Table(render.NoWrap(out, out), header, cells, wide...); err != nil {
 		return err
 	}
@@ -222,6 +225,8 @@ func stateText(j *shownJob) string {
 		return fmt.Sprintf("%s (place %d)", j.State, j.Position)
 	case j.Stopping:
 		return j.State + " (stopping)"
+	case j.IdleStopAt != nil:
+		return j.State + " (idle: stops at " + render.Clock(*j.IdleStopAt, time.Now()) + ")"
 	}
 	return j.State
 }
@@ -232,6 +237,18 @@ func took(j *wire.Job, now time.Time) string {
 		return "-"
 	}
 	return render.Duration(max(0, cmp.Or(j.EndedAt, &now).Sub(*j.StartedAt)))
+}
+
+// gpuUse returns the mean utilization and the peak memory of a job's GPUs, if they are known.
+func gpuUse(j *wire.Job) string {
+	switch use := j.GPUUse; {
+	case use == nil:
+		return "-"
+	case use.PeakMemoryMiB < 1024:
+		return fmt.Sprintf("%d%%, peak %d MiB", use.MeanUtilization, use.PeakMemoryMiB)
+	default:
+		return fmt.Sprintf("%d%%, peak %.1f GiB", use.MeanUtilization, float64(use.PeakMemoryMiB)/1024)
+	}
 }
 
 // printJob prints everything about a job.
@@ -268,6 +285,7 @@ func printJob(out io.Writer, j *shownJob, now time.Time) error {
 	add("machine", j.Machine)
 	addTime("ended", j.EndedAt)
 	add("took", took(j.Job, now))
+	add("gpu use", gpuUse(j.Job))
 	add("consumer", j.Consumer)
 	add("log", j.Log)
 	return render.Pairs(out, rows)

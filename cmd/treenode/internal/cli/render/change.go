@@ -101,6 +101,9 @@ func DryRunHeader(r wire.Result) string {
 	return "Dry run. This would change:"
 }
 
+// IsTimeLimit reports whether the amounts of a user's limit on a class are seconds.
+func IsTimeLimit(class string) bool { return class == wire.DurationClass || class == wire.IdleClass }
+
 // userLimitWords describes a change to a user's limit, given its formatted values.
 func userLimitWords(c *wire.Change, value string) []string {
 	owner := "user " + c.Field
@@ -109,7 +112,7 @@ func userLimitWords(c *wire.Change, value string) []string {
 	}
 	words := strings.Fields(value)
 	for i, word := range words {
-		if seconds, err := strconv.ParseInt(word, 10, 64); err == nil && c.Class == wire.DurationClass {
+		if seconds, err := strconv.ParseInt(word, 10, 64); err == nil && IsTimeLimit(c.Class) {
 			words[i] = Duration(time.Duration(seconds) * time.Second)
 		}
 	}

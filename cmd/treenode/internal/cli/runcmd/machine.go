@@ -6,6 +6,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/gpuenv"
+	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi"
@@ -13,7 +14,11 @@ import (
 
 // thisMachine returns the real operating system.
 func thisMachine(dir string, supervisor *job.Supervisor) lifecycle.Machine {
-	return lifecycle.Machine{Dir: runDir{devicelock.Dir(dir)}, Driver: &driver{runDir: dir}, Processes: supervisor, Clock: wallClock{}}
+	lastReading := func() *hardware.NVIDIAReading {
+		record, _ := hardware.ReadRecord(dir) // the job's record then lacks this reading
+		return record.NVIDIA
+	}
+	return lifecycle.Machine{Dir: runDir{devicelock.Dir(dir)}, Driver: &driver{runDir: dir}, Processes: supervisor, Clock: wallClock{}, LastReading: lastReading}
 }
 
 type runDir struct{ devicelock.Dir }

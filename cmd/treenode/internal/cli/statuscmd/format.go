@@ -209,6 +209,9 @@ func (s screen) holderCells(h *wire.StatusHolder, claimed bool) []string {
 	if h.StopsAt != nil {
 		ends = s.stopText(h, ends)
 	}
+	if h.IdleStopAt != nil {
+		ends += ", or in " + duration(max(time.Minute, h.IdleStopAt.Sub(s.Now))) + " if idle"
+	}
 	return []string{cmp.Or(h.User, "unknown"), duration(s.Now.Sub(h.Since)), ends}
 }
 

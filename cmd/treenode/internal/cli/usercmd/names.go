@@ -94,7 +94,7 @@ func inheritance(ctx context.Context, s *session.Session, name string) (notes []
 	for _, l := range limits {
 		switch {
 		case l.Default || l.User != name:
-		case l.ResourceClass == wire.DurationClass:
+		case render.IsTimeLimit(l.ResourceClass):
 			own = append(own, l.ResourceClass+"="+render.Duration(time.Duration(l.Limit)*time.Second))
 		default:
 			own = append(own, l.ResourceClass+"="+render.Number(l.Limit))
