@@ -338,7 +338,9 @@ func play(p plan, dir string) outcome {
 		l.build()
 		l.sleep(time.Until(l.servesSince())) // so that the checks allow the first steps no time for an election
 		l.start = time.Now()
-		l.spawn(l.observe)
+		if !p.hasIdleLimit() {
+			l.spawn(l.observe)
+		}
 		for _, s := range p.steps {
 			if l.sleep(time.Until(l.start.Add(s.at))) {
 				l.begin(s)

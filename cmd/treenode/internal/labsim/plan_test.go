@@ -55,6 +55,7 @@ func newPlan(seed uint64) plan {
 	p.addForecastScene()
 	p.addBusyGPUScene()
 	p.useHolderSteps()
+	p.useIdleSteps()
 	slices.SortStableFunc(p.steps, func(a, b step) int { return cmp.Compare(a.at, b.at) })
 	return p
 }

@@ -77,7 +77,11 @@ func playInProcess(o spec) (result outcome) {
 	defer os.RemoveAll(o.Dir)
 	text, err := json.Marshal(o)
 	must(err)
-	c := exec.Command(os.Args[0], "-test.run=^TestLab$", "-test.timeout="+historyTimeout, fmt.Sprint("-simulation.logs=", *nodeLogs))
+	timeout := historyTimeout
+	if o.Seed&idleSeeds != 0 {
+		timeout = idleHistoryTimeout
+	}
+	c := exec.Command(os.Args[0], "-test.run=^TestLab$", "-test.timeout="+timeout, fmt.Sprint("-simulation.logs=", *nodeLogs))
 	// With one processor, the order of goroutines varies least.
 	c.Env = append(os.Environ(), historyVariable+"="+string(text), "GOMAXPROCS=1", "GOGC=400", "GODEBUG=randseednop=0")
 	output, runErr := c.CombinedOutput()

@@ -1,0 +1,31 @@
+package main
+
+// idleMutations each break one side of the idle limit.
+func idleMutations() []mutation {
+	const noJobs = "it runs neither jobs nor agents"
+	lab := target{"./cmd/treenode/internal/labsim", "TestIdle"}
+	return []mutation{
+		{
+			name: "bursts-count-as-idle",
+			bug:  "Undisturbed: a job that works between two passes of the agent is stopped as idle",
+			edits: []edit{{
+				file: "cmd/treenode/internal/agent/watch.go",
+				old:  "\t\tif card.Busy {\n",
+				new:  "\t\tif card.Busy && false {\n",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+		{
+			name: "idle-notice-never-ends",
+			bug:  "Served: each scan starts the period of a notice anew, so an idle job is never stopped",
+			edits: []edit{{
+				file: "cluster/internal/idle/keeper.go",
+				old:  "if c.hold.IdleStop != hold.IdleStop {",
+				new:  "if hold.IdleStop != 0 {",
+			}},
+			whyNoFaults: noJobs,
+			test:        lab,
+		},
+	}
+}
