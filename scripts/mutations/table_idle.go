@@ -10,8 +10,8 @@ func idleMutations() []mutation {
 			bug:  "Undisturbed: a job that works between two passes of the agent is stopped as idle",
 			edits: []edit{{
 				file: "cmd/treenode/internal/agent/watch.go",
-				old:  "\t\tif card.Busy {\n",
-				new:  "\t\tif card.Busy && false {\n",
+				old:  "\t\tif card.Percent != 0 {\n",
+				new:  "\t\tif card.Percent != 0 && false {\n",
 			}},
 			whyNoFaults: noJobs,
 			test:        lab,

@@ -55,8 +55,8 @@ func (l *loop) measure(now time.Time) []wire.GPUSample {
 		if g.Incomplete || !measured || g.UsedMiB < 0 || g.UsedMiB > wire.MaxSampleMiB || len(samples) == wire.MaxHeartbeatGPUs {
 			continue
 		}
-		sample := wire.GPUSample{Provider: provider, MemoryMiB: g.UsedMiB, IdleSeconds: l.idle.seconds(g, now), DriverSeconds: driverSeconds}
-		sample.WatchedSeconds = min(sample.IdleSeconds, l.watch.seconds(g, now))
+		sample := wire.GPUSample{Provider: provider, MemoryMiB: g.UsedMiB, DriverSeconds: driverSeconds}
+		sample.IdleSeconds, sample.WatchedSeconds = l.watch.seconds(g, l.idle.seconds(g, now), now)
 		if g.Utilization >= 0 && g.Utilization <= 100 {
 			sample.Utilization = new(int64(g.Utilization))
 		}

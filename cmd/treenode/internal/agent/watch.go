@@ -27,6 +27,8 @@ type watch struct {
 	// idle has the GPUs without work at the latest reading, which began at the time read.
 	idle idleGPUs
 	read time.Time
+	// worked has when each GPU was last seen doing more than a desktop does.
+	worked map[string]time.Time
 }
 
 // set starts or stops the watch.
@@ -65,8 +67,14 @@ func (w *watch) note(cards map[string]nvsmi.Activity, began time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now, next := time.Now(), idleGPUs{}
+	if w.worked == nil {
+		w.worked = map[string]time.Time{}
+	}
 	for address, card := range cards {
-		if card.Busy {
+		if card.Percent != 0 {
+			if card.Percent >= minAnonymousPercent {
+				w.worked[address] = now
+			}
 			continue
 		}
 		state, wasIdle := w.idle[address]
@@ -78,12 +86,17 @@ func (w *watch) note(cards map[string]nvsmi.Activity, began time.Time) {
 	w.idle, w.read = next, began
 }
 
-// seconds returns for how long the readings rule out work on a GPU, up to now.
-func (w *watch) seconds(g *hardware.GPUDevice, now time.Time) int64 {
+// seconds takes for how long the passes have seen a GPU idle. It returns the part in which the watch has seen no work
+// either, and the part of that in which its readings rule out work.
+func (w *watch) seconds(g *hardware.GPUDevice, byPasses int64, now time.Time) (idle, watched int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if now.Sub(w.read) > maxWatchGap {
-		return 0
+	idle = byPasses
+	if worked, ok := w.worked[g.Location]; ok {
+		idle = min(idle, int64(now.Sub(worked).Seconds()))
 	}
-	return w.idle.seconds(g, now)
+	if now.Sub(w.read) > maxWatchGap {
+		return idle, 0
+	}
+	return idle, min(idle, w.idle.seconds(g, now))
 }

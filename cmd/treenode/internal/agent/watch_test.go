@@ -22,19 +22,25 @@ func TestWatch(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		driver func(at time.Duration) step
-		want   int64
+		// The passes see no work for an hour.
+		wantIdle, wantWatched int64
 	}{
-		"idle": {func(time.Duration) step { return step{} }, 600},
-		"busy": {func(time.Duration) step { return step{Activity: nvsmi.Activity{Busy: true}} }, 0},
+		"idle":    {func(time.Duration) step { return step{} }, 3600, 600},
+		"busy":    {func(time.Duration) step { return step{Activity: nvsmi.Activity{Percent: 90}} }, 0, 0},
+		"desktop": {func(time.Duration) step { return step{Activity: nvsmi.Activity{Percent: 3}} }, 3600, 0},
+		"unknown": {func(time.Duration) step { return step{Activity: nvsmi.Activity{Percent: -1}} }, 3600, 0},
 		"bursts": {func(at time.Duration) step {
-			return step{Activity: nvsmi.Activity{Busy: during(at%time.Minute, 20*time.Second, 2*time.Second)}}
-		}, 38},
+			if during(at%time.Minute, 20*time.Second, 2*time.Second) {
+				return step{Activity: nvsmi.Activity{Percent: 90}}
+			}
+			return step{}
+		}, 39, 38},
 		"memory changes": {func(at time.Duration) step {
 			return step{Activity: nvsmi.Activity{UsedMiB: int64(at / (8 * time.Minute))}}
-		}, 120},
-		"fails once":    {func(at time.Duration) step { return step{fails: during(at, 5*time.Minute, time.Second)} }, 240},
-		"always slow":   {func(time.Duration) step { return step{takes: 3 * time.Second} }, 1},
-		"hangs at last": {func(at time.Duration) step { return step{takes: at / (9 * time.Minute) * time.Hour} }, 0},
+		}, 3600, 120},
+		"fails once":    {func(at time.Duration) step { return step{fails: during(at, 5*time.Minute, time.Second)} }, 3600, 240},
+		"always slow":   {func(time.Duration) step { return step{takes: 3 * time.Second} }, 3600, 1},
+		"hangs at last": {func(at time.Duration) step { return step{takes: at / (9 * time.Minute) * time.Hour} }, 3600, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -53,16 +59,17 @@ func TestWatch(t *testing.T) {
 				var w watch
 				w.set(t.Context(), system, true)
 				time.Sleep(length)
-				if got := w.seconds(&hardware.GPUDevice{Location: address}, time.Now()); got != c.want {
-					t.Errorf("the card is idle for %d s, want %d", got, c.want)
+				want := func(what, location string, wantIdle, wantWatched int64) {
+					t.Helper()
+					idle, watched := w.seconds(&hardware.GPUDevice{Location: location}, 3600, time.Now())
+					if idle != wantIdle || watched != wantWatched {
+						t.Errorf("%s: got %d s idle and %d s watched, want %d and %d", what, idle, watched, wantIdle, wantWatched)
+					}
 				}
-				if got := w.seconds(&hardware.GPUDevice{Location: address + "/mig0"}, time.Now()); got != 0 {
-					t.Errorf("a MIG instance is idle for %d s, want 0", got)
-				}
+				want("the card", address, c.wantIdle, c.wantWatched)
+				want("a MIG instance", address+"/mig0", 3600, 0)
 				w.set(t.Context(), system, false)
-				if got := w.seconds(&hardware.GPUDevice{Location: address}, time.Now()); got != 0 {
-					t.Errorf("after the watch, the card is idle for %d s, want 0", got)
-				}
+				want("after the watch", address, c.wantIdle, 0)
 			})
 		})
 	}

@@ -167,7 +167,7 @@ func (h *idleHost) activity(context.Context) (cards map[string]nvsmi.Activity, e
 		}
 		cards = map[string]nvsmi.Activity{}
 		for _, d := range h.gpus {
-			cards[d.address()] = nvsmi.Activity{Busy: h.utilization(d.address()) > 0}
+			cards[d.address()] = nvsmi.Activity{Percent: int64(h.utilization(d.address()))}
 		}
 	})
 	time.Sleep(delay)

@@ -7,9 +7,9 @@ import (
 
 // Activity is a quick reading of a card.
 type Activity struct {
-	// Busy is set if the card has run a kernel or accessed its memory in the driver's last sample period, which
-	// lasts from 1/6 to 1 second, or if the driver does not tell, as in MIG mode.
-	Busy bool
+	// Percent is for how much of the driver's last sample period, which lasts from 1/6 to 1 second, the card has run
+	// a kernel or accessed its memory, whichever is more. It is -1 if the driver does not tell both, as in MIG mode.
+	Percent int64
 	// UsedMiB is -1 if the card reports no memory of its own.
 	UsedMiB int64
 }
@@ -27,8 +27,12 @@ func (r *Runner) Activity(ctx context.Context) (map[string]Activity, error) {
 	for line := range strings.Lines(out) {
 		fields := strings.Split(line, ",")
 		if address := parseAddress(fields[0]); address != "" && len(fields) == 4 {
-			busy := parseNumber(fields[1], -1) != 0 || parseNumber(fields[2], -1) != 0
-			cards[address] = Activity{Busy: busy, UsedMiB: parseNumber(fields[3], -1)}
+			kernels, memory := parseNumber(fields[1], -1), parseNumber(fields[2], -1)
+			percent := max(kernels, memory)
+			if min(kernels, memory) < 0 {
+				percent = -1
+			}
+			cards[address] = Activity{Percent: percent, UsedMiB: parseNumber(fields[3], -1)}
 		}
 	}
 	if len(cards) == 0 {

@@ -14,13 +14,14 @@ func TestActivity(t *testing.T) {
 	}{
 		"cards": {
 			"00000000:3B:00.0, 0, 0, 1005\n00000000:3C:00.0, 1, 0, 5\n0000:3D:00.0, 0, 2, 5\n",
-			map[string]Activity{"0000:3b:00.0": {false, 1005}, "0000:3c:00.0": {true, 5}, "0000:3d:00.0": {true, 5}},
+			map[string]Activity{"0000:3b:00.0": {0, 1005}, "0000:3c:00.0": {1, 5}, "0000:3d:00.0": {2, 5}},
 		},
-		"MIG mode":       {"00000000:3B:00.0, [N/A], [N/A], 87\n", map[string]Activity{"0000:3b:00.0": {true, 87}}},
-		"unified memory": {"0000000F:01:00.0, 0, 0, [N/A]\n", map[string]Activity{"000f:01:00.0": {false, -1}}},
+		"MIG mode":        {"00000000:3B:00.0, [N/A], [N/A], 87\n", map[string]Activity{"0000:3b:00.0": {-1, 87}}},
+		"one value lacks": {"00000000:3B:00.0, 0, [N/A], 87\n", map[string]Activity{"0000:3b:00.0": {-1, 87}}},
+		"unified memory":  {"0000000F:01:00.0, 0, 0, [N/A]\n", map[string]Activity{"000f:01:00.0": {0, -1}}},
 		"a lost card": {
 			"Unable to determine the device handle for GPU0000:3C:00.0: Unknown Error\n00000000:3B:00.0, 0, 0, 1\n",
-			map[string]Activity{"0000:3b:00.0": {false, 1}},
+			map[string]Activity{"0000:3b:00.0": {0, 1}},
 		},
 		"no driver": {"Failed to initialize NVML: Driver/library version mismatch\n", nil},
 	} {
