@@ -60,7 +60,10 @@ func (h *Held) Canceled() (by string, canceled bool) {
 func (h *Held) IdleNotice() (in time.Duration, given bool) {
 	h.c.renewer.mu.Lock()
 	defer h.c.renewer.mu.Unlock()
-	return max(0, h.idleStop-h.c.renewer.now()), h.idleStop != 0
+	if h.idleStop == 0 {
+		return 0, false
+	}
+	return max(0, h.idleStop-h.c.renewer.now()), true
 }
 
 // StoppedIdle reports whether it was the idle limit that has canceled the hold, and why. See Canceled.

@@ -189,7 +189,7 @@ func TestWaitExitCodes(t *testing.T) {
 	s.expect("wait good", 0)
 	s.expect("wait a0000002", 3, "treenode: job a0000002 has failed on host-2 at *: exit code 3")
 	s.expect("wait good bad", 3, "*a0000002*; in all, 1 done, 1 failed, 1 timeout")
-	s.expect("wait A0000003 a0000002", runcmd.ExitTimeout, "*a0000003 has timed out*")
+	s.expect("wait A0000003 a0000002", runcmd.ExitTimeout, "*a0000003 has timed out*: its time was over*")
 	s.expect("wait a0000004", runcmd.ExitLost, "*a0000004 was canceled*")
 	s.expect("wait good typo", runcmd.ExitFailed, `*"typo"*`)
 	s.expect("wait bad live --wait 0", runcmd.ExitNoRoom, "*--wait is over: 1 failed, 1 timeout, 1 running, 1 waiting")

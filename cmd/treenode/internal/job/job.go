@@ -83,6 +83,7 @@ const (
 	Lost                      // the claim was lost
 	Expired                   // the job's time was over
 	Canceled                  // somebody has canceled the job
+	Idle                      // its GPUs were idle for too long
 )
 
 // Result describes how a job ended.

@@ -35,6 +35,9 @@ func (r *runner) startReports() {
 	if r.Claim == "" && len(r.gpus) > 0 && r.machine.LastReading != nil {
 		reports.Go(func() { r.followUse(ctx) })
 	}
+	if r.Claim != "" || len(r.Outer) > 0 {
+		reports.Go(func() { r.objectToNotices(ctx, held.Chosen().Consumer) })
+	}
 	r.command.stopReports = func() {
 		cancel()
 		reports.Wait()

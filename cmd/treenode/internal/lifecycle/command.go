@@ -170,7 +170,7 @@ func (r *runner) lostStop() job.Stop {
 
 func (r *runner) expiredStop() job.Stop {
 	if reason, idle := r.held.StoppedIdle(); idle {
-		return job.Stop{Result: job.Result{Cause: job.Expired, Code: job.CodeExpired}, Reason: treeview.Printable(reason), Grace: r.expiredGrace()}
+		return job.Stop{Result: job.Result{Cause: job.Idle, Code: job.CodeExpired}, Reason: treeview.Printable(reason), Grace: r.expiredGrace()}
 	}
 	if by, canceled := r.held.Canceled(); canceled {
 		return job.Stop{Result: job.Result{Cause: job.Canceled, Code: job.CodeLost}, Reason: "canceled by " + treeview.Printable(by), Grace: r.expiredGrace()}

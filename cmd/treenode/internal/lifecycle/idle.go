@@ -2,16 +2,21 @@ package lifecycle
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// This file shows a notice for idleness, and sums up what the agent has read of the job's GPUs.
+// This file shows and withdraws notices for idleness, and sums up what the agent has read of the job's GPUs.
 
-// useInterval is how often a job looks for a new reading of the agent.
-const useInterval = 5 * time.Second
+const (
+	// useInterval is how often a job looks for a new reading of the agent.
+	useInterval = 5 * time.Second
+	// outerInterval is how often a job looks whether one around it has a notice.
+	outerInterval = time.Minute
+)
 
 // showIdleNotice tells the user when a notice is given or withdrawn.
 func (r *runner) showIdleNotice() {
@@ -21,10 +26,32 @@ func (r *runner) showIdleNotice() {
 	}
 	r.command.hasIdleNotice = given
 	if given {
-		r.warn("warning: this job's GPUs are idle, and another job waits. Unless they do some work, it is stopped in %v. To keep it: treenode claim extend %s",
-			in.Round(time.Minute), jobid.Of(r.held.Chosen().Consumer))
+		r.warn("warning: this job's GPUs are idle, and another job waits. Unless they do some work, it is stopped after %s. To keep it: treenode claim extend %s",
+			r.machine.Clock.Now().Add(in).Format("15:04"), jobid.Of(r.held.Chosen().Consumer))
 	} else if _, stopped := r.held.Canceled(); !stopped {
 		r.warn("the notice is withdrawn: this job is no longer about to be stopped for its idle GPUs")
+	}
+}
+
+// objectToNotices withdraws a notice that an existing claim has when the job starts, since the job has had no time to
+// work yet. Until the context ends, it also withdraws those of the jobs around this one, which would be stopped with
+// them. The cluster spares an outer job by itself only if it knows the link: not under --claim, nor after a restore.
+func (r *runner) objectToNotices(ctx context.Context, own string) {
+	if r.Claim != "" {
+		r.objectToNotice(ctx, own)
+	}
+	outer := slices.DeleteFunc(slices.Clone(r.Outer), func(consumer string) bool { return consumer == own })
+	for running := len(outer) > 0; running; running = Pause(ctx, outerInterval) {
+		for _, consumer := range outer {
+			r.objectToNotice(ctx, consumer)
+		}
+	}
+}
+
+// objectToNotice withdraws the notice of a claim, if it has one. After an error the notice stays, and its job shows it.
+func (r *runner) objectToNotice(ctx context.Context, consumer string) {
+	if hold, _, err := r.client.HoldOf(ctx, consumer, ""); err == nil && hold.IdleStopAt != nil {
+		_, _ = r.client.ExtendHold(ctx, consumer, wire.HoldRequest{KeepEnd: true})
 	}
 }
 

@@ -7,7 +7,12 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi"
+	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 func (b *box) lastReading() (reading *hardware.NVIDIAReading) {
@@ -54,4 +59,87 @@ func TestRecordHasGPUUse(t *testing.T) {
 			})
 		})
 	}
+}
+
+// giveNotice gives a named claim a notice, as the leader would. It returns the operation that stops the claim.
+func (b *box) giveNotice(name string) tree.StopIdle {
+	b.t.Helper()
+	id, _ := tree.ParseUUID(b.consumer(name))
+	claim, _ := b.store.Node.View().Tree.FindConsumer(id)
+	hold, _ := claim.Hold()
+	b.propose(tree.SetUserLimit{User: claim.User(), Class: tree.IdleClass, Amount: 900}, tree.GiveIdleNotice{Consumer: id, Revision: hold.Revision})
+	b.wantNotice(name, true)
+	return tree.StopIdle{Consumer: id, Revision: hold.Revision}
+}
+
+func (b *box) propose(ops ...tree.Op) {
+	b.t.Helper()
+	id, err := b.store.Node.RequestID()
+	b.must(wire.Result{}, err)
+	result, err := b.store.Node.Propose(b.t.Context(), fsm.Command{RequestID: id, Txn: tree.Txn{Ops: ops}})
+	if err != nil || result.Refused != nil {
+		b.t.Fatalf("got %v and %v, want no error", err, result.Refused)
+	}
+}
+
+func (b *box) wantNotice(name string, want bool) {
+	b.t.Helper()
+	hold, _, err := b.admin.HoldOf(b.t.Context(), name, "")
+	if got := hold.IdleStopAt != nil; got != want || err != nil {
+		b.t.Errorf("%s has a notice: %t, %v; want %t", name, got, err, want)
+	}
+}
+
+// claimAs makes a timed claim of a user with one GPU.
+func (b *box) claimAs(user, name string) {
+	claim := oneGPU()
+	claim.User, claim.Project, claim.Name, claim.ForSeconds = user, "ml", name, 3600
+	b.must(b.admin.ClaimFound(b.t.Context(), claim))
+}
+
+func TestIdleStopHasItsOwnCause(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		j := b.start(func(s *Spec) { s.Request.User, s.Request.Project, s.Request.Name = "ann", "ml", "idle" }).awaitState(Running)
+		stop, at := b.giveNotice("idle"), time.Now().Add(15*time.Minute)
+		j.awaitWarning("it is stopped after " + at.Format("15:04"))
+		b.propose(stop)
+		j.wantEnd(job.CodeExpired)
+		if j.result.Cause != job.Idle {
+			t.Errorf("got the cause %d, want %d", j.result.Cause, job.Idle)
+		}
+	})
+}
+
+func TestNewJobWithdrawsNoticeOfItsClaim(t *testing.T) {
+	simulate(t, func(_ *testing.T, b *box) {
+		b.claimAs("ann", "notebook")
+		b.giveNotice("notebook")
+		b.start(func(s *Spec) { s.Claim, s.Outer = "notebook", []string{b.consumer("notebook")} }).awaitState(Running)
+		time.Sleep(time.Second)
+		b.wantNotice("notebook", false)
+		b.giveNotice("notebook")
+		time.Sleep(2 * outerInterval)
+		b.wantNotice("notebook", true)
+	})
+}
+
+// The cluster does not know that a job on an existing claim runs inside another.
+func TestInnerJobWithdrawsNoticeOfOuter(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		b.claimAs("ann", "notebook")
+		b.must(b.admin.CreateProvider(t.Context(), wire.CreateProvider{Name: "gpu-1", Parent: hostUUID}))
+		b.must(b.admin.SetInventories(t.Context(), "gpu-1", map[string]wire.Inventory{gpu.Class: {Total: 1}}))
+		b.claimAs("ann", "outer")
+		inner := b.start(func(s *Spec) { s.Claim, s.Outer = "notebook", []string{b.consumer("outer")} }).awaitState(Running)
+		time.Sleep(time.Second)
+		b.giveNotice("outer")
+		time.Sleep(outerInterval)
+		b.wantNotice("outer", false)
+
+		close(inner.exit)
+		inner.wantEnd(0)
+		b.giveNotice("outer")
+		time.Sleep(2 * outerInterval)
+		b.wantNotice("outer", true)
+	})
 }

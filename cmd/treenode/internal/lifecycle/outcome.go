@@ -77,7 +77,7 @@ func (r *runner) outcome(ctx context.Context) *outcome {
 func (o *outcome) setResult(result job.Result, held *client.Held, lostCaller bool) {
 	by, canceled := held.Canceled()
 	switch {
-	case result.Cause == job.Expired:
+	case result.Cause == job.Expired, result.Cause == job.Idle:
 		o.State = wire.JobTimeout
 		o.Reason, _ = held.StoppedIdle()
 	case result.Cause != job.Exited && canceled:

@@ -52,10 +52,7 @@ func DescribeEnd(j *wire.Job) string {
 	verb, reason := map[string]string{
 		wire.JobDone: "is done", wire.JobFailed: "has failed", wire.JobTimeout: "has timed out", wire.JobCanceled: "was canceled", wire.JobLost: "was lost",
 	}[j.State], j.Reason
-	switch {
-	case j.State == wire.JobTimeout:
-		reason = ""
-	case j.State == wire.JobCanceled && strings.HasPrefix(reason, "canceled"):
+	if j.State == wire.JobCanceled && strings.HasPrefix(reason, "canceled") {
 		verb, reason = "was "+reason, ""
 	}
 	text := "job " + j.ID + " " + verb

@@ -138,6 +138,8 @@ func stopError(result job.Result) error {
 		return &cmdutil.CodeError{Code: result.Code, Err: errors.New("the job was canceled, and the command was stopped")}
 	case job.Expired:
 		return &cmdutil.CodeError{Code: result.Code, Err: errors.New("the command was stopped at its time limit")}
+	case job.Idle:
+		return &cmdutil.CodeError{Code: result.Code, Err: errors.New("the command was stopped because its GPUs were idle")}
 	default:
 		return nil
 	}

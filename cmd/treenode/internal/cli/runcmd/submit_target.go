@@ -131,6 +131,8 @@ func (j *submittedJob) logEnd(result job.Result, err error) {
 		outcome = "has lost its claim, and has ended"
 	case result.Cause == job.Expired:
 		outcome = "has reached its time limit, and has ended"
+	case result.Cause == job.Idle:
+		outcome = "was stopped because its GPUs were idle, and has ended"
 	case result.Cause == job.Canceled:
 		outcome = "was canceled, and has ended"
 	}
