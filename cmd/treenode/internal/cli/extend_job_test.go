@@ -9,6 +9,7 @@ import (
 
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -100,6 +101,30 @@ func TestExtendWithPlusRefusesJobWithoutEnd(t *testing.T) {
 	if errs := fails(t, n, cmdutil.ExitRejected, "claim", "extend", uuidB, "--for", "+3h"); !strings.Contains(errs, "has no end") {
 		t.Errorf("got %q, want it to say that the job has no end", errs)
 	}
+}
+
+func TestExtendWithoutForNeedsNotice(t *testing.T) {
+	n := furnished(t)
+	leaseFor(t, n, 3600)
+	for _, ref := range []string{uuidB, uuidA, "typo"} {
+		hasInOrder(t, fails(t, n, cmdutil.ExitUsage, "claim", "extend", ref), "--for is required")
+	}
+
+	succeed(t, n, "limit", "set", "--user", "eva", "idle=1h")
+	consumer, _ := tree.ParseUUID(uuidB)
+	before, _ := n.Node.View().Tree.HoldOf(consumer)
+	id, _ := n.Node.RequestID()
+	notice := tree.Txn{Ops: []tree.Op{tree.GiveIdleNotice{Consumer: consumer, Revision: before.Revision}}}
+	if _, err := n.Node.Propose(t.Context(), fsm.Command{RequestID: id, Txn: notice}); err != nil {
+		t.Fatal(err)
+	}
+	hasInOrder(t, succeed(t, n, "claim", "extend", uuidB), "The notice is withdrawn")
+	if after, _ := n.Node.View().Tree.HoldOf(consumer); after.IdleStop != 0 || after.Until != before.Until {
+		t.Errorf("got %+v, want no notice and the end %d", after, before.Until)
+	}
+
+	n.Close()
+	hasInOrder(t, fails(t, n, cmdutil.ExitUsage, "claim", "extend", uuidB, "--timeout", "100ms"), "--for is required", "can't be looked up")
 }
 
 func TestNegativeTimesAreRefused(t *testing.T) {

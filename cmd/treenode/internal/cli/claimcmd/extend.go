@@ -122,18 +122,16 @@ func describeOtherJobs(ctx context.Context, s *session.Session, name, consumer, 
 
 // withdrawIdleNotice keeps a claim that has a notice, with its present end. Any other claim needs --for.
 func withdrawIdleNotice(ctx context.Context, s *session.Session, ref string) error {
-	consumer, err := consumerUUID(ctx, s, ref)
-	if err != nil {
-		return err
-	}
-	hold, _, err := s.HoldOf(ctx, consumer, "")
-	if err != nil && !client.IsRejected(err) {
-		return err
+	const usage = "--for is required: how long the claim lasts from now, such as 2h, or how much longer, such as +2h"
+	hold, err := lookUpHold(ctx, s, ref)
+	if err != nil { // a missing flag has the exit code of a usage error, also without a cluster
+		reason, _, _ := strings.Cut(err.Error(), "\n")
+		return cmdutil.Usagef("%s\nA claim with a notice for idle GPUs needs none, but this one can't be looked up: %s", usage, reason)
 	}
 	if hold.IdleStopAt == nil && hold.IdleReason == "" {
-		return cmdutil.Usagef("--for is required: how long the claim lasts from now, such as 2h, or how much longer, such as +2h")
+		return cmdutil.Usagef(usage)
 	}
-	result, err := s.ExtendHold(ctx, consumer, wire.HoldRequest{KeepEnd: true})
+	result, err := s.ExtendHold(ctx, hold.Consumer, wire.HoldRequest{KeepEnd: true})
 	if err != nil {
 		return s.ShowResult(result, err)
 	}
@@ -145,6 +143,18 @@ func withdrawIdleNotice(ctx context.Context, s *session.Session, ref string) err
 		_, err := fmt.Fprintln(out, text)
 		return err
 	})
+}
+
+// lookUpHold returns the hold that ref names, without waiting long for the cluster.
+func lookUpHold(ctx context.Context, s *session.Session, ref string) (wire.Hold, error) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // enough to pass over a node that is down
+	defer cancel()
+	consumer, err := consumerUUID(ctx, s, ref)
+	if err != nil {
+		return wire.Hold{}, err
+	}
+	hold, _, err := s.HoldOf(ctx, consumer, "")
+	return hold, err
 }
 
 // extend gives a claim a new end, which is so many seconds from now or, with add, after its present end. It says whom

@@ -242,10 +242,15 @@ func noteKeptEnds(ctx context.Context, s *session.Session, user string) {
 		render.EndText(&wire.Consumer{Until: first.Until}, s.Now()), s.WithConnection("treenode claim extend "+first.Consumer+" --for DURATION"))
 }
 
-// explainOldNode rewords the error of a node that has no routes for user limits.
+// explainOldNode rewords the error of a node that has no routes for user limits, or no idle limit.
 func explainOldNode(err error) error {
-	if e, ok := errors.AsType[*client.Error](err); ok && e.Code == wire.CodeNotFound {
+	switch e, ok := errors.AsType[*client.Error](err); {
+	case !ok:
+	case e.Code == wire.CodeNotFound:
 		e.Message = "this node's version does not support user limits; upgrade all members of the cluster first"
+	case e.Code == wire.CodeClassNotFound && e.Value == wire.IdleClass:
+		e.Message = "this node's version does not support the idle limit; upgrade all members of the cluster first"
+		e.Value = "" // or the advice would be to create such a class
 	}
 	return err
 }
