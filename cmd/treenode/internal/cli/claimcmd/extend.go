@@ -124,9 +124,8 @@ func describeOtherJobs(ctx context.Context, s *session.Session, name, consumer, 
 func withdrawIdleNotice(ctx context.Context, s *session.Session, ref string) error {
 	const usage = "--for is required: how long the claim lasts from now, such as 2h, or how much longer, such as +2h"
 	hold, err := lookUpHold(ctx, s, ref)
-	if err != nil { // a missing flag has the exit code of a usage error, also without a cluster
-		reason, _, _ := strings.Cut(err.Error(), "\n")
-		return cmdutil.Usagef("%s\nA claim with a notice for idle GPUs needs none, but this one can't be looked up: %s", usage, reason)
+	if err != nil && !client.IsRejected(err) { // a missing flag is a usage error, also without a cluster
+		return cmdutil.Usagef("%s\nA claim with a notice for idle GPUs needs none, but this one can't be looked up now", usage)
 	}
 	if hold.IdleStopAt == nil && hold.IdleReason == "" {
 		return cmdutil.Usagef(usage)
