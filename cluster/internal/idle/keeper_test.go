@@ -108,8 +108,8 @@ func (l *lab) elect() {
 }
 
 // until plays up to a minute.
-func (l *lab) until(minute time.Duration) {
-	for time.Since(l.start) < minute*time.Minute {
+func (l *lab) until(minute int) {
+	for time.Since(l.start) < time.Duration(minute)*time.Minute {
 		if time.Since(l.start)%time.Minute == 0 && !l.silent {
 			l.idle, l.received = map[tree.UUID]time.Duration{}, time.Now()
 			for name, worked := range l.worked {

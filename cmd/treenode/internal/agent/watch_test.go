@@ -38,9 +38,14 @@ func TestWatch(t *testing.T) {
 		"memory changes": {func(at time.Duration) step {
 			return step{Activity: nvsmi.Activity{UsedMiB: int64(at / (8 * time.Minute))}}
 		}, 3600, 120},
-		"fails once":    {func(at time.Duration) step { return step{fails: during(at, 5*time.Minute, time.Second)} }, 3600, 240},
-		"always slow":   {func(time.Duration) step { return step{takes: 3 * time.Second} }, 3600, 1},
-		"hangs at last": {func(at time.Duration) step { return step{takes: at / (9 * time.Minute) * time.Hour} }, 3600, 0},
+		"fails once":  {func(at time.Duration) step { return step{fails: during(at, 5*time.Minute, time.Second)} }, 3600, 240},
+		"always slow": {func(time.Duration) step { return step{takes: 3 * time.Second} }, 3600, 1},
+		"hangs at last": {func(at time.Duration) step {
+			if at < 9*time.Minute {
+				return step{}
+			}
+			return step{takes: time.Hour}
+		}, 3600, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
