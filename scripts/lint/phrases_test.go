@@ -25,6 +25,7 @@ var foreignText = map[string]string{
 	"internal/gpu/fault.go":                 "the stored reason of a cordon for a fault",
 	"cluster/input/document/read.go":        "errors of the YAML library",
 	"cmd/treenode/internal/submit/ssh.go":   "the messages of ssh",
+	"cmd/treenode/internal/guard/scope.go":  "the stored description of a job's unit",
 	"cluster/raftfix/log.go":                "log lines of hashicorp/raft",
 	"cmd/treenode/internal/nvsmi/health.go": "the output of nvidia-smi",
 	"cmd/treenode/internal/nvsmi/report.go": "the output of nvidia-smi",

@@ -1,0 +1,107 @@
+package guard
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// identity tells a process from later ones that get its PID.
+type identity struct {
+	pid     int
+	started uint64 // in clock ticks since the boot
+}
+
+type process struct {
+	identity
+	parent int
+	name   string
+	exited bool
+	// uids are the real, effective, saved and file system user IDs.
+	uids []string
+	// namespaced is set if the process has a PID namespace of its own.
+	namespaced bool
+	// cgroup is its path below CgroupRoot, which begins with a slash.
+	cgroup string
+}
+
+// readProcess describes one process, even if its PID is reused meanwhile: an open directory of /proc stays with its
+// process.
+func readProcess(pid int) (process, error) {
+	dir, err := os.OpenRoot("/proc/" + strconv.Itoa(pid))
+	if err != nil {
+		return process{}, err
+	}
+	defer dir.Close() //nolint:errcheck // it was only read
+	stat, statErr := dir.ReadFile("stat")
+	status, statusErr := dir.ReadFile("status")
+	cgroups, cgroupErr := dir.ReadFile("cgroup")
+	if err := errors.Join(statErr, statusErr, cgroupErr); err != nil {
+		return process{}, err
+	}
+	// Fields are counted from the end of the name, which can hold any character.
+	const stateField, parentField, threadsField, startField = 0, 1, 17, 19
+	begin, end := strings.IndexByte(string(stat), '('), strings.LastIndexByte(string(stat), ')')
+	fields := strings.Fields(string(stat[end+1:]))
+	if begin < 0 || end < begin || len(fields) <= startField {
+		return process{}, fmt.Errorf("cannot parse the state of process %d", pid)
+	}
+	p := process{
+		identity: identity{pid: pid}, name: string(stat[begin+1 : end]), exited: fields[stateField] == "Z" && fields[threadsField] == "1",
+		uids: strings.Fields(lineAfter(status, "Uid:")), namespaced: len(strings.Fields(lineAfter(status, "NSpid:"))) > 1,
+		cgroup: lineAfter(cgroups, "0::"),
+	}
+	_, err = fmt.Sscan(fields[parentField]+" "+fields[startField], &p.parent, &p.started)
+	return p, err
+}
+
+// lineAfter returns the rest of the first line that has a prefix.
+func lineAfter(text []byte, prefix string) string {
+	_, rest, _ := strings.Cut("\n"+string(text), "\n"+prefix)
+	line, _, _ := strings.Cut(rest, "\n")
+	return line
+}
+
+// processOf returns a process if it runs, and has no user ID but the given one.
+func processOf(pid int, uid uint32) (process, error) {
+	p, err := readProcess(pid)
+	if err != nil || p.exited || !slices.Equal(slices.Compact(p.uids), []string{fmt.Sprint(uid)}) {
+		return process{}, fmt.Errorf("user %d has no process %d", uid, pid)
+	}
+	return p, nil
+}
+
+// isGone reports whether a process has certainly exited. After any other error it counts as running, so that no job
+// is killed by mistake.
+func (id identity) isGone() bool {
+	p, err := readProcess(id.pid)
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	return p.exited || p.identity != id
+}
+
+// exemption returns why a process must stay in its cgroup, or "". A move would free it of the limits that its container
+// or its service has.
+func (p process) exemption(uid uint32) (string, error) {
+	if p.namespaced {
+		return "it runs in a container", nil
+	}
+	slice := "/user.slice/" + sliceOf(uid) // the job's scope is below it too
+	for dir := p.cgroup; len(dir) > 1 && dir != slice && dir != path.Dir(slice); dir = path.Dir(dir) {
+		if isJob, _ := path.Match(slice+"/"+scopePattern, dir); isJob {
+			continue
+		}
+		if found, _, err := attached(CgroupRoot + dir); err != nil {
+			return "", err
+		} else if found {
+			return "it runs in " + path.Base(dir) + ", which has a device policy of its own", nil
+		}
+	}
+	return "", nil
+}
