@@ -65,7 +65,7 @@ func Main(args []string, in io.Reader, out, stderr io.Writer) int {
 // need neither the others nor Main's signal handler, and skipping those saves a third of the start-up
 // time.
 func lightRoot(args []string) *cobra.Command {
-	standalone := map[string]func() *cobra.Command{"run": runcmd.NewRun, "submit": runcmd.NewSubmit, job.WaiterCommand: runcmd.NewWaiter, "version": newVersion}
+	standalone := map[string]func() *cobra.Command{"run": runcmd.NewRun, "submit": runcmd.NewSubmit, job.WaiterCommand: runcmd.NewWaiter, "guard": setupcmd.NewGuard, "version": newVersion}
 	if len(args) == 0 || standalone[args[0]] == nil {
 		return nil
 	}
@@ -118,7 +118,7 @@ func newRoot() *cobra.Command {
 	root := newEmptyRoot()
 	root.AddCommand(servecmd.NewServe(), certcmd.NewCert(), servecmd.NewDev(), benchcmd.NewBench(), datacmd.NewInspect(), datacmd.NewRestore(), datacmd.NewRecover(), datacmd.NewTrust(), newVersion(), newMan())
 	root.AddCommand(auditcmd.NewAudit(), certcmd.NewToken(), newConnection())
-	root.AddCommand(setupcmd.NewInit(), setupcmd.NewInvite(), setupcmd.NewJoin(), setupcmd.NewUpgrade(), setupcmd.NewLeave(), setupcmd.NewLogin())
+	root.AddCommand(setupcmd.NewInit(), setupcmd.NewInvite(), setupcmd.NewJoin(), setupcmd.NewUpgrade(), setupcmd.NewLeave(), setupcmd.NewEnforce(), setupcmd.NewLogin())
 	root.AddCommand(clientCommands()...)
 	addAliases(root)
 	root.AddCommand(verbFirstCommands()...)

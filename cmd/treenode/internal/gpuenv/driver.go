@@ -20,6 +20,8 @@ const notListed = "the driver does not list it here; it may have been repartitio
 type Driver struct {
 	Root hardware.Root
 	SMI  nvsmi.Runner
+	// Query, if not nil, replaces that of SMI.
+	Query func(context.Context) (nvsmi.Report, error)
 	// RunDir has the agent's hardware.Record, if it is not empty.
 	RunDir string
 
@@ -45,7 +47,11 @@ func (d *Driver) query(ctx context.Context, last *hardware.NVIDIAReading) (repor
 		ctx, cancel = context.WithTimeoutCause(ctx, briefTimeout, nvsmi.ErrTimeout)
 		defer cancel()
 	}
-	report, err = d.SMI.Query(ctx)
+	query := d.SMI.Query
+	if d.Query != nil {
+		query = d.Query
+	}
+	report, err = query(ctx)
 	switch {
 	case errors.Is(err, nvsmi.ErrNotInstalled):
 		return report, false, nil

@@ -66,6 +66,12 @@ func (g GPU) CardIn(report nvsmi.Report) (nvsmi.Card, bool) {
 	return report.Cards[i], true
 }
 
+// NVIDIAAddress returns the PCI address of the GPU's card, and whether that is a real one of NVIDIA's.
+func (g GPU) NVIDIAAddress() (string, bool) {
+	address, _, _ := strings.Cut(g.location, "/")
+	return address, g.vendor == nvidia && !g.simulated
+}
+
 // FromClaim returns the GPUs among the claimed providers. It returns an error if
 // programs could not tell one of them from other GPUs.
 func FromClaim(claimed []devicelock.Claimed) ([]GPU, error) {
@@ -230,6 +236,24 @@ func Environ(env []string, gpus []GPU, naming Naming) ([]string, error) {
 	}
 	kept := slices.DeleteFunc(slices.Clone(env), func(s string) bool { return slices.Contains(cleared, nameOf(s)) })
 	return append(kept, set...), nil
+}
+
+// Renumber adapts the result of Environ to a process that can open no other GPUs. CUDA then counts them from 0.
+// UUIDs stay.
+func Renumber(env []string) []string {
+	env = slices.Clone(env)
+	for i, setting := range env {
+		value, ok := strings.CutPrefix(setting, cudaVisible+"=")
+		if !ok || value == "" || strings.Trim(value, "0123456789,") != "" {
+			continue
+		}
+		indices := strings.Split(value, ",")
+		for n := range indices {
+			indices[n] = fmt.Sprint(n)
+		}
+		env[i] = cudaVisible + "=" + strings.Join(indices, ",")
+	}
+	return env
 }
 
 func nameOf(setting string) string {

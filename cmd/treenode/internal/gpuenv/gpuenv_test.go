@@ -241,3 +241,12 @@ func TestMismatchWaitsForRunningAgent(t *testing.T) {
 		}
 	}
 }
+
+func TestRenumber(t *testing.T) {
+	for before, want := range map[string]string{"2": "0", "3,1,12": "0,1,2", "GPU-1,GPU-2": "GPU-1,GPU-2", "": ""} {
+		got := Renumber([]string{"OTHER=5", cudaVisible + "=" + before})
+		if got[0] != "OTHER=5" || got[1] != cudaVisible+"="+want {
+			t.Errorf("%q: got %q, want the value %q", before, got, want)
+		}
+	}
+}

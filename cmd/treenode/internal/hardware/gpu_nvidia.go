@@ -22,24 +22,53 @@ const LostGPU = nvsmi.LostGPU
 // UnlistedGPU is why a card is unusable if nvidia-smi omits it, as when the driver cannot initialize it.
 const UnlistedGPU = "nvidia-smi does not list it"
 
-// readNVIDIA reads what /proc knows about a card. That is enough to use it by UUID.
-func (r *scanner) readNVIDIA(d *PCIDevice) {
-	g := d.GPU
-	text, err := r.root.text(nvidiaDir + "/gpus/" + d.Address + "/information")
-	if err != nil {
-		g.Unusable, g.Driverless = wrongDriver(d, "nvidia"), true
-		return
-	}
+// nvidiaInformation returns the driver's fields for the card at a PCI address.
+func (r Root) nvidiaInformation(address string) (map[string]string, *FileError) {
+	text, err := r.text(nvidiaDir + "/gpus/" + address + "/information")
 	fields := map[string]string{}
 	for line := range strings.Lines(text) {
 		key, value, _ := strings.Cut(line, ":")
 		fields[key] = strings.TrimSpace(value)
 	}
+	return fields, err
+}
+
+func isExcluded(fields map[string]string) bool {
+	return fields["GPU Excluded"] == "Yes" || fields["Blacklisted"] == "Yes"
+}
+
+// NVIDIACard is a card that NVIDIA's driver runs.
+type NVIDIACard struct {
+	Address, UUID string
+	// Minor is the number of its device file. It is not its index, and can change at a reboot.
+	Minor int
+}
+
+// NVIDIACards returns the cards in the order of their addresses, which is that of nvidia-smi.
+func (r Root) NVIDIACards() (cards []NVIDIACard) {
+	addresses, _ := r.list(nvidiaDir + "/gpus") // there are none without the driver
+	for _, address := range slices.Sorted(slices.Values(addresses)) {
+		fields, _ := r.nvidiaInformation(address) // it then has no minor
+		if minor, err := strconv.Atoi(fields["Device Minor"]); err == nil && !isExcluded(fields) {
+			cards = append(cards, NVIDIACard{address, fields["GPU UUID"], minor})
+		}
+	}
+	return cards
+}
+
+// readNVIDIA reads what /proc knows about a card. That is enough to use it by UUID.
+func (r *scanner) readNVIDIA(d *PCIDevice) {
+	g := d.GPU
+	fields, err := r.root.nvidiaInformation(d.Address)
+	if err != nil {
+		g.Unusable, g.Driverless = wrongDriver(d, "nvidia"), true
+		return
+	}
 	g.Model = fields["Model"]
 	if g.Model == "" || g.Model == "Unknown" {
 		g.Model = fmt.Sprintf("NVIDIA %04X", d.Device)
 	}
-	if fields["GPU Excluded"] == "Yes" || fields["Blacklisted"] == "Yes" {
+	if isExcluded(fields) {
 		g.Unusable = "the driver excludes it"
 		return
 	}

@@ -106,7 +106,7 @@ func TestNVIDIA(t *testing.T) {
 		"23:00.0|NVIDIA A100|81920|2|0|it is in MIG mode",
 		"24:00.0|NVIDIA A100|0||0|the driver excludes it",
 		"25:00.0|NVIDIA A100|0||0|nvidia-smi does not list it")...)
-	if user := m.PCI[3].GPU.Processes[0].User; !slices.Equal(m.PCI[4].IDs, []string{"gpu:GPU-22"}) || user != userName(fmt.Sprint(os.Getuid())) {
+	if user := m.PCI[3].GPU.Processes[0].User; !slices.Equal(m.PCI[4].IDs, []string{"gpu:GPU-22"}) || user != UserName(fmt.Sprint(os.Getuid())) {
 		t.Errorf("the cold card has the IDs %q, and the process the user %q", m.PCI[4].IDs, user)
 	}
 

@@ -61,7 +61,7 @@ func (r Root) describeProcess(pid int, program string, memoryMiB int64) gpu.Proc
 	}
 	p := gpu.Process{PID: pid, Program: printableName(program), MemoryMiB: memoryMiB}
 	if ids := strings.Fields(status["Uid"]); len(ids) > 0 {
-		p.User = printableName(userName(ids[0]))
+		p.User = printableName(UserName(ids[0]))
 	}
 	return p
 }
@@ -105,9 +105,9 @@ func printableName(name string) string {
 // userNames caches the names that getent has found, by user ID.
 var userNames sync.Map
 
-// userName returns a user's name, or else the ID. A static binary reads only
+// UserName returns a user's name, or else the ID. A static binary reads only
 // /etc/passwd, so getent finds the users of a directory service.
-func userName(id string) string {
+func UserName(id string) string {
 	if u, err := user.LookupId(id); err == nil {
 		return u.Username
 	}

@@ -41,9 +41,13 @@ type NVIDIAReading struct {
 	Took   time.Duration `json:"took"`
 }
 
-// newNVIDIAReading removes the arguments from the names of the report's processes, because they may
-// hold secrets.
 func (r Root) newNVIDIAReading(report nvsmi.Report, took time.Duration) *NVIDIAReading {
+	r.DropArguments(report)
+	return &NVIDIAReading{Report: report, At: time.Now(), Took: took}
+}
+
+// DropArguments removes the arguments from the names of a report's processes, because they may hold secrets.
+func (r Root) DropArguments(report nvsmi.Report) {
 	dropArguments := func(list []nvsmi.Process) {
 		for i := range list {
 			list[i].Name = programPath(list[i].Name, r.processStatus(list[i].PID)["Name"])
@@ -55,7 +59,6 @@ func (r Root) newNVIDIAReading(report nvsmi.Report, took time.Duration) *NVIDIAR
 			dropArguments(instance.Processes)
 		}
 	}
-	return &NVIDIAReading{Report: report, At: time.Now(), Took: took}
 }
 
 // ReadRecord returns the Record in a run directory, or the zero value if it has none.

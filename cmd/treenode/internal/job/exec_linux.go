@@ -20,14 +20,30 @@ var errNotFound = errors.New("executable file not found in $PATH")
 // scripts without "#!" and programs that PATH finds in the current directory. The command
 // inherits every descriptor without close-on-exec, and is killed if the calling thread exits.
 func startCommand(args, env []string) (int, error) {
+	attr := &syscall.ProcAttr{Env: env, Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}}
+	return execute(args, env, func(path string, args []string) (int, error) {
+		return syscall.ForkExec(path, args, attr) //nolint:gosec // the command that the user named
+	})
+}
+
+// Exec replaces this process with a command, which it finds as Supervisor.Run does. It returns only a *StartError.
+func Exec(args, env []string) error {
+	keepIgnoredSignals()
+	_, err := execute(args, env, func(path string, args []string) (int, error) {
+		return 0, syscall.Exec(path, args, env) //nolint:gosec // the command that the user named
+	})
+	return err
+}
+
+// execute finds a command, and calls start with its program or with the shell.
+func execute(args, env []string, start func(path string, args []string) (int, error)) (int, error) {
 	path, found := lookPath(args[0], env)
 	if !found {
 		return 0, &StartError{CodeNotFound, args[0], errNotFound}
 	}
-	attr := &syscall.ProcAttr{Env: env, Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}}
-	pid, err := syscall.ForkExec(path, args, attr) //nolint:gosec // the command that the user named
+	pid, err := start(path, args)
 	if errors.Is(err, syscall.ENOEXEC) && isScript(path) {
-		pid, err = syscall.ForkExec("/bin/sh", append([]string{"sh", "--", path}, args[1:]...), attr) //nolint:gosec // as above
+		pid, err = start("/bin/sh", append([]string{"sh", "--", path}, args[1:]...))
 	}
 	switch {
 	case errors.Is(err, syscall.ENOENT):

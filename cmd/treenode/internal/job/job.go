@@ -79,11 +79,12 @@ type Cause int
 
 // The causes of a job's end. The first to occur counts.
 const (
-	Exited   Cause = iota + 1 // the command exited, or a signal killed it
-	Lost                      // the claim was lost
-	Expired                   // the job's time was over
-	Canceled                  // somebody has canceled the job
-	Idle                      // its GPUs were idle for too long
+	Exited      Cause = iota + 1 // the command exited, or a signal killed it
+	Lost                         // the claim was lost
+	Expired                      // the job's time was over
+	Canceled                     // somebody has canceled the job
+	Idle                         // its GPUs were idle for too long
+	OutOfMemory                  // the kernel has enforced the job's memory limit
 )
 
 // Result describes how a job ended.

@@ -19,6 +19,9 @@ func Front([]string) int {
 	return CodeFailed
 }
 
+// Exec fails.
+func Exec(_, _ []string) error { return errors.ErrUnsupported }
+
 // Raise does nothing.
 func Raise(syscall.Signal) {}
 

@@ -153,9 +153,14 @@ func (r *runner) start() *command {
 		control.Locks = r.locks.Descriptors()
 	}
 	what := job.Command{Args: r.Args, Env: jobEnvironment(r.env, r.held.Chosen(), r.Outer), Grace: r.Grace}
+	guarded, claim := r.isGuarded(), r.held.Chosen().Consumer
 	go func() {
 		defer close(c.done)
-		c.result, c.err = r.machine.Processes.Run(what, control)
+		if guarded {
+			c.result, c.err = r.machine.Guard.Run(claim, what, control)
+		} else {
+			c.result, c.err = r.machine.Processes.Run(what, control)
+		}
 	}()
 	return c
 }

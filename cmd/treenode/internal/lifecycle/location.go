@@ -81,6 +81,11 @@ func (r *runner) locate(ctx context.Context) error {
 		}
 		visible = newClaimLocation(below).local
 	}
+	if r.isGuarded() { // before the GPUs are checked, and before a submitted job takes its claim over
+		if err := r.machine.Guard.Prepare(ctx, details.Hold.Consumer); err != nil {
+			return err
+		}
+	}
 	if err := r.prepareGPUs(ctx, visible); err != nil {
 		return err
 	}
@@ -103,6 +108,11 @@ func (r *runner) locate(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// isGuarded reports whether the job's claim is one that this machine's agent can enforce.
+func (r *runner) isGuarded() bool {
+	return r.machine.Guard != nil && !r.Anywhere && r.host == r.agentHost && len(r.location.local) > 0
 }
 
 // describe returns the job's claim, with its providers in the subtree of below. For a new claim, that

@@ -18,6 +18,16 @@ type Machine struct {
 	Clock     Clock
 	// LastReading, if not nil, returns what the agent has last read from the driver, or nil.
 	LastReading func() *hardware.NVIDIAReading
+	// Guard, if not nil, takes the place of Processes for a job whose claim is on this machine.
+	Guard Guard
+}
+
+// Guard confines a job to its claim, if the machine enforces claims; see enforce.Job.
+type Guard interface {
+	// Prepare returns an error if the job could not be confined now to the claim with the given UUID.
+	Prepare(ctx context.Context, claim string) error
+	// Run is like Processes.Run.
+	Run(claim string, c job.Command, control job.Control) (job.Result, error)
 }
 
 // RunDir is the directory that the machine's agent maintains; see package devicelock.

@@ -90,6 +90,8 @@ func (o *outcome) setResult(result job.Result, held *client.Held, lostCaller boo
 		o.State, o.ExitCode = wire.JobFailed, int64(result.Code)
 		if result.Cause == job.Lost {
 			o.Reason = "it has lost its claim: " + ErrorText(held.Err())
+		} else if result.Cause == job.OutOfMemory {
+			o.Reason = "it ran out of memory at its --mem"
 		}
 	}
 }

@@ -31,9 +31,10 @@ type runner struct {
 	machine Machine
 	events  Events
 
-	state    State
-	deadline time.Time // end of the wait, unless Wait is negative
-	host     string    // this machine's provider; empty if unknown
+	state     State
+	deadline  time.Time // end of the wait, unless Wait is negative
+	host      string    // this machine's provider; empty if unknown
+	agentHost string    // the provider that the agent has recorded, which host replaces if it is another cluster's
 	// fromAgent is set if Below is the provider that the agent has recorded.
 	fromAgent bool
 	queue     queueState
@@ -137,7 +138,7 @@ func (r *runner) prepare(ctx context.Context) (State, error) {
 		}
 		r.Below, r.fromAgent = own, true
 	}
-	r.host = cmp.Or(own, r.Below)
+	r.host, r.agentHost = cmp.Or(own, r.Below), own
 	if r.Claim != "" {
 		return Locking, nil
 	}

@@ -20,6 +20,9 @@ func (d *departure) stop(ctx context.Context) error {
 	if d.dir != "" {
 		return d.stopForeground(ctx)
 	}
+	if err := StopEnforcing(ctx); err != nil {
+		return err
+	}
 	for _, s := range []service{agentService, nodeService} {
 		if s == nodeService && !d.hasNode {
 			continue

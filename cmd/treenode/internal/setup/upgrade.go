@@ -94,6 +94,9 @@ func (in *Installation) upgradeServices(ctx context.Context, changes *undoLog, s
 	if err != nil {
 		return nil, err
 	}
+	if err := d.moveEnforcement(); err != nil {
+		return nil, err
+	}
 	// An interrupted upgrade may have changed a unit that systemd has not read.
 	if _, err := command(ctx, "systemctl", "daemon-reload"); err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -18,6 +19,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/cmd/treenode/internal/enforce"
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/cmd/treenode/internal/nvsmi"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
@@ -30,6 +32,8 @@ type agentOptions struct {
 	agent.Config
 	root   string
 	dryRun bool
+	// guard is the socket of the guard, if claims are enforced.
+	guard string
 }
 
 func (o *agentOptions) system() agent.System {
@@ -106,6 +110,8 @@ func NewAgent() *cobra.Command {
 	f.StringSliceVar((*[]string)(&o.Ignored), "ignore-program", nil, "`names` or patterns of programs that may use a GPU without a claim; \"treenode run\" ignores them too")
 	addRunDirFlags(f, &o)
 	f.BoolVar(&o.dryRun, "dry-run", false, "only print what would be published, and details of each GPU")
+	f.StringVar(&o.guard, "guard", "", "socket of the guard; \"treenode enforce\" sets it")
+	f.Lookup("guard").Hidden = true
 	return session.AddFlags(cmd)
 }
 
@@ -131,13 +137,30 @@ func nameCluster(s *session.Session, runDir string) error {
 	return err
 }
 
+// serveJobs admits the machine's jobs until the context ends, if claims are enforced.
+func serveJobs(ctx context.Context, o agentOptions, current func() *client.Client) error {
+	switch {
+	case o.Once:
+		return nil
+	case o.guard == "":
+		return enforce.RemoveStaleSocket(o.RunDir)
+	}
+	return (&enforce.Agent{RunDir: o.RunDir, Guard: o.guard, Root: hardware.Root(o.root), Client: current}).Start(ctx)
+}
+
 // publish publishes once or until the context ends.
 func publish(ctx context.Context, s *session.Session, o agentOptions) error {
+	var current atomic.Pointer[client.Client]
+	current.Store(s.Client)
+	if err := serveJobs(ctx, o, current.Load); err != nil {
+		return fmt.Errorf("the socket for the enforcement of claims: %w", err)
+	}
 	o.Reconnect = func() (*client.Client, error) {
 		fresh, err := session.Connect(s.Cmd)
 		if err != nil {
 			return nil, err
 		}
+		current.Store(fresh.Client)
 		s.Close()
 		s.Client, s.Terms = fresh.Client, fresh.Terms
 		return s.Client, nil

@@ -11,6 +11,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/cmd/treenode/internal/setup"
 	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -35,6 +36,7 @@ func NewDoctor() *cobra.Command {
 			"wrong clocks, mixed versions, certificates that expire soon, names that differ\n" +
 			"only in case or spaces, missing or old automatic backups, a node that lacks\n" +
 			"the others' encryption, broken GPUs, and each node's failures in the last day.\n" +
+			"If this machine enforces claims, check that this is in effect.\n" +
 			"It also works without a majority. With --data-dir, also check\n" +
 			"a node's directory on this machine: disk latency, free space, file modes, and\n" +
 			"failures that the node recorded there. The command changes nothing, except that\n" +
@@ -49,6 +51,7 @@ func NewDoctor() *cobra.Command {
 			var f findings
 			checkCluster(ctx, s, &f)
 			checkRoles(ctx, s, &f)
+			checkEnforcement(ctx, &f)
 			if dataDir != "" {
 				checkDirectory(dataDir, &f)
 			}
@@ -69,6 +72,17 @@ func NewDoctor() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&dataDir, "data-dir", "", "data directory of the node on this machine, which may be running")
 	return session.AddFlags(cmd)
+}
+
+// checkEnforcement adds nothing on a machine that does not enforce claims.
+func checkEnforcement(ctx context.Context, f *findings) {
+	const check, about = "enforcement", "this machine"
+	switch e := setup.CheckEnforcement(ctx); {
+	case e.InEffect:
+		f.OK(check, about, "the mode %s is in effect", e.Mode)
+	case e.Problem != "":
+		f.Bad(verdictFail, check, about, "the mode "+e.Mode+" is not in effect: "+e.Problem, e.Fix)
+	}
 }
 
 // printFindings prints one line per finding, followed by its fix if there is one.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
+	"github.com/treenode/treenode/cmd/treenode/internal/enforce"
 	"github.com/treenode/treenode/cmd/treenode/internal/gpuenv"
 	"github.com/treenode/treenode/cmd/treenode/internal/hardware"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
@@ -18,7 +19,11 @@ func thisMachine(dir string, supervisor *job.Supervisor) lifecycle.Machine {
 		record, _ := hardware.ReadRecord(dir) // the job's record then lacks this reading
 		return record.NVIDIA
 	}
-	return lifecycle.Machine{Dir: runDir{devicelock.Dir(dir)}, Driver: &driver{runDir: dir}, Processes: supervisor, Clock: wallClock{}, LastReading: lastReading}
+	guard := &enforce.Job{RunDir: dir, Supervisor: supervisor}
+	return lifecycle.Machine{
+		Dir: runDir{devicelock.Dir(dir)}, Driver: &driver{runDir: dir, guard: guard}, Processes: supervisor, Clock: wallClock{},
+		LastReading: lastReading, Guard: guard,
+	}
 }
 
 type runDir struct{ devicelock.Dir }
@@ -36,12 +41,17 @@ func (runDir) Holders(provider string) string { return devicelock.Holders(provid
 // driver is the real driver. Its nvidia-smi does not become part of the job.
 type driver struct {
 	runDir  string
+	guard   *enforce.Job
 	current *gpuenv.Driver
 }
 
 func (d *driver) Check(ctx context.Context, gpus []gpuenv.GPU) ([]gpuenv.GPU, error) {
 	if d.current == nil {
 		d.current = &gpuenv.Driver{Root: "/", SMI: nvsmi.Runner{Sibling: true}, RunDir: d.runDir}
+	}
+	d.current.Query = nil
+	if d.guard.Confinable() {
+		d.current.Query = d.guard.QueryDriver
 	}
 	gpus, err := d.current.Check(ctx, gpus)
 	if ctx.Err() != nil {

@@ -140,6 +140,8 @@ func stopError(result job.Result) error {
 		return &cmdutil.CodeError{Code: result.Code, Err: errors.New("the command was stopped at its time limit")}
 	case job.Idle:
 		return &cmdutil.CodeError{Code: result.Code, Err: errors.New("the command was stopped because its GPUs were idle")}
+	case job.OutOfMemory:
+		return &cmdutil.CodeError{Code: result.Code, Err: errors.New("the job ran out of memory at its --mem, and was killed")}
 	default:
 		return nil
 	}

@@ -133,6 +133,8 @@ func (j *submittedJob) logEnd(result job.Result, err error) {
 		outcome = "has reached its time limit, and has ended"
 	case result.Cause == job.Idle:
 		outcome = "was stopped because its GPUs were idle, and has ended"
+	case result.Cause == job.OutOfMemory:
+		outcome = "ran out of memory at its --mem, and has ended"
 	case result.Cause == job.Canceled:
 		outcome = "was canceled, and has ended"
 	}
