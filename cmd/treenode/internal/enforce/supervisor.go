@@ -100,7 +100,7 @@ func (j *Job) Run(claim string, c job.Command, control job.Control) (job.Result,
 		return job.Result{}, notAdmitted(errors.New(report.Refusal))
 	case report.StartCode != 0:
 		return job.Result{}, &job.StartError{Code: report.StartCode, Name: name, Err: errors.New(report.StartError)}
-	case result.Code != 0 && w.ranOutOfMemory():
+	case result.Code != 0 && w.ranOutOfMemory(true):
 		return outOfMemory, nil
 	}
 	return result, nil
@@ -137,7 +137,7 @@ func (w *watcher) watch(ctx context.Context, incoming <-chan job.Stop, stops cha
 			if !killAt.IsZero() && time.Now().After(killAt) {
 				_, _ = call(ctx, w.runDir, request{Op: guard.OpKill}, 0) // the next tick tries again
 			}
-			if !killAt.IsZero() || !w.ranOutOfMemory() {
+			if !killAt.IsZero() || !w.ranOutOfMemory(false) {
 				continue
 			}
 			stop = job.Stop{Result: outOfMemory, Reason: "memory limit reached", Grace: grace}
@@ -153,15 +153,16 @@ func (w *watcher) watch(ctx context.Context, incoming <-chan job.Stop, stops cha
 }
 
 // ranOutOfMemory reports whether the kernel has enforced the job's memory limit. systemd removes the job's cgroup with
-// its last process. The slice keeps the count, so an event there since the last call is then taken for the job's.
-func (w *watcher) ranOutOfMemory() bool {
+// its last process. The slice keeps the count, so if the job has ended, an event there since the last call is taken for
+// the job's. A job that still runs has moved to another cgroup, and must not be stopped for a neighbour's event.
+func (w *watcher) ranOutOfMemory(ended bool) bool {
 	admitted := readReport(w.file).Admitted
 	if admitted.MemoryBytes == 0 {
 		return false
 	}
 	before, _ := memoryEvents(w.slice) // without the slice, the reason for the job's end stays unknown
 	own, err := memoryEvents(admitted.Cgroup)
-	if err != nil {
+	if err != nil && ended {
 		after, _ := memoryEvents(w.slice)
 		return after > w.sliceEvents
 	}
