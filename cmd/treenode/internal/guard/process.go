@@ -3,12 +3,14 @@ package guard
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
 )
 
 // identity tells a process from later ones that get its PID.
@@ -22,6 +24,8 @@ type process struct {
 	parent int
 	name   string
 	exited bool
+	// leadsSession is set if the process has created its session.
+	leadsSession bool
 	// uids are the real, effective, saved and file system user IDs.
 	uids []string
 	// namespaced is set if the process has a PID namespace of its own.
@@ -45,7 +49,7 @@ func readProcess(pid int) (process, error) {
 		return process{}, err
 	}
 	// Fields are counted from the end of the name, which can hold any character.
-	const stateField, parentField, threadsField, startField = 0, 1, 17, 19
+	const stateField, parentField, sessionField, threadsField, startField = 0, 1, 3, 17, 19
 	begin, end := strings.IndexByte(string(stat), '('), strings.LastIndexByte(string(stat), ')')
 	fields := strings.Fields(string(stat[end+1:]))
 	if begin < 0 || end < begin || len(fields) <= startField {
@@ -54,7 +58,7 @@ func readProcess(pid int) (process, error) {
 	p := process{
 		identity: identity{pid: pid}, name: string(stat[begin+1 : end]), exited: fields[stateField] == "Z" && fields[threadsField] == "1",
 		uids: strings.Fields(lineAfter(status, "Uid:")), namespaced: len(strings.Fields(lineAfter(status, "NSpid:"))) > 1,
-		cgroup: lineAfter(cgroups, "0::"),
+		cgroup: lineAfter(cgroups, "0::"), leadsSession: fields[sessionField] == strconv.Itoa(pid),
 	}
 	_, err = fmt.Sscan(fields[parentField]+" "+fields[startField], &p.parent, &p.started)
 	return p, err
@@ -76,14 +80,20 @@ func processOf(pid int, uid uint32) (process, error) {
 	return p, nil
 }
 
-// isGone reports whether a process has certainly exited. After any other error it counts as running, so that no job
-// is killed by mistake.
+// isGone reports whether a process has certainly exited, so that no job is killed by mistake. A missing directory in
+// /proc does not prove that, because the mount option hidepid has the same effect.
 func (id identity) isGone() bool {
 	p, err := readProcess(id.pid)
 	if err != nil {
-		return errors.Is(err, fs.ErrNotExist)
+		return errors.Is(syscall.Kill(id.pid, 0), syscall.ESRCH)
 	}
 	return p.exited || p.identity != id
+}
+
+// isIndependent reports whether the process is a waiter or a submitted job. A script that happens to have such a name
+// does not lead a session.
+func (p process) isIndependent() bool {
+	return p.leadsSession && (p.name == job.WaiterName || p.name == job.SubmittedName)
 }
 
 // exemption returns why a process must stay in its cgroup, or "". A move would free it of the limits that its container

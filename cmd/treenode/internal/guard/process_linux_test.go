@@ -3,7 +3,11 @@ package guard
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
+	"syscall"
 	"testing"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
 )
 
 func TestProcessOf(t *testing.T) {
@@ -38,6 +42,28 @@ func TestIsGone(t *testing.T) {
 	child.Wait()
 	if !p.isGone() {
 		t.Error("after its exit: got running, want gone")
+	}
+}
+
+func TestIsIndependent(t *testing.T) {
+	program := filepath.Join(t.TempDir(), job.SubmittedName)
+	if err := os.Symlink("/bin/sh", program); err != nil {
+		t.Fatal(err)
+	}
+	for _, leadsSession := range []bool{false, true} {
+		child := exec.Command(program, "-c", "echo; read line")
+		child.SysProcAttr = &syscall.SysProcAttr{Setsid: leadsSession}
+		in, _ := child.StdinPipe()
+		out, _ := child.StdoutPipe()
+		if err := child.Start(); err != nil {
+			t.Fatal(err)
+		}
+		out.Read(make([]byte, 1)) // it has its name by now
+		if p, err := readProcess(child.Process.Pid); err != nil || p.isIndependent() != leadsSession {
+			t.Errorf("got %+v, %v, want independent = %v", p, err, leadsSession)
+		}
+		in.Close()
+		child.Wait()
 	}
 }
 

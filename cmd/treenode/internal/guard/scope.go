@@ -17,8 +17,6 @@ import (
 	systemd "github.com/coreos/go-systemd/v22/dbus"
 	"github.com/godbus/dbus/v5"
 	"github.com/google/uuid"
-
-	"github.com/treenode/treenode/cmd/treenode/internal/job"
 )
 
 const (
@@ -66,7 +64,7 @@ func (s scope) servesOtherJobs() bool {
 	return slices.ContainsFunc(s.pids(), func(number string) bool {
 		pid, _ := strconv.Atoi(number) // the kernel has written it
 		p, _ := readProcess(pid)       // one that has exited has no name
-		return p.name == job.WaiterName || p.name == job.SubmittedName
+		return p.isIndependent()
 	})
 }
 
