@@ -9,4 +9,30 @@
 // The guard serves only the owner of its socket, which is the agent. It believes the agent about claims, but checks
 // processes itself: it moves only a process that is entirely the given user's, into that user's slice. It starts no
 // process, and kills only those in scopes that it has confined.
+//
+// A job's scope is treenode-job-CLAIM-PID.scope. The filters cover /dev/nvidia0, /dev/nvidia1 and so on, but neither
+// the control devices nor InfiniBand.
+//
+// # Attacks
+//
+// Naming another person's claim: the agent accepts only a claim on this machine that has the caller's Unix name as its
+// login or its user. Anybody who may change a claim can set its login. Without authentication, that is everybody.
+//
+// Naming another person's process: requests to the agent name none, and the kernel identifies the caller. The guard
+// checks its user IDs and start time before and after the move. But systemd moves by PID. A process that gets the PID
+// in between lands in the caller's slice. It gets no filter or limit, and the guard never kills it.
+//
+// Escaping the device policy of a container or a service: such callers are not moved. A job does leave the other
+// limits of a service that has started it.
+//
+// Malformed, large, slow or many requests: the agent limits their size, and their number for each user, and allows
+// five seconds to send one. A user can still keep the agent running nvidia-smi, and slow down admissions.
+//
+// Taking over the agent, or lying to it as a node: the guard moves a process only into its own user's slice, and only
+// adds NVIDIA's cards to what it may open. The agent can still give any user any GPU. It can confine, limit and then
+// kill any process outside a container, also root's.
+//
+// Keeping a GPU beyond the claim: there is no defence. An open GPU stays open, and a user can suspend the job's
+// supervisor, which is what asks for the kill. "treenode status" shows such use, and root can kill the scope with
+// systemctl.
 package guard
