@@ -12,5 +12,5 @@ func newReportFile() (*os.File, error) {
 	if err != nil {
 		return nil, os.NewSyscallError("memfd_create", err)
 	}
-	return os.NewFile(uintptr(fd), launcherArg), nil //nolint:gosec // a descriptor
+	return os.NewFile(uintptr(fd), launcherArg), nil
 }

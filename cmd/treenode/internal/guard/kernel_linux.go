@@ -77,7 +77,7 @@ func attach(dir string, code []byte, flags uint32) error {
 	if err != nil {
 		return fmt.Errorf("cannot load the device filter: %w", err)
 	}
-	defer unix.Close(int(program)) //nolint:errcheck,gosec // the cgroup keeps the program
+	defer unix.Close(int(program)) //nolint:errcheck // the cgroup keeps the program
 	return withCgroup(dir, func(cgroup uint32) error {
 		if _, err := bpf(unix.BPF_PROG_ATTACH, &attachAttr{cgroup, uint32(program), unix.BPF_CGROUP_DEVICE, flags}); err != nil { //nolint:gosec // a descriptor
 			return fmt.Errorf("cannot attach the device filter to %s: %w", dir, err)
@@ -112,7 +112,7 @@ func Peer(conn *net.UnixConn) (pid int, uid uint32, err error) {
 		return 0, 0, err
 	}
 	var peer *unix.Ucred
-	controlErr := raw.Control(func(fd uintptr) { peer, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) }) //nolint:gosec // a descriptor
+	controlErr := raw.Control(func(fd uintptr) { peer, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
 	if err := errors.Join(controlErr, err); err != nil {
 		return 0, 0, err
 	}

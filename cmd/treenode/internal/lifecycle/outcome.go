@@ -88,10 +88,12 @@ func (o *outcome) setResult(result job.Result, held *client.Held, lostCaller boo
 		o.State = wire.JobDone
 	default:
 		o.State, o.ExitCode = wire.JobFailed, int64(result.Code)
-		if result.Cause == job.Lost {
+		switch result.Cause {
+		case job.Lost:
 			o.Reason = "it has lost its claim: " + ErrorText(held.Err())
-		} else if result.Cause == job.OutOfMemory {
+		case job.OutOfMemory:
 			o.Reason = "it ran out of memory at its --mem"
+		default:
 		}
 	}
 }
