@@ -165,6 +165,9 @@ func checkOperation(t *testing.T, d document, r route, o operation) {
 	if r.mutates || r.repeated != nil {
 		headers = []string{wire.HeaderRequestID}
 	}
+	if r.path == unclaimedReportPath {
+		headers = append(headers, wire.HeaderObserved)
+	}
 	same("headers", header, headers)
 
 	body, required := "", false
