@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/internal/jobstop"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -110,6 +111,16 @@ func (a *action) claim(c *timedClaim) *timedClaim {
 		c.checkRejection(err)
 	}
 	return c
+}
+
+// latestDevices returns the GPUs of the claim's latest grant. A request that is repeated after a restore has lost its
+// claim can get other ones.
+func (c *timedClaim) latestDevices() []*device {
+	if len(c.grants) < 2 {
+		return c.devices
+	}
+	latest := c.grants[len(c.grants)-1]
+	return filter(c.machine.gpus, func(d *device) bool { return latest.amounts[slot{d.String(), gpu.Class}] > 0 })
 }
 
 // checkNamedRejection checks that a claim for named GPUs was refused for a reason.

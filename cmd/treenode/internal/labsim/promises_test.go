@@ -55,8 +55,8 @@ func (j *labJob) checkStart() {
 	switch {
 	case j.claim == nil && int64(len(j.process.gpus)) != j.gpus:
 		l.fail(exclusive, "%s sees the GPUs %v, want %d", j, j.process.gpus, j.gpus)
-	case j.claim != nil && !slices.Equal(j.process.gpus, j.claim.devices):
-		l.fail(exclusive, "%s sees the GPUs %v, want %v", j, j.process.gpus, j.claim.devices)
+	case j.claim != nil && !slices.Equal(j.process.gpus, j.claim.latestDevices()):
+		l.fail(exclusive, "%s sees the GPUs %v, want %v", j, j.process.gpus, j.claim.latestDevices())
 	case j.claim != nil && j.claim.user != j.user:
 		l.fail(authorized, "%s of %s runs on a claim of %s", j, j.user.name, j.claim.user.name)
 	}

@@ -310,8 +310,11 @@ func (o queueState) mayRankBefore(a, b wire.QueuedClaim) bool {
 }
 
 // mayHaveHadTurn reports whether the current round may have given GPUs to another request of r's user. A round goes on
-// for two seconds if it has to wait for a client.
+// for two seconds if it has to wait for a client. It also goes on counting a claim that r has refused.
 func (o queueState) mayHaveHadTurn(r *request) bool {
+	if r.waiting() && time.Since(r.lastGranted) < atOnce+sweepError+clockError {
+		return true
+	}
 	return slices.ContainsFunc(o.lab.allRequests(), func(other *request) bool {
 		if other == r || other.gpus == 0 || !o.sharesScore(r, other) {
 			return false
