@@ -269,7 +269,7 @@ func (j *labJob) checkLoss(stop job.Stop, ended bool) {
 	case j.hung() && (j.wasOverdue || j.claim != nil):
 	case unprotected && j.restored() && j.mayNotClaimAgain():
 	// Five sixths of the lease count from the first attempt of a renewal, and its attempts take up to one sixth.
-	case unprotected && j.claim == nil && time.Since(j.renewed) >= lease*4/6 && j.mayMissRenewals():
+	case unprotected && j.claim == nil && time.Since(j.confirmed) >= lease*4/6 && j.mayMissRenewals():
 	default:
 		l.fail(undisturbed, "%s is stopped, although nobody released its claim: %s", j, stop.Reason)
 	}
