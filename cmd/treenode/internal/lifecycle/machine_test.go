@@ -176,6 +176,7 @@ type testJob struct {
 	// Guarded by box.mu.
 	states                      []State
 	warnings                    []string
+	ticket                      string // of the latest refusal
 	env                         []string
 	started, terminated, killed time.Time
 }
@@ -194,6 +195,7 @@ func (b *box) start(change func(*Spec)) *testJob {
 	j, c := &testJob{box: b, cancel: cancel, exit: make(chan struct{}), done: make(chan struct{})}, b.connect()
 	events := Events{
 		Entered: func(s State) { b.set(func() { j.states = append(j.states, s) }) },
+		Refused: func(ticket string) { b.set(func() { j.ticket = ticket }) },
 		Warn:    func(text string) { b.set(func() { j.warnings = append(j.warnings, text) }) },
 	}
 	go func() {

@@ -117,6 +117,9 @@ func (r *runner) refuse(ctx context.Context, devices []refusedDevice) error {
 	// cancelled request did make a claim.
 	consumer := r.markConsumer(jobid.Consumer(r.ID, uuid.NewString()))
 	r.Request.Consumers, r.Request.Ticket = []string{consumer}, refusal.Ticket
+	if r.events.Refused != nil {
+		r.events.Refused(refusal.Ticket)
+	}
 	return nil
 }
 

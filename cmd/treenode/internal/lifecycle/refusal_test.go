@@ -79,6 +79,9 @@ func TestRefusalKeepsTicketAndIsWithdrawn(t *testing.T) {
 			if log.refused != 1 || log.withdrawn != 1 {
 				t.Errorf("got %d refusals and %d withdrawals, want one of each", log.refused, log.withdrawn)
 			}
+			if j.ticket != refusalTicket {
+				t.Errorf("Events.Refused got the ticket %q, want %q", j.ticket, refusalTicket)
+			}
 		})
 	})
 }

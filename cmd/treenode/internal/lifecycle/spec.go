@@ -88,6 +88,9 @@ type Events struct {
 	Entered func(State)
 	// Waiting is called every few seconds with what the request waits for.
 	Waiting func(context.Context, wire.Question, wire.Waiting)
+	// Refused is called when the job has given a claim back, with the ticket of its next request. The queue forgets
+	// earlier tickets when it gets that request, so a job that is to be resumed must store this one first.
+	Refused func(ticket string)
 	// Rejected is called while a submitted job outlasts a rejection; see Spec.RejectedFor.
 	Rejected func(error)
 	// Acquired is called just before the command starts.

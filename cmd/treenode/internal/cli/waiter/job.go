@@ -156,7 +156,7 @@ func (j *waitingJob) wait(ctx context.Context, c *client.Client, spec lifecycle.
 		defer j.exampleTimer.Stop()
 	}
 	_, err := lifecycle.Run(ctx, c, spec, j.server.machine(j.Connection.RunDir), lifecycle.Events{
-		Entered: func(s lifecycle.State) { j.entered(ctx, s) }, Waiting: j.waiting, Warn: j.say,
+		Entered: func(s lifecycle.State) { j.entered(ctx, s) }, Waiting: j.waiting, Refused: j.keepTicket, Warn: j.say,
 		Rejected: func(err error) {
 			j.setHindrance("the cluster rejects the job for now, and it fails if that lasts for an hour: " + lifecycle.ErrorText(err))
 		},
@@ -213,13 +213,18 @@ func (j *waitingJob) entered(ctx context.Context, s lifecycle.State) {
 	j.turn.take()
 }
 
+// keepTicket stores the job's place in the queue for the next waiter.
+func (j *waitingJob) keepTicket(ticket string) {
+	if ticket != "" && ticket != j.Request.Ticket {
+		j.Request.Ticket = ticket
+		j.update()
+	}
+}
+
 // waiting logs why the job waits, whenever that changes. Its place changes too often for that.
 func (j *waitingJob) waiting(ctx context.Context, _ wire.Question, status wire.Waiting) {
 	j.turn.pass()
-	if status.Ticket != "" && status.Ticket != j.Request.Ticket {
-		j.Request.Ticket = status.Ticket
-		j.update()
-	}
+	j.keepTicket(status.Ticket)
 	if status.Cause != client.WaitingForCluster {
 		if j.exampleTimer != nil {
 			j.exampleTimer.Reset(exampleTimeout)
