@@ -116,7 +116,7 @@ func (a *action) claim(c *timedClaim) *timedClaim {
 // latestDevices returns the GPUs of the claim's latest grant. A request that is repeated after a restore has lost its
 // claim can get other ones.
 func (c *timedClaim) latestDevices() []*device {
-	if len(c.grants) < 2 {
+	if len(c.grants) < 2 || !c.lab.restoredAt.After(c.submitted) {
 		return c.devices
 	}
 	latest := c.grants[len(c.grants)-1]

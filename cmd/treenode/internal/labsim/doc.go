@@ -80,8 +80,8 @@
 //     here. The fault campaign checks the manual's times of recovery.
 //   - Times have margins for whole seconds in the store (endTolerance, and a second on a longest duration and on a
 //     new leader's wait), for the network and for the intervals of timers (clockError, sweepError, reportLag).
-//   - The commands of one log entry are not told apart. A limit or a cordon counts only if it holds both before
-//     and after the entry.
+//   - Of the commands of one log entry, only the grants have a known order. A limit or a cordon counts only if it
+//     holds both before and after the entry.
 //   - A random transaction is judged by what the API shows before and after it, so only if nothing else changed
 //     in between. The summary says how many were.
 //

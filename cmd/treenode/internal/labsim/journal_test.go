@@ -187,6 +187,17 @@ func (c *change) cancels(consumer string) bool {
 	return slices.Contains(c.canceled, jobid.Of(consumer))
 }
 
+// justBefore returns the state before the entry, with the claims that the entry has made before one of them.
+func (c *change) justBefore(claim *storedClaim) *entry {
+	e := *c.before
+	for id, other := range c.after.claims {
+		if c.before.claims[id] == nil && other.hold.Fence < claim.hold.Fence {
+			e.facts = e.edited(id, other)
+		}
+	}
+	return &e
+}
+
 // checkChange checks the claims that an entry has made, changed or removed.
 func (l *lab) checkChange(c *change) {
 	before, after := c.before, c.after
@@ -226,7 +237,16 @@ func (l *lab) checkChange(c *change) {
 			l.journal.released[id] = time.Now()
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(after.claims)) {
+	// The check of one grant needs to know the entry's other ones.
+	ids := slices.Sorted(maps.Keys(after.claims))
+	for _, id := range ids {
+		claim := after.claims[id]
+		if r := l.requestNamed(claim.label); r != nil && before.claims[id] == nil {
+			l.logf("index %d: %s gets %v", after.index, r, claim.amounts)
+			r.grants, r.lastGranted = append(r.grants, claim), time.Now()
+		}
+	}
+	for _, id := range ids {
 		old, claim := before.claims[id], after.claims[id]
 		again := l.journal.claims[id] != nil
 		l.journal.claims[id] = claim
@@ -234,8 +254,6 @@ func (l *lab) checkChange(c *change) {
 		case r == nil: // a claim of seats
 			l.checkCapacity(c, claim)
 		case old == nil:
-			l.logf("index %d: %s gets %v", after.index, r, claim.amounts)
-			r.grants, r.lastGranted = append(r.grants, claim), time.Now()
 			l.checkGrant(c, r, claim, again)
 		case claim.hold.Until != old.hold.Until && !c.setsTime:
 			l.checkDuration(c, r, claim, old.hold.Until)

@@ -3,6 +3,9 @@ package labsim
 import (
 	"slices"
 	"strings"
+	"testing"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // knownFailure is a fault of the product that the checks find, and that is not fixed yet. The summary counts
@@ -30,4 +33,26 @@ func (l *lab) knownFault(v *violation) string {
 		}
 	}
 	return ""
+}
+
+// rareCases has the seeds of histories with a case that the default ones lack.
+var rareCases = map[uint64]string{
+	1447106717: "a waiter dies after its job has given back several claims in a row",
+	1447106495: "a --wait ends while an offer has no reply, and the waiter is cut off",
+	1698945663: "one log entry grants two claims, and a larger one waits",
+}
+
+func TestRareCases(t *testing.T) {
+	slowtest.Skip(t)
+	var specs []spec
+	for seed := range rareCases {
+		specs = append(specs, spec{Seed: seed})
+	}
+	playAll(specs, func(o spec, result outcome) bool {
+		if result.Violation != nil {
+			t.Log(rareCases[o.Seed])
+			reportFailure(t, o.Seed, result)
+		}
+		return true
+	})
 }

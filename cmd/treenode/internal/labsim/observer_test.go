@@ -350,12 +350,16 @@ func (l *lab) compareWait(r *request) {
 	if !r.alive() || r.job != nil && !r.job.started.IsZero() {
 		return
 	}
-	if r.wait >= 0 && time.Since(r.submitted) > r.wait {
+	if r.wait >= 0 && time.Since(r.submitted) > r.wait && !r.isOverForWaiter() {
 		// In an outage, the last request ends with the client's timeout. And a job checks the GPUs that it has got.
 		lastRequest := later(later(r.submitted.Add(r.wait), r.heard), l.leadership.absent.ended)
 		from := later(earlier(r.connectedSince(), lastRequest.Add(commandTimeout)), r.machine.slow.last())
 		if r.awaySince(r.submitted) { // the next waiter tries once more
 			from = later(from, earlier(r.connectedSince(), r.job.submission.away.last().Add(commandTimeout)))
+		}
+		if r.isSubmitted() && !r.job.submission.inDoubtSince.IsZero() { // only the store can tell whether the job has started
+			s := r.job.submission
+			from = later(from, later(s.inDoubtSince.Add(offerTimeout), s.ableSince().Add(maxResumption)))
 		}
 		lag := allowance{from, atOnce}
 		if l.servesSince().After(r.submitted) { // a request that is repeated may wait for one more poll

@@ -161,6 +161,13 @@ func (s *submission) wait(p *program) {
 		hear(ctx, q, w)
 		p.unlessKilled(func() { parked = s.waiting(p, w) || parked })
 	}
+	events.Refused = func(ticket string) {
+		p.unlessKilled(func() {
+			if s.order != nil && ticket != "" {
+				s.order.ticket = ticket
+			}
+		})
+	}
 	events.Rejected = func(err error) { p.unlessKilled(func() { s.outlast(p, err) }) }
 	events.Ended = func(_ job.Result, err error) {
 		p.unlessKilled(func() {
@@ -205,6 +212,9 @@ func (s *submission) entered(p *program, state lifecycle.State) {
 	if state != lifecycle.Preparing && s.endAway != nil {
 		s.endAway()
 		s.endAway = nil
+	}
+	if state == lifecycle.Waiting {
+		s.inDoubtSince = time.Time{}
 	}
 	switch {
 	case state == lifecycle.Offering:

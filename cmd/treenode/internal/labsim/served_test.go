@@ -631,7 +631,7 @@ func (l *lab) checkPassing(c *change, r *request, claim *storedClaim) {
 		return
 	}
 	// The queue has chosen a moment ago, in one of the states that had room for the claim.
-	states := filter(l.journal.since(time.Now().Add(-clockError)), func(e *entry) bool {
+	states := filter(append(slices.Clone(l.journal.since(time.Now().Add(-clockError))), c.justBefore(claim)), func(e *entry) bool {
 		o := queueState{e.facts, l, c.after.logTime}
 		fits := r.named != nil || o.fits(r, inventory.inService, everyClaim) // a named GPU need not be in service
 		return e != c.after && e.hasRoomFor(claim) && fits && !o.exceeds(r, anyQuota)

@@ -22,6 +22,8 @@ import (
 const (
 	// maxFailedOffers is how many offers of a job may meet a fault of ssh.
 	maxFailedOffers = 3
+	// offerTimeout is how long a waiter waits for the reply to an offer.
+	offerTimeout = 20 * time.Second
 	// maxUnusedClaim is how long an offer may hold a claim without an outage.
 	maxUnusedClaim = 30 * time.Second
 	// declinedFor is how long a waiter may avoid a device that a machine has declined.
@@ -73,6 +75,8 @@ type submission struct {
 	avoidedUntil map[string]time.Time
 	// avoidsUntil is when the last machine or device stops being avoided.
 	avoidsUntil time.Time
+	// inDoubtSince is when it made an offer that has not been declined, or zero if it has waited again since.
+	inDoubtSince time.Time
 	// devicesDeclined is set if the latest offer was declined for its devices.
 	devicesDeclined bool
 	// delayed is until when an offer, or an outage of the waiter's machine, has held the job up.
@@ -134,6 +138,11 @@ func (s *submission) stopWaiting(err error) {
 		j.checkFailure(err)
 	}
 	s.endIfAbandoned()
+}
+
+// isOverForWaiter reports whether the waiter of a submitted job has ended it, or has left it to a machine.
+func (r *request) isOverForWaiter() bool {
+	return r.isSubmitted() && (r.job.submission.gaveUp || r.job.submission.left)
 }
 
 // offering reports whether a program has an offer that it has neither taken nor declined.
@@ -250,12 +259,17 @@ func (f waiterFleet) Offer(ctx context.Context, offer lifecycle.Offer, claim cli
 	m := pickFirst(l.machines, func(m *machine) bool {
 		return slices.ContainsFunc(claim.Hold.Allocations, func(a wire.ChosenAllocation) bool { return claim.Machines[a.Provider] == m.name })
 	})
+	s.inDoubtSince = time.Now()
 	err := s.connect(ctx, m, offer)
 	if err == nil || waiter.killed {
 		return err
 	}
 	s.delayed, s.job.refused = time.Now(), time.Now()
-	if declined, ok := errors.AsType[*lifecycle.Declined](err); ok && len(declined.Devices) > 0 {
+	declined, ok := errors.AsType[*lifecycle.Declined](err)
+	if ok {
+		s.inDoubtSince = time.Time{}
+	}
+	if ok && len(declined.Devices) > 0 {
 		s.devicesDeclined, s.avoidsUntil = true, time.Now().Add(declinedFor+atOnce)
 		return err
 	}
