@@ -31,10 +31,18 @@ func main() {
 	}
 }
 
-// build builds this tree's treenode and puts it first in PATH.
+// build builds this tree's treenode and puts it first in PATH. It sets the options of a release for all later
+// builds too, so that every section measures the same static program, which is compiled only once.
 func build(ctx context.Context) error {
 	dir, err := filepath.Abs("dist/bench")
 	if err != nil {
+		return err
+	}
+	flags, err := exec.CommandContext(ctx, "go", "env", "GOFLAGS").Output()
+	if err != nil {
+		return fmt.Errorf("go env: %w", err)
+	}
+	if err := errors.Join(os.Setenv("GOFLAGS", strings.TrimSpace(string(flags))+" -trimpath"), os.Setenv("CGO_ENABLED", "0")); err != nil {
 		return err
 	}
 	if out, err := exec.CommandContext(ctx, "go", "build", "-pgo=cmd/treenode/release.pgo", "-o", dir+"/treenode", "./cmd/treenode").CombinedOutput(); err != nil { //nolint:gosec // a fixed command
