@@ -61,7 +61,9 @@ func writeManPages(cmd *cobra.Command, dir string, date time.Time) error {
 		}
 	}
 	cmd.InitDefaultHelpFlag()
-	page := fmt.Sprintf(".nh\n.TH TREENODE 1 %q \"treenode %s\" \"treenode manual\"\n", date.Format("Jan 2006"), cmdutil.Version)
+	page := fmt.Sprintf(".TH %s 1 %q \"treenode %s\" \"treenode manual\"\n", strings.ToUpper(manName(cmd)), date.Format("Jan 2006"), cmdutil.Version)
+	// Hyphenation would split the names of commands and variables. .TH turns it on, and .EE restores it from HY.
+	page += ".nr HY 0\n.nh\n"
 	add := func(title, body string) {
 		if body != "" {
 			page += ".SH " + title + "\n" + body
@@ -117,7 +119,7 @@ func roffParagraphs(text string) (roff string) {
 
 // roffLines escapes text, so that no line is a request and a command can be copied from the page.
 func roffLines(text string) (roff string) {
-	escaper := strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`)
+	escaper := strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, "~", `\(ti`, "^", `\(ha`)
 	for line := range strings.Lines(text) {
 		if strings.HasPrefix(line, ".") {
 			roff += `\&`

@@ -17,7 +17,10 @@ func TestManPages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{`"Jan 1970"`, ".SH NAME\ntreenode\\-claim\\-extend \\- ", ".B\n\\-\\-dry\\-run\n", "(default 30s)", ".EX\n  treenode claim extend", `treenode\-claim(1)`} {
+	for _, want := range []string{
+		`.TH TREENODE-CLAIM-EXTEND 1 "Jan 1970"`, "manual\"\n.nr HY 0\n.nh\n", ".SH NAME\ntreenode\\-claim\\-extend \\- ",
+		".B\n\\-\\-dry\\-run\n", "(default 30s)", ".EX\n  treenode claim extend", `treenode\-claim(1)`,
+	} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("got the page\n%s\nwant one with %q", page, want)
 		}
@@ -25,7 +28,7 @@ func TestManPages(t *testing.T) {
 }
 
 func TestRoffLinesAreText(t *testing.T) {
-	if got, want := roffLines(".so x\n'a' \\n"), "\\&.so x\n\\(aqa\\(aq \\en\n"; got != want {
+	if got, want := roffLines(".so x\n'a' \\n ~/^"), "\\&.so x\n\\(aqa\\(aq \\en \\(ti/\\(ha\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
