@@ -14,7 +14,6 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/gpuenv"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
-	"github.com/treenode/treenode/transport/wire"
 )
 
 // This file has the messages between the machines.
@@ -29,10 +28,9 @@ const (
 // Order is all that a machine needs to start a job. JSON would corrupt strings that are not UTF-8, so those of the
 // operating system are bytes.
 type Order struct {
-	ID    string
-	Offer lifecycle.Offer
-	// Owner has the claim's project, user and type.
-	Owner             wire.FindClaim
+	ID                string
+	Offer             lifecycle.Offer
+	Owner             Owner
 	Lease, For, Grace time.Duration
 	Naming            gpuenv.Naming
 	// Command is what everybody may see of Args.
@@ -51,6 +49,14 @@ type Order struct {
 
 	// CallerGone is set by ReceiveOrder for an attached job. It is closed when the caller has gone, or the relay has died.
 	CallerGone <-chan struct{} `json:"-"`
+}
+
+// Owner has the project, user and type of a claim. Earlier releases send and expect them as a wire.FindClaim, whose
+// decoder would be a large part of the cost of a job's start.
+type Owner struct {
+	Project string `json:"project,omitempty"`
+	User    string `json:"user,omitempty"`
+	Type    string `json:"type,omitempty"`
 }
 
 // request is the second message.

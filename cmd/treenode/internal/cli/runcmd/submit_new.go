@@ -17,7 +17,6 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
-	"github.com/treenode/treenode/transport/wire"
 )
 
 // This file makes the orders that the flags of "treenode submit" describe.
@@ -156,7 +155,7 @@ func orderOf(spec *lifecycle.Spec) (submit.Order, error) {
 		return submit.Order{}, fmt.Errorf("cannot find the working directory: %w", err)
 	}
 	return submit.Order{
-		Owner: wire.FindClaim{Project: spec.Request.Project, User: spec.Request.User, Type: spec.Request.Type},
+		Owner: submit.Owner{Project: spec.Request.Project, User: spec.Request.User, Type: spec.Request.Type},
 		Lease: spec.Lease, For: spec.For, Grace: spec.Grace, Naming: spec.Naming, Dir: []byte(dir),
 	}, nil
 }

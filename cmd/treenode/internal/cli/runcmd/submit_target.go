@@ -25,6 +25,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 // This file has the processes on the machine where a submitted job starts.
@@ -155,8 +156,9 @@ func (j *submittedJob) run(ctx context.Context, cmd *cobra.Command, flags *claim
 		return err
 	}
 	spec := lifecycle.Spec{
-		ID: j.ID, Offer: &j.Offer, Below: j.Simulated, Request: j.Owner, Lease: j.Lease, For: j.For, Grace: j.Grace, Naming: j.Naming,
+		ID: j.ID, Offer: &j.Offer, Below: j.Simulated, Lease: j.Lease, For: j.For, Grace: j.Grace, Naming: j.Naming,
 		Args: submit.Convert[string](j.Args), Env: submit.Convert[string](j.Env), CallerGone: j.CallerGone,
+		Request: wire.FindClaim{Project: j.Owner.Project, User: j.Owner.User, Type: j.Owner.Type},
 	}
 	if dir, set := os.LookupEnv(submit.RunDirVariable); set {
 		spec.Env = append(spec.Env, submit.RunDirVariable+"="+dir)

@@ -42,7 +42,7 @@ func sampleOrder() *Order {
 	return &Order{
 		Format: 1,
 		Job: submit.Order{
-			ID: "53999fda", Owner: wire.FindClaim{Project: "vision", User: "ann"}, Lease: time.Minute, For: time.Hour, Grace: time.Second, Naming: 1,
+			ID: "53999fda", Owner: submit.Owner{Project: "vision", User: "ann"}, Lease: time.Minute, For: time.Hour, Grace: time.Second, Naming: 1,
 			Command: "python train.py", Args: [][]byte{[]byte("python"), []byte("train.py"), {0xff}}, Env: [][]byte{[]byte("KEY=secret")},
 			Dir: []byte("/home/ann"), Log: []byte("/home/ann/log"), Umask: 0o027, Limits: []submit.Limit{{Resource: 7, Soft: 1024}},
 			Needs: submit.Needs{
