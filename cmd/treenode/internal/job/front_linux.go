@@ -19,6 +19,10 @@ type front struct {
 	signals    chan os.Signal
 	children   chan os.Signal
 	waited     chan struct{} // closed when the command is about to start
+	// background is set for a submitted job that is not attached. It does not wait, and has no terminal.
+	background bool
+	// sentinelDue fires when a background job gets its sentinel; see sentinelDelay.
+	sentinelDue <-chan time.Time
 	// spared are child processes that existed before this program was executed, such as the tee in ">
 	// >(tee log)". They are not part of the job, and are never signaled.
 	spared []process
@@ -35,7 +39,10 @@ type front struct {
 func Front(args []string) int {
 	runtime.GOMAXPROCS(1)  // further processors would only add threads
 	runtime.LockOSThread() // the sentinel dies with the thread that forked it
-	f := &front{signals: make(chan os.Signal, signalBuffer), children: make(chan os.Signal, 1), waited: make(chan struct{})}
+	f := &front{
+		sentinel: &sentinel{}, signals: make(chan os.Signal, signalBuffer), children: make(chan os.Signal, 1), waited: make(chan struct{}),
+		background: isSubmitted(args) && readsNull(),
+	}
 	if err := f.start(args); err != nil {
 		_, _ = os.Stderr.WriteString(messagePrefix + "cannot start the job's supervisor: " + err.Error() + "\n")
 		return CodeFailed
@@ -63,15 +70,16 @@ func (f *front) start(args []string) (err error) {
 		return err
 	}
 	f.link.sendArgs(args)
-	f.sentinel, err = startSentinel()
-	if err != nil {
-		return err
+	if !f.background {
+		if err := f.sentinel.start(); err != nil {
+			return err
+		}
+		LimitThreads(maxFrontThreads, f.waited)
 	}
 	catch(f.signals, slices.Concat(endSignals, otherSignals)...)
 	signal.Notify(f.children, syscall.SIGCHLD)
 	f.messages = f.link.messages()
 	closeInherited()
-	LimitThreads(maxFrontThreads, f.waited)
 	return nil
 }
 
@@ -94,6 +102,8 @@ func (f *front) run() int {
 			f.handle(m, open)
 		case m, open := <-f.sentinel.reports:
 			f.sentinel.record(m, open)
+		case <-f.sentinelDue:
+			_ = f.sentinel.start() // the job works without one; see classify
 		case sig := <-signals:
 			f.forward(number(sig))
 		case <-f.children:
@@ -124,6 +134,9 @@ func (f *front) handle(m message, open bool) {
 	case msgStarted:
 		f.command = int(m.value)
 		catch(f.signals, stopSignals...)
+		if f.background {
+			f.sentinelDue = time.After(sentinelDelay)
+		}
 	case msgStopped:
 		// The message is stale if the whole group was stopped and has been continued.
 		if p, ok := readProcess(f.command); !ok || p.state == stateStopped {
@@ -138,7 +151,7 @@ func (f *front) handle(m message, open bool) {
 	case msgInterrupted:
 		f.interrupted = true
 	case msgOver:
-		f.active, f.command = false, 0
+		f.active, f.command, f.sentinelDue = false, 0, nil
 		f.sentinel.signal(syscall.SIGKILL) // no longer needed; let it exit during the release
 	default:
 	}

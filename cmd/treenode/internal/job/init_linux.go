@@ -37,11 +37,17 @@ func init() {
 	case os.Args[1] == WaiterCommand:
 		setProcessName(&append([]byte(WaiterName), 0)[0])
 	case os.Args[1] == "run":
-		if i := slices.Index(os.Args, "--"); i > 0 && os.Args[i-1] == "--"+SubmittedFlag {
+		if isSubmitted(os.Args) {
 			setProcessName(&append([]byte(SubmittedName), 0)[0])
 		}
 		syscall.Exit(Front(os.Args[1:]))
 	}
+}
+
+// isSubmitted reports whether the arguments are those of a submitted job's front.
+func isSubmitted(args []string) bool {
+	i := slices.Index(args, "--")
+	return i > 0 && args[i-1] == "--"+SubmittedFlag
 }
 
 // startSupervisor re-executes the program, and returns its PID and the link to it.

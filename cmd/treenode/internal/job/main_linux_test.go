@@ -80,6 +80,9 @@ func appears(name string) <-chan struct{} {
 func supervise(args []string) int {
 	s, waiting := job.Supervise(context.Background())
 	defer s.Close()
+	if args[0] == "--"+job.SubmittedFlag {
+		args = args[2:]
+	}
 	if os.Getenv("NO_ROOM") != "" {
 		fmt.Fprintln(s.Stderr(), "treenode: waiting")
 		<-waiting.Done()

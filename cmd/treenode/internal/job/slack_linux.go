@@ -9,7 +9,7 @@ import (
 // WithTimerSlack.
 const (
 	defaultSlack = 50_000
-	raisedSlack  = 999_983
+	raisedSlack  = 4_999_963
 )
 
 // WithTimerSlack calls start, which starts a front, so that the job's own processes inherit a larger timer

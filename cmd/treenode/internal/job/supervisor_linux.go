@@ -74,7 +74,9 @@ func Supervise(ctx context.Context) (*Supervisor, context.Context) {
 			cancel(err)
 		}
 	}()
-	LimitThreads(maxSupervisorThreads, s.watched)
+	if !isSubmitted(os.Args) {
+		LimitThreads(maxSupervisorThreads, s.watched)
+	}
 	return s, waiting
 }
 
