@@ -611,7 +611,8 @@ func (l *lab) checkStopped(c *change, r *request, d *device) {
 			continue
 		}
 		released := l.journal.released[j.consumer]
-		hasHolder := l.journal.since(j.lastGranted)[0].chargesJobs() // both come with log level 10
+		// Holders come with log level 10. A claim from before that gets none when it is resumed.
+		hasHolder := !slices.ContainsFunc(l.journal.entries, func(e *entry) bool { return e.claims[j.consumer] != nil && !e.chargesJobs() })
 		listed := c.before.state.Rules() >= tree.RulesSeventh && !l.plan.upgrades && hasHolder
 		if listed && time.Since(released) < lease/2-l.driftSince(released) && released.Sub(j.renewed) < lease/3 {
 			l.fail(served, "%s has got %s, on which %s still runs, %v after its release", r, d, j, time.Since(released))
