@@ -32,11 +32,5 @@ func isInheritedStream(fd int) bool {
 	return errno == 0 && flags&syscall.FD_CLOEXEC == 0 && syscall.Fstat(fd, &stat) == nil && stat.Mode&syscall.S_IFMT != syscall.S_IFREG
 }
 
-// readsNull reports whether standard input is the null device.
-func readsNull() bool {
-	var in, null syscall.Stat_t
-	return syscall.Fstat(syscall.Stdin, &in) == nil && syscall.Stat(os.DevNull, &null) == nil && in.Dev == null.Dev && in.Ino == null.Ino
-}
-
 // closeDescriptor closes fd and ignores the error, because no writes are pending.
 func closeDescriptor(fd int) { _ = syscall.Close(fd) }

@@ -43,7 +43,6 @@
 //     signal the process group.
 //   - A signal to both the front and the sentinel, as from "killall /usr/bin/treenode", counts as one
 //     to the group, and is not forwarded.
-//   - In the first quarter of a second of a background job, a signal to the group reaches the command twice.
 //   - For signals other than SIGINT, the front exits with 128 plus the signal, so the shell prints no
 //     "Killed" or "Segmentation fault".
 //   - Only SIGHUP, SIGINT and the stop signals stay ignored, and SIGQUIT if SIGINT is. An ignored

@@ -19,10 +19,6 @@ type front struct {
 	signals    chan os.Signal
 	children   chan os.Signal
 	waited     chan struct{} // closed when the command is about to start
-	// background is set for a submitted job that is not attached. It does not wait, and has no terminal.
-	background bool
-	// sentinelDue fires when a background job gets its sentinel; see sentinelDelay.
-	sentinelDue <-chan time.Time
 	// spared are child processes that existed before this program was executed, such as the tee in ">
 	// >(tee log)". They are not part of the job, and are never signaled.
 	spared []process
@@ -39,10 +35,7 @@ type front struct {
 func Front(args []string) int {
 	runtime.GOMAXPROCS(1)  // further processors would only add threads
 	runtime.LockOSThread() // the sentinel dies with the thread that forked it
-	f := &front{
-		sentinel: &sentinel{}, signals: make(chan os.Signal, signalBuffer), children: make(chan os.Signal, 1), waited: make(chan struct{}),
-		background: isSubmitted(args) && readsNull(),
-	}
+	f := &front{signals: make(chan os.Signal, signalBuffer), children: make(chan os.Signal, 1), waited: make(chan struct{})}
 	if err := f.start(args); err != nil {
 		_, _ = os.Stderr.WriteString(messagePrefix + "cannot start the job's supervisor: " + err.Error() + "\n")
 		return CodeFailed
@@ -70,16 +63,17 @@ func (f *front) start(args []string) (err error) {
 		return err
 	}
 	f.link.sendArgs(args)
-	if !f.background {
-		if err := f.sentinel.start(); err != nil {
-			return err
-		}
-		LimitThreads(maxFrontThreads, f.waited)
+	f.sentinel, err = startSentinel()
+	if err != nil {
+		return err
 	}
 	catch(f.signals, slices.Concat(endSignals, otherSignals)...)
 	signal.Notify(f.children, syscall.SIGCHLD)
 	f.messages = f.link.messages()
 	closeInherited()
+	if !isSubmitted(args) {
+		LimitThreads(maxFrontThreads, f.waited)
+	}
 	return nil
 }
 
@@ -102,8 +96,6 @@ func (f *front) run() int {
 			f.handle(m, open)
 		case m, open := <-f.sentinel.reports:
 			f.sentinel.record(m, open)
-		case <-f.sentinelDue:
-			_ = f.sentinel.start() // the job works without one; see classify
 		case sig := <-signals:
 			f.forward(number(sig))
 		case <-f.children:
@@ -134,9 +126,6 @@ func (f *front) handle(m message, open bool) {
 	case msgStarted:
 		f.command = int(m.value)
 		catch(f.signals, stopSignals...)
-		if f.background {
-			f.sentinelDue = time.After(sentinelDelay)
-		}
 	case msgStopped:
 		// The message is stale if the whole group was stopped and has been continued.
 		if p, ok := readProcess(f.command); !ok || p.state == stateStopped {
@@ -151,7 +140,7 @@ func (f *front) handle(m message, open bool) {
 	case msgInterrupted:
 		f.interrupted = true
 	case msgOver:
-		f.active, f.command, f.sentinelDue = false, 0, nil
+		f.active, f.command = false, 0
 		f.sentinel.signal(syscall.SIGKILL) // no longer needed; let it exit during the release
 	default:
 	}

@@ -44,7 +44,7 @@ func init() {
 	}
 }
 
-// isSubmitted reports whether the arguments are those of a submitted job's front.
+// isSubmitted reports whether the arguments are those of a submitted job, which has done its waiting elsewhere.
 func isSubmitted(args []string) bool {
 	i := slices.Index(args, "--")
 	return i > 0 && args[i-1] == "--"+SubmittedFlag

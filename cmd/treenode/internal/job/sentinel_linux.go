@@ -20,12 +20,9 @@ const (
 	mergeWindow = 100 * time.Millisecond
 	// reportLifetime is how long a report waits for the front to see the same signal.
 	reportLifetime = time.Second
-	// sentinelDelay is how long a background job runs without a sentinel, so that a very short one does not pay for the
-	// fork. Until then, a signal to its process group reaches the command twice.
-	sentinelDelay = 250 * time.Millisecond
 )
 
-// sentinel is the front's view of the sentinel process. The zero value has no process.
+// sentinel is the front's view of the sentinel process.
 type sentinel struct {
 	pid     int            // 0 once it has been reaped
 	reports <-chan message // nil once it has died
@@ -34,13 +31,12 @@ type sentinel struct {
 	unmatched, matched map[syscall.Signal]time.Time
 }
 
-func (s *sentinel) start() error {
+func startSentinel() (*sentinel, error) {
 	pid, l, err := forkSentinel()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	*s = sentinel{pid: pid, reports: l.messages(), unmatched: map[syscall.Signal]time.Time{}, matched: map[syscall.Signal]time.Time{}}
-	return nil
+	return &sentinel{pid: pid, reports: l.messages(), unmatched: map[syscall.Signal]time.Time{}, matched: map[syscall.Signal]time.Time{}}, nil
 }
 
 // record handles the result of a receive from reports.

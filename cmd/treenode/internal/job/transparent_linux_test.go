@@ -64,22 +64,18 @@ func TestSignalsArriveOnce(t *testing.T) {
 	}
 }
 
-// A background job gets its sentinel late. An attached one has it before its command starts.
+// A script may signal its own group at once, to end what it has started.
 func TestGroupSignalReachesSubmittedJobOnce(t *testing.T) {
 	t.Parallel()
-	for input, late := range map[string]bool{"/dev/null": true, "/dev/zero": false} {
-		s := script(t, true, `exec $RUN --submitted -- $SELF probe <`+input)
-		s.expect("probe is ready")
-		if late {
-			s.await("the sentinel", func() bool { return s.named("tn-sentinel") != 0 })
-		}
-		s.check(syscall.Kill(-s.cmd.Process.Pid, syscall.SIGTERM))
-		s.expect("<terminated>")
-		s.check(syscall.Kill(s.cmd.Process.Pid, syscall.SIGUSR2)) // it queues behind any duplicate
-		got := s.status() + strings.Join(probeReport.FindAllString(s.text(), -1), "")
-		if want := "exit status 0<terminated><user defined signal 2>"; got != want {
-			t.Errorf("with the input %s: got %q, want %q", input, got, want)
-		}
+	s := script(t, true, `exec $RUN --submitted -- $SELF probe </dev/null`)
+	s.expect("probe is ready")
+	s.awaitSupervised()
+	s.check(syscall.Kill(-s.cmd.Process.Pid, syscall.SIGTERM))
+	s.expect("<terminated>")
+	s.check(syscall.Kill(s.cmd.Process.Pid, syscall.SIGUSR2)) // it queues behind any duplicate
+	got := s.status() + strings.Join(probeReport.FindAllString(s.text(), -1), "")
+	if want := "exit status 0<terminated><user defined signal 2>"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
