@@ -276,6 +276,9 @@ func (l *lab) checkRemoval(c *change, claim *storedClaim) {
 		r.job.expiredCanceled = true
 	}
 	l.logf("index %d: the claim of %s ends, released: %t", c.after.index, r, released)
+	if released && r.isAway() && r.job.supervisor == nil { // a waiter that resumes the job gives it back, and may not get further
+		r.refused = time.Now()
+	}
 	for s := range claim.amounts {
 		if d := l.device(s.provider); d != nil && c.before.inventory(s).capacity == 1 {
 			d.endedFence = max(d.endedFence, claim.hold.Fence)

@@ -41,6 +41,7 @@ var rareCases = map[uint64]string{
 	1447106495: "a --wait ends while an offer has no reply, and the waiter is cut off",
 	1698945663: "one log entry grants two claims, and a larger one waits",
 	3282904556: "a claim from log level 9 is resumed after the upgrade, and then released",
+	2636976600: "a waiter dies as it gives back its predecessor's claim, and the next one ends the job",
 }
 
 func TestRareCases(t *testing.T) {
