@@ -51,8 +51,9 @@ type labJob struct {
 	lacksCPUs *machine
 	// wasOverdue is set if the cluster has ended its claim, because it did not stop.
 	wasOverdue bool
-	// expiredCanceled is set if the lease of its claim ran out after a cancellation.
-	expiredCanceled bool
+	// expiredCanceled is set if the lease of its claim ran out after a cancellation. missedRestore is set too if it
+	// had not renewed that claim since a restore.
+	expiredCanceled, missedRestore bool
 	// releasedEarly is when the release of a claim was acknowledged on which its command had not started.
 	releasedEarly time.Time
 	// found are the processes that ran on its machine when it last got a claim.

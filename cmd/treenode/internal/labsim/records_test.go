@@ -248,9 +248,9 @@ func (l *lab) compareCancellation(j *labJob) {
 	recorded := j.submission != nil && j.submission.hasRecord()
 	forgotten := !recorded && l.leadership.absent.since(j.stopAcknowledged) && (!j.running() || j.started.After(j.stopAcknowledged))
 	// A job from before level 9 cannot tell why its claim is gone if the lease has run out, and claims again. It also
-	// runs on while that is refused.
+	// runs on while that is refused. So does a job that has missed a restore.
 	claimedAgain := false
-	if l.plan.upgrades && j.running() && j.started.Before(l.upgradedAt) {
+	if j.running() && (j.missedRestore || l.plan.upgrades && j.started.Before(l.upgradedAt)) {
 		unclaimed := l.journal.latest().claims[j.consumer] == nil && (!j.wasReleased() || j.expiredCanceled)
 		claimedAgain = j.lastGranted.After(j.stopAcknowledged) || (unclaimed && j.mayBeRefusedAgainSince(time.Now().Add(-maxRenewal)))
 	}
