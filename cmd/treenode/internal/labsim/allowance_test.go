@@ -19,6 +19,8 @@ const (
 	// reconnection is how long a client can take to find another node, if its own fails without closing
 	// the connections.
 	reconnection = 15 * time.Second
+	// dialTimeout is how long a client tries to connect to such a node.
+	dialTimeout = 3 * time.Second
 	// returnAfterRestore is how long a client can take to follow a restore, while one of its endpoints is down.
 	returnAfterRestore = time.Minute
 	// poll is how long a waiter's request stays open. The leader notices a silent loss only after that.
@@ -311,13 +313,24 @@ func (m *machine) cutOffUntil(t time.Time) time.Time {
 
 // connectedSince returns since when the client of a request must have been connected. It may be in the future.
 func (r *request) connectedSince() time.Time {
+	dialed := r.lab.dialedBy(r.submitted)
 	if r.job == nil {
-		return r.lab.reconnectedSince()
+		return later(dialed, r.lab.reconnectedSince())
 	}
+	t := later(dialed, r.machine.connectedSince())
 	if s := r.job.submission; s != nil {
-		return later(r.machine.connectedSince(), s.delayedUntil())
+		return later(t, s.delayedUntil())
 	}
-	return r.machine.connectedSince()
+	return t
+}
+
+// dialedBy returns when a client that was new at t must have tried the nodes that dropped traffic then. It does not
+// know which those are, however long ago they have failed. The result is zero if there were none.
+func (l *lab) dialedBy(t time.Time) time.Time {
+	if l.unreachable.lastOfPeriodBefore(t).Before(t) {
+		return time.Time{}
+	}
+	return t.Add(time.Duration(l.plan.nodes/2) * dialTimeout)
 }
 
 // connectedSince returns since when the machine's clients must have been connected. It may be in the future.
