@@ -42,7 +42,9 @@ func (l *Loader[K, V]) Map(search Search[K, V]) Map[K, V] {
 	for len(nodes) > 1 {
 		nodes, firstKeys = l.buildParents(nodes, firstKeys)
 	}
-	return Map[K, V]{search, nodes[0], l.len}
+	m := New(search)
+	m.root, m.len = nodes[0], l.len
+	return m
 }
 
 // buildParents groups nodes under parents of about equal size. firstKeys has the

@@ -1,7 +1,5 @@
 package persistent
 
-import "slices"
-
 const (
 	// maxNodeSize is the maximum number of elements in a leaf, or of children in an
 	// inner node. It is a trade-off: each write copies a leaf, but smaller nodes
@@ -29,9 +27,21 @@ type Search[K, V any] func(items []Item[K, V], key K) (int, bool)
 
 // Map is a sorted map. The zero value is not usable; see New.
 type Map[K, V any] struct {
+	ops  *operations[K, V]
+	root *node[K, V]
+	len  int
+}
+
+// operations are the functions that all versions of a Map share.
+//
+// Writes are called through it to keep builds short. The compiler generates all that the methods of a Map
+// call directly in every package that mentions a type with that Map in it, and a tree.State has dozens. It
+// generates set and delete only in the package that calls New. Both take the Map by value, so that it does
+// not escape to the heap.
+type operations[K, V any] struct {
 	search Search[K, V]
-	root   *node[K, V]
-	len    int
+	set    func(Map[K, V], *Edit, Item[K, V]) Map[K, V]
+	delete func(Map[K, V], *Edit, K) Map[K, V]
 }
 
 // node is a leaf if it has no children. In an inner node, child i holds the keys in
@@ -44,7 +54,19 @@ type node[K, V any] struct {
 }
 
 // New returns an empty map ordered by search.
-func New[K, V any](search Search[K, V]) Map[K, V] { return Map[K, V]{search: search} }
+func New[K, V any](search Search[K, V]) Map[K, V] {
+	return Map[K, V]{ops: &operations[K, V]{search: search, set: withItem[K, V], delete: withoutKey[K, V]}}
+}
+
+// Set sets the value for k.
+func (m *Map[K, V]) Set(e *Edit, k K, v V) { *m = m.ops.set(*m, e, Item[K, V]{v, k}) }
+
+// Delete removes k if it exists.
+func (m *Map[K, V]) Delete(e *Edit, k K) {
+	if _, ok := m.Get(k); ok {
+		*m = m.ops.delete(*m, e, k)
+	}
+}
 
 // Len returns the number of elements.
 func (m *Map[K, V]) Len() int { return m.len }
@@ -61,7 +83,7 @@ func (m *Map[K, V]) Get(k K) (V, bool) {
 	for n.children != nil {
 		n = n.children[m.childIndex(n, k)]
 	}
-	if i, ok := m.search(n.items, k); ok {
+	if i, ok := m.ops.search(n.items, k); ok {
 		return n.items[i].Value, true
 	}
 	return *new(V), false
@@ -69,7 +91,7 @@ func (m *Map[K, V]) Get(k K) (V, bool) {
 
 // childIndex returns the index of the child of n that covers k.
 func (m *Map[K, V]) childIndex(n *node[K, V], k K) int {
-	i, ok := m.search(n.items, k)
+	i, ok := m.ops.search(n.items, k)
 	if ok {
 		i++
 	}
@@ -90,7 +112,7 @@ func (m *Map[K, V]) floor(k K) (at Item[K, V], ok bool) {
 		}
 		n = n.children[i]
 	}
-	i, found := m.search(n.items, k)
+	i, found := m.ops.search(n.items, k)
 	switch {
 	case found:
 		return n.items[i], true
@@ -117,7 +139,7 @@ func (m *Map[K, V]) Rank(k K) int {
 		rank += count(n.children[:i])
 		n = n.children[i]
 	}
-	i, _ := m.search(n.items, k)
+	i, _ := m.ops.search(n.items, k)
 	return rank + i
 }
 
@@ -144,7 +166,7 @@ func (m *Map[K, V]) Ascend(from K, f func(K, V) bool) {
 
 func (m *Map[K, V]) ascend(n *node[K, V], from K, f func(K, V) bool) bool {
 	if n.children == nil {
-		i, _ := m.search(n.items, from)
+		i, _ := m.ops.search(n.items, from)
 		return each(n.items[i:], f)
 	}
 	i := m.childIndex(n, from)
@@ -177,185 +199,4 @@ func each[K, V any](items []Item[K, V], f func(K, V) bool) bool {
 		}
 	}
 	return true
-}
-
-// mutable returns a node that e may modify: n if e owns it, and otherwise a copy.
-func (n *node[K, V]) mutable(e *Edit) *node[K, V] {
-	if n.edit == e {
-		return n
-	}
-	return &node[K, V]{e, cloneWithSpare(n.items), cloneWithSpare(n.children), n.subtreeLen}
-}
-
-// cloneWithSpare returns a copy of list with capacity for at least one more
-// element.
-func cloneWithSpare[T any](list []T) []T {
-	if list == nil {
-		return nil
-	}
-	c := make([]T, len(list), (len(list)+capacityStep)/capacityStep*capacityStep)
-	copy(c, list)
-	return c
-}
-
-func insert[T any](list []T, i int, v T) []T {
-	if len(list) == cap(list) {
-		list = cloneWithSpare(list)
-	}
-	list = list[:len(list)+1]
-	copy(list[i+1:], list[i:])
-	list[i] = v
-	return list
-}
-
-// Set sets the value for k.
-func (m *Map[K, V]) Set(e *Edit, k K, v V) {
-	if m.root == nil {
-		m.root, m.len = &node[K, V]{edit: e, items: []Item[K, V]{{v, k}}}, 1
-		return
-	}
-	m.root = m.root.mutable(e)
-	if right, from := m.set(e, m.root, Item[K, V]{v, k}); right != nil {
-		m.root = &node[K, V]{e, []Item[K, V]{{Key: from}}, []*node[K, V]{m.root, right}, m.len}
-	}
-}
-
-// set stores the element in the subtree of n, which e must own. If n overflows, set
-// splits it and returns the right half and that half's first key.
-func (m *Map[K, V]) set(e *Edit, n *node[K, V], it Item[K, V]) (right *node[K, V], from K) {
-	i, found := m.search(n.items, it.Key)
-	if n.children == nil {
-		if found {
-			n.items[i].Value = it.Value
-			return nil, from
-		}
-		m.len++
-		if len(n.items) < maxNodeSize {
-			n.items = insert(n.items, i, it)
-			return nil, from
-		}
-		right = n.split(e, splitPoint(i, len(n.items)))
-		if i > len(n.items) || len(right.items) == 0 {
-			right.items = insert(right.items, i-len(n.items), it)
-		} else {
-			n.items = insert(n.items, i, it)
-		}
-		return right, right.items[0].Key
-	}
-	if found {
-		i++
-	}
-	child := n.children[i].mutable(e)
-	n.children[i] = child
-	before := m.len
-	sibling, first := m.set(e, child, it)
-	n.subtreeLen += m.len - before
-	if sibling == nil {
-		return nil, from
-	}
-	n.items = insert(n.items, i, Item[K, V]{Key: first})
-	n.children = insert(n.children, i+1, sibling)
-	if len(n.children) <= maxNodeSize {
-		return nil, from
-	}
-	// The separator between the two halves moves to the parent.
-	at := splitPoint(i+1, len(n.items)) - 1
-	from = n.items[at].Key
-	right = &node[K, V]{e, cloneWithSpare(n.items[at+1:]), cloneWithSpare(n.children[at+1:]), count(n.children[at+1:])}
-	n.items = cloneWithSpare(n.items[:at])
-	n.children = cloneWithSpare(n.children[:at+1])
-	n.subtreeLen -= right.subtreeLen
-	return right, from
-}
-
-// splitPoint returns where to split a full node of n elements to insert one at i. A
-// node that grows at its end stays full, so sequential keys fill every node.
-func splitPoint(i, n int) int {
-	if i == n {
-		return n
-	}
-	return n / 2
-}
-
-// split moves the elements of a leaf from index i onwards into a new leaf.
-func (n *node[K, V]) split(e *Edit, i int) *node[K, V] {
-	right := &node[K, V]{edit: e, items: cloneWithSpare(n.items[i:])}
-	if i < len(n.items) {
-		n.items = cloneWithSpare(n.items[:i])
-	}
-	return right
-}
-
-// Delete removes k if it exists.
-func (m *Map[K, V]) Delete(e *Edit, k K) {
-	if _, ok := m.Get(k); !ok {
-		return
-	}
-	m.root = m.root.mutable(e)
-	m.delete(e, m.root, k)
-	m.len--
-	for m.root != nil && m.root.children != nil && len(m.root.children) <= 1 {
-		if len(m.root.children) == 0 {
-			m.root = nil
-			break
-		}
-		m.root = m.root.children[0]
-	}
-	if m.len == 0 {
-		m.root = nil
-	}
-}
-
-// delete removes an existing key from the subtree of n, which e must own.
-func (m *Map[K, V]) delete(e *Edit, n *node[K, V], k K) {
-	if n.children == nil {
-		i, _ := m.search(n.items, k)
-		n.items = slices.Delete(n.items, i, i+1)
-		return
-	}
-	i := m.childIndex(n, k)
-	child := n.children[i].mutable(e)
-	n.children[i] = child
-	m.delete(e, child, k)
-	n.subtreeLen--
-	switch {
-	case child.size() == 0:
-		n.removeChild(i)
-	case child.size() >= nodeMergeThreshold:
-	case i > 0 && n.children[i-1].size()+child.size() <= maxNodeSize:
-		n.mergeChildren(e, i-1)
-	case i+1 < len(n.children) && n.children[i+1].size()+child.size() <= maxNodeSize:
-		n.mergeChildren(e, i)
-	}
-}
-
-// size returns the number of elements in a leaf, or of children in an inner node.
-func (n *node[K, V]) size() int {
-	if n.children == nil {
-		return len(n.items)
-	}
-	return len(n.children)
-}
-
-// removeChild removes child i, which must be empty.
-func (n *node[K, V]) removeChild(i int) {
-	n.children = slices.Delete(n.children, i, i+1)
-	if len(n.items) > 0 {
-		at := max(i-1, 0)
-		n.items = slices.Delete(n.items, at, at+1)
-	}
-}
-
-// mergeChildren merges child i+1 into child i.
-func (n *node[K, V]) mergeChildren(e *Edit, i int) {
-	left, right := n.children[i].mutable(e), n.children[i+1]
-	if left.children != nil {
-		left.items = append(left.items, n.items[i])
-	}
-	left.items = append(left.items, right.items...)
-	left.children = append(left.children, right.children...)
-	left.subtreeLen += right.subtreeLen
-	n.children[i] = left
-	n.children = slices.Delete(n.children, i+1, i+2)
-	n.items = slices.Delete(n.items, i, i+1)
 }
