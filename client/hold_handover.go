@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/binary"
+	"math"
 	"net/http"
 	"net/url"
 
@@ -166,7 +167,7 @@ func (h *Held) renewFirst(ctx context.Context) (own bool, _ error) {
 	r := h.c.renewer
 	for {
 		sent := r.now()
-		s, _, err := h.askLoss(ctx, maxRenewTimeout)
+		s, _, err := h.askLossAfter(ctx, maxRenewTimeout, math.MaxInt64) // only the state matters
 		switch {
 		case err != nil:
 		case s.hold != nil:

@@ -16,7 +16,16 @@ import (
 // askLoss renews the claim, and asks for the change that took its resources.
 func (h *Held) askLoss(ctx context.Context, timeout time.Duration) (claimState, *wire.HoldLoss, error) {
 	h.c.renewer.mu.Lock()
-	consumer, index := h.chosen.Consumer, h.index
+	index := h.index
+	h.c.renewer.mu.Unlock()
+	return h.askLossAfter(ctx, timeout, index)
+}
+
+// askLossAfter is askLoss for the changes after a log index, each of which the node searches. Unlike a plain renewal,
+// it fails if the node cannot tell the claim's state.
+func (h *Held) askLossAfter(ctx context.Context, timeout time.Duration, index uint64) (claimState, *wire.HoldLoss, error) {
+	h.c.renewer.mu.Lock()
+	consumer := h.chosen.Consumer
 	h.c.renewer.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

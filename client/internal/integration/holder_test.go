@@ -1,7 +1,10 @@
 package integration
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"testing"
 	"time"
@@ -118,6 +121,27 @@ func TestOfferIsTakenOrRevoked(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Every submitted job starts with a takeover, so its cost must not grow with the cluster's history.
+func TestTakeoverRequestsNoEarlierChanges(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		offer, _ := handover.OfferOf(holdTask(t, c, client.HoldOptions{}))
+		var body bytes.Buffer
+		r.fail(func(store http.Handler, w http.ResponseWriter, q *http.Request) {
+			q.Body = io.NopCloser(io.TeeReader(q.Body, &body))
+			store.ServeHTTP(w, q)
+		})
+		taken := must(r.connect(t).Hold(handover.With(t.Context(), offer), wire.FindClaim{}, client.HoldOptions{}))(t)
+		defer handover.Abandon(taken)
+
+		var renewal wire.RenewRequest
+		ok(t, json.Unmarshal(body.Bytes(), &renewal))
+		// Without the field, a node that lags behind may leave out the claim's state.
+		if renewal.LossesAfter == nil || *renewal.LossesAfter < c.Index() {
+			t.Errorf("got the renewal %s, want losses_after of at least %d", &body, c.Index())
+		}
+	})
 }
 
 // After a restore, the client follows the new cluster, whose claim may have the offer's holder again.
