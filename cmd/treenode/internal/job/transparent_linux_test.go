@@ -64,7 +64,8 @@ func TestSignalsArriveOnce(t *testing.T) {
 	}
 }
 
-// A script may signal its own group at once, to end what it has started.
+// A submitted job needs its sentinel from the start, because a script may begin with "kill 0". The test sends that
+// signal in the script's place.
 func TestGroupSignalReachesSubmittedJobOnce(t *testing.T) {
 	t.Parallel()
 	s := script(t, true, `exec $RUN --submitted -- $SELF probe </dev/null`)

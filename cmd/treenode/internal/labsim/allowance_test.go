@@ -19,7 +19,7 @@ const (
 	// reconnection is how long a client can take to find another node, if its own fails without closing
 	// the connections.
 	reconnection = 15 * time.Second
-	// dialTimeout is how long a client tries to connect to such a node.
+	// dialTimeout is how long a client tries to connect to such a node, as in package client.
 	dialTimeout = 3 * time.Second
 	// returnAfterRestore is how long a client can take to follow a restore, while one of its endpoints is down.
 	returnAfterRestore = time.Minute
@@ -330,7 +330,8 @@ func (l *lab) dialedBy(t time.Time) time.Time {
 	if l.unreachable.lastOfPeriodBefore(t).Before(t) {
 		return time.Time{}
 	}
-	return t.Add(time.Duration(l.plan.nodes/2) * dialTimeout)
+	minority := l.plan.nodes / 2 // with more nodes away, there is no leader to find
+	return t.Add(time.Duration(minority) * dialTimeout)
 }
 
 // connectedSince returns since when the machine's clients must have been connected. It may be in the future.

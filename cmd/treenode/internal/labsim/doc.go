@@ -47,6 +47,7 @@
 //     device after a failed offer; its place is. Times that depend on the job do not count while it makes an offer.
 //   - A job whose waiter has died before it stored a ticket may be in the queue twice, so its place is not judged
 //     until the old request has left. Nor is the place of a job whose claim was released while it had no waiter.
+//   - Only the waiter watches --wait, so that is not judged once the waiter has left a job.
 //   - If somebody with the right has tried to cancel or release a job, its record may say canceled or give the
 //     real outcome. A job of "treenode run" tries once to record its end, so it needs a record only if it was
 //     connected. A restore may undo an outcome that was delivered before it.

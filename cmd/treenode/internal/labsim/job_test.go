@@ -52,7 +52,7 @@ type labJob struct {
 	// wasOverdue is set if the cluster has ended its claim, because it did not stop.
 	wasOverdue bool
 	// expiredCanceled is set if the lease of its claim ran out after a cancellation. missedRestore is set too if it
-	// had not renewed that claim since a restore.
+	// had not renewed that claim since a restore. A release clears both.
 	expiredCanceled, missedRestore bool
 	// releasedEarly is when the release of a claim was acknowledged on which its command had not started.
 	releasedEarly time.Time

@@ -275,9 +275,12 @@ func (l *lab) checkRemoval(c *change, claim *storedClaim) {
 	if r.job != nil && !released && !c.cancels(claim.id) && c.before.state.CanceledBy(mustParse(claim.id)) != "" {
 		r.job.expiredCanceled = true
 		r.job.missedRestore = l.restoredAt.After(later(r.job.confirmed, r.job.granted))
+	} else if r.job != nil && released {
+		r.job.expiredCanceled, r.job.missedRestore = false, false
 	}
 	l.logf("index %d: the claim of %s ends, released: %t", c.after.index, r, released)
-	if released && r.isAway() && r.job.supervisor == nil { // a waiter that resumes the job gives it back, and may not get further
+	// A new waiter refuses the claim that its predecessor got. If it dies next, only this release shows the refusal.
+	if released && !r.released && r.isAway() && r.job.supervisor == nil {
 		r.refused = time.Now()
 	}
 	for s := range claim.amounts {

@@ -247,14 +247,15 @@ func (l *lab) compareCancellation(j *labJob) {
 	// Only the leader knows that a waiter without a record is canceled. One with a rejected token hears nothing.
 	recorded := j.submission != nil && j.submission.hasRecord()
 	forgotten := !recorded && l.leadership.absent.since(j.stopAcknowledged) && (!j.running() || j.started.After(j.stopAcknowledged))
-	// A job from before level 9 cannot tell why its claim is gone if the lease has run out, and claims again. It also
-	// runs on while that is refused. So does a job that has missed a restore.
+	// Two kinds of job cannot tell why their claim is gone once its lease has run out: those from before level 9, and
+	// those that have not renewed since a restore. They claim again, and run on while that is refused.
 	claimedAgain := false
 	if j.running() && (j.missedRestore || l.plan.upgrades && j.started.Before(l.upgradedAt)) {
 		unclaimed := l.journal.latest().claims[j.consumer] == nil && (!j.wasReleased() || j.expiredCanceled)
 		claimedAgain = j.lastGranted.After(j.stopAcknowledged) || (unclaimed && j.mayBeRefusedAgainSince(time.Now().Add(-maxRenewal)))
 	}
-	if !forgotten && !claimedAgain && (j.running() || !j.barredSince(time.Now())) {
+	missed := l.excused(excuseCancelMissed, forgotten || claimedAgain)
+	if l.judges(subjectCanceled, !missed) && (j.running() || !j.barredSince(time.Now())) {
 		lag := allowance{later(j.connectedSince(), j.machine.slow.last()), lease/3 + atOnce}
 		if j.isHeld() { // its record has ended, and only its order is left
 			lag = allowance{j.submission.ableSince(), parkedInterval + atOnce}

@@ -22,7 +22,7 @@ import (
 const (
 	// maxFailedOffers is how many offers of a job may meet a fault of ssh.
 	maxFailedOffers = 3
-	// offerTimeout is how long a waiter waits for the reply to an offer.
+	// offerTimeout is how long a waiter waits for the reply to an offer, as in package lifecycle.
 	offerTimeout = 20 * time.Second
 	// maxUnusedClaim is how long an offer may hold a claim without an outage.
 	maxUnusedClaim = 30 * time.Second
