@@ -27,6 +27,8 @@ type queueNode struct {
 	incomplete bool
 	// served, if not nil, replaces the next cancellation, as if the claim had just been made.
 	served func()
+	// arriving enter the queue just after it has been listed.
+	arriving []cluster.QueueItem
 	// absent are the IDs of claims that the queue does not list. canceledAll has the requests for all of a person's.
 	absent      []string
 	canceledAll []cluster.OwnerCancellation
@@ -38,7 +40,10 @@ func (n *queueNode) Live(_ context.Context, req cluster.LiveRequest) (cluster.Li
 		return cluster.LiveResponse{CanceledAll: true}, nil
 	}
 	if req.Cancel == nil {
-		return cluster.LiveResponse{Queue: slices.Clone(n.queue), Waiting: len(n.queue), Incomplete: n.incomplete}, nil
+		resp := cluster.LiveResponse{Queue: slices.Clone(n.queue), Waiting: len(n.queue), Incomplete: n.incomplete}
+		n.queue = append(n.queue, n.arriving...)
+		n.arriving = nil
+		return resp, nil
 	}
 	i := slices.IndexFunc(n.queue, func(item cluster.QueueItem) bool { return item.ID == req.Cancel.ID })
 	if slices.Contains(n.absent, req.Cancel.ID) {
@@ -395,6 +400,24 @@ func TestCancelJobs(t *testing.T) {
 	find := `{"find": {"question": {"groups": [{"resources": {"VCPU": 1}}]}, "lease_seconds": 30, "details": {"host": "login"}, "consumers": [%q]}}`
 	if text := l.want(409, "ann", "POST /v1/claims", fmt.Sprintf(find, submittedClaim(2))); !strings.Contains(text, `"code":"canceled"`) {
 		t.Errorf("the claim of a canceled job: got %s, want the code canceled", text)
+	}
+}
+
+func TestCancelReachesJobThatIsQueuedMeanwhile(t *testing.T) {
+	l := newJobLab(t)
+	l.apply(tree.SubmitJob{Job: jobSpec(1, "lr")}, tree.SubmitJob{Job: jobSpec(2, "lr")}, tree.SubmitJob{Job: jobSpec(3, "other")})
+	l.arriving = []cluster.QueueItem{
+		{ID: "00000001", Project: "vision", User: "ann"},
+		{ID: "00000002", Project: "vision", User: "cy"}, // another job with that ID
+		{ID: "00000003", Project: "vision", User: "ann"},
+	}
+	l.wantCanceled("ann", `{"jobs": ["lr"], "mine": true}`, "{Waiting:[1 2] Running:[] Ended:0 Forbidden:[] Unknown:[]}")
+	var got []string
+	for _, item := range l.queue {
+		got = append(got, item.ID)
+	}
+	if want := []string{"00000002", "00000003"}; !slices.Equal(got, want) {
+		t.Errorf("got the queue %q, want %q", got, want)
 	}
 }
 

@@ -145,6 +145,9 @@ func (c *call) cancelJobs() (response, error) {
 	if err := c.cancelQueued(allowed, by); err != nil {
 		return response{}, err
 	}
+	if err := c.cancelNewlyQueued(allowed, by); err != nil {
+		return response{}, err
+	}
 	if states := found.filter.States; len(states) == 0 || slices.Contains(states, tree.JobWaiting) {
 		if err := c.cancelUnlisted(found.filter, by, &resp); err != nil {
 			return response{}, err
@@ -210,6 +213,34 @@ func (c *call) cancelQueued(entries []joblist.Entry, by string) error {
 	return c.proposeCancellations(slices.DeleteFunc(found.entries, func(e joblist.Entry) bool {
 		return !slices.Contains(served, e.ID.String()) || !found.State.ReachesJob(c.caller(), e.Job)
 	}), by)
+}
+
+// cancelNewlyQueued takes out the jobs that have entered the queue since they were listed, as those of a large
+// sweep do. Their records must be canceled already, so that canceledJobError keeps further ones out.
+func (c *call) cancelNewlyQueued(entries []joblist.Entry, by string) error {
+	unqueued := map[string]*tree.Job{}
+	for _, e := range entries {
+		if e.State == tree.JobWaiting && e.Queued == nil {
+			unqueued[e.ID.String()] = e.Job
+		}
+	}
+	if len(unqueued) == 0 {
+		return nil
+	}
+	live, err := c.live(c.r.Context(), cluster.LiveRequest{QueueLimit: wire.MaxQueueLimit})
+	if err != nil {
+		return err
+	}
+	for _, item := range slices.Backward(live.Queue) {
+		j := unqueued[item.ID]
+		if j == nil || j.User != item.User {
+			continue
+		}
+		if _, err := c.cancelInQueue(item.ID, j.Project, by); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // cancelInQueue ends one wait, and reports whether the queue knew it. Several waiters can have one ID, so the leader
