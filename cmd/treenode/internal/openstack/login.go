@@ -9,12 +9,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/homedir"
 	"github.com/treenode/treenode/transport/certs"
 )
 
@@ -49,7 +48,7 @@ func (l *Login) HTTP() (*http.Client, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if l.cacert != "" || l.cert != "" {
 		var err error
-		if config, err = certs.Client(expandHome(l.cacert), expandHome(l.cert), expandHome(l.key)); err != nil {
+		if config, err = certs.Client(homedir.Expand(l.cacert), homedir.Expand(l.cert), homedir.Expand(l.key)); err != nil {
 			return nil, fmt.Errorf("OS_CACERT, OS_CERT, OS_KEY: %w", err)
 		}
 		config.CipherSuites = nil // Keystone may need older suites than a node offers
@@ -62,7 +61,7 @@ func (l *Login) HTTP() (*http.Client, error) {
 }
 
 // CACert returns the path of the cloud's CA bundle, or "" to use the system's.
-func (l *Login) CACert() string { return expandHome(l.cacert) }
+func (l *Login) CACert() string { return homedir.Expand(l.cacert) }
 
 // Unsupported names a setting of the cloud that this package does not support. It
 // returns "" if there is none.
@@ -71,17 +70,6 @@ func (l *Login) Unsupported() string {
 		return ""
 	}
 	return "profile " + l.profile
-}
-
-// expandHome replaces a leading ~ in a path from clouds.yaml with the user's home
-// directory.
-func expandHome(path string) string {
-	rel, ok := strings.CutPrefix(path, "~/")
-	home, err := os.UserHomeDir()
-	if !ok || err != nil {
-		return path
-	}
-	return filepath.Join(home, rel)
 }
 
 // Token returns a token, logging in if needed. The token is cached until Renew.

@@ -11,6 +11,7 @@ import (
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
+	"github.com/treenode/treenode/cmd/treenode/internal/homedir"
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
@@ -70,7 +71,7 @@ func parseSweep(flags []string) (s sweep, _ error) {
 // parseValues returns the values of a list, or enough of them to exceed maxSweep.
 func parseValues(list string) (values []string, _ error) {
 	if path, ok := strings.CutPrefix(list, "@"); ok {
-		return readValues(path)
+		return readValues(homedir.Expand(path)) // a shell leaves a ~ after @ as it is
 	}
 	for item := range strings.SplitSeq(list, ",") {
 		item = strings.TrimSpace(item)
@@ -140,8 +141,10 @@ func (s sweep) warnings(args []string, script []byte) (texts []string) {
 	all := strings.Join(args, "\x00")
 	for _, a := range s {
 		placeholder, variable := "{"+a.name+"}", eachVariable(a.name)
-		used := strings.Contains(strings.ReplaceAll(all, "$"+placeholder, ""), placeholder)
-		if !used && !strings.Contains(strings.ToUpper(all+string(script)), variable) {
+		// In other languages, the braces are often the script's own.
+		if slices.ContainsFunc(args, waiter.IsShell) && hasPlaceholder(string(script), placeholder) {
+			texts = append(texts, fmt.Sprintf("warning: --each %s: %s is not replaced in a script; write \"$%s\" in its place", a.name, placeholder, variable))
+		} else if !hasPlaceholder(all, placeholder) && !strings.Contains(strings.ToUpper(all+string(script)), variable) {
 			texts = append(texts, fmt.Sprintf("warning: --each %s: no argument has %s, so the jobs get its value only as the variable %s", a.name, placeholder, variable))
 		}
 		if i := slices.IndexFunc(a.values, isSpecialInShell); i >= 0 && strings.Contains(shellCode(args), placeholder) {
@@ -155,6 +158,11 @@ func (s sweep) warnings(args []string, script []byte) (texts []string) {
 		}
 	}
 	return texts
+}
+
+// hasPlaceholder reports whether text has {NAME}, other than in a shell's ${NAME}.
+func hasPlaceholder(text, placeholder string) bool {
+	return strings.Count(text, placeholder) > strings.Count(text, "$"+placeholder)
 }
 
 func isSpecialInShell(value string) bool { return strings.ContainsAny(value, " \t$`\"'\\;&|<>()*?[#~") }

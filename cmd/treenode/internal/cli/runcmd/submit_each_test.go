@@ -9,7 +9,9 @@ import (
 )
 
 func TestParseSweep(t *testing.T) {
-	t.Chdir(t.TempDir())
+	home := t.TempDir()
+	t.Setenv("HOME", home)
+	t.Chdir(home)
 	for name, text := range map[string]string{"saved": "\uFEFFa b\r\n\r\n  \r\n1..3\r\nc,d", "zeros": "a\x00b\x00", "blank": "\n\n", "latin1": "ok\n\xe4\n"} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -20,6 +22,7 @@ func TestParseSweep(t *testing.T) {
 		"n=-1..1,5":           `["-1" "0" "1" "5"]`,
 		"dir=../a,b..c,x=y":   `["../a" "b..c" "x=y"]`,
 		"f=@saved":            `["a b" "1..3" "c,d"]`,
+		"f=@~/saved":          `["a b" "1..3" "c,d"]`,
 		"f=@blank":            "is empty",
 		"f=@latin1":           "latin1:2",
 		"f=@missing":          "no such file",
@@ -67,7 +70,11 @@ func TestSweepWarnings(t *testing.T) {
 		{"1,2", "sh", "echo $TREENODE_EACH_X", ""},
 		{"a;b", `sh|-c|echo "$1"|sh|{x}`, "", ""},
 		{"1,2", "train|{y}|${x}", "", "no argument has {x}"},
-		{"1,2", "sh", "echo {x}", "no argument has {x}"},
+		{"1,2", "sh", "echo {x}", "not replaced in a script"},
+		{"1,2", "/usr/bin/env|bash", "train $TREENODE_EACH_X --out run-{x}", "not replaced in a script"},
+		{"1,2", "sh", "x=$TREENODE_EACH_X; echo ${x}", ""},
+		{"1,2", "python3", `x = os.environ["TREENODE_EACH_X"]; print(f"{x}")`, ""},
+		{"1,2", "python3", `print("{x}")`, "no argument has {x}"},
 		{"a;b", "bash|-ec|echo {x}", "", "as code"},
 		{"1-10", "train|{x}", "", "is one value"},
 		{"1,1", "train|{x}", "", "repeated"},

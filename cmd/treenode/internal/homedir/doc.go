@@ -1,0 +1,2 @@
+// Package homedir expands the ~ in paths that no shell has expanded. It does not support ~USER.
+package homedir
