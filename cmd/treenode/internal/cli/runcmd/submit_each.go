@@ -139,11 +139,12 @@ func (s sweep) valuesOf(n int) []waiter.Value {
 // warnings returns what is probably a mistake in a sweep of the given command, or of a script.
 func (s sweep) warnings(args []string, script []byte) (texts []string) {
 	all := strings.Join(args, "\x00")
+	// In a script of another language, braces are often its own. The shell may be inside the argument of "env -S".
+	usesShell := slices.ContainsFunc(strings.Fields(strings.Join(args, " ")), waiter.IsShell)
 	for _, a := range s {
 		placeholder, variable := "{"+a.name+"}", eachVariable(a.name)
-		// In other languages, the braces are often the script's own.
-		if slices.ContainsFunc(args, waiter.IsShell) && hasPlaceholder(string(script), placeholder) {
-			texts = append(texts, fmt.Sprintf("warning: --each %s: %s is not replaced in a script; write \"$%s\" in its place", a.name, placeholder, variable))
+		if usesShell && hasPlaceholder(string(script), placeholder) {
+			texts = append(texts, fmt.Sprintf("warning: --each %s: %s is not replaced in a script, which gets the value as $%s", a.name, placeholder, variable))
 		} else if !hasPlaceholder(all, placeholder) && !strings.Contains(strings.ToUpper(all+string(script)), variable) {
 			texts = append(texts, fmt.Sprintf("warning: --each %s: no argument has %s, so the jobs get its value only as the variable %s", a.name, placeholder, variable))
 		}

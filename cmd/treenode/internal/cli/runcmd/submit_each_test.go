@@ -71,7 +71,7 @@ func TestSweepWarnings(t *testing.T) {
 		{"a;b", `sh|-c|echo "$1"|sh|{x}`, "", ""},
 		{"1,2", "train|{y}|${x}", "", "no argument has {x}"},
 		{"1,2", "sh", "echo {x}", "not replaced in a script"},
-		{"1,2", "/usr/bin/env|bash", "train $TREENODE_EACH_X --out run-{x}", "not replaced in a script"},
+		{"1,2", "/usr/bin/env|-S bash -e", "train $TREENODE_EACH_X --out run-{x}", "not replaced in a script"},
 		{"1,2", "sh", "x=$TREENODE_EACH_X; echo ${x}", ""},
 		{"1,2", "python3", `x = os.environ["TREENODE_EACH_X"]; print(f"{x}")`, ""},
 		{"1,2", "python3", `print("{x}")`, "no argument has {x}"},
