@@ -216,7 +216,7 @@ func (c *call) cancelQueued(entries []joblist.Entry, by string) error {
 }
 
 // cancelNewlyQueued takes out the jobs that have entered the queue since they were listed, as those of a large
-// sweep do. Their records must be canceled already, so that canceledJobError keeps further ones out.
+// sweep do. Their records must be canceled already, so that canceledJobError rejects later requests.
 func (c *call) cancelNewlyQueued(entries []joblist.Entry, by string) error {
 	unqueued := map[string]*tree.Job{}
 	for _, e := range entries {
@@ -233,7 +233,7 @@ func (c *call) cancelNewlyQueued(entries []joblist.Entry, by string) error {
 	}
 	for _, item := range slices.Backward(live.Queue) {
 		j := unqueued[item.ID]
-		if j == nil || j.User != item.User {
+		if j == nil || j.User != item.User || j.Project != item.Project || j.Login != item.Login {
 			continue
 		}
 		if _, err := c.cancelInQueue(item.ID, j.Project, by); err != nil {
