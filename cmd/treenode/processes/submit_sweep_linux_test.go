@@ -47,6 +47,18 @@ func TestSweepRunsInOrderAndIsRetried(t *testing.T) {
 	l.must(t, "work", "treenode wait $(treenode submit -q --gpus 1 --after s -- true)")
 }
 
+func TestRetryWarnsOfLostVariables(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	l.must(t, "work", `LR=s3cret KEPT=1 TERM_PROGRAM=x treenode submit --gpus 1 --name s --each n=1..2 -- false {n}; treenode wait s || true`)
+	l.awaitNoWaiter(t)
+	l.expectOutput(t, "KEPT=1 treenode retry s; treenode wait s || true", `which lacks "LR". If`, "2 jobs are submitted again")
+	l.awaitNoWaiter(t)
+	if got := l.must(t, "work", "KEPT=1 treenode retry s 2>&1; treenode wait s 2>&1 || true"); strings.Contains(got, "lacks") {
+		t.Errorf("got %q, want no warning with the same variables", got)
+	}
+}
+
 func TestSweepIsRejectedAsAWhole(t *testing.T) {
 	t.Parallel()
 	l := newSubmitLab(t, 1)

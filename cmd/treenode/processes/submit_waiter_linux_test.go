@@ -262,6 +262,9 @@ func TestOrdersArePrivateAndLoseSecrets(t *testing.T) {
 				t.Errorf("the files have %q: got %v, want %v", secret, got, want)
 			}
 		}
+		if !want && strings.Contains(all, "secret-") {
+			t.Errorf("got the files %q, want only the names of variables", all)
+		}
 	}
 	expectSecrets(true)
 	l.must(t, ".", "treenode uncordon gpu-1")

@@ -22,10 +22,14 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
 	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 var retriedStates = []string{wire.JobFailed, wire.JobTimeout, wire.JobCanceled, wire.JobLost}
+
+// incidentalVariable matches the names that a shell, a terminal or this program sets, and that differ between logins.
+var incidentalVariable = lazyregexp.New(`^(_.*|(OLD)?PWD|SHLVL|MAIL|MOTD_SHOWN|LINES|COLUMNS|(COLOR)?TERM|(TERM|TMUX|VTE|LS|LC|XDG|TREENODE)_.*|LESS.*|.*ASKPASS)$`)
 
 // NewRetry returns the "retry" command.
 func NewRetry() *cobra.Command {
@@ -110,6 +114,10 @@ func (r *retry) run(ctx context.Context, refs []string) error {
 	if err := r.readFiles(ctx); err != nil {
 		return r.session.ExplainError(err)
 	}
+	if names := lostVariables(r.old, r.env); len(names) > 0 {
+		warn(r.session, "warning: a retry gets your present environment, which lacks %s. If that matters, cancel the new jobs, set what is missing, and retry them",
+			lookup.SomeOf(names))
+	}
 	r.summary = func(waiter.Accepted) string {
 		if first := r.Orders[0]; len(r.Orders) == 1 {
 			return fmt.Sprintf("job %s is submitted again as %s. Its output goes to %s", first.RetryOf, first.Job.ID, r.logs[0])
@@ -155,6 +163,25 @@ func (r *retry) choose(jobs []wire.Job, refs []string) error {
 		return nil
 	}
 	return fmt.Errorf("cannot retry %s: only your submitted jobs can be, for 30 days, where you have submitted them or share that home", lookup.SomeOf(without))
+}
+
+// lostVariables returns the sorted names of the variables that some of the orders had, and env lacks.
+func lostVariables(orders []*waiter.Order, env []string) (lost []string) {
+	seen := map[string]bool{}
+	for _, setting := range env {
+		name, _, _ := strings.Cut(setting, "=")
+		seen[name] = true
+	}
+	for _, o := range orders {
+		for _, name := range o.Variables {
+			if !seen[name] && !incidentalVariable.MatchString(name) {
+				lost = append(lost, name)
+			}
+			seen[name] = true
+		}
+	}
+	slices.Sort(lost)
+	return lost
 }
 
 // readFiles reads the scripts and predecessors of the old orders, and checks their directories.

@@ -248,6 +248,11 @@ func (o *Order) files() []string {
 // an error leaves behind is harmless: the next waiter finds that the job has started or ended.
 func (d Dir) retire(o Order) {
 	defer submit.UseFiles(string(d))()
+	for _, setting := range o.Job.Env {
+		if name, _, ok := strings.Cut(string(setting), "="); ok {
+			o.Variables = append(o.Variables, name)
+		}
+	}
 	o.Job.Env, o.Connection.Env = nil, nil
 	o.Request.Ticket = ""
 	o.Offer = nil

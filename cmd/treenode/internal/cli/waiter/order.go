@@ -47,6 +47,8 @@ type Order struct {
 	OfferedSize int64 `json:",omitempty"`
 	// Hindrance says why the job can start on no machine for now, or why the waiter has given it up.
 	Hindrance string
+	// Variables are the names in Job.Env, once the order has lost that.
+	Variables []string `json:",omitempty"`
 	// Withdrawn is set if the user was told that the submission had failed, so that the job is not to be retried.
 	Withdrawn bool `json:",omitempty"`
 
