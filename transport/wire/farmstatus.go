@@ -163,6 +163,8 @@ type StatusHolder struct {
 	IdleStopAt *time.Time `json:"idle_stop_at,omitempty"`
 	// JobID is set for a job whose lease has run out. The ID of any other job is the start of Consumer.
 	JobID string `json:"job_id,omitempty"`
+	// JobName is the name in the job's record. Many jobs may share it, but only one claim can have it as its Name.
+	JobName string `json:"job_name,omitempty"`
 }
 
 // GPUUsage is the latest measurement of a GPU.

@@ -126,6 +126,8 @@ type JobGroup struct {
 	States map[string]int64 `json:"states"`
 	// OutOfTouch is the number of jobs with Job.OutOfTouch.
 	OutOfTouch int64 `json:"out_of_touch,omitempty"`
+	// Retried is the number of jobs with Job.RetriedAs. States counts them too.
+	Retried int64 `json:"retried,omitempty"`
 	// WaitingOn has the number of waiting jobs for each Job.Host.
 	WaitingOn map[string]int64 `json:"waiting_on,omitempty"`
 	// SubmittedAt is that of the newest job.

@@ -361,6 +361,7 @@ func Group(all []Entry, since tree.Time) (single []Entry, groups []wire.JobGroup
 		recent, last int
 		byState      [tree.NumJobStates]int64
 		outOfTouch   int64
+		retried      int64
 		waitingOn    map[string]int64
 	}
 	byName := map[key]*counts{}
@@ -380,6 +381,9 @@ func Group(all []Entry, since tree.Time) (single []Entry, groups []wire.JobGroup
 		if e.OutOfTouch {
 			c.outOfTouch++
 		}
+		if e.RetriedAs != 0 {
+			c.retried++
+		}
 		if e.State == tree.JobWaiting && e.Host != "" {
 			if c.waitingOn == nil {
 				c.waitingOn = map[string]int64{}
@@ -396,7 +400,8 @@ func Group(all []Entry, since tree.Time) (single []Entry, groups []wire.JobGroup
 			}
 		case c.last == i:
 			g := wire.JobGroup{
-				Name: e.Name, User: e.Person(), States: map[string]int64{}, OutOfTouch: c.outOfTouch, WaitingOn: c.waitingOn, SubmittedAt: timeOf(e.Submitted),
+				Name: e.Name, User: e.Person(), States: map[string]int64{}, SubmittedAt: timeOf(e.Submitted),
+				OutOfTouch: c.outOfTouch, Retried: c.retried, WaitingOn: c.waitingOn,
 			}
 			for state := range tree.JobState(tree.NumJobStates) {
 				if n := c.byState[state]; n > 0 {

@@ -34,7 +34,7 @@ func (b *builder) others() (list []wire.OtherClaim, omitted int64) {
 		case len(list) == maxOthers:
 			omitted++
 		default:
-			other := wire.OtherClaim{Host: host.Name(), Resources: map[string]int64{}, Holder: holderOf(c)}
+			other := wire.OtherClaim{Host: host.Name(), Resources: map[string]int64{}, Holder: holderOf(b.state, c)}
 			for _, a := range c.Allocations() {
 				other.Resources[a.Class] += a.Amount
 			}

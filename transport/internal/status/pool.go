@@ -91,7 +91,7 @@ func (b *builder) addShares(pool *wire.PoolStatus, p tree.Provider) {
 		if pool.More {
 			break
 		}
-		pool.Shares = append(pool.Shares, wire.PoolShare{Amount: amount, Holder: holderOf(c)})
+		pool.Shares = append(pool.Shares, wire.PoolShare{Amount: amount, Holder: holderOf(b.state, c)})
 	}
 	slices.SortStableFunc(pool.Shares, func(a, b wire.PoolShare) int { return a.Holder.Since.Compare(b.Holder.Since) })
 }

@@ -141,10 +141,10 @@ func (s *share) addTo(count *wire.ModelCount, users map[string]int64) {
 	}
 }
 
-func (s *share) holder() *wire.StatusHolder {
+func (s *share) holder(state *tree.State) *wire.StatusHolder {
 	switch s.state {
 	case wire.GPUClaimed:
-		return new(holderOf(s.consumer))
+		return new(holderOf(state, s.consumer))
 	case wire.GPUUnclaimed:
 		return new(s.process.statusHolder())
 	}
@@ -174,11 +174,14 @@ func (s *share) othersHolders() *[]wire.StatusHolder {
 	return &holders
 }
 
-func holderOf(c tree.Consumer) wire.StatusHolder {
+func holderOf(state *tree.State, c tree.Consumer) wire.StatusHolder {
 	details, _ := c.Details()
 	h := wire.StatusHolder{
 		Consumer: c.UUID().String(), Name: c.Name(), Project: c.Project(), User: c.Person(),
 		Command: details.Command, PID: int64(details.PID), Since: timeOf(c.CreatedAt()),
+	}
+	if j, ok := state.Job(tree.JobOf(c.UUID())); ok && j.State == tree.JobRunning && j.Consumer == c.UUID() {
+		h.JobName = j.Name
 	}
 	if hold, ok := c.Hold(); ok {
 		h.LeaseSeconds = int64(hold.Lease)

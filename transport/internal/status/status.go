@@ -163,7 +163,7 @@ func (b *builder) describeHost(h *host, limit int) wire.HostStatus {
 			status.GPUs = append(status.GPUs, wire.GPUStatus{
 				Provider: p.UUID().String(), Name: p.Name(), Index: cmp.Or(facts.Index, shortName(p.Name(), h.Name())),
 				Model: b.modelOf(p), MemoryMiB: cmp.Or(facts.MemoryMiB, facts.NominalGiB()<<10),
-				Count: s.amount, State: s.state, Reason: b.reason(p, &s, facts), Holder: s.holder(), Unclaimed: s.othersHolders(),
+				Count: s.amount, State: s.state, Reason: b.reason(p, &s, facts), Holder: s.holder(b.state), Unclaimed: s.othersHolders(),
 				Reservation: s.reservation(),
 			})
 		}

@@ -119,7 +119,7 @@ func TestJobsTable(t *testing.T) {
 	const header = "ID NAME STATE MACHINE TOOK COMMAND"
 	s.expect("jobs", 0, header,
 		"a0000001 good done host-2 * train.py", "a0000002 bad failed (exit 3) host-2 *", "a0000003 bad timeout host-2 *",
-		"a0000004 - canceled host-2 *", "a0000005 live running host-2 *", "a0000006 live waiting* waits on desk - train.py")
+		"a0000004 - canceled host-2 *", "a0000005 live running host-2 *", "a0000006 live waiting* from desk - train.py")
 	s.expect("jobs --state lost", 0, "You have no job in the state lost since *. --since 7d looks further back.")
 	s.expect("jobs good --state running", 0, "Among those, there is no job in the state running.")
 	s.expect("jobs --user eva --since 1h", 0, "eva has no job since *")
@@ -230,6 +230,22 @@ func TestWaitCountsRetries(t *testing.T) {
 	s.expect("wait d0000001", 0)
 }
 
+// The commands that summarize a sweep show which of its jobs still need attention.
+func TestSweepIsShownByName(t *testing.T) {
+	s := newJobStore(t)
+	s.end("b0000000", "sweep", wire.JobFailed, 1)
+	s.end("b0000001", "sweep", wire.JobFailed, 1)
+	for i := range 4 {
+		s.start(fmt.Sprint("c000000", i), "sweep")
+	}
+	s.retry("b0000000", "d0000000", "sweep")
+	hasInOrder(t, succeed(t, s.Store, "jobs"), "2 failed, 4 running, 1 waiting (1 retried)")
+	s.expect("logs sweep", cmdutil.ExitFailure, "*log of c000000*. For one that has not succeeded: treenode logs b0000001", "*cannot read it*")
+	if got := succeed(t, s.Store, "status", "--mine"); strings.Count(got, "sweep") != 4 {
+		t.Errorf("got\n%s\nwant the name sweep for each of the 4 running jobs", got)
+	}
+}
+
 func TestWaitOutlastsOutage(t *testing.T) {
 	slowtest.Skip(t)
 	s := newJobStore(t)
@@ -305,7 +321,7 @@ func TestWaitWarnsOfAbsentWaiter(t *testing.T) {
 	if out := wait.awaitExit(runcmd.ExitNoRoom).output(); strings.Count(out, "out of touch") != 1 {
 		t.Errorf("got %q, want one warning", out)
 	}
-	s.expect("jobs --state waiting", 0, "ID *", "6 jobs live 6 waiting (6 out of touch) waits on desk")
+	s.expect("jobs --state waiting", 0, "ID *", "6 jobs live 6 waiting (6 out of touch) from desk")
 }
 
 func TestJobsShowsOrders(t *testing.T) {
@@ -319,7 +335,7 @@ func TestJobsShowsOrders(t *testing.T) {
 	order.Job.ID, order.Job.Args = "a0000006", [][]byte{[]byte("train.py"), []byte("a b"), []byte("\x1b"), []byte(strings.Repeat("x", 60))}
 	text, _ := json.Marshal(order)
 	writeTestFile(t, filepath.Join(dir, "a0000006.json"), string(text))
-	s.expect("jobs --state waiting", 0, "ID *", `a0000006 live waiting (cannot start) waits on desk - train.py 'a b' $'\033' x*x…`)
+	s.expect("jobs --state waiting", 0, "ID *", `a0000006 live waiting (cannot start) from desk - train.py 'a b' $'\033' x*x…`)
 	hasInOrder(t, succeed(t, s.Store, "jobs", "a0000006"), order.Hindrance, strings.Repeat("x", 60))
 	hasInOrder(t, succeed(t, s.Store, "jobs", "-o", "json"), order.Hindrance, `"command_line": "train.py 'a b'`)
 }

@@ -147,16 +147,19 @@ func (f *listFlags) printList(out io.Writer, list *wire.JobList, jobs []shownJob
 	var rows []row
 	for _, g := range list.Groups {
 		text, total := summary(g.States)
+		if g.Retried > 0 {
+			text += " (" + render.Number(g.Retried) + " retried)"
+		}
 		if g.OutOfTouch > 0 {
 			text += " (" + render.Number(g.OutOfTouch) + " out of touch)"
 		}
-		rows = append(rows, row{g.SubmittedAt, []string{render.Count(total, "job"), g.User, g.Name, text, waitsOn(slices.Sorted(maps.Keys(g.WaitingOn))...)}})
+		rows = append(rows, row{g.SubmittedAt, []string{render.Count(total, "job"), g.User, g.Name, text, origin(slices.Sorted(maps.Keys(g.WaitingOn))...)}})
 	}
 	for i := range jobs {
 		j := &jobs[i]
 		machine, command := j.Machine, cmp.Or(j.CommandLine, j.Command)
 		if j.State == wire.JobWaiting {
-			machine = waitsOn(j.Host)
+			machine = origin(j.Host)
 		}
 		if j.valuesText != "" && len(q.Jobs) > 0 && !whole { // the rest of their commands is the same
 			command = j.valuesText
@@ -198,10 +201,10 @@ func shorten(text string, maxRunes int) string {
 	return text
 }
 
-// waitsOn formats the machines on which jobs were submitted and wait. A job of "treenode run" has none.
-func waitsOn(hosts ...string) string {
+// origin formats the machines on which jobs were submitted and wait. A job of "treenode run" has none.
+func origin(hosts ...string) string {
 	if text := strings.Join(hosts, ", "); text != "" {
-		return "waits on " + text
+		return "from " + text
 	}
 	return ""
 }

@@ -74,14 +74,25 @@ func jobWithLog(ctx context.Context, s *session.Session, args []string) (*wire.J
 	if i < 0 {
 		i = lastStarted(jobs)
 		if len(jobs) > 1 {
-			render.Linef(s.Cmd.ErrOrStderr(), "treenode: %d jobs have this name; this is the log of %s", len(jobs), jobs[i].ID)
+			render.Linef(s.Cmd.ErrOrStderr(), "treenode: %d jobs have this name; this is the log of %s%s", len(jobs), jobs[i].ID, failureHint(jobs, i))
 		}
 	}
 	j := &jobs[i]
 	if j.Log == "" {
-		return nil, fmt.Errorf("job %s has no log that you may see: only a submitted job has one, and only for its owner", j.ID)
+		return nil, fmt.Errorf("job %s has no log that you may see: only a job of \"treenode submit\" without --attach has one, and only for its owner", j.ID)
 	}
 	return j, nil
+}
+
+// failureHint names a job that has failed and has no retry, unless the shown job is such a one.
+func failureHint(jobs []wire.Job, shown int) string {
+	failed := func(j wire.Job) bool {
+		return (j.State == wire.JobFailed || j.State == wire.JobTimeout) && j.RetriedAs == ""
+	}
+	if i := slices.IndexFunc(jobs, failed); i >= 0 && !failed(jobs[shown]) {
+		return ". For one that has not succeeded: treenode logs " + jobs[i].ID
+	}
+	return ""
 }
 
 // lastStarted returns the index of the job that has started last. If none has, that is the first.

@@ -239,7 +239,7 @@ func (s screen) claimHeader() []string {
 
 // claimCells returns the cells below claimHeader.
 func (s screen) claimCells(h *wire.StatusHolder, claimed bool) []string {
-	command := label(h.Name, h.Command)
+	command := label(cmp.Or(h.Name, h.JobName), h.Command)
 	if h.PID != 0 && (!claimed || s.wide) {
 		command = strings.TrimSpace(fmt.Sprintf("%s (pid %d)", command, h.PID))
 	}
