@@ -65,6 +65,8 @@ func TestDidYouMean(t *testing.T) {
 		wantText string
 	}{
 		{"nodes", cmdutil.ExitUsage, `did you mean "treenode cluster status"?`},
+		{"squeue --me", cmdutil.ExitUsage, `did you mean "treenode status"?`},
+		{"sbatch job.sh", cmdutil.ExitUsage, `did you mean "treenode submit"?`},
 		{"provider node1", cmdutil.ExitUsage, `did you mean "treenode provider show node1"?`},
 		{"claim node1:VCPU=1", cmdutil.ExitUsage, `did you mean "treenode claim new node1:VCPU=1"?`},
 		{"provder list", cmdutil.ExitUsage, `unknown command "provder"; did you mean "treenode provider"?`},

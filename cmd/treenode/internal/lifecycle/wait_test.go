@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/internal/jobid"
@@ -140,4 +141,12 @@ func testLateClaim(t *testing.T, code wire.Code) {
 			}
 		})
 	})
+}
+
+func TestErrorTextOmitsTheFieldOfARequestWithoutRoom(t *testing.T) {
+	const want = "there is no room for the claim"
+	err := &client.Error{WireError: &wire.Error{Code: wire.CodeNothingFits, Kind: wire.Rejected, Message: want, Field: "find"}}
+	if got := ErrorText(&Error{Err: err}); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }

@@ -40,7 +40,7 @@ func claimExtend() *cobra.Command {
 		Use:   "extend CONSUMER --for 2h",
 		Short: "Change when a claim expires",
 		Long: "Change when a claim expires. --for +3h adds three hours. Without the plus, the duration counts from now, so it can " +
-			"also shorten the claim. For a job under \"treenode run\", this sets when the job is stopped. A claim made without an " +
+			"also shorten the claim. For a running job, this sets when it is stopped, even if it had no end. Any other claim made without an " +
 			"expiry cannot be given one, because its holder relies on that.\n\n" +
 			"One claim changes at a time. If more of your jobs have the name, as in a sweep, the command says how to change those.\n\n" +
 			"Any extension withdraws a notice for idle GPUs, and starts the idle time anew. A claim with a notice needs no --for.",
@@ -289,21 +289,29 @@ func printDelays(s *session.Session, result *wire.Result) {
 		verb = "would delay"
 	}
 	render.Linef(out, "note: this %s %s:", verb, render.Count(int64(len(result.Delayed)), "waiting claim"))
-	start := func(t time.Time) string { return render.EndText(&wire.Consumer{Until: &t}, s.Now()) }
 	for _, d := range result.Delayed[:min(len(result.Delayed), maxDelaysShown)] {
 		who := d.ID + " of " + cmp.Or(d.User, "unknown")
 		if what := cmp.Or(d.Name, d.Command); what != "" {
 			who += " (" + what + ")"
 		}
-		to := "at an unknown time"
-		if d.To != nil {
-			to = start(*d.To)
-		}
-		render.Linef(out, "  %s: expected to start %s instead of %s", treeview.Printable(who), to, start(d.From))
+		render.Linef(out, "  %s: expected to start %s", treeview.Printable(who), describeDelay(d.From, d.To, s.Now()))
 	}
 	if more := len(result.Delayed) - maxDelaysShown; more > 0 {
 		render.Linef(out, "  and %d more", more)
 	}
+}
+
+// describeDelay says how an expected start has changed. to is nil if it is no longer known.
+func describeDelay(from time.Time, to *time.Time, now time.Time) string {
+	before := render.EndText(&wire.Consumer{Until: &from}, now)
+	if to == nil {
+		return "at an unknown time instead of " + before
+	}
+	after := render.EndText(&wire.Consumer{Until: to}, now)
+	if after == before { // both are rounded
+		return after + ", " + render.Duration(to.Sub(from)) + " later than before"
+	}
+	return after + " instead of " + before
 }
 
 func isStopping(stop wire.JobStop) bool { return stop.InMillis == 0 }

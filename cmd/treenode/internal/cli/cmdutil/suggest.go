@@ -82,6 +82,9 @@ var commandSynonyms = map[string]string{
 	"treenode reserve": "treenode claim new", "treenode allocate": "treenode claim new", "treenode free": "treenode find", "treenode search": "treenode find",
 	"treenode capacity": "treenode tree", "treenode node": "treenode cluster", "treenode nodes": "treenode cluster status",
 	"treenode cluster drain": "treenode cluster transfer", "treenode cluster leave": "treenode cluster remove", "treenode requeue": "treenode retry",
+	// Those of Slurm.
+	"treenode sbatch": "treenode submit", "treenode srun": "treenode submit --attach", "treenode salloc": "treenode submit --attach",
+	"treenode squeue": "treenode status", "treenode sinfo": "treenode status", "treenode sacct": "treenode jobs", "treenode scancel": "treenode cancel",
 }
 
 // FlagError turns a flag parsing error into a usage error, with a suggestion if possible.
