@@ -47,16 +47,48 @@ func TestSweepRunsInOrderAndIsRetried(t *testing.T) {
 	l.must(t, "work", "treenode wait $(treenode submit -q --gpus 1 --after s -- true)")
 }
 
-func TestRetryWarnsOfLostVariables(t *testing.T) {
+func TestRetryWarnsOfAnotherEnvironment(t *testing.T) {
 	t.Parallel()
 	l := newSubmitLab(t, 1)
-	l.must(t, "work", `LR=s3cret KEPT=1 TERM_PROGRAM=x treenode submit --gpus 1 --name s --each n=1..2 -- false {n}; treenode wait s || true`)
+	l.must(t, "work", `mkdir venv; cp /bin/false venv
+		PATH=$PWD/venv:$PATH LR=1 KEPT=1 TERM_PROGRAM=x treenode submit --gpus 1 --name s --each n=1..2 -- false {n}; treenode wait s || true`)
 	l.awaitNoWaiter(t)
-	l.expectOutput(t, "KEPT=1 treenode retry s; treenode wait s || true", `which lacks "LR". If`, "2 jobs are submitted again")
+	l.expectOutput(t, "KEPT=1 treenode retry s; treenode wait s || true", `which lacks "LR", and in which "false" is /`, "venv/false. If", "2 jobs are submitted again")
 	l.awaitNoWaiter(t)
-	if got := l.must(t, "work", "KEPT=1 treenode retry s 2>&1; treenode wait s 2>&1 || true"); strings.Contains(got, "lacks") {
-		t.Errorf("got %q, want no warning with the same variables", got)
+	if got := l.must(t, "work", "KEPT=1 treenode retry s 2>&1; treenode wait s 2>&1 || true"); strings.Contains(got, "warning") {
+		t.Errorf("got %q, want no warning with the same environment", got)
 	}
+}
+
+func TestFirstJobOfUnnamedSweepIsCanceledAlone(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	first := strings.Fields(l.must(t, "work", "treenode cordon gpu-1 >&2; treenode submit -q --gpus 1 --each n=1..3 -- echo {n}"))[0]
+	l.expectOutput(t, "treenode cancel "+first, "canceled 1 waiting job")
+	l.expectOutput(t, "treenode cancel sweep-"+first, "canceled 2 waiting jobs")
+}
+
+func TestRetryIncludesJobsThatAreStillStopping(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	l.must(t, "work", `treenode submit --gpus 1 --lease 6s --name s --each n=1..2 -- sh -c '[ -e go ] || { touch began; exec sleep 60; }; echo {n} >>ran'`)
+	l.awaitFile(t, "began")
+	l.expectOutput(t, "treenode cancel s; treenode cordon gpu-1; treenode retry s", "2 jobs are submitted again")
+	l.must(t, "work", "touch go; treenode uncordon gpu-1; treenode wait s")
+	l.expectRan(t, "1", "2")
+}
+
+// Without a waiter, the job is certain not to have been canceled when retry begins.
+func TestRetryIncludesJobThatAwaitsAFailure(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	l.must(t, "work", `treenode submit --gpus 1 --name s -- timeout 60 sh -c 'touch began; until [ -e go ]; do sleep 0.05; done; [ -e fixed ]'
+		treenode submit --gpus 1 --name plot --after s -- sh -c 'echo plot >>ran'`)
+	l.awaitFile(t, "began")
+	l.stopWaiter(t, syscall.SIGKILL)
+	l.must(t, "work", "touch go; treenode logs -f s; touch fixed")
+	l.expectOutput(t, "treenode retry s plot; treenode wait s plot", "2 jobs are submitted again")
+	l.expectRan(t, "plot")
 }
 
 func TestSweepIsRejectedAsAWhole(t *testing.T) {

@@ -47,10 +47,30 @@ func (a *activity) of(src *Source) *activity {
 // moreJobs ends an After that is too long for a record.
 const moreJobs = "..."
 
-// hasPredecessor reports whether the job's After names an unfinished job other than itself.
-func (a *activity) hasPredecessor(e *Entry) bool {
+// maxRetries limits how often latestRetry follows a job to its retry.
+const maxRetries = 100
+
+// latestRetry returns the ID of the job that stands for the one with the given ID. It returns a name as it is.
+func latestRetry(s *tree.State, ref string) string {
+	id, isID := tree.ParseJobID(ref)
+	if !isID {
+		return ref
+	}
+	for range maxRetries {
+		j, ok := s.Job(id)
+		if !ok || j.RetriedAs == 0 {
+			break
+		}
+		id = j.RetriedAs
+		ref = id.String()
+	}
+	return ref
+}
+
+// hasPredecessor reports whether the job's After names an unfinished job other than itself, or one with such a retry.
+func (a *activity) hasPredecessor(s *tree.State, e *Entry) bool {
 	for ref := range strings.SplitSeq(e.After, ",") {
-		others := a.unfinished[label{e.Person(), ref}]
+		others := a.unfinished[label{e.Person(), latestRetry(s, ref)}]
 		if ref == e.Name {
 			others--
 		}

@@ -159,7 +159,7 @@ func (src *Source) setUnqueued(e *Entry, present map[waiter]bool, a *activity) {
 	switch {
 	case hasClaim(src.State, e.ID):
 		e.Starting = true
-	case e.After != "" && a.of(src).hasPredecessor(e):
+	case e.After != "" && a.of(src).hasPredecessor(src.State, e):
 		e.AwaitsOthers = true
 	case e.MaxRunning > 0 && a.of(src).active[label{e.Person(), e.Name}]:
 		e.Capped = true

@@ -223,11 +223,6 @@ func TestWaitCountsRetries(t *testing.T) {
 	s.expect("wait bad", 0)
 	s.expect("wait bad A0000002", 3, "*a0000002 has failed*. It was retried as b0000002")
 	hasInOrder(t, succeed(t, s.Store, "wait", "bad", "-o", "json"), `"retried_as": "b0000002"`)
-
-	s.end("d0000001", "d0000001", wire.JobFailed, 1) // a sweep without --name
-	s.retry("d0000001", "d0000002", "d0000001")
-	s.end("d0000002", "d0000001", wire.JobDone, 0)
-	s.expect("wait d0000001", 0)
 }
 
 // The commands that summarize a sweep show which of its jobs still need attention.
@@ -244,6 +239,18 @@ func TestSweepIsShownByName(t *testing.T) {
 	if got := succeed(t, s.Store, "status", "--mine"); strings.Count(got, "sweep") != 4 {
 		t.Errorf("got\n%s\nwant the name sweep for each of the 4 running jobs", got)
 	}
+}
+
+// A job that comes after one that was retried waits for that retry.
+func TestJobAfterRetriedJobIsHeld(t *testing.T) {
+	s := newJobStore(t)
+	s.retry("a0000002", "b0000002", "bad")
+	s.end("b0000002", "bad", wire.JobFailed, 1)
+	s.retry("b0000002", "c0000002", "bad")
+	spec := s.spec("d0000001", "plot")
+	spec.After = "a0000002"
+	s.submit(spec)
+	s.expect("jobs plot", 0, "ID *", "d0000001 plot waiting (after a0000002) *")
 }
 
 func TestWaitOutlastsOutage(t *testing.T) {

@@ -182,6 +182,8 @@ func (n *Needs) Remedy() string {
 	switch {
 	case i > 0 && strings.HasSuffix(name, "\r"):
 		return fmt.Sprintf("The lines of %s end as on Windows. Run: sed -i 's/\\r$//' %s", command, command)
+	case i > 0 && filepath.Base(command) == "env": // a script from standard input has no name
+		return "The script's first line names that program. Correct the line, or activate the environment that has it"
 	case i > 0:
 		return fmt.Sprintf("The first line of %s names that program. Correct the line, or activate the environment that has it", command)
 	case name == "":

@@ -359,8 +359,7 @@ func showEnds(s *session.Session, refs []string, jobs []wire.Job) error {
 	return nil
 }
 
-// withoutReplaced leaves out the jobs whose retries are listed too, unless refs has their IDs. The ID that is also the
-// name of a sweep counts as a name.
+// withoutReplaced leaves out the jobs whose retries are listed too, unless refs has their IDs.
 func withoutReplaced(jobs []wire.Job, refs []string) []wire.Job {
 	listed, given := map[string]bool{}, map[string]bool{}
 	for i := range jobs {
@@ -370,7 +369,7 @@ func withoutReplaced(jobs []wire.Job, refs []string) []wire.Job {
 		given[refKey(ref)] = true
 	}
 	return slices.DeleteFunc(slices.Clone(jobs), func(j wire.Job) bool {
-		return listed[j.RetriedAs] && (!given[j.ID] || j.Name == j.ID)
+		return listed[j.RetriedAs] && !given[j.ID]
 	})
 }
 

@@ -22,14 +22,10 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
 	"github.com/treenode/treenode/internal/jobid"
-	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 var retriedStates = []string{wire.JobFailed, wire.JobTimeout, wire.JobCanceled, wire.JobLost}
-
-// incidentalVariable matches the names that a shell, a terminal or this program sets, and that differ between logins.
-var incidentalVariable = lazyregexp.New(`^(_.*|(OLD)?PWD|SHLVL|MAIL|MOTD_SHOWN|LINES|COLUMNS|(COLOR)?TERM|(TERM|TMUX|VTE|LS|LC|XDG|TREENODE)_.*|LESS.*|.*ASKPASS)$`)
 
 // NewRetry returns the "retry" command.
 func NewRetry() *cobra.Command {
@@ -44,7 +40,8 @@ func NewRetry() *cobra.Command {
 		Short: "Submit the jobs that have not succeeded again",
 		Long: "Submit again the jobs that have failed, timed out or been canceled. A JOB is an ID, or a name, which selects all your jobs that have it.\n\n" +
 			"Each gets a new ID and your present environment, and keeps its name, flags, command and directory. A job that came after others " +
-			"waits for their retries. A job is retried only once, and a lost one only by its ID, because it may have done its work.",
+			"waits for their retries. A job is retried only once, and a lost one only by its ID, because it may have done its work. " +
+			"The command first waits up to 30 seconds for jobs that are being canceled.",
 		Example: "  treenode retry lr-sweep\n  treenode retry lr-sweep plot --since 1d\n  treenode retry lr-sweep && treenode wait lr-sweep",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -92,7 +89,10 @@ type retry struct {
 }
 
 func (r *retry) run(ctx context.Context, refs []string) error {
-	jobs, err := lookup.FindJobs(ctx, r.session.Client, refs)
+	if len(r.states) == 0 {
+		r.states = retriedStates
+	}
+	jobs, err := r.settledJobs(ctx, refs)
 	if err != nil {
 		return r.session.ExplainError(err)
 	}
@@ -114,9 +114,9 @@ func (r *retry) run(ctx context.Context, refs []string) error {
 	if err := r.readFiles(ctx); err != nil {
 		return r.session.ExplainError(err)
 	}
-	if names := lostVariables(r.old, r.env); len(names) > 0 {
-		warn(r.session, "warning: a retry gets your present environment, which lacks %s. If that matters, cancel the new jobs, set what is missing, and retry them",
-			lookup.SomeOf(names))
+	if changes := environmentChanges(r.old, r.env); len(changes) > 0 {
+		warn(r.session, "warning: a retry gets your present environment, %s. If that matters, cancel the new jobs, restore the environment, and retry them",
+			strings.Join(changes, ", and "))
 	}
 	r.summary = func(waiter.Accepted) string {
 		if first := r.Orders[0]; len(r.Orders) == 1 {
@@ -137,9 +137,6 @@ func (r *retry) run(ctx context.Context, refs []string) error {
 func (r *retry) choose(jobs []wire.Job, refs []string) error {
 	orders := waiter.OpenOrders()
 	r.counts = map[string]int64{}
-	if len(r.states) == 0 {
-		r.states = retriedStates
-	}
 	var lost, without []string
 	for i := range jobs {
 		j := &jobs[i]
@@ -163,25 +160,6 @@ func (r *retry) choose(jobs []wire.Job, refs []string) error {
 		return nil
 	}
 	return fmt.Errorf("cannot retry %s: only your submitted jobs can be, for 30 days, where you have submitted them or share that home", lookup.SomeOf(without))
-}
-
-// lostVariables returns the sorted names of the variables that some of the orders had, and env lacks.
-func lostVariables(orders []*waiter.Order, env []string) (lost []string) {
-	seen := map[string]bool{}
-	for _, setting := range env {
-		name, _, _ := strings.Cut(setting, "=")
-		seen[name] = true
-	}
-	for _, o := range orders {
-		for _, name := range o.Variables {
-			if !seen[name] && !incidentalVariable.MatchString(name) {
-				lost = append(lost, name)
-			}
-			seen[name] = true
-		}
-	}
-	slices.Sort(lost)
-	return lost
 }
 
 // readFiles reads the scripts and predecessors of the old orders, and checks their directories.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,6 +23,8 @@ const (
 	// maxSweep is the number of jobs that a user may have.
 	maxSweep           = 10_000
 	maxValuesFileBytes = 8 << 20
+	// maxValueBytes is half of what Linux allows for an argument or a variable.
+	maxValueBytes      = 64 << 10
 	eachVariablePrefix = cmdutil.EnvPrefix + "EACH_"
 )
 
@@ -31,8 +34,10 @@ var (
 	eachRange = lazyregexp.New(`^(-?(?:0|[1-9][0-9]{0,17}))\.\.(-?(?:0|[1-9][0-9]{0,17}))$`)
 	// likeRange matches what the user has probably meant as a range.
 	likeRange = lazyregexp.New(`^\{?-?[0-9.]*[0-9] *\.\.+ *-?[0-9][0-9.]*([%:][0-9]+)?\}?$`)
-	// slurmRange may be meant as a value, such as a month.
-	slurmRange = lazyregexp.New(`^[0-9]+-[0-9]+([%:][0-9]+)*$`)
+	// slurmList matches the values of Slurm's --array if they have a range. Those may be meant as values, such as months.
+	slurmList = lazyregexp.New(`^(?:[0-9]+,)*([0-9]+-[0-9]+(?::[0-9]+)?)(?:,[0-9]+(?:-[0-9]+)?(?::[0-9]+)?)*(?:%[0-9]+)?$`)
+	// codeOption matches the option after which a shell takes code, also among others as in -ec.
+	codeOption = lazyregexp.New(`^-[A-Za-z]*c[A-Za-z]*$`)
 )
 
 // axis is one --each.
@@ -110,9 +115,14 @@ func readValues(path string) (values []string, _ error) {
 		return nil, fmt.Errorf("%s has a zero byte; put one value on each line, in UTF-8", path)
 	}
 	text, err := input.Text(path, content)
-	for line := range strings.Lines(string(text)) {
+	number := 0
+	for line := range strings.SplitSeq(string(text), "\n") {
+		number++
+		if len(line) > maxValueBytes {
+			return nil, fmt.Errorf("%s:%d: the value has more than 64 KiB; put one value on each line", path, number)
+		}
 		if strings.TrimSpace(line) != "" {
-			values = append(values, strings.TrimSuffix(line, "\n"))
+			values = append(values, line)
 		}
 	}
 	return values, err
@@ -141,6 +151,7 @@ func (s sweep) warnings(args []string, script []byte) (texts []string) {
 	all := strings.Join(args, "\x00")
 	// In a script of another language, braces are often its own. The shell may be inside the argument of "env -S".
 	usesShell := slices.ContainsFunc(strings.Fields(strings.Join(args, " ")), waiter.IsShell)
+	shell, code := shellCode(args)
 	for _, a := range s {
 		placeholder, variable := "{"+a.name+"}", eachVariable(a.name)
 		if usesShell && hasPlaceholder(string(script), placeholder) {
@@ -148,11 +159,11 @@ func (s sweep) warnings(args []string, script []byte) (texts []string) {
 		} else if !hasPlaceholder(all, placeholder) && !strings.Contains(strings.ToUpper(all+string(script)), variable) {
 			texts = append(texts, fmt.Sprintf("warning: --each %s: no argument has %s, so the jobs get its value only as the variable %s", a.name, placeholder, variable))
 		}
-		if i := slices.IndexFunc(a.values, isSpecialInShell); i >= 0 && strings.Contains(shellCode(args), placeholder) {
-			texts = append(texts, fmt.Sprintf("warning: --each %s: your %s will read the value %q as code; write \"$%s\" in place of %s", a.name, args[0], a.values[i], variable, placeholder))
+		if i := slices.IndexFunc(a.values, isSpecialInShell); i >= 0 && hasPlaceholder(code, placeholder) {
+			texts = append(texts, fmt.Sprintf("warning: --each %s: your %s will read the value %q as code; write \"$%s\" in place of %s", a.name, shell, a.values[i], variable, placeholder))
 		}
-		if len(a.values) == 1 && slurmRange.MatchString(a.values[0]) {
-			texts = append(texts, fmt.Sprintf("warning: --each %s: %q is one value; a range is written as 1..50", a.name, a.values[0]))
+		if match := slurmList.FindStringSubmatch(strings.Join(a.values, ",")); match != nil {
+			texts = append(texts, fmt.Sprintf("warning: --each %s: %q is one value; a range is written as 1..50", a.name, match[1]))
 		}
 		if sorted := slices.Sorted(slices.Values(a.values)); len(slices.Compact(sorted)) < len(a.values) {
 			texts = append(texts, fmt.Sprintf("warning: --each %s: a value is repeated, and so are its jobs", a.name))
@@ -168,10 +179,38 @@ func hasPlaceholder(text, placeholder string) bool {
 
 func isSpecialInShell(value string) bool { return strings.ContainsAny(value, " \t$`\"'\\;&|<>()*?[#~") }
 
-// shellCode returns the argument that a command such as "sh -c" runs, or "".
-func shellCode(args []string) string {
-	if len(args) > 2 && waiter.IsShell(args[0]) && strings.HasPrefix(args[1], "-") && strings.HasSuffix(args[1], "c") {
-		return args[2]
+// shellCode returns the shell and the code of a command such as "sh -c CODE", also behind a program such as env.
+func shellCode(args []string) (shell, code string) {
+	start := slices.IndexFunc(args, waiter.IsShell)
+	if start < 0 {
+		return "", ""
+	}
+	takesCode := false
+	for i := start + 1; i < len(args); i++ {
+		switch arg := args[i]; {
+		case strings.HasPrefix(arg, "-"):
+			takesCode = takesCode || codeOption.MatchString(arg)
+			if strings.HasSuffix(strings.ToLower(arg), "o") { // as in "-eo pipefail"
+				i++
+			}
+		case takesCode:
+			return args[start], arg
+		default:
+			return "", "" // the rest belongs to a script
+		}
+	}
+	return "", ""
+}
+
+// missingFromLog returns a name whose values would share a file under the given --log, or "".
+func (s sweep) missingFromLog(pattern string) string {
+	if pattern == "" || pattern == os.DevNull || strings.Contains(pattern, idPattern) {
+		return ""
+	}
+	for _, a := range s {
+		if len(a.values) > 1 && !hasPlaceholder(pattern, "{"+a.name+"}") {
+			return a.name
+		}
 	}
 	return ""
 }

@@ -12,7 +12,7 @@ func TestParseSweep(t *testing.T) {
 	home := t.TempDir()
 	t.Setenv("HOME", home)
 	t.Chdir(home)
-	for name, text := range map[string]string{"saved": "\uFEFFa b\r\n\r\n  \r\n1..3\r\nc,d", "zeros": "a\x00b\x00", "blank": "\n\n", "latin1": "ok\n\xe4\n"} {
+	for name, text := range map[string]string{"saved": "\uFEFFa b\r\n\r\n  \r\n1..3\r\nc,d", "zeros": "a\x00b\x00", "long": "a\n\n" + strings.Repeat("b", maxValueBytes+1), "blank": "\n\n", "latin1": "ok\n\xe4\n"} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -25,6 +25,7 @@ func TestParseSweep(t *testing.T) {
 		"f=@~/saved":          `["a b" "1..3" "c,d"]`,
 		"f=@blank":            "is empty",
 		"f=@latin1":           "latin1:2",
+		"f=@long":             "long:3: the value has more",
 		"f=@missing":          "no such file",
 		"lr":                  "is not NAME=VALUES",
 		"1x=a":                "is not NAME=VALUES",
@@ -76,12 +77,42 @@ func TestSweepWarnings(t *testing.T) {
 		{"1,2", "python3", `x = os.environ["TREENODE_EACH_X"]; print(f"{x}")`, ""},
 		{"1,2", "python3", `print("{x}")`, "no argument has {x}"},
 		{"a;b", "bash|-ec|echo {x}", "", "as code"},
+		{"a;b", "bash|-l|-c|echo {x}", "", "as code"},
+		{"a;b", "bash|-euo|pipefail|-ce|echo {x}", "", "as code"},
+		{"a b", "conda|run|-n|lab|bash|-c|echo {x}", "", "your bash will read"},
+		{"a b", "bash|-e|job.sh|-c|{x}", "", ""},
 		{"1-10", "train|{x}", "", "is one value"},
+		{"1-10:2%4", "train|{x}", "", "is one value"},
+		{"1,3,5-7,9-11", "train|{x}", "", `"5-7" is one value`},
+		{"1e-3,1e-4", "train|{x}", "", ""},
 		{"1,1", "train|{x}", "", "repeated"},
 	} {
 		got := strings.Join(sweep{{"x", strings.Split(c.values, ",")}}.warnings(strings.Split(c.args, "|"), []byte(c.script)), "\n")
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%+v: got the warnings %q", c, got)
+		}
+	}
+}
+
+func TestSharedLogIsNoticed(t *testing.T) {
+	s := sweep{{"lr", []string{"1", "2"}}, {"one", []string{"1"}}, {"seed", []string{"1", "2"}}}
+	for pattern, want := range map[string]string{
+		"": "", os.DevNull: "", "%j.log": "", "{lr}-{seed}.log": "", "out.log": "lr", "{lr}.log": "seed", "{LR}-{seed}.log": "lr",
+	} {
+		if got := s.missingFromLog(pattern); got != want {
+			t.Errorf("--log %q: got the missing name %q, want %q", pattern, got, want)
+		}
+	}
+}
+
+func TestScriptOfSlurmIsNoticedInAFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("job.sh", []byte("#!/bin/sh\n#SBATCH --gpus 2\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for command, want := range map[string]int{"./job.sh": 1, "bash job.sh": 1, "cat job.sh": 0, "bash": 0, "bash missing.sh": 0} {
+		if got := scriptWarnings(nil, strings.Fields(command)); len(got) != want {
+			t.Errorf("%s: got the warnings %q, want %d", command, got, want)
 		}
 	}
 }

@@ -25,6 +25,8 @@ const (
 	// idPattern stands for the job's ID in --log.
 	idPattern         = "%j"
 	defaultLogPattern = "treenode-%j.log"
+	// sweepPrefix and its first job's ID are the name of a sweep without --name. The ID alone must select only that job.
+	sweepPrefix = "sweep-"
 )
 
 // submitter is one run of "treenode submit".
@@ -90,11 +92,11 @@ func (w *submitter) submit(cmd *cobra.Command, flags *claimFlags, command job.Co
 	if err != nil {
 		return s.ExplainError(err)
 	}
-	for _, line := range slices.Concat(w.sweep.warnings(command.Args, w.script), scriptWarnings(w.script), daemonWarning(command.Args)) {
+	for _, line := range slices.Concat(w.sweep.warnings(command.Args, w.script), scriptWarnings(w.script, command.Args), daemonWarning(command.Args)) {
 		warn(s, "%s", line)
 	}
-	if w.sweep.size() > 1 && w.logPattern != "" && w.logPattern != os.DevNull && !strings.Contains(w.logPattern, idPattern) && !strings.Contains(w.logPattern, "{") {
-		warn(s, "warning: all jobs write to one log; put %s or {%s} into --log", idPattern, w.sweep[0].name)
+	if name := w.sweep.missingFromLog(w.logPattern); name != "" {
+		warn(s, "warning: several jobs write to one log; put %s or {%s} into --log", idPattern, name)
 	}
 	if len(w.sweep) > 0 && strings.Contains(flags.name, "{") {
 		warn(s, "warning: --name is that of the whole sweep, so no value is put into it")
@@ -111,7 +113,7 @@ func (w *submitter) submit(cmd *cobra.Command, flags *claimFlags, command job.Co
 	}
 	return b.send(ctx, w.sweep.size(), func(ids []string) error {
 		if len(w.sweep) > 0 {
-			model.Request.Name = cmp.Or(flags.name, ids[0])
+			model.Request.Name = cmp.Or(flags.name, sweepPrefix+ids[0])
 		}
 		for i, id := range ids {
 			b.add(w.newOrder(*model, id, w.sweep.valuesOf(i), command.Args))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
@@ -66,7 +67,16 @@ func interpreterOf(script []byte) []string {
 	return []string{line}
 }
 
-func scriptWarnings(script []byte) []string {
+// scriptWarnings returns the warning for a script of Slurm. Without one on standard input, it looks at the file that
+// the command runs, as in "./job.sh" or "bash job.sh".
+func scriptWarnings(script []byte, args []string) []string {
+	path := args[0]
+	if len(args) > 1 && waiter.IsShell(path) {
+		path = args[1]
+	}
+	if info, err := os.Stat(path); script == nil && err == nil && info.Mode().IsRegular() && info.Size() <= maxScriptBytes {
+		script, _ = os.ReadFile(path) //nolint:gosec // the user's own command; without it there is no warning
+	}
 	if !sbatchLine.MatchString(string(script)) {
 		return nil
 	}

@@ -209,7 +209,7 @@ func (o *Order) Waits(machines []string) string {
 
 // WaitsFor returns the end of that sentence, as in "for 1 GPU on gpu-1, after lr".
 func (o *Order) WaitsFor(machines []string) string {
-	text := "for its resources"
+	text := "for resources"
 	if gpus := o.Request.Question.GPUs; gpus != nil && gpus.Count > 0 {
 		text = "for " + render.Count(gpus.Count, "GPU")
 	}

@@ -1,0 +1,89 @@
+package runcmd
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
+	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file waits for the jobs that are about to end as canceled. A retry that follows "cancel" or "wait" at once
+// would otherwise leave them out.
+
+const (
+	// endingTimeout is enough for a job with the default lease and grace period to stop.
+	endingTimeout  = 30 * time.Second
+	endingInterval = time.Second / 2
+)
+
+// settledJobs returns the jobs that refs select, once none is about to end. After endingTimeout, it warns of the others.
+func (r *retry) settledJobs(ctx context.Context, refs []string) ([]wire.Job, error) {
+	stopProgress := render.Progress(r.session.Cmd.ErrOrStderr(), "waiting for canceled jobs to end")
+	defer stopProgress()
+	for began := time.Now(); ; {
+		jobs, err := lookup.FindJobs(ctx, r.session.Client, refs)
+		if err != nil || !slices.Contains(r.states, wire.JobCanceled) {
+			return jobs, err
+		}
+		ending, err := r.endingJobs(ctx, jobs)
+		if err != nil || len(ending) == 0 {
+			return jobs, err
+		}
+		if time.Since(began) >= endingTimeout {
+			stopProgress()
+			warn(r.session, "warning: jobs that are being canceled are left out; retry again when they have ended: %s", lookup.SomeOf(ending))
+			return jobs, nil
+		}
+		if err := waiter.Revive(ctx); err != nil { // it is the waiter that cancels a job after a failure
+			return nil, err
+		}
+		if !lifecycle.Pause(ctx, endingInterval) {
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+// endingJobs returns the IDs of the submitted jobs that are stopping, or that wait for one that has not succeeded.
+func (r *retry) endingJobs(ctx context.Context, jobs []wire.Job) (ids []string, _ error) {
+	orders, hasFailure := waiter.OpenOrders(), map[string]bool{}
+	for i := range jobs {
+		j := &jobs[i]
+		if !j.Stopping && (j.State != wire.JobWaiting || j.After == "") {
+			continue
+		}
+		o := orders.Find(j)
+		if o == nil {
+			continue
+		}
+		isHeld := o.AfterFile != "" && o.Queued.IsZero()
+		if _, known := hasFailure[o.AfterFile]; isHeld && !known {
+			failed, err := r.comesAfterFailure(ctx, o)
+			if err != nil {
+				return nil, err
+			}
+			hasFailure[o.AfterFile] = failed
+		}
+		if j.Stopping || (isHeld && hasFailure[o.AfterFile]) {
+			ids = append(ids, j.ID)
+		}
+	}
+	return ids, nil
+}
+
+// comesAfterFailure reports whether a predecessor of a job has ended without success, even if it has been retried.
+func (r *retry) comesAfterFailure(ctx context.Context, o *waiter.Order) (bool, error) {
+	ids, err := o.ReadFile(o.AfterFile)
+	if err != nil {
+		return false, err
+	}
+	selection := lookup.OwnJobs()
+	selection.Jobs, selection.States = strings.Fields(string(ids)), retriedStates
+	list, err := r.session.Jobs(ctx, wire.JobQuery{JobSelection: selection, Limit: 1})
+	return len(list.Jobs) > 0, err
+}
