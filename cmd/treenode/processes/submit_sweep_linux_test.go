@@ -47,16 +47,21 @@ func TestSweepRunsInOrderAndIsRetried(t *testing.T) {
 	l.must(t, "work", "treenode wait $(treenode submit -q --gpus 1 --after s -- true)")
 }
 
+// Each retry is compared with the first submission.
 func TestRetryWarnsOfAnotherEnvironment(t *testing.T) {
 	t.Parallel()
 	l := newSubmitLab(t, 1)
-	l.must(t, "work", `mkdir venv; cp /bin/false venv
-		PATH=$PWD/venv:$PATH LR=1 KEPT=1 TERM_PROGRAM=x treenode submit --gpus 1 --name s --each n=1..2 -- false {n}; treenode wait s || true`)
+	const first, other = "PATH=$PWD/a:$PATH LR=1 ", "PATH=$PWD/b:$PATH "
+	const wait = "; treenode wait s 2>&1 || true"
+	l.must(t, "work", "mkdir a b; cp /bin/false a/python3; cp /bin/false b/python3")
+	l.must(t, "work", first+"TERM_PROGRAM=x treenode submit --gpus 1 --name s --each n=1..2 -- sh -c 'python3 {n}'"+wait)
+	for range 2 {
+		l.awaitNoWaiter(t)
+		l.expectOutput(t, other+"treenode retry s"+wait, `which lacks "LR", and in which "python3" is /`, "/a/python3. If", "2 jobs are submitted again")
+	}
 	l.awaitNoWaiter(t)
-	l.expectOutput(t, "KEPT=1 treenode retry s; treenode wait s || true", `which lacks "LR", and in which "false" is /`, "venv/false. If", "2 jobs are submitted again")
-	l.awaitNoWaiter(t)
-	if got := l.must(t, "work", "KEPT=1 treenode retry s 2>&1; treenode wait s 2>&1 || true"); strings.Contains(got, "warning") {
-		t.Errorf("got %q, want no warning with the same environment", got)
+	if got := l.must(t, "work", first+"treenode retry s 2>&1"+wait); strings.Contains(got, "warning") {
+		t.Errorf("got %q, want no warning with the first environment", got)
 	}
 }
 
@@ -68,13 +73,15 @@ func TestFirstJobOfUnnamedSweepIsCanceledAlone(t *testing.T) {
 	l.expectOutput(t, "treenode cancel sweep-"+first, "canceled 2 waiting jobs")
 }
 
-func TestRetryIncludesJobsThatAreStillStopping(t *testing.T) {
+func TestRetryLeavesOutNoJobThatIsStillStopping(t *testing.T) {
 	t.Parallel()
 	l := newSubmitLab(t, 1)
-	l.must(t, "work", `treenode submit --gpus 1 --lease 6s --name s --each n=1..2 -- sh -c '[ -e go ] || { touch began; exec sleep 60; }; echo {n} >>ran'`)
+	l.must(t, "work", `printf '%s\n' '[ ! -e go ] || exec echo $1 >>ran' 'trap "" TERM; touch began; until [ -e go ]; do sleep 0.1; done' >job.sh
+		treenode submit --gpus 1 --grace 2m --name s --each n=1..2 -- sh job.sh {n}`)
 	l.awaitFile(t, "began")
-	l.expectOutput(t, "treenode cancel s; treenode cordon gpu-1; treenode retry s", "2 jobs are submitted again")
-	l.must(t, "work", "touch go; treenode uncordon gpu-1; treenode wait s")
+	l.expectRejected(t, "treenode cancel s >&2; treenode retry s", 1, "nothing was submitted")
+	l.expectStates(t, "s", "running canceled")
+	l.expectOutput(t, "touch go; treenode retry s; treenode wait s", "2 jobs are submitted again")
 	l.expectRan(t, "1", "2")
 }
 

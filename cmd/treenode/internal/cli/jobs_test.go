@@ -244,13 +244,16 @@ func TestSweepIsShownByName(t *testing.T) {
 // A job that comes after one that was retried waits for that retry.
 func TestJobAfterRetriedJobIsHeld(t *testing.T) {
 	s := newJobStore(t)
-	s.retry("a0000002", "b0000002", "bad")
-	s.end("b0000002", "bad", wire.JobFailed, 1)
-	s.retry("b0000002", "c0000002", "bad")
+	// A job that has only just ended would still count as a predecessor.
+	s.apply(wire.Op{EndJob: &wire.EndJob{Job: s.spec("b0000001", "old"), State: wire.JobFailed, ExitCode: 1, AgoMillis: time.Hour.Milliseconds()}})
 	spec := s.spec("d0000001", "plot")
-	spec.After = "a0000002"
+	spec.After = "b0000001"
 	s.submit(spec)
-	s.expect("jobs plot", 0, "ID *", "d0000001 plot waiting (after a0000002) *")
+	if got := succeed(t, s.Store, "jobs", "plot"); strings.Contains(got, "(after") {
+		t.Errorf("got %q before the retry, want a job that is not held", got)
+	}
+	s.retry("b0000001", "c0000001", "old")
+	s.expect("jobs plot", 0, "ID *", "d0000001 plot waiting (after b0000001) *")
 }
 
 func TestWaitOutlastsOutage(t *testing.T) {

@@ -41,7 +41,7 @@ func NewRetry() *cobra.Command {
 		Long: "Submit again the jobs that have failed, timed out or been canceled. A JOB is an ID, or a name, which selects all your jobs that have it.\n\n" +
 			"Each gets a new ID and your present environment, and keeps its name, flags, command and directory. A job that came after others " +
 			"waits for their retries. A job is retried only once, and a lost one only by its ID, because it may have done its work. " +
-			"The command first waits up to 30 seconds for jobs that are being canceled.",
+			"The command first waits for jobs that are being canceled, and fails if none of them ends for 30 seconds.",
 		Example: "  treenode retry lr-sweep\n  treenode retry lr-sweep plot --since 1d\n  treenode retry lr-sweep && treenode wait lr-sweep",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -223,6 +223,7 @@ func (r *retry) fill(ids []string) error {
 		}
 		o.Job.ID, o.Details.Command = ids[i], old.Job.Command
 		o.Request.Ticket = ""
+		o.Variables, o.FirstSearchPath = lostVariables(r.old[i:i+1], r.env), firstSearchPath(old)
 		if o.AfterFile != "" {
 			refs := strings.Split(old.After, ",")
 			for i, ref := range refs {

@@ -2,6 +2,7 @@ package runcmd
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -17,16 +18,18 @@ import (
 // would otherwise leave them out.
 
 const (
-	// endingTimeout is enough for a job with the default lease and grace period to stop.
+	// endingTimeout limits the wait for the next job to end. It is enough for the default lease and grace period.
 	endingTimeout  = 30 * time.Second
 	endingInterval = time.Second / 2
 )
 
-// settledJobs returns the jobs that refs select, once none is about to end. After endingTimeout, it warns of the others.
+// settledJobs returns the jobs that refs select, once none is about to end.
 func (r *retry) settledJobs(ctx context.Context, refs []string) ([]wire.Job, error) {
 	stopProgress := render.Progress(r.session.Cmd.ErrOrStderr(), "waiting for canceled jobs to end")
 	defer stopProgress()
-	for began := time.Now(); ; {
+	var previous []string
+	var changed time.Time
+	for {
 		jobs, err := lookup.FindJobs(ctx, r.session.Client, refs)
 		if err != nil || !slices.Contains(r.states, wire.JobCanceled) {
 			return jobs, err
@@ -35,10 +38,12 @@ func (r *retry) settledJobs(ctx context.Context, refs []string) ([]wire.Job, err
 		if err != nil || len(ending) == 0 {
 			return jobs, err
 		}
-		if time.Since(began) >= endingTimeout {
-			stopProgress()
-			warn(r.session, "warning: jobs that are being canceled are left out; retry again when they have ended: %s", lookup.SomeOf(ending))
-			return jobs, nil
+		if !slices.Equal(ending, previous) {
+			previous, changed = ending, time.Now()
+		}
+		if time.Since(changed) >= endingTimeout {
+			return nil, fmt.Errorf("nothing was submitted, because jobs are still being canceled: %s. Retry when they have ended, or leave them out with --state failed,timeout",
+				lookup.SomeOf(ending))
 		}
 		if err := waiter.Revive(ctx); err != nil { // it is the waiter that cancels a job after a failure
 			return nil, err

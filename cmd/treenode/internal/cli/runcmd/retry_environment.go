@@ -11,10 +11,10 @@ import (
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
-// This file compares the environment of a retry with what the old orders still know of theirs.
+// This file compares the environment of a retry with what the old orders still know of the first submission's.
 
 // incidentalVariable matches the names that a shell, a terminal or this program sets, and that differ between logins.
-var incidentalVariable = lazyregexp.New(`^(_.*|(OLD)?PWD|SHLVL|MAIL|MOTD_SHOWN|LINES|COLUMNS|(COLOR)?TERM|(TERM|TMUX|VTE|LS|LC|XDG|TREENODE)_.*|LESS.*|.*ASKPASS)$`)
+var incidentalVariable = lazyregexp.New(`^(_.*|(OLD)?PWD|SHLVL|MAIL|BROWSER|TERMCAP|MOTD_SHOWN|LINES|COLUMNS|(COLOR)?TERM|(TERM|TMUX|VTE|LS|LC|XDG|TREENODE)_.*|LESS.*|.*ASKPASS)$`)
 
 // environmentChanges returns clauses that describe how env differs from the environments of the orders.
 func environmentChanges(orders []*waiter.Order, env []string) (clauses []string) {
@@ -46,21 +46,36 @@ func lostVariables(orders []*waiter.Order, env []string) (lost []string) {
 	return lost
 }
 
-// movedProgram describes the first program of the orders that env finds at another path, or returns "".
+// movedProgram describes the first program of the orders that env finds at another path than their submission would,
+// or returns "". It includes Python, which a job's script is likely to run.
 func movedProgram(orders []*waiter.Order, env []string) string {
 	seen := map[[3]string]bool{}
 	for _, o := range orders {
+		var names []string
 		for _, p := range o.Job.Needs.Programs {
-			name, before, dir := string(p.Name), string(p.Path), string(o.Job.Dir)
-			key := [3]string{name, before, dir}
-			if before == "" || seen[key] {
+			names = append(names, string(p.Name))
+		}
+		dir, firstEnv := string(o.Job.Dir), []string{"PATH=" + string(firstSearchPath(o))}
+		for _, name := range append(names, "python3") {
+			key := [3]string{name, dir, firstEnv[0]}
+			if seen[key] {
 				continue
 			}
 			seen[key] = true
-			if now := string(submit.NeedsOf(name, dir, env).Programs[0].Path); now != "" && now != before {
+			before := string(submit.NeedsOf(name, dir, firstEnv).Programs[0].Path)
+			now := string(submit.NeedsOf(name, dir, env).Programs[0].Path)
+			if before != "" && now != "" && now != before {
 				return fmt.Sprintf("%q is %s, not %s", name, now, before)
 			}
 		}
 	}
 	return ""
+}
+
+// firstSearchPath returns the PATH with which a job was submitted, before any retry.
+func firstSearchPath(o *waiter.Order) []byte {
+	if o.FirstSearchPath != nil {
+		return o.FirstSearchPath
+	}
+	return o.Job.Needs.SearchPath
 }

@@ -2,6 +2,7 @@ package runcmd
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -34,8 +35,8 @@ var (
 	eachRange = lazyregexp.New(`^(-?(?:0|[1-9][0-9]{0,17}))\.\.(-?(?:0|[1-9][0-9]{0,17}))$`)
 	// likeRange matches what the user has probably meant as a range.
 	likeRange = lazyregexp.New(`^\{?-?[0-9.]*[0-9] *\.\.+ *-?[0-9][0-9.]*([%:][0-9]+)?\}?$`)
-	// slurmList matches the values of Slurm's --array if they have a range. Those may be meant as values, such as months.
-	slurmList = lazyregexp.New(`^(?:[0-9]+,)*([0-9]+-[0-9]+(?::[0-9]+)?)(?:,[0-9]+(?:-[0-9]+)?(?::[0-9]+)?)*(?:%[0-9]+)?$`)
+	// slurmValue matches an element of Slurm's --array: a number, or a range with perhaps a step and a limit.
+	slurmValue = lazyregexp.New(`^(0|[1-9][0-9]{0,8})(?:-([1-9][0-9]{0,8}))?(?:[%:][0-9]+)*$`)
 	// codeOption matches the option after which a shell takes code, also among others as in -ec.
 	codeOption = lazyregexp.New(`^-[A-Za-z]*c[A-Za-z]*$`)
 )
@@ -162,14 +163,34 @@ func (s sweep) warnings(args []string, script []byte) (texts []string) {
 		if i := slices.IndexFunc(a.values, isSpecialInShell); i >= 0 && hasPlaceholder(code, placeholder) {
 			texts = append(texts, fmt.Sprintf("warning: --each %s: your %s will read the value %q as code; write \"$%s\" in place of %s", a.name, shell, a.values[i], variable, placeholder))
 		}
-		if match := slurmList.FindStringSubmatch(strings.Join(a.values, ",")); match != nil {
-			texts = append(texts, fmt.Sprintf("warning: --each %s: %q is one value; a range is written as 1..50", a.name, match[1]))
+		if value := slurmRange(a.values); value != "" {
+			texts = append(texts, fmt.Sprintf("warning: --each %s: %q is one value; a range is written as 1..50", a.name, value))
 		}
 		if sorted := slices.Sorted(slices.Values(a.values)); len(slices.Compact(sorted)) < len(a.values) {
 			texts = append(texts, fmt.Sprintf("warning: --each %s: a value is repeated, and so are its jobs", a.name))
 		}
 	}
 	return texts
+}
+
+// slurmRange returns a range among values that Slurm's --array would take, or "".
+func slurmRange(values []string) (found string) {
+	for _, value := range values {
+		match := slurmValue.FindStringSubmatch(value)
+		if match == nil {
+			return ""
+		}
+		if match[2] == "" {
+			continue
+		}
+		first, _ := strconv.Atoi(match[1]) // the pattern admits only those that fit
+		last, _ := strconv.Atoi(match[2])
+		if last <= first { // such as a month
+			return ""
+		}
+		found = cmp.Or(found, value)
+	}
+	return found
 }
 
 // hasPlaceholder reports whether text has {NAME}, other than in a shell's ${NAME}.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -71,11 +72,11 @@ func interpreterOf(script []byte) []string {
 // the command runs, as in "./job.sh" or "bash job.sh".
 func scriptWarnings(script []byte, args []string) []string {
 	path := args[0]
-	if len(args) > 1 && waiter.IsShell(path) {
-		path = args[1]
+	if i := slices.IndexFunc(args[1:], func(arg string) bool { return !strings.HasPrefix(arg, "-") }); i >= 0 && waiter.IsShell(path) {
+		path = args[1+i]
 	}
 	if info, err := os.Stat(path); script == nil && err == nil && info.Mode().IsRegular() && info.Size() <= maxScriptBytes {
-		script, _ = os.ReadFile(path) //nolint:gosec // the user's own command; without it there is no warning
+		script, _ = os.ReadFile(path) // without it there is no warning
 	}
 	if !sbatchLine.MatchString(string(script)) {
 		return nil

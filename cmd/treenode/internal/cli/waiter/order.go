@@ -34,6 +34,10 @@ type Order struct {
 	// After, MaxRunning and RetryOf are as in wire.JobSpec.
 	After, RetryOf string `json:",omitempty"`
 	MaxRunning     int    `json:",omitempty"`
+	// Variables are the names that the job's earlier attempts had, and this one lacks. When the order loses Job.Env,
+	// those names are added. FirstSearchPath is the PATH of a retry's first attempt.
+	Variables       []string `json:",omitempty"`
+	FirstSearchPath []byte   `json:",omitempty"`
 
 	// The waiter sets the other fields, and Recorded.
 
@@ -47,8 +51,6 @@ type Order struct {
 	OfferedSize int64 `json:",omitempty"`
 	// Hindrance says why the job can start on no machine for now, or why the waiter has given it up.
 	Hindrance string
-	// Variables are the names in Job.Env, once the order has lost that.
-	Variables []string `json:",omitempty"`
 	// Withdrawn is set if the user was told that the submission had failed, so that the job is not to be retried.
 	Withdrawn bool `json:",omitempty"`
 
