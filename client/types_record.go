@@ -94,6 +94,7 @@ type JobList = wire.JobList
 //	User        string
 //	States      map[string]int64
 //	OutOfTouch  int64
+//	Retried     int64
 //	WaitingOn   map[string]int64
 //	SubmittedAt time.Time
 type JobGroup = wire.JobGroup

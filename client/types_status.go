@@ -93,6 +93,7 @@ type GPUStatus = wire.GPUStatus
 //	StopsWith    string
 //	IdleStopAt   *time.Time
 //	JobID        string
+//	JobName      string
 type StatusHolder = wire.StatusHolder
 
 // GPUUsage is the latest measurement of a GPU.
