@@ -87,7 +87,7 @@ func limits() [][2]string {
 		{"waiting claims", formatCount(c.Waiting) + " or " + formatSize(c.WaitingBytes)},
 		{"users whose recent GPU time is kept", formatCount(tree.MaxGPUTimes) + ", and all who hold a GPU"},
 		{"submitted jobs that wait or run", "10,000 of a user, 25,000 in a project, 50,000 in all"}, // no package exports these, or the next three
-		{"one `submit` or `retry`", "10,000 jobs, 64 MiB of commands, a script of 1 MiB, a file of values of 8 MiB"},
+		{"one `submit` or `retry`", "10,000 jobs, 64 MiB of commands, a script of 1 MiB, a file of values of 8 MiB, with lines of 64 KiB"},
 		{"one person's submitted jobs in the queue", "half of what others leave of a limit on waiting claims, whose last sixteenth is kept for `run`"},
 		{"records of ended jobs", "50,000"},
 		{"name of a job", formatCount(state.ProviderName) + " characters"},
