@@ -23,7 +23,7 @@ const (
 	endingInterval = time.Second / 2
 )
 
-// settledJobs returns the jobs that refs select, once none is about to end.
+// settledJobs returns the jobs that refs select, once none is about to end. It fails if none of those ends for endingTimeout.
 func (r *retry) settledJobs(ctx context.Context, refs []string) ([]wire.Job, error) {
 	stopProgress := render.Progress(r.session.Cmd.ErrOrStderr(), "waiting for canceled jobs to end")
 	defer stopProgress()
@@ -56,7 +56,8 @@ func (r *retry) settledJobs(ctx context.Context, refs []string) ([]wire.Job, err
 
 // endingJobs returns the IDs of the submitted jobs that are stopping, or that wait for one that has not succeeded.
 func (r *retry) endingJobs(ctx context.Context, jobs []wire.Job) (ids []string, _ error) {
-	orders, hasFailure := waiter.OpenOrders(), map[string]bool{}
+	orders := waiter.OpenOrders()
+	hasFailure := map[string]bool{} // by AfterFile, which the jobs of a sweep share
 	for i := range jobs {
 		j := &jobs[i]
 		if !j.Stopping && (j.State != wire.JobWaiting || j.After == "") {

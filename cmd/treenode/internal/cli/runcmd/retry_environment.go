@@ -11,7 +11,8 @@ import (
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
-// This file compares the environment of a retry with what the old orders still know of the first submission's.
+// This file compares the environment of a retry with that of the first submission. Of that one, an ended order keeps only
+// PATH and the names of the variables.
 
 // incidentalVariable matches the names that a shell, a terminal or this program sets, and that differ between logins.
 var incidentalVariable = lazyregexp.New(`^(_.*|(OLD)?PWD|SHLVL|MAIL|BROWSER|TERMCAP|MOTD_SHOWN|LINES|COLUMNS|(COLOR)?TERM|(TERM|TMUX|VTE|LS|LC|XDG|TREENODE)_.*|LESS.*|.*ASKPASS)$`)

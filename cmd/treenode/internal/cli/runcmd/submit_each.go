@@ -223,7 +223,7 @@ func shellCode(args []string) (shell, code string) {
 	return "", ""
 }
 
-// missingFromLog returns a name whose values would share a file under the given --log, or "".
+// missingFromLog returns a name of --each that the pattern of --log lacks, so that jobs would share a log, or "".
 func (s sweep) missingFromLog(pattern string) string {
 	if pattern == "" || pattern == os.DevNull || strings.Contains(pattern, idPattern) {
 		return ""

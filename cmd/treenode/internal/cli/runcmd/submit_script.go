@@ -76,7 +76,7 @@ func scriptWarnings(script []byte, args []string) []string {
 		path = args[1+i]
 	}
 	if info, err := os.Stat(path); script == nil && err == nil && info.Mode().IsRegular() && info.Size() <= maxScriptBytes {
-		script, _ = os.ReadFile(path) // without it there is no warning
+		script, _ = os.ReadFile(path) // an unreadable file gets no warning
 	}
 	if !sbatchLine.MatchString(string(script)) {
 		return nil

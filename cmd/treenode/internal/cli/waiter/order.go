@@ -34,10 +34,11 @@ type Order struct {
 	// After, MaxRunning and RetryOf are as in wire.JobSpec.
 	After, RetryOf string `json:",omitempty"`
 	MaxRunning     int    `json:",omitempty"`
-	// Variables are the names that the job's earlier attempts had, and this one lacks. When the order loses Job.Env,
-	// those names are added. FirstSearchPath is the PATH of a retry's first attempt.
-	Variables       []string `json:",omitempty"`
-	FirstSearchPath []byte   `json:",omitempty"`
+	// Variables are the names of the environment variables that this job or an earlier attempt had, apart from those
+	// in Job.Env. A retry compares its environment with them, because an ended order has no Job.Env.
+	Variables []string `json:",omitempty"`
+	// FirstSearchPath is the PATH of the job's first attempt. It is nil unless the job is a retry.
+	FirstSearchPath []byte `json:",omitempty"`
 
 	// The waiter sets the other fields, and Recorded.
 
