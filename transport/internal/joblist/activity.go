@@ -12,7 +12,7 @@ import (
 // maxOffer is how long a waiter may offer a claim to a machine: 30 seconds.
 const maxOffer tree.Time = 30_000_000
 
-// label is a person's name or ID of a job.
+// label is a name among one person's jobs.
 type label struct{ person, text string }
 
 // activity has the labels of the jobs for which others may wait. A job counts until absentAfter its end, because
@@ -21,6 +21,8 @@ type activity struct {
 	// unfinished counts the jobs with each label. active has the names of those that are not held or parked.
 	unfinished map[label]int
 	active     map[label]bool
+	// unfinishedIDs has no person, because a job may come after somebody else's.
+	unfinishedIDs map[string]bool
 }
 
 // of fills a on its first call, because most lists have no job that needs it.
@@ -29,6 +31,7 @@ func (a *activity) of(src *Source) *activity {
 		return a
 	}
 	a.unfinished, a.active = map[label]int{}, map[label]bool{}
+	a.unfinishedIDs = map[string]bool{}
 	src.each(func(e *Entry) {
 		// The waiter counts a job that is canceled during its offer until it has given the claim back.
 		if e.endedBefore(src.Now-absentAfter) && (e.endedBefore(src.Now-maxOffer) || !hasClaim(src.State, e.ID)) {
@@ -36,7 +39,7 @@ func (a *activity) of(src *Source) *activity {
 		}
 		name := label{e.Person(), e.Name}
 		a.unfinished[name]++
-		a.unfinished[label{e.Person(), e.ID.String()}]++
+		a.unfinishedIDs[e.ID.String()] = true
 		if e.State != tree.JobWaiting || e.Queued != nil || (!a.active[name] && hasClaim(src.State, e.ID)) {
 			a.active[name] = true
 		}
@@ -70,11 +73,11 @@ func latestRetry(s *tree.State, ref string) string {
 // hasPredecessor reports whether the job's After names an unfinished job other than itself, or one with such a retry.
 func (a *activity) hasPredecessor(s *tree.State, e *Entry) bool {
 	for ref := range strings.SplitSeq(e.After, ",") {
-		others := a.unfinished[label{e.Person(), latestRetry(s, ref)}]
+		others := a.unfinished[label{e.Person(), ref}]
 		if ref == e.Name {
 			others--
 		}
-		if others > 0 || ref == moreJobs {
+		if others > 0 || ref == moreJobs || a.unfinishedIDs[latestRetry(s, ref)] {
 			return true
 		}
 	}

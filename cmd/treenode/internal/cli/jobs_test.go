@@ -256,6 +256,17 @@ func TestJobAfterRetriedJobIsHeld(t *testing.T) {
 	s.expect("jobs plot", 0, "ID *", "d0000001 plot waiting (after b0000001) *")
 }
 
+func TestJobAfterAnotherPersonsJobIsHeld(t *testing.T) {
+	s := newJobStore(t)
+	first := s.spec("b0000001", "data")
+	first.Login = "eva"
+	s.submit(first)
+	spec := s.spec("d0000001", "plot")
+	spec.After = "b0000001"
+	s.submit(spec)
+	s.expect("jobs plot", 0, "ID *", "d0000001 plot waiting (after b0000001) *")
+}
+
 func TestWaitOutlastsOutage(t *testing.T) {
 	slowtest.Skip(t)
 	s := newJobStore(t)
