@@ -51,7 +51,7 @@ func TestSweepRunsInOrderAndIsRetried(t *testing.T) {
 func TestRetryWarnsOfAnotherEnvironment(t *testing.T) {
 	t.Parallel()
 	l := newSubmitLab(t, 1)
-	const first, other = "PATH=$PWD/a:$PATH LR=1 ", "PATH=$PWD/b:$PATH "
+	const first, other = "PATH=$PWD/a:$PATH LR=1 ", "PATH=$PWD/b:$PATH EXTRA=1 "
 	const wait = "; treenode wait s 2>&1 || true"
 	l.must(t, "work", "mkdir a b; cp /bin/false a/python3; cp /bin/false b/python3")
 	l.must(t, "work", first+"TERM_PROGRAM=x treenode submit --gpus 1 --name s --each n=1..2 -- sh -c 'python3 {n}'"+wait)
@@ -63,6 +63,14 @@ func TestRetryWarnsOfAnotherEnvironment(t *testing.T) {
 	if got := l.must(t, "work", first+"treenode retry s 2>&1"+wait); strings.Contains(got, "warning") {
 		t.Errorf("got %q, want no warning with the first environment", got)
 	}
+}
+
+func TestRetryWarnsOfProgramThatIsGone(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	l.must(t, "work", `mkdir a b; cp /bin/false a/tool; cp /bin/true b/tool
+		PATH=$PWD/a:$PATH treenode submit --gpus 1 --name s -- tool; treenode wait s || rm -r a`)
+	l.expectOutput(t, "PATH=$PWD/b:$PATH treenode retry s; treenode wait s", "/b/tool, not /", "/a/tool. If")
 }
 
 func TestFirstJobOfUnnamedSweepIsCanceledAlone(t *testing.T) {

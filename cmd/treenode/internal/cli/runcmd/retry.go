@@ -223,7 +223,7 @@ func (r *retry) fill(ids []string) error {
 		}
 		o.Job.ID, o.Details.Command = ids[i], old.Job.Command
 		o.Request.Ticket = ""
-		o.Variables, o.FirstSearchPath = lostVariables(r.old[i:i+1], r.env), firstSearchPath(old)
+		o.Variables, o.FirstNeeds = old.Variables, firstNeeds(old)
 		if o.AfterFile != "" {
 			refs := strings.Split(old.After, ",")
 			for i, ref := range refs {

@@ -42,7 +42,8 @@ func (r *retry) settledJobs(ctx context.Context, refs []string) ([]wire.Job, err
 			previous, changed = ending, time.Now()
 		}
 		if time.Since(changed) >= endingTimeout {
-			return nil, fmt.Errorf("nothing was submitted, because jobs are still being canceled: %s. Retry when they have ended, or leave them out with --state failed,timeout",
+			return nil, fmt.Errorf("nothing was submitted, because jobs are still being canceled: %s. Retry when they have ended, or leave them out with --state failed,timeout. "+
+				"One that is out of touch can be ended with \"treenode cancel\"",
 				lookup.SomeOf(ending))
 		}
 		if err := waiter.Revive(ctx); err != nil { // it is the waiter that cancels a job after a failure

@@ -1,6 +1,8 @@
 package runcmd
 
 import (
+	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,7 +14,7 @@ import (
 )
 
 // This file compares the environment of a retry with that of the first submission. Of that one, an ended order keeps only
-// PATH and the names of the variables.
+// PATH, the programs' paths and the names of the variables.
 
 // incidentalVariable matches the names that a shell, a terminal or this program sets, and that differ between logins.
 var incidentalVariable = lazyregexp.New(`^(_.*|(OLD)?PWD|SHLVL|MAIL|BROWSER|TERMCAP|MOTD_SHOWN|LINES|COLUMNS|(COLOR)?TERM|(TERM|TMUX|VTE|LS|LC|XDG|TREENODE)_.*|LESS.*|.*ASKPASS)$`)
@@ -47,36 +49,28 @@ func lostVariables(orders []*waiter.Order, env []string) (lost []string) {
 	return lost
 }
 
-// movedProgram describes the first program of the orders that env finds at another path than their submission would,
+// movedProgram describes the first program of the orders that env finds at another path than their submission did,
 // or returns "". It includes Python, which a job's script is likely to run.
 func movedProgram(orders []*waiter.Order, env []string) string {
-	seen := map[[3]string]bool{}
+	seen := map[string]bool{}
 	for _, o := range orders {
-		var names []string
-		for _, p := range o.Job.Needs.Programs {
-			names = append(names, string(p.Name))
+		first := *firstNeeds(o)
+		key := fmt.Sprint(first) // the jobs of a sweep have the same
+		if seen[key] {
+			continue
 		}
-		dir, firstEnv := string(o.Job.Dir), []string{"PATH=" + string(firstSearchPath(o))}
-		for _, name := range append(names, "python3") {
-			key := [3]string{name, dir, firstEnv[0]}
-			if seen[key] {
-				continue
-			}
-			seen[key] = true
-			before := string(submit.NeedsOf(name, dir, firstEnv).Programs[0].Path)
-			now := string(submit.NeedsOf(name, dir, env).Programs[0].Path)
-			if before != "" && now != "" && now != before {
-				return fmt.Sprintf("%q is %s, not %s", name, now, before)
+		seen[key] = true
+		first.Programs = slices.Clone(first.Programs)
+		first.Add("python3")
+		for _, p := range first.Programs {
+			now := submit.NeedsOf(string(p.Name), string(o.Job.Dir), env).Programs[0].Path
+			if len(p.Path) > 0 && len(now) > 0 && !bytes.Equal(now, p.Path) {
+				return fmt.Sprintf("%q is %s, not %s", p.Name, now, p.Path)
 			}
 		}
 	}
 	return ""
 }
 
-// firstSearchPath returns the PATH with which a job was submitted, before any retry.
-func firstSearchPath(o *waiter.Order) []byte {
-	if o.FirstSearchPath != nil {
-		return o.FirstSearchPath
-	}
-	return o.Job.Needs.SearchPath
-}
+// firstNeeds returns the needs with which a job was submitted, before any retry.
+func firstNeeds(o *waiter.Order) *submit.Needs { return cmp.Or(o.FirstNeeds, &o.Job.Needs) }

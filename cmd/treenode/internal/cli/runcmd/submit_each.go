@@ -37,6 +37,8 @@ var (
 	likeRange = lazyregexp.New(`^\{?-?[0-9.]*[0-9] *\.\.+ *-?[0-9][0-9.]*([%:][0-9]+)?\}?$`)
 	// slurmValue matches an element of Slurm's --array: a number, or a range with perhaps a step and a limit.
 	slurmValue = lazyregexp.New(`^(0|[1-9][0-9]{0,8})(?:-([1-9][0-9]{0,8}))?(?:[%:][0-9]+)*$`)
+	// dashRange is enough for a warning if it is the only value.
+	dashRange = lazyregexp.New(`^[0-9]+-[0-9]+([%:][0-9]+)*$`)
 	// codeOption matches the option after which a shell takes code, also among others as in -ec.
 	codeOption = lazyregexp.New(`^-[A-Za-z]*c[A-Za-z]*$`)
 )
@@ -175,6 +177,9 @@ func (s sweep) warnings(args []string, script []byte) (texts []string) {
 
 // slurmRange returns a range among values that Slurm's --array would take, or "".
 func slurmRange(values []string) (found string) {
+	if len(values) == 1 && dashRange.MatchString(values[0]) {
+		return values[0]
+	}
 	for _, value := range values {
 		match := slurmValue.FindStringSubmatch(value)
 		if match == nil {
@@ -202,25 +207,27 @@ func isSpecialInShell(value string) bool { return strings.ContainsAny(value, " \
 
 // shellCode returns the shell and the code of a command such as "sh -c CODE", also behind a program such as env.
 func shellCode(args []string) (shell, code string) {
-	start := slices.IndexFunc(args, waiter.IsShell)
-	if start < 0 {
-		return "", ""
-	}
-	takesCode := false
-	for i := start + 1; i < len(args); i++ {
-		switch arg := args[i]; {
-		case strings.HasPrefix(arg, "-"):
-			takesCode = takesCode || codeOption.MatchString(arg)
-			if strings.HasSuffix(strings.ToLower(arg), "o") { // as in "-eo pipefail"
-				i++
-			}
-		case takesCode:
-			return args[start], arg
-		default:
-			return "", "" // the rest belongs to a script
+	if i := slices.IndexFunc(args, waiter.IsShell); i >= 0 {
+		if operand, isCode := shellOperand(args[i+1:]); isCode {
+			return args[i], operand
 		}
 	}
 	return "", ""
+}
+
+// shellOperand returns the first of a shell's arguments that follows its options, or "". It is code, or a script's path.
+func shellOperand(args []string) (operand string, isCode bool) {
+	for i := 0; i < len(args); i++ {
+		arg := args[i]
+		if !strings.HasPrefix(arg, "-") {
+			return arg, isCode
+		}
+		isCode = isCode || codeOption.MatchString(arg)
+		if strings.HasSuffix(strings.ToLower(arg), "o") { // as in "-eo pipefail"
+			i++
+		}
+	}
+	return "", false
 }
 
 // missingFromLog returns a name of --each that the pattern of --log lacks, so that jobs would share a log, or "".

@@ -82,6 +82,7 @@ func TestSweepWarnings(t *testing.T) {
 		{"a b", "conda|run|-n|lab|bash|-c|echo {x}", "", "your bash will read"},
 		{"a b", "bash|-e|job.sh|-c|{x}", "", ""},
 		{"1-10", "train|{x}", "", "is one value"},
+		{"01-10", "train|{x}", "", "is one value"},
 		{"1-10:2%4", "train|{x}", "", "is one value"},
 		{"1,3,5-7,9-11", "train|{x}", "", `"5-7" is one value`},
 		{"2024-01,2024-02", "train|{x}", "", ""},
@@ -112,7 +113,7 @@ func TestScriptOfSlurmIsNoticedInAFile(t *testing.T) {
 	if err := os.WriteFile("job.sh", []byte("#!/bin/sh\n#SBATCH --gpus 2\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for command, want := range map[string]int{"./job.sh": 1, "bash job.sh": 1, "bash -l job.sh": 1, "cat job.sh": 0, "bash": 0, "bash missing.sh": 0} {
+	for command, want := range map[string]int{"./job.sh": 1, "bash job.sh": 1, "bash -l job.sh": 1, "bash -eo pipefail job.sh": 1, "cat job.sh": 0, "bash": 0, "bash missing.sh": 0} {
 		if got := scriptWarnings(nil, strings.Fields(command)); len(got) != want {
 			t.Errorf("%s: got the warnings %q, want %d", command, got, want)
 		}

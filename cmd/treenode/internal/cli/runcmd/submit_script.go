@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -72,8 +71,8 @@ func interpreterOf(script []byte) []string {
 // the command runs, as in "./job.sh" or "bash job.sh".
 func scriptWarnings(script []byte, args []string) []string {
 	path := args[0]
-	if i := slices.IndexFunc(args[1:], func(arg string) bool { return !strings.HasPrefix(arg, "-") }); i >= 0 && waiter.IsShell(path) {
-		path = args[1+i]
+	if waiter.IsShell(path) {
+		path, _ = shellOperand(args[1:]) // code may be the path of a script too
 	}
 	if info, err := os.Stat(path); script == nil && err == nil && info.Mode().IsRegular() && info.Size() <= maxScriptBytes {
 		script, _ = os.ReadFile(path) // an unreadable file gets no warning

@@ -249,7 +249,7 @@ func (o *Order) files() []string {
 func (d Dir) retire(o Order) {
 	defer submit.UseFiles(string(d))()
 	for _, setting := range o.Job.Env {
-		if name, _, ok := strings.Cut(string(setting), "="); ok {
+		if name, _, ok := strings.Cut(string(setting), "="); ok && o.RetryOf == "" {
 			o.Variables = append(o.Variables, name)
 		}
 	}

@@ -34,11 +34,11 @@ type Order struct {
 	// After, MaxRunning and RetryOf are as in wire.JobSpec.
 	After, RetryOf string `json:",omitempty"`
 	MaxRunning     int    `json:",omitempty"`
-	// Variables are the names of the environment variables that this job or an earlier attempt had, apart from those
-	// in Job.Env. A retry compares its environment with them, because an ended order has no Job.Env.
+	// Variables are the names in the environment of the job's first attempt, with which a retry compares its own.
+	// The first attempt gets them when it loses Job.Env.
 	Variables []string `json:",omitempty"`
-	// FirstSearchPath is the PATH of the job's first attempt. It is nil unless the job is a retry.
-	FirstSearchPath []byte `json:",omitempty"`
+	// FirstNeeds is Job.Needs of the first attempt. It is nil unless the job is a retry.
+	FirstNeeds *submit.Needs `json:",omitempty"`
 
 	// The waiter sets the other fields, and Recorded.
 
