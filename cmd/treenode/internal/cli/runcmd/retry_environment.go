@@ -50,7 +50,7 @@ func lostVariables(orders []*waiter.Order, env []string) (lost []string) {
 }
 
 // movedProgram describes the first program of the orders that env finds at another path than their submission did,
-// or returns "". It includes Python, which a job's script is likely to run.
+// or returns "". It includes the Python that the submission's PATH finds now, which a job's script is likely to run.
 func movedProgram(orders []*waiter.Order, env []string) string {
 	seen := map[string]bool{}
 	for _, o := range orders {
