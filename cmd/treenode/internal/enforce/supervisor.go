@@ -22,9 +22,14 @@ import (
 const (
 	// watchInterval is how often the supervisor looks at a confined job.
 	watchInterval = time.Second
+	// admissionInterval is how often it looks whether the job has been admitted.
+	admissionInterval = 20 * time.Millisecond
 	// killDelay is how long after its grace period a stopped job is left to the supervisor's own SIGKILL.
 	killDelay = 2 * time.Second
 )
+
+// memoryEventsFile counts how often a cgroup has reached its limit, and how often it has run out of memory there.
+const memoryEventsFile = "memory.events"
 
 var outOfMemory = job.Result{Cause: job.OutOfMemory, Code: job.CodeSignal + int(syscall.SIGKILL)}
 
@@ -81,6 +86,7 @@ func (j *Job) Run(claim string, c job.Command, control job.Control) (job.Result,
 
 	w := &watcher{runDir: j.RunDir, file: file, slice: fmt.Sprintf("%s/user.slice/user-%d.slice", guard.CgroupRoot, os.Getuid())}
 	w.sliceEvents, _ = memoryEvents(w.slice) // a slice that starts with the job has none
+	defer w.changes.close()
 	incoming, stops := control.Stops, make(chan job.Stop)
 	control.Stops = stops
 	ctx, cancel := context.WithCancel(context.Background())
@@ -100,8 +106,10 @@ func (j *Job) Run(claim string, c job.Command, control job.Control) (job.Result,
 		return job.Result{}, notAdmitted(errors.New(report.Refusal))
 	case report.StartCode != 0:
 		return job.Result{}, &job.StartError{Code: report.StartCode, Name: name, Err: errors.New(report.StartError)}
-	case result.Code != 0 && w.ranOutOfMemory(true):
+	case w.ranOutOfMemory(true): // also with exit code 0: a shell goes on after the kernel has killed one of its commands
 		return outOfMemory, nil
+	case result.Code == 0 && !result.Terminated && report.Admitted.Cgroup != "":
+		result.Terminated = isShuttingDown()
 	}
 	return result, nil
 }
@@ -119,6 +127,17 @@ type watcher struct {
 	// slice is the user's cgroup. It had sliceEvents memory events when the job last had none.
 	slice       string
 	sliceEvents int
+	// changes follows the memory events of the job's own cgroup.
+	changes changeWatch
+}
+
+// followMemory starts to follow the memory events of a job with a limit. It reports whether the job has been admitted.
+func (w *watcher) followMemory() bool {
+	admitted := readReport(w.file).Admitted
+	if admitted.MemoryBytes > 0 {
+		w.changes.start(filepath.Join(admitted.Cgroup, memoryEventsFile))
+	}
+	return admitted.Cgroup != ""
 }
 
 // watch passes stops to the supervisor, and adds one if the job runs out of memory. If the job outlasts a stop's grace
@@ -126,6 +145,8 @@ type watcher struct {
 func (w *watcher) watch(ctx context.Context, incoming <-chan job.Stop, stops chan<- job.Stop, grace time.Duration) {
 	ticker := time.NewTicker(watchInterval)
 	defer ticker.Stop()
+	admission, began := time.NewTicker(admissionInterval), time.Now()
+	defer admission.Stop()
 	var killAt time.Time
 	for {
 		var stop job.Stop
@@ -133,6 +154,11 @@ func (w *watcher) watch(ctx context.Context, incoming <-chan job.Stop, stops cha
 		case <-ctx.Done():
 			return
 		case stop = <-incoming:
+		case <-admission.C:
+			if w.followMemory() || time.Since(began) > restartTimeout { // an exempt job is never admitted
+				admission.Stop()
+			}
+			continue
 		case <-ticker.C:
 			if !killAt.IsZero() && time.Now().After(killAt) {
 				_, _ = call(ctx, w.runDir, request{Op: guard.OpKill}, 0) // the next tick tries again
@@ -154,7 +180,9 @@ func (w *watcher) watch(ctx context.Context, incoming <-chan job.Stop, stops cha
 
 // ranOutOfMemory reports whether the kernel has enforced the job's memory limit. systemd removes the job's cgroup with
 // its last process. The slice keeps the count, so if the job has ended, an event there since the last call is taken for
-// the job's. A job that still runs has moved to another cgroup, and must not be stopped for a neighbour's event.
+// the job's, unless the job is known never to have reached its limit. A job that has reached it, and ends in the second
+// in which a neighbour is killed, can still be mistaken. A job that still runs has moved to another cgroup, and must not
+// be stopped for a neighbour's event.
 func (w *watcher) ranOutOfMemory(ended bool) bool {
 	admitted := readReport(w.file).Admitted
 	if admitted.MemoryBytes == 0 {
@@ -164,7 +192,7 @@ func (w *watcher) ranOutOfMemory(ended bool) bool {
 	own, err := memoryEvents(admitted.Cgroup)
 	if err != nil && ended {
 		after, _ := memoryEvents(w.slice)
-		return after > w.sliceEvents
+		return after > w.sliceEvents && w.changes.mayHaveChanged()
 	}
 	if own == 0 {
 		w.sliceEvents = before
@@ -174,7 +202,7 @@ func (w *watcher) ranOutOfMemory(ended bool) bool {
 
 // memoryEvents returns how often a cgroup, or one below it, has run out of memory at its limit.
 func memoryEvents(cgroup string) (int, error) {
-	text, err := os.ReadFile(filepath.Join(cgroup, "memory.events"))
+	text, err := os.ReadFile(filepath.Join(cgroup, memoryEventsFile))
 	if err != nil {
 		return 0, err
 	}

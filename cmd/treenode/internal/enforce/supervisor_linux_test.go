@@ -48,3 +48,35 @@ func TestRanOutOfMemory(t *testing.T) {
 		})
 	}
 }
+
+// The job's cgroup is gone, and the slice has had an event. That is the job's only if its own events had changed.
+func TestEndedJobIsNotBlamedForNeighbour(t *testing.T) {
+	for _, reachedLimit := range []bool{false, true} {
+		must := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		writeEvents := func(dir string, count int) {
+			t.Helper()
+			must(os.WriteFile(filepath.Join(dir, memoryEventsFile), fmt.Appendf(nil, "max 9\noom %d\n", count), 0o600))
+		}
+		file, err := newReportFile()
+		must(err)
+		w, cgroup := &watcher{file: file, slice: t.TempDir()}, t.TempDir()
+		must(json.NewEncoder(file).Encode(launchReport{Admitted: guard.Response{Cgroup: cgroup, MemoryBytes: 1}}))
+		writeEvents(cgroup, 0)
+		w.followMemory()
+		writeEvents(w.slice, 1)
+		if reachedLimit {
+			writeEvents(cgroup, 1)
+		}
+		must(os.RemoveAll(cgroup))
+		if got := w.ranOutOfMemory(true); got != reachedLimit {
+			t.Errorf("got %v for a job whose own events have changed (%v), want the same", got, reachedLimit)
+		}
+		w.changes.close()
+		must(file.Close())
+	}
+}

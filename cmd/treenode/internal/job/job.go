@@ -92,6 +92,10 @@ type Result struct {
 	Cause Cause
 	// Code is the exit code for "treenode run".
 	Code int
+	// Terminated is set if the cause is Exited, and the job had been told to stop by a SIGTERM from outside, as at a
+	// shutdown. The command's work may then be unfinished, whatever its exit code. A signal to the process group alone
+	// does not count, because scripts end their helpers with "kill 0".
+	Terminated bool
 }
 
 // StartError reports that the command was not started, with the exit code that a shell would give.

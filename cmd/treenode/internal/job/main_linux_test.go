@@ -97,6 +97,9 @@ func supervise(args []string) int {
 	if errors.As(err, &notStarted) {
 		return notStarted.Code
 	}
+	if os.Getenv("PRINT_TERMINATED") != "" {
+		fmt.Fprintf(s.Stderr(), "terminated: %v.\n", result.Terminated)
+	}
 	worker, _ := os.ReadFile("worker.pid")
 	_, missing := os.Stat("/proc/" + strings.TrimSpace(string(worker)) + "/stat")
 	if err != nil || os.WriteFile("released", fmt.Appendf(nil, "worker alive: %v\n", len(worker) > 0 && missing == nil), 0o600) != nil {

@@ -41,6 +41,9 @@ type Supervisor struct {
 	result Result
 	term   terminator
 	delay  <-chan time.Time // fires when leftoverDelay is over
+	// terminations receives a SIGTERM to this process. forwardedTerm is set if one to the front has been passed on.
+	terminations  chan os.Signal
+	forwardedTerm bool
 
 	stoppedBy syscall.Signal // 0 while the command runs
 	// replacedStop is the stop signal for which SIGSTOP was substituted; see replaceStop. It is
@@ -57,7 +60,7 @@ type Supervisor struct {
 func Supervise(ctx context.Context) (*Supervisor, context.Context) {
 	s := &Supervisor{
 		out: &messageWriter{out: os.Stderr}, front: os.Getppid(), messages: frontLink.messages(),
-		signals: make(chan os.Signal, signalBuffer), watched: make(chan struct{}),
+		signals: make(chan os.Signal, signalBuffer), watched: make(chan struct{}), terminations: make(chan os.Signal, 1),
 	}
 	s.term.out = s.out
 	keepIgnoredSignals()
@@ -153,6 +156,7 @@ func (s *Supervisor) start(c Command) (err error) {
 	}
 	// Unlike ignored signals, caught ones have their default action in the command.
 	catch(s.signals, append(survivedSignals(), stopSignals...)...)
+	catch(s.terminations, syscall.SIGTERM)
 	<-s.watched
 	if err := context.Cause(s.waiting); err != nil {
 		return err
@@ -189,13 +193,19 @@ func (s *Supervisor) reaped(pid int, status syscall.WaitStatus) {
 	if s.result.Cause != 0 {
 		return
 	}
-	s.result = Result{Exited, status.ExitStatus()}
+	s.result = Result{Cause: Exited, Code: status.ExitStatus(), Terminated: s.wasTerminated()}
 	if status.Signaled() {
 		s.result.Code = CodeSignal + int(status.Signal())
 		if status.Signal() == syscall.SIGINT {
 			frontLink.send(msgInterrupted, 0)
 		}
 	}
+}
+
+// wasTerminated reports whether this process or the front has received SIGTERM. It may be called only once.
+func (s *Supervisor) wasTerminated() bool {
+	signal.Stop(s.terminations) // this waits for a signal that the runtime has not passed on yet
+	return s.forwardedTerm || len(s.terminations) > 0
 }
 
 func (s *Supervisor) handle(m message, open bool) {
@@ -208,6 +218,7 @@ func (s *Supervisor) handle(m message, open bool) {
 			s.delay = time.After(leftoverDelay) // the command may hang, or be another user's
 		}
 	case m.kind == msgSignal:
+		s.forwardedTerm = s.forwardedTerm || m.signal() == syscall.SIGTERM
 		signalChild(s.command, s.replaceStop(m.signal()))
 	case m.kind == msgGroupSignal && s.leader != 0:
 		s.signalOwnGroup(s.replaceStop(m.signal()))

@@ -172,6 +172,8 @@ type testJob struct {
 	done   chan struct{}
 	result job.Result
 	err    error
+	// signaled becomes job.Result.Terminated. It is set before exit is closed.
+	signaled bool
 
 	// Guarded by box.mu.
 	states                      []State
@@ -228,7 +230,7 @@ func (j *testJob) Run(c job.Command, control job.Control) (job.Result, error) {
 			j.box.set(func() { j.killed = time.Now() })
 		case <-j.exit:
 			if kill == nil {
-				result.Code = j.code
+				result.Code, result.Terminated = j.code, j.signaled
 			}
 		case <-j.box.t.Context().Done():
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/treenode/treenode/client"
@@ -21,6 +22,8 @@ const (
 	// deliverTimeout limits one attempt, and briefDeliverTimeout the only one of a job whose user may be waiting.
 	deliverTimeout      = 5 * time.Second
 	briefDeliverTimeout = time.Second
+	// codeTerminated is recorded for a command that exits with 0 because it was told to stop.
+	codeTerminated = job.CodeSignal + int(syscall.SIGTERM)
 )
 
 // outcome is the end of a job that has yet to be recorded.
@@ -74,6 +77,8 @@ func (r *runner) outcome(ctx context.Context) *outcome {
 	return o
 }
 
+// setResult sets the outcome of a job whose command has started. It is done only if the command has ended by itself,
+// because the store keeps that outcome even if the job has been canceled meanwhile.
 func (o *outcome) setResult(result job.Result, held *client.Held, lostCaller bool) {
 	by, canceled := held.Canceled()
 	switch {
@@ -84,6 +89,9 @@ func (o *outcome) setResult(result job.Result, held *client.Held, lostCaller boo
 		o.State, o.Reason = wire.JobCanceled, "canceled by "+by
 	case lostCaller && result.Cause != job.Lost: // the hang-up may have ended the command before it was stopped
 		o.State, o.Reason = wire.JobCanceled, errCallerGone.Error()
+	case result.Terminated:
+		o.State, o.ExitCode = wire.JobFailed, int64(cmp.Or(result.Code, codeTerminated))
+		o.Reason = "it was cut short by SIGTERM, as at a shutdown of its machine"
 	case result.Code == 0:
 		o.State = wire.JobDone
 	default:

@@ -108,6 +108,8 @@ func TestOutcomeOfRun(t *testing.T) {
 		"exit with 3": {func(_ *box, j *testJob) { j.exitWith(3) }, wire.JobFailed, 3},
 		"time limit":  {func(*box, *testJob) {}, wire.JobTimeout, job.CodeExpired},
 		"cancel":      {func(b *box, _ *testJob) { b.cancelJob(id) }, wire.JobCanceled, job.CodeLost},
+		"shutdown":    {func(_ *box, j *testJob) { j.signaled = true; j.exitWith(0) }, wire.JobFailed, 143},
+		"shutdown, 3": {func(_ *box, j *testJob) { j.signaled = true; j.exitWith(3) }, wire.JobFailed, 3},
 		"release":     {func(b *box, _ *testJob) { b.release("train") }, wire.JobCanceled, job.CodeLost},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -138,6 +138,8 @@ func (j *submittedJob) logEnd(result job.Result, err error) {
 		outcome = "ran out of memory at its --mem, and has ended"
 	case result.Cause == job.Canceled:
 		outcome = "was canceled, and has ended"
+	case result.Terminated:
+		outcome = "was cut short by SIGTERM, so it counts as failed. Its command has ended"
 	}
 	last := fmt.Sprintf("job %s %s with exit code %d", j.ID, outcome, j.code)
 	if submit.Log(j.Log).Printf("%s", last) != nil { // the file may have been moved
