@@ -9,11 +9,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
 	"github.com/treenode/treenode/cmd/treenode/internal/homedir"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobscript"
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
@@ -39,14 +41,14 @@ var (
 	slurmValue = lazyregexp.New(`^(0|[1-9][0-9]{0,8})(?:-([1-9][0-9]{0,8}))?(?:[%:][0-9]+)*$`)
 	// dashRange is enough for a warning if it is the only value.
 	dashRange = lazyregexp.New(`^[0-9]+-[0-9]+([%:][0-9]+)*$`)
-	// codeOption matches the option after which a shell takes code, also among others as in -ec.
-	codeOption = lazyregexp.New(`^-[A-Za-z]*c[A-Za-z]*$`)
 )
 
 // axis is one --each.
 type axis struct {
 	name   string
 	values []string
+	// file is the path after "@", or "" if the values were on the command line.
+	file string
 }
 
 // sweep is all --each. Without any, it has one job.
@@ -68,7 +70,11 @@ func parseSweep(flags []string) (s sweep, _ error) {
 		if len(values) == 0 {
 			return nil, cmdutil.Usagef("--each %s: the list of values is empty", name)
 		}
-		s = append(s, axis{name, values})
+		a := axis{name: name, values: values}
+		if path, ok := strings.CutPrefix(list, "@"); ok {
+			a.file = path
+		}
+		s = append(s, a)
 		if n := s.size(); n > maxSweep {
 			return nil, cmdutil.Usagef("--each: that makes at least %d jobs; the limit is %d", n, maxSweep)
 		}
@@ -82,7 +88,7 @@ func parseValues(list string) (values []string, _ error) {
 		return readValues(homedir.Expand(path)) // a shell leaves a ~ after @ as it is
 	}
 	for item := range strings.SplitSeq(list, ",") {
-		item = strings.TrimSpace(item)
+		item = trimBlanks(item)
 		ends := eachRange.FindStringSubmatch(item)
 		switch {
 		case ends == nil && likeRange.MatchString(item):
@@ -108,7 +114,7 @@ func parseValues(list string) (values []string, _ error) {
 	return values, nil
 }
 
-// readValues returns the lines of a file that are not blank.
+// readValues returns the lines of a file that are not blank, without the blanks around them.
 func readValues(path string) (values []string, _ error) {
 	content, err := cmdutil.ReadSmallFile(path, maxValuesFileBytes)
 	if err != nil {
@@ -124,11 +130,16 @@ func readValues(path string) (values []string, _ error) {
 		if len(line) > maxValueBytes {
 			return nil, fmt.Errorf("%s:%d: the value has more than 64 KiB; put one value on each line", path, number)
 		}
-		if strings.TrimSpace(line) != "" {
-			values = append(values, line)
+		if value := trimBlanks(line); value != "" {
+			values = append(values, value)
 		}
 	}
 	return values, err
+}
+
+// trimBlanks also removes the spaces without width that come with text from a web page.
+func trimBlanks(value string) string {
+	return strings.TrimFunc(value, func(r rune) bool { return unicode.IsSpace(r) || r == '\u200B' || r == '\uFEFF' })
 }
 
 func (s sweep) size() int {
@@ -153,8 +164,8 @@ func (s sweep) valuesOf(n int) []waiter.Value {
 func (s sweep) warnings(args []string, script []byte) (texts []string) {
 	all := strings.Join(args, "\x00")
 	// In a script of another language, braces are often its own. The shell may be inside the argument of "env -S".
-	usesShell := slices.ContainsFunc(strings.Fields(strings.Join(args, " ")), waiter.IsShell)
-	shell, code := shellCode(args)
+	usesShell := slices.ContainsFunc(strings.Fields(strings.Join(args, " ")), jobscript.IsShell)
+	shell, code := jobscript.ShellCode(args)
 	for _, a := range s {
 		placeholder, variable := "{"+a.name+"}", eachVariable(a.name)
 		if usesShell && hasPlaceholder(string(script), placeholder) {
@@ -164,6 +175,9 @@ func (s sweep) warnings(args []string, script []byte) (texts []string) {
 		}
 		if i := slices.IndexFunc(a.values, isSpecialInShell); i >= 0 && hasPlaceholder(code, placeholder) {
 			texts = append(texts, fmt.Sprintf("warning: --each %s: your %s will read the value %q as code; write \"$%s\" in place of %s", a.name, shell, a.values[i], variable, placeholder))
+		}
+		if text := a.mistake(); text != "" {
+			texts = append(texts, fmt.Sprintf("warning: --each %s: %s", a.name, text))
 		}
 		if value := slurmRange(a.values); value != "" {
 			texts = append(texts, fmt.Sprintf("warning: --each %s: %q is one value; a range is written as 1..50", a.name, value))
@@ -204,31 +218,6 @@ func hasPlaceholder(text, placeholder string) bool {
 }
 
 func isSpecialInShell(value string) bool { return strings.ContainsAny(value, " \t$`\"'\\;&|<>()*?[#~") }
-
-// shellCode returns the shell and the code of a command such as "sh -c CODE", also behind a program such as env.
-func shellCode(args []string) (shell, code string) {
-	if i := slices.IndexFunc(args, waiter.IsShell); i >= 0 {
-		if operand, isCode := shellOperand(args[i+1:]); isCode {
-			return args[i], operand
-		}
-	}
-	return "", ""
-}
-
-// shellOperand returns the first of a shell's arguments that follows its options, or "". It is code, or a script's path.
-func shellOperand(args []string) (operand string, isCode bool) {
-	for i := 0; i < len(args); i++ {
-		arg := args[i]
-		if !strings.HasPrefix(arg, "-") {
-			return arg, isCode
-		}
-		isCode = isCode || codeOption.MatchString(arg)
-		if strings.HasSuffix(strings.ToLower(arg), "o") { // as in "-eo pipefail"
-			i++
-		}
-	}
-	return "", false
-}
 
 // missingFromLog returns a name of --each that the pattern of --log lacks, so that jobs would share a log, or "".
 func (s sweep) missingFromLog(pattern string) string {

@@ -12,7 +12,7 @@ func TestParseSweep(t *testing.T) {
 	home := t.TempDir()
 	t.Setenv("HOME", home)
 	t.Chdir(home)
-	for name, text := range map[string]string{"saved": "\uFEFFa b\r\n\r\n  \r\n1..3\r\nc,d", "zeros": "a\x00b\x00", "long": "a\n\n" + strings.Repeat("b", maxValueBytes+1), "blank": "\n\n", "latin1": "ok\n\xe4\n"} {
+	for name, text := range map[string]string{"saved": "\uFEFF a b\u00a0\t\r\n\r\n  \r\n1..3\r\nc,d", "zeros": "a\x00b\x00", "long": "a\n\n" + strings.Repeat("b", maxValueBytes+1), "blank": "\n\n", "latin1": "ok\n\xe4\n"} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -54,7 +54,7 @@ func TestParseSweep(t *testing.T) {
 }
 
 func TestValuesAreReplacedOnce(t *testing.T) {
-	s := sweep{{"a", []string{"{b}", "%j"}}, {"b", []string{"1", "2"}}}
+	s := sweep{{name: "a", values: []string{"{b}", "%j"}}, {name: "b", values: []string{"1", "2"}}}
 	var got []string
 	for n := range s.size() {
 		got = append(got, newReplacer(s.valuesOf(n), idPattern, "ID").Replace("{a} {b} ${b} {c} %j"))
@@ -90,7 +90,7 @@ func TestSweepWarnings(t *testing.T) {
 		{"1e-3,1e-4", "train|{x}", "", ""},
 		{"1,1", "train|{x}", "", "repeated"},
 	} {
-		got := strings.Join(sweep{{"x", strings.Split(c.values, ",")}}.warnings(strings.Split(c.args, "|"), []byte(c.script)), "\n")
+		got := strings.Join(sweep{{name: "x", values: strings.Split(c.values, ",")}}.warnings(strings.Split(c.args, "|"), []byte(c.script)), "\n")
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%+v: got the warnings %q", c, got)
 		}
@@ -98,7 +98,7 @@ func TestSweepWarnings(t *testing.T) {
 }
 
 func TestSharedLogIsNoticed(t *testing.T) {
-	s := sweep{{"lr", []string{"1", "2"}}, {"one", []string{"1"}}, {"seed", []string{"1", "2"}}}
+	s := sweep{{name: "lr", values: []string{"1", "2"}}, {name: "one", values: []string{"1"}}, {name: "seed", values: []string{"1", "2"}}}
 	for pattern, want := range map[string]string{
 		"": "", os.DevNull: "", "%j.log": "", "{lr}-{seed}.log": "", "out.log": "lr", "{lr}.log": "seed", "{LR}-{seed}.log": "lr",
 	} {
@@ -108,27 +108,31 @@ func TestSharedLogIsNoticed(t *testing.T) {
 	}
 }
 
-func TestScriptOfSlurmIsNoticedInAFile(t *testing.T) {
+func TestProbableMistakesInValues(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if err := os.WriteFile("job.sh", []byte("#!/bin/sh\n#SBATCH --gpus 2\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for command, want := range map[string]int{"./job.sh": 1, "bash job.sh": 1, "bash -l job.sh": 1, "bash -eo pipefail job.sh": 1, "cat job.sh": 0, "bash": 0, "bash missing.sh": 0} {
-		if got := scriptWarnings(nil, strings.Fields(command)); len(got) != want {
-			t.Errorf("%s: got the warnings %q, want %d", command, got, want)
-		}
-	}
-}
-
-func TestInterpreterOf(t *testing.T) {
-	for script, want := range map[string][]string{
-		"echo":                             {"sh"},
-		"#!\necho":                         {"sh"},
-		"#! /bin/bash \necho":              {"/bin/bash"},
-		"#!/usr/bin/env  -S python3 -u\n1": {"/usr/bin/env", "-S python3 -u"},
+	// A list that begins with "@" is the content of a file.
+	for list, want := range map[string]string{
+		"@X\na\nb": "heading", "@rate\n0.1": "heading", "@Data file\na.csv\nb.csv": "heading", "@sample\ns1\ns2": "heading",
+		"[0.1, 0.01]": "brackets", "range(1,5)": "brackets", "[1]": "brackets", "@[\n1\n]": "brackets",
+		"'a','b'": "quotes", "“a”": "quotes", "@\"a\"\n\"b\"": "quotes",
+		"data/*.csv": "pattern", "lis?.txt": "pattern", "list.txt": "x=@list.txt", "0.1 0.01": "is one value", "@1,2,3": "is one value",
+		"@a\n# b": "comments", "@a,\nb,": "one column", "@a\t1\nb\t2": "one column",
+		"none,1,2": "", "list.txt,other.txt": "", "@adam\nsgd\nlion": "", "@a.csv\nb.csv": "", "@[1,2]\n[3,4]": "", "@Why?\nIt's 2 * 3 (six)": "", "@vit\nresnet50": "",
 	} {
-		if got := interpreterOf([]byte(script)); !slices.Equal(got, want) {
-			t.Errorf("%q: got %q, want %q", script, got, want)
+		content, isFile := strings.CutPrefix(list, "@")
+		if err := os.WriteFile("list.txt", []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		flag := "x=" + list
+		if isFile {
+			flag = "x=@list.txt"
+		}
+		s, err := parseSweep([]string{flag})
+		if err != nil {
+			t.Fatalf("%q: got the error %v, want none", list, err)
+		}
+		if got := s[0].mistake(); !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("%q: got the warning %q, want %q", list, got, want)
 		}
 	}
 }

@@ -13,8 +13,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
-	"github.com/treenode/treenode/internal/lazyregexp"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobscript"
 )
 
 // This file has the script that "treenode submit" reads in place of a command.
@@ -24,8 +23,6 @@ const (
 	// scriptHintDelay is how long submit waits for a script before it says so.
 	scriptHintDelay = 2 * time.Second
 )
-
-var sbatchLine = lazyregexp.New(`(?m)^#SBATCH\b`)
 
 // readScript returns the script on standard input, or nil if that is empty or a terminal.
 func readScript(cmd *cobra.Command) ([]byte, error) {
@@ -52,35 +49,17 @@ func readScript(cmd *cobra.Command) ([]byte, error) {
 	return bytes.TrimPrefix(script, []byte("\uFEFF")), nil
 }
 
-// interpreterOf returns the command that runs a script, without the script's path. As Linux does, it takes all that
-// follows the program in the first line as one argument.
+// interpreterOf returns the command that runs a script, without the script's path.
 func interpreterOf(script []byte) []string {
-	firstLine, _, _ := bytes.Cut(script, []byte("\n"))
-	line, ok := strings.CutPrefix(string(firstLine), "#!")
-	line = strings.Trim(line, " \t")
-	if !ok || line == "" {
-		return []string{"sh"}
+	if interpreter := jobscript.Interpreter(script); interpreter != nil {
+		return interpreter
 	}
-	if i := strings.IndexAny(line, " \t"); i >= 0 {
-		return []string{line[:i], strings.TrimLeft(line[i:], " \t")}
-	}
-	return []string{line}
+	return []string{"sh"}
 }
 
-// scriptWarnings returns the warning for a script of Slurm. Without one on standard input, it looks at the file that
-// the command runs, as in "./job.sh" or "bash job.sh".
+// scriptWarnings returns the warnings for a command, or for an interpreter and its script.
 func scriptWarnings(script []byte, args []string) []string {
-	path := args[0]
-	if waiter.IsShell(path) {
-		path, _ = shellOperand(args[1:]) // code may be the path of a script too
-	}
-	if info, err := os.Stat(path); script == nil && err == nil && info.Mode().IsRegular() && info.Size() <= maxScriptBytes {
-		script, _ = os.ReadFile(path) // an unreadable file gets no warning
-	}
-	if !sbatchLine.MatchString(string(script)) {
-		return nil
-	}
-	return []string{"warning: the script's #SBATCH lines have no effect; give flags such as --gpus, --for and --each to \"treenode submit\""}
+	return jobscript.Check(jobscript.Job{Args: args, Script: script}).Warnings
 }
 
 // writeScript stores a job's script on its machine, in a private directory below the job's TMPDIR.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/jobscript"
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
 )
 
@@ -25,13 +26,7 @@ type Script struct {
 	Version string
 }
 
-var (
-	shells         = []string{"sh", "bash", "dash", "zsh", "ksh"}
-	scriptSuffixes = []string{".py", ".sh", ".bash", ".sbatch", ".slurm", ".r", ".jl", ".m", ".pl", ".rb", ".js", ".lua", ".ipynb"}
-)
-
-// IsShell reports whether a program is a shell.
-func IsShell(program string) bool { return slices.Contains(shells, filepath.Base(program)) }
+var scriptSuffixes = []string{".py", ".sh", ".bash", ".sbatch", ".slurm", ".r", ".jl", ".m", ".pl", ".rb", ".js", ".lua", ".ipynb"}
 
 // Versions has the versions of the files that a submission has read, by path.
 type Versions map[string]string
@@ -50,7 +45,7 @@ func (v Versions) ScriptsOf(o *submit.Order) (scripts []Script) {
 	args := submit.Convert[string](o.Args)
 	for i, arg := range args[1:] {
 		path := submit.Join(string(o.Dir), arg)
-		isScript := IsShell(args[i]) || slices.Contains(scriptSuffixes, strings.ToLower(filepath.Ext(arg)))
+		isScript := jobscript.IsShell(args[i]) || slices.Contains(scriptSuffixes, strings.ToLower(filepath.Ext(arg)))
 		if info, err := os.Stat(path); isScript && err == nil && info.Mode().IsRegular() {
 			add(path)
 			break

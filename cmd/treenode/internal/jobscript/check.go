@@ -1,0 +1,258 @@
+package jobscript
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
+)
+
+// This file follows a command to its scripts, and collects the findings.
+
+const (
+	// MaxBytes is the size of the largest script that is stored or checked.
+	MaxBytes = 1 << 20
+	// maxScripts limits the files and strings of code that one check reads.
+	maxScripts = 64
+	// maxWarnings keeps the output short if a script has many faults.
+	maxWarnings = 10
+)
+
+var (
+	sbatchLine = lazyregexp.New(`(?m)^[ \t]*#SBATCH\b`)
+	// descriptorPath matches what a shell puts in the place of <(COMMAND).
+	descriptorPath = lazyregexp.New(`^/(dev|proc/self)/fd/[0-9]+$`)
+)
+
+// Job is what to check. Its working directory and environment are those of this process.
+type Job struct {
+	// Args is the command, or the interpreter of Script. It must not be empty.
+	Args []string
+	// Script, if not nil, is the script from standard input. ScriptName is the name of its file, or "".
+	Script     []byte
+	ScriptName string
+	// HasInput is set if the command gets its caller's standard input.
+	HasInput bool
+	// TaskVariable is the variable that takes the place of Slurm's array index, or "" if the job has none.
+	TaskVariable string
+}
+
+// Report is the result of Check.
+type Report struct {
+	// Args is the command to run. It differs from Job.Args if that runs a script whose #! line follows blanks, which
+	// Linux would not see.
+	Args []string
+	// Refusal, if not nil, says why the job must not be submitted.
+	Refusal error
+	// Warnings are sentences for the user, each of which begins with "warning: ".
+	Warnings []string
+	// GPUWarnings are those of the Warnings that concern the selection of GPUs.
+	GPUWarnings []string
+}
+
+// Check reads a job's command and the scripts that it runs. It skips a file that it cannot read.
+func Check(job Job) Report {
+	c := &checker{job: job, report: Report{Args: job.Args}, reported: map[string]bool{}, variables: newVariables()}
+	top := place{name: "the command", hasInput: job.HasInput}
+	if job.Script != nil {
+		top.name = cmp.Or(job.ScriptName, "the script")
+		c.script(top, job.Args, job.Script)
+	} else {
+		c.command(top, job.Args)
+	}
+	c.finishSlurm()
+	return c.report
+}
+
+// checker is one run of Check.
+type checker struct {
+	job    Job
+	report Report
+	// reported has the subjects of the warnings, so that each is mentioned once.
+	reported map[string]bool
+	// scripts counts towards maxScripts.
+	scripts int
+	// changedDir is set after a cd, from which on relative paths are unknown.
+	changedDir bool
+	variables
+}
+
+// certainty says whether a statement runs when the job does.
+type certainty int
+
+const (
+	always certainty = iota
+	// sometimes is for a statement that depends on a condition, or that is in a file which others use too.
+	sometimes
+	// guarded is for a statement that depends on a test for Slurm.
+	guarded
+)
+
+// place is where a statement is, and how it is reached.
+type place struct {
+	// name is that of the file. line is 0 for the command line.
+	name string
+	line uint
+	// isNested is set for a statement of a script, as opposed to the job's command.
+	isNested  bool
+	certainty certainty
+	hasInput  bool
+}
+
+func (p place) String() string {
+	if p.line == 0 {
+		return p.name
+	}
+	return fmt.Sprintf("line %d of %s", p.line, p.name)
+}
+
+func (p place) atMost(c certainty) place {
+	p.certainty = max(p.certainty, c)
+	return p
+}
+
+// warn adds a warning, unless there is one on its subject. It returns the warning that it has added, or "".
+func (c *checker) warn(subject, format string, args ...any) string {
+	if c.reported[subject] || len(c.report.Warnings) == maxWarnings {
+		return ""
+	}
+	c.reported[subject] = true
+	text := "warning: " + fmt.Sprintf(format, args...)
+	c.report.Warnings = append(c.report.Warnings, text)
+	return text
+}
+
+func (c *checker) refuse(format string, args ...any) {
+	if c.report.Refusal == nil {
+		c.report.Refusal = fmt.Errorf(format, args...)
+	}
+}
+
+// command checks the job's command, or one in a script.
+func (c *checker) command(at place, args []string) {
+	inv := unwrap(args)
+	c.settings(at, inv.settings)
+	program := inv.args[0]
+	var o options
+	switch {
+	case filepath.Base(program) == "srun":
+		c.srun(at)
+		return
+	case IsShell(program):
+		o = shellOptions(inv.args[1:])
+	case isPython(program):
+		o = pythonOptions(inv.args[1:])
+	default:
+		if !inv.elsewhere {
+			c.executable(at, inv)
+		}
+		return
+	}
+	switch {
+	case o.origin == fromInput && !at.hasInput:
+		c.missingInput(at, program)
+	case o.origin == fromFile && descriptorPath.MatchString(o.operand) && !at.isNested && !at.hasInput:
+		c.refuse("%s is open only while submit runs, so the job can't read its script there. Save the script in a file, or pipe it into \"treenode submit\" without a command", o.operand)
+	case inv.elsewhere:
+	case o.origin == fromInput && IsShell(program):
+		o.interactive = true
+		c.startupFiles(at, program, o)
+	case o.origin == fromArgument:
+		if !at.isNested {
+			at.name = "the code after -c"
+		}
+		c.code(at, inv.args, o, []byte(o.operand))
+	case o.origin == fromFile:
+		if text := c.read(o.operand); text != nil {
+			at.name = o.operand
+			c.code(at, inv.args, o, text)
+		}
+	}
+}
+
+func (c *checker) missingInput(at place, program string) {
+	if at.isNested {
+		if at.certainty == always {
+			c.warn("input", "%s starts %s without a script. A job has no input, so that runs nothing", at, program)
+		}
+		return
+	}
+	c.refuse("%[1]s would read its program from standard input, but a job has no input, so nothing would run.\n"+
+		"Name the script, as in \"-- %[1]s FILE\", or give it to submit without a command: treenode submit <FILE, with \"#!/usr/bin/env %[2]s\" as its first line.\n"+
+		"For an interactive job, add --attach", program, filepath.Base(program))
+}
+
+// executable checks a program that may be a script.
+func (c *checker) executable(at place, inv invocation) {
+	path := inv.args[0]
+	if !strings.Contains(path, "/") {
+		return // an installed program is not the user's script
+	}
+	text := c.read(path)
+	if text == nil {
+		return
+	}
+	interpreter := Interpreter(text)
+	firstLine, _, _ := bytes.Cut(text, []byte("\n"))
+	switch {
+	case interpreter == nil:
+		interpreter = []string{"sh"} // as execvp does
+		if at.isNested {
+			interpreter = []string{"bash"} // a shell runs such a file itself
+		}
+	case bytes.HasPrefix(text, []byte("#!")):
+		if bytes.HasSuffix(firstLine, []byte("\r")) && len(inv.args) == len(c.job.Args) && !at.isNested {
+			return // the check of the machines reports the interpreter that is missing
+		}
+	case !at.isNested:
+		start := max(0, len(c.job.Args)-len(inv.args))
+		c.report.Args = slices.Concat(c.job.Args[:start], interpreter, c.job.Args[start:])
+	}
+	at.name = path
+	c.script(at, interpreter, text)
+}
+
+// script checks the text that an interpreter gets as a file.
+func (c *checker) script(at place, interpreter []string, text []byte) {
+	inv := unwrap(interpreter)
+	c.settings(at, inv.settings)
+	if slices.Equal(interpreter, []string{"sh"}) && Interpreter(text) == nil {
+		c.bashFeatures(at, text)
+	}
+	c.code(at, inv.args, shellOptions(inv.args[1:]), text)
+}
+
+func (c *checker) code(at place, interpreter []string, o options, text []byte) {
+	if sbatchLine.Match(text) {
+		c.warn("#SBATCH", "the script's #SBATCH lines have no effect; give flags such as --gpus, --for and --each to \"treenode submit\"")
+	}
+	at.isNested = true
+	if !IsShell(interpreter[0]) {
+		c.patterns(at, text)
+		return
+	}
+	c.startupFiles(at, interpreter[0], o)
+	c.shell(at, interpreter[0], text)
+}
+
+// read returns the content of a text file, or nil.
+func (c *checker) read(path string) []byte {
+	if c.scripts >= maxScripts || (c.changedDir && !filepath.IsAbs(path)) {
+		return nil
+	}
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() || info.Size() == 0 || info.Size() > MaxBytes {
+		return nil
+	}
+	c.scripts++
+	text, err := os.ReadFile(path)
+	if err != nil || bytes.IndexByte(text, 0) >= 0 {
+		return nil
+	}
+	return text
+}

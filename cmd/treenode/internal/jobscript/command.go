@@ -1,0 +1,247 @@
+package jobscript
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
+)
+
+// This file finds out which program a command line runs, and from where an interpreter takes its code.
+
+var (
+	shells     = []string{"sh", "bash", "dash", "zsh", "ksh"}
+	pythonName = lazyregexp.New(`^(python|pypy)[0-9.]*$`)
+)
+
+// IsShell reports whether a program is a shell.
+func IsShell(program string) bool { return slices.Contains(shells, filepath.Base(program)) }
+
+func isPython(program string) bool { return pythonName.MatchString(filepath.Base(program)) }
+
+// wrapper describes a program that runs the rest of its arguments as a command.
+type wrapper struct {
+	// subcommand, if not empty, must be the first argument.
+	subcommand string
+	// withValue lists the options that take the next argument as their value.
+	withValue string
+	// operands is the number of arguments between the options and the command.
+	operands int
+	// isContainer is set if the command sees other files and variables.
+	isContainer bool
+}
+
+func wrapperOf(program string) (w wrapper, ok bool) {
+	switch filepath.Base(program) {
+	case "env":
+		return wrapper{withValue: "-u --unset -C --chdir"}, true
+	case "exec", "nohup", "setsid", "numactl":
+		return wrapper{withValue: "-a -N -m -C"}, true
+	case "nice", "ionice":
+		return wrapper{withValue: "-n -c --adjustment"}, true
+	case "time":
+		return wrapper{withValue: "-f -o --format --output"}, true
+	case "stdbuf":
+		return wrapper{withValue: "-i -o -e"}, true
+	case "timeout", "taskset":
+		return wrapper{withValue: "-s -k --signal --kill-after", operands: 1}, true
+	case "conda", "mamba", "micromamba", "uv", "poetry", "pixi":
+		return wrapper{subcommand: "run", withValue: "-n -p -e --name --prefix --python --with --environment --cwd"}, true
+	case "apptainer", "singularity":
+		return wrapper{subcommand: "exec", withValue: "-B --bind --env --pwd", operands: 1, isContainer: true}, true
+	}
+	return wrapper{}, false
+}
+
+// invocation is a command without the programs, such as env, that only start it.
+type invocation struct {
+	// args is never empty.
+	args []string
+	// settings are the NAME=VALUE arguments of env.
+	settings []string
+	// elsewhere is set if the command runs in another directory or in a container, so that its files are unknown.
+	elsewhere bool
+}
+
+func unwrap(args []string) invocation {
+	inv := invocation{args: args}
+	for {
+		w, ok := wrapperOf(inv.args[0])
+		if !ok {
+			return inv
+		}
+		rest := inv.skip(w)
+		if len(rest) == 0 {
+			return inv
+		}
+		inv.args = rest
+		inv.elsewhere = inv.elsewhere || w.isContainer
+	}
+}
+
+// skip returns the command that follows a wrapper, and notes what the wrapper changes.
+func (inv *invocation) skip(w wrapper) []string {
+	isEnv, rest := filepath.Base(inv.args[0]) == "env", inv.args[1:]
+	if w.subcommand != "" {
+		if len(rest) == 0 || rest[0] != w.subcommand {
+			return nil
+		}
+		rest = rest[1:]
+	}
+	for len(rest) > 0 {
+		arg := rest[0]
+		switch {
+		case isEnv && strings.HasPrefix(arg, "-S"): // a #! line passes all its words as one argument
+			rest = slices.Concat(strings.Fields(arg[2:]), rest[1:])
+		case strings.HasPrefix(arg, "-"):
+			name, _, _ := strings.Cut(arg, "=")
+			if name == "--chdir" || name == "--cwd" || (isEnv && strings.HasPrefix(arg, "-C")) {
+				inv.elsewhere = true
+			}
+			rest = rest[1:]
+			if len(rest) > 0 && slices.Contains(strings.Fields(w.withValue), arg) {
+				rest = rest[1:]
+			}
+		case isEnv && strings.Contains(arg, "="):
+			inv.settings = append(inv.settings, arg)
+			rest = rest[1:]
+		default:
+			return rest[min(w.operands, len(rest)):]
+		}
+	}
+	return nil
+}
+
+// RunsOthers reports whether a program is a shell, or another one that looks for programs in PATH, such as env.
+func RunsOthers(program string) bool {
+	w, isWrapper := wrapperOf(program)
+	return IsShell(program) || (isWrapper && w.subcommand == "")
+}
+
+// origin is where an interpreter takes its program from.
+type origin int
+
+const (
+	fromNowhere origin = iota // as with --version, or Python's -m
+	fromInput
+	fromArgument
+	fromFile
+)
+
+// options is what the arguments of a shell or of Python say.
+type options struct {
+	origin origin
+	// operand is the code, or the path of the file.
+	operand string
+	// The other fields decide which start-up files a shell reads.
+	login, interactive, noProfile, noRC bool
+	rcFile                              string
+}
+
+func (o *options) setFile(path string) {
+	o.origin, o.operand = fromFile, path
+	if slices.Contains([]string{"-", "/dev/stdin", "/dev/fd/0", "/proc/self/fd/0"}, path) {
+		o.origin = fromInput
+	}
+}
+
+func shellOptions(args []string) (o options) {
+	letters := ""
+	for len(args) > 0 && (strings.HasPrefix(args[0], "-") || strings.HasPrefix(args[0], "+")) {
+		option := args[0]
+		args = args[1:]
+		if option == "-" || option == "--" {
+			break
+		}
+		value := ""
+		isLong := strings.HasPrefix(option, "--")
+		takesValue := option == "--rcfile" || option == "--init-file" || (!isLong && strings.ContainsAny(option, "oO"))
+		if takesValue && len(args) > 0 {
+			value, args = args[0], args[1:]
+		}
+		switch {
+		case option == "--version" || option == "--help":
+			return options{}
+		case option == "--login":
+			letters += "l"
+		case option == "--noprofile":
+			o.noProfile = true
+		case option == "--norc":
+			o.noRC = true
+		case isLong && takesValue:
+			o.rcFile = value
+		case !isLong:
+			letters += option
+		}
+	}
+	o.login, o.interactive = strings.Contains(letters, "l"), strings.Contains(letters, "i")
+	switch {
+	case strings.Contains(letters, "c") && len(args) > 0:
+		o.origin, o.operand = fromArgument, args[0]
+	case strings.Contains(letters, "c"): // the shell reports the missing code
+	case strings.Contains(letters, "s") || len(args) == 0:
+		o.origin = fromInput
+	default:
+		o.setFile(args[0])
+	}
+	return o
+}
+
+func pythonOptions(args []string) (o options) {
+	for len(args) > 0 && len(args[0]) > 1 && args[0][0] == '-' {
+		option := args[0]
+		args = args[1:]
+		if option == "--" {
+			break
+		}
+		if strings.HasPrefix(option, "--") { // these print a text, except for a rare one
+			return options{}
+		}
+		i := strings.IndexAny(option, "cmhV?WX")
+		if i < 0 {
+			continue
+		}
+		value := option[i+1:]
+		if value == "" && len(args) > 0 {
+			value, args = args[0], args[1:]
+		}
+		switch option[i] {
+		case 'W', 'X':
+		case 'c':
+			return options{origin: fromArgument, operand: value}
+		default:
+			return options{}
+		}
+	}
+	if len(args) == 0 {
+		return options{origin: fromInput}
+	}
+	o.setFile(args[0])
+	return o
+}
+
+// ShellCode returns the shell and the code of a command such as "sh -c CODE", also behind any other program.
+func ShellCode(args []string) (shell, code string) {
+	if i := slices.IndexFunc(args, IsShell); i >= 0 {
+		if o := shellOptions(args[i+1:]); o.origin == fromArgument {
+			return args[i], o.operand
+		}
+	}
+	return "", ""
+}
+
+// Interpreter returns the command in a script's #! line, or nil if it has none. Blanks and empty lines may precede the
+// line. As Linux does, it takes all that follows the program as one argument.
+func Interpreter(script []byte) []string {
+	line, _, _ := strings.Cut(strings.TrimLeft(string(script), " \t\r\n\uFEFF"), "\n")
+	line, ok := strings.CutPrefix(line, "#!")
+	line = strings.Trim(line, " \t\r")
+	if !ok || line == "" {
+		return nil
+	}
+	if i := strings.IndexAny(line, " \t"); i >= 0 {
+		return []string{line[:i], strings.TrimLeft(line[i:], " \t")}
+	}
+	return []string{line}
+}

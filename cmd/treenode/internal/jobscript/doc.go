@@ -1,0 +1,12 @@
+// Package jobscript reads a job's command and scripts at the submission, and finds what would not run as its author
+// meant: an interpreter without a program, Windows line endings, Slurm's variables and commands, and settings that
+// replace the job's GPUs.
+//
+// It runs nothing. It follows a shell script in the order of its statements, into the functions that the script calls
+// and the files that it names literally. It refuses a command only for a fault in a statement that is certain to run,
+// or that removes files. Other faults are warnings.
+//
+// These cases are not recognized:
+//   - A variable of Slurm that only eval sets, or a sourced file with a computed path, counts as unset.
+//   - A script that the parser does not understand is checked only for line endings and by patterns, like one in Python.
+package jobscript

@@ -1,0 +1,83 @@
+package jobscript
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"mvdan.cc/sh/v3/syntax"
+)
+
+// This file finds the statements that replace the GPUs of a job, also in the files that a shell reads at its start.
+
+const gpuVariable = "CUDA_VISIBLE_DEVICES"
+
+func (c *checker) changesGPUs(at place) {
+	text := c.warn(gpuVariable, "%s changes %s, which treenode sets to the job's own GPUs. The job may then use the GPU of another job; remove the setting", at, gpuVariable)
+	if text != "" {
+		c.report.GPUWarnings = append(c.report.GPUWarnings, text)
+	}
+}
+
+// assignGPUs warns of an assignment to gpuVariable, unless that hides all GPUs or starts from the job's value.
+func (s *shell) assignGPUs(at place, a *syntax.Assign) {
+	if a.Name.Value != gpuVariable || a.Value == nil || mentions(a.Value, gpuVariable) {
+		return
+	}
+	if value := s.literal(a.Value.Parts); value != "" && value != "-1" {
+		s.changesGPUs(at)
+	}
+}
+
+// startupFiles follows the files that a shell reads before its script.
+func (c *checker) startupFiles(at place, program string, o options) {
+	changedDir := c.changedDir
+	s := c.newShell(program)
+	for _, path := range startupPaths(filepath.Base(program), o) {
+		s.source(at.atMost(guarded), path) // what these files do with Slurm is no part of the job
+	}
+	c.changedDir = changedDir
+}
+
+// startupPaths returns the files that a shell reads, as the manuals of bash, zsh and dash list them.
+func startupPaths(shell string, o options) (paths []string) {
+	home := os.Getenv("HOME")
+	if shell == "zsh" {
+		dir := cmp.Or(os.Getenv("ZDOTDIR"), home)
+		paths = append(paths, dir+"/.zshenv")
+		if o.login {
+			paths = append(paths, dir+"/.zprofile", dir+"/.zlogin")
+		}
+		if o.interactive {
+			paths = append(paths, dir+"/.zshrc")
+		}
+		return paths
+	}
+	if o.login && !o.noProfile {
+		profiles := []string{home + "/.profile"}
+		if shell == "bash" {
+			profiles = []string{home + "/.bash_profile", home + "/.bash_login", home + "/.profile"}
+		}
+		if i := slices.IndexFunc(profiles, exists); i >= 0 {
+			paths = append(paths, profiles[i])
+		}
+		system, _ := filepath.Glob("/etc/profile.d/*.sh") // the pattern is valid
+		paths = append(paths, system...)
+		paths = append(paths, "/etc/profile")
+	}
+	switch {
+	case shell == "bash" && !o.interactive:
+		paths = append(paths, os.Getenv("BASH_ENV"))
+	case shell == "bash" && !o.login && !o.noRC:
+		paths = append(paths, cmp.Or(o.rcFile, home+"/.bashrc"), "/etc/bash.bashrc")
+	case shell != "bash" && o.interactive:
+		paths = append(paths, os.Getenv("ENV"))
+	}
+	return paths
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
