@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobscript"
 )
 
 // This file finds out whether a machine has the programs of a job.
@@ -30,7 +31,7 @@ const (
 type Needs struct {
 	// Dir and SearchPath are the job's working directory and PATH.
 	Dir, SearchPath []byte
-	// Programs are the command's program and, if that is a script, its interpreters.
+	// Programs are the command's program and, if that is a script, its interpreters. See also AddEnvironments.
 	Programs []Program
 	// Due is set if an earlier job may still make a program that the submitting machine lacks. That machine must
 	// then have it at the start.
@@ -49,8 +50,58 @@ type Program struct {
 func NeedsOf(program, dir string, env []string) Needs {
 	n := Needs{Dir: []byte(dir), SearchPath: []byte(searchPath(env))}
 	n.Add(program)
-	n.Add(Interpreters(firstLine(string(n.Programs[0].Path)))...)
+	line := firstLine(string(n.Programs[0].Path))
+	n.Add(Interpreters(line)...)
+	isText := line != "" && !strings.Contains(line, "\x00")
+	if isText || jobscript.RunsOthers(program) {
+		n.AddEnvironments(env)
+	}
 	return n
+}
+
+// AddEnvironments adds a program of the active virtualenv, and one of the active conda environment unless that is
+// "base". They are for a shell or a script, whose programs are unknown: on a machine without the environment, PATH
+// would lead it to the system's programs without an error. A second call adds nothing.
+func (n *Needs) AddEnvironments(env []string) {
+	prefixes := []string{valueOf(env, "VIRTUAL_ENV")}
+	if valueOf(env, "CONDA_DEFAULT_ENV") != "base" {
+		prefixes = append(prefixes, valueOf(env, "CONDA_PREFIX"))
+	}
+	for _, prefix := range prefixes {
+		path := n.programIn(prefix)
+		if path != "" && !slices.ContainsFunc(n.Programs, func(p Program) bool { return string(p.Name) == path }) {
+			n.Add(path)
+		}
+	}
+}
+
+// programIn returns the path of an environment's Python, or else of any of its programs. It returns "" if this machine
+// has none, as after the environment was removed.
+func (n *Needs) programIn(prefix string) string {
+	if !filepath.IsAbs(prefix) {
+		return ""
+	}
+	for _, name := range []string{"python", "python3"} {
+		if path, err := n.find(Join(prefix, "bin/"+name)); err == nil {
+			return path
+		}
+	}
+	entries, _ := os.ReadDir(Join(prefix, "bin")) // without programs, the environment changes nothing
+	for _, entry := range entries {
+		if path, err := n.find(Join(prefix, "bin/"+entry.Name())); err == nil {
+			return path
+		}
+	}
+	return ""
+}
+
+func valueOf(env []string, name string) string {
+	for _, setting := range slices.Backward(env) {
+		if value, ok := strings.CutPrefix(setting, name+"="); ok {
+			return value
+		}
+	}
+	return ""
 }
 
 // Add adds programs, with their paths on this machine.

@@ -111,3 +111,28 @@ func TestNeedsOnAnotherMachine(t *testing.T) {
 		}
 	}
 }
+
+func TestScriptNeedsTheActiveEnvironment(t *testing.T) {
+	dir, env := programDir(t)
+	for _, name := range []string{"bin/bash", "venv/bin/python", "conda/bin/Rscript"} {
+		writeFile(t, dir+"/"+name, "\x7fELF\x00", 0o700)
+	}
+	venv, conda := "VIRTUAL_ENV="+dir+"/venv", "CONDA_PREFIX="+dir+"/conda"
+	for _, c := range []struct {
+		command, want string
+		settings      []string
+	}{
+		{"bash", "venv/bin/python", []string{venv}},
+		{"env", "venv/bin/python", []string{venv}},
+		{"./by-env", "venv/bin/python", []string{venv}},
+		{"bash", "conda/bin/Rscript", []string{conda, "CONDA_DEFAULT_ENV=r"}},
+		{"bash", "bin/bash", []string{conda, "CONDA_DEFAULT_ENV=base"}},
+		{"bash", "bin/bash", []string{"VIRTUAL_ENV=" + dir + "/removed"}},
+		{"python", "bin/python", []string{venv}},
+	} {
+		programs := NeedsOf(c.command, dir, append(c.settings, env...)).Programs
+		if got := string(programs[len(programs)-1].Path); got != dir+"/"+c.want {
+			t.Errorf("%s with %q: got the last program %s, want %s", c.command, c.settings, got, c.want)
+		}
+	}
+}
