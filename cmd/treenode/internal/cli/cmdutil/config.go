@@ -163,12 +163,9 @@ func setFlag(cmd *cobra.Command, f *pflag.Flag, value document.Value) error {
 // parseAndSet sets a flag from the environment or a file. It parses text first, so that errors do
 // not refer to the command line.
 func parseAndSet(cmd *cobra.Command, f *pflag.Flag, text string) error {
-	if read := flagParsers[f.Value.Type()]; read != nil {
-		canonical, err := read(text)
-		if err != nil {
-			return err
-		}
-		text = canonical
+	canonical, err := parserOf(f)(text)
+	if err != nil {
+		return err
 	}
-	return cmd.Flags().Set(f.Name, text)
+	return cmd.Flags().Set(f.Name, canonical)
 }

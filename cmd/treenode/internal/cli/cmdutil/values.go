@@ -1,7 +1,6 @@
 package cmdutil
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -29,15 +28,7 @@ var flagParsers = map[string]func(string) (string, error){
 var keywordFlags = []string{"log-level", "log-format", "auth", "policy-mode", "candidates-order", "candidates-prefer"}
 
 // jobTimeFlags are the durations of jobs and claims. A negative one would be taken for "no limit".
-var jobTimeFlags = []string{"for", "wait", "grace"}
-
-func jobTime(text string) (time.Duration, error) {
-	d, err := input.Duration(text)
-	if err == nil && d < 0 {
-		return 0, errors.New("the duration must not be negative")
-	}
-	return d, err
-}
+var jobTimeFlags = []string{"for", "wait", "grace", "lease"}
 
 // canonicalize wraps a parser so that it returns the value in the form that pflag accepts.
 func canonicalize[T int64 | uint64 | float64 | time.Duration | bool](read func(string) (T, error)) func(string) (string, error) {
@@ -146,7 +137,7 @@ func AcceptTypedValues(cmd *cobra.Command) {
 
 func parserOf(f *pflag.Flag) func(string) (string, error) {
 	if f.Value.Type() == "duration" && slices.Contains(jobTimeFlags, f.Name) {
-		return canonicalize(jobTime)
+		return canonicalize(func(text string) (time.Duration, error) { return JobTime(text, f.Name == "for") })
 	}
 	if read := flagParsers[f.Value.Type()]; read != nil {
 		return read
