@@ -20,6 +20,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -202,11 +203,11 @@ func (b *batch) show(a waiter.Accepted) (err error) {
 	}
 	jobs[0].Machines, jobs[0].LeftOut = a.Machines, a.LeftOut
 	printText := func(out io.Writer) error {
-		text := b.describeFirst(a)
+		text := treeview.Printable(b.describeFirst(a))
 		if b.quiet {
 			text = strings.Join(ids, "\n")
 		} else if b.summary != nil {
-			text = b.summary(a)
+			text = treeview.Printable(b.summary(a))
 		}
 		_, err := fmt.Fprintln(out, text)
 		return err
