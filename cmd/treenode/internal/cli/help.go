@@ -51,6 +51,10 @@ var flagSections = map[string][]section{
 		{"The job", []string{"attach", "for", "name", "log"}},
 		{"Many jobs", []string{"each", "max-running", "after"}},
 	},
+	"treenode retry": {
+		{"Which jobs", []string{"state", "since"}},
+		{"What to change", []string{"for", "grace", "gpus", "model", "gpu-memory", "cpus", "mem", "below", "exclude", "max-running"}},
+	},
 	"treenode serve": {
 		{"Start", []string{"config", "node-id", "data-dir", "listen", "peer-listen", "bootstrap-expect", "join", "join-token-file", "nonvoter", "insecure-listen"}},
 		{"TLS", []string{"tls-cert", "tls-key", "tls-client-ca", "peer-ca", "peer-cert", "peer-key", "peer-crl"}},

@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/gpuenv"
@@ -85,7 +84,7 @@ func (o *claimFlags) addNewClaim(cmd *cobra.Command) {
 	f.StringVar(&o.cpus, "cpus", "", "`number` of CPUs; the same as --find VCPU=number")
 	f.StringVar(&o.memory, "mem", "", "`amount` of memory, such as 64GiB or 64G; the same as --find MEMORY_MB=amount")
 	cmdutil.WarnIfEmpty(f, "cpus", "mem")
-	f.StringVar(&o.name, "name", "", "unique name for the claim")
+	f.StringVar(&o.name, "name", "", "name of the job, which others may share; its claim gets the name if that is free")
 	f.DurationVar(&o.lease, "lease", defaultLease, "how long this machine may be unreachable before the claim is released")
 	f.DurationVar(&o.maxDuration, "for", 0, "stop the command after this long (default: never)")
 	f.DurationVar(&o.wait, "wait", 0, "how long to wait for resources and locks; 0 to fail at once (default: no limit)")
@@ -103,11 +102,12 @@ func addGraceFlag(cmd *cobra.Command, grace *time.Duration) {
 
 // resolve checks the flags, and fills in the defaults that depend on other flags.
 func (o *claimFlags) resolve(cmd *cobra.Command) error {
+	if err := checkFor(o.maxDuration); err != nil {
+		return err
+	}
 	switch {
 	case o.gpuIDs != "" && o.gpuIDs != gpuIDsIndex && o.gpuIDs != gpuIDsUUID:
 		return cmdutil.Usagef("--gpu-ids: %q is neither %s nor %s", o.gpuIDs, gpuIDsIndex, gpuIDsUUID)
-	case o.maxDuration > wire.ForSecondsMax*time.Second:
-		return cmdutil.Usagef("--for: %s must be at most 10 years", render.Duration(o.maxDuration))
 	case o.existing != "":
 		if err := rejectNewClaimFlags(cmd); err != nil {
 			return err

@@ -21,6 +21,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
 	"github.com/treenode/treenode/cmd/treenode/internal/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
+	"github.com/treenode/treenode/internal/handover"
 	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -39,10 +40,12 @@ func NewRetry() *cobra.Command {
 		Use:   "retry JOB...",
 		Short: "Submit the jobs that have not succeeded again",
 		Long: "Submit again the jobs that have failed, timed out or been canceled. A JOB is an ID, or a name, which selects all your jobs that have it.\n\n" +
-			"Each gets a new ID and your present environment, and keeps its name, flags, command and directory. A job that came after others " +
-			"waits for their retries. A job is retried only once, and a lost one only by its ID, because it may have done its work. " +
+			"Each gets a new ID and your present environment, and keeps its name, flags, command and directory. A script from standard input is the stored one. " +
+			"Flags such as --for and --gpus replace the earlier values, also for later retries; no TREENODE_ variable does.\n\n" +
+			"A job that came after others waits for their retries. A job is retried only once. " +
+			"One that is lost, or whose start a restore has undone, is retried only by its ID, because it may have done its work. " +
 			"The command first waits for jobs that are being canceled, and fails if none of them ends for 30 seconds.",
-		Example: "  treenode retry lr-sweep\n  treenode retry lr-sweep plot --since 1d\n  treenode retry lr-sweep && treenode wait lr-sweep",
+		Example: "  treenode retry lr-sweep\n  treenode retry lr-sweep --state timeout --for 12h\n  treenode retry lr-sweep plot --since 1d\n  treenode retry lr-sweep && treenode wait lr-sweep",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
@@ -52,6 +55,9 @@ func NewRetry() *cobra.Command {
 			}
 			r.states, err = cmdutil.ParseStates(r.states, retriedStates)
 			if err != nil {
+				return err
+			}
+			if err := r.changes.check(); err != nil {
 				return err
 			}
 			s, err := connectHere(cmd.Context(), cmd, &flags)
@@ -66,6 +72,7 @@ func NewRetry() *cobra.Command {
 			return r.run(cmd.Context(), args)
 		},
 	}
+	r.changes.addFlags(cmd)
 	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "print only the new IDs")
 	cmd.Flags().StringVar(&flags.dir, "run-dir", devicelock.Default, runDirUsage)
 	cmdutil.AddStateFlag(cmd, &r.states, retriedStates)
@@ -78,8 +85,9 @@ func NewRetry() *cobra.Command {
 type retry struct {
 	*batch
 
-	states []string
-	since  time.Time
+	states  []string
+	since   time.Time
+	changes jobChanges
 	// counts has the number of old jobs in each state.
 	counts map[string]int64
 	// old are the orders of the jobs to submit again, oldest first.
@@ -92,18 +100,25 @@ func (r *retry) run(ctx context.Context, refs []string) error {
 	if len(r.states) == 0 {
 		r.states = retriedStates
 	}
+	if err := r.changes.resolve(ctx, r.session); err != nil {
+		return err
+	}
 	jobs, err := r.settledJobs(ctx, refs)
 	if err != nil {
 		return r.session.ExplainError(err)
 	}
-	unusable := r.choose(jobs, refs)
+	cluster, err := handover.Cluster(ctx, r.session.Client)
+	if err != nil {
+		return r.session.ExplainError(err)
+	}
+	unusable := r.choose(jobs, refs, cluster)
 	if len(r.old) == 0 && unusable != nil {
 		return unusable
 	}
 	if len(r.old) == 0 {
 		return r.session.Show(submittedJobs{[]submission{}}, func(out io.Writer) (err error) {
 			if !r.quiet {
-				_, err = fmt.Fprintln(out, "no job to retry: each has succeeded, has not ended, was retried before, is left out by a flag, or is from a submission that failed")
+				_, err = fmt.Fprintln(out, "no job to retry: each has succeeded, has not ended, was retried before, needs its ID, is left out by a flag, or is from a submission that failed")
 			}
 			return err
 		})
@@ -130,31 +145,49 @@ func (r *retry) run(ctx context.Context, refs []string) error {
 		}
 		return fmt.Sprintf("%d jobs are submitted again: %s", len(r.Orders), strings.Join(parts, ", "))
 	}
-	return errors.Join(r.send(ctx, len(r.old), r.fill), unusable)
+	notes := r.notes(ctx)
+	if err := r.send(ctx, len(r.old), r.fill); err != nil {
+		return errors.Join(err, unusable)
+	}
+	for _, note := range notes {
+		warn(r.session, "%s", note)
+	}
+	return unusable
 }
 
 // choose sets old. It returns an error if a job that should be retried has no order.
-func (r *retry) choose(jobs []wire.Job, refs []string) error {
+func (r *retry) choose(jobs []wire.Job, refs []string, cluster string) error {
 	orders := waiter.OpenOrders()
+	restore := restoreCheck{orders: orders, cluster: cluster}
+	givenIDs := map[string]bool{}
+	for _, ref := range refs {
+		givenIDs[jobid.Clean(ref)] = true
+	}
 	r.counts = map[string]int64{}
-	var lost, without []string
+	var lost, undone, without []string
 	for i := range jobs {
 		j := &jobs[i]
 		if !slices.Contains(r.states, j.State) || j.RetriedAs != "" || (j.EndedAt != nil && j.EndedAt.Before(r.since)) {
 			continue
 		}
 		switch o := orders.Find(j); {
-		case j.State == wire.JobLost && !slices.ContainsFunc(refs, func(ref string) bool { return jobid.Clean(ref) == j.ID }):
+		case j.State == wire.JobLost && !givenIDs[j.ID]:
 			lost = append(lost, j.ID)
 		case o == nil:
 			without = append(without, j.ID)
-		case !o.Withdrawn:
+		case o.Withdrawn:
+		case !givenIDs[j.ID] && restore.isUndone(j, o):
+			undone = append(undone, j.ID)
+		default:
 			r.old = append(r.old, o)
 			r.counts[j.State]++
 		}
 	}
 	if len(lost) > 0 {
 		warn(r.session, "a lost job may have done its work, so it is retried only by its ID: %s", lookup.SomeOf(lost))
+	}
+	if len(undone) > 0 {
+		warn(r.session, "a job whose start or retry a restore has undone may have done its work, so it is retried only by its ID; see its log first: %s", lookup.SomeOf(undone))
 	}
 	if len(without) == 0 {
 		return nil
@@ -230,6 +263,9 @@ func (r *retry) fill(ids []string) error {
 				refs[i] = cmp.Or(newID[ref], ref)
 			}
 			o.After = afterText(refs)
+		}
+		if err := r.changes.apply(o); err != nil {
+			return err
 		}
 		r.add(o, string(bytes.ReplaceAll(old.Job.Log, []byte(old.Job.ID), []byte(o.Job.ID))))
 	}

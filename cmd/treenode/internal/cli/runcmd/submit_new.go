@@ -55,13 +55,14 @@ func (w *submitter) resolve(cmd *cobra.Command, flags *claimFlags, command *job.
 			return cmdutil.ArgsError(cmd, nil, cobra.MinimumNArgs(1)(cmd, nil))
 		}
 	}
+	if err := checkMaxRunning(cmd.Flags(), w.maxRunning); err != nil {
+		return err
+	}
 	switch f := cmd.Flags(); {
 	case command.Grace < 0:
 		return cmdutil.Usagef("--grace: %v must not be negative", command.Grace)
 	case w.logPattern == "--":
 		return cmdutil.Usagef("--log: the file's name is missing")
-	case f.Changed("max-running") && (w.maxRunning < 1 || w.maxRunning > maxSweep):
-		return cmdutil.Usagef("--max-running: %d must be from 1 to %d", w.maxRunning, maxSweep)
 	case w.maxRunning > 0 && flags.name == "" && len(w.each) == 0:
 		return cmdutil.Usagef("--max-running limits the jobs of one name: give --name or --each")
 	case f.Changed("after"):

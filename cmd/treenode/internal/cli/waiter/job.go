@@ -49,6 +49,7 @@ func (j *waitingJob) leave(ctx context.Context, err error) {
 	parked := errors.Is(err, lifecycle.ErrSuspended)
 	if !parked {
 		j.Hindrance = ""
+		j.Started = err == nil || errors.Is(err, lifecycle.ErrMayHaveStarted)
 		if err != nil { // it is shown only if the cluster has not taken the outcome
 			wake(j.server.jobEnded) // the rest of its sweep may be canceled too
 			j.Hindrance = "its waiter has given it up (" + lifecycle.ErrorText(err) + "); see its log, and cancel it"

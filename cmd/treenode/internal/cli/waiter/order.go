@@ -50,6 +50,8 @@ type Order struct {
 	Offer *handover.Offer
 	// OfferedSize is the size of the log at that offer.
 	OfferedSize int64 `json:",omitempty"`
+	// Started is set in an ended order if the job has started, or may have. A restored record may deny that.
+	Started bool `json:",omitempty"`
 	// Hindrance says why the job can start on no machine for now, or why the waiter has given it up.
 	Hindrance string
 	// Withdrawn is set if the user was told that the submission had failed, so that the job is not to be retried.

@@ -1,0 +1,116 @@
+package runcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
+	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file tells the user of "treenode retry" what a retry does not change, although they may expect it to.
+
+// notes returns the messages for the jobs that are about to be retried.
+func (r *retry) notes(ctx context.Context) (notes []string) {
+	if slices.ContainsFunc(r.old, func(o *waiter.Order) bool { return o.ScriptFile != "" }) {
+		notes = append(notes, "warning: a retry runs the script that was stored at the first submission, not the present file. "+
+			"If you have corrected the script, cancel the retry, and submit the file again: treenode submit FLAGS <FILE")
+	}
+	if n := r.counts[wire.JobTimeout]; n > 0 && !r.changes.set.Changed("for") {
+		notes = append(notes, fmt.Sprintf("warning: %s had timed out, and a retry has the same time limit. "+
+			"For more time, cancel the retry, and retry it with a longer --for", render.Count(n, "job")))
+	}
+	switch refs, err := r.canceledSuccessors(ctx); {
+	case err != nil:
+		notes = append(notes, "warning: cannot tell whether jobs that came after these stay canceled: "+lifecycle.ErrorText(err))
+	case len(refs) > 0:
+		notes = append(notes, "the jobs that came after these stay canceled. To submit them again too: "+render.ShellCommand("treenode retry", refs))
+	}
+	return notes
+}
+
+// canceledSuccessors returns the names, or else the IDs, of the jobs that this retry leaves out, and that are canceled
+// because they came after one of its jobs. That may have been through other jobs, or after an earlier attempt.
+func (r *retry) canceledSuccessors(ctx context.Context) (refs []string, _ error) {
+	selection := lookup.OwnJobs()
+	selection.States = append([]string{wire.JobWaiting}, retriedStates...) // the waiter may not have canceled a successor yet
+	list, err := r.session.Jobs(ctx, wire.JobQuery{JobSelection: selection})
+	if err != nil {
+		return nil, err
+	}
+	earlierAttempt := map[string]string{}
+	for i := range list.Jobs {
+		if j := &list.Jobs[i]; j.RetriedAs != "" {
+			earlierAttempt[j.RetriedAs] = j.ID
+		}
+	}
+	// reached has the retried jobs and the successors that have been found, with their earlier attempts.
+	reached := map[string]bool{}
+	reach := func(id string) {
+		for ; id != "" && !reached[id]; id = earlierAttempt[id] {
+			reached[id] = true
+		}
+	}
+	for _, o := range r.old {
+		reach(o.Job.ID)
+	}
+	groups, err := successorGroups(slices.DeleteFunc(list.Jobs, func(j wire.Job) bool { return reached[j.ID] }))
+	if err != nil {
+		return nil, err
+	}
+	for {
+		i := slices.IndexFunc(groups, func(g *successorGroup) bool {
+			return slices.ContainsFunc(g.predecessors, func(id string) bool { return reached[id] })
+		})
+		if i < 0 {
+			return refs, nil
+		}
+		for _, j := range groups[i].jobs {
+			reach(j.ID)
+			if ref := cmp.Or(j.Name, j.ID); !slices.Contains(refs, ref) {
+				refs = append(refs, ref)
+			}
+		}
+		groups = slices.Delete(groups, i, i+1)
+	}
+}
+
+// successorGroup is jobs that have the same predecessors.
+type successorGroup struct {
+	predecessors []string
+	jobs         []*wire.Job
+}
+
+// successorGroups groups those of the jobs that a predecessor has kept out of the queue, and that can be retried.
+func successorGroups(jobs []wire.Job) (groups []*successorGroup, _ error) {
+	orders := waiter.OpenOrders()
+	byFile := map[string]*successorGroup{}
+	for i := range jobs {
+		j := &jobs[i]
+		if j.After == "" || j.StartedAt != nil || j.RetriedAs != "" {
+			continue
+		}
+		o := orders.Find(j)
+		if o == nil || o.AfterFile == "" || !o.Queued.IsZero() || o.Withdrawn {
+			continue
+		}
+		group := byFile[o.AfterFile]
+		if group == nil {
+			ids, err := o.ReadFile(o.AfterFile)
+			if err != nil {
+				return nil, fmt.Errorf("cannot read the predecessors of job %s: %w", j.ID, err)
+			}
+			group = &successorGroup{predecessors: strings.Fields(string(ids))}
+			byFile[o.AfterFile] = group
+			groups = append(groups, group)
+		}
+		group.jobs = append(group.jobs, j)
+	}
+	return groups, nil
+}
