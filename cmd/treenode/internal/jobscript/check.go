@@ -147,6 +147,8 @@ func (c *checker) command(at place, args []string) {
 		o = shellOptions(inv.args[1:])
 	case isPython(program):
 		o = pythonOptions(inv.args[1:])
+	case isBareInterpreter(inv.args):
+		o.origin = fromInput
 	default:
 		if !inv.elsewhere {
 			c.executable(at, inv)

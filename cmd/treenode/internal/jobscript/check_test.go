@@ -43,14 +43,14 @@ func TestInterpreterWithoutProgram(t *testing.T) {
 		"refused: standard input": {
 			"bash", "/bin/sh -e", "bash -s 0.1", "bash -euo pipefail", "bash -l", "bash -", "bash -s -- a", "bash /dev/stdin", "bash --rcfile x",
 			"python", "python3.12 -u", "python3 - a", "python -W ignore", "python -Xdev -", "env A=1 nice -n 5 bash", "timeout -k 1 5 python",
-			"conda run -n lab python", "apptainer exec --nv image.sif bash",
+			"conda run -n lab python", "R --no-save", "julia", "apptainer exec --nv image.sif bash",
 		},
 		"refused: open only while": {"bash /dev/fd/63"},
 		"warning: runs nothing":    {"bash -c python"},
 		"": {
 			"bash job.sh -s", "bash -eo pipefail job.sh", "bash -c true", "bash -sc true", "bash --version", "bash -- job.sh", "python -V", "python --version",
 			"python -um pytest", "python -mpytest", "python -c pass", "python -W ignore x.py -", "env", "which python", "conda install python",
-			"conda run -n python ls", "bash -c python<x.py", "bash -c cat|python",
+			"conda run -n python ls", "julia a.jl", "bash -c python<x.py", "bash -c cat|python",
 		},
 	} {
 		for _, command := range commands {

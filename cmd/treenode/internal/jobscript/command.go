@@ -20,6 +20,14 @@ func IsShell(program string) bool { return slices.Contains(shells, filepath.Base
 
 func isPython(program string) bool { return pythonName.MatchString(filepath.Base(program)) }
 
+// isBareInterpreter reports whether a command is an interpreter of another language that certainly has no script.
+func isBareInterpreter(args []string) bool {
+	interpreters := []string{"R", "csh", "fish", "ipython", "julia", "node", "perl", "ruby", "tcsh"}
+	needsInput := []string{"-", "-q", "--no-save", "--vanilla"}
+	return slices.Contains(interpreters, filepath.Base(args[0])) &&
+		!slices.ContainsFunc(args[1:], func(arg string) bool { return !slices.Contains(needsInput, arg) })
+}
+
 // wrapper describes a program that runs the rest of its arguments as a command.
 type wrapper struct {
 	// subcommand, if not empty, must be the first argument.

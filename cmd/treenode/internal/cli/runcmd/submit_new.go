@@ -38,6 +38,8 @@ type submitter struct {
 
 	sweep  sweep
 	script []byte
+	// scriptSource is the absolute path of the file that script came from, or "".
+	scriptSource string
 	// typedFlags are the words of the command line before the command.
 	typedFlags []string
 }
@@ -75,7 +77,10 @@ func (w *submitter) resolve(cmd *cobra.Command, flags *claimFlags, command *job.
 		command.Args = interpreterOf(w.script)
 	}
 	w.sweep, err = parseSweep(w.each)
-	return cmp.Or(err, flags.resolve(cmd))
+	if err = cmp.Or(err, flags.resolve(cmd)); err != nil {
+		return err
+	}
+	return w.checkScripts(cmd, command)
 }
 
 func (w *submitter) submit(cmd *cobra.Command, flags *claimFlags, command job.Command) error {
@@ -93,7 +98,7 @@ func (w *submitter) submit(cmd *cobra.Command, flags *claimFlags, command job.Co
 	if err != nil {
 		return s.ExplainError(err)
 	}
-	for _, line := range slices.Concat(w.sweep.warnings(command.Args, w.script), scriptWarnings(w.script, command.Args), daemonWarning(command.Args)) {
+	for _, line := range slices.Concat(w.sweep.warnings(command.Args, w.script), daemonWarning(command.Args)) {
 		warn(s, "%s", line)
 	}
 	if name := w.sweep.missingFromLog(w.logPattern); name != "" {
@@ -136,7 +141,7 @@ func (w *submitter) newModel(ctx context.Context, b *batch, command job.Command)
 	o := &waiter.Order{Job: order, Request: spec.Request, Wait: spec.Wait, Area: submit.AreaOf(string(order.Dir)), MaxRunning: w.maxRunning}
 	o.Request.Question.Below = spec.Below
 	if w.script != nil {
-		o.ScriptFile = b.AddFile(w.script)
+		w.addScript(b, o)
 	}
 	if len(w.after) == 0 {
 		return o, nil
@@ -171,7 +176,7 @@ func (w *submitter) newOrder(o waiter.Order, id string, values []waiter.Value, c
 			args[i] = replacer.Replace(arg)
 		}
 	}
-	o.Details = cmdutil.JobDetails(0, args) // no process is this job's alone
+	o.Details = cmdutil.JobDetails(0, w.shownCommand(args, o.Job.Dir)) // no process is this job's alone
 	o.Job.ID, o.Job.Args = id, submit.Convert[[]byte](args)
 	o.Job.Command = o.Details.Command
 	o.Values = values
@@ -198,7 +203,7 @@ func (w *submitter) commandLine(o *waiter.Order, replacer *strings.Replacer) []b
 		}
 	}
 	if w.script != nil {
-		return []byte(strings.Join(words, " ") + " <SCRIPT")
+		return []byte(strings.Join(words, " ") + " <" + render.ShellQuote(cmp.Or(w.scriptName(o.Job.Dir), "SCRIPT")))
 	}
 	for _, arg := range o.Job.Args {
 		words = append(words, render.ShellQuote(string(arg)))

@@ -100,6 +100,9 @@ func (b *batch) add(o *waiter.Order, log string) {
 	if o.ScriptFile != "" && len(o.Job.Args) > 1 {
 		o.Job.Needs.Add(submit.Interpreters("#!" + program + " " + string(o.Job.Args[1]))[1:]...)
 	}
+	if o.ScriptFile != "" {
+		o.Job.Needs.AddEnvironments(b.env)
+	}
 	o.Job.Needs.Due = o.AfterFile != "" && o.Job.Needs.Remedy() != ""
 	o.Scripts = b.versions.ScriptsOf(&o.Job)
 	o.FixedToken = !tokenIsReplaceable(b.session)

@@ -6,22 +6,29 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
+	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobscript"
+	"github.com/treenode/treenode/cmd/treenode/internal/submit"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 )
 
-// This file has the script that "treenode submit" reads in place of a command.
+// This file reads the script that "treenode submit" takes in place of a command, and has a job's scripts checked.
 
 const (
-	maxScriptBytes = 1 << 20
 	// scriptHintDelay is how long submit waits for a script before it says so.
 	scriptHintDelay = 2 * time.Second
+	// maxCheckedJobs is how many jobs of a sweep are checked, if each may run another script.
+	maxCheckedJobs = 32
 )
 
 // readScript returns the script on standard input, or nil if that is empty or a terminal.
@@ -29,15 +36,19 @@ func readScript(cmd *cobra.Command) ([]byte, error) {
 	if file, ok := cmd.InOrStdin().(*os.File); ok && render.IsTerminal(file) {
 		return nil, nil
 	}
+	if isLoopInput(cmd) {
+		return nil, cmdutil.Usagef("there is no command, and standard input is a partly read file, as in a \"while read\" loop, so its rest is not taken as a script.\n" +
+			"Give a command after \"--\", or the script as in: treenode submit <job.sh")
+	}
 	defer time.AfterFunc(scriptHintDelay, func() {
 		render.Linef(cmd.ErrOrStderr(), "treenode: there is no command, so the job's script is read from standard input")
 	}).Stop()
-	script, err := io.ReadAll(io.LimitReader(cmd.InOrStdin(), maxScriptBytes+1))
+	script, err := io.ReadAll(io.LimitReader(cmd.InOrStdin(), jobscript.MaxBytes+1))
 	firstLine, _, _ := bytes.Cut(script, []byte("\n"))
 	switch {
 	case err != nil:
 		return nil, cmdutil.Usagef("cannot read the script on standard input: %w", err)
-	case len(script) > maxScriptBytes:
+	case len(script) > jobscript.MaxBytes:
 		return nil, cmdutil.Usagef("the script on standard input has more than 1 MiB; give its path as the command instead")
 	case len(bytes.TrimSpace(script)) == 0:
 		return nil, nil
@@ -49,6 +60,54 @@ func readScript(cmd *cobra.Command) ([]byte, error) {
 	return bytes.TrimPrefix(script, []byte("\uFEFF")), nil
 }
 
+// inputFile returns standard input and the offset in it, or nil unless it is a regular file that is not empty.
+func inputFile(cmd *cobra.Command) (file *os.File, offset int64) {
+	file, ok := cmd.InOrStdin().(*os.File)
+	if !ok {
+		return nil, 0
+	}
+	info, err := file.Stat()
+	if err != nil || !info.Mode().IsRegular() || info.Size() == 0 {
+		return nil, 0
+	}
+	offset, err = file.Seek(0, io.SeekCurrent)
+	if err != nil {
+		return nil, 0
+	}
+	return file, offset
+}
+
+// isLoopInput reports whether another reader has begun to read the file on standard input, and no #! line follows. It
+// leaves the offset as it is. A pipe does not show whether it has been read.
+func isLoopInput(cmd *cobra.Command) bool {
+	file, offset := inputFile(cmd)
+	if offset == 0 {
+		return false
+	}
+	start := make([]byte, 2)
+	_, err := file.ReadAt(start, offset)
+	return err != nil || string(start) != "#!"
+}
+
+// hasUnreadFile reports whether standard input is a file that is probably meant for the job.
+func hasUnreadFile(cmd *cobra.Command) bool {
+	file, offset := inputFile(cmd)
+	return file != nil && offset == 0
+}
+
+// inputPath returns the absolute path of the file on standard input, or "" for a pipe or a here-document.
+func inputPath(cmd *cobra.Command) string {
+	file, _ := inputFile(cmd)
+	if file == nil {
+		return ""
+	}
+	path, err := os.Readlink(fmt.Sprint("/proc/self/fd/", file.Fd()))
+	if err != nil || !isRegularFile(path) { // a shell deletes the file of a here-document at once
+		return ""
+	}
+	return path
+}
+
 // interpreterOf returns the command that runs a script, without the script's path.
 func interpreterOf(script []byte) []string {
 	if interpreter := jobscript.Interpreter(script); interpreter != nil {
@@ -57,9 +116,83 @@ func interpreterOf(script []byte) []string {
 	return []string{"sh"}
 }
 
-// scriptWarnings returns the warnings for a command, or for an interpreter and its script.
-func scriptWarnings(script []byte, args []string) []string {
-	return jobscript.Check(jobscript.Job{Args: args, Script: script}).Warnings
+// addScript makes the script a part of an order.
+func (w *submitter) addScript(b *batch, o *waiter.Order) {
+	o.ScriptFile = b.AddFile(w.script)
+}
+
+// scriptName returns the path of the script's file as a user in dir would write it, or "".
+func (w *submitter) scriptName(dir []byte) string {
+	return strings.TrimPrefix(w.scriptSource, strings.TrimSuffix(string(dir), "/")+"/")
+}
+
+// shownCommand returns the command by which a job is listed. For a script from a file, that is its interpreter and that file.
+func (w *submitter) shownCommand(args []string, dir []byte) []string {
+	if w.scriptSource == "" {
+		return args
+	}
+	programs := submit.Interpreters("#!" + strings.Join(args, " "))
+	return []string{programs[len(programs)-1], w.scriptName(dir)}
+}
+
+// checkScripts returns an error if the job would not run as its author meant, and prints warnings if it may not. It
+// puts the interpreter before a script whose #! line Linux would not see.
+func (w *submitter) checkScripts(cmd *cobra.Command, command *job.Command) error {
+	attached, _ := cmd.Flags().GetBool(attachFlag) // submit has that flag
+	checked := jobscript.Job{Args: command.Args, Script: w.script, HasInput: attached}
+	if w.script != nil {
+		w.scriptSource = inputPath(cmd)
+		dir, _ := syscall.Getwd() // without it, the name is an absolute path
+		checked.ScriptName = w.scriptName([]byte(dir))
+	}
+	if len(w.sweep) > 0 {
+		checked.TaskVariable = eachVariable(w.sweep[0].name)
+	}
+	if w.script == nil && len(w.sweep) > 0 {
+		command.Args = jobscript.Check(checked).Args
+	}
+	var warnings []string
+	for _, args := range w.commands(command.Args) {
+		checked.Args = args
+		report := jobscript.Check(checked)
+		switch {
+		case report.Refusal != nil:
+			return cmdutil.Usagef("%w", report.Refusal)
+		case len(w.sweep) == 0:
+			command.Args = report.Args
+		case !slices.Equal(report.Args, args):
+			return cmdutil.Usagef("the #! line of the script in %q is not at the start of its file, so it has no effect; remove what is before it", args)
+		}
+		for _, text := range report.Warnings {
+			if !slices.Contains(warnings, text) {
+				warnings = append(warnings, text)
+			}
+		}
+	}
+	if w.script == nil && !attached && hasUnreadFile(cmd) {
+		warnings = append(warnings, `warning: a job has no input, so the file on standard input is ignored; to pass it, write: -- sh -c 'COMMAND <FILE'`)
+	}
+	for _, text := range warnings {
+		fmt.Fprintln(cmd.ErrOrStderr(), "treenode:", treeview.Printable(text))
+	}
+	return nil
+}
+
+// commands returns the different commands of the first jobs.
+func (w *submitter) commands(command []string) (commands [][]string) {
+	if w.script != nil {
+		return [][]string{command}
+	}
+	for n := range min(w.sweep.size(), maxCheckedJobs) {
+		args, replacer := slices.Clone(command), newReplacer(w.sweep.valuesOf(n))
+		for i, arg := range args {
+			args[i] = replacer.Replace(arg)
+		}
+		if !slices.ContainsFunc(commands, func(other []string) bool { return slices.Equal(other, args) }) {
+			commands = append(commands, args)
+		}
+	}
+	return commands
 }
 
 // writeScript stores a job's script on its machine, in a private directory below the job's TMPDIR.
