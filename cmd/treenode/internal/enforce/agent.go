@@ -124,6 +124,14 @@ func (a *Agent) serve(ctx context.Context, conn *net.UnixConn) response {
 	case opDriver:
 		return response{Driver: a.queryDriver(ctx)}
 	case guard.OpKill, guard.OpStatus:
+	case guard.OpReturn:
+		// A scope that still exists has its filter, so this works without the cluster.
+		if resp := a.askGuard(ctx, guard.Request{Op: req.Op, PID: pid, UID: uid}); !resp.NeedsClaim {
+			return resp
+		}
+		if err := a.addClaim(ctx, &order); err != nil {
+			return failure(err)
+		}
 	case guard.OpProbe, guard.OpAdmit:
 		if err := a.addClaim(ctx, &order); err != nil {
 			// An exempt caller gets nothing, so it needs no claim. In a container, its login may have any name.
@@ -183,7 +191,7 @@ func (a *Agent) addClaim(ctx context.Context, order *guard.Request) error {
 	uid := fmt.Sprint(order.UID)
 	if login := hardware.UserName(uid); login == uid {
 		return fmt.Errorf("the agent finds no name for the user ID %s", uid)
-	} else if order.Op == guard.OpAdmit && !isOf(claim, login) {
+	} else if order.Op != guard.OpProbe && !isOf(claim, login) {
 		return fmt.Errorf("the claim %s is not for the login %s", claim.UUID, login)
 	}
 	subtree, err := a.Client().Subtree(ctx, host)

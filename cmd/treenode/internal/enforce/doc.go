@@ -1,12 +1,17 @@
 // Package enforce has the unprivileged parts of "treenode enforce": the agent's local socket, and a job's way through
 // it. Package guard has the privileged part.
 //
-//	supervisor ── probe, driver, kill ──▶ agent ──▶ guard ──▶ systemd, kernel
-//	└ launcher ── admit ────────────────▶   └─ reads the claim from the cluster
+//	supervisor ── probe, driver, return, kill ──▶ agent ──▶ guard ──▶ systemd, kernel
+//	└ launcher ── admit ────────────────────────▶   └─ reads the claim from the cluster
 //
 // The launcher is a re-execution of the program in the command's place. It names its claim, and becomes the command
 // once it is confined. No request names a process or a user: the agent takes both from the kernel. The front and the
-// supervisor stay outside the scope, so the job's memory limit does not end them.
+// supervisor stay outside the scope, so the job's memory limit does not end them. The supervisor passes on the signals
+// that systemd sends to their unit.
+//
+// The supervisor looks for processes that have left the scope up to ten times a second, and has them moved back. A
+// process that opens a GPU and ends between two looks is not noticed. Nor can the supervisor see the open files of a
+// process with another user ID. An agent or a guard of an earlier release moves nothing back: the user is then warned.
 //
 // Claims are enforced if the run directory has the socket. The file outlasts the agent, so a job does not start
 // unconfined while the agent is down. Without the file, a job looks for it twice, and does nothing else.

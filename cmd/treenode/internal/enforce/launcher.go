@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
+	"slices"
 	"strconv"
 	"syscall"
 
@@ -20,6 +22,7 @@ const launcherArg = "tn-launcher"
 // launchReport is what the launcher tells the supervisor.
 type launchReport struct {
 	Admitted guard.Response
+	Access   access
 	// Refusal is why the job was not admitted.
 	Refusal string
 	// StartCode and StartError are those of a job.StartError.
@@ -48,6 +51,7 @@ func launch(fd int, runDir, claim string, args []string) {
 		_, _ = syscall.Pwrite(fd, data, 0) // without it, only the reason for the exit code is lost
 	}
 	env := os.Environ()
+	origin := guard.OwnCgroup()
 	resp, err := call(context.Background(), runDir, request{Op: guard.OpAdmit, Claim: claim}, restartTimeout)
 	switch {
 	case errors.Is(err, errOff):
@@ -57,10 +61,29 @@ func launch(fd int, runDir, claim string, args []string) {
 	case resp.Exempt != "":
 		fmt.Fprintf(os.Stderr, "treenode: warning: the job is not confined to its claim, because %s\n", resp.Exempt)
 	default:
-		write(launchReport{Admitted: resp.Response})
-		env = gpuenv.Renumber(env)
+		report := launchReport{Admitted: resp.Response, Access: probeAccess()}
+		renumbered := gpuenv.Renumber(env)
+		report.Access.Renumbered = !slices.Equal(renumbered, env)
+		env = renumbered
+		write(report)
+		limits := guard.LimitsLeft(origin, uint32(os.Getuid())) //nolint:gosec // a user ID
+		fmt.Fprint(os.Stderr, limitWarning(origin, limits.Lowest(), guard.LimitsOf(resp.Cgroup).Lowest()))
 	}
 	if failed, ok := errors.AsType[*job.StartError](job.Exec(args, env)); ok {
 		write(launchReport{StartCode: failed.Code, StartError: failed.Err.Error()})
 	}
+}
+
+// limitWarning returns a line that says what has become of the memory limit of the cgroup that a job has left, or ""
+// if that had none. A guard of an earlier release does not give that limit to the job's scope.
+func limitWarning(origin string, left, inScope uint64) string {
+	if left == guard.Unlimited {
+		return ""
+	}
+	effect := "applies to the job separately"
+	if inScope > left {
+		effect = "does not apply to the job"
+	}
+	return fmt.Sprintf("treenode: warning: this machine gives the job a cgroup of its own, so the memory limit of %d MiB of %q %s\n",
+		left>>20, path.Base(origin), effect)
 }

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -88,7 +89,8 @@ func (j *Job) Run(claim string, c job.Command, control job.Control) (job.Result,
 	w.sliceEvents, _ = memoryEvents(w.slice) // a slice that starts with the job has none
 	defer w.changes.close()
 	incoming, stops := control.Stops, make(chan job.Stop)
-	control.Stops = stops
+	control.Stops, control.Moved = stops, true
+	w.strays = strayWatcher{runDir: j.RunDir, claim: claim, file: file, stderr: j.Supervisor.Stderr(), grace: c.Grace}
 	ctx, cancel := context.WithCancel(context.Background())
 	watched := make(chan struct{})
 	go func() {
@@ -129,6 +131,7 @@ type watcher struct {
 	sliceEvents int
 	// changes follows the memory events of the job's own cgroup.
 	changes changeWatch
+	strays  strayWatcher
 }
 
 // followMemory starts to follow the memory events of a job with a limit. It reports whether the job has been admitted.
@@ -140,13 +143,17 @@ func (w *watcher) followMemory() bool {
 	return admitted.Cgroup != ""
 }
 
-// watch passes stops to the supervisor, and adds one if the job runs out of memory. If the job outlasts a stop's grace
-// period, as a process under sudo does, it has the guard kill it.
+// watch passes stops to the supervisor, and adds one if the job runs out of memory or uses another job's GPU. If the
+// job outlasts a stop's grace period, as a process under sudo does, it has the guard kill it.
 func (w *watcher) watch(ctx context.Context, incoming <-chan job.Stop, stops chan<- job.Stop, grace time.Duration) {
 	ticker := time.NewTicker(watchInterval)
 	defer ticker.Stop()
 	admission, began := time.NewTicker(admissionInterval), time.Now()
 	defer admission.Stop()
+	strayStops := make(chan job.Stop)
+	var strays sync.WaitGroup
+	defer strays.Wait()
+	strays.Go(func() { w.strays.watch(ctx, strayStops) })
 	var killAt time.Time
 	for {
 		var stop job.Stop
@@ -154,6 +161,7 @@ func (w *watcher) watch(ctx context.Context, incoming <-chan job.Stop, stops cha
 		case <-ctx.Done():
 			return
 		case stop = <-incoming:
+		case stop = <-strayStops:
 		case <-admission.C:
 			if w.followMemory() || time.Since(began) > restartTimeout { // an exempt job is never admitted
 				admission.Stop()
@@ -192,7 +200,7 @@ func (w *watcher) ranOutOfMemory(ended bool) bool {
 	own, err := memoryEvents(admitted.Cgroup)
 	if err != nil && ended {
 		after, _ := memoryEvents(w.slice)
-		return after > w.sliceEvents && w.changes.mayHaveChanged()
+		return after > w.sliceEvents && (w.strays.found.Load() || w.changes.mayHaveChanged())
 	}
 	if own == 0 {
 		w.sliceEvents = before

@@ -10,8 +10,14 @@
 // processes itself: it moves only a process that is entirely the given user's, into that user's slice. It starts no
 // process, and kills only those in scopes that it has confined.
 //
-// A job's scope is treenode-job-CLAIM-PID.scope. The filters cover /dev/nvidia0, /dev/nvidia1 and so on, but neither
-// the control devices nor InfiniBand.
+// A job's scope is treenode-job-CLAIM-PID.scope, with the PID of its supervisor. It has the memory limits of the claim,
+// and those of the unit in which the job was started. The filters cover /dev/nvidia0, /dev/nvidia1 and so on, but
+// neither the control devices nor InfiniBand.
+//
+// Snaps, Podman and tmux move processes to scopes of the user's service manager. At the supervisor's request, the guard
+// moves such strays back. It finds them itself, among the supervisor's descendants. Below the user's service manager, a
+// stray may have other user IDs, as in a container, and loses the limits and the device policy of its cgroup: the user
+// could move it from there too. The strays of an unconfined job inside a confined one are not found.
 //
 // # Attacks
 //
@@ -20,10 +26,11 @@
 //
 // Naming another person's process: requests to the agent name none, and the kernel identifies the caller. The guard
 // checks its user IDs and start time before and after the move. But systemd moves by PID. A process that gets the PID
-// in between lands in the caller's slice. It gets no filter or limit, and the guard never kills it.
+// in between lands in the caller's slice. It gets no filter or limit, and the guard never kills it. If that
+// happens while a stray is moved back, the guard moves the process on at once, to a scope of its own.
 //
-// Escaping the device policy of a container or a service: such callers are not moved. A job does leave the other
-// limits of a service that has started it.
+// Escaping the device policy of a container or a service: such callers are not moved. A job does leave the limits
+// on CPUs and tasks of a service that has started it, and each job has that service's memory limit to itself.
 //
 // Malformed, large, slow or many requests: the agent limits their size, and their number for each user, and allows
 // five seconds to send one. A user can still keep the agent running nvidia-smi, and slow down admissions.

@@ -74,10 +74,15 @@ func lineAfter(text []byte, prefix string) string {
 // processOf returns a process if it runs, and has no user ID but the given one.
 func processOf(pid int, uid uint32) (process, error) {
 	p, err := readProcess(pid)
-	if err != nil || p.exited || !slices.Equal(slices.Compact(p.uids), []string{fmt.Sprint(uid)}) {
+	if err != nil || p.exited || !p.isOf(uid) {
 		return process{}, fmt.Errorf("user %d has no process %d", uid, pid)
 	}
 	return p, nil
+}
+
+// isOf reports whether the process has no user ID but the given one.
+func (p process) isOf(uid uint32) bool {
+	return len(p.uids) > 0 && !slices.ContainsFunc(p.uids, func(id string) bool { return id != fmt.Sprint(uid) })
 }
 
 // isGone reports whether a process has certainly exited, so that no job is killed by mistake. A missing directory in

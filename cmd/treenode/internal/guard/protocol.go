@@ -31,6 +31,9 @@ const (
 	OpProbe Op = "probe"
 	// OpAdmit confines a process.
 	OpAdmit Op = "admit"
+	// OpReturn moves the processes that have left the job that a process supervises back into its scope. It needs a
+	// claim only after a response with NeedsClaim.
+	OpReturn Op = "return"
 	// OpKill kills the processes of the job that a process supervises.
 	OpKill Op = "kill"
 	// OpStatus describes the filters.
@@ -55,9 +58,12 @@ type Response struct {
 	Error string `json:"error,omitempty"`
 	// Exempt, if not empty, is why the process stays where it is, without a filter.
 	Exempt string `json:"exempt,omitempty"`
-	// Cgroup is the directory of the scope to which the process was admitted, and MemoryBytes its limit.
+	// Cgroup is the directory of the scope to which the process was admitted, and MemoryBytes its limit, if
+	// that is the claim's.
 	Cgroup      string `json:"cgroup,omitempty"`
 	MemoryBytes uint64 `json:"memory_bytes,omitempty"`
+	// NeedsClaim is set if OpReturn has to start the job's scope again.
+	NeedsClaim bool `json:"needs_claim,omitempty"`
 
 	// The results of OpStatus. Overriding are the cgroups of people in which the gate has no effect.
 	Jobs       int      `json:"jobs,omitempty"`

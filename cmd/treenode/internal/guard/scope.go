@@ -3,7 +3,6 @@ package guard
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -98,25 +97,33 @@ func (g *server) sweep(ctx context.Context, ending identity) (others []scope, _ 
 	return others, nil
 }
 
-// admit moves a process into a new scope, and confines that. It can be repeated.
-func (g *server) admit(ctx context.Context, p process, req Request) (Response, error) {
+// planScope returns the scope and the filter for a supervisor's job. The scope's name stays the same if it is started again.
+func planScope(supervisor process, req Request) (_ scope, code []byte, _ error) {
 	claim, err := uuid.Parse(req.Claim)
 	if err != nil {
-		return Response{}, fmt.Errorf("the claim is not a UUID: %w", err)
+		return scope{}, nil, fmt.Errorf("the claim is not a UUID: %w", err)
 	}
-	code, err := filter(req.Minors, 0)
+	front, err := readProcess(supervisor.parent)
+	if err != nil {
+		return scope{}, nil, fmt.Errorf("process %d is not the supervisor of a job", supervisor.pid)
+	}
+	code, err = filter(req.Minors, 0)
+	return scope{fmt.Sprintf("treenode-job-%s-%d.scope", claim, supervisor.pid), req.UID, supervisor.identity, front.identity}, code, err
+}
+
+// admit moves a process into a new scope, and confines that. It can be repeated.
+func (g *server) admit(ctx context.Context, p process, req Request, others []scope) (Response, error) {
+	supervisor, err := readProcess(p.parent)
+	if err != nil {
+		return Response{}, fmt.Errorf("process %d has no supervisor", p.pid)
+	}
+	s, code, err := planScope(supervisor, req)
 	if err != nil {
 		return Response{}, err
 	}
-	supervisor, supervisorErr := readProcess(p.parent)
-	front, frontErr := readProcess(supervisor.parent)
-	if errors.Join(supervisorErr, frontErr) != nil {
-		return Response{}, fmt.Errorf("process %d has no supervisor", p.pid)
-	}
-	s := scope{fmt.Sprintf("treenode-job-%s-%d.scope", claim, p.pid), req.UID, supervisor.identity, front.identity}
 	if p.cgroup != s.cgroup() {
-		if err := g.start(ctx, s, p.pid); err != nil {
-			return Response{}, fmt.Errorf("systemd has not started %s: %w", s.name, err)
+		if err := g.start(ctx, s, p.pid, supervisor.cgroup); err != nil {
+			return Response{}, err
 		}
 	}
 	// systemd moves by PID. If another process has got that number meanwhile, it must be neither limited nor killed,
@@ -124,33 +131,70 @@ func (g *server) admit(ctx context.Context, p process, req Request) (Response, e
 	if moved, err := processOf(p.pid, req.UID); err != nil || moved.identity != p.identity || moved.cgroup != s.cgroup() {
 		return Response{}, fmt.Errorf("process %d has ended, or is not in %s", p.pid, s.name)
 	}
-	dir := CgroupRoot + s.cgroup()
-	if err := attach(dir, code, cumulative); err != nil {
+	limits := limitsFor(supervisor, req, others)
+	if err := g.confine(ctx, s, code, limits); err != nil {
 		return Response{}, err
 	}
-	properties := []systemd.Property{systemd.PropDescription(s.description())}
-	if req.MemoryBytes > 0 {
-		properties = append(properties, property("MemoryMax", req.MemoryBytes), property("MemorySwapMax", uint64(0)))
+	resp := Response{Cgroup: CgroupRoot + s.cgroup()}
+	if limits.Max == req.MemoryBytes { // a job that a unit's lower limit kills has not exceeded its --mem
+		resp.MemoryBytes = req.MemoryBytes
 	}
-	if err := g.systemd.SetUnitPropertiesContext(ctx, s.name, true, properties...); err != nil {
-		return Response{}, fmt.Errorf("systemd has not limited %s: %w", s.name, err)
-	}
-	return Response{Cgroup: dir, MemoryBytes: req.MemoryBytes}, nil
+	return resp, nil
 }
 
-func (g *server) start(ctx context.Context, s scope, pid int) error {
-	done := make(chan string, 1)
-	_, err := g.systemd.StartTransientUnitContext(ctx, s.name, "fail", []systemd.Property{
+// confine gives a scope its filter and its limits, and the description with which the guard recognizes it.
+func (g *server) confine(ctx context.Context, s scope, code []byte, limits MemoryLimits) error {
+	if err := attach(CgroupRoot+s.cgroup(), code, cumulative); err != nil {
+		return err
+	}
+	properties := []systemd.Property{systemd.PropDescription(s.description())}
+	for name, limit := range map[string]uint64{"MemoryHigh": limits.High, "MemoryMax": limits.Max, "MemorySwapMax": limits.Swap} {
+		if limit != Unlimited {
+			properties = append(properties, property(name, limit))
+		}
+	}
+	if err := g.systemd.SetUnitPropertiesContext(ctx, s.name, true, properties...); err != nil {
+		return fmt.Errorf("systemd has not limited %s: %w", s.name, err)
+	}
+	return nil
+}
+
+// start starts a scope with one process. origin is the cgroup of the job's supervisor.
+func (g *server) start(ctx context.Context, s scope, pid int, origin string) error {
+	properties := []systemd.Property{
 		systemd.PropPids(uint32(pid)), //nolint:gosec // the process exists
 		systemd.PropSlice(sliceOf(s.uid)),
 		property("CollectMode", "inactive-or-failed"),
-		// Without this, systemd would stop the scope if one process runs out of memory. The cgroup stays root's.
+		// Without this, systemd would stop the scope if one process runs out of memory, and move no further process
+		// there. The cgroup stays root's.
 		property("Delegate", true),
 		property("TasksMax", uint64(math.MaxUint64)), // as for a login; the slice has the user's limit
-	}, done)
-	if err != nil {
-		return err
 	}
+	// A shutdown then stops the supervisor's unit first. The supervisor passes that signal on, so the job would
+	// otherwise get two.
+	if unit := unitOf(origin); g.isSteady(ctx, unit) {
+		properties = append(properties, systemd.PropBefore(unit))
+	}
+	done := make(chan string, 1)
+	_, err := g.systemd.StartTransientUnitContext(ctx, s.name, "fail", properties, done)
+	if err == nil {
+		err = awaitDone(ctx, done)
+	}
+	if err != nil {
+		return fmt.Errorf("systemd has not started %s: %w", s.name, err)
+	}
+	return nil
+}
+
+// isSteady reports whether a unit runs, and is not about to stop. A scope that is ordered before a unit would not start
+// until that had stopped.
+func (g *server) isSteady(ctx context.Context, unit string) bool {
+	units, err := g.systemd.ListUnitsByNamesContext(ctx, []string{unit}) // it leaves out a name that is not valid
+	return err == nil && len(units) == 1 && units[0].ActiveState == "active" && units[0].JobId == 0
+}
+
+// awaitDone waits for the result of one of systemd's jobs.
+func awaitDone(ctx context.Context, done <-chan string) error {
 	select {
 	case result := <-done:
 		if result != "done" {

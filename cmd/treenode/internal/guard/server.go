@@ -54,7 +54,7 @@ func (g *server) serve(conn *net.UnixConn, agent uint32) (resp Response, _ error
 	var ending identity
 	switch req.Op {
 	case OpSweep, OpStatus:
-	case OpProbe, OpAdmit, OpKill:
+	case OpProbe, OpAdmit, OpReturn, OpKill:
 		if caller, err = processOf(req.PID, req.UID); err != nil {
 			return resp, err
 		}
@@ -75,15 +75,25 @@ func (g *server) serve(conn *net.UnixConn, agent uint32) (resp Response, _ error
 		return resp, err
 	case req.Op == OpStatus:
 		return status(len(scopes))
+	case req.Op == OpReturn:
+		if i := slices.IndexFunc(scopes, func(s scope) bool { return s.supervisor == caller.identity && s.uid == req.UID }); i >= 0 {
+			return resp, g.bringBack(ctx, scopes[i], caller)
+		}
+		if req.Claim == "" {
+			return Response{NeedsClaim: true}, nil
+		}
 	}
 	resp.Exempt, err = caller.exemption(req.UID)
 	if err != nil || resp.Exempt != "" || req.Op == OpProbe {
 		return resp, err
 	}
-	if own := slices.DeleteFunc(scopes, func(s scope) bool { return s.uid != req.UID }); len(own) >= MaxJobsPerUser {
+	if own := slices.DeleteFunc(slices.Clone(scopes), func(s scope) bool { return s.uid != req.UID }); len(own) >= MaxJobsPerUser {
 		return resp, fmt.Errorf("a user may have at most %d jobs on this machine", MaxJobsPerUser)
 	}
-	return g.admit(ctx, caller, req)
+	if req.Op == OpReturn {
+		return resp, g.reopen(ctx, caller, req, scopes)
+	}
+	return g.admit(ctx, caller, req, scopes)
 }
 
 // connect connects to systemd, unless the last connection still works.

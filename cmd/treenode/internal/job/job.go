@@ -56,6 +56,8 @@ type Control struct {
 	Started func()
 	// Stops end the job. If it is ending already, a Stop can only shorten the grace period.
 	Stops <-chan Stop
+	// Moved is set if the command moves to another cgroup. It then gets the signals for the supervisor's unit too.
+	Moved bool
 }
 
 // Stop is a request to end a job.
@@ -85,6 +87,7 @@ const (
 	Canceled                     // somebody has canceled the job
 	Idle                         // its GPUs were idle for too long
 	OutOfMemory                  // the kernel has enforced the job's memory limit
+	Strayed                      // a process has opened another job's GPU outside the job's cgroup
 )
 
 // Result describes how a job ended.

@@ -113,6 +113,7 @@ func (s *Supervisor) Run(c Command, control Control) (Result, error) {
 	defer frontLink.send(msgOver, 0)
 	children := make(chan os.Signal, 1)
 	signal.Notify(children, syscall.SIGCHLD)
+	unitSignals := catchUnitSignals(control)
 	if err := s.start(c); err != nil {
 		return Result{}, err
 	}
@@ -123,6 +124,8 @@ func (s *Supervisor) Run(c Command, control Control) (Result, error) {
 		case <-children:
 		case m, open := <-s.messages:
 			s.handle(m, open)
+		case sig := <-unitSignals:
+			relay(number(sig))
 		case <-s.wakeDue():
 			s.wakeFront()
 		case stop := <-control.Stops:

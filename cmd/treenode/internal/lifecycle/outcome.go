@@ -101,6 +101,8 @@ func (o *outcome) setResult(result job.Result, held *client.Held, lostCaller boo
 			o.Reason = "it has lost its claim: " + ErrorText(held.Err())
 		case job.OutOfMemory:
 			o.Reason = "it ran out of memory at its --mem"
+		case job.Strayed:
+			o.Reason = "a process has left its cgroup, and has opened another job's GPU"
 		default:
 		}
 	}

@@ -55,6 +55,8 @@ type Enforcement struct {
 	// Except are the PCI addresses of the GPUs that EnforceAll spares.
 	Except       []string `json:"except,omitempty"`
 	ConfinedJobs int      `json:"confined_jobs"`
+	// GatedServices are the services that EnforceAll refuses GPUs because of their user ID.
+	GatedServices []string `json:"gated_services,omitempty"`
 	// Problem says why a mode other than EnforceOff is not in effect, and Fix what to do.
 	Problem string `json:"problem,omitempty"`
 	Fix     string `json:"fix,omitempty"`
@@ -67,7 +69,7 @@ func CheckEnforcement(ctx context.Context) Enforcement {
 		return Enforcement{Mode: EnforceOff}
 	}
 	if unit, err := os.ReadFile(gateService.ownUnit()); err == nil {
-		e.Mode = EnforceAll
+		e.Mode, e.GatedServices = EnforceAll, servicesWithoutGPUs(ctx)
 		if _, rest, ok := strings.Cut(string(unit), exceptFlag); ok {
 			list, _, _ := strings.Cut(rest, "\n")
 			e.Except = strings.Split(list, ",")

@@ -142,6 +142,9 @@ func stopError(result job.Result) error {
 		return &cmdutil.CodeError{Code: result.Code, Err: errors.New("the command was stopped because its GPUs were idle")}
 	case job.OutOfMemory:
 		return &cmdutil.CodeError{Code: result.Code, Err: errors.New("the job ran out of memory at its --mem, and was killed")}
+	case job.Strayed:
+		return &cmdutil.CodeError{Code: result.Code, Err: errors.New("the command was stopped, because a process had left the job's cgroup and " +
+			"opened another job's GPU. Start \"treenode run\" inside tmux or the unit, or let the program wait a second before it uses a GPU")}
 	default:
 		return nil
 	}

@@ -136,6 +136,8 @@ func (j *submittedJob) logEnd(result job.Result, err error) {
 		outcome = "was stopped because its GPUs were idle, and has ended"
 	case result.Cause == job.OutOfMemory:
 		outcome = "ran out of memory at its --mem, and has ended"
+	case result.Cause == job.Strayed:
+		outcome = "was stopped because it had opened another job's GPU, and has ended"
 	case result.Cause == job.Canceled:
 		outcome = "was canceled, and has ended"
 	case result.Terminated:

@@ -117,11 +117,26 @@ func switchMode(cmd *cobra.Command, mode string, except []string) error {
 // findCard returns the card that has an index, a UUID or a PCI address.
 func findCard(name string) (hardware.NVIDIACard, bool) {
 	for i, card := range hardware.Root("/").NVIDIACards() {
-		if name != "" && slices.Contains([]string{strconv.Itoa(i), card.UUID, card.Address}, name) {
+		if name != "" && slices.Contains([]string{strconv.Itoa(i), card.UUID, card.Address}, normalizeAddress(name)) {
 			return card, true
 		}
 	}
 	return hardware.NVIDIACard{}, false
+}
+
+// normalizeAddress rewrites a PCI address of nvidia-smi (00000000:3B:00.0) or lspci (3b:00.0) as the kernel writes it
+// (0000:3b:00.0). It returns any other text unchanged.
+func normalizeAddress(text string) string {
+	full := text
+	if strings.Count(text, ":") == 1 {
+		full = "0:" + text
+	}
+	number, rest, found := strings.Cut(full, ":")
+	domain, err := strconv.ParseUint(number, 16, 32)
+	if !found || err != nil {
+		return text
+	}
+	return fmt.Sprintf("%04x:%s", domain, strings.ToLower(rest))
 }
 
 // printEnforcement describes the state. switchedTo is the mode that the command has set, or "".
@@ -138,6 +153,11 @@ func printEnforcement(out io.Writer, e setup.Enforcement, switchedTo string) {
 		return
 	}
 	render.Linef(out, "It is in effect. Confined jobs: %d.", e.ConfinedJobs)
+	if len(e.GatedServices) > 0 {
+		render.Linef(out, "Warning: these services cannot open GPUs, because they have DynamicUser=yes or a person's user ID: %s. "+
+			"To exempt one, add DeviceAllow=/dev/nvidia0 rw to its unit, and the same for /dev/nvidiactl, /dev/nvidia-uvm and its other devices.",
+			strings.Join(e.GatedServices, ", "))
+	}
 	if switchedTo != setup.EnforceAll {
 		return
 	}
