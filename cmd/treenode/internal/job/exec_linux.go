@@ -22,8 +22,17 @@ var errNotFound = errors.New("executable file not found in $PATH")
 func startCommand(args, env []string) (int, error) {
 	attr := &syscall.ProcAttr{Env: env, Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}}
 	return execute(args, env, func(path string, args []string) (int, error) {
+		awaitFile(path)
 		return syscall.ForkExec(path, args, attr) //nolint:gosec // the command that the user named
 	})
+}
+
+// awaitFile returns once a program's file server responds. A fork that waited for it instead would stop all
+// goroutines, including the one that renews the claim.
+func awaitFile(path string) {
+	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
+		_ = isScript(path) // it reads the file
+	}
 }
 
 // Exec replaces this process with a command, which it finds as Supervisor.Run does. It returns only a *StartError.

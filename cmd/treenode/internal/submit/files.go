@@ -1,6 +1,14 @@
 package submit
 
-import "sync"
+import (
+	"context"
+	"errors"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/stall"
+)
 
 // parallelFileCalls limits the goroutines that use the files of one area at once.
 const parallelFileCalls = 2
@@ -14,5 +22,21 @@ func UseFiles(area string) (done func()) {
 	value, _ := fileSlots.LoadOrStore(area, make(chan struct{}, parallelFileCalls))
 	slots := value.(chan struct{}) //nolint:errcheck // see above
 	slots <- struct{}{}
-	return func() { <-slots }
+	endWatch := stall.Watch(area, io.Discard) // see blameStall
+	return func() {
+		endWatch()
+		<-slots
+	}
+}
+
+// blameStall names a file server as the cause of a problem, if the attempt has run out of time, and a file operation
+// of this process has stalled since it began. Otherwise it returns the problem unchanged.
+func blameStall(attempt context.Context, began time.Time, p *problem) *problem {
+	stalled := stall.Since(began)
+	if p == nil || stalled == nil || !errors.Is(attempt.Err(), context.DeadlineExceeded) {
+		return p
+	}
+	blamed := *p
+	blamed.Text = "on the submitting machine, " + stalled.Error()
+	return &blamed
 }

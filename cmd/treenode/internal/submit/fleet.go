@@ -314,6 +314,7 @@ func (f *Fleet) check(ctx context.Context, m *machine) {
 	case <-time.After(checkTimeout + 3*exitDelay): // jobs on other file systems need their checks
 		p = problemf("the job's files have not responded in time").in(scopeNeeds)
 	}
+	p = blameStall(attempt, began, p)
 	if ctx.Err() != nil || (p != nil && p.transient) {
 		return
 	}
@@ -329,6 +330,7 @@ func (f *Fleet) Offer(ctx context.Context, offer lifecycle.Offer, claim client.C
 		<-ctx.Done() // no machine is avoided for it, so the next claim would follow at once
 		return &lifecycle.Declined{Reason: err.Error()}
 	}
+	began := time.Now()
 	r, p := f.start(ctx, m, offer)
 	switch {
 	case p != nil:
@@ -339,6 +341,7 @@ func (f *Fleet) Offer(ctx context.Context, offer lifecycle.Offer, claim client.C
 	default:
 		p = problemf("%s", r.Declined.Reason)
 	}
+	p = blameStall(ctx, began, p)
 	if f.Hosts.host(m.Name).finding(f.keys(m)).Problem == nil {
 		f.mu.Lock()
 		if m.failed.Problem != nil {
@@ -384,6 +387,9 @@ func (f *Fleet) start(ctx context.Context, m *machine, offer lifecycle.Offer) (r
 			return reply{}, problemf("%v", err)
 		}
 	}
+	if err := context.Cause(ctx); err != nil { // the files have taken all the time, which says nothing about the machine
+		return reply{}, problemf("%v", err)
+	}
 	began := time.Now()
 	if m.Simulated {
 		order.Simulated = m.UUID
@@ -393,7 +399,7 @@ func (f *Fleet) start(ctx context.Context, m *machine, offer lifecycle.Offer) (r
 	case p == nil, p.transient, errors.Is(ctx.Err(), context.Canceled):
 	case p.mayStart && ctx.Err() == nil: // one broken connection says little about the next
 	default:
-		h.record(k, began, p)
+		h.record(k, began, blameStall(ctx, began, p))
 		h.save()
 	}
 	return r, p

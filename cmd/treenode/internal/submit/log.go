@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/stall"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 )
 
@@ -35,6 +36,7 @@ func (l Log) Printf(format string, args ...any) error { return l.Print(fmt.Sprin
 
 // Print adds lines with the time. It first ends the command's last line, if necessary.
 func (l Log) Print(lines ...string) error {
+	began := time.Now()
 	file, err := os.OpenFile(string(l), os.O_RDWR|os.O_APPEND, 0)
 	if err != nil {
 		return err
@@ -45,6 +47,9 @@ func (l Log) Print(lines ...string) error {
 		if _, err := file.ReadAt(last[:], info.Size()-1); err == nil && last[0] != '\n' {
 			text.WriteByte('\n')
 		}
+	}
+	if took := time.Since(began); took >= stall.Threshold {
+		text.WriteString(Line("warning: the file server of this log has not responded for %v", took.Round(time.Second)))
 	}
 	for _, line := range lines {
 		text.WriteString(Line("%s", line))

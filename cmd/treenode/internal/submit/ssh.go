@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
+	"github.com/treenode/treenode/cmd/treenode/internal/stall"
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
@@ -174,6 +175,9 @@ func (f *Fleet) dial(ctx context.Context, m *machine, order *Order) (r reply, _ 
 		timedOut := ctx.Err() != nil
 		c.close()
 		p := f.sshProblem(m.Name, timedOut, c.cmd.ProcessState.ExitCode(), c.stderr.String())
+		if timedOut {
+			c.stderr.explain(p)
+		}
 		loggedIn(p)
 		return reply{}, p
 	}
@@ -184,6 +188,9 @@ func (f *Fleet) dial(ctx context.Context, m *machine, order *Order) (r reply, _ 
 		r, p = f.ask(c.in, c.messages, order)
 	}
 	p = f.finish(c, order, r, p)
+	if p != nil && (ctx.Err() != nil || them.Unreachable) { // ssh has exited
+		c.stderr.explain(p)
+	}
 	if f.Caller == nil { // an attached job has none of the risks, and its ssh may still run
 		h.mu.Lock()
 		defer h.mu.Unlock()
@@ -199,7 +206,7 @@ func (f *Fleet) sshProblem(host string, timedOut bool, code int, stderr string) 
 	last := strings.TrimRight(lines[len(lines)-1], ".\r")
 	switch {
 	case timedOut:
-		return problemf("ssh has not responded in time. Check that \"ssh %s treenode version\" works", host)
+		return problemf("ssh has not responded in time. Check that \"ssh %s treenode version\" works, and that the file server of your home responds", host)
 	case code != sshFailed && code >= 0:
 		return problemf("ssh finds no treenode there that has \"submit\" (%s). Install or upgrade it, in the PATH of \"ssh %s treenode version\"", last, host)
 	case strings.Contains(stderr, "Host key verification failed"):
@@ -317,6 +324,15 @@ func (s *sshMessages) Write(b []byte) (int, error) {
 	}
 	s.partial = tail(rest)
 	return len(b), nil
+}
+
+// explain replaces the text of a problem if treenode on the other machine has warned of a stall, which is then the cause.
+func (s *sshMessages) explain(p *problem) {
+	for line := range strings.Lines(s.String()) {
+		if warning, ok := strings.CutPrefix(line, stall.WarningPrefix); ok {
+			p.Text = "on that machine, the file server of " + strings.TrimSpace(warning)
+		}
+	}
 }
 
 func (s *sshMessages) String() string { return string(s.kept) + string(s.partial) }

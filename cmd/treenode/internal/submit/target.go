@@ -15,6 +15,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
+	"github.com/treenode/treenode/cmd/treenode/internal/stall"
 )
 
 // This file is the side of the machine on which a job starts.
@@ -39,15 +40,8 @@ func Accept(ctx context.Context, self Identity, flags []string, in io.Reader, ou
 	if err != nil {
 		return err
 	}
-	for _, probe := range Convert[string](req.Probes) {
-		if !sees(probe) {
-			return send(out, reply{Unshared: filepath.Dir(probe)})
-		}
-	}
-	if req.Needs != nil {
-		if lacks := req.Needs.lacking(); lacks != "" {
-			return send(out, reply{Lacks: lacks})
-		}
+	if r := req.checkFiles(); r != (reply{}) {
+		return send(out, r)
 	}
 	if req.Order == nil {
 		return send(out, reply{})
@@ -60,6 +54,24 @@ func Accept(ctx context.Context, self Identity, flags []string, in io.Reader, ou
 		return err
 	}
 	return send(out, r)
+}
+
+// checkFiles returns the reply for a directory or a program that this machine lacks, or else an empty one. The other
+// side quotes the warning of a stall if it gets no reply in time.
+func (req *request) checkFiles() reply {
+	for _, probe := range Convert[string](req.Probes) {
+		done := stall.Watch(filepath.Dir(probe), os.Stderr)
+		seen := sees(probe)
+		done()
+		if !seen {
+			return reply{Unshared: filepath.Dir(probe)}
+		}
+	}
+	if req.Needs == nil {
+		return reply{}
+	}
+	defer stall.Watch("the job's program", os.Stderr)()
+	return reply{Lacks: req.Needs.lacking()}
 }
 
 // sees reports whether a file exists. NFS remembers a directory that has been replaced until its parent is opened.
@@ -88,9 +100,15 @@ func launch(ctx context.Context, o *Order, flags, env []string) (reply, error) {
 	if cause := context.Cause(ctx); cause != nil {
 		return declined(cause), nil
 	}
+	done := stall.Watch(string(o.Log), os.Stderr)
 	log, err := os.OpenFile(string(o.Log), os.O_WRONLY|os.O_APPEND, 0)
+	done()
 	if err != nil {
 		return declined(err), nil
+	}
+	if cause := context.Cause(ctx); cause != nil { // opening the log may have outlasted the offer
+		_ = log.Close() // nothing was written
+		return declined(cause), nil
 	}
 	run := runCommand(o, flags, env)
 	run.Stdout, run.Stderr = log, log

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/reload"
@@ -86,7 +87,7 @@ func Connect(cmd *cobra.Command, newHTTPClient func(*tls.Config, []string) *http
 	if len(token) > 0 {
 		target.storedToken = ""
 	} else if target.storedToken != "" {
-		current := reload.Login(target.login)
+		current := reload.Login(target.login, cmd.ErrOrStderr(), login.LoadAll)
 		token = []client.Option{client.WithTokenSource(func(context.Context) (string, error) { return current().Token, nil })}
 		if target.storedEndpoints && newHTTPClient == nil {
 			options = append(options, client.WithEndpointSource(func() []string { return current().Endpoints }))

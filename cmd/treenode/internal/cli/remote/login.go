@@ -12,6 +12,7 @@ import (
 	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/reload"
+	"github.com/treenode/treenode/cmd/treenode/internal/stall"
 )
 
 // Target is the cluster that a command connects to.
@@ -39,7 +40,10 @@ func FindTarget(cmd *cobra.Command, useLogin bool) (t Target, err error) {
 	if err != nil || !useLogin {
 		return t, err
 	}
+	path, _ := login.Path() // without one, no file is read
+	done := stall.Watch(path, cmd.ErrOrStderr())
 	stored, err := t.chooseLogin(cmd.Context(), endpointGiven(cmd))
+	done()
 	switch {
 	case errors.Is(err, login.ErrNotLoggedIn), err != nil && endpointGiven(cmd):
 		return t, nil
@@ -84,10 +88,12 @@ func (t *Target) applyLogin(stored login.Login) error {
 // tlsSource returns the target's TLS configuration, with CA files read again as they change.
 // With the stored token they are not, because it must never go to a server of another CA.
 func (t Target) tlsSource(cmd *cobra.Command) func() (*tls.Config, error) {
-	if path, _ := cmd.Flags().GetString("cacert"); path == "" || t.storedToken != "" {
+	path, _ := cmd.Flags().GetString("cacert")
+	if path == "" || t.storedToken != "" {
 		return func() (*tls.Config, error) { return t.TLS, nil }
 	}
-	return reload.Value(t.TLS, func() (*tls.Config, error) { return TLSConfig(cmd) })
+	current := reload.Value(t.TLS, path, cmd.ErrOrStderr(), func() (*tls.Config, error) { return TLSConfig(cmd) })
+	return func() (*tls.Config, error) { return current(), nil }
 }
 
 // Login returns a user's login to the connection's cluster.

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/reload"
 	"github.com/treenode/treenode/transport/certs"
 )
 
@@ -32,6 +33,9 @@ func TLSConfig(cmd *cobra.Command) (*tls.Config, error) {
 		return nil, nil //nolint:nilnil // plain text, or the system's CAs
 	}
 	config, err := certs.Client(files[0], files[1], files[2])
+	if err == nil {
+		err = reload.ClientCertificate(config, files[1], cmd.ErrOrStderr())
+	}
 	if err != nil {
 		return nil, cmdutil.Usagef("%w", err)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/reload"
+	"github.com/treenode/treenode/cmd/treenode/internal/stall"
 	"github.com/treenode/treenode/transport/auth"
 )
 
@@ -39,14 +40,16 @@ func tokenOptions(cmd *cobra.Command) ([]client.Option, error) {
 		return nil, err
 	}
 	read := func() (string, error) { return readToken(path) }
+	done := stall.Watch(path, cmd.ErrOrStderr())
 	token, err := read()
+	done()
 	if err != nil || token == "" {
 		return nil, err
 	}
 	options := []client.Option{client.WithToken(token)}
 	if path != "" {
-		current := reload.Value(token, read)
-		options = []client.Option{client.WithTokenSource(func(context.Context) (string, error) { return current() })}
+		current := reload.Value(token, path, cmd.ErrOrStderr(), read)
+		options = []client.Option{client.WithTokenSource(func(context.Context) (string, error) { return current(), nil })}
 	}
 	if allowHTTP {
 		options = append(options, client.WithTokenOverHTTP())

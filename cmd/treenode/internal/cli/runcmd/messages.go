@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
+	"github.com/treenode/treenode/cmd/treenode/internal/stall"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/internal/jobid"
@@ -214,8 +215,12 @@ func (c *reporter) tokenAdvice() string {
 }
 
 // reportUnconfirmed reports that the job runs without a confirmed claim or, if err is nil, that the
-// claim is confirmed again.
+// claim is confirmed again. The next renewal waits for it, so it does not wait for a log that hangs.
 func (c *reporter) reportUnconfirmed(err error) {
+	stall.Start(func() { c.printUnconfirmed(err) }).Wait()
+}
+
+func (c *reporter) printUnconfirmed(err error) {
 	s := c.session
 	switch code := client.CodeOf(err); {
 	case err == nil:

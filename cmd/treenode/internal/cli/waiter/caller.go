@@ -20,6 +20,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
+	"github.com/treenode/treenode/cmd/treenode/internal/stall"
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
 )
 
@@ -46,7 +47,9 @@ var ErrUnstable = errors.New("the job is not submitted, because your waiter has 
 // Submit gives jobs to the waiter, which it starts if necessary. It calls say with each message for the user, and
 // accept once they are stored. They are canceled if accept fails, or this process ends before that.
 func Submit(ctx context.Context, s *Submission, say func(string), accept func(Accepted) error) error {
+	done := stall.Watch(os.Getenv("HOME"), os.Stderr)
 	d, err := openDir()
+	done()
 	if err != nil {
 		return err
 	}
@@ -112,7 +115,9 @@ func converse(ctx context.Context, conn net.Conn, request []byte, s *Submission,
 func Revive(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, reviveTimeout)
 	defer cancel()
+	done := stall.Watch(os.Getenv("HOME"), os.Stderr)
 	inHome, fallback := dirs()
+	done()
 	for _, d := range []Dir{inHome, fallback} {
 		if ids, _ := d.ids(); len(ids) == 0 || !isOwn(os.Lstat(string(d))) { // most users have neither directory
 			continue
@@ -154,6 +159,9 @@ func (d Dir) dial() *net.UnixConn {
 func (d Dir) reach(ctx context.Context) (*net.UnixConn, error) {
 	if conn := d.dial(); conn != nil {
 		return conn, nil
+	}
+	if err := d.checkLocks(); err != nil {
+		return nil, fmt.Errorf("cannot start your waiter: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()

@@ -179,24 +179,18 @@ func connect(ctx context.Context, c *Connection) (*remote.Conn, error) {
 		return nil, errOtherLogin
 	}
 	// The variables say where a later login is stored.
-	reloaded, env := reload.Login(l), Connection{Env: c.Env}
-	current := func() (login.Login, error) {
+	env := Connection{Env: c.Env}
+	current := reload.Login(l, io.Discard, func() ([]login.Login, error) {
 		envMu.Lock()
 		defer envMu.Unlock()
 		if err := env.setEnv(); err != nil {
-			return login.Login{}, err
+			return nil, err
 		}
-		return reloaded(), nil
-	}
-	options := append(conn.Options, client.WithTokenSource(func(context.Context) (string, error) {
-		l, err := current()
-		return l.Token, err
-	}))
+		return login.LoadAll()
+	})
+	options := append(conn.Options, client.WithTokenSource(func(context.Context) (string, error) { return current().Token, nil }))
 	if conn.UsesLoginEndpoints() {
-		options = append(options, client.WithEndpointSource(func() []string {
-			l, _ := current() // the token source reports the error
-			return l.Endpoints
-		}))
+		options = append(options, client.WithEndpointSource(func() []string { return current().Endpoints }))
 	}
 	conn.Close()
 	conn.Client, err = client.New(conn.Addresses, options...)

@@ -20,6 +20,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
+	"github.com/treenode/treenode/cmd/treenode/internal/oomscore"
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
 )
 
@@ -91,6 +92,7 @@ func serve(ctx context.Context, d Dir, spawned bool, machine func(string) lifecy
 	}
 	runtime.GOMAXPROCS(1) // further processors would only add threads
 	cmdutil.FavorMemory()
+	oomscore.Self.Lower() // the jobs on this machine inherit the score
 	syscall.Umask(0o077)
 	// The limits of the command that has started the waiter are only for that command's job.
 	var unlimited []submit.Limit
@@ -144,8 +146,8 @@ func (d Dir) listen() (lock *os.File, _ *net.UnixListener, _ error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("cannot lock %s: %w", lock.Name(), err), lock.Close())
+	if err := tryLock(lock); err != nil {
+		return nil, nil, errors.Join(err, lock.Close())
 	}
 	// Another user may have taken the last waiter's name. All names have the same length, and the file is
 	// overwritten, so that a full disk is no obstacle.
