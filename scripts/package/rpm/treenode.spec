@@ -37,6 +37,9 @@ cp -a "%{root}/." "%{buildroot}"
 %files
 /usr/bin/treenode
 /usr/lib/systemd/system/*.service
+/usr/lib/systemd/system/multi-user.target.wants/treenode-linger.service
+%dir /usr/lib/systemd/system/user@.service.d
+/usr/lib/systemd/system/user@.service.d/10-treenode.conf
 /usr/lib/systemd/user/*.service
 /usr/share/treenode
 /usr/share/bash-completion/completions/treenode

@@ -47,8 +47,9 @@ func writeText(t *testing.T, path, text string) {
 // systemctl is a script with the given body.
 func fakeSystem(t *testing.T, systemctl string) *Installation {
 	t.Helper()
-	own, packaged := unitDir, packageUnitDir
-	t.Cleanup(func() { unitDir, packageUnitDir = own, packaged })
+	own, packaged, proc := unitDir, packageUnitDir, procDir
+	t.Cleanup(func() { unitDir, packageUnitDir, procDir = own, packaged, proc })
+	procDir = t.TempDir()
 	unitDir, packageUnitDir = filepath.Join(t.TempDir(), "system"), filepath.Join(t.TempDir(), "system")
 	if err := errors.Join(os.Mkdir(unitDir, 0o700), os.Mkdir(packageUnitDir, 0o700)); err != nil {
 		t.Fatal(err)

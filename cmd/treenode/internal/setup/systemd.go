@@ -84,6 +84,7 @@ func (in *Installation) installServices(ctx context.Context, changes *undoLog) (
 		in.Report("%v", d.postponed)
 	}
 	in.warnWithoutPolkit()
+	in.warnOfOOMRisks(ctx)
 	return in.recordInvitation(changes)
 }
 

@@ -105,6 +105,7 @@ func (d *departure) uninstall(ctx context.Context) error {
 	}
 	if in.dir == "" {
 		paths = append(paths, in.Run, agentService.ownUnit(), waiterLink(), waiterService.ownUnit())
+		paths = append(paths, managerPaths()...)
 	} else if err := devicelock.Dir(in.Run).Withdraw(hardware.RecordFile); err != nil { // it may be older than the join
 		return err
 	}
@@ -114,6 +115,7 @@ func (d *departure) uninstall(ctx context.Context) error {
 		}
 	}
 	if in.dir == "" {
+		_ = os.Remove(filepath.Join(unitDir, filepath.Dir(managerDropIn))) // it may have the administrator's files
 		if _, err := command(ctx, "systemctl", "daemon-reload"); err != nil {
 			return err
 		}

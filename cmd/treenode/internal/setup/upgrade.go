@@ -112,6 +112,7 @@ func (in *Installation) upgradeServices(ctx context.Context, changes *undoLog, s
 			return nil, d.abort(err)
 		}
 	}
+	in.warnOfOOMRisks(ctx)
 	return d, d.abort(d.finish())
 }
 

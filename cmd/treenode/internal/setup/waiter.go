@@ -24,6 +24,9 @@ func (d *deployment) installWaiter(ctx context.Context, keepEdits bool) error {
 	if waiterService.masked() {
 		return nil
 	}
+	if err := d.installManagerSettings(ctx); err != nil {
+		return err
+	}
 	link := waiterLink()
 	if err := d.changes.mkdir(filepath.Dir(link), 0o755, noGroup); err != nil {
 		return err

@@ -52,6 +52,7 @@ func NewDoctor() *cobra.Command {
 			checkCluster(ctx, s, &f)
 			checkRoles(ctx, s, &f)
 			checkEnforcement(ctx, &f)
+			checkOOMRisks(ctx, &f)
 			if dataDir != "" {
 				checkDirectory(dataDir, &f)
 			}
