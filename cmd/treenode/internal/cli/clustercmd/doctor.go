@@ -37,6 +37,7 @@ func NewDoctor() *cobra.Command {
 			"only in case or spaces, missing or old automatic backups, a node that lacks\n" +
 			"the others' encryption, broken GPUs, and each node's failures in the last day.\n" +
 			"If this machine enforces claims, check that this is in effect.\n" +
+			"Check that a lack of memory does not kill this machine's submitted jobs first.\n" +
 			"It also works without a majority. With --data-dir, also check\n" +
 			"a node's directory on this machine: disk latency, free space, file modes, and\n" +
 			"failures that the node recorded there. The command changes nothing, except that\n" +
