@@ -39,9 +39,11 @@ type Order struct {
 	Dir, Log  []byte
 	// Script, if not empty, is the text of a file whose path is to follow Args.
 	Script []byte `json:",omitempty"`
-	Umask  int
-	Limits []Limit
-	Needs  Needs
+	// ScriptSource is the absolute path of the file from which Script was read, if any. Earlier releases ignore it.
+	ScriptSource []byte `json:",omitempty"`
+	Umask        int
+	Limits       []Limit
+	Needs        Needs
 	// Simulated is the UUID of a simulated machine, whose job runs where it was submitted.
 	Simulated string
 	// Streams is set in the offer of an attached job, which does not use Log.

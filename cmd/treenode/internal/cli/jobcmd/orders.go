@@ -71,7 +71,9 @@ func (j *shownJob) add(o *waiter.Order) {
 		words[i] = render.ShellQuote(string(arg))
 	}
 	j.CommandLine = strings.Join(words, " ")
-	if o.ScriptFile != "" {
+	if name := o.Job.ScriptName(); name != "" {
+		j.CommandLine += " <" + render.ShellQuote(name)
+	} else if o.ScriptFile != "" {
 		j.CommandLine += " SCRIPT"
 	}
 	j.Values = o.ValueMap()

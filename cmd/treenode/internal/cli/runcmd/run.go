@@ -16,6 +16,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobscript"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/setup"
 	"github.com/treenode/treenode/internal/jobid"
@@ -122,6 +123,9 @@ func supervise(cmd *cobra.Command, flags claimFlags, command job.Command) error 
 	}
 	report.id = spec.ID
 	report.warnOfDaemon()
+	for _, text := range jobscript.Check(jobscript.Job{Args: command.Args, HasInput: true}).GPUWarnings {
+		warn(s, "%s", text)
+	}
 	result, err := lifecycle.Run(waitCtx, s.Client, spec, thisMachine(flags.dir, supervisor), report.events())
 	if err != nil {
 		return startFailure(waitCtx, report.explain(waitCtx, err))

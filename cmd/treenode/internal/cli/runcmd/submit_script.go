@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -118,12 +117,13 @@ func interpreterOf(script []byte) []string {
 
 // addScript makes the script a part of an order.
 func (w *submitter) addScript(b *batch, o *waiter.Order) {
-	o.ScriptFile = b.AddFile(w.script)
+	o.ScriptFile, o.Job.ScriptSource = b.AddFile(w.script), []byte(w.scriptSource)
 }
 
 // scriptName returns the path of the script's file as a user in dir would write it, or "".
 func (w *submitter) scriptName(dir []byte) string {
-	return strings.TrimPrefix(w.scriptSource, strings.TrimSuffix(string(dir), "/")+"/")
+	o := submit.Order{Dir: dir, ScriptSource: []byte(w.scriptSource)}
+	return o.ScriptName()
 }
 
 // shownCommand returns the command by which a job is listed. For a script from a file, that is its interpreter and that file.
@@ -193,28 +193,4 @@ func (w *submitter) commands(command []string) (commands [][]string) {
 		}
 	}
 	return commands
-}
-
-// writeScript stores a job's script on its machine, in a private directory below the job's TMPDIR.
-func writeScript(script []byte, env []string) (path string, remove func(), _ error) {
-	parent := ""
-	for _, setting := range env {
-		if dir, ok := strings.CutPrefix(setting, "TMPDIR="); ok {
-			parent = dir
-		}
-	}
-	if parent == "" { // that of this process may be the one that the job has lost
-		parent = "/tmp"
-	}
-	dir, err := os.MkdirTemp(parent, "treenode-job-")
-	if err != nil {
-		return "", nil, fmt.Errorf("cannot store the job's script: %w", err)
-	}
-	path = filepath.Join(dir, "script")
-	remove = func() { _ = os.RemoveAll(dir) } // the system cleans up what remains
-	if err := os.WriteFile(path, script, 0o600); err != nil {
-		remove()
-		return "", nil, fmt.Errorf("cannot store the job's script: %w", err)
-	}
-	return path, remove, nil
 }

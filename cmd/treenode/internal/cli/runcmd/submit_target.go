@@ -179,13 +179,15 @@ func (j *submittedJob) run(ctx context.Context, cmd *cobra.Command, flags *claim
 		early = append(early, "TMPDIR is not set, because this machine has no "+dir+" in which you can write")
 		return true
 	})
-	removeScript := func() {}
+	var script scriptFile
 	if len(j.Script) > 0 {
-		var path string
-		if path, removeScript, err = writeScript(j.Script, spec.Env); err != nil {
+		if script, err = writeScript(&j.Order, spec.Env); err != nil {
 			return err
 		}
-		spec.Args = append(spec.Args, path)
+		if script.warning != "" {
+			early = append(early, script.warning)
+		}
+		spec.Args = append(spec.Args, script.path)
 	}
 	var written <-chan struct{}
 	ctx, stopDelivery := context.WithCancel(ctx)
@@ -200,7 +202,9 @@ func (j *submittedJob) run(ctx context.Context, cmd *cobra.Command, flags *claim
 			}
 		},
 		Ended: func(result job.Result, err error) {
-			removeScript()
+			if text := script.remove(); text != "" {
+				warn(s, "%s", text)
+			}
 			if j.tookOver {
 				written = j.end(result, err)
 			}

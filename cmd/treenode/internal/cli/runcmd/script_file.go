@@ -1,0 +1,97 @@
+package runcmd
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/jobscript"
+	"github.com/treenode/treenode/cmd/treenode/internal/submit"
+)
+
+// This file stores a script from standard input on the job's machine, for as long as the job runs.
+
+// removeScriptTimeout is how long the end of a job waits for a file server to remove the script.
+const removeScriptTimeout = 2 * time.Second
+
+// scriptFile is the copy of a script that a job runs.
+type scriptFile struct {
+	path string
+	// privateDir is the directory that was made for the file, or "".
+	privateDir string
+	// warning is not empty if the script will not find the directory that it expects.
+	warning string
+}
+
+// writeScript stores an order's script in a private directory below the job's TMPDIR. A script that looks for its own
+// directory is stored as a hidden file in the directory that it came from, or else in the working directory, so that it
+// finds its neighbours and its results stay.
+func writeScript(o *submit.Order, env []string) (f scriptFile, err error) {
+	if jobscript.UsesOwnDirectory(o.Script) {
+		dir := string(o.Dir)
+		if len(o.ScriptSource) > 0 {
+			dir = filepath.Dir(string(o.ScriptSource))
+		}
+		// Another machine that was offered the job may still remove its own copy, so each has another name.
+		f.path = filepath.Join(dir, ".treenode-"+o.ID+"-"+rand.Text()[:8])
+		if err = createScript(f.path, o.Script); err == nil {
+			return f, nil
+		}
+		f.warning = fmt.Sprintf("warning: the script seems to use its own directory, but it runs from a temporary one, because it cannot be stored in %s: %v", dir, err)
+	}
+	parent := ""
+	for _, setting := range env {
+		if dir, ok := strings.CutPrefix(setting, "TMPDIR="); ok {
+			parent = dir
+		}
+	}
+	f.privateDir, err = os.MkdirTemp(cmp.Or(parent, "/tmp"), "treenode-job-") // the TMPDIR of this process may be the one that the job has lost
+	if err != nil {
+		return scriptFile{}, fmt.Errorf("cannot store the job's script: %w", err)
+	}
+	f.path = filepath.Join(f.privateDir, "script")
+	if err := createScript(f.path, o.Script); err != nil {
+		f.remove()
+		return scriptFile{}, fmt.Errorf("cannot store the job's script: %w", err)
+	}
+	return f, nil
+}
+
+// createScript never follows a link, because others may be able to write in the directory.
+func createScript(path string, script []byte) error {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(script)
+	if err = errors.Join(err, file.Close()); err != nil {
+		_ = os.Remove(path) // the first error is the one to report
+	}
+	return err
+}
+
+// remove removes the script, if any, but nothing that the job has written. It returns a warning if such files are left
+// in the private directory.
+func (f scriptFile) remove() (warning string) {
+	if f.path == "" {
+		return ""
+	}
+	result := make(chan string, 1)
+	go func() {
+		defer close(result)
+		_ = os.Remove(f.path) // the job may have done so
+		if f.privateDir != "" && errors.Is(os.Remove(f.privateDir), os.ErrExist) {
+			result <- "warning: the job has written files beside its script. They are in " + f.privateDir + " on this machine, which the system may clean up"
+		}
+	}()
+	select {
+	case warning = <-result:
+	case <-time.After(removeScriptTimeout):
+	}
+	return warning
+}
