@@ -65,6 +65,21 @@ func TestRetryWarnsOfAnotherEnvironment(t *testing.T) {
 	}
 }
 
+func TestRetryKeepsEachJobsOwnVariables(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	l.must(t, "work", `echo 'echo "${LR-unset}-$DATA" >>ran; [ "$LR" = 3 ] || [ -e go ]' >job.sh; export DATA=old
+		treenode submit --gpus 1 --name s -- sh job.sh
+		for LR in 2 3; do export LR; treenode submit --gpus 1 --name s -- sh job.sh; done
+		treenode wait s || true`)
+	l.expectOutput(t, "LR=3 DATA=new treenode retry s; treenode wait s || touch go", `differ in "LR", so each job keeps`, `which changes "DATA"`)
+	for _, j := range l.records(t, "s")[3:] {
+		l.must(t, "work", "LR=9 DATA=last treenode retry "+j.ID+"; treenode wait "+j.ID+" || true")
+	}
+	l.must(t, "work", "treenode wait s")
+	l.expectRan(t, "unset-old", "2-old", "3-old", "unset-new", "2-new", "unset-last", "2-last")
+}
+
 func TestRetryWarnsOfProgramThatIsGone(t *testing.T) {
 	t.Parallel()
 	l := newSubmitLab(t, 1)

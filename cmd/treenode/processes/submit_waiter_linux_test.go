@@ -191,6 +191,16 @@ func TestLeftoverOrderDoesNotRunAgain(t *testing.T) {
 	}
 }
 
+func TestJobDoesNotStartWithoutItsEnvironment(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	l.must(t, ".", "treenode cordon gpu-1")
+	j := l.submitEcho(t, "1")
+	l.stopWaiter(t, syscall.SIGKILL)
+	l.must(t, ".", "rm .local/state/treenode/*/files/*; treenode uncordon gpu-1; treenode jobs")
+	l.awaitEnd(t, j, "never started: the file with its environment is missing")
+}
+
 func TestWaiterFollowsUpgrades(t *testing.T) {
 	t.Parallel()
 	l := newSubmitLab(t, 1)

@@ -93,7 +93,8 @@ type retry struct {
 	// old are the orders of the jobs to submit again, oldest first.
 	old []*waiter.Order
 	// pending has the predecessors of each of their AfterFiles.
-	pending map[string][]wire.Job
+	pending     map[string][]wire.Job
+	environment *retryEnvironment
 }
 
 func (r *retry) run(ctx context.Context, refs []string) error {
@@ -129,9 +130,8 @@ func (r *retry) run(ctx context.Context, refs []string) error {
 	if err := r.readFiles(ctx); err != nil {
 		return r.session.ExplainError(err)
 	}
-	if changes := environmentChanges(r.old, r.env); len(changes) > 0 {
-		warn(r.session, "warning: a retry gets your present environment, %s. If that matters, cancel the new jobs, restore the environment, and retry them",
-			strings.Join(changes, ", and "))
+	if err := r.restoreEnvironment(ctx, refs, jobs); err != nil {
+		return r.session.ExplainError(err)
 	}
 	r.summary = func(waiter.Accepted) string {
 		if first := r.Orders[0]; len(r.Orders) == 1 {
@@ -267,7 +267,7 @@ func (r *retry) fill(ids []string) error {
 		if err := r.changes.apply(o); err != nil {
 			return err
 		}
-		r.add(o, string(bytes.ReplaceAll(old.Job.Log, []byte(old.Job.ID), []byte(o.Job.ID))))
+		r.addRetry(o, old, string(bytes.ReplaceAll(old.Job.Log, []byte(old.Job.ID), []byte(o.Job.ID))))
 	}
 	return nil
 }

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/treenode/treenode/client"
@@ -102,8 +101,9 @@ func (a *admission) run(outer context.Context) {
 		close(a.confirmed)
 	}()
 	now := time.Now()
+	a.server.environment.Store(a.shareEnvironment(a.server.environment.Load()))
 	for i, o := range a.Orders {
-		o.Connection, o.Job.Env = a.Connection, slices.Concat(a.Env, o.Job.Env)
+		o.Connection = a.Connection
 		o.Submitted = now.Add(time.Duration(i)) // which keeps them in order
 	}
 	var err error

@@ -1,6 +1,7 @@
 package waiter
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -107,12 +109,13 @@ func readOrder(path string) (*Order, error) {
 	}
 	var o Order
 	// The error of Unmarshal may quote a secret.
-	if json.Unmarshal(text, &o) != nil || o.Format != orderFormat || o.Job.ID+orderSuffix != filepath.Base(path) {
+	if json.Unmarshal(text, &o) != nil || !o.hasKnownFormat() || o.Job.ID+orderSuffix != filepath.Base(path) {
 		return nil, fmt.Errorf("cannot read the order %s: %w", path, errUnknownOrder)
 	}
 	return &o, nil
 }
 
+// load returns the order of a job that waits, with only a part of Job.Env; see loadEnvironment.
 func (d Dir) load(id string) (*Order, error) {
 	defer submit.UseFiles(string(d))()
 	return readOrder(d.path(id + orderSuffix))
@@ -153,7 +156,7 @@ func (d Dir) saveAll(orders []*Order, files map[string][]byte) (err error) {
 }
 
 func (d Dir) writeOrder(o *Order, write func(path string, content []byte) error) error {
-	text, err := json.Marshal(o)
+	text, err := json.Marshal(o.stored())
 	if err != nil {
 		return err
 	}
@@ -214,10 +217,15 @@ func (d Dir) removeLeftovers() error {
 	return err
 }
 
+// filesMu keeps writeFile from relying on a file that prune is about to remove, or that is not durable yet.
+var filesMu sync.Mutex
+
 // writeFile stores a file that orders share. Its name is its digest, so one that exists is only marked as used.
 func (d Dir) writeFile(name string, content []byte) error {
-	if d.touchFile(name) == nil {
-		return nil
+	filesMu.Lock()
+	defer filesMu.Unlock()
+	if stored, err := os.ReadFile(d.path(filesDir, name)); err == nil && bytes.Equal(stored, content) {
+		return d.touchFile(name)
 	}
 	if err := os.MkdirAll(d.path(filesDir), 0o700); err != nil {
 		return err
@@ -236,23 +244,26 @@ func (d Dir) touchFile(name string) error {
 	return os.Chtimes(d.path(filesDir, name), time.Time{}, time.Now())
 }
 
-// ReadFile returns the ScriptFile or AfterFile of an order from Orders.Find.
+// ReadFile returns one of the files of an order from Orders.Find.
 func (o *Order) ReadFile(name string) ([]byte, error) { return os.ReadFile(o.dir.path(filesDir, name)) }
 
 // files returns the names of the order's files.
 func (o *Order) files() []string {
-	return slices.DeleteFunc([]string{o.ScriptFile, o.AfterFile}, func(name string) bool { return name == "" })
+	names := []string{o.ScriptFile, o.AfterFile}
+	for _, e := range []*Environment{o.Environment, o.FirstEnvironment} {
+		if e != nil {
+			names = append(names, e.File)
+		}
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }
 
 // retire removes the order of a job that no longer waits, and keeps a copy without secrets. An order that a crash or
 // an error leaves behind is harmless: the next waiter finds that the job has started or ended.
 func (d Dir) retire(o Order) {
 	defer submit.UseFiles(string(d))()
-	for _, setting := range o.Job.Env {
-		if name, _, ok := strings.Cut(string(setting), "="); ok && o.RetryOf == "" {
-			o.Variables = append(o.Variables, name)
-		}
-	}
+	d.keepEnvironment(&o)
+	o.Format = orderFormat // no waiter starts it, so earlier releases may read it
 	o.Job.Env, o.Connection.Env = nil, nil
 	o.Request.Ticket = ""
 	o.Offer = nil
@@ -301,12 +312,20 @@ func (d Dir) prune(inUse func() map[string]bool) {
 	for _, sub := range []string{endedDir, filesDir, unreportedDir} {
 		entries, _ := os.ReadDir(d.path(sub))
 		for _, e := range entries {
-			if info, err := e.Info(); err == nil && time.Since(info.ModTime()) > keepEnded && !used[e.Name()] {
-				_ = os.Remove(d.path(sub, e.Name()))
+			if !used[e.Name()] {
+				removeIfOld(d.path(sub, e.Name()))
 			}
 		}
 	}
 	_ = writePrivate(stamp, nil)
+}
+
+func removeIfOld(path string) {
+	filesMu.Lock()
+	defer filesMu.Unlock()
+	if info, err := os.Lstat(path); err == nil && time.Since(info.ModTime()) > keepEnded {
+		_ = os.Remove(path)
+	}
 }
 
 // Orders finds the user's orders, also those of other machines that share the home.

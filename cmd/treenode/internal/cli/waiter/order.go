@@ -9,8 +9,14 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// orderFormat is the version of an order's file. A waiter leaves later ones alone.
-const orderFormat = 1
+// These are the versions of an order. A waiter leaves those that it does not know alone.
+const (
+	// orderFormat is that of a call, of an ended order, and of a file with the whole environment.
+	orderFormat = 1
+	// sharingFormat is that of a file whose Job.Env lacks the settings of its Environment. A waiter of an earlier release
+	// would start the job without them.
+	sharingFormat = 2
+)
 
 // Order is all that a waiter needs to wait for a job and to start it.
 type Order struct {
@@ -34,16 +40,19 @@ type Order struct {
 	// After, MaxRunning and RetryOf are as in wire.JobSpec.
 	After, RetryOf string `json:",omitempty"`
 	MaxRunning     int    `json:",omitempty"`
-	// Variables are the names in the environment of the job's first attempt, with which a retry compares its own.
-	// The first attempt gets them when it loses Job.Env.
+	// Variables are the names in the environment of the job's first attempt, if its values are unknown.
 	Variables []string `json:",omitempty"`
-	// FirstNeeds is Job.Needs of the first attempt. It is nil unless the job is a retry.
-	FirstNeeds *submit.Needs `json:",omitempty"`
+	// FirstNeeds and FirstEnvironment are Job.Needs and Environment of the first attempt. They are nil unless
+	// "treenode retry" has submitted the job.
+	FirstNeeds       *submit.Needs `json:",omitempty"`
+	FirstEnvironment *Environment  `json:",omitempty"`
 
 	// The waiter sets the other fields, and Recorded.
 
 	Self     submit.Identity
 	Machines []submit.Machine
+	// Environment is nil in an order of an earlier release.
+	Environment *Environment `json:",omitempty"`
 	// Submitted is when the waiter got the job. Wait counts from Queued, which is zero until the job has entered the queue.
 	Submitted, Queued time.Time
 	// Offer is the latest offer, until it is known not to be taken.
@@ -59,6 +68,12 @@ type Order struct {
 
 	// dir is set by Orders.Find.
 	dir Dir
+	// numShared is the number of settings at the start of Job.Env that are from Environment.
+	numShared int
+}
+
+func (o *Order) hasKnownFormat() bool {
+	return o.Format == orderFormat || (o.Format == sharingFormat && o.Environment != nil)
 }
 
 // Value is what a job has for one name of --each.

@@ -83,7 +83,7 @@ func TestRetireRemovesSecrets(t *testing.T) {
 		t.Errorf("got %+v, %v\nwant %+v", got, err, o)
 	}
 	d.retire(*o)
-	expectFiles(t, string(d), endedDir)
+	expectFiles(t, string(d), endedDir, filesDir)
 	got := Orders{[]Dir{d}}.Find(&wire.Job{ID: o.Job.ID, Log: string(o.Job.Log)})
 	if got == nil || got.Job.Env != nil || got.Connection.Env != nil || got.Request.Ticket != "" || !reflect.DeepEqual(got.Job.Args, o.Job.Args) {
 		t.Errorf("got %+v, want the order with its arguments, and without environment, token and ticket", got)
@@ -100,7 +100,7 @@ func TestUnknownOrdersAreLeftAlone(t *testing.T) {
 		"00000001": nil,
 		"00000002": valid[:len(valid)/2],
 		"00000003": valid, // with another job's ID
-		"53999fda": bytes.Replace(valid, []byte(`"Format":1`), []byte(`"Format":2`), 1),
+		"53999fda": bytes.Replace(valid, []byte(`"Format":1`), []byte(`"Format":3`), 1),
 	}
 	for id, text := range files {
 		writeFile(t, s.dir.path(id+orderSuffix), string(text))

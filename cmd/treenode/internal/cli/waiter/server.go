@@ -1,6 +1,7 @@
 package waiter
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -93,6 +94,8 @@ type server struct {
 	stranded atomic.Bool
 	// unwritable is the error of the latest attempt to change an order, until a test has succeeded.
 	unwritable atomic.Pointer[error]
+	// environment is the file of the latest submission's environment.
+	environment atomic.Pointer[environmentFile]
 	// newlyHeld wakes watchGates, and jobEnded watchParked.
 	newlyHeld, jobEnded chan struct{}
 
@@ -352,9 +355,13 @@ func (s *server) resume(ctx context.Context, e *entry, t *turn) {
 	}
 	// The home may be missing for a while. If it stays so, the next waiter finds the order.
 	for began := time.Now(); time.Since(began) < submit.MissingFor; lifecycle.Pause(ctx, retryInterval) {
-		if o, err := s.dir.load(e.id); err == nil {
+		o, err := s.dir.load(e.id)
+		if err == nil {
+			err = s.dir.loadEnvironment(o)
+		}
+		if err == nil || errors.Is(err, errEnvironmentLost) {
 			j := &waitingJob{Order: o, server: s, entry: e, turn: t, park: t == nil}
-			j.leave(ctx, j.resume(ctx, recordedIn, prevented))
+			j.leave(ctx, j.resume(ctx, recordedIn, cmp.Or(prevented, err)))
 			return
 		}
 	}

@@ -1,0 +1,82 @@
+package runcmd
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
+	"github.com/treenode/treenode/internal/lazyregexp"
+)
+
+// This file compares the environments of jobs.
+
+// maxNamedVariables limits the variables that a message names. Activating a conda environment changes about ten.
+const maxNamedVariables = 40
+
+// incidentalVariable matches the names that differ between shells, terminals and logins, and that say nothing about a
+// job's work. Those that submit.Portable removes never reach an order. The list is narrow, because a name that is
+// wrongly in it makes different jobs look the same.
+var incidentalVariable = lazyregexp.New(`^(` +
+	// Shells, and their prompts and extensions.
+	`_|__.*|(OLD)?PWD|SHLVL|PS[0-4]|PROMPT_COMMAND|LS_?COLORS|LESS(OPEN|CLOSE|_TERMCAP_.*)?|_?P9K_.*|(STARSHIP|ATUIN|POSH|MCFLY|DIRENV)_.*|FNM_MULTISHELL_PATH|` +
+	// Terminals and editors.
+	`(COLOR)?TERM|COLORFGBG|TERMCAP|TERMINFO(_DIRS)?|LINES|COLUMNS|TTY|WINDOW(ID|PATH)|TERM_(PROGRAM.*|SESSION_ID)|SHELL_SESSION_ID|ZELLIJ.*|` +
+	`(TMUX|BYOBU|VTE|KITTY|ALACRITTY|WEZTERM|KONSOLE|GNOME_TERMINAL|ITERM|GHOSTTY|TERMINATOR|TILIX)_.*|WT_(SESSION|PROFILE_ID)|WSL_INTEROP|` +
+	`BROWSER|.*ASKPASS|NVIM|CURSOR_TRACE_ID|JPY_(PARENT_PID|SESSION_NAME)|` +
+	// Logins and desktops.
+	`MAIL|MOTD_SHOWN|LC_.*|SUDO_.*|XDG_(DATA_DIRS|CONFIG_DIRS|CURRENT_DESKTOP|MENU_PREFIX|ACTIVATION_TOKEN)|SESSION_MANAGER|DESKTOP_STARTUP_ID|` +
+	`SYSTEMD_EXEC_PID|MANAGERPID|MEMORY_PRESSURE_.*|` +
+	// How this program reaches the cluster, and what it prints.
+	`TREENODE_(TOKEN|ENDPOINTS|OUTPUT)` +
+	`)$`)
+
+// differingVariables returns the names, in any order, that have different values in two environments or are in only one.
+// It leaves out the incidental ones.
+func differingVariables(a, b waiter.Variables) (names []string) {
+	for name, value := range a {
+		if other, ok := b[name]; !ok || !sameValue(name, value, other) {
+			names = append(names, name)
+		}
+	}
+	for name := range b {
+		if _, ok := a[name]; !ok {
+			names = append(names, name)
+		}
+	}
+	return slices.DeleteFunc(names, incidentalVariable.MatchString)
+}
+
+// sameValue ignores repeated directories in a search path, to which each nested shell adds the same ones again.
+func sameValue(name, a, b string) bool {
+	return a == b || (strings.HasSuffix(name, "PATH") && slices.Equal(distinctDirs(a), distinctDirs(b)))
+}
+
+func distinctDirs(searchPath string) (dirs []string) {
+	for dir := range strings.SplitSeq(searchPath, ":") {
+		if !slices.Contains(dirs, dir) {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
+
+// nameSet has the names of variables.
+type nameSet map[string]bool
+
+func (s nameSet) add(names ...string) {
+	for _, name := range names {
+		s[name] = true
+	}
+}
+
+// String quotes the names in alphabetical order.
+func (s nameSet) String() string {
+	names := slices.Sorted(maps.Keys(s))
+	if len(names) <= maxNamedVariables {
+		return render.QuotedList(names)
+	}
+	return fmt.Sprintf("%s and %d more", render.QuotedList(names[:maxNamedVariables]), len(names)-maxNamedVariables)
+}
