@@ -69,6 +69,7 @@ func TestShellScripts(t *testing.T) {
 			`id=run$SLURM_JOB_ID; train out/$id`, `f() { rm -r a/$SLURM_JOB_ID; }; f`, `trap 'rm -r a/$SLURM_JOB_ID' EXIT`, `x=$(ls a/$SLURM_JOB_ID)`,
 			`[ -d a/$SLURM_JOB_ID ] || rm -r a/$SLURM_JOB_ID`, `if [ -d a ]; then rm -r a/$SLURM_JOB_ID; fi`, `rm -r a/${SLURM_JOB_ID:-}`,
 			`if [ -n "$SLURM_JOB_ID" ]; then echo yes; fi; export OUT=a/$SLURM_JOB_ID`, `for i in 1; do true && ls a/$SLURM_JOB_ID; done`,
+			`for f in a/$SLURM_JOB_ID/*; do :; done`, `args=(--out a/$SLURM_JOB_ID)`,
 			`ls a/${SLURM_ARRAY_JOB_ID:-$SLURM_JOB_ID}`, `[ $SLURM_PROCID -gt 5 ] && exit; rm a/$SLURM_JOB_ID`,
 		},
 		"refused: line 2 of the script uses $SLURM_SUBMIT_DIR": {"true\ncd \"$SLURM_SUBMIT_DIR\" || exit", "true\nd=$SLURM_SUBMIT_DIR\ncd $d"},

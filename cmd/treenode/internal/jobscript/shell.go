@@ -60,7 +60,7 @@ func (c *checker) shell(at place, program string, text []byte) {
 	s := c.newShell(program)
 	s.run(at, text)
 	for _, t := range s.traps {
-		if file, err := parse([]byte(strings.Repeat("\n", int(t.at.line)-1)+t.code), s.language); err == nil { //nolint:gosec // a script has few lines
+		if file, err := parse([]byte(t.code), s.language); err == nil {
 			s.statements(t.at, file.Stmts)
 		}
 	}
@@ -220,10 +220,12 @@ func (s *shell) callsFunction(stmt *syntax.Stmt) bool {
 
 // children follows the statements and words below a node that has no rule of its own.
 func (s *shell) children(at place, parent syntax.Node) {
-	_, isArithmetic := parent.(syntax.ArithmExpr)
+	isArithmetic, role := false, asText
 	switch parent.(type) {
-	case *syntax.ArithmExp, *syntax.ArithmCmd, *syntax.LetClause, *syntax.CStyleLoop:
+	case syntax.ArithmExpr, *syntax.ArithmExp, *syntax.ArithmCmd, *syntax.LetClause, *syntax.CStyleLoop:
 		isArithmetic = true
+	case *syntax.WordIter, *syntax.ArrayExpr:
+		role = asAnything
 	}
 	syntax.Walk(parent, func(node syntax.Node) bool {
 		switch node := node.(type) {
@@ -234,7 +236,7 @@ func (s *shell) children(at place, parent syntax.Node) {
 			if isArithmetic { // a variable needs no "$" there
 				s.warnIfUnset(at, node.Lit())
 			}
-			s.word(at, node, asText)
+			s.word(at, node, role)
 			return false
 		}
 		return true
@@ -282,6 +284,7 @@ func (s *shell) call(at place, cmd *syntax.CallExpr) {
 		}
 	case "trap":
 		if len(args) > 2 {
+			at.name = "a trap in " + at.name
 			s.traps = append(s.traps, trap{at, strings.ReplaceAll(args[1], unknown, "_")})
 		}
 	case "source", ".":

@@ -1,8 +1,6 @@
 package jobscript
 
 import (
-	"cmp"
-	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -137,7 +135,7 @@ func (s *shell) use(at place, g gap, r role) {
 
 func (c *checker) refuseGap(g gap) {
 	c.refuse("%s uses $%s for a path, but that variable of Slurm is not set here, so the job would work in the wrong place.\n"+
-		"Change the script: %s. Or give the variable a default, as in ${%[2]s:-VALUE}", g.at, g.name, c.equivalent(g.name))
+		"Give it a default, as in ${%[2]s:-VALUE}, or %[3]s", g.at, g.name, c.equivalent(g.name))
 }
 
 func (c *checker) finishSlurm() {
@@ -294,7 +292,8 @@ func (c *checker) equivalent(name string) string {
 	case is("JOB_GPUS", "STEP_GPUS"):
 		return "use $" + gpuVariable
 	}
-	flag := ""
+	const advice = "set it before \"treenode submit\""
+	var flag string
 	switch {
 	case strings.Contains(name, "CPUS"):
 		flag = "--cpus"
@@ -304,8 +303,10 @@ func (c *checker) equivalent(name string) string {
 		flag = "--gpus"
 	case is("JOB_NAME"):
 		flag = "--name"
+	default:
+		return advice + ", because treenode has no equivalent"
 	}
-	return fmt.Sprintf("use the value of %s, or set the variable before \"treenode submit\"", cmp.Or(flag, "your choice"))
+	return "write the value that you give to " + flag + ", or " + advice
 }
 
 func (c *checker) srun(at place) {

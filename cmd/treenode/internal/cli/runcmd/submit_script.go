@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -86,6 +87,16 @@ func isLoopInput(cmd *cobra.Command) bool {
 	start := make([]byte, 2)
 	_, err := file.ReadAt(start, offset)
 	return err != nil || string(start) != "#!"
+}
+
+// sharesPipeWithShell reports whether standard input is a pipe that the calling bash or zsh reads too, as in
+// "ls | while read ...". Other shells also look like that while they run a command with a here-document.
+func sharesPipeWithShell() bool {
+	parent := fmt.Sprint("/proc/", os.Getppid())
+	own, _ := os.Readlink("/proc/self/fd/0") // after any error here, the result is false
+	theirs, _ := os.Readlink(parent + "/fd/0")
+	program, _ := os.Readlink(parent + "/exe")
+	return strings.HasPrefix(own, "pipe:") && own == theirs && slices.Contains([]string{"bash", "zsh"}, filepath.Base(program))
 }
 
 // hasUnreadFile reports whether standard input is a file that is probably meant for the job.
@@ -171,6 +182,9 @@ func (w *submitter) checkScripts(cmd *cobra.Command, command *job.Command) error
 	}
 	if w.script == nil && !attached && hasUnreadFile(cmd) {
 		warnings = append(warnings, `warning: a job has no input, so the file on standard input is ignored; to pass it, write: -- sh -c 'COMMAND <FILE'`)
+	}
+	if w.script != nil && jobscript.Interpreter(w.script) == nil && sharesPipeWithShell() {
+		warnings = append(warnings, `warning: there is no command, so the rest of your shell's input is the job's script. If that input was for a "while read" loop, cancel the job; if not, begin the script with a #! line`)
 	}
 	for _, text := range warnings {
 		fmt.Fprintln(cmd.ErrOrStderr(), "treenode:", treeview.Printable(text))
