@@ -78,11 +78,12 @@ func TestReleasedLog(t *testing.T) {
 
 // laterReleases holds the newest rules of each release after the first.
 var laterReleases = map[string]tree.Rules{
-	"6ad4155": tree.RulesSecond,
-	"c0e6fce": tree.RulesThird,
-	"66a29ee": tree.RulesFourth,
-	"d6cf691": tree.RulesFifth,
-	"22a478e": tree.RulesSixth,
+	"6ad4155":  tree.RulesSecond,
+	"c0e6fce":  tree.RulesThird,
+	"66a29ee":  tree.RulesFourth,
+	"d6cf691":  tree.RulesFifth,
+	"22a478e":  tree.RulesSixth,
+	"018d1bba": tree.RulesSeventh,
 }
 
 func TestLastReleaseHasFixtures(t *testing.T) {
