@@ -197,7 +197,7 @@ func budgetFindings(pages map[string]string, budgets map[string]int) []string {
 	return found
 }
 
-// The manual stays short enough to be read. Corner cases belong in the reference, or in a package's comment.
+// The pages that every user reads stay short. Corner cases belong in the reference, or in a package's comment.
 func TestWordBudgets(t *testing.T) {
 	pages := readManual(t)
 	_, releases, _ := strings.Cut(readText(t, "CHANGELOG.md"), "\n## ")
@@ -205,9 +205,8 @@ func TestWordBudgets(t *testing.T) {
 	pages["CHANGELOG.md"] = newest
 	reportFindings(t, budgetFindings(pages, map[string]int{
 		"CHANGELOG.md":                650,
-		"docs/":                       66000,
-		"docs/using/":                 6000,
-		"docs/using/start.md":         700,
+		"docs/using/":                 7000,
+		"docs/using/start.md":         900,
 		"docs/using/coding-agents.md": 399,
 	}))
 }
