@@ -60,7 +60,7 @@
 //
 //   - HoldOf, RenewHolds, ExtendHold, WatchClaim, DescribeClaim, SetDetails, NameConsumer,
 //     PutConsumer, DeleteConsumer, CancelWaiting, Now
-//   - the records of jobs: SubmitJob, CancelJobs
+//   - the records of jobs: SubmitJob, CancelJobs, DismissJobs
 //
 // For displays:
 //

@@ -40,6 +40,22 @@ func (c *Client) CancelJobs(ctx context.Context, selection JobSelection) (Cancel
 	return resp, notReadyIfUnknownRoute(err)
 }
 
+// DismissJobs dismisses the selected jobs that have ended or are stopping, as far as the caller may. They stay listed,
+// but no longer count among the jobs of their names; see Job.Counts. selection.Jobs must not be empty. The call can be
+// repeated after any error. It fails with CodeNotReady until all members of the cluster use log level 12.
+func (c *Client) DismissJobs(ctx context.Context, selection JobSelection) (DismissedJobs, error) {
+	var resp wire.DismissedJobs
+	if err := refuseDryRun(ctx); err != nil {
+		return resp, err
+	}
+	body, err := encode(selection)
+	if err != nil {
+		return resp, err
+	}
+	err = c.send(ctx, request{effect: repeatable, method: http.MethodPost, path: path("jobs", "dismiss"), body: body}, &resp)
+	return resp, notReadyIfUnknownRoute(err)
+}
+
 // SubmitJob adds the record of a waiting job. It starts nothing: the caller waits for a claim with WithJobID, and
 // reports with the operations StartJob and EndJob. The error has CodeConflict if the ID is taken.
 func (c *Client) SubmitJob(ctx context.Context, job JobSpec) (Result, error) {

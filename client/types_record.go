@@ -22,32 +22,37 @@ const (
 // Job describes a job of "treenode submit" or "treenode run". ExitCode is that of "treenode wait", and nil
 // until the end and for a lost job.
 //
-//	ID            string
-//	Name          string
-//	User          string
-//	Project       string
-//	State         string
-//	ExitCode      *int64
-//	Reason        string
-//	OutOfTouch    bool
-//	Stopping      bool
-//	IdleStopAt    *time.Time
-//	GPUUse        *JobGPUUse
-//	Machine       string
-//	Consumer      string
-//	Host          string
-//	Log           string
-//	Command       string
-//	Wants         string
-//	After         string
-//	MaxRunning    int64
-//	Held          bool
-//	RetriedAs     string
-//	Position      int64
-//	ExpectedStart *time.Time
-//	SubmittedAt   time.Time
-//	StartedAt     *time.Time
-//	EndedAt       *time.Time
+//	ID              string
+//	Name            string
+//	User            string
+//	Project         string
+//	State           string
+//	ExitCode        *int64
+//	Reason          string
+//	OutOfTouch      bool
+//	Stopping        bool
+//	IdleStopAt      *time.Time
+//	GPUUse          *JobGPUUse
+//	Machine         string
+//	Consumer        string
+//	Host            string
+//	Log             string
+//	Command         string
+//	Wants           string
+//	After           string
+//	MaxRunning      int64
+//	Held            bool
+//	RetriedAs       string
+//	RetryOf         string
+//	Dismissed       bool
+//	CanceledByOwner bool
+//	GPUs            string
+//	Fields          *JobFields
+//	Position        int64
+//	ExpectedStart   *time.Time
+//	SubmittedAt     time.Time
+//	StartedAt       *time.Time
+//	EndedAt         *time.Time
 type Job = wire.Job
 
 // JobGPUUse sums up the agent's readings of a job's GPUs: the mean in percent, and the most memory on one GPU.
@@ -95,6 +100,7 @@ type JobList = wire.JobList
 //	States      map[string]int64
 //	OutOfTouch  int64
 //	Retried     int64
+//	Dismissed   map[string]int64
 //	WaitingOn   map[string]int64
 //	SubmittedAt time.Time
 type JobGroup = wire.JobGroup
@@ -107,6 +113,18 @@ type JobGroup = wire.JobGroup
 //	Forbidden []string
 //	Unknown   []string
 type CanceledJobs = wire.CanceledJobs
+
+// DismissedJobs lists the IDs of the jobs that Client.DismissJobs has dismissed, and counts the other selected ones.
+//
+//	Dismissed  []string
+//	Earlier    int64
+//	Unfinished int64
+//	Forbidden  []string
+//	Unknown    []string
+type DismissedJobs = wire.DismissedJobs
+
+// JobFields are texts that describe a job, by their decimal numbers from 3 to 255. Nodes keep those that they do not know.
+type JobFields = wire.JobFields
 
 // JobSpec is what a job's owner says about it. ID is eight hexadecimal digits.
 //
@@ -122,6 +140,7 @@ type CanceledJobs = wire.CanceledJobs
 //	After      string
 //	MaxRunning int64
 //	RetryOf    string
+//	Fields     *JobFields
 type JobSpec = wire.JobSpec
 
 // StartJob records that a waiting job starts with a leased claim. It fails with CodeCanceled if the job no

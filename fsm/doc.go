@@ -83,7 +83,8 @@
 // Logs contain entries of level 5 since badf218, and of level 6 since ab146f6. Level 7
 // and tree.RulesThird were added after 6ad4155, level 8 after c0e6fce, and level 9 after 66a29ee.
 // Level 9 and snapshot version 7 were released with d6cf691, and level 10 and snapshot version 8 with 22a478e.
-// Level 11 and snapshot version 9 have all newer content.
+// Level 11 and snapshot version 9 were released with 018d1bba. Level 12 and snapshot version 10 have all newer content.
+// They end a job's encoding with its tree.JobFields, so a further field that only describes a job needs no level.
 //
 // # Origins
 //

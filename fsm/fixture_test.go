@@ -222,6 +222,7 @@ func opSamples() []opSample {
 	aggregates := []tree.UUID{uuid(52)}
 	devices := []tree.Device{{Class: "CUSTOM_GOLD", Identifier: "bar", Metadata: "{}"}}
 	spare := tree.ByName("spare")
+	fields := tree.JobFields("").With(200, "text")
 	return []opSample{
 		{"create root", tree.CreateProvider{UUID: uuid(10), Name: "new"}},
 		{"create child", tree.CreateProvider{UUID: uuid(10), Name: "new", Parent: tree.ByName("disk")}},
@@ -293,6 +294,10 @@ func opSamples() []opSample {
 		{"start a job", tree.StartJob{Job: tree.JobSpec{ID: tree.JobOf(uuid(102)), Name: "train"}, Consumer: uuid(102)}},
 		{"end a job", tree.EndJob{Job: tree.JobSpec{ID: 1}, State: tree.JobFailed, ExitCode: 1}},
 		{"cancel a job", tree.CancelJobs{By: "ann", Claims: []tree.CanceledClaim{{Consumer: uuid(102)}}}},
+		{"submit a job with fields", tree.SubmitJob{Job: tree.JobSpec{ID: 1, Fields: fields}}},
+		{"start a job with fields", tree.StartJob{Job: tree.JobSpec{ID: tree.JobOf(uuid(102)), Fields: fields}, Consumer: uuid(102)}},
+		{"end a job with fields", tree.EndJob{Job: tree.JobSpec{ID: 1, Fields: fields}, State: tree.JobCanceled}},
+		{"dismiss a job", tree.DismissJobs{Unrecorded: []tree.StartJob{{Job: tree.JobSpec{ID: tree.JobOf(uuid(102))}, Consumer: uuid(102)}}}},
 		{"put a job inside another", tree.SetOuter{Consumer: uuid(102), Outer: uuid(103)}},
 		{"mark a claim as unused", tree.MarkUnused{Consumer: uuid(102)}},
 		{"give an idle notice", tree.GiveIdleNotice{Consumer: uuid(102), Revision: 1}},

@@ -82,6 +82,8 @@ func goldenOps() []tree.Op {
 		ID: 0xee000000, Project: "ml", User: "ann", Name: "sweep", Login: "eva", Host: "login-1", Command: "python train.py", Wants: "PGPU=1", Log: "/home/eva/1.log",
 		After: "prepare", MaxRunning: 8,
 	}
+	withFields := job
+	withFields.Fields = job.Fields.With(tree.FieldRetryOf, "00000005").With(200, "of a later version")
 	return []tree.Op{
 		tree.CreateProvider{UUID: uuid(1), Name: "host", Parent: ref(2, "rack")},
 		tree.RemoveProvider{Provider: ref(1, "host"), Subtree: true},
@@ -149,6 +151,10 @@ func goldenOps() []tree.Op {
 		tree.GiveIdleNotice{Consumer: uuid(20), Revision: 300},
 		tree.WithdrawIdleNotice{Consumer: uuid(20), Restart: true},
 		tree.StopIdle{Consumer: uuid(20), Revision: 300, Release: true},
+		tree.SubmitJob{Job: withFields, RetryOf: 5},
+		tree.StartJob{Job: withFields, Consumer: uuid(20), Machine: "gpu-1"},
+		tree.EndJob{Job: withFields, Consumer: uuid(20), Machine: "gpu-1", State: tree.JobDone, Ran: 3_600_000_000},
+		tree.DismissJobs{Jobs: []tree.JobID{1, 2}, Unrecorded: []tree.StartJob{{Job: job, Consumer: uuid(20), Machine: "gpu-1"}}},
 	}
 }
 
@@ -193,7 +199,11 @@ func TestGolden(t *testing.T) {
 		if reflect.TypeOf(op) != kinds[i] {
 			t.Fatalf("sample %d is a %T, want a %s", i, op, kinds[i])
 		}
-		want := checked(t, "op_"+op.Kind(), roundTrip(t, op, (*codec).op))
+		name := "op_" + op.Kind()
+		if jobFieldsOf(op) != "" {
+			name += "_with_fields"
+		}
+		want := checked(t, name, roundTrip(t, op, (*codec).op))
 		var back tree.Op
 		if err := decodeAll(want, &back, (*codec).op); err != nil || !reflect.DeepEqual(back, op) {
 			t.Errorf("%s is read as %+v, %v", op.Kind(), back, err)
@@ -267,7 +277,7 @@ func TestGolden(t *testing.T) {
 		}
 	}
 
-	for suffix, small := range map[string]*View{"": smallView(t), "_rules": smallViewSecondRules(t), "_names": smallViewWithNames(t), "_cordons": smallViewWithCordons(t), "_people": smallViewWithPeople(t), "_users": smallViewWithUsers(t), "_jobs": smallViewWithJobs(t), "_gaps": smallViewWithGaps(t), "_resumes": smallViewWithResumes(t), "_holders": smallViewWithHolders(t), "_records": smallViewWithRecords(t), "_limits": smallViewWithLimits(t), "_pulses": smallViewWithPulses(t)} {
+	for suffix, small := range map[string]*View{"": smallView(t), "_rules": smallViewSecondRules(t), "_names": smallViewWithNames(t), "_cordons": smallViewWithCordons(t), "_people": smallViewWithPeople(t), "_users": smallViewWithUsers(t), "_jobs": smallViewWithJobs(t), "_gaps": smallViewWithGaps(t), "_resumes": smallViewWithResumes(t), "_holders": smallViewWithHolders(t), "_records": smallViewWithRecords(t), "_fields": smallViewWithFields(t), "_limits": smallViewWithLimits(t), "_pulses": smallViewWithPulses(t)} {
 		want := checked(t, "snapshot"+suffix, snapshot(t, small))
 		v, err := ReadSnapshot(bytes.NewReader(want))
 		if err != nil {

@@ -111,6 +111,9 @@ func (h *history) canHappen(kind opKind) bool {
 	if kind == kindOf(tree.HandOver{}) {
 		return h.level >= LevelJobs
 	}
+	if kind > levels[LevelRecords].op {
+		return h.level >= LevelFields
+	}
 	if kind >= kindOf(tree.SubmitJob{}) {
 		return h.level >= LevelRecords
 	}
@@ -162,13 +165,18 @@ func (h *history) jobOp(kind opKind) tree.Op {
 		consumer = r.Consumer
 	}
 	job := tree.JobSpec{ID: tree.JobOf(consumer), Project: pick(h.r, "", "p"), User: pick(h.r, "", "u"), Name: pick(h.r, "", "a", "b")}
+	if kind > levels[LevelRecords].op {
+		job.Fields = job.Fields.With(pick[tree.JobField](h.r, tree.FieldRetryOf, 9, 200), pick(h.r, "x", (job.ID+100).String()))
+	}
 	switch kind {
-	case 44:
+	case 56:
+		return tree.DismissJobs{Jobs: []tree.JobID{job.ID + 100}, Unrecorded: []tree.StartJob{{Job: job, Consumer: consumer}}}
+	case 44, 53:
 		job.ID += pick[tree.JobID](h.r, 0, 0, 100)
 		return tree.SubmitJob{Job: job}
-	case 45:
+	case 45, 54:
 		return tree.StartJob{Job: job, Consumer: consumer, Machine: h.name()}
-	case 46:
+	case 46, 55:
 		end := tree.EndJob{Job: job, Consumer: pick(h.r, consumer, tree.UUID{}), State: pick(h.r, tree.JobDone, tree.JobFailed, tree.JobTimeout), Ran: 5, Ago: 2}
 		if end.State == tree.JobFailed {
 			end.ExitCode = 1
@@ -322,11 +330,11 @@ func (h *history) op() tree.Op {
 	} else if len(h.missing) > 0 && h.r.Intn(4) == 0 { // some kinds are seldom accepted
 		kind = pick(h.r, h.missing...)
 	}
-	if kind >= kindOf(tree.SubmitJob{}) && h.level < LevelRecords {
+	if kind >= kindOf(tree.SubmitJob{}) && !h.canHappen(kind) {
 		return h.op()
 	}
 	switch kind {
-	case 44, 45, 46, 47, 48, 49, 50, 51, 52:
+	case 44, 45, 46, 47, 48, 49, 50, 51, 52, 53, 54, 55, 56:
 		return h.jobOp(kind)
 	case 1:
 		return tree.CreateProvider{UUID: h.fresh(), Name: h.name(), Parent: h.parent()}

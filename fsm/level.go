@@ -33,8 +33,10 @@ const (
 	// LevelRecords adds tree.RulesSeventh, tree.SubmitJob, tree.StartJob, tree.EndJob, tree.CancelJobs,
 	// tree.SetOuter, tree.MarkUnused, and tree.IdleClass with its operations.
 	LevelRecords = 11
+	// LevelFields adds tree.RulesEighth, tree.JobFields and tree.DismissJobs.
+	LevelFields = 12
 	// Level is the highest level that this binary supports.
-	Level = LevelRecords
+	Level = LevelFields
 )
 
 // levels lists the highest entry, operation and precondition kind of each level. A new kind needs a new
@@ -57,6 +59,7 @@ var levels = [...]struct {
 	LevelLab:         {KindSetTime, 38, tree.ProviderHas, tree.RulesFifth},
 	LevelJobs:        {KindSetTime, 43, tree.ConsumerHolder, tree.RulesSixth},
 	LevelRecords:     {KindSetTime, 52, tree.ConsumerHolder, tree.RulesSeventh},
+	LevelFields:      {KindSetTime, 56, tree.ConsumerHolder, tree.RulesEighth},
 }
 
 // LevelOf returns the level required to read a log entry of a known kind. It does not inspect batches,
@@ -78,6 +81,8 @@ func LevelOf(entry []byte) int {
 func (v *View) Level() int {
 	level := LevelFirst
 	switch {
+	case v.hasJobFields():
+		level = LevelFields
 	case v.hasRecords():
 		level = LevelRecords
 	case v.hasJobs():

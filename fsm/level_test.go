@@ -75,6 +75,13 @@ func TestLevelOfCommand(t *testing.T) {
 			t.Errorf("%s: level %d, want %d", op.Kind(), have, want)
 		}
 	}
+	job := tree.JobSpec{Fields: tree.JobFields("").With(3, "text")}
+	for _, op := range []tree.Op{tree.SubmitJob{Job: job}, tree.StartJob{Job: job}, tree.EndJob{Job: job}} {
+		cmd := Command{Txn: tree.Txn{Ops: []tree.Op{op}}}
+		if have := cmd.Level(); have != LevelFields {
+			t.Errorf("%s with fields: level %d, want %d", op.Kind(), have, LevelFields)
+		}
+	}
 }
 
 // An unknown level must not be ignored.
@@ -110,7 +117,7 @@ func TestMarksChangeNothing(t *testing.T) {
 
 // A KindLevel entry switches the rules, and snapshots preserve them.
 func TestLevelEntrySwitchesRules(t *testing.T) {
-	for level, rules := range map[int]tree.Rules{LevelRules: tree.RulesSecond, LevelCordons: tree.RulesThird, LevelOwnHolds: tree.RulesFourth, LevelLab: tree.RulesFifth, LevelJobs: tree.RulesSixth, LevelRecords: tree.RulesSeventh} {
+	for level, rules := range map[int]tree.Rules{LevelRules: tree.RulesSecond, LevelCordons: tree.RulesThird, LevelOwnHolds: tree.RulesFourth, LevelLab: tree.RulesFifth, LevelJobs: tree.RulesSixth, LevelRecords: tree.RulesSeventh, LevelFields: tree.RulesEighth} {
 		j := newTestLog(t, nil)
 		j.mustApply(tree.CreateTrait{Trait: "CUSTOM_BEFORE"})
 		before := j.m.View()

@@ -177,9 +177,9 @@ var opCodecs = [...]opCodec{
 		c.uint64(&o.From)
 		c.uint64(&o.To)
 	}),
-	44: newOpCodec((*codec).submitJob), // LevelRecords, as are the next five
-	45: newOpCodec((*codec).startJob),
-	46: newOpCodec((*codec).endJob),
+	44: withoutFields(newOpCodec((*codec).submitJob)), // LevelRecords, as are the next five
+	45: withoutFields(newOpCodec((*codec).startJob)),
+	46: withoutFields(newOpCodec((*codec).endJob)),
 	47: newOpCodec((*codec).cancelJobs),
 	48: newOpCodec((*codec).outer),
 	49: newOpCodec(func(c *codec, o *tree.MarkUnused) { c.uuid(&o.Consumer) }),
@@ -196,6 +196,19 @@ var opCodecs = [...]opCodec{
 		c.uint64(&o.Revision)
 		c.bool(&o.Release)
 	}),
+	53: newOpCodec(func(c *codec, o *tree.SubmitJob) { // LevelFields, as are the next three
+		c.submitJob(o)
+		c.requiredJobFields(&o.Job.Fields)
+	}),
+	54: newOpCodec(func(c *codec, o *tree.StartJob) {
+		c.startJob(o)
+		c.requiredJobFields(&o.Job.Fields)
+	}),
+	55: newOpCodec(func(c *codec, o *tree.EndJob) {
+		c.endJob(o)
+		c.requiredJobFields(&o.Job.Fields)
+	}),
+	56: newOpCodec((*codec).dismissJobs),
 }
 
 func (c *codec) inventory(i *tree.InventoryOf) {
@@ -253,13 +266,15 @@ func newOpCodec[T tree.Op](fields func(*codec, *T)) opCodec {
 }
 
 // Ops returns an empty operation of every kind the log knows, in the order of
-// their numbers.
+// their first numbers.
 //
 // Deprecated: Only treenode's tests use this.
 func Ops() []tree.Op {
 	all := make([]tree.Op, 0, len(opCodecs)-1)
-	for _, o := range opCodecs[1:] {
-		all = append(all, o.zero)
+	for kind := 1; kind < len(opCodecs); kind++ {
+		if zero := opCodecs[kind].zero; int(kindOf(zero)) == kind {
+			all = append(all, zero)
+		}
 	}
 	return all
 }

@@ -45,11 +45,12 @@ func TestEveryOpRoundTrips(t *testing.T) {
 	for i, typ := range opTypes(t) {
 		t.Run(typ.Name(), func(t *testing.T) {
 			b := roundTrip(t, filledOp(t, typ), (*codec).op)
-			if int(b[0]) != i+1 {
-				t.Errorf("written as kind %d, want %d", b[0], i+1)
-			}
 			zero, _ := reflect.Zero(typ).Interface().(tree.Op)
-			roundTrip(t, zero, (*codec).op)
+			empty := roundTrip(t, zero, (*codec).op)
+			// An operation on a job has one kind with fields, and one without.
+			if int(b[0]) != i+1 && int(empty[0]) != i+1 {
+				t.Errorf("written as kind %d, and if empty as %d, want %d", b[0], empty[0], i+1)
+			}
 		})
 	}
 }
@@ -107,6 +108,7 @@ func TestEveryOpHasANumber(t *testing.T) {
 	}
 	slices.Sort(ops)
 	slices.Sort(numbered)
+	numbered = slices.Compact(numbered)
 	if len(ops) == 0 || !slices.Equal(ops, numbered) {
 		t.Errorf("package tree has the operations\n%s\nnumbered are\n%s", ops, numbered)
 	}

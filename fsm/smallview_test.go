@@ -247,6 +247,21 @@ func smallViewWithHolders(t testing.TB) *View {
 	return v
 }
 
+// smallViewWithFields is smallViewWithRecords with the failed job dismissed, and a retry of it that has an unknown field.
+func smallViewWithFields(t testing.TB) *View {
+	t.Helper()
+	v := smallViewWithRecords(t)
+	state, _, err := v.Tree.WithRules(tree.RulesEighth).Apply(start+9, tree.Txn{Ops: []tree.Op{
+		tree.DismissJobs{Jobs: []tree.JobID{2}},
+		tree.SubmitJob{Job: tree.JobSpec{ID: 3, Fields: tree.JobFields("").With(200, "of a later version")}, RetryOf: 2},
+	}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	v.Tree = state
+	return v
+}
+
 // smallViewWithRecords is smallViewWithHolders with a waiting job, a failed one, and a running one that was canceled.
 func smallViewWithRecords(t testing.TB) *View {
 	t.Helper()

@@ -36,6 +36,8 @@ const (
 	snapshotGaps = 8
 	// snapshotRecords adds the records of jobs; see snapshotrecords.go.
 	snapshotRecords = 9
+	// snapshotFields adds the numbered fields of jobs, and their dismissal; see snapshotfields.go.
+	snapshotFields = 10
 
 	recordHeader   = 1
 	recordClass    = 2
@@ -83,6 +85,8 @@ const (
 	recordStopping      = 37
 	recordIdleNotice    = 38
 	recordFooterRecords = 48
+	// From version snapshotFields on, which has the same footer.
+	recordJobWithFields = 39
 )
 
 // ErrSnapshot is wrapped by every error about a snapshot's content.
@@ -157,6 +161,7 @@ var snapshotFormats = [...]snapshotFormat{
 	snapshotJobs:    {(*codec).headerWithJobs, (*codec).storedResultWithTime, recordFooterPeople},
 	snapshotGaps:    {(*codec).headerWithJobs, (*codec).storedResultWithTime, recordFooterPeople},
 	snapshotRecords: {(*codec).headerWithJobs, (*codec).storedResultWithTime, recordFooterRecords},
+	snapshotFields:  {(*codec).headerWithJobs, (*codec).storedResultWithTime, recordFooterRecords},
 }
 
 func (c *codec) meta(m *tree.Meta) {
@@ -171,7 +176,7 @@ func (c *codec) meta(m *tree.Meta) {
 func (c *codec) digestedMeta(m *tree.Meta) {
 	c.meta(m)
 	rules := m.Rules
-	if rules == tree.RulesSeventh { // an archive may have RulesSixth in their place, and must have the same digest
+	if rules == tree.RulesSeventh || rules == tree.RulesEighth { // an archive may have older rules, and must have the same digest
 		rules = tree.RulesSixth
 	}
 	if rules != tree.RulesFirst {
@@ -383,6 +388,8 @@ func (v *View) WriteSnapshotDigest(to io.Writer) ([sha256.Size]byte, error) {
 // snapshotVersion returns the oldest format version that can represent the view.
 func (v *View) snapshotVersion() uint8 {
 	switch {
+	case v.hasJobFields():
+		return snapshotFields
 	case v.hasRecords():
 		return snapshotRecords
 	case v.hasGaps(), v.hasTimeMarks(), v.Tree.NumHolders() > 0:

@@ -33,7 +33,7 @@ func TestRecordsRoundTrip(t *testing.T) {
 	roundTrip(t, expired, (*codec).expiredClaim)
 	roundTrip(t, filled[tree.IdleNoticeRecord](t), (*codec).idleNotice)
 	roundTrip(t, filled[tree.UnclaimedRecord](t), (*codec).unclaimedRecord)
-	roundTrip(t, filled[tree.Job](t), (*codec).job)
+	roundTrip(t, filled[tree.Job](t), (*codec).jobWithFields)
 	roundTrip(t, filled[tree.CancellationRecord](t), (*codec).cancellation)
 	roundTrip(t, filled[tree.StoppingJobs](t), (*codec).stopping)
 	later.ResumableFrom = 0 // older headers lack it

@@ -220,6 +220,8 @@ func (r *recordReader) add(b *tree.Builder, v *View) error {
 		return r.addHolder(b)
 	case recordJobTotals, recordJob, recordCancellation, recordOuter, recordStopping, recordIdleNotice:
 		return r.addJobRecord(b)
+	case recordJobWithFields:
+		return r.addJobWithFields(b)
 	case recordGrace:
 		return r.addGrace(v)
 	default:
@@ -300,7 +302,7 @@ func decode[T any](r *recordReader, kind uint8, v *T, fields func(*codec, *T)) e
 	}
 	c := &r.codec
 	*c = codec{buf: r.body, decoding: true}
-	if kind == recordConsumer || kind == recordJob {
+	if kind == recordConsumer || kind == recordJob || kind == recordJobWithFields {
 		c.interned = r.owners
 	}
 	fields(c, v)

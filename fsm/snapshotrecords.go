@@ -27,13 +27,13 @@ func (v *View) hasRecords() bool {
 	return jobs > 0 || v.Tree.HasIdleLimits()
 }
 
-// jobRecords writes the tree's records of version snapshotRecords, in the order of their kinds.
+// jobRecords writes the tree's records of version snapshotRecords and later, in the order of their kinds.
 func (w *recordWriter) jobRecords(t *tree.State) {
 	if totals := t.JobTotals(); totals != (tree.JobTotals{}) {
 		put(w, recordJobTotals, &totals, (*codec).jobTotals)
 	}
 	for j := range t.Jobs() {
-		if !put(w, recordJob, j, (*codec).job) {
+		if !needsFields(j) && !put(w, recordJob, j, (*codec).job) {
 			return
 		}
 	}
@@ -41,6 +41,7 @@ func (w *recordWriter) jobRecords(t *tree.State) {
 	putAll(w, recordOuter, t.OuterRecords(), (*codec).outer)
 	putAll(w, recordStopping, t.Stopping(), (*codec).stopping)
 	putAll(w, recordIdleNotice, t.IdleNoticeRecords(), (*codec).idleNotice)
+	w.jobsWithFields(t)
 }
 
 // addJobRecord adds one record of version snapshotRecords to the builder.

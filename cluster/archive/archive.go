@@ -93,18 +93,22 @@ func Write(to io.Writer, h Header, v *fsm.View) error {
 	return w.err
 }
 
-// withOldestRules lets the previous release read an archive that has no content of fsm.LevelRecords, as in a cluster
+// withOldestRules lets earlier releases read an archive that has no content of their successors, as in a cluster
 // without jobs. A restored cluster raises its rules again.
 func withOldestRules(v *fsm.View) *fsm.View {
-	if v.Tree.Rules() != tree.RulesSeventh {
+	if v.Tree.Rules() < tree.RulesSeventh {
 		return v
 	}
 	older := *v
 	older.Tree = v.Tree.WithRules(tree.RulesSixth)
-	if older.Level() >= fsm.LevelRecords {
-		return v
+	if older.Level() < fsm.LevelRecords {
+		return &older
 	}
-	return &older
+	older.Tree = v.Tree.WithRules(tree.RulesSeventh)
+	if older.Level() < fsm.LevelFields {
+		return &older
+	}
+	return v
 }
 
 // writer hashes the data that it writes, and remembers the first error.

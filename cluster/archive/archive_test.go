@@ -216,7 +216,7 @@ func FuzzRead(f *testing.F) {
 // The previous release can read the archive of a cluster without jobs.
 func TestArchiveHasOldestLevel(t *testing.T) {
 	v := *testView(t, 1)
-	v.Tree = v.Tree.WithRules(tree.RulesSeventh)
+	v.Tree = v.Tree.WithRules(tree.RulesNewest)
 	data, _ := archiveOf(t, &v)
 	_, back, err := Read(bytes.NewReader(data))
 	if err != nil {

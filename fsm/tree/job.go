@@ -65,7 +65,7 @@ const (
 	maxUnfinishedJobsOfPerson  = 10_000
 	maxUnfinishedJobsOfProject = 25_000
 	maxUnfinishedJobs          = 50_000
-	// maxEndedJobs is how many ended records are kept. The one that ended first is dropped first.
+	// maxEndedJobs is how many ended records are kept. See putEndedJob.
 	maxEndedJobs = 50_000
 	// maxJobTextBytes limits the path of a log, a reason, and JobSpec.After.
 	maxJobTextBytes = 1024
@@ -87,10 +87,15 @@ type JobSpec struct {
 	// After and MaxRunning tell people what the job waits for before the queue. The store does not enforce them.
 	After      string
 	MaxRunning uint32
+	// Fields has the descriptive fields that were added later. It needs RulesEighth.
+	Fields JobFields
 }
 
-// personKey identifies the job's user or, if it has none, its login name, within its project.
-func (j *JobSpec) personKey() string { return j.Project + "\x00" + cmp.Or(j.User, j.Login) }
+// person returns the job's user or, if it has none, its login name.
+func (j *JobSpec) person() string { return cmp.Or(j.User, j.Login) }
+
+// personKey identifies the job's person within its project.
+func (j *JobSpec) personKey() string { return j.Project + "\x00" + j.person() }
 
 // Job is the record of a job.
 type Job struct {
@@ -109,6 +114,13 @@ type Job struct {
 	// RetriedAs is the job that has been submitted in place of this one, or 0.
 	RetriedAs JobID
 	GPUUse    GPUUse
+	// Dismissed is set if the job no longer counts among those of its name. The store only keeps the mark.
+	Dismissed bool
+}
+
+// personEndKey sorts the ended jobs of each person by their EndNumber.
+func (j *Job) personEndKey() string {
+	return string(binary.BigEndian.AppendUint64([]byte(j.personKey()+"\x00"), j.EndNumber))
 }
 
 // GPUUse sums up the readings of a job's GPUs.
@@ -137,7 +149,9 @@ type jobTables struct {
 	cancellations table[UUID, CancellationRecord] // by consumer
 
 	// Indexes.
-	endedJobs table[uint64, JobID] // by EndNumber
+	endedJobs     table[uint64, JobID] // by EndNumber
+	endedByPerson table[string, JobID] // by personEndKey
+	endedCounts   table[string, int]   // by personKey
 	// unfinishedJobs counts each job twice: for its project, and for its personKey.
 	unfinishedJobs table[string, int]
 }
@@ -146,6 +160,7 @@ func newJobTables() jobTables {
 	return jobTables{
 		jobs: newTable[JobID, *Job](searchOrdered), cancellations: newTable[UUID, CancellationRecord](SearchUUID),
 		endedJobs: newTable[uint64, JobID](searchOrdered), unfinishedJobs: newTable[string, int](searchOrdered),
+		endedByPerson: newTable[string, JobID](searchOrdered), endedCounts: newTable[string, int](searchOrdered),
 	}
 }
 
@@ -153,6 +168,8 @@ func (t *jobTables) freezeJobs() {
 	t.jobs.edit = nil
 	t.cancellations.edit = nil
 	t.endedJobs.edit = nil
+	t.endedByPerson.edit = nil
+	t.endedCounts.edit = nil
 	t.unfinishedJobs.edit = nil
 }
 
@@ -179,25 +196,32 @@ func (j *JobSpec) check(prefix string) *Error {
 			return e
 		}
 	}
-	return cmp.Or(checkJobText(prefix+"log", j.Log, maxJobTextBytes), checkJobText(prefix+"after", j.After, maxJobTextBytes))
+	return cmp.Or(checkJobText(prefix+"log", j.Log, maxJobTextBytes), checkJobText(prefix+"after", j.After, maxJobTextBytes), j.Fields.check(prefix+"fields"))
 }
 
 // indexJob adds a record to the indexes if sign is 1, and removes it if sign is -1.
 func (t *jobTables) indexJob(j *Job, sign int) {
-	if j.State.Ended() && sign > 0 {
+	if !j.State.Ended() {
+		addCount(&t.unfinishedJobs, j.Project, sign)
+		addCount(&t.unfinishedJobs, j.personKey(), sign)
+		return
+	}
+	addCount(&t.endedCounts, j.personKey(), sign)
+	if sign > 0 {
 		t.endedJobs.set(j.EndNumber, j.ID)
-		return
-	}
-	if j.State.Ended() {
+		t.endedByPerson.set(j.personEndKey(), j.ID)
+	} else {
 		t.endedJobs.delete(j.EndNumber)
-		return
+		t.endedByPerson.delete(j.personEndKey())
 	}
-	for _, key := range [...]string{j.Project, j.personKey()} {
-		if n, _ := t.unfinishedJobs.get(key); n+sign == 0 {
-			t.unfinishedJobs.delete(key)
-		} else {
-			t.unfinishedJobs.set(key, n+sign)
-		}
+}
+
+// addCount changes a count. The table keeps none that is 0.
+func addCount(counts *table[string, int], key string, change int) {
+	if n, _ := counts.get(key); n+change == 0 {
+		counts.delete(key)
+	} else {
+		counts.set(key, n+change)
 	}
 }
 
@@ -214,7 +238,7 @@ func (d *draft) putJob(j *Job) error {
 	return nil
 }
 
-// putEndedJob stores a record that has just ended, and drops the oldest ended one if there are too many.
+// putEndedJob stores a record that has just ended, and drops an ended one if there are too many.
 func (d *draft) putEndedJob(j Job) error {
 	j.EndNumber = d.jobTotals.sum() + 1
 	if err := d.putJob(&j); err != nil {
@@ -224,15 +248,35 @@ func (d *draft) putEndedJob(j Job) error {
 	if d.endedJobs.len() <= maxEndedJobs {
 		return nil
 	}
-	var number uint64
-	var oldest JobID
-	d.endedJobs.ascend(0, func(n uint64, id JobID) bool {
-		number, oldest = n, id
+	dropped, _ := d.jobs.get(d.jobToDrop())
+	d.indexJob(dropped, -1)
+	d.jobs.delete(dropped.ID)
+	return nil
+}
+
+// jobToDrop returns the job that ended first among those of the person with the most ended records, so that nobody's
+// sweep removes another person's failure. Before RulesEighth, it is the first of all.
+func (d *draft) jobToDrop() (first JobID) {
+	if d.rules < RulesEighth {
+		d.endedJobs.ascend(0, func(_ uint64, id JobID) bool {
+			first = id
+			return false
+		})
+		return first
+	}
+	var person string
+	var most int
+	d.endedCounts.ascend("", func(key string, n int) bool {
+		if n > most {
+			person, most = key, n
+		}
+		return true
+	})
+	d.endedByPerson.ascend(person+"\x00", func(_ string, id JobID) bool {
+		first = id
 		return false
 	})
-	d.endedJobs.delete(number)
-	d.jobs.delete(oldest)
-	return nil
+	return first
 }
 
 // endJob ends a job on the store's own account, without an outcome from the job.
@@ -335,6 +379,14 @@ func (s *State) checkJobs() error {
 		unfinished += n
 		return true
 	})
+	counted := 0
+	s.endedCounts.ascend("", func(_ string, n int) bool {
+		counted += n
+		return true
+	})
+	if ended != counted || ended != s.endedByPerson.len() {
+		return fmt.Errorf("the indexes by person count %d and list %d ended jobs, but %d have ended", counted, s.endedByPerson.len(), ended)
+	}
 	if ended != s.endedJobs.len() || unfinished != 2*(s.jobs.len()-ended) {
 		return fmt.Errorf("the indexes have %d ended and %d unfinished jobs, but %d of %d have ended", s.endedJobs.len(), unfinished/2, ended, s.jobs.len())
 	}

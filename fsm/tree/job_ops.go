@@ -47,6 +47,9 @@ func (o SubmitJob) apply(d *draft) error {
 	if err := o.markRetried(d); err != nil {
 		return err
 	}
+	if o.RetryOf != 0 && d.rules >= RulesEighth {
+		j.Fields = j.Fields.With(FieldRetryOf, o.RetryOf.String())
+	}
 	return d.putJob(&j)
 }
 
@@ -67,6 +70,20 @@ func (o SubmitJob) markRetried(d *draft) error {
 	next := *old
 	next.RetriedAs = o.Job.ID
 	return d.putJob(&next)
+}
+
+// restoreRetry must be called before a job's start or end is stored. If the job has no record, as after a restore, it
+// notes the job in the record of the one that its FieldRetryOf names, if that has the same owner and no other retry.
+func (d *draft) restoreRetry(j *Job) error {
+	id, isRetry := ParseJobID(j.Fields.Get(FieldRetryOf))
+	if _, recorded := d.jobs.get(j.ID); recorded || !isRetry {
+		return nil
+	}
+	old, ok := d.jobs.get(id)
+	if !ok || old.RetriedAs != 0 || old.personKey() != j.personKey() {
+		return nil
+	}
+	return SubmitJob{Job: j.JobSpec, RetryOf: id}.markRetried(d)
 }
 
 // newJob returns a waiting record with the owner that a new claim of the caller would get.
@@ -140,6 +157,12 @@ func (o StartJob) apply(d *draft) error {
 	j.State = JobRunning
 	j.Consumer, j.Machine = o.Consumer, o.Machine
 	j.Started = d.at
+	if e := d.updateFields(&j, o.Job.Fields, o.Consumer); e != nil {
+		return e
+	}
+	if err := d.restoreRetry(&j); err != nil {
+		return err
+	}
 	if err := d.putJob(&j); err != nil {
 		return err
 	}
@@ -150,7 +173,8 @@ func (o StartJob) apply(d *draft) error {
 }
 
 // EndJob records the outcome of a job. It needs no claim, and leaves any claim as it is. A job whose claim has
-// been canceled ends as JobCanceled, whatever State is, and as JobTimeout after StopIdle. A missing record is made from Job.
+// been canceled ends as JobCanceled, and as JobTimeout after StopIdle. From RulesEighth on, JobDone stands nevertheless:
+// a job reports it only if its command has succeeded before it was told to stop. A missing record is made from Job.
 //
 // It does nothing if the record knows better; see Job.accepts. So it can be repeated.
 type EndJob struct {
@@ -226,14 +250,22 @@ func (o EndJob) apply(d *draft) error {
 	j.State = o.State
 	j.ExitCode, j.Reason = o.ExitCode, o.Reason
 	j.GPUUse = o.GPUUse
-	if c, canceled := d.cancellations.get(o.Consumer); canceled {
+	if c, canceled := d.cancellations.get(o.Consumer); canceled && (o.State != JobDone || d.rules < RulesEighth) {
 		j.State = c.state()
 		j.ExitCode, j.Reason = 0, c.reason()
+	}
+	if e := d.updateFields(&j, o.Job.Fields, o.Consumer); e != nil {
+		return e
+	}
+	if err := d.restoreRetry(&j); err != nil {
+		return err
 	}
 	return d.putEndedJob(j)
 }
 
 func canceledReason(by string) string { return "canceled by " + by }
+
+func releasedReason(by string) string { return "its claim was released by " + by }
 
 // CancelJobs ends jobs. A waiting job is canceled at once. A running job's claim is marked, so that the job
 // stops and gives it back. If its lease has expired, or expires later, the claim is released instead. Jobs and
@@ -333,7 +365,7 @@ func (d *draft) endJobOf(consumer UUID, lostAt Time) error {
 		lost.Ended = max(lostAt, j.Started)
 		return d.putEndedJob(lost)
 	}
-	return d.endJob(j, JobCanceled, "its claim was released by "+d.callerName())
+	return d.endJob(j, JobCanceled, releasedReason(d.callerName()))
 }
 
 func (d *draft) callerName() string {
@@ -366,6 +398,8 @@ func (t *tables) checkJobRights(c *Caller, op Op) *Error {
 		ids = []JobID{op.Job.ID}
 	case CancelJobs:
 		ids = op.Jobs
+	case DismissJobs:
+		ids = op.ids()
 	case EndJob:
 		j, ok := t.jobs.get(op.Job.ID)
 		if c.Action == WriteOwnJobs && (!ok || j.Consumer.IsZero() || !j.accepts(op.Consumer)) {

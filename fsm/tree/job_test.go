@@ -280,6 +280,7 @@ func TestJobRights(t *testing.T) {
 		{"end a waiting job", waiting, endTrain(JobDone), []*Caller{owner, member, admin}},
 		{"cancel a running job", running, cancelTrain, []*Caller{owner, member, admin}},
 		{"cancel a claim", running, cancelClaim, []*Caller{owner, member, admin}},
+		{"dismiss a job", running, DismissJobs{Jobs: []JobID{train.ID}}, []*Caller{owner, member, admin}},
 		{"end a running job", running, endTrain(JobDone), []*Caller{owner, revoked, member, admin}},
 		{"end it after a revocation", mustApply(t, running, revoke), endTrain(JobDone), []*Caller{owner, revoked, member, admin}},
 		{"end it after its user's removal", mustApply(t, expire(t, running), RemoveUser{Name: "user"}), endTrain(JobDone), []*Caller{owner, revoked, member, admin}},

@@ -19,13 +19,14 @@ import (
 // jobEntryBytes is the approximate memory of one job in a list.
 const jobEntryBytes = 1024
 
-// jobRoutes list, submit and cancel jobs. A job starts and ends by operations of a transaction.
+// jobRoutes list, submit, cancel and dismiss jobs. A job starts and ends by operations of a transaction.
 func jobRoutes() []route {
 	return []route{
 		readRoute("/v1/jobs", wire.JobList{}, (*call).listJobs, "job", "user", "mine", "login", "state", "since", "group", "active", "limit").orHolds(),
 		{method: http.MethodPost, path: "/v1/jobs/search", reads: true, body: wire.JobQuery{}, response: wire.JobList{}, serve: (*call).searchJobs, allowsHolds: true},
 		writeRoute(http.MethodPost, "/v1/jobs", wire.JobSpec{}, (*call).submitJob).orHolds(),
 		{method: http.MethodPost, path: "/v1/jobs/cancel", audited: true, body: wire.JobSelection{}, response: wire.CanceledJobs{}, serve: (*call).cancelJobs, allowsHolds: true},
+		{method: http.MethodPost, path: "/v1/jobs/dismiss", audited: true, body: wire.JobSelection{}, response: wire.DismissedJobs{}, serve: (*call).dismissJobs, allowsHolds: true},
 	}
 }
 
@@ -35,6 +36,15 @@ func (c *call) requireRecords(code wire.Code) error {
 	upgraded, err := c.usesRules(tree.RulesSeventh)
 	if err == nil && !upgraded {
 		return reject(code, "", "the cluster keeps records of jobs once all its members use log level %d", fsm.LevelRecords)
+	}
+	return err
+}
+
+// requireFields is like requireRecords, for the numbered fields of jobs and their dismissal.
+func (c *call) requireFields(code wire.Code) error {
+	upgraded, err := c.usesRules(tree.RulesEighth)
+	if err == nil && !upgraded {
+		return reject(code, "", "jobs can be dismissed, and have numbered fields, once all members of the cluster use log level %d", fsm.LevelFields)
 	}
 	return err
 }

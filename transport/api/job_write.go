@@ -2,8 +2,10 @@ package api
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/treenode/treenode/cluster"
@@ -18,7 +20,7 @@ import (
 // This file changes the records of jobs.
 
 const (
-	// cancelBatch is how many jobs one command cancels.
+	// cancelBatch is how many jobs one command cancels or dismisses.
 	cancelBatch = 5000
 	// maxAbsentIDs limits the unknown IDs that one request tries to cancel in the queue.
 	maxAbsentIDs = 100
@@ -35,6 +37,11 @@ func (c *call) submitJob() (response, error) {
 	}
 	if err := c.requireRecords(wire.CodeNotFound); err != nil {
 		return response{}, err
+	}
+	if body.Fields != nil {
+		if err := c.requireFields(wire.CodeInvalid); err != nil {
+			return response{}, err
+		}
 	}
 	return c.mutateTreeOp(op)
 }
@@ -56,14 +63,42 @@ func convertJobSpec(j wire.JobSpec) (tree.JobSpec, *wire.Error) {
 	if j.MaxRunning < 0 || j.MaxRunning > math.MaxInt32 {
 		return tree.JobSpec{}, reject(wire.CodeInvalid, "max_running", "the number must be from 0 to %d", math.MaxInt32)
 	}
+	fields, err := convertJobFields(j.Fields)
 	return tree.JobSpec{
 		ID: id, Project: j.Project, User: j.User, Name: j.Name, Login: j.Login, Host: j.Host, Command: j.Command, Wants: j.Wants, Log: j.Log,
-		After: j.After, MaxRunning: uint32(j.MaxRunning),
-	}, nil
+		After: j.After, MaxRunning: uint32(j.MaxRunning), Fields: fields,
+	}, err
+}
+
+func convertJobFields(given *wire.JobFields) (fields tree.JobFields, _ *wire.Error) {
+	if given == nil {
+		return "", nil
+	}
+	for _, key := range slices.Sorted(maps.Keys(*given)) {
+		number, err := strconv.ParseUint(key, 10, 8)
+		if err != nil || number <= uint64(tree.FieldRetryOf) || key[0] == '0' {
+			return "", reject(wire.CodeInvalid, "fields", "%q is not a number from %d to 255", excerpt(key), tree.FieldRetryOf+1)
+		}
+		text := (*given)[key]
+		if len(text) > wire.MaxJobTextBytes {
+			return "", reject(wire.CodeInvalid, "fields."+key, "the text has %d bytes; the limit is %d", len(text), wire.MaxJobTextBytes)
+		}
+		fields = fields.With(tree.JobField(number), text)
+	}
+	return fields, nil
+}
+
+// convertStartedJob converts the job of a start or an end, from which a missing record is made.
+func convertStartedJob(j wire.JobSpec) (tree.JobSpec, *wire.Error) {
+	spec, err := convertJobSpec(j)
+	if retryOf, ok := tree.ParseJobID(j.RetryOf); ok {
+		spec.Fields = spec.Fields.With(tree.FieldRetryOf, retryOf.String())
+	}
+	return spec, err
 }
 
 func convertStartJob(o wire.StartJob) (tree.Op, *wire.Error) {
-	spec, err := convertJobSpec(o.Job)
+	spec, err := convertStartedJob(o.Job)
 	if err != nil {
 		return nil, prefixField("job", err)
 	}
@@ -72,7 +107,7 @@ func convertStartJob(o wire.StartJob) (tree.Op, *wire.Error) {
 }
 
 func convertEndJob(o wire.EndJob) (tree.Op, *wire.Error) {
-	spec, err := convertJobSpec(o.Job)
+	spec, err := convertStartedJob(o.Job)
 	if err != nil {
 		return nil, prefixField("job", err)
 	}
@@ -99,12 +134,40 @@ func convertEndJob(o wire.EndJob) (tree.Op, *wire.Error) {
 	return op, err
 }
 
-// requireRecordsFor rejects a transaction that changes records while old members are present.
-func (c *call) requireRecordsFor(t wire.Txn) error {
-	if !slices.ContainsFunc(t.Ops, func(op wire.Op) bool { return op.SubmitJob != nil || op.StartJob != nil || op.EndJob != nil }) {
-		return nil
+// fitJobsToLevel rejects the operations on records that old members cannot read. It only removes tree.FieldRetryOf,
+// because those members ignore a request's retry_of there.
+func (c *call) fitJobsToLevel(ops []tree.Op) error {
+	for i, op := range ops {
+		var err error
+		switch op := op.(type) {
+		case tree.SubmitJob:
+			err = c.fitJobToLevel(&op.Job)
+		case tree.StartJob:
+			err = c.fitJobToLevel(&op.Job)
+			ops[i] = op
+		case tree.EndJob:
+			err = c.fitJobToLevel(&op.Job)
+			ops[i] = op
+		}
+		if err != nil {
+			return err
+		}
 	}
-	return c.requireRecords(wire.CodeInvalid)
+	return nil
+}
+
+func (c *call) fitJobToLevel(j *tree.JobSpec) error {
+	if err := c.requireRecords(wire.CodeInvalid); err != nil || j.Fields == "" {
+		return err
+	}
+	if j.Fields.With(tree.FieldRetryOf, "") != "" {
+		return c.requireFields(wire.CodeInvalid)
+	}
+	upgraded, err := c.usesRules(tree.RulesEighth)
+	if !upgraded {
+		j.Fields = ""
+	}
+	return err
 }
 
 // cancelJobs cancels the selected jobs as far as the caller may. A repetition does no harm, so it has no request ID.
@@ -173,17 +236,25 @@ func (c *call) proposeCancellations(entries []joblist.Entry, by string) error {
 		if len(op.Jobs)+len(op.Claims) == 0 {
 			continue
 		}
-		id, err := c.s.newRequestID()
-		if err != nil {
+		if err := c.proposeRepeatable(op); err != nil {
 			return err
 		}
-		result, err := c.s.node.Propose(c.originContext(), fsm.Command{RequestID: id, Txn: tree.Txn{Ops: []tree.Op{op}}})
-		if err != nil {
-			return err
-		}
-		if result.Refused != nil {
-			return fromTree(result.Refused)
-		}
+	}
+	return nil
+}
+
+// proposeRepeatable applies an operation under a new request ID, so applying it twice must do no harm.
+func (c *call) proposeRepeatable(op tree.Op) error {
+	id, err := c.s.newRequestID()
+	if err != nil {
+		return err
+	}
+	result, err := c.s.node.Propose(c.originContext(), fsm.Command{RequestID: id, Txn: tree.Txn{Ops: []tree.Op{op}}})
+	if err != nil {
+		return err
+	}
+	if result.Refused != nil {
+		return fromTree(result.Refused)
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func (c *call) mutate(t wire.Txn, rewriteField func(*wire.Error) *wire.Error) (r
 	if rejected != nil {
 		return response{}, c.rewriteRejection(rejected, rewriteField)
 	}
-	if err := c.requireRecordsFor(t); err != nil {
+	if err := c.fitJobsToLevel(txn.Ops); err != nil {
 		return response{}, err
 	}
 	txn, err := c.authorizeTxn(txn)

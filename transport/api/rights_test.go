@@ -96,6 +96,7 @@ var routeRights = map[string]string{
 	"GET /v1/jobs":                                 readers + members,
 	"POST /v1/jobs/search":                         readers + members,
 	"POST /v1/jobs":                                writers + members,
+	"POST /v1/jobs/dismiss":                        writers + members,
 	"POST /v1/jobs/cancel":                         writers + members,
 	"GET /v1/outages":                              viewers,
 	"PUT /v1/providers/{p}/heartbeat":              writers + agent,

@@ -51,6 +51,16 @@ type Job struct {
 	Held       bool   `json:"held,omitempty"`
 	// RetriedAs is the ID of the job that has been submitted in place of this one.
 	RetriedAs string `json:"retried_as,omitempty"`
+	// RetryOf is the ID of the job that this one has replaced.
+	RetryOf string `json:"retry_of,omitempty"`
+	// Dismissed is set if the job no longer counts among those of its name; see Counts.
+	Dismissed bool `json:"dismissed,omitempty"`
+	// CanceledByOwner is set if the job's own user has canceled it, also while it is Stopping.
+	CanceledByOwner bool `json:"canceled_by_owner,omitempty"`
+	// GPUs has the names of the providers of the GPUs on which the job has started, with commas between them.
+	GPUs string `json:"gpus,omitempty"`
+	// Fields has the job's numbered fields, except those that GPUs and RetryOf show. It is nil if there are none.
+	Fields *JobFields `json:"fields,omitempty"`
 	// Position and ExpectedStart are as in QueuedClaim.
 	Position      int64      `json:"position,omitempty"`
 	ExpectedStart *time.Time `json:"expected_start,omitempty"`
@@ -69,6 +79,13 @@ type JobGPUUse struct {
 
 // Ended reports whether the job neither waits nor runs.
 func (j *Job) Ended() bool { return j.State != JobWaiting && j.State != JobRunning }
+
+// Counts reports whether the job stands for its name, because it has been neither retried nor dismissed.
+func (j *Job) Counts() bool { return j.RetriedAs == "" && !j.Dismissed }
+
+// JobFields are texts that describe a job, by their decimal numbers from 3 to 255. Nodes keep and show them without
+// knowing what they mean. Each has at most MaxJobTextBytes bytes. Together they have at most 2,048, with three more for each.
+type JobFields map[string]string
 
 // JobSelection selects jobs. The zero value selects all that the caller may see.
 type JobSelection struct {
@@ -128,6 +145,8 @@ type JobGroup struct {
 	OutOfTouch int64 `json:"out_of_touch,omitempty"`
 	// Retried is the number of jobs with Job.RetriedAs. States counts them too.
 	Retried int64 `json:"retried,omitempty"`
+	// Dismissed has the number of jobs with Job.Dismissed in each state that has any. States counts them too.
+	Dismissed map[string]int64 `json:"dismissed,omitempty"`
 	// WaitingOn has the number of waiting jobs for each Job.Host.
 	WaitingOn map[string]int64 `json:"waiting_on,omitempty"`
 	// SubmittedAt is that of the newest job.
@@ -142,6 +161,19 @@ type CanceledJobs struct {
 	// Ended is the number of selected jobs that had ended before.
 	Ended int64 `json:"ended"`
 	// Forbidden are the selected jobs that the caller may not cancel. Unknown is as in JobList.
+	Forbidden []string `json:"forbidden,omitempty"`
+	Unknown   []string `json:"unknown,omitempty"`
+}
+
+// DismissedJobs is the response to POST /v1/jobs/dismiss.
+type DismissedJobs struct {
+	// Dismissed has the IDs of the jobs that this request has dismissed.
+	Dismissed []string `json:"dismissed"`
+	// Earlier is the number of selected jobs that had been dismissed before. Unfinished is the number of those that wait
+	// or run, and so still count.
+	Earlier    int64 `json:"earlier"`
+	Unfinished int64 `json:"unfinished"`
+	// Forbidden has the IDs of the selected jobs that the caller may not dismiss. Unknown is as in JobList.
 	Forbidden []string `json:"forbidden,omitempty"`
 	Unknown   []string `json:"unknown,omitempty"`
 }
@@ -165,8 +197,11 @@ type JobSpec struct {
 	// many jobs of its name may be in the queue or running. They explain a wait; the cluster enforces neither.
 	After      string `json:"after,omitempty"`
 	MaxRunning int64  `json:"max_running,omitempty"`
-	// RetryOf is the ID of the job that this one replaces, which can be done once. It counts only in a submission.
+	// RetryOf is the ID of the job that this one replaces, which can be done once. In StartJob and EndJob, it counts only
+	// if the record is missing, and from log level 12 on.
 	RetryOf string `json:"retry_of,omitempty"`
+	// Fields need log level 12. StartJob and EndJob add theirs to those of the record.
+	Fields *JobFields `json:"fields,omitempty"`
 }
 
 // MaxJobTextBytes limits the path of a job's log, its machine, and the reason of its end.

@@ -77,6 +77,9 @@ func writes() map[string]write {
 		"Client.CancelJobs": idempotent(func(c ctx, l *lab) error {
 			return errorOf(l.CancelJobs(c, wire.JobSelection{Jobs: []string{l.consumer[:8]}}))
 		}),
+		"Client.DismissJobs": idempotent(func(c ctx, l *lab) error {
+			return errorOf(l.DismissJobs(c, wire.JobSelection{Jobs: []string{l.consumer[:8]}}))
+		}),
 		"Client.CancelWaiting": refusing(func(c ctx, l *lab) error { return errorOf(l.CancelWaiting(c, "w1")) }),
 		"Client.Claim": result(func(c ctx, l *lab) (wire.Result, error) {
 			return l.Claim(c, wire.ConsumerClaim{UUID: consumer2, Allocations: allocations})

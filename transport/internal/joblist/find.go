@@ -362,6 +362,7 @@ func Group(all []Entry, since tree.Time) (single []Entry, groups []wire.JobGroup
 		byState      [tree.NumJobStates]int64
 		outOfTouch   int64
 		retried      int64
+		dismissed    map[string]int64
 		waitingOn    map[string]int64
 	}
 	byName := map[key]*counts{}
@@ -384,6 +385,12 @@ func Group(all []Entry, since tree.Time) (single []Entry, groups []wire.JobGroup
 		if e.RetriedAs != 0 {
 			c.retried++
 		}
+		if e.Dismissed {
+			if c.dismissed == nil {
+				c.dismissed = map[string]int64{}
+			}
+			c.dismissed[e.State.String()]++
+		}
 		if e.State == tree.JobWaiting && e.Host != "" {
 			if c.waitingOn == nil {
 				c.waitingOn = map[string]int64{}
@@ -401,7 +408,7 @@ func Group(all []Entry, since tree.Time) (single []Entry, groups []wire.JobGroup
 		case c.last == i:
 			g := wire.JobGroup{
 				Name: e.Name, User: e.Person(), States: map[string]int64{}, SubmittedAt: timeOf(e.Submitted),
-				OutOfTouch: c.outOfTouch, Retried: c.retried, WaitingOn: c.waitingOn,
+				OutOfTouch: c.outOfTouch, Retried: c.retried, Dismissed: c.dismissed, WaitingOn: c.waitingOn,
 			}
 			for state := range tree.JobState(tree.NumJobStates) {
 				if n := c.byState[state]; n > 0 {

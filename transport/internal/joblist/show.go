@@ -47,6 +47,8 @@ func (src *Source) Show(e *Entry) wire.Job {
 	if e.RetriedAs != 0 {
 		j.RetriedAs = e.RetriedAs.String()
 	}
+	j.Dismissed, j.CanceledByOwner = e.Dismissed, src.State.CanceledByOwner(e.Job)
+	src.showFields(e, &j)
 	if use := e.GPUUse; use.Measured {
 		j.GPUUse = &wire.JobGPUUse{MeanUtilization: int64(use.MeanPercent), PeakMemoryMiB: int64(use.PeakMiB)}
 	}
@@ -78,6 +80,34 @@ func (src *Source) Show(e *Entry) wire.Job {
 		j.Reason = "it is gone without an exit code, as after a power cut, or if it ended while it could not reach the cluster"
 	}
 	return j
+}
+
+func (src *Source) showFields(e *Entry, j *wire.Job) {
+	for number, text := range e.Fields.All() {
+		switch number {
+		case tree.FieldGPUs:
+			j.GPUs = text
+		case tree.FieldRetryOf:
+			j.RetryOf = text
+		default:
+			j.Fields = cmp.Or(j.Fields, &wire.JobFields{})
+			(*j.Fields)[strconv.Itoa(int(number))] = text
+		}
+	}
+	if j.GPUs == "" && !e.Consumer.IsZero() { // a job of "treenode run" has no record before its end
+		j.GPUs = src.State.GPUNames(e.Consumer)
+	}
+}
+
+// FinalState returns the state of a job, or that in which it is going to end if it is stopping.
+func (src *Source) FinalState(e *Entry) tree.JobState {
+	switch {
+	case e.State != tree.JobRunning || src.State.CanceledBy(e.Consumer) == "":
+		return e.State
+	case src.State.IdleReason(e.Consumer) != "":
+		return tree.JobTimeout
+	}
+	return tree.JobCanceled
 }
 
 func unqueuedReason(e *Entry) string {

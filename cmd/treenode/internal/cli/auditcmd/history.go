@@ -101,7 +101,7 @@ func printOutcome(ctx context.Context, s *session.Session, out io.Writer, id str
 }
 
 // jobVerbs replaces the kinds of operations on records, which have no values to summarize.
-var jobVerbs = strings.NewReplacer("submit_job", "submitted", "start_job", "started", "cancel_jobs", "canceled", "end_job", "ended",
+var jobVerbs = strings.NewReplacer("submit_job", "submitted", "start_job", "started", "cancel_jobs", "canceled", "dismiss_jobs", "dismissed", "end_job", "ended",
 	"give_idle_notice", "notice: idle GPUs", "withdraw_idle_notice", "notice withdrawn", "stop_idle", "stopped: idle GPUs")
 
 // isDefiniteChange reports whether r is known to concern the subject, as opposed to a gap or a

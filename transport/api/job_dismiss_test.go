@@ -1,0 +1,81 @@
+package api
+
+import (
+	"context"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/cluster/storetest"
+	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+func TestDismissJobs(t *testing.T) {
+	l := newJobLab(t)
+	l.apply(endedJob(1, "lr", tree.JobFailed, 0), endedJob(2, "lr", tree.JobDone, 0), tree.SubmitJob{Job: jobSpec(3, "lr")})
+	l.start(4, "lr", "other")
+	l.lease(runClaim(5), "other")
+	l.want(200, "ann", "POST /v1/jobs/cancel", `{"jobs": ["00000004", "00000005"]}`)
+	for _, c := range []struct {
+		token, body string
+		want        wire.DismissedJobs
+	}{
+		{"cy", `{"jobs": ["00000001", "00000004"]}`, wire.DismissedJobs{Dismissed: []string{}, Forbidden: []string{"00000004"}, Unknown: []string{"00000001"}}},
+		{"ann", `{"jobs": ["lr", "x"], "states": ["canceled"]}`, wire.DismissedJobs{Dismissed: []string{"00000004"}, Unknown: []string{"x"}}},
+		{"ann", `{"jobs": ["lr"]}`, wire.DismissedJobs{Dismissed: []string{"00000001", "00000002"}, Earlier: 1, Unfinished: 1}},
+		{"ann", `{"jobs": ["00000005"]}`, wire.DismissedJobs{Dismissed: []string{"00000005"}}},
+	} {
+		if got := decoded[wire.DismissedJobs](t, l.want(200, c.token, "POST /v1/jobs/dismiss", c.body)); !reflect.DeepEqual(got, c.want) {
+			t.Errorf("%s as %s: got %+v, want %+v", c.body, c.token, got, c.want)
+		}
+	}
+	for _, j := range decoded[wire.JobList](t, l.want(200, "ann", "GET /v1/jobs", "")).Jobs {
+		if j.Counts() != (j.ID == "00000003") || j.CanceledByOwner != j.Stopping {
+			t.Errorf("got %+v, want only the waiting job to count, and the stopping ones canceled by their owner", j)
+		}
+	}
+	l.want(400, "ann", "POST /v1/jobs/dismiss", `{"mine": true}`)
+}
+
+func TestNodeKeepsUnknownJobFields(t *testing.T) {
+	l := newJobLab(t)
+	l.want(200, "ann", "POST /v1/jobs", `{"id": "0000000a", "retry_of": "00000009", "fields": {"200": "later"}}`)
+	l.txn(200, "ann", `{"end_job": {"job": {"id": "0000000a", "fields": {"3": "end"}}, "state": "canceled"}}`)
+	j := decoded[wire.JobList](t, l.want(200, "ann", "GET /v1/jobs", "")).Jobs[0]
+	if want := (&wire.JobFields{"3": "end", "200": "later"}); !reflect.DeepEqual(j.Fields, want) || j.RetryOf != "00000009" {
+		t.Errorf("got the fields %v in the retry of %q, want %v and 00000009", j.Fields, j.RetryOf, want)
+	}
+	for _, fields := range []string{`{"1": "x"}`, `{"256": "x"}`, `{"07": "x"}`, `{"": "x"}`, `{"7": "` + strings.Repeat("x", 70_000) + `"}`} {
+		l.want(400, "ann", "POST /v1/jobs", `{"id": "0000000b", "fields": `+fields+`}`)
+	}
+}
+
+// beforeLevel12 is a node of a cluster that has a member of level 11.
+type beforeLevel12 struct{ *storetest.Node }
+
+func (n beforeLevel12) Read(context.Context, cluster.Level, uint64) (*fsm.View, error) {
+	older := *n.View()
+	older.Tree = older.Tree.WithRules(tree.RulesSeventh)
+	return &older, nil
+}
+
+func TestDismissalAndFieldsNeedLevel12(t *testing.T) {
+	l := newStoredLab(t)
+	l.s.node = beforeLevel12{l.node}
+	for _, text := range []string{
+		l.want(404, "ann", "POST /v1/jobs/dismiss", `{"jobs": ["lr"]}`),
+		l.want(400, "ann", "POST /v1/jobs", `{"id": "0000000a", "fields": {"7": "x"}}`),
+		l.txn(400, "ann", `{"end_job": {"job": {"id": "0000000a", "fields": {"7": "x"}}, "state": "canceled"}}`),
+	} {
+		if !strings.Contains(text, "log level 12") {
+			t.Errorf("got %s, want the level that is needed", text)
+		}
+	}
+	l.txn(200, "ann", `{"end_job": {"job": {"id": "0000000a", "retry_of": "00000009"}, "state": "canceled"}}`)
+	if j, _ := l.node.View().Tree.Job(10); j.Fields != "" {
+		t.Errorf("the end of a retry has put the fields %q into the log, want none", j.Fields)
+	}
+}
