@@ -137,9 +137,10 @@ func readValues(path string) (values []string, _ error) {
 	return values, err
 }
 
-// trimBlanks also removes the spaces without width that come with text from a web page.
+// trimBlanks also removes the spaces without width that come with text from a web page, and the Ctrl-Z that
+// ends some files from Windows.
 func trimBlanks(value string) string {
-	return strings.TrimFunc(value, func(r rune) bool { return unicode.IsSpace(r) || r == '\u200B' || r == '\uFEFF' })
+	return strings.TrimFunc(value, func(r rune) bool { return unicode.IsSpace(r) || r == '\x1a' || r == '\u200B' || r == '\uFEFF' })
 }
 
 func (s sweep) size() int {

@@ -77,6 +77,7 @@ func (a axis) hasHeading() bool {
 	hasDigit := func(value string) bool { return strings.ContainsAny(value, "0123456789") }
 	hasExtension := func(value string) bool { return filepath.Ext(value) != "" }
 	hasSlash := func(value string) bool { return strings.Contains(value, "/") }
+	isLower := func(value string) bool { return value == strings.ToLower(value) }
 	isPath := func(value string) bool {
 		_, err := os.Stat(value)
 		return err == nil
@@ -87,9 +88,14 @@ func (a axis) hasHeading() bool {
 	if onlyRestIs(isNumber) {
 		return true
 	}
-	// A word without these marks is more likely a heading than a value. One other value says too little.
-	isWord := !hasDigit(first) && !hasExtension(first) && !hasSlash(first)
-	return isWord && len(rest) > 1 && slices.ContainsFunc([]func(string) bool{hasDigit, hasExtension, hasSlash, isPath}, onlyRestIs)
+	if hasDigit(first) || hasExtension(first) || hasSlash(first) { // a heading is made of plain words
+		return false
+	}
+	kinds := []func(string) bool{hasExtension, hasSlash}
+	if len(rest) > 1 { // for these, one other value says too little
+		kinds = append(kinds, hasDigit, isPath, isLower)
+	}
+	return slices.ContainsFunc(kinds, onlyRestIs)
 }
 
 func isNumber(value string) bool {

@@ -12,7 +12,7 @@ func TestParseSweep(t *testing.T) {
 	home := t.TempDir()
 	t.Setenv("HOME", home)
 	t.Chdir(home)
-	for name, text := range map[string]string{"saved": "\uFEFF a b\u00a0\t\r\n\r\n  \r\n1..3\r\nc,d", "zeros": "a\x00b\x00", "long": "a\n\n" + strings.Repeat("b", maxValueBytes+1), "blank": "\n\n", "latin1": "ok\n\xe4\n"} {
+	for name, text := range map[string]string{"saved": "\uFEFF a b\u00a0\t\r\n\r\n  \r\n1..3\r\nc,d\r\n\x1a", "zeros": "a\x00b\x00", "long": "a\n\n" + strings.Repeat("b", maxValueBytes+1), "blank": "\n\n", "latin1": "ok\n\xe4\n"} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -113,6 +113,7 @@ func TestProbableMistakesInValues(t *testing.T) {
 	// A list that begins with "@" is the content of a file.
 	for list, want := range map[string]string{
 		"@X\na\nb": "heading", "@rate\n0.1": "heading", "@Data file\na.csv\nb.csv": "heading", "@sample\ns1\ns2": "heading",
+		"@file\na.csv": "heading", "@Optimizer\nadam\nsgd": "heading",
 		"[0.1, 0.01]": "brackets", "range(1,5)": "brackets", "[1]": "brackets", "@[\n1\n]": "brackets",
 		"'a','b'": "quotes", "“a”": "quotes", "@\"a\"\n\"b\"": "quotes",
 		"data/*.csv": "pattern", "lis?.txt": "pattern", "list.txt": "x=@list.txt", "0.1 0.01": "is one value", "@1,2,3": "is one value",
