@@ -7,7 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/servecmd"
 )
 
 // why lists taken, out-of-service and unsuitable machines, in that order, and escapes names.
@@ -54,5 +56,31 @@ func TestWhyByMachine(t *testing.T) {
   host-2  never: only PGPU=2 in total
 ` && !strings.Contains(got, "host-2  never: only PGPU=2 in total\n  host-1") {
 		t.Errorf("why printed\n%s\nwant both hosts to have only PGPU=2 in total, in either order", got)
+	}
+}
+
+func TestTooLargeRequestIsToldTheTotal(t *testing.T) {
+	n := clienttest.New(t)
+	c, err := client.New([]string{n.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if err := servecmd.LoadExample(t.Context(), c, "gpu-farm"); err != nil {
+		t.Fatal(err)
+	}
+	for _, host := range []string{"host-2", "host-3", "host-4"} { // host-1 is taken already
+		succeed(t, n, "claim", "new", "--gpus", "1", "--below", host)
+	}
+	for args, want := range map[string]string{
+		"--gpus 16":              "PGPU=4 instead of 16: 4 machines, once that much is free",
+		"--gpus 16 --model h100": "PGPU=4 instead of 16: 2 machines, once that much is free",
+		"--gpus 16 --model t4":   "",
+		"--gpus 16 VCPU=5000":    "",
+	} {
+		out := succeed(t, n, append([]string{"why"}, strings.Fields(args)...)...)
+		if got := regexp.MustCompile(`PGPU=\d+ instead of .*`).FindAllString(out, -1); strings.Join(got, "\n") != want {
+			t.Errorf("why %s: got the suggestions %q, want %q, in:\n%s", args, got, want, out)
+		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -80,6 +81,14 @@ func printVerdicts(out io.Writer, e wire.Explanation, unit string) error {
 func printSuggestions(out io.Writer, e wire.Explanation, unit string) error {
 	var lines []string
 	conditions := slices.Clone(e.Conditions)
+	for i := range conditions {
+		// The amount that is free now would be poor advice for a request that is too large for every machine.
+		if most, n := largestPossible(e, i); e.Never == e.Trees && most > conditions[i].Lower {
+			c := &conditions[i]
+			lines = append(lines, fmt.Sprintf("%s=%d instead of %d%s: %s, once that much is free", c.Detail, most, c.Amount, groupSuffix(*c), render.Count(n, unit)))
+			c.LowerTrees = 0
+		}
+	}
 	slices.SortStableFunc(conditions, func(a, b wire.Condition) int { return cmp.Compare(min(b.Amount, 1), min(a.Amount, 1)) })
 	for _, c := range conditions {
 		if c.LowerTrees > 0 {
@@ -108,6 +117,31 @@ func printSuggestions(out io.Writer, e wire.Explanation, unit string) error {
 	}
 	_, err := fmt.Fprintf(out, "\nOne of these changes is enough:\n%s", strings.Join(lines, ""))
 	return err
+}
+
+// largestPossible returns the largest amount for a condition with which one of the nearest machines would fit if it were
+// empty, and how many would. The amount is 0 if lowering it is not enough.
+func largestPossible(e wire.Explanation, condition int) (most, machines int64) {
+	wanted := e.Conditions[condition]
+	for _, m := range e.Nearest {
+		amount := wanted.Amount
+		for _, l := range m.Lacks {
+			limitsGPUs := wanted.Detail == gpu.Class && gpuConditionText(e.Conditions[l.Condition]) != ""
+			if int(l.Condition) == condition || limitsGPUs {
+				amount = min(amount, l.Most)
+			} else {
+				amount = 0
+			}
+		}
+		switch {
+		case amount == wanted.Amount:
+		case amount > most:
+			most, machines = amount, 1
+		case amount == most:
+			machines++
+		}
+	}
+	return most, machines
 }
 
 // verdictLines describes why one machine does not fit.
