@@ -29,11 +29,15 @@ type testSubmission struct {
 }
 
 // submit starts the waiter of a job, as "treenode submit" does.
-func (b *box) submit(name string) *testSubmission {
+func (b *box) submit(name string) *testSubmission { return b.submitRetry(name, "") }
+
+// submitRetry is submit for a job that replaces another.
+func (b *box) submitRetry(name, retryOf string) *testSubmission {
 	s := &testSubmission{box: b, id: jobid.New(), offers: make(chan Offer, 1), replies: make(chan error, 1)}
 	s.waiter = b.start(func(spec *Spec) {
 		spec.ID, spec.Request.Name = s.id, name
 		spec.Fleet, spec.Log = s, testLog
+		spec.RetryOf = retryOf
 		var err error
 		spec.Recorded, err = CheckRecord(b.t.Context(), b.admin, *spec)
 		b.must(wire.Result{}, err)
@@ -231,6 +235,34 @@ func TestRestoreRecreatesRecordOfRunningJob(t *testing.T) {
 	})
 }
 
+func TestRestoreKeepsRetryThatHasStarted(t *testing.T) {
+	for name, runsFor := range map[string]time.Duration{"by its start": time.Minute, "by its outcome": 0} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, b *box) {
+				first := jobid.New()
+				addFailure := func() {
+					end := wire.EndJob{Job: wire.JobSpec{ID: first}, State: wire.JobFailed, ExitCode: 1}
+					b.must(b.admin.Txn(t.Context(), wire.Txn{Ops: []wire.Op{{EndJob: &end}}}))
+				}
+				addFailure()
+				s := b.submitRetry("", first)
+				j := s.accept().awaitState(Running)
+				b.restore()
+				addFailure() // the backup has it
+				time.Sleep(runsFor)
+				if got := b.wantRecord(first, wire.JobFailed, 1); runsFor > 0 && got.RetriedAs != s.id {
+					t.Errorf("while the retry runs, got the retry %q, want %s", got.RetriedAs, s.id)
+				}
+				j.exitWith(3)
+				j.wantEnd(3)
+				if got := b.wantRecord(first, wire.JobFailed, 1); got.RetriedAs != s.id {
+					t.Errorf("after the retry has ended, got the retry %q, want %s", got.RetriedAs, s.id)
+				}
+			})
+		})
+	}
+}
+
 func TestRestoreRecreatesRecordOfWaitingJob(t *testing.T) {
 	simulate(t, func(_ *testing.T, b *box) {
 		b.start(nil).awaitState(Running)
@@ -300,6 +332,24 @@ func TestSubmittedJobsShareName(t *testing.T) {
 			if got := b.wantRecord(s.id, wire.JobDone, 0); got.Name != "sweep" {
 				t.Errorf("got the name %q, want sweep", got.Name)
 			}
+		}
+	})
+}
+
+func TestRunSharesName(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		first, id := b.submit("train").accept().awaitState(Running), jobid.New()
+		second := b.start(func(spec *Spec) { spec.ID, spec.Request.Name = id, "train" })
+		second.awaitState(Waiting)
+		time.Sleep(10 * time.Second)
+		close(first.exit)
+		close(second.awaitState(Running).exit)
+		second.wantEnd(0)
+		if got := b.wantRecord(id, wire.JobDone, 0); got.Name != "train" {
+			t.Errorf("got the name %q, want train", got.Name)
+		}
+		if len(second.warnings) != 1 || !strings.Contains(second.warnings[0], id) {
+			t.Errorf("got the warnings %q, want one with the job's ID", second.warnings)
 		}
 	})
 }

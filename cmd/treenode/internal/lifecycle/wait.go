@@ -88,8 +88,11 @@ func (r *runner) wait(ctx context.Context) (State, error) {
 		case client.CodeOf(err) == wire.CodeConsumerNotFound: // released before the job heard of its claim
 			return "", lostBeforeStart(err)
 		case retry:
-		case client.CodeOf(err) == wire.CodeDuplicateName && r.Fleet != nil && r.Request.Name != "": // attached, or without records
+		case client.CodeOf(err) == wire.CodeDuplicateName && r.Request.Name != "": // a job's name is only a label
 			r.label, r.Request.Name = r.Request.Name, ""
+			if r.Fleet == nil { // only its record will have the name, and it gets that when it ends
+				r.warn("another claim has the name %q, so until this job ends, select it by its ID, %s", r.label, r.ID)
+			}
 		case client.CodeOf(err) == wire.CodeProviderNotFound && r.Fleet != nil && r.Fleet.Prune(ctx):
 		case rejectsUsableOnly(r.Request.Question, rejection):
 			r.Request.Question.GPUs = nil
