@@ -61,7 +61,7 @@ func TestSubmittedJobs(t *testing.T) {
 		name, script string
 		want         []string
 	}{
-		{"ID and log", `id=$(treenode submit -q --gpus 1 --log out-%j.txt -- sh -c 'echo "id $TREENODE_JOB_ID"; exit 7')
+		{"ID and log", `umask 077; id=$(treenode submit -q --gpus 1 --log out-%j.txt -- sh -c 'echo "id $TREENODE_JOB_ID"; exit 7')
 			treenode wait $id || echo "exit $?"
 			treenode logs $id | cmp - out-$id.txt
 			head -n 1 out-$id.txt | sed "s|$PWD|DIR|; s|$(uname -n)|HOST|"
@@ -72,6 +72,10 @@ func TestSubmittedJobs(t *testing.T) {
 			`treenode: * job ID is submitted on HOST: cd DIR && treenode submit -q --gpus 1 --log *out-%j.txt* -- sh -c 'echo "id $TREENODE_JOB_*"; exit 7'`,
 			"1", "treenode: * job ID has ended with exit code 7", "2",
 		}},
+		{"log that others can read", `umask 027; id=$(treenode submit -q --gpus 1 --each key=secret --log log -- true --password secret {key})
+			treenode wait $id
+			head -n 1 log
+			grep -c secret log || true`, []string{`treenode: * job ID is submitted on * in /*: true; "treenode jobs ID" shows you the whole command`, "0"}},
 		{"unbuffered Python", `show() { id=$(env "$@" treenode submit -q --gpus 1 -- sh -c 'echo "[${PYTHONUNBUFFERED-unset}]"'); treenode wait $id; treenode logs $id | grep '^\['; }
 			show; show PYTHONUNBUFFERED=; show PYTHONUNBUFFERED=x`, []string{"[1]", "[]", "[x]"}},
 		{"shared name", `for i in 1 2 3; do

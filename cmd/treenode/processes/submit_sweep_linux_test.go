@@ -34,7 +34,7 @@ func TestSweepRunsInOrderAndIsRetried(t *testing.T) {
 	t.Parallel()
 	l := newSubmitLab(t, 1)
 	l.must(t, "work", `printf '%s\n' 'echo "$1$TREENODE_EACH_N$KEY" >>ran; [ $TREENODE_EACH_N = 1 ] || [ -e go ]' >job.sh`)
-	l.expectOutput(t, `KEY=-old treenode submit --gpus 1 --name s --each 'x=$(id);,*' --each n=1..2 --log '{n}-%j.log' -- sh job.sh {x}
+	l.expectOutput(t, `umask 077; KEY=-old treenode submit --gpus 1 --name s --each 'x=$(id);,*' --each n=1..2 --log '{n}-%j.log' -- sh job.sh {x}
 		treenode submit --gpus 1 --name plot --after s -- sh -c 'echo plot >>ran'
 		treenode wait s plot || treenode jobs s`, "4 jobs named s wait for 1 GPU on gpu-1", "x='*' n=2")
 	l.expectStates(t, "s plot", "done failed done failed canceled")

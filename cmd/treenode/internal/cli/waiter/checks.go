@@ -142,8 +142,8 @@ func (a *admission) checkRecords(ctx context.Context) error {
 func (a *admission) beginLogs() error {
 	var scripts []Script
 	for i, o := range a.Orders {
-		lines := []string{fmt.Sprintf("job %s is submitted on %s: %s", o.Job.ID, o.Details.Host, o.CommandLine), o.Waits(a.surveys[i].Eligible)}
 		done := submit.UseFiles(o.Area)
+		lines := []string{o.firstLine(), o.Waits(a.surveys[i].Eligible)}
 		err := submit.Log(o.Job.Log).Print(append(lines, a.surveys[i].LeftOut...)...)
 		done()
 		if err != nil {
@@ -158,6 +158,20 @@ func (a *admission) beginLogs() error {
 		a.say(line)
 	}
 	return nil
+}
+
+// firstLine returns the first line of a job's log. Arguments can hold secrets, so a log that others may read has only as
+// much of the command as the job's record.
+func (o *Order) firstLine() string {
+	line := fmt.Sprintf("job %s is submitted on %s", o.Job.ID, o.Details.Host)
+	if info, err := os.Stat(string(o.Job.Log)); err == nil && info.Mode().Perm()&0o044 == 0 {
+		return fmt.Sprintf("%s: %s", line, o.CommandLine)
+	}
+	line += " in " + string(o.Job.Dir)
+	if o.Job.Command != "" {
+		line += ": " + o.Job.Command
+	}
+	return fmt.Sprintf("%s; \"treenode jobs %s\" shows you the whole command", line, o.Job.ID)
 }
 
 // warnOf warns of what a survey has found, and of the risks of this machine.
