@@ -15,7 +15,7 @@ import (
 
 func TestDismissJobs(t *testing.T) {
 	l := newJobLab(t)
-	l.apply(endedJob(1, "lr", tree.JobFailed, 0), endedJob(2, "lr", tree.JobDone, 0), tree.SubmitJob{Job: jobSpec(3, "lr")})
+	l.apply(endedJob(1, "lr", tree.JobFailed, 1), endedJob(2, "lr", tree.JobDone, 0), tree.SubmitJob{Job: jobSpec(3, "lr")})
 	l.start(4, "lr", "other")
 	l.lease(runClaim(5), "other")
 	l.want(200, "ann", "POST /v1/jobs/cancel", `{"jobs": ["00000004", "00000005"]}`)

@@ -126,7 +126,7 @@ function jobTable(jobs, { chosen, now, showsUsers }, alone) {
     return [
       [h('code', {}, j.id), alone && !chosen.name && j.name && [' ', link('jobs', { ...chosen, name: j.name, user: j.user, state: '' }, j.name)],
         alone && showsUsers && [' ', h('b', {}, j.user)], below(h('bdi', {}, j.command))],
-      [h('b', {}, mark(j.state), j.stopping ? 'stopping' : j.state), j.position && below(`position ${number(j.position)}`),
+      [h('b', {}, mark(j.state), j.stopping ? 'stopping' : j.state), (j.retried_as || j.dismissed) && below(j.retried_as ? 'retried' : 'dismissed'), j.position && below(`position ${number(j.position)}`),
         j.exit_code > 0 && !j.reason.startsWith('exit code') && below(`exit code ${j.exit_code}`)],
       (j.reason || start) && [h('bdi', { class: failures.includes(j.state) || j.out_of_touch ? 'refused' : null }, j.reason + start), j.state === 'waiting' && j.wants && below(h('bdi', {}, 'wants ' + j.wants))],
       j.machine && h('bdi', {}, j.machine),

@@ -188,7 +188,7 @@ func TestWaitExitCodes(t *testing.T) {
 	s := newJobStore(t)
 	s.expect("wait good", 0)
 	s.expect("wait a0000002", 3, "treenode: job a0000002 has failed on host-2 at *: exit code 3")
-	s.expect("wait good bad", 3, "*a0000002*; in all, 1 done, 1 failed, 1 timeout")
+	s.expect("wait good bad", 3, "*a0000002*; in all, 1 done, 1 failed, 1 timeout. *")
 	s.expect("wait A0000003 a0000002", runcmd.ExitTimeout, "*a0000003 has timed out*: its time was over*")
 	s.expect("wait a0000004", runcmd.ExitLost, "*a0000004 was canceled*")
 	s.expect("wait good typo", runcmd.ExitFailed, `*"typo"*`)
@@ -198,7 +198,7 @@ func TestWaitExitCodes(t *testing.T) {
 	for i := range 6 { // the cluster reports these as a group
 		s.end(fmt.Sprint("b000000", i), "sweep", wire.JobFailed, int64(10+i))
 	}
-	s.expect("wait sweep", 10, "*b0000000*; in all, 6 failed")
+	s.expect("wait sweep", 10, "*b0000000*; in all, 6 failed. *")
 }
 
 // retry records a job that replaces another.
@@ -213,7 +213,7 @@ func TestWaitCountsRetries(t *testing.T) {
 	s := newJobStore(t)
 	s.retry("a0000002", "b0000002", "bad")
 	s.end("b0000002", "bad", wire.JobDone, 0)
-	s.expect("wait bad", runcmd.ExitTimeout, "*a0000003 has timed out*; in all, 1 done, 1 timeout")
+	s.expect("wait bad", runcmd.ExitTimeout, "*a0000003 has timed out*; in all, 1 done, 1 timeout. *")
 	s.retry("a0000003", "b0000003", "bad")
 	s.expect("wait bad --wait 0", runcmd.ExitNoRoom, "*--wait is over: *1 waiting")
 	s.end("b0000003", "bad", wire.JobFailed, 5)
@@ -280,7 +280,7 @@ func TestWaitOutlastsOutage(t *testing.T) {
 func TestWaitSince(t *testing.T) {
 	s := newJobStore(t)
 	s.apply(wire.Op{EndJob: &wire.EndJob{Job: s.spec("b0000001", "good"), State: wire.JobFailed, ExitCode: 9, AgoMillis: (48 * time.Hour).Milliseconds()}})
-	s.expect("wait good", 9, "*job b0000001 has failed at *: --since leaves out *")
+	s.expect("wait good", 9, "*job b0000001 has failed at *still counts. Retry it, or go on without it: treenode dismiss b0000001")
 	s.expect("wait good --since 1h", 0)
 	s.expect("wait b0000001 --since 1h", runcmd.ExitFailed, "*--since leaves none")
 }
@@ -444,6 +444,8 @@ func TestLogs(t *testing.T) {
 		{"a\n", "--tail 0", ""},
 		{"", "--tail 1", ""},
 		{"a\nb\n", "-f -n 1", "b\n"},
+		{"a\n\r1%\r2%\r3%", "--tail 2", "2%\r3%"},
+		{"a\r\nb\r\nc\r\r\n", "--tail 2", "b\r\nc\r\r\n"},
 		{"a\n" + long, "--tail 1", long},
 		{"a\nb" + long, "--tail 1", "b" + long},
 		{"a\nb\n" + long + long + "c", "--tail 4", "b\n" + long + long + "c"},

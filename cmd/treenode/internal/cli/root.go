@@ -148,7 +148,7 @@ func wrapArgErrors(cmd *cobra.Command) {
 func clientCommands() []*cobra.Command {
 	return []*cobra.Command{
 		statuscmd.NewStatus(), providercmd.NewTree(), providercmd.NewProvider(), providercmd.NewInventory(), providercmd.NewTrait(), providercmd.NewClass(), providercmd.NewAggregate(), providercmd.NewDevice(),
-		claimcmd.NewClaim(), runcmd.NewRun(), runcmd.NewSubmit(), jobcmd.NewJobs(), jobcmd.NewLogs(), jobcmd.NewWait(), jobcmd.NewCancel(), runcmd.NewRetry(),
+		claimcmd.NewClaim(), runcmd.NewRun(), runcmd.NewSubmit(), jobcmd.NewJobs(), jobcmd.NewLogs(), jobcmd.NewWait(), jobcmd.NewCancel(), runcmd.NewRetry(), jobcmd.NewDismiss(),
 		providercmd.NewCordon(), providercmd.NewUncordon(), providercmd.NewDrain(), providercmd.NewTxn(), providercmd.NewReshape(), clustercmd.NewCluster(), clustercmd.NewHealth(), agentcmd.NewAgent(), datacmd.NewBackup(),
 		applycmd.NewApply(), applycmd.NewDiff(), farmcmd.NewFarm(), clustercmd.NewDoctor(), clustercmd.NewTop(), auditcmd.NewWatch(), auditcmd.NewHistory(), findcmd.NewFind(), findcmd.NewWhy(), findcmd.NewFit(), claimcmd.NewUsage(), claimcmd.NewLimit(),
 		migratecmd.NewImport(), migratecmd.NewExport(), usercmd.NewUser(),

@@ -119,9 +119,18 @@ func (p *Predecessors) update(states map[string]string) {
 		case doubtFor[state] > 0 && since.IsZero():
 			p.pending[id] = time.Now()
 		case time.Since(since) >= doubtFor[state]:
-			p.failure = fmt.Errorf("it came after job %s, which has not succeeded (%s)", id, state)
+			p.failure = predecessorError(id, state)
 		}
 	}
+}
+
+// predecessorError says why a job never starts, and how to run it after all.
+func predecessorError(id, state string) error {
+	remedy := fmt.Sprintf(". Retry both, or run %q and retry only this job", "treenode dismiss "+id)
+	if state == unknown {
+		remedy = ""
+	}
+	return fmt.Errorf("it came after job %s, which has not succeeded (%s)%s", id, state, remedy)
 }
 
 // countActive returns how many jobs are in the queue or running, or about to be, for each name that has a limit.

@@ -54,6 +54,7 @@ func argCompletions() map[string]cobra.CompletionFunc {
 		"wait":              fromCluster("", lookup.JobNames()),
 		"cancel":            fromCluster("", lookup.JobNames(wire.JobWaiting, wire.JobRunning)),
 		"retry":             fromCluster("", lookup.JobNames(wire.JobFailed, wire.JobTimeout, wire.JobCanceled, wire.JobLost)),
+		"dismiss":           fromCluster("", lookup.JobNames(wire.JobDone, wire.JobFailed, wire.JobTimeout, wire.JobCanceled, wire.JobLost)),
 		"find":              fromCluster("=", lookup.ClassNames),
 		"why":               fromCluster("=", lookup.ClassNames),
 		"user set":          fromCluster("", userNames),

@@ -1,7 +1,6 @@
 package jobcmd
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -39,7 +38,7 @@ func NewLogs() *cobra.Command {
 		Use:   "logs JOB",
 		Short: "Print the output of a submitted job",
 		Long: "Print the log of a submitted job. JOB is an ID, or a name, which selects the job of that name that has started last. " +
-			"If this machine cannot read the file, the error says where it is.",
+			"A name skips the jobs that had ended before its latest submission. If this machine cannot read the file, the error says where it is.",
 		Example: "  treenode logs 53999fda --tail 20\n  treenode logs -f lr-sweep",
 		Args:    cobra.ExactArgs(1),
 		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
@@ -72,7 +71,7 @@ func jobWithLog(ctx context.Context, s *session.Session, args []string) (*wire.J
 	s.StopProgress()
 	i := slices.IndexFunc(jobs, func(j wire.Job) bool { return j.ID == jobid.Clean(args[0]) })
 	if i < 0 {
-		i = lastStarted(jobs)
+		i = lastStarted(jobs, latestSubmission(args[0], jobs))
 		if len(jobs) > 1 {
 			render.Linef(s.Cmd.ErrOrStderr(), "treenode: %d jobs have this name; this is the log of %s%s", len(jobs), jobs[i].ID, failureHint(jobs, i))
 		}
@@ -84,10 +83,10 @@ func jobWithLog(ctx context.Context, s *session.Session, args []string) (*wire.J
 	return j, nil
 }
 
-// failureHint names a job that has failed and has no retry, unless the shown job is such a one.
+// failureHint names a job that has failed and still counts, unless the shown job is such a one.
 func failureHint(jobs []wire.Job, shown int) string {
 	failed := func(j wire.Job) bool {
-		return (j.State == wire.JobFailed || j.State == wire.JobTimeout) && j.RetriedAs == ""
+		return (j.State == wire.JobFailed || j.State == wire.JobTimeout) && j.Counts()
 	}
 	if i := slices.IndexFunc(jobs, failed); i >= 0 && !failed(jobs[shown]) {
 		return ". For one that has not succeeded: treenode logs " + jobs[i].ID
@@ -95,12 +94,19 @@ func failureHint(jobs []wire.Job, shown int) string {
 	return ""
 }
 
-// lastStarted returns the index of the job that has started last. If none has, that is the first.
-func lastStarted(jobs []wire.Job) (last int) {
-	for i, j := range jobs {
-		if j.StartedAt != nil && (jobs[last].StartedAt == nil || j.StartedAt.After(*jobs[last].StartedAt)) {
+// lastStarted returns the index of the job that has started last, or of the first if none has. It skips the jobs that had
+// ended or were dismissed before the latest submission, unless those are all.
+func lastStarted(jobs []wire.Job, latest time.Time) int {
+	last := -1
+	for i := range jobs {
+		switch j := &jobs[i]; {
+		case endedBefore(j, latest), j.Dismissed && j.SubmittedAt.Before(latest):
+		case last < 0, j.StartedAt != nil && (jobs[last].StartedAt == nil || j.StartedAt.After(*jobs[last].StartedAt)):
 			last = i
 		}
+	}
+	if last < 0 {
+		return len(jobs) - 1
 	}
 	return last
 }
@@ -187,19 +193,23 @@ func (l *logReader) unreadable(err error) error {
 	return fmt.Errorf("the log of job %s is %s, and this machine cannot read it: %w", l.job.ID, treeview.Printable(where), err)
 }
 
-// lastLines returns the offset of the last n lines of a file. The last line need not end with a newline.
+// lastLines returns the offset of the last n lines of a file. The last line need not end with a newline. A carriage return ends
+// a line too, because a progress bar redraws itself after one, and may never print a newline.
 func lastLines(file io.ReaderAt, size int64, n int) (int64, error) {
 	if n == 0 {
 		return size, nil
 	}
-	block := make([]byte, tailBlock)
-	for end := size - 1; end > 0; { // a newline at the end begins no line
+	block := make([]byte, tailBlock+1)
+	for end := size - 1; end > 0; { // the last byte begins no line
 		start := max(0, end-tailBlock)
-		part := block[:end-start]
+		part := block[:end-start+1] // with the byte that follows
 		if _, err := file.ReadAt(part, start); err != nil {
 			return 0, err
 		}
-		for i := bytes.LastIndexByte(part, '\n'); i >= 0; i = bytes.LastIndexByte(part[:i], '\n') {
+		for i := len(part) - 2; i >= 0; i-- {
+			if !endsLine(part[i], part[i+1]) {
+				continue
+			}
 			if n--; n == 0 {
 				return start + int64(i) + 1, nil
 			}
@@ -207,4 +217,9 @@ func lastLines(file io.ReaderAt, size int64, n int) (int64, error) {
 		end = start
 	}
 	return 0, nil
+}
+
+// endsLine reports whether a new line begins with next. A carriage return before a newline or another one ends none.
+func endsLine(b, next byte) bool {
+	return b == '\n' || (b == '\r' && next != '\n' && next != '\r')
 }

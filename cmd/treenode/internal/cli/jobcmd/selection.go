@@ -3,6 +3,7 @@ package jobcmd
 import (
 	"context"
 	"strings"
+	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
@@ -30,6 +31,18 @@ func selectOwn(args, givenStates, allowed []string) (wire.JobSelection, error) {
 	selection.States, err = cmdutil.ParseStates(givenStates, allowed)
 	return selection, err
 }
+
+// latestSubmission returns when the newest of the jobs with a name was submitted.
+func latestSubmission(name string, jobs []wire.Job) (latest time.Time) {
+	for i := range jobs {
+		if j := &jobs[i]; j.Name == name && j.SubmittedAt.After(latest) {
+			latest = j.SubmittedAt
+		}
+	}
+	return latest
+}
+
+func endedBefore(j *wire.Job, t time.Time) bool { return j.EndedAt != nil && j.EndedAt.Before(t) }
 
 // reviveWaiter starts the user's waiter on this machine if it is missing, and reports for one that could not. The command
 // can do without both.

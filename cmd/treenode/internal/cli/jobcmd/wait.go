@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -39,8 +40,6 @@ const (
 	vanishedFor = 30 * time.Second
 	// outOfTouchFor is how long jobs are out of touch before a warning. A waiter that was just started needs some time.
 	outOfTouchFor = 5 * time.Second
-	// A job that ended earlierRunAge before the newest of its name was submitted is probably of an earlier run.
-	earlierRunAge = 10 * time.Minute
 )
 
 // NewWait returns the "wait" command.
@@ -51,7 +50,7 @@ func NewWait() *cobra.Command {
 		Use:   "wait JOB...",
 		Short: "Wait until jobs have ended",
 		Long: "Wait until jobs have ended, also through an outage of the cluster. " + jobHelp +
-			" Under a name, a job that was retried counts as its retry.\n\n" +
+			" Under a name, a job that was retried counts as its retry, and one that was dismissed does not count.\n\n" +
 			"Exit codes: 0 if all are done. Otherwise the first job that is not decides: the code of \"treenode run\" if it has " +
 			"failed, 123 if it was canceled, 124 if its time was over, 125 if it is lost. 122 means that --wait is over, and 125 " +
 			"also that a job is unknown.",
@@ -175,6 +174,10 @@ func (w *watcher) poll(ctx context.Context, group bool) (_ wire.JobList, ended b
 		return list, false, err
 	}
 	w.warned = false
+	list.Jobs, err = lookup.WithoutDismissed(list.Jobs, w.selection.Jobs)
+	if err != nil {
+		return list, false, err
+	}
 	w.remember(&list)
 	if len(list.Unknown) > 0 {
 		return list, false, w.missing(ctx, &list)
@@ -182,7 +185,7 @@ func (w *watcher) poll(ctx context.Context, group bool) (_ wire.JobList, ended b
 	counts := countStates(list.Jobs)
 	for _, g := range list.Groups {
 		for state, n := range g.States {
-			counts[state] += n
+			counts[state] += n - g.Dismissed[state]
 		}
 	}
 	text, total := summary(counts)
@@ -350,8 +353,8 @@ func showEnds(s *session.Session, refs []string, jobs []wire.Job) error {
 		}
 		if failed[i].RetriedAs != "" {
 			message += ". It was retried as " + failed[i].RetriedAs
-		} else if failed[i].Name == ref && isOfEarlierRun(&failed[i], jobs) {
-			message += ". That was long before the newest job of this name was submitted: --since leaves out the jobs that ended earlier"
+		} else if failed[i].Name == ref && endedBefore(&failed[i], latestSubmission(ref, jobs)) {
+			message += ". " + oldFailureRemedy(&failed[i], jobs)
 		}
 		code := cmp.Or(failed[i].ExitCode, new(int64(job.CodeFailed)))
 		return &cmdutil.CodeError{Code: int(*code), Err: errors.New(treeview.Printable(message))}
@@ -373,9 +376,19 @@ func withoutReplaced(jobs []wire.Job, refs []string) []wire.Job {
 	})
 }
 
-// isOfEarlierRun reports whether the name of an ended job was used again much later.
-func isOfEarlierRun(old *wire.Job, jobs []wire.Job) bool {
-	return old.EndedAt != nil && slices.ContainsFunc(jobs, func(j wire.Job) bool {
-		return j.Name == old.Name && j.SubmittedAt.Sub(*old.EndedAt) > earlierRunAge
-	})
+// oldFailureRemedy explains a job that has not succeeded, and that had ended before its name was last submitted.
+func oldFailureRemedy(old *wire.Job, jobs []wire.Job) string {
+	failures, onlyOld := map[string]int64{}, true
+	latest := latestSubmission(old.Name, jobs)
+	for i := range jobs {
+		if j := &jobs[i]; j.Name == old.Name && j.State != wire.JobDone {
+			failures[j.State]++
+			onlyOld = onlyOld && endedBefore(j, latest)
+		}
+	}
+	command := "treenode dismiss " + old.ID
+	if _, n := summary(failures); n > 1 && onlyOld { // the name must not dismiss a failure of the latest submission
+		command = render.ShellCommand("treenode dismiss --state "+strings.Join(slices.Sorted(maps.Keys(failures)), ","), []string{old.Name})
+	}
+	return "That job had ended before this name was last submitted, and still counts. Retry it, or go on without it: " + command
 }

@@ -1,9 +1,12 @@
 package runcmd
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
+
+	"github.com/google/uuid"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
@@ -14,15 +17,37 @@ import (
 
 // This file finds the jobs that --after names.
 
-// findPredecessors returns the jobs that IDs and names select, and that have not succeeded yet. The job that has
-// replaced one stands in for it.
-func findPredecessors(ctx context.Context, s *session.Session, refs []string) (pending []wire.Job, _ error) {
+// selectPredecessors returns the jobs that the IDs and names of --after select, and that have not succeeded yet. It warns
+// if one of them has ended. A name does not select its dismissed jobs.
+func selectPredecessors(ctx context.Context, s *session.Session, refs []string) ([]wire.Job, error) {
+	pending, err := followRetries(ctx, s, refs, func(jobs []wire.Job) ([]wire.Job, error) { return lookup.WithoutDismissed(jobs, refs) })
+	if failed := failedOf(pending); failed != nil {
+		warn(s, "warning: --after selects job %s, which has not succeeded (%s), so what comes after it is canceled. "+
+			"Retry both, or run \"treenode dismiss %s\" and submit again", failed.ID, failed.State, failed.ID)
+	}
+	return pending, err
+}
+
+// findPredecessors returns those of the predecessors of an earlier submission that have neither succeeded nor been dismissed.
+func findPredecessors(ctx context.Context, s *session.Session, ids []string) ([]wire.Job, error) {
+	return followRetries(ctx, s, ids, func(jobs []wire.Job) ([]wire.Job, error) {
+		return slices.DeleteFunc(jobs, func(j wire.Job) bool { return j.Dismissed && j.RetriedAs == "" }), nil
+	})
+}
+
+// followRetries returns the jobs that IDs and names select, that filter keeps, and that have not succeeded yet. The job
+// that has replaced one stands in for it.
+func followRetries(ctx context.Context, s *session.Session, refs []string, filter func([]wire.Job) ([]wire.Job, error)) (pending []wire.Job, _ error) {
 	caller, err := s.WhoAmI(ctx)
 	if err != nil {
 		return nil, err
 	}
 	for seen := map[string]bool{}; len(refs) > 0; {
-		jobs, err := lookup.FindJobs(ctx, s.Client, refs)
+		jobs, err := findRecordedJobs(ctx, s, refs)
+		if err != nil {
+			return nil, err
+		}
+		jobs, err = filter(jobs)
 		if err != nil {
 			return nil, err
 		}
@@ -41,6 +66,25 @@ func findPredecessors(ctx context.Context, s *session.Session, refs []string) (p
 		}
 	}
 	return pending, nil
+}
+
+// findRecordedJobs is lookup.FindJobs, but fails for a job that may end without a record. Of those that have none yet,
+// only a running job of "treenode run" in a version that reports its outcome is sure to get one.
+func findRecordedJobs(ctx context.Context, s *session.Session, refs []string) ([]wire.Job, error) {
+	selection, err := lookup.OwnJobsBy(refs)
+	if err != nil {
+		return nil, err
+	}
+	list, err := lookup.ListJobs(ctx, s.Client, wire.JobQuery{JobSelection: selection})
+	for i := range list.Jobs {
+		j := &list.Jobs[i]
+		consumer, _ := uuid.Parse(j.Consumer) // it is empty while the job waits
+		if slices.Contains(list.Unrecorded, j.ID) && !jobid.IsCancelable(consumer) {
+			return nil, lookup.Rejection(wire.CodeInvalid, "--after: job %s has no record, so the cluster may never learn how it ends. "+
+				"It is a waiting job of \"treenode run\", or is from an earlier version. Submit when it has ended", j.ID)
+		}
+	}
+	return list.Jobs, cmp.Or(err, lookup.UnknownJobsError(list.Unknown))
 }
 
 // failedOf returns one of the predecessors that has ended, or nil.

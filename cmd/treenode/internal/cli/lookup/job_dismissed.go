@@ -1,0 +1,33 @@
+package lookup
+
+import (
+	"slices"
+
+	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// WithoutDismissed leaves out of the jobs that refs have selected those that are dismissed, and those whose retries are
+// left out. A job whose ID is among refs stays. It fails if that leaves none of the jobs of a name among refs.
+func WithoutDismissed(jobs []wire.Job, refs []string) ([]wire.Job, error) {
+	given, dismissed := map[string]bool{}, map[string]bool{}
+	for _, ref := range refs {
+		given[jobid.Clean(ref)] = true
+	}
+	counting := map[string]bool{} // by name, for all names of the jobs
+	var kept []wire.Job
+	for _, j := range slices.Backward(jobs) { // a retry is newer than the job that it replaces
+		dismissed[j.ID] = j.Dismissed || dismissed[j.RetriedAs]
+		counting[j.Name] = counting[j.Name] || !dismissed[j.ID]
+		if !dismissed[j.ID] || given[j.ID] {
+			kept = append(kept, j)
+		}
+	}
+	slices.Reverse(kept)
+	for _, ref := range refs {
+		if counts, isName := counting[ref]; isName && !counts {
+			return nil, Rejection(wire.CodeConsumerNotFound, "no job named %q counts, because all have been dismissed; an ID still selects one", ref)
+		}
+	}
+	return kept, nil
+}
