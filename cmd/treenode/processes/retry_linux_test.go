@@ -1,8 +1,11 @@
 package processes
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func TestRetryChangesOnlyWhatIsGiven(t *testing.T) {
@@ -46,4 +49,50 @@ func TestLogPathIsEscaped(t *testing.T) {
 	t.Parallel()
 	l := newSubmitLab(t, 1)
 	l.expectOutput(t, `treenode submit --gpus 1 --name s --log "$(printf 'a\033b')" -- true; treenode wait s`, `goes to a\x1bb`)
+}
+
+func TestRetryLeavesOutDismissedJobs(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	ids := strings.Fields(l.must(t, "work", `treenode submit -q --gpus 1 --name s -- sh -c '[ -e go ] && echo s >>ran'
+		for name in first second; do treenode submit -q --cpus 1 --name $name --after s -- sh -c "echo $name >>ran"; done
+		treenode wait s first second || treenode dismiss s >&2`))
+	l.expectRejected(t, "treenode retry s", 3, "dismissed")
+	l.must(t, "work", "touch go; treenode retry first; treenode wait first")
+	l.expectOutput(t, "treenode retry "+ids[0]+" second; treenode wait s second", "2 jobs are submitted again")
+	l.expectRan(t, "first", "s", "second")
+	if got := l.records(t, "second")[1].After; got != "s" {
+		t.Errorf("got a retry that comes after %q, want after s", got)
+	}
+}
+
+func TestRetryRepeatsNoWorkThatARestoreHides(t *testing.T) {
+	t.Parallel()
+	slowtest.Skip(t)
+	cluster := startIn(t, t.TempDir(), 1)
+	l := newSubmitLabOf(t, cluster, 1)
+	ids := strings.Fields(l.must(t, "work", `treenode submit -q --gpus 1 --name retried -- sh -c '[ -e go ] && echo retried >>ran'
+		treenode wait retried || treenode cordon gpu-1 >&2
+		treenode submit -q --gpus 1 --name started --log /dev/null -- sh -c 'echo started >>ran'
+		treenode submit -q --gpus 1 --name held --after started -- sh -c 'echo held >>ran'
+		treenode backup ../archive >&2
+		treenode cancel held >&2; treenode uncordon gpu-1 >&2; treenode wait started
+		touch go; treenode retry retried >&2; treenode wait retried`))
+	l.awaitNoWaiter(t)
+	awaitSupervisors(t, l.dir)
+
+	node := cluster.Nodes[0]
+	if _, err := node.Terminate(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	node.Dir = filepath.Join(t.TempDir(), "restored")
+	l.must(t, ".", "treenode restore archive --node-id "+node.ID+" --data-dir "+node.Dir)
+	if err := node.Start(); err != nil {
+		t.Fatal(err)
+	}
+	ready(t, cluster)
+
+	l.expectOutput(t, "treenode uncordon gpu-1; treenode cancel started held; treenode retry started retried", "no job to retry", "only by its ID", ids[0], ids[1])
+	l.expectOutput(t, "treenode retry held "+ids[1]+"; treenode wait started held", "2 jobs are submitted again")
+	l.expectRan(t, "started", "retried", "started", "held")
 }

@@ -92,6 +92,8 @@ type retry struct {
 	counts map[string]int64
 	// old are the orders of the jobs to submit again, oldest first.
 	old []*waiter.Order
+	// dismissed tells, by ID, which of those jobs are dismissed. Only its ID selects such a job.
+	dismissed map[string]bool
 	// pending has the predecessors of each of their AfterFiles.
 	pending     map[string][]wire.Job
 	environment *retryEnvironment
@@ -105,6 +107,10 @@ func (r *retry) run(ctx context.Context, refs []string) error {
 		return err
 	}
 	jobs, err := r.settledJobs(ctx, refs)
+	if err != nil {
+		return r.session.ExplainError(err)
+	}
+	jobs, err = lookup.WithoutDismissed(jobs, refs)
 	if err != nil {
 		return r.session.ExplainError(err)
 	}
@@ -163,7 +169,7 @@ func (r *retry) choose(jobs []wire.Job, refs []string, cluster string) error {
 	for _, ref := range refs {
 		givenIDs[jobid.Clean(ref)] = true
 	}
-	r.counts = map[string]int64{}
+	r.counts, r.dismissed = map[string]int64{}, map[string]bool{}
 	var lost, undone, without []string
 	for i := range jobs {
 		j := &jobs[i]
@@ -181,6 +187,7 @@ func (r *retry) choose(jobs []wire.Job, refs []string, cluster string) error {
 		default:
 			r.old = append(r.old, o)
 			r.counts[j.State]++
+			r.dismissed[j.ID] = j.Dismissed
 		}
 	}
 	if len(lost) > 0 {
@@ -216,15 +223,30 @@ func (r *retry) readFiles(ctx context.Context) error {
 		if !o.Queued.IsZero() { // they had succeeded, and the cluster may have forgotten them
 			continue
 		}
-		ids, err := o.ReadFile(o.AfterFile)
-		if err == nil {
-			r.pending[o.AfterFile], err = findPredecessors(ctx, r.session, strings.Fields(string(ids)))
-		}
+		pending, err := r.predecessorsOf(ctx, o)
 		if err != nil {
 			return err
 		}
+		r.pending[o.AfterFile] = pending
 	}
 	return nil
+}
+
+// predecessorsOf returns the predecessors of an old job that have not succeeded. A dismissed one counts only if it is
+// retried now.
+func (r *retry) predecessorsOf(ctx context.Context, o *waiter.Order) ([]wire.Job, error) {
+	text, err := o.ReadFile(o.AfterFile)
+	if err != nil {
+		return nil, err
+	}
+	ids := strings.Fields(string(text))
+	pending, err := findPredecessors(ctx, r.session, ids)
+	for _, id := range ids {
+		if r.dismissed[id] {
+			pending = append(pending, wire.Job{ID: id})
+		}
+	}
+	return pending, err
 }
 
 // fill adds the new orders.
@@ -242,7 +264,7 @@ func (r *retry) fill(ids []string) error {
 			}
 		}
 		if failed := failedOf(pending); failed != nil {
-			return fmt.Errorf("one of these jobs comes after job %s, which has not succeeded (%s); retry that one too", failed.ID, failed.State)
+			return fmt.Errorf("one of these jobs comes after job %s, which has not succeeded (%s); retry that one too, or run \"treenode dismiss %[1]s\"", failed.ID, failed.State)
 		}
 		if len(pending) > 0 {
 			afterFiles[file] = r.AddFile(idLines(pending))

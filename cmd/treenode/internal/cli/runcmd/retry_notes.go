@@ -93,7 +93,7 @@ func successorGroups(jobs []wire.Job) (groups []*successorGroup, _ error) {
 	byFile := map[string]*successorGroup{}
 	for i := range jobs {
 		j := &jobs[i]
-		if j.After == "" || j.StartedAt != nil || j.RetriedAs != "" {
+		if j.After == "" || j.StartedAt != nil || !j.Counts() || j.CanceledByOwner {
 			continue
 		}
 		o := orders.Find(j)
