@@ -194,6 +194,9 @@ func (c *call) respondWithJobs(q wire.JobQuery) (response, error) {
 	if q.Active {
 		found.entries = slices.DeleteFunc(found.entries, func(e joblist.Entry) bool { return e.State == tree.JobWaiting && e.Queued == nil && !e.Starting })
 	}
+	if q.Replaceable {
+		found.entries = slices.DeleteFunc(found.entries, func(e joblist.Entry) bool { return !found.IsReplaceable(&e) })
+	}
 	resp := wire.JobList{State: stateOf(found.view), Now: timeOf(found.Now), Unknown: found.unknown, Incomplete: found.Incomplete}
 	for i := range found.entries {
 		if e := &found.entries[i]; !e.Recorded && !e.State.Ended() {

@@ -110,6 +110,9 @@ type JobQuery struct {
 	Group bool `json:"group,omitempty"`
 	// Active leaves out the waiting jobs that are neither in the queue nor starting.
 	Active bool `json:"active,omitempty"`
+	// Replaceable lists only the jobs that a new submission of their name may retry or dismiss: those that count, and that
+	// have ended without success, are CanceledByOwner, or have ended at least 30 days ago. Earlier nodes reject it.
+	Replaceable bool `json:"replaceable,omitempty"`
 	// Limit is the most jobs to list, and the most groups. 0 means MaxJobsLimit.
 	Limit int64 `json:"limit,omitempty"`
 }

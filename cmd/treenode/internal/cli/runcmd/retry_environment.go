@@ -78,7 +78,7 @@ func (r *retry) otherAttempts(ctx context.Context, refs []string, jobs []wire.Jo
 	orders := waiter.OpenOrders()
 	for i := range jobs {
 		j := &jobs[i]
-		if seen[j.ID] || !names[j.Name] || j.RetriedAs != "" {
+		if seen[j.ID] || !names[j.Name] || !j.Counts() {
 			continue
 		}
 		seen[j.ID] = true

@@ -17,6 +17,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/job"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 // This file makes the orders that the flags of "treenode submit" describe.
@@ -42,6 +43,8 @@ type submitter struct {
 	scriptSource string
 	// typedFlags are the words of the command line before the command.
 	typedFlags []string
+	// predecessors are the jobs of --after that have not succeeded yet.
+	predecessors []wire.Job
 }
 
 // resolve checks the flags that only submit has, and reads the script if there is no command.
@@ -117,7 +120,7 @@ func (w *submitter) submit(cmd *cobra.Command, flags *claimFlags, command job.Co
 				first.WaitsFor(a.Machines), cmp.Or(w.logPattern, defaultLogPattern))
 		}
 	}
-	return b.send(ctx, w.sweep.size(), func(ids []string) error {
+	return b.sendUnderName(ctx, model, w.predecessors, w.sweep.size(), func(ids []string) error {
 		if len(w.sweep) > 0 {
 			model.Request.Name = cmp.Or(flags.name, sweepPrefix+ids[0])
 		}
@@ -150,6 +153,7 @@ func (w *submitter) newModel(ctx context.Context, b *batch, command job.Command)
 	if failed := failedOf(pending); failed != nil {
 		warn(b.session, "warning: --after selects job %s, which has not succeeded (%s), so what comes after it is canceled", failed.ID, failed.State)
 	}
+	w.predecessors = pending
 	if len(pending) > 0 {
 		o.After, o.AfterFile = afterText(w.after), b.AddFile(idLines(pending))
 	}

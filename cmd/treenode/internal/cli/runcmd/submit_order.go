@@ -1,6 +1,7 @@
 package runcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
@@ -22,7 +24,6 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/jobid"
-	"github.com/treenode/treenode/transport/wire"
 )
 
 // This file gives the orders of "treenode submit" and "treenode retry" to the user's waiter. It sends nothing to the
@@ -32,6 +33,11 @@ const (
 	unbufferedVariable = "PYTHONUNBUFFERED"
 	// maxDraws limits the attempts to find free IDs. For the largest sweep, about one in six fails.
 	maxDraws = 20
+
+	// outageHint follows an error of the waiter, which withdraws the records that it may have added. uncanceledHint
+	// follows one of this process in doing that.
+	outageHint     = "No job of this command will start, although some may be listed for a while. Run it again to submit them all."
+	uncanceledHint = "The jobs could not be canceled, and may start. Check \"treenode jobs\" before you submit them again."
 )
 
 // submittedJobs is the output for several jobs.
@@ -60,6 +66,8 @@ type batch struct {
 	quiet   bool
 	// summary, if not nil, makes the output a list, and returns its text for people.
 	summary func(waiter.Accepted) string
+	// isOutdated, if not nil, reports whether an error calls for another attempt with new orders.
+	isOutdated func(error) bool
 
 	env      []string
 	umask    int
@@ -109,11 +117,12 @@ func (b *batch) add(o *waiter.Order, log string) {
 	b.Orders, b.logs = append(b.Orders, o), append(b.logs, log)
 }
 
-// send submits n jobs, all or none. fill adds them with the given IDs, and is called again if one of those is taken.
+// send submits n jobs, all or none. fill adds them with the given IDs, and is called again if one of those is
+// taken, or for isOutdated.
 func (b *batch) send(ctx context.Context, n int, fill func(ids []string) error) (err error) {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // the output may have lost its reader
 	err = lifecycle.ErrIDTaken
-	for draw := 0; draw < maxDraws && errors.Is(err, lifecycle.ErrIDTaken); draw++ {
+	for draw := 0; draw < maxDraws && b.needsNewOrders(err); draw++ {
 		b.Orders, b.logs = nil, nil
 		if err = fill(newIDs(n)); err == nil {
 			err = b.sendOnce(ctx)
@@ -122,7 +131,14 @@ func (b *batch) send(ctx context.Context, n int, fill func(ids []string) error) 
 	if err == nil {
 		return nil
 	}
+	if client.IsNotApplied(err) || client.IsUnknown(err) { // the usual hints assume a single request
+		b.session.PartialResult = cmp.Or(b.session.PartialResult, outageHint)
+	}
 	return (&reporter{session: b.session, flags: b.flags}).explain(ctx, err)
+}
+
+func (b *batch) needsNewOrders(err error) bool {
+	return errors.Is(err, lifecycle.ErrIDTaken) || (err != nil && b.isOutdated != nil && b.isOutdated(err))
 }
 
 // newIDs returns IDs in ascending order, in which the cluster lists jobs that were submitted together.
@@ -157,16 +173,15 @@ func (b *batch) sendOnce(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
-	var ids []string
 	for i, remove := range b.RemoveLogs {
-		ids = append(ids, b.Orders[i].Job.ID)
 		if remove {
 			_ = os.Remove(string(b.Orders[i].Job.Log)) // the waiter may have done so
 		}
 	}
 	// A later waiter may find the orders, and this one keeps jobs whose IDs take too long to print.
 	if errors.Is(err, waiter.ErrUnstable) || accepted {
-		if _, cancelErr := s.CancelJobs(ctx, wire.JobSelection{Jobs: ids}); !lifecycle.KeepsNoRecords(cancelErr) {
+		if cancelErr := waiter.Withdraw(ctx, s.Client, b.Orders); cancelErr != nil {
+			s.PartialResult = uncanceledHint
 			err = errors.Join(err, cancelErr)
 		}
 	}

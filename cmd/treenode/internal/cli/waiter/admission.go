@@ -114,6 +114,7 @@ func (a *admission) run(outer context.Context) {
 	}
 	if err != nil {
 		a.reject(cmp.Or(context.Cause(ctx), err))
+		a.endRecords(outer)
 	}
 }
 
@@ -159,10 +160,13 @@ func (a *admission) checkRequest(ctx, outer context.Context, o *Order, e *entry)
 	}
 	key := e.shape + " " + resultKey(preview)
 	_, known := a.client.accepted.get(key)
-	mayGoDirectly := len(a.Orders) == 1 && !o.isGated() && o.RetryOf == ""
+	mayGoDirectly := len(a.Orders) == 1 && !o.isGated() && o.FirstNeeds == nil // not for "treenode retry"
 	if mayGoDirectly && (a.mustGoDirectly() || (!known && a.server.hasRoomNow(e))) {
 		j := &waitingJob{Order: o, server: a.server, admission: a, turn: a.server.nextTurn(), onAccept: func() { a.client.accepted.put(key, true) }}
 		if err := j.waitDirectly(ctx, outer); !errors.Is(err, errQueueSilent) {
+			if err != nil && o.Recorded && (j.entry != nil || !(client.IsRejected(err) || client.IsNotApplied(err))) {
+				a.recorded = 1
+			}
 			return true, err
 		}
 	}
@@ -287,19 +291,22 @@ func (a *admission) confirm() {
 
 // withdraw undoes store and addRecords, and tells the caller why.
 func (a *admission) withdraw(ctx context.Context, cause error) {
-	selection := a.Orders[0].owner()
 	for i, o := range a.Orders {
 		if i < a.recorded {
 			o.Withdrawn = o.RetryOf == "" // a retry stands for the job that it has replaced
 			a.server.dir.retire(*o)
-			selection.Jobs = append(selection.Jobs, o.Job.ID)
 		} else {
 			_ = os.Remove(a.server.dir.path(o.Job.ID + orderSuffix)) // otherwise the next waiter finds it
 		}
 	}
 	a.reject(cause)
-	for began := time.Now(); len(selection.Jobs) > 0 && time.Since(began) < withdrawFor; lifecycle.Pause(ctx, retryInterval) {
-		if _, err := a.client.CancelJobs(ctx, selection); err == nil || client.IsRejected(err) {
+	a.endRecords(ctx)
+}
+
+// endRecords withdraws the jobs that may have a record, also after an outage.
+func (a *admission) endRecords(ctx context.Context) {
+	for began := time.Now(); a.recorded > 0 && time.Since(began) < withdrawFor; lifecycle.Pause(ctx, retryInterval) {
+		if err := Withdraw(ctx, a.client.Client, a.Orders[:a.recorded]); err == nil || client.IsRejected(err) {
 			return
 		}
 	}

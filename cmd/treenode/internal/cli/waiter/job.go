@@ -73,7 +73,7 @@ func (j *waitingJob) waitDirectly(ctx, outer context.Context) error {
 	err := j.wait(ctx, j.admission.client.Client, spec)
 	err = cmp.Or(context.Cause(ctx), err)
 	if j.entry != nil {
-		j.Withdrawn = j.admission != nil
+		j.Withdrawn = j.admission != nil && j.RetryOf == "" // as in admission.withdraw
 		j.leave(outer, err)
 	}
 	if j.admission == nil {

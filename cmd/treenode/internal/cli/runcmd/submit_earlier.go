@@ -1,0 +1,201 @@
+package runcmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/waiter"
+	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
+	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file deals with the earlier jobs of a name that is submitted again, so that a script works when it is run a
+// second time. Those that a new job repeats get that as their retry; see submit_repeat.go. Those that their owner has
+// canceled, or that are old, are dismissed. The user is told of the failures that still count.
+
+// cancelDelay is more than a waiter needs to cancel the successors of a job that has failed.
+const cancelDelay = time.Minute
+
+// earlierJobs are the jobs that count under the name of a submission, and that it may replace or dismiss.
+type earlierJobs struct {
+	*batch
+
+	name  string
+	owner wire.JobSelection
+	// predecessors are those of the submission.
+	predecessors []wire.Job
+
+	// jobs are oldest first, and now is the cluster's time at which they were listed.
+	jobs []wire.Job
+	now  time.Time
+	// conflicts counts the attempts in which another command has first retried one of the jobs.
+	conflicts int
+	// similar describes a job that the submission would repeat if their variables were the same, or is empty.
+	similar string
+}
+
+// sendUnderName is batch.send for "treenode submit". model has what the orders have in common. For a job without a
+// name, it sends nothing to the cluster, and usually one query otherwise.
+func (b *batch) sendUnderName(ctx context.Context, model *waiter.Order, predecessors []wire.Job, n int, fill func(ids []string) error) error {
+	if model.Request.Name == "" {
+		return b.send(ctx, n, fill)
+	}
+	e := &earlierJobs{batch: b, name: model.Request.Name, owner: lookup.OwnJobs(), predecessors: predecessors}
+	e.owner.User, e.owner.Mine = model.Request.User, model.Request.User == ""
+	if err := e.list(ctx); err != nil {
+		return b.session.ExplainError(err)
+	}
+	b.isOutdated = func(err error) bool { return e.resolveConflict(ctx, err) }
+	err := b.send(ctx, n, func(ids []string) error {
+		if err := fill(ids); err != nil {
+			return err
+		}
+		e.markRepeats()
+		return nil
+	})
+	if err == nil {
+		e.settle(ctx)
+	}
+	return err
+}
+
+// list sets jobs and now.
+func (e *earlierJobs) list(ctx context.Context) error {
+	doomed, err := e.doomedJobs(ctx) // first, because they may be canceled meanwhile
+	if err != nil {
+		return err
+	}
+	q := e.query(slices.Concat(retriedStates, []string{wire.JobRunning, wire.JobDone})...)
+	q.Replaceable = true
+	list, err := e.session.Jobs(ctx, q)
+	if client.CodeOf(err) == wire.CodeInvalid { // a node of an earlier release rejects the option
+		list, err = e.session.Jobs(ctx, e.query(retriedStates...))
+	}
+	// The waiter gets the same rejection if it matters to the submission, and explains it.
+	if err != nil && !client.IsRejected(err) && !lifecycle.KeepsNoRecords(err) {
+		return err
+	}
+	e.jobs, e.now = list.Jobs, list.Now
+	for _, j := range doomed {
+		if !slices.ContainsFunc(list.Jobs, func(ended wire.Job) bool { return ended.ID == j.ID }) {
+			e.jobs = append(e.jobs, j)
+		}
+	}
+	// A name that looks like an ID selects that job too.
+	e.jobs = slices.DeleteFunc(e.jobs, func(j wire.Job) bool { return j.Name != e.name || !j.Counts() })
+	return nil
+}
+
+func (e *earlierJobs) query(states ...string) wire.JobQuery {
+	q := wire.JobQuery{JobSelection: e.owner}
+	q.Jobs, q.States = []string{e.name}, states
+	return q
+}
+
+// doomedJobs returns the jobs that still wait for one which a predecessor of the submission has just replaced. Their
+// waiter is about to cancel them. They exist if a script runs again right after its first job has failed.
+func (e *earlierJobs) doomedJobs(ctx context.Context) (doomed []wire.Job, _ error) {
+	replaced := map[string]bool{}
+	var latest time.Time
+	for i := range e.predecessors {
+		if p := &e.predecessors[i]; p.RetryOf != "" && time.Since(p.SubmittedAt) < cancelDelay {
+			replaced[p.RetryOf] = true
+			latest = slices.MaxFunc([]time.Time{latest, p.SubmittedAt}, time.Time.Compare)
+		}
+	}
+	if len(replaced) == 0 {
+		return nil, nil
+	}
+	list, err := e.session.Jobs(ctx, e.query(wire.JobWaiting))
+	orders := waiter.OpenOrders()
+	for i := range list.Jobs {
+		j := &list.Jobs[i]
+		if j.After == "" || j.SubmittedAt.After(latest) {
+			continue
+		}
+		o := orders.Find(j)
+		if o == nil || o.AfterFile == "" {
+			continue
+		}
+		ids, _ := o.ReadFile(o.AfterFile) // without the file, the job is not known to be doomed
+		if slices.ContainsFunc(strings.Fields(string(ids)), func(id string) bool { return replaced[id] }) {
+			doomed = append(doomed, *j)
+		}
+	}
+	return doomed, err
+}
+
+// isOld reports whether a job has ended so long ago that a new submission dismisses it.
+func (e *earlierJobs) isOld(j *wire.Job) bool {
+	return j.EndedAt != nil && e.now.Sub(*j.EndedAt) >= jobid.CountsFor
+}
+
+// settle follows the submission. It dismisses jobs, and says what has become of each. The new jobs are accepted, so an
+// error is only a warning.
+func (e *earlierJobs) settle(ctx context.Context) {
+	repeated := e.repeatedIDs()
+	if len(e.Orders) == 1 && len(repeated) == 1 {
+		warn(e.session, "job %s repeats job %s, which has not succeeded, and counts in its place as its retry", e.Orders[0].Job.ID, e.Orders[0].RetryOf)
+	} else if len(repeated) > 0 {
+		warn(e.session, "this submission repeats %s without success; each new job counts in place of the old one, as its retry", render.Count(int64(len(repeated)), "earlier job"))
+	}
+	remaining := slices.DeleteFunc(e.jobs, func(j wire.Job) bool { return repeated[j.ID] })
+	dismissed := e.dismiss(ctx, remaining)
+	failures := slices.DeleteFunc(remaining, func(j wire.Job) bool { return dismissed[j.ID] || !slices.Contains(retriedStates, j.State) })
+	if len(failures) > 0 && !waiter.IsRepeatedWarning("failures of "+e.name) {
+		warn(e.session, "%s", e.describeFailures(failures))
+	}
+}
+
+// dismiss dismisses those of the jobs that their owner has canceled or that are old, and returns their IDs as a set.
+func (e *earlierJobs) dismiss(ctx context.Context, jobs []wire.Job) map[string]bool {
+	selection, dismissed := e.owner, map[string]bool{}
+	for i := range jobs {
+		if j := &jobs[i]; j.CanceledByOwner || e.isOld(j) {
+			selection.Jobs = append(selection.Jobs, j.ID)
+			dismissed[j.ID] = true
+		}
+	}
+	if len(selection.Jobs) == 0 {
+		return nil
+	}
+	resp, err := e.session.DismissJobs(ctx, selection)
+	if err != nil {
+		if !lifecycle.KeepsNoRecords(err) { // below level 12, the warning of the failures is all that can be said
+			warn(e.session, "warning: the submission has succeeded, but the canceled and old jobs named %q may still count: %s", e.name, lifecycle.ErrorText(err))
+		}
+		return nil
+	}
+	for _, id := range resp.Forbidden {
+		delete(dismissed, id)
+	}
+	if n := len(resp.Dismissed); n > 0 {
+		warn(e.session, "dismissed %s named %q that you had canceled or that had ended 30 days ago; wait, --after and retry ignore dismissed jobs",
+			render.Count(int64(n), "earlier job"), e.name)
+	}
+	return dismissed
+}
+
+// describeFailures returns the warning for unsuccessful jobs that still count.
+func (e *earlierJobs) describeFailures(failures []wire.Job) string {
+	var ids, states []string
+	for i := range failures {
+		ids = append(ids, failures[i].ID)
+		states = append(states, failures[i].State)
+	}
+	slices.Sort(states)
+	name := render.ShellQuote(e.name)
+	subject := fmt.Sprintf("an earlier job named %q has not succeeded and still counts", e.name)
+	if len(ids) > 1 {
+		subject = fmt.Sprintf("%s named %q have not succeeded and still count", render.Count(int64(len(ids)), "earlier job"), e.name)
+	}
+	return fmt.Sprintf("warning: %s, so wait and --after fail for this name: %s. %sUnless you go on to submit the same again, run \"treenode retry %s\" or \"treenode dismiss %s --state %s\"",
+		subject, lookup.SomeOf(ids), e.similar, name, name, strings.Join(slices.Compact(states), ","))
+}
