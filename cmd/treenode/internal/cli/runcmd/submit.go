@@ -33,7 +33,10 @@ const submitHelp = "Put a job into the queue, and return. When it is its turn on
 	"\"treenode jobs\" shows the job, also after its end. \"treenode logs\" prints its\n" +
 	"output, \"treenode wait\" waits for it, \"treenode cancel\" ends it, and \"treenode\n" +
 	"retry\" submits it again. They take its ID, which the command gets as\n" +
-	"TREENODE_JOB_ID, or a --name that many jobs may share."
+	"TREENODE_JOB_ID, or a --name that many jobs may share.\n\n" +
+	"A job that repeats an unsuccessful one of its name, with the same directory,\n" +
+	"arguments, script and variables, becomes its retry. Using a name again dismisses\n" +
+	"its jobs that you had canceled, and those that had ended 30 days before."
 
 // NewSubmit returns the "submit" command.
 func NewSubmit() *cobra.Command {
