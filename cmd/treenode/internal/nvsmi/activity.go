@@ -9,10 +9,18 @@ import (
 type Activity struct {
 	// Percent is for how much of the driver's last sample period, which lasts from 1/6 to 1 second, the card has run
 	// a kernel or accessed its memory, whichever is more. It is -1 if the driver does not tell both, as in MIG mode.
+	// It is 0 if the card has no memory in use.
 	Percent int64
 	// UsedMiB is -1 if the card reports no memory of its own.
 	UsedMiB int64
 }
+
+// maxEmptyMiB is how much memory a card can report as used without any program. A CUDA context takes many times that.
+const maxEmptyMiB = 4
+
+// isEmpty reports whether a card is known to have no memory in use. Such a card does no work, whatever utilization it
+// reports: without persistence mode, one with ECC shows up to 100% while the driver initializes its memory.
+func isEmpty(usedMiB int64) bool { return usedMiB >= 0 && usedMiB <= maxEmptyMiB }
 
 // Activity returns the activity of the cards that respond, by address. It asks only for fields that old drivers know
 // too, because nvidia-smi rejects a query with an unknown one.
@@ -32,7 +40,11 @@ func (r *Runner) Activity(ctx context.Context) (map[string]Activity, error) {
 			if min(kernels, memory) < 0 {
 				percent = -1
 			}
-			cards[address] = Activity{Percent: percent, UsedMiB: parseNumber(fields[3], -1)}
+			usedMiB := parseNumber(fields[3], -1)
+			if isEmpty(usedMiB) {
+				percent = 0
+			}
+			cards[address] = Activity{Percent: percent, UsedMiB: usedMiB}
 		}
 	}
 	if len(cards) == 0 {

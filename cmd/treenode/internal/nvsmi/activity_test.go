@@ -19,6 +19,8 @@ func TestActivity(t *testing.T) {
 		"MIG mode":        {"00000000:3B:00.0, [N/A], [N/A], 87\n", map[string]Activity{"0000:3b:00.0": {-1, 87}}},
 		"one value lacks": {"00000000:3B:00.0, 0, [N/A], 87\n", map[string]Activity{"0000:3b:00.0": {-1, 87}}},
 		"unified memory":  {"0000000F:01:00.0, 0, 0, [N/A]\n", map[string]Activity{"000f:01:00.0": {0, -1}}},
+		"an empty card":   {"00000000:3B:00.0, 100, 3, 0\n", map[string]Activity{"0000:3b:00.0": {0, 0}}},
+		"unified at work": {"0000000F:01:00.0, 90, 0, [N/A]\n", map[string]Activity{"000f:01:00.0": {90, -1}}},
 		"a lost card": {
 			"Unable to determine the device handle for GPU0000:3C:00.0: Unknown Error\n00000000:3B:00.0, 0, 0, 1\n",
 			map[string]Activity{"0000:3b:00.0": {0, 1}},
@@ -32,6 +34,26 @@ func TestActivity(t *testing.T) {
 		got, err := (&Runner{Program: program}).Activity(t.Context())
 		if !maps.Equal(got, c.want) || (err == nil) != (c.want != nil) {
 			t.Errorf("%s: got %v, %v; want %v", name, got, err, c.want)
+		}
+	}
+}
+
+func TestEmptyCardHasNoUtilization(t *testing.T) {
+	python := []xmlProcess{{PID: "7", Type: "C", Name: "python"}}
+	for name, c := range map[string]struct {
+		used      string
+		processes []xmlProcess
+		want      int
+	}{
+		"no memory and no process": {"0 MiB", nil, 0},
+		"the driver's own memory":  {"1 MiB", nil, 0},
+		"a hidden process":         {"900 MiB", nil, 100},
+		"unknown memory":           {"N/A", nil, 100},
+		"a process":                {"0 MiB", python, 100},
+	} {
+		card := xmlCard{Utilization: "100 %", Memory: xmlMemory{Used: c.used}, Processes: c.processes}
+		if got := card.convert().Utilization; got != c.want {
+			t.Errorf("%s: got %d%%, want %d%%", name, got, c.want)
 		}
 	}
 }

@@ -29,7 +29,7 @@ type Card struct {
 	UUID    string
 	Model   string
 	Usage
-	// Utilization is in percent; -1 if unknown.
+	// Utilization is in percent; -1 if unknown. It is 0 if the card has no memory in use and no process.
 	Utilization int
 	// Unified is set if the card has no memory of its own, and uses the host's.
 	Unified bool
@@ -283,6 +283,9 @@ func (c xmlCard) convert() Card {
 				PID: int(pid), Type: strings.TrimSpace(p.Type), Name: strings.TrimSpace(p.Name), MemoryMiB: parseNumber(p.Memory, 0),
 			})
 		}
+	}
+	if card.Utilization > 0 && isEmpty(parseNumber(c.Memory.Used, -1)) && !slices.ContainsFunc(card.Processes, Process.Computes) {
+		card.Utilization = 0
 	}
 	if card.Unified && card.UsedMiB == 0 {
 		for _, p := range card.Processes {
