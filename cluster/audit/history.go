@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/jobid"
 )
 
 // HistoryQuery selects the history of an object.
@@ -70,7 +71,7 @@ func History(ctx context.Context, dir string, q HistoryQuery) (Page, error) {
 		terms = append(terms, q.Called)
 	}
 	named := func(r *Record) bool {
-		if slices.ContainsFunc(q.Names, r.mentions) {
+		if slices.ContainsFunc(q.Names, r.mentions) || r.isIdleStepOf(uuids) {
 			return true
 		}
 		return q.Called != "" && len(r.Changes) == 0 && r.mentions(q.Called)
@@ -97,10 +98,14 @@ func History(ctx context.Context, dir string, q HistoryQuery) (Page, error) {
 // covers all that the project had in the period. It is needed because a line about
 // a claim does not name the project.
 func (q *HistoryQuery) addFormerUUIDs(ctx context.Context, dir string, uuids map[string]bool) error {
+	id := q.claimID()
 	w := filter{since: q.Since, limit: 1, match: func(r *Record) bool {
 		for i := range r.Changes {
 			v, uuid := &r.Changes[i], ""
 			if q.Project != "" && v.isProjectChange(q.Project) && v.Before == q.Project {
+				uuid = v.Consumer
+			}
+			if id != "" && r.isIdleStop() && jobid.Of(v.Consumer) == id {
 				uuid = v.Consumer
 			}
 			for _, name := range q.Names {
@@ -119,6 +124,9 @@ func (q *HistoryQuery) addFormerUUIDs(ctx context.Context, dir string, uuids map
 	}
 	if q.Gone {
 		w.terms = append(w.terms, q.Names...)
+	}
+	if id != "" {
+		w.terms = append(w.terms, tree.StopIdle{}.Kind())
 	}
 	for {
 		page, err := runSearch(ctx, dir, w)
@@ -156,8 +164,11 @@ func (r *Record) narrow(about func(*Value) bool, named func(*Record) bool) {
 	}
 }
 
-// expiryReasons returns why the claims in values ended without being released.
+// expiryReasons returns why the claims in values ended although nobody released them.
 func (r *Record) expiryReasons(values []Value) []string {
+	if r.isIdleStop() {
+		return []string{idleReason}
+	}
 	if !slices.Contains(r.Ops, tree.EndHolds{}.Kind()) {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,22 +20,28 @@ import (
 // It returns the final state.
 func writeAudit(t testing.TB, dir string, ops ...tree.Op) *tree.State {
 	t.Helper()
+	return writeAuditAtLevel(t, dir, fsm.EncodeLevel(1e15, fsm.LevelRules), slices.Collect(slices.Chunk(ops, 1)))
+}
+
+// writeAuditAtLevel is like writeAudit, but writes transactions, after an entry that sets the log's level.
+func writeAuditAtLevel(t testing.TB, dir string, level []byte, txns [][]tree.Op) *tree.State {
+	t.Helper()
 	w := open(t, dir)
 	m := fsm.New(nil)
-	if _, err := m.Apply(1, fsm.EncodeLevel(1e15, fsm.LevelRules)); err != nil {
+	if _, err := m.Apply(1, level); err != nil {
 		t.Fatal(err)
 	}
 	last := uint64(1)
-	for i, op := range ops {
+	for i, ops := range txns {
 		id := tree.UUID{0, 0xe8, 0xd4, 0xa5, 0x10, 0, 0x70, byte(i)} // timestamp 1e15 µs
-		command, err := fsm.Command{RequestID: id, Txn: tree.Txn{Ops: []tree.Op{op}}}.Encode()
+		command, err := fsm.Command{RequestID: id, Txn: tree.Txn{Ops: ops}}.Encode()
 		if err != nil {
 			t.Fatal(err)
 		}
 		last++
 		e := Entry{Index: last, Term: 1, Data: fsm.EncodeBatch(1e15, [][]byte{command})}
 		if e.Results, err = m.Apply(e.Index, e.Data); err != nil {
-			t.Fatalf("Apply(%s) failed: %v", op.Kind(), err)
+			t.Fatalf("Apply(%s) failed: %v", ops[0].Kind(), err)
 		}
 		if err := w.Add(e); err != nil {
 			t.Fatal(err)

@@ -98,7 +98,7 @@ func (f *ownerFilter) keep(r *audit.Record) bool {
 		}
 	}
 	r.Changes = slices.DeleteFunc(r.Changes, func(v audit.Value) bool { return !own[v.Consumer] })
-	aboutJob := slices.Contains(r.Targets, f.job)
+	aboutJob := slices.Contains(r.Targets, f.job) || f.isOwnIdleStep(r)
 	r.Targets = nil
 	r.More = 0
 	r.MoreChanges = 0
@@ -107,6 +107,15 @@ func (f *ownerFilter) keep(r *audit.Record) bool {
 		r.GlobalRequest = ""
 	}
 	return len(r.Changes) > 0 || aboutJob
+}
+
+// isOwnIdleStep reports whether a record is only a notice for idle GPUs, its withdrawal or a stop, for a claim of the caller.
+func (f *ownerFilter) isOwnIdleStep(r *audit.Record) bool {
+	steps := []string{tree.GiveIdleNotice{}.Kind(), tree.WithdrawIdleNotice{}.Kind(), tree.StopIdle{}.Kind()}
+	if len(r.Changes) > 0 || len(r.Ops) != 1 || len(r.Targets) != 1 || !slices.Contains(steps, r.Ops[0]) {
+		return false
+	}
+	return f.ownedDuring(r, strings.TrimPrefix(r.Targets[0], "consumer:"))
 }
 
 // ownedDuring reports whether the caller owned a consumer just before or after a record.

@@ -39,3 +39,14 @@ func TestOwnerFilter(t *testing.T) {
 		}
 	}
 }
+
+func TestOwnerFilterKeepsOwnIdleNotices(t *testing.T) {
+	const id = "c0000000-0000-4000-8000-000000000001"
+	for user, want := range map[string]bool{"ann": true, "bob": false} {
+		f := ownerFilter{caller: &tree.Caller{User: user, Project: "ml"}, state: tree.New(), owners: map[string]claimOwner{id: {"ml", "ann"}}}
+		r := audit.Record{Kind: audit.Change, Ops: []string{tree.GiveIdleNotice{}.Kind()}, Targets: []string{"consumer:" + id}}
+		if got := f.keep(&r); got != want {
+			t.Errorf("%s sees the notice of Ann's claim: got %t, want %t", user, got, want)
+		}
+	}
+}

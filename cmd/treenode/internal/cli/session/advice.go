@@ -24,6 +24,9 @@ func (s *Session) advice(e *client.WireError) string {
 	if reason == wire.ReasonMisspelled {
 		return "" // the server already made a suggestion
 	}
+	if hint := s.idleReleaseHint(e); hint != "" {
+		return hint
+	}
 	forProvider := func(words string) string { return render.ShellCommand(words, []string{s.nameOf(e.Provider)}) }
 	isMutation := s.Cmd.Flags().Lookup("request-id") != nil
 	switch e.Code {
