@@ -149,10 +149,7 @@ func (w *submitter) newModel(ctx context.Context, b *batch, command job.Command)
 	if len(w.after) == 0 {
 		return o, nil
 	}
-	pending, err := findPredecessors(ctx, b.session, w.after)
-	if failed := failedOf(pending); failed != nil {
-		warn(b.session, "warning: --after selects job %s, which has not succeeded (%s), so what comes after it is canceled", failed.ID, failed.State)
-	}
+	pending, err := selectPredecessors(ctx, b.session, w.after)
 	w.predecessors = pending
 	if len(pending) > 0 {
 		o.After, o.AfterFile = afterText(w.after), b.AddFile(idLines(pending))
