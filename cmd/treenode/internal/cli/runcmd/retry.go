@@ -40,7 +40,8 @@ func NewRetry() *cobra.Command {
 		Use:   "retry JOB...",
 		Short: "Submit the jobs that have not succeeded again",
 		Long: "Submit again the jobs that have failed, timed out or been canceled. A JOB is an ID, or a name, which selects all your jobs that have it.\n\n" +
-			"Each gets a new ID and your present environment, and keeps its name, flags, command and directory. A script from standard input is the stored one. " +
+			"Each gets a new ID and your present environment, and keeps its name, flags, command and directory. It also keeps its own value of a variable in which the first attempts of its name differ. " +
+			"A script from standard input is the stored one. " +
 			"Flags such as --for and --gpus replace the earlier values, also for later retries; no TREENODE_ variable does.\n\n" +
 			"A job that came after others waits for their retries. A job is retried only once. " +
 			"One that is lost, or whose start a restore has undone, is retried only by its ID, because it may have done its work. " +

@@ -50,6 +50,7 @@ func (b *batch) sendUnderName(ctx context.Context, model *waiter.Order, predeces
 	e := &earlierJobs{batch: b, name: model.Request.Name, owner: lookup.OwnJobs(), predecessors: predecessors}
 	e.owner.User, e.owner.Mine = model.Request.User, model.Request.User == ""
 	if err := e.list(ctx); err != nil {
+		b.session.PartialResult = "No job was submitted. Run the command again."
 		return b.session.ExplainError(err)
 	}
 	b.isOutdated = func(err error) bool { return e.resolveConflict(ctx, err) }
