@@ -114,3 +114,24 @@ func TestLingerUnitStartsEachUserOnceTheAccountAppears(t *testing.T) {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
 }
+
+func TestLeaveRemovesManagerSettings(t *testing.T) {
+	if exists(needrestartFile) {
+		t.Skip("the test would remove this machine's " + needrestartFile)
+	}
+	in := fakeSystem(t, "case $1 in is-*) exit 1;; esac")
+	in.Invitation = new(Invitation)
+	installManagers(t, in, localProgram)
+	if err := os.MkdirAll(in.AgentConfig, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	writeText(t, in.invitation(), "")
+	if err := (&departure{Installation: in}).uninstall(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range append(managerPaths(), filepath.Dir(filepath.Join(unitDir, managerDropIn))) {
+		if _, err := os.Lstat(path); err == nil {
+			t.Errorf("got %s after leave, want it removed", path)
+		}
+	}
+}
