@@ -75,10 +75,11 @@ type JobSelection = wire.JobSelection
 // out the jobs that wait before the queue.
 //
 //	JobSelection
-//	Since  time.Time
-//	Group  bool
-//	Active bool
-//	Limit  int64
+//	Since       time.Time
+//	Group       bool
+//	Active      bool
+//	Replaceable bool
+//	Limit       int64
 type JobQuery = wire.JobQuery
 
 // JobList lists jobs in the order of their submission. Unknown has the IDs and names that select none.
@@ -91,7 +92,18 @@ type JobQuery = wire.JobQuery
 //	Unknown    []string
 //	Unrecorded []string
 //	Incomplete bool
+//	Avoided    []JobAvoidance
 type JobList = wire.JobList
+
+// JobAvoidance is a GPU or a machine that the submitted jobs of one user and name avoid, because they keep failing there.
+//
+//	Name         string
+//	User         string
+//	Provider     string
+//	ProviderName string
+//	Failures     int64
+//	Until        time.Time
+type JobAvoidance = wire.JobAvoidance
 
 // JobGroup counts the jobs of one user and name by state.
 //

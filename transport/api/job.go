@@ -191,13 +191,17 @@ func (c *call) respondWithJobs(q wire.JobQuery) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
+	private := c.seesPrivateJob()
+	var avoidances joblist.Avoidances
 	if q.Active {
-		found.entries = slices.DeleteFunc(found.entries, func(e joblist.Entry) bool { return e.State == tree.JobWaiting && e.Queued == nil && !e.Starting })
+		found.entries = slices.DeleteFunc(found.entries, found.IsInactive)
+	} else {
+		avoidances = found.Avoidances(found.entries, private)
 	}
 	if q.Replaceable {
 		found.entries = slices.DeleteFunc(found.entries, func(e joblist.Entry) bool { return !found.IsReplaceable(&e) })
 	}
-	resp := wire.JobList{State: stateOf(found.view), Now: timeOf(found.Now), Unknown: found.unknown, Incomplete: found.Incomplete}
+	resp := wire.JobList{State: stateOf(found.view), Now: timeOf(found.Now), Unknown: found.unknown, Incomplete: found.Incomplete, Avoided: avoidances.List()}
 	for i := range found.entries {
 		if e := &found.entries[i]; !e.Recorded && !e.State.Ended() {
 			resp.Unrecorded = append(resp.Unrecorded, e.ID.String())
@@ -220,7 +224,6 @@ func (c *call) respondWithJobs(q wire.JobQuery) (response, error) {
 		return response{}, err
 	}
 	defer release()
-	private := c.seesPrivateJob()
 	resp.Jobs = make([]wire.Job, len(entries))
 	for i := range entries {
 		e, j := &entries[i], &resp.Jobs[i]
@@ -230,6 +233,7 @@ func (c *call) respondWithJobs(q wire.JobQuery) (response, error) {
 		}
 		if e.Queued != nil {
 			c.describeWait(found.State, e.Queued, j)
+			j.Reason = avoidances.Explain(e, j.Reason)
 		}
 	}
 	return response{body: resp}, nil

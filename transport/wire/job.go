@@ -7,7 +7,7 @@ const (
 	JobWaiting  = "waiting"
 	JobRunning  = "running"
 	JobDone     = "done"     // the command has exited with 0
-	JobFailed   = "failed"   // it has exited with another code, or never started
+	JobFailed   = "failed"   // it has exited with another code, was cut short, or never started
 	JobTimeout  = "timeout"  // its time was over, or its GPUs were idle for too long
 	JobCanceled = "canceled" // somebody has ended it, whatever its exit code
 	JobLost     = "lost"     // it has started, and is gone without an outcome; one may still arrive
@@ -108,7 +108,8 @@ type JobQuery struct {
 	// Group counts a user's jobs of one name instead of listing them, if there are more than five.
 	// The counts then include the jobs that ended before Since.
 	Group bool `json:"group,omitempty"`
-	// Active leaves out the waiting jobs that are neither in the queue nor starting.
+	// Active leaves out the waiting jobs that are neither in the queue nor starting, and the running ones that are out of
+	// touch and whose time is over.
 	Active bool `json:"active,omitempty"`
 	// Replaceable lists only the jobs that a new submission of their name may retry or dismiss: those that count, and that
 	// have ended without success, are CanceledByOwner, or have ended at least 30 days ago. Earlier nodes reject it.
@@ -136,6 +137,8 @@ type JobList struct {
 	Unrecorded []string `json:"unrecorded,omitempty"`
 	// Incomplete is set for a few seconds after a change of leader. Waiting jobs of "treenode run" may then be missing.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// Avoided is for the names of the selected jobs, as far as the caller may see their ends. It is empty with JobQuery.Active.
+	Avoided []JobAvoidance `json:"avoided,omitempty"`
 }
 
 // JobGroup counts the jobs of one user and name.

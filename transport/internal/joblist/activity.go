@@ -21,6 +21,8 @@ type activity struct {
 	// unfinished counts the jobs with each label. active has the names of those that are not held or parked.
 	unfinished map[label]int
 	active     map[label]bool
+	// silent has the ID and the machine of each running job that is out of touch, and still counts as active.
+	silent map[label][]string
 	// unfinishedIDs has no person, because a job may come after somebody else's.
 	unfinishedIDs map[string]bool
 }
@@ -31,7 +33,7 @@ func (a *activity) of(src *Source) *activity {
 		return a
 	}
 	a.unfinished, a.active = map[label]int{}, map[label]bool{}
-	a.unfinishedIDs = map[string]bool{}
+	a.silent, a.unfinishedIDs = map[label][]string{}, map[string]bool{}
 	src.each(func(e *Entry) {
 		// The waiter counts a job that is canceled during its offer until it has given the claim back.
 		if e.endedBefore(src.Now-absentAfter) && (e.endedBefore(src.Now-maxOffer) || !hasClaim(src.State, e.ID)) {
@@ -40,6 +42,12 @@ func (a *activity) of(src *Source) *activity {
 		name := label{e.Person(), e.Name}
 		a.unfinished[name]++
 		a.unfinishedIDs[e.ID.String()] = true
+		if e.isOverdue(src.Now - absentAfter) {
+			return
+		}
+		if e.State == tree.JobRunning && e.OutOfTouch {
+			a.silent[name] = append(a.silent[name], e.ID.String()+" on "+e.Machine)
+		}
 		if e.State != tree.JobWaiting || e.Queued != nil || (!a.active[name] && hasClaim(src.State, e.ID)) {
 			a.active[name] = true
 		}

@@ -41,6 +41,8 @@ type Entry struct {
 	// A waiting job that is not in the queue is Starting if it has a claim. Otherwise it may wait for the jobs of its After,
 	// be Capped by its MaxRunning, or be Parked if its waiter has others there.
 	Starting, AwaitsOthers, Capped, Parked bool
+	// silentPeers describes the jobs that count against a Capped one, although they are out of touch.
+	silentPeers []string
 }
 
 // Person returns the job's user or, if it has none, its login name.
@@ -163,6 +165,7 @@ func (src *Source) setUnqueued(e *Entry, present map[waiter]bool, a *activity) {
 		e.AwaitsOthers = true
 	case e.MaxRunning > 0 && a.of(src).active[label{e.Person(), e.Name}]:
 		e.Capped = true
+		e.silentPeers = a.silent[label{e.Person(), e.Name}]
 	case present[waiterOf(e.Job)]:
 		e.Parked = true
 	default:

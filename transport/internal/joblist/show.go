@@ -118,7 +118,7 @@ func unqueuedReason(e *Entry) string {
 	case e.AwaitsOthers:
 		return "after " + e.After
 	case e.Capped:
-		return "at most " + strconv.FormatUint(uint64(e.MaxRunning), 10) + " at once"
+		return cappedReason(e)
 	case e.Parked:
 		return "it waits behind its user's earlier jobs on " + host
 	case e.OutOfTouch:

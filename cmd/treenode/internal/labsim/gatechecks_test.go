@@ -78,6 +78,19 @@ func (j *labJob) lackedStartSince(t time.Time) bool {
 	})
 }
 
+// mayBeSilentPastEnd reports whether the job's lease has run out, and the cluster may take its time for over.
+func (j *labJob) mayBeSilentPastEnd() bool {
+	end, _ := j.stopTimes()
+	if end.IsZero() || (j.stopped.IsZero() && time.Until(end) > endTolerance && j.lab.timeSteadySince(j.started)) {
+		return false
+	}
+	consumer, _ := tree.ParseUUID(j.consumer) // the store has given it
+	return slices.ContainsFunc(j.lab.journal.since(j.started), func(e *entry) bool {
+		_, expired := e.state.ExpiredClaim(consumer)
+		return expired
+	})
+}
+
 // checkGates checks a job whose command has just started.
 func (j *labJob) checkGates() {
 	if !j.isGated() {
@@ -95,7 +108,7 @@ func (j *labJob) checkGates() {
 	}
 	// The waiter knows a job that has started only by its record. A release ends that before the command has stopped.
 	others := filter(j.namesakes(), func(o *labJob) bool {
-		return o.running() && !o.wasReleased() && !slices.Contains(g.hidden, o) && o.gating.lostSince.IsZero()
+		return o.running() && !o.wasReleased() && !slices.Contains(g.hidden, o) && o.gating.lostSince.IsZero() && !o.mayBeSilentPastEnd()
 	})
 	l.judges(subjectMaxRunning, !l.excused(excuseNotCounted, len(others) < len(filter(j.namesakes(), (*labJob).running))))
 	if len(others) >= g.maxRunning {

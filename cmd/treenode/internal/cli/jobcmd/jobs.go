@@ -31,8 +31,9 @@ const (
 
 // jobList is the JSON output of "treenode jobs".
 type jobList struct {
-	Jobs    []shownJob `json:"jobs"`
-	Omitted int64      `json:"omitted,omitempty"`
+	Jobs    []shownJob          `json:"jobs"`
+	Omitted int64               `json:"omitted,omitempty"`
+	Avoided []wire.JobAvoidance `json:"avoided,omitempty"`
 }
 
 type listFlags struct {
@@ -70,7 +71,7 @@ func NewJobs() *cobra.Command {
 			}
 			jobs := shown(list.Jobs)
 			addOrders(jobs, len(args) > 0, s.Format == "table")
-			err = s.Show(jobList{jobs, list.Omitted}, func(out io.Writer) error {
+			err = s.Show(jobList{jobs, list.Omitted, list.Avoided}, func(out io.Writer) error {
 				if len(q.Jobs) == 1 && len(list.Jobs) == 1 && strings.EqualFold(q.Jobs[0], list.Jobs[0].ID) {
 					return printJob(out, &jobs[0], list.Now)
 				}
@@ -188,10 +189,11 @@ func (f *listFlags) printList(out io.Writer, list *wire.JobList, jobs []shownJob
 	if err := render.Table(render.NoWrap(out, out), header, cells, wide...); err != nil {
 		return err
 	}
+	notes := avoidanceNotes(list)
 	if list.Omitted > 0 {
-		return render.Notes(out, []string{render.Count(list.Omitted, "older job") + " left out; select fewer, or use -o json."})
+		notes = append(notes, render.Count(list.Omitted, "older job")+" left out; select fewer, or use -o json.")
 	}
-	return nil
+	return render.Notes(out, notes)
 }
 
 func shorten(text string, maxRunes int) string {
@@ -286,6 +288,7 @@ func printJob(out io.Writer, j *shownJob, now time.Time) error {
 	addTime("expected", j.ExpectedStart)
 	addTime("started", j.StartedAt)
 	add("machine", j.Machine)
+	add("gpus", strings.ReplaceAll(j.GPUs, ",", ", "))
 	addTime("ended", j.EndedAt)
 	add("took", took(j.Job, now))
 	add("gpu use", gpuUse(j.Job))

@@ -151,7 +151,7 @@ func (j *waitingJob) wait(ctx context.Context, c *client.Client, spec lifecycle.
 	if j.Job.Needs.Due && !j.park { // its predecessors may have made the program
 		j.fleet.ForgetLacks()
 	}
-	spec.Fleet = j.fleet
+	spec.Fleet = j.server.avoided.avoiding(ctx, j.fleet, c, j.Order)
 	if !slices.ContainsFunc(j.Machines, func(m submit.Machine) bool { return !m.Simulated }) {
 		j.exampleTimer = time.AfterFunc(exampleTimeout, func() { j.stop(errExampleStopped) })
 		defer j.exampleTimer.Stop()

@@ -90,6 +90,7 @@ type server struct {
 	machine func(runDir string) lifecycle.Machine
 	hosts   *submit.Hosts
 	clients clients
+	avoided avoidances
 	// stranded is set once the waiter has given up reading an order.
 	stranded atomic.Bool
 	// unwritable is the error of the latest attempt to change an order, until a test has succeeded.

@@ -1,0 +1,64 @@
+package api
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+func TestFailingGPUIsAvoided(t *testing.T) {
+	l := newJobLab(t)
+	startOn := func(n tree.JobID, gpu string) {
+		l.lease(submittedClaim(n), "box_NUMA0")
+		spec := jobSpec(n, "lr")
+		spec.Fields = spec.Fields.With(tree.FieldGPUs, gpu)
+		l.apply(tree.StartJob{Job: spec, Consumer: submittedClaim(n), Machine: "box"})
+	}
+	wantAvoided := func(token, query, want string) {
+		t.Helper()
+		got := ""
+		for _, a := range l.list(token, query).Avoided {
+			got += fmt.Sprintf("%s/%s %s %d", a.User, a.Name, a.ProviderName, a.Failures)
+		}
+		if got != want {
+			t.Errorf("got %q as avoided in %q for %s, want %q", got, query, token, want)
+		}
+	}
+	for n := tree.JobID(1); n <= 3; n++ {
+		startOn(n, "box_NUMA0")
+		l.apply(endedJob(n, "lr", tree.JobFailed, 1), tree.Release{Consumers: []tree.UUID{submittedClaim(n)}})
+	}
+	l.apply(tree.SubmitJob{Job: jobSpec(5, "lr")})
+	l.enqueue(5)
+	wantAvoided("ann", "job=lr", "")
+	startOn(4, "another GPU")
+	wantAvoided("ann", "job=lr&state=failed&limit=1", "ann/lr box_NUMA0 3")
+	wantAvoided("cy", "", "") // ended jobs are private
+	if got := l.list("ann", "job=00000005").Jobs[0].Reason; !strings.Contains(got, "avoids box_NUMA0") {
+		t.Errorf("got the reason %q, want that the job avoids box_NUMA0", got)
+	}
+	l.Clock = func(index uint64) tree.Time { return epoch + tree.Time(3600+index)*1e6 }
+	l.apply(tree.CreateTrait{Trait: "CUSTOM_LATER"})
+	wantAvoided("ann", "job=lr", "")
+}
+
+func TestSilentJobFillsMaxRunningUntilItsEnd(t *testing.T) {
+	l := newJobLab(t)
+	box, _ := l.View().Tree.Find(tree.ByName("box"))
+	l.start(1, "lr", "box_NUMA0")
+	held := jobSpec(2, "lr")
+	held.MaxRunning = 1
+	l.apply(tree.SubmitJob{Job: held}, tree.SetHold{Consumer: submittedClaim(1), Lease: 30, For: 600e6})
+	l.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: box.UUID(), Pulse: tree.Pulse{Every: 10, SilentSince: l.Now()}}}})
+	l.expire(submittedClaim(1))
+	l.wantJobs("ann", "active=true", "1 running out of touch")
+	if got := l.list("ann", "job=00000002").Jobs[0].Reason; !strings.Contains(got, "00000001 on box_NUMA0") {
+		t.Errorf("got the reason %q, want that it names job 00000001 and its machine", got)
+	}
+	l.Clock = func(index uint64) tree.Time { return epoch + tree.Time(3600+index)*1e6 }
+	l.apply(tree.CreateTrait{Trait: "CUSTOM_LATER"})
+	l.wantJobs("ann", "active=true", "")
+	l.wantJobs("ann", "state=running", "1 running out of touch")
+}
