@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -85,6 +86,10 @@ func TestSubmissionDismissesCanceledAndOldJobs(t *testing.T) {
 	l.must(t, "work", "treenode wait s || true")
 	await(t, "all jobs have ended", func() bool { return len(l.records(t, "s --state waiting,running")) == 0 })
 	l.expectCounting(t, "s", "failed done")
+	list, err := c.Jobs(t.Context(), wire.JobQuery{Replaceable: true})
+	if err != nil || len(list.Jobs) != 1 || list.Jobs[0].ID != "00000029" {
+		t.Errorf("got the replaceable jobs %+v, %v; want only the failure that counts", list.Jobs, err)
+	}
 }
 
 func TestFailedSubmissionLeavesNoJobThatCounts(t *testing.T) {
@@ -94,4 +99,16 @@ func TestFailedSubmissionLeavesNoJobThatCounts(t *testing.T) {
 	l.expectRejected(t, "treenode submit --gpus 1 --name other --each n=1..3 -- echo {n} >/dev/full", 1, "could not be printed")
 	l.awaitNoWaiter(t)
 	l.expectCounting(t, "", "")
+}
+
+func TestSubmitSaysWhatAnOutageHasLeft(t *testing.T) {
+	t.Parallel()
+	slowtest.Skip(t)
+	cluster := startIn(t, t.TempDir(), 1)
+	l := newSubmitLabOf(t, cluster, 1)
+	if err := cluster.Stop(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	l.expectOutput(t, "! treenode submit --timeout 1s --gpus 1 -- true", "No job of this command will start")
+	l.expectOutput(t, "! treenode submit --timeout 1s --gpus 1 --name s -- true", "No job was submitted")
 }

@@ -71,7 +71,7 @@ func (e *earlierJobs) candidates() []*wire.Job {
 		}
 	}
 	if e.conflicts > 0 { // or the competitors would all choose the next job
-		rand.Shuffle(len(failed), func(a, b int) { failed[a], failed[b] = failed[b], failed[a] })
+		rand.Shuffle(len(failed), func(a, b int) { failed[a], failed[b] = failed[b], failed[a] }) //nolint:gosec // any order is correct
 	}
 	return slices.Concat(failed, canceled)
 }
