@@ -147,7 +147,7 @@ func TestSweepIsRejectedAsAWhole(t *testing.T) {
 	l.expectRejected(t, "treenode submit --gpus 1 --name s --each n=1..3 -- touch {n} >/dev/full", 1, "could not be printed")
 	l.awaitNoWaiter(t)
 	l.expectStates(t, "", "canceled canceled canceled")
-	l.expectOutput(t, "treenode retry s", "no job to retry")
+	l.expectRejected(t, "treenode retry s", 3, `"s"`) // no job of that name counts
 	if got, _ := filepath.Glob(l.dir + "/work/a/*"); len(got) != 0 {
 		t.Errorf("got the logs %q, want none", got)
 	}
