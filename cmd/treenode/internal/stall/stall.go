@@ -13,14 +13,14 @@ import (
 const Threshold = 5 * time.Second
 
 // WarningPrefix begins each warning of Watch. Another machine looks for it in the messages of ssh, so it must not change.
-const WarningPrefix = "treenode: warning: the file server of "
+const WarningPrefix = "treenode: warning: the file server or disk of "
 
 // Error reports that an operation on a file has stalled.
 type Error struct{ Path string }
 
 // Error implements error.
 func (e *Error) Error() string {
-	return fmt.Sprintf("the file server of %s has not responded for more than %v", treeview.Printable(e.Path), Threshold)
+	return fmt.Sprintf("the file server or disk of %s has not responded for more than %v", treeview.Printable(e.Path), Threshold)
 }
 
 // stalls are those of this process.

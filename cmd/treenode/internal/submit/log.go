@@ -49,7 +49,7 @@ func (l Log) Print(lines ...string) error {
 		}
 	}
 	if took := time.Since(began); took >= stall.Threshold {
-		text.WriteString(Line("warning: the file server of this log has not responded for %v", took.Round(time.Second)))
+		text.WriteString(Line("warning: the file server or disk of this log has not responded for %v", took.Round(time.Second)))
 	}
 	for _, line := range lines {
 		text.WriteString(Line("%s", line))

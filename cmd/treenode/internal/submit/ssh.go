@@ -330,7 +330,7 @@ func (s *sshMessages) Write(b []byte) (int, error) {
 func (s *sshMessages) explain(p *problem) {
 	for line := range strings.Lines(s.String()) {
 		if warning, ok := strings.CutPrefix(line, stall.WarningPrefix); ok {
-			p.Text = "on that machine, the file server of " + strings.TrimSpace(warning)
+			p.Text = "on that machine, the file server or disk of " + strings.TrimSpace(warning)
 		}
 	}
 }

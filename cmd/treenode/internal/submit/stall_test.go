@@ -25,7 +25,7 @@ func TestOfferNamesAFileServerThatHangs(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
 		err := f.Offer(ctx, lifecycle.Offer{}, client.ClaimDetails{})
-		if declined, ok := errors.AsType[*lifecycle.Declined](err); !ok || !strings.Contains(declined.Reason, "the file server of /home/ann has not responded") {
+		if declined, ok := errors.AsType[*lifecycle.Declined](err); !ok || !strings.Contains(declined.Reason, "the file server or disk of /home/ann has not responded") {
 			t.Errorf("got %v, want a declined offer that names the file server", err)
 		}
 	})
@@ -36,7 +36,7 @@ func TestStallOnAnotherMachineIsQuoted(t *testing.T) {
 	fmt.Fprintf(&messages, "Welcome\n%s/data has not responded\nKilled by signal 15.\n", stall.WarningPrefix)
 	p := brokenConnection(nil)
 	messages.explain(p)
-	if want := "on that machine, the file server of /data has not responded"; p.Text != want {
+	if want := "on that machine, the file server or disk of /data has not responded"; p.Text != want {
 		t.Errorf("got %q, want %q", p.Text, want)
 	}
 }
