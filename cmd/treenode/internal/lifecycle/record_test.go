@@ -108,13 +108,19 @@ func TestOutcomeOfRun(t *testing.T) {
 		state string
 		code  int64
 	}{
-		"exit with 0": {func(_ *box, j *testJob) { close(j.exit) }, wire.JobDone, 0},
-		"exit with 3": {func(_ *box, j *testJob) { j.exitWith(3) }, wire.JobFailed, 3},
-		"time limit":  {func(*box, *testJob) {}, wire.JobTimeout, job.CodeExpired},
-		"cancel":      {func(b *box, _ *testJob) { b.cancelJob(id) }, wire.JobCanceled, job.CodeLost},
-		"shutdown":    {func(_ *box, j *testJob) { j.signaled = true; j.exitWith(0) }, wire.JobFailed, 143},
-		"shutdown, 3": {func(_ *box, j *testJob) { j.signaled = true; j.exitWith(3) }, wire.JobFailed, 3},
-		"release":     {func(b *box, _ *testJob) { b.release("train") }, wire.JobCanceled, job.CodeLost},
+		"exit with 0":                           {func(_ *box, j *testJob) { close(j.exit) }, wire.JobDone, 0},
+		"exit with 3":                           {func(_ *box, j *testJob) { j.exitWith(3) }, wire.JobFailed, 3},
+		"time limit":                            {func(*box, *testJob) {}, wire.JobTimeout, job.CodeExpired},
+		"cancel":                                {func(b *box, _ *testJob) { b.cancelJob(id) }, wire.JobCanceled, job.CodeLost},
+		"shutdown":                              {func(_ *box, j *testJob) { j.signaled = true; j.exitWith(0) }, wire.JobFailed, 143},
+		"shutdown, 3":                           {func(_ *box, j *testJob) { j.signaled = true; j.exitWith(3) }, wire.JobFailed, 3},
+		"exit with 0 before it hears of cancel": {func(b *box, j *testJob) { b.cancelJob(id); j.exitWith(0) }, wire.JobDone, 0},
+		"exit with 0 after the SIGTERM of cancel": {func(b *box, j *testJob) {
+			b.cancelJob(id)
+			j.await("SIGTERM", func() bool { return !j.terminated.IsZero() })
+			j.exitWith(0)
+		}, wire.JobCanceled, job.CodeLost},
+		"release": {func(b *box, _ *testJob) { b.release("train") }, wire.JobCanceled, job.CodeLost},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T, b *box) {
