@@ -28,16 +28,7 @@ func (c *Client) Jobs(ctx context.Context, q JobQuery) (JobList, error) {
 // or of an earlier version, its claim is released. A selection of all of a person's waiting jobs also cancels their
 // other waiting claims. The call can be repeated after any error.
 func (c *Client) CancelJobs(ctx context.Context, selection JobSelection) (CanceledJobs, error) {
-	var resp wire.CanceledJobs
-	if err := refuseDryRun(ctx); err != nil {
-		return resp, err
-	}
-	body, err := encode(selection)
-	if err != nil {
-		return resp, err
-	}
-	err = c.send(ctx, request{effect: repeatable, method: http.MethodPost, path: path("jobs", "cancel"), body: body}, &resp)
-	return resp, notReadyIfUnknownRoute(err)
+	return c.cancelJobs(ctx, wire.CancelRequest{JobSelection: selection})
 }
 
 // DismissJobs dismisses the selected jobs that have ended or are stopping, as far as the caller may. They stay listed,

@@ -51,6 +51,9 @@ type request struct {
 	// executed that write.
 	maybeApplied bool
 
+	// attempts, if not nil, counts the attempts.
+	attempts *int
+
 	// position, if not nil, records the index of a successful read.
 	position *ListPosition
 

@@ -233,6 +233,9 @@ func (k *call) newAttempt() *attempt {
 	a := &attempt{endpoint: e, start: e.successes.mark(now)}
 	k.running, k.tried = append(k.running, a), append(k.tried, e)
 	k.attempts++
+	if k.request.attempts != nil {
+		*k.request.attempts = k.attempts
+	}
 	return a
 }
 

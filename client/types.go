@@ -135,6 +135,8 @@ type Digest = wire.Digest
 //	Claim        *HoldAnswer
 //	Waiting      *Waiting
 //	Delayed      []DelayedClaim
+//	Affected     []AffectedJob
+//	MoreAffected int64
 //	Unowned      []string
 type Result = wire.Result
 
@@ -726,6 +728,7 @@ type OverviewOutage = wire.OverviewOutage
 //	StopsWith        string
 //	UncertainSeconds int64
 //	LeaseSeconds     int64
+//	GraceSeconds     int64
 //	Fence            uint64
 //	Holder           uint64
 //	Allocations      []ChosenAllocation

@@ -30,6 +30,7 @@ const (
 //	ExitCode        *int64
 //	Reason          string
 //	OutOfTouch      bool
+//	AboveLimit      bool
 //	Stopping        bool
 //	IdleStopAt      *time.Time
 //	GPUUse          *JobGPUUse
@@ -111,6 +112,7 @@ type JobAvoidance = wire.JobAvoidance
 //	User        string
 //	States      map[string]int64
 //	OutOfTouch  int64
+//	AboveLimit  int64
 //	Retried     int64
 //	Dismissed   map[string]int64
 //	WaitingOn   map[string]int64

@@ -166,6 +166,27 @@ type QueuedClaim = wire.QueuedClaim
 //	To      *time.Time
 type DelayedClaim = wire.DelayedClaim
 
+// AffectedJob is a waiting job or claim for which a change of limits makes a difference; see Result.
+//
+//	ID      string
+//	User    string
+//	Name    string
+//	Effect  string
+//	Exceeds LimitExceeded
+type AffectedJob = wire.AffectedJob
+
+// Values of AffectedJob.Effect.
+const (
+	EffectRejected  = wire.EffectRejected
+	EffectBlocked   = wire.EffectBlocked
+	EffectShortened = wire.EffectShortened
+	EffectDelayed   = wire.EffectDelayed
+	EffectFitsAgain = wire.EffectFitsAgain
+)
+
+// MaxAffectedJobs limits Result.Affected.
+const MaxAffectedJobs = wire.MaxAffectedJobs
+
 // HostUsage holds the measurements of a host's GPUs.
 //
 //	GPUs []GPUSample
@@ -234,6 +255,7 @@ const (
 	BecauseRoom         = wire.BecauseRoom
 	BecauseTurn         = wire.BecauseTurn
 	BecauseLimit        = wire.BecauseLimit
+	BecauseAboveLimit   = wire.BecauseAboveLimit
 	BecauseOutOfService = wire.BecauseOutOfService
 )
 

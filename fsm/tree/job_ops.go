@@ -278,7 +278,8 @@ type CancelJobs struct {
 	Claims []CanceledClaim
 }
 
-// CanceledClaim is a leased claim of CancelJobs.
+// CanceledClaim is a leased claim of CancelJobs. From RulesEighth on it can also be a timed claim, which is marked so that
+// the jobs on it stop, and stays until it is released or ends.
 type CanceledClaim struct {
 	Consumer UUID
 	// Release is set if the job would not notice the mark.
@@ -334,7 +335,9 @@ func (d *draft) cancelClaim(c CanceledClaim, by string) error {
 			return err
 		}
 	}
-	if hold, _ := d.holds.get(c.Consumer); hold.Lease != 0 && !c.Release {
+	hold, ends := d.holds.get(c.Consumer)
+	hearsOfMark := hold.Lease != 0 || (ends && d.rules >= RulesEighth)
+	if hearsOfMark && !c.Release {
 		return nil
 	}
 	return Release{Consumers: []UUID{c.Consumer}}.apply(d)

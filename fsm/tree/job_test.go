@@ -343,3 +343,20 @@ func (c *generator) jobOps(s *State) []Op {
 		[]Op{end}, []Op{cancelTrain}, []Op{CancelJobs{By: "ann", Claims: []CanceledClaim{{consumer, c.rarely(2)}}}},
 		[]Op{addUser("user", "user", 1), RemoveUser{"user", true}}, []Op{RemoveProvider{Provider: ByName("numa1")}})
 }
+
+func TestCancelJobsOnTimedClaim(t *testing.T) {
+	timed := testUUID(300)
+	for rules, wantKept := range map[Rules]bool{RulesSeventh: false, RulesEighth: true} {
+		s := mustApply(t, sample(t).WithRules(rules), claimOp(300, alloc("numa1", "VCPU", 1)), SetHold{Consumer: timed, For: 60 * second})
+		s = mustApply(t, s, CancelJobs{By: "root", Claims: []CanceledClaim{{Consumer: timed}}})
+		if _, kept := s.FindConsumer(timed); kept != wantKept || (s.CanceledBy(timed) == "root") != wantKept {
+			t.Errorf("rules %d: the claim is kept: %v, and canceled by %q; want it kept and marked: %v", rules, kept, s.CanceledBy(timed), wantKept)
+		}
+		if !wantKept {
+			continue
+		}
+		if by := mustApply(t, s, Release{[]UUID{timed}}).CanceledBy(timed); by != "" {
+			t.Errorf("after the release, the claim is canceled by %q, want no mark", by)
+		}
+	}
+}

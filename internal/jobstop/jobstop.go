@@ -13,6 +13,8 @@ type Calls interface {
 	Report(ctx context.Context, consumer string, stop wire.JobStop) error
 	// List returns what the jobs on the claim have reported, the earliest stop first.
 	List(ctx context.Context, consumer string) ([]wire.JobStop, error)
+	// Cancel is Client.CancelJobs with a reason, and for timed claims. A node that is too old for those gets only the selection.
+	Cancel(ctx context.Context, req wire.CancelRequest) (wire.CanceledJobs, error)
 	// CancelAll cancels a person's waiting claims, and returns those whose clients are connected.
 	CancelAll(ctx context.Context, owner Owner) ([]wire.QueuedClaim, error)
 }

@@ -99,6 +99,8 @@ func waitReason(s *tree.State, w *cluster.Waiting) (string, *wire.Obstacle) {
 		return wire.BecauseOutOfService, &wire.Obstacle{Name: p.Name(), Reason: status.DescribeOutage(s, p)}
 	}
 	switch {
+	case w.AboveLimit:
+		return wire.BecauseAboveLimit, nil
 	case w.Cause == queue.ForLimit && !w.Reserved:
 		return wire.BecauseLimit, nil
 	case w.Cause != queue.ForRoom || w.Reserved:

@@ -196,6 +196,7 @@ func showHold(c tree.Consumer) wire.Hold {
 	if h, ends := c.Hold(); ends {
 		hold.Until = untilOf(h)
 		hold.LeaseSeconds = int64(h.Lease)
+		hold.GraceSeconds = int64(h.Grace)
 		hold.Fence = h.Fence
 		hold.IdleStopAt = untilOf(tree.Hold{Until: h.IdleStop})
 		hold.Latest = untilOf(tree.Hold{Until: c.LatestStop()})

@@ -10,6 +10,7 @@ import (
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/limittext"
 	"github.com/treenode/treenode/internal/machinemark"
 	"github.com/treenode/treenode/transport/internal/joblist"
 	"github.com/treenode/treenode/transport/policy"
@@ -25,7 +26,7 @@ func jobRoutes() []route {
 		readRoute("/v1/jobs", wire.JobList{}, (*call).listJobs, "job", "user", "mine", "login", "state", "since", "group", "active", "limit").orHolds(),
 		{method: http.MethodPost, path: "/v1/jobs/search", reads: true, body: wire.JobQuery{}, response: wire.JobList{}, serve: (*call).searchJobs, allowsHolds: true},
 		writeRoute(http.MethodPost, "/v1/jobs", wire.JobSpec{}, (*call).submitJob).orHolds(),
-		{method: http.MethodPost, path: "/v1/jobs/cancel", audited: true, body: wire.JobSelection{}, response: wire.CanceledJobs{}, serve: (*call).cancelJobs, allowsHolds: true},
+		{method: http.MethodPost, path: "/v1/jobs/cancel", audited: true, body: wire.CancelRequest{}, response: wire.CanceledJobs{}, serve: (*call).cancelJobs, allowsHolds: true},
 		{method: http.MethodPost, path: "/v1/jobs/dismiss", audited: true, body: wire.JobSelection{}, response: wire.DismissedJobs{}, serve: (*call).dismissJobs, allowsHolds: true},
 	}
 }
@@ -246,7 +247,7 @@ func (c *call) describeWait(s *tree.State, item *cluster.QueueItem, j *wire.Job)
 		claim.Obstacle, claim.Shortage = nil, nil
 	}
 	j.Position, j.ExpectedStart = claim.Position, claim.ExpectedStart
-	j.Reason = waitText(&claim)
+	j.Reason, j.AboveLimit = waitText(&claim), item.AboveLimit
 }
 
 func waitText(claim *wire.QueuedClaim) string {
@@ -255,6 +256,8 @@ func waitText(claim *wire.QueuedClaim) string {
 		return claim.Obstacle.Name + " is out of service: " + claim.Obstacle.Reason
 	case claim.Reason == wire.BecauseOutOfService:
 		return "what it needs is out of service"
+	case claim.Reason == wire.BecauseAboveLimit && claim.Exceeds != nil:
+		return "it waits for a higher limit: " + limittext.Above(claim.Exceeds)
 	case claim.KeptFor != "":
 		return "it waits behind job " + claim.KeptFor + ", which needs the rest of a limit"
 	case claim.Reason == wire.BecauseLimit:

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -172,9 +171,16 @@ func (c *call) fitJobToLevel(j *tree.JobSpec) error {
 
 // cancelJobs cancels the selected jobs as far as the caller may. A repetition does no harm, so it has no request ID.
 func (c *call) cancelJobs() (response, error) {
-	var selection wire.JobSelection
-	if err := c.decode(&selection); err != nil {
+	var req wire.CancelRequest
+	if err := c.decode(&req); err != nil {
 		return response{}, err
+	}
+	selection, by := req.JobSelection, c.canceler(&req)
+	resp := wire.CanceledJobs{Waiting: []string{}, Running: []string{}}
+	timed, err := c.cancelTimedClaims(req.Claims, by)
+	resp.Running = append(resp.Running, timed...)
+	if err != nil || (len(req.Claims) > 0 && len(selection.Jobs) == 0) {
+		return response{body: resp}, err
 	}
 	if len(selection.Jobs) == 0 && selection.User == "" && selection.Login == "" && !selection.Mine {
 		return response{}, reject(wire.CodeInvalid, "jobs", "one of \"jobs\", \"mine\", \"user\" and \"login\" must say which jobs to cancel")
@@ -183,7 +189,7 @@ func (c *call) cancelJobs() (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	resp := wire.CanceledJobs{Waiting: []string{}, Running: []string{}, Unknown: found.unknown}
+	resp.Unknown = found.unknown
 	var allowed []joblist.Entry
 	for _, e := range found.entries {
 		switch {
@@ -201,7 +207,6 @@ func (c *call) cancelJobs() (response, error) {
 	}
 	// The newest first, so that none starts on what an older one frees.
 	slices.Reverse(allowed)
-	by := shortText(cmp.Or(c.callerAsOwner(selection.Login).User, selection.Login, "somebody"))
 	if err := c.proposeCancellations(allowed, by); err != nil {
 		return response{}, err
 	}

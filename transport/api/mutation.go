@@ -89,6 +89,7 @@ func (c *call) commit(t wire.Txn, txn tree.Txn, details []tree.Op, rewriteField 
 	if dryRun {
 		propose = c.dryRun
 	}
+	affected := c.affectedByLimits(txn.Ops) // the change may take them out of the queue
 	result, err := c.proposeOrResume(txn, dryRun, func() (fsm.Result, error) {
 		return c.proposeWithDetails(c.withFallbacks(propose, t.Preconditions), txn, details)
 	})
@@ -99,6 +100,8 @@ func (c *call) commit(t wire.Txn, txn tree.Txn, details []tree.Op, rewriteField 
 	if result.Refused == nil {
 		resp := c.result(result)
 		resp.OutOfService = c.outOfService(txn.Ops, result.Index, dryRun)
+		resp.Affected = affected[:min(len(affected), wire.MaxAffectedJobs)]
+		resp.MoreAffected = int64(len(affected) - len(resp.Affected))
 		resp.DryRun = dryRun
 		if withChanges || dryRun {
 			c.addChanges(&resp, result)

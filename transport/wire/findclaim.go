@@ -119,6 +119,7 @@ const (
 	BecauseRoom         = "room"           // not enough is free
 	BecauseTurn         = "turn"           // what is free goes to claims before this one
 	BecauseLimit        = "limit"          // its user or project holds too much
+	BecauseAboveLimit   = "above_limit"    // it exceeds a limit all by itself, and waits for a higher one
 	BecauseOutOfService = "out_of_service" // it needs a provider that is cordoned, broken, silent or withheld
 )
 

@@ -29,6 +29,8 @@ type Hold struct {
 	UncertainSeconds int64 `json:"uncertain_seconds,omitempty"`
 	// LeaseSeconds is how long the claim lasts without a renewal.
 	LeaseSeconds int64 `json:"lease_seconds,omitempty"`
+	// GraceSeconds is how long the holder of a leased claim may take to stop, or 0 if that is not known.
+	GraceSeconds int64 `json:"grace_seconds,omitempty"`
 	// Fence is a fencing token: the revision at which the claim was made. Of two claims that held the
 	// same resource, the later one has the greater value.
 	Fence uint64 `json:"fence"`

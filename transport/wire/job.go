@@ -29,6 +29,8 @@ type Job struct {
 	Reason string `json:"reason"`
 	// OutOfTouch is set if the cluster does not hear from a job that waits or runs.
 	OutOfTouch bool `json:"out_of_touch,omitempty"`
+	// AboveLimit is set if a job in the queue exceeds a limit all by itself, and waits for a higher one.
+	AboveLimit bool `json:"above_limit,omitempty"`
 	// Stopping is set if a running job has been canceled, or stopped for its idle GPUs.
 	Stopping bool `json:"stopping,omitempty"`
 	// IdleStopAt is as in Hold.
@@ -149,6 +151,8 @@ type JobGroup struct {
 	States map[string]int64 `json:"states"`
 	// OutOfTouch is the number of jobs with Job.OutOfTouch.
 	OutOfTouch int64 `json:"out_of_touch,omitempty"`
+	// AboveLimit is the number of jobs with Job.AboveLimit.
+	AboveLimit int64 `json:"above_limit,omitempty"`
 	// Retried is the number of jobs with Job.RetriedAs. States counts them too.
 	Retried int64 `json:"retried,omitempty"`
 	// Dismissed has the number of jobs with Job.Dismissed in each state that has any. States counts them too.

@@ -46,6 +46,30 @@ type DelayedClaim struct {
 	To   *time.Time `json:"to,omitempty"`
 }
 
+// AffectedJob is a waiting job or claim for which a change of limits makes a difference.
+type AffectedJob struct {
+	// These are as in QueuedClaim.
+	ID   string `json:"id"`
+	User string `json:"user,omitempty"`
+	Name string `json:"name,omitempty"`
+	// Effect is one of the Effect constants. Future versions may add values.
+	Effect string `json:"effect"`
+	// Exceeds is the new limit, or the former one for EffectFitsAgain. Its More is what the job asks for.
+	Exceeds LimitExceeded `json:"exceeds"`
+}
+
+// Values of AffectedJob.Effect, the most serious first.
+const (
+	EffectRejected  = "rejected"   // it exceeds the limit by itself, and its wait ends with an error
+	EffectBlocked   = "blocked"    // it exceeds the limit by itself, and waits for a higher one, as a submitted job does
+	EffectShortened = "shortened"  // it has no duration of its own, or is a program's leased claim, and gets less time
+	EffectDelayed   = "delayed"    // it now waits until its user or project holds less
+	EffectFitsAgain = "fits_again" // it no longer waits for a higher limit
+)
+
+// MaxAffectedJobs limits Result.Affected.
+const MaxAffectedJobs = 10_000
+
 // The orders of the queue.
 const (
 	OrderArrival = "arrival"

@@ -158,17 +158,6 @@ func (c *Claim) end(at tree.Time, longest int64) tree.Time {
 	return at + tree.Time(duration)
 }
 
-// Shorten cuts the declared end of a leased choice to its user's longest duration. So a limit that is set
-// during a wait shortens the job, and does not end the wait.
-func Shorten(c *candidates.Choice, s *tree.State) {
-	if c.Lease == 0 || len(c.Consumers) == 0 {
-		return
-	}
-	if longest := s.LongestDuration(c.Consumers[0].User); longest != 0 {
-		c.For = min(c.For, longest)
-	}
-}
-
 // grace returns the claim's grace period in microseconds.
 func (c *Claim) grace() int64 { return int64(c.choice.Terms.Grace) * int64(second) }
 

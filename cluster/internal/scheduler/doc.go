@@ -29,7 +29,8 @@
 //	state  open, without what earlier entries have reserved
 //
 // An entry is accepted if it is within its limits beside the earlier entries' shares (shares.go), and fits on
-// state. It is rejected if it exceeds a limit by itself, or would not fit on idle machines (verdict.go).
+// state. It is rejected if it would not fit on idle machines (verdict.go), or exceeds a limit by itself. In the
+// second case, a submitted job that was accepted earlier waits on, and keeps nothing (above.go).
 // Otherwise it blocks its group, so a round's cost depends on the number of groups and not of entries:
 //
 //   - The first entry of a shape that finds no room reserves the machines that will have room first (plan.go,

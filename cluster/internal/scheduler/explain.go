@@ -17,6 +17,8 @@ type Explanation struct {
 	Cause Cause
 	// Limit is set for ForLimit.
 	Limit *tree.BeyondLimit
+	// AboveLimit is set if the claim exceeds Limit all by itself, so that it waits for a higher limit.
+	AboveLimit bool
 	// Machine is a machine that is reserved for the entry, or zero.
 	Machine tree.UUID
 	// Planned is the machine or pool that lacks room in the plan for the entry's shape, or zero.
@@ -41,6 +43,11 @@ func (s *Scheduler) Explain(e *Entry) Explanation {
 		return Explanation{Cause: ForTurn, GPUTime: g.user.gpuTime}
 	}
 	why := g.why
+	if s.latest != nil { // the entries of a group differ in their durations
+		if tooLong := s.latest.aboveDuration(e.claim); tooLong != nil {
+			why = explainAbove(tooLong)
+		}
+	}
 	why.GPUTime = g.user.gpuTime
 	if pl := g.shape.planned.value; pl != nil {
 		why.Planned = pl.machine
@@ -61,7 +68,7 @@ func (s *Scheduler) Rank(e *Entry) (ahead, least int) {
 	gpuTime := e.group.user.gpuTime
 	for _, g := range s.groups {
 		switch {
-		case g.why.isLimitOfOthers(e.claim) || !g.entries[0].claim.competes(e.claim):
+		case g.why.AboveLimit || g.why.isLimitOfOthers(e.claim) || !g.entries[0].claim.competes(e.claim):
 		case g.user.gpuTime == gpuTime || !g.wantsGPUs() || !e.group.wantsGPUs():
 			if g.notBefore <= e.turn() {
 				ahead += g.before(e.arrival)

@@ -128,7 +128,7 @@ func (f *Forecast) FitsFor(e *Entry, now tree.Time) int64 {
 func (f *Forecast) Ahead(e *Entry) (ahead int) {
 	p := f.find(e)
 	for _, g := range f.groups {
-		if !g.claim.competes(p.claim) {
+		if g.why.AboveLimit || !g.claim.competes(p.claim) {
 			continue
 		}
 		n, _ := slices.BinarySearch(g.positions, p.position)

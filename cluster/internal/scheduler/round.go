@@ -142,17 +142,20 @@ func (r *Round) addOuter(id tree.UUID) {
 func (r *Round) evaluate(entries []*Entry) []*Entry {
 	e := entries[0]
 	g := e.group
+	tooLong := r.aboveDuration(e.claim)
 	if g.blockedIn == r.rounds { // e was short enough to pass the first of its group
-		r.tryBackfill(e)
+		if tooLong == nil {
+			r.tryBackfill(e)
+		}
 		return r.nextShort(entries[1:])
 	}
 	g.why = Explanation{Cause: ForTurn}
-	if rejected := r.base.BeyondDuration(e.claim.user, e.claim.choice.For); rejected != nil && e.claim.choice.Lease == 0 {
-		r.handler.Reject(e, rejected, nil) // the others of its group may have other durations
+	if tooLong != nil {
+		r.passOver(entries[:1], tooLong) // the others of its group may have other durations
 		return entries[1:]
 	}
 	if rejected := r.aboveLimit(e.claim); rejected != nil {
-		r.rejectAll(entries, rejected)
+		r.passOver(entries, rejected)
 		return nil
 	}
 	switch l := r.blockedByLimit(e.claim); {
@@ -186,6 +189,7 @@ func (r *Round) block(entries []*Entry) []*Entry {
 	case res != nil && (!res.behind || len(res.idle) > 0):
 		r.setAside(&share{owner: e, parts: r.limitPartsOf(e.claim), stuck: res.stuck, room: res.backfillUntil})
 	}
+	r.rejectTooLong(entries[1:])
 	if r.advice != nil {
 		r.advice.pending = append(r.advice.pending, e)
 	}

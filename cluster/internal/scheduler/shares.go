@@ -126,16 +126,6 @@ func (r *Round) setAside(s *share) {
 	}
 }
 
-// aboveLimit returns the rejection of a claim that exceeds a limit all by itself.
-func (r *Round) aboveLimit(c *Claim) *tree.Error {
-	for _, p := range r.limitPartsOf(c) {
-		if rejected := beyond(r.base, p.key, p.amount); rejected != nil && p.amount > rejected.Limit.Limit {
-			return rejected
-		}
-	}
-	return nil
-}
-
 // blockedByLimit returns the limit that leaves no room for a claim after the earlier ones.
 func (r *Round) blockedByLimit(c *Claim) *tree.BeyondLimit {
 	for _, p := range r.limitPartsOf(c) {

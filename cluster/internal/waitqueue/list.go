@@ -36,6 +36,9 @@ type Item struct {
 	// Below and Model are those of the claim's request.
 	Below tree.UUID `json:"Below,omitzero"`
 	Model string    `json:"Model,omitzero"`
+	// For is the duration that the claim asks for, in microseconds, or 0. MayShorten is as in package scheduler.
+	For        int64 `json:"-"`
+	MayShorten bool  `json:"-"`
 	// GPUTime is the user's recent GPU time in the fair order; see tree.State.GPUTime.
 	GPUTime int64 `json:"GPUTime,omitzero"`
 
@@ -134,7 +137,7 @@ func (w *waiter) summary() Item {
 	choice := claim.Choice()
 	item := Item{
 		ID: w.publicID(), Since: w.ticket.Since, Project: claim.Project(), User: claim.User(), Login: choice.Details.Login, Command: choice.Details.Command,
-		Amounts: claim.Amounts(), Below: claim.Below(), Cause: ForTurn,
+		Amounts: claim.Amounts(), Below: claim.Below(), For: choice.For, MayShorten: scheduler.MayShorten(choice), Cause: ForTurn,
 	}
 	if len(choice.Names) > 0 {
 		item.Name = choice.Names[0]

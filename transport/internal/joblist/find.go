@@ -364,6 +364,7 @@ func Group(all []Entry, since tree.Time) (single []Entry, groups []wire.JobGroup
 		recent, last int
 		byState      [tree.NumJobStates]int64
 		outOfTouch   int64
+		aboveLimit   int64
 		retried      int64
 		dismissed    map[string]int64
 		waitingOn    map[string]int64
@@ -384,6 +385,9 @@ func Group(all []Entry, since tree.Time) (single []Entry, groups []wire.JobGroup
 		}
 		if e.OutOfTouch {
 			c.outOfTouch++
+		}
+		if e.Queued != nil && e.Queued.AboveLimit {
+			c.aboveLimit++
 		}
 		if e.RetriedAs != 0 {
 			c.retried++
@@ -411,7 +415,7 @@ func Group(all []Entry, since tree.Time) (single []Entry, groups []wire.JobGroup
 		case c.last == i:
 			g := wire.JobGroup{
 				Name: e.Name, User: e.Person(), States: map[string]int64{}, SubmittedAt: timeOf(e.Submitted),
-				OutOfTouch: c.outOfTouch, Retried: c.retried, Dismissed: c.dismissed, WaitingOn: c.waitingOn,
+				OutOfTouch: c.outOfTouch, AboveLimit: c.aboveLimit, Retried: c.retried, Dismissed: c.dismissed, WaitingOn: c.waitingOn,
 			}
 			for state := range tree.JobState(tree.NumJobStates) {
 				if n := c.byState[state]; n > 0 {

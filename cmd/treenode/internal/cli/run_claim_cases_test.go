@@ -322,9 +322,9 @@ func TestDrainWaitsForJob(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	for name, c := range map[string]struct{ setup, flags, reason string }{
-		"one GPU of two": {"", "--find PGPU=2 --lease 5s", " removed gpu-0 from the claim"},
-		"whole claim":    {"", "--find PGPU=1 --lease 5s", "released it (user admin"},
-		"existing claim": {"claim new gpu-0:PGPU=1 --for 1h --name mine", "--claim mine", "released it (user admin"},
+		"one GPU of two": {"", "--find PGPU=2 --lease 5s", "gpu-0 is being drained"},
+		"whole claim":    {"", "--find PGPU=1 --lease 5s", "gpu-0 is being drained"},
+		"existing claim": {"claim new gpu-0:PGPU=1 --for 1h --name mine", "--claim mine", "gpu-0 is being drained"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

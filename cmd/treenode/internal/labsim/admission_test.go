@@ -24,9 +24,9 @@ const (
 	beforeRecord waiterStep = "waiters died between the order and the record"
 	afterRecord  waiterStep = "waiters died between the record and the queue"
 
-	countIndirect = "jobs got their record before they entered the queue"
-	countProbed   = "requests were tried in the queue under another ID"
-	countOutlasts = "rejections of an accepted job were outlasted"
+	countIndirect   = "jobs got their record before they entered the queue"
+	countProbed     = "requests were tried in the queue under another ID"
+	countAboveLimit = "times, an accepted job waited for a higher limit"
 )
 
 // admission is the part of a submission that this file adds.
@@ -172,9 +172,11 @@ func (l *lab) ask(ctx context.Context, c *client.Client, f func(context.Context)
 func (s *submission) outlast(p *program, err error) {
 	j := s.job
 	p.logf("outlasts a rejection: %v", err)
-	j.lab.counts[countOutlasts]++
 	if j.supervisor != nil || !j.alive() {
 		return
+	}
+	if client.CodeOf(err) == wire.CodeLimitExceeded && s.hasRecord() && j.wait < 0 && !j.user.unsettled() {
+		j.lab.fail(served, "%s has left the queue because of a limit: %v", j, err)
 	}
 	j.checkRejection(err)
 	s.rejected = time.Now()

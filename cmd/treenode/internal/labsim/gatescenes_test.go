@@ -24,7 +24,7 @@ const (
 
 // gateCounts must each happen in the default histories of TestSubmitted.
 var gateCounts = []string{
-	countIndirect, countProbed, countOutlasts, countFollowed, countCapped,
+	countIndirect, countProbed, countAboveLimit, countFollowed, countCapped,
 	countAfterFailed, countAfterTimeout, countAfterCanceled, countAfterLost,
 	string(beforeRecord), string(afterRecord), string(whileHeld), string(afterRelease),
 }

@@ -178,7 +178,7 @@ func (o queueState) setAside(q quota, ahead []*request) (sum int64) {
 			sum += r.resources()[q.class]
 		case r.returning():
 			sum += o.quotasOf(r)[q]
-		case o.unschedulable(r), !q.ofUser && o.exceeds(r, userQuota):
+		case o.unschedulable(r), o.aboveLimit(r), !q.ofUser && o.exceeds(r, userQuota):
 		default:
 			sum += o.quotasOf(r)[q]
 		}
@@ -201,7 +201,7 @@ func (o queueState) mayReserve(first, r *request) bool {
 	switch {
 	case first.returning():
 		return true
-	case o.unschedulable(first), o.exceeds(first, anyQuota) && !first.user.unsettled():
+	case o.unschedulable(first), (o.exceeds(first, anyQuota) || o.aboveLimit(first)) && !first.user.unsettled():
 		return false
 	case r.outer != nil && !o.fits(first, inventory.planned, r.isInside) && o.upgraded:
 		return false
@@ -342,6 +342,8 @@ func (l *lab) compareStart(o queueState, r *request, q wire.QueuedClaim, ahead [
 	plain := *r
 	plain.limit, plain.outer = 0, nil
 	switch {
+	case o.aboveLimit(r) && r.isSubmitted() && (r.job.submission.recorded || o.aboveDuration(r)):
+		l.counts[countAboveLimit]++
 	case o.neverFits(r):
 		l.differs(accurate, l.queueLag(), "%s waits, although it can never start", r)
 	case o.mustStart(&plain, ahead):
@@ -371,6 +373,8 @@ func (l *lab) compareReason(o queueState, r *request, q wire.QueuedClaim, ahead 
 		wrong = inService && !slices.ContainsFunc(r.places(), o.withholds)
 	case wire.BecauseLimit:
 		wrong = o.withinLimits(r, ahead)
+	case wire.BecauseAboveLimit:
+		wrong = !o.aboveLimit(r)
 	case wire.BecauseRoom:
 		// Room that is kept for a waiter without an open request counts as taken.
 		kept := slices.ContainsFunc(ahead, func(first *request) bool { return first.competes(r) && (!first.present() || first.returning()) })
@@ -381,7 +385,7 @@ func (l *lab) compareReason(o queueState, r *request, q wire.QueuedClaim, ahead 
 			wrong = wrong && o.setAside(q, ahead) == 0
 		}
 	}
-	if wrong {
+	if wrong || (o.aboveLimit(r) && q.Reason != wire.BecauseAboveLimit) {
 		l.differs(accurate, l.queueLag(), "%s waits for %s, which is not the reason", r, q.Reason)
 	}
 }
@@ -464,7 +468,7 @@ func (r *request) meetsNested() bool {
 
 // reserves reports whether a waiter that finds no room certainly has a reservation, or waits behind one of its size.
 func (o queueState) reserves(r *request, ahead []*request) bool {
-	return !o.unschedulable(r) && o.withinLimits(r, ahead)
+	return !o.unschedulable(r) && !o.aboveLimit(r) && o.withinLimits(r, ahead)
 }
 
 // stoppingUntil returns until when the queue may wait for released jobs, or 0.
@@ -565,8 +569,12 @@ func (r *request) bypasses(b *facts) bool {
 	return r.wait == 0 && (r.user.account().role != roleUser || r.user.unsettled())
 }
 
-// checkTurn checks that the queue has served a claim neither before it has formed, nor with a GPU that is withheld.
+// checkTurn checks that the queue has served a claim neither before it has formed, nor with a GPU that is withheld,
+// nor for less than a job's --for.
 func (l *lab) checkTurn(c *change, r *request, claim *storedClaim) {
+	if got := elapsed(claim.created, claim.hold.Until); r.job != nil && !l.plan.upgrades && got < r.limit-time.Second && claim.hold.Until != 0 {
+		l.fail(undisturbed, "%s has got a claim for %v, want its --for of %v", r, got, r.limit)
+	}
 	s := &l.leadership
 	if r.wait == 0 || r.bypasses(c.before.facts) {
 		return
@@ -763,12 +771,25 @@ func (o queueState) takesQuota(claim *storedClaim, first *request, ahead []*requ
 
 // neverFits reports whether r is too large for its machine or a limit.
 func (o queueState) neverFits(r *request) bool {
+	return o.aboveLimit(r) || !o.fits(r, inventory.works, noClaim)
+}
+
+// aboveLimit reports whether r exceeds a limit all by itself.
+func (o queueState) aboveLimit(r *request) bool {
 	for q, amount := range o.quotasOf(r) {
 		if amount > q.limit {
 			return true
 		}
 	}
-	return !o.fits(r, inventory.works, noClaim)
+	return o.aboveDuration(r)
+}
+
+// aboveDuration reports whether the queue knows that r needs more than its user's longest duration. Before level 9, it
+// does not know a job's --for.
+func (o queueState) aboveDuration(r *request) bool {
+	user, _ := o.owner(r)
+	longest := o.longest(user)
+	return user != "" && (o.upgraded || r.job == nil) && longest > 0 && r.limit > longest
 }
 
 // mayBeRefused reports whether r may have lacked room or a limit, at some time from t on.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -93,6 +94,8 @@ func limitSet() *cobra.Command {
 		Short: "Set limits of a project or a user, keeping the others",
 		Long: "Set how much of these classes a project or a user may hold. Existing claims stay: a holder over the limit can\n" +
 			"claim again once below it. Amounts may have a unit: MEMORY_MB=2TiB.\n\n" +
+			"The command names the waiting jobs that it affects, also with --dry-run. A submitted job that no longer fits a\n" +
+			"limit waits until the limit is raised. A waiting \"treenode run\" fails.\n\n" +
 			"For users, duration=48h limits how long each expiring claim may last, counted from its start. It also\n" +
 			"limits \"claim extend\", and stops jobs of \"treenode run\".\n\n" +
 			"idle=2h stops a job or timed claim whose GPUs have all done no work for that long, if a waiting job would then\n" +
@@ -206,6 +209,11 @@ func changeLimits(ctx context.Context, s *session.Session, ops []wire.Op) error 
 	}
 	if err := s.ShowResult(result, err); err != nil {
 		return err
+	}
+	if s.Format == session.Formats[0] {
+		if err := s.Show(nil, func(out io.Writer) error { return printAffected(out, &result) }); err != nil {
+			return err
+		}
 	}
 	for _, op := range ops {
 		if l := op.SetUserLimit; l != nil && l.ResourceClass == wire.DurationClass {

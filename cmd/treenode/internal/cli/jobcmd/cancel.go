@@ -21,15 +21,24 @@ import (
 func NewCancel() *cobra.Command {
 	var mine bool
 	var given []string
+	var bulk bulkCancel
 	cmd := &cobra.Command{
 		Use:   "cancel [JOB...]",
 		Short: "Cancel waiting and running jobs",
 		Long: "Cancel jobs, and return without waiting for them. " + jobHelp + "\n\n" +
 			"A waiting job never starts. A running one gets SIGTERM within a third of its --lease, and SIGKILL after its --grace. " +
-			"A job that has ended is no error. An unknown one is, after the others were canceled.",
-		Example: "  treenode cancel 53999fda\n  treenode cancel lr-sweep --state waiting    # running jobs go on\n  treenode cancel --mine",
+			"A job that has ended is no error. An unknown one is, after the others were canceled.\n\n" +
+			"An administrator can cancel all jobs of a person with --user, and the jobs that run on a machine with --below. " +
+			"Both list the jobs and ask for confirmation. To keep waiting jobs from starting on that machine, cordon it first.",
+		Example: "  treenode cancel 53999fda\n  treenode cancel lr-sweep --state waiting    # running jobs go on\n  treenode cancel --mine\n" +
+			"  treenode cancel --user ann\n  treenode cancel --below gpu-2",
 		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
-			if len(args) == 0 && !mine && len(given) == 0 {
+			for _, flag := range []string{"user", "below"} {
+				if f := s.Cmd.Flags().Lookup(flag); f.Changed && strings.TrimSpace(f.Value.String()) == "" {
+					return cmdutil.Usagef("--%s: the name is empty", flag)
+				}
+			}
+			if len(args) == 0 && !mine && len(given) == 0 && bulk.user == "" && bulk.below == "" {
 				return cmdutil.Usagef("name the jobs to cancel, or use --mine")
 			}
 			if len(args) > 0 && mine {
@@ -38,6 +47,15 @@ func NewCancel() *cobra.Command {
 			selection, err := selectOwn(args, given, unfinished)
 			if err != nil {
 				return err
+			}
+			own := mine
+			if bulk.user != "" {
+				if own, err = bulk.isCaller(ctx, s); err != nil {
+					return err
+				}
+			}
+			if bulk.below != "" || (bulk.user != "" && !own) {
+				return bulk.run(ctx, s, selection, own)
 			}
 			result, err := s.CancelJobs(ctx, selection)
 			if err != nil {
@@ -50,7 +68,11 @@ func NewCancel() *cobra.Command {
 		}),
 	}
 	cmd.Flags().BoolVar(&mine, "mine", false, "all your jobs, and your other waiting claims")
-	cmdutil.IgnoreEnvironment(cmd, "mine")
+	cmd.Flags().StringVar(&bulk.user, "user", "", "the jobs of this user; a name then selects that user's jobs")
+	cmd.Flags().StringVar(&bulk.below, "below", "", "the jobs that run on this machine, or below any other provider")
+	cmd.Flags().BoolVar(&bulk.yes, "yes", false, "with --user or --below: skip the confirmation")
+	cmd.MarkFlagsMutuallyExclusive("mine", "user")
+	cmdutil.IgnoreEnvironment(cmd, "mine", "user", "below", "yes")
 	cmdutil.AddStateFlag(cmd, &given, unfinished)
 	return session.AddFlags(cmd)
 }

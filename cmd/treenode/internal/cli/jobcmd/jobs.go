@@ -151,6 +151,9 @@ func (f *listFlags) printList(out io.Writer, list *wire.JobList, jobs []shownJob
 		if g.Retried > 0 {
 			text += " (" + render.Number(g.Retried) + " retried)"
 		}
+		if g.AboveLimit > 0 {
+			text += " (" + render.Number(g.AboveLimit) + " above a limit)"
+		}
 		if g.OutOfTouch > 0 {
 			text += " (" + render.Number(g.OutOfTouch) + " out of touch)"
 		}
@@ -218,6 +221,8 @@ func stateText(j *shownJob) string {
 		return j.State + " (cannot start)"
 	case j.OutOfTouch:
 		return j.State + " (out of touch)"
+	case j.AboveLimit:
+		return j.State + " (needs a higher limit)"
 	case j.Held:
 		return j.State + " (" + shorten(j.Reason, maxReasonRunes) + ")"
 	case j.RetriedAs != "":

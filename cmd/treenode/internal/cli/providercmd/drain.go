@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/bulkstop"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
@@ -27,8 +28,8 @@ const (
 	// drainPollBackoff times its duration.
 	drainPollInterval = time.Second
 	drainPollBackoff  = 5
-	// drainGrace is how long programs have to stop before their claims are released.
-	drainGrace = 5 * time.Minute
+	// defaultReleaseWait is how long programs have to end by themselves before --release takes effect.
+	defaultReleaseWait = 5 * time.Minute
 	// maxHoldersNamed limits the names in a status line.
 	maxHoldersNamed = 5
 )
@@ -42,6 +43,8 @@ type drain struct {
 	release bool
 	yes     bool
 	wait    time.Duration // 0 means no limit
+	// maxGrace is from bulkstop.MaxGrace.
+	maxGrace time.Duration
 	// released is set once --release has taken effect.
 	released bool
 }
@@ -71,10 +74,11 @@ func NewDrain() *cobra.Command {
 			"they exit. Ctrl-C stops waiting and leaves the provider cordoned. It also\n" +
 			"waits for the jobs and GPU processes that the agent reports without a claim.\n" +
 			"Submitted jobs that wait there are only named: a reboot loses none.\n\n" +
-			"If programs exited without releasing their claims, add --release. The command\n" +
-			"asks for confirmation, waits for --wait, and releases what is left, except\n" +
-			"claims made after the confirmation. This stops jobs under \"treenode run\"; the\n" +
-			"command then waits until they have stopped or their leases have expired.",
+			"If you can't wait, or programs exited without releasing their claims, add\n" +
+			"--release. The command asks for confirmation, waits for --wait, and ends what\n" +
+			"is left, except claims made after the confirmation. It cancels the jobs, which\n" +
+			"get their --grace and the reason, and releases the other claims at once. It\n" +
+			"says how long that can take, and returns when the claims are gone.",
 		Example: "  treenode drain host-1 --reason upgrade\n  treenode drain rack-1 --wait 1h\n" +
 			"  treenode drain gpu-0 --release --wait 10m",
 		Args:              cobra.ExactArgs(1),
@@ -84,16 +88,22 @@ func NewDrain() *cobra.Command {
 			if d.wait < 0 {
 				return cmdutil.Usagef("--wait: %v is negative", d.wait)
 			}
+			var err error
+			d.maxGrace, err = bulkstop.MaxGrace(s.Cmd, d.release)
+			if err != nil {
+				return err
+			}
 			if d.release && !s.Cmd.Flags().Changed("wait") {
-				d.wait = drainGrace
+				d.wait = defaultReleaseWait
 			}
 			return d.run(ctx)
 		}),
 	})
 	f := cmd.Flags()
 	f.StringVar(&d.reason, "reason", "", "reason shown to other users")
-	f.DurationVar(&d.wait, "wait", 0, "how long to wait (default: no limit; with --release "+drainGrace.String()+")")
-	f.BoolVar(&d.release, "release", false, "after --wait, release what is still claimed there")
+	f.DurationVar(&d.wait, "wait", 0, "how long to wait (default: no limit; with --release "+defaultReleaseWait.String()+")")
+	f.BoolVar(&d.release, "release", false, "after --wait, stop the jobs there, and release what is still claimed")
+	bulkstop.AddFlag(cmd)
 	f.BoolVar(&d.yes, "yes", false, "with --release: skip the confirmation")
 	f.Bool("dry-run", false, "list current holders without making changes")
 	return cmd
@@ -133,6 +143,13 @@ func (d *drain) vacate(ctx context.Context, dryRun bool) error {
 	done.DryRun = dryRun
 	if err := d.printHolders(first, names, done.DryRun); err != nil {
 		return err
+	}
+	if d.release {
+		plan, err := bulkstop.NewPlan(ctx, d.s, first.claims, d.maxGrace)
+		if err != nil {
+			return err
+		}
+		plan.Announce()
 	}
 	if !first.empty() && !done.DryRun {
 		if err := d.waitAndRelease(ctx, first, &done); err != nil {
@@ -192,24 +209,7 @@ func (d *drain) waitAndRelease(ctx context.Context, first occupants, done *drain
 		return err
 	}
 	if d.release {
-		var stopping []stoppingHolder
-		for _, c := range left.claims {
-			if !first.has(c.UUID) {
-				continue // not covered by the confirmation
-			}
-			before, hasRest, err := d.releaseSubtree(ctx, c.UUID)
-			if err != nil {
-				return err
-			}
-			if h, ok := newStoppingHolder(before, hasRest); ok {
-				stopping = append(stopping, h)
-			}
-			done.Released = append(done.Released, c.UUID)
-		}
-		if err := d.releaseExpired(ctx, left, first, done); err != nil {
-			return err
-		}
-		if err := d.awaitStopped(ctx, stopping); err != nil {
+		if err := d.endConfirmed(ctx, left, first, done); err != nil {
 			return err
 		}
 		d.released = true

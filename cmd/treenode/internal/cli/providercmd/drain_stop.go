@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/bulkstop"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
@@ -48,6 +49,61 @@ func newStoppingHolder(before wire.Consumer, hasRest bool) (stoppingHolder, bool
 		return h, false
 	}
 	return h, true
+}
+
+// endConfirmed ends the occupants that are left of the confirmed ones, and returns once their programs have stopped.
+func (d *drain) endConfirmed(ctx context.Context, left, confirmed occupants, done *drainResult) error {
+	claims := slices.DeleteFunc(slices.Clone(left.claims), func(c wire.Consumer) bool { return !confirmed.has(c.UUID) })
+	plan, err := bulkstop.NewPlan(ctx, d.s, claims, d.maxGrace)
+	if err != nil {
+		return err
+	}
+	reason := d.name + " is being drained"
+	if d.reason != "" {
+		reason += ": " + d.reason
+	}
+	if err := plan.Cancel(ctx, reason); err != nil {
+		return err
+	}
+	var stopping []stoppingHolder
+	for _, c := range claims {
+		done.Released = append(done.Released, c.UUID)
+		if plan.Has(c.UUID) {
+			continue
+		}
+		before, hasRest, err := d.releaseSubtree(ctx, c.UUID)
+		if err != nil {
+			return err
+		}
+		if h, ok := newStoppingHolder(before, hasRest); ok {
+			stopping = append(stopping, h)
+		}
+	}
+	if err := d.releaseExpired(ctx, left, confirmed, done); err != nil {
+		return err
+	}
+	cutShort, err := d.awaitJobs(ctx, plan)
+	if err != nil {
+		return err
+	}
+	for _, c := range cutShort {
+		if h, ok := newStoppingHolder(c, false); ok {
+			stopping = append(stopping, h)
+		}
+	}
+	return d.awaitStopped(ctx, stopping)
+}
+
+// awaitJobs is Plan.Wait, with messages.
+func (d *drain) awaitJobs(ctx context.Context, plan *bulkstop.Plan) ([]wire.Consumer, error) {
+	if !plan.Empty() && d.s.Format == session.Formats[0] {
+		render.Linef(d.s.Cmd.ErrOrStderr(), "the jobs are canceled; waiting for them to stop")
+	}
+	cutShort, err := plan.Wait(ctx)
+	if ctx.Err() != nil {
+		return nil, &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: fmt.Errorf("the jobs are canceled, but may still be stopping; %s stays cordoned", d.name)}
+	}
+	return cutShort, err
 }
 
 // awaitStopped returns once each holder has stopped or its lease has run out.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/internal/limittext"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -52,6 +53,8 @@ func WaitReason(c *wire.QueuedClaim) string {
 	switch {
 	case c.Obstacle != nil:
 		return fmt.Sprintf("%s is out of service (%s)", c.Obstacle.Name, c.Obstacle.Reason)
+	case c.Exceeds != nil && c.Reason == wire.BecauseAboveLimit:
+		return "waits for a higher limit: " + limittext.Above(c.Exceeds)
 	case c.Exceeds != nil && c.KeptFor != "":
 		return fmt.Sprintf("waits behind job %s, which needs the limit of %d %s", c.KeptFor, c.Exceeds.Limit.Limit, c.Exceeds.ResourceClass)
 	case c.Exceeds != nil && c.Reason == wire.BecauseTurn:

@@ -10,6 +10,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/limittext"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -20,11 +21,7 @@ func AddProjectFlag(cmd *cobra.Command, project *string) {
 
 // ExceedsText describes an exceeded limit and its current holders.
 func ExceedsText(l *wire.LimitExceeded) string {
-	owner := "project " + l.Project
-	if l.User != "" {
-		owner = "user " + l.User
-	}
-	text := fmt.Sprintf("%s may hold %d of %s and already holds %d", owner, l.Limit.Limit, l.ResourceClass, l.Used)
+	text := fmt.Sprintf("%s may hold %d of %s and already holds %d", limittext.Owner(l), l.Limit.Limit, l.ResourceClass, l.Used)
 	var held []string
 	for _, h := range l.Holders[:min(len(l.Holders), maxHoldersShown)] {
 		held = append(held, fmt.Sprintf("%d by %s", h.Amount, h.Label()))
@@ -51,6 +48,8 @@ func WaitingText(w wire.Waiting) string {
 		text = treeview.Printable(fmt.Sprintf("waiting: %s is out of service (%s)", w.Obstacle.Name, w.Obstacle.Reason))
 	case w.Reason == wire.BecauseOutOfService && w.Withheld == nil:
 		text = "waiting: what you need is out of service"
+	case w.Exceeds != nil && w.Reason == wire.BecauseAboveLimit:
+		text = treeview.Printable("waiting for a higher limit: " + limittext.Above(w.Exceeds))
 	case w.Exceeds != nil:
 		text = "waiting: " + ExceedsText(w.Exceeds)
 		if w.KeptFor != "" {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/bulkstop"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
@@ -120,18 +121,25 @@ func newRemove() *cobra.Command {
 		Short: "Remove a user, or one of their tokens",
 		Long: "Remove a user. Their tokens stop working on every node, their open watches end within seconds, and their\n" +
 			"waiting claims are canceled.\n\n" +
-			"Their other claims stay, and their running jobs can finish. With --release the claims end, and the jobs stop with\n" +
-			"exit code 123. That also works after the user was removed. The last administrator cannot be removed.",
+			"Their other claims stay, and their running jobs can finish. With --release the claims end. The jobs are\n" +
+			"canceled and get their --grace, and the command returns when their claims are gone. That also works after the\n" +
+			"user was removed. The last administrator cannot be removed.",
 		Example: "  treenode user remove ann\n  treenode user remove ann --release\n  treenode user remove ann --token-name ci",
 		Args:    cobra.ExactArgs(1),
 		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			oneToken := s.Cmd.Flags().Changed("token-name")
+			maxGrace, err := bulkstop.MaxGrace(s.Cmd, release)
+			if err != nil {
+				return err
+			}
 			var result client.Result
-			var err error
-			if oneToken {
+			switch {
+			case oneToken:
 				result, err = s.RevokeToken(ctx, args[0], tokenName)
-			} else {
-				result, err = s.RemoveUser(ctx, args[0], release)
+			case release:
+				result, err = (&removal{s: s, user: args[0], maxGrace: maxGrace}).run(ctx)
+			default:
+				result, err = s.RemoveUser(ctx, args[0], false)
 			}
 			if err == nil || client.IsUnknown(err) {
 				markFounded(s)
@@ -148,6 +156,7 @@ func newRemove() *cobra.Command {
 	})
 	cmd.Flags().BoolVar(&release, "release", false, "also end the user's claims, which stops their jobs")
 	cmd.Flags().StringVar(&tokenName, "token-name", "", "remove only the token with this name, and keep the user")
+	bulkstop.AddFlag(cmd)
 	cmd.MarkFlagsMutuallyExclusive("release", "token-name")
 	return cmd
 }

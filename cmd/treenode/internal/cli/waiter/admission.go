@@ -8,11 +8,13 @@ import (
 	"io"
 	"net"
 	"os"
+	"strconv"
 	"time"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
+	"github.com/treenode/treenode/internal/jobfield"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -250,6 +252,8 @@ func (a *admission) addRecords(ctx context.Context, orders []*Order) error {
 	size := 0
 	for i, o := range orders {
 		record := o.record()
+		seconds := (o.Job.For + time.Second - 1) / time.Second
+		record.Fields = &wire.JobFields{strconv.Itoa(jobfield.For): strconv.FormatInt(int64(seconds), 10)}
 		text, _ := json.Marshal(record) // it has only strings and numbers
 		size += len(text)
 		txn.Ops = append(txn.Ops, wire.Op{SubmitJob: &record})
@@ -257,6 +261,12 @@ func (a *admission) addRecords(ctx context.Context, orders []*Order) error {
 			continue
 		}
 		_, err := a.client.Txn(ctx, txn)
+		if client.CodeOf(err) == wire.CodeInvalid { // a member of the cluster may be too old for the fields
+			for _, op := range txn.Ops {
+				op.SubmitJob.Fields = nil
+			}
+			_, err = a.client.Txn(ctx, txn)
+		}
 		if !client.IsRejected(err) && !client.IsNotApplied(err) {
 			a.recorded = i + 1
 		}

@@ -1,0 +1,75 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// CancelRequest is the HTTP request of Client.CancelJobs, which sends only the selection.
+type CancelRequest = wire.CancelRequest
+
+// Cancel implements jobstop.Calls.
+func (s stopCalls) Cancel(ctx context.Context, req wire.CancelRequest) (wire.CanceledJobs, error) {
+	resp, err := s.c.cancelJobs(ctx, req)
+	if CodeOf(err) != wire.CodeInvalid || (req.Reason == "" && len(req.Claims) == 0) {
+		return resp, err
+	}
+	// The node may be too old for the other fields. Without jobs, the selection would mean all of an owner's.
+	if len(req.Claims) > 0 && len(req.Jobs) == 0 {
+		return wire.CanceledJobs{}, nil
+	}
+	return s.c.cancelJobs(ctx, wire.CancelRequest{JobSelection: req.JobSelection})
+}
+
+func (c *Client) cancelJobs(ctx context.Context, req wire.CancelRequest) (wire.CanceledJobs, error) {
+	var resp wire.CanceledJobs
+	if err := refuseDryRun(ctx); err != nil {
+		return resp, err
+	}
+	body, err := encode(req)
+	if err != nil {
+		return resp, err
+	}
+	start, attempts := time.Now(), 0
+	err = c.send(ctx, request{effect: repeatable, method: http.MethodPost, path: path("jobs", "cancel"), body: body, attempts: &attempts}, &resp)
+	if err != nil {
+		return resp, notReadyIfUnknownRoute(err)
+	}
+	if attempts > 1 {
+		c.addEarlierAttempts(ctx, req.JobSelection, start, &resp)
+	}
+	return resp, nil
+}
+
+// addEarlierAttempts adds the jobs that were canceled since start to the response of a repeated request. That counts
+// them as ended, although an earlier attempt of the same call has canceled them. If they can't be listed, the response
+// stays as it is, because the cancellation has succeeded.
+func (c *Client) addEarlierAttempts(ctx context.Context, selection JobSelection, start time.Time, resp *wire.CanceledJobs) {
+	states := selection.States
+	selection.States = []string{wire.JobCanceled}
+	list, err := c.Jobs(ctx, JobQuery{JobSelection: selection})
+	if err != nil {
+		return
+	}
+	since := list.Now.Add(-time.Since(start)) // in the cluster's time
+	listed := map[string]bool{}
+	for _, id := range slices.Concat(resp.Waiting, resp.Running) {
+		listed[id] = true
+	}
+	for i := range list.Jobs {
+		j := &list.Jobs[i]
+		state, ids := wire.JobWaiting, &resp.Waiting
+		if j.StartedAt != nil {
+			state, ids = wire.JobRunning, &resp.Running
+		}
+		selected := len(states) == 0 || slices.Contains(states, state)
+		if selected && !listed[j.ID] && j.EndedAt != nil && !j.EndedAt.Before(since) {
+			*ids = append(*ids, j.ID)
+			resp.Ended = max(0, resp.Ended-1)
+		}
+	}
+}

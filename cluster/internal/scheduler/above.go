@@ -1,0 +1,89 @@
+package scheduler
+
+import (
+	"github.com/treenode/treenode/fsm/candidates"
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/jobid"
+)
+
+// This file handles the entries that exceed a limit all by themselves, so that only a higher limit can help them.
+
+// aboveLimit returns the rejection of a claim that requests more of a class than a limit allows, or nil.
+func (r *Round) aboveLimit(c *Claim) *tree.Error {
+	for _, p := range r.limitPartsOf(c) {
+		if rejected := beyond(r.base, p.key, p.amount); rejected != nil && p.amount > rejected.Limit.Limit {
+			return rejected
+		}
+	}
+	return nil
+}
+
+// aboveDuration returns the rejection of a claim that needs more time than its user's longest duration, or nil.
+func (r *Round) aboveDuration(c *Claim) *tree.Error {
+	if MayShorten(c.choice) {
+		return nil
+	}
+	return r.base.BeyondDuration(c.user, c.choice.For)
+}
+
+// passOver rejects entries of one group that exceed a limit by themselves, except the accepted jobs. Those wait for a
+// higher limit, because nobody is there to submit them again. They keep nothing from other entries.
+func (r *Round) passOver(entries []*Entry, rejected *tree.Error) {
+	for _, e := range entries {
+		switch {
+		case e.Skip:
+		case r.isAcceptedJob(e.claim):
+			e.group.why = explainAbove(rejected)
+		default:
+			r.handler.Reject(e, rejected, nil)
+		}
+	}
+}
+
+// rejectTooLong rejects the entries behind the first of a blocked group that exceed their longest duration, so that
+// their owners need not wait for their turn to hear of it.
+func (r *Round) rejectTooLong(entries []*Entry) {
+	if len(entries) == 0 || entries[0].claim.submitted || r.base.LongestDuration(entries[0].claim.user) == 0 {
+		return
+	}
+	for _, e := range entries {
+		if rejected := r.aboveDuration(e.claim); rejected != nil && !e.Skip {
+			r.handler.Reject(e, rejected, nil)
+		}
+	}
+}
+
+// isAcceptedJob reports whether a claim is that of a submitted job with a waiting record. A job gets its record only
+// after the queue has accepted its request, so a new job that exceeds a limit is still rejected.
+func (r *Round) isAcceptedJob(c *Claim) bool {
+	if !c.submitted {
+		return false
+	}
+	record, exists := r.base.Job(tree.JobOf(c.choice.Consumers[0].Consumer))
+	return exists && record.State == tree.JobWaiting && record.User == c.user
+}
+
+func explainAbove(rejected *tree.Error) Explanation {
+	return Explanation{Cause: ForLimit, Limit: rejected.Limit, AboveLimit: true}
+}
+
+// MayShorten reports whether a choice starts with less time than it asks for, if its user's longest duration is less.
+// That is so for a program's leased claim. A job of "treenode run" or "treenode submit" would be stopped before its
+// work is done, so it gets all its time or does not start.
+func MayShorten(c *candidates.Choice) bool {
+	if c.Lease == 0 || len(c.Consumers) == 0 {
+		return false
+	}
+	consumer := c.Consumers[0].Consumer
+	return !jobid.IsSubmitted(consumer) && !jobid.IsCancelable(consumer)
+}
+
+// Shorten cuts the declared end of a choice to its user's longest duration, if MayShorten allows that.
+func Shorten(c *candidates.Choice, s *tree.State) {
+	if !MayShorten(c) {
+		return
+	}
+	if longest := s.LongestDuration(c.Consumers[0].User); longest != 0 {
+		c.For = min(c.For, longest)
+	}
+}

@@ -1,0 +1,109 @@
+package cli
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/runcmd"
+	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/transport/api"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// startSaving starts a job that saves a checkpoint on SIGTERM. That takes until finish is called.
+func (b *gpuBox) startSaving(flags string) *backgroundJob {
+	j := &backgroundJob{t: b.t, dir: b.t.TempDir(), done: make(chan struct{})}
+	const script = `trap 'touch "$0/saving"' TERM; touch "$0/started"; until [ -e "$0/finish" ]; do sleep 0.1; done; touch "$0/saved"`
+	args := b.args(flags, "sh", "-c", script, j.dir)
+	go func() {
+		defer close(j.done)
+		j.code = runJob(b.t, os.Stdout, j, args...)
+	}()
+	b.t.Cleanup(func() { j.finish() })
+	return j.awaitStart()
+}
+
+func (j *backgroundJob) has(file string) bool {
+	_, err := os.Stat(filepath.Join(j.dir, file))
+	return err == nil
+}
+
+func TestBulkStopGivesGrace(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	const drain, drained = "drain gpu-0 --reason repair --release --yes --wait 1ms", "(gpu-0 is being drained: repair)"
+	for name, c := range map[string]struct{ setup, flags, command, reason string }{
+		"drain":        {"", "--find PGPU=1 --lease 5s", drain, drained},
+		"timed claim":  {"claim new gpu-0:PGPU=1 --for 1h --name mine", "--claim mine", drain, drained},
+		"removed user": {"user add ann", "--find PGPU=1 --lease 5s --user ann", "user remove ann --release", "(the user ann was removed)"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newGPUBox(t)
+			withUsers := api.New(b.store.Node, api.Config{OtherUsers: func(string) string { return "" }})
+			b.store.Always(func(_ http.Handler, w http.ResponseWriter, r *http.Request) { withUsers.ServeHTTP(w, r) })
+			if c.setup != "" {
+				run(t, "", strings.Fields(c.setup+" --endpoint "+b.store.URL)...)
+			}
+			j := b.startSaving(c.flags + " --grace 5m")
+			command := (&jobStore{Store: b.store, t: t}).background(c.command).awaitOutput("Stopping 1 job can take up to")
+			j.await("SIGTERM", func() bool { return j.has("saving") }).awaitOutput(c.reason)
+			if n, users := claims(t, b.store), b.store.Node.View().Tree.NumUsers(); n != 1 || users != 0 {
+				t.Errorf("during the grace period: got %d claims and %d users, want the job's claim and no user", n, users)
+			}
+			j.finish().awaitExit(runcmd.ExitLost)
+			command.awaitExit(cmdutil.ExitOK)
+			if n := claims(t, b.store); n != 0 || !j.has("saved") {
+				t.Errorf("got %d claims and a checkpoint: %v, want no claim and a checkpoint", n, j.has("saved"))
+			}
+		})
+	}
+}
+
+func TestDrainGraceShortensTheWait(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	b := newGPUBox(t)
+	j := b.startSaving("--find PGPU=2 --lease 5s --grace 1h")
+	(&jobStore{Store: b.store, t: t}).background("drain gpu-0 --release --yes --wait 1ms --grace 1s").awaitExit(cmdutil.ExitOK)
+	j.awaitExit(runcmd.ExitLost)
+	if n := claims(t, b.store); n != 0 || j.has("saved") {
+		t.Errorf("got %d claims and a checkpoint: %v, want neither", n, j.has("saved"))
+	}
+}
+
+func TestCancelInBulk(t *testing.T) {
+	s := newJobStore(t)
+	s.submit(wire.JobSpec{ID: "b0000001", Name: "live", User: "eva"})
+	s.submit(wire.JobSpec{ID: "b0000002", Name: "other", User: "eva"})
+	s.expect("cancel --user eva", cmdutil.ExitUsage, "ID USER NAME STATE MACHINE", "b0000001 eva live waiting -", "b0000002 eva other waiting -",
+		"*canceling 2 jobs of eva (2 waiting) needs confirmation*add --yes*")
+	s.expect("cancel --user eva other --yes", 0, "canceled 1 waiting job")
+	s.expect("cancel --user eva --yes", 0, "canceled 1 waiting job")
+	s.expect("cancel --user eva", 0, "no job to cancel")
+	s.expect("cancel --user= --yes", cmdutil.ExitUsage, "*--user: the name is empty*")
+	s.expect("cancel --below host-1 --yes", 0, "no job to cancel")
+	s.expect("cancel --below host-2 --yes", 0, "stopping 1 running job")
+	s.expectListed("--mine --state waiting", "a0000006 waiting")
+	hasInOrder(t, succeed(t, s.Store, "jobs", "b0000001"), "canceled by ", "(all jobs of eva)")
+	hasInOrder(t, succeed(t, s.Store, "jobs", "a0000005"), "canceled by ", "(all jobs on host-2)")
+}
+
+func TestCancelAfterLostResponse(t *testing.T) {
+	s := newJobStore(t)
+	var lost atomic.Bool
+	s.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/jobs/cancel" && !lost.Swap(true) {
+			store.ServeHTTP(httptest.NewRecorder(), r)
+			panic(http.ErrAbortHandler)
+		}
+		store.ServeHTTP(w, r)
+	})
+	s.expect("cancel a0000006 a0000001", 0, "canceled 1 waiting job; 1 job had already ended")
+}

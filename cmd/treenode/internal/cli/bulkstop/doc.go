@@ -1,0 +1,8 @@
+// Package bulkstop stops the jobs on many claims with their grace periods, for "drain --release" and "user remove --release".
+//
+// It cancels the jobs and waits until their claims are gone. The cancellation is stored, so the jobs stop even if the
+// command is interrupted. Only a timed claim then stays until its end, or until the command is repeated.
+//
+// Some jobs are not recognized, so their claims are left to the caller: one of "run --claim" on a claim without an end,
+// and one that shares a timed claim with a later job that has already ended.
+package bulkstop

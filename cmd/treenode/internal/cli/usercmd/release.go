@@ -1,0 +1,121 @@
+package usercmd
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/bulkstop"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// removal is one run of "user remove --release".
+type removal struct {
+	s        *session.Session
+	user     string
+	maxGrace time.Duration
+	// result sums up the steps so far.
+	result wire.Result
+}
+
+// run removes the user, and returns when their claims are gone. Without running jobs, that is one transaction.
+// Otherwise the user is removed first, so that they can start nothing while their jobs stop.
+func (r *removal) run(ctx context.Context) (wire.Result, error) {
+	plan, _, err := r.plan(ctx)
+	if client.CodeOf(err) == wire.CodeForbidden || (err == nil && plan.Empty()) {
+		return r.s.RemoveUser(ctx, r.user, true) // it says which right the caller lacks
+	}
+	if err != nil {
+		return wire.Result{}, err
+	}
+	// The request ID of the command is for the last step.
+	steps := client.WithRequestID(ctx, "")
+	trial, err := r.s.RemoveUser(client.WithDryRun(steps), r.user, true)
+	if err != nil {
+		return trial, err
+	}
+	if dryRun, _ := r.s.Cmd.Flags().GetBool("dry-run"); dryRun {
+		plan.Announce()
+		return trial, nil
+	}
+	r.result.Unowned = trial.Unowned
+	if err := r.lockOut(steps); err != nil {
+		return r.result, err
+	}
+	r.s.PartialResult = "Some of the user's claims may remain. To end them, run the command again:\n  " + r.s.CommandLine()
+	if err := r.stopJobs(steps); ctx.Err() != nil {
+		return r.result, &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: fmt.Errorf("interrupted while the jobs of %s were stopping. %s", treeview.Printable(r.user), r.s.PartialResult)}
+	} else if err != nil {
+		return r.result, err
+	}
+	err = r.add(r.s.RemoveUser(ctx, r.user, true))
+	return r.result, err
+}
+
+// plan returns the user's claims, and the plan for their jobs.
+func (r *removal) plan(ctx context.Context) (*bulkstop.Plan, []wire.Consumer, error) {
+	claims, _, err := lookup.Consumers(ctx, r.s.Client, client.ConsumerFilter{User: r.user}, 0)
+	if err != nil {
+		return nil, nil, err
+	}
+	plan, err := bulkstop.NewPlan(ctx, r.s, claims, r.maxGrace)
+	return plan, claims, err
+}
+
+// lockOut removes the user and their waiting jobs, unless the user is the caller, who needs their rights for the other steps.
+func (r *removal) lockOut(ctx context.Context) error {
+	caller, err := r.s.WhoAmI(ctx)
+	if err != nil || caller.User == r.user {
+		return err
+	}
+	err = r.add(r.s.RemoveUser(ctx, r.user, false))
+	if err == nil {
+		markFounded(r.s)
+	}
+	return err
+}
+
+// stopJobs cancels the user's jobs, releases their other claims at once, and waits for the jobs.
+func (r *removal) stopJobs(ctx context.Context) error {
+	plan, claims, err := r.plan(ctx) // a job may have started since the first look
+	if err != nil {
+		return err
+	}
+	if err := plan.Cancel(ctx, "the user "+r.user+" was removed"); err != nil {
+		return err
+	}
+	plan.Announce()
+	for _, c := range claims {
+		if plan.Has(c.UUID) {
+			continue
+		}
+		if err := r.add(r.s.Release(ctx, c.UUID)); err != nil {
+			return err
+		}
+	}
+	_, err = plan.Wait(ctx)
+	return err
+}
+
+// add adds the result of a step. It is no error if the user or the claim is gone already.
+func (r *removal) add(step wire.Result, err error) error {
+	if code := client.CodeOf(err); code == wire.CodeUserNotFound || code == wire.CodeConsumerNotFound {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	r.result.State, r.result.RequestID = step.State, step.RequestID
+	r.result.Changes = append(r.result.Changes, step.Changes...)
+	r.result.MoreChanges += step.MoreChanges
+	r.result.Providers = append(r.result.Providers, step.Providers...)
+	if len(step.Unowned) > 0 {
+		r.result.Unowned = step.Unowned
+	}
+	return nil
+}

@@ -1,0 +1,7 @@
+// Package jobfield lists the numbered fields that the treenode command adds to the record of a job; see wire.JobFields.
+// The numbers below 3 are the store's own. A number is never reused.
+package jobfield
+
+// For is the job's --for in seconds, or 0 if it has none. It lets the cluster tell what a longest duration means for a
+// job that is not in the queue. A job that has entered the queue at its submission lacks it.
+const For = 3

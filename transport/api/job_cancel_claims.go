@@ -1,0 +1,57 @@
+package api
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/transport/policy"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file has the parts of a cancellation that serve an administrator who stops jobs in bulk.
+
+// canceler returns who cancels jobs and why, for people to read.
+func (c *call) canceler(req *wire.CancelRequest) string {
+	name := shortText(cmp.Or(c.callerAsOwner(req.Login).User, req.Login, "somebody"))
+	reason := strings.Join(strings.Fields(req.Reason), " ")
+	if reason == "" {
+		return name
+	}
+	text := shortText(name + " (" + reason)
+	return strings.ToValidUTF8(text[:min(len(text), tree.MaxDetailBytes-1)], "") + ")"
+}
+
+// cancelTimedClaims tells the jobs on timed claims to stop, and returns the IDs of those claims. It skips other claims,
+// and all of them while old members are present, which would release them.
+func (c *call) cancelTimedClaims(claims []string, by string) (ids []string, _ error) {
+	if len(claims) == 0 {
+		return nil, nil
+	}
+	if !c.s.policy.Allows(policy.WriteConsumers, c.out.identity, "") {
+		return nil, forbidden(policy.WriteConsumers)
+	}
+	if len(claims) > cancelBatch {
+		return nil, reject(wire.CodeTooLarge, "claims", "%d claims are named; the limit is %d", len(claims), cancelBatch)
+	}
+	consumers, rejected := parseUUIDList("claims", claims)
+	if rejected != nil {
+		return nil, rejected
+	}
+	view, err := c.s.node.Read(c.r.Context(), cluster.Linearizable, 0)
+	if err != nil || view.Tree.Rules() < tree.RulesEighth {
+		return nil, err
+	}
+	op := tree.CancelJobs{By: by}
+	for _, consumer := range consumers {
+		if hold, ends := view.Tree.HoldOf(consumer); ends && hold.Lease == 0 {
+			op.Claims = append(op.Claims, tree.CanceledClaim{Consumer: consumer})
+			ids = append(ids, tree.JobOf(consumer).String())
+		}
+	}
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	return ids, c.proposeRepeatable(op)
+}
