@@ -13,14 +13,26 @@ import (
 // readingSlack is by how much a reading may be later than two of its agent's intervals.
 const readingSlack = 10 * time.Second
 
-// isIdle reports whether a claim has certainly been idle for its limit, and can be stopped with its grace period.
-func (k *keeper) isIdle(s *tree.State, c *claim) bool {
+// isIdle reports whether a claim has certainly been idle for its limit, and can be stopped with its grace period. If
+// not, spared says why, unless the claim has no limit or is being stopped anyway. outers is the result of outerJobs.
+func (k *keeper) isIdle(s *tree.State, c *claim, outers map[tree.UUID]bool) (idle bool, spared string) {
 	consumer, exists := s.FindConsumer(c.id)
-	if !exists || s.CanceledBy(c.id) != "" || !k.obeys(s, consumer) {
-		return false
+	if !exists || s.CanceledBy(c.id) != "" {
+		return false, ""
 	}
-	limit := time.Duration(consumer.IdleLimit()) * time.Second
-	return limit > 0 && k.idleTime(s, c) >= limit
+	switch limit := time.Duration(consumer.IdleLimit()) * time.Second; {
+	case limit == 0:
+		return false, ""
+	case !k.obeys(s, consumer):
+		return false, sparedDisobeys
+	case outers[c.id]:
+		return false, sparedOuter
+	case k.scanned.Sub(c.since) < limit:
+		return false, sparedRestarted
+	case k.idleTime(s, c) < limit:
+		return false, sparedMayWork
+	}
+	return true, ""
 }
 
 // obeys reports whether all that runs on a claim would show a notice and follow a stop. A job of an earlier release

@@ -2,8 +2,9 @@
 //
 // A claim is idle once its user's idle limit has passed in two ways: the agents have watched each of its GPUs for that
 // long without seeing work, and this leader has known its hold, unchanged, for that long. An idle claim gets a notice
-// if the queue's forecast starts a waiting claim sooner without it. It is stopped if all that still holds by readings
-// that arrive after the notice has run out. Otherwise the notice is withdrawn.
+// if the queue's forecast starts a waiting claim sooner without it, and within an hour. Its owner's submitted jobs do not
+// count. It is stopped if all that still holds by readings that arrive after the notice has run out. Otherwise the
+// notice is withdrawn. Each scan publishes why the other claims are spared.
 //
 // Any doubt spares the claim:
 //
@@ -13,6 +14,8 @@
 //   - A missing or late reading counts as work.
 //   - The operations name the hold's revision, so an extension that commits first wins. They are written only to this
 //     leader's log.
+//
+// The forecast does not know when a waiting client gives up, so a claim can be stopped for one that leaves before its start.
 //
 // Without an idle limit, a scan is one lookup.
 package idle

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/treenode/treenode/cluster/event"
+	"github.com/treenode/treenode/cluster/internal/waitqueue"
 	"github.com/treenode/treenode/fsm/tree"
 )
 
@@ -33,8 +34,11 @@ type Config struct {
 	Watched func(provider tree.UUID) (idle time.Duration, received time.Time)
 	// HasJob reports whether a job on a timed claim has recently reported when it would stop.
 	HasJob func(consumer tree.UUID) bool
-	// Helps reports whether a waiting claim starts sooner if the claims in more end now, besides those in ended.
-	Helps func(ctx context.Context, ended, more []tree.UUID) (bool, error)
+	// Helps and Demand are the methods of [waitqueue.Queue].
+	Helps  func(ctx context.Context, ended, more []tree.UUID) (bool, error)
+	Demand func(ctx context.Context) (waitqueue.Demand, error)
+	// SetSpared receives why each claim with an idle limit has no notice. The map does not change afterwards.
+	SetSpared func(reasons map[tree.UUID]string)
 	// Write appends an operation to this leader's log, and returns once it is applied.
 	Write   func(tree.Op) error
 	Log     hclog.Logger
@@ -43,12 +47,15 @@ type Config struct {
 
 // claim is what the leader knows of a claim with an idle limit, a notice or a stop.
 type claim struct {
-	id   tree.UUID
-	hold tree.Hold
+	id     tree.UUID
+	person string
+	hold   tree.Hold
 	// since is when this leader first saw the hold's revision, and noticed when it first saw its notice.
 	since, noticed time.Time
-	// needed is set if the latest forecasts have shown that the claim's end helps.
-	needed bool
+	// needed is set if the latest forecasts have shown that the claim's end helps. Otherwise notNeeded says why not,
+	// unless the claim has become idle since.
+	needed    bool
+	notNeeded string
 }
 
 // keeper is the state of one term.
@@ -63,6 +70,7 @@ func Keep(ctx context.Context, c Config) {
 	k := &keeper{Config: c}
 	tick := time.NewTicker(scanInterval)
 	defer tick.Stop()
+	defer k.SetSpared(nil)
 	for {
 		select {
 		case <-tick.C:
@@ -80,21 +88,28 @@ func (k *keeper) scan(ctx context.Context) {
 	}
 	k.track(s)
 	var idle []*claim
-	outers := outerJobs(s)
+	outers, spared := outerJobs(s), map[tree.UUID]string{}
 	for _, c := range k.claims {
-		switch {
+		switch isIdle, reason := k.isIdle(s, c, outers); {
 		case s.IdleReason(c.id) != "":
 			k.releaseIfTimed(ctx, c)
-		case !outers[c.id] && k.isIdle(s, c):
+		case isIdle:
 			idle = append(idle, c)
 		default:
-			c.needed = false
+			c.needed, c.notNeeded = false, ""
+			spared[c.id] = reason
 		}
 	}
 	newlyDue := func(c *claim) bool { return k.isDue(s, c) && k.oldestReading(s, c).After(k.forecast) }
 	if len(idle) > 0 && (time.Since(k.forecast) >= forecastInterval || slices.ContainsFunc(idle, newlyDue)) {
 		k.decide(ctx, s, idle)
 	}
+	for _, c := range idle {
+		if !c.needed {
+			spared[c.id] = cmp.Or(c.notNeeded, sparedUndecided)
+		}
+	}
+	k.SetSpared(spared)
 	for _, c := range k.claims {
 		switch hasNotice := c.hold.IdleStop != 0; {
 		case c.needed && !hasNotice:
@@ -125,13 +140,23 @@ func (k *keeper) track(s *tree.State) {
 		if c.hold.IdleStop != hold.IdleStop {
 			c.noticed = now
 		}
-		c.hold = hold
+		c.person, c.hold = consumer.Person(), hold
 		k.claims[id] = c
 	}
 }
 
 // decide finds out which of the idle claims are needed, and stops those whose notice has run out.
 func (k *keeper) decide(ctx context.Context, s *tree.State, idle []*claim) {
+	demand, err := k.Demand(ctx)
+	if err != nil || demand.Total == 0 { // this has cost no forecast, so the next scan asks again
+		for _, c := range idle {
+			c.needed, c.notNeeded = false, sparedNoDemand
+			if err != nil {
+				c.notNeeded = sparedUndecided
+			}
+		}
+		return
+	}
 	k.forecast = time.Now()
 	// Those that have a notice come first, so that it does not pass from one to another.
 	slices.SortFunc(idle, func(a, b *claim) int {
@@ -140,15 +165,18 @@ func (k *keeper) decide(ctx context.Context, s *tree.State, idle []*claim) {
 			cmp.Compare(k.idleTime(s, b), k.idleTime(s, a)),
 			slices.Compare(a.id[:], b.id[:]))
 	})
-	needed := k.needed(ctx, s, idle[:min(len(idle), maxCandidates)])
-	for _, c := range idle {
-		c.needed = slices.Contains(needed, c)
+	needed := k.needed(ctx, s, idle[:min(len(idle), maxCandidates)], demand)
+	for i, c := range idle {
+		c.needed, c.notNeeded = slices.Contains(needed, c), whyNotNeeded(demand, c.person)
+		if i >= maxCandidates {
+			c.notNeeded = sparedTooMany
+		}
 	}
 	// A claim that helps only together with another waits for that one's notice to run out.
 	due := slices.DeleteFunc(needed, func(c *claim) bool { return !k.isDue(s, c) })
-	for _, c := range k.needed(ctx, s, due) {
+	for _, c := range k.needed(ctx, s, due, demand) {
 		s := k.State() // the forecasts have taken time
-		if outerJobs(s)[c.id] || !k.isIdle(s, c) || time.Since(k.scanned) > maxScanGap {
+		if isIdle, _ := k.isIdle(s, c, outerJobs(s)); !isIdle || time.Since(k.scanned) > maxScanGap {
 			continue
 		}
 		k.write(ctx, tree.StopIdle{Consumer: c.id, Revision: c.hold.Revision})
@@ -157,39 +185,6 @@ func (k *keeper) decide(ctx context.Context, s *tree.State, idle []*claim) {
 			k.Observe(event.Event{Kind: event.IdleStop, Count: 1})
 		}
 	}
-}
-
-// needed returns those of the claims whose ends help a waiting claim, without any that the others make unnecessary.
-// It prefers the first. After an error it returns none.
-func (k *keeper) needed(ctx context.Context, s *tree.State, claims []*claim) []*claim {
-	var stopping []tree.UUID
-	for r := range s.CancellationRecords() {
-		stopping = append(stopping, r.Consumer)
-	}
-	if len(claims) == 0 || !k.helps(ctx, stopping, idsOf(claims)) {
-		return nil
-	}
-	claims = slices.Clone(claims)
-	for i := len(claims) - 1; i >= 0; i-- {
-		others := slices.Delete(slices.Clone(claims), i, i+1)
-		if !k.helps(ctx, slices.Concat(stopping, idsOf(others)), idsOf(claims[i:i+1])) {
-			claims = others
-		}
-	}
-	return claims
-}
-
-// helps is like Helps, but an error spares the claims.
-func (k *keeper) helps(ctx context.Context, ended, more []tree.UUID) bool {
-	helps, err := k.Helps(ctx, ended, more)
-	return helps && err == nil
-}
-
-func idsOf(claims []*claim) (ids []tree.UUID) {
-	for _, c := range claims {
-		ids = append(ids, c.id)
-	}
-	return ids
 }
 
 // releaseIfTimed releases a stopped timed claim once its jobs have had their grace period.

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/treenode/treenode/cluster/event"
+	"github.com/treenode/treenode/cluster/internal/waitqueue"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/internal/jobid"
@@ -33,7 +34,10 @@ type lab struct {
 	received time.Time
 	// wanted is how many GPUs the waiting job needs.
 	wanted int
-	hasJob bool
+	// submitter has submitted the waiting job, unless it is empty. bobs are the claims that are Bob's and not Ann's.
+	submitter, bobs string
+	hasJob          bool
+	spared          map[tree.UUID]string
 	// log has the keeper's operations, with the minute of each. Those of one minute are compared in alphabetical order.
 	log []string
 }
@@ -74,6 +78,9 @@ func (l *lab) setRatio(name string, ratio float64) {
 // claim claims the GPUs with the given letters.
 func (l *lab) claim(hold tree.SetHold, gpus string) {
 	c := tree.ConsumerClaim{Consumer: hold.Consumer, Project: "ml", User: "ann"}
+	if strings.Contains(l.bobs, gpus[:1]) {
+		c.User = "bob"
+	}
 	for _, name := range strings.Split(gpus, "") {
 		c.Allocations = append(c.Allocations, tree.AllocationOf{Provider: tree.ByName(name), Class: gpu.Class, Amount: 1})
 	}
@@ -91,8 +98,16 @@ func (l *lab) elect() {
 		Watched: func(p tree.UUID) (time.Duration, time.Time) { return l.idle[p], l.received },
 		HasJob:  func(tree.UUID) bool { return l.hasJob },
 		Helps: func(_ context.Context, ended, more []tree.UUID) (bool, error) {
-			return len(ended) < l.wanted && len(ended)+len(more) >= l.wanted, nil
+			ofOthers := slices.ContainsFunc(more, func(id tree.UUID) bool {
+				c, _ := l.state.FindConsumer(id)
+				return c.Person() != l.submitter
+			})
+			return ofOthers && len(ended) < l.wanted && len(ended)+len(more) >= l.wanted, nil
 		},
+		Demand: func(context.Context) (waitqueue.Demand, error) {
+			return waitqueue.Demand{Total: min(1, l.wanted), Submitted: map[string]int{l.submitter: min(1, l.wanted)}}, nil
+		},
+		SetSpared: func(reasons map[tree.UUID]string) { l.spared = reasons },
 		Write: func(op tree.Op) error {
 			verb, _, _ := strings.Cut(op.Kind(), "_")
 			if stop, _ := op.(tree.StopIdle); stop.Release {
@@ -157,6 +172,14 @@ func TestKeeper(t *testing.T) {
 			func(l *lab) { l.run("a"); l.run("b"); l.run("c"); l.wanted = 2 },
 			[]string{"20: give a", "20: give b", "36: stop a", "36: stop b"},
 		},
+		"the owner's background job": {func(l *lab) { l.submitter = "ann"; l.run("a") }, nil},
+		"a background job that would also need its owner's claim": {
+			func(l *lab) { l.submitter, l.bobs = "ann", "b"; l.run("a"); l.run("b"); l.wanted = 2 }, nil,
+		},
+		"a background job that can do with the claims of others": {
+			func(l *lab) { l.submitter, l.bobs = "ann", "bc"; l.run("a"); l.run("b"); l.run("c"); l.wanted = 2 },
+			[]string{"20: give b", "20: give c", "36: stop b", "36: stop c"},
+		},
 		"one of two is replaced": {
 			func(l *lab) {
 				l.run("a")
@@ -213,6 +236,32 @@ func TestKeeper(t *testing.T) {
 					t.Errorf("got %q, want %q", l.log, c.want)
 				}
 			})
+		})
+	}
+}
+
+func TestSpared(t *testing.T) {
+	a := consumerOf("a")
+	for want, play := range map[string]func(*lab){
+		"":              func(l *lab) { l.run("a") }, // it has a notice
+		sparedNoDemand:  func(l *lab) { l.run("a"); l.wanted = 0 },
+		sparedOwnJobs:   func(l *lab) { l.run("a"); l.submitter = "ann" },
+		sparedNoHelp:    func(l *lab) { l.run("a"); l.wanted = 2 },
+		sparedMayWork:   func(l *lab) { l.run("ab"); l.busy = "b" },
+		sparedRestarted: func(l *lab) { l.run("a"); l.until(15); l.elect() },
+		sparedOuter:     func(l *lab) { l.run("a"); l.run("b"); l.apply(tree.SetOuter{Consumer: consumerOf("b"), Outer: a}) },
+		sparedDisobeys: func(l *lab) {
+			l.claim(tree.SetHold{Consumer: a, For: time.Hour.Microseconds()}, "a")
+			l.apply(tree.SetDetails{Consumer: a, Details: tree.Details{PID: 7}})
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLab(t)
+			play(l)
+			l.until(30)
+			if got := l.spared[a]; got != want {
+				t.Errorf("got the reason %q, want %q", got, want)
+			}
 		})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/cluster/internal/waitqueue"
 	"github.com/treenode/treenode/fsm/tree"
 )
 
@@ -32,4 +33,13 @@ func (s *Service) Helps(ctx context.Context, ended, more []tree.UUID) (bool, err
 		return false, errs.New(errs.NoLeader, nil, "this node is not the confirmed leader")
 	}
 	return queue.Helps(ctx, ended, more)
+}
+
+// Demand calls [waitqueue.Queue.Demand].
+func (s *Service) Demand(ctx context.Context) (waitqueue.Demand, error) {
+	queue := s.config.Queue()
+	if queue == nil {
+		return waitqueue.Demand{}, errs.New(errs.NoLeader, nil, "this node is not the confirmed leader")
+	}
+	return queue.Demand(ctx)
 }

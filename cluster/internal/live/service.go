@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"math"
+	"sync/atomic"
 
 	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/internal/waitqueue"
@@ -70,6 +71,8 @@ type Response struct {
 	Reserved []waitqueue.Reserved `json:"Reserved,omitzero"`
 	Stops    []JobStop            `json:"Stops,omitzero"`
 	Delays   []waitqueue.Delay    `json:"Delays,omitzero"`
+	// Spared has the reasons for the claims that leave a GPU of Request.UsageOf idle.
+	Spared []Spared `json:"Spared,omitzero"`
 	// Fair is set if Queue is in the fair order.
 	Fair bool `json:"Fair,omitzero"`
 	// Incomplete is set while a new leader waits for the clients of the queue to return.
@@ -93,6 +96,7 @@ type Service struct {
 	samples samples
 	agents  agents
 	stops   stops
+	spared  atomic.Pointer[map[tree.UUID]string]
 }
 
 // New returns the Service of a node.
@@ -157,6 +161,7 @@ func (s *Service) serve(ctx context.Context, req Request) (resp Response, err er
 		}
 	}
 	resp.Usage = s.samples.get(req.UsageOf[:min(len(req.UsageOf), MaxProviders)])
+	resp.Spared = s.sparedOn(resp.Usage)
 	if req.Idle {
 		resp.Usage = s.samples.idle(s.config.View().Tree, s.config.Now(), MaxProviders)
 	}

@@ -19,8 +19,8 @@ const (
 	hour             = 60 * 60 * second
 )
 
-// endOf returns when a claim gives back its resources: at its declared end, at an undeclared time, or never. It is the
-// only source of ends for plans, backfill, limits and forecasts.
+// endOf returns when a claim gives back its resources: at its declared end, at an undeclared time, or never. All ends
+// for plans, backfill, limits and forecasts derive from it.
 func (s *Scheduler) endOf(state *tree.State, c tree.Consumer) tree.Time {
 	if !s.ends(state, c.UUID()) {
 		return never
@@ -29,17 +29,39 @@ func (s *Scheduler) endOf(state *tree.State, c tree.Consumer) tree.Time {
 	return c.DeclaredEnd(hold)
 }
 
+// expectedEnd is like endOf, but also counts on the idle limit. Forecasts use it, and so does backfill, which must not
+// delay a start that a forecast shows. Plans do not: the owner can withdraw a notice, and the waiting claim would then
+// have given up its machine for nothing.
+func (s *Scheduler) expectedEnd(state *tree.State, c tree.Consumer, now tree.Time) tree.Time {
+	end := s.endOf(state, c)
+	if idle := idleEnd(state, c, now); idle != never && (end == undeclared || idle < end) {
+		return idle
+	}
+	return end
+}
+
+// idleEnd returns when a claim will have ended if it has a notice and stays idle, or has been stopped for that. It
+// returns never for any other claim. The state does not say when a stop began, so the whole grace period remains.
+func idleEnd(state *tree.State, c tree.Consumer, now tree.Time) tree.Time {
+	hold, _ := c.Hold()
+	if hold.IdleStop == 0 && state.IdleReason(c.UUID()) == "" {
+		return never
+	}
+	return max(now, hold.IdleStop) + tree.Time(hold.Grace)*second
+}
+
 // certainEnd is like endOf, but a job without a declared end goes on for ever.
 func (r *Round) certainEnd(c tree.Consumer) tree.Time {
 	return max(r.at, cmp.Or(r.endOf(r.state, c), never))
 }
 
-// backfillEnd is like endOf, but a job without a declared end has its assumedEnd.
+// backfillEnd is like expectedEnd, but a job without a declared end has its assumedEnd, if that is sooner.
 func (r *Round) backfillEnd(c tree.Consumer) tree.Time {
-	end := r.endOf(r.state, c)
+	end, idle := r.endOf(r.state, c), idleEnd(r.state, c, r.at)
 	if end == undeclared {
-		return assumedEnd(c.CreatedAt(), r.at)
+		return min(idle, assumedEnd(c.CreatedAt(), r.at))
 	}
+	end = min(end, idle)
 	if end != never && c.CreatedAt() < r.at {
 		end -= r.handover
 	}
@@ -64,13 +86,18 @@ func (e ending) compare(o ending) int {
 }
 
 // endingsOf returns the declared ends of some consumers, the earliest first.
-func (s *Scheduler) endingsOf(state *tree.State, consumers iter.Seq[tree.UUID]) (all []ending) {
+func (s *Scheduler) endingsOf(state *tree.State, consumers iter.Seq[tree.UUID]) []ending {
+	return endingsBy(state, consumers, func(c tree.Consumer) tree.Time { return s.endOf(state, c) })
+}
+
+// endingsBy returns the ends that endOf knows for some consumers, the earliest first.
+func endingsBy(state *tree.State, consumers iter.Seq[tree.UUID], endOf func(tree.Consumer) tree.Time) (all []ending) {
 	for id := range consumers {
 		c, exists := state.FindConsumer(id)
 		if !exists {
 			continue
 		}
-		if end := s.endOf(state, c); end != undeclared && end != never {
+		if end := endOf(c); end != undeclared && end != never {
 			e := ending{at: end, jobSince: never, consumer: id}
 			if hold, _ := c.Hold(); hold.Lease != 0 {
 				e.jobSince = c.CreatedAt()

@@ -27,7 +27,7 @@ const (
 var errStopped = errors.New("the simulation was stopped")
 
 // A Simulation plays the rounds of a scheduler forward, on a copy of it. It supposes that each claim ends exactly at
-// its declared end, that claims without one go on, and that nobody else arrives.
+// its declared end or after its notice for idle GPUs, that other claims go on, and that nobody else arrives.
 type Simulation struct {
 	scheduler *Scheduler
 	in        Input
@@ -206,10 +206,11 @@ func (sim *Simulation) commit() {
 // noteClaims adds the ends of new claims.
 func (sim *Simulation) noteClaims(consumers iter.Seq[tree.UUID]) {
 	s := sim.in.State
-	added := sim.scheduler.endingsOf(s, consumers)
+	endOf := func(c tree.Consumer) tree.Time { return sim.scheduler.expectedEnd(s, c, sim.in.At) }
+	added := endingsBy(s, consumers, endOf)
 	for id := range consumers {
 		switch c, exists := s.FindConsumer(id); {
-		case !exists || sim.scheduler.endOf(s, c) != undeclared:
+		case !exists || endOf(c) != undeclared:
 		case sim.assumeEnds:
 			added = append(added, ending{at: assumedEnd(c.CreatedAt(), sim.in.At), jobSince: c.CreatedAt(), consumer: id})
 		case sim.in.At < c.CreatedAt()+hour:

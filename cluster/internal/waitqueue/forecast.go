@@ -248,7 +248,8 @@ func (q *Queue) Delays(ctx context.Context, x Extension) (delays []Delay, err er
 }
 
 // compare returns the forecasts without and with some operations, or nil if those are rejected. With assumeEnds, jobs
-// without a declared end finish when backfill takes them to.
+// without a declared end finish when backfill takes them to. Neither forecast counts on a notice for idle GPUs, because
+// its owner may always withdraw that.
 func (q *Queue) compare(ctx context.Context, ops []tree.Op, assumeEnds bool) (without, with *scheduler.Forecast, err error) {
 	select {
 	case q.comparing <- struct{}{}:
@@ -258,7 +259,7 @@ func (q *Queue) compare(ctx context.Context, ops []tree.Op, assumeEnds bool) (wi
 	}
 	var before, after *scheduler.Simulation
 	err = q.do(ctx, func() {
-		in := q.input(q.config.View())
+		in := withoutNotices(q.input(q.config.View()))
 		if changed, _, rejected := in.State.Apply(in.At, tree.Txn{Ops: ops}, nil); rejected == nil {
 			before = q.scheduler.Simulate(in)
 			in.State = changed

@@ -8,16 +8,23 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Helps reports whether the forecast starts a waiting claim sooner if the claims in more end now, besides those in
-// ended. A claim that waits within one of those jobs does not count, because it would end with it.
+// This file tells the idle limit whom the end of a claim would help.
+
+// maxHelpDelay is how soon after the end of a claim another must start for that end to help it: an hour.
+const maxHelpDelay tree.Time = 60 * 60 * 1e6
+
+// Helps reports whether the forecast starts a waiting claim sooner, and within an hour, if the claims in more end now,
+// besides those in ended. Two kinds of waiting claims do not count: one that waits within one of those jobs, because
+// it would end with it, and a submitted job of the person who owns all of more, because a sweep would stop itself.
 func (q *Queue) Helps(ctx context.Context, ended, more []tree.UUID) (helps bool, err error) {
 	if q.Len() == 0 {
 		return false, nil
 	}
 	all := slices.Concat(ended, more)
+	var in scheduler.Input
 	var without, with *scheduler.Simulation
 	err = q.do(ctx, func() {
-		in := q.input(q.config.View())
+		in = withoutNotices(q.input(q.config.View()))
 		without = q.scheduler.Simulate(afterRelease(in, ended))
 		with = q.scheduler.Simulate(afterRelease(in, all))
 	})
@@ -27,20 +34,72 @@ func (q *Queue) Helps(ctx context.Context, ended, more []tree.UUID) (helps bool,
 	sooner := RunForecast(with).Delays(RunForecast(without))
 	err = q.do(ctx, func() {
 		helps = slices.ContainsFunc(sooner, func(d scheduler.Delay) bool {
-			w := q.waiters.byEntry[d.Entry]
-			return w != nil && w.isListed() && !d.Entry.Claim().IsWithin(all)
+			w, claim := q.waiters.byEntry[d.Entry], d.Entry.Claim()
+			if w == nil || !w.isListed() || d.From > in.At+maxHelpDelay {
+				return false
+			}
+			return !claim.IsWithin(all) && !isSubmittedByOwner(in.State, claim, more)
 		})
 	})
 	return err == nil && helps, err
 }
 
+// isSubmittedByOwner reports whether a waiting claim is a submitted job of the person who owns all the consumers.
+func isSubmittedByOwner(s *tree.State, claim *scheduler.Claim, consumers []tree.UUID) bool {
+	person, submitted := claim.Submitter()
+	return submitted && !slices.ContainsFunc(consumers, func(id tree.UUID) bool {
+		c, exists := s.FindConsumer(id)
+		return exists && c.Person() != person
+	})
+}
+
+// Demand counts the waiting claims.
+type Demand struct {
+	Total int
+	// Submitted has the number of submitted jobs of each person who has any.
+	Submitted map[string]int
+}
+
+// Demand counts the claims that List would return.
+func (q *Queue) Demand(ctx context.Context) (Demand, error) {
+	demand := Demand{Submitted: map[string]int{}}
+	err := q.do(ctx, func() {
+		for e, w := range q.waiters.byEntry {
+			if !w.isListed() {
+				continue
+			}
+			demand.Total++
+			if person, submitted := e.Claim().Submitter(); submitted {
+				demand.Submitted[person]++
+			}
+		}
+	})
+	if err != nil {
+		return Demand{}, err
+	}
+	return demand, nil
+}
+
+// withoutNotices returns in without the notices for idle GPUs, so that a forecast does not count on them.
+func withoutNotices(in scheduler.Input) scheduler.Input {
+	for notice := range in.State.IdleNoticeRecords() {
+		in = afterOp(in, tree.WithdrawIdleNotice{Consumer: notice.Consumer})
+	}
+	return in
+}
+
 // afterRelease returns in without the claims of some consumers. Those that are gone already are skipped.
 func afterRelease(in scheduler.Input, consumers []tree.UUID) scheduler.Input {
 	for _, id := range consumers {
-		release := tree.Txn{Ops: []tree.Op{tree.Release{Consumers: []tree.UUID{id}}}}
-		if next, _, err := in.State.Apply(in.At, release, nil); err == nil {
-			in.State = next
-		}
+		in = afterOp(in, tree.Release{Consumers: []tree.UUID{id}})
+	}
+	return in
+}
+
+// afterOp returns in after an operation, or in itself if the operation is rejected.
+func afterOp(in scheduler.Input, op tree.Op) scheduler.Input {
+	if next, _, err := in.State.Apply(in.At, tree.Txn{Ops: []tree.Op{op}}, nil); err == nil {
+		in.State = next
 	}
 	return in
 }

@@ -1,6 +1,7 @@
 package waitqueue
 
 import (
+	"cmp"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,8 +16,10 @@ func TestHelps(t *testing.T) {
 		// ann and others are how long the jobs last, and wanted is how many GPUs the waiting claim wants.
 		ann, others time.Duration
 		wanted      int64
-		bobEnds     bool
-		want        bool
+		// waiter is who waits, if not Dan.
+		waiter                      string
+		bobEnds, submits, hasNotice bool
+		want                        bool
 	}{
 		{name: "nobody waits"},
 		{name: "the waiter would start at once", wanted: 1, want: true},
@@ -24,6 +27,11 @@ func TestHelps(t *testing.T) {
 		{name: "the waiter needs Bob's too", wanted: 2, bobEnds: true, want: true},
 		{name: "the others have no end", wanted: 4},
 		{name: "the others end before Ann", ann: 9 * time.Hour, others: time.Hour, wanted: 4, want: true},
+		{name: "the others end in over an hour", ann: 9 * time.Hour, others: 61 * time.Minute, wanted: 4},
+		{name: "Ann's background job waits", wanted: 1, waiter: "ann", submits: true},
+		{name: "Ann waits at a terminal", wanted: 1, waiter: "ann", want: true},
+		{name: "Dan's background job waits", wanted: 1, submits: true, want: true},
+		{name: "Ann's notice has run out", wanted: 1, hasNotice: true, want: true},
 		{name: "the others end after Ann", ann: time.Hour, others: 9 * time.Hour, wanted: 4},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -34,7 +42,12 @@ func TestHelps(t *testing.T) {
 					v.want(true, "on a machine with room")
 				}
 				if c.wanted > 0 {
-					(&visitor{rig: r, user: "dan", gpus: c.wanted}).want(false, "on a full machine")
+					waiter := &visitor{rig: r, user: cmp.Or(c.waiter, "dan"), gpus: c.wanted, job: "0000000d", submits: c.submits}
+					waiter.want(false, "on a full machine")
+				}
+				if c.hasNotice {
+					ann.getNotice()
+					r.ahead.Store((tree.IdleNoticeSeconds * time.Second).Microseconds())
 				}
 				var ended []tree.UUID
 				if c.bobEnds {
@@ -46,4 +59,43 @@ func TestHelps(t *testing.T) {
 			})
 		})
 	}
+}
+
+// getNotice gives the visitor's claim a notice for idle GPUs, and returns its hold.
+func (v *visitor) getNotice() tree.Hold {
+	hold, _ := v.view.Load().Tree.HoldOf(v.consumer)
+	v.apply(tree.SetUserLimit{User: tree.EveryUser, Class: tree.IdleClass, Amount: 3600}, tree.GiveIdleNotice{Consumer: v.consumer, Revision: hold.Revision})
+	hold, _ = v.view.Load().Tree.HoldOf(v.consumer)
+	return hold
+}
+
+// Ann has three of four GPUs for eight hours, and Bob waits for all four.
+func TestExpectedStartFollowsNotice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		ann, bob := &visitor{rig: r, user: "ann", gpus: 3, lasts: 8 * time.Hour}, &visitor{rig: r, user: "bob", gpus: 4}
+		ann.want(true, "on an empty machine")
+		wantStart := func(when string, want time.Duration) {
+			t.Helper()
+			time.Sleep(time.Second) // for a round
+			bob.want(false, when)
+			if got := time.Duration(bob.last.Start-clusterNow()) * time.Microsecond; got.Round(time.Minute) != want {
+				t.Errorf("%s: got a start in %v, want %v", when, got, want)
+			}
+		}
+		wantStart("before the notice", 8*time.Hour)
+		ann.getNotice()
+		wantStart("during the notice", 15*time.Minute)
+		r.apply(tree.WithdrawIdleNotice{Consumer: ann.consumer})
+		wantStart("after a withdrawal", 8*time.Hour)
+
+		hold := ann.getNotice()
+		delays, err := r.queue.Delays(t.Context(), Extension{Consumer: ann.consumer, For: (7 * time.Hour).Microseconds(), Lease: 30})
+		if len(delays) > 0 || err != nil {
+			t.Errorf("an earlier end that withdraws the notice: got the delays %+v, %v; want none", delays, err)
+		}
+		r.apply(tree.StopIdle{Consumer: ann.consumer, Revision: hold.Revision})
+		wantStart("after the stop", 0)
+		(&visitor{rig: r, user: "cyd", gpus: 1, lasts: 2 * time.Hour}).want(false, "beside the job that is stopped for Bob")
+	})
 }

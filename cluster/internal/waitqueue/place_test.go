@@ -83,6 +83,7 @@ type visitor struct {
 	ticket   string
 	consumer tree.UUID
 	last     Waiting
+	submits  bool // its job to the background
 	leaves   bool // after one request, even if that was not evaluated
 }
 
@@ -106,6 +107,9 @@ func (v *visitor) poll() bool {
 		consumer := id
 		if v.job != "" {
 			consumer, _ = tree.ParseUUID(jobid.Consumer(v.job, id.String()))
+		}
+		if v.submits {
+			consumer, _ = tree.ParseUUID(jobid.Submitted(consumer.String()))
 		}
 		choice := &candidates.Choice{
 			Request:   candidates.Request{Rules: candidates.OneMachine, Groups: []candidates.Group{{Resources: []candidates.Resource{wanted}}}},
