@@ -75,6 +75,7 @@ type HostStatus = wire.HostStatus
 //	Unclaimed   *[]StatusHolder
 //	Reservation *Reservation
 //	Usage       *GPUUsage
+//	IdleExempt  string
 type GPUStatus = wire.GPUStatus
 
 // StatusHolder is a claim, or a process without one. Consumer is a UUID.
@@ -92,6 +93,7 @@ type GPUStatus = wire.GPUStatus
 //	StopsAt      *time.Time
 //	StopsWith    string
 //	IdleStopAt   *time.Time
+//	IdleSpared   string
 //	JobID        string
 //	JobName      string
 type StatusHolder = wire.StatusHolder

@@ -14,6 +14,8 @@ type (
 	LiveResponse = live.Response
 	// Sample is one measurement of a GPU.
 	Sample = live.Sample
+	// Spared says why the idle limit gives a claim no notice.
+	Spared = live.Spared
 	// Agent is the version of a host's agent.
 	Agent = live.Agent
 	// JobStop says when a job gets SIGTERM.

@@ -87,6 +87,7 @@ func (c *call) status() (response, error) {
 	status.AddGrace(resp, view)
 	status.AddStops(resp, live.Stops)
 	status.AddUsage(resp, view.Tree, measured.Usage)
+	status.AddIdleLimit(resp, view.Tree, &measured)
 	return c.compressed(resp, statusEntryBytes*len(gpus)), nil
 }
 

@@ -110,6 +110,8 @@ type GPUStatus struct {
 	Reservation *Reservation `json:"reservation,omitempty"`
 	// Usage is absent if nothing was measured since the holder started.
 	Usage *GPUUsage `json:"usage,omitempty"`
+	// IdleExempt says why the idle limit cannot stop a claim on this GPU. It is empty if nobody has such a limit.
+	IdleExempt string `json:"idle_exempt,omitempty"`
 }
 
 // Others returns the list of g.Unclaimed.
@@ -161,6 +163,8 @@ type StatusHolder struct {
 	StopsWith string     `json:"stops_with,omitempty"`
 	// IdleStopAt is as in Hold.
 	IdleStopAt *time.Time `json:"idle_stop_at,omitempty"`
+	// IdleSpared says why the claim has no notice, although this GPU has been idle for longer than its user's limit.
+	IdleSpared string `json:"idle_spared,omitempty"`
 	// JobID is set for a job whose lease has run out. The ID of any other job is the start of Consumer.
 	JobID string `json:"job_id,omitempty"`
 	// JobName is the name in the job's record. Many jobs may share it, but only one claim can have it as its Name.

@@ -107,6 +107,7 @@ function tile(g, now, to) {
     h('div', { class: 'command', title: command }, claimed ? link('projects', { consumer: holder.consumer }, command || 'claim') : h('bdi', {}, command)),
     h('div', { class: 'ends' }, ends),
     holder.idle_stop_at && line('div', 'reason', `idle: stops in ${duration(Math.max(60000, new Date(holder.idle_stop_at) - now))}`),
+    holder.idle_spared && line('div', 'reason', 'beyond the idle limit, but spared: ' + holder.idle_spared),
     (g.unclaimed || []).map((other) => line('div', 'reason', `also, without a claim: ${other.user || 'unknown'}, ${processLabel(other)}`)),
     g.reason && line('div', 'reason', 'out of service: ' + g.reason),
     g.usage && load(g, now));

@@ -82,13 +82,14 @@ func checkCluster(ctx context.Context, s *session.Session, f *findings) {
 	checkNames(ctx, s, f)
 }
 
-// checkGPUs reports slow drivers, and GPUs that have a fault.
+// checkGPUs reports slow drivers, GPUs that have a fault, and those on which the idle limit cannot act.
 func checkGPUs(ctx context.Context, s *session.Session, f *findings) {
 	reqCtx, cancel := withCheckTimeout(ctx, s, doctorTimeout)
 	defer cancel()
 	// An older node has no status, and some roles may not read it. Other checks report a failing cluster.
 	if status, err := s.Status(reqCtx, client.StatusFilter{Limit: wire.MaxStatusHosts}); err == nil {
 		diagnosis.SlowDrivers(status.Hosts, f)
+		checkIdleLimit(status.Hosts, f)
 		for _, fault := range render.GPUFaults(status.Hosts) {
 			f.Bad(verdictWarn, "gpus", "", fault.Problem, fault.Remedy)
 		}

@@ -413,7 +413,7 @@ func (s screen) hasEndlessClaim() bool {
 }
 
 func (s screen) notes() string {
-	var lines []string
+	lines := s.sparedNotes()
 	for _, fault := range render.GPUFaults(s.Hosts) {
 		lines = append(lines, treeview.Printable(fault.Problem)+".", "  Remedy: "+treeview.Printable(fault.Remedy)+".")
 	}
