@@ -4,6 +4,7 @@ package main
 func idleMutations() []mutation {
 	const noJobs = "it runs neither jobs nor agents"
 	lab := target{"./cmd/treenode/internal/labsim", "TestIdle"}
+	need := target{"./cmd/treenode/internal/labsim", "TestIdleOnlyIfNeeded"}
 	return []mutation{
 		{
 			name: "bursts-count-as-idle",
@@ -15,6 +16,28 @@ func idleMutations() []mutation {
 			}},
 			whyNoFaults: noJobs,
 			test:        lab,
+		},
+		{
+			name: "idle-stop-days-ahead",
+			bug:  "Undisturbed: an idle job is stopped for a job that can't start for days",
+			edits: []edit{{
+				file: "cluster/internal/waitqueue/helps.go",
+				old:  " || d.From > in.At+maxHelpDelay {",
+				new:  " {",
+			}},
+			whyNoFaults: noJobs,
+			test:        need,
+		},
+		{
+			name: "sweep-stops-itself",
+			bug:  "Undisturbed: an idle job is stopped for its owner's next background job",
+			edits: []edit{{
+				file: "cluster/internal/waitqueue/helps.go",
+				old:  " && !isSubmittedByOwner(in.State, claim, more)",
+				new:  "",
+			}},
+			whyNoFaults: noJobs,
+			test:        need,
 		},
 		{
 			name: "idle-notice-never-ends",

@@ -46,6 +46,7 @@ const (
 
 var (
 	idleEvent  = event{"idle limit", 1, 1, playIdle}
+	needEvent  = event{"idle limit and its need", 1, 1, playIdleNeed}
 	idleFaults = []string{"election", "restart of all nodes", "node cut off", "back up and restore", "wrong clock"}
 )
 
@@ -62,6 +63,9 @@ func (p *plan) hasIdleLimit() bool { return p.seed&idleSeeds != 0 }
 func (p *plan) useIdleSteps() {
 	if p.hasIdleLimit() {
 		p.steps = []step{{event: &idleEvent, stream: 1, needed: true}}
+		if p.seed&needSeeds != 0 {
+			p.steps[0].event = &needEvent
+		}
 		p.upgrades, p.firstLevel = false, 0
 		p.machines, p.nodes = 1, 1
 		if p.seed%5 == 0 { // an hour of Raft's heartbeats is expensive
