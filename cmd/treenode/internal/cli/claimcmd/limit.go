@@ -99,7 +99,7 @@ func limitSet() *cobra.Command {
 			"For users, duration=48h limits how long each expiring claim may last, counted from its start. It also\n" +
 			"limits \"claim extend\", and stops jobs of \"treenode run\".\n\n" +
 			"idle=2h stops a job or timed claim whose GPUs have all done no work for that long, if a waiting job would then\n" +
-			"start sooner. Its owner first gets 15 minutes' notice.",
+			"start sooner, and within an hour. Its owner first gets 15 minutes' notice. The owner's background jobs do not count.",
 		Example: "  treenode limit set ml PGPU=10,MEMORY_MB=2TiB\n  treenode limit set --every-user PGPU=2,duration=48h,idle=2h\n  treenode limit set --user ann PGPU=4",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
