@@ -38,6 +38,20 @@ func TestPipelineWorksWhenItIsRunAgain(t *testing.T) {
 	l.expectRan(t, "plot")
 }
 
+// The first job is still stopping during the second run, so its successor has not been canceled yet.
+func TestPipelineWorksWhenItIsRunAgainAfterCancel(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	const pipeline = `treenode submit --gpus 1 --grace 2m --name train -- sh -c 'trap "" TERM; touch began; until [ -e go ]; do sleep 0.1; done; test $TREENODE_JOB_ID != "$(cat go)"'
+		treenode submit --gpus 1 --name plot --after train -- sh -c 'echo plot >>ran'
+		`
+	l.must(t, "work", pipeline)
+	l.awaitFile(t, "began")
+	first := l.records(t, "train")[0].ID
+	l.expectOutput(t, "treenode cancel train\n"+pipeline+"echo "+first+" >next; mv next go; treenode wait train plot", "counts in its place as its retry")
+	l.expectRan(t, "plot")
+}
+
 func TestSubmissionRepeatsOnlyTheSameJob(t *testing.T) {
 	t.Parallel()
 	l := newSubmitLab(t, 1)

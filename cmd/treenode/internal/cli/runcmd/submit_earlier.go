@@ -3,6 +3,7 @@ package runcmd
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -100,20 +101,15 @@ func (e *earlierJobs) query(states ...string) wire.JobQuery {
 	return q
 }
 
-// doomedJobs returns the jobs that still wait for one which a predecessor of the submission has just replaced. Their
-// waiter is about to cancel them. They exist if a script runs again right after its first job has failed.
+// doomedJobs returns the jobs that still wait for an earlier run of the submission's predecessors, although their waiter
+// is about to cancel them. They exist if a script runs again right after its first job has failed or was canceled.
 func (e *earlierJobs) doomedJobs(ctx context.Context) (doomed []wire.Job, _ error) {
-	replaced := map[string]bool{}
-	var latest time.Time
-	for i := range e.predecessors {
-		if p := &e.predecessors[i]; p.RetryOf != "" && time.Since(p.SubmittedAt) < cancelDelay {
-			replaced[p.RetryOf] = true
-			latest = slices.MaxFunc([]time.Time{latest, p.SubmittedAt}, time.Time.Compare)
-		}
+	recent := slices.DeleteFunc(slices.Clone(e.predecessors), func(p wire.Job) bool { return time.Since(p.SubmittedAt) >= cancelDelay })
+	unsuccessful, err := e.unsuccessfulRuns(ctx, recent)
+	if err != nil || len(unsuccessful) == 0 {
+		return nil, err
 	}
-	if len(replaced) == 0 {
-		return nil, nil
-	}
+	latest := slices.MaxFunc(recent, func(a, b wire.Job) int { return a.SubmittedAt.Compare(b.SubmittedAt) }).SubmittedAt
 	list, err := e.session.Jobs(ctx, e.query(wire.JobWaiting))
 	orders := waiter.OpenOrders()
 	for i := range list.Jobs {
@@ -126,11 +122,39 @@ func (e *earlierJobs) doomedJobs(ctx context.Context) (doomed []wire.Job, _ erro
 			continue
 		}
 		ids, _ := o.ReadFile(o.AfterFile) // without the file, the job is not known to be doomed
-		if slices.ContainsFunc(strings.Fields(string(ids)), func(id string) bool { return replaced[id] }) {
+		if slices.ContainsFunc(strings.Fields(string(ids)), func(id string) bool { return unsuccessful[id] }) {
 			doomed = append(doomed, *j)
 		}
 	}
 	return doomed, err
+}
+
+// unsuccessfulRuns returns the IDs of the jobs that the predecessors have replaced, and of the jobs of their names that
+// are stopping or have just ended without success.
+func (e *earlierJobs) unsuccessfulRuns(ctx context.Context, predecessors []wire.Job) (map[string]bool, error) {
+	ids, names := map[string]bool{}, map[string]bool{}
+	for i := range predecessors {
+		p := &predecessors[i]
+		if p.RetryOf != "" {
+			ids[p.RetryOf] = true
+		}
+		if p.Name != "" {
+			names[p.Name] = true
+		}
+	}
+	if len(names) == 0 {
+		return ids, nil
+	}
+	q := e.query(wire.JobRunning, wire.JobFailed, wire.JobTimeout, wire.JobCanceled)
+	q.Jobs = slices.Sorted(maps.Keys(names))
+	q.Since = time.Now().Add(-cancelDelay)
+	list, err := e.session.Jobs(ctx, q)
+	for i := range list.Jobs {
+		if j := &list.Jobs[i]; j.Stopping || j.Ended() {
+			ids[j.ID] = true
+		}
+	}
+	return ids, err
 }
 
 // isOld reports whether a job has ended so long ago that a new submission dismisses it.
@@ -145,7 +169,7 @@ func (e *earlierJobs) settle(ctx context.Context) {
 	if len(e.Orders) == 1 && len(repeated) == 1 {
 		warn(e.session, "job %s repeats job %s, which has not succeeded, and counts in its place as its retry", e.Orders[0].Job.ID, e.Orders[0].RetryOf)
 	} else if len(repeated) > 0 {
-		warn(e.session, "this submission repeats %s without success; each new job counts in place of the old one, as its retry", render.Count(int64(len(repeated)), "earlier job"))
+		warn(e.session, "this submission repeats %s that did not succeed; each new job counts in place of the old one, as its retry", render.Count(int64(len(repeated)), "earlier job"))
 	}
 	remaining := slices.DeleteFunc(e.jobs, func(j wire.Job) bool { return repeated[j.ID] })
 	dismissed := e.dismiss(ctx, remaining)
@@ -197,6 +221,7 @@ func (e *earlierJobs) describeFailures(failures []wire.Job) string {
 	if len(ids) > 1 {
 		subject = fmt.Sprintf("%s named %q have not succeeded and still count", render.Count(int64(len(ids)), "earlier job"), e.name)
 	}
-	return fmt.Sprintf("warning: %s, so wait and --after fail for this name: %s. %sUnless you go on to submit the same again, run \"treenode retry %s\" or \"treenode dismiss %s --state %s\"",
-		subject, lookup.SomeOf(ids), e.similar, name, name, strings.Join(slices.Compact(states), ","))
+	return fmt.Sprintf("warning: %s, so wait and --after fail for this name: %s. %s"+
+		"Unless you go on to submit the same again, run \"treenode dismiss %s --state %s\" to do without that work, or \"treenode retry %s\" to repeat it as it was",
+		subject, lookup.SomeOf(ids), e.similar, name, strings.Join(slices.Compact(states), ","), name)
 }
