@@ -5,11 +5,11 @@ import "testing"
 func TestDismissedJobIsNoPredecessor(t *testing.T) {
 	t.Parallel()
 	l := newSubmitLab(t, 1)
-	l.must(t, "work", "treenode submit --gpus 1 --name train --each n=0..1 -- sh -c 'exit {n}'; treenode wait train 2>&1 || true")
+	l.must(t, "work", "treenode submit --gpus 1 --name train --each n=0..2 -- sh -c 'exit {n}'; treenode wait train 2>&1 || true")
 	l.expectOutput(t, "treenode submit --gpus 1 --name plot --after train -- true; treenode wait plot || true",
 		"--after selects job", "which has not succeeded (failed). Retry both, or run \"treenode dismiss ")
-	l.expectRejected(t, "treenode retry plot", 1, "retry that one too")
-	l.must(t, "work", "treenode dismiss train --state failed && treenode retry plot && treenode wait plot")
+	l.expectRejected(t, "treenode retry plot", 1, `retry that one too, or run "treenode dismiss --state failed train"`)
+	l.expectOutput(t, "treenode dismiss --state failed train && treenode retry plot && treenode wait plot", "does not wait for the dismissed predecessor")
 	l.must(t, "work", "treenode wait $(treenode submit -q --gpus 1 --after train -- true)")
 	l.expectRejected(t, "treenode dismiss train >/dev/null; treenode submit --gpus 1 --after train -- true", 3, `no job named "train" counts`)
 }

@@ -96,7 +96,9 @@ type retry struct {
 	// dismissed tells, by ID, which of those jobs are dismissed. Only its ID selects such a job.
 	dismissed map[string]bool
 	// pending has the predecessors of each of their AfterFiles.
-	pending     map[string][]wire.Job
+	pending map[string][]wire.Job
+	// ignored has the IDs of the predecessors that have not succeeded, and are left out of pending because they are dismissed.
+	ignored     []string
 	environment *retryEnvironment
 }
 
@@ -241,7 +243,16 @@ func (r *retry) predecessorsOf(ctx context.Context, o *waiter.Order) ([]wire.Job
 		return nil, err
 	}
 	ids := strings.Fields(string(text))
-	pending, err := findPredecessors(ctx, r.session, ids)
+	pending, err := followRetries(ctx, r.session, ids, func(jobs []wire.Job) (kept []wire.Job, _ error) {
+		for _, j := range jobs {
+			if !j.Dismissed || j.RetriedAs != "" {
+				kept = append(kept, j)
+			} else if j.State != wire.JobDone && !r.dismissed[j.ID] {
+				r.ignored = append(r.ignored, j.ID)
+			}
+		}
+		return kept, nil
+	})
 	for _, id := range ids {
 		if r.dismissed[id] {
 			pending = append(pending, wire.Job{ID: id})
@@ -265,7 +276,7 @@ func (r *retry) fill(ids []string) error {
 			}
 		}
 		if failed := failedOf(pending); failed != nil {
-			return fmt.Errorf("one of these jobs comes after job %s, which has not succeeded (%s); retry that one too, or run \"treenode dismiss %[1]s\"", failed.ID, failed.State)
+			return fmt.Errorf("one of these jobs comes after job %s, which has not succeeded (%s); retry that one too, or run \"%s\"", failed.ID, failed.State, dismissCommand(pending))
 		}
 		if len(pending) > 0 {
 			afterFiles[file] = r.AddFile(idLines(pending))

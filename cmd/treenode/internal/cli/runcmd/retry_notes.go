@@ -26,6 +26,11 @@ func (r *retry) notes(ctx context.Context) (notes []string) {
 		notes = append(notes, fmt.Sprintf("warning: %s had timed out, and a retry has the same time limit. "+
 			"For more time, cancel the retry, and retry it with a longer --for", render.Count(n, "job")))
 	}
+	if len(r.ignored) > 0 {
+		slices.Sort(r.ignored)
+		notes = append(notes, fmt.Sprintf("warning: the retry does not wait for the dismissed predecessor %s, or for newer jobs of that name. "+
+			"If it needs their results, cancel it, and submit it again with --after", lookup.SomeOf(slices.Compact(r.ignored))))
+	}
 	switch refs, err := r.canceledSuccessors(ctx); {
 	case err != nil:
 		notes = append(notes, "warning: cannot tell whether jobs that came after these stay canceled: "+lifecycle.ErrorText(err))

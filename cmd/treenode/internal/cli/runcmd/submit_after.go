@@ -3,6 +3,7 @@ package runcmd
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
@@ -23,16 +25,9 @@ func selectPredecessors(ctx context.Context, s *session.Session, refs []string) 
 	pending, err := followRetries(ctx, s, refs, func(jobs []wire.Job) ([]wire.Job, error) { return lookup.WithoutDismissed(jobs, refs) })
 	if failed := failedOf(pending); failed != nil {
 		warn(s, "warning: --after selects job %s, which has not succeeded (%s), so what comes after it is canceled. "+
-			"Retry both, or run \"treenode dismiss %s\" and submit again", failed.ID, failed.State, failed.ID)
+			"Retry both, or run \"%s\" and retry only what comes after it", failed.ID, failed.State, dismissCommand(pending))
 	}
 	return pending, err
-}
-
-// findPredecessors returns those of the predecessors of an earlier submission that have neither succeeded nor been dismissed.
-func findPredecessors(ctx context.Context, s *session.Session, ids []string) ([]wire.Job, error) {
-	return followRetries(ctx, s, ids, func(jobs []wire.Job) ([]wire.Job, error) {
-		return slices.DeleteFunc(jobs, func(j wire.Job) bool { return j.Dismissed && j.RetriedAs == "" }), nil
-	})
 }
 
 // followRetries returns the jobs that IDs and names select, that filter keeps, and that have not succeeded yet. The job
@@ -93,6 +88,32 @@ func failedOf(pending []wire.Job) *wire.Job {
 		return &pending[i]
 	}
 	return nil
+}
+
+// dismissCommand returns the command that dismisses all the predecessors that have ended. It selects several of one name
+// by that name and their states, because a sweep has too many IDs.
+func dismissCommand(pending []wire.Job) string {
+	ended := slices.DeleteFunc(slices.Clone(pending), func(j wire.Job) bool { return !j.Ended() })
+	perName := map[string]int{}
+	for i := range ended {
+		perName[ended[i].Name]++
+	}
+	refs, states := map[string]bool{}, map[string]bool{}
+	byName := false
+	for i := range ended {
+		j := &ended[i]
+		states[j.State] = true
+		if j.Name != "" && perName[j.Name] > 1 {
+			refs[j.Name], byName = true, true
+		} else {
+			refs[j.ID] = true
+		}
+	}
+	command := "treenode dismiss"
+	if byName {
+		command += " --state " + strings.Join(slices.Sorted(maps.Keys(states)), ",")
+	}
+	return render.ShellCommand(command, slices.Sorted(maps.Keys(refs)))
 }
 
 // idLines returns the content of a waiter.Order's AfterFile.
