@@ -33,6 +33,10 @@ var incidentalVariable = lazyregexp.New(`^(` +
 	`TREENODE_(TOKEN|ENDPOINTS|OUTPUT)` +
 	`)$`)
 
+// incidentalDir matches the directories that only some shells have in their PATH: Debian's login shells add those of
+// games, and a remote editor's terminals add one that changes with each of its updates.
+var incidentalDir = lazyregexp.New(`^/usr(/local)?/games$|/\.(vscode|cursor)-server(-insiders)?/`)
+
 // differingVariables returns the names, in any order, that have different values in two environments or are in only one.
 // It leaves out the incidental ones.
 func differingVariables(a, b waiter.Variables) (names []string) {
@@ -49,14 +53,14 @@ func differingVariables(a, b waiter.Variables) (names []string) {
 	return slices.DeleteFunc(names, incidentalVariable.MatchString)
 }
 
-// sameValue ignores repeated directories in a search path, to which each nested shell adds the same ones again.
+// sameValue ignores the incidental directories of a search path, and repeated ones, which each nested shell adds again.
 func sameValue(name, a, b string) bool {
 	return a == b || (strings.HasSuffix(name, "PATH") && slices.Equal(distinctDirs(a), distinctDirs(b)))
 }
 
 func distinctDirs(searchPath string) (dirs []string) {
 	for dir := range strings.SplitSeq(searchPath, ":") {
-		if !slices.Contains(dirs, dir) {
+		if !slices.Contains(dirs, dir) && !incidentalDir.MatchString(dir) {
 			dirs = append(dirs, dir)
 		}
 	}
