@@ -2,6 +2,7 @@ package cli
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
@@ -22,6 +23,20 @@ func TestDismissedJobsStopCounting(t *testing.T) {
 	s.expect("dismiss bad", 0, "dismissed 1 job; 2 jobs had been dismissed before")
 	s.expect("wait bad good", runcmd.ExitFailed, `*no job named "bad" counts*`)
 	s.expect("dismiss 0000ffff", cmdutil.ExitRejected, `*"0000ffff"*`)
+	s.expect("dismiss 20260131", 0, `you have no job named "20260131"`)
+}
+
+func TestJobsMarksDismissedJobs(t *testing.T) {
+	s := newJobStore(t)
+	for _, id := range []string{"b0000001", "b0000002", "b0000003", "b0000004", "b0000005", "b0000006"} { // enough for a group
+		s.end(id, "sweep", wire.JobFailed, 1)
+	}
+	s.expect("dismiss b0000001 b0000002", 0, "dismissed 2 jobs")
+	for args, want := range map[string]string{"jobs": "6 failed (2 dismissed)", "jobs sweep": "failed (dismissed)", "jobs b0000001": "failed (dismissed)"} {
+		if got := succeed(t, s.Store, strings.Fields(args)...); !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want it to have %q", args, got, want)
+		}
+	}
 }
 
 func TestDismissedRetryDoesNotReviveTheFirstAttempt(t *testing.T) {

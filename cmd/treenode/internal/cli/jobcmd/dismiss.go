@@ -56,7 +56,8 @@ func NewDismiss() *cobra.Command {
 func showDismissed(s *session.Session, result wire.DismissedJobs) error {
 	var parts, unknownIDs, unknownNames []string
 	for _, ref := range result.Unknown {
-		if jobid.Valid(jobid.Clean(ref)) {
+		isNumber := strings.Trim(ref, "0123456789") == "" // such as 20260131, which is more likely a name than an ID
+		if jobid.Valid(jobid.Clean(ref)) && !isNumber {
 			unknownIDs = append(unknownIDs, ref)
 		} else {
 			unknownNames = append(unknownNames, ref)

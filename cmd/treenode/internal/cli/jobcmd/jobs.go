@@ -154,6 +154,9 @@ func (f *listFlags) printList(out io.Writer, list *wire.JobList, jobs []shownJob
 		if g.AboveLimit > 0 {
 			text += " (" + render.Number(g.AboveLimit) + " above a limit)"
 		}
+		if _, n := summary(g.Dismissed); n > 0 {
+			text += " (" + render.Number(n) + " dismissed)"
+		}
 		if g.OutOfTouch > 0 {
 			text += " (" + render.Number(g.OutOfTouch) + " out of touch)"
 		}
@@ -227,6 +230,8 @@ func stateText(j *shownJob) string {
 		return j.State + " (" + shorten(j.Reason, maxReasonRunes) + ")"
 	case j.RetriedAs != "":
 		return j.State + " (retried)"
+	case j.Dismissed && j.Ended():
+		return j.State + " (dismissed)"
 	case j.State == wire.JobFailed && j.StartedAt == nil:
 		return j.State + " (never started)"
 	case j.State == wire.JobFailed && j.ExitCode != nil:
