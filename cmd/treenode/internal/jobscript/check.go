@@ -149,6 +149,8 @@ func (c *checker) command(at place, args []string) {
 		o = pythonOptions(inv.args[1:])
 	case isBareInterpreter(inv.args):
 		o.origin = fromInput
+	case launchedScript(inv.args) != "":
+		o.setFile(launchedScript(inv.args))
 	default:
 		if !inv.elsewhere {
 			c.executable(at, inv)
@@ -202,6 +204,8 @@ func (c *checker) executable(at place, inv invocation) {
 	interpreter := Interpreter(text)
 	firstLine, _, _ := bytes.Cut(text, []byte("\n"))
 	switch {
+	case interpreter == nil && !isExecutable(path):
+		return // it is data, such as the value of a wrapper's option
 	case interpreter == nil:
 		interpreter = []string{"sh"} // as execvp does
 		if at.isNested {
@@ -217,6 +221,11 @@ func (c *checker) executable(at place, inv invocation) {
 	}
 	at.name = path
 	c.script(at, interpreter, text)
+}
+
+func isExecutable(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode()&0o111 != 0
 }
 
 // script checks the text that an interpreter gets as a file.

@@ -17,7 +17,7 @@ func inHome(t *testing.T, files map[string]string) {
 	t.Setenv("BASH_ENV", "")
 	t.Chdir(home)
 	for name, text := range files {
-		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+		if err := os.WriteFile(name, []byte(text), 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -43,14 +43,14 @@ func TestInterpreterWithoutProgram(t *testing.T) {
 		"refused: standard input": {
 			"bash", "/bin/sh -e", "bash -s 0.1", "bash -euo pipefail", "bash -l", "bash -", "bash -s -- a", "bash /dev/stdin", "bash --rcfile x",
 			"python", "python3.12 -u", "python3 - a", "python -W ignore", "python -Xdev -", "env A=1 nice -n 5 bash", "timeout -k 1 5 python",
-			"conda run -n lab python", "R --no-save", "julia", "apptainer exec --nv image.sif bash",
+			"conda run -n lab python", "R --no-save", "julia", "/opt/julia/bin/julia", "apptainer exec --nv image.sif bash",
 		},
 		"refused: open only while": {"bash /dev/fd/63"},
 		"warning: runs nothing":    {"bash -c python"},
 		"": {
 			"bash job.sh -s", "bash -eo pipefail job.sh", "bash -c true", "bash -sc true", "bash --version", "bash -- job.sh", "python -V", "python --version",
 			"python -um pytest", "python -mpytest", "python -c pass", "python -W ignore x.py -", "env", "which python", "conda install python",
-			"conda run -n python ls", "julia a.jl", "bash -c python<x.py", "bash -c cat|python",
+			"conda run -n python ls", "julia a.jl", "./julia", "build/node", "bash -c python<x.py", "bash -c cat|python",
 		},
 	} {
 		for _, command := range commands {
@@ -69,7 +69,8 @@ func TestShellScripts(t *testing.T) {
 			`id=run$SLURM_JOB_ID; train out/$id`, `f() { rm -r a/$SLURM_JOB_ID; }; f`, `trap 'rm -r a/$SLURM_JOB_ID' EXIT`, `x=$(ls a/$SLURM_JOB_ID)`,
 			`[ -d a/$SLURM_JOB_ID ] || rm -r a/$SLURM_JOB_ID`, `if [ -d a ]; then rm -r a/$SLURM_JOB_ID; fi`, `rm -r a/${SLURM_JOB_ID:-}`,
 			`if [ -n "$SLURM_JOB_ID" ]; then echo yes; fi; export OUT=a/$SLURM_JOB_ID`, `for i in 1; do true && ls a/$SLURM_JOB_ID; done`,
-			`for f in a/$SLURM_JOB_ID/*; do :; done`, `args=(--out a/$SLURM_JOB_ID)`,
+			`for f in a/$SLURM_JOB_ID/*; do :; done`, `args=(--out a/$SLURM_JOB_ID)`, `a=a/$SLURM_JOB_ID; b=b/$SLURM_JOB_ID; a=.`,
+			`true || exit; (exit); ls a/$SLURM_JOB_ID`,
 			`ls a/${SLURM_ARRAY_JOB_ID:-$SLURM_JOB_ID}`, `[ $SLURM_PROCID -gt 5 ] && exit; rm a/$SLURM_JOB_ID`,
 		},
 		"refused: line 2 of the script uses $SLURM_SUBMIT_DIR": {"true\ncd \"$SLURM_SUBMIT_DIR\" || exit", "true\nd=$SLURM_SUBMIT_DIR\ncd $d"},
@@ -83,7 +84,7 @@ func TestShellScripts(t *testing.T) {
 			`[ -z "${SLURM_JOB_ID:-}" ] && exec train; rm a/$SLURM_JOB_ID`, `f() { rm a/$SLURM_JOB_ID; }; test -z "$SLURM_JOB_ID" || f`,
 			`: ${SLURM_JOB_ID:=1}; rm a/$SLURM_JOB_ID`, `id=$SLURM_JOB_ID; [ "$id" ] || id=1; rm a/$id`, `rm a/b${SLURM_JOB_ID:+/$SLURM_JOB_ID}`,
 			`d=a/$SLURM_JOB_ID; if [ "$SLURM_JOB_ID" ]; then rm $d; fi`, `if [ $(hostname) = big ]; then cd a/$SLURM_JOB_ID; fi`, `cd ${D:-a/$SLURM_JOB_ID}`,
-			`case $SLURM_JOB_ID in ?*) rm a/$SLURM_JOB_ID;; esac`, `train https://host/$SLURM_JOB_ID`,
+			`case $SLURM_JOB_ID in ?*) rm a/$SLURM_JOB_ID;; esac`, `train https://host/$SLURM_JOB_ID`, `d=a/$SLURM_JOB_ID; [ -d $d ] || d=.; ls $d`,
 			`d=.; if [ -n "$SLURM_JOB_ID" ]; then d=a/$SLURM_JOB_ID; fi; rm $d/x`, `d=.; [ -d /big ] && d=/big/$SLURM_JOB_ID; cd $d`,
 		},
 		"warning: without srun": {"srun train", "time /usr/bin/srun -n 1 train | tee log"},
@@ -99,6 +100,7 @@ func TestShellScripts(t *testing.T) {
 			`unused() { rm a/$SLURM_JOB_ID; }`, `if command -v sbatch; then srun rm a/$SLURM_JOB_ID; fi`, `SLURM_SUBMIT_DIR=. bash inner.sh`, `srun() { "$@"; }; srun train`,
 			`export CUDA_VISIBLE_DEVICES=${CUDA_VISIBLE_DEVICES:-0}`, `CUDA_VISIBLE_DEVICES="" train`, `echo CUDA_VISIBLE_DEVICES=$CUDA_VISIBLE_DEVICES`,
 			"# a\r\ntrue # b\r\ncat <<E\nc\r\nE\necho 'd\r\n'\n", "python - <<E\npass\nE", `python "$@"`, "f() { f; f; }; f", "bash self.sh", "if then (",
+			"train\nexit 0\ncd $SLURM_SUBMIT_DIR",
 		},
 	} {
 		for _, script := range scripts {
@@ -121,7 +123,8 @@ func TestScriptIsFoundBehindACommand(t *testing.T) {
 		"refused: job.sh uses":             {"./job.sh", "bash|-eo|pipefail|job.sh", "env|A=1|nohup|./job.sh", "sh|-c|bash job.sh"},
 		"refused: the code after -c":       {"sh|-c|cd $SLURM_SUBMIT_DIR"},
 		"refused: crlf.sh ends as":         {"bash|crlf.sh", "nice|./crlf.sh"},
-		"warning: line 2 of gpu.py":        {"python|-u|gpu.py", "sh|-c|python gpu.py"},
+		"warning: line 2 of gpu.py":        {"python|-u|gpu.py", "sh|-c|python gpu.py", "uv|run|--env-file|./crlf.sh|gpu.py", "torchrun|--nproc-per-node|2|gpu.py"},
+		"warning: line 2 of ./gpu.py":      {"uv|run|./gpu.py"},
 		"warning: $TREENODE_EACH_N":        {"python|task.py"},
 		"warning: the command changes":     {"env|CUDA_VISIBLE_DEVICES=0|train"},
 		"warning: the command uses srun":   {"srun|train"},
@@ -136,6 +139,14 @@ func TestScriptIsFoundBehindACommand(t *testing.T) {
 		}
 	}
 	expect(t, Job{Args: []string{"bash"}, HasInput: true}, "warning: .bashrc changes")
+}
+
+func TestDataIsNoScript(t *testing.T) {
+	inHome(t, nil)
+	if err := os.WriteFile("needs.txt", []byte("torch\r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	expect(t, Job{Args: strings.Fields("uv run --with-requirements ./needs.txt train.py")}, "")
 }
 
 func home(name string) string { return filepath.Join(os.Getenv("HOME"), name) }

@@ -20,12 +20,28 @@ func IsShell(program string) bool { return slices.Contains(shells, filepath.Base
 
 func isPython(program string) bool { return pythonName.MatchString(filepath.Base(program)) }
 
+func isPythonFile(path string) bool { return filepath.Ext(path) == ".py" }
+
 // isBareInterpreter reports whether a command is an interpreter of another language that certainly has no script.
+// A program outside a bin directory, such as ./julia, is the user's own.
 func isBareInterpreter(args []string) bool {
 	interpreters := []string{"R", "csh", "fish", "ipython", "julia", "node", "perl", "ruby", "tcsh"}
 	needsInput := []string{"-", "-q", "--no-save", "--vanilla"}
-	return slices.Contains(interpreters, filepath.Base(args[0])) &&
+	dir, name := filepath.Split(args[0])
+	return slices.Contains(interpreters, name) && (dir == "" || filepath.Base(dir) == "bin") &&
 		!slices.ContainsFunc(args[1:], func(arg string) bool { return !slices.Contains(needsInput, arg) })
+}
+
+// launchedScript returns the Python file that a launcher such as torchrun starts, or "".
+func launchedScript(args []string) string {
+	launchers := []string{"accelerate", "deepspeed", "mpiexec", "mpirun", "torchrun"}
+	if !slices.Contains(launchers, filepath.Base(args[0])) {
+		return ""
+	}
+	if i := slices.IndexFunc(args, isPythonFile); i >= 0 {
+		return args[i]
+	}
+	return ""
 }
 
 // wrapper describes a program that runs the rest of its arguments as a command.
@@ -55,7 +71,7 @@ func wrapperOf(program string) (w wrapper, ok bool) {
 	case "timeout", "taskset":
 		return wrapper{withValue: "-s -k --signal --kill-after", operands: 1}, true
 	case "conda", "mamba", "micromamba", "uv", "poetry", "pixi":
-		return wrapper{subcommand: "run", withValue: "-n -p -e --name --prefix --python --with --environment --cwd"}, true
+		return wrapper{subcommand: "run", withValue: "-n -p -e --name --prefix --python --with --environment --env-file --cwd --directory"}, true
 	case "apptainer", "singularity":
 		return wrapper{subcommand: "exec", withValue: "-B --bind --env --pwd", operands: 1, isContainer: true}, true
 	}
@@ -83,6 +99,9 @@ func unwrap(args []string) invocation {
 		if len(rest) == 0 {
 			return inv
 		}
+		if filepath.Base(inv.args[0]) == "uv" && isPythonFile(rest[0]) { // uv ignores the #! line of such a file
+			rest = slices.Concat([]string{"python"}, rest)
+		}
 		inv.args = rest
 		inv.elsewhere = inv.elsewhere || w.isContainer
 	}
@@ -104,7 +123,7 @@ func (inv *invocation) skip(w wrapper) []string {
 			rest = slices.Concat(strings.Fields(arg[2:]), rest[1:])
 		case strings.HasPrefix(arg, "-"):
 			name, _, _ := strings.Cut(arg, "=")
-			if name == "--chdir" || name == "--cwd" || (isEnv && strings.HasPrefix(arg, "-C")) {
+			if name == "--chdir" || name == "--cwd" || name == "--directory" || (isEnv && strings.HasPrefix(arg, "-C")) {
 				inv.elsewhere = true
 			}
 			rest = rest[1:]
@@ -121,10 +140,13 @@ func (inv *invocation) skip(w wrapper) []string {
 	return nil
 }
 
-// RunsOthers reports whether a program is a shell, or another one that looks for programs in PATH, such as env.
-func RunsOthers(program string) bool {
-	w, isWrapper := wrapperOf(program)
-	return IsShell(program) || (isWrapper && w.subcommand == "")
+// WrappedProgram returns the program that a command starts through env, nice or the like. It returns "" for other
+// commands, also for those that choose an environment themselves, such as "conda run".
+func WrappedProgram(args []string) string {
+	if w, isWrapper := wrapperOf(args[0]); !isWrapper || w.subcommand != "" {
+		return ""
+	}
+	return unwrap(args).args[0]
 }
 
 // origin is where an interpreter takes its program from.

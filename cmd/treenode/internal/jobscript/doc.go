@@ -8,5 +8,6 @@
 //
 // These cases are not recognized:
 //   - A variable of Slurm that only eval sets, or a sourced file with a computed path, counts as unset.
+//   - A script that the job itself rewrites before it runs it, as with dos2unix, is judged by its present text.
 //   - A script that the parser does not understand is checked only for line endings and by patterns, like one in Python.
 package jobscript

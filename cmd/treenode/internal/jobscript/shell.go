@@ -81,10 +81,19 @@ func (s *shell) run(at place, text []byte) {
 func (s *shell) statements(at place, list []*syntax.Stmt) {
 	for _, stmt := range list {
 		s.statement(at, stmt)
+		if isExit(stmt) { // authors keep old commands after it
+			return
+		}
 		if s.leavesWithoutSlurm(stmt) {
 			at = at.atMost(guarded)
 		}
 	}
+}
+
+// isExit reports whether a statement certainly skips the statements after it.
+func isExit(stmt *syntax.Stmt) bool {
+	cmd, ok := stmt.Cmd.(*syntax.CallExpr)
+	return ok && len(cmd.Args) > 0 && cmd.Args[0].Lit() == "exit"
 }
 
 // leavesWithoutSlurm reports whether a statement tests for Slurm, and may skip the statements after it.

@@ -23,10 +23,15 @@ type variables struct {
 	assigned map[string]bool
 	// derived has the variables whose values include an unset variable of Slurm.
 	derived map[string]gap
-	// firstPath is the first assignment of a path with a gap. It is a fault even if no later statement uses it, unless
-	// the script tests for Slurm.
-	firstPath     *gap
+	// paths are the assignments of a path with a gap. Each is a fault even if no later statement uses it, unless the
+	// script assigns the variable again, or tests for Slurm.
+	paths         []assignment
 	hasSlurmTests bool
+}
+
+type assignment struct {
+	variable string
+	gap      gap
 }
 
 func newVariables() variables {
@@ -67,6 +72,7 @@ func roleOfArguments(program string) role {
 func (v *variables) set(name string) {
 	v.assigned[name] = true
 	delete(v.derived, name)
+	v.paths = slices.DeleteFunc(v.paths, func(a assignment) bool { return a.variable == name })
 }
 
 func (v *variables) isUnset(name string) bool {
@@ -111,8 +117,8 @@ func (s *shell) assign(at place, a *syntax.Assign, exported bool) {
 	case !g.inPath:
 	case exported:
 		s.use(at, g, asAnything)
-	case g.at.certainty == always && s.firstPath == nil:
-		s.firstPath = &g
+	case g.at.certainty == always:
+		s.paths = append(s.paths, assignment{name, g})
 	}
 }
 
@@ -139,8 +145,8 @@ func (c *checker) refuseGap(g gap) {
 }
 
 func (c *checker) finishSlurm() {
-	if c.firstPath != nil && !c.hasSlurmTests {
-		c.refuseGap(*c.firstPath)
+	if len(c.paths) > 0 && !c.hasSlurmTests {
+		c.refuseGap(c.paths[0].gap)
 	}
 }
 

@@ -52,11 +52,25 @@ func NeedsOf(program, dir string, env []string) Needs {
 	n.Add(program)
 	line := firstLine(string(n.Programs[0].Path))
 	n.Add(Interpreters(line)...)
-	isText := line != "" && !strings.Contains(line, "\x00")
-	if isText || jobscript.RunsOthers(program) {
+	if isText(line) || jobscript.IsShell(program) {
 		n.AddEnvironments(env)
 	}
 	return n
+}
+
+func isText(line string) bool { return line != "" && !strings.Contains(line, "\x00") }
+
+// AddWrapped adds the active environments if a command starts its program through env, nice or the like, unless the
+// command has the path of that program, and it is neither a shell nor a script.
+func (n *Needs) AddWrapped(args, env []string) {
+	program := jobscript.WrappedProgram(args)
+	if program == "" {
+		return
+	}
+	path, _ := n.find(program) // without a file, the line is empty
+	if !strings.Contains(program, "/") || jobscript.IsShell(program) || isText(firstLine(path)) {
+		n.AddEnvironments(env)
+	}
 }
 
 // AddEnvironments adds a program of the active virtualenv, and one of the active conda environment unless that is

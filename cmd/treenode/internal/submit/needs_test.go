@@ -123,15 +123,20 @@ func TestScriptNeedsTheActiveEnvironment(t *testing.T) {
 		settings      []string
 	}{
 		{"bash", "venv/bin/python", []string{venv}},
-		{"env", "venv/bin/python", []string{venv}},
+		{"env A=1 python", "venv/bin/python", []string{venv}},
+		{"env A=1 ./by-env", "venv/bin/python", []string{venv}},
+		{"env A=1 bin/bash", "venv/bin/python", []string{venv}},
+		{"env A=1 conda/bin/Rscript", "bin/env", []string{venv}},
 		{"./by-env", "venv/bin/python", []string{venv}},
 		{"bash", "conda/bin/Rscript", []string{conda, "CONDA_DEFAULT_ENV=r"}},
 		{"bash", "bin/bash", []string{conda, "CONDA_DEFAULT_ENV=base"}},
 		{"bash", "bin/bash", []string{"VIRTUAL_ENV=" + dir + "/removed"}},
 		{"python", "bin/python", []string{venv}},
 	} {
-		programs := NeedsOf(c.command, dir, append(c.settings, env...)).Programs
-		if got := string(programs[len(programs)-1].Path); got != dir+"/"+c.want {
+		args, env := strings.Fields(c.command), append(c.settings, env...)
+		n := NeedsOf(args[0], dir, env)
+		n.AddWrapped(args, env)
+		if got := string(n.Programs[len(n.Programs)-1].Path); got != dir+"/"+c.want {
 			t.Errorf("%s with %q: got the last program %s, want %s", c.command, c.settings, got, c.want)
 		}
 	}

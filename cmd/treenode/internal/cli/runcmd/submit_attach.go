@@ -211,6 +211,7 @@ func attachedOrder(spec *lifecycle.Spec) (*submit.Order, error) {
 	o.Args, o.Env = submit.Convert[[]byte](spec.Args), submit.Convert[[]byte](env)
 	o.Umask, o.Limits = currentUmask(), submit.SoftLimits()
 	o.Needs = submit.NeedsOf(spec.Args[0], string(o.Dir), env)
+	o.Needs.AddWrapped(spec.Args, env)
 	return &o, nil
 }
 

@@ -105,6 +105,7 @@ func (b *batch) add(o *waiter.Order, log string) {
 	o.Job.Env = append(eachSettings(o.Values), []byte("PWD="+dir))
 	o.Job.Umask, o.Job.Limits = b.umask, submit.SoftLimits()
 	o.Job.Needs = submit.NeedsOf(program, dir, b.env)
+	o.Job.Needs.AddWrapped(submit.Convert[string](o.Job.Args), b.env)
 	if o.ScriptFile != "" && len(o.Job.Args) > 1 {
 		o.Job.Needs.Add(submit.Interpreters("#!" + program + " " + string(o.Job.Args[1]))[1:]...)
 	}
