@@ -37,8 +37,8 @@ type Item struct {
 	Below tree.UUID `json:"Below,omitzero"`
 	Model string    `json:"Model,omitzero"`
 	// For is the duration that the claim asks for, in microseconds, or 0. MayShorten is as in package scheduler.
-	For        int64 `json:"-"`
-	MayShorten bool  `json:"-"`
+	For        int64 `json:"For,omitzero"`
+	MayShorten bool  `json:"MayShorten,omitzero"`
 	// GPUTime is the user's recent GPU time in the fair order; see tree.State.GPUTime.
 	GPUTime int64 `json:"GPUTime,omitzero"`
 

@@ -100,7 +100,7 @@ type Outlook struct {
 	// Reserved is set if enough is free for the claim, or left of its limit, but kept for claims before it.
 	Reserved bool `json:"Reserved,omitzero"`
 	// AboveLimit is as in scheduler.Explanation.
-	AboveLimit bool `json:"-"`
+	AboveLimit bool `json:"AboveLimit,omitzero"`
 	// Obstacle is a provider that must return to service before the claim can fit, or zero.
 	Obstacle tree.UUID `json:"Obstacle,omitzero"`
 	// Planned and KeptFor are as in scheduler.Explanation. KeptFor is an Item.ID.

@@ -134,11 +134,11 @@ func TestJobOutlastsALoweredLimit(t *testing.T) {
 	l.must(t, ".", "treenode cordon gpu-1")
 	submit := "treenode submit --gpus 1 --project lab -o json -- true"
 	kept, canceled := l.submit(t, submit), l.submit(t, submit)
-	l.must(t, ".", "treenode limit set lab PGPU=0")
-	l.awaitLog(t, kept, "the cluster rejects the job for now")
-	l.awaitLog(t, canceled, "the cluster rejects the job for now")
-	l.must(t, ".", "treenode cancel "+canceled.ID)
-	l.awaitEnd(t, canceled, "never started: canceled by")
+	l.must(t, ".", "treenode limit set lab PGPU=0 | grep "+kept.ID)
+	l.awaitLog(t, kept, "waiting for a higher limit")
+	l.awaitLog(t, canceled, "waiting for a higher limit")
+	l.must(t, ".", "treenode jobs | grep 'needs a higher limit' && treenode cancel "+canceled.ID)
+	l.awaitEnd(t, canceled, "canceled by")
 	l.must(t, ".", "treenode limit set lab PGPU=1; treenode uncordon gpu-1; treenode wait "+kept.ID)
 }
 
