@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
@@ -145,7 +144,7 @@ func parseLimit(class, text string) (int64, error) {
 		}
 		return amount, nil
 	}
-	d, err := input.Duration(text)
+	d, err := cmdutil.JobTime(text, true)
 	if err != nil {
 		return 0, cmdutil.Usagef("%s: %w", class, err)
 	}
