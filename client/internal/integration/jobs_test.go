@@ -72,7 +72,7 @@ func TestCanceledHoldKeepsItsClaimUntilItStops(t *testing.T) {
 		if by, _ := h.Canceled(); by != "bob" || isLost(h) || !r.has(consumer) {
 			t.Errorf("got a cancellation by %q, the error %v and a claim %v; want bob, no error and a claim", by, h.Err(), r.has(consumer))
 		}
-		must(handover.Release(t.Context(), h, client.EndJob{Job: train, Consumer: consumer, State: client.JobDone}))(t)
+		must(handover.Release(t.Context(), h, client.EndJob{Job: train, Consumer: consumer, State: client.JobFailed, ExitCode: 143}))(t)
 		wantTrain(t, c, "canceled (canceled by bob)")
 	})
 }

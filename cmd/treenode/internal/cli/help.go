@@ -24,7 +24,7 @@ type section struct {
 // sections are the common commands that "treenode --help" describes. It only names the others;
 // "treenode help" describes all.
 var sections = []section{
-	{"Run jobs", []string{"login", "run", "submit", "jobs", "logs", "wait", "cancel", "retry", "dismiss"}},
+	{"Run jobs", []string{"login", "run", "submit", "jobs", "logs", "wait", "cancel", "retry"}},
 	{"Look and change", []string{"status", "tree", "find", "usage", "claim"}},
 	{"Run a cluster", []string{"dev", "init", "invite", "join", "cluster", "doctor"}},
 }
