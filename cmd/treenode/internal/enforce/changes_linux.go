@@ -7,7 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// changeWatch remembers whether a file has changed, even after the file has been removed.
+// changeWatch remembers whether a file has changed, even after the file has been removed. It uses one of the user's
+// inotify instances, of which Linux allows 128 by default.
 type changeWatch struct {
 	fd      int
 	started bool

@@ -180,7 +180,8 @@ func (j *waitingJob) update() {
 	if j.entry == nil {
 		return
 	}
-	if err := j.server.save(j.Order); err != nil {
+	began := time.Now()
+	if err := cmp.Or(j.server.save(j.Order), stallDuring(began)); err != nil {
 		j.log("warning: %v", err)
 	}
 }

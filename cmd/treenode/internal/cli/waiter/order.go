@@ -1,9 +1,11 @@
 package waiter
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/lifecycle"
+	"github.com/treenode/treenode/cmd/treenode/internal/stall"
 	"github.com/treenode/treenode/cmd/treenode/internal/submit"
 	"github.com/treenode/treenode/internal/handover"
 	"github.com/treenode/treenode/transport/wire"
@@ -125,6 +127,19 @@ func (o *Order) owner() wire.JobSelection {
 
 // log adds a line to the job's log. There is nowhere to report an error to.
 func (o *Order) log(format string, args ...any) {
+	began := time.Now()
 	defer submit.UseFiles(o.Area)()
-	_ = submit.Log(o.Job.Log).Printf(format, args...)
+	lines := []string{fmt.Sprintf(format, args...)}
+	if stalled := stallDuring(began); stalled != nil { // other jobs' operations have held up this one
+		lines = []string{"warning: " + stalled.Error(), lines[0]}
+	}
+	_ = submit.Log(o.Job.Log).Print(lines...)
+}
+
+// stallDuring returns the stall that has held up an operation on files, given when that began, or nil if it was quick.
+func stallDuring(began time.Time) error {
+	if time.Since(began) < stall.Threshold {
+		return nil
+	}
+	return stall.Since(began)
 }
