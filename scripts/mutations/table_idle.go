@@ -22,8 +22,8 @@ func idleMutations() []mutation {
 			bug:  "Undisturbed: an idle job is stopped for a job that can't start for days",
 			edits: []edit{{
 				file: "cluster/internal/waitqueue/helps.go",
-				old:  " || d.From > in.At+maxHelpDelay {",
-				new:  " {",
+				old:  "maxHelpDelay tree.Time = 60 * 60 * 1e6",
+				new:  "maxHelpDelay tree.Time = 1000 * 60 * 60 * 1e6",
 			}},
 			whyNoFaults: noJobs,
 			test:        need,

@@ -16,6 +16,8 @@
 //     leader's log.
 //
 // The forecast does not know when a waiting client gives up, so a claim can be stopped for one that leaves before its start.
+// An idle claim is also spared if its end would help alone, but the ends of all its owner's idle claims would start only
+// that person's submitted job.
 //
 // Without an idle limit, a scan is one lookup.
 package idle

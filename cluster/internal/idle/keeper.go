@@ -15,13 +15,11 @@ import (
 
 const (
 	scanInterval = 5 * time.Second
-	// maxScanGap is the time between two scans from which the leader counts as having been frozen.
+	// maxScanGap is the time without a scan or a forecast from which the leader counts as having been frozen.
 	maxScanGap = time.Minute
 	// forecastInterval is how often the queue is asked whom the idle claims delay, unless a stop is due.
 	forecastInterval = time.Minute
-	// maxCandidates limits the claims about which the queue is asked.
-	maxCandidates = 32
-	noticePeriod  = tree.IdleNoticeSeconds * time.Second
+	noticePeriod     = tree.IdleNoticeSeconds * time.Second
 	// reportDelay is how long the jobs on a timed claim may need to report to a new leader.
 	reportDelay = 15 * time.Second
 )
@@ -63,6 +61,8 @@ type keeper struct {
 	Config
 	claims            map[tree.UUID]*claim // nil before the first scan
 	scanned, forecast time.Time
+	// active is the time of the latest scan, or of its latest forecast before any freeze.
+	active time.Time
 }
 
 // Keep gives notices, withdraws them and stops claims until ctx ends, which must happen when the node loses leadership.
@@ -120,13 +120,16 @@ func (k *keeper) scan(ctx context.Context) {
 	}
 }
 
+// wasFrozen reports whether the leader has been frozen since the latest scan began.
+func (k *keeper) wasFrozen() bool { return time.Since(k.active) > maxScanGap }
+
 // track brings k.claims in line with the state.
 func (k *keeper) track(s *tree.State) {
 	now, known := time.Now(), k.claims
-	if now.Sub(k.scanned) > maxScanGap {
+	if k.wasFrozen() {
 		known = nil
 	}
-	k.scanned = now
+	k.scanned, k.active = now, now
 	k.claims = map[tree.UUID]*claim{}
 	for id, hold := range s.Holds(tree.UUID{}) {
 		consumer, _ := s.FindConsumer(id)
@@ -165,10 +168,10 @@ func (k *keeper) decide(ctx context.Context, s *tree.State, idle []*claim) {
 			cmp.Compare(k.idleTime(s, b), k.idleTime(s, a)),
 			slices.Compare(a.id[:], b.id[:]))
 	})
-	needed := k.needed(ctx, s, idle[:min(len(idle), maxCandidates)], demand)
+	needed := k.needed(ctx, s, idle, demand)
 	for i, c := range idle {
 		c.needed, c.notNeeded = slices.Contains(needed, c), whyNotNeeded(demand, c.person)
-		if i >= maxCandidates {
+		if i >= maxCandidates && len(needed) > 0 {
 			c.notNeeded = sparedTooMany
 		}
 	}
@@ -176,7 +179,7 @@ func (k *keeper) decide(ctx context.Context, s *tree.State, idle []*claim) {
 	due := slices.DeleteFunc(needed, func(c *claim) bool { return !k.isDue(s, c) })
 	for _, c := range k.needed(ctx, s, due, demand) {
 		s := k.State() // the forecasts have taken time
-		if isIdle, _ := k.isIdle(s, c, outerJobs(s)); !isIdle || time.Since(k.scanned) > maxScanGap {
+		if isIdle, _ := k.isIdle(s, c, outerJobs(s)); !isIdle || k.wasFrozen() {
 			continue
 		}
 		k.write(ctx, tree.StopIdle{Consumer: c.id, Revision: c.hold.Revision})

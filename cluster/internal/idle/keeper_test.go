@@ -240,6 +240,44 @@ func TestKeeper(t *testing.T) {
 	}
 }
 
+// Many claims have been idle for longer than the only one whose GPU the waiting job can use.
+func TestNeededAmongMany(t *testing.T) {
+	claims := make([]*claim, 100)
+	for i := range claims {
+		claims[i] = &claim{id: tree.UUID{byte(i)}}
+	}
+	useful, calls := claims[90], 0
+	k := &keeper{Config: Config{Helps: func(_ context.Context, _, more []tree.UUID) (bool, error) {
+		calls++
+		return slices.Contains(more, useful.id), nil
+	}}}
+	got := k.needed(t.Context(), tree.New(), claims, waitqueue.Demand{Total: 1})
+	if !slices.Equal(got, []*claim{useful}) || calls > maxCandidates {
+		t.Errorf("got %v after %d questions, want %v after at most %d", idsOf(got), calls, useful.id, maxCandidates)
+	}
+}
+
+// Forecasts that are slow only in sum must not restart the idle time, but a freeze during one must.
+func TestSlowForecasts(t *testing.T) {
+	for each, wantStop := range map[time.Duration]bool{maxScanGap / 2: true, maxScanGap + time.Second: false} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLab(t)
+			l.run("a")
+			l.until(30)
+			helps := l.keeper.Helps
+			l.keeper.Helps = func(ctx context.Context, ended, more []tree.UUID) (bool, error) {
+				time.Sleep(each)
+				return helps(ctx, ended, more)
+			}
+			l.keeper.Watched = func(tree.UUID) (time.Duration, time.Time) { return time.Since(l.start), time.Now() }
+			l.until(90)
+			if stopped := l.state.IdleReason(consumerOf("a")) != ""; stopped != wantStop {
+				t.Errorf("with forecasts of %v: got %q, want a stop: %t", each, l.log, wantStop)
+			}
+		})
+	}
+}
+
 func TestSpared(t *testing.T) {
 	a := consumerOf("a")
 	for want, play := range map[string]func(*lab){

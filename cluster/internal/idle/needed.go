@@ -3,12 +3,20 @@ package idle
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/treenode/treenode/cluster/internal/waitqueue"
 	"github.com/treenode/treenode/fsm/tree"
 )
 
 // This file chooses, among the idle claims, those whose ends the waiting claims need.
+
+const (
+	// maxCandidates limits the claims about which the queue is asked one by one.
+	maxCandidates = 32
+	// numBatches is into how many parts more claims than that are divided.
+	numBatches = 16
+)
 
 // needed returns those of the claims whose ends help a waiting claim, without any that the others make unnecessary.
 // It prefers the first. After an error it returns none.
@@ -29,28 +37,46 @@ func (k *keeper) needed(ctx context.Context, s *tree.State, claims []*claim, dem
 		}
 		tried[c.person] = true
 		ofOthers := slices.DeleteFunc(slices.Clone(claims), func(other *claim) bool { return other.person == c.person })
-		needed = k.reduce(ctx, stopping, ofOthers)
+		if k.helps(ctx, stopping, idsOf(ofOthers)) {
+			needed = k.reduce(ctx, stopping, ofOthers)
+		}
 	}
 	return needed
 }
 
 // reduce drops claims, the last ones first, until the end of each helps besides those of the others and of stopping.
 func (k *keeper) reduce(ctx context.Context, stopping []tree.UUID, claims []*claim) []*claim {
+	if len(claims) > maxCandidates {
+		// The first claims may be of no use to anybody, and must not hide a later one that is.
+		claims = k.dropUnneeded(ctx, stopping, claims, len(claims)/numBatches)
+		claims = claims[:min(len(claims), maxCandidates)]
+	}
 	for before := 0; len(claims) != before; {
 		before = len(claims)
-		for i := before - 1; i >= 0; i-- {
-			others := slices.Delete(slices.Clone(claims), i, i+1)
-			if !k.helps(ctx, slices.Concat(stopping, idsOf(others)), idsOf(claims[i:i+1])) {
-				claims = others
-			}
-		}
+		claims = k.dropUnneeded(ctx, stopping, claims, 1)
 	}
 	return slices.Clone(claims)
+}
+
+// dropUnneeded goes through the claims from the last, in batches of a size. It drops each batch whose end does not
+// help besides those of the remaining claims and of stopping.
+func (k *keeper) dropUnneeded(ctx context.Context, stopping []tree.UUID, claims []*claim, size int) []*claim {
+	for end := len(claims); end > 0; end -= size {
+		start := max(0, end-size)
+		others := slices.Concat(claims[:start], claims[end:])
+		if !k.helps(ctx, slices.Concat(stopping, idsOf(others)), idsOf(claims[start:end])) {
+			claims = others
+		}
+	}
+	return claims
 }
 
 // helps is like Helps, but an error spares the claims.
 func (k *keeper) helps(ctx context.Context, ended, more []tree.UUID) bool {
 	helps, err := k.Helps(ctx, ended, more)
+	if !k.wasFrozen() { // with a long queue, the forecasts of one scan can together take longer than maxScanGap
+		k.active = time.Now()
+	}
 	return helps && err == nil
 }
 

@@ -263,6 +263,20 @@ func checkForecast(t *testing.T, seed uint64) map[string]tree.Time {
 	return starts
 }
 
+func TestForecastEndsAfterATime(t *testing.T) {
+	f := newFarm(t, 1, 1)
+	f.join("running", 1, lasts(time.Hour))
+	next, last := f.join("next", 1, lasts(time.Hour)), f.join("last", 1, lasts(time.Hour))
+	f.serve()
+	until := f.forecast().Start(next)
+	sim := f.scheduler.Simulate(f.input())
+	sim.EndAfter(until)
+	got := sim.Run(func() bool { return false })
+	if got.Start(next) != until || got.Start(last) != 0 || !got.Reaches(until+hour) || got.Reaches(until+2*hour) {
+		t.Errorf("got the starts %d and %d and the reach %d; want %d, none, and an hour later", got.Start(next), got.Start(last), got.reach, until)
+	}
+}
+
 // BenchmarkForecast measures a forecast for 4,000 claims of 100 users.
 func BenchmarkForecast(b *testing.B) {
 	f := newFarm(b, 1, 8)

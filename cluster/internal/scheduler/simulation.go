@@ -40,6 +40,8 @@ type Simulation struct {
 	// openSince are the starts of the jobs without a declared end. assumeEnds is set if those end too.
 	openSince  []tree.Time
 	assumeEnds bool
+	// until is the latest time at which a round is played.
+	until tree.Time
 
 	stop    func() bool
 	stopped bool
@@ -57,7 +59,7 @@ type decision struct {
 // Simulate returns a simulation that begins with a round on in. It shares nothing mutable with s, so it can run on
 // another goroutine.
 func (s *Scheduler) Simulate(in Input) *Simulation {
-	sim := &Simulation{scheduler: New(s.ends), in: in, of: make(map[*Entry]*prediction, s.Len()), forecast: &Forecast{at: in.At}}
+	sim := &Simulation{scheduler: New(s.ends), in: in, of: make(map[*Entry]*prediction, s.Len()), forecast: &Forecast{at: in.At}, until: never}
 	sim.in.Pacer = (*simulated)(sim)
 	copied := sim.scheduler
 	// The copy continues the counts, because the keys of the caches are made of them.
@@ -111,6 +113,9 @@ func (sim *Simulation) AssumeEnds() {
 	}
 }
 
+// EndAfter makes the simulation find only the starts up to a time. Call it before Run.
+func (sim *Simulation) EndAfter(at tree.Time) { sim.until = at }
+
 // Size returns the numbers of entries and providers, on which the cost of a run depends.
 func (sim *Simulation) Size() (entries, providers int) {
 	return len(sim.of), sim.in.State.NumProviders()
@@ -126,7 +131,7 @@ func (sim *Simulation) Run(stop func() bool) *Forecast {
 		sim.openSince = append(sim.openSince, o.Since)
 	}
 	more := true
-	for i := 0; more && i < maxSimulatedRounds && len(sim.started) < MaxForecast && !sim.isStopped(); i++ {
+	for i := 0; more && sim.in.At <= sim.until && i < maxSimulatedRounds && len(sim.started) < MaxForecast && !sim.isStopped(); i++ {
 		more = sim.step(i == 0)
 	}
 	sim.forecast.reach = never

@@ -31,11 +31,13 @@ func (q *Queue) Helps(ctx context.Context, ended, more []tree.UUID) (helps bool,
 	if err != nil {
 		return false, err
 	}
+	with.EndAfter(in.At + maxHelpDelay)
+	without.EndAfter(in.At + maxHelpDelay)
 	sooner := RunForecast(with).Delays(RunForecast(without))
 	err = q.do(ctx, func() {
 		helps = slices.ContainsFunc(sooner, func(d scheduler.Delay) bool {
 			w, claim := q.waiters.byEntry[d.Entry], d.Entry.Claim()
-			if w == nil || !w.isListed() || d.From > in.At+maxHelpDelay {
+			if w == nil || !w.isListed() {
 				return false
 			}
 			return !claim.IsWithin(all) && !isSubmittedByOwner(in.State, claim, more)
