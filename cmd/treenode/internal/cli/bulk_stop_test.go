@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -66,6 +67,52 @@ func TestBulkStopGivesGrace(t *testing.T) {
 	}
 }
 
+// A timed claim names only the job that has started last, and none once that has ended.
+func TestDrainFindsAJobThatItsClaimDoesNotName(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	b := newGPUBox(t)
+	run(t, "", "claim", "new", "box:VCPU=1", "--for", "1h", "--name", "mine", "--endpoint", b.store.URL)
+	j := b.startSaving("--claim mine --grace 5m")
+	b.startSaving("--claim mine").finish().awaitExit(cmdutil.ExitOK)
+	// The test's store has no leader that keeps the reports of jobs.
+	b.store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet || !strings.HasSuffix(r.URL.Path, "/stops") || j.has("saved") {
+			store.ServeHTTP(w, r)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = io.WriteString(w, `{"stops":[{"in_millis":0}]}`)
+	})
+	command := (&jobStore{Store: b.store, t: t}).background("drain box --release --yes --wait 1ms").awaitOutput("waiting for them to stop")
+	j.await("SIGTERM", func() bool { return j.has("saving") })
+	if n := claims(t, b.store); n != 1 {
+		t.Errorf("during the grace period: got %d claims, want 1", n)
+	}
+	j.finish().awaitExit(runcmd.ExitLost)
+	command.awaitExit(cmdutil.ExitOK)
+	if n := claims(t, b.store); n != 0 || !j.has("saved") {
+		t.Errorf("got %d claims and a checkpoint: %v, want no claim and a checkpoint", n, j.has("saved"))
+	}
+}
+
+func TestRemovalSparesAUserWhoWasAddedAgain(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	b := newGPUBox(t)
+	withUsers := api.New(b.store.Node, api.Config{OtherUsers: func(string) string { return "" }})
+	b.store.Always(func(_ http.Handler, w http.ResponseWriter, r *http.Request) { withUsers.ServeHTTP(w, r) })
+	run(t, "", "user", "add", "ann", "--endpoint", b.store.URL)
+	j := b.startSaving("--find PGPU=1 --lease 5s --user ann --grace 5m")
+	command := (&jobStore{Store: b.store, t: t}).background("user remove ann --release").awaitOutput("Stopping 1 job")
+	run(t, "", "user", "add", "ann", "--endpoint", b.store.URL)
+	j.await("SIGTERM", func() bool { return j.has("saving") }).finish().awaitExit(runcmd.ExitLost)
+	command.awaitOutput("PGPU 1 for").awaitExit(cmdutil.ExitOK) // it lists the claim that the job has released
+	if n := b.store.Node.View().Tree.NumUsers(); n != 1 {
+		t.Errorf("got %d users, want the one who was added again", n)
+	}
+}
+
 func TestDrainGraceShortensTheWait(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -84,11 +131,12 @@ func TestCancelInBulk(t *testing.T) {
 	s.submit(wire.JobSpec{ID: "b0000002", Name: "other", User: "eva"})
 	s.expect("cancel --user eva", cmdutil.ExitUsage, "ID USER NAME STATE MACHINE", "b0000001 eva live waiting -", "b0000002 eva other waiting -",
 		"*canceling 2 jobs of eva (2 waiting) needs confirmation*add --yes*")
+	s.expect("cancel --user bob b0000001 --yes", cmdutil.ExitUsage, "*job b0000001 belongs to eva, not to bob*")
 	s.expect("cancel --user eva other --yes", 0, "canceled 1 waiting job")
 	s.expect("cancel --user eva --yes", 0, "canceled 1 waiting job")
-	s.expect("cancel --user eva", 0, "no job to cancel")
+	s.expect("cancel --user eva", 0, "no job of eva to cancel")
 	s.expect("cancel --user= --yes", cmdutil.ExitUsage, "*--user: the name is empty*")
-	s.expect("cancel --below host-1 --yes", 0, "no job to cancel")
+	s.expect("cancel --below host-1 --yes", 0, "no job on host-1 to cancel")
 	s.expect("cancel --below host-2 --yes", 0, "stopping 1 running job")
 	s.expectListed("--mine --state waiting", "a0000006 waiting")
 	hasInOrder(t, succeed(t, s.Store, "jobs", "b0000001"), "canceled by ", "(all jobs of eva)")

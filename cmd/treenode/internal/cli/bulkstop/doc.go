@@ -4,5 +4,5 @@
 // command is interrupted. Only a timed claim then stays until its end, or until the command is repeated.
 //
 // Some jobs are not recognized, so their claims are left to the caller: one of "run --claim" on a claim without an end,
-// and one that shares a timed claim with a later job that has already ended.
+// and one that a timed claim does not name, if only a part of that claim is drained.
 package bulkstop

@@ -24,8 +24,11 @@ const (
 
 // Plan has the claims whose jobs obey a cancellation, in the order of their timeouts.
 type Plan struct {
-	s    *session.Session
-	jobs []job
+	s        *session.Session
+	maxGrace time.Duration
+	jobs     []job
+	// probes are timed claims that may have a job; see Probe.
+	probes []job
 	// canceledAt is when Cancel has succeeded.
 	canceledAt time.Time
 }
@@ -42,7 +45,7 @@ func (j *job) isTimed() bool { return j.claim.LeaseSeconds == 0 }
 
 // NewPlan finds the jobs on some claims, and changes nothing. maxGrace is from MaxGrace.
 func NewPlan(ctx context.Context, s *session.Session, claims []wire.Consumer, maxGrace time.Duration) (*Plan, error) {
-	p := &Plan{s: s}
+	p := &Plan{s: s, maxGrace: maxGrace}
 	for _, c := range claims {
 		if !hasJob(&c) {
 			continue
@@ -56,8 +59,12 @@ func NewPlan(ctx context.Context, s *session.Session, claims []wire.Consumer, ma
 		}
 		p.jobs = append(p.jobs, job{claim: c, timeout: timeoutOf(&hold, s.Now(), maxGrace)})
 	}
-	slices.SortStableFunc(p.jobs, func(a, b job) int { return cmp.Compare(a.timeout, b.timeout) })
+	p.sort()
 	return p, nil
+}
+
+func (p *Plan) sort() {
+	slices.SortStableFunc(p.jobs, func(a, b job) int { return cmp.Compare(a.timeout, b.timeout) })
 }
 
 // hasJob reports whether a job that obeys a cancellation runs on a claim. A program's own leased claim has none.
@@ -89,15 +96,15 @@ func timeoutOf(h *wire.Hold, now time.Time, maxGrace time.Duration) time.Duratio
 	return delay + grace
 }
 
-// Empty reports whether there is no job to stop.
-func (p *Plan) Empty() bool { return len(p.jobs) == 0 }
+// Empty reports whether there is no job to stop, and no claim to probe.
+func (p *Plan) Empty() bool { return len(p.jobs) == 0 && len(p.probes) == 0 }
 
 // Has reports whether the plan covers a claim. The caller must release all others itself.
 func (p *Plan) Has(consumer string) bool {
 	return slices.ContainsFunc(p.jobs, func(j job) bool { return j.claim.UUID == consumer })
 }
 
-// String says how long it can take to stop the jobs. The plan must not be empty.
+// String says how long it can take to stop the jobs. There must be at least one.
 func (p *Plan) String() string {
 	jobs := render.Count(int64(len(p.jobs)), "job")
 	switch slowest := &p.jobs[len(p.jobs)-1]; {
@@ -115,7 +122,7 @@ func (p *Plan) String() string {
 
 // Announce prints how long it can take to stop the jobs, if there are any and the output is for people.
 func (p *Plan) Announce() {
-	if !p.Empty() && p.s.Format == session.Formats[0] {
+	if len(p.jobs) > 0 && p.s.Format == session.Formats[0] {
 		p.s.StopProgress()
 		render.Linef(p.s.Cmd.ErrOrStderr(), "%s", p)
 	}

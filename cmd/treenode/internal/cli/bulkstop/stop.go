@@ -20,14 +20,14 @@ const (
 )
 
 // Cancel cancels the jobs, whose logs and records then give the reason. It drops those from the plan that the cluster
-// has not canceled, because they have ended or because it is too old.
+// has not canceled, because they have ended or because it is too old, and adds those that it finds on the probed claims.
 func (p *Plan) Cancel(ctx context.Context, reason string) error {
 	if p.Empty() {
 		return nil
 	}
 	request := wire.CancelRequest{JobSelection: lookup.OwnJobs(), Reason: reason}
 	request.States = []string{wire.JobRunning}
-	for _, j := range p.jobs {
+	for _, j := range slices.Concat(p.jobs, p.probes) {
 		if j.isTimed() {
 			request.Claims = append(request.Claims, j.claim.UUID)
 		} else {
@@ -52,7 +52,7 @@ func (p *Plan) Cancel(ctx context.Context, reason string) error {
 		p.s.StopProgress()
 		render.Linef(p.s.Cmd.ErrOrStderr(), "warning: stopping %s without a grace period, which needs a cluster whose nodes are all upgraded", render.Count(missed, "job"))
 	}
-	return nil
+	return p.resolveProbes(ctx, result.Running)
 }
 
 // Wait returns when the claims of the canceled jobs are gone. It releases those whose timeout has passed, and returns

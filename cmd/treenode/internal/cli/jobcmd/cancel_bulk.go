@@ -1,6 +1,7 @@
 package jobcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,8 +46,11 @@ func (b *bulkCancel) run(ctx context.Context, s *session.Session, selection wire
 	if err != nil {
 		return err
 	}
-	if len(jobs) == 0 {
-		return showCanceled(s, wire.CanceledJobs{Waiting: []string{}, Running: []string{}}, nil)
+	if len(jobs) == 0 { // the scope shows a mistyped name
+		return s.Show(wire.CanceledJobs{Waiting: []string{}, Running: []string{}}, func(out io.Writer) error {
+			_, err := fmt.Fprintf(out, "no job%s to cancel\n", treeview.Printable(b.scope()))
+			return err
+		})
 	}
 	if err := b.confirm(s, jobs); err != nil {
 		return err
@@ -107,6 +111,11 @@ func (b *bulkCancel) find(ctx context.Context, s *session.Session, selection wir
 	}
 	if len(list.Unknown) > 0 {
 		return nil, lookup.UnknownJobsError(list.Unknown)
+	}
+	for i := range list.Jobs { // an ID selects a job whoever owns it
+		if j := &list.Jobs[i]; selection.User != "" && j.User != selection.User {
+			return nil, cmdutil.Usagef("job %s belongs to %s, not to %s; nothing was canceled", j.ID, cmp.Or(j.User, "somebody else"), selection.User)
+		}
 	}
 	return slices.DeleteFunc(list.Jobs, func(j wire.Job) bool { return b.below != "" && !claims[j.Consumer] }), nil
 }

@@ -58,11 +58,18 @@ func (d *drain) endConfirmed(ctx context.Context, left, confirmed occupants, don
 	if err != nil {
 		return err
 	}
+	whole, err := d.entirelyBelow(ctx, claims)
+	if err != nil {
+		return err
+	}
+	plan.Probe(whole)
 	reason := d.name + " is being drained"
 	if d.reason != "" {
 		reason += ": " + d.reason
 	}
-	if err := plan.Cancel(ctx, reason); err != nil {
+	if err := plan.Cancel(ctx, reason); ctx.Err() != nil {
+		return d.interruptedError()
+	} else if err != nil {
 		return err
 	}
 	var stopping []stoppingHolder
@@ -101,9 +108,30 @@ func (d *drain) awaitJobs(ctx context.Context, plan *bulkstop.Plan) ([]wire.Cons
 	}
 	cutShort, err := plan.Wait(ctx)
 	if ctx.Err() != nil {
-		return nil, &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: fmt.Errorf("the jobs are canceled, but may still be stopping; %s stays cordoned", d.name)}
+		return nil, d.interruptedError()
 	}
 	return cutShort, err
+}
+
+// interruptedError is the error of a drain that was interrupted after it began to cancel the jobs.
+func (d *drain) interruptedError() error {
+	return &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: fmt.Errorf(
+		"interrupted while the jobs were stopping; %s stays cordoned. To release the claims that are left, run the command again", d.name)}
+}
+
+// entirelyBelow returns the claims that have nothing outside the drained subtree.
+func (d *drain) entirelyBelow(ctx context.Context, claims []wire.Consumer) ([]wire.Consumer, error) {
+	subtree, err := d.s.Subtree(ctx, d.id)
+	if err != nil {
+		return nil, err
+	}
+	below := map[string]bool{}
+	for i := range subtree.Providers {
+		below[subtree.Providers[i].UUID] = true
+	}
+	return slices.DeleteFunc(slices.Clone(claims), func(c wire.Consumer) bool {
+		return slices.ContainsFunc(c.Allocations, func(a wire.Allocation) bool { return !below[a.Provider] })
+	}), nil
 }
 
 // awaitStopped returns once each holder has stopped or its lease has run out.

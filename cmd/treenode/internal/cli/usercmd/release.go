@@ -3,6 +3,7 @@ package usercmd
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/treenode/treenode/client"
@@ -19,11 +20,13 @@ type removal struct {
 	s        *session.Session
 	user     string
 	maxGrace time.Duration
-	// result sums up the steps so far.
+	// removed is set once this command has removed the stored user.
+	removed bool
+	// result sums up the steps so far. Its changes are those of a dry run, because the jobs release their own claims.
 	result wire.Result
 }
 
-// run removes the user, and returns when their claims are gone. Without running jobs, that is one transaction.
+// run removes the user, and returns when their claims are gone. If no job can be running, that is one transaction.
 // Otherwise the user is removed first, so that they can start nothing while their jobs stop.
 func (r *removal) run(ctx context.Context) (wire.Result, error) {
 	plan, _, err := r.plan(ctx)
@@ -43,7 +46,7 @@ func (r *removal) run(ctx context.Context) (wire.Result, error) {
 		plan.Announce()
 		return trial, nil
 	}
-	r.result.Unowned = trial.Unowned
+	r.result = wire.Result{Changes: trial.Changes, MoreChanges: trial.MoreChanges, Unowned: trial.Unowned}
 	if err := r.lockOut(steps); err != nil {
 		return r.result, err
 	}
@@ -53,8 +56,19 @@ func (r *removal) run(ctx context.Context) (wire.Result, error) {
 	} else if err != nil {
 		return r.result, err
 	}
-	err = r.add(r.s.RemoveUser(ctx, r.user, true))
+	err = r.finish(ctx)
 	return r.result, err
+}
+
+// finish ends what is left of the user. It spares a user of the same name who was added while the jobs were stopping.
+func (r *removal) finish(ctx context.Context) error {
+	if r.removed {
+		users, err := r.s.Users(ctx)
+		if err != nil || slices.ContainsFunc(users, func(u wire.User) bool { return u.Name == r.user }) {
+			return err
+		}
+	}
+	return r.add(r.s.RemoveUser(ctx, r.user, true))
 }
 
 // plan returns the user's claims, and the plan for their jobs.
@@ -64,7 +78,11 @@ func (r *removal) plan(ctx context.Context) (*bulkstop.Plan, []wire.Consumer, er
 		return nil, nil, err
 	}
 	plan, err := bulkstop.NewPlan(ctx, r.s, claims, r.maxGrace)
-	return plan, claims, err
+	if err != nil {
+		return nil, nil, err
+	}
+	plan.Probe(claims)
+	return plan, claims, nil
 }
 
 // lockOut removes the user and their waiting jobs, unless the user is the caller, who needs their rights for the other steps.
@@ -73,11 +91,12 @@ func (r *removal) lockOut(ctx context.Context) error {
 	if err != nil || caller.User == r.user {
 		return err
 	}
-	err = r.add(r.s.RemoveUser(ctx, r.user, false))
+	step, err := r.s.RemoveUser(ctx, r.user, false)
 	if err == nil {
+		r.removed = true
 		markFounded(r.s)
 	}
-	return err
+	return r.add(step, err)
 }
 
 // stopJobs cancels the user's jobs, releases their other claims at once, and waits for the jobs.
@@ -111,8 +130,6 @@ func (r *removal) add(step wire.Result, err error) error {
 		return err
 	}
 	r.result.State, r.result.RequestID = step.State, step.RequestID
-	r.result.Changes = append(r.result.Changes, step.Changes...)
-	r.result.MoreChanges += step.MoreChanges
 	r.result.Providers = append(r.result.Providers, step.Providers...)
 	if len(step.Unowned) > 0 {
 		r.result.Unowned = step.Unowned
