@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/google/uuid"
+
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/runcmd"
 	"github.com/treenode/treenode/internal/slowtest"
@@ -111,6 +113,22 @@ func TestRemovalSparesAUserWhoWasAddedAgain(t *testing.T) {
 	if n := b.store.Node.View().Tree.NumUsers(); n != 1 {
 		t.Errorf("got %d users, want the one who was added again", n)
 	}
+}
+
+func TestRemovalWithJobsCanBeRepeated(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	b := newGPUBox(t)
+	withUsers := api.New(b.store.Node, api.Config{OtherUsers: func(string) string { return "" }})
+	b.store.Always(func(_ http.Handler, w http.ResponseWriter, r *http.Request) { withUsers.ServeHTTP(w, r) })
+	run(t, "", "user", "add", "ann", "--endpoint", b.store.URL)
+	j := b.startSaving("--find PGPU=1 --lease 5s --user ann --grace 5m")
+	id := uuid.Must(uuid.NewV7()).String()
+	store, remove := &jobStore{Store: b.store, t: t}, "user remove ann --release -o json --request-id "+id
+	first := store.background(remove)
+	j.await("SIGTERM", func() bool { return j.has("saving") }).finish().awaitExit(runcmd.ExitLost)
+	first.awaitOutput(id).awaitExit(cmdutil.ExitOK)
+	store.background(remove).awaitOutput(id).awaitExit(cmdutil.ExitOK)
 }
 
 func TestDrainGraceShortensTheWait(t *testing.T) {

@@ -31,12 +31,12 @@ type removal struct {
 func (r *removal) run(ctx context.Context) (wire.Result, error) {
 	plan, _, err := r.plan(ctx)
 	if client.CodeOf(err) == wire.CodeForbidden || (err == nil && plan.Empty()) {
-		return r.s.RemoveUser(ctx, r.user, true) // it says which right the caller lacks
+		return r.removeAtOnce(ctx) // it says which right the caller lacks
 	}
 	if err != nil {
 		return wire.Result{}, err
 	}
-	// The request ID of the command is for the last step.
+	// The request ID of the command is for the step that removes the user.
 	steps := client.WithRequestID(ctx, "")
 	trial, err := r.s.RemoveUser(client.WithDryRun(steps), r.user, true)
 	if err != nil {
@@ -47,8 +47,16 @@ func (r *removal) run(ctx context.Context) (wire.Result, error) {
 		return trial, nil
 	}
 	r.result = wire.Result{Changes: trial.Changes, MoreChanges: trial.MoreChanges, Unowned: trial.Unowned}
-	if err := r.lockOut(steps); err != nil {
+	caller, err := r.s.WhoAmI(ctx)
+	if err != nil {
 		return r.result, err
+	}
+	last := ctx
+	if caller.User != r.user { // otherwise the caller needs their rights for the other steps
+		if err := r.lockOut(ctx); err != nil {
+			return r.result, err
+		}
+		last = steps
 	}
 	r.s.PartialResult = "Some of the user's claims may remain. To end them, run the command again:\n  " + r.s.CommandLine()
 	if err := r.stopJobs(steps); ctx.Err() != nil {
@@ -56,8 +64,18 @@ func (r *removal) run(ctx context.Context) (wire.Result, error) {
 	} else if err != nil {
 		return r.result, err
 	}
-	err = r.finish(ctx)
+	err = r.finish(last)
 	return r.result, err
+}
+
+// removeAtOnce removes the user and their claims in one transaction. If the command is repeated with its request ID, that
+// may belong to lockOut's transaction, whose result it then returns.
+func (r *removal) removeAtOnce(ctx context.Context) (wire.Result, error) {
+	result, err := r.s.RemoveUser(ctx, r.user, true)
+	if client.CodeOf(err) == wire.CodeRequestIDReused {
+		return r.s.RemoveUser(ctx, r.user, false)
+	}
+	return result, err
 }
 
 // finish ends what is left of the user. It spares a user of the same name who was added while the jobs were stopping.
@@ -85,15 +103,12 @@ func (r *removal) plan(ctx context.Context) (*bulkstop.Plan, []wire.Consumer, er
 	return plan, claims, nil
 }
 
-// lockOut removes the user and their waiting jobs, unless the user is the caller, who needs their rights for the other steps.
+// lockOut removes the user and their waiting jobs.
 func (r *removal) lockOut(ctx context.Context) error {
-	caller, err := r.s.WhoAmI(ctx)
-	if err != nil || caller.User == r.user {
-		return err
-	}
 	step, err := r.s.RemoveUser(ctx, r.user, false)
 	if err == nil {
 		r.removed = true
+		r.result.RequestID = step.RequestID
 		markFounded(r.s)
 	}
 	return r.add(step, err)
@@ -129,7 +144,10 @@ func (r *removal) add(step wire.Result, err error) error {
 	if err != nil {
 		return err
 	}
-	r.result.State, r.result.RequestID = step.State, step.RequestID
+	r.result.State = step.State
+	if !r.removed { // keep the ID with which the command can be repeated
+		r.result.RequestID = step.RequestID
+	}
 	r.result.Providers = append(r.result.Providers, step.Providers...)
 	if len(step.Unowned) > 0 {
 		r.result.Unowned = step.Unowned
