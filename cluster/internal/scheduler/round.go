@@ -183,6 +183,7 @@ func (r *Round) block(entries []*Entry) []*Entry {
 		r.rejectAll(entries, &tree.Error{Code: tree.CodeCapacityExceeded, Op: -1, Message: "the claim would not fit even on idle machines"})
 		return nil
 	case v.helpless: // it may wait for long, and must not stop the rest of its project
+		r.rejectTooLong(entries[1:])
 		return nil
 	case g.why.Limit != nil:
 		r.keepShareAtLimit(e, g.why.Limit, v.plan)
