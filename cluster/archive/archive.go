@@ -93,7 +93,7 @@ func Write(to io.Writer, h Header, v *fsm.View) error {
 	return w.err
 }
 
-// withOldestRules lets earlier releases read an archive that has no content of their successors, as in a cluster
+// withOldestRules lets earlier releases read an archive that has no content of fsm.LevelRecords or later, as in a cluster
 // without jobs. A restored cluster raises its rules again.
 func withOldestRules(v *fsm.View) *fsm.View {
 	if v.Tree.Rules() < tree.RulesSeventh {
@@ -101,14 +101,10 @@ func withOldestRules(v *fsm.View) *fsm.View {
 	}
 	older := *v
 	older.Tree = v.Tree.WithRules(tree.RulesSixth)
-	if older.Level() < fsm.LevelRecords {
-		return &older
+	if older.Level() >= fsm.LevelRecords {
+		return v
 	}
-	older.Tree = v.Tree.WithRules(tree.RulesSeventh)
-	if older.Level() < fsm.LevelFields {
-		return &older
-	}
-	return v
+	return &older
 }
 
 // writer hashes the data that it writes, and remembers the first error.
