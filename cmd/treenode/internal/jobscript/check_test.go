@@ -70,7 +70,7 @@ func TestShellScripts(t *testing.T) {
 			`[ -d a/$SLURM_JOB_ID ] || rm -r a/$SLURM_JOB_ID`, `if [ -d a ]; then rm -r a/$SLURM_JOB_ID; fi`, `rm -r a/${SLURM_JOB_ID:-}`,
 			`if [ -n "$SLURM_JOB_ID" ]; then echo yes; fi; export OUT=a/$SLURM_JOB_ID`, `for i in 1; do true && ls a/$SLURM_JOB_ID; done`,
 			`for f in a/$SLURM_JOB_ID/*; do :; done`, `args=(--out a/$SLURM_JOB_ID)`, `a=a/$SLURM_JOB_ID; b=b/$SLURM_JOB_ID; a=.`,
-			`true || exit; (exit); ls a/$SLURM_JOB_ID`,
+			`true || exit; (exit); ls a/$SLURM_JOB_ID`, `out=a/$SLURM_JOB_ID; out+=/b; rm -r $out`, `out=$SLURM_JOB_ID; out+=/b; rm -r $out`,
 			`ls a/${SLURM_ARRAY_JOB_ID:-$SLURM_JOB_ID}`, `[ $SLURM_PROCID -gt 5 ] && exit; rm a/$SLURM_JOB_ID`,
 		},
 		"refused: line 2 of the script uses $SLURM_SUBMIT_DIR": {"true\ncd \"$SLURM_SUBMIT_DIR\" || exit", "true\nd=$SLURM_SUBMIT_DIR\ncd $d"},

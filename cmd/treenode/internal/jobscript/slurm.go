@@ -106,7 +106,11 @@ func (s *shell) assign(at place, a *syntax.Assign, exported bool) {
 	name := a.Name.Value
 	if !a.Naked {
 		s.assignGPUs(at, a)
-		s.set(name)
+		if a.Append { // the value keeps any gap that it has
+			s.assigned[name] = true
+		} else {
+			s.set(name)
+		}
 	}
 	if len(gaps) > 0 {
 		gaps[0].at = gaps[0].at.atMost(at.certainty)
