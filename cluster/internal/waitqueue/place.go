@@ -139,6 +139,11 @@ func (p *place) open(s *tree.State) bool {
 	return expired
 }
 
+// openTo reports whether a call may return to the place now. It returns false for a nil place.
+func (p *place) openTo(c *call, s *tree.State) bool {
+	return p != nil && p.owner.is(c) && p.open(s)
+}
+
 // place returns the rank of a waiting claim that is leaving the queue.
 func (w *waitingClaim) place() *place {
 	return &place{ticket: w.ticket, origin: w.origin, owner: w.owner(), expires: time.Now().Add(KeepPlaceFor), refusal: w.refusal, poll: w.poll}

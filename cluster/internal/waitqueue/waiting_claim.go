@@ -162,17 +162,10 @@ func (q *Queue) dropLateCopy(c *call) {
 	if w == nil || w.state != absent || !w.owner().is(c) {
 		return
 	}
-	if kept := q.openPlace(c); kept != nil && kept.ticket.Since < w.ticket.Since {
+	kept := q.past.places.byTicket[c.Ticket.ID]
+	if kept.openTo(c, q.config.View().Tree) && kept.ticket.Since < w.ticket.Since {
 		q.remove(w)
 	}
-}
-
-// openPlace returns the place to which a call may return now, or nil.
-func (q *Queue) openPlace(c *call) *place {
-	if p := q.past.places.byTicket[c.Ticket.ID]; p != nil && p.owner.is(c) && p.open(q.config.View().Tree) {
-		return p
-	}
-	return nil
 }
 
 // executable reports whether a call may lead to a claim. It returns false if the call could be a late
@@ -205,7 +198,7 @@ func (q *Queue) add(c *call) (*waitingClaim, error) {
 	q.waiting.lastArrival = max(q.config.Now(), q.waiting.lastArrival+1)
 	view, since := q.config.View(), q.waiting.lastArrival
 	kept := q.past.places.byTicket[c.Ticket.ID]
-	returns := q.openPlace(c) != nil
+	returns := kept.openTo(c, view.Tree)
 	if returns {
 		since = kept.ticket.Since
 	} else if kept == nil && q.trusts(c.Ticket) {
