@@ -52,7 +52,7 @@ func takeCopy(ctx context.Context, s *session.Session, dir []byte, texts []strin
 // addCopy takes the copy for all jobs of a submission, if --copy is given. It warns of predecessors that have another copy.
 func (w *submitter) addCopy(ctx context.Context, b *batch, model *waiter.Order, args []string) error {
 	if !w.copies {
-		warnOfOtherCopy(b.session, w.predecessors, "")
+		warnOfOtherCopy(b.session, findCopiedJobs(w.predecessors), "")
 		return nil
 	}
 	var predecessors []wire.Job
@@ -70,8 +70,9 @@ func (w *submitter) addCopy(ctx context.Context, b *batch, model *waiter.Order, 
 	if err != nil {
 		return err
 	}
-	warnOfOtherCopy(b.session, predecessors, snapshot.Copy.Path())
-	if resultsMayBeSpread(predecessors) {
+	copied := findCopiedJobs(predecessors)
+	warnOfOtherCopy(b.session, copied, snapshot.Copy.Path())
+	if resultsMayBeSpread(copied) {
 		warn(b.session, "warning: the jobs that --after selects may leave their results on different machines. Unless those machines "+
 			"share the project's storage, this job then fails. To prevent that, submit all the jobs with the same --below MACHINE")
 	}
@@ -86,50 +87,56 @@ func (w *submitter) addCopy(ctx context.Context, b *batch, model *waiter.Order, 
 	return nil
 }
 
-// warnOfOtherCopy warns of the first predecessor whose copy differs from the new job's. own is the path of the new job's
-// copy, or "" if the job has no copy.
-func warnOfOtherCopy(s *session.Session, predecessors []wire.Job, own string) {
-	if len(predecessors) == 0 {
-		return
+// copiedJob is a job that was submitted with --copy.
+type copiedJob struct {
+	machine string // empty until the job has started
+	order   *waiter.Order
+}
+
+// findCopiedJobs returns the jobs that were submitted with --copy and have not been retried. It skips a job whose
+// order is not among the user's files.
+func findCopiedJobs(jobs []wire.Job) []copiedJob {
+	if len(jobs) == 0 {
+		return nil
 	}
 	orders := waiter.OpenOrders()
-	for i := range predecessors {
-		o := orders.Find(&predecessors[i])
-		if o != nil && o.Job.Copy != nil && o.Job.Copy.Path() != own && predecessors[i].RetriedAs == "" {
+	var found []copiedJob
+	for i := range jobs {
+		j := &jobs[i]
+		if o := orders.Find(j); o != nil && o.Job.Copy != nil && j.RetriedAs == "" {
+			found = append(found, copiedJob{machine: j.Machine, order: o})
+		}
+	}
+	return found
+}
+
+// warnOfOtherCopy warns of the first predecessor whose copy differs from the new job's. own is the path of the new job's
+// copy, or "" if the job has no copy.
+func warnOfOtherCopy(s *session.Session, predecessors []copiedJob, own string) {
+	for _, p := range predecessors {
+		if path := p.order.Job.Copy.Path(); path != own {
 			warn(s, "warning: --after selects job %s, whose results stay in %s, and this job does not run in that copy. "+
-				"Give it that path, unless the results are written through a link or to an absolute path", o.Job.ID, o.Job.Copy.Path())
+				"Give it that path, unless the results are written through a link or to an absolute path", p.order.Job.ID, path)
 			return
 		}
 	}
 }
 
-// resultsMayBeSpread reports whether two predecessors run, or may run, in copies on different machines.
-func resultsMayBeSpread(predecessors []wire.Job) bool {
-	if len(predecessors) < 2 {
-		return false
-	}
-	orders := waiter.OpenOrders()
+// resultsMayBeSpread reports whether two predecessors run, or may run, on different machines.
+func resultsMayBeSpread(predecessors []copiedJob) bool {
 	jobs, machines := 0, map[string]bool{}
-	for i := range predecessors {
-		j := &predecessors[i]
-		o := orders.Find(j)
-		if o == nil || o.Job.Copy == nil || j.RetriedAs != "" {
-			continue
-		}
-		if j.Machine == "" && o.ResultsFile != "" {
+	for _, p := range predecessors {
+		if p.machine == "" && p.order.ResultsFile != "" {
 			continue // the job will run where its own predecessors ran
 		}
 		jobs++
-		for _, m := range o.Machines {
-			if m.Name == j.Machine || (j.Machine == "" && !m.Unfit) {
+		for _, m := range p.order.Machines {
+			if m.Name == p.machine || (p.machine == "" && !m.Unfit) {
 				machines[m.Name] = true
 			}
 		}
-		if jobs > 1 && len(machines) > 1 {
-			return true
-		}
 	}
-	return false
+	return jobs > 1 && len(machines) > 1
 }
 
 // useCopy adapts an order's needs, which were looked up in the project, to the job's copy. A retry without a new copy
