@@ -57,8 +57,8 @@ func NewServe() *cobra.Command {
 			"shows the cause.\n\n" +
 			"SIGTERM and SIGINT transfer leadership, finish open requests, and exit with 0.\n" +
 			"SIGHUP reloads encryption keys and policies. GOGC and GOMEMLIMIT override the\n" +
-			"garbage collector's headroom, which by default is about half the live data, and\n" +
-			"at least 160 MiB.",
+			"garbage collector's headroom, which by default is three times the live data, up\n" +
+			"to 160 MiB, or 60% of the live data if that is more.",
 		Example: "  treenode serve --data-dir /var/lib/treenode\n\n" +
 			"  # on each of three machines, with its own node id and address:\n" +
 			"  treenode serve --node-id n1 --data-dir /var/lib/treenode --insecure-listen \\\n" +

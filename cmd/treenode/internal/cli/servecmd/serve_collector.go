@@ -15,7 +15,7 @@ import (
 
 // By default Go lets the heap grow to twice the live data, so a gigabyte of state needs two, and it
 // collects a small heap needlessly often. The headroom for garbage is therefore set from the live
-// size: about half of it, and at least minHeadroom.
+// size: it is minHeadroom, but between minGCPercent and maxGCPercent of that size.
 const (
 	minHeadroom    = 160 << 20
 	minGCPercent   = 60
