@@ -63,6 +63,28 @@ func TestSubmitCopy(t *testing.T) {
 			"results on different machines", `"failed"`, "ran in copies on gpu-2, gpu-3", "ran in another copy", "whose results stay in /home/ann/plot@")
 		expect(t, `cd plot; on gpu-2 --name long -- sleep 600; treenode submit --gpus 1 --after long -- true; treenode cancel long`,
 			"whose results stay in /home/ann/plot@")
+		expect(t, `cd plot; on gpu-2 --name ended -- true; treenode wait ended; treenode wait $(treenode submit -q --gpus 1 --after ended -- true)`,
+			"whose results stay in /home/ann/plot@")
+	})
+
+	t.Run("warning that a retry may move", func(t *testing.T) {
+		for _, c := range []struct {
+			name, submit, retry string
+			want                bool
+		}{
+			{"free", "--copy", "", true},
+			{"freed", "--copy --below gpu-2", "--below ''", true},
+			{"bound", "--copy --below gpu-2", "", false},
+			{"chosen", "--copy", "--below gpu-2", false},
+			{"uncopied", "", "", false},
+		} {
+			out := l.must(t, "gpu-1", copyPrelude+"name="+c.name+`; mkdir $name; cd $name
+				treenode submit --gpus 1 --name $name `+c.submit+` -- false; treenode wait $name || true
+				treenode retry $name `+c.retry+`; treenode wait $name || true`)
+			if got := strings.Contains(out, "a retry may start on another machine"); got != c.want {
+				t.Errorf("%s: got a warning: %t, want %t; the output is\n%s", c.name, got, c.want, out)
+			}
+		}
 	})
 
 	t.Run("warning of spread results", func(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
@@ -51,26 +50,18 @@ func takeCopy(ctx context.Context, s *session.Session, dir []byte, texts []strin
 
 // addCopy takes the copy for all jobs of a submission, if --copy is given. It warns of predecessors that have another copy.
 func (w *submitter) addCopy(ctx context.Context, b *batch, model *waiter.Order, args []string) error {
+	copied := findCopiedJobs(w.predecessors)
 	if !w.copies {
-		warnOfOtherCopy(b.session, findCopiedJobs(w.predecessors), "")
+		warnOfOtherCopy(b.session, copied, "")
 		return nil
 	}
-	var predecessors []wire.Job
 	if len(w.after) > 0 {
-		jobs, err := findRecordedJobs(ctx, b.session, w.after)
-		if err == nil {
-			predecessors, err = lookup.WithoutDismissed(jobs, w.after)
-		}
-		if err != nil {
-			return b.session.ExplainError(err)
-		}
-		model.ResultsFile = b.AddFile(idLines(predecessors))
+		model.ResultsFile = b.AddFile(idLines(w.predecessors))
 	}
 	snapshot, err := takeCopy(ctx, b.session, model.Job.Dir, append(slices.Clip(args), string(w.script)), waiter.StoreArchive)
 	if err != nil {
 		return err
 	}
-	copied := findCopiedJobs(predecessors)
 	warnOfOtherCopy(b.session, copied, snapshot.Copy.Path())
 	if resultsMayBeSpread(copied) {
 		warn(b.session, "warning: the jobs that --after selects may leave their results on different machines. Unless those machines "+

@@ -229,7 +229,7 @@ func (r *retry) predecessorsOf(ctx context.Context, o *waiter.Order) ([]wire.Job
 		return nil, err
 	}
 	ids := strings.Fields(string(text))
-	pending, err := followRetries(ctx, r.session, ids, func(jobs []wire.Job) (kept []wire.Job, _ error) {
+	selected, err := followRetries(ctx, r.session, ids, func(jobs []wire.Job) (kept []wire.Job, _ error) {
 		for _, j := range jobs {
 			if !j.Dismissed || j.RetriedAs != "" {
 				kept = append(kept, j)
@@ -239,6 +239,7 @@ func (r *retry) predecessorsOf(ctx context.Context, o *waiter.Order) ([]wire.Job
 		}
 		return kept, nil
 	})
+	pending := pendingOf(selected)
 	for _, id := range ids {
 		if r.dismissed[id] {
 			pending = append(pending, wire.Job{ID: id})

@@ -27,6 +27,10 @@ func (r *retry) notes(ctx context.Context) (notes []string) {
 	if !r.changes.set.Changed("for") {
 		notes = append(notes, r.timeoutNotes()...)
 	}
+	if machines := r.machinesOfCopies(); len(machines) > 0 {
+		notes = append(notes, fmt.Sprintf("warning: a retry may start on another machine. Without shared storage, it then lacks what the job has written on %s, "+
+			"such as a checkpoint. If it needs that, cancel the retry, and retry it with --below MACHINE", lookup.SomeOf(machines)))
+	}
 	if len(r.ignored) > 0 {
 		slices.Sort(r.ignored)
 		notes = append(notes, fmt.Sprintf("warning: the retry does not wait for the dismissed predecessor %s, or for newer jobs of that name. "+
@@ -39,6 +43,22 @@ func (r *retry) notes(ctx context.Context) (notes []string) {
 		notes = append(notes, "the jobs that came after these stay canceled. To submit them again too: "+render.ShellCommand("treenode retry", refs))
 	}
 	return notes
+}
+
+// machinesOfCopies returns the machines on which the old jobs have run in copies. It leaves out a job whose retry can
+// start on only one machine, and returns nothing if the user has chosen the machines with --below.
+func (r *retry) machinesOfCopies() (machines []string) {
+	if r.changes.claim.query.Below != "" {
+		return nil
+	}
+	for i, o := range r.old {
+		mayMove := len(o.Machines) > 1 || r.changes.set.Changed("below")
+		if machine := r.records[i].Machine; machine != "" && o.Job.Copy != nil && mayMove {
+			machines = append(machines, machine)
+		}
+	}
+	slices.Sort(machines)
+	return slices.Compact(machines)
 }
 
 // timeoutNotes advises a longer --for only for the jobs that have used up their time. A job that was stopped for its idle

@@ -19,20 +19,20 @@ import (
 
 // This file finds the jobs that --after names.
 
-// selectPredecessors returns the jobs that the IDs and names of --after select, and that have not succeeded yet. It warns
-// if one of them has ended. A name does not select its dismissed jobs.
+// selectPredecessors returns the jobs that the IDs and names of --after select, and their retries. It warns if one of
+// them has ended without success, and has no retry. A name does not select its dismissed jobs.
 func selectPredecessors(ctx context.Context, s *session.Session, refs []string) ([]wire.Job, error) {
-	pending, err := followRetries(ctx, s, refs, func(jobs []wire.Job) ([]wire.Job, error) { return lookup.WithoutDismissed(jobs, refs) })
+	selected, err := followRetries(ctx, s, refs, func(jobs []wire.Job) ([]wire.Job, error) { return lookup.WithoutDismissed(jobs, refs) })
+	pending := pendingOf(selected)
 	if failed := failedOf(pending); failed != nil {
 		warn(s, "warning: --after selects job %s, which has not succeeded (%s), so what comes after it is canceled. "+
 			"Retry both, or run \"%s\" and retry only what comes after it", failed.ID, failed.State, dismissCommand(pending, refs))
 	}
-	return pending, err
+	return selected, err
 }
 
-// followRetries returns the jobs that IDs and names select, that filter keeps, and that have not succeeded yet. If a job has
-// been retried, its retry is used instead.
-func followRetries(ctx context.Context, s *session.Session, refs []string, filter func([]wire.Job) ([]wire.Job, error)) (pending []wire.Job, _ error) {
+// followRetries returns the jobs that IDs and names select, and the retries of those jobs, as far as filter keeps them.
+func followRetries(ctx context.Context, s *session.Session, refs []string, filter func([]wire.Job) ([]wire.Job, error)) (selected []wire.Job, _ error) {
 	caller, err := s.WhoAmI(ctx)
 	if err != nil {
 		return nil, err
@@ -49,18 +49,24 @@ func followRetries(ctx context.Context, s *session.Session, refs []string, filte
 		refs = nil
 		for _, j := range jobs {
 			switch {
-			case seen[j.ID], j.State == wire.JobDone:
+			case seen[j.ID]:
+				continue
+			case j.State == wire.JobDone:
 			case j.RetriedAs != "":
 				refs = append(refs, j.RetriedAs)
 			case caller.User != "" && j.User != caller.User && j.Log == "" && !j.Ended():
 				return nil, lookup.Rejection(wire.CodeForbidden, "--after: job %s belongs to %s, so you will not see how it ends", j.ID, j.User)
-			default:
-				pending = append(pending, j)
 			}
 			seen[j.ID] = true
+			selected = append(selected, j)
 		}
 	}
-	return pending, nil
+	return selected, nil
+}
+
+// pendingOf returns the jobs that have neither succeeded nor been retried.
+func pendingOf(jobs []wire.Job) []wire.Job {
+	return slices.DeleteFunc(slices.Clone(jobs), func(j wire.Job) bool { return j.State == wire.JobDone || j.RetriedAs != "" })
 }
 
 // findRecordedJobs is lookup.FindJobs, but fails for a job that may end without a record. Among the jobs that have no record

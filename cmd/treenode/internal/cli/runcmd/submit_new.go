@@ -47,7 +47,7 @@ type submitter struct {
 	scriptSource string
 	// typedFlags are the words of the command line before the command.
 	typedFlags []string
-	// predecessors are the jobs of --after that have not succeeded yet.
+	// predecessors are the jobs that --after selects, in any state, and their retries.
 	predecessors []wire.Job
 }
 
@@ -142,7 +142,7 @@ func (w *submitter) submit(cmd *cobra.Command, flags *claimFlags, command proces
 				first.WaitsFor(a.Machines), cmp.Or(w.logPattern, defaultLogPattern))
 		}
 	}
-	return b.sendUnderName(ctx, model, w.predecessors, w.sweep.size(), func(ids []string) error {
+	return b.sendUnderName(ctx, model, pendingOf(w.predecessors), w.sweep.size(), func(ids []string) error {
 		if len(w.sweep) > 0 {
 			model.Request.Name = cmp.Or(flags.name, sweepPrefix+ids[0])
 		}
@@ -166,9 +166,9 @@ func (w *submitter) newModel(ctx context.Context, b *batch, command process.Comm
 	if len(w.after) == 0 {
 		return o, nil
 	}
-	pending, err := selectPredecessors(ctx, b.session, w.after)
-	w.predecessors = pending
-	if len(pending) > 0 {
+	selected, err := selectPredecessors(ctx, b.session, w.after)
+	w.predecessors = selected
+	if pending := pendingOf(selected); len(pending) > 0 {
 		o.After, o.AfterFile = jobrule.FormatAfter(w.after), b.AddFile(idLines(pending))
 	}
 	return o, err
