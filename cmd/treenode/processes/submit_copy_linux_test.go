@@ -77,6 +77,7 @@ func TestSubmitCopy(t *testing.T) {
 			{"bound", "--copy --below gpu-2", "", false},
 			{"chosen", "--copy", "--below gpu-2", false},
 			{"uncopied", "", "", false},
+			{"successor", "--copy --after $(on gpu-2 -- true)", "", false},
 		} {
 			out := l.must(t, "gpu-1", copyPrelude+"name="+c.name+`; mkdir $name; cd $name
 				treenode submit --gpus 1 --name $name `+c.submit+` -- false; treenode wait $name || true

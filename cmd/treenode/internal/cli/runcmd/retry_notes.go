@@ -29,7 +29,7 @@ func (r *retry) notes(ctx context.Context) (notes []string) {
 	}
 	if machines := r.machinesOfCopies(); len(machines) > 0 {
 		notes = append(notes, fmt.Sprintf("warning: a retry may start on another machine. Without shared storage, it then lacks what the job has written on %s, "+
-			"such as a checkpoint. If it needs that, cancel the retry, and retry it with --below MACHINE", lookup.SomeOf(machines)))
+			"such as a checkpoint. If it needs that, cancel the retry, and retry it by its ID, with --below and the machine of that job", lookup.SomeOf(machines)))
 	}
 	if len(r.ignored) > 0 {
 		slices.Sort(r.ignored)
@@ -45,15 +45,19 @@ func (r *retry) notes(ctx context.Context) (notes []string) {
 	return notes
 }
 
-// machinesOfCopies returns the machines on which the old jobs have run in copies. It leaves out a job whose retry can
-// start on only one machine, and returns nothing if the user has chosen the machines with --below.
+// machinesOfCopies returns the machines on which the old jobs have run in copies. It leaves out a job that can use
+// only one machine, and a job that follows the results of its predecessors. It returns nothing if the user has chosen
+// the machines with --below.
 func (r *retry) machinesOfCopies() (machines []string) {
 	if r.changes.claim.query.Below != "" {
 		return nil
 	}
 	for i, o := range r.old {
+		if o.Job.Copy == nil || o.ResultsFile != "" {
+			continue
+		}
 		mayMove := len(o.Machines) > 1 || r.changes.set.Changed("below")
-		if machine := r.records[i].Machine; machine != "" && o.Job.Copy != nil && mayMove {
+		if machine := r.records[i].Machine; machine != "" && mayMove {
 			machines = append(machines, machine)
 		}
 	}
