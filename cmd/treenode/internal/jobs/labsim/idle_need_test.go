@@ -98,7 +98,7 @@ func (s *needScene) wantSpared(although, count string) {
 		}
 	}
 	var status wire.Status
-	err := s.command(t.user, func(ctx context.Context, c *client.Client) (err error) {
+	err := s.command(s.admin, func(ctx context.Context, c *client.Client) (err error) {
 		status, err = c.Status(ctx, client.StatusFilter{})
 		return err
 	})
