@@ -84,6 +84,7 @@ var laterReleases = map[string]tree.Rules{
 	"d6cf691":  tree.RulesFifth,
 	"22a478e":  tree.RulesSixth,
 	"018d1bba": tree.RulesSeventh,
+	"dd97b630": tree.RulesEighth,
 }
 
 func TestLastReleaseHasFixtures(t *testing.T) {
