@@ -116,6 +116,8 @@ type Result struct {
 	// shutdown. The command's work may then be unfinished, whatever its exit code. A signal to the process group alone
 	// does not count, because scripts end their helpers with "kill 0".
 	Terminated bool
+	// LeftAfter is how long the command had run, if it has exited and left processes that had to be stopped. Otherwise it is 0.
+	LeftAfter time.Duration
 }
 
 // StartError reports that the command was not started, with the exit code that a shell would give.

@@ -118,6 +118,7 @@ func (s *Supervisor) Run(c Command, control Control) (Result, error) {
 		return Result{}, err
 	}
 	control.Started()
+	began := time.Now()
 
 	for s.hasProcesses() {
 		select {
@@ -130,7 +131,10 @@ func (s *Supervisor) Run(c Command, control Control) (Result, error) {
 			s.wakeFront()
 		case stop := <-control.Stops:
 			s.stop(stop.Result, stop.Reason, stop.Grace)
-		case <-s.delay:
+		case due := <-s.delay:
+			if s.result.Cause == Exited && s.hasProcesses() {
+				s.result.LeftAfter = due.Sub(began) - leftoverDelay
+			}
 			s.term.terminate(c.Grace)
 		case <-s.term.due():
 			if refused := s.term.kill(); refused && s.result.Cause != 0 {
