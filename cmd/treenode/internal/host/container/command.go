@@ -195,3 +195,11 @@ func isOneGPU(device string) bool {
 	stem := strings.TrimRight(path, "0123456789")
 	return strings.HasPrefix(device, cdiPrefix) || stem == "/dev/nvidia" || stem == "/dev/dri/renderD"
 }
+
+// Args returns the container's command, as far as the command line has it.
+func (c *Command) Args() []string {
+	if entrypoint := c.last("--entrypoint").value; entrypoint != "" {
+		return slices.Concat([]string{entrypoint}, c.operands[1:])
+	}
+	return c.operands[1:]
+}

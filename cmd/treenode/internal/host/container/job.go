@@ -40,7 +40,7 @@ func (j Job) Run(c process.Command, control process.Control, run func(process.Co
 		if process.Getenv(c.Env, process.PartVariable) != "" { // a script may run a container; only jobs with --requeue query systemd
 			j.noteShutdown(&result)
 		}
-		if err == nil && (result.Code != 0 || result.Terminated) {
+		if err == nil && (result.Code != 0 || result.Terminated || result.LeftAfter > 0) {
 			kill.shorten(c.Grace)
 			j.stopAfterScript(c.Env, &kill)
 		}

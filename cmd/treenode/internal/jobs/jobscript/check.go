@@ -3,6 +3,7 @@ package jobscript
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -19,7 +20,7 @@ const (
 	MaxBytes = 1 << 20
 	// maxScripts limits the files and strings of code that one check reads.
 	maxScripts = 64
-	// maxWarnings keeps the output short if a script has many faults.
+	// maxWarnings limits warnings and refusals, and so keeps the output short if a script has many faults.
 	maxWarnings = 10
 )
 
@@ -40,6 +41,8 @@ type Job struct {
 	HasInput bool
 	// TaskVariable is the variable that takes the place of Slurm's array index, or "" if the job has none.
 	TaskVariable string
+	// HasIndex is set if the job has a number that can serve as IndexVariable.
+	HasIndex bool
 }
 
 // Report is the result of Check.
@@ -53,19 +56,43 @@ type Report struct {
 	Warnings []string
 	// GPUWarnings are those of the Warnings that concern the selection of GPUs.
 	GPUWarnings []string
+	// NeedsIndex is set if the job must get IndexVariable. The other findings assume that it does.
+	NeedsIndex bool
+	// LacksWait is set if the script ends without waiting for the last program that it has started.
+	LacksWait bool
+	// Paths are the absolute paths in the commands of shell scripts, with the variables and ~ expanded.
+	Paths   []Path
+	Daemons Daemons
 }
 
 // Check reads a job's command and the scripts that it runs. It skips a file that it cannot read.
 func Check(job Job) Report {
-	c := &checker{job: job, report: Report{Args: job.Args}, reported: map[string]bool{}, variables: newVariables()}
+	c := newChecker(job)
+	if report := c.check(); !c.readsIndex || !job.HasIndex {
+		return report
+	}
+	c = newChecker(job)
+	c.report.NeedsIndex = true
+	c.set(IndexVariable)
+	return c.check()
+}
+
+func newChecker(job Job) *checker {
+	return &checker{job: job, report: Report{Args: job.Args}, warned: map[string]string{}, refused: map[string]bool{}, variables: newVariables()}
+}
+
+func (c *checker) check() Report {
+	job := c.job
 	top := place{name: "the command", hasInput: job.HasInput}
 	if job.Script != nil {
 		top.name = cmp.Or(job.ScriptName, "the script")
 		c.script(top, job.Args, job.Script)
 	} else {
 		c.command(top, job.Args)
+		c.noteDaemon(top, job.Args)
 	}
 	c.finishSlurm()
+	c.finishBackground()
 	return c.report
 }
 
@@ -73,8 +100,11 @@ func Check(job Job) Report {
 type checker struct {
 	job    Job
 	report Report
-	// reported has the subjects of the warnings, so that each is mentioned once.
-	reported map[string]bool
+	// warned and refused have the findings by their subjects, so that each subject is mentioned once.
+	warned  map[string]string
+	refused map[string]bool
+	// lastWork is nil until a script has run a program.
+	lastWork *work
 	// scripts counts the files and strings of code read so far; see maxScripts.
 	scripts int
 	// changedDir is set after a cd. From then on, relative paths cannot be resolved.
@@ -102,6 +132,13 @@ type place struct {
 	isNested  bool
 	certainty certainty
 	hasInput  bool
+	// isCaptured is set if standard output goes elsewhere than to the job's log.
+	isCaptured bool
+	// choosesDefault is set inside a conditional statement that only assigns and prints.
+	choosesDefault bool
+	usage          usage
+	// assigning, if not nil, collects the unset variables in the value of an assignment.
+	assigning *[]gap
 }
 
 func (p place) String() string {
@@ -118,19 +155,23 @@ func (p place) atMost(c certainty) place {
 
 // warn adds a warning, unless the subject already has a warning. It returns the added warning, or "".
 func (c *checker) warn(subject, format string, args ...any) string {
-	if c.reported[subject] || len(c.report.Warnings) == maxWarnings {
+	if c.warned[subject] != "" || c.refused[subject] || len(c.report.Warnings) == maxWarnings {
 		return ""
 	}
-	c.reported[subject] = true
 	text := "warning: " + fmt.Sprintf(format, args...)
+	c.warned[subject] = text
 	c.report.Warnings = append(c.report.Warnings, text)
 	return text
 }
 
-func (c *checker) refuse(format string, args ...any) {
-	if c.report.Refusal == nil {
-		c.report.Refusal = fmt.Errorf(format, args...)
+// refuse adds a reason to the refusal. It replaces the subject's warning.
+func (c *checker) refuse(subject, format string, args ...any) {
+	if c.refused[subject] || len(c.refused) == maxWarnings {
+		return
 	}
+	c.refused[subject] = true
+	c.report.Warnings = slices.DeleteFunc(c.report.Warnings, func(text string) bool { return text == c.warned[subject] })
+	c.report.Refusal = errors.Join(c.report.Refusal, fmt.Errorf(format, args...))
 }
 
 // command checks the job's command, or one in a script.
@@ -161,7 +202,7 @@ func (c *checker) command(at place, args []string) {
 	case o.origin == fromInput && !at.hasInput:
 		c.missingInput(at, program)
 	case o.origin == fromFile && descriptorPath.MatchString(o.operand) && !at.isNested && !at.hasInput:
-		c.refuse("%s is open only while submit runs, so the job can't read its script there. Save the script in a file, or pipe it into \"treenode submit\" without a command", o.operand)
+		c.refuse("input", "%s is open only while submit runs, so the job can't read its script there. Save the script in a file, or pipe it into \"treenode submit\" without a command", o.operand)
 	case inv.elsewhere:
 	case o.origin == fromInput && IsShell(program):
 		o.interactive = true
@@ -186,7 +227,7 @@ func (c *checker) missingInput(at place, program string) {
 		}
 		return
 	}
-	c.refuse("%[1]s would read its program from standard input, but a job has no input, so nothing would run.\n"+
+	c.refuse("input", "%[1]s would read its program from standard input, but a job has no input, so nothing would run.\n"+
 		"Name the script, as in \"-- %[1]s FILE\", or give it to submit without a command: treenode submit <FILE, with \"#!/usr/bin/env %[2]s\" as its first line.\n"+
 		"For an interactive job, add --attach", program, filepath.Base(program))
 }
@@ -248,7 +289,7 @@ func (c *checker) code(at place, interpreter []string, o options, text []byte) {
 		return
 	}
 	c.startupFiles(at, interpreter[0], o)
-	c.shell(at, interpreter[0], text)
+	c.shell(at, interpreter[0], o, text)
 }
 
 // read returns the content of a text file, or nil.

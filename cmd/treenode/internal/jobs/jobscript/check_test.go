@@ -89,16 +89,15 @@ func TestShellScripts(t *testing.T) {
 		"refused: line 2 of the script uses $SLURM_SUBMIT_DIR": {"true\ncd \"$SLURM_SUBMIT_DIR\" || exit", "true\nd=$SLURM_SUBMIT_DIR\ncd $d"},
 		"refused: inner.sh uses":                               {"bash inner.sh", "bash -c './inner.sh'"},
 		"warning: $TREENODE_EACH_I": {
-			`train --seed $SLURM_ARRAY_TASK_ID`, `echo "task $SLURM_ARRAY_TASK_ID/9"`, `train a/$((SLURM_ARRAY_TASK_ID / 2))`, `train a/${SLURM_ARRAY_TASK_ID:-0}`,
-			`cat "a/$(sed -n "${SLURM_ARRAY_TASK_ID}p" b/list)"`, `train ${list[$SLURM_ARRAY_TASK_ID]}`, `train ${list[SLURM_ARRAY_TASK_ID]}`, "cat <<E\na/$SLURM_ARRAY_TASK_ID\nE",
+			`train --seed $SLURM_ARRAY_TASK_ID`, `train a/$((SLURM_ARRAY_TASK_ID / 2))`,
+			`cat "a/$(sed -n "${SLURM_ARRAY_TASK_ID}p" b/list)"`, `train ${list[$SLURM_ARRAY_TASK_ID]}`, `train ${list[SLURM_ARRAY_TASK_ID]}`, "cat >f <<E\na/$SLURM_ARRAY_TASK_ID\nE",
 		},
 		"warning: uses $SLURM_JOB_ID": {
 			`if [ -n "$SLURM_JOB_ID" ]; then cd $SLURM_SUBMIT_DIR; srun rm a/$SLURM_JOB_ID; fi`, `[[ $SLURM_JOB_ID ]] && rm a/$SLURM_JOB_ID`,
 			`[ -z "${SLURM_JOB_ID:-}" ] && exec train; rm a/$SLURM_JOB_ID`, `f() { rm a/$SLURM_JOB_ID; }; test -z "$SLURM_JOB_ID" || f`,
-			`: ${SLURM_JOB_ID:=1}; rm a/$SLURM_JOB_ID`, `id=$SLURM_JOB_ID; [ "$id" ] || id=1; rm a/$id`, `rm a/b${SLURM_JOB_ID:+/$SLURM_JOB_ID}`,
 			`d=a/$SLURM_JOB_ID; if [ "$SLURM_JOB_ID" ]; then rm $d; fi`, `if [ $(hostname) = big ]; then cd a/$SLURM_JOB_ID; fi`, `cd ${D:-a/$SLURM_JOB_ID}`,
 			`case $SLURM_JOB_ID in ?*) rm a/$SLURM_JOB_ID;; esac`, `train https://host/$SLURM_JOB_ID`, `d=a/$SLURM_JOB_ID; [ -d $d ] || d=.; ls $d`,
-			`d=.; if [ -n "$SLURM_JOB_ID" ]; then d=a/$SLURM_JOB_ID; fi; rm $d/x`, `d=.; [ -d /big ] && d=/big/$SLURM_JOB_ID; cd $d`,
+			`d=.; [ -d /big ] && d=/big/$SLURM_JOB_ID; cd $d`,
 		},
 		"warning: without srun": {"srun train", "time /usr/bin/srun -n 1 train | tee log"},
 		"warning: changes CUDA": {
@@ -113,7 +112,8 @@ func TestShellScripts(t *testing.T) {
 			`unused() { rm a/$SLURM_JOB_ID; }`, `if command -v sbatch; then srun rm a/$SLURM_JOB_ID; fi`, `SLURM_SUBMIT_DIR=. bash inner.sh`, `srun() { "$@"; }; srun train`,
 			`export CUDA_VISIBLE_DEVICES=${CUDA_VISIBLE_DEVICES:-0}`, `CUDA_VISIBLE_DEVICES="" train`, `echo CUDA_VISIBLE_DEVICES=$CUDA_VISIBLE_DEVICES`,
 			"# a\r\ntrue # b\r\ncat <<E\nc\r\nE\necho 'd\r\n'\n", "python - <<E\npass\nE", `python "$@"`, "f() { f; f; }; f", "bash self.sh", "if then (",
-			"train\nexit 0\ncd $SLURM_SUBMIT_DIR",
+			`: ${SLURM_JOB_ID:=1}; rm a/$SLURM_JOB_ID`, `id=$SLURM_JOB_ID; [ "$id" ] || id=1; rm a/$id`, `rm a/b${SLURM_JOB_ID:+/$SLURM_JOB_ID}`,
+			`d=.; if [ -n "$SLURM_JOB_ID" ]; then d=a/$SLURM_JOB_ID; fi; rm $d/x`, "train\nexit 0\ncd $SLURM_SUBMIT_DIR",
 		},
 	} {
 		for _, script := range scripts {

@@ -169,6 +169,8 @@ type options struct {
 	origin origin
 	// operand is the code, or the path of the file.
 	operand string
+	// noUnset and allExport are set by -u and -a.
+	noUnset, allExport bool
 	// The other fields decide which start-up files a shell reads.
 	login, interactive, noProfile, noRC bool
 	rcFile                              string
@@ -208,6 +210,10 @@ func shellOptions(args []string) (o options) {
 			o.rcFile = value
 		case !isLong:
 			letters += option
+			if option[0] == '-' {
+				o.noUnset = o.noUnset || strings.Contains(option, "u") || value == "nounset"
+				o.allExport = o.allExport || strings.Contains(option, "a") || value == "allexport"
+			}
 		}
 	}
 	o.login, o.interactive = strings.Contains(letters, "l"), strings.Contains(letters, "i")

@@ -1,6 +1,6 @@
 // Package jobscript reads a job's command and scripts at the submission, and finds what would not run as its author
-// meant: an interpreter without a program, Windows line endings, Slurm's variables and commands, and settings that
-// replace the job's GPUs.
+// meant: an interpreter without a program, Windows line endings, Slurm's variables and commands, settings that
+// replace the job's GPUs, and work that is left to a daemon or in the background.
 //
 // It runs nothing. It follows a shell script in the order of its statements, into the functions that the script calls
 // and the files that it names literally. It refuses a command only for a fault in a statement that is certain to run,
@@ -10,4 +10,5 @@
 //   - A Slurm variable counts as unset if it is set only by eval, or by a sourced file with a computed path.
 //   - A script that the job itself rewrites before it runs it, as with dos2unix, is judged by its present text.
 //   - A script that the parser does not understand is checked only for line endings and by patterns, like a Python script.
+//   - A job that has got IndexVariable passes it on to a sweep that it submits, where the variable then counts as set.
 package jobscript

@@ -32,12 +32,14 @@ func (s *shell) assignGPUs(at place, a *syntax.Assign) {
 
 // startupFiles follows the files that a shell reads before its script.
 func (c *checker) startupFiles(at place, program string, o options) {
-	changedDir := c.changedDir
+	changedDir, lastWork := c.changedDir, c.lastWork
+	paths := c.report.Paths
 	s := c.newShell(program)
 	for _, path := range startupPaths(filepath.Base(program), o) {
 		s.source(at.atMost(guarded), path) // what these files do with Slurm is no part of the job
 	}
-	c.changedDir = changedDir
+	c.changedDir, c.lastWork = changedDir, lastWork
+	c.report.Paths = paths
 }
 
 // startupPaths returns the files that a shell reads, as the manuals of bash, zsh and dash list them.

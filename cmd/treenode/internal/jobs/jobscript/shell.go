@@ -2,6 +2,7 @@ package jobscript
 
 import (
 	"bytes"
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,8 +22,11 @@ type shell struct {
 
 	language  syntax.LangVariant
 	functions map[string]function
-	// called has the calls that were followed. Each is followed once, which also ends a recursion.
-	called map[call]bool
+	// called has the calls that were followed, with their last work, if any. Each is followed once, which also ends a recursion.
+	called   map[call]*work
+	exported map[string]bool
+	// stopsAtUnset and exportsAll are set after "set -u" and "set -a".
+	stopsAtUnset, exportsAll bool
 	// traps have the code that runs after all other statements.
 	traps []trap
 }
@@ -33,17 +37,19 @@ type function struct {
 }
 
 type call struct {
-	body      *syntax.Stmt
-	certainty certainty
+	body       *syntax.Stmt
+	certainty  certainty
+	isCaptured bool
 }
 
 type trap struct {
-	at   place
-	code string
+	at          place
+	code        string
+	waitsAtExit bool
 }
 
 func (c *checker) newShell(program string) *shell {
-	s := &shell{checker: c, language: syntax.LangBash, functions: map[string]function{}, called: map[call]bool{}}
+	s := &shell{checker: c, language: syntax.LangBash, functions: map[string]function{}, called: map[call]*work{}, exported: map[string]bool{}}
 	if filepath.Base(program) == "zsh" {
 		s.language = syntax.LangZsh
 	}
@@ -55,16 +61,26 @@ func parse(text []byte, language syntax.LangVariant) (*syntax.File, error) {
 }
 
 // shell checks a script that a new shell runs.
-func (c *checker) shell(at place, program string, text []byte) {
-	changedDir := c.changedDir
+func (c *checker) shell(at place, program string, o options, text []byte) {
+	changedDir, dir := c.changedDir, c.values["PWD"]
 	s := c.newShell(program)
+	s.setOptions(o)
 	s.run(at, text)
 	for _, t := range s.traps {
+		lastWork := c.lastWork
 		if file, err := parse([]byte(t.code), s.language); err == nil {
 			s.statements(t.at, file.Stmts)
 		}
+		if !t.waitsAtExit {
+			c.lastWork = lastWork
+		}
 	}
-	c.changedDir = changedDir
+	c.changedDir, c.values["PWD"] = changedDir, dir
+}
+
+func (s *shell) setOptions(o options) {
+	s.stopsAtUnset = s.stopsAtUnset || o.noUnset
+	s.exportsAll = s.exportsAll || o.allExport
 }
 
 func (s *shell) run(at place, text []byte) {
@@ -156,6 +172,8 @@ func (s *shell) branch(condition ...*syntax.Stmt) certainty {
 
 func (s *shell) statement(at place, stmt *syntax.Stmt) {
 	at.line = stmt.Pos().Line()
+	at.isCaptured = at.isCaptured || slices.ContainsFunc(stmt.Redirs, capturesOutput)
+	at.usage, at.assigning = s.usageOf(at, stmt), nil
 	for _, r := range stmt.Redirs {
 		switch r.Op {
 		case syntax.Hdoc, syntax.DashHdoc:
@@ -176,6 +194,7 @@ func (s *shell) statement(at place, stmt *syntax.Stmt) {
 	case *syntax.Block:
 		s.statements(at, cmd.Stmts)
 	case *syntax.IfClause:
+		at.choosesDefault = onlyCalls(stmt, doesNoWork)
 		for ; cmd != nil; cmd = cmd.Else {
 			s.statements(at, cmd.Cond)
 			at = at.atMost(s.branch(cmd.Cond...))
@@ -191,6 +210,9 @@ func (s *shell) statement(at place, stmt *syntax.Stmt) {
 			s.statements(at.atMost(branch), item.Stmts)
 		}
 	case *syntax.BinaryCmd:
+		if !isTest(cmd.Y) { // otherwise this is the condition of an outer statement
+			at.choosesDefault = onlyCalls(stmt, doesNoWork)
+		}
 		s.binary(at, cmd)
 	case *syntax.ForClause:
 		s.children(at, cmd.Loop)
@@ -207,12 +229,17 @@ func (s *shell) statement(at place, stmt *syntax.Stmt) {
 	default:
 		s.children(at, cmd)
 	}
+	if stmt.Background {
+		s.lastWork = &work{at: at, inBackground: true}
+	}
 }
 
 func (s *shell) binary(at place, cmd *syntax.BinaryCmd) {
-	s.statement(at, cmd.X)
+	isPipe, left := cmd.Op == syntax.Pipe || cmd.Op == syntax.PipeAll, at
+	left.isCaptured = at.isCaptured || isPipe
+	s.statement(left, cmd.X)
 	switch {
-	case cmd.Op == syntax.Pipe || cmd.Op == syntax.PipeAll:
+	case isPipe:
 		at.hasInput = true
 	case isTest(cmd.X) || s.callsFunction(cmd.X):
 		at = at.atMost(s.branch(cmd.X))
@@ -235,6 +262,8 @@ func (s *shell) children(at place, parent syntax.Node) {
 		isArithmetic = true
 	case *syntax.WordIter, *syntax.ArrayExpr:
 		role = asAnything
+	case *syntax.CmdSubst, *syntax.ProcSubst:
+		at.isCaptured = true
 	}
 	syntax.Walk(parent, func(node syntax.Node) bool {
 		switch node := node.(type) {
@@ -243,7 +272,7 @@ func (s *shell) children(at place, parent syntax.Node) {
 			return false
 		case *syntax.Word:
 			if isArithmetic { // in arithmetic, a variable needs no "$"
-				s.warnIfUnset(at, node.Lit())
+				s.readVariable(at, node.Lit())
 			}
 			s.word(at, node, role)
 			return false
@@ -269,13 +298,12 @@ func (s *shell) call(at place, cmd *syntax.CallExpr) {
 		s.word(at, w, role)
 	}
 	if f := s.functions[name]; f.body != nil {
-		if key := (call{f.body, at.certainty}); !s.called[key] {
-			s.called[key] = true
-			at.name = f.file
-			s.statement(at, f.body)
-		}
+		s.callFunction(at, f)
 		return
 	}
+	expanded := s.expand(cmd.Args...)
+	s.notePaths(at, expanded)
+	s.noteWork(at, args)
 	switch name {
 	case "cd", "pushd":
 		s.changedDir = true
@@ -287,6 +315,8 @@ func (s *shell) call(at place, cmd *syntax.CallExpr) {
 		if len(args) > 2 && args[1] == "-v" {
 			s.set(args[2])
 		}
+	case "set":
+		s.setOptions(shellOptions(args[1:]))
 	case "unset":
 		if slices.Contains(args, gpuVariable) {
 			s.changesGPUs(at)
@@ -294,7 +324,8 @@ func (s *shell) call(at place, cmd *syntax.CallExpr) {
 	case "trap":
 		if len(args) > 2 {
 			at.name = "a trap in " + at.name
-			s.traps = append(s.traps, trap{at, strings.ReplaceAll(args[1], unknown, "_")})
+			waitsAtExit := strings.Contains(args[1], "wait") && slices.Contains(args[2:], "EXIT")
+			s.traps = append(s.traps, trap{at, strings.ReplaceAll(args[1], unknown, "_"), waitsAtExit})
 		}
 	case "source", ".":
 		if len(args) > 1 {
@@ -308,7 +339,25 @@ func (s *shell) call(at place, cmd *syntax.CallExpr) {
 		if s.scripts < maxScripts && !strings.Contains(name, unknown) {
 			s.command(at, args)
 		}
+		if _, code := ShellCode(args); code == "" {
+			expanded = strings.Fields(strings.Join(expanded, " ")) // a variable may have several words
+		}
+		s.noteDaemon(at, expanded)
 	}
+}
+
+func (s *shell) callFunction(at place, f function) {
+	key := call{f.body, at.certainty, at.isCaptured}
+	if last, ok := s.called[key]; ok {
+		s.lastWork = cmp.Or(last, s.lastWork)
+		return
+	}
+	before := s.lastWork
+	s.called[key], s.lastWork = nil, nil
+	at.name = f.file
+	s.statement(at, f.body)
+	s.called[key] = s.lastWork
+	s.lastWork = cmp.Or(s.lastWork, before)
 }
 
 // source follows a file that the shell reads. Such a file often serves other purposes too, and may return early.
@@ -327,24 +376,34 @@ func (s *shell) source(at place, path string) {
 }
 
 // literal returns the value of a word, in which unknown replaces what cannot be known before the script runs.
-func (s *shell) literal(parts []syntax.WordPart) string {
+func (s *shell) literal(parts []syntax.WordPart) string { return s.substitute(parts, nil) }
+
+// substitute is literal with the values of further variables. If there are such values, it also uses defaults.
+func (s *shell) substitute(parts []syntax.WordPart, values map[string]string) string {
 	var text strings.Builder
 	for i, part := range parts {
 		value := unknown
 		switch part := part.(type) {
 		case *syntax.Lit:
 			value = part.Value
-			if i == 0 && strings.HasPrefix(value, "~/") {
+			if i == 0 && strings.HasPrefix(value+"/", "~/") {
 				value = os.Getenv("HOME") + value[1:]
 			}
 		case *syntax.SglQuoted:
 			value = part.Value
 		case *syntax.DblQuoted:
-			value = s.literal(part.Parts)
+			value = s.substitute(part.Parts, values)
 		case *syntax.ParamExp:
 			name := nameOf(part)
-			if inherited := os.Getenv(name); inherited != "" && !s.assigned[name] && part.Exp == nil && part.Repl == nil {
-				value = inherited
+			known, isAssigned := values[name]
+			if !isAssigned && !s.assigned[name] {
+				known = os.Getenv(name)
+			}
+			switch {
+			case part.Exp == nil && part.Repl == nil:
+				value = cmp.Or(known, unknown)
+			case values != nil && part.Exp != nil && part.Exp.Op == syntax.DefaultUnsetOrNull && part.Exp.Word != nil:
+				value = cmp.Or(known, s.substitute(part.Exp.Word.Parts, values))
 			}
 		}
 		text.WriteString(value)

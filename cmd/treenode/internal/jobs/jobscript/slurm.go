@@ -27,6 +27,12 @@ type variables struct {
 	// script assigns the variable again, or tests for Slurm.
 	paths         []assignment
 	hasSlurmTests bool
+	// sources has the unset variables of Slurm from which each variable was computed.
+	sources map[string][]gap
+	// values has the latest value of each variable; see expand.
+	values map[string]string
+	// readsIndex is set once IndexVariable is read without a default or a test.
+	readsIndex bool
 }
 
 type assignment struct {
@@ -35,7 +41,7 @@ type assignment struct {
 }
 
 func newVariables() variables {
-	return variables{assigned: map[string]bool{}, derived: map[string]gap{}}
+	return variables{assigned: map[string]bool{}, derived: map[string]gap{}, sources: map[string][]gap{}, values: map[string]string{"PWD": unknown}}
 }
 
 // A gap is a place in a word where an unset Slurm variable without a default expands to nothing.
@@ -72,6 +78,8 @@ func roleOfArguments(program string) role {
 func (v *variables) set(name string) {
 	v.assigned[name] = true
 	delete(v.derived, name)
+	delete(v.sources, name)
+	v.values[name] = unknown
 	v.paths = slices.DeleteFunc(v.paths, func(a assignment) bool { return a.variable == name })
 }
 
@@ -104,6 +112,10 @@ func (c *checker) settings(at place, settings []string) {
 
 // assign follows an assignment. An exported variable is used by each program that starts after it.
 func (s *shell) assign(at place, a *syntax.Assign, exported bool) {
+	var sources []gap
+	if a.Name != nil && !exported && !s.exportsAll && !s.exported[a.Name.Value] && os.Getenv(a.Name.Value) == "" {
+		at.assigning = &sources // only a later use shows whether they matter
+	}
 	if a.Array != nil {
 		s.children(at, a.Array)
 	}
@@ -115,13 +127,19 @@ func (s *shell) assign(at place, a *syntax.Assign, exported bool) {
 		return
 	}
 	name := a.Name.Value
+	s.exported[name] = s.exported[name] || exported
+	if (a.Naked && exported) || a.Append || at.certainty == sometimes { // the old value still counts
+		s.readGaps(at, s.sources[name])
+	}
 	if !a.Naked {
 		s.assignGPUs(at, a)
+		value := s.valueOf(a)
 		if a.Append { // the value keeps any gap that it has
 			s.assigned[name] = true
 		} else {
 			s.replace(at, name)
 		}
+		s.values[name], s.sources[name] = value, sources
 	}
 	if len(gaps) > 0 {
 		gaps[0].at = gaps[0].at.atMost(at.certainty)
@@ -155,13 +173,16 @@ func (s *shell) use(at place, g gap, r role) {
 }
 
 func (c *checker) refuseGap(g gap) {
-	c.refuse("%s uses $%s for a path, but that variable of Slurm is not set here, so the job would work in the wrong place.\n"+
-		"Give it a default, as in ${%[2]s:-VALUE}, or %[3]s", g.at, g.name, c.equivalent(g.name))
+	c.refuse(g.name, "%s uses $%s for a path, but that variable of Slurm is not set here, so the job would work in the wrong place.\n"+
+		"Instead, %s", g.at, g.name, c.equivalent(g.name))
 }
 
 func (c *checker) finishSlurm() {
-	if len(c.paths) > 0 && !c.hasSlurmTests {
-		c.refuseGap(c.paths[0].gap)
+	if c.hasSlurmTests {
+		return
+	}
+	for _, a := range c.paths {
+		c.refuseGap(a.gap)
 	}
 }
 
@@ -228,12 +249,15 @@ func (s *shell) expansion(at place, p *syntax.ParamExp) (g gap, ok bool) {
 	if p.Index != nil {
 		s.children(at, p.Index)
 	}
-	if p.Exp == nil || p.Exp.Word == nil {
-		s.warnIfUnset(at, name)
-		return g, ok && !p.Length
+	if p.Slice != nil && p.Slice.Offset != nil {
+		s.children(at, p.Slice.Offset)
 	}
-	if !mentions(p.Exp.Word, "TREENODE_") { // otherwise the author has adapted the script
-		s.warnIfUnset(at, name)
+	if p.Repl != nil {
+		s.word(at, p.Repl.With, asText)
+	}
+	s.readExpansion(at, p)
+	if p.Exp == nil || p.Exp.Word == nil {
+		return g, ok && !p.Length
 	}
 	switch p.Exp.Op {
 	case syntax.AlternateUnset, syntax.AlternateUnsetOrNull:
@@ -271,6 +295,9 @@ func (s *shell) testsForSlurm(condition syntax.Node) (found bool) {
 			text := s.literal(node.Parts)
 			return !strings.Contains(text, "/") || !strings.Contains(text, unknown)
 		case *syntax.Lit:
+			if node.Value == IndexVariable && s.report.NeedsIndex {
+				break
+			}
 			g, isDerived := s.derived[node.Value]
 			found = found || (isDerived && !g.inPath) || slurmWord.MatchString(node.Value)
 		case *syntax.SglQuoted:
@@ -280,12 +307,6 @@ func (s *shell) testsForSlurm(condition syntax.Node) (found bool) {
 	})
 	s.hasSlurmTests = s.hasSlurmTests || found
 	return found
-}
-
-func (c *checker) warnIfUnset(at place, name string) {
-	if at.certainty != guarded && c.isUnset(name) {
-		c.warn(name, "%s uses $%s, which is not set here; %s", at, name, c.equivalent(name))
-	}
 }
 
 // equivalent returns the advice for a variable of Slurm.
@@ -299,7 +320,7 @@ func (c *checker) equivalent(name string) string {
 	case is("ARRAY_TASK_ID") && c.job.TaskVariable != "":
 		return "use $" + c.job.TaskVariable
 	case is("ARRAY_TASK_ID"):
-		return "use $TREENODE_EACH_I, and submit with --each i=1..N"
+		return "submit with --each i=1..N, and use $TREENODE_EACH_I"
 	case is("RESTART_COUNT"):
 		return "use $((TREENODE_PART - 1)), and submit with --requeue N"
 	case is("SUBMIT_DIR"):

@@ -17,8 +17,13 @@ var (
 	gpuSetting = lazyregexp.New(`^[^#]*(\b` + gpuVariable + `["']?[\]}]?\s*=\s*[^=\s]|(putenv\(|update\(\{)\s*["']` + gpuVariable + `)`)
 	// hidesGPUs matches an assignment that leaves the job no GPU.
 	hidesGPUs = lazyregexp.New(`=\s*["'](-1)?["']`)
-	// slurmLookup matches how these languages read a variable of Slurm.
-	slurmLookup = lazyregexp.New(`^[^#]*(?:environ\[|environ\.get\(|getenv\(|ENV[\[{]|\$\{?)\s*["']?(SLURMD?_[A-Z0-9_]+)`)
+	// slurmLookup matches how these languages read a variable of Slurm, and the start of any default.
+	slurmLookup = lazyregexp.New(`(?:environ\[|environ\.get\(|getenv\(|ENV[\[{]|\$\{?)\s*["']?(SLURMD?_[A-Z0-9_]+)(["']\s*,|["']?[)\]}]\s*(?:or\b|\|\||//)|:?-)?`)
+	// slurmMembership and presenceTest match Python's tests of whether a variable is set.
+	slurmMembership = lazyregexp.New(`(SLURMD?_[A-Z0-9_]+)["']\s+(?:not\s+)?in\s`)
+	presenceTest    = lazyregexp.New(`if\s+(not\s+)?[\w.]+\(["']\w+["']\)\s*(:|is\b|and\b|else\b)`)
+	// printCall matches a line that only prints.
+	printCall = lazyregexp.New(`^\s*(echo|print|println|puts|log\w*\.(debug|info|warning))\b[^;>|]*$`)
 
 	// ownDirectory matches the names that some languages have for a script's file or directory.
 	ownDirectory = lazyregexp.New(`__file__|__FILE__|__dir__|__DIR__|__dirname|FindBin|sys\.path\[0\]|BASH_SOURCE`)
@@ -35,6 +40,7 @@ func UsesOwnDirectory(script []byte) bool {
 // patterns checks a script that is not parsed. Its findings are less certain, so they are only warnings.
 func (c *checker) patterns(at place, text []byte) {
 	at.line = 0
+	isTested := map[string]bool{}
 	for line := range strings.Lines(string(text)) {
 		at.line++
 		if strings.Contains(line, gpuVariable) && gpuSetting.MatchString(line) && !hidesGPUs.MatchString(line) {
@@ -43,8 +49,23 @@ func (c *checker) patterns(at place, text []byte) {
 		if !strings.Contains(line, "SLURM") || strings.Contains(line, "TREENODE_") {
 			continue
 		}
-		if match := slurmLookup.FindStringSubmatch(line); match != nil {
-			c.warnIfUnset(at, match[1])
+		code, _, _ := strings.Cut(line, "#")
+		for _, match := range slurmMembership.Compiled().FindAllStringSubmatch(code, -1) {
+			isTested[match[1]] = true
+		}
+		for _, match := range slurmLookup.Compiled().FindAllStringSubmatch(code, -1) {
+			name, hasDefault := match[1], match[2] != ""
+			mayRaise := strings.HasPrefix(match[0], "environ[")
+			isTested[name] = isTested[name] || (!mayRaise && presenceTest.MatchString(code))
+			switch {
+			case hasDefault, isTested[name]:
+				at.usage = optional
+			case !mayRaise && printCall.MatchString(code):
+				at.usage = printed
+			default:
+				at.usage = needed
+			}
+			c.readVariable(at, name)
 		}
 	}
 }
@@ -67,7 +88,7 @@ func (c *checker) lineEndings(at place, text []byte, file *syntax.File) {
 			path = "FILE"
 		}
 		if at.certainty == always {
-			c.refuse(format, at, path)
+			c.refuse(at.name, format, at, path)
 		} else {
 			c.warn(at.name, format, at, path)
 		}

@@ -1,0 +1,141 @@
+package jobscript
+
+import (
+	"cmp"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/host/container"
+	"github.com/treenode/treenode/internal/lazyregexp"
+)
+
+// This file recognizes commands that have a daemon do their work. That work is no descendant of the command,
+// so it is not part of the job. Commands that are not recognized with certainty get no warning.
+
+// tmuxDialTimeout limits the look for a tmux server.
+const tmuxDialTimeout = time.Second
+
+// allGPUs matches the options that give a container all GPUs.
+var allGPUs = lazyregexp.New(`(--gpus[ =]|nvidia.com/gpu=)all\b`)
+
+var dockerWarning = []string{
+	`warning: the container starts outside this job. The container is not limited to the claimed GPUs, and can outlive the claim. ` +
+		`Make "docker run" itself the command of a job with --gpus, ` +
+		`or give it --gpus "\"device=$NVIDIA_VISIBLE_DEVICES\"" --label "treenode.claim=$TREENODE_CONSUMER" in a script, or put "treenode run" inside the container:`,
+	`  docker run --rm --gpus all --network host -v /run/treenode:/run/treenode:ro -v ~/.config/treenode:/config/treenode:ro -e XDG_CONFIG_HOME=/config ` +
+		`-v "$(command -v treenode)":/usr/local/bin/treenode:ro IMAGE treenode run --gpus 1 -- COMMAND`,
+}
+
+var tmuxWarning = []string{
+	`warning: a tmux server is already running, and starts the session outside this job. The session is not limited to the claimed GPUs, and can outlive the claim. Put "treenode run" inside tmux:`,
+	`  tmux new-session -d -s NAME 'treenode run --gpus 1 -- COMMAND'`,
+}
+
+// Daemons are the daemons to which a job may leave its work.
+type Daemons struct {
+	hasContainer bool
+	// tmux has the arguments of each call of tmux.
+	tmux [][]string
+}
+
+// Warning returns the lines of a warning if a daemon would do the job's work now, or else nil.
+func (d Daemons) Warning() []string {
+	switch {
+	case d.hasContainer:
+		return dockerWarning
+	case slices.ContainsFunc(d.tmux, usesRunningTmux):
+		return tmuxWarning
+	}
+	return nil
+}
+
+// noteDaemon notes a command that leaves its work to a daemon.
+func (c *checker) noteDaemon(at place, args []string) {
+	if len(args) == 0 || at.certainty == guarded {
+		return
+	}
+	inv, d := unwrap(args), &c.report.Daemons
+	switch program, rest := filepath.Base(inv.args[0]), inv.args[1:]; program {
+	case "docker", "nvidia-docker", "podman":
+		d.hasContainer = d.hasContainer || (startsContainer(rest) && !followsRecipe(rest))
+	case "docker-compose", "podman-compose":
+		c.noteDaemon(at, slices.Concat([]string{"docker", "compose"}, rest))
+	case "command", "eval":
+		c.noteDaemon(at, rest)
+	case "tmux":
+		if !c.assigned["TMUX"] && !c.assigned["TMUX_TMPDIR"] { // otherwise the server is unknown
+			d.tmux = append(d.tmux, rest)
+		}
+	case "sudo": // another user has other variables, and another tmux server
+		_, command := splitOptions(rest, "-u", "--user", "-g", "--group")
+		other := newChecker(Job{Args: slices.Concat([]string{"env"}, command)})
+		other.scripts = c.scripts
+		found := other.check().Daemons
+		c.scripts = other.scripts
+		d.hasContainer = d.hasContainer || found.hasContainer
+	}
+}
+
+// followsRecipe reports whether a container has the job's label and does not ask for all GPUs, or makes its own claim.
+func followsRecipe(args []string) bool {
+	line := strings.Join(args, " ")
+	return (strings.Contains(line, container.Label+"=") && !allGPUs.MatchString(line)) || strings.Contains(line, "treenode run ")
+}
+
+// splitOptions splits arguments before the first one that is no option. withValue names the options that take a
+// value, and the result has the values of those that are given.
+func splitOptions(args []string, withValue ...string) (values map[string]string, rest []string) {
+	values = map[string]string{}
+	for len(args) > 0 && strings.HasPrefix(args[0], "-") {
+		option := args[0]
+		args = args[1:]
+		switch {
+		case slices.Contains(withValue, option) && len(args) > 0:
+			values[option] = args[0]
+			args = args[1:]
+		case len(option) > 2 && slices.Contains(withValue, option[:2]):
+			values[option[:2]] = option[2:]
+		}
+	}
+	return values, args
+}
+
+// startsContainer reports whether the arguments of docker start work in a container.
+func startsContainer(args []string) bool {
+	_, args = splitOptions(args, "-c", "--context", "--config", "-H", "--host", "-l", "--log-level")
+	if len(args) > 0 && (args[0] == "container" || args[0] == "compose") {
+		_, args = splitOptions(args[1:], "-f", "--file", "-p", "--project-name", "--env-file", "--profile")
+	}
+	return len(args) > 0 && slices.Contains([]string{"run", "exec", "start", "up"}, args[0])
+}
+
+// usesRunningTmux reports whether the arguments of tmux make a session or a window in a server that runs.
+func usesRunningTmux(args []string) bool {
+	options, args := splitOptions(args, "-L", "-S", "-f", "-T")
+	// Without a command, tmux makes a session.
+	if len(args) > 0 && !strings.HasPrefix(args[0], "new") && !strings.HasPrefix(args[0], "split") {
+		return false
+	}
+	conn, err := net.DialTimeout("unix", tmuxSocket(options["-S"], options["-L"]), tmuxDialTimeout)
+	if err != nil {
+		return false
+	}
+	_ = conn.Close() // nothing was sent
+	return true
+}
+
+// tmuxSocket returns the socket that tmux uses, given the values of its options -S and -L.
+func tmuxSocket(path, label string) string {
+	if path != "" {
+		return path
+	}
+	if current, _, _ := strings.Cut(os.Getenv("TMUX"), ","); current != "" && label == "" {
+		return current
+	}
+	return filepath.Join(cmp.Or(os.Getenv("TMUX_TMPDIR"), "/tmp"), "tmux-"+strconv.Itoa(os.Getuid()), cmp.Or(label, "default"))
+}

@@ -1,0 +1,76 @@
+package jobscript
+
+import (
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestDaemonWarning(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("TMUX", "")
+	t.Setenv("TMUX_TMPDIR", dir)
+	socket := tmuxSocket("", "")
+	if err := os.Mkdir(filepath.Dir(socket), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	server, err := net.ListenUnix("unix", &net.UnixAddr{Name: socket})
+	if err != nil {
+		t.Fatal(err)
+	}
+	check := func(args, want []string) {
+		t.Helper()
+		if got := Check(Job{Args: args}).Daemons.Warning(); !slices.Equal(got, want) {
+			t.Errorf("%q: got the warning %q, want %q", args, got, want)
+		}
+	}
+	for command, want := range map[string][]string{
+		"docker run --rm trainer":                       dockerWarning,
+		"/usr/bin/docker --context lab container run x": dockerWarning,
+		"sudo -u root docker compose -f a.yaml up":      dockerWarning,
+		"env A=1 nohup docker run x":                    dockerWarning,
+		"timeout -k 5 1h docker-compose up":             dockerWarning,
+		"docker build -t run .":                         nil,
+		"docker":                                        nil,
+		"echo docker run":                               nil,
+		"tmux":                                          tmuxWarning,
+		"tmux new -d python":                            tmuxWarning,
+		"tmux -2 -Ldefault new-session":                 tmuxWarning,
+		"tmux -S " + socket + " new":                    tmuxWarning,
+		"tmux -L other new":                             nil,
+		"tmux ls":                                       nil,
+		"sudo tmux new":                                 nil,
+		"env TMUX_TMPDIR=elsewhere tmux new":            nil,
+	} {
+		check(strings.Fields(command), want)
+	}
+	check([]string{"sh", "-c", "exec docker run x"}, dockerWarning)
+	check([]string{"sh", "-c", "cd work && A=1 docker run x"}, dockerWarning)
+	check([]string{"sh", "-c", "echo 'next; docker run x'"}, nil)
+	check([]string{"sh", "-c", "export TMUX_TMPDIR=elsewhere; tmux new"}, nil)
+	check([]string{"sudo", "sh", "-c", "docker run x"}, dockerWarning)
+	const label = ` --label "treenode.claim=$TREENODE_CONSUMER" `
+	const recipe = `--gpus "\"device=$NVIDIA_VISIBLE_DEVICES\""` + label
+	for script, want := range map[string][]string{
+		"# train\necho \"a\"\ndocker run \\\n --rm x | tee log": dockerWarning,
+		"f() { podman run x; }; if true; then f; fi":            dockerWarning,
+		`engine="sudo docker"; id=$($engine run -d x)`:          dockerWarning,
+		"docker run --gpus all" + label + "x":                   dockerWarning,
+		"docker run " + recipe + "x":                            nil,
+		"o=(--rm); o+=(" + recipe + `); docker run "${o[@]}" x`: nil,
+		"docker run --gpus all x treenode run -- train":         nil,
+		"unused() { docker run x; }; sudo bash job.sh":          nil,
+	} {
+		inHome(t, map[string]string{"job.sh": script})
+		check([]string{"bash", "job.sh", script}, want)
+	}
+
+	server.SetUnlinkOnClose(false) // as after a crash
+	if err := server.Close(); err != nil {
+		t.Fatal(err)
+	}
+	check([]string{"tmux", "new"}, nil)
+}

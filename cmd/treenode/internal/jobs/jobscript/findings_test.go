@@ -1,0 +1,128 @@
+package jobscript
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/host/container"
+)
+
+// scriptJob returns a job for bash, or for Python if the script uses the module os.
+func scriptJob(script string) Job {
+	if strings.Contains(script, "os.") {
+		return Job{Args: []string{"python3"}, Script: []byte(script)}
+	}
+	return Job{Args: []string{"bash"}, Script: []byte(script)}
+}
+
+func TestScriptThatDoesNotWait(t *testing.T) {
+	inHome(t, map[string]string{"start.sh": "train &\n", ".bashrc": "agent &\n"})
+	for want, scripts := range map[string][]string{
+		`warning: add "wait"`: {
+			"nohup train >log 2>&1 &", "train & pid=$!; disown; echo $pid >pid; exit 0", "for i in 1 2; do train $i & done", "(train &)", "train | tee log &",
+			`train & echo "started at $(date)"`, "f() { train & }; f; wait; f", "bash start.sh", ". ./start.sh", "trap 'rm x' EXIT; train &",
+			"say() { echo $1; }; say a; train & say b", "trap wait TERM; train &", "if true; then train & fi", "{ a & wait; } &", "train & exit; wait",
+		},
+		"": {
+			"train & wait", "monitor & train", "monitor & exec train", "monitor & x=$(train)", "monitor & $TRAIN", `monitor & eval "$x"`, "monitor & . ./missing",
+			"f() { train; }; f & f", "bash start.sh; train", "trap wait EXIT; train &", "unused() { train & }", "a && b &>log", "bash -ic true",
+			"train & while kill -0 $!; do sleep 1; done", "monitor & time train; kill $!",
+		},
+	} {
+		for _, script := range scripts {
+			expect(t, scriptJob(script), want)
+		}
+	}
+	expect(t, Job{Args: []string{"bash", "start.sh"}, HasInput: true}, "")
+}
+
+func TestOnlyVariablesThatMatterCauseAWarning(t *testing.T) {
+	inHome(t, nil)
+	for want, scripts := range map[string][]string{
+		"warning: $SLURM_NTASKS": {
+			"echo $V; train $V", "echo $V >file", "echo $V | train", "train $(echo $V)", "{ echo $V; } >>file", "printf -v n %d $V", "cat >file <<E\n$V\nE",
+			"n=$V; m=$((n + 1)); train $m", "export N=$V", "n=$V; export n", "export n; n=$V", "set -a; n=$V", "N=$V train", "set -euo pipefail; echo $V", "echo ${V:?}",
+			`[ -n "$V" ] && [ -d a ] && train`, `[ -z "${V:-}" ] && exit`, "f() { echo $V; }; f; train $(f)", `a=($V); a+=(b); train "${a[@]}"`,
+			`n=$V; [ -d a ] && n=1; train $n`, `print(os.environ["V"])`, `n = int(os.getenv("V"))`, `f(os.environ["V"], 1)`,
+		},
+		"": {
+			`echo "tasks: $V"`, `printf '%s\n' $V >&2`, "cat <<E\n$V\nE", "echo $((V + 1))", "n=$V; echo $n", `log() { echo "$(date) $*"; }; log $V`,
+			"train ${V:-1} ${V-1} ${V:+-n $V}", ": ${V:=1}; train $V", "set -u; echo ${V:-}", "n=$V; train ${n:-1}",
+			`if [ -z "$V" ]; then V=$(nproc); fi; train $V`, `if [[ -n $V ]]; then n=$V; else n=1; fi; train $n`, `[ "$V" ] && echo $V`,
+			`n = os.environ.get("V", 1)`, `n = os.getenv("V") or 1`, `print(os.getenv("V"))`, "if 'V' in os.environ:\n n = os.environ['V']",
+		},
+	} {
+		for _, script := range scripts {
+			expect(t, scriptJob(strings.ReplaceAll(script, "V", "SLURM_NTASKS")), want)
+		}
+	}
+}
+
+func TestArrayIndexIsSetOrWarnedOf(t *testing.T) {
+	inHome(t, nil)
+	for want, scripts := range map[bool][]string{
+		true: {
+			"train ${a[$V]}", "train ${a[V]}", "cd runs/$V", "i=$((V % 3))", "echo $V", "case $V in 0) a;; esac", "if [ $V -eq 0 ]; then a; fi", `[[ $V == 0 ]] && a`,
+			"train ${V:?}", "train ${a[@]:$V:1}", "if (( V )); then a; fi", `i = int(os.environ["V"])`, `i = int(os.getenv("V"))`,
+		},
+		false: {
+			"train ${V:-0}", `if [ -n "$V" ]; then train $V; fi`, `[[ -z $V ]] && exit; train $V`, `[ "$V" = "" ] && V=0; train $V`,
+			`i = os.getenv("V", 0)`, "if os.getenv('V'):\n i = os.environ['V']",
+		},
+	} {
+		for _, script := range scripts {
+			job := scriptJob(strings.ReplaceAll(script, "V", IndexVariable))
+			job.TaskVariable = "TREENODE_EACH_N"
+			for _, job.HasIndex = range []bool{true, false} {
+				got, want := Check(job), want && job.HasIndex
+				if got.NeedsIndex != want || strings.Contains(fmt.Sprint(got.Warnings, got.Refusal), job.TaskVariable) == want {
+					t.Errorf("%s, with an index %v: got %+v, want NeedsIndex %v, and advice otherwise", script, job.HasIndex, got, want)
+				}
+			}
+		}
+	}
+}
+
+func TestRefusalHasEachFindingOnce(t *testing.T) {
+	report := Check(scriptJob("cd $SLURM_SUBMIT_DIR; mkdir $SLURM_JOB_ID; srun train a/$SLURM_JOB_ID $SLURM_NTASKS"))
+	got := fmt.Sprint(report.Refusal, report.Warnings)
+	for _, want := range []string{"SLURM_SUBMIT_DIR", "SLURM_JOB_ID", "SLURM_NTASKS", "uses srun"} {
+		if strings.Count(got, want) != 1 {
+			t.Errorf("got %q, want %s once", got, want)
+		}
+	}
+}
+
+func TestAbsolutePaths(t *testing.T) {
+	inHome(t, nil)
+	for want, scripts := range map[bool][]string{
+		true:  {"cd ~/p", `cd "$HOME/p" || exit`, "pushd ${HOME}/p", "d=~/p; cd -P $d", "cd; cd p", "cd ~ && cd p", "cd ${DIR:-$HOME/p}", "cd ~/p/$1", "train --code=$HOME/p"},
+		false: {"cd p", "cd $PWD/p", `cd "$(dirname "$0")/p"`, "# cd ~/p", "echo ~/p", "cd ~/p$1"},
+	} {
+		for _, script := range scripts {
+			if got := Check(scriptJob(script)).Paths; slices.Contains(got, Path{"line 1 of the script", home("p")}) != want {
+				t.Errorf("%s: got %q, want ~/p among them: %v", script, got, want)
+			}
+		}
+	}
+}
+
+func TestGraceWarning(t *testing.T) {
+	inHome(t, map[string]string{"exec.sh": "cd a\nexec train\n", "plain": "#!/usr/bin/env bash\nexec >log\ntrain\n"})
+	for want, commands := range map[bool][]string{
+		true:  {"x|sh|-c|train; score", "x|bash|/in-image", "x|./job.sh", "x|/w/plain", "--entrypoint|bash|x|-c|a && b", "x|env|A=1|sh|/w/plain"},
+		false: {"x", "x|bash", "x|python|a.py", "x|sh|-c|cd a && exec train", "x|sh|/w/exec.sh", "-w|/w|x|./exec.sh", "x|sh|-c|trap save TERM; train & wait"},
+	} {
+		for _, line := range commands {
+			command, err := container.Parse(strings.Split("docker|run|-v|.:/w|"+line, "|"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := GraceWarning(command); (got != "") != want {
+				t.Errorf("%s: got %q, want a warning: %v", line, got, want)
+			}
+		}
+	}
+}

@@ -1,0 +1,73 @@
+package jobscript
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+
+	"mvdan.cc/sh/v3/syntax"
+)
+
+// This file finds the paths in a script that do not depend on the job's working directory.
+
+// maxValueBytes limits the value that is remembered for a variable.
+const maxValueBytes = 4096
+
+// A Path is an absolute path in a script.
+type Path struct {
+	// Place names the line and the script.
+	Place string
+	Path  string
+}
+
+// expand is like literal, but also uses the latest values that the script has assigned. Those may depend on conditions, so
+// the result serves only for warnings.
+func (s *shell) expand(words ...*syntax.Word) (texts []string) {
+	for _, w := range words {
+		if w != nil {
+			texts = append(texts, s.substitute(w.Parts, s.values))
+		}
+	}
+	return texts
+}
+
+// valueOf returns a variable's value after an assignment. Blanks separate the elements of an array.
+func (s *shell) valueOf(a *syntax.Assign) string {
+	texts := s.expand(a.Value)
+	if a.Array != nil {
+		texts = []string{""}
+		for _, element := range a.Array.Elems {
+			texts = append(texts, s.expand(element.Value)...)
+		}
+	}
+	value := strings.Join(texts, " ")
+	if a.Append {
+		value = s.values[a.Name.Value] + value
+	}
+	if len(value) > maxValueBytes {
+		return unknown
+	}
+	return value
+}
+
+// notePaths reports the absolute paths in a command, and follows a change of directory.
+func (s *shell) notePaths(at place, args []string) {
+	if args[0] == "cd" || args[0] == "pushd" {
+		dir := os.Getenv("HOME")
+		if len(args) > 1 {
+			dir = args[len(args)-1]
+		}
+		if !filepath.IsAbs(dir) {
+			dir = s.values["PWD"] + "/" + dir
+		}
+		s.values["PWD"] = dir
+		known, _, _ := strings.Cut(dir, "/"+unknown)
+		args = []string{known}
+	}
+	for _, arg := range args {
+		path := arg[strings.IndexByte(arg, '=')+1:]
+		if filepath.IsAbs(path) && !strings.Contains(path, unknown) && at.usage != printed {
+			s.report.Paths = append(s.report.Paths, Path{at.String(), path})
+		}
+	}
+}
