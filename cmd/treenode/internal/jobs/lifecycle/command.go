@@ -115,6 +115,7 @@ func (r *runner) stop(context.Context) (State, error) {
 func (r *runner) finish() (State, error) {
 	<-r.command.done
 	r.result = r.command.result
+	r.failIfWorkWasLeft()
 	return Releasing, r.command.err
 }
 

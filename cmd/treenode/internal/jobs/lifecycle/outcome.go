@@ -13,6 +13,7 @@ import (
 	"github.com/treenode/treenode/internal/jobfield"
 	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 )
 
 // This file tells the cluster how a job has ended.
@@ -25,6 +26,9 @@ const (
 	briefDeliverTimeout = time.Second
 	// codeTerminated is recorded for a command that exits with 0 because it was told to stop.
 	codeTerminated = process.CodeSignal + int(syscall.SIGTERM)
+	// maxLaunchTime is the longest run of a script that is taken to have only started its work.
+	maxLaunchTime = 10 * time.Second
+	reasonLacksWait = `its script ended without "wait", so the work that it had started with "&" was stopped`
 )
 
 // outcome is the end of a job that has yet to be recorded.
@@ -75,11 +79,28 @@ func (r *runner) outcome(ctx context.Context) *outcome {
 	} else {
 		o.setResult(r.result, r.held, r.hasLostCaller())
 	}
+	if r.lacksWait {
+		o.Reason = reasonLacksWait
+	}
 	if r.hasParts && r.err == nil && isInterruption(r.result) {
 		order.SetField(&o.Job, jobfield.Interrupted, "1")
 	}
 	o.Reason = order.RecordText(o.Reason, wire.MaxJobTextBytes)
 	return o
+}
+
+// failIfWorkWasLeft fails a job in the background whose script has only started its work, which was then stopped. It
+// reads the script again, because the file may have changed since the submission.
+func (r *runner) failIfWorkWasLeft() {
+	isInBackground := r.role == accepting && r.callerGone == nil
+	leftEarly := r.result.LeftAfter > 0 && r.result.LeftAfter <= maxLaunchTime
+	if !isInBackground || !leftEarly || r.result.Code != 0 || r.result.Terminated {
+		return
+	}
+	if jobscript.Check(jobscript.Job{Args: r.Args}).LacksWait {
+		r.lacksWait, r.result.Code = true, codeTerminated
+		r.warn("the job has failed: %s", reasonLacksWait)
+	}
 }
 
 // isInterruption reports whether a job with parts left should continue after the given result. If the job was canceled, or

@@ -78,6 +78,8 @@ type runner struct {
 
 	result process.Result
 	err    error
+	// lacksWait is set by failIfWorkWasLeft.
+	lacksWait bool
 }
 
 // newRunner returns a job that has yet to enter Preparing.
