@@ -239,7 +239,7 @@ var rules = []rule{
 	},
 	{
 		relPath:    "transport/diagnosis",
-		only:       []string{module + "/transport/wire", module + "/internal/fault"},
+		only:       []string{module + "/internal/phrase", module + "/transport/wire", module + "/internal/fault"},
 		onlyReason: "it judges what a node tells, wherever that is read",
 	},
 	{

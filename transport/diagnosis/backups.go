@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -21,7 +22,7 @@ func Backups(node string, b *wire.Backups, f *Findings) {
 	var age time.Duration
 	if b.AgeSeconds != nil {
 		age = time.Duration(*b.AgeSeconds) * time.Second
-		found = fmt.Sprintf("the newest archive is %s old; %s in %s", formatAge(age), pluralize(b.Archives, "archive"), b.Dir)
+		found = fmt.Sprintf("the newest archive is %s old; %s in %s", formatAge(age), phrase.Count(b.Archives, "archive"), b.Dir)
 	}
 	switch {
 	case isMistakenDir(b.Dir):
@@ -53,7 +54,7 @@ func isMistakenDir(dir string) bool {
 
 func formatAge(age time.Duration) string {
 	if age < 2*time.Hour {
-		return pluralize(int(age/time.Minute), "minute")
+		return phrase.Count(int(age/time.Minute), "minute")
 	}
-	return pluralize(int(age/time.Hour), "hour")
+	return phrase.Count(int(age/time.Hour), "hour")
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/internal/fault"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -187,9 +188,9 @@ func Demotion(m wire.Member) string {
 		by = " by " + m.Replaced.By
 	}
 	minutes := int(max(1, (m.Replaced.RemovalInSeconds+59)/60))
-	left := pluralize(minutes, "minute")
+	left := phrase.Count(minutes, "minute")
 	if minutes > 90 {
-		left = pluralize((minutes+30)/60, "hour")
+		left = phrase.Count((minutes+30)/60, "hour")
 	}
 	return "it was replaced" + by + ", and will be removed in about " + left + " unless it returns"
 }
@@ -226,16 +227,16 @@ func Lately(node string, c wire.Cluster, f *Findings) {
 			f.Bad(wire.FindingWarn, "lately", node, h.What+" ("+when+")", Remedy(h.Code, h.What))
 		case "silence": // a job that died is not a fault of the cluster
 			if time.Since(h.Last) < time.Hour {
-				f.OK("holds", node, "%s ended since %s because nobody renewed them", pluralize(h.Count, "claim"), h.First.UTC().Format("15:04 UTC"))
+				f.OK("holds", node, "%s ended since %s because nobody renewed them", phrase.Count(h.Count, "claim"), h.First.UTC().Format("15:04 UTC"))
 			}
 		case "clock":
 			f.Bad(wire.FindingWarn, "lately", node, h.What+" ("+when+")", "run chrony or systemd-timesyncd on all nodes")
 		}
 	}
 	if elections := counts["election"]; elections > maxElectionsPerDay {
-		f.Bad(wire.FindingWarn, "lately", node, pluralize(elections, "election")+" within a day", "look for an intermittently slow disk or network link: treenode top, treenode doctor --data-dir")
+		f.Bad(wire.FindingWarn, "lately", node, phrase.Count(elections, "election")+" within a day", "look for an intermittently slow disk or network link: treenode top, treenode doctor --data-dir")
 	} else if c.Lately != nil {
-		f.OK("lately", node, "%s, %s within a day", pluralize(counts["start"], "start"), pluralize(elections, "election"))
+		f.OK("lately", node, "%s, %s within a day", phrase.Count(counts["start"], "start"), phrase.Count(elections, "election"))
 	}
 }
 

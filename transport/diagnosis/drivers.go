@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -28,7 +29,7 @@ func SlowDrivers(hosts []wire.HostStatus, f *Findings) {
 		return
 	}
 	if len(slow) > maxSlowHosts {
-		slow = append(slow[:maxSlowHosts], "and "+pluralize(len(slow)-maxSlowHosts, "more host"))
+		slow = append(slow[:maxSlowHosts], "and "+phrase.Count(len(slow)-maxSlowHosts, "more host"))
 	}
 	f.Bad(wire.FindingWarn, "drivers", "", "nvidia-smi is slow on "+strings.Join(slow, ", ")+": jobs start later there, and may miss a process on their GPU",
 		"turn on persistence mode there: `nvidia-smi -pm 1`. To keep it after a reboot, run nvidia-persistenced without the option --no-persistence-mode (see docs/operating/gpus.md, \"A slow driver\")")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/internal/fault"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -25,7 +26,7 @@ func Warnings(members []wire.Member, now time.Time) (all []string) {
 		if left := ends.Sub(now); left <= 0 {
 			all = append(all, fmt.Sprintf("a certificate of node %s expired on %s", m.ID, date))
 		} else if left < certExpiryWarning {
-			all = append(all, fmt.Sprintf("a certificate of node %s expires within %s, on %s", m.ID, pluralize(int(left/(24*time.Hour))+1, "day"), date))
+			all = append(all, fmt.Sprintf("a certificate of node %s expires within %s, on %s", m.ID, phrase.Count(int(left/(24*time.Hour))+1, "day"), date))
 		}
 	}
 	return all

@@ -13,6 +13,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 
 	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -175,10 +176,10 @@ func (d *renderer) formatProvider(p *wire.Provider, hasChildren bool) string {
 	}
 	var details []string
 	if n := len(p.Traits); n > 0 && !d.Traits {
-		details = append(details, pluralize(n, "trait"))
+		details = append(details, phrase.Count(n, "trait"))
 	}
 	if n := len(p.Aggregates); n > 0 && !d.Aggregates {
-		details = append(details, pluralize(n, "aggregate"))
+		details = append(details, phrase.Count(n, "aggregate"))
 	}
 	if d.Generations {
 		details = append(details, "generation "+strconv.FormatUint(p.Generation, 10))
@@ -250,13 +251,6 @@ func formatOutage(p *wire.Provider, o *wire.Outage) string {
 		msg += ": disabled by Nova"
 	}
 	return msg
-}
-
-func pluralize(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return strconv.Itoa(n) + " " + noun
 }
 
 // formatInventory returns one line: the class, a bar and used/capacity. If capacity

@@ -11,6 +11,7 @@ import (
 
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cluster/input/document"
+	"github.com/treenode/treenode/cmd/treenode/internal/host/smallfile"
 	"github.com/treenode/treenode/internal/setting"
 )
 
@@ -77,7 +78,7 @@ func ApplyConfigFile(cmd *cobra.Command, path string) error {
 	if path == "" {
 		return nil
 	}
-	text, err := ReadSmallFile(path, maxConfigBytes)
+	text, err := smallfile.Read(path, maxConfigBytes)
 	if err != nil {
 		return Usagef("config: %w", err)
 	}

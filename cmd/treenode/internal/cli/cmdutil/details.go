@@ -35,6 +35,9 @@ func JobDetails(pid int, args []string) *wire.ConsumerDetails {
 // publicCommand returns what everybody may see of a command. Arguments can hold secrets, so that is only
 // the program's base name, and its first argument if that is an existing file.
 func publicCommand(args []string) string {
+	if len(args) == 0 {
+		return ""
+	}
 	if path, _ := exec.LookPath(args[0]); path == "" {
 		return "" // it may be TOKEN=secret, or a whole command line in quotes
 	}

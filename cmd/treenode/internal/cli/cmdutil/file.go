@@ -1,7 +1,6 @@
 package cmdutil
 
 import (
-	"fmt"
 	"io"
 	"os"
 
@@ -88,20 +87,6 @@ func DecodeStrict(name string, in io.Reader, into any) error {
 		return Usagef("%w", err)
 	}
 	return nil
-}
-
-// ReadSmallFile reads a file, and fails if it is larger than maxBytes.
-func ReadSmallFile(path string, maxBytes int64) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }() // opened read-only
-	text, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
-	if err == nil && int64(len(text)) > maxBytes {
-		err = fmt.Errorf("%s is too large: the limit is %d bytes", path, maxBytes)
-	}
-	return text, err
 }
 
 // decodeProvider also accepts what "treenode farm" writes for a provider without children.

@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -85,7 +86,7 @@ func explainUnknown(ctx context.Context, s *session.Session, refs []string) erro
 	// If a lookup fails, the error only lacks the remedy.
 	if id := jobid.Clean(refs[0]); jobid.Valid(id) {
 		if consumer, _ := lookup.ClaimWithID(ctx, s.Client, id); consumer != "" {
-			return lookup.Rejection(wire.CodeConsumerNotFound, "no job has the ID or name %s; %s is a claim, which %q ends", lookup.SomeOf(refs), id, "treenode claim release "+id)
+			return lookup.Rejection(wire.CodeConsumerNotFound, "no job has the ID or name %s; %s is a claim, which %q ends", phrase.SomeOf(refs), id, "treenode claim release "+id)
 		}
 	}
 	others, _ := s.Jobs(ctx, wire.JobQuery{JobSelection: wire.JobSelection{Jobs: refs[:1], States: unfinished}, Limit: 1})
@@ -93,15 +94,15 @@ func explainUnknown(ctx context.Context, s *session.Session, refs []string) erro
 		return lookup.UnknownJobsError(refs)
 	}
 	return lookup.Rejection(wire.CodeConsumerNotFound, "you have no job with the ID or name %s, and a name selects only your own jobs; for the IDs of others: %s",
-		lookup.SomeOf(refs), render.ShellCommand("treenode jobs --all", refs[:1]))
+		phrase.SomeOf(refs), render.ShellCommand("treenode jobs --all", refs[:1]))
 }
 
 // showCanceled prints a result. failure is the error for its unknown jobs.
 func showCanceled(s *session.Session, result wire.CanceledJobs, failure error) error {
 	if len(result.Forbidden) > 0 {
-		text := fmt.Sprintf("you may not cancel the job %s: ask its owner or an administrator", lookup.SomeOf(result.Forbidden))
+		text := fmt.Sprintf("you may not cancel the job %s: ask its owner or an administrator", phrase.SomeOf(result.Forbidden))
 		if failure != nil {
-			text += "; and no job has the ID or name " + lookup.SomeOf(result.Unknown)
+			text += "; and no job has the ID or name " + phrase.SomeOf(result.Unknown)
 		}
 		failure = lookup.Rejection(wire.CodeForbidden, "%s", text)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -73,11 +74,11 @@ func showDismissed(s *session.Session, result wire.DismissedJobs) error {
 		parts = append(parts, render.Count(result.Unfinished, "unfinished job")+" will still count")
 	}
 	if len(unknownNames) > 0 {
-		parts = append(parts, "you have no job named "+lookup.SomeOf(unknownNames))
+		parts = append(parts, "you have no job named "+phrase.SomeOf(unknownNames))
 	}
 	failure := lookup.UnknownJobsError(unknownIDs)
 	if len(result.Forbidden) > 0 {
-		failure = lookup.Rejection(wire.CodeForbidden, "you may not dismiss the job %s: ask its owner or an administrator", lookup.SomeOf(result.Forbidden))
+		failure = lookup.Rejection(wire.CodeForbidden, "you may not dismiss the job %s: ask its owner or an administrator", phrase.SomeOf(result.Forbidden))
 	}
 	if len(parts) == 0 && failure != nil {
 		return failure

@@ -77,7 +77,8 @@ func NewLogs() *cobra.Command {
 
 // jobWithLog returns the job that an argument selects.
 func jobWithLog(ctx context.Context, s *session.Session, args []string) (*wire.Job, error) {
-	jobs, err := lookup.FindJobs(ctx, s.Client, args)
+	found, err := lookup.FindJobs(ctx, s.Client, args)
+	jobs := found.Jobs
 	if err != nil {
 		return nil, err
 	}

@@ -22,9 +22,11 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/submit"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -173,7 +175,7 @@ func (w *watcher) poll(ctx context.Context, group bool) (_ wire.JobList, ended b
 		return list, false, err
 	}
 	w.warned = false
-	list.Jobs, err = lookup.WithoutDismissed(list.Jobs, w.selection.Jobs)
+	list.Jobs, err = submit.WithoutDismissed(list.Jobs, w.selection.Jobs)
 	if err != nil {
 		return list, false, err
 	}
@@ -321,7 +323,7 @@ func (w *watcher) missing(ctx context.Context, list *wire.JobList) error {
 			return fmt.Errorf("job %s of %s no longer waits or runs, and only its owner may see how it has ended", j.ID, treeview.Printable(j.User))
 		}
 	}
-	return fmt.Errorf("the job %s is gone, and has left no record of its end", lookup.SomeOf(list.Unknown))
+	return fmt.Errorf("the job %s is gone, and has left no record of its end", phrase.SomeOf(list.Unknown))
 }
 
 func countStates(jobs []wire.Job) map[string]int64 {

@@ -9,9 +9,9 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -21,8 +21,6 @@ const (
 	// After a change of leader, the queue lacks the waiting jobs of "treenode run" for up to queueRebuildTime.
 	queueRebuildTime  = 10 * time.Second
 	queueRebuildPause = time.Second / 4
-	// maxNamed limits the jobs that a message names.
-	maxNamed = 10
 )
 
 // OwnJobsBy selects the jobs with the given IDs and names. If args is empty, it selects all of the user's jobs.
@@ -41,13 +39,13 @@ func OwnJobsBy(args []string) (wire.JobSelection, error) {
 }
 
 // FindJobs returns the jobs that IDs and names select, oldest first. It fails if an ID or a name selects no job.
-func FindJobs(ctx context.Context, c *client.Client, refs []string) ([]wire.Job, error) {
+func FindJobs(ctx context.Context, c *client.Client, refs []string) (wire.JobList, error) {
 	selection, err := OwnJobsBy(refs)
 	if err != nil {
-		return nil, err
+		return wire.JobList{}, err
 	}
 	list, err := ListJobs(ctx, c, wire.JobQuery{JobSelection: selection})
-	return list.Jobs, cmp.Or(err, UnknownJobsError(list.Unknown))
+	return list, cmp.Or(err, UnknownJobsError(list.Unknown))
 }
 
 // ListJobs is Client.Jobs, but reports no job as unknown while it may only be missing from a new leader's queue.
@@ -75,13 +73,5 @@ func UnknownJobsError(refs []string) error {
 	if len(refs) == 0 {
 		return nil
 	}
-	return Rejection(wire.CodeConsumerNotFound, "no job that you may see has the ID or name %s; \"treenode jobs\" lists yours", SomeOf(refs))
-}
-
-// SomeOf quotes the first few texts.
-func SomeOf(texts []string) string {
-	if len(texts) <= maxNamed {
-		return render.QuotedList(texts)
-	}
-	return fmt.Sprintf("%s and %d more", render.QuotedList(texts[:maxNamed]), len(texts)-maxNamed)
+	return Rejection(wire.CodeConsumerNotFound, "no job that you may see has the ID or name %s; \"treenode jobs\" lists yours", phrase.SomeOf(refs))
 }

@@ -66,15 +66,6 @@ func Device(class string, d wire.Device) string {
 	return text
 }
 
-// QuotedList quotes names and joins them.
-func QuotedList(names []string) string {
-	quotes := make([]string, len(names))
-	for i, name := range names {
-		quotes[i] = fmt.Sprintf("%q", name)
-	}
-	return strings.Join(quotes, ", ")
-}
-
 // Amounts formats amounts as CLASS=AMOUNT, separated by commas.
 func Amounts(amounts map[string]int64) string { return strings.Join(AmountList(amounts), ",") }
 
@@ -157,14 +148,6 @@ func Clock(t, now time.Time) string {
 		return t.Format("15:04")
 	}
 	return t.Format("2006-01-02 15:04")
-}
-
-// Count formats n with a noun, in the plural unless n is 1.
-func Count(n int64, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return Number(n) + " " + noun + "s"
 }
 
 // ExactDuration is like Duration but exact to the second. Duration can be off by half an hour.

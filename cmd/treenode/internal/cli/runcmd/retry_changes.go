@@ -3,8 +3,6 @@ package runcmd
 import (
 	"cmp"
 	"context"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,16 +10,14 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
-	"github.com/treenode/treenode/cmd/treenode/internal/host/gpuenv"
-	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
-	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/submit"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/sweep"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// This file has the flags with which "treenode retry" changes jobs. They are applied to the request in each order, and
-// not to the flags of the first submission, which an order does not keep.
+// This file has the flags with which "treenode retry" changes jobs.
 
 // changeFlags are the flags that change a job, with their usage texts.
 var changeFlags = []struct{ name, usage string }{
@@ -43,11 +39,6 @@ type jobChanges struct {
 	claim      claimFlags
 	grace      time.Duration
 	maxRunning int
-
-	// The following fields are set by resolve. gpus and amounts have only what the flags ask for.
-	gpus     wire.GPUs
-	amounts  map[string]int64
-	excluded []string
 }
 
 // addFlags adds changeFlags to a command. Environment variables do not set these flags, because the variables are defaults
@@ -80,112 +71,41 @@ func (c *jobChanges) check() error {
 }
 
 // resolve parses the amounts, and looks up the machines.
-func (c *jobChanges) resolve(ctx context.Context, s *session.Session) (err error) {
+func (c *jobChanges) resolve(ctx context.Context, s *session.Session) (submit.Changes, error) {
+	var amounts map[string]int64
+	gpus := new(wire.GPUs)
 	if len(c.claim.amounts()) > 0 || c.claim.query.AsksForGPUs() {
 		request, err := c.claim.request()
+		if err == nil {
+			err = s.Terms.ResolveIn(ctx, &request)
+		}
 		if err != nil {
-			return err
+			return submit.Changes{}, err
 		}
-		if err := s.Terms.ResolveIn(ctx, &request); err != nil {
-			return err
-		}
-		c.amounts = request.Question.Groups[0].Resources
-		delete(c.amounts, gpu.Class) // --model alone implies one GPU, but a job keeps its number
-		if request.Question.GPUs != nil {
-			c.gpus = *request.Question.GPUs
-		}
+		amounts, gpus = request.Question.Groups[0].Resources, cmp.Or(request.Question.GPUs, gpus)
 	}
-	c.excluded, err = excludedMachines(ctx, s, c.claim.exclude)
-	return err
+	excluded, err := excludedMachines(ctx, s, c.claim.exclude)
+	return submit.Changes{
+		For:          ifGiven(c.set, "for", c.claim.maxDuration),
+		Grace:        ifGiven(c.set, "grace", c.grace),
+		MaxRunning:   ifGiven(c.set, "max-running", c.maxRunning),
+		Below:        ifGiven(c.set, "below", c.claim.query.Below),
+		Avoid:        ifGiven(c.set, "exclude", excluded),
+		CPUs:         ifGiven(c.set, "cpus", amounts["VCPU"]),
+		MemoryMiB:    ifGiven(c.set, "mem", amounts["MEMORY_MB"]),
+		GPUs:         ifGiven(c.set, "gpus", gpus.Count),
+		GPUMemoryMiB: ifGiven(c.set, "gpu-memory", gpus.MemoryMiB),
+		Model:        ifGiven(c.set, "model", gpus.Model),
+		Flags:        c.words(),
+	}, err
 }
 
-// apply changes the order of a retry. It does not modify what the order shares with the earlier attempt's order.
-func (c *jobChanges) apply(o *waiter.Order) error {
-	if c.set.Changed("for") {
-		o.Job.For = c.claim.maxDuration
-	}
-	if c.set.Changed("grace") {
-		o.Job.Grace = c.grace
-	}
-	if c.set.Changed("max-running") {
-		if o.Request.Name == "" {
-			return cmdutil.Usagef("--max-running limits the jobs of one name, and job %s has none", o.RetryOf)
-		}
-		o.MaxRunning = c.maxRunning
-	}
-	if c.set.Changed("below") {
-		o.Request.Question.Below = c.claim.query.Below
-	}
-	if c.set.Changed("exclude") {
-		o.Request.Question.Avoid = c.excluded
-	}
-	if words := c.words(); words != "" {
-		o.CommandLine = slices.Concat(o.CommandLine, []byte(" # retried with"+words))
-	}
-	if !slices.ContainsFunc([]string{"gpus", "model", "gpu-memory", "cpus", "mem"}, c.set.Changed) {
+// ifGiven returns a pointer to value, or nil if the flag is not given.
+func ifGiven[T any](set *pflag.FlagSet, flag string, value T) *T {
+	if !set.Changed(flag) {
 		return nil
 	}
-	return c.applyResources(o)
-}
-
-// applyResources applies the flags for GPUs, CPUs and memory.
-func (c *jobChanges) applyResources(o *waiter.Order) error {
-	q := &o.Request.Question
-	if q.Query != "" {
-		return cmdutil.Usagef("job %s has a pasted query, whose resources cannot be changed", o.RetryOf)
-	}
-	hadGPUs := search.HasPGPU(*q)
-	amounts := unnamedAmounts(q)
-	if c.set.Changed("cpus") {
-		delete(amounts, "VCPU")
-	}
-	if c.set.Changed("mem") {
-		delete(amounts, "MEMORY_MB")
-	}
-	maps.Copy(amounts, c.amounts)
-
-	if hadGPUs || c.claim.query.AsksForGPUs() {
-		var gpus wire.GPUs
-		if q.GPUs != nil {
-			gpus = *q.GPUs
-		}
-		if c.set.Changed("model") {
-			gpus.Model = c.gpus.Model
-		}
-		if c.set.Changed("gpu-memory") {
-			gpus.MemoryMiB = c.gpus.MemoryMiB
-		}
-		if c.set.Changed("gpus") || !hadGPUs {
-			delete(amounts, gpu.Class)
-			if search.HasPGPU(*q) {
-				return cmdutil.Usagef("--gpus: job %s has the number of its GPUs in a --group", o.RetryOf)
-			}
-			gpus.Count = c.gpus.Count
-			amounts[gpu.Class] = gpus.Count
-		}
-		q.GPUs = &gpus
-		if !hadGPUs && o.Job.Naming == gpuenv.UUIDs {
-			o.Job.Naming = gpuenv.Auto // as for a submission with --gpus
-		}
-	}
-	q.Groups = slices.DeleteFunc(q.Groups, func(g wire.Group) bool { return g.Name == "" && len(g.Resources) == 0 })
-	if len(q.Groups) == 0 {
-		return cmdutil.Usagef("job %s would have nothing to claim", o.RetryOf)
-	}
-	return nil
-}
-
-// unnamedAmounts gives a question its own copy of the unnamed group, which it adds if necessary. It returns the amounts
-// of that group.
-func unnamedAmounts(q *wire.Question) map[string]int64 {
-	q.Groups = slices.Clone(q.Groups)
-	if len(q.Groups) == 0 || q.Groups[0].Name != "" {
-		q.Groups = slices.Insert(q.Groups, 0, wire.Group{})
-	}
-	amounts := map[string]int64{}
-	maps.Copy(amounts, q.Groups[0].Resources)
-	q.Groups[0].Resources = amounts
-	return amounts
+	return &value
 }
 
 // words returns the given flags as a shell would read them, each after a space.
@@ -200,7 +120,7 @@ func (c *jobChanges) words() (text string) {
 			values = list.GetSlice()
 		}
 		for _, value := range values {
-			text += " --" + flag.Name + " " + render.ShellQuote(value)
+			text += " --" + flag.Name + " " + phrase.ShellQuote(value)
 		}
 	}
 	return text
@@ -216,8 +136,8 @@ func checkFor(d time.Duration) error {
 
 // checkMaxRunning validates the value of --max-running, if that is given.
 func checkMaxRunning(flags *pflag.FlagSet, n int) error {
-	if flags.Changed("max-running") && (n < 1 || n > maxSweep) {
-		return cmdutil.Usagef("--max-running: %d must be from 1 to %d", n, maxSweep)
+	if flags.Changed("max-running") && (n < 1 || n > sweep.MaxJobs) {
+		return cmdutil.Usagef("--max-running: %d must be from 1 to %d", n, sweep.MaxJobs)
 	}
 	return nil
 }

@@ -55,10 +55,11 @@ func changed(t *testing.T, o waiter.Order, words string) (waiter.Order, error) {
 	if err := changes.check(); err != nil {
 		return o, err
 	}
-	if err := changes.resolve(t.Context(), &session.Session{Terms: lookup.Terms{}}); err != nil {
+	resolved, err := changes.resolve(t.Context(), &session.Session{Terms: lookup.Terms{}})
+	if err != nil {
 		return o, err
 	}
-	err := changes.apply(&o)
+	err = resolved.Apply(&o)
 	return o, err
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/sweep"
 	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -167,7 +168,7 @@ func (a *attachedJob) prepare(ctx context.Context, s *session.Session, command p
 		warn(s, "%s", line)
 	}
 	if a.logPattern != "" {
-		path := order.Join(string(fleet.Job.Dir), strings.ReplaceAll(a.logPattern, idPattern, spec.Job.ID))
+		path := order.Join(string(fleet.Job.Dir), strings.ReplaceAll(a.logPattern, sweep.IDPattern, spec.Job.ID))
 		spec.Job.Log = []byte(path)
 		err = a.log.open(path)
 	}

@@ -12,21 +12,19 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/sweep"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
-	"github.com/treenode/treenode/internal/jobrule"
-	"github.com/treenode/treenode/transport/wire"
+	"github.com/treenode/treenode/internal/phrase"
 )
 
 // This file makes the orders that the flags of "treenode submit" describe.
 
 const (
-	// idPattern stands for the job's ID in --log.
-	idPattern         = "%j"
+	eachFlag          = "each"
 	defaultLogPattern = "treenode-%j.log"
 	// A sweep without --name is named with sweepPrefix and the ID of its first job. The ID alone must select only that job.
 	sweepPrefix = "sweep-"
@@ -41,14 +39,12 @@ type submitter struct {
 	// description has the values of the flags that need no conversion.
 	description order.Description
 
-	sweep  sweep
+	sweep  sweep.Sweep
 	script []byte
 	// scriptSource is the absolute path of the file that script came from, or "".
 	scriptSource string
 	// typedFlags are the words of the command line before the command.
 	typedFlags []string
-	// predecessors are the jobs that --after selects, in any state, and their retries.
-	predecessors []wire.Job
 }
 
 // resolve checks the flags that only submit has, and reads the script if there is no command.
@@ -76,10 +72,8 @@ func (w *submitter) resolve(cmd *cobra.Command, flags *claimFlags, command *proc
 		return cmdutil.Usagef("--log: the file's name is missing")
 	case w.description.MaxRunning > 0 && flags.name == "" && len(w.each) == 0:
 		return cmdutil.Usagef("--max-running limits the jobs of one name: give --name or --each")
-	case f.Changed("after"):
-		if err := checkAfter(w.after); err != nil {
-			return err
-		}
+	case f.Changed("after") && (len(w.after) == 0 || slices.Contains(w.after, "")):
+		return cmdutil.Usagef("--after: an ID or a name is missing; a variable may not be set")
 	}
 	if w.description.Requeue > 0 {
 		w.description.Job.Part = 1
@@ -88,8 +82,11 @@ func (w *submitter) resolve(cmd *cobra.Command, flags *claimFlags, command *proc
 	if w.script != nil {
 		command.Args = interpreterOf(w.script)
 	}
-	w.sweep, err = parseSweep(w.each)
-	if err = cmp.Or(err, flags.resolve(cmd)); err != nil {
+	w.sweep, err = sweep.Parse(w.each)
+	if err != nil {
+		return cmdutil.Usagef("%w", err)
+	}
+	if err := flags.resolve(cmd); err != nil {
 		return err
 	}
 	return w.checkScripts(cmd, command)
@@ -120,14 +117,14 @@ func (w *submitter) submit(cmd *cobra.Command, flags *claimFlags, command proces
 	if err := report.checkDaemon(model.Request.Question); err != nil {
 		return err
 	}
-	for _, line := range w.sweep.warnings(command.Args, w.script) {
+	for _, line := range w.sweep.Warnings(command.Args, w.script) {
 		warn(s, "%s", line)
 	}
 	if w.description.Notify {
 		warnIfNoWebhook(ctx, s)
 	}
-	if name := w.sweep.missingFromLog(w.logPattern); name != "" {
-		warn(s, "warning: several jobs write to one log; put %s or {%s} into --log", idPattern, name)
+	if name := w.sweep.MissingFromLog(w.logPattern); name != "" {
+		warn(s, "warning: several jobs write to one log; put %s or {%s} into --log", sweep.IDPattern, name)
 	}
 	if len(w.sweep) > 0 && strings.Contains(flags.name, "{") {
 		warn(s, "warning: --name is that of the whole sweep, so no value is put into it")
@@ -138,19 +135,42 @@ func (w *submitter) submit(cmd *cobra.Command, flags *claimFlags, command proces
 			if len(b.Orders) == 1 {
 				return b.describeFirst(a)
 			}
-			return fmt.Sprintf("%s named %s wait %s. Their output goes to %s", render.Count(int64(len(b.Orders)), "job"), first.Request.Name,
+			return fmt.Sprintf("%s named %s wait %s. Their output goes to %s", phrase.Count(len(b.Orders), "job"), first.Request.Name,
 				first.WaitsFor(a.Machines), cmp.Or(w.logPattern, defaultLogPattern))
 		}
 	}
-	return b.sendUnderName(ctx, model, pendingOf(w.predecessors), w.sweep.size(), func(ids []string) error {
+	return b.sendUnderName(ctx, model, w.sweep.Size(), func(ids []string) {
 		if len(w.sweep) > 0 {
 			model.Request.Name = cmp.Or(flags.name, sweepPrefix+ids[0])
 		}
 		for i, id := range ids {
-			b.add(w.newOrder(*model, id, w.sweep.valuesOf(i), command.Args))
+			b.Add(w.newOrder(*model, id, w.sweep.ValuesOf(i), command.Args))
 		}
+	})
+}
+
+// sendUnderName is batch.send for "treenode submit". model has what the orders have in common.
+func (b *batch) sendUnderName(ctx context.Context, model *waiter.Order, n int, fill func(ids []string)) error {
+	earlier, err := b.FindEarlier(ctx, model)
+	if err != nil {
+		b.session.PartialResult = "No job was submitted. Run the command again."
+		return b.session.ExplainError(err)
+	}
+	b.isOutdated = func(err error) bool { return earlier.ResolveConflict(ctx, err) }
+	err = b.send(ctx, n, func(ids []string) error {
+		fill(ids)
+		earlier.MarkRepeats()
 		return nil
 	})
+	if err != nil {
+		return err
+	}
+	failures := earlier.Settle(ctx)
+	b.printNotices()
+	if failures != "" && !waiter.IsRepeatedWarning("failures of "+model.Request.Name) {
+		warn(b.session, "%s", failures)
+	}
+	return nil
 }
 
 // newModel returns what the orders of all jobs have in common.
@@ -163,15 +183,7 @@ func (w *submitter) newModel(ctx context.Context, b *batch, command process.Comm
 	if w.script != nil {
 		w.addScript(b, o)
 	}
-	if len(w.after) == 0 {
-		return o, nil
-	}
-	selected, err := selectPredecessors(ctx, b.session, w.after)
-	w.predecessors = selected
-	if pending := pendingOf(selected); len(pending) > 0 {
-		o.After, o.AfterFile = jobrule.FormatAfter(w.after), b.AddFile(idLines(pending))
-	}
-	return o, err
+	return o, b.SetPredecessors(ctx, o, w.after)
 }
 
 // describeJob adds the flags that "treenode run" has too, and the working directory, to a description.
@@ -195,7 +207,7 @@ func describeJob(ctx context.Context, s *session.Session, flags *claimFlags, com
 
 // newOrder returns the order of one job, and its log.
 func (w *submitter) newOrder(o waiter.Order, id string, values []order.Value, command []string) (*waiter.Order, string) {
-	args, replacer := slices.Clone(command), newReplacer(values)
+	args, replacer := slices.Clone(command), sweep.Replacer(values)
 	for i, arg := range args {
 		if w.script == nil {
 			args[i] = replacer.Replace(arg)
@@ -206,14 +218,14 @@ func (w *submitter) newOrder(o waiter.Order, id string, values []order.Value, co
 	o.Job.Command = o.Details.Command
 	o.Values = values
 	o.CommandLine = w.commandLine(&o, replacer)
-	return &o, newReplacer(values, idPattern, id).Replace(cmp.Or(w.logPattern, defaultLogPattern))
+	return &o, sweep.Replacer(values, sweep.IDPattern, id).Replace(cmp.Or(w.logPattern, defaultLogPattern))
 }
 
 // commandLine returns how a shell would submit one job again, without the rest of its sweep.
 func (w *submitter) commandLine(o *waiter.Order, replacer *strings.Replacer) []byte {
-	words := []string{"cd", render.ShellQuote(string(o.Job.Dir)), "&&"}
+	words := []string{"cd", phrase.ShellQuote(string(o.Job.Dir)), "&&"}
 	for _, v := range o.Values {
-		words = append(words, eachVariable(v.Name)+"="+render.ShellQuote(string(v.Text)))
+		words = append(words, sweep.Variable(v.Name)+"="+phrase.ShellQuote(string(v.Text)))
 	}
 	words = append(words, "treenode")
 	for i := 0; i < len(w.typedFlags); i++ {
@@ -224,14 +236,14 @@ func (w *submitter) commandLine(o *waiter.Order, replacer *strings.Replacer) []b
 		case word == "submit" && len(o.Values) > 0 && !slices.ContainsFunc(w.typedFlags, func(f string) bool { return strings.HasPrefix(f, "--name") }):
 			words = append(words, word, "--name", o.Request.Name)
 		default:
-			words = append(words, render.ShellQuote(replacer.Replace(word)))
+			words = append(words, phrase.ShellQuote(replacer.Replace(word)))
 		}
 	}
 	if w.script != nil {
-		return []byte(strings.Join(words, " ") + " <" + render.ShellQuote(cmp.Or(w.scriptName(o.Job.Dir), "SCRIPT")))
+		return []byte(strings.Join(words, " ") + " <" + phrase.ShellQuote(cmp.Or(w.scriptName(o.Job.Dir), "SCRIPT")))
 	}
 	for _, arg := range o.Job.Args {
-		words = append(words, render.ShellQuote(string(arg)))
+		words = append(words, phrase.ShellQuote(string(arg)))
 	}
 	return []byte(strings.Join(words, " "))
 }

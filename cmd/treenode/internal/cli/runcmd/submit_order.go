@@ -17,15 +17,17 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
-	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/projectcopy"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/submit"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/internal/phrase"
 )
 
 // This file gives the orders of "treenode submit" and "treenode retry" to the user's waiter. The waiter sends the jobs to
@@ -34,6 +36,7 @@ import (
 const (
 	unbufferedVariable = "PYTHONUNBUFFERED"
 	// maxDraws limits the attempts to find free IDs. For the largest sweep, about one attempt in six fails.
+	// It also covers the attempts that submit.Earlier.ResolveConflict asks for.
 	maxDraws = 20
 
 	// outageHint is printed after an error of the waiter, which then withdraws any records that it has added. uncanceledHint
@@ -62,9 +65,9 @@ type submission struct {
 	LeftOut  []string `json:"left_out,omitempty"`
 }
 
-// batch is a set of jobs that are submitted together.
+// batch sends the jobs of one command, and prints the result.
 type batch struct {
-	waiter.Submission
+	*submit.Batch
 
 	session *session.Session
 	flags   *claimFlags
@@ -73,24 +76,31 @@ type batch struct {
 	summary func(waiter.Accepted) string
 	// isOutdated, if not nil, reports whether an error calls for another attempt with new orders.
 	isOutdated func(error) bool
-
-	env      []string
-	umask    int
-	versions waiter.Versions
-	// snapshots has the new copies, by the working directory of their jobs.
-	snapshots map[string]*projectcopy.Snapshot
-	// logs has each order's log as the user would write it.
-	logs []string
 }
 
 func newBatch(s *session.Session, flags *claimFlags, quiet bool) (b *batch, err error) {
-	b = &batch{session: s, flags: flags, quiet: quiet, versions: waiter.Versions{}, env: portableEnv(), umask: currentUmask()}
+	env := portableEnv()
 	if _, set := os.LookupEnv(unbufferedVariable); !set { // otherwise a stopped job loses Python's buffered output
-		b.env = append(b.env, unbufferedVariable+"=1")
+		env = append(env, unbufferedVariable+"=1")
 	}
-	b.Env = dispatch.Convert[[]byte](b.env)
+	b = &batch{session: s, flags: flags, quiet: quiet}
+	b.Batch = submit.NewBatch(submit.Caller{
+		Client: s.Client, OwnJobs: lookup.OwnJobs(), Orders: waiter.OpenOrders, FindJobs: lookup.FindJobs,
+		Env: env, Umask: currentUmask(), FixedToken: !tokenIsReplaceable(s), Details: *cmdutil.JobDetails(0, nil),
+		ImageOf: imageOf, KeepArchive: (*waiter.Order).KeepArchive,
+		TakeCopy: func(ctx context.Context, dir []byte, texts []string) (*projectcopy.Snapshot, error) {
+			b.printNotices()
+			return takeCopy(ctx, s, dir, texts, waiter.StoreArchive)
+		},
+	})
 	b.Connection, err = connectionOf(s, flags.dir)
 	return b, err
+}
+
+func (b *batch) printNotices() {
+	for _, notice := range b.TakeNotices() {
+		warn(b.session, "%s", notice)
+	}
 }
 
 // portableEnv returns the variables of this process that a job gets, except PWD.
@@ -105,37 +115,15 @@ func currentUmask() int {
 	return umask
 }
 
-// add completes an order with the state of this process, and adds it.
-func (b *batch) add(o *waiter.Order, log string) {
-	dir, program := string(o.Job.Dir), string(o.Job.Args[0])
-	o.Job.Log = []byte(order.Join(dir, log))
-	o.Job.Env = append(eachSettings(o.Values), []byte("PWD="+dir))
-	o.Job.Umask, o.Job.Limits = b.umask, order.SoftLimits()
-	previous := o.Job.Needs
-	o.Job.Needs = order.NeedsOf(program, dir, b.env)
-	o.Job.Needs.AddWrapped(dispatch.Convert[string](o.Job.Args), b.env)
-	if o.ScriptFile != "" && len(o.Job.Args) > 1 {
-		o.Job.Needs.Add(order.Interpreters("#!" + program + " " + string(o.Job.Args[1]))[1:]...)
-	}
-	if o.ScriptFile != "" {
-		o.Job.Needs.AddEnvironments(b.env)
-	}
-	b.useCopy(o, previous)
-	o.Job.Needs.Image = imageOf(o.Request.Question, dispatch.Convert[string](o.Job.Args), b.env)
-	o.Job.Needs.Due = o.AfterFile != "" && o.Job.Needs.Remedy() != ""
-	o.Scripts = b.versions.ScriptsOf(&o.Job)
-	o.FixedToken = !tokenIsReplaceable(b.session)
-	b.Orders, b.logs = append(b.Orders, o), append(b.logs, log)
-}
-
 // send submits n jobs, all or none. fill adds them with the given IDs, and is called again if an ID is taken or isOutdated
 // returns true.
 func (b *batch) send(ctx context.Context, n int, fill func(ids []string) error) (err error) {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // the output may have lost its reader
 	err = lifecycle.ErrIDTaken
 	for draw := 0; draw < maxDraws && b.needsNewOrders(err); draw++ {
-		b.Orders, b.logs = nil, nil
+		b.Orders, b.Logs = nil, nil
 		if err = fill(newIDs(n)); err == nil {
+			b.printNotices()
 			err = b.sendOnce(ctx)
 		}
 	}
@@ -166,7 +154,7 @@ func newIDs(n int) (ids []string) {
 
 func (b *batch) sendOnce(ctx context.Context) error {
 	s := b.session
-	stopProgress := render.Progress(s.Cmd.ErrOrStderr(), "submitting "+render.Count(int64(len(b.Orders)), "job"))
+	stopProgress := render.Progress(s.Cmd.ErrOrStderr(), "submitting "+phrase.Count(len(b.Orders), "job"))
 	defer stopProgress()
 	say := func(text string) {
 		stopProgress()
@@ -229,14 +217,14 @@ func (b *batch) createLogs() error {
 }
 
 func (b *batch) describeFirst(a waiter.Accepted) string {
-	return b.Orders[0].Waits(a.Machines) + ". Its output goes to " + b.logs[0]
+	return b.Orders[0].Waits(a.Machines) + ". Its output goes to " + b.Logs[0]
 }
 
 func (b *batch) show(a waiter.Accepted) (err error) {
 	jobs, ids := make([]submission, len(b.Orders)), make([]string, len(b.Orders))
 	for i, o := range b.Orders {
 		ids[i] = o.Job.ID
-		jobs[i] = submission{ID: o.Job.ID, Name: o.Request.Name, Log: b.logs[i], Values: o.ValueMap(), RetryOf: o.RetryOf}
+		jobs[i] = submission{ID: o.Job.ID, Name: o.Request.Name, Log: b.Logs[i], Values: o.ValueMap(), RetryOf: o.RetryOf}
 		if o.Job.Copy != nil {
 			jobs[i].Copy = o.Job.Copy.Path()
 		}

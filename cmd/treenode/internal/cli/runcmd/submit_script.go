@@ -18,6 +18,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/sweep"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 )
@@ -112,7 +113,7 @@ func inputPath(cmd *cobra.Command) string {
 		return ""
 	}
 	path, err := os.Readlink(fmt.Sprint("/proc/self/fd/", file.Fd()))
-	if err != nil || !isRegularFile(path) { // a shell deletes the file of a here-document at once
+	if _, statErr := os.Stat(path); err != nil || statErr != nil { // a shell deletes the file of a here-document at once
 		return ""
 	}
 	return path
@@ -157,7 +158,7 @@ func (w *submitter) checkScripts(cmd *cobra.Command, command *process.Command) e
 		checked.ScriptName = w.scriptName([]byte(dir))
 	}
 	if len(w.sweep) > 0 {
-		checked.TaskVariable = eachVariable(w.sweep[0].name)
+		checked.TaskVariable = sweep.Variable(w.sweep[0].Name)
 	}
 	if w.script == nil && len(w.sweep) > 0 {
 		command.Args = jobscript.Check(checked).Args
@@ -197,8 +198,8 @@ func (w *submitter) commands(command []string) (commands [][]string) {
 	if w.script != nil {
 		return [][]string{command}
 	}
-	for n := range min(w.sweep.size(), maxCheckedJobs) {
-		args, replacer := slices.Clone(command), newReplacer(w.sweep.valuesOf(n))
+	for n := range min(w.sweep.Size(), maxCheckedJobs) {
+		args, replacer := slices.Clone(command), sweep.Replacer(w.sweep.ValuesOf(n))
 		for i, arg := range args {
 			args[i] = replacer.Replace(arg)
 		}

@@ -85,3 +85,8 @@ func TestFilesBesideAScriptAreKept(t *testing.T) {
 		}
 	}
 }
+
+func isRegularFile(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
+}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/submit"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -119,7 +119,7 @@ func (a *action) retry(sh *shell, name string) {
 			cluster, err = c.CheckHandOver(ctx)
 		}
 		if err == nil {
-			records, err = lookup.WithoutDismissed(list.Jobs, refs)
+			records, err = submit.WithoutDismissed(list.Jobs, refs)
 		}
 		return err
 	})

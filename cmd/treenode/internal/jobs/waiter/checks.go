@@ -16,6 +16,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/host/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -240,7 +241,7 @@ func (o *Order) Waits(machines []string) string {
 func (o *Order) WaitsFor(machines []string) string {
 	text := "for resources"
 	if gpus := o.Request.Question.GPUs; gpus != nil && gpus.Count > 0 {
-		text = "for " + countOf(gpus.Count, "GPU")
+		text = "for " + phrase.Count(gpus.Count, "GPU")
 	}
 	text += " on " + anyOf(machines)
 	if o.After != "" {
@@ -250,14 +251,6 @@ func (o *Order) WaitsFor(machines []string) string {
 		text += fmt.Sprintf(", at most %d at once", o.MaxRunning)
 	}
 	return text
-}
-
-// countOf returns a number with a noun, as in "2 GPUs".
-func countOf(n int64, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprint(n, " ", noun)
 }
 
 // anyOf joins names, as in "a, b or c".
@@ -285,7 +278,7 @@ func (s *server) changedScripts(scripts []Script) (warnings []string) {
 		if len(ids) == 0 {
 			continue
 		}
-		who := countOf(int64(len(ids)), "waiting job")
+		who := phrase.Count(int64(len(ids)), "waiting job")
 		if slices.Sort(ids); len(ids) <= 3 {
 			who += " (" + strings.Join(ids, ", ") + ")"
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -228,7 +229,7 @@ func (r *clusterReader) providers(ctx context.Context) error {
 			}
 		}
 		count += len(page.Providers)
-		r.progress("reading the cluster: " + plural(count, "provider"))
+		r.progress("reading the cluster: " + phrase.Count(count, "provider"))
 		return nil
 	})
 }
@@ -248,7 +249,7 @@ func (r *clusterReader) consumers(ctx context.Context, withStarts bool) error {
 			}
 		}
 		count += len(page.Consumers)
-		r.progress("reading the cluster: " + plural(count, "consumer"))
+		r.progress("reading the cluster: " + phrase.Count(count, "consumer"))
 		return nil
 	})
 }

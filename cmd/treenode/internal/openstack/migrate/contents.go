@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -114,19 +115,8 @@ func (c *Contents) Empty() bool {
 
 // Counts returns a readable summary of the number of objects.
 func (c *Contents) Counts() string {
-	return fmt.Sprintf("%s, %s, %s, %s", plural(len(c.Providers), "provider"), plural(len(c.Consumers), "consumer"),
-		plural(len(c.ResourceClasses), "custom resource class"), plural(len(c.Traits), "custom trait"))
-}
-
-func plural(n int, noun string) string {
-	switch {
-	case n == 1:
-	case strings.HasSuffix(noun, "s"):
-		noun += "es"
-	default:
-		noun += "s"
-	}
-	return fmt.Sprintf("%d %s", n, noun)
+	return fmt.Sprintf("%s, %s, %s, %s", phrase.Count(len(c.Providers), "provider"), phrase.Count(len(c.Consumers), "consumer"),
+		phrase.Count(len(c.ResourceClasses), "custom resource class"), phrase.Count(len(c.Traits), "custom trait"))
 }
 
 // normalize sorts c as Contents documents. It fails if a parent is missing or a

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -165,7 +166,7 @@ func (r *sourceReader) pass(ctx context.Context, pass int) (changed []string, er
 	}
 	for what, n := range map[string]int{"provider": int(reread.Load()), "vanished provider or consumer": gone, "consumer": len(stale)} {
 		if n > 0 {
-			changed = append(changed, plural(n, what))
+			changed = append(changed, phrase.Count(n, what))
 		}
 	}
 	slices.Sort(changed)

@@ -1,4 +1,4 @@
-package runcmd
+package submit
 
 import (
 	"strings"
@@ -16,7 +16,7 @@ func TestRetryAdvisesMoreTimeOnlyIfTheJobHasUsedItsTime(t *testing.T) {
 	for limit, want := range map[time.Duration]string{0: idle, 8 * time.Hour: idle, time.Hour: "a longer --for"} {
 		o := &waiter.Order{}
 		o.Job.For = limit
-		r := retry{old: []*waiter.Order{o}, records: []*wire.Job{record}}
+		r := Retry{old: []*waiter.Order{o}, Records: []*wire.Job{record}}
 		if got := r.timeoutNotes(); len(got) != 1 || !strings.Contains(got[0], want) {
 			t.Errorf("after an hour with --for %v: got the notes %q, want one with %q", limit, got, want)
 		}

@@ -1,4 +1,4 @@
-package runcmd
+package sweep
 
 import (
 	"cmp"
@@ -21,21 +21,21 @@ const (
 )
 
 // mistake describes the first probable mistake among the values, or returns "".
-func (a axis) mistake() string {
+func (a Axis) mistake() string {
 	if a.file != "" && a.hasHeading() {
-		return fmt.Sprintf("the first line of %s, %q, looks like a heading, but it is a value and gets a job; remove it from the file", a.file, a.values[0])
+		return fmt.Sprintf("the first line of %s, %q, looks like a heading, but it is a value and gets a job; remove it from the file", a.file, a.Values[0])
 	}
-	if value := a.values[0]; len(a.values) == 1 {
+	if value := a.Values[0]; len(a.Values) == 1 {
 		switch {
 		case a.file == "" && isRegularFile(value):
-			return fmt.Sprintf("the name %q is the only value; for a job for each line of that file, write %s=@%[1]s", value, a.name)
+			return fmt.Sprintf("the name %q is the only value; for a job for each line of that file, write %s=@%[1]s", value, a.Name)
 		case strings.ContainsAny(value[:1], "[({"):
 			return a.bracketMistake(value)
 		case isListOfNumbers(value):
 			return fmt.Sprintf("%q is one value; %s", value, a.format())
 		}
 	}
-	for _, value := range a.values {
+	for _, value := range a.Values {
 		first, _ := utf8.DecodeRuneInString(value)
 		switch {
 		case !hasBalancedBrackets(value):
@@ -43,7 +43,7 @@ func (a axis) mistake() string {
 		case strings.ContainsRune(quoteMarks, first):
 			return fmt.Sprintf("the quotes in %s are a part of the value; %s", value, a.format())
 		case isPattern(value):
-			return fmt.Sprintf("the pattern %q is not expanded; write the names into a file, as with \"ls -d %[1]s >list\", and give %s=@list", value, a.name)
+			return fmt.Sprintf("the pattern %q is not expanded; write the names into a file, as with \"ls -d %[1]s >list\", and give %s=@list", value, a.Name)
 		case a.file != "" && first == '#':
 			return fmt.Sprintf("the line %q of %s is a value and gets a job, because the file can't have comments", value, a.file)
 		case a.file != "" && (strings.ContainsAny(value[len(value)-1:], ",;") || strings.Contains(value, "\t")):
@@ -53,25 +53,25 @@ func (a axis) mistake() string {
 	return ""
 }
 
-func (a axis) bracketMistake(value string) string {
+func (a Axis) bracketMistake(value string) string {
 	return fmt.Sprintf("the brackets in %q are a part of the value; %s", value, a.format())
 }
 
 // format says how the values should be written.
-func (a axis) format() string {
+func (a Axis) format() string {
 	if a.file != "" {
 		return "put one plain value on each line of " + a.file
 	}
-	return fmt.Sprintf("write a plain list with commas, as in %s=0.1,0.01, or a range such as 1..50", a.name)
+	return fmt.Sprintf("write a plain list with commas, as in %s=0.1,0.01, or a range such as 1..50", a.Name)
 }
 
 // hasHeading reports whether the first value is the name of the axis, or of another kind than the values after it.
-func (a axis) hasHeading() bool {
-	if len(a.values) < 2 {
+func (a Axis) hasHeading() bool {
+	if len(a.Values) < 2 {
 		return false
 	}
-	first, rest := a.values[0], a.values[1:min(len(a.values), maxComparedValues)]
-	if title := strings.Trim(first, quoteMarks+"#: "); strings.EqualFold(title, a.name) || strings.EqualFold(title, a.name+"s") {
+	first, rest := a.Values[0], a.Values[1:min(len(a.Values), maxComparedValues)]
+	if title := strings.Trim(first, quoteMarks+"#: "); strings.EqualFold(title, a.Name) || strings.EqualFold(title, a.Name+"s") {
 		return true
 	}
 	hasDigit := func(value string) bool { return strings.ContainsAny(value, "0123456789") }

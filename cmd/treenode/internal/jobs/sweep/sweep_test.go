@@ -1,4 +1,4 @@
-package runcmd
+package sweep
 
 import (
 	"fmt"
@@ -42,10 +42,10 @@ func TestParseSweep(t *testing.T) {
 		"a=1..101;b=1..100":   "10100 jobs",
 		"a=1..99999999999999": "the limit is 10000",
 	} {
-		s, err := parseSweep(strings.Split(flags, ";"))
+		s, err := Parse(strings.Split(flags, ";"))
 		got := fmt.Sprint(err)
 		if err == nil {
-			got = fmt.Sprintf("%q", s[0].values)
+			got = fmt.Sprintf("%q", s[0].Values)
 		}
 		if !strings.Contains(got, want) {
 			t.Errorf("--each %s: got %s, want %s", flags, got, want)
@@ -54,10 +54,10 @@ func TestParseSweep(t *testing.T) {
 }
 
 func TestValuesAreReplacedOnce(t *testing.T) {
-	s := sweep{{name: "a", values: []string{"{b}", "%j"}}, {name: "b", values: []string{"1", "2"}}}
+	s := Sweep{{Name: "a", Values: []string{"{b}", "%j"}}, {Name: "b", Values: []string{"1", "2"}}}
 	var got []string
-	for n := range s.size() {
-		got = append(got, newReplacer(s.valuesOf(n), idPattern, "ID").Replace("{a} {b} ${b} {c} %j"))
+	for n := range s.Size() {
+		got = append(got, Replacer(s.ValuesOf(n), IDPattern, "ID").Replace("{a} {b} ${b} {c} %j"))
 	}
 	if want := []string{"{b} 1 ${b} {c} ID", "{b} 2 ${b} {c} ID", "%j 1 ${b} {c} ID", "%j 2 ${b} {c} ID"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
@@ -90,7 +90,7 @@ func TestSweepWarnings(t *testing.T) {
 		{"1e-3,1e-4", "train|{x}", "", ""},
 		{"1,1", "train|{x}", "", "repeated"},
 	} {
-		got := strings.Join(sweep{{name: "x", values: strings.Split(c.values, ",")}}.warnings(strings.Split(c.args, "|"), []byte(c.script)), "\n")
+		got := strings.Join(Sweep{{Name: "x", Values: strings.Split(c.values, ",")}}.Warnings(strings.Split(c.args, "|"), []byte(c.script)), "\n")
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%+v: got the warnings %q", c, got)
 		}
@@ -98,11 +98,11 @@ func TestSweepWarnings(t *testing.T) {
 }
 
 func TestSharedLogIsNoticed(t *testing.T) {
-	s := sweep{{name: "lr", values: []string{"1", "2"}}, {name: "one", values: []string{"1"}}, {name: "seed", values: []string{"1", "2"}}}
+	s := Sweep{{Name: "lr", Values: []string{"1", "2"}}, {Name: "one", Values: []string{"1"}}, {Name: "seed", Values: []string{"1", "2"}}}
 	for pattern, want := range map[string]string{
 		"": "", os.DevNull: "", "%j.log": "", "{lr}-{seed}.log": "", "out.log": "lr", "{lr}.log": "seed", "{LR}-{seed}.log": "lr",
 	} {
-		if got := s.missingFromLog(pattern); got != want {
+		if got := s.MissingFromLog(pattern); got != want {
 			t.Errorf("--log %q: got the missing name %q, want %q", pattern, got, want)
 		}
 	}
@@ -128,7 +128,7 @@ func TestProbableMistakesInValues(t *testing.T) {
 		if isFile {
 			flag = "x=@list.txt"
 		}
-		s, err := parseSweep([]string{flag})
+		s, err := Parse([]string{flag})
 		if err != nil {
 			t.Fatalf("%q: got the error %v, want none", list, err)
 		}

@@ -1,4 +1,4 @@
-package lookup
+package submit
 
 import (
 	"slices"
@@ -26,7 +26,7 @@ func WithoutDismissed(jobs []wire.Job, refs []string) ([]wire.Job, error) {
 	slices.Reverse(kept)
 	for _, ref := range refs {
 		if counts, isName := counting[ref]; isName && !counts {
-			return nil, Rejection(wire.CodeConsumerNotFound, "no job named %q counts, because all have been dismissed; an ID still selects one", ref)
+			return nil, rejection(wire.CodeConsumerNotFound, "no job named %q counts, because all have been dismissed; an ID still selects one", ref)
 		}
 	}
 	return kept, nil

@@ -1,46 +1,44 @@
-package runcmd
+package submit
 
 import (
 	"cmp"
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // This file tells the user of "treenode retry" what a retry does not change, although they may expect it to.
 
-// notes returns the messages for the jobs that are about to be retried.
-func (r *retry) notes(ctx context.Context) (notes []string) {
+// Notes returns the messages to print once the jobs are accepted. It must be called before they are sent.
+func (r *Retry) Notes(ctx context.Context) (notes []string) {
 	if slices.ContainsFunc(r.old, func(o *waiter.Order) bool { return o.ScriptFile != "" }) {
 		notes = append(notes, "warning: a retry runs the script that was stored at the first submission, not the present file. "+
 			"If you have corrected the script, cancel the retry, and submit the file again: treenode submit FLAGS <FILE")
 	}
-	if !r.changes.set.Changed("for") {
+	if r.Changes.For == nil {
 		notes = append(notes, r.timeoutNotes()...)
 	}
 	if machines := r.machinesOfCopies(); len(machines) > 0 {
 		notes = append(notes, fmt.Sprintf("warning: a retry may start on another machine. Without shared storage, it then lacks what the job has written on %s, "+
-			"such as a checkpoint. If it needs that, cancel the retry, and retry it by its ID, with --below and the machine of that job", lookup.SomeOf(machines)))
+			"such as a checkpoint. If it needs that, cancel the retry, and retry it by its ID, with --below and the machine of that job", phrase.SomeOf(machines)))
 	}
 	if len(r.ignored) > 0 {
 		slices.Sort(r.ignored)
 		notes = append(notes, fmt.Sprintf("warning: the retry does not wait for the dismissed predecessor %s, or for newer jobs of that name. "+
-			"If it needs their results, cancel it, and submit it again with --after", lookup.SomeOf(slices.Compact(r.ignored))))
+			"If it needs their results, cancel it, and submit it again with --after", phrase.SomeOf(slices.Compact(r.ignored))))
 	}
 	switch refs, err := r.canceledSuccessors(ctx); {
 	case err != nil:
 		notes = append(notes, "warning: cannot tell whether jobs that came after these stay canceled: "+lifecycle.ErrorText(err))
 	case len(refs) > 0:
-		notes = append(notes, "the jobs that came after these stay canceled. To submit them again too: "+render.ShellCommand("treenode retry", refs))
+		notes = append(notes, "the jobs that came after these stay canceled. To submit them again too: "+phrase.ShellCommand("treenode retry", refs))
 	}
 	return notes
 }
@@ -48,16 +46,16 @@ func (r *retry) notes(ctx context.Context) (notes []string) {
 // machinesOfCopies returns the machines on which the old jobs have run in copies. It leaves out a job that can use
 // only one machine, and a job that follows the results of its predecessors. It returns nothing if the user has chosen
 // the machines with --below.
-func (r *retry) machinesOfCopies() (machines []string) {
-	if r.changes.claim.query.Below != "" {
+func (r *Retry) machinesOfCopies() (machines []string) {
+	if below := r.Changes.Below; below != nil && *below != "" {
 		return nil
 	}
 	for i, o := range r.old {
 		if o.Job.Copy == nil || o.ResultsFile != "" {
 			continue
 		}
-		mayMove := len(o.Machines) > 1 || r.changes.set.Changed("below")
-		if machine := r.records[i].Machine; machine != "" && mayMove {
+		mayMove := len(o.Machines) > 1 || r.Changes.Below != nil
+		if machine := r.Records[i].Machine; machine != "" && mayMove {
 			machines = append(machines, machine)
 		}
 	}
@@ -67,11 +65,11 @@ func (r *retry) machinesOfCopies() (machines []string) {
 
 // timeoutNotes advises a longer --for only for the jobs that have used up their time. A job that was stopped for its idle
 // GPUs has the same state, so a second note covers the remaining jobs, and quotes the reason of the newest of them.
-func (r *retry) timeoutNotes() (notes []string) {
+func (r *Retry) timeoutNotes() (notes []string) {
 	const startTolerance = 10 * time.Second // a claim's time may begin before the recorded start
 	var expired int64
 	var stopped *wire.Job
-	for i, j := range r.records {
+	for i, j := range r.Records {
 		if j.State != wire.JobTimeout || j.StartedAt == nil || j.EndedAt == nil {
 			continue
 		}
@@ -83,7 +81,7 @@ func (r *retry) timeoutNotes() (notes []string) {
 	}
 	if expired > 0 {
 		notes = append(notes, fmt.Sprintf("warning: %s had timed out, and a retry has the same time limit. "+
-			"For more time, cancel the retry, and retry it with a longer --for", render.Count(expired, "job")))
+			"For more time, cancel the retry, and retry it with a longer --for", phrase.Count(expired, "job")))
 	}
 	if stopped != nil {
 		notes = append(notes, fmt.Sprintf("warning: job %s was stopped because %s. The same can happen to its retry",
@@ -94,10 +92,10 @@ func (r *retry) timeoutNotes() (notes []string) {
 
 // canceledSuccessors returns the names, or else the IDs, of the jobs that this retry leaves out, and that are canceled
 // because they came after one of its jobs. This includes indirect successors, and the successors of earlier attempts.
-func (r *retry) canceledSuccessors(ctx context.Context) (refs []string, _ error) {
-	selection := lookup.OwnJobs()
-	selection.States = append([]string{wire.JobWaiting}, retriedStates...) // the waiter may not have canceled a successor yet
-	list, err := r.session.Jobs(ctx, wire.JobQuery{JobSelection: selection})
+func (r *Retry) canceledSuccessors(ctx context.Context) (refs []string, _ error) {
+	selection := r.caller.OwnJobs
+	selection.States = append([]string{wire.JobWaiting}, RetriedStates...) // the waiter may not have canceled a successor yet
+	list, err := r.caller.Client.Jobs(ctx, wire.JobQuery{JobSelection: selection})
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +115,7 @@ func (r *retry) canceledSuccessors(ctx context.Context) (refs []string, _ error)
 	for _, o := range r.old {
 		reach(o.Job.ID)
 	}
-	groups, err := successorGroups(slices.DeleteFunc(list.Jobs, func(j wire.Job) bool { return reached[j.ID] }))
+	groups, err := successorGroups(r.caller.Orders(), slices.DeleteFunc(list.Jobs, func(j wire.Job) bool { return reached[j.ID] }))
 	if err != nil {
 		return nil, err
 	}
@@ -145,8 +143,7 @@ type successorGroup struct {
 }
 
 // successorGroups groups the jobs that a predecessor has kept out of the queue, and that can be retried.
-func successorGroups(jobs []wire.Job) (groups []*successorGroup, _ error) {
-	orders := waiter.OpenOrders()
+func successorGroups(orders waiter.Orders, jobs []wire.Job) (groups []*successorGroup, _ error) {
 	byFile := map[string]*successorGroup{}
 	for i := range jobs {
 		j := &jobs[i]
@@ -159,11 +156,11 @@ func successorGroups(jobs []wire.Job) (groups []*successorGroup, _ error) {
 		}
 		group := byFile[o.AfterFile]
 		if group == nil {
-			ids, err := o.ReadFile(o.AfterFile)
+			ids, err := readIDs(o, o.AfterFile)
 			if err != nil {
 				return nil, fmt.Errorf("cannot read the predecessors of job %s: %w", j.ID, err)
 			}
-			group = &successorGroup{predecessors: strings.Fields(string(ids))}
+			group = &successorGroup{predecessors: ids}
 			byFile[o.AfterFile] = group
 			groups = append(groups, group)
 		}

@@ -1,4 +1,4 @@
-package runcmd
+package sweep
 
 import (
 	"bytes"
@@ -12,23 +12,23 @@ import (
 	"unicode"
 
 	"github.com/treenode/treenode/cluster/input"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/homedir"
+	"github.com/treenode/treenode/cmd/treenode/internal/host/smallfile"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
-// This file turns --each into the values of a sweep's jobs.
-
 const (
-	eachFlag = "each"
-	// maxSweep is the number of jobs that a user may have.
-	maxSweep           = 10_000
+	// IDPattern stands for the job's ID in --log.
+	IDPattern = "%j"
+	// VariablePrefix begins the names of the variables with a job's values.
+	VariablePrefix = "TREENODE_EACH_"
+	// MaxJobs is the number of jobs that a user may have.
+	MaxJobs            = 10_000
 	maxValuesFileBytes = 8 << 20
 	// maxValueBytes is half of what Linux allows for an argument or a variable.
-	maxValueBytes      = 64 << 10
-	eachVariablePrefix = cmdutil.EnvPrefix + "EACH_"
+	maxValueBytes = 64 << 10
 )
 
 var (
@@ -43,46 +43,47 @@ var (
 	dashRange = lazyregexp.New(`^[0-9]+-[0-9]+([%:][0-9]+)*$`)
 )
 
-// axis is one --each.
-type axis struct {
-	name   string
-	values []string
+// Axis is one --each.
+type Axis struct {
+	Name   string
+	Values []string
 	// file is the path after "@", or "" if the values were on the command line.
 	file string
 }
 
-// sweep has an axis for each --each flag. A sweep without axes has one job.
-type sweep []axis
+// Sweep has an axis for each --each flag. A sweep without axes has one job.
+type Sweep []Axis
 
-func parseSweep(flags []string) (s sweep, _ error) {
+// Parse returns the sweep that the values of --each describe.
+func Parse(flags []string) (s Sweep, _ error) {
 	for _, text := range flags {
 		name, list, ok := strings.Cut(text, "=")
 		if !ok || !eachName.MatchString(name) {
-			return nil, cmdutil.Usagef("--each: %q is not NAME=VALUES, as in lr=0.1,0.01 or seed=1..50 or file=@list.txt; a name has letters, digits, _ and -", text)
+			return nil, fmt.Errorf("--each: %q is not NAME=VALUES, as in lr=0.1,0.01 or seed=1..50 or file=@list.txt; a name has letters, digits, _ and -", text)
 		}
-		if slices.ContainsFunc(s, func(a axis) bool { return eachVariable(a.name) == eachVariable(name) }) {
-			return nil, cmdutil.Usagef("--each: the name %s is given twice; put all its values into one list, with commas", name)
+		if slices.ContainsFunc(s, func(a Axis) bool { return Variable(a.Name) == Variable(name) }) {
+			return nil, fmt.Errorf("--each: the name %s is given twice; put all its values into one list, with commas", name)
 		}
 		values, err := parseValues(list)
 		if err != nil {
-			return nil, cmdutil.Usagef("--each %s: %w", name, err)
+			return nil, fmt.Errorf("--each %s: %w", name, err)
 		}
 		if len(values) == 0 {
-			return nil, cmdutil.Usagef("--each %s: the list of values is empty", name)
+			return nil, fmt.Errorf("--each %s: the list of values is empty", name)
 		}
-		a := axis{name: name, values: values}
+		a := Axis{Name: name, Values: values}
 		if path, ok := strings.CutPrefix(list, "@"); ok {
 			a.file = path
 		}
 		s = append(s, a)
-		if n := s.size(); n > maxSweep {
-			return nil, cmdutil.Usagef("--each: that makes at least %d jobs; the limit is %d", n, maxSweep)
+		if n := s.Size(); n > MaxJobs {
+			return nil, fmt.Errorf("--each: that makes at least %d jobs; the limit is %d", n, MaxJobs)
 		}
 	}
 	return s, nil
 }
 
-// parseValues returns the values of a list, or enough of them to exceed maxSweep.
+// parseValues returns the values of a list, or enough of them to exceed MaxJobs.
 func parseValues(list string) (values []string, _ error) {
 	if path, ok := strings.CutPrefix(list, "@"); ok {
 		return readValues(homedir.Expand(path)) // a shell leaves a ~ after @ as it is
@@ -106,7 +107,7 @@ func parseValues(list string) (values []string, _ error) {
 			if last < first {
 				return nil, fmt.Errorf("the range %s is empty", item)
 			}
-			for n := first; n <= last && len(values) <= maxSweep; n++ {
+			for n := first; n <= last && len(values) <= MaxJobs; n++ {
 				values = append(values, strconv.FormatInt(n, 10))
 			}
 		}
@@ -116,7 +117,7 @@ func parseValues(list string) (values []string, _ error) {
 
 // readValues returns the lines of a file that are not blank, without the blanks around them.
 func readValues(path string) (values []string, _ error) {
-	content, err := cmdutil.ReadSmallFile(path, maxValuesFileBytes)
+	content, err := smallfile.Read(path, maxValuesFileBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -143,48 +144,49 @@ func trimBlanks(value string) string {
 	return strings.TrimFunc(value, func(r rune) bool { return unicode.IsSpace(r) || r == '\x1a' || r == '\u200B' || r == '\uFEFF' })
 }
 
-func (s sweep) size() int {
+// Size returns the number of jobs.
+func (s Sweep) Size() int {
 	n := 1
 	for _, a := range s {
-		n *= len(a.values)
+		n *= len(a.Values)
 	}
 	return n
 }
 
-// valuesOf returns the values of job n. The values of the last axis change fastest, as in nested loops.
-func (s sweep) valuesOf(n int) []order.Value {
+// ValuesOf returns the values of job n. The values of the last axis change fastest, as in nested loops.
+func (s Sweep) ValuesOf(n int) []order.Value {
 	values := make([]order.Value, len(s))
 	for i, a := range slices.Backward(s) {
-		values[i] = order.Value{Name: a.name, Text: []byte(a.values[n%len(a.values)])}
-		n /= len(a.values)
+		values[i] = order.Value{Name: a.Name, Text: []byte(a.Values[n%len(a.Values)])}
+		n /= len(a.Values)
 	}
 	return values
 }
 
-// warnings returns what is probably a mistake in a sweep of the given command, or of a script.
-func (s sweep) warnings(args []string, script []byte) (texts []string) {
+// Warnings returns what is probably a mistake in a sweep of the given command, or of a script.
+func (s Sweep) Warnings(args []string, script []byte) (texts []string) {
 	all := strings.Join(args, "\x00")
 	// In a script of another language, braces are often part of the syntax. The shell may be inside the argument of "env -S".
 	usesShell := slices.ContainsFunc(strings.Fields(strings.Join(args, " ")), jobscript.IsShell)
 	shell, code := jobscript.ShellCode(args)
 	for _, a := range s {
-		placeholder, variable := "{"+a.name+"}", eachVariable(a.name)
+		placeholder, variable := "{"+a.Name+"}", Variable(a.Name)
 		if usesShell && hasPlaceholder(string(script), placeholder) {
-			texts = append(texts, fmt.Sprintf("warning: --each %s: %s is not replaced in a script, which gets the value as $%s", a.name, placeholder, variable))
+			texts = append(texts, fmt.Sprintf("warning: --each %s: %s is not replaced in a script, which gets the value as $%s", a.Name, placeholder, variable))
 		} else if !hasPlaceholder(all, placeholder) && !strings.Contains(strings.ToUpper(all+string(script)), variable) {
-			texts = append(texts, fmt.Sprintf("warning: --each %s: no argument has %s, so the jobs get its value only as the variable %s", a.name, placeholder, variable))
+			texts = append(texts, fmt.Sprintf("warning: --each %s: no argument has %s, so the jobs get its value only as the variable %s", a.Name, placeholder, variable))
 		}
-		if i := slices.IndexFunc(a.values, isSpecialInShell); i >= 0 && hasPlaceholder(code, placeholder) {
-			texts = append(texts, fmt.Sprintf("warning: --each %s: your %s will read the value %q as code; write \"$%s\" in place of %s", a.name, shell, a.values[i], variable, placeholder))
+		if i := slices.IndexFunc(a.Values, isSpecialInShell); i >= 0 && hasPlaceholder(code, placeholder) {
+			texts = append(texts, fmt.Sprintf("warning: --each %s: your %s will read the value %q as code; write \"$%s\" in place of %s", a.Name, shell, a.Values[i], variable, placeholder))
 		}
 		if text := a.mistake(); text != "" {
-			texts = append(texts, fmt.Sprintf("warning: --each %s: %s", a.name, text))
+			texts = append(texts, fmt.Sprintf("warning: --each %s: %s", a.Name, text))
 		}
-		if value := slurmRange(a.values); value != "" {
-			texts = append(texts, fmt.Sprintf("warning: --each %s: %q is one value; a range is written as 1..50", a.name, value))
+		if value := slurmRange(a.Values); value != "" {
+			texts = append(texts, fmt.Sprintf("warning: --each %s: %q is one value; a range is written as 1..50", a.Name, value))
 		}
-		if sorted := slices.Sorted(slices.Values(a.values)); len(slices.Compact(sorted)) < len(a.values) {
-			texts = append(texts, fmt.Sprintf("warning: --each %s: a value is repeated, and so are its jobs", a.name))
+		if sorted := slices.Sorted(slices.Values(a.Values)); len(slices.Compact(sorted)) < len(a.Values) {
+			texts = append(texts, fmt.Sprintf("warning: --each %s: a value is repeated, and so are its jobs", a.Name))
 		}
 	}
 	return texts
@@ -220,37 +222,38 @@ func hasPlaceholder(text, placeholder string) bool {
 
 func isSpecialInShell(value string) bool { return strings.ContainsAny(value, " \t$`\"'\\;&|<>()*?[#~") }
 
-// missingFromLog returns a name of --each that the pattern of --log lacks, so that jobs would share a log, or "".
-func (s sweep) missingFromLog(pattern string) string {
-	if pattern == "" || pattern == os.DevNull || strings.Contains(pattern, idPattern) {
+// MissingFromLog returns a name of --each that the pattern of --log lacks, so that jobs would share a log, or "".
+func (s Sweep) MissingFromLog(pattern string) string {
+	if pattern == "" || pattern == os.DevNull || strings.Contains(pattern, IDPattern) {
 		return ""
 	}
 	for _, a := range s {
-		if len(a.values) > 1 && !hasPlaceholder(pattern, "{"+a.name+"}") {
-			return a.name
+		if len(a.Values) > 1 && !hasPlaceholder(pattern, "{"+a.Name+"}") {
+			return a.Name
 		}
 	}
 	return ""
 }
 
-func eachVariable(name string) string {
-	return eachVariablePrefix + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
+// Variable returns the name of the variable in which a job gets its value for a name of --each.
+func Variable(name string) string {
+	return VariablePrefix + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 }
 
-// eachSettings returns the variables with a job's values.
-func eachSettings(values []order.Value) (env [][]byte) {
+// Settings returns the variables with a job's values.
+func Settings(values []order.Value) (env [][]byte) {
 	for _, v := range values {
-		env = append(env, append([]byte(eachVariable(v.Name)+"="), v.Text...))
-		if typed := eachVariablePrefix + v.Name; typed != eachVariable(v.Name) && !strings.Contains(typed, "-") {
+		env = append(env, append([]byte(Variable(v.Name)+"="), v.Text...))
+		if typed := VariablePrefix + v.Name; typed != Variable(v.Name) && !strings.Contains(typed, "-") {
 			env = append(env, append([]byte(typed+"="), v.Text...))
 		}
 	}
 	return env
 }
 
-// newReplacer replaces each {NAME} by a job's value, and also applies the given pairs. It never changes inserted text, or a
+// Replacer replaces each {NAME} by a job's value, and also applies the given pairs. It never changes inserted text, or a
 // shell's ${NAME}.
-func newReplacer(values []order.Value, pairs ...string) *strings.Replacer {
+func Replacer(values []order.Value, pairs ...string) *strings.Replacer {
 	for _, v := range values {
 		placeholder := "{" + v.Name + "}"
 		pairs = append(pairs, "$"+placeholder, "$"+placeholder, placeholder, string(v.Text))

@@ -1,4 +1,4 @@
-package runcmd
+package submit
 
 import (
 	"fmt"
@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
 	"github.com/treenode/treenode/internal/lazyregexp"
+	"github.com/treenode/treenode/internal/phrase"
 )
 
 // This file compares the environments of jobs.
@@ -80,7 +80,7 @@ func (s nameSet) add(names ...string) {
 func (s nameSet) String() string {
 	names := slices.Sorted(maps.Keys(s))
 	if len(names) <= maxNamedVariables {
-		return render.QuotedList(names)
+		return phrase.QuotedList(names)
 	}
-	return fmt.Sprintf("%s and %d more", render.QuotedList(names[:maxNamedVariables]), len(names)-maxNamedVariables)
+	return fmt.Sprintf("%s and %d more", phrase.QuotedList(names[:maxNamedVariables]), len(names)-maxNamedVariables)
 }

@@ -1,4 +1,4 @@
-package runcmd
+package submit
 
 import (
 	"bytes"
@@ -8,10 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/sweep"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -34,13 +35,13 @@ type retryEnvironment struct {
 }
 
 // restoreEnvironment sets the environments of the new jobs, and says how they differ from the present and the earlier
-// environments. jobs are the records that refs select.
-func (r *retry) restoreEnvironment(ctx context.Context, refs []string, jobs []wire.Job) error {
-	others, err := r.otherAttempts(ctx, refs, jobs)
+// environments. jobs are the records that Refs select.
+func (r *Retry) restoreEnvironment(ctx context.Context, jobs []wire.Job) error {
+	others, err := r.otherAttempts(ctx, jobs)
 	if err != nil {
 		return err
 	}
-	r.environment = newRetryEnvironment(r.old, others, r.env, new(waiter.VariableReader).Read)
+	r.environment = newRetryEnvironment(r.old, others, r.caller.Env, new(waiter.VariableReader).Read)
 	r.Env = dispatch.Convert[[]byte](r.environment.common)
 	for _, o := range r.old {
 		first := o.FirstAttemptEnvironment()
@@ -51,14 +52,12 @@ func (r *retry) restoreEnvironment(ctx context.Context, refs []string, jobs []wi
 			r.AddFile(content)
 		}
 	}
-	for _, message := range r.environment.messages(r.old) {
-		warn(r.session, "%s", message)
-	}
+	r.notices = append(r.notices, r.environment.messages(r.old)...)
 	return nil
 }
 
 // otherAttempts returns the orders of the jobs that count under the names of the old jobs, and are not retried now.
-func (r *retry) otherAttempts(ctx context.Context, refs []string, jobs []wire.Job) (others []*waiter.Order, _ error) {
+func (r *Retry) otherAttempts(ctx context.Context, jobs []wire.Job) (others []*waiter.Order, _ error) {
 	names, seen := map[string]bool{}, map[string]bool{}
 	for _, o := range r.old {
 		seen[o.Job.ID] = true
@@ -66,16 +65,16 @@ func (r *retry) otherAttempts(ctx context.Context, refs []string, jobs []wire.Jo
 			names[o.Request.Name] = true
 		}
 	}
-	selection := lookup.OwnJobs()
-	selection.Jobs = slices.DeleteFunc(slices.Sorted(maps.Keys(names)), func(name string) bool { return slices.Contains(refs, name) })
+	selection := r.caller.OwnJobs
+	selection.Jobs = slices.DeleteFunc(slices.Sorted(maps.Keys(names)), func(name string) bool { return slices.Contains(r.Refs, name) })
 	if len(selection.Jobs) > 0 {
-		list, err := r.session.Jobs(ctx, wire.JobQuery{JobSelection: selection})
+		list, err := r.caller.Client.Jobs(ctx, wire.JobQuery{JobSelection: selection})
 		if err != nil {
 			return nil, err
 		}
 		jobs = slices.Concat(jobs, list.Jobs)
 	}
-	orders := waiter.OpenOrders()
+	orders := r.caller.Orders()
 	for i := range jobs {
 		j := &jobs[i]
 		if seen[j.ID] || !names[j.Name] || !j.Counts() {
@@ -90,10 +89,9 @@ func (r *retry) otherAttempts(ctx context.Context, refs []string, jobs []wire.Jo
 }
 
 // addRetry adds the order that replaces an old one, with its own variables.
-func (r *retry) addRetry(o, old *waiter.Order) {
+func (r *Retry) addRetry(o, old *waiter.Order) {
 	own := r.environment.own[old.Job.ID]
-	r.env = slices.Concat(r.environment.common, own) // r.add looks up the job's programs in r.env
-	r.add(o, string(o.Job.Log))
+	r.add(o, string(o.Job.Log), slices.Concat(r.environment.common, own))
 	o.Job.Env = slices.Concat(dispatch.Convert[[]byte](own), o.Job.Env)
 	o.FirstEnvironment = old.FirstAttemptEnvironment()
 }
@@ -139,7 +137,7 @@ func newRetryEnvironment(old, others []*waiter.Order, env []string, read readVar
 			e.unknown = append(e.unknown, o.Job.ID)
 		}
 		for _, name := range o.Variables {
-			if _, ok := present[name]; !ok && !incidentalVariable.MatchString(name) && !strings.HasPrefix(name, eachVariablePrefix) {
+			if _, ok := present[name]; !ok && !incidentalVariable.MatchString(name) && !strings.HasPrefix(name, sweep.VariablePrefix) {
 				e.lost.add(name)
 			}
 		}
@@ -201,7 +199,7 @@ func (e *retryEnvironment) messages(old []*waiter.Order) (messages []string) {
 	}
 	if len(e.unknown) > 0 {
 		messages = append(messages, fmt.Sprintf("warning: the values of the variables of %s are not kept, as after an earlier release, so these jobs get the present ones. "+
-			remedy+"retry each by its ID with its values", lookup.SomeOf(e.unknown)))
+			remedy+"retry each by its ID with its values", phrase.SomeOf(e.unknown)))
 	}
 	var clauses []string
 	if len(e.changed) > 0 {

@@ -1,4 +1,4 @@
-package runcmd
+package submit
 
 import (
 	"context"
@@ -13,8 +13,8 @@ import (
 
 // This file finds the unsuccessful jobs that a submission repeats.
 
-// maxConflicts limits the attempts to replace jobs for which other commands compete. Each attempt also counts towards maxDraws.
-const maxConflicts = maxDraws / 2
+// maxConflicts limits the attempts to replace jobs for which other commands compete.
+const maxConflicts = 10
 
 // workKey is the same for orders with the same directory, arguments, script and values of --each. Flags such as --for
 // are left out, because changing them is how many failures are fixed.
@@ -23,8 +23,8 @@ func workKey(o *waiter.Order) string {
 	return fmt.Sprintf("%q %q %q %q", o.Job.Dir, o.Job.Args, o.ScriptFile, values)
 }
 
-// markRepeats sets RetryOf in each new order that repeats an earlier job, one for one.
-func (e *earlierJobs) markRepeats() {
+// MarkRepeats sets RetryOf in each new order that repeats an earlier job, one for one.
+func (e *Earlier) MarkRepeats() {
 	e.similar = ""
 	candidates := e.candidates()
 	if len(candidates) == 0 {
@@ -35,7 +35,7 @@ func (e *earlierJobs) markRepeats() {
 		key := workKey(o)
 		unmatched[key] = append(unmatched[key], o)
 	}
-	orders, present := waiter.OpenOrders(), waiter.VariablesOf(e.env)
+	orders, present := e.caller.Orders(), waiter.VariablesOf(e.caller.Env)
 	var reader waiter.VariableReader
 	for i, matched := 0, 0; i < len(candidates) && matched < len(e.Orders); i++ {
 		old := orders.Find(candidates[i])
@@ -56,7 +56,7 @@ func (e *earlierJobs) markRepeats() {
 
 // candidates returns the jobs that may be repeated, in the order in which to try them. Those that their owner has
 // canceled come last, because they stop counting anyway.
-func (e *earlierJobs) candidates() []*wire.Job {
+func (e *Earlier) candidates() []*wire.Job {
 	if e.conflicts >= maxConflicts {
 		return nil
 	}
@@ -78,7 +78,7 @@ func (e *earlierJobs) candidates() []*wire.Job {
 
 // hasSameVariables reports whether a job or its first attempt had the present variables. If the job's variables are unknown,
 // it reports false: the job may be from another iteration of a loop, whose failure must not be hidden.
-func (e *earlierJobs) hasSameVariables(reader *waiter.VariableReader, old *waiter.Order, present waiter.Variables) bool {
+func (e *Earlier) hasSameVariables(reader *waiter.VariableReader, old *waiter.Order, present waiter.Variables) bool {
 	for _, env := range slices.Compact([]*waiter.Environment{old.FirstAttemptEnvironment(), old.Environment}) {
 		variables := reader.Read(old, env)
 		if variables == nil {
@@ -97,7 +97,7 @@ func (e *earlierJobs) hasSameVariables(reader *waiter.VariableReader, old *waite
 }
 
 // repeatedIDs returns the set of the jobs that the new orders replace.
-func (e *earlierJobs) repeatedIDs() map[string]bool {
+func (e *Earlier) repeatedIDs() map[string]bool {
 	ids := map[string]bool{}
 	for _, o := range e.Orders {
 		if o.RetryOf != "" {
@@ -107,9 +107,9 @@ func (e *earlierJobs) repeatedIDs() map[string]bool {
 	return ids
 }
 
-// resolveConflict reports whether a submission should be made again, because its failure was caused only by the jobs that it
+// ResolveConflict reports whether a submission should be made again, because its failure was caused only by the jobs that it
 // was to replace.
-func (e *earlierJobs) resolveConflict(ctx context.Context, err error) bool {
+func (e *Earlier) ResolveConflict(ctx context.Context, err error) bool {
 	repeated := e.repeatedIDs()
 	switch code := client.CodeOf(err); {
 	case len(repeated) == 0:

@@ -1,0 +1,179 @@
+package submit
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/projectcopy"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file decides in which copy of its project a job runs.
+
+// SetCopy takes the copy for all jobs of a submission, if they want one, and returns it. It warns of predecessors that have
+// another copy. texts are the jobs' arguments and script.
+func (b *Batch) SetCopy(ctx context.Context, model *waiter.Order, wanted bool, texts []string) (*projectcopy.Copy, error) {
+	copied := b.findCopiedJobs(b.predecessors)
+	if !wanted {
+		b.warnOfOtherCopy(copied, "")
+		return nil, nil
+	}
+	if len(b.predecessors) > 0 {
+		model.ResultsFile = b.AddFile(idLines(b.predecessors))
+	}
+	snapshot, err := b.caller.TakeCopy(ctx, model.Job.Dir, texts)
+	if err != nil {
+		return nil, err
+	}
+	b.warnOfOtherCopy(copied, snapshot.Copy.Path())
+	if resultsMayBeSpread(copied) {
+		b.notef("warning: the jobs that --after selects may leave their results on different machines. Unless those machines " +
+			"share the project's storage, this job then fails. To prevent that, submit all the jobs with the same --below MACHINE")
+	}
+	b.snapshots[string(model.Job.Dir)] = snapshot
+	return snapshot.Copy, nil
+}
+
+// copiedJob is a job that was submitted with --copy.
+type copiedJob struct {
+	machine string // empty until the job has started
+	order   *waiter.Order
+}
+
+// findCopiedJobs returns the jobs that were submitted with --copy and have not been retried. It skips a job whose
+// order is not among the user's files.
+func (b *Batch) findCopiedJobs(jobs []wire.Job) []copiedJob {
+	if len(jobs) == 0 {
+		return nil
+	}
+	orders := b.caller.Orders()
+	var found []copiedJob
+	for i := range jobs {
+		j := &jobs[i]
+		if o := orders.Find(j); o != nil && o.Job.Copy != nil && j.RetriedAs == "" {
+			found = append(found, copiedJob{machine: j.Machine, order: o})
+		}
+	}
+	return found
+}
+
+// warnOfOtherCopy warns of the first predecessor whose copy differs from the new job's. own is the path of the new job's
+// copy, or "" if the job has no copy.
+func (b *Batch) warnOfOtherCopy(predecessors []copiedJob, own string) {
+	for _, p := range predecessors {
+		if path := p.order.Job.Copy.Path(); path != own {
+			b.notef("warning: --after selects job %s, whose results stay in %s, and this job does not run in that copy. "+
+				"Give it that path, unless the results are written through a link or to an absolute path", p.order.Job.ID, path)
+			return
+		}
+	}
+}
+
+// resultsMayBeSpread reports whether two predecessors run, or may run, on different machines.
+func resultsMayBeSpread(predecessors []copiedJob) bool {
+	jobs, machines := 0, map[string]bool{}
+	for _, p := range predecessors {
+		if p.machine == "" && p.order.ResultsFile != "" {
+			continue // the job will run where its own predecessors ran
+		}
+		jobs++
+		for _, m := range p.order.Machines {
+			if m.Name == p.machine || (p.machine == "" && !m.Unfit) {
+				machines[m.Name] = true
+			}
+		}
+	}
+	return jobs > 1 && len(machines) > 1
+}
+
+// useCopy adapts an order's needs, which were looked up in the project, to the job's copy. A retry without a new copy
+// takes the copied programs from previous, the needs of its earlier attempt.
+func (b *Batch) useCopy(o *waiter.Order, previous order.Needs) {
+	if snapshot := b.snapshots[string(o.Job.Dir)]; snapshot != nil {
+		UseSnapshot(&o.Job, snapshot, o.ResultsFile != "")
+	} else if slices.ContainsFunc(previous.Programs, func(p order.Program) bool { return p.Copied }) {
+		o.Job.Needs.Programs = nil
+		for _, p := range previous.Programs {
+			if p.Copied {
+				o.Job.Needs.Programs = append(o.Job.Needs.Programs, p)
+			} else {
+				o.Job.Needs.Add(string(p.Name))
+			}
+		}
+	} else if o.Job.Copy != nil {
+		cleanPaths(&o.Job.Needs)
+	}
+}
+
+// UseSnapshot lets a job run from a new copy. The job's program may be missing for now if a predecessor can build it in
+// the copy.
+func UseSnapshot(job *order.Job, snapshot *projectcopy.Snapshot, hasPredecessors bool) {
+	job.Copy = snapshot.Copy
+	for i := range job.Needs.Programs {
+		p := &job.Needs.Programs[i]
+		p.Copied = snapshot.HasFile(string(p.Path))
+		if hasPredecessors && len(p.Path) == 0 && bytes.ContainsRune(p.Name, '/') && !filepath.IsAbs(string(p.Name)) {
+			p.Path, p.Copied = p.Name, true
+		}
+	}
+	cleanPaths(&job.Needs)
+}
+
+// cleanPaths makes a program's path such as ../env/bin/python absolute, so that a machine that lacks the project finds the
+// program.
+func cleanPaths(needs *order.Needs) {
+	for i, p := range needs.Programs {
+		if bytes.HasPrefix(p.Name, []byte("../")) && !p.Copied {
+			path := []byte(filepath.Join(string(needs.Dir), string(p.Name)))
+			needs.Programs[i].Name = path
+			if len(p.Path) > 0 {
+				needs.Programs[i].Path = path
+			}
+		}
+	}
+}
+
+// prepareCopies prepares the copies in which the retries run. With --copy, it takes a new copy for each directory of the
+// old jobs. Otherwise each job keeps the copy that it had.
+func (r *Retry) prepareCopies(ctx context.Context) (err error) {
+	kept, left := map[string]bool{}, map[string]bool{}
+	for _, o := range r.old {
+		dir, old := string(o.Job.Dir), o.Job.Copy
+		switch {
+		case !r.NewCopy && old == nil:
+			continue
+		case r.NewCopy && r.snapshots[dir] == nil:
+			r.snapshots[dir], err = r.caller.TakeCopy(ctx, o.Job.Dir, dispatch.Convert[string](o.Job.Args))
+		case !r.NewCopy && !kept[old.Digest]:
+			kept[old.Digest] = true
+			err = cmp.Or(r.caller.KeepArchive(o), old.MakeLogDir(string(o.Job.Log)))
+			r.notef("a retry runs in the same copy, %s, without your later changes. \"treenode retry --copy\" takes a new one", old.Path())
+		}
+		if err := cmp.Or(err, r.keepResultsFile(o)); err != nil {
+			return fmt.Errorf("cannot retry job %s: %w", o.Job.ID, err)
+		}
+		if r.NewCopy && old != nil && old.Digest != r.snapshots[dir].Copy.Digest && !left[old.Digest] {
+			left[old.Digest] = true
+			r.notef("warning: the new copy lacks what earlier jobs have written in %s, such as checkpoints and results", old.Path())
+		}
+		o.Job.Copy = old.Continuing("") // allow any machine: the previous part's machine may have caused the failure
+	}
+	return nil
+}
+
+func (r *Retry) keepResultsFile(o *waiter.Order) error {
+	o.ResultsFile = cmp.Or(o.ResultsFile, o.AfterFile) // the job may get its first copy now
+	if o.ResultsFile == "" || r.Files[o.ResultsFile] != nil {
+		return nil
+	}
+	ids, err := o.ReadFile(o.ResultsFile)
+	r.AddFile(ids)
+	return err
+}
