@@ -69,22 +69,23 @@
 // A claim whose providers the proposer chooses is also deduplicated by the original
 // scheduling request; see question.go.
 //
-// # Snapshot versions
+// # Format levels and snapshot versions
 //
-//	1  the original format; written by commit badf218
-//	2  adds join tokens to the header; written if there are any; also badf218
-//	3  adds the rules, tombstones and the second request table; written from
-//	   tree.RulesSecond on; first written in this form by commit ab146f6
-//	4  adds names of aggregates and consumers; written if there are any; first
-//	   written by commit 8bbd835
-//	5  adds cordons, holds, limits and heartbeats; written if there are any; added
-//	   after 6ad4155
+//	level   rules              snapshot  what the snapshot version adds
+//	1 to 3  tree.RulesFirst    1
+//	4, 5    tree.RulesFirst    2         join tokens
+//	6       tree.RulesSecond   3         the rules, tombstones and the second request table
+//	6       tree.RulesSecond   4         names of aggregates and consumers
+//	7       tree.RulesThird    5         cordons, holds, limits and heartbeats
+//	8       tree.RulesFourth   6         details of consumers, stored users and their limits
+//	9       tree.RulesFifth    7         expired leases, use without a claim, terms of holds, GPU times
+//	10      tree.RulesSixth    8         gaps in log time, grace periods and holders
+//	11      tree.RulesSeventh  9         records of jobs
+//	12      tree.RulesEighth   10        numbered fields of jobs, and their dismissal
 //
-// Logs contain entries of level 5 since badf218, and of level 6 since ab146f6. Level 7
-// and tree.RulesThird were added after 6ad4155, level 8 after c0e6fce, and level 9 after 66a29ee.
-// Level 9 and snapshot version 7 were released with d6cf691, and level 10 and snapshot version 8 with 22a478e.
-// Level 11 and snapshot version 9 were released with 018d1bba. Level 12 and snapshot version 10 have all newer content.
-// They end a job's encoding with its tree.JobFields, so a further field that only describes a job needs no level.
+// All of these are released, so new content needs a new row. The exception is a field that only
+// describes a job, which can be one of its tree.JobFields. A snapshot is written in the lowest
+// version that can hold its state.
 //
 // # Origins
 //

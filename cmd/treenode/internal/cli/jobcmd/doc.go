@@ -1,4 +1,4 @@
-// Package jobcmd implements the commands that look after jobs: jobs, logs, wait and cancel.
+// Package jobcmd implements the commands that look after jobs: jobs, logs, wait, cancel and dismiss.
 //
 // A name selects only the caller's own jobs, even for an administrator. A row that stands for many jobs of one name
 // also counts those that ended before --since. JSON has no such rows.
