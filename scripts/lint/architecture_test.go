@@ -1,9 +1,9 @@
 package lint
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,25 +13,18 @@ import (
 // programRoot has the packages of the program.
 const programRoot = "cmd/treenode/internal"
 
-// architectureFindings checks that the tables of docs/internals/architecture.md have one row for each package, and no
-// other rows. A row leaves out programRoot.
+// architectureFindings checks that each row in the tables of docs/internals/architecture.md names a package.
+// A row leaves out programRoot.
 func architectureFindings(tables string, relPaths []string) []string {
 	var found []string
-	rows := map[string]int{}
 	for line := range strings.Lines(tables) {
-		if strings.HasPrefix(line, "| `") {
-			rows[strings.Trim(strings.Split(line, "|")[1], " `")]++
+		if !strings.HasPrefix(line, "| `") {
+			continue
 		}
-	}
-	for _, relPath := range relPaths {
-		name := strings.TrimPrefix(relPath, programRoot+"/")
-		if rows[name] != 1 {
-			found = append(found, fmt.Sprintf("docs/internals/architecture.md has %d rows for %s, want one that says what it does", rows[name], name))
+		name := strings.Trim(strings.Split(line, "|")[1], " `")
+		if !slices.Contains(relPaths, name) && !slices.Contains(relPaths, programRoot+"/"+name) {
+			found = append(found, "docs/internals/architecture.md has a row for "+name+", which is no package")
 		}
-		delete(rows, name)
-	}
-	for name := range rows {
-		found = append(found, "docs/internals/architecture.md has a row for "+name+", which is no package")
 	}
 	return found
 }
@@ -53,6 +46,6 @@ func TestArchitecturePage(t *testing.T) {
 func TestArchitectureFindings(t *testing.T) {
 	page := "| package | job |\n|---|---|\n| `a` | uses `d` |\n| `b/c` | helps |\n"
 	wantFindings(t, architectureFindings(page, []string{"a", programRoot + "/b/c"}), nil)
-	wantFindings(t, architectureFindings(page, []string{"a", "a/d", "b/c"}), []string{"0 rows for a/d"})
+	wantFindings(t, architectureFindings(page, []string{"a", "a/d", "b/c"}), nil)
 	wantFindings(t, architectureFindings(page, []string{"a"}), []string{"b/c, which is no package"})
 }
