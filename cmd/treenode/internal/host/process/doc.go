@@ -25,6 +25,24 @@
 // socket pair to the front, on which end of file means that the other side has died. The front and
 // the supervisor are both child subreapers and both hold the locks, so either can end the job alone.
 //
+// # Stopping
+//
+// Every process gets SIGTERM at once, parents first, except for three kinds of helper:
+//
+//   - A DataLoader's workers, their descendants, their fork server and their torch_shm_manager, if
+//     their training catches SIGTERM. The rule has to know PyTorch: by its place in the tree and its
+//     handler, a worker looks like a rank that needs the signal.
+//   - Filters, such as tee: processes without a handler whose standard input is a pipe from a process
+//     with one, directly or through other filters.
+//   - torchrun and timeout, which would pass the signal on to their children's helpers.
+//
+// A helper gets SIGTERM within a second after the processes that need it have exited. All this is
+// decided at the time of the stop. So a handler may uninstall itself, and the commands of a trap get
+// no SIGTERM. A spawned worker that is still importing its modules is not recognized.
+//
+// Simpler rules lose checkpoints. Signaling only the topmost handlers misses the ranks that rank 0 has
+// started. Sparing a program's like-named children blocks a wrapper that saves once its child has died.
+//
 // # Start-up
 //
 // The front branches off in this package's init function and never reaches main. Go

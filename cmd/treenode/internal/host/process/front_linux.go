@@ -201,6 +201,8 @@ func (f *front) exitCode() int {
 	for reap(nil) && slices.ContainsFunc(descendants(f.spared), process.isChild) {
 		select {
 		case <-f.children:
+		case <-t.sigterm.due:
+			t.sigterm.sendDelayed()
 		case <-t.due():
 			t.kill()
 		}

@@ -62,7 +62,7 @@ func fileControl(grace time.Duration) process.Control {
 	}
 	go stopAt("lost", process.Result{Cause: process.Lost, Code: process.CodeLost}, lostGrace)
 	go stopAt("expired", process.Result{Cause: process.Expired, Code: process.CodeExpired}, grace)
-	return process.Control{OrphanGrace: lostGrace, Started: func() {}, Stops: stops}
+	return process.Control{OrphanGrace: lostGrace, Started: func() {}, Stops: stops, Moved: os.Getenv("MOVED") != ""}
 }
 
 func appears(name string) <-chan struct{} {

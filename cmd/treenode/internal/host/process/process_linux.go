@@ -33,8 +33,8 @@ type process struct {
 	// exited is false for a zombie with other threads, one of which may hang in a GPU driver.
 	exited       bool
 	leadsSession bool
-	// handled has bit N-1 set if the process catches or ignores signal N.
-	handled uint64
+	// caught and ignored have bit N-1 set if the process catches or ignores signal N.
+	caught, ignored uint64
 }
 
 // readProcess reports false if the process is gone, or hidden from this user.
@@ -67,11 +67,20 @@ func parseStat(pid int, stat []byte) (process, bool) {
 	state := fields[stateField][0]
 	return process{
 		pid: pid, parent: parent, started: string(fields[startField]), name: string(name), state: state,
-		exited: state == stateZombie && threads <= 1, leadsSession: string(fields[sessionField]) == strconv.Itoa(pid), handled: ignored | caught,
+		exited: state == stateZombie && threads <= 1, leadsSession: string(fields[sessionField]) == strconv.Itoa(pid),
+		caught: caught, ignored: ignored,
 	}, errors.Join(err, threadsErr, ignoredErr, caughtErr) == nil
 }
 
-func (p process) handles(sig syscall.Signal) bool { return p.handled&(1<<(sig-1)) != 0 }
+func (p process) handles(sig syscall.Signal) bool { return (p.caught|p.ignored)&(1<<(sig-1)) != 0 }
+
+func (p process) catches(sig syscall.Signal) bool { return p.caught&(1<<(sig-1)) != 0 }
+
+// isAlive reads the process's present state, and reports whether it has not exited.
+func (p process) isAlive() bool {
+	current, ok := readProcess(p.pid)
+	return ok && current.sameAs(p) && !current.exited
+}
 
 func (p process) sameAs(other process) bool { return p.pid == other.pid && p.started == other.started }
 

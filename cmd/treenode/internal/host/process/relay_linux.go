@@ -24,16 +24,14 @@ func catchUnitSignals(control Control) <-chan os.Signal {
 }
 
 // relay signals the processes that would have received a signal to this process's cgroup, had they not been moved.
-func relay(sig syscall.Signal) {
-	targets := movedProcesses(descendants(nil), os.Getpid(), cgroupOf)
-	for _, p := range targets {
-		_ = p.signal(sig) // this fails for another user's process, which ends with the job's scope
-	}
-	if sig != syscall.SIGTERM {
-		return
-	}
-	for _, p := range targets {
-		_ = p.signal(syscall.SIGCONT) // as systemd does, because a stopped process would not handle SIGTERM
+// Helpers get SIGTERM later, as when the job is stopped.
+func (s *Supervisor) relay(sig syscall.Signal) {
+	all := descendants(nil)
+	targets := movedProcesses(all, os.Getpid(), cgroupOf)
+	if sig == syscall.SIGTERM {
+		s.term.sigterm.send(targets, all)
+	} else {
+		signalAll(targets, sig)
 	}
 }
 

@@ -126,7 +126,7 @@ func (s *Supervisor) Run(c Command, control Control) (Result, error) {
 		case m, open := <-s.messages:
 			s.handle(m, open)
 		case sig := <-unitSignals:
-			relay(number(sig))
+			s.relay(number(sig))
 		case <-s.wakeDue():
 			s.wakeFront()
 		case stop := <-control.Stops:
@@ -136,6 +136,8 @@ func (s *Supervisor) Run(c Command, control Control) (Result, error) {
 				s.result.LeftAfter = due.Sub(began) - leftoverDelay
 			}
 			s.term.terminate(c.Grace)
+		case <-s.term.sigterm.due:
+			s.term.sigterm.sendDelayed()
 		case <-s.term.due():
 			if refused := s.term.kill(); refused && s.result.Cause != 0 {
 				s.detach()

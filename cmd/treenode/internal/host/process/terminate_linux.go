@@ -17,10 +17,11 @@ const (
 )
 
 // terminator ends all descendants of this process: SIGTERM once, then SIGKILL repeatedly. Its
-// user reaps them, and calls kill whenever due fires.
+// user reaps them, calls kill whenever due fires, and calls sigterm.sendDelayed whenever sigterm.due fires.
 type terminator struct {
-	out    *messageWriter
-	spared []process
+	out     *messageWriter
+	spared  []process
+	sigterm termSender
 
 	timer    *time.Timer // nil until terminate is called
 	deadline time.Time
@@ -40,13 +41,8 @@ func (t *terminator) terminate(grace time.Duration) {
 	}
 	t.timer, t.deadline = time.NewTimer(grace), deadline
 	all := descendants(t.spared)
-	for _, p := range all {
-		_ = p.signal(syscall.SIGTERM) // kill reports the processes that refuse signals
-	}
-	for _, p := range all {
-		_ = p.signal(syscall.SIGCONT) // a stopped process would not handle SIGTERM
-	}
-	if names := describe(all); names != "" {
+	signaled := t.sigterm.send(all, all)
+	if names := describe(signaled); names != "" {
 		t.out.print("sent SIGTERM to the job's remaining processes: " + names)
 	}
 }
