@@ -61,6 +61,8 @@ type drainResult struct {
 	DryRun   bool     `json:"dry_run,omitempty"`
 	// Waiting counts the submitted jobs that wait there at the end.
 	Waiting []waitingJobs `json:"waiting,omitempty"`
+	// Continued lists the running jobs whose further parts need a waiter there.
+	Continued []continuedJob `json:"continued,omitempty"`
 }
 
 // NewDrain returns the "drain" command.
@@ -157,9 +159,13 @@ func (d *drain) vacate(ctx context.Context, dryRun bool) error {
 		}
 	}
 	done.Waiting = d.waitingJobs(ctx)
+	done.Continued = d.continuedJobs(ctx)
 	return d.s.Show(done, func(out io.Writer) error {
 		for _, w := range done.Waiting {
 			render.Linef(out, "%s", treeview.Printable(w.String()))
+		}
+		for _, j := range done.Continued {
+			render.Linef(out, "%s", treeview.Printable(j.String()))
 		}
 		if done.DryRun {
 			return nil

@@ -124,6 +124,7 @@ func (j *waitingJob) wait(ctx context.Context, c *client.Client, spec lifecycle.
 	if spec.Prevented == nil {
 		spec.Prevented = j.followResults(ctx, c)
 	}
+	j.preferPartMachine()
 	spec.Deliver = j.fleet.Deliver
 	spec.Fleet = j.server.avoided.avoiding(ctx, j.fleet, c, j.Order)
 	if j.isOfExample() {

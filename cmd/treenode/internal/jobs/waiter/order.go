@@ -55,6 +55,8 @@ type Order struct {
 	OfferedSize int64 `json:"OfferedSize,omitempty"`
 	// Started is set if the job, or its present part, has started or may have. A restored record may not show the start.
 	Started bool `json:"Started,omitempty"`
+	// PartMachine is the machine on which the previous part ran.
+	PartMachine string `json:"PartMachine,omitempty"`
 	// Hindrance says why the job can start on no machine for now, or why the waiter has given it up.
 	Hindrance string `json:"Hindrance"`
 	// Withdrawn is set if the user was told that the submission had failed, so that the job is not to be retried.

@@ -84,7 +84,7 @@ func (s *server) followParts(ctx context.Context, c *client.Client, first *Order
 		case record.Ended():
 			errs = append(errs, s.endParts(ctx, e, nil))
 		case record.Part > e.part:
-			errs = append(errs, s.queueNextPart(ctx, e))
+			errs = append(errs, s.queueNextPart(ctx, e, record.Machine))
 		case record.Part == e.part && record.PartGone:
 			errs = append(errs, s.reportGone(ctx, c, record))
 		}
@@ -127,7 +127,8 @@ func (s *server) endParts(ctx context.Context, e *entry, cause error) error {
 }
 
 // queueNextPart replaces the order of a part that has ended with the order of the next part, which waits as a new job does.
-func (s *server) queueNextPart(ctx context.Context, e *entry) error {
+// machine is where the ended part ran.
+func (s *server) queueNextPart(ctx context.Context, e *entry, machine string) error {
 	o, err := s.dir.load(e.id)
 	if err != nil {
 		return err
@@ -135,6 +136,7 @@ func (s *server) queueNextPart(ctx context.Context, e *entry) error {
 	if int64(o.Job.Part) == e.part { // otherwise an earlier attempt has replaced the file, but could not sync it
 		o.Description = o.NextPart()
 	}
+	o.PartMachine = machine
 	o.Submitted, o.Queued = time.Now(), time.Time{}
 	o.Offer, o.OfferedSize = nil, 0
 	o.Started, o.Hindrance = false, ""
@@ -144,6 +146,14 @@ func (s *server) queueNextPart(ctx context.Context, e *entry) error {
 	o.log("job %s waits for part %d of at most %d", e.id, o.Job.Part, o.Requeue+1)
 	s.add(ctx, []*entry{entryOf(o)}, "")
 	return nil
+}
+
+// preferPartMachine directs a part's first request to the machine of the previous part, whose disk may have the checkpoint
+// or cached data. The preference ends as soon as the part would have to wait.
+func (j *waitingJob) preferPartMachine() {
+	if j.Job.Part > 1 && j.Wait != 0 { // a job that does not wait has only one request
+		j.fleet.Prefer(j.PartMachine)
+	}
 }
 
 // reportGone reports the end of a part that cannot do so itself.
