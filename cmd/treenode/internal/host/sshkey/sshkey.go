@@ -74,7 +74,9 @@ func Ensure(ctx context.Context, user string) (string, error) {
 }
 
 func keygen(ctx context.Context, args ...string) (string, error) {
-	out, err := exec.CommandContext(ctx, "ssh-keygen", append(args, "-f", pathOf(Name))...).Output() //nolint:gosec // no shell reads the arguments
+	cmd := exec.CommandContext(ctx, "ssh-keygen", append(args, "-f", pathOf(Name))...) //nolint:gosec // no shell reads the arguments
+	cmd.Env = WithoutLoaderVariables(os.Environ())
+	out, err := cmd.Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		return "", fmt.Errorf("ssh-keygen failed: %s", bytes.TrimSpace(exit.Stderr))
 	}

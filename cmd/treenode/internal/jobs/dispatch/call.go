@@ -51,7 +51,8 @@ func Dial[Response, Request any](ctx context.Context, host, command string, prom
 	if !prompts {
 		args = append(args, batchOptions...)
 	}
-	conn, err := connect(ctx, OSProcesses{}, "ssh", append(args, "--", host, "treenode "+command+" --"+AcceptFlag), os.Environ(), !prompts)
+	env := sshkey.WithoutLoaderVariables(os.Environ())
+	conn, err := connect(ctx, OSProcesses{}, "ssh", append(args, "--", host, "treenode "+command+" --"+AcceptFlag), env, !prompts)
 	if err != nil {
 		return nil, &CallError{Text: fmt.Sprintf("cannot run ssh: %v", err)}
 	}

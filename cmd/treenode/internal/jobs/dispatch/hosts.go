@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster/wholefile"
+	"github.com/treenode/treenode/cmd/treenode/internal/host/sshkey"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 )
 
@@ -300,7 +301,9 @@ func (h *host) agentKeys() string {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), quickCheck)
 	defer cancel()
-	keys, err := exec.CommandContext(ctx, "ssh-add", "-l").Output()
+	cmd := exec.CommandContext(ctx, "ssh-add", "-l")
+	cmd.Env = sshkey.WithoutLoaderVariables(os.Environ())
+	keys, err := cmd.Output()
 	if err != nil { // also for an agent without keys
 		return ""
 	}

@@ -53,12 +53,17 @@ type request struct {
 	Marks []projectcopy.Mark `json:"Marks,omitempty"`
 	// Delivers is set if the archive follows in frames after a reply with LacksCopy. A second reply then has the result.
 	Delivers bool `json:"Delivers,omitempty"`
+	// Access and Imports ask for further checks, which earlier releases skip.
+	Access  *access  `json:"Access,omitempty"`
+	Imports *imports `json:"Imports,omitempty"`
 }
 
 // reply is the last message. All fields are empty after success.
 type reply struct {
 	// Unshared is the directory of a probe that was not found.
 	Unshared string `json:"Unshared"`
+	// Unusable says why a check of request.Access or request.Imports has failed.
+	Unusable string `json:"Unusable,omitempty"`
 	// Lacks is the result of Needs.Lacking.
 	Lacks    string              `json:"Lacks"`
 	Declined *lifecycle.Declined `json:"Declined"`

@@ -66,7 +66,7 @@ func (f *Fleet) sshCommand(host string) (args, env []string) {
 		}
 		remote, env = remote+" "+AttachedArg, os.Environ()
 	}
-	return slices.Concat([]string{"ssh"}, sshOptions, batchOptions, sshkey.Options(), options, []string{"-v", "--", host, remote}), env
+	return slices.Concat([]string{"ssh"}, sshOptions, batchOptions, sshkey.Options(), options, []string{"-v", "--", host, remote}), sshkey.WithoutLoaderVariables(env)
 }
 
 // hostName matches the names that mean nothing else to ssh, or to the shell of a ProxyCommand.
@@ -308,6 +308,7 @@ func (f *Fleet) newRequest(start *Start) request {
 // ask sends the request, with new probes, and returns the reply.
 func (f *Fleet) ask(in io.Writer, messages *bufio.Scanner, start *Start) (reply, *problem) {
 	req := f.newRequest(start)
+	req.Access, req.Imports = f.access(), f.imports()
 	defer func() {
 		defer UseFiles(f.Area)()
 		for _, probe := range req.Probes {
@@ -341,7 +342,10 @@ func roundTrip(in io.Writer, messages *bufio.Scanner, req request) (r reply, _ *
 	case err != nil:
 		return r, brokenConnection(req.Start)
 	case r.Unshared != "":
-		return r, problemf("it does not see the same %s. Submit with --copy from your project's directory, or use a directory that the machines share", r.Unshared).in(scopeNeeds)
+		return r, problemf("it does not see the same %s. Work in a directory that the machines share, and check that it is mounted there. "+
+			"If your lab can share none, submit independent jobs with --copy", r.Unshared).in(scopeNeeds)
+	case r.Unusable != "":
+		return r, problemf("%s", r.Unusable).in(scopeNeeds)
 	case r.Lacks != "":
 		return r, lacksProgram(r.Lacks)
 	}

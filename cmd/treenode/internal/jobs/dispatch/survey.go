@@ -60,6 +60,9 @@ func FindMachines(ctx context.Context, c *client.Client, q wire.Question) ([]Mac
 // Survey checks the machines of a job that is being submitted, and fails if none is eligible.
 func (f *Fleet) Survey(ctx context.Context) (s Survey, _ error) {
 	began := time.Now()
+	if slices.ContainsFunc(f.machines, func(m *machine) bool { return !m.Unfit && !f.isLocal(m) }) {
+		f.areaKey += f.imports().key() // a success from before "pip install -e" does not count
+	}
 	f.checkAll(ctx, began, false)
 	if !f.hasMachine() {
 		f.checkAll(ctx, began, true)

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/host/sshkey"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 )
 
@@ -78,7 +79,7 @@ func runManager(ctx context.Context, args ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, managerTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...) //nolint:gosec // constant commands
-	cmd.Env = managerEnv(os.Environ())
+	cmd.Env = managerEnv(sshkey.WithoutLoaderVariables(os.Environ()))
 	return cmd.Run()
 }
 
@@ -105,9 +106,9 @@ func HasScopes(ctx context.Context) bool {
 func Detach(ctx context.Context, cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if path, err := exec.LookPath(scopeArgs[0]); err == nil && HasScopes(ctx) {
-		// systemd-run executes the command in its own process, with the same descriptors.
+		// systemd-run executes the command in its own process, with the same descriptors. A job gets its variables from its order.
 		cmd.Args = slices.Concat(scopeArgs, []string{cmd.Path}, cmd.Args[1:])
-		cmd.Path, cmd.Env = path, append(cmd.Env, managerEnv(nil)...)
+		cmd.Path, cmd.Env = path, append(sshkey.WithoutLoaderVariables(cmd.Env), managerEnv(nil)...)
 	}
 }
 

@@ -83,15 +83,25 @@ func (req *request) checkFiles() reply {
 		done := stall.Watch(filepath.Dir(probe), os.Stderr)
 		seen := sees(probe)
 		done()
-		if !seen {
-			return reply{Unshared: filepath.Dir(probe)}
+		if seen {
+			continue
 		}
+		if denied := req.Access.checkProbe(probe); denied != "" {
+			return reply{Unusable: denied}
+		}
+		return reply{Unshared: filepath.Dir(probe)}
 	}
-	if r := req.checkCopy(); r != (reply{}) || req.Needs == nil {
+	r := req.checkCopy()
+	if r.CopyError != "" {
+		r.Unusable = req.Access.checkOwner(filepath.Dir(req.Copy.Path()), req.Copy.Path())
+	} else if r.LacksMarks == "" {
+		r.Unusable = req.Access.checkLog(req.Copy != nil)
+	}
+	if r != (reply{}) || req.Needs == nil {
 		return r
 	}
 	defer stall.Watch("the job's program", os.Stderr)()
-	return reply{Lacks: req.Needs.Lacking()}
+	return reply{Lacks: req.Needs.Lacking(), Unusable: req.Imports.check()}
 }
 
 // sees reports whether a file exists. NFS remembers a directory that has been replaced until its parent is opened.

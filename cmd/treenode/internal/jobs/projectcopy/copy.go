@@ -102,7 +102,9 @@ func (c *Copy) Exists() (bool, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		parent := filepath.Dir(c.Path())
 		if err := unix.Access(parent, unix.W_OK|unix.X_OK); err != nil {
-			return false, fmt.Errorf("the copy cannot be made in %s (%w). Create that directory there, or make it writable", parent, err)
+			// A directory that the user creates in place of an unmounted share would hide the fault, and later the results.
+			return false, fmt.Errorf("the copy cannot be made in %s (%w). If that directory is shared, check that it is mounted there. "+
+				"Otherwise keep the project in a directory that you can write on every machine, such as your home", parent, err)
 		}
 		return false, nil
 	}
