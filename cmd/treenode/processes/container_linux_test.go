@@ -160,7 +160,11 @@ func TestSubmitChecksContainers(t *testing.T) {
 	l.expectRejected(t, "treenode submit --gpus 1 -- docker run -d $IMAGE", 2, "Leave --detach out")
 	l.expectRejected(t, "treenode submit --gpus 1 -- docker run -it $IMAGE", 2, "has no terminal")
 	l.expectRejected(t, "treenode submit --gpus 1 --requeue 1 -- docker run --name train $IMAGE", 2, "Add --rm")
-	l.expectRejected(t, "treenode submit --gpus 1 --copy -- docker run $IMAGE", 2, "--copy cannot be combined")
+	l.expectRejected(t, "treenode submit --gpus 1 --copy -- docker run -v $PWD:/work $IMAGE", 2, "--copy cannot be combined")
+	l.expectRejected(t, "treenode submit --gpus 1 --copy --each d=/data,$PWD -- docker run -v {d}:/work $IMAGE", 2, "--copy cannot be combined")
+	l.expectRejected(t, "treenode submit --gpus 1 --each i=1,2 -- docker run --rm --name train $IMAGE {i}", 2, "the name is in use")
+	l.expectOutput(t, `treenode submit --gpus 1 --name copied --copy --requeue 1 -- docker run --rm $IMAGE sh -c 'echo $((6 * 7))nd'
+		treenode wait copied && treenode logs copied`, "start it with exec", "42nd")
 	l.expectRejected(t, "treenode submit --attach --gpus 1 -- docker run -d $IMAGE", 125, "Leave --detach out")
 	l.expectRejected(t, "treenode run --gpus 1 -- docker run --gpus device=1 $IMAGE", 125, "cannot choose others")
 	l.expectRejected(t, "treenode submit --gpus 1 -- docker run "+host+"/absent", 1, "gpu-1 is left out: it cannot get the image")
@@ -178,4 +182,22 @@ func TestSubmitChecksContainers(t *testing.T) {
 		t.Errorf("got %q, want that gpu-2 lacks the image", got)
 	}
 	l.must(t, ".", "treenode cancel "+j.ID)
+}
+
+func TestSubmitComparesImagesAndVolumes(t *testing.T) {
+	t.Parallel()
+	l := newDockerLab(t)
+	l.addRemoteMachine(t)
+	// Both machines use one engine, so the messages to gpu-2 swap the names of two images.
+	l.must(t, ".", `touch image/new; tar -C image -c . | docker import - $IMAGE:new; treenode cordon gpu-1
+		echo "s/$IMAGE:new/$IMAGE/g; s/$IMAGE:latest/$IMAGE:new/g" >hidden`)
+	t.Cleanup(func() { l.must(t, ".", "docker rmi -f $IMAGE:new") })
+	const submit, run = "treenode submit --gpus 1 --name ", " -- docker run --rm --pull never "
+	l.expectOutput(t, submit+"a"+run+"$IMAGE:new sleep 0; treenode cancel a", "gpu-2 is left out: its image", "is older than yours")
+	for range 2 { // the waiter's memory of the machine must not hide the warning
+		l.expectOutput(t, submit+"b --below gpu-2 --each i=0,0.1"+run+"$IMAGE:new sleep {i}; treenode wait b --wait 50s && echo succeeded",
+			"may start on gpu-2, but", "is older than yours", "succeeded")
+	}
+	l.expectOutput(t, "treenode cordon gpu-2; "+submit+"c"+run+"-v ./absent:/data $IMAGE:latest sleep 0; treenode cancel c",
+		"is newer than yours", "gpu-1, but it lacks", "work/absent, the source of a volume")
 }

@@ -1,6 +1,9 @@
 package processes
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestScriptRunsAsMeantOrIsRefused(t *testing.T) {
 	t.Parallel()
@@ -11,4 +14,33 @@ func TestScriptRunsAsMeantOrIsRefused(t *testing.T) {
 	l.expectRejected(t, `echo true | treenode submit --gpus 1 -- bash -s`, 2, "a job has no input")
 	l.expectRejected(t, `treenode submit --gpus 1 --each d=a,b -- sh -c 'rm -r {d}/$SLURM_JOB_ID'`, 2, "$TREENODE_JOB_ID")
 	l.expectOutput(t, `bash -c 'printf "a\ntrue\n" | while read x; do treenode submit --gpus 1 --name loop; done'; treenode wait loop`, "rest of your shell's input")
+}
+
+func TestScriptThatOnlyStartsItsWorkFails(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 2)
+	l.must(t, "work", `echo 'nohup sleep 600 &' >job.sh; treenode submit --gpus 1 --name monitored -- sh -c 'sleep 600 & sleep 0'`)
+	for _, args := range []string{"--requeue 1 -- sh job.sh", "<job.sh"} {
+		l.expectOutput(t, `id=$(treenode submit -q --gpus 1 `+args+`); treenode wait $id || treenode logs $id`,
+			`add "wait"`, `has failed: its script ended without "wait"`, "exit code 143")
+	}
+	l.must(t, "work", "treenode wait monitored")
+}
+
+func TestArrayScriptGetsItsIndexAlsoInARetry(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	got := l.must(t, "work", `exec 2>&1; echo 'echo task$SLURM_ARRAY_TASK_ID >>done; test -e fixed' >job.sh
+		treenode submit --gpus 1 --name all --each i=3,08 -- sh job.sh; treenode wait all || touch fixed
+		treenode retry all; treenode wait all; sort done | xargs`)
+	if !strings.Contains(got, "task3 task3 task8 task8") || strings.Contains(got, "warning") {
+		t.Errorf("got %q, want each task twice, and no warning", got)
+	}
+}
+
+func TestSubmitPrintsTheFindingsOfAScript(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	l.expectOutput(t, `echo 'cd $SLURM_SUBMIT_DIR; srun a; podman run b' | treenode submit --gpus 1 || echo refused`, "without srun", "the container starts", "refused")
+	l.expectOutput(t, `echo 'cd ~/work' >job.sh; treenode submit --gpus 1 --copy --name s -- sh job.sh; treenode wait s`, "line 1 of job.sh leads to the project")
 }

@@ -9,9 +9,12 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/cmd/treenode/internal/host/container"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/projectcopy"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/submit"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
@@ -25,10 +28,10 @@ const copyFlag = "copy"
 type storeFunc func(c *projectcopy.Copy, write func(io.Writer) error) error
 
 // takeCopy copies the project around a directory, and tells the user what the copy has. texts are the job's arguments
-// and its script.
-func takeCopy(ctx context.Context, s *session.Session, dir []byte, texts []string, store storeFunc) (*projectcopy.Snapshot, error) {
-	if err := checkCopyHasNoContainer(texts); err != nil {
-		return nil, err
+// and its script, and paths are those in its scripts.
+func takeCopy(ctx context.Context, s *session.Session, dir []byte, texts []string, paths []jobscript.Path, store storeFunc) (*projectcopy.Snapshot, error) {
+	if err := container.CheckCopy(texts, projectcopy.ProjectAround(string(dir))); err != nil {
+		return nil, cmdutil.Usagef("%w", err)
 	}
 	stopProgress := render.Progress(s.Cmd.ErrOrStderr(), "copying the project")
 	snapshot, err := projectcopy.Scan(ctx, string(dir))
@@ -39,7 +42,7 @@ func takeCopy(ctx context.Context, s *session.Session, dir []byte, texts []strin
 	if err != nil {
 		return nil, fmt.Errorf("--copy: %w", err)
 	}
-	for _, note := range snapshot.Notes(texts) {
+	for _, note := range snapshot.Notes(texts, paths...) {
 		warn(s, "%s", note)
 	}
 	return snapshot, nil
@@ -47,6 +50,7 @@ func takeCopy(ctx context.Context, s *session.Session, dir []byte, texts []strin
 
 // addCopy takes the copy for all jobs of a submission, if --copy is given. Their logs then go beside the project.
 func (w *submitter) addCopy(ctx context.Context, b *batch, model *waiter.Order, args []string) error {
+	b.scriptPaths = w.findings.Paths
 	project, err := b.SetCopy(ctx, model, w.copies, append(slices.Clip(args), string(w.script)))
 	b.printNotices()
 	if project == nil || w.logPattern != "" {
@@ -72,7 +76,7 @@ func (a *attachedJob) addCopy(ctx context.Context, s *session.Session, fleet *di
 		}
 		return errors.Join(os.Remove(a.archive.Name()), write(a.archive))
 	}
-	snapshot, err := takeCopy(ctx, s, fleet.Job.Dir, dispatch.Convert[string](fleet.Job.Args), store)
+	snapshot, err := takeCopy(ctx, s, fleet.Job.Dir, dispatch.Convert[string](fleet.Job.Args), a.findings.Paths, store)
 	if err != nil {
 		return err
 	}

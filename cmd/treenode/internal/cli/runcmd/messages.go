@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/stall"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/gpu"
@@ -41,7 +42,7 @@ type reporter struct {
 	queued         bool // the job has had a place in the queue
 	suggested      bool
 	warnedOfDaemon bool
-	ownsContainer  bool // the command is a "docker run" whose container is part of the job
+	daemons        jobscript.Daemons
 }
 
 // newReporter returns the reporter of a job that is about to wait, and the context for that wait.
@@ -96,10 +97,10 @@ func (c *reporter) checkTrust(ctx context.Context) {
 
 // warnOfDaemon warns, once, if the command would leave its work to a daemon.
 func (c *reporter) warnOfDaemon() {
-	if c.warnedOfDaemon || c.ownsContainer {
+	if c.warnedOfDaemon {
 		return
 	}
-	for _, line := range daemonWarning(c.args) {
+	for _, line := range c.daemons.Warning() {
 		c.warnedOfDaemon = true
 		warn(c.session, "%s", line)
 	}

@@ -123,10 +123,11 @@ func supervise(cmd *cobra.Command, flags claimFlags, command process.Command) er
 		return startFailure(waitCtx, err)
 	}
 	report.id = spec.ID
-	if err := report.checkDaemon(spec.Request.Question); err != nil {
+	findings := jobscript.Check(jobscript.Job{Args: command.Args, HasInput: true})
+	if err := report.checkDaemon(spec.Request.Question, findings.Daemons); err != nil {
 		return err
 	}
-	for _, text := range jobscript.Check(jobscript.Job{Args: command.Args, HasInput: true}).GPUWarnings {
+	for _, text := range findings.GPUWarnings {
 		warn(s, "%s", text)
 	}
 	var result process.Result

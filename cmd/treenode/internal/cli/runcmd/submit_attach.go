@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -18,8 +19,10 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/host/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/submit"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/sweep"
 	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
@@ -49,7 +52,7 @@ func (w *submitter) attach(cmd *cobra.Command, flags *claimFlags, command proces
 	if err := w.resolve(cmd, flags, &command); err != nil {
 		return err
 	}
-	a := &attachedJob{flags: flags, description: w.description, logPattern: w.logPattern, copies: w.copies, signals: make(chan os.Signal, maxPendingSignals)}
+	a := &attachedJob{flags: flags, description: w.description, findings: w.findings, logPattern: w.logPattern, copies: w.copies, signals: make(chan os.Signal, maxPendingSignals)}
 	exit, err := a.run(cmd, command)
 	if err == nil { // otherwise output may still arrive
 		if err := a.log.close(); err != nil {
@@ -69,6 +72,7 @@ func (w *submitter) attach(cmd *cobra.Command, flags *claimFlags, command proces
 type attachedJob struct {
 	flags       *claimFlags
 	description order.Description
+	findings    jobscript.Report
 	logPattern  string
 	log         logCopy
 	signals     chan os.Signal
@@ -121,7 +125,7 @@ func (a *attachedJob) wait(ctx context.Context, cmd *cobra.Command, command proc
 		return startFailure(ctx, s.ExplainError(err))
 	}
 	report.id = spec.Job.ID
-	if err := report.checkDaemon(spec.Request.Question); err != nil {
+	if err := report.checkDaemon(spec.Request.Question, a.findings.Daemons); err != nil {
 		return err
 	}
 	events, hindrance := report.events(), ""
@@ -164,7 +168,7 @@ func (a *attachedJob) prepare(ctx context.Context, s *session.Session, command p
 	if err != nil {
 		return spec, nil, &cmdutil.CodeError{Code: cmp.Or(fleet.Job.Needs.ExitCode(), ExitFailed), Err: err}
 	}
-	for _, line := range survey.LeftOut {
+	for _, line := range slices.Concat(survey.LeftOut, survey.ImageWarnings) {
 		warn(s, "%s", line)
 	}
 	if a.logPattern != "" {
@@ -176,7 +180,7 @@ func (a *attachedJob) prepare(ctx context.Context, s *session.Session, command p
 }
 
 func (a *attachedJob) newFleet(ctx context.Context, s *session.Session, spec *lifecycle.AttachedOptions, args []string) (*dispatch.Fleet, error) {
-	job := jobForMachine(spec, args)
+	job := jobForMachine(ctx, spec, args)
 	connection, err := connectionOf(s, a.flags.dir)
 	if err != nil {
 		return nil, err
@@ -210,7 +214,7 @@ func (a *attachedJob) newFleet(ctx context.Context, s *session.Session, spec *li
 }
 
 // jobForMachine returns what a machine needs to start a job with the state of this process.
-func jobForMachine(spec *lifecycle.AttachedOptions, args []string) *order.Job {
+func jobForMachine(ctx context.Context, spec *lifecycle.AttachedOptions, args []string) *order.Job {
 	o := spec.Job
 	env := append(portableEnv(), "PWD="+string(o.Dir))
 	o.Command = spec.Details.Command
@@ -219,7 +223,7 @@ func jobForMachine(spec *lifecycle.AttachedOptions, args []string) *order.Job {
 	o.Umask, o.Limits = currentUmask(), order.SoftLimits()
 	o.Needs = order.NeedsOf(args[0], string(o.Dir), env)
 	o.Needs.AddWrapped(args, env)
-	o.Needs.Image = imageOf(spec.Request.Question, args, env)
+	o.Needs.Image = submit.ImageFinder(ctx)(spec.Request.Question, args, env)
 	return &o
 }
 

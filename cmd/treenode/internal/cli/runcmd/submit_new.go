@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/sweep"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
@@ -39,8 +40,9 @@ type submitter struct {
 	// description has the values of the flags that need no conversion.
 	description order.Description
 
-	sweep  sweep.Sweep
-	script []byte
+	sweep    sweep.Sweep
+	script   []byte
+	findings jobscript.Report
 	// scriptSource is the absolute path of the file that script came from, or "".
 	scriptSource string
 	// typedFlags are the words of the command line before the command.
@@ -110,15 +112,9 @@ func (w *submitter) submit(cmd *cobra.Command, flags *claimFlags, command proces
 	if err := w.addCopy(ctx, b, model, command.Args); err != nil {
 		return err
 	}
-	if err := checkBackgroundContainer(model.Request.Question, command.Args, model.Requeue > 0); err != nil {
-		return err
-	}
 	report := &reporter{session: s, args: command.Args}
-	if err := report.checkDaemon(model.Request.Question); err != nil {
+	if err := report.checkDaemon(model.Request.Question, w.findings.Daemons); err != nil {
 		return err
-	}
-	for _, line := range w.sweep.Warnings(command.Args, w.script) {
-		warn(s, "%s", line)
 	}
 	if w.description.Notify {
 		warnIfNoWebhook(ctx, s)
@@ -226,6 +222,9 @@ func (w *submitter) commandLine(o *waiter.Order, replacer *strings.Replacer) []b
 	words := []string{"cd", phrase.ShellQuote(string(o.Job.Dir)), "&&"}
 	for _, v := range o.Values {
 		words = append(words, sweep.Variable(v.Name)+"="+phrase.ShellQuote(string(v.Text)))
+		if v.Index != "" {
+			words = append(words, jobscript.IndexVariable+"="+v.Index)
+		}
 	}
 	words = append(words, "treenode")
 	for i := 0; i < len(w.typedFlags); i++ {

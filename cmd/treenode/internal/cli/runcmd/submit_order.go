@@ -21,6 +21,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/projectcopy"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/submit"
@@ -76,6 +77,8 @@ type batch struct {
 	summary func(waiter.Accepted) string
 	// isOutdated, if not nil, reports whether an error calls for another attempt with new orders.
 	isOutdated func(error) bool
+	// scriptPaths are the absolute paths in the jobs' scripts.
+	scriptPaths []jobscript.Path
 }
 
 func newBatch(s *session.Session, flags *claimFlags, quiet bool) (b *batch, err error) {
@@ -87,10 +90,10 @@ func newBatch(s *session.Session, flags *claimFlags, quiet bool) (b *batch, err 
 	b.Batch = submit.NewBatch(submit.Caller{
 		Client: s.Client, OwnJobs: lookup.OwnJobs(), Orders: waiter.OpenOrders, FindJobs: lookup.FindJobs,
 		Env: env, Umask: currentUmask(), FixedToken: !tokenIsReplaceable(s), Details: *cmdutil.JobDetails(0, nil),
-		ImageOf: imageOf, KeepArchive: (*waiter.Order).KeepArchive,
+		ImageOf: submit.ImageFinder(s.Cmd.Context()), KeepArchive: (*waiter.Order).KeepArchive,
 		TakeCopy: func(ctx context.Context, dir []byte, texts []string) (*projectcopy.Snapshot, error) {
 			b.printNotices()
-			return takeCopy(ctx, s, dir, texts, waiter.StoreArchive)
+			return takeCopy(ctx, s, dir, texts, b.scriptPaths, waiter.StoreArchive)
 		},
 	})
 	b.Connection, err = connectionOf(s, flags.dir)
@@ -153,6 +156,9 @@ func newIDs(n int) (ids []string) {
 }
 
 func (b *batch) sendOnce(ctx context.Context) error {
+	if err := b.CheckContainers(); err != nil {
+		return cmdutil.Usagef("%w", err)
+	}
 	s := b.session
 	stopProgress := render.Progress(s.Cmd.ErrOrStderr(), "submitting "+phrase.Count(len(b.Orders), "job"))
 	defer stopProgress()

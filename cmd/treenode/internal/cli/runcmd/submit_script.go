@@ -18,19 +18,14 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
-	"github.com/treenode/treenode/cmd/treenode/internal/jobs/sweep"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 )
 
 // This file reads the script that "treenode submit" takes in place of a command, and checks a job's scripts.
 
-const (
-	// scriptHintDelay is how long submit waits for a script before it says so.
-	scriptHintDelay = 2 * time.Second
-	// maxCheckedJobs is how many jobs of a sweep are checked, if each may run another script.
-	maxCheckedJobs = 32
-)
+// scriptHintDelay is how long submit waits for a script before it says so.
+const scriptHintDelay = 2 * time.Second
 
 // readScript returns the script on standard input, or nil if that is empty or a terminal.
 func readScript(cmd *cobra.Command) ([]byte, error) {
@@ -157,29 +152,11 @@ func (w *submitter) checkScripts(cmd *cobra.Command, command *process.Command) e
 		dir, _ := syscall.Getwd() // after an error, the name is an absolute path
 		checked.ScriptName = w.scriptName([]byte(dir))
 	}
-	if len(w.sweep) > 0 {
-		checked.TaskVariable = sweep.Variable(w.sweep[0].Name)
-	}
-	if w.script == nil && len(w.sweep) > 0 {
-		command.Args = jobscript.Check(checked).Args
-	}
-	var warnings []string
-	for _, args := range w.commands(command.Args) {
-		checked.Args = args
-		report := jobscript.Check(checked)
-		switch {
-		case report.Refusal != nil:
-			return cmdutil.Usagef("%w", report.Refusal)
-		case len(w.sweep) == 0:
-			command.Args = report.Args
-		case !slices.Equal(report.Args, args):
-			return cmdutil.Usagef("the #! line of the script in %q is not at the start of its file, so it has no effect; remove what is before it", args)
-		}
-		for _, text := range report.Warnings {
-			if !slices.Contains(warnings, text) {
-				warnings = append(warnings, text)
-			}
-		}
+	w.findings = w.sweep.Check(checked)
+	command.Args = w.findings.Args
+	warnings := w.findings.Warnings
+	if w.findings.Refusal != nil { // otherwise checkDaemon prints this
+		warnings = append(warnings, w.findings.Daemons.Warning()...)
 	}
 	if w.script == nil && !attached && hasUnreadFile(cmd) {
 		warnings = append(warnings, `warning: a job has no input, so the file on standard input is ignored; to pass it, write: -- sh -c 'COMMAND <FILE'`)
@@ -190,22 +167,8 @@ func (w *submitter) checkScripts(cmd *cobra.Command, command *process.Command) e
 	for _, text := range warnings {
 		fmt.Fprintln(cmd.ErrOrStderr(), "treenode:", treeview.Printable(text))
 	}
+	if err := w.findings.Refusal; err != nil {
+		return cmdutil.Usagef("%w", err)
+	}
 	return nil
-}
-
-// commands returns the different commands of the first jobs.
-func (w *submitter) commands(command []string) (commands [][]string) {
-	if w.script != nil {
-		return [][]string{command}
-	}
-	for n := range min(w.sweep.Size(), maxCheckedJobs) {
-		args, replacer := slices.Clone(command), sweep.Replacer(w.sweep.ValuesOf(n))
-		for i, arg := range args {
-			args[i] = replacer.Replace(arg)
-		}
-		if !slices.ContainsFunc(commands, func(other []string) bool { return slices.Equal(other, args) }) {
-			commands = append(commands, args)
-		}
-	}
-	return commands
 }

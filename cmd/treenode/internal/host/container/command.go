@@ -155,6 +155,16 @@ func (c *Command) CheckBackground(hasParts bool) error {
 	return nil
 }
 
+// CheckName returns an error if the container's name may be in use by another job of its sweep, and adds the name to theirs.
+func (c *Command) CheckName(others map[string]bool, runTogether bool) error {
+	name := c.last("--name").value
+	if name != "" && others[name] && (runTogether || !c.last("--rm").isOn()) {
+		return fmt.Errorf("docker run --name %s: the second job on a machine would fail because the name is in use. Leave the name out, or put {NAME} into it for each --each", name)
+	}
+	others[name] = true
+	return nil
+}
+
 // last returns the last option that has one of the names, or the zero value.
 func (c *Command) last(names ...string) option {
 	for _, o := range slices.Backward(c.options) {

@@ -11,10 +11,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/host/container"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
@@ -88,11 +90,20 @@ type machine struct {
 	// failed is the latest failure that concerns only this job. No check can clear it, so the job tries the machine again
 	// after a delay. Fleet.mu guards it.
 	failed finding
+	// image is from this job's latest check of the machine, or nil.
+	image atomic.Pointer[container.Findings]
 }
 
 // Init gives a Fleet the result of FindMachines. The context ends its checks.
 func (f *Fleet) Init(ctx context.Context, machines []Machine) {
 	f.ctx = ctx
+	f.setKeys()
+	for _, m := range machines {
+		f.machines = append(f.machines, &machine{Machine: m})
+	}
+}
+
+func (f *Fleet) setKeys() {
 	exact, near := f.sharedDirs(), []string{f.Area}
 	for _, dir := range exact {
 		if !strings.HasPrefix(dir+"/", f.Area+"/") {
@@ -109,12 +120,9 @@ func (f *Fleet) Init(ctx context.Context, machines []Machine) {
 		}
 	}
 	if image := f.Job.Needs.Image; image != nil {
-		exact, near = append(exact, fmt.Sprint(*image)), append(near, fmt.Sprint(*image))
+		exact, near = append(exact, image.Key()), append(near, image.Key())
 	}
 	f.needsKey, f.areaKey = digest(exact), digest(near)
-	for _, m := range machines {
-		f.machines = append(f.machines, &machine{Machine: m})
-	}
 }
 
 // digest returns a short hash of a list of texts, for the key of a finding.
@@ -336,7 +344,8 @@ func (f *Fleet) check(ctx context.Context, m *machine) {
 	defer cancel()
 	result := make(chan *problem, 1)
 	go func() {
-		_, p := f.exchange(attempt, m, nil)
+		r, p := f.exchange(attempt, m, nil)
+		m.image.Store(new(r.Image))
 		result <- p
 	}()
 	var p *problem

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/host/container"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
@@ -67,6 +68,8 @@ type reply struct {
 	// Lacks is the result of Needs.Lacking.
 	Lacks    string              `json:"Lacks"`
 	Declined *lifecycle.Declined `json:"Declined"`
+	// Image may have a warning even after a successful check.
+	Image container.Findings `json:"Image,omitzero"`
 	// LacksCopy is set if a start or a delivery does not find the copy. CopyError says why the machine cannot have it.
 	LacksCopy bool   `json:"LacksCopy,omitempty"`
 	CopyError string `json:"CopyError,omitempty"`

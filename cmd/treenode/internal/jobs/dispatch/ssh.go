@@ -85,6 +85,8 @@ type problem struct {
 	lacksMarks bool
 	// lacksProgram is set if a missing program is the machine's only problem.
 	lacksProgram bool
+	// hasOlderImage is set if the machine's image is older than the submitter's.
+	hasOlderImage bool
 	// transient is set if the problem says nothing about the machine, and is not recorded.
 	transient bool
 	// redial is set if another connection may succeed at once.
@@ -136,14 +138,14 @@ func (f *Fleet) exchangeHere(ctx context.Context, start *Start) (reply, *problem
 	if p := r.copyProblem(); p != nil {
 		return r, p
 	}
-	if lacks == "" {
-		lacks = f.Job.Needs.LackingImage(ctx)
-	}
 	if lacks != "" {
 		return reply{}, lacksProgram(lacks)
 	}
+	if r = checkImage(ctx, &f.Job.Needs); r.Lacks != "" {
+		return r, r.lacksProblem()
+	}
 	if start == nil {
-		return reply{}, nil
+		return r, nil
 	}
 	if f.Caller != nil {
 		return f.attachHere(ctx, start)
@@ -347,7 +349,7 @@ func roundTrip(in io.Writer, messages *bufio.Scanner, req request) (r reply, _ *
 	case r.Unusable != "":
 		return r, problemf("%s", r.Unusable).in(scopeNeeds)
 	case r.Lacks != "":
-		return r, lacksProgram(r.Lacks)
+		return r, r.lacksProblem()
 	}
 	return r, r.copyProblem()
 }

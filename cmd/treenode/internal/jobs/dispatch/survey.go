@@ -36,6 +36,10 @@ type Survey struct {
 	// ProgramIsDue is set if no machine can run the job's program yet, but an earlier job may still create it. The caller must
 	// copy it to Needs.Due.
 	ProgramIsDue bool
+	// ImageWarnings say how the job's container would differ on the eligible machines.
+	ImageWarnings []string
+	// AllowsOlderImages is set if every machine has an older image. The caller must copy it to the job's Image.AllowsOlder.
+	AllowsOlderImages bool
 }
 
 // FindMachines returns the machines below a question's provider. It marks a machine as unfit if the question avoids the
@@ -67,6 +71,8 @@ func (f *Fleet) Survey(ctx context.Context) (s Survey, _ error) {
 	if !f.hasMachine() {
 		f.checkAll(ctx, began, true)
 	}
+	s.AllowsOlderImages = f.allowOlderImages(ctx)
+	s.ImageWarnings = f.imageWarnings()
 	s.ProgramIsDue = f.Job.Needs.Due && !f.hasMachine()
 	onlyPrograms := true
 	for _, m := range f.machines {
@@ -111,7 +117,9 @@ func (f *Fleet) checkAll(ctx context.Context, began time.Time, lastResort bool) 
 	checks.SetLimit(parallelChecks)
 	for _, m := range f.machines {
 		h := f.Hosts.host(m.Name)
-		due := func() bool { return f.isLocal(m) || h.dueAtSubmission(h.finding(f.keys(m)), began, lastResort) }
+		due := func() bool {
+			return f.isLocal(m) || f.imageIsUnchecked(m) || h.dueAtSubmission(h.finding(f.keys(m)), began, lastResort)
+		}
 		if m.Unfit || !due() {
 			continue
 		}

@@ -58,13 +58,8 @@ func acceptRequest(ctx context.Context, processes Processes, flags []string, mes
 	if lacking != (reply{}) {
 		return send(out, lacking)
 	}
-	if req.Needs != nil {
-		if lacks := req.Needs.LackingImage(ctx); lacks != "" {
-			return send(out, reply{Lacks: lacks})
-		}
-	}
-	if req.Start == nil {
-		return send(out, reply{})
+	if r := checkImage(ctx, req.Needs); r.Lacks != "" || req.Start == nil {
+		return send(out, r)
 	}
 	if req.Start.Streams != nil {
 		return relayJob(req.Start, flags, messages, out)

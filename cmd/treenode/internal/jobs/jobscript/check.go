@@ -65,6 +65,20 @@ type Report struct {
 	Daemons Daemons
 }
 
+// Add adds the findings for another job of the same sweep. It keeps the first refusal.
+func (r *Report) Add(other Report) {
+	r.Refusal = cmp.Or(r.Refusal, other.Refusal)
+	for _, text := range other.Warnings {
+		if !slices.Contains(r.Warnings, text) {
+			r.Warnings = append(r.Warnings, text)
+		}
+	}
+	r.NeedsIndex = r.NeedsIndex || other.NeedsIndex
+	r.Paths = append(r.Paths, other.Paths...)
+	r.Daemons.hasContainer = r.Daemons.hasContainer || other.Daemons.hasContainer
+	r.Daemons.tmux = append(r.Daemons.tmux, other.Daemons.tmux...)
+}
+
 // Check reads a job's command and the scripts that it runs. It skips a file that it cannot read.
 func Check(job Job) Report {
 	c := newChecker(job)

@@ -9,11 +9,11 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 	"github.com/treenode/treenode/internal/jobfield"
 	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
-	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 )
 
 // This file tells the cluster how a job has ended.
@@ -27,7 +27,7 @@ const (
 	// codeTerminated is recorded for a command that exits with 0 because it was told to stop.
 	codeTerminated = process.CodeSignal + int(syscall.SIGTERM)
 	// maxLaunchTime is the longest run of a script that is taken to have only started its work.
-	maxLaunchTime = 10 * time.Second
+	maxLaunchTime   = 10 * time.Second
 	reasonLacksWait = `its script ended without "wait", so the work that it had started with "&" was stopped`
 )
 

@@ -50,6 +50,8 @@ func (d *Description) NeedsNewWaiter() bool {
 type Value struct {
 	Name string `json:"Name"`
 	Text []byte `json:"Text"`
+	// Index, if not empty, is the job's value of jobscript.IndexVariable.
+	Index string `json:"Index,omitempty"`
 }
 
 // ValueMap returns the job's Values by name, or nil.

@@ -215,19 +215,20 @@ func (n *Needs) Lacking() string {
 	return ""
 }
 
-// LackingImage says why this machine cannot get the job's image, or returns "". It may take several seconds.
-func (n *Needs) LackingImage(ctx context.Context) string {
+// CheckImage checks the job's container, if any. lacks says why this machine cannot get its image, or is "". The call may
+// take several seconds.
+func (n *Needs) CheckImage(ctx context.Context) (found container.Findings, lacks string) {
 	if n.Image == nil || len(n.Programs) == 0 {
-		return ""
+		return found, ""
 	}
 	docker, err := n.Find(string(n.Programs[0].Name))
 	if err == nil {
-		err = n.Image.Check(ctx, docker)
+		found, err = n.Image.Check(ctx, docker, string(n.Dir))
 	}
 	if err != nil {
-		return fmt.Sprintf("it cannot get the image %s (%v)", n.Image.Name, err)
+		return found, fmt.Sprintf("it cannot get the image %s (%v)", n.Image.Name, err)
 	}
-	return ""
+	return found, ""
 }
 
 // FoundAtOrigin returns the needs without the programs that the submitting machine lacked at the submission. If Due is

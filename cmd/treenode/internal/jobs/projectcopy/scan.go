@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
@@ -254,7 +255,7 @@ func (s *Snapshot) HasFile(path string) bool {
 }
 
 // Notes returns the lines that tell the user what is in the copy. texts are the job's arguments and its script.
-func (s *Snapshot) Notes(texts []string) []string {
+func (s *Snapshot) Notes(texts []string, paths ...jobscript.Path) []string {
 	notes := []string{"the project is copied as " + s.Copy.Path() + " on the job's machine, and what the job writes stays there"}
 	if len(s.untracked) > 0 {
 		notes = append(notes, "these untracked files are copied too, and are read-only in the copy: "+list(s.untracked)+
@@ -273,5 +274,5 @@ func (s *Snapshot) Notes(texts []string) []string {
 			}
 		}
 	}
-	return notes
+	return append(notes, s.scriptNotes(paths)...)
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/sweep"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
@@ -137,7 +138,7 @@ func newRetryEnvironment(old, others []*waiter.Order, env []string, read readVar
 			e.unknown = append(e.unknown, o.Job.ID)
 		}
 		for _, name := range o.Variables {
-			if _, ok := present[name]; !ok && !incidentalVariable.MatchString(name) && !strings.HasPrefix(name, sweep.VariablePrefix) {
+			if _, ok := present[name]; !ok && !incidentalVariable.MatchString(name) && !strings.HasPrefix(name, sweep.VariablePrefix) && name != jobscript.IndexVariable {
 				e.lost.add(name)
 			}
 		}

@@ -49,6 +49,8 @@ type Axis struct {
 	Values []string
 	// file is the path after "@", or "" if the values were on the command line.
 	file string
+	// isIndex is set by Sweep.Check if the values serve as Slurm's array index.
+	isIndex bool
 }
 
 // Sweep has an axis for each --each flag. A sweep without axes has one job.
@@ -158,6 +160,9 @@ func (s Sweep) ValuesOf(n int) []order.Value {
 	values := make([]order.Value, len(s))
 	for i, a := range slices.Backward(s) {
 		values[i] = order.Value{Name: a.Name, Text: []byte(a.Values[n%len(a.Values)])}
+		if a.isIndex {
+			values[i].Index = indexOf(string(values[i].Text))
+		}
 		n /= len(a.Values)
 	}
 	return values
@@ -173,7 +178,7 @@ func (s Sweep) Warnings(args []string, script []byte) (texts []string) {
 		placeholder, variable := "{"+a.Name+"}", Variable(a.Name)
 		if usesShell && hasPlaceholder(string(script), placeholder) {
 			texts = append(texts, fmt.Sprintf("warning: --each %s: %s is not replaced in a script, which gets the value as $%s", a.Name, placeholder, variable))
-		} else if !hasPlaceholder(all, placeholder) && !strings.Contains(strings.ToUpper(all+string(script)), variable) {
+		} else if !a.isIndex && !hasPlaceholder(all, placeholder) && !strings.Contains(strings.ToUpper(all+string(script)), variable) {
 			texts = append(texts, fmt.Sprintf("warning: --each %s: no argument has %s, so the jobs get its value only as the variable %s", a.Name, placeholder, variable))
 		}
 		if i := slices.IndexFunc(a.Values, isSpecialInShell); i >= 0 && hasPlaceholder(code, placeholder) {
@@ -244,6 +249,9 @@ func Variable(name string) string {
 func Settings(values []order.Value) (env [][]byte) {
 	for _, v := range values {
 		env = append(env, append([]byte(Variable(v.Name)+"="), v.Text...))
+		if v.Index != "" {
+			env = append(env, []byte(jobscript.IndexVariable+"="+v.Index))
+		}
 		if typed := VariablePrefix + v.Name; typed != Variable(v.Name) && !strings.Contains(typed, "-") {
 			env = append(env, append([]byte(typed+"="), v.Text...))
 		}

@@ -58,6 +58,9 @@ func (a *admission) check(ctx context.Context) error {
 			}
 		}
 		o.Job.Needs.Due = surveys[key].ProgramIsDue
+		if surveys[key].AllowsOlderImages {
+			o.Job.Needs.Image.AllowsOlder = true
+		}
 		a.surveys = append(a.surveys, surveys[key])
 	}
 	return a.beginLogs()
@@ -192,7 +195,7 @@ func (o *Order) firstLine() string {
 
 // warnOf warns of what a survey has found, and of the risks of this machine.
 func (a *admission) warnOf(survey *dispatch.Survey) {
-	for _, line := range survey.LeftOut {
+	for _, line := range slices.Concat(survey.LeftOut, survey.ImageWarnings) {
 		a.say(line)
 	}
 	remedy := ". Ask an administrator to run there: sudo loginctl enable-linger " + dispatch.LoginName()
