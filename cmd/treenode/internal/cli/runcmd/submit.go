@@ -30,7 +30,7 @@ const submitHelp = "Put a job into the queue, and return. When it is its turn on
 	"--requeue continues an interrupted job in further parts, which share its ID and\n" +
 	"its log. Each waits its turn, and gets its number as TREENODE_PART. The command\n" +
 	"must resume from its own checkpoint.\n\n" +
-	"Another machine needs the same directory or --copy, the same program, your\n" +
+	"Another machine needs a shared directory or --copy, the same program, your\n" +
 	"treenode login, and ssh without a prompt or an agent. submit names each machine\n" +
 	"that it leaves out.\n\n" +
 	"\"treenode jobs\" shows the job, also after its end. \"treenode logs\" prints its\n" +
