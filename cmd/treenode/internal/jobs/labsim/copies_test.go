@@ -86,12 +86,9 @@ func (a *action) newProject(name string) (*copiedProject, []byte) {
 	}
 	must(os.Mkdir(dir, 0o700))
 	must(os.WriteFile(dir+"/code", code, 0o600))
-	snapshot, err := projectcopy.Scan(context.Background(), dir)
-	must(err)
-	var archive bytes.Buffer
-	must(snapshot.WriteArchive(&archive))
+	snapshot, archive := pack(a.ctx, dir)
 	must(os.RemoveAll(dir))
-	return &copiedProject{Copy: snapshot.Copy, code: code}, archive.Bytes()
+	return &copiedProject{Copy: snapshot.Copy, code: code}, archive
 }
 
 // faultyInput is the input of ssh. It applies the next fault of a project to the second frame of its archive.

@@ -202,8 +202,8 @@ func (l *lab) compareResumption(j *labJob) {
 
 // step is called whenever the waiter interacts with its disk, its caller, the cluster or a machine. It may kill the waiter.
 func (w *waiterProcess) step() {
-	if w.home.trainings != nil && !w.dead {
-		w.home.trainings.step()
+	if w.home.workload != nil && !w.dead {
+		w.home.workload.step()
 	}
 	for _, j := range w.home.jobs {
 		if !w.dead {

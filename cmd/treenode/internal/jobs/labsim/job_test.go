@@ -1,6 +1,7 @@
 package labsim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -100,7 +101,7 @@ func (j *labJob) describe() string {
 // register makes a new job known to the checks.
 func (l *lab) register(j *labJob) {
 	j.lab, j.job = l, j
-	j.name, j.id = fmt.Sprint("j", len(l.jobs)+1), jobid.New()
+	j.name, j.id = fmt.Sprint("j", len(l.jobs)+1), cmp.Or(j.id, jobid.New())
 	j.submitted, j.signal = time.Now(), make(chan struct{})
 	l.jobs, l.byName[j.name] = append(l.jobs, j), &j.request
 	j.canceled, j.released = j.user.removing || j.user.canceling > 0, j.user.releasing

@@ -338,7 +338,7 @@ func play(p plan, dir string) outcome {
 		l.build()
 		l.sleep(time.Until(l.servesSince())) // so that the checks allow the first steps no time for an election
 		l.start = time.Now()
-		if !p.hasIdleLimit() && !p.hasTrainings() {
+		if !p.hasIdleLimit() && !p.hasTrainings() && !p.hasPipeline() {
 			l.spawn(l.observe)
 		}
 		for _, s := range p.steps {

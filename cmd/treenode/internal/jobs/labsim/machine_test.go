@@ -115,6 +115,9 @@ func (m *machine) boot() {
 	logError := func(err error) { l.locked(func() { l.logf("agent of %s: %v", m.name, err) }) }
 	config := agent.Config{Interval: heartbeat, NoLocks: !m.locks, Reconnect: func() (*client.Client, error) { return l.connect(s, m.token), nil }}
 	system := agent.System{Driver: m, Processes: m, Locks: m, Clock: agent.SystemClock{}}
+	if l.hasPipeline() {
+		system.Activity = (&idleHost{machine: m}).activity // no GPU is ever busy
+	}
 	l.tasks.Go(func() {
 		err := agent.Run(ctx, l.connect(s, m.token), config, system, agent.Events{
 			Failed: logError, NotReported: logError,

@@ -194,10 +194,10 @@ func (n login) Connect(ctx context.Context, c dispatch.Command) (dispatch.Pipes,
 	go func() {
 		defer hangUp()
 		if !refused {
-			_ = dispatch.Accept(ctx, n, func() dispatch.Identity { return n.identify(ctx) }, nil, theirIn, theirOut)
+			_ = dispatch.Accept(ctx, n, func() dispatch.Identity { return n.identify(ctx) }, nil, theirIn, pathTranslator{theirOut, n.target, n.home.machine})
 		}
 	}()
-	return dispatch.Pipes{In: &faultyInput{WriteCloser: in, login: n}, Out: out, Wait: func() int { <-ctx.Done(); return sshFailed }}, nil
+	return dispatch.Pipes{In: &faultyInput{WriteCloser: pathTranslator{in, n.home.machine, n.target}, login: n}, Out: out, Wait: func() int { <-ctx.Done(); return sshFailed }}, nil
 }
 
 // identify asks the cluster from the machine, as "treenode submit --accept" does.
@@ -230,8 +230,8 @@ func (n login) Run(ctx context.Context, start *dispatch.Start, _, _ []string) (*
 	if n.dead || ctx.Err() != nil || !n.works() {
 		return nil, errBroken
 	}
-	if n.home.trainings != nil {
-		return n.home.trainings.accept(ctx, n.target, start)
+	if n.home.workload != nil {
+		return n.home.workload.accept(ctx, n.target, start)
 	}
 	s := l.jobWithID(start.ID).submission
 	caller, fault := s.waiter, s.fault

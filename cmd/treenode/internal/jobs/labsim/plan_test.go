@@ -58,6 +58,7 @@ func newPlan(seed uint64) plan {
 	p.useIdleSteps()
 	p.useRequeueSteps()
 	p.useWaiterSteps()
+	p.usePipelineSteps()
 	slices.SortStableFunc(p.steps, func(a, b step) int { return cmp.Compare(a.at, b.at) })
 	return p
 }

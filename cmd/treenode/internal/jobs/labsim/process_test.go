@@ -78,7 +78,7 @@ func playInProcess(o spec) (result outcome) {
 	text, err := json.Marshal(o)
 	must(err)
 	timeout := historyTimeout
-	if o.Seed&idleSeeds != 0 {
+	if o.Seed&(idleSeeds|pipelineSeeds) != 0 {
 		timeout = idleHistoryTimeout
 	}
 	c := exec.Command(os.Args[0], "-test.run=^TestLab$", "-test.timeout="+timeout, fmt.Sprint("-simulation.logs=", *nodeLogs))

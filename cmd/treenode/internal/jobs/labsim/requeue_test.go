@@ -3,8 +3,6 @@ package labsim
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -59,7 +57,7 @@ func (p *plan) useRequeueSteps() {
 	}
 }
 
-// trainings are the jobs with --requeue of one home.
+// trainings are the jobs with --requeue of one home. They implement workload.
 type trainings struct {
 	*home
 	all []*training
@@ -138,30 +136,7 @@ func (ts *trainings) accept(ctx context.Context, m *machine, start *dispatch.Sta
 	l, t := ts.lab, pickFirst(ts.all, func(t *training) bool { return t.id == start.ID })
 	job := &labJob{request: request{lab: l, name: t.String(), user: ts.user, machine: m}, id: t.id}
 	p := &part{program: job.newProgram(m), training: t, sigterm: make(chan struct{}, 1)}
-	o := lifecycle.AcceptOptions{Job: start.Job, Offer: start.Offer, Env: dispatch.Convert[string](start.Env), Args: p.spec().Args, Details: p.spec().Details}
-	replies := make(chan *lifecycle.Declined, 2) // only the first reply counts
-	events := lifecycle.Events{Entered: func(state lifecycle.State) {
-		if state == lifecycle.Running {
-			replies <- nil
-		}
-	}}
-	context.AfterFunc(l.ctx, func() { p.cancel(nil) })
-	l.tasks.Go(func() {
-		_, err := lifecycle.Accept(p.ctx, p.client, o, lifecycle.Machine{Dir: p, Driver: p, Processes: p, Clock: m}, events)
-		p.unlessKilled(func() {
-			p.close()
-			declined, _ := errors.AsType[*lifecycle.Declined](err)
-			replies <- cmp.Or(declined, &lifecycle.Declined{Reason: fmt.Sprint(err)})
-		})
-	})
-	ts.step()
-	l.unlocked(func() {
-		select {
-		case declined = <-replies:
-		case <-ctx.Done():
-			err = errBroken
-		}
-	})
+	declined, err = p.acceptPart(ctx, start, p, ts.step, func() {})
 	if !ts.faultsDisabled && l.submissions.IntN(8) == 0 {
 		return nil, errBroken
 	}
@@ -255,11 +230,7 @@ func (t *training) isOver() bool {
 func (ts *trainings) reboot(a *action, m *machine, length time.Duration) {
 	a.happens("%s is off for %v", m, length)
 	defer m.unreachable.begin()()
-	for _, p := range m.programs {
-		p.sockets.dropUndelivered()
-		p.killed = true
-		p.close()
-	}
+	m.killPrograms()
 	for _, t := range filter(ts.all, func(t *training) bool { return t.latest.runs() && t.latest.machine == m }) {
 		t.latest.ended, t.latest.interruption = time.Now(), countAfterPowerCut
 	}
@@ -321,7 +292,7 @@ func playRequeue(a *action) {
 	defer a.cancel()
 	user := cmp.Or(pickFirst(a.people, (*person).maySubmit), a.admin)
 	ts := &trainings{home: a.homeOf(user, a.machines[0]), faultsDisabled: true}
-	ts.home.trainings = ts
+	ts.home.workload = ts
 	for range 3 {
 		ts.submit(a)
 	}

@@ -2,8 +2,11 @@ package labsim
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/treenode/treenode/client"
@@ -12,8 +15,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// This file has the scenes with "treenode retry" and "treenode dismiss". Production code chooses the jobs and makes their
-// new descriptions. This file decides which jobs replace their predecessors.
+// This file has the scenes with "treenode retry" and "treenode dismiss". Package submit makes the new orders, and this
+// file judges them.
 
 const (
 	countRetried   = "jobs were retried"
@@ -110,66 +113,65 @@ func (a *action) dismiss(j *labJob) {
 
 // retry is "treenode retry NAME".
 func (a *action) retry(sh *shell, name string) {
-	refs, epoch := []string{name}, a.epoch
-	var records []wire.Job
-	var cluster string
-	err := a.command(sh.user, func(ctx context.Context, c *client.Client) error {
-		list, err := c.Jobs(ctx, wire.JobQuery{JobSelection: wire.JobSelection{Mine: true, Login: sh.user.name, Jobs: refs}})
-		if err == nil {
-			cluster, err = c.CheckHandOver(ctx)
-		}
-		if err == nil {
-			records, err = submit.WithoutDismissed(list.Jobs, refs)
-		}
-		return err
-	})
-	if err != nil || !sh.on || a.epoch != epoch {
+	epoch, began := a.epoch, time.Now()
+	plan, records, err := sh.planRetry(submit.RetryOptions{Refs: []string{name}})
+	if !sh.on || a.epoch != epoch || sh.lostPower.After(began) {
 		return
 	}
-	records = filter(records, func(r wire.Job) bool { return r.Ended() && r.State != wire.JobDone })
-	choice := waiter.OrdersIn(waiter.Dir(sh.dir)).ChooseRetries(records, refs, cluster)
-	a.counts[countUndone] += len(choice.Undone)
-	for i := range records {
-		a.jobWithID(records[i].ID).checkRetry(&records[i], slices.Contains(choice.Records, &records[i]))
+	if errors.Is(err, fs.ErrNotExist) {
+		a.fail(durable, "a file of %s is gone: %v", name, err)
+	}
+	if plan == nil {
+		return
+	}
+	notices := strings.Join(plan.TakeNotices(), "; ")
+	a.logf("retry of %s: %s; error: %v", name, notices, err)
+	a.counts[countUndone] += strings.Count(notices, "a restore has undone")
+	for _, record := range filter(records, func(r wire.Job) bool { return r.Ended() && r.State != wire.JobDone }) {
+		a.jobWithID(record.ID).checkRetry(&record, slices.ContainsFunc(plan.Records, func(r *wire.Job) bool { return r.ID == record.ID }))
+	}
+	if err != nil || len(plan.Orders) == 0 {
+		return
 	}
 	var jobs []*labJob
-	var all waiter.Submission
-	newIDs := map[string]string{}
-	slices.SortFunc(choice.Orders, func(x, y *waiter.Order) int { return x.Submitted.Compare(y.Submitted) })
-	for _, old := range choice.Orders {
-		j := a.nextAttempt(a.jobWithID(old.Job.ID), newIDs)
-		script, err := old.ReadFile(old.ScriptFile)
-		if err != nil {
-			a.fail(durable, "the script of %s is gone: %v", j.retryOf, err)
+	for _, o := range plan.Orders {
+		jobs = append(jobs, a.registerRetry(o))
+	}
+	for i, j := range jobs {
+		for id := range strings.FieldsSeq(string(plan.Files[plan.Orders[i].AfterFile])) {
+			j.gating.after = append(j.gating.after, a.jobWithID(id))
 		}
-		all.AddFile(script)
-		o := &waiter.Order{Description: old.Retry(newIDs, addAfterFile(&all, j))}
-		o.Details, o.Job.Command = j.submission.description().Details, j.name // the checks identify a job by its command
-		jobs, all.Orders = append(jobs, j), append(all.Orders, o)
+		j.checkPredecessors(records)
 	}
-	if len(jobs) > 0 {
-		sh.send(jobs, &all)
-		a.counts[countRetried] += len(filter(jobs, (*labJob).isAdmitted))
-	}
+	sh.send(jobs, &plan.Submission)
+	a.counts[countRetried] += len(filter(jobs, (*labJob).isAdmitted))
 }
 
-// nextAttempt prepares the job that replaces old, and adds it to newIDs. The new job comes after the retries of old's
-// predecessors.
-func (a *action) nextAttempt(old *labJob, newIDs map[string]string) *labJob {
-	g := gating{shell: old.gating.shell, label: old.label(), maxRunning: old.gating.maxRunning}
-	for _, first := range old.gating.after {
-		if id := newIDs[first.id]; id != "" {
-			g.after = append(g.after, a.jobWithID(id))
+// registerRetry makes the job of a new order known to the checks.
+func (a *action) registerRetry(o *waiter.Order) *labJob {
+	old := a.jobWithID(o.RetryOf)
+	j := a.newGatedJob(gating{shell: old.gating.shell, label: old.label(), maxRunning: old.gating.maxRunning})
+	j.gpus, j.cpus, j.grace = old.gpus, old.cpus, old.grace
+	j.id, j.retryOf = o.Job.ID, old
+	a.prepare(j, j.gating.shell.home, true)
+	o.Details, o.Job.Command = j.submission.description().Details, j.name // the checks identify a job by its command
+	a.spawn(func() { a.cancelIfStuck(j) })
+	return j
+}
+
+// checkPredecessors checks that a retry waits for each predecessor of the old job whose work is neither done nor dismissed.
+func (j *labJob) checkPredecessors(records []wire.Job) {
+	j.lab.logf("%s replaces %s, after %v", j, j.retryOf, j.gating.after)
+	isCovered := func(o *labJob) bool {
+		isDismissed := slices.ContainsFunc(records, func(r wire.Job) bool { return r.ID == o.id && r.Dismissed })
+		return isDismissed || o.hasSucceeded() || slices.Contains(j.gating.after, o)
+	}
+	for _, first := range j.retryOf.gating.after {
+		attempts := filter(j.lab.jobs, func(o *labJob) bool { return o.firstAttempt() == first.firstAttempt() })
+		if !slices.ContainsFunc(attempts, isCovered) {
+			j.lab.fail(accurate, "%s comes after %v, want it after one of %v too", j, j.gating.after, attempts)
 		}
 	}
-	j := a.newGatedJob(g)
-	j.gpus, j.cpus, j.grace = old.gpus, old.cpus, old.grace
-	j.retryOf = old
-	a.prepare(j, g.shell.home, true)
-	a.logf("%s replaces %s", j, old)
-	a.spawn(func() { a.cancelIfStuck(j) })
-	newIDs[old.id] = j.id
-	return j
 }
 
 // checkRetry checks the decision of "treenode retry NAME" for a job that is listed as ended without success.
@@ -180,7 +182,7 @@ func (j *labJob) checkRetry(record *wire.Job, chosen bool) {
 	switch {
 	case !chosen:
 		isPlain := s.admitted && !s.withdrawn && len(retries) == 0 && !j.restored() && record.State != wire.JobLost
-		if isPlain && !mayLackOrders {
+		if isPlain && !record.Dismissed && !mayLackOrders {
 			l.fail(accurate, "%s is %s, and is not retried", j, record.State)
 		}
 	case record.State == wire.JobLost, !j.started.IsZero() && record.StartedAt == nil:

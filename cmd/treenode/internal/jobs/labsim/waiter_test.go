@@ -28,8 +28,8 @@ type home struct {
 	disk
 	user *person
 	jobs []*labJob
-	// trainings, if not nil, takes the place of jobs.
-	trainings *trainings
+	// workload, if not nil, takes the place of jobs.
+	workload workload
 	// maxSimilar is as in waiter.System.
 	maxSimilar int
 
@@ -116,7 +116,7 @@ func (h *home) startWaiter() {
 		EndsAtLogout: func(context.Context) bool { return false },
 		WaitingText:  func(status wire.Waiting) string { return status.Cause },
 	}
-	if h.trainings != nil {
+	if h.workload != nil {
 		system.CheckRequest, system.Dispatch = lifecycle.CheckRequest, lifecycle.Dispatch
 	}
 	l.tasks.Go(func() {
