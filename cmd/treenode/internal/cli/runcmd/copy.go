@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/container"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/projectcopy"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/submit"
@@ -43,6 +44,10 @@ func takeCopy(ctx context.Context, s *session.Session, dir []byte, texts []strin
 		return nil, fmt.Errorf("--copy: %w", err)
 	}
 	for _, note := range snapshot.Notes(texts, paths...) {
+		warn(s, "%s", note)
+	}
+	needs := order.NeedsOf(texts[0], string(dir), os.Environ())
+	for _, note := range snapshot.ImportNotes(os.Environ(), needs.Paths()...) {
 		warn(s, "%s", note)
 	}
 	return snapshot, nil
@@ -96,7 +101,11 @@ func (j *submittedJob) enterCopy(ctx context.Context) error {
 	}
 	j.workspace = w
 	j.Args = dispatch.Convert[[]byte](w.Args(dispatch.Convert[string](j.Args)))
-	j.Env = dispatch.Convert[[]byte](w.Env(dispatch.Convert[string](j.Env), string(j.Dir)))
+	env, err := w.Env(dispatch.Convert[string](j.Env), string(j.Dir), j.Needs.Paths()...)
+	if err != nil {
+		return err
+	}
+	j.Env = dispatch.Convert[[]byte](env)
 	j.Dir = []byte(w.Translate(string(j.Dir)))
 	j.ScriptSource = []byte(w.Translate(string(j.ScriptSource)))
 	return os.Chdir(string(j.Dir))

@@ -156,3 +156,14 @@ func readFile(elem ...string) string {
 	text, _ := io.ReadAll(io.LimitReader(file, maxFileBytes))
 	return string(text)
 }
+
+// Modules returns the top-level names of the standard and installed modules below the prefixes, and of the system's.
+func Modules(prefixes ...string) map[string]bool {
+	names := map[string]bool{}
+	for _, prefix := range append(slices.Clip(prefixes), "/usr") {
+		for _, path := range append(glob(prefix, "lib/python*/*"), glob(prefix, "lib/python*/*-packages/*")...) {
+			names[strings.TrimSuffix(filepath.Base(path), ".py")] = true
+		}
+	}
+	return names
+}

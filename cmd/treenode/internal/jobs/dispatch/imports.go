@@ -37,11 +37,7 @@ func (f *Fleet) imports() *imports {
 		return nil
 	}
 	defer UseFiles(f.Area)()
-	var programs []string
-	for _, p := range f.Job.Needs.Programs {
-		programs = append(programs, string(p.Path))
-	}
-	found := &imports{Dir: string(f.Job.Dir), Prefixes: pyenv.Prefixes(Convert[string](f.Job.Env), programs...)}
+	found := &imports{Dir: string(f.Job.Dir), Prefixes: pyenv.Prefixes(Convert[string](f.Job.Env), f.Job.Needs.Paths()...)}
 	dir := resolve(found.Dir)
 	for _, install := range pyenv.Installs(found.Prefixes...) {
 		if own := splitInstall(install, dir); len(own.Inside) > 0 {

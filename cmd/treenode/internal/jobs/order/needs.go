@@ -124,6 +124,14 @@ func (n *Needs) Add(names ...string) {
 	}
 }
 
+// Paths returns the paths of the programs on the submitting machine.
+func (n *Needs) Paths() (paths []string) {
+	for _, p := range n.Programs {
+		paths = append(paths, string(p.Path))
+	}
+	return paths
+}
+
 func searchPath(env []string) string {
 	for _, setting := range slices.Backward(env) {
 		if value, ok := strings.CutPrefix(setting, "PATH="); ok {

@@ -17,6 +17,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -60,6 +61,9 @@ func (s *Snapshot) writeEntry(archive *tar.Writer, name string) (err error) {
 	switch {
 	case info.IsDir():
 		header.Typeflag = tar.TypeDir
+		if s.isDataDir(name) && isWithin(s.workDir, path) { // the job cannot share a copy in which this is a link
+			header.Gname = "working directory"
+		}
 	case info.Mode().IsRegular():
 		header.Typeflag = tar.TypeReg
 		content, err = readFile(path, maxFileBytes+1)
@@ -96,7 +100,8 @@ func readFile(path string, limit int64) ([]byte, error) {
 
 // Unpack creates the copy from its archive. The copy appears complete or not at all, and nothing outside it is
 // written. Several processes may unpack the same copy at once, also on machines that share the directory.
-func (c *Copy) Unpack(archive io.Reader) error {
+// A copy with a Suffix also gets what is new in the copies that have the predecessors' marks.
+func (c *Copy) Unpack(archive io.Reader, predecessors ...Mark) error {
 	parent, name := filepath.Split(c.Path())
 	prefix := "." + name + ".partial-"
 	partial, err := os.MkdirTemp(parent, prefix)
@@ -104,7 +109,7 @@ func (c *Copy) Unpack(archive io.Reader) error {
 		return err
 	}
 	defer os.RemoveAll(partial) //nolint:errcheck // the next successful Unpack removes any leftover
-	err = c.extract(partial, archive)
+	err = c.extract(partial, archive, predecessors)
 	if err == nil {
 		err = os.Rename(partial, c.Path())
 	}
@@ -121,7 +126,7 @@ func (c *Copy) Unpack(archive io.Reader) error {
 }
 
 // extract writes the files and the manifest durably into an empty directory, and verifies the digest.
-func (c *Copy) extract(dir string, archive io.Reader) (err error) {
+func (c *Copy) extract(dir string, archive io.Reader, predecessors []Mark) (err error) {
 	uncompressed, err := gzip.NewReader(archive)
 	if err != nil {
 		return err
@@ -130,7 +135,8 @@ func (c *Copy) extract(dir string, archive io.Reader) (err error) {
 	if err != nil {
 		return err
 	}
-	x := &extractor{root: root}
+	x := &extractor{Workspace: c.newWorkspace(dir), root: root}
+	x.unpacked = time.Now()
 	x.syncs.SetLimit(parallelSyncs)
 	defer func() { err = cmp.Or(err, x.syncs.Wait(), root.Close()) }()
 	if err := root.MkdirAll(marksDir, 0o700); err != nil {
@@ -153,14 +159,39 @@ func (c *Copy) extract(dir string, archive io.Reader) (err error) {
 	if hex.EncodeToString(hash.Sum(nil)) != c.Digest {
 		return errCorrupt
 	}
-	if err := x.writeFile(manifestFile, 0o400, strings.NewReader(strings.Join(x.manifest, "\x00"))); err != nil {
+	if err := x.complete(predecessors); err != nil {
 		return err
 	}
 	return chmodDir(root, ".", c.Mode)
 }
 
+// complete adds what is not in the archive. It waits for open files before any step that removes some, because NFS keeps those.
+func (x *extractor) complete(predecessors []Mark) error {
+	if err := x.syncs.Wait(); err != nil {
+		return err
+	}
+	if x.copy.Suffix != "" {
+		if err := cmp.Or(x.inherit(predecessors), x.syncs.Wait()); err != nil {
+			return err
+		}
+	}
+	if err := x.linkDataDirs(); err != nil {
+		return err
+	}
+	var sums []string
+	for name, sum := range x.sums {
+		sums = append(sums, sum+" "+name)
+	}
+	write := func(name string, lines []string) error {
+		return x.writeFile(name, 0o400, x.unpacked, strings.NewReader(strings.Join(lines, "\x00")))
+	}
+	return cmp.Or(write(sumsFile, sums), write(conflictsFile, x.conflicts), write(manifestFile, x.manifest))
+}
+
 // extractor creates the entries of an archive. It overrides the umask, which is the waiter's or sshd's, not the job's.
 type extractor struct {
+	*Workspace
+
 	root  *os.Root
 	syncs errgroup.Group
 	// manifest lists the entries created so far. A directory's name ends with a slash.
@@ -172,11 +203,15 @@ func (x *extractor) create(header *tar.Header, content io.Reader) (err error) {
 	switch header.Typeflag {
 	case tar.TypeDir:
 		err = x.makeDir(name, mode|0o700)
+		x.dirs[name] = true
 		name += "/"
 	case tar.TypeReg:
-		err = x.writeFile(name, mode&^0o222|0o400, content)
+		hash := sha256.New()
+		err = x.writeFile(name, mode|0o400, x.unpacked, io.TeeReader(content, hash))
+		x.files[name], x.sums[name] = true, hex.EncodeToString(hash.Sum(nil))
 	case tar.TypeSymlink:
 		err = x.root.Symlink(header.Linkname, name)
+		x.files[name], x.sums[name] = true, checksum(x.inCopy(name))
 	default:
 		err = fmt.Errorf("%w: %q has an unknown type", errCorrupt, name)
 	}
@@ -201,12 +236,14 @@ func chmodDir(root *os.Root, name string, mode fs.FileMode) error {
 	return root.Chmod(name, mode|inherited)
 }
 
-func (x *extractor) writeFile(name string, mode fs.FileMode, content io.Reader) error {
+func (x *extractor) writeFile(name string, mode fs.FileMode, modified time.Time, content io.Reader) error {
 	file, err := x.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if err != nil {
 		return err
 	}
 	_, err = io.Copy(file, content)
-	x.syncs.Go(func() error { return cmp.Or(file.Chmod(mode), file.Sync(), file.Close()) })
+	x.syncs.Go(func() error {
+		return cmp.Or(file.Chmod(mode), x.root.Chtimes(name, modified, modified), file.Sync(), file.Close())
+	})
 	return err
 }

@@ -27,11 +27,14 @@ const (
 	maxListed = 10
 
 	// nameDigits is how much of the digest is in the name of a copy.
-	nameDigits   = 12
-	logDirSuffix = ".logs"
-	stateDir     = ".treenode-copy"
-	manifestFile = stateDir + "/manifest"
-	marksDir     = stateDir + "/marks"
+	nameDigits    = 12
+	logDirSuffix  = ".logs"
+	stateDir      = ".treenode-copy"
+	manifestFile  = stateDir + "/manifest"
+	sumsFile      = stateDir + "/sums"
+	conflictsFile = stateDir + "/conflicts"
+	importsDir    = stateDir + "/imports"
+	marksDir      = stateDir + "/marks"
 )
 
 // Copy identifies the copy in which a job runs. Orders store it as JSON, so paths are bytes. It is immutable.
@@ -46,14 +49,21 @@ type Copy struct {
 	Mode fs.FileMode `json:"Mode"`
 	// Commit is the commit that was checked out, if any.
 	Commit string `json:"Commit,omitempty"`
-	// Omitted lists the entries that are linked instead of copied, up to maxOmittedBytes.
+	// Omitted lists the entries that are linked instead of copied, up to maxOmittedBytes. A directory that is also
+	// in the archive is a data directory.
 	Omitted [][]byte `json:"Omitted,omitempty"`
 	// Continues is the ID of an earlier part of the job, whose mark a machine must have.
 	Continues string `json:"Continues,omitempty"`
+	// Suffix ends the name of a successor's own copy, which gets the new files of its predecessors' copies.
+	Suffix string `json:"Suffix,omitempty"`
+	// InheritsShared is set if it also gets those of the copy without the suffix, where an earlier attempt has run.
+	InheritsShared bool `json:"InheritsShared,omitempty"`
 }
 
 // Path returns the copy's directory, which is the same on all machines.
-func (c *Copy) Path() string { return fmt.Sprintf("%s@%.*s", c.Project, nameDigits, c.Digest) }
+func (c *Copy) Path() string { return c.sharedPath() + c.Suffix }
+
+func (c *Copy) sharedPath() string { return fmt.Sprintf("%s@%.*s", c.Project, nameDigits, c.Digest) }
 
 // Continuing returns a duplicate of c with Continues set to id. An empty id means that the job continues no earlier part.
 // It returns nil if c is nil.
@@ -143,6 +153,13 @@ func list(names []string) string {
 	}
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxListed], ", "), len(names)-maxListed)
 }
+
+// splitNames splits a list whose separator is a zero byte.
+func splitNames(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == 0 })
+}
+
+func depth(name string) int { return strings.Count(name, "/") }
 
 func exists(elem ...string) bool {
 	_, err := os.Lstat(filepath.Join(elem...))

@@ -93,14 +93,15 @@ func TestSelection(t *testing.T) {
 		git add .; git commit -qm work; rm deleted; echo submitted >train.py; mkfifo pipe; truncate -s 11M weights
 		touch data/x __pycache__/x env/pyvenv.cfg treenode-0123abcd.log; echo 'treenode: 2026-01-01 10:00:00 job 0123abcd is submitted' >out.txt`)
 	s, archive := take(t, project)
-	wantLine(t, s.Notes(nil), "read-only in the copy: lib/new.py. If the job writes one of them, list it in .gitignore and submit again")
+	wantLine(t, s.Notes(nil), "copied too: lib/new.py")
+	wantLine(t, s.Notes(nil), "a later build changes it for the job: lib/fast.so")
 	wantLine(t, s.Notes(nil), "has them: data, env, outputs, pipe, weights, lib/fast.so")
 	wantLine(t, s.Notes([]string{"cd " + project + "; make"}), "use a relative path")
 	shell(t, project, "echo edited >train.py")
 	w := open(t, s, archive)
 	wantOutput(t, s.Copy.Path(), "find * ! -type l | sort", "empty lib lib/.gitignore lib/lib.py lib/new.py train.py")
 	wantOutput(t, s.Copy.Path(), "find * -type l | sort", "data env lib/fast.so main.py outputs pipe weights")
-	wantOutput(t, s.Copy.Path(), "cat main.py; find . -name .git -o -type f -perm /222; stat -c %a .", "submitted 700")
+	wantOutput(t, s.Copy.Path(), "cat main.py; find . -name .git; stat -c %a .", "submitted 700")
 	wantLine(t, w.StartNotes(), shell(t, project, "git rev-parse HEAD")+" with any uncommitted changes")
 }
 
@@ -135,7 +136,7 @@ func TestUnpackDisregardsUmask(t *testing.T) {
 	previous := syscall.Umask(0o077) // as in the waiter
 	defer syscall.Umask(previous)
 	open(t, s, archive)
-	wantOutput(t, s.Copy.Path(), "stat -c %a results code secret", "755 444 400")
+	wantOutput(t, s.Copy.Path(), "stat -c %a results code secret", "755 644 600")
 }
 
 func TestCopyInheritsTheGroupOfASharedDirectory(t *testing.T) {
@@ -168,7 +169,7 @@ func TestLinksFollowTheProject(t *testing.T) {
 }
 
 func TestTranslation(t *testing.T) {
-	project := newProject(t, "mkdir src bin .venv; touch pyproject.toml src/a.py bin/tool .venv/pyvenv.cfg; ln -s project ../alias")
+	project := newProject(t, "mkdir src bin .venv; touch setup.py src/a.py bin/tool .venv/pyvenv.cfg; ln -s project ../alias")
 	alias := filepath.Dir(project) + "/alias"
 	t.Setenv("PWD", alias)
 	s, archive := take(t, project)
@@ -180,23 +181,10 @@ func TestTranslation(t *testing.T) {
 	if want := words("$C/bin/tool --in=$C/src/a.py $P/src $P/new $P2/bin/tool src/a.py"); !slices.Equal(got, want) {
 		t.Errorf("got the arguments %q, want %q", got, want)
 	}
-	got = w.Env(words("PWD=$P OUT=$P PATH=$P/.venv/bin:$P/bin PYTHONPATH=/lib:$A/bin"), project+"/src")
+	got, err := w.Env(words("PWD=$P OUT=$P PATH=$P/.venv/bin:$P/bin PYTHONPATH=/lib:$A/bin"), project+"/src")
+	must(t, err)
 	if want := words("OUT=$P PATH=$P/.venv/bin:$C/bin PYTHONPATH=$C:$C/src:/lib:$C/bin UV_NO_SYNC=1 PWD=$C/src"); !slices.Equal(got, want) {
 		t.Errorf("got the variables %q, want %q", got, want)
-	}
-}
-
-func TestEditablePackagesBelowTheProjectComeFromTheCopy(t *testing.T) {
-	project := newProject(t, `site=../env/lib/python3.11/site-packages
-		mkdir -p 'a b' old/src fixed $site/a.dist-info $site/fixed.dist-info
-		touch 'a b/pyproject.toml' old/setup.py old/src/old.py fixed/setup.py
-		echo '{"dir_info": {"editable": true}, "url": "file://'$PWD'/a%20b"}' >$site/a.dist-info/direct_url.json
-		echo '{"dir_info": {}, "url": "file://'$PWD'/fixed"}' >$site/fixed.dist-info/direct_url.json
-		printf '%s\n../' $PWD/old/src >$site/old.egg-link`)
-	s, archive := take(t, project)
-	got := open(t, s, archive).Env([]string{"VIRTUAL_ENV=" + project + "/../env"}, project)
-	if want := strings.ReplaceAll("PYTHONPATH=$C/a b:$C/old:$C/old/src", "$C", s.Copy.Path()); !slices.Contains(got, want) {
-		t.Errorf("got the variables %q, want them to include %q", got, want)
 	}
 }
 

@@ -8,7 +8,11 @@
 //
 //	PROJECT@DIGEST                           the copy, which appears by a rename and is never deleted
 //	PROJECT@DIGEST/.treenode-copy/manifest   the names that were copied
+//	PROJECT@DIGEST/.treenode-copy/sums       their checksums, which show what a job has changed
+//	PROJECT@DIGEST/.treenode-copy/conflicts  the lines for the log about predecessors' files that were left out
+//	PROJECT@DIGEST/.treenode-copy/imports    links that give Python packages their installed names
 //	PROJECT@DIGEST/.treenode-copy/marks/ID   the mark of a job that has started there
+//	PROJECT@DIGEST-SUFFIX                    a successor's own copy
 //	.PROJECT@DIGEST.partial-RANDOM           a copy that is being unpacked
 //	PROJECT.logs                             the default directory of the logs
 //
@@ -16,5 +20,6 @@
 //
 // Files are read one after the other, so an edit during the submission may be copied in part. A process that is killed
 // while it unpacks leaves its hidden directory behind until the same copy is unpacked again. A project whose path contains
-// %j, or a placeholder of its sweep, needs --log.
+// %j, or a placeholder of its sweep, needs --log. A successor's copy has a submitted file even if a predecessor has deleted
+// it, and may have a part of a file that an unrelated job was writing in a predecessor's copy.
 package projectcopy

@@ -29,9 +29,9 @@ type gitFiles map[string]gitStatus
 // repositoryVariables would make git read another repository. Git sets them when it runs a hook.
 var repositoryVariables = []string{"GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_COMMON_DIR"}
 
-func runGit(ctx context.Context, dir string, args ...string) (string, error) {
+func runGit(ctx context.Context, dir, input string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, "git", append([]string{"-c", "core.fsmonitor="}, args...)...) //nolint:gosec // the subcommands are constants
-	cmd.Dir = dir
+	cmd.Dir, cmd.Stdin = dir, strings.NewReader(input)
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(setting string) bool {
 		name, _, _ := strings.Cut(setting, "=")
 		return slices.Contains(repositoryVariables, name)
@@ -47,7 +47,7 @@ func runGit(ctx context.Context, dir string, args ...string) (string, error) {
 
 // listGitFiles lists a work tree. A submodule or a nested repository is a single entry.
 func listGitFiles(ctx context.Context, root string, flags ...string) (gitFiles, error) {
-	out, err := runGit(ctx, root, append([]string{"ls-files", "-z", "-t", "--cached", "--others", "--exclude-standard"}, flags...)...)
+	out, err := runGit(ctx, root, "", append([]string{"ls-files", "-z", "-t", "--cached", "--others", "--exclude-standard"}, flags...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func listGitFiles(ctx context.Context, root string, flags ...string) (gitFiles, 
 // isUnignored reports whether no rule of git ignores a path. listGitFiles cannot tell that for an empty directory, because
 // git lists only files.
 func isUnignored(ctx context.Context, path string) bool {
-	_, err := runGit(ctx, filepath.Dir(path), "check-ignore", "-q", "./"+filepath.Base(path))
+	_, err := runGit(ctx, filepath.Dir(path), "", "check-ignore", "-q", "./"+filepath.Base(path))
 	exit, ok := errors.AsType[*exec.ExitError](err)
 	return ok && exit.ExitCode() == 1
 }

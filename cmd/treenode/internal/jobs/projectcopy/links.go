@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 // This file links what was not copied.
@@ -97,4 +99,26 @@ func (w *Workspace) isLinked(name string) bool {
 
 func isMissing(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+}
+
+var libraryName = lazyregexp.New(`\.so(\.\d+)*$`)
+
+// linkNotes names what is linked, and the links that may not behave as the user expects.
+func (s *Snapshot) linkNotes() []string {
+	notes := []string{"these are not copied, but linked if the job's machine has them: " + list(s.omitted)}
+	var compiled, hidden []string
+	for _, name := range s.omitted {
+		if libraryName.MatchString(name) {
+			compiled = append(compiled, name)
+		} else if s.ignoring[filepath.Dir(name)] && isDir(s.Copy.inProject(name)) {
+			hidden = append(hidden, name)
+		}
+	}
+	if len(compiled) > 0 {
+		notes = append(notes, "this compiled code is not frozen, so a later build changes it for the job: "+list(compiled))
+	}
+	if len(hidden) > 0 {
+		notes = append(notes, "these are linked one by one, because their parent has code or is the working directory, so os.walk and find do not enter them: "+list(hidden))
+	}
+	return notes
 }

@@ -26,7 +26,7 @@ func (w *Workspace) LeaveMark(id string) error {
 // MissingMarks returns the IDs of the jobs whose marks this machine does not find, as a text, or "" if it finds all.
 func MissingMarks(marks []Mark) (string, error) {
 	var missing []string
-	found := map[string]map[string]bool{}
+	found := map[string]map[string]string{}
 	for _, mark := range marks {
 		project := string(mark.Project)
 		if found[project] == nil {
@@ -36,24 +36,42 @@ func MissingMarks(marks []Mark) (string, error) {
 			}
 			found[project] = ids
 		}
-		if !found[project][mark.Job] {
+		if found[project][mark.Job] == "" {
 			missing = append(missing, mark.Job)
 		}
 	}
 	return list(missing), nil
 }
 
-// readMarks returns the jobs that have run in the user's copies of a project. It lists directories, because NFS may
+// markedCopies returns the IDs of the marks in each copy of the project, by its path. The map is never nil.
+func (c *Copy) markedCopies(marks []Mark) (map[string][]string, error) {
+	copies := map[string][]string{}
+	if len(marks) == 0 {
+		return copies, nil
+	}
+	paths, err := readMarks(string(c.Project))
+	for _, mark := range marks {
+		if path := paths[mark.Job]; path != "" {
+			copies[path] = append(copies[path], mark.Job)
+		}
+	}
+	return copies, err
+}
+
+// readMarks maps the user's jobs to the copies of a project in which they ran. It lists directories, because NFS may
 // remember that a name was missing.
-func readMarks(project string) (map[string]bool, error) {
+func readMarks(project string) (map[string]string, error) {
 	parent, name := filepath.Split(project)
 	siblings, err := os.ReadDir(parent)
 	if err != nil && !isMissing(err) {
 		return nil, err
 	}
-	ids := map[string]bool{}
+	ids := map[string]string{}
 	for _, sibling := range siblings {
 		if !strings.HasPrefix(sibling.Name(), name+"@") {
+			continue
+		}
+		if info, err := sibling.Info(); err != nil || int(statOf(info).Uid) != os.Geteuid() { // others must not supply a job's files
 			continue
 		}
 		marks, err := os.ReadDir(filepath.Join(parent, sibling.Name(), marksDir))
@@ -61,7 +79,7 @@ func readMarks(project string) (map[string]bool, error) {
 			return nil, err
 		}
 		for _, mark := range marks {
-			ids[mark.Name()] = true
+			ids[mark.Name()] = parent + sibling.Name()
 		}
 	}
 	return ids, nil

@@ -35,6 +35,10 @@ type Snapshot struct {
 	entries            map[string]fs.FileInfo
 	omitted, untracked []string
 	bytes              int64
+	// ignoring has the directories in which git would ignore any new entry, and hasCode those of them with tracked code.
+	ignoring, hasCode map[string]bool
+	// dataDirs are linked whole, although they have copied files.
+	dataDirs []string
 }
 
 // Scan selects the files of the project around a working directory, whose path must have no symbolic links.
@@ -49,6 +53,7 @@ func Scan(ctx context.Context, workDir string) (*Snapshot, error) {
 	}
 	c := &Copy{Project: []byte(root), Alias: []byte(aliasOf(root)), Mode: permissions(info) | 0o700}
 	s := &Snapshot{Copy: c, root: root, workDir: workDir, entries: map[string]fs.FileInfo{}}
+	s.ignoring, s.hasCode = map[string]bool{}, map[string]bool{}
 	if err := s.scanDir(ctx, ".", nil); err != nil {
 		return nil, err
 	}
@@ -56,10 +61,11 @@ func Scan(ctx context.Context, workDir string) (*Snapshot, error) {
 		return nil, err
 	}
 	if exists(root, ".git") {
-		commit, _ := runGit(ctx, root, "rev-parse", "--verify", "HEAD") // a new repository has no commit
+		commit, _ := runGit(ctx, root, "", "rev-parse", "--verify", "HEAD") // a new repository has no commit
 		c.Commit = strings.TrimSpace(commit)
 	}
-	slices.SortStableFunc(s.omitted, func(a, b string) int { return strings.Count(a, "/") - strings.Count(b, "/") })
+	slices.SortStableFunc(s.omitted, func(a, b string) int { return depth(a) - depth(b) })
+	s.omitted = slices.Concat(s.dataDirs, s.omitted)
 	size := 0
 	for _, name := range s.omitted {
 		size += len(name) + 1
@@ -112,6 +118,9 @@ func (s *Snapshot) scanDir(ctx context.Context, dir string, git gitFiles) error 
 	entries, err := os.ReadDir(filepath.Join(s.root, dir))
 	if err == nil && exists(s.root, dir, ".git") {
 		git, err = listGitFiles(ctx, filepath.Join(s.root, dir))
+		if err == nil {
+			err = s.findDataDirs(ctx, filepath.Join(s.root, dir), git)
+		}
 	}
 	if err := cmp.Or(context.Cause(ctx), err); err != nil {
 		return err
@@ -130,7 +139,7 @@ func (s *Snapshot) scanDir(ctx context.Context, dir string, git gitFiles) error 
 
 func (s *Snapshot) scanEntry(ctx context.Context, name string, git gitFiles) error {
 	path := filepath.Join(s.root, name)
-	if isExcluded(name) {
+	if isExcluded(name) || (s.inDataDir(name) && git[path] == ignored) {
 		return nil
 	}
 	info, err := os.Lstat(path)
@@ -141,15 +150,20 @@ func (s *Snapshot) scanEntry(ctx context.Context, name string, git gitFiles) err
 		return nil
 	}
 	if !s.selects(ctx, path, info, git) {
-		s.omitted = append(s.omitted, name)
+		if !s.inDataDir(name) {
+			s.omitted = append(s.omitted, name)
+		}
 		return nil
 	}
 	s.entries[name] = info
 	if info.IsDir() {
+		if s.isDataDir(name) && !s.inDataDir(name) && !isWithin(s.workDir, path) {
+			s.dataDirs = append(s.dataDirs, name)
+		}
 		return s.scanDir(ctx, name, git)
 	}
 	s.bytes += info.Size()
-	if git[path] == untracked {
+	if git[path] == untracked && !s.inDataDir(name) {
 		s.untracked = append(s.untracked, name)
 	}
 	return nil
@@ -163,10 +177,12 @@ func (s *Snapshot) selects(ctx context.Context, path string, info fs.FileInfo, g
 	case git != nil && git[path] == ignored:
 		return info.IsDir() && hasOnlyLogs(path, maxEmptyDepth) && isUnignored(ctx, path)
 	case info.IsDir(): // a Python environment works only at its own path
-		return git[path] == tracked || !(exists(path, "pyvenv.cfg") || exists(path, "conda-meta") || exists(path, stateDir))
+		return git[path] == tracked || !(isEnvironment(path) || exists(path, stateDir))
 	}
 	return info.Mode().Type() == fs.ModeSymlink || isSmallFile(info)
 }
+
+func isEnvironment(dir string) bool { return exists(dir, "pyvenv.cfg") || exists(dir, "conda-meta") }
 
 func isSmallFile(info fs.FileInfo) bool {
 	return info.Mode().IsRegular() && info.Size() <= maxFileBytes
@@ -258,11 +274,10 @@ func (s *Snapshot) HasFile(path string) bool {
 func (s *Snapshot) Notes(texts []string, paths ...jobscript.Path) []string {
 	notes := []string{"the project is copied as " + s.Copy.Path() + " on the job's machine, and what the job writes stays there"}
 	if len(s.untracked) > 0 {
-		notes = append(notes, "these untracked files are copied too, and are read-only in the copy: "+list(s.untracked)+
-			". If the job writes one of them, list it in .gitignore and submit again")
+		notes = append(notes, "these untracked files are copied too: "+list(s.untracked))
 	}
 	if len(s.omitted) > 0 {
-		notes = append(notes, "these are not copied, but linked if the job's machine has them: "+list(s.omitted))
+		notes = append(notes, s.linkNotes()...)
 	}
 	for _, text := range texts {
 		if _, path := splitArgument(text); s.HasFile(path) {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 )
 
 // This file moves a job from the project into the copy.
@@ -14,23 +15,27 @@ import (
 // Workspace is a copy on this machine that is ready for a job.
 type Workspace struct {
 	copy *Copy
+	path string
 	// dirs and files have the names that were copied. A symbolic link counts as a file.
 	dirs, files map[string]bool
+	// sums has the checksums of those files, and unpacked is the time that they got. Earlier releases store neither.
+	sums     map[string]string
+	unpacked time.Time
+	// completed is when the manifest was written.
+	completed time.Time
+	// conflicts has a line for each file of a predecessor that was left out.
+	conflicts []string
+}
+
+func (c *Copy) newWorkspace(path string) *Workspace {
+	return &Workspace{copy: c, path: path, dirs: map[string]bool{".": true}, files: map[string]bool{}, sums: map[string]string{}}
 }
 
 // Open reads the manifest of the copy, and links what the project has now.
 func (c *Copy) Open(ctx context.Context) (*Workspace, error) {
-	manifest, err := os.ReadFile(filepath.Join(c.Path(), manifestFile))
+	w, err := c.read(c.Path())
 	if err != nil {
 		return nil, fmt.Errorf("cannot use the copy of the project: %w", err)
-	}
-	w := &Workspace{copy: c, dirs: map[string]bool{".": true}, files: map[string]bool{}}
-	for name := range strings.SplitSeq(string(manifest), "\x00") {
-		if dir, isDir := strings.CutSuffix(name, "/"); isDir {
-			w.dirs[dir] = true
-		} else if name != "" {
-			w.files[name] = true
-		}
 	}
 	if err := w.link(ctx); err != nil {
 		return nil, fmt.Errorf("cannot link the project's other files into %s: %w", c.Path(), err)
@@ -38,9 +43,40 @@ func (c *Copy) Open(ctx context.Context) (*Workspace, error) {
 	return w, nil
 }
 
-func (w *Workspace) inCopy(name string) string { return filepath.Join(w.copy.Path(), name) }
+// read reads the state of any copy of the project.
+func (c *Copy) read(path string) (*Workspace, error) {
+	w := c.newWorkspace(path)
+	info, err := os.Stat(w.inCopy(manifestFile))
+	if err != nil {
+		return nil, err
+	}
+	lines := map[string][]string{}
+	for _, name := range []string{manifestFile, sumsFile, conflictsFile} {
+		text, err := os.ReadFile(w.inCopy(name))
+		if err != nil && !isMissing(err) {
+			return nil, err
+		}
+		lines[name] = splitNames(string(text))
+	}
+	w.unpacked, w.completed = info.ModTime(), changeTime(w.inCopy(manifestFile))
+	w.conflicts = lines[conflictsFile]
+	for _, name := range lines[manifestFile] {
+		if dir, isDir := strings.CutSuffix(name, "/"); isDir {
+			w.dirs[dir] = true
+		} else {
+			w.files[name] = true
+		}
+	}
+	for _, line := range lines[sumsFile] {
+		sum, name, _ := strings.Cut(line, " ")
+		w.sums[name] = sum
+	}
+	return w, nil
+}
 
-func (w *Workspace) inProject(name string) string { return filepath.Join(string(w.copy.Project), name) }
+func (w *Workspace) inCopy(name string) string { return filepath.Join(w.path, name) }
+
+func (w *Workspace) inProject(name string) string { return w.copy.inProject(name) }
 
 // Translate returns the path in the copy for the absolute path of a copied file or directory. It returns any other
 // path unchanged.
@@ -84,17 +120,10 @@ func (w *Workspace) translateList(list string) []string {
 }
 
 // Env returns the environment with which a job finds the copy's code, given its working directory in the project.
-func (w *Workspace) Env(env []string, workDir string) (result []string) {
-	// PYTHONPATH comes before an editable install. The package may be anywhere on the way to the working directory.
+// programs has the absolute paths of the job's program and interpreters.
+func (w *Workspace) Env(env []string, workDir string, programs ...string) (result []string, _ error) {
 	var pythonPath []string
-	prefixes := pythonPrefixes(env)
-	linksVenv := false
-	for dir := workDir; w.copy.relative(dir) != ""; dir = filepath.Dir(dir) {
-		name := w.copy.relative(dir)
-		pythonPath = append(pythonPath, w.importDirs(name)...)
-		prefixes = append(prefixes, filepath.Join(dir, ".venv"))
-		linksVenv = linksVenv || w.isLinked(filepath.Join(name, ".venv"))
-	}
+	linksVenv := slices.ContainsFunc(w.copy.ancestors(workDir), func(dir string) bool { return w.isLinked(filepath.Join(dir, ".venv")) })
 	for _, setting := range env {
 		switch name, value, _ := strings.Cut(setting, "="); {
 		case name == "PYTHONPATH":
@@ -106,10 +135,9 @@ func (w *Workspace) Env(env []string, workDir string) (result []string) {
 			result = append(result, setting)
 		}
 	}
-	for _, dir := range w.editableImportDirs(prefixes) {
-		if !slices.Contains(pythonPath, dir) {
-			pythonPath = append(pythonPath, dir)
-		}
+	pythonPath, err := w.pythonPath(pythonPath, w.copy.pythonPrefixes(env, workDir, programs), workDir)
+	if err != nil {
+		return nil, fmt.Errorf("cannot redirect the editable installs to the copy: %w", err)
 	}
 	if len(pythonPath) > 0 {
 		result = append(result, "PYTHONPATH="+strings.Join(pythonPath, ":"))
@@ -117,31 +145,7 @@ func (w *Workspace) Env(env []string, workDir string) (result []string) {
 	if linksVenv { // "uv run" would install the copy into the project's environment
 		result = append(result, "UV_NO_SYNC=1")
 	}
-	return append(result, "PWD="+w.Translate(workDir))
-}
-
-// editableImportDirs returns the entries of PYTHONPATH for the copied packages, such as submodules, that are installed
-// as editable below one of the prefixes.
-func (w *Workspace) editableImportDirs(prefixes []string) (dirs []string) {
-	for _, prefix := range prefixes {
-		for _, source := range editableSources(prefix) {
-			if name := w.copy.relative(source); name != "" {
-				dirs = append(dirs, w.importDirs(name)...)
-			}
-		}
-	}
-	return dirs
-}
-
-// importDirs returns the entries of PYTHONPATH for a directory, or nil if the directory is not an installable Python package.
-func (w *Workspace) importDirs(dir string) []string {
-	if !w.files[filepath.Join(dir, "pyproject.toml")] && !w.files[filepath.Join(dir, "setup.py")] {
-		return nil
-	}
-	if src := filepath.Join(dir, "src"); w.dirs[src] && !w.files[src+"/__init__.py"] {
-		return []string{w.inCopy(dir), w.inCopy(src)}
-	}
-	return []string{w.inCopy(dir)}
+	return append(result, "PWD="+w.Translate(workDir)), nil
 }
 
 // StartNotes returns the lines for the log of a job that starts.
@@ -150,10 +154,17 @@ func (w *Workspace) StartNotes() []string {
 	if w.copy.Commit != "" {
 		notes[0] += ", taken at commit " + w.copy.Commit + " with any uncommitted changes"
 	}
+	if w.copy.Suffix != "" {
+		notes = append(notes, "the copy has what is new in the copies of the jobs before this one")
+	}
+	notes = append(notes, w.conflicts...)
+	if dirs := w.unlinkedDataDirs(); len(dirs) > 0 {
+		notes = append(notes, "warning: these are not linked whole, because they differed from the submitted ones when the copy was made: "+list(dirs))
+	}
 	var missing, own []string
 	for _, omitted := range w.copy.Omitted {
 		switch name := string(omitted); {
-		case w.isLinked(name):
+		case w.isLinked(name), w.dirs[name] && exists(w.inProject(name)), cacheName.MatchString(filepath.Base(name)):
 		case exists(w.inProject(name)):
 			own = append(own, name)
 		default:
@@ -169,12 +180,11 @@ func (w *Workspace) StartNotes() []string {
 	return notes
 }
 
-// EndNote returns the line that tells where the results of a job are. The line also lists what other jobs have created in
+// EndNote returns the line that tells where the results of a job are. The line also lists what other jobs have written in
 // the copy.
 func (w *Workspace) EndNote(machine string) string {
 	where := fmt.Sprintf("the copy %s on %s", w.copy.Path(), machine)
-	names, err := w.uncopied(w.copy.Path())
-	names = slices.DeleteFunc(names, w.isLinked)
+	names, err := w.newEntries(context.Background())
 	switch {
 	case err != nil:
 		return fmt.Sprintf("cannot tell what is new in %s: %v", where, err)

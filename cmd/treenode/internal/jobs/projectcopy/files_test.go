@@ -1,0 +1,157 @@
+package projectcopy
+
+import (
+	"bytes"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// runJob edits a project, and runs a script in its copy.
+func runJob(t *testing.T, project, id, edit, script string) *Workspace {
+	t.Helper()
+	shell(t, project, edit)
+	s, archive := take(t, project)
+	w := open(t, s, archive)
+	must(t, w.LeaveMark(id))
+	shell(t, w.path, script)
+	return w
+}
+
+func openSuccessor(t *testing.T, project string, predecessors ...string) *Workspace {
+	t.Helper()
+	s, archive := take(t, project)
+	s.Copy.Suffix = "-" + strings.Join(predecessors, "")
+	var marks []Mark
+	for _, id := range predecessors {
+		marks = append(marks, Mark{Project: []byte(project), Job: id})
+	}
+	must(t, s.Copy.Unpack(bytes.NewReader(archive), marks...))
+	w, err := s.Copy.Open(t.Context())
+	must(t, err)
+	return w
+}
+
+func TestChangedFilesAreNew(t *testing.T) {
+	project := newProject(t, "git init -q; echo '*.pt' >.gitignore; for f in edited replaced touched kept a.pt b.pt; do echo $f >$f; done; ln -s kept link")
+	w := runJob(t, project, "a", "", "echo EDITED >edited; cp -p kept replaced; touch touched tmp; mv tmp a.pt")
+	wantLine(t, []string{w.EndNote("gpu-1")}, "gpu-1: a.pt, edited, replaced")
+}
+
+func TestCopyOfAnEarlierRelease(t *testing.T) {
+	project := newProject(t, "echo 1 | tee code table")
+	runJob(t, project, "a", "", "rm -f "+sumsFile+" "+conflictsFile+"; touch code; chmod a-w *; echo result >out")
+	shell(t, project, "echo 2 >code")
+	wantOutput(t, openSuccessor(t, project, "a").path, "cat code out", "2 result")
+}
+
+func TestDataDirectories(t *testing.T) {
+	const layout = `git init -q; mkdir -p data/a sub; echo x | tee data/a/1.wav data/README.md; printf '/data/*\n!/data/README.md\n' >.gitignore; `
+	for name, c := range map[string]struct{ before, after, workDir, links string }{
+		"README":            {links: "data"},
+		"sample":            {before: "touch data/a/sample.json; git add -f data/a/sample.json", links: "data"},
+		"own .gitignore":    {before: `printf '*\n!.gitignore\n' >sub/.gitignore`, links: "data sub"},
+		"no placeholder":    {before: "touch data/.gitkeep; git add -f data/.gitkeep", after: "rm data/.gitkeep", links: "data"},
+		"code":              {before: "touch data/load.py; git add -f data/load.py", links: "data/a"},
+		"script":            {before: "echo '#!/bin/sh' >data/get; git add -f data/get", links: "data/a"},
+		"configuration":     {before: "touch data/a/config.json; git add -f data/a/config.json", links: "data/a/1.wav"},
+		"other README":      {after: "echo y >data/README.md", links: "data/a"},
+		"missing":           {after: "rm -r data"},
+		"partly ignored":    {before: "echo '*.wav' >.gitignore", links: "data/a"},
+		"working directory": {workDir: "/data", links: "data/a"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			project := newProject(t, layout+c.before)
+			if c.workDir != "" {
+				runJob(t, project, "at the top", "", "")
+			}
+			s, archive := take(t, project+c.workDir)
+			shell(t, project, c.after)
+			wantOutput(t, open(t, s, archive).path, "grep -q x data/README.md; find * -type l", c.links)
+		})
+	}
+}
+
+func TestExistingDataDirectoryStays(t *testing.T) {
+	project := newProject(t, "git init -q; mkdir logs; touch logs/.gitkeep; git add .; echo logs/ >.gitignore")
+	s, archive := take(t, project)
+	shell(t, project, "mv logs ..")
+	shell(t, open(t, s, archive).path, "echo kept >logs/result; mv ../logs ../project")
+	w := runJob(t, project, "a", "", "grep kept logs/result")
+	wantLine(t, w.StartNotes(), "when the copy was made: logs/")
+	wantOutput(t, openSuccessor(t, project, "a").path, "cat logs/result; ls ../project/logs", "kept")
+}
+
+func TestSuccessorInherits(t *testing.T) {
+	project := newProject(t, `git init -q; printf 'out\n*.csv\n' >.gitignore; echo old | tee train.py notes`)
+	a := runJob(t, project, "a", "", `mkdir -p out/a empty; echo a | tee out/a/ckpt results.csv notes train.py; echo same >out/vocabulary
+		ln -s "$PWD/out/a/ckpt" latest; truncate -s 1025M huge; mkfifo pipe; touch -d @1000 out/a/ckpt`)
+	b := runJob(t, project, "b", "echo fixed >train.py", "mkdir -p out/b; echo b | tee out/b/ckpt results.csv; echo same >out/vocabulary")
+	runJob(t, project, "c", "touch edit; mkdir out", "mkdir out/c; echo c >out/c/ckpt")
+	shared := runJob(t, project, "unrelated", "touch other results.csv", "touch stray")
+	w := openSuccessor(t, project, "a", "b", "c")
+	wantOutput(t, w.path, "cat out/*/ckpt out/vocabulary notes train.py; stat -c %Y out/a/ckpt", "a b c same a fixed 1000")
+	wantOutput(t, w.path, "ls -F", "edit empty/ huge@ latest@ notes other out/ train.py")
+	wantLine(t, w.StartNotes(), min(a.path, b.path)+"/results.csv and "+max(a.path, b.path)+"/results.csv differ")
+	shell(t, w.path, "echo tuned >latest")
+	wantOutput(t, a.path, "cat out/*/ckpt", "a")
+	wantOutput(t, shared.path, "ls out", "c")
+
+	must(t, w.LeaveMark("d"))
+	wantOutput(t, openSuccessor(t, project, "d").path, "cat out/*/ckpt notes; readlink huge", "tuned b c a "+a.path+"/huge")
+}
+
+func TestImports(t *testing.T) {
+	const layout = `site=../env/lib/python3.11/site-packages; mkdir -p $site/p.dist-info src/net python net lib
+		touch src/net/__init__.py python/a.py net/__init__.py lib/setup.py; echo '[project]' >pyproject.toml
+		echo p.pth,, >$site/p.dist-info/RECORD; echo '{"dir_info": {"editable": true}, "url": "file://'$PWD'"}' >$site/p.dist-info/direct_url.json
+		map() { echo 'import __editable___p_finder; x' >$site/p.pth; echo "MAPPING = {'$1': '$PWD/$2'}" >$site/__editable___p_finder.py; }; `
+	for name, c := range map[string]struct {
+		script, want string
+		warnings     int
+	}{
+		"not installed":  {want: ". src"},
+		"only tools":     {script: "echo '[tool.ruff]' >pyproject.toml"},
+		"path":           {script: "echo $PWD/python >$site/p.pth", want: "python"},
+		"submodule":      {script: "echo $PWD/lib >$site/easy-install.pth", want: ". src lib"},
+		"mapping":        {script: "map net net", want: "."},
+		"single file":    {script: "map b python/a", want: "b.py=python/a.py"},
+		"renamed":        {script: "map vision src", want: "vision=src"},
+		"hidden package": {script: "map net net; touch datasets.py; mkdir $site/datasets", want: "net=net"},
+		"other finder":   {script: "echo 'import loader' >$site/p.pth", want: ". src", warnings: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			project := newProject(t, layout+c.script)
+			python := filepath.Dir(project) + "/env/bin/python"
+			s, archive := take(t, project)
+			env, err := open(t, s, archive).Env(nil, project, python)
+			must(t, err)
+			wantOutput(t, s.Copy.Path(), "export '"+env[0]+`'; IFS=:; for d in $PYTHONPATH; do case $d in
+				*/imports/*) echo $(ls $d)=$(realpath --relative-to=. $d/*);; *) realpath --relative-to=. $d;; esac; done`, c.want)
+			if got := s.ImportNotes(nil, python); len(got) != c.warnings {
+				t.Errorf("got the warnings %q, want %d", got, c.warnings)
+			}
+		})
+	}
+}
+
+func TestDifferences(t *testing.T) {
+	project := newProject(t, `git init -q; printf '.*\ndata\nout\n' >.gitignore; mkdir -p data/a out .venv .ruff_cache
+		echo 1 | tee .env data/a/x .venv/pyvenv.cfg; truncate -s 1M data/train.bin; touch -d yesterday .env`)
+	s, _ := take(t, project)
+	other := *s.Copy
+	other.Project = []byte(project + "2")
+	for script, want := range map[string]string{
+		"rm -r .venv .ruff_cache; touch .env": "",
+		"rm -r .env data":                     "lacks .env, data/",
+		"touch -d @1000 data/train.bin":       "its data/train.bin is older than yours",
+		"echo 2 >.env; rm data/a/x":           "lacks data/a/x; its .env differs from yours",
+		"touch .local out/ckpt old.py":        "has .local, out/ckpt, which you lack",
+	} {
+		shell(t, project, "rm -rf ../project2; cp -a . ../project2; cd ../project2; "+script)
+		q := &Query{Files: s.Copy.LinkedFiles()}
+		if got := strings.Join(s.Copy.Differences(q, other.Inspect(t.Context(), q)), "; "); got != want {
+			t.Errorf("after %q: got %q, want %q", script, got, want)
+		}
+	}
+}
