@@ -32,7 +32,7 @@ func TestSubmitCopy(t *testing.T) {
 		l.admin.must(t, ".", "treenode cordon gpu-2")
 		expect(t, `mkdir -p gone/data gone/sub; cd gone; echo data >.gitignore; commit; cd sub
 			printf '#!/bin/sh\ntest -e saved || { touch saved; exit 3; }\necho resumed on $(hostname)' >job; chmod +x job
-			on gpu-2 --name gone -- ./job; cd; rm -rf gone`, "read-only in the copy: sub/job", "has them: data")
+			on gpu-2 --name gone -- ./job; cd; rm -rf gone`, "copied too: sub/job", "has them: data")
 		l.admin.must(t, ".", "treenode uncordon gpu-2")
 		expect(t, `treenode wait gone || echo code $?; treenode jobs $(treenode retry -q gone --below ''); treenode wait gone; treenode logs gone`,
 			"code 3", "in the same copy", " /home/ann/gone@", "resumed on gpu-2", "taken at commit", "on this machine: data", "on gpu-2: sub/saved")
@@ -51,8 +51,7 @@ func TestSubmitCopy(t *testing.T) {
 			echo 'print("edited code"); exit(0)' >src/net/__init__.py; python -c 'import net'`, "edited code")
 		l.admin.must(t, ".", "treenode uncordon gpu-1")
 		expect(t, "treenode wait net || treenode logs net", "code as submitted")
-		expect(t, ". net/.venv/bin/activate; treenode retry --copy net; treenode wait net; treenode logs net",
-			"edited code", "the new copy lacks what earlier jobs have written in /home/ann/net@")
+		expect(t, ". net/.venv/bin/activate; treenode retry --copy net; treenode wait net; treenode logs net", "edited code")
 	})
 
 	t.Run("results in reach", func(t *testing.T) {
@@ -60,32 +59,59 @@ func TestSubmitCopy(t *testing.T) {
 			treenode submit --copy --gpus 1 --after part --name plot -- cat out; treenode wait plot; treenode logs plot`, "\nresult of gpu-3")
 		expect(t, `cd plot; touch edit; on gpu-2 --name part -- true
 			treenode submit --copy --gpus 1 --after part --name split -- true; treenode wait split || treenode jobs split -o json; treenode logs split`,
-			"results on different machines", `"failed"`, "ran in copies on gpu-2, gpu-3", "ran in another copy", "whose results stay in /home/ann/plot@")
+			"results on different machines", `"failed"`, "ran in copies on gpu-2, gpu-3")
 		expect(t, `cd plot; on gpu-2 --name long -- sleep 600; treenode submit --gpus 1 --after long -- true; treenode cancel long`,
 			"whose results stay in /home/ann/plot@")
 		expect(t, `cd plot; on gpu-2 --name ended -- true; treenode wait ended; treenode wait $(treenode submit -q --gpus 1 --after ended -- true)`,
 			"whose results stay in /home/ann/plot@")
 	})
 
-	t.Run("warning that a retry may move", func(t *testing.T) {
-		for _, c := range []struct {
-			name, submit, retry string
-			want                bool
-		}{
-			{"free", "--copy", "", true},
-			{"freed", "--copy --below gpu-2", "--below ''", true},
-			{"bound", "--copy --below gpu-2", "", false},
-			{"chosen", "--copy", "--below gpu-2", false},
-			{"uncopied", "", "", false},
-			{"successor", "--copy --after $(on gpu-2 -- true)", "", false},
-		} {
-			out := l.must(t, "gpu-1", copyPrelude+"name="+c.name+`; mkdir $name; cd $name
-				treenode submit --gpus 1 --name $name `+c.submit+` -- false; treenode wait $name || true
-				treenode retry $name `+c.retry+`; treenode wait $name || true`)
-			if got := strings.Contains(out, "a retry may start on another machine"); got != c.want {
-				t.Errorf("%s: got a warning: %t, want %t; the output is\n%s", c.name, got, c.want, out)
+	t.Run("table after a fix", func(t *testing.T) {
+		expect(t, `mkdir table; cd table; echo '[ $1 != 2 ] && echo row$1 >out$1' >job
+			on gpu-2 --name rows --each n=1,2 -- sh job {n}; treenode wait rows || true
+			echo 'echo row$1 >out$1' >job; treenode retry --copy rows
+			id=$(on gpu-2 --name table --after rows -- sh -c 'echo $(cat out*); test -e again || ! touch again')
+			treenode wait table || treenode retry table; treenode wait table; treenode logs table
+			treenode jobs $id | grep -E 'table@[0-9a-f]+-'`,
+			"gpu-2: the new copy lacks out1, which earlier jobs have written in /home/ann/table@", "\nrow1 row2\n")
+	})
+
+	t.Run("differences", func(t *testing.T) {
+		l.must(t, "gpu-2", "mkdir -p differs/data; echo old >differs/data/x; touch -d yesterday differs/data/x")
+		expect(t, `mkdir -p differs/data; cd differs; printf '.env\ndata\n' >.gitignore; echo new | tee .env data/x; commit
+			treenode wait $(on gpu-2 -- mkdir out); treenode wait $(on gpu-2 -- true)`,
+			"gpu-2: lacks .env; its data/x is older than yours; its copy already has out/ from an earlier job\n")
+	})
+
+	t.Run("no warning with shared storage", func(t *testing.T) {
+		out := l.must(t, "gpu-1", copyPrelude+`mkdir -p /mnt/quiet/outputs; cd /mnt/quiet; echo outputs/ >.gitignore
+			echo 'date >outputs/$1; until [ -e outputs/go ]; do sleep 0.1; done; [ $1 = 1 ]' >job; commit
+			treenode submit --copy --gpus 1 --name quiet --each n=1,2 -- sh job {n}
+			on gpu-3 --name sum --after quiet -- cat outputs/1 outputs/2
+			touch outputs/go; treenode wait quiet sum || true; echo true >>job
+			treenode retry --copy quiet sum; treenode wait quiet sum; treenode logs sum`)
+		for _, unwanted := range []string{"warning", "treenode: gpu-", "retry waits", "new in the copies"} {
+			if strings.Contains(out, unwanted) {
+				t.Errorf("got the output\n%s\nwant no %q in it", out, unwanted)
 			}
 		}
+	})
+
+	t.Run("retry follows its files", func(t *testing.T) {
+		expect(t, `mkdir follow; cd follow; on gpu-2 --name follow -- sh -c 'hostname >>hosts; echo ran on $(cat hosts).; false'
+			treenode wait follow || true`)
+		l.admin.must(t, ".", "treenode cordon gpu-2")
+		expect(t, `treenode retry follow --below ''; treenode cancel follow`, "a retry waits for gpu-2")
+		expect(t, `id=$(treenode retry -q follow)
+			timeout 50 sh -c "until treenode jobs $id | grep 'it waits for gpu-2'; do sleep 0.2; done"`)
+		l.admin.must(t, ".", "treenode uncordon gpu-2")
+		const result = "; treenode wait follow || treenode logs follow"
+		expect(t, "true"+result, "ran on gpu-2 gpu-2.")
+		expect(t, "treenode retry follow --below gpu-3"+result, "its flags rule that machine out", "ran on gpu-3.")
+		l.must(t, "gpu-3", "rm -rf follow@*")
+		l.admin.must(t, ".", "treenode cordon gpu-3")
+		defer l.admin.must(t, ".", "treenode uncordon gpu-3")
+		expect(t, "treenode retry follow --below '' --exclude gpu-2"+result, "the earlier copy has been removed", "ran on gpu-1.")
 	})
 
 	t.Run("warning of spread results", func(t *testing.T) {

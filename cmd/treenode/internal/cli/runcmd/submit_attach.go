@@ -168,7 +168,7 @@ func (a *attachedJob) prepare(ctx context.Context, s *session.Session, command p
 	if err != nil {
 		return spec, nil, &cmdutil.CodeError{Code: cmp.Or(fleet.Job.Needs.ExitCode(), ExitFailed), Err: err}
 	}
-	for _, line := range slices.Concat(survey.LeftOut, survey.ImageWarnings) {
+	for _, line := range slices.Concat(survey.LeftOut, survey.ImageWarnings, survey.Differences) {
 		warn(s, "%s", line)
 	}
 	if a.logPattern != "" {

@@ -16,14 +16,15 @@ import (
 // Results describes the earlier jobs whose results a job needs.
 type Results struct {
 	Marks []projectcopy.Mark
-	// Machines and Copies are where those jobs ran, as far as that is known.
+	// Machines and Copies are where those jobs ran. An unknown machine is omitted, and an unknown copy is "".
 	Machines, Copies []string
 }
 
 // RequireResults restricts the job to the machines that can see all the marks in results, and checks which machines can.
-// Call it right after Init.
+// Call it before the job waits.
 func (f *Fleet) RequireResults(ctx context.Context, results Results) {
-	if len(results.Marks) == 0 {
+	attempt := f.attempt.Load()
+	if len(results.Marks) == 0 && attempt == nil {
 		return
 	}
 	f.results = results
@@ -35,12 +36,18 @@ func (f *Fleet) RequireResults(ctx context.Context, results Results) {
 	f.needsKey += key
 	f.areaKey += key
 	f.checkAll(ctx, time.Now(), false)
+	if attempt != nil {
+		go f.watchAttempt(ctx, attempt.Machine)
+	}
 }
+
+// inherits reports whether the job runs in a successor's own copy.
+func (f *Fleet) inherits() bool { return f.Job.Copy != nil && f.Job.Copy.Suffix != "" }
 
 // resultsError returns an error once it is clear that no machine has all the results. The job waits for a machine that
 // could not be asked only if one of the earlier jobs ran there.
 func (f *Fleet) resultsError() error {
-	if len(f.results.Marks) == 0 {
+	if len(f.results.Marks) == 0 || f.attempt.Load() != nil { // a machine may lack only the attempt's mark
 		return nil
 	}
 	lacking := false
@@ -67,13 +74,11 @@ func (f *Fleet) resultsError() error {
 // Prefer restricts the job to the named machine until the next call, provided that the job can use that machine. It
 // reports whether the job had a preference before. An empty name means none.
 func (f *Fleet) Prefer(name string) (had bool) {
+	m := f.named(name)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	had = f.preferred != nil
-	f.preferred = nil
-	if i := slices.IndexFunc(f.machines, func(m *machine) bool { return m.Name == name }); i >= 0 {
-		f.preferred = f.machines[i]
-	}
+	f.preferred = m
 	return had
 }
 

@@ -22,6 +22,8 @@ const (
 	// deliveryLoginTimeout limits a delivery until the archive begins to flow. maxDeliveryStall limits each later pause.
 	deliveryLoginTimeout = 20 * time.Second
 	maxDeliveryStall     = 5 * time.Minute
+	// maxInheritStall replaces maxDeliveryStall if the machine also copies the results of the job's predecessors.
+	maxInheritStall = time.Hour
 	// rememberDelivery is how long further jobs assume that a machine still has a copy.
 	rememberDelivery = time.Minute
 )
@@ -119,12 +121,15 @@ func (f *Fleet) deliver(ctx context.Context, m *machine) *problem {
 		return notDelivered(err)
 	}
 	defer archive.Close() //nolint:errcheck // it was only read
+	req, maxStall := request{Copy: f.Job.Copy, Delivers: true}, maxDeliveryStall
+	if f.inherits() {
+		req.Marks, maxStall = f.results.Marks, maxInheritStall
+	}
 	if f.isLocal(m) {
-		found, err := f.Job.Copy.Exists()
-		if err == nil && !found {
-			err = f.Job.Copy.Unpack(archive)
+		if !req.checkCopy().LacksCopy {
+			return nil // the offer meets any problem again
 		}
-		return notDelivered(err)
+		return notDelivered(req.Copy.Unpack(archive, req.Marks...))
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -139,7 +144,7 @@ func (f *Fleet) deliver(ctx context.Context, m *machine) *problem {
 		}
 		return p
 	}
-	err = sendCopy(c, f.Job.Copy, archive, func() { watchdog.Reset(maxDeliveryStall) })
+	err = sendCopy(c, req, archive, func() { watchdog.Reset(maxStall) })
 	if err == nil && them.Reusable { // the offer follows
 		h.keepIdle(c)
 	} else {
@@ -173,8 +178,8 @@ func notDelivered(err error) *problem {
 }
 
 // sendCopy sends an archive, unless the other side has the copy. It calls progress before each part.
-func sendCopy(c *connection, project *projectcopy.Copy, archive io.Reader, progress func()) error {
-	_ = send(c.in, request{Copy: project, Delivers: true}) // after an error, nothing is received
+func sendCopy(c *connection, req request, archive io.Reader, progress func()) error {
+	_ = send(c.in, req) // after an error, nothing is received
 	r, err := receive[reply](c.messages)
 	if err == nil && r.LacksCopy {
 		// Errors in sending are ignored, because the reply or its absence says more.
@@ -199,13 +204,13 @@ func sendCopy(c *connection, project *projectcopy.Copy, archive io.Reader, progr
 
 // receiveCopy asks for the archive of a copy, unpacks it, and replies. It reads all frames even after an error, because
 // the other side reads the reply only after sending the last frame.
-func receiveCopy(c *projectcopy.Copy, messages *bufio.Scanner, out io.Writer) error {
+func receiveCopy(req *request, messages *bufio.Scanner, out io.Writer) error {
 	if err := send(out, reply{LacksCopy: true}); err != nil {
 		return err
 	}
 	var r reply
 	archive := &frameReader{messages: messages}
-	if err := c.Unpack(archive); err != nil {
+	if err := req.Copy.Unpack(archive, req.Marks...); err != nil {
 		r.CopyError = err.Error()
 	}
 	if _, err := io.Copy(io.Discard, archive); err != nil {

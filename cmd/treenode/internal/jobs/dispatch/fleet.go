@@ -63,6 +63,9 @@ type Fleet struct {
 	needsKey, areaKey string
 	// results is set by RequireResults.
 	results Results
+	// attempt is set by FollowAttempt, and inspection during the checks that ask for reports.
+	attempt    atomic.Pointer[followedAttempt]
+	inspection atomic.Pointer[inspection]
 
 	mu       sync.Mutex
 	machines []*machine
@@ -90,6 +93,8 @@ type machine struct {
 	// failed is the latest failure that concerns only this job. No check can clear it, so the job tries the machine again
 	// after a delay. Fleet.mu guards it.
 	failed finding
+	// checked is the reply to the latest successful check, until an inspection takes it.
+	checked atomic.Pointer[reply]
 	// image is from this job's latest check of the machine, or nil.
 	image atomic.Pointer[container.Findings]
 }
@@ -169,6 +174,9 @@ func (f *Fleet) keys(m *machine) keys {
 	if f.Job.Copy != nil {
 		identity += " copy"
 	}
+	if f.inherits() {
+		identity += " inherits"
+	}
 	if f.Job.Needs.Image != nil { // a machine that is too old for this job can still run others
 		identity += " container"
 	}
@@ -180,7 +188,11 @@ func (f *Fleet) keys(m *machine) keys {
 		login = "local"
 		identity += " local"
 	}
-	return keys{problems: [scopes]string{login, identity, f.needsKey + " " + identity}, success: "ok " + f.areaKey + " " + identity}
+	suffix := " " + identity
+	if attempt := f.attempt.Load(); attempt != nil {
+		suffix += " " + attempt.Job
+	}
+	return keys{problems: [scopes]string{login, identity, f.needsKey + suffix}, success: "ok " + f.areaKey + suffix}
 }
 
 // all returns the machines.
@@ -211,6 +223,7 @@ func (f *Fleet) avoids(m *machine) bool { return m.Unfit || f.problem(m) != nil 
 
 // Avoided implements lifecycle.Fleet. It also starts the checks that are due, so it must be called every few seconds.
 func (f *Fleet) Avoided() (uuids []string, _ error) {
+	f.leaveLostAttempt()
 	origin, err := f.originProblem()
 	blocked := f.blocked() != nil
 	for _, m := range f.all() {
@@ -345,6 +358,9 @@ func (f *Fleet) check(ctx context.Context, m *machine) {
 	result := make(chan *problem, 1)
 	go func() {
 		r, p := f.exchange(attempt, m, nil)
+		if p == nil {
+			m.checked.Store(&r)
+		}
 		m.image.Store(new(r.Image))
 		result <- p
 	}()

@@ -27,6 +27,8 @@ type Identity struct {
 	Containers bool `json:"Containers,omitempty"`
 	// Copies is set by a program that understands order.Job.Copy.
 	Copies bool `json:"Copies,omitempty"`
+	// Inherits is set by a program that understands projectcopy.Copy.Suffix.
+	Inherits bool `json:"Inherits,omitempty"`
 	// Requeues is set by a program that understands order.Job.Part.
 	Requeues bool `json:"Requeues,omitempty"`
 	// Reusable is set if another exchange may follow on the connection.
@@ -45,7 +47,7 @@ func Identify(ctx context.Context, c *client.Client, host, login string) (Identi
 		return Identity{}, err
 	}
 	caller, err := c.WhoAmI(ctx)
-	return Identity{Host: host, User: cmp.Or(caller.User, login), Cluster: cluster, Records: true, Attaches: true, Containers: true, Copies: true, Requeues: true}, err
+	return Identity{Host: host, User: cmp.Or(caller.User, login), Cluster: cluster, Records: true, Attaches: true, Containers: true, Copies: true, Inherits: true, Requeues: true}, err
 }
 
 // ThisHost returns Identity.Host for a command that has no --run-dir.

@@ -52,6 +52,8 @@ type request struct {
 	// Copy is the job's copy of its project. Marks are the marks of earlier jobs, which the machine must find.
 	Copy  *projectcopy.Copy  `json:"Copy,omitempty"`
 	Marks []projectcopy.Mark `json:"Marks,omitempty"`
+	// Inspection asks a check for reply.Report.
+	Inspection *inspection `json:"Inspection,omitempty"`
 	// Delivers is set if the archive follows in frames after a reply with LacksCopy. A second reply then has the result.
 	Delivers bool `json:"Delivers,omitempty"`
 	// Access and Imports ask for further checks, which earlier releases skip.
@@ -59,7 +61,7 @@ type request struct {
 	Imports *imports `json:"Imports,omitempty"`
 }
 
-// reply is the last message. All fields are empty after success.
+// reply is the last message. The fields that describe a failure are empty after success.
 type reply struct {
 	// Unshared is the directory of a probe that was not found.
 	Unshared string `json:"Unshared"`
@@ -75,6 +77,8 @@ type reply struct {
 	CopyError string `json:"CopyError,omitempty"`
 	// LacksMarks is the result of projectcopy.MissingMarks.
 	LacksMarks string `json:"LacksMarks,omitempty"`
+	// Report comes with a successful check that has request.Inspection.
+	Report *projectcopy.Report `json:"Report,omitempty"`
 }
 
 func send[T any](w io.Writer, message T) error {

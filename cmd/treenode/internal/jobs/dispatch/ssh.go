@@ -145,6 +145,8 @@ func (f *Fleet) exchangeHere(ctx context.Context, start *Start) (reply, *problem
 		return r, r.lacksProblem()
 	}
 	if start == nil {
+		defer UseFiles(f.Area)()
+		r.Report = req.inspect(ctx)
 		return r, nil
 	}
 	if f.Caller != nil {
@@ -289,6 +291,8 @@ func (f *Fleet) compare(m *machine, them Identity) *problem {
 		return problemf("its treenode is too old for --attach. Upgrade it")
 	case f.Job.Copy != nil && !them.Copies:
 		return problemf("its treenode is too old for --copy. Upgrade it")
+	case f.inherits() && !them.Inherits:
+		return problemf("its treenode is too old to give a job the results from other copies. Upgrade it")
 	case f.Job.Needs.Image != nil && !them.Containers:
 		return problemf("its treenode is too old to make a container part of a job. Upgrade it")
 	case f.Job.Part > 0 && !them.Requeues:
@@ -304,7 +308,7 @@ func (f *Fleet) compare(m *machine, them Identity) *problem {
 }
 
 func (f *Fleet) newRequest(start *Start) request {
-	return request{Needs: &f.Job.Needs, Start: start, Copy: f.Job.Copy, Marks: f.results.Marks}
+	return request{Needs: &f.Job.Needs, Start: start, Copy: f.Job.Copy, Marks: f.requiredMarks(), Inspection: f.inspection.Load()}
 }
 
 // ask sends the request, with new probes, and returns the reply.

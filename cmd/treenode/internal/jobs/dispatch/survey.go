@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/projectcopy"
 	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/internal/machinemark"
 	"github.com/treenode/treenode/transport/wire"
@@ -36,6 +37,9 @@ type Survey struct {
 	// ProgramIsDue is set if no machine can run the job's program yet, but an earlier job may still create it. The caller must
 	// copy it to Needs.Due.
 	ProgramIsDue bool
+	// Differences has a line for each machine on which the files of a job with a copy would differ from the project.
+	Differences []string
+	Reports     Reports
 	// ImageWarnings say how the job's container would differ on the eligible machines.
 	ImageWarnings []string
 	// AllowsOlderImages is set if every machine has an older image. The caller must copy it to the job's Image.AllowsOlder.
@@ -62,16 +66,19 @@ func FindMachines(ctx context.Context, c *client.Client, q wire.Question) ([]Mac
 }
 
 // Survey checks the machines of a job that is being submitted, and fails if none is eligible.
-func (f *Fleet) Survey(ctx context.Context) (s Survey, _ error) {
+// attempts has the marks of the jobs that the submission retries.
+func (f *Fleet) Survey(ctx context.Context, attempts ...projectcopy.Mark) (s Survey, _ error) {
 	began := time.Now()
 	if slices.ContainsFunc(f.machines, func(m *machine) bool { return !m.Unfit && !f.isLocal(m) }) {
 		f.areaKey += f.imports().key() // a success from before "pip install -e" does not count
 	}
-	f.checkAll(ctx, began, false)
-	if !f.hasMachine() {
-		f.checkAll(ctx, began, true)
-	}
-	s.AllowsOlderImages = f.allowOlderImages(ctx)
+	f.surveyFiles(&s, attempts, func() {
+		f.checkAll(ctx, began, false)
+		if !f.hasMachine() {
+			f.checkAll(ctx, began, true)
+		}
+		s.AllowsOlderImages = f.allowOlderImages(ctx)
+	})
 	s.ImageWarnings = f.imageWarnings()
 	s.ProgramIsDue = f.Job.Needs.Due && !f.hasMachine()
 	onlyPrograms := true
@@ -118,7 +125,7 @@ func (f *Fleet) checkAll(ctx context.Context, began time.Time, lastResort bool) 
 	for _, m := range f.machines {
 		h := f.Hosts.host(m.Name)
 		due := func() bool {
-			return f.isLocal(m) || f.imageIsUnchecked(m) || h.dueAtSubmission(h.finding(f.keys(m)), began, lastResort)
+			return f.isLocal(m) || f.awaitsReport(m) || f.imageIsUnchecked(m) || h.dueAtSubmission(h.finding(f.keys(m)), began, lastResort)
 		}
 		if m.Unfit || !due() {
 			continue

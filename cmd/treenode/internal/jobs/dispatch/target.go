@@ -53,12 +53,13 @@ func acceptRequest(ctx context.Context, processes Processes, flags []string, mes
 	}
 	lacking := req.checkFiles()
 	if lacking.LacksCopy && req.Delivers {
-		return receiveCopy(req.Copy, messages, out)
+		return receiveCopy(&req, messages, out)
 	}
 	if lacking != (reply{}) {
 		return send(out, lacking)
 	}
 	if r := checkImage(ctx, req.Needs); r.Lacks != "" || req.Start == nil {
+		r.Report = req.inspect(ctx)
 		return send(out, r)
 	}
 	if req.Start.Streams != nil {

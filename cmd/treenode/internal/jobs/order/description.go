@@ -26,6 +26,8 @@ type Description struct {
 	ResultsFile string `json:"ResultsFile,omitempty"`
 	// LastMachine is the machine to which a job with a copy, or an earlier attempt of it, was last offered.
 	LastMachine string `json:"LastMachine,omitempty"`
+	// Follows is set for a retry whose earlier attempt has started in a copy.
+	Follows *Attempt `json:"Follows,omitempty"`
 	// After, MaxRunning and RetryOf are as in wire.JobSpec.
 	After      string `json:"After,omitempty"`
 	RetryOf    string `json:"RetryOf,omitempty"`
@@ -44,6 +46,13 @@ type Description struct {
 // NeedsNewWaiter reports whether the job has a feature that a waiter of an earlier release would ignore.
 func (d *Description) NeedsNewWaiter() bool {
 	return d.Requeue > 0 || d.Job.Copy != nil || d.Notify || d.Job.Needs.Image != nil
+}
+
+// Attempt locates the files of a job that has started in a copy.
+type Attempt struct {
+	// Job is the ID of a mark in that copy.
+	Job     string `json:"Job"`
+	Machine string `json:"Machine"`
 }
 
 // Value is what a job has for one name of --each.

@@ -17,12 +17,12 @@ import (
 
 // This file decides in which copy of its project a job runs.
 
-// SetCopy takes the copy for all jobs of a submission, if they want one, and returns it. It warns of predecessors that have
-// another copy. texts are the jobs' arguments and script.
+// SetCopy takes the copy for all jobs of a submission, if they want one, and returns it. It warns of predecessors whose
+// results the jobs cannot get. texts are the jobs' arguments and script.
 func (b *Batch) SetCopy(ctx context.Context, model *waiter.Order, wanted bool, texts []string) (*projectcopy.Copy, error) {
 	copied := b.findCopiedJobs(b.predecessors)
 	if !wanted {
-		b.warnOfOtherCopy(copied, "")
+		b.warnOfOtherProject(ctx, copied, nil)
 		return nil, nil
 	}
 	if len(b.predecessors) > 0 {
@@ -32,11 +32,8 @@ func (b *Batch) SetCopy(ctx context.Context, model *waiter.Order, wanted bool, t
 	if err != nil {
 		return nil, err
 	}
-	b.warnOfOtherCopy(copied, snapshot.Copy.Path())
-	if resultsMayBeSpread(copied) {
-		b.notef("warning: the jobs that --after selects may leave their results on different machines. Unless those machines " +
-			"share the project's storage, this job then fails. To prevent that, submit all the jobs with the same --below MACHINE")
-	}
+	b.warnOfOtherProject(ctx, copied, snapshot.Copy.Project)
+	b.ResultMachines = spreadMachines(copied)
 	b.snapshots[string(model.Job.Dir)] = snapshot
 	return snapshot.Copy, nil
 }
@@ -44,6 +41,7 @@ func (b *Batch) SetCopy(ctx context.Context, model *waiter.Order, wanted bool, t
 // copiedJob is a job that was submitted with --copy.
 type copiedJob struct {
 	machine string // empty until the job has started
+	ended   bool
 	order   *waiter.Order
 }
 
@@ -58,39 +56,50 @@ func (b *Batch) findCopiedJobs(jobs []wire.Job) []copiedJob {
 	for i := range jobs {
 		j := &jobs[i]
 		if o := orders.Find(j); o != nil && o.Job.Copy != nil && j.RetriedAs == "" {
-			found = append(found, copiedJob{machine: j.Machine, order: o})
+			found = append(found, copiedJob{machine: j.Machine, ended: j.Ended(), order: o})
 		}
 	}
 	return found
 }
 
-// warnOfOtherCopy warns of the first predecessor whose copy differs from the new job's. own is the path of the new job's
-// copy, or "" if the job has no copy.
-func (b *Batch) warnOfOtherCopy(predecessors []copiedJob, own string) {
+// warnOfOtherProject warns of the first predecessor that may leave results in a copy from which the new job gets nothing.
+// project is nil if the job has no copy.
+func (b *Batch) warnOfOtherProject(ctx context.Context, predecessors []copiedJob, project []byte) {
+	unchanged := map[string]bool{}
 	for _, p := range predecessors {
-		if path := p.order.Job.Copy.Path(); path != own {
-			b.notef("warning: --after selects job %s, whose results stay in %s, and this job does not run in that copy. "+
-				"Give it that path, unless the results are written through a link or to an absolute path", p.order.Job.ID, path)
-			return
+		c := p.order.Job.Copy
+		if bytes.Equal(c.Project, project) {
+			continue
 		}
+		if key := p.machine + c.Path(); p.ended && (unchanged[key] || c.HasNoResults(ctx, p.order.Job.ID)) {
+			unchanged[key] = true
+			continue
+		}
+		b.notef("--after selects job %s, whose results stay in %s unless it writes them through a link or to an absolute path. "+
+			"Only a job with --copy from that project gets them", p.order.Job.ID, c.Path())
+		return
 	}
 }
 
-// resultsMayBeSpread reports whether two predecessors run, or may run, on different machines.
-func resultsMayBeSpread(predecessors []copiedJob) bool {
-	jobs, machines := 0, map[string]bool{}
+// spreadMachines returns the predecessors' machines if two of them run, or may run, on different ones.
+func spreadMachines(predecessors []copiedJob) (machines []dispatch.Machine) {
+	jobs := 0
 	for _, p := range predecessors {
 		if p.machine == "" && p.order.ResultsFile != "" {
 			continue // the job will run where its own predecessors ran
 		}
 		jobs++
 		for _, m := range p.order.Machines {
-			if m.Name == p.machine || (p.machine == "" && !m.Unfit) {
-				machines[m.Name] = true
+			mayRun := m.Name == p.machine || (p.machine == "" && !m.Unfit)
+			if mayRun && !slices.Contains(machines, m) {
+				machines = append(machines, m)
 			}
 		}
 	}
-	return jobs > 1 && len(machines) > 1
+	if jobs < 2 || len(machines) < 2 {
+		return nil
+	}
+	return machines
 }
 
 // useCopy adapts an order's needs, which were looked up in the project, to the job's copy. A retry without a new copy
@@ -143,7 +152,8 @@ func cleanPaths(needs *order.Needs) {
 // prepareCopies prepares the copies in which the retries run. With --copy, it takes a new copy for each directory of the
 // old jobs. Otherwise each job keeps the copy that it had.
 func (r *Retry) prepareCopies(ctx context.Context) (err error) {
-	kept, left := map[string]bool{}, map[string]bool{}
+	r.followAttempts()
+	kept := map[string]bool{}
 	for _, o := range r.old {
 		dir, old := string(o.Job.Dir), o.Job.Copy
 		switch {
@@ -159,13 +169,24 @@ func (r *Retry) prepareCopies(ctx context.Context) (err error) {
 		if err := cmp.Or(err, r.keepResultsFile(o)); err != nil {
 			return fmt.Errorf("cannot retry job %s: %w", o.Job.ID, err)
 		}
-		if r.NewCopy && old != nil && old.Digest != r.snapshots[dir].Copy.Digest && !left[old.Digest] {
-			left[old.Digest] = true
-			r.notef("warning: the new copy lacks what earlier jobs have written in %s, such as checkpoints and results", old.Path())
-		}
-		o.Job.Copy = old.Continuing("") // allow any machine: the previous part's machine may have caused the failure
+		o.Job.Copy = old.Continuing("") // unlike a part, a retry may start without the earlier files
 	}
 	return nil
+}
+
+// followAttempts sets Follows for each job that has started in a copy. Any other job keeps the attempt that it followed.
+// The jobs of one copy and machine use the newest mark among them, so that the waiter checks it only once.
+func (r *Retry) followAttempts() {
+	attempts := map[string]*order.Attempt{}
+	for i, o := range slices.Backward(r.old) {
+		if o.Job.Copy == nil || (r.Records[i].StartedAt == nil && !o.Started && o.Job.Copy.Continues == "") {
+			continue
+		}
+		machine := cmp.Or(r.Records[i].Machine, o.LastMachine)
+		key := machine + o.Job.Copy.Path()
+		o.Follows = cmp.Or(attempts[key], &order.Attempt{Job: o.Job.ID, Machine: machine})
+		attempts[key] = o.Follows
+	}
 }
 
 func (r *Retry) keepResultsFile(o *waiter.Order) error {

@@ -25,10 +25,6 @@ func (r *Retry) Notes(ctx context.Context) (notes []string) {
 	if r.Changes.For == nil {
 		notes = append(notes, r.timeoutNotes()...)
 	}
-	if machines := r.machinesOfCopies(); len(machines) > 0 {
-		notes = append(notes, fmt.Sprintf("warning: a retry may start on another machine. Without shared storage, it then lacks what the job has written on %s, "+
-			"such as a checkpoint. If it needs that, cancel the retry, and retry it by its ID, with --below and the machine of that job", phrase.SomeOf(machines)))
-	}
 	if len(r.ignored) > 0 {
 		slices.Sort(r.ignored)
 		notes = append(notes, fmt.Sprintf("warning: the retry does not wait for the dismissed predecessor %s, or for newer jobs of that name. "+
@@ -41,26 +37,6 @@ func (r *Retry) Notes(ctx context.Context) (notes []string) {
 		notes = append(notes, "the jobs that came after these stay canceled. To submit them again too: "+phrase.ShellCommand("treenode retry", refs))
 	}
 	return notes
-}
-
-// machinesOfCopies returns the machines on which the old jobs have run in copies. It leaves out a job that can use
-// only one machine, and a job that follows the results of its predecessors. It returns nothing if the user has chosen
-// the machines with --below.
-func (r *Retry) machinesOfCopies() (machines []string) {
-	if below := r.Changes.Below; below != nil && *below != "" {
-		return nil
-	}
-	for i, o := range r.old {
-		if o.Job.Copy == nil || o.ResultsFile != "" {
-			continue
-		}
-		mayMove := len(o.Machines) > 1 || r.Changes.Below != nil
-		if machine := r.Records[i].Machine; machine != "" && mayMove {
-			machines = append(machines, machine)
-		}
-	}
-	slices.Sort(machines)
-	return slices.Compact(machines)
 }
 
 // timeoutNotes advises a longer --for only for the jobs that have used up their time. A job that was stopped for its idle

@@ -46,7 +46,7 @@ func (a *admission) check(ctx context.Context) error {
 		fleet := a.server.newFleet(ctx, o, a.client.Client)
 		key := fmt.Sprint(string(question), fleet.NeedsKey(), o.Job.Needs.Due)
 		if surveys[key] == nil {
-			survey, err := fleet.Survey(ctx)
+			survey, err := fleet.Survey(ctx, a.attemptMarks()...)
 			if err != nil {
 				a.client.machines.forget(string(question)) // the user may start an agent next
 				return err
@@ -61,8 +61,9 @@ func (a *admission) check(ctx context.Context) error {
 		if surveys[key].AllowsOlderImages {
 			o.Job.Needs.Image.AllowsOlder = true
 		}
-		a.surveys = append(a.surveys, surveys[key])
+		a.surveys = append(a.surveys, a.followAttempt(o, *surveys[key]))
 	}
+	a.warnOfSpreadResults(ctx)
 	return a.beginLogs()
 }
 
@@ -195,7 +196,7 @@ func (o *Order) firstLine() string {
 
 // warnOf warns of what a survey has found, and of the risks of this machine.
 func (a *admission) warnOf(survey *dispatch.Survey) {
-	for _, line := range slices.Concat(survey.LeftOut, survey.ImageWarnings) {
+	for _, line := range slices.Concat(survey.LeftOut, survey.ImageWarnings, survey.Differences) {
 		a.say(line)
 	}
 	remedy := ". Ask an administrator to run there: sudo loginctl enable-linger " + dispatch.LoginName()

@@ -1,6 +1,7 @@
 package waiter
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -65,24 +66,34 @@ func (j *waitingJob) followResults(ctx context.Context, c *client.Client) error 
 		j.fleet.RequireResults(ctx, dispatch.Results{Marks: marks, Machines: []string{j.LastMachine}})
 		return nil
 	}
+	results, err := j.awaitResults(ctx, c)
+	if err != nil || ctx.Err() != nil {
+		return err
+	}
+	j.chooseCopy(ctx, c, results)
+	if j.Follows != nil {
+		j.fleet.FollowAttempt(*j.Follows, j.say)
+	}
 	if j.Wait != 0 { // a job that does not wait has only one request
 		j.fleet.Prefer(j.LastMachine)
 	}
+	j.fleet.RequireResults(ctx, results)
+	return nil
+}
+
+// awaitResults repeats findResults until the cluster responds, or the context ends.
+func (j *waitingJob) awaitResults(ctx context.Context, c *client.Client) (dispatch.Results, error) {
 	if j.ResultsFile == "" {
-		return nil
+		return dispatch.Results{}, nil
 	}
 	for {
 		results, err := j.server.results.fill(j.ResultsFile+j.AfterFile, func() (dispatch.Results, error) { return j.findResults(ctx, c) })
 		awaitsToken := client.CodeOf(err) == wire.CodeUnauthenticated && !j.FixedToken
 		switch {
-		case err == nil:
-			j.warnOfOtherCopies(results.Copies)
-			j.fleet.RequireResults(ctx, results)
-			return nil
-		case ctx.Err() != nil:
-			return nil // the job makes no request
+		case err == nil, ctx.Err() != nil:
+			return results, nil
 		case !client.IsNotApplied(err) && !client.IsUnknown(err) && !awaitsToken:
-			return fmt.Errorf("cannot tell where the jobs before it ran: %w", err)
+			return results, fmt.Errorf("cannot tell where the jobs before it ran: %w", err)
 		}
 		j.turn.pass()
 		lifecycle.Pause(ctx, retryInterval)
@@ -133,6 +144,7 @@ func (j *waitingJob) addResult(results *dispatch.Results, earlier *wire.Job) {
 		results.Copies = appendNew(results.Copies, o.Job.Copy.Path())
 	case o == nil && earlier.User == j.Self.User:
 		mark.Project = []byte(projectcopy.ProjectOfLog(earlier.Log))
+		results.Copies = append(results.Copies, "")
 	}
 	if len(mark.Project) == 0 {
 		return
@@ -148,8 +160,44 @@ func appendNew(list []string, s string) []string {
 	return append(list, s)
 }
 
-func (j *waitingJob) warnOfOtherCopies(copies []string) {
-	if i := slices.IndexFunc(copies, func(path string) bool { return path != j.Job.Copy.Path() }); i >= 0 {
-		j.log("warning: a job before this one ran in another copy, %s. This job sees only the results that were written through a link or to an absolute path", copies[i])
+// chooseCopy gives the job a copy of its own, unless a machine confirms that its predecessors have left nothing in other
+// copies. The jobs of one submission share that copy. The choice is stored with the offer, and parts and retries keep it.
+func (j *waitingJob) chooseCopy(ctx context.Context, c *client.Client, results dispatch.Results) {
+	own := *j.Job.Copy
+	marks := slices.DeleteFunc(slices.Clone(results.Marks), func(m projectcopy.Mark) bool { return !bytes.Equal(m.Project, own.Project) })
+	if own.Suffix != "" || j.Offer != nil || len(marks) == 0 || slices.Equal(results.Copies, []string{own.Path()}) {
+		return
 	}
+	query := projectcopy.Query{Marks: marks}
+	if j.Follows != nil {
+		query.Marks = append(query.Marks, projectcopy.Mark{Project: own.Project, Job: j.Follows.Job})
+	}
+	value, _, _ := j.server.inspections.Do(fmt.Sprint(own.Path(), j.ResultsFile, j.Follows, j.Machines), func() (any, error) {
+		order := *j.Order // a check that hangs must not see the new copy
+		return j.server.newFleet(ctx, &order, c).Inspect(ctx, query), nil
+	})
+	reports, _ := value.(dispatch.Reports) //nolint:errcheck // the function returns no other type
+	isFound, hasOldMachine := false, false
+	for machine, report := range reports {
+		if report == nil {
+			hasOldMachine = hasOldMachine || slices.Contains(results.Machines, machine)
+			continue
+		}
+		hasAll, needsFiles := report.Predecessors(marks, own.Path())
+		if hasAll && !needsFiles {
+			return
+		}
+		isFound = isFound || hasAll
+		if j.Follows != nil {
+			earlier := report.CopyOf(j.Follows.Job)
+			own.InheritsShared = own.InheritsShared || (earlier != nil && string(earlier.Path) == own.Path())
+		}
+	}
+	if hasOldMachine && !isFound {
+		j.say("warning: a job before this one ran in another copy, on a machine whose treenode is too old to pass its results on. " +
+			"This job sees only those that were written through a link or to an absolute path")
+		return
+	}
+	own.Suffix = fmt.Sprintf("-%.8s", digest(fmt.Append(nil, j.ResultsFile, own.InheritsShared, j.Submitted.UnixMilli())))
+	j.Job.Copy = &own
 }

@@ -201,7 +201,14 @@ func (j *waitingJob) waiting(ctx context.Context, _ wire.Question, status wire.W
 	if status.Cause != client.WaitingForCluster && j.fleet.Prefer("") { // the next request is for all machines
 		return
 	}
-	j.setHindrance(j.fleet.Hindrance())
+	hindrance := j.fleet.Hindrance()
+	if machine := j.fleet.AwaitedMachine(); machine != "" && hindrance == "" && status.Exceeds == nil && status.Cause != client.WaitingForCluster {
+		hindrance = "it waits for " + machine + ", which has the files of its earlier attempt"
+		if status.Obstacle != nil {
+			hindrance += ", but is out of service"
+		}
+	}
+	j.setHindrance(hindrance)
 	if reason := status.Cause + status.Reason; reason != j.reason && j.Hindrance == "" {
 		j.reason = reason
 		j.say(j.server.system.WaitingText(status))

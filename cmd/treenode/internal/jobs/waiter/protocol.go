@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -29,6 +30,8 @@ type Submission struct {
 	Env        [][]byte   `json:"Env"`
 	// Files has the contents of the files that the orders name.
 	Files map[string][]byte `json:"Files"`
+	// ResultMachines has the machines of the predecessors with copies, if their results may end up on several.
+	ResultMachines []dispatch.Machine `json:"ResultMachines,omitempty"`
 	// RemoveLogs says of each order whether its log is of no use without the job.
 	RemoveLogs []bool `json:"RemoveLogs"`
 	// Allowance is the caller's. Submit sets it.

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/singleflight"
+
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 )
@@ -99,6 +101,8 @@ type server struct {
 	avoided avoidances
 	// results saves the jobs of a sweep from each looking up their predecessors.
 	results recent[dispatch.Results]
+	// inspections lets those jobs share one query about the predecessors' copies.
+	inspections singleflight.Group
 	// stranded is set once the waiter has given up reading an order.
 	stranded atomic.Bool
 	// unwritable is the error of the latest attempt to change an order, until a test has succeeded.
