@@ -103,7 +103,7 @@ func (c *checker) check() Report {
 		c.script(top, job.Args, job.Script)
 	} else {
 		c.command(top, job.Args)
-		c.noteDaemon(top, job.Args)
+		c.noteDaemon(job.Args)
 	}
 	c.finishSlurm()
 	c.finishBackground()

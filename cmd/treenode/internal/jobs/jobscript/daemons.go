@@ -24,7 +24,7 @@ const tmuxDialTimeout = time.Second
 var allGPUs = lazyregexp.New(`(--gpus[ =]|nvidia.com/gpu=)all\b`)
 
 var dockerWarning = []string{
-	`warning: the container starts outside this job. The container is not limited to the claimed GPUs, and can outlive the claim. ` +
+	`warning: the container starts outside this job. It is not limited to the claimed GPUs, and can outlive the claim. ` +
 		`Make "docker run" itself the command of a job with --gpus, ` +
 		`or give it --gpus "\"device=$NVIDIA_VISIBLE_DEVICES\"" --label "treenode.claim=$TREENODE_CONSUMER" in a script, or put "treenode run" inside the container:`,
 	`  docker run --rm --gpus all --network host -v /run/treenode:/run/treenode:ro -v ~/.config/treenode:/config/treenode:ro -e XDG_CONFIG_HOME=/config ` +
@@ -55,8 +55,8 @@ func (d Daemons) Warning() []string {
 }
 
 // noteDaemon notes a command that leaves its work to a daemon.
-func (c *checker) noteDaemon(at place, args []string) {
-	if len(args) == 0 || at.certainty == guarded {
+func (c *checker) noteDaemon(args []string) {
+	if len(args) == 0 {
 		return
 	}
 	inv, d := unwrap(args), &c.report.Daemons
@@ -64,9 +64,9 @@ func (c *checker) noteDaemon(at place, args []string) {
 	case "docker", "nvidia-docker", "podman":
 		d.hasContainer = d.hasContainer || (startsContainer(rest) && !followsRecipe(rest))
 	case "docker-compose", "podman-compose":
-		c.noteDaemon(at, slices.Concat([]string{"docker", "compose"}, rest))
+		c.noteDaemon(slices.Concat([]string{"docker", "compose"}, rest))
 	case "command", "eval":
-		c.noteDaemon(at, rest)
+		c.noteDaemon(rest)
 	case "tmux":
 		if !c.assigned["TMUX"] && !c.assigned["TMUX_TMPDIR"] { // otherwise the server is unknown
 			d.tmux = append(d.tmux, rest)
@@ -81,10 +81,11 @@ func (c *checker) noteDaemon(at place, args []string) {
 	}
 }
 
-// followsRecipe reports whether a container has the job's label and does not ask for all GPUs, or makes its own claim.
+// followsRecipe reports whether a container has the job's label and does not ask for all GPUs, or runs treenode to make its own claim.
 func followsRecipe(args []string) bool {
 	line := strings.Join(args, " ")
-	return (strings.Contains(line, container.Label+"=") && !allGPUs.MatchString(line)) || strings.Contains(line, "treenode run ")
+	hasLabel := strings.Contains(line, container.Label+"=")
+	return (hasLabel && !allGPUs.MatchString(line)) || slices.Contains(args, "treenode")
 }
 
 // splitOptions splits arguments before the first one that is no option. withValue names the options that take a

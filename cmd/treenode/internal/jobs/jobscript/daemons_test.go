@@ -56,6 +56,7 @@ func TestDaemonWarning(t *testing.T) {
 	const recipe = `--gpus "\"device=$NVIDIA_VISIBLE_DEVICES\""` + label
 	for script, want := range map[string][]string{
 		"# train\necho \"a\"\ndocker run \\\n --rm x | tee log": dockerWarning,
+		"if [ $SLURM_JOB_ID ]; then a; else docker run x; fi":   dockerWarning,
 		"f() { podman run x; }; if true; then f; fi":            dockerWarning,
 		`engine="sudo docker"; id=$($engine run -d x)`:          dockerWarning,
 		"docker run --gpus all" + label + "x":                   dockerWarning,

@@ -98,7 +98,7 @@ func TestRefusalHasEachFindingOnce(t *testing.T) {
 func TestAbsolutePaths(t *testing.T) {
 	inHome(t, nil)
 	for want, scripts := range map[bool][]string{
-		true:  {"cd ~/p", `cd "$HOME/p" || exit`, "pushd ${HOME}/p", "d=~/p; cd -P $d", "cd; cd p", "cd ~ && cd p", "cd ${DIR:-$HOME/p}", "cd ~/p/$1", "train --code=$HOME/p"},
+		true:  {`os.chdir(os.path.expanduser("~/p"))`, "cd ~/p", `cd "$HOME/p" || exit`, "pushd ${HOME}/p", "d=~/p; cd -P $d", "cd; cd p", "cd ~ && cd p", "cd ${DIR:-$HOME/p}", "cd ~/p/$1", "train --code=$HOME/p"},
 		false: {"cd p", "cd $PWD/p", `cd "$(dirname "$0")/p"`, "# cd ~/p", "echo ~/p", "cd ~/p$1"},
 	} {
 		for _, script := range scripts {

@@ -33,13 +33,13 @@ func (s *shell) assignGPUs(at place, a *syntax.Assign) {
 // startupFiles follows the files that a shell reads before its script.
 func (c *checker) startupFiles(at place, program string, o options) {
 	changedDir, lastWork := c.changedDir, c.lastWork
-	paths := c.report.Paths
+	paths, daemons := c.report.Paths, c.report.Daemons
 	s := c.newShell(program)
 	for _, path := range startupPaths(filepath.Base(program), o) {
 		s.source(at.atMost(guarded), path) // what these files do with Slurm is no part of the job
 	}
 	c.changedDir, c.lastWork = changedDir, lastWork
-	c.report.Paths = paths
+	c.report.Paths, c.report.Daemons = paths, daemons
 }
 
 // startupPaths returns the files that a shell reads, as the manuals of bash, zsh and dash list them.

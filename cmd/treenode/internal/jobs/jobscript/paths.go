@@ -6,12 +6,18 @@ import (
 	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/host/homedir"
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 // This file finds the paths in a script that do not depend on the job's working directory.
 
 // maxValueBytes limits the value that is remembered for a variable.
 const maxValueBytes = 4096
+
+// chdirCall matches a change to a literal directory, as in Python's os.chdir(os.path.expanduser("~/project")).
+var chdirCall = lazyregexp.New(`^[^#]*chdir\([\w.(]*["']((?:/|~/|\$HOME/)[^"']*)`)
 
 // A Path is an absolute path in a script.
 type Path struct {
@@ -69,5 +75,15 @@ func (s *shell) notePaths(at place, args []string) {
 		if filepath.IsAbs(path) && !strings.Contains(path, unknown) && at.usage != printed {
 			s.report.Paths = append(s.report.Paths, Path{at.String(), path})
 		}
+	}
+}
+
+// noteChdir is notePaths for a line of a script that is not parsed.
+func (c *checker) noteChdir(at place, line string) {
+	if !strings.Contains(line, "chdir") {
+		return
+	}
+	if match := chdirCall.FindStringSubmatch(line); match != nil {
+		c.report.Paths = append(c.report.Paths, Path{at.String(), homedir.Expand(os.ExpandEnv(match[1]))})
 	}
 }

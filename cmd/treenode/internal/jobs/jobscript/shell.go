@@ -342,7 +342,7 @@ func (s *shell) call(at place, cmd *syntax.CallExpr) {
 		if _, code := ShellCode(args); code == "" {
 			expanded = strings.Fields(strings.Join(expanded, " ")) // a variable may have several words
 		}
-		s.noteDaemon(at, expanded)
+		s.noteDaemon(expanded)
 	}
 }
 

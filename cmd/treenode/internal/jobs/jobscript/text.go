@@ -46,6 +46,7 @@ func (c *checker) patterns(at place, text []byte) {
 		if strings.Contains(line, gpuVariable) && gpuSetting.MatchString(line) && !hidesGPUs.MatchString(line) {
 			c.changesGPUs(at)
 		}
+		c.noteChdir(at, line)
 		if !strings.Contains(line, "SLURM") || strings.Contains(line, "TREENODE_") {
 			continue
 		}
