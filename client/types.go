@@ -461,6 +461,7 @@ func Value[T any](v T) Nullable[T] { return wire.Value(v) }
 //	Consumers        []Consumer
 //	RemovedConsumers []string
 //	Relist           bool
+//	Members          string
 //	Error            *Error
 type Event = wire.Event
 

@@ -131,7 +131,7 @@ func open(config Config) (_ *Node, err error) {
 		Hello: n.hello,
 		Read:  func(ctx context.Context) (*View, error) { return n.Read(ctx, Linearizable, 0) },
 		Asker: userFromContext, HasRoom: n.disk.Answer, LastContact: n.replica.LastContact, OnDemoted: n.roster.NoteDemoted,
-		RemoveAfter: config.Timing.Removal,
+		RemoveAfter: config.Timing.Removal, OnMembersChanged: n.roster.RefreshMemberAPIs,
 	})
 	n.checkpoints = checkpoint.New(checkpoint.Config{
 		Replica: n.replica, Self: n.raftID, Log: n.log, Call: n.roster.Call, Write: n.gate.Write, Observe: config.observe,
@@ -141,6 +141,7 @@ func open(config Config) (_ *Node, err error) {
 		return nil, err
 	}
 	go n.roster.WatchLeaderAPI()
+	go n.roster.WatchMemberAPIs()
 	config.Network.Serve(n)
 	n.writers.Go(n.roster.KeepSeat)
 	if len(config.Join) > 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/internal/fault"
+	"github.com/treenode/treenode/internal/memberlist"
 )
 
 // Level is the consistency level of a read.
@@ -95,6 +96,9 @@ func (n *Node) Status() Status {
 
 // LeaderAPI returns the URL of the leader's API, or "" if it is unknown.
 func (n *Node) LeaderAPI() string { return n.roster.LeaderAPI(string(n.replica.LeaderID())) }
+
+// MemberAPIs returns the API URLs of the members, encoded for clients. It does not contact other nodes.
+func (n *Node) MemberAPIs() *memberlist.List { return n.roster.MemberAPIs() }
 
 // trouble describes this node's most important fault, if it has one. It does not contact other nodes.
 // Released programs match phrases of these messages: see package fault.

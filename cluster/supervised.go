@@ -11,6 +11,7 @@ import (
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/fault"
+	"github.com/treenode/treenode/internal/memberlist"
 )
 
 // The methods in this file delegate to the active node, or report why it is down.
@@ -149,6 +150,14 @@ func (s *Supervised) LeaderAPI() string {
 		return n.LeaderAPI()
 	}
 	return ""
+}
+
+// MemberAPIs calls [Node.MemberAPIs], or returns nil if the node is down.
+func (s *Supervised) MemberAPIs() *memberlist.List {
+	if n := s.node.Load(); n != nil {
+		return n.MemberAPIs()
+	}
+	return nil
 }
 
 // Status is like [Node.Status], and adds recent events, key usage and the reason why the node is down.

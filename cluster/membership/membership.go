@@ -100,6 +100,8 @@ type Config struct {
 	// OnDemoted is called when the leader reports that this server is a non-voter.
 	// Optional.
 	OnDemoted func()
+	// OnMembersChanged, if not nil, is called after the configuration has changed. It must not block.
+	OnMembersChanged func()
 }
 
 // Membership performs this node's part in membership changes.

@@ -30,6 +30,9 @@ func (m *Membership) KeepPeers() {
 		}
 		select {
 		case <-m.Replica.MembersChanged():
+			if m.OnMembersChanged != nil {
+				m.OnMembersChanged()
+			}
 		case <-m.Replica.Stopped():
 			return
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/treenode/treenode/cluster/witness"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/memberlist"
 )
 
 // Replica is the part of replica.Replica that a Roster uses.
@@ -74,7 +75,9 @@ type Roster struct {
 	leaderAPI atomic.Pointer[leaderAPI]
 	// apis maps each member's Raft ID to its API URL, so that a member whose peer
 	// port is down can still be diagnosed through its API.
-	apis sync.Map
+	apis           sync.Map
+	memberAPIs     atomic.Pointer[memberlist.List]
+	membersChanged chan struct{}
 }
 
 // New returns the Roster of a node. Call OpenSeat next, before the node
@@ -82,5 +85,7 @@ type Roster struct {
 func New(c Config) *Roster {
 	r := &Roster{Config: c, Caller: NewCaller(c.Network, c.MemberAt), clearance: clearance{granted: make(chan struct{})}}
 	r.time = r.newClock()
+	r.memberAPIs.Store(memberlist.New(nil))
+	r.membersChanged = make(chan struct{}, 1)
 	return r
 }

@@ -259,7 +259,7 @@ func (s *server) admit(out *responseWriter, r *http.Request) *wire.Error {
 		if err != nil {
 			return authError(err, out.Header())
 		}
-		out.identity = id
+		out.identity, out.authenticated = id, true
 	}
 	if leader := s.leaderFor(out); leader != "" {
 		out.Header().Set(wire.HeaderLeader, leader)
@@ -346,6 +346,7 @@ func (b routeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		b.s.fail(out, reject(wire.CodeInvalid, "path", "%s %s can't be part of a batch", b.method, b.path))
 		return
 	}
+	b.s.setMembersHeader(out, r)
 	if b.handler != nil {
 		b.handler(b.s).ServeHTTP(out, r)
 		return

@@ -42,6 +42,8 @@ type responseWriter struct {
 	identity  auth.Identity
 	batched   bool       // the request is a call in a batch
 	task      *batchTask // of that call
+	// authenticated is false for the paths that need no credentials.
+	authenticated bool
 }
 
 // started reports whether the status has been written.

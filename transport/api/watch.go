@@ -12,6 +12,7 @@ import (
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/feed"
+	"github.com/treenode/treenode/internal/memberlist"
 	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -60,6 +61,10 @@ type watcher struct {
 	midEvent bool
 	// ending is set once the caller may no longer watch. Only the reason is still written.
 	ending bool
+	// membersVersion is that of the list of members that the client has.
+	membersVersion string
+	// namedLeader is set if the response has wire.HeaderLeader.
+	namedLeader bool
 	// leaderlessTicks counts consecutive progress ticks without a known leader.
 	leaderlessTicks int
 	conn            *http.ResponseController
@@ -110,6 +115,11 @@ func (c *call) watch() (response, error) {
 	if lastIndex := max(view.Index, page.Applied); w.sentIndex > lastIndex {
 		return response{}, reject(wire.CodeChangesGone, "after", "this cluster's log ends at index %d, so index %d comes from another cluster; list the current state and start a new watch", lastIndex, w.sentIndex)
 	}
+	if leader := c.s.leaderFor(c.out); leader != "" { // the read may have waited for an election
+		c.out.Header().Set(wire.HeaderLeader, leader)
+		w.namedLeader = true
+	}
+	w.membersVersion = c.r.Header.Get(memberlist.Header)
 	c.out.Header().Set("X-Accel-Buffering", "no") // otherwise nginx and similar proxies buffer the events
 	media := mediaTypeJSONLines
 	if w.format.sse {
@@ -135,7 +145,7 @@ func (c *call) watch() (response, error) {
 		}
 		for {
 			switch err := w.run(); {
-			case errors.Is(err, errRightsLost):
+			case errors.Is(err, errRightsLost), errors.Is(err, errMustReconnect):
 				return nil
 			case !errors.Is(err, errFewerRights):
 				return err
@@ -191,6 +201,10 @@ func (w *watcher) run() error {
 				return err
 			}
 		}
+		membersChanged, err := w.sendMembers()
+		if err != nil {
+			return err
+		}
 		if w.sub == nil {
 			page, err := w.c.s.node.Changes(w.sentIndex)
 			if err != nil {
@@ -227,6 +241,7 @@ func (w *watcher) run() error {
 		}
 		w.schedulePromptMark()
 		select {
+		case <-membersChanged:
 		case <-w.prompt.applied:
 			w.prompt.applied = nil
 		case <-w.prompt.due:

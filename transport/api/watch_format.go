@@ -53,6 +53,8 @@ func (f *watchFormat) encodeEvent(buf *bytes.Buffer, e wire.Event) error {
 	switch {
 	case e.Change != nil:
 		buf.WriteString("event: change\n")
+	case e.Members != "":
+		buf.WriteString("event: members\n")
 	case e.Error != nil:
 		buf.WriteString("event: end\n") // not "error", which browsers use for a lost connection
 	default:

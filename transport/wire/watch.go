@@ -19,6 +19,9 @@ type Event struct {
 	// Relist is set, in a watch with the parameter mirror, if the change also affects objects that the
 	// event does not list, as the renaming of a resource class does.
 	Relist bool `json:"relist,omitempty"`
+	// Members is alone on its line, and has a new value of the response header Treenode-Members. Only a
+	// request with that header gets such lines. Package client does not yield them.
+	Members string `json:"members,omitempty"`
 	// Error is set on the last line of a stream that cannot continue.
 	Error *Error `json:"error,omitempty"`
 }
