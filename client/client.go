@@ -21,6 +21,8 @@ type Client struct {
 	endpoints      *endpoints
 	endpointSource func() []string // nil if the endpoints never change
 	firstEndpoints []string        // the URLs that were given to New
+	memberCache    string          // set by WithMemberCache, or empty
+	idle           idleCheck
 
 	customHTTP     *http.Client                          // set by WithHTTPClient, or nil
 	proxy          func(*http.Request) (*url.URL, error) // set by WithProxy, or nil
@@ -90,6 +92,9 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 	}
 	c.firstEndpoints = urls
 	c.endpoints = newEndpoints(urls, c.newConnPool)
+	if c.memberCache != "" {
+		c.endpoints.loadCache(c.memberCache)
+	}
 	return c, nil
 }
 
@@ -133,8 +138,11 @@ func (c *Client) scheme() string {
 }
 
 // Close closes idle connections, unless the HTTP client came from WithHTTPClient.
+// It also ends the checks for new members, and lets a write of WithMemberCache finish.
 // The client remains usable and reconnects when needed.
 func (c *Client) Close() {
+	c.stopIdleCheck()
+	c.endpoints.cache.Flush()
 	if c.customHTTP == nil {
 		c.endpoints.closeIdleConnections()
 	}
@@ -145,7 +153,8 @@ func (c *Client) Close() {
 func (c *Client) Index() uint64 { return c.index.Load() }
 
 // Endpoints returns the URLs that the client may use, the preferred one first:
-// those given to New and those that nodes reported as the leader's.
+// those given to New, the leader's, and the other members' once it has reached a
+// member at its own address.
 func (c *Client) Endpoints() []string { return c.endpoints.urls() }
 
 // observe raises the client's index to at least index.

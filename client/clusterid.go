@@ -3,9 +3,12 @@ package client
 // acceptCluster pins the client to the cluster of its first successful response.
 // If res comes from a different cluster, it returns the pinned ID; otherwise it
 // returns "". Requests carry the pinned ID, so that other cluster executed nothing.
-func (c *Client) acceptCluster(r *request, res *result) (pinned string) {
+func (c *Client) acceptCluster(e *endpoint, r *request, res *result) (pinned string) {
 	if res.cluster == "" || r.anyCluster {
 		return ""
+	}
+	if e.cluster != "" && e.cluster != res.cluster && c.clusterID.Load() == nil {
+		return e.cluster // a member's address never leads to another cluster
 	}
 	// An error does not pin, because a node that has yet to join may report any ID.
 	if c.clusterID.Load() == nil && res.status/100 == 2 {

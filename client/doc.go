@@ -174,10 +174,14 @@
 //     "Cache-Control: no-store", and proxies must honor it.
 //   - A proxy must forward the Treenode-* headers. Without Treenode-Request-Id, a
 //     write that is retried may be executed twice.
-//   - Nodes report the leader's URL in the Treenode-Leader header. The client
-//     prefers that URL to the configured endpoints while it is reachable and has
-//     the same scheme as the endpoint that reported it. A custom http.Client that
-//     adds credentials sends them there too.
+//   - Responses name the leader and the other members. The client prefers the leader
+//     to the configured endpoints, and uses the others after a failure. It takes only
+//     URLs with the scheme of the endpoint that reported them. A custom http.Client
+//     that adds credentials sends them there too.
+//   - An idle client asks for the members every five seconds, until Close. With a custom
+//     http.Client, it learns them only from calls and watches.
+//   - If another cluster with the same CA takes over a member's address before the
+//     client learns that the member has left, a call may fail with CodeUnauthenticated.
 //   - A client is pinned to one cluster. A cluster restored from a backup has a new
 //     ID, so its nodes are rejected (CodeClusterMismatch). A call fails with that
 //     code if most endpoints are such nodes and no other responds. Create a new client.

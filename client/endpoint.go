@@ -1,13 +1,16 @@
 package client
 
 import (
+	"cmp"
 	"net"
 	"net/url"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/treenode/treenode/internal/memberfile"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -18,7 +21,7 @@ const (
 	minCooldown           = time.Second
 	maxCooldown           = 15 * time.Second
 	maxDiscoveredCooldown = 5 * time.Minute
-	// maxDiscovered limits the endpoints learned from responses.
+	// maxDiscovered limits the leaders that are kept although no list of members has them.
 	maxDiscovered = 16
 )
 
@@ -26,13 +29,20 @@ const (
 type endpoint struct {
 	url        string // scheme, host and path prefix, without a trailing slash
 	discovered bool
-	pool       *connPool
-	batcher    batcher
-	successes  stallDetector
+	pinned     bool // for one call with WithEndpoint
+	// cluster is set if the address comes from a list of members. No other cluster may serve requests there.
+	cluster   string
+	probing   throttle
+	pool      *connPool
+	batcher   batcher
+	successes stallDetector
 
 	// Guarded by endpoints.mu.
 	failures      int
 	cooldownUntil time.Time
+	responded     bool // since the last failure
+	// standby is set for a member that may be unreachable from here, as behind a load balancer. Calls never wait for it.
+	standby bool
 }
 
 // endpoints chooses the endpoint for each attempt. It is safe for concurrent use.
@@ -40,9 +50,16 @@ type endpoints struct {
 	newPool   func() *connPool
 	otherPool *connPool // for addresses from WithEndpoint that are not in all
 
-	mu      sync.Mutex
-	all     []*endpoint // configured ones first, then discovered ones
-	current *endpoint
+	cacheDir string // set by WithMemberCache, or empty
+	cache    memberfile.Writer
+	merging  throttle
+	skipped  atomic.Pointer[endpoint] // for Client.probeSkipped
+
+	mu             sync.Mutex
+	all            []*endpoint // configured ones first, then discovered ones
+	current        *endpoint
+	configuredURLs []string // never modified in place
+	members        membership
 }
 
 // parseEndpoint normalizes an endpoint in one of the forms that New accepts.
@@ -82,7 +99,7 @@ func newEndpoints(urls []string, newPool func() *connPool) *endpoints {
 }
 
 // configure replaces all endpoints with urls, which must be distinct and not empty. Endpoints that stay keep their
-// connections.
+// connections. The members stay on standby, because they may be newer than urls.
 func (s *endpoints) configure(urls []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -94,6 +111,9 @@ func (s *endpoints) configure(urls []string) {
 		}
 	}
 	s.all, s.current = all, all[0]
+	s.configuredURLs = urls
+	s.members.discarded = false
+	s.addMembers(s.members.urls)
 }
 
 // lookup returns the endpoint with the given URL, or nil. The caller holds s.mu.
@@ -104,16 +124,11 @@ func (s *endpoints) lookup(u string) *endpoint {
 	return nil
 }
 
-// configured returns the URLs that were not discovered.
-func (s *endpoints) configured() (urls []string) {
+// configured returns the URLs that were not discovered. The caller must not modify them.
+func (s *endpoints) configured() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, e := range s.all {
-		if !e.discovered {
-			urls = append(urls, e.url)
-		}
-	}
-	return urls
+	return s.configuredURLs
 }
 
 // pin returns an endpoint for one call with WithEndpoint. The call's results do
@@ -122,9 +137,9 @@ func (s *endpoints) pin(u string) *endpoint {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if e := s.lookup(u); e != nil {
-		return &endpoint{url: u, pool: e.pool}
+		return &endpoint{url: u, pinned: true, cluster: e.cluster, pool: e.pool}
 	}
-	return &endpoint{url: u, pool: s.otherPool}
+	return &endpoint{url: u, pinned: true, pool: s.otherPool}
 }
 
 func (s *endpoints) closeIdleConnections() {
@@ -138,24 +153,40 @@ func (s *endpoints) closeIdleConnections() {
 }
 
 // pick returns the best endpoint that is not in tried, or nil if there is none.
-// Starting at the current endpoint, it prefers the first without a cooldown, and
-// then the one whose cooldown ends first.
+// Starting at the current endpoint, it prefers the first of the lowest rank without
+// a cooldown, and then the one whose cooldown ends first.
 func (s *endpoints) pick(tried []*endpoint, now time.Time) *endpoint {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var soonest *endpoint
+	var best, soonest *endpoint
 	at := slices.Index(s.all, s.current)
 	for i := range s.all {
 		e := s.all[(at+i)%len(s.all)]
 		switch {
-		case slices.Contains(tried, e):
+		case e.standby, slices.Contains(tried, e):
 		case !e.cooldownUntil.After(now):
-			return e
+			if best == nil || s.rank(e) < s.rank(best) {
+				best = e
+			}
 		case soonest == nil || e.cooldownUntil.Before(soonest.cooldownUntil):
 			soonest = e
 		}
 	}
-	return soonest
+	return cmp.Or(best, soonest)
+}
+
+// rank orders endpoints by how likely they are to respond. The caller holds s.mu.
+func (s *endpoints) rank(e *endpoint) int {
+	untriedStart := e == s.current && e.failures == 0
+	switch {
+	case len(s.members.urls) == 0, e.responded, untriedStart:
+		return 0
+	case !s.isMember(e):
+		return 2
+	case e == s.current:
+		return 0
+	}
+	return 1
 }
 
 // markHealthy records a response from e that named leader. It returns the leader's
@@ -164,6 +195,7 @@ func (s *endpoints) markHealthy(e *endpoint, leader string, now time.Time) *endp
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e.failures, e.cooldownUntil = 0, time.Time{}
+	e.responded = true
 	if !slices.Contains(s.all, e) { // pinned by WithEndpoint, or evicted
 		return nil
 	}
@@ -175,7 +207,7 @@ func (s *endpoints) markHealthy(e *endpoint, leader string, now time.Time) *endp
 	if l == nil || l == e || l.cooldownUntil.After(now) {
 		return nil
 	}
-	s.current = l
+	s.current, l.standby = l, false
 	return l
 }
 
@@ -189,6 +221,7 @@ func (s *endpoints) markFailed(e *endpoint, now time.Time) {
 	}
 	e.cooldownUntil = now.Add(min(minCooldown<<min(e.failures, 16), limit))
 	e.failures++
+	e.responded = false
 }
 
 // discover returns the endpoint for the leader URL that source reported, and adds
@@ -206,14 +239,11 @@ func (s *endpoints) discover(source *endpoint, leader string) *endpoint {
 	if e := s.lookup(u); e != nil {
 		return e
 	}
-	firstDiscovered := slices.IndexFunc(s.all, func(e *endpoint) bool { return e.discovered })
-	if firstDiscovered >= 0 && len(s.all)-firstDiscovered >= maxDiscovered {
-		oldest := firstDiscovered
-		if s.all[oldest] == s.current {
-			oldest++
-		}
+	if len(s.all) >= len(s.configuredURLs)+len(s.members.urls)+maxDiscovered {
+		oldest := slices.IndexFunc(s.all, func(e *endpoint) bool { return e.discovered && e != s.current && !s.isMember(e) })
 		s.all = slices.Delete(s.all, oldest, oldest+1)
 	}
+	s.members.version = "" // the next list removes the address again, if it is that of a former member
 	e := &endpoint{url: u, discovered: true, pool: s.newPool()}
 	s.all = append(s.all, e)
 	return e
@@ -225,7 +255,7 @@ func (s *endpoints) urls() []string {
 	defer s.mu.Unlock()
 	list := []string{s.current.url}
 	for _, e := range s.all {
-		if e != s.current {
+		if e != s.current && !e.standby {
 			list = append(list, e.url)
 		}
 	}

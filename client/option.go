@@ -163,3 +163,14 @@ func WithEndpointSource(source func() []string) Option {
 		return nil
 	}
 }
+
+// WithMemberCache keeps the members' https addresses and the cluster's ID in a file in dir, so that a later client
+// with the same endpoints finds the cluster after those nodes have gone. The file is discarded if another cluster
+// responds at one of the endpoints. The directory must exist, and only its owner may be able to write to it. If it is
+// read-only or hangs, the client works without it. An empty dir turns the cache off.
+func WithMemberCache(dir string) Option {
+	return func(c *Client) *Error {
+		c.memberCache = dir
+		return nil
+	}
+}

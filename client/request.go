@@ -59,6 +59,8 @@ type request struct {
 
 	// stream, if not nil, consumes the body of a successful response.
 	stream func(io.Reader) error
+	// onHeader, if not nil, is called before stream.
+	onHeader func(*endpoint, result)
 	// streamIdleTimeout is how long a healthy stream may send nothing.
 	streamIdleTimeout time.Duration
 

@@ -38,6 +38,7 @@ type failure struct {
 	final         bool // no retry can change the result
 	authoritative bool // the result is final and also holds for earlier attempts
 	failover      bool // another endpoint can be tried without delay
+	learned       bool // the endpoint comes from a list of members
 	permanent     bool // retrying this endpoint will not help
 }
 
@@ -61,13 +62,15 @@ func (c *Client) classify(ctx context.Context, a *attempt, r *request, out any) 
 	var f *failure
 	if res.err != nil {
 		f = c.transportFailure(ctx, a, r)
-	} else if own := c.acceptCluster(r, res); own != "" {
+	} else if own := c.acceptCluster(e, r, res); own != "" {
+		c.endpoints.markOtherCluster(e)
 		c.endpoints.markFailed(e, time.Now())
 		f = &failure{status: res.status, failover: true, permanent: true, err: &wire.Error{
 			Kind: wire.Rejected, Code: wire.CodeClusterMismatch,
 			Message: fmt.Sprintf("the endpoint belongs to cluster %s, but this client is bound to cluster %s; check the endpoints, or create a new client if the cluster was restored", res.cluster, own),
 		}}
 	} else if res.status/100 != 2 {
+		c.learnMembers(e, res)
 		f = c.errorResponse(a, r)
 	} else if err := decodeInto(res.body, out); err != nil {
 		c.endpoints.markFailed(e, time.Now())
@@ -82,10 +85,15 @@ func (c *Client) classify(ctx context.Context, a *attempt, r *request, out any) 
 		if res.timeMillis != 0 {
 			c.timeSeen.Store(&clusterClock{time.Now(), res.timeMillis})
 		}
+		if r.stream == nil {
+			c.learnMembers(e, res)
+		} else if c.endpoints.hasLeft(res.leader) { // the header of a stream is old by now
+			res.leader = ""
+		}
 		c.endpoints.markHealthy(e, res.leader, time.Now())
 		return nil
 	}
-	f.endpoint = e.url
+	f.endpoint, f.learned = e.url, e.cluster != ""
 	f.maybeApplied = (f.maybeApplied || res.replayed) && r.effect != repeatable
 	return f
 }

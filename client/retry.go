@@ -112,6 +112,7 @@ func (k *call) run(ctx context.Context, cancel context.CancelFunc) error {
 	if len(r.query) > 0 {
 		r.rawQuery = strings.TrimPrefix(r.rawQuery+"&"+r.query.Encode(), "&")
 	}
+	c.probeSkipped()
 	k.hedging = k.pinned == nil && r.effect != unrepeatable && r.stream == nil && !r.longPoll && c.endpoints.len() > 1
 
 	// The first attempt runs on the caller's goroutine, which saves two goroutine
@@ -199,6 +200,9 @@ func (k *call) startAttempt(ctx context.Context) time.Duration {
 	}
 	if k.rejection != nil || slices.ContainsFunc(k.running, func(a *attempt) bool { return a.responding.Load() }) {
 		return delay
+	}
+	if len(k.running) > 0 {
+		k.client.findMembers()
 	}
 	if !k.holdHedges(len(k.running)) {
 		return delay / 10
@@ -330,6 +334,9 @@ func (k *call) recordFailure(ctx context.Context, f *failure) error {
 	}
 	k.retryable = k.retryable || !f.permanent
 	k.client.refreshEndpoints()
+	if k.pinned == nil {
+		k.client.findMembers()
+	}
 	switch {
 	case len(k.running) > 0 || !k.triedAll():
 	case k.maybeApplied && k.clusterReplaced(): // nobody is left who knows the outcome
@@ -376,6 +383,7 @@ func (k *call) clusterReplaced() bool {
 		case mismatch && slices.Contains(configured, f.endpoint):
 			others++
 			moved = moved || !slices.Contains(k.client.firstEndpoints, f.endpoint)
+		case f.learned && f.err.Code == wire.CodeNoLeader: // a survivor of the old cluster
 		case !mismatch && f.status != 0:
 			return false
 		}

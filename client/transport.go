@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/treenode/treenode/internal/memberlist"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -58,6 +59,7 @@ type result struct {
 	hasIndex        bool
 	timeMillis      int64
 	leader, cluster string
+	members         string
 	retryAfter      string
 	location        string // the target of a redirect
 
@@ -147,7 +149,11 @@ func (c *Client) roundTrip(ctx context.Context, a *attempt, r *request, token st
 		if err != nil {
 			res.err = causeOr(ctx, err)
 		}
-	} else if c.acceptCluster(r, &res) == "" {
+	} else if c.acceptCluster(a.endpoint, r, &res) == "" {
+		c.learnMembers(a.endpoint, &res)
+		if r.onHeader != nil {
+			r.onHeader(a.endpoint, res)
+		}
 		if err := r.stream(body); err != nil {
 			res.err = streamError{causeOr(ctx, err)}
 		}
@@ -227,8 +233,11 @@ func (c *Client) newHTTPRequest(ctx context.Context, e *endpoint, r *request, to
 	if r.body != nil {
 		h.Set("Content-Type", "application/json")
 	}
-	if id := cmp.Or(r.cluster, c.PinnedCluster()); id != "" && !r.anyCluster {
+	if id := cmp.Or(r.cluster, c.PinnedCluster(), e.cluster); id != "" && !r.anyCluster {
 		h.Set(wire.HeaderCluster, id)
+	}
+	if !e.pinned {
+		h[memberlist.Header] = []string{c.endpoints.membersVersion()}
 	}
 	if r.requestID != "" {
 		h.Set(wire.HeaderRequestID, r.requestID)
@@ -273,7 +282,7 @@ func parseHeader(resp *http.Response) result {
 	h := resp.Header
 	res := result{
 		status: resp.StatusCode, leader: h.Get(wire.HeaderLeader), cluster: h.Get(wire.HeaderCluster),
-		retryAfter: h.Get("Retry-After"),
+		retryAfter: h.Get("Retry-After"), members: h.Get(memberlist.Header),
 	}
 	if index := h.Get(wire.HeaderIndex); index != "" {
 		if n, err := strconv.ParseUint(index, 10, 64); err == nil { // a malformed index counts as none

@@ -101,6 +101,9 @@ type watch struct {
 	// server repeats all changes of a log entry that was only partly received.
 	index   uint64
 	command int
+	// endpoint and header are those of the current connection.
+	endpoint *endpoint
+	header   result
 }
 
 // errWatchStopped ends a stream after the caller has stopped iterating.
@@ -167,6 +170,7 @@ func (w *watch) follow(ctx context.Context) error {
 	}}
 	var sent string
 	r.onToken = func(token string) { sent = token }
+	r.onHeader = func(e *endpoint, header result) { w.endpoint, w.header = e, header }
 	q.Set("compress", "gzip")
 	err := w.c.sendUntil(ctx, r, nil)
 	for w.dropUnsupported(q, err) {
@@ -256,6 +260,8 @@ func (w *watch) read(body io.Reader) error {
 	if err != nil {
 		return err
 	}
+	w.c.idle.watches.Add(1)
+	defer w.c.idle.watches.Add(-1)
 	for first := true; ; first = false {
 		line, err := lines.ReadBytes('\n')
 		if err != nil {
@@ -270,6 +276,11 @@ func (w *watch) read(body io.Reader) error {
 		}
 		if first {
 			w.report(nil)
+		}
+		if e.Members != "" {
+			w.header.members = e.Members
+			w.c.learnMembers(w.endpoint, &w.header)
+			continue
 		}
 		if change := e.Change; change != nil {
 			seenInEntry := change.Index == w.index && change.Command <= w.command

@@ -15,7 +15,8 @@ import (
 // are optional, and the files are read once. The options are applied last.
 //
 // Without any endpoint, Connect uses the stored login's endpoints and CA, and its token
-// unless a variable gives one. The stored token is never sent to other endpoints.
+// unless a variable gives one. The stored token is never sent to other endpoints. With
+// that token, the client follows changes of the login, as that of [NewClient] does.
 func Connect(endpoints []string, options ...client.Option) (*client.Client, error) {
 	if len(endpoints) == 0 {
 		endpoints = strings.Fields(strings.ReplaceAll(os.Getenv("TREENODE_ENDPOINTS"), ",", " "))
@@ -29,7 +30,7 @@ func Connect(endpoints []string, options ...client.Option) (*client.Client, erro
 		fromEnv = append(fromEnv, client.WithToken(token))
 	}
 	if len(endpoints) == 0 {
-		return NewClient(append(fromEnv, options...)...)
+		return newStoredClient(token == "", append(fromEnv, options...))
 	}
 	if path := os.Getenv("TREENODE_CACERT"); path != "" {
 		ca, err := readSetting("TREENODE_CACERT", path)

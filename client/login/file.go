@@ -16,6 +16,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/treenode/treenode/internal/atomicfile"
+	"github.com/treenode/treenode/internal/memberfile"
 )
 
 // ErrNotLoggedIn means that no login is stored.
@@ -143,7 +144,7 @@ func Forget() error {
 		return ErrNotLoggedIn
 	}
 	if latest, err := read(path); err == nil {
-		if err := latest.removeOthers(); err != nil {
+		if err := errors.Join(latest.removeOthers(), latest.removeMembers(path)); err != nil {
 			return err
 		}
 	}
@@ -151,4 +152,9 @@ func Forget() error {
 		return ErrNotLoggedIn
 	}
 	return err
+}
+
+// removeMembers removes the addresses that clients have learned with l. path is the file of the latest login.
+func (l Login) removeMembers(path string) error {
+	return memberfile.Remove(memberfile.Path(filepath.Dir(path), l.Endpoints))
 }

@@ -30,12 +30,11 @@ func (l Login) String() string { return l.User + " at " + strings.Join(l.Endpoin
 
 // NewClient returns a client for the stored login. If there is none, the error is
 // [ErrNotLoggedIn].
+//
+// As the commands do, the client follows a new token and new endpoints of that login: see
+// [Login.Successor]. It shares the members' addresses with them: see [client.WithMemberCache].
 func NewClient(options ...client.Option) (*client.Client, error) {
-	l, err := Load()
-	if err != nil {
-		return nil, err
-	}
-	return l.NewClient(options...)
+	return newStoredClient(true, options)
 }
 
 // NewClient returns a client that trusts the login's CA and sends its token. The options

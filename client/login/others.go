@@ -58,10 +58,15 @@ func (l Login) Replace(old Login) error {
 	if err != nil {
 		return err
 	}
-	for _, path := range append([]string{path}, otherFiles()...) {
-		if stored, err := read(path); err == nil && stored.SameCluster(old) {
-			return l.write(path)
+	for _, file := range append([]string{path}, otherFiles()...) {
+		stored, err := read(file)
+		if err != nil || !stored.SameCluster(old) {
+			continue
 		}
+		if err := l.write(file); err != nil || slices.Equal(l.Endpoints, stored.Endpoints) {
+			return err
+		}
+		return stored.removeMembers(path)
 	}
 	return ErrNotLoggedIn
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/stall"
+	"github.com/treenode/treenode/internal/reread"
 	"github.com/treenode/treenode/transport/certs"
 )
 
@@ -27,7 +28,7 @@ func TestReplacedLoginIsPickedUp(t *testing.T) {
 			if err := (login.Login{Endpoints: []string{c.endpoint}, User: c.user, Token: c.token}).Save(); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(interval)
+			time.Sleep(reread.Interval)
 			if got := source().Token; got != c.want {
 				t.Errorf("after a login with the token %q: got %q, want %q", c.token, got, c.want)
 			}
@@ -52,7 +53,7 @@ func TestLoginFollowsOnlyItsOwnClusterToOtherEndpoints(t *testing.T) {
 	} {
 		old := login.Login{Endpoints: []string{"a:1"}, CA: test.ca, User: "eva", Token: "first"}
 		next := login.Login{Endpoints: []string{"b:1"}, CA: test.nextCA, User: "eva", Token: test.token}
-		if got := replaces(next, old); got != test.want {
+		if got := old.Successor([]login.Login{next}).Endpoints[0] == "b:1"; got != test.want {
 			t.Errorf("%s: got followed: %t, want %t", name, got, test.want)
 		}
 	}
@@ -63,13 +64,13 @@ func TestValueDoesNotWaitForAFileThatHangs(t *testing.T) {
 		warned, warnings := io.Pipe()
 		file := make(chan string)
 		current := Value("first", "/home/eva/token", warnings, func() (string, error) { return <-file, nil })
-		time.Sleep(interval)
+		time.Sleep(reread.Interval)
 		for _, limit := range []time.Duration{stall.Patience, 0, 0} {
 			began := time.Now()
 			if got, took := current(), time.Since(began); got != "first" || took > limit {
 				t.Errorf("while the file hangs: got %q after %v, want \"first\" within %v", got, took, limit)
 			}
-			time.Sleep(interval)
+			time.Sleep(reread.Interval)
 		}
 		if line, _ := bufio.NewReader(warned).ReadString('\n'); !strings.HasPrefix(line, stall.WarningPrefix+"/home/eva/token ") {
 			t.Errorf("got the warning %q, want one that names the file's server", line)
@@ -91,7 +92,7 @@ func TestHandshakeDoesNotWaitForACertificateThatHangs(t *testing.T) {
 		if err := ClientCertificate(config, "eva.crt", io.Discard); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(interval)
+		time.Sleep(reread.Interval)
 		if got, err := config.GetClientCertificate(nil); got != first || err != nil {
 			t.Errorf("got %p, %v; want the first certificate, %p", got, err, first)
 		}

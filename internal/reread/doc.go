@@ -1,0 +1,2 @@
+// Package reread keeps a value from a file current, without depending on the file's server.
+package reread
