@@ -170,12 +170,11 @@ func (l *initLab) wantVoters(names ...string) {
 func TestInviteFollowsTheMembers(t *testing.T) {
 	l := newInitLab(t)
 	l.follow("ops", l.must("ops", "treenode init --admin ops --node a="+l.address(1)+"; cp -a ops/treenode/cluster old", ""), "invite")
-	out := l.invite("ops", "treenode invite b --node "+l.address(2), "b", "b has joined as a node")
+	l.invite("ops", "treenode invite b --node "+l.address(2), "b", "b has joined as a node")
 	l.invite("ops", "treenode invite c --node "+l.address(3), "c", "c has joined as a node")
 	l.wantVoters("a", "b", "c")
 	l.must("ops", "treenode user add pia --roles admin >pia.login", "")
 	l.must("pia", "treenode login <pia.login", "")
-	l.follow("pia", out, "--set-endpoints")
 
 	// A second administrator's old copy renews a node that it has never heard of, and keeps its agent working.
 	l.must("pia", "treenode invite b --ca-dir old >b.invitation", "as a node at "+l.address(2))
@@ -192,7 +191,7 @@ func TestInviteFollowsTheMembers(t *testing.T) {
 	// A removed node returns with the advised command, in spite of its old data.
 	l.must("ops", "treenode invite c >/dev/null; treenode cluster remove c", "")
 	l.wantVoters("a", "b")
-	out = l.must("ops", "treenode invite c >/dev/null", "Invited c to run an agent")
+	out := l.must("ops", "treenode invite c >/dev/null", "Invited c to run an agent")
 	_, command, _ := strings.Cut(out, "To add it as a node again: ")
 	command, _, _ = strings.Cut(command, "\n")
 	l.invite("ops", command, "c", "Its old data is in")

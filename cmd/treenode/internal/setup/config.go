@@ -17,18 +17,18 @@ import (
 
 // Layout is where an installation keeps its files.
 type Layout struct {
-	NodeConfig, AgentConfig, Data, Audit, Run string
+	NodeConfig, AgentConfig, AgentState, Data, Audit, Run string
 }
 
 // systemLayout has the paths that the systemd units use.
 var systemLayout = Layout{
-	NodeConfig: "/etc/treenode", AgentConfig: "/etc/treenode-agent",
+	NodeConfig: "/etc/treenode", AgentConfig: "/etc/treenode-agent", AgentState: "/var/lib/treenode-agent",
 	Data: "/var/lib/treenode", Audit: "/var/log/treenode/audit", Run: "/run/treenode",
 }
 
 func layoutBelow(dir string) Layout {
 	in := func(name string) string { return filepath.Join(dir, name) }
-	return Layout{NodeConfig: in("node"), AgentConfig: in("agent"), Data: in("data"), Audit: in("audit"), Run: in("run")}
+	return Layout{NodeConfig: in("node"), AgentConfig: in("agent"), AgentState: in("agent-state"), Data: in("data"), Audit: in("audit"), Run: in("run")}
 }
 
 func (l Layout) nodeOptions() string         { return filepath.Join(l.NodeConfig, "treenode.yaml") }

@@ -41,6 +41,11 @@ func (in *Installation) RunForeground(ctx context.Context, log io.Writer, starte
 	for _, warning := range env.warnings {
 		fmt.Fprintln(log, "warning:", warning)
 	}
+	// As systemd does for the agent's unit.
+	if err := os.MkdirAll(in.AgentState, 0o700); err != nil {
+		return err
+	}
+	env.variables = append(env.variables, "STATE_DIRECTORY="+in.AgentState)
 	group, ctx := errgroup.WithContext(ctx)
 	if in.Invitation.Node != nil {
 		group.Go(func() error {

@@ -11,6 +11,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/devicelock"
+	"github.com/treenode/treenode/internal/memberfile"
 	"github.com/treenode/treenode/internal/usertoken"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -110,9 +111,15 @@ func (in *Installation) refuseForJobs(jobs string) error {
 	return &RefusalError{fmt.Errorf("jobs are running on this machine: %s\nTo let them finish and keep new jobs from starting, run: treenode drain %s", jobs, in.Invitation.Name)}
 }
 
+// agentEndpoints returns the nodes that the agent has learned, and then the others of the invitation.
+func (in *Installation) agentEndpoints() []string {
+	invited := Endpoints(in.Invitation.Nodes)
+	return slices.Concat(memberfile.Load(memberfile.Path(in.AgentState, invited)).Nodes(invited))
+}
+
 // endpoints returns the API addresses of the nodes, also of those added since the invitation.
 func (d *departure) endpoints() []string {
-	all := Endpoints(d.Invitation.Nodes)
+	all := d.agentEndpoints()
 	for _, p := range d.peers.others {
 		if address := strings.TrimPrefix(p.API, "https://"); address != "" && !slices.Contains(all, address) {
 			all = append(all, address)

@@ -91,7 +91,7 @@ func (d *departure) uninstall(ctx context.Context) error {
 	if err := errors.Join(removeBlock(in.nodeOptions(), initial...), removeBlock(in.agentOptions())); err != nil {
 		return err
 	}
-	paths := []string{in.agentFile(APICAFile), in.agentFile("token")}
+	paths := []string{in.agentFile(APICAFile), in.agentFile("token"), in.AgentState}
 	nodePartlyRemoved := exists(in.keptCA()) && !exists(in.nodeOptions())
 	if d.hasNode || nodePartlyRemoved {
 		if in.dir == "" {

@@ -55,7 +55,9 @@ func (in *Installation) Wait(ctx context.Context) (missing []Node, err error) {
 			return missing, nil
 		}
 	}
-	agent, err := in.Invitation.agentLogin().NewClient()
+	l := in.Invitation.agentLogin()
+	l.Endpoints = in.agentEndpoints()
+	agent, err := l.NewClient()
 	if err != nil {
 		return nil, err
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/agent"
@@ -73,7 +74,8 @@ func NewAgent() *cobra.Command {
 			"  treenode agent --identity rack3-slot7        # its machine-id is that of another host\n" +
 			"  treenode agent --ignore-program ollama,obs   # these don't block their GPU\n" +
 			"  treenode agent --dry-run",
-		Args: cobra.NoArgs,
+		Args:        cobra.NoArgs,
+		Annotations: map[string]string{remote.KeepsState: ""},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if runtime.GOOS != "linux" && o.root == "/" {
 				return cmdutil.Usagef("the agent needs Linux: it reads the hardware from /proc and /sys")

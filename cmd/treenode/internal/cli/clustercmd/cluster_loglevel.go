@@ -48,7 +48,7 @@ func clusterLogLevel() *cobra.Command {
 			}
 		}
 		var all []nodeLevels
-		for _, e := range s.Addresses {
+		for _, e := range s.Nodes() {
 			of, err := logLevels(client.WithEndpoint(ctx, e), s, subsystem, args)
 			if err != nil {
 				return fmt.Errorf("%s: %w", e, err)

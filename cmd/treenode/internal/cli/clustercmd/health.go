@@ -38,7 +38,7 @@ func NewHealth() *cobra.Command {
 			if timeout <= 0 {
 				return cmdutil.Usagef("--timeout: %v must be greater than 0", timeout)
 			}
-			target, tlsConfig := found.Endpoints[0], found.TLS
+			target, tlsConfig := found.Nodes()[0], found.TLS
 			plain := !strings.Contains(target, "://") && tlsConfig == nil // the user chose no scheme
 			if !strings.Contains(target, "://") {
 				target = remote.Scheme(tlsConfig) + "://" + target

@@ -134,6 +134,7 @@ func (s *Settings) Connect(ctx context.Context, newHTTPClient func(*tls.Config, 
 		options = append(options, client.WithTLSSource(target.tlsSource(s)))
 	}
 	options = append(options, token...)
+	options = append(options, client.WithMemberCache(target.memberCache))
 	c, err := client.New(endpoints, options...)
 	if err != nil {
 		return nil, s.endpointError(err)

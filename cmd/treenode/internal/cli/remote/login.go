@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -31,6 +32,8 @@ type Target struct {
 	login login.Login
 	// storedEndpoints is set if Endpoints are those of the stored login.
 	storedEndpoints bool
+	// memberCache is the directory for client.WithMemberCache, or "".
+	memberCache string
 }
 
 // FindTarget returns the cluster that flags and variables name. With useLogin, the stored
@@ -49,6 +52,9 @@ func (s *Settings) findTarget(ctx context.Context, useLogin bool) (t Target, err
 	if err != nil || !useLogin {
 		return t, err
 	}
+	if !s.flags.Changed("endpoint") {
+		t.memberCache = s.stateDir
+	}
 	done := stall.Watch(s.loginPath, s.warnings)
 	stored, err := t.chooseLogin(ctx, s)
 	done()
@@ -59,6 +65,7 @@ func (s *Settings) findTarget(ctx context.Context, useLogin bool) (t Target, err
 		return t, cmdutil.Usagef("%w", err)
 	case !s.endpointGiven():
 		t.Endpoints, t.storedEndpoints = slices.Clone(stored.Endpoints), true
+		t.memberCache = filepath.Dir(s.loginPath)
 	}
 	return t, t.applyLogin(stored)
 }

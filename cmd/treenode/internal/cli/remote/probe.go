@@ -43,9 +43,10 @@ func (c *Conn) Probe(ctx context.Context) ProbeResult {
 	if tlsConfig != nil {
 		defer httpClient.CloseIdleConnections()
 	}
-	all := make(ProbeResult, len(c.Addresses))
+	addresses := slices.Concat(savedNodes(c.target.memberCache, c.Addresses))
+	all := make(ProbeResult, len(addresses))
 	var wg sync.WaitGroup
-	for i, e := range c.Addresses {
+	for i, e := range addresses {
 		if !strings.Contains(e, "://") {
 			e = Scheme(tlsConfig) + "://" + e
 		}

@@ -27,6 +27,8 @@ type Settings struct {
 	// loginPath is the file of the latest stored login, or "".
 	loginPath string
 	warnings  io.Writer
+	// stateDir is the state directory of a command with the annotation KeepsState, or "".
+	stateDir string
 	// mutates is set if the connection may change the cluster, so that it must not guess which one is meant.
 	mutates bool
 	// proxy and systemCAs are nil if the variables of this process choose them.
@@ -36,7 +38,11 @@ type Settings struct {
 
 func settingsOf(cmd *cobra.Command) *Settings {
 	path, _ := login.Path() // without a path, no file is read
-	return &Settings{flags: cmd.Flags(), getenv: os.Getenv, loginPath: path, warnings: cmd.ErrOrStderr(), mutates: isMutatingCommand(cmd)}
+	s := &Settings{flags: cmd.Flags(), getenv: os.Getenv, loginPath: path, warnings: cmd.ErrOrStderr(), mutates: isMutatingCommand(cmd)}
+	if _, ok := cmd.Annotations[KeepsState]; ok {
+		s.stateDir, _, _ = strings.Cut(os.Getenv("STATE_DIRECTORY"), ":") // a unit may have several
+	}
+	return s
 }
 
 // ParseSettings returns the settings of a command that had the given connection flags and variables. Of the variables

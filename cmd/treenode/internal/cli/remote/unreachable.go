@@ -169,7 +169,7 @@ func (c *Conn) hint(l ProbeResult) string {
 		return ""
 	}
 	if c.target.storedEndpoints {
-		hint += "\nThese endpoints come from your stored login: see \"treenode login --status\"."
+		hint += "\nThese endpoints come from your stored login: see \"treenode login --status\". If the nodes have moved, name one with \"treenode login --set-endpoints\"."
 	}
 	return hint
 }

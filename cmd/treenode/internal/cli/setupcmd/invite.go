@@ -124,7 +124,7 @@ func (o *inviteOptions) run(cmd *cobra.Command, name string) (err error) {
 	defer c.Close()
 	own, _ := ownLogin(c)
 	req.Login = own
-	req.Endpoints = own.Endpoints
+	req.Endpoints = remote.KnownEndpoints(own)
 	if cmd.Flags().Changed("endpoint") {
 		req.Endpoints, err = remote.Endpoints(cmd)
 		if err != nil {
@@ -196,13 +196,27 @@ func (o *inviteOptions) invite(cmd *cobra.Command, c *setup.Cluster, req setup.I
 	added := inv.AgentToken != "" && req.Node != nil && !slices.Contains(before, *req.Node)
 	if dropped || added {
 		others := slices.DeleteFunc(c.JoinedMachines(cmd.Context(), req), func(other string) bool { return other == name || other == o.replace })
-		lead := "Once " + name + " has joined, give the other machines the new list of nodes:"
-		if inv.Founds() {
-			lead = "The cluster forms only after the nodes that have already joined get the new list of nodes too:"
+		// Agents and logins learn the new list from any node that stays.
+		nodeStays := slices.ContainsFunc(inv.Nodes, func(n setup.Node) bool { return n.Name != name && n.Name != o.replace })
+		switch {
+		case inv.Founds():
+			o.adviseInvitations(stderr, "The cluster forms only after the nodes that have already joined get the new list of nodes too:", others, inv.Nodes)
+		case nodeStays && c.Answered():
+			o.adviseNodes(stderr, inv, others)
+		default:
+			o.adviseInvitations(stderr, "Once "+name+" has joined, give the other machines the new list of nodes:", others, inv.Nodes)
 		}
-		o.adviseInvitations(stderr, lead, others, inv.Nodes)
 	}
 	return updateLogins(cmd, c, before)
+}
+
+// adviseNodes prints how the nodes among machines get a changed list of nodes.
+func (o *inviteOptions) adviseNodes(stderr io.Writer, inv *setup.Invitation, machines []string) {
+	render.Linef(stderr, "The list of nodes has changed. Agents, jobs and logins learn it from the cluster.")
+	nodes := slices.DeleteFunc(otherNodes(inv), func(name string) bool { return !slices.Contains(machines, name) })
+	if len(nodes) > 0 {
+		render.Linef(stderr, "A node needs the list if its data is lost or restored. Once your last new node has joined, give it to the others:%s", inviteCommands(nodes, o.flags))
+	}
 }
 
 // runRevoke locks a machine out, as far as the cluster can be reached.

@@ -73,7 +73,7 @@ func (o *inviteOptions) adviseRestore(stderr io.Writer, c *setup.Cluster, inv *s
 			"  treenode user add NAME --new-token")
 		return
 	}
-	render.Linef(stderr, "If the nodes' addresses have changed, users must run this, with all nodes that are back. Their jobs then follow:\n  treenode login --set-endpoints %s\n"+
+	render.Linef(stderr, "If the nodes' addresses have changed since users logged in, they must run this, with all nodes that are back. Their jobs then follow:\n  treenode login --set-endpoints %s\n"+
 		"A user whose token is newer than the archive needs a new login line.", render.ShellQuote(inv.Self().API()))
 }
 

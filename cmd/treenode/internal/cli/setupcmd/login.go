@@ -114,9 +114,9 @@ func (o *loginOptions) run(cmd *cobra.Command) error {
 	}
 	switch {
 	case len(o.endpoints) > 0:
-		err = l.Replace(previous)
+		err = errors.Join(l.Replace(previous), remote.ForgetMembers(l))
 	case !o.status:
-		err = l.Save()
+		err = errors.Join(l.Save(), remote.ForgetMembers(l))
 	}
 	if err != nil {
 		return err
@@ -172,7 +172,11 @@ func (o *loginOptions) withEndpoints(all []login.Login, answers func(ca string, 
 
 // verify asks the cluster who the login's token belongs to.
 func (o *loginOptions) verify(cmd *cobra.Command, l login.Login) (client.Identity, error) {
-	c, err := l.NewClient(client.WithUserAgent("treenode/" + cmdutil.Version))
+	newClient := l.NewClient
+	if o.status { // l is the latest login, and may need the addresses that it has learned
+		newClient = login.NewClient
+	}
+	c, err := newClient(client.WithUserAgent("treenode/" + cmdutil.Version))
 	if err != nil {
 		return client.Identity{}, cmdutil.Usagef("%w", setup.Brief(err))
 	}

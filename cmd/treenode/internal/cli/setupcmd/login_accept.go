@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/client/login"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/sshkey"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
 )
@@ -79,7 +80,9 @@ func (o *loginOptions) store(cmd *cobra.Command, l login.Login) error {
 	}
 	latest, err := login.Load()
 	if err == nil {
-		_, err = o.verify(cmd, latest)
+		known := latest
+		known.Endpoints = remote.KnownEndpoints(latest)
+		_, err = o.verify(cmd, known)
 	}
 	staysLatest := err == nil && !latest.SameCluster(l) // commands that use another cluster go on doing so
 	if err := l.Save(); err != nil || !staysLatest {

@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/sshkey"
@@ -54,6 +55,7 @@ func (o *loginOptions) runEverywhere(cmd *cobra.Command, format string) error {
 	if err != nil {
 		return err
 	}
+	l.Endpoints = remote.KnownEndpoints(l) // the other machines may not have learned them
 	who, err := o.verify(cmd, l)
 	if err != nil {
 		return fmt.Errorf("you are logged in as %v, but %w", l, err)

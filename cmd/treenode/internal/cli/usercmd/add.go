@@ -13,6 +13,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/internal/usertoken"
@@ -129,6 +130,9 @@ func loginLine(s *session.Session, user, token string, endpoints []string) (stri
 	l, err := s.Login(user, token)
 	if err != nil {
 		return "", err
+	}
+	if s.UsesLoginEndpoints() {
+		l.Endpoints = remote.KnownEndpoints(l)
 	}
 	others := slices.DeleteFunc(l.Endpoints, func(e string) bool { return slices.Contains(endpoints, e) })
 	l.Endpoints = slices.Concat(endpoints, others)
