@@ -49,4 +49,10 @@ func TestEditorRecipe(t *testing.T) {
 	pid := strings.TrimSpace(l.must(t, "gpu-3", "ssh gpu-job 'nohup sleep 600 >/dev/null 2>&1 & echo $!'"))
 	await(t, "the GPU is free", func() bool { return !strings.Contains(l.admin.must(t, ".", "treenode claim list"), "PGPU") })
 	l.must(t, "gpu-2", "test ! -e /proc/"+pid)
+
+	// A suspended ssh stands for a laptop that sleeps: its connection stays open, but it does not respond.
+	l.must(t, "gpu-1", "sed -i s/ClientAliveInterval=60/ClientAliveInterval=2/ .ssh/job-sshd")
+	l.must(t, "gpu-3", `ssh gpu-job 'touch /mnt/editing; sleep 600' </dev/null >/dev/null 2>&1 &
+		timeout 60 sh -c 'until test -e /mnt/editing; do sleep 0.1; done'; kill -STOP $!`)
+	await(t, "the sleeping laptop's GPU is free", func() bool { return !strings.Contains(l.admin.must(t, ".", "treenode claim list"), "PGPU") })
 }
