@@ -50,8 +50,9 @@
 //
 // # Between rounds
 //
-// Each round decides afresh, with one exception: in order of arrival, a reservation stays on its machines unless
-// others are certain to have room sooner. All else that the scheduler keeps is either the explanation of the
+// Each round decides afresh, with one exception: a reservation stays on its machines unless others are certain to have
+// room sooner. In the fair order, and behind other reservations, this holds only while the entry also waits for a pool.
+// A new leader plans afresh. All else that the scheduler keeps is either the explanation of the
 // latest round, or a cache. cache.go lists the caches and what each depends on. They do not change what a
 // round decides, unless the caller's [Pacer] postpones the work of refreshing one.
 package scheduler

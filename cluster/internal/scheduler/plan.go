@@ -43,6 +43,49 @@ func (pl *plan) awaited(s *tree.State) (providers []tree.Provider) {
 	return providers
 }
 
+// isSpread reports whether the plan has parts on more than one machine or pool.
+func (pl *plan) isSpread() bool {
+	return slices.ContainsFunc(pl.parts, func(p *part) bool { return p.machine != pl.machine })
+}
+
+// awaitsPool reports whether a pool lacks room in s, while the plan also has a part elsewhere.
+func (pl *plan) awaitsPool(s *tree.State) bool {
+	return pl.isSpread() && slices.ContainsFunc(pl.parts, func(p *part) bool {
+		return len(p.path) == 0 && p.match(p.supply(s), true) == nil
+	})
+}
+
+// providers returns the providers that the plan reserves in s, and their ancestors.
+func (pl *plan) providers(s *tree.State) map[tree.UUID]bool {
+	set := map[tree.UUID]bool{}
+	for _, p := range pl.parts {
+		taken := p.match(p.supply(s), true)
+		for i, id := range p.usable {
+			if taken != nil && taken[i] == 0 {
+				continue
+			}
+			provider, _ := s.Find(tree.ByUUID(id))
+			for _, above := range pathOf(provider) {
+				set[above] = true
+			}
+		}
+	}
+	return set
+}
+
+// alternatives returns the providers of a claim's classes that a search must avoid to stay within the plan.
+func (pl *plan) alternatives(s *tree.State, c *Claim) (others []tree.UUID) {
+	planned := pl.providers(s)
+	for _, res := range c.amounts {
+		for p := range s.ProvidersWithClass(res.Class, 0) {
+			if !planned[p.UUID()] {
+				others = append(others, p.UUID())
+			}
+		}
+	}
+	return others
+}
+
 // perRelease is how many consumers one operation releases. It is below the limit.
 const perRelease = 1000
 

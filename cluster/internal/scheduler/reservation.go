@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"maps"
 	"math"
 	"slices"
 
@@ -131,7 +132,9 @@ func (r *Round) yields(res *reservation) bool {
 			return true
 		}
 	}
-	r.roaming = append(r.roaming, res)
+	if !res.awaitsPool(r.state) { // such a claim may keep its machine for long, and must leave the others to later claims
+		r.roaming = append(r.roaming, res)
+	}
 	return false
 }
 
@@ -174,12 +177,15 @@ func (r *Round) replan(e *Entry) *plan {
 
 // nextPlan returns the plan that follows old, which may be nil. In order of arrival, a claim
 // stays on its machine unless declared ends guarantee room sooner elsewhere, so that it never has to wait
-// for a later claim. In the fair order, which lets later claims go first anyway, it takes the best machine.
+// for a later claim. In the fair order, which lets later claims go first anyway, it takes the best machine,
+// unless it also waits for a pool. A move would then gain nothing, and would take the machine that a later claim has drained.
 func (r *Round) nextPlan(c *Claim, old *plan) *plan {
-	placed, err := r.place(c, r.state)
+	s := r.state
+	placed, err := r.place(c, s)
 	behind := isNoRoom(err) && r.state != r.open
 	if behind {
-		placed, err = r.place(c, r.open)
+		s = r.open
+		placed, err = r.place(c, s)
 	}
 	if err != nil {
 		if old != nil && !isNoRoom(err) && old.roomAt(r.open, false, r.backfillEnd) != never { // the search has given up
@@ -191,17 +197,38 @@ func (r *Round) nextPlan(c *Claim, old *plan) *plan {
 	if next.machine.IsZero() {
 		return nil
 	}
-	if old == nil || r.fair || old.behind || behind {
+	if old == nil {
 		return next
 	}
-	// Plan again behind only the claims that were in the way, because devices may have changed since.
-	placed, _, err = candidates.Choose(r.release(r.state, consumersOf(old.awaited(r.state))), r.at, c.search(planSteps))
+	if next.isSpread() && maps.Equal(old.providers(s), next.providers(s)) {
+		return next
+	}
+	takesBest := r.fair || old.behind || behind
+	if takesBest && (!next.awaitsPool(r.state) || c.isOnOneMachine(s)) {
+		return next
+	}
+	placed, err = r.placeAgain(c, s, old)
 	if err != nil {
 		return next
 	}
-	kept := newPlan(r.state, c, placed, false)
-	if next.roomAt(r.state, true, r.certainEnd) < kept.roomAt(r.state, true, r.certainEnd) {
+	kept := newPlan(r.state, c, placed, behind)
+	if next.roomAt(s, true, r.certainEnd) < kept.roomAt(s, true, r.certainEnd) {
 		return next
 	}
 	return kept
+}
+
+// placeAgain places a claim behind only the claims that are in the way of its old plan, if possible on the same providers.
+// The old plan itself can't be used, because devices may have changed since.
+func (r *Round) placeAgain(c *Claim, s *tree.State, old *plan) (tree.Claim, error) {
+	later := r.release(s, consumersOf(old.awaited(s)))
+	if old.isSpread() && !c.isOnOneMachine(s) { // a part might fit elsewhere too
+		pinned := c.search(planSteps)
+		pinned.Request.Avoid = slices.Concat(pinned.Request.Avoid, old.alternatives(s, c))
+		if placed, _, err := candidates.Choose(later, r.at, pinned); err == nil {
+			return placed, nil
+		}
+	}
+	placed, _, err := candidates.Choose(later, r.at, c.search(planSteps))
+	return placed, err
 }
