@@ -108,7 +108,4 @@
 //
 // Time stands still while a goroutine waits for a sync.Mutex, so a mutex that is held across a timer or a
 // call hangs the history.
-//
-// Seed 2200950715158 of TestLab fails in some runs, for a cause that is not known. Seconds after an election, both GPUs
-// of a machine come free, and a later job for one GPU overtakes a submitted job that waits for two.
 package labsim

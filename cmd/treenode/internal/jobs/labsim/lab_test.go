@@ -169,10 +169,7 @@ func (l *lab) logState() {
 			l.logf("state: %s of %s in %s has %v, ends in %v", c.label, c.user, c.project, c.amounts, max(0, time.Until(l.realTime(c.end))).Round(time.Millisecond))
 		}
 	}
-	for _, q := range l.observer.status.Queue.Claims {
-		r := l.queuedRequest(q)
-		l.logf("state: %s of %s in %s waits for %s: %v on %s, --for %v --grace %v, reserves %q", r, q.User, q.Project, q.Reason, q.Resources, q.Below, r.limit, r.grace, q.Machine)
-	}
+	l.logQueue()
 }
 
 func subjectOf(args []any) string {

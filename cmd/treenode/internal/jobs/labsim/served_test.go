@@ -223,9 +223,11 @@ func (o queueState) mayKeepLimit(first, r *request) bool {
 
 // mustStart reports whether r fits and is within its limits, whatever the requests ahead reserve.
 func (o queueState) mustStart(r *request, ahead []*request) bool {
-	if !o.withinLimits(r, filter(ahead, func(first *request) bool { return o.mayKeepLimit(first, r) })) {
-		return false
-	}
+	return o.withinLimits(r, filter(ahead, func(first *request) bool { return o.mayKeepLimit(first, r) })) && o.hasRoom(r, ahead)
+}
+
+// hasRoom reports whether r fits on one of its machines, whatever the requests ahead reserve.
+func (o queueState) hasRoom(r *request, ahead []*request) bool {
 	ahead = filter(ahead, func(first *request) bool { return o.mayReserve(first, r) })
 	return slices.ContainsFunc(r.places(), func(m *machine) bool { return o.fitsBehind(r.needsOn(m), ahead) })
 }
@@ -289,6 +291,27 @@ func (l *lab) compareServed() {
 		l.compareStart(o, r, q, ahead)
 		l.compareReason(o, r, q, ahead)
 		l.compareReservation(o, r, q, ahead)
+	}
+}
+
+// logQueue adds the waiting claims of the latest sample to the trace, in order, with what is kept for each.
+func (l *lab) logQueue() {
+	status := l.observer.status
+	kept := map[string][]string{}
+	for _, host := range status.Hosts {
+		for _, g := range host.GPUs {
+			if g.Reservation != nil {
+				kept[g.Reservation.ID] = append(kept[g.Reservation.ID], g.Name)
+			}
+		}
+	}
+	for _, q := range status.Queue.Claims {
+		r := l.queuedRequest(q)
+		l.logf("queue: %d. %s of %s in %s waits for %s: %v below %q, --for %v --grace %v; it reserves %q, and the free GPUs %q are kept for it",
+			q.Position, r, q.User, q.Project, q.Reason, q.Resources, q.Below, r.limit, r.grace, q.Machine, kept[q.ID])
+	}
+	for _, p := range status.Pools {
+		l.logf("queue: %s has %d %s, of which %d are claimed and %d are kept", p.Name, p.Capacity, p.ResourceClass, p.Used, p.Reserved)
 	}
 }
 
@@ -683,7 +706,7 @@ func (l *lab) checkExtension(c *change, r *request, old, claim *storedClaim) {
 		delayed := func(e *entry) bool {
 			o := queueState{e.edited(claim.id, nil), l, c.after.logTime}
 			ahead := l.mayBeAhead(first, r, e)
-			return e == c.after || o.takesFrom(claim, first) && o.reserves(first, ahead) && claim.end > after(max(old.end, o.latestStart(first, ahead)), time.Second)
+			return e == c.after || o.takesFrom(claim, first, ahead) && o.reserves(first, ahead) && claim.end > after(max(old.end, o.latestStart(first, ahead)), time.Second)
 		}
 		states := l.journal.since(time.Now().Add(-clockError))
 		if first.queued.Before(time.Now().Add(-clockError)) && len(filter(states, delayed)) == len(states) {
@@ -713,9 +736,9 @@ func (o queueState) judgePassing(r *request, claim *storedClaim, first *request,
 		return delays
 	}
 	switch {
-	case takesQuota && !o.takesFrom(claim, first):
+	case takesQuota && !o.takesFrom(claim, first, ahead):
 		return endsInTime
-	case !o.takesFrom(claim, first) || !o.reserves(first, ahead):
+	case !o.takesFrom(claim, first, ahead) || !o.reserves(first, ahead):
 		return takesNothing
 	case o.upgraded && o.endOf(r) <= after(o.latestStart(first, ahead), clockError):
 		return endsInTime
@@ -733,9 +756,10 @@ func (o queueState) mayWaitForNested(first *request, ahead []*request) bool {
 }
 
 // takesFrom reports whether claim increases first's shortfall in some pool, whichever machine the queue has chosen for first.
-func (o queueState) takesFrom(claim *storedClaim, first *request) bool {
+// A machine with room need not be that one, because the room may be reserved for the requests in ahead.
+func (o queueState) takesFrom(claim *storedClaim, first *request, ahead []*request) bool {
 	with := queueState{o.edited(claim.id, claim), o.lab, o.now}
-	if o.fits(first, o.offered, everyClaim) {
+	if o.hasRoom(first, ahead) {
 		return !with.fits(first, inventory.inService, everyClaim)
 	}
 	takesOn := func(m *machine) bool {
