@@ -10,6 +10,7 @@ import (
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/datadir"
+	"github.com/treenode/treenode/cmd/treenode/internal/node/diskspace"
 	"github.com/treenode/treenode/internal/fault"
 	"github.com/treenode/treenode/transport/diagnosis"
 )
@@ -22,8 +23,6 @@ const (
 	// syncWarnLatency and syncFailLatency apply to the 99th percentile. A follower whose sync takes
 	// as long as the heartbeat timeout (400 ms) starts an election.
 	syncWarnLatency, syncFailLatency = 25 * time.Millisecond, 200 * time.Millisecond
-	// freeSpaceWarn and freeSpaceFail are fractions of the file system.
-	freeSpaceWarn, freeSpaceFail = 0.15, 0.05
 )
 
 // checkDirectory checks the data directory of a node, which may be running.
@@ -98,9 +97,9 @@ func checkFreeSpace(dir string, f *findings) {
 	found := fmt.Sprintf("%d MiB free, %.0f %%", s.Free>>20, 100*free)
 	fix := "free some space, or give the node a larger disk: when space runs low, the node gives up leadership and rejects writes"
 	switch {
-	case free < freeSpaceFail:
+	case diskspace.IsCritical(s):
 		f.Bad(verdictFail, "room", dir, found, fix)
-	case free < freeSpaceWarn:
+	case diskspace.IsLow(s):
 		f.Bad(verdictWarn, "room", dir, found, fix)
 	default:
 		f.OK("room", dir, "%s", found)

@@ -5,9 +5,9 @@
 // is sent. So a retry never reports an event that has ended meanwhile.
 //
 // What has been reported is kept in memory. A new leader takes everything in its first state as reported, so an election
-// can lose a message, and a restart replays nothing. Two events are not in the state, and are reported again if they are
-// found again after a restart: a failed backup, which each node reports for itself, and the silence of so many machines
-// that the leader assumes a network fault.
+// can lose a message, and a restart replays nothing. Some events are not in the state, and are reported again if they are
+// found again after an election or a restart: a dead node, the silence of so many machines that the leader assumes a network
+// fault, and what each node reports for itself, which is its disk, its certificates and its backups.
 //
 // The address is a secret. It is read from a file at every scan, and no error has any part of the address.
 package notify

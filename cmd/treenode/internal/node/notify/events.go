@@ -16,20 +16,27 @@ type kind uint8
 
 const (
 	idleNotice kind = iota
+	deadNode
+	fullDisk
 	silentHost
 	networkFault
 	brokenGPU
 	vanishedGPU
 	failedBackup
+	expiringCertificate
 	endedJob
 )
+
+// isLocal reports whether each node reports events of this kind for itself.
+func (k kind) isLocal() bool { return k == fullDisk || k == failedBackup || k == expiringCertificate }
 
 // eventKey identifies an event across scans.
 type eventKey struct {
 	kind    kind
 	subject tree.UUID // a claim or a provider
 	job     tree.JobID
-	// version distinguishes the events of one subject: the time of an idle stop, or a job's state.
+	node    string
+	// version distinguishes the events of one subject: the time of an idle stop, a job's state, or how full a disk is.
 	version int64
 }
 
@@ -142,10 +149,7 @@ func machineOf(p tree.Provider) (tree.Provider, bool) {
 
 // addBackup adds an event if the node's backup has failed. The event omits the error, because errors contain paths.
 func (s *scan) addBackup(node string, status *wire.Backups) {
-	key := eventKey{kind: failedBackup}
 	if status.Error != "" {
-		s.add(event{key: key, text: literal(node)})
-	} else if s.now.Sub(s.reported[key]) > forgetAfter {
-		delete(s.reported, key) // on a follower, nothing else removes old entries
+		s.add(event{key: eventKey{kind: failedBackup}, text: literal(node)})
 	}
 }

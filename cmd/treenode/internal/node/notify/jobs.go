@@ -24,7 +24,8 @@ func keyOf(j *tree.Job) eventKey {
 	return eventKey{kind: endedJob, job: j.ID, version: int64(state)}
 }
 
-// addJobs adds the ended jobs that have jobfield.Notify, once no job of their person and name waits or runs.
+// addJobs adds the ended jobs that have jobfield.Notify, once no job of their person and name waits or runs. It leaves
+// out the jobs that their owners have canceled.
 func (s *scan) addJobs(state *tree.State, now tree.Time) {
 	describe := api.JobDescriber(state, now)
 	unfinished := map[sweep]tree.Time{} // the first submission of each sweep
@@ -55,7 +56,7 @@ func (s *scan) addJobs(state *tree.State, now tree.Time) {
 		isEarlierUse := s.first && int64(first-endOf(j)) > settleTime.Microseconds()
 		if continues && !isEarlierUse {
 			unfinished[sweepOf(j)] = min(first, j.Submitted)
-		} else if job := describe(j); job.Counts() {
+		} else if job := describe(j); job.Counts() && !job.CanceledByOwner {
 			s.add(event{key: keyOf(j), person: job.User, job: &job})
 		}
 	}

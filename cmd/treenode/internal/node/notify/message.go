@@ -58,6 +58,13 @@ func formatLine(events []event) string {
 	case idleNotice:
 		return fmt.Sprintf("%s: your GPUs are idle, and another job waits. Unless they do some work, you lose them in %d min. To keep them: %s",
 			person, max(0, left/time.Minute), list)
+	case deadNode:
+		return fmt.Sprintf("Administrators: no response for %d minutes from node %s. The cluster stops unless most of its voters run. See `treenode doctor`.",
+			deadAfter/time.Minute, formatList(parts, ", node "))
+	case fullDisk:
+		return "Administrators: the disk of node " + list + ". Free some space, and see `treenode doctor --data-dir DIR` there."
+	case expiringCertificate:
+		return "Administrators: " + list + ". To renew it, see `treenode doctor`."
 	case silentHost:
 		return "Administrators: no heartbeats arrive from " + list + ". No new job starts there. See `treenode doctor`."
 	case networkFault:

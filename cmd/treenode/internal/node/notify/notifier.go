@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -34,7 +35,7 @@ const (
 // Node is the part of cluster.Supervised that a Notifier uses.
 type Node interface {
 	Read(ctx context.Context, level cluster.Level, index uint64) (*cluster.View, error)
-	Status() cluster.Status
+	Stats() cluster.Stats
 	Now() tree.Time
 }
 
@@ -46,7 +47,9 @@ type Config struct {
 	NodeID   string
 	// Backups returns the status of the node's automatic backups. It is nil if they are off.
 	Backups func() *wire.Backups
-	Logger  hclog.Logger
+	// Certificates returns the certificates that the node uses now. It may be nil.
+	Certificates func() []peer.Certificate
+	Logger       hclog.Logger
 }
 
 // Notifier posts the messages of one node. It is safe for concurrent use.
@@ -62,6 +65,7 @@ type Notifier struct {
 	term     uint64                 // the leader's term whose first state has been read, or 0
 	reported map[eventKey]time.Time // when each reported event was last true
 	pending  map[eventKey]time.Time // when each unreported event was first seen
+	unheard  map[string]time.Time   // see scan.addDeadNodes
 	vanished vanishedGPUs
 	nextPost time.Time
 	backoff  time.Duration // the pause after the last failure, or 0
@@ -164,7 +168,8 @@ func (n *Notifier) step(ctx context.Context, node Node, now time.Time) error {
 // findEvents returns the events that this node should report, and has not yet.
 func (n *Notifier) findEvents(ctx context.Context, node Node, now time.Time) []event {
 	s := scan{reported: n.reported, now: now}
-	if status := node.Status(); status.State == "leader" {
+	stats := node.Stats()
+	if status := stats.Status; status.State == "leader" {
 		s.first = status.Term != n.term
 		level := cluster.Stale
 		if s.first {
@@ -184,10 +189,16 @@ func (n *Notifier) findEvents(ctx context.Context, node Node, now time.Time) []e
 			n.markReported(s.events, now)
 			s.events = nil
 		}
+		n.unheard = s.addDeadNodes(&stats, n.unheard)
+	}
+	s.addDisk(n.config.NodeID, &stats)
+	if n.config.Certificates != nil {
+		s.addCertificates(n.config.NodeID, n.config.Certificates())
 	}
 	if n.config.Backups != nil {
 		s.addBackup(n.config.NodeID, n.config.Backups())
 	}
+	maps.DeleteFunc(n.reported, func(key eventKey, seen time.Time) bool { return key.kind.isLocal() && now.Sub(seen) > forgetAfter })
 	return s.events
 }
 

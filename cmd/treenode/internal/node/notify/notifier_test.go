@@ -30,14 +30,14 @@ type lab struct {
 	t        *testing.T
 	tree     *tree.State
 	now      time.Time
-	status   cluster.Status
+	status   cluster.Stats
 	backups  wire.Backups
 	messages chan string
 	response atomic.Int64 // the receiver's status
 }
 
-func (l *lab) Status() cluster.Status { return l.status }
-func (l *lab) Now() tree.Time         { return tree.Time(l.now.UnixMicro()) }
+func (l *lab) Stats() cluster.Stats { return l.status }
+func (l *lab) Now() tree.Time       { return tree.Time(l.now.UnixMicro()) }
 func (l *lab) Read(context.Context, cluster.Level, uint64) (*cluster.View, error) {
 	return &cluster.View{Tree: l.tree}, nil
 }
@@ -52,7 +52,8 @@ func addressFile(t *testing.T, content string) string {
 }
 
 func newLab(t *testing.T) *lab {
-	l := &lab{t: t, tree: storetest.New().View().Tree, now: time.Now(), status: cluster.Status{State: "leader", Term: 1}, messages: make(chan string, 1)}
+	l := &lab{t: t, tree: storetest.New().View().Tree, now: time.Now(), messages: make(chan string, 1)}
+	l.status.Status = cluster.Status{State: "leader", Term: 1}
 	l.response.Store(http.StatusOK)
 	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var body map[string]string
@@ -266,7 +267,7 @@ func TestFollowerReportsOnlyItsBackup(t *testing.T) {
 		l.backups.Error = ""
 		l.pass(forgetAfter + time.Minute)
 	}
-	l.status = cluster.Status{State: "leader", Term: 2}
+	l.status.Status = cluster.Status{State: "leader", Term: 2}
 	l.expect()
 }
 
@@ -276,12 +277,12 @@ func TestRetries(t *testing.T) {
 	l.apply(done(l.submit(1, "ann", "")))
 	const want = "`ann`: job `00000001` has ended: done (see `treenode logs 00000001`)."
 	l.expect(want) // only once, because of Retry-After
-	if got := l.Notifier.Status().Error; !strings.Contains(got, "429") {
+	if got := l.Status().Error; !strings.Contains(got, "429") {
 		t.Errorf("got the error %q, want the status 429", got)
 	}
 	l.response.Store(http.StatusOK)
 	l.expect(want)
-	if got := l.Notifier.Status().Error; got != "" {
+	if got := l.Status().Error; got != "" {
 		t.Errorf("after a success: got the error %q, want none", got)
 	}
 	l.response.Store(http.StatusInternalServerError)

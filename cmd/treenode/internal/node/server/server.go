@@ -236,17 +236,17 @@ func Start(c Config) (*Server, error) {
 		c.Auth = c.storedTokens
 	}
 	c.backups = newBackups(c, keys)
-	c.notifier = newNotifier(c)
-	metrics, err := newMetrics(c.Version, keys, c.Policy, c.backups, c.notifier)
-	if err != nil {
-		return nil, err
-	}
 	apiCerts, peerCerts, err := loadCerts(c)
 	if err != nil {
 		return nil, err
 	}
 	c.invited = apiCerts != nil && founding.IsInitAuthority(apiCerts.Issuer())
 	ownCerts := func() []peer.Certificate { return certificatesOf(apiCerts, peerCerts) }
+	c.notifier = newNotifier(c, ownCerts)
+	metrics, err := newMetrics(c.Version, keys, c.Policy, c.backups, c.notifier)
+	if err != nil {
+		return nil, err
+	}
 	metrics.WatchCertificates(ownCerts)
 	listener, err := listenAPI(c, apiCerts)
 	if err != nil {
