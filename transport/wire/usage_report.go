@@ -16,9 +16,9 @@ type UsageReport struct {
 	Models []UsageSeries `json:"models"`
 	// UnrecordedHours are the claimed hours without the record of a job. Their work and their waits are unknown.
 	UnrecordedHours float64 `json:"unrecorded_hours"`
-	// The figures on waiting leave out the jobs that the following fields count. BlockedJobs have started, but had to
-	// wait for their own After or MaxRunning. UnstartedJobs were submitted in the period, and have ended without a start.
-	// WaitingJobs were submitted in the period, and still wait.
+	// These count jobs that waited in the period. The figures on waiting leave out BlockedJobs, which have After or
+	// MaxRunning. They include UnstartedJobs, which have ended without a start, and WaitingJobs, which still waited
+	// at Until.
 	BlockedJobs   int64 `json:"blocked_jobs"`
 	UnstartedJobs int64 `json:"unstarted_jobs"`
 	WaitingJobs   int64 `json:"waiting_jobs"`
@@ -34,7 +34,7 @@ type UsageSeries struct {
 	Weeks []UsagePeriod `json:"weeks"`
 }
 
-// UsagePeriod has the figures of a UsageSeries for one period. A figure that is not known is nil.
+// UsagePeriod has the figures of a UsageSeries for one period. A figure is nil unless it covers half of the hours or jobs.
 type UsagePeriod struct {
 	Since time.Time `json:"since"`
 	Until time.Time `json:"until"`
@@ -45,7 +45,7 @@ type UsagePeriod struct {
 	// MeasuredHours are the claimed hours of the jobs that have a JobGPUUse. WorkedPercent is their mean utilization.
 	MeasuredHours float64  `json:"measured_hours"`
 	WorkedPercent *float64 `json:"worked_percent,omitempty"`
-	// Jobs is the number of jobs that started in the period, and whose waits count. The percentiles are by nearest rank.
+	// Jobs is the number of jobs that waited or started in the period, and whose waits count. The percentiles are by nearest rank.
 	Jobs              int64    `json:"jobs"`
 	MedianWaitSeconds *float64 `json:"median_wait_seconds,omitempty"`
 	P90WaitSeconds    *float64 `json:"p90_wait_seconds,omitempty"`

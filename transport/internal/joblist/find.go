@@ -343,6 +343,17 @@ func (src *Source) ofExpired(r *tree.ExpiredClaim) *tree.Job {
 	return j
 }
 
+// QueuedWithoutRecord returns a substitute for the record of each job in the queue that has none.
+func QueuedWithoutRecord(s *tree.State, queue []cluster.QueueItem) (jobs []*tree.Job) {
+	for i := range queue {
+		id, isJob := tree.ParseJobID(queue[i].ID)
+		if _, recorded := s.Job(id); isJob && !recorded {
+			jobs = append(jobs, ofQueued(id, &queue[i]))
+		}
+	}
+	return jobs
+}
+
 func ofQueued(id tree.JobID, item *cluster.QueueItem) *tree.Job {
 	amounts := map[string]int64{}
 	for _, a := range item.Amounts {

@@ -3,12 +3,11 @@ package usagereport
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/treenode/treenode/cluster/audit"
 	"github.com/treenode/treenode/fsm/tree"
-	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -18,12 +17,12 @@ const (
 	// maxModels limits the series of a report. Further models count as unknownModel.
 	maxModels    = 100
 	unknownModel = "unknown"
+	allModels    = ""
 )
 
-// sums holds GPU-hours, and the waits of jobs in seconds.
+// sums holds GPU-hours.
 type sums struct {
 	capacity, claimed, measured, worked float64
-	waits                               []float64
 }
 
 func (s *sums) add(other *sums) {
@@ -31,7 +30,6 @@ func (s *sums) add(other *sums) {
 	s.claimed += other.claimed
 	s.measured += other.measured
 	s.worked += other.worked
-	s.waits = append(s.waits, other.waits...)
 }
 
 // weekly holds sums by the Unix time at which their week begins.
@@ -53,11 +51,13 @@ type Builder struct {
 	// order is used.
 	modelOf         map[tree.JobID]string
 	unrecordedHours float64
+	// unrecordedJobs has the first span of each job without a record.
+	unrecordedJobs map[tree.JobID]audit.HoursSpan
 }
 
 // NewBuilder returns a Builder that takes the records of jobs from a state.
 func NewBuilder(state *tree.State) *Builder {
-	return &Builder{state: state, models: map[string]weekly{}, modelOf: map[tree.JobID]string{}}
+	return &Builder{state: state, models: map[string]weekly{}, modelOf: map[tree.JobID]string{}, unrecordedJobs: map[tree.JobID]audit.HoursSpan{}}
 }
 
 // Add divides a span among the weeks that it touches.
@@ -66,6 +66,8 @@ func (b *Builder) Add(span audit.HoursSpan) {
 	job := b.recordOf(span.Consumer)
 	if job != nil {
 		b.modelOf[job.ID] = min(model, cmp.Or(b.modelOf[job.ID], model))
+	} else {
+		b.noteUnrecordedJob(span)
 	}
 	eachWeek(span.From, span.To, func(from, to time.Time) {
 		s := b.models[model].at(from)
@@ -104,6 +106,18 @@ func (b *Builder) recordOf(consumer string) *tree.Job {
 	return nil
 }
 
+// noteUnrecordedJob keeps a span if it is the earliest so far of a job without a record.
+func (b *Builder) noteUnrecordedJob(span audit.HoursSpan) {
+	uuid, _ := tree.ParseUUID(span.Consumer)
+	id := tree.JobOf(uuid)
+	if _, recorded := b.state.Job(id); recorded || jobid.KindOf(uuid) == jobid.NotJob {
+		return
+	}
+	if first, known := b.unrecordedJobs[id]; !known || span.From.Before(first.From) {
+		b.unrecordedJobs[id] = span
+	}
+}
+
 // eachWeek visits the parts into which Mondays divide a period.
 func eachWeek(since, until time.Time, visit func(from, to time.Time)) {
 	for from := since; from.Before(until); {
@@ -117,66 +131,49 @@ func eachWeek(since, until time.Time, visit func(from, to time.Time)) {
 }
 
 // Finish returns the report for the period that the spans cover, without its Node, Shortened and Gaps. Call it once.
-func (b *Builder) Finish(since, until time.Time) wire.UsageReport {
+// queued are the jobs that wait without a record.
+func (b *Builder) Finish(since, until time.Time, queued ...*tree.Job) wire.UsageReport {
 	report := wire.UsageReport{Since: since, Until: until, Models: []wire.UsageSeries{}, UnrecordedHours: b.unrecordedHours}
-	b.addWaits(&report)
+	waits := b.collectWaits(&report, queued)
 	all := weekly{}
 	for model, weeks := range b.models {
-		report.Models = append(report.Models, weeks.series(model, since, until))
+		report.Models = append(report.Models, weeks.series(model, since, until, waits[model]))
 		eachWeek(since, until, func(from, _ time.Time) { all.at(from).add(weeks.at(from)) })
 	}
 	slices.SortFunc(report.Models, func(a, b wire.UsageSeries) int {
 		return cmp.Or(cmp.Compare(b.Total.CapacityHours, a.Total.CapacityHours), cmp.Compare(a.Model, b.Model))
 	})
-	report.All = all.series("", since, until)
+	report.All = all.series(allModels, since, until, waits[allModels])
 	return report
 }
 
-// addWaits adds the wait of each GPU job to the week of its start, or counts the job in the report as left out.
-func (b *Builder) addWaits(report *wire.UsageReport) {
-	for job := range b.state.Jobs() {
-		at := time.UnixMicro(int64(cmp.Or(job.Started, job.Submitted)))
-		model, hadGPUs := b.modelOf[job.ID]
-		isGPUJob := hadGPUs || strings.Contains(","+job.Wants, ","+gpu.Class+"=")
-		if !isGPUJob || at.Before(report.Since) || !at.Before(report.Until) {
-			continue
-		}
-		switch part, _ := job.Parts(); {
-		case job.State == tree.JobWaiting:
-			report.WaitingJobs++
-		case part > 1: // The time since its submission includes its earlier parts.
-			report.RequeuedJobs++
-		case job.Started == 0:
-			report.UnstartedJobs++
-		case job.After != "" || job.MaxRunning > 0:
-			report.BlockedJobs++
-		default:
-			model = b.addModel(model)
-			s := b.models[model].at(at)
-			s.waits = append(s.waits, max(0, at.Sub(time.UnixMicro(int64(job.Submitted))).Seconds()))
-		}
-	}
-}
-
-func (w weekly) series(model string, since, until time.Time) wire.UsageSeries {
+func (w weekly) series(model string, since, until time.Time, waits []wait) wire.UsageSeries {
 	series := wire.UsageSeries{Model: model, Weeks: []wire.UsagePeriod{}}
 	var total sums
 	eachWeek(since, until, func(from, to time.Time) {
-		series.Weeks = append(series.Weeks, w.at(from).period(from, to))
+		series.Weeks = append(series.Weeks, w.at(from).period(from, to, waits))
 		total.add(w.at(from))
 	})
-	series.Total = total.period(since, until)
+	series.Total = total.period(since, until, waits)
 	return series
 }
 
-func (s *sums) period(since, until time.Time) wire.UsagePeriod {
-	slices.Sort(s.waits)
-	return wire.UsagePeriod{
+// period returns the figures of a period, except those that would describe only a minority of its hours or jobs.
+func (s *sums) period(since, until time.Time, waits []wait) wire.UsagePeriod {
+	seconds, omitted := waitsIn(waits, since, until)
+	p := wire.UsagePeriod{
 		Since: since, Until: until,
 		CapacityHours: s.capacity, ClaimedHours: s.claimed, ClaimedPercent: percent(s.claimed, s.capacity),
-		MeasuredHours: s.measured, WorkedPercent: percent(s.worked, s.measured),
-		Jobs: int64(len(s.waits)), MedianWaitSeconds: percentile(s.waits, 50), P90WaitSeconds: percentile(s.waits, 90),
+		MeasuredHours: s.measured, Jobs: int64(len(seconds)),
 	}
+	if 2*s.measured >= s.claimed {
+		p.WorkedPercent = percent(s.worked, s.measured)
+	}
+	if len(seconds) >= omitted {
+		p.MedianWaitSeconds = percentile(seconds, 50)
+		p.P90WaitSeconds = percentile(seconds, 90)
+	}
+	return p
 }
 
 func percent(part, whole float64) *float64 {

@@ -88,7 +88,7 @@ func (h *history) at(n float64, ops ...tree.Op) {
 	h.must(h.writer.Add(e))
 }
 
-func (h *history) report(since, until, now float64) wire.UsageReport {
+func (h *history) report(since, until, now float64, queued ...*tree.Job) wire.UsageReport {
 	h.must(h.writer.Flush())
 	view := h.machine.View()
 	b := NewBuilder(view.Tree)
@@ -97,7 +97,7 @@ func (h *history) report(since, until, now float64) wire.UsageReport {
 		Group: func(audit.HoursKey) (audit.HoursKey, bool) { return audit.HoursKey{}, true },
 	})
 	h.must(err)
-	return b.Finish(result.Since, result.Until)
+	return b.Finish(result.Since, result.Until, queued...)
 }
 
 // setHost creates or changes a provider with GPUs, of which each can be claimed ratio times.
@@ -183,15 +183,17 @@ func TestReportOfKnownHistory(t *testing.T) {
 	h.at(200, tree.SubmitJob{Job: blocked}, tree.EndJob{Job: spec(6), State: tree.JobCanceled})
 	h.start(210, 8, "second", 1)
 	h.end(220, 8, 90)                // 10 hours, of which 9 worked.
-	h.at(250, claim(9, "second", 3)) // 150 hours without a job.
+	h.at(250, claim(9, "second", 3)) // 150 hours without a record.
 	h.start(290, 5, "first", 1)      // It still runs: 10 hours, after a wait of 230.
 
 	r := h.report(8, 300, 400)
+	// Jobs 5 to 7 have waited for 108 when the first week ends. Job 6 gives up after 140, and job 7 has waited for 240 in
+	// the end; both accept either model. Jobs 8 and 9 are left out.
 	// The capacity is 4 × 160, and then 4 × 132 + 8 × 100.
-	checkSeries(t, r.Models[0], "H100 80GB: 60/640 50/60 2:20,98 | 210/1328 29/50 1:230,230 | 270/1968 79/110 3:98,230")
+	checkSeries(t, r.Models[0], "H100 80GB: 60/640 50/60 5:108,108 | 210/1328 -/50 3:230,240 | 270/1968 -/110 5:140,240")
 	// The capacity is 2 × 160, and then 2 × 32.
-	checkSeries(t, r.Models[1], "A100 40GB: 110/320 25/100 1:1,1 | 0/64 -/0 0:-,- | 110/384 25/100 1:1,1")
-	checkSeries(t, r.All, ": 170/960 75/160 3:20,98 | 210/1392 29/50 1:230,230 | 380/2352 104/210 4:20,230")
+	checkSeries(t, r.Models[1], "A100 40GB: 110/320 25/100 3:108,108 | 0/64 -/0 2:140,240 | 110/384 25/100 3:140,240")
+	checkSeries(t, r.All, ": 170/960 75/160 6:98,108 | 210/1392 -/50 3:230,240 | 380/2352 104/210 6:98,240")
 	if got, want := fmt.Sprint(r.UnrecordedHours, r.BlockedJobs, r.UnstartedJobs, r.WaitingJobs), "150 1 1 1"; got != want {
 		t.Errorf("unrecorded hours, and blocked, unstarted and waiting jobs: got %s, want %s", got, want)
 	}

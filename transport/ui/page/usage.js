@@ -71,7 +71,7 @@ function chart(weeks) {
     h('div', { class: 'plot' }, h('aside', {}, scale.map((text) => h('span', {}, text))), bars));
   const step = Math.ceil(weeks.length / 7);
   return h('div', { class: 'chart', role: 'img', 'aria-label': 'The claimed share and the waits by week. The tables below have the figures.' },
-    panel('shares', 'Claimed', weeks.some((w) => w.claimed_hours > 0 && !w.measured_hours) ? 'Worked (hatched: not measured)' : 'Worked', ['100%', '50%', '0'],
+    panel('shares', 'Claimed', weeks.some((w) => w.claimed_hours > 0 && w.worked_percent === undefined) ? 'Worked (hatched: not measured)' : 'Worked', ['100%', '50%', '0'],
       weeks.map((w) => bar(w, w.claimed_percent, w.worked_percent, share(w.claimed_percent)))),
     panel('waits', 'Wait, 90th percentile', 'Median', [wait(longest), wait(longest / 2), '0'],
       weeks.map((w) => bar(w, (100 * w.p90_wait_seconds) / longest, (100 * w.median_wait_seconds) / w.p90_wait_seconds, wait(w.p90_wait_seconds)))),
@@ -88,9 +88,12 @@ function figures(first, rows) {
 // notes says what the report could not count.
 function notes(report) {
   const { claimed_hours: claimed, measured_hours: measured } = report.all.total;
-  const omitted = [
+  const rows = [report.all, ...report.models].flatMap((series) => [series.total, ...series.weeks]);
+  const included = [
     report.waiting_jobs && `${plural(report.waiting_jobs, 'job')} still waiting`,
     report.unstarted_jobs && `${plural(report.unstarted_jobs, 'job')} that never started`,
+  ].filter(Boolean);
+  const omitted = [
     report.blocked_jobs && `${plural(report.blocked_jobs, 'job')} with --after or --max-running`,
     report.requeued_jobs && plural(report.requeued_jobs, 'requeued job'),
     report.unrecorded_hours > 0 && `claims without a job record (${hoursText(report.unrecorded_hours)} GPU-hours)`,
@@ -98,6 +101,9 @@ function notes(report) {
   return [
     coverage({ ...report, total: claimed }), 'GPUs that were out of service count as capacity. Work is the mean utilization.',
     measured < claimed && `It leaves out ${hoursText(claimed - measured)} GPU-hours without a measurement.`,
+    rows.some((p) => p.claimed_hours > 0 && p.worked_percent === undefined) && 'No work is shown if under half of the claimed hours are measured.',
+    included.length && `The waits include the time so far of ${included.join(', and of ')}.`,
     omitted.length && `The waits leave out ${omitted.join('; ')}.`,
+    omitted.length && rows.some((p) => p.p90_wait_seconds === undefined) && 'No waits are shown if most jobs are left out.',
   ].filter(Boolean).join(' ');
 }

@@ -77,7 +77,7 @@ func printReport(out io.Writer, r *wire.UsageReport) error {
 	}
 	legend := "\nCLAIMED is the share of the capacity, which includes GPUs out of service. A\n" +
 		"model's column has its claimed share. WORKED is the mean utilization of the\n" +
-		"claimed GPUs. Nine in ten jobs started within P90 WAIT.\n"
+		"claimed GPUs. Nine in ten jobs waited for at most P90 WAIT.\n"
 	_, err := io.WriteString(out, legend+reportNotes(r))
 	return err
 }
@@ -178,12 +178,18 @@ func reportNotes(r *wire.UsageReport) string {
 		render.Linef(&b, "Note: WORKED leaves out %s of the %s claimed GPU-hours, which have no measurement.",
 			formatHours(total.ClaimedHours-total.MeasuredHours), formatHours(total.ClaimedHours))
 	}
-	var omitted []string
+	if anyPeriod(r, func(p wire.UsagePeriod) bool { return p.ClaimedHours > 0 && p.WorkedPercent == nil }) {
+		b.WriteString("Note: a row has no WORKED if under half of its claimed hours are measured. Running jobs and interrupted parts are not.\n")
+	}
+	var included, omitted []string
 	if r.WaitingJobs > 0 {
-		omitted = append(omitted, render.Count(r.WaitingJobs, "job")+" still waiting")
+		included = append(included, render.Count(r.WaitingJobs, "job")+" still waiting")
 	}
 	if r.UnstartedJobs > 0 {
-		omitted = append(omitted, render.Count(r.UnstartedJobs, "job")+" that never started")
+		included = append(included, render.Count(r.UnstartedJobs, "job")+" that never started")
+	}
+	if len(included) > 0 {
+		render.Linef(&b, "Note: the waits include the time so far of %s.", strings.Join(included, ", and of "))
 	}
 	if r.BlockedJobs > 0 {
 		omitted = append(omitted, render.Count(r.BlockedJobs, "job")+" with --after or --max-running")
@@ -197,5 +203,14 @@ func reportNotes(r *wire.UsageReport) string {
 	if len(omitted) > 0 {
 		render.Linef(&b, "Note: the waits leave out %s.", strings.Join(omitted, "; "))
 	}
+	if len(omitted) > 0 && anyPeriod(r, func(p wire.UsagePeriod) bool { return p.P90WaitSeconds == nil }) {
+		b.WriteString("Note: a row has no waits if most of its jobs are left out.\n")
+	}
 	return b.String() + hoursNotes(&wire.UsageHours{Node: r.Node, Since: r.Since, Shortened: r.Shortened, Gaps: r.Gaps})
+}
+
+// anyPeriod reports whether the total or a week of any series satisfies f.
+func anyPeriod(r *wire.UsageReport, f func(wire.UsagePeriod) bool) bool {
+	inSeries := func(s wire.UsageSeries) bool { return f(s.Total) || slices.ContainsFunc(s.Weeks, f) }
+	return inSeries(r.All) || slices.ContainsFunc(r.Models, inSeries)
 }
