@@ -105,10 +105,10 @@ func TestCrowdedLab(t *testing.T) {
 	b.fitsPhone("crowd-job")
 
 	b.do(chromedp.Click(`//nav/a[text()="Usage"]`))
-	b.sees("when the audit begins", "72 jobs still waiting")
-	b.becomes(`document.querySelector('td[data-head=Jobs]').textContent`, "7")
-	l.prints("usage --report", `unknown +[\d.]+ +\d+% +- +7 `, "72 jobs still waiting", "has nothing before")
-	l.prints("usage --report --since 1d -o csv", `\nall,total,.*,,7,0.00,0.00\n`)
+	b.sees("when the audit begins", "the time so far of 72 jobs still waiting", "No work is shown")
+	b.becomes(`document.querySelector('td[data-head=Jobs]').textContent`, "79")
+	l.prints("usage --report", `unknown +[\d.]+ +\d+% +- +79 `, "no WORKED if under half", "72 jobs still waiting", "has nothing before")
+	l.prints("usage --report --since 1d -o csv", `\nall,total,.*,,79,[\d.]+,[\d.]+\n`)
 	l.prints("usage --report --since 9d --until 2d", "No GPUs are recorded in this period")
 	l.prints("usage --report -o json", `"waiting_jobs": 72`)
 
@@ -116,6 +116,45 @@ func TestCrowdedLab(t *testing.T) {
 	l.prints("status", "70 of 71 jobs")
 	b.do(chromedp.Click(`//nav/a[text()="Status"]`))
 	b.sees("70 of 71 jobs")
+}
+
+// Two people submit in loops, one with a name for each job and one without names.
+func TestLoopsOfSubmitHideNobody(t *testing.T) {
+	l := newLab(t)
+	b := l.openJobs(l.admin)
+	l.send("POST", "txn", object{"ops": []object{{"populate": object{"providers": []object{{"name": "gpu-1", "inventories": object{"PGPU": object{"total": 8}}}}}}}})
+	start := record{"c41f9e07", "omar", "long", "python long.py"}.start()
+	job := start[2]["start_job"].(object)["job"].(object)
+	job["wants"], job["fields"] = "MEMORY_MB=64,PGPU=1 (h100)", object{"30": "5", "31": "2"}
+	l.send("POST", "txn", object{"ops": start})
+	for n := range 12 {
+		l.enqueue(record{fmt.Sprintf("a11a%04x", n), "ann", fmt.Sprint("seed-", n), "python a.py"}, 8)
+		l.enqueue(record{fmt.Sprintf("b0b0%04x", n), "bob", "", "python b.py"}, 8)
+	}
+	l.wait("20e20e20", "zoe", "python quick.py") // Like a job of "treenode run", it has no record.
+	const users = `[...document.querySelectorAll('td[data-head=User]')].map((e) => e.textContent).sort().join()`
+	const loops = "ann,ann,ann,ann,bob,bob,bob,bob,"
+	b.becomes(users, loops+"omar,zoe")
+	b.sees("9 more jobs", "running part 2 of 5")
+	b.becomes(`[...document.querySelectorAll('td[data-head=GPUs]')].map((e) => e.textContent).join('')`, "18888888")
+	b.fitsPhone("loops-jobs")
+	l.prints("usage --report", "25 jobs still waiting", "1 requeued job")
+
+	b.do(chromedp.Click(`//nav/a[text()="Status"]`))
+	b.becomes(users, loops+"zoe")
+	b.fitsPhone("loops-status")
+	b.do(chromedp.Click(`//tr[td="ann"]//a[.="9 more jobs"]`))
+	b.becomes(users, strings.Repeat("ann,", 11)+"ann")
+
+	// This loop is longer than the list of jobs.
+	for n := range 210 {
+		l.send("POST", "jobs", record{fmt.Sprintf("b0b1%04x", n), "bob", "", "python b.py"}.spec())
+	}
+	b.do(chromedp.Click(`//nav/a[text()="Jobs"]`))
+	b.sees("219 more jobs")
+	b.becomes(users, loops+"omar,zoe")
+	b.do(chromedp.Click(`//a[.="9 more jobs"]`))
+	b.becomes(`String(document.querySelectorAll('tbody tr').length)`, "12")
 }
 
 // growingSeries returns thirteen weeks in which the claimed share rises by 4 points a week.

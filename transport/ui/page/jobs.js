@@ -3,6 +3,7 @@
 import { h, address, ago, amount, clusterNow, duration, link, number, plural, sum, table, update } from './dom.js';
 import { ask, every } from './api.js';
 import { command } from './command.js';
+import { foldByPerson } from './fold.js';
 
 const refreshMillis = 3000;
 const dayMillis = 86_400_000;
@@ -10,6 +11,8 @@ const dayMillis = 86_400_000;
 const maxJobs = 200;
 // The most running jobs whose machines and load are looked up.
 const maxRunning = 1000;
+// The most unfinished jobs that are added to a full list of several people.
+const maxUnfinished = 5000;
 
 // The states in the order of a progress bar, each with a mark that needs no colour.
 const marks = { done: '✓', failed: '✗', timeout: '✗', lost: '?', canceled: '–', running: '▶', waiting: '○' };
@@ -39,10 +42,13 @@ export async function draw(place, parameters, signal) {
       if (error.status >= 500 && !place.firstChild) update(place, h('h1', {}, 'Jobs'), h('p', {}, `Not available yet: ${error.message}.`));
       throw error;
     }
+    const showsUsers = !mine && !chosen.user;
+    const unfinished = ['waiting', 'running'].filter((state) => !chosen.state || chosen.state === state);
+    if (found.omitted && grouped && showsUsers && unfinished.length) addOmitted(found, await list({ state: unfinished, group: true, limit: maxUnfinished }));
     // The row of an opened name counts all its jobs, whichever are listed below it.
     const whole = chosen.name ? await list({ group: true }) : found;
     const running = whole.groups?.some((g) => g.states.running) ? await list({ state: 'running', limit: maxRunning }) : whole;
-    const view = { chosen, now: new Date(found.now), showsUsers: !mine && !chosen.user, running: running.jobs.filter((j) => j.state === 'running') };
+    const view = { chosen, now: new Date(found.now), showsUsers, running: running.jobs.filter((j) => j.state === 'running') };
     view.loads = view.running.length ? await loadsByClaim({ user: chosen.user, mine: mine || '' }, signal) : new Map();
     if (chosen.id && found.jobs.length) return update(place, details(found.jobs[0], view));
     const rows = inOrder(grouped ? byName(found) : found.jobs);
@@ -50,9 +56,9 @@ export async function draw(place, parameters, signal) {
     update(place, top(chosen, mine, seesAll && !anonymous), h('div', {},
       found.incomplete && h('p', { class: 'hint' }, 'The leader has changed. Some waiting jobs may be missing for a few seconds.'),
       !seesAll && chosen.user && chosen.user !== caller.user && h('p', { class: 'hint' }, "Only administrators see other people's ended jobs.")),
-    rows.length > 0 && jobTable(rows, view),
+    rows.length > 0 && jobTable(grouped && showsUsers ? foldByPerson(rows, onlyWaits) : rows, view),
     !found.groups && !found.jobs.length && nothing(chosen),
-    found.omitted && h('p', { class: 'hint' }, `Not shown: ${plural(found.omitted, 'older job')}. Choose a state, or use `, h('code', {}, 'treenode jobs'), '.'));
+    found.omitted > 0 && h('p', { class: 'hint' }, `Not shown: ${plural(found.omitted, 'older job')}. Choose a state, or use `, h('code', {}, 'treenode jobs'), '.'));
     // The security policy forbids the attribute "style", but not this.
     for (const part of place.querySelectorAll('.progress span')) part.style.flexGrow = part.dataset.count;
   }, signal);
@@ -65,6 +71,17 @@ const nothing = ({ id, name, state, days }) => h('p', {}, id || name || state ? 
   : [`No job waits, runs or has ended in the last ${days ? days + ' days' : 'day'}. `, h('code', {}, 'treenode submit -- COMMAND'), ' starts one.']);
 
 const count = (states, wanted = Object.keys(marks)) => sum(wanted.map((state) => states[state] || 0));
+
+const onlyWaits = ({ state, states }) => (states ? states.waiting && !states.running : state === 'waiting');
+
+// addOmitted adds the jobs of a second list that the first neither lists nor counts.
+function addOmitted(found, { jobs }) {
+  const sweepOf = ({ user, name }) => JSON.stringify([user, name]);
+  const listed = new Set(found.jobs.map((j) => j.id)), counted = new Set(found.groups?.map(sweepOf));
+  const added = jobs.filter((j) => !listed.has(j.id) && !counted.has(sweepOf(j)));
+  found.jobs = [...added, ...found.jobs];
+  found.omitted -= added.length;
+}
 
 // loadsByClaim returns the current utilization of each claim's GPUs. It is empty if the status is forbidden or busy.
 async function loadsByClaim(query, signal) {
@@ -102,7 +119,7 @@ function groupOf(jobs) {
     peak_memory_mib: Math.max(...measured.map((j) => j.gpu_use.peak_memory_mib)),
   };
   const having = (field) => jobs.filter((j) => j[field]).length;
-  return { name, user, submitted_at, states, position, expected_start, gpu_use, retried: having('retried_as'), out_of_touch: having('out_of_touch'), above_limit: having('above_limit') };
+  return { name, user, jobs, submitted_at, states, position, expected_start, gpu_use, retried: having('retried_as'), out_of_touch: having('out_of_touch'), above_limit: having('above_limit') };
 }
 
 // inOrder puts what runs first, then what waits by its place in the queue, and then the rest, the newest first.
@@ -130,6 +147,16 @@ const stateOf = (j) => [mark(j.state), j.stopping ? 'stopping' : j.state, j.retr
 
 const startOf = ({ position, expected_start: start }, now) => (start ? `starts in ${duration(new Date(start) - now)}` : position && `place ${number(position)}`);
 
+const partOf = (j) => j.part && `${j.part} of ${j.max_parts}`;
+
+const gpusOf = (j) => Number(/(?:^|,)PGPU=(\d+)/.exec(j.wants)?.[1] || 0);
+
+// gpusOfSweep returns how many GPUs a sweep's running jobs have, or else what each job wants, if the list has its jobs.
+function gpusOfSweep({ jobs = [] }, running) {
+  if (running.length) return `${number(sum(running.map(gpusOf)))} now`;
+  return new Set(jobs.map(gpusOf)).size === 1 && `${number(gpusOf(jobs[0]))} each`;
+}
+
 function timeOf(j, now) {
   if (j.state === 'waiting') return startOf(j, now);
   const took = j.started_at && duration(new Date(j.ended_at || now) - new Date(j.started_at));
@@ -150,7 +177,7 @@ function jobCells(j, view) {
   const title = (view.chosen.name ? j.command : j.name || j.command) || '';
   return [
     [link('jobs', { ...view.chosen, id: j.id, name: '', state: '' }, h('code', {}, j.id)), ' ', clipped(title)],
-    stateOf(j), timeOf(j, view.now), gpuUseOf(j, [j], view), clipped(j.machine),
+    [stateOf(j), j.part && h('small', {}, ` part ${partOf(j)}`)], gpusOf(j), timeOf(j, view.now), gpuUseOf(j, [j], view), clipped(j.machine),
     clipped(j.reason, failures.includes(j.state) || j.out_of_touch ? 'refused' : null),
   ];
 }
@@ -166,18 +193,25 @@ function sweepCells(group, view) {
     [open('', h('b', { title: name }, name)), ' ', h('small', {}, plural(total, 'job'))],
     h('div', { class: 'progress', role: 'progressbar', title: progress, 'aria-label': name, 'aria-valuemax': total, 'aria-valuenow': String(ended), 'aria-valuetext': progress },
       present.map((state) => h('span', { class: state, 'data-count': states[state] }))),
-    start ? 'next ' + start : h('small', {}, 'submitted ', ago(group.submitted_at)),
+    gpusOfSweep(group, running), start ? 'next ' + start : h('small', {}, 'submitted ', ago(group.submitted_at)),
     gpuUseOf(group, running, view), clipped([...new Set(running.map((j) => j.machine))].sort().join(', ')),
     h('span', { class: 'counts' }, present.map((state) => open(state, mark(state), `${number(states[state])} ${state}`)),
       remarks.map(([n, text]) => h('small', {}, `${number(n)} ${text}`))),
   ];
 }
 
-// jobTable has one row for each job or sweep.
+function foldedCells({ user, folded }, view) {
+  const jobs = sum(folded.map((row) => row.states?.waiting || 1));
+  const start = startOf(folded[0], view.now);
+  return [link('jobs', { ...view.chosen, user, state: 'waiting' }, plural(jobs, 'more job')), stateOf({ state: 'waiting' }), '', start && 'next ' + start, '', '', ''];
+}
+
+// jobTable has one row for each job, sweep, or person's folded jobs.
 function jobTable(rows, view) {
   const withUser = (cells, user) => (view.showsUsers ? cells.toSpliced(1, 0, user) : cells);
-  return table(withUser(['Job', 'State', 'Time', 'GPU use', 'Machine', 'Details'], 'User'),
-    rows.map((row) => withUser(row.states ? sweepCells(row, view) : jobCells(row, view), clipped(row.user))));
+  const cellsOf = (row) => (row.folded ? foldedCells : row.states ? sweepCells : jobCells)(row, view);
+  return table(withUser(['Job', 'State', '>GPUs', 'Time', 'GPU use', 'Machine', 'Details'], 'User'),
+    rows.map((row) => withUser(cellsOf(row), clipped(row.user))));
 }
 
 // details shows everything about one job, as "treenode jobs ID" does.
@@ -186,7 +220,7 @@ function details(j, view) {
   const rival = (a) => `${a.user || 'unknown'} (${[a.count > 1 ? plural(a.count, 'job') : a.id, a.name].filter(Boolean).join(', ')})`;
   const running = j.ahead?.running_on ? ` running on ${j.ahead.running_on}` : '';
   const facts = {
-    Name: j.name && link('jobs', { name: j.name, user: j.user }, j.name), User: j.user, State: stateOf(j), 'Exit code': j.exit_code, Reason: j.reason,
+    Name: j.name && link('jobs', { name: j.name, user: j.user }, j.name), User: j.user, State: stateOf(j), Part: partOf(j), 'Exit code': j.exit_code, Reason: j.reason,
     Behind: j.ahead && [plural(j.ahead.total, 'job') + running, j.ahead.first.map(rival).join(', ')].filter(Boolean).join(': '),
     Command: j.command, Wants: j.wants, Submitted: ago(j.submitted_at), Time: timeOf(j, view.now), Machine: j.machine,
     'GPU use': gpuUseOf(j, [j], view), Log: j.log && [j.log, copy('treenode logs')], 'To cancel': !j.ended_at && copy('treenode cancel'),

@@ -2,6 +2,7 @@
 
 import { h, address, amount, duration, link, number, plural, sum, table, update } from './dom.js';
 import { ask, every, tell } from './api.js';
+import { foldByPerson } from './fold.js';
 import { hoursChart } from './hours.js';
 
 const refreshMillis = 3000;
@@ -42,7 +43,7 @@ export async function draw(place, parameters, signal) {
     update(filters, filterLinks(status, query, to));
     update(models, status.summary.models.map(modelCard));
     update(hosts, notes(status, query), status.hosts.map((host) => hostCard(host, status, to)));
-    update(waiting, waitingList(status));
+    update(waiting, waitingList(status, query, to));
     update(pools, poolList(status));
   }, signal);
 }
@@ -163,7 +164,7 @@ function foldSweeps(claims) {
 
 const sweepSize = ({ sweep_jobs: queued, sweep_total: total }) => (total ? `${number(queued)} of ${plural(total, 'job')}` : plural(queued, 'job'));
 
-function waitingList({ queue, waiting_outside: outside, leader_error: missing, now }) {
+function waitingList({ queue, waiting_outside: outside, leader_error: missing, now }, query, to) {
   if (missing) return [];
   const wants = ({ resources: { PGPU: gpus, ...others }, model, below }) => [gpus && plural(gpus, 'GPU') + (model ? ` (${model})` : ''),
     ...Object.entries(others).sort().map(([cls, n]) => `${cls} ${amount(cls, n)}`)].filter(Boolean).join(', ') + (below ? ` on ${below}` : '');
@@ -179,14 +180,22 @@ function waitingList({ queue, waiting_outside: outside, leader_error: missing, n
   const others = outside && h('p', { class: 'hint' }, `Waiting outside the queue: ${queue.omitted ? 'at least ' : ''}${plural(outside, 'submitted job')}.`);
   if (!queue.claims.length) return [h('h2', {}, 'Waiting ', !outside && h('small', {}, 'nobody')), others];
   const rows = foldSweeps(queue.claims);
-  const omitted = queue.claims.length + (queue.omitted || 0) - sum(rows.map((c) => c.sweep_jobs || 1));
+  const size = (claims) => sum(claims.map((c) => c.sweep_jobs || 1));
+  const omitted = queue.claims.length + (queue.omitted || 0) - size(rows);
+  const owner = (c) => [c.position, h('b', {}, c.user || 'unknown'), ...used(c.recent_gpu_hours)];
+  const cells = (c) => [
+    ...owner(c), h('bdi', {}, wants(c)), duration(new Date(now) - new Date(c.since)),
+    h('bdi', {}, cause(c) + startOf(c, new Date(now))), h('bdi', {}, label(c)),
+    c.sweep_jobs ? link('jobs', { name: c.name, user: c.user }, sweepSize(c)) : h('code', {}, c.id),
+  ];
+  const foldedCells = ({ user, folded }) => [
+    ...owner(folded[0]), h('a', { href: to({ user, free: '', idle: '' }) }, omitted > 0 ? 'at least ' : '', plural(size(folded), 'more job')), '', '', '', '',
+  ];
+  const shown = query.user || query.mine ? rows : foldByPerson(rows);
   return [
     h('h2', {}, 'Waiting ', h('small', {}, cancelAdvice(queue.claims))),
-    table(['>#', 'User', ...(queue.order === 'fair' ? ['>Recent GPU-hours'] : []), 'Wants', 'Waited', 'Why', 'Command', 'ID'], rows.map((c) => [
-      c.position, h('b', {}, c.user || 'unknown'), ...used(c.recent_gpu_hours), h('bdi', {}, wants(c)), duration(new Date(now) - new Date(c.since)),
-      h('bdi', {}, cause(c) + startOf(c, new Date(now))), h('bdi', {}, label(c)),
-      c.sweep_jobs ? link('jobs', { name: c.name, user: c.user }, sweepSize(c)) : h('code', {}, c.id),
-    ])),
+    table(['>#', 'User', ...(queue.order === 'fair' ? ['>Recent GPU-hours'] : []), 'Wants', 'Waited', 'Why', 'Command', 'ID'],
+      shown.map((row) => (row.folded ? foldedCells(row) : cells(row)))),
     omitted > 0 && h('p', { class: 'hint' }, `and ${number(omitted)} more`),
     others,
   ];
