@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
@@ -90,6 +91,9 @@ func (f *Fleet) leaveLostAttempt() {
 	isAllowed := m != nil && !m.Unfit
 	if (!isAllowed || f.lacksMarks(m)) && f.attempt.CompareAndSwap(attempt, nil) {
 		attempt.say(MovedText(attempt.Machine, isAllowed))
+		if len(f.results.Marks) > 0 { // the job fails if no machine has its predecessors' results
+			go f.checkAll(f.ctx, time.Now(), false)
+		}
 	}
 }
 

@@ -122,7 +122,7 @@ func (s *Survey) addEligible(name string, h *host, local bool) {
 func (f *Fleet) checkAll(ctx context.Context, began time.Time, lastResort bool) {
 	var checks errgroup.Group
 	checks.SetLimit(parallelChecks)
-	for _, m := range f.machines {
+	for _, m := range f.all() {
 		h := f.Hosts.host(m.Name)
 		due := func() bool {
 			return f.isLocal(m) || f.awaitsReport(m) || f.imageIsUnchecked(m) || h.dueAtSubmission(h.finding(f.keys(m)), began, lastResort)

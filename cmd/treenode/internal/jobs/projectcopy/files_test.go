@@ -155,3 +155,13 @@ func TestDifferences(t *testing.T) {
 		}
 	}
 }
+
+func TestManyIgnoredFilesDoNotHideData(t *testing.T) {
+	s, _ := take(t, newProject(t, `git init -q; printf '*.out\n*.bin\n' >.gitignore; mkdir data
+		touch data/prepare.py data/train.bin $(seq -f slurm-%g.out 300)`))
+	var names []string
+	for _, file := range s.Copy.LinkedFiles() {
+		names = append(names, string(file.Name))
+	}
+	wantLine(t, names, "data/train.bin")
+}

@@ -64,7 +64,7 @@ func Scan(ctx context.Context, workDir string) (*Snapshot, error) {
 		commit, _ := runGit(ctx, root, "", "rev-parse", "--verify", "HEAD") // a new repository has no commit
 		c.Commit = strings.TrimSpace(commit)
 	}
-	slices.SortStableFunc(s.omitted, func(a, b string) int { return depth(a) - depth(b) })
+	sortOmitted(s.omitted)
 	s.omitted = slices.Concat(s.dataDirs, s.omitted)
 	size := 0
 	for _, name := range s.omitted {
@@ -74,6 +74,18 @@ func Scan(ctx context.Context, workDir string) (*Snapshot, error) {
 		}
 	}
 	return s, nil
+}
+
+// sortOmitted puts the topmost names first. Of many similar files, all but the first few come last, so that they do not
+// push other entries out of Copy.Omitted.
+func sortOmitted(names []string) {
+	counts, round := map[string]int{}, map[string]int{}
+	for _, name := range names {
+		kind := filepath.Dir(name) + "/" + filepath.Ext(name)
+		round[name] = counts[kind] / maxListed
+		counts[kind]++
+	}
+	slices.SortStableFunc(names, func(a, b string) int { return cmp.Or(round[a]-round[b], depth(a)-depth(b)) })
 }
 
 // findProject returns the git work tree or the copy around a directory, or else that directory. A repository in the
