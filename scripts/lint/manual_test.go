@@ -148,7 +148,7 @@ func section(content, heading string) string {
 	return text
 }
 
-// The README and the manual give the same list of guarantees, and it has every promise that the manual defines.
+// The README repeats the manual's list of guarantees, and then summarizes each promise of the manual's table.
 func TestGuarantees(t *testing.T) {
 	const page = "docs/reference/guarantees.md"
 	readme := readText(t, "README.md")
@@ -156,18 +156,18 @@ func TestGuarantees(t *testing.T) {
 
 	got := guaranteeLine.FindAllString(section(readme, "## Guarantees"), -1)
 	want := guaranteeLine.FindAllString(section(guarantees, "# Guarantees"), -1)
-	if !slices.Equal(got, want) {
-		t.Errorf("README.md lists\n%s\nwant the list of %s:\n%s", strings.Join(got, "\n"), page, strings.Join(want, "\n"))
+	if len(want) == 0 || len(got) < len(want) || !slices.Equal(got[:len(want)], want) {
+		t.Errorf("README.md lists\n%s\nwant it to begin with the list of %s:\n%s", strings.Join(got, "\n"), page, strings.Join(want, "\n"))
 	}
 
 	promises := regexp.MustCompile(`(?m)^\| \*\*(.+?)\*\* \|`).FindAllStringSubmatch(guarantees, -1)
-	if len(promises) == 0 {
-		t.Errorf("got no promises in %s, want a table of them", page)
+	if len(promises) == 0 || len(got) != len(want)+len(promises) {
+		t.Errorf("README.md lists %d guarantees, want the %d of the list and the %d of the table in %s", len(got), len(want), len(promises), page)
 	}
 	for _, promise := range promises {
-		listed := slices.ContainsFunc(want, func(line string) bool { return strings.HasPrefix(line, "- **"+promise[1]+".**") })
+		listed := slices.ContainsFunc(got, func(line string) bool { return strings.HasPrefix(line, "- **"+promise[1]+".**") })
 		if !listed {
-			t.Errorf("%s defines the promise %q, want it in the list at the top too", page, promise[1])
+			t.Errorf("%s defines the promise %q, want it in README.md too", page, promise[1])
 		}
 	}
 
