@@ -89,7 +89,7 @@ func TestClientsSurviveTheReplacementOfAllNodes(t *testing.T) {
 			t.Errorf("got\n%s\nwant advice only for the two other nodes", out)
 		}
 		l.wantVoters(names[i+1 : i+4]...)
-		if i == 1 { // a test can replace three nodes between two heartbeats or renewals
+		if i == 1 { // a fast machine could replace three nodes between two requests of an idle client
 			l.untilSuccess("root", "grep -q "+address+" box/join/agent-state/* && grep -q "+address+" ann/treenode/members-*")
 			l.until("the holder knows "+next, func() bool { return slices.Contains(holder.Endpoints(), "https://"+address) })
 		}
@@ -118,6 +118,10 @@ func TestClientsSurviveTheReplacementOfAllNodes(t *testing.T) {
 	}
 	l.must("ann", "treenode login --status; treenode health; treenode provider show box", "box")
 	l.must("ann", fmt.Sprintf("! treenode status --timeout 1s --endpoint %s,%s,%s", l.address(1), l.address(2), l.address(3)), "none of 3 nodes")
-	l.must("ann", "treenode login --set-endpoints "+l.address(4)+"; ! ls ann/treenode/members-*", "")
+
+	// A new login line has none of the old endpoints, and still replaces the old login.
+	l.must("ops", fmt.Sprintf("treenode user add ann --new-token --endpoint %s >ann.login", l.address(4)), "")
+	l.untilSuccess("ann", "treenode login <ann.login")
+	l.must("ann", "! ls ann/treenode/members-* && treenode run --find MEMORY_MB=1 --run-dir box/join/run -- echo ran", "ran")
 	l.must("ann", "treenode status; ls ann/treenode/members-*; treenode login --set-endpoints "+l.address(4)+"; ! ls ann/treenode/members-*", "")
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
 	"github.com/treenode/treenode/cmd/treenode/internal/setup"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/founding"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -116,7 +117,7 @@ func (o *loginOptions) run(cmd *cobra.Command) error {
 	case len(o.endpoints) > 0:
 		err = errors.Join(l.Replace(previous), remote.ForgetMembers(l))
 	case !o.status:
-		err = errors.Join(l.Save(), remote.ForgetMembers(l))
+		err = saveLogin(l, all)
 	}
 	if err != nil {
 		return err
@@ -129,13 +130,33 @@ func (o *loginOptions) run(cmd *cobra.Command) error {
 	for _, other := range all {
 		switch {
 		case other.Token == l.Token:
-		case !other.SameCluster(l):
+		case !sameCluster(other, l):
 			render.Linef(cmd.ErrOrStderr(), "You are also logged in as %v, for \"treenode run\" on that cluster's machines.", other)
 		case !o.status:
 			render.Linef(cmd.ErrOrStderr(), "This replaces your login as %v. Logging in does not revoke the earlier token.", other)
 		}
 	}
 	return showLogin(cmd, format, l, who)
+}
+
+// sameCluster is like login.Login.SameCluster, but also recognizes a cluster whose nodes have all been replaced.
+func sameCluster(stored, l login.Login) bool {
+	stored.Endpoints = remote.KnownEndpoints(stored)
+	return stored.SameCluster(l) || (stored.CA == l.CA && founding.HasInitAuthority(l.CA))
+}
+
+// saveLogin makes l the latest login, in place of those in stored that are for the same cluster. Jobs would otherwise
+// prefer an old one that shares an endpoint with their machine's agent.
+func saveLogin(l login.Login, stored []login.Login) error {
+	for _, old := range stored {
+		if !sameCluster(old, l) {
+			continue
+		}
+		if err := l.Replace(old); err != nil {
+			return err
+		}
+	}
+	return errors.Join(l.Save(), remote.ForgetMembers(l))
 }
 
 // withEndpoints returns a stored login with the new endpoints, and as it was. Of several logins, it prefers

@@ -84,8 +84,8 @@ func (o *loginOptions) store(cmd *cobra.Command, l login.Login) error {
 		known.Endpoints = remote.KnownEndpoints(latest)
 		_, err = o.verify(cmd, known)
 	}
-	staysLatest := err == nil && !latest.SameCluster(l) // commands that use another cluster go on doing so
-	if err := l.Save(); err != nil || !staysLatest {
+	staysLatest := err == nil && !sameCluster(latest, l) // commands that use another cluster go on doing so
+	if err := saveLogin(l, stored); err != nil || !staysLatest {
 		return err
 	}
 	return latest.Save()
@@ -98,7 +98,7 @@ func forgetHere(l login.Login) error {
 		return err
 	}
 	for _, old := range stored {
-		if old.User != l.User || !old.SameCluster(l) {
+		if old.User != l.User || !sameCluster(old, l) {
 			continue
 		}
 		if err := old.Save(); err != nil { // only the latest login can be deleted
