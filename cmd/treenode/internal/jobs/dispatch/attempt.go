@@ -26,7 +26,7 @@ type followedAttempt struct {
 }
 
 // FollowAttempt restricts the job to the machines that have the mark of an earlier attempt. If the job cannot expect any such
-// machine, the restriction ends, and Avoided calls say with the reason. Call it before RequireResults.
+// machine, the restriction ends, and say gets the reason. Call it before RequireResults.
 func (f *Fleet) FollowAttempt(attempt order.Attempt, say func(string)) {
 	f.attempt.Store(&followedAttempt{Attempt: attempt, say: say})
 }

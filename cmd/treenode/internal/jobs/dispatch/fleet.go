@@ -303,6 +303,7 @@ func (f *Fleet) setOrigin(p *problem) {
 
 // Hindrance says why the job can start on no machine for now, or returns "".
 func (f *Fleet) Hindrance() string {
+	f.leaveLostAttempt()
 	f.mu.Lock()
 	origin, since := f.origin.Problem, f.originSince
 	f.mu.Unlock()
