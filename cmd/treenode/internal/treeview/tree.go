@@ -1,6 +1,8 @@
 package treeview
 
 import (
+	"bufio"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -9,7 +11,6 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/jedib0t/go-pretty/v6/list"
 	"github.com/jedib0t/go-pretty/v6/text"
 
 	"github.com/treenode/treenode/internal/gpu"
@@ -52,31 +53,23 @@ func formatHolders(labels []string) string {
 
 // glyphs are the characters used for branches and bars.
 type glyphs struct {
-	style      list.Style
-	used, free string
-	stem       string // vertical line down to a provider's first child
+	branch, lastBranch string
+	stem               string // vertical line down to the next branch
+	used, free         string
 }
 
-var unicodeGlyphs = glyphs{
-	style: list.Style{
-		CharItemSingle: "└──", CharItemTop: "├──", CharItemFirst: "├──", CharItemMiddle: "├──",
-		CharItemVertical: "│   ", CharItemBottom: "└──", CharNewline: "\n",
-	},
-	used: "█", free: "░", stem: "│   ",
-}
+var (
+	unicodeGlyphs = glyphs{branch: "├── ", lastBranch: "└── ", stem: "│   ", used: "█", free: "░"}
+	asciiGlyphs   = glyphs{branch: "|-- ", lastBranch: "`-- ", stem: "|   ", used: "#", free: "-"}
+)
 
-var asciiGlyphs = glyphs{
-	style: list.Style{
-		CharItemSingle: "`--", CharItemTop: "|--", CharItemFirst: "|--", CharItemMiddle: "|--",
-		CharItemVertical: "|   ", CharItemBottom: "`--", CharNewline: "\n",
-	},
-	used: "#", free: "-", stem: "|   ",
-}
+// noStem takes the place of a stem if no branch follows.
+const noStem = "    "
 
 // Tree writes the provider trees to w. Siblings keep their order. A provider whose
 // parent is missing is rendered as a root. The only errors are those from w.
 func Tree(w io.Writer, providers []wire.Provider, o Options) error {
-	d := renderer{Options: o, glyphs: unicodeGlyphs, children: map[string][]*wire.Provider{}, rendered: map[string]bool{}}
+	d := renderer{Options: o, out: bufio.NewWriter(w), glyphs: unicodeGlyphs, children: map[string][]*wire.Provider{}, rendered: map[string]bool{}}
 	if o.ASCII {
 		d.glyphs = asciiGlyphs
 	}
@@ -96,80 +89,46 @@ func Tree(w io.Writer, providers []wire.Provider, o Options) error {
 		}
 		d.children[p.Parent] = append(d.children[p.Parent], p)
 	}
-	// The store never has cycles, but other input may. Render a cycle starting at
-	// its first provider.
+	// The store never has cycles, but other input may. No root leads to a cycle, so
+	// render it afterwards, starting at its first provider.
 	for i := range providers {
-		if !d.isReachable(roots, providers[i].UUID) {
-			roots = append(roots, &providers[i])
-		}
+		roots = append(roots, &providers[i])
 	}
 	for _, root := range roots {
-		if d.rendered[root.UUID] {
-			continue
-		}
-		if _, err := io.WriteString(w, d.renderTree(root)); err != nil {
-			return err
+		if !d.rendered[root.UUID] {
+			d.render(root, "", "")
 		}
 	}
-	return nil
+	return d.out.Flush()
 }
 
 type renderer struct {
 	Options
 	glyphs
+	out        *bufio.Writer // keeps its first error for Flush
 	children   map[string][]*wire.Provider
 	rendered   map[string]bool
 	classWidth int
-	reachable  map[string]bool
 }
 
-// isReachable reports whether the provider is one of roots or a descendant of one.
-func (d *renderer) isReachable(roots []*wire.Provider, uuid string) bool {
-	if d.reachable == nil {
-		d.reachable = map[string]bool{}
-	}
-	for stack := slices.Clone(roots); len(stack) > 0; {
-		p := stack[len(stack)-1]
-		stack = stack[:len(stack)-1]
-		if d.reachable[p.UUID] {
-			continue
-		}
-		d.reachable[p.UUID] = true
-		stack = append(stack, d.children[p.UUID]...)
-	}
-	return d.reachable[uuid]
-}
-
-// renderTree renders the tree rooted at p. The root has no branch, and its
-// descendants form a nested list.
-func (d *renderer) renderTree(p *wire.Provider) string {
+// render writes the tree rooted at p. Its first line begins with branch, and all others with indent.
+func (d *renderer) render(p *wire.Provider, branch, indent string) {
 	d.rendered[p.UUID] = true
-	l := list.NewWriter()
-	l.SetStyle(d.style)
-	d.appendChildren(l, p)
-	out := d.formatProvider(p, len(d.children[p.UUID]) > 0) + "\n"
-	if l.Length() > 0 {
-		out += l.Render() + "\n"
-	}
-	return out
-}
-
-func (d *renderer) appendChildren(l list.Writer, p *wire.Provider) {
-	for _, child := range d.children[p.UUID] {
-		if d.rendered[child.UUID] {
-			continue
+	children := slices.DeleteFunc(d.children[p.UUID], func(child *wire.Provider) bool { return d.rendered[child.UUID] })
+	delete(d.children, p.UUID)
+	fmt.Fprintln(d.out, branch+strings.Join(d.formatProvider(p, len(children) > 0), "\n"+indent))
+	for i, child := range children {
+		if i < len(children)-1 {
+			d.render(child, indent+d.branch, indent+d.stem)
+		} else {
+			d.render(child, indent+d.lastBranch, indent+noStem)
 		}
-		d.rendered[child.UUID] = true
-		l.AppendItem(d.formatProvider(child, len(d.children[child.UUID]) > 0))
-		l.Indent()
-		d.appendChildren(l, child)
-		l.UnIndent()
 	}
 }
 
 // formatProvider returns one line for p, and one for each of its inventories,
 // traits and aggregates.
-func (d *renderer) formatProvider(p *wire.Provider, hasChildren bool) string {
+func (d *renderer) formatProvider(p *wire.Provider, hasChildren bool) []string {
 	header := d.colorize(Printable(p.Name), text.Bold)
 	if label := gpuLabel(p); label != "" {
 		header += "  " + Printable(label)
@@ -196,7 +155,7 @@ func (d *renderer) formatProvider(p *wire.Provider, hasChildren bool) string {
 	if len(details) > 0 {
 		header += "  " + d.colorize(strings.Join(details, ", "), text.Faint)
 	}
-	indent := "    "
+	indent := noStem
 	if hasChildren {
 		indent = d.stem
 	}
@@ -214,7 +173,7 @@ func (d *renderer) formatProvider(p *wire.Provider, hasChildren bool) string {
 			lines = append(lines, indent+d.colorize("aggregate "+Printable(aggregate), text.Faint))
 		}
 	}
-	return strings.Join(lines, "\n")
+	return lines
 }
 
 // gpuLabel returns a GPU's model, memory and index, and why it is unusable, as far
