@@ -19,6 +19,9 @@
 //   - A follower that returns gets no entries for up to ten seconds.
 //     Transport.AppendEntries retries by itself.
 //     TestAppendEntriesRetriesUntilFollowerReturns.
+//   - A follower notices its heartbeat timeout up to two timeouts late. If the
+//     leader's port refuses connections, Transport.watchLeader makes it look on
+//     time. TestDeadLeaderIsReplacedOnTime, TestSlowLeaderIsNotDeposedSooner.
 //   - Followers learn the commit index only with the next entry, or tens of
 //     milliseconds later. See Transport.TellCommitted.
 //     TestLastCommitReachesFollowers in package cluster.
@@ -66,6 +69,9 @@
 // If a connection to a follower breaks while its address is changing, the library
 // may garble that address in a log message. The race detector is configured to
 // ignore this (.ci/race-known).
+//
+// A leader whose process is back within the heartbeat timeout, or whose port is
+// behind a proxy, is replaced no sooner than a silent one.
 //
 // Some workarounds depend on the library's internal names: functions on the call
 // stack (caller) and a field of its futures (EndWith). If a new version renames

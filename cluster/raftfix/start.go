@@ -23,10 +23,18 @@ type Storage struct {
 var ErrNoStart = errors.New("cannot start Raft")
 
 // Start is like raft.NewRaft, but wraps the storage with this package's
-// workarounds.
+// workarounds. If t is a Transport, the server also notices a dead leader on time.
 func Start(c *raft.Config, machine raft.FSM, storage Storage, t raft.Transport) (*raft.Raft, error) {
 	s := &store{LogStore: storage.Log, stable: storage.Stable, failed: storage.Failed, mayVote: storage.MayVote}
-	return start(c, machine, s, storage.Snapshots, t)
+	r, err := start(c, machine, s, storage.Snapshots, t)
+	if transport, ok := t.(Transport); ok && err == nil {
+		go func(self raft.ServerID) {
+			if err := transport.watchLeader(r, self); err != nil {
+				storage.Failed(err)
+			}
+		}(c.LocalID)
+	}
+	return r, err
 }
 
 func start(c *raft.Config, machine raft.FSM, s *store, snaps raft.SnapshotStore, t raft.Transport) (*raft.Raft, error) {

@@ -42,6 +42,8 @@ type Transport struct {
 	*raft.NetworkTransport
 	hooks Hooks
 	mux   *peerMux // nil if streams are not authenticated
+
+	failover *failover
 }
 
 // Hooks connect a Transport to its node.
@@ -114,7 +116,7 @@ func NewTransport(n peer.Network, timeout time.Duration, log hclog.Logger, h Hoo
 		MaxPool: maxIdleConnsPerPeer,
 		Timeout: timeout,
 		Logger:  log,
-	}), h, mux}
+	}), h, mux, &failover{stream: stream}}
 }
 
 // Consumer implements raft.Transport.
@@ -147,12 +149,7 @@ func (t Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, ar
 		case isHeartbeat(args):
 			return err
 		}
-		select {
-		case <-time.After(resendDelay):
-		case <-t.hooks.Stopped:
-			return err
-		}
-		if !t.hooks.Sends(args.Term, id, target) {
+		if !t.sleep(resendDelay) || !t.hooks.Sends(args.Term, id, target) {
 			return err
 		}
 	}
@@ -170,13 +167,19 @@ func (t Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args
 }
 
 // RequestPreVote implements raft.WithPreVote. Until the server is cleared to vote,
-// every pre-vote fails, so that its term stays as it was on disk.
+// every pre-vote fails, so that its term stays as it was on disk. If the leader
+// is dead, a denied pre-vote is repeated; see awaitNextTurn.
 func (t Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	if !t.hooks.isCleared() {
 		resp.Term = args.Term
 		return nil
 	}
-	return t.NetworkTransport.RequestPreVote(id, t.hooks.target(id, target), args, resp)
+	for {
+		err := t.NetworkTransport.RequestPreVote(id, t.hooks.target(id, target), args, resp)
+		if err != nil || resp.Granted || resp.Term > args.Term || !t.awaitNextTurn() {
+			return err
+		}
+	}
 }
 
 // InstallSnapshot implements raft.Transport.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -52,7 +53,7 @@ func (l *layer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn
 	}
 	other := l.network.at(to)
 	if other == nil || l.isClosed() {
-		return nil, errRefused
+		return nil, syscall.ECONNREFUSED
 	}
 	other.mu.Lock()
 	theirs, server := other.clusterID, other.server

@@ -1,0 +1,146 @@
+package raftfix
+
+import (
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"github.com/treenode/treenode/internal/simnet"
+	"github.com/treenode/treenode/internal/slowtest"
+)
+
+const heartbeatTimeout = 400 * time.Millisecond
+
+var trioAddresses = []string{"a:1", "b:1", "c:1"}
+
+// A trio is three voters on a simulated network, in virtual time.
+type trio struct {
+	net     *simnet.Network
+	servers []*raft.Raft
+	kill    []func()
+}
+
+func newTrio(t *testing.T) *trio {
+	c := &trio{net: simnet.New(1)}
+	var members raft.Configuration
+	for _, addr := range trioAddresses {
+		members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(addr[:1]), Address: raft.ServerAddress(addr)})
+	}
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // the bubble must outlast all requests
+	for _, member := range members.Servers {
+		config := raft.DefaultConfig()
+		config.LocalID, config.Logger = member.ID, hclog.NewNullLogger()
+		config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = heartbeatTimeout, heartbeatTimeout, heartbeatTimeout
+		port, stopped := c.net.ListenPeer(string(member.Address)), make(chan struct{})
+		port.SetClusterID("trio")
+		port.SetServer(string(member.ID))
+		transport := NewTransport(port, time.Second, config.Logger, Hooks{
+			Stopped: stopped,
+			Written: func(uint64, <-chan struct{}) error { return nil },
+			Sends:   func(uint64, raft.ServerID, raft.ServerAddress) bool { return false },
+		})
+		log, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
+		if err := raft.BootstrapCluster(config, log, log, snapshots, transport, members); err != nil {
+			t.Fatal(err)
+		}
+		storage := Storage{Log: log, Stable: log, Snapshots: snapshots, Failed: func(err error) { t.Error(err) }, MayVote: func() bool { return true }}
+		r, err := Start(config, &raft.MockFSM{}, storage, transport)
+		if err != nil {
+			t.Fatal(err)
+		}
+		kill := sync.OnceFunc(func() {
+			close(stopped)
+			r.Shutdown()
+			transport.Close()
+			port.Close()
+		})
+		t.Cleanup(kill)
+		c.servers, c.kill = append(c.servers, r), append(c.kill, kill)
+	}
+	for start := time.Now(); c.leader() < 0; time.Sleep(heartbeatTimeout) {
+		if time.Since(start) > time.Minute {
+			t.Fatal("got no leader within a minute, want one")
+		}
+	}
+	time.Sleep(2 * heartbeatTimeout) // the followers' timers have all started with the term
+	return c
+}
+
+func (c *trio) leader() int {
+	return slices.IndexFunc(c.servers, func(r *raft.Raft) bool { return r.State() == raft.Leader })
+}
+
+// write commits an entry. All followers that get it have their last contact at the same time.
+func (c *trio) write(t *testing.T) {
+	if err := c.servers[c.leader()].Apply([]byte("x"), 0).Error(); err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(time.Millisecond)
+}
+
+func (c *trio) isolate(server int) {
+	c.net.SetPartitions(trioAddresses, func(from, to string) bool { return from == trioAddresses[server] || to == trioAddresses[server] })
+}
+
+// Raft's timers are random, and can't be seeded, so these tests count trials.
+const trials = 30
+
+func TestDeadLeaderIsReplacedOnTime(t *testing.T) {
+	slowtest.Skip(t)
+	for name, lags := range map[string]bool{"equal logs": false, "the last voter lacks an entry": true} {
+		t.Run(name, func(t *testing.T) {
+			onTime := 0
+			for range trials {
+				synctest.Test(t, func(t *testing.T) {
+					c := newTrio(t)
+					old := c.leader()
+					c.write(t)
+					if lags {
+						c.isolate([]int{2, 2, 1}[old])
+						c.write(t)
+					}
+					c.kill[old]()
+					c.net.ResetStreams(trioAddresses[old])
+					c.net.SetPartitions(trioAddresses, func(string, string) bool { return false })
+					time.Sleep(heartbeatTimeout - 10*time.Millisecond)
+					if got := c.leader(); got >= 0 {
+						t.Errorf("server %d leads before the timeout, want no leader", got)
+					}
+					time.Sleep(110 * time.Millisecond)
+					if c.leader() >= 0 {
+						onTime++
+					}
+				})
+			}
+			if want := trials * 2 / 3; onTime < want {
+				t.Errorf("%d of %d trials had a new leader after half a second, want at least %d", onTime, trials, want)
+			}
+		})
+	}
+}
+
+// A silent leader is left to the random timers, which seldom both fire soon after the timeout.
+func TestSlowLeaderIsNotDeposedSooner(t *testing.T) {
+	slowtest.Skip(t)
+	deposed := 0
+	for range trials {
+		synctest.Test(t, func(t *testing.T) {
+			c := newTrio(t)
+			old := c.leader()
+			c.write(t)
+			c.isolate(old)
+			time.Sleep(heartbeatTimeout * 7 / 5) // both followers have probed the leader by then
+			if c.servers[(old+1)%3].CurrentTerm() > c.servers[old].CurrentTerm() {
+				deposed++
+			}
+		})
+	}
+	if deposed > trials/2 {
+		t.Errorf("%d of %d trials had an early election, want at most half", deposed, trials)
+	}
+}
