@@ -44,7 +44,7 @@ func withHeadlines(readme, page string) string {
 		heading, _, _ := strings.Cut(part, "\n")
 		for line := range strings.Lines(part) {
 			cells := strings.Split(strings.TrimSpace(line), " | ")
-			if heading == "Failover" && len(cells) == 4 && strings.HasSuffix(cells[1], "s") {
+			if heading == "Failover" && len(cells) == 4 && strings.HasSuffix(cells[1], "s") && rows[failover] == "" {
 				rows[failover] = cells[1] + " |"
 			}
 			for name, source := range headlines {

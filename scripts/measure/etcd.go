@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -17,6 +18,8 @@ import (
 // etcdCluster is a running etcd.
 type etcdCluster struct {
 	endpoints []string // client URLs
+	members   []*exec.Cmd
+	start     func(member int) error // also after the member was killed
 	stop      func()
 }
 
@@ -32,21 +35,29 @@ func startEtcd(ctx context.Context, w workload, program string) (*etcdCluster, e
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var members sync.WaitGroup
-	c := &etcdCluster{stop: func() { cancel(); members.Wait() }}
+	c := &etcdCluster{members: make([]*exec.Cmd, w.nodes), stop: func() { cancel(); members.Wait() }}
 	url := func(i int) string { return "http://" + local.Loopback(ports[i]) }
 	var peers []string
 	for i := range w.nodes {
 		c.endpoints, peers = append(c.endpoints, url(2*i)), append(peers, fmt.Sprintf("e%d=%s", i, url(2*i+1)))
 	}
-	for i, endpoint := range c.endpoints {
+	c.start = func(i int) error {
+		endpoint := c.endpoints[i]
 		cmd := command(ctx, nil, program, "--name", fmt.Sprint("e", i), "--data-dir", filepath.Join(dir, fmt.Sprint(i)),
 			"--listen-client-urls", endpoint, "--advertise-client-urls", endpoint, "--listen-peer-urls", url(2*i+1),
 			"--initial-advertise-peer-urls", url(2*i+1), "--initial-cluster", strings.Join(peers, ","))
 		if err := cmd.Start(); err != nil {
-			c.stop()
-			return nil, fmt.Errorf("%w; Debian has it in etcd-server and etcd-client", err)
+			return fmt.Errorf("%w; Debian has it in etcd-server and etcd-client", err)
 		}
 		members.Go(func() { _ = cmd.Wait() })
+		c.members[i] = cmd
+		return nil
+	}
+	for i := range w.nodes {
+		if err := c.start(i); err != nil {
+			c.stop()
+			return nil, err
+		}
 	}
 	probe := http.Client{Timeout: stage.RequestTimeout}
 	for _, endpoint := range c.endpoints {

@@ -3,54 +3,183 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
-
-	"github.com/google/uuid"
 
 	"github.com/treenode/treenode/scripts/stage"
 )
 
-// failoverProviders is how many providers the claims are spread over.
-const failoverProviders = 1000
+const (
+	// A write starts every writeInterval, and has writeTimeout. It does not wait for earlier ones, so neither a
+	// client's backoff nor a request that went to the old leader counts.
+	writeInterval = 10 * time.Millisecond
+	writeTimeout  = 300 * time.Millisecond
+	// The leader fails after one to two times this, so that the failure is out of step with the nodes' timers.
+	failoverWarmUp = 500 * time.Millisecond
+	// recoveredWrites is how many writes must start and succeed after the failure to end a round.
+	recoveredWrites = 20
+)
 
-// measureFailover measures the time from SIGKILL of the leader to the next acknowledged write.
+// A failoverSeries is the rounds of one cluster with one kind of failure.
+type failoverSeries struct {
+	name         string
+	store        failoverStore
+	nodes        int
+	fail, repair func(node int) error
+	gaps         []time.Duration
+}
+
+// measureFailover measures for how long writes stop when the leader is killed, or falls silent. Each series has
+// a cluster of its own. They run at the same time, because they mostly wait.
 func measureFailover(ctx context.Context, w workload) (failed error) {
-	cluster, err := w.start(ctx)
-	if err != nil {
-		return err
+	if w.nodes < 3 {
+		return errors.New("a cluster needs at least 3 nodes to replace its leader")
 	}
-	defer func() { failed = errors.Join(failed, cluster.End(ctx)) }()
-	f := &forest{c: cluster.Client, aggregate: uuid.NewString()}
-	if err := f.grow(ctx, failoverProviders); err != nil {
-		return err
-	}
-	var times []time.Duration
-	for i := range int64(w.kills) {
-		if err := f.claim(ctx, i); err != nil {
-			return err
+	var all []*failoverSeries
+	add := func(name string, store failoverStore, silent bool) {
+		s := &failoverSeries{name: name + ", killed", store: store, nodes: w.nodes, fail: store.kill, repair: store.Start}
+		if silent {
+			s.name = name + ", silent"
+			s.fail, s.repair = store.Pause, store.Resume
 		}
-		victim, err := cluster.Leader(ctx)
+		all = append(all, s)
+	}
+	for _, silent := range []bool{false, true} {
+		cluster, err := w.start(ctx)
 		if err != nil {
 			return err
 		}
-		if err := cluster.Kill(victim); err != nil {
+		defer func() { failed = errors.Join(failed, cluster.End(ctx)) }()
+		add("treenode", treenodeStore{cluster}, silent)
+		if w.etcd == "none" {
+			continue
+		}
+		etcd, err := startEtcd(ctx, w, w.etcd)
+		if err != nil {
 			return err
 		}
-		began := time.Now()
-		if err := f.claim(ctx, i); err != nil {
-			return err
-		}
-		times = append(times, time.Since(began))
-		if err := cluster.Start(victim); err != nil {
-			return err
-		}
-		if err := cluster.Ready(ctx, stage.WaitTimeout, cluster.Members()...); err != nil {
-			return err
-		}
+		defer etcd.stop()
+		add("etcd", etcd, silent)
 	}
-	slices.Sort(times)
-	printHeader("kills", "p50", "p90", "max")
-	printRow(len(times), percentile(times, 0.5), percentile(times, 0.9), percentile(times, 1))
+	fmt.Printf("%d rounds each, of about 3 seconds\n", w.kills)
+	running, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	var series sync.WaitGroup
+	for _, s := range all {
+		series.Go(func() {
+			for len(s.gaps) < w.kills && running.Err() == nil {
+				if err := s.round(running); err != nil {
+					stop(fmt.Errorf("%s: %w", s.name, err))
+				}
+			}
+		})
+	}
+	series.Wait()
+	if err := context.Cause(running); err != nil {
+		return err
+	}
+	printHeader("leader", "p50", "p90", "max")
+	for _, s := range all {
+		slices.Sort(s.gaps)
+		millis := func(share float64) string { return fmt.Sprint(percentile(s.gaps, share).Milliseconds(), " ms") }
+		printRow(s.name, millis(0.5), millis(0.9), millis(1))
+	}
+	return nil
+}
+
+// settle waits until all nodes accept writes, and returns the leader.
+func (s *failoverSeries) settle(ctx context.Context) (leader int, err error) {
+	err = stage.Until(ctx, stage.WaitTimeout, func() error {
+		for node := range s.nodes {
+			if err := s.store.write(ctx, node); err != nil {
+				return err
+			}
+		}
+		leader, err = s.store.Leader(ctx)
+		return err
+	})
+	return leader, err
+}
+
+// round makes the leader fail once, and records the longest gap between two acknowledged writes. It records nothing
+// if the leader changes by itself first.
+func (s *failoverSeries) round(ctx context.Context) error {
+	leader, err := s.settle(ctx)
+	if err != nil {
+		return err
+	}
+	var acks acknowledgements
+	var writers sync.WaitGroup
+	defer writers.Wait()
+	writing, stop := context.WithCancel(ctx)
+	defer stop()
+	writers.Go(func() {
+		for i := 0; writing.Err() == nil; i++ {
+			follower := (leader + 1 + i%(s.nodes-1)) % s.nodes
+			writers.Go(func() {
+				if start := time.Now(); s.store.write(writing, follower) == nil {
+					acks.add(start)
+				}
+			})
+			time.Sleep(writeInterval)
+		}
+	})
+	time.Sleep(failoverWarmUp + rand.N(failoverWarmUp)) //nolint:gosec // not a secret
+	if current, err := s.store.Leader(ctx); err != nil || current != leader {
+		return ctx.Err()
+	}
+	acks.begin()
+	if err := s.fail(leader); err != nil {
+		return err
+	}
+	err = stage.Until(ctx, stage.WaitTimeout, acks.recovered)
+	stop()
+	writers.Wait()
+	s.gaps = append(s.gaps, acks.longestGap)
+	if err := errors.Join(err, s.repair(leader)); err != nil {
+		return err
+	}
+	_, err = s.settle(ctx)
+	return err
+}
+
+// acknowledgements follows the successful writes of a round.
+type acknowledgements struct {
+	mu            sync.Mutex
+	failure, last time.Time
+	longestGap    time.Duration
+	sinceFailure  int
+}
+
+// begin marks the time of the failure.
+func (a *acknowledgements) begin() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.failure = time.Now()
+	if a.last.IsZero() {
+		a.last = a.failure
+	}
+	a.longestGap, a.sinceFailure = 0, 0
+}
+
+func (a *acknowledgements) add(start time.Time) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.longestGap = max(a.longestGap, time.Since(a.last))
+	a.last = time.Now()
+	if start.After(a.failure) {
+		a.sinceFailure++
+	}
+}
+
+func (a *acknowledgements) recovered() error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.sinceFailure < recoveredWrites {
+		return fmt.Errorf("only %d writes have succeeded since the leader failed", a.sinceFailure)
+	}
 	return nil
 }

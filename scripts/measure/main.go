@@ -43,13 +43,13 @@ func run() error {
 	var w workload
 	flag.IntVar(&w.nodes, "nodes", 3, "number of nodes")
 	flag.DurationVar(&w.duration, "duration", 5*time.Second, "how long large and watchers write at a time")
-	flag.IntVar(&w.kills, "kills", 20, "how many times failover kills the leader")
+	flag.IntVar(&w.kills, "kills", 50, "how many times failover kills or pauses each leader")
 	flag.IntVar(&w.providers, "providers", 100_000, "how many providers large has")
 	flag.IntVar(&w.consumers, "consumers", 10_000, "how many consumers wide changes at once")
 	flag.IntVar(&w.watchers, "watchers", 1000, "how many watch at once, over all nodes")
 	flag.BoolVar(&w.gzip, "gzip", false, "whether the watchers of treenode ask for compression")
 	flag.StringVar(&w.binary, "program", "", "a treenode to measure (default: that of this tree)")
-	flag.StringVar(&w.etcd, "etcd", "etcd", "the etcd that watchers compares with, or none")
+	flag.StringVar(&w.etcd, "etcd", "etcd", "the etcd that failover and watchers compare with, or none")
 	flag.StringVar(&w.target, "target", "", "endpoints of a cluster that runs, for wide; it is written to")
 	flag.Parse()
 	steps := map[string]func(context.Context, workload) error{"failover": measureFailover, "large": measureLarge, "wide": measureWide, "watchers": measureWatchers, "distance": measureDistance, "handover": measureHandover}

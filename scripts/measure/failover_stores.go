@@ -1,0 +1,89 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"syscall"
+
+	"github.com/treenode/treenode/scripts/stage"
+)
+
+// A failoverStore is a cluster whose nodes can fail. The exported methods are as in stage.Cluster.
+type failoverStore interface {
+	Leader(ctx context.Context) (int, error)
+	Start(node int) error
+	Pause(node int) error
+	Resume(node int) error
+	kill(node int) error
+	// write makes one attempt to store something new.
+	write(ctx context.Context, node int) error
+}
+
+type treenodeStore struct{ *stage.Cluster }
+
+func (s treenodeStore) kill(node int) error { return s.Kill(node) }
+
+func (s treenodeStore) write(ctx context.Context, node int) error {
+	_, err := postOnce(ctx, s.Endpoint(node)+"/v1/providers", fmt.Sprintf(`{"name": %q}`, rand.Text()))
+	return err
+}
+
+func (c *etcdCluster) Pause(node int) error  { return c.members[node].Process.Signal(syscall.SIGSTOP) }
+func (c *etcdCluster) Resume(node int) error { return c.members[node].Process.Signal(syscall.SIGCONT) }
+func (c *etcdCluster) kill(node int) error   { return c.members[node].Process.Kill() }
+func (c *etcdCluster) Start(node int) error  { return c.start(node) }
+
+func (c *etcdCluster) write(ctx context.Context, node int) error {
+	key := base64.StdEncoding.EncodeToString([]byte(rand.Text()))
+	_, err := postOnce(ctx, c.endpoints[node]+"/v3/kv/put", fmt.Sprintf(`{"key": %q}`, key))
+	return err
+}
+
+func (c *etcdCluster) Leader(ctx context.Context) (int, error) {
+	for node, endpoint := range c.endpoints {
+		body, err := postOnce(ctx, endpoint+"/v3/maintenance/status", "{}")
+		if err != nil {
+			return 0, err
+		}
+		var status struct {
+			Leader string `json:"leader"`
+			Header struct {
+				Member string `json:"member_id"`
+			} `json:"header"`
+		}
+		if err := json.Unmarshal(body, &status); err != nil {
+			return 0, err
+		}
+		if status.Leader == status.Header.Member {
+			return node, nil
+		}
+	}
+	return 0, errors.New("etcd has no leader")
+}
+
+// postOnce returns the body of a successful response that arrives within writeTimeout.
+func postOnce(ctx context.Context, url, body string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("Content-Type", "application/json")
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close() //nolint:errcheck // it was only read
+	if resp.StatusCode/100 != 2 {
+		return nil, fmt.Errorf("%s: %s", url, resp.Status)
+	}
+	return io.ReadAll(resp.Body)
+}
