@@ -73,6 +73,9 @@ type Precondition = wire.Precondition
 // ConsumerHolder holds unless the consumer has a claim, or an expired lease, of another holder. A Held
 // adds it to its requests by itself. Consumer is a UUID.
 //
+// It is not a fence: it still holds after the claim has ended, even if another consumer has the resources.
+// To write only while a claim lasts, use ConsumerGeneration.
+//
 //	Consumer string
 //	Holder   uint64
 type ConsumerHolder = wire.ConsumerHolder

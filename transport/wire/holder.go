@@ -5,7 +5,8 @@ package wire
 const ParamHolder = "holder"
 
 // ConsumerHolder requires that the consumer has no claim, and no expired lease, of another holder than Holder;
-// see Hold.Holder. If the transaction makes the claim with a lease, it gets this holder.
+// see Hold.Holder. If the transaction makes the claim with a lease, it gets this holder. It is not a fence, because
+// it still holds after the claim has ended; ConsumerGeneration does not.
 type ConsumerHolder struct {
 	Consumer string `json:"consumer"` // UUID
 	Holder   uint64 `json:"holder"`
