@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/treenode/treenode/internal/jobid"
@@ -19,28 +20,40 @@ type queuePoll struct {
 	// withoutTerms is set once the terms were rejected. It must stay set for as long as the cluster may execute
 	// the request ID, because an ID can have only one body.
 	withoutTerms bool
+
+	requestID string // of the latest request
+	attempts  int    // of the latest request that was sent; 0 if none was
+	// inheritedID is a request ID that an earlier call of the same wait has returned in its error.
+	inheritedID string
 }
 
-func newQueuePoll(claim *wire.FindClaim, jobID string) (*queuePoll, error) {
+func newQueuePoll(ctx context.Context, claim wire.FindClaim) (*queuePoll, error) {
+	jobID := settingsOf(ctx).jobID
 	if jobID != "" && !jobid.Valid(jobID) {
 		return nil, errorf(wire.CodeInvalid, "job_id", "the job ID %q must be eight lowercase hexadecimal digits", jobID)
 	}
-	return &queuePoll{claim: claim, jobID: jobID}, nil
+	return &queuePoll{claim: &claim, jobID: jobID, kind: jobid.KindFrom(ctx)}, nil
 }
 
 func (p *queuePoll) request() request {
 	return request{
 		effect: deduplicated, method: http.MethodPost, path: path("claims"), longPoll: p.claim.WaitSeconds > 0,
-		bodyFor: p.body, simplify: p.dropTerms,
+		bodyFor: p.body, simplify: p.dropTerms, attempts: &p.attempts,
 	}
 }
 
-// body returns the body for a request ID. As when the node derives it, each ID has a consumer of its own, so a
-// claim whose response was lost is never taken for a later one.
+// body makes a request ID the latest, and returns its body.
 func (p *queuePoll) body(requestID string) any {
+	p.requestID = requestID
+	return wire.ClaimRequest{Find: new(p.find())}
+}
+
+// find returns the claim of the latest request ID. As when the node derives it, each ID has a consumer of its own, so a
+// claim whose response was lost is never taken for a later one.
+func (p *queuePoll) find() wire.FindClaim {
 	f := *p.claim
 	if p.jobID != "" && len(f.Consumers) == 0 {
-		f.Consumers = []string{p.kind.Mark(jobid.Consumer(p.jobID, requestID))}
+		f.Consumers = []string{p.kind.Mark(jobid.Consumer(p.jobID, p.requestID))}
 	}
 	if p.withoutTerms {
 		f.Within = nil
@@ -48,7 +61,7 @@ func (p *queuePoll) body(requestID string) any {
 			f.ForSeconds, f.GraceSeconds = 0, 0
 		}
 	}
-	return wire.ClaimRequest{Find: &f}
+	return f
 }
 
 // declaresEnd reports whether the claim has an end or a grace period that only informs the queue, because

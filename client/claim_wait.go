@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -43,25 +42,31 @@ type unansweredClaim struct {
 // lost and the cluster stays unreachable, the error is of kind unknown and has the request id to
 // retry with. WithFollowRestore makes exceptions: a leased claim may be made again, and so may any claim
 // whose request id a restored cluster no longer knows.
+//
+// If the context ends, the call takes up to half a second more to leave the queue. The claim then reserves
+// nothing, and its ticket stays valid. A claim that was made meanwhile is not released: the error is of kind unknown.
 func (c *Client) ClaimInTurn(ctx context.Context, f FindClaim, wait time.Duration, onWaiting func(Waiting)) (Result, error) {
-	result, _, err := c.claimInTurn(ctx, f, wait, onWaiting)
+	poll, err := newQueuePoll(ctx, f)
+	if err != nil {
+		return Result{}, err
+	}
+	result, _, err := c.claimInTurn(ctx, poll, wait, onWaiting)
+	if err != nil && wait != 0 {
+		c.leaveQueue(ctx, poll)
+	}
 	return result, err
 }
 
 // claimInTurn implements ClaimInTurn. It also returns when the request id of the result was
 // first sent, by the clock of the holds. The claim cannot have been made before that.
-func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Duration, progress func(wire.Waiting)) (_ wire.Result, sent time.Duration, _ error) {
+func (c *Client) claimInTurn(ctx context.Context, poll *queuePoll, wait time.Duration, progress func(wire.Waiting)) (_ wire.Result, sent time.Duration, _ error) {
 	if wait < 0 {
 		wait = wire.FindClaimWaitMax * time.Second
 	}
 	if progress == nil {
 		progress = func(wire.Waiting) {}
 	}
-	poll, err := newQueuePoll(&f, settingsOf(ctx).jobID)
-	if err != nil {
-		return wire.Result{}, 0, err
-	}
-	poll.kind = jobid.KindFrom(ctx)
+	f := poll.claim
 	deadline := time.Now().Add(wait)
 	fixedID := settingsOf(ctx).requestID != ""
 	followRestore := settingsOf(ctx).followRestore && wait > 0
@@ -78,6 +83,7 @@ func (c *Client) claimInTurn(ctx context.Context, f wire.FindClaim, wait time.Du
 		unknown, retryID = u.err, u.err.RequestID
 		sent, repeated = u.sent, true
 		poll.withoutTerms = u.withoutTerms
+		poll.inheritedID = retryID
 	}
 	for {
 		f.WaitSeconds = max(0, int64((time.Until(deadline)+time.Second-1)/time.Second))

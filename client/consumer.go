@@ -150,7 +150,12 @@ func (c *Client) Claim(ctx context.Context, claims ...ConsumerClaim) (Result, er
 //	})
 func (c *Client) ClaimFound(ctx context.Context, f FindClaim) (Result, error) {
 	// A search can be slow, so it is not batched.
-	return c.mutateAs(ctx, request{effect: deduplicated, method: http.MethodPost, path: path("claims")}, wire.ClaimRequest{Find: &f})
+	poll := &queuePoll{claim: &f}
+	result, err := c.mutateAs(ctx, request{effect: deduplicated, method: http.MethodPost, path: path("claims"), bodyFor: poll.body, attempts: &poll.attempts}, nil)
+	if err != nil && f.WaitSeconds > 0 {
+		c.leaveQueue(ctx, poll)
+	}
+	return result, err
 }
 
 // Release atomically removes all allocations of the consumers, given by UUID. For a name,

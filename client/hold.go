@@ -131,6 +131,10 @@ func (c *Client) newHeld(o HoldOptions, chosen wire.Chosen, renewed time.Duratio
 // HoldOptions.Wait, the error has the code CodeNothingFits. It has CodeNotReady while a member of
 // the cluster runs a version without holds.
 //
+// If the context ends, Hold leaves the queue as ClaimInTurn does, and releases a claim that was granted too
+// late. That takes up to a second more. It never releases a claim whose request ID the caller has, from
+// WithRequestID or in the error, because a retry with that ID returns the claim.
+//
 // The lease counts from the first time the request was sent. Hold never returns a hold whose
 // lease may have run out: after a late response it renews first, and claims again if necessary. If somebody
 // has released the claim by then, the error has the code CodeConsumerNotFound.
@@ -159,15 +163,19 @@ func (c *Client) Hold(ctx context.Context, f FindClaim, o HoldOptions) (*Held, e
 		if wait == 0 && f.Ticket == "" && (o.Wait != 0 || !o.BypassQueue) {
 			f.Ticket = wire.TicketNew // do not take what is reserved for the queue
 		}
+		poll, err := newQueuePoll(ctx, f)
+		if err != nil {
+			return nil, err
+		}
 		ticket := f.Ticket
-		result, sent, err := c.claimInTurn(ctx, f, wait, func(w wire.Waiting) {
+		result, sent, err := c.claimInTurn(ctx, poll, wait, func(w wire.Waiting) {
 			ticket = w.Ticket
 			if o.Waiting != nil {
 				o.Waiting(w)
 			}
 		})
 		if err != nil {
-			return nil, err
+			return nil, c.abandonHold(ctx, poll, err)
 		}
 		if len(result.Chosen) != 1 {
 			return nil, errorf(wire.CodeInternal, "", "the response to the claim lists %d consumers instead of one", len(result.Chosen))
@@ -208,7 +216,7 @@ func (c *Client) Hold(ctx context.Context, f FindClaim, o HoldOptions) (*Held, e
 		}
 		switch f.Ticket = ticket; {
 		case err != nil:
-			return nil, err
+			return nil, c.abandonHold(ctx, poll, err)
 		case alive:
 			h.restored = false
 			c.renewer.add(h)

@@ -30,6 +30,8 @@ type (
 	OwnerCancellation = waitqueue.OwnerCancellation
 	// Refusal reports that the holder of a new claim can't use some of its devices.
 	Refusal = waitqueue.Refusal
+	// Departure reports that a client has stopped waiting.
+	Departure = waitqueue.Departure
 	// Withheld is a device that the queue gives to nobody.
 	Withheld = waitqueue.Withheld
 	// Reserved is something free that the queue keeps for a waiting claim.

@@ -47,6 +47,7 @@ func statusRoutes() []route {
 			response: wire.Queue{}, serve: (*call).cancelAllWaiting, repeated: (*call).canceledAllAgain,
 		},
 		{method: http.MethodPost, path: "/v1/queue/refusals", body: wire.RefusalRequest{}, response: wire.RefusalAnswer{}, serve: (*call).refuseDevices, allowsHolds: true, allowsJobs: true},
+		{method: http.MethodPost, path: "/v1/queue/departures", body: wire.DepartureRequest{}, response: wire.DepartureAnswer{}, serve: (*call).leaveQueue, allowsHolds: true},
 		{method: http.MethodDelete, path: "/v1/queue/{id}", audited: true, ownAction: policy.WriteOwnClaims, response: wire.QueuedClaim{}, serve: (*call).cancelWaiting, repeated: (*call).canceledAgain},
 	}
 }

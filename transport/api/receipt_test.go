@@ -17,7 +17,7 @@ import (
 
 // A new route that writes must be a transaction, or say how it is repeated.
 func TestEveryWriteRouteHandlesDryRunsAndRequestIDs(t *testing.T) {
-	idempotent := []string{"PUT " + providerPath + "/heartbeat", "POST /v1/holds/renew", "POST /v1/holds/stops", "POST /v1/queue/refusals", "POST /v1/jobs/cancel", "POST /v1/jobs/dismiss", "PUT /v1/node/log-level", "POST /v1/node/webhook/test"}
+	idempotent := []string{"PUT " + providerPath + "/heartbeat", "POST /v1/holds/renew", "POST /v1/holds/stops", "POST /v1/queue/refusals", "POST /v1/queue/departures", "POST /v1/jobs/cancel", "POST /v1/jobs/dismiss", "PUT /v1/node/log-level", "POST /v1/node/webhook/test"}
 	s := newTestServer(t, newNode(), Config{})
 	for _, r := range routes() {
 		if r.method == http.MethodGet || r.reads || r.mutates {

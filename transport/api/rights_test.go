@@ -121,6 +121,7 @@ var routeRights = map[string]string{
 	"POST /v1/consumers/{uuid}/resume":             writers + members, // the claim has not expired
 	"GET /v1/consumers/{uuid}/stops":               viewers + owner,
 	"POST /v1/holds/stops":                         writers + members,
+	"POST /v1/queue/departures":                    writers + members,
 	"POST /v1/queue/refusals":                      writers + members,
 	"PUT /v1/providers/{p}/unclaimed":              writers + agent,
 	"GET /v1/unclaimed":                            viewers,

@@ -44,6 +44,8 @@ type Request struct {
 	CancelAll *waitqueue.OwnerCancellation `json:"CancelAll,omitzero"`
 	// Refusal withholds devices from the queue, or frees them. The caller must have checked the policy.
 	Refusal *waitqueue.Refusal `json:"Refusal,omitzero"`
+	// Departure takes the caller's claim out of the queue. An older leader ignores it.
+	Departure *waitqueue.Departure `json:"Departure,omitzero"`
 	// Withheld asks for the withheld devices, and for what is reserved.
 	Withheld bool `json:"Withheld,omitzero"`
 	// Agent records the version of a host's agent. Agents asks for those versions.
@@ -188,6 +190,11 @@ func (s *Service) serve(ctx context.Context, req Request) (resp Response, err er
 		}
 		resp.Waiting = len(resp.Queue)
 		resp.CanceledAll = true
+	}
+	if req.Departure != nil {
+		if err := queue.Depart(ctx, *req.Departure); err != nil {
+			return resp, err
+		}
 	}
 	if req.Refusal != nil {
 		resp.Ticket, err = queue.Refuse(ctx, *req.Refusal)

@@ -23,6 +23,9 @@
 // its rank for [KeepPlaceFor]. For as long, a new leader believes the arrival times in tickets
 // from before its term, once each, if they are signed with the cluster's [fsm.TicketKey].
 //
+// A client that gives up calls [Queue.Depart], and leaves at once with its rank. A closed connection alone
+// does not mean that, because its client may be about to reconnect.
+//
 // The queue never knows whether a response has arrived, so no final response alone costs a rank. A
 // granted claim and a cancellation are repeated to a client that asks again. After any other end of
 // a wait, such as a rejection, the ticket keeps its rank for [KeepPlaceFor]. A claim that is rejected

@@ -21,6 +21,8 @@ type place struct {
 	consumer tree.UUID
 	// unserved is set if the wait ended without a claim.
 	unserved bool
+	// departed is set if the client stopped waiting before it learned of its claim.
+	departed bool
 	// refusal is the client's latest, if it has refused a claim.
 	refusal *refusal
 	// poll is kept from the waiting claim, because a copy of its last request can still arrive.
@@ -130,13 +132,13 @@ func (ps *places) expire(s *tree.State, now time.Time) {
 }
 
 // open reports whether the client may return now. One that was served may if it has refused its claim,
-// or if the lease ran out, as it does when the response is lost.
+// if it has departed and released the claim, or if the lease ran out, as it does when the response is lost.
 func (p *place) open(s *tree.State) bool {
 	if p.consumer.IsZero() || (p.refusal != nil && p.refusal.consumer == p.consumer) {
 		return true
 	}
 	_, expired := s.ExpiredClaim(p.consumer)
-	return expired
+	return expired || (p.departed && !hasHold(s, p.consumer))
 }
 
 // openTo reports whether a call may return to the place now. It returns false for a nil place.

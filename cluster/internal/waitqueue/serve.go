@@ -140,6 +140,7 @@ func (h *roundHandler) Accept(e *scheduler.Entry) {
 		return
 	}
 	w.enter(proposed)
+	w.completed = make(chan struct{})
 	q.rounds.proposed = append(q.rounds.proposed, w)
 	q.rounds.noteGiven(e.Claim())
 	go func(ctx context.Context) {
@@ -176,6 +177,7 @@ func (q *Queue) rejection(e *tree.Error) fsm.Result {
 
 // complete handles the result of a waiting claim's proposal.
 func (q *Queue) complete(w *waitingClaim, result fsm.Result, err error) {
+	close(w.completed)
 	i := slices.Index(q.rounds.proposed, w)
 	q.rounds.proposed = slices.Delete(q.rounds.proposed, i, i+1)
 	q.rounds.dirty = true

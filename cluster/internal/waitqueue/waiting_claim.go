@@ -39,6 +39,8 @@ type waitingClaim struct {
 
 	decision  Decision // of the latest choice
 	conflicts int      // number of choices rejected because of concurrent writes
+	// completed is closed when the latest proposal has its result.
+	completed chan struct{}
 
 	// Without a new request, the waiting claim is absent from keepRoomUntil on, and gone after expires.
 	keepRoomUntil, expires time.Time

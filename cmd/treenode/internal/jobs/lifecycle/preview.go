@@ -62,7 +62,7 @@ func CheckRequest(ctx context.Context, c *client.Client, o *DispatchOptions) err
 	switch {
 	case err == nil:
 		_ = held.Release(ctx)
-	case waits:
+	case waits: // Hold has left the queue, unless the cluster is too old for that
 		_, _ = c.CancelWaiting(ctx, id)
 	default:
 		return r.noRoom(err)

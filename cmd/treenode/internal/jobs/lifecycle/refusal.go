@@ -33,7 +33,7 @@ const (
 
 // errAvoidedChanged ends a waiting request so that it can be replaced: a refused device has become free, or a
 // submitted job must avoid other machines.
-var errAvoidedChanged = errors.New("the providers to avoid have changed")
+var errAvoidedChanged error = jobid.Interruption("the providers to avoid have changed")
 
 // refusedDevice is a device that the job has given back. Either lock or gpu is set, unless the device is on
 // another machine.

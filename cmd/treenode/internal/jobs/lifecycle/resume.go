@@ -7,6 +7,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
+	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -17,7 +18,7 @@ import (
 
 // ErrSuspended is a cause with which to cancel a submitted job's context. Dispatch then returns without recording an
 // outcome, so that a later call can resume the job. A job loses nothing if it is suspended during Events.Waiting.
-var ErrSuspended = errors.New("the job is suspended")
+var ErrSuspended error = jobid.Interruption("the job is suspended")
 
 // resume does the work of Preparing for Dispatch.
 func (r *runner) resume(ctx context.Context) (State, error) {
