@@ -47,8 +47,8 @@ var flagSections = map[string][]section{
 		{"The job", []string{"wait", "for", "grace", "name"}},
 	},
 	"treenode submit": {
-		{"What to claim", []string{"gpus", "model", "gpu-memory", "cpus", "mem", "exclude"}},
-		{"The job", []string{"attach", "for", "requeue", "name", "log", "notify"}},
+		{"What to claim", []string{"gpus", "model", "gpu-memory", "cpus", "mem", "below", "exclude"}},
+		{"The job", []string{"attach", "copy", "for", "grace", "requeue", "name", "log", "notify"}},
 		{"Many jobs", []string{"each", "max-running", "after"}},
 	},
 	"treenode retry": {

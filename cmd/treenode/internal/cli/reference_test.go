@@ -23,6 +23,23 @@ This page lists every command with all its flags. It is generated from the progr
 
 `
 
+// sharedFlags are the flags that the page describes once, each with the command whose text it shows. A command whose flag
+// of that name has another text keeps its own row.
+var sharedFlags = []struct{ name, command string }{
+	{"dry-run", "cordon"},
+	{"encryption-key-file", "inspect"},
+	{"if-generation", "inventory put"},
+	{"output", "trust"},
+}
+
+// flagsAsIn maps a command to a similar one, whose section describes the flags that both have, except for the main flags.
+var flagsAsIn = map[string]string{
+	"treenode fit":    "find",
+	"treenode run":    "claim new",
+	"treenode submit": "run",
+	"treenode why":    "find",
+}
+
 // TestCommandReference checks that docs/reference/commands.md matches the help texts. With -update, it writes the page.
 func TestCommandReference(t *testing.T) {
 	want := commandReference(completeRoot())
@@ -71,6 +88,13 @@ func commandReference(root *cobra.Command) string {
 		writeCommandTable(&b, part.title, commands)
 	}
 	writeCommandTable(&b, "More", left)
+
+	b.WriteString("## Shared flags\n\nThese flags mean the same in each command that links here.\n\n")
+	var shared []*pflag.Flag
+	for _, s := range sharedFlags {
+		shared = append(shared, lookupFlag(root, s.command, s.name))
+	}
+	writeFlagTable(&b, "Flags", shared)
 
 	for _, cmd := range visibleCommands(root) {
 		writeCommand(&b, cmd, "##")
@@ -140,18 +164,57 @@ func writeFlags(b *strings.Builder, cmd *cobra.Command) {
 		title = "Other flags"
 	}
 	var flags []*pflag.Flag
+	var links []string
 	own.VisitAll(func(f *pflag.Flag) {
 		// Commands that connect share --output with the connection topic.
-		if !grouped[f.Name] && (f.Name != "output" || len(connection) == 0) {
+		if grouped[f.Name] || (f.Name == "output" && len(connection) > 0) {
+			return
+		}
+		if anchor := describedAt(cmd, f); anchor != "" {
+			links = append(links, fmt.Sprintf("[`--%s`](#%s)", f.Name, anchor))
+		} else {
 			flags = append(flags, f)
 		}
 	})
 	writeFlagTable(b, title, flags)
 	if slices.Contains(connection, "--request-id") {
-		b.WriteString("Also takes the [common flags](#treenode-connection) and `--request-id`.\n\n")
-	} else if len(connection) > 0 {
-		b.WriteString("Also takes the [common flags](#treenode-connection).\n\n")
+		links = append(links, "`--request-id`")
 	}
+	if len(connection) > 0 {
+		links = append(links, "the [common flags](#treenode-connection)")
+	}
+	if last := len(links) - 1; last > 0 {
+		fmt.Fprintf(b, "Also takes %s and %s.\n\n", strings.Join(links[:last], ", "), links[last])
+	} else if last == 0 {
+		fmt.Fprintf(b, "Also takes %s.\n\n", links[0])
+	}
+}
+
+// describedAt returns the anchor of another section that describes cmd's flag f, or "" if there is none.
+func describedAt(cmd *cobra.Command, f *pflag.Flag) string {
+	sameIn := func(command string) bool {
+		other := lookupFlag(cmd.Root(), command, f.Name)
+		return other != nil && other.Usage == f.Usage && other.DefValue == f.DefValue && other.Shorthand == f.Shorthand
+	}
+	for _, s := range sharedFlags {
+		if s.name == f.Name && sameIn(s.command) && cmd.Name() != "connection" {
+			return "shared-flags"
+		}
+	}
+	anchor := ""
+	for similar := flagsAsIn[cmd.CommandPath()]; similar != "" && sameIn(similar); similar = flagsAsIn["treenode "+similar] {
+		anchor = "treenode-" + strings.ReplaceAll(similar, " ", "-")
+	}
+	return anchor
+}
+
+// lookupFlag returns a flag of a command such as "claim new", or nil if there is none.
+func lookupFlag(root *cobra.Command, command, name string) *pflag.Flag {
+	cmd, _, err := root.Find(strings.Fields(command))
+	if err != nil {
+		return nil
+	}
+	return cmd.Flag(name)
 }
 
 func writeFlagTable(b *strings.Builder, title string, flags []*pflag.Flag) {
