@@ -13,6 +13,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/digests"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/internal/lazyregexp"
@@ -58,7 +59,7 @@ func checkCluster(ctx context.Context, s *session.Session, f *findings) {
 	if len(c.Members) == 0 {
 		return
 	}
-	var reached []memberDigest
+	var reached []digests.Member
 	var statuses []wire.Cluster
 	for _, m := range c.Members {
 		if !checkPeerPort(ctx, s, m, f) {
@@ -69,7 +70,7 @@ func checkCluster(ctx context.Context, s *session.Session, f *findings) {
 			continue
 		}
 		if status, ok := checkNode(ctx, s, m, f); ok {
-			reached = append(reached, memberDigest{ID: m.ID, API: m.API})
+			reached = append(reached, digests.Member{ID: m.ID, API: m.API})
 			statuses = append(statuses, status)
 		}
 	}
@@ -219,7 +220,7 @@ func checkCertificates(ctx context.Context, s *session.Session, m wire.Member, f
 var expiryMetric = lazyregexp.New(`(?m)^treenode_certificate_expiry_timestamp_seconds\{use="([a-z]+)"\} (\S+)$`)
 
 // checkDigests compares the members' states at one index.
-func checkDigests(ctx context.Context, s *session.Session, members []memberDigest, f *findings) {
+func checkDigests(ctx context.Context, s *session.Session, members []digests.Member, f *findings) {
 	if len(members) == 0 {
 		return // already reported
 	}
@@ -230,7 +231,7 @@ func checkDigests(ctx context.Context, s *session.Session, members []memberDiges
 		f.Bad(verdictFail, "digest", "", "cannot read the latest state: "+err.Error(), "see the checks above")
 		return
 	}
-	switch err := compareDigests(reqCtx, s, newest.Index, members); cmdutil.ExitCode(err) {
+	switch err := digests.Compare(reqCtx, s.Client, newest.Index, members); cmdutil.ExitCode(err) {
 	case cmdutil.ExitOK:
 		f.OK("digest", "", "%s with the same state", render.Count(int64(len(members)), "member"))
 	case cmdutil.ExitFailure:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/digests"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/wire"
@@ -34,7 +35,7 @@ func TestDoctorTimeout(t *testing.T) {
 			checkNode(ctx, s, wire.Member{API: endpoint}, &findings{})
 		}, 3 * time.Second},
 		"digests": {func(ctx context.Context, s *session.Session) {
-			checkDigests(ctx, s, []memberDigest{{API: endpoint}}, &findings{})
+			checkDigests(ctx, s, []digests.Member{{API: endpoint}}, &findings{})
 		}, 6 * time.Second},
 		"names": {func(ctx context.Context, s *session.Session) { checkNames(ctx, s, &findings{}) }, 9 * time.Second},
 	} {
