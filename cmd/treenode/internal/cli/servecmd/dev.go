@@ -6,12 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -23,6 +26,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/host/hardware"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/cmd/treenode/local"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/ui"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -40,6 +44,7 @@ type devOptions struct {
 	basePort int
 	once     bool
 	verbose  bool
+	faults   bool
 	example  string
 }
 
@@ -47,29 +52,43 @@ type devOptions struct {
 func NewDev() *cobra.Command {
 	var o devOptions
 	cmd := &cobra.Command{
-		Use:   "dev",
-		Short: "Try it: run a three-node cluster with data on this machine",
-		Long: "Run a cluster on loopback, one process per node, and print its contents: this\n" +
-			"host's hardware or an example. A node that exits, for example after kill -9, is\n" +
-			"restarted after a few seconds. Ctrl-C stops everything.\n\n" +
-			"Without --dir, the data is stored in a temporary directory that is removed on\n" +
-			"exit.",
-		Example: "  treenode dev\n  treenode dev --example gpu-farm   # racks, hosts, GPUs, licences and claims\n  treenode dev --once                # print the tree and exit\n  treenode dev --dir ./data --nodes 5",
-		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if o.nodes < 1 || o.nodes > 9 {
-				return cmdutil.Usagef("--nodes: %d must be from 1 to 9", o.nodes)
+		Use:   "dev [flags] [-- COMMAND [ARG...]]",
+		Short: "Try it: run a local cluster, and your program against it",
+		Long: "Run a cluster on loopback, one process per node, with this host's hardware or an example in it. " +
+			"A node that exits, for example after kill -9, is restarted after a few seconds. Ctrl-C stops everything.\n\n" +
+			"With a command, use free ports, run the command with TREENODE_ENDPOINTS set, and exit with its exit code. " +
+			"It inherits no OS_* variable, and no TREENODE_* variable but TREENODE_RUN_DIR.\n\n" +
+			"--faults kills, pauses or restarts one node every few seconds. Every other fault is a kill -9 of the leader. " +
+			"At the end, dev lists the new claims that are left, and fails unless all replicas have the same digest.",
+		Example: "  treenode dev --example gpu-farm    # racks, hosts, GPUs, licences and claims\n" +
+			"  treenode dev -- go test ./...      # your tests, against a fresh cluster\n" +
+			"  treenode dev --faults -- ./myapp   # your program, while nodes die\n" +
+			"  treenode dev --dir ./data --nodes 5",
+		Args: cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := o.check(args, cmd.ArgsLenAtDash()); err != nil {
+				return err
 			}
-			if o.example != "" && Examples[o.example] == nil {
-				return cmdutil.Usagef("--example: %q is not one of %s", o.example, strings.Join(exampleNames(), ", "))
+			if len(args) == 0 {
+				return runDev(cmd, o, nil)
 			}
-			return runDev(cmd, o)
+			command, err := newDevCommand(cmd, args)
+			if err != nil {
+				return err
+			}
+			if !cmd.Flags().Changed("base-port") {
+				o.basePort = 0
+			}
+			// A closed standard error must not end this process before it has cleaned up.
+			signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+			return runDev(cmd, o, command)
 		},
 	}
 	f := cmd.Flags()
 	f.IntVar(&o.nodes, "nodes", 3, "number of nodes")
 	f.StringVar(&o.dir, "dir", "", "data directory (default: a temporary one, removed on exit)")
-	f.IntVar(&o.basePort, "base-port", devBasePort, "first port; each node uses two; 0 picks free ports")
+	f.IntVar(&o.basePort, "base-port", devBasePort, "first port; each node uses two; 0 picks free ports, which is the default with a command")
+	f.BoolVar(&o.faults, "faults", false, "kill, pause and restart nodes, and compare the replicas at the end")
 	f.BoolVar(&o.once, "once", false, "print the tree and exit")
 	f.BoolVar(&o.verbose, "verbose", false, "show the nodes' logs")
 	f.StringVar(&o.example, "example", "", "load an example instead of this host's hardware: "+strings.Join(exampleNames(), ", "))
@@ -77,16 +96,46 @@ func NewDev() *cobra.Command {
 	return cmd
 }
 
-func runDev(cmd *cobra.Command, o devOptions) (err error) {
-	ctx := cmd.Context()
-	out := cmd.OutOrStdout()
+// check validates the command line. dash is the number of arguments before "--", or -1.
+func (o devOptions) check(args []string, dash int) error {
+	switch {
+	case len(args) > 0 && dash != 0:
+		return cmdutil.Usagef("unexpected argument %q: put -- before a command", args[0])
+	case len(args) == 0 && dash == 0:
+		return cmdutil.Usagef("a command must follow --")
+	case o.nodes < 1 || o.nodes > 9:
+		return cmdutil.Usagef("--nodes: %d must be from 1 to 9", o.nodes)
+	case o.faults && o.nodes < minFaultNodes:
+		return cmdutil.Usagef("--faults needs at least %d nodes, so that a majority stays alive", minFaultNodes)
+	case o.once && (o.faults || len(args) > 0):
+		return cmdutil.Usagef("--once cannot be combined with --faults or a command")
+	case o.example != "" && Examples[o.example] == nil:
+		return cmdutil.Usagef("--example: %q is not one of %s", o.example, strings.Join(exampleNames(), ", "))
+	}
+	return nil
+}
+
+// stopSignals returns the signals that end a run. Under nohup, SIGHUP is not among them.
+func stopSignals() []os.Signal {
+	return slices.DeleteFunc([]os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT}, signal.Ignored)
+}
+
+// runDev runs the cluster until the command has ended or, if that is nil, until a signal arrives.
+func runDev(cmd *cobra.Command, o devOptions, command *devCommand) (err error) {
+	ctx, stop := signal.NotifyContext(cmd.Context(), stopSignals()...)
+	defer stop()
 	stderr := cmd.ErrOrStderr()
+	keepDir := false
 	if o.dir == "" {
 		o.dir, err = os.MkdirTemp("", "treenode-dev-")
 		if err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, os.RemoveAll(o.dir)) }()
+		defer func() {
+			if !keepDir {
+				err = errors.Join(err, os.RemoveAll(o.dir))
+			}
+		}()
 	}
 	cluster, err := devCluster(o, cmd.Flags().Changed("base-port"), stderr)
 	if err != nil {
@@ -97,13 +146,8 @@ func runDev(cmd *cobra.Command, o devOptions) (err error) {
 		defer cancel()
 		err = errors.Join(err, cluster.Stop(stop))
 	}()
-	render.Linef(stderr, "starting %d nodes in %s", o.nodes, o.dir)
-	if err := cluster.Start(); err != nil {
-		return err
-	}
-	ready, cancel := context.WithTimeout(ctx, cmdutil.StartTimeout)
-	defer cancel()
-	if err := cluster.WaitReady(ready); err != nil {
+	render.Linef(stderr, "dev: starting %s in %s", phrase.Count(o.nodes, "node"), o.dir)
+	if err := startNodes(ctx, cluster); err != nil {
 		return err
 	}
 	c, err := client.New(cluster.Endpoints())
@@ -111,23 +155,67 @@ func runDev(cmd *cobra.Command, o devOptions) (err error) {
 		return err
 	}
 	defer c.Close()
+	out, notes := cmd.OutOrStdout(), stderr
+	if command != nil {
+		out, notes = io.Discard, io.Discard
+	}
 	if o.example != "" {
 		err = devExample(ctx, c, o.example, out)
 	} else {
-		err = devPublish(ctx, c, out, stderr)
+		err = devPublish(ctx, c, out, notes)
 	}
-	if err != nil {
+	if err != nil || o.once {
 		return err
 	}
-	if o.once {
+
+	work := func() error {
+		if command != nil {
+			return command.run(ctx, cluster)
+		}
+		if err := devGuide(ctx, c, cluster, o, out); err != nil {
+			return err
+		}
+		<-ctx.Done()
+		render.Linef(stderr, "dev: stopping")
 		return nil
 	}
-	if err := devGuide(ctx, c, cluster, o.example, out); err != nil {
+	if o.faults {
+		faults := faultRun{cluster: cluster, client: c, stderr: stderr}
+		if faultErr := faults.during(ctx, func() { err = work() }); faultErr != nil {
+			keepDir = true
+			render.Linef(stderr, "dev: the nodes' data and logs stay in %s", o.dir)
+			err = errors.Join(err, &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: faultErr})
+		}
+	} else {
+		supervising, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		defer cancel()
+		go superviseNodes(supervising, cluster, stderr)
+		err = work()
+	}
+	if command != nil {
+		err = errors.Join(err, cancelSubmittedJobs(context.WithoutCancel(ctx), c, stderr))
+	}
+	return err
+}
+
+// startNodes starts the nodes, and waits until they are ready.
+func startNodes(ctx context.Context, cluster *local.Cluster) error {
+	// A directory keeps its ports. Another cluster that has taken them must not be mistaken for this one.
+	for _, n := range cluster.Nodes {
+		listener, err := net.Listen("tcp", n.API)
+		if err != nil {
+			return fmt.Errorf("node %s: %w", n.ID, err)
+		}
+		if err := listener.Close(); err != nil {
+			return err
+		}
+	}
+	if err := cluster.Start(); err != nil {
 		return err
 	}
-	superviseNodes(ctx, cluster, stderr)
-	render.Linef(stderr, "stopping")
-	return nil
+	ctx, cancel := context.WithTimeout(ctx, cmdutil.StartTimeout)
+	defer cancel()
+	return cluster.WaitReady(ctx)
 }
 
 // devCluster configures the cluster. If the default ports are in use and --base-port was not given,
@@ -151,7 +239,7 @@ func devCluster(o devOptions, portsExplicit bool, stderr io.Writer) (*local.Clus
 	}
 	cluster, err := local.New(options)
 	if err != nil && o.basePort != 0 && !portsExplicit {
-		render.Linef(stderr, "%v; using free ports", err)
+		render.Linef(stderr, "dev: %v; using free ports", err)
 		options.BasePort = 0
 		cluster, err = local.New(options)
 	}
@@ -179,7 +267,7 @@ func devPublish(ctx context.Context, c *client.Client, out, stderr io.Writer) er
 }
 
 // devGuide prints where the nodes are and what to try.
-func devGuide(ctx context.Context, c *client.Client, cluster *local.Cluster, example string, out io.Writer) error {
+func devGuide(ctx context.Context, c *client.Client, cluster *local.Cluster, o devOptions, out io.Writer) error {
 	status, err := c.Cluster(ctx)
 	if err != nil {
 		return err
@@ -200,12 +288,15 @@ func devGuide(ctx context.Context, c *client.Client, cluster *local.Cluster, exa
 		return err
 	}
 	setUp, name := shellInvocation(binary, exec.LookPath)
-	commands := Examples[example]
+	commands := Examples[o.example]
 	if commands == nil {
 		commands = []string{"treenode claim new " + devHost(ctx, c) + ":VCPU=1,MEMORY_MB=512"}
 	}
-	commands = slices.Concat([]string{"treenode tree"}, commands, []string{
-		fmt.Sprintf("%-41s # the leader; it comes back after %v", "kill -9 "+strconv.Itoa(leader.PID()), devRestartDelay),
+	var kill []string
+	if !o.faults { // the faults change the leader and its PID
+		kill = []string{fmt.Sprintf("%-41s # the leader; it comes back after %v", "kill -9 "+strconv.Itoa(leader.PID()), devRestartDelay)}
+	}
+	commands = slices.Concat([]string{"treenode tree"}, commands, kill, []string{
 		"treenode cluster status",
 		"treenode audit show                       # who changed what",
 		"treenode watch                            # changes, as they happen",
@@ -271,7 +362,7 @@ func superviseNodes(ctx context.Context, cluster *local.Cluster, stderr io.Write
 		case <-ctx.Done():
 			return
 		case n := <-ended:
-			render.Linef(stderr, "%s exited (%s); the others keep running. Restarting it in %v", n.ID, n.Exit(), devRestartDelay)
+			render.Linef(stderr, "dev: %s exited (%s); the others keep running. Restarting it in %v", n.ID, n.Exit(), devRestartDelay)
 			go func() {
 				select {
 				case <-time.After(devRestartDelay):
@@ -279,11 +370,11 @@ func superviseNodes(ctx context.Context, cluster *local.Cluster, stderr io.Write
 					return
 				}
 				if err := n.Start(); err != nil {
-					render.Linef(stderr, "%v", err)
+					render.Linef(stderr, "dev: %v", err)
 					return
 				}
 				if n.WaitReady(ctx) == nil {
-					render.Linef(stderr, "%s is back, pid %d", n.ID, n.PID())
+					render.Linef(stderr, "dev: %s is back, pid %d", n.ID, n.PID())
 				}
 				watch(n)
 			}()
