@@ -24,9 +24,9 @@ type section struct {
 // sections are the common commands that "treenode --help" describes. It only names the others;
 // "treenode help" describes all.
 var sections = []section{
-	{"Run jobs", []string{"login", "run", "submit", "jobs", "logs", "wait", "cancel", "retry"}},
-	{"Look and change", []string{"status", "tree", "find", "usage", "claim"}},
-	{"Run a cluster", []string{"dev", "init", "invite", "join", "cluster", "doctor"}},
+	{"Use the store", []string{"dev", "tree", "find", "claim"}},
+	{"Run jobs", []string{"login", "run", "submit", "status", "jobs", "logs", "wait", "cancel", "retry", "usage"}},
+	{"Run a cluster", []string{"init", "invite", "join", "cluster", "doctor"}},
 }
 
 // exitCodes describes the exit codes of every command that names none of its own.

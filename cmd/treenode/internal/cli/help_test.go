@@ -87,7 +87,7 @@ func TestShortHelp(t *testing.T) {
 	if lines := strings.Count(short, "\n"); lines > 50 {
 		t.Errorf("the first help has %d lines", lines)
 	}
-	hasInOrder(t, short, "Run jobs:", "\n  submit ", "\n  jobs ", "\n  claim ", "Exit codes:")
+	hasInOrder(t, short, "Use the store:", "\n  claim ", "Run jobs:", "\n  submit ", "\n  jobs ", "Exit codes:")
 	whole, _, code := run(t, "", "help")
 	if code != cmdutil.ExitOK {
 		t.Fatalf("exit code %d: %s", code, whole)

@@ -79,11 +79,11 @@ func lightRoot(args []string) *cobra.Command {
 func newEmptyRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "treenode",
-		Short: "A GPU queue, and the replicated store of resource trees below it",
-		Long: "treenode shares a lab's GPUs: jobs wait their turn, and run where there is room. It is built on a replicated " +
-			"store of hosts, GPUs, licences and claims.",
-		Example: "  treenode run --gpus 2 -- python train.py       # on this machine\n" +
-			"  treenode submit --gpus 2 -- python train.py    # on any, in the background",
+		Short: "A replicated store of resource provider trees, and a GPU queue built on it",
+		Long: "treenode is a replicated store of resource provider trees, whose changes are all or nothing. " +
+			"A GPU queue and an OpenStack Placement API are built on it.",
+		Example: "  treenode dev --faults -- ./myapp               # your program, while nodes die\n" +
+			"  treenode submit --gpus 2 -- python train.py    # a job, on any free machine",
 		Version:       cmdutil.Version,
 		SilenceErrors: true,
 		SilenceUsage:  true,
