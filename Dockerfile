@@ -1,5 +1,6 @@
 # One static binary, its licences and an empty data directory. The binary is built outside, by
 # "scripts/cluster build" or scripts/release: nothing is pulled, and what was tested is what ships.
+# Dockerfile.source builds the same image from source.
 FROM scratch
 
 # A COPY comes first: after a LABEL, Docker's legacy builder forgets --platform.

@@ -1,8 +1,10 @@
-# Three nodes on one machine, for trying things out: see scripts/cluster.
+# Three nodes on one machine, for trying things out. "docker compose up" builds the image
+# from source if it is missing. scripts/cluster builds it with this machine's Go, and pulls nothing.
 # Reads with docker-compose 1.29 and with "docker compose".
 #
 # From the environment or a file .env beside this one:
 #   CLUSTER_IMAGE    the image                            treenode:dev
+#   CLUSTER_GO_IMAGE the image that compiles the source   golang:1.26
 #   CLUSTER_NET      first three numbers of the network   172.30.87
 #   CLUSTER_PORT_N1 CLUSTER_PORT_N2 CLUSTER_PORT_N3
 #                    the API ports on loopback            8778 8779 8780
@@ -34,6 +36,12 @@ x-environment: &environment
 services:
   n1:
     <<: *node
+    # Only one service builds the image that all three use: concurrent builds of one tag can fail.
+    build:
+      context: .
+      dockerfile: Dockerfile.source
+      args:
+        GO_IMAGE: "${CLUSTER_GO_IMAGE:-golang:1.26}"
     hostname: n1
     environment:
       <<: *environment
