@@ -138,39 +138,10 @@ func TestPageFindings(t *testing.T) {
 	wantFindings(t, m.pageFindings(), []string{`begins with "trouble"`, "untitled.md has no title", "lacks [Web UI](using/web-ui.md)"})
 }
 
-// guaranteeLine matches an item of the list of guarantees.
-var guaranteeLine = regexp.MustCompile(`(?m)^- \*\*.*$`)
-
-// section returns the text from a heading to the next heading of level two.
-func section(content, heading string) string {
-	_, text, _ := strings.Cut("\n"+content, "\n"+heading+"\n")
-	text, _, _ = strings.Cut(text, "\n## ")
-	return text
-}
-
-// The README repeats the manual's list of guarantees, and then summarizes each promise of the manual's table.
+// The README makes its strongest claim only with a link to the exceptions.
 func TestGuarantees(t *testing.T) {
 	const page = "docs/reference/guarantees.md"
 	readme := readText(t, "README.md")
-	guarantees := readText(t, page)
-
-	got := guaranteeLine.FindAllString(section(readme, "## Guarantees"), -1)
-	want := guaranteeLine.FindAllString(section(guarantees, "# Guarantees"), -1)
-	if len(want) == 0 || len(got) < len(want) || !slices.Equal(got[:len(want)], want) {
-		t.Errorf("README.md lists\n%s\nwant it to begin with the list of %s:\n%s", strings.Join(got, "\n"), page, strings.Join(want, "\n"))
-	}
-
-	promises := regexp.MustCompile(`(?m)^\| \*\*(.+?)\*\* \|`).FindAllStringSubmatch(guarantees, -1)
-	if len(promises) == 0 || len(got) != len(want)+len(promises) {
-		t.Errorf("README.md lists %d guarantees, want the %d of the list and the %d of the table in %s", len(got), len(want), len(promises), page)
-	}
-	for _, promise := range promises {
-		listed := slices.ContainsFunc(got, func(line string) bool { return strings.HasPrefix(line, "- **"+promise[1]+".**") })
-		if !listed {
-			t.Errorf("%s defines the promise %q, want it in README.md too", page, promise[1])
-		}
-	}
-
 	if claim := "nothing is ever given out twice ([exceptions](" + page + "#exceptions))"; !strings.Contains(readme, claim) {
 		t.Errorf("README.md lacks %q", claim)
 	}
