@@ -184,7 +184,7 @@ func (h *holderTest) reap() {
 // allFree waits until the claims of killed holders have been released.
 func (h *holderTest) allFree(ctx context.Context) error {
 	err := stage.Until(ctx, holdersLease+stage.WaitTimeout/2, func() error {
-		page, err := h.fleet.Client.ConsumersPage(ctx, 1, "")
+		page, err := h.fleet.Client.ConsumersOfPage(ctx, client.ConsumerFilter{}, 1, "")
 		if err == nil && len(page.Consumers) > 0 {
 			err = fmt.Errorf("%s still holds something", page.Consumers[0].Name)
 		}

@@ -23,7 +23,7 @@ func TestAdviceOnSilentHosts(t *testing.T) {
 	beat := func() {
 		t.Helper()
 		for i := range hosts {
-			if _, err := w.client.Heartbeat(t.Context(), fmt.Sprintf("farm-%d", i), time.Second); err != nil {
+			if _, err := w.client.HeartbeatWithUsage(t.Context(), fmt.Sprintf("farm-%d", i), time.Second, nil); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -87,7 +88,7 @@ func TestExampleSchedulerPlacesEachTaskOnce(t *testing.T) {
 	}
 
 	stored := 0
-	for consumer, err := range c.Consumers(ctx) {
+	for consumer, err := range c.ConsumersOf(ctx, client.ConsumerFilter{}) {
 		if stored++; err != nil || consumer.Generation != 1 {
 			t.Fatalf("consumer %+v, %v; want one that was claimed once", consumer, err)
 		}

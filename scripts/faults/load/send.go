@@ -149,7 +149,7 @@ func read(ctx context.Context, c *client.Client, o *check.Op) error {
 		}
 		return recordProviders(o, tree)
 	case check.ReadConsumers:
-		page, err := c.ConsumersPage(ctx, 0, "")
+		page, err := c.ConsumersOfPage(ctx, client.ConsumerFilter{}, 0, "")
 		if err != nil {
 			return err
 		}

@@ -85,7 +85,7 @@ func (w *Watcher) advance(to uint64, changes []check.Position) {
 
 // relist starts a new span at the index of a fresh list.
 func (w *Watcher) relist(ctx context.Context) {
-	page, err := w.client.ConsumersPage(ctx, 1, "")
+	page, err := w.client.ConsumersOfPage(ctx, client.ConsumerFilter{}, 1, "")
 	if err != nil {
 		return // the next watch will report changes_gone again
 	}

@@ -101,7 +101,7 @@ func cancelJob(ctx context.Context, s *session.Session, claim *wire.QueuedClaim)
 	if listed || recorded {
 		selection := lookup.OwnJobs()
 		selection.Jobs, selection.States = []string{claim.ID}, []string{wire.JobWaiting}
-		jobs, err := s.CancelJobs(ctx, selection)
+		jobs, err := s.CancelJobsWith(ctx, wire.CancelRequest{JobSelection: selection})
 		if len(jobs.Forbidden) > 0 && recorded {
 			return "", lookup.Rejection(wire.CodeForbidden, "the waiting job belongs to %s; ask them or an administrator to cancel it", claim.User)
 		}

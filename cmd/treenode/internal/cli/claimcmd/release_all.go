@@ -187,7 +187,7 @@ func (r *releasedAll) cancelRecords(ctx context.Context, s *session.Session, who
 			jobs.Waiting = append(jobs.Waiting, list.Jobs[i].ID)
 		}
 	} else {
-		jobs, err = s.CancelJobs(ctx, selection)
+		jobs, err = s.CancelJobsWith(ctx, wire.CancelRequest{JobSelection: selection})
 	}
 	for _, id := range jobs.Waiting {
 		if !slices.Contains(r.Canceled, id) {

@@ -58,7 +58,7 @@ func NewCancel() *cobra.Command {
 			if bulk.below != "" || (bulk.user != "" && !own) {
 				return bulk.run(ctx, s, selection, own)
 			}
-			result, err := s.CancelJobs(ctx, selection)
+			result, err := s.CancelJobsWith(ctx, wire.CancelRequest{JobSelection: selection})
 			if err != nil {
 				return lookup.ExplainOldCluster(err)
 			}

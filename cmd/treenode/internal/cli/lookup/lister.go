@@ -33,7 +33,7 @@ func ProviderNames(ctx context.Context, c *client.Client, _ []string) []string {
 
 // ConsumerNames is a NameLister for consumers. A consumer without a name is listed by UUID.
 func ConsumerNames(ctx context.Context, c *client.Client, _ []string) []string {
-	page, err := c.ConsumersPage(ctx, MaxListed, "")
+	page, err := c.ConsumersOfPage(ctx, client.ConsumerFilter{}, MaxListed, "")
 	if err != nil {
 		return nil
 	}

@@ -26,7 +26,7 @@ func machineWithoutGPU() *hardware.Machine {
 // availableGPUs returns how many GPUs a search can still allocate.
 func availableGPUs(t *testing.T, c *client.Client) int64 {
 	t.Helper()
-	resp := must(c.Fit(t.Context(), wire.Question{Groups: []wire.Group{{Resources: map[string]int64{"PGPU": 1}}}}))(t)
+	resp := must(c.FitAfter(t.Context(), nil, wire.Question{Groups: []wire.Group{{Resources: map[string]int64{"PGPU": 1}}}}))(t)
 	return resp.Fittings[0].Times
 }
 

@@ -67,7 +67,7 @@ type labJob struct {
 	judged bool
 	// err is why its command has not started.
 	err error
-	// stopAsked is set once an authorized user has called Client.CancelJobs for the job. If such a request was
+	// stopAsked is set once an authorized user has called Client.CancelJobsWith for the job. If such a request was
 	// acknowledged, stopAcknowledged is when it was sent.
 	stopAsked        bool
 	stopAcknowledged time.Time

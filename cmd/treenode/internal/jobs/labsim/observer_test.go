@@ -69,7 +69,7 @@ func (s *sample) read(ctx context.Context, c *client.Client, settings bool) (err
 	if s.jobs, err = readJobs(ctx, c); err != nil {
 		return err
 	}
-	page, err := c.ConsumersPage(ctx, 0, "")
+	page, err := c.ConsumersOfPage(ctx, client.ConsumerFilter{}, 0, "")
 	s.consumers = slices.DeleteFunc(page.Consumers, isSeat)
 	if err != nil || !settings {
 		return err

@@ -261,7 +261,7 @@ func (t *training) cancel(a *action) {
 	a.happens("%s is canceled", t)
 	t.canceling = true
 	err := a.command(t.user, func(ctx context.Context, c *client.Client) error {
-		_, err := c.CancelJobs(ctx, wire.JobSelection{Jobs: []string{t.id}})
+		_, err := c.CancelJobsWith(ctx, wire.CancelRequest{JobSelection: wire.JobSelection{Jobs: []string{t.id}}})
 		return err
 	})
 	if err == nil {

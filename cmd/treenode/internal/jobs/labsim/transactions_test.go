@@ -101,7 +101,7 @@ func (l *lab) readState(c *client.Client) (s *state) {
 		if err != nil {
 			return
 		}
-		claims, err := c.ConsumersPage(client.WithConsistency(ctx, wire.Session), 0, "")
+		claims, err := c.ConsumersOfPage(client.WithConsistency(ctx, wire.Session), client.ConsumerFilter{}, 0, "")
 		if err != nil || claims.Revision != providers.Revision || providers.Next+claims.Next != "" {
 			return
 		}

@@ -91,7 +91,7 @@ func (b *box) wantRecord(id, state string, code int64) wire.Job {
 
 func (b *box) cancelJob(id string) {
 	b.t.Helper()
-	_, err := b.admin.CancelJobs(b.t.Context(), client.JobSelection{Jobs: []string{id}})
+	_, err := b.admin.CancelJobsWith(b.t.Context(), wire.CancelRequest{JobSelection: client.JobSelection{Jobs: []string{id}}})
 	b.must(wire.Result{}, err)
 }
 

@@ -244,10 +244,10 @@ func TestNextJobStaysOnExistingClaim(t *testing.T) {
 func TestFormerLockHolderIsNotNamedAtStart(t *testing.T) {
 	simulate(t, func(t *testing.T, b *box) {
 		useClaim := b.claimFor(time.Hour)
-		b.must(wire.Result{}, b.admin.ReportUnclaimed(t.Context(), hostUUID, []wire.UnclaimedUse{
+		b.must(wire.Result{}, b.admin.ReportUnclaimedAsOf(t.Context(), hostUUID, []wire.UnclaimedUse{
 			{Job: true, PID: 7, User: "ann", Command: "train", Providers: []string{gpuUUID}},
 			{PID: 8, User: "bob", Command: "python", Providers: []string{gpuUUID}},
-		}))
+		}, time.Time{}))
 		b.holder = &fakeLocks{}
 		j := b.start(useClaim).awaitWarning("in use by process 7")
 		b.set(func() { b.holder = nil })

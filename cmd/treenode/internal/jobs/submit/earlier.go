@@ -180,7 +180,7 @@ func (e *Earlier) cancelReplaced(ctx context.Context, replaced map[string]bool) 
 	if len(selection.Jobs) == 0 {
 		return
 	}
-	if _, err := e.caller.Client.CancelJobs(ctx, selection); err != nil {
+	if _, err := e.caller.Client.CancelJobsWith(ctx, wire.CancelRequest{JobSelection: selection}); err != nil {
 		e.notef("warning: the submission has succeeded, but the jobs that it replaces (%s) could not be canceled, and may still run: %s",
 			phrase.SomeOf(selection.Jobs), lifecycle.ErrorText(err))
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 // This file ends the records of a submission that has failed.
@@ -23,7 +24,7 @@ func Withdraw(ctx context.Context, c *client.Client, orders []*Order) error {
 			firstAttempts.Jobs = append(firstAttempts.Jobs, o.Job.ID)
 		}
 	}
-	_, err := c.CancelJobs(ctx, all)
+	_, err := c.CancelJobsWith(ctx, wire.CancelRequest{JobSelection: all})
 	if err == nil && len(firstAttempts.Jobs) > 0 {
 		_, err = c.DismissJobs(ctx, firstAttempts)
 	}

@@ -143,7 +143,7 @@ func TestStoredUsers(t *testing.T) {
 	if err := <-waitEnded; !client.IsRejected(err) {
 		t.Errorf("the waiting claim ended with %v", err)
 	}
-	if page, err := root.ConsumersPage(ctx, 0, ""); err != nil || len(page.Consumers) > 0 {
+	if page, err := root.ConsumersOfPage(ctx, client.ConsumerFilter{}, 0, ""); err != nil || len(page.Consumers) > 0 {
 		t.Errorf("claims are left: %+v, %v", page.Consumers, err)
 	}
 
@@ -192,11 +192,11 @@ func TestUsersAndAgentsInOpenMode(t *testing.T) {
 	ok(root.Populate(ctx, wire.PopulateProvider{Name: "other"}))
 	ok(txn(wire.Op{CreateProvider: &wire.CreateProvider{Name: "h"}}))
 	ok(txn(wire.Op{AddTraits: &wire.ChangeTraits{Provider: "h", Traits: []string{"HW_NUMA_ROOT"}}}))
-	ok(agent.Heartbeat(ctx, "h", time.Minute))
-	forbidden(agent.Heartbeat(ctx, "other", time.Minute))
+	ok(agent.HeartbeatWithUsage(ctx, "h", time.Minute, nil))
+	forbidden(agent.HeartbeatWithUsage(ctx, "other", time.Minute, nil))
 	forbidden(agent.Provider(ctx, "other"))
 	forbidden(agent.Subtree(ctx, "other"))
-	forbidden(agent.ConsumersPage(ctx, 0, ""))
+	forbidden(agent.ConsumersOfPage(ctx, client.ConsumerFilter{}, 0, ""))
 	forbidden(agent.Release(ctx, "11111111-1111-4111-8111-111111111111"))
 	forbidden(txn(wire.Op{AddTraits: &wire.ChangeTraits{Provider: "other", Traits: []string{"HW_NUMA_ROOT"}}}))
 	forbidden(txn(wire.Op{AddTraits: &wire.ChangeTraits{Provider: "h", Traits: []string{"MISC_SHARES_VIA_AGGREGATE"}}}))

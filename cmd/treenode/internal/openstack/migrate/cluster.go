@@ -237,7 +237,7 @@ func (r *clusterReader) providers(ctx context.Context) error {
 func (r *clusterReader) consumers(ctx context.Context, withStarts bool) error {
 	count := 0
 	return eachPage(ctx, func(ctx context.Context, after string) (wire.Consumers, string, error) {
-		page, err := r.c.ConsumersPage(ctx, pageSize, after)
+		page, err := r.c.ConsumersOfPage(ctx, client.ConsumerFilter{}, pageSize, after)
 		return page, page.Next, err
 	}, func(page wire.Consumers) error {
 		if err := r.checkRevision(page.State); err != nil {
