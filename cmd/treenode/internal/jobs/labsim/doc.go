@@ -34,6 +34,7 @@
 //   - Jobs with --after or --max-running are judged by what their commands did (gatechecks_test.go).
 //   - A retry by name repeats each failed job once, and never repeats a job that may have done its work (retry_test.go).
 //   - The parts of a job with --requeue start once each, and one after another (requeue_test.go).
+//   - With separate disks, each part, retry and successor waits for the machine that has its files (pipeline_test.go).
 //
 // The guarantee Authorized is judged by positions in the log. Each write is marked with its token, so that the audit can be
 // compared with the accounts that the administrator stored.

@@ -37,6 +37,7 @@ const (
 	idles       fate = "commands were stopped for idleness"
 
 	countPartWaited      = "parts waited for the machine with their files"
+	countRetryWaited     = "retries waited for the machine with their files"
 	countSuccessorWaited = "successors waited for the machine with their files"
 
 	// workTime is how long a command runs before its fate. The user's commands are over by then.
@@ -71,7 +72,7 @@ type taskJob struct {
 	// version and checkpoint are the contents of the files that its next command must find. Without a checkpoint, the
 	// command may find any.
 	version, checkpoint string
-	// part and fate are those of its latest command, and ended is when that has ended.
+	// part and fate are those of its latest command, and ended is when the writer of its checkpoint has ended.
 	part  int
 	fate  fate
 	ended time.Time
@@ -189,6 +190,8 @@ func (c *taskCommand) checkStart(env []string) {
 		p.fail(accurate, "%s has the variables %q, want those of its first submission", j, env)
 	case j.part > 0 && c.machine.unreachable.since(j.ended):
 		p.counts[countPartWaited]++
+	case j.checkpoint != "" && c.machine.unreachable.since(j.ended):
+		p.counts[countRetryWaited]++
 	case j.part == 0 && len(t.after) > 0 && c.machine.unreachable.since(t.after[0].job.ended):
 		p.counts[countSuccessorWaited]++
 	}
@@ -198,10 +201,10 @@ func (c *taskCommand) checkStart(env []string) {
 func (c *taskCommand) checkFiles() {
 	j := c.job
 	files := map[string]string{"code": j.version}
-	if j.checkpoint != "" && j.part > 0 {
+	if j.checkpoint != "" {
 		files[j.task.name+".checkpoint"] = j.checkpoint
 	}
-	for _, t := range filter(j.task.after, func(t *pipelineTask) bool { return !t.dismissed && t.job.version == j.version }) {
+	for _, t := range filter(j.task.after, func(t *pipelineTask) bool { return !t.dismissed }) {
 		files[t.name+".result"] = t.job.id
 	}
 	for name, want := range files {

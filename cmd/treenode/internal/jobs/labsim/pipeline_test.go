@@ -46,7 +46,7 @@ func TestPipeline(t *testing.T) {
 	if underRace {
 		t.Skip("the idle limit takes too long")
 	}
-	wanted := []string{countRetried, countRetriedInCopy, countResubmitted, countDismissed, countAged, countPartWaited, countSuccessorWaited, string(atAnyStep)}
+	wanted := []string{countRetried, countRetriedInCopy, countResubmitted, countDismissed, countAged, countPartWaited, countRetryWaited, countSuccessorWaited, string(atAnyStep)}
 	for _, f := range slices.Concat(interruptions, setbacks, []fate{idles}) {
 		wanted = append(wanted, string(f))
 	}
@@ -201,6 +201,7 @@ func (p *pipeline) retry(tasks []*pipelineTask, newCopy bool) {
 		t.job = &taskJob{task: t, id: o.Job.ID, version: p.version}
 		if !newCopy {
 			t.job.version, t.job.checkpoint = old.version, old.checkpoint
+			t.job.ended = old.ended
 		}
 		p.happens("%s replaces %s, --copy: %t", t.job, old, newCopy)
 	}
@@ -218,7 +219,7 @@ func (p *pipeline) stages() (names []string) {
 }
 
 // repair does what a user may do once all jobs have ended, and those of the given tasks have not succeeded.
-func (p *pipeline) repair(tasks []*pipelineTask) {
+func (p *pipeline) repair(tasks []*pipelineTask, choice uint64) {
 	first := tasks[0]
 	hasPeer := slices.ContainsFunc(p.tasks, func(t *pipelineTask) bool { return t.stage == first.stage && t.job.fate == succeeds })
 	if hasPeer && p.seed%2 == 1 {
@@ -231,8 +232,11 @@ func (p *pipeline) repair(tasks []*pipelineTask) {
 		p.counts[countDismissed]++
 	}
 	p.editCode()
-	switch p.IntN(4) {
-	case 0:
+	switch choice % 4 {
+	case 2:
+		if len(tasks) > 1 && tasks[1].stage == tasks[0].stage { // the oldest failure is then the wrong one to replace
+			slices.Reverse(tasks[:2])
+		}
 		for _, t := range tasks {
 			p.submit(t)
 			p.counts[countResubmitted]++
@@ -364,7 +368,7 @@ func playPipeline(a *action) {
 	if user == nil {
 		return
 	}
-	p := &pipeline{action: a, home: a.homeOf(user, a.machines[0]), usesEach: a.IntN(2) == 0, stepsLeft: a.IntN(400)}
+	p := &pipeline{action: a, home: a.homeOf(user, a.machines[0]), usesEach: a.seed%2 == 0, stepsLeft: a.IntN(400)}
 	p.home.workload = p
 	for _, m := range a.machines {
 		must(os.Mkdir(m.localDir(), 0o700))
@@ -389,12 +393,13 @@ func playPipeline(a *action) {
 			p.submit(t)
 		}
 	})
-	for a.ctx.Err() == nil {
+	// The seed chooses the first repair, so that eight consecutive seeds resubmit a whole stage with and without --each.
+	for choice := a.seed / 2; a.ctx.Err() == nil; choice = a.Uint64() {
 		left := filter(p.tasks, func(t *pipelineTask) bool { return !t.isSettled() })
 		if len(left) == 0 {
 			return
 		}
-		p.round(func() { p.repair(left) })
+		p.round(func() { p.repair(left, choice) })
 	}
 }
 
