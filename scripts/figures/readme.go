@@ -16,6 +16,7 @@ var headlines = map[string]headline{
 	"claims of a Go program, 256 goroutines": {"Beside etcd", "client-claims@256", "etcd"},
 	"reads of a Go program, 256 goroutines":  {"Beside etcd", "client-reads@256", "etcd"},
 	"searches over 1,000 hosts, 10 clients":  {"Beside Placement", "candidates-flat@10", "Placement"},
+	"claims of one client, with raft-wal":    {"Log stores", "claims@1", "raft-boltdb"},
 }
 
 const failover = "next write after the leader is killed, median"
