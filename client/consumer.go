@@ -50,23 +50,18 @@ func (c *Client) AllocationsPage(ctx context.Context, provider string, limit int
 
 // Consumers iterates over all consumers in UUID order. Iteration stops after the first
 // error.
+//
+// Deprecated: Use [Client.ConsumersOf] with an empty filter.
 func (c *Client) Consumers(ctx context.Context) iter.Seq2[Consumer, error] {
-	return pages(func(after string) ([]wire.Consumer, string, error) {
-		page, err := c.ConsumersPage(ctx, 0, after)
-		return page.Consumers, page.Next, err
-	})
+	return c.ConsumersOf(ctx, ConsumerFilter{})
 }
 
 // ConsumersPage returns one page of Consumers: at most limit consumers (0 means the
 // server's default), starting after the cursor after.
+//
+// Deprecated: Use [Client.ConsumersOfPage] with an empty filter.
 func (c *Client) ConsumersPage(ctx context.Context, limit int, after string) (Consumers, error) {
-	var resp wire.Consumers
-	q := url.Values{}
-	if err := page(q, limit, after); err != nil {
-		return resp, err
-	}
-	err := c.get(ctx, path("consumers"), q, &resp)
-	return resp, err
+	return c.ConsumersOfPage(ctx, ConsumerFilter{}, limit, after)
 }
 
 // ConsumerFilter selects consumers. Empty fields match everything.

@@ -54,24 +54,24 @@
 //     RemoveInventories, RemoveAllInventories, ProviderTraits, SetTraits, AddTraits,
 //     RemoveTraits, ProviderAggregates, SetAggregates, AddAggregates, RemoveAggregates,
 //     ProviderResources, SetResources, AddResources, RemoveResources
-//   - reports: Heartbeat, HeartbeatWithUsage, ReportUnclaimed, ReportUnclaimedAsOf
+//   - reports: HeartbeatWithUsage, ReportUnclaimedAsOf
 //
 // For agents that run jobs, as "treenode run" does:
 //
 //   - HoldOf, RenewHolds, ExtendHold, WatchClaim, DescribeClaim, SetDetails, NameConsumer,
 //     PutConsumer, DeleteConsumer, CancelWaiting, Now
-//   - the records of jobs: SubmitJob, CancelJobs, DismissJobs
+//   - the records of jobs: SubmitJob, DismissJobs
 //   - stopping jobs: CancelJobsWith, CancelAllWaiting, ReportJobStop, JobStops
 //   - passing a hold to another process: CheckHandOver, TakeOver, ReopenOffer, UntakenOffers
 //   - outliving a restore: PinnedCluster, FollowRestore
 //
 // For displays:
 //
-//   - the farm: Status, Overview, Devices, Roots, Outages, Queue, Jobs, Holds, Consumers,
+//   - the farm: Status, Overview, Devices, Roots, Outages, Queue, Jobs, Holds,
 //     Allocations, ListUnclaimed, Aggregates, Traits, ResourceClasses, WhoAmI
-//   - capacity and use: Fit, FitAfter, FlavorFits, Unmet, Usage, UsageHours, UsageReport
+//   - capacity and use: FitAfter, FlavorFits, Unmet, Usage, UsageHours, UsageReport
 //   - changes: History, FollowConsumers, Index
-//   - single pages: ProvidersPage, RootsPage, ConsumersPage, ConsumersOfPage,
+//   - single pages: ProvidersPage, RootsPage, ConsumersOfPage,
 //     AllocationsPage, HistoryPage, AuditPage
 //
 // For administration:
@@ -84,6 +84,9 @@
 //   - the cluster: Cluster, Members, Endpoints, AddMember, RemoveMember,
 //     TransferLeadership, JoinTokens, MakeJoinToken, RevokeJoinToken, Backup, Digest,
 //     Metrics, LogLevels, SetLogLevel, TestWebhook
+//
+// CancelJobs, Consumers, ConsumersPage, Fit, Heartbeat and ReportUnclaimed are
+// deprecated, because other calls do all that they do.
 //
 // A program needs no other import. Types such as [Provider] are aliases of those in
 // package transport/wire, so wire.Provider and client.Provider are the same type.

@@ -11,15 +11,19 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Heartbeat reports that a host's agent is alive and will call again within every,
-// rounded up to whole seconds. A host that misses three heartbeats goes out of
-// service, with its descendants, until a minute after its next one. An agent that is
-// shutting down passes zero, which stops the monitoring.
+// Heartbeat reports that a host's agent is alive.
+//
+// Deprecated: Use [Client.HeartbeatWithUsage], whose gpus may be nil.
 func (c *Client) Heartbeat(ctx context.Context, provider string, every time.Duration) (HeartbeatAnswer, error) {
 	return c.heartbeat(ctx, provider, every, nil)
 }
 
-// HeartbeatWithUsage is like Heartbeat, and also reports measurements of the host's
+// HeartbeatWithUsage reports that a host's agent is alive and will call again within every,
+// rounded up to whole seconds. A host that misses three heartbeats goes out of
+// service, with its descendants, until a minute after its next one. An agent that is
+// shutting down passes zero, which stops the monitoring.
+//
+// It also reports any measurements of the host's
 // GPUs for Status. A node that is too old for them gets the heartbeat alone.
 func (c *Client) HeartbeatWithUsage(ctx context.Context, provider string, every time.Duration, gpus []GPUSample) (HeartbeatAnswer, error) {
 	if len(gpus) > 0 {

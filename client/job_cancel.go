@@ -12,7 +12,12 @@ import (
 // CancelRequest is the argument of Client.CancelJobsWith. Its Claims are UUIDs.
 type CancelRequest = wire.CancelRequest
 
-// CancelJobsWith is like CancelJobs, but can give a reason, and can stop the jobs on timed claims. A node that is too old
+// CancelJobsWith cancels the selected jobs that the caller may cancel, and does not wait for them to stop. A waiting job
+// never starts. A running job learns of the cancellation at its next renewal, and gets its whole grace period. If a
+// running job is disconnected, or runs an earlier version, its claim is released. A selection of all of a person's
+// waiting jobs also cancels that person's other waiting claims. The call can be repeated after any error.
+//
+// The request can give a reason, and can stop the jobs on timed claims. A node that is too old
 // for those fields gets only the selection.
 func (c *Client) CancelJobsWith(ctx context.Context, req CancelRequest) (CanceledJobs, error) {
 	resp, err := c.cancelJobs(ctx, req)

@@ -39,7 +39,7 @@ func (c *Client) JobStops(ctx context.Context, consumer string) ([]JobStop, erro
 // CancelAllWaiting cancels a person's waiting claims, and returns those whose clients are connected. It fails with
 // CodeNotReady if the node is too old.
 //
-// Like CancelJobs, it ignores a request ID: a repetition cancels the claims that wait at that time.
+// Like CancelJobsWith, it ignores a request ID: a repetition cancels the claims that wait at that time.
 func (c *Client) CancelAllWaiting(ctx context.Context, owner OwnerFilter) ([]QueuedClaim, error) {
 	var resp wire.Queue
 	err := c.send(ctx, request{effect: unrepeatable, method: http.MethodDelete, path: path("queue"), query: owner.query(0)}, &resp)

@@ -12,7 +12,7 @@ import (
 // everybody's waiting and running jobs, but sees other people's ended jobs and log paths only with the
 // permission treenode:jobs:read.
 //
-// Jobs, CancelJobs and SubmitJob fail with CodeNotReady until all members of the cluster use log level 11.
+// Jobs, CancelJobsWith and SubmitJob fail with CodeNotReady until all members of the cluster use log level 11.
 func (c *Client) Jobs(ctx context.Context, q JobQuery) (JobList, error) {
 	var resp wire.JobList
 	body, err := encode(q)
@@ -23,10 +23,9 @@ func (c *Client) Jobs(ctx context.Context, q JobQuery) (JobList, error) {
 	return resp, notReadyIfUnknownRoute(err)
 }
 
-// CancelJobs cancels the selected jobs that the caller may cancel, and does not wait for them to stop. A waiting job
-// never starts. A running job learns of the cancellation at its next renewal, and gets its whole grace period. If a
-// running job is disconnected, or runs an earlier version, its claim is released. A selection of all of a person's
-// waiting jobs also cancels that person's other waiting claims. The call can be repeated after any error.
+// CancelJobs cancels the selected jobs.
+//
+// Deprecated: Use [Client.CancelJobsWith].
 func (c *Client) CancelJobs(ctx context.Context, selection JobSelection) (CanceledJobs, error) {
 	return c.cancelJobs(ctx, wire.CancelRequest{JobSelection: selection})
 }
@@ -54,8 +53,8 @@ func (c *Client) SubmitJob(ctx context.Context, job JobSpec) (Result, error) {
 	return result, notReadyIfUnknownRoute(err)
 }
 
-// Canceled reports whether somebody has ended the hold, with Client.CancelJobs or by releasing any part of its claim. by is that
-// person's name, or "somebody" if the name is unknown. CancelJobs closes Expired, so that the holder can stop in its own time.
+// Canceled reports whether somebody has ended the hold, with Client.CancelJobsWith or by releasing any part of its claim. by is that
+// person's name, or "somebody" if the name is unknown. CancelJobsWith closes Expired, so that the holder can stop in its own time.
 func (h *Held) Canceled() (by string, canceled bool) {
 	h.c.renewer.mu.Lock()
 	defer h.c.renewer.mu.Unlock()

@@ -103,6 +103,8 @@ const (
 
 // NewMirror returns an empty mirror of the providers in a subtree, or of all providers
 // if below is empty. See MirrorOptions.Below.
+//
+// Deprecated: Use [NewMirrorOf] with MirrorOptions.Providers.
 func NewMirror(c *Client, below string) *Mirror {
 	return NewMirrorOf(c, MirrorOptions{Providers: true, Below: below})
 }

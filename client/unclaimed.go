@@ -9,14 +9,18 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// ReportUnclaimed replaces the list of processes that run on a host without a claim. It is for the
-// host's agent, and writes nothing if the list is unchanged. The error has the code CodeNotReady
-// while a member of the cluster is too old for such reports.
+// ReportUnclaimed replaces the list of processes that run on a host without a claim.
+//
+// Deprecated: Use [Client.ReportUnclaimedAsOf], whose time may be zero.
 func (c *Client) ReportUnclaimed(ctx context.Context, host string, uses []UnclaimedUse) error {
 	return c.ReportUnclaimedAsOf(ctx, host, uses, time.Time{})
 }
 
-// ReportUnclaimedAsOf is like ReportUnclaimed, but also takes the local time at which the caller began to make the list.
+// ReportUnclaimedAsOf replaces the list of processes that run on a host without a claim. It is for the
+// host's agent, and writes nothing if the list is unchanged. The error has the code CodeNotReady
+// while a member of the cluster is too old for such reports.
+//
+// observed is the local time at which the caller began to make the list.
 // The cluster ignores the list if a lease on the host has run out since then, because the list may lack that lease's job.
 // The time is not sent if it is zero, or while the client does not know the cluster's time; see Now.
 func (c *Client) ReportUnclaimedAsOf(ctx context.Context, host string, uses []UnclaimedUse, observed time.Time) error {

@@ -60,7 +60,7 @@ func TestClientsSurviveTheReplacementOfAllNodes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	mirror := client.NewMirror(l.clientOf("svc"), "")
+	mirror := client.NewMirrorOf(l.clientOf("svc"), client.MirrorOptions{Providers: true})
 	background.Go(func() { _ = mirror.Run(ctx) })
 	writer := l.clientOf("svc")
 	var written atomic.Int64

@@ -62,7 +62,7 @@ type faultRun struct {
 // during injects faults until work returns or ctx is done, and prints the report after work has returned.
 func (r *faultRun) during(ctx context.Context, work func()) error {
 	r.oldClaims = map[string]bool{}
-	for consumer, err := range r.client.Consumers(ctx) {
+	for consumer, err := range r.client.ConsumersOf(ctx, client.ConsumerFilter{}) {
 		if err != nil {
 			return err
 		}

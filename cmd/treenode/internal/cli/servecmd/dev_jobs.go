@@ -39,7 +39,7 @@ func cancelSubmittedJobs(ctx context.Context, c *client.Client, stderr io.Writer
 		return nil
 	}
 	render.Linef(stderr, "dev: canceling %s", phrase.Count(len(left.Jobs), "submitted job"))
-	_, err = c.CancelJobs(ctx, left)
+	_, err = c.CancelJobsWith(ctx, wire.CancelRequest{JobSelection: left})
 	for err == nil && slices.ContainsFunc(list.Jobs, isLeft) {
 		sleep(ctx, time.Second)
 		list, err = c.Jobs(ctx, client.JobQuery{JobSelection: left})

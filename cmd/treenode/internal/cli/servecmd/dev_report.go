@@ -58,7 +58,7 @@ func (r *faultRun) compareReplicas(ctx context.Context) error {
 
 func (r *faultRun) listNewClaims(ctx context.Context) error {
 	count := 0
-	for consumer, err := range r.client.Consumers(ctx) {
+	for consumer, err := range r.client.ConsumersOf(ctx, client.ConsumerFilter{}) {
 		if err != nil {
 			return fmt.Errorf("cannot list the claims: %w", err)
 		}
