@@ -1,5 +1,7 @@
 package main
 
+import "cmp"
+
 // pipelineMutations each break a rule of submissions, or a case in which two features of a job meet.
 func pipelineMutations() []mutation {
 	const jobs = "cmd/treenode/internal/jobs/"
@@ -53,6 +55,8 @@ func pipelineMutations() []mutation {
 			name:  "idle-job-continued",
 			bug:   "AtMostOnce: --requeue repeats a job that was stopped for idleness",
 			edits: []edit{{file: jobs + "lifecycle/outcome.go", old: "|| result.Terminated", new: "|| result.Terminated || result.Cause == process.Idle"}},
+			// The store would still end the job, so the simulation sees no difference.
+			test: target{"./" + jobs + "lifecycle", "TestOnlyInterruptionsAskForAnotherPart"},
 		},
 		{
 			name:  "out-of-memory-continued",
@@ -67,7 +71,7 @@ func pipelineMutations() []mutation {
 	}
 	for i := range all {
 		all[i].whyNoFaults = "it submits no jobs"
-		all[i].test = target{"./" + jobs + "labsim", "TestPipeline"}
+		all[i].test = cmp.Or(all[i].test, target{"./" + jobs + "labsim", "TestPipeline"})
 	}
 	return all
 }

@@ -124,7 +124,9 @@ func (p *pipeline) accept(ctx context.Context, m *machine, start *dispatch.Start
 	job := &labJob{request: request{lab: p.lab, name: j.String(), user: p.home.user, machine: m}, id: j.id}
 	c := &taskCommand{program: job.newProgram(m), pipeline: p, job: j, workspace: workspace, dir: workspace.Translate(string(start.Dir))}
 	return c.acceptPart(ctx, start, c, p.step, func() {
-		if c.hasRun && p.running == nil && (j.fate == isShutDown || p.IntN(3) == 0) {
+		// The retry of a job without predecessors is the only one that nothing else ties to this machine.
+		mustReboot := j.fate == isShutDown || (len(j.task.after) == 0 && slices.Contains(setbacks, j.fate))
+		if c.hasRun && p.running == nil && (mustReboot || p.IntN(3) == 0) {
 			p.reboot(m)
 		}
 	})
