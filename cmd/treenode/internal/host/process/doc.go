@@ -34,11 +34,12 @@
 //     handler, a worker looks like a rank that needs the signal.
 //   - Filters, such as tee: processes without a handler whose standard input is a pipe from a process
 //     with one, directly or through other filters.
-//   - torchrun and timeout, which would pass the signal on to their children's helpers.
+//   - torchrun, accelerate and timeout, which would pass the signal on to their children's helpers.
 //
 // A helper gets SIGTERM within a second after the processes that need it have exited. All this is
 // decided at the time of the stop. So a handler may uninstall itself, and the commands of a trap get
-// no SIGTERM. A spawned worker that is still importing its modules is not recognized.
+// no SIGTERM. A spawned worker that is still importing its modules is not recognized, nor is a filter
+// on another descriptor than standard output or standard error, as in "tee >(grep loss)".
 //
 // Simpler rules lose checkpoints. Signaling only the topmost handlers misses the ranks that rank 0 has
 // started. Sparing a program's like-named children blocks a wrapper that saves once its child has died.

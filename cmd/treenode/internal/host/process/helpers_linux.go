@@ -18,7 +18,7 @@ const commandLineTimeout = time.Second
 var (
 	shells = []string{"sh", "bash", "dash", "ash", "zsh", "ksh", "ksh93", "mksh", "csh", "tcsh", "fish", "busybox"}
 	// launchers are the names and the Python modules of the programs that pass SIGTERM on to a whole process group.
-	launchers = []string{"timeout", "torchrun", "pt_elastic", "torch.distributed.run", "torch.distributed.launch"}
+	launchers = []string{"timeout", "torchrun", "pt_elastic", "torch.distributed.run", "torch.distributed.launch", "accelerate"}
 )
 
 const (
@@ -68,7 +68,7 @@ func (d dependents) addLoaders(live []process, byPID map[int]process, programs m
 		if hasServer {
 			training = byPID[training.parent]
 		}
-		if !training.catches(syscall.SIGTERM) || !p.isLoaderWorkerOf(training) {
+		if !training.catches(syscall.SIGTERM) || !p.isLoaderWorkerOf(training, live) {
 			continue
 		}
 		trainingOf[p.pid] = training
@@ -86,17 +86,22 @@ func (d dependents) addLoaders(live []process, byPID map[int]process, programs m
 	}
 }
 
-// isLoaderWorkerOf recognizes a worker of PyTorch's DataLoader. Older releases give it no name, but a set of handlers that
-// crash reporters do not have: those also catch SIGILL or SIGABRT.
-func (p process) isLoaderWorkerOf(training process) bool {
+// isLoaderWorkerOf recognizes a worker of PyTorch's DataLoader. Older releases give it no name, but a set of handlers.
+func (p process) isLoaderWorkerOf(training process, live []process) bool {
 	if p.name == loaderWorkerName {
 		return true
 	}
-	if p.catches(syscall.SIGILL) || p.catches(syscall.SIGABRT) {
+	catchesFaults := p.catches(syscall.SIGBUS) && p.catches(syscall.SIGFPE) && p.catches(syscall.SIGSEGV)
+	if !catchesFaults || p.readLink("exe") != training.readLink("exe") {
 		return false
 	}
-	catchesFaults := p.catches(syscall.SIGBUS) && p.catches(syscall.SIGFPE) && p.catches(syscall.SIGSEGV)
-	return catchesFaults && p.readLink("exe") == training.readLink("exe")
+	if !p.catches(syscall.SIGILL) && !p.catches(syscall.SIGABRT) {
+		return true
+	}
+	// A crash reporter, such as faulthandler, gives those handlers to ranks too. But a DataLoader makes its training catch
+	// SIGCHLD, and a rank that such a training has forked has workers of its own.
+	hasWorkers := slices.ContainsFunc(live, func(child process) bool { return child.parent == p.pid && child.isFork })
+	return isPython([]byte(p.readLink("exe"))) && p.isFork && training.catches(syscall.SIGCHLD) && !hasWorkers
 }
 
 // addFilters adds the processes without a handler through which the output of a process with a handler passes.
@@ -166,7 +171,7 @@ func pythonPrograms(live []process) map[int]string {
 // pythonProgram returns the name of the module or script in a command line of Python, or "" for another program.
 func pythonProgram(line []byte) string {
 	args := bytes.Split(line, []byte{0})
-	if !bytes.HasPrefix([]byte(baseName(args[0])), []byte("python")) {
+	if !isPython(args[0]) {
 		return ""
 	}
 	for i := 1; i < len(args); i++ {
@@ -181,6 +186,8 @@ func pythonProgram(line []byte) string {
 	}
 	return ""
 }
+
+func isPython(path []byte) bool { return bytes.HasPrefix([]byte(baseName(path)), []byte("python")) }
 
 func baseName(path []byte) string { return string(path[bytes.LastIndexByte(path, '/')+1:]) }
 

@@ -37,6 +37,11 @@ if __name__ == "__main__":
     print("yes" if len(stop) == 1 else "signaled twice", file=open("saved", "w"), flush=True)
 `
 
+// forksRank catches the signals of a training with a DataLoader, and runs the training in a fork.
+const forksRank = `import os, signal
+for number in signal.SIGTERM, signal.SIGCHLD: signal.signal(number, lambda *_: None)
+os.wait() if os.fork() else exec(open("train.py").read())`
+
 // startJob runs a line of bash as a job, and waits until its training is at work.
 func startJob(t *testing.T, line string, env ...string) *shell {
 	t.Helper()
@@ -82,6 +87,8 @@ func TestStopSparesDataLoader(t *testing.T) {
 	const launch = " --rdzv_backend=c10d --rdzv_endpoint=127.0.0.1:0 --monitor_interval=1 --redirects=1 --tee=1 --log_dir=logs train.py fork file_descriptor"
 	for name, line := range map[string]string{
 		"fork":               "/usr/bin/python3 train.py fork file_descriptor",
+		"faulthandler":       "/usr/bin/python3 -X faulthandler train.py fork file_descriptor",
+		"forked rank":        "/usr/bin/python3 -X faulthandler -c '" + forksRank + "' fork file_descriptor",
 		"spawn":              "/usr/bin/python3 train.py spawn file_descriptor",
 		"fork server":        "/usr/bin/python3 train.py forkserver file_descriptor",
 		"shared memory":      "/usr/bin/python3 train.py fork file_system",

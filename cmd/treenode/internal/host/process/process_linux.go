@@ -16,6 +16,7 @@ const (
 	prSetChildSubreaper = 36
 	sysPidfdSendSignal  = 424
 	sysPidfdOpen        = 434
+	pfForkNoExec        = 0x40
 )
 
 // States in /proc/PID/stat.
@@ -33,6 +34,8 @@ type process struct {
 	// exited is false for a zombie with other threads, one of which may hang in a GPU driver.
 	exited       bool
 	leadsSession bool
+	// isFork is set if the process has not called exec.
+	isFork bool
 	// caught and ignored have bit N-1 set if the process catches or ignores signal N.
 	caught, ignored uint64
 }
@@ -48,7 +51,7 @@ func readProcess(pid int) (process, bool) {
 
 func parseStat(pid int, stat []byte) (process, bool) {
 	// Fields are counted from the end of the name.
-	const stateField, parentField, sessionField, threadsField, startField, ignoredField, caughtField = 0, 1, 3, 17, 19, 30, 31
+	const stateField, parentField, sessionField, flagsField, threadsField, startField, ignoredField, caughtField = 0, 1, 3, 6, 17, 19, 30, 31
 	begin, end := bytes.IndexByte(stat, '('), bytes.LastIndexByte(stat, ')')
 	fields := bytes.Fields(stat[end+1:])
 	if begin < 0 || end < begin || len(fields) <= caughtField {
@@ -61,6 +64,7 @@ func parseStat(pid int, stat []byte) (process, bool) {
 		return '?'
 	}, stat[begin+1:end])
 	parent, err := strconv.Atoi(string(fields[parentField]))
+	flags, flagsErr := strconv.ParseUint(string(fields[flagsField]), 10, 64)
 	threads, threadsErr := strconv.Atoi(string(fields[threadsField]))
 	ignored, ignoredErr := strconv.ParseUint(string(fields[ignoredField]), 10, 64)
 	caught, caughtErr := strconv.ParseUint(string(fields[caughtField]), 10, 64)
@@ -68,8 +72,8 @@ func parseStat(pid int, stat []byte) (process, bool) {
 	return process{
 		pid: pid, parent: parent, started: string(fields[startField]), name: string(name), state: state,
 		exited: state == stateZombie && threads <= 1, leadsSession: string(fields[sessionField]) == strconv.Itoa(pid),
-		caught: caught, ignored: ignored,
-	}, errors.Join(err, threadsErr, ignoredErr, caughtErr) == nil
+		isFork: flags&pfForkNoExec != 0, caught: caught, ignored: ignored,
+	}, errors.Join(err, flagsErr, threadsErr, ignoredErr, caughtErr) == nil
 }
 
 func (p process) handles(sig syscall.Signal) bool { return (p.caught|p.ignored)&(1<<(sig-1)) != 0 }
