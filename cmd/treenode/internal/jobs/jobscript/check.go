@@ -121,7 +121,7 @@ type checker struct {
 	lastWork *work
 	// scripts counts the files and strings of code read so far; see maxScripts.
 	scripts int
-	// changedDir is set after a cd. From then on, relative paths cannot be resolved.
+	// changedDir is set after a cd. From then on, the file that a relative path leads to is uncertain.
 	changedDir bool
 	variables
 }
@@ -228,8 +228,7 @@ func (c *checker) command(at place, args []string) {
 		c.code(at, inv.args, o, []byte(o.operand))
 	case o.origin == fromFile:
 		if text := c.read(o.operand); text != nil {
-			at.name = o.operand
-			c.code(at, inv.args, o, text)
+			c.code(c.inFile(at, o.operand), inv.args, o, text)
 		}
 	}
 }
@@ -274,8 +273,16 @@ func (c *checker) executable(at place, inv invocation) {
 		start := max(0, len(c.job.Args)-len(inv.args))
 		c.report.Args = slices.Concat(c.job.Args[:start], interpreter, c.job.Args[start:])
 	}
+	c.script(c.inFile(at, path), interpreter, text)
+}
+
+// inFile returns the place of a script that a statement runs.
+func (c *checker) inFile(at place, path string) place {
 	at.name = path
-	c.script(at, interpreter, text)
+	if c.changedDir && !filepath.IsAbs(path) {
+		return at.atMost(sometimes)
+	}
+	return at
 }
 
 func isExecutable(path string) bool {
@@ -308,8 +315,11 @@ func (c *checker) code(at place, interpreter []string, o options, text []byte) {
 
 // read returns the content of a text file, or nil.
 func (c *checker) read(path string) []byte {
-	if c.scripts >= maxScripts || (c.changedDir && !filepath.IsAbs(path)) {
+	if c.scripts >= maxScripts {
 		return nil
+	}
+	if c.changedDir && !filepath.IsAbs(path) {
+		path = c.values["PWD"] + "/" + path // no file has such a path if a part of it is unknown
 	}
 	info, err := os.Stat(path)
 	if err != nil || !info.Mode().IsRegular() || info.Size() == 0 || info.Size() > MaxBytes {

@@ -27,7 +27,7 @@ func TestScriptThatDoesNotWait(t *testing.T) {
 		},
 		"": {
 			"train & wait", "monitor & train", "monitor & exec train", "monitor & x=$(train)", "monitor & $TRAIN", `monitor & eval "$x"`, "monitor & . ./missing",
-			"f() { train; }; f & f", "bash start.sh; train", "trap wait EXIT; train &", "unused() { train & }", "a && b &>log", "bash -ic true",
+			"f() { train; }; f & f", "bash start.sh; train", "unused() { train & }", "a && b &>log", "bash -ic true",
 			"train & while kill -0 $!; do sleep 1; done", "monitor & time train; kill $!",
 		},
 	} {
@@ -48,7 +48,7 @@ func TestOnlyVariablesThatMatterCauseAWarning(t *testing.T) {
 			`n=$V; [ -d a ] && n=1; train $n`, `print(os.environ["V"])`, `n = int(os.getenv("V"))`, `f(os.environ["V"], 1)`,
 		},
 		"": {
-			`echo "tasks: $V"`, `printf '%s\n' $V >&2`, "cat <<E\n$V\nE", "echo $((V + 1))", "n=$V; echo $n", `log() { echo "$(date) $*"; }; log $V`,
+			`echo "tasks: $V"`, "/bin/echo $V", `printf '%s\n' $V >&2`, "cat <<E\n$V\nE", "echo $((V + 1))", "n=$V; echo $n", `log() { echo "$(date) $*"; }; log $V`,
 			"train ${V:-1} ${V-1} ${V:+-n $V}", ": ${V:=1}; train $V", "set -u; echo ${V:-}", "n=$V; train ${n:-1}",
 			`if [ -z "$V" ]; then V=$(nproc); fi; train $V`, `if [[ -n $V ]]; then n=$V; else n=1; fi; train $n`, `[ "$V" ] && echo $V`,
 			`n = os.environ.get("V", 1)`, `n = os.getenv("V") or 1`, `print(os.getenv("V"))`, "if 'V' in os.environ:\n n = os.environ['V']",
@@ -81,6 +81,20 @@ func TestArrayIndexIsSetOrWarnedOf(t *testing.T) {
 					t.Errorf("%s, with an index %v: got %+v, want NeedsIndex %v, and advice otherwise", script, job.HasIndex, got, want)
 				}
 			}
+		}
+	}
+}
+
+func TestScriptAfterCdIsReadButNotRefused(t *testing.T) {
+	inHome(t, map[string]string{"task.sh": "train runs/$" + IndexVariable})
+	for dir, want := range map[string]bool{"~": true, ".": true, "$PWD": true, "other": false, "$1": false, "$1/..": false} {
+		job := scriptJob("cd " + dir + " && bash task.sh")
+		if err := Check(job).Refusal; err != nil {
+			t.Errorf("cd %s: got %v, want no refusal", dir, err)
+		}
+		job.HasIndex = true
+		if got := Check(job).NeedsIndex; got != want {
+			t.Errorf("cd %s: got NeedsIndex %v, want %v", dir, got, want)
 		}
 	}
 }

@@ -43,9 +43,8 @@ type call struct {
 }
 
 type trap struct {
-	at          place
-	code        string
-	waitsAtExit bool
+	at   place
+	code string
 }
 
 func (c *checker) newShell(program string) *shell {
@@ -66,16 +65,14 @@ func (c *checker) shell(at place, program string, o options, text []byte) {
 	s := c.newShell(program)
 	s.setOptions(o)
 	s.run(at, text)
+	lastWork := c.lastWork // a trap only cleans up
 	for _, t := range s.traps {
-		lastWork := c.lastWork
 		if file, err := parse([]byte(t.code), s.language); err == nil {
 			s.statements(t.at, file.Stmts)
 		}
-		if !t.waitsAtExit {
-			c.lastWork = lastWork
-		}
 	}
 	c.changedDir, c.values["PWD"] = changedDir, dir
+	c.lastWork = lastWork
 }
 
 func (s *shell) setOptions(o options) {
@@ -324,8 +321,7 @@ func (s *shell) call(at place, cmd *syntax.CallExpr) {
 	case "trap":
 		if len(args) > 2 {
 			at.name = "a trap in " + at.name
-			waitsAtExit := strings.Contains(args[1], "wait") && slices.Contains(args[2:], "EXIT")
-			s.traps = append(s.traps, trap{at, strings.ReplaceAll(args[1], unknown, "_"), waitsAtExit})
+			s.traps = append(s.traps, trap{at, strings.ReplaceAll(args[1], unknown, "_")})
 		}
 	case "source", ".":
 		if len(args) > 1 {

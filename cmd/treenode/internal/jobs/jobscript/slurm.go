@@ -41,7 +41,7 @@ type assignment struct {
 }
 
 func newVariables() variables {
-	return variables{assigned: map[string]bool{}, derived: map[string]gap{}, sources: map[string][]gap{}, values: map[string]string{"PWD": unknown}}
+	return variables{assigned: map[string]bool{}, derived: map[string]gap{}, sources: map[string][]gap{}, values: map[string]string{"PWD": "."}}
 }
 
 // A gap is a place in a word where an unset Slurm variable without a default expands to nothing.

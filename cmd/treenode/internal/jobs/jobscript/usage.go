@@ -1,6 +1,7 @@
 package jobscript
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -112,7 +113,7 @@ func prints(cmd *syntax.CallExpr) bool {
 	if len(cmd.Args) == 0 {
 		return false
 	}
-	name := cmd.Args[0].Lit()
+	name := filepath.Base(cmd.Args[0].Lit())
 	if len(cmd.Args) == 1 {
 		return name == "echo" || name == "cat"
 	}
