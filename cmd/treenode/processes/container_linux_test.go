@@ -162,7 +162,9 @@ func TestSubmitChecksContainers(t *testing.T) {
 	l.expectRejected(t, "treenode submit --gpus 1 --requeue 1 -- docker run --name train $IMAGE", 2, "Add --rm")
 	l.expectRejected(t, "treenode submit --gpus 1 --copy -- docker run -v $PWD:/work $IMAGE", 2, "--copy cannot be combined")
 	l.expectRejected(t, "treenode submit --gpus 1 --copy --each d=/data,$PWD -- docker run -v {d}:/work $IMAGE", 2, "--copy cannot be combined")
-	l.expectRejected(t, "treenode submit --gpus 1 --each i=1,2 -- docker run --rm --name train $IMAGE {i}", 2, "the name is in use")
+	l.expectOutput(t, `treenode cordon gpu-1
+		treenode submit --gpus 1 --name named --each i=1,2 -- docker run --rm --name train $IMAGE {i} && treenode cancel named && echo accepted
+		treenode uncordon gpu-1`, "2 jobs have this name", "accepted")
 	l.expectOutput(t, `treenode submit --gpus 1 --name copied --copy --requeue 1 -- docker run --rm $IMAGE sh -c 'echo $((6 * 7))nd'
 		treenode wait copied && treenode logs copied`, "start it with exec", "42nd")
 	l.expectRejected(t, "treenode submit --attach --gpus 1 -- docker run -d $IMAGE", 125, "Leave --detach out")

@@ -126,7 +126,6 @@ func (b *batch) send(ctx context.Context, n int, fill func(ids []string) error) 
 	for draw := 0; draw < maxDraws && b.needsNewOrders(err); draw++ {
 		b.Orders, b.Logs = nil, nil
 		if err = fill(newIDs(n)); err == nil {
-			b.printNotices()
 			err = b.sendOnce(ctx)
 		}
 	}
@@ -159,6 +158,7 @@ func (b *batch) sendOnce(ctx context.Context) error {
 	if err := b.CheckContainers(); err != nil {
 		return cmdutil.Usagef("%w", err)
 	}
+	b.printNotices()
 	s := b.session
 	stopProgress := render.Progress(s.Cmd.ErrOrStderr(), "submitting "+phrase.Count(len(b.Orders), "job"))
 	defer stopProgress()

@@ -149,20 +149,15 @@ func (c *Command) CheckBackground(hasParts bool) error {
 	if c.last("-i", "--interactive").isOn() && c.last("-t", "--tty").isOn() {
 		return errors.New("docker run -it: a job in the background has no terminal. Leave -it out, or use \"treenode submit --attach\"")
 	}
-	if hasParts && c.last("--name").value != "" && !c.last("--rm").isOn() {
+	if name, stays := c.Name(); hasParts && name != "" && stays {
 		return errors.New("docker run --name: with --requeue, the next part would fail because the name is still in use. Add --rm, or leave the name out")
 	}
 	return nil
 }
 
-// CheckName returns an error if the container's name may be in use by another job of its sweep, and adds the name to theirs.
-func (c *Command) CheckName(others map[string]bool, runTogether bool) error {
-	name := c.last("--name").value
-	if name != "" && others[name] && (runTogether || !c.last("--rm").isOn()) {
-		return fmt.Errorf("docker run --name %s: the second job on a machine would fail because the name is in use. Leave the name out, or put {NAME} into it for each --each", name)
-	}
-	others[name] = true
-	return nil
+// Name returns the container's name or "", and whether the name stays in use after the container has ended.
+func (c *Command) Name() (name string, stays bool) {
+	return c.last("--name").value, !c.last("--rm").isOn()
 }
 
 // last returns the last option that has one of the names, or the zero value.

@@ -34,8 +34,9 @@ func ImageFinder(ctx context.Context) func(q wire.Question, args, env []string) 
 }
 
 // CheckContainers returns an error if a "docker run" would fail when its job or a later part starts, or would bypass its copy.
+// It only warns of jobs with the same container name, because those work if each gets a machine of its own.
 func (b *Batch) CheckContainers() error {
-	names := map[string]bool{}
+	uses, repeated := map[string]int{}, ""
 	for _, o := range b.Orders {
 		args := dispatch.Convert[string](o.Job.Args)
 		if o.Job.Copy != nil {
@@ -47,12 +48,21 @@ func (b *Batch) CheckContainers() error {
 		if command != nil {
 			err = command.CheckBackground(o.Requeue > 0)
 		}
-		if command != nil && err == nil && o.RetryOf == "" { // a retry cannot change the name
-			err = command.CheckName(names, o.MaxRunning != 1)
-		}
 		if err != nil {
 			return err
 		}
+		if command == nil {
+			continue
+		}
+		name, stays := command.Name()
+		uses[name]++
+		if name != "" && uses[name] > 1 && (stays || o.MaxRunning != 1) {
+			repeated = name
+		}
+	}
+	if repeated != "" {
+		b.notef("warning: docker run --name %s: a job fails if the name is in use on its machine, and %d jobs have this name. "+
+			"Leave the name out, or put {NAME} into it for each --each", repeated, uses[repeated])
 	}
 	return nil
 }
