@@ -104,12 +104,16 @@ func TestDeadLeaderIsReplacedOnTime(t *testing.T) {
 						c.isolate([]int{2, 2, 1}[old])
 						c.write(t)
 					}
-					c.kill[old]()
 					c.net.ResetStreams(trioAddresses[old])
+					c.kill[old]()
+					time.Sleep(time.Millisecond)
 					c.net.SetPartitions(trioAddresses, func(string, string) bool { return false })
 					time.Sleep(heartbeatTimeout - 10*time.Millisecond)
 					if got := c.leader(); got >= 0 {
 						t.Errorf("server %d leads before the timeout, want no leader", got)
+					}
+					if differ := c.servers[(old+1)%3].LastIndex() != c.servers[(old+2)%3].LastIndex(); differ != lags {
+						t.Fatalf("the followers' logs differ: got %v, want %v", differ, lags)
 					}
 					time.Sleep(110 * time.Millisecond)
 					if c.leader() >= 0 {
