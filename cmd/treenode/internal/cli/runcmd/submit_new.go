@@ -147,6 +147,9 @@ func (w *submitter) submit(cmd *cobra.Command, flags *claimFlags, command proces
 
 // sendUnderName is batch.send for "treenode submit". model has what the orders have in common.
 func (b *batch) sendUnderName(ctx context.Context, model *waiter.Order, n int, fill func(ids []string)) error {
+	if model.Request.Name != "" {
+		go waiter.PrepareEncoder()
+	}
 	earlier, err := b.FindEarlier(ctx, model)
 	if err != nil {
 		b.session.PartialResult = "No job was submitted. Run the command again."

@@ -1,6 +1,7 @@
 package waiter
 
 import (
+	"encoding/json"
 	"errors"
 
 	"github.com/treenode/treenode/client"
@@ -20,6 +21,12 @@ type call struct {
 	Program string `json:"Program"`
 	// Submission is nil if the caller only wants the waiter to run.
 	Submission *Submission `json:"Submission"`
+}
+
+// PrepareEncoder makes package json build the encoder of a call, which takes milliseconds in a new process. A command
+// can do that while it waits for the cluster.
+func PrepareEncoder() {
+	_, _ = json.Marshal(call{Submission: &Submission{Orders: []*Order{{}}}}) // the real call reports any error
 }
 
 // Submission is a set of new jobs, which are accepted all or none.
