@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/internal/slowtest"
 )
 
@@ -97,7 +97,7 @@ func (l *separateLab) sshdLog(machine string) string {
 func (l *separateLab) sh(machine, script string) (stdout, stderr string, err error) {
 	outside := *l.admin
 	outside.env = append([]string{"SCRIPT=" + script}, outside.env...)
-	return outside.sh(".", "exec "+render.ShellQuote(l.script)+` enter "$PWD" `+machine+` "$SCRIPT"`)
+	return outside.sh(".", "exec "+phrase.ShellQuote(l.script)+` enter "$PWD" `+machine+` "$SCRIPT"`)
 }
 
 // must is sh for a script that must succeed. It returns the output.

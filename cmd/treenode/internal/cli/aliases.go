@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/internal/phrase"
 )
 
 // aliases maps command paths to the names that users of other tools might try.
@@ -139,9 +139,9 @@ func reorderVerbFirst(root *cobra.Command, verb string, args []string) ([]string
 	if err != nil || len(left) > 0 || !noun.HasSubCommands() || noun == root {
 		switch verb {
 		case "delete":
-			return nil, cmdutil.Usagef("cannot tell whether %q is a provider or a claim; use: treenode provider remove %s, or treenode claim release %[2]s", object, render.ShellQuote(object))
+			return nil, cmdutil.Usagef("cannot tell whether %q is a provider or a claim; use: treenode provider remove %s, or treenode claim release %[2]s", object, phrase.ShellQuote(object))
 		case "create":
-			return nil, cmdutil.Usagef("cannot tell what kind of object %q is; name the kind, as in: treenode provider create %s", object, render.ShellQuote(object))
+			return nil, cmdutil.Usagef("cannot tell what kind of object %q is; name the kind, as in: treenode provider create %s", object, phrase.ShellQuote(object))
 		}
 		return append([]string{"provider", "show", object}, rest...), nil
 	}

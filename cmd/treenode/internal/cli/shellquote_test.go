@@ -7,7 +7,7 @@ import (
 	"testing"
 	"unicode"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/internal/testseed"
 )
@@ -38,7 +38,7 @@ func TestCommandsForPasting(t *testing.T) {
 		named = append(named, names)
 	}
 	for _, names := range named {
-		line := render.ShellCommand("show", names)
+		line := phrase.ShellCommand("show", names)
 		if strings.ContainsFunc(line, func(r rune) bool { return !unicode.IsGraphic(r) }) {
 			t.Errorf("%q has what a terminal does not show", line)
 		}

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -63,7 +63,7 @@ func (p *plan) commit(ctx context.Context, s *session.Session) (wire.Result, err
 
 // rerunLine returns the current command, without its request ID, as an indented line to append to a message.
 func rerunLine(s *session.Session) string {
-	id := " --request-id " + render.ShellQuote(s.Cmd.Flag("request-id").Value.String())
+	id := " --request-id " + phrase.ShellQuote(s.Cmd.Flag("request-id").Value.String())
 	line := "\n  " + strings.Replace(s.CommandLine(), id, "", 1)
 	if paths, err := s.Cmd.Flags().GetStringArray("file"); err == nil && slices.Contains(paths, "-") {
 		line += "\nPass the same file on standard input again."

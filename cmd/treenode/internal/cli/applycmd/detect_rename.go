@@ -10,9 +10,9 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/hardware"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -197,7 +197,7 @@ func (f *Farm) checkRenamedHost(ctx context.Context, p *providerSpec, d client.P
 }
 
 func (f *Farm) renameCommand(from, to string, flags ...string) string {
-	return f.Session.WithConnection(render.ShellCommand("treenode provider rename", []string{from, to}, flags...))
+	return f.Session.WithConnection(phrase.ShellCommand("treenode provider rename", []string{from, to}, flags...))
 }
 
 func (f *Farm) duplicateError(p *providerSpec, why, other, advice string) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/api"
 )
 
@@ -138,7 +139,7 @@ func auditPairs(r *audit.Report) [][]string {
 	}
 	pairs := [][]string{
 		{"audit", r.Dir}, {"node", render.OrDash(r.Node)}, {"cluster", render.OrDash(r.Cluster)},
-		{"lines", fmt.Sprintf("%d in %s, of which %d record changes; the chain starts %s", r.Lines, render.Count(int64(r.Files), "file"), r.Changes, begins)},
+		{"lines", fmt.Sprintf("%d in %s, of which %d record changes; the chain starts %s", r.Lines, phrase.Count(int64(r.Files), "file"), r.Changes, begins)},
 	}
 	if r.First > 0 {
 		entries := fmt.Sprintf("%d to %d", r.First, r.Last)

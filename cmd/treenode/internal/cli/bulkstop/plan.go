@@ -12,6 +12,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -112,7 +113,7 @@ func (p *Plan) Has(consumer string) bool {
 
 // String says how long it can take to stop the jobs. The plan must have at least one job.
 func (p *Plan) String() string {
-	jobs := render.Count(int64(len(p.jobs)), "job")
+	jobs := phrase.Count(len(p.jobs), "job")
 	switch slowest := &p.jobs[len(p.jobs)-1]; {
 	case slowest.timeout == 0:
 		return fmt.Sprintf("Stopping %s without a grace period.", jobs)

@@ -8,6 +8,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -43,7 +44,7 @@ func (p *Plan) Cancel(ctx context.Context, reason string) error {
 	})
 	if missed > 0 {
 		p.s.StopProgress()
-		render.Linef(p.s.Cmd.ErrOrStderr(), "warning: stopping %s without a grace period, which needs a cluster whose nodes are all upgraded", render.Count(missed, "job"))
+		render.Linef(p.s.Cmd.ErrOrStderr(), "warning: stopping %s without a grace period, which needs a cluster whose nodes are all upgraded", phrase.Count(missed, "job"))
 	}
 	return p.resolveProbes(ctx, result.Running)
 }

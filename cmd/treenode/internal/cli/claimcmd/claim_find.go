@@ -17,6 +17,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -174,7 +175,7 @@ func printRunHints(ctx context.Context, s *session.Session, out io.Writer, consu
 		if machines != previous {
 			fmt.Fprintf(&b, "The GPUs are on %s. To use them there:\n", treeview.Printable(machines))
 		}
-		fmt.Fprintf(&b, "  %s\n", s.WithConnection("treenode run --claim "+render.ShellQuote(cmp.Or(details.Hold.Name, consumer))+" -- COMMAND"))
+		fmt.Fprintf(&b, "  %s\n", s.WithConnection("treenode run --claim "+phrase.ShellQuote(cmp.Or(details.Hold.Name, consumer))+" -- COMMAND"))
 		previous = machines
 	}
 	if more := len(consumers) - maxRunHints; more > 0 && b.Len() > 0 {

@@ -21,6 +21,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -107,7 +108,7 @@ func describeOtherJobs(ctx context.Context, s *session.Session, name, consumer, 
 	}
 	var parts []string
 	if waiting > 0 {
-		parts = append(parts, render.Count(waiting, "waiting job")+" of that name, which can be extended only after the start")
+		parts = append(parts, phrase.Count(waiting, "waiting job")+" of that name, which can be extended only after the start")
 	}
 	if len(running) > 0 {
 		command := func(id string) string { return s.WithConnection("treenode claim extend " + id + " --for " + length) }
@@ -115,7 +116,7 @@ func describeOtherJobs(ctx context.Context, s *session.Session, name, consumer, 
 		if len(running) > 1 {
 			advice = "for id in " + strings.Join(running, " ") + "; do " + command("$id") + "; done"
 		}
-		parts = append(parts, render.Count(int64(len(running)), "running job")+" of that name; to extend by ID: "+advice)
+		parts = append(parts, phrase.Count(len(running), "running job")+" of that name; to extend by ID: "+advice)
 	}
 	return strings.Join(parts, ", and ")
 }
@@ -289,7 +290,7 @@ func printDelays(s *session.Session, result *wire.Result) {
 	if result.DryRun {
 		verb = "would delay"
 	}
-	render.Linef(out, "note: this %s %s:", verb, render.Count(int64(len(result.Delayed)), "waiting claim"))
+	render.Linef(out, "note: this %s %s:", verb, phrase.Count(len(result.Delayed), "waiting claim"))
 	for _, d := range result.Delayed[:min(len(result.Delayed), maxDelaysShown)] {
 		who := d.ID + " of " + cmp.Or(d.User, "unknown")
 		if what := cmp.Or(d.Name, d.Command); what != "" {

@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -129,7 +130,7 @@ func noteOtherJobs(ctx context.Context, s *session.Session, name string) {
 	q.Jobs, q.States = []string{name}, []string{wire.JobWaiting, wire.JobRunning}
 	list, _ := s.Jobs(ctx, q) // the release has succeeded anyway
 	if n := int64(len(list.Jobs)) + list.Omitted; n > 0 {
-		render.Linef(s.Cmd.ErrOrStderr(), "treenode: you still have %s of that name; to end all: %s", render.Count(n, "job"), render.ShellCommand("treenode cancel", q.Jobs))
+		render.Linef(s.Cmd.ErrOrStderr(), "treenode: you still have %s of that name; to end all: %s", phrase.Count(n, "job"), phrase.ShellCommand("treenode cancel", q.Jobs))
 	}
 }
 

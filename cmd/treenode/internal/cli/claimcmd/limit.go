@@ -18,6 +18,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -245,7 +246,7 @@ func noteKeptEnds(ctx context.Context, s *session.Session, user string) {
 		return
 	}
 	fmt.Fprintf(s.Cmd.ErrOrStderr(), "note: this does not move the end of %s. The first, %s, will still be stopped %s. To move its end:\n  %s\n",
-		render.Count(jobs, "running job"), treeview.Printable(first.Details.Label(first.Consumer, first.Name, first.User)),
+		phrase.Count(jobs, "running job"), treeview.Printable(first.Details.Label(first.Consumer, first.Name, first.User)),
 		render.EndText(&wire.Consumer{Until: first.Until}, s.Now()), s.WithConnection("treenode claim extend "+first.Consumer+" --for DURATION"))
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/limittext"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -43,7 +44,7 @@ func printAffected(out io.Writer, result *wire.Result) error {
 	if result.DryRun {
 		verb = "would affect"
 	}
-	render.Linef(out, "\nThis %s %s:", verb, render.Count(int64(len(result.Affected))+result.MoreAffected, "waiting job"))
+	render.Linef(out, "\nThis %s %s:", verb, phrase.Count(int64(len(result.Affected))+result.MoreAffected, "waiting job"))
 	return render.Table(out, []string{"job", "user", "name", "effect"}, rows)
 }
 

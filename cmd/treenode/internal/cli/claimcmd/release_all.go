@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -109,14 +110,14 @@ func releaseAll(ctx context.Context, s *session.Session, f personFlags) error {
 		if result.DryRun {
 			canceled, released = "would cancel", "release"
 		}
-		text := canceled + " " + render.Count(int64(len(result.Canceled)), "waiting claim")
+		text := canceled + " " + phrase.Count(len(result.Canceled), "waiting claim")
 		if !f.waiting {
-			text += " and " + released + " " + render.Count(int64(len(result.Released)), "claim")
+			text += " and " + released + " " + phrase.Count(len(result.Released), "claim")
 		}
 		render.Linef(out, "%s of %s", text, treeview.Printable(result.User))
 		if len(result.Kept) > 0 {
 			render.Linef(out, "kept %s without an end. To release that too:\n  %s",
-				render.Count(int64(len(result.Kept)), "claim"), s.WithConnection(render.ShellCommand("treenode claim release", result.Kept)))
+				phrase.Count(len(result.Kept), "claim"), s.WithConnection(phrase.ShellCommand("treenode claim release", result.Kept)))
 		}
 		return nil
 	}))

@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -134,7 +135,7 @@ func hoursNotes(resp *wire.UsageHours) string {
 		render.Linef(&b, "Note: the audit log of node %s is too long to read in full, so usage before %s is not counted.", node, localTime(resp.Since))
 	}
 	if len(resp.Gaps) > 0 {
-		render.Linef(&b, "Note: the sums may be too low, because the audit log of node %s has %s:", node, render.Count(int64(len(resp.Gaps)), "gap"))
+		render.Linef(&b, "Note: the sums may be too low, because the audit log of node %s has %s:", node, phrase.Count(len(resp.Gaps), "gap"))
 	}
 	for _, g := range resp.Gaps[:min(len(resp.Gaps), maxGapsShown)] {
 		if g.Truncated {

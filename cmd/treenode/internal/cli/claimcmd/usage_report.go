@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -183,19 +184,19 @@ func reportNotes(r *wire.UsageReport) string {
 	}
 	var included, omitted []string
 	if r.WaitingJobs > 0 {
-		included = append(included, render.Count(r.WaitingJobs, "job")+" still waiting")
+		included = append(included, phrase.Count(r.WaitingJobs, "job")+" still waiting")
 	}
 	if r.UnstartedJobs > 0 {
-		included = append(included, render.Count(r.UnstartedJobs, "job")+" that never started")
+		included = append(included, phrase.Count(r.UnstartedJobs, "job")+" that never started")
 	}
 	if len(included) > 0 {
 		render.Linef(&b, "Note: the waits include the time so far of %s.", strings.Join(included, ", and of "))
 	}
 	if r.BlockedJobs > 0 {
-		omitted = append(omitted, render.Count(r.BlockedJobs, "job")+" with --after or --max-running")
+		omitted = append(omitted, phrase.Count(r.BlockedJobs, "job")+" with --after or --max-running")
 	}
 	if r.RequeuedJobs > 0 {
-		omitted = append(omitted, render.Count(r.RequeuedJobs, "requeued job"))
+		omitted = append(omitted, phrase.Count(r.RequeuedJobs, "requeued job"))
 	}
 	if r.UnrecordedHours > 0 {
 		omitted = append(omitted, "claims without a job record ("+formatHours(r.UnrecordedHours)+" GPU-hours)")

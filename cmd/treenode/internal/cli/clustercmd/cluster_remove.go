@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/internal/fault"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -64,7 +64,7 @@ func toleranceWithout(members []wire.Member, id string) string {
 			away = append(away, m.ID)
 		}
 	}
-	text := "The cluster now has " + render.Count(int64(len(members)), "node")
+	text := "The cluster now has " + phrase.Count(len(members), "node")
 	if len(away) > 0 {
 		text += " (away: " + strings.Join(away, ", ") + ")"
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/internal/lazyregexp"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -233,7 +234,7 @@ func checkDigests(ctx context.Context, s *session.Session, members []digests.Mem
 	}
 	switch err := digests.Compare(reqCtx, s.Client, newest.Index, members); cmdutil.ExitCode(err) {
 	case cmdutil.ExitOK:
-		f.OK("digest", "", "%s with the same state", render.Count(int64(len(members)), "member"))
+		f.OK("digest", "", "%s with the same state", phrase.Count(len(members), "member"))
 	case cmdutil.ExitFailure:
 		f.Bad(verdictFail, "digest", "", err.Error(),
 			"stop the nodes that differ from the majority (treenode cluster digest) and compare directories with \"treenode inspect\"")

@@ -9,9 +9,9 @@ import (
 	"sync"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/internal/fault"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -155,7 +155,7 @@ func silentEndpointAdvice(endpoint string, members []wire.Member, fromLogin bool
 		}
 		current = append(current, strings.TrimPrefix(m.API, "https://"))
 	}
-	return "no member has this address. Update your login: `treenode login --set-endpoints " + render.ShellQuote(strings.Join(current, ",")) + "`"
+	return "no member has this address. Update your login: `treenode login --set-endpoints " + phrase.ShellQuote(strings.Join(current, ",")) + "`"
 }
 
 // notJoined is the fallback reason for an older node, which reports none.

@@ -9,9 +9,9 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/openstack/migrate"
+	"github.com/treenode/treenode/internal/phrase"
 )
 
 // checkNames warns about root names that differ only in case or spaces, which people and
@@ -29,11 +29,11 @@ func checkNames(ctx context.Context, s *session.Session, f *findings) {
 	}
 	similar := migrate.Alike(names)
 	for _, group := range similar {
-		f.Bad(verdictWarn, "names", group[0], "these names differ only in case or spaces: "+render.QuotedList(group),
+		f.Bad(verdictWarn, "names", group[0], "these names differ only in case or spaces: "+phrase.QuotedList(group),
 			"find out which one is the real host (treenode provider show), and remove or rename the other")
 	}
 	if len(similar) == 0 {
-		f.OK("names", "", "no similar names among %s", render.Count(int64(len(names)), "tree"))
+		f.OK("names", "", "no similar names among %s", phrase.Count(len(names), "tree"))
 	}
 }
 

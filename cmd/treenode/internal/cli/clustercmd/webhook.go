@@ -13,6 +13,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -65,7 +66,7 @@ func testWebhooks(ctx context.Context, s *session.Session, _ []string) error {
 	}
 	err = s.Show(tests, func(out io.Writer) error { return render.Table(out, []string{"node", "result"}, rows) })
 	if err == nil && failed > 0 {
-		return fmt.Errorf("%s could not post the message (see docs/operating/chat.md)", render.Count(int64(failed), "node"))
+		return fmt.Errorf("%s could not post the message (see docs/operating/chat.md)", phrase.Count(int64(failed), "node"))
 	}
 	return err
 }

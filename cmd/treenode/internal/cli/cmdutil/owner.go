@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/internal/phrase"
 )
 
 // Owner is the user and group that own a directory. A nil *Owner means that the directory did not
@@ -75,5 +75,5 @@ func WithOwnerHint(err error, dataDir string) error {
 		return err
 	}
 	return fmt.Errorf("%w\nThe file belongs to user %d, but treenode runs as user %d. If the directory is this node's, run: sudo chown -R %d:%d %s",
-		err, owner.User, uid, uid, os.Getegid(), render.ShellQuote(dir))
+		err, owner.User, uid, uid, os.Getegid(), phrase.ShellQuote(dir))
 }

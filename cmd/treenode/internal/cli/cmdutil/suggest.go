@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/internal/phrase"
 )
 
 const (
@@ -159,9 +159,9 @@ func ArgsError(cmd *cobra.Command, args []string, err error) error {
 		if cmd.Flags().ShorthandLookup("f") != nil {
 			flag = "-f"
 		}
-		return Usagef("unexpected argument %q; did you mean %s %s?", args[maxArgs], flag, render.ShellQuote(args[maxArgs]))
+		return Usagef("unexpected argument %q; did you mean %s %s?", args[maxArgs], flag, phrase.ShellQuote(args[maxArgs]))
 	case maxArgs >= 0 && len(args) > maxArgs && cmd.Flags().Lookup("below") != nil && !cmd.Flags().Changed("below"):
-		return Usagef("unexpected argument %q; did you mean --below %s?", args[maxArgs], render.ShellQuote(args[maxArgs]))
+		return Usagef("unexpected argument %q; did you mean --below %s?", args[maxArgs], phrase.ShellQuote(args[maxArgs]))
 	case maxArgs >= 0 && len(args) > maxArgs:
 		return Usagef("unexpected argument %q; see \"%s --help\"", args[maxArgs], cmd.CommandPath())
 	default:

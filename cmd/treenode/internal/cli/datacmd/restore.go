@@ -18,6 +18,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/internal/phrase"
 )
 
 // newClusterFlags are the flags shared by restore and recover.
@@ -195,7 +196,7 @@ func nextStepPairs(f offline.Founded, advice string) [][]string {
 	var steps [][]string
 	for _, step := range []string{
 		advice,
-		fmt.Sprintf("treenode serve --node-id %s --data-dir %s, with its other flags", f.NodeID, render.ShellQuote(f.DataDir)),
+		fmt.Sprintf("treenode serve --node-id %s --data-dir %s, with its other flags", f.NodeID, phrase.ShellQuote(f.DataDir)),
 		"then start each other node with an empty data directory and --join",
 	} {
 		if step != "" {

@@ -16,6 +16,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -143,7 +144,7 @@ func printCandidates(out io.Writer, claimCommand string, found wire.Candidates, 
 	for _, a := range found.Candidates[0].Allocations {
 		what = append(what, a.Name+":"+render.Amounts(a.Resources))
 	}
-	_, err := fmt.Fprintf(out, "%s\nTo claim the first:\n  %s\n%s", more, render.Hint(out, render.ShellCommand(claimCommand, what)), groupHint(found))
+	_, err := fmt.Fprintf(out, "%s\nTo claim the first:\n  %s\n%s", more, render.Hint(out, phrase.ShellCommand(claimCommand, what)), groupHint(found))
 	return err
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -13,7 +14,7 @@ func aheadText(ahead *wire.JobsAhead) string {
 	if ahead == nil {
 		return ""
 	}
-	total := render.Count(ahead.Total, "job")
+	total := phrase.Count(ahead.Total, "job")
 	if ahead.RunningOn != "" {
 		total += " running on " + ahead.RunningOn
 	}
@@ -24,7 +25,7 @@ func aheadText(ahead *wire.JobsAhead) string {
 	rest := ahead.Total
 	for _, a := range ahead.First {
 		rest -= a.Count
-		jobs := render.Count(a.Count, "job")
+		jobs := phrase.Count(a.Count, "job")
 		if a.Count == 1 {
 			jobs = strings.TrimSpace(a.ID + " " + a.Name)
 		} else if a.Name != "" {

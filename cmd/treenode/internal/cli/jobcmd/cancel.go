@@ -11,7 +11,6 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/internal/phrase"
@@ -94,7 +93,7 @@ func explainUnknown(ctx context.Context, s *session.Session, refs []string) erro
 		return lookup.UnknownJobsError(refs)
 	}
 	return lookup.Rejection(wire.CodeConsumerNotFound, "you have no job with the ID or name %s, and a name selects only your own jobs; for the IDs of others: %s",
-		phrase.SomeOf(refs), render.ShellCommand("treenode jobs --all", refs[:1]))
+		phrase.SomeOf(refs), phrase.ShellCommand("treenode jobs --all", refs[:1]))
 }
 
 // showCanceled prints a result. failure is the error for its unknown jobs.
@@ -108,13 +107,13 @@ func showCanceled(s *session.Session, result wire.CanceledJobs, failure error) e
 	}
 	var parts []string
 	if n := int64(len(result.Waiting)); n > 0 {
-		parts = append(parts, "canceled "+render.Count(n, "waiting job"))
+		parts = append(parts, "canceled "+phrase.Count(n, "waiting job"))
 	}
 	if n := int64(len(result.Running)); n > 0 {
-		parts = append(parts, "stopping "+render.Count(n, "running job"))
+		parts = append(parts, "stopping "+phrase.Count(n, "running job"))
 	}
 	if result.Ended > 0 {
-		parts = append(parts, render.Count(result.Ended, "job")+" had already ended")
+		parts = append(parts, phrase.Count(result.Ended, "job")+" had already ended")
 	}
 	if len(parts) == 0 && failure != nil {
 		return failure

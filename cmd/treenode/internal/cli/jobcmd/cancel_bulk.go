@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -156,7 +157,7 @@ func (b *bulkCancel) confirm(s *session.Session, jobs []wire.Job) error {
 		counts[jobs[i].State]++
 	}
 	states, total := summary(counts)
-	what := treeview.Printable(fmt.Sprintf("%s%s (%s)", render.Count(total, "job"), b.scope(), states))
+	what := treeview.Printable(fmt.Sprintf("%s%s (%s)", phrase.Count(total, "job"), b.scope(), states))
 	if s.Format == session.Formats[0] {
 		if err := s.Show(nil, func(out io.Writer) error { return printToConfirm(out, jobs) }); err != nil {
 			return err

@@ -12,7 +12,6 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/internal/jobid"
@@ -65,13 +64,13 @@ func showDismissed(s *session.Session, result wire.DismissedJobs) error {
 		}
 	}
 	if n := int64(len(result.Dismissed)); n > 0 {
-		parts = append(parts, "dismissed "+render.Count(n, "job"))
+		parts = append(parts, "dismissed "+phrase.Count(n, "job"))
 	}
 	if result.Earlier > 0 {
-		parts = append(parts, render.Count(result.Earlier, "job")+" had been dismissed before")
+		parts = append(parts, phrase.Count(result.Earlier, "job")+" had been dismissed before")
 	}
 	if result.Unfinished > 0 {
-		parts = append(parts, render.Count(result.Unfinished, "unfinished job")+" will still count")
+		parts = append(parts, phrase.Count(result.Unfinished, "unfinished job")+" will still count")
 	}
 	if len(unknownNames) > 0 {
 		parts = append(parts, "you have no job named "+phrase.SomeOf(unknownNames))

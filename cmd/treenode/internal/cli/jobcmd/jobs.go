@@ -18,6 +18,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -161,7 +162,7 @@ func (f *listFlags) printList(out io.Writer, list *wire.JobList, jobs []shownJob
 		if g.OutOfTouch > 0 {
 			text += " (" + render.Number(g.OutOfTouch) + " out of touch)"
 		}
-		rows = append(rows, row{g.SubmittedAt, []string{render.Count(total, "job"), g.User, g.Name, text, origin(slices.Sorted(maps.Keys(g.WaitingOn))...)}})
+		rows = append(rows, row{g.SubmittedAt, []string{phrase.Count(total, "job"), g.User, g.Name, text, origin(slices.Sorted(maps.Keys(g.WaitingOn))...)}})
 	}
 	for i := range jobs {
 		j := &jobs[i]
@@ -198,7 +199,7 @@ func (f *listFlags) printList(out io.Writer, list *wire.JobList, jobs []shownJob
 	}
 	notes := avoidanceNotes(list)
 	if list.Omitted > 0 {
-		notes = append(notes, render.Count(list.Omitted, "older job")+" left out; select fewer, or use -o json.")
+		notes = append(notes, phrase.Count(list.Omitted, "older job")+" left out; select fewer, or use -o json.")
 	}
 	return render.Notes(out, notes)
 }

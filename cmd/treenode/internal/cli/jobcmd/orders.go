@@ -5,10 +5,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -71,11 +71,11 @@ func addOrders(jobs []shownJob, named, table bool) {
 func (j *shownJob) add(o *waiter.Order) {
 	words := make([]string, len(o.Job.Args))
 	for i, arg := range o.Job.Args {
-		words[i] = render.ShellQuote(string(arg))
+		words[i] = phrase.ShellQuote(string(arg))
 	}
 	j.CommandLine = strings.Join(words, " ")
 	if name := o.Job.ScriptName(); name != "" {
-		j.CommandLine += " <" + render.ShellQuote(name)
+		j.CommandLine += " <" + phrase.ShellQuote(name)
 	} else if o.ScriptFile != "" {
 		j.CommandLine += " SCRIPT"
 	}
@@ -84,7 +84,7 @@ func (j *shownJob) add(o *waiter.Order) {
 	}
 	j.Values = o.ValueMap()
 	for _, v := range o.Values {
-		j.valuesText = strings.TrimSpace(j.valuesText + " " + v.Name + "=" + render.ShellQuote(string(v.Text)))
+		j.valuesText = strings.TrimSpace(j.valuesText + " " + v.Name + "=" + phrase.ShellQuote(string(v.Text)))
 	}
 	j.hindered = j.State == wire.JobWaiting && o.Hindrance != ""
 	switch {

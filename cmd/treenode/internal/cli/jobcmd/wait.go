@@ -389,7 +389,7 @@ func oldFailureRemedy(old *wire.Job, jobs []wire.Job) string {
 	}
 	command := "treenode dismiss " + old.ID
 	if _, n := summary(failures); n > 1 && onlyOld { // the name must not dismiss a failure of the latest submission
-		command = render.ShellCommand("treenode dismiss --state "+strings.Join(slices.Sorted(maps.Keys(failures)), ","), []string{old.Name})
+		command = phrase.ShellCommand("treenode dismiss --state "+strings.Join(slices.Sorted(maps.Keys(failures)), ","), []string{old.Name})
 	}
 	return "That job had ended before this name was last submitted, and still counts. Retry it, or go on without it: " + command
 }

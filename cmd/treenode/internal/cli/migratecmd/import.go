@@ -16,6 +16,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/openstack/migrate"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -183,7 +184,7 @@ func (o *importer) write(ctx context.Context, read migrate.Read, plan *migrate.P
 				return err
 			}
 			return fmt.Errorf("everything was written, but the cluster has %s from the source: another client may have written too",
-				render.Count(int64(len(found)), "difference"))
+				phrase.Count(len(found), "difference"))
 		}
 		result.Index, result.Alike = at.Index, written.Alike()
 	}
@@ -216,7 +217,7 @@ func printImported(out io.Writer, r importResult) error {
 		text += "the source was still changing (" + r.Unsettled + "): import again with --prune once its clients have stopped\n"
 	}
 	for _, names := range r.Alike {
-		text += "these names differ only in case or spaces, and are separate providers here: " + render.QuotedList(names) + "\n"
+		text += "these names differ only in case or spaces, and are separate providers here: " + phrase.QuotedList(names) + "\n"
 	}
 	for _, advice := range r.Advice {
 		text += advice + "\n"
@@ -268,7 +269,7 @@ func (o *importer) printDifferences(found []migrate.Difference, read migrate.Rea
 		if err := render.Table(out, []string{"kind", "which", "field", "source", "cluster"}, rows); err != nil {
 			return err
 		}
-		_, err := fmt.Fprintf(out, "\n%s\n  source:  %s\n  cluster: %s\n", render.Count(int64(len(found)), "difference"), shown.Source, shown.Target)
+		_, err := fmt.Fprintf(out, "\n%s\n  source:  %s\n  cluster: %s\n", phrase.Count(len(found), "difference"), shown.Source, shown.Target)
 		return err
 	})
 }

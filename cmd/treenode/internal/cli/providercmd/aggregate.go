@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -150,7 +151,7 @@ func unknownAggregateError(ctx context.Context, s *session.Session, ref string) 
 	}
 	advice := cmdutil.DidYouMean(cmdutil.Nearest(ref, names))
 	if advice == "" {
-		advice = "to create it: " + s.WithConnection(render.ShellCommand("treenode aggregate create", []string{ref}))
+		advice = "to create it: " + s.WithConnection(phrase.ShellCommand("treenode aggregate create", []string{ref}))
 	}
 	return &cmdutil.CodeError{Code: cmdutil.ExitRejected, Err: fmt.Errorf("no aggregate named %q; %s", ref, advice)}
 }

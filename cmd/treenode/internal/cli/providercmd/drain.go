@@ -20,6 +20,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -170,7 +171,7 @@ func (d *drain) vacate(ctx context.Context, dryRun bool) error {
 		if done.DryRun {
 			return nil
 		}
-		_, err := fmt.Fprintf(out, "%s has no claims. To put it back into service: %s\n", treeview.Printable(d.name), render.Hint(out, render.ShellCommand("treenode uncordon", []string{d.name})))
+		_, err := fmt.Fprintf(out, "%s has no claims. To put it back into service: %s\n", treeview.Printable(d.name), render.Hint(out, phrase.ShellCommand("treenode uncordon", []string{d.name})))
 		return err
 	})
 }

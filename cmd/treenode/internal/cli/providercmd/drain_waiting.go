@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -25,7 +26,7 @@ func (w waitingJobs) String() string {
 		users = append(users, render.OrDash(user)+" "+render.Number(w.Users[user]))
 	}
 	return fmt.Sprintf("Waiting on %s: %s (%s). Such jobs cannot start while it is down, and are kept through its reboot.",
-		w.Host, render.Count(total, "submitted job"), strings.Join(users, ", "))
+		w.Host, phrase.Count(total, "submitted job"), strings.Join(users, ", "))
 }
 
 // waitingJobs returns the jobs that wait on the machines of the provider's subtree. These jobs do not block the drain, so

@@ -9,8 +9,8 @@ import (
 
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/internal/lazyregexp"
+	"github.com/treenode/treenode/internal/phrase"
 )
 
 // connectionFlags decide which cluster a command reaches, and as whom. None holds a secret.
@@ -57,7 +57,7 @@ func typedConnectionFlags(cmd *cobra.Command) string {
 		case f.Value.Type() == "bool":
 			b.WriteString(" --" + name + "=" + value)
 		default:
-			b.WriteString(" --" + name + " " + render.ShellQuote(value))
+			b.WriteString(" --" + name + " " + phrase.ShellQuote(value))
 		}
 	}
 	return b.String()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/host/nvsmi"
 	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -37,7 +38,7 @@ func GPUFaults(hosts []wire.HostStatus) []gpu.Fault {
 	for i, fault := range faults {
 		list := places[fault]
 		if more := len(list) - maxFaultyHosts; more > 0 {
-			list = append(list[:maxFaultyHosts], "and "+Count(int64(more), "more host"))
+			list = append(list[:maxFaultyHosts], "and "+phrase.Count(int64(more), "more host"))
 		}
 		faults[i].Problem = strings.Join(list, ", ") + ": " + fault.Problem
 		if fault.Problem == nvsmi.LostGPU {

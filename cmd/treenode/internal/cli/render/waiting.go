@@ -8,6 +8,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/internal/limittext"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -32,7 +33,7 @@ func ShortageText(s *wire.Shortage) string {
 		held = append(held, who+" has "+amount(h.Amount))
 	}
 	if more := s.MoreHolders + int64(len(s.Holders)-len(held)); more > 0 {
-		held = append(held, "and "+Count(more, "other"))
+		held = append(held, "and "+phrase.Count(more, "other"))
 	}
 	if held != nil {
 		text += ": " + strings.Join(held, ", ")

@@ -9,6 +9,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/submit"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -33,6 +34,6 @@ func (c *reporter) checkDaemon(q wire.Question, daemons jobscript.Daemons) error
 // containersOf returns a container.Job that writes to a supervisor's messages.
 func containersOf(supervisor *process.Supervisor) *container.Job {
 	report := func(text string) { render.Linef(supervisor.Stderr(), "treenode: %s", treeview.Printable(text)) }
-	show := func(args []string) { report(render.ShellCommand("running", nil, args...)) }
+	show := func(args []string) { report(phrase.ShellCommand("running", nil, args...)) }
 	return &container.Job{Report: report, Show: show, IsShuttingDown: enforce.IsShuttingDown}
 }

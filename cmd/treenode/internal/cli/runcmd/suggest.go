@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/devicelock"
 	"github.com/treenode/treenode/internal/machinemark"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -38,7 +38,7 @@ func attachCommand(typedFlags, command []string) string {
 	}
 	words = slices.Concat(words, []string{"--"}, command)
 	for i, word := range words {
-		words[i] = render.ShellQuote(word)
+		words[i] = phrase.ShellQuote(word)
 	}
 	return strings.Join(words, " ")
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -17,13 +18,13 @@ func PrintExplanation(out io.Writer, e wire.Explanation, unit string) error {
 	var b strings.Builder
 	switch {
 	case e.Found > 0:
-		fmt.Fprintf(&b, "The request fits in %s out of %d.\n\n", render.Count(e.Found, unit), e.Trees)
+		fmt.Fprintf(&b, "The request fits in %s out of %d.\n\n", phrase.Count(e.Found, unit), e.Trees)
 	case e.Trees == 0:
 		b.WriteString("Nothing fits: there are no providers to search.\n")
 	case e.Taken+e.OutOfService+e.Never > 0:
 		return printVerdicts(out, e, unit)
 	default:
-		fmt.Fprintf(&b, "Nothing fits in any of %s.\n\n", render.Count(e.Trees, unit))
+		fmt.Fprintf(&b, "Nothing fits in any of %s.\n\n", phrase.Count(e.Trees, unit))
 	}
 	if e.Cut {
 		b.WriteString("The search stopped at its work limit, so the counts may be too low.\n\n")
@@ -37,17 +38,17 @@ func PrintExplanation(out io.Writer, e wire.Explanation, unit string) error {
 	b.Reset()
 	for _, c := range e.Conditions {
 		if c.LowerTrees > 0 {
-			fmt.Fprintf(&b, "  %s=%d instead of %d%s: %s\n", treeview.Printable(c.Detail), c.Lower, c.Amount, treeview.Printable(groupSuffix(c)), render.Count(c.LowerTrees, unit))
+			fmt.Fprintf(&b, "  %s=%d instead of %d%s: %s\n", treeview.Printable(c.Detail), c.Lower, c.Amount, treeview.Printable(groupSuffix(c)), phrase.Count(c.LowerTrees, unit))
 		}
 		if c.Without > 0 {
-			fmt.Fprintf(&b, "  without %s: %s\n", treeview.Printable(conditionText(c)), render.Count(c.Without, unit))
+			fmt.Fprintf(&b, "  without %s: %s\n", treeview.Printable(conditionText(c)), phrase.Count(c.Without, unit))
 		}
 	}
 	if e.Elsewhere > 0 {
-		fmt.Fprintf(&b, "  searching the whole cluster: %s\n", render.Count(e.Elsewhere, unit))
+		fmt.Fprintf(&b, "  searching the whole cluster: %s\n", phrase.Count(e.Elsewhere, unit))
 	}
 	if e.Apart > 0 {
-		fmt.Fprintf(&b, "  without --in-one: %s\n", render.Count(e.Apart, "tree"))
+		fmt.Fprintf(&b, "  without --in-one: %s\n", phrase.Count(e.Apart, "tree"))
 	}
 	if e.Found == 0 && b.Len() > 0 {
 		fmt.Fprintf(out, "\nOne of these changes is enough:\n%s", b.String())

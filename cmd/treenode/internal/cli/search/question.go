@@ -10,7 +10,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/quantity"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -173,7 +173,7 @@ func CommandLine(cmd *cobra.Command, other string, args []string) string {
 		}
 	})
 	for i, w := range words {
-		words[i] = render.ShellQuote(w)
+		words[i] = phrase.ShellQuote(w)
 	}
 	return strings.Join(words, " ")
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -63,5 +64,5 @@ func MarkCommand(names []string) string {
 		}
 		marked = append(marked, name)
 	}
-	return render.ShellCommand("treenode trait add", append(marked, "COMPUTE_NODE"))
+	return phrase.ShellCommand("treenode trait add", append(marked, "COMPUTE_NODE"))
 }

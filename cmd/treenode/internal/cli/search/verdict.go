@@ -11,6 +11,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -31,12 +32,12 @@ func printVerdicts(out io.Writer, e wire.Explanation, unit string) error {
 	add(e.Taken, "is taken", "are taken")
 	add(e.OutOfService, "is out of service", "are out of service")
 	add(e.Never, "can never fit the request", "can never fit the request")
-	header := fmt.Sprintf("Nothing is free on %s: %s.\n", render.Count(e.Trees, unit), strings.Join(parts, ", "))
+	header := fmt.Sprintf("Nothing is free on %s: %s.\n", phrase.Count(e.Trees, unit), strings.Join(parts, ", "))
 	switch {
 	case e.Never == 1 && e.Trees == 1:
 		header = fmt.Sprintf("The request can never fit on the only %s that was searched.\n", unit)
 	case e.Never == e.Trees:
-		header = fmt.Sprintf("The request can never fit on any of %s.\n", render.Count(e.Trees, unit))
+		header = fmt.Sprintf("The request can never fit on any of %s.\n", phrase.Count(e.Trees, unit))
 	}
 	if _, err := io.WriteString(out, header); err != nil {
 		return err
@@ -59,7 +60,7 @@ func printVerdicts(out io.Writer, e wire.Explanation, unit string) error {
 		return err
 	}
 	if more := e.Trees - e.Found - int64(len(e.Nearest)); more > 0 {
-		if _, err := fmt.Fprintf(out, "  and %s\n", render.Count(more, "other")); err != nil {
+		if _, err := fmt.Fprintf(out, "  and %s\n", phrase.Count(more, "other")); err != nil {
 			return err
 		}
 	}
@@ -85,28 +86,28 @@ func printSuggestions(out io.Writer, e wire.Explanation, unit string) error {
 		// The amount that is free now would be poor advice for a request that is too large for every machine.
 		if most, n := largestPossible(e, i); e.Never == e.Trees && most > conditions[i].Lower {
 			c := &conditions[i]
-			lines = append(lines, fmt.Sprintf("%s=%d instead of %d%s: %s, once that much is free", c.Detail, most, c.Amount, groupSuffix(*c), render.Count(n, unit)))
+			lines = append(lines, fmt.Sprintf("%s=%d instead of %d%s: %s, once that much is free", c.Detail, most, c.Amount, groupSuffix(*c), phrase.Count(n, unit)))
 			c.LowerTrees = 0
 		}
 	}
 	slices.SortStableFunc(conditions, func(a, b wire.Condition) int { return cmp.Compare(min(b.Amount, 1), min(a.Amount, 1)) })
 	for _, c := range conditions {
 		if c.LowerTrees > 0 {
-			lines = append(lines, fmt.Sprintf("%s=%d instead of %d%s: %s", c.Detail, c.Lower, c.Amount, groupSuffix(c), render.Count(c.LowerTrees, unit)))
+			lines = append(lines, fmt.Sprintf("%s=%d instead of %d%s: %s", c.Detail, c.Lower, c.Amount, groupSuffix(c), phrase.Count(c.LowerTrees, unit)))
 		}
 		if c.Without > 0 && c.Amount > 0 {
-			lines = append(lines, fmt.Sprintf("without %s: %s", conditionText(c), render.Count(c.Without, unit)))
+			lines = append(lines, fmt.Sprintf("without %s: %s", conditionText(c), phrase.Count(c.Without, unit)))
 		}
 	}
 	if e.Elsewhere > 0 {
-		lines = append(lines, "searching the whole cluster: "+render.Count(e.Elsewhere, unit))
+		lines = append(lines, "searching the whole cluster: "+phrase.Count(e.Elsewhere, unit))
 	}
 	if e.Apart > 0 {
-		lines = append(lines, "on several machines, --in-one tree: "+render.Count(e.Apart, "tree"))
+		lines = append(lines, "on several machines, --in-one tree: "+phrase.Count(e.Apart, "tree"))
 	}
 	for _, c := range conditions {
 		if c.Without > 0 && c.Amount == 0 {
-			lines = append(lines, fmt.Sprintf("without %s: %s", conditionText(c), render.Count(c.Without, unit)))
+			lines = append(lines, fmt.Sprintf("without %s: %s", conditionText(c), phrase.Count(c.Without, unit)))
 		}
 	}
 	if len(lines) == 0 {
@@ -196,9 +197,9 @@ func holderLines(l wire.Lack, c wire.Condition) []string {
 	case all == nil:
 		return []string{fmt.Sprintf("%d of %s missing on %s, %d free", l.Missing, c.Detail, l.Name, l.Free)}
 	case rest > 0 && l.Free > 0:
-		all = append(all, fmt.Sprintf("and more is held by %s; %s=%d is free", render.Count(rest, "other claim"), c.Detail, l.Free))
+		all = append(all, fmt.Sprintf("and more is held by %s; %s=%d is free", phrase.Count(rest, "other claim"), c.Detail, l.Free))
 	case rest > 0:
-		all = append(all, fmt.Sprintf("and more is held by %s", render.Count(rest, "other claim")))
+		all = append(all, fmt.Sprintf("and more is held by %s", phrase.Count(rest, "other claim")))
 	case l.Free > 0:
 		all = append(all, fmt.Sprintf("%s=%d of %d is free", c.Detail, l.Free, c.Amount))
 	}

@@ -327,7 +327,7 @@ func shellInvocation(binary string, lookPath func(string) (string, error)) (setU
 			return nil, name
 		}
 	}
-	return []string{"export PATH=" + render.ShellQuote(filepath.Dir(binary)) + ":$PATH"}, name
+	return []string{"export PATH=" + phrase.ShellQuote(filepath.Dir(binary)) + ":$PATH"}, name
 }
 
 // devHost returns the name of a provider with VCPU, for the guide's example claim.

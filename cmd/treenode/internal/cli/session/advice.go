@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/internal/lazyregexp"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -27,7 +28,7 @@ func (s *Session) advice(e *client.WireError) string {
 	if hint := s.idleReleaseHint(e); hint != "" {
 		return hint
 	}
-	forProvider := func(words string) string { return render.ShellCommand(words, []string{s.nameOf(e.Provider)}) }
+	forProvider := func(words string) string { return phrase.ShellCommand(words, []string{s.nameOf(e.Provider)}) }
 	isMutation := s.Cmd.Flags().Lookup("request-id") != nil
 	switch e.Code {
 	case wire.CodeProviderNotFound:
@@ -65,7 +66,7 @@ func (s *Session) advice(e *client.WireError) string {
 		}
 	case wire.CodeProviderInUse, wire.CodeInventoryInUse:
 		if e.Provider != "" && s.Cmd.CommandPath() == "treenode provider remove" {
-			name := render.ShellQuote(s.Cmd.Flags().Arg(0))
+			name := phrase.ShellQuote(s.Cmd.Flags().Arg(0))
 			return "Drain it first, then remove it:\n  treenode drain " + name + "\n  treenode provider remove " + name + " --subtree"
 		}
 		if e.Provider != "" {
@@ -73,7 +74,7 @@ func (s *Session) advice(e *client.WireError) string {
 		}
 	case wire.CodeClassInUse, wire.CodeTraitInUse:
 		if args := s.Cmd.Flags().Args(); s.Cmd.Name() == "delete" && len(args) == 1 {
-			return "To see which providers have it: treenode provider list --" + s.Cmd.Parent().Name() + " " + render.ShellQuote(args[0])
+			return "To see which providers have it: treenode provider list --" + s.Cmd.Parent().Name() + " " + phrase.ShellQuote(args[0])
 		}
 	case wire.CodeCapacityExceeded:
 		if e.Provider != "" {
@@ -91,13 +92,13 @@ func (s *Session) advice(e *client.WireError) string {
 			}
 			return "Use --for " + render.ExactDuration(left) + " or less."
 		case len(l.Holders) > 0 && l.User != "":
-			return "To see the holders: treenode claim list --user " + render.ShellQuote(l.User) + " --class " + l.ResourceClass
+			return "To see the holders: treenode claim list --user " + phrase.ShellQuote(l.User) + " --class " + l.ResourceClass
 		case len(l.Holders) > 0:
-			return "To see the holders: treenode claim list --project " + render.ShellQuote(l.Project) + " --class " + l.ResourceClass
+			return "To see the holders: treenode claim list --project " + phrase.ShellQuote(l.Project) + " --class " + l.ResourceClass
 		}
 	case wire.CodeDuplicateName:
 		if e.Consumer != "" {
-			return "To see what it holds: " + render.ShellCommand("treenode claim show", []string{name})
+			return "To see what it holds: " + phrase.ShellCommand("treenode claim show", []string{name})
 		}
 	default: // the message needs no hint
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -192,7 +192,7 @@ func (s *Session) CommandLine(flags ...string) string {
 	}
 	words = append(words, args...)
 	for i, w := range words {
-		words[i] = render.ShellQuote(w)
+		words[i] = phrase.ShellQuote(w)
 	}
 	return strings.Join(words, " ")
 }

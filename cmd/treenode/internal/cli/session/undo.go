@@ -10,6 +10,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -81,7 +82,7 @@ func (s *Session) undoCordons(changes []wire.Change) string {
 	if reason != tree.NoReason {
 		flags = []string{"--reason", reason}
 	}
-	return s.undoText(render.ShellCommand("treenode cordon", names, flags...))
+	return s.undoText(phrase.ShellCommand("treenode cordon", names, flags...))
 }
 
 // currentAmounts returns a consumer's allocations by provider name and class. It reports whether it could
@@ -149,7 +150,7 @@ func (s *Session) undoClaim(ctx context.Context, changes []wire.Change) string {
 			args = append(args, name+":"+render.Amounts(previous[name]))
 		}
 	}
-	return render.ShellCommand("treenode claim replace", args, flags...)
+	return phrase.ShellCommand("treenode claim replace", args, flags...)
 }
 
 // undoInventories returns the command that restores changed or removed inventories.
@@ -194,7 +195,7 @@ func (s *Session) undoInventories(ctx context.Context, changes []wire.Change) st
 			args = append(args, class+"="+inventoryText(previous[class]))
 		}
 	}
-	return render.ShellCommand("treenode inventory put", args)
+	return phrase.ShellCommand("treenode inventory put", args)
 }
 
 // defaultMaxUnit is the default max_unit of an inventory.

@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/setup"
 	"github.com/treenode/treenode/internal/confusable"
+	"github.com/treenode/treenode/internal/phrase"
 )
 
 type initOptions struct {
@@ -109,7 +110,7 @@ func (o *initOptions) run(cmd *cobra.Command) error {
 // inviteFlags returns the flags that the advised invite commands need, after a space.
 func (o *initOptions) inviteFlags(cmd *cobra.Command) string {
 	if cmd.Flags().Changed("ca-dir") {
-		return " --ca-dir " + render.ShellQuote(o.caDir)
+		return " --ca-dir " + phrase.ShellQuote(o.caDir)
 	}
 	return ""
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/setup"
+	"github.com/treenode/treenode/internal/phrase"
 )
 
 // handleExisting corrects or describes the cluster that the CA directory belongs to, if any. Otherwise it
@@ -30,7 +31,7 @@ func (o *initOptions) handleExisting(cmd *cobra.Command, wanted []setup.Node) (e
 	case errors.Is(err, setup.ErrNoCluster) && loginErr == nil:
 		return false, cmdutil.Usagef("you are already logged in as %v, but that cluster's CA keys are not in %s. Nothing was changed.\n"+
 			"To create another cluster, repeat the command with --ca-dir %s. Your current login will be kept.\n"+
-			"If the keys are lost, see \"If the CA directory is lost\" in docs/operating/backup.md", stored, o.caDir, render.ShellQuote(o.caDir))
+			"If the keys are lost, see \"If the CA directory is lost\" in docs/operating/backup.md", stored, o.caDir, phrase.ShellQuote(o.caDir))
 	case errors.Is(err, setup.ErrNoCluster):
 		return false, loginErr
 	case err != nil:
@@ -63,7 +64,7 @@ func (o *initOptions) handleExisting(cmd *cobra.Command, wanted []setup.Node) (e
 		return true, cmdutil.Usagef("the existing cluster has no node %s at %s. %s", n.Name, n.API(), o.howToAdd(cmd, c, stage, n))
 	}
 	if o.machine.foreground {
-		return true, cmdutil.Usagef("init --foreground cannot restart an existing cluster. To start this machine again, run: treenode invite %s | treenode join --dir %s --foreground", c.Nodes[0].Name, render.ShellQuote(o.machine.dir))
+		return true, cmdutil.Usagef("init --foreground cannot restart an existing cluster. To start this machine again, run: treenode invite %s | treenode join --dir %s --foreground", c.Nodes[0].Name, phrase.ShellQuote(o.machine.dir))
 	}
 	return true, nil
 }
@@ -129,7 +130,7 @@ func (o *initOptions) describe(out io.Writer, c *setup.Cluster, loggedIn bool) e
 		return err
 	}
 	if !loggedIn {
-		render.Linef(out, "\nTo log in as %s: treenode login < %s", c.Admin, render.ShellQuote(filepath.Join(o.caDir, setup.AdminLoginFile)))
+		render.Linef(out, "\nTo log in as %s: treenode login < %s", c.Admin, phrase.ShellQuote(filepath.Join(o.caDir, setup.AdminLoginFile)))
 	}
 	return nil
 }
@@ -143,7 +144,7 @@ func (o *initOptions) howToAdd(cmd *cobra.Command, c *setup.Cluster, stage setup
 		return "To change that node's address:" + invite
 	case stage == setup.StageUnknown, holder >= 0 && len(c.Nodes) == 1:
 		return fmt.Sprintf("If the cluster holds nothing that you need, start again: run \"sudo treenode leave --delete-data --force\" on each machine that has joined, "+
-			"move %s away, and repeat this command with --ca-dir %s. Otherwise, see \"Add, renew and remove machines\" in docs/operating/install.md.\n%s", o.caDir, render.ShellQuote(o.caDir), setup.ArchivesWarning)
+			"move %s away, and repeat this command with --ca-dir %s. Otherwise, see \"Add, renew and remove machines\" in docs/operating/install.md.\n%s", o.caDir, phrase.ShellQuote(o.caDir), setup.ArchivesWarning)
 	case !c.Answered():
 		return "No node responds. Start the cluster, and repeat this command to learn how to add the node"
 	case holder >= 0:

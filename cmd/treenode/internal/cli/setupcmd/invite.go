@@ -21,6 +21,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/setup"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -78,7 +79,7 @@ func (o *inviteOptions) run(cmd *cobra.Command, name string) (err error) {
 		return cmdutil.Usagef("--new-ca requires --restore")
 	}
 	if o.caDir != "" {
-		o.flags = " --ca-dir " + render.ShellQuote(o.caDir)
+		o.flags = " --ca-dir " + phrase.ShellQuote(o.caDir)
 	} else {
 		o.caDir, err = setup.DefaultDir()
 		if err != nil {
@@ -92,13 +93,13 @@ func (o *inviteOptions) run(cmd *cobra.Command, name string) (err error) {
 		if err != nil {
 			return cmdutil.Usagef("--node: %w", err)
 		}
-		req.Node, typed = &n, typed+" --node "+render.ShellQuote(o.node)
+		req.Node, typed = &n, typed+" --node "+phrase.ShellQuote(o.node)
 	}
 	if o.replace != "" {
-		typed += " --replace " + render.ShellQuote(o.replace)
+		typed += " --replace " + phrase.ShellQuote(o.replace)
 	}
 	if o.restore != "" {
-		typed += " --restore " + render.ShellQuote(o.restore)
+		typed += " --restore " + phrase.ShellQuote(o.restore)
 	}
 	if o.newCA {
 		typed += " --new-ca"
@@ -283,7 +284,7 @@ func (o *inviteOptions) explain(err error, name string, nodes []setup.Node, answ
 		return cmdutil.Usagef("%w", err)
 	case failed.Code == wire.CodeUnauthenticated, failed.Code == wire.CodeForbidden:
 		path := filepath.Join(o.caDir, setup.AdminLoginFile)
-		advice := "To log in as the first administrator: treenode login < " + render.ShellQuote(path)
+		advice := "To log in as the first administrator: treenode login < " + phrase.ShellQuote(path)
 		if _, statErr := os.Stat(path); statErr != nil { // a second administrator's copy has none
 			advice = "Ask an administrator for a login line with the role admin."
 		}
@@ -310,7 +311,7 @@ func (o *inviteOptions) adviseInvitations(stderr io.Writer, lead string, machine
 	if len(machines) > 0 {
 		render.Linef(stderr, "%s%s", lead, inviteCommands(machines, o.flags))
 	}
-	render.Linef(stderr, "Tell users to run:\n  treenode login --set-endpoints %s", render.ShellQuote(strings.Join(setup.Endpoints(nodes), ",")))
+	render.Linef(stderr, "Tell users to run:\n  treenode login --set-endpoints %s", phrase.ShellQuote(strings.Join(setup.Endpoints(nodes), ",")))
 }
 
 // inviteCommands returns the commands that invite machines again, each after a newline.
@@ -326,7 +327,7 @@ func inviteCommands(names []string, flags string) string {
 func nodeFlags(nodes []setup.Node) string {
 	var b strings.Builder
 	for _, n := range nodes {
-		b.WriteString(" --node " + render.ShellQuote(n.Name+"="+n.API()))
+		b.WriteString(" --node " + phrase.ShellQuote(n.Name+"="+n.API()))
 	}
 	return b.String()
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/node/autobackup"
 	"github.com/treenode/treenode/cmd/treenode/internal/setup"
+	"github.com/treenode/treenode/internal/phrase"
 )
 
 // readFiles puts the encryption keys and the archive into the request, if they were given.
@@ -56,7 +57,7 @@ func (o *inviteOptions) readFiles(req *setup.InviteRequest) error {
 func (o *inviteOptions) adviseRestore(stderr io.Writer, c *setup.Cluster, inv *setup.Invitation) {
 	render.Linef(stderr, "It restores the cluster as it was on %s. Users and tokens that were removed since then work again, and those added since then are gone.",
 		inv.Archive.Time.Format(time.RFC3339))
-	render.Linef(stderr, "Once %s has joined, log in:\n  treenode login < %s", inv.Name, render.ShellQuote(filepath.Join(o.caDir, setup.RestoreLoginFile)))
+	render.Linef(stderr, "Once %s has joined, log in:\n  treenode login < %s", inv.Name, phrase.ShellQuote(filepath.Join(o.caDir, setup.RestoreLoginFile)))
 	var commands string
 	for _, name := range c.MachinesToRestore(inv) {
 		flags := o.flags
@@ -74,7 +75,7 @@ func (o *inviteOptions) adviseRestore(stderr io.Writer, c *setup.Cluster, inv *s
 		return
 	}
 	render.Linef(stderr, "If the nodes' addresses have changed since users logged in, they must run this, with all nodes that are back. Their jobs then follow:\n  treenode login --set-endpoints %s\n"+
-		"A user whose token is newer than the archive needs a new login line.", render.ShellQuote(inv.Self().API()))
+		"A user whose token is newer than the archive needs a new login line.", phrase.ShellQuote(inv.Self().API()))
 }
 
 // restoredLoginAdvice says how to log in after a restore. It returns "" unless that login is still to be used.
@@ -83,7 +84,7 @@ func (o *inviteOptions) restoredLoginAdvice() string {
 	if _, err := os.Stat(path); err != nil {
 		return ""
 	}
-	return "To log in to the restored cluster: treenode login < " + render.ShellQuote(path)
+	return "To log in to the restored cluster: treenode login < " + phrase.ShellQuote(path)
 }
 
 // keyFlag returns the flag for the key file after a space, or "".
@@ -91,5 +92,5 @@ func (o *inviteOptions) keyFlag() string {
 	if o.keyFile == "" {
 		return ""
 	}
-	return " --encryption-key-file " + render.ShellQuote(o.keyFile)
+	return " --encryption-key-file " + phrase.ShellQuote(o.keyFile)
 }

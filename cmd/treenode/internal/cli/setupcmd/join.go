@@ -21,6 +21,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/host/nvsmi"
 	"github.com/treenode/treenode/cmd/treenode/internal/setup"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/phrase"
 )
 
 const (
@@ -161,7 +162,7 @@ func (o *machineOptions) finish(cmd *cobra.Command, in *setup.Installation) erro
 		in.Report("Wrote the files of %s below %s.", in.Invitation.Name, o.dir)
 		return nil
 	}
-	in.Report("For \"treenode run\" on this machine: export TREENODE_RUN_DIR=%s", render.ShellQuote(in.Run))
+	in.Report("For \"treenode run\" on this machine: export TREENODE_RUN_DIR=%s", phrase.ShellQuote(in.Run))
 	return in.RunForeground(cmd.Context(), cmd.ErrOrStderr(), func(ctx context.Context) {
 		if err := o.waitAndReport(ctx, in); err != nil && ctx.Err() == nil {
 			render.Linef(cmd.ErrOrStderr(), "warning: %v", err)
@@ -228,7 +229,7 @@ func describeGPUs(ctx context.Context, root string) string {
 	for i, model := range models {
 		models[i] = fmt.Sprintf("%d x %s", counts[model], treeview.Printable(model))
 	}
-	return fmt.Sprintf("Found %s: %s.", render.Count(total, "GPU"), strings.Join(models, ", "))
+	return fmt.Sprintf("Found %s: %s.", phrase.Count(total, "GPU"), strings.Join(models, ", "))
 }
 
 // terminal returns the descriptor of r if it is a terminal.

@@ -13,6 +13,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -336,7 +337,7 @@ func (s screen) others() string {
 		rows = append(rows, slices.Concat([]string{o.Host, render.Amounts(o.Resources)}, s.holderCells(&o.Holder, true), s.claimCells(&o.Holder, true)))
 	}
 	if s.OmittedOthers > 0 {
-		rows = append(rows, []string{"and " + render.Count(s.OmittedOthers, "more claim")})
+		rows = append(rows, []string{"and " + phrase.Count(s.OmittedOthers, "more claim")})
 	}
 	return "Without a GPU:\n" + s.table(rows)
 }
@@ -387,7 +388,7 @@ func (s screen) pools() string {
 		}
 	}
 	if s.OmittedPools > 0 {
-		rows = append(rows, []string{"and " + render.Count(s.OmittedPools, "more pool")})
+		rows = append(rows, []string{"and " + phrase.Count(s.OmittedPools, "more pool")})
 	}
 	return s.table(rows)
 }
@@ -423,7 +424,7 @@ func (s screen) notes() string {
 			start = fmt.Sprintf("%d hosts are too many to list.", s.Summary.Hosts)
 		}
 		lines = append(lines, start+" To select some, name hosts, a rack or a pattern, or use --mine, --user, --free or --limit:",
-			"  "+render.ShellCommand("treenode status", []string{s.Hosts[0].Name}))
+			"  "+phrase.ShellCommand("treenode status", []string{s.Hosts[0].Name}))
 	}
 	if s.filter.Mine && s.hasEndlessClaim() {
 		lines = append(lines, `Note: "claim release --mine" keeps the claims that never end. Release those by their IDs.`)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -62,7 +63,7 @@ func (s screen) waitingOutside() string {
 	if s.WaitingOutside == 0 {
 		return ""
 	}
-	count := render.Count(s.WaitingOutside, "submitted job")
+	count := phrase.Count(s.WaitingOutside, "submitted job")
 	if s.Queue.Omitted > 0 {
 		count = "at least " + count
 	}
@@ -85,7 +86,7 @@ func wants(c *wire.QueuedClaim) string {
 	var parts []string
 	others := maps.Clone(c.Resources)
 	if n, ok := others[gpu.Class]; ok {
-		parts = append(parts, render.Count(n, "GPU"))
+		parts = append(parts, phrase.Count(n, "GPU"))
 		if delete(others, gpu.Class); c.Model != "" {
 			parts[0] += " (" + c.Model + ")"
 		}

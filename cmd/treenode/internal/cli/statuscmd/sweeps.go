@@ -2,6 +2,7 @@ package statuscmd
 
 import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -27,7 +28,7 @@ func foldSweeps(q wire.Queue) wire.Queue {
 // sweepSize says how many of a sweep's waiting jobs are in the queue.
 func sweepSize(first *wire.QueuedClaim) string {
 	if first.SweepTotal > 0 {
-		return render.Number(first.SweepJobs) + " of " + render.Count(first.SweepTotal, "job")
+		return render.Number(first.SweepJobs) + " of " + phrase.Count(first.SweepTotal, "job")
 	}
-	return render.Count(first.SweepJobs, "job")
+	return phrase.Count(first.SweepJobs, "job")
 }

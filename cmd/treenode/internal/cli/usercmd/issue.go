@@ -9,8 +9,8 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/internal/usertoken"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -27,7 +27,7 @@ func issue(ctx context.Context, s *session.Session, o addOptions, pending *pendi
 		}
 	}
 	user := findUser(users, o.Name)
-	switch name := render.ShellQuote(o.Name); {
+	switch name := phrase.ShellQuote(o.Name); {
 	case user != nil && o.conflictsWith(user):
 		return "", fmt.Errorf("user %s already exists with other roles or another project; to change them: treenode user set %s --help", name, name)
 	case applied && (lockedOut || !o.newToken):
@@ -110,7 +110,7 @@ func repeat(ctx context.Context, s *session.Session, user string, pending *pendi
 // checkReplacement returns an error unless --new-token is given exactly if a token would be replaced.
 // user is nil if there is none of that name.
 func checkReplacement(o addOptions, user *client.User) error {
-	name, tokens := render.ShellQuote(o.Name), tokenNames(user)
+	name, tokens := phrase.ShellQuote(o.Name), tokenNames(user)
 	switch exists := slices.Contains(tokens, o.TokenName); {
 	case exists == o.newToken:
 		return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/confusable"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -88,7 +89,7 @@ func inheritance(ctx context.Context, s *session.Session, name string) (notes []
 			claims = append(claims, "and more")
 		}
 		notes = append(notes, fmt.Sprintf("warning: %s inherits the claims that were made under this name: %s\nTo see them: %s",
-			name, strings.Join(claims, ", "), s.WithConnection("treenode claim list --user "+render.ShellQuote(name))))
+			name, strings.Join(claims, ", "), s.WithConnection("treenode claim list --user "+phrase.ShellQuote(name))))
 	}
 	var own []string
 	for _, l := range limits {

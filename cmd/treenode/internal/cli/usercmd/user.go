@@ -16,6 +16,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/policy"
 )
 
@@ -177,8 +178,8 @@ func noteRemainingClaims(ctx context.Context, s *session.Session, user string) {
 	for _, err := range s.ConsumersOf(ctx, client.ConsumerFilter{User: user}) {
 		if err == nil {
 			note(s, "%s still has claims, and running jobs keep their claims until they end.\n"+
-				"To see them: %s\nTo end them: %s", user, s.WithConnection("treenode claim list --user "+render.ShellQuote(user)),
-				s.WithConnection("treenode user remove "+render.ShellQuote(user)+" --release"))
+				"To see them: %s\nTo end them: %s", user, s.WithConnection("treenode claim list --user "+phrase.ShellQuote(user)),
+				s.WithConnection("treenode user remove "+phrase.ShellQuote(user)+" --release"))
 		}
 		return
 	}

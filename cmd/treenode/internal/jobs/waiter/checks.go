@@ -282,7 +282,7 @@ func (s *server) changedScripts(scripts []Script) (warnings []string) {
 		if len(ids) == 0 {
 			continue
 		}
-		who := phrase.Count(int64(len(ids)), "waiting job")
+		who := phrase.Count(len(ids), "waiting job")
 		if slices.Sort(ids); len(ids) <= 3 {
 			who += " (" + strings.Join(ids, ", ") + ")"
 		}
