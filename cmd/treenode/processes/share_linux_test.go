@@ -27,6 +27,8 @@ func TestSubmitFindsFaultsOfShare(t *testing.T) {
 	}
 	// The other ID does no harm if the group may write.
 	l.must(t, "gpu-1", "umask 002; mkdir /mnt/group; cd /mnt/group; "+submit+"gpu-3 --name group -- true; treenode wait group")
+	// That success does not count for a log with other permissions.
+	l.expect(t, "gpu-1", "umask 022; cd /mnt/group; ! "+submit+"gpu-3 -- true", 0, "you cannot write the log")
 }
 
 func TestSSHIgnoresLibrariesOfJob(t *testing.T) {

@@ -76,6 +76,17 @@ func TestSubmitCopy(t *testing.T) {
 			"gpu-2: the new copy lacks out1, which earlier jobs have written in /home/ann/table@", "\nrow1 row2\n")
 	})
 
+	t.Run("loop shares a login", func(t *testing.T) {
+		l.admin.must(t, ".", "treenode cordon gpu-2")
+		defer l.admin.must(t, ".", "treenode uncordon gpu-2")
+		logins := func() int { return strings.Count(l.sshdLog("gpu-2"), "Accepted publickey") }
+		before := logins()
+		expect(t, "mkdir loop; cd loop; for i in 1 2 3 4; do on gpu-2 --name loop -- true; done; treenode cancel loop")
+		if got := logins() - before; got >= 4 {
+			t.Errorf("got %d logins, want fewer than the 4 submissions", got)
+		}
+	})
+
 	t.Run("differences", func(t *testing.T) {
 		l.must(t, "gpu-2", "mkdir -p differs/data; echo old >differs/data/x; touch -d yesterday differs/data/x")
 		expect(t, `mkdir -p differs/data; cd differs; printf '.env\ndata\n' >.gitignore; echo new | tee .env data/x; commit

@@ -31,6 +31,15 @@ func (f *Fleet) access() *access {
 	return a
 }
 
+// logKey describes the permissions of the job's log, for the key of a finding. A success with /dev/null, with an attached
+// job, or with a log that a group may write says nothing about other logs.
+func (f *Fleet) logKey() string {
+	defer UseFiles(f.Area)()
+	var stat unix.Stat_t
+	_ = unix.Stat(string(f.access().Log), &stat) // an attached job has no log
+	return fmt.Sprint(" ", stat.Dev, stat.Gid, stat.Mode)
+}
+
 // checkProbe says why a probe was not found, if a lack of permission is the cause.
 func (a *access) checkProbe(probe string) string {
 	if _, err := os.Stat(probe); a == nil || !errors.Is(err, fs.ErrPermission) {

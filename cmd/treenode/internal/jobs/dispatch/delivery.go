@@ -155,7 +155,7 @@ func (f *Fleet) deliver(ctx context.Context, m *machine) *problem {
 
 // reach returns a kept or a new connection on which a machine has sent the expected Identity.
 func (f *Fleet) reach(ctx context.Context, m *machine) (*connection, Identity, *problem) {
-	if c, them := f.reuse(ctx, m); c != nil {
+	if c, them := f.reuse(ctx, m, f.Submitted); c != nil {
 		return c, them, nil
 	}
 	c, them, p := f.logIn(ctx, m.Name)

@@ -59,13 +59,13 @@ func (h *host) takeIdle() *connection {
 }
 
 // reuse returns a kept connection on which the machine has just sent the expected Identity, or nil. The connection is
-// killed when the context ends.
-func (f *Fleet) reuse(ctx context.Context, m *machine) (*connection, Identity) {
+// no older than since, and is killed when the context ends.
+func (f *Fleet) reuse(ctx context.Context, m *machine, since time.Time) (*connection, Identity) {
 	c := f.Hosts.host(m.Name).takeIdle()
 	if c == nil {
 		return nil, Identity{}
 	}
-	if c.opened.Before(f.Submitted) {
+	if c.opened.Before(since) {
 		go c.close()
 		return nil, Identity{}
 	}

@@ -214,8 +214,10 @@ func (f *Fleet) logIn(ctx context.Context, name string) (*connection, Identity, 
 func (f *Fleet) dial(ctx context.Context, m *machine, start *Start) (r reply, p *problem) {
 	var c *connection
 	var them Identity
-	if start != nil { // a check must show whether a new login works
-		c, them = f.reuse(ctx, m)
+	if start != nil {
+		c, them = f.reuse(ctx, m, f.Submitted)
+	} else if f.awaitsReport(m) && age(f.Hosts.host(m.Name).finding(f.keys(m)).At) < rememberSuccess {
+		c, them = f.reuse(ctx, m, time.Time{}) // any other check must show whether a new login works
 	}
 	if c == nil {
 		if c, them, p = f.logIn(ctx, m.Name); p != nil {
@@ -228,7 +230,7 @@ func (f *Fleet) dial(ctx context.Context, m *machine, start *Start) (r reply, p 
 	} else {
 		r, p = f.ask(c.in, c.messages, start)
 	}
-	if p == nil && start != nil && them.Reusable && f.Caller == nil {
+	if p == nil && (start != nil || r.Report != nil) && them.Reusable && f.Caller == nil {
 		h.keepIdle(c)
 	} else {
 		p = f.finish(c, start, r, p)

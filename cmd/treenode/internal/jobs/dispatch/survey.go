@@ -71,6 +71,7 @@ func (f *Fleet) Survey(ctx context.Context, attempts ...projectcopy.Mark) (s Sur
 	began := time.Now()
 	if slices.ContainsFunc(f.machines, func(m *machine) bool { return !m.Unfit && !f.isLocal(m) }) {
 		f.areaKey += f.imports().key() // a success from before "pip install -e" does not count
+		f.areaKey += f.logKey()
 	}
 	f.surveyFiles(&s, attempts, func() {
 		f.checkAll(ctx, began, false)
