@@ -53,6 +53,8 @@ type Attempt struct {
 	// Job is the ID of a mark in that copy.
 	Job     string `json:"Job"`
 	Machine string `json:"Machine"`
+	// Copy is the ID of the copy in which it ran.
+	Copy string `json:"Copy,omitempty"`
 }
 
 // Value is what a job has for one name of --each.

@@ -56,14 +56,13 @@ type Copy struct {
 	Continues string `json:"Continues,omitempty"`
 	// Suffix ends the name of a successor's own copy, which gets the new files of its predecessors' copies.
 	Suffix string `json:"Suffix,omitempty"`
-	// InheritsShared is set if it also gets those of the copy without the suffix, where an earlier attempt has run.
-	InheritsShared bool `json:"InheritsShared,omitempty"`
 }
 
 // Path returns the copy's directory, which is the same on all machines.
-func (c *Copy) Path() string { return c.sharedPath() + c.Suffix }
+func (c *Copy) Path() string { return string(c.Project) + "@" + c.ID() }
 
-func (c *Copy) sharedPath() string { return fmt.Sprintf("%s@%.*s", c.Project, nameDigits, c.Digest) }
+// ID distinguishes the copy from the project's other copies.
+func (c *Copy) ID() string { return fmt.Sprintf("%.*s%s", nameDigits, c.Digest, c.Suffix) }
 
 // Continuing returns a duplicate of c with Continues set to id. An empty id means that the job continues no earlier part.
 // It returns nil if c is nil.

@@ -72,6 +72,14 @@ func TestDataDirectories(t *testing.T) {
 	}
 }
 
+func TestPathOfDataDirectoryGetsNoWarning(t *testing.T) {
+	project := newProject(t, "git init -q; mkdir logs; touch logs/.gitkeep; git add .; echo logs/ >.gitignore")
+	s, _ := take(t, project)
+	if got := strings.Join(s.Notes([]string{"--out=" + project + "/logs"}), "\n"); strings.Contains(got, "warning") {
+		t.Errorf("got %q, want no warning", got)
+	}
+}
+
 func TestExistingDataDirectoryStays(t *testing.T) {
 	project := newProject(t, "git init -q; mkdir logs; touch logs/.gitkeep; git add .; echo logs/ >.gitignore")
 	s, archive := take(t, project)
@@ -92,13 +100,35 @@ func TestSuccessorInherits(t *testing.T) {
 	w := openSuccessor(t, project, "a", "b", "c")
 	wantOutput(t, w.path, "cat out/*/ckpt out/vocabulary notes train.py; stat -c %Y out/a/ckpt", "a b c same a fixed 1000")
 	wantOutput(t, w.path, "ls -F", "edit empty/ huge@ latest@ notes other out/ train.py")
-	wantLine(t, w.StartNotes(), min(a.path, b.path)+"/results.csv and "+max(a.path, b.path)+"/results.csv differ")
+	wantLine(t, w.StartNotes(), min(a.path, b.path)+"/results.csv and "+max(a.path, b.path)+"/results.csv differ. "+conflictRemedy)
 	shell(t, w.path, "echo tuned >latest")
 	wantOutput(t, a.path, "cat out/*/ckpt", "a")
 	wantOutput(t, shared.path, "ls out", "c")
 
 	must(t, w.LeaveMark("d"))
 	wantOutput(t, openSuccessor(t, project, "d").path, "cat out/*/ckpt notes; readlink huge", "tuned b c a "+a.path+"/huge")
+}
+
+func TestSuccessorOfARetry(t *testing.T) {
+	// Jobs 1 to 3 run in one copy. Job 3 fails, and its retry runs in another copy.
+	for name, c := range map[string]struct{ write, read, want string }{
+		"a directory each":  {"mkdir -p out/$n; echo $row >out/$n/m.json", "cat out/*/m.json", "1 2 3"},
+		"a number each":     {"echo $row >lr-0.$n.json", "cat *.json", "1 2 3"},
+		"a word each":       {"echo $row >$(echo $n | tr 123 abc).json", "cat *.json 2>&- || echo failed; echo new >c.json; cat c.json", "1 2 failed new"},
+		"one for all":       {"echo $row >>all.csv", "ls", "fix"},
+		"own and for all":   {"echo $row >$n.csv; echo $row >>all.csv", "cat *.csv 2>&- || echo failed", "1 2 3 failed"},
+		"one for each pair": {"echo $row >>$((n / 2)).csv", "cat *.csv 2>&- || echo failed", "1 failed"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			project := newProject(t, "true")
+			runJob(t, project, "1", "", "n=1 row=1; "+c.write)
+			runJob(t, project, "2", "", "n=2 row=2; "+c.write)
+			failed := runJob(t, project, "failed", "", "n=3 row=partial; "+c.write+"; find * -exec touch -d yesterday {} +")
+			runJob(t, project, "3", "touch fix", "n=3 row=3; "+c.write)
+			wantOutput(t, openSuccessor(t, project, "1", "2", "3").path, c.read, c.want)
+			shell(t, failed.path, "grep -r partial .")
+		})
+	}
 }
 
 func TestImports(t *testing.T) {

@@ -15,7 +15,8 @@ import (
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
-// This file makes Python import the copy's code. Python searches PYTHONPATH before any editable install.
+// This file makes Python import the copy's code. Python searches PYTHONPATH before any editable install. A
+// subpackage that setuptools maps outside its parent's directory is still imported from the project.
 
 // packageTable matches a pyproject.toml that does more than configure tools.
 var packageTable = lazyregexp.New(`(?m)^\s*\[\s*(project|build-system|tool\.poetry|tool\.setuptools)\s*[.\]]`)
@@ -137,12 +138,6 @@ func (s *Snapshot) ImportNotes(env []string, programs ...string) (notes []string
 	}
 	for _, install := range pyenv.Installs(s.Copy.pythonPrefixes(env, s.workDir, programs)...) {
 		escapes := install.RunsCode || len(install.Dirs)+len(install.Modules) == 0 || slices.ContainsFunc(install.Dirs, isLinked)
-		for module, path := range install.Modules { // Python looks for a subpackage only in its parent's directory
-			top, rest, _ := strings.Cut(module, ".")
-			if parent := install.Modules[top]; parent != "" && path != filepath.Join(parent, strings.ReplaceAll(rest, ".", "/")) {
-				escapes = true
-			}
-		}
 		if escapes && s.Copy.relative(install.Source) != "" {
 			notes = append(notes, "warning: the editable install of "+install.Source+" cannot be redirected to the copy, so the job may import your later edits")
 		}

@@ -13,15 +13,20 @@ import (
 
 // This file gives a successor's own copy what is new in the copies of its predecessors. It only reads those copies.
 
-const (
-	// maxInheritedBytes is the size above which a predecessor's file is linked instead of copied.
-	maxInheritedBytes = 1 << 30
-	// maxConflicts is how many conflicts the log describes.
-	maxConflicts = 100
-)
+// maxInheritedBytes is the size above which a predecessor's file is linked instead of copied.
+const maxInheritedBytes = 1 << 30
+
+// source is a copy in which predecessors have run.
+type source struct {
+	*Workspace
+
+	predecessors int
+	// hasOtherJobs is set if further jobs have run there, such as a failed attempt.
+	hasOtherJobs bool
+}
 
 // origins maps each name to the copies in which it is new.
-type origins map[string][]*Workspace
+type origins map[string][]*source
 
 // inherit adds the new files of the project's copies that have one of the marks.
 func (x *extractor) inherit(predecessors []Mark) error {
@@ -29,21 +34,20 @@ func (x *extractor) inherit(predecessors []Mark) error {
 	if err != nil {
 		return err
 	}
-	if shared := x.copy.sharedPath(); x.copy.InheritsShared && exists(shared) {
-		copies[shared] = nil
-	}
 	found := origins{}
 	for _, path := range slices.Sorted(maps.Keys(copies)) {
-		source, err := x.copy.read(path)
+		w, err := x.copy.read(path)
 		if err != nil {
 			return err
 		}
-		names, err := source.newEntries(context.Background())
+		s := &source{Workspace: w, predecessors: len(copies[path])}
+		s.hasOtherJobs = len(firstNames(w.inCopy(marksDir), maxEntries)) > s.predecessors
+		names, err := w.newEntries(context.Background())
 		if err != nil {
 			return err
 		}
 		for _, name := range names {
-			found[name] = append(found[name], source)
+			found[name] = append(found[name], s)
 		}
 	}
 	return x.inheritAll(found)
@@ -53,18 +57,20 @@ func (x *extractor) inherit(predecessors []Mark) error {
 func (x *extractor) inheritAll(found origins) error {
 	var dirs []string
 	for level := 0; len(found) > 0; level++ {
-		for _, name := range slices.Sorted(maps.Keys(found)) {
-			if depth(name) != level {
-				continue
-			}
+		names := slices.DeleteFunc(slices.Sorted(maps.Keys(found)), func(name string) bool { return depth(name) != level })
+		x.dropFailedVersions(names, found)
+		for _, name := range names {
 			if err := x.inheritEntry(name, found); err != nil && !isMissing(err) { // other jobs may still run in the source
 				return fmt.Errorf("cannot copy %s: %w", found[name][0].inCopy(name), err)
 			}
 			if !x.dirs[name] && isDir(x.inCopy(name)) {
 				dirs = append(dirs, name)
 			}
-			delete(found, name)
 		}
+		if err := x.markGaps(names, found); err != nil {
+			return err
+		}
+		maps.DeleteFunc(found, func(name string, _ []*source) bool { return depth(name) == level })
 	}
 	// An inherited directory hides the project's, to which another predecessor may have written through a link.
 	for _, dir := range dirs {
@@ -85,7 +91,7 @@ func (x *extractor) inheritEntry(name string, found origins) error {
 	path, submitted := first.inCopy(name), filepath.Join(x.copy.Path(), name)
 	for _, dir := range x.copy.ancestors(x.inProject(filepath.Dir(name))) {
 		if x.files[dir] {
-			x.noteConflict("%s is left out, because %s is no directory in this copy", path, dir)
+			x.noteConflict("warning: %s is left out, because %s is no directory in this copy", path, dir)
 			return nil
 		}
 	}
@@ -95,7 +101,7 @@ func (x *extractor) inheritEntry(name string, found origins) error {
 		if !x.dirs[name] && !isCode(x.path, name) {
 			return x.leaveOut(name, path, "the submitted "+x.inProject(name))
 		}
-		x.noteConflict("%s is left out, because you have submitted another %s", path, submitted)
+		x.noteConflict("warning: %s is left out, because you have submitted another %s", path, submitted)
 		return nil
 	}
 	for _, other := range found[name][1:] {
@@ -103,7 +109,7 @@ func (x *extractor) inheritEntry(name string, found origins) error {
 			return x.leaveOut(name, path, other.inCopy(name))
 		}
 	}
-	if err := x.copyEntry(first, name); err != nil || !isDir(x.inCopy(name)) {
+	if err := x.copyEntry(first.Workspace, name); err != nil || !isDir(x.inCopy(name)) {
 		return err
 	}
 	for _, source := range found[name] {
@@ -156,18 +162,4 @@ func (x *extractor) copyEntry(source *Workspace, name string) error {
 	}
 	defer file.Close() //nolint:errcheck // it was only read
 	return x.writeFile(name, permissions(info), info.ModTime(), file)
-}
-
-// leaveOut removes a name from the copy. The manifest lists it, so that the project's version is not linked instead.
-func (x *extractor) leaveOut(name, a, b string) error {
-	x.noteConflict("%s is left out, because %s and %s differ", name, a, b)
-	x.files[name] = true
-	x.manifest = append(x.manifest, name)
-	return x.root.RemoveAll(name)
-}
-
-func (x *extractor) noteConflict(format string, args ...any) {
-	if len(x.conflicts) < maxConflicts {
-		x.conflicts = append(x.conflicts, "warning: "+fmt.Sprintf(format, args...))
-	}
 }

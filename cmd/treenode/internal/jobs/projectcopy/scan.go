@@ -296,7 +296,7 @@ func (s *Snapshot) Notes(texts []string, paths ...jobscript.Path) []string {
 			continue
 		}
 		for word := range strings.FieldsFuncSeq(text, func(r rune) bool { return strings.ContainsRune(" \t\n\"'=:;&", r) }) {
-			if name := s.Copy.relative(word); name == "." || s.entries[name] != nil {
+			if s.isFrozen(word) {
 				return append(notes, "warning: "+word+" in the command leads to the project, not to the copy. If the job reads code from there, use a relative path")
 			}
 		}

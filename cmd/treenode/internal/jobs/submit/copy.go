@@ -184,7 +184,7 @@ func (r *Retry) followAttempts() {
 		}
 		machine := cmp.Or(r.Records[i].Machine, o.LastMachine)
 		key := machine + o.Job.Copy.Path()
-		o.Follows = cmp.Or(attempts[key], &order.Attempt{Job: o.Job.ID, Machine: machine})
+		o.Follows = cmp.Or(attempts[key], &order.Attempt{Job: o.Job.ID, Machine: machine, Copy: o.Job.Copy.ID()})
 		attempts[key] = o.Follows
 	}
 }

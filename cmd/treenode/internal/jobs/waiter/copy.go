@@ -168,13 +168,12 @@ func (j *waitingJob) chooseCopy(ctx context.Context, c *client.Client, results d
 	if own.Suffix != "" || j.Offer != nil || len(marks) == 0 || slices.Equal(results.Copies, []string{own.Path()}) {
 		return
 	}
-	query := projectcopy.Query{Marks: marks}
-	if j.Follows != nil {
-		query.Marks = append(query.Marks, projectcopy.Mark{Project: own.Project, Job: j.Follows.Job})
+	if j.Follows != nil && j.Follows.Copy == own.ID() { // the earlier attempt has needed no copy of its own
+		return
 	}
-	value, _, _ := j.server.inspections.Do(fmt.Sprint(own.Path(), j.ResultsFile, j.Follows, j.Machines), func() (any, error) {
+	value, _, _ := j.server.inspections.Do(fmt.Sprint(own.Path(), j.ResultsFile, j.Machines), func() (any, error) {
 		order := *j.Order // a check that hangs must not see the new copy
-		return j.server.newFleet(ctx, &order, c).Inspect(ctx, query), nil
+		return j.server.newFleet(ctx, &order, c).Inspect(ctx, projectcopy.Query{Marks: marks}), nil
 	})
 	reports, _ := value.(dispatch.Reports) //nolint:errcheck // the function returns no other type
 	isFound, hasOldMachine := false, false
@@ -188,16 +187,12 @@ func (j *waitingJob) chooseCopy(ctx context.Context, c *client.Client, results d
 			return
 		}
 		isFound = isFound || hasAll
-		if j.Follows != nil {
-			earlier := report.CopyOf(j.Follows.Job)
-			own.InheritsShared = own.InheritsShared || (earlier != nil && string(earlier.Path) == own.Path())
-		}
 	}
 	if hasOldMachine && !isFound {
 		j.say("warning: a job before this one ran in another copy, on a machine whose treenode is too old to pass its results on. " +
 			"This job sees only those that were written through a link or to an absolute path")
 		return
 	}
-	own.Suffix = fmt.Sprintf("-%.8s", digest(fmt.Append(nil, j.ResultsFile, own.InheritsShared, j.Submitted.UnixMilli())))
+	own.Suffix = fmt.Sprintf("-%.8s", digest(fmt.Append(nil, j.ResultsFile, j.Submitted.UnixMilli())))
 	j.Job.Copy = &own
 }
