@@ -9,7 +9,7 @@ import (
 )
 
 // This file keeps a Held to its own claim, although another may have the same UUID. Each of its requests names
-// its holder, and the store compares. A claim from before log level 10 has none, and goes by its UUID alone.
+// its holder, and the store compares. A claim from before format level 10 has none, and goes by its UUID alone.
 
 // learnHolder takes the holder from the result of the claim. The response describes a later state, in which
 // the UUID may be another holder's.

@@ -12,7 +12,7 @@ import (
 // everybody's waiting and running jobs, but sees other people's ended jobs and log paths only with the
 // permission treenode:jobs:read.
 //
-// Jobs, CancelJobsWith and SubmitJob fail with CodeNotReady until all members of the cluster use log level 11.
+// Jobs, CancelJobsWith and SubmitJob fail with CodeNotReady until all members of the cluster use format level 11.
 func (c *Client) Jobs(ctx context.Context, q JobQuery) (JobList, error) {
 	var resp wire.JobList
 	body, err := encode(q)
@@ -32,7 +32,7 @@ func (c *Client) CancelJobs(ctx context.Context, selection JobSelection) (Cancel
 
 // DismissJobs dismisses the selected jobs that have ended or are stopping, if the caller may dismiss them. They stay listed,
 // but no longer count among the jobs of their names; see Job.Counts. selection.Jobs must not be empty. The call can be
-// repeated after any error. It fails with CodeNotReady until all members of the cluster use log level 12.
+// repeated after any error. It fails with CodeNotReady until all members of the cluster use format level 12.
 func (c *Client) DismissJobs(ctx context.Context, selection JobSelection) (DismissedJobs, error) {
 	var resp wire.DismissedJobs
 	if err := refuseDryRun(ctx); err != nil {

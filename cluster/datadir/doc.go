@@ -9,7 +9,7 @@
 //	raft-wal       the log (or raft.db): package logstore
 //	snapshots      package snapstore
 //	peers.json     last known addresses of the other members: peers.go
-//	level.json     highest entry level that the log has held: package gate
+//	level.json     highest format level that the log has held: package gate
 //	seat.json      data for detecting a rollback of this directory: package roster
 //	heard.json     the state that the other members last reported
 //	starts.json    outcome of recent starts: starts.go

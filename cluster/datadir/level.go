@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 )
 
-// Level is the content of level.json: the highest entry level that the log has
+// Level is the content of level.json: the highest format level that the log has
 // held, including entries since replaced by a snapshot.
 type Level struct {
 	Format    int    `json:"format"`

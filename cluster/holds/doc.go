@@ -49,11 +49,18 @@
 //
 // While a job uses a GPU, the leader writes an entry at least every 20 seconds, so a longer gap in the log is an
 // outage. The leader records each such job's first renewal after an outage (tree.SetLastSeen). A claim that ends
-// without such a renewal counts only until the outage began, whether it expires or is released. A job from before log level
+// without such a renewal counts only until the outage began, whether it expires or is released. A job from before format level
 // 10, or of an earlier version, has returned only once it has renewed its lease.
 //
 // # Renewals
 //
 // Renewals have their own queue, so claims and searches do not delay them. They are sent to the leader
 // in batches: one call, regardless of the number of holders.
+//
+// # Known limits
+//
+// A clock that is ahead stops a job with --claim early if the job started after the boot on a machine whose clock is
+// ahead too. It also does so if the claim was released while the job was cut off, and the job cannot claim again:
+// because the claim's end had been changed, because the job has no locks and is rejected, or because the node finds the
+// release neither in its recent changes nor in its audit.
 package holds

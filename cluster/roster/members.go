@@ -155,6 +155,6 @@ type unsupportedError struct{ error }
 
 func (e unsupportedError) Unwrap() []error { return []error{e.error, errors.ErrUnsupported} }
 
-// LevelOf returns the newest entry level that a node can read. Versions that
+// LevelOf returns the newest format level that a node can read. Versions that
 // predate levels report none, and count as fsm.LevelFirst.
 func LevelOf(h peer.Hello) int { return max(h.Level, fsm.LevelFirst) }

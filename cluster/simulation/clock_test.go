@@ -283,7 +283,7 @@ func TestClockErrors(t *testing.T) {
 		s.wantOffset(0)
 		s.wantRemaining(month)
 	})
-	withSite(t, "log level 8", 1, fsm.LevelOwnHolds, func(s *site) {
+	withSite(t, "format level 8", 1, fsm.LevelOwnHolds, func(s *site) {
 		s.boot(0, 8*time.Hour)
 		s.setError(0)
 		time.Sleep(correctionTime)

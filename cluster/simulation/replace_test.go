@@ -34,7 +34,7 @@ type scalingGroup struct {
 	written []string    // names of the providers whose creation was acknowledged
 }
 
-// runScalingGroup starts a cluster of the given size and log level, and calls f in virtual time.
+// runScalingGroup starts a cluster of the given size and format level, and calls f in virtual time.
 func runScalingGroup(t *testing.T, seed uint64, size, level int, f func(g *scalingGroup)) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -176,7 +176,7 @@ func (g *scalingGroup) shutDownFor(d time.Duration) {
 }
 
 // Random machines, including leaders, are replaced in either order, with and without a pause, while messages are delayed
-// and leadership moves. The number of voters stays the same, also at the previous log level.
+// and leadership moves. The number of voters stays the same, also at the previous format level.
 func TestMachinesReplacedOneByOne(t *testing.T) {
 	forEachSeed(t, func(t *testing.T, seed uint64) {
 		runScalingGroup(t, seed, []int{3, 3, 5}[seed%3], []int{0, fsm.Level - 1}[seed%2], replaceOneByOne)

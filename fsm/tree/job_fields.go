@@ -9,7 +9,7 @@ import (
 // JobField is the number of a descriptive field of a job, from 1 to 255. A number is never reused.
 type JobField uint8
 
-// The fields that the store itself fills in, from RulesEighth on. A field that only describes a job needs no new log
+// The fields that the store itself fills in, from RulesEighth on. A field that only describes a job needs no new format
 // level, and no constant here: nodes keep and show the fields that they do not know.
 const (
 	// FieldGPUs has the names of the providers of the job's GPUs, with commas between them.

@@ -201,7 +201,7 @@ func TestJobsWithoutRecords(t *testing.T) {
 	node := httputil.NewSingleHostReverseProxy(target)
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/jobs" && !upgraded.Load() {
-			http.Error(w, `{"error": {"code": "not_found", "message": "the cluster keeps records of jobs once all its members use log level 11"}}`, http.StatusNotFound)
+			http.Error(w, `{"error": {"code": "not_found", "message": "the cluster keeps records of jobs once all its members use format level 11"}}`, http.StatusNotFound)
 			return
 		}
 		node.ServeHTTP(w, r)
@@ -209,7 +209,7 @@ func TestJobsWithoutRecords(t *testing.T) {
 	t.Cleanup(proxy.Close)
 	b := open(t, "Failed to load resource: ")
 	b.do(chromedp.Navigate(proxy.URL + "/ui/#/jobs"))
-	b.sees("log level 11", "Upgrade all nodes")
+	b.sees("format level 11", "Upgrade all nodes")
 	upgraded.Store(true)
 	b.sees("No job waits")
 }

@@ -37,7 +37,7 @@ func (r *run) programOf(node int) (program string, env []string) {
 	rolling := slices.Contains(r.Faults, rollingUpgradeName)
 	switch {
 	case r.older[node] && rolling && r.round == reversibleUpgrade:
-		// The first upgrade then switches the log level, even if both versions have the same one.
+		// The first upgrade then switches the format level, even if both versions have the same one.
 		return r.previous, levelEnv(r.entryLevel - 1)
 	case r.older[node]:
 		return r.previous, nil

@@ -37,7 +37,7 @@ type plan struct {
 	program      string
 	failpoints   string // binary with failpoints, if a fault needs it
 	previous     string // binary of an earlier version
-	entryLevel   int    // newest log entry level that the earlier version reads
+	entryLevel   int    // newest format level that the earlier version reads
 	dir          string // for this run only
 	loopback     bool
 	checkTimeout time.Duration

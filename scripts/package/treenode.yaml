@@ -108,7 +108,7 @@ bootstrap_expect: 3
 # how often to compare the nodes' states while they change; 0 for never
 #checkpoint_interval: 1m0s
 
-# highest log entry level to write; one below that of "treenode version" keeps a
+# highest format level to write; one below that of "treenode version" keeps a
 # downgrade possible (default: the highest)
 #entry_level: 0
 

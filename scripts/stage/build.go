@@ -81,7 +81,7 @@ func Level(ctx context.Context, program string) (int, error) {
 	var level int
 	_, rest, _ := strings.Cut(string(out), "log entries up to level ")
 	if _, err := fmt.Sscan(rest, &level); err != nil {
-		return 0, fmt.Errorf("%s version prints no log level: %q", program, out)
+		return 0, fmt.Errorf("%s version prints no format level: %q", program, out)
 	}
 	return level, nil
 }

@@ -80,11 +80,11 @@ func claimDetailOps(t wire.Txn) ([]tree.Op, *wire.Error) {
 	return ops, nil
 }
 
-// upgraded reports whether all members support log level 8. The response "no" is linearizable, so a
+// upgraded reports whether all members support format level 8. The response "no" is linearizable, so a
 // retry never gets it after an earlier attempt got "yes".
 func (c *call) upgraded() (bool, error) { return c.usesRules(tree.RulesFourth) }
 
-// usesRules is like upgraded for the log level that introduced the given rules.
+// usesRules is like upgraded for the format level that introduced the given rules.
 func (c *call) usesRules(rules tree.Rules) (bool, error) {
 	view, err := c.viewForRules(rules)
 	if err != nil {
@@ -112,7 +112,7 @@ func (c *call) explainOldLeader(cmd fsm.Command, err error) error {
 	if upgraded, readErr := c.upgraded(); readErr != nil || upgraded {
 		return err
 	}
-	return reject(wire.CodeNotReady, "", "the leader's version is too old for this request, which needs log level %d: upgrade all members first", fsm.LevelOwnHolds)
+	return reject(wire.CodeNotReady, "", "the leader's version is too old for this request, which needs format level %d: upgrade all members first", fsm.LevelOwnHolds)
 }
 
 // proposeWithDetails proposes txn followed by details, or without them while old members are present.

@@ -91,7 +91,7 @@ func replaceByFallbacks(txn tree.Txn, given []wire.Precondition) (tree.Txn, *wir
 		fallback := p.ProviderHas.Fallback
 		if fallback == nil {
 			return txn, reject(wire.CodeInvalid, fmt.Sprintf("preconditions[%d].provider_has", i),
-				"the precondition provider_has needs log level %d: upgrade all members first, or set its \"fallback\"", fsm.LevelLab)
+				"the precondition provider_has needs format level %d: upgrade all members first, or set its \"fallback\"", fsm.LevelLab)
 		}
 		txn.Preconditions[i] = tree.Precondition{Kind: tree.ProviderGeneration, Provider: tree.ParseRef(fallback.Provider), Value: fallback.Generation}
 	}

@@ -42,12 +42,12 @@ func (c *call) resumeHold() (response, error) {
 	return resp, err
 }
 
-// requireJobRecords rejects a request that needs log level 9 while old members are present. The code is
+// requireJobRecords rejects a request that needs format level 9 while old members are present. The code is
 // the one with which those members respond, so that a client falls back at once, whichever it reaches.
 func (c *call) requireJobRecords() error {
 	upgraded, err := c.usesRules(tree.RulesFifth)
 	if err == nil && !upgraded {
-		return reject(wire.CodeNotFound, "", "this route is available once all members of the cluster use log level %d", fsm.LevelLab)
+		return reject(wire.CodeNotFound, "", "this route is available once all members of the cluster use format level %d", fsm.LevelLab)
 	}
 	return err
 }

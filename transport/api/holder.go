@@ -62,7 +62,7 @@ func (c *call) leasesOf(consumers []tree.UUID, holders []uint64) ([]cluster.Leas
 		return nil, err
 	}
 	if !upgraded { // with the code and the field of an older node's rejection
-		return nil, reject(wire.CodeInvalid, "holders", "claims have holders once all members of the cluster use log level %d", fsm.LevelJobs)
+		return nil, reject(wire.CodeInvalid, "holders", "claims have holders once all members of the cluster use format level %d", fsm.LevelJobs)
 	}
 	for i, holder := range holders {
 		leases[i].Holder = holder

@@ -36,7 +36,7 @@ func jobRoutes() []route {
 func (c *call) requireRecords(code wire.Code) error {
 	upgraded, err := c.usesRules(tree.RulesSeventh)
 	if err == nil && !upgraded {
-		return reject(code, "", "the cluster keeps records of jobs once all its members use log level %d", fsm.LevelRecords)
+		return reject(code, "", "the cluster keeps records of jobs once all its members use format level %d", fsm.LevelRecords)
 	}
 	return err
 }
@@ -45,7 +45,7 @@ func (c *call) requireRecords(code wire.Code) error {
 func (c *call) requireFields(code wire.Code) error {
 	upgraded, err := c.usesRules(tree.RulesEighth)
 	if err == nil && !upgraded {
-		return reject(code, "", "jobs can be dismissed, and have numbered fields, once all members of the cluster use log level %d", fsm.LevelFields)
+		return reject(code, "", "jobs can be dismissed, and have numbered fields, once all members of the cluster use format level %d", fsm.LevelFields)
 	}
 	return err
 }

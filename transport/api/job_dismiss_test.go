@@ -70,7 +70,7 @@ func TestDismissalAndFieldsNeedLevel12(t *testing.T) {
 		l.want(400, "ann", "POST /v1/jobs", `{"id": "0000000a", "fields": {"7": "x"}}`),
 		l.txn(400, "ann", `{"end_job": {"job": {"id": "0000000a", "fields": {"7": "x"}}, "state": "canceled"}}`),
 	} {
-		if !strings.Contains(text, "log level 12") {
+		if !strings.Contains(text, "format level 12") {
 			t.Errorf("got %s, want the level that is needed", text)
 		}
 	}

@@ -476,7 +476,7 @@ func TestJobsNeedLevel11(t *testing.T) {
 		l.txn(400, "ann", `{"start_job": {"job": {"id": "c0000000"}, "consumer": "`+claimID(1)+`"}}`),
 		l.txn(400, "ann", `{"end_job": {"job": {"id": "0000000a"}, "state": "canceled"}}`),
 	} {
-		if !strings.Contains(text, "log level 11") || l.node.View().Index != before {
+		if !strings.Contains(text, "format level 11") || l.node.View().Index != before {
 			t.Errorf("got %s at index %d, want the level that is needed at index %d", text, l.node.View().Index, before)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Before log level 9, an operator's claim got no user, and nothing in the state says who made it. A job
+// Before format level 9, an operator's claim got no user, and nothing in the state says who made it. A job
 // shows whose it is by renewing its lease, so the node then records the caller as its user. The account may
 // have changed before that renewal, so the rights that count are those that the user had at first. A claim
 // without a lease stays without a user.

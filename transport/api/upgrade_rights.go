@@ -12,7 +12,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Until all members use log level 9, the state machine does not know the caller of a transaction, and
+// Until all members use format level 9, the state machine does not know the caller of a transaction, and
 // the leader may be of an earlier release. This file confines callers as those releases do:
 //
 //   - The node that took the request adds preconditions that name the caller, and fix what each of the
@@ -185,7 +185,7 @@ func (c *call) requireOwnClaimsSupport() error {
 	}
 	upgraded, err := c.upgraded()
 	if err == nil && !upgraded {
-		return reject(wire.CodeNotReady, "", "the role \"user\" can make claims only after all nodes are upgraded to log level %d; until then, use the role \"member\"", fsm.LevelOwnHolds)
+		return reject(wire.CodeNotReady, "", "the role \"user\" can make claims only after all nodes are upgraded to format level %d; until then, use the role \"member\"", fsm.LevelOwnHolds)
 	}
 	return err
 }

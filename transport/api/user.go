@@ -168,7 +168,7 @@ func (c *call) removeUserAndClaims(op tree.RemoveUser) (response, error) {
 		return response{body: result}, nil
 	}
 	if len(result.Unowned) > 0 {
-		notFound.Message += fmt.Sprintf("; claims that administrators made before log level %d, such as %s, have no user and must be released one by one", fsm.LevelLab, result.Unowned[0])
+		notFound.Message += fmt.Sprintf("; claims that administrators made before format level %d, such as %s, have no user and must be released one by one", fsm.LevelLab, result.Unowned[0])
 	}
 	return resp, notFound
 }

@@ -74,6 +74,6 @@ func checkClusterTime(c wire.Cluster, f *Findings) {
 			"if the clocks are wrong, set them; otherwise see docs/operating/clocks.md")
 	case offset < -timeWarning:
 		f.Bad(wire.FindingWarn, "time", "", "cluster time is "+amount+" behind the clocks"+effect,
-			"if the clocks are wrong, set them; otherwise cluster time follows them within five minutes, once all nodes support log level 9")
+			"if the clocks are wrong, set them; otherwise cluster time follows them within five minutes, once all nodes support format level 9")
 	}
 }

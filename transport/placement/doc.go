@@ -29,4 +29,17 @@
 //     deny access.
 //   - A response has at most a million candidates. A larger result is rejected with
 //     a hint to use limit.
+//
+// The package parses routes and queries itself, to give the original's errors and order of parameters. Unusual input
+// still differs:
+//
+//   - These get 400, whereas the original accepts them: a NUL in a name, a newline after a class or trait, NaN,
+//     Infinity, and digits other than ASCII.
+//   - These get 400 instead of 500: an inventory that is not an object, deeply nested JSON, and a query that is not
+//     UTF-8.
+//   - A capacity beyond 64 bits is shown as the largest int64. A list of providers for such an amount is empty.
+//   - Two slashes in a path count as one, and a final newline is part of the name. Half of a surrogate pair becomes the
+//     replacement character. A few more responses have Last-Modified.
+//   - An error never quotes SQL, may name another of several wrong values, omits the classes that a refused request
+//     gives up, and sorts the keys of a body that it quotes.
 package placement

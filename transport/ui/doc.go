@@ -17,7 +17,7 @@
 // Keystone, the page needs admin, or reader with system scope. Without a leader, it shows this node's data, and Jobs
 // keeps its last list.
 //
-// Jobs needs log level 11. It covers 1, 7 or 30 days, and shows for each name the counts by state and the reasons of the three
+// Jobs needs format level 11. It covers 1, 7 or 30 days, and shows for each name the counts by state and the reasons of the three
 // newest failures. A click on a name or a count lists up to 200 jobs, and a click on a command selects the command for copying.
 //
 // Capacity shows each device with its holder, for up to 256 hosts with at most 64 devices each, if the window is wide

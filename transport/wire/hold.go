@@ -35,7 +35,7 @@ type Hold struct {
 	// same resource, the later one has the greater value.
 	Fence uint64 `json:"fence"`
 	// Holder tells a claim that was made with a lease from others of the same consumer. It stays until the
-	// claim is released or handed over. It is 0 for a claim from before all members used log level 10.
+	// claim is released or handed over. It is 0 for a claim from before all members used format level 10.
 	Holder      uint64             `json:"holder,omitempty"`
 	Allocations []ChosenAllocation `json:"allocations"`
 	// CanceledBy is set once somebody has canceled the claim's job, which must then stop and release the claim.
@@ -103,7 +103,7 @@ type HoldsAnswer struct {
 type RenewRequest struct {
 	Consumers []string `json:"consumers"`
 	// Holders, if set, has a holder or 0 for each consumer. A claim of another holder is neither renewed nor
-	// resumable, and counts as gone. It is rejected until all members use log level 10.
+	// resumable, and counts as gone. It is rejected until all members use format level 10.
 	Holders []uint64 `json:"holders,omitempty"`
 	// LossesAfter, if set, requests RenewedHolds.Losses for the changes after this log index.
 	LossesAfter *uint64 `json:"losses_after,omitempty"`

@@ -227,9 +227,9 @@ type JobSpec struct {
 	After      string `json:"after,omitempty"`
 	MaxRunning int64  `json:"max_running,omitempty"`
 	// RetryOf is the ID of the job that this one replaces. A job can be replaced only once. In StartJob and EndJob, RetryOf
-	// counts only if the record is missing, and from log level 12 on.
+	// counts only if the record is missing, and from format level 12 on.
 	RetryOf string `json:"retry_of,omitempty"`
-	// Fields need log level 12. StartJob and EndJob add their fields to the fields of the record.
+	// Fields need format level 12. StartJob and EndJob add their fields to the fields of the record.
 	Fields *JobFields `json:"fields,omitempty"`
 }
 

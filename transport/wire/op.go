@@ -79,7 +79,7 @@ type ProviderParent struct {
 // A nil list or map is not compared, while an empty one requires that the provider has none. Unlike a
 // generation, the condition is not affected by claims, except through MaxUsed.
 //
-// It needs log level 9. Below that, it is rejected with CodeInvalid unless it has a Fallback.
+// It needs format level 9. Below that, it is rejected with CodeInvalid unless it has a Fallback.
 type ProviderHas struct {
 	Provider    string               `json:"provider"`
 	Name        string               `json:"name,omitempty"`
@@ -91,7 +91,7 @@ type ProviderHas struct {
 	Resources  map[string][]Device `json:"resources,omitzero"`
 	// MaxUsed is the most that may be claimed, by class.
 	MaxUsed map[string]int64 `json:"max_used,omitempty"`
-	// Fallback, if set, is required instead by a cluster below log level 9.
+	// Fallback, if set, is required instead by a cluster below format level 9.
 	Fallback *ProviderGeneration `json:"fallback,omitempty"`
 }
 

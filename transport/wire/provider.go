@@ -217,7 +217,7 @@ type Result struct {
 	Affected     []AffectedJob `json:"affected,omitempty"`
 	MoreAffected int64         `json:"more_affected,omitempty"`
 	// Unowned is set by the removal of a user with their claims. It lists up to 100 consumers that were not
-	// released, but may be the user's: before log level 9, the claims of administrators got no user.
+	// released, but may be the user's: before format level 9, the claims of administrators got no user.
 	Unowned []string `json:"unowned,omitempty"`
 }
 

@@ -55,4 +55,12 @@
 // A new leader plans afresh. All else that the scheduler keeps is either the explanation of the
 // latest round, or a cache. cache.go lists the caches and what each depends on. They do not change what a
 // round decides, unless the caller's [Pacer] postpones the work of refreshing one.
+//
+// # Estimates
+//
+//   - Each GPU that a user gets in a round adds ten minutes to their score for the rest of that round, so that users
+//     with similar scores share the GPUs.
+//   - A GPU that was refused, or is used without a claim, is planned for an hour as if a job without an end had it.
+//     After that, plans leave it out.
+//   - An extension of a backfilled job beyond the forecast is refused whenever a reservation might have to wait for it.
 package scheduler

@@ -45,4 +45,13 @@
 // The state machine executes a request id once, but a client takes a new id after each Waiting
 // response. So the queue never executes a request to which it, or an earlier leader, may have
 // given that response, however late a duplicate arrives; see [Queue.executable].
+//
+// # Known limits
+//
+//   - Only the leader remembers the cancellation of an absent client, so an election undoes it. A submitted job's
+//     cancellation is stored.
+//   - A new leader waits six seconds for clients to return, and meanwhile serves only those whose wait would end.
+//   - The queue does not wait for a released job that ran with --claim, so the next job may have to refuse its GPU.
+//   - While an agent reports a job without a claim, any request that names the job's process or login can claim its
+//     resources ahead of the queue. The job's locks still protect them.
 package waitqueue

@@ -399,7 +399,7 @@ func TestTicketsOfTwoLeadersHaveDistinctIDs(t *testing.T) {
 	})
 }
 
-// Before log level 9, the claims of an administrator have no user.
+// Before format level 9, the claims of an administrator have no user.
 func TestCallerKeepsPlaceWhenClaimGetsUser(t *testing.T) {
 	for _, absence := range []time.Duration{0, 2 * ExpireAfter} {
 		synctest.Test(t, func(t *testing.T) {
@@ -429,7 +429,7 @@ func TestCallerKeepsPlaceAfterRefusingClaimWithoutUser(t *testing.T) {
 		ann.want(true, "after the release")
 		r.elect()
 		ann.refuse()
-		ann.user = "ann" // the cluster has switched to log level 9
+		ann.user = "ann" // the cluster has switched to format level 9
 		stay(2*ExpireAfter, ann, bob)
 		r.wantOrder("ann", "bob")
 	})

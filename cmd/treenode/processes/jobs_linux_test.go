@@ -106,7 +106,7 @@ func TestSubmittedJobs(t *testing.T) {
 
 func TestSubmitWithoutRecords(t *testing.T) {
 	t.Parallel()
-	const needsLevel = "*upgraded to log level 11*"
+	const needsLevel = "*upgraded to format level 11*"
 	expectScript(t, exampleFarm(t, "--entry-level", "10"), `id=$(treenode submit -q --gpus 1 --log log -- true)
 		until grep -q 'has ended' log; do sleep 0.05; done
 		tail -n 1 log

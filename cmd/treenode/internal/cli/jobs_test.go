@@ -541,7 +541,7 @@ func TestJobCommandsOnOlderNode(t *testing.T) {
 		store.ServeHTTP(w, r)
 	})
 	for command, code := range map[string]int{"jobs": cmdutil.ExitNotApplied, "logs": cmdutil.ExitNotApplied, "cancel": cmdutil.ExitNotApplied, "wait": runcmd.ExitFailed} {
-		s.expect(command+" good", code, "*upgraded to log level 11*")
+		s.expect(command+" good", code, "*upgraded to format level 11*")
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 func newVersion() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "version",
-		Short:   "Print the version and the supported log entry level",
+		Short:   "Print the version and the supported format level",
 		Example: "  treenode version\n  treenode version -o json",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

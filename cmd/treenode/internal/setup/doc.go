@@ -6,4 +6,14 @@
 // [Invitation] for each machine, which holds that machine's secrets and no CA key. An
 // [Installation] checks an invitation against the machine, writes its files and starts
 // the node and the agent. If one of those steps fails, it restores what was there.
+//
+// # Known limits
+//
+// A second founding accepts the first tokens in two cases. In one, all founders are reinstalled before the tokens
+// expire, or get their first invitations again within a day. In the other, all founders lose their data but keep their
+// options, and none has finished a join or an upgrade since the founding.
+//
+// A founding invitation joins the cluster if that exists, and is refused if only nodes that it does not name respond.
+// If all nodes are off, a reinstalled machine can't notice the cluster. A node that is removed within a minute of
+// joining may still be invited as a node.
 package setup

@@ -40,7 +40,7 @@ func NewDismiss() *cobra.Command {
 			result, err := s.DismissJobs(ctx, selection)
 			if lifecycle.KeepsNoRecords(err) {
 				return &cmdutil.CodeError{Code: cmdutil.ExitNotApplied, Err: errors.New(
-					"this command needs a cluster whose nodes are all upgraded to log level 12. Until then, use a new name, or --since with wait and retry")}
+					"this command needs a cluster whose nodes are all upgraded to format level 12. Until then, use a new name, or --since with wait and retry")}
 			}
 			if err != nil {
 				return err

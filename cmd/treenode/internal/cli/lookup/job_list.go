@@ -65,7 +65,7 @@ func ExplainOldCluster(err error) error {
 		return err
 	}
 	return &cmdutil.CodeError{Code: cmdutil.ExitNotApplied, Err: fmt.Errorf(
-		"this command needs a cluster whose nodes are all upgraded to log level 11. Until then, %q shows jobs, and %q ends one", "treenode status", "treenode claim release ID")}
+		"this command needs a cluster whose nodes are all upgraded to format level 11. Until then, %q shows jobs, and %q ends one", "treenode status", "treenode claim release ID")}
 }
 
 // UnknownJobsError returns the error for IDs and names that select no job, or nil if there are none.

@@ -183,7 +183,7 @@ func NewServe() *cobra.Command {
 	f.Uint64Var(&headerKiB, "request-head-kib", server.HeadBytes>>10, "maximum size of a request's URL and headers, in KiB")
 	f.DurationVar(&c.CheckpointInterval, "checkpoint-interval", time.Minute, "how often to compare the nodes' states while they "+
 		"change; 0 for never")
-	f.IntVar(&c.EntryLevel, "entry-level", 0, "highest log entry level to write; one below that of \"treenode version\" keeps a "+
+	f.IntVar(&c.EntryLevel, "entry-level", 0, "highest format level to write; one below that of \"treenode version\" keeps a "+
 		"downgrade possible (default: the highest)")
 	f.DurationVar(&c.ScrubInterval, "scrub-interval", time.Hour, "interval between checks of the files on disk for corruption")
 	f.Uint64Var(&c.SnapshotThreshold, "snapshot-threshold", 0, "write a snapshot after this many log entries, or after 32 MiB of "+

@@ -167,7 +167,7 @@ func noteUnownedClaims(s *session.Session, user string, claims []string) {
 	if len(claims) == 0 {
 		return
 	}
-	note(s, "warning: --release cannot release claims that administrators made before log level 9, because these have no owner.\n"+
+	note(s, "warning: --release cannot release claims that administrators made before format level 9, because these have no owner.\n"+
 		"If %s was an administrator then, some of these may be theirs:\n  %s\nTo see one: %s\nTo end one: %s",
 		user, strings.Join(claims, "\n  "), s.WithConnection("treenode claim show ID"), s.WithConnection("treenode claim release ID"))
 }

@@ -18,4 +18,9 @@
 //
 // Claims are enforced if the run directory has the socket. The file outlasts the agent, so a job does not start
 // unconfined while the agent is down. Without the file, a job only checks twice whether the file exists.
+//
+// A job has its unit's MemoryMax, MemoryHigh and MemorySwapMax as they were at its start. It fails, with at most ten
+// seconds of grace, if a process outside its scope has opened a card that the job's indices select there by mistake, or
+// only cards of others. Monitors such as nvidia-smi and nvtop do not count. Another user's process is not moved back.
+// If a user who does not linger starts their waiter from within a job, the guard kills none of that job's processes.
 package enforce

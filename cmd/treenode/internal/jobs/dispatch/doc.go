@@ -52,4 +52,14 @@
 //
 // If the command ends while the cluster is unreachable, the caller returns after ten seconds, and the outcome is
 // recorded later.
+//
+// # Logins
+//
+// hosts.go limits how often a machine can refuse a login. Attached jobs count their refusals apart from the waiter's.
+// If the ssh agent ends while several of them wait, each can cause a refusal, after which it avoids that machine for up
+// to 15 minutes.
+//
+// A waiter keeps at most eight connections to a machine, and logs in again if one does not respond within two seconds.
+// No job uses a login from before its submission. A job has its own login if it is attached, or if its machine has an
+// earlier release, or has systemd and does not let the user linger.
 package dispatch

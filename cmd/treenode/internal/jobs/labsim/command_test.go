@@ -55,7 +55,7 @@ func (l *lab) prefersSubmit(j *labJob) bool {
 	return j.claim == nil && j.outer == nil && l.canSubmit() && j.user.maySubmit() && l.submissions.Float64() < l.submitFraction
 }
 
-// canSubmit reports whether the cluster has log level 10, from which it can hand a claim over.
+// canSubmit reports whether the cluster has format level 10, from which it can hand a claim over.
 func (l *lab) canSubmit() bool { return l.journal.latest().chargesJobs() }
 
 // maySubmit reports whether the person may list the machines, which members of a project may not.

@@ -109,4 +109,16 @@
 //
 // Time stands still while a goroutine waits for a sync.Mutex, so a mutex that is held across a timer or a
 // call hangs the history.
+//
+// # Kinds of histories
+//
+//   - TestLab mixes all events, including long outages and upgrades from the format levels 8 to 10 with jobs in flight.
+//     It fails if a check is skipped in more than half of the histories to which it applies, unless chance can explain
+//     that.
+//   - TestWaiter plays sweeps, retries, dismissals, restores and failed submissions. In TestSubmitted, most jobs are
+//     submitted, and some have --after or --max-running. TestRequeue interrupts jobs with --requeue.
+//   - TestPipeline combines copies, parts, predecessors and retries.
+//   - In TestHolders, holders share a UUID, and none may touch another's claim.
+//   - TestIdle and TestIdleOnlyIfNeeded check that an idle limit stops only idle jobs, and only for a job that needs
+//     their GPUs.
 package labsim

@@ -85,7 +85,7 @@ func (c *storedClaim) amount(class string) (sum int64) {
 
 // facts are what the checks know of one state. They are immutable.
 type facts struct {
-	upgraded    bool // the cluster uses log level 9 or later
+	upgraded    bool // the cluster uses format level 9 or later
 	inventories []inventory
 	claims      map[string]*storedClaim
 	// expired has the claims whose lease has run out, and which may resume.

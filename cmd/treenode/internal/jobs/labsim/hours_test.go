@@ -61,7 +61,7 @@ func scoreOf(claim *storedClaim, from, until, now tree.Time) time.Duration {
 	return time.Duration(hours * float64(time.Hour))
 }
 
-// chargesJobs reports whether the entry's state has the rules of log level 10 for GPU time.
+// chargesJobs reports whether the entry's state has the rules of format level 10 for GPU time.
 func (e *entry) chargesJobs() bool { return e.state != nil && e.state.Rules() >= tree.RulesSixth }
 
 // runningScore returns what a user's jobs that run without their claims after the entry add to the score at the
@@ -214,7 +214,7 @@ func (l *lab) checkOutage(c *change, r *request, claim *storedClaim, lastSeen tr
 	}
 }
 
-// beganWithHolder reports whether a consumer's first claim had a holder. A job from before log level 10 names
+// beganWithHolder reports whether a consumer's first claim had a holder. A job from before format level 10 names
 // none in its requests, even if a claim that it has made again has one.
 func (j *journal) beganWithHolder(id string) bool {
 	first := pickFirst(j.entries, func(e *entry) bool { return e.claims[id] != nil })

@@ -311,7 +311,7 @@ func (l *lab) checkRemoval(c *change, claim *storedClaim) {
 	}
 }
 
-// beforeUpgrade reports whether the cluster had an earlier log level at t.
+// beforeUpgrade reports whether the cluster had an earlier format level at t.
 func (l *lab) beforeUpgrade(t time.Time) bool {
 	return l.plan.upgrades && (l.upgradedAt.IsZero() || t.Before(l.upgradedAt))
 }

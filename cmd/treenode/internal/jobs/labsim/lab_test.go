@@ -76,7 +76,7 @@ type lab struct {
 	leadership         leadership
 	// returnedAfterRestore is when all clients must have followed the latest restore.
 	returnedAfterRestore time.Time
-	// level is the log level of nodes that start, or 0 for the present one.
+	// level is the format level of nodes that start, or 0 for the present one.
 	level      int
 	upgradedAt time.Time
 	// maintenance is held while nodes are stopped or replaced.

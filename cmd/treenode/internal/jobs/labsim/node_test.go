@@ -24,7 +24,7 @@ import (
 const (
 	maxNodes     = 3
 	foundingFile = "founding.json"
-	// previousLevel is the oldest log level from which a history with an upgrade starts.
+	// previousLevel is the oldest format level from which a history with an upgrade starts.
 	previousLevel = 8
 	// recoveryTime limits the wait for a cluster that has no fault.
 	recoveryTime = 90 * time.Second

@@ -14,7 +14,7 @@ import (
 
 var earlyJobEvent = event{"an administrator's job meets an upgrade", 1, 1, changeEarlyAdministrator}
 
-// levelNineSeed selects the histories that start at log level 9; see seedCycle. Half of the histories with lastReleaseSeed
+// levelNineSeed selects the histories that start at format level 9; see seedCycle. Half of the histories with lastReleaseSeed
 // start at the level of the last release, which keeps no records of jobs.
 const levelNineSeed, lastReleaseSeed = 1, 6
 

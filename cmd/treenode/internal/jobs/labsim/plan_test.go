@@ -14,7 +14,7 @@ type plan struct {
 	nodes, machines, people int
 	fair                    bool    // the order of the queue
 	upgrades                bool    // the nodes begin at previousLevel
-	firstLevel              int     // the nodes' initial log level, or 0 for the current level
+	firstLevel              int     // the nodes' initial format level, or 0 for the current level
 	submitFraction          float64 // the fraction of the eligible jobs that are submitted instead of run
 	longestJob              time.Duration
 	steps                   []step

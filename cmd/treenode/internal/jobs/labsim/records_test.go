@@ -32,7 +32,7 @@ func readJobs(ctx context.Context, c *client.Client) (map[string]wire.Job, error
 	return jobs, err
 }
 
-// keepsRecords reports whether the entry's state has the rules of log level 11.
+// keepsRecords reports whether the entry's state has the rules of format level 11.
 func (e *entry) keepsRecords() bool { return e.state != nil && e.state.Rules() >= tree.RulesSeventh }
 
 // ending is the state of an ended job, with the exit code of "treenode wait".
@@ -247,7 +247,7 @@ func (l *lab) compareCancellation(j *labJob) {
 	// Only the leader knows that a waiting job without a record is canceled. A job with a rejected token is not notified.
 	recorded := j.submission != nil && j.submission.hasRecord()
 	forgotten := !recorded && l.leadership.absent.since(j.stopAcknowledged) && (!j.running() || j.started.After(j.stopAcknowledged))
-	// Two kinds of job cannot tell why their claim is gone once its lease has run out: jobs from before log level 9, and
+	// Two kinds of job cannot tell why their claim is gone once its lease has run out: jobs from before format level 9, and
 	// jobs that have not renewed since a restore. They request a new claim, and keep running while the request is refused.
 	claimedAgain := false
 	if j.running() && (j.missedRestore || l.plan.upgrades && j.started.Before(l.upgradedAt)) {

@@ -429,7 +429,7 @@ func (a *action) blackout(m *machine, length time.Duration) {
 	}
 }
 
-// upgrade restarts the nodes one by one with the present log level. The cluster switches after the last.
+// upgrade restarts the nodes one by one with the present format level. The cluster switches after the last.
 func upgrade(a *action) {
 	a.fillSceneMachine(80 * time.Second)
 	a.sleep(between(a.Rand, 0, 15*time.Second))
@@ -445,9 +445,9 @@ func upgrade(a *action) {
 	})
 }
 
-// countUpgrade records what was in flight when the cluster switched its log level.
+// countUpgrade records what was in flight when the cluster switched its format level.
 func (l *lab) countUpgrade() {
-	l.logf("the cluster has switched its log level")
+	l.logf("the cluster has switched its format level")
 	l.upgradedAt = time.Now()
 	for _, p := range filter(l.people, func(p *person) bool { return p.account().role == roleAdmin }) {
 		p.changing.begin()() // from now on, their claims have an owner
@@ -456,7 +456,7 @@ func (l *lab) countUpgrade() {
 	l.met[metUpgrade] = met["job"] && met["queued"] && met["claim"]
 }
 
-// awaitUpgrade waits until the cluster uses the present log level. Before that, the manual promises less
+// awaitUpgrade waits until the cluster uses the present format level. Before that, the manual promises less
 // about accounts.
 func (l *lab) awaitUpgrade() {
 	for !l.journal.latest().upgraded && l.sleep(time.Second) { //nolint:revive // the condition waits

@@ -522,7 +522,7 @@ func (r *request) cameBefore(other *request) bool {
 	}
 	// Only a new leader goes by the times in the tickets.
 	steady := !l.leadership.absent.since(r.queued) || (l.timeSteadySince(r.queued) && other.submitted.Sub(r.queued) > l.driftSince(r.queued))
-	// Before log level 9, a waiting claim loses its place if its lease runs out before the client has heard of the grant. A
+	// Before format level 9, a waiting claim loses its place if its lease runs out before the client has heard of the grant. A
 	// nested job that refuses its claim loses its place too.
 	lostAtOldLevel := (r.lastGranted.After(r.refused) || r.outer != nil && len(r.grants) > 0) && l.plan.upgrades && (l.upgradedAt.IsZero() || r.lastGranted.Before(l.upgradedAt))
 	// The release of a claim that a dead waiter has left behind uses up the job's ticket.
@@ -644,7 +644,7 @@ func (l *lab) checkStopped(c *change, r *request, d *device) {
 			continue
 		}
 		released := l.journal.released[j.consumer]
-		// Claims have holders from log level 10 on. An older claim gets no holder when it is resumed.
+		// Claims have holders from format level 10 on. An older claim gets no holder when it is resumed.
 		hasHolder := !slices.ContainsFunc(l.journal.entries, func(e *entry) bool { return e.claims[j.consumer] != nil && !e.chargesJobs() })
 		listed := c.before.state.Rules() >= tree.RulesSeventh && !l.plan.upgrades && hasHolder
 		if listed && time.Since(released) < lease/2-l.driftSince(released) && released.Sub(j.renewed) < lease/3 {

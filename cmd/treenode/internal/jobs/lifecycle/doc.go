@@ -59,4 +59,20 @@
 //   - A job of "treenode run" is not listed if its user already has a record with the same random ID.
 //   - In the fair order, a job that refuses its GPUs can rank lower for two seconds, if the queue is waiting for an
 //     absent client just then.
+//
+// # Limits of timing and records
+//
+//   - If the claim in --claim is shortened to less than --grace, or a new longest duration makes the end a hard limit,
+//     SIGTERM can come at once. In the second case, the job gets at most a minute beyond its end.
+//   - A backfilled submitted job is stopped at once if its login has taken longer than its --for, and can then outlast
+//     its claim by its --grace. A slow cluster can move a job's end by five seconds.
+//   - A job whose token is revoked just after its claim may fail to record its start. Its --for then counts from the
+//     claim.
+//   - A wait outlasts its --wait while an offer has no reply and the cluster does not respond.
+//   - A job of "treenode run" that is canceled while disconnected gets a record only if it connects again. An attached
+//     job whose name is taken is listed without a name until it starts.
+//   - SIGTERM to the process group, as from a script's "kill 0", does not count as a shutdown.
+//   - A job can't resume a claim on a provider that has been removed.
+//   - A claim that is made again after a restore records neither backfill nor an outer job. A job that waits in the
+//     backup, but now runs, is listed as canceled if its user is removed just after the restore.
 package lifecycle

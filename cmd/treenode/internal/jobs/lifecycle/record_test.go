@@ -293,7 +293,7 @@ func TestOutcomeSurvivesRestoreJustBeforeEnd(t *testing.T) {
 
 func TestSubmitWithoutRecords(t *testing.T) {
 	simulate(t, func(t *testing.T, b *box) {
-		// This is how a cluster below log level 11 responds.
+		// This is how a cluster below format level 11 responds.
 		b.store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body) // the body is in memory
 			r.Body = io.NopCloser(bytes.NewReader(body))

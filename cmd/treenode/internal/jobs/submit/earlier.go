@@ -200,7 +200,7 @@ func (e *Earlier) dismiss(ctx context.Context, jobs []wire.Job) map[string]bool 
 	}
 	resp, err := e.caller.Client.DismissJobs(ctx, selection)
 	if err != nil {
-		if !lifecycle.KeepsNoRecords(err) { // below log level 12, the user gets only the warning about the failures
+		if !lifecycle.KeepsNoRecords(err) { // below format level 12, the user gets only the warning about the failures
 			e.notef("warning: the submission has succeeded, but the canceled and old jobs named %q may still count: %s", e.name, lifecycle.ErrorText(err))
 		}
 		return nil

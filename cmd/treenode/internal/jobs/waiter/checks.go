@@ -127,13 +127,13 @@ func (a *admission) checkRecords(ctx context.Context) error {
 		a.recorded = 1
 		return nil
 	case first.Requeue > 0 && !recorded && (err == nil || a.rejectsOnlyFields(ctx, first, err)):
-		return errors.New("--requeue needs a cluster whose nodes are all upgraded to log level 12")
+		return errors.New("--requeue needs a cluster whose nodes are all upgraded to format level 12")
 	case first.Notify && !recorded && (err == nil || a.rejectsOnlyFields(ctx, first, err)):
-		return errors.New("--notify needs a cluster whose nodes are all upgraded to log level 12")
+		return errors.New("--notify needs a cluster whose nodes are all upgraded to format level 12")
 	case err != nil:
 		return err
 	case !recorded && (len(a.Orders) > 1 || first.needsRecord()):
-		return errors.New("this needs a cluster whose nodes are all upgraded to log level 11; until then, submit single commands")
+		return errors.New("this needs a cluster whose nodes are all upgraded to format level 11; until then, submit single commands")
 	}
 	var txn wire.Txn
 	for _, o := range a.Orders {

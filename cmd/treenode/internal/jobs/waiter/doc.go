@@ -44,4 +44,21 @@
 //  4. The waiter sends the jobs to the queue, and closes the connection.
 //
 // If the waiter dies meanwhile, the command repeats the call, with the same jobs.
+//
+// # Shared variables
+//
+// The orders of a sweep share one file of variables. So do those of a loop of submissions, if their variables differ by
+// at most 1 KiB. Secret variables, and the values that a retry restores, are in each order. A job is canceled if its
+// file is lost.
+//
+// # Known limits
+//
+//   - Without systemd, a submission that is less restricted than the waiter replaces it. A submission reuses what the
+//     waiter has learned in the last ten seconds.
+//   - A job loses its place if its user's share of the queue is full for ten minutes after an election, or if its claim
+//     is released while it has no waiter. Such an unused claim lasts for at most one lease.
+//   - A job whose token is revoked, and came from neither a login nor a file, is given up. It is listed as waiting
+//     until the user's next "treenode jobs" or "treenode wait" reports that.
+//   - If a part on a silent machine has ended by itself, its outcome ends the job only if it arrives before the next
+//     part starts. With --wait 0, a part does not prefer the previous part's machine.
 package waiter

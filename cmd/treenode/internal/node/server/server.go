@@ -104,7 +104,7 @@ type Config struct {
 	CheckpointInterval time.Duration
 	// FairQueue is cluster.Config.FairQueue.
 	FairQueue bool
-	// EntryLevel is the newest log entry level to use; see cluster.Config.Level. 0
+	// EntryLevel is the newest format level to use; see cluster.Config.Level. 0
 	// means no limit.
 	EntryLevel int
 	// SnapshotThreshold is the number of entries between snapshots; see

@@ -177,7 +177,7 @@ func identify(s *tree.State, hash tree.TokenHash, r *http.Request) (auth.Identit
 	return auth.Identity{}, false
 }
 
-// checkExists returns an error if id is a stored user who has been removed. Before log level 9 the leader
+// checkExists returns an error if id is a stored user who has been removed. Before format level 9 the leader
 // calls it, because the node that forwards a change may not have applied the removal yet. a may be nil.
 func (a *storedTokens) checkExists(id auth.Identity) error {
 	if a == nil || id.Attribute(storedUserAttribute) == "" {
