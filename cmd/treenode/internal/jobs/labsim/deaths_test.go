@@ -230,6 +230,9 @@ func (w *waiterProcess) responded() {
 // waiterKilled records the death of the job's waiter, and checks that an accepted job that still waits has an order.
 func (s *submission) waiterKilled() {
 	p, hasOrder := s.waiter, exists(s.orderPath())
+	if s.offered != "" { // the full disk was a fault of that offer, and the checks expect the next waiter to store its ticket
+		s.failsWrite = false
+	}
 	s.dispatching, s.offered = false, ""
 	if s.admitted && !s.left && !s.gaveUp && !p.exited && s.order() == nil {
 		s.job.lab.fail(durable, "%s was accepted, and its waiter has left no order", s.job)
