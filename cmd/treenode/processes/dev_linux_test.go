@@ -118,7 +118,7 @@ func TestDevCommandAfterSignal(t *testing.T) {
 		stderr string
 	}{
 		"cleans up": {`trap '"$PROGRAM" tree host-1 >&2; exit 9' INT`, 9, "host-1-gpu-0"},
-		"ignores":   {`trap '' INT TERM`, 137, "killed"},
+		"ignores":   {`trap '' INT TERM`, 137, "ending the command.*killed"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := newDevRun(t, "--", "sh", "-c", test.trap+"; sleep 300 & echo sleeping >&2; wait")
@@ -158,6 +158,16 @@ func TestDevFaultsFailWithoutComparison(t *testing.T) {
 		until grep -q 'no more faults' stderr; do sleep 0.2; done`)
 	d.start()
 	d.finish(1, "data and logs stay in.*cannot be compared")
+}
+
+func TestDevKeepsLogOfFailedStart(t *testing.T) {
+	d := newDevRun(t, "--nodes", "1", "--", "true")
+	d.cmd.Env = append(d.cmd.Env, "TREENODE_RAFT_LOG=unknown")
+	d.start()
+	d.finish(1, `see \S+/n1.log`)
+	if logs, _ := filepath.Glob(d.cmd.Dir + "/treenode-dev-*/n1.log"); len(logs) != 1 {
+		t.Errorf("got the logs %v, want the one that the error names", logs)
+	}
 }
 
 func TestDevRejects(t *testing.T) {

@@ -148,6 +148,10 @@ func runDev(cmd *cobra.Command, o devOptions, command *devCommand) (err error) {
 	}()
 	render.Linef(stderr, "dev: starting %s in %s", phrase.Count(o.nodes, "node"), o.dir)
 	if err := startNodes(ctx, cluster); err != nil {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		keepDir = true // the error refers to a node's log
 		return err
 	}
 	c, err := client.New(cluster.Endpoints())

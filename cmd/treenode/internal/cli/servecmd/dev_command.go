@@ -146,6 +146,7 @@ func (c *devCommand) await(exited <-chan struct{}, stops <-chan os.Signal) {
 			stops = nil
 			graceOver = time.After(commandGrace)
 		case <-graceOver:
+			render.Linef(c.Stderr, "dev: ending the command, which is still running %v after the signal", commandGrace)
 			return
 		case <-exited:
 			return
