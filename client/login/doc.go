@@ -3,9 +3,9 @@
 //
 // A program uses the login of the user who runs it like this:
 //
-//	c, err := login.NewClient()
+//	c, err := login.Connect(nil)
 //
-// [Connect] also takes endpoints, a token and a CA from the environment.
+// [Connect] prefers endpoints, a token and a CA from the environment. [NewClient] uses only the login.
 //
 // A login has two encodings. [Login.Line] is one line of text that an administrator
 // sends to a user. [Login.Save] writes a file that only its owner can read. Both
