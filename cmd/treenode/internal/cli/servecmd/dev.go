@@ -61,7 +61,7 @@ func NewDev() *cobra.Command {
 			"--faults kills, pauses or restarts one node every few seconds. Every other fault is a kill -9 of the leader. " +
 			"At the end, dev lists the new claims that are left, and fails unless all replicas have the same digest.",
 		Example: "  treenode dev --example gpu-farm    # racks, hosts, GPUs, licences and claims\n" +
-			"  treenode dev -- go test ./...      # your tests, against a fresh cluster\n" +
+			"  treenode dev -- go test -count=1   # your tests, against a fresh cluster\n" +
 			"  treenode dev --faults -- ./myapp   # your program, while nodes die\n" +
 			"  treenode dev --dir ./data --nodes 5",
 		Args: cobra.ArbitraryArgs,
