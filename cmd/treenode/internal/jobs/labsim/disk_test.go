@@ -95,6 +95,7 @@ func (w *waiterProcess) change(path string, content []byte, apply func() error) 
 		if s != nil && content != nil && s.failsWrite {
 			s.failsWrite, w.home.wasFull = false, time.Now()
 			w.lab.counts[countDiskFull]++
+			w.lab.logf("the disk has no room for the order of %s", s.job)
 			err = syscall.ENOSPC
 			return
 		}
