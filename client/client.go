@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -50,7 +51,8 @@ type Client struct {
 
 	renewer *renewer
 
-	secretKey func() string // random; see secretFor
+	secretKey     string // see secretFor
+	secretKeyOnce sync.Once
 }
 
 // New returns a client for the cluster at the given endpoints. An endpoint is
@@ -69,7 +71,6 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 		userAgent:      defaultUserAgent,
 		hedges:         make(chan struct{}, maxHedges),
 		renewer:        newRenewer(),
-		secretKey:      newSecretKey(),
 	}
 	for _, o := range opts {
 		if err := o(c); err != nil {

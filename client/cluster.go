@@ -101,7 +101,7 @@ func (c *Client) MakeJoinToken(ctx context.Context, node string, life time.Durat
 	if err != nil {
 		return made, err
 	}
-	secret := c.secretFor(id)
+	secret := c.secretFor(ctx, id)
 	route, body := path("cluster", "join-tokens"), wire.MakeJoinToken{
 		Node: node, LifeSeconds: int64(life / time.Second), Token: cmp.Or(s.newToken, fmt.Sprintf("tnj-%x-%x", secret[:8], secret[8:40])),
 	}

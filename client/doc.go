@@ -184,7 +184,7 @@
 //   - An idle client asks for the members every five seconds, until Close. With a custom
 //     http.Client, it learns them only from calls and watches.
 //   - If another cluster with the same CA takes over a member's address before the
-//     client learns that the member has left, a call may fail with CodeUnauthenticated.
+//     client learns that the member has left, it sees the token, but executes nothing.
 //   - A client is pinned to one cluster. A cluster restored from a backup has a new
 //     ID, so its nodes are rejected (CodeClusterMismatch). A call fails with that
 //     code if most endpoints are such nodes and no other responds. Create a new client.

@@ -29,7 +29,8 @@ const (
 type endpoint struct {
 	url        string // scheme, host and path prefix, without a trailing slash
 	discovered bool
-	pinned     bool // for one call with WithEndpoint
+	// ignoresMembers is set for a call with WithEndpoint, unless it keeps the cache current.
+	ignoresMembers bool
 	// cluster is set if the address comes from a list of members. No other cluster may serve requests there.
 	cluster   string
 	probing   throttle
@@ -137,9 +138,9 @@ func (s *endpoints) pin(u string) *endpoint {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if e := s.lookup(u); e != nil {
-		return &endpoint{url: u, pinned: true, cluster: e.cluster, pool: e.pool}
+		return &endpoint{url: u, ignoresMembers: s.cacheDir == "", cluster: e.cluster, pool: e.pool}
 	}
-	return &endpoint{url: u, pinned: true, pool: s.otherPool}
+	return &endpoint{url: u, ignoresMembers: true, pool: s.otherPool}
 }
 
 func (s *endpoints) closeIdleConnections() {

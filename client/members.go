@@ -25,7 +25,7 @@ func (c *Client) learnMembers(e *endpoint, res *result) {
 		list = ""
 	}
 	served := res.status/100 == 2 || list != ""
-	if !served || e.pinned || res.cluster == "" {
+	if !served || e.ignoresMembers || res.cluster == "" || (e.cluster != "" && e.cluster != res.cluster) {
 		return
 	}
 	if pinned := c.PinnedCluster(); pinned != "" && pinned != res.cluster { // a watch from before a restore
@@ -67,12 +67,17 @@ func (c *Client) probeSkipped() {
 	}
 }
 
-// probe asks whether the node at e is ready. It sends no token.
-func (c *Client) probe(e *endpoint) {
-	ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
+// readiness asks whether the node at e is ready, and to which cluster it belongs. It sends no token.
+func (c *Client) readiness(ctx context.Context, e *endpoint) result {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	r := &request{method: http.MethodGet, path: "/readyz", anyCluster: true}
-	res := c.roundTrip(ctx, &attempt{endpoint: e}, r, "", c.serverTimeout(ctx))
+	return c.roundTrip(ctx, &attempt{endpoint: e}, r, "", c.serverTimeout(ctx))
+}
+
+// probe lets calls use e if its node is ready.
+func (c *Client) probe(e *endpoint) {
+	res := c.readiness(context.Background(), e)
 	if res.status == http.StatusOK && res.cluster != "" {
 		c.endpoints.markReady(e, res.cluster)
 	}
@@ -95,6 +100,8 @@ func (t *throttle) run(f func()) {
 type idleCheck struct {
 	active  atomic.Bool  // a response has arrived since the last check
 	watches atomic.Int32 // open ones, which bring the members too
+	// tokenContext has the values of the first call that used the TokenSource, which may depend on them.
+	tokenContext atomic.Pointer[context.Context]
 
 	mu    sync.Mutex
 	timer *time.Timer // nil while stopped
@@ -117,9 +124,7 @@ func (i *idleCheck) start(c *Client) {
 // checkIdle sends a request if the client has been idle, and schedules the next check.
 func (c *Client) checkIdle() {
 	if !c.idle.active.Swap(false) && c.idle.watches.Load() == 0 {
-		ctx, cancel := context.WithTimeout(context.Background(), c.attemptTimeout)
-		defer cancel()
-		if _, err := c.WhoAmI(ctx); IsRejected(err) { // a revoked token must not use up the limit on wrong ones
+		if err := c.requestMembers(); IsRejected(err) { // a revoked token must not use up the limit on wrong ones
 			c.stopIdleCheck()
 		}
 	}
@@ -128,6 +133,20 @@ func (c *Client) checkIdle() {
 	if c.idle.timer != nil {
 		c.idle.timer.Reset(idleCheckInterval)
 	}
+}
+
+// requestMembers sends a request only for the header of its response. It tries each endpoint at most once.
+func (c *Client) requestMembers() (err error) {
+	r := request{effect: repeatable, method: http.MethodGet, path: path("whoami")}
+	if ctx := c.idle.tokenContext.Load(); ctx != nil {
+		r.token, err = c.currentToken(*ctx)
+		if err != nil || r.token == "" {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), c.attemptTimeout)
+	defer cancel()
+	return c.send(withFailedPass(ctx, func(error) { cancel() }), r, nil)
 }
 
 // stopIdleCheck stops the checks until the next response, which brings the list of members again.

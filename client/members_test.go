@@ -4,14 +4,17 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/treenode/treenode/internal/memberfile"
 	"github.com/treenode/treenode/internal/memberlist"
@@ -20,6 +23,9 @@ import (
 
 // fakeMember is what responds at a host of a fakeNetwork. A host without a scheme uses https.
 type fakeMember struct{ cluster, leader, members string }
+
+// foreignCluster does not know the clients' token.
+const foreignCluster = "foreign"
 
 // fakeNetwork is a transport on which unknown hosts drop all packets.
 type fakeNetwork struct {
@@ -73,6 +79,11 @@ func (n *fakeNetwork) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp.Header = http.Header{wire.HeaderCluster: {m.cluster}, wire.HeaderLeader: urlsOf(m.leader)}
 	if want := r.Header.Get(wire.HeaderCluster); want != "" && want != m.cluster {
 		resp.StatusCode = http.StatusConflict
+	}
+	if m.cluster == foreignCluster && r.Header.Get(headerToken) != "" {
+		resp.StatusCode, resp.Header = http.StatusUnauthorized, http.Header{}
+		resp.Body = io.NopCloser(strings.NewReader(`{"error":{"kind":"rejected","code":"unauthenticated"}}`))
+		return resp, nil
 	}
 	if list := memberlist.New(urlsOf(m.members)); list.Version != r.Header.Get(memberlist.Header) {
 		resp.Header.Set(memberlist.Header, list.Encoded)
@@ -228,6 +239,80 @@ func TestIdleClientLearnsUntilClosed(t *testing.T) {
 		n.set("a", fakeMember{"one", "a", "a b c"})
 		time.Sleep(time.Hour)
 		wantEndpoints(t, c, "a b")
+	})
+}
+
+func TestIdleCheckGivesTheTokenSourceTheValuesOfACall(t *testing.T) {
+	type tokenKey struct{}
+	onFakeNetwork(t, func(t *testing.T, n *fakeNetwork) {
+		n.set("a", fakeMember{"one", "a", "a"})
+		c := n.client("a")
+		defer c.Close()
+		c.customHTTP = nil
+		c.tokenSource = func(ctx context.Context) (string, error) {
+			token, ok := ctx.Value(tokenKey{}).(string)
+			if !ok {
+				t.Error("got a context without values, want those of the call")
+			}
+			return token, nil
+		}
+		if _, err := c.WhoAmI(context.WithValue(t.Context(), tokenKey{}, "secret")); err != nil {
+			t.Fatal(err)
+		}
+		n.set("a", fakeMember{"one", "a", "a b"})
+		time.Sleep(2*idleCheckInterval + time.Second)
+		wantEndpoints(t, c, "a b")
+	})
+}
+
+func TestDroppedClientIsCollected(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		self := "http://" + r.Host
+		w.Header().Set(wire.HeaderCluster, "one")
+		w.Header().Set(wire.HeaderLeader, self)
+		w.Header().Set(memberlist.Header, memberlist.New([]string{self}).Encoded)
+		_, _ = io.WriteString(w, "{}")
+	}))
+	defer node.Close()
+	c, err := New([]string{node.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.WhoAmI(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	ref := weak.Make(c)
+	for deadline := time.Now().Add(30 * time.Second); ref.Value() != nil; runtime.GC() {
+		if time.Now().After(deadline) {
+			t.Fatal("got a client that lives on without references, want it collected")
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+func TestRejectionByAnotherClusterAtALearnedAddressIsNotFinal(t *testing.T) {
+	onFakeNetwork(t, func(_ *testing.T, n *fakeNetwork) {
+		n.set("a", fakeMember{"one", "a", "a b c"})
+		c := n.client("a")
+		n.wantCall(c, "a")
+		n.set("a", fakeMember{})
+		n.set("b", fakeMember{foreignCluster, "b", "b"})
+		n.set("c", fakeMember{"one", "c", "c"})
+		n.wantCall(c, "a b c")
+		n.wantSaved("a", "c")
+	})
+}
+
+func TestCallToOneEndpointUpdatesTheCache(t *testing.T) {
+	onFakeNetwork(t, func(t *testing.T, n *fakeNetwork) {
+		n.set("a", fakeMember{"one", "a", "a b"})
+		n.set("b x", fakeMember{"two", "x", "b x"})
+		c := n.client("a")
+		for _, u := range urlsOf("a b x") {
+			_, _ = c.Cluster(WithEndpoint(t.Context(), u))
+			synctest.Wait()
+			n.wantSaved("a", "a b")
+		}
 	})
 }
 

@@ -59,6 +59,10 @@ func (f *failure) summary() string {
 // On success, it decodes the body into out and returns nil.
 func (c *Client) classify(ctx context.Context, a *attempt, r *request, out any) *failure {
 	e, res := a.endpoint, &a.result
+	// Another cluster may have taken over a member's address. Its rejection of the token does not name it.
+	if res.status == http.StatusUnauthorized && res.cluster == "" && e.cluster != "" {
+		res.cluster = c.readiness(ctx, e).cluster
+	}
 	var f *failure
 	if res.err != nil {
 		f = c.transportFailure(ctx, a, r)

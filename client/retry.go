@@ -245,13 +245,13 @@ func (k *call) newAttempt() *attempt {
 
 // execute performs an attempt and reports it on k.finished.
 func (k *call) execute(ctx context.Context, a *attempt) {
-	if token, err := k.client.tokenFor(ctx, a.endpoint.url); err != nil {
+	if token, err := k.client.tokenFor(ctx, a.endpoint.url, &k.request); err != nil {
 		a.result = result{err: tokenError{err}}
 	} else {
 		if k.request.onToken != nil {
 			k.request.onToken(token)
 		}
-		a.result = k.client.batchOrSend(ctx, a, &k.request, cmp.Or(k.request.token, token))
+		a.result = k.client.batchOrSend(ctx, a, &k.request, token)
 	}
 	k.finished <- a
 }

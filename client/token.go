@@ -16,6 +16,7 @@ var errTokenControlCharacter = errors.New("the token source returned a token wit
 
 // TokenSource returns the token for the next request. It is called for each
 // attempt, possibly concurrently, so it should cache a token while it is valid.
+// When an idle client asks for the members, ctx has the values of an earlier call.
 type TokenSource func(ctx context.Context) (string, error)
 
 // WithToken sends a token with every request. The token is sent only over https
@@ -63,10 +64,13 @@ func (c *Client) checkTokenTarget(endpoint string) *Error {
 	return errorf(wire.CodeInvalid, "endpoint", "refusing to send the token to %s unencrypted: use https, or explicitly allow tokens over http", endpoint)
 }
 
-// tokenFor returns the token for an attempt at endpoint, or "" if the client has none.
-func (c *Client) tokenFor(ctx context.Context, endpoint string) (string, error) {
+// tokenFor returns the token for an attempt of r at endpoint, or "" if the client has none.
+func (c *Client) tokenFor(ctx context.Context, endpoint string, r *request) (string, error) {
 	if err := c.checkTokenTarget(endpoint); err != nil {
 		return "", err
+	}
+	if r.token != "" {
+		return r.token, nil
 	}
 	return c.currentToken(ctx)
 }
@@ -84,6 +88,9 @@ func (c *Client) currentToken(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.attemptTimeout, errAttemptTimeout)
 	defer cancel()
 	token, err := c.tokenSource(ctx)
+	if err == nil && c.idle.tokenContext.Load() == nil {
+		c.idle.tokenContext.Store(new(context.WithoutCancel(ctx)))
+	}
 	if err == nil && strings.ContainsFunc(token, func(r rune) bool { return r < ' ' || r == 0x7f }) {
 		return "", errTokenControlCharacter
 	}

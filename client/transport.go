@@ -236,7 +236,7 @@ func (c *Client) newHTTPRequest(ctx context.Context, e *endpoint, r *request, to
 	if id := cmp.Or(r.cluster, c.PinnedCluster(), e.cluster); id != "" && !r.anyCluster {
 		h.Set(wire.HeaderCluster, id)
 	}
-	if !e.pinned {
+	if !e.ignoresMembers {
 		h[memberlist.Header] = []string{c.endpoints.membersVersion()}
 	}
 	if r.requestID != "" {
@@ -430,13 +430,15 @@ func (c *Client) newHTTPClient() *http.Client {
 		proxy = http.ProxyFromEnvironment // never applies to loopback
 	}
 	dialer := &net.Dialer{Timeout: dialTimeout}
+	// An open connection keeps its transport alive. If that referred to c, the idle checks of a dropped client would never end.
+	fixedTLS, tlsSource := c.tls, c.tlsSource
 	transport := &http.Transport{
 		Proxy:       proxy,
 		DialContext: dialer.DialContext,
 		DialTLSContext: func(ctx context.Context, network, addr string) (conn net.Conn, err error) {
-			config := c.tls
-			if c.tlsSource != nil {
-				if config, err = c.tlsSource(); err != nil {
+			config := fixedTLS
+			if tlsSource != nil {
+				if config, err = tlsSource(); err != nil {
 					return nil, err
 				}
 			}

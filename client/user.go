@@ -95,7 +95,7 @@ func (c *Client) storeToken(ctx context.Context, user string, r request, body fu
 
 // newUserToken returns the token that the write with a request ID stores.
 func (c *Client) newUserToken(ctx context.Context, requestID string) string {
-	return cmp.Or(settingsOf(ctx).newToken, usertoken.FromSecret([32]byte(c.secretFor(requestID))))
+	return cmp.Or(settingsOf(ctx).newToken, usertoken.FromSecret([32]byte(c.secretFor(ctx, requestID))))
 }
 
 // mayBeApplied reports whether a write that failed with err may have taken effect.
