@@ -47,6 +47,8 @@ func TestClientsSurviveTheReplacementOfAllNodes(t *testing.T) {
 		echo 'providers: [{name: lock, inventories: {CUSTOM_LOCK: 1}}]' | treenode apply -f -
 		treenode user add ann >ann.login; treenode user add svc --roles service >svc.login`, "")
 	l.must("ann", "treenode login <ann.login", "")
+	l.must("ops", "treenode user add aud --roles admin >aud.login", "")
+	l.must("aud", "treenode login <aud.login", "")
 	l.must("svc", "treenode login <svc.login", "")
 
 	var background sync.WaitGroup
@@ -91,6 +93,7 @@ func TestClientsSurviveTheReplacementOfAllNodes(t *testing.T) {
 		l.wantVoters(names[i+1 : i+4]...)
 		if i == 1 { // a fast machine could replace three nodes between two requests of an idle client
 			l.untilSuccess("root", "grep -q "+address+" box/join/agent-state/* && grep -q "+address+" ann/treenode/members-*")
+			l.untilSuccess("aud", "treenode cluster status && grep -q "+address+" aud/treenode/members-*")
 			l.until("the holder knows "+next, func() bool { return slices.Contains(holder.Endpoints(), "https://"+address) })
 		}
 	}
@@ -118,6 +121,10 @@ func TestClientsSurviveTheReplacementOfAllNodes(t *testing.T) {
 	}
 	l.must("ann", "treenode login --status; treenode health; treenode provider show box", "box")
 	l.must("ann", fmt.Sprintf("! treenode status --timeout 1s --endpoint %s,%s,%s", l.address(1), l.address(2), l.address(3)), "none of 3 nodes")
+
+	if out, _ := l.try("aud", "treenode doctor"); !strings.Contains(out, "answers, term") || strings.Contains(out, "--set-endpoints") {
+		t.Errorf("doctor with an old login: got\n%s\nwant it to reach the cluster, and no advice for the login", out)
+	}
 
 	// A new login line has none of the old endpoints, and still replaces the old login.
 	l.must("ops", fmt.Sprintf("treenode user add ann --new-token --endpoint %s >ann.login", l.address(4)), "")

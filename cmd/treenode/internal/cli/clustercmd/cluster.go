@@ -38,7 +38,7 @@ func clusterStatus() *cobra.Command {
 		RunE: session.Run(func(ctx context.Context, s *session.Session, _ []string) error {
 			// A node that is down or has not joined knows only its own problem, not the members.
 			// Use it only if no other endpoint knows more.
-			all := queryEndpoints(ctx, s)
+			all := queryEndpoints(ctx, s, s.CurrentAddresses())
 			pinnedCtx, members, membersErr := fetchMembers(ctx, s, all)
 			c, err := s.Cluster(pinnedCtx)
 			if err != nil {

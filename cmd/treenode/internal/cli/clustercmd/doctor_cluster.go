@@ -38,7 +38,7 @@ func withCheckTimeout(ctx context.Context, s *session.Session, fallback time.Dur
 // checkCluster queries every endpoint, gets the members of the cluster that most of them belong to,
 // and checks each member.
 func checkCluster(ctx context.Context, s *session.Session, f *findings) {
-	all := queryEndpoints(ctx, s)
+	all := queryEndpoints(ctx, s, s.Addresses)
 	invited := s.TrustsInitAuthority() // older nodes don't say so themselves
 	for i := range all {
 		all[i].status.Invited = all[i].status.Invited || invited
@@ -55,6 +55,9 @@ func checkCluster(ctx context.Context, s *session.Session, f *findings) {
 	for i := range c.Members {
 		c.Members[i].Invited = c.Invited || invited
 	}
+	// A login keeps the addresses of former members, but commands no longer depend on them.
+	current := s.CurrentAddresses()
+	all = slices.DeleteFunc(all, func(e endpointStatus) bool { return e.err != nil && !slices.Contains(current, e.url) })
 	checkEndpoints(all, c, s.UsesLoginEndpoints(), f)
 	diagnosis.Cluster(c, f)
 	if len(c.Members) == 0 {

@@ -50,10 +50,10 @@ func runningEndpoint(all []endpointStatus) *endpointStatus {
 }
 
 // queryEndpoints fetches the status of all endpoints concurrently.
-func queryEndpoints(ctx context.Context, s *session.Session) []endpointStatus {
-	all := make([]endpointStatus, len(s.Addresses))
+func queryEndpoints(ctx context.Context, s *session.Session, endpoints []string) []endpointStatus {
+	all := make([]endpointStatus, len(endpoints))
 	var wg sync.WaitGroup
-	for i, url := range s.Addresses {
+	for i, url := range endpoints {
 		wg.Go(func() {
 			reqCtx, cancel := withCheckTimeout(client.WithEndpoint(ctx, url), s, doctorTimeout)
 			defer cancel()
@@ -150,7 +150,7 @@ func silentEndpointAdvice(endpoint string, members []wire.Member, fromLogin bool
 	}
 	var current []string
 	for _, m := range members {
-		if m.API == "" || m.API == endpoint {
+		if m.API == "" || m.API == endpoint || m.API == "https://"+endpoint {
 			return "see the findings for each node"
 		}
 		current = append(current, strings.TrimPrefix(m.API, "https://"))

@@ -29,7 +29,7 @@ func TestDoctorTimeout(t *testing.T) {
 		run       func(context.Context, *session.Session)
 		byDefault time.Duration
 	}{
-		"endpoints": {func(ctx context.Context, s *session.Session) { queryEndpoints(ctx, s) }, 3 * time.Second},
+		"endpoints": {func(ctx context.Context, s *session.Session) { queryEndpoints(ctx, s, s.Addresses) }, 3 * time.Second},
 		"members":   {func(ctx context.Context, s *session.Session) { _, _, _ = fetchMembers(ctx, s, nil) }, 3 * time.Second},
 		"node": {func(ctx context.Context, s *session.Session) {
 			checkNode(ctx, s, wire.Member{API: endpoint}, &findings{})

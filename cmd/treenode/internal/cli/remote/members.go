@@ -25,6 +25,12 @@ func (c *Conn) Nodes() []string {
 	return nodes
 }
 
+// CurrentAddresses returns Addresses without those that are known to belong to no member.
+func (c *Conn) CurrentAddresses() []string {
+	_, former := savedNodes(c.target.memberCache, c.Addresses)
+	return slices.DeleteFunc(slices.Clone(c.Addresses), func(e string) bool { return slices.Contains(former, e) })
+}
+
 // KnownEndpoints returns the nodes that commands have learned with a stored login, and then its other endpoints.
 func KnownEndpoints(l login.Login) []string {
 	return slices.Concat(savedNodes(loginDir(), l.Endpoints))
