@@ -123,10 +123,11 @@ func limits(t *testing.T) [][2]string {
 		{"login, host and command of a claim", formatCount(tree.MaxDetailBytes) + " bytes each"},
 		{"waiting claims of a project", formatCount(c.WaitingPerProject) + " or " + formatSize(c.WaitingBytesPerProject)},
 		{"waiting claims", formatCount(c.Waiting) + " or " + formatSize(c.WaitingBytes)},
+		{"records of expired leases", "10,000"},
 		{"users whose recent GPU time is kept", formatCount(tree.MaxGPUTimes) + ", and all who hold a GPU"},
 		{"submitted jobs that wait or run", "10,000 of a user, 25,000 in a project, 50,000 in all"}, // no package exports these, or the next three
 		{"one `submit` or `retry`", "10,000 jobs, 64 MiB of commands, a script of 1 MiB, a file of values of 8 MiB, with lines of 64 KiB"},
-		{"one person's submitted jobs in the queue", "half of what others leave of a limit on waiting claims, whose last sixteenth is kept for `run`"},
+		{"one person's submitted jobs in the queue", "half of the room that other people leave under each limit on waiting claims. A sixteenth of each limit is kept for `run`"},
 		{"records of ended jobs", "50,000"},
 		{"name of a job", formatCount(state.ProviderName) + " characters"},
 		{"log path of a job, and reason for its end", formatCount(wire.MaxJobTextBytes) + " bytes each"},
