@@ -1,0 +1,84 @@
+package submit
+
+import (
+	"cmp"
+	"context"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/host/container"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/projectcopy"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// newRetryOf returns a retry that has chosen one job, and that stores no archives.
+func newRetryOf(o *waiter.Order, record wire.Job) *Retry {
+	b := NewBatch(Caller{
+		ImageOf:     func(wire.Question, []string, []string) *container.Image { return nil },
+		KeepArchive: func(*waiter.Order) error { return nil },
+		TakeCopy: func(context.Context, []byte, []string) (*projectcopy.Snapshot, error) {
+			return new(projectcopy.Snapshot), nil
+		},
+	})
+	return &Retry{Batch: b, old: []*waiter.Order{o}, Records: []*wire.Job{&record}}
+}
+
+// A retry follows the latest attempt that has run. Unlike a part, it may also start without that attempt's files.
+func TestRetryFollowsTheAttemptWithFiles(t *testing.T) {
+	for name, c := range map[string]struct {
+		record    wire.Job
+		started   bool
+		continues string
+		want      string
+	}{
+		"failed":                 {record: wire.Job{StartedAt: new(time.Now())}, want: "second"},
+		"start undone":           {started: true, want: "second"},
+		"canceled between parts": {continues: "second", want: "second"},
+		"never started":          {want: "first"},
+	} {
+		o := &waiter.Order{Started: c.started}
+		o.Job = order.Job{ID: "second", Log: []byte(filepath.Join(t.TempDir(), "log")), Copy: &projectcopy.Copy{Continues: c.continues}}
+		o.Follows, o.LastMachine = &order.Attempt{Job: "first", Machine: "box"}, "box"
+		if err := newRetryOf(o, c.record).prepareCopies(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if got := cmp.Or(o.Follows, new(order.Attempt)); got.Job != c.want || got.Machine != "box" {
+			t.Errorf("%s: the retry follows %+v, want %s on box", name, got, c.want)
+		}
+		if got := o.Job.Copy.Continues; got != "" {
+			t.Errorf("%s: the retry requires the files of %q, want no requirement", name, got)
+		}
+	}
+}
+
+func TestRetryWithItsFirstCopyGetsThePredecessorsResults(t *testing.T) {
+	o := new(waiter.Order)
+	r := newRetryOf(o, wire.Job{})
+	r.NewCopy = true
+	o.AfterFile = r.AddFile([]byte("0000000a\n"))
+	if err := r.prepareCopies(t.Context()); err != nil || o.ResultsFile != o.AfterFile {
+		t.Errorf("got the file of results %q and the error %v, want %q", o.ResultsFile, err, o.AfterFile)
+	}
+}
+
+// The first attempt's variables distinguish the jobs of a loop, however often each is retried.
+func TestEachRetryRemembersTheFirstEnvironment(t *testing.T) {
+	o := new(waiter.Order)
+	o.Job = order.Job{ID: "0000000a", Dir: []byte(t.TempDir()), Args: [][]byte{[]byte("train")}}
+	o.Environment = &waiter.Environment{File: "first"}
+	for _, id := range []string{"0000000b", "0000000c"} {
+		r := newRetryOf(o, wire.Job{})
+		r.environment = new(retryEnvironment)
+		if err := r.Fill([]string{id}); err != nil {
+			t.Fatal(err)
+		}
+		o = r.Orders[0]
+		o.Environment = &waiter.Environment{File: id} // the waiter stores the present environment
+		if got := o.FirstAttemptEnvironment(); got == nil || got.File != "first" {
+			t.Errorf("retry %s: got the first environment %+v, want that of job 0000000a", id, got)
+		}
+	}
+}
