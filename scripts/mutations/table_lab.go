@@ -122,7 +122,7 @@ func labMutations() []mutation {
 			edits: []edit{{
 				file: "cluster/internal/scheduler/admit.go",
 				old:  "if !old.Backfill || !ends {",
-				new:  "if old.Backfill || !ends {",
+				new:  "if true || !old.Backfill || !ends {",
 			}},
 			whyNoFaults: noJobs,
 			test:        lab,
