@@ -52,6 +52,9 @@ func (c *call) usageReport() (response, error) {
 	result, err := c.sumHours(q, func(q *audit.HoursQuery) {
 		builder = usagereport.NewBuilder(q.State)
 		queued = joblist.QueuedWithoutRecord(q.State, live.Queue)
+		for i := range live.Queue {
+			builder.SetBelow(live.Queue[i].ID, live.Queue[i].Below)
+		}
 		q.Visit = builder.Add
 	})
 	if err != nil {

@@ -53,11 +53,15 @@ type Builder struct {
 	unrecordedHours float64
 	// unrecordedJobs has the first span of each job without a record.
 	unrecordedJobs map[tree.JobID]audit.HoursSpan
+	below          map[string]tree.UUID // see SetBelow
 }
 
 // NewBuilder returns a Builder that takes the records of jobs from a state.
 func NewBuilder(state *tree.State) *Builder {
-	return &Builder{state: state, models: map[string]weekly{}, modelOf: map[tree.JobID]string{}, unrecordedJobs: map[tree.JobID]audit.HoursSpan{}}
+	return &Builder{
+		state: state, models: map[string]weekly{}, modelOf: map[tree.JobID]string{},
+		unrecordedJobs: map[tree.JobID]audit.HoursSpan{}, below: map[string]tree.UUID{},
+	}
 }
 
 // Add divides a span among the weeks that it touches.
@@ -160,6 +164,9 @@ func (w weekly) series(model string, since, until time.Time, waits []wait) wire.
 
 // period returns the figures of a period, except those that would describe only a minority of its hours or jobs.
 func (s *sums) period(since, until time.Time, waits []wait) wire.UsagePeriod {
+	if s.capacity == 0 && s.claimed == 0 {
+		waits = nil // the lab had no such GPUs
+	}
 	seconds, omitted := waitsIn(waits, since, until)
 	p := wire.UsagePeriod{
 		Since: since, Until: until,

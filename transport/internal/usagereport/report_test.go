@@ -32,6 +32,7 @@ type history struct {
 	dir     string
 	writer  *audit.Writer
 	machine *fsm.Machine
+	below   map[tree.JobID]tree.UUID
 }
 
 func (h *history) must(err error) {
@@ -92,6 +93,9 @@ func (h *history) report(since, until, now float64, queued ...*tree.Job) wire.Us
 	h.must(h.writer.Flush())
 	view := h.machine.View()
 	b := NewBuilder(view.Tree)
+	for id, below := range h.below {
+		b.SetBelow(id.String(), below)
+	}
 	result, err := audit.Hours(h.Context(), h.dir, audit.HoursQuery{
 		State: view.Tree, Index: view.Index, Since: hour(since), Until: hour(until), Now: hour(now), Class: gpu.Class, Visit: b.Add,
 		Group: func(audit.HoursKey) (audit.HoursKey, bool) { return audit.HoursKey{}, true },

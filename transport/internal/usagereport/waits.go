@@ -1,7 +1,6 @@
 package usagereport
 
 import (
-	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -66,7 +65,8 @@ func (b *Builder) collectWaits(report *wire.UsageReport, queued []*tree.Job) map
 			waits[model] = append(waits[model], w)
 		}
 	}
-	accepted, variants := map[string][]string{}, b.variants()
+	accepted := map[demand][]string{}
+	variants := variantsOf(slices.Collect(b.state.ProvidersWithClass(gpu.Class, 0)))
 	for _, job := range append(slices.Collect(b.state.Jobs()), queued...) {
 		delete(b.unrecordedJobs, job.ID) // a queued job may have given a claim back
 		w := waitOf(job)
@@ -91,10 +91,11 @@ func (b *Builder) collectWaits(report *wire.UsageReport, queued []*tree.Job) map
 			add(w, model)
 			continue
 		}
-		if _, known := accepted[job.Wants]; !known {
-			accepted[job.Wants] = b.acceptedModels(job.Wants, variants)
+		d := demand{wants: job.Wants, below: b.below[job.ID.String()]}
+		if _, known := accepted[d]; !known {
+			accepted[d] = b.acceptedModels(d, variants)
 		}
-		add(w, accepted[job.Wants]...)
+		add(w, accepted[d]...)
 	}
 	for _, span := range b.unrecordedJobs {
 		if span.From.After(report.Since) { // otherwise the job had started before the period
@@ -102,35 +103,4 @@ func (b *Builder) collectWaits(report *wire.UsageReport, queued []*tree.Job) map
 		}
 	}
 	return waits
-}
-
-// variants returns the facts of the GPUs that exist now, by their full model names. A job may ask for a word that a
-// model's short name lacks.
-func (b *Builder) variants() map[string]gpu.Facts {
-	variants := map[string]gpu.Facts{}
-	for p := range b.state.ProvidersWithClass(gpu.Class, 0) {
-		facts := gpu.Read(p.Traits(), "", "")
-		variants[facts.Model] = facts
-	}
-	return variants
-}
-
-// acceptedModels returns the report's models that a job accepts. wants has the format of jobid.Wants.
-func (b *Builder) acceptedModels(wants string, variants map[string]gpu.Facts) []string {
-	models := slices.Collect(maps.Keys(b.models))
-	_, pattern, hasModel := strings.Cut(strings.TrimSuffix(wants, ")"), " (")
-	if !hasModel {
-		return models
-	}
-	matches := map[string]bool{}
-	for _, facts := range variants {
-		name := facts.ShortName()
-		matches[name] = matches[name] || facts.Matches(pattern)
-	}
-	return slices.DeleteFunc(models, func(model string) bool {
-		if match, exists := matches[model]; exists {
-			return !match
-		}
-		return !gpu.Facts{Model: model}.Matches(pattern)
-	})
 }

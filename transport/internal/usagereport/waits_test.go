@@ -72,3 +72,24 @@ func TestNoPercentileOfAMinority(t *testing.T) {
 		}
 	}
 }
+
+func TestWaitCountsOnlyForModelsThatTheJobCanGet(t *testing.T) {
+	h := newHistory(t)
+	h.at(0, setHost("fast", "H100 80GB", 2, 1))
+	pair := spec(3)
+	pair.Wants = "MEMORY_MB=1,PGPU=2,VCPU=1"
+	h.submit(1, 1, 2)
+	h.at(1, tree.SubmitJob{Job: pair})
+	h.at(169, setHost("new-1", "A100 40GB", 1, 1), setHost("new-2", "A100 40GB", 1, 1))
+	h.idleUntil(170)
+	fast, _ := h.machine.View().Tree.Find(tree.ByName("fast"))
+	h.below = map[tree.JobID]tree.UUID{2: fast.UUID()}
+
+	r := h.report(0, 170, 170)
+	for i, want := range []string{"3 3", "0 1"} {
+		m := r.Models[i]
+		if got := fmt.Sprint(m.Weeks[0].Jobs, m.Weeks[1].Jobs); got != want {
+			t.Errorf("jobs of %s by week: got %s, want %s", m.Model, got, want)
+		}
+	}
+}
