@@ -97,7 +97,7 @@ func TestCrowdedLab(t *testing.T) {
 	l.prints("jobs 20e20e20", `71 jobs: ida \(7d87bfb5 pretrain\), eva \(70 jobs of lr-sweep\)`, `with --for 1h5\dm or less`)
 
 	b.do(chromedp.Click(`//nav/a[text()="Jobs"]`))
-	b.sees("117 jobs", "70 waiting", "next starts in", "93% now", "67%, 70 GiB", "25%, 9 GiB")
+	b.sees("117 jobs", "70 waiting", "8 each", "next starts in", "93% now", "67%, 70 GiB", "25%, 9 GiB")
 	b.becomes(`String([...document.querySelectorAll('tbody tr')].filter((e) => e.offsetHeight < 32).length)`, "25")
 	b.fitsPhone("crowd-jobs")
 	b.do(chromedp.Click(`//a/code[text()="20e20e20"]`))
@@ -155,6 +155,11 @@ func TestLoopsOfSubmitHideNobody(t *testing.T) {
 	b.becomes(users, loops+"omar,zoe")
 	b.do(chromedp.Click(`//a[.="9 more jobs"]`))
 	b.becomes(`String(document.querySelectorAll('tbody tr').length)`, "12")
+
+	// A name that is used again shares a row, which still shows the part.
+	l.send("POST", "jobs", record{"c41f9e08", "omar", "long", "python long.py"}.spec())
+	b.do(chromedp.Click(`//nav/a[text()="Jobs"]`))
+	b.sees("1 running", "1 waiting", "part 2 of 5")
 }
 
 // growingSeries returns thirteen weeks in which the claimed share rises by 4 points a week.

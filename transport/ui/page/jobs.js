@@ -9,8 +9,8 @@ const refreshMillis = 3000;
 const dayMillis = 86_400_000;
 // The most jobs to list, and the most names.
 const maxJobs = 200;
-// The most running jobs whose machines and load are looked up.
-const maxRunning = 1000;
+// The most running jobs of sweeps that are looked up, and the most waiting ones.
+const maxLookedUp = 1000;
 // The most unfinished jobs that are added to a full list of several people.
 const maxUnfinished = 5000;
 
@@ -47,8 +47,8 @@ export async function draw(place, parameters, signal) {
     if (found.omitted && grouped && showsUsers && unfinished.length) addOmitted(found, await list({ state: unfinished, group: true, limit: maxUnfinished }));
     // The row of an opened name counts all its jobs, whichever are listed below it.
     const whole = chosen.name ? await list({ group: true }) : found;
-    const running = whole.groups?.some((g) => g.states.running) ? await list({ state: 'running', limit: maxRunning }) : whole;
-    const view = { chosen, now: new Date(found.now), showsUsers, running: running.jobs.filter((j) => j.state === 'running') };
+    const jobsIn = async (state, needed) => (whole.groups?.some(needed) ? await list({ state, limit: maxLookedUp }) : whole).jobs.filter((j) => j.state === state);
+    const view = { chosen, now: new Date(found.now), showsUsers, running: await jobsIn('running', (g) => g.states.running), waiting: await jobsIn('waiting', onlyWaits) };
     view.loads = view.running.length ? await loadsByClaim({ user: chosen.user, mine: mine || '' }, signal) : new Map();
     if (chosen.id && found.jobs.length) return update(place, details(found.jobs[0], view));
     const rows = inOrder(grouped ? byName(found) : found.jobs);
@@ -152,7 +152,7 @@ const partOf = (j) => j.part && `${j.part} of ${j.max_parts}`;
 const gpusOf = (j) => Number(/(?:^|,)PGPU=(\d+)/.exec(j.wants)?.[1] || 0);
 
 // gpusOfSweep returns how many GPUs a sweep's running jobs have, or else what each job wants, if the list has its jobs.
-function gpusOfSweep({ jobs = [] }, running) {
+function gpusOfSweep(jobs, running) {
   if (running.length) return `${number(sum(running.map(gpusOf)))} now`;
   return new Set(jobs.map(gpusOf)).size === 1 && `${number(gpusOf(jobs[0]))} each`;
 }
@@ -187,15 +187,17 @@ function sweepCells(group, view) {
   const open = (state, ...children) => link('jobs', { ...view.chosen, name, user, state }, ...children);
   const total = count(states), ended = total - count(states, ['running', 'waiting']), present = Object.keys(marks).filter((state) => states[state]);
   const progress = `${number(ended)} of ${number(total)} ended`, start = startOf(group, view.now);
-  const running = view.running.filter((j) => j.name === name && j.user === user);
+  const [running, waiting] = [view.running, view.waiting].map((jobs) => jobs.filter((j) => j.name === name && j.user === user));
+  const parts = [...new Set((running.length ? running : waiting).map(partOf))];
   const remarks = [[group.retried, 'retried'], [group.out_of_touch, 'out of touch'], [group.above_limit, 'above a limit']].filter(([n]) => n);
   return [
     [open('', h('b', { title: name }, name)), ' ', h('small', {}, plural(total, 'job'))],
     h('div', { class: 'progress', role: 'progressbar', title: progress, 'aria-label': name, 'aria-valuemax': total, 'aria-valuenow': String(ended), 'aria-valuetext': progress },
       present.map((state) => h('span', { class: state, 'data-count': states[state] }))),
-    gpusOfSweep(group, running), start ? 'next ' + start : h('small', {}, 'submitted ', ago(group.submitted_at)),
+    gpusOfSweep(waiting.length ? waiting : group.jobs || [], running), start ? 'next ' + start : h('small', {}, 'submitted ', ago(group.submitted_at)),
     gpuUseOf(group, running, view), clipped([...new Set(running.map((j) => j.machine))].sort().join(', ')),
     h('span', { class: 'counts' }, present.map((state) => open(state, mark(state), `${number(states[state])} ${state}`)),
+      parts.length === 1 && parts[0] && h('small', {}, `part ${parts[0]}`),
       remarks.map(([n, text]) => h('small', {}, `${number(n)} ${text}`))),
   ];
 }
