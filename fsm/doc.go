@@ -20,7 +20,8 @@
 //
 // # Encodings
 //
-// codec.go describes the byte format. Kind numbers are never reused, and a kind's
+// codec.go describes the byte format. It is not encoding/gob, because every node and
+// version must produce the same bytes. Kind numbers are never reused, and a kind's
 // fields never change: any change needs a new kind. A reader halts on an unknown
 // kind rather than guess, so level.go defines format levels, by which a cluster
 // checks that all members support a new kind. The golden files in testdata are never

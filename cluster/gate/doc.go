@@ -28,12 +28,16 @@
 //   - Below 9, a job whose lease ran out makes a new claim, and a job that is served while disconnected loses its
 //     place. A nested job bypasses the queue. Agents report use without a claim only by cordoning GPUs. Any claim on a
 //     provider conflicts with "treenode apply". Writes that are not transactions ignore request IDs.
-//   - Below 9, a request that arrived before a change of its account may still take effect, and repeating it fails as
-//     request_id_reused. An old token can only renew a job. Users can't change their claims in a former project.
+//   - Below 9, a request that arrived before a change of its account may still take effect. After a change of
+//     project or role, repeating a request fails as request_id_reused, also after the upgrade.
+//     An old token can only renew a job. Users can't change their claims in a former project.
 //     Removing a user misses the jobs whose leases have run out, and a change of an administrator's account stops their
 //     jobs.
 //   - Below 8, a member's claim can succeed although a cordon was set at the same moment.
 //
 // An earlier leader also shows longer IDs for waiting jobs, reports neither idle GPUs nor the jobs that a new limit
-// affects, and rejects a submitted job that exceeds a lowered limit.
+// affects, and rejects a submitted job that exceeds a lowered limit. That job fails after an hour.
+//
+// A job whose program is of level 10 or lower does not report that it has stopped. When its claim is released, the
+// queue waits half a lease before it offers the GPUs. It does not wait if the claim was made below level 10.
 package gate

@@ -6,4 +6,7 @@
 //
 // nvidia-smi can hang in the kernel, where SIGKILL does not end it. A Runner
 // therefore never waits for the process to exit, and starts no other while it hangs.
+//
+// A process that imitates the report's XML in its name, and changes that name during the reading, can falsify the list
+// of processes, but only on the card that it uses.
 package nvsmi

@@ -53,6 +53,9 @@
 // If the command ends while the cluster is unreachable, the caller returns after ten seconds, and the outcome is
 // recorded later.
 //
+// If the connection is lost while the caller is suspended, an attached job keeps its GPUs until sshd notices, or until
+// the job's time is over.
+//
 // # Logins
 //
 // hosts.go limits how often a machine can refuse a login. Attached jobs count their refusals apart from the waiter's.

@@ -11,4 +11,7 @@
 //   - A script that the job itself rewrites before it runs it, as with dos2unix, is judged by its present text.
 //   - A script that the parser does not understand is checked only for line endings and by patterns, like a Python script.
 //   - A job that has got IndexVariable passes it on to a sweep that it submits, where the variable then counts as set.
+//
+// A "#!" line may follow blanks or empty lines. The kernel would ignore such a line, so submit adds the interpreter to
+// the command: "./job.sh" becomes, for example, "/bin/bash ./job.sh".
 package jobscript

@@ -22,4 +22,10 @@
 // while it unpacks leaves its hidden directory behind until the same copy is unpacked again. A project whose path contains
 // %j, or a placeholder of its sweep, needs --log. A successor's copy has a submitted file even if a predecessor has deleted
 // it, and may have a part of a file that an unrelated job was writing in a predecessor's copy.
+//
+// # Comparing linked files
+//
+// A submission compares up to 2,000 linked files with those on each machine, and at most 200 in one directory. It
+// compares the contents of files of up to 16 KiB, and the sizes and times of larger ones. It skips environments and
+// caches, and the remaining links once their names add up to 1,500 bytes.
 package projectcopy

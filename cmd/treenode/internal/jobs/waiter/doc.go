@@ -43,7 +43,8 @@
 //  3. The command prints the IDs, and sends a byte. If the connection ends before that, the jobs are canceled.
 //  4. The waiter sends the jobs to the queue, and closes the connection.
 //
-// If the waiter dies meanwhile, the command repeats the call, with the same jobs.
+// If the waiter dies meanwhile, the command repeats the call, with the same jobs. When the command returns, only the
+// first of several similar jobs is in the queue. The others follow in their order.
 //
 // # Shared variables
 //
@@ -53,8 +54,8 @@
 //
 // # Known limits
 //
-//   - Without systemd, a submission that is less restricted than the waiter replaces it. A submission reuses what the
-//     waiter has learned in the last ten seconds.
+//   - Without systemd, a caller that is less restricted than the waiter replaces it with a new waiter (allowance.go).
+//   - To be quick in a loop, a submission reuses what the waiter has learned in the last ten seconds.
 //   - A job loses its place if its user's share of the queue is full for ten minutes after an election, or if its claim
 //     is released while it has no waiter. Such an unused claim lasts for at most one lease.
 //   - A job whose token is revoked, and came from neither a login nor a file, is given up. It is listed as waiting
