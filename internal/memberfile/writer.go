@@ -70,7 +70,7 @@ func write(path string, s State) error {
 		return err
 	}
 	// The directory's owner must be able to read what a command under sudo has written.
-	_ = f.Chmod(0o644) //nolint:gosec // the directory is private, and some file systems have no modes
+	_ = f.Chmod(0o644) // the directory is private, and some file systems have no modes
 	// There is no sync, for which a short command would have to wait.
 	err = errors.Join(json.NewEncoder(f).Encode(s), f.Close())
 	if err == nil {

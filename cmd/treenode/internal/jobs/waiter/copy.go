@@ -175,7 +175,7 @@ func (j *waitingJob) chooseCopy(ctx context.Context, c *client.Client, results d
 		order := *j.Order // a check that hangs must not see the new copy
 		return j.server.newFleet(ctx, &order, c).Inspect(ctx, projectcopy.Query{Marks: marks}), nil
 	})
-	reports, _ := value.(dispatch.Reports) //nolint:errcheck // the function returns no other type
+	reports, _ := value.(dispatch.Reports) // the function returns no other type
 	isFound, hasOldMachine := false, false
 	for machine, report := range reports {
 		if report == nil {
