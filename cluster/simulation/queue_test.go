@@ -117,6 +117,7 @@ func (s *scenario) background(f wire.FindClaim) (served <-chan wire.Result) {
 		}
 		close(done)
 	}()
+	s.t.Cleanup(func() { <-done }) // the call needs virtual time to leave the queue
 	time.Sleep(100 * time.Millisecond)
 	return done
 }
