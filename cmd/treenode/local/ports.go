@@ -13,8 +13,9 @@ import (
 )
 
 // This range is below the kernel's ephemeral ports, so a stopped node's port stays free.
+// It begins above 10080, the highest port that browsers refuse to open.
 const (
-	firstPort = 10000
+	firstPort = 10081
 	lastPort  = 32000
 )
 
