@@ -20,6 +20,7 @@ type messageWriter struct {
 	mu      sync.Mutex
 	queue   chan []byte // nil while writes block
 	drained chan struct{}
+	pending int // messages that are queued or being written
 }
 
 // Write implements io.Writer.
@@ -32,6 +33,7 @@ func (w *messageWriter) Write(b []byte) (int, error) {
 	defer w.mu.Unlock()
 	select {
 	case w.queue <- bytes.Clone(b):
+		w.pending++
 	default:
 	}
 	return len(b), nil
@@ -47,11 +49,21 @@ func (w *messageWriter) unblock() {
 		defer close(drained)
 		for b := range queue {
 			_, _ = w.out.Write(b) // there is nowhere else to report to
+			w.mu.Lock()
+			w.pending--
+			w.mu.Unlock()
 		}
 	}()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.queue, w.drained = queue, drained
+}
+
+// hasPending reports whether a queued message has yet to be written. Unlike flush, it does not wait for the reader.
+func (w *messageWriter) hasPending() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.pending > 0
 }
 
 // flush returns when all queued messages have been written.

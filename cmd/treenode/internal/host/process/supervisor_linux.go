@@ -281,8 +281,10 @@ func (s *Supervisor) stop(result Result, reason string, grace time.Duration) {
 }
 
 // detach lets the front exit while this process keeps the claim for processes that it cannot kill.
+// The front's caller may stop reading at that exit, so detach does nothing until the messages that explain it
+// have been written. Each round of SIGKILL calls it again.
 func (s *Supervisor) detach() {
-	if s.messages != nil {
+	if s.messages != nil && !s.out.hasPending() {
 		s.wakeFront()
 		s.Detach(s.result.Code)
 	}

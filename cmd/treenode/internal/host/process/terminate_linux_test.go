@@ -101,13 +101,19 @@ func TestProcessWithoutMainThreadIsNamed(t *testing.T) {
 }
 
 // Root without CAP_KILL stands in for a user whose command is sudo.
-func TestCommandOfAnotherUser(t *testing.T) {
-	slowtest.Skip(t)
-	t.Parallel()
-	const withoutKill, asNobody = "setpriv --bounding-set=-kill --inh-caps=-kill ", "setpriv --reuid=65534 "
+const withoutKill, asNobody = "setpriv --bounding-set=-kill --inh-caps=-kill ", "setpriv --reuid=65534 "
+
+func requireOtherUser(t *testing.T) {
+	t.Helper()
 	if out, err := exec.CommandContext(t.Context(), "sh", "-c", withoutKill+asNobody+"true").CombinedOutput(); err != nil {
 		slowtest.Unable(t, fmt.Sprintf("needs root and setpriv: %v: %s", err, out))
 	}
+}
+
+func TestCommandOfAnotherUser(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	requireOtherUser(t)
 	for name, end := range map[string]func(s *shell){
 		"the time is over": func(s *shell) { s.touch("expired") },
 		"run is killed":    func(s *shell) { s.check(s.cmd.Process.Kill()) },
@@ -128,6 +134,25 @@ func TestCommandOfAnotherUser(t *testing.T) {
 			s.check(syscall.Kill(command, syscall.SIGKILL))
 			s.line("released")
 		})
+	}
+}
+
+func TestRefusedKillIsReportedBeforeTheExit(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	requireOtherUser(t)
+	if _, err := exec.LookPath("strace"); err != nil {
+		slowtest.Unable(t, "needs strace")
+	}
+	// strace delays each write to the log, as a slow file server would. The shell prints the log as it is at the exit.
+	const slowLog = `strace -DDD -f -o /dev/null -P "$PWD/log" -e trace=write -e inject=write:delay_enter=300ms `
+	s := script(t, true, `GRACE=1ms `+slowLog+withoutKill+`$RUN sh -c 'echo $$ >command.pid; exec `+asNobody+`sleep 600' 2>log
+		code=$?; cat log; echo "exit $code"`)
+	command := s.pid("command")
+	s.await("the command to change its user", func() bool { return procStatus(command, "Name") == "sleep" })
+	s.touch("expired")
+	if got, want := s.expect("exit 124"), "no permission to kill"; !strings.Contains(got, want) {
+		t.Errorf("the log at the exit is %q, want it to contain %q", got, want)
 	}
 }
 
