@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/host/hostpath"
 	"github.com/treenode/treenode/internal/phrase"
 )
 
@@ -66,7 +67,7 @@ func WithOwnerHint(err error, dataDir string) error {
 	}
 	owner, uid := OwnerOf(file.Path), os.Geteuid()
 	dir := filepath.Dir(file.Path)
-	if rel, err := filepath.Rel(dataDir, dir); err == nil && filepath.IsLocal(rel) {
+	if hostpath.IsWithin(dir, dataDir) {
 		if dir = dataDir; owner == nil { // only the owner can look inside
 			owner = OwnerOf(dir)
 		}

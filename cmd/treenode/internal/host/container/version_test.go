@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/host/hostpath"
 )
 
 func TestCompareImages(t *testing.T) {
@@ -25,7 +27,7 @@ func TestCompareImages(t *testing.T) {
 }
 
 func TestCheckCopy(t *testing.T) {
-	dir := resolve(t.TempDir())
+	dir := hostpath.Resolve(t.TempDir())
 	if err := os.Symlink(".", dir+"/link"); err != nil {
 		t.Fatal(err)
 	}

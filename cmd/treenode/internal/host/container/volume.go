@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/host/hostpath"
 )
 
 // This file finds the files of the machine that a container mounts.
@@ -60,24 +62,11 @@ func CheckCopy(args []string, project string) error {
 		if !filepath.IsAbs(v.source) {
 			return fmt.Errorf("--copy cannot be combined with the volume %s, whose path would lead elsewhere from the copy. Give an absolute path outside the project", v.source)
 		}
-		if source := resolve(v.source); contains(project, source) || contains(source, project) || contains(project, v.source) {
+		source := hostpath.Resolve(v.source)
+		if hostpath.IsWithin(source, project) || hostpath.IsWithin(project, source) || hostpath.IsWithin(v.source, project) {
 			return fmt.Errorf("--copy cannot be combined with the volume %s, through which the container would see the project, not its copy. "+
 				"Put the code into the image and mount only paths outside %s, or use a directory that the machines share in place of --copy", v.source, project)
 		}
 	}
 	return nil
-}
-
-func contains(dir, path string) bool {
-	name, err := filepath.Rel(dir, path)
-	return err == nil && filepath.IsLocal(name)
-}
-
-// resolve follows the symbolic links in an absolute path, whose end need not exist.
-func resolve(path string) string {
-	if resolved, err := filepath.EvalSymlinks(path); err == nil {
-		return resolved
-	}
-	path = filepath.Clean(path)
-	return filepath.Join(resolve(filepath.Dir(path)), filepath.Base(path))
 }

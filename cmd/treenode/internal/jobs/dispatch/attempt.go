@@ -43,7 +43,7 @@ func (f *Fleet) watchAttempt(ctx context.Context, name string) {
 			f.Prune(ctx)
 			continue
 		}
-		found := h.finding(f.keys(m)) // Avoided checks a machine with a problem
+		found := f.finding(m) // Avoided checks a machine with a problem
 		if f.AwaitedMachine() != "" && found.Problem == nil && age(found.At) >= attemptInterval/2 && h.beginRecheck(found) {
 			f.check(ctx, m)
 			<-h.checking
@@ -61,7 +61,7 @@ func (f *Fleet) named(name string) *machine {
 }
 
 func (f *Fleet) lacksMarks(m *machine) bool {
-	p := f.Hosts.host(m.Name).finding(f.keys(m)).Problem
+	p := f.finding(m).Problem
 	return p != nil && p.lacksMarks
 }
 

@@ -52,7 +52,7 @@ func (f *Fleet) resultsError() error {
 	}
 	lacking := false
 	for _, m := range f.all() {
-		switch p := f.Hosts.host(m.Name).finding(f.keys(m)).Problem; {
+		switch p := f.finding(m).Problem; {
 		case m.Unfit:
 		case p != nil && p.lacksMarks:
 			lacking = true

@@ -51,7 +51,7 @@ func (f *Fleet) Deliver(ctx context.Context, claim client.ClaimDetails) {
 		return
 	}
 	m, err := f.machineOf(ctx, claim)
-	if err != nil || f.Hosts.host(m.Name).finding(f.keys(m)).Problem != nil {
+	if err != nil || f.finding(m).Problem != nil {
 		return // Offer meets the same problem
 	}
 	d := f.beginDelivery(context.WithoutCancel(ctx), m)

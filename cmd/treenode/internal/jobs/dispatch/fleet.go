@@ -205,6 +205,14 @@ func (f *Fleet) all() []*machine {
 // isLocal reports whether a machine's jobs run here, without ssh.
 func (f *Fleet) isLocal(m *machine) bool { return m.UUID == f.Self.Host || m.Simulated }
 
+// fitsRemoteMachine reports whether the job fits on a machine that is reached through ssh.
+func (f *Fleet) fitsRemoteMachine() bool {
+	return slices.ContainsFunc(f.all(), func(m *machine) bool { return !m.Unfit && !f.isLocal(m) })
+}
+
+// finding returns what the checks of a machine have found for this job.
+func (f *Fleet) finding(m *machine) finding { return f.Hosts.host(m.Name).finding(f.keys(m)) }
+
 // problem returns why the job stays away from a machine for now, or nil.
 func (f *Fleet) problem(m *machine) *problem {
 	f.mu.Lock()
@@ -214,9 +222,9 @@ func (f *Fleet) problem(m *machine) *problem {
 	case m.Unfit:
 		return nil
 	case failed.Problem != nil && age(failed.At) < recheckDelay(failed.Repeats):
-		return cmp.Or(f.Hosts.host(m.Name).finding(f.keys(m)).Problem, f.deliveryProblem(m), failed.Problem)
+		return cmp.Or(f.finding(m).Problem, f.deliveryProblem(m), failed.Problem)
 	}
-	return cmp.Or(f.Hosts.host(m.Name).finding(f.keys(m)).Problem, f.deliveryProblem(m))
+	return cmp.Or(f.finding(m).Problem, f.deliveryProblem(m))
 }
 
 func (f *Fleet) avoids(m *machine) bool { return m.Unfit || f.problem(m) != nil }
@@ -234,7 +242,7 @@ func (f *Fleet) Avoided() (uuids []string, _ error) {
 			continue
 		}
 		h := f.Hosts.host(m.Name)
-		if found := h.finding(f.keys(m)); found.Problem != nil && h.beginRecheck(found) {
+		if found := f.finding(m); found.Problem != nil && h.beginRecheck(found) {
 			go func() {
 				defer func() { <-h.checking }()
 				defer h.lockChecks(f.ctx)()
@@ -399,7 +407,7 @@ func (f *Fleet) Offer(ctx context.Context, offer lifecycle.OfferedJob, claim cli
 		p = problemf("%s", r.Declined.Reason)
 	}
 	p = blameStall(ctx, began, p)
-	if f.Hosts.host(m.Name).finding(f.keys(m)).Problem == nil {
+	if f.finding(m).Problem == nil {
 		f.mu.Lock()
 		if m.failed.Problem != nil {
 			m.failed.Repeats++

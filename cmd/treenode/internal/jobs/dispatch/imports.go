@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/host/hostpath"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/pyenv"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/projectcopy"
 )
@@ -38,7 +39,7 @@ func (f *Fleet) imports() *imports {
 	}
 	defer UseFiles(f.Area)()
 	found := &imports{Dir: string(f.Job.Dir), Prefixes: pyenv.Prefixes(Convert[string](f.Job.Env), f.Job.Needs.Paths()...)}
-	dir := resolve(found.Dir)
+	dir := hostpath.Resolve(found.Dir)
 	for _, install := range pyenv.Installs(found.Prefixes...) {
 		if own := splitInstall(install, dir); len(own.Inside) > 0 {
 			found.Installs = append(found.Installs, own)
@@ -53,13 +54,13 @@ func (f *Fleet) imports() *imports {
 // splitInstall sorts the paths of an install by whether they lie in the project around a working directory.
 func splitInstall(install pyenv.Install, dir string) projectInstall {
 	project := projectcopy.ProjectAround(dir)
-	if install.Source != "" && isWithin(project, resolve(install.Source)) { // without git, only the install shows the project's root
-		project = resolve(install.Source)
+	if install.Source != "" && hostpath.IsWithin(project, hostpath.Resolve(install.Source)) { // without git, only the install shows the project's root
+		project = hostpath.Resolve(install.Source)
 	}
 	split := projectInstall{Name: install.Name}
 	for _, path := range pathsOf(install) {
-		resolved := resolve(path)
-		if relative, err := filepath.Rel(dir, resolved); err == nil && isWithin(resolved, project) {
+		resolved := hostpath.Resolve(path)
+		if relative, err := filepath.Rel(dir, resolved); err == nil && hostpath.IsWithin(resolved, project) {
 			split.Inside = append(split.Inside, relative)
 		} else {
 			split.Outside = append(split.Outside, path)
@@ -85,11 +86,11 @@ func (im *imports) check() string {
 	for _, install := range pyenv.Installs(im.Prefixes...) {
 		paths[install.Name] = append(paths[install.Name], pathsOf(install)...)
 	}
-	dir := resolve(im.Dir)
+	dir := hostpath.Resolve(im.Dir)
 	for _, want := range im.Installs {
 		missing, other := slices.Clone(want.Inside), ""
 		for _, path := range paths[want.Name] {
-			relative, _ := filepath.Rel(dir, resolve(path)) // both paths are absolute
+			relative, _ := filepath.Rel(dir, hostpath.Resolve(path)) // both paths are absolute
 			missing = slices.DeleteFunc(missing, func(m string) bool { return m == relative })
 			if other == "" && !slices.Contains(want.Inside, relative) && !slices.Contains(want.Outside, path) {
 				other = path
@@ -110,20 +111,4 @@ func pathsOf(install pyenv.Install) []string {
 		return []string{install.Source}
 	}
 	return paths
-}
-
-// resolve follows the symbolic links in as much of a path as exists.
-func resolve(path string) string {
-	if resolved, err := filepath.EvalSymlinks(path); err == nil {
-		return resolved
-	}
-	if parent := filepath.Dir(path); parent != path {
-		return filepath.Join(resolve(parent), filepath.Base(path))
-	}
-	return path
-}
-
-func isWithin(path, dir string) bool {
-	relative, err := filepath.Rel(dir, path)
-	return err == nil && filepath.IsLocal(relative)
 }

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -64,7 +63,7 @@ func (f *Fleet) inspectDuring(query projectcopy.Query, check func()) Reports {
 
 // awaitsReport reports whether an inspection has yet to ask a machine that has no known problem.
 func (f *Fleet) awaitsReport(m *machine) bool {
-	return f.inspection.Load() != nil && m.checked.Load() == nil && f.Hosts.host(m.Name).finding(f.keys(m)).Problem == nil
+	return f.inspection.Load() != nil && m.checked.Load() == nil && f.finding(m).Problem == nil
 }
 
 // surveyFiles calls check, and for a job with a copy sets Reports and Differences. attempts is as for Survey.
@@ -75,7 +74,7 @@ func (f *Fleet) surveyFiles(s *Survey, attempts []projectcopy.Mark, check func()
 		return
 	}
 	query := projectcopy.Query{Marks: attempts}
-	if slices.ContainsFunc(f.all(), func(m *machine) bool { return !m.Unfit && !f.isLocal(m) }) {
+	if f.fitsRemoteMachine() {
 		done := UseFiles(f.Area)
 		query.Files = c.LinkedFiles()
 		done()

@@ -216,7 +216,7 @@ func (f *Fleet) dial(ctx context.Context, m *machine, start *Start) (r reply, p 
 	var them Identity
 	if start != nil {
 		c, them = f.reuse(ctx, m, f.Submitted)
-	} else if f.awaitsReport(m) && age(f.Hosts.host(m.Name).finding(f.keys(m)).At) < rememberSuccess {
+	} else if f.awaitsReport(m) && age(f.finding(m).At) < rememberSuccess {
 		c, them = f.reuse(ctx, m, time.Time{}) // any other check must show whether a new login works
 	}
 	if c == nil {

@@ -69,7 +69,7 @@ func FindMachines(ctx context.Context, c *client.Client, q wire.Question) ([]Mac
 // attempts has the marks of the jobs that the submission retries.
 func (f *Fleet) Survey(ctx context.Context, attempts ...projectcopy.Mark) (s Survey, _ error) {
 	began := time.Now()
-	if slices.ContainsFunc(f.machines, func(m *machine) bool { return !m.Unfit && !f.isLocal(m) }) {
+	if f.fitsRemoteMachine() {
 		f.areaKey += f.imports().key() // a success from before "pip install -e" does not count
 		f.areaKey += f.logKey()
 	}
@@ -87,7 +87,7 @@ func (f *Fleet) Survey(ctx context.Context, attempts ...projectcopy.Mark) (s Sur
 		if p := f.problem(m); p != nil && !(p.lacksProgram && s.ProgramIsDue) {
 			onlyPrograms = onlyPrograms && p.lacksProgram
 			h := f.Hosts.host(m.Name)
-			s.LeftOut = append(s.LeftOut, leftOut(m, p)+h.refusalNote(h.finding(f.keys(m)), began))
+			s.LeftOut = append(s.LeftOut, leftOut(m, p)+h.refusalNote(f.finding(m), began))
 		} else if !m.Unfit {
 			s.addEligible(m.Name, f.Hosts.host(m.Name), f.isLocal(m))
 		}
@@ -126,7 +126,7 @@ func (f *Fleet) checkAll(ctx context.Context, began time.Time, lastResort bool) 
 	for _, m := range f.all() {
 		h := f.Hosts.host(m.Name)
 		due := func() bool {
-			return f.isLocal(m) || f.awaitsReport(m) || f.imageIsUnchecked(m) || h.dueAtSubmission(h.finding(f.keys(m)), began, lastResort)
+			return f.isLocal(m) || f.awaitsReport(m) || f.imageIsUnchecked(m) || h.dueAtSubmission(f.finding(m), began, lastResort)
 		}
 		if m.Unfit || !due() {
 			continue
