@@ -309,6 +309,28 @@ func TestAttachWithUnreadOutputEndsAfterSIGTERM(t *testing.T) {
 	expectEnd(t, cmd, "exit status 143")
 }
 
+// Root without CAP_KILL stands in for a user who has started a daemon with sudo. submit exits before that daemon does.
+func TestAttachWithProcessOfAnotherUser(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	const withoutKill, asNobody = "setpriv --bounding-set=-kill --inh-caps=-kill ", "setpriv --reuid=65534 "
+	l := newSubmitLab(t, 1)
+	if out, err := exec.CommandContext(t.Context(), "sh", "-c", withoutKill+asNobody+"true").CombinedOutput(); err != nil {
+		slowtest.Unable(t, fmt.Sprintf("needs root and setpriv: %v: %s", err, out))
+	}
+	for state, code := range map[string]int{"done": 0, "failed": 7} {
+		name := "ends-" + state
+		script := fmt.Sprintf(`%s sleep 300 & echo $! >daemon.pid; until grep -q sleep /proc/$!/comm; do sleep 0.05; done; exit %d`, asNobody, code)
+		got := l.must(t, "work", "set +e; "+withoutKill+"treenode submit --attach --gpus 1 --grace 1ms --name "+name+" -- sh -c '"+script+"'; echo $?")
+		if strings.TrimSpace(got) != strconv.Itoa(code) {
+			t.Errorf("submit has exited with %q, want %d", got, code)
+		}
+		l.expectStates(t, name, "running")
+		l.must(t, "work", "kill $(cat daemon.pid); treenode wait "+name+" || true")
+		l.expectStates(t, name, state)
+	}
+}
+
 func TestAttachRejects(t *testing.T) {
 	t.Parallel()
 	l := newSubmitLab(t, 1)

@@ -71,6 +71,8 @@ type Control struct {
 	OrphanGrace time.Duration
 	// Started is called once, when the command has started.
 	Started func()
+	// Detaching, if not nil, is called once before the front exits ahead of processes that cannot be killed.
+	Detaching func()
 	// Stops end the job. If it is ending already, a Stop can only shorten the grace period.
 	Stops <-chan Stop
 	// Moved is set if the command moves to another cgroup. It then gets the signals for the supervisor's unit too.

@@ -44,6 +44,8 @@ type Supervisor struct {
 	// terminations receives a SIGTERM to this process. forwardedTerm is set if a SIGTERM to the front has been passed on.
 	terminations  chan os.Signal
 	forwardedTerm bool
+	// detached is set once detach has told the front to exit.
+	detached bool
 
 	stoppedBy syscall.Signal // 0 while the command runs
 	// replacedStop is the stop signal for which SIGSTOP was substituted; see replaceStop. It is
@@ -140,7 +142,7 @@ func (s *Supervisor) Run(c Command, control Control) (Result, error) {
 			s.term.sigterm.sendDelayed()
 		case <-s.term.due():
 			if refused := s.term.kill(); refused && s.result.Cause != 0 {
-				s.detach()
+				s.detach(control)
 			}
 		}
 	}
@@ -283,11 +285,16 @@ func (s *Supervisor) stop(result Result, reason string, grace time.Duration) {
 // detach lets the front exit while this process keeps the claim for processes that it cannot kill.
 // The front's caller may stop reading at that exit, so detach does nothing until the messages that explain it
 // have been written. Each round of SIGKILL calls it again.
-func (s *Supervisor) detach() {
-	if s.messages != nil && !s.out.hasPending() {
-		s.wakeFront()
-		s.Detach(s.result.Code)
+func (s *Supervisor) detach(control Control) {
+	if s.messages == nil || s.out.hasPending() {
+		return
 	}
+	if !s.detached && control.Detaching != nil {
+		control.Detaching()
+	}
+	s.detached = true
+	s.wakeFront()
+	s.Detach(s.result.Code)
 }
 
 // Detach lets the front exit with a code while this process goes on. It may be called at any time after Close.

@@ -34,6 +34,9 @@ type command struct {
 	done    chan struct{}     // closed once result and err are set
 	result  process.Result
 	err     error
+	// callerHasResult is set if the front has given the exit code to its caller before the last process has exited. The
+	// caller then leaves, which does not cancel the job. It may be read once done is closed.
+	callerHasResult bool
 	// stopReports stops runner.announce and runner.keepRecord, and waits until they return. It is nil until the command has
 	// started.
 	stopReports func()
@@ -151,6 +154,7 @@ func (r *runner) start() *command {
 	r.planGrace()
 	r.warnOfLittleTime()
 	control := process.Control{OrphanGrace: r.lostGrace(), Started: func() { close(c.started) }, Stops: c.stops}
+	control.Detaching = func() { c.callerHasResult = !r.hasLostCaller() }
 	if r.locks != nil {
 		control.Locks = r.locks.Descriptors()
 	}

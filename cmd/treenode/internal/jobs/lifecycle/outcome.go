@@ -77,7 +77,7 @@ func (r *runner) outcome(ctx context.Context) *outcome {
 	if r.err != nil {
 		o.setError(cmp.Or(context.Cause(ctx), r.err))
 	} else {
-		o.setResult(r.result, r.held, r.hasLostCaller())
+		o.setResult(r.result, r.held, r.hasLostCaller() && !r.command.callerHasResult)
 	}
 	if r.lacksWait {
 		o.Reason = reasonLacksWait
