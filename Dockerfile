@@ -12,7 +12,7 @@ ARG VERSION=dev
 LABEL org.opencontainers.image.title="treenode" \
       org.opencontainers.image.description="Consensus-replicated store of resource provider trees" \
       org.opencontainers.image.source="https://github.com/treenode/treenode" \
-      org.opencontainers.image.licenses="Apache-2.0 AND BSD-2-Clause AND BSD-3-Clause AND MIT AND MPL-2.0" \
+      org.opencontainers.image.licenses="Apache-2.0 AND BSD-2-Clause AND BSD-3-Clause AND MIT AND MIT-0 AND MPL-2.0" \
       org.opencontainers.image.version="${VERSION}"
 
 # A new named volume takes its owner from the directory that it covers.

@@ -26,6 +26,7 @@ var accepted = []struct{ id, phrase string }{
 	{"MPL-2.0", "mozilla public license version 2.0"},
 	{"MPL-2.0", "mozilla public license, version 2.0"},
 	{"Apache-2.0", "apache license version 2.0"},
+	{"MIT-0", "mit no attribution"},
 	{"MIT", "permission is hereby granted, free of charge"},
 	{"BSD-3-Clause", "endorse or promote products derived"},
 	{"BSD-2-Clause", "redistribution and use in source and binary forms"},

@@ -15,7 +15,7 @@ Name: treenode
 Version: %{package_version}
 Release: 1
 Summary: Replicated store of resource provider trees
-License: Apache-2.0 AND BSD-2-Clause AND BSD-3-Clause AND MIT AND MPL-2.0
+License: Apache-2.0 AND BSD-2-Clause AND BSD-3-Clause AND MIT AND MIT-0 AND MPL-2.0
 URL: https://github.com/treenode/treenode
 AutoReqProv: no
 Requires(pre): /usr/bin/getent /usr/sbin/useradd
