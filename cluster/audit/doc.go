@@ -31,17 +31,12 @@
 //
 // # Line format versions
 //
-// The format number has been 1 since commit badf218. Since commit d4457ee, commands
-// executed under tree.RulesSecond also record their changed values, and origins
-// include a client address and a global request ID. By the time those rules are
-// active, all members write these fields. Older versions ignore them.
+// The format number is 1. Older versions ignore the fields for the following, and do not write them:
 //
-// Since commit 75b513e, a request that is not in the Raft log (Request) is stored
-// as a Through line with an outcome and further fields, which older versions
-// ignore.
-//
-// A gap line at the start of a cluster names the last command of the snapshot, in
-// fields that older versions ignore.
+//   - Commands executed under tree.RulesSecond record their changed values, and their origins include a client
+//     address and a global request ID. By the time those rules are active, all members write these fields.
+//   - A request that is not in the Raft log (Request) is stored as a Through line with an outcome and further fields.
+//   - A gap line at the start of a cluster names the last command of the snapshot.
 //
 // # Searching
 //
