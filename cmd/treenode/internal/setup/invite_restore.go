@@ -45,6 +45,9 @@ func (d *draft) restore() error {
 	logins := []login.Login{r.Login, first}
 	users := archivedUsers{r.Archive.View.Tree, r.Archive.View.LogTime()}
 	if r.NewCA {
+		if err := users.revokeInvitations(); err != nil {
+			return fmt.Errorf("restore: %w", err)
+		}
 		if err := users.adoptHosts(c.CA()); err != nil {
 			return fmt.Errorf("restore: %w", err)
 		}
@@ -124,9 +127,28 @@ func (a *archivedUsers) hasAnyToken(logins []login.Login) bool {
 	})
 }
 
+// revokeInvitations removes the agents' tokens that invitations may have brought, because the lost CA directory contains
+// those tokens. It includes the machines that have never joined.
+func (a *archivedUsers) revokeInvitations() error {
+	for u := range a.state.Users() {
+		for _, token := range u.Tokens {
+			isOfInvitation := token.Name == wire.DefaultTokenName || strings.HasPrefix(token.Name, inviteTokenPrefix)
+			if u.Host() == "" || !isOfInvitation {
+				continue
+			}
+			remove := tree.SetUserToken{User: u.Name, Token: token.Name}
+			next, _, err := a.state.Apply(a.at, tree.Txn{Ops: []tree.Op{remove}}, nil)
+			if err != nil {
+				return fmt.Errorf("cannot remove the token %s of %s: %w", token.Name, u.Name, err)
+			}
+			a.state = next
+		}
+	}
+	return nil
+}
+
 // adoptHosts gives the agents' hosts the identities that invitations of ca will bring, as "treenode agent --adopt"
-// would. The hosts keep their UUIDs and claims. Their agents' default tokens are replaced, because the lost
-// directory contains those tokens.
+// would. The hosts keep their UUIDs and claims.
 func (a *archivedUsers) adoptHosts(ca string) error {
 	for u := range a.state.Users() {
 		host, published := a.state.Find(tree.ByName(u.Host()))
@@ -145,9 +167,6 @@ func (a *archivedUsers) adoptHosts(ca string) error {
 		a.state, _, err = a.state.Apply(a.at, tree.Txn{Ops: []tree.Op{op}}, nil)
 		if err != nil {
 			return fmt.Errorf("cannot take over the host %s: %w", u.Host(), err)
-		}
-		if _, err := a.admit(founding.Agent(u.Host(), ""), ""); err != nil {
-			return err
 		}
 	}
 	return nil

@@ -13,6 +13,9 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
+// inviteTokenPrefix starts the name of a token that an invitation adds to an existing agent.
+const inviteTokenPrefix = "invite-"
+
 // issueTokens asks the cluster for the tokens that the machine lacks: a join token if it
 // is to be a node and is not a member, and an agent token if it has no valid one.
 func (d *draft) issueTokens(ctx context.Context) error {
@@ -109,7 +112,7 @@ func furtherTokenName(ctx context.Context, inv *Invitation, admin *client.Client
 	}
 	var oldest wire.UserToken
 	for n := range maxFurtherTokens {
-		name := fmt.Sprintf("invite-%d", n+1)
+		name := fmt.Sprintf("%s%d", inviteTokenPrefix, n+1)
 		at := slices.IndexFunc(users[i].Tokens, func(t wire.UserToken) bool { return t.Name == name })
 		if at < 0 {
 			return name, nil

@@ -233,6 +233,29 @@ func TestRestoreWithANewCAKeepsTheHosts(t *testing.T) {
 	}
 }
 
+func TestRestoreWithANewCARevokesTheTokensOfInvitations(t *testing.T) {
+	t.Parallel()
+	c := newSavedCluster(t, Node{"a", "10.0.0.1", 8778})
+	first, second, manual, anns := usertoken.New(), usertoken.New(), usertoken.New(), usertoken.New()
+	a := archiveOf(t, newTestCluster(t, c.Nodes...).CA(),
+		addUser("agent:never-joined", "agent", first),
+		tree.SetUserToken{User: "agent:never-joined", Token: "invite-1", Hash: usertoken.Sum(second)},
+		tree.SetUserToken{User: "agent:never-joined", Token: "ci", Hash: usertoken.Sum(manual)},
+		addUser("ann", "user", anns))
+	inv := inviteAndRead(t, c, InviteRequest{Name: "a", Archive: a, NewCA: true})
+	for _, test := range []struct{ name, token, want string }{
+		{"the first invitation's token", first, ""},
+		{"the second invitation's token", second, ""},
+		{"the token that was issued by hand", manual, "agent:never-joined"},
+		{"ann's token", anns, "ann"},
+		{"the new invitation's token", inv.AgentToken, "agent:a"},
+	} {
+		if got := userOf(inv.Archive, test.token); got != test.want {
+			t.Errorf("%s: got the user %q, want %q", test.name, got, test.want)
+		}
+	}
+}
+
 func TestSecondJoinTokenRestartsTheNode(t *testing.T) {
 	t.Parallel()
 	c := newSavedCluster(t, freeNode(t, "a"))
