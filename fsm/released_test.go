@@ -85,6 +85,7 @@ var laterReleases = map[string]tree.Rules{
 	"22a478e":  tree.RulesSixth,
 	"018d1bba": tree.RulesSeventh,
 	"dd97b630": tree.RulesEighth,
+	"6eb1bd44": tree.RulesEighth,
 }
 
 func TestLastReleaseHasFixtures(t *testing.T) {
