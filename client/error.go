@@ -72,10 +72,6 @@ func newSentinel(text string, codes ...Code) error { return &sentinel{text: text
 // Error implements error.
 func (s *sentinel) Error() string { return "treenode: " + s.text }
 
-// WireError holds the kind, code and message of an *Error, and the objects that it
-// concerns.
-type WireError = wire.Error
-
 // Error is the type of every error that this package returns, directly or wrapped in a
 // *ConflictError. The embedded WireError comes from the server, or from the client if
 // no server reported one. For a write, RequestID is the ID to pass to WithRequestID

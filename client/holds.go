@@ -42,17 +42,6 @@ func (c *Client) HoldOf(ctx context.Context, consumer, below string) (Hold, []Pr
 	return resp.Hold, resp.Providers, err
 }
 
-// ClaimDetails is a claim with what a program needs to know in order to use it.
-//
-//	State
-//	Hold         Hold
-//	Providers    []Provider
-//	Machines     map[string]string
-//	OtherUser    bool
-//	TokenExpires time.Time
-//	Unclaimed    []Unclaimed
-type ClaimDetails = wire.HoldAnswer
-
 // DescribeClaim is like HoldOf, but returns more details, and also finds a claim without an end.
 // The consumer is given by UUID or name.
 func (c *Client) DescribeClaim(ctx context.Context, consumer, below string) (ClaimDetails, error) {
@@ -88,15 +77,6 @@ func (c *Client) ExtendHold(ctx context.Context, consumer string, end HoldReques
 	}
 	return c.mutate(ctx, http.MethodPut, path("consumers", consumer, "hold"), nil, end)
 }
-
-// HoldLoss is a change that took some or all resources from a claim.
-//
-//	Consumer string
-//	Expired  bool
-//	User     string
-//	Client   string
-//	Until    time.Time
-type HoldLoss = wire.HoldLoss
 
 // RenewHolds renews the leases of up to RenewMax consumers, given by UUID. Each has its full
 // lease again, except those that the response lists as gone.

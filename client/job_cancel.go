@@ -9,9 +9,6 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// CancelRequest is the argument of Client.CancelJobsWith. Its Claims are UUIDs.
-type CancelRequest = wire.CancelRequest
-
 // CancelJobsWith cancels the selected jobs that the caller may cancel, and does not wait for them to stop. A waiting job
 // never starts. A running job learns of the cancellation at its next renewal, and gets its whole grace period. If a
 // running job is disconnected, or runs an earlier version, its claim is released. A selection of all of a person's

@@ -7,16 +7,6 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// JobStop says when a job gets SIGTERM.
-//
-//	Host      string
-//	PID       int64
-//	Command   string
-//	InMillis  int64
-//	BeforeEnd bool
-//	Withdrawn bool
-type JobStop = wire.JobStop
-
 // ReportJobStop tells the cluster when a job on the claim with the given UUID gets SIGTERM. A report lasts for ten
 // seconds. The call fails with CodeNotReady if the node is too old.
 func (c *Client) ReportJobStop(ctx context.Context, consumer string, stop JobStop) error {

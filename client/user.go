@@ -11,30 +11,6 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// User is a person, a CI job or a host's agent whose tokens the cluster stores.
-type User = wire.User
-
-// UserToken describes one of a user's tokens.
-type UserToken = wire.UserToken
-
-// Users lists the stored users.
-type Users = wire.Users
-
-// AddUser is the request that Client.AddUser sends.
-type AddUser = wire.AddUser
-
-// UpdateUser is the request that Client.UpdateUser sends.
-type UpdateUser = wire.UpdateUser
-
-// PutUserToken is the request that Client.IssueToken sends.
-type PutUserToken = wire.PutUserToken
-
-// DefaultTokenName is the name of a user's token unless another one is given.
-const DefaultTokenName = wire.DefaultTokenName
-
-// Identity is who the server takes the caller for.
-type Identity = wire.Identity
-
 // NewUser describes a user for AddUser.
 type NewUser struct {
 	Name string

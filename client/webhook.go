@@ -7,11 +7,6 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Webhook describes how the responding node's messages reach the chat.
-//
-//	Error string
-type Webhook = wire.Webhook
-
 // TestWebhook has one node post a test message to its webhook; WithEndpoint selects the node. If the node has no
 // webhook, or the message was not accepted, the result's Error says so. Each call posts another message.
 func (c *Client) TestWebhook(ctx context.Context) (Webhook, error) {

@@ -14,7 +14,7 @@ import "strconv"
 //     since older members can't read it;
 //   - its JSON in transport/wire/op.go, transport/api/convert.go and
 //     transport/openapi/openapi.json;
-//   - its name for Go in client/types_op.go, and a line of help with an example in
+//   - its alias, from "go generate ./client", and a line of help with an example in
 //     cmd/treenode/internal/cli/providercmd/txn_help.go.
 //
 // The policy, the audit log and "treenode inspect" need nothing beyond these methods, and

@@ -18,7 +18,7 @@ const maxFileLines = 800
 
 func lengthFindings(path string, src []byte) []string {
 	lines := bytes.Count(src, []byte("\n"))
-	if lines <= maxFileLines {
+	if lines <= maxFileLines || bytes.HasPrefix(src, []byte("// Code generated ")) {
 		return nil
 	}
 	return []string{fmt.Sprintf("%s has %d lines, over %d: give each subject its own file", path, lines, maxFileLines)}

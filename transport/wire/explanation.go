@@ -90,7 +90,7 @@ type Lack struct {
 
 // Holder is a consumer and the amount it claims of one resource class.
 type Holder struct {
-	Consumer string `json:"consumer"`
+	Consumer string `json:"consumer"`       // UUID
 	Name     string `json:"name,omitempty"` // consumer name
 	Amount   int64  `json:"amount"`
 	// On lists the names of the claimed providers. Since is when the consumer's claims last changed.

@@ -55,7 +55,7 @@ type Consistency string
 // The consistency levels.
 const (
 	Stale        Consistency = "stale"        // the node's local state
-	Session      Consistency = "session"      // at least as new as the given index
+	Session      Consistency = "session"      // at least as new as the given index; in the Go client, what it wrote or has read
 	Linearizable Consistency = "linearizable" // everything acknowledged before the read began
 )
 

@@ -48,7 +48,7 @@ type Hold struct {
 	Details *ConsumerDetails `json:"details,omitempty"`
 }
 
-// HoldAnswer is the response to a request for one Hold.
+// HoldAnswer is a claim with what a program needs to know in order to use it.
 type HoldAnswer struct {
 	State
 	Hold Hold `json:"hold"`

@@ -87,7 +87,7 @@ type ProviderHas struct {
 	// Classes, if not empty, restricts the comparison of Inventories to these classes.
 	Classes    []string            `json:"classes,omitempty"`
 	Traits     []string            `json:"traits,omitzero"`
-	Aggregates []string            `json:"aggregates,omitzero"`
+	Aggregates []string            `json:"aggregates,omitzero"` // UUIDs
 	Resources  map[string][]Device `json:"resources,omitzero"`
 	// MaxUsed is the most that may be claimed, by class.
 	MaxUsed map[string]int64 `json:"max_used,omitempty"`
@@ -97,7 +97,7 @@ type ProviderHas struct {
 
 // ConsumerGeneration requires that the consumer exists and has the given generation.
 type ConsumerGeneration struct {
-	Consumer   string `json:"consumer"`
+	Consumer   string `json:"consumer"` // UUID
 	Generation uint64 `json:"generation"`
 }
 
@@ -167,7 +167,7 @@ type ChangeTraits struct {
 // ChangeAggregates sets, adds or removes aggregates.
 type ChangeAggregates struct {
 	Provider   string   `json:"provider"`
-	Aggregates []string `json:"aggregates"`
+	Aggregates []string `json:"aggregates"` // UUIDs
 }
 
 // ChangeResources sets, adds or removes named devices, by class.
@@ -202,7 +202,7 @@ type Allocation struct {
 
 // Release removes all allocations of the consumers.
 type Release struct {
-	Consumers []string `json:"consumers"`
+	Consumers []string `json:"consumers"` // UUIDs
 }
 
 // Reshape replaces inventories and allocations atomically. Inventories is keyed by provider (UUID or
@@ -253,6 +253,6 @@ type NameAggregate struct {
 // NameConsumer gives a unique name to a consumer, which must have allocations. An empty Name removes
 // the name, as does releasing the consumer's last allocation.
 type NameConsumer struct {
-	Consumer string `json:"consumer"`
+	Consumer string `json:"consumer"` // UUID
 	Name     string `json:"name"`
 }

@@ -143,11 +143,11 @@ type Names struct {
 type ChangedQuery struct {
 	Inventories map[string]Inventory `json:"inventories,omitzero"`
 	Traits      []string             `json:"traits,omitzero"`
-	Aggregates  []string             `json:"aggregates,omitzero"`
+	Aggregates  []string             `json:"aggregates,omitzero"` // UUIDs or names
 	Resources   map[string][]Device  `json:"resources,omitzero"`
 }
 
-// ChangedAnswer reports, for each part given in a ChangedQuery, whether it differs.
+// ChangedAnswer reports, for each part given in a ChangedQuery, whether it differs. The other parts are nil.
 type ChangedAnswer struct {
 	State
 	Inventories *bool `json:"inventories,omitempty"`

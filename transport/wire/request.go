@@ -6,7 +6,7 @@ import "encoding/json"
 // /v1/consumers/{uuid}. In a request, Generation is a precondition: the provider or consumer must have
 // that generation.
 
-// PatchProvider changes a provider's name, its parent or both.
+// PatchProvider changes a provider's name, its parent or both. An absent field stays as it is.
 type PatchProvider struct {
 	Name *string `json:"name,omitempty"`
 	// Parent is the new parent's UUID or name; null makes the provider a root.
@@ -50,7 +50,7 @@ type AggregatesRequest struct {
 type AggregatesAnswer struct {
 	State
 	Generation uint64   `json:"generation"`
-	Aggregates []string `json:"aggregates"`
+	Aggregates []string `json:"aggregates"` // UUIDs
 }
 
 // ResourcesRequest sets (PUT), adds (POST) or removes (DELETE) named devices,

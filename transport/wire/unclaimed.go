@@ -1,6 +1,7 @@
 package wire
 
-// UnclaimedReport is the body of PUT /v1/providers/{p}/unclaimed. It replaces the host's previous report.
+// UnclaimedReport is the body of PUT /v1/providers/{p}/unclaimed. It lists all processes that run on the host
+// without a claim, and replaces the host's previous report.
 type UnclaimedReport struct {
 	Uses []UnclaimedUse `json:"uses"`
 }
