@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -41,11 +42,12 @@ func Compare(ctx context.Context, c *client.Client, index uint64, members []Memb
 			}
 		}
 		wait.Wait()
-		unreachable, same := 0, true
+		var unreachable []string
+		same := true
 		first := uint64(0)
 		for _, m := range members {
 			if m.Error != "" {
-				unreachable++
+				unreachable = append(unreachable, m.ID)
 				continue
 			}
 			if other, known := seen[m.Index]; known && other != m.Digest {
@@ -58,9 +60,13 @@ func Compare(ctx context.Context, c *client.Client, index uint64, members []Memb
 			same = same && m.Index == first
 			index = max(index, m.Index)
 		}
-		if same && unreachable > 0 {
-			return &cmdutil.CodeError{Code: cmdutil.ExitNotApplied, Err: fmt.Errorf("%d of %d members did not respond; the others have the "+
-				"same state", unreachable, len(members))}
+		// If one member has used up the time, another round would blame all of them.
+		if len(unreachable) > 0 && (same || ctx.Err() != nil) {
+			text := fmt.Sprintf("%d of %d members did not respond (%s)", len(unreachable), len(members), strings.Join(unreachable, ", "))
+			if same && len(members)-len(unreachable) > 1 {
+				text += "; the others have the same state"
+			}
+			return &cmdutil.CodeError{Code: cmdutil.ExitNotApplied, Err: errors.New(text)}
 		}
 		if same {
 			return nil
