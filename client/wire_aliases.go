@@ -412,6 +412,12 @@ type Claim = wire.Claim
 //	// Backups is nil if the node writes no automatic backups.
 //	Backups *Backups
 //
+//	// Unready is as in Member.
+//	Unready string
+//
+//	// LowMemory is nil unless the node is running out of memory.
+//	LowMemory *LowMemory
+//
 //	// Webhook is nil if the node has no webhook.
 //	Webhook *Webhook
 //
@@ -1968,6 +1974,14 @@ type LimitExceeded = wire.LimitExceeded
 //	Subsystems map[string]string // by name: raft, api, ...
 type LogLevels = wire.LogLevels
 
+// LowMemory describes a node whose live heap has passed 70% of its memory limit, or of its machine's memory.
+//
+// Fields:
+//
+//	LiveBytes int64
+//	LimitBytes int64
+type LowMemory = wire.LowMemory
+
 // MadeJoinToken is a newly created token. Token is the secret to start the new node with; the server
 // does not store it.
 //
@@ -2037,6 +2051,13 @@ type MarkUnused = wire.MarkUnused
 //
 //	// Invited is as in Cluster.
 //	Invited bool
+//
+//	// Unready says why a member that responds cannot serve: it is stalled, or its linearizable reads have
+//	// failed for ten seconds. Older versions omit it.
+//	Unready string
+//
+//	// Stalled means that it is behind, and has received neither entries nor part of a snapshot for half a minute.
+//	Stalled bool
 type Member = wire.Member
 
 // Miss is a tree without a candidate.

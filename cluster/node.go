@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cluster/gate"
 	"github.com/treenode/treenode/cluster/holds"
 	"github.com/treenode/treenode/cluster/internal/live"
+	"github.com/treenode/treenode/cluster/internal/readiness"
 	"github.com/treenode/treenode/cluster/membership"
 	"github.com/treenode/treenode/cluster/propose"
 	"github.com/treenode/treenode/cluster/quorum"
@@ -41,6 +42,7 @@ type Node struct {
 	holds       *holds.Keeper
 	live        *live.Service
 	membership  *membership.Membership
+	readiness   *readiness.Monitor
 
 	closing atomic.Bool
 

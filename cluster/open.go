@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cluster/gate"
 	"github.com/treenode/treenode/cluster/holds"
 	"github.com/treenode/treenode/cluster/internal/live"
+	"github.com/treenode/treenode/cluster/internal/readiness"
 	"github.com/treenode/treenode/cluster/membership"
 	"github.com/treenode/treenode/cluster/propose"
 	"github.com/treenode/treenode/cluster/quorum"
@@ -123,6 +124,7 @@ func open(config Config) (_ *Node, err error) {
 		Replica: n.replica, Others: n.roster, Confirm: n.quorum.Confirm, Write: n.appendLocal, Heartbeat: n.writeHeartbeat,
 		Log: n.log, Observe: config.observe, Timeout: config.Timing.Request,
 	})
+	n.readiness = &readiness.Monitor{Read: n.trialRead, Own: n.ownProgress, Leader: n.leaderProgress}
 	n.live = live.New(live.Config{Leader: n.replica.Leader, Call: n.roster.Call, View: n.replica.View, Now: n.roster.Now, Queue: n.proposer.Queue})
 	n.membership = membership.New(membership.Config{
 		Replica: n.replica, Roster: n.roster, Gate: n.gate, Quorum: n.quorum, Owner: n.owner, Self: n.raftID, Log: n.log,
@@ -143,6 +145,7 @@ func open(config Config) (_ *Node, err error) {
 	go n.roster.WatchLeaderAPI()
 	go n.roster.WatchMemberAPIs()
 	config.Network.Serve(n)
+	n.readiness.Start(n.replica.Stopped())
 	n.writers.Go(n.roster.KeepSeat)
 	if len(config.Join) > 0 {
 		go n.roster.FindMembers()

@@ -69,13 +69,14 @@ func (n *Node) hello() peer.Hello {
 	applied := n.replica.View().Index // first, so that the time includes its corrections
 	now, _ := n.roster.Time()
 	trouble := n.trouble()
+	unready, stalled := n.readiness.Unready()
 	return peer.Hello{
 		NodeID: n.config.NodeID, RaftID: n.raftID, ClusterID: n.ClusterID(), Peer: n.config.Network.Addr(),
 		API: n.config.APIURL, Version: n.config.Version, Member: n.replica.IsMember(),
 		Expect: n.config.BootstrapExpect, NonVoter: n.config.NonVoter,
 		Term: n.replica.CurrentTerm(), Last: n.replica.LastIndex(), Applied: applied,
 		Level: n.config.Level, Clock: n.config.Clock().UnixMicro(), Time: int64(now), Start: n.roster.Start(),
-		Trouble: trouble.Message, TroubleCode: string(trouble.Code),
+		Trouble: trouble.Message, TroubleCode: string(trouble.Code), Unready: unready, Stalled: stalled,
 		Leaving: n.membership.IsLeaving(), Yields: n.membership.StaysFor() == "", NeedsToken: n.config.RequireJoinToken,
 		Unseated: !signal.Closed(n.roster.Seated()), Certificates: n.config.Certificates(), FairQueue: n.config.FairQueue,
 	}

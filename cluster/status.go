@@ -45,6 +45,8 @@ type Status struct {
 	Failures int
 	// TroubleCode classifies Trouble for programs.
 	TroubleCode string
+	// Unready says why the node has been unable to serve for some time. It is empty otherwise.
+	Unready string
 	// OtherClusters lists different clusters found at the join addresses. The node keeps serving its
 	// own cluster.
 	OtherClusters []OtherCluster
@@ -86,6 +88,7 @@ func (n *Node) Status() Status {
 	}
 	s.LeaderID = peer.NodeOf(string(n.replica.LeaderID()))
 	s.LeaderAPI = n.LeaderAPI()
+	s.Unready, _ = n.readiness.Unready()
 	trouble := n.trouble()
 	s.Trouble, s.TroubleCode = trouble.Message, string(trouble.Code)
 	if now, known := n.roster.Time(); known {

@@ -29,6 +29,10 @@ type Hello struct {
 	Trouble string `json:"trouble,omitempty"`
 	// TroubleCode classifies Trouble. Older versions omit it.
 	TroubleCode string `json:"trouble_code,omitempty"`
+	// Unready says why the node cannot serve, and Stalled whether that is because it receives no entries.
+	// Older versions omit both.
+	Unready string `json:"unready,omitempty"`
+	Stalled bool   `json:"stalled,omitempty"`
 	// Leaving reports whether the node's cluster has dissolved to join another one,
 	// or may be about to.
 	Leaving bool `json:"leaving"`

@@ -48,6 +48,9 @@ func (r *Replica) FirstIndex() uint64 {
 // found.
 func (r *Replica) NewestSnapshot() snapstore.Stats { return r.snapshots.Newest() }
 
+// SnapshotBytesWritten returns a count that grows while a snapshot is received or written.
+func (r *Replica) SnapshotBytesWritten() int64 { return r.snapshots.BytesWritten() }
+
 // Follower returns a follower's progress, as this node observed it as the leader of
 // term.
 func (r *Replica) Follower(term uint64, id raft.ServerID) (raftfix.Follower, bool) {

@@ -34,6 +34,9 @@ type Member struct {
 	Trouble string
 	// TroubleCode and ErrorCode classify Trouble and Error for programs. Older members send no TroubleCode.
 	TroubleCode, ErrorCode string
+	// Unready and Stalled are as in peer.Hello.
+	Unready string
+	Stalled bool
 	// ClockOffset is how far the member's wall clock is ahead of this node's,
 	// accurate to within the round-trip time. It is nil if the member does not
 	// report its clock.
@@ -104,6 +107,7 @@ func (r *Roster) fillStatus(ctx context.Context, m *Member) {
 		m.Version = h.Version
 		m.Trouble = h.Trouble
 		m.TroubleCode = h.TroubleCode
+		m.Unready, m.Stalled = h.Unready, h.Stalled
 		m.Certificates = h.Certificates
 		m.FairQueue = h.FairQueue
 		r.apis.Store(m.RaftID, h.API)

@@ -32,6 +32,7 @@ func (k *sink) Write(b []byte) (n int, err error) {
 		n, err = k.SnapshotSink.Write(b)
 	}
 	k.bytes += int64(n)
+	k.store.written.Add(int64(n))
 	_, _ = k.sum.Write(b[:n]) // never fails
 	return n, err
 }

@@ -51,6 +51,7 @@ type Store struct {
 	// key.
 	writingMu sync.Mutex
 	writing   map[atrest.Ref]int
+	written   atomic.Int64
 }
 
 // Open opens the snapshots of a data directory and verifies their metadata. The
@@ -236,6 +237,9 @@ func (s *Store) Create(version raft.SnapshotVersion, index, term uint64, c raft.
 	}
 	return k, nil
 }
+
+// BytesWritten returns the size of all snapshots written since Open, including unfinished ones.
+func (s *Store) BytesWritten() int64 { return s.written.Load() }
 
 // Cover returns an error if there is a gap between the newest snapshot and the
 // start of the log.

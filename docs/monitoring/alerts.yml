@@ -59,6 +59,15 @@ groups:
           summary: Member {{ $labels.peer }} is {{ $value | printf "%.0f" }} entries behind
           description: Beyond the entries that the leader keeps it is sent a whole snapshot. While it is behind, it does not stand in for another member.
           action: 'Wait: it catches up. If not, check its disk and processors.'
+      - alert: TreenodeNodeUnready
+        # A node without a leader is left to TreenodeNodeWithoutLeader.
+        expr: treenode_node_unready{job=~"treenode.*"} == 1 unless on (job, instance) max_over_time(treenode_raft_has_leader{job=~"treenode.*"}[1m]) == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} is stalled or not ready
+          description: It runs, but cannot serve. Stopping another node may stop all writes.
+          action: 'Run "treenode doctor". Check the MTU and the firewall between this node and the leader.'
       - alert: TreenodeFollowerSilent
         expr: treenode_follower_silent_seconds{job=~"treenode.*"} > 30 or treenode_follower_heard{job=~"treenode.*"} == 0
         for: 1m

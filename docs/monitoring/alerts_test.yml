@@ -177,6 +177,25 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 22m
         exp_samples: []
+  - name: TreenodeNodeUnready fires
+    interval: 1m
+    input_series:
+      - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x60'}
+      - {series: 'treenode_node_unready{job="treenode", instance="n1"}', values: '0x20 1x40'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="TreenodeNodeUnready"}', value: 1}
+  - name: TreenodeNodeUnready stays quiet
+    interval: 1m
+    input_series:
+      - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x60'}
+      - {series: 'treenode_node_unready{job="treenode", instance="n1"}', values: '0x24 1 0x30'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples: []
   - name: TreenodeFollowerSilent fires
     interval: 1m
     input_series:

@@ -50,6 +50,8 @@ type Config struct {
 	Invited bool
 	// Backups returns the status of the node's automatic backups. Nil means that they are off.
 	Backups func() *wire.Backups
+	// LowMemory returns nil unless the process is running out of memory. Optional.
+	LowMemory func() *wire.LowMemory
 	// Webhook is nil if the node cannot have a webhook.
 	Webhook Webhook
 	// Ending is closed at shutdown to end all watches. Nil means never.
@@ -109,7 +111,8 @@ type server struct {
 	version     string
 	invited     bool
 	backups     func() *wire.Backups // see Config.Backups
-	webhook     Webhook              // see Config.Webhook
+	lowMemory   func() *wire.LowMemory
+	webhook     Webhook // see Config.Webhook
 	warnings    warningCache
 	// auditDir holds the audit log. auditSlot allows one search of it at a time.
 	auditDir  string
@@ -136,7 +139,7 @@ func newServer(node Node, c Config) *server {
 		searchSlots: newSearchSlots(c.SearchesMax), dryRunSlots: make(chan struct{}, maxDryRuns), backupSlots: make(chan struct{}, maxBackups), version: c.Version, invited: c.Invited, levels: c.LogLevels, memory: c.Memory,
 		auditDir: c.AuditDir, auditSlot: make(chan struct{}, 1), hoursSlot: make(chan struct{}, 1),
 		workers: newWorkerPool(), batchActions: []string{policy.WriteHolds, policy.WriteOwnClaims, policy.WriteOwnJobs, policy.OwnHost},
-		otherUsers: c.OtherUsers, backups: c.Backups, webhook: c.Webhook, unmet: c.Unmet, flavors: flavorCounts{read: c.Flavors, latest: wire.FlavorFittings{Flavors: []wire.FlavorFitting{}}},
+		otherUsers: c.OtherUsers, backups: c.Backups, lowMemory: c.LowMemory, webhook: c.Webhook, unmet: c.Unmet, flavors: flavorCounts{read: c.Flavors, latest: wire.FlavorFittings{Flavors: []wire.FlavorFitting{}}},
 	}
 	if s.unmet == nil {
 		s.unmet = &unmet.Log{}

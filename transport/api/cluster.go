@@ -40,6 +40,9 @@ func (c *call) cluster() (response, error) {
 	if c.s.backups != nil {
 		resp.Backups = c.s.backups()
 	}
+	if c.s.lowMemory != nil {
+		resp.LowMemory = c.s.lowMemory()
+	}
 	if c.s.webhook != nil {
 		resp.Webhook = c.s.webhook.Status()
 	}
@@ -69,7 +72,7 @@ func showStatus(s cluster.Status) wire.Cluster {
 	status := wire.Cluster{
 		ClusterID: s.ClusterID, NodeID: s.NodeID, State: s.State, LeaderID: s.LeaderID, LeaderAPI: s.LeaderAPI,
 		Term: s.Term, Commit: s.Commit, Applied: s.Applied, Trouble: s.Trouble, TroubleCode: s.TroubleCode, Failures: s.Failures,
-		Encryption: showEncryption(s.Encryption), SetAside: s.SetAside,
+		Encryption: showEncryption(s.Encryption), SetAside: s.SetAside, Unready: s.Unready,
 	}
 	if s.TimeOffset != nil {
 		status.TimeOffsetMillis = new(s.TimeOffset.Milliseconds())
@@ -108,7 +111,7 @@ func showMember(m cluster.Member) wire.Member {
 	}
 	member := wire.Member{
 		ID: m.NodeID, RaftID: m.RaftID, Peer: m.Peer, API: m.API, Role: role, Leader: m.Leader,
-		Healthy: m.Healthy, Applied: m.Applied, Version: m.Version, Demoted: m.Demoted,
+		Healthy: m.Healthy, Applied: m.Applied, Version: m.Version, Demoted: m.Demoted, Unready: m.Unready, Stalled: m.Stalled,
 		Error: m.Error, ErrorCode: m.ErrorCode, Trouble: m.Trouble, TroubleCode: m.TroubleCode,
 	}
 	if m.FairQueue {

@@ -87,6 +87,7 @@ func checkLeader(c wire.Cluster, f *Findings) {
 func checkQuorum(members []wire.Member, f *Findings) {
 	voters, healthy, waiting, certError := 0, 0, 0, false
 	var missing []string
+	var unready []wire.Member
 	for _, m := range members {
 		if m.Role != "voter" {
 			continue
@@ -99,6 +100,9 @@ func checkQuorum(members []wire.Member, f *Findings) {
 			missing, waiting = append(missing, m.ID), waiting+1
 		default:
 			healthy++
+			if m.Unready != "" {
+				unready = append(unready, m)
+			}
 		}
 		certError = certError || hasCertificateError(m)
 	}
@@ -118,6 +122,8 @@ func checkQuorum(members []wire.Member, f *Findings) {
 	case healthy < majority:
 		f.Bad(wire.FindingFail, "quorum", "", found,
 			"bring back "+strings.Join(missing, ", ")+"; see the findings for each: nothing is lost. Only if their disks are lost for good, see docs/operating/backup.md, \"Most nodes are lost for good\"")
+	case len(unready) > 0:
+		checkReadyQuorum(found, healthy-majority, unready, f)
 	case voters == 1 && members[0].Invited:
 		f.Bad(wire.FindingWarn, "quorum", "", "the cluster has only one voter, so it stops if that node fails", "add two nodes: for each, "+addNodeAdvice("NAME", "ADDRESS"))
 	case voters == 1:
@@ -132,7 +138,7 @@ func checkQuorum(members []wire.Member, f *Findings) {
 	}
 }
 
-// Member checks that a member is reachable and keeps up with the commit index.
+// Member checks that a member is reachable, can serve, and keeps up with the commit index.
 func Member(m wire.Member, commit uint64, f *Findings) {
 	if m.Replaced != nil && !m.Healthy {
 		f.Bad(wire.FindingWarn, "member", m.ID, "no answer from "+m.Peer+": "+Demotion(m),
@@ -158,6 +164,10 @@ func Member(m wire.Member, commit uint64, f *Findings) {
 	}
 	if m.Demoted {
 		f.Bad(wire.FindingWarn, "member", m.ID, "the node is reachable again, but has no vote yet", "the node votes again once it has caught up. If it runs an older version, upgrade it")
+	}
+	if m.Unready != "" {
+		reportUnready(m, f)
+		return
 	}
 	if m.Applied+maxLag < commit {
 		f.Bad(wire.FindingWarn, "lag", m.ID, fmt.Sprintf("%d entries behind", commit-m.Applied),
@@ -196,9 +206,13 @@ func Demotion(m wire.Member) string {
 }
 
 // Lately checks a node's events of the last day, its quarantined data, and what
-// only that node knows: silent hosts and foreign clusters.
+// only that node knows: silent hosts, low memory and foreign clusters.
 func Lately(node string, c wire.Cluster, f *Findings) {
 	checkHosts(c.SilentHosts, f)
+	if m := c.LowMemory; m != nil {
+		f.Bad(wire.FindingWarn, "memory", node, fmt.Sprintf("its live heap takes %d of %d MiB, and the node may be killed if it grows", m.LiveBytes>>20, m.LimitBytes>>20),
+			"stop any client that keeps adding providers or claims (treenode watch), and delete them. Otherwise give every node more memory, and restart one at a time")
+	}
 	for _, o := range c.OtherClusters {
 		f.Bad(wire.FindingFail, "clusters", node, "the node is configured to join cluster "+o.ClusterID+" at "+o.Peer+", but belongs to cluster "+c.ClusterID+": the two do not share claims",
 			"find out which of the two your services use, and stop the nodes of the other (see docs/operating/troubleshooting.md, \"Two clusters\")")

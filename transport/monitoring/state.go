@@ -51,7 +51,7 @@ type stateCollector struct {
 	pending, queued, maxQueue, queuedBytes, maxQueueBytes                             scrapeGauge
 	snapshotIndex, snapshotBytes, snapshotAt, checkpointIndex, checkpointAt           scrapeGauge
 	free, total, reserve, diskLow, readOnly, clock                                    scrapeGauge
-	down, failures                                                                    scrapeGauge
+	down, unready, failures                                                           scrapeGauge
 	jobsEnded                                                                         scrapeCounter
 	expiredClaims, unclaimedHosts, jobsUnfinished                                     scrapeGauge
 	providers, consumers, cordons, holds, allocations, revision, index                scrapeGauge
@@ -72,6 +72,7 @@ func newStateCollector(f *families, m *Metrics) *stateCollector {
 		lastLog:   f.scrapeGauge("treenode_raft_last_log_index", "Index of the last entry of the node's log."),
 		isLeader:  f.scrapeGauge("treenode_raft_is_leader", "1 while the node leads."),
 		hasLeader: f.scrapeGauge("treenode_raft_has_leader", "1 while the node knows a leader."),
+		unready:   f.scrapeGauge("treenode_node_unready", "1 while the node is stalled, or its reads have failed for ten seconds."),
 		raftState: f.scrapeGauge("treenode_raft_state", "1 for the state that the node is in: leader, follower, candidate, shutdown or down.", "state"),
 		members:   f.scrapeGauge("treenode_members", "Members of the cluster's configuration, by role: voter or nonvoter.", "role"),
 		demoted:   f.scrapeGauge("treenode_members_demoted", "Members that lost their vote while they were unreachable, by whether another has replaced them: true or false.", "replaced"),
@@ -184,6 +185,7 @@ func (c *stateCollector) collectStats(out chan<- prometheus.Metric, s cluster.St
 	if s.Down != "" {
 		return // the remaining metrics need a running node
 	}
+	c.unready.send(out, oneIf(s.Unready != ""))
 	c.firstLog.send(out, float64(s.FirstLog))
 	c.lastLog.send(out, float64(s.LastLog))
 	c.members.send(out, float64(s.Voters), "voter")

@@ -33,6 +33,11 @@ type Member struct {
 	Replaced *Replacement `json:"replaced,omitempty"`
 	// Invited is as in Cluster.
 	Invited bool `json:"invited,omitempty"`
+	// Unready says why a member that responds cannot serve: it is stalled, or its linearizable reads have
+	// failed for ten seconds. Older versions omit it.
+	Unready string `json:"unready,omitempty"`
+	// Stalled means that it is behind, and has received neither entries nor part of a snapshot for half a minute.
+	Stalled bool `json:"stalled,omitempty"`
 }
 
 // AgentVersion lists the hosts whose agents run one version.
@@ -76,6 +81,10 @@ type Cluster struct {
 	Encryption *Encryption `json:"encryption,omitempty"`
 	// Backups is nil if the node writes no automatic backups.
 	Backups *Backups `json:"backups,omitempty"`
+	// Unready is as in Member.
+	Unready string `json:"unready,omitempty"`
+	// LowMemory is nil unless the node is running out of memory.
+	LowMemory *LowMemory `json:"low_memory,omitempty"`
 	// Webhook is nil if the node has no webhook.
 	Webhook *Webhook `json:"webhook,omitempty"`
 	// OtherClusters lists foreign clusters found at the node's join addresses.
@@ -99,6 +108,12 @@ type Cluster struct {
 	// Findings holds health check results with suggested fixes. If Members is set they cover the whole
 	// cluster; otherwise they cover only this node, and only if it has a fault.
 	Findings []Finding `json:"findings,omitempty"`
+}
+
+// LowMemory describes a node whose live heap has passed 70% of its memory limit, or of its machine's memory.
+type LowMemory struct {
+	LiveBytes  int64 `json:"live_bytes"`
+	LimitBytes int64 `json:"limit_bytes"`
 }
 
 // Finding is the result of one health check.

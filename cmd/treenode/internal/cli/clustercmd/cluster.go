@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -119,6 +120,9 @@ func conditionOf(m wire.Member, commit uint64, findings ...wire.Finding) string 
 	if m.Trouble != "" {
 		problems = append(problems, m.Trouble)
 	}
+	if m.Unready != "" {
+		problems = append(problems, m.Unready)
+	}
 	if m.Healthy && m.Applied+maxNormalLag < commit {
 		problems = append(problems, render.Number(commit-m.Applied)+" entries behind")
 	}
@@ -148,7 +152,7 @@ func clusterMembers() *cobra.Command {
 			return s.Show(c, func(out io.Writer) error {
 				var rows [][]string
 				for _, m := range c.Members {
-					role, health := m.Role, "healthy"
+					role, health := m.Role, cmp.Or(m.Unready, "healthy")
 					if m.Leader {
 						role = "leader"
 					}

@@ -26,6 +26,9 @@ import (
 // --timeout, because doctor often waits for nodes that are down.
 const doctorTimeout = 3 * time.Second
 
+// The finding and the fix for a cluster in which no node can serve.
+const noneReady, seeNodes = "no responding node is ready", "see the findings for each node"
+
 // withCheckTimeout limits ctx to --timeout if the user has set it, and to fallback otherwise.
 func withCheckTimeout(ctx context.Context, s *session.Session, fallback time.Duration) (context.Context, context.CancelFunc) {
 	flags := s.Cmd.Flags()
@@ -74,14 +77,23 @@ func checkCluster(ctx context.Context, s *session.Session, f *findings) {
 			continue
 		}
 		if status, ok := checkNode(ctx, s, m, f); ok {
-			reached = append(reached, digests.Member{ID: m.ID, API: m.API})
 			statuses = append(statuses, status)
+			if m.Unready == "" {
+				reached = append(reached, digests.Member{ID: m.ID, API: m.API})
+			}
 		}
 	}
 	checkProtection(statuses, c.Invited || invited, f)
 	checkWebhooks(statuses, f)
 	if c.LeaderID == "" {
 		return // the remaining checks read the latest state, and would only time out
+	}
+	if c.Unready != "" {
+		if len(reached) == 0 {
+			f.Bad(verdictFail, "cluster", "", noneReady, seeNodes)
+			return
+		}
+		ctx = client.WithEndpoint(ctx, reached[0].API)
 	}
 	checkDigests(ctx, s, reached, f)
 	checkGPUs(ctx, s, f)
@@ -104,7 +116,6 @@ func checkGPUs(ctx context.Context, s *session.Session, f *findings) {
 
 // reportNoMembers explains why no node has listed the members. err is the error of that request.
 func reportNoMembers(ctx context.Context, s *session.Session, all []endpointStatus, err error, f *findings) {
-	const noneReady, seeNodes = "no responding node is ready", "see the findings for each node"
 	found, fix := diagnoseConnection(err, s.Addresses...)
 	for _, e := range all {
 		if found == "" { // the last request may have timed out before it met the cause
@@ -176,7 +187,7 @@ func checkNode(ctx context.Context, s *session.Session, m wire.Member, f *findin
 	case status.Trouble != "":
 		m.Trouble, m.TroubleCode = status.Trouble, status.TroubleCode
 		diagnosis.TroubleOf(m, f)
-	default:
+	case m.Unready == "":
 		f.OK("api", m.ID, "%s answers", m.API)
 	}
 	diagnosis.Lately(m.ID, status, f)

@@ -81,7 +81,10 @@ func majorityEndpoint(all []endpointStatus) *endpointStatus {
 	}
 	isBetter := func(a, b *wire.Cluster) bool {
 		if a.ClusterID == b.ClusterID {
-			return a.LeaderID != "" && b.LeaderID == ""
+			if (a.LeaderID == "") != (b.LeaderID == "") {
+				return a.LeaderID != ""
+			}
+			return a.Unready == "" && b.Unready != ""
 		}
 		return cmp.Or(
 			cmp.Compare(members[a.ClusterID], members[b.ClusterID]),

@@ -1,0 +1,33 @@
+package cluster
+
+import (
+	"context"
+
+	"github.com/treenode/treenode/cluster/internal/readiness"
+)
+
+// trialRead is a linearizable read that appears in no metric or trace.
+func (n *Node) trialRead(ctx context.Context) error {
+	index, err := n.quorum.Index(ctx)
+	if err == nil {
+		_, err = n.replica.CaughtUp(ctx, index)
+	}
+	return err
+}
+
+func (n *Node) ownProgress() readiness.Progress {
+	return readiness.Progress{Last: n.replica.LastIndex(), Applied: n.replica.View().Index, SnapshotBytes: n.replica.SnapshotBytesWritten()}
+}
+
+// leaderProgress implements readiness.Monitor.Leader.
+func (n *Node) leaderProgress() readiness.Progress {
+	addr, self, known := n.replica.Leader()
+	if self || !known {
+		return readiness.Progress{}
+	}
+	h, err := n.roster.Greet(context.Background(), addr)
+	if err != nil || h.RaftID != string(n.replica.LeaderID()) {
+		return readiness.Progress{}
+	}
+	return readiness.Progress{Last: h.Last, Applied: h.Applied}
+}

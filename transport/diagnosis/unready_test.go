@@ -1,0 +1,52 @@
+package diagnosis
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/treenode/treenode/transport/wire"
+)
+
+func TestQuorumWithUnreadyMembers(t *testing.T) {
+	kinds := map[string]wire.Member{
+		"ok":       {Role: "voter", Healthy: true},
+		"down":     {Role: "voter"},
+		"unready":  {Role: "voter", Healthy: true, Unready: "not ready"},
+		"stalled":  {Role: "voter", Healthy: true, Unready: "stalled", Stalled: true},
+		"nonvoter": {Role: "nonvoter", Healthy: true, Unready: "stalled", Stalled: true},
+	}
+	for _, c := range []struct{ members, verdict, found string }{
+		{"ok ok stalled", wire.FindingWarn, "n3 cannot serve: the cluster tolerates no further failure"},
+		{"ok unready unready", wire.FindingWarn, "n2, n3 cannot serve"},
+		{"ok down stalled", wire.FindingFail, "writes are blocked"},
+		{"ok ok ok ok stalled", wire.FindingWarn, "n5 cannot serve: 1 may fail"},
+		{"ok ok ok nonvoter", wire.FindingOK, "1 may fail"},
+	} {
+		var members []wire.Member
+		for i, kind := range strings.Fields(c.members) {
+			m := kinds[kind]
+			m.ID = fmt.Sprint("n", i+1)
+			members = append(members, m)
+		}
+		var f Findings
+		checkQuorum(members, &f)
+		if got := f[0]; got.Verdict != c.verdict || !strings.Contains(got.Found, c.found) || strings.Contains(got.Fix, "backup.md") {
+			t.Errorf("%s: got %+v, want %s with %q, and no advice to recover", c.members, got, c.verdict, c.found)
+		}
+		last := members[len(members)-1]
+		f = nil
+		Member(last, 1, &f)
+		if len(f) != 1 || f[0].Verdict != wire.FindingWarn || f[0].Found != last.Unready {
+			t.Errorf("%s: the last member has the findings %+v, want only the warning %q", c.members, f, last.Unready)
+		}
+	}
+}
+
+func TestLowMemory(t *testing.T) {
+	var f Findings
+	Lately("n1", wire.Cluster{LowMemory: &wire.LowMemory{LiveBytes: 75 << 20, LimitBytes: 100 << 20}}, &f)
+	if len(f) != 1 || f[0].Verdict != wire.FindingWarn || !strings.Contains(f[0].Found, "75 of 100 MiB") {
+		t.Errorf("got %+v, want one warning about 75 of 100 MiB", f)
+	}
+}
