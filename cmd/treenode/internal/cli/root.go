@@ -56,6 +56,9 @@ func Main(args []string, in io.Reader, out, stderr io.Writer) int {
 	}
 	err = runcmd.MapError(cmd, err)
 	if err != nil {
+		if cmd.Name() == "serve" {
+			stderr = cmd.ErrOrStderr() // its log, which cannot block the exit
+		}
 		printError(stderr, errorFormat(cmd, args), err)
 	}
 	return cmdutil.ExitCode(err)

@@ -3,6 +3,7 @@ package servecmd
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"os"
 	"os/signal"
@@ -72,6 +73,11 @@ func NewServe() *cobra.Command {
 			if err := cmdutil.ApplyConfigFile(cmd, configFile); err != nil {
 				return err
 			}
+			// A log whose reader has exited must not end the process.
+			signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+			stderr := &logQueue{out: cmd.ErrOrStderr(), direct: formatLog(cmd.ErrOrStderr(), hclog.Warn, logFormat)}
+			cmd.SetErr(stderr)
+			defer stderr.flush()
 			logger, levels, err := newLogger(cmd, logLevel, logFormat)
 			if err != nil {
 				return err
@@ -236,6 +242,7 @@ func runServer(ctx context.Context, c server.Config, exitWhenRemoved bool) error
 	stop := make(chan struct{})
 	defer close(stop)
 	tuneGC(c.DataDir, stop)
+	c.LowMemory = watchMemory(c.Logger, stop)
 	for _, dir := range []string{c.DataDir, c.AuditDir} {
 		defer restoreOwnership(cmdutil.OwnerOf(dir), dir, c.Logger)
 	}
@@ -314,11 +321,14 @@ func newLogger(cmd *cobra.Command, level, format string) (hclog.Logger, *logleve
 		return nil, nil, cmdutil.SettingErrorf("log-format", "%q is not one of text, json", format)
 	}
 	logger, levels := loglevel.New(parsed, func(lowest hclog.Level) hclog.Logger {
-		return hclog.New(&hclog.LoggerOptions{
-			Name: "treenode", Level: lowest, Output: cmd.ErrOrStderr(), JSONFormat: format == "json",
-		})
+		return formatLog(cmd.ErrOrStderr(), lowest, format)
 	})
 	return logger, levels, nil
+}
+
+// formatLog returns a logger that writes to out in the given format.
+func formatLog(out io.Writer, level hclog.Level, format string) hclog.Logger {
+	return hclog.New(&hclog.LoggerOptions{Name: "treenode", Level: level, Output: out, JSONFormat: format == "json"})
 }
 
 // addTLSFlags adds the certificate flags of serve. The files are reloaded when they change.

@@ -74,7 +74,7 @@ func tuneGC(dataDir string, stop <-chan struct{}) {
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
-	applyCgroupMemoryLimit()
+	applyMemoryLimit()
 	hugePagesOnce.Do(func() { adviseHugePages(expectedHeapSize(dataDir)) })
 	go func() {
 		tick := time.NewTicker(gcTuneInterval)

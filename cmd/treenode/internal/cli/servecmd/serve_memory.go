@@ -1,6 +1,7 @@
 package servecmd
 
 import (
+	"fmt"
 	"io/fs"
 	"math"
 	"os"
@@ -10,22 +11,35 @@ import (
 	"strings"
 )
 
-// memoryLimitPercent is the share of the cgroup's memory limit that becomes Go's soft limit. The
+// memoryLimitPercent is the share of the memory limit that becomes Go's soft limit. The
 // rest is for memory that Go does not count.
 const memoryLimitPercent = 90
 
-// applyCgroupMemoryLimit makes the collector respect the cgroup's limit, which the kernel enforces
-// by killing the process.
-func applyCgroupMemoryLimit() {
+// applyMemoryLimit makes the collector respect the memory limit, which the kernel enforces
+// by killing the process. Otherwise garbage could fill the memory before watchMemory warns.
+func applyMemoryLimit() {
 	if limit := memoryLimit(os.DirFS("/")); limit < math.MaxInt64 {
 		debug.SetMemoryLimit(limit / 100 * memoryLimitPercent)
 	}
 }
 
-// memoryLimit returns the lowest memory limit of the process's cgroup and its ancestors in bytes,
+// machineMemory returns the size of the machine's memory in bytes, or math.MaxInt64 if it is unknown.
+func machineMemory(root fs.FS) int64 {
+	text, err := fs.ReadFile(root, "proc/meminfo")
+	if err != nil {
+		return math.MaxInt64
+	}
+	var kib int64
+	if _, err := fmt.Sscanf(string(text), "MemTotal: %d kB", &kib); err != nil {
+		return math.MaxInt64
+	}
+	return kib << 10
+}
+
+// memoryLimit returns the lowest memory limit of the machine, the process's cgroup and its ancestors in bytes,
 // or math.MaxInt64 if there is none. It supports cgroup v1 and v2.
 func memoryLimit(root fs.FS) int64 {
-	limit := int64(math.MaxInt64)
+	limit := machineMemory(root)
 	groups, err := fs.ReadFile(root, "proc/self/cgroup")
 	if err != nil {
 		return limit

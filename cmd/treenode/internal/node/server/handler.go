@@ -120,7 +120,7 @@ func newHandlers(node *cluster.Supervised, c Config, metrics *monitoring.Metrics
 		RequestTimeout: c.RequestTimeout, Metrics: metrics, Logger: c.Logger.Named("api"), Version: c.Version,
 		OtherUsers: c.StoredUsers.otherUsers(), Auth: nativeAuth, Policy: c.Policy, MetricsForAll: c.MetricsForAll, LogLevels: c.LogLevels, Memory: memory,
 		AuditDir: c.AuditDir, Ending: c.stopping, Flavors: c.Flavors, Unmet: unmetLog, SearchesMax: c.SearchesMax, Invited: c.invited,
-		Backups: backups, Webhook: webhook,
+		Backups: backups, Webhook: webhook, LowMemory: c.LowMemory,
 	})
 	h := &handlers{native: native, placement: placementAPI, proxies: c.TrustedProxies}
 	if c.AuthByDefault {

@@ -29,6 +29,7 @@ import (
 	"github.com/treenode/treenode/transport/plain"
 	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/tracing"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 // HeadBytes is the default of Config.HeadBytes.
@@ -119,6 +120,8 @@ type Config struct {
 	AuditFileBytes int64
 	AuditFiles     int
 	AuditSpare     bool
+	// LowMemory is as in api.Config.
+	LowMemory func() *wire.LowMemory
 	// BackupDir receives an archive every hour. Empty turns automatic backups off.
 	BackupDir string
 	// backups is set by Start if there is a BackupDir.
