@@ -105,23 +105,24 @@ const (
 
 // The kinds of events; see package event.
 const (
-	EventProposal   = event.Proposal
-	EventCommit     = event.Commit
-	EventApply      = event.Apply
-	EventForward    = event.Forward
-	EventReadIndex  = event.ReadIndex
-	EventSnapshot   = event.Snapshot
-	EventRestore    = event.Restore
-	EventLeader     = event.Leader
-	EventCheckpoint = event.Checkpoint
-	EventScrub      = event.Scrub
-	EventDamage     = event.Damage
-	EventAside      = event.Aside
-	EventDivergence = event.Divergence
-	EventFailure    = event.Failure
-	EventClock      = event.Clock
-	EventSilence    = event.Silence
-	EventIdleStop   = event.IdleStop
+	EventProposal    = event.Proposal
+	EventCommit      = event.Commit
+	EventApply       = event.Apply
+	EventForward     = event.Forward
+	EventReadIndex   = event.ReadIndex
+	EventSnapshot    = event.Snapshot
+	EventRestore     = event.Restore
+	EventLeader      = event.Leader
+	EventCheckpoint  = event.Checkpoint
+	EventScrub       = event.Scrub
+	EventDamage      = event.Damage
+	EventAside       = event.Aside
+	EventDivergence  = event.Divergence
+	EventFailure     = event.Failure
+	EventClock       = event.Clock
+	EventSilence     = event.Silence
+	EventIdleStop    = event.IdleStop
+	EventResignation = event.Resignation
 )
 
 // Span names; see package propose.

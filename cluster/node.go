@@ -13,6 +13,7 @@ import (
 	"github.com/treenode/treenode/cluster/disk"
 	"github.com/treenode/treenode/cluster/gate"
 	"github.com/treenode/treenode/cluster/holds"
+	"github.com/treenode/treenode/cluster/internal/fitness"
 	"github.com/treenode/treenode/cluster/internal/live"
 	"github.com/treenode/treenode/cluster/internal/readiness"
 	"github.com/treenode/treenode/cluster/membership"
@@ -36,6 +37,7 @@ type Node struct {
 
 	checkpoints *checkpoint.Checker
 	disk        *disk.Room
+	fitness     *fitness.Monitor
 	gate        *gate.Gate
 	quorum      *quorum.Quorum
 	proposer    *propose.Proposer

@@ -13,6 +13,7 @@ import (
 	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/gate"
 	"github.com/treenode/treenode/cluster/holds"
+	"github.com/treenode/treenode/cluster/internal/fitness"
 	"github.com/treenode/treenode/cluster/internal/live"
 	"github.com/treenode/treenode/cluster/internal/readiness"
 	"github.com/treenode/treenode/cluster/membership"
@@ -115,6 +116,9 @@ func open(config Config) (_ *Node, err error) {
 		Replica: n.replica, Members: n.roster, Owner: n.owner, DataDir: config.DataDir, Log: n.log, Newest: config.Level, Reached: level,
 	})
 	n.quorum = quorum.New(n.replica, n.roster)
+	n.fitness = &fitness.Monitor{Config: fitness.Config{
+		Replica: n.replica, Flushes: flushes, Greet: n.roster.Greet, ReadIndex: n.quorum.Index, Grace: config.Timing.Stall, Log: n.log, Observe: config.observe,
+	}}
 	n.proposer = propose.New(propose.Config{
 		Replica: n.replica, Gate: n.gate, Others: n.roster, NodeID: config.NodeID, Newest: config.Level, Timeout: config.Timing.Request,
 		Observe: config.observe, Authorize: config.Authorize, Tracer: config.Tracer, Lack: n.disk.Lack,
@@ -139,7 +143,10 @@ func open(config Config) (_ *Node, err error) {
 		Replica: n.replica, Self: n.raftID, Log: n.log, Call: n.roster.Call, Write: n.gate.Write, Observe: config.observe,
 		Interval: config.CheckpointInterval, Entries: config.CheckpointEntries, Tie: config.Timing.Tie,
 	})
-	if err := n.replica.Start(replica.Hooks{Applied: n.onApplied, Restored: n.onRestored, Lead: n.beginTerm, Seated: n.roster.Seated()}); err != nil {
+	hooks := replica.Hooks{
+		Applied: n.onApplied, Restored: n.onRestored, Lead: n.beginTerm, Seated: n.roster.Seated(), Flush: n.fitness.ElectionFlush, Follows: n.quorum.Follows,
+	}
+	if err := n.replica.Start(hooks); err != nil {
 		return nil, err
 	}
 	go n.roster.WatchLeaderAPI()
@@ -153,6 +160,7 @@ func open(config Config) (_ *Node, err error) {
 	}
 	n.writers.Go(n.membership.KeepPeers)
 	go n.disk.Watch()
+	go n.fitness.Run()
 	n.writers.Go(n.pruneQuarantined)
 	switch {
 	case n.membership.Settled():

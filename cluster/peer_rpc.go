@@ -22,7 +22,7 @@ func (n *Node) HandlePeer(ctx context.Context, verb peer.Verb, body []byte) ([]b
 	}
 	switch verb {
 	case peer.VerbHello:
-		return json.Marshal(n.hello())
+		return json.Marshal(n.fitness.Describe(n.hello()))
 	case peer.VerbForward:
 		return n.proposer.AnswerForward(ctx, verb, body)
 	case peer.VerbOrigins:

@@ -29,6 +29,8 @@ const (
 	HappenedElection = "election" // a leader was elected
 	HappenedClock    = "clock"    // a voter's clock was wrong; reported by the leader
 	HappenedSilence  = "silence"  // claims expired after missed heartbeats; reported by the leader
+
+	happenedResignation = "resignation" // the node resigned as the leader
 )
 
 const (
@@ -86,6 +88,8 @@ func (r *recentEvents) observe(e event.Event) {
 		}
 	case event.Clock:
 		r.record(HappenedClock, fmt.Sprint(e.Err))
+	case event.Resignation:
+		r.record(happenedResignation, fmt.Sprintf("it resigned as the leader: %v", e.Err))
 	default:
 	}
 }

@@ -54,6 +54,9 @@ const (
 	// IdleStop: this node, as leader, stopped claims whose GPUs were idle. Count is
 	// the number of claims.
 	IdleStop
+	// Resignation: this node gave up leadership, because a majority would do much better without it.
+	// Reason is "unreachable", "stuck", "slow_disk" or "slow_process". Err explains it.
+	Resignation
 )
 
 // Event is one occurrence on a node, reported for metrics.
@@ -62,4 +65,6 @@ type Event struct {
 	Took  time.Duration
 	Count int
 	Err   error
+	// Reason classifies a Resignation.
+	Reason string
 }

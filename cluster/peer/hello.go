@@ -49,6 +49,15 @@ type Hello struct {
 	Certificates []Certificate `json:"certificates,omitempty"`
 	// FairQueue reports whether the node serves waiting claims in the fair order.
 	FairQueue bool `json:"fair_queue,omitempty"`
+	// FlushMicros is the median duration of the node's recent log writes.
+	FlushMicros int64 `json:"flush_micros,omitempty"`
+	// DelayMicros is how long the node's disk or process has recently kept work waiting.
+	// It is 0 only from older versions.
+	DelayMicros int64 `json:"delay_micros,omitempty"`
+	// Unserved reports whether the leader failed to confirm this voter's last trial read.
+	Unserved bool `json:"unserved,omitempty"`
+	// Isolated reports whether this voter reaches no majority without the leader.
+	Isolated bool `json:"isolated,omitempty"`
 }
 
 // Certificate describes a certificate that a node uses.

@@ -19,6 +19,9 @@ func (t Transport) TellCommitted(f *Followers, servers []raft.Server, term, inde
 
 func (t Transport) sendCommitNotices(f *Followers, s raft.Server, args *raft.AppendEntriesRequest) {
 	for ; args != nil; args = f.nextNotice(s.ID, args.Term) {
+		if t.hasResigned(args.Term) {
+			continue // a notice would count as contact with the leader
+		}
 		var resp raft.AppendEntriesResponse
 		// Ignore errors: Raft soon repeats the commit index, and detects a failed
 		// follower itself.

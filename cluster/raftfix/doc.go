@@ -22,6 +22,11 @@
 //   - A follower notices its heartbeat timeout up to two timeouts late. If the
 //     leader's port refuses connections, Transport.watchLeader makes it look on
 //     time. TestDeadLeaderIsReplacedOnTime, TestSlowLeaderIsNotDeposedSooner.
+//   - On slow disks, every vote arrives after its campaign has ended. See electionTimer
+//     and Transport.preVote. TestSlowDisksElect, TestDeniedPreVoteIsRepeated.
+//   - Without the fast path, heartbeats wait for a follower's disk, and the leader's
+//     lease ends. See Transport.heartbeat. TestSlowDisksKeepLeader.
+//   - A leader can't step down without a successor. See Transport.Resign. TestResign.
 //   - Followers learn the commit index only with the next entry, or tens of
 //     milliseconds later. See Transport.TellCommitted.
 //     TestLastCommitReachesFollowers in package cluster.

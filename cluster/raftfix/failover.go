@@ -28,6 +28,8 @@ type failover struct {
 	stream raft.StreamLayer
 	// campaign is the latest that this server has started because the leader was dead, or nil.
 	campaign atomic.Pointer[campaign]
+	// election is nil until Raft has started.
+	election atomic.Pointer[electionTimer]
 }
 
 // A campaign says for how long, and how often, a denied pre-vote is repeated.
@@ -36,12 +38,18 @@ type campaign struct {
 	interval time.Duration
 }
 
-// watchLeader makes r notice on time that its leader is dead. It returns nil when the server stops.
+// watchLeader makes r notice on time that its leader is dead, and adjusts its election timeout.
+// It returns nil when the server stops.
 func (t Transport) watchLeader(r *raft.Raft, self raft.ServerID) error {
 	timeout := r.ReloadableConfig().HeartbeatTimeout
 	turnLength := timeout / turnsPerTimeout
+	election := &electionTimer{raft: r, configured: r.ReloadableConfig().ElectionTimeout, ledTerm: r.CurrentTerm()}
+	t.failover.election.Store(election)
 	for delay := timeout; t.sleep(delay) && r.State() != raft.Shutdown; {
 		delay = timeout
+		if err := election.adjust(t.hooks.Flush); err != nil {
+			return fmt.Errorf("cannot change the election timeout: %w", err)
+		}
 		addr, leader := r.LeaderWithID()
 		voters := votersExcept(r, leader)
 		turn := slices.Index(voters, self)
@@ -84,7 +92,7 @@ func (t Transport) refusesConnections(id raft.ServerID, addr raft.ServerAddress,
 }
 
 // checkHeartbeatTimeout makes a follower check its heartbeat timeout now. Raft has no call for that, but does it
-// whenever the timeout shrinks. So this adds a nanosecond, and takes it back. Nothing else may reload r's configuration.
+// whenever the timeout shrinks. So this adds a nanosecond, and takes it back. No other goroutine may reload r's configuration.
 func checkHeartbeatTimeout(r *raft.Raft) error {
 	usual := r.ReloadableConfig()
 	longer := usual

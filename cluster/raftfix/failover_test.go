@@ -3,6 +3,7 @@ package raftfix
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,6 +24,12 @@ type trio struct {
 	net     *simnet.Network
 	servers []*raft.Raft
 	kill    []func()
+
+	transports []Transport
+	// flush is the time that a flush takes on every disk, and knownFlush is what the servers expect.
+	flush, knownFlush atomic.Int64
+	partitioned       atomic.Bool // no server responds to follows
+	started           atomic.Bool // servers is complete
 }
 
 func newTrio(t *testing.T) *trio {
@@ -39,12 +46,15 @@ func newTrio(t *testing.T) *trio {
 		port, stopped := c.net.ListenPeer(string(member.Address)), make(chan struct{})
 		port.SetClusterID("trio")
 		port.SetServer(string(member.ID))
-		transport := NewTransport(port, time.Second, config.Logger, Hooks{
+		transport := NewTransport(port, 5*time.Second, config.Logger, Hooks{
 			Stopped: stopped,
 			Written: func(uint64, <-chan struct{}) error { return nil },
 			Sends:   func(uint64, raft.ServerID, raft.ServerAddress) bool { return false },
+			Flush:   func() time.Duration { return time.Duration(c.knownFlush.Load()) },
+			Follows: c.follows,
 		})
-		log, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
+		c.transports = append(c.transports, transport)
+		log, snapshots := slowStore{raft.NewInmemStore(), &c.flush}, raft.NewInmemSnapshotStore()
 		if err := raft.BootstrapCluster(config, log, log, snapshots, transport, members); err != nil {
 			t.Fatal(err)
 		}
@@ -62,6 +72,7 @@ func newTrio(t *testing.T) *trio {
 		t.Cleanup(kill)
 		c.servers, c.kill = append(c.servers, r), append(c.kill, kill)
 	}
+	c.started.Store(true)
 	for start := time.Now(); c.leader() < 0; time.Sleep(heartbeatTimeout) {
 		if time.Since(start) > time.Minute {
 			t.Fatal("got no leader within a minute, want one")
@@ -84,6 +95,7 @@ func (c *trio) write(t *testing.T) {
 }
 
 func (c *trio) isolate(server int) {
+	c.partitioned.Store(true)
 	c.net.SetPartitions(trioAddresses, func(from, to string) bool { return from == trioAddresses[server] || to == trioAddresses[server] })
 }
 

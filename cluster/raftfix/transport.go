@@ -43,7 +43,8 @@ type Transport struct {
 	hooks Hooks
 	mux   *peerMux // nil if streams are not authenticated
 
-	failover *failover
+	failover   *failover
+	leadership *leadership
 }
 
 // Hooks connect a Transport to its node.
@@ -65,14 +66,29 @@ type Hooks struct {
 	HandOver time.Duration
 	// Answered is called with every AppendEntries response. Optional.
 	Answered func(raft.ServerID, *raft.AppendEntriesRequest, *raft.AppendEntriesResponse)
+	// Flush estimates the flush time of the disks for which an election waits. If it is nil, the
+	// election timeout is fixed.
+	Flush func() time.Duration
+	// Follows reports whether a server responds that its term is no later than term. The response
+	// must not wait for that server's disk. Optional.
+	Follows func(term uint64, s raft.Server) bool
+}
+
+// address returns a server's actual address.
+func (h Hooks) address(id raft.ServerID, configured raft.ServerAddress) raft.ServerAddress {
+	if h.Place != nil {
+		return h.Place(id, configured)
+	}
+	return configured
 }
 
 // target returns the dial target for a stream to a server.
 func (h Hooks) target(id raft.ServerID, configured raft.ServerAddress) raft.ServerAddress {
-	if h.Place != nil {
-		configured = h.Place(id, configured)
-	}
-	return peer.StreamTarget(id, configured)
+	return peer.StreamTarget(id, h.address(id, configured))
+}
+
+func (h Hooks) follows(term uint64, id raft.ServerID, configured raft.ServerAddress) bool {
+	return h.Follows != nil && h.Follows(term, raft.Server{ID: id, Address: h.address(id, configured)})
 }
 
 func (h Hooks) isCleared() bool {
@@ -116,7 +132,7 @@ func NewTransport(n peer.Network, timeout time.Duration, log hclog.Logger, h Hoo
 		MaxPool: maxIdleConnsPerPeer,
 		Timeout: timeout,
 		Logger:  log,
-	}), h, mux, &failover{stream: stream}}
+	}), h, mux, &failover{stream: stream}, new(leadership)}
 }
 
 // Consumer implements raft.Transport.
@@ -141,13 +157,17 @@ func (t Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, ar
 	limitMessageSize(args)
 	clampCommit(args)
 	for {
+		if t.hasResigned(args.Term) {
+			return errResigned
+		}
+		if isHeartbeat(args) {
+			return t.heartbeat(id, target, *args, resp)
+		}
 		err := t.NetworkTransport.AppendEntries(id, t.hooks.target(id, target), args, resp)
-		switch {
-		case err == nil:
+		t.leadership.follower(args.Term, id).failed.Store(err != nil)
+		if err == nil {
 			t.hooks.observeResponse(id, args, resp)
 			return t.awaitLocalWrite(args, resp, t.hooks.Stopped)
-		case isHeartbeat(args):
-			return err
 		}
 		if !t.sleep(resendDelay) || !t.hooks.Sends(args.Term, id, target) {
 			return err
@@ -167,24 +187,25 @@ func (t Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args
 }
 
 // RequestPreVote implements raft.WithPreVote. Until the server is cleared to vote,
-// every pre-vote fails, so that its term stays as it was on disk. If the leader
-// is dead, a denied pre-vote is repeated; see awaitNextTurn.
+// every pre-vote fails, so that its term stays as it was on disk. A denied
+// pre-vote may be repeated; see preVote and awaitNextTurn.
 func (t Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	if !t.hooks.isCleared() {
 		resp.Term = args.Term
 		return nil
 	}
-	for {
-		err := t.NetworkTransport.RequestPreVote(id, t.hooks.target(id, target), args, resp)
-		if err != nil || resp.Granted || resp.Term > args.Term || !t.awaitNextTurn() {
-			return err
-		}
+	if e := t.failover.election.Load(); e != nil {
+		return t.preVote(e, id, target, args, resp)
 	}
+	return t.NetworkTransport.RequestPreVote(id, t.hooks.target(id, target), args, resp)
 }
 
 // InstallSnapshot implements raft.Transport.
 func (t Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	return t.NetworkTransport.InstallSnapshot(id, t.hooks.target(id, target), args, resp, data)
+	if t.hasResigned(args.Term) {
+		return errResigned
+	}
+	return t.NetworkTransport.InstallSnapshot(id, t.hooks.target(id, target), args, resp, snapshotReader{data, t, args.Term})
 }
 
 var errTimeoutNowExpired = errors.New("the follower did not confirm the leadership transfer in time")
@@ -225,8 +246,8 @@ func (t Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAdd
 	if err != nil {
 		return nil, err
 	}
-	p := &durablePipeline{AppendPipeline: inner, to: id, responses: make(chan raft.AppendFuture), closed: make(chan struct{})}
-	go p.run(t)
+	p := &durablePipeline{AppendPipeline: inner, transport: t, to: id, responses: make(chan raft.AppendFuture), closed: make(chan struct{})}
+	go p.run()
 	return p, nil
 }
 
@@ -240,6 +261,7 @@ func (t Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAdd
 // shutdown would hang.
 type durablePipeline struct {
 	raft.AppendPipeline
+	transport Transport
 	to        raft.ServerID
 	responses chan raft.AppendFuture
 	closeOnce sync.Once
@@ -248,12 +270,20 @@ type durablePipeline struct {
 
 // AppendEntries implements raft.AppendPipeline.
 func (p *durablePipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	if p.transport.hasResigned(args.Term) {
+		return nil, errResigned
+	}
 	limitMessageSize(args)
 	clampCommit(args)
-	return p.AppendPipeline.AppendEntries(args, resp)
+	future, err := p.AppendPipeline.AppendEntries(args, resp)
+	if err != nil && !errors.Is(err, raft.ErrPipelineShutdown) {
+		p.transport.leadership.follower(args.Term, p.to).failed.Store(true)
+	}
+	return future, err
 }
 
-func (p *durablePipeline) run(t Transport) {
+func (p *durablePipeline) run() {
+	t := p.transport
 	for {
 		var f raft.AppendFuture
 		select {
@@ -263,6 +293,8 @@ func (p *durablePipeline) run(t Transport) {
 		}
 		if f.Error() == nil {
 			t.hooks.observeResponse(p.to, f.Request(), f.Response())
+		} else {
+			t.leadership.follower(f.Request().Term, p.to).failed.Store(true)
 		}
 		if f.Error() == nil && t.awaitLocalWrite(f.Request(), f.Response(), p.closed) != nil {
 			_ = p.Close() // drop the response: the node is stopping or the pipeline is closed

@@ -22,14 +22,14 @@ const (
 // Timing holds the timeouts and intervals of a node.
 type Timing struct {
 	// Heartbeat is how long a follower waits for the leader before it campaigns,
-	// randomized up to twice that. Election is how long a campaign lasts. Lease is
-	// how long a leader stays in office without contact with a majority.
+	// randomized up to twice that. Election is how long a campaign lasts on fast disks.
+	// Lease is how long a leader stays in office without contact with a majority.
 	Heartbeat, Election, Lease time.Duration
 	// Commit is how often a leader repeats the commit index to idle followers. The
 	// first notification is sent sooner; see CommitRest.
 	Commit time.Duration
 	// Stall limits one call to the log store. A leader whose disk hangs stays
-	// leader for that long before an election starts.
+	// leader for that long before an election starts. So does one that serves badly.
 	Stall time.Duration
 	// Scrub is how often all data on disk is read, to find corruption while the
 	// other copies are still good.

@@ -62,6 +62,9 @@ type Hooks struct {
 	Lead func(context.Context)
 	// Seated is closed once this server may vote and accept entries.
 	Seated <-chan struct{}
+	// Flush and Follows are as in raftfix.Hooks.
+	Flush   func() time.Duration
+	Follows func(term uint64, s raft.Server) bool
 }
 
 // Replica is this server's copy of the state. It is safe for concurrent use.
@@ -191,7 +194,7 @@ func (r *Replica) Start(hooks Hooks) error {
 	storage := raftfix.Storage{Log: r.ahead, Stable: r.store, Snapshots: r.snapshots, Failed: r.Stop, MayVote: r.mayVote}
 	r.transport = raftfix.NewTransport(r.config.Network, r.config.Timing.Stall, r.log, raftfix.Hooks{
 		Written: r.ahead.Written, Sends: r.replicatesTo, Stopped: r.stopped, Seated: hooks.Seated, Place: r.addresses.resolve, Answered: r.observeResponse,
-		HandOver: r.config.Timing.Election,
+		HandOver: r.config.Timing.Election, Flush: hooks.Flush, Follows: hooks.Follows,
 	})
 	// Raft closes the transport only after a successful start and shutdown, and it
 	// may hang forever after corruption.

@@ -46,6 +46,9 @@ func (u *failedTransfers) requiredIndex(term uint64, id raft.ServerID) uint64 {
 	return u.lastIndex[id]
 }
 
+// Resign ends this node's leadership of term, without choosing a successor.
+func (r *Replica) Resign(term uint64) { r.transport.Resign(term) }
+
 // HandToAny transfers leadership to the most up-to-date voter.
 func (r *Replica) HandToAny(ctx context.Context, servers []raft.Server) error {
 	term := r.raft.CurrentTerm()
@@ -69,7 +72,8 @@ func (r *Replica) HandTo(ctx context.Context, to raft.Server) error {
 	if known, _ := r.followers.Of(term, to.ID); known.Match < r.failedTransfers.requiredIndex(term, to.ID) {
 		return errs.New(errs.Busy, nil, "server %s does not have the complete log, and an earlier transfer of leadership to it failed", to.ID)
 	}
-	err := r.awaitTransfer(ctx, r.raft.LeadershipTransferToServer(to.ID, to.Address))
+	timeout := r.raft.ReloadableConfig().ElectionTimeout // still extended just after a slow election
+	err := r.awaitTransfer(ctx, timeout, r.raft.LeadershipTransferToServer(to.ID, to.Address))
 	if err != nil {
 		r.failedTransfers.record(term, to.ID, r.raft.LastIndex())
 	}
@@ -79,7 +83,7 @@ func (r *Replica) HandTo(ctx context.Context, to raft.Server) error {
 // awaitTransfer waits for a leadership transfer. A transfer that hangs leaves the
 // leader in office but rejecting everything (hashicorp/raft issue 696). After twice
 // the election timeout, the only remedy is to stop the node.
-func (r *Replica) awaitTransfer(ctx context.Context, future raft.Future) error {
+func (r *Replica) awaitTransfer(ctx context.Context, electionTimeout time.Duration, future raft.Future) error {
 	done := make(chan error, 1)
 	go func() { done <- raftfix.EndWith(future, r.raftDone).Error() }()
 	select {
@@ -91,12 +95,12 @@ func (r *Replica) awaitTransfer(ctx context.Context, future raft.Future) error {
 			case err := <-done:
 				r.log.Debug("a leadership transfer finished after its caller stopped waiting", "error", err)
 			case <-r.stopped:
-			case <-time.After(2 * r.config.Timing.Election):
+			case <-time.After(2 * electionTimeout):
 				r.Stop(errTransferHangs)
 			}
 		}()
 		return ctx.Err()
-	case <-time.After(2*r.config.Timing.Election + time.Second):
+	case <-time.After(2*electionTimeout + time.Second):
 		r.Stop(errTransferHangs)
 		return errTransferHangs
 	}
