@@ -415,6 +415,9 @@ type Claim = wire.Claim
 //	// Unready is as in Member.
 //	Unready string
 //
+//	// SlowFlushMillis is the duration of a flush if the node's disk delays elections, and otherwise 0.
+//	SlowFlushMillis int64
+//
 //	// LowMemory is nil unless the node is running out of memory.
 //	LowMemory *LowMemory
 //
@@ -1242,7 +1245,7 @@ type HandOver = wire.HandOver
 //
 // Fields:
 //
-//	Kind string // "start", "failure", "damage", "election", "clock", "silence"
+//	Kind string // "start", "failure", "damage", "election", "resignation", "clock", "silence"
 //	What string
 //	Count int
 //	First time.Time

@@ -31,6 +31,16 @@ func TestLeaderWithSlowerDiskResigns(t *testing.T) {
 		}
 		return fmt.Errorf("its events are %v", recent)
 	})
+	if s := slow.Status(); s.Trouble != "" {
+		t.Errorf("got the trouble %q, want none", s.Trouble)
+	}
+	await(t, "the node reports its slow disk", func(context.Context) error {
+		slow.propose(newID(t).String())
+		if got := slow.Status().SlowFlush; got < 600*time.Millisecond {
+			return fmt.Errorf("it reports %v", got)
+		}
+		return nil
+	})
 	disks[slow].waits.Store(0)
 	awaitFailover(t, nodes, slow, "second")
 	awaitSameState(t, nodes)

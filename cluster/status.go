@@ -47,6 +47,8 @@ type Status struct {
 	TroubleCode string
 	// Unready says why the node has been unable to serve for some time. It is empty otherwise.
 	Unready string
+	// SlowFlush is the duration of a flush if this node's disk delays elections, and otherwise 0.
+	SlowFlush time.Duration
 	// OtherClusters lists different clusters found at the join addresses. The node keeps serving its
 	// own cluster.
 	OtherClusters []OtherCluster
@@ -84,7 +86,7 @@ func (n *Node) Status() Status {
 	s := Status{
 		NodeID: n.config.NodeID, RaftID: n.raftID, ClusterID: n.ClusterID(), State: stateName(n.replica.State()),
 		Term: n.replica.CurrentTerm(), Commit: n.replica.CommitIndex(), Applied: n.replica.View().Index,
-		OtherClusters: n.membership.OtherClusters(), Silence: n.holds.Silence(),
+		OtherClusters: n.membership.OtherClusters(), Silence: n.holds.Silence(), SlowFlush: n.fitness.SlowFlush(),
 	}
 	s.LeaderID = peer.NodeOf(string(n.replica.LeaderID()))
 	s.LeaderAPI = n.LeaderAPI()

@@ -227,6 +227,7 @@ func Lately(node string, c wire.Cluster, f *Findings) {
 		found, fix := aside(c.SetAside, causes)
 		f.Bad(wire.FindingWarn, "damage", node, found, fix)
 	}
+	checkFlush(node, c, f)
 	counts := map[string]int{}
 	for _, h := range c.Lately {
 		counts[h.Kind] += h.Count
@@ -243,6 +244,8 @@ func Lately(node string, c wire.Cluster, f *Findings) {
 			if time.Since(h.Last) < time.Hour {
 				f.OK("holds", node, "%s ended since %s because nobody renewed them", phrase.Count(h.Count, "claim"), h.First.UTC().Format("15:04 UTC"))
 			}
+		case "resignation":
+			f.Bad(wire.FindingWarn, "lately", node, h.What+" ("+when+")", resignationRemedy)
 		case "clock":
 			f.Bad(wire.FindingWarn, "lately", node, h.What+" ("+when+")", "run chrony or systemd-timesyncd on all nodes")
 		}

@@ -34,6 +34,8 @@ func TestLately(t *testing.T) {
 	}{
 		{"an older version", wire.Cluster{}, map[string]string{}},
 		{"a quiet day", wire.Cluster{Lately: quiet}, map[string]string{"lately": wire.FindingOK}},
+		{"a resignation", wire.Cluster{Lately: append(quiet, wire.Happening{Kind: "resignation", What: "it resigned", Count: 1, Last: at})}, map[string]string{"lately": wire.FindingWarn}},
+		{"a slow disk", wire.Cluster{SlowFlushMillis: 120}, map[string]string{"elections": wire.FindingWarn}},
 		{"many elections", wire.Cluster{Lately: []wire.Happening{{Kind: "election", Count: maxElectionsPerDay + 1}}}, map[string]string{"lately": wire.FindingWarn}},
 		{"a failure", wire.Cluster{Lately: append(quiet, wire.Happening{Kind: "failure", What: "the disk is full", Count: 3, Last: at})}, map[string]string{"lately": wire.FindingWarn}},
 		{"damage", wire.Cluster{SetAside: []string{"damaged-20260501T030000Z-1"}}, map[string]string{"damage": wire.FindingWarn}},

@@ -29,6 +29,7 @@ type eventMetrics struct {
 	restore           prometheus.Observer
 	restoreFailures   prometheus.Counter
 	leaderChanges     prometheus.Counter
+	resignations      *prometheus.CounterVec
 	checkpoints       *prometheus.CounterVec
 	checkpoint        prometheus.Observer
 	scrubs            *prometheus.CounterVec
@@ -67,6 +68,7 @@ func newEventMetrics(f *families) eventMetrics {
 		restore:           histogram("treenode_snapshot_restore_duration_seconds", "Time to restore the state from a snapshot.", stateBuckets),
 		restoreFailures:   count("treenode_snapshot_restore_failed_total", "Snapshots that could not be restored."),
 		leaderChanges:     count("treenode_raft_leader_changes_total", "Times that this node has learned of a leader, including a re-elected one."),
+		resignations:      f.counter("treenode_raft_resignations_total", "Times that this node has resigned as the leader, by reason: unreachable, stuck, slow_disk, slow_process.", "reason"),
 		checkpoints:       f.counter("treenode_checkpoints_total", "Comparisons of the voters' states that this node has led, by result: agreed, differing (a voter's state differs from the majority's), none.", "outcome"),
 		checkpoint:        histogram("treenode_checkpoint_duration_seconds", "Time to compare the voters' states.", stateBuckets),
 		scrubs:            f.counter("treenode_scrubs_total", "Scrubs (checks of all data on disk), by result: clean, damaged.", "outcome"),
@@ -83,6 +85,7 @@ func newEventMetrics(f *families) eventMetrics {
 		now: time.Now,
 	}
 	initSeries(m.checkpoints, "agreed", "differing", "none")
+	initSeries(m.resignations, "unreachable", "stuck", "slow_disk", "slow_process")
 	initSeries(m.scrubs, "clean", "damaged")
 	initSeries(m.proposalFailures, string(cluster.CodeNoLeader), string(cluster.CodeNotReady), string(cluster.CodeBusy), string(cluster.CodeDeadline),
 		string(cluster.CodeStopping), string(cluster.CodeOutcomeUnknown), string(cluster.CodeHalted))
@@ -118,6 +121,8 @@ func (m *Metrics) Observe(e cluster.Event) {
 		addFailure(e.Err, v.restoreFailures)
 	case cluster.EventLeader:
 		v.leaderChanges.Inc()
+	case cluster.EventResignation:
+		v.resignations.WithLabelValues(e.Reason).Inc()
 	case cluster.EventCheckpoint:
 		v.checkpoint.Observe(took)
 		v.checkpoints.WithLabelValues(checkpointOutcome(e)).Inc()

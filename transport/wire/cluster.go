@@ -83,6 +83,8 @@ type Cluster struct {
 	Backups *Backups `json:"backups,omitempty"`
 	// Unready is as in Member.
 	Unready string `json:"unready,omitempty"`
+	// SlowFlushMillis is the duration of a flush if the node's disk delays elections, and otherwise 0.
+	SlowFlushMillis int64 `json:"slow_flush_millis,omitempty"`
 	// LowMemory is nil unless the node is running out of memory.
 	LowMemory *LowMemory `json:"low_memory,omitempty"`
 	// Webhook is nil if the node has no webhook.
@@ -152,7 +154,7 @@ type SilentHosts struct {
 
 // Happening is a recent event on a node, or a group of similar events.
 type Happening struct {
-	Kind  string    `json:"kind"` // "start", "failure", "damage", "election", "clock", "silence"
+	Kind  string    `json:"kind"` // "start", "failure", "damage", "election", "resignation", "clock", "silence"
 	What  string    `json:"what"`
 	Count int       `json:"count"`
 	First time.Time `json:"first"`

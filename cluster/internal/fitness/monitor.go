@@ -22,6 +22,8 @@ const (
 	readTimeout   = 2 * time.Second
 	// minVoters is the size of the smallest cluster that has a majority without its leader.
 	minVoters = 3
+	// slowElectionFlush is the flush time that adds about a second to an election.
+	slowElectionFlush = 80 * time.Millisecond
 	// delayRetention is how long a node reports the delay for which it resigned. If leading is
 	// what makes a node slow, its successor therefore stays.
 	delayRetention = 10 * time.Minute
@@ -84,6 +86,18 @@ func (m *Monitor) ElectionFlush() time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return max(m.Flushes.Median(), m.Flushes.Latest(), m.probed.othersFlush)
+}
+
+// SlowFlush returns this node's flush time if it delays elections, and otherwise 0.
+func (m *Monitor) SlowFlush() time.Duration {
+	flush := min(m.Flushes.Median(), m.Flushes.Latest())
+	if flush < slowElectionFlush {
+		return 0
+	}
+	if voters := m.voters(); len(voters) == 1 || !slices.ContainsFunc(voters, m.Replica.IsSelf) {
+		return 0
+	}
+	return flush
 }
 
 // Run checks the node until it stops.
