@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -23,6 +24,10 @@ func wantSameView(t testing.TB, want, have *View) {
 		t.Fatal("the digests differ")
 	}
 	wantSameRequests(t, want, have)
+	c := comparison{used: map[string]bool{}}
+	if diff := c.diff(reflect.ValueOf(have.Tree), reflect.ValueOf(want.Tree)); diff != "" {
+		t.Fatalf("the digests are equal, but not State%s", diff)
+	}
 }
 
 func TestRecordsRoundTrip(t *testing.T) {
