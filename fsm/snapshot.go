@@ -15,6 +15,7 @@ import (
 // the payload's length as a varint, the payload. Kinds come in rising order
 // and each kind's records sorted by key. The footer holds the number of
 // records of each kind and, last, the SHA-256 of every byte before the sum.
+// recordCodecs declares the records.
 const (
 	snapshotMagic   = "treenode snapshot\n"
 	snapshotVersion = 1
@@ -296,6 +297,7 @@ type recordWriter struct {
 	c      codec     // scratch buffer for one record
 	buf    []byte    // unflushed output
 	counts recordCounts
+	format snapshotFormat
 	err    error
 }
 
@@ -341,37 +343,6 @@ func putAll[T any](w *recordWriter, kind uint8, all iter.Seq[T], fields func(*co
 	}
 }
 
-func (w *recordWriter) records(t *tree.State) {
-	putAll(w, recordClass, t.ClassRecords(), (*codec).term)
-	putAll(w, recordTrait, t.TraitRecords(), (*codec).term)
-	putAll(w, recordProvider, t.ProviderRecords(), (*codec).provider)
-	putAll(w, recordConsumer, t.ConsumerRecords(), (*codec).consumer)
-}
-
-// tombstones writes the generations of deleted records. There are none under tree.RulesFirst.
-func (w *recordWriter) tombstones(t *tree.State) {
-	putAll(w, recordProviderTombstone, t.GoneProviderRecords(), (*codec).tombstone)
-	putAll(w, recordConsumerTombstone, t.GoneConsumerRecords(), (*codec).tombstone)
-}
-
-func (w *recordWriter) names(t *tree.State) { putAll(w, recordName, t.NameRecords(), (*codec).name) }
-
-func (w *recordWriter) cordons(t *tree.State) {
-	putAll(w, recordCordon, t.CordonRecords(), (*codec).cordon)
-}
-
-func (w *recordWriter) holds(t *tree.State) {
-	putAll(w, recordHold, t.HoldRecords(), (*codec).hold)
-}
-
-func (w *recordWriter) pulses(t *tree.State) {
-	putAll(w, recordPulse, t.PulseRecords(), (*codec).pulse)
-}
-
-func (w *recordWriter) limits(t *tree.State) {
-	putAll(w, recordLimit, t.LimitRecords(), (*codec).limit)
-}
-
 // WriteSnapshot writes the view. It may run concurrently with Apply, because a view is immutable.
 func (v *View) WriteSnapshot(to io.Writer) error { return v.writeSnapshot(to, nil) }
 
@@ -415,25 +386,20 @@ func (v *View) writeSnapshot(to io.Writer, digest hash.Hash) error {
 	w := newRecordWriter(to)
 	version := v.snapshotVersion()
 	format := snapshotFormats[version]
+	w.format = format
 	w.buf = append(append(w.buf, snapshotMagic...), version)
 	put(w, recordHeader, &snapshotHeader{
 		v.Index, v.logTime, v.Tree.Meta(), v.requests.floor, v.joinTokens, v.clusterRequests.floor, v.givenUpFor, v.ticketKey,
 	}, format.header)
-	w.withDigest(digest, func() { w.records(v.Tree) })
-	v.requests.byID.All(func(_ tree.UUID, a *storedResult) bool { return put(w, recordResult, a, format.result) })
-	w.withDigest(digest, func() { w.tombstones(v.Tree) })
-	v.clusterRequests.byID.All(func(_ tree.UUID, a *storedResult) bool { return put(w, recordClusterResult, a, format.result) })
-	w.withDigest(digest, func() { w.names(v.Tree) })
-	w.withDigest(digest, func() { w.cordons(v.Tree) })
-	w.withDigest(digest, func() { w.holds(v.Tree) })
-	w.withDigest(digest, func() { w.limits(v.Tree) })
-	w.withDigest(digest, func() { w.pulses(v.Tree) })
-	w.withDigest(digest, func() { w.people(v.Tree) })
-	w.withDigest(digest, func() { w.jobs(v.Tree) })
-	putAll(w, recordGap, v.Tree.GapRecords(), (*codec).gap)
-	w.timeMarks(v)
-	w.withDigest(digest, func() { w.holders(v.Tree) })
-	w.withDigest(digest, func() { w.jobRecords(v.Tree) })
+	for kind := range uint8(len(recordCodecs)) {
+		switch records := recordCodecs[kind]; {
+		case records.write == nil:
+		case records.flags&notInDigest != 0:
+			records.write(w, kind, v)
+		default:
+			w.withDigest(digest, func() { records.write(w, kind, v) })
+		}
+	}
 	put(w, format.footer, &w.counts, format.counts)
 	w.flush()
 	if w.err == nil {
@@ -475,17 +441,11 @@ func (v *View) DigestThrough(to io.Writer) ([sha256.Size]byte, error) {
 	w := newRecordWriter(to)
 	treeMeta := v.Tree.Meta()
 	put(w, recordHeader, &treeMeta, (*codec).digestedMeta)
-	w.records(v.Tree)
-	w.tombstones(v.Tree)
-	w.names(v.Tree)
-	w.cordons(v.Tree)
-	w.holds(v.Tree)
-	w.limits(v.Tree)
-	w.pulses(v.Tree)
-	w.people(v.Tree)
-	w.jobs(v.Tree)
-	w.holders(v.Tree)
-	w.jobRecords(v.Tree)
+	for kind := range uint8(len(recordCodecs)) {
+		if records := recordCodecs[kind]; records.write != nil && records.flags&notInDigest == 0 {
+			records.write(w, kind, v)
+		}
+	}
 	w.flush()
 	return [sha256.Size]byte(w.sum.Sum(nil)), w.err
 }

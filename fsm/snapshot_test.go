@@ -345,20 +345,23 @@ func TestReadSnapshotBeside(t *testing.T) {
 // Snapshots and digests run concurrently with claims, which garbage collection of per-record
 // allocations would slow down.
 func TestSnapshotDoesNotAllocatePerRecord(t *testing.T) {
-	j := newTestLog(t, nil)
-	scaleHosts(j, 1000)
-	scaleClaims(j, 0, 2000, 1000)
-	v := j.m.View()
-	for what, write := range map[string]func() error{
-		"a snapshot": func() error { return v.WriteSnapshot(io.Discard) },
-		"a digest":   func() error { _, err := v.DigestThrough(io.Discard); return err },
+	for what, write := range map[string]func(*View) error{
+		"a snapshot": func(v *View) error { return v.WriteSnapshot(io.Discard) },
+		"a digest":   func(v *View) error { _, err := v.DigestThrough(io.Discard); return err },
 	} {
-		if n := testing.AllocsPerRun(5, func() {
-			if err := write(); err != nil {
-				t.Fatal(err)
-			}
-		}); n > 100 {
-			t.Errorf("%s of 3,000 records: %v allocations", what, n)
+		allocations := func(providers int) float64 {
+			j := newTestLog(t, nil)
+			scaleHosts(j, providers)
+			scaleClaims(j, 0, 2*providers, providers)
+			return testing.AllocsPerRun(5, func() {
+				if err := write(j.m.View()); err != nil {
+					t.Fatal(err)
+				}
+			})
+		}
+		// A reused buffer may grow a few more times.
+		if small, large := allocations(500), allocations(1000); large > small+5 {
+			t.Errorf("%s of 3,000 records: got %v allocations, want the %v of 1,500 records", what, large, small)
 		}
 	}
 }

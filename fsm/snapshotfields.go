@@ -1,8 +1,8 @@
 package fsm
 
 import (
-	"encoding/binary"
 	"errors"
+	"iter"
 
 	"github.com/treenode/treenode/fsm/tree"
 )
@@ -23,24 +23,17 @@ func (v *View) hasJobFields() bool {
 	return false
 }
 
-func (w *recordWriter) jobsWithFields(t *tree.State) {
-	for j := range t.Jobs() {
-		if needsFields(j) && !put(w, recordJobWithFields, j, (*codec).jobWithFields) {
-			return
+// selectJobs returns a function that lists the jobs for which needsFields returns withFields.
+func selectJobs(withFields bool) func(*tree.State) iter.Seq[tree.Job] {
+	return func(s *tree.State) iter.Seq[tree.Job] {
+		return func(yield func(tree.Job) bool) {
+			for j := range s.Jobs() {
+				if needsFields(j) == withFields && !yield(*j) {
+					return
+				}
+			}
 		}
 	}
-}
-
-func (r *recordReader) addJobWithFields(b *tree.Builder) error {
-	var j tree.Job
-	if err := decode(r, recordJobWithFields, &j, (*codec).jobWithFields); err != nil {
-		return err
-	}
-	if !needsFields(&j) {
-		return errNoJobFields
-	}
-	b.AddJob(j)
-	return r.checkOrder(binary.BigEndian.AppendUint32(r.number[:0], uint32(j.ID)))
 }
 
 var errNoJobFields = errors.New("a job without fields has the encoding of one with fields")
@@ -49,6 +42,9 @@ func (c *codec) jobWithFields(j *tree.Job) {
 	c.job(j)
 	c.bool(&j.Dismissed)
 	c.jobFields(&j.Fields)
+	if c.err == nil && !needsFields(j) {
+		c.fail(errNoJobFields)
+	}
 }
 
 // jobFields leaves the list's layout to package tree, which validates it.

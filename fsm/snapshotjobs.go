@@ -1,10 +1,6 @@
 package fsm
 
-import (
-	"encoding/binary"
-
-	"github.com/treenode/treenode/fsm/tree"
-)
+import "github.com/treenode/treenode/fsm/tree"
 
 // This file has the records of the versions snapshotJobs and snapshotGaps.
 
@@ -18,47 +14,6 @@ func (v *View) hasJobs() bool {
 		return true
 	}
 	return false
-}
-
-// jobs writes the tree's records of version snapshotJobs, in the order of their kinds.
-func (w *recordWriter) jobs(t *tree.State) {
-	putAll(w, recordExpiredClaim, t.ExpiredClaims(), (*codec).expiredClaim)
-	putAll(w, recordUnclaimed, t.UnclaimedRecords(), (*codec).unclaimedRecord)
-	putAll(w, recordHoldTerms, t.HoldTermsRecords(), (*codec).holdTerms)
-	putAll(w, recordGPUTime, t.GPUTimeRecords(), (*codec).gpuTime)
-}
-
-// addJobs adds one record of version snapshotJobs to the builder.
-func (r *recordReader) addJobs(b *tree.Builder) error {
-	switch r.kind {
-	case recordExpiredClaim:
-		var e tree.ExpiredClaim
-		if err := decode(r, r.kind, &e, (*codec).expiredClaim); err != nil {
-			return err
-		}
-		b.AddExpiredClaim(e)
-		return r.checkOrder(e.Consumer[:])
-	case recordHoldTerms:
-		var t tree.SetHoldTerms
-		if err := decode(r, r.kind, &t, (*codec).holdTerms); err != nil {
-			return err
-		}
-		b.AddHoldTerms(t)
-		return r.checkOrder(t.Consumer[:])
-	case recordGPUTime:
-		var t tree.GPUTimeRecord
-		if err := decode(r, r.kind, &t, (*codec).gpuTime); err != nil {
-			return err
-		}
-		b.AddGPUTime(t)
-		return r.checkOrder(append([]byte{0}, t.User...)) // a key is never empty
-	}
-	var u tree.UnclaimedRecord
-	if err := decode(r, recordUnclaimed, &u, (*codec).unclaimedRecord); err != nil {
-		return err
-	}
-	b.AddUnclaimed(u)
-	return r.checkOrder(binary.BigEndian.AppendUint32(nil, u.Host))
 }
 
 // headerWithJobs is the header of version snapshotJobs.
@@ -121,34 +76,12 @@ func (v *View) hasGaps() bool {
 	return false
 }
 
-func (r *recordReader) addGap(b *tree.Builder) error {
-	var g tree.GapRecord
-	if err := decode(r, recordGap, &g, (*codec).gap); err != nil {
-		return err
-	}
-	b.AddGap(g)
-	return nil
-}
-
 func (c *codec) gap(g *tree.GapRecord) {
 	c.time(&g.From)
 	c.time(&g.Until)
 	c.bool(&g.Restart)
 	list(c, &g.GPUTimes, (*codec).gpuTime)
 	list(c, &g.Returned, (*codec).uuid)
-}
-
-func (w *recordWriter) holders(t *tree.State) {
-	putAll(w, recordHolder, t.HolderRecords(), (*codec).holder)
-}
-
-func (r *recordReader) addHolder(b *tree.Builder) error {
-	var h tree.HolderRecord
-	if err := decode(r, recordHolder, &h, (*codec).holder); err != nil {
-		return err
-	}
-	b.AddHolder(h)
-	return r.checkOrder(h.Consumer[:])
 }
 
 func (c *codec) holder(r *tree.HolderRecord) {

@@ -19,7 +19,7 @@ func ReadSnapshot(from io.Reader) (*View, error) { return ReadSnapshotBeside(fro
 // ReadSnapshotBeside is like ReadSnapshot, but uses runTask to do parts of the work concurrently. The
 // result is the same.
 func ReadSnapshotBeside(from io.Reader, runTask tree.Beside) (*View, error) {
-	r := &recordReader{bytes: newChunkReader(from, runTask), owners: map[string]string{}}
+	r := &recordReader{bytes: newChunkReader(from, runTask), interned: map[string]string{}}
 	v, err := r.snapshot()
 	r.bytes.waitHash()
 	if errors.Is(err, ErrSnapshot) { // from the checksum
@@ -34,17 +34,13 @@ type recordReader struct {
 	bytes  *chunkReader
 	format snapshotFormat
 	kind   uint8
-	body   []byte // valid until the next record is read
+	flags  recordFlags // of kind
+	body   []byte      // valid until the next record is read
 
-	keyKind uint8 // record kind of key, the previous sort key
-	key     []byte
-	codec   codec   // reused for each record
-	number  [4]byte // buffer for a numeric sort key
-
-	// Most records are providers or consumers, so their storage is reused.
-	provider tree.ProviderRecord
-	consumer tree.ConsumerRecord
-	owners   map[string]string
+	keyKind  uint8 // record kind of key, the previous sort key
+	key      []byte
+	codec    codec             // reused for each record
+	interned map[string]string // see internStrings
 }
 
 func (r *recordReader) snapshot() (*View, error) {
@@ -76,22 +72,12 @@ func (r *recordReader) snapshot() (*View, error) {
 		return nil, err
 	}
 	v.requests.floor, v.clusterRequests.floor = h.floor, h.clusterFloor
-	counts := recordCounts{recordHeader: 1}
-	for last := uint8(recordHeader); ; {
-		if err := r.next(); err != nil {
-			return nil, err
-		}
-		if r.kind < last {
-			return nil, fmt.Errorf("records are out of order: kind %d follows kind %d", r.kind, last)
-		}
-		last = r.kind
-		if r.kind == r.format.footer {
-			break
-		}
-		if err := r.add(b, v); err != nil {
-			return nil, err
-		}
-		counts[r.kind]++
+	counts, err := r.records(b, v)
+	if err != nil {
+		return nil, err
+	}
+	if len(v.resumes) > maxResumes {
+		return nil, fmt.Errorf("the time has resumed more than %d times", maxResumes)
 	}
 	var written recordCounts
 	if err := decode(r, r.format.footer, &written, r.format.counts); err != nil {
@@ -107,127 +93,31 @@ func (r *recordReader) snapshot() (*View, error) {
 	return v, err
 }
 
-// add decodes the current record and adds it to the builder or the view.
-func (r *recordReader) add(b *tree.Builder, v *View) error {
-	if r.kind > r.format.footer {
-		return fmt.Errorf("unknown record kind %d", r.kind)
+// records adds the records after the header to the builder or the view, and counts them. It stops at the footer.
+func (r *recordReader) records(b *tree.Builder, v *View) (recordCounts, error) {
+	counts := recordCounts{recordHeader: 1}
+	var add func() error
+	for {
+		last := r.kind
+		if err := r.next(); err != nil {
+			return counts, err
+		}
+		switch {
+		case r.kind < last:
+			return counts, fmt.Errorf("records are out of order: kind %d follows kind %d", r.kind, last)
+		case r.kind == r.format.footer:
+			return counts, nil
+		case r.kind > r.format.footer || recordCodecs[r.kind].reader == nil:
+			return counts, fmt.Errorf("unknown record kind %d", r.kind)
+		case r.kind != last:
+			r.flags = recordCodecs[r.kind].flags
+			add = recordCodecs[r.kind].reader(r, b, v)
+		}
+		if err := add(); err != nil {
+			return counts, err
+		}
+		counts[r.kind]++
 	}
-	switch r.kind {
-	case recordClass, recordTrait:
-		var t tree.TermRecord
-		if err := decode(r, r.kind, &t, (*codec).term); err != nil {
-			return err
-		}
-		if err := r.checkOrder(binary.BigEndian.AppendUint32(r.number[:0], t.Number)); err != nil {
-			return err
-		}
-		if r.kind == recordClass {
-			b.AddClass(t)
-		} else {
-			b.AddTrait(t)
-		}
-	case recordProvider:
-		p := &r.provider
-		if err := decode(r, r.kind, p, (*codec).provider); err != nil {
-			return err
-		}
-		if err := r.checkOrder(binary.BigEndian.AppendUint32(r.number[:0], p.Number)); err != nil {
-			return err
-		}
-		b.AddProvider(*p)
-	case recordConsumer:
-		c := &r.consumer
-		if err := decode(r, r.kind, c, (*codec).consumer); err != nil {
-			return err
-		}
-		if err := r.checkOrder(c.UUID[:]); err != nil {
-			return err
-		}
-		b.AddConsumer(*c)
-	case recordResult:
-		return r.addResult(&v.requests)
-	case recordClusterResult:
-		return r.addResult(&v.clusterRequests)
-	case recordProviderTombstone, recordConsumerTombstone:
-		var g tree.GoneRecord
-		if err := decode(r, r.kind, &g, (*codec).tombstone); err != nil {
-			return err
-		}
-		key := append([]byte{0}, g.UUID[:]...)
-		if g.Newer {
-			key[0] = 1
-		}
-		if err := r.checkOrder(key); err != nil {
-			return err
-		}
-		if r.kind == recordProviderTombstone {
-			b.AddGoneProvider(g)
-		} else {
-			b.AddGoneConsumer(g)
-		}
-	case recordName:
-		var n tree.NameRecord
-		if err := decode(r, r.kind, &n, (*codec).name); err != nil {
-			return err
-		}
-		if err := r.checkOrder(append([]byte{byte(n.Of)}, n.UUID[:]...)); err != nil {
-			return err
-		}
-		b.AddName(n)
-	case recordCordon:
-		var c tree.CordonRecord
-		if err := decode(r, r.kind, &c, (*codec).cordon); err != nil {
-			return err
-		}
-		if err := r.checkOrder(binary.BigEndian.AppendUint32(r.number[:0], c.Provider)); err != nil {
-			return err
-		}
-		b.AddCordon(c)
-	case recordPulse:
-		var p tree.PulseRecord
-		if err := decode(r, r.kind, &p, (*codec).pulse); err != nil {
-			return err
-		}
-		if err := r.checkOrder(binary.BigEndian.AppendUint32(r.number[:0], p.Provider)); err != nil {
-			return err
-		}
-		b.AddPulse(p)
-	case recordHold:
-		var h tree.HoldRecord
-		if err := decode(r, r.kind, &h, (*codec).hold); err != nil {
-			return err
-		}
-		if err := r.checkOrder(h.Consumer[:]); err != nil {
-			return err
-		}
-		b.AddHold(h)
-	case recordLimit:
-		var l tree.LimitRecord
-		if err := decode(r, r.kind, &l, (*codec).limit); err != nil {
-			return err
-		}
-		if err := r.checkOrder(binary.BigEndian.AppendUint32(append([]byte(l.Project), 0), l.Class)); err != nil {
-			return err
-		}
-		b.AddLimit(l)
-	case recordExpiredClaim, recordUnclaimed, recordHoldTerms, recordGPUTime:
-		return r.addJobs(b)
-	case recordGap:
-		return r.addGap(b)
-	case recordResume:
-		return r.addResume(v)
-	case recordHolder:
-		return r.addHolder(b)
-	case recordJobTotals, recordJob, recordCancellation, recordOuter, recordStopping, recordIdleNotice:
-		return r.addJobRecord(b)
-	case recordJobWithFields:
-		return r.addJobWithFields(b)
-	case recordGrace:
-		return r.addGrace(v)
-	default:
-		return r.addPeople(b)
-	}
-	return nil
 }
 
 func (r *recordReader) addResult(to *requestTable) error {
@@ -302,8 +192,8 @@ func decode[T any](r *recordReader, kind uint8, v *T, fields func(*codec, *T)) e
 	}
 	c := &r.codec
 	*c = codec{buf: r.body, decoding: true}
-	if kind == recordConsumer || kind == recordJob || kind == recordJobWithFields {
-		c.interned = r.owners
+	if r.flags&internStrings != 0 {
+		c.interned = r.interned
 	}
 	fields(c, v)
 	if err := c.end(); err != nil {

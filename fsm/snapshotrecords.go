@@ -1,7 +1,7 @@
 package fsm
 
 import (
-	"encoding/binary"
+	"iter"
 
 	"github.com/treenode/treenode/fsm/tree"
 )
@@ -27,68 +27,13 @@ func (v *View) hasRecords() bool {
 	return jobs > 0 || v.Tree.HasIdleLimits()
 }
 
-// jobRecords writes the tree's records of version snapshotRecords and later, in the order of their kinds.
-func (w *recordWriter) jobRecords(t *tree.State) {
-	if totals := t.JobTotals(); totals != (tree.JobTotals{}) {
-		put(w, recordJobTotals, &totals, (*codec).jobTotals)
-	}
-	for j := range t.Jobs() {
-		if !needsFields(j) && !put(w, recordJob, j, (*codec).job) {
-			return
+// jobTotalsOf yields the state's totals, unless they are zero.
+func jobTotalsOf(s *tree.State) iter.Seq[tree.JobTotals] {
+	return func(yield func(tree.JobTotals) bool) {
+		if totals := s.JobTotals(); totals != (tree.JobTotals{}) {
+			yield(totals)
 		}
 	}
-	putAll(w, recordCancellation, t.CancellationRecords(), (*codec).cancellation)
-	putAll(w, recordOuter, t.OuterRecords(), (*codec).outer)
-	putAll(w, recordStopping, t.Stopping(), (*codec).stopping)
-	putAll(w, recordIdleNotice, t.IdleNoticeRecords(), (*codec).idleNotice)
-	w.jobsWithFields(t)
-}
-
-// addJobRecord adds one record of version snapshotRecords to the builder.
-func (r *recordReader) addJobRecord(b *tree.Builder) error {
-	switch r.kind {
-	case recordJobTotals:
-		var totals tree.JobTotals
-		if err := decode(r, r.kind, &totals, (*codec).jobTotals); err != nil {
-			return err
-		}
-		b.SetJobTotals(totals)
-		return r.checkOrder([]byte{0}) // a snapshot has only one such record
-	case recordJob:
-		var j tree.Job
-		if err := decode(r, r.kind, &j, (*codec).job); err != nil {
-			return err
-		}
-		b.AddJob(j)
-		return r.checkOrder(binary.BigEndian.AppendUint32(r.number[:0], uint32(j.ID)))
-	case recordOuter:
-		var link tree.SetOuter
-		if err := decode(r, r.kind, &link, (*codec).outer); err != nil {
-			return err
-		}
-		b.AddOuter(link)
-		return r.checkOrder(link.Consumer[:])
-	case recordStopping:
-		var stopping tree.StoppingJobs
-		if err := decode(r, r.kind, &stopping, (*codec).stopping); err != nil {
-			return err
-		}
-		b.AddStopping(stopping)
-		return r.checkOrder(binary.BigEndian.AppendUint64(nil, stopping.Revision))
-	case recordIdleNotice:
-		var notice tree.IdleNoticeRecord
-		if err := decode(r, r.kind, &notice, (*codec).idleNotice); err != nil {
-			return err
-		}
-		b.AddIdleNotice(notice)
-		return r.checkOrder(notice.Consumer[:])
-	}
-	var c tree.CancellationRecord
-	if err := decode(r, recordCancellation, &c, (*codec).cancellation); err != nil {
-		return err
-	}
-	b.AddCancellation(c)
-	return r.checkOrder(c.Consumer[:])
 }
 
 func (c *codec) jobTotals(t *tree.JobTotals) {

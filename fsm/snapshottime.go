@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/treenode/treenode/fsm/tree"
@@ -15,33 +14,24 @@ func (v *View) hasTimeMarks() bool {
 	return v.Tree.Rules() >= tree.RulesSixth && len(v.resumes)+len(v.graces) > 0
 }
 
-// timeMarks writes the view's resumes and grace periods, if its level allows that.
-func (w *recordWriter) timeMarks(v *View) {
-	if v.hasTimeMarks() {
-		putAll(w, recordResume, slices.Values(v.resumes), (*codec).resume)
-		putAll(w, recordGrace, slices.Values(v.graces), (*codec).grace)
+// timeRecords declares a view's resumes or grace periods. They are written only if its level allows that.
+func timeRecords[T any](marks func(*View) *[]T, fields func(*codec, *T)) recordCodec {
+	return recordCodec{
+		write: func(w *recordWriter, kind uint8, v *View) {
+			if v.hasTimeMarks() {
+				putAll(w, kind, slices.Values(*marks(v)), fields)
+			}
+		},
+		reader: func(r *recordReader, _ *tree.Builder, v *View) func() error {
+			return func() error {
+				var next T
+				err := decode(r, r.kind, &next, fields)
+				*marks(v) = append(*marks(v), next)
+				return err
+			}
+		},
+		flags: notInDigest,
 	}
-}
-
-func (r *recordReader) addResume(v *View) error {
-	var next resume
-	if err := decode(r, recordResume, &next, (*codec).resume); err != nil {
-		return err
-	}
-	if len(v.resumes) == maxResumes {
-		return fmt.Errorf("the time has resumed more than %d times", maxResumes)
-	}
-	v.resumes = append(v.resumes, next)
-	return nil
-}
-
-func (r *recordReader) addGrace(v *View) error {
-	var next grace
-	if err := decode(r, recordGrace, &next, (*codec).grace); err != nil {
-		return err
-	}
-	v.graces = append(v.graces, next)
-	return nil
 }
 
 func (c *codec) resume(r *resume) {

@@ -7,24 +7,44 @@ import "strconv"
 // them. The set is closed: package fsm encodes each kind under a number that
 // is never reused.
 //
-// A new operation needs
+// # Adding an operation
 //
-//   - its type with the methods below, in the file of the object that it changes;
-//   - its fields under the next number in fsm/opcodec.go, and a level in fsm/level.go,
-//     since older members can't read it;
-//   - its JSON in transport/wire/op.go, transport/api/convert.go and
-//     transport/openapi/openapi.json;
-//   - its alias, from "go generate ./client", and a line of help with an example in
-//     cmd/treenode/internal/cli/providercmd/txn_help.go.
+//  1. Write its type with the methods below, in the file of the object that it changes. If plain users
+//     or agents may use it, list it in confine.go or confine_host.go.
+//  2. Encode its fields under the next number in fsm/opcodec.go.
+//  3. Add a level in fsm/level.go, since older members can't read it. Describe the level in
+//     docs/reference/earlier-builds.md.
+//  4. Add its JSON to transport/wire/op.go, transport/api/convert.go and transport/openapi/openapi.json.
+//  5. Run "go generate ./client", and add a line of help with an example to
+//     cmd/treenode/internal/cli/providercmd/txn_help.go. List new exported names outside package client
+//     in scripts/api-additions.
+//  6. Add samples to the tests that cover all operations: kinds_test.go, faultCases, model_ops_test.go
+//     and random_test.go here; opSamples, goldenOps, history.op, level_test.go and TestReplay's levels
+//     in package fsm; mutations in cluster/fault_test.go; transport/api/authorize_test.go.
 //
 // The policy, the audit log and "treenode inspect" need nothing beyond these methods, and
 // /v1/txn, client.Txn and "treenode txn" then support the operation. Frequent operations also
 // get a route, a client method and a command.
 //
-// Add samples to the tests that cover all operations: kindsOf, faultCases, model_ops_test.go and
-// random_test.go here; opSamples, goldenOps and history.op in package fsm; mutations in
-// cluster/fault_test.go. "go test ./fsm -run TestGolden -add-golden" writes the new golden file
-// without touching the others.
+// # Adding a stored field
+//
+// A field needs an operation that sets it. It also needs a new kind of record in snapshots, because
+// the existing kinds never change. Cordons (cordon.go) are an example of all these steps.
+//
+//  1. Add the field. A new table also goes into newTables and freeze (state.go), and a field of features
+//     into features.equal. Check its invariants in State.Check and Builder.Build.
+//  2. Write a record type, a method of State that lists the records in order, and a method of Builder
+//     that adds one. Copy the records in State.Renumbered, which restores backups.
+//  3. In fsm/snapshot.go, number the kind and a new version, and add that to snapshotFormats. If a state
+//     has such records, View.snapshotVersion must return the version, and View.Level the new level.
+//  4. Declare the record in recordCodecs (fsm/snapshottable.go). The writer, the reader and the digest
+//     follow from that.
+//  5. Set the field in one of opSamples, and add a view with it to TestGolden.
+//     TestSnapshotRestoresEveryField fails until a sample sets the field and a snapshot restores it.
+//  6. Show it: to watches and histories in change.go; to readers in transport/wire, transport/api/show.go
+//     and openapi.json; to "treenode export" and "import" in cmd/treenode/internal/openstack/migrate.
+//
+// "go test ./fsm -run TestGolden -add-golden" writes the new golden files without touching the others.
 type Op interface {
 	// Kind is the operation's name on the wire, such as "create_provider". It never
 	// changes, nor do the number and the fields that package fsm has for it.

@@ -248,18 +248,11 @@ func mutations() []mutation {
 		{
 			name: "snapshot-drops-answers",
 			bug:  "a snapshot omits the results stored for deduplication",
-			edits: []edit{
-				{
-					file: "fsm/snapshot.go",
-					old:  "\tv.requests.byID.All(func(_ tree.UUID, a *storedResult) bool { return put(w, recordResult, a, format.result) })\n",
-					new:  "",
-				},
-				{
-					file: "fsm/snapshot.go",
-					old:  "\tv.clusterRequests.byID.All(func(_ tree.UUID, a *storedResult) bool { return put(w, recordClusterResult, a, format.result) })\n",
-					new:  "",
-				},
-			},
+			edits: []edit{{
+				file: "fsm/snapshottable.go",
+				old:  "return put(w, kind, a, w.format.result)",
+				new:  "return false",
+			}},
 			faults: []string{"restart-snapshot", "snapshot-install"},
 			test:   target{"./fsm", "TestMemorySurvivesSnapshots"},
 		},
@@ -268,8 +261,8 @@ func mutations() []mutation {
 			bug:  "a state's digest covers its counters and none of its records",
 			edits: []edit{{
 				file: "fsm/snapshot.go",
-				old:  "\tw.records(v.Tree)\n\tw.tombstones(v.Tree)\n\tw.names(v.Tree)\n\tw.cordons(v.Tree)\n\tw.holds(v.Tree)\n\tw.limits(v.Tree)\n\tw.pulses(v.Tree)\n\tw.people(v.Tree)\n\tw.jobs(v.Tree)\n\tw.holders(v.Tree)\n\tw.jobRecords(v.Tree)\n\tw.flush()\n\treturn ",
-				new:  "\tw.flush()\n\treturn ",
+				old:  "records.write != nil && records.flags&notInDigest == 0",
+				new:  "false",
 			}},
 			whyNoFaults: "the digests of equal states stay equal, and no fault makes states differ",
 			test:        target{"./fsm", "TestDigestSeesEverything"},
