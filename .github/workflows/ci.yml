@@ -1,3 +1,4 @@
+# This workflow has never run on GitHub.
 name: CI
 
 on:
@@ -31,9 +32,11 @@ jobs:
       # .ci/run enables the slow tests. Its nightly run also varies the seeds.
       # The steps install Debian's packages, and GitHub has no Debian runner. They also create
       # namespaces, mount disks and call containers on the host's ports, which a job's own container cannot.
+      # The runner's engine resolves the paths that the steps mount, so temporary directories are shared with it.
       - name: Run the checks on Debian
         run: |
-          docker run --rm --init --privileged --network host --tmpfs /dev/shm:rw,exec,size=10g \
+          sudo mount -o remount,exec,size=10g /dev/shm
+          docker run --rm --init --privileged --network host --volume /tmp:/tmp --volume /dev/shm:/dev/shm \
             --volume /var/run/docker.sock:/var/run/docker.sock --volume "$PWD:$PWD" --workdir "$PWD" \
             --env CI=true --env SIZE golang:1.26-bookworm bash -ec '
               apt-get update -q
