@@ -27,6 +27,12 @@ var built struct {
 }
 
 func TestMain(m *testing.M) {
+	// This module does not depend on the product, so it cannot import package testenv.
+	for _, setting := range os.Environ() {
+		if name, _, _ := strings.Cut(setting, "="); strings.HasPrefix(name, "TREENODE_") || strings.HasPrefix(name, "OS_") {
+			os.Unsetenv(name)
+		}
+	}
 	code := m.Run()
 	if err := os.RemoveAll(built.dir); err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -48,6 +48,9 @@ type goPackage struct {
 	Imports        []string
 	TestImports    []string
 	XTestImports   []string
+	XTestGoFiles   []string
+	TestGoFiles    []string
+	Deps           []string
 	Export         string
 	DepOnly        bool
 }

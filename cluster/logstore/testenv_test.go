@@ -1,0 +1,3 @@
+package logstore
+
+import _ "github.com/treenode/treenode/internal/testenv"

@@ -1,0 +1,3 @@
+package agentcmd
+
+import _ "github.com/treenode/treenode/internal/testenv"

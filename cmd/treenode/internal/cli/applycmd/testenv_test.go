@@ -1,0 +1,3 @@
+package applycmd
+
+import _ "github.com/treenode/treenode/internal/testenv"

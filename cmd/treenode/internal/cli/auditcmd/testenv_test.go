@@ -1,0 +1,3 @@
+package auditcmd
+
+import _ "github.com/treenode/treenode/internal/testenv"

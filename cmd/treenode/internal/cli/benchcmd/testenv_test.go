@@ -1,0 +1,3 @@
+package benchcmd
+
+import _ "github.com/treenode/treenode/internal/testenv"

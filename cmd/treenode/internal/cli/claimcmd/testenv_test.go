@@ -1,0 +1,3 @@
+package claimcmd
+
+import _ "github.com/treenode/treenode/internal/testenv"

@@ -1,0 +1,3 @@
+package clustercmd
+
+import _ "github.com/treenode/treenode/internal/testenv"

@@ -1,0 +1,3 @@
+package cmdutil
+
+import _ "github.com/treenode/treenode/internal/testenv"

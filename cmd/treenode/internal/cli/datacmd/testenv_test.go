@@ -1,0 +1,3 @@
+package datacmd
+
+import _ "github.com/treenode/treenode/internal/testenv"

@@ -1,0 +1,3 @@
+package flavorfile
+
+import _ "github.com/treenode/treenode/internal/testenv"

@@ -1,0 +1,3 @@
+package lookup
+
+import _ "github.com/treenode/treenode/internal/testenv"

@@ -1,0 +1,3 @@
+package providercmd
+
+import _ "github.com/treenode/treenode/internal/testenv"

@@ -1,0 +1,3 @@
+package reload
+
+import _ "github.com/treenode/treenode/internal/testenv"

@@ -1,0 +1,3 @@
+package remote
+
+import _ "github.com/treenode/treenode/internal/testenv"

@@ -1,0 +1,3 @@
+package runcmd
+
+import _ "github.com/treenode/treenode/internal/testenv"

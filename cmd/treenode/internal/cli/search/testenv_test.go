@@ -1,0 +1,3 @@
+package search
+
+import _ "github.com/treenode/treenode/internal/testenv"

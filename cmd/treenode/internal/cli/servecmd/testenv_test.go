@@ -1,0 +1,3 @@
+package servecmd
+
+import _ "github.com/treenode/treenode/internal/testenv"

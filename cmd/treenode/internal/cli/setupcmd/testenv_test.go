@@ -1,0 +1,3 @@
+package setupcmd
+
+import _ "github.com/treenode/treenode/internal/testenv"

@@ -1,0 +1,3 @@
+package statuscmd
+
+import _ "github.com/treenode/treenode/internal/testenv"

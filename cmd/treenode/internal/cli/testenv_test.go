@@ -1,0 +1,3 @@
+package cli
+
+import _ "github.com/treenode/treenode/internal/testenv"

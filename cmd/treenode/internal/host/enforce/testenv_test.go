@@ -1,0 +1,3 @@
+package enforce
+
+import _ "github.com/treenode/treenode/internal/testenv"

@@ -1,0 +1,3 @@
+package guard
+
+import _ "github.com/treenode/treenode/internal/testenv"

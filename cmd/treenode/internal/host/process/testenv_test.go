@@ -1,0 +1,3 @@
+package process_test
+
+import _ "github.com/treenode/treenode/internal/testenv"

@@ -1,0 +1,3 @@
+package sshkey
+
+import _ "github.com/treenode/treenode/internal/testenv"

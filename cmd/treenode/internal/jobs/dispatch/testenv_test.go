@@ -1,0 +1,3 @@
+package dispatch
+
+import _ "github.com/treenode/treenode/internal/testenv"

@@ -1,0 +1,3 @@
+package joblog
+
+import _ "github.com/treenode/treenode/internal/testenv"

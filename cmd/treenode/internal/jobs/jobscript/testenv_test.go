@@ -1,0 +1,3 @@
+package jobscript
+
+import _ "github.com/treenode/treenode/internal/testenv"

@@ -1,0 +1,3 @@
+package labsim
+
+import _ "github.com/treenode/treenode/internal/testenv"

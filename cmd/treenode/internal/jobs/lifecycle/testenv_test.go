@@ -1,0 +1,3 @@
+package lifecycle
+
+import _ "github.com/treenode/treenode/internal/testenv"

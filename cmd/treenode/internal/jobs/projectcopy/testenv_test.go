@@ -1,0 +1,3 @@
+package projectcopy
+
+import _ "github.com/treenode/treenode/internal/testenv"

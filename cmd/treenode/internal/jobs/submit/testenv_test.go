@@ -1,0 +1,3 @@
+package submit
+
+import _ "github.com/treenode/treenode/internal/testenv"

@@ -1,0 +1,3 @@
+package sweep
+
+import _ "github.com/treenode/treenode/internal/testenv"

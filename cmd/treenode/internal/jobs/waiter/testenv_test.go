@@ -1,0 +1,3 @@
+package waiter
+
+import _ "github.com/treenode/treenode/internal/testenv"

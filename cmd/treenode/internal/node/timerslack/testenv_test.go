@@ -1,0 +1,3 @@
+package timerslack
+
+import _ "github.com/treenode/treenode/internal/testenv"

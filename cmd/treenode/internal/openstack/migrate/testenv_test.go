@@ -1,0 +1,3 @@
+package migrate_test
+
+import _ "github.com/treenode/treenode/internal/testenv"

@@ -1,0 +1,3 @@
+package openstack
+
+import _ "github.com/treenode/treenode/internal/testenv"

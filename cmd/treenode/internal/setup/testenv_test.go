@@ -1,0 +1,3 @@
+package setup
+
+import _ "github.com/treenode/treenode/internal/testenv"

@@ -1,0 +1,3 @@
+package processes
+
+import _ "github.com/treenode/treenode/internal/testenv"

@@ -1,0 +1,3 @@
+package cloud
+
+import _ "github.com/treenode/treenode/internal/testenv"

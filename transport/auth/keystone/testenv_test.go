@@ -1,0 +1,3 @@
+package keystone
+
+import _ "github.com/treenode/treenode/internal/testenv"
