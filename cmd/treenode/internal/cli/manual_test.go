@@ -90,7 +90,7 @@ func TestManualNamesWhatThereIs(t *testing.T) {
 		}
 	})
 	lines := 0
-	for _, path := range append(pages, "../../../../README.md", "../../../../docs/README.md", "../../../../docs/tutorial.md") {
+	for _, path := range append(pages, "../../../../README.md", "../../../../docs/README.md", "../../../../docs/tutorial.md", "../../../../docs/store-tutorial.md") {
 		if path == referencePage {
 			continue // generated from the commands
 		}

@@ -21,7 +21,7 @@ import (
 // tutorialDocs maps the documents that use the example farm to their minimum number of commands.
 var tutorialDocs = map[string]int{
 	"../../../../README.md":                      5,
-	"../../../../docs/tutorial.md":               19,
+	"../../../../docs/tutorial.md":               11,
 	"../../../../docs/using/find.md":             2,
 	"../../../../docs/using/status.md":           1,
 	"../../../../docs/operating/farm-files.md":   1,

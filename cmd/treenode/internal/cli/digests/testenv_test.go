@@ -1,0 +1,3 @@
+package digests
+
+import _ "github.com/treenode/treenode/internal/testenv"
