@@ -33,6 +33,8 @@
 //     first error and does not reach the disk, because the kernel's state after a
 //     failed fsync is unknown, and a second fsync may wrongly succeed. Reads
 //     continue to work.
+//   - Open completes or undoes a change of segment that was interrupted. A failure
+//     of that change in the background is returned by the next write.
 //   - The log has no gaps. StoreLogs accepts only the next index, and DeleteRange
 //     removes entries only at either end. IsMonotonic reports this to Raft.
 //   - A call that takes longer than Options.StallTimeout is reported while it is

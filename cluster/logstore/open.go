@@ -50,7 +50,11 @@ func Open(path string, opts Options) (*Store, error) {
 // openInner opens the storage engine.
 func openInner(path string, engine Engine) (Inner, error) {
 	if engine == EngineWAL {
-		return openWAL(path, walSegmentBytes)
+		segmentBytes, err := newSegmentBytes()
+		if err != nil {
+			return nil, err
+		}
+		return openWAL(path, segmentBytes)
 	}
 	// Do not return the call's result directly: a nil *BoltStore is not a nil
 	// Inner.

@@ -1,6 +1,7 @@
 package logstore
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"syscall"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -36,13 +38,14 @@ const (
 // loses acknowledged entries. The floor and the end mark are indexes up to which
 // the log is known to have been on disk: the floor is synced but updated rarely,
 // and the end mark is updated on every write but not synced. And each entry stores
-// the first index of its batch in the outer term field; see inspectTail.
+// the first index of its batch in the outer term field; see repairTail.
 type walInner struct {
 	*wal.WAL
 	path     string
 	floor    uint64 // as stored
 	end      *endMark
 	segments segmentList
+	logged   errorLog
 	// stableMu keeps the library's file of stable values from being closed during a
 	// read. The library does that only for entries.
 	stableMu sync.RWMutex
@@ -89,27 +92,34 @@ func openWAL(path string, segmentBytes int) (Inner, error) {
 			return nil, err
 		}
 	}
-	w := &walInner{path: path}
+	w := &walInner{path: path, logged: errorLog{Logger: hclog.NewNullLogger()}}
 	if err := catchPanic(func() error { return w.open(segmentBytes) }); err != nil {
 		missing := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrExist) // a listed segment is missing, or an unlisted one exists
-		if existed && (missing || !errors.As(err, new(*fs.PathError))) {
+		callFailed := errors.As(err, new(*fs.PathError)) || errors.As(err, new(syscall.Errno))
+		if existed && (missing || !callFailed) {
 			err = &CorruptError{Path: path, Reason: "the log is not readable", Err: err}
 		}
 		return nil, err
 	}
 	w.end, err = openEndMark(path)
-	if err == nil {
-		err = restrictPermissions(path)
-	}
-	if err == nil {
-		if err = catchPanic(w.checkEnd); err != nil {
-			err = errors.Join(err, w.end.close())
-		}
-	}
 	if err != nil {
 		return nil, errors.Join(err, w.WAL.Close())
 	}
-	return w, nil
+	repaired := false
+	err = catchPanic(func() (err error) {
+		if err := errors.Join(w.logged.err(), restrictPermissions(path), w.checkEnd()); err != nil {
+			return err
+		}
+		repaired, err = w.repairTail()
+		return err
+	})
+	if err == nil && !repaired {
+		return w, nil
+	}
+	if err := errors.Join(err, w.closeWithoutWriting()); err != nil {
+		return nil, err
+	}
+	return openWAL(path, segmentBytes) // the library must read the repaired files
 }
 
 // checkNoSegments is called if no segments are listed, and fails if any exist. A
@@ -123,9 +133,12 @@ func checkNoSegments(path string) error {
 }
 
 func (w *walInner) open(segmentBytes int) (err error) {
-	w.WAL, err = wal.Open(w.path, wal.WithLogger(hclog.NewNullLogger()), wal.WithSegmentSize(segmentBytes), wal.WithMetaStore(&w.segments),
+	w.WAL, err = wal.Open(w.path, wal.WithLogger(&w.logged), wal.WithSegmentSize(segmentBytes), wal.WithMetaStore(&w.segments),
 		wal.WithSegmentFiler(segment.NewFiler(w.path, privateFiles{walfs.New()})))
-	return err
+	if err != nil {
+		return errors.Join(err, w.segments.Close()) // the library would keep the file locked
+	}
+	return nil
 }
 
 // readFloor returns the stored floor, or 0 if there is none.
@@ -147,8 +160,7 @@ func (w *walInner) readFloor() (uint64, error) {
 	return binary.BigEndian.Uint64(value), nil
 }
 
-// checkEnd verifies the log's last index against the floor, the end mark and the
-// last segment.
+// checkEnd verifies the log's last index against the floor and the end mark.
 func (w *walInner) checkEnd() (err error) {
 	w.floor, err = w.readFloor()
 	if err != nil {
@@ -165,7 +177,7 @@ func (w *walInner) checkEnd() (err error) {
 		}
 		return &CorruptError{Path: path, Index: last + 1, Reason: fmt.Sprintf("the log ends before this entry, although entries up to %d had been written to disk", known)}
 	}
-	return inspectTail(w.path, last)
+	return nil
 }
 
 // setFloor durably stores the floor.
@@ -182,6 +194,9 @@ func (w *walInner) setFloor(index uint64) error {
 
 // raiseFloor records that all current entries are on disk.
 func (w *walInner) raiseFloor() error {
+	if err := w.logged.err(); err != nil {
+		return err
+	}
 	last, err := w.LastIndex()
 	if err != nil {
 		return err
@@ -212,11 +227,14 @@ func (w *walInner) StoreLog(l *raft.Log) error { return w.StoreLogs([]*raft.Log{
 // StoreLogs implements Inner. It modifies the entries, which are the Store's own
 // copies.
 func (w *walInner) StoreLogs(logs []*raft.Log) error {
+	if err := w.logged.err(); err != nil {
+		return err
+	}
 	for _, l := range logs {
 		l.Term = logs[0].Index
 	}
 	if err := w.WAL.StoreLogs(logs); err != nil {
-		return err
+		return cmp.Or(w.logged.err(), err) // after a failed rotation, err says only that the segment is sealed
 	}
 	failpoint.Reach(failpoint.AppendUnmarked)
 	return w.end.set(logs[len(logs)-1].Index)
@@ -225,8 +243,8 @@ func (w *walInner) StoreLogs(logs []*raft.Log) error {
 // Get implements Inner. The library returns nil without an error for a missing key.
 func (w *walInner) Get(key []byte) ([]byte, error) {
 	w.stableMu.RLock()
+	defer w.stableMu.RUnlock()
 	value, err := w.WAL.Get(key)
-	w.stableMu.RUnlock()
 	if err == nil && value == nil {
 		return nil, raftboltdb.ErrKeyNotFound
 	}
@@ -245,6 +263,9 @@ func (w *walInner) Set(key, value []byte) error {
 // DeleteRange implements Inner. Before truncating the end of the log, it lowers the
 // floor and the end mark. After compacting the start, it raises the floor.
 func (w *walInner) DeleteRange(lo, hi uint64) error {
+	if err := w.logged.err(); err != nil {
+		return err
+	}
 	first, err := w.FirstIndex()
 	if err != nil {
 		return err
@@ -312,7 +333,8 @@ func (w *walInner) segmentFor(index uint64) string {
 
 // Close implements Inner.
 func (w *walInner) Close() error {
-	return errors.Join(w.raiseFloor(), w.closeWithoutWriting())
+	err := errors.Join(w.raiseFloor(), w.closeWithoutWriting())
+	return cmp.Or(err, w.logged.err())
 }
 
 // closeWithoutWriting is Close for a store that has failed.

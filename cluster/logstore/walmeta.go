@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/crc32"
+	"io/fs"
+	"path/filepath"
 
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/types"
@@ -85,11 +87,13 @@ func (l *segmentList) CommitState(state types.PersistentState) error {
 		return err
 	}
 	sums := binary.BigEndian.AppendUint32(nil, l.current)
-	if err := l.SetStable(segmentsKey, sealValue(segmentsKey, binary.BigEndian.AppendUint32(sums, next))); err != nil {
-		return err
+	err = l.SetStable(segmentsKey, sealValue(segmentsKey, binary.BigEndian.AppendUint32(sums, next)))
+	if err == nil {
+		err = l.BoltMetaDB.CommitState(state)
 	}
-	if err := l.BoltMetaDB.CommitState(state); err != nil {
-		return err
+	if err != nil {
+		// bbolt returns some disk errors as plain text, which openWAL would take for corruption.
+		return &fs.PathError{Op: "update", Path: filepath.Join(l.path, metadb.FileName), Err: err}
 	}
 	l.current = next
 	return nil

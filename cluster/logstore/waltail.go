@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
+	"github.com/hashicorp/raft-wal/segment"
+
+	"github.com/treenode/treenode/cluster/wholefile"
 )
 
 // A segment is named after its first index. A 32-byte header is followed by frames
@@ -31,35 +33,58 @@ func listSegments(dir string) ([]string, error) {
 	return filepath.Glob(filepath.Join(dir, "*"+segmentSuffix))
 }
 
-// inspectTail checks the data after the last entry that the library recovered.
+// repairTail checks the data after the last entry that the library recovered, and
+// reports whether it has changed the log, which must then be reopened.
 //
 // Each batch is synced before the next is written, so only the batch that starts
 // right after last can be incomplete. An entry of a later batch means that
 // something before it is corrupt and that acknowledged entries were dropped, which
 // yields a *CorruptError. The remains of an incomplete batch are zeroed, so that
 // they are not mistaken for a later batch after new entries are written.
-func inspectTail(dir string, last uint64) error {
-	found, err := listSegments(dir)
-	if err != nil || len(found) == 0 {
-		return err
+//
+// The library appends nothing to a segment that has an index, even a torn one. A full
+// segment has its index inside the last batch, whose checksum the library has verified,
+// so only the next segment is missing. A truncation writes the index as a batch of its
+// own. That is zeroed too, since the truncation has not taken effect.
+func (w *walInner) repairTail() (repaired bool, err error) {
+	state, _, err := w.segments.read()
+	if err != nil {
+		return false, err
 	}
-	path := slices.Max(found)
-	var base uint64 // the segment's first index
-	if _, err := fmt.Sscanf(filepath.Base(path), "%d-", &base); err != nil {
-		return fmt.Errorf("segment %s: %w", path, err)
+	last, err := w.LastIndex()
+	if err != nil {
+		return false, err
+	}
+	tail := state.Segments[len(state.Segments)-1]
+	last = max(last, tail.BaseIndex-1) // an empty log may begin after a snapshot
+	path := filepath.Join(w.path, segment.FileName(tail))
+	// A killed process may not have synced the last batch, or the segment's name.
+	if err := errors.Join(syncFile(path), wholefile.SyncDir(w.path)); err != nil {
+		return false, err
 	}
 	b, size, err := readWrittenPart(path)
 	if err != nil {
+		return false, err
+	}
+	end, known, inBatch := endOfLog(b, tail.BaseIndex, last)
+	if later := laterEntry(b[end:], last); later > 0 {
+		return false, &CorruptError{Path: path, Index: last + 1, Reason: fmt.Sprintf("the entry is missing; the log continues with entry %d", later)}
+	}
+	switch {
+	case !known || len(bytes.TrimLeft(b[end:], "\x00")) == 0:
+		return false, nil
+	case inBatch && b[end] == frameIndex:
+		return true, w.finishRotation(state, last, uint64(end+frameHeaderLen)) //nolint:gosec // an offset
+	}
+	return true, zeroRange(path, end, size)
+}
+
+func syncFile(path string) error {
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
 		return err
 	}
-	end, known := endOfLog(b, base, last)
-	if later := laterEntry(b[end:], last); later > 0 {
-		return &CorruptError{Path: path, Index: last + 1, Reason: fmt.Sprintf("the entry is missing; the log continues with entry %d", later)}
-	}
-	if !known || len(bytes.TrimLeft(b[end:], "\x00")) == 0 || b[end] == frameIndex {
-		return nil // nothing follows, or the segment is full and its index follows
-	}
-	return zeroRange(path, end, size)
+	return errors.Join(f.Sync(), f.Close())
 }
 
 // readWrittenPart reads a segment without the zero pages at its end, which usually
@@ -105,8 +130,9 @@ func laterEntry(b []byte, last uint64) uint64 {
 }
 
 // endOfLog returns the offset at which the batch of entry last ends. If that entry
-// is corrupt, known is false and end is where the readable frames stop.
-func endOfLog(b []byte, base, last uint64) (end int, known bool) {
+// is corrupt, known is false and end is where the readable frames stop. inBatch
+// means that the frame before end is an entry, and not the end of a batch.
+func endOfLog(b []byte, base, last uint64) (end int, known, inBatch bool) {
 	at := min(segmentHeaderLen, len(b))
 	known = base > last // true if the segment starts after the log's last entry
 	for at+frameHeaderLen <= len(b) {
@@ -115,12 +141,13 @@ func endOfLog(b []byte, base, last uint64) (end int, known bool) {
 		case !ok && b[at] == frameCommit:
 			e.size = frameHeaderLen
 		case !ok || e.index > last:
-			return at, known
+			return at, known, inBatch
 		}
 		at += e.size
+		inBatch = ok
 		known = known || e.index == last
 	}
-	return min(at, len(b)), known
+	return min(at, len(b)), known, inBatch
 }
 
 // segmentEntry describes an entry as stored in a segment.
