@@ -2,6 +2,8 @@ package snapstore
 
 import (
 	"errors"
+	"io/fs"
+	"os"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -51,7 +53,7 @@ func (k *sink) Close() error {
 	}
 	defer k.releaseKey()
 	failpoint.Reach(failpoint.SnapshotWritten)
-	if err := k.SnapshotSink.Close(); err != nil {
+	if err := k.store.endSink(k.ID(), k.SnapshotSink.Close); err != nil {
 		return err
 	}
 	failpoint.Reach(failpoint.SnapshotUnsealed)
@@ -65,6 +67,25 @@ func (k *sink) Close() error {
 
 // Cancel implements raft.SnapshotSink.
 func (k *sink) Cancel() error {
+	if k.done {
+		return nil
+	}
 	defer k.releaseKey()
-	return k.SnapshotSink.Cancel()
+	return k.store.endSink(k.ID(), k.SnapshotSink.Cancel)
+}
+
+// endSink calls end, which is Close or Cancel of Raft's sink, and frees the space of a
+// snapshot that is not in place afterwards. After a write error, Raft leaves the state
+// file open, so removing it without truncating it would keep the disk full.
+func (s *Store) endSink(id string, end func() error) error {
+	temp := s.path(id+tempSuffix, "")
+	state, err := os.OpenFile(s.path(id+tempSuffix, StateFile), os.O_WRONLY, 0)
+	if err != nil {
+		return errors.Join(err, end(), os.RemoveAll(temp))
+	}
+	err = end()
+	if _, statErr := os.Lstat(s.path(id, "")); errors.Is(statErr, fs.ErrNotExist) {
+		err = errors.Join(err, state.Truncate(0), os.RemoveAll(temp))
+	}
+	return errors.Join(err, state.Close())
 }

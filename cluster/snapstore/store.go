@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -225,7 +226,7 @@ func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 func (s *Store) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, configIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
 	inner, err := s.FileSnapshotStore.Create(version, index, term, c, configIndex, t)
 	if err != nil {
-		return nil, err
+		return nil, errors.Join(err, s.removeUnfinished(term, index))
 	}
 	err = datadir.KeepPrivate(filepath.Join(s.dir, inner.ID()+tempSuffix))
 	if err != nil {
@@ -240,6 +241,15 @@ func (s *Store) Create(version raft.SnapshotVersion, index, term uint64, c raft.
 
 // BytesWritten returns the size of all snapshots written since Open, including unfinished ones.
 func (s *Store) BytesWritten() int64 { return s.written.Load() }
+
+// removeUnfinished removes the directory that Raft leaves if it cannot begin a snapshot.
+func (s *Store) removeUnfinished(term, index uint64) error {
+	names, err := fs.Glob(os.DirFS(s.dir), fmt.Sprintf("%d-%d-*%s", term, index, tempSuffix))
+	for _, name := range names {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(s.dir, name)))
+	}
+	return err
+}
 
 // Cover returns an error if there is a gap between the newest snapshot and the
 // start of the log.
