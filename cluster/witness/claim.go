@@ -43,12 +43,14 @@ func (f *Forgotten) Error() string {
 
 // Compare checks a server's new report against its previous one, and returns nil
 // unless it shows a rollback. A log may shrink only if a later term replaces its
-// tail.
+// tail. That includes the current term, until the log has an entry of it: a crash
+// may come between the truncation and the append.
 func Compare(known, claimed Claim) *Forgotten {
+	mayBeTruncated := claimed.Term > known.LastTerm
 	switch {
 	case !known.sameStart(claimed) && claimed.Starts <= known.Starts,
 		claimed.Term < known.Term,
-		claimed.Term == known.Term && cmp.Or(cmp.Compare(claimed.LastTerm, known.LastTerm), cmp.Compare(claimed.LastIndex, known.LastIndex)) < 0:
+		!mayBeTruncated && cmp.Or(cmp.Compare(claimed.LastTerm, known.LastTerm), cmp.Compare(claimed.LastIndex, known.LastIndex)) < 0:
 		return &Forgotten{Known: known, Claimed: claimed}
 	}
 	return nil

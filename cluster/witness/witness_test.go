@@ -9,7 +9,7 @@ import (
 )
 
 func TestCompare(t *testing.T) {
-	known := Claim{Server: "n1@a", Starts: 3, Nonce: "x", Term: 7, LastTerm: 6, LastIndex: 100}
+	known := Claim{Server: "n1@a", Starts: 3, Nonce: "x", Term: 7, LastTerm: 7, LastIndex: 100}
 	with := func(change func(*Claim)) Claim {
 		c := known
 		c.Starts, c.Nonce = 4, "y"
@@ -33,6 +33,15 @@ func TestCompare(t *testing.T) {
 		if got := Compare(known, c.claimed); (got != nil) != c.forgot {
 			t.Errorf("%s: %v, want forgotten %t", name, got, c.forgot)
 		}
+	}
+}
+
+// A follower learns of a term, reports it, and stops after that term's leader has truncated its log.
+func TestTruncationIsNoRollback(t *testing.T) {
+	known := Claim{Server: "n1@a", Starts: 3, Nonce: "x", Term: 7, LastTerm: 6, LastIndex: 100}
+	claimed := Claim{Server: "n1@a", Starts: 4, Nonce: "y", Term: 7, LastTerm: 6, LastIndex: 99}
+	if got := Compare(known, claimed); got != nil {
+		t.Errorf("Compare() = %v, want nil", got)
 	}
 }
 
