@@ -36,7 +36,8 @@ const causeUnknown = "the process ended without saying why"
 //   - Corrupt data directory: once a leader confirms that it has a majority without
 //     this node, the directory is quarantined and the node is rebuilt as a new server.
 //     Until then, or permanently if all copies are corrupt, the node stays down and
-//     reports the file and the index.
+//     reports the file and the index. A node without other members checks its files
+//     again, once in each process, and reopens if they are intact.
 //   - Full, read-only or hung disk: the node reopens when the disk accepts writes.
 //     Meanwhile it serves stale reads, and session reads up to its last index.
 //   - Its empty cluster dissolved in favor of another: the node joins that cluster as
@@ -55,6 +56,7 @@ type Supervised struct {
 	last        atomic.Pointer[Node] // the failed node, which serves reads during a disk fault
 	trouble     atomic.Pointer[Trouble]
 	starts      datadir.Starts // owned by the run goroutine
+	rechecked   bool           // recheckOnlyCopy has run; owned by the run goroutine
 	recent      recentEvents
 	eventsSaved chan struct{} // closed after the final save of the recent events
 
@@ -338,6 +340,10 @@ func (s *Supervised) repair(cause error) error {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*peer.ChangeTimeout)
 		defer cancel()
 		err := s.config.quarantine(ctx, s.listen)
+		if errors.Is(err, errOnlyCopy) && !damage.Forgotten && !s.rechecked {
+			s.rechecked = true
+			return s.config.recheckOnlyCopy()
+		}
 		if err == nil {
 			s.config.observe(event.Event{Kind: event.Aside, Err: damage})
 		}

@@ -11,8 +11,8 @@ import (
 	"github.com/treenode/treenode/internal/fault"
 )
 
-// DamageError reports corruption in a node's data directory. The node never serves
-// from that data again; see cluster.Supervise for the recovery.
+// DamageError reports corruption in a node's data directory. The node stops serving
+// from that data; see cluster.Supervise for the recovery.
 type DamageError struct {
 	// Path is the corrupt file, or the log's directory.
 	Path string
