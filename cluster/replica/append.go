@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -71,7 +72,8 @@ func (r *Replica) RemoveServer(id raft.ServerID) error {
 func (r *Replica) Bootstrap(servers []raft.Server) error {
 	// If the disk fails, Raft's loop exits without responding (see package
 	// raftfix).
-	return raftfix.EndWith(r.raft.BootstrapCluster(raft.Configuration{Servers: servers}), r.stopped).Error()
+	err := raftfix.EndWith(r.raft.BootstrapCluster(raft.Configuration{Servers: servers}), r.stopped).Error()
+	return cmp.Or(r.Failure(), err)
 }
 
 // raftError maps an error from Raft to a code that tells the caller whether the
