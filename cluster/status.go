@@ -177,7 +177,7 @@ func (n *Node) Ready(ctx context.Context) error {
 		return errs.New(errs.NotReady, nil, "%s", dissolvedMessage(v.GivenUpFor()))
 	}
 	if err != nil && n.membership.LeftOut() {
-		return errs.New(errs.NotReady, err, "the cluster has removed this server, %s: to join again, start the node with an empty data directory", n.raftID)
+		return errs.New(errs.NotReady, err, "the cluster has removed this server, %s: to join again, %s", n.raftID, fault.RebuildAdvice)
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/treenode/treenode/cluster/logstore"
+	"github.com/treenode/treenode/internal/fault"
 )
 
 // Names of the files in a data directory.
@@ -39,7 +40,7 @@ func LogAt(dir string, engine logstore.Engine) (string, logstore.Engine, error) 
 		path := filepath.Join(dir, existing.name)
 		switch _, err := os.Lstat(path); {
 		case err == nil && engine != "" && engine != existing.engine:
-			return "", "", fail(nil, "%s is a Raft log of type %s, but raft-log is set to %s; a log cannot be converted, so keep its type, or let the node rejoin with an empty data directory", path, existing.engine, engine)
+			return "", "", fail(nil, "%s is a Raft log of type %s, but raft-log is set to %s; a log cannot be converted, so keep its type, or let the node rejoin: %s", path, existing.engine, engine, fault.RebuildAdvice)
 		case err == nil:
 			return path, existing.engine, nil
 		case !errors.Is(err, fs.ErrNotExist):

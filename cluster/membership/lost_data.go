@@ -78,6 +78,6 @@ func (m *Membership) MajorityLost() fault.Fault {
 	slices.Sort(lost)
 	return fault.Fault{Code: fault.MajorityLost, Message: fmt.Sprintf(
 		"the data of %s is lost or out of date, and the other voters (%d of %d) are no majority, so waiting does not help. "+
-			"Unless that data can be brought back, run \"treenode recover\" on a node with intact data, such as %s",
+			"Unless that data can be brought back, run \"treenode recover\" on a node in which \"treenode inspect\" finds no damage, such as %s",
 		strings.Join(lost, " and "), voters-len(lost), voters, m.NodeID)}
 }

@@ -242,7 +242,7 @@ func (r *Roster) requestClearance() (_ fault.Fault, err error) {
 	unlisted := !c.claim.Trusted && !slices.ContainsFunc(s.latest, r.IsSelf)
 	switch original := cmp.Or(c.originalAddr, s.duplicateAddr); {
 	case original != "":
-		return fault.Fault{Code: fault.Duplicate, Message: "server " + r.Self + " is already running at " + original + ", and this is a copy of its directory; give this node an empty data directory and a different node id"}, nil
+		return fault.Fault{Code: fault.Duplicate, Message: "server " + r.Self + " is already running at " + original + ", and this is a copy of its directory; stop this node, move the copy aside, and give the node a different node id"}, nil
 	case s.rollback != "":
 		return fault.Fault{}, r.outdatedError("this is an older copy of the data directory: " + s.rollback)
 	case joined && s.isSuperseded(r.Self, r.Network.Addr(), copied):
@@ -274,7 +274,7 @@ func (r *Roster) clearCopy(s *survey) (_ fault.Fault, err error) {
 	mustRebuild := s.outdated || t.others()-t.suspects > t.voters/2 || !slices.ContainsFunc(s.own, r.IsSelf)
 	switch {
 	case len(s.respondents) == 0 && r.clearance.demoted.Load():
-		return fault.Fault{Code: fault.AwaitRebuild, Message: "the node was demoted to a non-voter, and its data directory was copied or restored since it last ran; start it with an empty data directory, and list current members in --join"}, nil
+		return fault.Fault{Code: fault.AwaitRebuild, Message: "the node was demoted to a non-voter, and its data directory was copied or restored since it last ran; " + fault.RebuildAdvice + " with current members in --join"}, nil
 	case mustRebuild:
 		code = fault.AwaitLeader
 	case len(t.unreachable) > 0:

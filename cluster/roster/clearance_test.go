@@ -100,7 +100,7 @@ func TestClearanceAfterDemotion(t *testing.T) {
 		t.Fatalf("the original is not cleared: %s", reason)
 	}
 	markAsCopy(t, original)
-	if r, reason := returnDemoted(); r.clearance.isGranted() || !strings.Contains(reason, "with an empty data directory") {
+	if r, reason := returnDemoted(); r.clearance.isGranted() || !strings.Contains(reason, "move its data directory aside") {
 		t.Errorf("the copy: cleared %v, reason %q", r.clearance.isGranted(), reason)
 	}
 }

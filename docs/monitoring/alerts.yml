@@ -164,7 +164,7 @@ groups:
         annotations:
           summary: Node {{ $labels.instance }} fails again and again, or stays down
           description: Its process runs and starts it again after growing pauses. "treenode cluster status" names the cause.
-          action: 'Run "treenode cluster status": it names the cause. A removed node needs an empty directory to join again.'
+          action: 'Run "treenode cluster status": it names the cause. To let a removed node join again, move its data directory aside once the others have a leader.'
       - alert: TreenodeDiskFull
         expr: treenode_disk_lacking{job=~"treenode.*"} == 1
         for: 1m

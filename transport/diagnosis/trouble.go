@@ -14,21 +14,21 @@ var remedies = map[fault.Code]string{
 	fault.DiskReadOnly:       "the kernel makes a file system read-only after an error (see dmesg): stop the node, unmount the file system, run fsck, mount it, and start the node (see docs/operating/disks.md, \"Full and read-only disks\")",
 	fault.AuditFailed:        "fix the reported problem, or free some space: the node can't run without its audit log, and restarts automatically (see docs/operating/audit.md, \"When it can't be written\")",
 	fault.DiskFull:           "free some space, or enlarge the file system: the node resumes automatically. In its data directory only damaged-*, replaced-by-* and older archives in backups may be deleted: the newest may be your last backup (see docs/operating/disks.md, \"Full and read-only disks\")",
-	fault.DirectoryLost:      "if the data directory was unmounted, mount it. Then run `systemctl restart treenode`: an empty directory is rebuilt from the other nodes (see docs/operating/disks.md, \"A directory that was deleted\")",
-	fault.DiskSlow:           "look at dmesg, smartctl and what else writes to that disk; another node leads meanwhile. If it stays slow, copy its archives away, replace it and start the node with an empty data directory (see docs/operating/disks.md, \"Full and read-only disks\")",
+	fault.DirectoryLost:      "if the data directory was unmounted, mount it. Then run `systemctl restart treenode`. If the data is gone, first wait until the other nodes have a leader: the node is rebuilt from them (see docs/operating/disks.md, \"A directory that was deleted\")",
+	fault.DiskSlow:           "look at dmesg, smartctl and what else writes to that disk; another node leads meanwhile. If it stays slow, " + newDiskAdvice + " (see docs/operating/disks.md, \"Full and read-only disks\")",
 	fault.RolledBack:         "the disk is fine, but an old copy of the node's data was restored. Start any nodes that are down: once they have a leader, this one is rebuilt from them automatically. " + noIntactNodeAdvice + " (see docs/operating/disks.md, \"Directories that were copied\")",
 	fault.NewerFormat:        "the cluster's log needs a newer version than the one installed: reinstall the newer one, then `systemctl restart treenode`. Its data is intact (see docs/operating/upgrades.md, \"The way back\")",
-	fault.OnlyCopy:           "this may be the only copy: stop the node, move its data directory aside, and restore the newest archive. Delete nothing: the last archives may be in that directory, below backups (see docs/operating/backup.md, \"The only node is damaged\")",
+	fault.OnlyCopy:           "this may be the only copy: check the disk with dmesg and smartctl, and restart the node, which checks its files again. If it stays down, stop it and run \"treenode inspect\" on its data directory. If that finds no damage, and this is a single server, run \"treenode recover\". As the last resort, move its data directory aside, and restore the newest archive. Delete nothing: the last archives may be in that directory, below backups (see docs/operating/backup.md, \"The only node is damaged\")",
 	fault.Corrupt:            "leave the node's data directory alone, and start any nodes that are down: once they have a leader, this node is rebuilt from them. Then check its disk with dmesg and smartctl. " + noIntactNodeAdvice + " (see docs/operating/disks.md, \"Damage\")",
 	fault.DiskHung:           "look at dmesg, the controller and the network to the storage; a restart does not help. The node resumes once the disk responds (see docs/operating/disks.md, \"Full and read-only disks\")",
-	fault.WriteFailed:        "look at dmesg and smartctl: the node resumes once the disk accepts writes. If it keeps failing, copy its archives away, replace the disk and start the node with an empty data directory: it is rebuilt from the others, if there are any (see docs/operating/disks.md)",
-	fault.Duplicate:          "stop this copy. To add a node, start it with an empty data directory and a --node-id of its own (see docs/operating/disks.md, \"Directories that were copied\")",
+	fault.WriteFailed:        "look at dmesg and smartctl: the node resumes once the disk accepts writes. If it keeps failing, " + newDiskAdvice + " (see docs/operating/disks.md)",
+	fault.Duplicate:          "stop this copy. To add a node, move the copied directory aside once the other nodes have a leader, and start it with a --node-id of its own (see docs/operating/disks.md, \"Directories that were copied\")",
 	fault.AwaitCertificate:   "renew the certificates of the nodes that do not respond: nothing is lost (see docs/operating/certificates.md, \"Renew a certificate\")",
 	fault.AwaitAllVoters:     "start the nodes that do not respond. " + trustAdvice,
 	fault.AwaitLeader:        "start the other nodes, or fix the network between their peer ports: this node is then rebuilt from them. " + trustAdvice,
 	fault.AwaitVoters:        "start the nodes that do not respond, or fix the network to their peer ports: this node then resumes voting automatically. If they are lost for good, see docs/operating/backup.md, \"Most nodes are lost for good\"",
-	fault.AwaitRecovery:      "this node cannot be rebuilt until you have run \"treenode recover\" on a node with intact data. Then start this one with an empty data directory (see docs/operating/backup.md, \"Most nodes are lost for good\")",
-	fault.MajorityLost:       "if the missing data is only on a disk that is not mounted, mount it. Otherwise stop all nodes, and run `treenode recover --data-dir /var/lib/treenode --accept-data-loss` on the intact node with the newest log. Start that node, and then the others with empty data directories (see docs/operating/backup.md, \"Most nodes are lost for good\")",
+	fault.AwaitRecovery:      "this node cannot be rebuilt without a leader. If the data of most nodes is lost for good, run \"treenode recover\" on a node in which \"treenode inspect\" finds no damage. Then, " + fault.RebuildAdvice + " (see docs/operating/backup.md, \"Most nodes are lost for good\")",
+	fault.MajorityLost:       "if the missing data is only on a disk that is not mounted, mount it. If it is lost for good, stop all nodes, and run `treenode recover --data-dir /var/lib/treenode --accept-data-loss` on the node with the newest log in which \"treenode inspect\" finds no damage. Start that node. Once it is the leader, move the others' data directories aside, and start them (see docs/operating/backup.md, \"Most nodes are lost for good\")",
 	fault.JoinToken:          "create a join token with `treenode cluster token new`, put it into the file that the node's --join-token-file names (mode 0600), and start the node again (see docs/operating/certificates.md, \"Join tokens\")",
 	fault.NotJoined:          "start the other nodes, or correct its --join; --bootstrap-expect has to be the same on all new nodes (see docs/operating/install.md)",
 	fault.CertificateExpired: "issue a new certificate before restarting anything: the node reads it at once (see docs/operating/certificates.md, \"Renew a certificate\")",
@@ -36,9 +36,9 @@ var remedies = map[fault.Code]string{
 	fault.JoinBlocked:        "if a join token is missing, create one with `treenode cluster token new` on the other cluster and pass it with --join-token-file. If the node id is taken, choose another --node-id. If the other cluster is newer, upgrade this node first (see docs/operating/troubleshooting.md, \"Two clusters\")",
 	fault.Dissolved:          "start it with --join and the peer address of a node of that cluster (see docs/operating/troubleshooting.md, \"Two clusters\")",
 	fault.PolicyInvalid:      "fix the policy file: the change takes effect within two seconds, without a restart (see docs/operating/policy.md, \"Rules of your own\")",
-	fault.Removed:            "if the removal was intended, turn the node off. Otherwise give it an empty data directory, and it joins again: `systemctl stop treenode`, `mv /var/lib/treenode /var/lib/treenode.removed`, `systemctl start treenode` (see docs/operating/operations.md, \"Replace a node\")",
+	fault.Removed:            "if the removal was intended, turn the node off. Otherwise move its data directory aside once the other nodes have a leader, and it joins again: `systemctl stop treenode`, `mv /var/lib/treenode /var/lib/treenode.removed`, `systemctl start treenode` (see docs/operating/operations.md, \"Replace a node\")",
 	fault.NoMajority:         "leave all data directories as they are: no state has a majority, and an operator must decide which is right (see docs/operating/disks.md, \"A node that halted\")",
-	fault.Halted:             "keep a copy of the node's data directory and report the problem; then start the node with an empty directory, which is rebuilt from the other nodes (see docs/operating/disks.md, \"A node that halted\")",
+	fault.Halted:             "report the problem, and keep the node's data. To rebuild the node: " + fault.RebuildAdvice + " (see docs/operating/disks.md, \"A node that halted\")",
 	fault.Killed:             "find out what killed the process: check dmesg (out of memory) and journalctl -u treenode. The node restarts automatically (see docs/operating/disks.md, \"Crash loops\")",
 	fault.Crashed:            "keep last-crash.log from the node's data directory and report the crash. The node restarts automatically, with a growing delay (see docs/operating/disks.md, \"Crash loops\")",
 	fault.TransferHung:       "look for an intermittently slow disk or network link (treenode top); the node recovers automatically (see docs/operating/troubleshooting.md)",
@@ -46,9 +46,13 @@ var remedies = map[fault.Code]string{
 	fault.PermissionDenied:   "give the data directory to the user that the node runs as (ls -l, chown -R): the node then starts automatically (see docs/operating/install.md)",
 }
 
+// newDiskAdvice also holds for a single server, and if the disks of all nodes fail together.
+const newDiskAdvice = "stop the node, copy its data directory to another disk, and replace the disk. " +
+	"Start the node without that copy only once the other nodes have a leader: it is then rebuilt from them"
+
 // noIntactNodeAdvice is for a node that waits for a rebuild. Only an intact node can tell it that the wait
 // is in vain.
-const noIntactNodeAdvice = "If no node has intact data, waiting does not help: restore a backup with \"treenode restore\""
+const noIntactNodeAdvice = "If no node has intact data, waiting does not help: check each with \"treenode inspect\", and as the last resort restore a backup with \"treenode restore\""
 
 // trustAdvice is the last resort for copied directories when too few other members
 // remain. It must be followed on every waiting node, because one alone is not a

@@ -48,7 +48,7 @@ func TestTroubleRemedies(t *testing.T) {
 		{&cluster.GivenUp{ClusterID: "c1"}, "--join"},
 		{&fsm.Halt{Index: 7, Cause: "an invariant is broken"}, "A node that halted"},
 		{&datadir.Divergence{Index: 7}, "leave all data directories as they are"},
-		{&datadir.Divergence{Index: 7, Agreed: datadir.Digest{1}}, "then start the node with an empty directory"},
+		{&datadir.Divergence{Index: 7, Agreed: datadir.Digest{1}}, "move its data directory aside"},
 		{syscall.EADDRINUSE, "ss -ltnp"},
 		{&fs.PathError{Op: "open", Path: "/data/wal", Err: syscall.EACCES}, "chown -R"},
 		{errors.New("something new"), "journalctl"},

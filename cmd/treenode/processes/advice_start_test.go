@@ -91,7 +91,7 @@ func TestAdviceOnStarts(t *testing.T) {
 		found, inLog, fromDoctor string
 	}{
 		{datadir.Digest{}, "no digest has a majority", "Change none of the directories", "leave all data directories as they are"},
-		{datadir.Digest{1}, "has digest", "Then start this node with an empty data directory", "then start the node with an empty directory"},
+		{datadir.Digest{1}, "has digest", "move its data directory aside", "move its data directory aside"},
 	} {
 		if err := (&datadir.Divergence{Index: 7, Agreed: c.agreed}).Save(n3.Dir); err != nil {
 			t.Fatal(err)

@@ -230,7 +230,7 @@ func (in *Installation) checkCluster(ctx context.Context) error {
 	return in.checkHardware(ctx, endpoints)
 }
 
-const recoverAdvice = "If most nodes have lost their data, waiting does not help: see \"treenode recover\" in docs/operating/backup.md"
+const recoverAdvice = "If most nodes have lost their data for good, waiting does not help: see \"treenode recover\" in docs/operating/backup.md"
 
 func restoreAdvice(name string) string {
 	return fmt.Sprintf("restore a backup from the administrator's computer:\n  treenode invite %s --restore ARCHIVE | ssh %[1]s sudo treenode join", name)

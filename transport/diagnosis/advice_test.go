@@ -1,0 +1,27 @@
+package diagnosis
+
+import (
+	"regexp"
+	"testing"
+)
+
+// Advice must not cost data that is still there.
+func TestRemediesKeepData(t *testing.T) {
+	rules := []struct{ step, condition string }{
+		{`aside`, `have a leader|is the leader|last resort`},
+		{`treenode recover`, `treenode inspect.*finds no damage`},
+		{`treenode recover`, `single server|lost for good`},
+		{`restore (a|the) `, `last resort`},
+	}
+	destructive := regexp.MustCompile(`empty|wipe|rm -`)
+	for code, advice := range remedies {
+		if word := destructive.FindString(advice); word != "" {
+			t.Errorf("the advice for %s has %q, want it to move data aside: %s", code, word, advice)
+		}
+		for _, r := range rules {
+			if regexp.MustCompile(r.step).MatchString(advice) && !regexp.MustCompile(r.condition).MatchString(advice) {
+				t.Errorf("the advice for %s has %q, want %q with it: %s", code, r.step, r.condition, advice)
+			}
+		}
+	}
+}
