@@ -22,6 +22,7 @@ import (
 	"github.com/treenode/treenode/cluster/replica"
 	"github.com/treenode/treenode/cluster/roster"
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/internal/fault"
 )
 
 // Open starts a node. It may return before the node has joined a cluster; see Ready. The node takes
@@ -41,15 +42,15 @@ func Open(config Config) (*Node, error) {
 }
 
 func open(config Config) (_ *Node, err error) {
+	if _, err := datadir.FinishFounding(config.DataDir); err != nil {
+		return nil, errs.New(errs.Invalid, err, "data directory %s: cannot move the restored or recovered files into place", config.DataDir)
+	}
 	corruptionMark, err := datadir.ReadMark(config.DataDir)
 	if err != nil {
 		return nil, errs.New(errs.Invalid, err, "data directory %s can't be read", config.DataDir)
 	}
 	if corruptionMark != nil {
 		return nil, errs.New(errs.Invalid, corruptionMark.Damage(), "data directory %s cannot be used while it contains the damage marker %s", config.DataDir, datadir.MarkFile)
-	}
-	if _, err := datadir.FinishFounding(config.DataDir); err != nil {
-		return nil, errs.New(errs.Invalid, err, "data directory %s: cannot move the restored or recovered files into place", config.DataDir)
 	}
 	id, err := datadir.Open(config.DataDir, config.NodeID)
 	if err == nil {
@@ -198,7 +199,7 @@ func checkNotDiverged(dir string) error {
 	case err != nil:
 		return errs.OfDirectory(err)
 	case d != nil:
-		advice := "Then start this node with an empty data directory"
+		advice := "Then, " + fault.RebuildAdvice
 		if d.Agreed == (datadir.Digest{}) { // no majority, so this node's state may be the correct one
 			advice = "Change none of the directories until you have decided which state is right"
 		}

@@ -15,7 +15,8 @@ import (
 // steps, so that the change is atomic:
 //
 //  1. Everything is written under founding. Whatever a crash leaves there is
-//     useless, and the next attempt removes it.
+//     useless, and the next attempt removes it. Until then a node uses the old files,
+//     or refuses to start if there are none.
 //  2. founding is renamed to founded. The directory now belongs to the new cluster,
 //     and any process that opens it completes the change: it moves the old files to
 //     replaced-by-INSTANCE, moves the new files into place (the log first,
@@ -48,13 +49,16 @@ func BeginAnew(dir, nodeID string) (replaced string, err error) {
 }
 
 // replacedFiles are the previous server's files, which step 2 moves away.
-var replacedFiles = append(slices.Clone(serverFiles), PeersFile, LevelFile, StartsFile, HeardFile)
+var replacedFiles = append(slices.Clone(serverFiles), PeersFile, LevelFile, StartsFile, HeardFile, MarkFile)
 
 // PlaceFounded commits the files under FoundingDir (step 2), and returns the new
 // location of the files that they replace.
 func PlaceFounded(dir string) (replaced string, err error) {
 	from := filepath.Join(dir, FoundingDir)
-	if err := errors.Join(wholefile.SyncDir(from), os.Rename(from, filepath.Join(dir, foundedDir)), wholefile.SyncDir(dir)); err != nil {
+	if err := wholefile.SyncDir(from); err != nil {
+		return "", err
+	}
+	if err := os.Rename(from, filepath.Join(dir, foundedDir)); err != nil {
 		return "", err
 	}
 	return FinishFounding(dir)
@@ -75,6 +79,9 @@ func FinishFounding(dir string) (replaced string, err error) {
 		return "", nil
 	}
 	if err != nil {
+		return "", err
+	}
+	if err := wholefile.SyncDir(dir); err != nil { // no file may move before founded is durable
 		return "", err
 	}
 	pending := map[string]bool{}
@@ -103,7 +110,10 @@ func FinishFounding(dir string) (replaced string, err error) {
 		}
 		failpoint.Reach(failpoint.AsideStep)
 	}
-	return replaced, errors.Join(wholefile.SyncDir(dir), os.RemoveAll(from), wholefile.SyncDir(dir))
+	if err := wholefile.SyncDir(dir); err != nil {
+		return "", err
+	}
+	return replaced, errors.Join(os.RemoveAll(from), wholefile.SyncDir(dir))
 }
 
 // moveReplaced moves the previous server's files to replaced-by-INSTANCE, and

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/google/uuid"
 
@@ -111,6 +112,10 @@ func initialize(dir, nodeID string) (Identity, error) {
 		if e.Name() == BoltFile || e.Name() == WALDir || e.Name() == SnapshotDir {
 			return Identity{}, fail(&DamageError{Path: filepath.Join(dir, IdentityFile), Reason: "the file is missing, although the directory contains " + e.Name()}, "data directory %s is damaged, or not a data directory", dir)
 		}
+	}
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == FoundingDir }) {
+		return Identity{}, fail(nil, "a restore into data directory %s was interrupted: repeat \"treenode restore\", or the \"treenode join\" that ran it. "+
+			"To start without the archive's data instead, move the directory aside", dir)
 	}
 	instance, err := NewInstance()
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 
 	"github.com/hashicorp/raft"
 
@@ -21,6 +22,7 @@ import (
 	"github.com/treenode/treenode/cluster/logstore"
 	"github.com/treenode/treenode/cluster/snapstore"
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/internal/fault"
 )
 
 // Directory is a read-only view of a stopped node's data directory. The log is read
@@ -58,6 +60,17 @@ func fail(code cluster.Code, err error, format string, args ...any) *cluster.Err
 	return &cluster.Error{Code: code, Message: fmt.Sprintf(format, args...), Err: err}
 }
 
+// markDiskFailure marks an error of a file operation as fault.WriteFailed, unless the
+// caller has named a wrong directory or key.
+func markDiskFailure(err error) error {
+	switch {
+	case errors.Is(err, fs.ErrPermission), errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR),
+		errors.Is(err, logstore.ErrLocked), errors.As(err, new(*atrest.MissingKeyError)):
+		return err
+	}
+	return fault.Mark(fault.WriteFailed, err)
+}
+
 // OpenDirectory opens a data directory with the given encryption keys, which may be
 // nil. The error is a *cluster.Error. It has CodeInvalid if path is not a data
 // directory, is in use (wrapping logstore.ErrLocked) or needs a missing key
@@ -66,7 +79,7 @@ func fail(code cluster.Code, err error, format string, args ...any) *cluster.Err
 func OpenDirectory(path string, keys *atrest.Keys) (*Directory, error) {
 	d := &Directory{Path: path, keys: keys}
 	if datadir.HalfFounded(path) {
-		return nil, fail(cluster.CodeInvalid, nil, "the last step of restoring or recovering %s was interrupted: start the node once with this directory to finish that step", path)
+		return nil, halfFoundedError(path)
 	}
 	var err error
 	d.identity, err = datadir.ReadAny(path)
@@ -75,7 +88,7 @@ func OpenDirectory(path string, keys *atrest.Keys) (*Directory, error) {
 			return nil, fail(cluster.CodeInternal, corruption, "data directory %s is damaged", path)
 		}
 		if errors.As(err, new(*fs.PathError)) {
-			return nil, fail(cluster.CodeInvalid, err, "%s is not a data directory", path)
+			return nil, fail(cluster.CodeInvalid, markDiskFailure(err), "%s is not a data directory", path)
 		}
 		return nil, cluster.OfDirectory(err)
 	}
@@ -97,13 +110,17 @@ func OpenDirectory(path string, keys *atrest.Keys) (*Directory, error) {
 		case errors.Is(err, fs.ErrNotExist):
 			return nil, fail(cluster.CodeInvalid, err, "data directory %s has no log", path)
 		}
-		return nil, fail(cluster.CodeInvalid, err, "data directory %s can't be read", path)
+		return nil, fail(cluster.CodeInvalid, markDiskFailure(err), "data directory %s can't be read", path)
 	}
 	d.first, d.last = d.log.Range()
 	if err := d.findSnapshots(); err != nil {
-		return nil, errors.Join(fail(cluster.CodeInvalid, err, "data directory %s can't be read", path), d.log.Close())
+		return nil, errors.Join(fail(cluster.CodeInvalid, markDiskFailure(err), "data directory %s can't be read", path), d.log.Close())
 	}
 	return d, nil
+}
+
+func halfFoundedError(path string) error {
+	return fail(cluster.CodeInvalid, nil, "the last step of restoring or recovering %s was interrupted: start the node once with this directory to finish that step", path)
 }
 
 // Close removes the copy of the log.

@@ -89,7 +89,7 @@ func (d *Directory) Recover(r Recovery) (_ Founded, err error) {
 	}
 	locked, err := logstore.Open(path, logstore.Options{Engine: engine, Keys: atrest.NewRing(d.keys)})
 	if err != nil {
-		return Founded{}, fail(cluster.CodeInvalid, err, "data directory %s", d.Path)
+		return Founded{}, fail(cluster.CodeInvalid, markDiskFailure(err), "data directory %s", d.Path)
 	}
 	defer func() { err = errors.Join(err, locked.Close()) }()
 	var members []string

@@ -107,8 +107,7 @@ func Restore(r Restoration) (Founded, error) {
 	f := newCluster{dataDir: r.DataDir, nodeID: r.NodeID, advertise: r.Advertise, engine: r.RaftLog, view: r.View, term: r.Term, progress: r.Progress, keys: r.Keys}
 	founded, err := f.create(r.Raise)
 	if err != nil && created {
-		// Remove deletes the directory only if it is empty.
-		err = errors.Join(err, ignoreNotExist(os.Remove(r.DataDir)))
+		err = errors.Join(err, removeIfEmpty(r.DataDir))
 	}
 	return founded, err
 }
@@ -130,8 +129,11 @@ func (f newCluster) create(raise fsm.Raise) (Founded, error) {
 		founded.RaisedBy = Raised{Generations: raise.Generations, Index: raise.Index, Revision: raise.Index}
 		founded.Replaced, err = datadir.PlaceFounded(f.dataDir)
 	}
-	if err != nil {
-		return Founded{}, fail(cluster.CodeInvalid, err, "cannot create data directory %s", f.dataDir)
+	switch {
+	case err != nil && datadir.HalfFounded(f.dataDir):
+		return Founded{}, fail(cluster.CodeInvalid, markDiskFailure(err), "the new files in %s are complete, and the node's next start moves them into place; this attempt failed", f.dataDir)
+	case err != nil:
+		return Founded{}, fail(cluster.CodeInvalid, markDiskFailure(err), "cannot create data directory %s", f.dataDir)
 	}
 	return founded, nil
 }
@@ -144,18 +146,22 @@ func checkEmpty(dir string) (missing bool, err error) {
 		return true, nil
 	}
 	if err != nil {
-		return false, fail(cluster.CodeInvalid, err, "data directory %s can't be read", dir)
+		return false, fail(cluster.CodeInvalid, markDiskFailure(err), "data directory %s can't be read", dir)
+	}
+	if datadir.HalfFounded(dir) {
+		return false, halfFoundedError(dir)
 	}
 	for _, e := range entries {
 		if e.Name() != "lost+found" && e.Name() != datadir.FoundingDir {
-			return false, fail(cluster.CodeInvalid, nil, "data directory %s is not empty: it contains %s; restore into an empty directory", dir, filepath.Join(dir, e.Name()))
+			return false, fail(cluster.CodeInvalid, nil, "data directory %s is not empty: it contains %s; move it aside, or restore into another directory", dir, filepath.Join(dir, e.Name()))
 		}
 	}
 	return false, nil
 }
 
-func ignoreNotExist(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
+func removeIfEmpty(dir string) error {
+	err := os.Remove(dir)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrExist) { // the latter includes ENOTEMPTY
 		return nil
 	}
 	return err

@@ -83,8 +83,11 @@ func backupToFile(ctx context.Context, s *session.Session, path string, force bo
 		return err
 	}
 	f, err := wholefile.Begin(path)
-	if err != nil {
+	switch {
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission):
 		return cmdutil.Usagef("%w", err)
+	case err != nil:
+		return fmt.Errorf("writing %s: %w", path, err)
 	}
 	defer func() { err = errors.Join(err, f.Drop()) }()
 	c, err := download(ctx, s, f)

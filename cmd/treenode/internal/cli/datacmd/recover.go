@@ -49,9 +49,9 @@ func NewRecover() *cobra.Command {
 			"Changes that only the lost nodes had are gone. If several nodes survive, use\n" +
 			"the one with the highest last term; among equals, the one with the highest last\n" +
 			"entry.\n\n" +
-			"Then start this node with its usual options, and the others with empty\n" +
-			"directories and --join. Delete the lost nodes' directories: a majority of them,\n" +
-			"started together, would revive the old cluster.\n\n" +
+			"Then start this node with its usual options. Once it leads, move the others'\n" +
+			"directories aside, and start them with --join. Do so for lost nodes that come\n" +
+			"back: a majority of the old directories would revive the old cluster.\n\n" +
 			"Generations, revisions and log indexes are raised as by \"treenode restore\". The\n" +
 			"old data stays in the directory, under replaced-by-INSTANCE.\n\n" +
 			"Exit codes: 0 done, 1 failed, 2 wrong usage or no --accept-data-loss, 3 the\n" +
@@ -71,7 +71,8 @@ func NewRecover() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return withDirectory(n.dataDir, keys, func(d *offline.Directory) error { return recoverDirectory(s, d, n, accept) })
+			err = withDirectory(n.dataDir, keys, func(d *offline.Directory) error { return recoverDirectory(s, d, n, accept) })
+			return diskFailure(err)
 		},
 	}
 	cmd.Flags().BoolVar(&accept, "accept-data-loss", false, "accept losing the writes that only the lost members had")

@@ -18,6 +18,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/internal/fault"
 	"github.com/treenode/treenode/internal/phrase"
 )
 
@@ -76,7 +77,7 @@ func NewRestore() *cobra.Command {
 			"input). First stop all nodes of the old cluster permanently: clients must not\n" +
 			"find both.\n\n" +
 			"Then start \"treenode serve\" on the directory with the same --node-id, and the\n" +
-			"other nodes with empty directories and --join. If root runs this command, the\n" +
+			"other nodes with new directories and --join. If root runs this command, the\n" +
 			"files get the directory's owner.\n\n" +
 			"Generations, revisions and log indexes are raised, so clients with old\n" +
 			"generations get a conflict and read again, and the digest differs from the\n" +
@@ -119,7 +120,7 @@ func NewRestore() *cobra.Command {
 			owner := cmdutil.OwnerOf(n.dataDir)
 			founded, err := withWriteProgress(s, &r.Progress, func() (offline.Founded, error) { return offline.Restore(r) })
 			if err != nil {
-				return offlineError(err)
+				return diskFailure(offlineError(err))
 			}
 			advice, err := owner.Restore(n.dataDir)
 			if err != nil {
@@ -171,6 +172,14 @@ func offlineError(err error) error {
 	return err
 }
 
+// diskFailure gives a disk error the exit code 1. It is not for inspect, where 1 means that states differ.
+func diskFailure(err error) error {
+	if fault.Marked(err) == fault.WriteFailed {
+		return &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: err}
+	}
+	return err
+}
+
 func showRestored(s *session.Session, r RestoreResult, advice string) error {
 	return s.Show(r, func(out io.Writer) error {
 		return render.Pairs(out, append(append([][]string{
@@ -197,7 +206,7 @@ func nextStepPairs(f offline.Founded, advice string) [][]string {
 	for _, step := range []string{
 		advice,
 		fmt.Sprintf("treenode serve --node-id %s --data-dir %s, with its other flags", f.NodeID, phrase.ShellQuote(f.DataDir)),
-		"then start each other node with an empty data directory and --join",
+		"once it leads, move each other node's data directory aside, and start that node with --join",
 	} {
 		if step != "" {
 			steps = append(steps, []string{render.FirstLabel(len(steps), "next", ""), step})
