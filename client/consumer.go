@@ -137,7 +137,8 @@ func (c *Client) Claim(ctx context.Context, claims ...ConsumerClaim) (Result, er
 //
 // If nothing fits, the error has the code CodeNothingFits and an Explanation. If
 // FindClaim.Name is taken, the error has the code CodeDuplicateName and the UUID of
-// the consumer with that name.
+// the consumer with that name. If one of FindClaim.Preconditions fails, or one of
+// FindClaim.Consumers has a claim, the code is CodeConflict.
 //
 //	got, err := c.ClaimFound(ctx, client.FindClaim{
 //		Question: client.Question{Groups: []client.Group{{Resources: map[string]int64{"VCPU": 2}}}},

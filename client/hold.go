@@ -126,6 +126,7 @@ func (c *Client) newHeld(o HoldOptions, chosen wire.Chosen, renewed time.Duratio
 //
 // Hold ignores f.LeaseSeconds, f.ForSeconds and f.GraceSeconds. It uses o.Lease, o.For and o.Grace
 // instead, even if they are not set. To give the hold a time limit, call Held.SetEnd.
+// f.Preconditions apply when the claim is first made, and not when it is renewed or resumed.
 //
 // The context covers only the claim; the hold outlives it. If nothing fits, also after
 // HoldOptions.Wait, the error has the code CodeNothingFits. It has CodeNotReady while a member of

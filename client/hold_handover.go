@@ -137,6 +137,9 @@ func (c *Client) TakeOver(ctx context.Context, offer Offer, f FindClaim, o HoldO
 	if err := checkHold(ctx, &f, &o); err != nil {
 		return nil, err
 	}
+	if len(f.Preconditions) > 0 {
+		return nil, errorf(wire.CodeInvalid, "preconditions", "TakeOver does not support preconditions")
+	}
 	h := c.newHeld(o, offer.Chosen, 0, 0)
 	h.holder = newHolder()
 	h.owner = wire.ConsumerClaim{Project: f.Project, User: f.User, Type: f.Type, Details: f.Details}

@@ -43,6 +43,9 @@ func (c *Client) Reshape(ctx context.Context, r Reshape) (Result, error) {
 // Populate adds or replaces providers, which may be given in any order. It removes
 // those descendants of the given providers that are not given themselves. Each parent
 // must exist or be given; otherwise the error (CodeOrphan) names the orphans.
+//
+// A provider without Parent becomes a root. So name the rack of an existing host, or
+// the host leaves it.
 func (c *Client) Populate(ctx context.Context, providers ...PopulateProvider) (Result, error) {
 	return c.mutate(ctx, http.MethodPost, path("populate"), nil, wire.Populate{Providers: providers})
 }

@@ -11,7 +11,10 @@ import (
 // CommitOption changes what Diff returns and Commit sends.
 type CommitOption func(*commitOptions)
 
-type commitOptions struct{ createMissing, ignoreClaims bool }
+type commitOptions struct {
+	createMissing, ignoreClaims bool
+	required                    []wire.Precondition
+}
 
 // CreateMissing makes the transaction create the custom resource classes and traits
 // (CUSTOM_...) that it starts to use. Existing ones are left unchanged.
@@ -20,7 +23,7 @@ func CreateMissing() CommitOption {
 }
 
 // IgnoreClaims guards what the transaction changes instead of generations, which every
-// claim and release raises. It is then a conflict only if another client has changed
+// claim raises. It is then a conflict only if another client has changed
 // the same part of a provider: its name, parent, traits, aggregates, devices, or its
 // inventory of one class. A provider that is removed must be unchanged in all of them.
 //
@@ -34,6 +37,14 @@ func IgnoreClaims() CommitOption {
 	return func(o *commitOptions) { o.ignoreClaims = true }
 }
 
+// Require adds preconditions to the transaction, such as the Guard of a term from package
+// client/lock. If one fails, the error matches ErrConflict, but is not a *ConflictError,
+// and EditTree returns it without another attempt. A commit without changes sends nothing,
+// so it checks nothing.
+func Require(conditions ...Precondition) CommitOption {
+	return func(o *commitOptions) { o.required = append(o.required, conditions...) }
+}
+
 // Diff returns the transaction that Commit would send. Its operations turn the loaded
 // state into the current one, in a valid order. Its preconditions check that the
 // affected providers are still as they were loaded. If nothing has changed, there are
@@ -43,7 +54,7 @@ func (t *Tree) Diff(opts ...CommitOption) wire.Txn { return t.buildPlan(opts).tx
 // plan is a transaction and the data needed to interpret its result.
 type plan struct {
 	txn wire.Txn
-	// guards describes each precondition.
+	// guards describes each precondition, except those of Require, which come last.
 	guards []guard
 	// touched lists the remaining providers whose generations are taken from the
 	// result: those that were changed, and thus guarded, and those that were created.
@@ -140,6 +151,7 @@ func (t *Tree) buildPlan(opts []CommitOption) *plan {
 		d.contents(r)
 	}
 	d.guard(moved, renamed, created)
+	d.plan.txn.Preconditions = append(d.plan.txn.Preconditions, d.options.required...)
 	return &d.plan
 }
 

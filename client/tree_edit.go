@@ -22,7 +22,8 @@ const maxEditAttempts = 10
 // The error matches ErrExists if a provider of another tree has the name or UUID of a
 // new one. On a farm that is in use, pass IgnoreClaims.
 //
-// Only what edit changes is guarded. Others may change what it merely reads.
+// Only what edit changes is guarded. Others may change what it merely reads. To commit
+// only while you hold a lock, pass Require.
 //
 // After ErrOutcomeUnknown, edit is not called again. To learn the outcome, keep the
 // Tree that edit last received, and call its Commit.

@@ -12,6 +12,7 @@ import (
 // unchanged; a non-nil field replaces the old value, even if it is empty. It removes
 // those descendants of the given providers that are not given themselves. Each parent
 // must be given or be in the Tree; otherwise the error (CodeOrphan) names the orphans.
+// A provider without Parent becomes a root, even if it had a parent.
 func (t *Tree) Populate(providers ...PopulateProvider) error {
 	if len(providers) == 0 {
 		return errorf(wire.CodeInvalid, "providers", "at least one provider is needed")

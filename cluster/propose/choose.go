@@ -320,6 +320,9 @@ type chooseMessage struct {
 	Together bool               `json:"Together,omitzero"`
 	Source   []byte             `json:"Source"` // encoded by appendSource
 	Turn     *waitParams        `json:"Turn,omitzero"`
+	// Guards is how many of Claim's preconditions are the caller's. A leader that would drop them does not
+	// know this field, and so rejects the request.
+	Guards int `json:"Guards,omitzero"`
 }
 
 // command returns the question's command without any allocations. The command that is finally proposed
@@ -334,7 +337,7 @@ func (q *Question) marshal(from *source) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(chooseMessage{encoded, q.Print[:], q.Choice.Request, q.Choice.Level, q.Choice.Together, appendSource(nil, from), q.wait})
+	return json.Marshal(chooseMessage{encoded, q.Print[:], q.Choice.Request, q.Choice.Level, q.Choice.Together, appendSource(nil, from), q.wait, len(q.Choice.Preconditions)})
 }
 
 // unmarshalQuestion decodes the output of Question.marshal.
@@ -357,6 +360,12 @@ func unmarshalQuestion(body []byte) (q *Question, claim fsm.Command, from *sourc
 		return nil, claim, nil, errors.New("another node forwarded a search whose command is not a claim")
 	}
 	q.Choice.Consumers = claimOp.Consumers
+	if msg.Guards > len(claim.Txn.Preconditions) {
+		return nil, claim, nil, errors.New("the claim that another node forwarded lacks some of its preconditions")
+	}
+	if msg.Guards > 0 {
+		q.Choice.Preconditions = claim.Txn.Preconditions[:msg.Guards]
+	}
 	for _, op := range claim.Txn.Ops[1:] {
 		switch o := op.(type) {
 		case tree.SetName:

@@ -3,6 +3,7 @@ package propose
 import (
 	"encoding/json"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/treenode/treenode/cluster/errs"
@@ -27,6 +28,8 @@ func TestQuestionRoundTrip(t *testing.T) {
 		Names:     []string{"job-1", "job-2"},
 		Lease:     30,
 		Level:     "rack", Together: true,
+
+		Preconditions: []tree.Precondition{{Kind: tree.ConsumerGeneration, Consumer: tree.UUID{15}, Value: 1}},
 	}}
 	body, err := q.marshal(nil)
 	if err != nil {
@@ -59,6 +62,18 @@ func TestQuestionRoundTrip(t *testing.T) {
 	for _, bad := range []string{string(longer), "", "{}", `{"Claim": "AA==", "Print": ""}`, string(body[:len(body)-1]), `{"Wish": 1,` + string(body[1:])} {
 		if _, _, _, err := unmarshalQuestion([]byte(bad)); err == nil {
 			t.Errorf("%.40s was read", bad)
+		}
+	}
+}
+
+// An older leader rejects the key Guards. It must get that key exactly if it would drop preconditions.
+func TestOnlyFencedQuestionHasGuards(t *testing.T) {
+	for _, conditions := range [][]tree.Precondition{nil, {{Kind: tree.ConsumerGeneration, Consumer: tree.UUID{2}, Value: 1}}} {
+		choice := candidates.Choice{Consumers: []tree.ConsumerClaim{{Consumer: tree.UUID{1}}}, Preconditions: conditions}
+		q := Question{RequestID: tree.UUID{0: 1, 6: 0x70, 8: 0x80}, Choice: choice}
+		body, err := q.marshal(nil)
+		if want := conditions != nil; err != nil || strings.Contains(string(body), `"Guards"`) != want {
+			t.Errorf("got %s, %v; want the key Guards: %v", body, err, want)
 		}
 	}
 }

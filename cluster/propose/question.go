@@ -2,6 +2,7 @@ package propose
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/treenode/treenode/cluster/internal/scheduler"
 	"github.com/treenode/treenode/fsm"
@@ -46,6 +47,10 @@ func (q *Question) On(v *fsm.View, s *tree.State, at tree.Time, steps int, choos
 	if rejected := v.TooEarly(id, at); rejected != nil {
 		return Chosen{Answer: &fsm.Result{Index: v.Index, Revision: v.Tree.Revision(), Refused: rejected}}, nil
 	}
+	// The log checks them too, but its rejection would only cause another search; see Overtaken.
+	if conflict := s.CheckPreconditions(q.Choice.Preconditions); conflict != nil {
+		return Chosen{Answer: &fsm.Result{Index: v.Index, Revision: v.Tree.Revision(), Refused: conflict}}, nil
+	}
 	c := q.Choice
 	scheduler.Shorten(&c, s)
 	if limit := c.Request.MaxSteps; steps > 0 && (limit == 0 || limit > steps) {
@@ -69,8 +74,9 @@ func (q *Question) On(v *fsm.View, s *tree.State, at tree.Time, steps int, choos
 }
 
 // txnOf returns the transaction that executes a claim of a choice, provided that none of its consumers exists yet.
+// The choice's own preconditions come first.
 func txnOf(c *candidates.Choice, claim tree.Claim) tree.Txn {
-	txn := tree.Txn{Ops: c.Ops(claim, 0)}
+	txn := tree.Txn{Preconditions: slices.Clone(c.Preconditions), Ops: c.Ops(claim, 0)}
 	for i := range claim.Consumers {
 		txn.Preconditions = append(txn.Preconditions, tree.Precondition{Kind: tree.ConsumerAbsent, Consumer: claim.Consumers[i].Consumer})
 	}

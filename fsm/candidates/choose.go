@@ -32,6 +32,8 @@ type Choice struct {
 	Outer tree.UUID
 	// Details, if not empty, are recorded for each consumer.
 	Details tree.Details
+	// Preconditions are for the transaction that makes the claim. Choose ignores them.
+	Preconditions []tree.Precondition
 	// Level, if not empty, is a trait that marks one level of the trees, such as
 	// racks. The CUSTOM_ prefix may be omitted. Each consumer is placed below one
 	// marked provider, as evenly as capacity allows. With Together, all are placed

@@ -1,6 +1,9 @@
 package tree
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
 
 // Precondition is a condition on the state before a transaction; if one does
 // not hold, nothing of the transaction happens (CodeConflict).
@@ -53,6 +56,15 @@ const (
 	// Value. If the transaction makes the claim with a lease, it gets this holder; see State.HolderOf.
 	ConsumerHolder PreconditionKind = 13
 )
+
+// CheckPreconditions returns the conflict that a transaction with these preconditions would get, or nil.
+func (s *State) CheckPreconditions(conditions []Precondition) *Error {
+	if len(conditions) == 0 {
+		return nil
+	}
+	conflict, _ := errors.AsType[*Error](s.Batch().checkPreconditions(conditions))
+	return conflict
+}
 
 func (b *Batch) checkPreconditions(conditions []Precondition) error {
 	var conflicts []Conflict

@@ -39,6 +39,12 @@ func (c *call) explainNoChoice(req *findRequest, choice *candidates.Choice) erro
 	if c.previousSuccess(view, req) != nil {
 		return nil // a duplicate of the request has succeeded through another node
 	}
+	if rejected := c.authorizePreconditions(view.Tree, req); rejected != nil {
+		return rejected
+	}
+	if conflict := view.Tree.CheckPreconditions(req.conditions); conflict != nil {
+		return fromTree(conflict)
+	}
 	release, err := c.acquireSearchSlot()
 	if err != nil {
 		return err

@@ -28,6 +28,7 @@ type findRequest struct {
 	withChanges    bool
 	waitUntil      time.Time
 	within         []tree.UUID
+	conditions     []tree.Precondition
 }
 
 // findAttempt is the outcome of one attempt to find and claim.
@@ -120,16 +121,21 @@ func (c *call) parseFind(f wire.FindClaim) (*findRequest, error) {
 	if rejected != nil {
 		return nil, rejected
 	}
+	req.conditions, rejected = parseFindPreconditions(f.Preconditions, req.consumers)
+	if rejected != nil {
+		return nil, rejected
+	}
 	if req.Question.After != nil {
 		return nil, reject(wire.CodeInvalid, "find.question.after", "\"after\" only simulates a change, so a claim can't use it; apply the change first")
 	}
 	return req, nil
 }
 
-// viewForFind returns the state in which to resolve a request. Names need the current state. Without names,
-// only the cluster's rules and the leader's state matter.
+// viewForFind returns the state in which to resolve a request. Names need the current state, as do a confined
+// caller's preconditions. Without them, only the cluster's rules and the leader's state matter.
 func (c *call) viewForFind(req *findRequest) (*fsm.View, error) {
-	if req.dryRun || usesNames(req.Question) || declaresJob(req.FindClaim) {
+	checksRights := len(req.conditions) > 0 && c.caller().Confined()
+	if req.dryRun || usesNames(req.Question) || declaresJob(req.FindClaim) || checksRights {
 		return c.s.node.Read(c.r.Context(), cluster.Linearizable, 0)
 	}
 	return c.viewForRules(tree.RulesFifth)
@@ -142,6 +148,9 @@ func (c *call) attemptFind(req *findRequest) (findAttempt, error) {
 	if err != nil {
 		return findAttempt{}, err
 	}
+	if rejected := c.authorizePreconditions(view.Tree, req); rejected != nil && c.previousSuccess(view, req) == nil {
+		return findAttempt{}, rejected
+	}
 	choice, err := c.restrictedChoice(view.Tree, req.FindClaim, req.consumers)
 	if err != nil {
 		// A retry gets its earlier result even if a name that it uses has since been removed.
@@ -150,6 +159,7 @@ func (c *call) attemptFind(req *findRequest) (findAttempt, error) {
 		}
 		return findAttempt{}, prefixErrorField("find", err)
 	}
+	choice.Preconditions = req.conditions
 	if view.Tree.Rules() >= tree.RulesFourth { // older members cannot store details
 		choice.Details = req.details
 	}
@@ -322,7 +332,7 @@ func (c *call) dryRunChoice(view *fsm.View, choice *candidates.Choice) (fsm.Resu
 	if err != nil {
 		return fsm.Result{Index: view.Index, Refused: &tree.Error{Code: tree.CodeCapacityExceeded, Op: -1}}, nil // the caller explains why
 	}
-	return c.dryRun(tree.Txn{Ops: choice.Ops(claim, 0)})
+	return c.dryRun(tree.Txn{Preconditions: choice.Preconditions, Ops: choice.Ops(claim, 0)})
 }
 
 // addChosen adds each consumer's allocations to resp.

@@ -53,6 +53,11 @@ type FindClaim struct {
 	Within []string `json:"within,omitempty"`
 	// Details are recorded for each consumer. Their StartedAt is ignored.
 	Details *ConsumerDetails `json:"details,omitempty"`
+	// Preconditions must hold when the claim is made. They fence it, as with the Guard of a term from package
+	// client/lock. At most eight are allowed, each a ConsumerGeneration or ConsumerHolder of another claim.
+	// If one fails, the error has CodeConflict, even if nothing fits; a waiting claim gets that error at its
+	// turn, or earlier. A node or leader of a version without this field refuses the request.
+	Preconditions []Precondition `json:"preconditions,omitempty"`
 }
 
 // TicketNew is the ticket of a claim that is not queued yet. Without WaitSeconds such a claim does not

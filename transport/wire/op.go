@@ -134,7 +134,8 @@ type Populate struct {
 }
 
 // PopulateProvider is one provider of a Populate. A nil map or slice leaves that part of the provider
-// unchanged; a non-nil one replaces it, even if empty.
+// unchanged; a non-nil one replaces it, even if empty. Parent always applies: without it, the provider
+// becomes a root, so an existing host leaves its rack.
 type PopulateProvider struct {
 	UUID        string               `json:"uuid,omitempty"`
 	Name        string               `json:"name"`
