@@ -11,7 +11,7 @@ import (
 )
 
 // userPackages are the packages that are meant for users. scripts/apicheck has the same list.
-var userPackages = []string{"client", "client/clienttest", "client/login"}
+var userPackages = []string{"client", "client/clienttest", "client/lock", "client/login"}
 
 const notForUsers = "This package is not meant for use outside treenode: programs use package client."
 

@@ -1,0 +1,28 @@
+// Package lock provides locks and leader elections on a treenode cluster.
+//
+// [Do] runs a function while it holds a lock. [Campaign] elects one of a service's replicas, and [Leader]
+// says which. Each replica runs:
+//
+//	if err := lock.Create(ctx, c, "controller"); err != nil {
+//		return err
+//	}
+//	return lock.Campaign(ctx, c, "controller", lock.Options{Value: address}, func(ctx context.Context, term lock.Term) error {
+//		for range time.Tick(time.Second) {
+//			if _, err := c.EditTree(ctx, "host-1", reconcile, client.Require(term.Guard)); err != nil {
+//				return err // if the lock is lost, Campaign waits for it again
+//			}
+//		}
+//		return nil
+//	})
+//
+// # Fencing
+//
+// A process can lose a lock without noticing in time, for example while it is suspended. So send
+// [Term.Guard] with each write to the cluster, and [Term.Fence] with each write to another service.
+// "treenode dev --client-faults" takes locks away, so that you can test this.
+//
+// # Representation
+//
+// The lock NAME is the provider lock_NAME, which has one unit of the class CUSTOM_LOCK. The holder has
+// a leased claim on that unit, so programs in other languages can take the same lock. Locks are not reentrant.
+package lock

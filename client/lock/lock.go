@@ -1,0 +1,192 @@
+package lock
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/treenode/treenode/client"
+)
+
+const (
+	providerPrefix = "lock_" // keeps locks apart from hosts of the same name
+	resourceClass  = "CUSTOM_LOCK"
+	// retryDelay is the pause before an interrupted wait for a lock begins again.
+	retryDelay = time.Second
+	// cleanupTimeout is how long Do may still use the cluster after its context has ended.
+	cleanupTimeout = 3 * time.Second
+)
+
+var (
+	// ErrLost means that a term ended while its holder was still working.
+	ErrLost = errors.New("the lock was lost")
+	// ErrFree means that nobody holds the lock.
+	ErrFree = errors.New("nobody holds the lock")
+)
+
+// Options configure Do and Campaign. The zero value is valid.
+type Options struct {
+	// Lease is how long the lock stays taken after its holder has died: whole seconds, from 5 s to
+	// 10 minutes. The default is 30 s. An outage of half the lease can end a term.
+	Lease time.Duration
+	// Value is what Leader reports about the holder, such as its address: at most 255 bytes of
+	// UTF-8. Everybody who may read claims sees it.
+	Value string
+}
+
+// A Term is one uninterrupted period in which one holder has a lock.
+type Term struct {
+	// Value is the holder's Options.Value.
+	Value string
+	// Fence is greater in each later term. Another service is safe from earlier holders if it
+	// stores the greatest fence that it has seen, and rejects requests with a lower one.
+	Fence uint64
+	// Guard holds only during this term. Put it into client.Txn.Preconditions or
+	// client.FindClaim.Preconditions, or pass client.Require(Guard) to EditTree or Commit.
+	Guard client.Precondition
+}
+
+// IsLost reports whether err is the error of a write that t.Guard has stopped. Such an error matches
+// client.ErrConflict, so check IsLost before you retry or ignore a conflict.
+func (t Term) IsLost(err error) bool {
+	e, ok := errors.AsType[*client.Error](err)
+	guard := t.Guard.ConsumerGeneration
+	if !ok || guard == nil {
+		return false
+	}
+	return slices.ContainsFunc(e.Conflicts, func(c client.Conflict) bool { return c.Consumer == guard.Consumer })
+}
+
+// Create creates a lock, unless it exists. It is safe while somebody holds the lock. It needs the
+// role service or admin.
+func Create(ctx context.Context, c *client.Client, name string) error {
+	ctx = client.WithRequestID(ctx, "") // one ID cannot serve two writes
+	_, err := c.CreateResourceClass(ctx, resourceClass)
+	if err != nil && !errors.Is(err, client.ErrExists) {
+		return err
+	}
+	provider := providerPrefix + name
+	_, err = c.Txn(ctx, client.Txn{Ops: []client.Op{
+		{CreateProvider: &client.CreateProvider{Name: provider}},
+		{SetInventories: &client.ChangeInventories{Provider: provider, Inventories: map[string]client.Inventory{resourceClass: {Total: 1}}}},
+	}})
+	if errors.Is(err, client.ErrExists) {
+		return nil
+	}
+	return err
+}
+
+// Do waits for a lock, calls work, releases the lock, and returns work's error. It waits until ctx
+// ends, also through outages. Without an earlier Create, the error matches client.ErrNotFound.
+//
+// work must return when its context ends, which also happens when the lock is lost. Do's error then
+// matches ErrLost as well as work's error. So it does if work fails after Term.Guard has stopped a write.
+//
+// Do releases the lock even if work panics. It does not report a failed release, because the work is
+// done, and the lease frees the lock. Once ctx has ended, it tries for at most three seconds.
+func Do(ctx context.Context, c *client.Client, name string, o Options, work func(context.Context, Term) error) error {
+	own := client.WithRequestID(ctx, "") // the caller's ID is for a write of work
+	held, err := acquire(own, c, name, o)
+	if err != nil {
+		return fmt.Errorf("cannot take the lock %q: %w", name, err)
+	}
+	defer release(own, held)
+	working, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	go func() {
+		<-held.Lost() // the release closes this channel too
+		stop(ErrLost)
+	}()
+
+	// The claim has a new UUID and is never resumed, so it has generation 1 for exactly this term.
+	claim := client.ConsumerGeneration{Consumer: held.Chosen().Consumer, Generation: 1}
+	term := Term{Value: o.Value, Fence: held.Fence(), Guard: client.Precondition{ConsumerGeneration: &claim}}
+	err = work(working, term)
+	if reason := held.Err(); reason != nil {
+		// The reason is not wrapped: its outcome must not be taken for that of a write of work.
+		return errors.Join(fmt.Errorf("%w: %s", ErrLost, reason.Error()), err)
+	}
+	if err != nil && (term.IsLost(err) || isGone(working, c, claim.Consumer)) {
+		return errors.Join(ErrLost, err)
+	}
+	return err
+}
+
+// acquire waits for the lock's claim.
+func acquire(ctx context.Context, c *client.Client, name string, o Options) (*client.Held, error) {
+	unit := client.Group{Resources: map[string]int64{resourceClass: 1}}
+	find := client.FindClaim{
+		Question: client.Question{Below: providerPrefix + name, Groups: []client.Group{unit}},
+		Details:  &client.ConsumerDetails{Command: o.Value},
+	}
+	for {
+		held, err := c.Hold(ctx, find, client.HoldOptions{Wait: -1, Lease: o.Lease})
+		releasedAtOnce := client.CodeOf(err) == client.CodeConsumerNotFound
+		// After an unknown outcome, a claim that may have been made ends with its lease.
+		if !releasedAtOnce && !errors.Is(err, client.ErrOutcomeUnknown) {
+			return held, err
+		}
+		select {
+		case <-time.After(retryDelay):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// isGone reports whether the claim is known to have ended. It detects a loss that work's error hides,
+// as when that error joins those of several writes.
+func isGone(working context.Context, c *client.Client, consumer string) bool {
+	renewal, err := c.RenewHolds(working, []string{consumer})
+	return len(renewal.Gone) > 0 || errors.Is(err, ErrLost)
+}
+
+// release frees the lock. It tries until the client's timeout, or until cleanupTimeout after ctx has ended.
+func release(ctx context.Context, held *client.Held) {
+	releasing, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(cleanupTimeout, cancel) })
+	defer stop()
+	_ = held.Release(releasing) // the lease frees the lock otherwise
+}
+
+// Campaign is like Do, but waits for the lock again whenever it was lost, so it calls lead once for
+// each term. Others may have led in between: lead must read again what it needs.
+//
+// If lead returns while it has the lock, the replica resigns, and Campaign returns lead's error. To
+// resign and wait again, return ErrLost. If ctx has ended, the error matches that of ctx. After the
+// cluster was restored from a backup, it has the code client.CodeClusterMismatch: create a new client.
+func Campaign(ctx context.Context, c *client.Client, name string, o Options, lead func(context.Context, Term) error) error {
+	for {
+		err := Do(ctx, c, name, o, lead)
+		ended := ctx.Err()
+		switch {
+		case ended != nil && (err == nil || errors.Is(err, ended)):
+			return ended
+		case ended != nil:
+			return errors.Join(ended, err)
+		case !errors.Is(err, ErrLost):
+			return err
+		}
+	}
+}
+
+// Leader returns the current term of a lock, without its Guard, or ErrFree. A holder that has died
+// is reported until its lease has run out.
+func Leader(ctx context.Context, c *client.Client, name string) (Term, error) {
+	page, err := c.AllocationsPage(ctx, providerPrefix+name, 1, "")
+	if err != nil {
+		return Term{}, err
+	}
+	if len(page.Consumers) == 0 {
+		return Term{}, ErrFree
+	}
+	holder := page.Consumers[0]
+	term := Term{Fence: holder.Fence}
+	if holder.Details != nil {
+		term.Value = holder.Details.Command
+	}
+	return term, nil
+}
