@@ -172,6 +172,16 @@ func (n *Node) Exit() string {
 	return n.process.cmd.ProcessState.String()
 }
 
+// ExitCode returns the exit code of the process, or -1 if a signal ended it. It is 0 unless the process has exited.
+func (n *Node) ExitCode() int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.process == nil || n.running() {
+		return 0
+	}
+	return n.process.cmd.ProcessState.ExitCode()
+}
+
 // Signal sends a signal to the process, if it runs.
 func (n *Node) Signal(s os.Signal) error {
 	n.mu.Lock()

@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -75,6 +76,13 @@ func (d devRun) awaitText(text string) {
 	d.await(text, func() bool { return strings.Contains(d.read("stderr"), text) })
 }
 
+// guideValue waits for the guide of a run without a command, and returns the pattern's first group.
+func (d devRun) guideValue(pattern string) string {
+	d.t.Helper()
+	d.await("the guide", func() bool { return strings.Contains(d.read("stdout"), "Ctrl-C stops") })
+	return regexp.MustCompile(pattern).FindStringSubmatch(d.read("stdout"))[1]
+}
+
 // finish checks the exit code and standard error, and that no process is left.
 func (d devRun) finish(code int, pattern string) {
 	d.t.Helper()
@@ -137,10 +145,12 @@ func TestDevCancelsSubmittedJobs(t *testing.T) {
 	d.finish(0, "canceling 2 submitted jobs")
 }
 
+// A command that is slow to start, as under "go test", writes only after the first fault.
 func TestDevFaultsWithCommand(t *testing.T) {
-	d := newDevRun(t, "--faults", "--", "sh", "-ec", `until grep -q ' restart n' stderr; do sleep 0.2; done; "$PROGRAM" claim new host-2:VCPU=2 --name forgotten`)
+	d := newDevRun(t, "--faults", "--", "sh", "-ec", `until grep -q ' kill -9 n' stderr; do sleep 0.2; done
+		"$PROGRAM" claim new host-2:VCPU=2 --name forgotten`)
 	d.start()
-	d.finish(0, `kill -9 n., the leader.*pause n.*kill -9 n., the leader.*restart n.*faults, [1-9]\d* elections\n`+
+	d.finish(0, `kill -9 n., the leader.*earlier faults do not count\ndev: 0 faults, 0 elections\ndev: warning: the run ended before[^\n]*\n`+
 		`dev: all 3 replicas have the same digest, \w+\ndev: a new claim is left: forgotten host-2:VCPU=2\n$`)
 }
 
@@ -170,12 +180,47 @@ func TestDevKeepsLogOfFailedStart(t *testing.T) {
 	}
 }
 
+func TestDevKeepsLogOfCrash(t *testing.T) {
+	for _, flag := range []string{"--nodes=1", "--client-faults"} {
+		t.Run(flag, func(t *testing.T) {
+			d := newDevRun(t, flag, "--base-port", "0")
+			d.start()
+			pid, err := strconv.Atoi(d.guideValue(`\nn1 +\S+ +(\d+)`))
+			d.check(err)
+			d.check(syscall.Kill(pid, syscall.SIGABRT))
+			d.awaitText("n1 exited")
+			d.check(d.cmd.Process.Signal(syscall.SIGINT))
+			d.finish(0, `n1 crashed.*its log stays in \S+/n1.log`)
+			if logs, _ := filepath.Glob(d.cmd.Dir + "/treenode-dev-*/n1.log"); len(logs) != 1 {
+				t.Errorf("got the logs %v, want the one that the warning names", logs)
+			}
+		})
+	}
+}
+
+// As on macOS, /proc/cpuinfo describes no processors.
+func TestDevWithoutHardware(t *testing.T) {
+	d := newDevRun(t)
+	const hide = "mount -t tmpfs none /sys && mount --bind /dev/null /proc/cpuinfo"
+	probe := exec.CommandContext(t.Context(), "unshare", "--map-root-user", "--mount", "sh", "-c", hide)
+	if out, err := probe.CombinedOutput(); err != nil {
+		slowtest.Unable(t, "cannot use a mount namespace: "+string(out))
+	}
+	d.cmd.Path, d.cmd.Args = probe.Path, probe.Args
+	d.cmd.Args[len(d.cmd.Args)-1] += ` && exec "$PROGRAM" dev --nodes 1 -- sh -c 'exit 7'`
+	d.start()
+	d.finish(7, "this machine is not a provider")
+}
+
 func TestDevRejects(t *testing.T) {
 	for _, test := range []struct {
 		args, stderr string
 		code         int
 	}{
 		{"--faults --nodes 2", "at least 3 nodes", 2},
+		{"--client-faults --nodes 1", "at least 3 nodes", 2},
+		{"--client-faults --faults", "cannot be combined", 2},
+		{"--client-faults --once", "--once cannot", 2},
 		{"--once -- true", "--once cannot", 2},
 		{"true", "put -- before", 2},
 		{"--", "must follow", 2},

@@ -17,16 +17,22 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
+func buildScheduler(t *testing.T) string {
+	t.Helper()
+	program := filepath.Join(t.TempDir(), "scheduler")
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, "../../../client/examples/scheduler").CombinedOutput(); err != nil {
+		t.Fatalf("go build: %v\n%s", err, out)
+	}
+	return program
+}
+
 // Two copies of the example scheduler get the same tasks, and the leader is killed while they work. A third
 // of the tasks fit only on a host that is added afterwards.
 func TestExampleSchedulerPlacesEachTaskOnce(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	const tasks, hostCPUs = 150, 100
-	program := filepath.Join(t.TempDir(), "scheduler")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, "../../../client/examples/scheduler").CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
+	program := buildScheduler(t)
 	cluster, c := startCluster(t, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	var copies sync.WaitGroup

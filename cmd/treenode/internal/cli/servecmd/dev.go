@@ -39,13 +39,14 @@ const (
 )
 
 type devOptions struct {
-	nodes    int
-	dir      string
-	basePort int
-	once     bool
-	verbose  bool
-	faults   bool
-	example  string
+	nodes        int
+	dir          string
+	basePort     int
+	once         bool
+	verbose      bool
+	faults       bool
+	clientFaults bool
+	example      string
 }
 
 // NewDev returns the "dev" command.
@@ -59,10 +60,14 @@ func NewDev() *cobra.Command {
 			"With a command, use free ports, run the command with TREENODE_ENDPOINTS set, and exit with its exit code. " +
 			"It inherits no OS_* variable, and no TREENODE_* variable but TREENODE_RUN_DIR.\n\n" +
 			"--faults kills, pauses or restarts one node every few seconds. Every other fault is a kill -9 of the leader. " +
-			"At the end, dev lists the new claims that are left, and fails unless all replicas have the same digest.",
+			"Ten calm seconds follow every fourth. Faults before the command's first write are not counted.\n\n" +
+			"--client-faults makes calls fail. Three seconds after the first write, it releases all leased claims but those of jobs. " +
+			"Three seconds later, it pauses all followers for seven seconds. It repeats this after 10 calm seconds, then 20, and so on.\n\n" +
+			"With either flag, dev finally lists the new claims that are left, and fails unless all replicas have the same digest.",
 		Example: "  treenode dev --example gpu-farm    # racks, hosts, GPUs, licences and claims\n" +
 			"  treenode dev -- go test -count=1   # your tests, against a fresh cluster\n" +
 			"  treenode dev --faults -- ./myapp   # your program, while nodes die\n" +
+			"  treenode dev --client-faults -- ./myapp\n" +
 			"  treenode dev --dir ./data --nodes 5",
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -89,6 +94,7 @@ func NewDev() *cobra.Command {
 	f.StringVar(&o.dir, "dir", "", "data directory (default: a temporary one, removed on exit)")
 	f.IntVar(&o.basePort, "base-port", devBasePort, "first port; each node uses two; 0 picks free ports, which is the default with a command")
 	f.BoolVar(&o.faults, "faults", false, "kill, pause and restart nodes, and compare the replicas at the end")
+	f.BoolVar(&o.clientFaults, "client-faults", false, "take leases away, and lose the majority for a while")
 	f.BoolVar(&o.once, "once", false, "print the tree and exit")
 	f.BoolVar(&o.verbose, "verbose", false, "show the nodes' logs")
 	f.StringVar(&o.example, "example", "", "load an example instead of this host's hardware: "+strings.Join(exampleNames(), ", "))
@@ -107,13 +113,19 @@ func (o devOptions) check(args []string, dash int) error {
 		return cmdutil.Usagef("--nodes: %d must be from 1 to 9", o.nodes)
 	case o.faults && o.nodes < minFaultNodes:
 		return cmdutil.Usagef("--faults needs at least %d nodes, so that a majority stays alive", minFaultNodes)
-	case o.once && (o.faults || len(args) > 0):
-		return cmdutil.Usagef("--once cannot be combined with --faults or a command")
+	case o.clientFaults && o.faults:
+		return cmdutil.Usagef("--client-faults cannot be combined with --faults: use one in each run")
+	case o.clientFaults && o.nodes < minFaultNodes:
+		return cmdutil.Usagef("--client-faults needs at least %d nodes", minFaultNodes)
+	case o.once && (o.injectsFaults() || len(args) > 0):
+		return cmdutil.Usagef("--once cannot be combined with --faults, --client-faults or a command")
 	case o.example != "" && Examples[o.example] == nil:
 		return cmdutil.Usagef("--example: %q is not one of %s", o.example, strings.Join(exampleNames(), ", "))
 	}
 	return nil
 }
+
+func (o devOptions) injectsFaults() bool { return o.faults || o.clientFaults }
 
 // stopSignals returns the signals that end a run. Under nohup, SIGHUP is not among them.
 func stopSignals() []os.Signal {
@@ -159,14 +171,14 @@ func runDev(cmd *cobra.Command, o devOptions, command *devCommand) (err error) {
 		return err
 	}
 	defer c.Close()
-	out, notes := cmd.OutOrStdout(), stderr
+	out := cmd.OutOrStdout()
 	if command != nil {
-		out, notes = io.Discard, io.Discard
+		out = io.Discard
 	}
 	if o.example != "" {
 		err = devExample(ctx, c, o.example, out)
 	} else {
-		err = devPublish(ctx, c, out, notes)
+		err = devPublish(ctx, c, command != nil, out, stderr)
 	}
 	if err != nil || o.once {
 		return err
@@ -183,8 +195,12 @@ func runDev(cmd *cobra.Command, o devOptions, command *devCommand) (err error) {
 		render.Linef(stderr, "dev: stopping")
 		return nil
 	}
-	if o.faults {
-		faults := faultRun{cluster: cluster, client: c, stderr: stderr}
+	crashes := &crashList{ignoreKills: command == nil}
+	if o.injectsFaults() {
+		faults := faultRun{
+			cluster: cluster, client: c, stderr: stderr, crashes: crashes,
+			clientFaults: o.clientFaults, awaitsWrite: command != nil || o.clientFaults,
+		}
 		if faultErr := faults.during(ctx, func() { err = work() }); faultErr != nil {
 			keepDir = true
 			render.Linef(stderr, "dev: the nodes' data and logs stay in %s", o.dir)
@@ -193,11 +209,14 @@ func runDev(cmd *cobra.Command, o devOptions, command *devCommand) (err error) {
 	} else {
 		supervising, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		defer cancel()
-		go superviseNodes(supervising, cluster, stderr)
+		go superviseNodes(supervising, cluster, crashes, stderr)
 		err = work()
 	}
 	if command != nil {
 		err = errors.Join(err, cancelSubmittedJobs(context.WithoutCancel(ctx), c, stderr))
+	}
+	if crashes.report(cluster, stderr) {
+		keepDir = true
 	}
 	return err
 }
@@ -250,18 +269,23 @@ func devCluster(o devOptions, portsExplicit bool, stderr io.Writer) (*local.Clus
 	return cluster, err
 }
 
-// devPublish publishes this host's hardware and prints its tree.
-func devPublish(ctx context.Context, c *client.Client, out, stderr io.Writer) error {
+// devPublish publishes this host's hardware, if it can be read. It prints the host's tree or, with brief, only its name.
+func devPublish(ctx context.Context, c *client.Client, brief bool, out, stderr io.Writer) error {
 	machine, err := hardware.Read(hardware.Root("/"))
 	if err != nil {
-		return err
-	}
-	for _, note := range machine.Notes {
-		render.Linef(stderr, "host: %s", note)
+		render.Linef(stderr, "dev: this machine is not a provider, because its hardware cannot be read (%v); for providers, add --example gpu-farm", err)
+		return nil
 	}
 	report, err := agent.Publish(ctx, c, machine, hardware.Options{})
 	if err != nil {
 		return err
+	}
+	if brief {
+		render.Linef(stderr, "dev: this machine is the provider %s", report.Host)
+		return nil
+	}
+	for _, note := range machine.Notes {
+		render.Linef(stderr, "host: %s", note)
 	}
 	tree, err := c.Tree(ctx, report.Host)
 	if err != nil {
@@ -297,7 +321,7 @@ func devGuide(ctx context.Context, c *client.Client, cluster *local.Cluster, o d
 		commands = []string{"treenode claim new " + devHost(ctx, c) + ":VCPU=1,MEMORY_MB=512"}
 	}
 	var kill []string
-	if !o.faults { // the faults change the leader and its PID
+	if !o.injectsFaults() { // the faults change the leader and its PID
 		kill = []string{fmt.Sprintf("%-41s # the leader; it comes back after %v", "kill -9 "+strconv.Itoa(leader.PID()), devRestartDelay)}
 	}
 	commands = slices.Concat([]string{"treenode tree"}, commands, kill, []string{
@@ -343,45 +367,4 @@ func devHost(ctx context.Context, c *client.Client) string {
 		break
 	}
 	return "PROVIDER"
-}
-
-// superviseNodes restarts nodes that exit, until ctx is done.
-func superviseNodes(ctx context.Context, cluster *local.Cluster, stderr io.Writer) {
-	ended := make(chan *local.Node)
-	watch := func(n *local.Node) {
-		select {
-		case <-n.Exited():
-			select {
-			case ended <- n:
-			case <-ctx.Done():
-			}
-		case <-ctx.Done():
-		}
-	}
-	for _, n := range cluster.Nodes {
-		go watch(n)
-	}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case n := <-ended:
-			render.Linef(stderr, "dev: %s exited (%s); the others keep running. Restarting it in %v", n.ID, n.Exit(), devRestartDelay)
-			go func() {
-				select {
-				case <-time.After(devRestartDelay):
-				case <-ctx.Done():
-					return
-				}
-				if err := n.Start(); err != nil {
-					render.Linef(stderr, "dev: %v", err)
-					return
-				}
-				if n.WaitReady(ctx) == nil {
-					render.Linef(stderr, "dev: %s is back, pid %d", n.ID, n.PID())
-				}
-				watch(n)
-			}()
-		}
-	}
 }

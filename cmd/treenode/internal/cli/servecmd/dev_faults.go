@@ -23,6 +23,12 @@ const (
 	faultInterval = time.Second
 	// faultDuration is how long a node stays dead or paused. It is long enough for an election.
 	faultDuration = 2 * time.Second
+	// calmDuration is the time without faults after every faultsPerRound. It must exceed the six seconds
+	// for which a new leader serves no waiting claims.
+	calmDuration   = 10 * time.Second
+	faultsPerRound = 4
+	// faultPollInterval is the pause between two checks of the cluster while no fault is active.
+	faultPollInterval = 250 * time.Millisecond
 	// statusTimeout limits one round of status requests, during which a node may die.
 	statusTimeout = 5 * time.Second
 	// maxRevivals is how often in a row a node is started before it counts as broken.
@@ -46,17 +52,22 @@ var faultCycle = []fault{
 	killLeader, {"restart", syscall.SIGTERM, true},
 }
 
-// faultRun injects the faults of "treenode dev --faults". A fault begins only when all nodes are ready,
-// so a majority stays alive.
+// faultRun injects the faults of "treenode dev --faults" or "--client-faults". A fault begins only when all
+// nodes are ready, so with --faults a majority stays alive.
 type faultRun struct {
-	cluster *local.Cluster
-	client  *client.Client
-	stderr  io.Writer
+	cluster      *local.Cluster
+	client       *client.Client
+	stderr       io.Writer
+	crashes      *crashList
+	clientFaults bool
+	// awaitsWrite is set until the first write, before which a command may still be compiling.
+	awaitsWrite bool
 
-	started   time.Time
-	firstTerm uint64
-	oldClaims map[string]bool // by consumer UUID
-	injected  int
+	started       time.Time
+	firstTerm     uint64
+	firstRevision uint64
+	oldClaims     map[string]bool // by consumer UUID
+	injected      int
 }
 
 // during injects faults until work returns or ctx is done, and prints the report after work has returned.
@@ -73,6 +84,10 @@ func (r *faultRun) during(ctx context.Context, work func()) error {
 		return err
 	}
 	r.firstTerm = status.Term
+	r.firstRevision, err = r.revision(ctx)
+	if err != nil {
+		return err
+	}
 	r.started = time.Now()
 
 	injecting, stop := context.WithCancel(ctx)
@@ -86,13 +101,77 @@ func (r *faultRun) during(ctx context.Context, work func()) error {
 
 // injectAll injects faults until ctx is done, or the cluster fails to recover from one.
 func (r *faultRun) injectAll(ctx context.Context) error {
-	for sleep(ctx, faultInterval) {
-		if err := r.inject(ctx, faultCycle[r.injected%len(faultCycle)]); err != nil && ctx.Err() == nil {
-			r.logf("no more faults: the cluster has not recovered")
+	inject := r.injectNodeFaults
+	if r.clientFaults {
+		inject = r.injectClientFaults
+	}
+	if err := inject(ctx); ctx.Err() == nil {
+		r.logf("no more faults: the cluster has not recovered")
+		return err
+	}
+	return nil
+}
+
+// injectNodeFaults repeats faultCycle until a step fails. It does not wait for the first write, because a
+// command may only read.
+func (r *faultRun) injectNodeFaults(ctx context.Context) error {
+	for {
+		pause := faultInterval
+		if r.injected > 0 && r.injected%faultsPerRound == 0 {
+			pause = calmDuration
+			r.logf("no faults for %v", pause)
+		}
+		if err := r.rest(ctx, pause); err != nil {
+			return err
+		}
+		if err := r.inject(ctx, faultCycle[r.injected%len(faultCycle)]); err != nil {
 			return err
 		}
 	}
+}
+
+// rest keeps all nodes running for d. If the first write comes meanwhile, it returns faultInterval after that instead.
+func (r *faultRun) rest(ctx context.Context, d time.Duration) error {
+	for end := time.Now().Add(d); time.Now().Before(end); {
+		_, term, err := r.revive(ctx)
+		if err != nil {
+			return err
+		}
+		if r.detectFirstWrite(ctx, term) {
+			end = time.Now().Add(faultInterval)
+		}
+		if !sleep(ctx, min(faultPollInterval, time.Until(end))) {
+			return ctx.Err()
+		}
+	}
 	return nil
+}
+
+// detectFirstWrite reports whether the first write has happened since the last call. If so, faults and
+// elections are counted from now, which is in the given term.
+func (r *faultRun) detectFirstWrite(ctx context.Context, term uint64) bool {
+	if !r.awaitsWrite {
+		return false
+	}
+	revision, err := r.revision(ctx)
+	if err != nil || revision == r.firstRevision { // revive reports a lasting failure
+		return false
+	}
+	if r.injected > 0 {
+		r.logf("the command has begun to write; earlier faults do not count")
+	}
+	r.awaitsWrite = false
+	r.injected = 0
+	r.firstTerm = term
+	return true
+}
+
+// revision returns the number of writes that the cluster has accepted.
+func (r *faultRun) revision(ctx context.Context) (uint64, error) {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	page, err := r.client.RootsPage(ctx, 1, "")
+	return page.Revision, err
 }
 
 // inject applies a fault, and undoes it even if ctx is done meanwhile.
@@ -145,6 +224,7 @@ func (r *faultRun) revive(ctx context.Context) (leader *local.Node, term uint64,
 					return nil, 0, fmt.Errorf("node %s keeps exiting (%s); see %s", n.ID, n.Exit(), n.LogPath())
 				}
 				revivals[n.ID]++
+				r.crashes.check(n)
 				r.logf("%s exited unexpectedly (%s); starting it again", n.ID, n.Exit())
 				err = n.Start()
 			default:

@@ -21,15 +21,18 @@ const maxListedClaims = 20
 // report revives all nodes, and prints the outcome of the run. It fails unless all replicas are
 // known to be equal.
 func (r *faultRun) report(ctx context.Context) error {
-	faults := phrase.Count(r.injected, "fault")
 	_, term, err := r.revive(ctx)
 	if err != nil {
-		return fmt.Errorf("after %s, the replicas cannot be compared: %w", faults, err)
+		return fmt.Errorf("after %s, the replicas cannot be compared: %w", phrase.Count(r.injected, "fault"), err)
 	}
+	r.detectFirstWrite(ctx, term)
 	// Each election begins a term.
-	render.Linef(r.stderr, "dev: %s, %s", faults, phrase.Count(int64(term-r.firstTerm), "election")) //nolint:gosec // a small number
-	if r.injected == 0 {
-		render.Linef(r.stderr, "dev: warning: the run ended before the first fault, which comes after %v", faultInterval)
+	elections := int64(term - r.firstTerm) //nolint:gosec // a small number
+	render.Linef(r.stderr, "dev: %s, %s", phrase.Count(r.injected, "fault"), phrase.Count(elections, "election"))
+	if r.awaitsWrite {
+		render.Linef(r.stderr, "dev: warning: nothing was written to the cluster, so no write has met a fault")
+	} else if r.injected == 0 {
+		render.Linef(r.stderr, "dev: warning: the run ended before the first fault that counts; keep writing for 30 seconds")
 	}
 	if err := r.compareReplicas(ctx); err != nil {
 		return err

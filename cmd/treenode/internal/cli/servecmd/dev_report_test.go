@@ -38,7 +38,7 @@ func TestCompareReplicas(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer c.Close()
-			run := faultRun{cluster: cluster, client: c, stderr: io.Discard}
+			run := faultRun{cluster: cluster, client: c, stderr: io.Discard, crashes: new(crashList)}
 			err = run.compareReplicas(t.Context())
 			if (err == nil) != (test.want == "") || (err != nil && !strings.Contains(err.Error(), test.want)) {
 				t.Errorf("got the error %v, want %q", err, test.want)
