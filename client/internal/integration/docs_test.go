@@ -16,8 +16,8 @@ import (
 
 // pageImports are the packages that the page's functions may use.
 var pageImports = []string{
-	"context", "crypto/tls", "crypto/x509", "errors", "log", "sync", "testing", "time", "github.com/treenode/treenode/client",
-	"github.com/treenode/treenode/client/clienttest", "github.com/treenode/treenode/client/login",
+	"context", "crypto/tls", "crypto/x509", "errors", "log", "testing", "time", "github.com/treenode/treenode/client",
+	"github.com/treenode/treenode/client/clienttest", "github.com/treenode/treenode/client/lock", "github.com/treenode/treenode/client/login",
 }
 
 // TestGoPage compiles the code of docs/programming/go.md as one package, together with a test that calls it, and runs it.
@@ -75,7 +75,7 @@ func TestGoPage(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), program, "-test.v", "-test.timeout=3m")
 	cmd.Env = append(os.Environ(), "EXAMPLE_SCHEDULER="+scheduler, "EXAMPLE_PYTHON="+python, "no_proxy=*")
 	out, err := cmd.CombinedOutput()
-	for _, want := range []string{"claimed on host-", "PASS: TestPage", "PASS: TestClaimOnce", "PASS: TestLock", "PASS: TestElection"} {
+	for _, want := range []string{"claimed on host-", "PASS: TestPage", "PASS: TestClaimOnce", "PASS: TestController", "PASS: TestPythonRetries"} {
 		if err != nil || !strings.Contains(string(out), want) {
 			t.Fatalf("%v; want %q in:\n%s", err, want, out)
 		}
