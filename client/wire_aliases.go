@@ -999,6 +999,12 @@ type Explanation = wire.Explanation
 //
 //	// Details are recorded for each consumer. Their StartedAt is ignored.
 //	Details *ConsumerDetails
+//
+//	// Preconditions must hold when the claim is made. They fence it, as with the Guard of a term from package
+//	// client/lock. At most eight are allowed, each a ConsumerGeneration or ConsumerHolder of another claim.
+//	// If one fails, the error has CodeConflict, even if nothing fits; a waiting claim gets that error at its
+//	// turn, or earlier. A node or leader of a version without this field refuses the request.
+//	Preconditions []Precondition
 type FindClaim = wire.FindClaim
 
 // Finding is the result of one health check.
@@ -2398,7 +2404,8 @@ type PoolStatus = wire.PoolStatus
 type Populate = wire.Populate
 
 // PopulateProvider is one provider of a Populate. A nil map or slice leaves that part of the provider
-// unchanged; a non-nil one replaces it, even if empty.
+// unchanged; a non-nil one replaces it, even if empty. Parent always applies: without it, the provider
+// becomes a root, so an existing host leaves its rack.
 //
 // Fields:
 //
