@@ -36,6 +36,7 @@
 //     and [Mirror.Err]. [Client.Watch] yields single events.
 //   - Handle errors: [ErrNothingFits], [ErrNotFound], [ErrOutcomeUnknown], [CodeOf], and
 //     [WithRequestID] for a retry.
+//   - Lock, or elect a leader: package client/lock, which also fences your writes.
 //   - Test: package client/clienttest has a store that runs in the test's process.
 //
 // # The other names

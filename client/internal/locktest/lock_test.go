@@ -59,7 +59,7 @@ func TestLockIsPlainHold(t *testing.T) {
 		}
 		held, err := c.Hold(t.Context(), find, client.HoldOptions{})
 		wantError(t, err, nil)
-		limited, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		limited, cancel := context.WithTimeout(t.Context(), 40*time.Second)
 		defer cancel()
 		wantError(t, lock.Do(limited, c, "a", lock.Options{}, doNothing), context.DeadlineExceeded)
 		wantError(t, held.Release(t.Context()), nil)
