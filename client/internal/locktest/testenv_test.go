@@ -1,0 +1,3 @@
+package locktest
+
+import _ "github.com/treenode/treenode/internal/testenv"
