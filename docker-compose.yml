@@ -1,16 +1,19 @@
 # Three nodes on one machine, for trying things out. "docker compose up" builds the image
-# from source if it is missing. scripts/cluster builds it with this machine's Go, and pulls nothing.
+# from source if it is missing; after "git pull", add --build.
+# scripts/cluster builds it with this machine's Go, and pulls nothing.
 # Reads with docker-compose 1.29 and with "docker compose".
 #
 # From the environment or a file .env beside this one:
 #   CLUSTER_IMAGE    the image                            treenode:dev
-#   CLUSTER_GO_IMAGE the image that compiles the source   golang:1.26
+#   CLUSTER_GO_IMAGE the image that compiles the source   docker.io/library/golang:1.26
 #   CLUSTER_NET      first three numbers of the network   172.30.87
 #   CLUSTER_PORT_N1 CLUSTER_PORT_N2 CLUSTER_PORT_N3
 #                    the API ports on loopback            8778 8779 8780
 
 x-node: &node
   image: "${CLUSTER_IMAGE:-treenode:dev}"
+  # No registry has treenode:dev. To use another image, pull it first.
+  pull_policy: never
   restart: unless-stopped
   # A leader hands over and the log is closed: do not cut that short.
   stop_grace_period: 30s
@@ -41,7 +44,7 @@ services:
       context: .
       dockerfile: Dockerfile.source
       args:
-        GO_IMAGE: "${CLUSTER_GO_IMAGE:-golang:1.26}"
+        GO_IMAGE: "${CLUSTER_GO_IMAGE:-docker.io/library/golang:1.26}"
     hostname: n1
     environment:
       <<: *environment

@@ -199,7 +199,4 @@
 //     load a new Tree.
 //   - A transaction's body is limited to BodyBytesMax, so one Commit can remove
 //     about 3000 providers. Split larger changes.
-//   - An allocation ratio of exactly 0 is read as 1, because 0 means "default" in
-//     the native API. Tree does not write unchanged inventories, so the stored
-//     ratio is kept unless the inventory is set.
 package client
