@@ -1,4 +1,4 @@
-// Package transport has no code. The packages below it connect a node to its clients and to other nodes.
+// Package transport connects a node to its clients and to other nodes, through the packages below it.
 // This package is not meant for use outside treenode: programs use package client.
 //
 // A request flows one way: client, transport, cluster, Raft log, state machine. A handler authenticates

@@ -1,13 +1,10 @@
 package api
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"slices"
 
-	"github.com/treenode/treenode/cluster"
-	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -78,60 +75,6 @@ func claimDetailOps(t wire.Txn) ([]tree.Op, *wire.Error) {
 		}
 	}
 	return ops, nil
-}
-
-// upgraded reports whether all members support format level 8. The response "no" is linearizable, so a
-// retry never gets it after an earlier attempt got "yes".
-func (c *call) upgraded() (bool, error) { return c.usesRules(tree.RulesFourth) }
-
-// usesRules is like upgraded for the format level that introduced the given rules.
-func (c *call) usesRules(rules tree.Rules) (bool, error) {
-	view, err := c.viewForRules(rules)
-	if err != nil {
-		return false, err
-	}
-	return view.Tree.Rules() >= rules, nil
-}
-
-// viewForRules returns a state that lacks the given rules only if the cluster does. The node's own state is
-// not enough, because a node that is behind or replays its log may not have reached the switch.
-func (c *call) viewForRules(rules tree.Rules) (*fsm.View, error) {
-	view, err := c.s.node.Read(c.r.Context(), cluster.Stale, 0)
-	if err != nil || view.Tree.Rules() >= rules {
-		return view, err
-	}
-	return c.s.node.Read(c.r.Context(), cluster.Linearizable, 0)
-}
-
-// explainOldLeader replaces the error of a leader that is too old to decode cmd by the one that a newer
-// leader gives while old members are present.
-func (c *call) explainOldLeader(cmd fsm.Command, err error) error {
-	if e, ok := errors.AsType[*cluster.Error](err); !ok || e.Code != cluster.CodeInvalid || cmd.Level() < fsm.LevelOwnHolds {
-		return err
-	}
-	if upgraded, readErr := c.upgraded(); readErr != nil || upgraded {
-		return err
-	}
-	return reject(wire.CodeNotReady, "", "the leader's version is too old for this request, which needs format level %d: upgrade all members first", fsm.LevelOwnHolds)
-}
-
-// proposeWithDetails proposes txn followed by details, or without them while old members are present.
-func (c *call) proposeWithDetails(propose func(tree.Txn) (fsm.Result, error), txn tree.Txn, details []tree.Op) (fsm.Result, error) {
-	if len(details) == 0 {
-		return propose(txn)
-	}
-	upgraded, err := c.upgraded()
-	if err != nil {
-		return fsm.Result{}, err
-	}
-	if upgraded {
-		result, err := propose(tree.Txn{Preconditions: txn.Preconditions, Ops: slices.Concat(txn.Ops, details), Caller: txn.Caller})
-		// The ID looks reused if the request's first attempt came before the upgrade.
-		if err != nil || result.Refused == nil || result.Refused.Code != tree.CodeRequestIDReused {
-			return result, err
-		}
-	}
-	return propose(txn)
 }
 
 // showDetails returns a consumer's details, or nil if it has none.

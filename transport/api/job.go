@@ -31,25 +31,6 @@ func jobRoutes() []route {
 	}
 }
 
-// requireRecords rejects a request about jobs while old members are present. The code is the one with which those members
-// respond, so that a client falls back at once, whichever member it reaches.
-func (c *call) requireRecords(code wire.Code) error {
-	upgraded, err := c.usesRules(tree.RulesSeventh)
-	if err == nil && !upgraded {
-		return reject(code, "", "the cluster keeps records of jobs once all its members use format level %d", fsm.LevelRecords)
-	}
-	return err
-}
-
-// requireFields is like requireRecords, for the numbered fields of jobs and their dismissal.
-func (c *call) requireFields(code wire.Code) error {
-	upgraded, err := c.usesRules(tree.RulesEighth)
-	if err == nil && !upgraded {
-		return reject(code, "", "jobs can be dismissed, and have numbered fields, once all members of the cluster use format level %d", fsm.LevelFields)
-	}
-	return err
-}
-
 func (c *call) listJobs() (response, error) {
 	q := wire.JobQuery{JobSelection: wire.JobSelection{Jobs: c.query["job"], User: c.query.Get("user"), Login: c.query.Get("login"), States: c.query["state"]}}
 	var err error

@@ -133,42 +133,6 @@ func convertEndJob(o wire.EndJob) (tree.Op, *wire.Error) {
 	return op, err
 }
 
-// fitJobsToLevel rejects the operations on records that old members cannot read. The exception is tree.FieldRetryOf, which
-// it removes instead, because those members ignore a request's retry_of there.
-func (c *call) fitJobsToLevel(ops []tree.Op) error {
-	for i, op := range ops {
-		var err error
-		switch op := op.(type) {
-		case tree.SubmitJob:
-			err = c.fitJobToLevel(&op.Job)
-		case tree.StartJob:
-			err = c.fitJobToLevel(&op.Job)
-			ops[i] = op
-		case tree.EndJob:
-			err = c.fitJobToLevel(&op.Job)
-			ops[i] = op
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (c *call) fitJobToLevel(j *tree.JobSpec) error {
-	if err := c.requireRecords(wire.CodeInvalid); err != nil || j.Fields == "" {
-		return err
-	}
-	if j.Fields.With(tree.FieldRetryOf, "") != "" {
-		return c.requireFields(wire.CodeInvalid)
-	}
-	upgraded, err := c.usesRules(tree.RulesEighth)
-	if !upgraded {
-		j.Fields = ""
-	}
-	return err
-}
-
 // cancelJobs cancels the selected jobs that the caller may cancel. A repetition does no harm, so the request needs no request ID.
 func (c *call) cancelJobs() (response, error) {
 	var req wire.CancelRequest

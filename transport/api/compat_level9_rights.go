@@ -9,7 +9,6 @@ import (
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/policy"
-	"github.com/treenode/treenode/transport/wire"
 )
 
 // Until all members use format level 9, the state machine does not know the caller of a transaction, and
@@ -175,19 +174,6 @@ func faultyField(caller *tree.Caller, txn *tree.Txn, op int) string {
 		return tree.FieldOtherOwner
 	}
 	return tree.FieldNoEnd
-}
-
-// requireOwnClaimsSupport rejects a change by policy.WriteOwnClaims while members before level 8 are
-// present. They can enforce neither of its restrictions.
-func (c *call) requireOwnClaimsSupport() error {
-	if c.action != policy.WriteOwnClaims {
-		return nil
-	}
-	upgraded, err := c.upgraded()
-	if err == nil && !upgraded {
-		return reject(wire.CodeNotReady, "", "the role \"user\" can make claims only after all nodes are upgraded to format level %d; until then, use the role \"member\"", fsm.LevelOwnHolds)
-	}
-	return err
 }
 
 // pinViolation returns the rejection that level 9 gives instead of a conflict with a precondition of
