@@ -24,7 +24,7 @@ jobs:
       - run: sudo apt-get update -q && sudo apt-get install -q -y --no-install-recommends rpm
       - run: .ci/run licenses
       - run: scripts/release "${GITHUB_REF_NAME#v}"
-      - run: go run ./scripts/vulnerabilities -database latest -binary dist/release/*/linux-*/treenode
+      - run: go run ./scripts/ci/vulnerabilities -database latest -binary dist/release/*/linux-*/treenode
       - uses: actions/upload-artifact@v7.0.0
         with:
           name: release

@@ -71,7 +71,7 @@ var rules = []rule{
 	},
 	{
 		relPath:   "", // except the script that acts as a cloud operator
-		except:    []string{"scripts/openstack"},
+		except:    []string{"scripts/ci/openstack"},
 		forbidden: map[string]string{"github.com/gophercloud/gophercloud": "for tests only"},
 	},
 	{

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// userPackages are the packages that are meant for users. scripts/apicheck has the same list.
+// userPackages are the packages that are meant for users. scripts/ci/apicheck has the same list.
 var userPackages = []string{"client", "client/clienttest", "client/lock", "client/login"}
 
 const notForUsers = "This package is not meant for use outside treenode: programs use package client."
