@@ -4,6 +4,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -16,7 +17,10 @@ var settingsUse = regexp.MustCompile(`"(TREENODE|OS)_|os\.Environ\(|"unix(gram|p
 // Tests import package testenv if they, or any code that they link, can depend on the user's settings.
 func TestTestsHideSettings(t *testing.T) {
 	matches := func(p goPackage, names []string) bool {
-		return slices.ContainsFunc(names, func(name string) bool { return settingsUse.MatchString(readText(t, path.Join(p.relPath(), name))) })
+		return slices.ContainsFunc(names, func(name string) bool {
+			source := readText(t, path.Join(p.relPath(), name))
+			return settingsUse.MatchString(strings.ReplaceAll(source, "TREENODE_TEST_", "")) // testenv keeps these
+		})
 	}
 	all := packages(t)
 	direct, linked := map[string]bool{}, map[string]bool{}
