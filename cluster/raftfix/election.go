@@ -1,6 +1,7 @@
 package raftfix
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -30,6 +31,8 @@ type electionTimer struct {
 	raft       *raft.Raft
 	configured time.Duration
 	ledTerm    uint64 // the last term that had a leader; only adjust uses it
+	// votedAt is when this server began to store a vote. It is nil if there has been a leader since.
+	votedAt atomic.Pointer[time.Time]
 }
 
 // adjust sets the timeout for the next campaign. A leader gets the configured one, because it accepts
@@ -38,6 +41,7 @@ func (e *electionTimer) adjust(flush func() time.Duration) error {
 	term := e.raft.CurrentTerm()
 	if _, leader := e.raft.LeaderWithID(); leader != "" {
 		e.ledTerm = term
+		e.votedAt.Store(nil)
 	}
 	c := e.raft.ReloadableConfig()
 	c.ElectionTimeout = e.configured
@@ -52,14 +56,27 @@ func (e *electionTimer) extension() time.Duration {
 	return e.raft.ReloadableConfig().ElectionTimeout - e.configured
 }
 
+// campaignDelay returns how long a campaign for term should leave the election to others. That is necessary after a
+// resignation, and after a vote: the heartbeat timeout ends while slower voters are still storing theirs.
+func (t Transport) campaignDelay(e *electionTimer, term uint64) time.Duration {
+	if r := t.leadership.resigned.Load(); r != nil && r.term == term-1 {
+		return resignedDelay + e.extension() - time.Since(r.at)
+	}
+	if len(votersExcept(e.raft, "")) <= 3 {
+		return 0 // its vote was enough
+	}
+	if at := e.votedAt.Load(); at != nil && time.Since(*at) < e.extension() {
+		return e.extension() / 2 // a time relative to the vote would make all voters campaign at once
+	}
+	return 0
+}
+
 // preVote requests a pre-vote. Raft asks only once in a campaign, so an extended campaign would be wasted on
 // a voter that had not yet missed its leader. preVote therefore asks again at the configured timeout.
 func (t Transport) preVote(e *electionTimer, id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	deadline := time.Now().Add(2 * e.extension()) // Raft randomizes a timeout up to twice its length
-	if r := t.leadership.resigned.Load(); r != nil && r.term == args.Term-1 {
-		if !t.sleep(resignedDelay + e.extension() - time.Since(r.at)) {
-			return errResigned
-		}
+	if delay := t.campaignDelay(e, args.Term); delay > 0 && !t.sleep(delay) {
+		return raft.ErrRaftShutdown
 	}
 	repeated := false
 	for {

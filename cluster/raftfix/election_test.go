@@ -36,16 +36,16 @@ func (s slowStore) SetUint64(key []byte, value uint64) error {
 	return s.InmemStore.SetUint64(key, value)
 }
 
-func (c *trio) follows(term uint64, s raft.Server) bool {
+func (c *group) follows(term uint64, s raft.Server) bool {
 	if !c.started.Load() || c.partitioned.Load() {
 		return false
 	}
-	r := c.servers[slices.Index(trioAddresses, string(s.Address))]
+	r := c.servers[slices.Index(groupAddresses, string(s.Address))]
 	return r.State() != raft.Shutdown && r.CurrentTerm() <= term
 }
 
 // awaitSuccessor returns how long it takes until another server than old is the leader.
-func (c *trio) awaitSuccessor(t *testing.T, old int) time.Duration {
+func (c *group) awaitSuccessor(t *testing.T, old int) time.Duration {
 	start := time.Now()
 	for c.leader() < 0 || c.leader() == old {
 		if time.Since(start) > 2*time.Minute {
@@ -57,10 +57,10 @@ func (c *trio) awaitSuccessor(t *testing.T, old int) time.Duration {
 }
 
 // medianOfTrials runs trial on new clusters, and returns the median of its results.
-func medianOfTrials(t *testing.T, trial func(*testing.T, *trio) time.Duration) time.Duration {
+func medianOfTrials(t *testing.T, size int, trial func(*testing.T, *group) time.Duration) time.Duration {
 	var results []time.Duration
 	for range trials {
-		synctest.Test(t, func(t *testing.T) { results = append(results, trial(t, newTrio(t))) })
+		synctest.Test(t, func(t *testing.T) { results = append(results, trial(t, newGroup(t, size))) })
 	}
 	slices.Sort(results)
 	t.Log(results)
@@ -70,22 +70,32 @@ func medianOfTrials(t *testing.T, trial func(*testing.T, *trio) time.Duration) t
 func TestSlowDisksElect(t *testing.T) {
 	slowtest.Skip(t)
 	const ms = time.Millisecond
-	for _, tc := range []struct{ flush, known, want time.Duration }{
-		{50 * ms, 50 * ms, 2 * time.Second},
-		{100 * ms, 100 * ms, 2 * time.Second},
-		{300 * ms, 300 * ms, 5 * time.Second},
-		{500 * ms, 500 * ms, 8 * time.Second},
-		{300 * ms, 0, 30 * time.Second},
+	for _, tc := range []struct {
+		size               int
+		flush, known, want time.Duration
+	}{
+		{3, 100 * ms, 100 * ms, 2 * time.Second},
+		{3, 300 * ms, 300 * ms, 5 * time.Second},
+		{3, 500 * ms, 500 * ms, 8 * time.Second},
+		{5, 300 * ms, 300 * ms, 7 * time.Second},
+		{3, 300 * ms, 0, 30 * time.Second},
 	} {
-		t.Run(fmt.Sprintf("flush %v, expected %v", tc.flush, tc.known), func(t *testing.T) {
-			got := medianOfTrials(t, func(t *testing.T, c *trio) time.Duration {
+		t.Run(fmt.Sprintf("%d voters, flush %v, expected %v", tc.size, tc.flush, tc.known), func(t *testing.T) {
+			got := medianOfTrials(t, tc.size, func(t *testing.T, c *group) time.Duration {
 				c.flush.Store(int64(tc.flush))
 				c.knownFlush.Store(int64(tc.known))
 				c.write(t)
 				time.Sleep(time.Second)
 				old := c.leader()
 				c.kill[old]()
-				return c.awaitSuccessor(t, old)
+				took := c.awaitSuccessor(t, old)
+				leader := c.servers[c.leader()]
+				term := leader.CurrentTerm()
+				time.Sleep(20 * tc.flush)
+				if leader.CurrentTerm() != term {
+					return time.Hour // a late candidate has deposed the winner
+				}
+				return took
 			})
 			if got > tc.want {
 				t.Errorf("the median election took %v, want at most %v", got, tc.want)
@@ -99,7 +109,7 @@ func TestDeniedPreVoteIsRepeated(t *testing.T) {
 	slowtest.Skip(t)
 	for range trials {
 		synctest.Test(t, func(t *testing.T) {
-			c := newTrio(t)
+			c := newGroup(t, 3)
 			c.knownFlush.Store(int64(time.Second))
 			time.Sleep(time.Second)
 			old := c.leader()
@@ -118,7 +128,7 @@ func TestDeniedPreVoteIsRepeated(t *testing.T) {
 func TestSlowDisksKeepLeader(t *testing.T) {
 	slowtest.Skip(t)
 	synctest.Test(t, func(t *testing.T) {
-		c := newTrio(t)
+		c := newGroup(t, 3)
 		leader := c.servers[c.leader()]
 		want := leader.CurrentTerm()
 		c.flush.Store(int64(2 * time.Second))
@@ -133,7 +143,7 @@ func TestSlowDisksKeepLeader(t *testing.T) {
 
 func TestResign(t *testing.T) {
 	slowtest.Skip(t)
-	got := medianOfTrials(t, func(t *testing.T, c *trio) time.Duration {
+	got := medianOfTrials(t, 3, func(t *testing.T, c *group) time.Duration {
 		old := c.leader()
 		c.transports[old].Resign(c.servers[old].CurrentTerm())
 		if err := c.servers[old].Apply([]byte("x"), 0).Error(); !errors.Is(err, raft.ErrLeadershipLost) {

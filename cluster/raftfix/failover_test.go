@@ -17,10 +17,10 @@ import (
 
 const heartbeatTimeout = 400 * time.Millisecond
 
-var trioAddresses = []string{"a:1", "b:1", "c:1"}
+var groupAddresses = []string{"a:1", "b:1", "c:1", "d:1", "e:1"}
 
-// A trio is three voters on a simulated network, in virtual time.
-type trio struct {
+// A group is a cluster of voters on a simulated network, in virtual time.
+type group struct {
 	net     *simnet.Network
 	servers []*raft.Raft
 	kill    []func()
@@ -32,10 +32,10 @@ type trio struct {
 	started           atomic.Bool // servers is complete
 }
 
-func newTrio(t *testing.T) *trio {
-	c := &trio{net: simnet.New(1)}
+func newGroup(t *testing.T, size int) *group {
+	c := &group{net: simnet.New(1)}
 	var members raft.Configuration
-	for _, addr := range trioAddresses {
+	for _, addr := range groupAddresses[:size] {
 		members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(addr[:1]), Address: raft.ServerAddress(addr)})
 	}
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // the bubble must outlast all requests
@@ -44,7 +44,7 @@ func newTrio(t *testing.T) *trio {
 		config.LocalID, config.Logger = member.ID, hclog.NewNullLogger()
 		config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = heartbeatTimeout, heartbeatTimeout, heartbeatTimeout
 		port, stopped := c.net.ListenPeer(string(member.Address)), make(chan struct{})
-		port.SetClusterID("trio")
+		port.SetClusterID("group")
 		port.SetServer(string(member.ID))
 		transport := NewTransport(port, 5*time.Second, config.Logger, Hooks{
 			Stopped: stopped,
@@ -82,21 +82,21 @@ func newTrio(t *testing.T) *trio {
 	return c
 }
 
-func (c *trio) leader() int {
+func (c *group) leader() int {
 	return slices.IndexFunc(c.servers, func(r *raft.Raft) bool { return r.State() == raft.Leader })
 }
 
 // write commits an entry. All followers that get it have their last contact at the same time.
-func (c *trio) write(t *testing.T) {
+func (c *group) write(t *testing.T) {
 	if err := c.servers[c.leader()].Apply([]byte("x"), 0).Error(); err != nil {
 		t.Fatal(err)
 	}
 	time.Sleep(time.Millisecond)
 }
 
-func (c *trio) isolate(server int) {
+func (c *group) isolate(server int) {
 	c.partitioned.Store(true)
-	c.net.SetPartitions(trioAddresses, func(from, to string) bool { return from == trioAddresses[server] || to == trioAddresses[server] })
+	c.net.SetPartitions(groupAddresses, func(from, to string) bool { return from == groupAddresses[server] || to == groupAddresses[server] })
 }
 
 // Raft's timers are random, and can't be seeded, so these tests count trials.
@@ -109,17 +109,17 @@ func TestDeadLeaderIsReplacedOnTime(t *testing.T) {
 			onTime := 0
 			for range trials {
 				synctest.Test(t, func(t *testing.T) {
-					c := newTrio(t)
+					c := newGroup(t, 3)
 					old := c.leader()
 					c.write(t)
 					if lags {
 						c.isolate([]int{2, 2, 1}[old])
 						c.write(t)
 					}
-					c.net.ResetStreams(trioAddresses[old])
+					c.net.ResetStreams(groupAddresses[old])
 					c.kill[old]()
 					time.Sleep(time.Millisecond)
-					c.net.SetPartitions(trioAddresses, func(string, string) bool { return false })
+					c.net.SetPartitions(groupAddresses, func(string, string) bool { return false })
 					time.Sleep(heartbeatTimeout - 10*time.Millisecond)
 					if got := c.leader(); got >= 0 {
 						t.Errorf("server %d leads before the timeout, want no leader", got)
@@ -146,7 +146,7 @@ func TestSlowLeaderIsNotDeposedSooner(t *testing.T) {
 	deposed := 0
 	for range trials {
 		synctest.Test(t, func(t *testing.T) {
-			c := newTrio(t)
+			c := newGroup(t, 3)
 			old := c.leader()
 			c.write(t)
 			c.isolate(old)

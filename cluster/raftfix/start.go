@@ -3,6 +3,7 @@ package raftfix
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -26,8 +27,17 @@ var ErrNoStart = errors.New("cannot start Raft")
 // workarounds. If t is a Transport, the server also notices a dead leader on time.
 func Start(c *raft.Config, machine raft.FSM, storage Storage, t raft.Transport) (*raft.Raft, error) {
 	s := &store{LogStore: storage.Log, stable: storage.Stable, failed: storage.Failed, mayVote: storage.MayVote}
+	transport, ok := t.(Transport)
+	if ok {
+		s.mayVote = func() bool {
+			if e := transport.failover.election.Load(); e != nil {
+				e.votedAt.Store(new(time.Now()))
+			}
+			return storage.MayVote()
+		}
+	}
 	r, err := start(c, machine, s, storage.Snapshots, t)
-	if transport, ok := t.(Transport); ok && err == nil {
+	if ok && err == nil {
 		go func(self raft.ServerID) {
 			if err := transport.watchLeader(r, self); err != nil {
 				storage.Failed(err)
