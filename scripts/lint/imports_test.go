@@ -307,7 +307,7 @@ var nodeLayers = [][]string{
 	{"cluster/replica"},
 	{"cluster/checkpoint", "cluster/quorum", "cluster/roster"},
 	{"cluster/disk", "cluster/gate"},
-	{"cluster/membership", "cluster/propose", "cluster/holds"},
+	{"cluster/membership", "cluster/propose", "cluster/holds", "cluster/internal/fitness"},
 }
 
 func init() {
