@@ -172,12 +172,28 @@ func (a *archivedUsers) adoptHosts(ca string) error {
 	return nil
 }
 
+func isAdmin(u *tree.User) bool {
+	return slices.ContainsFunc(u.Roles, func(role string) bool { return strings.EqualFold(role, "admin") })
+}
+
+// TokenName identifies one of a user's tokens.
+type TokenName struct{ User, Token string }
+
+// KeptAdminTokens returns the administrators' tokens in a that are still valid in the cluster that inv restores.
+func (a *Archive) KeptAdminTokens(inv *Invitation) (kept []TokenName) {
+	for u := range a.View.Tree.Users() {
+		for _, token := range u.Tokens {
+			if _, valid := inv.Archive.View.Tree.UserByToken(token.Hash); valid && isAdmin(&u) {
+				kept = append(kept, TokenName{u.Name, token.Name})
+			}
+		}
+	}
+	return kept
+}
+
 // admitAdministrator returns a user and a token that the state accepts as an administrator's. It prefers
 // one of the logins, then a new token for the user of one, and otherwise adds a user.
 func (a *archivedUsers) admitAdministrator(logins []login.Login) (admin login.Login, err error) {
-	isAdmin := func(u *tree.User) bool {
-		return slices.ContainsFunc(u.Roles, func(role string) bool { return strings.EqualFold(role, "admin") })
-	}
 	for _, l := range logins {
 		if u, found := a.state.UserByToken(usertoken.Sum(l.Token)); found && isAdmin(u) {
 			return login.Login{User: u.Name, Token: l.Token}, nil

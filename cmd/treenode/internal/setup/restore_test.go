@@ -256,6 +256,21 @@ func TestRestoreWithANewCARevokesTheTokensOfInvitations(t *testing.T) {
 	}
 }
 
+func TestRestoreWithANewCANamesTheAdminTokensThatStayValid(t *testing.T) {
+	t.Parallel()
+	c := newSavedCluster(t, Node{"a", "10.0.0.1", 8778})
+	a := archiveOf(t, newTestCluster(t, c.Nodes...).CA(),
+		addUser(c.Admin, "admin", usertoken.New()),
+		tree.SetUserToken{User: c.Admin, Token: "laptop", Hash: usertoken.Sum(usertoken.New())},
+		addUser("zoe", "admin", usertoken.New()),
+		addUser("ann", "user", usertoken.New()))
+	inv := inviteAndRead(t, c, InviteRequest{Name: "a", Archive: a, NewCA: true})
+	want := []TokenName{{c.Admin, "laptop"}, {"zoe", "default"}}
+	if got := a.KeptAdminTokens(inv); !slices.Equal(got, want) {
+		t.Errorf("got the tokens %v, want %v", got, want)
+	}
+}
+
 func TestSecondJoinTokenRestartsTheNode(t *testing.T) {
 	t.Parallel()
 	c := newSavedCluster(t, freeNode(t, "a"))

@@ -168,7 +168,7 @@ func (o *inviteOptions) invite(cmd *cobra.Command, c *setup.Cluster, req setup.I
 		render.Linef(stderr, "Invited %s as a node at %s. Its certificates expire on %s.", name, inv.Self().API(), inv.Expires().Format(time.DateOnly))
 	}
 	if inv.Restores {
-		o.adviseRestore(stderr, c, inv)
+		o.adviseRestore(stderr, c, inv, req.Archive)
 		return nil // the logins stay those of the old cluster until the restored one runs
 	}
 	const elsewhere = "If the cluster runs on other nodes, name one with --endpoint, and invite again."

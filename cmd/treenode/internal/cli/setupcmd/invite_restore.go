@@ -54,7 +54,7 @@ func (o *inviteOptions) readFiles(req *setup.InviteRequest) error {
 }
 
 // adviseRestore prints the commands that bring the rest of the lab back.
-func (o *inviteOptions) adviseRestore(stderr io.Writer, c *setup.Cluster, inv *setup.Invitation) {
+func (o *inviteOptions) adviseRestore(stderr io.Writer, c *setup.Cluster, inv *setup.Invitation, original *setup.Archive) {
 	render.Linef(stderr, "It restores the cluster as it was on %s. Users and tokens that were removed since then work again, and those added since then are gone.",
 		inv.Archive.Time.Format(time.RFC3339))
 	render.Linef(stderr, "Once %s has joined, log in:\n  treenode login < %s", inv.Name, phrase.ShellQuote(filepath.Join(o.caDir, setup.RestoreLoginFile)))
@@ -72,9 +72,16 @@ func (o *inviteOptions) adviseRestore(stderr io.Writer, c *setup.Cluster, inv *s
 	if o.newCA {
 		render.Linef(stderr, "A machine that has the old CA must first run \"sudo treenode leave --force\". Each user needs a new login line, and must then restart their waiting jobs:\n"+
 			"  treenode user add NAME --new-token")
+		kept := original.KeptAdminTokens(inv)
+		if len(kept) > 0 {
+			render.Linef(stderr, "These administrators' tokens stay valid, and the lost CA directory may contain one. If somebody else may have it, replace them:")
+		}
+		for _, t := range kept {
+			render.Linef(stderr, "  treenode user add %s --new-token --token-name %s", phrase.ShellQuote(t.User), phrase.ShellQuote(t.Token))
+		}
 		return
 	}
-	render.Linef(stderr, "If the nodes' addresses have changed since users logged in, they must run this, with all nodes that are back. Their jobs then follow:\n  treenode login --set-endpoints %s\n"+
+	render.Linef(stderr, "If nodes were added, moved or lost since users logged in, they must run this, with all nodes that are back. Their jobs then follow:\n  treenode login --set-endpoints %s\n"+
 		"A user whose token is newer than the archive needs a new login line.", phrase.ShellQuote(inv.Self().API()))
 }
 
