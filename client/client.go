@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"crypto/tls"
 	"net/http"
 	"net/url"
@@ -24,6 +25,11 @@ type Client struct {
 	firstEndpoints []string        // the URLs that were given to New
 	memberCache    string          // set by WithMemberCache, or empty
 	idle           idleCheck
+	survey         survey
+	connectedProbe atomic.Pointer[context.Context] // ends with the probe of a skipped endpoint
+
+	memberSource   func(saved string) (cluster string, urls []string) // set by WithMemberSource, or nil
+	onOtherCluster func(endpoint, saved string)                       // set by WithOtherClusterReport, or nil
 
 	customHTTP     *http.Client                          // set by WithHTTPClient, or nil
 	proxy          func(*http.Request) (*url.URL, error) // set by WithProxy, or nil
@@ -139,10 +145,11 @@ func (c *Client) scheme() string {
 }
 
 // Close closes idle connections, unless the HTTP client came from WithHTTPClient.
-// It also ends the checks for new members, and lets a write of WithMemberCache finish.
+// It also ends the checks for new members, and lets the work of WithMemberCache finish.
 // The client remains usable and reconnects when needed.
 func (c *Client) Close() {
 	c.stopIdleCheck()
+	c.finishProbes()
 	c.endpoints.cache.Flush()
 	if c.customHTTP == nil {
 		c.endpoints.closeIdleConnections()

@@ -182,8 +182,9 @@
 //     to the configured endpoints, and uses the others after a failure. It takes only
 //     URLs with the scheme of the endpoint that reported them. A custom http.Client
 //     that adds credentials sends them there too.
-//   - An idle client asks for the members every five seconds, until Close. With a custom
-//     http.Client, it learns them only from calls and watches.
+//   - An idle client asks for the members every five seconds, until Close, and less often
+//     after a failure. With holds or a custom http.Client, it learns them only from
+//     calls, renewals and watches.
 //   - If another cluster with the same CA takes over a member's address before the
 //     client learns that the member has left, it sees the token, but executes nothing.
 //   - A client is pinned to one cluster. A cluster restored from a backup has a new

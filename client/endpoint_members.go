@@ -18,7 +18,7 @@ type membership struct {
 	urls    []string
 	// preferred is as in memberfile.State.
 	preferred string
-	// discarded is set once another cluster has responded at a configured endpoint. The cache then stays empty.
+	// discarded is set once another cluster has replaced this one. The cache then stays empty.
 	discarded bool
 }
 
@@ -142,15 +142,31 @@ func (s *endpoints) hasLeft(u string) bool {
 	return len(s.members.urls) > 0 && !slices.Contains(s.members.urls, u)
 }
 
-// markOtherCluster records that e belongs to another cluster than the members do. If e is configured, the next
-// process starts without them.
-func (s *endpoints) markOtherCluster(e *endpoint) {
+// savedCluster returns the ID of the cluster in the cache, or "".
+func (s *endpoints) savedCluster() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if slices.Contains(s.configuredURLs, e.url) && !s.members.discarded {
+	if s.cacheDir == "" || s.members.discarded {
+		return ""
+	}
+	return s.members.cluster
+}
+
+// discard records that a cluster was replaced. The next process starts without its members.
+func (s *endpoints) discard(cluster string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if cluster == s.members.cluster && !s.members.discarded {
 		s.members.discarded = true
 		s.save()
 	}
+}
+
+// withMembers returns all endpoints, and the URLs of the members among them.
+func (s *endpoints) withMembers() (all []*endpoint, members []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.all), s.members.urls
 }
 
 // loadCache starts a new client with the cache in dir.
@@ -158,7 +174,7 @@ func (s *endpoints) loadCache(dir string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.cacheDir = dir
-	saved := memberfile.Load(memberfile.Path(dir, s.configuredURLs))
+	saved := memberfile.LoadWithin(memberfile.Path(dir, s.configuredURLs), maxLoadWait)
 	s.members = membership{cluster: saved.Cluster, preferred: saved.Preferred}
 	s.setMembers(urlsWithScheme(saved.Members, "https"))
 	if e := s.lookup(saved.Preferred); e != nil && e != s.all[0] {
@@ -169,14 +185,13 @@ func (s *endpoints) loadCache(dir string) {
 	s.activateMembers(s.current)
 }
 
-// mergeCache adds the members that other processes have learned. It blocks if the file server hangs.
-func (s *endpoints) mergeCache() {
-	saved := memberfile.Read(memberfile.Path(s.cacheDir, s.configured()))
+// merge adds the members that another process has learned, unless they belong to another cluster.
+func (s *endpoints) merge(cluster string, urls []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.members.cluster = cmp.Or(s.members.cluster, saved.Cluster)
-	if saved.Cluster == s.members.cluster {
-		s.addMembers(urlsWithScheme(saved.Members, "https"))
+	s.members.cluster = cmp.Or(s.members.cluster, cluster)
+	if cluster != "" && cluster == s.members.cluster {
+		s.addMembers(urlsWithScheme(urls, "https"))
 	}
 }
 
@@ -187,19 +202,16 @@ func (s *endpoints) standbys() []*endpoint {
 	return slices.DeleteFunc(slices.Clone(s.all), func(e *endpoint) bool { return !e.standby })
 }
 
-// markReady records that a probe has found a ready node of the given cluster at e.
-func (s *endpoints) markReady(e *endpoint, cluster string) {
+// markReachable records that a probe has found a node of the given cluster at e.
+func (s *endpoints) markReachable(e *endpoint, cluster string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch {
-	case cluster == s.members.cluster:
-		e.standby, e.failures = false, 0
-		if e == s.all[0] {
-			s.members.preferred = ""
-			s.save()
-		}
-	case !e.discovered:
-		s.members.discarded = true
+	if cluster != s.members.cluster {
+		return
+	}
+	e.standby, e.failures = false, 0
+	if e == s.all[0] {
+		s.members.preferred = ""
 		s.save()
 	}
 }

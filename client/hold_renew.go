@@ -47,6 +47,12 @@ func newRenewer() *renewer {
 // testing/synctest bubble, it does not depend on the real time that passes.
 func (r *renewer) now() time.Duration { return time.Since(r.start) + r.suspended() }
 
+func (r *renewer) hasHolds() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.holds) > 0
+}
+
 // add starts renewing a hold.
 func (r *renewer) add(h *Held) {
 	r.mu.Lock()

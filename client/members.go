@@ -3,19 +3,30 @@ package client
 import (
 	"context"
 	"net/http"
+	"net/http/httptrace"
 	"sync"
 	"sync/atomic"
 	"time"
 	"weak"
+
+	"github.com/treenode/treenode/internal/jitter"
+	"github.com/treenode/treenode/internal/memberfile"
 )
 
 const (
 	// maxSaveWait is how long a call that has learned something waits for the cache. That is enough for a local
 	// disk, so a program may exit without Close.
 	maxSaveWait = 10 * time.Millisecond
+	// maxLoadWait is how long New waits for the cache. Without the saved ID, any cluster could serve the first request.
+	maxLoadWait = 2 * time.Second
+	// maxProbeWait is how long Close waits for a probe that has a connection.
+	maxProbeWait = 50 * time.Millisecond
 	// idleCheckInterval is how long a client must be without responses before it asks for the members. That
 	// response counts too, so it asks at every second check. A script can replace three nodes in less than a minute.
 	idleCheckInterval = 2500 * time.Millisecond
+	// After a check has failed, the interval doubles between these limits, less a jitter.
+	minIdleBackoff = 10 * time.Second
+	maxIdleBackoff = time.Minute
 )
 
 // learnMembers updates the endpoints from a response of e that acceptCluster has accepted.
@@ -28,7 +39,7 @@ func (c *Client) learnMembers(e *endpoint, res *result) {
 	if !served || e.ignoresMembers || res.cluster == "" || (e.cluster != "" && e.cluster != res.cluster) {
 		return
 	}
-	if pinned := c.PinnedCluster(); pinned != "" && pinned != res.cluster { // a watch from before a restore
+	if id := c.expectedCluster(e); id != "" && id != res.cluster { // a watch from before a restore, or request.anyCluster
 		return
 	}
 	if c.endpoints.learn(e, res.cluster, list) {
@@ -48,23 +59,51 @@ func (c *Client) findMembers() {
 	s := c.endpoints
 	probeAll := func() {
 		for _, e := range s.standbys() {
-			e.probing.run(func() { c.probe(e) })
+			e.probing.run(func() { c.probe(context.Background(), e) })
 		}
 	}
 	probeAll()
 	if s.cacheDir != "" {
 		s.merging.run(func() {
-			s.mergeCache()
+			saved := memberfile.Read(memberfile.Path(s.cacheDir, s.configured())) // blocks if the file server hangs
+			s.merge(saved.Cluster, saved.Members)
+			c.mergeMemberSource()
 			probeAll()
 		})
 	}
 }
 
+// mergeMemberSource implements WithMemberSource.
+func (c *Client) mergeMemberSource() {
+	if c.memberSource != nil {
+		c.endpoints.merge(c.memberSource(c.endpoints.savedCluster()))
+	}
+}
+
 // probeSkipped checks once, in the background, whether the endpoint that the cache reports as failing is back.
 func (c *Client) probeSkipped() {
-	if e := c.endpoints.skipped.Load(); e != nil && c.endpoints.skipped.CompareAndSwap(e, nil) {
-		go c.probe(e)
+	e := c.endpoints.skipped.Load()
+	if e == nil || !c.endpoints.skipped.CompareAndSwap(e, nil) {
+		return
 	}
+	go func() {
+		ctx, cancel := context.WithCancel(context.Background())
+		defer cancel()
+		trace := &httptrace.ClientTrace{ConnectDone: func(_, _ string, err error) {
+			if err == nil {
+				c.connectedProbe.Store(&ctx)
+			}
+		}}
+		c.probe(httptrace.WithClientTrace(ctx, trace), e)
+	}()
+}
+
+// finishProbes lets a short program learn what responds at a skipped endpoint. It does not wait for a machine that is off.
+func (c *Client) finishProbes() {
+	if ctx := c.connectedProbe.Swap(nil); ctx != nil {
+		pause(*ctx, maxProbeWait)
+	}
+	c.survey.wait(context.Background())
 }
 
 // readiness asks whether the node at e is ready, and to which cluster it belongs. It sends no token.
@@ -76,10 +115,11 @@ func (c *Client) readiness(ctx context.Context, e *endpoint) result {
 }
 
 // probe lets calls use e if its node is ready.
-func (c *Client) probe(e *endpoint) {
-	res := c.readiness(context.Background(), e)
+func (c *Client) probe(ctx context.Context, e *endpoint) {
+	res := c.readiness(ctx, e)
 	if res.status == http.StatusOK && res.cluster != "" {
-		c.endpoints.markReady(e, res.cluster)
+		c.endpoints.markReachable(e, res.cluster)
+		c.stayOrFollow(ctx, e, res.cluster)
 	}
 }
 
@@ -103,8 +143,9 @@ type idleCheck struct {
 	// tokenContext has the values of the first call that used the TokenSource, which may depend on them.
 	tokenContext atomic.Pointer[context.Context]
 
-	mu    sync.Mutex
-	timer *time.Timer // nil while stopped
+	mu      sync.Mutex
+	timer   *time.Timer   // nil while stopped
+	backoff time.Duration // 0 unless the last check has failed
 }
 
 func (i *idleCheck) start(c *Client) {
@@ -121,17 +162,26 @@ func (i *idleCheck) start(c *Client) {
 	})
 }
 
-// checkIdle sends a request if the client has been idle, and schedules the next check.
+// checkIdle sends a request if the client has been idle, and schedules the next check. A client with holds is never
+// idle, because its renewals bring the members.
 func (c *Client) checkIdle() {
-	if !c.idle.active.Swap(false) && c.idle.watches.Load() == 0 {
-		if err := c.requestMembers(); IsRejected(err) { // a revoked token must not use up the limit on wrong ones
-			c.stopIdleCheck()
-		}
+	var err error
+	if !c.idle.active.Swap(false) && c.idle.watches.Load() == 0 && !c.renewer.hasHolds() {
+		err = c.requestMembers()
+	}
+	if IsRejected(err) { // a revoked token must not use up the limit on wrong ones
+		c.stopIdleCheck()
 	}
 	c.idle.mu.Lock()
 	defer c.idle.mu.Unlock()
-	if c.idle.timer != nil {
+	switch {
+	case c.idle.timer == nil:
+	case err == nil:
+		c.idle.backoff = 0
 		c.idle.timer.Reset(idleCheckInterval)
+	default:
+		c.idle.backoff = min(max(2*c.idle.backoff, minIdleBackoff), maxIdleBackoff)
+		c.idle.timer.Reset(jitter.Shorten(c.idle.backoff))
 	}
 }
 

@@ -27,6 +27,9 @@ type fakeMember struct{ cluster, leader, members string }
 // foreignCluster does not know the clients' token.
 const foreignCluster = "foreign"
 
+// electing is the leader of a member that can serve nothing.
+const electing = "none"
+
 // fakeNetwork is a transport on which unknown hosts drop all packets.
 type fakeNetwork struct {
 	t   *testing.T
@@ -77,6 +80,10 @@ func (n *fakeNetwork) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	resp := &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader("{}")), Request: r}
 	resp.Header = http.Header{wire.HeaderCluster: {m.cluster}, wire.HeaderLeader: urlsOf(m.leader)}
+	if m.leader == electing {
+		resp.StatusCode, resp.Header = http.StatusServiceUnavailable, http.Header{wire.HeaderCluster: {m.cluster}}
+		resp.Body = io.NopCloser(strings.NewReader(`{"error":{"kind":"not_applied","code":"no_leader"}}`))
+	}
 	if want := r.Header.Get(wire.HeaderCluster); want != "" && want != m.cluster {
 		resp.StatusCode = http.StatusConflict
 	}
@@ -198,8 +205,8 @@ func TestOnlyAConfiguredEndpointLeadsToAnotherCluster(t *testing.T) {
 
 		n.set("a", fakeMember{})
 		n.set("b", fakeMember{"two", "b", "b x"})
-		if tried, err := n.call(n.client("a")); err == nil {
-			t.Errorf("another cluster at a learned address: got success after %q, want an error", tried)
+		if tried, err := n.call(n.client("a")); err == nil || !strings.Contains(err.Error(), "login --set-endpoints https://b") {
+			t.Errorf("another cluster at a learned address: got %v after %q, want an error with the remedy", err, tried)
 		}
 		n.wantSaved("a", "a b")
 
@@ -239,6 +246,30 @@ func TestIdleClientLearnsUntilClosed(t *testing.T) {
 		n.set("a", fakeMember{"one", "a", "a b c"})
 		time.Sleep(time.Hour)
 		wantEndpoints(t, c, "a b")
+	})
+}
+
+func TestIdleChecksSpareTheCluster(t *testing.T) {
+	onFakeNetwork(t, func(t *testing.T, n *fakeNetwork) {
+		n.set("a", fakeMember{"one", "a", "a"})
+		c := n.client("a")
+		defer c.Close()
+		c.customHTTP = nil
+		c.renewer.holds[&Held{}] = struct{}{}
+		n.wantCall(c, "a")
+		time.Sleep(time.Hour)
+		n.wantCall(c, "a") // without a check in between
+
+		c.renewer.mu.Lock()
+		clear(c.renewer.holds)
+		c.renewer.mu.Unlock()
+		n.set("a", fakeMember{"one", electing, "a"})
+		time.Sleep(10 * time.Minute)
+		n.set("a", fakeMember{"one", "a", "a"})
+		tried, _ := n.call(c)
+		if got := strings.Count(tried, "a"); got < 10 || got > 25 {
+			t.Errorf("got %d requests in ten minutes of failures, want one or two a minute", got)
+		}
 	})
 }
 

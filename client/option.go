@@ -165,12 +165,34 @@ func WithEndpointSource(source func() []string) Option {
 }
 
 // WithMemberCache keeps the members' https addresses and the cluster's ID in a file in dir, so that a later client
-// with the same endpoints finds the cluster after those nodes have gone. The file is discarded if another cluster
-// responds at one of the endpoints. The directory must exist, and only its owner may be able to write to it. If it is
-// read-only or hangs, the client works without it. An empty dir turns the cache off.
+// with the same endpoints finds the cluster after those nodes have gone. The directory must exist, and only its
+// owner may be able to write to it. If it is read-only or hangs, the client works without it. An empty dir turns the cache off.
+//
+// Even the first request carries the saved ID. If another cluster responds at one of the endpoints, the client asks
+// the saved members for up to two seconds. It stays with the saved cluster if most of them respond for it, or if one
+// is ready. Otherwise it discards the file, and uses the other cluster unless it is pinned already.
 func WithMemberCache(dir string) Option {
 	return func(c *Client) *Error {
 		c.memberCache = dir
+		return nil
+	}
+}
+
+// WithMemberSource lets a client with WithMemberCache find nodes that it has not learned of. After a failed or slow
+// attempt, the client calls source with the saved cluster's ID, which may be empty. It tries the returned https URLs
+// unless they are for another cluster. source must be safe for concurrent use, and return quickly.
+func WithMemberSource(source func(saved string) (cluster string, urls []string)) Option {
+	return func(c *Client) *Error {
+		c.memberSource = source
+		return nil
+	}
+}
+
+// WithOtherClusterReport makes a client with WithMemberCache call report when it decides to stay with the saved cluster
+// although another one responds at an endpoint. report must return quickly, and must not use the client.
+func WithOtherClusterReport(report func(endpoint, saved string)) Option {
+	return func(c *Client) *Error {
+		c.onOtherCluster = report
 		return nil
 	}
 }

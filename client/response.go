@@ -39,6 +39,7 @@ type failure struct {
 	authoritative bool // the result is final and also holds for earlier attempts
 	failover      bool // another endpoint can be tried without delay
 	learned       bool // the endpoint comes from a list of members
+	staying       bool // the endpoint has another cluster, and the client keeps its saved one
 	permanent     bool // retrying this endpoint will not help
 }
 
@@ -59,20 +60,16 @@ func (f *failure) summary() string {
 // On success, it decodes the body into out and returns nil.
 func (c *Client) classify(ctx context.Context, a *attempt, r *request, out any) *failure {
 	e, res := a.endpoint, &a.result
-	// Another cluster may have taken over a member's address. Its rejection of the token does not name it.
-	if res.status == http.StatusUnauthorized && res.cluster == "" && e.cluster != "" {
-		res.cluster = c.readiness(ctx, e).cluster
-	}
 	var f *failure
 	if res.err != nil {
 		f = c.transportFailure(ctx, a, r)
 	} else if own := c.acceptCluster(e, r, res); own != "" {
-		c.endpoints.markOtherCluster(e)
 		c.endpoints.markFailed(e, time.Now())
 		f = &failure{status: res.status, failover: true, permanent: true, err: &wire.Error{
 			Kind: wire.Rejected, Code: wire.CodeClusterMismatch,
-			Message: fmt.Sprintf("the endpoint belongs to cluster %s, but this client is bound to cluster %s; check the endpoints, or create a new client if the cluster was restored", res.cluster, own),
+			Message: c.mismatchMessage(e, res.cluster, own),
 		}}
+		f.staying = own == c.endpoints.savedCluster()
 	} else if res.status/100 != 2 {
 		c.learnMembers(e, res)
 		f = c.errorResponse(a, r)
@@ -195,6 +192,7 @@ func (c *Client) errorResponse(a *attempt, r *request) *failure {
 	}
 	if f.err.Code == wire.CodeClusterGivenUp {
 		c.clusterID.Store(nil) // the cluster is gone, and its nodes are joining another one
+		c.endpoints.discard(res.cluster)
 	}
 	c.observe(res.index)
 

@@ -251,7 +251,7 @@ func (k *call) execute(ctx context.Context, a *attempt) {
 		if k.request.onToken != nil {
 			k.request.onToken(token)
 		}
-		a.result = k.client.batchOrSend(ctx, a, &k.request, token)
+		a.result = k.client.sendAttempt(ctx, a, &k.request, token)
 	}
 	k.finished <- a
 }
@@ -376,6 +376,9 @@ func (k *call) reportFailedPass(ctx context.Context) {
 // rest have not responded. After a restore, a node that stays down must not hide the replacement. One endpoint is
 // enough if WithEndpointSource has added it: the cluster has then moved there, and the others may be gone for good.
 func (k *call) clusterReplaced() bool {
+	if k.mismatch != nil && k.mismatch.staying {
+		return false
+	}
 	configured, others := k.client.endpoints.configured(), 0
 	moved := false
 	for _, f := range k.failures {

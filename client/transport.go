@@ -233,7 +233,7 @@ func (c *Client) newHTTPRequest(ctx context.Context, e *endpoint, r *request, to
 	if r.body != nil {
 		h.Set("Content-Type", "application/json")
 	}
-	if id := cmp.Or(r.cluster, c.PinnedCluster(), e.cluster); id != "" && !r.anyCluster {
+	if id := cmp.Or(r.cluster, c.expectedCluster(e)); id != "" && !r.anyCluster {
 		h.Set(wire.HeaderCluster, id)
 	}
 	if !e.ignoresMembers {

@@ -2,11 +2,13 @@ package login
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/internal/founding"
+	"github.com/treenode/treenode/internal/memberfile"
 	"github.com/treenode/treenode/internal/reread"
 )
 
@@ -17,7 +19,10 @@ func newStoredClient(follow bool, options []client.Option) (*client.Client, erro
 	if err != nil {
 		return nil, err
 	}
-	own := []client.Option{client.WithMemberCache(filepath.Dir(path))}
+	own := []client.Option{
+		client.WithMemberCache(filepath.Dir(path)),
+		client.WithMemberSource(memberfile.FromAgent(os.Getenv("TREENODE_RUN_DIR"), first.CA, first.Endpoints)),
+	}
 	if follow {
 		last := first
 		current := reread.Value(first, func() (Login, error) {

@@ -65,13 +65,16 @@ func Read(path string) State {
 }
 
 // Load is like Read, but returns an empty state if the file server hangs.
-func Load(path string) State {
+func Load(path string) State { return LoadWithin(path, maxWait) }
+
+// LoadWithin is like Load, with another limit on the wait.
+func LoadWithin(path string, limit time.Duration) State {
 	result := make(chan State, 1)
 	go func() { result <- Read(path) }()
 	select {
 	case s := <-result:
 		return s
-	case <-time.After(maxWait):
+	case <-time.After(limit):
 		return State{}
 	}
 }

@@ -47,11 +47,16 @@ func discover(ctx context.Context, ca string, endpoints []string, proxy func(*ht
 		wg.Go(func() { ids[i], responded[i] = clusterAt(ctx, web, e) })
 	}
 	wg.Wait()
+	byCluster := map[string][]string{}
 	for i, id := range ids {
-		if id != "" {
-			d.clusterID, d.endpoints = id, append(d.endpoints, endpoints[i])
-		} else if responded[i] {
-			d.waiting = true
+		if id == "" {
+			d.waiting = d.waiting || responded[i]
+			continue
+		}
+		// Another cluster may run at a former node's address, so the one with the most nodes counts.
+		byCluster[id] = append(byCluster[id], endpoints[i])
+		if len(byCluster[id]) > len(d.endpoints) {
+			d.clusterID, d.endpoints = id, byCluster[id]
 		}
 	}
 	return d, nil

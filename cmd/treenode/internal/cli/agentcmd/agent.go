@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -139,6 +141,25 @@ func nameCluster(s *session.Session, runDir string) error {
 	return err
 }
 
+// shareMembers adds the cluster's ID and the nodes' addresses to the record of nameCluster, and keeps them current until
+// the context ends. Logins on this machine use them if the nodes that they know are gone.
+func shareMembers(ctx context.Context, dir devicelock.Dir, own devicelock.Cluster, current func() *client.Client) {
+	for tick := time.Tick(time.Second); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+		}
+		c := current()
+		own.ID, own.Members = c.PinnedCluster(), c.Endpoints()
+		slices.Sort(own.Members)
+		recorded, _ := dir.Cluster() // an unreadable record is replaced
+		if recorded.ID != own.ID || !slices.Equal(recorded.Members, own.Members) {
+			_ = dir.PublishCluster(own) // each pass reports a directory that can't be written
+		}
+	}
+}
+
 // serveJobs admits the machine's jobs until the context ends, if claims are enforced.
 func serveJobs(ctx context.Context, o agentOptions, current func() *client.Client) error {
 	switch {
@@ -156,6 +177,13 @@ func publish(ctx context.Context, s *session.Session, o agentOptions) error {
 	current.Store(s.Client)
 	if err := serveJobs(ctx, o, current.Load); err != nil {
 		return fmt.Errorf("the socket for the enforcement of claims: %w", err)
+	}
+	if own, err := s.MachineCluster(); err == nil && o.RunDir != "" && !o.Once { // nameCluster has reported an error
+		var sharing sync.WaitGroup
+		defer sharing.Wait()
+		ctx, stop := context.WithCancel(ctx)
+		defer stop()
+		sharing.Go(func() { shareMembers(ctx, devicelock.Dir(o.RunDir), own, current.Load) })
 	}
 	o.Reconnect = func() (*client.Client, error) {
 		fresh, err := session.Connect(s.Cmd)

@@ -109,6 +109,7 @@ func majorityEndpoint(all []endpointStatus) *endpointStatus {
 // fetchMembers returns the members of the cluster that most endpoints belong to, and a context
 // pinned to the node it used. If there is no such cluster, it uses any node that responds.
 func fetchMembers(ctx context.Context, s *session.Session, all []endpointStatus) (context.Context, wire.Cluster, error) {
+	all = slices.DeleteFunc(slices.Clone(all), func(e endpointStatus) bool { return s.Avoids(e.status.ClusterID) })
 	if best := cmp.Or(majorityEndpoint(all), runningEndpoint(all)); best != nil {
 		ctx = client.WithEndpoint(ctx, best.url)
 	}

@@ -207,6 +207,8 @@ func nextStepPairs(f offline.Founded, advice string) [][]string {
 		advice,
 		fmt.Sprintf("treenode serve --node-id %s --data-dir %s, with its other flags", f.NodeID, phrase.ShellQuote(f.DataDir)),
 		"once it leads, move each other node's data directory aside, and start that node with --join",
+		"if nodes were added, moved or lost since users logged in, they run: treenode login --set-endpoints NODE,...",
+		"in that case, also give the agents the new endpoints, or new invitations",
 	} {
 		if step != "" {
 			steps = append(steps, []string{render.FirstLabel(len(steps), "next", ""), step})

@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/reload"
+	"github.com/treenode/treenode/internal/memberfile"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -52,6 +53,7 @@ type Conn struct {
 	target Target
 	// Options are those of Client.
 	Options []client.Option
+	warning *OtherClusterWarning
 }
 
 // Connect creates a Conn from the command's flags. It sends nothing to the cluster. If newHTTPClient
@@ -134,12 +136,16 @@ func (s *Settings) Connect(ctx context.Context, newHTTPClient func(*tls.Config, 
 		options = append(options, client.WithTLSSource(target.tlsSource(s)))
 	}
 	options = append(options, token...)
-	options = append(options, client.WithMemberCache(target.memberCache))
+	warning := &OtherClusterWarning{Out: s.warnings, ForLogin: target.storedEndpoints}
+	options = append(options, client.WithMemberCache(target.memberCache), client.WithOtherClusterReport(warning.Report))
+	if target.storedEndpoints {
+		options = append(options, client.WithMemberSource(memberfile.FromAgent(s.runDir(), target.storedCA, endpoints)))
+	}
 	c, err := client.New(endpoints, options...)
 	if err != nil {
 		return nil, s.endpointError(err)
 	}
-	return &Conn{Client: c, Addresses: endpoints, Cloud: cloud, target: target, Options: options}, nil
+	return &Conn{Client: c, Addresses: endpoints, Cloud: cloud, target: target, Options: options, warning: warning}, nil
 }
 
 // endpointError returns a usage error for endpoints that the client rejects. It names the flag or the

@@ -17,9 +17,11 @@ const (
 	maxHealthBytes = 64 << 10
 )
 
+var errOtherCluster = errors.New("it belongs to another cluster")
+
 // CheckReady returns nil if the node reports that it is ready.
 func CheckReady(ctx context.Context, c *http.Client, url string) error {
-	ready, err := checkReady(ctx, c, url)
+	ready, err := checkReady(ctx, c, url, "")
 	if err == nil {
 		return nil
 	}
@@ -30,8 +32,9 @@ func CheckReady(ctx context.Context, c *http.Client, url string) error {
 	return err
 }
 
-// checkReady is like CheckReady, but returns the node's response and only the cause.
-func checkReady(ctx context.Context, c *http.Client, url string) (wire.Ready, error) {
+// checkReady is like CheckReady, but returns the node's response and only the cause. If cluster is not empty,
+// the node must belong to it.
+func checkReady(ctx context.Context, c *http.Client, url, cluster string) (wire.Ready, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 	if err != nil {
 		return wire.Ready{}, err
@@ -41,6 +44,9 @@ func checkReady(ctx context.Context, c *http.Client, url string) (wire.Ready, er
 		return wire.Ready{}, err
 	}
 	defer resp.Body.Close() //nolint:errcheck // the body is only read
+	if found := resp.Header.Get(wire.HeaderCluster); cluster != "" && found != "" && found != cluster {
+		return wire.Ready{}, errOtherCluster
+	}
 	var ready wire.Ready
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxHealthBytes))
 	if err != nil || json.Unmarshal(body, &ready) != nil {

@@ -2,14 +2,12 @@ package remote
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
-	"encoding/pem"
 	"slices"
 	"strings"
 
 	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/devicelock"
+	"github.com/treenode/treenode/internal/memberfile"
 )
 
 type machineClusterKey struct{}
@@ -22,7 +20,7 @@ func WithMachineCluster(ctx context.Context, c devicelock.Cluster) context.Conte
 // MachineCluster describes the connection's cluster for WithMachineCluster.
 func (c *Conn) MachineCluster() (devicelock.Cluster, error) {
 	l, err := c.Login("", "")
-	return devicelock.Cluster{Endpoints: l.Endpoints, CAs: fingerprints(l.CA)}, err
+	return devicelock.Cluster{Endpoints: l.Endpoints, CAs: memberfile.Fingerprints(l.CA)}, err
 }
 
 // chooseLogin returns the stored login for a command. That is the latest one, unless another fits the
@@ -66,7 +64,7 @@ func (t Target) fit(l login.Login) int {
 // fitToCluster is 0 if a login has nothing in common with a cluster. The CA counts more than an endpoint,
 // because a new cluster may have the addresses of an old one.
 func fitToCluster(l login.Login, c devicelock.Cluster) (fit int) {
-	if slices.ContainsFunc(fingerprints(l.CA), func(f string) bool { return slices.Contains(c.CAs, f) }) {
+	if c.Trusts(l.CA) {
 		fit += 2
 	}
 	if sharesEndpoint(l.Endpoints, c.Endpoints) {
@@ -82,16 +80,6 @@ func sharesEndpoint(a, b []string) bool {
 }
 
 func bareEndpoint(e string) string { return strings.TrimRight(strings.TrimPrefix(e, "https://"), "/") }
-
-// fingerprints returns the SHA-256 of each certificate in a PEM text.
-func fingerprints(text string) (all []string) {
-	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
-		if sum := sha256.Sum256(block.Bytes); block.Type == "CERTIFICATE" {
-			all = append(all, hex.EncodeToString(sum[:]))
-		}
-	}
-	return all
-}
 
 // StoredLogin returns the stored login whose token the connection sends, if it uses one.
 func (c *Conn) StoredLogin() (login.Login, bool) { return c.target.login, c.UsesLogin() }

@@ -1,8 +1,11 @@
 package remote
 
 import (
+	"fmt"
+	"io"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/internal/memberfile"
@@ -36,6 +39,37 @@ func KnownEndpoints(l login.Login) []string {
 	return slices.Concat(savedNodes(loginDir(), l.Endpoints))
 }
 
+// CurrentEndpoints is like KnownEndpoints, without the addresses that belong to no member.
+func CurrentEndpoints(l login.Login) []string {
+	nodes, _ := savedNodes(loginDir(), l.Endpoints)
+	return nodes
+}
+
+// OtherClusterWarning warns once that a client stays with its saved cluster.
+type OtherClusterWarning struct {
+	Out      io.Writer
+	ForLogin bool // false for an agent
+	saved    atomic.Pointer[string]
+}
+
+// Report is the function for client.WithOtherClusterReport.
+func (w *OtherClusterWarning) Report(endpoint, saved string) {
+	if w.saved.Swap(&saved) != nil {
+		return
+	}
+	remedy := ""
+	if w.ForLogin {
+		remedy = ` Logging in again switches to the other one. To drop the address, name your nodes with "treenode login --set-endpoints".`
+	}
+	fmt.Fprintf(w.Out, "warning: another cluster responds at %s. Staying with cluster %s, which still runs.%s\n", endpoint, saved, remedy)
+}
+
+// Avoids reports whether the connection has chosen to stay with another cluster than the given one.
+func (c *Conn) Avoids(cluster string) bool {
+	saved := c.warning.saved.Load()
+	return saved != nil && *saved != cluster
+}
+
 // ForgetMembers discards what commands have learned with a stored login.
 func ForgetMembers(l login.Login) error {
 	return memberfile.Remove(memberfile.Path(loginDir(), l.Endpoints))
@@ -50,8 +84,12 @@ func loginDir() string {
 
 // savedNodes calls memberfile.State.Nodes for the cache in dir, which may be empty.
 func savedNodes(dir string, endpoints []string) (nodes, others []string) {
+	return savedState(dir, endpoints).Nodes(endpoints)
+}
+
+func savedState(dir string, endpoints []string) memberfile.State {
 	if dir == "" {
-		return endpoints, nil
+		return memberfile.State{}
 	}
-	return memberfile.Load(memberfile.Path(dir, endpoints)).Nodes(endpoints)
+	return memberfile.Load(memberfile.Path(dir, endpoints))
 }

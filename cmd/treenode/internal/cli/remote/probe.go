@@ -43,16 +43,21 @@ func (c *Conn) Probe(ctx context.Context) ProbeResult {
 	if tlsConfig != nil {
 		defer httpClient.CloseIdleConnections()
 	}
-	addresses := slices.Concat(savedNodes(c.target.memberCache, c.Addresses))
+	saved := savedState(c.target.memberCache, c.Addresses)
+	addresses := slices.Concat(saved.Nodes(c.Addresses))
 	all := make(ProbeResult, len(addresses))
 	var wg sync.WaitGroup
 	for i, e := range addresses {
+		cluster := saved.Cluster
+		if slices.Contains(c.Addresses, e) { // the client may follow another cluster there
+			cluster = ""
+		}
 		if !strings.Contains(e, "://") {
 			e = Scheme(tlsConfig) + "://" + e
 		}
 		wg.Go(func() {
 			all[i] = nodeProbe{endpoint: e, proxy: proxyFor(e)}
-			all[i].ready, all[i].err = checkReady(ctx, httpClient, strings.TrimRight(e, "/")+"/readyz")
+			all[i].ready, all[i].err = checkReady(ctx, httpClient, strings.TrimRight(e, "/")+"/readyz", cluster)
 		})
 	}
 	wg.Wait()
@@ -81,6 +86,8 @@ func (l ProbeResult) AllRefused() bool {
 }
 
 func (l nodeProbe) refused() bool { return l.proxy == nil && errors.Is(l.err, syscall.ECONNREFUSED) }
+
+func (l nodeProbe) hasOtherCluster() bool { return errors.Is(l.err, errOtherCluster) }
 
 // all reports whether there are probes, and f is true for each.
 func (l ProbeResult) all(f func(nodeProbe) bool) bool {
@@ -111,6 +118,8 @@ func (l ProbeResult) Cause() string {
 		return ""
 	case l.all(nodeProbe.failedAtProxy):
 		return "no node can be reached through the proxy " + l[0].proxy.Host
+	case !leaderless && slices.ContainsFunc(l, nodeProbe.hasOtherCluster):
+		return "another cluster responds at a node's address"
 	case responding == 0 && slices.ContainsFunc(l, nodeProbe.untrusted):
 		return "the node's certificate is not trusted"
 	case responding == 0 && len(l) == 1:

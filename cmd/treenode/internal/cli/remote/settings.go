@@ -17,6 +17,8 @@ import (
 	"golang.org/x/net/http/httpproxy"
 
 	"github.com/treenode/treenode/client/login"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/host/devicelock"
 )
 
 // Settings decide which cluster a connection reaches, and as which user. They come from this command, or were stored by
@@ -123,3 +125,11 @@ func (s *Settings) adapt(c *http.Client) *http.Client {
 }
 
 func (s *Settings) loadLogins() ([]login.Login, error) { return login.LoadAllFrom(s.loginPath) }
+
+// runDir returns the run directory of this machine's agent.
+func (s *Settings) runDir() string {
+	if f := s.flags.Lookup("run-dir"); f != nil {
+		return f.Value.String()
+	}
+	return cmp.Or(s.getenv(cmdutil.EnvPrefix+"RUN_DIR"), devicelock.Default)
+}

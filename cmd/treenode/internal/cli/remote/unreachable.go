@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -9,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -147,6 +145,13 @@ func (c *Conn) hint(l ProbeResult) string {
 		}
 		return hint
 	}
+	if i := slices.IndexFunc(l, nodeProbe.hasOtherCluster); i >= 0 {
+		remedy := "invite this machine again, or change its agent's endpoints."
+		if c.target.storedEndpoints {
+			remedy = "run: treenode login --set-endpoints " + bareEndpoint(l[i].endpoint)
+		}
+		return "If your cluster was restored or recovered at " + l[i].endpoint + ", " + remedy
+	}
 	if faults := c.Faults(l); len(faults) > 0 {
 		return "Remedy for " + faults[0].About + ": " + faults[0].Fix + "."
 	}
@@ -176,11 +181,7 @@ func (c *Conn) hint(l ProbeResult) string {
 
 // machineHasAgent reports whether an agent has published this machine, which then has a cluster already.
 func (c *Conn) machineHasAgent() bool {
-	dir := cmp.Or(os.Getenv(cmdutil.EnvPrefix+"RUN_DIR"), devicelock.Default)
-	if f := c.Cmd.Flags().Lookup("run-dir"); f != nil {
-		dir = f.Value.String()
-	}
-	host, _ := devicelock.Dir(dir).Host() // an unreadable file counts as none
+	host, _ := devicelock.Dir(settingsOf(c.Cmd).runDir()).Host() // an unreadable file counts as none
 	return host != ""
 }
 

@@ -197,7 +197,8 @@ func (o *loginOptions) verify(cmd *cobra.Command, l login.Login) (client.Identit
 	if o.status { // l is the latest login, and may need the addresses that it has learned
 		newClient = login.NewClient
 	}
-	c, err := newClient(client.WithUserAgent("treenode/" + cmdutil.Version))
+	warning := remote.OtherClusterWarning{Out: cmd.ErrOrStderr(), ForLogin: true}
+	c, err := newClient(client.WithUserAgent("treenode/"+cmdutil.Version), client.WithOtherClusterReport(warning.Report))
 	if err != nil {
 		return client.Identity{}, cmdutil.Usagef("%w", setup.Brief(err))
 	}

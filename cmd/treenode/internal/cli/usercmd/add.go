@@ -89,7 +89,7 @@ func add(ctx context.Context, s *session.Session, o addOptions) error {
 		s.PartialResult = "The change may or may not have been applied. If it was, the token that was printed works.\n" + pending.advice(s)
 		var endpoints []string
 		if stored, ok := s.StoredLogin(); ok {
-			endpoints = stored.Endpoints
+			endpoints = remote.CurrentEndpoints(stored)
 		}
 		return errors.Join(err, show(s, o, token, endpoints))
 	}
@@ -132,7 +132,8 @@ func loginLine(s *session.Session, user, token string, endpoints []string) (stri
 		return "", err
 	}
 	if s.UsesLoginEndpoints() {
-		l.Endpoints = remote.KnownEndpoints(l)
+		s.Client.Close() // saves what this command has learned; the client remains usable
+		l.Endpoints = remote.CurrentEndpoints(l)
 	}
 	others := slices.DeleteFunc(l.Endpoints, func(e string) bool { return slices.Contains(endpoints, e) })
 	l.Endpoints = slices.Concat(endpoints, others)

@@ -2,35 +2,17 @@ package devicelock
 
 import (
 	"encoding/json"
-	"fmt"
-	"io"
-	"os"
+
+	"github.com/treenode/treenode/internal/memberfile"
 )
 
-const (
-	clusterFile     = "cluster"
-	maxClusterBytes = 64 << 10
-)
+const clusterFile = memberfile.AgentFile
 
 // Cluster identifies the cluster of the machine's agent, so that a user's login can be chosen for it.
-type Cluster struct {
-	Endpoints []string `json:"endpoints"`
-	// CAs holds the SHA-256 of each certificate that the agent trusts, in hex.
-	CAs []string `json:"cas,omitempty"`
-}
+type Cluster = memberfile.Agent
 
 // Cluster returns what PublishCluster has recorded. The error wraps fs.ErrNotExist if it has not.
-func (d Dir) Cluster() (c Cluster, err error) {
-	file, err := os.Open(d.path(clusterFile))
-	if err != nil {
-		return c, err
-	}
-	defer file.Close() //nolint:errcheck // it was only read
-	if err := json.NewDecoder(io.LimitReader(file, maxClusterBytes)).Decode(&c); err != nil {
-		return c, fmt.Errorf("%s: %w", file.Name(), err)
-	}
-	return c, nil
-}
+func (d Dir) Cluster() (Cluster, error) { return memberfile.ReadAgent(string(d)) }
 
 // PublishCluster records the agent's cluster.
 func (d Dir) PublishCluster(c Cluster) error {

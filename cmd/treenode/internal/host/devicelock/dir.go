@@ -9,10 +9,12 @@ import (
 	"strings"
 
 	"github.com/google/uuid"
+
+	"github.com/treenode/treenode/internal/memberfile"
 )
 
 // Default is the usual path of the directory.
-const Default = "/run/treenode"
+const Default = memberfile.DefaultRunDir
 
 const (
 	hostFile = "host"

@@ -1,0 +1,105 @@
+package client
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+func TestAnotherClusterAtAConfiguredEndpoint(t *testing.T) {
+	ready, leaderless := fakeMember{"one", "b", "a b c"}, fakeMember{"one", electing, "a b c"}
+	other, off := fakeMember{"two", "a", "a"}, fakeMember{}
+	for name, test := range map[string]struct {
+		a, b, c fakeMember
+		want    string // the cluster that serves a new client, if any
+	}{
+		"the saved cluster runs":      {other, ready, ready, "one"},
+		"the other lacks the token":   {fakeMember{foreignCluster, "a", "a"}, ready, ready, "one"},
+		"the saved cluster elects":    {other, leaderless, leaderless, ""},
+		"most members were replaced":  {other, ready, off, "one"},
+		"one member has survived":     {other, leaderless, off, "two"},
+		"all other members are off":   {other, off, off, "two"},
+		"all members have a new copy": {other, other, other, "two"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onFakeNetwork(t, func(t *testing.T, n *fakeNetwork) {
+				n.set("a", fakeMember{"one", "a", "a b c"})
+				running := n.client("a")
+				n.wantCall(running, "a")
+				n.set("a", test.a)
+				n.set("b", test.b)
+				n.set("c", test.c)
+				follows := test.want == "two"
+
+				c := n.client("a")
+				var warned atomic.Bool
+				c.onOtherCluster = func(string, string) { warned.Store(true) }
+				start := time.Now()
+				_, err := n.call(c)
+				if c.PinnedCluster() != test.want || (err == nil) != (test.want != "") || warned.Load() == follows {
+					t.Errorf("got the cluster %q, %v and warned=%t; want %q, and a warning if it stays", c.PinnedCluster(), err, warned.Load(), test.want)
+				}
+				if took := time.Since(start); err == nil && took > maxSurveyTime {
+					t.Errorf("the call took %v of virtual time, want at most %v", took, maxSurveyTime)
+				}
+				if _, err := n.call(running); (CodeOf(err) == CodeClusterMismatch) != follows {
+					t.Errorf("the running client: got %v, want a mismatch only if a new client follows", err)
+				}
+				if !follows {
+					n.wantSaved("a", "a b c")
+				}
+			})
+		})
+	}
+}
+
+func TestProbesOfAnotherClusterKeepTheCache(t *testing.T) {
+	onFakeNetwork(t, func(t *testing.T, n *fakeNetwork) {
+		n.set("a b c", fakeMember{"one", "b", "b c"})
+		n.wantCall(n.client("a"), "a")
+		n.set("a", fakeMember{"two", "a", "a"})
+		if _, err := n.client("a").Cluster(WithEndpoint(t.Context(), "https://a")); err != nil {
+			t.Fatal(err)
+		}
+		for range 3 { // the later clients skip a, and probe it
+			c := n.client("a")
+			if _, err := n.call(c); err != nil || c.PinnedCluster() != "one" {
+				t.Fatalf("got %v from the cluster %q, want success from the saved one", err, c.PinnedCluster())
+			}
+			n.wantSaved("a", "b c")
+		}
+	})
+}
+
+func TestMemberSourceFindsTheSavedCluster(t *testing.T) {
+	for _, atFirstNode := range []fakeMember{{}, {"two", "a", "a"}} {
+		onFakeNetwork(t, func(_ *testing.T, n *fakeNetwork) {
+			n.set("a", fakeMember{"one", "a", "a"})
+			n.wantCall(n.client("a"), "a")
+			n.set("a", atFirstNode)
+			n.set("b", fakeMember{"one", "b", "b"})
+			c := n.client("a")
+			c.memberSource = func(string) (string, []string) { return "one", urlsOf("b") }
+			n.wantCall(c, "a b")
+			n.wantSaved("a", "b")
+		})
+	}
+}
+
+func TestRetriesKeepTheDecisionToStay(t *testing.T) {
+	onFakeNetwork(t, func(t *testing.T, n *fakeNetwork) {
+		n.set("a", fakeMember{"one", "a", "a b c"})
+		n.wantCall(n.client("a"), "a")
+		n.set("a", fakeMember{"two", "a", "a"})
+		n.set("b c", fakeMember{"one", electing, "a b c"})
+		c := n.client("a")
+		c.onOtherCluster = func(string, string) { n.set("b c", fakeMember{}) }
+		if tried, err := n.call(c); err == nil {
+			t.Fatalf("got success after %q, want the call to wait for the saved cluster", tried)
+		}
+		time.Sleep(minStayTime)
+		if _, err := n.call(c); err != nil || c.PinnedCluster() != "two" {
+			t.Errorf("later: got %v from the cluster %q, want success from the new one", err, c.PinnedCluster())
+		}
+	})
+}
