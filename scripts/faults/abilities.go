@@ -14,10 +14,12 @@ type abilities struct {
 	network, wires, disk, trace string // why each class is unsupported; "" if it is supported
 	previous                    string // likewise for faults that need an earlier version
 	help                        string // "treenode help serve", which explains every flag
+	unbuilt                     bool   // -list has not built the program, whose source has every flag
 }
 
 func detectAbilities(o options) abilities {
 	a := abilities{network: stage.NetworkUnsupported(), wires: stage.WiresUnsupported(), disk: stage.DisksUnsupported(), trace: stage.TraceUnsupported()}
+	a.unbuilt = o.treenode == ""
 	if o.loopback {
 		a.network = "plain processes were requested"
 		a.wires = a.network
@@ -47,7 +49,7 @@ func (a abilities) unsupportedReason(f fault) string {
 		return a.trace
 	case f.older != nil && a.previous != "":
 		return a.previous
-	case f.flag != "" && !strings.Contains(a.help, "--"+f.flag+" "):
+	case f.flag != "" && !a.unbuilt && !strings.Contains(a.help, "--"+f.flag+" "):
 		return "treenode serve has no flag --" + f.flag
 	}
 	return ""
@@ -55,15 +57,15 @@ func (a abilities) unsupportedReason(f fault) string {
 
 func (a abilities) list(out io.Writer) {
 	for _, f := range faults() {
-		fmt.Fprintf(out, "%-18s %s\n", f.name, f.summary)
+		fmt.Fprintf(out, "%-20s %s\n", f.name, f.summary)
 		if most := f.bounds.withDefaults(); most.writeGap != defaultBounds.writeGap || most.catchUp != defaultBounds.catchUp {
-			fmt.Fprintf(out, "%-18s   a write within %v, recovered within %v\n", "", most.writeGap, most.catchUp)
+			fmt.Fprintf(out, "%-20s   a write within %v, recovered within %v\n", "", most.writeGap, most.catchUp)
 		}
 		if f.bounds.p99 > 0 {
-			fmt.Fprintf(out, "%-18s   a write within %v at p50, %v at p99 (from %d samples)\n", "", f.bounds.p50, f.bounds.p99, manyRecoveries)
+			fmt.Fprintf(out, "%-20s   a write within %v at p50, %v at p99 (from %d samples)\n", "", f.bounds.p50, f.bounds.p99, manyRecoveries)
 		}
 		if why := a.unsupportedReason(f); why != "" {
-			fmt.Fprintf(out, "%-18s   unavailable: %s\n", "", why)
+			fmt.Fprintf(out, "%-20s   unavailable: %s\n", "", why)
 		}
 	}
 }

@@ -28,6 +28,7 @@ func TestParse(t *testing.T) {
 		{"-duration 1s", "duration"},
 		{"-clients 1", "clients"},
 		{"-rate 5000", "rate"},
+		{"-rate 60", "rate"},
 		{"-o yaml", "yaml"},
 		{"-for 9m -jobs 3 -seed fresh -o markdown", ""},
 		{"-jobs 0", "jobs"},

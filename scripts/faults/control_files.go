@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 
@@ -37,14 +39,16 @@ func (r *run) writeControlFile(node int, kind, text string) error {
 }
 
 // buildMissing builds the needed binaries that were not given into dir, and stores their paths in o.
-func (o *options) buildMissing(ctx context.Context, dir string) error {
-	if o.treenode == "" {
+func (o *options) buildMissing(ctx context.Context, dir string, progress io.Writer) error {
+	if o.treenode == "" && !o.list {
+		fmt.Fprintln(progress, "faults: building treenode")
 		o.treenode = filepath.Join(dir, "treenode")
 		if err := stage.Build(ctx, o.repository, o.treenode); err != nil {
 			return err
 		}
 	}
 	if o.previous != "" {
+		fmt.Fprintln(progress, "faults: preparing the previous version")
 		var err error
 		o.previous, err = stage.Previous(ctx, o.repository, o.previous, o.out)
 		if err != nil {
@@ -62,6 +66,7 @@ func (o *options) buildMissing(ctx context.Context, dir string) error {
 	if o.failpoints != "" || !needsFailpoints || o.list {
 		return nil
 	}
+	fmt.Fprintln(progress, "faults: building treenode with failpoints")
 	o.failpoints = filepath.Join(dir, "treenode-failpoints")
 	return stage.Build(ctx, o.repository, o.failpoints, "failpoints")
 }

@@ -118,7 +118,7 @@ func parse(args []string, out io.Writer) (options, error) {
 	flags.BoolVar(&o.mix, "mix", false, "each run injects all of the faults, in an order drawn from its seed")
 	flags.DurationVar(&o.duration, "duration", 30*time.Second, "`time` that the clients work in each run")
 	flags.IntVar(&o.clients, "clients", 14, "`number` of clients")
-	flags.IntVar(&o.rate, "rate", 400, "`operations` a second, of all clients together")
+	flags.IntVar(&o.rate, "rate", 400, "`operations` a second, of all clients together; from 200 to 2000")
 	flags.DurationVar(&o.checkTimeout, "check-timeout", time.Minute, "`time` limit for checking one history; a run that exceeds it is undecided")
 	flags.StringVar(&o.treenode, "treenode", "", "the `program` (default: built from source)")
 	flags.StringVar(&o.failpoints, "treenode-failpoints", "", "the same `program`, built with -tags failpoints (default: built if a fault needs it)")
@@ -171,7 +171,7 @@ func parse(args []string, out io.Writer) (options, error) {
 		{"for", int64(o.timeLimit.Seconds()), 0, 7 * 24 * 3600},
 		{"duration", int64(o.duration.Seconds()), 5, 600},
 		{"clients", int64(o.clients), 2, 100},
-		{"rate", int64(o.rate), 10, 2000},
+		{"rate", int64(o.rate), 2 * minRate, 2000}, // a valid run keeps minRate during its faults
 		{"check-timeout", int64(o.checkTimeout.Seconds()), 1, 3600},
 	} {
 		if n.value < n.from || n.value > n.to {
@@ -223,7 +223,7 @@ func runMain(args []string, out, errs io.Writer) int {
 		return exitUnable
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // in the temporary directory
-	if err := o.buildMissing(ctx, dir); err != nil {
+	if err := o.buildMissing(ctx, dir, errs); err != nil {
 		fmt.Fprintln(errs, "faults:", err)
 		return exitUnable
 	}

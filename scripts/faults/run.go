@@ -145,7 +145,7 @@ func execute(ctx context.Context, p plan) (_ *report, err error) {
 	if err := os.MkdirAll(p.dir, 0o700); err != nil {
 		return nil, err
 	}
-	config := stage.Config{Program: p.program, Dir: p.dir, Nodes: p.Nodes, Loopback: p.loopback}
+	config := stage.Config{Program: p.program, Dir: p.dir, Nodes: p.Nodes, Loopback: p.loopback, Delay: p.delay()}
 	for _, name := range p.Faults {
 		f := faultNamed(name)
 		config.Disks = config.Disks || f.needs == stage.Disk

@@ -24,6 +24,8 @@ type fault struct {
 	flag           string   // a serve flag that the binary must support
 	usesFailpoints bool     // needs the binary built with failpoints
 	once           bool     // at most once in a run
+	// delay is added to every packet between nodes throughout the run.
+	delay time.Duration
 	// older picks the nodes that start with the previous version; nil for none.
 	older  func(*run) []int
 	bounds bounds // recovery time limits
@@ -34,7 +36,8 @@ type fault struct {
 
 // faults returns all faults in the order of -list.
 func faults() []fault {
-	return slices.Concat(processFaults(), networkFaults(), wireFaults(), memberFaults(), diskFaults(), corruptionFaults(), oldFaults(), scenarioFaults(), failpointFaults(), clockFaults(), holderFaults(), versionFaults())
+	plain := slices.Concat(processFaults(), networkFaults(), wireFaults(), memberFaults(), diskFaults(), degradedFaults(), corruptionFaults(), oldFaults(), scenarioFaults(), failpointFaults(), clockFaults(), holderFaults(), versionFaults())
+	return append(plain, distantFaults(plain)...)
 }
 
 func faultNamed(name string) fault {

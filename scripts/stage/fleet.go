@@ -3,6 +3,7 @@ package stage
 import (
 	"context"
 	"fmt"
+	"time"
 )
 
 // Ability is a class of faults that not every environment supports.
@@ -10,13 +11,13 @@ type Ability string
 
 // The abilities.
 const (
-	// Network is needed for the Fleet methods Cut, Lose and Join.
+	// Network is needed for the Fleet methods Cut, Lose, LoseLarge, ClosePeerPort and Join.
 	Network Ability = "network"
 	// Wires is needed for Fleet.Shape.
 	Wires Ability = "wires"
 	// Disk is needed for the Fleet methods PowerCut, Fill, Free, Hang, Unhang, ReadOnly and Repair.
 	Disk Ability = "disk"
-	// Trace is needed for the Fleet methods FailSyncs and Sync.
+	// Trace is needed for the Fleet methods FailSyncs, DelaySyncs and Sync.
 	Trace Ability = "trace"
 )
 
@@ -84,12 +85,16 @@ type Fleet interface {
 	Cut(from, to int) error
 	// Lose randomly drops a percentage of the packets that other nodes send to node.
 	Lose(node, percent int) error
+	// LoseLarge drops the packets of more than mtu bytes between node and the other nodes.
+	LoseLarge(node, mtu int) error
+	// ClosePeerPort drops what is sent to the node's peer port. Connections that the node opens still work.
+	ClosePeerPort(node int) error
 	// Shape delays, reorders, duplicates, drops and rate-limits packets between nodes, replacing the
 	// previous settings. Connections survive the change.
 	Shape(Wire) error
 	// Traffic returns the packet counts since the last Shape.
 	Traffic() Traffic
-	// Join undoes every Cut, Lose and Shape.
+	// Join undoes every fault of the network.
 	Join() error
 
 	// PowerCut kills nodes and discards their unsynced writes.
@@ -107,6 +112,8 @@ type Fleet interface {
 	Repair(node int) error
 	// FailSyncs makes every fsync of the running node fail, until Sync is called.
 	FailSyncs(node int) error
+	// DelaySyncs is like FailSyncs, but makes every fsync take longer.
+	DelaySyncs(node int, delay time.Duration) error
 	Sync(node int) error
 
 	// Close stops all nodes and removes everything except data and logs.

@@ -21,8 +21,8 @@ func (l *loopback) addresses(node int) (api, peer string) {
 
 func (l *loopback) wrap(_ int, args []string) []string { return args }
 
-func (l *loopback) rules(drops map[[2]int]bool, loss map[int]int) error {
-	if len(drops)+len(loss) == 0 {
+func (l *loopback) rules(drops map[int][]string) error {
+	if len(drops) == 0 {
 		return nil
 	}
 	return l.can()

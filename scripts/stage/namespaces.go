@@ -153,11 +153,11 @@ func (n *namespaces) wrap(node int, args []string) []string {
 	return append([]string{"nsenter", "--net=/run/netns/" + n.netns(node)}, args...)
 }
 
-func (n *namespaces) rules(drops map[[2]int]bool, loss map[int]int) error {
+func (n *namespaces) rules(drops map[int][]string) error {
 	for to := range n.nodes {
 		// Avoid "ip netns exec": it briefly holds every mount on the machine, which would defeat a
 		// concurrent remount.
-		table := dropTable(n.net, n.nodes, to, drops, loss)
+		table := dropTable(n.net, drops[to])
 		if n.tables[to] == table {
 			continue
 		}
@@ -171,17 +171,12 @@ func (n *namespaces) rules(drops map[[2]int]bool, loss map[int]int) error {
 
 // dropTable returns the nftables rules that drop a node's incoming packets. Only traffic between nodes
 // is dropped: the driver and its clients always reach every node.
-func dropTable(net string, nodes, to int, drops map[[2]int]bool, loss map[int]int) string {
+func dropTable(net string, matches []string) string {
 	var rules strings.Builder
 	rules.WriteString("table ip faults\ndelete table ip faults\n")
 	rules.WriteString("table ip faults {\n chain in {\n  type filter hook input priority 0;\n")
-	for from := range nodes {
-		if drops[[2]int{from, to}] {
-			fmt.Fprintf(&rules, "  ip saddr %s drop\n", hostOf(net, from))
-		}
-	}
-	if percent := loss[to]; percent > 0 {
-		fmt.Fprintf(&rules, "  ip saddr %s.0/24 ip saddr != %s.1 numgen random mod 100 < %d drop\n", net, net, percent)
+	for _, match := range matches {
+		fmt.Fprintf(&rules, "  ip saddr %s.0/24 ip saddr != %s.1 %s drop\n", net, net, match)
 	}
 	rules.WriteString(" }\n}\n")
 	return rules.String()

@@ -30,6 +30,8 @@ type Config struct {
 	Loopback bool
 	// Disks gives every node a file system of its own.
 	Disks bool
+	// Delay is added to every packet between nodes, except while Shape is in effect. It needs Wires.
+	Delay time.Duration
 	// Args are extra flags for every node.
 	Args []string
 	// Client holds extra options, such as a token, for the client that StartCluster creates.
@@ -49,8 +51,8 @@ type network interface {
 	addresses(node int) (api, peer string)
 	// wrap returns a command line that runs args in the node's network.
 	wrap(node int, args []string) []string
-	// rules replaces the packet drop rules.
-	rules(drops map[[2]int]bool, loss map[int]int) error
+	// rules replaces the packet drop rules: for each node, nftables expressions that match incoming packets.
+	rules(drops map[int][]string) error
 	canShape() error
 	shape(Wire) error
 	traffic() Traffic
@@ -84,9 +86,8 @@ type Processes struct {
 	disks  disks
 	nodes  []*local.Node
 
-	drops      map[[2]int]bool
-	loss       map[int]int
-	poweredOff map[int]bool // nodes that PowerCut killed and that have not been started since
+	drops      map[int][]string // see network.rules
+	poweredOff map[int]bool     // nodes that PowerCut killed and that have not been started since
 	tracers    map[int]*exec.Cmd
 }
 
@@ -98,7 +99,7 @@ func Open(c Config) (Fleet, error) {
 func openProcesses(c Config) (*Processes, error) {
 	p := &Processes{
 		config: c, nodes: make([]*local.Node, c.Nodes+c.Spare),
-		drops: map[[2]int]bool{}, loss: map[int]int{}, poweredOff: map[int]bool{}, tracers: map[int]*exec.Cmd{},
+		drops: map[int][]string{}, poweredOff: map[int]bool{}, tracers: map[int]*exec.Cmd{},
 	}
 	var err error
 	if reason := namespacesUnsupported(); c.Loopback || reason != "" {
@@ -121,6 +122,9 @@ func openProcesses(c Config) (*Processes, error) {
 		return nil, errors.Join(err, p.net.close())
 	}
 	p.configureNodes()
+	if err := p.Shape(Wire{Delay: c.Delay}); err != nil {
+		return nil, errors.Join(err, p.Close())
+	}
 	return p, nil
 }
 
@@ -305,36 +309,6 @@ func (p *Processes) Move(node int) error {
 	return nil
 }
 
-// Cut implements Fleet.
-func (p *Processes) Cut(from, to int) error {
-	p.drops[[2]int{from, to}] = true
-	return p.net.rules(p.drops, p.loss)
-}
-
-// Lose implements Fleet.
-func (p *Processes) Lose(node, percent int) error {
-	p.loss[node] = percent
-	return p.net.rules(p.drops, p.loss)
-}
-
-// Shape implements Fleet.
-func (p *Processes) Shape(w Wire) error {
-	if err := w.check(len(p.nodes)); err != nil {
-		return err
-	}
-	return p.net.shape(w)
-}
-
-// Traffic implements Fleet.
-func (p *Processes) Traffic() Traffic { return p.net.traffic() }
-
-// Join implements Fleet.
-func (p *Processes) Join() error {
-	clear(p.drops)
-	clear(p.loss)
-	return errors.Join(p.net.rules(p.drops, p.loss), p.net.shape(Wire{}))
-}
-
 // PowerCut implements Fleet.
 func (p *Processes) PowerCut(nodes ...int) error {
 	for _, node := range nodes {
@@ -371,14 +345,21 @@ func (p *Processes) Repair(node int) error {
 }
 
 // FailSyncs implements Fleet.
-func (p *Processes) FailSyncs(node int) error {
+func (p *Processes) FailSyncs(node int) error { return p.traceSyncs(node, "error=EIO") }
+
+// DelaySyncs implements Fleet.
+func (p *Processes) DelaySyncs(node int, delay time.Duration) error {
+	return p.traceSyncs(node, fmt.Sprintf("delay_enter=%d", delay.Microseconds()))
+}
+
+func (p *Processes) traceSyncs(node int, fault string) error {
 	if err := p.Can(Trace); err != nil {
 		return err
 	}
 	if !p.Running(node) {
 		return fmt.Errorf("%s is not running", p.Name(node))
 	}
-	tracer, err := failSyncs(p.PID(node))
+	tracer, err := traceSyncs(p.PID(node), fault)
 	if err != nil {
 		return err
 	}

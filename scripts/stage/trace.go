@@ -15,7 +15,7 @@ import (
 // TraceUnsupported returns why system call errors cannot be injected here, or "" if they can.
 func TraceUnsupported() string {
 	if _, err := exec.LookPath("strace"); err != nil {
-		return "flushes that fail need the program strace (Debian's package strace)"
+		return "slow and failing flushes need the program strace (Debian's package strace)"
 	}
 	if os.Geteuid() != 0 {
 		return "tracing the nodes needs root"
@@ -26,10 +26,10 @@ func TraceUnsupported() string {
 // attachTimeout limits the wait for strace to attach to all threads of a node.
 const attachTimeout = 5 * time.Second
 
-// failSyncs makes every fsync and fdatasync of a process fail with EIO without reaching the disk.
-func failSyncs(pid int) (*exec.Cmd, error) {
-	cmd := exec.Command("strace", "-f", "-qq", "-o", "/dev/null", //nolint:gosec // a number
-		"-e", "trace=fsync,fdatasync", "-e", "inject=fsync,fdatasync:error=EIO", "-p", fmt.Sprint(pid))
+// traceSyncs injects a fault, in strace's notation, into every fsync and fdatasync of a process.
+func traceSyncs(pid int, fault string) (*exec.Cmd, error) {
+	cmd := exec.Command("strace", "-f", "-qq", "-o", "/dev/null", //nolint:gosec // this package's own
+		"-e", "trace=fsync,fdatasync", "-e", "inject=fsync,fdatasync:"+fault, "-p", fmt.Sprint(pid))
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	if err := local.StartBound(cmd, syscall.SIGTERM); err != nil {

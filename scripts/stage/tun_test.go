@@ -101,13 +101,13 @@ func TestShapedConnection(t *testing.T) {
 
 	shape(Wire{Delay: time.Millisecond})
 	must("nearly as before", 2*time.Millisecond, 5*time.Second)
-	if err := n.rules(map[[2]int]bool{{0, 1}: true}, nil); err != nil {
+	if err := n.rules(map[int][]string{1: {"ip saddr " + n.host(0)}}); err != nil {
 		t.Fatal(err)
 	}
 	if elapsed, err := ask(500 * time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatalf("cut off, an answer came after %v: %v", elapsed, err)
 	}
-	if err := n.rules(nil, nil); err != nil {
+	if err := n.rules(nil); err != nil {
 		t.Fatal(err)
 	}
 	// The reply to data sent meanwhile arrives late.
