@@ -171,7 +171,8 @@ func checkNode(ctx context.Context, s *session.Session, m wire.Member, f *findin
 	defer cancel()
 	status, err := s.Cluster(reqCtx)
 	if !m.Healthy {
-		if err == nil && status.NodeID == m.ID && !isEndpoint(s, m.API) {
+		hasFault := status.State == "down" || status.Trouble != ""
+		if err == nil && status.NodeID == m.ID && hasFault && !isEndpoint(s, m.API) {
 			status.Invited = m.Invited
 			reportDown(status, f)
 		}
