@@ -334,5 +334,5 @@ func mutations() []mutation {
 			faults: []string{"transfer-leader"},
 			test:   target{"./fsm/tree", "TestClaimGenerations"},
 		},
-	}, slices.Concat(queueMutations(), labMutations(), setupMutations(), clockMutations(), usageMutations(), holderMutations(), submitMutations(), waiterMutations(), requeueMutations(), pipelineMutations(), idleMutations())...)
+	}, slices.Concat(queueMutations(), labMutations(), setupMutations(), clockMutations(), usageMutations(), holderMutations(), submitMutations(), waiterMutations(), requeueMutations(), pipelineMutations(), idleMutations(), storageMutations())...)
 }

@@ -1,0 +1,3 @@
+package crashwalk
+
+import _ "github.com/treenode/treenode/internal/testenv"
