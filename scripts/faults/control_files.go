@@ -25,6 +25,17 @@ func (r *run) environment(node int) []string {
 	}
 }
 
+// segmentEnvironment makes the log's segments so small that one fills every few seconds. Faults that
+// corrupt files expect a single segment, and those that fill the log need no help.
+func (r *run) segmentEnvironment() []string {
+	for _, name := range r.Faults {
+		if f := faultNamed(name); f.corrupts || f.fillsLog {
+			return nil
+		}
+	}
+	return []string{"TREENODE_TEST_SEGMENT_BYTES=32768"}
+}
+
 func (r *run) controlFile(node int, kind string) string {
 	return filepath.Join(r.dir, r.fleet.Name(node)+"."+kind)
 }

@@ -185,6 +185,7 @@ func (r *run) names(nodes []int) []string {
 func (r *run) start(nodes ...int) error {
 	for _, n := range nodes {
 		program, env := r.programOf(n)
+		env = append(env, r.segmentEnvironment()...)
 		if err := r.fleet.StartWith(n, program, env...); err != nil {
 			return err
 		}
