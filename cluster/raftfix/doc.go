@@ -30,6 +30,9 @@
 //   - Followers learn the commit index only with the next entry, or tens of
 //     milliseconds later. See Transport.TellCommitted.
 //     TestLastCommitReachesFollowers in package cluster.
+//   - A pipeline has a fixed number of messages in flight: too few for a distant
+//     follower, or too many for a slow one. See window.
+//     TestWindowFollowsTheFollowersDisk.
 //   - A pipeline's sender can block forever on a response that is never consumed.
 //     durablePipeline closes after the final response.
 //     TestPipelineClosesAfterFinalResponse.

@@ -26,8 +26,10 @@ func (t Transport) heartbeat(id raft.ServerID, target raft.ServerAddress, args r
 		call = &heartbeatCall{done: make(chan struct{})}
 		go func() {
 			defer close(call.done)
+			start := time.Now()
 			call.err = t.NetworkTransport.AppendEntries(id, t.hooks.target(id, target), &args, &call.resp)
 			if call.err == nil {
+				state.roundTrip.Observe(time.Since(start))
 				t.hooks.observeResponse(id, &args, &call.resp)
 			}
 		}()

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/treenode/treenode/internal/pace"
 )
 
 // maxResignation limits how long a resignation stops messages. Raft steps down much sooner, unless
@@ -33,7 +35,9 @@ type resignation struct {
 // sendState describes the messages to one follower.
 type sendState struct {
 	heartbeat atomic.Pointer[heartbeatCall] // the one whose response Raft has not seen, or nil
-	failed    atomic.Bool                   // see SendFailed
+	// roundTrip is the time of a heartbeat, which does not wait in the pipeline.
+	roundTrip pace.Estimate
+	failed    atomic.Bool // see SendFailed
 }
 
 // follower returns a follower's state in term. That of an earlier term is not kept.

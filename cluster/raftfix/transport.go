@@ -45,6 +45,7 @@ type Transport struct {
 
 	failover   *failover
 	leadership *leadership
+	notices    *raft.NetworkTransport // see TellCommitted
 }
 
 // Hooks connect a Transport to its node.
@@ -132,7 +133,9 @@ func NewTransport(n peer.Network, timeout time.Duration, log hclog.Logger, h Hoo
 		MaxPool: maxIdleConnsPerPeer,
 		Timeout: timeout,
 		Logger:  log,
-	}), h, mux, &failover{stream: stream}, new(leadership)}
+
+		MaxRPCsInFlight: maxWindow,
+	}), h, mux, &failover{stream: stream}, new(leadership), newNoticeTransport(stream, timeout, log)}
 }
 
 // Consumer implements raft.Transport.
@@ -246,7 +249,7 @@ func (t Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAdd
 	if err != nil {
 		return nil, err
 	}
-	p := &durablePipeline{AppendPipeline: inner, transport: t, to: id, responses: make(chan raft.AppendFuture), closed: make(chan struct{})}
+	p := &durablePipeline{AppendPipeline: inner, transport: t, to: id, window: newWindow(), responses: make(chan raft.AppendFuture), closed: make(chan struct{})}
 	go p.run()
 	return p, nil
 }
@@ -264,6 +267,7 @@ type durablePipeline struct {
 	transport Transport
 	to        raft.ServerID
 	responses chan raft.AppendFuture
+	window    *window
 	closeOnce sync.Once
 	closed    chan struct{}
 }
@@ -279,7 +283,10 @@ func (p *durablePipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *r
 	if err != nil && !errors.Is(err, raft.ErrPipelineShutdown) {
 		p.transport.leadership.follower(args.Term, p.to).failed.Store(true)
 	}
-	return future, err
+	if err != nil {
+		return nil, err
+	}
+	return future, p.window.sent(p.closed)
 }
 
 func (p *durablePipeline) run() {
@@ -291,10 +298,12 @@ func (p *durablePipeline) run() {
 		case <-p.closed:
 			return
 		}
+		follower := t.leadership.follower(f.Request().Term, p.to)
 		if f.Error() == nil {
+			p.window.answered(len(f.Request().Entries), time.Since(f.Start()), follower.roundTrip.Get())
 			t.hooks.observeResponse(p.to, f.Request(), f.Response())
 		} else {
-			t.leadership.follower(f.Request().Term, p.to).failed.Store(true)
+			follower.failed.Store(true)
 		}
 		if f.Error() == nil && t.awaitLocalWrite(f.Request(), f.Response(), p.closed) != nil {
 			_ = p.Close() // drop the response: the node is stopping or the pipeline is closed
