@@ -8,6 +8,7 @@ import (
 	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/signal"
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/internal/pace"
 )
 
 // proposal is a command that waits for its result.
@@ -44,24 +45,27 @@ type batcher struct {
 	// slotFreed is signaled when a batch releases its slot, and arrived when a command is enqueued.
 	slotFreed, arrived chan struct{}
 	resubmits          resubmitTracker
+	pacer              pace.Pacer
+	bytesInFlight      atomic.Int64
 	stopped            <-chan struct{}
 	// maxBatchSize limits the number of commands in a batch.
 	maxBatchSize int
 	// send dispatches a batch. A batch of several commands has at most EntryBytesMax bytes. send is
 	// called from a single goroutine. It must call release once, when the results are known and before
 	// delivering them.
-	send func(batch []*proposal, release func())
+	send func(batch []*proposal, release func(succeeded bool))
 }
 
 // startBatcher starts a batcher that allows up to slots batches in flight. It runs until stopped is
-// closed.
-func startBatcher(slots, maxBatchSize int, stopped <-chan struct{}, send func([]*proposal, func())) *batcher {
+// closed. flush is as in pace.Pacer.
+func startBatcher(slots, maxBatchSize int, flush func() time.Duration, stopped <-chan struct{}, send func([]*proposal, func(bool))) *batcher {
 	b := &batcher{
 		queue: make(chan *proposal, QueueMax), slots: make(chan struct{}, slots),
 		slotFreed: make(chan struct{}, 1), arrived: make(chan struct{}, 1),
 		maxBatchSize: maxBatchSize, stopped: stopped, send: send,
 	}
 	b.queuedBytes.limit = QueueBytesMax
+	b.pacer.Flush = flush
 	go b.run()
 	return b
 }
@@ -168,12 +172,11 @@ func (b *batcher) run() {
 		b.waitForResubmits(len(batch))
 		b.waitForGroup(batch[0].group)
 		b.resubmits.collected.Store(0)
-		select {
-		case b.slots <- struct{}{}:
-		case <-b.stopped:
+		if signal.Closed(b.stopped) {
 			failAll(batch, errs.New(errs.Stopping, nil, "the node is stopping"))
 			return
 		}
+		b.slots <- struct{}{} // waitForInFlight has left one free
 	more:
 		for len(batch) < b.maxBatchSize {
 			select {
@@ -181,33 +184,53 @@ func (b *batcher) run() {
 				if !b.take(p) {
 					continue
 				}
-				if size += p.size(); size > EntryBytesMax {
+				if size+p.size() > EntryBytesMax {
 					overflow = p
 					break more
 				}
 				batch = append(batch, p)
+				size += p.size()
 			default:
 				break more
 			}
 		}
-		commands := len(batch)
-		b.send(batch, func() { b.release(commands) })
+		b.dispatch(batch, int64(size))
 	}
 }
 
-// waitForInFlight waits, for at most maxBatchDelay, until no batch is in flight. Every batch costs each
-// node a disk flush and a round trip, which the commands that arrive meanwhile can share.
+// dispatch sends a batch that has a slot.
+func (b *batcher) dispatch(batch []*proposal, size int64) {
+	b.bytesInFlight.Add(size)
+	sent := b.pacer.Begin(len(batch))
+	b.send(batch, func(succeeded bool) {
+		b.resubmits.expected.Store(int64(len(batch)+len(b.queue)) + b.resubmits.collected.Load())
+		b.pacer.End(sent, succeeded)
+		b.bytesInFlight.Add(-size)
+		<-b.slots
+		signal.Wake(b.slotFreed)
+	})
+}
+
+// waitForInFlight waits until the next batch is due and has a free slot, or the batcher stops. Every
+// batch costs each node a disk flush and a message, which the commands that arrive meanwhile can share.
+// So unless the pacer lets batches overlap, only a second one is sent, and only if the first is late.
 func (b *batcher) waitForInFlight() {
-	if len(b.slots) == 0 {
-		return
-	}
-	timer := time.NewTimer(maxBatchDelay)
-	defer timer.Stop()
-	for len(b.slots) > 0 {
+	late := time.Now().Add(max(maxBatchDelay, 2*b.pacer.FlushTime()))
+	for inFlight := len(b.slots); inFlight > 0; inFlight = len(b.slots) {
+		delay, ok := b.pacer.Delay(cap(b.slots))
+		if !ok || b.bytesInFlight.Load() > maxOverlapBytes {
+			delay, ok = time.Until(late), inFlight == 1
+		}
+		var due <-chan time.Time
+		if ok && inFlight < cap(b.slots) {
+			if delay <= 0 {
+				return
+			}
+			due = time.After(delay)
+		}
 		select {
 		case <-b.slotFreed:
-		case <-timer.C:
-			return
+		case <-due:
 		case <-b.stopped:
 			return
 		}
@@ -232,7 +255,7 @@ type resubmitTracker struct {
 func (b *batcher) waitForResubmits(have int) {
 	r := &b.resubmits
 	want, before := min(int(r.expected.Load()), b.maxBatchSize), have+len(b.queue)
-	if len(b.slots) > 0 || before >= want {
+	if len(b.slots) > 0 || before >= want || b.pacer.Overlaps() {
 		return
 	}
 	if r.skip > 0 {
@@ -256,12 +279,6 @@ func (b *batcher) waitForResubmits(have int) {
 		r.backoff = min(2*r.backoff+1, maxResubmitBackoff)
 	}
 	r.skip = r.backoff
-}
-
-func (b *batcher) release(commands int) {
-	b.resubmits.expected.Store(int64(commands+len(b.queue)) + b.resubmits.collected.Load())
-	<-b.slots
-	signal.Wake(b.slotFreed)
 }
 
 func failAll(batch []*proposal, err error) {

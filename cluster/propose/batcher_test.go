@@ -26,7 +26,7 @@ func newBlockedBatcher(t *testing.T) blockedBatcher {
 	t.Helper()
 	stopped, batches := make(chan struct{}), make(chan []*proposal, 1)
 	h := blockedBatcher{batches: batches, stop: sync.OnceFunc(func() { close(stopped) })}
-	h.batcher = startBatcher(1, maxBatchCommands, stopped, func(group []*proposal, _ func()) {
+	h.batcher = startBatcher(1, maxBatchCommands, nil, stopped, func(group []*proposal, _ func(bool)) {
 		for _, p := range group {
 			if len(p.command) == 0 {
 				panic("a withdrawn command was sent")
@@ -142,9 +142,9 @@ func TestFullQueueReleasesRejectedBytes(t *testing.T) {
 func TestQueueByteAccountingUnderConcurrency(t *testing.T) {
 	seed := testseed.Get(t)
 	stopped := make(chan struct{})
-	g := startBatcher(2, maxBatchCommands, stopped, func(group []*proposal, release func()) {
+	g := startBatcher(2, maxBatchCommands, nil, stopped, func(group []*proposal, release func(bool)) {
 		go func() {
-			defer release()
+			defer release(true)
 			for _, p := range group {
 				p.done <- proposalResult{result: fsm.Result{}}
 			}
@@ -208,10 +208,10 @@ func TestCommandsShareAnEntry(t *testing.T) {
 		stopped := make(chan struct{})
 		type sentBatch struct {
 			size    int
-			release func()
+			release func(bool)
 		}
 		batches := make(chan sentBatch, 3)
-		g := startBatcher(2, maxBatchCommands, stopped, func(group []*proposal, release func()) {
+		g := startBatcher(2, maxBatchCommands, nil, stopped, func(group []*proposal, release func(bool)) {
 			batches <- sentBatch{len(group), release}
 		})
 		g.queuedBytes.limit = QueueBytesMax
@@ -242,7 +242,7 @@ func TestCommandsShareAnEntry(t *testing.T) {
 		if len(batches) != 0 {
 			t.Fatal("the second batch did not wait for the first")
 		}
-		first.release()
+		first.release(true)
 		time.Sleep(maxResubmitDelay)
 		expectBatch(2, "after the first completed")
 		submit(1)
@@ -260,11 +260,11 @@ func TestResubmittingClientsShareAnEntry(t *testing.T) {
 		defer close(stopped)
 		const clientDelay = time.Millisecond / 4 // between a result and the client's next command
 		var sizes []int
-		g := startBatcher(2, maxBatchCommands, stopped, func(group []*proposal, release func()) {
+		g := startBatcher(2, maxBatchCommands, nil, stopped, func(group []*proposal, release func(bool)) {
 			sizes = append(sizes, len(group))
 			go func() {
 				time.Sleep(time.Millisecond)
-				release()
+				release(true)
 				for _, p := range group {
 					p.done <- proposalResult{}
 				}
@@ -314,4 +314,43 @@ func (b *batcher) submit(ctx context.Context, command []byte, from *source) (fsm
 		return fsm.Result{}, err
 	}
 	return b.await(ctx, p)
+}
+
+// At a distance, batches overlap up to their limits, and a stop ends the wait for a slot.
+func TestOverlappingBatchesAreBounded(t *testing.T) {
+	for _, c := range []struct {
+		name               string
+		slots, bytes, want int
+	}{
+		{"small commands", maxEntriesInFlight, 1, maxEntriesInFlight},
+		{"full entries", maxEntriesInFlight, CommandBytesMax, 2},
+		{"one slot, as for packed commands", 1, 1, 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			stopped, releases := make(chan struct{}), make(chan func(bool), 100)
+			b := startBatcher(c.slots, maxBatchCommands, nil, stopped, func(_ []*proposal, release func(bool)) { releases <- release })
+			submit := func(pause time.Duration) *proposal {
+				p, err := b.enqueue(t.Context(), make([]byte, c.bytes), nil, nil)
+				if err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(pause)
+				return p
+			}
+			submit(32 * time.Millisecond)
+			(<-releases)(true)
+			var all []*proposal
+			for range 20 {
+				all = append(all, submit(3*time.Millisecond))
+			}
+			if len(releases) != c.want {
+				t.Errorf("%s: %d batches are in flight, want %d", c.name, len(releases), c.want)
+			}
+			close(stopped)
+			for _, p := range all[c.want:] {
+				_, err := b.await(t.Context(), p)
+				wantCode(t, err, errs.Stopping)
+			}
+		})
+	}
 }

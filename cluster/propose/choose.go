@@ -30,7 +30,8 @@ const (
 	// questions served in one batch.
 	maxQueuedQuestions = 4096
 	maxChoicesPerBatch = 256
-	// maxPendingBatches limits the batches of choices that await their commit.
+	// maxPendingBatches limits the batches of choices that await their commit. If entries overlap, the
+	// limit is maxEntriesInFlight.
 	maxPendingBatches = 2
 	// maxChooseAttempts limits the choices made for one question when concurrent writes keep
 	// invalidating them.
@@ -156,10 +157,14 @@ type choiceBatch struct {
 // that is 0. Requests that need more move to slowQueue, or fail if it is nil or full.
 func (pr *Proposer) runChooser(queue <-chan *chooseRequest, steps int, slowQueue chan<- *chooseRequest) {
 	var pending []*choiceBatch // oldest first
-	completed := make(chan *choiceBatch, maxPendingBatches)
+	completed := make(chan *choiceBatch, maxEntriesInFlight)
 	for {
+		limit := maxPendingBatches
+		if pr.entries.normal.pacer.Overlaps() {
+			limit = maxEntriesInFlight
+		}
 		incoming := queue
-		if len(pending) == maxPendingBatches {
+		if len(pending) >= limit {
 			incoming = nil
 		}
 		var group []*chooseRequest
@@ -173,7 +178,7 @@ func (pr *Proposer) runChooser(queue <-chan *chooseRequest, steps int, slowQueue
 			return
 		}
 	more:
-		for len(group) < maxChoicesPerBatch {
+		for len(pending) < limit && len(group) < maxChoicesPerBatch {
 			select {
 			case req := <-queue:
 				group = append(group, req)

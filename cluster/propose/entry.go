@@ -12,18 +12,18 @@ import (
 // proposeEntry submits a batch of commands to Raft as one log entry. It returns once Raft has fixed the
 // entry's position; the results are delivered asynchronously. The batch fails unless this node is the
 // leader.
-func (pr *Proposer) proposeEntry(batch []*proposal, release func()) {
+func (pr *Proposer) proposeEntry(batch []*proposal, release func(succeeded bool)) {
 	entry, err := pr.encodeEntry(batch)
 	if err != nil {
 		failAll(batch, err)
-		release()
+		release(false)
 		return
 	}
 	start := time.Now()
 	wait := pr.Append(entry)
 	go func() {
 		applied, err := wait()
-		release() // before delivering results, which triggers the clients' next commands
+		release(err == nil) // before delivering results, which triggers the clients' next commands
 		if err != nil {
 			failAll(batch, err)
 			return

@@ -20,15 +20,15 @@ import (
 // much as a command does. See forward_wire.go for the encoding.
 
 // maxForwardsInFlight limits the concurrent calls that forward commands to the leader.
-const maxForwardsInFlight = 2
+const maxForwardsInFlight = 32
 
 // forward sends a batch of commands to the current leader.
-func (pr *Proposer) forward(batch []*proposal, release func()) {
+func (pr *Proposer) forward(batch []*proposal, release func(succeeded bool)) {
 	leader, self, ok := pr.Leader()
 	if !ok || self {
 		// The callers retry, and then propose locally if this node is the leader.
 		failAll(batch, errs.New(errs.NoLeader, nil, "the leader changed before the command was forwarded"))
-		release()
+		release(false)
 		return
 	}
 	go func() {
@@ -39,14 +39,14 @@ func (pr *Proposer) forward(batch []*proposal, release func()) {
 		defer cancel()
 		format, err := pr.chooseFormat(ctx, leader, batch)
 		if err != nil {
-			release()
+			release(false)
 			failAll(batch, err)
 			return
 		}
 		start := time.Now()
 		resp, err := pr.Call(ctx, leader, format.verb(), encodeForward(batch, format))
 		end := time.Now()
-		release() // do this first: delivering the results triggers the clients' next commands
+		release(err == nil) // do this first: delivering the results triggers the clients' next commands
 		pr.Observe(event.Event{Kind: event.Forward, Took: end.Sub(start), Count: len(batch), Err: err})
 		if err != nil {
 			pr.leaderLevel.Store(nil) // the leader may restart with another version

@@ -1,6 +1,8 @@
 package propose
 
 import (
+	"time"
+
 	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/fsm"
 )
@@ -14,8 +16,8 @@ import (
 type batchers struct{ normal, large *batcher }
 
 // startBatchers starts both batchers. slots limits the batches of normal commands in flight.
-func startBatchers(slots int, stopped <-chan struct{}, send func([]*proposal, func())) batchers {
-	return batchers{startBatcher(slots, maxBatchCommands, stopped, send), startBatcher(1, 1, stopped, send)}
+func startBatchers(slots int, flush func() time.Duration, stopped <-chan struct{}, send func([]*proposal, func(bool))) batchers {
+	return batchers{startBatcher(slots, maxBatchCommands, flush, stopped, send), startBatcher(1, 1, flush, stopped, send)}
 }
 
 // forCommand returns the batcher responsible for an encoded command.

@@ -19,10 +19,13 @@ const (
 	// maxBatchCommands limits the number of commands in one entry.
 	maxBatchCommands = 1024
 	// maxEntriesInFlight limits the entries that await their commit. Meanwhile, new commands accumulate
-	// for the next entry.
-	maxEntriesInFlight = 2
-	// maxBatchDelay limits how long a batch waits for the previous one although a slot is free. It is
-	// about one or two disk flushes, and small compared with the latency between sites.
+	// for the next entry. It is well below the 64 that logstore.Ahead lets wait for the disk.
+	maxEntriesInFlight = 16
+	// maxOverlapBytes is the size of the batches in flight above which at most two overlap. More would
+	// only compete for a slow link.
+	maxOverlapBytes = EntryBytesMax
+	// maxBatchDelay limits how long a batch waits for the previous one if batches do not overlap. On slow
+	// disks, the limit is two flushes.
 	maxBatchDelay = 4 * time.Millisecond
 	// maxResubmitDelay limits how long a batch waits for the clients of the previous one.
 	// maxResubmitBackoff limits how many batches skip that wait after it was unsuccessful.

@@ -66,6 +66,8 @@ type Config struct {
 	ReadIndex func(context.Context) (uint64, error)
 	// FairQueue selects the fair order for the wait queue.
 	FairQueue bool
+	// Flush returns how long a write to this node's log usually takes. Optional.
+	Flush func() time.Duration
 }
 
 // Proposer submits commands to the log, directly on the leader and by forwarding on a follower.
@@ -93,8 +95,8 @@ func New(c Config) *Proposer {
 	pr := &Proposer{Config: c, questions: make(chan *chooseRequest, maxQueuedQuestions)}
 	pr.normalBudget.limit, pr.largeBudget.limit = HeldBytesMax, HeldLargeBytesMax
 	pr.waitingBudget.limit, pr.forwardedWaits.limit = 2*scheduler.MaxBytes, maxForwardedWaits
-	pr.entries = startBatchers(maxEntriesInFlight, c.Stopped(), pr.proposeEntry)
-	pr.forwards = startBatchers(maxForwardsInFlight, c.Stopped(), pr.forward)
+	pr.entries = startBatchers(maxEntriesInFlight, c.Flush, c.Stopped(), pr.proposeEntry)
+	pr.forwards = startBatchers(maxForwardsInFlight, nil, c.Stopped(), pr.forward)
 	slowQueue := make(chan *chooseRequest, maxQueuedQuestions)
 	go pr.runChooser(pr.questions, quickSearchSteps, slowQueue)
 	go pr.runChooser(slowQueue, 0, nil)
