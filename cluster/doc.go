@@ -36,7 +36,7 @@
 //   - The log store verifies every entry, and every call to it has a timeout (package
 //     logstore).
 //   - Queued commands are batched into one log entry, or into one call to the leader
-//     (package propose).
+//     (package propose). Batches overlap if a round trip is long (package pace).
 //   - Entries carry the cluster's own time, which advances by monotonic clocks. Wall
 //     clocks that are wrong or jump have no effect, even if all of them do, and a wrong
 //     clock at boot is corrected afterwards (package clustertime).

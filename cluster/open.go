@@ -117,13 +117,14 @@ func open(config Config) (_ *Node, err error) {
 		Replica: n.replica, Members: n.roster, Owner: n.owner, DataDir: config.DataDir, Log: n.log, Newest: config.Level, Reached: level,
 	})
 	n.quorum = quorum.New(n.replica, n.roster)
+	n.quorum.Identify(n.raftID, n.roster.Seated(), roster.SpeaksFor)
 	n.fitness = &fitness.Monitor{Config: fitness.Config{
 		Replica: n.replica, Flushes: flushes, Greet: n.roster.Greet, ReadIndex: n.quorum.Index, Grace: config.Timing.Stall, Log: n.log, Observe: config.observe,
 	}}
 	n.proposer = propose.New(propose.Config{
 		Replica: n.replica, Gate: n.gate, Others: n.roster, NodeID: config.NodeID, Newest: config.Level, Timeout: config.Timing.Request,
 		Observe: config.observe, Authorize: config.Authorize, Tracer: config.Tracer, Lack: n.disk.Lack,
-		WaitApplied: n.replica.Wait, ReadIndex: n.quorum.Index, FairQueue: config.FairQueue,
+		WaitApplied: n.replica.Wait, ReadIndex: n.quorum.Index, FairQueue: config.FairQueue, Flush: flushes.Median,
 	})
 	n.holds = holds.New(holds.Config{
 		Replica: n.replica, Others: n.roster, Confirm: n.quorum.Confirm, Write: n.appendLocal, Heartbeat: n.writeHeartbeat,

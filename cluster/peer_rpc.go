@@ -39,7 +39,7 @@ func (n *Node) HandlePeer(ctx context.Context, verb peer.Verb, body []byte) ([]b
 		}
 		return quorum.EncodeIndex(n.replica.CurrentTerm()), nil
 	case peer.VerbReadIndex:
-		index, err := n.quorum.Answer(ctx)
+		index, err := n.quorum.AnswerRequest(ctx, body)
 		if err == nil {
 			n.replica.AwaitCommits()
 		}

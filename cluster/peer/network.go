@@ -66,9 +66,9 @@ type Network interface {
 	Close() error
 }
 
-// Alone reports whether a node has at most one call with this verb in flight to
-// each peer, shared by all waiting callers. Such calls never delay each other, and
-// other traffic should not delay them.
+// Alone reports whether a node has only a few calls with this verb in flight to
+// each peer, shared by all waiting callers; for VerbRenew, only one. Other traffic
+// should not delay such calls.
 func (v Verb) Alone() bool { return v == VerbTerm || v == VerbReadIndex || v == VerbRenew }
 
 // BeforeMembership reports whether the verb is allowed while the caller or the

@@ -17,6 +17,11 @@ import (
 // roundTimeout limits one round of queries.
 const roundTimeout = 2 * time.Second
 
+// maxFollowerReads limits the peer.VerbReadIndex calls of all followers together. A
+// leader of an earlier version has 64 slots for these and for renewals, of which
+// each of up to 32 followers has one in flight.
+const maxFollowerReads = 32
+
 // Replica is this node's Raft replica. Package replica implements it.
 type Replica interface {
 	Leads() *replica.Term
@@ -42,14 +47,32 @@ type Quorum struct {
 	Others
 	rounds rounds
 	terms  termPoller
+
+	// Set by Identify.
+	raftID    string
+	seated    <-chan struct{}
+	speaksFor func(ctx context.Context, nodeID string) *peer.Error
 }
 
 // New returns the Quorum for a node.
 func New(r Replica, o Others) *Quorum {
 	q := &Quorum{Replica: r, Others: o}
 	q.rounds.query = q.fetchReadIndex
+	q.rounds.limit = q.readShare
 	q.terms.query = q.fetchTerm
 	return q
+}
+
+// readShare returns this node's share of maxFollowerReads.
+func (q *Quorum) readShare() int {
+	if q.Leads() != nil {
+		return maxFollowerReads // its own rounds take no slots
+	}
+	servers, err := q.Servers()
+	if err != nil || len(servers) < 2 {
+		return 1
+	}
+	return max(1, maxFollowerReads/(len(servers)-1))
 }
 
 // Index returns an index that covers every write acknowledged before the call. It
@@ -83,7 +106,7 @@ func (q *Quorum) fetchReadIndex(ctx context.Context) (uint64, error) {
 	}
 	ctx, cancel := q.UntilReplaced(ctx, leader)
 	defer cancel()
-	resp, err := q.Call(ctx, leader, peer.VerbReadIndex, nil)
+	resp, err := q.Call(ctx, leader, peer.VerbReadIndex, q.readRequest())
 	if err != nil {
 		return 0, err
 	}
@@ -120,7 +143,7 @@ func (q *Quorum) Confirm(ctx context.Context) error {
 	return err
 }
 
-// Answer handles peer.VerbReadIndex.
+// Answer responds to peer.VerbReadIndex after a round of queries.
 func (q *Quorum) Answer(ctx context.Context) ([]byte, error) {
 	if _, self, _ := q.Leader(); !self {
 		return nil, &peer.Error{Code: peer.CodeNotLeader, Message: "this node is not the leader"}

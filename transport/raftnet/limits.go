@@ -75,7 +75,8 @@ func DefaultLimits() Limits {
 }
 
 // maxPriorityCalls limits the concurrently served calls of the verbs that a peer
-// sends one at a time (peer.Verb.Alone). They do not count against Limits.CallsMax.
+// sends few of (peer.Verb.Alone). They do not count against Limits.CallsMax. The
+// limit applies separately to reads, so that they never take a renewal's slot.
 const maxPriorityCalls = 64
 
 // Limits that are part of the protocol.

@@ -59,8 +59,8 @@ type Net struct {
 	handler   atomic.Pointer[peer.Handler]
 	server    atomic.Pointer[string] // this server's Raft ID; if nil, streams for any server are accepted
 
-	handshakes, raftStreams, callConns, calls, priorityCalls semaphore
-	callBytes                                                atomic.Int64
+	handshakes, raftStreams, callConns, calls, priorityCalls, readCalls semaphore
+	callBytes                                                           atomic.Int64
 
 	// ctx is canceled by Close. It is the parent of every handler's context.
 	ctx    context.Context
@@ -116,7 +116,8 @@ func Listen(config Config) (*Net, error) {
 		config: config, limits: limits, log: config.Logger, addr: addr, listener: listener,
 		handshakes: newSemaphore(limits.HandshakesMax), raftStreams: newSemaphore(limits.RaftStreamsMax),
 		callConns: newSemaphore(limits.CallConnsMax), calls: newSemaphore(limits.CallsMax), priorityCalls: newSemaphore(maxPriorityCalls),
-		conns: map[*trackedConn]struct{}{},
+		readCalls: newSemaphore(maxPriorityCalls),
+		conns:     map[*trackedConn]struct{}{},
 	}
 	if n.log == nil {
 		n.log = hclog.NewNullLogger()
@@ -208,7 +209,7 @@ func (n *Net) Close() error {
 		case <-done:
 		case <-timeout.C:
 			n.closeErr = errors.Join(n.closeErr, fmt.Errorf("%d peer requests are still running %v after the peer port was closed",
-				n.calls.inUse()+n.priorityCalls.inUse(), n.limits.CloseTimeout))
+				n.calls.inUse()+n.priorityCalls.inUse()+n.readCalls.inUse(), n.limits.CloseTimeout))
 		}
 	})
 	return n.closeErr

@@ -209,3 +209,25 @@ func TestPeerRestarts(t *testing.T) {
 		}
 	})
 }
+
+func TestReadsLeaveSlotsForRenewals(t *testing.T) {
+	a, b := listen(t, "c"), listen(t, "c")
+	started, release := make(chan struct{}), make(chan struct{})
+	b.Serve(handlerFunc(func(_ context.Context, verb peer.Verb, _ []byte) ([]byte, error) {
+		if verb == peer.VerbReadIndex {
+			started <- struct{}{}
+			<-release
+		}
+		return nil, nil
+	}))
+	var readers sync.WaitGroup
+	for range maxPriorityCalls {
+		readers.Go(func() { _, _ = a.Call(testContext(t), b.Addr(), peer.VerbReadIndex, nil) })
+		recv(t, started)
+	}
+	if _, err := a.Call(testContext(t), b.Addr(), peer.VerbRenew, nil); err != nil {
+		t.Errorf("a renewal beside %d reads returned %v, want success", maxPriorityCalls, err)
+	}
+	close(release)
+	readers.Wait()
+}

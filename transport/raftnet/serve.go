@@ -150,6 +150,9 @@ func (s *session) acquireSlot(h requestHeader) *peer.Error {
 // own, so that leadership checks and lease renewals get through however many claims
 // and searches are in flight.
 func (n *Net) slotsFor(v peer.Verb) semaphore {
+	if v == peer.VerbReadIndex {
+		return n.readCalls
+	}
 	if v.Alone() {
 		return n.priorityCalls
 	}

@@ -47,7 +47,7 @@ func (n *Net) Stats() Stats {
 		CallsPanicked: c.panicked.Load(),
 		CallsMade:     c.made.Load(),
 		Dialed:        c.connected.Load(),
-		CallsInFlight: n.calls.inUse() + n.priorityCalls.inUse(),
+		CallsInFlight: n.calls.inUse() + n.priorityCalls.inUse() + n.readCalls.inUse(),
 		RaftStreams:   n.raftStreams.inUse(),
 		CallConns:     n.callConns.inUse(),
 	}
