@@ -10,11 +10,13 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/segmentio/encoding/json"
 
+	"github.com/treenode/treenode/internal/pace"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -25,6 +27,8 @@ const (
 	maxUnbatched = 4
 	// callsPerSender is how many concurrent calls share one batch in flight.
 	callsPerSender = 200
+	// maxOverlapping limits the requests in flight beside which a batch is sent early.
+	maxOverlapping = 64
 	// maxQueueDelay limits how long a call waits for an earlier batch to complete.
 	maxQueueDelay = 20 * time.Millisecond
 	// minBatchTimeout is the shortest timeout that leaves time for maxQueueDelay.
@@ -69,6 +73,8 @@ type batcher struct {
 	mu            sync.Mutex
 	queues        map[batchKey]*batchQueue // only those with calls or senders
 	disabledUntil time.Time
+	// These kinds of calls take different times. Local reads are stale and session reads.
+	writes, linearizableReads, localReads pace.Pacer
 	// largePaths holds the reads whose last response was large. They are sent singly, so that
 	// other calls do not wait for their transfer.
 	largePaths map[string]bool
@@ -77,11 +83,13 @@ type batcher struct {
 // batchQueue holds the calls with one key. batcher.mu guards its fields.
 type batchQueue struct {
 	key       batchKey
+	pacer     *pace.Pacer
 	waiting   []*batchedCall
 	unbatched int         // calls in flight as requests of their own
 	batched   int         // calls in flight in batches
 	senders   int         // goroutines in sendBatches
-	overdue   *time.Timer // adds a sender after maxQueueDelay; nil if no call waits
+	gathering int         // those of them that are about to take the waiting calls
+	overdue   *time.Timer // adds a sender within maxQueueDelay; nil if no call waits
 }
 
 type batchedCall struct {
@@ -118,17 +126,19 @@ func (c *Client) batchOrSend(ctx context.Context, a *attempt, r *request, token 
 	large := r.effect == repeatable && b.largePaths[r.path]
 	if r.effect == repeatable {
 		defer func() {
-			if res.status/100 == 2 && res.err == nil && large != (len(res.body) > maxBatchedResponseBytes) {
+			if res.succeeded() && large != (len(res.body) > maxBatchedResponseBytes) {
 				b.setLarge(r.path, !large)
 			}
 		}()
 	}
-	q := b.queue(key)
+	q := b.queue(key, r)
 	noBacklog := q.senders == 0 && q.unbatched < maxUnbatched
 	if noBacklog || large || a.start.at.Before(b.disabledUntil) {
 		q.unbatched++
 		b.mu.Unlock()
 		defer b.finishUnbatched(q)
+		sent := q.pacer.Begin(1)
+		defer func() { q.pacer.End(sent, res.succeeded()) }()
 		return c.roundTrip(ctx, a, r, token, timeout)
 	}
 	call := &batchedCall{ctx: ctx, request: r, done: make(chan struct{})}
@@ -150,6 +160,8 @@ func (c *Client) batchOrSend(ctx context.Context, a *attempt, r *request, token 
 	return res
 }
 
+func (r *result) succeeded() bool { return r.err == nil && r.status/100 == 2 }
+
 func (b *batcher) setLarge(path string, large bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -163,17 +175,27 @@ func (b *batcher) setLarge(path string, large bool) {
 	b.largePaths[path] = true
 }
 
-// queue returns the queue for key. The caller holds b.mu.
-func (b *batcher) queue(key batchKey) *batchQueue {
+// queue returns the queue for r, which has the given key. The caller holds b.mu.
+func (b *batcher) queue(key batchKey, r *request) *batchQueue {
 	q := b.queues[key]
 	if q == nil {
 		if b.queues == nil {
 			b.queues = map[batchKey]*batchQueue{}
 		}
-		q = &batchQueue{key: key}
+		q = &batchQueue{key: key, pacer: b.pacerFor(r)}
 		b.queues[key] = q
 	}
 	return q
+}
+
+func (b *batcher) pacerFor(r *request) *pace.Pacer {
+	switch {
+	case r.effect != repeatable:
+		return &b.writes
+	case strings.Contains(r.rawQuery, wire.ParamConsistency+"="+string(wire.Stale)), strings.Contains(r.rawQuery, wire.ParamConsistency+"="+string(wire.Session)):
+		return &b.localReads
+	}
+	return &b.linearizableReads
 }
 
 // removeIfIdle deletes an unused queue. The caller holds b.mu.
@@ -207,51 +229,66 @@ func (b *batcher) abandon(q *batchQueue, call *batchedCall) (maybeSent bool) {
 
 func (q *batchQueue) maxSenders() int { return 1 + (q.batched+len(q.waiting))/callsPerSender }
 
-// schedule ensures that the waiting calls are sent within maxQueueDelay. The
-// caller holds the batcher's lock.
+// delay returns how long the waiting calls may wait for a sender.
+func (q *batchQueue) delay() time.Duration {
+	if q.gathering == 0 && q.pacer.Overlaps() {
+		if delay, ok := q.pacer.Delay(maxOverlapping); ok {
+			return min(delay, maxQueueDelay)
+		}
+	}
+	return maxQueueDelay
+}
+
+// schedule ensures that the waiting calls are sent within q.delay. The caller
+// holds the batcher's lock.
 func (c *Client) schedule(e *endpoint, q *batchQueue) {
-	if q.senders < q.maxSenders() {
-		q.senders++
-		go c.sendBatches(e, q)
+	if q.senders < q.maxSenders() || q.delay() == 0 {
+		c.addSender(e, q)
 	}
 	if q.overdue != nil {
 		return
 	}
-	q.overdue = time.AfterFunc(maxQueueDelay, func() {
+	q.overdue = time.AfterFunc(q.delay(), func() {
 		e.batcher.mu.Lock()
+		defer e.batcher.mu.Unlock()
 		q.overdue = nil
-		stalled := len(q.waiting) > 0
-		if stalled {
-			q.senders++
-		}
-		e.batcher.mu.Unlock()
-		if stalled {
-			c.sendBatches(e, q)
+		if len(q.waiting) > 0 {
+			c.addSender(e, q)
 		}
 	})
 }
 
+// addSender starts a sender. The caller holds the batcher's lock.
+func (c *Client) addSender(e *endpoint, q *batchQueue) {
+	q.senders++
+	q.gathering++
+	go c.sendBatches(e, q)
+}
+
 // sendBatches sends one batch after another, until no call is waiting or the
-// queue has more senders than it needs. The caller has counted it in q.senders.
+// queue has more senders than it needs.
 func (c *Client) sendBatches(e *endpoint, q *batchQueue) {
 	b := &e.batcher
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for {
 		next := q.takeBatch()
-		if len(q.waiting) > 0 {
-			c.schedule(e, q)
-		}
+		q.gathering--
 		if next == nil {
 			break
 		}
+		sent := q.pacer.Begin(len(next.calls))
+		if len(q.waiting) > 0 {
+			c.schedule(e, q)
+		}
 		b.mu.Unlock()
 		c.sendBatch(e, next, q.key.token)
+		q.pacer.End(sent, slices.ContainsFunc(next.calls, func(call *batchedCall) bool { return call.result.succeeded() }))
 		b.mu.Lock()
 
 		// Callers often call again at once. Waiting for them keeps batches large.
 		want := min(len(q.waiting)+len(next.calls), callsPerSender)
-		surplus := q.senders > q.maxSenders()
+		surplus := q.senders > q.maxSenders() && !q.pacer.Overlaps()
 		q.batched -= len(next.calls)
 		for _, call := range next.calls {
 			close(call.done)
@@ -259,6 +296,7 @@ func (c *Client) sendBatches(e *endpoint, q *batchQueue) {
 		if surplus {
 			break
 		}
+		q.gathering++
 		if want > maxUnbatched {
 			b.awaitCalls(q, want)
 		}
@@ -360,7 +398,7 @@ func (c *Client) sendBatch(e *endpoint, b *batch, token string) {
 	}
 	for i, call := range b.calls {
 		call.result, call.fallback = res, fallback
-		if res.err == nil && res.status/100 == 2 {
+		if res.succeeded() {
 			part := &parts.Answers[i]
 			call.result.status, call.result.body = part.Status, part.Body
 			if part.RetryAfter > 0 {

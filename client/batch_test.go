@@ -252,3 +252,38 @@ func TestBatchRunsEveryTraceHook(t *testing.T) {
 		}
 	})
 }
+
+// Quick stale reads and quick failures do not hide the distance from other calls.
+func TestDistantCallsDoNotWaitForEarlierOnes(t *testing.T) {
+	const roundTrip = 40 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		node := &scriptedNode{serve: func(call wire.TogetherCall, _ time.Duration) (time.Duration, wire.Code) {
+			switch {
+			case strings.Contains(call.Path, "consistency=stale"):
+				return 0, ""
+			case strings.Contains(call.Path, "invalid"):
+				return 0, wire.CodeInvalid
+			}
+			return roundTrip, ""
+		}}
+		c := node.connect(t, WithBatching(true))
+		read := func() {
+			start := time.Now()
+			_, err := c.Provider(t.Context(), "a")
+			if took, want := time.Since(start), roundTrip+time.Millisecond; err != nil || took > want {
+				t.Errorf("a read returned %v after %v, want success within %v", err, took, want)
+			}
+		}
+		read()
+		for range 20 {
+			_, _ = c.Provider(WithConsistency(t.Context(), wire.Stale), "a")
+			_, _ = c.Provider(t.Context(), "invalid")
+		}
+		var wg sync.WaitGroup
+		for range 100 {
+			wg.Go(read)
+			time.Sleep(time.Millisecond)
+		}
+		wg.Wait()
+	})
+}

@@ -274,7 +274,7 @@ var rules = []rule{
 		except:  []string{"client/clienttest", "client/internal/exampleserver"},
 		only: []string{
 			module + "/client", module + "/transport/wire", module + "/internal/usertoken", module + "/internal/atomicfile", module + "/internal/mailtext",
-			module + "/internal/jitter", module + "/internal/jobid",
+			module + "/internal/jitter", module + "/internal/jobid", module + "/internal/pace",
 			module + "/internal/memberlist", module + "/internal/memberfile", module + "/internal/reread", module + "/internal/founding",
 			"github.com/google/uuid", "github.com/segmentio/encoding/json", "golang.org/x/sys/unix",
 		},
