@@ -133,6 +133,13 @@ var faults = []fault{
 	}},
 }
 
+// usualConditions returns the network between faults. Half of the histories have enough delay for many
+// batches to overlap.
+func (h *history) usualConditions() simnet.Conditions {
+	delays := []time.Duration{5 * time.Millisecond, 40 * time.Millisecond}
+	return simnet.Conditions{MaxDelay: delays[h.seed%2], Duplicate: 0.05}
+}
+
 // inject injects random faults for faultDuration.
 func (h *history) inject() {
 	random := h.random(5)
@@ -140,7 +147,7 @@ func (h *history) inject() {
 	for _, f := range faults {
 		weights += f.weight
 	}
-	h.network.SetConditions(simnet.Conditions{MaxDelay: 5 * time.Millisecond, Duplicate: 0.05})
+	h.network.SetConditions(h.usualConditions())
 	for until := time.Now().Add(faultDuration); time.Now().Before(until); {
 		roll := random.IntN(weights)
 		for _, f := range faults {
@@ -154,7 +161,7 @@ func (h *history) inject() {
 		// Sometimes skip healing, so that two faults overlap.
 		if random.IntN(3) > 0 {
 			h.heal()
-			h.network.SetConditions(simnet.Conditions{MaxDelay: 5 * time.Millisecond, Duplicate: 0.05})
+			h.network.SetConditions(h.usualConditions())
 			time.Sleep(between(random, 50*time.Millisecond, 2*time.Second))
 		}
 	}

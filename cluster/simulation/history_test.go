@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/treenode/treenode/cluster"
+	nodeevent "github.com/treenode/treenode/cluster/event"
 	"github.com/treenode/treenode/cluster/logstore"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
@@ -48,6 +49,9 @@ type history struct {
 	mu      sync.Mutex
 	trace   []string
 	leaders map[uint64]string // by term
+	// overlapped counts the entries that were proposed before both of lastCommits.
+	overlapped  int
+	lastCommits [2]time.Time
 
 	// Owned by the goroutine that injects faults: the number of each fault, and how often two nodes
 	// claimed leadership at once.
@@ -89,6 +93,18 @@ func (h *history) recordLeader(node string, args []any) {
 	h.leaders[term] = node
 }
 
+func (h *history) countOverlap(e nodeevent.Event) {
+	if e.Kind != nodeevent.Commit {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if time.Since(h.lastCommits[0]) < e.Took {
+		h.overlapped++
+	}
+	h.lastCommits = [2]time.Time{h.lastCommits[1], time.Now()}
+}
+
 func (h *history) logf(format string, args ...any) {
 	line := fmt.Sprintf("%9.3fs ", time.Since(h.start).Seconds()) + fmt.Sprintf(format, args...)
 	h.mu.Lock()
@@ -126,7 +142,7 @@ func newHistory(t *testing.T, seed uint64, dir string) *history {
 		logger.RegisterSink(s)
 		s.config = cluster.Config{
 			NodeID: fmt.Sprintf("n%d", i+1), DataDir: filepath.Join(dir, fmt.Sprintf("n%d", i+1)),
-			BootstrapExpect: size, Version: "simulated", Logger: logger, RaftLog: engine,
+			BootstrapExpect: size, Version: "simulated", Logger: logger, RaftLog: engine, Observe: h.countOverlap,
 			SnapshotThreshold: 64, TrailingLogs: 32, CheckpointInterval: 3 * time.Second,
 			DiskReserve: 1, LookUpHost: func(_ context.Context, host string) ([]string, error) { return []string{host}, nil },
 		}
@@ -337,6 +353,9 @@ func (h *history) run() (s simStats) {
 	}
 	s.histories, s.writes, s.reads = 1, len(h.record.writes), len(h.record.reads)
 	s.elections, s.virtual, s.faults, s.dualLeaders = len(h.leaders), time.Since(h.start), h.faults, h.dualLeaders
+	h.mu.Lock()
+	s.overlapped = h.overlapped
+	h.mu.Unlock()
 	counts := h.network.Counts()
 	s.calls, s.lost, s.duplicated, s.reset = counts.Calls, counts.Lost, counts.Duplicated, counts.Reset
 	for _, n := range h.nodes {

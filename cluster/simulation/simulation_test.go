@@ -19,7 +19,7 @@ var histories = flag.Int("simulation.histories", 6, "how many histories are simu
 // simStats holds the statistics of one or more histories.
 type simStats struct {
 	histories, elections, terms    int
-	dualLeaders                    int
+	dualLeaders, overlapped        int
 	writes, retried, reads         int
 	calls, lost, duplicated, reset int
 	changes, relists               int
@@ -32,6 +32,7 @@ func (s *simStats) add(o simStats) {
 	s.elections += o.elections
 	s.terms += o.terms
 	s.dualLeaders += o.dualLeaders
+	s.overlapped += o.overlapped
 	s.writes += o.writes
 	s.retried += o.retried
 	s.reads += o.reads
@@ -78,6 +79,7 @@ func TestHistories(t *testing.T) {
 		all.histories, took.Round(time.Millisecond), all.virtual.Round(time.Second), all.virtual.Seconds()/took.Seconds(), all.elections, all.terms, all.dualLeaders)
 	t.Logf("%d writes (%d tried more than once), %d reads; %d calls, %d lost, %d duplicated; %d streams reset",
 		all.writes, all.retried, all.reads, all.calls, all.lost, all.duplicated, all.reset)
+	t.Logf("%d entries were in flight beside two earlier ones", all.overlapped)
 	t.Logf("watchers received %d changes and relisted %d times", all.changes, all.relists)
 	for _, name := range slices.Sorted(maps.Keys(all.faults)) {
 		t.Logf("%4d times: %s", all.faults[name], name)
