@@ -36,6 +36,17 @@ func mutations() []mutation {
 			test:   target{"./cluster", "TestPartitionedLeaderRejectsLinearizableReads"},
 		},
 		{
+			name: "follower-term-ignored",
+			bug:  "a deposed leader confirms the read of a follower that has entered a later term",
+			edits: []edit{{
+				file: "cluster/quorum/pair.go",
+				old:  "if term > l.Number ||",
+				new:  "if term == 0 ||",
+			}},
+			whyNoFaults: "a follower calls the old leader with a later term only if the term changes between two of its statements",
+			test:        target{"./cluster/quorum", "TestFollowerConfirmsItsOwnRead"},
+		},
+		{
 			name: "leader-not-on-disk",
 			bug:  "a follower's response counts before the leader's own disk has the entry",
 			edits: []edit{{
