@@ -27,14 +27,15 @@
 //
 // # Stopping
 //
-// Every process gets SIGTERM at once, parents first, except for three kinds of helper:
+// Every process gets SIGTERM at once, parents first, except for four kinds of helper:
 //
 //   - A DataLoader's workers, their descendants, their fork server and their torch_shm_manager, if
 //     their training catches SIGTERM. The rule has to know PyTorch: by its place in the tree and its
 //     handler, a worker looks like a rank that needs the signal.
 //   - Filters, such as tee: processes without a handler whose standard input is a pipe from a process
 //     with one, directly or through other filters.
-//   - torchrun, accelerate and timeout, which would pass the signal on to their children's helpers.
+//   - Launchers, such as torchrun, uv and timeout, which would pass the signal on to their children's helpers.
+//   - The service of Weights & Biases, if its parent catches SIGTERM.
 //
 // A helper gets SIGTERM within a second after the processes that need it have exited. All this is
 // decided at the time of the stop. So a handler may uninstall itself, and the commands of a trap get

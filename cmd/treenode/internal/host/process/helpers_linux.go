@@ -17,8 +17,12 @@ const commandLineTimeout = time.Second
 
 var (
 	shells = []string{"sh", "bash", "dash", "ash", "zsh", "ksh", "ksh93", "mksh", "csh", "tcsh", "fish", "busybox"}
-	// launchers are the names and the Python modules of the programs that pass SIGTERM on to a whole process group.
-	launchers = []string{"timeout", "torchrun", "pt_elastic", "torch.distributed.run", "torch.distributed.launch", "accelerate"}
+	// launchers are the names and the Python modules of the programs that, at SIGTERM, signal or kill their descendants, or
+	// stop reading their output.
+	launchers = []string{
+		"timeout", "torchrun", "pt_elastic", "torch.distributed.run", "torch.distributed.launch", "accelerate",
+		"uv", "conda", "deepspeed", "deepspeed.launcher.launch",
+	}
 )
 
 const (
@@ -26,6 +30,8 @@ const (
 	// sharedMemoryName is the shortened name of the process through which workers pass tensors under the strategy "file_system".
 	sharedMemoryName = "torch_shm_manag"
 	forkServerModule = "multiprocessing.forkserver"
+	// metricsServiceName is the child without which wandb.log raises an exception.
+	metricsServiceName = "wandb-core"
 )
 
 // dependents maps the PID of each helper to the processes that need it.
@@ -43,14 +49,26 @@ func findHelpers(all []process) dependents {
 	d.addLoaders(live, byPID, programs)
 	d.addFilters(live)
 	for _, p := range live {
-		parent := byPID[p.parent]
+		if training := byPID[p.parent]; p.name == metricsServiceName && training.catches(syscall.SIGTERM) {
+			d[p.pid] = append(d[p.pid], training)
+		}
+		d.addLauncher(p, byPID, programs)
+	}
+	return d
+}
+
+// addLauncher adds the launcher of a process, if it has one. Shells may be between the two, as with "conda run".
+func (d dependents) addLauncher(p process, byPID map[int]process, programs map[int]string) {
+	for parent := byPID[p.parent]; parent.pid != 0; parent = byPID[parent.parent] {
 		isLauncher := slices.Contains(launchers, parent.name) || slices.Contains(launchers, programs[parent.pid])
 		// In "torchrun > >(tee log)", tee is a child too. The two must not wait for each other.
 		if isLauncher && !slices.ContainsFunc(d[p.pid], parent.sameAs) {
 			d[parent.pid] = append(d[parent.pid], p)
 		}
+		if !parent.isShell() {
+			return
+		}
 	}
-	return d
 }
 
 // addLoaders adds the processes of each DataLoader whose training catches SIGTERM.

@@ -132,6 +132,32 @@ func TestStopSparesFiltersAndTimeout(t *testing.T) {
 	}
 }
 
+// The helpers are imitations with the real names. Each kills the training if it gets SIGTERM too early.
+func TestStopSparesLaunchersAndMetricsService(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	const imitation = `#!/bin/sh
+trap 'kill -9 $(cat training.pid); exit' TERM
+echo $$ >helper.pid
+"$@" &
+while :; do sleep 0.05; done`
+	for name, line := range map[string]string{
+		"uv":         "./uv timeout 1h sh saver",
+		"conda":      "./conda sh -c 'sh saver; true'",
+		"deepspeed":  "./deepspeed sh saver",
+		"wandb-core": "sh -c './wandb-core true & . ./saver'",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := startJob(t, fmt.Sprintf(`echo "$HELPER" >%[1]s; chmod +x %[1]s; %s`, name, line), "HELPER="+imitation)
+			s.pid("helper")
+			if signaled := s.expectCheckpoint(); strings.Contains(signaled, fmt.Sprintf(" %d (", s.pid("helper"))) {
+				t.Errorf("got SIGTERM%s, want none to %s", signaled, name)
+			}
+		})
+	}
+}
+
 // The sleep of the trap lasts for several checks of the helpers.
 func TestStopSparesCommandsOfTrap(t *testing.T) {
 	slowtest.Skip(t)
