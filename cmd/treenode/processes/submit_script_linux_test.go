@@ -19,8 +19,8 @@ func TestScriptRunsAsMeantOrIsRefused(t *testing.T) {
 func TestScriptThatOnlyStartsItsWorkFails(t *testing.T) {
 	t.Parallel()
 	l := newSubmitLab(t, 2)
-	l.must(t, "work", `echo 'nohup sleep 600 &' >job.sh; treenode submit --gpus 1 --name monitored -- sh -c 'sleep 600 & sleep 0'`)
-	for _, args := range []string{"--requeue 1 -- sh job.sh", "<job.sh"} {
+	l.must(t, "work", `echo 'nohup sleep 600 &' >job.sh; treenode submit --gpus 1 --name monitored -- sh -c 'sleep 600 & ls'`)
+	for _, args := range []string{"--requeue 1 -- sh job.sh", "<job.sh", "-- sh -c 'for i in 1 2; do sh job.sh; sleep 6; done; date'"} {
 		l.expectOutput(t, `id=$(treenode submit -q --gpus 1 `+args+`); treenode wait $id || treenode logs $id`,
 			`add "wait"`, `has failed: its script ended without "wait"`, "exit code 143")
 	}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
@@ -60,6 +61,8 @@ type Report struct {
 	NeedsIndex bool
 	// LacksWait is set if the script ends without waiting for the last program that it has started.
 	LacksWait bool
+	// Pauses is how long such a script may sleep between the starts of its work.
+	Pauses time.Duration
 	// Paths are the absolute paths in the commands of shell scripts, with the variables and ~ expanded.
 	Paths   []Path
 	Daemons Daemons
@@ -119,6 +122,8 @@ type checker struct {
 	refused map[string]bool
 	// lastWork is nil until a script has run a program.
 	lastWork *work
+	// pauses counts the sleeps since the last other program in the foreground.
+	pauses int
 	// scripts counts the files and strings of code read so far; see maxScripts.
 	scripts int
 	// changedDir is set after a cd. From then on, the file that a relative path leads to is uncertain.
@@ -148,6 +153,7 @@ type place struct {
 	hasInput  bool
 	// isCaptured is set if standard output goes elsewhere than to the job's log.
 	isCaptured bool
+	inLoop     bool
 	// choosesDefault is set inside a conditional statement that only assigns and prints.
 	choosesDefault bool
 	usage          usage

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/host/container"
 )
@@ -24,11 +25,14 @@ func TestScriptThatDoesNotWait(t *testing.T) {
 			"nohup train >log 2>&1 &", "train & pid=$!; disown; echo $pid >pid; exit 0", "for i in 1 2; do train $i & done", "(train &)", "train | tee log &",
 			`train & echo "started at $(date)"`, "f() { train & }; f; wait; f", "bash start.sh", ". ./start.sh", "trap 'rm x' EXIT; train &",
 			"say() { echo $1; }; say a; train & say b", "trap wait TERM; train &", "if true; then train & fi", "{ a & wait; } &", "train & exit; wait",
+			"for i in 1 2; do train $i & sleep $gap; done", "while read i; do train $i & sleep 5m; done <list", "a & sleep 30; b & /bin/sleep 0.5; date",
 		},
 		"": {
 			"train & wait", "monitor & train", "monitor & exec train", "monitor & x=$(train)", "monitor & $TRAIN", `monitor & eval "$x"`, "monitor & . ./missing",
 			"f() { train; }; f & f", "bash start.sh; train", "unused() { train & }", "a && b &>log", "bash -ic true",
 			"train & while kill -0 $!; do sleep 1; done", "monitor & time train; kill $!",
+			"monitor & sleep 12", "a & sleep 1; b & sleep 8h", "server & sleep $time", "server & sleep 30; kill $!", "train & for i in 1 2; do [ -e end ] || sleep 9; done",
+			"nap() { sleep 1; }; nap; train & until [ -e end ]; do nap; done", "train & while pgrep train; do date; sleep 1; done",
 		},
 	} {
 		for _, script := range scripts {
@@ -137,6 +141,21 @@ func TestGraceWarning(t *testing.T) {
 			if got := GraceWarning(command); (got != "") != want {
 				t.Errorf("%s: got %q, want a warning: %v", line, got, want)
 			}
+		}
+	}
+}
+
+func TestPausesOfScriptThatDoesNotWait(t *testing.T) {
+	for script, want := range map[string]time.Duration{
+		"train; board & sleep 2":                  0,
+		"a & sleep 30; b & sleep 30":              maxStagger,
+		"a & sleep 300; b &":                      maxStagger,
+		"for i in 1 2; do train & sleep 30; done": maxStagger,
+		"server & sleep 5; train; board &":        0,
+		"train; (sleep 5; board) &":               0,
+	} {
+		if got := Check(Job{Args: []string{"sh", "-c", script}}).Pauses; got != want {
+			t.Errorf("%s: got %v, want %v", script, got, want)
 		}
 	}
 }

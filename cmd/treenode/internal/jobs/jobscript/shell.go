@@ -40,6 +40,7 @@ type call struct {
 	body       *syntax.Stmt
 	certainty  certainty
 	isCaptured bool
+	inLoop     bool
 }
 
 type trap struct {
@@ -65,14 +66,14 @@ func (c *checker) shell(at place, program string, o options, text []byte) {
 	s := c.newShell(program)
 	s.setOptions(o)
 	s.run(at, text)
-	lastWork := c.lastWork // a trap only cleans up
+	lastWork, pauses := c.lastWork, c.pauses // a trap only cleans up
 	for _, t := range s.traps {
 		if file, err := parse([]byte(t.code), s.language); err == nil {
 			s.statements(t.at, file.Stmts)
 		}
 	}
 	c.changedDir, c.values["PWD"] = changedDir, dir
-	c.lastWork = lastWork
+	c.lastWork, c.pauses = lastWork, pauses
 }
 
 func (s *shell) setOptions(o options) {
@@ -168,6 +169,7 @@ func (s *shell) branch(condition ...*syntax.Stmt) certainty {
 }
 
 func (s *shell) statement(at place, stmt *syntax.Stmt) {
+	pauses := s.pauses
 	at.line = stmt.Pos().Line()
 	at.isCaptured = at.isCaptured || slices.ContainsFunc(stmt.Redirs, capturesOutput)
 	at.usage, at.assigning = s.usageOf(at, stmt), nil
@@ -216,7 +218,9 @@ func (s *shell) statement(at place, stmt *syntax.Stmt) {
 		if loop, ok := cmd.Loop.(*syntax.WordIter); ok && loop.Name != nil {
 			s.set(loop.Name.Value)
 		}
-		s.statements(at, cmd.Do)
+		s.loop(at, cmd.Do)
+	case *syntax.WhileClause:
+		s.loop(at, slices.Concat(cmd.Cond, cmd.Do))
 	case *syntax.DeclClause:
 		for _, a := range cmd.Args {
 			s.assign(at, a, cmd.Variant.Value == "export")
@@ -227,7 +231,8 @@ func (s *shell) statement(at place, stmt *syntax.Stmt) {
 		s.children(at, cmd)
 	}
 	if stmt.Background {
-		s.lastWork = &work{at: at, inBackground: true}
+		s.lastWork = &work{at: at, inBackground: true, followsPause: pauses > 0}
+		s.pauses = pauses
 	}
 }
 
@@ -343,7 +348,7 @@ func (s *shell) call(at place, cmd *syntax.CallExpr) {
 }
 
 func (s *shell) callFunction(at place, f function) {
-	key := call{f.body, at.certainty, at.isCaptured}
+	key := call{f.body, at.certainty, at.isCaptured, at.inLoop}
 	if last, ok := s.called[key]; ok {
 		s.lastWork = cmp.Or(last, s.lastWork)
 		return

@@ -26,7 +26,7 @@ const (
 	briefDeliverTimeout = time.Second
 	// codeTerminated is recorded for a command that exits with 0 because it was told to stop.
 	codeTerminated = process.CodeSignal + int(syscall.SIGTERM)
-	// maxLaunchTime is the longest run of a script that is taken to have only started its work.
+	// maxLaunchTime is the longest run of a script, apart from its pauses, that is taken to have only started its work.
 	maxLaunchTime   = 10 * time.Second
 	reasonLacksWait = `its script ended without "wait", so the work that it had started with "&" was stopped`
 )
@@ -93,11 +93,11 @@ func (r *runner) outcome(ctx context.Context) *outcome {
 // reads the script again, because the file may have changed since the submission.
 func (r *runner) failIfWorkWasLeft() {
 	isInBackground := r.role == accepting && r.callerGone == nil
-	leftEarly := r.result.LeftAfter > 0 && r.result.LeftAfter <= maxLaunchTime
-	if !isInBackground || !leftEarly || r.result.Code != 0 || r.result.Terminated {
+	if !isInBackground || r.result.LeftAfter == 0 || r.result.Code != 0 || r.result.Terminated {
 		return
 	}
-	if jobscript.Check(jobscript.Job{Args: r.Args}).LacksWait {
+	script := jobscript.Check(jobscript.Job{Args: r.Args})
+	if script.LacksWait && r.result.LeftAfter <= maxLaunchTime+script.Pauses {
 		r.lacksWait, r.result.Code = true, codeTerminated
 		r.warn("the job has failed: %s", reasonLacksWait)
 	}
