@@ -7,6 +7,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/runcmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -48,6 +49,26 @@ func TestDismissedRetryDoesNotReviveTheFirstAttempt(t *testing.T) {
 	s.end("b0000002", "good", wire.JobFailed, 2)
 	s.expect("dismiss b0000002", 0, "dismissed 1 job")
 	s.expect("wait good", 0)
+}
+
+func TestNameStillFailsAfterItsRetryWasWithdrawn(t *testing.T) {
+	s := newJobStore(t)
+	withdraw := func(id, retryOf string) {
+		spec := s.spec(id, "good")
+		spec.RetryOf = retryOf
+		s.submit(spec)
+		o := new(waiter.Order)
+		o.Job.ID, o.RetryOf = id, retryOf
+		o.Details = &wire.ConsumerDetails{Login: spec.Login}
+		if err := waiter.Withdraw(t.Context(), s.client, []*waiter.Order{o}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	withdraw("b0000001", "")
+	s.expect("wait good", 0)
+	s.end("b0000002", "good", wire.JobFailed, 1)
+	withdraw("b0000003", "b0000002")
+	s.expect("wait good", 123, "*b0000003*")
 }
 
 func TestWaitIgnoresDismissedJobsThatAreStopping(t *testing.T) {

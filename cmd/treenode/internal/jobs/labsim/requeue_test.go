@@ -55,6 +55,10 @@ func (p *plan) useRequeueSteps() {
 		p.steps = []step{{event: &requeueEvent, stream: 1, needed: true}}
 		p.upgrades, p.firstLevel = false, 0
 	}
+	if p.hasTrainings() && p.seed&absenceSeeds != 0 {
+		p.nodes, p.machines = 1, 2
+		p.steps[0].event = &absenceScenes[p.seed%uint64(len(absenceScenes))]
+	}
 }
 
 // trainings are the jobs with --requeue of one home. They implement workload.
@@ -76,6 +80,9 @@ type training struct {
 	maxParts int
 	// In part finalPart and later parts, the command exits by itself with code. finalPart may exceed maxParts.
 	finalPart, code int
+	// below, if set, is the only machine of the training. onFirstStart may be nil.
+	below        string
+	onFirstStart func()
 	// latest is the part that has started last.
 	latest *part
 	// canceling is set once the user has tried to cancel the job, and canceled is when that was acknowledged.
@@ -111,17 +118,23 @@ func (ts *trainings) step() {
 	pick(l.deaths, []func(){ts.killWaiter, ts.losePower})()
 }
 
-func (ts *trainings) submit(a *action) {
+func (ts *trainings) submitRandom(a *action) {
 	t := &training{trainings: ts, id: jobid.New(), maxParts: 3 + a.IntN(6), finalPart: 3 + a.IntN(6), code: a.IntN(2)}
+	t.submit(a, seconds(a.Rand, 5, 45))
+}
+
+func (t *training) submit(a *action, limit time.Duration) {
+	ts := t.trainings
 	ts.all = append(ts.all, t)
 	dir := a.projectDir()
 	o := &waiter.Order{Area: dir, Description: order.Description{
 		Job: order.Job{
-			ID: t.id, Part: 1, Lease: lease, For: seconds(a.Rand, 5, 45), Grace: partGrace, Args: [][]byte{[]byte("train")},
+			ID: t.id, Part: 1, Lease: lease, For: limit, Grace: partGrace, Args: [][]byte{[]byte("train")},
 			Dir: []byte(dir), Log: []byte(filepath.Join(dir, t.id+".log")), Needs: order.NeedsOf("train", dir, []string{"PATH=" + dir}),
 		},
 		Request: wire.FindClaim{Question: oneGPU}, Details: &wire.ConsumerDetails{Login: ts.user.name}, Wait: -1, Requeue: t.maxParts - 1,
 	}}
+	o.Request.Question.Below = t.below
 	a.happens("%s has %d parts of %v, and exits with %d in part %d", t, t.maxParts, o.Job.For, t.code, t.finalPart)
 	must(dispatch.Log(o.Job.Log).Create(true))
 	env := dispatch.Convert[[]byte]([]string{"NAME=" + t.id, "KEY=" + t.id}) // KEY is a secret, which the waiter stores differently
@@ -193,6 +206,9 @@ func (p *part) begin(env []string) {
 	}
 	l.counts[previous.interruption]++
 	t.latest, t.lastStart = p, time.Now()
+	if p.number == 1 && t.onFirstStart != nil {
+		t.onFirstStart()
+	}
 }
 
 // isOver checks a training's record, and reports whether nothing more is to be expected of the job.
@@ -294,7 +310,7 @@ func playRequeue(a *action) {
 	ts := &trainings{home: a.homeOf(user, a.machines[0]), faultsDisabled: true}
 	ts.home.workload = ts
 	for range 3 {
-		ts.submit(a)
+		ts.submitRandom(a)
 	}
 	a.sleep(time.Second) // until then, the waiter may not know that the last command has printed its ID
 	ts.faultsDisabled, ts.stepsLeft = false, a.IntN(80)
