@@ -73,7 +73,15 @@ func TestSubmitCopy(t *testing.T) {
 			id=$(on gpu-2 --name table --after rows -- sh -c 'echo $(cat out*); test -e again || ! touch again')
 			treenode wait table || treenode retry table; treenode wait table; treenode logs table
 			treenode jobs $id | grep -E 'table@[0-9a-f]+-'`,
-			"gpu-2: the new copy lacks out1, which earlier jobs have written in /home/ann/table@", "\nrow1 row2\n")
+			"gpu-2: the new copy lacks out1, which earlier jobs have written in /home/ann/table@", "directory that git ignores", "\nrow1 row2\n")
+	})
+
+	t.Run("variant after a baseline", func(t *testing.T) {
+		expect(t, `mkdir variant; cd variant; echo 'test -e model || echo baseline >model; echo $(cat data model)' >job
+			on gpu-2 --name prep -- sh -c 'echo prepared >data'; treenode wait $(on gpu-2 --after prep -- sh job)
+			treenode wait $(on gpu-2 --after prep -- true)
+			sed -i s/baseline/variant/ job; on gpu-2 --name variant --after prep -- sh job; treenode wait variant; treenode logs variant`,
+			"already has model from", "/model is left out", "\nprepared variant\n")
 	})
 
 	t.Run("loop shares a login", func(t *testing.T) {

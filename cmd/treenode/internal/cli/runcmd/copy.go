@@ -123,14 +123,27 @@ func (j *submittedJob) markCopy() []string {
 	return notes
 }
 
-// reportCopy tells where the results of a job are, if it has run in a copy.
-func (j *submittedJob) reportCopy() {
+// leaveCopy records the end of a job that has run in a copy, and tells where its results are.
+func (j *submittedJob) leaveCopy() {
 	if j.workspace == nil {
 		return
 	}
-	host, _ := os.Hostname() // it cannot fail on Linux
-	note := j.workspace.EndNote(host)
-	if j.Streams != nil || dispatch.Log(j.Log).Print(note) != nil {
-		render.Linef(os.Stderr, "treenode: %s", note)
+	var notes []string
+	if err := j.workspace.MarkEnd(j.ID); err != nil {
+		notes = append(notes, "warning: the jobs that come after this one may also get the files of later jobs: "+err.Error())
 	}
+	notes = append(notes, projectcopy.InstallNotes(dispatch.Convert[string](j.Env), string(j.Copy.Project), j.Needs.Paths()...)...)
+	host, _ := os.Hostname() // it cannot fail on Linux
+	for _, note := range append(notes, j.workspace.EndNote(host)) {
+		if j.Streams != nil || dispatch.Log(j.Log).Print(note) != nil {
+			render.Linef(os.Stderr, "treenode: %s", note)
+		}
+	}
+}
+
+// installNotes is projectcopy.InstallNotes for a program that starts in this process's directory and environment.
+func installNotes(program string) []string {
+	dir, _ := os.Getwd() // without it, only the active environment is checked
+	needs := order.NeedsOf(program, dir, os.Environ())
+	return projectcopy.InstallNotes(os.Environ(), dir, needs.Paths()...)
 }

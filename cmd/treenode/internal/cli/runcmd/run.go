@@ -127,7 +127,7 @@ func supervise(cmd *cobra.Command, flags claimFlags, command process.Command) er
 	if err := report.checkDaemon(spec.Request.Question, findings.Daemons); err != nil {
 		return err
 	}
-	for _, text := range findings.GPUWarnings {
+	for _, text := range append(findings.GPUWarnings, installNotes(command.Args[0])...) {
 		warn(s, "%s", text)
 	}
 	var result process.Result

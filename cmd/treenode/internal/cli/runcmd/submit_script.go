@@ -154,7 +154,7 @@ func (w *submitter) checkScripts(cmd *cobra.Command, command *process.Command) e
 	}
 	w.findings = w.sweep.Check(checked)
 	command.Args = w.findings.Args
-	warnings := w.findings.Warnings
+	warnings := slices.Concat(w.findings.Warnings, installNotes(command.Args[0]))
 	if w.findings.Refusal != nil { // otherwise checkDaemon prints this
 		warnings = append(warnings, w.findings.Daemons.Warning()...)
 	}

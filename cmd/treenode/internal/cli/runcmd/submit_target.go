@@ -119,7 +119,7 @@ func (j *submittedJob) end(result process.Result, err error) (written <-chan str
 	go func() {
 		defer close(done)
 		j.supervisor.Close()
-		j.reportCopy()
+		j.leaveCopy()
 		if j.Streams == nil {
 			j.logEnd(result, err)
 			return

@@ -20,6 +20,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/host/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/projectcopy"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -47,6 +48,8 @@ type Fleet struct {
 	Script string
 	// Archive is the file with the archive of Job.Copy, if that is set.
 	Archive string
+	// Predecessors are the jobs of whose files Survey does not warn.
+	Predecessors []projectcopy.Mark
 	// RunFlags and RunEnv are for "treenode run" on this machine. That process gets the job's environment too.
 	RunFlags, RunEnv []string
 	// Blocked, if not nil, returns why the job can start nowhere for now, or nil.

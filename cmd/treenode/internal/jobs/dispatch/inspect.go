@@ -73,7 +73,7 @@ func (f *Fleet) surveyFiles(s *Survey, attempts []projectcopy.Mark, check func()
 		check()
 		return
 	}
-	query := projectcopy.Query{Marks: attempts}
+	query := projectcopy.Query{Marks: attempts, Predecessors: f.Predecessors}
 	if f.fitsRemoteMachine() {
 		done := UseFiles(f.Area)
 		query.Files = c.LinkedFiles()
@@ -82,6 +82,7 @@ func (f *Fleet) surveyFiles(s *Survey, attempts []projectcopy.Mark, check func()
 	s.Reports = f.inspectDuring(query, check)
 	defer UseFiles(f.Area)()
 	var sharing, sharedClauses []string
+	leavesFiles := false
 	for _, m := range f.all() {
 		report, isUsable := s.Reports[m.Name]
 		if report == nil {
@@ -89,6 +90,9 @@ func (f *Fleet) surveyFiles(s *Survey, attempts []projectcopy.Mark, check func()
 				s.Differences = append(s.Differences, m.Name+": its treenode is too old to compare its files with yours. Upgrade it")
 			}
 			continue
+		}
+		for _, found := range report.Copies {
+			leavesFiles = leavesFiles || (found.New != "" && string(found.Path) != c.Path())
 		}
 		clauses := c.Differences(&query, report)
 		if report.Shared {
@@ -99,6 +103,10 @@ func (f *Fleet) surveyFiles(s *Survey, attempts []projectcopy.Mark, check func()
 		s.addDifferences(m.Name, clauses)
 	}
 	s.addDifferences(strings.Join(sharing, ", "), sharedClauses)
+	if leavesFiles {
+		s.Differences = append(s.Differences, "to keep results across copies, write them into an existing directory that git ignores, "+
+			"with a subdirectory for each variant and a file for each job: all copies share it")
+	}
 }
 
 func (s *Survey) addDifferences(machines string, clauses []string) {

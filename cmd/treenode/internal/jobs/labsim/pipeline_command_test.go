@@ -148,7 +148,10 @@ func (c *taskCommand) Run(command process.Command, control process.Control) (pro
 		case <-c.ctx.Done():
 		}
 	}
-	c.unlessKilled(c.end)
+	c.unlessKilled(func() {
+		must(c.workspace.MarkEnd(c.job.id))
+		c.end()
+	})
 	return result, nil
 }
 

@@ -102,17 +102,13 @@ func readFile(path string, limit int64) ([]byte, error) {
 // written. Several processes may unpack the same copy at once, also on machines that share the directory.
 // A copy with a Suffix also gets what is new in the copies that have the predecessors' marks.
 func (c *Copy) Unpack(archive io.Reader, predecessors ...Mark) error {
-	parent, name := filepath.Split(c.Path())
-	prefix := "." + name + ".partial-"
+	parent, prefix := filepath.Split(c.partialPrefix())
 	partial, err := os.MkdirTemp(parent, prefix)
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(partial) //nolint:errcheck // the next successful Unpack removes any leftover
 	err = c.extract(partial, archive, predecessors)
-	if err == nil {
-		err = os.Rename(partial, c.Path())
-	}
 	if found, existsErr := c.Exists(); !found { // err does not matter if another process has created the copy
 		return cmp.Or(existsErr, err, fs.ErrNotExist)
 	}
@@ -125,7 +121,13 @@ func (c *Copy) Unpack(archive io.Reader, predecessors ...Mark) error {
 	return wholefile.SyncDir(parent)
 }
 
-// extract writes the files and the manifest durably into an empty directory, and verifies the digest.
+// partialPrefix begins the paths that exist only while the copy is being unpacked.
+func (c *Copy) partialPrefix() string {
+	parent, name := filepath.Split(c.Path())
+	return parent + "." + name + ".partial-"
+}
+
+// extract writes the files and the manifest durably into an empty directory, verifies the digest, and renames the directory.
 func (c *Copy) extract(dir string, archive io.Reader, predecessors []Mark) (err error) {
 	uncompressed, err := gzip.NewReader(archive)
 	if err != nil {
@@ -138,7 +140,7 @@ func (c *Copy) extract(dir string, archive io.Reader, predecessors []Mark) (err 
 	x := &extractor{Workspace: c.newWorkspace(dir), root: root}
 	x.unpacked = time.Now()
 	x.syncs.SetLimit(parallelSyncs)
-	defer func() { err = cmp.Or(err, x.syncs.Wait(), root.Close()) }()
+	defer func() { err = cmp.Or(err, x.flush(), root.Close()) }()
 	if err := root.MkdirAll(marksDir, 0o700); err != nil {
 		return err
 	}
@@ -159,19 +161,39 @@ func (c *Copy) extract(dir string, archive io.Reader, predecessors []Mark) (err 
 	if hex.EncodeToString(hash.Sum(nil)) != c.Digest {
 		return errCorrupt
 	}
-	if err := x.complete(predecessors); err != nil {
+	if c.Suffix != "" {
+		// A job whose copy takes long tries other machines, which must not fill a shared disk with the same files.
+		lock, err := os.OpenFile(c.partialPrefix()+"lock", os.O_RDWR|os.O_CREATE|syscall.O_NOFOLLOW, 0o600)
+		if err != nil {
+			return err
+		}
+		defer lock.Close()                                 //nolint:errcheck // nothing was written
+		_ = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX) // without locks, the first rename still wins
+	}
+	if exists(c.Path()) {
+		return fs.ErrExist
+	}
+	if err := cmp.Or(x.complete(predecessors), x.flush(), chmodDir(root, ".", c.Mode)); err != nil {
 		return err
 	}
-	return chmodDir(root, ".", c.Mode)
+	return os.Rename(dir, c.Path())
+}
+
+// flush waits until the files written so far are durable and closed. It reports each error only once.
+func (x *extractor) flush() error {
+	err := x.syncs.Wait()
+	x.syncs = errgroup.Group{}
+	x.syncs.SetLimit(parallelSyncs)
+	return err
 }
 
 // complete adds what is not in the archive. It waits for open files before any step that removes some, because NFS keeps those.
 func (x *extractor) complete(predecessors []Mark) error {
-	if err := x.syncs.Wait(); err != nil {
+	if err := x.flush(); err != nil {
 		return err
 	}
 	if x.copy.Suffix != "" {
-		if err := cmp.Or(x.inherit(predecessors), x.syncs.Wait()); err != nil {
+		if err := x.inherit(predecessors); err != nil {
 			return err
 		}
 	}
@@ -185,7 +207,7 @@ func (x *extractor) complete(predecessors []Mark) error {
 	write := func(name string, lines []string) error {
 		return x.writeFile(name, 0o400, x.unpacked, strings.NewReader(strings.Join(lines, "\x00")))
 	}
-	return cmp.Or(write(sumsFile, sums), write(conflictsFile, x.conflicts), write(manifestFile, x.manifest))
+	return cmp.Or(write(sumsFile, sums), write(conflictsFile, x.notes), write(manifestFile, x.manifest))
 }
 
 // extractor creates the entries of an archive. It overrides the umask, which is the waiter's or sshd's, not the job's.

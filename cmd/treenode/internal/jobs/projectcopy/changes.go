@@ -51,6 +51,16 @@ func changeTime(path string) time.Time {
 	return time.Unix(stat.Ctim.Unix())
 }
 
+// modified returns the modification time of an entry, or zero if the entry has gone. A time in the future, as tar may set,
+// counts as the time at which it was set.
+func modified(path string) time.Time {
+	info, err := os.Lstat(path)
+	if err != nil {
+		return time.Time{}
+	}
+	return slices.MinFunc([]time.Time{info.ModTime(), changeTime(path)}, time.Time.Compare)
+}
+
 // checksum returns the hash of a file's content or of a link's target, or "" if it cannot be read.
 func checksum(path string) string {
 	hash := sha256.New()
@@ -81,6 +91,16 @@ func sameContent(a, b string) bool {
 	}
 	sum := checksum(a)
 	return sum != "" && sum == checksum(b)
+}
+
+// agree reports whether two entries are both directories, or are equal. It compares large files by size and time.
+func agree(a, b string) bool {
+	infoA, errA := os.Stat(a)
+	infoB, errB := os.Stat(b)
+	if errA == nil && errB == nil && !infoA.IsDir() && max(infoA.Size(), infoB.Size()) > maxFileBytes {
+		return infoA.Size() == infoB.Size() && infoA.ModTime().Equal(infoB.ModTime())
+	}
+	return (isDir(a) && isDir(b)) || sameContent(a, b)
 }
 
 // labels returns the names for a message. A directory gets a slash.

@@ -33,6 +33,7 @@ const (
 	manifestFile  = stateDir + "/manifest"
 	sumsFile      = stateDir + "/sums"
 	conflictsFile = stateDir + "/conflicts"
+	changesPrefix = stateDir + "/changed-"
 	importsDir    = stateDir + "/imports"
 	marksDir      = stateDir + "/marks"
 )

@@ -9,19 +9,31 @@
 //	PROJECT@DIGEST                           the copy, which appears by a rename and is never deleted
 //	PROJECT@DIGEST/.treenode-copy/manifest   the names that were copied
 //	PROJECT@DIGEST/.treenode-copy/sums       their checksums, which show what a job has changed
-//	PROJECT@DIGEST/.treenode-copy/conflicts  the lines for the log about predecessors' files that were left out
-//	PROJECT@DIGEST/.treenode-copy/imports    links that give Python packages their installed names
-//	PROJECT@DIGEST/.treenode-copy/marks/ID   the mark of a job that has started there
+//	PROJECT@DIGEST/.treenode-copy/conflicts  the lines for the log about predecessors' files
+//	PROJECT@DIGEST/.treenode-copy/imports    links that give Python packages their installed names, and unhide.py
+//	PROJECT@DIGEST/.treenode-copy/marks/ID   the mark of a job that has started there: empty, and later "ended"
+//	PROJECT@DIGEST/.treenode-copy/changed-ID the submitted files that had changed when that job ended
 //	PROJECT@DIGEST-SUFFIX                    a successor's own copy
 //	.PROJECT@DIGEST.partial-RANDOM           a copy that is being unpacked
+//	.PROJECT@DIGEST-SUFFIX.partial-lock      lets one process inherit at a time
 //	PROJECT.logs                             the default directory of the logs
+//
+// # Inheritance
+//
+// A successor's own copy gets the newest version of each file that is new in its predecessors' copies. If that version is
+// late, the copy gets no version. A file is late if it was modified after the marks of all predecessors in its copy, and
+// none of those marks is empty. A submitted file stays if only later jobs have changed it. Submitted code is never removed,
+// and edited code is never replaced.
 //
 // # Known limits
 //
 // Files are read one after the other, so an edit during the submission may be copied in part. A process that is killed
 // while it unpacks leaves its hidden directory behind until the same copy is unpacked again. A project whose path contains
 // %j, or a placeholder of its sweep, needs --log. A successor's copy has a submitted file even if a predecessor has deleted
-// it, and may have a part of a file that an unrelated job was writing in a predecessor's copy.
+// it. It also has what unrelated jobs wrote before the predecessors ended, or moved there later with an old time. If the file
+// system keeps no creation times, it lacks a predecessor's directory that has only late files. An edited data file loses
+// against a predecessor's if the machine's project lacks the edit. Root can write through a link to a read-only file.
+// An inherited symbolic link gets a new time.
 //
 // # Comparing linked files
 //

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // runJob edits a project, and runs a script in its copy.
@@ -92,43 +94,21 @@ func TestExistingDataDirectoryStays(t *testing.T) {
 
 func TestSuccessorInherits(t *testing.T) {
 	project := newProject(t, `git init -q; printf 'out\n*.csv\n' >.gitignore; echo old | tee train.py notes`)
-	a := runJob(t, project, "a", "", `mkdir -p out/a empty; echo a | tee out/a/ckpt results.csv notes train.py; echo same >out/vocabulary
-		ln -s "$PWD/out/a/ckpt" latest; truncate -s 1025M huge; mkfifo pipe; touch -d @1000 out/a/ckpt`)
+	a := endJob(t, project, "a", "", `mkdir -p out/a empty; echo a | tee out/a/ckpt results.csv notes train.py; echo same >out/vocabulary
+		ln -s "$PWD/out/a/ckpt" latest; mkdir env; touch env/pyvenv.cfg; mkfifo pipe; touch -d @1000 out/a/ckpt`)
 	b := runJob(t, project, "b", "echo fixed >train.py", "mkdir -p out/b; echo b | tee out/b/ckpt results.csv; echo same >out/vocabulary")
 	runJob(t, project, "c", "touch edit; mkdir out", "mkdir out/c; echo c >out/c/ckpt")
 	shared := runJob(t, project, "unrelated", "touch other results.csv", "touch stray")
 	w := openSuccessor(t, project, "a", "b", "c")
 	wantOutput(t, w.path, "cat out/*/ckpt out/vocabulary notes train.py; stat -c %Y out/a/ckpt", "a b c same a fixed 1000")
-	wantOutput(t, w.path, "ls -F", "edit empty/ huge@ latest@ notes other out/ train.py")
-	wantLine(t, w.StartNotes(), min(a.path, b.path)+"/results.csv and "+max(a.path, b.path)+"/results.csv differ. "+conflictRemedy)
+	wantOutput(t, w.path, "ls -F", "edit empty/ env@ latest@ notes other out/ results.csv train.py")
+	wantLine(t, w.StartNotes(), b.path+"/results.csv is used instead of the older "+a.path+"/results.csv")
 	shell(t, w.path, "echo tuned >latest")
 	wantOutput(t, a.path, "cat out/*/ckpt", "a")
 	wantOutput(t, shared.path, "ls out", "c")
 
 	must(t, w.LeaveMark("d"))
-	wantOutput(t, openSuccessor(t, project, "d").path, "cat out/*/ckpt notes; readlink huge", "tuned b c a "+a.path+"/huge")
-}
-
-func TestSuccessorOfARetry(t *testing.T) {
-	// Jobs 1 to 3 run in one copy. Job 3 fails, and its retry runs in another copy.
-	for name, c := range map[string]struct{ write, read, want string }{
-		"a directory each":  {"mkdir -p out/$n; echo $row >out/$n/m.json", "cat out/*/m.json", "1 2 3"},
-		"a number each":     {"echo $row >lr-0.$n.json", "cat *.json", "1 2 3"},
-		"a word each":       {"echo $row >$(echo $n | tr 123 abc).json", "cat *.json 2>&- || echo failed; echo new >c.json; cat c.json", "1 2 failed new"},
-		"one for all":       {"echo $row >>all.csv", "ls", "fix"},
-		"own and for all":   {"echo $row >$n.csv; echo $row >>all.csv", "cat *.csv 2>&- || echo failed", "1 2 3 failed"},
-		"one for each pair": {"echo $row >>$((n / 2)).csv", "cat *.csv 2>&- || echo failed", "1 failed"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			project := newProject(t, "true")
-			runJob(t, project, "1", "", "n=1 row=1; "+c.write)
-			runJob(t, project, "2", "", "n=2 row=2; "+c.write)
-			failed := runJob(t, project, "failed", "", "n=3 row=partial; "+c.write+"; find * -exec touch -d yesterday {} +")
-			runJob(t, project, "3", "touch fix", "n=3 row=3; "+c.write)
-			wantOutput(t, openSuccessor(t, project, "1", "2", "3").path, c.read, c.want)
-			shell(t, failed.path, "grep -r partial .")
-		})
-	}
+	wantOutput(t, openSuccessor(t, project, "d").path, "cat out/*/ckpt notes; readlink env", "tuned b c a "+a.path+"/env")
 }
 
 func TestImports(t *testing.T) {
@@ -163,6 +143,42 @@ func TestImports(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestCopyHidesNoModule(t *testing.T) {
+	if !exists("/usr/bin/python3") {
+		slowtest.Unable(t, "the test needs Python")
+	}
+	const layout = `/usr/bin/python3 -m venv --without-pip ../env; site=$(echo ../env/lib/*/site-packages); mkdir src $site/datasets
+		touch setup.py src/statistics.py src/datasets.py src/calendar.py src/net.py $site/datasets/__init__.py $site/datasets/load.py; `
+	for name, install := range map[string]string{"installed": "echo $PWD/src >$site/p.pth", "not installed": ""} {
+		t.Run(name, func(t *testing.T) {
+			project := newProject(t, layout+install)
+			python := filepath.Dir(project) + "/env/bin/python"
+			w := runJob(t, project, "a", "", "")
+			env, err := w.Env(nil, project, python)
+			must(t, err)
+			run := "env '" + env[0] + "' " + python
+			wantOutput(t, w.path, run+" -c 'import statistics, datasets.load, net; print(statistics.mean([1, 3]), net.__file__)'", "2 "+w.path+"/src/net.py")
+			wantOutput(t, w.path, run+" -m calendar 2000 1 | grep 2000", "January 2000")
+			wantOutput(t, w.path+"/src", run+" -c 'import statistics; print(statistics.__file__)'", w.path+"/src/statistics.py")
+		})
+	}
+}
+
+func TestInstallThatLeadsIntoACopy(t *testing.T) {
+	const install = "mkdir -p .venv/lib/python3.11/site-packages; touch .venv/pyvenv.cfg; echo $PWD/src >.venv/lib/python3.11/site-packages/p.pth"
+	project := newProject(t, "git init -q; mkdir src; touch src/net.py; "+install)
+	want := func(workDir string, n int) {
+		t.Helper()
+		if got := InstallNotes(nil, workDir); len(got) != n {
+			t.Errorf("in %s: got the warnings %q, want %d", workDir, got, n)
+		}
+	}
+	want(project, 0)
+	w := runJob(t, project, "a", "", install)
+	want(project+"/src", 1)
+	want(w.path, 0)
 }
 
 func TestDifferences(t *testing.T) {

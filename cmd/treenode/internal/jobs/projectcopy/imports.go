@@ -1,7 +1,9 @@
 package projectcopy
 
 import (
+	"cmp"
 	"crypto/sha256"
+	_ "embed" // for unhideScript
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +13,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/treenode/treenode/cluster/wholefile"
+	"github.com/treenode/treenode/cmd/treenode/internal/host/hostpath"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/pyenv"
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
@@ -20,6 +24,9 @@ import (
 
 // packageTable matches a pyproject.toml that does more than configure tools.
 var packageTable = lazyregexp.New(`(?m)^\s*\[\s*(project|build-system|tool\.poetry|tool\.setuptools)\s*[.\]]`)
+
+//go:embed unhide.py
+var unhideScript string
 
 // ancestors returns the name of a path in the project, and those of the directories above it.
 func (c *Copy) ancestors(path string) (names []string) {
@@ -40,7 +47,7 @@ func (c *Copy) pythonPrefixes(env []string, workDir string, programs []string) [
 
 // pythonPath returns the entries of PYTHONPATH, given the user's own.
 func (w *Workspace) pythonPath(own, prefixes []string, workDir string) (dirs []string, _ error) {
-	var translated []string
+	var translated, redirected []string
 	installed := map[string]bool{}
 	for _, install := range pyenv.Installs(prefixes...) {
 		found, err := w.mapModules(install.Modules, prefixes)
@@ -50,6 +57,7 @@ func (w *Workspace) pythonPath(own, prefixes []string, workDir string) (dirs []s
 		for _, dir := range install.Dirs {
 			if name := w.copy.relative(dir); w.dirs[name] {
 				found = append(found, w.inCopy(name))
+				redirected = append(redirected, w.inCopy(name))
 			}
 		}
 		if len(found) == 0 {
@@ -74,7 +82,43 @@ func (w *Workspace) pythonPath(own, prefixes []string, workDir string) (dirs []s
 			dirs = append(dirs, dir)
 		}
 	}
-	return dirs, nil
+	return w.unhide(dirs, own, redirected, prefixes)
+}
+
+// unhide puts a directory with unhideScript before each of dirs that would hide a module, except before the user's own. A
+// package counts only in the redirected directories of an install; elsewhere, it may hide its own outdated installation.
+func (w *Workspace) unhide(dirs, own, redirected, prefixes []string) (result []string, _ error) {
+	for _, dir := range dirs {
+		hidden := slices.DeleteFunc(hiddenModules(dir, prefixes), func(module string) bool {
+			return slices.Contains(own, dir) || (exists(dir, module) && !slices.Contains(redirected, dir))
+		})
+		scripts := fmt.Sprintf("%s/%.6x", w.inCopy(importsDir), sha256.Sum256(fmt.Append(nil, dir, hidden)))
+		for _, module := range hidden {
+			if err := writeUnhideScript(filepath.Join(scripts, module+".py")); err != nil {
+				return nil, err
+			}
+		}
+		if len(hidden) > 0 {
+			result = append(result, scripts)
+		}
+		result = append(result, dir)
+	}
+	return result, nil
+}
+
+// writeUnhideScript creates the file atomically, because the jobs of a sweep start at once.
+func writeUnhideScript(path string) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil || exists(path) {
+		return err
+	}
+	file, err := wholefile.Begin(path)
+	if err != nil {
+		return err
+	}
+	if _, err = file.WriteString(unhideScript); err == nil {
+		err = file.Place()
+	}
+	return cmp.Or(err, file.Drop())
 }
 
 // mapModules returns the directories in which Python finds the copied modules of a mapping. It prefers a module's own
@@ -89,7 +133,7 @@ func (w *Workspace) mapModules(modules map[string]string, prefixes []string) (di
 			continue
 		}
 		dir, hasSameName := strings.CutSuffix(w.inCopy(name), "/"+imported)
-		if !hasSameName || hidesModule(dir, prefixes) {
+		if !hasSameName || len(hiddenModules(dir, prefixes)) > 0 {
 			dir = fmt.Sprintf("%s/%.6x", w.inCopy(importsDir), sha256.Sum256([]byte(module+" "+name)))
 			link := filepath.Join(dir, imported)
 			if err := os.MkdirAll(filepath.Dir(link), 0o700); err != nil {
@@ -104,13 +148,16 @@ func (w *Workspace) mapModules(modules map[string]string, prefixes []string) (di
 	return dirs, nil
 }
 
-// hidesModule reports whether a directory has a module with the name of an installed one.
-func hidesModule(dir string, prefixes []string) bool {
+// hiddenModules returns the modules of a directory that have the name of a standard or installed one.
+func hiddenModules(dir string, prefixes []string) (modules []string) {
 	installed := pyenv.Modules(prefixes...)
-	return slices.ContainsFunc(firstNames(dir, maxEntries), func(name string) bool {
+	for _, name := range firstNames(dir, maxEntries) {
 		module, isFile := strings.CutSuffix(name, ".py")
-		return installed[module] && (isFile || exists(dir, name, "__init__.py"))
-	})
+		if installed[module] && (isFile || exists(dir, name, "__init__.py")) {
+			modules = append(modules, module)
+		}
+	}
+	return modules
 }
 
 func (w *Workspace) isInstallable(dir string) bool {
@@ -144,4 +191,38 @@ func (s *Snapshot) ImportNotes(env []string, programs ...string) (notes []string
 	}
 	slices.Sort(notes)
 	return slices.Compact(notes)
+}
+
+// InstallNotes returns a warning if an editable install leads into a copy, as after a job has run "pip install -e ." there.
+// An environment or a working directory that is itself in a copy gets none. The arguments are as for Workspace.Env.
+func InstallNotes(env []string, workDir string, programs ...string) []string {
+	prefixes := pyenv.Prefixes(env, programs...)
+	for dir := workDir; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		prefixes = append(prefixes, filepath.Join(dir, ".venv"), filepath.Join(dir, "venv"))
+		if exists(dir, ".git") {
+			break
+		}
+	}
+	for _, prefix := range prefixes {
+		for _, install := range pyenv.Installs(prefix) {
+			paths := slices.AppendSeq(append(install.Dirs, install.Source), maps.Values(install.Modules))
+			if i := slices.IndexFunc(paths, isInCopy); i >= 0 && !isInCopy(workDir) && !isInCopy(prefix) {
+				return []string{fmt.Sprintf("warning: an editable install in %s leads to %s, in a job's copy, so Python may not import your edits. "+
+					"Repeat the install in your project, and remove it from your jobs", prefix, paths[i])}
+			}
+		}
+	}
+	return nil
+}
+
+func isInCopy(path string) bool {
+	if !strings.Contains(path, "@") {
+		return false
+	}
+	for path = hostpath.Resolve(path); strings.Contains(path, "@"); path = filepath.Dir(path) {
+		if exists(path, manifestFile) {
+			return true
+		}
+	}
+	return false
 }

@@ -2,31 +2,30 @@ package projectcopy
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 )
 
-// This file gives a successor's own copy what is new in the copies of its predecessors. It only reads those copies.
+// This file decides what a successor's own copy gets from the copies of its predecessors. The package's comment has the rule.
 
-// maxInheritedBytes is the size above which a predecessor's file is linked instead of copied.
-const maxInheritedBytes = 1 << 30
+// maxNotes is how many lines of each kind the log has about inherited files.
+const maxNotes = 50
 
-// source is a copy in which predecessors have run.
-type source struct {
-	*Workspace
+// heir is a successor's copy while it inherits.
+type heir struct {
+	*extractor
 
-	predecessors int
-	// hasOtherJobs is set if further jobs have run there, such as a failed attempt.
-	hasOtherJobs bool
+	// found maps each name that has yet to be handled to the copies in which it is new.
+	found map[string][]*source
+	// newDirs has the inherited directories. The value is set if the directory must stay even if it is empty.
+	newDirs map[string]bool
+	large   []inheritedFile
+	// noted counts the notes by their format.
+	noted map[string]int
 }
-
-// origins maps each name to the copies in which it is new.
-type origins map[string][]*source
 
 // inherit adds the new files of the project's copies that have one of the marks.
 func (x *extractor) inherit(predecessors []Mark) error {
@@ -34,132 +33,156 @@ func (x *extractor) inherit(predecessors []Mark) error {
 	if err != nil {
 		return err
 	}
-	found := origins{}
+	h := &heir{extractor: x, found: map[string][]*source{}, newDirs: map[string]bool{}, noted: map[string]int{}}
 	for _, path := range slices.Sorted(maps.Keys(copies)) {
 		w, err := x.copy.read(path)
 		if err != nil {
 			return err
 		}
-		s := &source{Workspace: w, predecessors: len(copies[path])}
-		s.hasOtherJobs = len(firstNames(w.inCopy(marksDir), maxEntries)) > s.predecessors
 		names, err := w.newEntries(context.Background())
 		if err != nil {
 			return err
 		}
+		s := w.sourceFor(copies[path])
 		for _, name := range names {
-			found[name] = append(found[name], s)
+			h.found[name] = append(h.found[name], s)
 		}
 	}
-	return x.inheritAll(found)
+	return h.inheritAll()
 }
 
 // inheritAll handles one level of depth at a time, so that all sources of a name are known when it is reached.
-func (x *extractor) inheritAll(found origins) error {
-	var dirs []string
-	for level := 0; len(found) > 0; level++ {
-		names := slices.DeleteFunc(slices.Sorted(maps.Keys(found)), func(name string) bool { return depth(name) != level })
-		x.dropFailedVersions(names, found)
+func (h *heir) inheritAll() error {
+	for level := 0; len(h.found) > 0; level++ {
+		names := slices.DeleteFunc(slices.Sorted(maps.Keys(h.found)), func(name string) bool { return depth(name) != level })
 		for _, name := range names {
-			if err := x.inheritEntry(name, found); err != nil && !isMissing(err) { // other jobs may still run in the source
-				return fmt.Errorf("cannot copy %s: %w", found[name][0].inCopy(name), err)
+			if err := h.inheritEntry(name); err != nil && !isMissing(err) { // other jobs may still run in the source
+				return fmt.Errorf("cannot copy %s: %w", h.found[name][0].inCopy(name), err)
 			}
-			if !x.dirs[name] && isDir(x.inCopy(name)) {
-				dirs = append(dirs, name)
-			}
+			delete(h.found, name)
 		}
-		if err := x.markGaps(names, found); err != nil {
+	}
+	if err := h.inheritLarge(); err != nil {
+		return err
+	}
+	for _, dir := range slices.Backward(slices.Sorted(maps.Keys(h.newDirs))) {
+		if err := h.finishDir(dir); err != nil {
 			return err
 		}
-		maps.DeleteFunc(found, func(name string, _ []*source) bool { return depth(name) == level })
 	}
-	// An inherited directory hides the project's, to which another predecessor may have written through a link.
-	for _, dir := range dirs {
-		for _, child := range firstNames(x.inProject(dir), maxEntries) {
-			if name := filepath.Join(dir, child); !x.files[name] && !exists(x.inCopy(name)) {
-				if err := x.root.Symlink(x.inProject(name), name); err != nil {
-					return err
-				}
+	return nil
+}
+
+// finishDir completes an inherited directory, after its subdirectories.
+func (h *heir) finishDir(dir string) error {
+	if !h.newDirs[dir] && len(firstNames(h.inCopy(dir), 1)) == 0 { // a training would try to resume from an empty checkpoint-500/
+		return h.root.Remove(dir)
+	}
+	// The directory hides the project's, to which another predecessor may have written through a link.
+	for _, child := range firstNames(h.inProject(dir), maxEntries) {
+		if name := filepath.Join(dir, child); !h.files[name] && !exists(h.inCopy(name)) {
+			if err := h.root.Symlink(h.inProject(name), name); err != nil {
+				return err
 			}
 		}
 	}
 	return nil
 }
 
-// inheritEntry copies one entry, unless its versions conflict. It adds the entries of a directory to found.
-func (x *extractor) inheritEntry(name string, found origins) error {
-	first := found[name][0]
-	path, submitted := first.inCopy(name), filepath.Join(x.copy.Path(), name)
-	for _, dir := range x.copy.ancestors(x.inProject(filepath.Dir(name))) {
-		if x.files[dir] {
-			x.noteConflict("warning: %s is left out, because %s is no directory in this copy", path, dir)
+// inheritEntry copies the newest version of an entry, or leaves the entry out.
+func (h *heir) inheritEntry(name string) error {
+	newest := slices.MaxFunc(h.found[name], func(a, b *source) int { return modified(a.original(name)).Compare(modified(b.original(name))) })
+	path := newest.inCopy(name)
+	for _, dir := range h.copy.ancestors(h.inProject(filepath.Dir(name))) {
+		if h.files[dir] {
+			h.note("warning: %s is left out, because %s is no directory in this copy", path, dir)
 			return nil
 		}
 	}
-	agrees := func(other string) bool { return (isDir(path) && isDir(other)) || sameContent(path, other) }
-	isEdited := x.dirs[name] || (x.files[name] && x.sums[name] != first.sums[name])
-	if isEdited && !agrees(x.inCopy(name)) {
-		if !x.dirs[name] && !isCode(x.path, name) {
-			return x.leaveOut(name, path, "the submitted "+x.inProject(name))
-		}
-		x.noteConflict("warning: %s is left out, because you have submitted another %s", path, submitted)
+	if h.keepsSubmitted(newest, name) {
+		h.note("warning: %s is left out, because you have submitted another %s", path, filepath.Join(h.copy.Path(), name))
 		return nil
 	}
-	for _, other := range found[name][1:] {
-		if !agrees(other.inCopy(name)) {
-			return x.leaveOut(name, path, other.inCopy(name))
+	if newest.isLateFile(name) {
+		return h.leaveOut(newest, name)
+	}
+	if h.isEdited(newest, name) {
+		h.note("%s is used instead of the submitted %s", path, h.inProject(name))
+	}
+	for _, other := range h.found[name] {
+		if other != newest && !agree(path, other.inCopy(name)) {
+			h.note("%s is used instead of the older %s", path, other.inCopy(name))
 		}
 	}
-	if err := x.copyEntry(first.Workspace, name); err != nil || !isDir(x.inCopy(name)) {
+	if err := h.copyEntry(newest, name); err != nil || !isDir(h.inCopy(name)) {
 		return err
 	}
-	for _, source := range found[name] {
-		entries, err := os.ReadDir(source.inCopy(name))
+	return h.enterDir(name)
+}
+
+// enterDir adds the entries of all versions of a directory to h.found.
+func (h *heir) enterDir(name string) error {
+	if !h.dirs[name] {
+		h.newDirs[name] = slices.ContainsFunc(h.found[name], func(s *source) bool { return !s.isLate(created(s.inCopy(name))) })
+	}
+	for _, s := range h.found[name] {
+		if !isDir(s.inCopy(name)) {
+			continue
+		}
+		entries, err := os.ReadDir(s.inCopy(name))
 		if err != nil && !isMissing(err) {
 			return err
 		}
 		for _, entry := range entries {
-			if child := filepath.Join(name, entry.Name()); entry.Name() != "__pycache__" && !source.isLinked(child) {
-				found[child] = append(found[child], source)
+			if child := filepath.Join(name, entry.Name()); entry.Name() != "__pycache__" && !s.isLinked(child) {
+				h.found[child] = append(h.found[child], s)
 			}
 		}
 	}
 	return nil
 }
 
-// copyEntry copies a file or a link, or creates a directory. It skips pipes and sockets.
-func (x *extractor) copyEntry(source *Workspace, name string) error {
-	path := source.inCopy(name)
-	info, err := os.Lstat(path)
-	if err != nil || x.dirs[name] {
-		return err
-	}
-	if err := errors.Join(x.root.MkdirAll(filepath.Dir(name), 0o700), x.root.RemoveAll(name)); err != nil {
-		return err
-	}
-	if info.IsDir() && !isEnvironment(path) {
-		delete(x.files, name)
-		return x.makeDir(name, permissions(info)|0o700)
-	}
-	x.files[name] = true
+// isEdited reports whether the user has submitted a version of an entry that the source neither began with nor has now.
+func (h *heir) isEdited(s *source, name string) bool {
+	differs := h.dirs[name] || (h.files[name] && h.sums[name] != s.sums[name])
+	return differs && !agree(s.inCopy(name), h.inCopy(name))
+}
+
+// keepsSubmitted reports whether the submitted version of an entry wins against a source's. An archive has no times, so
+// the project's file stands in for the submitted one, if the two are equal.
+func (h *heir) keepsSubmitted(s *source, name string) bool {
 	switch {
-	case info.IsDir(), info.Size() > maxInheritedBytes:
-		return x.root.Symlink(path, name)
-	case info.Mode().Type() == fs.ModeSymlink:
-		target, err := os.Readlink(path)
-		if err != nil {
-			return err
-		}
-		if isWithin(target, source.path) { // the job must not write to its predecessor's file
-			target = x.copy.Path() + target[len(source.path):]
-		}
-		return x.root.Symlink(target, name)
-	case !info.Mode().IsRegular():
-		return nil
+	case !h.files[name] && !h.dirs[name]:
+		return false
+	case !h.isEdited(s, name):
+		isOutdated := slices.ContainsFunc(h.found[name], func(other *source) bool { return other.hadChanged(name) })
+		return h.files[name] && s.isLateFile(name) && (!isOutdated || isCode(h.path, name))
+	case h.dirs[name], isCode(h.path, name):
+		return true
+	case !agree(h.inCopy(name), h.inProject(name)):
+		return s.isLateFile(name)
 	}
-	file, err := os.Open(path)
-	if err != nil {
-		return err
+	return modified(h.inProject(name)).After(modified(s.inCopy(name)))
+}
+
+// leaveOut removes a late file from the copy, and keeps the project's version from being linked instead.
+func (h *heir) leaveOut(s *source, name string) error {
+	h.note("%s is left out, because it was modified after this job's predecessors there had ended", s.inCopy(name))
+	h.files[name] = true
+	if dir := filepath.Dir(name); h.dirs[dir] {
+		h.manifest = append(h.manifest, name)
+	} else if exists(h.inProject(name)) {
+		h.newDirs[dir] = true
 	}
-	defer file.Close() //nolint:errcheck // it was only read
-	return x.writeFile(name, permissions(info), info.ModTime(), file)
+	return h.root.RemoveAll(name)
+}
+
+// note adds a line for the log.
+func (h *heir) note(format string, args ...any) {
+	h.noted[format]++
+	if h.noted[format] == maxNotes+1 {
+		h.notes = append(h.notes, fmt.Sprintf(format, args...)+". Any further such files are not named")
+	} else if h.noted[format] <= maxNotes {
+		h.notes = append(h.notes, fmt.Sprintf(format, args...))
+	}
 }

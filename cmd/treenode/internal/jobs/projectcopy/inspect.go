@@ -33,6 +33,8 @@ type Query struct {
 	Files []File `json:"Files,omitempty"`
 	// Marks select the copies to describe, besides the job's own.
 	Marks []Mark `json:"Marks,omitempty"`
+	// Predecessors are the jobs whose files the job expects in its own copy. CopyReport.New omits those files.
+	Predecessors []Mark `json:"Predecessors,omitempty"`
 }
 
 // File is an entry of a project.
@@ -143,7 +145,7 @@ func (c *Copy) children(dir string) (names []string) {
 func (c *Copy) Inspect(ctx context.Context, q *Query) *Report {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	r := &Report{Copies: c.inspectCopies(ctx, q.Marks)}
+	r := &Report{Copies: c.inspectCopies(ctx, q)}
 	others := c.children(".")
 	if exists(c.inProject(".git")) {
 		out, _ := runGit(ctx, string(c.Project), "", "ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory")
@@ -172,8 +174,9 @@ func (c *Copy) Inspect(ctx context.Context, q *Query) *Report {
 	return r
 }
 
-func (c *Copy) inspectCopies(ctx context.Context, marks []Mark) (reports []CopyReport) {
-	copies, _ := c.markedCopies(marks) // the job's start reports the error
+func (c *Copy) inspectCopies(ctx context.Context, q *Query) (reports []CopyReport) {
+	copies, _ := c.markedCopies(q.Marks) // the job's start reports these errors
+	predecessors, _ := c.markedCopies(q.Predecessors)
 	if copies[c.Path()] == nil {
 		copies[c.Path()] = []string{}
 	}
@@ -184,6 +187,10 @@ func (c *Copy) inspectCopies(ctx context.Context, marks []Mark) (reports []CopyR
 		}
 		names, err := w.newEntries(ctx)
 		r := CopyReport{Path: []byte(path), Jobs: copies[path], IsUnchanged: err == nil && len(names) == 0, Unlinked: list(w.unlinkedDataDirs())}
+		if ids := predecessors[path]; len(ids) > 0 && path == c.Path() {
+			s := w.sourceFor(ids)
+			names = slices.DeleteFunc(names, func(name string) bool { return !s.hasLateFile(ctx, name) })
+		}
 		r.New = list(w.labels(slices.DeleteFunc(names, func(name string) bool { return ctx.Err() == nil && isIncidental(w.inCopy(name)) })))
 		reports = append(reports, r)
 	}
@@ -192,7 +199,7 @@ func (c *Copy) inspectCopies(ctx context.Context, marks []Mark) (reports []CopyR
 
 // HasNoResults reports whether this machine has a copy with the mark of a job, in which jobs have written nothing.
 func (c *Copy) HasNoResults(ctx context.Context, job string) bool {
-	r := Report{Copies: c.inspectCopies(ctx, []Mark{{Project: c.Project, Job: job}})}
+	r := Report{Copies: c.inspectCopies(ctx, &Query{Marks: []Mark{{Project: c.Project, Job: job}}})}
 	found := r.CopyOf(job)
 	return found != nil && found.IsUnchanged
 }

@@ -23,8 +23,8 @@ type Workspace struct {
 	unpacked time.Time
 	// completed is when the manifest was written.
 	completed time.Time
-	// conflicts has a line for each file of a predecessor that was left out.
-	conflicts []string
+	// notes has the lines for the log about the predecessors' files.
+	notes []string
 }
 
 func (c *Copy) newWorkspace(path string) *Workspace {
@@ -59,7 +59,7 @@ func (c *Copy) read(path string) (*Workspace, error) {
 		lines[name] = splitNames(string(text))
 	}
 	w.unpacked, w.completed = info.ModTime(), changeTime(w.inCopy(manifestFile))
-	w.conflicts = lines[conflictsFile]
+	w.notes = lines[conflictsFile]
 	for _, name := range lines[manifestFile] {
 		if dir, isDir := strings.CutSuffix(name, "/"); isDir {
 			w.dirs[dir] = true
@@ -155,9 +155,9 @@ func (w *Workspace) StartNotes() []string {
 		notes[0] += ", taken at commit " + w.copy.Commit + " with any uncommitted changes"
 	}
 	if w.copy.Suffix != "" {
-		notes = append(notes, "the copy has what is new in the copies of the jobs before this one")
+		notes = append(notes, "the copy has what was new in the copies of the jobs before this one when they ended")
 	}
-	notes = append(notes, w.conflicts...)
+	notes = append(notes, w.notes...)
 	if dirs := w.unlinkedDataDirs(); len(dirs) > 0 {
 		notes = append(notes, "warning: these are not linked whole, because they differed from the submitted ones when the copy was made: "+list(dirs))
 	}

@@ -46,6 +46,7 @@ func (a *admission) check(ctx context.Context) error {
 		fleet := a.server.newFleet(ctx, o, a.client.Client)
 		key := fmt.Sprint(string(question), fleet.NeedsKey(), o.Job.Needs.Due)
 		if surveys[key] == nil {
+			fleet.Predecessors = a.predecessorMarks(o)
 			survey, err := fleet.Survey(ctx, a.attemptMarks()...)
 			if err != nil {
 				a.client.machines.forget(string(question)) // the user may start an agent next

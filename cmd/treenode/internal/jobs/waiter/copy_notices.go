@@ -3,6 +3,7 @@ package waiter
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/projectcopy"
@@ -16,6 +17,17 @@ func (a *admission) attemptMarks() (marks []projectcopy.Mark) {
 		if o.Follows != nil && o.Job.Copy != nil && !slices.ContainsFunc(marks, func(m projectcopy.Mark) bool { return m.Job == o.Follows.Job }) {
 			marks = append(marks, projectcopy.Mark{Project: o.Job.Copy.Project, Job: o.Follows.Job})
 		}
+	}
+	return marks
+}
+
+// predecessorMarks returns the marks that the predecessors of a job would have in its project.
+func (a *admission) predecessorMarks(o *Order) (marks []projectcopy.Mark) {
+	if o.Job.Copy == nil {
+		return nil
+	}
+	for id := range strings.FieldsSeq(string(a.Files[o.ResultsFile])) {
+		marks = append(marks, projectcopy.Mark{Project: o.Job.Copy.Project, Job: id})
 	}
 	return marks
 }

@@ -1,0 +1,125 @@
+package projectcopy
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// This file brings inherited entries into a successor's copy, so that the successor cannot overwrite the originals.
+
+// largeFileBytes is the size above which an inherited file is copied only if there is room. Tests lower it.
+var largeFileBytes int64 = 1 << 30
+
+// inheritedFile is a regular file of a source, or the large file to which the source has inherited a link.
+type inheritedFile struct {
+	source     *source
+	name, path string
+	info       fs.FileInfo
+}
+
+// copyEntry copies a file or a link, or creates a directory. It skips pipes and sockets, and leaves large files to inheritLarge.
+func (h *heir) copyEntry(s *source, name string) error {
+	path := s.original(name)
+	info, err := os.Lstat(path)
+	if err != nil || h.dirs[name] {
+		return err
+	}
+	if err := errors.Join(h.root.MkdirAll(filepath.Dir(name), 0o700), h.root.RemoveAll(name)); err != nil {
+		return err
+	}
+	if info.IsDir() && !isEnvironment(path) {
+		delete(h.files, name)
+		return h.makeDir(name, permissions(info)|0o700)
+	}
+	h.files[name] = true
+	switch file := (inheritedFile{s, name, path, info}); {
+	case info.IsDir():
+		return h.root.Symlink(path, name)
+	case info.Mode().Type() == fs.ModeSymlink:
+		target, err := os.Readlink(path)
+		if err != nil {
+			return err
+		}
+		if isWithin(target, s.path) { // the job must not write to its predecessor's file
+			target = h.copy.Path() + target[len(s.path):]
+		}
+		return h.root.Symlink(target, name)
+	case info.Size() > largeFileBytes:
+		h.large = append(h.large, file)
+	case info.Mode().IsRegular():
+		return h.copyFile(file, permissions(info))
+	}
+	return nil
+}
+
+// original returns the path of an entry or, if that is a link to an entry of the same name in another copy, the path there.
+func (s *source) original(name string) string {
+	target, _ := os.Readlink(s.inCopy(name)) // most entries are no links
+	if strings.HasPrefix(target, string(s.copy.Project)+"@") && !isDir(target) && exists(strings.TrimSuffix(target, name), manifestFile) {
+		return target
+	}
+	return s.inCopy(name)
+}
+
+func (h *heir) copyFile(f inheritedFile, mode fs.FileMode) error {
+	file, err := os.Open(f.path)
+	if err != nil {
+		return err
+	}
+	defer file.Close() //nolint:errcheck // it was only read
+	if err := h.writeFile(f.name, mode, f.info.ModTime(), file); err != nil {
+		return err
+	}
+	if f.source.isLateFile(f.name) { // another job has written the file meanwhile
+		return cmp.Or(h.flush(), h.leaveOut(f.source, f.name))
+	}
+	return nil
+}
+
+// inheritLarge copies all large files, or else links all of them and makes them read-only.
+func (h *heir) inheritLarge() error {
+	if err := h.flush(); err != nil || len(h.large) == 0 {
+		return err
+	}
+	if err := h.copyLarge(); !errors.Is(err, unix.ENOSPC) && !errors.Is(err, unix.EDQUOT) { // the free space does not show a quota
+		return err
+	}
+	for _, f := range h.large {
+		if err := cmp.Or(h.root.RemoveAll(f.name), h.root.Symlink(f.path, f.name)); err != nil {
+			return err
+		}
+		if err := os.Chmod(f.path, f.info.Mode()&^0o222); err != nil && unix.Access(f.path, unix.W_OK) == nil {
+			return err
+		}
+		h.note("warning: %s is linked and made read-only, because there is too little free space to copy it. Keep that file, and save under another name", f.path)
+	}
+	return nil
+}
+
+// copyLarge returns ENOSPC unless the large files need under half of the free space.
+func (h *heir) copyLarge() error {
+	var space unix.Statfs_t
+	if err := unix.Statfs(h.path, &space); err != nil {
+		return err
+	}
+	room := float64(space.Bavail) * float64(space.Bsize) / 2
+	for _, f := range h.large {
+		room -= float64(f.info.Size())
+	}
+	if room <= 0 {
+		return unix.ENOSPC
+	}
+	for _, f := range h.large {
+		mode := permissions(f.info) | 0o200 // another successor may have made the original read-only
+		if err := cmp.Or(h.copyFile(f, mode), h.flush()); err != nil && !isMissing(err) {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,115 @@
+package projectcopy
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
+)
+
+// endJob is runJob for a job that ends. It returns once the file system's clock has passed the job's mark.
+func endJob(t *testing.T, project, id, edit, script string) *Workspace {
+	t.Helper()
+	w := runJob(t, project, id, edit, script)
+	must(t, w.MarkEnd(id))
+	shell(t, w.path, `until touch ../now; [ -n "$(find ../now -newer `+marksDir+"/"+id+`)" ]; do :; done`)
+	return w
+}
+
+func TestInheritanceRule(t *testing.T) {
+	const late = " is left out, because it was modified after this job's predecessors there had ended"
+	// Jobs a and b are the predecessors, and have a copy each. Other jobs run after them in those copies.
+	for name, c := range map[string]struct{ a, afterA, b, afterB, edit, read, want, note string }{
+		"a sibling's checkpoint":   {a: "touch data.pt", afterA: "touch m.pt", read: "ls *.pt", want: "data.pt", note: "A/m.pt" + late},
+		"a sibling's directory":    {afterA: "mkdir -p out/500 out/empty; touch out/500/m.pt", read: "echo out*", want: "out*"},
+		"a common directory":       {a: "mkdir -p out/empty", afterA: "mkdir out/500; touch out/500/m.pt", read: "ls out", want: "empty"},
+		"a second run":             {a: "echo 1 >m.pt", b: "echo 2 >m.pt", read: "cat m.pt", want: "2", note: "B/m.pt is used instead of the older A/m.pt"},
+		"late but older":           {afterA: "echo 1 >m.pt", b: "echo 2 >m.pt", read: "cat m.pt", want: "2"},
+		"late and newer":           {a: "echo 1 >m.pt", b: "echo 2 >m.pt", afterB: "echo 3 >m.pt", read: "echo *.pt", want: "*.pt", note: "B/m.pt" + late},
+		"the project's version":    {afterB: "mkdir out; touch m.pt out/m.pt", edit: "mkdir out; touch m.pt out/m.pt", read: "echo *.pt out/*", want: "*.pt out/*"},
+		"a new shared directory":   {afterB: "mkdir out; touch out/m.pt", edit: "mkdir out", read: "find * -type l", want: "out"},
+		"late submitted files":     {afterA: "echo 1 | tee table train.py", read: "cat t*", want: "data code"},
+		"outdated submitted files": {a: "echo 1 | tee table train.py", afterA: "echo 2 | tee table train.py", read: "cat t*", want: "code"},
+		"edited later":             {a: "echo 1 >table", edit: "echo 2 >table", read: "cat table", want: "2"},
+		"edited earlier":           {a: "echo 1 >table", edit: "echo 2 >table; touch -d yesterday table", read: "cat table", want: "1"},
+		"a time in the future":     {a: "touch -d tomorrow m.pt", read: "ls *.pt", want: "m.pt"},
+		"an empty mark":            {afterA: ": >" + marksDir + "/a; touch -d yesterday " + marksDir + "/a; touch m.pt", read: "ls *.pt", want: "m.pt"},
+		"a directory for a file":   {a: "touch out", b: "mkdir out; touch out/m.pt", read: "ls out", want: "m.pt"},
+		"many late files":          {afterA: "touch $(seq -f %g.pt 60)", read: "echo *.pt", want: "*.pt", note: "such files are not named"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			project := newProject(t, `git init -q; printf 'out\n*.pt\n' >.gitignore; echo code >train.py; echo data >table`)
+			a := endJob(t, project, "a", "", c.a)
+			endJob(t, project, "after-a", "", c.afterA)
+			b := endJob(t, project, "b", "touch fix", c.b)
+			endJob(t, project, "after-b", "", c.afterB)
+			shell(t, project, c.edit)
+			w := openSuccessor(t, project, "a", "b")
+			wantOutput(t, w.path, c.read, c.want)
+			wantLine(t, w.StartNotes(), strings.NewReplacer("A/", a.path+"/", "B/", b.path+"/").Replace(c.note))
+		})
+	}
+}
+
+func TestPreparedDirectoryStays(t *testing.T) {
+	project := newProject(t, "true")
+	endJob(t, project, "prep", "", "mkdir out")
+	if w := endJob(t, project, "baseline", "", "touch out/m.pt"); shell(t, w.path, "stat -c %W out") == "0" {
+		t.Skip("the file system keeps no creation times")
+	}
+	wantOutput(t, openSuccessor(t, project, "prep").path, "find out", "out")
+}
+
+func TestSuccessorOfARetry(t *testing.T) {
+	project := newProject(t, "true")
+	endJob(t, project, "1", "", "echo 1 >a.json")
+	endJob(t, project, "failed", "", "echo partial >c.json")
+	endJob(t, project, "2", "", "echo 2 >b.json")
+	endJob(t, project, "3", "touch fix", "echo 3 >c.json")
+	wantOutput(t, openSuccessor(t, project, "1", "2", "3").path, "cat *.json", "1 2 3")
+}
+
+func TestLargeFiles(t *testing.T) {
+	defer func(n int64) { largeFileBytes = n }(largeFileBytes)
+	largeFileBytes = 4
+	project := newProject(t, "true")
+	var space unix.Statfs_t
+	must(t, unix.Statfs(project, &space))
+	// Each sparse file alone needs under half of the free space.
+	a := endJob(t, project, "a", "", fmt.Sprintf("echo pretrained >m.pt; chmod 644 m.pt; truncate -s %d x y z", space.Bavail*uint64(space.Bsize)/3))
+	b := openSuccessor(t, project, "a")
+	wantOutput(t, b.path, "readlink m.pt; stat -Lc %a m.pt", a.path+"/m.pt 444")
+	wantLine(t, b.StartNotes(), "save under another name")
+
+	must(t, b.MarkEnd("b"))
+	shell(t, a.path, "rm x y z")
+	wantOutput(t, openSuccessor(t, project, "b").path, "cat m.pt; stat -c %a m.pt; echo tuned >m.pt", "pretrained 644")
+	wantOutput(t, a.path, "cat m.pt", "pretrained")
+}
+
+func TestSeveralMachinesInheritAtOnce(t *testing.T) {
+	project := newProject(t, "true")
+	endJob(t, project, "a", "", "touch $(seq 50)")
+	s, archive := take(t, project)
+	s.Copy.Suffix = "-a"
+	var machines errgroup.Group
+	for range 4 {
+		machines.Go(func() error { return s.Copy.Unpack(bytes.NewReader(archive), Mark{Job: "a"}) })
+	}
+	must(t, machines.Wait())
+	wantOutput(t, s.Copy.Path(), "ls | wc -l; find .. -name '*partial*'", "50")
+}
+
+func TestReportOmitsFilesOfPredecessors(t *testing.T) {
+	project := newProject(t, "true")
+	endJob(t, project, "prep", "", "mkdir data out; touch data/x vocabulary")
+	w := endJob(t, project, "baseline", "", "touch m.pt out/m.pt")
+	for job, want := range map[string]string{"baseline": "", "prep": "m.pt, out/", "waiting": "data/, m.pt, out/, vocabulary"} {
+		if got := w.copy.Inspect(t.Context(), &Query{Predecessors: []Mark{{Job: job}}}).Copies[0].New; got != want {
+			t.Errorf("after %s: got %q, want %q", job, got, want)
+		}
+	}
+}
