@@ -12,6 +12,10 @@
 // random host. In client-reads@N, etcd does a linearizable range of one key and treenode reads the
 // inventories of a random host.
 //
+// With -round-trip, -flush or -rate, calls start at random times instead, beside the leader or a
+// follower. treenode gets claims of one class over plain HTTP. During the reads, a tenth as many writes
+// continue. A relay delays the traffic between members, and a seccomp filter delays their flushes.
+//
 // Known limits: the load generator shares the machine's CPUs with the nodes. etcd's client uses one
 // connection per hundred or so goroutines, as etcd's own benchmark does.
 //

@@ -35,7 +35,7 @@ func measureEtcd(ctx context.Context, o options) (rows []row, version string, er
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return nil, "", err
 	}
-	m, err := startMembers(o.etcd, dir)
+	m, err := startMembers(o, o.etcd, dir, etcdArgs)
 	defer func() { err = errors.Join(err, m.stop(), os.RemoveAll(dir)) }()
 	if err != nil {
 		return nil, "", err
@@ -188,13 +188,18 @@ type clientResult struct {
 // loop calls do until end. A call in flight at the end is completed and counted.
 func (s *clientResult) loop(end time.Time, do func() error) {
 	for start := time.Now(); start.Before(end); start = time.Now() {
-		if err := do(); err != nil {
-			s.errors++
-			s.lastError = err.Error()
-			continue
-		}
-		s.latencies = append(s.latencies, time.Since(start))
+		err := do()
+		s.record(time.Since(start), err)
 	}
+}
+
+func (s *clientResult) record(took time.Duration, err error) {
+	if err != nil {
+		s.errors++
+		s.lastError = err.Error()
+		return
+	}
+	s.latencies = append(s.latencies, took)
 }
 
 // fill sets the row's results and adds to its errors.

@@ -42,6 +42,9 @@ type options struct {
 	WarmUp     time.Duration `json:"warm_up_nanos"`
 	LeaderOnly bool          `json:"leader_only"`
 	Dir        string        `json:"dir"`
+	Rate       int           `json:"rate,omitzero"` // of independent callers; 0 selects Writers and Readers
+	RoundTrip  time.Duration `json:"round_trip_nanos,omitzero"`
+	Flush      time.Duration `json:"flush_nanos,omitzero"`
 
 	treenode, etcd, save, output string
 }
@@ -51,7 +54,12 @@ const (
 	maxClients  = 10_000
 	maxRounds   = 100
 	maxDuration = 10 * time.Minute
+	maxRate     = 10_000
+	maxDelay    = 200 * time.Millisecond
 )
+
+// defaultRate applies if only -round-trip or -flush is given.
+const defaultRate = 400
 
 const usage = `Measures three etcd members and three treenode nodes in turn, on this machine,
 and prints how many times better treenode is. Six minutes by default.
@@ -62,6 +70,10 @@ Examples:
   scripts/side-by-side-etcd
   scripts/side-by-side-etcd -writers 1,64 -readers none -rounds 5 -duration 10s
   scripts/side-by-side-etcd -leader-only -o json
+  scripts/side-by-side-etcd -round-trip 2ms -flush 2ms
+
+With -round-trip, -flush or -rate, callers are independent: calls start at random
+times, at the leader and at a follower, whether or not earlier ones have returned.
 
 Exit codes: 0 measured, 1 it could not be or some requests failed, 2 wrong
 usage, 3 etcd or treenode is missing.
@@ -85,6 +97,9 @@ func parse(args []string, out io.Writer) (options, error) {
 	flags.DurationVar(&o.Duration, "duration", 3*time.Second, "`time` of each row in a round")
 	flags.DurationVar(&o.WarmUp, "warm-up", time.Second, "`time` before each row")
 	flags.BoolVar(&o.LeaderOnly, "leader-only", false, "etcd's clients talk to the leader, too")
+	flags.DurationVar(&o.RoundTrip, "round-trip", 0, "`time` added to a round trip between members")
+	flags.DurationVar(&o.Flush, "flush", 0, "`time` added to each flush of a disk")
+	flags.IntVar(&o.Rate, "rate", defaultRate, "`calls` a second of independent callers")
 	flags.StringVar(&o.Dir, "dir", "", "`directory` below which both sides' data is for the time of the run (default: the temporary one)")
 	flags.StringVar(&o.treenode, "treenode", "treenode", "treenode's `program`")
 	flags.StringVar(&o.etcd, "etcd", "etcd", "etcd's `program`")
@@ -107,7 +122,16 @@ func parse(args []string, out io.Writer) (options, error) {
 			return o, fmt.Errorf("readers: %d is not 1, 16, 64, 256 or 1000, for which \"treenode bench\" has rows: %w", n, errUsage)
 		}
 	}
+	given := map[string]bool{}
+	flags.Visit(func(f *flag.Flag) { given[f.Name] = true })
+	independent := given["round-trip"] || given["flush"] || given["rate"]
 	switch {
+	case independent && (given["writers"] || given["readers"] || o.LeaderOnly):
+		return o, fmt.Errorf("writers, readers, leader-only: these do not apply to independent callers: %w", errUsage)
+	case o.Rate < 1 || o.Rate > maxRate:
+		return o, fmt.Errorf("rate: %d is not from 1 to %d: %w", o.Rate, maxRate, errUsage)
+	case min(o.RoundTrip, o.Flush) < 0 || max(o.RoundTrip, o.Flush) > maxDelay:
+		return o, fmt.Errorf("round-trip, flush: each must be from 0 to %v: %w", maxDelay, errUsage)
 	case flags.NArg() > 0:
 		return o, fmt.Errorf("unexpected argument %q: %w", flags.Arg(0), errUsage)
 	case len(o.Writers)+len(o.Readers) == 0:
@@ -120,6 +144,11 @@ func parse(args []string, out io.Writer) (options, error) {
 		return o, fmt.Errorf("warm-up: %v is not from 1ms to %v: %w", o.WarmUp, maxDuration, errUsage)
 	case o.output != "table" && o.output != "json":
 		return o, fmt.Errorf("o: %q is neither table nor json: %w", o.output, errUsage)
+	}
+	if independent {
+		o.Writers, o.Readers = nil, nil
+	} else {
+		o.Rate = 0
 	}
 	return o, nil
 }
@@ -184,22 +213,33 @@ func run(ctx context.Context, args []string, out, log io.Writer) (err error) {
 	if info, statErr := os.Stderr.Stat(); statErr != nil || info.Mode()&os.ModeCharDevice == 0 {
 		log = io.Discard
 	}
+	measure := measureInLoops
+	if o.Rate > 0 {
+		measure = measureIndependent
+	}
 	var rounds []round
 	for n := range o.Rounds {
-		var result round
-		fmt.Fprintf(log, "round %d of %d: etcd\n", n+1, o.Rounds)
-		result.etcd, result.version, err = measureEtcd(ctx, o)
+		fmt.Fprintf(log, "round %d of %d\n", n+1, o.Rounds)
+		result, err := measure(ctx, o)
 		if err != nil {
-			return fmt.Errorf("etcd: %w", err)
-		}
-		fmt.Fprintf(log, "round %d of %d: treenode\n", n+1, o.Rounds)
-		result.treenode, err = measureTreenode(ctx, o)
-		if err != nil {
-			return fmt.Errorf("treenode: %w", err)
+			return err
 		}
 		rounds = append(rounds, result)
 	}
 	return printReport(newReport(o, rounds), o, out)
+}
+
+// measureInLoops measures one round of both sides, with clients that wait for their last call.
+func measureInLoops(ctx context.Context, o options) (r round, err error) {
+	r.etcd, r.version, err = measureEtcd(ctx, o)
+	if err != nil {
+		return r, fmt.Errorf("etcd: %w", err)
+	}
+	r.treenode, err = measureTreenode(ctx, o)
+	if err != nil {
+		return r, fmt.Errorf("treenode: %w", err)
+	}
+	return r, nil
 }
 
 // printReport prints the report, and saves it if -save is set.
@@ -214,9 +254,12 @@ func printReport(r report, o options, out io.Writer) error {
 			return fmt.Errorf("save: %w", err)
 		}
 	}
-	if o.output == "json" {
+	switch {
+	case o.output == "json":
 		_, err = out.Write(b)
-	} else {
+	case o.Rate > 0:
+		err = r.latencyTable(out)
+	default:
 		err = r.table(out)
 	}
 	if err == nil && r.failed() {

@@ -16,7 +16,7 @@ import (
 // memberCount is the size of both clusters.
 const memberCount = 3
 
-// Limits for starting and stopping etcd.
+// Limits for starting and stopping a store.
 const (
 	startTimeout    = 30 * time.Second
 	stopTimeout     = 10 * time.Second
@@ -24,51 +24,91 @@ const (
 	maxLogTailBytes = 600 // how much of a member's log an error includes
 )
 
-// members are the processes of one etcd.
+// members are the processes of one store.
 type members struct {
 	endpoints []string
 	commands  []*exec.Cmd
 	logs      []string
+	relays    []net.Listener
 	ended     chan string // receives the name of each member that exits
 }
 
-// startMembers starts etcd on free loopback ports. The caller must call stop even after an error.
-func startMembers(program, dir string) (*members, error) {
+// member holds the name, the data directory and the addresses of one process.
+type member struct{ name, dir, api, listen, advertise string }
+
+// memberArgs returns the arguments that start m.
+type memberArgs func(m member, all []member) []string
+
+func etcdArgs(m member, all []member) []string {
+	var cluster []string
+	for _, other := range all {
+		cluster = append(cluster, other.name+"=http://"+other.advertise)
+	}
+	return []string{"--name", m.name, "--data-dir", m.dir,
+		"--listen-client-urls", "http://" + m.api, "--advertise-client-urls", "http://" + m.api,
+		"--listen-peer-urls", "http://" + m.listen, "--initial-advertise-peer-urls", "http://" + m.advertise,
+		"--initial-cluster", strings.Join(cluster, ","), "--initial-cluster-state", "new",
+		"--logger", "zap", "--log-level", "warn"}
+}
+
+func treenodeArgs(m member, all []member) []string {
+	var join []string
+	for _, other := range all {
+		join = append(join, other.advertise)
+	}
+	return []string{"serve", "--node-id", m.name, "--data-dir", m.dir, "--listen", m.api, "--peer-listen", m.listen,
+		"--advertise", m.advertise, "--join", strings.Join(join, ","), "--bootstrap-expect", fmt.Sprint(len(all))}
+}
+
+// startMembers starts a store on free loopback ports, with the round trip and the flush time of o. The
+// caller must call stop even after an error.
+func startMembers(o options, program, dir string, args memberArgs) (*members, error) {
 	m := &members{ended: make(chan string, memberCount)}
-	ports, err := freePorts(2 * memberCount)
+	ports, err := freePorts(3 * memberCount)
 	if err != nil {
 		return m, err
 	}
-	var cluster []string
+	var all []member
 	for i := range memberCount {
-		cluster = append(cluster, fmt.Sprintf("m%d=http://127.0.0.1:%d", i, ports[memberCount+i]))
+		addr := func(n int) string { return fmt.Sprint("127.0.0.1:", ports[3*i+n]) }
+		name := fmt.Sprint("m", i)
+		one := member{name: name, dir: filepath.Join(dir, name), api: addr(0), listen: addr(1), advertise: addr(1)}
+		if o.RoundTrip > 0 {
+			one.advertise = addr(2)
+			l, err := net.Listen("tcp", one.advertise)
+			if err != nil {
+				return m, err
+			}
+			m.relays = append(m.relays, l)
+			go relay(l, one.listen, o.RoundTrip)
+		}
+		all = append(all, one)
 	}
-	for i := range memberCount {
-		name := fmt.Sprintf("m%d", i)
-		client, peer := fmt.Sprintf("http://127.0.0.1:%d", ports[i]), fmt.Sprintf("http://127.0.0.1:%d", ports[memberCount+i])
-		logName := filepath.Join(dir, name+".log")
+	for _, one := range all {
+		logName := filepath.Join(dir, one.name+".log")
 		log, err := os.Create(logName)
 		if err != nil {
 			return m, err
 		}
 		//nolint:gosec // the program that was asked for
-		cmd := exec.Command(program, "--name", name, "--data-dir", filepath.Join(dir, name),
-			"--listen-client-urls", client, "--advertise-client-urls", client,
-			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-			"--initial-cluster", strings.Join(cluster, ","), "--initial-cluster-state", "new",
-			"--logger", "zap", "--log-level", "warn")
+		cmd := exec.Command(program, args(one, all)...)
 		cmd.Env = withoutSettings(os.Environ())
 		cmd.Stdout, cmd.Stderr = log, log
-		err = errors.Join(cmd.Start(), log.Close())
+		if o.Flush > 0 {
+			err = startWithSlowFlushes(cmd, o.Flush)
+		} else {
+			err = cmd.Start()
+		}
+		err = errors.Join(err, log.Close())
 		if cmd.Process == nil {
 			return m, err
 		}
-		m.endpoints = append(m.endpoints, client)
+		m.endpoints = append(m.endpoints, "http://"+one.api)
 		m.commands = append(m.commands, cmd)
 		m.logs = append(m.logs, logName)
 		go func() {
 			_ = cmd.Wait() // its state is in cmd
-			m.ended <- name
+			m.ended <- one.name
 		}()
 		if err != nil {
 			return m, err
@@ -77,12 +117,13 @@ func startMembers(program, dir string) (*members, error) {
 	return m, nil
 }
 
-// withoutSettings removes etcd's configuration variables, so that its defaults are measured.
+// withoutSettings removes both stores' configuration variables, so that their defaults are measured.
 // ETCD_UNSUPPORTED_ARCH stays, because Debian's build needs it on some CPUs.
 func withoutSettings(environ []string) []string {
 	var left []string
 	for _, v := range environ {
-		if !strings.HasPrefix(v, "ETCD_") || strings.HasPrefix(v, "ETCD_UNSUPPORTED_ARCH=") {
+		isSetting := strings.HasPrefix(v, "ETCD_") || strings.HasPrefix(v, "TREENODE_")
+		if !isSetting || strings.HasPrefix(v, "ETCD_UNSUPPORTED_ARCH=") {
 			left = append(left, v)
 		}
 	}
@@ -156,8 +197,11 @@ func (m *members) stop() error {
 			timeout = nil
 		}
 	}
+	for _, l := range m.relays {
+		_ = l.Close()
+	}
 	if timeout == nil {
-		return fmt.Errorf("etcd had to be killed: it did not end in %v", stopTimeout)
+		return fmt.Errorf("a member had to be killed: it did not end in %v", stopTimeout)
 	}
 	return nil
 }

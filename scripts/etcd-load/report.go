@@ -55,8 +55,8 @@ type line struct {
 
 // report holds all results.
 type report struct {
-	Machine         json.RawMessage `json:"machine"`
-	FdatasyncMillis float64         `json:"fdatasync_millis"` // median over the rounds
+	Machine         json.RawMessage `json:"machine,omitempty"`
+	FdatasyncMillis float64         `json:"fdatasync_millis,omitzero"` // median over the rounds
 	EtcdVersion     string          `json:"etcd_version"`
 	Options         options         `json:"options"`
 	Lines           []line          `json:"lines"`
@@ -132,6 +132,23 @@ func median(values []float64) float64 {
 // failed reports whether any request on either side failed.
 func (r report) failed() bool {
 	return slices.ContainsFunc(r.Lines, func(l line) bool { return l.Treenode.Errors+l.Etcd.Errors > 0 })
+}
+
+// latencyTable is table for independent callers, whose rate is the same on both sides.
+func (r report) latencyTable(out io.Writer) error {
+	var b, notes strings.Builder
+	fmt.Fprintln(&b, "| call | treenode, p50 ms | p99 ms | etcd, p50 ms | p99 ms | ratio |\n|---|---:|---:|---:|---:|---:|")
+	errors := 0
+	for _, l := range r.Lines {
+		fmt.Fprintf(&b, "| %s | %.1f | %.1f | %.1f | %.1f | %.2fx |\n", l.Row, l.Treenode.P50Millis, l.Treenode.P99Millis, l.Etcd.P50Millis, l.Etcd.P99Millis, l.P50Ratio)
+		errors += l.Treenode.Errors + l.Etcd.Errors
+		for _, text := range slices.Concat(l.Treenode.ErrorTexts, l.Etcd.ErrorTexts) {
+			fmt.Fprintf(&notes, "%s: %s\n", l.Row, text)
+		}
+	}
+	_, err := fmt.Fprintf(out, "%s\n- etcd %s; %d calls/s; medians of %d rounds of %v; errors: %d\n%s",
+		&b, r.EtcdVersion, r.Options.Rate, r.Options.Rounds, r.Options.Duration, errors, &notes)
+	return err
 }
 
 // table prints the Markdown table for docs/reference/figures.md.

@@ -15,11 +15,13 @@ import (
 // benchReport is the needed part of the report of "treenode bench".
 type benchReport struct {
 	Machine json.RawMessage `json:"machine"`
-	Results []struct {
-		Rows []row `json:"rows"`
-	} `json:"results"`
+	Results []benchResult   `json:"results"`
 
 	fdatasyncMillis float64
+}
+
+type benchResult struct {
+	Rows []row `json:"rows"`
 }
 
 // benchStopTimeout is how long "treenode bench" has to stop its nodes.
