@@ -146,7 +146,7 @@ var rules = []rule{
 	{
 		relPath: "cluster/raftfix",
 		only: []string{
-			module + "/cluster/raftfix", module + "/cluster/peer", module + "/cluster/failpoint",
+			module + "/cluster/raftfix", module + "/cluster/peer", module + "/internal/pace", module + "/cluster/failpoint",
 			"github.com/hashicorp/go-hclog", "github.com/hashicorp/raft",
 		},
 		onlyReason: "repairs of a library know neither a node nor what it stores: they ask by hooks",
