@@ -19,7 +19,11 @@ var headlines = map[string]headline{
 	"claims of one client, with raft-wal":    {"Log stores", "claims@1", "raft-boltdb"},
 }
 
-const failover = "next write after the leader is killed, median"
+// The README's rows of times.
+const (
+	failover = "next write after the leader is killed, median"
+	zones    = "a claim across three simulated zones, median"
+)
 
 // updateREADME copies the page's headline figures into the README.
 func updateREADME(page string) error {
@@ -47,6 +51,9 @@ func withHeadlines(readme, page string) string {
 			cells := strings.Split(strings.TrimSpace(line), " | ")
 			if heading == "Failover" && len(cells) == 4 && strings.HasSuffix(cells[1], "s") && rows[failover] == "" {
 				rows[failover] = cells[1] + " |"
+			}
+			if heading == "Three zones" && cells[0] == "| write at the leader" && len(cells) > 3 {
+				rows[zones] = cells[1] + " ms | etcd: " + cells[3] + " ms"
 			}
 			for name, source := range headlines {
 				if heading == source.section && cells[0] == "| "+source.row && len(cells) > 4 && rows[name] == "" {

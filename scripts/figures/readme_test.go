@@ -32,8 +32,9 @@ func TestREADME(t *testing.T) {
 			t.Errorf("%s has no row %q", figuresPage, h.row)
 		}
 	}
-	changed := strings.Replace(string(figures), "\n| candidates-flat@10 | ", "\n| candidates-flat@10 | 1", 1)
-	if withHeadlines(string(text), changed) == string(text) {
-		t.Error("a figure changed, and the README did not")
+	for _, row := range []string{"\n| candidates-flat@10 | ", "\n| write at the leader | "} {
+		if withHeadlines(string(text), strings.Replace(string(figures), row, row+"1", 1)) == string(text) {
+			t.Errorf("the figure in %q changed, and the README did not", row)
+		}
 	}
 }
