@@ -10,12 +10,14 @@ import (
 
 // This file decides whether a client with WithMemberCache stays with its saved cluster, or follows another one
 // that responds at a configured endpoint. That may be the restored cluster, or only a trial of a restore.
+// An endpoint that WithEndpointSource has added counts as the user's choice for as long as the client lives.
 
 const (
 	// maxSurveyTime limits the wait for the saved members.
 	maxSurveyTime = 2 * time.Second
-	// minStayTime is how long a decision to stay holds for a client that is not pinned yet. The retries of a
-	// command that has warned that it stays must not end in the other cluster because one survey was slow.
+	// minStayTime is how long a decision to stay holds. A command that has warned that it stays must not end in the
+	// other cluster because a later survey was slow. A pinned client follows sooner if a survey fails without a
+	// timeout, so that its holds are claimed again soon after a restore.
 	minStayTime = defaultTimeout
 )
 
@@ -71,7 +73,7 @@ func (c *Client) sendAttempt(ctx context.Context, a *attempt, r *request, token 
 	if expected == "" || res.cluster == "" || res.cluster == expected {
 		return res
 	}
-	c.stayOrFollow(ctx, e, res.cluster)
+	c.stayOrFollow(ctx, e, res.cluster, wasPinned)
 	if wasPinned || res.status/100 != 4 || res.replayed || ctx.Err() != nil {
 		return res
 	}
@@ -84,23 +86,31 @@ func (c *Client) sendAttempt(ctx context.Context, a *attempt, r *request, token 
 
 // stayOrFollow discards the saved cluster if e is a configured endpoint of another one, unless the saved cluster
 // still runs. The decision is made even if ctx ends first, because a renewal may have less time than a survey.
-func (c *Client) stayOrFollow(ctx context.Context, e *endpoint, found string) {
+// wasPinned tells whether the client was pinned before it sent the request to e.
+func (c *Client) stayOrFollow(ctx context.Context, e *endpoint, found string, wasPinned bool) {
 	saved := c.endpoints.savedCluster()
 	if saved == "" || saved == found || !slices.Contains(c.endpoints.configured(), e.url) {
 		return
 	}
 	c.survey.start(func() {
-		moved := !slices.Contains(c.firstEndpoints, e.url) // the user has chosen it since
-		if !moved && c.PinnedCluster() == "" && time.Now().Before(c.survey.stayUntil) {
-			return
-		}
-		if moved || !c.stillRuns(saved) {
+		if !slices.Contains(c.firstEndpoints, e.url) { // the user has chosen it since
 			c.endpoints.discard(saved)
 			return
 		}
-		c.survey.stayUntil = time.Now().Add(minStayTime)
-		if c.onOtherCluster != nil {
-			c.onOtherCluster(e.url, saved)
+		staying := time.Now().Before(c.survey.stayUntil)
+		if staying && !wasPinned {
+			return
+		}
+		runs, timedOut := c.stillRuns(saved)
+		justServed := !wasPinned && c.PinnedCluster() == saved
+		switch {
+		case runs, timedOut && justServed:
+			c.survey.stayUntil = time.Now().Add(minStayTime)
+			if c.onOtherCluster != nil {
+				c.onOtherCluster(e.url, saved)
+			}
+		case !timedOut || !staying:
+			c.endpoints.discard(saved)
 		}
 	})
 	c.survey.wait(ctx)
@@ -108,7 +118,7 @@ func (c *Client) stayOrFollow(ctx context.Context, e *endpoint, found string) {
 
 // stillRuns reports whether most of the saved members respond for the cluster, with or without a leader. One ready node
 // is enough: it has a majority, even if the saved members are out of date.
-func (c *Client) stillRuns(cluster string) bool {
+func (c *Client) stillRuns(cluster string) (runs, timedOut bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), maxSurveyTime)
 	defer cancel()
 	c.mergeMemberSource()
@@ -128,8 +138,8 @@ func (c *Client) stillRuns(cluster string) bool {
 			responding++
 		}
 		if a.result.status == http.StatusOK || 2*responding > len(members) {
-			return true
+			return true, false
 		}
 	}
-	return false
+	return false, deadlinePassed(ctx)
 }

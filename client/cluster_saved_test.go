@@ -103,3 +103,36 @@ func TestRetriesKeepTheDecisionToStay(t *testing.T) {
 		}
 	})
 }
+
+func TestASlowSurveyKeepsAClusterThatHasJustResponded(t *testing.T) {
+	for _, skipsFirst := range []bool{false, true} {
+		onFakeNetwork(t, func(t *testing.T, n *fakeNetwork) {
+			n.set("a b c", fakeMember{"one", "b", "b c"})
+			n.wantCall(n.client("a"), "a")
+			n.set("a", fakeMember{"two", "a", "a"})
+			c := n.client("a")
+			if _, err := n.call(c); err != nil {
+				t.Fatal(err)
+			}
+			if skipsFirst { // the probe of a starts the first survey, and the members stall after they have served the call
+				c = n.client("a")
+				stalled := make(chan struct{})
+				c.memberSource = func(string) (string, []string) { <-stalled; return "", nil }
+				if _, err := n.call(c); err != nil {
+					t.Fatal(err)
+				}
+				n.set("b c", fakeMember{})
+				close(stalled)
+			}
+			n.set("b c", fakeMember{})
+			if _, err := n.call(c); err == nil || CodeOf(err) == CodeClusterMismatch {
+				t.Errorf("skipsFirst=%t: got %v, want the call to wait for the saved cluster", skipsFirst, err)
+			}
+			n.wantSaved("a", "b c")
+			time.Sleep(minStayTime)
+			if _, err := n.call(c); CodeOf(err) != CodeClusterMismatch {
+				t.Errorf("skipsFirst=%t, later: got %v, want a mismatch", skipsFirst, err)
+			}
+		})
+	}
+}

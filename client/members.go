@@ -119,7 +119,7 @@ func (c *Client) probe(ctx context.Context, e *endpoint) {
 	res := c.readiness(ctx, e)
 	if res.status == http.StatusOK && res.cluster != "" {
 		c.endpoints.markReachable(e, res.cluster)
-		c.stayOrFollow(ctx, e, res.cluster)
+		c.stayOrFollow(ctx, e, res.cluster, false) // only the first call probes a configured endpoint
 	}
 }
 

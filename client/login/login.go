@@ -34,6 +34,7 @@ func (l Login) String() string { return l.User + " at " + strings.Join(l.Endpoin
 // As the commands do, the client follows a new token and new endpoints of that login: see
 // [Login.Successor]. It shares the members' addresses with them: see [client.WithMemberCache].
 // If those fail, it tries the addresses that this machine's agent has for the same cluster.
+// It prints no warning if another cluster responds at an endpoint: see [client.WithOtherClusterReport].
 func NewClient(options ...client.Option) (*client.Client, error) {
 	return newStoredClient(true, options)
 }
