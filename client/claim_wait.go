@@ -17,6 +17,8 @@ const (
 	// keepIDFor is how long a waiting claim keeps a request id that was not applied. The same id
 	// keeps its place in the queue, but an old one may expire.
 	keepIDFor = time.Minute
+	// unlimitedWait stands for a wait that only its context ends.
+	unlimitedWait = 100 * 365 * 24 * time.Hour
 )
 
 // An unansweredClaim is a request that may have made a claim. Its outcome is unknown because the token was rejected. The
@@ -61,7 +63,7 @@ func (c *Client) ClaimInTurn(ctx context.Context, f FindClaim, wait time.Duratio
 // first sent, by the clock of the holds. The claim cannot have been made before that.
 func (c *Client) claimInTurn(ctx context.Context, poll *queuePoll, wait time.Duration, progress func(wire.Waiting)) (_ wire.Result, sent time.Duration, _ error) {
 	if wait < 0 {
-		wait = wire.FindClaimWaitMax * time.Second
+		wait = unlimitedWait
 	}
 	if progress == nil {
 		progress = func(wire.Waiting) {}
@@ -87,6 +89,9 @@ func (c *Client) claimInTurn(ctx context.Context, poll *queuePoll, wait time.Dur
 	}
 	for {
 		f.WaitSeconds = max(0, int64((time.Until(deadline)+time.Second-1)/time.Second))
+		if wait == unlimitedWait {
+			f.WaitSeconds = wire.FindClaimWaitMax // the most that one request may ask for
+		}
 		if wait > 0 && f.WaitSeconds == 0 && f.Ticket == "" {
 			f.Ticket = wire.TicketNew // the last attempt must not bypass the queue either
 		}

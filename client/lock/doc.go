@@ -19,7 +19,8 @@
 //
 // A process can lose a lock without noticing in time, for example while it is suspended. So send
 // [Term.Guard] with each write to the cluster, and [Term.Fence] with each write to another service.
-// "treenode dev --client-faults" takes locks away, so that you can test this.
+// "treenode dev --client-faults" takes locks away, so that you can test this. Run two replicas, and sort
+// their writes by client.Result.Index: the fences of their terms must never decrease.
 //
 // # Representation
 //

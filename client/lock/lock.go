@@ -136,11 +136,11 @@ func acquire(ctx context.Context, c *client.Client, name string, o Options) (*cl
 	}
 }
 
-// isGone reports whether the claim is known to have ended. It detects a loss that work's error hides,
-// as when that error joins those of several writes.
+// isGone reports whether the claim is known to have ended, or its cluster to have been replaced. It detects
+// a loss that work's error hides, as when that error joins those of several writes, or is an unknown outcome.
 func isGone(working context.Context, c *client.Client, consumer string) bool {
 	renewal, err := c.RenewHolds(working, []string{consumer})
-	return len(renewal.Gone) > 0 || errors.Is(err, ErrLost)
+	return len(renewal.Gone) > 0 || errors.Is(err, ErrLost) || client.CodeOf(err) == client.CodeClusterMismatch
 }
 
 // release frees the lock. It tries until the client's timeout, or until cleanupTimeout after ctx has ended.

@@ -226,3 +226,48 @@ func TestCampaignEndsInAnotherCluster(t *testing.T) {
 		}
 	})
 }
+
+// A write that is in flight at a restore has an unknown outcome, which must not hide the restore.
+func TestCampaignReportsRestoreBehindAnotherError(t *testing.T) {
+	withStore(t, func(t *testing.T, store *clienttest.Store, c *client.Client) {
+		err := lock.Campaign(t.Context(), c, "a", lock.Options{}, func(ctx context.Context, _ lock.Term) error {
+			store.Next(clienttest.LostAnswer)
+			store.Always(clienttest.Refuse(client.CodeClusterMismatch))
+			_, err := c.CreateProvider(ctx, client.CreateProvider{Name: "b"})
+			wantError(t, err, client.ErrOutcomeUnknown)
+			return err
+		})
+		if client.CodeOf(err) != client.CodeClusterMismatch {
+			t.Errorf("got %v, want %s", err, client.CodeClusterMismatch)
+		}
+	})
+}
+
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// A standby waits for longer than one request may ask for.
+func TestStandbyOutlastsLongestWait(t *testing.T) {
+	withStore(t, func(t *testing.T, store *clienttest.Store, c *client.Client) {
+		taken, err := c.ClaimFound(t.Context(), client.FindClaim{Question: oneUnit("lock_a", "CUSTOM_LOCK")})
+		wantError(t, err, nil)
+		c.Close() // a year of its checks would take long
+		resumed := time.Now().Add(client.FindClaimWaitMax*time.Second + time.Hour)
+		stalled := roundTripper(func(r *http.Request) (*http.Response, error) {
+			resp, err := store.RoundTrip(r)
+			time.Sleep(time.Until(resumed))
+			return resp, err
+		})
+		standby, err := client.New([]string{store.URL}, client.WithHTTPClient(&http.Client{Transport: stalled}))
+		wantError(t, err, nil)
+		defer standby.Close()
+		result := make(chan error, 1)
+		go func() { result <- lock.Campaign(t.Context(), standby, "a", lock.Options{}, doNothing) }()
+
+		time.Sleep(time.Until(resumed) + time.Minute)
+		_, err = standby.Release(t.Context(), taken.Chosen[0].Consumer)
+		wantError(t, err, nil)
+		wantError(t, <-result, nil)
+	})
+}
