@@ -149,7 +149,9 @@ func docComments(t *testing.T) map[string]string {
 					continue
 				}
 				spec := decl.Specs[0].(*ast.TypeSpec)
-				docs[spec.Name.Name], _, _ = strings.Cut(decl.Doc.Text(), "\n\n\t")
+				summary, fields, _ := strings.Cut(decl.Doc.Text(), "\n\n\t")
+				docs[spec.Name.Name] = summary
+				addListedFields(docs, spec.Name.Name, fields)
 				if shape, ok := spec.Type.(*ast.StructType); ok {
 					for _, field := range shape.Fields.List {
 						for _, name := range field.Names {
@@ -161,6 +163,22 @@ func docComments(t *testing.T) map[string]string {
 		}
 	}
 	return docs
+}
+
+// addListedFields adds the comments of the fields that the comment of an alias lists. A comment above a
+// field applies to its whole paragraph.
+func addListedFields(docs map[string]string, alias, list string) {
+	for paragraph := range strings.SplitSeq(list, "\n\n") {
+		var above strings.Builder
+		for line := range strings.Lines(paragraph) {
+			first, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
+			if first == "//" {
+				above.WriteString(line)
+			} else {
+				docs[alias+"."+first] = above.String() + rest
+			}
+		}
+	}
 }
 
 var consumerOrAggregate = regexp.MustCompile(`(?i)(consumers?|aggregates?|memberof)$`)

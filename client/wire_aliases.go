@@ -2414,7 +2414,7 @@ type Populate = wire.Populate
 //	Parent string
 //	Inventories map[string]Inventory
 //	Traits []string
-//	Aggregates []string
+//	Aggregates []string // UUIDs
 //	Resources map[string][]Device
 type PopulateProvider = wire.PopulateProvider
 
@@ -2444,7 +2444,7 @@ type Precondition = wire.Precondition
 //	Generation uint64
 //	Inventories map[string]InventoryUsage
 //	Traits []string
-//	Aggregates []string
+//	Aggregates []string // UUIDs
 //
 //	// AggregateNames maps the UUIDs of the named aggregates to their names.
 //	AggregateNames map[string]string

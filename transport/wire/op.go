@@ -142,7 +142,7 @@ type PopulateProvider struct {
 	Parent      string               `json:"parent,omitempty"`
 	Inventories map[string]Inventory `json:"inventories,omitzero"`
 	Traits      []string             `json:"traits,omitzero"`
-	Aggregates  []string             `json:"aggregates,omitzero"`
+	Aggregates  []string             `json:"aggregates,omitzero"` // UUIDs
 	Resources   map[string][]Device  `json:"resources,omitzero"`
 }
 

@@ -38,7 +38,7 @@ type Provider struct {
 	Generation  uint64                    `json:"generation"`
 	Inventories map[string]InventoryUsage `json:"inventories"`
 	Traits      []string                  `json:"traits"`
-	Aggregates  []string                  `json:"aggregates"`
+	Aggregates  []string                  `json:"aggregates"` // UUIDs
 	// AggregateNames maps the UUIDs of the named aggregates to their names.
 	AggregateNames map[string]string   `json:"aggregate_names,omitempty"`
 	Resources      map[string][]Device `json:"resources,omitempty"`
