@@ -26,10 +26,11 @@ func (r *run) environment(node int) []string {
 }
 
 // segmentEnvironment makes the log's segments so small that one fills every few seconds. Faults that
-// corrupt files expect a single segment, and those that fill the log need no help.
+// corrupt files expect a single segment, and those that fill the log need no help. With slow
+// flushes, the five that each new segment needs would distort the times that the run checks.
 func (r *run) segmentEnvironment() []string {
 	for _, name := range r.Faults {
-		if f := faultNamed(name); f.corrupts || f.fillsLog {
+		if f := faultNamed(name); f.corrupts || f.fillsLog || f.slowsFlushes {
 			return nil
 		}
 	}

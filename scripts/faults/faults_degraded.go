@@ -25,9 +25,9 @@ func degradedFaults() []fault {
 		{name: "lost-large-packets", summary: "the leader's link drops large packets until after it is replaced",
 			needs: stage.Network, bounds: limits, inject: lostLargePackets},
 		{name: "disk-slow", summary: "the leader's flushes take 200 to 400 ms until after it is replaced",
-			needs: stage.Trace, bounds: limits, once: true, inject: slowDisk}, // a node that has resigned counts as slow for ten minutes
+			needs: stage.Trace, bounds: limits, once: true, slowsFlushes: true, inject: slowDisk}, // a node that has resigned counts as slow for ten minutes
 		{name: "disks-slow-kill", summary: "all nodes' flushes take 100 to 150 ms, and the leader is killed",
-			needs: stage.Trace, bounds: limits, clientFactor: 4, inject: slowDisksKillLeader},
+			needs: stage.Trace, bounds: limits, clientFactor: 4, slowsFlushes: true, inject: slowDisksKillLeader},
 	}
 }
 

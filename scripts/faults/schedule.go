@@ -19,6 +19,7 @@ type fault struct {
 	spare          int      // nodes needed in addition to the initial members
 	args           []string // extra flags for the nodes
 	fillsLog       bool     // a client fills the log
+	slowsFlushes   bool     // delays each flush
 	clientFactor   int      // multiplies the clients, for faults that slow each one down
 	corrupts       bool     // corrupts files
 	flag           string   // a serve flag that the binary must support
