@@ -13,7 +13,8 @@ type CommitOption func(*commitOptions)
 
 type commitOptions struct {
 	createMissing, ignoreClaims bool
-	required                    []wire.Precondition
+	// required is a pointer because the type is part of CommitOption, and must stay comparable.
+	required *[]wire.Precondition
 }
 
 // CreateMissing makes the transaction create the custom resource classes and traits
@@ -42,7 +43,7 @@ func IgnoreClaims() CommitOption {
 // and EditTree returns it without another attempt. A commit without changes sends nothing,
 // so it checks nothing.
 func Require(conditions ...Precondition) CommitOption {
-	return func(o *commitOptions) { o.required = append(o.required, conditions...) }
+	return func(o *commitOptions) { *o.required = append(*o.required, conditions...) }
 }
 
 // Diff returns the transaction that Commit would send. Its operations turn the loaded
@@ -93,6 +94,7 @@ func (t *Tree) diff(opts []CommitOption) *plan {
 // buildPlan returns a plan without the resulting state.
 func (t *Tree) buildPlan(opts []CommitOption) *plan {
 	d := &differ{old: t.loaded, now: t.now, generations: t.generations, used: t.used, wanted: map[string]bool{}, changed: map[string]bool{}}
+	d.options.required = new([]wire.Precondition)
 	for _, o := range opts {
 		o(&d.options)
 	}
@@ -151,7 +153,7 @@ func (t *Tree) buildPlan(opts []CommitOption) *plan {
 		d.contents(r)
 	}
 	d.guard(moved, renamed, created)
-	d.plan.txn.Preconditions = append(d.plan.txn.Preconditions, d.options.required...)
+	d.plan.txn.Preconditions = append(d.plan.txn.Preconditions, *d.options.required...)
 	return &d.plan
 }
 
