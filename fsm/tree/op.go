@@ -31,15 +31,15 @@ import "strconv"
 // A field needs an operation that sets it. It also needs a new kind of record in snapshots, because
 // the existing kinds never change. Cordons (cordon.go) are an example of all these steps.
 //
-//  1. Add the field. A new table also goes into newTables and freeze (state.go), and a field of features
-//     into features.equal. Check its invariants in State.Check and Builder.Build.
+//  1. Add the field. A field of features also goes into features.equal. A new table goes into freeze, and
+//     into newTables or, for consumers, dropConsumers (state.go). Delete its rows in removeProvider or
+//     writeConsumer. Check the field's invariants in State.Check and Builder.Build.
 //  2. Write a record type, a method of State that lists the records in order, and a method of Builder
 //     that adds one. Copy the records in State.Renumbered, which restores backups.
-//  3. In fsm/snapshot.go, number the kind and a new version, and add that to snapshotFormats. If a state
-//     has such records, View.snapshotVersion must return the version, and View.Level the new level.
-//  4. Declare the record in recordCodecs (fsm/snapshottable.go). The writer, the reader and the digest
-//     follow from that.
-//  5. Set the field in one of opSamples, and add a view with it to TestGolden.
+//  3. In fsm/snapshot.go, number the kind and a new version. Add the version to snapshotFormats and fsm/doc.go.
+//     If a state has such records, View.snapshotVersion must return it, and View.Level the new level.
+//  4. Declare the record in recordCodecs (fsm/snapshottable.go), for the writer, the reader and the digest.
+//  5. Set the field in one of opSamples, add a view with it to TestGolden, and update TestNotASnapshot.
 //     TestSnapshotRestoresEveryField fails until a sample sets the field and a snapshot restores it.
 //  6. Show it: to watches and histories in change.go; to readers in transport/wire, transport/api/show.go
 //     and openapi.json; to "treenode export" and "import" in cmd/treenode/internal/openstack/migrate.
