@@ -102,8 +102,9 @@ func readFile(path string, limit int64) ([]byte, error) {
 // written. Several processes may unpack the same copy at once, also on machines that share the directory.
 // A copy with a Suffix also gets what is new in the copies that have the predecessors' marks.
 func (c *Copy) Unpack(archive io.Reader, predecessors ...Mark) error {
+	c.removeAbandoned()
 	parent, prefix := filepath.Split(c.partialPrefix())
-	partial, err := os.MkdirTemp(parent, prefix)
+	partial, err := os.MkdirTemp(parent, prefix+fmt.Sprintf(unpackerFormat(), os.Getpid()))
 	if err != nil {
 		return err
 	}
@@ -119,12 +120,6 @@ func (c *Copy) Unpack(archive io.Reader, predecessors ...Mark) error {
 		}
 	}
 	return wholefile.SyncDir(parent)
-}
-
-// partialPrefix begins the paths that exist only while the copy is being unpacked.
-func (c *Copy) partialPrefix() string {
-	parent, name := filepath.Split(c.Path())
-	return parent + "." + name + ".partial-"
 }
 
 // extract writes the files and the manifest durably into an empty directory, verifies the digest, and renames the directory.

@@ -14,7 +14,7 @@
 //	PROJECT@DIGEST/.treenode-copy/marks/ID   the mark of a job that has started there: empty, and later "ended"
 //	PROJECT@DIGEST/.treenode-copy/changed-ID the submitted files that had changed when that job ended
 //	PROJECT@DIGEST-SUFFIX                    a successor's own copy
-//	.PROJECT@DIGEST.partial-RANDOM           a copy that is being unpacked
+//	.PROJECT@DIGEST.partial-HOST-PID-RANDOM  a copy that is being unpacked
 //	.PROJECT@DIGEST-SUFFIX.partial-lock      lets one process inherit at a time
 //	PROJECT.logs                             the default directory of the logs
 //
@@ -28,7 +28,8 @@
 // # Known limits
 //
 // Files are read one after the other, so an edit during the submission may be copied in part. A process that is killed
-// while it unpacks leaves its hidden directory behind until the same copy is unpacked again. A project whose path contains
+// while it unpacks leaves its hidden directory behind until the same copy is complete, or any copy of the project is
+// unpacked on that machine or a day later. A project whose path contains
 // %j, or a placeholder of its sweep, needs --log. A successor's copy has a submitted file even if a predecessor has deleted
 // it. It also has what unrelated jobs wrote before the predecessors ended, or moved there later with an old time. If the file
 // system keeps no creation times, it lacks a predecessor's directory that has only late files. An edited data file loses

@@ -22,7 +22,8 @@ type heir struct {
 	found map[string][]*source
 	// newDirs has the inherited directories. The value is set if the directory must stay even if it is empty.
 	newDirs map[string]bool
-	large   []inheritedFile
+	// large has the files above largeFileBytes, and medium the others above maxFileBytes.
+	medium, large []inheritedFile
 	// noted counts the notes by their format.
 	noted map[string]int
 }
@@ -62,7 +63,10 @@ func (h *heir) inheritAll() error {
 			delete(h.found, name)
 		}
 	}
-	if err := h.inheritLarge(); err != nil {
+	if err := h.copyOrLink(h.medium, mediumShare); err != nil {
+		return err
+	}
+	if err := h.copyOrLink(h.large, largeShare); err != nil {
 		return err
 	}
 	for _, dir := range slices.Backward(slices.Sorted(maps.Keys(h.newDirs))) {

@@ -13,8 +13,11 @@ import (
 
 // This file brings inherited entries into a successor's copy, so that the successor cannot overwrite the originals.
 
-// largeFileBytes is the size above which an inherited file is copied only if there is room. Tests lower it.
+// largeFileBytes is the size above which an inherited file is large. Tests lower it.
 var largeFileBytes int64 = 1 << 30
+
+// These are the shares of the free space that medium and large files may take. A full disk would make other jobs fail.
+const mediumShare, largeShare = 0.9, 0.5
 
 // inheritedFile is a regular file of a source, or the large file to which the source has inherited a link.
 type inheritedFile struct {
@@ -23,7 +26,8 @@ type inheritedFile struct {
 	info       fs.FileInfo
 }
 
-// copyEntry copies a file or a link, or creates a directory. It skips pipes and sockets, and leaves large files to inheritLarge.
+// copyEntry copies a file or a link, or creates a directory. It skips pipes and sockets, and leaves medium and large
+// files to copyOrLink.
 func (h *heir) copyEntry(s *source, name string) error {
 	path := s.original(name)
 	info, err := os.Lstat(path)
@@ -52,6 +56,8 @@ func (h *heir) copyEntry(s *source, name string) error {
 		return h.root.Symlink(target, name)
 	case info.Size() > largeFileBytes:
 		h.large = append(h.large, file)
+	case info.Size() > maxFileBytes:
+		h.medium = append(h.medium, file)
 	case info.Mode().IsRegular():
 		return h.copyFile(file, permissions(info))
 	}
@@ -82,15 +88,15 @@ func (h *heir) copyFile(f inheritedFile, mode fs.FileMode) error {
 	return nil
 }
 
-// inheritLarge copies all large files, or else links all of them and makes them read-only.
-func (h *heir) inheritLarge() error {
-	if err := h.flush(); err != nil || len(h.large) == 0 {
+// copyOrLink copies all the files, or else links all of them and makes them read-only.
+func (h *heir) copyOrLink(files []inheritedFile, share float64) error {
+	if err := h.flush(); err != nil || len(files) == 0 {
 		return err
 	}
-	if err := h.copyLarge(); !errors.Is(err, unix.ENOSPC) && !errors.Is(err, unix.EDQUOT) { // the free space does not show a quota
+	if err := h.copyWithin(files, share); !errors.Is(err, unix.ENOSPC) && !errors.Is(err, unix.EDQUOT) { // the free space does not show a quota
 		return err
 	}
-	for _, f := range h.large {
+	for _, f := range files {
 		if err := cmp.Or(h.root.RemoveAll(f.name), h.root.Symlink(f.path, f.name)); err != nil {
 			return err
 		}
@@ -102,20 +108,20 @@ func (h *heir) inheritLarge() error {
 	return nil
 }
 
-// copyLarge returns ENOSPC unless the large files need under half of the free space.
-func (h *heir) copyLarge() error {
+// copyWithin returns ENOSPC unless the files need under the given share of the free space.
+func (h *heir) copyWithin(files []inheritedFile, share float64) error {
 	var space unix.Statfs_t
 	if err := unix.Statfs(h.path, &space); err != nil {
 		return err
 	}
-	room := float64(space.Bavail) * float64(space.Bsize) / 2
-	for _, f := range h.large {
+	room := float64(space.Bavail) * float64(space.Bsize) * share
+	for _, f := range files {
 		room -= float64(f.info.Size())
 	}
 	if room <= 0 {
 		return unix.ENOSPC
 	}
-	for _, f := range h.large {
+	for _, f := range files {
 		mode := permissions(f.info) | 0o200 // another successor may have made the original read-only
 		if err := cmp.Or(h.copyFile(f, mode), h.flush()); err != nil && !isMissing(err) {
 			return err

@@ -3,6 +3,8 @@ package projectcopy
 import (
 	"bytes"
 	"fmt"
+	"math"
+	"os"
 	"strings"
 	"testing"
 
@@ -88,6 +90,33 @@ func TestLargeFiles(t *testing.T) {
 	shell(t, a.path, "rm x y z")
 	wantOutput(t, openSuccessor(t, project, "b").path, "cat m.pt; stat -c %a m.pt; echo tuned >m.pt", "pretrained 644")
 	wantOutput(t, a.path, "cat m.pt", "pretrained")
+}
+
+func TestShardsThatDoNotFitAreLinked(t *testing.T) {
+	defer func(n int64) { largeFileBytes = n }(largeFileBytes)
+	largeFileBytes = math.MaxInt64
+	project := newProject(t, "true")
+	var space unix.Statfs_t
+	must(t, unix.Statfs(project, &space))
+	a := endJob(t, project, "a", "", fmt.Sprintf("touch index; truncate -s %d x y z", space.Bavail*uint64(space.Bsize)/2))
+	wantOutput(t, openSuccessor(t, project, "a").path, "find * -type f; readlink x", "index "+a.path+"/x")
+}
+
+func TestAbandonedPartialCopiesAreRemoved(t *testing.T) {
+	project := newProject(t, "true")
+	other := (&Copy{Project: []byte(project), Digest: "other"}).partialPrefix()
+	live, dead := fmt.Sprintf(unpackerFormat(), os.Getpid()), fmt.Sprintf(unpackerFormat(), math.MaxInt32)
+	stays := map[string]bool{live: true, dead: false, "remote" + dead: true, "old": false}
+	for name := range stays {
+		must(t, os.MkdirAll(other+name+"/out", 0o700))
+	}
+	shell(t, project, "touch -d '2 days ago' ../.*-old")
+	runJob(t, project, "a", "", "true")
+	for name, want := range stays {
+		if got := exists(other+name) || exists(other+name+"~"); got != want {
+			t.Errorf("%s exists: got %t, want %t", name, got, want)
+		}
+	}
 }
 
 func TestSeveralMachinesInheritAtOnce(t *testing.T) {
