@@ -18,7 +18,7 @@ const builtins = ": [ alias bg break caller cd continue dirs disown echo exit fa
 	"printf pushd pwd read readarray return set shift shopt test times trap true type ulimit umask unalias unset"
 
 // statusCommands are the programs with which a script only reports what it has started.
-const statusCommands = "date hostname pgrep ps"
+const statusCommands = "date hostname nvidia-smi pgrep ps"
 
 // maxStagger is how long a script may pause between the starts of its work.
 const maxStagger = time.Hour
@@ -39,7 +39,7 @@ func (s *shell) noteWork(at place, args []string) {
 	switch name := filepath.Base(args[0]); {
 	case name == "sleep":
 		s.noteSleep(at, args[len(args)-1])
-	case name == "kill" && s.pauses > 0: // as in "server & sleep 30; kill $!"
+	case name == "kill" && s.pauses > 0 && !slices.Contains(args, "-0"): // as in "server & sleep 30; kill $!"
 		s.noteForeground(at)
 	case name == "exec" && len(args) == 1: // it only redirects
 	case !slices.Contains(strings.Fields(builtins+" "+statusCommands), args[0]):

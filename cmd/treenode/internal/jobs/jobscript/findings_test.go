@@ -26,6 +26,7 @@ func TestScriptThatDoesNotWait(t *testing.T) {
 			`train & echo "started at $(date)"`, "f() { train & }; f; wait; f", "bash start.sh", ". ./start.sh", "trap 'rm x' EXIT; train &",
 			"say() { echo $1; }; say a; train & say b", "trap wait TERM; train &", "if true; then train & fi", "{ a & wait; } &", "train & exit; wait",
 			"for i in 1 2; do train $i & sleep $gap; done", "while read i; do train $i & sleep 5m; done <list", "a & sleep 30; b & /bin/sleep 0.5; date",
+			"train & sleep 2; kill -0 $! && echo started", "train & sleep 5; nvidia-smi",
 		},
 		"": {
 			"train & wait", "monitor & train", "monitor & exec train", "monitor & x=$(train)", "monitor & $TRAIN", `monitor & eval "$x"`, "monitor & . ./missing",
