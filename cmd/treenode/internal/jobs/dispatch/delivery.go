@@ -58,8 +58,17 @@ func (f *Fleet) Deliver(ctx context.Context, claim client.ClaimDetails) {
 	select {
 	case <-d.done:
 	case <-ctx.Done():
-	case <-time.After(maxDeliveryWait - age(d.began)):
+	case <-time.After(f.deliveryWait() - age(d.began)):
 	}
+}
+
+// deliveryWait returns how long the job keeps its claim for a delivery. A successor keeps it throughout if its Wait could
+// run out while large files are copied.
+func (f *Fleet) deliveryWait() time.Duration {
+	if f.inherits() && f.Wait >= 0 && f.Wait < maxInheritStall {
+		return maxInheritStall
+	}
+	return maxDeliveryWait
 }
 
 // beginDelivery returns the current delivery, which it starts if there is none.
@@ -98,7 +107,7 @@ func (f *Fleet) deliveryProblem(m *machine) *problem {
 	switch d := h.deliveries[f.Job.Copy.Path()]; {
 	case d == nil, !d.isCurrent():
 		return nil
-	case d.result.At.IsZero() && age(d.began) >= maxDeliveryWait:
+	case d.result.At.IsZero() && age(d.began) >= f.deliveryWait():
 		return problemf("the copy of the project is still on its way there")
 	default:
 		return d.result.Problem

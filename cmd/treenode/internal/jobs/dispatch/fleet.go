@@ -48,6 +48,8 @@ type Fleet struct {
 	Script string
 	// Archive is the file with the archive of Job.Copy, if that is set.
 	Archive string
+	// Wait is how long the job may wait for its start. A negative value means no limit.
+	Wait time.Duration
 	// Predecessors are the jobs of whose files Survey does not warn.
 	Predecessors []projectcopy.Mark
 	// RunFlags and RunEnv are for "treenode run" on this machine. That process gets the job's environment too.

@@ -102,7 +102,7 @@ func (j *waitingJob) resume(outer context.Context, recordedIn string, prevented 
 func (s *server) newFleet(ctx context.Context, o *Order, c *client.Client) *dispatch.Fleet {
 	f := &dispatch.Fleet{
 		Hosts: s.hosts, Client: c, Self: o.Self, Job: &o.Job, Recorded: o.Recorded, Area: o.Area, Blocked: s.storeError,
-		RunFlags: o.Connection.RunFlags(), RunEnv: o.Connection.Env, Submitted: o.Submitted,
+		RunFlags: o.Connection.RunFlags(), RunEnv: o.Connection.Env, Submitted: o.Submitted, Wait: o.Wait,
 	}
 	if o.ScriptFile != "" {
 		f.Script = s.dir.path(filesDir, o.ScriptFile)
