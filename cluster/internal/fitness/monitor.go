@@ -1,6 +1,7 @@
 package fitness
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -71,7 +72,7 @@ type progress struct {
 func (m *Monitor) Describe(h peer.Hello) peer.Hello {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	flush := m.Flushes.Median()
+	flush := cmp.Or(m.Flushes.Median(), m.Flushes.Latest()) // there is no median just after a start
 	delay := max(time.Microsecond, flush, m.pauses.recent())
 	if time.Since(m.resignedAt) < delayRetention {
 		delay = max(delay, m.resignedDelay)
