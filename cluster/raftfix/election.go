@@ -56,11 +56,14 @@ func (e *electionTimer) extension() time.Duration {
 	return e.raft.ReloadableConfig().ElectionTimeout - e.configured
 }
 
-// campaignDelay returns how long a campaign for term should leave the election to others. That is necessary after a
+// campaignDelay returns how long a campaign should leave the election to others. That is necessary after a
 // resignation, and after a vote: the heartbeat timeout ends while slower voters are still storing theirs.
-func (t Transport) campaignDelay(e *electionTimer, term uint64) time.Duration {
-	if r := t.leadership.resigned.Load(); r != nil && r.term == term-1 {
-		return resignedDelay + e.extension() - time.Since(r.at)
+func (t Transport) campaignDelay(e *electionTimer) time.Duration {
+	// The term does not matter: a successor's request for votes raises it before that election is decided.
+	if r := t.leadership.resigned.Load(); r != nil {
+		if left := resignedDelay + e.extension() - time.Since(r.at); left > 0 {
+			return left
+		}
 	}
 	if len(votersExcept(e.raft, "")) <= 3 {
 		return 0 // its vote was enough
@@ -75,7 +78,7 @@ func (t Transport) campaignDelay(e *electionTimer, term uint64) time.Duration {
 // a voter that had not yet missed its leader. preVote therefore asks again at the configured timeout.
 func (t Transport) preVote(e *electionTimer, id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	deadline := time.Now().Add(2 * e.extension()) // Raft randomizes a timeout up to twice its length
-	if delay := t.campaignDelay(e, args.Term); delay > 0 && !t.sleep(delay) {
+	if delay := t.campaignDelay(e); delay > 0 && !t.sleep(delay) {
 		return raft.ErrRaftShutdown
 	}
 	repeated := false

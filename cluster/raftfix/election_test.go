@@ -158,6 +158,25 @@ func TestResign(t *testing.T) {
 	}
 }
 
+// The leader has the longest log, so it would win if it campaigned while the others are still voting.
+func TestResignedLeaderWaitsInLaterTerms(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newGroup(t, 3)
+		old := c.leader()
+		term := c.servers[old].CurrentTerm()
+		c.transports[old].Resign(term)
+		voter := groupAddresses[(old+1)%3]
+		start := time.Now()
+		request := &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term + 2}
+		if err := c.transports[old].RequestPreVote(raft.ServerID(voter[:1]), raft.ServerAddress(voter), request, new(raft.RequestPreVoteResponse)); err != nil {
+			t.Fatal(err)
+		}
+		if got := time.Since(start); got < resignedDelay { // virtual time
+			t.Errorf("got a response to the pre-vote after %v, want a delay of %v", got, resignedDelay)
+		}
+	})
+}
+
 func TestResignEndsSnapshotsOfItsTerm(t *testing.T) {
 	transport := Transport{leadership: new(leadership)}
 	transport.Resign(2)
