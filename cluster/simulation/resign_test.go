@@ -124,9 +124,19 @@ func (g *faultyGroup) transferTo(id string) {
 	g.write()
 }
 
-// loseLargePackets starts that fault, and proposes an entry that it affects.
-func (g *faultyGroup) loseLargePackets() {
-	g.port.losesLarge.Store(true)
+// truncateLog writes until the leader's log starts after index.
+func (g *faultyGroup) truncateLog(index uint64) {
+	eventually(g.t, "the leader has truncated its log", func(context.Context) error {
+		g.write()
+		if first := g.nodes[0].node.Stats().FirstLog; first <= index {
+			return fmt.Errorf("it starts at %d", first)
+		}
+		return nil
+	})
+}
+
+// proposeLarge proposes an entry that does not fit into a small packet.
+func (g *faultyGroup) proposeLarge() error {
 	var txn tree.Txn
 	for range 100 {
 		id := requestID(g.random)
@@ -134,7 +144,14 @@ func (g *faultyGroup) loseLargePackets() {
 	}
 	ctx, cancel := context.WithTimeout(g.t.Context(), 100*time.Millisecond)
 	defer cancel()
-	if _, err := g.nodes[0].node.Propose(ctx, fsm.Command{RequestID: requestID(g.random), Txn: txn}); err == nil {
+	_, err := g.nodes[0].node.Propose(ctx, fsm.Command{RequestID: requestID(g.random), Txn: txn})
+	return err
+}
+
+// loseLargePackets starts that fault, and proposes an entry that it affects.
+func (g *faultyGroup) loseLargePackets() {
+	g.port.losesLarge.Store(true)
+	if g.proposeLarge() == nil {
 		g.t.Fatal("the large entry was committed, want it to be lost")
 	}
 }
@@ -199,6 +216,27 @@ func TestStuckLeaderResigns(t *testing.T) {
 	})
 }
 
+// The fault itself keeps the follower from catching up.
+func TestStuckLeaderResignsWhileFollowerIsBehind(t *testing.T) {
+	for _, needs := range []string{"entries", "snapshot"} {
+		t.Run(needs, func(t *testing.T) {
+			runFaultyGroup(t, 3, 0, func(g *faultyGroup) {
+				g.nodes[2].close()
+				g.write()
+				if err := g.proposeLarge(); err != nil {
+					g.t.Fatal(err)
+				}
+				if needs == "snapshot" {
+					g.truncateLog(g.nodes[0].node.Stats().LastLog)
+				}
+				g.loseLargePackets()
+				g.nodes[2].open()
+				g.awaitResignation("stuck")
+			})
+		})
+	}
+}
+
 func TestLeaderStaysIfOnlyNonVotersCouldReplaceIt(t *testing.T) {
 	runFaultyGroup(t, 3, 2, func(g *faultyGroup) {
 		g.nodes[2].close()
@@ -229,13 +267,7 @@ func TestLeaderStaysThroughBriefFaults(t *testing.T) {
 
 func TestResignationDuringSnapshot(t *testing.T) {
 	runFaultyGroup(t, 3, 0, func(g *faultyGroup) {
-		eventually(g.t, "the leader has truncated its log", func(context.Context) error {
-			g.write()
-			if first := g.nodes[0].node.Stats().FirstLog; first <= 2 {
-				return fmt.Errorf("it starts at %d", first)
-			}
-			return nil
-		})
+		g.truncateLog(2)
 		g.port.delaysSnapshots.Store(true)
 		g.add().open()
 		eventually(g.t, "the leader sends a snapshot", func(context.Context) error {

@@ -52,7 +52,7 @@ type observation struct {
 
 type follower struct {
 	peer.Hello
-	// sendFailed means that the last attempt to send it entries failed.
+	// sendFailed means that the last attempt to send it entries or a snapshot failed.
 	sendFailed bool
 }
 
@@ -82,9 +82,11 @@ func decide(o observation) (suspect bool, resign reason) {
 	return suspecting > o.voters/2, resign
 }
 
-// canElect reports whether f can be part of a working majority without the leader.
+// canElect reports whether f can be part of a working majority without the leader. While nothing commits, f may be
+// behind: a faulty link seldom stops all followers at the same entry, and one of any majority has the committed log.
 func (o observation) canElect(f follower) bool {
-	return f.Term == o.term && f.Last >= o.required && f.Trouble == "" && !f.Unseated && !f.Isolated
+	hasLog := f.Last >= o.required
+	return f.Term == o.term && (hasLog || o.waiting) && f.Trouble == "" && !f.Unseated && !f.Isolated
 }
 
 // complaint returns why f may be better off without the leader. That is not proven if the disk may have

@@ -34,6 +34,7 @@ func TestDecide(t *testing.T) {
 		}
 	}
 	slow := flush(300*ms, 300*ms)
+	behind := first(1, func(f *follower) { f.Last-- })
 	waiting := func(o *observation) { o.waiting = true }
 	paused := func(o *observation) { o.pause = 250 * ms }
 
@@ -49,6 +50,8 @@ func TestDecide(t *testing.T) {
 		{"one follower is not served", []change{unserved(1)}, false, fit},
 		{"the leader still replays its log", []change{unserved(2), func(o *observation) { o.confirmed = false }}, false, fit},
 		{"large packets are lost", []change{waiting, failed(2)}, true, stuck},
+		{"large packets are lost, and one follower is behind", []change{waiting, failed(2), behind}, true, stuck},
+		{"slow links, and one follower is behind", []change{waiting, behind}, true, fit},
 		{"slow links", []change{waiting}, true, fit},
 		{"one slow link and one broken", []change{waiting, failed(1)}, true, fit},
 		{"sending fails, but entries commit", []change{failed(2)}, false, fit},
@@ -66,7 +69,7 @@ func TestDecide(t *testing.T) {
 		{"a follower is isolated", []change{slow, first(1, func(f *follower) { f.Isolated = true })}, false, fit},
 		{"a follower has trouble", []change{slow, first(1, func(f *follower) { f.Trouble = "disk full" })}, false, fit},
 		{"a follower may not vote", []change{slow, first(1, func(f *follower) { f.Unseated = true })}, false, fit},
-		{"a follower is behind", []change{slow, first(1, func(f *follower) { f.Last-- })}, false, fit},
+		{"a follower is behind", []change{slow, behind}, false, fit},
 		{"a follower has another term", []change{slow, first(1, func(f *follower) { f.Term-- })}, false, fit},
 		{"a follower is down", []change{size(3, 1), slow}, false, fit},
 		{"one voter", []change{size(1, 0), slow}, false, fit},

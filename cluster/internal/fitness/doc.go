@@ -11,6 +11,10 @@
 //
 // Older versions report no measurements, so they count only if commits are stuck.
 //
+// A leader stays if its link loses even packets of the size of a Hello, which is under 1 KiB.
+//
+// An idle leader whose last writes were slow remains suspect, so it may resign for a brief fault of another kind.
+//
 // The leader judges by its latest configuration. If that has two voters, it stays, even if the followers
 // never received the change and could elect one of themselves.
 package fitness
