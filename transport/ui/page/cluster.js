@@ -32,7 +32,7 @@ function parts(c) {
       h('strong', {}, [f.check, f.about].filter(Boolean).join(' ')), ': ', f.found, h('div', { class: 'advice' }, f.fix)))) : '',
     members.length ? table(['Member', 'Role', 'State', '>Behind', 'Clock', 'Version', 'Address'], members.map((m) => [
       [h('strong', {}, m.id), m.id === c.node_id ? h('small', {}, ' this one') : ''], m.leader ? h('b', {}, 'leader') : m.role,
-      m.healthy ? m.trouble || 'well' : h('span', { class: 'refused' }, m.replaced ? 'replaced' : 'does not answer'),
+      m.healthy ? m.trouble || m.unready || 'well' : h('span', { class: 'refused' }, m.replaced ? 'replaced' : 'does not answer'),
       m.healthy ? (ahead > m.applied ? plural(ahead - m.applied, 'entry', 'entries') : '0') : '',
       m.clock_offset_millis === undefined ? '' : `${m.clock_offset_millis > 0 ? '+' : ''}${number(m.clock_offset_millis)} ms`,
       m.version || '', m.api ? h('a', { href: pageOf(m.api) }, m.api.replace(/^https?:../, '')) : m.peer,
