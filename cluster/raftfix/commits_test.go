@@ -84,7 +84,7 @@ func TestCommitNoticesOverlapAndFailedOnesAreRepeated(t *testing.T) {
 func TestResignationEndsCommitNotices(t *testing.T) {
 	for _, resigned := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			c := newTrio(t)
+			c := newGroup(t, 3)
 			c.write(t)
 			leader, transport := c.servers[c.leader()], c.transports[c.leader()]
 			to := leader.GetConfiguration().Configuration().Servers[(c.leader()+1)%3]
