@@ -27,6 +27,7 @@ func TraceUnsupported() string {
 const attachTimeout = 5 * time.Second
 
 // traceSyncs injects a fault, in strace's notation, into every fsync and fdatasync of a process.
+// strace also stops the process at every other system call, so a node on a busy machine can miss its heartbeats.
 func traceSyncs(pid int, fault string) (*exec.Cmd, error) {
 	cmd := exec.Command("strace", "-f", "-qq", "-o", "/dev/null", //nolint:gosec // this package's own
 		"-e", "trace=fsync,fdatasync", "-e", "inject=fsync,fdatasync:"+fault, "-p", fmt.Sprint(pid))
