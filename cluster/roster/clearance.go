@@ -242,7 +242,7 @@ func (r *Roster) requestClearance() (_ fault.Fault, err error) {
 	unlisted := !c.claim.Trusted && !slices.ContainsFunc(s.latest, r.IsSelf)
 	switch original := cmp.Or(c.originalAddr, s.duplicateAddr); {
 	case original != "":
-		return fault.Fault{Code: fault.Duplicate, Message: "server " + r.Self + " is already running at " + original + ", and this is a copy of its directory; stop this node, move the copy aside, and give the node a different node id"}, nil
+		return fault.Fault{Code: fault.Duplicate, Message: "server " + r.Self + " is already running at " + original + ", and this is a copy of its directory; stop this node, move the copy aside once the other nodes have a leader, and give the node a different node id"}, nil
 	case s.rollback != "":
 		return fault.Fault{}, r.outdatedError("this is an older copy of the data directory: " + s.rollback)
 	case joined && s.isSuperseded(r.Self, r.Network.Addr(), copied):

@@ -3,7 +3,17 @@ package diagnosis
 import (
 	"regexp"
 	"testing"
+
+	"github.com/treenode/treenode/internal/fault"
 )
+
+// If all nodes have marked intact files as damaged, a restore would lose the latest changes.
+func TestIntactFilesAreUsedBeforeRestore(t *testing.T) {
+	want := regexp.MustCompile(`finds no damage.*remove damage\.json.*restore a backup`)
+	if got := remedies[fault.Corrupt]; !want.MatchString(got) {
+		t.Errorf("got the advice %q, want it to match %q", got, want)
+	}
+}
 
 // Advice must not cost data that is still there.
 func TestRemediesKeepData(t *testing.T) {

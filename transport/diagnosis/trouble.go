@@ -19,7 +19,7 @@ var remedies = map[fault.Code]string{
 	fault.RolledBack:         "the disk is fine, but an old copy of the node's data was restored. Start any nodes that are down: once they have a leader, this one is rebuilt from them automatically. " + noIntactNodeAdvice + " (see docs/operating/disks.md, \"Directories that were copied\")",
 	fault.NewerFormat:        "the cluster's log needs a newer version than the one installed: reinstall the newer one, then `systemctl restart treenode`. Its data is intact (see docs/operating/upgrades.md, \"The way back\")",
 	fault.OnlyCopy:           "this may be the only copy: check the disk with dmesg and smartctl, and restart the node, which checks its files again. If it stays down, stop it and run \"treenode inspect\" on its data directory. If that finds no damage, and this is a single server, run \"treenode recover\". As the last resort, move its data directory aside, and restore the newest archive. Delete nothing: the last archives may be in that directory, below backups (see docs/operating/backup.md, \"The only node is damaged\")",
-	fault.Corrupt:            "leave the node's data directory alone, and start any nodes that are down: once they have a leader, this node is rebuilt from them. Then check its disk with dmesg and smartctl. " + noIntactNodeAdvice + " (see docs/operating/disks.md, \"Damage\")",
+	fault.Corrupt:            "leave the node's data directory alone, and start any nodes that are down: once they have a leader, this node is rebuilt from them. Then check its disk with dmesg and smartctl. " + falseDamageAdvice + noIntactNodeAdvice + " (see docs/operating/disks.md, \"Damage\")",
 	fault.DiskHung:           "look at dmesg, the controller and the network to the storage; a restart does not help. The node resumes once the disk responds (see docs/operating/disks.md, \"Full and read-only disks\")",
 	fault.WriteFailed:        "look at dmesg and smartctl: the node resumes once the disk accepts writes. If it keeps failing, " + newDiskAdvice + " (see docs/operating/disks.md)",
 	fault.Duplicate:          "stop this copy. To add a node, move the copied directory aside once the other nodes have a leader, and start it with a --node-id of its own (see docs/operating/disks.md, \"Directories that were copied\")",
@@ -49,6 +49,9 @@ var remedies = map[fault.Code]string{
 // newDiskAdvice also holds for a single server, and if the disks of all nodes fail together.
 const newDiskAdvice = "stop the node, copy its data directory to another disk, and replace the disk. " +
 	"Start the node without that copy only once the other nodes have a leader: it is then rebuilt from them"
+
+// falseDamageAdvice is for nodes whose reads failed together and only for a while, as on shared storage.
+const falseDamageAdvice = "If no leader is elected, stop this node; if \"treenode inspect\" finds no damage in its data directory, remove damage.json there, and start it. "
 
 // noIntactNodeAdvice is for a node that waits for a rebuild. Only an intact node can tell it that the wait
 // is in vain.
