@@ -30,4 +30,8 @@
 // A block-level copy of a disk preserves inodes and birth times. Restoring such a
 // copy goes undetected if no member with a later record is running, or if all
 // members are rolled back together.
+//
+// A shorter log is accepted if the record has no entry of the server's current term,
+// because it looks like a truncation. No commit depends on what the server stored in
+// that term up to the record: a leader counts only copies of its own term's entries.
 package witness
