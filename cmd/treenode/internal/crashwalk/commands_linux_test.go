@@ -96,6 +96,16 @@ func verifyRestore(r *run) {
 	verifyNode(r)
 }
 
+// prepareUnplaced creates the files of a restore that has stopped before it moved them into place.
+func prepareUnplaced(t *testing.T, s *setting) {
+	prepareArchive(t, s)
+	must(t, s.restore())
+	restored := filepath.Join(s.Root, "restored")
+	must(t, os.Rename(s.dir(), restored))
+	must(t, os.Mkdir(s.dir(), 0o700))
+	must(t, os.Rename(restored, filepath.Join(s.dir(), "founded")))
+}
+
 func playRecover(s setting) {
 	report(prelude, nil)
 	report("recover", execute(datacmd.NewRecover(), "--data-dir", s.dir(), "--accept-data-loss", "--generation-step", "10"))

@@ -55,6 +55,7 @@ func sequences() map[string]sequence {
 		"install":     {prepare: prepareLag, play: playFollower, verify: verifyFollower, hasLeader: true, wantStep: step{rename, "node/snapshots/N.tmp", 1}},
 		"backup":      {prepare: prepareBackup, play: playBackup, verify: verifyBackup, oneEngine: true, wantStep: step{rename, ".archive.unfinished-N", 1}},
 		"restore":     {prepare: prepareArchive, play: playRestore, verify: verifyRestore, wantStep: placeSegments},
+		"unplaced":    {prepare: prepareUnplaced, play: playFirstStart, verify: verifyNode, oneEngine: true, wantStep: placeSegments},
 		"recover":     {prepare: prepareNode, play: playRecover, verify: verifyRecover, wantStep: placeSegments},
 	}
 }
