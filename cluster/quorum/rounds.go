@@ -55,11 +55,7 @@ func (r *rounds) join(ctx context.Context) (uint64, error) {
 // checkDue reports whether the next round may start now. If not, a timer or the end
 // of a round checks again. The caller holds r.mu.
 func (r *rounds) checkDue() bool {
-	limit := maxRoundsInFlight
-	if r.limit != nil {
-		limit = min(limit, r.limit())
-	}
-	delay, ok := r.pacer.Delay(limit)
+	delay, ok := r.pacer.Delay(r.maxInFlight())
 	switch {
 	case delay == 0:
 	case r.timer == nil:
@@ -68,6 +64,17 @@ func (r *rounds) checkDue() bool {
 		r.timer.Reset(delay)
 	}
 	return ok && delay == 0
+}
+
+// maxInFlight returns how many rounds may be in flight.
+func (r *rounds) maxInFlight() int {
+	switch {
+	case !r.pacer.Overlaps():
+		return 1 // without the cost of r.limit
+	case r.limit == nil:
+		return maxRoundsInFlight
+	}
+	return min(maxRoundsInFlight, r.limit())
 }
 
 // run runs rounds for as long as one is due.

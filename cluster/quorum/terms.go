@@ -11,8 +11,8 @@ import (
 	"github.com/treenode/treenode/cluster/replica"
 )
 
-// termPoller queries voters for their current term, with at most one query in
-// flight per voter. A leader proceeds as soon as it has a majority. The queries to
+// termPoller queries voters for their current term, in separate rounds for
+// each voter. A leader proceeds as soon as it has a majority. The queries to
 // slower voters are not cancelled, which would cost a connection each, and they do
 // not pile up at a voter that hangs.
 type termPoller struct {
