@@ -55,6 +55,9 @@ func (w *window) answered(entries int, took, roundTrip time.Duration) {
 		w.size.Store(minWindow)
 	case entries > 0:
 		onNetwork := float64(used) * float64(roundTrip) / float64(max(took, roundTrip))
+		if took >= 2*roundTrip { // the follower is the limit, and would only queue a further message
+			onNetwork = math.Floor(onNetwork)
+		}
 		size := min(minWindow+int64(math.Round(onNetwork)), maxWindow)
 		if queued := used > size; queued || size > w.size.Load() { // a lack of entries does not shrink the window
 			w.size.Store(size)

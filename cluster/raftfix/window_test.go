@@ -9,7 +9,7 @@ import (
 // A leader that always has entries keeps a follower's disk busy, but builds up no queue there.
 func TestWindowFollowsTheFollowersDisk(t *testing.T) {
 	const ms, messages = time.Millisecond, 200
-	for _, c := range []struct{ roundTrip, flush time.Duration }{{0, 8 * ms}, {2 * ms, 2 * ms}, {20 * ms, 2 * ms}, {20 * ms, 10 * ms}, {20 * ms, 100 * ms}} {
+	for _, c := range []struct{ roundTrip, flush time.Duration }{{0, 8 * ms}, {2 * ms, 2 * ms}, {20 * ms, 2 * ms}, {20 * ms, 10 * ms}, {20 * ms, 30 * ms}, {20 * ms, 100 * ms}} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWindow()
 			sent := make(chan time.Time, messages)
@@ -24,7 +24,7 @@ func TestWindowFollowsTheFollowersDisk(t *testing.T) {
 				at := <-sent
 				time.Sleep(max(0, time.Until(at.Add(c.roundTrip))) + c.flush)
 				took := time.Since(at)
-				if want := c.roundTrip + (minWindow+1)*c.flush; i > messages/4 && took > want {
+				if want := c.roundTrip + minWindow*c.flush; i > messages/4 && took > want {
 					t.Errorf("%v: message %d took %v, want at most %v", c, i, took, want)
 				}
 				w.answered(1, took, c.roundTrip)
