@@ -56,7 +56,7 @@ func (l *leadership) follower(term uint64, id raft.ServerID) *sendState {
 	return l.followers[id]
 }
 
-// SendFailed reports whether the last attempt of term to send entries or a snapshot to a follower failed. That does
+// SendFailed reports whether the last attempt of term to send entries to a follower failed. That does
 // not happen on a link that is merely slow, because the network extends a deadline while bytes arrive.
 func (t Transport) SendFailed(term uint64, id raft.ServerID) bool {
 	return t.leadership.follower(term, id).failed.Load()

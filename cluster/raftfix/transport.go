@@ -207,9 +207,7 @@ func (t Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, 
 	if t.hasResigned(args.Term) {
 		return errResigned
 	}
-	err := t.NetworkTransport.InstallSnapshot(id, t.hooks.target(id, target), args, resp, snapshotReader{data, t, args.Term})
-	t.leadership.follower(args.Term, id).failed.Store(err != nil)
-	return err
+	return t.NetworkTransport.InstallSnapshot(id, t.hooks.target(id, target), args, resp, snapshotReader{data, t, args.Term})
 }
 
 var errTimeoutNowExpired = errors.New("the follower did not confirm the leadership transfer in time")

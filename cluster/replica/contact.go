@@ -13,7 +13,7 @@ func (r *Replica) LastContact(id raft.ServerID) (at time.Time, heard bool) {
 	return known.Contact, heard
 }
 
-// SendFailed reports whether the last attempt of term to send entries or a snapshot to a follower failed.
+// SendFailed reports whether the last attempt of term to send entries to a follower failed.
 func (r *Replica) SendFailed(term uint64, id raft.ServerID) bool {
 	return r.transport.SendFailed(term, id)
 }

@@ -218,23 +218,16 @@ func TestStuckLeaderResigns(t *testing.T) {
 
 // The fault itself keeps the follower from catching up.
 func TestStuckLeaderResignsWhileFollowerIsBehind(t *testing.T) {
-	for _, needs := range []string{"entries", "snapshot"} {
-		t.Run(needs, func(t *testing.T) {
-			runFaultyGroup(t, 3, 0, func(g *faultyGroup) {
-				g.nodes[2].close()
-				g.write()
-				if err := g.proposeLarge(); err != nil {
-					g.t.Fatal(err)
-				}
-				if needs == "snapshot" {
-					g.truncateLog(g.nodes[0].node.Stats().LastLog)
-				}
-				g.loseLargePackets()
-				g.nodes[2].open()
-				g.awaitResignation("stuck")
-			})
-		})
-	}
+	runFaultyGroup(t, 3, 0, func(g *faultyGroup) {
+		g.nodes[2].close()
+		g.write()
+		if err := g.proposeLarge(); err != nil {
+			g.t.Fatal(err)
+		}
+		g.loseLargePackets()
+		g.nodes[2].open()
+		g.awaitResignation("stuck")
+	})
 }
 
 func TestLeaderStaysIfOnlyNonVotersCouldReplaceIt(t *testing.T) {

@@ -52,7 +52,7 @@ type observation struct {
 
 type follower struct {
 	peer.Hello
-	// sendFailed means that the last attempt to send it entries or a snapshot failed.
+	// sendFailed means that the last attempt to send it entries failed.
 	sendFailed bool
 }
 

@@ -13,6 +13,9 @@
 //
 // A leader stays if its link loses even packets of the size of a Hello, which is under 1 KiB.
 //
+// A leader that loses large packets is not replaced if that takes the vote of a follower whose snapshot is
+// lost too. Raft does not vote while it waits for a snapshot.
+//
 // An idle leader whose last writes were slow remains suspect, so it may resign for a brief fault of another kind.
 //
 // The leader judges by its latest configuration. If that has two voters, it stays, even if the followers
