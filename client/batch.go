@@ -160,7 +160,7 @@ func (c *Client) batchOrSend(ctx context.Context, a *attempt, r *request, token 
 	return res
 }
 
-func (r *result) succeeded() bool { return r.err == nil && r.status/100 == 2 }
+func (res *result) succeeded() bool { return res.err == nil && res.status/100 == 2 }
 
 func (b *batcher) setLarge(path string, large bool) {
 	b.mu.Lock()

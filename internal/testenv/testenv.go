@@ -40,7 +40,7 @@ func init() {
 func shortTempDir(dir string) string {
 	const public = os.ModeSticky | os.ModePerm
 	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		info, err := os.Stat(dir) //nolint:gosec // the user's own directory
+		info, err := os.Stat(dir)
 		if err == nil && info.Mode()&public == public && len(dir) <= maxTempDirLen {
 			return dir
 		}

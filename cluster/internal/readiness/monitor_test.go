@@ -26,7 +26,7 @@ func TestUnready(t *testing.T) {
 	for _, c := range []struct {
 		name                 string
 		own, leader          history
-		readsFailFor, askAt  time.Duration // in seconds
+		readsFailFor, askAt  int // in seconds
 		isUnready, isStalled bool
 	}{
 		{"idle", at(5, 5), at(5, 5), 0, 99, false, false},
@@ -50,7 +50,7 @@ func TestUnready(t *testing.T) {
 					Leader: func() Progress { return c.leader(second()) },
 					Read: func(ctx context.Context) error {
 						select {
-						case <-time.After(c.readsFailFor*time.Second - time.Since(start)):
+						case <-time.After(time.Duration(c.readsFailFor)*time.Second - time.Since(start)):
 						case <-t.Context().Done():
 						case <-ctx.Done():
 						}
@@ -58,7 +58,7 @@ func TestUnready(t *testing.T) {
 					},
 				}
 				m.Start(t.Context().Done())
-				time.Sleep(c.askAt * time.Second) // virtual time
+				time.Sleep(time.Duration(c.askAt) * time.Second) // virtual time
 				synctest.Wait()
 				if reason, stalled := m.Unready(); (reason != "") != c.isUnready || stalled != c.isStalled {
 					t.Errorf("got reason %q, stalled %v; want unready %v, stalled %v", reason, stalled, c.isUnready, c.isStalled)
