@@ -43,6 +43,7 @@ const (
 var waiterSteps = []waiterStep{
 	beforeOrder, whileQueued, beforeNote, beforeSend, afterSend, beforeReply, whileRevoking, beforeClearing, beforeRemoval,
 	beforeRecord, afterRecord, atAnyStep, atAnyStep, atAnyStep,
+	whileQueued, whileQueued, // more often, because many jobs never wait in the queue
 }
 
 // reach kills the waiter if it is to die at this step.
@@ -71,7 +72,7 @@ func (s *submission) chooseDeath() {
 	}
 	s.diesAt, s.deathSteps = s.deathSteps[0], s.deathSteps[1:]
 	switch s.diesAt {
-	case whileQueued, whileRevoking, whileResuming, whileDeferred:
+	case whileRevoking, whileResuming, whileDeferred:
 		s.skips = r.IntN(3)
 	case atAnyStep:
 		s.skips = r.IntN(50)

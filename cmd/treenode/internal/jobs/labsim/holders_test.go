@@ -60,7 +60,7 @@ func TestHolders(t *testing.T) {
 }
 
 // playSeeds plays histories whose seeds have the given bit set. With the default number of histories, each count in wanted
-// must occur.
+// must occur. A seed does not determine a whole history, so if one is missing, up to as many histories again are played.
 func playSeeds(t *testing.T, bit uint64, defaultNumber int, wanted []string) {
 	if *histories == 0 {
 		slowtest.Skip(t)
@@ -69,12 +69,12 @@ func playSeeds(t *testing.T, bit uint64, defaultNumber int, wanted []string) {
 	if underRace {
 		n = min(n, fewHistories)
 	}
-	specs, first := make([]spec, n), testseed.Get(t)
+	specs, first := make([]spec, 2*n), testseed.Get(t)
 	for i := range specs {
 		specs[i].Seed = bit | (first + uint64(i)) //nolint:gosec // small
 	}
 	total := counts{}
-	playAll(specs, func(o spec, result outcome) bool {
+	report := func(o spec, result outcome) bool {
 		for key, count := range result.Counts {
 			total[key] += count
 		}
@@ -82,10 +82,15 @@ func playSeeds(t *testing.T, bit uint64, defaultNumber int, wanted []string) {
 			reportFailure(t, o.Seed, result)
 		}
 		return result.Violation == nil || *keepGoing
-	})
+	}
+	isMissing := func(what string) bool { return total[what] == 0 && n >= defaultNumber && !t.Failed() }
+	playAll(specs[:n], report)
+	if slices.ContainsFunc(wanted, isMissing) {
+		playAll(specs[n:], func(o spec, result outcome) bool { return report(o, result) && slices.ContainsFunc(wanted, isMissing) })
+	}
 	for _, what := range wanted {
 		t.Logf("%d %s", total[what], what)
-		if total[what] == 0 && n >= defaultNumber && !t.Failed() {
+		if isMissing(what) {
 			t.Error("want some")
 		}
 	}
