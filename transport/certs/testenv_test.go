@@ -1,0 +1,3 @@
+package certs
+
+import _ "github.com/treenode/treenode/internal/testenv"
