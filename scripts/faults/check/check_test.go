@@ -439,3 +439,20 @@ func TestUndecided(t *testing.T) {
 		t.Fatalf("Check() with no time = %+v; want undecided, and not good", v)
 	}
 }
+
+// A paused node forwards the writes that it holds when it resumes, long after their clients gave up.
+// The search must not try every selection of the other writes of unknown outcome.
+func TestManyLateWrites(t *testing.T) {
+	s := newScript(t)
+	s.state.RemembersDeletions, s.h.Initial.RemembersDeletions = true, true
+	var held []*Op
+	for range 12 {
+		held = append(held, s.add(Op{Kind: WritePair, Args: Args{Total: 7}, Outcome: Unknown}))
+		s.add(Op{Kind: SetInventory, Args: Args{Provider: FixedHost, Total: 9}, Outcome: Unknown})
+	}
+	for _, o := range held {
+		s.state.Apply(o.Kind, &o.Args)
+	}
+	s.read(Linearizable)
+	wantRules(t, s.h)
+}

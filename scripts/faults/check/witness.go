@@ -110,14 +110,14 @@ func (f *witnessSearch) guess(r uint64) bool {
 		_, used := f.found.created[o]
 		return used || f.known.before(o.Call) >= r
 	})
-	// Try first those whose client was still waiting.
+	// Try first those whose client was still waiting, or called soon afterwards.
 	at := f.earliest[r-f.w.first]
 	slices.SortStableFunc(candidates, func(a, b *Op) int {
-		return cmp.Compare(likelihood(b, at), likelihood(a, at))
+		return cmp.Compare(distance(a, at), distance(b, at))
 	})
 	for _, o := range candidates {
 		s := f.states[r-f.w.first]
-		if !s.ApplyIf(o.Kind, &o.Args, f.matches) {
+		if !s.ApplyIf(o.Kind, &o.Args, f.matches) || f.isAheadOfReads(&s) {
 			continue
 		}
 		f.states[r+1-f.w.first] = s
@@ -134,12 +134,26 @@ func (f *witnessSearch) guess(r uint64) bool {
 	return false
 }
 
-func likelihood(o *Op, at int64) int {
-	if o.Call <= at && o.Return >= at {
-		return 1
+// isAheadOfReads reports whether s has a greater generation than the next read of all providers. Generations
+// never decrease if the store remembers deletions, so such a guess is wrong, whatever follows it.
+func (f *witnessSearch) isAheadOfReads(s *State) bool {
+	for r := s.Revision + 1; s.RemembersDeletions && r <= f.w.last; r++ {
+		i := slices.IndexFunc(f.reads[r], func(o *Op) bool { return o.Kind == ReadProviders })
+		if i < 0 {
+			continue
+		}
+		for p, later := range f.reads[r][i].Providers {
+			if later.Exists && s.Providers[p].Generation > later.Generation {
+				return true
+			}
+		}
+		return false
 	}
-	return 0
+	return false
 }
+
+// distance returns how far a time lies before o's call or after its return, or 0.
+func distance(o *Op, at int64) int64 { return max(0, o.Call-at, at-o.Return) }
 
 // matches reports whether s agrees with all reads at its revision.
 func (f *witnessSearch) matches(s *State) bool {
