@@ -17,57 +17,67 @@ func TestCommitNoticeSentOnce(t *testing.T) {
 			Entries: []*raft.Log{{Index: index, Term: term}}}
 		return f.Answered(n2, args, &raft.AppendEntriesResponse{Success: true})
 	}
-	if f.beginNotice(n2, term, 7) != nil {
+	if f.beginNotice(n2, term, 7, 1) != nil {
 		t.Error("told before it was heard of")
 	}
-	if has(6, 5); f.beginNotice(n2, term, 7) != nil {
+	if has(6, 5); f.beginNotice(n2, term, 7, 1) != nil {
 		t.Error("told of an entry that it has not got")
 	}
 	if !has(7, 5) {
 		t.Error("not due when it got the entry")
 	}
-	if f.beginNotice(n2, term-1, 7) != nil {
+	if f.beginNotice(n2, term-1, 7, 1) != nil {
 		t.Error("told by the leader of another term")
 	}
-	args := f.beginNotice(n2, term, 7)
+	args := f.beginNotice(n2, term, 7, 1)
 	if args == nil || args.Term != term || args.PrevLogEntry != 7 || args.PrevLogTerm != term || args.LeaderCommitIndex != 7 {
 		t.Fatalf("told by %+v", args)
 	}
-	if has(8, 6); f.beginNotice(n2, term, 8) != nil {
+	if has(8, 6); f.beginNotice(n2, term, 8, 1) != nil {
 		t.Error("two messages at a time")
 	}
-	f.endNotice(n2, term)
-	if args = f.beginNotice(n2, term, 0); args == nil || args.LeaderCommitIndex != 8 {
+	f.endNotice(n2, args)
+	if args = f.beginNotice(n2, term, 0, 1); args == nil || args.LeaderCommitIndex != 8 {
 		t.Fatalf("then told by %+v", args)
 	}
 	f.Answered(n2, args, &raft.AppendEntriesResponse{Success: true})
-	f.endNotice(n2, term)
-	if again := f.beginNotice(n2, term, 0); again != nil {
+	f.endNotice(n2, args)
+	if again := f.beginNotice(n2, term, 0, 1); again != nil {
 		t.Errorf("told again by %+v", again)
 	}
-	if again := f.beginNotice(n2, term, 8); again != nil {
+	if again := f.beginNotice(n2, term, 8, 1); again != nil {
 		t.Errorf("told again by %+v", again)
 	}
 }
 
-func TestFailedCommitNoticeIsRepeated(t *testing.T) {
+func TestCommitNoticesOverlapAndFailedOnesAreRepeated(t *testing.T) {
 	const n2, term = raft.ServerID("n2"), 5
 	var f Followers
 	respond := func() (needsNotice bool) {
 		return f.Answered(n2, &raft.AppendEntriesRequest{Term: term, PrevLogEntry: 100, PrevLogTerm: term}, &raft.AppendEntriesResponse{Success: true})
 	}
 	respond()
-	f.beginNotice(n2, term, 20)
-	f.endNotice(n2, term)
+	var sent []*raft.AppendEntriesRequest
+	for index := range uint64(21) {
+		if args := f.beginNotice(n2, term, index, maxNotices); args != nil {
+			sent = append(sent, args)
+		}
+	}
+	if len(sent) != maxNotices {
+		t.Fatalf("%d notices are in flight, want %d", len(sent), maxNotices)
+	}
+	for _, args := range sent {
+		f.endNotice(n2, args)
+	}
 	for attempt := range 2 {
-		due, args := respond(), f.beginNotice(n2, term, 0)
+		due, args := respond(), f.beginNotice(n2, term, 0, maxNotices)
 		if !due || args == nil || args.LeaderCommitIndex != 20 {
 			t.Fatalf("attempt %d: due is %v, and the notice %+v; want one of index 20", attempt, due, args)
 		}
-		if again := f.beginNotice(n2, term, 20); again != nil {
+		if again := f.beginNotice(n2, term, 20, maxNotices); again != nil {
 			t.Errorf("got %+v while the same notice is in flight, want none", again)
 		}
-		f.endNotice(n2, term)
+		f.endNotice(n2, args)
 	}
 }
 
@@ -83,7 +93,7 @@ func TestResignationEndsCommitNotices(t *testing.T) {
 				transport.Resign(term)
 			}
 			var f Followers
-			transport.sendCommitNotices(&f, to, &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term})
+			transport.sendCommitNotices(&f, to, &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term}, 1)
 			if _, responded := f.Of(term, to.ID); responded == resigned {
 				t.Errorf("resigned is %v: the follower responded: %v, want %v", resigned, responded, !resigned)
 			}
@@ -98,8 +108,8 @@ func TestResignationKeepsCommitNoticePending(t *testing.T) {
 	f.Answered(n2, &raft.AppendEntriesRequest{Term: term, PrevLogEntry: 7}, &raft.AppendEntriesResponse{Success: true})
 	transport := Transport{leadership: new(leadership)}
 	transport.Resign(term)
-	transport.sendCommitNotices(&f, raft.Server{ID: n2}, f.beginNotice(n2, term, 7))
-	if args := f.beginNotice(n2, term, 0); args == nil || args.LeaderCommitIndex != 7 {
+	transport.sendCommitNotices(&f, raft.Server{ID: n2}, f.beginNotice(n2, term, 7, 1), 1)
+	if args := f.beginNotice(n2, term, 0, 1); args == nil || args.LeaderCommitIndex != 7 {
 		t.Errorf("the next notice is %+v, want one of index 7", args)
 	}
 }

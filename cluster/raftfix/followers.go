@@ -23,7 +23,8 @@ type Follower struct {
 	matchTerm     uint64    // the term of entry Match
 	knownCommit   uint64    // the commit index that it has received
 	pendingCommit uint64    // the commit index to send to it
-	notifying     bool      // a notice is in flight; see TellCommitted
+	sentCommit    uint64    // the commit index of the latest notice, while that is in flight
+	notices       int       // notices in flight; see TellCommitted
 	header        raft.RPCHeader
 }
 

@@ -45,6 +45,7 @@ type Transport struct {
 
 	failover   *failover
 	leadership *leadership
+	notices    *raft.NetworkTransport // see TellCommitted
 }
 
 // Hooks connect a Transport to its node.
@@ -134,7 +135,7 @@ func NewTransport(n peer.Network, timeout time.Duration, log hclog.Logger, h Hoo
 		Logger:  log,
 
 		MaxRPCsInFlight: maxWindow,
-	}), h, mux, &failover{stream: stream}, new(leadership)}
+	}), h, mux, &failover{stream: stream}, new(leadership), newNoticeTransport(stream, timeout, log)}
 }
 
 // Consumer implements raft.Transport.
