@@ -167,12 +167,12 @@ func Member(m wire.Member, commit uint64, f *Findings) {
 	}
 	if m.Unready != "" {
 		reportUnready(m, f)
-		return
 	}
-	if m.Applied+maxLag < commit {
+	switch {
+	case m.Applied+maxLag < commit:
 		f.Bad(wire.FindingWarn, "lag", m.ID, fmt.Sprintf("%d entries behind", commit-m.Applied),
 			"if the lag does not shrink, the node's disk, CPU or network is slower than the others': run `treenode doctor --data-dir /var/lib/treenode` there")
-	} else {
+	case m.Unready == "":
 		f.OK("lag", m.ID, "applied to %d", m.Applied)
 	}
 }

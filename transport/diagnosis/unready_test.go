@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -40,6 +41,20 @@ func TestQuorumWithUnreadyMembers(t *testing.T) {
 		if len(f) != 1 || f[0].Verdict != wire.FindingWarn || f[0].Found != last.Unready {
 			t.Errorf("%s: the last member has the findings %+v, want only the warning %q", c.members, f, last.Unready)
 		}
+	}
+}
+
+// A member that is far behind is usually unready too. The finding about its lag has the advice that helps.
+func TestUnreadyMemberReportsItsLag(t *testing.T) {
+	var f Findings
+	Member(wire.Member{ID: "n2", Role: "voter", Healthy: true, Applied: 5, Unready: "not ready"}, 12_005, &f)
+	var got []string
+	for _, finding := range f {
+		got = append(got, finding.Verdict+" "+finding.Check+": "+finding.Found)
+	}
+	want := []string{"warn member: not ready", "warn lag: 12000 entries behind"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got the findings %q, want %q", got, want)
 	}
 }
 
