@@ -22,6 +22,9 @@ const (
 	offerTimeout = 20 * time.Second
 	// revokeTimeout limits one request to revoke an offer.
 	revokeTimeout = 5 * time.Second
+	// deliveryCheckInterval is how often a job that keeps its claim for a long delivery checks whether it still should.
+	// It is longer than other jobs wait for a delivery.
+	deliveryCheckInterval = 90 * time.Second
 	// declinedFor is how long a job stays away from a device that another machine has declined.
 	declinedFor = 30 * time.Second
 )
@@ -32,6 +35,7 @@ type DispatchOptions struct {
 
 	Fleet Fleet
 	// Deliver, if not nil, sends the job's files to the machine of each claim, before the offer's timeout starts.
+	// If its context ends first, the delivery must continue, and another call must wait for it.
 	Deliver func(context.Context, client.ClaimDetails)
 	// Recorded is the result of CheckRecord. FixedToken is as in RunOptions.
 	Recorded, FixedToken bool
@@ -187,8 +191,13 @@ func (r *runner) fleetChanged(status wire.Waiting) bool {
 // offer does the work of Offering.
 func (r *runner) offer(ctx context.Context) (State, error) {
 	details, err := r.held.Describe(ctx, r.Below)
-	if err == nil && r.dispatch.Deliver != nil {
-		r.dispatch.Deliver(ctx, details)
+	for err == nil && r.dispatch.Deliver != nil && r.isStillDelivering(ctx, details) {
+		if record, _, _ := r.readRecord(ctx); record != nil && record.Ended() { // the claim does not show a cancellation
+			return "", canceledError{&Error{Code: process.CodeLost, Err: errors.New(record.Reason)}}
+		}
+		if r.held.Chosen().Backfill { // the claim cannot be extended, so the delivery would use up the job's time
+			return Waiting, r.refuse(ctx, nil)
+		}
 	}
 	claim, ok := r.held.Offer()
 	switch {
@@ -235,6 +244,14 @@ func (r *runner) offer(ctx context.Context) (State, error) {
 		r.warn("%v; the job keeps its place", failure)
 	}
 	return Waiting, r.refuse(ctx, devices)
+}
+
+// isStillDelivering calls Deliver for deliveryCheckInterval, and reports whether that was too short.
+func (r *runner) isStillDelivering(ctx context.Context, details client.ClaimDetails) bool {
+	attempt, cancel := context.WithTimeout(ctx, deliveryCheckInterval)
+	defer cancel()
+	r.dispatch.Deliver(attempt, details)
+	return attempt.Err() != nil && ctx.Err() == nil
 }
 
 // revoke revokes an offer, and waits for the store's decision. It makes one attempt even if the context has ended. It
