@@ -123,7 +123,7 @@ func checkQuorum(members []wire.Member, f *Findings) {
 		f.Bad(wire.FindingFail, "quorum", "", found,
 			"bring back "+strings.Join(missing, ", ")+"; see the findings for each: nothing is lost. Only if their disks are lost for good, see docs/operating/backup.md, \"Most nodes are lost for good\"")
 	case len(unready) > 0:
-		checkReadyQuorum(found, healthy-majority, unready, f)
+		checkReadyQuorum(found, healthy-majority, unready, missing, f)
 	case voters == 1 && members[0].Invited:
 		f.Bad(wire.FindingWarn, "quorum", "", "the cluster has only one voter, so it stops if that node fails", "add two nodes: for each, "+addNodeAdvice("NAME", "ADDRESS"))
 	case voters == 1:

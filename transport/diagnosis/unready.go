@@ -18,7 +18,7 @@ func reportUnready(m wire.Member, f *Findings) {
 
 // checkReadyQuorum is checkQuorum for a cluster in which a majority and spare more voters respond, including
 // the unready ones. It fails only for stalled voters, because other unready ones may still store entries.
-func checkReadyQuorum(found string, spare int, unready []wire.Member, f *Findings) {
+func checkReadyQuorum(found string, spare int, unready []wire.Member, missing []string, f *Findings) {
 	var ids []string
 	stalled := 0
 	for _, m := range unready {
@@ -28,7 +28,10 @@ func checkReadyQuorum(found string, spare int, unready []wire.Member, f *Finding
 		}
 	}
 	found = fmt.Sprintf("%s, but %s cannot serve", found, strings.Join(ids, ", "))
-	const fix = "see the findings for each node, and stop no other node meanwhile: nothing is lost"
+	fix := "see the findings for each node, and stop no other node meanwhile: nothing is lost"
+	if len(missing) > 0 {
+		fix = "bring back " + strings.Join(missing, ", ") + "; " + fix
+	}
 	switch {
 	case stalled > spare:
 		f.Bad(wire.FindingFail, "quorum", "", found+": writes are blocked", fix)

@@ -44,6 +44,19 @@ func TestQuorumWithUnreadyMembers(t *testing.T) {
 	}
 }
 
+// Starting the voter that is down is the quickest way to unblock writes.
+func TestQuorumAdviceNamesMissingVoterBesideStalledOne(t *testing.T) {
+	var f Findings
+	checkQuorum([]wire.Member{
+		{ID: "n1", Role: "voter", Healthy: true},
+		{ID: "n2", Role: "voter"},
+		{ID: "n3", Role: "voter", Healthy: true, Unready: "stalled", Stalled: true},
+	}, &f)
+	if len(f) != 1 || !strings.HasPrefix(f[0].Fix, "bring back n2;") {
+		t.Errorf("got %+v, want the advice to bring back n2", f)
+	}
+}
+
 // A member that is far behind is usually unready too. The finding about its lag has the advice that helps.
 func TestUnreadyMemberReportsItsLag(t *testing.T) {
 	var f Findings
