@@ -81,21 +81,22 @@ func TestCommitNoticesOverlapAndFailedOnesAreRepeated(t *testing.T) {
 	}
 }
 
-func TestResignationEndsCommitNotices(t *testing.T) {
-	for _, resigned := range []bool{false, true} {
+func TestOnlyActiveLeaderSendsCommitNotices(t *testing.T) {
+	for _, state := range []string{"leading", "resigned", "deposed"} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newGroup(t, 3)
 			c.write(t)
 			leader, transport := c.servers[c.leader()], c.transports[c.leader()]
 			to := leader.GetConfiguration().Configuration().Servers[(c.leader()+1)%3]
 			term := leader.CurrentTerm()
-			if resigned {
+			transport.hooks.Sends = func(uint64, raft.ServerID, raft.ServerAddress) bool { return state != "deposed" }
+			if state == "resigned" {
 				transport.Resign(term)
 			}
 			var f Followers
 			transport.sendCommitNotices(&f, to, &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term}, 1)
-			if _, responded := f.Of(term, to.ID); responded == resigned {
-				t.Errorf("resigned is %v: the follower responded: %v, want %v", resigned, responded, !resigned)
+			if _, responded := f.Of(term, to.ID); responded != (state == "leading") {
+				t.Errorf("%s: the follower responded: %v, want %v", state, responded, !responded)
 			}
 		})
 	}
