@@ -17,7 +17,8 @@
 // continue. A relay delays the traffic between members, and a seccomp filter delays their flushes.
 //
 // Known limits: the load generator shares the machine's CPUs with the nodes. etcd's client uses one
-// connection per hundred or so goroutines, as etcd's own benchmark does.
+// connection per hundred or so goroutines, as etcd's own benchmark does. An independent call is timed
+// from its actual start, which may be late. The exit of a member that gets no calls goes unnoticed.
 //
 // This is a separate module, so that treenode does not depend on gRPC.
 package main
