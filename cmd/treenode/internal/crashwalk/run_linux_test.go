@@ -82,10 +82,8 @@ func (r *run) play() {
 	defer cancel()
 	var stderr bytes.Buffer
 	child := exec.CommandContext(ctx, "/proc/self/exe")
-	child.Env = []string{
-		childVariable + "=" + string(encoded), "GOMAXPROCS=1", "GOGC=off", "GORACE=atexit_sleep_ms=0", "TMPDIR=" + r.Root,
-		"TREENODE_TEST_SEGMENT_BYTES=" + os.Getenv("TREENODE_TEST_SEGMENT_BYTES"),
-	}
+	// The inherited environment keeps package testenv from replacing TMPDIR, whose files are steps too.
+	child.Env = append(os.Environ(), childVariable+"="+string(encoded), "TMPDIR="+r.Root, "GOMAXPROCS=1", "GOGC=off", "GORACE=atexit_sleep_ms=0")
 	child.Stderr = &stderr
 	child.ExtraFiles = []*os.File{os.NewFile(uintptr(sockets[1]), "socket")}
 	must(t, child.Start())
