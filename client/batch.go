@@ -10,7 +10,6 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -192,7 +191,7 @@ func (b *batcher) pacerFor(r *request) *pace.Pacer {
 	switch {
 	case r.effect != repeatable:
 		return &b.writes
-	case strings.Contains(r.rawQuery, wire.ParamConsistency+"="+string(wire.Stale)), strings.Contains(r.rawQuery, wire.ParamConsistency+"="+string(wire.Session)):
+	case r.consistency == wire.Stale, r.consistency == wire.Session:
 		return &b.localReads
 	}
 	return &b.linearizableReads

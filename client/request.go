@@ -54,6 +54,8 @@ type request struct {
 	// attempts, if not nil, counts the attempts.
 	attempts *int
 
+	// consistency is the level that rawQuery names, if any.
+	consistency wire.Consistency
 	// position, if not nil, records the index of a successful read.
 	position *ListPosition
 
@@ -140,6 +142,7 @@ func (c *Client) setConsistency(ctx context.Context, r *request) error {
 	if level == wire.Session {
 		r.rawQuery += "&" + wire.ParamIndex + "=" + strconv.FormatUint(max(c.Index(), s.minIndex), 10)
 	}
+	r.consistency = level
 	r.effect = repeatable
 	r.allowedInDryRun = true
 	r.position = s.position
