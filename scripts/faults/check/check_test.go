@@ -456,3 +456,28 @@ func TestManyLateWrites(t *testing.T) {
 	s.read(Linearizable)
 	wantRules(t, s.h)
 }
+
+// With older versions in the cluster, a recreated consumer may or may not continue its generation.
+// If that write's outcome is unknown, only a later read shows which.
+func TestUnknownWriteRecreatesConsumer(t *testing.T) {
+	for _, remembered := range []bool{false, true} {
+		for _, writesBeforeRead := range []int{0, 1} {
+			s := newScript(t)
+			s.write(Claim, claimOf(0, FixedHost, 1))
+			s.write(Release, Args{Claims: []ConsumerClaim{{Consumer: 0}}})
+			if remembered {
+				s.state.Gone.Consumers[0] = -s.state.Gone.Consumers[0]
+			}
+			again := s.add(Op{Kind: Claim, Args: claimOf(0, FixedHost, 2), Outcome: Unknown})
+			s.state.Apply(again.Kind, &again.Args)
+			for range writesBeforeRead {
+				s.write(WritePair, Args{Total: 7})
+			}
+			read := s.readConsumers()
+			wantRules(t, s.h)
+
+			read.Consumers[0].Generation += 5
+			wantRules(t, s.h, RuleLinearizable)
+		}
+	}
+}

@@ -147,7 +147,7 @@ func modelOf(h *History, w *owners, found *witness) porcupine.Model {
 				return false, m
 			}
 			next := *m.state
-			switch ok := step(&next, o, w); {
+			switch ok := step(&next, o, w, found); {
 			case !ok, next.Revision != m.state.Revision && m.ordered != opsAtRevision[m.state.Revision]:
 				return false, m
 			case next.Revision != m.state.Revision:
@@ -189,7 +189,7 @@ func mayStep(s *State, o *Op, w *owners, found *witness) bool {
 }
 
 // step reports whether o is valid in state s, and applies it.
-func step(s *State, o *Op, w *owners) bool {
+func step(s *State, o *Op, w *owners, found *witness) bool {
 	switch {
 	case o.Kind.Reads():
 		return s.Explains(o)
@@ -204,6 +204,8 @@ func step(s *State, o *Op, w *owners) bool {
 		// one that was rejected.
 		return true
 	default:
-		return w.unowned(s.Revision+1) && s.Apply(o.Kind, &o.Args) == ""
+		return w.unowned(s.Revision+1) && s.ApplyIf(o.Kind, &o.Args, func(next *State) bool {
+			return found == nil || *next == found.states[next.Revision+1-w.first]
+		})
 	}
 }

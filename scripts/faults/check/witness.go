@@ -17,6 +17,9 @@ type witness struct {
 	created map[*Op]uint64
 	// at maps each operation whose response has no revision to the revision at which it took place.
 	at map[*Op]uint64
+	// states holds the state at each revision, from the initial one. The order alone does not determine
+	// them, because a write of unknown outcome may recreate something whose deletion was forgotten.
+	states []State
 }
 
 // witnessSearch searches for a witness. It is complete: it applies only constraints that every valid
@@ -33,8 +36,7 @@ type witnessSearch struct {
 	known       timeline
 	earliest    []int64 // see owners.earliest
 
-	states []State // by revision, from the initial one
-	found  witness
+	found witness
 
 	deepest uint64
 	why     string
@@ -51,7 +53,7 @@ func floating(o *Op) bool {
 func findWitness(h *History, w *owners, deadline time.Time) (*witness, string) {
 	f := &witnessSearch{
 		h: h, w: w, deadline: deadline, reads: map[uint64][]*Op{}, known: timelineOf(h.Ops), earliest: w.earliest(),
-		states: make([]State, len(w.writes)+1), found: witness{created: map[*Op]uint64{}, at: map[*Op]uint64{}},
+		found: witness{created: map[*Op]uint64{}, at: map[*Op]uint64{}, states: make([]State, len(w.writes)+1)},
 	}
 	for _, o := range h.Ops {
 		switch {
@@ -64,9 +66,9 @@ func findWitness(h *History, w *owners, deadline time.Time) (*witness, string) {
 		}
 	}
 	slices.SortFunc(f.floatingOps, func(a, b *Op) int { return cmp.Compare(a.Call, b.Call) })
-	f.states[0] = h.Initial
+	f.found.states[0] = h.Initial
 	switch {
-	case !f.matches(&f.states[0]):
+	case !f.matches(&f.found.states[0]):
 	case f.explainFrom(w.first):
 		return &f.found, ""
 	}
@@ -83,7 +85,7 @@ func (f *witnessSearch) explainFrom(r uint64) bool {
 		if owner == nil {
 			return f.guess(r)
 		}
-		s := f.states[r-f.w.first]
+		s := f.found.states[r-f.w.first]
 		if before := s; before.Apply(owner.Kind, &owner.Args) != "" {
 			f.fail(r, "it should have been rejected as %s:\n  %s", s.Apply(owner.Kind, &owner.Args), owner)
 			return false
@@ -95,7 +97,7 @@ func (f *witnessSearch) explainFrom(r uint64) bool {
 		if !f.matches(&s) {
 			return false
 		}
-		f.states[r+1-f.w.first] = s
+		f.found.states[r+1-f.w.first] = s
 	}
 	return f.placeFloating()
 }
@@ -116,13 +118,9 @@ func (f *witnessSearch) guess(r uint64) bool {
 		return cmp.Compare(distance(a, at), distance(b, at))
 	})
 	for _, o := range candidates {
-		s := f.states[r-f.w.first]
-		if !s.ApplyIf(o.Kind, &o.Args, f.matches) || f.isAheadOfReads(&s) {
-			continue
-		}
-		f.states[r+1-f.w.first] = s
+		s := f.found.states[r-f.w.first]
 		f.found.created[o] = r
-		if f.explainFrom(r + 1) {
+		if s.ApplyIf(o.Kind, &o.Args, f.explainAfter) {
 			return true
 		}
 		delete(f.found.created, o)
@@ -130,8 +128,17 @@ func (f *witnessSearch) guess(r uint64) bool {
 			return false
 		}
 	}
-	f.fail(r, "no acknowledged change made this revision, and none of the %d of unknown outcome explains it. Before it: %s", len(candidates), f.states[r-f.w.first].String())
+	f.fail(r, "no acknowledged change made this revision, and none of the %d of unknown outcome explains it. Before it: %s", len(candidates), f.found.states[r-f.w.first].String())
 	return false
+}
+
+// explainAfter takes s as the state at its revision, and explains the later revisions.
+func (f *witnessSearch) explainAfter(s *State) bool {
+	if !f.matches(s) || f.isAheadOfReads(s) {
+		return false
+	}
+	f.found.states[s.Revision+1-f.w.first] = *s
+	return f.explainFrom(s.Revision + 1)
 }
 
 // isAheadOfReads reports whether s has a greater generation than the next read of all providers. Generations
@@ -190,7 +197,7 @@ func (f *witnessSearch) placeFloating() bool {
 		hi := min(f.w.last, limits.after(o.Return))
 		ok := false
 		for r := lo; r <= hi && !ok; r++ {
-			s := f.states[r+1-f.w.first]
+			s := f.found.states[r+1-f.w.first]
 			if o.Kind.Reads() {
 				ok = s.Explains(o)
 			} else {
@@ -202,7 +209,7 @@ func (f *witnessSearch) placeFloating() bool {
 			}
 		}
 		if !ok {
-			f.fail(f.w.last+1, "no state from revision %d to %d explains\n  %s\nwhere the first is %s", lo, hi, o, f.states[lo+1-f.w.first].String())
+			f.fail(f.w.last+1, "no state from revision %d to %d explains\n  %s\nwhere the first is %s", lo, hi, o, f.found.states[lo+1-f.w.first].String())
 			return false
 		}
 	}
