@@ -166,7 +166,7 @@ func (r *runner) outlastRejection(ctx context.Context, err error) error {
 	}
 	switch record, _, readErr := r.readRecord(ctx); {
 	case record != nil && record.Ended(): // outside the queue, only the record tells of a cancellation
-		return canceledError{&Error{Code: process.CodeLost, Err: errors.New(record.Reason)}}
+		return endedError(record)
 	case readErr != nil, time.Since(q.rejected) >= r.dispatch.RejectedFor:
 		return r.noRoom(err)
 	}
@@ -193,7 +193,7 @@ func (r *runner) offer(ctx context.Context) (State, error) {
 	details, err := r.held.Describe(ctx, r.Below)
 	for err == nil && r.dispatch.Deliver != nil && r.isStillDelivering(ctx, details) {
 		if record, _, _ := r.readRecord(ctx); record != nil && record.Ended() { // the claim does not show a cancellation
-			return "", canceledError{&Error{Code: process.CodeLost, Err: errors.New(record.Reason)}}
+			return "", endedError(record)
 		}
 		if r.held.Chosen().Backfill { // the claim cannot be extended, so the delivery would use up the job's time
 			return Waiting, r.refuse(ctx, nil)
@@ -244,6 +244,11 @@ func (r *runner) offer(ctx context.Context) (State, error) {
 		r.warn("%v; the job keeps its place", failure)
 	}
 	return Waiting, r.refuse(ctx, devices)
+}
+
+// endedError returns the error of a job whose record has ended before the job could start.
+func endedError(record *wire.Job) error {
+	return canceledError{&Error{Code: process.CodeLost, Err: errors.New(record.Reason)}}
 }
 
 // isStillDelivering calls Deliver for deliveryCheckInterval, and reports whether that was too short.

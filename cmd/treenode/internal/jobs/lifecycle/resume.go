@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -50,7 +49,7 @@ func (r *runner) resume(ctx context.Context) (State, error) {
 	case record != nil && hasStarted(record, r.dispatch.Job.Part):
 		return Releasing, nil
 	case record != nil && record.Ended():
-		return "", canceledError{&Error{Code: process.CodeLost, Err: errors.New(record.Reason)}}
+		return "", endedError(record)
 	case unsettled != nil && cluster != r.dispatch.Unsettled.Cluster:
 		return "", errRestoredWhileStarting
 	case unsettled != nil && record == nil:
