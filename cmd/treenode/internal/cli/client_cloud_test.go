@@ -72,7 +72,7 @@ func TestOpenStackVariables(t *testing.T) {
 			t.Errorf("%q printed %s, want \"guest\" in it", args, out)
 		}
 	}
-	if out, errs, _ := run(t, "", "doctor"); !strings.Contains(out, "openstack role add --project service --user nova service") {
+	if out, errs, _ := run(t, "", "doctor", "--timeout", "1m"); !strings.Contains(out, "openstack role add --project service --user nova service") {
 		t.Errorf("the doctor does not say that Nova's user lacks a role:\n%s%s", out, errs)
 	}
 	// treenode's own settings take precedence.

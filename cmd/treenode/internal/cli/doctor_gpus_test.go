@@ -23,5 +23,5 @@ func TestUserSeesGPUFaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.expect("ida", "status", 0, "box (GPU", nvsmi.Mismatch.Remedy)
-	l.expect("ida", "doctor", cmdutil.ExitFailure, "denies access", "box (GPU", nvsmi.Mismatch.Remedy)
+	l.expect("ida", "doctor --timeout 1m", cmdutil.ExitFailure, "denies access", "box (GPU", nvsmi.Mismatch.Remedy)
 }
