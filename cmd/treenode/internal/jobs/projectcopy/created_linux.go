@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// created returns when a directory was created or, if the file system does not tell, when it was modified.
+// created returns when an entry was created or, if the file system does not tell, when it was modified.
 func created(path string) time.Time {
 	var stat unix.Statx_t
 	if err := unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_BTIME, &stat); err != nil || stat.Btime.Sec == 0 {

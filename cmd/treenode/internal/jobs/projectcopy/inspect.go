@@ -57,6 +57,8 @@ type Report struct {
 	// Files has the machine's versions of the entries that differ, and of some that the query lacks.
 	Files  []File       `json:"Files,omitempty"`
 	Copies []CopyReport `json:"Copies,omitempty"`
+	// LeftOut lists the paths of the late files in the copies of Query.Predecessors, if all of those have started.
+	LeftOut string `json:"LeftOut,omitempty"`
 	// Shared is set by the caller of Inspect if the machine sees the submitting machine's directory.
 	Shared bool `json:"Shared,omitempty"`
 }
@@ -145,7 +147,7 @@ func (c *Copy) children(dir string) (names []string) {
 func (c *Copy) Inspect(ctx context.Context, q *Query) *Report {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	r := &Report{Copies: c.inspectCopies(ctx, q)}
+	r := &Report{Copies: c.inspectCopies(ctx, q), LeftOut: list(c.leftOut(ctx, q.Predecessors))}
 	others := c.children(".")
 	if exists(c.inProject(".git")) {
 		out, _ := runGit(ctx, string(c.Project), "", "ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory")
@@ -189,12 +191,38 @@ func (c *Copy) inspectCopies(ctx context.Context, q *Query) (reports []CopyRepor
 		r := CopyReport{Path: []byte(path), Jobs: copies[path], IsUnchanged: err == nil && len(names) == 0, Unlinked: list(w.unlinkedDataDirs())}
 		if ids := predecessors[path]; len(ids) > 0 && path == c.Path() {
 			s := w.sourceFor(ids)
-			names = slices.DeleteFunc(names, func(name string) bool { return !s.hasLateFile(ctx, name) })
+			names = slices.DeleteFunc(names, func(name string) bool { return len(s.lateFiles(ctx, name)) == 0 })
 		}
 		r.New = list(w.labels(slices.DeleteFunc(names, func(name string) bool { return ctx.Err() == nil && isIncidental(w.inCopy(name)) })))
 		reports = append(reports, r)
 	}
 	return reports
+}
+
+// leftOut returns the paths of the files that a successor's own copy would not get. It returns nil if the successor needs no
+// such copy, or if a predecessor has yet to run, and so may still end after those files were written.
+func (c *Copy) leftOut(ctx context.Context, predecessors []Mark) (paths []string) {
+	copies, _ := c.markedCopies(predecessors) // the job's start reports this error
+	marked, inherits := 0, false
+	for _, path := range slices.Sorted(maps.Keys(copies)) {
+		w, err := c.read(path)
+		if err != nil {
+			continue
+		}
+		names, _ := w.newEntries(ctx) // the names before an error are still new
+		marked += len(copies[path])
+		inherits = inherits || (len(names) > 0 && path != c.Path())
+		s := w.sourceFor(copies[path])
+		for _, name := range names {
+			for _, late := range s.lateFiles(ctx, name) {
+				paths = append(paths, s.inCopy(late))
+			}
+		}
+	}
+	if !inherits || marked < len(predecessors) {
+		return nil
+	}
+	return paths
 }
 
 // HasNoResults reports whether this machine has a copy with the mark of a job, in which jobs have written nothing.
