@@ -12,6 +12,11 @@
 //     deposed leader may still be appending (its issue 695).
 //     Transport.SetHeartbeatHandler disables the fast path.
 //     TestHeartbeatFastPathDisabled.
+//   - A deposed leader may complete a message from its successor's log, and send it
+//     in its own term. See Transport.checkMaySend. TestDeposedLeaderSendsNoMixedMessage,
+//     TestNothingIsSentInAnEndedTerm.
+//   - A vote is remembered by the candidate's address. See store.Get.
+//     TestOneVotePerTermAtOneAddress.
 //   - A follower commits up to the end of its log, whose tail may come from another
 //     leader. See clampCommit. TestClampCommit.
 //   - Connections are pooled by address, so messages for a removed server reach its
@@ -52,10 +57,14 @@
 //   - After a snapshot, a follower cannot match the entry that precedes its log,
 //     and is sent the snapshot again. See store.GetLog.
 //     TestEntriesAfterSnapshotCanBeResent.
-//   - An old snapshot from a leader leaves a gap before the log. See
-//     snapshotStore.Create. TestSnapshotBeforeLogIsRejected.
-//   - A slow local snapshot can supersede a newer one that was installed meanwhile.
-//     See localSink.Close. TestOvertakenSnapshotIsDropped.
+//   - A snapshot replaces the configuration of later entries. See
+//     store.checkNoLaterConfiguration. TestSnapshotKeepsLaterConfiguration.
+//   - An old snapshot from a leader, or a slow local one, supersedes a newer one.
+//     See sink.Close. TestOlderSnapshotIsRejected, TestOvertakenSnapshotIsDropped.
+//   - A leader repeats a rejected snapshot for ever. See receiver.
+//     TestFollowerAheadOfSnapshotCatchesUp.
+//   - A crash during the installation of a snapshot leaves the old log. See
+//     store.initBase. TestInterruptedInstallationIsCompleted.
 //   - An interrupted bootstrap cannot be repeated. See BeginAgain.
 //     TestInterruptedBootstrapIsReset.
 //   - Raft panics when the log fails. store.abort exits the goroutine instead.
@@ -74,6 +83,9 @@
 //
 // # Known limits
 //
+// A follower cannot recognize every mixed message, so a deposed leader of an earlier
+// release can still send one.
+//
 // If a connection to a follower breaks while its address is changing, the library
 // may garble that address in a log message. The race detector is configured to
 // ignore this (.ci/race-known).
@@ -83,8 +95,8 @@
 //
 // Some workarounds depend on the library's internal names: functions on the call
 // stack (caller) and a field of its futures (EndWith). If a new version renames
-// them, the code still compiles, but TestCallStackNamesExist or
-// TestFuturesHaveShutdownChannel fails.
+// them, the code still compiles, but TestCallStackNamesExist,
+// TestUnreadableSnapshotStopsFollower or TestFuturesHaveShutdownChannel fails.
 //
 // Package replica watches for a leadership transfer that hangs (issue 696) and
 // stops the node. It also avoids a transfer to a follower that may still have the

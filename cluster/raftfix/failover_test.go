@@ -26,6 +26,8 @@ type group struct {
 	kill    []func()
 
 	transports []Transport
+	logs       []*pausingLog
+	machines   []*raft.MockFSM
 	// flush is the time that a flush takes on every disk, and knownFlush is what the servers expect.
 	flush, knownFlush atomic.Int64
 	partitioned       atomic.Bool // no server responds to follows
@@ -43,6 +45,7 @@ func newGroup(t *testing.T, size int) *group {
 		config := raft.DefaultConfig()
 		config.LocalID, config.Logger = member.ID, hclog.NewNullLogger()
 		config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = heartbeatTimeout, heartbeatTimeout, heartbeatTimeout
+		config.TrailingLogs = 0
 		port, stopped := c.net.ListenPeer(string(member.Address)), make(chan struct{})
 		port.SetClusterID("group")
 		port.SetServer(string(member.ID))
@@ -58,8 +61,10 @@ func newGroup(t *testing.T, size int) *group {
 		if err := raft.BootstrapCluster(config, log, log, snapshots, transport, members); err != nil {
 			t.Fatal(err)
 		}
-		storage := Storage{Log: log, Stable: log, Snapshots: snapshots, Failed: func(err error) { t.Error(err) }, MayVote: func() bool { return true }}
-		r, err := Start(config, &raft.MockFSM{}, storage, transport)
+		pausing, machine := &pausingLog{LogStore: log, resume: make(chan struct{})}, new(raft.MockFSM)
+		c.logs, c.machines = append(c.logs, pausing), append(c.machines, machine)
+		storage := Storage{Log: pausing, Stable: log, Snapshots: snapshots, Failed: func(err error) { t.Error(err) }, MayVote: func() bool { return true }}
+		r, err := Start(config, machine, storage, transport)
 		if err != nil {
 			t.Fatal(err)
 		}

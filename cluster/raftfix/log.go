@@ -58,8 +58,8 @@ func (l quietLogger) levelOf(msg string, args []any) hclog.Level {
 	}
 	for _, arg := range args {
 		err, ok := arg.(error)
-		if errors.Is(err, errResigned) {
-			return hclog.Debug // the resignation has been logged
+		if errors.Is(err, errResigned) || errors.Is(err, errDeposed) {
+			return hclog.Debug // the end of the leadership has been logged
 		}
 		if ok && (errors.Is(err, net.ErrClosed) || errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, raft.ErrRaftShutdown) || strings.HasPrefix(err.Error(), snapshotDeferredPrefix)) {
 			return hclog.Debug // ErrLogNotFound only means that a follower gets a snapshot

@@ -24,10 +24,12 @@ type Storage struct {
 var ErrNoStart = errors.New("cannot start Raft")
 
 // Start is like raft.NewRaft, but wraps the storage with this package's
-// workarounds. If t is a Transport, the server also notices a dead leader on time.
+// workarounds. If t is a Transport, the server also notices a dead leader on time,
+// and acknowledges what it already has; see receiver.
 func Start(c *raft.Config, machine raft.FSM, storage Storage, t raft.Transport) (*raft.Raft, error) {
 	s := &store{LogStore: storage.Log, stable: storage.Stable, failed: storage.Failed, mayVote: storage.MayVote}
 	transport, ok := t.(Transport)
+	requests := receiver{transport, s, make(chan raft.RPC)}
 	if ok {
 		s.mayVote = func() bool {
 			if e := transport.failover.election.Load(); e != nil {
@@ -35,9 +37,12 @@ func Start(c *raft.Config, machine raft.FSM, storage Storage, t raft.Transport) 
 			}
 			return storage.MayVote()
 		}
+		t = requests
 	}
 	r, err := start(c, machine, s, storage.Snapshots, t)
 	if ok && err == nil {
+		transport.leadership.server.Store(r)
+		go requests.run()
 		go func(self raft.ServerID) {
 			if err := transport.watchLeader(r, self); err != nil {
 				storage.Failed(err)
