@@ -78,6 +78,9 @@ func Refuse(code wire.Code) Fault {
 			panic(err) // the body has only strings
 		}
 		w.Header().Set("Content-Type", "application/json")
+		if wire.KindOf(code) == wire.Rejected {
+			w.Header().Set(wire.HeaderIndex, "0") // the client tells a rejection by the log from others by this header
+		}
 		w.WriteHeader(wire.StatusOf(code))
 		_, _ = w.Write(body)
 	}
