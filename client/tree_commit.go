@@ -24,6 +24,7 @@ type pending struct {
 // Commit returns a *ConflictError if another client has changed or removed a provider
 // that the transaction changes, moved one that it moves, or created one that it
 // creates. The Tree is then unchanged, and can be compared with a newly loaded one.
+// An inventory that is in use can be removed only with [MoveClaims].
 //
 // After an error of kind unknown, the Tree keeps the transaction and its request ID.
 // The next Commit first sends it again, which reveals its outcome and never executes
@@ -53,10 +54,14 @@ func (t *Tree) Commit(ctx context.Context, opts ...CommitOption) (Result, error)
 		// The outcome of the earlier transaction is now known. Commit any remaining
 		// difference.
 	}
-	next := t.diff(opts)
+	next, err := t.planCommit(ctx, opts)
+	if err != nil {
+		return wire.Result{}, err
+	}
 	if len(next.txn.Ops) == 0 {
 		return result, nil
 	}
+	next.after = t.now.clone()
 	id, given, err := t.client.requestIDFor(settingsOf(ctx))
 	if err != nil {
 		return wire.Result{}, err
@@ -83,9 +88,9 @@ func (t *Tree) preview(ctx context.Context, opts []CommitOption) (wire.Result, e
 	if t.pending != nil {
 		return wire.Result{}, errorf(wire.CodeInvalid, wire.ParamDryRun, "the outcome of the last commit is unknown: commit again before a dry run")
 	}
-	p := t.buildPlan(opts)
-	if len(p.txn.Ops) == 0 {
-		return wire.Result{}, nil
+	p, err := t.planCommit(ctx, opts)
+	if err != nil || len(p.txn.Ops) == 0 {
+		return wire.Result{}, err
 	}
 	result, err := t.client.Txn(ctx, p.txn)
 	return result, p.toConflictError(err)

@@ -20,7 +20,8 @@ const maxEditAttempts = 10
 // loaded tree, after a backoff. So edit should change nothing but the Tree. After ten
 // attempts, EditTree returns the *ConflictError. It returns all other errors at once.
 // The error matches ErrExists if a provider of another tree has the name or UUID of a
-// new one. On a farm that is in use, pass IgnoreClaims.
+// new one. On a farm that is in use, pass IgnoreClaims. To move inventories that are
+// in use to other providers, pass MoveClaims.
 //
 // Only what edit changes is guarded. Others may change what it merely reads. To commit
 // only while you hold a lock, pass Require.
