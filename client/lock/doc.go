@@ -1,7 +1,7 @@
 // Package lock provides locks and leader elections on a treenode cluster.
 //
-// [Do] runs a function while it holds a lock. [Campaign] elects one of a service's replicas, and [Leader]
-// says which. Each replica runs:
+// [Do] runs a function while it holds a lock. [Campaign] elects one of a service's replicas. [Leader]
+// says which, and [Observe] reports each change. Each replica runs:
 //
 //	if err := lock.Create(ctx, c, "controller"); err != nil {
 //		return err
@@ -21,6 +21,15 @@
 // [Term.Guard] with each write to the cluster, and [Term.Fence] with each write to another service.
 // "treenode dev --client-faults" takes locks away, so that you can test this. Run two replicas, and sort
 // their writes by client.Result.Index: the fences of their terms must never decrease.
+//
+// # Who can take a lock
+//
+// Anybody who may claim can take any lock. [Leader] reports the holder's user. To keep the roles user and member
+// from all locks, set a limit: "treenode limit set --every-user CUSTOM_LOCK=0".
+//
+// # Order
+//
+// Waiters get a lock in order of arrival. When the cluster elects a new leader, they may change order.
 //
 // # Representation
 //

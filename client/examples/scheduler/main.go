@@ -114,6 +114,9 @@ func (s *scheduler) readTasks() error {
 // lead places tasks until the term or the input ends.
 func (s *scheduler) lead(ctx context.Context, term lock.Term) error {
 	log.Printf("%s leads, with fence %d", term.Value, term.Fence)
+	if err := s.farm.Wait(ctx, term.Index); err != nil { // so that the choices count what earlier leaders have placed
+		return err
+	}
 	for {
 		if t := s.current; t != nil {
 			if err := s.place(ctx, term, t.name, t.cpus); err != nil {
@@ -161,7 +164,7 @@ func (s *scheduler) place(ctx context.Context, term lock.Term, name string, cpus
 			case term.IsLost(err):
 				return err
 			case errors.Is(err, client.ErrConflict):
-				return nil // it was placed in an earlier term, and the mirror is behind
+				return nil // it is placed already, and the mirror is behind
 			case !errors.Is(err, client.ErrNothingFits):
 				return err
 			}
