@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
+	"maps"
 	"slices"
 
 	"github.com/treenode/treenode/fsm/candidates"
@@ -107,6 +108,17 @@ func (c *Claim) competes(o *Claim) bool {
 		return false
 	}
 	return slices.ContainsFunc(o.amounts, func(theirs candidates.Resource) bool { return c.wants(theirs.Class) })
+}
+
+// bySubtree holds groups by their claims' Below.
+type bySubtree[G any] map[tree.UUID][]G
+
+// rivals returns the groups that may compete with a claim, without those that are limited to other subtrees.
+func (m bySubtree[G]) rivals(c *Claim) []G {
+	if c.Below().IsZero() {
+		return slices.Concat(slices.Collect(maps.Values(m))...)
+	}
+	return slices.Concat(m[tree.UUID{}], m[c.Below()])
 }
 
 // SameAs reports whether a round decides alike on two claims.

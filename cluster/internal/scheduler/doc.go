@@ -39,6 +39,7 @@
 //     entries that compete for the same machines have one reservation.
 //   - An entry that a limit blocks gets its share, but reserves no machine.
 //   - An entry that no end can help keeps nothing.
+//   - An entry that waits for a held lock keeps nothing either, and the next rounds pass over its group (lock.go).
 //
 // A later entry may use a reservation or a share only if the expected ends show that this can't delay the earlier entry
 // (backfill.go). Transactions that do not wait are checked against the same round (admit.go).
@@ -50,7 +51,7 @@
 //
 // # Between rounds
 //
-// Each round decides afresh, with one exception: a reservation stays on its machines unless others are certain to have
+// Each round decides afresh, except for parked groups and one rule: a reservation stays on its machines unless others are certain to have
 // room sooner. In the fair order, and behind other reservations, this holds only while the entry also waits for a pool.
 // A new leader plans afresh. All else that the scheduler keeps is either the explanation of the
 // latest round, or a cache. cache.go lists the caches and what each depends on. They do not change what a

@@ -16,7 +16,7 @@ type Forecast struct {
 	reach  tree.Time
 	order  []*prediction
 	of     map[*Entry]*prediction
-	groups []*forecastGroup
+	groups bySubtree[*forecastGroup]
 }
 
 // A prediction is what a forecast knows of one entry.
@@ -127,7 +127,7 @@ func (f *Forecast) FitsFor(e *Entry, now tree.Time) int64 {
 // Ahead returns how many entries are before an entry that the forecast knows, and may compete with it.
 func (f *Forecast) Ahead(e *Entry) (ahead int) {
 	p := f.find(e)
-	for _, g := range f.groups {
+	for _, g := range f.groups.rivals(p.claim) {
 		ahead += len(g.aheadOf(p))
 	}
 	return ahead
