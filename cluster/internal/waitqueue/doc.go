@@ -50,7 +50,8 @@
 //
 //   - Only the leader remembers the cancellation of an absent client, so an election undoes it. A submitted job's
 //     cancellation is stored.
-//   - A new leader waits six seconds for clients to return, and meanwhile serves only those whose wait would end.
+//   - A new leader waits six seconds for clients to return, and meanwhile serves only those whose wait would end,
+//     and claims for locks alone. So the waiters for a lock may change order at an election.
 //   - The queue does not wait for a released job that ran with --claim, so the next job may have to refuse its GPU.
 //   - While an agent reports a job without a claim, any request that names the job's process or login can claim its
 //     resources ahead of the queue. The job's locks still protect them.

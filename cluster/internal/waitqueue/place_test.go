@@ -78,7 +78,8 @@ type visitor struct {
 	user     string
 	job      string // the job ID that the visitor has chosen, if any
 	gpus     int64
-	cpus     int64 // instead of GPUs
+	cpus     int64     // instead of GPUs
+	lock     tree.UUID // a lock's provider, instead of GPUs
 	lasts    time.Duration
 	ticket   string
 	consumer tree.UUID
@@ -104,6 +105,9 @@ func (v *visitor) poll() bool {
 		if v.cpus > 0 {
 			wanted = candidates.Resource{Class: "VCPU", Amount: v.cpus}
 		}
+		if !v.lock.IsZero() {
+			wanted = candidates.Resource{Class: lockClass, Amount: 1}
+		}
 		consumer := id
 		if v.job != "" {
 			consumer, _ = tree.ParseUUID(jobid.Consumer(v.job, id.String()))
@@ -112,7 +116,7 @@ func (v *visitor) poll() bool {
 			consumer, _ = tree.ParseUUID(jobid.Submitted.Mark(consumer.String()))
 		}
 		choice := &candidates.Choice{
-			Request:   candidates.Request{Rules: candidates.OneMachine, Groups: []candidates.Group{{Resources: []candidates.Resource{wanted}}}},
+			Request:   candidates.Request{Rules: candidates.OneMachine, Below: v.lock, Groups: []candidates.Group{{Resources: []candidates.Resource{wanted}}}},
 			Consumers: []tree.ConsumerClaim{{Consumer: consumer, Project: "lab", User: v.user}}, Lease: 30, For: v.lasts.Microseconds(),
 		}
 		_, waiting, err := v.queue.Wait(v.t.Context(), Request{ID: id, User: v.caller, Claim: scheduler.NewClaim(choice), Ticket: ticket, Timeout: time.Millisecond, Choose: v.chooser(choice)})
