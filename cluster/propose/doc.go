@@ -8,4 +8,7 @@
 //
 // A Question is a claim that does not name its providers. The leader chooses them, for one question at
 // a time (choose.go), and can queue the claim until capacity is free (wait.go).
+//
+// A follower cannot tell whether the leader's queue or the log has rejected a command. So if it has forwarded a
+// user's explicit claim twice, the first call can still arrive and succeed after the queue has rejected the second.
 package propose
