@@ -8,7 +8,7 @@
 // # Known limits
 //
 // The seed fixes the random choices but not the timing, so a repeated run is similar, not identical.
-// Client traffic is never partitioned, delayed or rate-limited. Packets are reordered only on request
+// Client traffic is never partitioned or rate-limited, and only late-attempts delays it. Packets are reordered only on request
 // and are never corrupted. Clock faults affect only the timestamps in the log. The failpoint-... faults
 // use a build with failpoints; if a node does not reach one in time, the fault's description notes it
 // and the injection proves nothing.

@@ -37,7 +37,7 @@ type fault struct {
 
 // faults returns all faults in the order of -list.
 func faults() []fault {
-	plain := slices.Concat(processFaults(), networkFaults(), wireFaults(), memberFaults(), diskFaults(), degradedFaults(), corruptionFaults(), oldFaults(), scenarioFaults(), failpointFaults(), clockFaults(), holderFaults(), versionFaults())
+	plain := slices.Concat(processFaults(), networkFaults(), wireFaults(), memberFaults(), diskFaults(), degradedFaults(), corruptionFaults(), oldFaults(), scenarioFaults(), failpointFaults(), clockFaults(), holderFaults(), lateFaults(), versionFaults())
 	return append(plain, distantFaults(plain)...)
 }
 
