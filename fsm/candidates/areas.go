@@ -14,6 +14,7 @@ type areaSelector struct {
 	hasBelow bool
 	level    uint32 // if hasLevel, the trait that marks the tops
 	hasLevel bool
+	tops     topmostCache // of the providers with that trait
 }
 
 // selectsSubtrees reports whether areas may be smaller than whole trees.
@@ -24,8 +25,8 @@ func (a *areaSelector) selectsSubtrees() bool { return a.hasBelow || a.hasLevel 
 func (a *areaSelector) topOf(provider tree.Provider) (tree.Provider, bool) {
 	top := provider.Root()
 	if a.hasLevel {
-		var ok bool
-		if top, ok = topmostWithTrait(provider, a.level); !ok {
+		top = a.tops.find(provider, func(p tree.Provider) bool { return p.HasTraitNumber(a.level) })
+		if !top.Exists() {
 			return top, false
 		}
 	}
@@ -33,17 +34,6 @@ func (a *areaSelector) topOf(provider tree.Provider) (tree.Provider, bool) {
 		return top, true
 	}
 	return a.below, isWithin(a.below, top)
-}
-
-// topmostWithTrait returns the highest among provider and its ancestors that has
-// the trait, or false if none has it.
-func topmostWithTrait(provider tree.Provider, trait uint32) (top tree.Provider, ok bool) {
-	for up, more := provider, true; more; up, more = up.Parent() {
-		if up.HasTraitNumber(trait) {
-			top, ok = up, true
-		}
-	}
-	return top, ok
 }
 
 func isWithin(p, top tree.Provider) bool {

@@ -142,7 +142,7 @@ func (sp *searchSpace) narrowTraits(c *constraint, first int, domains [][]int32)
 
 // isInSubtree reports whether a target is top or one of its descendants.
 func (sp *searchSpace) isInSubtree(top, targetIdx int32) bool {
-	return top == targetIdx || slices.Contains(sp.targets[targetIdx].ancestors, sp.targets[top].provider.Number())
+	return sp.subtree.contains(sp.targets[top].provider, sp.targets[targetIdx].provider)
 }
 
 // filterDomains restricts the domains of the slots to the targets that pass
