@@ -17,7 +17,7 @@ func TestFlavors(t *testing.T) {
 		return wire.Question{Groups: []wire.Group{{Resources: map[string]int64{class: amount}}}}
 	}
 	s := newTestServer(t, newNode(), Config{})
-	s.shutdown = make(chan struct{})
+	s.config.Ending = make(chan struct{})
 	file, unreadable := []Flavor{{"small", of("VCPU", 2)}, {"odd", of("CUSTOM_UNKNOWN", 1)}}, error(nil)
 	s.flavors.read = func() ([]Flavor, error) { return file, unreadable }
 	look := func() []wire.FlavorFitting {
