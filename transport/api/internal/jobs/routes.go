@@ -26,11 +26,11 @@ func Routes(hasWebhook func() bool) []rest.Route {
 		},
 		{Method: http.MethodDelete, Path: "/v1/queue/{id}", Audited: true, OwnAction: policy.WriteOwnClaims, Response: wire.QueuedClaim{}, Serve: cancelWaiting, Repeated: canceledAgain},
 
-		{Method: http.MethodPut, Path: rest.ProviderPath + "/heartbeat", Action: policy.WriteProviders, Body: wire.Heartbeat{}, Response: wire.HeartbeatAnswer{}, Serve: heartbeat},
-		{
-			Method: http.MethodPut, Path: rest.UnclaimedReportPath, Action: policy.WriteProviders, Mutates: true,
+		{Method: http.MethodPut, Path: rest.ProviderPath + "/heartbeat", Action: policy.WriteProviders, AllowsAgents: true, Body: wire.Heartbeat{}, Response: wire.HeartbeatAnswer{}, Serve: heartbeat},
+		rest.Route{
+			Method: http.MethodPut, Path: rest.ProviderPath + "/unclaimed", Action: policy.WriteProviders, Mutates: true,
 			Body: wire.UnclaimedReport{}, Response: wire.Result{}, Serve: reportUnclaimed,
-		},
+		}.OrAgents().WithTime(),
 		rest.ReadRoute("/v1/unclaimed", wire.UnclaimedAnswer{}, listUnclaimed, "below"),
 	})
 }
