@@ -26,9 +26,10 @@ func Routes(hasWebhook func() bool) []rest.Route {
 		},
 		{Method: http.MethodDelete, Path: "/v1/queue/{id}", Audited: true, OwnAction: policy.WriteOwnClaims, Response: wire.QueuedClaim{}, Serve: cancelWaiting, Repeated: canceledAgain},
 
-		{Method: http.MethodPut, Path: rest.ProviderPath + "/heartbeat", Action: policy.WriteProviders, AllowsAgents: true, Body: wire.Heartbeat{}, Response: wire.HeartbeatAnswer{}, Serve: heartbeat},
+		// A heartbeat proposes nothing: the leader keeps heartbeats in memory.
+		{Method: http.MethodPut, Path: "/v1/providers/{p}/heartbeat", Action: policy.WriteProviders, AllowsAgents: true, Body: wire.Heartbeat{}, Response: wire.HeartbeatAnswer{}, Serve: heartbeat},
 		rest.Route{
-			Method: http.MethodPut, Path: rest.ProviderPath + "/unclaimed", Action: policy.WriteProviders, Mutates: true,
+			Method: http.MethodPut, Path: "/v1/providers/{p}/unclaimed", Action: policy.WriteProviders, Mutates: true,
 			Body: wire.UnclaimedReport{}, Response: wire.Result{}, Serve: reportUnclaimed,
 		}.OrAgents().WithTime(),
 		rest.ReadRoute("/v1/unclaimed", wire.UnclaimedAnswer{}, listUnclaimed, "below"),

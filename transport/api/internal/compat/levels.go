@@ -1,23 +1,20 @@
-package rest
+package compat
 
 import (
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/api/internal/apierr"
+	"github.com/treenode/treenode/transport/api/internal/rest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// The files compat_*.go serve old members and clients. Each is named after the format level that these lack.
-// This file finds out which level the cluster has reached.
-
-// Upgraded reports whether all members support format level 8. The response "no" is linearizable, so a
-// retry never gets it after an earlier attempt got "yes".
-func (c *Call) Upgraded() (bool, error) { return c.UsesRules(tree.RulesFourth) }
+// Upgraded reports whether all members support format level 8.
+func Upgraded(c *rest.Call) (bool, error) { return UsesRules(c, tree.RulesFourth) }
 
 // UsesRules is like Upgraded for the format level that introduced the given rules.
-func (c *Call) UsesRules(rules tree.Rules) (bool, error) {
-	view, err := c.ViewForRules(rules)
+func UsesRules(c *rest.Call, rules tree.Rules) (bool, error) {
+	view, err := ViewForRules(c, rules)
 	if err != nil {
 		return false, err
 	}
@@ -26,7 +23,7 @@ func (c *Call) UsesRules(rules tree.Rules) (bool, error) {
 
 // ViewForRules returns a state that lacks the given rules only if the cluster does. The node's own state is
 // not enough, because a node that is behind or replays its log may not have reached the switch.
-func (c *Call) ViewForRules(rules tree.Rules) (*fsm.View, error) {
+func ViewForRules(c *rest.Call, rules tree.Rules) (*fsm.View, error) {
 	view, err := c.Node.Read(c.Context(), cluster.Stale, 0)
 	if err != nil || view.Tree.Rules() >= rules {
 		return view, err
@@ -36,8 +33,8 @@ func (c *Call) ViewForRules(rules tree.Rules) (*fsm.View, error) {
 
 // RequireRecords rejects a request about jobs while old members are present. The code is the one with which those members
 // respond, so that a client falls back at once, whichever member it reaches.
-func (c *Call) RequireRecords(code wire.Code) error {
-	upgraded, err := c.UsesRules(tree.RulesSeventh)
+func RequireRecords(c *rest.Call, code wire.Code) error {
+	upgraded, err := UsesRules(c, tree.RulesSeventh)
 	if err == nil && !upgraded {
 		return apierr.New(code, "", "the cluster keeps records of jobs once all its members use format level %d", fsm.LevelRecords)
 	}
@@ -45,8 +42,8 @@ func (c *Call) RequireRecords(code wire.Code) error {
 }
 
 // RequireFields is like RequireRecords, for the numbered fields of jobs and their dismissal.
-func (c *Call) RequireFields(code wire.Code) error {
-	upgraded, err := c.UsesRules(tree.RulesEighth)
+func RequireFields(c *rest.Call, code wire.Code) error {
+	upgraded, err := UsesRules(c, tree.RulesEighth)
 	if err == nil && !upgraded {
 		return apierr.New(code, "", "jobs can be dismissed, and have numbered fields, once all members of the cluster use format level %d", fsm.LevelFields)
 	}
@@ -55,8 +52,8 @@ func (c *Call) RequireFields(code wire.Code) error {
 
 // RequireJobRecords rejects a request that needs format level 9 while old members are present. The code is
 // the one with which those members respond, so that a client falls back at once, whichever it reaches.
-func (c *Call) RequireJobRecords() error {
-	upgraded, err := c.UsesRules(tree.RulesFifth)
+func RequireJobRecords(c *rest.Call) error {
+	upgraded, err := UsesRules(c, tree.RulesFifth)
 	if err == nil && !upgraded {
 		return apierr.New(wire.CodeNotFound, "", "this route is available once all members of the cluster use format level %d", fsm.LevelLab)
 	}
