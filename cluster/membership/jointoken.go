@@ -17,6 +17,7 @@ import (
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/lazyregexp"
+	"github.com/treenode/treenode/internal/treetime"
 )
 
 // If Config.RequireJoinToken is set, a new node needs a token to join. A
@@ -134,14 +135,12 @@ func (m *Membership) JoinTokens(ctx context.Context) ([]JoinToken, error) {
 }
 
 func publicJoinToken(t fsm.JoinToken) JoinToken {
-	token := JoinToken{ID: t.ID, Node: t.Node, By: t.By, Made: timeOf(t.Made), Expires: timeOf(t.Expires), UsedBy: t.UsedBy}
+	token := JoinToken{ID: t.ID, Node: t.Node, By: t.By, Made: treetime.UTC(t.Made), Expires: treetime.UTC(t.Expires), UsedBy: t.UsedBy}
 	if t.UsedBy != "" {
-		token.Used = timeOf(t.Used)
+		token.Used = treetime.UTC(t.Used)
 	}
 	return token
 }
-
-func timeOf(t tree.Time) time.Time { return time.UnixMicro(int64(t)).UTC() }
 
 // joinTokenRequest asks the leader to change a token. Life is relative, because
 // only the leader knows the log time that it counts from.
@@ -268,7 +267,7 @@ func (m *Membership) useJoinToken(ctx context.Context, raftID, text string) erro
 	case t.Hash != hash:
 		return errs.New(errs.Forbidden, nil, "the secret of join token %s is wrong", id)
 	case now >= t.Expires:
-		return errs.New(errs.Forbidden, nil, "join token %s expired at %s", id, timeOf(t.Expires).Format(time.RFC3339))
+		return errs.New(errs.Forbidden, nil, "join token %s expired at %s", id, treetime.UTC(t.Expires).Format(time.RFC3339))
 	case t.Node != "" && t.Node != node:
 		return errs.New(errs.Forbidden, nil, "join token %s is for node %s, not %s", id, t.Node, node)
 	case t.UsedBy != "" && t.UsedBy != raftID:

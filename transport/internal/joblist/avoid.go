@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/treetime"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -94,7 +95,7 @@ func (src *Source) showStreaks(name label, all streaks) (shown []wire.JobAvoidan
 			s := all[place]
 			shown = append(shown, wire.JobAvoidance{
 				Name: name.text, User: name.person, Provider: p.UUID().String(), ProviderName: place,
-				Failures: int64(s.failures), Until: timeOf(s.until()),
+				Failures: int64(s.failures), Until: treetime.UTC(s.until()),
 			})
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/internal/jobrule"
+	"github.com/treenode/treenode/internal/treetime"
 	"github.com/treenode/treenode/transport/internal/status"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -438,7 +439,7 @@ func Group(all []Entry, since tree.Time) (single []Entry, groups []wire.JobGroup
 			}
 		case c.last == i:
 			g := wire.JobGroup{
-				Name: e.Name, User: e.Person(), States: map[string]int64{}, SubmittedAt: timeOf(e.Submitted),
+				Name: e.Name, User: e.Person(), States: map[string]int64{}, SubmittedAt: treetime.UTC(e.Submitted),
 				OutOfTouch: c.outOfTouch, AboveLimit: c.aboveLimit, Retried: c.retried, Dismissed: c.dismissed, WaitingOn: c.waitingOn,
 			}
 			for state := range tree.JobState(tree.NumJobStates) {

@@ -8,6 +8,7 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/internal/jobrule"
+	"github.com/treenode/treenode/internal/treetime"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -26,13 +27,11 @@ var signalHints = map[uint8]string{
 	143: ", as after SIGTERM",
 }
 
-func timeOf(t tree.Time) time.Time { return time.UnixMicro(int64(t)).UTC() }
-
 func optionalTime(t tree.Time) *time.Time {
 	if t == 0 {
 		return nil
 	}
-	return new(timeOf(t))
+	return new(treetime.UTC(t))
 }
 
 // Show returns a job without its log, and without what the queue says of it.
@@ -41,7 +40,7 @@ func (src *Source) Show(e *Entry) wire.Job {
 		ID: e.ID.String(), Name: e.Name, User: e.Person(), Project: e.Project, State: e.State.String(), Reason: e.Reason,
 		Machine: e.Machine, Host: e.Host, Command: e.Command, Wants: e.Wants, OutOfTouch: e.OutOfTouch,
 		After: e.After, MaxRunning: int64(e.MaxRunning), Held: e.Deferral != jobrule.NotDeferred,
-		SubmittedAt: timeOf(e.Submitted), StartedAt: optionalTime(e.Started),
+		SubmittedAt: treetime.UTC(e.Submitted), StartedAt: optionalTime(e.Started),
 	}
 	if !e.Consumer.IsZero() {
 		j.Consumer = e.Consumer.String()

@@ -10,6 +10,7 @@ import (
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/treetime"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -23,7 +24,7 @@ func AddGrace(status *wire.Status, view *fsm.View) {
 		}
 		hold, _ := view.Tree.HoldOf(tree.UUID(uuid.MustParse(h.Consumer))) // written by holderOf
 		if until := view.GraceUntil(hold); until != 0 {
-			h.GraceUntil = new(timeOf(until))
+			h.GraceUntil = new(treetime.UTC(until))
 		}
 	})
 }
@@ -38,7 +39,7 @@ func EarlyStop(c tree.Consumer) (_ *time.Time, with string) {
 	if by != c.UUID() {
 		with = by.String()
 	}
-	return new(timeOf(at)), with
+	return new(treetime.UTC(at)), with
 }
 
 // AddStops sets StopsAt for the holders whose jobs have reported a stop. If a claim has several jobs, it uses the report of the

@@ -7,6 +7,7 @@ import (
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/internal/treetime"
 )
 
 // Ann has had one GPU for three hours, under an idle limit of two.
@@ -53,7 +54,7 @@ func TestIdleLimit(t *testing.T) {
 		live := cluster.LiveResponse{Usage: []cluster.Sample{c.sample}, Spared: []cluster.Spared{{Consumer: claim, Reason: fromLeader}}}
 		check := func(when, wantExempt, wantSpared string) {
 			status := Build(f.state, Filter{MaxHosts: 1})
-			status.Now = timeOf(c.sample.At)
+			status.Now = treetime.UTC(c.sample.At)
 			AddUsage(status, f.state, live.Usage)
 			AddIdleLimit(status, f.state, &live)
 			if g := status.Hosts[0].GPUs[0]; g.IdleExempt != wantExempt || g.Holder.IdleSpared != wantSpared {

@@ -13,6 +13,7 @@ import (
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/internal/treetime"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -149,7 +150,7 @@ func TestAddUsage(t *testing.T) {
 	f := newLab(t)
 	f.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: idOf("gpu-10"), Pulse: tree.Pulse{Every: 10}}}})
 	s := Build(f.state, Filter{Patterns: []string{"gpu-10"}, MaxHosts: 1})
-	s.Now = timeOf(start).Add(time.Minute)
+	s.Now = treetime.UTC(start).Add(time.Minute)
 	AddUsage(s, f.state, []cluster.Sample{
 		{Provider: idOf("gpu-10-gpu-0"), MemoryMiB: 1, At: start - 1},
 		{Provider: idOf("gpu-10-gpu-1"), MemoryMiB: 2, Utilization: 50, At: start + 50e6},

@@ -9,6 +9,7 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/internal/treetime"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -37,7 +38,7 @@ func reported(s *tree.State) (all []*process) {
 				continue // claimed anew since the report
 			}
 			p := &process{host: host, login: u.User, job: u.Job, unconfirmed: pulse.SilentSince != 0}
-			p.holder = wire.StatusHolder{User: u.User, Command: u.Command, PID: int64(u.PID), Since: timeOf(u.Since)}
+			p.holder = wire.StatusHolder{User: u.User, Command: u.Command, PID: int64(u.PID), Since: treetime.UTC(u.Since)}
 			for _, id := range u.Providers {
 				if device, ok := s.Find(tree.ByUUID(id)); ok {
 					p.devices = append(p.devices, device)
@@ -59,11 +60,11 @@ func (p *process) describeExpired(r *tree.ExpiredClaim) {
 	p.login = cmp.Or(r.Details.Login, p.login)
 	p.holder = wire.StatusHolder{
 		Consumer: r.Consumer.String(), Name: r.Name, Project: r.Project, User: cmp.Or(r.User, p.login),
-		Command: cmp.Or(r.Details.Command, p.holder.Command), PID: cmp.Or(int64(r.Details.PID), p.holder.PID), Since: timeOf(r.Started),
+		Command: cmp.Or(r.Details.Command, p.holder.Command), PID: cmp.Or(int64(r.Details.PID), p.holder.PID), Since: treetime.UTC(r.Started),
 		JobID: jobid.Of(r.Consumer.String()),
 	}
 	if r.Hold.Until != 0 {
-		p.holder.Until = new(timeOf(r.Hold.Until))
+		p.holder.Until = new(treetime.UTC(r.Hold.Until))
 	}
 }
 
@@ -75,7 +76,7 @@ func unconfirmed(s *tree.State, now tree.Time) (all []*process) {
 			continue
 		}
 		p := &process{unconfirmed: true}
-		silence := timeOf(now).Sub(timeOf(r.Expired)) + time.Duration(r.Hold.Lease)*time.Second
+		silence := treetime.UTC(now).Sub(treetime.UTC(r.Expired)) + time.Duration(r.Hold.Lease)*time.Second
 		for _, a := range r.Allocations {
 			device, exists := s.Find(a.Provider)
 			for host, ok := device, exists; ok; host, ok = host.Parent() {
@@ -114,7 +115,7 @@ func cordonedFor(device tree.Provider) *process {
 	if !ok {
 		return nil
 	}
-	holder := wire.StatusHolder{User: named.User, Command: named.Program, PID: int64(named.PID), Since: timeOf(device.Cordon().Since)}
+	holder := wire.StatusHolder{User: named.User, Command: named.Program, PID: int64(named.PID), Since: treetime.UTC(device.Cordon().Since)}
 	return &process{devices: []tree.Provider{device}, holder: holder, login: named.User}
 }
 

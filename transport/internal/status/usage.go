@@ -6,6 +6,7 @@ import (
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/treetime"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -56,7 +57,7 @@ func AddUsage(status *wire.Status, s *tree.State, samples []cluster.Sample) {
 			if !ok {
 				continue
 			}
-			at := timeOf(sample.At)
+			at := treetime.UTC(sample.At)
 			if g.State == wire.GPUClaimed && at.Before(g.Holder.Since) { // the sample predates the current claim
 				continue
 			}
@@ -64,7 +65,7 @@ func AddUsage(status *wire.Status, s *tree.State, samples []cluster.Sample) {
 			g.Usage = &wire.GPUUsage{MemoryMiB: sample.MemoryMiB, At: at, Stale: status.Now.Sub(at) > maxAge+reading, DriverSeconds: int64(sample.DriverSeconds)}
 			if g.State == wire.GPUClaimed {
 				if since, idle := sample.IdleSince(tree.Time(g.Holder.Since.UnixMicro()), tree.Time(status.Now.UnixMicro())); idle {
-					g.Usage.IdleSince = new(timeOf(since))
+					g.Usage.IdleSince = new(treetime.UTC(since))
 				}
 			}
 			if sample.Utilization >= 0 {

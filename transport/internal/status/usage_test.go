@@ -6,6 +6,7 @@ import (
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/treetime"
 )
 
 func TestIdleClaims(t *testing.T) {
@@ -23,13 +24,13 @@ func TestIdleClaims(t *testing.T) {
 	f.claim("bob", "busy", "PGPU", 1)
 	for onlyIdle, want := range map[bool]int{false: 3, true: 1} {
 		status := Build(f.state, Filter{MaxHosts: 1, Idle: onlyIdle, Samples: samples, Now: now})
-		status.Now = timeOf(now)
+		status.Now = treetime.UTC(now)
 		AddUsage(status, f.state, samples)
 		if gpus := status.Hosts[0].GPUs; len(gpus) != want || onlyIdle && len(status.Pools) > 0 {
 			t.Errorf("idle=%v: got %+v and the pools %+v, want %d GPUs", onlyIdle, gpus, status.Pools, want)
 		}
 		for _, g := range status.Hosts[0].GPUs {
-			if since := g.Usage.IdleSince; (since != nil) != (g.Name == "forgotten") || since != nil && !since.Equal(timeOf(start)) {
+			if since := g.Usage.IdleSince; (since != nil) != (g.Name == "forgotten") || since != nil && !since.Equal(treetime.UTC(start)) {
 				t.Errorf("%s is idle since %v; want only the forgotten one, since its claim", g.Name, since)
 			}
 		}
