@@ -50,16 +50,16 @@ func run() error {
 	flag.BoolVar(&w.gzip, "gzip", false, "whether the watchers of treenode ask for compression")
 	flag.StringVar(&w.binary, "program", "", "a treenode to measure (default: that of this tree)")
 	flag.StringVar(&w.etcd, "etcd", "etcd", "the etcd that failover and watchers compare with, or none")
-	flag.StringVar(&w.target, "target", "", "endpoints of a cluster that runs, for wide; it is written to")
+	flag.StringVar(&w.target, "target", "", "endpoints of a cluster that runs, for wide and overload; it is written to")
 	flag.Parse()
-	steps := map[string]func(context.Context, workload) error{"failover": measureFailover, "large": measureLarge, "wide": measureWide, "watchers": measureWatchers, "distance": measureDistance, "handover": measureHandover}
+	steps := map[string]func(context.Context, workload) error{"failover": measureFailover, "large": measureLarge, "wide": measureWide, "watchers": measureWatchers, "distance": measureDistance, "handover": measureHandover, "overload": measureOverload}
 	names := flag.Args()
 	if len(names) == 0 {
 		names = []string{"failover"}
 	}
 	for _, name := range names {
 		if steps[name] == nil {
-			return fmt.Errorf("no workload %q: distance, failover, handover, large, watchers or wide", name)
+			return fmt.Errorf("no workload %q: distance, failover, handover, large, overload, watchers or wide", name)
 		}
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
