@@ -1,0 +1,8 @@
+// Package redial connects to hosts by name even while the name server fails.
+//
+// A [Dialer] remembers where each name last led. The name server still has the last word: every dial asks it, and
+// a connection to a remembered address is closed as soon as the name turns out to lead elsewhere. Until then, another
+// server may have that address, so the caller must check who responds.
+//
+// Nothing is stored on disk: a new process needs its name server.
+package redial
