@@ -31,7 +31,7 @@ func (p *addressOverrides) resolve(id raft.ServerID, configured raft.ServerAddre
 }
 
 // set records a server's actual address, replacing any earlier override, and
-// reports whether it changed.
+// reports whether it is a new one that differs from the configured address.
 func (p *addressOverrides) set(id raft.ServerID, configured, addr raft.ServerAddress) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -44,7 +44,7 @@ func (p *addressOverrides) set(id raft.ServerID, configured, addr raft.ServerAdd
 		p.actual = map[raft.Server]raft.ServerAddress{}
 	}
 	p.actual[key] = addr
-	return true
+	return addr != configured
 }
 
 // Place returns the actual address of a server in the configuration.
@@ -52,8 +52,8 @@ func (r *Replica) Place(s raft.Server) raft.ServerAddress {
 	return r.addresses.resolve(s.ID, s.Address)
 }
 
-// Found records that s was found at addr instead of its configured address, and
-// reports whether that is a change.
+// Found records that s was found at addr, and reports whether that is a new address
+// other than its configured one.
 func (r *Replica) Found(s raft.Server, addr string) bool {
 	return r.addresses.set(s.ID, s.Address, raft.ServerAddress(addr))
 }
