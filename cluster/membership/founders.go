@@ -28,8 +28,8 @@ func (m *Membership) isFounder(raftID string, members int) bool {
 // founderCount returns the expected size of the cluster, including this node.
 func (m *Membership) founderCount() int { return max(m.BootstrapExpect, len(m.Join)) }
 
-// revokeExemption removes an exemption from the join token requirement. The caller
-// must be the leader and hold the gate's lock.
+// revokeExemption removes an exemption from the join token requirement, or a token, if
+// it exists. The caller must be the leader and hold the gate's lock.
 func (m *Membership) revokeExemption(ctx context.Context, id string) error {
 	if _, found := m.Replica.View().JoinToken(id); !found {
 		return nil

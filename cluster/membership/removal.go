@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/cluster/internal/replacement"
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/cluster/replica"
 	"github.com/treenode/treenode/cluster/roster"
@@ -70,9 +71,8 @@ func (m *Membership) removeMember(ctx context.Context, id string) error {
 		}
 	}
 	m.Log.Info("removing a member", "server", s.ID)
-	// With either exemption, the removed node could join again without a token.
-	for _, exemption := range []string{fsm.FoundersID, fsm.ReturnID(peer.NodeOf(string(s.ID)))} {
-		if err := m.revokeExemption(ctx, exemption); err != nil {
+	for _, token := range m.readmittingTokens(s) {
+		if err := m.revokeExemption(ctx, token); err != nil {
 			return err
 		}
 	}
@@ -101,6 +101,20 @@ func (m *Membership) removeMember(ctx context.Context, id string) error {
 		}
 	}
 	return nil
+}
+
+// readmittingTokens returns the IDs of the exemptions and tokens with which s could join again after its removal.
+//
+// A server that has not received the entry that adds it still asks to join, and its own token would admit it again.
+// If the cluster requires no tokens, it cannot be told from a new node, and is admitted like any other.
+func (m *Membership) readmittingTokens(s raft.Server) []string {
+	ids := []string{fsm.FoundersID, fsm.ReturnID(peer.NodeOf(string(s.ID)))}
+	for _, t := range m.Replica.View().JoinTokens() {
+		if s.Suffrage != raft.Voter && t.UsedBy == string(s.ID) && !replacement.IsRecord(t.ID) {
+			ids = append(ids, t.ID)
+		}
+	}
+	return ids
 }
 
 // confirmDispensable serves a node with a corrupt directory. It returns nil if the

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"math"
 	"slices"
 
 	"github.com/hashicorp/raft"
@@ -36,22 +37,34 @@ func (r *Replica) Configured() ([]raft.Server, error) {
 // ConfigurationIndex returns the index of the entry that made the latest configuration.
 // It may read the whole log since the newest snapshot.
 func (r *Replica) ConfigurationIndex() (uint64, error) {
+	latest, err := r.configurationAt(math.MaxUint64)
+	return latest.index, err
+}
+
+// loggedConfiguration is a configuration with the entry that made it. term is 0 if a snapshot has replaced that entry.
+type loggedConfiguration struct {
+	raft.Configuration
+	index, term uint64
+}
+
+// configurationAt returns the configuration at a log index, or that of the newest snapshot if it is later.
+func (r *Replica) configurationAt(index uint64) (loggedConfiguration, error) {
 	snapshots, err := r.snapshots.List()
 	if err != nil {
-		return 0, err
+		return loggedConfiguration{}, err
 	}
 	var newest raft.SnapshotMeta
 	if len(snapshots) > 0 {
 		newest = *snapshots[0]
 	}
-	index, err := r.store.LastIndex()
-	for ; err == nil && index > newest.Index; index-- {
+	last, err := r.store.LastIndex()
+	for index = min(index, last); err == nil && index > newest.Index; index-- {
 		var l raft.Log
 		if err = r.store.GetLog(index, &l); err == nil && l.Type == raft.LogConfiguration {
-			return index, nil
+			return loggedConfiguration{raft.DecodeConfiguration(l.Data), index, l.Term}, nil
 		}
 	}
-	return newest.ConfigurationIndex, err
+	return loggedConfiguration{newest.Configuration, newest.ConfigurationIndex, 0}, err
 }
 
 // IsMember reports whether this node has a configuration.

@@ -1,0 +1,41 @@
+package membership
+
+import (
+	"context"
+
+	"github.com/treenode/treenode/cluster/datadir"
+	"github.com/treenode/treenode/cluster/peer"
+)
+
+// RepeatUndoneJoins asks to join again each time that a leader shows that the entry which added this server was never
+// committed. It receives that leader's address from undone, and runs until the node stops. Call it after Form.
+//
+// Without such proof, a server that has found itself in its log never asks again: it may have been removed. A leader of
+// an earlier release gives no proof. Nor does one that has dropped the entry from its log, if the members have changed since.
+func (m *Membership) RepeatUndoneJoins(undone <-chan string) {
+	lastLogged := ""
+	for {
+		var leader string
+		select {
+		case leader = <-undone:
+		case <-m.Replica.Stopped():
+			return
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), 2*peer.HelloTimeout)
+		state := m.requestJoin(ctx, peer.Hello{ClusterID: m.Owner.ClusterID(), Peer: leader})
+		cancel()
+		if state != lastLogged {
+			lastLogged = state
+			m.Log.Info("an election has undone this node's join, so it has asked to join again", "state", state)
+		}
+		if !m.LeftOut() {
+			continue
+		}
+		// The leader has replaced the old entry, and may lose its office again before the new one arrives.
+		if err := m.Owner.Change(func(id *datadir.Identity) error { id.Joining = true; return nil }); err != nil {
+			m.Replica.Stop(err)
+			return
+		}
+		m.Form()
+	}
+}
