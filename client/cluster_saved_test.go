@@ -1,9 +1,14 @@
 package client
 
 import (
+	"fmt"
+	"reflect"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/treenode/treenode/internal/memberfile"
 )
 
 func TestAnotherClusterAtAConfiguredEndpoint(t *testing.T) {
@@ -135,4 +140,68 @@ func TestASlowSurveyKeepsAClusterThatHasJustResponded(t *testing.T) {
 			}
 		})
 	}
+}
+
+// leaveSavedCluster lets a client save a cluster of three nodes, and replaces two of them. The third is switched off.
+func (n *fakeNetwork) leaveSavedCluster() (cachePath string) {
+	n.set("a", fakeMember{"one", "a", "a b c"})
+	n.wantCall(n.client("a b"), "a")
+	n.set("a b", fakeMember{"two", "a", "a b"})
+	return memberfile.Path(n.dir, urlsOf("a b"))
+}
+
+func TestSwitchIsReportedOnce(t *testing.T) {
+	onFakeNetwork(t, func(t *testing.T, n *fakeNetwork) {
+		path := n.leaveSavedCluster()
+		c := n.client("a b")
+		var got []string
+		c.onSwitch = func(endpoint, saved string, members []string) {
+			got = append(got, fmt.Sprint(endpoint, " ", saved, " ", members))
+		}
+		n.wantCall(c, "a a")
+		n.wantCall(c, "a")
+		if want := []string{"https://a one [https://c]"}; !slices.Equal(got, want) {
+			t.Errorf("got the reports %q, want %q", got, want)
+		}
+		if left := memberfile.Read(memberfile.LeftPath(path)); left.Cluster != "" {
+			t.Errorf("got %+v for the next command, want nothing", left)
+		}
+	})
+}
+
+func TestUnreportedSwitchIsKeptForTheNextCommand(t *testing.T) {
+	onFakeNetwork(t, func(t *testing.T, n *fakeNetwork) {
+		path := n.leaveSavedCluster()
+		n.wantCall(n.client("a b"), "a a")
+		want := memberfile.State{Cluster: "one", Members: urlsOf("c"), Preferred: "https://a"}
+		if got := memberfile.Read(memberfile.LeftPath(path)); !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	})
+}
+
+func TestReadOnlyCacheOfAFormerClusterDelaysLittle(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	onFakeNetwork(t, func(t *testing.T, n *fakeNetwork) {
+		memberfile.MarkOutdated(n.leaveSavedCluster(), "one")
+		start := time.Now()
+		n.wantCall(n.client("a b"), "a a")
+		if took := time.Since(start); took > briefSurveyTime {
+			t.Errorf("the call took %v of virtual time, want at most %v", took, briefSurveyTime)
+		}
+	})
+}
+
+func TestNewLoginBeginsWithANodeOfTheSavedCluster(t *testing.T) {
+	onFakeNetwork(t, func(t *testing.T, n *fakeNetwork) {
+		n.set("a b c", fakeMember{"one", "a", "a b c"})
+		n.wantCall(n.client("a b c"), "a")
+		n.set("a", fakeMember{"two", "a", "a"})
+		n.set("b c", fakeMember{"one", "b", "a b c"})
+		n.wantCall(n.client("a b c"), "a b")
+		got, _ := memberfile.Read(memberfile.Path(n.dir, urlsOf("a b c"))).ForNewLogin(urlsOf("a b c"))
+		if want := urlsOf("b c a"); !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
 }

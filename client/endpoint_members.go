@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/treenode/treenode/internal/memberfile"
 	"github.com/treenode/treenode/internal/memberlist"
@@ -152,13 +153,26 @@ func (s *endpoints) savedCluster() string {
 	return s.members.cluster
 }
 
-// discard records that a cluster was replaced. The next process starts without its members.
-func (s *endpoints) discard(cluster string) {
+// discard records that a cluster was replaced. The next process starts without its members. discard returns them,
+// and whether the cache had the cluster until now.
+func (s *endpoints) discard(cluster string) (members []string, wasSaved bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if cluster == s.members.cluster && !s.members.discarded {
-		s.members.discarded = true
-		s.save()
+	if cluster != s.members.cluster || s.members.discarded {
+		return nil, false
+	}
+	s.members.discarded = true
+	s.save()
+	return s.members.urls, s.cacheDir != ""
+}
+
+// prefer makes calls try the endpoint with the URL u first.
+func (s *endpoints) prefer(u string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if e := s.lookup(u); e != nil {
+		e.failures, e.cooldownUntil = 0, time.Time{}
+		s.current = e
 	}
 }
 

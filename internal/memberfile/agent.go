@@ -16,13 +16,14 @@ import (
 const (
 	// DefaultRunDir is where a machine's agent usually keeps AgentFile.
 	DefaultRunDir = "/run/treenode"
-	// AgentFile is the name of the file with an Agent, which all users can read.
+	// AgentFile is the name of the file in which the agent describes its cluster. The file holds an Agent
+	// as JSON, and is readable by all users of the machine.
 	AgentFile = "cluster"
 )
 
 // Agent describes the cluster of a machine's agent.
 type Agent struct {
-	// Endpoints are the configured ones.
+	// Endpoints are the addresses in the agent's configuration.
 	Endpoints []string `json:"endpoints"`
 	// CAs holds the Fingerprints of the certificates that the agent trusts.
 	CAs []string `json:"cas,omitempty"`
@@ -44,8 +45,9 @@ func ReadAgent(runDir string) (a Agent, err error) {
 	return a, nil
 }
 
-// FromAgent returns a function for client.WithMemberSource, for a login with the given CA and endpoints. One CA may
-// serve many clusters, so the agent must also have the saved cluster's ID or, if none is saved, one of the endpoints.
+// FromAgent returns a function for client.WithMemberSource that gives a login the addresses which this machine's agent
+// knows. It gives none unless the agent is in the login's cluster: the agent must trust the login's CA, and have the
+// cluster ID that the login has saved. If the login has saved none, the two must share a configured endpoint instead.
 // An empty runDir means DefaultRunDir.
 func FromAgent(runDir, ca string, endpoints []string) func(saved string) (cluster string, urls []string) {
 	return func(saved string) (string, []string) {

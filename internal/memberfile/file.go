@@ -121,6 +121,14 @@ func (s State) Nodes(configured []string) (nodes, others []string) {
 	return nodes, others
 }
 
+// ForNewLogin is like Nodes, but begins with a node that has responded lately. A new login takes the first cluster that
+// responds, and another one may have the address of the first configured node.
+func (s State) ForNewLogin(configured []string) (nodes, others []string) {
+	nodes, others = s.Nodes(configured)
+	i := max(0, slices.IndexFunc(nodes, func(e string) bool { return address(e) == address(s.Preferred) }))
+	return slices.Concat(nodes[i:], nodes[:i]), others
+}
+
 func contains(endpoints []string, endpoint string) bool {
 	return slices.ContainsFunc(endpoints, func(e string) bool { return address(e) == address(endpoint) })
 }

@@ -54,7 +54,11 @@ func (w *Writer) run() {
 		path, s := w.path, *w.pending
 		w.pending = nil
 		w.mu.Unlock()
-		_ = write(path, s) // a read-only home is no fault
+		if write(path, s) != nil { // a read-only home is no fault
+			if old := Read(path).Cluster; old != "" && old != s.Cluster {
+				MarkOutdated(path, old)
+			}
+		}
 		w.mu.Lock()
 	}
 	close(w.done)
