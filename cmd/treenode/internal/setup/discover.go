@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 
@@ -20,6 +21,8 @@ type discovery struct {
 	clusterID string
 	// endpoints are those of the nodes that belong to a cluster.
 	endpoints []string
+	// foreign are the endpoints at which another cluster responds.
+	foreign []string
 	// waiting is set if a node responds that belongs to no cluster.
 	waiting bool
 }
@@ -59,7 +62,26 @@ func discover(ctx context.Context, ca string, endpoints []string, proxy func(*ht
 			d.clusterID, d.endpoints = id, byCluster[id]
 		}
 	}
+	for i, id := range ids {
+		if id != "" && id != d.clusterID {
+			d.foreign = append(d.foreign, endpoints[i])
+		}
+	}
 	return d, nil
+}
+
+// foreignLast returns nodes with those at whose address another cluster responds moved to the end. An invited machine
+// takes the first cluster that responds.
+func (d discovery) foreignLast(nodes []Node) []Node {
+	var own, foreign []Node
+	for _, n := range nodes {
+		if slices.Contains(d.foreign, n.API()) {
+			foreign = append(foreign, n)
+		} else {
+			own = append(own, n)
+		}
+	}
+	return append(own, foreign...)
 }
 
 // clusterAt returns the ID of the cluster at an endpoint, or "" if no node there belongs to one.

@@ -137,7 +137,7 @@ func (c *Cluster) newDraft(ctx context.Context, r InviteRequest) (*draft, error)
 		m.Replaces = r.Replace
 	}
 	inv := &Invitation{
-		Name: r.Name, Issued: time.Now().UTC(), Nodes: withoutNode(nodes, m.Replaces), CA: c.CA(),
+		Name: r.Name, Issued: time.Now().UTC(), Nodes: found.foreignLast(withoutNode(nodes, m.Replaces)), CA: c.CA(),
 		AgentToken: cmp.Or(m.PendingToken, m.AgentToken), Unconfirmed: !ms.current,
 	}
 	if isNode {

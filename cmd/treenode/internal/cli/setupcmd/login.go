@@ -198,7 +198,8 @@ func (o *loginOptions) verify(cmd *cobra.Command, l login.Login) (client.Identit
 		newClient = login.NewClient
 	}
 	warning := remote.OtherClusterWarning{Out: cmd.ErrOrStderr(), ForLogin: true}
-	c, err := newClient(client.WithUserAgent("treenode/"+cmdutil.Version), client.WithOtherClusterReport(warning.Report))
+	c, err := newClient(client.WithUserAgent("treenode/"+cmdutil.Version),
+		client.WithOtherClusterReport(warning.Report), client.WithClusterSwitchReport(warning.ReportSwitch))
 	if err != nil {
 		return client.Identity{}, cmdutil.Usagef("%w", setup.Brief(err))
 	}
