@@ -15,20 +15,26 @@ const (
 	overloadedShare = 16
 	// overloadedBacklog is how many connections the kernel keeps for an overloaded node.
 	overloadedBacklog = 128
+	// tlsCost divides these numbers of connections if each needs a handshake.
+	tlsCost = 4
 )
 
 // Listener returns a listener that takes turns with the requests. l must be the
 // socket's own listener, and only one goroutine may call Accept.
-func (g *Gate) Listener(l net.Listener) net.Listener {
+func (g *Gate) Listener(l net.Listener, withTLS bool) net.Listener {
 	if g == nil {
 		return l
 	}
-	return &listener{Listener: l, gate: g}
+	if withTLS {
+		return &listener{Listener: l, gate: g, cost: tlsCost}
+	}
+	return &listener{Listener: l, gate: g, cost: 1}
 }
 
 type listener struct {
 	net.Listener
 	gate       *Gate
+	cost       int // of a connection
 	allowance  int // connections that may be accepted before the next turn
 	overloaded bool
 }
@@ -37,10 +43,11 @@ type listener struct {
 func (l *listener) Accept() (net.Conn, error) {
 	if l.allowance == 0 {
 		_, queued := l.gate.wait(ordinary)
-		l.allowance = minAccepts + queued/normalShare
+		share := normalShare
 		if l.overloaded {
-			l.allowance = minAccepts + queued/overloadedShare
+			share = overloadedShare
 		}
+		l.allowance = (minAccepts + queued/share) / l.cost
 	}
 	l.allowance--
 	for {
@@ -70,7 +77,7 @@ func (l *listener) update(abandoned bool) {
 	switch {
 	case overloaded == l.overloaded:
 	case overloaded:
-		setBacklog(l.Listener, overloadedBacklog)
+		setBacklog(l.Listener, overloadedBacklog/l.cost)
 	default:
 		setBacklog(l.Listener, math.MaxInt32) // the system's limit applies, as at the start
 	}

@@ -18,7 +18,7 @@ func listen(t *testing.T) (*Gate, *net.TCPListener, net.Listener) {
 	}
 	g := &Gate{log: hclog.NewNullLogger(), cpus: 1} // without a pipe, nothing queues
 	t.Cleanup(func() { _ = socket.Close() })
-	return g, socket, g.Listener(socket)
+	return g, socket, g.Listener(socket, false)
 }
 
 // dial returns a connection's local address. With halfClose, it waits until the server's kernel has acknowledged that.
