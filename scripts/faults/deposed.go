@@ -7,7 +7,7 @@ import (
 )
 
 // deposers are the faults that depose the leader without killing it.
-var deposers = []string{"pause-leader", "partition-leader", "far-pause-leader", "far-partition-leader"}
+var deposers = []string{"pause-leader", "partition-leader", "hard-transfer", "far-pause-leader", "far-partition-leader"}
 
 func (b *injection) deposes() bool { return slices.Contains(deposers, b.Fault) }
 

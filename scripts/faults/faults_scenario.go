@@ -34,6 +34,8 @@ func scenarioFaults() []fault {
 		{name: "hung-then-swap", summary: "the leader's disk hangs, it is killed, and it continues with a follower that was partitioned", needs: stage.Disk,
 			partitions: true, bounds: restartBounds, inject: hungThenSwap},
 		{name: "late-answers", summary: "followers' responses reach a leader 250 ms late while another is elected; the old leader receives reads", needs: stage.Wires, clientFactor: 12, inject: lateResponses},
+		{name: "hard-transfer", summary: "the leader cut off as its successor asks for votes, for 1.2 to 2.4 s; the old leader receives reads", needs: stage.Wires,
+			partitions: true, clientFactor: 4, inject: hardTransfer},
 	}
 }
 
