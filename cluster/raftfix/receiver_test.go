@@ -103,3 +103,14 @@ func TestFollowerAheadOfSnapshotCatchesUp(t *testing.T) {
 		}
 	})
 }
+
+// A snapshot of a later term proves nothing about the log of an earlier leader.
+func TestEntriesOfEarlierLeaderAreNotSkipped(t *testing.T) {
+	f := startReceivingFollower(t)
+	if err := f.install(5, 10); err != nil { // as from a deposed leader of term 9
+		t.Fatal(err)
+	}
+	if f.send(9, 9, 4, 6, 0) {
+		t.Error("the entries of term 9 are accepted after a snapshot of term 10, want a rejection")
+	}
+}
