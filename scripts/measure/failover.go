@@ -29,23 +29,30 @@ type failoverSeries struct {
 	store        failoverStore
 	nodes        int
 	fail, repair func(node int) error
-	gaps         []time.Duration
+	// attempt is the write whose gaps are measured.
+	attempt func(ctx context.Context, node int) error
+	gaps    []time.Duration
 }
 
-// measureFailover measures for how long writes stop when the leader is killed, or falls silent. Each series has
-// a cluster of its own. They run at the same time, because they mostly wait.
+// measureFailover measures for how long writes stop when the leader is killed, or falls silent, and for how
+// long locks stop when it is killed. Each series of writes has a cluster of its own. They run at the same time, because
+// they mostly wait. The series of locks follow, on the clusters whose leaders were killed.
 func measureFailover(ctx context.Context, w workload) (failed error) {
 	if w.nodes < 3 {
 		return errors.New("a cluster needs at least 3 nodes to replace its leader")
 	}
-	var all []*failoverSeries
+	var writes, locks []*failoverSeries
 	add := func(name string, store failoverStore, silent bool) {
-		s := &failoverSeries{name: name + ", killed", store: store, nodes: w.nodes, fail: store.kill, repair: store.Start}
+		s := &failoverSeries{name: name + ", killed", store: store, nodes: w.nodes, fail: store.kill, repair: store.Start, attempt: store.write}
 		if silent {
 			s.name = name + ", silent"
 			s.fail, s.repair = store.Pause, store.Resume
+		} else {
+			locking := *s
+			locking.name, locking.attempt = s.name+": locks", store.lock
+			locks = append(locks, &locking)
 		}
-		all = append(all, s)
+		writes = append(writes, s)
 	}
 	for _, silent := range []bool{false, true} {
 		cluster, err := w.start(ctx)
@@ -53,6 +60,9 @@ func measureFailover(ctx context.Context, w workload) (failed error) {
 			return err
 		}
 		defer func() { failed = errors.Join(failed, cluster.End(ctx)) }()
+		if _, err := cluster.Client.CreateResourceClass(ctx, "CUSTOM_LOCK"); err != nil {
+			return err
+		}
 		add("treenode", treenodeStore{cluster}, silent)
 		if w.etcd == "none" {
 			continue
@@ -65,24 +75,13 @@ func measureFailover(ctx context.Context, w workload) (failed error) {
 		add("etcd", etcd, silent)
 	}
 	fmt.Printf("%d rounds each, of about 3 seconds\n", w.kills)
-	running, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
-	var series sync.WaitGroup
-	for _, s := range all {
-		series.Go(func() {
-			for len(s.gaps) < w.kills && running.Err() == nil {
-				if err := s.round(running); err != nil {
-					stop(fmt.Errorf("%s: %w", s.name, err))
-				}
-			}
-		})
-	}
-	series.Wait()
-	if err := context.Cause(running); err != nil {
-		return err
+	for _, series := range [][]*failoverSeries{writes, locks} {
+		if err := runRounds(ctx, series, w.kills); err != nil {
+			return err
+		}
 	}
 	printHeader("leader", "p50", "p90", "max")
-	for _, s := range all {
+	for _, s := range slices.Concat(writes, locks) {
 		slices.Sort(s.gaps)
 		millis := func(share float64) string { return fmt.Sprint(percentile(s.gaps, share).Milliseconds(), " ms") }
 		printRow(s.name, millis(0.5), millis(0.9), millis(1))
@@ -90,11 +89,29 @@ func measureFailover(ctx context.Context, w workload) (failed error) {
 	return nil
 }
 
+// runRounds runs some series at the same time.
+func runRounds(ctx context.Context, all []*failoverSeries, rounds int) error {
+	running, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	var series sync.WaitGroup
+	for _, s := range all {
+		series.Go(func() {
+			for len(s.gaps) < rounds && running.Err() == nil {
+				if err := s.round(running); err != nil {
+					stop(fmt.Errorf("%s: %w", s.name, err))
+				}
+			}
+		})
+	}
+	series.Wait()
+	return context.Cause(running)
+}
+
 // settle waits until all nodes accept writes, and returns the leader.
 func (s *failoverSeries) settle(ctx context.Context) (leader int, err error) {
 	err = stage.Until(ctx, stage.WaitTimeout, func() error {
 		for node := range s.nodes {
-			if err := s.store.write(ctx, node); err != nil {
+			if err := s.attempt(ctx, node); err != nil {
 				return err
 			}
 		}
@@ -120,7 +137,7 @@ func (s *failoverSeries) round(ctx context.Context) error {
 		for i := 0; writing.Err() == nil; i++ {
 			follower := (leader + 1 + i%(s.nodes-1)) % s.nodes
 			writers.Go(func() {
-				if start := time.Now(); s.store.write(writing, follower) == nil {
+				if start := time.Now(); s.attempt(writing, follower) == nil {
 					acks.add(start)
 				}
 			})

@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/treenode/treenode/scripts/stage"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 // A failoverStore is a cluster whose nodes can fail. The exported methods are as in stage.Cluster.
@@ -24,7 +25,12 @@ type failoverStore interface {
 	kill(node int) error
 	// write makes one attempt to store something new.
 	write(ctx context.Context, node int) error
+	// lock makes one attempt to take a new lock, with the requests of the store's Go client.
+	lock(ctx context.Context, node int) error
 }
+
+// lockLeaseSeconds is the lease of a lock. Nobody renews or releases it.
+const lockLeaseSeconds = 10
 
 type treenodeStore struct{ *stage.Cluster }
 
@@ -32,6 +38,42 @@ func (s treenodeStore) kill(node int) error { return s.Kill(node) }
 
 func (s treenodeStore) write(ctx context.Context, node int) error {
 	_, err := postOnce(ctx, s.Endpoint(node)+"/v1/providers", fmt.Sprintf(`{"name": %q}`, rand.Text()))
+	return err
+}
+
+// lock creates a lock, and claims it through the queue.
+func (s treenodeStore) lock(ctx context.Context, node int) error {
+	name, url := "lock_"+rand.Text(), s.Endpoint(node)+"/v1/"
+	create := fmt.Sprintf(`{"ops": [{"populate": {"providers": [{"name": %q, "inventories": {"CUSTOM_LOCK": {"total": 1}}}]}}]}`, name)
+	if _, err := postOnce(ctx, url+"txn", create); err != nil {
+		return err
+	}
+	for ticket := ""; ; {
+		body, err := postOnce(ctx, url+"claims", fmt.Sprintf(`{"find": {"question": {"below": %q, "groups": [{"resources": {"CUSTOM_LOCK": 1}}]},
+			"lease_seconds": %d, "wait_seconds": 60, "ticket": %q}}`, name, lockLeaseSeconds, ticket))
+		if err != nil {
+			return err
+		}
+		var result wire.Result
+		if err := json.Unmarshal(body, &result); err != nil || result.Waiting == nil {
+			return err
+		}
+		ticket = result.Waiting.Ticket
+	}
+}
+
+// lock gets a lease, and takes a lock with it.
+func (c *etcdCluster) lock(ctx context.Context, node int) error {
+	body, err := postOnce(ctx, c.endpoints[node]+"/v3/lease/grant", fmt.Sprintf(`{"TTL": %d}`, lockLeaseSeconds))
+	if err != nil {
+		return err
+	}
+	var lease struct{ ID string }
+	if err := json.Unmarshal(body, &lease); err != nil {
+		return err
+	}
+	name := base64.StdEncoding.EncodeToString([]byte(rand.Text()))
+	_, err = postOnce(ctx, c.endpoints[node]+"/v3/lock/lock", fmt.Sprintf(`{"name": %q, "lease": %q}`, name, lease.ID))
 	return err
 }
 
