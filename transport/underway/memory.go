@@ -4,11 +4,14 @@ import (
 	"net/http"
 	"net/netip"
 	"sync"
+
+	"github.com/treenode/treenode/internal/memlimit"
 )
 
 const (
-	// MemoryMax is the default limit, in bytes.
-	MemoryMax = 512 << 20
+	// MemoryMax is the default limit, in bytes. memoryParts reduces it to a part of a small node's memory.
+	MemoryMax   = 512 << 20
+	memoryParts = 6
 	// Uncounted is the largest size that needs no reservation. It is about what a
 	// connection uses anyway.
 	Uncounted = 64 << 10
@@ -20,19 +23,21 @@ const (
 
 // Memory is a memory budget. Create one with New. It is safe for concurrent use.
 type Memory struct {
-	max int
+	// A reservation of up to maxAlone bytes may exceed max if there is no other, or it could never succeed.
+	max, maxAlone int
 
 	mu     sync.Mutex
 	used   int
 	usedBy map[netip.Prefix]int
 }
 
-// New returns a budget of the given size. Zero means MemoryMax.
+// New returns a budget of the given size. Zero means MemoryMax, or less if the process has a low memory limit.
 func New(bytes int) *Memory {
+	m := &Memory{max: bytes, usedBy: map[netip.Prefix]int{}}
 	if bytes <= 0 {
-		bytes = MemoryMax
+		m.max, m.maxAlone = memlimit.Share(memoryParts, MemoryMax), MemoryMax
 	}
-	return &Memory{max: bytes, usedBy: map[netip.Prefix]int{}}
+	return m
 }
 
 // quota is the part of the budget that the callers in a prefix may hold: half for
@@ -71,7 +76,7 @@ func (m *Memory) Take(r *http.Request, bytes int) (release func(), ok bool) {
 	quotas := m.quotasFor(r)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.used+bytes > m.max {
+	if m.used+bytes > m.max && (m.used > 0 || bytes > m.maxAlone) {
 		return nil, false
 	}
 	for _, q := range quotas {
