@@ -656,3 +656,41 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 25m
         exp_samples: []
+  - name: TreenodeMemoryFull fires
+    interval: 1m
+    input_series:
+      - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x60'}
+      - {series: 'treenode_memory_full{job="treenode", instance="n1"}', values: '1x60'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="TreenodeMemoryFull"}', value: 1}
+  - name: TreenodeMemoryFull stays quiet
+    interval: 1m
+    input_series:
+      - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x60'}
+      - {series: 'treenode_memory_full{job="treenode", instance="n1"}', values: '0x24 1 0x30'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples: []
+  - name: TreenodeMemoryLow fires
+    interval: 1m
+    input_series:
+      - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x60'}
+      - {series: 'treenode_memory_low{job="treenode", instance="n1"}', values: '1x60'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="TreenodeMemoryLow"}', value: 1}
+  - name: TreenodeMemoryLow stays quiet
+    interval: 1m
+    input_series:
+      - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x60'}
+      - {series: 'treenode_memory_low{job="treenode", instance="n1"}', values: '0x22 1x3 0x30'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples: []

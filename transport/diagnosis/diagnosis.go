@@ -209,10 +209,7 @@ func Demotion(m wire.Member) string {
 // only that node knows: silent hosts, low memory and foreign clusters.
 func Lately(node string, c wire.Cluster, f *Findings) {
 	checkHosts(c.SilentHosts, f)
-	if m := c.LowMemory; m != nil {
-		f.Bad(wire.FindingWarn, "memory", node, fmt.Sprintf("its live heap takes %d of %d MiB, and the node may be killed if it grows", m.LiveBytes>>20, m.LimitBytes>>20),
-			"stop any client that keeps adding providers or claims (treenode watch), and delete them. Otherwise give every node more memory, and restart one at a time")
-	}
+	checkMemory(node, c, f)
 	for _, o := range c.OtherClusters {
 		f.Bad(wire.FindingFail, "clusters", node, "the node is configured to join cluster "+o.ClusterID+" at "+o.Peer+", but belongs to cluster "+c.ClusterID+": the two do not share claims",
 			"find out which of the two your services use, and stop the nodes of the other (see docs/operating/troubleshooting.md, \"Two clusters\")")

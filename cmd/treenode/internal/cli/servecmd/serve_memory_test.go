@@ -20,6 +20,9 @@ func TestMemoryLimit(t *testing.T) {
 			"sys/fs/cgroup/user.slice/memory.max":                        "1\n",
 			"sys/fs/cgroup/system.slice/treenode.service/memory.current": "1\n",
 		}, 1 << 30},
+		"a service with MemoryHigh": {map[string]string{
+			"proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "536870912\n", "sys/fs/cgroup/memory.high": "268435456\n",
+		}, 256 << 20},
 		"no limit": {map[string]string{"proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "max\n"}, math.MaxInt64},
 		"version 1, with the host's path": {map[string]string{
 			"proc/self/cgroup":                           "5:cpu,cpuacct:/docker/1234\n4:hugetlb,memory:/docker/1234\n0::/docker/1234\n",

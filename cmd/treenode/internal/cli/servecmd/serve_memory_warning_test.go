@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -15,11 +16,33 @@ func TestMemoryWarning(t *testing.T) {
 		live  int64
 		low   bool
 		lines int
-	}{{700, false, 0}, {701, true, 1}, {690, true, 1}, {900, true, 1}, {640, false, 2}, {690, false, 2}, {710, true, 3}} {
+	}{{550, false, 0}, {551, true, 1}, {540, true, 1}, {900, true, 1}, {490, false, 2}, {540, false, 2}, {560, true, 3}} {
 		w.observe(step.live)
 		low, lines := w.low.Load() != nil, strings.Count(log.String(), "\n")
 		if low != step.low || lines != step.lines {
 			t.Errorf("at %d bytes: warning %v after %d log lines, want %v after %d", step.live, low, lines, step.low, step.lines)
+		}
+	}
+}
+
+// A node that warns looks for freed memory, at a cost that does not grow with its heap.
+func TestCollectionDue(t *testing.T) {
+	for _, c := range []struct {
+		live        int64
+		took, after time.Duration
+		want        bool
+	}{
+		{400, 0, time.Hour, false},
+		{600, 0, time.Second, false},
+		{600, 0, 5 * time.Second, true},
+		{660, 0, time.Second, true},
+		{660, time.Second, 9 * time.Second, false},
+		{660, time.Second, 10 * time.Second, true},
+	} {
+		w := &memoryWatcher{limit: 1000, log: hclog.NewNullLogger(), collectionTime: c.took}
+		w.observe(c.live)
+		if got := w.collectionDue(w.collectedAt.Add(c.after)); got != c.want {
+			t.Errorf("at %d bytes, %v after a collection of %v: due = %v, want %v", c.live, c.after, c.took, got, c.want)
 		}
 	}
 }
