@@ -3,6 +3,7 @@ package locktest
 import (
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -44,6 +45,45 @@ func TestLimitedWaitGetsReleasedLock(t *testing.T) {
 		held := take(t, c)
 		time.AfterFunc(5*time.Second, func() { _ = held.Release(t.Context()) })
 		wantError(t, lock.Do(t.Context(), c, "a", lock.Options{MaxWait: time.Minute}, doNothing), nil)
+	})
+}
+
+func TestLimitedWaitWaitsAtLimit(t *testing.T) {
+	withStore(t, func(t *testing.T, store *clienttest.Store, c *client.Client) {
+		wantError(t, lock.Create(t.Context(), c, "b"), nil)
+		_, err := c.SetLimit(t.Context(), "p", "CUSTOM_LOCK", 1)
+		wantError(t, err, nil)
+		store.Always(func(node http.Handler, w http.ResponseWriter, r *http.Request) { // as for a caller in the project p
+			body, _ := io.ReadAll(r.Body)
+			r.Body = io.NopCloser(strings.NewReader(strings.Replace(string(body), `"find":{`, `"find":{"project":"p",`, 1)))
+			r.ContentLength = -1
+			node.ServeHTTP(w, r)
+		})
+		held := take(t, c)
+		for _, limit := range []time.Duration{lock.NoWait, time.Second} {
+			wantError(t, lock.Do(t.Context(), c, "b", lock.Options{MaxWait: limit}, doNothing), client.ErrLimitExceeded)
+		}
+		time.AfterFunc(5*time.Second, func() { _ = held.Release(t.Context()) })
+		wantError(t, lock.Do(t.Context(), c, "b", lock.Options{MaxWait: time.Minute}, doNothing), nil)
+	})
+}
+
+func TestLimitedWaitFollowsRestore(t *testing.T) {
+	withStore(t, func(t *testing.T, store *clienttest.Store, c *client.Client) {
+		store.Always(func(node http.Handler, w http.ResponseWriter, r *http.Request) {
+			if c.PinnedCluster() != "" {
+				clienttest.Refuse(client.CodeClusterMismatch)(node, w, r)
+				return
+			}
+			store.Always(nil) // the client has switched
+			node.ServeHTTP(w, r)
+		})
+		for _, limit := range []time.Duration{lock.NoWait, time.Minute} {
+			if err := lock.Do(t.Context(), c, "a", lock.Options{MaxWait: limit}, doNothing); client.CodeOf(err) != client.CodeClusterMismatch {
+				t.Errorf("with a MaxWait of %v: got %v, want the code %s", limit, err, client.CodeClusterMismatch)
+			}
+		}
+		wantError(t, lock.Do(client.WithFollowRestore(t.Context()), c, "a", lock.Options{MaxWait: time.Minute}, doNothing), nil)
 	})
 }
 
