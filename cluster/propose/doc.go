@@ -9,6 +9,7 @@
 // A Question is a claim that does not name its providers. The leader chooses them, for one question at
 // a time (choose.go), and can queue the claim until capacity is free (wait.go).
 //
-// A follower cannot tell whether the leader's queue or the log has rejected a command. So if it has forwarded a
-// user's explicit claim twice, the first call can still arrive and succeed after the queue has rejected the second.
+// An attempt that got no response may still reach the leader, and only a rejection that the log has stored would stop
+// it. After such an attempt, a rejection that may not be stored is reported as an unknown outcome. That tells the
+// client to make the next rejection final.
 package propose

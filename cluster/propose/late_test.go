@@ -2,6 +2,7 @@ package propose_test
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"io"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/cluster/propose"
+	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
 )
@@ -40,6 +42,49 @@ func TestRejectionAfterUnansweredForwardIsUnknown(t *testing.T) {
 			case unanswered > 0 && (e == nil || e.Code != errs.OutcomeUnknown):
 				t.Errorf("got %+v, %v after an unanswered call; want an unknown outcome", result, err)
 			}
+		})
+	}
+}
+
+// The leader's queue rejects a user's explicit claim without the log, so an unanswered call may still make that claim.
+func TestQueueRejectionAfterUnansweredForwardIsUnknown(t *testing.T) {
+	for name, c := range map[string]struct {
+		action      string
+		unanswered  int
+		replayed    bool
+		wantUnknown bool
+	}{
+		"an unanswered call":           {action: tree.WriteOwnClaims, unanswered: 1, wantUnknown: true},
+		"one call":                     {action: tree.WriteOwnClaims},
+		"a stored rejection":           {action: tree.WriteOwnClaims, unanswered: 1, replayed: true},
+		"a caller who skips the queue": {action: "treenode:consumers:write", unanswered: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				calls := 0
+				follower := hop{call: func(context.Context, peer.Verb, []byte) ([]byte, error) {
+					if calls++; calls <= c.unanswered {
+						return nil, &peer.CallError{Sent: true, Err: io.ErrUnexpectedEOF}
+					}
+					rejection := fsm.Result{Replayed: c.replayed, Refused: &tree.Error{Code: tree.CodeCapacityExceeded}}.Encode()
+					header := binary.BigEndian.AppendUint32([]byte{0}, uint32(len(rejection))) //nolint:gosec // small
+					return append(header, rejection...), nil
+				}}.start(t)
+				claim := tree.Claim{Consumers: []tree.ConsumerClaim{{
+					Consumer: tree.UUID{1}, Allocations: []tree.AllocationOf{{Provider: tree.ByUUID(tree.UUID{2}), Class: "VCPU", Amount: 1}},
+				}}}
+				ctx := propose.WithOrigin(t.Context(), propose.Origin{User: "ann", Project: "lab", Action: c.action})
+				result, err := follower.Propose(ctx, fsm.Command{RequestID: tree.UUID(uuid.Must(uuid.NewV7())), Txn: tree.Txn{Ops: []tree.Op{claim}}})
+				e, _ := errors.AsType[*errs.Error](err)
+				switch {
+				case calls != c.unanswered+1:
+					t.Errorf("got %d calls and the error %v, want %d calls", calls, err, c.unanswered+1)
+				case !c.wantUnknown && result.Refused == nil:
+					t.Errorf("got %+v, %v; want a rejection", result, err)
+				case c.wantUnknown && (e == nil || e.Code != errs.OutcomeUnknown):
+					t.Errorf("got %+v, %v; want an unknown outcome", result, err)
+				}
+			})
 		})
 	}
 }
