@@ -15,9 +15,11 @@ import (
 const lookupInterval = 15 * time.Second
 
 // keepAddresses keeps the dialer's addresses of all endpoints current until ctx ends. A holder may have reached
-// only the leader, whose machine may also be that of the name server.
+// only the leader, whose machine may also be that of the name server. The interval also spans successive holds.
 func (c *Client) keepAddresses(ctx context.Context) {
-	for delay := tickInterval; c.customHTTP == nil && pause(ctx, delay); delay = lookupInterval {
+	r := c.renewer
+	for c.customHTTP == nil && pause(ctx, max(tickInterval, time.Duration(r.nextLookup.Load())-r.now())) {
+		r.nextLookup.Store(int64(r.now() + lookupInterval))
 		all, _ := c.endpoints.withMembers()
 		for _, e := range all {
 			if u, err := url.Parse(e.url); err == nil {

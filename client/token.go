@@ -43,7 +43,8 @@ func WithTokenSource(source TokenSource) Option {
 }
 
 // WithTokenOverHTTP allows sending tokens unencrypted to other machines. Anyone
-// on the network path can then read them.
+// on the network path can then read them. So can a machine that has taken over a
+// node's address: the client dials a name's last address while the look-up is slow or fails.
 func WithTokenOverHTTP() Option {
 	return func(c *Client) *Error {
 		c.tokenOverHTTP = true

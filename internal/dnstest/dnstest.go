@@ -17,7 +17,10 @@ const (
 )
 
 // Server gives the same answer for every name.
-type Server struct{ answer atomic.Pointer[string] }
+type Server struct {
+	answer  atomic.Pointer[string]
+	queries atomic.Int64
+}
 
 // New returns a server with the given answer: an IPv4 address, Silent or Unknown.
 func New(answer string) *Server {
@@ -28,6 +31,9 @@ func New(answer string) *Server {
 
 // Set changes the answer.
 func (s *Server) Set(answer string) { s.answer.Store(&answer) }
+
+// Queries returns how many queries s has received. A look-up makes two, for IPv4 and IPv6.
+func (s *Server) Queries() int64 { return s.queries.Load() }
 
 // Resolver returns a resolver that sends its queries to s, and nothing to the network.
 func (s *Server) Resolver() *net.Resolver {
@@ -49,6 +55,7 @@ func (s *Server) serve(conn net.Conn) {
 		if _, err := io.ReadFull(conn, query); err != nil {
 			return
 		}
+		s.queries.Add(1)
 		if answer := *s.answer.Load(); answer != Silent {
 			response := respond(query, net.ParseIP(answer).To4())
 			_, _ = conn.Write(slices.Concat(binary.BigEndian.AppendUint16(nil, uint16(len(response))), response)) //nolint:gosec // a short message
