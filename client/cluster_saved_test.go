@@ -192,6 +192,23 @@ func TestReadOnlyCacheOfAFormerClusterDelaysLittle(t *testing.T) {
 	})
 }
 
+// An earlier command has left the cluster during a short outage.
+func TestClusterThatIsBackGetsTheFullSurvey(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	onFakeNetwork(t, func(t *testing.T, n *fakeNetwork) {
+		n.set("a", fakeMember{"one", "a", "a b c"})
+		c := n.client("a")
+		n.wantCall(c, "a")
+		memberfile.MarkOutdated(c.cachePath(), "one")
+		n.set("a", fakeMember{"two", "a", "a"})
+		start := time.Now()
+		c.stayOrFollow(t.Context(), c.endpoints.all[0], "two", true)
+		if took := time.Since(start); took < maxSurveyTime {
+			t.Errorf("the client waited %v of virtual time for its cluster, want %v", took, maxSurveyTime)
+		}
+	})
+}
+
 func TestNewLoginBeginsWithANodeOfTheSavedCluster(t *testing.T) {
 	onFakeNetwork(t, func(t *testing.T, n *fakeNetwork) {
 		n.set("a b c", fakeMember{"one", "a", "a b c"})
