@@ -3,7 +3,6 @@ package membership
 import (
 	"context"
 
-	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/cluster/peer"
 )
 
@@ -12,6 +11,7 @@ import (
 //
 // Without such proof, a server that has found itself in its log never asks again: it may have been removed. A leader of
 // an earlier release gives no proof. Nor does one that has dropped the entry from its log, if the members have changed since.
+// If another election undoes the repeated join while the old entry is being replaced, the server counts as removed.
 func (m *Membership) RepeatUndoneJoins(undone <-chan string) {
 	lastLogged := ""
 	for {
@@ -28,14 +28,5 @@ func (m *Membership) RepeatUndoneJoins(undone <-chan string) {
 			lastLogged = state
 			m.Log.Info("an election has undone this node's join, so it has asked to join again", "state", state)
 		}
-		if !m.LeftOut() {
-			continue
-		}
-		// The leader has replaced the old entry, and may lose its office again before the new one arrives.
-		if err := m.Owner.Change(func(id *datadir.Identity) error { id.Joining = true; return nil }); err != nil {
-			m.Replica.Stop(err)
-			return
-		}
-		m.Form()
 	}
 }
