@@ -150,6 +150,15 @@ func (n *fakeNetwork) leaveSavedCluster() (cachePath string) {
 	return memberfile.Path(n.dir, urlsOf("a b"))
 }
 
+// wantSwitch makes a call, which must succeed in the new cluster. The survey ends just as a hedged attempt is due,
+// so the call may try either node.
+func (n *fakeNetwork) wantSwitch(c *Client) {
+	n.t.Helper()
+	if _, err := n.call(c); err != nil || c.PinnedCluster() != "two" {
+		n.t.Fatalf("got %v in the cluster %q, want success in the new one", err, c.PinnedCluster())
+	}
+}
+
 func TestSwitchIsReportedOnce(t *testing.T) {
 	onFakeNetwork(t, func(t *testing.T, n *fakeNetwork) {
 		path := n.leaveSavedCluster()
@@ -158,8 +167,8 @@ func TestSwitchIsReportedOnce(t *testing.T) {
 		c.onSwitch = func(endpoint, saved string, members []string) {
 			got = append(got, fmt.Sprint(endpoint, " ", saved, " ", members))
 		}
-		n.wantCall(c, "a a")
-		n.wantCall(c, "a")
+		n.wantSwitch(c)
+		n.wantSwitch(c)
 		if want := []string{"https://a one [https://c]"}; !slices.Equal(got, want) {
 			t.Errorf("got the reports %q, want %q", got, want)
 		}
@@ -172,7 +181,7 @@ func TestSwitchIsReportedOnce(t *testing.T) {
 func TestUnreportedSwitchIsKeptForTheNextCommand(t *testing.T) {
 	onFakeNetwork(t, func(t *testing.T, n *fakeNetwork) {
 		path := n.leaveSavedCluster()
-		n.wantCall(n.client("a b"), "a a")
+		n.wantSwitch(n.client("a b"))
 		want := memberfile.State{Cluster: "one", Members: urlsOf("c"), Preferred: "https://a"}
 		if got := memberfile.Read(memberfile.LeftPath(path)); !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, want %+v", got, want)
