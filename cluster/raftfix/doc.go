@@ -86,6 +86,9 @@
 // A follower cannot recognize every mixed message, so a deposed leader of an earlier
 // release can still send one.
 //
+// A follower acknowledges the entries that its snapshot covers without comparing them. That is
+// wrong if a majority was rolled back unnoticed (see package witness), and has reused their indexes.
+//
 // If a connection to a follower breaks while its address is changing, the library
 // may garble that address in a log message. The race detector is configured to
 // ignore this (.ci/race-known).
