@@ -90,15 +90,28 @@ const (
 	usedAfterMove  = "gpu0:VGPU=1 gpu1:VGPU=1 host:VCPU=3 pool:DISK_GB=30"
 )
 
+// holdFirst makes the first consumer's claim again, with a hold and the name "vm". Only a new claim can get a lease.
+func (t *moveTest) holdFirst(hold wire.HoldConsumer) {
+	first := must(t.c.Consumer(t.Context(), consumerOf(1)))(t)
+	hold.Consumer = first.UUID
+	must(t.c.Release(t.Context(), first.UUID))(t)
+	must(t.c.Txn(t.Context(), wire.Txn{Ops: []wire.Op{
+		{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{{UUID: first.UUID, Project: "p", User: "u", Allocations: first.Allocations}}}},
+		{Hold: &hold},
+		{NameConsumer: &wire.NameConsumer{Consumer: first.UUID, Name: "vm"}},
+	}}))(t)
+}
+
+func TestMoveClaimsSparesRunningJobs(t *testing.T) {
+	m := newMoveTest(t)
+	m.holdFirst(wire.HoldConsumer{LeaseSeconds: 300})
+	wantError(t, errorOf(m.c.EditTree(t.Context(), "host", splitVGPUs, client.MoveClaims(m.move))), wire.Rejected, wire.CodeInventoryInUse)
+	m.wantUsed(usedBeforeMove)
+}
+
 func TestMoveClaims(t *testing.T) {
 	m := newMoveTest(t)
-	first := must(m.c.Consumer(t.Context(), consumerOf(1)))(t)
-	must(m.c.Release(t.Context(), first.UUID))(t) // only a new claim can get a lease
-	must(m.c.Txn(t.Context(), wire.Txn{Ops: []wire.Op{
-		{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{{UUID: first.UUID, Project: "p", User: "u", Allocations: first.Allocations}}}},
-		{Hold: &wire.HoldConsumer{Consumer: consumerOf(1), LeaseSeconds: 30}},
-		{NameConsumer: &wire.NameConsumer{Consumer: consumerOf(1), Name: "vm"}},
-	}}))(t)
+	m.holdFirst(wire.HoldConsumer{ForSeconds: 3600})
 	before := must(m.c.Consumer(t.Context(), "vm"))(t)
 	tree := must(m.c.LoadTree(t.Context(), "host"))(t)
 	ok(t, splitVGPUs(tree))
@@ -112,8 +125,8 @@ func TestMoveClaims(t *testing.T) {
 	}
 	m.wantUsed(usedAfterMove)
 	after := must(m.c.Consumer(t.Context(), "vm"))(t)
-	if after.Project != "p" || after.User != "u" || after.Fence != before.Fence || after.LeaseSeconds != 30 {
-		t.Errorf("got %+v, want the owner, fence and lease of %+v", after, before)
+	if after.Project != "p" || after.User != "u" || after.Fence != before.Fence || after.Until == nil || !after.Until.Equal(*before.Until) {
+		t.Errorf("got %+v, want the owner, fence and end of %+v", after, before)
 	}
 
 	// The Tree has the new generations, and moves claims from a provider whose name another one takes.
