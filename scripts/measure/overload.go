@@ -230,7 +230,7 @@ func (f *flood) call(deadline time.Time) bool {
 	if err != nil {
 		return false
 	}
-	resp, err := c.roundTrip(f.request(f.sent.Add(1)), deadline)
+	resp, err := c.roundTrip(f.request(f.sent.Add(1)), deadline) //nolint:bodyclose // roundTrip has closed the body
 	if err != nil || resp.Close || f.reconnect {
 		_ = c.Close() // nothing more is expected
 	} else {

@@ -28,6 +28,6 @@ func setBacklog(l net.Listener, n int) {
 // control calls f with the descriptor of a socket, unless that is closed.
 func control(socket syscall.Conn, f func(fd int)) {
 	if raw, err := socket.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) { f(int(fd)) }) //nolint:gosec // a descriptor
+		_ = raw.Control(func(fd uintptr) { f(int(fd)) })
 	}
 }
