@@ -140,6 +140,19 @@ func TestExempt(t *testing.T) {
 	}
 }
 
+// A submitted job that has its claim can start on a machine with a longer name.
+func TestHandOverWithLongerDetails(t *testing.T) {
+	s := apply(t, newState(t).WithRules(tree.RulesSixth), claimOf("VCPU", 1), leaseOf(1))
+	handOver := tree.HandOver{Consumer: uuidOf(1), From: s.HolderOf(uuidOf(1)), To: 1 << 40}
+	for consumer, want := range []bool{false, true} {
+		txn := txnOf(handOver, tree.SetDetails{Consumer: uuidOf(consumer), Details: tree.Details{Host: "machine"}})
+		apply(t, s, txn.Ops...) // a rejected transaction would pass in any case
+		if got := new(Guard).Exempt(s, 2, txn); got != want {
+			t.Errorf("with the details of consumer %d: Exempt() = %v, want %v", consumer, got, want)
+		}
+	}
+}
+
 // The allowances count from the start of a shortage, and other claims can't use up that of locks.
 func TestAllowances(t *testing.T) {
 	s, g, next := newState(t), new(Guard), 1
