@@ -55,3 +55,11 @@ func TestMemoryFullEndsOnlyNewWaits(t *testing.T) {
 		}
 	}
 }
+
+func TestWaitReportsFullMemory(t *testing.T) {
+	var got Waiting
+	_, err := fullOnce(t).ClaimInTurn(t.Context(), FindClaim{LeaseSeconds: 30}, -1, func(w Waiting) { got = w })
+	if err != nil || got.Cause != WaitingForCluster || got.Reason != "memory_full" {
+		t.Errorf("got the status %+v and the error %v, want a wait for the cluster because of memory_full", got, err)
+	}
+}

@@ -12,4 +12,5 @@ func Null[T any]() Nullable[T] { return wire.Null[T]() }
 func Value[T any](v T) Nullable[T] { return wire.Value(v) }
 
 // WaitingForCluster is the Waiting.Cause while the cluster is unavailable. The ticket keeps the claim's place.
+// Waiting.Reason is then "memory_full" if the cluster is short of memory, and otherwise empty.
 const WaitingForCluster = "cluster"

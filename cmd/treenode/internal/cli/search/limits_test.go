@@ -15,6 +15,9 @@ func TestWaitingTextGivesTheRealReason(t *testing.T) {
 		"waiting: user ann may hold 3 of PGPU and already holds 1; what is left of that is kept for claims before you; 1 before you": {
 			Cause: wire.WaitingForLimit, Reason: wire.BecauseTurn, Exceeds: limit, Ahead: 1,
 		},
+		`waiting for the cluster: it accepts no new claims, because its memory is full. An administrator can run "treenode doctor" for advice.`: {
+			Cause: "cluster", Reason: "memory_full",
+		},
 	} {
 		if got := WaitingText(w); got != want {
 			t.Errorf("got %q, want %q", got, want)
