@@ -65,6 +65,16 @@ func expectedHeapSize(dataDir string) int {
 	return int(3*largest) + 2*minHeadroom
 }
 
+// hugePageBytes returns how much of the heap should use huge pages: none if it may come close to the memory limit.
+// The kernel fills the gaps in a huge page with memory that Go has released and no longer counts, so the process
+// could be killed although its heap is within the limit.
+func hugePageBytes(heapSize int, limit int64) int {
+	if int64(heapSize) > limit/2 {
+		return 0
+	}
+	return heapSize
+}
+
 // hugePagesOnce limits the advice to once per process, because it persists.
 var hugePagesOnce sync.Once
 
@@ -75,7 +85,7 @@ func tuneGC(dataDir string, stop <-chan struct{}) {
 		return
 	}
 	applyMemoryLimit()
-	hugePagesOnce.Do(func() { adviseHugePages(expectedHeapSize(dataDir)) })
+	hugePagesOnce.Do(func() { adviseHugePages(hugePageBytes(expectedHeapSize(dataDir), debug.SetMemoryLimit(-1))) })
 	go func() {
 		tick := time.NewTicker(gcTuneInterval)
 		defer tick.Stop()

@@ -56,3 +56,12 @@ func TestGCDue(t *testing.T) {
 		}
 	}
 }
+
+func TestNoHugePagesNearTheMemoryLimit(t *testing.T) {
+	const heapSize = 320 << 20
+	for limit, want := range map[int64]int{128 << 20: 0, 512 << 20: 0, 1 << 30: heapSize} {
+		if got := hugePageBytes(heapSize, limit); got != want {
+			t.Errorf("hugePageBytes(%d, %d) = %d, want %d", heapSize, limit, got, want)
+		}
+	}
+}
