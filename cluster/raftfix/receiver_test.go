@@ -81,6 +81,7 @@ func TestFollowerAheadOfSnapshotCatchesUp(t *testing.T) {
 		if err := leader.Apply([]byte("in the snapshot"), 0).Error(); err != nil {
 			t.Fatal(err)
 		}
+		synctest.Wait() // the follower must get the entry before the snapshot replaces it
 		if err := leader.Snapshot().Error(); err != nil {
 			t.Fatal(err)
 		}
