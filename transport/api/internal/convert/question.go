@@ -188,10 +188,8 @@ func providerUUID(s *tree.State, field, name string) (tree.UUID, error) {
 	if name == "" {
 		return tree.UUID{}, nil
 	}
-	p, ok := s.Find(tree.ParseRef(name))
-	if !ok {
-		err := apierr.New(wire.CodeProviderNotFound, field, "no provider %s", apierr.Excerpt(name))
-		err.Provider = apierr.Excerpt(name)
+	p, err := findProvider(s, field, name)
+	if err != nil {
 		return tree.UUID{}, err
 	}
 	return p.UUID(), nil
