@@ -10,7 +10,7 @@ import (
 
 // Routes returns the routes of jobs, of the queue, and of what agents report. hasWebhook reports whether the node posts to a chat.
 func Routes(hasWebhook func() bool) []rest.Route {
-	b := &board{hasWebhook: hasWebhook}
+	h := &statusHandler{hasWebhook: hasWebhook}
 	return rest.WithActions(policy.ReadConsumers, policy.WriteConsumers, []rest.Route{
 		rest.ReadRoute("/v1/jobs", wire.JobList{}, listJobs, "job", "user", "mine", "login", "state", "since", "group", "active", "limit").OrHolds(),
 		{Method: http.MethodPost, Path: "/v1/jobs/search", Reads: true, Body: wire.JobQuery{}, Response: wire.JobList{}, Serve: searchJobs, AllowsHolds: true},
@@ -18,7 +18,7 @@ func Routes(hasWebhook func() bool) []rest.Route {
 		{Method: http.MethodPost, Path: "/v1/jobs/cancel", Audited: true, Body: wire.CancelRequest{}, Response: wire.CanceledJobs{}, Serve: cancelJobs, AllowsHolds: true},
 		{Method: http.MethodPost, Path: "/v1/jobs/dismiss", Audited: true, Body: wire.JobSelection{}, Response: wire.DismissedJobs{}, Serve: dismissJobs, AllowsHolds: true},
 
-		rest.ReadRoute("/v1/status", wire.Status{}, b.status, "host", "user", "mine", "login", "free", "idle", "limit"),
+		rest.ReadRoute("/v1/status", wire.Status{}, h.status, "host", "user", "mine", "login", "free", "idle", "limit"),
 		{Method: http.MethodGet, Path: "/v1/queue", Query: []string{"user", "mine", "login", "limit"}, Response: wire.Queue{}, Serve: listQueue},
 		{
 			Method: http.MethodDelete, Path: "/v1/queue", Query: []string{"user", "mine", "login"}, Audited: true, OwnAction: policy.WriteOwnClaims,

@@ -31,7 +31,7 @@ func TestUnpaginatedResponseLimits(t *testing.T) {
 		Node: node, Timeout: time.Minute, Log: hclog.NewNullLogger(), Metrics: metrics, Auth: auth.NoAuth{Missing: auth.Admin()},
 		Policy: policy.Default(), Memory: underway.New(0), Now: time.Now, NewRequestID: node.RequestID,
 	}
-	for _, r := range (limits{treeProviders: 20, names: 20}).routes() {
+	for _, r := range (sizeLimits{treeProviders: 20, names: 20}).routes() {
 		s.Handle(r)
 	}
 	serve := func(method, path, body string) *httptest.ResponseRecorder {

@@ -124,5 +124,5 @@ func (w *watcher) schedulePromptMark() {
 		p.applied = page.More
 		return
 	}
-	p.due = time.After(max(minPromptDelay, time.Duration(len(w.all.slots))*pausePerWatch))
+	p.due = time.After(max(minPromptDelay, time.Duration(len(w.service.slots))*pausePerWatch))
 }

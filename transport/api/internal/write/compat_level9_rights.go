@@ -109,16 +109,16 @@ func ownHolds(id *tree.Caller, txn *tree.Txn) (op int, ok bool) {
 	if id.Project == "" {
 		return 0, false
 	}
-	// pinned has the consumers that are known to be absent or holds of the project at the start.
+	// known has the consumers that are known to be absent or holds of the project at the start.
 	// holds has those that are holds at the current operation, and endless those that exist
 	// without an end, with the operation that made them.
-	pinned, holds, endless := map[tree.UUID]bool{}, map[tree.UUID]bool{}, map[tree.UUID]int{}
+	known, holds, endless := map[tree.UUID]bool{}, map[tree.UUID]bool{}, map[tree.UUID]int{}
 	for _, p := range txn.Preconditions {
 		switch {
 		case p.Kind == tree.ConsumerHeld && p.Project == id.Project:
-			pinned[p.Consumer], holds[p.Consumer] = true, true
+			known[p.Consumer], holds[p.Consumer] = true, true
 		case p.Kind == tree.ConsumerAbsent:
-			pinned[p.Consumer] = true
+			known[p.Consumer] = true
 		}
 	}
 	release := func(consumer tree.UUID) {
@@ -130,7 +130,7 @@ func ownHolds(id *tree.Caller, txn *tree.Txn) (op int, ok bool) {
 		switch op := op.(type) {
 		case tree.Claim:
 			for _, c := range op.Consumers {
-				ok = ok && pinned[c.Consumer] && c.Project == id.Project && c.User == id.User
+				ok = ok && known[c.Consumer] && c.Project == id.Project && c.User == id.User
 				switch {
 				case !holds[c.Consumer]: // even without allocations: a search adds them later
 					endless[c.Consumer] = i
@@ -140,7 +140,7 @@ func ownHolds(id *tree.Caller, txn *tree.Txn) (op int, ok bool) {
 			}
 		case tree.Release:
 			for _, consumer := range op.Consumers {
-				ok = ok && pinned[consumer]
+				ok = ok && known[consumer]
 				release(consumer)
 			}
 		case tree.SetHold:
@@ -149,9 +149,9 @@ func ownHolds(id *tree.Caller, txn *tree.Txn) (op int, ok bool) {
 			holds[op.Consumer] = true
 			delete(endless, op.Consumer)
 		case tree.SetName:
-			ok = pinned[op.UUID]
+			ok = known[op.UUID]
 		case tree.SetDetails:
-			ok = pinned[op.Consumer]
+			ok = known[op.Consumer]
 		}
 		if !ok {
 			return i, false
