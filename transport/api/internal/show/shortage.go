@@ -64,11 +64,11 @@ func holdersOf(providers []tree.Provider, class string) []wire.Holder {
 	return slices.Collect(maps.Values(byConsumer))
 }
 
-// LargestHolders sorts holders by their amounts. It returns the first MaxHolders, and the number of the others.
+// LargestHolders sorts holders by their amounts. It returns the first maxHolders, and the number of the others.
 func LargestHolders(all []wire.Holder) (_ []wire.Holder, more int64) {
 	slices.SortFunc(all, func(a, b wire.Holder) int {
 		return cmp.Or(cmp.Compare(b.Amount, a.Amount), cmp.Compare(a.Consumer, b.Consumer))
 	})
-	n := min(len(all), MaxHolders)
+	n := min(len(all), maxHolders)
 	return all[:n], int64(len(all) - n)
 }
