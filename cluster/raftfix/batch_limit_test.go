@@ -1,7 +1,10 @@
 package raftfix
 
 import (
+	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -17,10 +20,38 @@ func TestLimitMessageSize(t *testing.T) {
 				args.Entries = append(args.Entries, &raft.Log{Index: 8 + uint64(i), Data: make([]byte, c.sizes)})
 			}
 		}
-		limitMessageSize(&args)
+		if err := fillMessage(&args, nil); err != nil {
+			t.Fatal(err)
+		}
 		clampCommit(&args)
 		if len(args.Entries) != c.want || args.LeaderCommitIndex != 7+uint64(c.want) {
 			t.Errorf("entries of %d bytes: %d of them, commit %d; want %d", c.sizes, len(args.Entries), args.LeaderCommitIndex, c.want)
 		}
 	}
+}
+
+// A follower that returns must not make the leader hold many large entries at once.
+func TestLeaderReadsOnlyWhatItSends(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const entries = 32
+		c := newGroup(t, 3)
+		leader := c.leader()
+		behind := (leader + 1) % 3
+		c.isolate(behind)
+		for i := range entries {
+			if err := c.servers[leader].Apply(slices.Repeat([]byte{byte(i)}, maxMessageBytes/2+1), 0).Error(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		c.logs[leader].largeReads.Store(0)
+		c.net.SetPartitions(nil, nil)
+		time.Sleep(time.Minute)
+		if got, want := c.machines[behind].Logs(), c.machines[leader].Logs(); !slices.EqualFunc(got, want, slices.Equal) {
+			t.Errorf("the follower has applied %d entries, want the leader's %d", len(got), len(want))
+		}
+		// Each message takes one entry. The leader also reads the one that does not fit, and repeats some messages.
+		if got, want := c.logs[leader].largeReads.Load(), int64(3*entries); got > want {
+			t.Errorf("the leader has read %d entries for messages, want at most %d", got, want)
+		}
+	})
 }

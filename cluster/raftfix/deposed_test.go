@@ -17,13 +17,19 @@ type pausingLog struct {
 	raft.LogStore
 	index  atomic.Uint64
 	resume chan struct{}
+	// largeReads counts the reads of large entries, except as the predecessor of a message.
+	largeReads atomic.Int64
 }
 
 func (p *pausingLog) GetLog(index uint64, l *raft.Log) error {
 	if index == p.index.Load() && caller(raftLoop) == "" {
 		<-p.resume
 	}
-	return p.LogStore.GetLog(index, l)
+	err := p.LogStore.GetLog(index, l)
+	if len(l.Data) > maxMessageBytes/2 && caller("github.com/hashicorp/raft.(*Raft).setPreviousLog") == "" {
+		p.largeReads.Add(1)
+	}
+	return err
 }
 
 // Raft builds a message from several reads of the log, and does not check that it still leads. A deposed leader

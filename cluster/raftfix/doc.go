@@ -47,7 +47,7 @@
 //     TestFuturesHaveShutdownChannel, and TestCloseCompletesPendingProposals in
 //     package cluster.
 //   - Messages are limited in entries but not in bytes, and heartbeats queue behind
-//     them. See limitMessageSize. TestLimitMessageSize.
+//     them. See fillMessage. TestLimitMessageSize, TestLeaderReadsOnlyWhatItSends.
 //   - A leader accepts no commands for as long as the target of a leadership
 //     transfer does not respond. Transport.TimeoutNow has a timeout.
 //     TestTransferToUnreachableNode in package cluster/simulation.
@@ -99,7 +99,8 @@
 // Some workarounds depend on the library's internal names: functions on the call
 // stack (caller) and a field of its futures (EndWith). If a new version renames
 // them, the code still compiles, but TestCallStackNamesExist,
-// TestUnreadableSnapshotStopsFollower or TestFuturesHaveShutdownChannel fails.
+// TestUnreadableSnapshotStopsFollower, TestLeaderReadsOnlyWhatItSends or
+// TestFuturesHaveShutdownChannel fails.
 //
 // Package replica watches for a leadership transfer that hangs (issue 696) and
 // stops the node. It also avoids a transfer to a follower that may still have the

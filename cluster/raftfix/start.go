@@ -37,6 +37,8 @@ func Start(c *raft.Config, machine raft.FSM, storage Storage, t raft.Transport) 
 			}
 			return storage.MayVote()
 		}
+		s.defersReads = true
+		transport.leadership.log = s
 		t = requests
 	}
 	r, err := start(c, machine, s, storage.Snapshots, t)

@@ -60,10 +60,13 @@ func raftMutations() []mutation {
 			test:  inRaftfix("TestSentCommitIndexIsClamped"),
 		},
 		{
-			name:  "commit-clamped-too-early",
-			bug:   "a pipelined message commits entries that were dropped from it",
-			edits: []edit{{raftfix + "transport.go", "\tlimitMessageSize(args)\n\tclampCommit(args)\n\tfuture,", "\tclampCommit(args)\n\tlimitMessageSize(args)\n\tfuture,"}},
-			test:  inRaftfix("TestSentCommitIndexIsClamped"),
+			name: "commit-clamped-too-early",
+			bug:  "a pipelined message commits entries that were dropped from it",
+			edits: []edit{
+				{raftfix + "transport.go", "\tclampCommit(args)\n\tif err := p.transport", "\tif err := p.transport"},
+				{raftfix + "transport.go", "\tif err := fillMessage(args, p.", "\tclampCommit(args)\n\tif err := fillMessage(args, p."},
+			},
+			test: inRaftfix("TestSentCommitIndexIsClamped"),
 		},
 		{
 			name:  "pooled-by-address",
