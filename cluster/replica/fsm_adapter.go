@@ -62,7 +62,13 @@ func (a fsmAdapter) ApplyBatch(logs []*raft.Log) []any {
 			}
 			a.r.hooks.Applied(l.Index, l.Data)
 		}
-		responses[i] = Applied{l.Index, l.Term, results, start, ended, err}
+		if l.Term > a.r.termAtOpen {
+			responses[i] = Applied{l.Index, l.Term, results, start, ended, err}
+		} else {
+			// Raft keeps a batch and its responses until all of it is applied, which may need more memory than the
+			// node has. Nobody waits for an entry of this term, and l is a copy.
+			l.Data = nil
+		}
 		failpoint.Reach(failpoint.ApplyAfter)
 	}
 	a.r.lastDryRun.Store(nil)

@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cluster/signal"
 	"github.com/treenode/treenode/cluster/snapstore"
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/internal/memlimit"
 )
 
 // A snapshot of a large state takes seconds of CPU time and hundreds of megabytes
@@ -30,17 +31,20 @@ const (
 
 // Raft's snapshot threshold counts entries, but one entry may hold a thousand
 // commands or providers. So the replay after a restart is also limited in bytes, to
-// an amount that takes a few seconds regardless of content.
+// an amount that takes a few seconds regardless of content. Raft reads all of it
+// at once, so it must also fit into one of replayMemoryParts of the node's memory.
 const (
 	snapshotThresholdBytes = 32 << 20
+	replayMemoryParts      = 16
 	sizeCheckInterval      = time.Second
 )
 
 // snapshotBySize takes a snapshot whenever the log has grown by
-// snapshotThresholdBytes.
+// snapshotThresholdBytes, or by less on a small node.
 func (r *Replica) snapshotBySize() {
+	threshold := uint64(memlimit.Share(replayMemoryParts, snapshotThresholdBytes)) //nolint:gosec // not negative
 	for range signal.Every(sizeCheckInterval, r.stopped) {
-		if r.logged.Load()-r.loggedAtSnapshotStart.Load() < snapshotThresholdBytes {
+		if r.logged.Load()-r.loggedAtSnapshotStart.Load() < threshold {
 			continue
 		}
 		if err := r.Snapshot(); err != nil && r.Usable() == nil {

@@ -95,3 +95,16 @@ func TestConfirmRejectsEndedTerm(t *testing.T) {
 		t.Error("the term that Raft leads is not led")
 	}
 }
+
+// Raft keeps a batch until all of it is applied. At a start, a node that is nearly full has no memory for that.
+func TestReplayedEntriesAreReleased(t *testing.T) {
+	r := New(Config{Logger: hclog.NewNullLogger()}, datadir.NewOwner(t.TempDir(), datadir.Identity{}))
+	r.hooks.Applied, r.termAtOpen = func(uint64, []byte) {}, 1
+	logs := []*raft.Log{{Index: 1, Term: 1, Data: fsm.EncodeBatch(1, nil)}, {Index: 2, Term: 2, Data: fsm.EncodeBatch(2, nil)}}
+	for i, response := range (fsmAdapter{r}).ApplyBatch(logs) {
+		want := logs[i].Term > r.termAtOpen
+		if keepsData, keepsResponse := logs[i].Data != nil, response != nil; keepsData != want || keepsResponse != want {
+			t.Errorf("term %d: the data is kept: %v, and the response: %v; want %v", logs[i].Term, keepsData, keepsResponse, want)
+		}
+	}
+}

@@ -192,7 +192,7 @@ func NewServe() *cobra.Command {
 	f.IntVar(&c.EntryLevel, "entry-level", 0, "highest format level to write; one below that of \"treenode version\" keeps a "+
 		"downgrade possible (default: the highest)")
 	f.DurationVar(&c.ScrubInterval, "scrub-interval", time.Hour, "interval between checks of the files on disk for corruption")
-	f.Uint64Var(&c.SnapshotThreshold, "snapshot-threshold", 0, "write a snapshot after this many log entries, or after 32 MiB of "+
+	f.Uint64Var(&c.SnapshotThreshold, "snapshot-threshold", 0, "write a snapshot after this many log entries, or at most 32 MiB of "+
 		"log (default: 16384)")
 	a.add(cmd)
 	cmdutil.AddKeyFileFlag(f, &c.EncryptionKeyFile)
