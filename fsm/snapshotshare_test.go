@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"runtime"
 	"testing"
 	"unsafe"
 
@@ -35,5 +36,35 @@ func TestRestoredDetailsShareStrings(t *testing.T) {
 	}
 	if len(copies) != 1 {
 		t.Errorf("the restored state has %d copies of the command, want 1", len(copies))
+	}
+}
+
+// A list that grew by appending would exist twice while it is copied, and a node that is nearly full could not restart.
+func TestRestoringAggregatesAllocatesLittle(t *testing.T) {
+	const providers, each, maxBytesEach = 50, 1000, 150
+	var ops []tree.Op
+	for i := range providers {
+		id, aggregates := tree.UUID{1, byte(i)}, make([]tree.UUID, each)
+		for j := range aggregates {
+			aggregates[j] = tree.UUID{2, byte(i), byte(j >> 8), byte(j)}
+		}
+		ops = append(ops, tree.CreateProvider{UUID: id, Name: id.String()}, tree.ChangeAggregates{Mode: tree.Add, Provider: tree.ByUUID(id), Aggregates: aggregates})
+	}
+	state, _, err := tree.New().Apply(1, tree.Txn{Ops: ops}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var snapshot bytes.Buffer
+	if err := (&View{Tree: state}).WriteSnapshot(&snapshot); err != nil {
+		t.Fatal(err)
+	}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	if _, err := ReadSnapshot(&snapshot); err != nil {
+		t.Fatal(err)
+	}
+	runtime.ReadMemStats(&after)
+	if got := (after.TotalAlloc - before.TotalAlloc) / (providers * each); got > maxBytesEach {
+		t.Errorf("restoring allocates %d bytes for each aggregate, want at most %d", got, maxBytesEach)
 	}
 }

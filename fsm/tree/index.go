@@ -15,7 +15,12 @@ import (
 // indexProviders validates the provider records and builds their indexes. New nodes belong to e.
 func (s *State) indexProviders(e *persistent.Edit) error {
 	var classes, traits providerLists
-	var aggregates []aggregateKey
+	numAggregates := 0
+	s.providers.ascend(0, func(_ uint32, p *provider) bool {
+		numAggregates += len(p.aggregates)
+		return true
+	})
+	aggregates := make([]aggregateKey, 0, numAggregates) // growing it could need more memory than the node has
 	children := make([]pair, 0, s.providers.len())
 	var err error
 	s.providers.ascend(0, func(n uint32, p *provider) bool {
