@@ -14,6 +14,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/sync/singleflight"
 
+	"github.com/treenode/treenode/internal/memlimit"
 	"github.com/treenode/treenode/transport/auth"
 )
 
@@ -21,9 +22,10 @@ const (
 	// maxVerified and maxRejected are the sizes of the caches of valid and invalid tokens.
 	maxVerified = 4096
 	maxRejected = 4096
-	// maxConcurrentHashes limits the memory used for hashing. maxWaiting limits the verifications that
-	// are running or queued.
+	// maxConcurrentHashes limits the memory used for hashing. A node needs memoryPerHash for each beyond the first.
+	// maxWaiting limits the verifications that are running or queued.
 	maxConcurrentHashes = 2
+	memoryPerHash       = 256 << 20
 	maxWaiting          = 64
 	// reloadInterval is how often the file is checked for changes.
 	reloadInterval = time.Second
@@ -68,7 +70,8 @@ func open(path string, attempts *auth.Attempts, log hclog.Logger, now func() tim
 		log = hclog.NewNullLogger()
 	}
 	a := &Authenticator{
-		path: path, idAttempts: attempts, secretAttempts: attempts.Apart(), log: log, now: now, digest: auth.NewDigester(), hashSlots: make(chan struct{}, maxConcurrentHashes), lastCheck: now(),
+		path: path, idAttempts: attempts, secretAttempts: attempts.Apart(), log: log, now: now, digest: auth.NewDigester(), lastCheck: now(),
+		hashSlots: make(chan struct{}, 1+memlimit.Share(memoryPerHash, maxConcurrentHashes-1)),
 	}
 	var err error
 	a.formerlyValid, err = lru.New[auth.Digest, struct{}](maxVerified)
