@@ -12,12 +12,12 @@ import (
 func TestMemoryWarning(t *testing.T) {
 	var log strings.Builder
 	w := &memoryWatcher{limit: 1000, log: hclog.New(&hclog.LoggerOptions{Output: &log})}
-	for _, step := range []struct {
+	for i, step := range []struct {
 		live  int64
 		low   bool
 		lines int
-	}{{550, false, 0}, {551, true, 1}, {540, true, 1}, {900, true, 1}, {490, false, 2}, {540, false, 2}, {560, true, 3}} {
-		w.observe(step.live)
+	}{{550, false, 0}, {551, true, 1}, {540, true, 1}, {900, true, 1}, {490, true, 1}, {560, true, 1}, {490, true, 1}, {490, false, 2}, {540, false, 2}, {560, true, 3}} {
+		w.observe(step.live, time.Time{}.Add(time.Duration(i)*warningHold/2))
 		low, lines := w.low.Load() != nil, strings.Count(log.String(), "\n")
 		if low != step.low || lines != step.lines {
 			t.Errorf("at %d bytes: warning %v after %d log lines, want %v after %d", step.live, low, lines, step.low, step.lines)
@@ -40,7 +40,7 @@ func TestCollectionDue(t *testing.T) {
 		{660, time.Second, 10 * time.Second, true},
 	} {
 		w := &memoryWatcher{limit: 1000, log: hclog.NewNullLogger(), collectionTime: c.took}
-		w.observe(c.live)
+		w.observe(c.live, time.Time{})
 		if got := w.collectionDue(w.collectedAt.Add(c.after)); got != c.want {
 			t.Errorf("at %d bytes, %v after a collection of %v: due = %v, want %v", c.live, c.after, c.took, got, c.want)
 		}
