@@ -90,8 +90,8 @@ func apply(t *testing.T, s *tree.State, ops ...tree.Op) *tree.State {
 
 // newState returns a host with two aggregates and the permanent claim 0.
 func newState(t *testing.T) *tree.State {
-	return apply(t, tree.New(), tree.CreateResourceClass{Class: lockClass}, tree.CreateProvider{UUID: uuidOf(0), Name: host.Name},
-		tree.SetInventories{Provider: host, Inventories: inventories(1<<20, "VCPU", lockClass)},
+	return apply(t, tree.New(), tree.CreateResourceClass{Class: "CUSTOM_LOCK"}, tree.CreateProvider{UUID: uuidOf(0), Name: host.Name},
+		tree.SetInventories{Provider: host, Inventories: inventories(1<<20, "VCPU", "CUSTOM_LOCK")},
 		tree.ChangeAggregates{Provider: host, Aggregates: []tree.UUID{{1}, {2}}}, claimOf("VCPU", 0))
 }
 
@@ -103,11 +103,11 @@ func TestExempt(t *testing.T) {
 		true: {
 			"a release":             txnOf(release),
 			"a claim of nothing":    txnOf(tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: uuidOf(0)}}}),
-			"a changed claim":       txnOf(claimOf(lockClass, 0)),
+			"a changed claim":       txnOf(claimOf("CUSTOM_LOCK", 0)),
 			"a cordon":              txnOf(tree.CordonProvider{Provider: host, Reason: "repair"}),
 			"fewer aggregates":      txnOf(tree.ChangeAggregates{Provider: host, Aggregates: []tree.UUID{{1}}}),
-			"other totals":          txnOf(tree.SetInventories{Provider: host, Inventories: inventories(5, "VCPU", lockClass)}),
-			"an existing class":     txnOf(tree.CreateResourceClass{Class: lockClass}),
+			"other totals":          txnOf(tree.SetInventories{Provider: host, Inventories: inventories(5, "VCPU", "CUSTOM_LOCK")}),
+			"an existing class":     txnOf(tree.CreateResourceClass{Class: "CUSTOM_LOCK"}),
 			"an existing provider":  txnOf(tree.CreateProvider{UUID: uuidOf(1), Name: host.Name}),
 			"a single leased claim": txnOf(claimOf("VCPU", 1), leaseOf(1), nameOf(1)),
 			"an outcome":            txnOf(outcomeOf(1)),
@@ -167,7 +167,7 @@ func TestAllowances(t *testing.T) {
 	check := func(wantLease, wantLock bool) {
 		t.Helper()
 		lease := g.Exempt(s, 2, txnOf(claimOf("VCPU", next), leaseOf(next)))
-		lock := g.Exempt(s, 2, txnOf(claimOf(lockClass, next), leaseOf(next)))
+		lock := g.Exempt(s, 2, txnOf(claimOf("CUSTOM_LOCK", next), leaseOf(next)))
 		if lease != wantLease || lock != wantLock {
 			t.Errorf("with %d consumers, a lease passes: %v, and a lock: %v; want %v and %v", next, lease, lock, wantLease, wantLock)
 		}

@@ -119,8 +119,10 @@ func (g *Guard) Lead(ctx context.Context) {
 		if g.Rating() != full {
 			transferAt = time.Now().Add(transferDelay)
 		} else if s.canReplaceLeader() && time.Now().After(transferAt) {
-			err := g.Replica.HandToAny(ctx, s.successors)
-			g.Log.Warn("this node is short of memory, so it has asked a voter with more to lead", "error", err)
+			g.Log.Warn("this node is short of memory, so it asks a voter with more to lead")
+			if err := g.Replica.HandToAny(ctx, s.successors); err != nil && ctx.Err() == nil { // a transfer ends ctx
+				g.Log.Warn("leadership was not transferred; will retry", "error", err)
+			}
 			transferAt = time.Now().Add(transferDelay)
 		}
 		interval := checkInterval
