@@ -147,7 +147,10 @@ func (c *Client) Claim(ctx context.Context, claims ...ConsumerClaim) (Result, er
 func (c *Client) ClaimFound(ctx context.Context, f FindClaim) (Result, error) {
 	// A search can be slow, so it is not batched.
 	poll := &queuePoll{claim: &f}
-	result, err := c.mutateAs(ctx, request{effect: deduplicated, method: http.MethodPost, path: path("claims"), bodyFor: poll.body, attempts: &poll.attempts}, nil)
+	result, err := c.mutateAs(ctx, request{
+		effect: deduplicated, method: http.MethodPost, path: path("claims"),
+		bodyFor: poll.body, attempts: &poll.attempts, canWait: !poll.isQueued(),
+	}, nil)
 	if err != nil && f.WaitSeconds > 0 {
 		c.leaveQueue(ctx, poll)
 	}
