@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/scripts/stage"
 )
 
@@ -115,11 +116,16 @@ func cpuModel() string {
 // start starts a cluster with one spare node. Its data is removed with the command's temporary
 // directory.
 func (w workload) start(ctx context.Context, args ...string) (*stage.Cluster, error) {
+	return w.startWith(ctx, nil, args...)
+}
+
+// startWith is like start, with options for the cluster's client.
+func (w workload) startWith(ctx context.Context, options []client.Option, args ...string) (*stage.Cluster, error) {
 	dir, err := os.MkdirTemp(w.dir, "")
 	if err != nil {
 		return nil, err
 	}
-	return stage.StartCluster(ctx, stage.Config{Program: w.binary, Dir: dir, Nodes: w.nodes, Spare: 1, Loopback: true, Args: args})
+	return stage.StartCluster(ctx, stage.Config{Program: w.binary, Dir: dir, Nodes: w.nodes, Spare: 1, Loopback: true, Args: args, Client: options})
 }
 
 // residentKB returns a process's resident memory.

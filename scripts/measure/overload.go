@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -21,6 +22,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/transport/certs"
 )
 
 const (
@@ -33,7 +35,8 @@ const (
 	recoveryTime        = 2 * time.Second
 )
 
-// overloadRow is a kind of traffic. request returns the nth request.
+// overloadRow is a kind of traffic. request returns the nth request. Without it, one
+// Go client lists providers over TLS.
 type overloadRow struct {
 	name      string
 	reconnect bool // each request has a connection of its own
@@ -57,6 +60,7 @@ func overloadRows(provider string) []overloadRow {
 		}},
 		{name: "Placement, lists of 100 providers", request: func(int64) string { return httpRequest("GET", "/resource_providers", "") }},
 		{name: "reads, each on a new connection", request: read, reconnect: true},
+		{name: "Go client over TLS, lists of 100 providers"},
 	}
 }
 
@@ -74,8 +78,17 @@ func measureOverload(ctx context.Context, w workload) error {
 
 func (w workload) overload(ctx context.Context, row int) (failed error) {
 	leader, _, _ := strings.Cut(w.target, ",")
+	var options []client.Option
 	if w.target == "" {
-		cluster, err := w.start(ctx)
+		var args []string
+		if overloadRows("")[row].request == nil {
+			config, tlsArgs, err := w.certificates(ctx)
+			if err != nil {
+				return err
+			}
+			options, args = []client.Option{client.WithTLS(config)}, tlsArgs
+		}
+		cluster, err := w.startWith(ctx, options, args...)
 		if err != nil {
 			return err
 		}
@@ -97,7 +110,7 @@ func (w workload) overload(ctx context.Context, row int) (failed error) {
 		}
 		leader = cluster.Endpoint(node)
 	}
-	c, err := client.New([]string{leader})
+	c, err := client.New([]string{leader}, options...)
 	if err != nil {
 		return err
 	}
@@ -115,6 +128,12 @@ func (w workload) overload(ctx context.Context, row int) (failed error) {
 		return err
 	}
 	f := &flood{overloadRow: overloadRows(provider)[row], endpoint: endpoint}
+	f.list = func(deadline time.Time) bool {
+		ctx, cancel := context.WithDeadline(client.WithEndpoint(ctx, leader), deadline) // the followers would add capacity
+		defer cancel()
+		_, err := c.ProvidersPage(ctx, client.ProviderFilter{}, overloadProviders, "")
+		return err == nil
+	}
 	defer f.closeIdle()
 	f.closedLoop(capacityTime / 2) // to warm up
 	capacity := f.closedLoop(capacityTime)
@@ -137,6 +156,20 @@ func (w workload) overload(ctx context.Context, row int) (failed error) {
 	percent := func(share float64) string { return fmt.Sprintf("%.0f%%", 100*share) }
 	printRow(f.name, int(capacity), percent(overloaded[0]), percent(overloaded[1]), percent(min(recovered[0], recovered[1])), after.Term-before.Term)
 	return nil
+}
+
+// certificates returns a client's TLS configuration and the matching flags for nodes.
+func (w workload) certificates(ctx context.Context) (*tls.Config, []string, error) {
+	for _, args := range [][]string{{"cert", "ca"}, {"cert", "node", "n", "--host", "127.0.0.1"}} {
+		cmd := exec.CommandContext(ctx, w.binary, args...) //nolint:gosec // the program to measure
+		cmd.Dir = w.dir
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return nil, nil, fmt.Errorf("%w: %s", err, out)
+		}
+	}
+	dir := filepath.Join(w.dir, "certs")
+	config, err := certs.Client(dir+"/api-ca.crt", "", "")
+	return config, []string{"--tls-cert", dir + "/n/api.crt", "--tls-key", dir + "/n/api.key"}, err
 }
 
 // createHosts creates overloadProviders hosts unless they exist, and returns the name of one.
@@ -179,6 +212,7 @@ func limitCPU(pid int, groups *[]string) error {
 type flood struct {
 	overloadRow
 	endpoint *url.URL
+	list     func(deadline time.Time) bool // for a row without requests
 	sent     atomic.Int64
 	running  sync.WaitGroup
 
@@ -226,6 +260,9 @@ func (f *flood) openLoop(perSecond float64, duration time.Duration) *atomic.Int6
 
 // call reports whether one request succeeds before the deadline, at which it hangs up.
 func (f *flood) call(deadline time.Time) bool {
+	if f.request == nil {
+		return f.list(deadline)
+	}
 	c, err := f.connect(deadline)
 	if err != nil {
 		return false

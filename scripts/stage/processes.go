@@ -174,7 +174,12 @@ func (p *Processes) Len() int { return len(p.nodes) }
 func (p *Processes) Name(node int) string { return fmt.Sprintf("n%d", node+1) }
 
 // Endpoint implements Fleet.
-func (p *Processes) Endpoint(node int) string { return "http://" + p.nodes[node].API }
+func (p *Processes) Endpoint(node int) string {
+	if slices.Contains(p.config.Args, "--tls-cert") {
+		return "https://" + p.nodes[node].API
+	}
+	return "http://" + p.nodes[node].API
+}
 
 // Peer implements Fleet.
 func (p *Processes) Peer(node int) string { return p.nodes[node].Peer }
