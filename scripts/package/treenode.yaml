@@ -115,8 +115,8 @@ bootstrap_expect: 3
 # interval between checks of the files on disk for corruption
 #scrub_interval: 1h0m0s
 
-# write a snapshot after this many log entries, or after 32 MiB of log (default:
-# 16384)
+# write a snapshot after this many log entries, or at most 32 MiB of log
+# (default: 16384)
 #snapshot_threshold: 0
 
 # authentication: noauth2 trusts the token (user:project), keystone asks
