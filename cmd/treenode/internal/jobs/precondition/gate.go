@@ -87,7 +87,11 @@ func updatePredecessors(ctx context.Context, c *client.Client, owner wire.JobSel
 	}
 	owner.Jobs = slices.Sorted(maps.Keys(ids))
 	owner.States = []string{wire.JobDone, wire.JobFailed, wire.JobTimeout, wire.JobCanceled, wire.JobLost}
+	start := time.Now()
 	list, err := c.Jobs(ctx, wire.JobQuery{JobSelection: owner})
+	for p := range all {
+		p.discountOutage(time.Since(start), err != nil)
+	}
 	if err != nil {
 		return err
 	}
@@ -102,6 +106,18 @@ func updatePredecessors(ctx context.Context, c *client.Client, owner wire.JobSel
 		p.update(states)
 	}
 	return nil
+}
+
+// discountOutage stops the time of a request from counting against the predecessors, because they can't report their
+// outcomes during an outage. After a failed request, their time starts again.
+func (p *Predecessors) discountOutage(took time.Duration, failed bool) {
+	for id, since := range p.pending {
+		if failed {
+			p.pending[id] = time.Time{}
+		} else if !since.IsZero() {
+			p.pending[id] = since.Add(took)
+		}
+	}
 }
 
 // update applies the predecessors' current states. states has only the jobs that are neither waiting nor running.

@@ -1,0 +1,3 @@
+package precondition
+
+import _ "github.com/treenode/treenode/internal/testenv"
