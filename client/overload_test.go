@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -146,5 +147,28 @@ func TestOnlySurplusDialsAreCanceled(t *testing.T) {
 		if got := canceled.Load(); got != surplus {
 			t.Errorf("got %d canceled dials, want %d", got, surplus)
 		}
+	})
+}
+
+// The request of a canceled Hold may have made a claim, which would otherwise stay until its lease ends.
+func TestDepartureIsNeverHeldBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := &overloadedNode{}
+		c, err := New([]string{"node:1"}, WithHTTPClient(&http.Client{Transport: node}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		l := &c.endpoints.current.pool.limiter
+		l.markOverloaded()
+		l.inFlight = minInFlight
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		var leaving sync.WaitGroup
+		leaving.Go(func() { c.leaveQueue(ctx, &queuePoll{claim: &FindClaim{Ticket: wire.TicketNew}, attempts: 1}) })
+		synctest.Wait()
+		if got := node.received.Load(); got != 1 {
+			t.Errorf("got %d departures at once, want 1", got)
+		}
+		leaving.Wait()
 	})
 }
