@@ -19,6 +19,9 @@ import (
 // result. Each further attempt uses an ID derived from the request ID, the Question and the attempt
 // number. An attempt is proposed only after the previous one was rejected, so at most one is accepted,
 // whichever node proposes it.
+//
+// A client ends the attempts by sending a claim without consumers under the next ID. Leaders of 659cc6ac and
+// earlier go on after it, so during an upgrade a delayed attempt that has lost a race can still succeed.
 
 // NoteName is the name shown for a marker in lists of operations.
 const NoteName = "question"
@@ -99,6 +102,9 @@ func (v *View) Asked(id tree.UUID, q Question) (result *Result, next tree.UUID, 
 		r, err := stored.result()
 		if err != nil || r.Refused == nil {
 			return &r, id, err
+		}
+		if r.Refused.Code == tree.CodeInvalid && r.Refused.Field == "consumers" { // every choice has consumers
+			return reject(errIDReused(id))
 		}
 		next = q.derive(id, deriveRetry, binary.BigEndian.AppendUint64(nil, attempt))
 		if stored, rejected = v.lookup(next); rejected != nil {

@@ -77,6 +77,21 @@ func TestAsked(t *testing.T) {
 	}
 }
 
+// A claim without consumers under the next ID ends the attempts.
+func TestAskedAfterAttemptsWereEnded(t *testing.T) {
+	j := newTestLog(t, nil)
+	j.seedState()
+	q, id := Question{1}, j.id()
+	much := tree.Claim{Consumers: []tree.ConsumerClaim{claim(200, "spare", "VCPU", 100), claim(201, "spare", "VCPU", 1)}}
+	wantRejection(t, j.choose(id, q, much), tree.CodeCapacityExceeded)
+	wantRejection(t, j.choose(id, q, tree.Claim{}), tree.CodeInvalid)
+	result, _, err := j.m.View().Asked(id, q)
+	if err != nil || result == nil {
+		t.Fatalf("Asked() = %+v, %v; want a rejection", result, err)
+	}
+	wantRejection(t, *result, tree.CodeRequestIDReused)
+}
+
 // An evicted ID may have been executed, so it never gets a new attempt.
 func TestAskedWithExpiredID(t *testing.T) {
 	j := newTestLog(t, nil)
