@@ -212,3 +212,49 @@ func TestNodeRemovedRightAfterItsJoinStaysOut(t *testing.T) {
 		g.wantStaysRemoved(n4)
 	})
 }
+
+// A leader that removes itself may lose its leadership before it learns of the commit.
+func TestLeaderStopsAlthoughItMissedTheCommitOfItsRemoval(t *testing.T) {
+	for name, happen := range map[string]func(*scalingGroup){
+		"nothing": func(*scalingGroup) {},
+		"a restart": func(g *scalingGroup) {
+			g.nodes[0].close()
+			g.nodes[0].open()
+		},
+		"the next leader is unknown to it": func(g *scalingGroup) {
+			n4 := g.add()
+			n4.config.Join = []string{g.nodes[1].addr()}
+			g.isolate(g.nodes[0]) // also from the new node
+			n4.open()
+			eventually(g.t, "n4 leads", func(ctx context.Context) error { return g.nodes[1].node.TransferLeadership(ctx, "n4") })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runScalingGroup(t, 1, 3, 0, func(g *scalingGroup) {
+				n1, n2 := g.nodes[0], g.nodes[1]
+				eventually(g.t, "n1 leads", func(ctx context.Context) error { return n1.node.TransferLeadership(ctx, "n1") })
+				g.write()
+				g.network.SetLag(n1.addr(), 50*time.Millisecond)
+				removal := make(chan error, 1)
+				ctx, cancel := context.WithCancel(g.t.Context())
+				go func() { removal <- n1.node.RemoveMember(ctx, "n1") }()
+				for n2.node.Node().Stats().Voters != 2 {
+					time.Sleep(time.Millisecond)
+				}
+				g.isolate(n1)
+				g.network.ResetStreams(n1.addr())
+				time.Sleep(10 * time.Second)
+				cancel()
+				if err, failure := <-removal, n1.node.Failure(); err == nil || failure != nil {
+					g.t.Fatalf("n1 is cut off: got the error %v and the failure %v, want an error and no failure", err, failure)
+				}
+				happen(g)
+				g.isolate()
+				time.Sleep(10 * time.Second)
+				if err := n1.node.Failure(); !errors.Is(err, cluster.ErrRemoved) {
+					g.t.Errorf("got the failure %v, want %v", err, cluster.ErrRemoved)
+				}
+			})
+		})
+	}
+}
