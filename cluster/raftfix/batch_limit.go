@@ -17,9 +17,9 @@ const unreadEntry raft.LogType = math.MaxUint8
 // raftFill is the function of hashicorp/raft that reads the entries of a message.
 const raftFill = "github.com/hashicorp/raft.(*Raft).setNewLogs"
 
-// fillsMessage reports whether raftFill has called its caller. It is cheaper than the function caller, because
+// isCalledByRaftFill reports whether raftFill has called its caller. It is cheaper than the function caller, because
 // it runs for every entry that is sent.
-func fillsMessage() bool {
+func isCalledByRaftFill() bool {
 	var callers [1]uintptr
 	frame, _ := runtime.CallersFrames(callers[:runtime.Callers(3, callers[:])]).Next()
 	return frame.Function == raftFill
