@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/internal/treetime"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -31,7 +32,7 @@ func (f *groupFigures) add(e *Entry) {
 func (f *groupFigures) show(g *wire.JobGroup) {
 	if f.next != nil {
 		g.Position = int64(f.next.Position)
-		g.ExpectedStart = optionalTime(f.next.Start)
+		g.ExpectedStart = treetime.Optional(f.next.Start)
 	}
 	if f.measured > 0 {
 		g.GPUUse = &wire.JobGPUUse{MeanUtilization: int64(math.Round(f.weighted / f.measured)), PeakMemoryMiB: int64(f.peakMiB)}

@@ -3,7 +3,6 @@ package joblist
 import (
 	"cmp"
 	"strconv"
-	"time"
 
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/jobid"
@@ -27,20 +26,13 @@ var signalHints = map[uint8]string{
 	143: ", as after SIGTERM",
 }
 
-func optionalTime(t tree.Time) *time.Time {
-	if t == 0 {
-		return nil
-	}
-	return new(treetime.UTC(t))
-}
-
 // Show returns a job without its log, and without what the queue says of it.
 func (src *Source) Show(e *Entry) wire.Job {
 	j := wire.Job{
 		ID: e.ID.String(), Name: e.Name, User: e.Person(), Project: e.Project, State: e.State.String(), Reason: e.Reason,
 		Machine: e.Machine, Host: e.Host, Command: e.Command, Wants: e.Wants, OutOfTouch: e.OutOfTouch,
 		After: e.After, MaxRunning: int64(e.MaxRunning), Held: e.Deferral != jobrule.NotDeferred,
-		SubmittedAt: treetime.UTC(e.Submitted), StartedAt: optionalTime(e.Started),
+		SubmittedAt: treetime.UTC(e.Submitted), StartedAt: treetime.Optional(e.Started),
 	}
 	if !e.Consumer.IsZero() {
 		j.Consumer = e.Consumer.String()
@@ -55,7 +47,7 @@ func (src *Source) Show(e *Entry) wire.Job {
 		j.GPUUse = &wire.JobGPUUse{MeanUtilization: int64(use.MeanPercent), PeakMemoryMiB: int64(use.PeakMiB)}
 	}
 	if e.State.Ended() {
-		j.EndedAt = optionalTime(e.ended())
+		j.EndedAt = treetime.Optional(e.ended())
 	}
 	switch e.State {
 	case tree.JobWaiting:
@@ -69,7 +61,7 @@ func (src *Source) Show(e *Entry) wire.Job {
 			j.Reason = cmp.Or(src.partReason(e), j.Reason)
 		}
 		if hold, _ := src.State.HoldOf(e.Consumer); hold.IdleStop != 0 && !j.Stopping {
-			j.IdleStopAt = optionalTime(hold.IdleStop)
+			j.IdleStopAt = treetime.Optional(hold.IdleStop)
 			j.Reason = "its GPUs are idle, and another job waits; to keep it: treenode claim extend " + j.ID
 		}
 	case tree.JobDone:
