@@ -74,7 +74,8 @@ func (v *View) For(user string) *View {
 
 // Asked looks up a scheduling request. It returns either its result, which may be a rejection of the
 // ID, or the ID to use for the next attempt. If next equals id, the choice must be proposed together
-// with its Note.
+// with its Note. If a client has ended the attempts, the result is a rejection, and next is the ID that
+// the client used for that.
 func (v *View) Asked(id tree.UUID, q Question) (result *Result, next tree.UUID, err error) {
 	reject := func(e *tree.Error) (*Result, tree.UUID, error) {
 		return &Result{Index: v.Index, Revision: v.Tree.Revision(), Refused: e}, id, nil
@@ -98,13 +99,15 @@ func (v *View) Asked(id tree.UUID, q Question) (result *Result, next tree.UUID, 
 	default:
 		return reject(errIDReused(id))
 	}
+	next = id
 	for attempt := uint64(1); ; attempt++ {
 		r, err := stored.result()
 		if err != nil || r.Refused == nil {
 			return &r, id, err
 		}
 		if r.Refused.Code == tree.CodeInvalid && r.Refused.Field == "consumers" { // every choice has consumers
-			return reject(errIDReused(id))
+			result, _, err = reject(errIDReused(id))
+			return result, next, err
 		}
 		next = q.derive(id, deriveRetry, binary.BigEndian.AppendUint64(nil, attempt))
 		if stored, rejected = v.lookup(next); rejected != nil {
