@@ -17,6 +17,7 @@ import (
 type stream struct {
 	c             *call
 	reservedBytes int // memory to reserve while streaming
+	values        int // appended so far
 	chunk         bytes.Buffer
 	out           io.Writer // nil before the first chunk
 	zip           *gzip.Writer
@@ -47,9 +48,16 @@ func (s *stream) writeValue(v any) bool {
 	return s.flushIfFull()
 }
 
+// valuesPerYield is so small that hundreds of lists together reach their next yield within Raft's timeouts.
+const valuesPerYield = 32
+
 // flushIfFull sends the chunk if it is large enough, and reports whether the caller
-// should continue.
+// should continue. It also lets a node that is short of CPU time pause the response.
 func (s *stream) flushIfFull() bool {
+	if node, ok := s.c.node.(interface{ Yield() }); ok && s.values%valuesPerYield == 0 {
+		node.Yield()
+	}
+	s.values++
 	if s.chunk.Len() > underway.Uncounted {
 		s.flush()
 	}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/google/uuid"
@@ -50,6 +51,26 @@ func populatedNode(t *testing.T, n int) *storetest.Node {
 	}
 	do(claim)
 	return node
+}
+
+type yieldCounter struct {
+	Node
+	yields atomic.Int64
+}
+
+func (n *yieldCounter) Yield() { n.yields.Add(1) }
+
+func TestLongListsYield(t *testing.T) {
+	const want = 10
+	node := &yieldCounter{Node: populatedNode(t, want*valuesPerYield)}
+	url := serve(t, node, Config{})
+	for _, path := range []string{"/resource_providers", "/resource_providers/" + uuid1 + "/allocations"} {
+		r, body := send(t, "GET", url+path, "1.39", "")
+		wantStatus(t, 200, r, body)
+		if got := node.yields.Swap(0); got != want {
+			t.Errorf("%s: got %d yields, want %d", path, got, want)
+		}
+	}
 }
 
 // A long list is streamed and arrives complete; a short one has a Content-Length.
