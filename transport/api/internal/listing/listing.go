@@ -77,9 +77,10 @@ func Stream[E, W any](state wire.State, name string, elements []E, show func(E) 
 			return err
 		}
 		encode := rest.NewEncoder(w)
+		comma := []byte{','} // io.WriteString would allocate it for each element
 		for i, e := range elements {
 			if i > 0 {
-				if _, err := io.WriteString(w, ","); err != nil {
+				if _, err := w.Write(comma); err != nil {
 					return err
 				}
 			}
