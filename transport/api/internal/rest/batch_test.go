@@ -20,7 +20,8 @@ func TestBlockedWriteDelaysOthersBriefly(t *testing.T) {
 				}
 				<-second
 			}
-			serveTasks(&workerPool{}, tasks) // this pool keeps no goroutines
+			serveTasks(newWorkerPool(), tasks)
+			defer time.Sleep(workerLifetime) // synctest fails if a worker remains
 			if got := time.Since(start); got != want {
 				t.Errorf("handsOver %v: the second write waited for %v, want %v", handsOver, got, want)
 			}
