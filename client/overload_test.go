@@ -105,17 +105,24 @@ func TestClientLimitsRequestsAfterOverload(t *testing.T) {
 	}
 }
 
+// newClientAtItsLimit returns a client that holds back every limited request to node.
+func newClientAtItsLimit(t *testing.T, node *overloadedNode) *Client {
+	t.Helper()
+	c, err := New([]string{"node:1"}, WithHTTPClient(&http.Client{Transport: node}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := &c.endpoints.current.pool.limiter
+	l.markOverloaded()
+	l.inFlight = minInFlight
+	return c
+}
+
 func TestHoldThatWasHeldBackSendsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := &overloadedNode{}
-		c, err := New([]string{"node:1"}, WithHTTPClient(&http.Client{Transport: node}))
-		if err != nil {
-			t.Fatal(err)
-		}
-		l := &c.endpoints.current.pool.limiter
-		l.markOverloaded()
-		l.inFlight = minInFlight
-		err = callWithin(c, limitDoubling/2, func(ctx context.Context, c *Client) error {
+		c := newClientAtItsLimit(t, node)
+		err := callWithin(c, limitDoubling/2, func(ctx context.Context, c *Client) error {
 			_, err := c.Hold(ctx, FindClaim{}, HoldOptions{})
 			return err
 		})
@@ -154,13 +161,7 @@ func TestOnlySurplusDialsAreCanceled(t *testing.T) {
 func TestDepartureIsNeverHeldBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := &overloadedNode{}
-		c, err := New([]string{"node:1"}, WithHTTPClient(&http.Client{Transport: node}))
-		if err != nil {
-			t.Fatal(err)
-		}
-		l := &c.endpoints.current.pool.limiter
-		l.markOverloaded()
-		l.inFlight = minInFlight
+		c := newClientAtItsLimit(t, node)
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		var leaving sync.WaitGroup
