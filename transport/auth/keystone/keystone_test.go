@@ -482,6 +482,17 @@ func TestManyBadTokens(t *testing.T) {
 	}
 }
 
+// watchedContext counts the calls of Done, which a caller makes once it has joined a validation.
+type watchedContext struct {
+	context.Context
+	watchers *atomic.Int64
+}
+
+func (c watchedContext) Done() <-chan struct{} {
+	c.watchers.Add(1)
+	return c.Context.Done()
+}
+
 // While Keystone hangs, there is one request per token, concurrency is limited, and callers return when
 // their contexts expire.
 func TestSlowKeystone(t *testing.T) {
@@ -501,33 +512,40 @@ func TestSlowKeystone(t *testing.T) {
 	before := w.validations()
 	var same, others sync.WaitGroup
 	one := w.Issue(authtest.Grant{User: "u"})
-	for range 50 {
-		same.Go(func() { w.wantStatus("the same token", request(one), 200) })
+	const sameCallers, otherTokens = 50, 3 * maxConcurrentValidations
+	var joined atomic.Int64
+	for range sameCallers {
+		r := request(one).WithContext(watchedContext{t.Context(), &joined})
+		same.Go(func() { w.wantStatus("the same token", r, 200) })
 	}
-	for range 3 * maxConcurrentValidations {
+	for range otherTokens {
 		token := w.Issue(authtest.Grant{User: "u"})
 		others.Go(func() { w.wantStatus("a token of many", request(token), 200) })
 	}
-	deadline := time.Now().Add(20 * time.Second)
-	for active.Load() < maxConcurrentValidations && time.Now().Before(deadline) {
+	// A caller that came later would find the queue full, or its token's validation over.
+	deadline := time.Now().Add(time.Minute)
+	for active.Load() < maxConcurrentValidations || w.waiting.Load() < otherTokens+1 || joined.Load() < sameCallers {
+		if time.Now().After(deadline) {
+			t.Errorf("%d validations run, %d run or wait, and %d callers share one; want %d, %d and %d",
+				active.Load(), w.waiting.Load(), joined.Load(), maxConcurrentValidations, otherTokens+1, sameCallers)
+			break
+		}
 		time.Sleep(time.Millisecond)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
 	w.wantStatus("who has no time", request(w.Issue(authtest.Grant{User: "u"})).WithContext(ctx), 503)
-	for range maxWaiting {
-		w.waiting.Add(1)
-	}
+	w.waiting.Add(maxWaiting)
 	w.wantStatus("who comes when the queue is full", request(w.Issue(authtest.Grant{User: "u"})), 503)
 	w.waiting.Add(-maxWaiting)
 	close(release)
 	same.Wait()
 	others.Wait()
 	if n := peak.Load(); n > maxConcurrentValidations {
-		t.Errorf("%d questions at once", n)
+		t.Errorf("%d validations ran at once, want at most %d", n, maxConcurrentValidations)
 	}
-	if n := w.validations() - before; n > 3*maxConcurrentValidations+2 {
-		t.Errorf("%d questions about %d tokens", n, 3*maxConcurrentValidations+2)
+	if n := w.validations() - before; n > otherTokens+2 {
+		t.Errorf("got %d validations, want at most one for each of %d tokens", n, otherTokens+2)
 	}
 }
 
