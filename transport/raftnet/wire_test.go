@@ -141,7 +141,7 @@ func TestSlowHandshakes(t *testing.T) {
 	stop := make(chan struct{})
 	defer close(stop)
 	go func() { // each byte arrives in time, but the whole preamble does not
-		for _, b := range []byte("NRN\x01\x02\x01cxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx") {
+		for _, b := range appendPreamble(nil, preamble{kind: kindCall, clusterID: strings.Repeat("c", maxClusterIDLen)})[1:] {
 			select {
 			case <-stop:
 				return
