@@ -9,6 +9,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -161,8 +162,23 @@ func TestIdleConnsPerPeer(t *testing.T) {
 func TestBurst(t *testing.T) {
 	noLeaks(t)
 	const calls = 300
-	a := listen(t, "c", func(c *Config) { c.Limits.DialsPerPeerMax, c.Limits.IdleConnsPerPeerMax = 2, calls })
+	a := listen(t, "c", func(c *Config) {
+		c.Limits.DialsPerPeerMax, c.Limits.IdleConnsPerPeerMax, c.Limits.HandshakeTimeout = 2, calls, testTimeout
+	})
 	b := listen(t, "c")
+	// A call takes a released connection only if that comes before a dial slot. So all
+	// dials but the first are slow: they last until most calls have their response.
+	var dials, answered atomic.Int64
+	mostAnswered := make(chan struct{})
+	a.dialer.Net.ControlContext = func(ctx context.Context, _, _ string, _ syscall.RawConn) error {
+		if dials.Add(1) > 1 {
+			select {
+			case <-mostAnswered:
+			case <-ctx.Done():
+			}
+		}
+		return ctx.Err()
+	}
 	// The peer responds to the first call only when all the others are waiting.
 	var entered sync.WaitGroup
 	entered.Add(calls)
@@ -177,6 +193,9 @@ func TestBurst(t *testing.T) {
 			body := fmt.Append(nil, i)
 			if got, err := a.Call(testContext(t), b.Addr(), peer.VerbForward, body); err != nil || !bytes.Equal(got, body) {
 				t.Errorf("Call() = %q, %v; want %q", got, err, body)
+			}
+			if answered.Add(1) == calls/2+1 {
+				close(mostAnswered)
 			}
 		})
 	}
