@@ -231,7 +231,9 @@ func TestCallCancellation(t *testing.T) {
 			defer cancel()
 			_, err = a.Call(ctx, b.Addr(), peer.VerbForward, nil)
 			failed, ok := errors.AsType[*peer.CallError](err)
-			return !ok || failed.Sent
+			// Sent is also set if the deadline closed the connection before the write.
+			opErr, _ := errors.AsType[*net.OpError](err)
+			return !ok || failed.Sent && (opErr == nil || opErr.Op != "write")
 		})
 		var rejected *peer.Error
 		if !errors.As(err, &rejected) {
