@@ -108,9 +108,6 @@ func TestRaftTransport(t *testing.T) {
 func mustDial(t *testing.T, from, to *Net) (client, server net.Conn) {
 	t.Helper()
 	client, err := from.raftDial(to.Addr(), testTimeout)
-	for errors.Is(err, errHandshakeTimeout) { // the test's timeout is short, and the machine may be busy
-		client, err = from.raftDial(to.Addr(), testTimeout)
-	}
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -143,7 +140,22 @@ func TestStream(t *testing.T) {
 		const handshake = 500 * time.Millisecond
 		short := func(c *Config) { c.Limits.HandshakeTimeout = handshake }
 		a, b := listen(t, "c", secure, short), listen(t, "c", secure, short)
-		client, server := mustDial(t, a, b)
+		// On a busy machine, b may drop a stream in its handshake, or before it is accepted.
+		var client, server net.Conn
+		eventually(t, "a stream is accepted within the handshake timeout", func() bool {
+			if b.Stats().RaftStreams == 0 {
+				var err error
+				if client, err = a.raftDial(b.Addr(), testTimeout); err != nil {
+					t.Log(err)
+				}
+			}
+			select {
+			case server = <-b.streams.accepted:
+				return true
+			default:
+				return false
+			}
+		})
 		exchange := func() {
 			for _, ends := range [][2]net.Conn{{client, server}, {server, client}} {
 				go ends[0].Write([]byte("hello"))
