@@ -269,6 +269,7 @@ func TestClassSumsAreThrottled(t *testing.T) {
 		}
 	}
 	expect(first, 1, 0)
+	c.took = 0 // measured in real time, and a slow walk would delay the next one
 	now = now.Add(time.Hour)
 	expect(first, 1, 0) // the state is unchanged, so the age is 0
 	now = now.Add(minCapacityInterval / 2)
