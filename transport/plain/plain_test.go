@@ -430,11 +430,15 @@ func TestRetire(t *testing.T) {
 			}
 		})
 	}
+	start := time.Now()
 	s.plain.Retire(t.Context())
+	if took := time.Since(start); took < retireGrace {
+		t.Errorf("Retire returned after %v, want at least %v", took, retireGrace)
+	}
+	clients.Wait() // a client that pauses for the whole grace period would look idle to Shutdown
 	if err := s.Shutdown(t.Context()); err != nil {
 		t.Error(err)
 	}
-	clients.Wait()
 }
 
 func BenchmarkRequests(b *testing.B) {
