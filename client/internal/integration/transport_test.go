@@ -247,6 +247,14 @@ func forgetfulBalancer(t *testing.T, target string) (address string, forget func
 	return l.Addr().String(), func() { generation.Add(1) }
 }
 
+// afterWrite returns a context that times out d after its request has been written.
+func afterWrite(t *testing.T, d time.Duration) context.Context {
+	ctx, cancel := context.WithCancelCause(t.Context())
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) {
+		time.AfterFunc(d, func() { cancel(context.DeadlineExceeded) })
+	}})
+}
+
 func TestDeadIdleConnections(t *testing.T) {
 	slowtest.Skip(t)
 	const idle = 12
@@ -290,7 +298,7 @@ func TestDeadIdleConnections(t *testing.T) {
 
 			forget()
 			for range test.timeouts {
-				_, _ = c.RenewHolds(within(t, 300*time.Millisecond), []string{consumer})
+				_, _ = c.RenewHolds(afterWrite(t, 300*time.Millisecond), []string{consumer})
 			}
 			// Another dead connection would outlast this deadline.
 			must(c.RenewHolds(within(t, 10*time.Second), []string{consumer}))(t)
