@@ -3,10 +3,13 @@ package integration
 import (
 	"context"
 	"errors"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -28,6 +31,7 @@ type fakeCluster struct{ nodes []*fakeNode }
 // fakeNode records the requests that it receives.
 type fakeNode struct {
 	*clienttest.Store
+	gone atomic.Bool // RoundTrip refuses connections
 	mu   sync.Mutex
 	seen []seen
 }
@@ -94,6 +98,16 @@ func (c *fakeCluster) endpoints() []string {
 
 // state returns the cluster's current state.
 func (c *fakeCluster) state() *tree.State { return c.nodes[0].Node.View().Tree }
+
+// RoundTrip implements http.RoundTripper.
+func (n *fakeNode) RoundTrip(r *http.Request) (*http.Response, error) {
+	if !n.gone.Load() {
+		return n.Store.RoundTrip(r)
+	}
+	// The trace hooks of a real transport tell the client that nothing was sent.
+	refuse := func(context.Context, string, string) (net.Conn, error) { return nil, syscall.ECONNREFUSED }
+	return (&http.Transport{DialContext: refuse}).RoundTrip(r)
+}
 
 // recorded records a request and then passes it to f, or to the store if f is nil.
 func (n *fakeNode) recorded(f fault) fault {
@@ -169,6 +183,17 @@ func start(t testing.TB, nodes int, opts ...client.Option) (*fakeCluster, *clien
 	cluster := newFakeCluster(nodes)
 	t.Cleanup(cluster.close)
 	return cluster, connect(t, cluster.endpoints(), opts...)
+}
+
+// startInMemory is like start, for a test in a synctest bubble. In real time, a call
+// that is slow for any reason is hedged, and reaches a second node.
+func startInMemory(t testing.TB, nodes int, opts ...client.Option) (*fakeCluster, *client.Client) {
+	t.Helper()
+	cluster := newMemoryCluster()
+	for range nodes - 1 {
+		cluster.joinInMemory()
+	}
+	return cluster, connect(t, cluster.endpoints(), append(opts, client.WithHTTPClient(&http.Client{Transport: cluster}))...)
 }
 
 func connect(t testing.TB, endpoints []string, opts ...client.Option) *client.Client {

@@ -73,27 +73,29 @@ func TestEveryMutationHasItsOwnID(t *testing.T) {
 }
 
 func TestRejectedIsNotRetried(t *testing.T) {
-	cluster, c := start(t, 3)
-	must(c.CreateProvider(t.Context(), root("a")))(t)
-	for _, n := range cluster.nodes {
-		n.requests()
-	}
-	_, err := c.CreateProvider(t.Context(), root("a"))
-	e := wantError(t, err, wire.Rejected, wire.CodeDuplicateName)
-	if e.Attempts != 1 || e.Status != http.StatusConflict || e.Endpoint == "" || !client.IsRejected(err) || !e.IsRejected() {
-		t.Errorf("error %#v", e)
-	}
-	var said *wire.Error
-	if !errors.As(err, &said) || said.Code != wire.CodeDuplicateName {
-		t.Errorf("error %v does not wrap a *wire.Error", err)
-	}
-	asked := 0
-	for _, n := range cluster.nodes {
-		asked += len(n.requests())
-	}
-	if asked != 1 {
-		t.Errorf("%d requests, want one", asked)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		cluster, c := startInMemory(t, 3)
+		must(c.CreateProvider(t.Context(), root("a")))(t)
+		for _, n := range cluster.nodes {
+			n.requests()
+		}
+		_, err := c.CreateProvider(t.Context(), root("a"))
+		e := wantError(t, err, wire.Rejected, wire.CodeDuplicateName)
+		if e.Attempts != 1 || e.Status != http.StatusConflict || e.Endpoint == "" || !client.IsRejected(err) || !e.IsRejected() {
+			t.Errorf("error %#v", e)
+		}
+		var said *wire.Error
+		if !errors.As(err, &said) || said.Code != wire.CodeDuplicateName {
+			t.Errorf("error %v does not wrap a *wire.Error", err)
+		}
+		asked := 0
+		for _, n := range cluster.nodes {
+			asked += len(n.requests())
+		}
+		if asked != 1 {
+			t.Errorf("%d requests, want one", asked)
+		}
+	})
 }
 
 // When the context ends, the error reports the worst possible outcome.
@@ -212,10 +214,11 @@ func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { retur
 
 func TestFailover(t *testing.T) {
 	t.Run("gone", func(t *testing.T) {
-		cluster, c := start(t, 3)
-		testFailover(t, cluster, c, cluster.nodes[0].Close)
+		synctest.Test(t, func(t *testing.T) {
+			cluster, c := startInMemory(t, 3)
+			testFailover(t, cluster, c, func() { cluster.nodes[0].gone.Store(true) })
+		})
 	})
-	// In real time, a slow read would be hedged and could reach the failed node.
 	for name, f := range map[string]fault{
 		"broken":      broken,
 		"no leader":   says(wire.CodeNoLeader),
@@ -225,10 +228,7 @@ func TestFailover(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				cluster := newMemoryCluster()
-				cluster.joinInMemory()
-				cluster.joinInMemory()
-				c := connect(t, cluster.endpoints(), client.WithHTTPClient(&http.Client{Transport: cluster}), client.WithAttemptTimeout(500*time.Millisecond))
+				cluster, c := startInMemory(t, 3, client.WithAttemptTimeout(500*time.Millisecond))
 				testFailover(t, cluster, c, func() { cluster.nodes[0].failAlways(f) })
 			})
 		})
@@ -255,49 +255,55 @@ func testFailover(t *testing.T, cluster *fakeCluster, c *client.Client, failFirs
 }
 
 func TestPrefersTheLeader(t *testing.T) {
-	cluster, c := start(t, 3)
-	for leader := range 3 {
-		cluster.nodes[leader].Lead()
-		must(c.CreateProvider(t.Context(), root(fmt.Sprint("p", leader))))(t)
-		for _, n := range cluster.nodes {
-			n.requests()
+	synctest.Test(t, func(t *testing.T) {
+		cluster, c := startInMemory(t, 3)
+		for leader := range 3 {
+			cluster.nodes[leader].Lead()
+			must(c.CreateProvider(t.Context(), root(fmt.Sprint("p", leader))))(t)
+			for _, n := range cluster.nodes {
+				n.requests()
+			}
+			for range 3 {
+				must(c.Provider(t.Context(), "p0"))(t)
+			}
+			if n := len(cluster.nodes[leader].requests()); n != 3 {
+				t.Errorf("the leader got %d of 3 requests", n)
+			}
 		}
-		for range 3 {
-			must(c.Provider(t.Context(), "p0"))(t)
-		}
-		if n := len(cluster.nodes[leader].requests()); n != 3 {
-			t.Errorf("the leader got %d of 3 requests", n)
-		}
-	}
+	})
 }
 
 // A leader that was not configured is found through one that was.
 func TestDiscoversTheLeader(t *testing.T) {
-	cluster, _ := start(t, 2)
-	cluster.nodes[1].Lead()
-	c := connect(t, cluster.endpoints()[:1])
-	must(c.CreateProvider(t.Context(), root("a")))(t)
-	must(c.Provider(t.Context(), "a"))(t)
-	if n := len(cluster.nodes[1].requests()); n != 1 {
-		t.Errorf("the leader got %d requests, want the second", n)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		cluster, _ := startInMemory(t, 2)
+		cluster.nodes[1].Lead()
+		c := connect(t, cluster.endpoints()[:1], client.WithHTTPClient(&http.Client{Transport: cluster}))
+		must(c.CreateProvider(t.Context(), root("a")))(t)
+		must(c.Provider(t.Context(), "a"))(t)
+		if n := len(cluster.nodes[1].requests()); n != 1 {
+			t.Errorf("the leader got %d requests, want the second", n)
+		}
+	})
 }
 
 // If the leader's URL is unreachable, the client keeps using the working endpoint.
 func TestUnreachableLeader(t *testing.T) {
-	cluster, c := start(t, 1)
-	gone := cluster.nodes[0].Join()
-	gone.Close()
-	gone.Lead()
-	for i := range 5 {
-		must(c.CreateProvider(t.Context(), root(fmt.Sprint(i))))(t)
-	}
-	if n := len(cluster.nodes[0].requests()); n != 5 {
-		t.Errorf("%d requests at the node that works, want 5", n)
-	}
-	if got := c.Endpoints()[0]; got != cluster.nodes[0].URL {
-		t.Errorf("%s is preferred", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		cluster, c := startInMemory(t, 1)
+		cluster.joinInMemory()
+		cluster.nodes[1].gone.Store(true)
+		cluster.nodes[1].Lead()
+		for i := range 5 {
+			must(c.CreateProvider(t.Context(), root(fmt.Sprint(i))))(t)
+		}
+		if n := len(cluster.nodes[0].requests()); n != 5 {
+			t.Errorf("%d requests at the node that works, want 5", n)
+		}
+		if got := c.Endpoints()[0]; got != cluster.nodes[0].URL {
+			t.Errorf("%s is preferred", got)
+		}
+	})
 }
 
 // The backoff doubles up to the maximum, less a jitter of at most half.
@@ -346,26 +352,28 @@ func TestDefaultTimeout(t *testing.T) {
 
 // A canceled call does not put its endpoint into cooldown.
 func TestCancelDoesNotBlameTheEndpoint(t *testing.T) {
-	cluster, c := start(t, 2)
-	entered := make(chan struct{})
-	cluster.nodes[0].fail(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
-		close(entered)
-		hangs(store, w, r)
+	synctest.Test(t, func(t *testing.T) {
+		cluster, c := startInMemory(t, 2)
+		entered := make(chan struct{})
+		cluster.nodes[0].fail(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+			close(entered)
+			hangs(store, w, r)
+		})
+		ctx, cancel := context.WithCancel(t.Context())
+		done := make(chan error)
+		go func() {
+			_, err := c.CreateProvider(ctx, root("a"))
+			done <- err
+		}()
+		<-entered
+		cancel()
+		wantError(t, <-done, wire.Unknown, wire.CodeOutcomeUnknown)
+		cluster.nodes[0].requests()
+		must(c.Cluster(t.Context()))(t)
+		if n := len(cluster.nodes[0].requests()); n != 1 {
+			t.Error("the endpoint was not asked next")
+		}
 	})
-	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan error)
-	go func() {
-		_, err := c.CreateProvider(ctx, root("a"))
-		done <- err
-	}()
-	<-entered
-	cancel()
-	wantError(t, <-done, wire.Unknown, wire.CodeOutcomeUnknown)
-	cluster.nodes[0].requests()
-	must(c.Cluster(t.Context()))(t)
-	if n := len(cluster.nodes[0].requests()); n != 1 {
-		t.Error("the endpoint was not asked next")
-	}
 }
 
 // No data from a malformed response leaks into the result of the retry.
