@@ -27,6 +27,9 @@ import (
 
 const testTimeout = 30 * time.Second
 
+// electionTimeout is long, so that the leader stays the same on a busy machine.
+const electionTimeout = 2 * time.Second
+
 // member is a node and its API handler. All members export to the same place.
 type member struct {
 	*cluster.Node
@@ -54,6 +57,7 @@ func startCluster(t *testing.T, n int, spans *tracetest.InMemoryExporter) []*mem
 		node, err := cluster.Open(cluster.Config{
 			NodeID: id, DataDir: filepath.Join(t.TempDir(), id), Network: network, BootstrapExpect: n, Join: addrs,
 			APIURL: "http://api.invalid/" + id, Tracer: tracer, CheckpointInterval: -1,
+			Timing: cluster.Timing{Heartbeat: electionTimeout, Election: electionTimeout, Lease: electionTimeout},
 		})
 		if err != nil {
 			t.Fatal(err)
