@@ -271,7 +271,12 @@ func TestUnreachable(t *testing.T) {
 		t.Errorf("Call() to an unresponsive peer = %v; want %v", err, context.DeadlineExceeded)
 	}
 	shortTimeout := listen(t, "c", func(c *Config) { c.Limits.HandshakeTimeout = 20 * time.Millisecond })
-	_, err = shortTimeout.Call(context.Background(), unresponsive.Addr().String(), peer.VerbHello, nil)
+	// If TCP's connect is what times out, package net reports that as a context's deadline.
+	eventually(t, "a call connects before the handshake timeout", func() bool {
+		_, err = shortTimeout.Call(context.Background(), unresponsive.Addr().String(), peer.VerbHello, nil)
+		opErr, ok := errors.AsType[*net.OpError](err)
+		return !ok || opErr.Op != "dial"
+	})
 	if failed := wantCallError(t, err, false); errors.Is(failed, context.DeadlineExceeded) || !errors.Is(failed, errHandshakeTimeout) {
 		t.Errorf("Call() = %v; want %v, and not the context's deadline", err, errHandshakeTimeout)
 	}
