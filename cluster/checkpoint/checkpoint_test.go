@@ -37,11 +37,15 @@ type fakeVoter struct {
 
 func newFakeCluster(digests ...byte) *fakeCluster {
 	cluster := &fakeCluster{}
+	tie := time.Minute // a slow voter must not count as down
+	if slices.Contains(digests, 0) {
+		tie = 10 * time.Millisecond
+	}
 	for i, digest := range digests {
 		v := &fakeVoter{cluster: cluster, digest: digest, halted: make(chan *Divergence, 1)}
 		v.Checker = New(Config{
 			Replica: v, Self: fmt.Sprint(i), Log: hclog.NewNullLogger(), Call: cluster.call, Write: cluster.write,
-			Observe: func(event.Event) {}, Tie: 10 * time.Millisecond,
+			Observe: func(event.Event) {}, Tie: tie,
 		})
 		cluster.all = append(cluster.all, v)
 	}
