@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -278,60 +279,64 @@ func TestWatchdog(t *testing.T) {
 	}
 	for op, call := range calls {
 		t.Run(string(op), func(t *testing.T) {
-			const timeout = 20 * time.Millisecond
-			reported := make(chan error, 10)
-			s, inner := newFaulty(t, Options{OnFailure: func(err error) { reported <- err }})
-			if err := errors.Join(s.StoreLogs(makeLogs(1, 10)), s.SetUint64([]byte("k"), 1)); err != nil {
-				t.Fatal(err)
-			}
-			s.watch.timeout = timeout // set only now, because the setup may have been slow
-			release := make(chan struct{})
-			inner.inject(func(o Op) error {
-				if o == op {
-					<-release
-				}
-				return nil
-			})
-			result := make(chan error)
-			go func() { result <- call(s) }()
-			var stall *StallError
-			if err := <-reported; !errors.As(err, &stall) || stall.Op != op || stall.After < timeout || stall.Path != s.Path() {
-				t.Fatalf("told %v", err)
-			}
-			if !op.changesDisk() {
-				if s.Err() != nil {
-					t.Errorf("a stalled read poisoned the store: %v", s.Err())
-				}
-				close(release)
-				if err := <-result; err != nil {
-					t.Error(err)
-				}
-				return
-			}
-			// A write queued behind the stalled one must not reach the disk, even
-			// after the disk recovers.
-			if !errors.As(s.Err(), &stall) {
-				t.Errorf("Err is %v", s.Err())
-			}
-			queuedWrite := make(chan error)
-			go func() { queuedWrite <- s.SetUint64([]byte("behind"), 1) }()
-			reached := inner.writes.Load()
-			close(release)
-			if err := <-result; err != nil {
-				t.Errorf("the stalled write itself: %v", err)
-			}
-			if err := <-queuedWrite; !errors.As(err, &stall) {
-				t.Errorf("the write behind: %v", err)
-			}
-			if got := inner.writes.Load(); got != reached+1 {
-				t.Errorf("%d writes reached the disk, want the stalled one", got-reached)
-			}
-			select {
-			case err := <-reported:
-				t.Errorf("told again: %v", err)
-			default:
-			}
+			// In virtual time, the timeout expires only once the call hangs in the disk.
+			synctest.Test(t, func(t *testing.T) { testWatchdog(t, op, call) })
 		})
+	}
+}
+
+func testWatchdog(t *testing.T, op Op, call func(*Store) error) {
+	const timeout = 20 * time.Millisecond
+	reported := make(chan error, 10)
+	s, inner := newFaulty(t, Options{StallTimeout: timeout, OnFailure: func(err error) { reported <- err }})
+	if err := errors.Join(s.StoreLogs(makeLogs(1, 10)), s.SetUint64([]byte("k"), 1)); err != nil {
+		t.Fatal(err)
+	}
+	release := make(chan struct{})
+	inner.inject(func(o Op) error {
+		if o == op {
+			<-release
+		}
+		return nil
+	})
+	result := make(chan error)
+	go func() { result <- call(s) }()
+	var stall *StallError
+	if err := <-reported; !errors.As(err, &stall) || stall.Op != op || stall.After < timeout || stall.Path != s.Path() {
+		t.Fatalf("told %v", err)
+	}
+	if !op.changesDisk() {
+		if s.Err() != nil {
+			t.Errorf("a stalled read poisoned the store: %v", s.Err())
+		}
+		close(release)
+		if err := <-result; err != nil {
+			t.Error(err)
+		}
+		return
+	}
+	// A write queued behind the stalled one must not reach the disk, even
+	// after the disk recovers.
+	if !errors.As(s.Err(), &stall) {
+		t.Errorf("Err is %v", s.Err())
+	}
+	queuedWrite := make(chan error)
+	go func() { queuedWrite <- s.SetUint64([]byte("behind"), 1) }()
+	reached := inner.writes.Load()
+	close(release)
+	if err := <-result; err != nil {
+		t.Errorf("the stalled write itself: %v", err)
+	}
+	if err := <-queuedWrite; !errors.As(err, &stall) {
+		t.Errorf("the write behind: %v", err)
+	}
+	if got := inner.writes.Load(); got != reached+1 {
+		t.Errorf("%d writes reached the disk, want the stalled one", got-reached)
+	}
+	select {
+	case err := <-reported:
+		t.Errorf("told again: %v", err)
+	default:
 	}
 }
 
