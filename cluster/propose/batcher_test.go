@@ -196,9 +196,8 @@ func TestQueueByteAccountingUnderConcurrency(t *testing.T) {
 	if all[""] == 0 || all[errs.Deadline]+all[errs.Busy] == 0 || all[errs.Stopping] == 0 {
 		t.Errorf("not everything happened: %v", all)
 	}
-	if held := g.queuedBytes.used.Load(); held != 0 {
-		t.Errorf("%d bytes are still reserved", held)
-	}
+	// A caller that gives up does not wait for the batcher to release the bytes of a command it has taken.
+	eventually(t, "no bytes are reserved", func() bool { return g.queuedBytes.used.Load() == 0 })
 }
 
 // Commands that arrive while an entry is in flight share the next entry, which is sent anyway if the
