@@ -591,6 +591,7 @@ func TestStalledDiskTimesOut(t *testing.T) {
 		t.Errorf("Sync returned %v", err)
 	}
 	close(hang)
+	<-w.done // Close waits only for Stall, and the writer still creates a file
 }
 
 // FuzzLines feeds arbitrary files to the readers. They must terminate, and must
