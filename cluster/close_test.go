@@ -61,18 +61,10 @@ func testCloseCompletes(t *testing.T, last func(context.Context, *testNode) erro
 	}
 	go propose("held")
 	<-reached
-	go propose("behind")
 	// Propose one at a time, so that each has its own entry in Raft's queue.
-	for i := range queued + 1 {
+	commit := func(call func()) {
 		committed := node.Status().Commit
-		go func() {
-			if i < queued {
-				answers <- node.ApplyEntry()
-				return
-			}
-			_ = last(ctx, node) // the result depends on timing
-			answers <- nil
-		}()
+		go call()
 		await(t, "the entry is committed", func(context.Context) error {
 			if now := node.Status().Commit; now == committed {
 				return fmt.Errorf("committed up to %d", now)
@@ -80,6 +72,14 @@ func testCloseCompletes(t *testing.T, last func(context.Context, *testNode) erro
 			return nil
 		})
 	}
+	commit(func() { propose("behind") })
+	for range queued {
+		commit(func() { answers <- node.ApplyEntry() })
+	}
+	commit(func() {
+		_ = last(ctx, node) // the result depends on timing
+		answers <- nil
+	})
 	closed := make(chan error, 1)
 	go func() { closed <- node.Close() }()
 	await(t, "Raft shuts down", func(context.Context) error {
