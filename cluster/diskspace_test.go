@@ -140,9 +140,11 @@ func TestLeaderWithSlowDiskStepsDown(t *testing.T) {
 	nodes[0].propose("first")
 	slow := leaderAmong(t, nodes)
 	disks[slow].waits.Store(int64(1100 * time.Millisecond))
-	slow.propose("second")
-	slow.propose("third")
-	slow.propose("fourth")
+	for i, name := range []string{"second", "third", "fourth"} {
+		slow.propose(name)
+		// After an unplanned election, it would otherwise store several entries with one flush.
+		slow.providers(2 + i)
+	}
 	slow.awaitTrouble("is slow: a flush takes", slow.config.DataDir)
 	await(t, "another one leads", func(context.Context) error {
 		if s := slow.Status(); s.State == "leader" || s.LeaderID == "" {
