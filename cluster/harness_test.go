@@ -227,9 +227,17 @@ func atLeader(t testing.TB, nodes []*testNode, call func(leader *testNode) error
 // election took place, it runs again on a new cluster.
 func inOneTerm(t *testing.T, n int, configure func(*cluster.Config), test func(t testing.TB, nodes []*testNode, leader *testNode)) {
 	t.Helper()
-	for {
+	inOneTermOf(t, func() ([]*testNode, *testNode) {
 		nodes := start(t, n, configure)
-		leader := leaderOf(t, nodes)
+		return nodes, leaderOf(t, nodes)
+	}, test)
+}
+
+// inOneTermOf is like inOneTerm for the clusters that setUp starts.
+func inOneTermOf(t *testing.T, setUp func() (nodes []*testNode, leader *testNode), test func(t testing.TB, nodes []*testNode, leader *testNode)) {
+	t.Helper()
+	for {
+		nodes, leader := setUp()
 		was := leader.Status()
 		a := &attempt{TB: t}
 		var running sync.WaitGroup

@@ -240,18 +240,19 @@ func TestOldFollowerMayOmitOrigin(t *testing.T) {
 func TestLeaderReceivesOrigin(t *testing.T) {
 	t.Parallel()
 	var told atomic.Pointer[cluster.Origin]
-	nodes := start(t, 3, func(c *cluster.Config) {
+	inOneTerm(t, 3, func(c *cluster.Config) {
 		c.Authorize = func(o cluster.Origin, _ fsm.Command) error { told.Store(&o); return nil }
-	})
-	n := others(nodes, leaderOf(t, nodes))[0]
-	for _, attributes := range [][]string{{"user_domain_id=d1", "service_roles=a", "service_roles=b"}, {"is_admin_project=False"}, nil} {
-		o := operator
-		o.Attributes = attributes
-		n.mustProposeAs(o, createRoot(t, "of "+strings.Join(attributes, "-")))
-		if have := *told.Load(); !reflect.DeepEqual(have, o) {
-			t.Errorf("the leader is told %+v, want %+v", have, o)
+	}, func(t testing.TB, nodes []*testNode, leader *testNode) {
+		n := others(nodes, leader)[0]
+		for _, attributes := range [][]string{{"user_domain_id=d1", "service_roles=a", "service_roles=b"}, {"is_admin_project=False"}, nil} {
+			o := operator
+			o.Attributes = attributes
+			n.mustProposeAs(o, createRoot(t, "of "+strings.Join(attributes, "-")))
+			if have := told.Swap(nil); !reflect.DeepEqual(have, &o) {
+				t.Errorf("the leader is told %+v, want %+v", have, o)
+			}
 		}
-	}
+	})
 }
 
 func TestOriginLimits(t *testing.T) {
