@@ -148,7 +148,7 @@ func TestUnresponsiveFollowerLag(t *testing.T) {
 		leader.propose(createRoot(t, fmt.Sprint("p", i)))
 	}
 	await(t, "the lag shows", func(context.Context) error {
-		for _, f := range leader.Stats().Followers {
+		for _, f := range leaderOf(t, others(nodes, gone)).Stats().Followers {
 			if f.NodeID == gone.config.NodeID && f.Lag >= 5 && (!f.Heard || f.Silent > 0) {
 				return nil
 			}
