@@ -31,6 +31,16 @@ func startWithOld(t *testing.T, level int) (nodes []*testNode, leader, old *test
 	return nodes, leader, old
 }
 
+// inOneTermWithOld runs test as inOneTerm does, on nodes from startWithOld, and returns them.
+func inOneTermWithOld(t *testing.T, level int, test func(t testing.TB, nodes []*testNode, leader *testNode)) (nodes []*testNode, leader, old *testNode) {
+	t.Helper()
+	inOneTermOf(t, func() ([]*testNode, *testNode) {
+		nodes, leader, old = startWithOld(t, level)
+		return nodes, leader
+	}, test)
+	return nodes, leader, old
+}
+
 // awaitRules waits until all state machines use the newest rules.
 func awaitRules(t *testing.T, nodes []*testNode) {
 	t.Helper()
@@ -48,18 +58,19 @@ func awaitRules(t *testing.T, nodes []*testNode) {
 // earlier.
 func TestRulesWaitForOldMembers(t *testing.T) {
 	t.Parallel()
-	nodes, leader, old := startWithOld(t, fsm.LevelGenerations)
-	for _, n := range nodes {
-		n.propose(createRoot(t, "early "+n.config.NodeID))
-		if r := n.read(cluster.Linearizable, 0).Tree.Rules(); r != tree.RulesFirst {
-			t.Errorf("%s goes by rules %d beside an old member", n.config.NodeID, r)
+	nodes, leader, old := inOneTermWithOld(t, fsm.LevelGenerations, func(t testing.TB, nodes []*testNode, leader *testNode) {
+		for _, n := range nodes {
+			n.propose(createRoot(t, "early "+n.config.NodeID))
+			if r := n.read(cluster.Linearizable, 0).Tree.Rules(); r != tree.RulesFirst {
+				t.Errorf("%s goes by rules %d beside an old member", n.config.NodeID, r)
+			}
 		}
-	}
-	// An operation of the newest level is not applied, and the error explains why.
-	cordon := command(t, tree.CordonProvider{Provider: tree.ByName("early n1")})
-	if _, err := leader.Propose(t.Context(), cordon); err == nil || !strings.Contains(err.Error(), "(version old) does not support log format level 7") {
-		t.Errorf("a cordon beside an old member: %v", err)
-	}
+		// An operation of the newest level is not applied, and the error explains why.
+		cordon := command(t, tree.CordonProvider{Provider: tree.ByName("early n1")})
+		if _, err := leader.Propose(t.Context(), cordon); err == nil || !strings.Contains(err.Error(), "(version old) does not support log format level 7") {
+			t.Errorf("a cordon beside an old member: %v", err)
+		}
+	})
 	if err := old.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -117,10 +128,7 @@ func TestLevelRestoredFromSnapshot(t *testing.T) {
 // reason, until all members are upgraded.
 func TestNewOperationsWaitForOldMembers(t *testing.T) {
 	t.Parallel()
-	nodes, leader, old := startWithOld(t, fsm.LevelJoinTokens)
-	follower := others(nodes, leader)[0]
 	root := createRoot(t, "root")
-	leader.propose(root)
 	op, ok := root.Txn.Ops[0].(tree.CreateProvider)
 	if !ok {
 		t.Fatalf("a root is made by %T", root.Txn.Ops[0])
@@ -128,24 +136,27 @@ func TestNewOperationsWaitForOldMembers(t *testing.T) {
 	raise := func() fsm.Command {
 		return command(t, tree.RaiseGenerations{Providers: []tree.Generation{{UUID: op.UUID, Generation: 300}}})
 	}
-	for _, n := range nodes { // the old node represents one that forwards without checking
-		var e *cluster.Error
-		if _, err := n.Propose(t.Context(), raise()); !errors.As(err, &e) || e.Code != cluster.CodeNotReady ||
-			!strings.Contains(err.Error(), "(version old) does not support log format level 5") {
-			t.Errorf("%s: %v, want one that names the old member", n.config.NodeID, err)
+	nodes, leader, old := inOneTermWithOld(t, fsm.LevelJoinTokens, func(t testing.TB, nodes []*testNode, leader *testNode) {
+		leader.propose(root)
+		for _, n := range nodes { // the old node represents one that forwards without checking
+			var e *cluster.Error
+			if _, err := n.Propose(t.Context(), raise()); !errors.As(err, &e) || e.Code != cluster.CodeNotReady ||
+				!strings.Contains(err.Error(), "(version old) does not support log format level 5") {
+				t.Errorf("%s: %v, want one that names the old member", n.config.NodeID, err)
+			}
+			n.propose(createRoot(t, "of "+n.config.NodeID)) // other operations still work
+			if n.LevelReached() >= fsm.LevelGenerations {
+				t.Errorf("%s: level %d is reached", n.config.NodeID, n.LevelReached())
+			}
 		}
-		n.propose(createRoot(t, "of "+n.config.NodeID)) // other operations still work
-		if n.LevelReached() >= fsm.LevelGenerations {
-			t.Errorf("%s: level %d is reached", n.config.NodeID, n.LevelReached())
-		}
-	}
+	})
 	if err := old.Close(); err != nil {
 		t.Fatal(err)
 	}
 	old.config.Level = 0
 	old.open()
 	old.awaitReady()
-	follower.propose(raise())
+	others(nodes, leader)[0].propose(raise())
 	sameDigests(t, nodes)
 	for _, n := range nodes {
 		p, found := n.read(cluster.Linearizable, 0).Tree.Find(tree.ByUUID(op.UUID))
