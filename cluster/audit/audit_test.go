@@ -571,6 +571,12 @@ func TestFailure(t *testing.T) {
 	if err := w.Close(); !errors.As(err, &failed) {
 		t.Errorf("Close returned %v", err)
 	}
+	// The writer has both failed and ended, and a select may pick either.
+	for range 100 {
+		if err := w.Sync(1); !errors.As(err, &failed) {
+			t.Fatalf("Sync after the failure returned %v, want a *WriteError", err)
+		}
+	}
 }
 
 func TestStalledDiskTimesOut(t *testing.T) {

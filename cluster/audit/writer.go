@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -151,7 +152,7 @@ func (w *Writer) Sync(index uint64) error {
 	case <-w.failed:
 		return w.cause
 	case <-w.done:
-		return errClosed
+		return cmp.Or(w.failure(), errClosed)
 	case <-timeout.C:
 		return w.fail(&WriteError{w.dir, errStalled})
 	}
@@ -176,7 +177,7 @@ func (w *Writer) send(i item) error {
 	case <-w.failed:
 		return w.cause
 	case <-w.done:
-		return errClosed
+		return cmp.Or(w.failure(), errClosed)
 	case <-timeout.C:
 		return w.fail(&WriteError{w.dir, errStalled})
 	}
@@ -193,6 +194,16 @@ func (w *Writer) fail(err error) error {
 	return w.cause
 }
 
+// failure returns the error that stopped the writer, or nil.
+func (w *Writer) failure() error {
+	select {
+	case <-w.failed:
+		return w.cause
+	default:
+		return nil
+	}
+}
+
 // Close writes the queued entries, waiting at most Options.Stall.
 func (w *Writer) Close() error {
 	w.closeOnce.Do(func() { close(w.closing) })
@@ -203,12 +214,7 @@ func (w *Writer) Close() error {
 	case <-timeout.C:
 		return &WriteError{w.dir, errStalled}
 	}
-	select {
-	case <-w.failed:
-		return w.cause
-	default:
-		return nil
-	}
+	return w.failure()
 }
 
 func (w *Writer) run() {
