@@ -101,16 +101,49 @@ func TestTargetTimesOut(t *testing.T) {
 	slowtest.Skip(t)
 	o := smallOptions()
 	o.RequestTimeout = 50 * time.Millisecond
-	asked := make(chan struct{}, 100)
-	release := make(chan struct{})
-	target := serve(t, func(_ http.ResponseWriter, _ *http.Request) { asked <- struct{}{}; <-release })
-	t.Cleanup(func() { close(release) })
-	r := measureRow(t, target, o, flatRow)
-	for len(asked) == 0 { // where this test has no time, the time-out comes before the question is there
-		r = measureRow(t, target, o, flatRow)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
 	}
-	if r.LongerThanMillis != 50 || r.Runs != 0 || r.Errors != 0 || len(asked) != 1 {
-		t.Errorf("asked %d times: %+v", len(asked), r)
+	defer l.Close()
+	target := &Target{URLs: []string{l.Addr().String()}}
+	if err := target.Check(); err != nil {
+		t.Fatal(err)
+	}
+	var r Row
+	requests := 0
+	for requests == 0 { // on a busy machine, the timeout can expire before the request is sent
+		r = measureRow(t, target, o, flatRow)
+		requests = countQueuedRequests(t, l)
+	}
+	if r.LongerThanMillis != 50 || r.Runs != 0 || r.Errors != 0 || requests != 1 {
+		t.Errorf("got %d requests and row %+v, want 1 request and a timeout of 50 ms, with no runs or errors", requests, r)
+	}
+}
+
+// countQueuedRequests accepts the connections that wait at l, and counts their requests. The clients
+// must have closed them.
+func countQueuedRequests(t *testing.T, l net.Listener) (n int) {
+	t.Helper()
+	last, err := net.Dial("tcp", l.Addr().String()) // marks the end of the queue
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer last.Close()
+	for {
+		conn, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		if conn.RemoteAddr().String() == last.LocalAddr().String() {
+			return n
+		}
+		text, err := io.ReadAll(conn)
+		if err != nil {
+			t.Fatal(err)
+		}
+		n += strings.Count(string(text), " HTTP/1.1\r\n")
 	}
 }
 
