@@ -1,25 +1,21 @@
 package cli
 
 import (
-	"net"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/cluster/clustertest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/internal/slowtest"
 )
 
-// closedEndpoint returns an address on which nothing listens.
+// closedEndpoint returns an address on which nothing listens. Its port is not ephemeral, so the
+// kernel does not give it to another test's server.
 func closedEndpoint(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = l.Close() }()
-	return l.Addr().String()
+	return clustertest.FreeAddr(t)
 }
 
 // withGrowingTimeout calls try with a value for --timeout, which doubles until try returns true.
