@@ -26,8 +26,11 @@ func TestAdviceOnOwners(t *testing.T) {
 	w.stop(n3)
 	above := filepath.Dir(n3.Dir)
 	program := filepath.Join(above, "treenode")
-	b, err := os.ReadFile(n3.Binary)
-	if err = errors.Join(err, os.WriteFile(program, b, 0o755), os.Chmod(above, 0o755), os.Chmod(filepath.Dir(above), 0o755)); err != nil { //nolint:gosec // for the other user
+	// If this process wrote the copy, another test's child could inherit the open file, and exec would fail with ETXTBSY.
+	if out, err := exec.CommandContext(t.Context(), "cp", n3.Binary, program).CombinedOutput(); err != nil { //nolint:gosec // the test's own files
+		t.Fatalf("cp: got %v, want success: %s", err, out)
+	}
+	if err := errors.Join(os.Chmod(program, 0o755), os.Chmod(above, 0o755), os.Chmod(filepath.Dir(above), 0o755)); err != nil { //nolint:gosec // for the other user
 		t.Fatal(err)
 	}
 	n3.Use(program, n3.Env...)
