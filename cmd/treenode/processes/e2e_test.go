@@ -170,6 +170,17 @@ func digestsAgree(t *testing.T, cluster *local.Cluster, c *client.Client) string
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
+	for {
+		if digest, ok := digestsAgreeAtOneIndex(ctx, t, cluster, c); ok {
+			return digest
+		}
+	}
+}
+
+// digestsAgreeAtOneIndex compares all nodes at the current index. It reports false if a node has passed that index,
+// which happens without any client's write: a new leader appends entries, for example.
+func digestsAgreeAtOneIndex(ctx context.Context, t *testing.T, cluster *local.Cluster, c *client.Client) (string, bool) {
+	t.Helper()
 	first, err := c.Digest(ctx)
 	if err != nil {
 		t.Fatal(err)
@@ -180,11 +191,14 @@ func digestsAgree(t *testing.T, cluster *local.Cluster, c *client.Client) string
 		if err != nil {
 			t.Fatalf("node %s: got error %v, want its digest", n.ID, err)
 		}
+		if d.Index > first.Index {
+			return "", false
+		}
 		if d.Index != first.Index || d.Digest != first.Digest {
 			t.Errorf("%s has %s at index %d, another node %s at %d", n.ID, d.Digest, d.Index, first.Digest, first.Index)
 		}
 	}
-	return first.Digest
+	return first.Digest, true
 }
 
 // The leader is repeatedly killed with -9 during claims, and every acknowledged claim must be complete
