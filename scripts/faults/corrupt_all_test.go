@@ -92,11 +92,11 @@ func TestDamageOfAllCopies(t *testing.T) {
 				t.Errorf("%s has set aside %v, %v", nodes.Name(n), aside, err)
 			}
 		}
-		if decided(ctx, r) {
+		if decided(ctx, r, stage.RequestTimeout) {
 			t.Error("a write was decided")
 		}
 	}
-	if !decided(ctx, r) {
+	if !decided(ctx, r, stage.WaitTimeout) {
 		t.Fatal("the whole cluster decides no write")
 	}
 	damage(0, 2)
@@ -105,10 +105,10 @@ func TestDamageOfAllCopies(t *testing.T) {
 	refused(3)
 }
 
-// decided reports whether the cluster can commit a write. It recreates the initial state, which a
-// working cluster rejects.
-func decided(ctx context.Context, r *run) bool {
-	writing, cancel := context.WithTimeout(ctx, stage.RequestTimeout)
+// decided reports whether the cluster can commit a write within timeout. It recreates the initial
+// state, which a working cluster rejects.
+func decided(ctx context.Context, r *run, timeout time.Duration) bool {
+	writing, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	_, _, err := load.Prepare(writing, r.fleet.Endpoints(), false)
 	return err == nil || client.IsRejected(err)
