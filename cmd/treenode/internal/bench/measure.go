@@ -38,7 +38,7 @@ func runOnce(ctx context.Context, callers []*caller, do func(*caller) (int, erro
 	end := start.Add(duration)
 	var wg sync.WaitGroup
 	for i, c := range callers {
-		wg.Go(func() { parts[i] = runCaller(ctx, c, do, end) })
+		wg.Go(func() { parts[i] = runCaller(ctx, c, do, start, end) })
 	}
 	wg.Wait()
 	all := run{elapsed: time.Since(start), errors: map[string]int{}}
@@ -55,19 +55,16 @@ func runOnce(ctx context.Context, callers []*caller, do func(*caller) (int, erro
 	return all
 }
 
-func runCaller(ctx context.Context, c *caller, do func(*caller) (int, error), end time.Time) run {
+// runCaller repeats do from start to end. A caller that is scheduled late still makes one request.
+func runCaller(ctx context.Context, c *caller, do func(*caller) (int, error), start, end time.Time) run {
 	r := run{errors: map[string]int{}}
 	c.bytes = 0
-	for {
-		start := time.Now()
-		if !start.Before(end) || ctx.Err() != nil {
-			r.bytes = c.bytes
-			return r
-		}
+	for now := start; now.Before(end) && ctx.Err() == nil; now = time.Now() {
+		sent := time.Now()
 		work, err := do(c)
 		switch {
 		case err == nil:
-			r.latencies = append(r.latencies, time.Since(start))
+			r.latencies = append(r.latencies, time.Since(sent))
 			r.work += work
 		case ctx.Err() != nil:
 			// Canceled: this counts neither as work nor as an error.
@@ -78,6 +75,8 @@ func runCaller(ctx context.Context, c *caller, do func(*caller) (int, error), en
 			r.errors[err.Error()]++
 		}
 	}
+	r.bytes = c.bytes
+	return r
 }
 
 // measure warms up a row and runs it b.Runs times. It stops early if every request times out or the

@@ -40,6 +40,15 @@ func measureRow(t *testing.T, target *Target, o Options, of func(*fixture) row) 
 func claimRow(w *fixture) row { return claims.rows(w, Options{Clients: []int{2}})[0] }
 func flatRow(w *fixture) row  { return candidatesFlat.rows(w, Options{Hosts: 2})[0] }
 
+// On a busy machine, a short run can be over before its callers start.
+func TestLateCallerMakesOneRequest(t *testing.T) {
+	end := time.Now()
+	r := runCaller(t.Context(), &caller{connection: &connection{}}, func(*caller) (int, error) { return 1, nil }, end.Add(-time.Second), end)
+	if r.work != 1 {
+		t.Errorf("got %d requests, want 1", r.work)
+	}
+}
+
 // A wrong response counts as an error, never as work.
 func TestErrorsAreNotWork(t *testing.T) {
 	o := smallOptions()
