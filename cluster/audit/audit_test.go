@@ -571,12 +571,27 @@ func TestFailure(t *testing.T) {
 	if err := w.Close(); !errors.As(err, &failed) {
 		t.Errorf("Close returned %v", err)
 	}
-	// The writer has both failed and ended, and a select may pick either.
+	// The writer has both failed and ended, and its queue has room. A select may pick any of these.
 	for range 100 {
+		if err := w.Add(testEntry(t, 1, 1)); !errors.As(err, &failed) {
+			t.Fatalf("Add after the failure returned %v, want a *WriteError", err)
+		}
 		if err := w.Sync(1); !errors.As(err, &failed) {
 			t.Fatalf("Sync after the failure returned %v, want a *WriteError", err)
 		}
 	}
+}
+
+func TestSyncReportsItsOwnFailure(t *testing.T) {
+	dir := t.TempDir()
+	w := open(t, dir, func(o *Options) { o.Failed = func(error) {} })
+	if err := os.Mkdir(filepath.Join(dir, fileName(1)), 0o700); err != nil { // blocks the first file
+		t.Fatal(err)
+	}
+	if err := w.Sync(1); !errors.As(err, new(*WriteError)) {
+		t.Errorf("Sync returned %v, want a *WriteError", err)
+	}
+	<-w.done
 }
 
 func TestStalledDiskTimesOut(t *testing.T) {

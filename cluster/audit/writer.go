@@ -30,10 +30,10 @@ const (
 // item is a unit of work for the writing goroutine.
 type item struct {
 	entry    *Entry
-	restored uint64     // a snapshot replaced the state up to this index
-	view     *fsm.View  // of that snapshot, or nil
-	through  uint64     // record that nothing is missing up to this index, and sync
-	done     chan error // receives the result for through
+	restored uint64        // a snapshot replaced the state up to this index
+	view     *fsm.View     // of that snapshot, or nil
+	through  uint64        // record that nothing is missing up to this index, and sync
+	done     chan struct{} // closed when through is on disk
 	request  *Record
 }
 
@@ -140,15 +140,15 @@ func (w *Writer) RestoredView(v *fsm.View) error { return w.send(item{restored: 
 // Sync blocks until everything added so far is on disk. The Raft log may then drop
 // the entries up to index.
 func (w *Writer) Sync(index uint64) error {
-	i := item{through: index, done: make(chan error, 1)}
+	i := item{through: index, done: make(chan struct{})}
 	if err := w.send(i); err != nil {
 		return err
 	}
 	timeout := time.NewTimer(w.o.Stall)
 	defer timeout.Stop()
 	select {
-	case err := <-i.done:
-		return err
+	case <-i.done:
+		return nil
 	case <-w.failed:
 		return w.cause
 	case <-w.done:
@@ -162,9 +162,10 @@ func (w *Writer) Sync(index uint64) error {
 func (w *Writer) Flush() error { return w.Sync(0) }
 
 func (w *Writer) send(i item) error {
+	if err := w.failure(); err != nil {
+		return err
+	}
 	select {
-	case <-w.failed:
-		return w.cause
 	case w.items <- i:
 		return nil
 	default:
@@ -280,9 +281,11 @@ func (w *Writer) process(i item) error {
 	case i.entry != nil:
 		return w.appendEntry(i.entry)
 	case i.done != nil:
-		err := w.appendThrough(i.through)
-		i.done <- err
-		return err
+		if err := w.appendThrough(i.through); err != nil {
+			return err // Sync learns of it when the writer fails
+		}
+		close(i.done)
+		return nil
 	case i.request != nil:
 		if len(w.requests) < maxRequests {
 			w.requests = append(w.requests, i.request)
