@@ -137,8 +137,7 @@ func TestKindWhenTheContextEnds(t *testing.T) {
 // Attempts take no time in the bubble, so the deadline always falls in a backoff or a
 // hanging attempt.
 func endsAs(t *testing.T, faults []fault, write wire.Kind, code wire.Code, read wire.Kind, applied bool) {
-	cluster := newMemoryCluster()
-	c := connect(t, cluster.endpoints(), client.WithTimeout(time.Second), client.WithHTTPClient(&http.Client{Transport: cluster}))
+	cluster, c := startInMemory(t, 1, client.WithTimeout(time.Second))
 	n := cluster.nodes[0]
 	n.fail(faults[:len(faults)-1]...)
 	n.failAlways(faults[len(faults)-1])
@@ -285,6 +284,26 @@ func TestDiscoversTheLeader(t *testing.T) {
 			t.Errorf("the leader got %d requests, want the second", n)
 		}
 	})
+}
+
+// The client's own transport finds a leader that was not configured, and leaves it when its port closes.
+// Requests are not counted, because in real time any call may be hedged.
+func TestFollowsTheLeaderOverSockets(t *testing.T) {
+	cluster, _ := start(t, 2)
+	follower, leader := cluster.nodes[0], cluster.nodes[1]
+	leader.Lead()
+	c := connect(t, []string{follower.URL})
+	ctx, writes := within(t, time.Minute), 0
+	writeUntilPreferred := func(n *fakeNode) {
+		for ; c.Endpoints()[0] != n.URL; writes++ {
+			if _, err := c.CreateProvider(ctx, root(fmt.Sprint("p", writes))); err != nil {
+				t.Fatalf("got %v and the endpoints %v, want a success and %s first", err, c.Endpoints(), n.URL)
+			}
+		}
+	}
+	writeUntilPreferred(leader)
+	leader.Close()
+	writeUntilPreferred(follower)
 }
 
 // If the leader's URL is unreachable, the client keeps using the working endpoint.

@@ -294,8 +294,7 @@ func TestCommitAfterUnknown(t *testing.T) {
 // When the second commit certainly did nothing, the first one may still have.
 func TestNotAppliedAfterUnknown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cluster := newMemoryCluster()
-		c := connect(t, cluster.endpoints(), client.WithTimeout(time.Second), client.WithHTTPClient(&http.Client{Transport: cluster}))
+		cluster, c := startInMemory(t, 1, client.WithTimeout(time.Second))
 		tree := client.NewTree(c)
 		must(tree.NewRoot("a"))(t)
 		cluster.nodes[0].fail(lost)

@@ -16,8 +16,7 @@ func TestWaitRepeatsRequestThatRejectedTokenHid(t *testing.T) {
 }
 
 func waitRepeatsHiddenRequest(t *testing.T) {
-	cluster := newMemoryCluster()
-	c := connect(t, cluster.endpoints(), client.WithHTTPClient(&http.Client{Transport: cluster}))
+	cluster, c := startInMemory(t, 1)
 	node := cluster.nodes[0]
 	claim := wire.FindClaim{Question: wire.Question{Groups: []wire.Group{{Resources: map[string]int64{"VCPU": 1}}}}, LeaseSeconds: 30}
 	rejected := says(wire.CodeUnauthenticated)
