@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -224,7 +225,7 @@ func atLeader(t testing.TB, nodes []*testNode, call func(leader *testNode) error
 }
 
 // inOneTerm runs a test that needs the same leader throughout. If the test fails and an unplanned
-// election took place, it runs again on a new cluster.
+// election took place, it runs again on a new cluster, up to ten times. A failure ends the test.
 func inOneTerm(t *testing.T, n int, configure func(*cluster.Config), test func(t testing.TB, nodes []*testNode, leader *testNode)) {
 	t.Helper()
 	inOneTermOf(t, func() ([]*testNode, *testNode) {
@@ -236,21 +237,22 @@ func inOneTerm(t *testing.T, n int, configure func(*cluster.Config), test func(t
 // inOneTermOf is like inOneTerm for the clusters that setUp starts.
 func inOneTermOf(t *testing.T, setUp func() (nodes []*testNode, leader *testNode), test func(t testing.TB, nodes []*testNode, leader *testNode)) {
 	t.Helper()
-	for {
+	for left := 10; ; left-- {
 		nodes, leader := setUp()
 		was := leader.Status()
 		a := &attempt{TB: t}
 		var running sync.WaitGroup
 		running.Go(func() { test(a, nodes, leader) }) // Fatalf exits only this goroutine
 		running.Wait()
-		if now := leader.Status(); a.failures != nil && (was.State != "leader" || now.State != "leader" || now.Term != was.Term) {
-			t.Logf("another leader was elected: %q", a.failures)
-			continue
+		if a.failures == nil {
+			return
 		}
-		for _, text := range a.failures {
-			t.Error(text)
+		now := leader.Status()
+		sameTerm := was.State == "leader" && now.State == "leader" && now.Term == was.Term
+		if sameTerm || left == 0 {
+			t.Fatal(strings.Join(a.failures, "\n"))
 		}
-		return
+		t.Logf("another leader was elected: %q", a.failures)
 	}
 }
 
