@@ -50,7 +50,8 @@
 //
 //   - Only the leader remembers the cancellation of an absent client, so an election undoes it. A submitted job's
 //     cancellation is stored.
-//   - A new leader can't cancel a claim by its ID until the client has returned. Without a ticket, it returns with a new ID.
+//   - A new leader can't cancel a claim by its ID until the client has returned. The ID changes if the client has neither
+//     a ticket nor a job ID.
 //   - A new leader waits six seconds for clients to return, and meanwhile serves only those whose wait would end,
 //     and claims for locks alone. So the waiters for a lock may change order at an election.
 //   - The queue does not wait for a released job that ran with --claim, so the next job may have to refuse its GPU.
