@@ -432,8 +432,8 @@ func TestRetire(t *testing.T) {
 	}
 	start := time.Now()
 	s.plain.Retire(t.Context())
-	if took := time.Since(start); took < retireGrace {
-		t.Errorf("Retire returned after %v, want at least %v", took, retireGrace)
+	if took, want := time.Since(start), 250*time.Millisecond; took < want {
+		t.Errorf("Retire returned after %v, want at least %v", took, want)
 	}
 	clients.Wait() // a client that pauses for the whole grace period would look idle to Shutdown
 	if err := s.Shutdown(t.Context()); err != nil {

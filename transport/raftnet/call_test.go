@@ -233,7 +233,7 @@ func TestCallCancellation(t *testing.T) {
 			failed, ok := errors.AsType[*peer.CallError](err)
 			// Sent is also set if the deadline closed the connection before the write.
 			opErr, _ := errors.AsType[*net.OpError](err)
-			return !ok || failed.Sent && (opErr == nil || opErr.Op != "write")
+			return !ok || (failed.Sent && (opErr == nil || opErr.Op != "write"))
 		})
 		var rejected *peer.Error
 		if !errors.As(err, &rejected) {
