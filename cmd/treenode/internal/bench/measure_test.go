@@ -121,7 +121,8 @@ func TestTargetTimesOut(t *testing.T) {
 	}
 	var r Row
 	requests := 0
-	for requests == 0 { // on a busy machine, the timeout can expire before the request is sent
+	// On a busy machine, the timeout can expire before the request is sent.
+	for deadline := time.Now().Add(time.Minute); requests == 0 && time.Now().Before(deadline); {
 		r = measureRow(t, target, o, flatRow)
 		requests = countQueuedRequests(t, l)
 	}
@@ -147,6 +148,9 @@ func countQueuedRequests(t *testing.T, l net.Listener) (n int) {
 		defer conn.Close()
 		if conn.RemoteAddr().String() == last.LocalAddr().String() {
 			return n
+		}
+		if err := conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+			t.Fatal(err)
 		}
 		text, err := io.ReadAll(conn)
 		if err != nil {
