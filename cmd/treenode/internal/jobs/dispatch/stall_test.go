@@ -14,6 +14,7 @@ import (
 )
 
 func TestOfferNamesAFileServerThatHangs(t *testing.T) {
+	defer fileSlots.Delete("/home/ann") // the channel belongs to this run's bubble
 	inLab(t, func(t *testing.T, l *lab) {
 		l.submit("work")
 		f := l.waiting[0]
