@@ -33,7 +33,13 @@ type soloNode struct {
 
 func (l *soloNode) addr() string { return cmp.Or(l.address, l.config.NodeID+":1") }
 
+// lookUpSimulated keeps the names of simulated hosts away from the machine's resolver.
+func lookUpSimulated(_ context.Context, host string) ([]string, error) { return []string{host}, nil }
+
 func (l *soloNode) open() {
+	if l.config.LookUpHost == nil {
+		l.config.LookUpHost = lookUpSimulated
+	}
 	addr := l.addr()
 	node, err := cluster.Supervise(l.config, func() (peer.Network, error) { return l.network.ListenPeer(addr), nil }, "")
 	if err != nil {
@@ -84,7 +90,6 @@ func runLoneClusters(t *testing.T, seed uint64, dir string) {
 		id := fmt.Sprintf("n%d", i+1)
 		nodes[i] = &soloNode{t: t, network: net, config: cluster.Config{
 			NodeID: id, DataDir: filepath.Join(dir, id), Version: "simulated", RaftLog: logstore.EngineBolt, DiskReserve: 1,
-			LookUpHost: func(_ context.Context, host string) ([]string, error) { return []string{host}, nil },
 		}}
 	}
 	defer func() {

@@ -65,8 +65,7 @@ func (g *scalingGroup) add() *soloNode {
 	id := fmt.Sprintf("n%d", len(g.nodes)+1)
 	n := &soloNode{t: g.t, network: g.network, config: cluster.Config{
 		NodeID: id, DataDir: filepath.Join(g.dir, id), Version: "simulated", RaftLog: logstore.EngineBolt, DiskReserve: 1, Level: g.level,
-		Timing:     cluster.Timing{Removal: removeAfter},
-		LookUpHost: func(_ context.Context, host string) ([]string, error) { return []string{host}, nil },
+		Timing: cluster.Timing{Removal: removeAfter},
 	}}
 	for _, other := range g.running() {
 		n.config.Join = append(n.config.Join, other.addr())
