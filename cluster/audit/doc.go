@@ -65,4 +65,6 @@
 //
 // A command has no origin if it was proposed while some member could not read
 // origins.
+//
+// A Spare may not record the gap of a snapshot that arrives just as its writer fails.
 package audit

@@ -33,7 +33,7 @@ type item struct {
 	restored uint64        // a snapshot replaced the state up to this index
 	view     *fsm.View     // of that snapshot, or nil
 	through  uint64        // record that nothing is missing up to this index, and sync
-	done     chan struct{} // closed when through is on disk
+	done     chan struct{} // closed once the log is synced up to that index
 	request  *Record
 }
 
@@ -225,12 +225,14 @@ func (w *Writer) run() {
 	indexer.Go(func() { w.index.run(indexing) })
 	defer indexer.Wait()
 	defer stop()
-	err := w.serve()
-	if w.file != nil {
-		err = errors.Join(err, w.file.Close())
+	report := func(err error) {
+		if err != nil {
+			_ = w.fail(&WriteError{w.path(), err}) // reported through Options.Failed
+		}
 	}
-	if err != nil {
-		_ = w.fail(&WriteError{w.path(), err}) // reported through Options.Failed
+	report(w.serve()) // first, because closing the file can hang
+	if w.file != nil {
+		report(w.file.Close())
 	}
 }
 
