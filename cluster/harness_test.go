@@ -225,7 +225,7 @@ func atLeader(t testing.TB, nodes []*testNode, call func(leader *testNode) error
 }
 
 // inOneTerm runs a test that needs the same leader throughout. If the test fails and an unplanned
-// election took place, it runs again on a new cluster, up to ten times. A failure ends the test.
+// election took place, it runs again on a new cluster, at most four more times. Any other failure ends the test.
 func inOneTerm(t *testing.T, n int, configure func(*cluster.Config), test func(t testing.TB, nodes []*testNode, leader *testNode)) {
 	t.Helper()
 	inOneTermOf(t, func() ([]*testNode, *testNode) {
@@ -237,7 +237,7 @@ func inOneTerm(t *testing.T, n int, configure func(*cluster.Config), test func(t
 // inOneTermOf is like inOneTerm for the clusters that setUp starts.
 func inOneTermOf(t *testing.T, setUp func() (nodes []*testNode, leader *testNode), test func(t testing.TB, nodes []*testNode, leader *testNode)) {
 	t.Helper()
-	for left := 10; ; left-- {
+	for left := 4; ; left-- {
 		nodes, leader := setUp()
 		was := leader.Status()
 		a := &attempt{TB: t}

@@ -432,6 +432,7 @@ func TestRetire(t *testing.T) {
 	}
 	start := time.Now()
 	s.plain.Retire(t.Context())
+	// Not retireGrace, so that a grace period of zero fails.
 	if took, want := time.Since(start), 250*time.Millisecond; took < want {
 		t.Errorf("Retire returned after %v, want at least %v", took, want)
 	}
