@@ -97,6 +97,27 @@ func TestResumeAfterRevocation(t *testing.T) {
 	})
 }
 
+// An offer that fails before it is stored, for example on a full disk, is revoked all the same. While its claim
+// lasts, the job has no place in the queue.
+func TestResumeGivesBackUnstoredOffer(t *testing.T) {
+	for name, revoked := range map[string]bool{"open": false, "revoked": true} {
+		t.Run(name, func(t *testing.T) {
+			simulateOrphan(t, func(b *box, o *orphan) {
+				if revoked {
+					o.revoke()
+				}
+				began := time.Now()
+				o.resume(nil).awaitState(Offering)
+				if waited := time.Since(began); waited > 10*time.Second {
+					b.t.Errorf("got a new claim after %v, want it before the old lease is over", waited)
+				}
+				o.accept().awaitState(Running)
+				b.wantClaims(1)
+			})
+		})
+	}
+}
+
 func TestResumeLeavesRunningJob(t *testing.T) {
 	simulateOrphan(t, func(b *box, o *orphan) {
 		j := o.deliver().awaitState(Running)
