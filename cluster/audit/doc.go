@@ -66,5 +66,5 @@
 // A command has no origin if it was proposed while some member could not read
 // origins.
 //
-// A Spare may not record the gap of a snapshot that arrives just as its writer fails.
+// A Spare might not record the gap of a snapshot that arrives just as its writer fails.
 package audit

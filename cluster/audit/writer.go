@@ -33,7 +33,7 @@ type item struct {
 	restored uint64        // a snapshot replaced the state up to this index
 	view     *fsm.View     // of that snapshot, or nil
 	through  uint64        // record that nothing is missing up to this index, and sync
-	done     chan struct{} // closed once the log is synced up to that index
+	done     chan struct{} // closed once the log is synced up to the index in through
 	request  *Record
 }
 

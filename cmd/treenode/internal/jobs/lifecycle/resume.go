@@ -85,8 +85,8 @@ func (r *runner) settle(ctx context.Context) error {
 	return nil
 }
 
-// refuseLeftovers gives back the claims that an earlier waiter got but sent to no machine. While such a claim lasts, the
-// queue counts the job's ticket as used, and would put the job last. After an error, the claims end with their leases.
+// refuseLeftovers gives back the claims that an earlier waiter got and no machine has taken. While such a claim lasts,
+// the queue counts the job's ticket as used, and would put the job last. After an error, the claims end with their leases.
 func (r *runner) refuseLeftovers(ctx context.Context) {
 	var leftovers []client.Offer
 	_ = r.outlastOutage(ctx, func() (err error) {

@@ -97,8 +97,8 @@ func TestResumeAfterRevocation(t *testing.T) {
 	})
 }
 
-// An offer that fails before it is stored, for example on a full disk, is revoked all the same. While its claim
-// lasts, the job has no place in the queue.
+// An offer that fails before it is stored, for example on a full disk, is revoked anyway. The next waiter
+// must find its claim without the order's help.
 func TestResumeGivesBackUnstoredOffer(t *testing.T) {
 	for name, revoked := range map[string]bool{"open": false, "revoked": true} {
 		t.Run(name, func(t *testing.T) {
