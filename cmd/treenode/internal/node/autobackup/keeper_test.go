@@ -144,7 +144,7 @@ func TestRetention(t *testing.T) {
 			check(t, os.WriteFile(filepath.Join(c.Disk.Dir, name), nil, 0o600))
 		}
 		for hours := 1; hours <= 10*24; hours++ {
-			taken := time.Now().Add(-time.Duration(hours) * time.Hour)
+			taken := time.Now().UTC().Add(-time.Duration(hours) * time.Hour)
 			path := own.path(taken, false)
 			check(t, os.WriteFile(path, nil, 0o600))
 			// The 24th is the last of the older archives on 31 December. Six more days follow.
